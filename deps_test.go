@@ -74,8 +74,12 @@ var rules = []rule{
 		why: "a domain makes no system calls, starts no programs and reads no command lines"},
 	{from: []string{"internal/..."}, except: support, forbidden: []string{"syscall", "unsafe"}, direct: true,
 		why: "a domain makes no system calls"},
-	{from: []string{"applets/..."}, except: []string{"applets"}, forbidden: []string{"applets/..."}, allowed: []string{"applets/applet", "applets/internal/..."},
+	{from: []string{"applets/..."}, except: []string{"applets", "applets/haobox"}, forbidden: []string{"applets/..."}, allowed: []string{"applets/applet", "applets/internal/..."},
 		why: "applets never import each other; what they share moves down to internal, or is assembly in applets/internal"},
+	{from: []string{"applets/haobox"}, forbidden: []string{"applets/..."}, allowed: []string{"applets/applet", "applets/internal/...", "applets/haobox/..."},
+		why: "haobox imports its own subcommands and no other applet"},
+	{from: []string{"applets/haobox"}, forbidden: simulators, direct: true,
+		why: "of haobox's subcommands, only demo and simulate use a simulator"},
 	{from: []string{"applets/applet"}, forbidden: []string{"./..."}, allowed: []string{"platform"},
 		why: "the contract imports nothing but the seam types"},
 	{from: []string{"."}, forbidden: []string{"./..."}, allowed: []string{"applets", "applets/applet", "platform/host"}, direct: true,
@@ -83,7 +87,7 @@ var rules = []rule{
 	{from: []string{"./..."}, except: support, forbidden: slices.Concat(support, []string{
 		"testing/...", "github.com/google/go-cmp/...", "github.com/rogpeppe/...", "pgregory.net/..."}),
 		why: "what tests need is no part of the product"},
-	{from: []string{"./..."}, except: slices.Concat(support, simulators, []string{".", "applets", "applets/haobox", "applets/phasim", "applets/smapid"}),
+	{from: []string{"./..."}, except: slices.Concat(support, simulators, []string{".", "applets", "applets/haobox", "applets/haobox/demo", "applets/haobox/simulate", "applets/phasim", "applets/smapid"}),
 		forbidden: simulators,
 		why:       "what runs in production cannot reach a simulator; applets that are simulators can, and haobox simulate and demo"},
 	{from: []string{"./..."}, forbidden: []string{"text/template"}, direct: true,
@@ -333,12 +337,6 @@ func TestDeps_Sources(t *testing.T) {
 		seen++
 		folder := module + "/" + filepath.ToSlash(filepath.Dir(path))
 		domain := matches(folder, []string{"internal/..."}) && !matches(folder, support)
-		simulates := strings.HasPrefix(d.Name(), "demo") || strings.HasPrefix(d.Name(), "simulate")
-		for _, i := range f.Imports {
-			if name := strings.Trim(i.Path.Value, `"`); folder == module+"/applets/haobox" && !simulates && matches(name, simulators) {
-				t.Errorf("%s: imports %s: only demo and simulate do", fset.Position(i.Pos()), name)
-			}
-		}
 		ast.Inspect(f, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.FuncDecl:

@@ -6,16 +6,12 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/ccs"
-	ccsconfigdump "github.com/haobox/haobox/applets/ccs_config_dump"
-	ccsconfigvalidate "github.com/haobox/haobox/applets/ccs_config_validate"
-	ccstool "github.com/haobox/haobox/applets/ccs_tool"
+	"github.com/haobox/haobox/applets/ccstools"
 	"github.com/haobox/haobox/applets/haobox"
-	"github.com/haobox/haobox/applets/internal/ksysmachine"
-	"github.com/haobox/haobox/applets/internal/zvmagent"
-	"github.com/haobox/haobox/applets/ksysstatus"
-	"github.com/haobox/haobox/applets/phaksyssetup"
+	"github.com/haobox/haobox/applets/internal/wiring"
+	"github.com/haobox/haobox/applets/ksystools"
 	"github.com/haobox/haobox/applets/phasim"
-	rgtest "github.com/haobox/haobox/applets/rg_test"
+	"github.com/haobox/haobox/applets/rgtools"
 	"github.com/haobox/haobox/applets/smapictl"
 	"github.com/haobox/haobox/applets/smapid"
 	"github.com/haobox/haobox/internal/fenceagent/zvm"
@@ -29,9 +25,9 @@ import (
 func common() []applet.Entry {
 	return []applet.Entry{
 		{Applet: &ccs.Applet, Links: []string{"sbin/ccs"}},
-		{Applet: &ccsconfigdump.Applet, Links: []string{"sbin/ccs_config_dump"}},
-		{Applet: &ccsconfigvalidate.Applet, Links: []string{"sbin/ccs_config_validate"}},
-		{Applet: &ccstool.Applet, Links: []string{"sbin/ccs_tool"}},
+		{Applet: &ccstools.Dump, Links: []string{"sbin/ccs_config_dump"}},
+		{Applet: &ccstools.Validate, Links: []string{"sbin/ccs_config_validate"}},
+		{Applet: &ccstools.Tool, Links: []string{"sbin/ccs_tool"}},
 		{Applet: zvmAgent("fence_zvm", "fence z/VM guests through SMAPI over IUCV", zvm.IUCV), Links: []string{"sbin/fence_zvm"}},
 		{Applet: zvmAgent("fence_zvmip", "fence z/VM guests through SMAPI over TCP/IP", zvm.IP), Links: []string{"sbin/fence_zvmip"}},
 		{Applet: &applet.Applet{
@@ -47,13 +43,13 @@ func common() []applet.Entry {
 		{Applet: &applet.Applet{
 			Name: "phasim", Section: 8, Class: applet.Tool, Summary: phasim.Summary,
 			Run: func(ctx context.Context, env platform.Env, args []string) error {
-				return phasim.Run(ctx, env, func(name string) ksysmachine.Program {
+				return phasim.Run(ctx, env, func(name string) wiring.KSYSProgram {
 					_, program := ksysProgram(strings.TrimSuffix(name, ".sh"))
 					return program
 				}, args)
 			},
 		}, Aliases: phasim.Names(), Links: []string{"sbin/phasim"}},
-		{Applet: &rgtest.Applet, Links: []string{"sbin/rg_test"}},
+		{Applet: &rgtools.RGTest, Links: []string{"sbin/rg_test"}},
 		{Applet: &smapictl.Applet, Links: []string{"sbin/smapictl"}},
 		{Applet: &smapid.Applet, Links: []string{"sbin/smapid"}},
 		ksysApplet("startksys", applet.Agent, "lib/haobox/ksys/startksys"),
@@ -67,7 +63,7 @@ func zvmAgent(name, summary, kind string) *applet.Applet {
 	return &applet.Applet{
 		Name: name, Section: 8, Class: applet.Agent, Summary: summary,
 		Run: func(ctx context.Context, env platform.Env, args []string) error {
-			agent := zvm.Agent{Name: kind, Version: version.String(), Dial: zvmagent.Dial}
+			agent := zvm.Agent{Name: kind, Version: version.String(), Dial: wiring.DialZVM}
 			return applet.Exit(agent.Run(ctx, env, args))
 		},
 	}
@@ -75,8 +71,8 @@ func zvmAgent(name, summary, kind string) *applet.Applet {
 
 // ksysProgram returns the program for KSYS nodes of that name, nil if there is
 // none.
-func ksysProgram(name string) (summary string, program ksysmachine.Program) {
-	script := func(summary string, run func(*ksys.Script, context.Context) int) (string, ksysmachine.Program) {
+func ksysProgram(name string) (summary string, program wiring.KSYSProgram) {
+	script := func(summary string, run func(*ksys.Script, context.Context) int) (string, wiring.KSYSProgram) {
 		return summary, func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
 			return applet.Exit(ksys.Main(ctx, env, m, args, name, summary, run))
 		}
@@ -95,9 +91,9 @@ func ksysProgram(name string) (summary string, program ksysmachine.Program) {
 			return applet.Exit(ksys.Agent(ctx, env, m, args))
 		}
 	case "ksysstatus":
-		return ksysstatus.Summary, ksysstatus.Run
+		return ksystools.StatusSummary, ksystools.RunStatus
 	case "phaksyssetup":
-		return phaksyssetup.Summary, phaksyssetup.Run
+		return ksystools.SetupSummary, ksystools.RunSetup
 	}
 	return "", nil
 }

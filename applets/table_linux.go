@@ -4,24 +4,16 @@ import (
 	"context"
 
 	"github.com/haobox/haobox/applets/applet"
-	ccssync "github.com/haobox/haobox/applets/ccs_sync"
-	"github.com/haobox/haobox/applets/clufindhostname"
-	"github.com/haobox/haobox/applets/clulog"
-	"github.com/haobox/haobox/applets/clustat"
-	"github.com/haobox/haobox/applets/clusvcadm"
+	"github.com/haobox/haobox/applets/ccstools"
 	cmantool "github.com/haobox/haobox/applets/cman_tool"
-	fenceackmanual "github.com/haobox/haobox/applets/fence_ack_manual"
-	fencecheck "github.com/haobox/haobox/applets/fence_check"
-	fencedomain "github.com/haobox/haobox/applets/fence_domain"
-	fencehistory "github.com/haobox/haobox/applets/fence_history"
-	fencenode "github.com/haobox/haobox/applets/fence_node"
-	fencetool "github.com/haobox/haobox/applets/fence_tool"
 	"github.com/haobox/haobox/applets/fenced"
-	"github.com/haobox/haobox/applets/internal/agentmachine"
+	"github.com/haobox/haobox/applets/fencetools"
+	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/applets/mkqdisk"
 	"github.com/haobox/haobox/applets/modclusterd"
 	"github.com/haobox/haobox/applets/qdiskd"
 	"github.com/haobox/haobox/applets/rgmanager"
+	"github.com/haobox/haobox/applets/rgtools"
 	"github.com/haobox/haobox/applets/ricci"
 	"github.com/haobox/haobox/internal/agents"
 	"github.com/haobox/haobox/platform"
@@ -30,18 +22,18 @@ import (
 // native lists the applets that need Linux, sorted by name.
 func native() []applet.Entry {
 	return merge(resourceAgents(), []applet.Entry{
-		{Applet: &ccssync.Applet, Links: []string{"sbin/ccs_sync"}},
-		{Applet: &clufindhostname.Applet, Links: []string{"sbin/clufindhostname"}},
-		{Applet: &clulog.Applet, Links: []string{"sbin/clulog"}},
-		{Applet: &clustat.Applet, Links: []string{"sbin/clustat"}},
-		{Applet: &clusvcadm.Applet, Links: []string{"sbin/clusvcadm"}},
+		{Applet: &ccstools.Sync, Links: []string{"sbin/ccs_sync"}},
+		{Applet: &rgtools.FindHostname, Links: []string{"sbin/clufindhostname"}},
+		{Applet: &rgtools.Clulog, Links: []string{"sbin/clulog"}},
+		{Applet: &rgtools.Clustat, Links: []string{"sbin/clustat"}},
+		{Applet: &rgtools.Clusvcadm, Links: []string{"sbin/clusvcadm"}},
 		{Applet: &cmantool.Applet, Links: []string{"sbin/cman_tool"}},
-		{Applet: &fenceackmanual.Applet, Links: []string{"sbin/fence_ack_manual"}},
-		{Applet: &fencecheck.Applet, Links: []string{"sbin/fence_check"}},
-		{Applet: &fencedomain.Applet, Links: []string{"sbin/fence_domain"}},
-		{Applet: &fencehistory.Applet, Links: []string{"sbin/fence_history"}},
-		{Applet: &fencenode.Applet, Links: []string{"sbin/fence_node"}},
-		{Applet: &fencetool.Applet, Links: []string{"sbin/fence_tool"}},
+		{Applet: &fencetools.AckManual, Links: []string{"sbin/fence_ack_manual"}},
+		{Applet: &fencetools.Check, Links: []string{"sbin/fence_check"}},
+		{Applet: &fencetools.Domain, Links: []string{"sbin/fence_domain"}},
+		{Applet: &fencetools.History, Links: []string{"sbin/fence_history"}},
+		{Applet: &fencetools.Node, Links: []string{"sbin/fence_node"}},
+		{Applet: &fencetools.Tool, Links: []string{"sbin/fence_tool"}},
 		{Applet: &fenced.Applet, Links: []string{"sbin/fenced"}},
 		{Applet: &mkqdisk.Applet, Links: []string{"sbin/mkqdisk"}},
 		{Applet: &modclusterd.Applet, Links: []string{"sbin/modclusterd"}},
@@ -61,7 +53,7 @@ func resourceAgents() []applet.Entry {
 			Applet: &applet.Applet{
 				Name: name, Section: 8, Class: applet.Agent, Summary: "resource agent: " + k.Summary,
 				Run: func(ctx context.Context, env platform.Env, args []string) error {
-					m, done := agentmachine.Open(false)
+					m, done := wiring.AgentMachine(false)
 					defer done()
 					return applet.Exit(k.New(m).Main(ctx, env, args))
 				},

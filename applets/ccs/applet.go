@@ -14,7 +14,7 @@ import (
 	"sync"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/conflock"
+	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/ccs"
@@ -250,7 +250,7 @@ func (t *tool) open(c *ccs.Command) (*place, error) {
 	}
 	p := &place{name: file, close: func() {}}
 	if c != nil && (c.Edits() || c.Name == "createcluster") {
-		release, err := conflock.Take(t.ctx, t.env, file)
+		release, err := confload.Lock(t.ctx, t.env, file)
 		if err != nil {
 			return nil, fail("ccs: %v", err)
 		}

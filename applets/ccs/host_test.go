@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/conflock"
+	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ricci"
@@ -70,7 +70,7 @@ func start(t *testing.T, address string) *node {
 		},
 		Hello:  func() ricci.Hello { return ricci.Hello{Hostname: address, Cluster: read().Name} },
 		Status: func(context.Context) (*xmldoc.Element, error) { return nil, errors.New("not asked for here") },
-		Hold:   func(ctx context.Context) (func(), error) { return conflock.Take(ctx, n.env.Env, clusterconf.Path) },
+		Hold:   func(ctx context.Context) (func(), error) { return confload.Lock(ctx, n.env.Env, clusterconf.Path) },
 		Check:  func(context.Context, string, []byte) error { return nil }}
 	if err := w.Load(ctx); err != nil {
 		t.Fatal(err)

@@ -10,16 +10,16 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/haobox/haobox/applets/internal/lookup"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
 	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/platform/host"
 )
 
 // local finds this node in the configuration, and checks that its name stands
 // for an address of this machine.
 func (t *tool) local(cfg *clusterconf.Config) (string, error) {
-	host, err := t.env.Hostname()
+	hostname, err := t.env.Hostname()
 	if err != nil {
 		return "", t.die("ask for the host name: %v", err)
 	}
@@ -27,7 +27,7 @@ func (t *tool) local(cfg *clusterconf.Config) (string, error) {
 	if len(wanted) > maxName {
 		return "", t.die("node name %s is longer than %d characters", wanted, maxName)
 	}
-	n := cman.Names{Wanted: wanted, Host: host, Local: lookup.Local(), Reverse: func(a netip.Addr) []string { return lookup.Names(t.ctx, a) }, Lookup: t.lookup}
+	n := cman.Names{Wanted: wanted, Host: hostname, Local: host.Local(), Reverse: func(a netip.Addr) []string { return host.Names(t.ctx, a) }, Lookup: t.lookup}
 	var all []string
 	for _, node := range cfg.Nodes {
 		all = append(all, node.Name)
@@ -61,7 +61,7 @@ func (t *tool) known(name string) addresses {
 		return known.(addresses)
 	}
 	var a addresses
-	a.all, _ = lookup.Addresses(t.ctx, t.env.Runner, name) // no answer is no address
+	a.all, _ = host.Addresses(t.ctx, t.env.Runner, name) // no answer is no address
 	if len(a.all) == 0 {
 		text, _ := t.env.FS.ReadFile(addressPath) // none at the first join
 		for line := range strings.Lines(string(text)) {

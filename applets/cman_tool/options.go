@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/applets/internal/oldcli"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/cman"
 	"github.com/haobox/haobox/internal/version"
@@ -38,7 +38,7 @@ var commands = []string{"join", "prepare", "leave", "kill", "expected", "votes",
 func (t *tool) parse(args []string) (done bool, err error) {
 	settings, words, err := argv.Parse(options(), args)
 	if err != nil {
-		return true, oldcli.Fault(t.name, err)
+		return true, cmdline.GetoptFault(t.name, err)
 	}
 	help := false
 	for _, s := range settings {

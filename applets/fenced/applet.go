@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/applets/internal/oldcli"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fencing"
@@ -88,16 +88,16 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 
 // parse reads the command line; done means that all is said.
 func (o *options) parse(out io.Writer, called string, args []string) (done bool, err error) {
-	list := append(oldcli.Options("Lg:cj:f:DR:O:hVsr:q"), argv.Option{Name: "join"})
+	list := append(cmdline.Options("Lg:cj:f:DR:O:hVsr:q"), argv.Option{Name: "join"})
 	settings, words, err := argv.Parse(list, args)
 	if err != nil {
-		return true, oldcli.Fault(called, err)
+		return true, cmdline.GetoptFault(called, err)
 	}
 	if len(words) > 0 {
 		return true, applet.Exitf(1, "%s: unknown option %s", called, words[0])
 	}
 	for _, s := range settings {
-		if done, err := oldcli.Said(out, called, help, s); done {
+		if done, err := cmdline.Said(out, called, help, s); done {
 			return true, err
 		}
 		switch s.Name {

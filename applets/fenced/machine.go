@@ -14,11 +14,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/engine"
-	"github.com/haobox/haobox/applets/internal/fenceexec"
-	"github.com/haobox/haobox/applets/internal/oldcli"
-	"github.com/haobox/haobox/applets/internal/outside"
+	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ctl"
@@ -26,10 +25,9 @@ import (
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/bus"
 	"github.com/haobox/haobox/platform/corosync"
-	"github.com/haobox/haobox/platform/fifo"
 	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 const (
@@ -54,7 +52,7 @@ type machine struct {
 	ctx      context.Context
 	o        options
 	engine   cluster.Engine
-	pipe     *fifo.FIFO
+	pipe     *proc.FIFO
 	watchers map[*watcher]bool
 	nodes    []fencing.NodeView // as the watchers know them
 	silent   bool               // the engine gets no good-bye
@@ -63,8 +61,8 @@ type machine struct {
 }
 
 func start(ctx context.Context, d *daemon.Daemon, o options) error {
-	m := &machine{d: d, agents: outside.Env(d), ctx: ctx, o: o, watchers: map[*watcher]bool{}, keep: make(chan []cluster.NodeID, 1), kept: make(chan struct{})}
-	d.Infof("fenced %s started", oldcli.SuiteVersion)
+	m := &machine{d: d, agents: daemon.Unconfined(d), ctx: ctx, o: o, watchers: map[*watcher]bool{}, keep: make(chan []cluster.NodeID, 1), kept: make(chan struct{})}
+	d.Infof("fenced %s started", cmdline.SuiteVersion)
 	found := o.uncontrolled(d.Env.FS)
 	var err error
 	if m.engine, err = d.OpenEngine(ctx, engineLimit); err != nil {
@@ -139,7 +137,7 @@ func (m *machine) Run(agent method.Start, ended func(method.Ended)) (kill func()
 	ctx, cancel := context.WithCancel(m.ctx)
 	go func() {
 		defer cancel()
-		e := fenceexec.Runner{Env: m.agents, Debugf: m.d.Debugf}.Run(ctx, agent)
+		e := wiring.FenceRunner{Env: m.agents, Debugf: m.d.Debugf}.Run(ctx, agent)
 		m.d.Loop.Post(func() { ended(e) })
 	}()
 	return cancel
@@ -297,7 +295,7 @@ func (m *machine) signalBus(a fenced.Attempted) {
 		return
 	}
 	go func() {
-		if err := bus.Emit(m.ctx, "/com/redhat/cluster/fence", "com.redhat.cluster.fence.FenceNode", a.Name, int32(a.Node), int32(bit(!a.Result.OK))); err != nil {
+		if err := systemd.EmitSignal(m.ctx, "/com/redhat/cluster/fence", "com.redhat.cluster.fence.FenceNode", a.Name, int32(a.Node), int32(bit(!a.Result.OK))); err != nil {
 			m.d.Debugf("no D-Bus signal: %v", err)
 		}
 	}()
@@ -335,7 +333,7 @@ func (m *machine) override(open bool) {
 		return
 	}
 	_ = m.d.Env.FS.MkdirAll(path.Dir(file), 0o755)
-	pipe, err := fifo.Make(m.d.Env.FS.Path(file))
+	pipe, err := proc.MakeFIFO(m.d.Env.FS.Path(file))
 	if err != nil {
 		m.d.Errorf("no manual override: %v", err)
 		return

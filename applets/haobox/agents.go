@@ -4,6 +4,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 )
 
 // agents is "haobox agents": it runs programs for the daemons that systemd confines.
@@ -13,10 +14,10 @@ func (t tool) agents() *cli.Command {
 		Usage: "run fence agents and heuristics for fenced and qdiskd; haobox-agents.service calls this",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return applet.Exitf(exitUsage, "haobox agents: '%s' is too much: it takes programs from fenced and qdiskd alone", c.Args().First())
+				return applet.Exitf(cmdline.ExitUsage, "haobox agents: '%s' is too much: it takes programs from fenced and qdiskd alone", c.Args().First())
 			}
 			if err := t.runAgents(c.Context); err != nil {
-				return fail("haobox agents: %v", err)
+				return cmdline.Fail("haobox agents: %v", err)
 			}
 			return nil
 		},

@@ -3,7 +3,7 @@ package haobox
 import (
 	"context"
 
-	"github.com/haobox/haobox/applets/internal/outside"
+	"github.com/haobox/haobox/applets/internal/daemon"
 )
 
-func (t tool) runAgents(ctx context.Context) error { return outside.Serve(ctx, t.env) }
+func (t tool) runAgents(ctx context.Context) error { return daemon.ServeUnconfined(ctx, t.env) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/corosyncconf"
@@ -26,7 +27,7 @@ func (t tool) corosyncConf() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usageError(c, errors.New("corosync-conf takes no arguments"), true)
+				return cmdline.UsageError(c, errors.New("corosync-conf takes no arguments"), true)
 			}
 			return t.runCorosyncConf(c.Context, c.Bool("check"), c.String("config"))
 		},
@@ -43,11 +44,11 @@ func (t tool) runCorosyncConf(ctx context.Context, check bool, file string) erro
 	}
 	b, err := clusterconf.Read(t.env.FS, file)
 	if err != nil {
-		return fail("haobox: read the configuration: %v", err)
+		return cmdline.Fail("haobox: read the configuration: %v", err)
 	}
 	doc, err := clusterconf.Parse(file, b)
 	if err != nil {
-		return fail("%v", err)
+		return cmdline.Fail("%v", err)
 	}
 	cfg := clusterconf.Decode(doc)
 	var faults []error
@@ -62,17 +63,17 @@ func (t tool) runCorosyncConf(ctx context.Context, check bool, file string) erro
 			fmt.Fprintln(t.env.Stderr, n)
 		}
 	}
-	if err := joined(faults); err != nil {
+	if err := cmdline.FailAll(faults); err != nil {
 		return err
 	}
 	if !check {
-		return t.print(string(conf))
+		return cmdline.Print(t.env.Stdout, string(conf))
 	}
 	switch have, err := t.env.FS.ReadFile(corosyncconf.Path); {
 	case err != nil:
-		return fail("haobox: read corosync's configuration: %v", err)
+		return cmdline.Fail("haobox: read corosync's configuration: %v", err)
 	case !bytes.Equal(have, conf):
-		return fail("haobox: %s is not what %s gives; 'cman_tool join' or 'cman_tool version -r' writes it", corosyncconf.Path, file)
+		return cmdline.Fail("haobox: %s is not what %s gives; 'cman_tool join' or 'cman_tool version -r' writes it", corosyncconf.Path, file)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/explain"
 	"github.com/haobox/haobox/internal/restree"
@@ -27,7 +28,7 @@ func (t tool) explain() *cli.Command {
 			case 1:
 				file = c.Args().First()
 			default:
-				return applet.Exitf(exitUsage, "haobox explain: one file at a time, not %d", c.NArg())
+				return applet.Exitf(cmdline.ExitUsage, "haobox explain: one file at a time, not %d", c.NArg())
 			}
 			write, ok := map[string]func(*explain.Page) error{
 				"text": func(p *explain.Page) error { return p.Text(t.env.Stdout) },
@@ -35,15 +36,15 @@ func (t tool) explain() *cli.Command {
 				"svg":  func(p *explain.Page) error { return p.SVG(t.env.Stdout) },
 			}[c.String("format")]
 			if !ok {
-				return applet.Exitf(exitUsage, "haobox explain: unknown format '%s'; there are text, json and svg", c.String("format"))
+				return applet.Exitf(cmdline.ExitUsage, "haobox explain: unknown format '%s'; there are text, json and svg", c.String("format"))
 			}
 			text, err := clusterconf.Read(t.env.FS, file)
 			if err != nil {
-				return fail("haobox explain: read the configuration: %v", err)
+				return cmdline.Fail("haobox explain: read the configuration: %v", err)
 			}
 			doc, err := clusterconf.Parse(file, text)
 			if err != nil {
-				return fail("%v", err)
+				return cmdline.Fail("%v", err)
 			}
 			if err := write(explain.New(doc, restree.Builtin())); err != nil {
 				return fmt.Errorf("haobox explain: write the page: %w", err)

@@ -7,6 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fenceexport"
 )
@@ -23,10 +24,10 @@ func (t tool) export() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.String("to") == "" {
-				return applet.Exitf(exitUsage, "haobox export: --to is missing: %w", fenceexport.ErrFormat)
+				return applet.Exitf(cmdline.ExitUsage, "haobox export: --to is missing: %w", fenceexport.ErrFormat)
 			}
 			if c.NArg() > 1 {
-				return applet.Exitf(exitUsage, "haobox export: unexpected argument '%s'; see 'haobox export --help'", c.Args().Get(1))
+				return applet.Exitf(cmdline.ExitUsage, "haobox export: unexpected argument '%s'; see 'haobox export --help'", c.Args().Get(1))
 			}
 			file := c.Args().First()
 			if file == "" {
@@ -34,20 +35,20 @@ func (t tool) export() *cli.Command {
 			}
 			b, err := clusterconf.Read(t.env.FS, file)
 			if err != nil {
-				return fail("haobox export: %v", err)
+				return cmdline.Fail("haobox export: %v", err)
 			}
 			doc, err := clusterconf.Parse(file, b)
 			if err != nil {
-				return fail("haobox export: %v", err)
+				return cmdline.Fail("haobox export: %v", err)
 			}
 			text, err := fenceexport.Export(clusterconf.Decode(doc), c.String("to"), c.Bool("secrets"))
 			switch {
 			case errors.Is(err, fenceexport.ErrFormat):
-				return applet.Exitf(exitUsage, "haobox export: %w", err)
+				return applet.Exitf(cmdline.ExitUsage, "haobox export: %w", err)
 			case err != nil:
-				return fail("haobox export: %v", err)
+				return cmdline.Fail("haobox export: %v", err)
 			}
-			return t.print(text)
+			return cmdline.Print(t.env.Stdout, text)
 		},
 	}
 }

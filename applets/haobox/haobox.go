@@ -1,19 +1,22 @@
-// Package haobox is the applet that looks after the others: it lists them,
-// installs and removes their symlinks, and has the commands that are about
-// the cluster and not about one old command's contract, one file each. It is
-// also the applet to read first when adding one.
+// Package haobox is the "haobox" command. It lists the applets and has the
+// subcommands that the old cluster suite did not have. A large subcommand has its
+// own folder, a small one its own file.
 package haobox
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/haobox/demo"
+	"github.com/haobox/haobox/applets/haobox/doctor"
+	"github.com/haobox/haobox/applets/haobox/install"
+	"github.com/haobox/haobox/applets/haobox/report"
+	"github.com/haobox/haobox/applets/haobox/simulate"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/version"
 	"github.com/haobox/haobox/platform"
 )
@@ -23,12 +26,6 @@ import (
 const (
 	Name    = "haobox"
 	Summary = "list, install and try the applets of this binary"
-)
-
-// Exit statuses of our own; the other applets have their old ones.
-const (
-	exitFailed = 1
-	exitUsage  = 2
 )
 
 // tool is what the subcommands share.
@@ -50,21 +47,21 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 			&cli.BoolFlag{Name: "version", Usage: "print the version"},
 		},
 		Commands: []*cli.Command{
-			t.agents(), t.arm(), t.corosyncConf(), t.demo(), t.disarm(), t.doctor(), t.explain(), t.export(), t.idle(), t.install(), t.invite(), t.join(), t.key(),
-			t.migrate(), t.plan(), t.qdisk(), t.report(), t.simulate(), t.standby(), t.status(), t.uninstall(), t.why(), t.zvmSetup(),
+			t.agents(), t.arm(), t.corosyncConf(), demo.Command(env, all), t.disarm(), doctor.Command(env), t.explain(), t.export(), t.idle(), install.Command(env, all), t.invite(), t.join(), t.key(),
+			t.migrate(), t.plan(), t.qdisk(), report.Command(env), simulate.Command(env), t.standby(), t.status(), install.Uninstall(env, all), t.why(), t.zvmSetup(),
 		},
 		Action:               t.root,
 		Reader:               env.Stdin,
 		Writer:               env.Stdout,
 		ErrWriter:            env.Stderr,
 		ExitErrHandler:       func(*cli.Context, error) {},
-		OnUsageError:         usageError,
+		OnUsageError:         cmdline.UsageError,
 		HideVersion:          true,
 		HideHelpCommand:      true,
 		EnableBashCompletion: true,
 	}
 	for _, c := range app.Commands {
-		c.OnUsageError = usageError
+		c.OnUsageError = cmdline.UsageError
 		if len(c.Subcommands) == 0 {
 			c.Before = optionsFirst
 		}
@@ -77,39 +74,23 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 func optionsFirst(c *cli.Context) error {
 	for _, word := range c.Args().Tail() {
 		if len(word) > 1 && word[0] == '-' {
-			return applet.Exitf(exitUsage, "%s: options come first: %s belongs before %s", c.Command.HelpName, word, c.Args().First())
+			return applet.Exitf(cmdline.ExitUsage, "%s: options come first: %s belongs before %s", c.Command.HelpName, word, c.Args().First())
 		}
 	}
 	return nil
-}
-
-// usageError turns a fault that urfave/cli found into one line.
-func usageError(c *cli.Context, err error, _ bool) error {
-	help := c.App.Name
-	if c.Command != nil && c.Command.HelpName != "" {
-		help = c.Command.HelpName
-	}
-	return applet.Exitf(exitUsage, "%s: %v; see '%s --help'", c.App.Name, err, help)
 }
 
 // root is "haobox" without a command.
 func (t tool) root(c *cli.Context) error {
 	switch {
 	case c.Bool("version"):
-		return t.print("haobox " + version.String() + "\n")
+		return cmdline.Print(t.env.Stdout, "haobox "+version.String()+"\n")
 	case c.Bool("list"), c.Bool("list-full"):
-		return t.print(t.listing(c.Bool("list-full")))
+		return cmdline.Print(t.env.Stdout, t.listing(c.Bool("list-full")))
 	case c.Args().Present():
-		return applet.Exitf(exitUsage, "haobox: no command and no applet is called '%s'; 'haobox --list' prints the applets, 'haobox --help' the commands", c.Args().First())
+		return applet.Exitf(cmdline.ExitUsage, "haobox: no command and no applet is called '%s'; 'haobox --list' prints the applets, 'haobox --help' the commands", c.Args().First())
 	}
 	return cli.ShowAppHelp(c)
-}
-
-func (t tool) print(text string) error {
-	if _, err := io.WriteString(t.env.Stdout, text); err != nil {
-		return fmt.Errorf("haobox: write the output: %w", err)
-	}
-	return nil
 }
 
 // listing is the output of --list and --list-full.
@@ -123,15 +104,4 @@ func (t tool) listing(full bool) string {
 		b.WriteByte('\n')
 	}
 	return b.String()
-}
-
-// fail is an error of the tool itself, status 1.
-func fail(format string, args ...any) error { return applet.Exitf(exitFailed, format, args...) }
-
-// joined is several faults as one error of status 1, or nil.
-func joined(errs []error) error {
-	if err := errors.Join(errs...); err != nil {
-		return &applet.ExitError{Code: exitFailed, Err: err}
-	}
-	return nil
 }

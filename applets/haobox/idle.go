@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/rgmctl"
 )
 
@@ -32,25 +33,25 @@ const maxAnswer = 1024
 
 func (t tool) vouchIdle(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return applet.Exitf(exitUsage, "haobox idle: the name of one node is needed")
+		return applet.Exitf(cmdline.ExitUsage, "haobox idle: the name of one node is needed")
 	}
 	client, err := rgmanagerClient(t.env)
 	if err != nil {
-		return fail("haobox idle: %v", err)
+		return cmdline.Fail("haobox idle: %v", err)
 	}
 	var st rgmctl.Status
 	if err := client.Do(c.Context, "GET", "/v1/status", nil, &st); err != nil {
-		return fail("haobox idle: ask rgmanager: %v", err)
+		return cmdline.Fail("haobox idle: ask rgmanager: %v", err)
 	}
 	name := c.Args().First()
 	n := st.Node(name)
 	switch {
 	case n == nil || n.QDisk:
-		return fail("haobox idle: '%s' is not a node of the cluster; clustat lists them", name)
+		return cmdline.Fail("haobox idle: '%s' is not a node of the cluster; clustat lists them", name)
 	case n.RGManager:
-		return fail("haobox idle: rgmanager runs on %s and knows what it runs; to move its services away: rgmanager's stop there, or clusvcadm -r", n.Name)
+		return cmdline.Fail("haobox idle: rgmanager runs on %s and knows what it runs; to move its services away: rgmanager's stop there, or clusvcadm -r", n.Name)
 	case !n.Online:
-		return fail("haobox idle: %s is not a member of the cluster; if it is off, tell fenced: fence_ack_manual %s", n.Name, n.Name)
+		return cmdline.Fail("haobox idle: %s is not a member of the cluster; if it is off, tell fenced: fence_ack_manual %s", n.Name, n.Name)
 	}
 	if !c.Bool("y") {
 		if err := t.confirm(n.Name); err != nil {
@@ -59,30 +60,30 @@ func (t tool) vouchIdle(c *cli.Context) error {
 	}
 	var a rgmctl.Answer
 	if err := client.Do(c.Context, "POST", "/v1/idle", rgmctl.Idle{Node: n.ID, By: t.who()}, &a); err != nil {
-		return fail("haobox idle: tell rgmanager: %v", err)
+		return cmdline.Fail("haobox idle: tell rgmanager: %v", err)
 	}
 	switch a.Code {
 	case rgmctl.CodeSuccess:
-		return t.print(fmt.Sprintf("%s runs no services, by your word. Services that waited for it are started.\n", n.Name))
+		return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s runs no services, by your word. Services that waited for it are started.\n", n.Name))
 	case rgmctl.CodeInvalid:
-		return t.print(fmt.Sprintf("Nothing waits for %s.\n", n.Name))
+		return cmdline.Print(t.env.Stdout, fmt.Sprintf("Nothing waits for %s.\n", n.Name))
 	}
-	return fail("haobox idle: %s: %s", n.Name, rgmctl.ResultText(a.Code))
+	return cmdline.Fail("haobox idle: %s: %s", n.Name, rgmctl.ResultText(a.Code))
 }
 
 // confirm has the person type the node's name.
 func (t tool) confirm(name string) error {
 	question := fmt.Sprintf("If something of a service runs on %[1]s, it will run twice and may destroy its data.\n"+
 		"Did you look on %[1]s, and nothing runs there? Then type its name: ", name)
-	if err := t.print(question); err != nil {
+	if err := cmdline.Print(t.env.Stdout, question); err != nil {
 		return err
 	}
 	line, err := bufio.NewReader(io.LimitReader(t.env.Stdin, maxAnswer)).ReadString('\n')
 	if err != nil && err != io.EOF {
-		return fail("haobox idle: read the answer: %v", err)
+		return cmdline.Fail("haobox idle: read the answer: %v", err)
 	}
 	if strings.TrimSpace(line) != name {
-		return fail("haobox idle: that is not '%s'; nothing was said to rgmanager", name)
+		return cmdline.Fail("haobox idle: that is not '%s'; nothing was said to rgmanager", name)
 	}
 	return nil
 }

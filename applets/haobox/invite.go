@@ -16,7 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/lookup"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/ricci/agent"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -47,29 +48,29 @@ func (t tool) invite() *cli.Command {
 		Flags:       []cli.Flag{&cli.DurationFlag{Name: "valid", Usage: "for how long", Value: inviteFor}},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
-				return usageError(c, errors.New("invite takes the name of one node"), true)
+				return cmdline.UsageError(c, errors.New("invite takes the name of one node"), true)
 			}
 			conf, err := t.clusterConf()
 			if err != nil {
-				return fail("haobox invite: %v", err)
+				return cmdline.Fail("haobox invite: %v", err)
 			}
 			node := c.Args().First()
 			if conf.Node(node) == nil {
-				return fail("haobox invite: node %s is not in cluster %s: add it with \"ccs_tool addnode\" and activate that with \"cman_tool version -r -S\"", node, conf.Name)
+				return cmdline.Fail("haobox invite: node %s is not in cluster %s: add it with \"ccs_tool addnode\" and activate that with \"cman_tool version -r -S\"", node, conf.Name)
 			}
 			host, err := t.env.Hostname()
 			if err != nil {
-				return fail("haobox invite: ask for the host name: %v", err)
+				return cmdline.Fail("haobox invite: ask for the host name: %v", err)
 			}
 			if local := conf.LocalNode(host); local != "" {
 				host = local
 			}
 			i, err := agent.Invite(t.env, node, c.Duration("valid"))
 			if err != nil {
-				return fail("haobox invite: %v", err)
+				return cmdline.Fail("haobox invite: %v", err)
 			}
 			fmt.Fprintf(t.env.Stderr, "On %s, run this command, and paste the token when it asks:\n\n  haobox join %s\n\n", node, host)
-			return t.print(i.String() + "\n")
+			return cmdline.Print(t.env.Stdout, i.String()+"\n")
 		},
 	}
 }
@@ -100,15 +101,15 @@ func (t tool) join() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 { // a token here would be in the list of processes
-				return usageError(c, errors.New("join takes the name of one host, and reads the token from standard input"), true)
+				return cmdline.UsageError(c, errors.New("join takes the name of one host, and reads the token from standard input"), true)
 			}
 			token, err := new(riccihost.Questions).Ask(c.Context, t.env, "token")
 			if err != nil {
-				return fail("haobox join: read the token that \"haobox invite\" printed: %v", err)
+				return cmdline.Fail("haobox join: read the token that \"haobox invite\" printed: %v", err)
 			}
 			i, err := ricci.ParseInvitation(token)
 			if err != nil {
-				return applet.Exitf(exitUsage, "haobox join: %v", err)
+				return applet.Exitf(cmdline.ExitUsage, "haobox join: %v", err)
 			}
 			e := transport.Endpoint{Scheme: transport.TCP, Host: c.Args().First(), Port: uint32(c.Uint("port"))}
 			vars, err := t.fetch(c.Context, e, i)
@@ -116,10 +117,10 @@ func (t tool) join() *cli.Command {
 				err = t.settle(c.Context, vars)
 			}
 			if err != nil {
-				return fail("haobox join: %v", err)
+				return cmdline.Fail("haobox join: %v", err)
 			}
 			if c.Bool("no-start") {
-				return t.print("this node can join now: systemctl enable --now haobox-cluster.target\n")
+				return cmdline.Print(t.env.Stdout, "this node can join now: systemctl enable --now haobox-cluster.target\n")
 			}
 			var out bytes.Buffer
 			res, err := t.env.Runner.Run(c.Context, platform.Cmd{Path: "systemctl", Args: []string{"systemctl", "enable", "--now", "haobox-cluster.target"},
@@ -128,9 +129,9 @@ func (t tool) join() *cli.Command {
 				err = errors.New(strings.Join(strings.Fields(out.String()), " "))
 			}
 			if err != nil {
-				return fail("haobox join: this node has its files, but the cluster does not start: %v", err)
+				return cmdline.Fail("haobox join: this node has its files, but the cluster does not start: %v", err)
 			}
-			return t.print("this node joins the cluster; \"haobox status\" shows it\n")
+			return cmdline.Print(t.env.Stdout, "this node joins the cluster; \"haobox status\" shows it\n")
 		},
 	}
 }
@@ -216,7 +217,7 @@ func (t tool) settle(ctx context.Context, vars ricci.Vars) error {
 // isNode refuses a machine that is not the node that was invited. cman_tool finds its
 // node in the same way.
 func (t tool) isNode(ctx context.Context, conf *clusterconf.Config, invited string) error {
-	host, err := t.env.Hostname()
+	hostname, err := t.env.Hostname()
 	if err != nil {
 		return fmt.Errorf("ask for the host name: %w", err)
 	}
@@ -224,14 +225,14 @@ func (t tool) isNode(ctx context.Context, conf *clusterconf.Config, invited stri
 	for _, n := range conf.Nodes {
 		all = append(all, n.Name)
 	}
-	local, _ := cman.FindLocal(all, cman.Names{Host: host, Local: lookup.Local(),
-		Reverse: func(a netip.Addr) []string { return lookup.Names(ctx, a) },
+	local, _ := cman.FindLocal(all, cman.Names{Host: hostname, Local: host.Local(),
+		Reverse: func(a netip.Addr) []string { return host.Names(ctx, a) },
 		Lookup: func(name string) []netip.Addr {
-			found, _ := lookup.Addresses(ctx, t.env.Runner, name) // no answer is no address
+			found, _ := host.Addresses(ctx, t.env.Runner, name) // no answer is no address
 			return found
 		}})
 	if local != invited {
-		return fmt.Errorf("node %s was invited, and this machine, %s, is not that node: go to the right machine, or correct the host name or /etc/hosts; then invite again", invited, host)
+		return fmt.Errorf("node %s was invited, and this machine, %s, is not that node: go to the right machine, or correct the host name or /etc/hosts; then invite again", invited, hostname)
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
 )
 
 // key is "haobox key": a secret key for corosync on all nodes.
@@ -17,7 +19,7 @@ func (t tool) key() *cli.Command {
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "force", Usage: "go on without nodes that are down, or replace the key of a stopped cluster"}},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usageError(c, errors.New("key takes no arguments"), true)
+				return cmdline.UsageError(c, errors.New("key takes no arguments"), true)
 			}
 			return t.runKey(c.Context, c.Bool("force"))
 		},

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/engine"
@@ -28,19 +29,19 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 		return t.firstKey(key, force)
 	}
 	if err != nil {
-		return fail("haobox key: %v", err)
+		return cmdline.Fail("haobox key: %v", err)
 	}
 	defer e.Close()
 	conf, err := daemon.RunningConfig(t.env)
 	if err != nil {
-		return fail("haobox key: %v", err)
+		return cmdline.Fail("haobox key: %v", err)
 	}
 	if file, named := corosyncconf.KeyFile(conf, corosyncconf.Options{}); named || !conf.Totem.SecAuth {
-		return fail("haobox key: cluster.conf says keyfile=%q, secauth=%v: remove both, activate that with \"cman_tool version -r\", and try again", file, conf.Totem.SecAuth)
+		return cmdline.Fail("haobox key: cluster.conf says keyfile=%q, secauth=%v: remove both, activate that with \"cman_tool version -r\", and try again", file, conf.Totem.SecAuth)
 	}
 	s, err := e.Status(ctx)
 	if err != nil {
-		return fail("haobox key: %v", err)
+		return cmdline.Fail("haobox key: %v", err)
 	}
 	var others []cluster.Node
 	var down []string
@@ -54,18 +55,18 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 		}
 	}
 	if len(down) > 0 && !force {
-		return fail("haobox key: %s cannot get the key now: start it first, or use --force and copy %s there before it starts", strings.Join(down, ", "), corosyncconf.KeyPath)
+		return cmdline.Fail("haobox key: %s cannot get the key now: start it first, or use --force and copy %s there before it starts", strings.Join(down, ", "), corosyncconf.KeyPath)
 	}
 	if err := confload.StageKey(t.env)(key); err != nil {
-		return fail("haobox key: %v", err)
+		return cmdline.Fail("haobox key: %v", err)
 	}
 	if len(others) > 0 {
 		if err := confload.HandKey(ctx, e, key, others); err != nil {
-			return fail("haobox key: the cluster keeps its key: %v", err)
+			return cmdline.Fail("haobox key: the cluster keeps its key: %v", err)
 		}
 	}
 	if err := confload.UseKey(ctx, t.env)(); err != nil {
-		return fail("haobox key: %v", err)
+		return cmdline.Fail("haobox key: %v", err)
 	}
 	c, err := corosync.DialCfg(ctx, corosync.Config{})
 	if err == nil {
@@ -73,7 +74,7 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 		err = c.Reload(ctx)
 	}
 	if err != nil {
-		return fail("haobox key: all nodes have the key, but corosync did not load it; run \"corosync-cfgtool -R\": %v", err)
+		return cmdline.Fail("haobox key: all nodes have the key, but corosync did not load it; run \"corosync-cfgtool -R\": %v", err)
 	}
 	text := "this node uses a new key now\n"
 	if len(others) > 0 {
@@ -82,20 +83,20 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 	for _, n := range down {
 		text += fmt.Sprintf("copy %s to %s before it starts, mode 0400\n", corosyncconf.KeyPath, n)
 	}
-	return t.print(text)
+	return cmdline.Print(t.env.Stdout, text)
 }
 
 // firstKey makes the key of a cluster that does not run yet.
 func (t tool) firstKey(key []byte, force bool) error {
 	if _, err := t.env.FS.Stat(corosyncconf.KeyPath); !errors.Is(err, fs.ErrNotExist) && !force {
-		return fail("haobox key: there is a key %s, and corosync does not run; --force replaces it", corosyncconf.KeyPath)
+		return cmdline.Fail("haobox key: there is a key %s, and corosync does not run; --force replaces it", corosyncconf.KeyPath)
 	}
 	err := t.env.FS.MkdirAll("/etc/corosync", 0o755)
 	if err == nil {
 		err = t.env.FS.WriteFile(corosyncconf.KeyPath, key, 0o400)
 	}
 	if err != nil {
-		return fail("haobox key: %v", err)
+		return cmdline.Fail("haobox key: %v", err)
 	}
-	return t.print("made " + corosyncconf.KeyPath + "; copy it to all nodes, mode 0400, before you start them\n")
+	return cmdline.Print(t.env.Stdout, "made "+corosyncconf.KeyPath+"; copy it to all nodes, mode 0400, before you start them\n")
 }

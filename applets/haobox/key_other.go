@@ -2,8 +2,12 @@
 
 package haobox
 
-import "context"
+import (
+	"context"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
+)
 
 func (t tool) runKey(context.Context, bool) error {
-	return fail("haobox key: corosync runs on Linux only")
+	return cmdline.Fail("haobox key: corosync runs on Linux only")
 }

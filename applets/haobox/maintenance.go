@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 )
@@ -37,16 +38,16 @@ func (t tool) standby() *cli.Command {
 
 func (t tool) putOnStandby(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return applet.Exitf(exitUsage, "haobox standby: the name of one node is needed")
+		return applet.Exitf(cmdline.ExitUsage, "haobox standby: the name of one node is needed")
 	}
 	client, err := rgmanagerClient(t.env)
 	if err != nil {
-		return fail("haobox standby: %v", err)
+		return cmdline.Fail("haobox standby: %v", err)
 	}
 	ctx := c.Context
 	status := func() (st rgmctl.Status, err error) {
 		if err = client.Do(ctx, "GET", "/v1/status", nil, &st); err != nil {
-			err = fail("haobox standby: ask rgmanager: %v", err)
+			err = cmdline.Fail("haobox standby: ask rgmanager: %v", err)
 		}
 		return st, err
 	}
@@ -57,24 +58,24 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	name, on := c.Args().First(), !c.Bool("off")
 	n := st.Node(name)
 	if n == nil || n.QDisk {
-		return fail("haobox standby: '%s' is not a node of the cluster; clustat lists them", name)
+		return cmdline.Fail("haobox standby: '%s' is not a node of the cluster; clustat lists them", name)
 	}
 	// Those that the plan leaves there are not waited for.
 	var plan rgmctl.Plan
 	if on && n.RGManager {
 		if err := client.Do(ctx, "POST", "/v1/plan", rgmctl.PlanRequest{Event: "standby " + n.Name}, &plan); err != nil {
-			return fail("haobox standby: ask rgmanager what would move: %v", err)
+			return cmdline.Fail("haobox standby: ask rgmanager what would move: %v", err)
 		}
 	}
 	var a rgmctl.Answer
 	if err := client.Do(ctx, "POST", "/v1/standby", rgmctl.Standby{Node: n.ID, On: on}, &a); err != nil {
-		return fail("haobox standby: tell rgmanager: %v", err)
+		return cmdline.Fail("haobox standby: tell rgmanager: %v", err)
 	}
 	if a.Code != rgmctl.CodeSuccess {
-		return fail("haobox standby: %s: %s%s", n.Name, a.Text, olderRelease(a))
+		return cmdline.Fail("haobox standby: %s: %s%s", n.Name, a.Text, olderRelease(a))
 	}
 	if !on {
-		return t.print(fmt.Sprintf("%s may run services again.\n", n.Name))
+		return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s may run services again.\n", n.Name))
 	}
 	runs := func(g rgmctl.Service) bool { return g.State == rgm.Started && g.Owner != n.ID }
 	moving := func(g rgmctl.Service) bool {
@@ -97,12 +98,12 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	}
 	switch {
 	case len(late) > 0:
-		return fail("haobox standby: %s is on standby, but %s did not move in %v; \"haobox why %s\" tells more", n.Name, strings.Join(late, ", "), c.Duration("wait"), late[0])
+		return cmdline.Fail("haobox standby: %s is on standby, but %s did not move in %v; \"haobox why %s\" tells more", n.Name, strings.Join(late, ", "), c.Duration("wait"), late[0])
 	case len(stay) > 0:
-		return fail("haobox standby: %s is on standby, but no other node can run %s: it stays there until one can; \"haobox why %s\" tells more",
+		return cmdline.Fail("haobox standby: %s is on standby, but no other node can run %s: it stays there until one can; \"haobox why %s\" tells more",
 			n.Name, strings.Join(stay, ", "), stay[0])
 	}
-	return t.print(fmt.Sprintf("%s is on standby and runs no services.\n", n.Name))
+	return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s is on standby and runs no services.\n", n.Name))
 }
 
 // olderRelease explains the answer to what older members do not know.
@@ -124,7 +125,7 @@ func (t tool) waitUntilMoved(ctx context.Context, limit time.Duration, status fu
 			return err
 		}
 		if err := t.env.Clock.Sleep(ctx, movedEvery); err != nil {
-			return fail("haobox standby: interrupted while the services move: %v", err)
+			return cmdline.Fail("haobox standby: interrupted while the services move: %v", err)
 		}
 	}
 }
@@ -157,13 +158,13 @@ func (t tool) disarm() *cli.Command {
 				err = errors.New("--for needs a second at least")
 			}
 			if err != nil {
-				return applet.Exitf(exitUsage, "haobox disarm: %v", err)
+				return applet.Exitf(cmdline.ExitUsage, "haobox disarm: %v", err)
 			}
 			if err := t.setDisarmed(c.Context, "disarm", in); err != nil {
 				return err
 			}
 			until := t.env.Clock.Now().Add(length).Format("2006-01-02 15:04:05 MST")
-			return t.print(fmt.Sprintf("Disarmed until %s: no node is fenced, and no service is looked after. \"haobox arm\" ends it.\n", until))
+			return cmdline.Print(t.env.Stdout, fmt.Sprintf("Disarmed until %s: no node is fenced, and no service is looked after. \"haobox arm\" ends it.\n", until))
 		},
 	}
 }
@@ -175,12 +176,12 @@ func (t tool) arm() *cli.Command {
 		Usage: "end \"disarm\": fence and recover again",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return applet.Exitf(exitUsage, "haobox arm: '%s' is too much", c.Args().First())
+				return applet.Exitf(cmdline.ExitUsage, "haobox arm: '%s' is too much", c.Args().First())
 			}
 			if err := t.setDisarmed(c.Context, "arm", rgmctl.Disarm{By: t.who()}); err != nil {
 				return err
 			}
-			return t.print("Armed: failed nodes are fenced, and services looked after.\n")
+			return cmdline.Print(t.env.Stdout, "Armed: failed nodes are fenced, and services looked after.\n")
 		},
 	}
 }
@@ -192,14 +193,14 @@ func (t tool) setDisarmed(ctx context.Context, word string, in rgmctl.Disarm) er
 	rgmanager := func(in rgmctl.Disarm) error {
 		client, err := rgmanagerClient(t.env)
 		if err != nil {
-			return fail("haobox %s: %v", word, err)
+			return cmdline.Fail("haobox %s: %v", word, err)
 		}
 		var a rgmctl.Answer
 		if err := client.Do(ctx, "POST", "/v1/disarm", in, &a); err != nil {
-			return fail("haobox %s: tell rgmanager: %v", word, err)
+			return cmdline.Fail("haobox %s: tell rgmanager: %v", word, err)
 		}
 		if a.Code != rgmctl.CodeSuccess {
-			return fail("haobox %s: rgmanager: %s%s", word, a.Text, olderRelease(a))
+			return cmdline.Fail("haobox %s: rgmanager: %s%s", word, a.Text, olderRelease(a))
 		}
 		return nil
 	}
@@ -209,18 +210,18 @@ func (t tool) setDisarmed(ctx context.Context, word string, in rgmctl.Disarm) er
 			err = client.Do(ctx, "POST", "/v1/disarm", in, nil)
 		}
 		if err != nil {
-			return fail("haobox %s: tell fenced: %v", word, err)
+			return cmdline.Fail("haobox %s: tell fenced: %v", word, err)
 		}
 		return nil
 	}
 	if in.Seconds == 0 {
-		return joined([]error{fenced(), rgmanager(in)})
+		return cmdline.FailAll([]error{fenced(), rgmanager(in)})
 	}
 	if err := rgmanager(in); err != nil {
 		return err
 	}
 	if err := fenced(); err != nil {
-		return joined([]error{err, rgmanager(rgmctl.Disarm{})})
+		return cmdline.FailAll([]error{err, rgmanager(rgmctl.Disarm{})})
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/migrate"
@@ -32,19 +33,19 @@ func (t tool) migrate() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
-				return applet.Exitf(exitUsage, "haobox migrate: one file is needed, not %d", c.NArg())
+				return applet.Exitf(cmdline.ExitUsage, "haobox migrate: one file is needed, not %d", c.NArg())
 			}
 			file, to := c.Args().First(), c.String("o")
 			if c.IsSet("o") && to == "" {
-				return applet.Exitf(exitUsage, "haobox migrate: -o needs the name of a file")
+				return applet.Exitf(cmdline.ExitUsage, "haobox migrate: -o needs the name of a file")
 			}
 			text, err := clusterconf.Read(t.env.FS, file)
 			if err != nil {
-				return fail("haobox migrate: read the configuration: %v", err)
+				return cmdline.Fail("haobox migrate: read the configuration: %v", err)
 			}
 			doc, err := clusterconf.Parse(file, text)
 			if err != nil {
-				return fail("%v", err)
+				return cmdline.Fail("%v", err)
 			}
 			r := migrate.New(doc, migrate.Machine{
 				Rules:    confload.Rules(c.Context, t.env, doc, nil),
@@ -57,17 +58,17 @@ func (t tool) migrate() *cli.Command {
 			})
 			if to != "" {
 				if _, err := t.env.FS.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
-					return fail("haobox migrate: %s is there already: give the corrected file another name", to)
+					return cmdline.Fail("haobox migrate: %s is there already: give the corrected file another name", to)
 				}
 				// It has passwords, as the old one.
 				if err := t.env.FS.WriteFile(to, r.Doc.Bytes(), 0o640); err != nil {
-					return fail("haobox migrate: write the corrected file: %v", err)
+					return cmdline.Fail("haobox migrate: write the corrected file: %v", err)
 				}
 			}
 			if c.Bool("json") {
-				err = t.json(r.Rows)
+				err = cmdline.PrintJSON(t.env.Stdout, r.Rows)
 			} else {
-				err = t.print(migrate.Text(r.Rows))
+				err = cmdline.Print(t.env.Stdout, migrate.Text(r.Rows))
 			}
 			switch {
 			case err != nil:

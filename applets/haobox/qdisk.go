@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
@@ -31,11 +32,11 @@ func (t tool) qdisk() *cli.Command {
 			},
 			Before:       optionsFirst,
 			Action:       t.qdiskShow,
-			OnUsageError: usageError,
+			OnUsageError: cmdline.UsageError,
 		}},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return applet.Exitf(exitUsage, "haobox qdisk: there is no '%s', only show; see 'haobox qdisk --help'", c.Args().First())
+				return applet.Exitf(cmdline.ExitUsage, "haobox qdisk: there is no '%s', only show; see 'haobox qdisk --help'", c.Args().First())
 			}
 			return cli.ShowSubcommandHelp(c)
 		},
@@ -53,18 +54,18 @@ type diskDump struct {
 
 func (t tool) qdiskShow(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return applet.Exitf(exitUsage, "haobox qdisk show: one device at a time, not %d", c.NArg())
+		return applet.Exitf(cmdline.ExitUsage, "haobox qdisk show: one device at a time, not %d", c.NArg())
 	}
 	path := c.Args().First()
 	d, done, err := openQuorumDisk(t.env.FS.Path(path))
 	if err != nil {
-		return fail("haobox qdisk show: %v", err)
+		return cmdline.Fail("haobox qdisk show: %v", err)
 	}
 	defer done()
 	for {
 		h, err := quorumdisk.Probe(d)
 		if err != nil {
-			return fail("haobox qdisk show: read the header of %s: %v", path, err)
+			return cmdline.Fail("haobox qdisk show: read the header of %s: %v", path, err)
 		}
 		dump := diskDump{Device: path, Sector: d.SectorSize(), Header: h.Dump(), Nodes: []quorumdisk.StatusDump{}}
 		all := quorumdisk.ReadAll(d, nil)
@@ -78,19 +79,19 @@ func (t tool) qdiskShow(c *cli.Context) error {
 		case c.Bool("json") && c.Bool("watch"):
 			line, err := json.Marshal(dump)
 			if err != nil {
-				return fail("haobox qdisk show: %v", err)
+				return cmdline.Fail("haobox qdisk show: %v", err)
 			}
 			text = string(line) + "\n"
 		case c.Bool("json"):
 			page, err := json.MarshalIndent(dump, "", "  ")
 			if err != nil {
-				return fail("haobox qdisk show: %v", err)
+				return cmdline.Fail("haobox qdisk show: %v", err)
 			}
 			text = string(page) + "\n"
 		case c.Bool("watch"):
 			text = "\x1b[H\x1b[2J" + text // ECMA-48: home, clear
 		}
-		if err := t.print(text); err != nil {
+		if err := cmdline.Print(t.env.Stdout, text); err != nil {
 			return err
 		}
 		if !c.Bool("watch") {

@@ -6,7 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/screen"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/overview"
 )
 
@@ -38,29 +38,29 @@ func (t tool) status() *cli.Command {
 func (t tool) showStatus(c *cli.Context) error {
 	switch {
 	case c.Args().Present():
-		return applet.Exitf(exitUsage, "haobox status: '%s' is too much; clustat -s shows one service, haobox why explains it", c.Args().First())
+		return applet.Exitf(cmdline.ExitUsage, "haobox status: '%s' is too much; clustat -s shows one service, haobox why explains it", c.Args().First())
 	case c.IsSet("wait-for") && (c.Bool("watch") || c.Bool("json")):
-		return applet.Exitf(exitUsage, "haobox status: --wait-for prints nothing: leave out --watch and --json")
+		return applet.Exitf(cmdline.ExitUsage, "haobox status: --wait-for prints nothing: leave out --watch and --json")
 	case c.IsSet("wait-for"):
 		return t.waitFor(c)
 	case c.IsSet("timeout"):
-		return applet.Exitf(exitUsage, "haobox status: --timeout is for --wait-for")
+		return applet.Exitf(cmdline.ExitUsage, "haobox status: --timeout is for --wait-for")
 	case c.Bool("watch") && c.Bool("json"):
-		return applet.Exitf(exitUsage, "haobox status: --watch is for people, --json for programs: use one of them")
+		return applet.Exitf(cmdline.ExitUsage, "haobox status: --watch is for people, --json for programs: use one of them")
 	}
-	columns, _ := screen.Size(t.env.Stdout)
+	columns, _ := cmdline.ScreenSize(t.env.Stdout)
 	view := overview.View{Colour: columns > 0 && t.env.Getenv("NO_COLOR") == ""}
 	page := func() (*overview.Page, error) {
 		f, err := t.facts(c.Context)
 		if err != nil {
-			return nil, fail("haobox status: %v", err)
+			return nil, cmdline.Fail("haobox status: %v", err)
 		}
 		view.Now = t.env.Clock.Now()
 		return overview.Judge(f), nil
 	}
 	if c.Bool("watch") {
 		var fault error
-		err := screen.Again(c.Context, t.env, statusPause, func() func() string {
+		err := cmdline.Redraw(c.Context, t.env, statusPause, func() func() string {
 			p, err := page()
 			if fault = err; err != nil {
 				return nil
@@ -68,7 +68,7 @@ func (t tool) showStatus(c *cli.Context) error {
 			return func() string { return p.Text(view) }
 		})
 		if err != nil {
-			return fail("haobox status: %v", err)
+			return cmdline.Fail("haobox status: %v", err)
 		}
 		return fault
 	}
@@ -77,12 +77,12 @@ func (t tool) showStatus(c *cli.Context) error {
 		return err
 	}
 	if c.Bool("json") {
-		err = t.json(p)
+		err = cmdline.PrintJSON(t.env.Stdout, p)
 	} else {
-		err = t.print(p.Text(view))
+		err = cmdline.Print(t.env.Stdout, p.Text(view))
 	}
 	if err == nil && p.Level == overview.Bad {
-		err = applet.Exit(exitFailed)
+		err = applet.Exit(cmdline.ExitFailed)
 	}
 	return err
 }
@@ -94,7 +94,7 @@ func (t tool) waitFor(c *cli.Context) error {
 	for {
 		f, err := t.facts(c.Context)
 		if err != nil {
-			return fail("haobox status: %v", err)
+			return cmdline.Fail("haobox status: %v", err)
 		}
 		p := overview.Judge(f)
 		reached, known := p.Reached(want)
@@ -102,16 +102,16 @@ func (t tool) waitFor(c *cli.Context) error {
 		case reached:
 			return nil
 		case !known && p.Complete:
-			return applet.Exitf(exitUsage, "haobox status: '%s' is no state of this cluster, its nodes or its services; --help lists them", want)
+			return applet.Exitf(cmdline.ExitUsage, "haobox status: '%s' is no state of this cluster, its nodes or its services; --help lists them", want)
 		case !t.env.Clock.Now().Before(end):
 			why := ""
 			if len(p.Problems) > 0 {
 				why = ": " + p.Problems[0].Text
 			}
-			return fail("haobox status: the cluster is not %s after %v%s", want, limit, why)
+			return cmdline.Fail("haobox status: the cluster is not %s after %v%s", want, limit, why)
 		}
 		if err := t.env.Clock.Sleep(c.Context, statusPause); err != nil {
-			return fail("haobox status: interrupted before the cluster was %s", want)
+			return cmdline.Fail("haobox status: interrupted before the cluster was %s", want)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/applets/internal/nodestatus"
 	"github.com/haobox/haobox/internal/overview"
 )
 
@@ -21,7 +20,7 @@ func (t tool) facts(ctx context.Context) (f overview.Facts, err error) {
 	if f.Fenced == nil {
 		f.Fenced = fenced.Do(ctx, "GET", "/v1/history", nil, &f.History)
 	}
-	a, err := nodestatus.Ask(ctx, t.env, daemonLimit)
+	a, err := daemon.AskStatus(ctx, t.env, daemonLimit)
 	f.Status, f.RGManager, f.Engine = a.Status, a.RGManager, a.Engine
 	return f, err
 }

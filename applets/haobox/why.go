@@ -1,7 +1,6 @@
 package haobox
 
 import (
-	"encoding/json"
 	"net/url"
 	"strings"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/rgmctl"
 )
 
@@ -23,21 +23,21 @@ func (t tool) why() *cli.Command {
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print JSON"}},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 || c.Args().First() == "" {
-				return applet.Exitf(exitUsage, "haobox why: the name of one service is needed")
+				return applet.Exitf(cmdline.ExitUsage, "haobox why: the name of one service is needed")
 			}
 			client, err := rgmanagerClient(t.env)
 			if err != nil {
-				return fail("haobox why: %v", err)
+				return cmdline.Fail("haobox why: %v", err)
 			}
 			var out rgmctl.Why
 			path := "/v1/why?service=" + url.QueryEscape(c.Args().First())
 			if err := client.Do(c.Context, "GET", path, nil, &out); err != nil {
-				return fail("haobox why: ask rgmanager: %v", err)
+				return cmdline.Fail("haobox why: ask rgmanager: %v", err)
 			}
 			if c.Bool("json") {
-				return t.json(out)
+				return cmdline.PrintJSON(t.env.Stdout, out)
 			}
-			return t.print(out.Text(t.zone()))
+			return cmdline.Print(t.env.Stdout, out.Text(t.zone()))
 		},
 	}
 }
@@ -54,31 +54,23 @@ func (t tool) plan() *cli.Command {
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print JSON"}},
 		Action: func(c *cli.Context) error {
 			if c.NArg() == 0 {
-				return applet.Exitf(exitUsage, "haobox plan: an event is needed, like 'kill CNODE1'")
+				return applet.Exitf(cmdline.ExitUsage, "haobox plan: an event is needed, like 'kill CNODE1'")
 			}
 			client, err := rgmanagerClient(t.env)
 			if err != nil {
-				return fail("haobox plan: %v", err)
+				return cmdline.Fail("haobox plan: %v", err)
 			}
 			var out rgmctl.Plan
 			in := rgmctl.PlanRequest{Event: strings.Join(c.Args().Slice(), " ")}
 			if err := client.Do(c.Context, "POST", "/v1/plan", in, &out); err != nil {
-				return fail("haobox plan: ask rgmanager: %v", err)
+				return cmdline.Fail("haobox plan: ask rgmanager: %v", err)
 			}
 			if c.Bool("json") {
-				return t.json(out)
+				return cmdline.PrintJSON(t.env.Stdout, out)
 			}
-			return t.print(out.Text())
+			return cmdline.Print(t.env.Stdout, out.Text())
 		},
 	}
-}
-
-func (t tool) json(v any) error {
-	b, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		return err
-	}
-	return t.print(string(b) + "\n")
 }
 
 // zone is the local time zone: the one of TZ if it is set.

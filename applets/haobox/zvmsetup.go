@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/zvmsetup"
 )
@@ -29,7 +30,7 @@ func (t tool) zvmSetup() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usageError(c, errors.New("zvm-setup takes no arguments; --conf names the file"), true)
+				return cmdline.UsageError(c, errors.New("zvm-setup takes no arguments; --conf names the file"), true)
 			}
 			file := c.String("conf")
 			if file == "" {
@@ -37,18 +38,18 @@ func (t tool) zvmSetup() *cli.Command {
 			}
 			text, err := clusterconf.Read(t.env.FS, file)
 			if err != nil {
-				return fail("haobox zvm-setup: read the configuration: %v", err)
+				return cmdline.Fail("haobox zvm-setup: read the configuration: %v", err)
 			}
 			doc, err := clusterconf.Parse(file, text)
 			if err != nil {
-				return fail("%v", err)
+				return cmdline.Fail("%v", err)
 			}
 			files, err := zvmsetup.Files(clusterconf.Decode(doc), c.String("for"))
 			switch {
 			case errors.Is(err, zvmsetup.ErrManager):
-				return applet.Exitf(exitUsage, "haobox zvm-setup: --for %w", err)
+				return applet.Exitf(cmdline.ExitUsage, "haobox zvm-setup: --for %w", err)
 			case err != nil:
-				return fail("haobox zvm-setup: %s: %v", file, err)
+				return cmdline.Fail("haobox zvm-setup: %s: %v", file, err)
 			case c.IsSet("o"):
 				return t.writeSetup(c.String("o"), files)
 			}
@@ -56,7 +57,7 @@ func (t tool) zvmSetup() *cli.Command {
 			for _, f := range files {
 				fmt.Fprintf(&b, "==> %s <==\n%s\n", f.Name, f.Text)
 			}
-			return t.print(b.String())
+			return cmdline.Print(t.env.Stdout, b.String())
 		},
 	}
 }
@@ -64,17 +65,17 @@ func (t tool) zvmSetup() *cli.Command {
 // writeSetup makes a folder for root alone: somebody writes passwords into the files.
 func (t tool) writeSetup(dir string, files []zvmsetup.File) error {
 	if dir == "" {
-		return applet.Exitf(exitUsage, "haobox zvm-setup: -o needs the name of a folder")
+		return applet.Exitf(cmdline.ExitUsage, "haobox zvm-setup: -o needs the name of a folder")
 	}
 	if _, err := t.env.FS.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return fail("haobox zvm-setup: %s is there already: name a new folder", dir)
+		return cmdline.Fail("haobox zvm-setup: %s is there already: name a new folder", dir)
 	}
 	if err := t.env.FS.MkdirAll(dir, 0o700); err != nil {
-		return fail("haobox zvm-setup: make the folder: %v", err)
+		return cmdline.Fail("haobox zvm-setup: make the folder: %v", err)
 	}
 	for _, f := range files {
 		if err := t.env.FS.WriteFile(path.Join(dir, f.Name), []byte(f.Text), 0o600); err != nil {
-			return fail("haobox zvm-setup: write %s: %v", f.Name, err)
+			return cmdline.Fail("haobox zvm-setup: write %s: %v", f.Name, err)
 		}
 	}
 	return nil

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/qdiskdev"
+	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/version"
 	"github.com/haobox/haobox/platform"
@@ -100,12 +100,12 @@ func (c command) show() error {
 			denied = err
 		}
 		level := platform.LevelErr
-		if qdiskdev.NotQuorumDisk(err) {
+		if wiring.NotQuorumDisk(err) {
 			level = platform.LevelDebug
 		}
 		c.logf(level, "qdisk_validate: %s: %v", path, err)
 	}
-	found, err := qdiskdev.All(roots, trouble)
+	found, err := wiring.QuorumDisks(roots, trouble)
 	if err != nil {
 		return failed("%v", err)
 	}
@@ -135,7 +135,7 @@ func (c command) show() error {
 }
 
 // stanza is the listing of one disk.
-func stanza(f qdiskdev.Found) string {
+func stanza(f wiring.FoundDisk) string {
 	var b strings.Builder
 	for _, p := range f.Paths {
 		fmt.Fprintf(&b, "%s:\n", p)
@@ -155,14 +155,14 @@ func ctime(seconds uint64) string {
 }
 
 // blocks prints the status blocks of nodes that are not in state None.
-func (c command) blocks(f qdiskdev.Found) {
+func (c command) blocks(f wiring.FoundDisk) {
 	d, err := blockdev.Open(f.Path(), blockdev.Options{})
 	if err != nil {
 		c.logf(platform.LevelErr, "%s: %v", name, err)
 		return
 	}
 	defer d.Close()
-	all := quorumdisk.ReadAll(blockdev.Limit(d, qdiskdev.ProbeLimit), nil)
+	all := quorumdisk.ReadAll(blockdev.Limit(d, wiring.ProbeLimit), nil)
 	for id := 1; id <= quorumdisk.MaxNodes; id++ {
 		switch b := all.Node(id); {
 		case b.Err != nil:

@@ -20,7 +20,6 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
-	"github.com/haobox/haobox/platform/blockdev/looptest"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -71,7 +70,7 @@ func initialized() string {
 func TestCreate_ManualOutput(t *testing.T) {
 	t.Parallel()
 	for _, sector := range []int{512, 4096} {
-		dev, file := looptest.New(t, 73728, sector)
+		dev, file := platformtest.Loop(t, 73728, sector)
 		label := fmt.Sprint("QDISK", sector, os.Getpid())
 		prompt := fmt.Sprintf(banner+"Writing new quorum disk label '%s' to %s.\nWARNING: About to destroy all data on %s; proceed [N/y] ? ", label, dev, dev)
 		for _, no := range []string{"", "n\n", "Y\n"} {
@@ -139,9 +138,9 @@ func TestCreate_ManualOutput(t *testing.T) {
 
 func TestCreate_Refused(t *testing.T) {
 	t.Parallel()
-	small, _ := looptest.New(t, 73216, 512)
-	used, _ := looptest.New(t, 1<<20, 512)
-	good, _ := looptest.New(t, 1<<20, 512)
+	small, _ := platformtest.Loop(t, 73216, 512)
+	used, _ := platformtest.Loop(t, 1<<20, 512)
+	good, _ := platformtest.Loop(t, 1<<20, 512)
 	held, err := os.OpenFile(used, os.O_RDONLY|os.O_EXCL, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -151,7 +150,7 @@ func TestCreate_Refused(t *testing.T) {
 	if err := os.WriteFile(plain, make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	live, _ := looptest.New(t, 1<<20, 512)
+	live, _ := platformtest.Loop(t, 1<<20, 512)
 	if code, _, errs := call(t, "", "-y", "-c", live, "-l", "live"); code != 0 {
 		t.Fatalf("%d %q", code, errs)
 	}
@@ -207,7 +206,7 @@ func TestCreate_Refused(t *testing.T) {
 // TestList_OtherSectors: a disk that was made for other sectors is not listed.
 func TestList_OtherSectors(t *testing.T) {
 	t.Parallel()
-	dev, _ := looptest.New(t, 1<<20, 4096)
+	dev, _ := platformtest.Loop(t, 1<<20, 4096)
 	d, err := blockdev.Open(dev, blockdev.Options{Write: true})
 	if err != nil {
 		t.Fatal(err)
@@ -234,7 +233,7 @@ func TestList_OtherSectors(t *testing.T) {
 // taken for unused.
 func TestCreate_UnknownUse(t *testing.T) {
 	t.Parallel()
-	dev, file := looptest.New(t, 73728, 512)
+	dev, file := platformtest.Loop(t, 73728, 512)
 	root := t.TempDir()
 	if err := os.Symlink(dev, filepath.Join(root, "disk")); err != nil {
 		t.Fatal(err)
@@ -273,7 +272,7 @@ func TestMain(m *testing.M) {
 // quorum disk.
 func TestShow_NotRoot(t *testing.T) {
 	t.Parallel()
-	looptest.New(t, 73728, 512)
+	platformtest.Loop(t, 73728, 512)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

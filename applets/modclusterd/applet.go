@@ -18,15 +18,14 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/applets/internal/lookup"
-	"github.com/haobox/haobox/applets/internal/nodestatus"
-	"github.com/haobox/haobox/applets/internal/oldcli"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -58,15 +57,15 @@ const (
 
 func run(ctx context.Context, env platform.Env, args []string) error {
 	cfg := daemon.Config{Name: "modclusterd", Args: args, NoConfig: true, OneProcessor: true}
-	settings, words, err := argv.Parse(oldcli.Options("c:dfhv:V"), args[1:])
+	settings, words, err := argv.Parse(cmdline.Options("c:dfhv:V"), args[1:])
 	if err != nil {
-		return oldcli.Fault(args[0], err)
+		return cmdline.GetoptFault(args[0], err)
 	}
 	if len(words) > 0 {
 		return applet.Exitf(1, "%s: unknown option %s", args[0], words[0])
 	}
 	for _, s := range settings {
-		if done, err := oldcli.Said(env.Stdout, args[0], help, s); done {
+		if done, err := cmdline.Said(env.Stdout, args[0], help, s); done {
 			return err
 		}
 		cfg.Foreground = cfg.Foreground || s.Name == "f"
@@ -143,7 +142,7 @@ func (m *monitor) accept(ctx context.Context, l net.Listener, serve func(context
 
 // view is what this node sees.
 func (m *monitor) view(ctx context.Context) *modcluster.Cluster {
-	own, err := nodestatus.View(ctx, m.env, askLimit)
+	own, err := daemon.StatusView(ctx, m.env, askLimit)
 	if err != nil {
 		m.d.Debugf("cannot ask for the state of the cluster: %v", err)
 		return &modcluster.Cluster{}
@@ -248,7 +247,7 @@ func (m *monitor) tell(ctx context.Context) {
 		}
 		view := m.view(ctx)
 		local := ""
-		if conf := nodestatus.Conf(m.env); conf != nil {
+		if conf := daemon.StatusConf(m.env); conf != nil {
 			local, _ = daemon.LocalName(m.env, conf)
 		}
 		text := view.Message()
@@ -276,7 +275,7 @@ func (m *monitor) send(ctx context.Context, node string, conn net.Conn, text []b
 	ctx, cancel := context.WithTimeout(ctx, sendLimit)
 	defer cancel()
 	if conn == nil {
-		addrs, _ := lookup.Addresses(ctx, m.env.Runner, node)
+		addrs, _ := host.Addresses(ctx, m.env.Runner, node)
 		for i := range addrs {
 			addrs[i] = addrs[i].Unmap()
 		}

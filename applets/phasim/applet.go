@@ -20,7 +20,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/ksysmachine"
+	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/internal/ksys/phasim"
 	"github.com/haobox/haobox/platform"
@@ -43,8 +43,8 @@ const (
 
 // Run runs the command. program returns the program for KSYS nodes of that
 // name, nil if there is none: exec runs it on a simulated node.
-func Run(ctx context.Context, env platform.Env, program func(name string) ksysmachine.Program, args []string) error {
-	t := &tool{env: env, machine: ksysmachine.Machine(), program: program}
+func Run(ctx context.Context, env platform.Env, program func(name string) wiring.KSYSProgram, args []string) error {
+	t := &tool{env: env, machine: wiring.KSYSMachine(), program: program}
 	if slices.Contains(phasim.Names(), args[0]) {
 		return applet.Exit(phasim.Command(ctx, env, t.machine.OpenStore, args))
 	}
@@ -89,7 +89,7 @@ func Run(ctx context.Context, env platform.Env, program func(name string) ksysma
 type tool struct {
 	env     platform.Env
 	machine ksys.Machine
-	program func(name string) ksysmachine.Program
+	program func(name string) wiring.KSYSProgram
 }
 
 // open opens the simulation that the command line or the environment names.

@@ -20,7 +20,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/applets/internal/qdiskdev"
+	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/quorumdisk"
@@ -243,8 +243,8 @@ func (b *boot) disk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error
 	path := env.FS.Path(setup.Device)
 	if setup.Label != "" {
 		var unread []string
-		found, err := qdiskdev.Labelled(blockdev.SystemRoots(env.FS.Path), setup.Label, func(path string, err error) {
-			if !qdiskdev.NotQuorumDisk(err) {
+		found, err := wiring.LabelledDisk(blockdev.SystemRoots(env.FS.Path), setup.Label, func(path string, err error) {
+			if !wiring.NotQuorumDisk(err) {
 				unread = append(unread, fmt.Sprintf("%s: %v", path, err))
 			}
 		})
@@ -269,9 +269,9 @@ func (b *boot) disk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error
 	if err != nil {
 		return nil, err
 	}
-	h, err := quorumdisk.Probe(blockdev.Limit(d, qdiskdev.ProbeLimit))
+	h, err := quorumdisk.Probe(blockdev.Limit(d, wiring.ProbeLimit))
 	switch {
-	case qdiskdev.NotQuorumDisk(err):
+	case wiring.NotQuorumDisk(err):
 		err = words("Specified partition %s does not have a qdisk label", setup.Device)
 	case err != nil:
 	case h.Check(d.SectorSize()) != nil:

@@ -17,7 +17,6 @@ import (
 
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/platform/blockdev"
-	"github.com/haobox/haobox/platform/blockdev/looptest"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -35,7 +34,7 @@ func (c *counted) WriteAt(b []byte, at int64) error { c.writes++; return c.Devic
 // beat a heartbeat of the others.
 func sixteen(t testing.TB, sector int) (d *counted, cycle, beat func()) {
 	t.Helper()
-	path, _ := looptest.New(t, 1<<20, sector)
+	path, _ := platformtest.Loop(t, 1<<20, sector)
 	dev, err := blockdev.Open(path, blockdev.Options{Write: true})
 	if err != nil {
 		t.Fatal(err)
@@ -139,7 +138,7 @@ func BenchmarkCycle(b *testing.B) {
 func TestDisk_Refused(t *testing.T) {
 	t.Parallel()
 	make := func(sector int, h *quorumdisk.Header) string {
-		path, _ := looptest.New(t, 1<<20, sector)
+		path, _ := platformtest.Loop(t, 1<<20, sector)
 		if h == nil {
 			return path
 		}

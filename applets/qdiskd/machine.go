@@ -10,15 +10,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/outside"
+	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/power"
 	"github.com/haobox/haobox/platform/probe"
-	"github.com/haobox/haobox/platform/rt"
-	wd "github.com/haobox/haobox/platform/watchdog"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 // errNoReboot: --no-reboot, or nodes that share this machine.
@@ -43,7 +42,7 @@ const gcPercent = 25
 
 // machine is the machine itself.
 func (b *boot) machine(local bool, e cluster.Engine) machine {
-	env := outside.Env(b.d)
+	env := daemon.Unconfined(b.d)
 	m := machine{reboot: power.Reboot, leave: leaveCorosync, run: func(ctx context.Context, program string) error { return heuristic(ctx, env, program) }}
 	switch {
 	case local:
@@ -60,24 +59,24 @@ func (b *boot) machine(local bool, e cluster.Engine) machine {
 			locked = true
 			// The heap stays small at some more processor time: it is locked.
 			debug.SetGCPercent(gcPercent)
-			if err := errors.Join(rt.Trim(), rt.LockMemory()); err != nil {
+			if err := errors.Join(proc.TrimMemory(), proc.LockMemory()); err != nil {
 				b.d.Warnf("%v", err)
 			}
 		}
-		policy := rt.RoundRobin
+		policy := proc.SchedRR
 		switch scheduler {
 		case "fifo":
-			policy = rt.FIFO
+			policy = proc.SchedFIFO
 		case "other":
-			policy = rt.Other
+			policy = proc.SchedOther
 		}
-		if policy == rt.Other {
-			return rt.Schedule(policy, priority)
+		if policy == proc.SchedOther {
+			return proc.Schedule(policy, priority)
 		}
-		if err := rt.Schedule(policy, highest); err != nil || b.corosync <= 0 {
+		if err := proc.Schedule(policy, highest); err != nil || b.corosync <= 0 {
 			return err
 		}
-		return rt.Demote(b.corosync, highest-1)
+		return proc.Demote(b.corosync, highest-1)
 	}
 	return m
 }
@@ -120,7 +119,7 @@ func leaveCorosync(ctx context.Context) error {
 
 // openWatchdog starts a watchdog.
 func openWatchdog(path string, limit time.Duration) (watchdog, error) {
-	d, err := wd.Open(path, limit)
+	d, err := power.OpenWatchdog(path, limit)
 	if err != nil {
 		return nil, err
 	}

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/internal/cmdtest"
-	"github.com/haobox/haobox/platform/blockdev/looptest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // Goals for the daemon's memory, in KiB. maxLocked counts the pages of the program
@@ -41,7 +41,7 @@ func TestManual(t *testing.T) {
 		t.Fatalf("the page has %d commands", len(commands))
 	}
 	// All tests on this machine share its loop devices and labels.
-	dev, _ := looptest.New(t, 1<<20, 4096)
+	dev, _ := platformtest.Loop(t, 1<<20, 4096)
 	dir := t.TempDir()
 	mine := strings.NewReplacer("/dev/loop0", dev, "QDISK", fmt.Sprint("QD", os.Getpid()), "/var/tmp/qdisk.img", filepath.Join(dir, "image"))
 	// A longer name of the device leaves fewer spaces before the next column.

@@ -18,8 +18,8 @@ import (
 	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/platform/blockdev"
-	"github.com/haobox/haobox/platform/blockdev/looptest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // BenchmarkCycle_Memory is the running daemon on a real corosync, with 16 nodes
@@ -28,7 +28,7 @@ import (
 func BenchmarkCycle_Memory(b *testing.B) {
 	corotest.Need(b)
 	binary := cmdtest.Build(b, "../..", ".")
-	path, _ := looptest.New(b, 1<<20, 512)
+	path, _ := platformtest.Loop(b, 1<<20, 512)
 	disk, err := blockdev.Open(path, blockdev.Options{Write: true})
 	if err != nil {
 		b.Fatal(err)

@@ -20,7 +20,6 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
-	"github.com/haobox/haobox/platform/blockdev/looptest"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 	"github.com/haobox/haobox/platform/host"
@@ -118,7 +117,7 @@ func newWorld(t *testing.T, nodes, votes, sector int, wins bool) *world {
 	t.Helper()
 	corotest.Need(t)
 	w := &world{t: t, votes: votes, wins: wins}
-	w.dev, _ = looptest.New(t, 1<<20, sector)
+	w.dev, _ = platformtest.Loop(t, 1<<20, sector)
 	d, err := blockdev.Open(w.dev, blockdev.Options{Write: true})
 	if err != nil {
 		t.Fatal(err)

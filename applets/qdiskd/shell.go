@@ -36,7 +36,7 @@ type machine struct {
 	run func(ctx context.Context, program string) error
 }
 
-// watchdog is platform/watchdog.
+// watchdog is a power.Watchdog.
 type watchdog interface {
 	Feed() error
 	Stop() error

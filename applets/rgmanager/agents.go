@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/agentmachine"
+	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/agents"
 	"github.com/haobox/haobox/internal/ragent"
 	"github.com/haobox/haobox/internal/restree"
@@ -27,7 +27,7 @@ type native struct {
 }
 
 func newNative() *native {
-	m, done := agentmachine.Open(true)
+	m, done := wiring.AgentMachine(true)
 	n := &native{byType: map[string]*agents.Agent{}, close: done}
 	for _, k := range agents.Kinds {
 		n.byType[k.Type] = k.New(m)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/oldcli"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/ricci/agent"
@@ -58,16 +58,16 @@ type options struct {
 
 func run(ctx context.Context, env platform.Env, args []string) error {
 	o := options{port: ricci.Port, user: agent.User}
-	list := append(oldcli.Options("cdfFhp:u:sxV"), argv.Option{Name: "worker"}, argv.Option{Name: "list-clients"}, argv.Option{Name: "revoke", Arity: argv.Required})
+	list := append(cmdline.Options("cdfFhp:u:sxV"), argv.Option{Name: "worker"}, argv.Option{Name: "list-clients"}, argv.Option{Name: "revoke", Arity: argv.Required})
 	settings, words, err := argv.Parse(list, args[1:])
 	if err != nil {
-		return oldcli.Fault(args[0], err)
+		return cmdline.GetoptFault(args[0], err)
 	}
 	if len(words) > 0 {
 		return applet.Exitf(1, "%s: unknown option %s", args[0], words[0])
 	}
 	for _, s := range settings {
-		if done, err := oldcli.Said(env.Stdout, args[0], help, s); done {
+		if done, err := cmdline.Said(env.Stdout, args[0], help, s); done {
 			return err
 		}
 		switch s.Name {

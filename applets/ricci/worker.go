@@ -14,9 +14,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/applets/internal/conflock"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/applets/internal/nodestatus"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/ricci"
@@ -124,7 +122,7 @@ func (m machine) hello() ricci.Hello {
 			}
 		}
 	}
-	if c := nodestatus.Conf(m.env); c != nil {
+	if c := daemon.StatusConf(m.env); c != nil {
 		h.Cluster, h.Alias = c.Name, c.Doc.Root.Get("alias")
 		if h.Alias == "" {
 			h.Alias = c.Name
@@ -142,7 +140,7 @@ func (m machine) status(ctx context.Context) (*xmldoc.Element, error) {
 }
 
 func (m machine) view(ctx context.Context) (*xmldoc.Element, error) {
-	c, err := nodestatus.View(ctx, m.env, statusLimit)
+	c, err := daemon.StatusView(ctx, m.env, statusLimit)
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +162,7 @@ func (m machine) modclusterd(ctx context.Context) (*xmldoc.Element, error) {
 }
 
 func (m machine) hold(ctx context.Context) (func(), error) {
-	return conflock.Take(ctx, m.env, clusterconf.Path)
+	return confload.Lock(ctx, m.env, clusterconf.Path)
 }
 
 // check says what would keep a node with this cluster.conf out of the cluster.

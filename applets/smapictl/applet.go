@@ -12,7 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/subcommand"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/smapi"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/iucv"
@@ -55,7 +55,7 @@ type tool struct {
 func run(ctx context.Context, env platform.Env, args []string) error {
 	t := &tool{env: env}
 	app := t.app()
-	args, err := subcommand.Arrange(app.Flags, app.Commands, args)
+	args, err := cmdline.Arrange(app.Flags, app.Commands, args)
 	if err != nil {
 		return applet.Exitf(exitUsage, "smapictl: %v; see 'smapictl --help'", err)
 	}

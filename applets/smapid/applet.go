@@ -14,8 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/subcommand"
-	"github.com/haobox/haobox/internal/smapi/zvmsim/simconf"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/smapi/zvmsim/simd"
 	"github.com/haobox/haobox/internal/version"
 	"github.com/haobox/haobox/platform"
@@ -43,13 +42,13 @@ const controlVariable = "SMAPID_CONTROL"
 func run(ctx context.Context, env platform.Env, args []string) error {
 	control := ctlCommand(ctx, env)
 	if len(args) > 1 && args[1] == control.Name {
-		rest, err := subcommand.Arrange(control.Flags, control.Subcommands, args[1:])
+		rest, err := cmdline.Arrange(control.Flags, control.Subcommands, args[1:])
 		if err != nil {
 			return applet.Exitf(exitUsage, "smapid ctl: %v; see 'smapid ctl --help'", err)
 		}
 		args = append(args[:1:1], rest...)
 	}
-	var f simconf.Flags
+	var f simd.Flags
 	var quiet bool
 	app := &cli.App{
 		Name:  "smapid",
@@ -84,7 +83,7 @@ func usageError(_ *cli.Context, err error, _ bool) error {
 }
 
 // daemonFlags are the options of the service.
-func daemonFlags(f *simconf.Flags) []cli.Flag {
+func daemonFlags(f *simd.Flags) []cli.Flag {
 	text := func(to *string, name, usage string) cli.Flag {
 		return &cli.StringFlag{Name: name, Usage: usage, Destination: to}
 	}
@@ -124,7 +123,7 @@ func daemonFlags(f *simconf.Flags) []cli.Flag {
 }
 
 // takeDurations copies the durations that were given.
-func takeDurations(c *cli.Context, f *simconf.Flags) {
+func takeDurations(c *cli.Context, f *simd.Flags) {
 	take := func(name string) *time.Duration {
 		if !c.IsSet(name) {
 			return nil
@@ -138,7 +137,7 @@ func takeDurations(c *cli.Context, f *simconf.Flags) {
 }
 
 // serve runs the service.
-func serve(ctx context.Context, env platform.Env, f simconf.Flags, quiet bool) error {
+func serve(ctx context.Context, env platform.Env, f simd.Flags, quiet bool) error {
 	if f.Control == "" {
 		f.Control = env.Getenv(controlVariable)
 	}

@@ -23,7 +23,7 @@ const (
 )
 
 // Machine is what the programs for KSYS nodes need of the operating system
-// beside platform.Env. applets/internal/ksysmachine has the real one.
+// beside platform.Env. applets/internal/wiring has the real one.
 type Machine struct {
 	OpenStore   func(path string) (Store, error)
 	ReadTrusted func(path string) ([]byte, error)

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/platform/blockdev"
-	"github.com/haobox/haobox/platform/blockdev/looptest"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 const size = 256 << 10
@@ -22,7 +22,7 @@ const size = 256 << 10
 func TestDevice_SectorSizes(t *testing.T) {
 	t.Parallel()
 	for _, sector := range []int{512, 4096} {
-		path, file := looptest.New(t, size, sector)
+		path, file := platformtest.Loop(t, size, sector)
 		d, err := blockdev.Open(path, blockdev.Options{Write: true})
 		if err != nil {
 			t.Fatal(err)
@@ -60,7 +60,7 @@ func TestDevice_SectorSizes(t *testing.T) {
 
 func TestDevice_ReadOnly(t *testing.T) {
 	t.Parallel()
-	path, _ := looptest.New(t, size, 512)
+	path, _ := platformtest.Loop(t, size, 512)
 	d, err := blockdev.Open(path, blockdev.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestDevice_ReadOnly(t *testing.T) {
 // TestDevice_Vanishes: the device loses its end.
 func TestDevice_Vanishes(t *testing.T) {
 	t.Parallel()
-	path, file := looptest.New(t, size, 512)
+	path, file := platformtest.Loop(t, size, 512)
 	d, err := blockdev.Open(path, blockdev.Options{Write: true})
 	if err != nil {
 		t.Fatal(err)
@@ -98,7 +98,7 @@ func TestDevice_Vanishes(t *testing.T) {
 
 func TestScan_FindsLoopDevice(t *testing.T) {
 	t.Parallel()
-	path, _ := looptest.New(t, size, 512)
+	path, _ := platformtest.Loop(t, size, 512)
 	all, err := blockdev.Scan(blockdev.SystemRoots(func(p string) string { return p }))
 	if err != nil {
 		t.Fatal(err)
@@ -134,7 +134,7 @@ func TestUses(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			for _, sector := range []int{512, 4096} {
-				path, _ := looptest.New(t, size, sector)
+				path, _ := platformtest.Loop(t, size, sector)
 				if tc.make != nil {
 					f, err := os.OpenFile(path, os.O_RDWR|os.O_SYNC, 0)
 					if err != nil {
@@ -161,7 +161,7 @@ func TestUses(t *testing.T) {
 
 func TestUses_Swap(t *testing.T) {
 	t.Parallel()
-	path, _ := looptest.New(t, size, 512)
+	path, _ := platformtest.Loop(t, size, 512)
 	roots := blockdev.SystemRoots(func(p string) string { return p })
 	proc := t.TempDir()
 	if err := os.MkdirAll(proc+"/self", 0o755); err != nil {

@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package power takes this machine down.
+// Package power reboots this machine, at once or through a watchdog.
 package power
 
 import (

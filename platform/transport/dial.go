@@ -7,7 +7,6 @@ import (
 
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/iucv"
-	"github.com/haobox/haobox/platform/vsock"
 )
 
 // Dialer connects to one endpoint. Safe for concurrent use.
@@ -65,7 +64,7 @@ func (d *Dialer) connect(ctx context.Context) (net.Conn, error) {
 	case IUCV:
 		return (&iucv.Dialer{Guest: e.Host, Program: e.Program, Clock: d.Clock}).Dial(ctx)
 	case VSock:
-		return vsock.Dial(ctx, e.CID, e.Port)
+		return DialVSock(ctx, e.CID, e.Port)
 	case Unix:
 		dialer := net.Dialer{}
 		if e.Name != "" {

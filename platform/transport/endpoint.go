@@ -21,8 +21,6 @@ import (
 	"net"
 	"strconv"
 	"strings"
-
-	"github.com/haobox/haobox/platform/vsock"
 )
 
 // The schemes of an endpoint.
@@ -128,7 +126,7 @@ func ParseListen(text string, def Defaults) (Endpoint, error) {
 			err = errors.New("a listener is iucv:PROGRAM; the guest is always this one")
 		}
 	case VSock:
-		e.CID = vsock.Any
+		e.CID = VSockAny
 		e.Port, err = parsePort(rest, rest != "", def.Port, 32)
 	case Unix:
 		if e.Host = rest; e.Host == "" {
@@ -208,9 +206,9 @@ func parsePort(s string, given bool, def uint32, bits int) (uint32, error) {
 func parseCID(s string) (uint32, error) {
 	switch s {
 	case "local":
-		return vsock.Local, nil
+		return VSockLocal, nil
 	case "host":
-		return vsock.Host, nil
+		return VSockHost, nil
 	}
 	n, err := strconv.ParseUint(s, 10, 32)
 	if err != nil {
@@ -233,7 +231,7 @@ func (e Endpoint) String() string {
 		}
 		return scheme + ":" + e.Host + ":" + e.Program
 	case VSock:
-		if e.CID == vsock.Any {
+		if e.CID == VSockAny {
 			return scheme + ":" + port
 		}
 		return scheme + ":" + strconv.FormatUint(uint64(e.CID), 10) + ":" + port

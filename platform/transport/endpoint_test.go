@@ -10,7 +10,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/haobox/haobox/platform/iucv"
-	"github.com/haobox/haobox/platform/vsock"
 )
 
 var testDefaults = Defaults{Port: 44444, Program: "DMSRSRQU"}
@@ -96,8 +95,8 @@ func TestParseListen(t *testing.T) {
 		{"tls6:[::]:1", Endpoint{Scheme: TLS, Family: 6, Host: "::", Port: 1}, "tls6:[::]:1"},
 		{"iucv:", Endpoint{Scheme: IUCV, Program: "DMSRSRQU"}, "iucv:DMSRSRQU"},
 		{"iucv:abc", Endpoint{Scheme: IUCV, Program: "ABC"}, "iucv:ABC"},
-		{"vsock:0", Endpoint{Scheme: VSock, CID: vsock.Any}, "vsock:0"},
-		{"vsock:", Endpoint{Scheme: VSock, CID: vsock.Any, Port: 44444}, "vsock:44444"},
+		{"vsock:0", Endpoint{Scheme: VSock, CID: VSockAny}, "vsock:0"},
+		{"vsock:", Endpoint{Scheme: VSock, CID: VSockAny, Port: 44444}, "vsock:44444"},
 		{"unix:/run/x", Endpoint{Scheme: Unix, Host: "/run/x"}, "unix:/run/x"},
 	}
 	for _, tc := range tests {
@@ -142,7 +141,7 @@ func TestMark(t *testing.T) {
 			t.Errorf("%v is not marked, or lost", err)
 		}
 	}
-	for _, err := range []error{ErrNoHandshake, io.EOF, iucv.ErrBusy, iucv.ErrRefused, iucv.ErrNotLoggedOn, vsock.ErrNoListener} {
+	for _, err := range []error{ErrNoHandshake, io.EOF, iucv.ErrBusy, iucv.ErrRefused, iucv.ErrNotLoggedOn, ErrVSockNoListener} {
 		if errors.As(mark(err), &p) {
 			t.Errorf("%v may pass and is marked", err)
 		}

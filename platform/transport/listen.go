@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/platform/iucv"
-	"github.com/haobox/haobox/platform/vsock"
 )
 
 // Listener accepts connections at an endpoint.
@@ -50,8 +49,8 @@ func Listen(ctx context.Context, e Endpoint, config *tls.Config) (*Listener, err
 	case IUCV:
 		out.Listener, err = listenIUCV(e.Program)
 	case VSock:
-		if out.Listener, err = vsock.Listen(e.Port); err == nil {
-			out.Endpoint.Port, _ = vsock.PortOf(out.Listener)
+		if out.Listener, err = ListenVSock(e.Port); err == nil {
+			out.Endpoint.Port, _ = VSockPort(out.Listener)
 		}
 	case Unix:
 		out.Listener, err = listenUnix(ctx, e.Host)

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/haobox/haobox/platform/iucv"
-	"github.com/haobox/haobox/platform/vsock"
 )
 
 // permanent marks an error of Dial that the next attempt would meet again:
@@ -22,7 +21,7 @@ func (p permanent) Unwrap() error { return p.error }
 // built at start.
 func lasting() []error {
 	return []error{
-		iucv.ErrNoSupport, iucv.ErrNotZVM, iucv.ErrNoAuthority, vsock.ErrNoSupport, vsock.ErrNoTransport,
+		iucv.ErrNoSupport, iucv.ErrNotZVM, iucv.ErrNoAuthority, ErrNoVSock, ErrVSockNoTransport,
 		ErrPlainServer, ErrUntrusted, ErrWrongHost, ErrExpired, ErrWeakSignature, ErrTLSVersion, ErrCipherSuite, ErrCAFile, ErrEndpoint,
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/platform/testskip"
-	"github.com/haobox/haobox/platform/vsock"
 )
 
 func TestKernel_VSock(t *testing.T) {
@@ -17,7 +16,7 @@ func TestKernel_VSock(t *testing.T) {
 		t.Fatal(err)
 	}
 	l, err := Listen(t.Context(), e, nil)
-	if errors.Is(err, vsock.ErrNoSupport) {
+	if errors.Is(err, ErrNoVSock) {
 		testskip.Kernel(t, "vsock", err.Error())
 	}
 	if err != nil {
@@ -28,9 +27,9 @@ func TestKernel_VSock(t *testing.T) {
 		t.Fatalf("endpoint %s has no port", l.Endpoint)
 	}
 	to := l.Endpoint
-	to.CID = vsock.Local
+	to.CID = VSockLocal
 	conn, err := (&Dialer{Endpoint: to}).Dial(t.Context())
-	if errors.Is(err, vsock.ErrNoTransport) || errors.Is(err, vsock.ErrNoAnswer) {
+	if errors.Is(err, ErrVSockNoTransport) || errors.Is(err, ErrVSockNoAnswer) {
 		testskip.Kernel(t, "vsock_loopback", err.Error())
 	}
 	if err != nil {

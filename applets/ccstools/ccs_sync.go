@@ -1,0 +1,109 @@
+//go:build linux
+
+// This file is ccs_sync(8): it sends a cluster.conf to the other nodes.
+
+package ccstools
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/applets/internal/riccihost"
+	"github.com/haobox/haobox/internal/argv"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/platform"
+)
+
+// Sync is the command.
+var Sync = applet.Applet{
+	Name: "ccs_sync", Section: 8, Class: applet.Tool,
+	Summary: "send the cluster.conf of this node to the others",
+	Run:     runSync,
+}
+
+const syncHelp = `Usage:
+
+ccs_sync [options] [host ...]
+
+Send a cluster.conf to hosts, through their ricci. Without hosts, to all nodes
+that it names. The running cluster uses it after "cman_tool version -r -S".
+
+  -f FILE   the file (/etc/cluster/cluster.conf)
+  -i        add one to its config_version before
+  -w        send nothing if the file has warnings
+  -c DIR    the folder of cacert.pem and privkey.pem (/var/lib/ricci/certs)
+  -p PORT   ricci's port (11111)
+  -v        say which nodes have it
+  -h        this text
+  -V        version
+`
+
+func runSync(ctx context.Context, env platform.Env, args []string) error {
+	settings, hosts, err := argv.Parse(cmdline.Options("f:iwc:p:vhV"), args[1:])
+	if err != nil {
+		return cmdline.GetoptFault(args[0], err)
+	}
+	o, increment := riccihost.Sync{Hosts: hosts}, false
+	o.Local = func(c *clusterconf.Config) string {
+		local, _ := daemon.LocalName(env, c) // a machine that is none of the nodes has none
+		return local
+	}
+	for _, s := range settings {
+		if done, err := cmdline.Said(env.Stdout, args[0], syncHelp, s); done {
+			return err
+		}
+		switch s.Name {
+		case "f":
+			o.File = s.Value
+		case "i":
+			increment = true
+		case "w":
+			o.Strict = true
+		case "c":
+			o.Certs = s.Value
+		case "p":
+			n, err := strconv.ParseUint(s.Value, 10, 16)
+			if err != nil || n == 0 {
+				return applet.Exitf(1, "%s: -p is %q: it is a port, 1 to 65535", args[0], s.Value)
+			}
+			o.Port = int(n)
+		case "v":
+			o.Verbose = true
+		}
+	}
+	if increment {
+		if err := bump(ctx, env, o.File); err != nil {
+			return applet.Exitf(1, "%s: %w", args[0], err)
+		}
+	}
+	if err := o.Run(ctx, env); err != nil {
+		return applet.Exitf(1, "%s: %w", args[0], err)
+	}
+	return nil
+}
+
+// bump adds one to the version of a file.
+func bump(ctx context.Context, env platform.Env, file string) error {
+	if file == "" {
+		file = clusterconf.File(env.Getenv)
+	}
+	release, err := confload.Lock(ctx, env, file)
+	if err != nil {
+		return err
+	}
+	defer release()
+	text, err := clusterconf.Read(env.FS, file)
+	if err != nil {
+		return err
+	}
+	doc, err := clusterconf.Parse(file, text)
+	if err != nil {
+		return err
+	}
+	clusterconf.Bump(doc)
+	return clusterconf.Write(env.FS, file, doc.Bytes())
+}

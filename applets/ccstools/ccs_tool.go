@@ -1,0 +1,225 @@
+// This file is ccs_tool: it shows and edits a cluster.conf. Comments,
+// order and everything that is not edited stay as they are.
+
+package ccstools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/internal/argv"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/version"
+	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// Tool is the command.
+var Tool = applet.Applet{
+	Name: toolName, Section: 8, Class: applet.Tool,
+	Summary: toolSummary,
+	Run:     runTool,
+}
+
+const (
+	toolName    = "ccs_tool"
+	toolSummary = "show and edit a cluster.conf"
+)
+
+// Exit statuses of ccs_tool(8).
+const (
+	toolExitFailed      = 1
+	toolExitQueryFailed = 255
+)
+
+func runTool(ctx context.Context, env platform.Env, args []string) error {
+	t := &toolCmd{env: env}
+	app := &cli.App{
+		Name: toolName, Usage: toolSummary, UsageText: toolName + " [-h | -V | -verbose] COMMAND [options] [arguments]",
+		Flags: []cli.Flag{
+			// With a command of this name the library adds no such option.
+			&cli.BoolFlag{Name: "help", Aliases: []string{"h"}, Usage: "print the commands"},
+			&cli.BoolFlag{Name: "V", Usage: "print the version"},
+			&cli.BoolFlag{Name: "verbose", Usage: "say what is done"},
+		},
+		Commands: t.commands(), Action: t.root,
+		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
+		OnUsageError: usageError,
+		HideVersion:  true, HideHelpCommand: true, EnableBashCompletion: true,
+	}
+	words := args[1:]
+	global := 0
+	for global < len(words) && slices.Contains([]string{"-h", "--help", "-help", "-V", "-verbose", "--verbose"}, words[global]) {
+		global++
+	}
+	line := append([]string{toolName}, words[:global]...)
+	if global < len(words) {
+		command := words[global]
+		i := slices.IndexFunc(app.Commands, func(c *cli.Command) bool { return c.Name == command })
+		if i < 0 {
+			return applet.Exitf(toolExitFailed, "Unknown command, %s.\nTry 'ccs_tool help' for help.", command)
+		}
+		rest, err := argv.Canonical(optionsOf(app.Commands[i]), words[global+1:])
+		if err != nil {
+			return applet.Exitf(toolExitFailed, "ccs_tool %s: %v", command, err)
+		}
+		line = append(append(line, command), rest...)
+	}
+	return app.RunContext(ctx, line)
+}
+
+// optionsOf describes the flags of a command for getopt's way of writing them.
+func optionsOf(c *cli.Command) []argv.Option {
+	out := []argv.Option{{Name: "help", Short: "h"}}
+	for _, f := range c.Flags {
+		names := f.Names()
+		o := argv.Option{Name: names[0]}
+		for _, n := range names {
+			if len(n) == 1 {
+				o.Short += n
+			}
+		}
+		if _, flag := f.(*cli.BoolFlag); !flag {
+			o.Arity = argv.Required
+		}
+		out = append(out, o)
+	}
+	return out
+}
+
+func usageError(c *cli.Context, err error, _ bool) error {
+	return applet.Exitf(toolExitFailed, "%s: %v", c.App.Name, err)
+}
+
+type toolCmd struct{ env platform.Env }
+
+// root is ccs_tool without a command.
+func (t *toolCmd) root(c *cli.Context) error {
+	if c.Bool("V") {
+		fmt.Fprintf(t.env.Stdout, "ccs_tool version %s\n", version.String())
+		return nil
+	}
+	return cli.ShowAppHelp(c)
+}
+
+// defaultFile is the installed configuration.
+func (t *toolCmd) defaultFile() string { return clusterconf.File(t.env.Getenv) }
+
+// file is that of -c.
+func (t *toolCmd) file(c *cli.Context) string {
+	if file := c.String("config"); file != "" {
+		return file
+	}
+	return t.defaultFile()
+}
+
+// input reads the file of -c.
+func (t *toolCmd) input(c *cli.Context) (*xmldoc.Document, error) {
+	file := t.file(c)
+	text, err := clusterconf.Read(t.env.FS, file)
+	if err != nil {
+		return nil, applet.Exitf(toolExitFailed, "ccs_tool: read the configuration: %v", err)
+	}
+	doc, err := clusterconf.Parse(file, text)
+	if err != nil {
+		return nil, applet.Exitf(toolExitFailed, "%v", err)
+	}
+	return doc, nil
+}
+
+// edit reads the file, changes it, increments its version and writes it. A
+// change that brings a fault is refused; faults that were there stay.
+func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) error {
+	release, err := confload.Lock(c.Context, t.env, t.file(c))
+	if err != nil {
+		return applet.Exitf(toolExitFailed, "ccs_tool: %v", err)
+	}
+	defer release()
+	doc, err := t.input(c)
+	if err != nil {
+		return err
+	}
+	old := doc.Clone()
+	if err := change(doc); err != nil {
+		var refused clusterconf.EditError
+		if errors.As(err, &refused) {
+			return applet.Exitf(toolExitFailed, "%v", err)
+		}
+		return err
+	}
+	clusterconf.Bump(doc)
+	// Read again, so that what is found has its place in the new file.
+	again, err := clusterconf.Parse(doc.Name, doc.Bytes())
+	if err != nil {
+		return applet.Exitf(toolExitFailed, "ccs_tool: the changed file cannot be read: %v", err)
+	}
+	fault, open, _ := clusterconf.Brought(old, again)
+	if fault != nil {
+		return applet.Exitf(toolExitFailed, "ccs_tool: nothing was changed, because the file would be invalid: %v", fault)
+	}
+	if err := t.output(c, doc); err != nil {
+		return err
+	}
+	if open != nil {
+		fmt.Fprintf(t.env.Stderr, "ccs_tool: warning: the file was changed, but it needs another edit before the cluster can use it: %v\n", open)
+	}
+	return nil
+}
+
+// output writes a document to the file of -o, keeping what was there.
+func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
+	out := c.String("output")
+	if out == "" {
+		out = doc.Name
+	}
+	if out == "-" {
+		_, err := t.env.Stdout.Write(doc.Bytes())
+		return err
+	}
+	target := clusterconf.Target(t.env.FS, out)
+	info, err := t.env.FS.Stat(target)
+	if err == nil && !info.Mode().IsRegular() {
+		return applet.Exitf(toolExitFailed, "ccs_tool: write the configuration: %s is no file; use -o - for standard output", out)
+	}
+	if old, err := t.env.FS.ReadFile(target); err == nil {
+		if err := t.env.FS.WriteFile(out+".old", old, info.Mode().Perm()); err != nil {
+			return applet.Exitf(toolExitFailed, "ccs_tool: keep the previous file: %v", err)
+		}
+	}
+	if err := clusterconf.Write(t.env.FS, out, doc.Bytes()); err != nil {
+		return applet.Exitf(toolExitFailed, "ccs_tool: write the configuration: %v", err)
+	}
+	return nil
+}
+
+// query answers an XPath of the installed configuration.
+func (t *toolCmd) query(c *cli.Context) error {
+	if c.NArg() != 1 {
+		return applet.Exitf(toolExitFailed, "usage: ccs_tool query [-n] XPATH")
+	}
+	text, err := clusterconf.Read(t.env.FS, t.defaultFile())
+	if err != nil {
+		return applet.Exitf(toolExitFailed, "Unable to connect to ccs: %v", err)
+	}
+	doc, err := clusterconf.Parse(t.defaultFile(), text)
+	if err != nil {
+		return applet.Exitf(toolExitFailed, "%v", err)
+	}
+	ask := clusterconf.Query
+	if c.Bool("lite") {
+		ask = clusterconf.QueryLite
+	}
+	value, err := ask(doc, c.Args().First())
+	if err != nil {
+		return applet.Exitf(toolExitQueryFailed, "Query failed: %v", strings.ReplaceAll(err.Error(), "\n", " "))
+	}
+	fmt.Fprintln(t.env.Stdout, value)
+	return nil
+}

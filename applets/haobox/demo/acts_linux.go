@@ -1,0 +1,209 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/platform/proc"
+)
+
+// acts sets the scene and plays the acts in order.
+func (x *scene) acts(ctx, living context.Context, all *sync.WaitGroup) error {
+	s := x.story
+	s.heading("haobox demo: a web service that moves (the manual, chapter 6)")
+	release, err := x.prepare(ctx, living)
+	// The loop device is closed when the last node is gone.
+	context.AfterFunc(living, release)
+	if err != nil {
+		return err
+	}
+	x.introduce()
+	var dial func(context.Context, string, string) (net.Conn, error)
+	if x.host != nil {
+		dial = x.host.DialContext
+		s.tell("client", "a host of its own, 172.17.16.%d, asks http://%s/ every 10 ms", clientHost, x.address)
+	}
+	x.asks = newClient("http://"+x.address+"/index.html", x.env.Clock, dial)
+
+	if err := x.startNodes(ctx, living, all); err != nil {
+		return err
+	}
+	rejoin := func(ctx context.Context) error { return x.rejoin(ctx, living) }
+	acts := []func(context.Context) error{x.relocate, x.crashWeb, x.freeze, rejoin, x.failBack, x.epilogue}
+	if x.options.fenceOnly {
+		acts = []func(context.Context) error{x.freeze, rejoin, x.epilogue}
+	}
+	for _, play := range acts {
+		if err := play(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// introduce describes the cluster.
+func (x *scene) introduce() {
+	s := x.story
+	for _, m := range x.missing {
+		s.tell("left out", "%s", m)
+	}
+	s.tell("smapid", "a simulated z/VM; %s are logged on", x.names())
+	if x.corosync {
+		s.tell("engine", "corosync, one on each node, with a token of %d ms", corosyncToken)
+	} else {
+		s.tell("engine", "the embedded one, with a token of %d ms", freezeToken)
+	}
+	what := x.web.name
+	if x.private {
+		what += " at " + serviceAddress + "/24"
+	}
+	if x.device != "" {
+		what += ", its pages on " + x.device + " (ext4)"
+	}
+	s.tell("service", "ZHA_WEBSERVICE: %s", what)
+}
+
+func (x *scene) startNodes(ctx, living context.Context, all *sync.WaitGroup) error {
+	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
+	s.heading("Act 1: " + x.names() + " start")
+	start := x.env.Clock.Now()
+	all.Go(func() { x.asks.run(living) })
+	for _, m := range x.nodes {
+		if err := x.boot(living, m); err != nil {
+			return err
+		}
+		s.tell(m.name, "boots: %s", x.daemons())
+		if err := x.eventually(ctx, "fenced of "+m.name+" answers", func() bool {
+			return m.fenced.Do(ctx, "GET", "/v1/domain", nil, nil) == nil
+		}); err != nil {
+			return err
+		}
+	}
+	all.Go(func() { x.watch(living, n2) })
+	if err := x.runsOn(ctx, n1, start); err != nil {
+		return err
+	}
+	_, back := x.asks.since(start)
+	x.table = append(x.table, act{name: "start of all nodes", start: start, back: back})
+	s.at(back, "client", "has the first answer of http://%s/", x.address)
+	if err := x.showNeighbour(n1); err != nil {
+		return err
+	}
+	return x.domain(ctx, n2)
+}
+
+func (x *scene) relocate(ctx context.Context) error {
+	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
+	s.heading("Act 2: clusvcadm -r ZHA_WEBSERVICE -m CNODE2")
+	row := act{name: "relocate by clusvcadm", start: x.env.Clock.Now()}
+	if _, err := x.command(ctx, n1, "clusvcadm", "-r", "ZHA_WEBSERVICE", "-m", "CNODE2"); err != nil {
+		return err
+	}
+	return x.ends(ctx, n2, &row)
+}
+
+func (x *scene) crashWeb(ctx context.Context) error {
+	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
+	s.heading("Act 3: the web server on CNODE2 is killed; recovery=\"relocate\"")
+	row := act{name: "web server killed", start: x.env.Clock.Now()}
+	if n := x.killWeb(n2); n == 0 {
+		return errors.New("found no process of the web server on CNODE2")
+	}
+	var err error
+	row.detected, err = x.noticed(ctx, "rgmanager sees that the web server is gone", row.start, func(s sight) bool {
+		return s.state != rgm.Started || s.owner != n2.name
+	})
+	if err != nil {
+		return err
+	}
+	s.at(row.detected, "rgmanager", "shows that the service has failed, after %.3f s", row.detected.Sub(row.start).Seconds())
+	return x.ends(ctx, n1, &row)
+}
+
+func (x *scene) freeze(ctx context.Context) error {
+	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
+	s.heading("Act 4: #CP SLEEP on the console of CNODE1")
+	row := act{name: "CNODE1 frozen", start: x.env.Clock.Now()}
+	proc.StopTree(n1.proc.PID())
+	s.tell("CNODE1", "is frozen: its processes are there, and answer nobody")
+	var err error
+	row.detected, err = x.noticed(ctx, "the token is lost: CNODE1 has said nothing for too long", row.start, func(s sight) bool { return s.lost })
+	if err != nil {
+		return err
+	}
+	s.at(row.detected, "rgmanager", "shows that CNODE1 is gone, after %.3f s; the service waits for fenced", row.detected.Sub(row.start).Seconds())
+	var op fencing.Op
+	if err := x.eventually(ctx, "z/VM says that CNODE1 is off", func() bool {
+		var ops []fencing.Op
+		if n2.fenced.Do(ctx, "GET", "/v1/history", nil, &ops) != nil {
+			return false
+		}
+		i := slices.IndexFunc(ops, func(o fencing.Op) bool { return o.Name == n1.name && o.OK })
+		if i >= 0 {
+			op = ops[i]
+		}
+		return i >= 0
+	}); err != nil {
+		return err
+	}
+	row.fenced = op.End
+	s.at(op.Start, "fenced", "CNODE%d fences CNODE1", op.Master)
+	s.at(op.End, "fenced", "%s has seen CNODE1 off, after %.3f s", op.Agent, op.End.Sub(op.Start).Seconds())
+	if err := x.ends(ctx, n2, &row); err != nil {
+		return err
+	}
+	select {
+	case <-n1.ended:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return nil
+}
+
+func (x *scene) rejoin(ctx, living context.Context) error {
+	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
+	s.heading("Act 5: CNODE1 boots; nofailback=\"1\" keeps the service where it is")
+	row := act{name: "CNODE1 back, nofailback=\"1\"", start: x.env.Clock.Now()}
+	if err := x.boot(living, n1); err != nil {
+		return err
+	}
+	s.tell(n1.name, "boots: %s", x.daemons())
+	if err := x.domain(ctx, n2); err != nil {
+		return err
+	}
+	if err := x.online(ctx); err != nil {
+		return err
+	}
+	s.tell("CNODE1", "has joined the fence domain; rgmanager runs there")
+	stays := x.env.Clock.Now()
+	if err := x.eventually(ctx, "it is sure that nothing moves", func() bool { return x.env.Clock.Now().Sub(stays) > stayTime }); err != nil {
+		return err
+	}
+	return x.ends(ctx, n2, &row)
+}
+
+func (x *scene) failBack(ctx context.Context) error {
+	s, n1 := x.story, x.nodes[1]
+	s.heading("Act 6: the administrator sets nofailback=\"0\"; CNODE1 has the better priority")
+	row := act{name: "nofailback=\"0\"", start: x.env.Clock.Now()}
+	if err := x.configure(2, 0); err != nil {
+		return err
+	}
+	for _, m := range x.nodes {
+		for _, d := range []struct {
+			name string
+			do   func(context.Context, string, string, any, any) error
+		}{{"fenced", m.fenced.Do}, {"rgmanager", m.rgmanager.Do}} {
+			if err := d.do(ctx, "POST", "/v1/reload", nil, nil); err != nil {
+				return fmt.Errorf("reload %s of %s: %w", d.name, m.name, err)
+			}
+		}
+	}
+	return x.ends(ctx, n1, &row)
+}

@@ -1,0 +1,13 @@
+//go:build !linux
+
+package demo
+
+import (
+	"context"
+
+	"github.com/urfave/cli/v2"
+)
+
+func (t tool) tellService(context.Context, serviceOptions) error { return errNoCluster }
+
+func (t tool) demoParts() []*cli.Command { return nil }

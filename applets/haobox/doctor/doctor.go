@@ -1,0 +1,137 @@
+// Package doctor is "haobox doctor": it collects facts about this node, and
+// internal/doctor judges them.
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/doctor"
+	"github.com/haobox/haobox/platform"
+)
+
+// fixLimit bounds each command of "doctor --fix".
+const fixLimit = 30 * time.Second
+
+type tool struct {
+	env platform.Env
+}
+
+// Command returns "haobox doctor".
+func Command(env platform.Env) *cli.Command {
+	t := tool{env: env}
+	return &cli.Command{
+		Name:      "doctor",
+		Usage:     "say what is missing or wrong on this node, and what to do about it",
+		UsageText: "haobox doctor [--fix] [--json]\nhaobox doctor --times [--json]",
+		Description: "Checks this machine and " + clusterconf.Path + ", before the node joins or at any time. It changes nothing without --fix.\n" +
+			"The exit status is 1 if there is a problem, which keeps the cluster or a service from working. Warnings and what could not\n" +
+			"be found out leave it at 0.",
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "fix", Usage: "first run the commands that are marked as safe: they disturb nothing that runs"},
+			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
+			&cli.BoolFlag{Name: "times", Usage: "print all times that follow from cluster.conf, and where each comes from"},
+		},
+		Action: func(c *cli.Context) error {
+			switch {
+			case c.Args().Present():
+				return cmdline.UsageError(c, errors.New("doctor takes no arguments"), true)
+			case c.Bool("times") && c.Bool("fix"):
+				return cmdline.UsageError(c, errors.New("--times changes nothing: leave out --fix"), true)
+			case c.Bool("times"):
+				return t.times(c)
+			}
+			return t.examine(c)
+		},
+	}
+}
+
+func (t tool) times(c *cli.Context) error {
+	file := clusterconf.File(t.env.Getenv)
+	text, err := clusterconf.Read(t.env.FS, file)
+	if err != nil {
+		return cmdline.Fail("haobox doctor: read the configuration: %v", err)
+	}
+	doc, err := clusterconf.Parse(file, text)
+	if err != nil {
+		return cmdline.Fail("%v", err)
+	}
+	times := doctor.Times(clusterconf.Decode(doc))
+	if c.Bool("json") {
+		return cmdline.PrintJSON(t.env.Stdout, times)
+	}
+	return cmdline.Print(t.env.Stdout, doctor.TimesText(times))
+}
+
+func (t tool) examine(c *cli.Context) error {
+	if c.Bool("fix") && t.env.FS.Path("/") != "/" {
+		return cmdline.Fail("haobox doctor: --fix is for the machine itself: unset HAOBOX_ROOT")
+	}
+	facts, err := t.symptoms(c.Context)
+	if err != nil {
+		return cmdline.Fail("haobox doctor: %v", err)
+	}
+	all := doctor.Judge(facts)
+	if c.Bool("fix") && t.fix(c.Context, all) {
+		if facts, err = t.symptoms(c.Context); err != nil {
+			return cmdline.Fail("haobox doctor: %v", err)
+		}
+		all = doctor.Judge(facts)
+	}
+	if c.Bool("json") {
+		err = cmdline.PrintJSON(t.env.Stdout, all)
+	} else {
+		err = cmdline.Print(t.env.Stdout, doctor.Text(all))
+	}
+	if err != nil {
+		return err
+	}
+	if doctor.Worst(all) == doctor.Problem {
+		return applet.Exit(cmdline.ExitFailed)
+	}
+	return nil
+}
+
+// fix runs the safe commands among findings, and says so before and after each. It
+// reports whether there were any.
+func (t tool) fix(ctx context.Context, all []doctor.Finding) (ran bool) {
+	for _, f := range all {
+		if !f.Safe {
+			continue
+		}
+		ran = true
+		if f.Open != nil {
+			result := "done"
+			if err := openFirewall(ctx, f.Open); err != nil {
+				result = "failed: " + err.Error()
+			}
+			fmt.Fprintf(t.env.Stderr, "%s\n  opening them, now and for good: %s\n", f.Text, result)
+			continue
+		}
+		fmt.Fprintf(t.env.Stderr, "%s\n  running: %s\n", f.Text, f.Fix)
+		var out strings.Builder
+		res, err := t.env.Runner.Run(ctx, platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", f.Fix}, Stdout: &out, Stderr: &out, Limit: fixLimit})
+		result := "done"
+		switch {
+		case err != nil:
+			result = "failed: " + err.Error()
+		case res.TimedOut:
+			result = fmt.Sprintf("failed: ended after %v", fixLimit)
+		case !res.OK():
+			result = "failed: " + strings.TrimSpace(out.String())
+		}
+		fmt.Fprintf(t.env.Stderr, "  %s\n", result)
+	}
+	if !ran {
+		fmt.Fprintln(t.env.Stderr, "nothing that --fix can do")
+	}
+	return ran
+}

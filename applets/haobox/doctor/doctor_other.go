@@ -1,0 +1,16 @@
+//go:build !linux
+
+package doctor
+
+import (
+	"context"
+	"errors"
+
+	"github.com/haobox/haobox/internal/doctor"
+)
+
+func (t tool) symptoms(context.Context) (*doctor.Facts, error) {
+	return nil, errors.New("nodes of a cluster run Linux")
+}
+
+func openFirewall(context.Context, *doctor.Zone) error { return errors.ErrUnsupported }

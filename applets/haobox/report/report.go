@@ -1,0 +1,39 @@
+// Package report is "haobox report": it writes an archive for a support case,
+// with all secrets removed.
+package report
+
+import (
+	"errors"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/platform"
+)
+
+type tool struct {
+	env platform.Env
+}
+
+// Command returns "haobox report".
+func Command(env platform.Env) *cli.Command {
+	t := tool{env: env}
+	return &cli.Command{
+		Name:      "report",
+		Usage:     "collect logs, configuration, status and history for a support case",
+		UsageText: "haobox report [-o FILE]",
+		Description: "Writes one archive about this node and what its daemons know of the others. Passwords and other secrets are\n" +
+			"replaced. It changes nothing, and takes up to two minutes.",
+		Flags: []cli.Flag{&cli.StringFlag{Name: "o", Usage: "the `FILE` to write, which must not exist; - is standard output (default: haobox-HOST-TIME.tar.gz)"}},
+		Action: func(c *cli.Context) error {
+			switch {
+			case c.Args().Present():
+				return cmdline.UsageError(c, errors.New("report takes no arguments"), true)
+			case c.IsSet("o") && c.String("o") == "":
+				return applet.Exitf(cmdline.ExitUsage, "haobox report: -o needs the name of a file")
+			}
+			return t.writeReport(c.Context, c.String("o"))
+		},
+	}
+}

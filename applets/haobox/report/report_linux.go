@@ -1,0 +1,375 @@
+package report
+
+import (
+	"cmp"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// The limits of a report, all ours.
+const (
+	sourceLimit = 20 * time.Second // each file, program and daemon
+	scriptLimit = 10 * time.Second // each script that prints a password, as in fence_zvmip(8)
+	packLimit   = 5 * time.Minute  // the whole
+	atOnce      = 4                // sources at a time: the machine has other things to do
+	maxGathered = 8 << 20          // bytes of each source: the last ones
+	maxSecrets  = 64 << 10         // bytes of a file with passwords
+)
+
+const (
+	clusterLogs = "/var/log/cluster"
+	clusterDir  = "/etc/cluster"
+)
+
+// knownConf is what a report has to know before it begins.
+type knownConf struct {
+	redactor *clusterconf.Redactor
+	files    map[string]string // configurations without secrets, or what is wrong with them
+	services []string
+	others   []string // nodes
+}
+
+// writeReport gathers everything and packs it.
+func (t tool) writeReport(ctx context.Context, to string) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, packLimit)
+	defer cancel()
+	host, err := t.env.Hostname()
+	if err != nil {
+		return cmdline.Fail("haobox report: ask for the host name: %v", err)
+	}
+	now := t.env.Clock.Now()
+	folder := "haobox-" + host + "-" + now.Format("20060102-150405")
+	k, err := t.learn(ctx, host)
+	if err != nil {
+		return cmdline.Fail("haobox report: %v", err)
+	}
+	out := t.env.Stdout
+	if to != "-" {
+		if to == "" {
+			to = folder + ".tar.gz"
+		}
+		f, err := t.env.FS.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		if err != nil {
+			return cmdline.Fail("haobox report: make the archive: %v", err)
+		}
+		defer func() {
+			if closing := f.Close(); err == nil && closing != nil {
+				err = cmdline.Fail("haobox report: write the archive: %v", closing)
+			}
+			if err != nil {
+				_ = t.env.FS.Remove(to)
+			}
+		}()
+		out = f
+	}
+	r, w := io.Pipe()
+	go func() { w.CloseWithError(t.pack(ctx, Tar{W: w}, folder, host, now, k)) }()
+	var fault strings.Builder
+	res, err := t.env.Runner.Run(ctx, platform.Cmd{Path: "gzip", Args: []string{"gzip", "-c"}, Stdin: r, Stdout: out, Stderr: &fault})
+	r.Close()
+	switch {
+	case err != nil:
+		return cmdline.Fail("haobox report: pack the archive: %v", err)
+	case !res.OK():
+		return cmdline.Fail("haobox report: pack the archive: gzip failed: %s", strings.TrimSpace(fault.String()))
+	}
+	if to != "-" {
+		fmt.Fprintf(t.env.Stderr, "%s is ready; README in it says what it holds, and how to get the logs of the other nodes\n", to)
+	}
+	return nil
+}
+
+// unread is the error of a file that may have passwords, nil if there is no such file. A
+// password that is not known would stay in the logs, so there is no report then.
+func unread(file string, err error) error {
+	switch {
+	case err == nil, errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.ENAMETOOLONG):
+		return nil
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("read %s, to know which passwords to leave out: run this command as root", file)
+	}
+	return fmt.Errorf("read the passwords to leave out: %w; make %s readable, or remove it", err, file)
+}
+
+// learn reads the configurations, and all secrets that are where they belong.
+func (t tool) learn(ctx context.Context, host string) (*knownConf, error) {
+	k := &knownConf{redactor: clusterconf.NewRedactor(), files: map[string]string{}}
+	main := daemon.File(t.env)
+	files := []string{main, clusterconf.RunningPath}
+	// Older versions have passwords that logs still know.
+	olds, err := t.below(clusterDir)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range olds {
+		info, err := t.env.FS.Stat(f)
+		if err := unread(f, err); err != nil {
+			return nil, err
+		}
+		if err == nil && info.Mode().IsRegular() && f != main {
+			files = append(files, f)
+		}
+	}
+	units, err := t.below("/run/credentials")
+	if err != nil {
+		return nil, err
+	}
+	var secrets clusterconf.Elsewhere
+	// The others are where systemd has secrets for services (systemd-creds(1)).
+	for _, dir := range append([]string{"/etc/haobox", "/etc/credstore"}, units...) {
+		found, err := t.below(dir)
+		if err != nil {
+			return nil, err
+		}
+		secrets.Files = append(secrets.Files, found...)
+	}
+	for i, file := range files {
+		text, err := clusterconf.Read(t.env.FS, file)
+		if err := unread(file, err); err != nil {
+			return nil, err
+		}
+		if err != nil {
+			continue
+		}
+		doc, err := clusterconf.Parse(file, text)
+		if err != nil {
+			k.redactor.LearnBroken(string(text), &secrets)
+			if i < 2 {
+				k.files[file] = "left out, because nobody can tell the passwords in it: " + err.Error() + "\n"
+			}
+			continue
+		}
+		k.redactor.LearnConfig(doc, &secrets)
+		if i < 2 {
+			k.files[file] = clusterconf.WithoutSecrets(doc)
+		}
+		if file == main {
+			t.members(ctx, k, doc, host)
+		}
+	}
+	for _, script := range secrets.Scripts {
+		var out last
+		_, _ = t.env.Runner.Run(ctx, platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Limit: scriptLimit})
+		k.redactor.LearnFile(out.String())
+	}
+	for _, file := range secrets.Files {
+		text, err := t.secret(file)
+		if err := unread(file, err); err != nil {
+			return nil, err
+		}
+		k.redactor.LearnFile(text)
+	}
+	return k, nil
+}
+
+// secret reads a file with passwords.
+func (t tool) secret(file string) (string, error) {
+	info, err := t.env.FS.Stat(file)
+	if err != nil || !info.Mode().IsRegular() {
+		return "", err // a pipe would never end
+	}
+	f, err := t.env.FS.Open(file)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxSecrets))
+	return string(text), err
+}
+
+// below are the names in a folder, none if there is no such folder.
+func (t tool) below(dir string) (out []string, err error) {
+	entries, err := t.env.FS.ReadDir(dir)
+	for _, e := range entries {
+		out = append(out, path.Join(dir, e.Name()))
+	}
+	return out, unread(dir, err)
+}
+
+// members are the other nodes, and the services.
+func (t tool) members(ctx context.Context, k *knownConf, doc *xmldoc.Document, host string) {
+	conf := clusterconf.Decode(doc)
+	for _, top := range conf.Set(confload.Rules(ctx, t.env, doc, nil)).Tree {
+		k.services = append(k.services, top.ID())
+	}
+	local := cmp.Or(t.env.Getenv(daemon.NodeVariable), conf.LocalNode(host))
+	for _, n := range conf.Nodes {
+		if n.Name != local {
+			k.others = append(k.others, n.Name)
+		}
+	}
+}
+
+// pack writes the archive. What cannot be had is said in its README.
+func (t tool) pack(ctx context.Context, tar Tar, folder, host string, now time.Time, k *knownConf) error {
+	var index []Entry
+	add := func(name, text string, err error) error {
+		e := Entry{Name: name, Size: len(text)}
+		if err != nil {
+			e.Fault = err.Error()
+		}
+		index = append(index, e)
+		if err != nil && text == "" {
+			return nil
+		}
+		return tar.Add(folder+"/"+name, text, now)
+	}
+	for _, file := range slices.Sorted(maps.Keys(k.files)) {
+		name := "config/" + strings.TrimPrefix(strings.TrimPrefix(file, clusterDir), "/")
+		if err := add(name, k.redactor.Text(k.files[file]), nil); err != nil {
+			return err
+		}
+	}
+	sources := Sources(k.services)
+	logs, _ := t.env.FS.ReadDir(clusterLogs)
+	for _, e := range logs {
+		if e.Type().IsRegular() {
+			sources = append(sources, Source{Name: "log/" + strings.TrimSuffix(e.Name(), ".gz"), Path: path.Join(clusterLogs, e.Name())})
+		}
+	}
+	type gathered struct {
+		text string
+		err  error
+	}
+	results := make([]chan gathered, len(sources))
+	slots := make(chan struct{}, atOnce)
+	for i, s := range sources {
+		results[i] = make(chan gathered, 1) // nobody waits for a reader that is gone
+		go func() {
+			select {
+			case slots <- struct{}{}:
+			case <-ctx.Done():
+				results[i] <- gathered{err: ctx.Err()}
+				return
+			}
+			defer func() { <-slots }()
+			text, err := t.gatherSource(ctx, s)
+			results[i] <- gathered{k.redactor.Text(text), err}
+		}()
+	}
+	for i, s := range sources {
+		g := <-results[i]
+		if err := add(s.Name, g.text, g.err); err != nil {
+			return err
+		}
+	}
+	if err := tar.Add(folder+"/README", k.redactor.Text(Index(host, now, index, k.others)), now); err != nil {
+		return err
+	}
+	return tar.End()
+}
+
+// gatherSource gets one source, or as much of it as there is within its limit.
+func (t tool) gatherSource(ctx context.Context, s Source) (string, error) {
+	limit := max(s.Limit, sourceLimit)
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	switch {
+	case s.Ask != "":
+		var out last
+		err := daemon.Client(t.env, s.Daemon).Lines(ctx, s.Ask, func(line []byte) error {
+			out.Write(append(line, '\n'))
+			return nil
+		})
+		return out.String(), err
+	case s.Path != "":
+		type read struct {
+			text string
+			err  error
+		}
+		done := make(chan read, 1) // a file system that hangs holds up its reader alone
+		go func() {
+			text, err := t.readLast(s.Path)
+			done <- read{text, err}
+		}()
+		select {
+		case r := <-done:
+			return r.text, r.err
+		case <-ctx.Done():
+			return "", fmt.Errorf("no answer within %v", limit)
+		}
+	}
+	cmd := platform.Cmd{Path: s.Command[0], Args: s.Command, Limit: limit}
+	if s.Ours {
+		self, err := os.Executable()
+		if err != nil {
+			return "", err
+		}
+		cmd.Path = self
+	}
+	var out last
+	cmd.Stdout, cmd.Stderr = &out, &out
+	res, err := t.env.Runner.Run(ctx, cmd)
+	switch {
+	case err != nil:
+		return out.String(), err
+	case res.TimedOut:
+		return out.String(), fmt.Errorf("ended after %v", limit)
+	}
+	return out.String(), nil // a status of 1 is an answer, too
+}
+
+// readLast reads the end of a file, which may be packed.
+func (t tool) readLast(name string) (string, error) {
+	f, err := t.env.FS.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	var out last
+	var in io.Reader = f
+	if strings.HasSuffix(name, ".gz") {
+		if in, err = gzip.NewReader(f); err != nil {
+			return "", err
+		}
+	}
+	_, err = io.Copy(&out, in)
+	return out.String(), err
+}
+
+// last keeps the last bytes that are written to it, whole lines.
+type last struct {
+	text []byte
+	cut  bool
+}
+
+func (l *last) Write(p []byte) (int, error) {
+	l.text = append(l.text, p...)
+	if len(l.text) > 2*maxGathered {
+		l.trim()
+	}
+	return len(p), nil
+}
+
+func (l *last) trim() {
+	if over := len(l.text) - maxGathered; over > 0 {
+		l.text, l.cut = append([]byte(nil), l.text[over:]...), true
+	}
+}
+
+func (l *last) String() string {
+	l.trim()
+	if !l.cut {
+		return string(l.text)
+	}
+	_, text, _ := strings.Cut(string(l.text), "\n")
+	return "[the beginning is left out]\n" + text
+}

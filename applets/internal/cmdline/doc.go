@@ -1,0 +1,3 @@
+// Package cmdline has what commands share to read their arguments, report
+// mistakes and print results.
+package cmdline

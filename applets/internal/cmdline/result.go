@@ -1,0 +1,56 @@
+package cmdline
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/applet"
+)
+
+// Exit statuses of haobox's subcommands. The old commands keep their own.
+const (
+	ExitFailed = 1
+	ExitUsage  = 2
+)
+
+// UsageError turns a mistake on the command line into one line and ExitUsage.
+// It is a cli.OnUsageErrorFunc.
+func UsageError(c *cli.Context, err error, _ bool) error {
+	help := c.App.Name
+	if c.Command != nil && c.Command.HelpName != "" {
+		help = c.Command.HelpName
+	}
+	return applet.Exitf(ExitUsage, "%s: %v; see '%s --help'", c.App.Name, err, help)
+}
+
+// Fail returns an error that ends the command with ExitFailed.
+func Fail(format string, args ...any) error { return applet.Exitf(ExitFailed, format, args...) }
+
+// FailAll joins errors into one with ExitFailed. It returns nil if all are nil.
+func FailAll(errs []error) error {
+	if err := errors.Join(errs...); err != nil {
+		return &applet.ExitError{Code: ExitFailed, Err: err}
+	}
+	return nil
+}
+
+// Print writes a command's output.
+func Print(w io.Writer, text string) error {
+	if _, err := io.WriteString(w, text); err != nil {
+		return fmt.Errorf("haobox: write the output: %w", err)
+	}
+	return nil
+}
+
+// PrintJSON writes v as indented JSON.
+func PrintJSON(w io.Writer, v any) error {
+	b, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	return Print(w, string(b)+"\n")
+}

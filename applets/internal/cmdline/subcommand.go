@@ -1,0 +1,66 @@
+// This file lets the options of a command with subcommands stand
+// anywhere, as getopt(3) does. urfave/cli wants them before the operands.
+
+package cmdline
+
+import (
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/argv"
+)
+
+// Arrange sorts a command line: options of the whole command first, then the
+// subcommand with its own options and its operands. args[0] is the name of the
+// command.
+func Arrange(flags []cli.Flag, commands []*cli.Command, args []string) ([]string, error) {
+	if slices.Contains(args, "--generate-bash-completion") {
+		return args, nil
+	}
+	common := slices.DeleteFunc(optionsOf(flags), func(o argv.Option) bool { return o.Name == "help" })
+	all := append(slices.Clone(common), argv.Option{Name: "help", Short: "h"})
+	for _, c := range commands {
+		for _, o := range optionsOf(c.Flags) {
+			if !slices.ContainsFunc(all, func(x argv.Option) bool { return x.Name == o.Name }) {
+				all = append(all, o)
+			}
+		}
+	}
+	settings, operands, err := argv.Parse(all, args[1:])
+	if err != nil {
+		return nil, err
+	}
+	out, own := args[:1:1], []string(nil)
+	for _, s := range settings {
+		text := "--" + s.Name
+		if s.HasValue {
+			text += "=" + s.Value
+		}
+		if slices.ContainsFunc(common, func(o argv.Option) bool { return o.Name == s.Name }) || len(operands) == 0 {
+			out = append(out, text)
+		} else {
+			own = append(own, text)
+		}
+	}
+	if len(operands) == 0 {
+		return out, nil
+	}
+	return slices.Concat(out, operands[:1], own, []string{"--"}, operands[1:]), nil
+}
+
+// optionsOf describes flags for package argv.
+func optionsOf(flags []cli.Flag) []argv.Option {
+	out := make([]argv.Option, 0, len(flags))
+	for _, f := range flags {
+		o := argv.Option{Name: f.Names()[0], Arity: argv.Required}
+		if _, ok := f.(*cli.BoolFlag); ok {
+			o.Arity = argv.None
+		}
+		for _, n := range f.Names()[1:] {
+			o.Short += n
+		}
+		out = append(out, o)
+	}
+	return out
+}

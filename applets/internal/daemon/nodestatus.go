@@ -1,0 +1,88 @@
+//go:build linux
+
+// This file asks the daemons of this node for the members and services
+// of the cluster.
+
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/modcluster"
+	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// NodeStatus has the status of rgmanager, or where that does not answer the part of it
+// that the cluster engine knows; nil if neither does. The errors say why.
+type NodeStatus struct {
+	Status            *rgmctl.Status
+	RGManager, Engine error
+}
+
+// AskStatus asks; limit bounds each question. The error is a configuration that cannot be
+// read.
+func AskStatus(ctx context.Context, env platform.Env, limit time.Duration) (a NodeStatus, err error) {
+	rgmanager := Client(env, "rgmanager")
+	rgmanager.Limit = limit
+	var st rgmctl.Status
+	if a.RGManager = rgmanager.Do(ctx, "GET", "/v1/status", nil, &st); a.RGManager == nil {
+		st.DisarmedUntil = st.DisarmedUntil.Local()
+		a.Status = &st
+		return a, nil
+	}
+	conf, err := RunningConfig(env)
+	if err != nil && !OnCorosync(env) {
+		return a, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	e, err := Observe(ctx, env, conf, corosync.Config{Limit: limit})
+	if err != nil {
+		a.Engine = cluster.NewUnavailable(err)
+		return a, nil
+	}
+	defer e.Close()
+	s, err := e.Status(ctx)
+	if err != nil {
+		a.Engine = cluster.NewUnavailable(err)
+		return a, nil
+	}
+	a.Status = rgmctl.FromCluster(s, conf)
+	return a, nil
+}
+
+// StatusConf is this node's cluster.conf, nil if it has none that can be read.
+func StatusConf(env platform.Env) *clusterconf.Config {
+	text, err := clusterconf.Read(env.FS, clusterconf.File(env.Getenv))
+	if err != nil {
+		return nil
+	}
+	doc, err := clusterconf.Parse(clusterconf.Path, text)
+	if err != nil {
+		return nil
+	}
+	return clusterconf.Decode(doc)
+}
+
+// StatusView is what this node sees of the cluster.
+func StatusView(ctx context.Context, env platform.Env, limit time.Duration) (*modcluster.Cluster, error) {
+	f := modcluster.Facts{Conf: StatusConf(env), Now: env.Clock.Now()}
+	if f.Conf == nil {
+		return modcluster.View(f), nil
+	}
+	f.Local, _ = LocalName(env, f.Conf)
+	if text, err := env.FS.ReadFile("/proc/uptime"); err == nil {
+		f.Uptime, _ = modcluster.Uptime(text)
+	}
+	a, err := AskStatus(ctx, env, limit)
+	if err != nil {
+		return nil, err
+	}
+	f.Status = a.Status
+	return modcluster.View(f), nil
+}

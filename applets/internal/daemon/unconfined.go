@@ -1,0 +1,197 @@
+//go:build linux
+
+// This file runs programs of administrators for daemons that systemd confines:
+// fence agents, heuristics. They would inherit the daemon's sandbox, and such a
+// program may need anything. "haobox agents" starts them instead, in a unit without
+// a sandbox:
+//
+//	outside.Serve(ctx, env)                    // haobox agents
+//	outside.Env(d).Runner.Run(ctx, cmd)        // fenced, qdiskd
+//
+// When nobody answers there, the daemon starts the program itself: a fence agent in
+// a sandbox is better than none.
+
+package daemon
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	sd "github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+const (
+	// name is that of the control socket, and of the unit without "haobox-".
+	name = "agents"
+	// variable is set by the units that have a sandbox.
+	variable = "HAOBOX_CONFINED"
+	// helloLimit bounds the question whether somebody is there. Ours: a fence agent
+	// waits no longer for a helper that hangs.
+	helloLimit = 2 * time.Second
+	// answerMargin is for the answer after a program's own limit and grace.
+	answerMargin = 5 * time.Second
+	// forever is the limit of a program that has none: its context ends it.
+	forever = 365 * 24 * time.Hour
+	// maxOutput bounds what is kept of a program's output: the last of it says why it
+	// failed.
+	maxOutput = 1 << 20
+)
+
+// request is a platform.Cmd. Later releases may add fields, which this one ignores: after
+// an update the daemon and the helper can be of two releases.
+type request struct {
+	Path      string        `json:"path"`
+	Args      []string      `json:"args"`
+	Env       []string      `json:"env"`
+	Stdin     []byte        `json:"stdin"`
+	Limit     time.Duration `json:"limit"`
+	Grace     time.Duration `json:"grace"`
+	Contained bool          `json:"contained"`
+}
+
+// answer is how the program ended. Errno is set if it was not started.
+type answer struct {
+	Result platform.Result `json:"result"`
+	Output []byte          `json:"output"`
+	Errno  syscall.Errno   `json:"errno"`
+	Error  string          `json:"error"`
+}
+
+// ServeUnconfined runs programs for the daemons of this node until ctx is done. It ends those
+// whose daemon goes away.
+func ServeUnconfined(ctx context.Context, env platform.Env) error {
+	proc.Reserve()
+	if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
+		return fmt.Errorf("make the folder %s: %w", RunDir, err)
+	}
+	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(SocketPath(name))}, nil)
+	if err != nil {
+		return fmt.Errorf("open the control socket: %w", err)
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /v1/ready", func(w http.ResponseWriter, _ *http.Request) { ctl.Reply(w, nil) })
+	mux.HandleFunc("POST /v1/run", func(w http.ResponseWriter, r *http.Request) {
+		var q request
+		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
+			ctl.Fail(w, http.StatusBadRequest, fmt.Errorf("read the request's JSON: %w", err))
+			return
+		}
+		ctl.Reply(w, runUnconfined(r.Context(), env.Runner, q))
+	})
+	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
+	return ctl.Serve(ctx, transport.OwnerOnly(l), mux)
+}
+
+func runUnconfined(ctx context.Context, runner platform.Runner, q request) (a answer) {
+	out := &tail{}
+	var err error
+	a.Result, err = runner.Run(ctx, platform.Cmd{Path: q.Path, Args: q.Args, Env: q.Env, Stdin: bytes.NewReader(q.Stdin),
+		Stdout: out, Stderr: out, Limit: q.Limit, Grace: q.Grace, Contained: q.Contained})
+	if err != nil {
+		a.Error = err.Error()
+		errors.As(err, &a.Errno)
+	}
+	a.Output = out.text
+	return a
+}
+
+// tail keeps the end of what is written to it.
+type tail struct{ text []byte }
+
+func (t *tail) Write(p []byte) (int, error) {
+	t.text = append(t.text, p...)
+	if len(t.text) > 2*maxOutput {
+		t.text = slices.Clone(t.text[len(t.text)-maxOutput:])
+	}
+	return len(p), nil
+}
+
+// Unconfined is the surroundings of a daemon, whose programs run outside of its sandbox, if
+// it has one. A daemon calls it once.
+func Unconfined(d *Daemon) platform.Env {
+	env := d.Env
+	if env.Getenv(variable) != "" {
+		env.Runner = &runner{Runner: env.Runner, env: d.Env, warnf: d.Warnf}
+	}
+	return env
+}
+
+// runner has Run done by "haobox agents". Output of both kinds goes to Cmd.Stdout, when
+// the program has ended.
+type runner struct {
+	platform.Runner
+	env   platform.Env
+	warnf func(format string, args ...any)
+	alone atomic.Bool // the helper did not run the last one
+}
+
+// confined runs cmd in the sandbox, because the helper did not: why says the reason.
+func (r *runner) confined(ctx context.Context, cmd platform.Cmd, why error) (platform.Result, error) {
+	if ctx.Err() == nil && !r.alone.Swap(true) {
+		r.warnf("programs run with the few rights of this daemon: %v", why)
+	}
+	res, err := r.Runner.Run(ctx, cmd)
+	res.Confined = true
+	return res, err
+}
+
+// Run runs cmd. Result.Confined says that it had to be in the sandbox.
+func (r *runner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
+	c := Client(r.env, name)
+	c.Limit = helloLimit
+	if err := c.Do(ctx, "GET", "/v1/ready", nil, nil); err != nil {
+		return r.confined(ctx, cmd, err)
+	}
+	q := request{Path: cmd.Path, Args: cmd.Args, Env: cmd.Env, Limit: cmd.Limit, Grace: cmd.Grace, Contained: cmd.Contained}
+	if q.Env == nil {
+		q.Env = r.env.Environ()
+	}
+	if cmd.Stdin != nil {
+		var err error
+		if q.Stdin, err = io.ReadAll(cmd.Stdin); err != nil {
+			return platform.Result{ExitCode: -1}, fmt.Errorf("read the input of %s: %w", cmd.Path, err)
+		}
+		cmd.Stdin = bytes.NewReader(q.Stdin)
+	}
+	c.Limit = forever
+	if cmd.Limit > 0 {
+		c.Limit = cmd.Limit + cmd.Grace + answerMargin
+	}
+	var a answer
+	err := c.Do(ctx, "POST", "/v1/run", q, &a)
+	var refused *ctl.Error
+	switch {
+	case ctx.Err() != nil:
+		return platform.Result{ExitCode: -1, TimedOut: true}, nil
+	case errors.As(err, &refused) && refused.Status < http.StatusInternalServerError: // nothing was started
+		return r.confined(ctx, cmd, err)
+	case err != nil:
+		return platform.Result{ExitCode: -1}, platform.Silent(fmt.Errorf("run %s: %w", cmd.Path, err))
+	}
+	r.alone.Store(false)
+	if cmd.Stdout != nil {
+		_, _ = cmd.Stdout.Write(a.Output)
+	}
+	switch {
+	case a.Errno != 0:
+		return a.Result, &os.PathError{Op: "start", Path: cmd.Path, Err: a.Errno}
+	case a.Error != "":
+		return a.Result, errors.New(a.Error)
+	}
+	return a.Result, nil
+}

@@ -1,0 +1,59 @@
+//go:build linux
+
+// This file joins the resource agents to the operating system.
+
+package wiring
+
+import (
+	"net"
+	"os"
+	"sync"
+
+	"github.com/haobox/haobox/internal/agents"
+	"github.com/haobox/haobox/platform/blockdev"
+	"github.com/haobox/haobox/platform/netif"
+	"github.com/haobox/haobox/platform/power"
+	"github.com/haobox/haobox/platform/probe"
+	"github.com/haobox/haobox/platform/proc"
+	units "github.com/haobox/haobox/platform/systemd"
+)
+
+// AgentMachine returns this machine, as this process may act on it, and what releases
+// it. All agents share one connection to the interfaces; with watch, for a
+// process that stays, it lists them again only after a change.
+func AgentMachine(watch bool) (m agents.Machine, done func()) {
+	l := links{watch: watch}
+	return agents.Machine{
+		Kill: proc.Kill, Reboot: power.Reboot, PID: os.Getpid(), Parent: os.Getppid(), Root: os.Geteuid() == 0,
+		Held: blockdev.Held, FileOn: func(file string) string { return blockdev.FileOn(file).String() },
+		Net: l.open, Probe: probe.Client{}, Names: net.DefaultResolver, Units: units.Manager{},
+	}, l.close
+}
+
+// links are the network interfaces, opened by the first who needs them.
+type links struct {
+	watch bool
+	mu    sync.Mutex
+	net   *netif.Net
+}
+
+func (l *links) open() (agents.Net, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.net == nil {
+		n, err := netif.Open(l.watch)
+		if err != nil {
+			return nil, err // not a typed nil inside the interface
+		}
+		l.net = n
+	}
+	return l.net, nil
+}
+
+func (l *links) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.net != nil {
+		l.net.Close()
+	}
+}

@@ -1,0 +1,44 @@
+// This file joins the programs for KSYS nodes to the operating
+// system.
+
+package wiring
+
+import (
+	"context"
+	"net"
+	"os"
+
+	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/statedir"
+)
+
+// KSYSProgram is a program for KSYS nodes. The table has each one twice: as an
+// applet, where it runs on this machine, and for phasim, which runs it on
+// simulated nodes. The program itself does not know the difference.
+type KSYSProgram func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error
+
+// Run runs the program on this machine.
+func (p KSYSProgram) Run(ctx context.Context, env platform.Env, args []string) error {
+	return p(ctx, env, KSYSMachine(), args)
+}
+
+// KSYSMachine is this machine.
+func KSYSMachine() ksys.Machine {
+	return ksys.Machine{
+		OpenStore: func(path string) (ksys.Store, error) {
+			d, err := statedir.Open(path)
+			if err != nil {
+				return nil, err // not a typed nil inside the interface
+			}
+			return d, nil
+		},
+		ReadTrusted: statedir.ReadTrusted, AppendLog: statedir.AppendRotated,
+		Resolve: func(ctx context.Context, host string) ([]string, error) {
+			ctx, cancel := context.WithTimeout(ctx, ksys.QueryLimit)
+			defer cancel()
+			return net.DefaultResolver.LookupHost(ctx, host)
+		},
+		PID: os.Getpid(), Root: os.Geteuid() == 0 && os.Getuid() == 0,
+	}
+}

@@ -1,0 +1,69 @@
+// This file is the paper's "validation of PowerHA cluster stability"
+// as one command.
+
+package ksystools
+
+import (
+	"context"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/platform"
+)
+
+const statusName = "ksysstatus"
+
+// StatusSummary is its line in the table.
+const StatusSummary = "show whether KSYS and its PowerHA cluster are healthy"
+
+// RunStatus runs the command on a machine.
+func RunStatus(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
+	app := &cli.App{
+		Name: statusName, Usage: StatusSummary, UsageText: statusName + " [options]",
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "json", Usage: "print one JSON document"},
+			&cli.IntFlag{Name: "watch", Usage: "repeat every `SECONDS` until interrupted"},
+			&cli.BoolFlag{Name: "preconfig", Usage: "the check before KSYS is configured: the daemon must be active everywhere"},
+			&cli.BoolFlag{Name: "local", Usage: "ask this node alone"},
+			&cli.IntFlag{Name: "timeout", Value: 20, Usage: "give up after `SECONDS`"},
+		},
+		Action: func(c *cli.Context) error { return showStatus(c, env, m) },
+		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
+			return applet.Exitf(ksys.ExitUsage, "%s: %v; see %s --help", statusName, err, statusName)
+		},
+		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
+		HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
+	}
+	return app.RunContext(ctx, args)
+}
+
+func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
+	timeout, watch := c.Int("timeout"), c.Int("watch")
+	switch {
+	case c.NArg() > 0:
+		return applet.Exitf(ksys.ExitUsage, "%s: argument %q: there are none; see %s --help", statusName, c.Args().First(), statusName)
+	case timeout < 1 || timeout > 3600 || watch < 0 || watch > 86400:
+		return applet.Exitf(ksys.ExitUsage, "%s: --timeout is 1 to 3600 seconds, --watch up to 86400", statusName)
+	}
+	g := &gatherer{Script: ksys.NewScript(env, m, statusName), local: c.Bool("local"), limit: time.Duration(timeout) * time.Second}
+	for {
+		report, installed := g.report(c.Context, c.Bool("preconfig"))
+		text := []byte(report.Table())
+		if c.Bool("json") {
+			text = report.JSON()
+		}
+		if _, err := env.Stdout.Write(text); err != nil {
+			return err
+		}
+		code := report.ExitCode()
+		if !installed && !c.Bool("local") {
+			return applet.Exitf(ksys.ExitNoCluster, "%s: PowerHA SystemMirror is not installed: no clmgr, clcmd and clRGinfo; --local asks this node alone", statusName)
+		}
+		if watch == 0 || env.Clock.Sleep(c.Context, time.Duration(watch)*time.Second) != nil {
+			return applet.Exit(code)
+		}
+	}
+}

@@ -1,0 +1,121 @@
+//go:build linux
+
+// This file is clulog: shell agents put a line into rgmanager's log with
+// it (rgmanager 3.2).
+
+package rgtools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/argv"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/platform"
+)
+
+// Clulog is the table's row.
+var Clulog = applet.Applet{
+	Name: "clulog", Section: 8, Class: applet.Tool,
+	Summary: "put a line into rgmanager's log",
+	Run:     RunClulog,
+}
+
+// clulogRgmanager is whose log it is, and the name that has no prefix.
+const clulogRgmanager = "rgmanager"
+
+// handLimit bounds how long a line waits for rgmanager. It is handed over then,
+// too, and is logged when the daemon goes on. Ours.
+const handLimit = 50 * time.Millisecond
+
+func clulogOptions() []argv.Option {
+	return []argv.Option{
+		{Name: "m", Short: "m", Arity: argv.Required}, {Name: "s", Short: "sl", Arity: argv.Required},
+		{Name: "help", Short: "h"},
+	}
+}
+
+// RunClulog runs the command line args. The exit status is 0 whatever happens: a log
+// line must not decide over an agent.
+func RunClulog(ctx context.Context, env platform.Env, args []string) error {
+	level, name := platform.LevelInfo, ""
+	settings, words, err := argv.Parse(clulogOptions(), args[1:])
+	if err != nil {
+		return clulogUsage(env.Stderr, args[0])
+	}
+	for _, s := range settings {
+		switch s.Name {
+		case "help":
+			return clulogUsage(env.Stdout, args[0])
+		case "m":
+			name = s.Value
+		case "s":
+			level, _ = platform.ParseLevel(s.Value)
+		}
+	}
+	if len(words) == 0 {
+		return clulogUsage(env.Stderr, args[0])
+	}
+	text := words[0]
+	if name != "" && name != clulogRgmanager {
+		text = "[" + name + "] " + text
+	}
+	writeClulog(ctx, env, level, strings.Join(strings.Fields(text), " "))
+	return nil
+}
+
+func clulogUsage(w io.Writer, name string) error {
+	fmt.Fprintf(w, "%s [-m logname] -s severity \"message text\"\n\n", name)
+	fmt.Fprint(w, "   -m name      what logs: \"[name] \" goes in front of the text\n"+
+		"   -s, -l number  severity, 0 (emerg) to 7 (debug); 6 without it\n"+
+		"   -h, --help   this text\n")
+	return nil
+}
+
+// writeClulog prints the line and hands it to rgmanager: the log file may be on a disk
+// that hangs, and a process that writes there cannot even be killed. Without
+// rgmanager the line goes where the daemon's own lines would go.
+func writeClulog(ctx context.Context, env platform.Env, level slog.Level, text string) {
+	c := daemon.Client(env, clulogRgmanager)
+	c.Limit = handLimit
+	sent := false
+	dial := c.Dial
+	c.Dial = func(ctx context.Context) (net.Conn, error) {
+		conn, err := dial(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return sending{conn, &sent}, nil
+	}
+	err := c.Do(ctx, "POST", daemon.LogPath, daemon.LogLine{Severity: platform.Severity(level), Text: text}, nil)
+	if err != nil && !(sent && errors.Is(err, context.DeadlineExceeded)) {
+		l := daemon.NewLog(env, daemon.Config{Name: clulogRgmanager})
+		if conf, err := daemon.ReadConfig(env, clusterconf.File(env.Getenv), daemon.Running); err == nil {
+			l.Configure(conf)
+		}
+		l.Line(level, text)
+		l.Close()
+	}
+	fmt.Fprintln(env.Stderr, text)
+}
+
+// sending notes whether the last write to a daemon was taken: the kernel keeps it
+// until the daemon reads.
+type sending struct {
+	net.Conn
+	sent *bool
+}
+
+func (c sending) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	*c.sent = err == nil
+	return n, err
+}

@@ -1,0 +1,34 @@
+//go:build linux
+
+package rgtools
+
+import (
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
+)
+
+// again is -i.
+func (t *clustatCmd) again() error {
+	var once error
+	err := cmdline.Redraw(t.ctx, t.env, t.every, func() func() string {
+		st, fault := t.status()
+		if fault == nil && (t.own || t.quorum) {
+			once = t.once(st, t.env.Stdout)
+			return nil
+		}
+		return func() string {
+			if fault != nil {
+				return fault.Error() + "\n"
+			}
+			text, _ := t.render(st)
+			if st.Error != "" && t.view.Member == "" {
+				text += st.Error + "\n"
+			}
+			return text
+		}
+	})
+	if err != nil {
+		return applet.Exitf(clustatExitError, "clustat: %v", err)
+	}
+	return once
+}

@@ -1,0 +1,225 @@
+// This file is rg_test: it shows what rgmanager makes of a cluster.conf
+// and of the resource agents, tries an operation, or really runs it. Its
+// output is that of the original, byte for byte (rg_test of rgmanager 3.2,
+// with the tree lines of 3.0.12).
+
+package rgtools
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// RGTest is the table's row.
+var RGTest = applet.Applet{
+	Name: "rg_test", Section: 8, Class: applet.Tool,
+	Summary: rgTestSummary,
+	Run:     RunRGTest,
+}
+
+const rgTestSummary = "show and try what rgmanager makes of a cluster.conf"
+
+// Exit statuses of the original.
+const (
+	rgTestExitUsage  = 1
+	rgTestExitFailed = 255
+)
+
+const rgTestUsage = `usage: rg_test [agent_path] <args..>
+
+	test <configfile> [args..]
+		start <type> <resource>
+		status <type> <resource>
+		stop <type> <resource>
+
+	delta <configfile1> <configfile2>
+
+	rules
+
+`
+
+// RunRGTest runs the command line args. Options do not exist but for help; every
+// word belongs to a mode.
+func RunRGTest(ctx context.Context, env platform.Env, args []string) error {
+	app := &cli.App{
+		Name: "rg_test", Usage: rgTestSummary,
+		UsageText: "rg_test [agent_dir ...] rules\n" +
+			"rg_test [agent_dir ...] test|noop FILE [start|stop|status|migrate TYPE NAME [NODE]]\n" +
+			"rg_test [agent_dir ...] delta OLD NEW",
+		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
+		HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
+		OnUsageError: func(*cli.Context, error, bool) error { return badUsage(env) },
+		Action: func(c *cli.Context) error {
+			return (&rgTestCmd{ctx: ctx, env: env, b: &bytes.Buffer{}}).run(c.Args().Slice())
+		},
+	}
+	return app.RunContext(ctx, args)
+}
+
+func badUsage(env platform.Env) error {
+	fmt.Fprint(env.Stdout, rgTestUsage)
+	return applet.Exit(rgTestExitUsage)
+}
+
+// rgTestCmd is one call.
+type rgTestCmd struct {
+	ctx context.Context
+	env platform.Env
+	dir string // the agent directory, "" if none is named
+	// b collects standard output until an agent is run.
+	b *bytes.Buffer
+}
+
+func (t *rgTestCmd) run(args []string) error {
+	for len(args) > 0 && t.isFolder(args) {
+		fmt.Fprintf(t.env.Stderr, "Using %s as resource agent path\n", args[0])
+		t.dir, args = args[0], args[1:]
+	}
+	if len(args) == 0 {
+		return badUsage(t.env)
+	}
+	err := t.mode(args)
+	t.flush()
+	return err
+}
+
+// isFolder reports whether the first word is an agent directory. One that names a
+// mode is that mode, whatever there is in the working directory, unless a mode
+// follows it.
+func (t *rgTestCmd) isFolder(args []string) bool {
+	is := func(i int, dir bool) bool {
+		if i >= len(args) {
+			return false
+		}
+		info, err := t.env.FS.Stat(args[i])
+		return err == nil && info.IsDir() == dir
+	}
+	modes := []string{"rules", "test", "noop", "delta"}
+	if slices.Contains(modes, args[0]) && (len(args) == 1 || !slices.Contains(modes, args[1]) || is(1, false)) {
+		return false
+	}
+	return is(0, true)
+}
+
+func (t *rgTestCmd) flush() {
+	t.env.Stdout.Write(t.b.Bytes())
+	t.b.Reset()
+}
+
+func (t *rgTestCmd) mode(args []string) error {
+	switch args[0] {
+	case "rules":
+		t.progress("Running in rules mode.")
+		rules := t.rules()
+		t.progress(fmt.Sprintf("Loaded %d resource rules", len(rules)))
+		restree.PrintRules(t.b, rules)
+		return nil
+	case "test", "noop":
+		t.progress("Running in test mode.")
+		return t.test(args[1:], args[0] == "noop")
+	case "delta":
+		t.progress("Running in resource tree delta test mode.")
+		return t.delta(args[1:])
+	}
+	return badUsage(t.env)
+}
+
+func (t *rgTestCmd) progress(text string) { fmt.Fprintln(t.env.Stderr, text) }
+
+// agents is the agent directory.
+func (t *rgTestCmd) agents() string {
+	if t.dir == "" {
+		return restree.AgentDir
+	}
+	return t.dir
+}
+
+// rules runs the agents. A missing folder means no rules, as ever, if it is
+// named; without a name the rules are those that rgmanager works with.
+func (t *rgTestCmd) rules() restree.Rules {
+	rules, err := restree.LoadRules(t.ctx, t.env.FS, t.env.Runner, t.agents(), t.say)
+	if err != nil && (t.dir != "" || !errors.Is(err, fs.ErrNotExist)) {
+		t.progress("rg_test: " + err.Error())
+	}
+	if t.dir == "" {
+		rules.Complete()
+	}
+	return rules
+}
+
+func (t *rgTestCmd) say(m restree.Message) {
+	if m.Kind == restree.KindStderr {
+		t.progress(m.String())
+		return
+	}
+	t.b.WriteString(m.String())
+	if !m.NoNewline {
+		t.b.WriteByte('\n')
+	}
+}
+
+func (t *rgTestCmd) sayAll(list []restree.Message) {
+	for _, m := range list {
+		t.say(m)
+	}
+}
+
+// parse reads a configuration; the place of a fault goes to standard error,
+// which is not part of the compared output.
+func (t *rgTestCmd) parse(args []string, i int) *xmldoc.Document {
+	if i >= len(args) {
+		fmt.Fprintln(t.b, "Error parsing (null)")
+		return nil
+	}
+	text, err := t.env.FS.ReadFile(args[i])
+	if err == nil {
+		var doc *xmldoc.Document
+		if doc, err = xmldoc.Parse(args[i], text); err == nil {
+			return doc
+		}
+	}
+	t.progress("rg_test: " + err.Error())
+	fmt.Fprintf(t.b, "Error parsing %s\n", args[i])
+	return nil
+}
+
+// test shows a configuration, or runs an operation on a resource of it.
+func (t *rgTestCmd) test(args []string, noop bool) error {
+	rules := t.rules()
+	doc := t.parse(args, 0)
+	if doc == nil {
+		return nil
+	}
+	set := restree.Load(rules, doc.Root)
+	t.sayAll(set.Messages)
+	if len(args) > 1 {
+		return t.operate(set, args[1:], noop)
+	}
+	t.progress(fmt.Sprintf("Loaded %d resource rules", len(rules)))
+	if len(set.Resources) > 0 {
+		t.b.WriteString("=== Resources List ===\n")
+		showRgTest(t.b, restree.PrintResources, set.Resources)
+	}
+	if len(set.Tree) > 0 {
+		t.b.WriteString("=== Resource Tree ===\n")
+		showRgTest(t.b, restree.PrintTree, set.Tree)
+	}
+	if len(set.Domains) > 0 {
+		t.b.WriteString("=== Failover Domains ===\n")
+		restree.PrintDomains(t.b, set.Domains)
+	}
+	t.b.WriteString("=== Event Triggers ===\n")
+	restree.PrintEvents(t.b, set.Events)
+	return nil
+}
