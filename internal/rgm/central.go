@@ -76,28 +76,9 @@ func parseTrigger(e *restree.Event, p *policy) (trigger, error) {
 			t.Final = true
 			continue
 		}
-		o := order{Kind: orderKind(w[0])}
-		if o.Kind == 0 || len(w) < 2 {
-			return t, fmt.Errorf("%q is not an order", strings.TrimSpace(line))
-		}
-		if o.Service = w[1]; !strings.Contains(o.Service, ":") {
-			o.Service = "service:" + o.Service
-		}
-		switch rest := w[2:]; {
-		case len(rest) == 0:
-		case len(rest) == 1 && rest[0] == "best":
-			o.Best = true
-		case len(rest) == 2 && rest[0] == "on":
-			for _, n := range p.Nodes {
-				if n.Name == rest[1] {
-					o.On = n.ID
-				}
-			}
-			if o.On == 0 {
-				return t, fmt.Errorf("no node %q", rest[1])
-			}
-		default:
-			return t, fmt.Errorf("%q is not an order", strings.TrimSpace(line))
+		o, err := parseOrder(line, p)
+		if err != nil {
+			return t, err
 		}
 		t.Orders = append(t.Orders, o)
 	}
@@ -105,6 +86,35 @@ func parseTrigger(e *restree.Event, p *policy) (trigger, error) {
 		return t, fmt.Errorf("no orders")
 	}
 	return t, nil
+}
+
+// parseOrder reads a line of an event. The line must not be blank.
+func parseOrder(line string, p *policy) (order, error) {
+	w := strings.Fields(line)
+	o := order{Kind: orderKind(w[0])}
+	if o.Kind == 0 || len(w) < 2 {
+		return o, fmt.Errorf("%q is not an order", strings.TrimSpace(line))
+	}
+	if o.Service = w[1]; !strings.Contains(o.Service, ":") {
+		o.Service = "service:" + o.Service
+	}
+	switch rest := w[2:]; {
+	case len(rest) == 0:
+	case len(rest) == 1 && rest[0] == "best":
+		o.Best = true
+	case len(rest) == 2 && rest[0] == "on":
+		for _, n := range p.Nodes {
+			if n.Name == rest[1] {
+				o.On = n.ID
+			}
+		}
+		if o.On == 0 {
+			return o, fmt.Errorf("no node %q", rest[1])
+		}
+	default:
+		return o, fmt.Errorf("%q is not an order", strings.TrimSpace(line))
+	}
+	return o, nil
 }
 
 func orderKind(word string) Kind {
@@ -250,7 +260,7 @@ func (s *state) displace(r *record) bool {
 	online := s.usableNodes()
 	for _, o := range s.ordered() {
 		x := s.pol(o).Exclusive
-		if o.State != Started || o.Task != noTask || s.frozen(o) || x <= s.pol(r).Exclusive || s.score(r, o.Owner, online) == 0 {
+		if o.State != Started || o.Task != noTask || s.frozen(o) || x <= s.pol(r).Exclusive || s.rank(r, online).score(o.Owner) == 0 {
 			continue
 		}
 		s.log(o.Owner, LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)

@@ -34,5 +34,29 @@
 //   - A stop that failed leaves the service failed, until a person or the
 //     fencing of the node resolves it.
 //
+// # Where things are
+//
+// What all nodes decide alike (methods of state):
+//
+//	apply.go          applies a command
+//	nodes.go          a node joins, fails, leaves or is off
+//	place.go          which node a service goes to
+//	evaluate.go       when a service starts or moves
+//	transition.go     what follows a start, a stop or a migration
+//	recovery.go       what follows a failure
+//	request.go        what clusvcadm asks for
+//
+// What this node does (methods of Core):
+//
+//	membership.go     follows members and quorum
+//	replica.go        sends commands and receives the state
+//	join.go           stops or adopts services before it joins
+//	pause.go          proves that it is still a member after a pause
+//	corosync_lost.go  stops everything when corosync is silent or quorum is lost
+//	work.go           picks the next job for each service
+//	jobs.go           runs the agents of a job
+//	config.go         changes to a new cluster.conf
+//	shutdown.go       hands its services over and leaves
+//
 // A Core is for one goroutine at a time.
 package rgm

@@ -166,7 +166,7 @@ type Reply struct {
 // for a new service, New for a removed one.
 type Changed struct{ Old, New Service }
 
-// Save keeps the services in this node's hands for the next process. It must be
+// Save records the services that may be running here for the next process. It must be
 // done before the actions that follow. A file that does not survive a boot is
 // the place.
 type Save struct{ Kept []Kept }

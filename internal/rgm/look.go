@@ -67,7 +67,7 @@ func (c *Core) cannotLook(r *record) (out []cluster.NodeID) {
 	if !c.st.pol(r).Migratory {
 		return nil
 	}
-	for _, id := range c.members {
+	for _, id := range c.engine.members {
 		if !c.st.node(id).alive() {
 			out = append(out, id)
 		}
@@ -88,9 +88,7 @@ func (c *Core) waitsForLookers(l *local, r *record) bool {
 	if !c.now.Before(end) || !c.st.pol(r).Migratory || !slices.ContainsFunc(c.st.nodes, func(n *node) bool { return n.Member && !n.Joined }) {
 		return false
 	}
-	if end.Before(c.dueAt) {
-		c.dueAt = end
-	}
+	c.agenda.dueBy(end)
 	return true
 }
 
@@ -182,13 +180,13 @@ func (s *state) lookGone() {
 
 // lookOn runs the check that this node was asked for.
 func (c *Core) lookOn(l *local, r *record) {
-	if l.lookEpoch == r.Epoch || l.report != 0 || c.holding || c.updating {
+	if l.lookEpoch == r.Epoch || l.report != 0 || c.conf.holding || c.conf.updating {
 		return
 	}
 	l.lookEpoch, l.lookSince = r.Epoch, c.now
-	c.looks = append(c.looks, l)
+	c.agenda.looks = append(c.agenda.looks, l)
 	if l.node == nil {
-		l.node = c.tree[l.name]
+		l.node = c.conf.tree[l.name]
 	}
 	if l.node == nil {
 		c.reportLook(l, r.Epoch, false) // not in this node's configuration
@@ -199,13 +197,13 @@ func (c *Core) lookOn(l *local, r *record) {
 
 func (c *Core) reportLook(l *local, epoch uint64, found bool) {
 	c.report(l, cmdLooked, epoch, found, 0)
-	c.touched = append(c.touched, l)
+	c.agenda.touched = append(c.agenda.touched, l)
 }
 
 // lookLate ends the looks that take too long.
 func (c *Core) lookLate() {
 	var late []*local
-	c.looks = slices.DeleteFunc(c.looks, func(l *local) bool {
+	c.agenda.looks = slices.DeleteFunc(c.agenda.looks, func(l *local) bool {
 		// "Not known" is not "not here": the others wait until it is known.
 		over := c.now.Sub(l.lookSince) >= LookLimit && (l.job == nil || l.job.unknown == 0)
 		if over {

@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 )
 
-// ErrPlan: an event that can not be planned.
+// ErrPlan: an event that cannot be planned.
 var ErrPlan = errors.New("not an event that can be planned")
 
 // Plan is what would happen.
@@ -45,7 +45,6 @@ func (c *Core) Plan(event string, now time.Time) (*Plan, error) {
 		return nil, err
 	}
 	st.self, st.silent = c.self.Node, c.st.silent
-	before := c.Status()
 	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
 	if what = strings.TrimSpace(what); what == "" {
 		return nil, fmt.Errorf("%q: %w; there are: %s", event, ErrPlan, PlanUsage)
@@ -67,49 +66,14 @@ func (c *Core) Plan(event string, now time.Time) (*Plan, error) {
 	}
 	switch word {
 	case "kill", "leave", "standby":
-		n := st.named(what)
-		if n == nil || !n.alive() {
-			return nil, fmt.Errorf("%q: rgmanager does not run on a node %q: %w", event, what, ErrPlan)
-		}
-		if word == "standby" {
-			p.Event = n.Name + " is put on standby"
-			run.send(asker, requestMsg{1, Request{Kind: NodeStandby, Target: n.ID}}.encode(run.stamp()))
-			break
-		}
-		if word == "leave" {
-			p.Event = n.Name + " shuts down in order"
-			run.send(n, newWriter(cmdLeaving, run.stamp()).Bytes())
-			break
-		}
-		p.Event, p.Assumed = n.Name+" fails", "the other nodes stay quorate, "+n.Name+" is fenced, and every start and stop succeeds"
-		run.lose(n)
+		err = run.nodeEvent(p, asker, word, what)
 	case "fail":
-		r := st.records[st.full(what)]
-		if r == nil || r.State != Started || st.ownerLost(r) {
-			return nil, fmt.Errorf("%q: no service %q is started: %w", event, what, ErrPlan)
-		}
-		p.Event = "a status check of " + r.Name + " fails"
-		run.send(st.node(r.Owner), doneMsg{service: r.Name, epoch: r.Epoch}.encode(cmdFail, run.stamp()))
+		err = run.failure(p, what)
 	default:
-		kind := orderKind(word)
-		if word == "migrate" {
-			kind = Migrate
-		}
-		if kind == 0 {
-			return nil, fmt.Errorf("%q: %w; there are: %s", event, ErrPlan, PlanUsage)
-		}
-		q := Request{Kind: kind, Service: st.full(what)}
-		p.Event = "somebody asks to " + word + " " + q.Service
-		// Names of services may hold blanks, those of nodes do not.
-		if at := strings.LastIndexByte(what, ' '); at >= 0 && st.records[q.Service] == nil {
-			n := st.named(what[at+1:])
-			if n == nil {
-				return nil, fmt.Errorf("%q: there is no node %q: %w", event, what[at+1:], ErrPlan)
-			}
-			q.Service, q.Target = st.full(strings.TrimSpace(what[:at])), n.ID
-			p.Event = "somebody asks to " + word + " " + q.Service + st.where(q)
-		}
-		run.send(asker, requestMsg{1, q}.encode(run.stamp()))
+		err = run.request(p, asker, word, what)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%q: %w", event, err)
 	}
 	run.finish()
 	if run.err != nil {
@@ -124,13 +88,75 @@ func (c *Core) Plan(event string, now time.Time) (*Plan, error) {
 		}
 	}
 	other := &Core{st: st, self: c.self, rep: c.rep}
-	for _, a := range other.Status().Services {
-		i := slices.IndexFunc(before.Services, func(b ServiceStatus) bool { return b.Name == a.Name })
-		if i >= 0 && (before.Services[i].State != a.State || before.Services[i].Owner != a.Owner) {
+	p.compare(c.Status(), other.Status())
+	return p, nil
+}
+
+// nodeEvent plays "kill", "leave" or "standby" for the node named what.
+func (p *planner) nodeEvent(plan *Plan, asker *node, word, what string) error {
+	n := p.st.named(what)
+	if !n.alive() {
+		return fmt.Errorf("rgmanager does not run on a node %q: %w", what, ErrPlan)
+	}
+	switch word {
+	case "standby":
+		plan.Event = n.Name + " is put on standby"
+		p.send(asker, requestMsg{1, Request{Kind: NodeStandby, Target: n.ID}}.encode(p.stamp()))
+	case "leave":
+		plan.Event = n.Name + " shuts down in order"
+		p.send(n, newWriter(cmdLeaving, p.stamp()).Bytes())
+	default:
+		plan.Event, plan.Assumed = n.Name+" fails", "the other nodes stay quorate, "+n.Name+" is fenced, and every start and stop succeeds"
+		p.lose(n)
+	}
+	return nil
+}
+
+// failure plays a failed status check of the service named what.
+func (p *planner) failure(plan *Plan, what string) error {
+	st := p.st
+	r := st.records[st.full(what)]
+	if r == nil || r.State != Started || st.ownerLost(r) {
+		return fmt.Errorf("no service %q is started: %w", what, ErrPlan)
+	}
+	plan.Event = "a status check of " + r.Name + " fails"
+	p.send(st.node(r.Owner), doneMsg{service: r.Name, epoch: r.Epoch}.encode(cmdFail, p.stamp()))
+	return nil
+}
+
+// request plays a request; what is "SERVICE" or "SERVICE NODE".
+func (p *planner) request(plan *Plan, asker *node, word, what string) error {
+	st := p.st
+	kind := orderKind(word)
+	if word == "migrate" {
+		kind = Migrate
+	}
+	if kind == 0 {
+		return fmt.Errorf("%w; there are: %s", ErrPlan, PlanUsage)
+	}
+	q := Request{Kind: kind, Service: st.full(what)}
+	plan.Event = "somebody asks to " + word + " " + q.Service
+	// Names of services may hold blanks, those of nodes do not.
+	if at := strings.LastIndexByte(what, ' '); at >= 0 && st.records[q.Service] == nil {
+		n := st.named(what[at+1:])
+		if n == nil {
+			return fmt.Errorf("there is no node %q: %w", what[at+1:], ErrPlan)
+		}
+		q.Service, q.Target = st.full(strings.TrimSpace(what[:at])), n.ID
+		plan.Event = "somebody asks to " + word + " " + q.Service + st.where(q)
+	}
+	p.send(asker, requestMsg{1, q}.encode(p.stamp()))
+	return nil
+}
+
+// compare lists the services whose state or owner differs.
+func (p *Plan) compare(before, after Status) {
+	for _, a := range after.Services {
+		i, found := slices.BinarySearchFunc(before.Services, a, byName)
+		if found && (before.Services[i].State != a.State || before.Services[i].Owner != a.Owner) {
 			p.Before, p.After = append(p.Before, before.Services[i]), append(p.After, a)
 		}
 	}
-	return p, nil
 }
 
 func (s *state) full(name string) string {
@@ -201,22 +227,7 @@ func (p *planner) finish() {
 			}
 			continue
 		}
-		var next *record
-		var looker *node
-		for _, r := range p.st.ordered() {
-			if r.Task == noTask || p.st.ownerLost(r) {
-				continue
-			}
-			if r.Task == taskLook {
-				i := slices.IndexFunc(r.Look, func(id cluster.NodeID) bool { return p.st.node(id).alive() })
-				if i < 0 {
-					continue // it waits for nodes that failed
-				}
-				looker = p.st.node(r.Look[i])
-			}
-			next = r
-			break
-		}
+		next, looker := p.nextTask()
 		if next == nil || p.err != nil {
 			return
 		}
@@ -227,4 +238,22 @@ func (p *planner) finish() {
 		p.send(p.st.node(next.Owner), doneMsg{service: next.Name, epoch: next.Epoch, ok: true}.encode(cmdDone, p.stamp()))
 	}
 	p.err = fmt.Errorf("no end after %d steps: %w", planSteps, ErrPlan)
+}
+
+// nextTask returns a service whose task can be done, and for taskLook a node that looks.
+func (p *planner) nextTask() (next *record, looker *node) {
+	for _, r := range p.st.ordered() {
+		if r.Task == noTask || p.st.ownerLost(r) {
+			continue
+		}
+		if r.Task == taskLook {
+			i := slices.IndexFunc(r.Look, func(id cluster.NodeID) bool { return p.st.node(id).alive() })
+			if i < 0 {
+				continue // it waits for nodes that failed
+			}
+			looker = p.st.node(r.Look[i])
+		}
+		return r, looker
+	}
+	return nil, nil
 }

@@ -2,96 +2,106 @@ package rgm
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// request does what a person asks, or puts it behind what is being done.
+// request serves a request, or queues it if its service is busy.
 func (s *state) request(q queued) {
-	done := func(res Result) {
+	if res, over := s.route(q); over {
 		var owner cluster.NodeID
 		if r := s.records[q.Service]; r != nil {
 			owner = r.Owner
 		}
 		s.replies = append(s.replies, reply{to: q.From, id: q.id, result: res, owner: owner})
 	}
+}
+
+// route passes a request to its handler. over reports whether the result is known.
+func (s *state) route(q queued) (res Result, over bool) {
 	switch q.Kind {
 	case Lock, Unlock:
-		if s.locked != (q.Kind == Lock) {
-			s.locked = q.Kind == Lock
-			word := "Unlocked"
-			if s.locked {
-				word = "Locked"
-			}
-			s.log(0, LevelNotice, nil, "Resource Groups %s", word)
-			if !s.locked {
-				s.evaluate(0, true)
-			}
-		}
-		done(OK)
-		return
+		s.setLocked(q.Kind == Lock)
+		return OK, true
 	case AssumeIdleRequest:
-		if n := s.node(q.Target); n == nil || n.Member || n.Known {
-			done(Invalid)
-			return
-		}
-		who := q.Service
-		if who == "" {
-			who = "somebody"
-		}
-		s.log(0, LevelWarning, nil, "%s on %s says that %s runs no services", who, s.nodeName(q.From.Node), s.nodeName(q.Target))
-		s.assume(q.Target, who+" says that "+s.nodeName(q.Target)+" runs no services")
-		done(OK)
-		return
+		return s.assumeIdle(q), true
 	case NodeStandby, NodeActive:
-		done(s.setStandby(q.Target, q.Kind == NodeStandby))
-		return
+		return s.setStandby(q.Target, q.Kind == NodeStandby), true
 	case Disarm, Arm:
 		s.setDisarmed(q.Until, q.Service)
-		done(OK)
-		return
+		return OK, true
 	case QueryLock:
 		if s.locked {
-			done(Yes)
-		} else {
-			done(No)
+			return Yes, true
 		}
-		return
+		return No, true
 	}
+	return s.routeToService(q)
+}
+
+// routeToService is route for a request about one service.
+func (s *state) routeToService(q queued) (res Result, over bool) {
 	r := s.records[q.Service]
 	switch {
 	case r == nil || r.Removed:
-		done(NoService)
-		return
+		return NoService, true
 	case s.behind:
-		done(Again)
-		return
+		return Again, true
 	case s.ownerLost(r):
-		done(FencePending)
-		return
+		return FencePending, true
 	case q.Kind == moveBetter:
 		if r.Task == noTask && !s.frozen(r) && !s.locked {
 			s.cause = "node " + s.nodeName(q.Target) + " can run it"
 			s.considerBetter(r, q.Target, true)
 		}
-		return
+		return 0, false
 	case r.Task != noTask:
-		start := q.Kind == Enable || q.Kind == StartRequest || q.Kind == Relocate
-		switch {
-		case r.Kind == Relocate && start:
-			done(Deadlock)
-		case len(r.Queue) >= maxQueue:
-			done(Again)
-		default:
-			r.Queue = append(r.Queue, q)
-		}
+		return r.enqueue(q)
+	}
+	return s.serve(r, q)
+}
+
+// enqueue makes a request wait for a busy service, or refuses it.
+func (r *record) enqueue(q queued) (res Result, over bool) {
+	start := q.Kind == Enable || q.Kind == StartRequest || q.Kind == Relocate
+	switch {
+	case r.Kind == Relocate && start:
+		return Deadlock, true
+	case len(r.Queue) >= maxQueue:
+		return Again, true
+	}
+	r.Queue = append(r.Queue, q)
+	return 0, false
+}
+
+// setLocked forbids or allows the start of services.
+func (s *state) setLocked(on bool) {
+	if s.locked == on {
 		return
 	}
-	if res, over := s.serve(r, q); over {
-		done(res)
+	if s.locked = on; on {
+		s.log(0, LevelNotice, nil, "Resource Groups Locked")
+		return
 	}
+	s.log(0, LevelNotice, nil, "Resource Groups Unlocked")
+	s.evaluate(0, true)
+}
+
+// assumeIdle takes an administrator's word that a node runs no services.
+func (s *state) assumeIdle(q queued) Result {
+	if n := s.node(q.Target); n == nil || n.Member || n.Known {
+		return Invalid
+	}
+	who := q.Service
+	if who == "" {
+		who = "somebody"
+	}
+	s.log(0, LevelWarning, nil, "%s on %s says that %s runs no services", who, s.nodeName(q.From.Node), s.nodeName(q.Target))
+	s.assume(q.Target, who+" says that "+s.nodeName(q.Target)+" runs no services")
+	return OK
 }
 
 // setStandby takes a node out of service, or back.
@@ -166,22 +176,7 @@ func (s *state) begin(r *record, q queued) (res Result, over bool) {
 	frozen := s.frozen(r)
 	switch q.Kind {
 	case Freeze, Unfreeze:
-		switch r.State {
-		case Stopped, Started, Disabled:
-		default:
-			return Again, true
-		}
-		s.set(r, func() {
-			if q.Kind == Freeze {
-				r.Flags |= Frozen
-			} else {
-				r.Flags &^= Frozen
-			}
-		})
-		if q.Kind == Unfreeze && r.State == Stopped {
-			s.consider(r)
-		}
-		return OK, true
+		return s.serveFreeze(r, q)
 	case Enable, StartRequest:
 		return s.serveEnable(r, q)
 	}
@@ -192,44 +187,71 @@ func (s *state) begin(r *record, q queued) (res Result, over bool) {
 	case Disable, UserStop:
 		return s.serveStop(r, q)
 	case Restart:
-		switch r.State {
-		case Started:
-			// Differs from rgmanager, whose lock holds back the start alone: it
-			// stops the service, answers the same, and leaves it stopped
-			// (clusvcadm(8), docs/adr/0013).
-			if s.locked {
-				return Again, true
-			}
-			if res := s.restartable(r, q); res != OK {
-				return res, true
-			}
-			r.endWalk()
-			r.wait(q)
-			s.stop(r, thenRestart, Stopping)
-			return 0, false
-		case Stopped, Recover, Error:
-			q.Kind = Enable
-			return s.serveEnable(r, q)
-		}
-		return Fail, true
+		return s.serveRestart(r, q)
 	case Relocate:
 		return s.serveRelocate(r, q)
 	case Migrate:
 		return s.serveMigrate(r, q)
 	case Convalesce:
-		switch {
-		case r.State != Started && (r.State == Starting || r.State == Stopping || r.State == Recover || r.State == Migrating || r.State == Error):
-			return Again, true
-		case r.State != Started:
-			return Invalid, true
-		case r.Flags&Partial == 0:
-			return Running, true
-		}
-		r.wait(q)
-		s.give(r, taskConvalesce)
-		return 0, false
+		return s.serveConvalesce(r, q)
 	}
 	return Invalid, true
+}
+
+func (s *state) serveFreeze(r *record, q queued) (Result, bool) {
+	switch r.State {
+	case Stopped, Started, Disabled:
+	default:
+		return Again, true
+	}
+	s.set(r, func() {
+		if q.Kind == Freeze {
+			r.Flags |= Frozen
+		} else {
+			r.Flags &^= Frozen
+		}
+	})
+	if q.Kind == Unfreeze && r.State == Stopped {
+		s.consider(r)
+	}
+	return OK, true
+}
+
+func (s *state) serveRestart(r *record, q queued) (Result, bool) {
+	switch r.State {
+	case Started:
+		// Differs from rgmanager, whose lock holds back the start alone: it
+		// stops the service, answers the same, and leaves it stopped
+		// (clusvcadm(8), docs/adr/0013).
+		if s.locked {
+			return Again, true
+		}
+		if res := s.restartable(r, q); res != OK {
+			return res, true
+		}
+		r.endWalk()
+		r.wait(q)
+		s.stop(r, thenRestart, Stopping)
+		return 0, false
+	case Stopped, Recover, Error:
+		q.Kind = Enable
+		return s.serveEnable(r, q)
+	}
+	return Fail, true
+}
+
+func (s *state) serveConvalesce(r *record, q queued) (Result, bool) {
+	switch {
+	case r.State == Starting, r.State == Stopping, r.State == Recover, r.State == Migrating, r.State == Error:
+		return Again, true
+	case r.State != Started:
+		return Invalid, true
+	case r.Flags&Partial == 0:
+		return Running, true
+	}
+	r.wait(q)
+	s.give(r, taskConvalesce)
+	return 0, false
 }
 
 func (s *state) serveEnable(r *record, q queued) (Result, bool) {
@@ -250,6 +272,11 @@ func (s *state) serveEnable(r *record, q queued) (Result, bool) {
 	case !s.canDepend(r):
 		return Depend, true
 	}
+	return s.enable(r, q)
+}
+
+// enable starts a service on the node that a request prefers, or else on the best one.
+func (s *state) enable(r *record, q queued) (Result, bool) {
 	r.endWalk()
 	target := q.Target
 	if target == 0 && !q.Best {
@@ -274,10 +301,8 @@ func (s *state) serveEnable(r *record, q queued) (Result, bool) {
 		return 0, false
 	}
 	if best == 0 {
-		for _, c := range all {
-			if c.Verdict == ExclusiveThere || c.Verdict == NotEmpty {
-				return NotExclusive, true
-			}
+		if slices.ContainsFunc(all, Candidate.occupied) {
+			return NotExclusive, true
 		}
 		return NotRunnable, true
 	}
@@ -413,80 +438,4 @@ func (s *state) serveMigrate(r *record, q queued) (Result, bool) {
 	s.migrate(r, n.ID)
 	r.wait(q)
 	return 0, false
-}
-
-// started considers what depends on a service that came up.
-func (s *state) started(r *record) {
-	s.cause = r.Name + " started"
-	for _, o := range s.ordered() {
-		if s.pol(o).Depend == r.Name && o.State == Stopped {
-			s.consider(o)
-		}
-	}
-}
-
-// settle does what follows from the state by itself, until nothing does.
-func (s *state) settle() {
-	for range len(s.records) + 2 {
-		again := false
-		var triggered []Changed
-		if s.policy.Central {
-			triggered, s.fresh = s.changes[min(s.fresh, len(s.changes)):], len(s.changes)
-		}
-		for _, c := range triggered {
-			if c.Old.State != c.New.State {
-				again = s.serviceEvent(c.New) || again
-			}
-		}
-		if s.policy.Central {
-			again = s.fresh < len(s.changes) || again
-		}
-		for _, r := range s.ordered() {
-			if s.follow(r) {
-				again = true
-			}
-		}
-		if !again {
-			return
-		}
-	}
-}
-
-// follow does for one service what follows by itself; false for nothing.
-func (s *state) follow(r *record) bool {
-	if r.Task != noTask || s.ownerLost(r) {
-		return false
-	}
-	p := s.pol(r)
-	running := r.State == Started
-	switch owner := s.node(r.Owner); {
-	case r.Removed && !running && r.State != Failed:
-		s.drop(r)
-		return true
-	case r.Removed && running && s.disarmed == 0:
-		s.cause = "it was removed from the configuration"
-		r.Flags &^= Frozen
-		s.stop(r, thenRemove, Stopping)
-		return true
-	case running && owner.Leaving && !s.frozen(r):
-		s.cause = "node " + owner.Name + " leaves"
-		s.stop(r, thenEvaluate, Stopping)
-		return true
-	case running && !s.frozen(r) && !s.dependOK(r) && !(s.policy.Central && p.DependSoft):
-		s.log(r.Owner, LevelWarning, r, "Stopping service %s: Dependency missing", r.Name)
-		s.cause = "needs " + p.Depend + ", which is not started"
-		s.decide(Decision{Service: r.Name, From: r.State, To: Stopping, Why: s.cause})
-		s.stop(r, thenEvaluate, Stopping)
-		return true
-	}
-	if len(r.Queue) > 0 {
-		q := r.Queue[0]
-		r.Queue = r.Queue[1:]
-		s.cause = q.cause()
-		if res, over := s.serve(r, q); over {
-			s.replies = append(s.replies, reply{to: q.From, id: q.id, result: res, owner: r.Owner})
-		}
-		return true
-	}
-	return false
 }

@@ -240,7 +240,8 @@ func (s *state) frozen(r *record) bool { return r.Flags&Frozen != 0 || s.disarme
 // alive reports whether a node is there to act on what it owns.
 func (n *node) alive() bool { return n != nil && n.Member && n.Joined }
 
-// waiting: it is gone, or has to join anew, and what it owned may still run.
+// ownerLost reports whether the owner has gone or has to join again. The service may
+// still be running there.
 func (s *state) ownerLost(r *record) bool {
 	if r.Owner == 0 {
 		return false
@@ -314,7 +315,7 @@ func (s *state) answer(r *record, res Result) {
 	r.Asker, r.Ask, r.Kind = cluster.Member{}, 0, 0
 }
 
-// settleWalk forgets a walk that came to its end.
+// endWalk forgets a walk that came to its end.
 func (r *record) endWalk() {
 	r.Target, r.Origin, r.Home, r.Tried, r.WasFailed, r.Then = 0, 0, false, nil, false, thenStopped
 }
@@ -361,4 +362,23 @@ func (s *state) setPolicy(p *policy) {
 	for i := range p.Services {
 		s.index[p.Services[i].Name] = i
 	}
+}
+
+func (s *state) names(ids []cluster.NodeID) string {
+	out := ""
+	for i, id := range ids {
+		if i > 0 {
+			out += ", "
+		}
+		out += s.nodeName(id)
+	}
+	return out
+}
+
+// sender returns the member that sent the present command, or nil if it has gone.
+func (s *state) sender() *node {
+	if n := s.node(s.from.Node); n != nil && n.Member && n.Instance == s.from.Instance {
+		return n
+	}
+	return nil
 }

@@ -284,7 +284,7 @@ type ServiceStatus struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// Kept is a service that a process of rgmanager had in its hands on this node,
+// Kept is a service that a process of rgmanager may have left running on this node,
 // for the next process (Save, Options.Kept).
 type Kept struct {
 	Name string `json:"name"`

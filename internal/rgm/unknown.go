@@ -57,13 +57,13 @@ func (c *Core) repeat(j *job) bool {
 		j.unknownSince, j.alarmed = c.now, false
 	}
 	limit := RepeatStart
-	if call.Action == "stop" || check && !l.hands {
+	if call.Action == "stop" || check && !l.mayRun {
 		limit = RepeatStop
 	}
 	past := c.now.Sub(j.unknownSince)
 	switch {
 	case past >= limit && j.why != forLook:
-		if check && l.hands {
+		if check && l.mayRun {
 			// It was well when the last process looked. The next checks go on.
 			c.log(LevelAlert, l.name, "Could not %s for %v; it counts as running", what(l, call), limit)
 			j.step.Exit = restree.ExitUnknown
@@ -79,7 +79,7 @@ func (c *Core) repeat(j *job) bool {
 	}
 	j.again = c.now.Add(min(repeatPause<<min(j.unknown, 4), repeatPauseMax))
 	j.unknown++
-	c.held = append(c.held, j)
+	c.jobs.held = append(c.jobs.held, j)
 	return true
 }
 

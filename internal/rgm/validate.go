@@ -45,7 +45,7 @@ type trial struct {
 // none; stops is false for a request that stops nothing now. Nodes in not are left out.
 func (s *state) successor(q Request, not []cluster.NodeID) (next cluster.NodeID, stops bool) {
 	r := s.records[q.Service]
-	if r == nil || r.Removed || r.State != Started || r.Task != noTask || s.frozen(r) || s.behind || s.locked || s.ownerLost(r) {
+	if r == nil || !s.movable(r) {
 		return 0, false
 	}
 	switch {
@@ -66,6 +66,11 @@ func (s *state) successor(q Request, not []cluster.NodeID) (next cluster.NodeID,
 	return next, true
 }
 
+// movable reports whether a service is running and a request may stop it now.
+func (s *state) movable(r *record) bool {
+	return r.State == Started && r.Task == noTask && !r.Removed && !s.frozen(r) && !s.behind && !s.locked && !s.ownerLost(r)
+}
+
 // forward sends a client's request on its way, after the node that would start the
 // service was asked.
 func (c *Core) forward(q *question) {
@@ -73,7 +78,7 @@ func (c *Core) forward(q *question) {
 	switch n := c.st.node(next); {
 	case stops && next != 0 && c.st.version >= 2:
 		q.node, q.until = cluster.Member{Node: n.ID, Instance: n.Instance}, c.now.Add(ValidateLimit)
-		c.questions = append(c.questions, q)
+		c.validation.questions = append(c.validation.questions, q)
 		c.command("", checkMsg{id: q.ID, to: q.node, service: q.Request.Service}.encode(cmdCheck, c.stamp()))
 	case stops && len(q.refused) > 0:
 		c.refuse(q)
@@ -87,7 +92,7 @@ func (c *Core) send(q *question) {
 	if res := c.unable(q.Request); res != OK {
 		c.reply(q, Reply{Result: res})
 		if q.ID == 0 {
-			c.moves = append(c.moves, q.Request) // later
+			c.validation.moves = append(c.validation.moves, q.Request) // later
 		}
 		return
 	}
@@ -118,22 +123,22 @@ func (c *Core) reply(q *question, a Reply) {
 // try begins to validate a service for another node.
 func (c *Core) try(m check) {
 	t := &trial{check: m, until: c.now.Add(ValidateLimit)}
-	if n := c.tree[m.service]; n != nil {
+	if n := c.conf.tree[m.service]; n != nil {
 		l := c.locals[m.service]
 		t.calls = validations(n, l != nil && l.started)
 	}
-	c.trials = append(c.trials, t)
+	c.validation.trials = append(c.validation.trials, t)
 	c.proceed(t)
 }
 
 // told takes the answer to a question.
 func (c *Core) told(m check) {
-	i := slices.IndexFunc(c.questions, func(q *question) bool { return q.ID == m.id && q.node == m.from && q.Request.Service == m.service })
+	i := slices.IndexFunc(c.validation.questions, func(q *question) bool { return q.ID == m.id && q.node == m.from && q.Request.Service == m.service })
 	if i < 0 {
 		return // too late
 	}
-	q := c.questions[i]
-	c.questions = slices.Delete(c.questions, i, i+1)
+	q := c.validation.questions[i]
+	c.validation.questions = slices.Delete(c.validation.questions, i, i+1)
 	if m.ok {
 		c.send(q)
 		return
@@ -154,25 +159,24 @@ func (c *Core) proceed(t *trial) {
 		c.answer(t, true, "")
 		return
 	}
-	c.nextJob++
-	t.run = c.nextJob
+	t.run = c.jobs.newID()
 	run := t.calls[0]
 	run.ID, run.Service, t.calls = t.run, t.service, t.calls[1:]
 	c.do(run)
 }
 
 func (c *Core) answer(t *trial, ok bool, reason string) {
-	c.trials = remove(c.trials, t)
+	c.validation.trials = remove(c.validation.trials, t)
 	c.command("", checkMsg{id: t.id, to: t.from, service: t.service, ok: ok, reason: reason}.encode(cmdChecked, c.stamp()))
 }
 
 // validated takes the end of a validate-all.
 func (c *Core) validated(ev AgentEnded) {
-	i := slices.IndexFunc(c.trials, func(t *trial) bool { return t.run == ev.ID })
+	i := slices.IndexFunc(c.validation.trials, func(t *trial) bool { return t.run == ev.ID })
 	if i < 0 {
 		return // too late
 	}
-	if t := c.trials[i]; ev.Exit == 0 || ev.Exit == unimplemented || ev.Unknown {
+	if t := c.validation.trials[i]; ev.Exit == 0 || ev.Exit == unimplemented || ev.Unknown {
 		c.proceed(t)
 	} else {
 		c.answer(t, false, Line(ev.Reason))
@@ -181,8 +185,8 @@ func (c *Core) validated(ev AgentEnded) {
 
 // consult takes the questions and answers of this step, and ends what takes too long.
 func (c *Core) consult() {
-	checks := c.checks
-	c.checks = nil
+	checks := c.validation.checks
+	c.validation.checks = nil
 	for _, m := range checks {
 		switch {
 		case m.to != c.self:
@@ -193,21 +197,26 @@ func (c *Core) consult() {
 		}
 	}
 	var moves []Request
-	if len(c.moves) > 0 && c.unable(Request{}) == OK {
-		moves, c.moves = c.moves, nil
+	if len(c.validation.moves) > 0 && c.unable(Request{}) == OK {
+		moves, c.validation.moves = c.validation.moves, nil
 	}
 	for _, m := range moves {
-		again := slices.ContainsFunc(c.questions, func(q *question) bool { return q.Request == m })
-		if r := c.st.records[m.Service]; r != nil && r.Owner == c.self.Node && r.Instance == c.self.Instance && !again {
+		again := slices.ContainsFunc(c.validation.questions, func(q *question) bool { return q.Request == m })
+		if c.owns(c.st.records[m.Service]) && !again {
 			c.forward(&question{Client: Client{Request: m}})
 		}
 	}
-	for _, q := range slices.Clone(c.questions) {
-		over, gone, late := q.ID != 0 && !c.asked[q.ID], !c.view.Has(q.node), !c.now.Before(q.until)
+	c.expireValidations()
+}
+
+// expireValidations ends the questions and trials that are late or no longer needed.
+func (c *Core) expireValidations() {
+	for _, q := range slices.Clone(c.validation.questions) {
+		over, gone, late := q.ID != 0 && !c.asked[q.ID], !c.engine.view.Has(q.node), !c.now.Before(q.until)
 		if !over && !gone && !late {
 			continue
 		}
-		c.questions = remove(c.questions, q)
+		c.validation.questions = remove(c.validation.questions, q)
 		name := c.st.nodeName(q.node.Node)
 		switch {
 		case over: // it has its answer
@@ -222,9 +231,9 @@ func (c *Core) consult() {
 			c.send(q)
 		}
 	}
-	for _, t := range slices.Clone(c.trials) {
+	for _, t := range slices.Clone(c.validation.trials) {
 		if !c.now.Before(t.until) {
-			c.trials = remove(c.trials, t)
+			c.validation.trials = remove(c.validation.trials, t)
 			c.do(KillAgent{ID: t.run})
 		}
 	}
@@ -261,4 +270,36 @@ func validations(n *restree.Node, runs bool) (out []RunAgent) {
 		return 0
 	}})
 	return out
+}
+
+// validation holds the checks that come before a working service is stopped.
+type validation struct {
+	questions []*question // asked by this node
+	trials    []*trial    // run by this node
+	checks    []check     // received in this step
+	moves     []Request   // that the state wants the owners to make
+}
+
+func (c *Core) client(ev Client) {
+	if res := c.unable(ev.Request); res != OK {
+		c.do(Reply{ID: ev.ID, Result: res})
+		return
+	}
+	c.asked[ev.ID] = true
+	c.forward(&question{Client: ev})
+}
+
+// unable says why this node cannot take a request now; OK if it can.
+func (c *Core) unable(r Request) Result {
+	switch {
+	case c.engine.lost || !c.engine.quorum.Quorate:
+		return NoQuorum
+	case !c.current() || c.join.phase != phaseReady || c.shutdown.asked:
+		return Again
+	case r.Kind == AssumeIdleRequest && !slices.Contains(c.engine.members, r.Target):
+		return NoNode // fence_ack_manual is for those
+	case r.Kind >= NodeStandby && c.st.version < 2:
+		return Invalid // older releases do not know it
+	}
+	return OK
 }

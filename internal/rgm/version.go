@@ -34,8 +34,8 @@ func (m machine) Versions() (oldest, newest uint8) { return Oldest, Version }
 
 func (m machine) Agreed(a cluster.Agreement) {
 	c := m.c
-	was := c.agreed
-	c.agreed = a
+	was := c.sync.agreed
+	c.sync.agreed = a
 	silent := a.SilentNodes()
 	if len(silent) > 0 && !slices.Equal(silent, was.SilentNodes()) {
 		c.log(LevelNotice, "", "rgmanager of %s is of an older release: all nodes work like it until it is updated", c.namesOf(silent))
@@ -46,7 +46,7 @@ func (m machine) Agreed(a cluster.Agreement) {
 				a.Version, Oldest, Version)
 		}
 		if len(silent) > 0 {
-			c.refused = errOutside
+			c.sync.refused = errOutside
 		}
 		return
 	}
@@ -59,8 +59,8 @@ func (m machine) Agreed(a cluster.Agreement) {
 // namesOf names nodes also before there is a state.
 func (c *Core) namesOf(ids []cluster.NodeID) string {
 	st := newState()
-	if c.pol != nil {
-		st.setPolicy(c.pol)
+	if c.conf.policy != nil {
+		st.setPolicy(c.conf.policy)
 	}
 	for _, id := range ids {
 		st.ensureNode(id)
@@ -71,7 +71,7 @@ func (c *Core) namesOf(ids []cluster.NodeID) string {
 // agree makes the state one of the version that was agreed on.
 func (c *Core) agree() {
 	was := c.st.version
-	c.st.version, c.st.silent = c.agreed.Version, c.agreed.SilentNodes()
+	c.st.version, c.st.silent = c.sync.agreed.Version, c.sync.agreed.SilentNodes()
 	if c.st.version >= was {
 		return
 	}
@@ -93,7 +93,7 @@ func (m machine) Sum() uint64 { return m.c.st.sum() }
 
 func (m machine) Differed(members []cluster.Member) {
 	c := m.c
-	c.differed++
+	c.sync.differed++
 	var ids []cluster.NodeID
 	for _, x := range members {
 		ids = append(ids, x.Node)
@@ -102,7 +102,7 @@ func (m machine) Differed(members []cluster.Member) {
 }
 
 // Differed is how often the states of members were found to differ, and made equal.
-func (c *Core) Differed() int { return c.differed }
+func (c *Core) Differed() int { return c.sync.differed }
 
 // sum is a checksum of what decides, without words.
 func (s *state) sum() uint64 {
@@ -113,10 +113,10 @@ func (s *state) sum() uint64 {
 
 // compare makes the members compare their states now and then.
 func (c *Core) compare() {
-	if c.now.Before(c.compareAt) {
+	if c.now.Before(c.sync.compareAt) {
 		return
 	}
-	c.compareAt = c.now.Add(CompareEvery)
+	c.sync.compareAt = c.now.Add(CompareEvery)
 	if b := c.rep.Compare(); b != nil {
 		c.do(Send{Payload: b})
 	}
@@ -149,7 +149,7 @@ func (s *state) followSilent(r *record, m doneMsg) {
 // releases disagree about what follows when its owner says so; when a node joins
 // anew and says that a service failed there they do not: it is failed.
 func (c *Core) failAnew() {
-	m := joinMsg{life: c.life + 1, config: c.pol.Version, sum: c.pol.Sum}
+	m := joinMsg{life: c.join.life + 1, config: c.conf.policy.Version, sum: c.conf.policy.Sum}
 	for _, r := range c.st.ordered() {
 		l := c.locals[r.Name]
 		switch {
@@ -168,7 +168,7 @@ func (c *Core) failAnew() {
 	if c.sent["join"] {
 		return
 	}
-	c.life++
+	c.join.life++
 	c.command("join", m.encode(c.stamp()))
 }
 
@@ -197,7 +197,7 @@ func (s *state) mayHide() (out []cluster.NodeID) {
 // watch checks what a former process left running, while this one has no part in
 // decisions.
 func (c *Core) watch() {
-	c.touched, c.scan = nil, true // nobody else works
+	c.agenda.touched, c.agenda.all = nil, true // nobody else works
 	for _, name := range c.localNames() {
 		l := c.locals[name]
 		if l.started && l.job == nil && l.node != nil && !c.now.Before(l.due) {

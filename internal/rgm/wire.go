@@ -348,3 +348,5 @@ func pingMsg(s stamp, n uint64) []byte {
 	w.U64(n)
 	return w.Bytes()
 }
+
+func decodeAssume(r *reader) (cluster.NodeID, error) { return r.Node(), r.End() }

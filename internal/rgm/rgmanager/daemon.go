@@ -222,39 +222,44 @@ func (d *Daemon) execute(actions []rgm.Action) {
 		if d.over {
 			return
 		}
-		switch a := a.(type) {
-		case rgm.Send:
-			if err := d.group.Send(a.Payload); err != nil {
-				d.log(rgm.LevelErr, "", "send to the other rgmanagers: %v", err)
-			}
-		case rgm.RunAgent:
-			d.agents.add(a, d.world.Agent(a))
-		case rgm.KillAgent:
-			d.kill(a.ID)
-		case rgm.Reply:
-			if answer := d.asked[a.ID]; answer != nil {
-				delete(d.asked, a.ID)
-				answer(a)
-			}
-		case rgm.Save:
-			if save != nil {
-				d.world.Do(save)
-				save = nil
-			}
-		case rgm.Leave:
-			if err := d.group.Leave(); err != nil {
-				d.log(rgm.LevelDebug, "", "leave the group: %v", err)
-			}
-			// The end of the connection says it as well.
-			d.world.After(leaveLimit, func() { d.end(0) })
-		case rgm.HardDown:
-			d.Close()
-			d.world.Do(a)
-		case rgm.Exit:
-			d.end(a.Code)
-		default:
-			d.world.Do(a)
+		if _, is := a.(rgm.Save); !is {
+			d.perform(a)
+		} else if save != nil {
+			d.world.Do(save)
+			save = nil
 		}
+	}
+}
+
+// perform carries out one action.
+func (d *Daemon) perform(a rgm.Action) {
+	switch a := a.(type) {
+	case rgm.Send:
+		if err := d.group.Send(a.Payload); err != nil {
+			d.log(rgm.LevelErr, "", "send to the other rgmanagers: %v", err)
+		}
+	case rgm.RunAgent:
+		d.agents.add(a, d.world.Agent(a))
+	case rgm.KillAgent:
+		d.kill(a.ID)
+	case rgm.Reply:
+		if answer := d.asked[a.ID]; answer != nil {
+			delete(d.asked, a.ID)
+			answer(a)
+		}
+	case rgm.Leave:
+		if err := d.group.Leave(); err != nil {
+			d.log(rgm.LevelDebug, "", "leave the group: %v", err)
+		}
+		// The end of the connection says it as well.
+		d.world.After(leaveLimit, func() { d.end(0) })
+	case rgm.HardDown:
+		d.Close()
+		d.world.Do(a)
+	case rgm.Exit:
+		d.end(a.Code)
+	default:
+		d.world.Do(a)
 	}
 }
 

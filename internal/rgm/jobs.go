@@ -1,0 +1,311 @@
+package rgm
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/restree"
+)
+
+// purpose is why a job is done.
+type purpose uint8
+
+const (
+	forTask     purpose = iota // the state says so
+	forStatus                  // a check
+	forRepair                  // inline recovery: condstop, condstart
+	forInit                    // nothing should run here
+	forAdopt                   // check of what a former process left
+	forDisowned                // it is not ours to run any more
+	forUpdate                  // condstop, condstart of a new configuration
+	forLook                    // does a guest run here, which is another node's or nobody's
+	forWatch                   // a check while this node has no part in decisions
+)
+
+// job is an operation on the tree of a service, on its way.
+type job struct {
+	l    *local
+	op   restree.Op
+	why  purpose
+	task task
+	o    *restree.Operation
+	step *restree.Step
+	id   uint64 // of the agent that runs, 0 if the step waits
+	exit int    // of the last agent
+	// reason is what the last agent that failed had to say.
+	reason string
+	kill   bool
+	epoch  uint64
+	// again is when a step may be repeated that found or did nothing; unknown is
+	// how often that has happened to it, since unknownSince.
+	again        time.Time
+	unknown      int
+	unknownSince time.Time
+	alarmed      bool
+}
+
+// jobTable holds the jobs that are in progress.
+type jobTable struct {
+	running map[uint64]*job // by the ID of the agent run
+	held    []*job          // wait for permission to run their next agent
+	lastID  uint64
+}
+
+// newID returns the ID for the next agent run.
+func (t *jobTable) newID() uint64 {
+	t.lastID++
+	return t.lastID
+}
+
+// begin starts a job on a service that has none.
+func (c *Core) begin(l *local, op restree.Op, why purpose, t task, target string) {
+	j := &job{l: l, op: op, why: why, task: t, epoch: l.epoch}
+	l.job = j
+	if l.node == nil {
+		// Not in this node's configuration: there is nothing to run.
+		c.jobDone(j, 0)
+		return
+	}
+	if op == restree.Start || op == restree.Convalesce || op == restree.CondStart {
+		l.mayRun = true
+		c.save()
+	}
+	if why == forAdopt {
+		l.node.All((*restree.Node).Recheck)
+	}
+	if op == restree.Stop {
+		// All of it: no part is left out of the next start.
+		l.node.All(func(n *restree.Node) { n.Quiesce, n.NeedStart = false, false })
+	}
+	sh := restree.Shell{Now: func() time.Time { return c.now }, Target: target, Note: func(kind restree.Kind, text string) {
+		if kind == restree.KindWarning {
+			c.log(LevelWarning, l.name, "%s", text)
+		} else {
+			c.log(LevelDebug, l.name, "%s", text)
+		}
+	}}
+	if op == restree.Status && c.conf.current.Config.RM.StatusChildMax > 0 {
+		sh.NoStatus = func() bool { return c.statusRunning() >= c.conf.current.Config.RM.StatusChildMax }
+	}
+	j.o = restree.BeginNode(op, l.node, sh)
+	c.advance(j)
+}
+
+func (c *Core) statusRunning() int {
+	n := 0
+	for _, j := range c.jobs.running {
+		if j.op == restree.Status && j.id != 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// advance takes a job to its next agent or to its end.
+func (c *Core) advance(j *job) {
+	step, ok := j.o.Next()
+	if !ok {
+		j.step = nil
+		c.jobDone(j, j.o.Result())
+		return
+	}
+	j.step = step
+	c.issue(j)
+}
+
+// issue runs the agent that a job waits for, if it may.
+func (c *Core) issue(j *job) {
+	if !c.permitted(j) {
+		if !slices.Contains(c.jobs.held, j) {
+			c.jobs.held = append(c.jobs.held, j)
+		}
+		return
+	}
+	j.id = c.jobs.newID()
+	c.jobs.running[j.id] = j
+	silent := j.why == forInit || j.step.Action == "status" && j.step.Node.State != restree.Started
+	c.do(RunAgent{ID: j.id, Service: j.l.name, Call: j.step.Call, Silent: silent})
+}
+
+// permitted reports whether a job may run its next agent. After a pause, without a
+// current state or without quorum, only the stops of an emergency may.
+func (c *Core) permitted(j *job) bool {
+	if c.now.Before(j.again) {
+		return false
+	}
+	if c.emergency.active() {
+		return j.op == restree.Stop
+	}
+	if c.doubt.active {
+		return false
+	}
+	switch j.why {
+	case forInit, forAdopt, forDisowned:
+		return c.current()
+	case forWatch:
+		return c.sync.agreed.Outside
+	}
+	return c.mayAct()
+}
+
+func (c *Core) agentEnded(ev AgentEnded) {
+	j := c.jobs.running[ev.ID]
+	if j == nil {
+		c.validated(ev)
+		return
+	}
+	delete(c.jobs.running, ev.ID)
+	j.id, j.exit = 0, ev.Exit
+	if ev.Exit != 0 && !ev.Unknown {
+		j.reason = Line(ev.Reason)
+	}
+	if j.kill {
+		j.o.Close()
+		c.jobDone(j, restree.Failure)
+		return
+	}
+	j.step.Exit = ev.Exit
+	if !ev.Unknown {
+		j.unknown = 0
+		c.checked(j.l, j.step.Node.ID())
+	} else if c.repeat(j) {
+		return
+	}
+	c.advance(j)
+}
+
+// abandon ends a job that makes no sense any more: at once, or when its agent
+// ends.
+func (c *Core) abandon(j *job) {
+	if j.kill {
+		return
+	}
+	j.kill = true
+	if j.id != 0 {
+		c.do(KillAgent{ID: j.id})
+		return
+	}
+	j.o.Close()
+	c.jobDone(j, restree.Failure)
+}
+
+// jobDone is the end of a job.
+func (c *Core) jobDone(j *job, res restree.Result) {
+	l := j.l
+	l.job, l.due = nil, time.Time{}
+	if j.op == restree.Status && l.node != nil {
+		c.scheduleCheck(l)
+	}
+	c.agenda.touched = append(c.agenda.touched, l)
+	before := Kept{Started: l.started, Epoch: l.epoch}
+	had := l.mayRun
+	defer func() {
+		if had != l.mayRun || before != (Kept{Started: l.started, Epoch: l.epoch}) {
+			c.save()
+		}
+	}()
+	ok := res&restree.Failure == 0
+	if j.why == forLook {
+		c.reportLook(l, l.lookEpoch, ok && !j.kill)
+		return
+	}
+	if j.op == restree.Stop {
+		if ok {
+			l.mayRun, l.started, l.stuck = false, false, false
+		} else {
+			l.stuck, l.started = true, false
+		}
+	}
+	if j.kill && j.op != restree.Stop {
+		// Something of it may run.
+		l.started = l.started && j.op == restree.Status
+		return
+	}
+	c.takeResult(j, res)
+}
+
+// takeResult acts on the result of a job that ran to its end.
+func (c *Core) takeResult(j *job, res restree.Result) {
+	l, ok := j.l, res&restree.Failure == 0
+	switch j.why {
+	case forTask:
+		c.taskDone(j, ok)
+	case forStatus:
+		c.statusDone(j, res)
+	case forWatch:
+		if !ok && !l.failed {
+			c.log(LevelErr, l.name, "Service %s failed, and this rgmanager may not restart it: it does not know the version of the others", l.name)
+		}
+		l.failed = !ok
+	case forRepair:
+		c.repairDone(j, res)
+	case forInit:
+		l.initDone = true
+		l.stuck = l.stuck && l.mayRun // a failure counts only if something may be running
+	case forAdopt:
+		c.adoptDone(l, ok)
+	case forDisowned:
+		if !ok && !c.emergency.active() {
+			c.disownedStuck(l)
+		}
+	case forUpdate:
+		c.updateDone(j, ok)
+	}
+}
+
+// taskDone reports the result of a task to the cluster.
+func (c *Core) taskDone(j *job, ok bool) {
+	l := j.l
+	switch j.task {
+	case taskStart:
+		l.started = ok
+	case taskMigrate:
+		if ok {
+			l.mayRun, l.started = false, false
+			l.node.State = restree.Stopped
+		}
+	case taskConvalesce:
+		if ok {
+			c.log(LevelInfo, l.name, "Repair of %s was successful", l.name)
+		} else {
+			c.log(LevelWarning, l.name, "Failed to repair %s", l.name)
+		}
+	}
+	c.report(l, cmdDone, j.epoch, ok, j.exit)
+	if !ok {
+		l.message.reason = j.reason
+	}
+}
+
+// statusDone reports a failed check, or begins to repair the failed parts.
+func (c *Core) statusDone(j *job, res restree.Result) {
+	switch l := j.l; {
+	case res&restree.Failure != 0:
+		c.failure(l, j.reason)
+	case res&restree.Recoverable != 0:
+		c.log(LevelWarning, l.name, "Some independent resources in %s failed; Attempting inline recovery", l.name)
+		l.partial = res & restree.Partial
+		c.begin(l, restree.CondStop, forRepair, noTask, "")
+	}
+}
+
+// repairDone takes an inline recovery from its stop to its start, and to its end.
+func (c *Core) repairDone(j *job, res restree.Result) {
+	l, ok := j.l, res&restree.Failure == 0
+	l.partial |= res & restree.Partial
+	switch {
+	case j.op == restree.CondStop && !ok:
+		c.log(LevelWarning, l.name, "Inline recovery of %s failed", l.name)
+		c.failure(l, j.reason)
+	case j.op == restree.CondStop:
+		c.begin(l, restree.CondStart, forRepair, noTask, "")
+	default:
+		// Whether it came up is seen by the next check.
+		c.log(LevelNotice, l.name, "Inline recovery of %s complete", l.name)
+		if l.partial != 0 {
+			c.log(LevelNotice, l.name, "Note: Some non-critical resources were stopped during recovery.")
+			c.log(LevelNotice, l.name, "Run 'clusvcadm -c %s' to restore them to operation.", l.name)
+			c.report(l, cmdPartial, l.epoch, true, 0)
+		}
+	}
+}

@@ -1,0 +1,265 @@
+package rgm
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/restree"
+)
+
+// agenda says which services need attention, so that most steps look at few of them.
+type agenda struct {
+	all     bool      // look at every service in this step
+	dueAt   time.Time // when to look at every service again
+	touched []*local  // look at these in this step
+	looks   []*local  // guests that were looked for less than LookLimit ago
+	allowed bool      // this node was allowed to work in the last step
+}
+
+// dueBy makes sure that every service is looked at no later than t.
+func (a *agenda) dueBy(t time.Time) {
+	if t.Before(a.dueAt) {
+		a.dueAt = t
+	}
+}
+
+// work runs the jobs of this node's services.
+func (c *Core) work() {
+	held := c.jobs.held
+	c.jobs.held = nil
+	for _, j := range held {
+		if j.l.job == j && j.id == 0 && j.step != nil {
+			c.issue(j)
+		}
+	}
+	may := c.mayAct() && c.join.phase == phaseReady
+	if may != c.agenda.allowed {
+		c.agenda.allowed, c.agenda.all = may, true
+	}
+	if !may {
+		return
+	}
+	c.update()
+	c.lookLate()
+	if c.agenda.all || !c.now.Before(c.agenda.dueAt) {
+		c.agenda.all, c.agenda.dueAt, c.agenda.touched = false, c.now.Add(24*time.Hour), nil
+		for _, name := range c.workList() {
+			c.workOn(c.local(name))
+		}
+	}
+	// Those whose jobs ended, also some that began a moment ago.
+	for len(c.agenda.touched) > 0 {
+		touched := c.agenda.touched
+		c.agenda.touched = nil
+		for _, l := range touched {
+			c.workOn(l)
+		}
+	}
+}
+
+// workList are the services that this node may have to do something about.
+func (c *Core) workList() []string {
+	var out []string
+	for _, r := range c.st.ordered() {
+		l := c.locals[r.Name]
+		if r.Owner == c.self.Node || l != nil && (l.mayRun || l.report != 0) || slices.Contains(r.Look, c.self.Node) {
+			out = append(out, r.Name)
+		}
+	}
+	for _, name := range c.localNames() {
+		if c.locals[name].mayRun && c.st.records[name] == nil {
+			out = append(out, name)
+		}
+	}
+	return out
+}
+
+// workOn takes the next step that brings a local service in line with the state.
+func (c *Core) workOn(l *local) {
+	r := c.st.records[l.name]
+	if l.report != 0 {
+		c.sendReport(l, r)
+	}
+	switch {
+	case l.job != nil:
+		if c.outdated(l.job, r) {
+			c.abandon(l.job)
+		}
+	case r != nil && slices.Contains(r.Look, c.self.Node):
+		c.lookOn(l, r)
+	case !c.owns(r):
+		c.disown(l, r)
+	case c.conf.holding, c.conf.updating && l.update == nil, c.shutdown.keep:
+	// No new job may begin.
+	case r.Task != noTask:
+		c.beginTask(l, r)
+	case r.State == Started:
+		c.monitor(l, r)
+	}
+}
+
+// owns reports whether this process owns a service. r may be nil.
+func (c *Core) owns(r *record) bool {
+	return r != nil && r.Owner == c.self.Node && r.Instance == c.self.Instance
+}
+
+// sendReport sends, delays or drops the pending report about a service.
+func (c *Core) sendReport(l *local, r *record) {
+	switch {
+	case !c.wanted(l, r):
+		l.report, l.failed = 0, false
+	case l.report == cmdFail && (c.waitsForLookers(l, r) || c.st.pol(r).Migratory && c.st.hidden()):
+	case c.failsAgain(l, r):
+		c.failAnew()
+	case !l.reportOut:
+		l.reportOut = true
+		c.command("", l.message.encode(l.report, c.stamp()))
+	}
+}
+
+// wanted reports whether the state still waits for the report about a service.
+func (c *Core) wanted(l *local, r *record) bool {
+	if r == nil || r.Epoch != l.message.epoch {
+		return false
+	}
+	if l.report == cmdLooked {
+		return slices.Contains(r.Look, c.self.Node)
+	}
+	if !c.owns(r) {
+		return false
+	}
+	if l.report == cmdDone {
+		return r.Task != noTask
+	}
+	if r.Task != noTask || r.State != Started {
+		return false
+	}
+	switch l.report {
+	case cmdFail:
+		return !c.st.frozen(r)
+	case cmdPartial:
+		return r.Flags&Partial == 0
+	}
+	return true
+}
+
+// outdated reports whether the state has moved on, so that a job is no longer useful.
+func (c *Core) outdated(j *job, r *record) bool {
+	if c.owns(r) {
+		return j.why == forStatus && r.Task != noTask
+	}
+	return j.why == forTask && j.op != restree.Stop
+}
+
+// disown stops a service that this node no longer owns.
+func (c *Core) disown(l *local, r *record) {
+	if r != nil && r.State == Failed && r.FailedOn == c.self.Node {
+		l.started = false // a person looks after it
+		return
+	}
+	if l.mayRun && !l.stuck && !c.conf.updating {
+		c.log(LevelWarning, l.name, "Stopping service %s: it is not this node's any more", l.name)
+		l.started = false
+		c.begin(l, restree.Stop, forDisowned, noTask, "")
+	}
+}
+
+// disownedStuck reboots this node if it cannot stop a service of another node.
+func (c *Core) disownedStuck(l *local) {
+	if r := c.st.records[l.name]; r == nil || r.State == Failed || r.State == Disabled || r.Owner == c.self.Node {
+		return
+	}
+	c.hardDown("service " + l.name + " runs here, belongs to another node and could not be stopped")
+}
+
+// beginTask begins what the state tells this node to do with a service.
+func (c *Core) beginTask(l *local, r *record) {
+	if l.epoch == r.Epoch {
+		return // done; the report is on its way
+	}
+	l.epoch, l.failed, l.stuck = r.Epoch, false, false
+	switch r.Task {
+	case taskStart:
+		if n := c.conf.tree[l.name]; n != nil {
+			l.node = n
+		}
+		if silent := c.cannotLook(r); len(silent) > 0 {
+			c.log(LevelNotice, l.name, "Nobody looked whether %s runs on %s, where rgmanager does not run", l.name, c.st.names(silent))
+		}
+		c.begin(l, restree.Start, forTask, r.Task, "")
+	case taskStop:
+		if r.Then == thenRemove && l.node != nil && l.node.KeepOnDelete() {
+			c.letGo(l)
+		}
+		c.begin(l, restree.Stop, forTask, r.Task, "")
+	case taskMigrate:
+		c.begin(l, restree.Migrate, forTask, r.Task, c.st.nodeName(r.Target))
+	case taskConvalesce:
+		c.log(LevelInfo, l.name, "Repairing %s", l.name)
+		c.begin(l, restree.Convalesce, forTask, r.Task, "")
+	}
+}
+
+// monitor applies a new configuration to a started service, and checks it when due.
+func (c *Core) monitor(l *local, r *record) {
+	if !l.mayRun {
+		// It came by a migration.
+		l.mayRun, l.started = true, true
+		l.epoch = r.Epoch
+		if l.node != nil {
+			l.node.State = restree.Started
+			l.node.Adopt()
+		}
+		c.save()
+	}
+	l.epoch = r.Epoch
+	if l.update != nil {
+		c.begin(l, restree.CondStop, forUpdate, noTask, "")
+		return
+	}
+	if c.st.frozen(r) || l.failed || l.node == nil {
+		return
+	}
+	if l.due.IsZero() {
+		if d, any := l.node.Due(c.now); any {
+			l.due = c.now.Add(d)
+		} else {
+			l.due = c.now.Add(24 * time.Hour)
+		}
+	}
+	if l.check || !c.now.Before(l.due) {
+		l.check = false
+		c.begin(l, restree.Status, forStatus, noTask, "")
+		return
+	}
+	c.agenda.dueBy(l.due)
+}
+
+// scheduleCheck sets the time of the next status check when one has ended.
+func (c *Core) scheduleCheck(l *local) {
+	// What is still due waits for a moment: a walk may leave something out.
+	d, any := l.node.Due(c.now)
+	if !any {
+		d = 24 * time.Hour
+	}
+	least := time.Second
+	if rm := c.conf.current.Config.RM; rm.StatusPollSet {
+		least = max(least, rm.StatusPollInterval)
+	}
+	l.due = c.now.Add(max(d, least))
+}
+
+// check makes a status check due at once, because a watcher saw a change.
+func (c *Core) check(ev Check) {
+	l := c.locals[ev.Service]
+	if l == nil || !l.started || l.node == nil {
+		return
+	}
+	l.node.All(func(n *restree.Node) {
+		if ev.Resource == "" || n.ID() == ev.Resource {
+			n.Recheck()
+			l.check = true
+		}
+	})
+	c.agenda.touched = append(c.agenda.touched, l)
+}
