@@ -1,6 +1,9 @@
 package fencing
 
 import (
+	"slices"
+	"sort"
+
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 )
@@ -28,4 +31,29 @@ func ConfigOf(c *clusterconf.Config, self cluster.NodeID) Config {
 		}
 	}
 	return out.withDefaults()
+}
+
+func (c Config) withDefaults() Config {
+	if c.OverrideTime <= 0 {
+		c.OverrideTime = defaultOverrideTime
+	}
+	if c.RetryMax <= 0 {
+		c.RetryMax = defaultRetryMax
+	}
+	c.RetryMax = max(c.RetryMax, c.OverrideTime)
+	if c.CheckDelay <= 0 {
+		c.CheckDelay = defaultCheckDelay
+	}
+	if c.Token <= 0 {
+		c.Token = defaultToken
+	}
+	if c.OffTime <= 0 {
+		c.OffTime = defaultOffTime
+	}
+	if c.Unheard <= 0 || c.Unheard > c.Token {
+		c.Unheard = c.Token
+	}
+	c.Nodes = slices.Clone(c.Nodes)
+	sort.Slice(c.Nodes, func(i, j int) bool { return c.Nodes[i].ID < c.Nodes[j].ID })
+	return c
 }

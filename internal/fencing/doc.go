@@ -20,6 +20,20 @@
 // members, victims, history) is replicated by package cluster's Replica, so that
 // a new master goes on where the old one was.
 //
+// # Where things are
+//
+//	state.go       what all nodes know alike, and how commands change it
+//	replica.go     sends commands and receives the state
+//	membership.go  follows members and quorum; ends when corosync is lost
+//	join.go        unfences this node, joins and leaves the domain
+//	change.go      waits for quorum and for the others, and picks the master
+//	delay.go       what the master waits for before it fences
+//	race.go        which side of a split fences first
+//	fence.go       fences a victim, and retries
+//	startup.go     nodes that were never seen
+//	manual.go      fence_ack_manual, fence_node and disarming
+//	method/        runs the agents of a node's fence methods
+//
 // # Staleness
 //
 // A node that was frozen or cut off comes back with its daemon. The domain

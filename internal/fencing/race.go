@@ -1,6 +1,7 @@
 package fencing
 
 import (
+	"log/slog"
 	"slices"
 	"time"
 
@@ -10,12 +11,10 @@ import (
 // race decides the fence race between the members of the domain that failed and
 // those that stay, for every policy: bit p of wins says that those that stay
 // win by policy p. settled says that all members of the domain are known to
-// have known the same input; see waitOf for what that is good for.
+// have known the same input; rank explains why that matters.
 func (s *state) race(failed []cluster.NodeID) (settled bool, wins uint8) {
 	var low, lowFailed cluster.NodeID
 	var weight, weightFailed uint64
-	var disk cluster.NodeID // the master, if all that say something say the same
-	doubt := false
 	settled = true
 	for _, m := range s.domain { // sorted: the first of each side is its lowest
 		if slices.Contains(failed, m.node) {
@@ -29,10 +28,6 @@ func (s *state) race(failed []cluster.NodeID) (settled bool, wins uint8) {
 				low = m.node
 			}
 		}
-		doubt = doubt || m.disk != 0 && disk != 0 && m.disk != disk
-		if m.disk != 0 {
-			disk = m.disk
-		}
 		settled = settled && m.known == s.raceVersion
 	}
 	lowest := low != 0 && low < lowFailed
@@ -40,7 +35,7 @@ func (s *state) race(failed []cluster.NodeID) (settled bool, wins uint8) {
 	if weight != weightFailed {
 		services = weight > weightFailed
 	}
-	if m := s.member(disk); m != nil && !doubt {
+	if disk := s.diskMaster(); s.member(disk) != nil {
 		qdisk = !slices.Contains(failed, disk)
 	}
 	for p, w := range [...]bool{RaceNone: true, RaceServices: services, RaceLowest: lowest, RaceQdisk: qdisk} {
@@ -49,6 +44,18 @@ func (s *state) race(failed []cluster.NodeID) (settled bool, wins uint8) {
 		}
 	}
 	return settled, wins
+}
+
+// diskMaster returns the master of the quorum disk, or 0 if the members disagree.
+func (s *state) diskMaster() (disk cluster.NodeID) {
+	for _, m := range s.domain {
+		if disk == 0 {
+			disk = m.disk
+		} else if m.disk != 0 && m.disk != disk {
+			return 0
+		}
+	}
+	return disk
 }
 
 // Defaults of the arithmetic of fence races.
@@ -119,4 +126,49 @@ func (c *Config) mayStart(v *victim, base, now time.Time) (bool, time.Time) {
 		return true, now
 	}
 	return false, now.Add(round - in)
+}
+
+// raceInput is what this node contributes to deciding a fence race.
+type raceInput struct {
+	weight uint32         // of its services
+	disk   cluster.NodeID // the master of the quorum disk
+}
+
+// tellRaceInput sends this node's input to fence races, and confirms that of the others.
+func (c *Core) tellRaceInput(mine *member) {
+	if mine.weight == c.race.weight && mine.disk == c.race.disk {
+		c.sent.race = false
+	} else if !c.sent.race || c.sent.weight != c.race.weight || c.sent.disk != c.race.disk {
+		c.sent.race, c.sent.weight, c.sent.disk = true, c.race.weight, c.race.disk
+		c.send(command{kind: kindRace, weight: c.race.weight, master: c.race.disk})
+	}
+	if mine.known != c.st.raceVersion && !(c.sent.acked && c.sent.ack == c.st.raceVersion) {
+		c.sent.acked, c.sent.ack = true, c.st.raceVersion
+		c.send(command{kind: kindRaceAck, change: c.st.raceVersion})
+	}
+}
+
+// awaitTurn waits for this side's turn in a fence race, for the pause between attempts,
+// and for an earlier agent to end. It reports whether the wait is over.
+func (c *Core) awaitTurn(j *job, v *victim, base time.Time) bool {
+	ok, at := c.cfg.mayStart(v, base, c.now)
+	if j.next.After(at) {
+		ok, at = !c.now.Before(j.next), j.next
+	}
+	if !ok {
+		if !j.told && j.attempt == 0 && c.cfg.rank(v) > 0 {
+			j.told = true
+			c.log(slog.LevelInfo, "fence race with %s by %s: the other side goes first, waiting %s", c.name(j.node), c.raceText(v), at.Sub(c.now))
+		}
+		c.wake(at)
+		return false
+	}
+	return !slices.ContainsFunc(c.work.letGo, func(o *job) bool { return o.node == j.node })
+}
+
+func (c *Core) raceText(v *victim) string {
+	if !v.settled {
+		return "node id (" + c.cfg.Race.String() + " was just changing)"
+	}
+	return c.cfg.Race.String()
 }

@@ -220,6 +220,11 @@ func (s *state) view(v cluster.View) {
 		return
 	}
 	s.change++
+	s.fail(failed, v)
+}
+
+// fail turns members of the domain that are missing from a view into victims.
+func (s *state) fail(failed []cluster.NodeID, v cluster.View) {
 	settled, wins := s.race(failed)
 	for _, id := range failed {
 		m := *s.member(id)
@@ -244,79 +249,51 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 	if !v.Has(from) {
 		return
 	}
-	self := s.member(from.Node)
-	if self != nil && self.instance != from.Instance {
-		self = nil
-	}
-	switch c.kind {
-	case kindClean:
+	switch self := s.member(from.Node); {
+	case c.kind == kindClean:
 		s.clean(from, c.time)
-	case kindJoin:
+	case self != nil && self.instance == from.Instance:
+		s.applyMember(self, from, v, c)
+	case c.kind == kindJoin:
 		x := s.victim(from.Node)
-		again := self == nil && x != nil && x.instance == from.Instance && x.complete && s.forgives(x, c.time)
+		again := x != nil && x.instance == from.Instance && x.complete && s.forgives(x, c.time)
 		if again {
 			s.endVictim(from.Node, HowMember, from.Node, c.time, 0)
 		}
-		if self == nil && s.clean(from, c.time) {
+		if s.clean(from, c.time) {
 			s.join(from, v, c)
 			// What was relied on before its failure runs on.
 			s.member(from.Node).complete = again
 		}
-	case kindLeave:
-		if self != nil {
-			s.remove(from.Node)
-			s.record(from.Node).fate = fateLeft
-			s.change++
-			s.note(noteLeft, from.Node)
-		}
-	case kindExternal:
-		if self != nil {
-			s.external(self, v, c)
-		}
-	case kindStale:
-		if self == nil && s.victim(from.Node) == nil {
-			// It ran in a domain that this one has not heard of.
-			s.change++
-			s.note(noteDown, from.Node)
-			s.addVictim(victim{node: from.Node, instance: from.Instance, complete: true, reason: ReasonNode, id: s.change, ring: v.Ring.Seq,
-				life: v.Ring.Seq, settled: true, wins: 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk})
-		}
+	case c.kind == kindStale && s.victim(from.Node) == nil:
+		// It ran in a domain that this one has not heard of.
+		s.change++
+		s.note(noteDown, from.Node)
+		s.addVictim(victim{node: from.Node, instance: from.Instance, complete: true, reason: ReasonNode, id: s.change, ring: v.Ring.Seq,
+			life: v.Ring.Seq, settled: true, wins: 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk})
 	}
-	if self == nil {
-		return // what follows is for members of the domain
-	}
+}
+
+// applyMember takes the commands that only members of the domain may send.
+func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c command) {
 	switch c.kind {
+	case kindLeave:
+		s.remove(from.Node)
+		s.record(from.Node).fate = fateLeft
+		s.change++
+		s.note(noteLeft, from.Node)
+	case kindExternal:
+		s.external(self, v, c)
 	case kindStart:
 		if c.change <= s.change {
 			self.started = max(self.started, c.change)
 		}
 	case kindComplete:
-		if c.change == s.change && len(s.victims) == 0 {
-			if s.joining {
-				s.joining = false
-				s.raceVersion++
-			}
-			for i := range s.domain {
-				m := &s.domain[i]
-				m.complete = m.complete || m.started == s.change
-			}
-		}
-	case kindDone:
-		if x := s.victim(c.node); x != nil && x.id == c.id {
-			s.remember(c.op)
-			s.endVictim(c.node, c.how, from.Node, c.time, max(v.Ring.Seq, x.ring))
-		}
+		s.applyComplete(c)
+	case kindDone, kindShot, kindOverride:
+		s.applyVictim(from, v, c)
 	case kindFailed:
 		s.remember(c.op)
-	case kindShot:
-		if x := s.victim(c.node); x != nil && x.id == c.id {
-			x.shot = c.on
-		}
-	case kindOverride:
-		if x := s.victim(c.node); x != nil && x.id == c.id {
-			s.remember(Op{Node: c.node, Name: x.name, Master: from.Node, How: HowOverride, OK: true, Start: c.time, End: c.time, Attempts: 1, Reason: x.reason})
-			s.endVictim(c.node, HowOverride, from.Node, c.time, max(v.Ring.Seq, x.ring))
-		}
 	case kindRace:
 		if self.weight != c.weight || self.disk != c.master {
 			self.weight, self.disk = c.weight, c.master
@@ -328,6 +305,39 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 		if c.change <= s.raceVersion {
 			self.known = max(self.known, c.change)
 		}
+	}
+}
+
+// applyComplete ends the newest change if it has no victims left.
+func (s *state) applyComplete(c command) {
+	if c.change != s.change || len(s.victims) > 0 {
+		return
+	}
+	if s.joining {
+		s.joining = false
+		s.raceVersion++
+	}
+	for i := range s.domain {
+		m := &s.domain[i]
+		m.complete = m.complete || m.started == s.change
+	}
+}
+
+// applyVictim takes a command about a victim, unless it refers to an earlier failure.
+func (s *state) applyVictim(from cluster.Member, v cluster.View, c command) {
+	x := s.victim(c.node)
+	if x == nil || x.id != c.id {
+		return
+	}
+	switch c.kind {
+	case kindDone:
+		s.remember(c.op)
+		s.endVictim(c.node, c.how, from.Node, c.time, max(v.Ring.Seq, x.ring))
+	case kindShot:
+		x.shot = c.on
+	case kindOverride:
+		s.remember(Op{Node: c.node, Name: x.name, Master: from.Node, How: HowOverride, OK: true, Start: c.time, End: c.time, Attempts: 1, Reason: x.reason})
+		s.endVictim(c.node, HowOverride, from.Node, c.time, max(v.Ring.Seq, x.ring))
 	}
 }
 

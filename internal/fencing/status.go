@@ -9,11 +9,11 @@ import (
 // Info returns what fence_tool ls shows.
 func (c *Core) Info() Info {
 	mine := c.mine()
-	in := Info{Joined: mine != nil, Complete: mine != nil && mine.complete && c.ready(), Wait: c.wait, Current: c.usable && !c.over, Stale: c.stale}
-	if in.Master = c.master; !in.Joined {
+	in := Info{Joined: mine != nil, Complete: mine != nil && mine.complete && c.ready(), Wait: c.change.wait, Current: c.sync.usable && !c.over, Stale: c.sync.stale}
+	if in.Master = c.change.master; !in.Joined {
 		in.Master = 0
 	}
-	if c.blocked && c.wait == WaitFencing {
+	if c.change.blocked && c.change.wait == WaitFencing {
 		in.Wait = WaitQuorum
 	}
 	if c.disarmed() {
@@ -23,13 +23,7 @@ func (c *Core) Info() Info {
 	for _, v := range c.st.victims {
 		in.Victims = append(in.Victims, v.node)
 	}
-	for _, running := range []bool{true, false} {
-		for _, j := range c.jobs {
-			if in.VictimNow == 0 && j.running == running && j.attempt > 0 && j.done == nil {
-				in.VictimNow = j.node
-			}
-		}
-	}
+	in.VictimNow = c.work.victimNow()
 	for _, id := range c.known() {
 		n := NodeInfo{ID: id, Name: c.name(id), Member: c.st.member(id) != nil, Victim: c.st.victim(id) != nil}
 		if r := c.find(id); r != nil {
@@ -43,39 +37,44 @@ func (c *Core) Info() Info {
 // Nodes returns every node as rgmanager sees it, sorted by id.
 func (c *Core) Nodes() []NodeView {
 	out := make([]NodeView, 0, len(c.cfg.Nodes))
-	ring := c.ring
+	ring := c.engine.ring
 	if !c.ready() {
 		ring = 0
 	}
 	for _, id := range c.known() {
-		n := NodeView{ID: id, Name: c.name(id), State: StateUnknown, Ring: ring}
-		r := c.find(id)
-		if r != nil {
-			n.Off = r.off
-		}
-		switch {
-		case !c.ready():
-		case c.st.member(id) != nil:
-			m := c.st.member(id)
-			if n.Instance = m.instance; m.complete {
-				n.State = StateMember
-			}
-		case c.st.victim(id) != nil:
-			n.State, n.Instance = StateVictim, c.st.victim(id).instance
-		case r != nil && r.fate == fateOff:
-			n.State = StateOff
-		case r != nil && r.fate == fateLeft:
-			n.State = StateLeft
-		}
-		since, here := c.since[id], slices.Contains(c.members.Members, id)
-		if n.State == StateOff && ring >= since && (since > r.off || here && since == r.off) {
-			// It came back, and its daemon did not: what is known is of the life
-			// before, also when it is gone again.
-			n.Ring = since - 1
-		}
-		out = append(out, n)
+		out = append(out, c.nodeView(id, ring))
 	}
 	return out
+}
+
+// nodeView returns one node as of a ring.
+func (c *Core) nodeView(id cluster.NodeID, ring uint64) NodeView {
+	n := NodeView{ID: id, Name: c.name(id), State: StateUnknown, Ring: ring}
+	r := c.find(id)
+	if r != nil {
+		n.Off = r.off
+	}
+	switch {
+	case !c.ready():
+	case c.st.member(id) != nil:
+		m := c.st.member(id)
+		if n.Instance = m.instance; m.complete {
+			n.State = StateMember
+		}
+	case c.st.victim(id) != nil:
+		n.State, n.Instance = StateVictim, c.st.victim(id).instance
+	case r != nil && r.fate == fateOff:
+		n.State = StateOff
+	case r != nil && r.fate == fateLeft:
+		n.State = StateLeft
+	}
+	since, here := c.engine.since[id], c.engine.has(id)
+	if n.State == StateOff && ring >= since && (since > r.off || here && since == r.off) {
+		// It came back, and its daemon did not: what is known is of the life
+		// before, also when it is gone again.
+		n.Ring = since - 1
+	}
+	return n
 }
 
 // Feeds says what the core has to be told again and again: what decides races by
@@ -95,7 +94,7 @@ func (c *Core) Domain() []cluster.NodeID {
 	}
 	ids := nodes(c.st.domain)
 	for i := range c.st.victims {
-		if v := &c.st.victims[i]; !c.late(v) {
+		if v := &c.st.victims[i]; !c.neverSeen(v) {
 			ids = append(ids, v.node)
 		}
 	}
@@ -104,14 +103,14 @@ func (c *Core) Domain() []cluster.NodeID {
 }
 
 // Stale says that the domain went on without this node: see Info.
-func (c *Core) Stale() bool { return c.stale }
+func (c *Core) Stale() bool { return c.sync.stale }
 
 // Transfers counts how often the state was taken over from others: what Nodes
 // said before is void then.
-func (c *Core) Transfers() uint64 { return c.transfers }
+func (c *Core) Transfers() uint64 { return c.sync.transfers }
 
 // Differed is how often the states of members were found to differ, and made equal.
-func (c *Core) Differed() int { return c.differed }
+func (c *Core) Differed() int { return c.sync.differed }
 
 // Revision grows whenever Nodes, Info or History may say something else.
 func (c *Core) Revision() uint64 { return c.revision }

@@ -198,6 +198,15 @@ func decodeCommand(b []byte) (command, error) {
 		return c, fmt.Errorf("%w: it speaks version %d, this one %d to %d", ErrVersion, d.Version, oldest, version)
 	}
 	c.time = d.time()
+	d.body(&c)
+	if err := d.End(); err != nil {
+		return command{}, fmt.Errorf("%d bytes of kind %d: %w", len(b), c.kind, err)
+	}
+	return c, nil
+}
+
+// body reads the fields that a command's kind has.
+func (d *decoder) body(c *command) {
 	switch c.kind {
 	case kindClean, kindLeave, kindStale:
 	case kindJoin:
@@ -223,10 +232,6 @@ func decodeCommand(b []byte) (command, error) {
 	default:
 		d.Fail("there is no such kind")
 	}
-	if err := d.End(); err != nil {
-		return command{}, fmt.Errorf("%d bytes of kind %d: %w", len(b), c.kind, err)
-	}
-	return c, nil
 }
 
 // The snapshot: version uint8, then the fields of state in the order below.

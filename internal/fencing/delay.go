@@ -1,0 +1,154 @@
+package fencing
+
+import (
+	"log/slog"
+	"time"
+)
+
+// delay is what goes before the fencing of the victims of a change.
+type delay struct {
+	cycle   uint64
+	running bool
+	kind    string
+	length  time.Duration
+	start   time.Time
+	count   int
+	quorate int
+	check   time.Time // fence_check is waited for until then
+}
+
+// awaitDelay releases the waiting jobs after post_fail_delay or post_join_delay.
+func (c *Core) awaitDelay() {
+	d := &c.work.delay
+	held := 0
+	for _, j := range c.work.jobs {
+		held += bit(!j.released)
+	}
+	if held == 0 {
+		d.running = false
+		return
+	}
+	if d.cycle != c.change.id || !d.running {
+		if !c.awaitCheck() {
+			return
+		}
+		c.beginDelay(held)
+	}
+	if held < d.count {
+		// Some came back: the others may be on their way too.
+		d.count, d.start = held, c.now
+		if d.length != Forever && (c.cfg.PostJoinDelay == Forever || c.cfg.PostJoinDelay > d.length) {
+			d.kind, d.length = "post_join_delay (modified)", c.cfg.PostJoinDelay
+		}
+	}
+	if d.length == Forever {
+		return
+	}
+	end := d.start.Add(d.length)
+	if c.now.Before(end) {
+		c.wake(end)
+		return
+	}
+	if d.length > 0 {
+		c.log(slog.LevelDebug, "delay of %ds leaves %d victims", seconds(d.length), held)
+	}
+	for _, j := range c.work.jobs {
+		if !j.released {
+			j.released = true
+			j.base, j.grace = c.base(j, end)
+			c.log(slog.LevelDebug, "%s not a cluster member after %d sec %s", c.name(j.node), seconds(d.length), d.kind)
+		}
+	}
+	d.running, d.check = false, time.Time{}
+}
+
+// awaitCheck gives a running fence_check time to end, and then stops it. It reports
+// whether the wait is over.
+func (c *Core) awaitCheck() bool {
+	if c.work.checkPID == 0 {
+		return true
+	}
+	d := &c.work.delay
+	if d.check.IsZero() {
+		d.check = c.now.Add(c.cfg.CheckDelay)
+		c.log(slog.LevelDebug, "delay fencing for fence_check_pid %d", c.work.checkPID)
+	}
+	if c.now.Before(d.check) {
+		c.wake(d.check)
+		return false
+	}
+	c.log(slog.LevelDebug, "kill fence_check_pid %d delay %d", c.work.checkPID, seconds(c.cfg.CheckDelay))
+	c.out = append(c.out, StopCheck{c.work.checkPID})
+	c.work.checkPID = 0
+	return true
+}
+
+// beginDelay begins the delay for a number of victims.
+func (c *Core) beginDelay(held int) {
+	d := &c.work.delay
+	*d = delay{cycle: c.change.id, running: true, kind: "post_fail_delay", length: c.cfg.PostFailDelay, start: c.now, count: held, quorate: bit(c.engine.gained)}
+	if c.st.joining || c.engine.gained {
+		d.kind, d.length = "post_join_delay", c.cfg.PostJoinDelay
+	}
+	c.log(slog.LevelDebug, "delay %s %d quorate_from_last_update %d", d.kind, seconds(d.length), d.quorate)
+}
+
+// base is when a victim may be fenced, but for the race: after the delays, and
+// grace the same for a node whose fence daemon alone failed. A side of a race that
+// is in doubt waits from the longer of the two delays of the configuration,
+// because the other side may have chosen that one.
+func (c *Core) base(j *job, end time.Time) (base, grace time.Time) {
+	v := c.st.victim(j.node)
+	if c.cfg.Race != RaceNone && !v.settled {
+		end = later(end, c.work.delay.start.Add(max(c.cfg.PostJoinDelay, c.cfg.PostFailDelay)))
+	}
+	if grace = end; v.reason == ReasonProcess {
+		grace = later(end, j.seen.Add(processGrace))
+	}
+	for _, n := range c.cfg.Nodes {
+		if n.ID == j.node {
+			end, grace = end.Add(n.Delay), grace.Add(n.Delay)
+		}
+	}
+	return end, grace
+}
+
+// awaitRelease waits for a victim's delays, for news after a pause, and for fencing to be
+// armed. base is the end of the delays.
+func (c *Core) awaitRelease(j *job) (base time.Time, over bool) {
+	base = j.base
+	if c.engine.has(j.node) {
+		base = j.grace
+	}
+	if first := later(base, c.work.pausedUntil); c.now.Before(first) {
+		c.wake(first)
+		return base, false
+	}
+	if !j.running && c.disarmed() {
+		c.wake(c.st.disarmed)
+		return base, false
+	}
+	return base, true
+}
+
+// detectPause holds fencing back if this node was paused since the last step.
+func (c *Core) detectPause(now time.Time) {
+	if gap := now.Sub(c.now); len(c.work.jobs) > 0 && gap >= c.cfg.Unheard {
+		// The engine may have news that this Step does not know of. It needs a
+		// token to hear that the others call this node failed, and has at hand
+		// what ended by itself, such as the votes of a quorum disk.
+		wait := c.cfg.Unheard
+		if gap >= c.cfg.Token {
+			wait = c.cfg.Token
+		}
+		c.work.pausedUntil = later(c.work.pausedUntil, now.Add(wait))
+		c.log(slog.LevelDebug, "paused for %s, waiting for news of the cluster", gap.Round(time.Millisecond))
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}

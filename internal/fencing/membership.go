@@ -1,0 +1,87 @@
+package fencing
+
+import (
+	"log/slog"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// engineView is what the cluster engine has reported to this node.
+type engineView struct {
+	members  cluster.Membership
+	since    map[cluster.NodeID]uint64 // ring in which a node last became a member
+	quorum   cluster.Quorum
+	gained   bool   // the last change of the members brought quorum
+	needView uint64 // ring of the view that a Membership made known
+	ring     uint64 // last ring taken into account
+}
+
+// quorate reports whether this node has quorum in the present ring.
+func (e *engineView) quorate() bool { return e.quorum.Quorate && e.quorum.Ring == e.members.Ring }
+
+// has reports whether a node is a member of the cluster.
+func (e *engineView) has(id cluster.NodeID) bool { return slices.Contains(e.members.Members, id) }
+
+// engineEvent takes an event of the cluster engine. If corosync has ended or stays
+// silent, the daemon ends, and the other nodes fence this one.
+func (c *Core) engineEvent(ev cluster.Event) {
+	switch ev := ev.(type) {
+	case cluster.Lost:
+		c.log(slog.LevelError, "cluster is down, exiting")
+		if c.mine() != nil {
+			c.log(slog.LevelError, "domain abandoned")
+		}
+		c.end(ev.Err)
+		return
+	case cluster.Membership:
+		c.membersChanged(ev)
+		return
+	case cluster.Quorum:
+		c.engine.gained = ev.Quorate && !c.engine.quorum.Quorate
+		c.engine.quorum = ev
+	}
+	send, err := c.replica.Step(ev)
+	if err != nil {
+		c.log(slog.LevelError, "message ignored: %v", err)
+	}
+	if v, is := ev.(cluster.View); is && !v.Has(c.self) {
+		c.end(nil) // the shell left the group
+		return
+	}
+	for _, b := range send {
+		c.out = append(c.out, Send{b})
+	}
+}
+
+// membersChanged records a new membership of the cluster.
+func (c *Core) membersChanged(ev cluster.Membership) {
+	for _, id := range ev.Left {
+		c.log(slog.LevelDebug, "cluster node %d removed seq %d", id, ev.Ring.Seq)
+		if v := c.replica.View(); v.Ring.Seq < ev.Ring.Seq && hasNode(v, id) {
+			c.engine.needView = ev.Ring.Seq
+		}
+	}
+	for _, id := range ev.Members {
+		if c.engine.since[id] == 0 || slices.Contains(ev.Joined, id) {
+			c.engine.since[id] = ev.Ring.Seq
+		}
+	}
+	for _, id := range ev.Joined {
+		c.log(slog.LevelDebug, "cluster node %d added seq %d", id, ev.Ring.Seq)
+	}
+	c.engine.members = ev
+	c.revision++
+}
+
+// consistent says that the engine's members and the group's view are about the
+// same ring: the one may be told before the other.
+func (c *Core) consistent() bool {
+	v := c.replica.View()
+	return v.Ring.Seq <= c.engine.members.Ring.Seq && v.Ring.Seq >= c.engine.needView &&
+		!slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return !c.engine.has(m.Node) })
+}
+
+func hasNode(v cluster.View, id cluster.NodeID) bool {
+	return slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Node == id })
+}
