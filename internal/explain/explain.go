@@ -38,6 +38,8 @@ type Page struct {
 	Services []Service `json:"services"`
 	// Findings are what is wrong or dangerous, one line each.
 	Findings []string `json:"findings"`
+	// Matrix is for the picture; it says nothing that the other fields do not.
+	Matrix *Matrix `json:"-"`
 }
 
 // Node is a member of the cluster.
@@ -170,6 +172,7 @@ func New(doc *xmldoc.Document, rules restree.Rules) *Page {
 	for _, fd := range c.FenceDevices {
 		p.Devices = append(p.Devices, device(c, fd))
 	}
+	p.Matrix = matrix(c, set)
 	p.Quorum = quorum(c)
 	p.Disk = disk(c)
 	p.Failure = Detection{Token: span(c.Totem.Token), Consensus: span(c.Totem.Consensus), FailDelay: span(c.FenceDaemon.PostFailDelay),

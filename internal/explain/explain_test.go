@@ -129,7 +129,7 @@ func TestFormats_EveryCorpusFile(t *testing.T) {
 		if _, err := xmldoc.Parse("svg", []byte(render(t, p, asSVG))); err != nil {
 			t.Errorf("%s: picture: %v", file, err)
 		}
-		var back Page
+		back := Page{Matrix: p.Matrix}
 		if err := json.Unmarshal([]byte(render(t, p, asJSON)), &back); err != nil {
 			t.Errorf("%s: %v", file, err)
 		}
@@ -139,7 +139,7 @@ func TestFormats_EveryCorpusFile(t *testing.T) {
 	}
 }
 
-// A picture of many nodes and services has no tangle of lines but words, names
+// A picture of many nodes and services says what may run where, names
 // of any length end where their boxes do, and the whole name is there to be
 // looked up.
 func TestSVG_Crowded(t *testing.T) {
@@ -156,12 +156,9 @@ func TestSVG_Crowded(t *testing.T) {
 	}
 	b.WriteString(`</rm></cluster>`)
 	svg := render(t, page(t, "cluster.conf", []byte(b.String())), asSVG)
-	if strings.Contains(svg, "<line ") {
-		t.Error("lines between bands of several rows")
-	}
 	for want, n := range map[string]int{
-		">fenced by z0<": 8, ">fenced by z1<": 8, ">runs on nodes 3, 16<": 15, ">runs on every node<": 15,
-		"<title>WWWWWWWWWWWWWWWW&lt;3&gt;WWWWWWWWWW</title>WWWWWWWWWWWW…</text>": 1,
+		">fence: z0<": 8, ">fence: z1<": 8, ">first choice<": 15 * 2, ">allowed<": 15 * 16,
+		"<title>WWWWWWWWWWWWWWWW&lt;3&gt;WWWWWWWWWW</title>WWWWWWWWW…</text>": 1,
 	} {
 		if got := strings.Count(svg, want); got != n {
 			t.Errorf("%q is there %d times, want %d", want, got, n)
@@ -169,5 +166,35 @@ func TestSVG_Crowded(t *testing.T) {
 	}
 	if t.Failed() {
 		t.Log(svg)
+	}
+}
+
+func TestMatrix(t *testing.T) {
+	t.Parallel()
+	const members = `<failoverdomainnode name="gone" priority="1"/><failoverdomainnode name="a" priority="50"/>` +
+		`<failoverdomainnode name="b" priority="7"/><failoverdomainnode name="c" priority="50"/></failoverdomain>`
+	doc, err := clusterconf.Parse("f", []byte(`<cluster name="z" config_version="1"><clusternodes>
+<clusternode name="a" nodeid="1" votes="2"><fence><method name="1"><device name="vm"/></method><method name="2"><device name="p"/><device name="vm"/></method></fence></clusternode>
+<clusternode name="b" nodeid="2"><fence><method name="1"><device name="vm"/><device name="missing"/></method></fence></clusternode>
+<clusternode name="c" nodeid="3"/><clusternode name="d" nodeid="4"/></clusternodes>
+<fencedevices><fencedevice name="vm" agent="fence_zvmip"/><fencedevice name="p" agent="fence_apc"/></fencedevices>
+<rm><failoverdomains><failoverdomain name="o" ordered="1">`+members+`<failoverdomain name="r" restricted="1">`+members+`</failoverdomains>
+<service name="ordered" domain="o"/><service name="restricted" domain="r"/><vm name="free"/></rm></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := NewMatrix(doc, restree.Builtin())
+	got := []string{fmt.Sprint(m.Columns)}
+	for _, r := range m.Rows {
+		got = append(got, fmt.Sprintf("%s %q", r.Name, r.Cells))
+	}
+	want := []string{
+		"[{a 1 2 [vm p + vm]} {b 2 1 []} {c 3 1 []} {d 4 1 []}]",
+		`ordered ["second choice" "first choice" "second choice" "allowed"]`,
+		`restricted ["first choice" "first choice" "first choice" "not allowed"]`,
+		`vm:free ["allowed" "allowed" "allowed" "allowed"]`,
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got)\n%s", diff)
 	}
 }

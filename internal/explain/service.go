@@ -10,7 +10,8 @@ import (
 	"github.com/haobox/haobox/internal/restree"
 )
 
-func service(c *clusterconf.Config, set *restree.Set, n *restree.Node) Service {
+// settings is the part of a Service that its own elements say.
+func settings(n *restree.Node) Service {
 	get := func(name string) string {
 		v, _ := n.Value(name)
 		return v
@@ -21,6 +22,16 @@ func service(c *clusterconf.Config, set *restree.Set, n *restree.Node) Service {
 	if !slices.Contains([]string{"relocate", "disable", "restart-disable"}, s.Recovery) {
 		s.Recovery = "restart"
 	}
+	n.All(func(x *restree.Node) {
+		if x.Resource.Rule.Type == "ip" {
+			s.Addresses = append(s.Addresses, x.Resource.Name())
+		}
+	})
+	return s
+}
+
+func service(c *clusterconf.Config, set *restree.Set, n *restree.Node) Service {
+	s := settings(n)
 	d := set.Domain(s.Domain)
 	if d == nil {
 		for _, x := range c.Nodes {
@@ -36,11 +47,6 @@ func service(c *clusterconf.Config, set *restree.Set, n *restree.Node) Service {
 		s.Elsewhere = !d.Restricted && len(s.RunsOn) < len(c.Nodes)
 	}
 	s.Tree = tree(set, n)
-	n.All(func(x *restree.Node) {
-		if x.Resource.Rule.Type == "ip" {
-			s.Addresses = append(s.Addresses, x.Resource.Name())
-		}
-	})
 	restree.OperateNode(restree.Stop, n, restree.Shell{Run: func(call restree.Call) int {
 		s.StopOrder = append(s.StopOrder, call.Node.ID())
 		return 0

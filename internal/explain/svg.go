@@ -5,243 +5,130 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
-// The picture is a grid of boxes in three bands: fence devices above, nodes
-// with the quorum disk in the middle, services with their addresses below.
 // Sizes are in SVG user units, which a browser shows as pixels.
 const (
-	boxWidth  = 210
-	boxHeight = 64
-	gapX      = 30
-	gapY      = 110 // room for the lines between the bands
-	margin    = 24
-	perRow    = 5
-	titleRoom = 44
-	lineRoom  = 16 // height of a line of text
-	textRoom  = boxWidth - 14
-	titleMax  = 80 // characters of the title
-	// maxBoxes is how many boxes of a band are drawn: a picture of more shows
-	// nothing. The text has them all.
-	maxBoxes = 60
+	margin     = 24
+	padding    = 10
+	lineRoom   = 18 // height of a line of text
+	titleRoom  = 60
+	labelWidth = 300
+	cellWidth  = 170
+	rowHeight  = 2*lineRoom + padding
+	leastWidth = 720 // for the title and the legend
+	maxFence   = 3   // methods in the head of a column
 )
 
-type box struct {
-	x, y, h int
-	lines   []string
-}
+const style = `text { font: 13px sans-serif; fill: #1c2430 }
+.head { font-weight: bold } .title { font-size: 18px; font-weight: bold }
+.note { fill: #535d6b } .bad { fill: #b3261e; font-weight: bold } .on { fill: #fff }
+.page { fill: #fff } .node { fill: #eef1f5 } line { stroke: #dde2e8 }
+.c0 { fill: #fff; stroke: #aab3bf; stroke-dasharray: 3 3 } .c1 { fill: #1f5fae } .c2 { fill: #a9c9f0 } .c3 { fill: #e0ecfa }`
 
-func (b box) top() (int, int)    { return b.x + boxWidth/2, b.y }
-func (b box) bottom() (int, int) { return b.x + boxWidth/2, b.y + b.h }
-
-// SVG draws the cluster: nodes, fence devices, the quorum disk, services and
-// addresses. Lines say who fences whom and what runs where, as long as each band
-// is one row; between more they would run behind boxes in a tangle, and words in
-// the boxes say it. The same page gives the same bytes.
+// SVG draws the Matrix: a column for each node, with its votes and fence devices,
+// and a row for each service. The same page gives the same bytes.
 func (p *Page) SVG(w io.Writer) error {
-	devices := make([][]string, 0, len(p.Devices))
-	for _, d := range p.Devices {
-		devices = append(devices, []string{d.Name, d.Agent, firstOf(d.Args, "ipaddr=", "ip=", "device=")})
+	m := p.Matrix
+	methods := 1
+	for _, c := range m.Columns {
+		methods = max(methods, min(len(c.Fence), maxFence))
 	}
-	nodes := make([][]string, 0, len(p.Nodes)+1)
-	disk := 0
-	if p.Disk != nil {
-		disk = 1
-	}
-	nodeRow := len(p.Nodes)+disk <= perRow
-	fenceLines, runLines := nodeRow && len(p.Devices) <= perRow, nodeRow && len(p.Services) <= perRow
-	for _, n := range p.Nodes {
-		lines := []string{n.Name, fmt.Sprintf("node %d, %s", n.ID, plural(n.Votes, "vote"))}
-		if !fenceLines {
-			lines = append(lines, p.fencedBy(n.Name))
-		}
-		nodes = append(nodes, lines)
-	}
-	if p.Disk != nil {
-		nodes = append(nodes, []string{"quorum disk", p.Disk.Where, plural(p.Disk.Votes, "vote")})
-	}
-	services := make([][]string, 0, len(p.Services))
-	for _, s := range p.Services {
-		lines := []string{s.ID, "recovery: " + s.Recovery}
-		if !runLines {
-			lines = append(lines, p.runsOn(s))
-		}
-		lines = append(lines, s.Addresses...)
-		for i := range s.Tree.Children {
-			lines = flat(lines, &s.Tree.Children[i], 0)
-		}
-		services = append(services, lines)
-	}
-	y := margin + titleRoom
-	deviceBoxes, y := place(devices, y)
-	nodeBoxes, y := place(nodes, y)
-	serviceBoxes, y := place(services, y)
-	width := 0
-	for _, b := range slices.Concat(deviceBoxes, nodeBoxes, serviceBoxes) {
-		width = max(width, b.x+boxWidth+margin)
-	}
+	headHeight := (2+methods)*lineRoom + padding
+	top := margin + titleRoom + headHeight + padding/2
+	right, bottom := margin+labelWidth+len(m.Columns)*cellWidth, top+len(m.Rows)*rowHeight
+	width, height := max(right+margin, leastWidth), bottom+2*margin
+	title := xmldoc.Escape(fmt.Sprintf("Cluster %s, version %d", cut(p.Cluster, 32), p.Version))
+
 	d := drawing{bufio.NewWriter(w)}
-	d.begin(max(width, 2*margin+2*boxWidth), y-gapY+2*margin+lineRoom, p)
-	for i, dev := range p.Devices {
-		for j, n := range p.Nodes {
-			if fenceLines && slices.Contains(dev.Fences, n.Name) {
-				d.link(deviceBoxes[i], nodeBoxes[j], "fences")
-			}
-		}
+	fmt.Fprintf(d, `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" role="img">`+"\n", width, height)
+	fmt.Fprintf(d, "<title>%s</title>\n<style>\n%s\n</style>\n", title, style)
+	d.rect("page", 0, 0, width, height)
+	fmt.Fprintf(d, `<text class="title" x="%d" y="%d">%s</text>`+"\n", margin, margin+14, title)
+	d.text("note", margin, margin+2*lineRoom, width-2*margin, p.votes())
+	for i, c := range m.Columns {
+		d.column(c, margin+labelWidth+i*cellWidth, margin+titleRoom, headHeight)
 	}
-	for i, s := range p.Services {
-		for j, n := range p.Nodes {
-			if runLines && slices.Contains(s.RunsOn, n.Name) {
-				d.link(nodeBoxes[j], serviceBoxes[i], "runs")
-			}
-		}
+	for i, r := range m.Rows {
+		d.row(r, top+i*rowHeight, right)
 	}
-	for _, b := range deviceBoxes {
-		d.box(b, "device")
+	legend := "Choices come from the failover domain. A service never runs where its cell is empty."
+	if len(m.Rows) == 0 {
+		legend = "There are no services."
 	}
-	for i, b := range nodeBoxes {
-		class := "node"
-		if i >= len(p.Nodes) {
-			class = "disk"
-		}
-		d.box(b, class)
-	}
-	for _, b := range serviceBoxes {
-		d.box(b, "service")
-	}
-	legend := ""
-	if fenceLines {
-		legend += " Red, dashed: fences."
-	}
-	if runLines {
-		legend += " Green: can run."
-	}
-	d.end(p, y-gapY+margin+lineRoom, legend)
-	return d.b.Flush()
+	d.text("note", margin, bottom+margin, width-2*margin, legend)
+	d.WriteString("</svg>\n")
+	return d.Flush()
 }
 
-// fencedBy names the devices that fence a node.
-func (p *Page) fencedBy(node string) string {
-	var names []string
-	for _, d := range p.Devices {
-		if slices.Contains(d.Fences, node) {
-			names = append(names, d.Name)
+// votes is the line below the title.
+func (p *Page) votes() string {
+	text := fmt.Sprintf("Quorum is %d of %s.", p.Quorum.Quorum, plural(p.Quorum.Expected, "expected vote"))
+	if p.Quorum.TwoNode {
+		text = "Two-node mode: one vote is quorum."
+	}
+	if p.Disk != nil {
+		text += fmt.Sprintf(" The quorum disk (%s) has %s.", p.Disk.Where, plural(p.Disk.Votes, "vote"))
+	}
+	return text
+}
+
+type drawing struct{ *bufio.Writer }
+
+func (d drawing) column(c Column, x, y, height int) {
+	const room = cellWidth - 2*padding
+	d.rect("node", x, y, cellWidth-padding/2, height)
+	x += padding
+	d.text("head", x, y+lineRoom, room, c.Name)
+	d.text("note", x, y+2*lineRoom, room, fmt.Sprintf("node %d, %s", c.ID, plural(c.Votes, "vote")))
+	if len(c.Fence) == 0 {
+		d.text("bad", x, y+3*lineRoom, room, "cannot be fenced")
+	}
+	word := "fence: "
+	for i, devices := range c.Fence[:min(len(c.Fence), maxFence)] {
+		if i == maxFence-1 {
+			devices = strings.Join(c.Fence[i:], ", ")
 		}
+		d.text("note", x, y+(3+i)*lineRoom, room, word+devices)
+		word = "then: "
 	}
-	if len(names) == 0 {
-		return "fenced by nothing"
-	}
-	return "fenced by " + strings.Join(names, ", ")
 }
 
-// runsOn gives the ids of the nodes that a service can run on.
-func (p *Page) runsOn(s Service) string {
-	var ids []string
-	for _, n := range p.Nodes {
-		if slices.Contains(s.RunsOn, n.Name) {
-			ids = append(ids, strconv.Itoa(n.ID))
+func (d drawing) row(r Row, y, right int) {
+	notes := append(slices.Clone(r.Addresses), "recovery: "+r.Recovery)
+	if !r.Autostart {
+		notes = append(notes, "no autostart")
+	}
+	d.text("head", margin, y+lineRoom, labelWidth-padding, r.Name)
+	d.text("note", margin, y+2*lineRoom, labelWidth-padding, strings.Join(notes, ", "))
+	for i, c := range r.Cells {
+		if !c.Allowed {
+			continue
 		}
-	}
-	switch {
-	case len(ids) == 0:
-		return "runs nowhere"
-	case len(ids) == len(p.Nodes):
-		return "runs on every node"
-	case len(ids) == 1:
-		return "runs on node " + ids[0]
-	}
-	return "runs on nodes " + strings.Join(ids, ", ")
-}
-
-// firstOf returns the first argument that begins with one of the names.
-func firstOf(args []string, names ...string) string {
-	for _, n := range names {
-		for _, a := range args {
-			if v, ok := strings.CutPrefix(a, n); ok {
-				return v
-			}
+		x, class := margin+labelWidth+i*cellWidth, "off"
+		if c.Choice == 1 {
+			class = "on"
 		}
+		d.rect(fmt.Sprint("c", min(c.Choice, 3)), x, y+padding/2, cellWidth-padding/2, rowHeight-padding)
+		d.text(class, x+padding, y+rowHeight/2+4, cellWidth-2*padding, c.String())
 	}
-	return ""
+	fmt.Fprintf(d, `<line x1="%d" y1="%d" x2="%d" y2="%[2]d"/>`+"\n", margin, y+rowHeight, right-padding/2)
 }
 
-// flat lists resources below each other, in start order. Addresses are there
-// already.
-func flat(lines []string, r *Resource, depth int) []string {
-	if !strings.HasPrefix(r.ID, "ip:") {
-		lines = append(lines, strings.Repeat("\u00a0\u00a0", depth)+r.ID)
-	}
-	for i := range r.Children {
-		lines = flat(lines, &r.Children[i], depth+1)
-	}
-	return lines
+func (d drawing) rect(class string, x, y, width, height int) {
+	fmt.Fprintf(d, `<rect class="%s" x="%d" y="%d" width="%d" height="%d" rx="6"/>`+"\n", class, x, y, width, height)
 }
 
-// place lays out a band and returns where the next begins.
-func place(texts [][]string, y int) ([]box, int) {
-	if len(texts) == 0 {
-		return nil, y
+// text writes a line. One that is wider than room is cut, and gets a tooltip.
+func (d drawing) text(class string, x, y, room int, s string) {
+	whole := ""
+	if short := fit(s, room, class == "head"); short != s {
+		whole, s = "<title>"+xmldoc.Escape(cut(s, hoverMax))+"</title>", short
 	}
-	if len(texts) > maxBoxes {
-		texts = texts[:maxBoxes]
-	}
-	boxes := make([]box, len(texts))
-	for row := 0; row < len(texts); row += perRow {
-		height := boxHeight
-		for i := row; i < min(row+perRow, len(texts)); i++ {
-			lines := slices.DeleteFunc(slices.Clone(texts[i]), func(s string) bool { return s == "" })
-			boxes[i] = box{x: margin + (i-row)*(boxWidth+gapX), y: y, h: max(boxHeight, (len(lines)+1)*lineRoom), lines: lines}
-			height = max(height, boxes[i].h)
-		}
-		y += height + gapX
-	}
-	return boxes, y - gapX + gapY
-}
-
-type drawing struct{ b *bufio.Writer }
-
-func (d drawing) begin(width, height int, p *Page) {
-	title := fmt.Sprintf("Cluster %s, version %d", cut(p.Cluster, titleMax), p.Version)
-	fmt.Fprintf(d.b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %d %d" role="img">
-<title>%s</title>
-<style>
-text { font: 13px sans-serif; fill: #222 }
-.head { font-weight: bold }
-.title { font-size: 18px; font-weight: bold }
-rect { stroke: #444; rx: 6 }
-.node { fill: #cfe3f7 } .disk { fill: #e8e0c8 } .device { fill: #f6d2cd } .service { fill: #d5ecd0 }
-line { stroke-width: 1.5 }
-.fences { stroke: #b5493b; stroke-dasharray: 5 4 } .runs { stroke: #4d8a43 }
-</style>
-<rect width="%d" height="%d" style="fill: #fff; stroke: none"/>
-<text class="title" x="%d" y="%d">%s</text>
-`, width, height, width, height, xmldoc.Escape(title), width, height, margin, margin+14, xmldoc.Escape(title))
-}
-
-func (d drawing) link(from, to box, class string) {
-	x1, y1 := from.bottom()
-	x2, y2 := to.top()
-	fmt.Fprintf(d.b, `<line class="%s" x1="%d" y1="%d" x2="%d" y2="%d"/>`+"\n", class, x1, y1, x2, y2)
-}
-
-func (d drawing) box(b box, class string) {
-	fmt.Fprintf(d.b, `<rect class="%s" x="%d" y="%d" width="%d" height="%d"/>`+"\n", class, b.x, b.y, boxWidth, b.h)
-	for i, l := range b.lines {
-		style := ""
-		if i == 0 {
-			style = ` class="head"`
-		}
-		whole := ""
-		if short := fit(l, i == 0); short != l {
-			// What a browser shows for the mouse above it.
-			whole, l = "<title>"+xmldoc.Escape(cut(l, hoverMax))+"</title>", short
-		}
-		fmt.Fprintf(d.b, `<text%s x="%d" y="%d">%s%s</text>`+"\n", style, b.x+10, b.y+(i+1)*lineRoom+2, whole, xmldoc.Escape(l))
-	}
+	fmt.Fprintf(d, `<text class="%s" x="%d" y="%d">%s%s</text>`+"\n", class, x, y, whole, xmldoc.Escape(s))
 }
 
 // hoverMax is how many characters of a name that does not fit are kept.
@@ -255,9 +142,9 @@ func cut(s string, most int) string {
 	return s
 }
 
-// fit cuts a text where a box ends.
-func fit(s string, bold bool) string {
-	room, dots := textRoom*10, width('…', bold)
+// fit cuts a text to a width in pixels.
+func fit(s string, pixels int, bold bool) string {
+	room, dots := pixels*10, width('…', bold)
 	used, end := 0, 0 // end: where the last rune ends that leaves room for the dots
 	for i, r := range s {
 		if used+dots <= room {
@@ -292,12 +179,4 @@ func width(r rune, bold bool) int {
 		w += w / 8
 	}
 	return w
-}
-
-func (d drawing) end(p *Page, y int, legend string) {
-	mode := fmt.Sprintf("Quorum %d of %s", p.Quorum.Quorum, plural(p.Quorum.Expected, "expected vote"))
-	if p.Quorum.TwoNode {
-		mode = "Two-node mode: one vote is quorum"
-	}
-	fmt.Fprintf(d.b, `<text x="%d" y="%d">%s.%s</text>`+"\n</svg>\n", margin, y, mode, legend)
 }

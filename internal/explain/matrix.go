@@ -1,0 +1,109 @@
+package explain
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/xmldoc"
+)
+
+// Matrix says where each service may run and where it prefers to. Columns and rows
+// are in the order of cluster.conf. luci and the picture both show it.
+type Matrix struct {
+	Columns []Column
+	Rows    []Row
+}
+
+// Column is a node.
+type Column struct {
+	Name      string
+	ID, Votes int
+	// Fence has the devices of each method in the order in which they are tried:
+	// "ZVMPOWER", "PDU1 + PDU2". It is empty if the node cannot be fenced.
+	Fence []string
+}
+
+// Row is a service. Name has no "service:" prefix.
+type Row struct {
+	Name, Domain, Recovery string
+	Autostart              bool
+	Addresses              []string
+	// Cells has one element for each column.
+	Cells []Cell
+}
+
+// Cell is a node as a place for a service.
+type Cell struct {
+	Allowed bool
+	// Choice is the node's rank in the failover domain, from 1; equal priorities
+	// share a rank. It is 0 outside the domain, and without one.
+	Choice int
+}
+
+// String returns "first choice", "allowed", "not allowed" and so on.
+func (c Cell) String() string {
+	switch {
+	case !c.Allowed:
+		return "not allowed"
+	case c.Choice <= 3:
+		return [...]string{"allowed", "first choice", "second choice", "third choice"}[c.Choice]
+	}
+	return "choice " + strconv.Itoa(c.Choice)
+}
+
+// NewMatrix returns the matrix of a document. It is cheaper than New.
+func NewMatrix(doc *xmldoc.Document, rules restree.Rules) *Matrix {
+	c := clusterconf.Decode(doc)
+	return matrix(c, c.Set(rules.Clone()))
+}
+
+func matrix(c *clusterconf.Config, set *restree.Set) *Matrix {
+	m := &Matrix{}
+	for _, n := range c.Nodes {
+		m.Columns = append(m.Columns, Column{Name: n.Name, ID: n.ID, Votes: n.Votes, Fence: fencePath(c, n)})
+	}
+	for _, n := range set.Tree {
+		s := settings(n)
+		m.Rows = append(m.Rows, Row{Name: strings.TrimPrefix(s.ID, "service:"), Domain: s.Domain, Recovery: s.Recovery,
+			Autostart: s.Autostart, Addresses: s.Addresses, Cells: cells(c, set.Domain(s.Domain))})
+	}
+	return m
+}
+
+// fencePath leaves out methods that cannot succeed because a device is missing.
+func fencePath(c *clusterconf.Config, n clusterconf.Node) (methods []string) {
+	for _, m := range n.Methods {
+		var names []string
+		for _, d := range m.Devices {
+			if c.FenceDevice(d.Name) != nil {
+				names = append(names, d.Name)
+			}
+		}
+		if len(names) > 0 && len(names) == len(m.Devices) {
+			methods = append(methods, strings.Join(names, " + "))
+		}
+	}
+	return methods
+}
+
+func cells(c *clusterconf.Config, d *restree.Domain) []Cell {
+	choice := map[string]int{}
+	if d != nil {
+		rank, priority := 0, 0
+		for _, member := range ranked(*d) {
+			if n := c.Node(member.Name); n != nil {
+				if rank == 0 || d.Ordered && member.Priority != priority {
+					rank, priority = rank+1, member.Priority
+				}
+				choice[n.Name] = rank
+			}
+		}
+	}
+	out := make([]Cell, len(c.Nodes))
+	for i, n := range c.Nodes {
+		out[i] = Cell{Allowed: d == nil || !d.Restricted || choice[n.Name] > 0, Choice: choice[n.Name]}
+	}
+	return out
+}
