@@ -1,48 +1,21 @@
 package ccs
 
 import (
-	"bytes"
-	"path"
+	"maps"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/ccs"
-	"github.com/haobox/haobox/platform"
 )
 
-// metadataLimit bounds a fence agent that is asked for its options, ours: Python
-// needs a second to start on a busy machine.
-const metadataLimit = 10 * time.Second
-
-// notAgents are commands that are called like fence agents.
-var notAgents = [...]string{"fence_ack_manual", "fence_check", "fence_domain", "fence_history", "fence_node", "fence_tool", "fence_virtd", "fence_kdump_send"}
-
 // fenceAgents asks the installed fence agents for their metadata, or only the one
-// that words name.
+// that words name. An agent without metadata is left out.
 func (t *tool) fenceAgents(words []string) (out []ccs.Agent) {
-	var names []string
-	dirs := append(strings.Split(t.env.Getenv("PATH"), ":"), "/usr/sbin", "/sbin")
-	for _, dir := range dirs {
-		list, err := t.env.FS.ReadDir(dir)
-		if err != nil {
+	files := ccs.InstalledFenceAgents(t.env)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if len(words) > 0 && words[0] != name {
 			continue
 		}
-		for _, f := range list {
-			if n := f.Name(); strings.HasPrefix(n, "fence_") && !slices.Contains(notAgents[:], n) && (len(words) == 0 || words[0] == n) &&
-				!slices.ContainsFunc(names, func(p string) bool { return path.Base(p) == n }) {
-				names = append(names, path.Join(dir, n))
-			}
-		}
-	}
-	slices.SortFunc(names, func(a, b string) int { return strings.Compare(path.Base(a), path.Base(b)) })
-	for _, p := range names {
-		var text bytes.Buffer
-		res, err := t.env.Runner.Run(t.ctx, platform.Cmd{Path: t.env.FS.Path(p), Args: []string{p, "-o", "metadata"}, Stdout: &text, Limit: metadataLimit})
-		if err != nil || !res.OK() {
-			continue // it has none to show
-		}
-		if a, err := ccs.FenceAgent(path.Base(p), text.Bytes()); err == nil {
+		if a, err := ccs.AskFenceAgent(t.ctx, t.env, files[name]); err == nil {
 			out = append(out, a)
 		}
 	}

@@ -6,7 +6,9 @@
 package fencetools
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -21,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/platform"
@@ -71,6 +74,7 @@ type checkCmd struct {
 	noLog, verbose, shown, forced bool
 	file                          string
 	out                           io.Writer
+	proofs                        []conga.Proof
 }
 
 func runCheck(ctx context.Context, env platform.Env, args []string) error {
@@ -141,6 +145,7 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 			t.print("Node %s has no method", n.Name)
 		}
 	}
+	t.keepProofs()
 	if failed {
 		return applet.Exit(checkExitFailed)
 	}
@@ -210,6 +215,7 @@ func (t *checkCmd) test(ctx context.Context, conf *clusterconf.Config, node stri
 		return false
 	}
 	done := wiring.FenceRunner{Env: t.env}.All(ctx, run, actions)
+	t.note(conf.Node(node), m-1, done.Result.Entries)
 	if done.Result.OK {
 		t.print("Testing %s method %d: success", node, m)
 		return true
@@ -230,4 +236,27 @@ func (t *checkCmd) test(ctx context.Context, conf *clusterconf.Config, node stri
 		}
 	}
 	return false
+}
+
+// note remembers what the devices of a node's method answered; m counts from 0.
+func (t *checkCmd) note(n *clusterconf.Node, m int, entries []fencing.Entry) {
+	devices := n.Methods[m].Devices
+	for _, e := range entries {
+		if e.Device >= 0 && e.Device < len(devices) {
+			t.proofs = append(t.proofs, conga.Proof{Time: t.env.Clock.Now(), Node: n.Name, Method: n.Methods[m].Name, Device: devices[e.Device].Name,
+				OK: e.Code == fencing.CodeStatusOn || e.Code == fencing.CodeStatusOff, Detail: cmp.Or(e.Detail, e.Code.String())})
+		}
+	}
+}
+
+// keepProofs saves the result for luci. A trial with -c proves nothing about the
+// running cluster.
+func (t *checkCmd) keepProofs() {
+	if t.file != "" {
+		return
+	}
+	text, _ := json.Marshal(t.proofs) // it has nothing that cannot be encoded
+	if err := cmp.Or(t.env.FS.MkdirAll(path.Dir(conga.ProofFile), 0o755), t.env.FS.WriteFile(conga.ProofFile, text, 0o600)); err != nil {
+		fmt.Fprintf(t.env.Stderr, "fence_check: warning: luci will not show this result: %v\n", err)
+	}
 }

@@ -50,6 +50,8 @@ func (m *machine) routes() {
 		ctl.Reply(w, out)
 	})
 	m.d.HandleFunc("POST /v1/plan", m.plan)
+	m.d.HandleFunc("GET /v1/history", m.history)
+	m.d.HandleFunc("GET /v1/changes", m.changes)
 	m.d.HandleFunc("POST /v1/shutdown", func(w http.ResponseWriter, r *http.Request) {
 		var in struct {
 			Keep bool `json:"keep"`
@@ -360,11 +362,7 @@ func (m *machine) plan(w http.ResponseWriter, r *http.Request) {
 		if err != nil {
 			return err
 		}
-		names := map[cluster.NodeID]string{}
-		for _, n := range m.Core().Status().Nodes {
-			names[n.ID] = n.Name
-		}
-		out = rgmctl.Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result, Decisions: decisions(p.Decisions, names)}
+		out = rgmctl.Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result, Decisions: decisions(p.Decisions, m.nodeNames())}
 		for _, g := range p.Before {
 			out.Before = append(out.Before, service(g))
 		}

@@ -58,6 +58,8 @@ type machine struct {
 	metrics *metrics
 	ready   bool
 	unsaved []rgm.Kept // what could not be written for the next process
+
+	nextChange chan struct{} // nil while nobody waits for one
 }
 
 func newMachine(d *daemon.Daemon, o options) *machine {
@@ -164,6 +166,7 @@ func (m *machine) Engine() cluster.Engine {
 		m.d.Loop.Post(func() {
 			m.metrics.engine(m.Now(), ev)
 			deliver(ev)
+			m.announceChange()
 		})
 	}}
 }

@@ -4,6 +4,7 @@ package ricci
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,9 @@ import (
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/modcluster"
+	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/ricci/agent"
 	"github.com/haobox/haobox/internal/xmldoc"
@@ -40,7 +43,7 @@ func work(ctx context.Context, env platform.Env, args []string, o options) error
 			return err
 		}
 		m := machine{env}
-		w := &agent.Worker{Env: env, Log: d, Dir: agent.QueueDir, Own: m.own, Hello: m.hello, Status: m.status, View: m.view, Hold: m.hold, Check: m.check}
+		w := &agent.Worker{Env: env, Log: d, Dir: agent.QueueDir, Own: m.own, Hello: m.hello, Status: m.status, View: m.view, Hold: m.hold, Check: m.check, Node: m}
 		ctx, stop := context.WithCancel(ctx)
 		if err := w.Load(ctx); err != nil {
 			stop()
@@ -106,6 +109,36 @@ func (m machine) own(ctx context.Context, args ...string) error {
 		return fmt.Errorf("%s: %s", args[0], strings.TrimPrefix(lines[len(lines)-1], args[0]+": "))
 	}
 	return nil
+}
+
+// Output is own for an applet whose standard output is wanted.
+func (m machine) Output(ctx context.Context, args ...string) (string, error) {
+	var out, fault strings.Builder
+	res, err := m.env.Runner.Run(ctx, platform.Cmd{Path: "/proc/self/exe", Args: args, Stdout: &out, Stderr: &fault})
+	if err == nil && !res.OK() {
+		err = fmt.Errorf("%s: exit status %d: %s", strings.Join(args, " "), res.ExitCode, fault.String())
+	}
+	return out.String(), err
+}
+
+// Name returns this node's name in conf, or "".
+func (m machine) Name(conf *clusterconf.Config) string {
+	name, _ := daemon.LocalName(m.env, conf)
+	return name
+}
+
+// Facts asks the daemons of this node.
+func (m machine) Facts(ctx context.Context) overview.Facts {
+	f, err := daemon.Facts(ctx, m.env, statusLimit)
+	f.Engine = cmp.Or(err, f.Engine)
+	return f
+}
+
+// Daemon returns a client of a daemon of this node.
+func (m machine) Daemon(name string) *ctl.Client {
+	c := daemon.Client(m.env, name)
+	c.Limit = statusLimit
+	return c
 }
 
 // compatOS is what the original luci has to read to know the cluster suite of this

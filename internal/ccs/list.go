@@ -171,6 +171,11 @@ type Agent struct {
 type Param struct {
 	Name, Short string
 	Required    bool
+	// Type is "string", "boolean", "select" and so on; a select has Options.
+	Type, Default string
+	Options       []string
+	// Deprecated marks an old name, such as "ipaddr" for "ip". Both work.
+	Deprecated bool
 }
 
 // Resources are the resource types with their parameters.
@@ -178,7 +183,7 @@ func Resources(rules restree.Rules) (out []Agent) {
 	for _, r := range rules {
 		a := Agent{Name: r.Type, Short: r.Short}
 		for _, p := range r.Params {
-			a.Params = append(a.Params, Param{p.Name, p.Short, p.Required || p.Primary})
+			a.Params = append(a.Params, Param{Name: p.Name, Short: p.Short, Required: p.Required || p.Primary, Type: p.ContentType, Default: p.Default})
 		}
 		out = append(out, a)
 	}
@@ -197,7 +202,14 @@ func FenceAgent(name string, metadata []byte) (Agent, error) {
 		if d := p.Child("shortdesc"); d != nil {
 			short = strings.Join(strings.Fields(d.Text()), " ")
 		}
-		a.Params = append(a.Params, Param{p.Get("name"), short, p.Get("required") == "1"})
+		param := Param{Name: p.Get("name"), Short: short, Required: p.Get("required") == "1", Deprecated: p.Get("deprecated") == "1"}
+		if c := p.Child("content"); c != nil {
+			param.Type, param.Default = c.Get("type"), c.Get("default")
+			for _, o := range c.ChildrenNamed("option") {
+				param.Options = append(param.Options, o.Get("value"))
+			}
+		}
+		a.Params = append(a.Params, param)
 	}
 	return a, nil
 }

@@ -46,6 +46,19 @@ func (l Level) MarshalText() ([]byte, error) {
 	return []byte([...]string{"good", "busy", "bad"}[l]), nil
 }
 
+// UnmarshalText is the reverse. A level that it does not know is Bad.
+func (l *Level) UnmarshalText(text []byte) error {
+	switch string(text) {
+	case "good":
+		*l = Good
+	case "busy":
+		*l = Busy
+	default:
+		*l = Bad
+	}
+	return nil
+}
+
 // Problem is one line of what is not as it should be, with what helps.
 type Problem struct {
 	Level Level  `json:"level"`

@@ -74,6 +74,9 @@ func Task(module, function string, vars ...Var) Module {
 // cannot be read, it has another.
 const NoConfig = "this node has no cluster.conf"
 
+// NoFunction begins the APIError for a function that the node does not have.
+const NoFunction = "there is no function"
+
 // FunctionError is a function of a module that failed.
 type FunctionError struct {
 	Function string

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/modcluster"
+	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -85,4 +86,22 @@ func StatusView(ctx context.Context, env platform.Env, limit time.Duration) (*mo
 	}
 	f.Status = a.Status
 	return modcluster.View(f), nil
+}
+
+// Facts asks the daemons of this node, and where rgmanager does not answer, the
+// cluster engine. limit bounds each question.
+func Facts(ctx context.Context, env platform.Env, limit time.Duration) (f overview.Facts, err error) {
+	fenced := Client(env, "fenced")
+	fenced.Limit = limit
+	f.Fenced = fenced.Do(ctx, "GET", "/v1/domain", nil, &f.Domain)
+	f.Domain.DisarmedUntil = f.Domain.DisarmedUntil.Local()
+	if f.Fenced == nil {
+		f.Fenced = fenced.Do(ctx, "GET", "/v1/nodes", nil, &f.Nodes)
+	}
+	if f.Fenced == nil {
+		f.Fenced = fenced.Do(ctx, "GET", "/v1/history", nil, &f.History)
+	}
+	a, err := AskStatus(ctx, env, limit)
+	f.Status, f.RGManager, f.Engine = a.Status, a.RGManager, a.Engine
+	return f, err
 }

@@ -47,7 +47,7 @@ const (
 
 // functions is all that the listener can have done as root.
 func functions() []function {
-	return []function{
+	return append([]function{
 		{"cluster", "get_cluster.conf", reads, shortLimit, (*Worker).getConf},
 		{"cluster", "set_cluster.conf", repeats, 5 * time.Minute, (*Worker).setConf},
 		{"cluster", "set_cluster_version", repeats, 5 * time.Minute, (*Worker).setVersion},
@@ -74,7 +74,7 @@ func functions() []function {
 		{"storage", "enable_clustered_lvm", repeats, shortLimit, lvmlockd(true)},
 		{"storage", "disable_clustered_lvm", repeats, shortLimit, lvmlockd(false)},
 		{"reboot", "reboot_now", reboots, rebootLimit, nil},
-	}
+	}, consoleFunctions()...)
 }
 
 func find(module, name string) *function {

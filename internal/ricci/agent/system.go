@@ -234,12 +234,18 @@ func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 		return nil, missingError("age")
 	}
 	now := w.Env.Clock.Now()
-	out, err := w.command(ctx, "", "journalctl", "--quiet", "--no-pager", "--output=json", "--output-fields=MESSAGE,SYSLOG_IDENTIFIER,_PID",
-		"--since=@"+strconv.FormatInt(now.Add(-time.Duration(age)*time.Second).Unix(), 10), "--lines="+strconv.Itoa(maxLines))
+	args := []string{"journalctl", "--quiet", "--no-pager", "--output=json", "--output-fields=MESSAGE,SYSLOG_IDENTIFIER,_PID",
+		"--since=@" + strconv.FormatInt(now.Add(-time.Duration(age)*time.Second).Unix(), 10), "--lines=" + strconv.Itoa(maxLines)}
+	tags := in.Strings("tags")
+	if len(tags) == 1 { // so that other programs do not use up maxLines
+		for _, program := range tagged(tags[0]) {
+			args = append(args, "--identifier="+program)
+		}
+	}
+	out, err := w.command(ctx, "", args...)
 	if err != nil {
 		return nil, err
 	}
-	tags := in.Strings("tags")
 	var entries []*xmldoc.Element
 	for line := range strings.Lines(out) {
 		var l struct {
@@ -263,7 +269,8 @@ func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 		}
 		µs, _ := strconv.ParseInt(l.Time, 10, 64)
 		e := xmldoc.NewElement("logentry", "domain", l.Domain, "pid", l.PID,
-			"age", strconv.Itoa(max(0, int(now.Sub(time.UnixMicro(µs)).Seconds()))), "msg", text[:min(len(text), maxLine)])
+			"age", strconv.Itoa(max(0, int(now.Sub(time.UnixMicro(µs)).Seconds()))), "msg", text[:min(len(text), maxLine)],
+			"haobox_time", time.UnixMicro(µs).UTC().Format(time.RFC3339Nano))
 		for _, t := range match {
 			e.Append(xmldoc.NewElement("match", "tag", t))
 		}

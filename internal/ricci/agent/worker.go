@@ -23,6 +23,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/xmldoc"
@@ -65,7 +66,10 @@ type Worker struct {
 	Hold func(ctx context.Context) (release func(), err error)
 	// Check says what makes a cluster.conf unusable, or nil.
 	Check func(ctx context.Context, name string, text []byte) error
+	// Node is for the functions of conga.Module. Without it the worker has none.
+	Node Node
 
+	monitor   monitor
 	mu        sync.Mutex
 	jobs      map[int]*job
 	passwords chan struct{} // one element for each check under way
@@ -92,6 +96,9 @@ func (w *Worker) Load(ctx context.Context) error {
 	files, err := w.Env.FS.ReadDir(w.Dir)
 	if err != nil {
 		return fmt.Errorf("read the queue: %w", err)
+	}
+	if w.Node != nil {
+		w.startMonitor(ctx)
 	}
 	for _, f := range files {
 		id, err := strconv.ParseInt(f.Name(), 10, 32)
@@ -398,15 +405,18 @@ func (w *Worker) call(ctx context.Context, f *function, module string, c ricci.C
 	if c.API != "" && c.API != ricci.Version {
 		return ricci.Response{Sequence: c.Sequence, Function: c.Function, APIError: "unsupported API version"}
 	}
-	if f == nil {
+	if f == nil || module == conga.Module && w.Node == nil {
 		if !isModule(module) {
 			return failure(c, fmt.Errorf("there is no module %.40q", module))
 		}
-		return ricci.Response{Sequence: c.Sequence, Function: c.Function, APIError: fmt.Sprintf("there is no function %.40q", c.Function)}
+		return ricci.Response{Sequence: c.Sequence, Function: c.Function, APIError: fmt.Sprintf(ricci.NoFunction+" %.40q", c.Function)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.limit)
 	defer cancel()
 	out, err := f.run(w, ctx, c.Vars)
+	if f.kind != reads {
+		w.resample()
+	}
 	var missing missingError
 	switch {
 	case errors.As(err, &missing):

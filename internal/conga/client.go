@@ -1,0 +1,272 @@
+// Package conga is what a console needs from a node: a typed client of ricci, the
+// answers of ricci's module "haobox", and the rules that make those answers.
+//
+//	c := &conga.Client{Address: "cnode1:11111", Certificate: &own, Fingerprint: pinned}
+//	err := c.Watch(ctx, func(s *conga.Status) { show(s) })
+//	err = c.Run(ctx, conga.StartService("web", "cnode2"))
+//
+// Everything that a node answers is untrusted text. Service names have no
+// "service:" prefix; virtual machines keep their "vm:". See docs/adr/0044.
+package conga
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/ricci"
+)
+
+const (
+	// Module is the module of ricci that only haobox has.
+	Module = "haobox"
+	// Result names the string variable in which its functions return JSON.
+	Result = "json"
+)
+
+// Limits of a client, all ours. An earlier deadline of the context wins.
+const (
+	// greetLimit bounds the way to ricci's greeting.
+	greetLimit = 10 * time.Second
+	// askLimit bounds a question, and runLimit a request that changes something.
+	// ricci's own limits are a minute and, for services, half an hour.
+	askLimit = 70 * time.Second
+	runLimit = 31 * time.Minute
+	// maxCalls run at a time. ricci grants an address 8 connections: the others are
+	// for Watch, and for ccs on the same host.
+	maxCalls = 5
+	// maxValues bounds the values in a JSON answer, and with that the memory that a
+	// hostile node can make us use. The status of 1,000 services has about 6,000.
+	maxValues = 200_000
+)
+
+// Error is a reason why a node cannot be used. Compare with errors.Is.
+type Error string
+
+func (e Error) Error() string { return string(e) }
+
+// Errors of a Client. A wrong password is ricci.AuthenticationFailed.
+const (
+	ErrUnsupported  Error = "this needs a newer release of haobox on the node"
+	ErrCertificate  Error = "its certificate is not the one that was trusted"
+	ErrNotTrusted   Error = "it does not trust this console; enter its ricci password again"
+	ErrOtherCluster Error = "it belongs to another cluster"
+)
+
+// Client talks to ricci on one node. It is safe for concurrent use, keeps no idle
+// connection, and must not be copied after its first use.
+type Client struct {
+	// Address is host:port.
+	Address string
+	// Certificate identifies the caller.
+	Certificate *tls.Certificate
+	// Fingerprint is the SHA-256 of the node's certificate, in hexadecimal. Only
+	// Greet works without it.
+	Fingerprint string
+	// Cluster, if set, refuses a node that names another cluster in its greeting.
+	Cluster string
+	// Dial opens a connection; nil means net.Dialer.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
+	once  sync.Once
+	calls chan struct{}
+}
+
+// link is an open connection that has been greeted.
+type link struct {
+	raw         net.Conn
+	conn        *ricci.Conn
+	hello       ricci.Hello
+	fingerprint string
+}
+
+// within runs f, and breaks the connection if that takes too long.
+func (l *link) within(ctx context.Context, limit time.Duration, f func() error) error {
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	defer context.AfterFunc(limited, func() { l.raw.Close() })()
+	err := f()
+	switch {
+	case err == nil || limited.Err() == nil:
+		return err
+	case errors.Is(ctx.Err(), context.Canceled):
+		return ctx.Err()
+	}
+	return errors.New("no answer in time")
+}
+
+func (l *link) do(ctx context.Context, limit time.Duration, r *ricci.Request) (a *ricci.Answer, err error) {
+	err = l.within(ctx, limit, func() error {
+		a, err = l.conn.Do(r)
+		return err
+	})
+	if errors.Is(err, ricci.AuthenticationRequired) {
+		err = ErrNotTrusted
+	}
+	return a, err
+}
+
+// open connects. Without pinned, it accepts any certificate.
+func (c *Client) open(ctx context.Context, pinned bool) (*link, error) {
+	ctx, cancel := context.WithTimeout(ctx, greetLimit)
+	defer cancel()
+	dial := c.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	raw, err := dial(ctx, "tcp", c.Address)
+	if op := new(net.OpError); errors.As(err, &op) {
+		return nil, op.Err // the caller names the address
+	} else if err != nil {
+		return nil, err
+	}
+	l := &link{raw: raw}
+	l.conn = ricci.NewConn(tls.Client(raw, &tls.Config{Certificates: []tls.Certificate{*c.Certificate}, MinVersion: tls.VersionTLS12,
+		InsecureSkipVerify: true, // nodes sign their own certificates: the fingerprint decides
+		VerifyConnection: func(s tls.ConnectionState) error {
+			sum := sha256.Sum256(s.PeerCertificates[0].Raw)
+			if l.fingerprint = hex.EncodeToString(sum[:]); pinned && l.fingerprint != c.Fingerprint {
+				return ErrCertificate
+			}
+			return nil
+		}}))
+	err = l.within(ctx, greetLimit, func() error {
+		a, err := l.conn.Hello()
+		if err != nil {
+			return err
+		}
+		l.hello = a.Hello
+		return c.sameCluster(a.Cluster)
+	})
+	if err != nil {
+		raw.Close()
+		return nil, err
+	}
+	return l, nil
+}
+
+func (c *Client) sameCluster(name string) error {
+	if c.Cluster != "" && name != "" && name != c.Cluster {
+		return ErrOtherCluster
+	}
+	return nil
+}
+
+// fault names the node in an error; nil stays nil.
+func (c *Client) fault(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("ricci at %s: %w", c.Address, err)
+}
+
+// Greet returns the node's greeting and the fingerprint of its certificate. It
+// sends no request.
+func (c *Client) Greet(ctx context.Context) (hello ricci.Hello, fingerprint string, err error) {
+	l, err := c.open(ctx, c.Fingerprint != "")
+	if err != nil {
+		return hello, "", c.fault(err)
+	}
+	l.raw.Close()
+	return l.hello, l.fingerprint, nil
+}
+
+// Authenticate makes the node trust the client's certificate. The node checks the
+// password even if it trusts the certificate already.
+func (c *Client) Authenticate(ctx context.Context, password string) (ricci.Hello, error) {
+	a, err := c.do(ctx, askLimit, &ricci.Request{Function: ricci.Authenticate, Password: password})
+	if err != nil {
+		return ricci.Hello{}, err
+	}
+	return a.Hello, c.fault(c.sameCluster(a.Cluster))
+}
+
+// Do sends one request on a new connection.
+func (c *Client) Do(ctx context.Context, r *ricci.Request) (*ricci.Answer, error) {
+	return c.do(ctx, runLimit, r)
+}
+
+func (c *Client) do(ctx context.Context, limit time.Duration, r *ricci.Request) (*ricci.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	c.once.Do(func() { c.calls = make(chan struct{}, maxCalls) })
+	select {
+	case c.calls <- struct{}{}:
+		defer func() { <-c.calls }()
+	case <-ctx.Done():
+		return nil, c.fault(fmt.Errorf("waiting for earlier requests: %w", ctx.Err()))
+	}
+	l, err := c.open(ctx, true)
+	if err != nil {
+		return nil, c.fault(err)
+	}
+	defer l.raw.Close()
+	a, err := l.do(ctx, limit, r)
+	return a, c.fault(err)
+}
+
+// ask calls a function that changes nothing.
+func (c *Client) ask(ctx context.Context, module, function string, in ...ricci.Var) (ricci.Vars, error) {
+	a, err := c.do(ctx, askLimit, ricci.Run(module, function, in...))
+	if err != nil {
+		return nil, err
+	}
+	return results(a.Batch)
+}
+
+// askJSON calls a function of Module and decodes its result.
+func (c *Client) askJSON(ctx context.Context, out any, function string, in ...ricci.Var) error {
+	vars, err := c.ask(ctx, Module, function, in...)
+	if err != nil {
+		return err
+	}
+	return c.fault(decode(vars, out))
+}
+
+// failure is a function that failed, in the node's own words.
+type failure struct{ cause *ricci.FunctionError }
+
+func (f failure) Error() string { return f.cause.Text }
+func (f failure) Unwrap() error { return f.cause }
+
+// results returns what the last function of a finished batch returned.
+func results(b *ricci.Batch) (ricci.Vars, error) {
+	r, err := b.Response()
+	if err == nil {
+		return r.Vars, nil
+	}
+	if b == nil {
+		return nil, err
+	}
+	for _, m := range b.Modules {
+		if m.Name == Module && m.Status == ricci.Broken {
+			return nil, ErrUnsupported
+		}
+	}
+	if r != nil && strings.HasPrefix(r.APIError, ricci.NoFunction) {
+		return nil, ErrUnsupported
+	}
+	if f := new(ricci.FunctionError); errors.As(err, &f) {
+		err = failure{f}
+	}
+	return nil, err
+}
+
+func decode(vars ricci.Vars, out any) error {
+	text := vars.String(Result)
+	if strings.Count(text, ",") > maxValues {
+		return ricci.ErrLimit
+	}
+	if err := json.Unmarshal([]byte(text), out); err != nil {
+		return fmt.Errorf("read the answer: %w", err)
+	}
+	return nil
+}

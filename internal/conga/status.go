@@ -1,0 +1,222 @@
+package conga
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/modcluster"
+	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/ricci"
+)
+
+// Times of Watch, all ours.
+const (
+	// WatchWait is how long a node holds back an answer without news.
+	WatchWait = 10 * time.Second
+	// watchLimit is when a node counts as silent.
+	watchLimit = WatchWait + 5*time.Second
+	// watchPause keeps a node that always has news from using up the console.
+	watchPause = 50 * time.Millisecond
+	// pollPause is the time between two questions to an older node.
+	pollPause = 2 * time.Second
+)
+
+// Status is the cluster as one node sees it.
+type Status struct {
+	// Page is what "haobox status" shows there. It lists no nodes unless Member.
+	overview.Page
+	// Node is the node that answered, Release its haobox, and Booted when its
+	// machine started. Each is zero if unknown.
+	Node    string    `json:"node"`
+	Release string    `json:"release"`
+	Booted  time.Time `json:"booted"`
+	// Member reports whether its cluster engine answers. Ring grows with each change
+	// of the membership.
+	Member bool   `json:"member"`
+	Ring   uint64 `json:"ring"`
+	// Votes are present, of Expected; Quorum are needed.
+	Votes    int `json:"votes"`
+	Expected int `json:"expected"`
+	Quorum   int `json:"quorum"`
+	// ConfigVersion and ConfigSum identify its cluster.conf. RunningVersion is the
+	// one that its daemons use. Each is zero if there is none.
+	ConfigVersion  int    `json:"configVersion"`
+	ConfigSum      string `json:"configSum"`
+	RunningVersion int    `json:"runningVersion"`
+	// Standby lists the nodes that get no services.
+	Standby []string `json:"standby,omitempty"`
+	// Disk is nil unless a quorum disk is registered.
+	Disk *Disk `json:"disk,omitempty"`
+	// Events changes whenever the timeline may have news.
+	Events uint64 `json:"events"`
+	// Limited marks the status of an older node, which gives no reasons.
+	Limited bool `json:"-"`
+}
+
+// Disk is the quorum disk. Online means that it votes for the node that answered.
+type Disk struct {
+	Name   string `json:"name"`
+	Online bool   `json:"online"`
+}
+
+// Best picks the status to believe, or nil if all are nil. A node that froze still
+// looks healthy in its last status, so the newest ring wins among quorate ones.
+func Best(all []*Status) (best *Status) {
+	for _, s := range all {
+		if s != nil && (best == nil || cmp.Or(order(s.Quorate, best.Quorate), order(s.Member, best.Member), cmp.Compare(s.Ring, best.Ring),
+			order(s.Complete, best.Complete), cmp.Compare(s.ConfigVersion, best.ConfigVersion)) > 0) {
+			best = s
+		}
+	}
+	return best
+}
+
+// order compares as cmp.Compare does, with true above false.
+func order(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// Status asks once.
+func (c *Client) Status(ctx context.Context) (s *Status, err error) {
+	ctx, done := context.WithCancel(ctx)
+	defer done()
+	err = c.Watch(ctx, func(first *Status) { s = first; done() })
+	if s != nil {
+		return s, nil
+	}
+	return nil, err
+}
+
+// Watch calls each with the present status and then with every change, until ctx
+// ends or the connection fails. It never returns nil. A node that says nothing for
+// 15 s has failed.
+func (c *Client) Watch(ctx context.Context, each func(*Status)) error {
+	l, err := c.open(ctx, true)
+	if err != nil {
+		return c.fault(err)
+	}
+	defer l.raw.Close()
+	w := watcher{link: l}
+	next, pause := w.news, watchPause
+	for first := true; ; first = false {
+		s, err := next(ctx)
+		if first && errors.Is(err, ErrUnsupported) {
+			next, pause = w.poll, pollPause
+			continue
+		}
+		if s != nil {
+			err = c.sameCluster(s.Cluster)
+		}
+		if err != nil {
+			return c.fault(err)
+		}
+		if s != nil {
+			each(s)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// watcher has two ways to get the next status. Both return nil if nothing changed.
+type watcher struct {
+	*link
+	tag  string
+	last *modcluster.Cluster
+}
+
+func (w *watcher) call(ctx context.Context, r *ricci.Request) (ricci.Vars, error) {
+	a, err := w.do(ctx, watchLimit, r)
+	if err != nil {
+		return nil, err
+	}
+	return results(a.Batch)
+}
+
+func (w *watcher) news(ctx context.Context) (*Status, error) {
+	vars, err := w.call(ctx, ricci.Run(Module, "status", ricci.String("known", w.tag)))
+	if err != nil || vars.String(Result) == "" {
+		return nil, err
+	}
+	var s Status
+	if err := decode(vars, &s); err != nil {
+		return nil, err
+	}
+	w.tag = vars.String("tag")
+	return &s, nil
+}
+
+func (w *watcher) poll(ctx context.Context) (*Status, error) {
+	vars, err := w.call(ctx, ricci.Run("cluster", "status"))
+	if err != nil {
+		return nil, err
+	}
+	e := vars.XML("status")
+	if e == nil {
+		return nil, errors.New("its answer has no status")
+	}
+	c := modcluster.Parse(e)
+	for i := range c.Nodes { // time that passes is not news
+		c.Nodes[i].Uptime = 0
+	}
+	for i := range c.Services {
+		c.Services[i].Since = 0
+	}
+	if reflect.DeepEqual(c, w.last) {
+		return nil, nil
+	}
+	w.last = c
+	return limited(c), nil
+}
+
+// limited makes a Status of the document that every ricci has.
+func limited(c *modcluster.Cluster) *Status {
+	s := &Status{Page: overview.Page{Cluster: c.Name, Quorate: c.Quorate}, Limited: true, Votes: c.Votes, Quorum: c.Quorum,
+		ConfigVersion: c.Version, ConfigSum: strconv.Itoa(c.Version)}
+	bad := func(text string) overview.Level {
+		s.Level, s.Problems = overview.Bad, append(s.Problems, overview.Problem{Level: overview.Bad, Text: text})
+		return overview.Bad
+	}
+	if !c.Quorate {
+		bad("this part of the cluster has no quorum")
+	}
+	for _, n := range c.Nodes {
+		row := overview.Node{Name: n.Name, State: "online", Fencing: "unknown"}
+		if !n.Member {
+			row.State, row.Level = "offline", bad(n.Name+" is offline")
+		}
+		s.Nodes, s.Member, s.Expected = append(s.Nodes, row), s.Member || n.Member, s.Expected+n.Votes
+	}
+	s.Expected = max(s.Expected, s.Votes) // a quorum disk is not listed
+	for _, g := range c.Services {
+		row := overview.Service{Name: short(g.Name), State: "started", Node: g.Node}
+		if g.VM {
+			row.Name = "vm:" + strings.TrimPrefix(g.Name, "vm:")
+		}
+		switch {
+		case g.Failed:
+			row.State, row.Node, row.Level = "failed", "", bad(row.Name+" failed")
+		case !g.Running: // the document does not say whether somebody wanted that
+			row.State, row.Node, row.Level = "stopped", "", overview.Busy
+			s.Level = max(s.Level, overview.Busy)
+		}
+		s.Services = append(s.Services, row)
+	}
+	return s
+}
+
+func short(service string) string { return strings.TrimPrefix(service, "service:") }

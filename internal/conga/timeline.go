@@ -1,0 +1,200 @@
+package conga
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/rgmctl"
+)
+
+// MaxEvents is the length of a timeline.
+const MaxEvents = 500
+
+// Kind is one of the constants below, or the new state of a service: "started".
+type Kind string
+
+// Kinds of events.
+const (
+	Lost        Kind = "lost"
+	Left        Kind = "left"
+	Joined      Kind = "joined"
+	Quorum      Kind = "quorum"
+	Fencing     Kind = "fencing"
+	Fenced      Kind = "fenced"
+	FenceFailed Kind = "fence-failed"
+	// Waiting is a decision that left a service in its state.
+	Waiting Kind = "waiting"
+)
+
+// Event is a mark on the timeline. Node and Service are "" if it concerns none.
+type Event struct {
+	Time    time.Time      `json:"time"`
+	Node    string         `json:"node,omitempty"`
+	Service string         `json:"service,omitempty"`
+	Kind    Kind           `json:"kind"`
+	Level   overview.Level `json:"level"`
+	Text    string         `json:"text"`
+	Why     string         `json:"why"`
+}
+
+func newest(events []Event) []Event { return events[max(0, len(events)-MaxEvents):] }
+
+// Observe appends the changes of membership and quorum between two statuses of
+// one node. No daemon keeps a history of those.
+func Observe(events []Event, at time.Time, was, is *Status, conf *clusterconf.Config) []Event {
+	if was == nil || !is.Member {
+		return events
+	}
+	votes := fmt.Sprintf("votes present: %d, needed for quorum: %d", is.Votes, is.Quorum)
+	for _, n := range is.Nodes {
+		before := slices.ContainsFunc(was.Nodes, func(o overview.Node) bool { return o.Name == n.Name && o.State == "online" })
+		switch now := n.State == "online"; {
+		case now == before, !was.Member && !n.Local: // the others were there first
+		case now:
+			events = append(events, Event{Time: at, Node: n.Name, Kind: Joined, Text: n.Name + " joined the cluster", Why: votes})
+		default:
+			events = append(events, gone(at, n, conf))
+		}
+	}
+	switch {
+	case was.Quorate && !is.Quorate:
+		events = append(events, Event{Time: at, Node: is.Node, Kind: Quorum, Level: overview.Bad, Text: "Quorum lost", Why: votes})
+	case was.Member && !was.Quorate && is.Quorate:
+		events = append(events, Event{Time: at, Node: is.Node, Kind: Quorum, Text: "Quorum gained", Why: votes})
+	}
+	return newest(events)
+}
+
+func gone(at time.Time, n overview.Node, conf *clusterconf.Config) Event {
+	e := Event{Time: at, Node: n.Name, Kind: Left, Level: overview.Busy, Text: n.Name + " left the cluster"}
+	switch fencing.NodeState(n.Fencing) {
+	case fencing.StateLeft:
+		e.Why = "it shut down cleanly, so it is not fenced"
+	case fencing.StateUnknown:
+		e.Why = "fenced does not say whether it shut down cleanly"
+	default:
+		return lost(at, n.Name, conf)
+	}
+	return e
+}
+
+func lost(at time.Time, node string, conf *clusterconf.Config) Event {
+	return Event{Time: at, Node: node, Kind: Lost, Level: overview.Bad, Text: "Token lost: " + node + " stopped answering",
+		Why: fmt.Sprintf("it crashed, hangs or is cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
+}
+
+// Timeline merges what a node observed with the histories of fenced and
+// rgmanager, which are the same on all members.
+func Timeline(observed []Event, ops []fencing.Op, decisions []rgmctl.Decision, conf *clusterconf.Config) []Event {
+	events := slices.Clone(observed)
+	fenced := map[string]time.Time{} // when each node was last dealt with
+	for _, op := range ops {
+		if op.Reason == fencing.ReasonNode {
+			events = withLoss(events, op, fenced[op.Name], conf)
+		}
+		if op.OK {
+			fenced[op.Name] = op.End
+		}
+		events = append(events, fenceEvents(op, conf)...)
+	}
+	var last time.Time
+	for _, d := range decisions {
+		e := serviceEvent(d)
+		if e.Time.Nanosecond() == 0 {
+			// From before this node joined, in whole seconds. Rounding down would
+			// show a start before the fencing that allowed it.
+			e.Time = e.Time.Add(time.Second - time.Millisecond)
+		}
+		if e.Time.Before(last) {
+			e.Time = last
+		}
+		events, last = append(events, e), e.Time
+	}
+	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
+	return newest(events)
+}
+
+// withLoss makes sure that a loss precedes the fencing of a failed node. ricci
+// may have noticed it after fenced did, or may not have been running.
+func withLoss(events []Event, op fencing.Op, after time.Time, conf *clusterconf.Config) []Event {
+	const lag = 2 * time.Second // ours: a busy node, and clocks that differ
+	for i, e := range events {
+		if e.Kind == Lost && e.Node == op.Name && e.Time.After(after) && e.Time.Before(op.End.Add(lag)) {
+			if e.Time.After(op.Start) {
+				events[i].Time = op.Start
+			}
+			return events
+		}
+	}
+	return append(events, lost(op.Start, op.Name, conf))
+}
+
+func fenceEvents(op fencing.Op, conf *clusterconf.Config) []Event {
+	master := fmt.Sprint("node ", op.Master)
+	if n := conf.NodeByID(int(op.Master)); n != nil {
+		master = n.Name
+	}
+	end := Event{Time: op.End, Node: op.Name, Kind: Fenced, Text: op.Name + " was fenced"}
+	switch {
+	case !op.OK:
+		end.Kind, end.Level, end.Text = FenceFailed, overview.Bad, op.Name+" could not be fenced"
+		end.Why = fmt.Sprintf("%s (attempts: %d)", cmp.Or(op.Detail, op.Code.String()), max(op.Attempts, 1))
+	case op.How == fencing.HowAgent:
+		end.Why = fmt.Sprintf("%s confirmed it after %.1f s, so its services can start elsewhere", op.Agent, op.End.Sub(op.Start).Seconds())
+	case op.How == fencing.HowMember:
+		end.Kind, end.Text, end.Why = Joined, op.Name+" needs no fencing", "it came back with a clean start"
+		return []Event{end}
+	case op.How == fencing.HowOverride:
+		end.Why = "an administrator confirmed that it is off (fence_ack_manual)"
+		return []Event{end}
+	case op.How == fencing.HowExternal:
+		end.Why = "fence_node ran on " + master
+		return []Event{end}
+	default:
+		end.Why = cmp.Or(op.Detail, op.How.String())
+		return []Event{end}
+	}
+	return []Event{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: overview.Busy, Text: master + " began to fence " + op.Name,
+		Why: op.Reason.String() + "; its services must not start elsewhere until it is known to be off"}, end}
+}
+
+func serviceEvent(d rgmctl.Decision) Event {
+	name := short(d.Service)
+	e := Event{Time: d.Time, Node: d.Node, Service: name, Kind: Kind(d.To), Level: overview.Busy, Text: name + " " + d.To, Why: reason(d)}
+	switch d.To {
+	case d.From:
+		e.Kind, e.Text = Waiting, name+" is still marked "+d.To
+	case rgm.Started.String():
+		e.Level = overview.Good
+	case rgm.Failed.String(), rgm.Error.String(), rgm.Recover.String():
+		e.Level = overview.Bad
+	}
+	if d.Node != "" {
+		e.Text += " on " + d.Node
+	}
+	return e
+}
+
+// reason is a decision in one line: its cause, the rule, and the first candidates.
+func reason(d rgmctl.Decision) string {
+	const most = 4
+	text := d.Cause + ": " + d.Why
+	var verdicts []string
+	for _, c := range d.Candidates[:min(len(d.Candidates), most)] {
+		verdicts = append(verdicts, c.Node+": "+c.Verdict)
+	}
+	if more := len(d.Candidates) - most; more > 0 {
+		verdicts = append(verdicts, fmt.Sprint(more, " more"))
+	}
+	if len(verdicts) > 1 {
+		text += " (" + strings.Join(verdicts, "; ") + ")"
+	}
+	return text
+}
