@@ -9,6 +9,7 @@ tool honnef.co/go/tools/cmd/staticcheck
 
 require (
 	github.com/cavaliergopher/cpio v1.0.1
+	github.com/fzipp/gocyclo v0.6.0
 	github.com/haobox/haobox v0.0.0
 	golang.org/x/sys v0.49.0
 )
