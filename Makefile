@@ -47,7 +47,7 @@ LABFLAGS              ?=
 
 .NOTPARALLEL:
 .PHONY: help build dist packages aix install uninstall setup tools test test-unit test-tools test-race \
-	test-s390x test-kernel test-fresh report check lab lab-all bench lab-bench fuzz soak clean
+	test-s390x test-kernel test-guest test-fresh report check lab lab-all bench lab-bench fuzz soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -143,10 +143,15 @@ KERNEL_PACKAGES := busybox-static lvm2 nfs-kernel-server mount iproute2 util-lin
 comma := ,
 empty :=
 space := $(empty) $(empty)
-test-kernel: tools ## the tests as s390x on Debian's s390x kernel, booted under emulation
+test-kernel: tools test-guest ## the tests as s390x on Debian's s390x kernel, booted under emulation
 	$(GATE) run -stage kernel -out bin/test/kernel.json -- \
 		bin/tools/vm test -arch s390x -short -packages $(subst $(space),$(comma),$(KERNEL_PACKAGES)) \
 		-modules $(subst $(space),$(comma),$(KERNEL_MODULES)) -limit $(TEST_TIMEOUT_EMULATED) $(PACKAGES)
+
+test-guest: tools ## a cluster of one s390x guest with real corosync, from start to stop
+	$(MAKE) dist DIST=linux/s390x
+	bin/tools/vm run -cpus 1 -modules virtio_net -packages busybox-static,corosync -qemu '-nic user,model=virtio,restrict=on' \
+		-file dist/haobox-linux-s390x=/usr/sbin/haobox -file tools/mainframe/short=/short -- sh /short
 
 # Lists the skips of the stages so far; with HAOBOX_CI=1 the last one,
 # tools/check, judges them.
