@@ -135,13 +135,8 @@ func (t *tool) parse(args []string) (command *ccs.Command, words []string, err e
 			}
 		}
 	}
-	for _, only := range [][2]string{{"nodeid", "addnode"}, {"votes", "addnode"}, {"nounfence", "addfenceinst"}, {"noenable", "start"}, {"nodisable", "stop"}} {
-		if t.has(only[0]) && (command == nil || strings.TrimSuffix(command.Name, "all") != only[1]) {
-			return nil, nil, fmt.Errorf("--%s is for --%s", only[0], only[1])
-		}
-	}
-	if t.has("activate") && !t.has("sync") {
-		return nil, nil, errors.New("--activate goes with --sync")
+	if err := t.checkOptions(command); err != nil {
+		return nil, nil, err
 	}
 	for _, a := range []string{"nodeid", "votes"} {
 		if t.has(a) {
@@ -152,6 +147,19 @@ func (t *tool) parse(args []string) (command *ccs.Command, words []string, err e
 		command.NoUnfence, command.Ignore = t.has("nounfence"), t.has("ignore")
 	}
 	return command, words, nil
+}
+
+// checkOptions refuses options that do not go with the command, which may be nil.
+func (t *tool) checkOptions(command *ccs.Command) error {
+	for _, only := range [][2]string{{"nodeid", "addnode"}, {"votes", "addnode"}, {"nounfence", "addfenceinst"}, {"noenable", "start"}, {"nodisable", "stop"}} {
+		if t.has(only[0]) && (command == nil || strings.TrimSuffix(command.Name, "all") != only[1]) {
+			return fmt.Errorf("--%s is for --%s", only[0], only[1])
+		}
+	}
+	if t.has("activate") && !t.has("sync") {
+		return errors.New("--activate goes with --sync")
+	}
+	return nil
 }
 
 func (t *tool) do(c *ccs.Command, args []string) error {
@@ -172,12 +180,17 @@ func (t *tool) do(c *ccs.Command, args []string) error {
 			return t.startStop(c.Name, []string{t.host()}, false)
 		}
 	}
+	return t.onConfig(c, args, words)
+}
+
+// onConfig runs a command that needs a configuration. c is nil for a bare --sync.
+func (t *tool) onConfig(c *ccs.Command, args, words []string) error {
 	p, err := t.open(c)
 	if err != nil {
 		return err
 	}
-	release := sync.OnceFunc(p.close)
-	defer release()
+	p.close = sync.OnceFunc(p.close)
+	defer p.close()
 	old, err := p.read()
 	if err != nil {
 		return err
@@ -205,6 +218,11 @@ func (t *tool) do(c *ccs.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	return t.commit(c, p, old, now, said)
+}
+
+// commit saves the result of a command, prints its message and distributes the file if asked.
+func (t *tool) commit(c *ccs.Command, p *place, old, now *xmldoc.Document, said string) error {
 	if c != nil {
 		if old != nil && old != now {
 			if err := t.backup(old); err != nil {
@@ -221,7 +239,7 @@ func (t *tool) do(c *ccs.Command, args []string) error {
 		}
 	}
 	if t.has("sync") {
-		release() // ricci of this node may be about to replace the file
+		p.close() // ricci of this node may be about to replace the file
 		return t.sync(now)
 	}
 	return nil
@@ -240,7 +258,8 @@ type place struct {
 // open goes to the configuration of -f or -h. Who changes that of -f has it alone.
 func (t *tool) open(c *ccs.Command) (*place, error) {
 	file := t.set["file"]
-	if c != nil && c.Name == "setconf" && (file == "" || !t.has("host")) {
+	sends := c != nil && c.Name == "setconf"
+	if sends && (file == "" || !t.has("host")) {
 		return nil, fail("ccs: --setconf sends the file of -f to the host of -h: both are needed")
 	}
 	// Whatever there is, it is to go.
@@ -256,23 +275,7 @@ func (t *tool) open(c *ccs.Command) (*place, error) {
 		}
 		p.close = release
 	}
-	p.read = func() (*xmldoc.Document, error) {
-		text, err := clusterconf.Read(t.env.FS, file)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, nil
-		}
-		if err != nil {
-			return nil, fail("ccs: read the configuration: %v", err)
-		}
-		doc, err := clusterconf.Parse(file, text)
-		if err != nil && replaces {
-			return nil, nil
-		}
-		if err != nil {
-			return nil, fail("%v", err)
-		}
-		return doc, nil
-	}
+	p.read = func() (*xmldoc.Document, error) { return t.readFile(file, replaces) }
 	p.write = func(_, now *xmldoc.Document) error {
 		if err := clusterconf.Write(t.env.FS, file, now.Bytes()); err != nil {
 			return fail("ccs: write the configuration: %v", err)
@@ -280,12 +283,31 @@ func (t *tool) open(c *ccs.Command) (*place, error) {
 		return nil
 	}
 	switch {
-	case c != nil && c.Name == "setconf":
+	case sends:
 		p.write = t.send
 	case t.has("host"):
 		return nil, fail("ccs: -f or -h: only --setconf takes both")
 	}
 	return p, nil
+}
+
+// readFile returns nil for a missing file, and for a broken one that is being replaced.
+func (t *tool) readFile(file string, replaces bool) (*xmldoc.Document, error) {
+	text, err := clusterconf.Read(t.env.FS, file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fail("ccs: read the configuration: %v", err)
+	}
+	doc, err := clusterconf.Parse(file, text)
+	if err != nil && replaces {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fail("%v", err)
+	}
+	return doc, nil
 }
 
 func (t *tool) print(text string) error {

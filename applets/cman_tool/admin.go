@@ -41,17 +41,7 @@ func (t *tool) admin() error {
 		}
 		t.env.Log.Warn(fmt.Sprintf("expected votes set to %d by hand", t.numbers["e"]))
 	case "votes":
-		node := e.Local()
-		if len(t.names) > 0 {
-			if node, err = t.find(e, t.names[0]); err != nil {
-				return t.die("Can't set votes for node %s : %s", t.names[0], text(err))
-			}
-		}
-		if err := do.SetVotes(t.ctx, node.ID, t.numbers["v"]); err != nil && len(t.names) > 0 {
-			return t.die("Can't set votes for node %s : %s", node.Name, text(err))
-		} else if err != nil {
-			return t.die("can't set votes: %s", text(err))
-		}
+		return t.setVotes(e, do)
 	case "kill":
 		for _, name := range t.names {
 			node, err := t.find(e, name)
@@ -62,6 +52,22 @@ func (t *tool) admin() error {
 				fmt.Fprintf(t.env.Stderr, "Can't kill node %s : %s\n", name, text(err))
 			}
 		}
+	}
+	return nil
+}
+
+// setVotes changes the votes of the named node, or of this one.
+func (t *tool) setVotes(e cluster.Engine, do cluster.Admin) (err error) {
+	node := e.Local()
+	if len(t.names) > 0 {
+		if node, err = t.find(e, t.names[0]); err != nil {
+			return t.die("Can't set votes for node %s : %s", t.names[0], text(err))
+		}
+	}
+	if err := do.SetVotes(t.ctx, node.ID, t.numbers["v"]); err != nil && len(t.names) > 0 {
+		return t.die("Can't set votes for node %s : %s", node.Name, text(err))
+	} else if err != nil {
+		return t.die("can't set votes: %s", text(err))
 	}
 	return nil
 }
@@ -99,17 +105,9 @@ func (t *tool) wait(grace time.Duration) error {
 				return nil
 			}
 			if now := t.env.Clock.Now(); serr == nil && !told && now.Sub(begin) >= hintAfter {
-				unknown := strangers(s, t.linked(ctx))
-				if len(unknown) == 0 || linked.IsZero() {
-					linked = now
-				}
-				// Who has just got a link becomes a member in a moment.
-				if told = len(unknown) == 0 || now.Sub(linked) >= strangerAfter; told {
-					fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, waitsFor(s, unknown))
-				}
+				told = t.explainWait(ctx, s, now, &linked)
 			}
-		} else if t.env.Clock.Now().Sub(begin) >= grace && ctx.Err() == nil &&
-			!unitIs(ctx, configUnit, "activating") && !unitIs(ctx, corosyncUnit, "activating") {
+		} else if t.env.Clock.Now().Sub(begin) >= grace && ctx.Err() == nil && !activating(ctx) {
 			return t.cannotOpen(err)
 		}
 		if t.env.Clock.Sleep(ctx, pollEvery) != nil {
@@ -119,6 +117,11 @@ func (t *tool) wait(grace time.Duration) error {
 			return applet.Exitf(exitTimeout, "%s: Timed-out waiting for cluster", t.name)
 		}
 	}
+}
+
+// activating reports whether systemd is still starting corosync.
+func activating(ctx context.Context) bool {
+	return unitIs(ctx, configUnit, "activating") || unitIs(ctx, corosyncUnit, "activating")
 }
 
 // strangers are the nodes that corosync has a link to, and that are not members.
@@ -196,4 +199,17 @@ func (t *tool) debug() error {
 		return t.die("Error setting debug: %v", err)
 	}
 	return nil
+}
+
+// explainWait says why there is no quorum yet, unless a node may be about to join.
+// linked remembers since when such a node has had a link.
+func (t *tool) explainWait(ctx context.Context, s cluster.Status, now time.Time, linked *time.Time) (told bool) {
+	unknown := strangers(s, t.linked(ctx))
+	if len(unknown) == 0 || linked.IsZero() {
+		*linked = now
+	}
+	if told = len(unknown) == 0 || now.Sub(*linked) >= strangerAfter; told {
+		fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, waitsFor(s, unknown))
+	}
+	return told
 }

@@ -11,11 +11,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
@@ -186,20 +186,10 @@ func (t *tool) show() error {
 	}
 	out := cman.StatusText(s)
 	if t.command == "nodes" {
-		out = cman.NodesText(s, cman.NodesOptions{Addresses: t.has("a"), Names: t.names, Format: t.format, Zone: t.zone()})
+		out = cman.NodesText(s, cman.NodesOptions{Addresses: t.has("a"), Names: t.names, Format: t.format, Zone: cmdline.Zone(t.env)})
 	}
 	if _, err := io.WriteString(t.env.Stdout, out); err != nil {
 		return t.die("write the output: %v", err)
 	}
 	return nil
-}
-
-// zone is the local time zone: the one of TZ if it is set.
-func (t *tool) zone() *time.Location {
-	if name := t.env.Getenv("TZ"); name != "" {
-		if z, err := time.LoadLocation(strings.TrimPrefix(name, ":")); err == nil {
-			return z
-		}
-	}
-	return time.Local
 }

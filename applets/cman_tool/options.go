@@ -64,10 +64,23 @@ func (t *tool) parse(args []string) (done bool, err error) {
 		}
 		t.set[s.Name] = s.Value
 	}
+	if err := t.parseWords(words); err != nil {
+		return true, err
+	}
+	if help {
+		io.WriteString(t.env.Stdout, helpText(t.command))
+		return true, nil
+	}
+	err = t.checkOptions()
+	return err != nil, err
+}
+
+// parseWords reads the operation and its modifiers.
+func (t *tool) parseWords(words []string) error {
 	for _, w := range words {
 		switch {
 		case slices.Contains(commands, w) && t.command != "":
-			return true, t.die("can't specify two operations")
+			return t.die("can't specify two operations")
 		case slices.Contains(commands, w):
 			t.command = w
 		case w == "remove" && t.command == "leave":
@@ -75,20 +88,21 @@ func (t *tool) parse(args []string) (done bool, err error) {
 		case w == "force" && t.command == "leave":
 			t.force = true
 		default:
-			return true, t.die("unknown option %s", w)
+			return t.die("unknown option %s", w)
 		}
 	}
-	if help {
-		io.WriteString(t.env.Stdout, helpText(t.command))
-		return true, nil
-	}
+	return nil
+}
+
+// checkOptions refuses an incomplete or contradictory command line.
+func (t *tool) checkOptions() error {
 	switch {
 	case t.command == "":
-		return true, t.die("no operation specified")
+		return t.die("no operation specified")
 	case len(t.names) > maxList || len(t.format) > maxList:
-		return true, t.die("at most %d nodes and fields can be given", maxList)
+		return t.die("at most %d nodes and fields can be given", maxList)
 	case t.has("t") && t.command == "join" && !t.has("w") && !t.has("q"):
-		return true, t.die("timeout is only appropriate with wait")
+		return t.die("timeout is only appropriate with wait")
 	}
-	return false, nil
+	return nil
 }

@@ -32,6 +32,11 @@ func (t *tool) version() error {
 	if t.set["r"] != "" {
 		fmt.Fprintln(t.env.Stderr, "Warning: specifying a version for the -r flag is deprecated and no longer used")
 	}
+	return t.reload(s)
+}
+
+// reload is "version -r": it activates a newer cluster.conf on all members.
+func (t *tool) reload(s cluster.Status) error {
 	local, _ := s.Node(s.Local)
 	if t.env.Getenv(confload.LocalVariable) == confload.LocalKey {
 		return t.rekey(local.Name)

@@ -84,6 +84,11 @@ func runAck(ctx context.Context, env platform.Env, args []string) error {
 		fmt.Fprintln(env.Stdout, "Aborted.")
 		return applet.Exit(ackExitError)
 	}
+	return acknowledge(ctx, env, pipe, node)
+}
+
+// acknowledge waits until fenced opens its override pipe, and writes the node's name.
+func acknowledge(ctx context.Context, env platform.Env, pipe, node string) error {
 	for {
 		done, err := writeAck(env, pipe, node)
 		if err != nil {

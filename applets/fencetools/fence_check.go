@@ -123,6 +123,11 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 		return applet.Exitf(checkExitError, "fence_check: %w", err)
 	}
 	defer release()
+	return t.checkNodes(ctx)
+}
+
+// checkNodes tests every method of every node.
+func (t *checkCmd) checkNodes(ctx context.Context) error {
 	conf, err := t.config()
 	if err != nil {
 		return applet.Exitf(checkExitError, "fence_check: %w", err)

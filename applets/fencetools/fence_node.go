@@ -91,10 +91,7 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 	if n := conf.NodeByID(int(e.Local().ID)); n != nil {
 		local = n.Name
 	}
-	if t.node == "" {
-		if t.mode != method.ModeUnfence {
-			return applet.Exitf(nodeExitFailed, "%s: no node name specified", t.name)
-		}
+	if t.node == "" { // parse allows that only for unfencing
 		t.node = local
 	}
 	run, actions, err := method.New(env.Clock.Now(), t.mode, conf, t.node, method.Options{Local: local, Method: t.method})
@@ -140,17 +137,23 @@ func (t *nodeCmd) parse(args []string) (done bool, err error) {
 			t.method = n
 		}
 	}
+	err = t.parseNode(words)
+	return err != nil, err
+}
+
+// parseNode reads the node's name and checks it against the options.
+func (t *nodeCmd) parseNode(words []string) error {
 	switch {
 	case len(words) > 1:
-		return true, applet.Exitf(nodeExitFailed, "%s: unknown option %s", t.name, words[1])
+		return applet.Exitf(nodeExitFailed, "%s: unknown option %s", t.name, words[1])
 	case t.method > 0 && t.mode != method.ModeStatus:
-		return true, applet.Exitf(nodeExitFailed, "%s: -m goes with -S only", t.name)
+		return applet.Exitf(nodeExitFailed, "%s: -m goes with -S only", t.name)
 	case len(words) == 1:
 		t.node = words[0]
 	case t.mode != method.ModeUnfence:
-		return true, applet.Exitf(nodeExitFailed, "%s: no node name specified", t.name)
+		return applet.Exitf(nodeExitFailed, "%s: no node name specified", t.name)
 	}
-	return false, nil
+	return nil
 }
 
 // connect opens the engine.

@@ -57,6 +57,21 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 	if len(down) > 0 && !force {
 		return cmdline.Fail("haobox key: %s cannot get the key now: start it first, or use --force and copy %s there before it starts", strings.Join(down, ", "), corosyncconf.KeyPath)
 	}
+	if err := t.switchKey(ctx, e, key, others); err != nil {
+		return err
+	}
+	text := "this node uses a new key now\n"
+	if len(others) > 0 {
+		text = fmt.Sprintf("%d nodes use a new key now\n", len(others)+1)
+	}
+	for _, n := range down {
+		text += fmt.Sprintf("copy %s to %s before it starts, mode 0400\n", corosyncconf.KeyPath, n)
+	}
+	return cmdline.Print(t.env.Stdout, text)
+}
+
+// switchKey gives the key to this node and the others, and makes corosync load it.
+func (t tool) switchKey(ctx context.Context, e cluster.Engine, key []byte, others []cluster.Node) error {
 	if err := confload.StageKey(t.env)(key); err != nil {
 		return cmdline.Fail("haobox key: %v", err)
 	}
@@ -76,14 +91,7 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 	if err != nil {
 		return cmdline.Fail("haobox key: all nodes have the key, but corosync did not load it; run \"corosync-cfgtool -R\": %v", err)
 	}
-	text := "this node uses a new key now\n"
-	if len(others) > 0 {
-		text = fmt.Sprintf("%d nodes use a new key now\n", len(others)+1)
-	}
-	for _, n := range down {
-		text += fmt.Sprintf("copy %s to %s before it starts, mode 0400\n", corosyncconf.KeyPath, n)
-	}
-	return cmdline.Print(t.env.Stdout, text)
+	return nil
 }
 
 // firstKey makes the key of a cluster that does not run yet.

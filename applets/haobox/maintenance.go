@@ -77,14 +77,20 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	if !on {
 		return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s may run services again.\n", n.Name))
 	}
+	return t.awaitStandby(c, n, plan, status)
+}
+
+// awaitStandby waits for the planned moves and reports the services that remain on n.
+func (t tool) awaitStandby(c *cli.Context, n *rgmctl.Node, plan rgmctl.Plan, status func() (rgmctl.Status, error)) error {
 	runs := func(g rgmctl.Service) bool { return g.State == rgm.Started && g.Owner != n.ID }
 	moving := func(g rgmctl.Service) bool {
 		return slices.ContainsFunc(plan.After, func(x rgmctl.Service) bool { return x.Name == g.Name }) && !runs(g) && g.State != rgm.Failed && g.State != rgm.Disabled
 	}
-	if err := t.waitUntilMoved(ctx, c.Duration("wait"), status, moving); err != nil {
+	if err := t.waitUntilMoved(c.Context, c.Duration("wait"), status, moving); err != nil {
 		return err
 	}
-	if st, err = status(); err != nil {
+	st, err := status()
+	if err != nil {
 		return err
 	}
 	var stay, late []string

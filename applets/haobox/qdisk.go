@@ -74,22 +74,9 @@ func (t tool) qdiskShow(c *cli.Context) error {
 				dump.Nodes = append(dump.Nodes, b.Dump(id))
 			}
 		}
-		text := dump.text()
-		switch {
-		case c.Bool("json") && c.Bool("watch"):
-			line, err := json.Marshal(dump)
-			if err != nil {
-				return cmdline.Fail("haobox qdisk show: %v", err)
-			}
-			text = string(line) + "\n"
-		case c.Bool("json"):
-			page, err := json.MarshalIndent(dump, "", "  ")
-			if err != nil {
-				return cmdline.Fail("haobox qdisk show: %v", err)
-			}
-			text = string(page) + "\n"
-		case c.Bool("watch"):
-			text = "\x1b[H\x1b[2J" + text // ECMA-48: home, clear
+		text, err := dump.render(c)
+		if err != nil {
+			return cmdline.Fail("haobox qdisk show: %v", err)
 		}
 		if err := cmdline.Print(t.env.Stdout, text); err != nil {
 			return err
@@ -101,6 +88,28 @@ func (t tool) qdiskShow(c *cli.Context) error {
 			return nil // interrupted: that is how it ends
 		}
 	}
+}
+
+// render formats the dump as --json and --watch ask.
+func (d diskDump) render(c *cli.Context) (string, error) {
+	text := d.text()
+	switch {
+	case c.Bool("json") && c.Bool("watch"):
+		line, err := json.Marshal(d)
+		if err != nil {
+			return "", err
+		}
+		text = string(line) + "\n"
+	case c.Bool("json"):
+		page, err := json.MarshalIndent(d, "", "  ")
+		if err != nil {
+			return "", err
+		}
+		text = string(page) + "\n"
+	case c.Bool("watch"):
+		text = "\x1b[H\x1b[2J" + text // ECMA-48: home, clear
+	}
+	return text, nil
 }
 
 // text is the dump for people.

@@ -48,6 +48,11 @@ func (t tool) showStatus(c *cli.Context) error {
 	case c.Bool("watch") && c.Bool("json"):
 		return applet.Exitf(cmdline.ExitUsage, "haobox status: --watch is for people, --json for programs: use one of them")
 	}
+	return t.printStatus(c)
+}
+
+// printStatus prints the page once, or keeps it up to date with --watch.
+func (t tool) printStatus(c *cli.Context) error {
 	columns, _ := cmdline.ScreenSize(t.env.Stdout)
 	view := overview.View{Colour: columns > 0 && t.env.Getenv("NO_COLOR") == ""}
 	page := func() (*overview.Page, error) {

@@ -3,7 +3,6 @@ package haobox
 import (
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -37,7 +36,7 @@ func (t tool) why() *cli.Command {
 			if c.Bool("json") {
 				return cmdline.PrintJSON(t.env.Stdout, out)
 			}
-			return cmdline.Print(t.env.Stdout, out.Text(t.zone()))
+			return cmdline.Print(t.env.Stdout, out.Text(cmdline.Zone(t.env)))
 		},
 	}
 }
@@ -71,14 +70,4 @@ func (t tool) plan() *cli.Command {
 			return cmdline.Print(t.env.Stdout, out.Text())
 		},
 	}
-}
-
-// zone is the local time zone: the one of TZ if it is set.
-func (t tool) zone() *time.Location {
-	if name := t.env.Getenv("TZ"); name != "" {
-		if z, err := time.LoadLocation(strings.TrimPrefix(name, ":")); err == nil {
-			return z
-		}
-	}
-	return time.Local
 }

@@ -65,6 +65,11 @@ func (c command) create(ctx context.Context) error {
 			return failed("%s is the quorum disk of a running cluster, node %s writes to it: stop qdiskd there, or say --force", c.device, strings.Join(ids, ", "))
 		}
 	}
+	return c.format(d, before)
+}
+
+// format asks for confirmation and writes the disk. before is the result of probing it.
+func (c command) format(d *patient, before error) error {
 	host, err := c.env.Hostname()
 	if err != nil {
 		return failed("ask for this machine's name: %v", err)

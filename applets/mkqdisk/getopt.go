@@ -24,17 +24,6 @@ type request struct {
 // and -y are ours.
 func parse(name string, args []string) request {
 	r := request{verbosity: 1}
-	value := func(i *int, rest string, c byte) (string, bool) {
-		if rest != "" {
-			return rest, true
-		}
-		if *i+1 < len(args) {
-			*i++
-			return args[*i], true
-		}
-		r.faults = append(r.faults, fmt.Sprintf("%s: option requires an argument -- '%c'", name, c))
-		return "", false
-	}
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		switch {
@@ -65,26 +54,44 @@ func parse(name string, args []string) request {
 			case 'y':
 				r.yes = true
 			case 'c', 'l', 'f':
-				v, ok := value(&i, rest, c)
+				v, ok := r.value(name, args, &i, rest, c)
 				j = len(arg)
 				if !ok {
 					continue
 				}
-				switch c {
-				case 'c':
-					r.device, r.hasDevice = v, true
-				case 'l':
-					r.label, r.hasLabel = v, true
-				case 'f':
-					r.label, r.hasLabel = v, true
-					r.list, r.find = false, true
-				}
+				r.setValue(c, v)
 			default:
 				r.faults = append(r.faults, fmt.Sprintf("%s: invalid option -- '%c'", name, c))
 			}
 		}
 	}
 	return r
+}
+
+// setValue applies an option that has a value.
+func (r *request) setValue(c byte, v string) {
+	switch c {
+	case 'c':
+		r.device, r.hasDevice = v, true
+	case 'l':
+		r.label, r.hasLabel = v, true
+	case 'f':
+		r.label, r.hasLabel = v, true
+		r.list, r.find = false, true
+	}
+}
+
+// value returns an option's value: the rest of its word, or else the next word.
+func (r *request) value(name string, args []string, i *int, rest string, c byte) (string, bool) {
+	if rest != "" {
+		return rest, true
+	}
+	if *i+1 < len(args) {
+		*i++
+		return args[*i], true
+	}
+	r.faults = append(r.faults, fmt.Sprintf("%s: option requires an argument -- '%c'", name, c))
+	return "", false
 }
 
 // complaints are the faults as the original printed them: it read its command

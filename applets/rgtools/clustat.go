@@ -13,7 +13,6 @@ import (
 	"io"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
@@ -121,10 +120,10 @@ func (t *clustatCmd) parse(args []string) (done bool, err error) {
 			return true, nil
 		case "i":
 			n, err := strconv.Atoi(s.Value)
-			if err != nil || n < 1 {
+			if err != nil {
 				n = 1
 			}
-			t.every = time.Duration(min(n, 1<<31-1)) * time.Second
+			t.every = time.Duration(min(max(n, 1), 1<<31-1)) * time.Second
 		case "x":
 			if t.every > 0 {
 				return true, applet.Exitf(clustatExitError, "Error: Options '-i' and '-x' are mutually exclusive")
@@ -149,12 +148,7 @@ func (t *clustatCmd) parse(args []string) (done bool, err error) {
 	if t.view.Member != "" {
 		t.view.Service = "" // services are not asked for then
 	}
-	t.view.Zone = time.Local
-	if name := t.env.Getenv("TZ"); name != "" {
-		if z, err := time.LoadLocation(strings.TrimPrefix(name, ":")); err == nil {
-			t.view.Zone = z
-		}
-	}
+	t.view.Zone = cmdline.Zone(t.env)
 	return false, nil
 }
 

@@ -213,6 +213,11 @@ func (t *clusvcadmCmd) request() error {
 		}
 		return t.why(err)
 	}
+	return t.report(&st, a, target)
+}
+
+// report prints rgmanager's answer and turns it into an exit status.
+func (t *clusvcadmCmd) report(st *rgmctl.Status, a rgmctl.Answer, target uint32) error {
 	fmt.Fprintln(t.out, rgmctl.ResultText(a.Code))
 	if a.Code == rgmctl.CodeAgain && st.Locked {
 		a.Reason = "clusvcadm: services are locked; clusvcadm -u unlocks them"

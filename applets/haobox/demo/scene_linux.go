@@ -244,6 +244,19 @@ func (x *scene) prepare(ctx, living context.Context) (release func(), err error)
 	if err := x.prepareWeb(); err != nil {
 		return release, err
 	}
+	names, err := x.writeHosts()
+	if err != nil {
+		return release, err
+	}
+	x.z, err = x.startZVM(living, x.self, x.dir, x.vm, strings.Join(names, ","), x.options.logoff, "--on-logoff", `"`+x.dir+`/bin/haobox" demo service-off "`+x.dir+`" "$1"`)
+	if err != nil {
+		return release, err
+	}
+	return release, x.configure(1, 1)
+}
+
+// writeHosts writes the nodes' hosts file and returns their names, sorted.
+func (x *scene) writeHosts() ([]string, error) {
 	names, hosts := make([]string, len(x.nodes)), "127.0.0.1 localhost\n"
 	for i, m := range x.nodes {
 		address, _, _ := strings.Cut(m.address, "/")
@@ -252,13 +265,9 @@ func (x *scene) prepare(ctx, living context.Context) (release func(), err error)
 	}
 	slices.Sort(names)
 	if err := os.WriteFile(x.dir+"/hosts", []byte(hosts), 0o644); err != nil {
-		return release, err
+		return nil, err
 	}
-	x.z, err = x.startZVM(living, x.self, x.dir, x.vm, strings.Join(names, ","), x.options.logoff, "--on-logoff", `"`+x.dir+`/bin/haobox" demo service-off "`+x.dir+`" "$1"`)
-	if err != nil {
-		return release, err
-	}
-	return release, x.configure(1, 1)
+	return names, nil
 }
 
 // disk makes a file system with the page on a loop device, which both nodes see.

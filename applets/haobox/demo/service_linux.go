@@ -81,6 +81,11 @@ func (t tool) tellService(ctx context.Context, o serviceOptions) error {
 	case os.Geteuid() != 0:
 		return smaller(`they need root, or "unshare -Ur" before the command`)
 	}
+	return t.inNamespaces(ctx, self, o, smaller)
+}
+
+// inNamespaces runs the full demo. It calls smaller if it cannot create namespaces.
+func (t tool) inNamespaces(ctx context.Context, self string, o serviceOptions, smaller func(why string) error) error {
 	run := ctx
 	if !o.keep {
 		var cancel context.CancelFunc

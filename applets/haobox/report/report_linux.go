@@ -113,20 +113,9 @@ func unread(file string, err error) error {
 func (t tool) learn(ctx context.Context, host string) (*knownConf, error) {
 	k := &knownConf{redactor: clusterconf.NewRedactor(), files: map[string]string{}}
 	main := daemon.File(t.env)
-	files := []string{main, clusterconf.RunningPath}
-	// Older versions have passwords that logs still know.
-	olds, err := t.below(clusterDir)
+	files, err := t.configFiles(main)
 	if err != nil {
 		return nil, err
-	}
-	for _, f := range olds {
-		info, err := t.env.FS.Stat(f)
-		if err := unread(f, err); err != nil {
-			return nil, err
-		}
-		if err == nil && info.Mode().IsRegular() && f != main {
-			files = append(files, f)
-		}
 	}
 	units, err := t.below("/run/credentials")
 	if err != nil {
@@ -165,6 +154,34 @@ func (t tool) learn(ctx context.Context, host string) (*knownConf, error) {
 			t.members(ctx, k, doc, host)
 		}
 	}
+	if err := t.learnSecrets(ctx, k, secrets); err != nil {
+		return nil, err
+	}
+	return k, nil
+}
+
+// configFiles lists main, the running configuration, and then all older versions.
+func (t tool) configFiles(main string) ([]string, error) {
+	files := []string{main, clusterconf.RunningPath}
+	// Older versions have passwords that logs still know.
+	olds, err := t.below(clusterDir)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range olds {
+		info, err := t.env.FS.Stat(f)
+		if err := unread(f, err); err != nil {
+			return nil, err
+		}
+		if err == nil && info.Mode().IsRegular() && f != main {
+			files = append(files, f)
+		}
+	}
+	return files, nil
+}
+
+// learnSecrets reads the secrets that password scripts and files hold.
+func (t tool) learnSecrets(ctx context.Context, k *knownConf, secrets clusterconf.Elsewhere) error {
 	for _, script := range secrets.Scripts {
 		var out last
 		_, _ = t.env.Runner.Run(ctx, platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Limit: scriptLimit})
@@ -173,11 +190,11 @@ func (t tool) learn(ctx context.Context, host string) (*knownConf, error) {
 	for _, file := range secrets.Files {
 		text, err := t.secret(file)
 		if err := unread(file, err); err != nil {
-			return nil, err
+			return err
 		}
 		k.redactor.LearnFile(text)
 	}
-	return k, nil
+	return nil
 }
 
 // secret reads a file with passwords.

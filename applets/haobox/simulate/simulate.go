@@ -63,25 +63,15 @@ func Command(env platform.Env) *cli.Command {
 }
 
 func (t tool) runSimulation(c *cli.Context) error {
-	one := c.IsSet("seed")
-	switch {
-	case c.NArg() > 1:
-		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: one file at a time, not %d", c.NArg())
-	case !one && (c.Bool("trace") || c.IsSet("svg")):
-		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: --trace and --svg show one run; say which with --seed")
-	case c.Bool("json") && c.Bool("trace"):
-		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: --trace is for people and --json for programs: one of them at a time")
-	case c.Uint64("seeds") == 0 || !(c.Float64("hours") > 0) || c.Duration("every") < time.Second:
-		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: --seeds and --hours must be more than 0, and --every at least 1s")
-	case c.Float64("hours") > maxHours:
-		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: --hours must be at most %d: more runs (--seeds) see more than one long one", maxHours)
+	if err := checkOptions(c); err != nil {
+		return err
 	}
 	cfg, err := t.simulated(c)
 	if err != nil {
 		return err
 	}
 	seeds := simulate.Seeds{Config: cfg, From: c.Uint64("from"), Count: c.Uint64("seeds")}
-	if one {
+	if c.IsSet("seed") {
 		seeds.From, seeds.Count = c.Uint64("seed"), 1
 	}
 	report, last := simulateAll(c.Context, newBar(t.env.Stderr, seeds.Count), seeds)
@@ -109,6 +99,24 @@ func (t tool) runSimulation(c *cli.Context) error {
 		return err
 	}
 	return cmdline.Fail("haobox simulate: interrupted after %d of %d runs; the report is of those", report.Seeds, seeds.Count)
+}
+
+// checkOptions refuses options that contradict each other or are out of range.
+func checkOptions(c *cli.Context) error {
+	one := c.IsSet("seed")
+	switch {
+	case c.NArg() > 1:
+		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: one file at a time, not %d", c.NArg())
+	case !one && (c.Bool("trace") || c.IsSet("svg")):
+		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: --trace and --svg show one run; say which with --seed")
+	case c.Bool("json") && c.Bool("trace"):
+		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: --trace is for people and --json for programs: one of them at a time")
+	case c.Uint64("seeds") == 0 || !(c.Float64("hours") > 0) || c.Duration("every") < time.Second:
+		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: --seeds and --hours must be more than 0, and --every at least 1s")
+	case c.Float64("hours") > maxHours:
+		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: --hours must be at most %d: more runs (--seeds) see more than one long one", maxHours)
+	}
+	return nil
 }
 
 // verdict is how a report ends: a simulation that failed itself says nothing of

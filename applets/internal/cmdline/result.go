@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/platform"
 )
 
 // Exit statuses of haobox's subcommands. The old commands keep their own.
@@ -53,4 +56,14 @@ func PrintJSON(w io.Writer, v any) error {
 		return err
 	}
 	return Print(w, string(b)+"\n")
+}
+
+// Zone returns the time zone that TZ names, or else the local one.
+func Zone(env platform.Env) *time.Location {
+	if name := env.Getenv("TZ"); name != "" {
+		if z, err := time.LoadLocation(strings.TrimPrefix(name, ":")); err == nil {
+			return z
+		}
+	}
+	return time.Local
 }

@@ -139,13 +139,7 @@ func cmanTool(ctx context.Context, env platform.Env, environ []string, args ...s
 func Spread(ctx context.Context, e cluster.Engine, version int) (map[cluster.NodeID]error, error) {
 	ctx, cancel := context.WithTimeout(ctx, Limit)
 	defer cancel()
-	events := make(chan cluster.Event, 64)
-	g, err := e.Join(Group, func(ev cluster.Event) {
-		select {
-		case events <- ev:
-		case <-ctx.Done():
-		}
-	})
+	g, events, err := join(ctx, e, Group)
 	if err != nil {
 		return nil, fmt.Errorf("tell the other members: %w", err)
 	}
@@ -166,35 +160,57 @@ func Spread(ctx context.Context, e cluster.Engine, version int) (map[cluster.Nod
 			case cluster.Lost:
 				return nil, ev.Err
 			case cluster.View:
-				if !asked {
-					clear(waiting)
-					for _, m := range ev.Members {
-						if m.Node != g.Self().Node {
-							waiting[m] = true
-						}
-					}
-				}
-				for _, c := range ev.Left {
-					delete(waiting, c.Member)
-				}
+				updateWaiting(waiting, ev, g.Self().Node, asked)
 			case cluster.Message:
 				m, ok := decode(ev.Payload)
 				switch {
-				case !ok || m.Version != version:
+				case !ok, m.Version != version:
 				case ev.From == g.Self():
 					asked = true // all that are members at this point have it
 				case m.Answer && waiting[ev.From]:
 					delete(waiting, ev.From)
-					// Of several daemons on a node one is enough.
-					if old, has := answers[ev.From.Node]; !has || old != nil {
-						answers[ev.From.Node] = nil
-						if m.Error != "" {
-							answers[ev.From.Node] = errors.New(m.Error)
-						}
-					}
+					recordAnswer(answers, ev.From.Node, m)
 				}
 			}
 		}
 	}
 	return answers, nil
+}
+
+// join joins a group and delivers its events to a channel until ctx ends.
+func join(ctx context.Context, e cluster.Engine, group string) (cluster.Group, <-chan cluster.Event, error) {
+	events := make(chan cluster.Event, 64)
+	g, err := e.Join(group, func(ev cluster.Event) {
+		select {
+		case events <- ev:
+		case <-ctx.Done():
+		}
+	})
+	return g, events, err
+}
+
+// updateWaiting tracks who must answer: the other nodes' members at the time of
+// the request, minus those that leave.
+func updateWaiting(waiting map[cluster.Member]bool, ev cluster.View, self cluster.NodeID, asked bool) {
+	if !asked {
+		clear(waiting)
+		for _, m := range ev.Members {
+			if m.Node != self {
+				waiting[m] = true
+			}
+		}
+	}
+	for _, c := range ev.Left {
+		delete(waiting, c.Member)
+	}
+}
+
+// recordAnswer keeps a node's best answer: one daemon that succeeds is enough.
+func recordAnswer(answers map[cluster.NodeID]error, node cluster.NodeID, m message) {
+	if old, has := answers[node]; !has || old != nil {
+		answers[node] = nil
+		if m.Error != "" {
+			answers[node] = errors.New(m.Error)
+		}
+	}
 }

@@ -91,11 +91,7 @@ func shared(own *ecdh.PrivateKey, public []byte) (cipher.AEAD, error) {
 // until stop is called or the engine is gone. changing is called on all members,
 // also on that of "haobox key", just before the key changes. fenced does it.
 func ListenForKeys(e cluster.Engine, stage func(key []byte) error, use func() error, changing func()) (stop func(), err error) {
-	type order struct {
-		m    keyMessage
-		from cluster.Member
-	}
-	orders, over := make(chan order, 16), make(chan struct{})
+	orders, over := make(chan keyMessage, 16), make(chan struct{})
 	var once sync.Once
 	end := func() { once.Do(func() { close(over) }) }
 	g, err := e.Join(KeyGroup, func(ev cluster.Event) {
@@ -104,12 +100,15 @@ func ListenForKeys(e cluster.Engine, stage func(key []byte) error, use func() er
 			end()
 		case cluster.Message:
 			m, ok := decodeKey(ev.Payload)
-			if ok && !m.Answer && m.Step == stepUse {
+			if !ok || m.Answer {
+				return
+			}
+			if m.Step == stepUse {
 				changing()
 			}
-			if ok && !m.Answer && ev.From.Node != e.Local().ID {
+			if ev.From.Node != e.Local().ID {
 				select {
-				case orders <- order{m, ev.From}:
+				case orders <- m:
 				default:
 				}
 			}
@@ -120,37 +119,42 @@ func ListenForKeys(e cluster.Engine, stage func(key []byte) error, use func() er
 	}
 	var idle sync.WaitGroup
 	idle.Go(func() {
-		var own *ecdh.PrivateKey
-		for {
-			select {
-			case <-over:
-				return
-			case o := <-orders:
-				answer := keyMessage{Step: o.m.Step, Answer: true}
-				var err error
-				switch o.m.Step {
-				case stepHello:
-					if own, err = ecdh.X25519().GenerateKey(rand.Reader); err == nil {
-						answer.Public = own.PublicKey().Bytes()
-					}
-				case stepStage:
-					var key []byte
-					if key, err = open(own, o.m, e.Local().ID); err == nil {
-						err = stage(key)
-					}
-				case stepUse:
-					err = use()
-				default:
-					continue
-				}
-				if err != nil {
-					answer.Error = err.Error()
-				}
-				_ = g.Send(answer.bytes()) // fails with the engine only
-			}
-		}
+		serveKeyOrders(g, orders, over, stage, use)
 	})
 	return func() { end(); idle.Wait(); _ = g.Leave() }, nil
+}
+
+// serveKeyOrders carries out and answers the steps of a key change until over is closed.
+func serveKeyOrders(g cluster.Group, orders <-chan keyMessage, over <-chan struct{}, stage func([]byte) error, use func() error) {
+	var own *ecdh.PrivateKey
+	for {
+		select {
+		case <-over:
+			return
+		case m := <-orders:
+			answer := keyMessage{Step: m.Step, Answer: true}
+			var err error
+			switch m.Step {
+			case stepHello:
+				if own, err = ecdh.X25519().GenerateKey(rand.Reader); err == nil {
+					answer.Public = own.PublicKey().Bytes()
+				}
+			case stepStage:
+				var key []byte
+				if key, err = open(own, m, g.Self().Node); err == nil {
+					err = stage(key)
+				}
+			case stepUse:
+				err = use()
+			default:
+				continue
+			}
+			if err != nil {
+				answer.Error = err.Error()
+			}
+			_ = g.Send(answer.bytes()) // fails with the engine only
+		}
+	}
 }
 
 func open(own *ecdh.PrivateKey, m keyMessage, node cluster.NodeID) ([]byte, error) {
@@ -169,13 +173,7 @@ func open(own *ecdh.PrivateKey, m keyMessage, node cluster.NodeID) ([]byte, erro
 func HandKey(ctx context.Context, e cluster.Engine, key []byte, nodes []cluster.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, Limit)
 	defer cancel()
-	events := make(chan cluster.Event, 64)
-	g, err := e.Join(KeyGroup, func(ev cluster.Event) {
-		select {
-		case events <- ev:
-		case <-ctx.Done():
-		}
-	})
+	g, events, err := join(ctx, e, KeyGroup)
 	if err != nil {
 		return err
 	}
@@ -185,32 +183,7 @@ func HandKey(ctx context.Context, e cluster.Engine, key []byte, nodes []cluster.
 		if err := g.Send(m.bytes()); err != nil {
 			return nil, err
 		}
-		got := map[cluster.NodeID]keyMessage{}
-		for len(got) < len(nodes) {
-			select {
-			case <-ctx.Done():
-				for _, n := range nodes {
-					if _, has := got[n.ID]; !has {
-						return nil, fmt.Errorf("node %s does not answer: fenced must run there, of this release of haobox", n.Name)
-					}
-				}
-			case ev := <-events:
-				switch ev := ev.(type) {
-				case cluster.Lost:
-					return nil, ev.Err
-				case cluster.Message:
-					if a, ok := decodeKey(ev.Payload); ok && a.Answer && a.Step == m.Step {
-						got[ev.From.Node] = a
-					}
-				}
-			}
-		}
-		for _, n := range nodes {
-			if why := got[n.ID].Error; why != "" {
-				return nil, fmt.Errorf("node %s: %s", n.Name, why)
-			}
-		}
-		return got, nil
+		return collect(ctx, events, m, nodes)
 	}
 	hellos, err := all(keyMessage{Step: stepHello})
 	if err != nil {
@@ -233,6 +206,36 @@ func HandKey(ctx context.Context, e cluster.Engine, key []byte, nodes []cluster.
 	}
 	_, err = all(keyMessage{Step: stepUse})
 	return err
+}
+
+// collect waits for every node's answer to m. It fails if one is missing or reports an error.
+func collect(ctx context.Context, events <-chan cluster.Event, m keyMessage, nodes []cluster.Node) (map[cluster.NodeID]keyMessage, error) {
+	got := map[cluster.NodeID]keyMessage{}
+	for len(got) < len(nodes) {
+		select {
+		case <-ctx.Done():
+			for _, n := range nodes {
+				if _, has := got[n.ID]; !has {
+					return nil, fmt.Errorf("node %s does not answer: fenced must run there, of this release of haobox", n.Name)
+				}
+			}
+		case ev := <-events:
+			switch ev := ev.(type) {
+			case cluster.Lost:
+				return nil, ev.Err
+			case cluster.Message:
+				if a, ok := decodeKey(ev.Payload); ok && a.Answer && a.Step == m.Step {
+					got[ev.From.Node] = a
+				}
+			}
+		}
+	}
+	for _, n := range nodes {
+		if why := got[n.ID].Error; why != "" {
+			return nil, fmt.Errorf("node %s: %s", n.Name, why)
+		}
+	}
+	return got, nil
 }
 
 // StageKey keeps a key beside the one in use.

@@ -126,10 +126,7 @@ func (e *corosyncEngine) status(ctx context.Context, m cluster.Membership, q clu
 	if err != nil {
 		return st, err
 	}
-	if st.Cluster, err = cmap.String(ctx, "totem.cluster_name"); err != nil && !errors.Is(err, corosync.ErrNotExist) {
-		return st, err
-	}
-	if st.ConfigVersion, err = cmap.Uint(ctx, "totem.config_version"); err != nil && !errors.Is(err, corosync.ErrNotExist) {
+	if err := addIdentity(ctx, cmap, &st); err != nil {
 		return st, err
 	}
 	nodes, err := e.nodeList(ctx)
@@ -141,21 +138,9 @@ func (e *corosyncEngine) status(ctx context.Context, m cluster.Membership, q clu
 			nodes = append(nodes, listed{id: id, name: fmt.Sprintf("Node%d", id), votes: 1})
 		}
 	}
-	v, err := e.votes.get(ctx)
-	switch {
-	case errors.Is(err, corosync.ErrNoService): // another quorum provider, or none
-	case err != nil:
+	v, err := e.addTotals(ctx, &st)
+	if err != nil {
 		return st, err
-	default:
-		info, err := v.Info(ctx, 0)
-		if err != nil {
-			return st, err
-		}
-		st.Expected, st.Total, st.Needed = int(info.HighestExpected), int(info.Total), int(info.Quorum)
-		st.TwoNode = info.Flags&corosync.FlagTwoNode != 0
-		if info.Flags&corosync.FlagDeviceAlive != 0 {
-			st.DeviceName, st.DeviceVotes = info.DeviceName, int(info.DeviceVotes)
-		}
 	}
 	for _, n := range nodes {
 		ns := cluster.NodeStatus{Node: cluster.Node{ID: n.id, Name: n.name}, State: cluster.NodeDead, Votes: n.votes}
@@ -163,17 +148,8 @@ func (e *corosyncEngine) status(ctx context.Context, m cluster.Membership, q clu
 			ns.State = cluster.NodeMember
 			joinedAt(ctx, cmap, &ns)
 		}
-		if v != nil {
-			info, err := v.Info(ctx, uint32(n.id))
-			switch {
-			case err == nil:
-				ns.Votes, ns.Expected = int(info.Votes), int(info.Expected)
-				if info.State == corosync.NodeLeaving {
-					ns.State = cluster.NodeLeaving
-				}
-			case !answered(err):
-				return st, err
-			}
+		if err := addVotes(ctx, v, &ns); err != nil {
+			return st, err
 		}
 		all, err := ctl.Addresses(ctx, uint32(n.id))
 		if err != nil && !answered(err) {
@@ -185,6 +161,56 @@ func (e *corosyncEngine) status(ctx context.Context, m cluster.Membership, q clu
 		st.Nodes = append(st.Nodes, ns)
 	}
 	return st, nil
+}
+
+// addVotes adds what votequorum knows about a node. v is nil without votequorum.
+func addVotes(ctx context.Context, v *corosync.VoteQuorum, ns *cluster.NodeStatus) error {
+	if v != nil {
+		info, err := v.Info(ctx, uint32(ns.ID))
+		switch {
+		case err == nil:
+			ns.Votes, ns.Expected = int(info.Votes), int(info.Expected)
+			if info.State == corosync.NodeLeaving {
+				ns.State = cluster.NodeLeaving
+			}
+		case !answered(err):
+			return err
+		}
+	}
+	return nil
+}
+
+// addTotals adds the cluster's votes. It returns the connection to votequorum, or nil
+// if corosync does not use it.
+func (e *corosyncEngine) addTotals(ctx context.Context, st *cluster.Status) (*corosync.VoteQuorum, error) {
+	v, err := e.votes.get(ctx)
+	switch {
+	case errors.Is(err, corosync.ErrNoService): // another quorum provider, or none
+	case err != nil:
+		return nil, err
+	default:
+		info, err := v.Info(ctx, 0)
+		if err != nil {
+			return nil, err
+		}
+		st.Expected, st.Total, st.Needed = int(info.HighestExpected), int(info.Total), int(info.Quorum)
+		st.TwoNode = info.Flags&corosync.FlagTwoNode != 0
+		if info.Flags&corosync.FlagDeviceAlive != 0 {
+			st.DeviceName, st.DeviceVotes = info.DeviceName, int(info.DeviceVotes)
+		}
+	}
+	return v, nil
+}
+
+// addIdentity adds the cluster's name and configuration version, if corosync has them.
+func addIdentity(ctx context.Context, cmap *corosync.CMap, st *cluster.Status) (err error) {
+	if st.Cluster, err = cmap.String(ctx, "totem.cluster_name"); err != nil && !errors.Is(err, corosync.ErrNotExist) {
+		return err
+	}
+	if st.ConfigVersion, err = cmap.Uint(ctx, "totem.config_version"); err != nil && !errors.Is(err, corosync.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // answered reports whether an error is an answer of the daemon: it knows nothing
