@@ -57,7 +57,7 @@ func TestMain(m *testing.M) {
 
 // sh runs a script, with args put into its text, to its good end, and returns
 // what it printed.
-func sh(t *testing.T, script string, args ...any) string {
+func sh(t testing.TB, script string, args ...any) string {
 	t.Helper()
 	out, err := exec.Command("sh", "-ec", fmt.Sprintf(script, args...)).CombinedOutput()
 	if err != nil {
@@ -96,7 +96,7 @@ esac
 
 // lab is a cluster of rgmanagers that are processes.
 type lab struct {
-	t      *testing.T
+	t      testing.TB
 	dir    string
 	shared string
 	nodes  []*labNode
@@ -121,7 +121,7 @@ type labNode struct {
 // newLab makes the folders for nodes n1, n2, ...; conf is the content of
 // <cluster> after the nodes, and services the names of script services that it
 // has.
-func newLab(t *testing.T, nodes int, extra, rm string, services ...string) *lab {
+func newLab(t testing.TB, nodes int, extra, rm string, services ...string) *lab {
 	t.Helper()
 	dir := platformtest.ShortDir(t)
 	l := &lab{t: t, dir: dir, shared: filepath.Join(dir, "s")}

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/ragent"
+	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/version"
 )
@@ -111,7 +112,7 @@ func (m *metrics) agent(typ, action string, r ragent.Result) {
 	}
 	h.add(r.Elapsed)
 	switch {
-	case r.BrokenOff:
+	case r.BrokenOff, action == restree.CheckParallel:
 	case r.Unknown:
 		m.unknown[key]++
 	case r.Exit != 0:

@@ -56,6 +56,9 @@ type Agent struct {
 	// does, so that a daemon may call it instead of running the program. nil
 	// means never.
 	InProcess func(c *Call) bool
+	// Parallel reports whether the resource may start and stop at the same time as
+	// its siblings; see restree.CheckParallel. nil means never.
+	Parallel func(c *Call) bool
 
 	once    sync.Once
 	rule    *restree.Rule
@@ -131,6 +134,8 @@ func (a *Agent) action(word string) Action {
 		return a.Status
 	case "validate-all":
 		return a.validateAll
+	case restree.CheckParallel:
+		return a.checkParallel
 	case "restart":
 		return a.restart
 	case "recover":

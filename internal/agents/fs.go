@@ -101,7 +101,7 @@ func NetFS(m Machine) *Agent { return mounter{m, "netfs", []string{"nfs", "nfs4"
 func (m mounter) agent() *Agent {
 	return &Agent{
 		Type:  m.kind,
-		Start: m.start, Stop: m.stop, Status: m.status, Validate: m.validate,
+		Start: m.start, Stop: m.stop, Status: m.status, Validate: m.validate, Parallel: m.parallel,
 		More: []Named{{accessWord, m.access}},
 		// A check reads the mount table; what may hang is done by a program
 		// that is killed or left behind.

@@ -70,7 +70,7 @@ func IP(open func() (Net, error), kill Kill) *Agent {
 	a := ipAgent{open, kill, &held{}, &virtual{}}
 	return &Agent{
 		Type:  "ip",
-		Start: a.start, Stop: a.stop, Status: a.status, Validate: a.validate,
+		Start: a.start, Stop: a.stop, Status: a.status, Validate: a.validate, Parallel: a.parallel,
 		More: []Named{{announceWord, a.announce}, {"verify-all", a.validate}},
 		// Every wait is a timer of its own; the few programs have limits.
 		InProcess: func(*Call) bool { return true },

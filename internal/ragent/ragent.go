@@ -149,7 +149,7 @@ func (j Job) Limit() time.Duration {
 // looks reports whether the job changes nothing.
 func (j Job) looks() bool {
 	switch j.Action {
-	case "status", "monitor", "validate-all", "verify-all", "meta-data":
+	case "status", "monitor", "validate-all", "verify-all", "meta-data", restree.CheckParallel:
 		return true
 	}
 	return false
@@ -282,6 +282,8 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 	ours := r.native(j.Type)
 	switch {
 	case ours != nil && !r.precedes(file):
+	case j.Action == restree.CheckParallel:
+		return Result{Exit: agents.Unimplemented} // only our agents know this action
 	case r.exists(file):
 		return r.child(ctx, j, platform.Cmd{Path: r.Env.FS.Path(file), Args: r.words(file, j), Env: j.Environ}, false)
 	default:
@@ -293,7 +295,7 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 		r.log(j, slog.LevelError, "%s of %s:%s: %v", j.Action, j.Type, j.Name, err)
 		return Result{Exit: agents.Generic}
 	}
-	if ours.InProcess != nil && ours.InProcess(c) {
+	if j.Action == restree.CheckParallel || ours.InProcess != nil && ours.InProcess(c) {
 		return r.inside(ctx, ours, c, j)
 	}
 	self := r.Self

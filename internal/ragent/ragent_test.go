@@ -595,3 +595,11 @@ func TestRun_HangInOtherSessions(t *testing.T) {
 		t.Error("a child of the agent still runs")
 	}
 }
+
+// An administrator's agent may return 0 for any word, so it is not asked.
+func TestRun_ForeignAgentIsNeverParallel(t *testing.T) {
+	t.Parallel()
+	if res := newBench(t, "exit 0").Run(t.Context(), bad(restree.CheckParallel)); res.Exit != agents.Unimplemented {
+		t.Errorf("exit status %d, want %d", res.Exit, agents.Unimplemented)
+	}
+}

@@ -108,6 +108,10 @@ func (s *Set) Operate(op Op, target *Resource, sh Shell) Result {
 // occurrences of its resource.
 func OperateNode(op Op, n *Node, sh Shell) Result {
 	w := walk{sh: sh, target: n.Resource}
+	return w.group(n, op)
+}
+
+func (w *walk) group(n *Node, op Op) Result {
 	if op == Migrate {
 		return w.migrate([]*Node{n})
 	}
@@ -121,46 +125,42 @@ type Step struct {
 	Exit int
 }
 
-// Operation is an operation that is taken one agent call at a time, for
-// callers with a time of their own:
+// Operation is an operation whose caller runs the agents. Unlike Operate, it starts
+// and stops independent resources side by side:
 //
-//	o := set.Begin(restree.Start, rg, shell)
+//	o := restree.BeginNode(restree.Start, rg, shell)
 //	defer o.Close()
-//	for step, ok := o.Next(); ok; step, ok = o.Next() {
-//		step.Exit = run(step.Call)
+//	for steps, ok := o.Next(); ok; steps, ok = o.Next() {
+//		// Run all steps, in any order or at once, and set Exit in each.
 //	}
 //	result := o.Result()
 type Operation struct {
-	next   func() (*Step, bool)
+	next   func() ([]Step, bool)
 	stop   func()
 	result Result
 }
 
-// Begin begins an operation. Shell.Run is not used.
-func (s *Set) Begin(op Op, target *Resource, sh Shell) *Operation {
-	return begin(sh, func(sh Shell) Result { return s.Operate(op, target, sh) })
-}
-
-// begin turns the agent calls of operate into steps.
-func begin(sh Shell, operate func(Shell) Result) *Operation {
+// BeginNode begins an operation on one resource group. Shell.Run is not used.
+func BeginNode(op Op, n *Node, sh Shell) *Operation {
 	o := &Operation{}
-	o.next, o.stop = iter.Pull(func(yield func(*Step) bool) {
-		gone := false
-		sh.Run = func(c Call) int {
-			step := &Step{Call: c, Exit: 1}
-			if gone || !yield(step) {
-				gone = true
-				return 1
+	o.next, o.stop = iter.Pull(func(yield func([]Step) bool) {
+		w, closed := walk{sh: sh, target: n.Resource}, false
+		w.runAll = func(calls []Call) []Step {
+			steps := make([]Step, len(calls))
+			for i, c := range calls {
+				steps[i] = Step{Call: c, Exit: 1}
 			}
-			return step.Exit
+			closed = closed || !yield(steps)
+			return steps
 		}
-		o.result = operate(sh)
+		w.sh.Run = func(c Call) int { return w.runAll([]Call{c})[0].Exit }
+		o.result = w.group(n, op)
 	})
 	return o
 }
 
-// Next returns the next agent call, or false at the end.
-func (o *Operation) Next() (*Step, bool) { return o.next() }
+// Next returns the next agent calls, at least one, or false at the end.
+func (o *Operation) Next() ([]Step, bool) { return o.next() }
 
 // Result is valid after Next returned false.
 func (o *Operation) Result() Result { return o.result }
@@ -173,6 +173,10 @@ type walk struct {
 	sh     Shell
 	target *Resource
 	inside int // how many nodes above and including the present one are meant
+	// runAll runs agents side by side; nil if the caller cannot.
+	runAll func([]Call) []Step
+	// exits holds the results of the batch that has just run.
+	exits map[*Node]int
 }
 
 func (w *walk) note(kind Kind, text string) {
@@ -266,7 +270,7 @@ func (w *walk) levels(n *Node, op Op) Result {
 				same = append(same, c)
 			}
 		}
-		res |= w.list(same, op)
+		res |= w.sameType(same, op)
 		if op != Stop && res&Failure != 0 {
 			break
 		}
@@ -358,8 +362,15 @@ func (w *walk) run(n *Node, action string, depth int) int {
 	if a == nil {
 		return 0
 	}
-	return w.sh.Run(Call{Node: n, Action: action, Depth: depth, Timeout: time.Duration(a.Timeout) * time.Second,
-		Enforced: n.EnforceTimeouts, Target: w.sh.Target})
+	if exit, ran := w.exits[n]; ran {
+		return exit
+	}
+	return w.sh.Run(w.call(n, a, action, depth))
+}
+
+func (w *walk) call(n *Node, a *Action, action string, depth int) Call {
+	return Call{Node: n, Action: action, Depth: depth, Timeout: time.Duration(a.Timeout) * time.Second,
+		Enforced: n.EnforceTimeouts, Target: w.sh.Target}
 }
 
 // stop stops what is below, then the node, whatever fails.
@@ -538,12 +549,6 @@ func (n *Node) KeepOnDelete() bool {
 // KeepOnAdd reports the same for a resource that is added.
 func (n *Node) KeepOnAdd() bool {
 	return !n.Below() && !n.Resource.Rule.InitOnAdd && n.Resource.Rule.HasAction("migrate")
-}
-
-// BeginNode is Begin for one resource group: it does not look for other
-// occurrences of its resource.
-func BeginNode(op Op, n *Node, sh Shell) *Operation {
-	return begin(sh, func(sh Shell) Result { return OperateNode(op, n, sh) })
 }
 
 // Adopt counts what is found started below n, and n itself, as started here: a

@@ -455,9 +455,10 @@ func TestMigrate_TopLevelOnly(t *testing.T) {
 func TestOperation_Steps(t *testing.T) {
 	t.Parallel()
 	s := load(t, web)
-	o := s.Begin(Start, s.Tree[0].Resource, Shell{})
+	o := BeginNode(Start, s.Tree[0], Shell{})
 	var got []string
-	for step, ok := o.Next(); ok; step, ok = o.Next() {
+	for steps, ok := o.Next(); ok; steps, ok = o.Next() {
+		step := &steps[0]
 		got = append(got, step.Action+" "+step.Node.ID())
 		step.Exit = 0
 		if step.Node.ID() == "ip:10.0.0.1" {
@@ -469,7 +470,7 @@ func TestOperation_Steps(t *testing.T) {
 		t.Errorf("result %d", o.Result())
 	}
 	same(t, "calls", lines(got...), lines("start service:web", "start lvm:l", "start fs:f", "start ip:10.0.0.1"))
-	o = s.Begin(Stop, s.Tree[0].Resource, Shell{})
+	o = BeginNode(Stop, s.Tree[0], Shell{})
 	o.Next()
 	o.Close()
 	if _, ok := o.Next(); ok {
@@ -551,7 +552,8 @@ func TestNode_AdoptAndRecheck(t *testing.T) {
 	check := func() (calls []int) {
 		o := BeginNode(Status, set.Tree[0], Shell{Now: func() time.Time { return now }})
 		defer o.Close()
-		for step, ok := o.Next(); ok; step, ok = o.Next() {
+		for steps, ok := o.Next(); ok; steps, ok = o.Next() {
+			step := &steps[0]
 			calls = append(calls, step.Depth)
 			step.Exit = 0
 		}

@@ -54,7 +54,7 @@ func New(opt Options) *Core {
 		opt: opt, self: opt.Self, st: newState(), heard: heard{first: 1}, saved: slices.Clone(opt.Kept),
 		sent: map[string]bool{}, asked: map[uint64]bool{}, safe: map[cluster.NodeID]NodeSafe{}, locals: map[string]*local{},
 		engine: engineView{since: map[cluster.NodeID]time.Time{}},
-		jobs:   jobTable{running: map[uint64]*job{}},
+		jobs:   jobTable{running: map[uint64]*run{}},
 	}
 	c.st.self = opt.Self.Node
 	c.rep = cluster.NewReplica(machine{c}, opt.Self)

@@ -127,9 +127,7 @@ func (c *Core) stopUnclean(l *local) bool {
 		c.abandon(l.job)
 	}
 	if l.job != nil {
-		if l.job.id == 0 && l.job.step != nil {
-			c.issue(l.job) // it was held
-		}
+		c.issue(l.job) // it may have been held
 		return true
 	}
 	if !l.mayRun {

@@ -19,7 +19,7 @@
 // The state of all services is a replicated machine: every node applies the
 // same commands in the same order and comes to the same decisions, where each
 // service runs and what is to be done with it. A node acts only on decisions
-// that name itself. It runs the resource agents of a service one at a time and
+// that name itself. It runs the resource agents of a service in their order and
 // sends what came of it as a command. So nothing is locked, nothing is raced
 // for, and each decision leaves one record with its inputs.
 //

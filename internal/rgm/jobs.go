@@ -29,24 +29,48 @@ type job struct {
 	why  purpose
 	task task
 	o    *restree.Operation
-	step *restree.Step
-	id   uint64 // of the agent that runs, 0 if the step waits
-	exit int    // of the last agent
+	// runs are the agent calls that must end before the job can go on.
+	runs []*run
+	// spent are the retries of a run that gave up. The next runs inherit them, so that
+	// one shortage does not cost the whole limit for each resource.
+	spent retries
+	exit  int // of the last agent
 	// reason is what the last agent that failed had to say.
 	reason string
 	kill   bool
+	held   bool // it is in jobTable.held
 	epoch  uint64
-	// again is when a step may be repeated that found or did nothing; unknown is
-	// how often that has happened to it, since unknownSince.
-	again        time.Time
-	unknown      int
+}
+
+// running reports whether an agent of the job is running. j may be nil.
+func (j *job) running() bool {
+	return j != nil && slices.ContainsFunc(j.runs, func(r *run) bool { return r.id != 0 })
+}
+
+// repeating reports whether an agent of the job found nothing out. j may be nil.
+func (j *job) repeating() bool {
+	return j != nil && slices.ContainsFunc(j.runs, func(r *run) bool { return r.unknown > 0 })
+}
+
+// run is one agent call of a job.
+type run struct {
+	job  *job
+	step *restree.Step
+	id   uint64 // 0 while it waits
+	retries
+}
+
+// retries tracks an agent call that found or did nothing; see unknown.go.
+type retries struct {
+	again        time.Time // when it may be repeated
+	unknown      int       // how often it has happened
 	unknownSince time.Time
 	alarmed      bool
 }
 
 // jobTable holds the jobs that are in progress.
 type jobTable struct {
-	running map[uint64]*job // by the ID of the agent run
+	running map[uint64]*run // by the ID of the agent run
 	held    []*job          // wait for permission to run their next agent
 	lastID  uint64
 }
@@ -55,6 +79,13 @@ type jobTable struct {
 func (t *jobTable) newID() uint64 {
 	t.lastID++
 	return t.lastID
+}
+
+// hold makes the next step try to issue a job again.
+func (t *jobTable) hold(j *job) {
+	if !j.held {
+		j.held, t.held = true, append(t.held, j)
+	}
 }
 
 // begin starts a job on a service that has none.
@@ -93,8 +124,8 @@ func (c *Core) begin(l *local, op restree.Op, why purpose, t task, target string
 
 func (c *Core) statusRunning() int {
 	n := 0
-	for _, j := range c.jobs.running {
-		if j.op == restree.Status && j.id != 0 {
+	for _, r := range c.jobs.running {
+		if r.job.op == restree.Status {
 			n++
 		}
 	}
@@ -103,36 +134,37 @@ func (c *Core) statusRunning() int {
 
 // advance takes a job to its next agent or to its end.
 func (c *Core) advance(j *job) {
-	step, ok := j.o.Next()
+	steps, ok := j.o.Next()
 	if !ok {
-		j.step = nil
 		c.jobDone(j, j.o.Result())
 		return
 	}
-	j.step = step
+	for i := range steps {
+		j.runs = append(j.runs, &run{job: j, step: &steps[i], retries: j.spent})
+	}
 	c.issue(j)
 }
 
-// issue runs the agent that a job waits for, if it may.
+// issue begins the waiting runs of a job, or holds the job until they may begin.
 func (c *Core) issue(j *job) {
-	if !c.permitted(j) {
-		if !slices.Contains(c.jobs.held, j) {
-			c.jobs.held = append(c.jobs.held, j)
+	for _, r := range j.runs {
+		switch {
+		case r.id != 0, j.kill:
+		case c.now.Before(r.again) || !c.permitted(j):
+			c.jobs.hold(j)
+		default:
+			r.id = c.jobs.newID()
+			c.jobs.running[r.id] = r
+			call := r.step.Call
+			silent := j.why == forInit || call.Action == restree.CheckParallel || call.Action == "status" && call.Node.State != restree.Started
+			c.do(RunAgent{ID: r.id, Service: j.l.name, Call: call, Silent: silent})
 		}
-		return
 	}
-	j.id = c.jobs.newID()
-	c.jobs.running[j.id] = j
-	silent := j.why == forInit || j.step.Action == "status" && j.step.Node.State != restree.Started
-	c.do(RunAgent{ID: j.id, Service: j.l.name, Call: j.step.Call, Silent: silent})
 }
 
 // permitted reports whether a job may run its next agent. After a pause, without a
 // current state or without quorum, only the stops of an emergency may.
 func (c *Core) permitted(j *job) bool {
-	if c.now.Before(j.again) {
-		return false
-	}
 	if c.emergency.active() {
 		return j.op == restree.Stop
 	}
@@ -149,44 +181,57 @@ func (c *Core) permitted(j *job) bool {
 }
 
 func (c *Core) agentEnded(ev AgentEnded) {
-	j := c.jobs.running[ev.ID]
-	if j == nil {
+	r := c.jobs.running[ev.ID]
+	if r == nil {
 		c.validated(ev)
 		return
 	}
 	delete(c.jobs.running, ev.ID)
-	j.id, j.exit = 0, ev.Exit
-	if ev.Exit != 0 && !ev.Unknown {
+	j, question := r.job, r.step.Action == restree.CheckParallel
+	r.id, j.exit = 0, ev.Exit
+	if ev.Exit != 0 && !ev.Unknown && !question {
 		j.reason = Line(ev.Reason)
 	}
 	if j.kill {
-		j.o.Close()
-		c.jobDone(j, restree.Failure)
+		c.closeIfIdle(j)
 		return
 	}
-	j.step.Exit = ev.Exit
-	if !ev.Unknown {
-		j.unknown = 0
-		c.checked(j.l, j.step.Node.ID())
-	} else if c.repeat(j) {
+	r.step.Exit = ev.Exit
+	switch {
+	case question: // no answer means no
+	case !ev.Unknown:
+		j.spent = retries{}
+		c.checked(j.l, r.step.Node.ID())
+	case c.repeat(r):
 		return
+	default:
+		j.spent = r.retries
 	}
-	c.advance(j)
+	if j.runs = remove(j.runs, r); len(j.runs) == 0 {
+		c.advance(j)
+	}
 }
 
-// abandon ends a job that makes no sense any more: at once, or when its agent
-// ends.
+// abandon kills the agents of a job that is no longer useful.
 func (c *Core) abandon(j *job) {
 	if j.kill {
 		return
 	}
 	j.kill = true
-	if j.id != 0 {
-		c.do(KillAgent{ID: j.id})
-		return
+	for _, r := range j.runs {
+		if r.id != 0 {
+			c.do(KillAgent{ID: r.id})
+		}
 	}
-	j.o.Close()
-	c.jobDone(j, restree.Failure)
+	c.closeIfIdle(j)
+}
+
+// closeIfIdle ends an abandoned job once all its agents have ended.
+func (c *Core) closeIfIdle(j *job) {
+	if !j.running() {
+		j.o.Close()
+		c.jobDone(j, restree.Failure)
+	}
 }
 
 // jobDone is the end of a job.

@@ -110,10 +110,15 @@ func (l *local) nextDue(next *earliest, now time.Time, checks bool) {
 	if checks && l.started && l.job == nil && !l.due.IsZero() {
 		next.add(l.due)
 	}
-	if l.job != nil && l.job.id == 0 && l.job.again.After(now) {
-		next.add(l.job.again)
+	if l.job == nil {
+		return
 	}
-	if l.job != nil && l.job.why == forLook {
+	for _, r := range l.job.runs {
+		if r.id == 0 && r.again.After(now) {
+			next.add(r.again)
+		}
+	}
+	if l.job.why == forLook {
 		next.add(l.lookSince.Add(LookLimit))
 	}
 }

@@ -205,7 +205,7 @@ func (c *Core) lookLate() {
 	var late []*local
 	c.agenda.looks = slices.DeleteFunc(c.agenda.looks, func(l *local) bool {
 		// "Not known" is not "not here": the others wait until it is known.
-		over := c.now.Sub(l.lookSince) >= LookLimit && (l.job == nil || l.job.unknown == 0)
+		over := c.now.Sub(l.lookSince) >= LookLimit && !l.job.repeating()
 		if over {
 			late = append(late, l)
 		}

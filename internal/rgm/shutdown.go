@@ -24,7 +24,7 @@ func (c *Core) advanceShutdown() {
 	}
 	busy := false
 	for _, l := range c.locals {
-		busy = busy || l.job != nil && l.job.id != 0
+		busy = busy || l.job.running()
 	}
 	if !busy && !c.shutdown.alone && !c.now.Before(c.shutdown.newsAt.Add(LeaveLimit)) {
 		c.shutdown.alone = true

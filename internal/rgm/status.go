@@ -91,7 +91,7 @@ func (c *Core) Dump() string {
 		l := c.locals[name]
 		fmt.Fprintf(&b, "local %s mayRun %v started %v stuck %v epoch %d report %d failed %v", name, l.mayRun, l.started, l.stuck, l.epoch, l.report, l.failed)
 		if j := l.job; j != nil {
-			fmt.Fprintf(&b, " job op %d why %d task %d agent %d kill %v", j.op, j.why, j.task, j.id, j.kill)
+			fmt.Fprintf(&b, " job op %d why %d task %d agents %d running %v kill %v", j.op, j.why, j.task, len(j.runs), j.running(), j.kill)
 		}
 		b.WriteByte('\n')
 	}

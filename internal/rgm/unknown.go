@@ -45,41 +45,42 @@ func what(l *local, call *restree.Call) string {
 
 // repeat decides what follows a run that found or did nothing. It returns false
 // if the job goes on with the exit status of its step.
-func (c *Core) repeat(j *job) bool {
-	l, call := j.l, &j.step.Call
+func (c *Core) repeat(r *run) bool {
+	j := r.job
+	l, call := j.l, &r.step.Call
 	check := call.Action == "status"
 	if check && j.why == forStatus {
 		c.unchecked(l, call)
-		j.step.Exit = restree.ExitUnknown
+		r.step.Exit = restree.ExitUnknown
 		return false
 	}
-	if j.unknown == 0 {
-		j.unknownSince, j.alarmed = c.now, false
+	if r.unknown == 0 {
+		r.unknownSince, r.alarmed = c.now, false
 	}
 	limit := RepeatStart
 	if call.Action == "stop" || check && !l.mayRun {
 		limit = RepeatStop
 	}
-	past := c.now.Sub(j.unknownSince)
+	past := c.now.Sub(r.unknownSince)
 	switch {
 	case past >= limit && j.why != forLook:
 		if check && l.mayRun {
 			// It was well when the last process looked. The next checks go on.
 			c.log(LevelAlert, l.name, "Could not %s for %v; it counts as running", what(l, call), limit)
-			j.step.Exit = restree.ExitUnknown
+			r.step.Exit = restree.ExitUnknown
 		} else {
 			c.log(LevelAlert, l.name, "Could not %s for %v; this counts as a failure", what(l, call), limit)
 		}
 		return false
-	case j.unknown == 0:
+	case r.unknown == 0:
 		c.log(LevelErr, l.name, "Cannot %s now: %s; trying again for up to %v", what(l, call), shortReason, limit)
-	case past >= AlarmAfter && !j.alarmed:
-		j.alarmed = true
+	case past >= AlarmAfter && !r.alarmed:
+		r.alarmed = true
 		c.log(LevelAlert, l.name, "Still cannot %s after %v; look at the processes, descriptors and memory of this node", what(l, call), past.Round(time.Second))
 	}
-	j.again = c.now.Add(min(repeatPause<<min(j.unknown, 4), repeatPauseMax))
-	j.unknown++
-	c.jobs.held = append(c.jobs.held, j)
+	r.again = c.now.Add(min(repeatPause<<min(r.unknown, 4), repeatPauseMax))
+	r.unknown++
+	c.jobs.hold(j)
 	return true
 }
 

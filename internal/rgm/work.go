@@ -28,7 +28,7 @@ func (c *Core) work() {
 	held := c.jobs.held
 	c.jobs.held = nil
 	for _, j := range held {
-		if j.l.job == j && j.id == 0 && j.step != nil {
+		if j.held = false; j.l.job == j {
 			c.issue(j)
 		}
 	}

@@ -202,6 +202,8 @@ func (p *proc) agent(a rgm.RunAgent, end func(d time.Duration, how func() int, u
 		if now < h.startBad[a.Service] {
 			exit = 1
 		}
+	case restree.CheckParallel:
+		d = time.Millisecond
 	case "validate-all":
 		if now < h.startBad[a.Service] {
 			exit = 5
