@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 )
 
@@ -63,12 +64,12 @@ func (t tool) vouchIdle(c *cli.Context) error {
 		return cmdline.Fail("haobox idle: tell rgmanager: %v", err)
 	}
 	switch a.Code {
-	case rgmctl.CodeSuccess:
+	case rgm.OK:
 		return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s runs no services, by your word. Services that waited for it are started.\n", n.Name))
-	case rgmctl.CodeInvalid:
+	case rgm.Invalid:
 		return cmdline.Print(t.env.Stdout, fmt.Sprintf("Nothing waits for %s.\n", n.Name))
 	}
-	return cmdline.Fail("haobox idle: %s: %s", n.Name, rgmctl.ResultText(a.Code))
+	return cmdline.Fail("haobox idle: %s: %s", n.Name, a.Code)
 }
 
 // confirm has the person type the node's name.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/ctl/ctltest"
+	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -36,7 +37,7 @@ func vouched(t *testing.T) (root string, heard *[]rgmctl.Idle) {
 		*heard = append(*heard, in)
 		a := rgmctl.Answer{}
 		if in.Node == 4 {
-			a.Code = rgmctl.CodeInvalid
+			a.Code = rgm.Invalid
 		}
 		ctl.Reply(w, a)
 	})

@@ -71,7 +71,7 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	if err := client.Do(ctx, "POST", "/v1/standby", rgmctl.Standby{Node: n.ID, On: on}, &a); err != nil {
 		return cmdline.Fail("haobox standby: tell rgmanager: %v", err)
 	}
-	if a.Code != rgmctl.CodeSuccess {
+	if a.Code != rgm.OK {
 		return cmdline.Fail("haobox standby: %s: %s%s", n.Name, a.Text, olderRelease(a))
 	}
 	if !on {
@@ -114,7 +114,7 @@ func (t tool) awaitStandby(c *cli.Context, n *rgmctl.Node, plan rgmctl.Plan, sta
 
 // olderRelease explains the answer to what older members do not know.
 func olderRelease(a rgmctl.Answer) string {
-	if a.Code == rgmctl.CodeInvalid {
+	if a.Code == rgm.Invalid {
 		return " (another node has an older release of haobox: update it first)"
 	}
 	return ""
@@ -205,7 +205,7 @@ func (t tool) setDisarmed(ctx context.Context, word string, in rgmctl.Disarm) er
 		if err := client.Do(ctx, "POST", "/v1/disarm", in, &a); err != nil {
 			return cmdline.Fail("haobox %s: tell rgmanager: %v", word, err)
 		}
-		if a.Code != rgmctl.CodeSuccess {
+		if a.Code != rgm.OK {
 			return cmdline.Fail("haobox %s: rgmanager: %s%s", word, a.Text, olderRelease(a))
 		}
 		return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/platform/blockdev"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -72,7 +73,7 @@ func sixteen(t testing.TB, sector int) (d *counted, cycle, beat func()) {
 			}
 		}
 	}
-	step(quorumdisk.Members{Ring: quorumdisk.Ring{Node: 1, Seq: 4}, Nodes: 0xffff})
+	step(quorumdisk.Members{Ring: cluster.RingID{Node: 1, Seq: 4}, Nodes: 0xffff})
 	step(quorumdisk.Start{})
 	cycle = func() {
 		now.Mono += time.Second

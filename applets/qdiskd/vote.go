@@ -77,7 +77,7 @@ func (v *voter) run(ctx context.Context) {
 func (v *voter) tell(ctx context.Context, b ballot) bool {
 	limited, cancel := context.WithTimeout(ctx, v.limit)
 	defer cancel()
-	err := v.device.PollDevice(limited, v.name, b.Cast, cluster.RingID{Node: cluster.NodeID(b.Ring.Node), Seq: b.Ring.Seq})
+	err := v.device.PollDevice(limited, v.name, b.Cast, b.Ring)
 	switch {
 	case err == nil, errors.Is(err, cluster.ErrWrongRing): // the new ring is under way
 		b.told <- true

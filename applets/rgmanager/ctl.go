@@ -206,7 +206,7 @@ func (m *machine) request(w http.ResponseWriter, r *http.Request) {
 		ctl.Fail(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	ctl.Reply(w, rgmctl.Answer{Code: int(a.Result), Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason})
+	ctl.Reply(w, rgmctl.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason})
 }
 
 // ask gives the core a request and waits for its answer, as long as the client
@@ -303,7 +303,7 @@ func (m *machine) reply(w http.ResponseWriter, r *http.Request, req rgm.Request)
 		ctl.Fail(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	ctl.Reply(w, rgmctl.Answer{Code: int(a.Result), Text: a.Result.String()})
+	ctl.Reply(w, rgmctl.Answer{Code: a.Result, Text: a.Result.String()})
 }
 
 // why is the history of a service.

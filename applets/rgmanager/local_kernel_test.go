@@ -101,7 +101,7 @@ func TestLife(t *testing.T) {
 		{"convalesce", "web", -10}, {"migrate", "web", -8}, {"relocate", "web", -17}, {"restart", "web", 0},
 		{"stop", "web", 0}, {"stop", "web", 0}, {"enable", "web", 0}, {"disable", "web", 0}, {"relocate", "web", -8}, {"enable", "web", 0},
 	} {
-		if a := m.ask(tc.action, "service:"+tc.service, 0); a.Code != tc.code {
+		if a := m.ask(tc.action, "service:"+tc.service, 0); int(a.Code) != tc.code {
 			t.Errorf("%s %s: %d (%s), want %d", tc.action, tc.service, a.Code, a.Text, tc.code)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/version"
 	"github.com/haobox/haobox/platform"
@@ -218,18 +219,18 @@ func (t *clusvcadmCmd) request() error {
 
 // report prints rgmanager's answer and turns it into an exit status.
 func (t *clusvcadmCmd) report(st *rgmctl.Status, a rgmctl.Answer, target uint32) error {
-	fmt.Fprintln(t.out, rgmctl.ResultText(a.Code))
-	if a.Code == rgmctl.CodeAgain && st.Locked {
+	fmt.Fprintln(t.out, a.Code)
+	if a.Code == rgm.Again && st.Locked {
 		a.Reason = "clusvcadm: services are locked; clusvcadm -u unlocks them"
 	}
 	if a.Reason != "" {
 		fmt.Fprintln(t.env.Stderr, a.Reason) // scripts read the other lines
 	}
 	switch {
-	case a.Code == rgmctl.CodeRunning:
+	case a.Code == rgm.Running:
 		return nil
-	case a.Code != rgmctl.CodeSuccess:
-		return applet.Exit(a.Code & 0xff)
+	case a.Code != rgm.OK:
+		return applet.Exit(a.Code.ExitCode())
 	}
 	if t.do.action == "enable" || t.do.action == "relocate" {
 		warning := ""

@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/ctl/ctltest"
+	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -54,7 +55,7 @@ func clusvcadmRgmanager(t *testing.T) (root string, asked *[]rgmctl.Request) {
 		}
 		switch in.Service {
 		case "service:why":
-			a = rgmctl.Answer{Code: rgmctl.CodeFail, Reason: "lnxb: [fs] no such device"}
+			a = rgmctl.Answer{Code: rgm.Fail, Reason: "lnxb: [fs] no such device"}
 		case "service:elsewhere":
 			a.Owner = 3
 		case "service:crash":
@@ -65,7 +66,7 @@ func clusvcadmRgmanager(t *testing.T) (root string, asked *[]rgmctl.Request) {
 		}
 		if _, code, ok := strings.Cut(in.Service, ":c"); ok {
 			for _, d := range code[1:] {
-				a.Code = 10*a.Code - int(d-'0')
+				a.Code = 10*a.Code - rgm.Result(d-'0')
 			}
 		}
 		ctl.Reply(w, a)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
 )
 
 // phase is where a Core is in its life.
@@ -41,7 +43,7 @@ type Core struct {
 	now   Time     // of this step
 	out   []Action // of this step
 
-	ring       Ring
+	ring       cluster.RingID
 	members    Mask
 	haveRing   bool
 	score, max int

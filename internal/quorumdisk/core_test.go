@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/haobox/haobox/internal/cluster"
 	"pgregory.net/rapid"
 )
 
@@ -48,7 +49,7 @@ func newBed(t *testing.T, cfg Config) *bed {
 		t.Fatal(err)
 	}
 	b := &bed{t: t, c: New(cfg), cfg: cfg, now: Time{Wall: 1300000000}, beats: map[int]bool{}}
-	b.tell(Members{Ring: Ring{1, 4}, Nodes: MaskOf(1, 2, 3, 4)})
+	b.tell(Members{Ring: cluster.RingID{Node: 1, Seq: 4}, Nodes: MaskOf(1, 2, 3, 4)})
 	return b
 }
 
@@ -188,7 +189,7 @@ func follow(t *testing.T, f func(*Config)) *bed {
 	b.other(1, StateMaster, func(s *Status) { s.MasterMask = MaskOf(1, 2) })
 	b.run()
 	b.cycles(3)
-	if want := (Poll{Ring{1, 4}, !cfg.MasterWins}); b.voted != want || b.report.Master != 1 {
+	if want := (Poll{cluster.RingID{Node: 1, Seq: 4}, !cfg.MasterWins}); b.voted != want || b.report.Master != 1 {
 		t.Fatalf("follower: vote %+v, report %+v", b.voted, b.report)
 	}
 	return b
@@ -304,7 +305,7 @@ func TestElection_WaitsForNodesThatStart(t *testing.T) {
 func TestElection_StaleDisk(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, config(3))
-	b.tell(Members{Ring: Ring{3, 8}, Nodes: MaskOf(3)})
+	b.tell(Members{Ring: cluster.RingID{Node: 3, Seq: 8}, Nodes: MaskOf(3)})
 	b.other(1, StateMaster, func(s *Status) { s.MasterMask = MaskOf(1, 2, 3) })
 	b.other(2, StateRunning, nil)
 	clear(b.beats)
@@ -367,7 +368,7 @@ func TestAck_OfAStrangerTakesTheVoteBack(t *testing.T) {
 		b.other(2, StateMaster, func(s *Status) { s.MasterMask = MaskOf(2, 3) })
 		b.other(1, StateRunning, nil)
 		if stranger {
-			b.tell(Members{Ring: Ring{2, 8}, Nodes: MaskOf(2, 3)})
+			b.tell(Members{Ring: cluster.RingID{Node: 2, Seq: 8}, Nodes: MaskOf(2, 3)})
 		}
 		b.run()
 		b.cycles(3)
@@ -404,7 +405,7 @@ func TestEvict_OnTheMissAfterTKO(t *testing.T) {
 		cfg.AllowKill = tc.kill
 		b := newBed(t, cfg)
 		if !tc.member {
-			b.tell(Members{Ring: Ring{1, 8}, Nodes: MaskOf(1)})
+			b.tell(Members{Ring: cluster.RingID{Node: 1, Seq: 8}, Nodes: MaskOf(1)})
 		}
 		b.other(2, StateRunning, func(s *Status) { s.Message, s.Argument = MessageAck, 1 })
 		b.run()
@@ -501,21 +502,21 @@ func TestScore_AtStart(t *testing.T) {
 func TestVote_NewRing(t *testing.T) {
 	t.Parallel()
 	b := follow(t, nil)
-	b.tell(Members{Ring: Ring{1, 8}, Nodes: MaskOf(1, 2)})
-	if b.voted != (Poll{Ring{1, 8}, true}) {
+	b.tell(Members{Ring: cluster.RingID{Node: 1, Seq: 8}, Nodes: MaskOf(1, 2)})
+	if b.voted != (Poll{cluster.RingID{Node: 1, Seq: 8}, true}) {
 		t.Errorf("with the master: %+v", b.voted)
 	}
-	b.tell(Members{Ring: Ring{2, 12}, Nodes: MaskOf(2)})
-	if b.voted != (Poll{Ring{2, 12}, false}) {
+	b.tell(Members{Ring: cluster.RingID{Node: 2, Seq: 12}, Nodes: MaskOf(2)})
+	if b.voted != (Poll{cluster.RingID{Node: 2, Seq: 12}, false}) {
 		t.Errorf("without the master: %+v", b.voted)
 	}
 	b.cycles(5)
 	if b.voted.Cast {
 		t.Errorf("without the master, later: %+v", b.voted)
 	}
-	b.tell(Members{Ring: Ring{1, 16}, Nodes: MaskOf(1, 2)})
+	b.tell(Members{Ring: cluster.RingID{Node: 1, Seq: 16}, Nodes: MaskOf(1, 2)})
 	b.cycles(1)
-	if b.voted != (Poll{Ring{1, 16}, true}) {
+	if b.voted != (Poll{cluster.RingID{Node: 1, Seq: 16}, true}) {
 		t.Errorf("with the master again: %+v", b.voted)
 	}
 	b.disk.Node(1).Status.MasterMask = MaskOf(1)
@@ -531,8 +532,8 @@ func TestVote_NewRingWithoutADisk(t *testing.T) {
 	b := follow(t, nil)
 	b.hang = true
 	b.cycles(3)
-	b.tell(Members{Ring: Ring{1, 8}, Nodes: MaskOf(1, 2)})
-	if b.voted != (Poll{Ring{1, 8}, false}) {
+	b.tell(Members{Ring: cluster.RingID{Node: 1, Seq: 8}, Nodes: MaskOf(1, 2)})
+	if b.voted != (Poll{cluster.RingID{Node: 1, Seq: 8}, false}) {
 		t.Errorf("%+v", b.voted)
 	}
 }
@@ -552,7 +553,7 @@ func TestVote_Hold(t *testing.T) {
 		{"left in order", MaskOf(2), true, false},
 	} {
 		b := newBed(t, config(2))
-		b.tell(Members{Ring: Ring{2, 8}, Nodes: tc.ring})
+		b.tell(Members{Ring: cluster.RingID{Node: 2, Seq: 8}, Nodes: tc.ring})
 		b.other(1, StateMaster, func(s *Status) { s.MasterMask = MaskOf(1) })
 		b.run()
 		b.cycles(4)
@@ -749,10 +750,10 @@ func TestDisk_SlowIsLoggedOnce(t *testing.T) {
 func TestMaster_NamesMembersWithoutTheDaemon(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, config(1))
-	b.tell(Members{Ring: Ring{1, 8}, Nodes: MaskOf(1, 2)})
+	b.tell(Members{Ring: cluster.RingID{Node: 1, Seq: 8}, Nodes: MaskOf(1, 2)})
 	b.master()
 	b.other(4, StateInitializing, nil)
-	b.tell(Members{Ring: Ring{1, 12}, Nodes: MaskOf(1, 2, 4)})
+	b.tell(Members{Ring: cluster.RingID{Node: 1, Seq: 12}, Nodes: MaskOf(1, 2, 4)})
 	b.cycles(70)
 	delete(b.beats, 4)
 	b.cycles(10)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -72,12 +73,6 @@ type Time struct {
 	Wall int64
 }
 
-// Ring names a membership of the cluster; it is cluster.RingID.
-type Ring struct {
-	Node uint32
-	Seq  uint64
-}
-
 // Event is what a Core is told: one of the types below.
 type Event interface{ qdiskEvent() }
 
@@ -97,7 +92,7 @@ type (
 	// Members is a new membership of the cluster. Nodes that have no slot are
 	// left out.
 	Members struct {
-		Ring  Ring
+		Ring  cluster.RingID
 		Nodes Mask
 	}
 	// Score is that of the heuristics; it is 1 of 1 as long as none was told.
@@ -148,7 +143,7 @@ type (
 	// ring is another one, a Members event is under way; after any other
 	// failure the daemon is no part of the cluster any more.
 	Poll struct {
-		Ring Ring
+		Ring cluster.RingID
 		Cast bool
 	}
 	// Register makes the device known to the cluster: Registered.

@@ -1,13 +1,17 @@
 package quorumdisk
 
-import "time"
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
 
 // ballot is what the cluster was last told of the votes of the disk, and since
 // when they may be given.
 type ballot struct {
 	registered bool
 	cast       bool
-	ring       Ring
+	ring       cluster.RingID
 	at         time.Duration // of the last vote that was given
 	hold       time.Duration // no vote before
 	heldFor    int           // the master for which that was reckoned

@@ -233,36 +233,37 @@ func (r Result) ExitCode() int {
 	return int(r) & 0xff
 }
 
-// Status is what clustat and others show, as of the last step.
+// Status is what clustat and others show, as of the last step. Its JSON form is
+// rgmctl.Status.
 type Status struct {
-	Self cluster.NodeID `json:"self"`
+	Self cluster.NodeID
 	// Current says that the state is that of the cluster; if not, the services
 	// are the last that was known.
-	Current bool `json:"current"`
-	Quorate bool `json:"quorate"`
-	Locked  bool `json:"locked"`
+	Current bool
+	Quorate bool
+	Locked  bool
 	// DisarmedUntil is in Unix seconds, 0 for armed; Disarmed says who wanted
 	// it, and why.
-	DisarmedUntil int64  `json:"disarmedUntil"`
-	Disarmed      string `json:"disarmed"`
+	DisarmedUntil int64
+	Disarmed      string
 	// Ring is the sequence of the ring of the last view.
-	Ring          uint64          `json:"ring"`
-	ConfigVersion int             `json:"configVersion"`
-	Nodes         []NodeStatus    `json:"nodes"`
-	Services      []ServiceStatus `json:"services"`
+	Ring          uint64
+	ConfigVersion int
+	Nodes         []NodeStatus
+	Services      []ServiceStatus
 }
 
 // NodeStatus is a node as rgmanager sees it.
 type NodeStatus struct {
-	ID   cluster.NodeID `json:"id"`
-	Name string         `json:"name"`
+	ID   cluster.NodeID
+	Name string
 	// RGManager: its rgmanager is a working member.
-	RGManager bool `json:"rgmanager"`
+	RGManager bool
 	// Waiting: it is gone and not known to be off; its services wait.
-	Waiting       bool `json:"waiting"`
-	Leaving       bool `json:"leaving"`
-	Standby       bool `json:"standby"`
-	ConfigVersion int  `json:"configVersion"`
+	Waiting       bool
+	Leaving       bool
+	Standby       bool
+	ConfigVersion int
 }
 
 // ServiceStatus is a service in a Status.

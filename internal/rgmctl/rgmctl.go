@@ -89,7 +89,7 @@ type Request struct {
 // Answer is what a request came to.
 type Answer struct {
 	// Code is rgmanager's result code, 0 or negative.
-	Code int `json:"code"`
+	Code rgm.Result `json:"code"`
 	// Owner is the node that the service runs on now.
 	Owner uint32 `json:"owner,omitempty"`
 	// Text is the code in words.
@@ -182,66 +182,6 @@ type Candidate struct {
 	Score   int    `json:"score"`
 	Running int    `json:"running"`
 	Verdict string `json:"verdict"`
-}
-
-// Codes of answers that the tools treat specially.
-const (
-	CodeSuccess = 0
-	CodeFail    = -1
-	CodeAgain   = -6
-	CodeInvalid = -8
-	CodeRunning = -10
-)
-
-// ResultText is a result code in words, as clusvcadm prints it.
-func ResultText(code int) string {
-	switch code {
-	case 0:
-		return "Success"
-	case 1:
-		return "Yes"
-	case 2:
-		return "No"
-	case -1:
-		return "Failure"
-	case -2:
-		return "Aborted; service failed"
-	case -3:
-		return "Service not mastered locally"
-	case -4:
-		return "Service does not exist"
-	case -5:
-		return "Operation would cause a deadlock"
-	case -6:
-		return "Temporary failure; try again"
-	case -7:
-		return "Operation violates dependency rule"
-	case -8:
-		return "Invalid operation for resource"
-	case -9:
-		return "Operation requires quorum"
-	case -10:
-		return "Service is already running"
-	case -11:
-		return "Failure: Service is frozen"
-	case -12:
-		return "Target node dead / nonexistent"
-	case -13:
-		return "Fencing operation pending; try again later"
-	case -14:
-		return "S/Lang Script Error"
-	case -15:
-		return "Service not runnable"
-	case -16:
-		return "Service not runnable: cannot run exclusive"
-	case -17:
-		return "Failed; service running on original owner"
-	case -18:
-		return "Permission denied"
-	case -19:
-		return "Warning; see system logs"
-	}
-	return "Unknown"
 }
 
 // FullName is the name of a service or virtual machine with its type.

@@ -142,7 +142,7 @@ func (d *Daemon) Register(_ time.Duration, done func(error)) {
 
 // Vote votes.
 func (d *Daemon) Vote(p quorumdisk.Poll, _ bool) error {
-	err := d.device().PollDevice(context.Background(), d.m.c.name, p.Cast, cluster.RingID{Node: cluster.NodeID(p.Ring.Node), Seq: p.Ring.Seq})
+	err := d.device().PollDevice(context.Background(), d.m.c.name, p.Cast, p.Ring)
 	if errors.Is(err, cluster.ErrWrongRing) {
 		return nil
 	}

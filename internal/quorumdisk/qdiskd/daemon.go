@@ -90,7 +90,7 @@ func (d *Daemon) event(ev cluster.Event) {
 				m = m.With(int(id))
 			}
 		}
-		d.Step(quorumdisk.Members{Ring: quorumdisk.Ring{Node: uint32(ev.Ring.Node), Seq: ev.Ring.Seq}, Nodes: m})
+		d.Step(quorumdisk.Members{Ring: ev.Ring, Nodes: m})
 	case cluster.Lost:
 		d.Lost(ev.Err)
 	}
