@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path"
 	"slices"
@@ -73,16 +74,16 @@ func (c Commands) Stream(ctx context.Context, limit time.Duration, see func(p []
 }
 
 func (c Commands) start(ctx context.Context, limit time.Duration, see func([]byte), program string, argv []string) (Output, error) {
-	stdout, stderr := &bounded{see: see}, &bounded{see: see}
+	stdout, stderr := &platform.Head{Limit: maxOutput}, &platform.Head{Limit: maxOutput}
 	// Nothing is inherited: what root runs does not depend on who called it.
 	// RSCT needs the management scope of the peer domain, the paper's first
 	// limitation.
 	env := []string{"LC_ALL=C", "LANG=C", "HOME=/", "ODMDIR=/etc/objrepos", "CT_MANAGEMENT_SCOPE=2", "PATH=" + strings.Join(c.Dirs, ":")}
 	res, err := c.Runner.Run(ctx, platform.Cmd{
 		Path: program, Args: append([]string{program}, argv[1:]...), Env: env, Dir: "/",
-		Stdout: stdout, Stderr: stderr, Limit: limit, Grace: killGrace,
+		Stdout: io.MultiWriter(observer(see), stdout), Stderr: io.MultiWriter(observer(see), stderr), Limit: limit, Grace: killGrace,
 	})
-	o := Output{Stdout: stdout.b.String(), Stderr: stderr.b.String(), Code: res.ExitCode}
+	o := Output{Stdout: stdout.String(), Stderr: stderr.String(), Code: res.ExitCode}
 	line := strings.Join(argv, " ")
 	switch {
 	case err != nil:
@@ -97,18 +98,13 @@ func (c Commands) start(ctx context.Context, limit time.Duration, see func([]byt
 	return o, nil
 }
 
-// bounded keeps the first maxOutput bytes and throws the rest away, because a
-// command must not be stopped by a full pipe.
-type bounded struct {
-	b   strings.Builder
-	see func(p []byte)
-}
+// observer is a writer that calls a function, which may be nil.
+type observer func(p []byte)
 
-func (w *bounded) Write(p []byte) (int, error) {
-	if w.see != nil {
-		w.see(p)
+func (see observer) Write(p []byte) (int, error) {
+	if see != nil {
+		see(p)
 	}
-	w.b.Write(p[:min(len(p), maxOutput-w.b.Len())])
 	return len(p), nil
 }
 

@@ -183,9 +183,9 @@ func (t tool) configFiles(main string) ([]string, error) {
 // learnSecrets reads the secrets that password scripts and files hold.
 func (t tool) learnSecrets(ctx context.Context, k *knownConf, secrets clusterconf.Elsewhere) error {
 	for _, script := range secrets.Scripts {
-		var out last
+		out := platform.Tail{Limit: maxGathered}
 		_, _ = t.env.Runner.Run(ctx, platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Limit: scriptLimit})
-		k.redactor.LearnFile(out.String())
+		k.redactor.LearnFile(lastLines(&out))
 	}
 	for _, file := range secrets.Files {
 		text, err := t.secret(file)
@@ -301,12 +301,12 @@ func (t tool) gatherSource(ctx context.Context, s Source) (string, error) {
 	defer cancel()
 	switch {
 	case s.Ask != "":
-		var out last
+		out := platform.Tail{Limit: maxGathered}
 		err := daemon.Client(t.env, s.Daemon).Lines(ctx, s.Ask, func(line []byte) error {
 			out.Write(append(line, '\n'))
 			return nil
 		})
-		return out.String(), err
+		return lastLines(&out), err
 	case s.Path != "":
 		type read struct {
 			text string
@@ -332,16 +332,16 @@ func (t tool) gatherSource(ctx context.Context, s Source) (string, error) {
 		}
 		cmd.Path = self
 	}
-	var out last
+	out := platform.Tail{Limit: maxGathered}
 	cmd.Stdout, cmd.Stderr = &out, &out
 	res, err := t.env.Runner.Run(ctx, cmd)
 	switch {
 	case err != nil:
-		return out.String(), err
+		return lastLines(&out), err
 	case res.TimedOut:
-		return out.String(), fmt.Errorf("ended after %v", limit)
+		return lastLines(&out), fmt.Errorf("ended after %v", limit)
 	}
-	return out.String(), nil // a status of 1 is an answer, too
+	return lastLines(&out), nil // a status of 1 is an answer, too
 }
 
 // readLast reads the end of a file, which may be packed.
@@ -351,7 +351,7 @@ func (t tool) readLast(name string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	var out last
+	out := platform.Tail{Limit: maxGathered}
 	var in io.Reader = f
 	if strings.HasSuffix(name, ".gz") {
 		if in, err = gzip.NewReader(f); err != nil {
@@ -359,34 +359,15 @@ func (t tool) readLast(name string) (string, error) {
 		}
 	}
 	_, err = io.Copy(&out, in)
-	return out.String(), err
+	return lastLines(&out), err
 }
 
-// last keeps the last bytes that are written to it, whole lines.
-type last struct {
-	text []byte
-	cut  bool
-}
-
-func (l *last) Write(p []byte) (int, error) {
-	l.text = append(l.text, p...)
-	if len(l.text) > 2*maxGathered {
-		l.trim()
+// lastLines returns what t kept, from the first whole line on.
+func lastLines(t *platform.Tail) string {
+	text := string(t.Bytes())
+	if !t.Dropped() {
+		return text
 	}
-	return len(p), nil
-}
-
-func (l *last) trim() {
-	if over := len(l.text) - maxGathered; over > 0 {
-		l.text, l.cut = append([]byte(nil), l.text[over:]...), true
-	}
-}
-
-func (l *last) String() string {
-	l.trim()
-	if !l.cut {
-		return string(l.text)
-	}
-	_, text, _ := strings.Cut(string(l.text), "\n")
+	_, text, _ = strings.Cut(text, "\n")
 	return "[the beginning is left out]\n" + text
 }

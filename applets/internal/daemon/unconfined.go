@@ -22,7 +22,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -98,7 +97,7 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 }
 
 func runUnconfined(ctx context.Context, runner platform.Runner, q request) (a answer) {
-	out := &tail{}
+	out := &platform.Tail{Limit: maxOutput}
 	var err error
 	a.Result, err = runner.Run(ctx, platform.Cmd{Path: q.Path, Args: q.Args, Env: q.Env, Stdin: bytes.NewReader(q.Stdin),
 		Stdout: out, Stderr: out, Limit: q.Limit, Grace: q.Grace, Contained: q.Contained})
@@ -106,19 +105,8 @@ func runUnconfined(ctx context.Context, runner platform.Runner, q request) (a an
 		a.Error = err.Error()
 		errors.As(err, &a.Errno)
 	}
-	a.Output = out.text
+	a.Output = out.Bytes()
 	return a
-}
-
-// tail keeps the end of what is written to it.
-type tail struct{ text []byte }
-
-func (t *tail) Write(p []byte) (int, error) {
-	t.text = append(t.text, p...)
-	if len(t.text) > 2*maxOutput {
-		t.text = slices.Clone(t.text[len(t.text)-maxOutput:])
-	}
-	return len(p), nil
 }
 
 // Unconfined is the surroundings of a daemon, whose programs run outside of its sandbox, if
