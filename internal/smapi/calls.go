@@ -200,11 +200,6 @@ func (c *Client) DirectoryEntry(ctx context.Context, target string) ([]string, e
 	return decoded(ctx, c, ImageQueryDM, target, nil, DecodeRecordArray)
 }
 
-// ActivateTime asks when an image was logged on.
-func (c *Client) ActivateTime(ctx context.Context, target string, format DateFormat) (ActivateTime, error) {
-	return decoded(ctx, c, ImageQueryActivateTime, target, []byte{byte(format)}, DecodeActivateTime)
-}
-
 // ActiveConfiguration asks for memory, processors and devices of an active
 // image.
 func (c *Client) ActiveConfiguration(ctx context.Context, target string) (ImageConfiguration, error) {
@@ -244,11 +239,6 @@ func (c *Client) ConsoleGet(ctx context.Context, target string) error {
 	return err
 }
 
-// SystemInformation returns the lines that describe the system.
-func (c *Client) SystemInformation(ctx context.Context) ([]string, error) {
-	return decoded(ctx, c, SystemInformationQuery, c.self(), nil, DecodeSystemInformation)
-}
-
 // DirectoryManagerLevel names the directory manager and its level.
 func (c *Client) DirectoryManagerLevel(ctx context.Context) (string, error) {
 	return decoded(ctx, c, QueryDirectoryManagerLevelDM, c.self(), nil, func(b []byte) (string, error) {
@@ -270,29 +260,4 @@ func decoded[T any](ctx context.Context, c *Client, function, target string, par
 		err = malformed(function, target, err)
 	}
 	return v, err
-}
-
-// OperationState is how far an asynchronous operation is.
-type OperationState int
-
-// The states of an operation are the reason codes of
-// Query_Asynchronous_Operation_DM.
-const (
-	OperationDone    OperationState = 100
-	OperationRunning OperationState = 104
-	OperationFailed  OperationState = 108
-)
-
-// Operation asks for the state of the operation that a *ResultError with
-// return code 592 names.
-func (c *Client) Operation(ctx context.Context, id uint32) (OperationState, error) {
-	resp, err := c.call(ctx, QueryAsynchronousOperationDM, c.self(), AppendInt4(nil, id))
-	if err != nil {
-		return 0, err
-	}
-	switch s := OperationState(resp.Reason); s {
-	case OperationDone, OperationRunning, OperationFailed:
-		return s, nil
-	}
-	return 0, malformed(QueryAsynchronousOperationDM, "", fmt.Errorf("reason code %d is no state of an operation", resp.Reason))
 }

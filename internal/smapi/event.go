@@ -275,12 +275,6 @@ func readFrame(r io.Reader, limit int) ([]byte, error) {
 	return b, unexpected(err)
 }
 
-// Unsubscribe ends the subscription of this user.
-func (c *Client) Unsubscribe(ctx context.Context) error {
-	_, err := c.call(ctx, EventUnsubscribe, c.self(), nil)
-	return err
-}
-
 // AddEvent sends an event to all subscribers.
 func (c *Client) AddEvent(ctx context.Context, e Event) error {
 	params := append(AppendInt4(nil, uint32(int32(e.Type))), e.Data...)

@@ -2,7 +2,6 @@ package smapi
 
 import (
 	"errors"
-	"net"
 	"testing"
 	"time"
 
@@ -201,16 +200,11 @@ func TestOutputs_RoundTrip(t *testing.T) {
 		same(t, "configuration", config, got, err)
 
 		ssi := SSI{genWord().Draw(t, "name"), genWord().Draw(t, "mode"), genWord().Draw(t, "timeouts"), genWord().Draw(t, "pdr"), nil}
-		var auth []Authorization
 		var events []GuestEvent
 		for range rapid.IntRange(0, 4).Draw(t, "members") {
 			ssi.Members = append(ssi.Members, SSIMember{
 				rapid.IntRange(1, 8).Draw(t, "slot"), genWord().Draw(t, "system"), genWord().Draw(t, "state"),
 				genWord().Draw(t, "heartbeat"), genWord().Draw(t, "received"),
-			})
-			auth = append(auth, Authorization{
-				text.Draw(t, "requester"), rapid.Bool().Draw(t, "list"), text.Draw(t, "target"),
-				rapid.Bool().Draw(t, "list"), text.Draw(t, "function"), rapid.Bool().Draw(t, "list"),
 			})
 			events = append(events, GuestEvent{
 				Kind:  rapid.SampledFrom([]GuestEventKind{GuestLogon, GuestLogoff, GuestRunnable}).Draw(t, "event"),
@@ -219,8 +213,6 @@ func TestOutputs_RoundTrip(t *testing.T) {
 		}
 		gotSSI, err := DecodeSSI(EncodeSSI(ssi))
 		same(t, "SSI", ssi, gotSSI, err)
-		gotAuth, err := DecodeAuthorizations(EncodeAuthorizations(auth))
-		same(t, "authorizations", auth, gotAuth, err)
 		gotEvents, err := DecodeGuestEvents(EncodeGuestEvents(events...))
 		same(t, "guest events", events, gotEvents, err)
 
@@ -235,7 +227,6 @@ func FuzzDecodeOutputs(f *testing.F) {
 	f.Add(EncodeImageCounts(1, 1, []Failing{{"CNODE1", 200, 12}}))
 	f.Add(EncodeImageConfiguration(ImageConfiguration{Share: "100", CPUs: []CPU{{0, "FF", CPUBase}}, Devices: []Device{{DeviceDASD, "0150"}}}))
 	f.Add([]byte(ssiDump))
-	f.Add(EncodeAuthorizations([]Authorization{{Requester: "CMANAGER", Target: "ALL", Function: "IMAGE_OPERATIONS", FunctionList: true}}))
 	f.Add(unhex(f, eventDump))
 	f.Add(EncodeSystemInformation([]string{"a", "b"}))
 	f.Fuzz(func(t *testing.T, in []byte) {
@@ -248,7 +239,6 @@ func FuzzDecodeOutputs(f *testing.F) {
 		keep(DecodeActivateTime(in))
 		keep(DecodeSSI(in))
 		keep(DecodeSystemInformation(in))
-		keep(DecodeAuthorizations(in))
 		keep(DecodeGuestEvents(Event{Data: in}))
 		for _, err := range faults {
 			if err != nil && !errors.Is(err, ErrMalformed) {
@@ -296,16 +286,10 @@ func TestClient_Queries(t *testing.T) {
 			func(c *Client) (any, error) { return c.ActiveConfiguration(ctx, "CNODE1") }, config, nil},
 		{"configuration, cut", []byte{1}, 0,
 			func(c *Client) (any, error) { return c.ActiveConfiguration(ctx, "CNODE1") }, ImageConfiguration{}, ErrProtocol},
-		{"activate time", EncodeActivateTime(ActivateTime{"A", "2013/12/31", "14:38:18"}), 0,
-			func(c *Client) (any, error) { return c.ActivateTime(ctx, "A", DateYYYYMMDD) }, ActivateTime{"A", "2013/12/31", "14:38:18"}, nil},
 		{"SSI", EncodeSSI(ssi), 0, func(c *Client) (any, error) { return c.SSI(ctx) }, ssi, nil},
-		{"system information", EncodeSystemInformation([]string{"x"}), 0,
-			func(c *Client) (any, error) { return c.SystemInformation(ctx) }, []string{"x"}, nil},
 		{"directory manager", AppendString(nil, "DVHXMX 730"), 0,
 			func(c *Client) (any, error) { return c.DirectoryManagerLevel(ctx) }, "DVHXMX 730", nil},
 		{"functional level", nil, 720, func(c *Client) (any, error) { return c.FunctionalLevel(ctx) }, 720, nil},
-		{"operation done", nil, 100, func(c *Client) (any, error) { return c.Operation(ctx, 1) }, OperationDone, nil},
-		{"operation in no known state", nil, 0, func(c *Client) (any, error) { return c.Operation(ctx, 1) }, OperationState(0), ErrProtocol},
 		{"deactivate, seconds in the reason code", EncodeImageCounts(1, 0, nil), 30,
 			func(c *Client) (any, error) {
 				r, err := c.ImageDeactivate(ctx, "CNODE1", Immediate)
@@ -325,16 +309,4 @@ func TestClient_Queries(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestClient_UnsubscribeHasNoResponse(t *testing.T) {
-	t.Parallel()
-	p := &pipe{serve: func(conn net.Conn) {
-		ReadRequest(conn, Limits{})
-		conn.Write(AppendRequestID(nil, 7))
-	}}
-	if err := testClient(p).Unsubscribe(t.Context()); err != nil {
-		t.Error(err)
-	}
-	p.wg.Wait()
 }

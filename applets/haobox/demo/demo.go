@@ -92,9 +92,6 @@ func (s *story) rest() {
 	s.pending = ""
 }
 
-// show prints a line that somebody said, below the one told.
-func (s *story) show(line string) { fmt.Fprintf(s.out, "%10s  %12s | %s\n", "", "", line) }
-
 // heading starts a part of the story.
 func (s *story) heading(text string) {
 	s.rest()
