@@ -10,7 +10,8 @@ DESTDIR ?=
 # 1.5 ms of every start.
 # Without HTTP/2, which no control socket speaks, it is 640 KiB smaller.
 TAGS    := urfave_cli_no_docs,nethttpomithttp2
-LDFLAGS := -s -w -X $(MODULE)/internal/version.version=$(VERSION)
+# Functions are aligned to 16 bytes on amd64 too, as on s390x: 0.2 MB less padding.
+LDFLAGS := -s -w -funcalign=16 -X $(MODULE)/internal/version.version=$(VERSION)
 
 # Targets other than this machine's: make dist builds them all.
 DIST := linux/amd64 linux/s390x linux/ppc64le aix/ppc64
@@ -46,7 +47,7 @@ LAB                   ?= update-by-node boot-after-new-configuration tutorial fi
 LABFLAGS              ?=
 
 .NOTPARALLEL:
-.PHONY: help build dist packages aix install uninstall setup tools test test-unit test-tools test-race \
+.PHONY: help build binary figures dist packages aix install uninstall setup tools test test-unit test-tools test-race \
 	test-s390x test-kernel test-guest test-fresh report check lab lab-all bench lab-bench fuzz soak clean
 
 help: ## list the targets
@@ -56,6 +57,12 @@ build: ## bin/haobox for this machine, and bin/links with a symlink per applet
 	$(BUILD) -o bin/haobox .
 	@rm -rf bin/links && mkdir -p bin/links
 	@for name in $$(bin/haobox --list-full | cut -f 1,4 | tr '\t,' '  '); do ln -s ../haobox bin/links/$$name; done
+
+binary: ## only the binary, as it ships: make binary OUT=FILE
+	$(BUILD) -o '$(or $(OUT),bin/haobox)' .
+
+figures: build tools ## size of the code and the binary, and what an agent costs to start
+	bin/tools/figures bin/haobox
 
 dist: ## static binaries for every target in dist/
 	@mkdir -p dist

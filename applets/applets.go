@@ -40,9 +40,12 @@ func merge(a, b []applet.Entry) []applet.Entry {
 // Find returns the applet with the given name or alias. A linear scan over
 // well under a hundred names takes about a microsecond.
 func Find(name string) (*applet.Applet, bool) {
-	for _, e := range All() {
-		if e.Answers(name) {
-			return e.Applet, true
+	// One table at a time: each page that a table touches costs every agent's start.
+	for _, table := range []func() []applet.Entry{common, native} {
+		for _, e := range table() {
+			if e.Answers(name) {
+				return e.Applet, true
+			}
 		}
 	}
 	return nil, false

@@ -4,33 +4,40 @@ import (
 	"bytes"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
-	"github.com/haobox/haobox/internal/cmdtest"
+	"github.com/haobox/haobox/platform/testskip"
 )
 
 // The start budget, for everything that an agent's process does before Run.
 // Time in it is only reported: it is noise on a busy machine.
 const (
-	// The libraries alone come to 96 packages and 80 KB.
-	maxInitPackages = 106
-	maxInitBytes    = 96 << 10
-	// maxFaults bounds the pages that an agent touches until its end, most of
-	// its processor time. A Go program that does nothing takes 200, the
-	// libraries bring it to 400, metadata to 420.
-	maxFaults = 500
+	// Measured: 160 packages and 90 KB (docs/adr/0040).
+	maxInitPackages = 185
+	maxInitBytes    = 112 << 10
+	// maxFaults bounds the pages that an agent touches, which is most of its
+	// processor time. Measured: 500. A Go program that does nothing takes 180.
+	maxFaults = 600
+	// errorSize is what errors.New allocates. The shipped binary is built without
+	// inlining, so named errors are made at the start.
+	errorSize = 16
 )
 
 // TestStartCost reads the run time's own trace of package initialisation of
-// the shipped binary: no package of ours is in it, and the others stay within
-// the budget.
+// the shipped binary: our packages only make their named errors, and the total
+// stays within the budget.
 func TestStartCost(t *testing.T) {
 	t.Parallel()
-	binary := cmdtest.Build(t, ".", ".")
+	testskip.IfForeign(t, "needs make and the go command")
+	binary := filepath.Join(t.TempDir(), "haobox")
+	if out, err := exec.Command("make", "-s", "binary", "CGO_ENABLED=0", "OUT="+binary).CombinedOutput(); err != nil {
+		t.Fatalf("make binary: %v\n%s", err, out)
+	}
 	t.Run("pages of an agent", func(t *testing.T) { pages(t, binary) })
 	cmd := exec.Command(binary, "--version")
 	cmd.Env = append(os.Environ(), "GODEBUG=inittrace=1")
@@ -47,7 +54,8 @@ func TestStartCost(t *testing.T) {
 	var size int
 	for _, e := range entries {
 		ms, size = ms+e.ms, size+e.bytes
-		if strings.HasPrefix(e.pkg, "github.com/haobox/haobox") || e.pkg == "main" {
+		ours := strings.HasPrefix(e.pkg, "github.com/haobox/haobox") || e.pkg == "main"
+		if ours && e.bytes != e.allocs*errorSize {
 			t.Errorf("%s has a package variable that needs code at start (%d bytes): make it a slice of structs, a switch or a function", e.pkg, e.bytes)
 		}
 	}
@@ -74,12 +82,12 @@ func pages(t *testing.T, binary string) {
 }
 
 type initEntry struct {
-	pkg   string
-	ms    float64
-	bytes int
+	pkg           string
+	ms            float64
+	bytes, allocs int
 }
 
-var initLine = regexp.MustCompile(`^init (\S+) @\S+ ms, (\S+) ms clock, (\d+) bytes, \d+ allocs$`)
+var initLine = regexp.MustCompile(`^init (\S+) @\S+ ms, (\S+) ms clock, (\d+) bytes, (\d+) allocs$`)
 
 // initTrace reads the lines of GODEBUG=inittrace=1; see package runtime.
 func initTrace(t *testing.T, text string) []initEntry {
@@ -98,7 +106,11 @@ func initTrace(t *testing.T, text string) []initEntry {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out = append(out, initEntry{pkg: m[1], ms: ms, bytes: n})
+		allocs, err := strconv.Atoi(m[4])
+		if err != nil {
+			t.Fatal(err)
+		}
+		out = append(out, initEntry{pkg: m[1], ms: ms, bytes: n, allocs: allocs})
 	}
 	return out
 }

@@ -87,13 +87,14 @@ func sources(list bool) error {
 // A program is started many times. It has the cost of each start.
 type program struct {
 	name   string
+	path   string
 	argv   []string
 	cpu    []time.Duration
 	faults []int64
 }
 
 func (p *program) start() error {
-	cmd := exec.Command(p.argv[0], p.argv[1:]...)
+	cmd := &exec.Cmd{Path: p.path, Args: p.argv}
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("run %s: %w", p.name, err)
 	}
@@ -122,9 +123,9 @@ func starts(binary string) error {
 		if err := buildEmpty(out, libraries[:i]); err != nil {
 			return err
 		}
-		programs = append(programs, &program{name: name, argv: []string{out}})
+		programs = append(programs, &program{name: name, path: out})
 	}
-	programs = append(programs, &program{name: "fence_zvmip -o metadata", argv: []string{binary, "fence_zvmip", "-o", "metadata"}})
+	programs = append(programs, &program{name: "fence_zvmip -o metadata", path: binary, argv: []string{"fence_zvmip", "-o", "metadata"}})
 	for range rounds {
 		for _, p := range programs {
 			if err := p.start(); err != nil {
