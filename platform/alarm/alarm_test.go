@@ -3,8 +3,11 @@
 package alarm
 
 import (
+	"errors"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 func newAlarm(t *testing.T) *Alarm {
@@ -67,4 +70,33 @@ func TestAlarm_CloseEndsWait(t *testing.T) {
 	if err := a.Set(0); err == nil {
 		t.Error("a closed timer was set")
 	}
+}
+
+// BenchmarkWake reports the processor time of one wake-up of an idle process, by
+// an Alarm and by a timer of package time: the figures of docs/adr/0040.
+func BenchmarkWake(b *testing.B) {
+	const pause = 20 * time.Millisecond // long enough for the runtime to fall asleep
+	a, err := New()
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer a.Close()
+	measure := func(name string, sleep func() error) {
+		b.Run(name, func(b *testing.B) {
+			var from, to unix.Timespec
+			err := unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &from)
+			for b.Loop() {
+				err = errors.Join(err, sleep())
+			}
+			if err := errors.Join(err, unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &to)); err != nil {
+				b.Fatal(err)
+			}
+			b.ReportMetric(float64(to.Nano()-from.Nano())/float64(b.N), "cpu-ns/op")
+		})
+	}
+	measure("alarm", func() error { return errors.Join(a.Set(pause), a.Wait()) })
+	measure("alarm and an ordinary system call", func() error {
+		return errors.Join(a.Set(pause), a.Wait(), unix.Access("/", unix.F_OK))
+	})
+	measure("timer", func() error { time.Sleep(pause); return nil })
 }
