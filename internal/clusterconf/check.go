@@ -120,21 +120,7 @@ func links(n Node) int { return 1 + len(n.Elem.ChildrenNamed("altname")) }
 func (v *validator) votes(c *Config) {
 	cman := c.Doc.Root.Child("cman")
 	if c.Cman.TwoNode {
-		if len(c.Nodes) != 2 {
-			v.err(cman, "two_node", "two_node is for 2 nodes, this file has %d", len(c.Nodes))
-		}
-		for _, n := range c.Nodes {
-			if n.Votes != 1 {
-				v.err(n.Elem, "votes", "two_node is set, but the node has %d votes and not 1", n.Votes)
-			}
-		}
-		if c.Quorumd != nil {
-			v.err(cman, "two_node", "two_node is set together with a quorum disk: with it one vote is quorum whatever the disk says; remove it and set expected_votes to %d",
-				c.NodeVotes()+c.DeviceVotes())
-		}
-		if c.Cman.ExpectedVotes > 1 {
-			v.warn(cman, "expected_votes", "expected_votes should be 1 with two_node")
-		}
+		v.twoNode(c, cman)
 	}
 	if len(c.Nodes) == 2 && !c.Cman.TwoNode && c.Quorumd == nil {
 		v.warn(c.Doc.Root, "", "two nodes without two_node and without a quorum disk: when one fails the other loses quorum and everything stops")
@@ -149,6 +135,24 @@ func (v *validator) votes(c *Config) {
 	}
 	if c.Cman.ExpectedVotes == 0 && c.DeviceVotes() > 0 && !c.Cman.TwoNode {
 		v.warn(c.Quorumd.Elem, "", "expected_votes is not set: it counts the nodes alone (%d), without the %d votes of the quorum disk", c.NodeVotes(), c.DeviceVotes())
+	}
+}
+
+func (v *validator) twoNode(c *Config, cman *xmldoc.Element) {
+	if len(c.Nodes) != 2 {
+		v.err(cman, "two_node", "two_node is for 2 nodes, this file has %d", len(c.Nodes))
+	}
+	for _, n := range c.Nodes {
+		if n.Votes != 1 {
+			v.err(n.Elem, "votes", "two_node is set, but the node has %d votes and not 1", n.Votes)
+		}
+	}
+	if c.Quorumd != nil {
+		v.err(cman, "two_node", "two_node is set together with a quorum disk: with it one vote is quorum whatever the disk says; remove it and set expected_votes to %d",
+			c.NodeVotes()+c.DeviceVotes())
+	}
+	if c.Cman.ExpectedVotes > 1 {
+		v.warn(cman, "expected_votes", "expected_votes should be 1 with two_node")
 	}
 }
 
@@ -170,20 +174,7 @@ func (v *validator) quorumDisk(c *Config) {
 			}
 		}
 	}
-	if c.Totem.TokenSet && c.Totem.Token < minQdiskToken {
-		v.warn(c.Doc.Root.Child("totem"), "token", "a token of %d ms is too short for a quorum disk: qdiskd refuses less than %d ms",
-			c.Totem.Token.Milliseconds(), minQdiskToken.Milliseconds())
-	}
-	if r := q.MasterRecovery(); r >= c.Totem.Token {
-		v.warn(q.Elem, "", "the quorum disk is too slow for the token: interval x (tko + master_wait + upgrade_wait) is %d ms, the token %d ms; set the token to at least %d ms",
-			r.Milliseconds(), c.Totem.Token.Milliseconds(), (r + q.Interval).Milliseconds())
-	}
-	if cman, cycle := c.Doc.Root.Child("cman"), q.Interval*time.Duration(q.TKO); (reader{cman}).has("quorum_dev_poll") && c.Cman.QuorumDevPoll < cycle {
-		v.warn(cman, "quorum_dev_poll", "%d ms are too short: qdiskd refuses less than interval x tko, which is %d ms", c.Cman.QuorumDevPoll.Milliseconds(), cycle.Milliseconds())
-	}
-	if q.TKO < minTKO {
-		v.warn(q.Elem, "tko", "a tko of %d is too low: a short delay of the disk evicts a node", q.TKO)
-	}
+	v.quorumDiskTimes(c)
 	hs := q.Elem.ChildrenNamed("heuristic")
 	if len(hs) > maxHeuristics {
 		v.warn(hs[maxHeuristics], "", "%d heuristics: only the first %d are used", len(hs), maxHeuristics)
@@ -197,6 +188,24 @@ func (v *validator) quorumDisk(c *Config) {
 	}
 	if q.MasterWinsSet && (reader{q.Elem}).flag("master_wins", false) && !q.MasterWins {
 		v.warn(q.Elem, "master_wins", "master_wins has no effect with heuristics or more than two nodes")
+	}
+}
+
+func (v *validator) quorumDiskTimes(c *Config) {
+	q := c.Quorumd
+	if c.Totem.TokenSet && c.Totem.Token < minQdiskToken {
+		v.warn(c.Doc.Root.Child("totem"), "token", "a token of %d ms is too short for a quorum disk: qdiskd refuses less than %d ms",
+			c.Totem.Token.Milliseconds(), minQdiskToken.Milliseconds())
+	}
+	if r := q.MasterRecovery(); r >= c.Totem.Token {
+		v.warn(q.Elem, "", "the quorum disk is too slow for the token: interval x (tko + master_wait + upgrade_wait) is %d ms, the token %d ms; set the token to at least %d ms",
+			r.Milliseconds(), c.Totem.Token.Milliseconds(), (r + q.Interval).Milliseconds())
+	}
+	if cman, cycle := c.Doc.Root.Child("cman"), q.Interval*time.Duration(q.TKO); (reader{cman}).has("quorum_dev_poll") && c.Cman.QuorumDevPoll < cycle {
+		v.warn(cman, "quorum_dev_poll", "%d ms are too short: qdiskd refuses less than interval x tko, which is %d ms", c.Cman.QuorumDevPoll.Milliseconds(), cycle.Milliseconds())
+	}
+	if q.TKO < minTKO {
+		v.warn(q.Elem, "tko", "a tko of %d is too low: a short delay of the disk evicts a node", q.TKO)
 	}
 }
 
@@ -234,31 +243,7 @@ func (v *validator) network(c *Config) {
 func (v *validator) fencing(c *Config) {
 	used := map[string]bool{}
 	for _, n := range c.Nodes {
-		if len(n.Methods) == 0 {
-			v.warn(n.Elem, "", "no fence method for node %s: when it fails, nothing that it ran is started elsewhere until a person confirms that it is off", n.Name)
-		}
-		if len(n.Methods) > maxMethods {
-			v.warn(n.Methods[maxMethods].Elem, "", "%d methods: only the first %d are used", len(n.Methods), maxMethods)
-		}
-		if split := c.SplitGuests(n); split != nil {
-			v.warn(n.Methods[0].Elem, "", "the fence devices %s fence one z/VM guest at different addresses: a member of an SSI cluster calls a guest off that runs on another; make one fence device with the addresses of all members in ipaddr, separated by commas",
-				strings.Join(split, ", "))
-		}
-		twice(n.Methods, func(m Method) string { return m.Name }, func(m, first Method) {
-			v.err(m.Elem, "name", "method %s of node %s is there already, in line %d: the first is used twice and this one never", m.Name, n.Name, first.Elem.Pos().Line)
-		})
-		for _, m := range n.Methods {
-			if len(m.Devices) == 0 {
-				v.warn(m.Elem, "", "a method without a device never succeeds")
-			}
-			v.deviceList(c, n, m.Devices, used)
-		}
-		v.deviceList(c, n, n.Unfence, used)
-		for _, d := range n.Unfence {
-			if a := d.Elem.Get("action"); a != "on" && a != "enable" {
-				v.warn(d.Elem, "action", "unfencing without action=\"on\": the agent's default turns the node off")
-			}
-		}
+		v.nodeFencing(c, n, used)
 	}
 	for _, fd := range c.FenceDevices {
 		if fd.Name != "" && !used[fd.Name] {
@@ -276,6 +261,35 @@ func (v *validator) fencing(c *Config) {
 			if (reader{fd}).num(name, 0) < 0 {
 				v.warn(fd, name, "a negative number is ignored in the file; -1 works on the command line alone")
 			}
+		}
+	}
+}
+
+// nodeFencing checks the fence methods of a node, and adds their devices to used.
+func (v *validator) nodeFencing(c *Config, n Node, used map[string]bool) {
+	if len(n.Methods) == 0 {
+		v.warn(n.Elem, "", "no fence method for node %s: when it fails, nothing that it ran is started elsewhere until a person confirms that it is off", n.Name)
+	}
+	if len(n.Methods) > maxMethods {
+		v.warn(n.Methods[maxMethods].Elem, "", "%d methods: only the first %d are used", len(n.Methods), maxMethods)
+	}
+	if split := c.SplitGuests(n); split != nil {
+		v.warn(n.Methods[0].Elem, "", "the fence devices %s fence one z/VM guest at different addresses: a member of an SSI cluster calls a guest off that runs on another; make one fence device with the addresses of all members in ipaddr, separated by commas",
+			strings.Join(split, ", "))
+	}
+	twice(n.Methods, func(m Method) string { return m.Name }, func(m, first Method) {
+		v.err(m.Elem, "name", "method %s of node %s is there already, in line %d: the first is used twice and this one never", m.Name, n.Name, first.Elem.Pos().Line)
+	})
+	for _, m := range n.Methods {
+		if len(m.Devices) == 0 {
+			v.warn(m.Elem, "", "a method without a device never succeeds")
+		}
+		v.deviceList(c, n, m.Devices, used)
+	}
+	v.deviceList(c, n, n.Unfence, used)
+	for _, d := range n.Unfence {
+		if a := d.Elem.Get("action"); a != "on" && a != "enable" {
+			v.warn(d.Elem, "action", "unfencing without action=\"on\": the agent's default turns the node off")
 		}
 	}
 }
