@@ -283,6 +283,22 @@ func (m mounter) mount(ctx context.Context, c *Call) error {
 	if inUse {
 		return Fail(BadArguments, "Cannot mount %s on %s, the device or mount point is already in use!", device, point)
 	}
+	if err := makeMountPoint(c, device, point); err != nil {
+		return err
+	}
+	if elsewhere == "" && m.kind == "fs" { // others may be mounted by many
+		if err := m.evict(ctx, c, device, point); err != nil {
+			return err
+		}
+		if err := fsck(ctx, c, device, c.Param("fstype")); err != nil {
+			return err
+		}
+	}
+	return m.runMount(ctx, c, device, point)
+}
+
+// makeMountPoint makes sure that the mount point is a directory.
+func makeMountPoint(c *Call, device, point string) error {
 	info, err := c.Env.FS.Stat(point)
 	switch {
 	case errors.Is(err, iofs.ErrNotExist):
@@ -295,11 +311,11 @@ func (m mounter) mount(ctx context.Context, c *Call) error {
 	case !info.IsDir():
 		return Fail(BadArguments, "%s: mount point %s exists but is not a directory", c.Instance(), point)
 	}
-	if elsewhere == "" && m.kind == "fs" { // others may be mounted by many
-		if err := m.evict(ctx, c, device, point); err != nil {
-			return err
-		}
-	}
+	return nil
+}
+
+// runMount runs mount(8), and then sets up quotas and NFS locks.
+func (m mounter) runMount(ctx context.Context, c *Call, device, point string) error {
 	fstype, options := c.Param("fstype"), c.Param("options")
 	if m.kind == "netfs" {
 		if fstype == "" {
@@ -310,11 +326,6 @@ func (m mounter) mount(ctx context.Context, c *Call) error {
 			if fstype == "cifs" {
 				options = "guest"
 			}
-		}
-	}
-	if m.kind == "fs" && elsewhere == "" {
-		if err := fsck(ctx, c, device, fstype); err != nil {
-			return err
 		}
 	}
 	args := []string{}
@@ -515,18 +526,7 @@ func (m mounter) here(c *Call, v viewer) ([]Mount, error) {
 // stop needs neither the configuration nor the device: what is mounted is
 // unmounted, and what was never mounted is stopped.
 func (m mounter) stop(ctx context.Context, c *Call) error {
-	switch {
-	case m.kind == "clusterfs" && c.Others > 0:
-		c.Debugf("Not unmounting %s - still in use by %d other service(s)", c.Instance(), c.Others)
-		return nil
-	case m.kind == "clusterfs" && !c.Bool("force_unmount") && c.Dialect != OCF:
-		c.Debugf("Not unmounting %s: force_unmount is not set", c.Instance())
-		return nil
-	case m.kind == "netfs" && c.Bool("no_unmount"):
-		c.Debugf("Not unmounting %s: no_unmount is set", c.Instance())
-		return nil
-	case !path.IsAbs(c.Param("mountpoint")):
-		c.Warnf("%s has no mount point, so it was never started", c.Instance())
+	if m.skipsStop(c) {
 		return nil
 	}
 	mounts, err := Mounts(c)
@@ -551,14 +551,47 @@ func (m mounter) stop(ctx context.Context, c *Call) error {
 		m.note(c, device) // an older release, or a person, has mounted it
 	}
 	v := m.viewer(c, device, point, m.copied(c, device, point, mounts))
-	// Of several mounts each is taken off.
+	if err := m.unmountAll(ctx, c, v, point); err != nil {
+		return err
+	}
+	if _, err := c.Env.FS.Stat(noteFile(device)); err == nil {
+		if err := m.evict(ctx, c, device, point); platform.Unknown(err) {
+			return err
+		} else if err != nil {
+			c.Errorf("%v", err)
+			return m.giveUp(ctx, c)
+		}
+		if err := c.Env.FS.Remove(noteFile(device)); err != nil {
+			c.Warnf("%v", err)
+		}
+	}
+	c.Infof("%s is not mounted", device)
+	return nil
+}
+
+// skipsStop reports whether a stop leaves the file system alone, and logs why.
+func (m mounter) skipsStop(c *Call) bool {
+	switch {
+	case m.kind == "clusterfs" && c.Others > 0:
+		c.Debugf("Not unmounting %s - still in use by %d other service(s)", c.Instance(), c.Others)
+	case m.kind == "clusterfs" && !c.Bool("force_unmount") && c.Dialect != OCF:
+		c.Debugf("Not unmounting %s: force_unmount is not set", c.Instance())
+	case m.kind == "netfs" && c.Bool("no_unmount"):
+		c.Debugf("Not unmounting %s: no_unmount is set", c.Instance())
+	case !path.IsAbs(c.Param("mountpoint")):
+		c.Warnf("%s has no mount point, so it was never started", c.Instance())
+	default:
+		return false
+	}
+	return true
+}
+
+// unmountAll unmounts every mount that v selects, the latest first.
+func (m mounter) unmountAll(ctx context.Context, c *Call, v viewer, point string) error {
 	for try := 1; ; try++ {
 		mounted, err := m.here(c, v)
-		if err != nil {
+		if err != nil || len(mounted) == 0 {
 			return err
-		}
-		if len(mounted) == 0 {
-			break
 		}
 		top := &mounted[0]
 		if try == 1 {
@@ -585,36 +618,29 @@ func (m mounter) stop(ctx context.Context, c *Call) error {
 		if c.Bool("force_unmount") {
 			m.force(ctx, c, v, top, try)
 		}
-		c.Poll(ctx, 50*time.Millisecond, umountPause, func() bool {
-			if left, err := m.here(c, v); err == nil && len(left) < len(mounted) {
-				return true // "umount -f" of m.force
-			}
-			if !c.Bool("force_unmount") || len(v.users(c)) > 0 {
-				return false
-			}
-			// A process that ends can not be seen here any more a moment
-			// before it lets go of its files, and one that looks at the files
-			// of others holds them for that long.
-			o, err := c.Exec(ctx, umountLimit, "umount", noLook, top.Point)
-			return err != nil || o.OK()
-		})
+		m.awaitUnmount(ctx, c, v, mounted)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
-	if _, err := c.Env.FS.Stat(noteFile(device)); err == nil {
-		if err := m.evict(ctx, c, device, point); platform.Unknown(err) {
-			return err
-		} else if err != nil {
-			c.Errorf("%v", err)
-			return m.giveUp(ctx, c)
+}
+
+// awaitUnmount pauses after a failed umount of mounted[0]. It returns early once that
+// mount is gone.
+func (m mounter) awaitUnmount(ctx context.Context, c *Call, v viewer, mounted []Mount) {
+	c.Poll(ctx, 50*time.Millisecond, umountPause, func() bool {
+		if left, err := m.here(c, v); err == nil && len(left) < len(mounted) {
+			return true // "umount -f" of m.force
 		}
-		if err := c.Env.FS.Remove(noteFile(device)); err != nil {
-			c.Warnf("%v", err)
+		if !c.Bool("force_unmount") || len(v.users(c)) > 0 {
+			return false
 		}
-	}
-	c.Infof("%s is not mounted", device)
-	return nil
+		// A process that ends can not be seen here any more a moment
+		// before it lets go of its files, and one that looks at the files
+		// of others holds them for that long.
+		o, err := c.Exec(ctx, umountLimit, "umount", noLook, mounted[0].Point)
+		return err != nil || o.OK()
+	})
 }
 
 // noteFile says, until the next boot, that an agent has mounted a device here and has

@@ -293,27 +293,9 @@ func (ip ipAgent) start(ctx context.Context, c *Call) error {
 		c.Debugf("%s already configured", a.Text())
 		return nil
 	}
-	monitor := monitorLink(c)
-	var l *platform.Link
-	var p netip.Prefix
-	look := func(monitor bool) func() error {
-		return func() error {
-			state, err := net.State()
-			if err == nil {
-				l, p, err = choose(state, a, monitor, c.Param("prefer_interface"))
-			}
-			return err
-		}
-	}
-	err = c.Await(ctx, min(addressWait, c.Budget(addressWait)), look(false))
-	if err == nil && monitor {
-		err = c.Await(ctx, linkWait, look(true))
-	}
+	l, p, err := awaitInterface(ctx, c, net, a)
 	if err != nil {
 		return err
-	}
-	if monitor {
-		c.Debugf("Link for %s: Detected", l.Name)
 	}
 	c.Infof("Adding %s address %v to %s", a.family(), p, l.Name)
 	if checkDuplicate(c) && !ip.held.take(a.Addr, l.Index, c.Env.Clock.Now()) {
@@ -330,6 +312,12 @@ func (ip ipAgent) start(ctx context.Context, c *Call) error {
 		return err
 	}
 	ip.virtual.set(a.Addr, true)
+	ip.afterAdd(ctx, c, net, l, a, p)
+	return nil
+}
+
+// afterAdd makes a new address known. Nothing in it fails the start.
+func (ip ipAgent) afterAdd(ctx context.Context, c *Call, net Net, l *platform.Link, a address, p netip.Prefix) {
 	if err := ip.tell(ctx, c, net, l, a, p); err != nil {
 		c.Warnf("%v", err)
 	}
@@ -342,7 +330,28 @@ func (ip ipAgent) start(ctx context.Context, c *Call) error {
 	if c.Bool("nfslock") {
 		ip.notify(ctx, c, a)
 	}
-	return nil
+}
+
+// awaitInterface waits for an interface that fits an address, and for its link.
+func awaitInterface(ctx context.Context, c *Call, net Net, a address) (l *platform.Link, p netip.Prefix, err error) {
+	monitor := monitorLink(c)
+	look := func(monitor bool) func() error {
+		return func() error {
+			state, err := net.State()
+			if err == nil {
+				l, p, err = choose(state, a, monitor, c.Param("prefer_interface"))
+			}
+			return err
+		}
+	}
+	err = c.Await(ctx, min(addressWait, c.Budget(addressWait)), look(false))
+	if err == nil && monitor {
+		err = c.Await(ctx, linkWait, look(true))
+	}
+	if err == nil && monitor {
+		c.Debugf("Link for %s: Detected", l.Name)
+	}
+	return l, p, err
 }
 
 func checkDuplicate(c *Call) bool {
@@ -520,6 +529,11 @@ func (ip ipAgent) status(ctx context.Context, c *Call) error {
 		return Quiet(NotRunning)
 	}
 	c.Debugf("%s present on %s", a.Text(), l.Name)
+	return ip.checkPresent(ctx, c, net, state, l, a)
+}
+
+// checkPresent checks an address that is configured on the interface l.
+func (ip ipAgent) checkPresent(ctx context.Context, c *Call, net Net, state *platform.Network, l *platform.Link, a address) error {
 	// rgmanager's agent gives 7 for what follows, and 2 for an interface that
 	// is down. For Pacemaker 7 would mean that the address is not here.
 	broken, down := NotRunning, BadArguments

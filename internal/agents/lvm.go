@@ -255,6 +255,12 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 	if err := l.claim(ctx, c, v, node); err != nil {
 		return err
 	}
+	return l.activate(ctx, c, command)
+}
+
+// activate activates the claimed volumes with command, vgchange or lvchange.
+func (l lvmAgent) activate(ctx context.Context, c *Call, command string) error {
+	what, vg := l.name(c), c.Param("vg_name")
 	o, err := c.Exec(ctx, ActionLimit, command, "-ay", what)
 	if err != nil {
 		return err
@@ -271,7 +277,8 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 	if !o.OK() {
 		return Fail(Generic, "HA LVM:  Failed to activate %s: %s", what, o.Last())
 	}
-	if v, err = l.look(ctx, c); err != nil {
+	v, err := l.look(ctx, c)
+	if err != nil {
 		return err
 	}
 	return l.allActive(c, v)

@@ -23,15 +23,11 @@ func namedTokens(text string) ([]namedToken, error) {
 		start, space := i, false
 		rest := text[i:]
 		switch ch := text[i]; {
-		case ch == ' ' || ch == '\t' || ch == '\n' || ch == '\r':
+		case strings.IndexByte(" \t\r\n", ch) >= 0:
 			i, space = i+1, true
 		case ch == '#' || strings.HasPrefix(rest, "//"):
-			space = true
-			if j := strings.IndexByte(rest, '\n'); j >= 0 {
-				i += j
-			} else {
-				i = len(text)
-			}
+			line, _, _ := strings.Cut(rest, "\n")
+			i, space = i+len(line), true
 		case strings.HasPrefix(rest, "/*"):
 			j := strings.Index(rest[2:], "*/")
 			if j < 0 {
@@ -50,14 +46,20 @@ func namedTokens(text string) ([]namedToken, error) {
 		case strings.IndexByte("{};", ch) >= 0:
 			i++
 		default:
-			for i < len(text) && strings.IndexByte(" \t\r\n{};\"", text[i]) < 0 &&
-				!strings.HasPrefix(text[i:], "//") && !strings.HasPrefix(text[i:], "/*") {
-				i++
-			}
+			i = wordEnd(text, i)
 		}
 		out = append(out, namedToken{text[start:i], space})
 	}
 	return out, nil
+}
+
+// wordEnd returns the end of the unquoted word that begins at i.
+func wordEnd(text string, i int) int {
+	for i < len(text) && strings.IndexByte(" \t\r\n{};\"", text[i]) < 0 &&
+		!strings.HasPrefix(text[i:], "//") && !strings.HasPrefix(text[i:], "/*") {
+		i++
+	}
+	return i
 }
 
 // statement is a top-level or inner statement: its words up to the first brace
@@ -167,17 +169,9 @@ func namedOptions(ips []netip.Addr, pid string, ports []listenOn) string {
 // namedFile rewrites one file. found is true if it, or a file that it includes,
 // has the options.
 func namedFile(c *Call, file string, ips []netip.Addr, pid string, depth int) (text string, found bool, err error) {
-	source, err := source(c, file)
+	tokens, list, err := readNamed(c, file)
 	if err != nil {
 		return "", false, err
-	}
-	tokens, err := namedTokens(source)
-	var list []statement
-	if err == nil {
-		list, err = statements(tokens, 0, len(tokens))
-	}
-	if err != nil {
-		return "", false, Fail(BadArguments, "read %s: %w", file, err)
 	}
 	var b strings.Builder
 	last := 0
@@ -192,28 +186,9 @@ func namedFile(c *Call, file string, ips []netip.Addr, pid string, depth int) (t
 				return "", false, Fail(BadArguments, "read the options in %s: %w", file, err)
 			}
 			b.WriteString(joinTokens(tokens[last : s.open+1]))
-			last = s.open + 1
-			var ports []listenOn
-			for _, o := range inner {
-				name := ""
-				if len(o.words) > 0 {
-					name = o.words[0]
-				}
-				listen := name == "listen-on" || name == "listen-on-v6"
-				if name != "pid-file" && (!listen || len(ips) == 0) {
-					continue
-				}
-				if p := (listenOn{joinWords(o.words)}); listen && !hasPort(ports, p) {
-					ports = append(ports, p)
-				}
-				b.WriteString(joinTokens(tokens[last:o.from]))
-				last = o.to
-			}
-			b.WriteString(joinTokens(tokens[last:s.close]))
-			b.WriteString("\n" + namedOptions(ips, pid, ports))
+			b.WriteString(rewriteOptions(tokens, s, inner, ips, pid))
 			last, found = s.close, true
-		case s.words[0] == "include" && len(s.words) == 2 && depth < 16 && !strings.ContainsAny(s.words[1], "*?["):
-			// 16: ours; BIND itself has no limit.
+		case s.includesOneFile() && depth < 16: // the limit is ours; BIND has none
 			name := s.words[1]
 			if !path.IsAbs(name) {
 				name = path.Join(c.Param("named_working_dir"), name)
@@ -229,6 +204,53 @@ func namedFile(c *Call, file string, ips []netip.Addr, pid string, depth int) (t
 	}
 	b.WriteString(joinTokens(tokens[last:]))
 	return b.String(), found, nil
+}
+
+// readNamed returns the tokens of a file and its top-level statements.
+func readNamed(c *Call, file string) ([]namedToken, []statement, error) {
+	source, err := source(c, file)
+	if err != nil {
+		return nil, nil, err
+	}
+	tokens, err := namedTokens(source)
+	var list []statement
+	if err == nil {
+		list, err = statements(tokens, 0, len(tokens))
+	}
+	if err != nil {
+		return nil, nil, Fail(BadArguments, "read %s: %w", file, err)
+	}
+	return tokens, list, nil
+}
+
+// rewriteOptions returns the body of the options statement s, whose statements are inner,
+// with the service's addresses and pid file.
+func rewriteOptions(tokens []namedToken, s statement, inner []statement, ips []netip.Addr, pid string) string {
+	var b strings.Builder
+	last := s.open + 1
+	var ports []listenOn
+	for _, o := range inner {
+		name := ""
+		if len(o.words) > 0 {
+			name = o.words[0]
+		}
+		listen := name == "listen-on" || name == "listen-on-v6"
+		if name != "pid-file" && (!listen || len(ips) == 0) {
+			continue
+		}
+		if p := (listenOn{joinWords(o.words)}); listen && !hasPort(ports, p) {
+			ports = append(ports, p)
+		}
+		b.WriteString(joinTokens(tokens[last:o.from]))
+		last = o.to
+	}
+	b.WriteString(joinTokens(tokens[last:s.close]))
+	b.WriteString("\n" + namedOptions(ips, pid, ports))
+	return b.String()
+}
+
+func (s statement) includesOneFile() bool {
+	return len(s.words) == 2 && s.words[0] == "include" && !strings.ContainsAny(s.words[1], "*?[")
 }
 
 // joinWords are the words after the first, each with a blank in front.

@@ -115,12 +115,18 @@ func (s samba) start(ctx context.Context, c *Call) error {
 	if err := generate(c, to, from, sambaConf(c, text, ips, c.Env.FS.Path(path.Dir(daemons[0].pid))), inherited(c, from)); err != nil {
 		return err
 	}
+	return s.launch(ctx, c, want, ips, to, text)
+}
+
+// launch starts all daemons with the generated file conf, or none of them. text is the
+// administrator's smb.conf.
+func (s samba) launch(ctx context.Context, c *Call, want []*server, ips []netip.Addr, conf, text string) error {
 	for i, d := range want {
 		words, err := options(c, d.programs[0]+"_options")
 		if err != nil {
 			return err
 		}
-		args := append([]string{d.programs[0], "-D", "-s", c.Env.FS.Path(to)}, words...)
+		args := append([]string{d.programs[0], "-D", "-s", c.Env.FS.Path(conf)}, words...)
 		o, err := c.Run(ctx, platform.Cmd{Path: d.programs[0], Args: args, Limit: c.Budget(startLimit)})
 		if err == nil && !o.OK() {
 			err = fmt.Errorf("%s: %s", d.programs[0], o.Why())

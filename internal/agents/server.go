@@ -275,15 +275,36 @@ func (s *server) end(ctx context.Context, c *Call, steps ...step) error {
 	if !s.second {
 		c.Infof("Stopping Service %s", inst)
 	}
+	pid, main := s.toStop(c)
+	if err := s.escalate(ctx, c, main, steps); err != nil {
+		return err
+	}
+	if Alive(c, main) || !s.sweep(ctx, c, pid) || !s.second && !c.clear(ctx, s.kill, lastWait) {
+		c.Errorf("Stopping Service %s > Failed - Timeout Error", inst)
+		return Quiet(Generic)
+	}
+	if _, state := s.look(c); state == pidStale {
+		if err := c.Env.FS.Remove(s.pid); err != nil && !isMissing(err) {
+			c.Warnf("Remove pid file %s: %v", s.pid, err)
+		}
+	}
+	if !s.second {
+		c.Infof("Stopping Service %s > Succeed", inst)
+	}
+	return nil
+}
+
+// toStop returns the number in the pid file, and the main process or 0.
+func (s *server) toStop(c *Call) (pid, main int) {
 	pid, state := s.look(c)
 	if state == pidNone {
 		say := c.Errorf
 		if c.Dialect == OCF {
 			say = c.Infof // Pacemaker stops what does not run as a matter of course
 		}
-		say("Checking Existence Of File %s [%s] > Failed - File Doesn't Exist", s.pid, inst)
+		say("Checking Existence Of File %s [%s] > Failed - File Doesn't Exist", s.pid, c.Instance())
 	}
-	main := pid
+	main = pid
 	switch {
 	case state == pidAlive:
 	case state == pidStale && pid != 0 && !Alive(c, pid):
@@ -291,6 +312,12 @@ func (s *server) end(ctx context.Context, c *Call, steps ...step) error {
 	default:
 		main = s.main(c)
 	}
+	return pid, main
+}
+
+// escalate sends one signal after the other until the main process has ended.
+func (s *server) escalate(ctx context.Context, c *Call, main int, steps []step) error {
+	inst := c.Instance()
 	for _, st := range steps {
 		if !Alive(c, main) {
 			break
@@ -311,18 +338,6 @@ func (s *server) end(ctx context.Context, c *Call, steps ...step) error {
 			break
 		}
 		c.Warnf("Stopping Service %s: process %d goes on %v after signal %d", inst, main, st.wait, st.signal)
-	}
-	if Alive(c, main) || !s.sweep(ctx, c, pid) || !s.second && !c.clear(ctx, s.kill, lastWait) {
-		c.Errorf("Stopping Service %s > Failed - Timeout Error", inst)
-		return Quiet(Generic)
-	}
-	if _, state := s.look(c); state == pidStale {
-		if err := c.Env.FS.Remove(s.pid); err != nil && !isMissing(err) {
-			c.Warnf("Remove pid file %s: %v", s.pid, err)
-		}
-	}
-	if !s.second {
-		c.Infof("Stopping Service %s > Succeed", inst)
 	}
 	return nil
 }

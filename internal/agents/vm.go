@@ -427,6 +427,13 @@ func (v vm) stop(ctx context.Context, c *Call) error {
 		}
 		c.Warnf("Save virtual machine %s: %s (%v); it is shut down instead", c.Name, o.Last(), err)
 	}
+	return g.shutDown(ctx, s == vmPaused)
+}
+
+// shutDown asks the guest to shut down, and destroys it if it does not. A paused guest
+// cannot be asked.
+func (g *guest) shutDown(ctx context.Context, paused bool) error {
+	c := g.c
 	wait := vmWait
 	if c.Timeout > 0 {
 		wait = c.Timeout
@@ -435,7 +442,7 @@ func (v vm) stop(ctx context.Context, c *Call) error {
 		}
 	}
 	off := func() bool { s, _ := g.state(ctx); return s == vmOff || s == vmGone }
-	if s != vmPaused {
+	if !paused {
 		c.Infof("Shutting down virtual machine %s", c.Name)
 		o, err := g.virsh(ctx, QueryLimit, "shutdown", "--domain", c.Param("name"))
 		if err != nil {
@@ -476,9 +483,27 @@ func (v vm) migrate(ctx context.Context, c *Call) error {
 	if bad := func(r rune) bool { return r <= ' ' || strings.ContainsRune("/\\?#%@\"'", r) }; target == "" || target[0] == '-' || strings.ContainsFunc(target, bad) {
 		return Fail(BadArguments, "%s: migrate needs the name of a node, not %q", c.Instance(), target)
 	}
-	host, err := g.mapped(target)
+	args, err := g.migrateArgs(target)
 	if err != nil {
 		return err
+	}
+	c.Infof("Migrating virtual machine %s to %s", c.Name, target)
+	o, err := g.virsh(ctx, c.Budget(ActionLimit), args...)
+	if err != nil {
+		return err
+	}
+	if o.OK() {
+		return nil
+	}
+	return g.migrateError(ctx, target, o)
+}
+
+// migrateArgs returns the arguments of virsh for a migration to a node.
+func (g *guest) migrateArgs(target string) ([]string, error) {
+	c := g.c
+	host, err := g.mapped(target)
+	if err != nil {
+		return nil, err
 	}
 	uri := c.Param("migration_uri")
 	switch {
@@ -495,7 +520,7 @@ func (v vm) migrate(ctx context.Context, c *Call) error {
 	}
 	more, err := options(c, "migrate_options")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	tunnelled := g.kind == "qemu" && c.Bool("tunnelled")
 	if tunnelled {
@@ -505,14 +530,12 @@ func (v vm) migrate(ctx context.Context, c *Call) error {
 	if g.kind == "qemu" && !tunnelled {
 		args = append(args, "tcp:"+host)
 	}
-	c.Infof("Migrating virtual machine %s to %s", c.Name, target)
-	o, err := g.virsh(ctx, c.Budget(ActionLimit), args...)
-	if err != nil {
-		return err
-	}
-	if o.OK() {
-		return nil
-	}
+	return args, nil
+}
+
+// migrateError turns a failed migration into a status that says where the guest is.
+func (g *guest) migrateError(ctx context.Context, target string, o Output) error {
+	c := g.c
 	cause := Fail(Generic, "migrate virtual machine %s to %s: %s", c.Name, target, o.Why())
 	if strings.Contains(o.Text, "does not exist") || strings.Contains(o.Text, "Domain not found") ||
 		strings.Contains(o.Text, "failed to get domain") {
