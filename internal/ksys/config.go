@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -112,7 +113,49 @@ func ParseConfig(text string) (Config, error) {
 	return c, errors.Join(faults...)
 }
 
+// set changes a setting. After an error, c is unchanged.
 func (c *Config) set(key, value string) error {
+	if words := choices(key); words != nil && !slices.Contains(words, value) {
+		last := len(words) - 1
+		return fmt.Errorf("must be %s or %s", strings.Join(words[:last], ", "), words[last])
+	}
+	switch key {
+	case "policy":
+		c.Policy = Policy(value)
+	case "flag_max_age":
+		return c.seconds(&c.FlagMaxAge, value, 1, 86400)
+	case "leader_confirm":
+		return c.seconds(&c.LeaderConfirm, value, 0, 15)
+	case "stop_mode":
+		c.StopMode = value
+	case "leader_unknown":
+		c.AssumeLocal = value == "assume-local"
+	case "unknown_tolerance":
+		n, err := strconv.Atoi(value)
+		if err != nil || n < 0 || n > 100 {
+			return errors.New("must be a number from 0 to 100")
+		}
+		c.UnknownTolerance = n
+	case "deep_probe":
+		c.DeepProbe = value == "yes"
+	default:
+		return c.setLocation(key, value)
+	}
+	return nil
+}
+
+// choices returns the words that a key allows, or nil if it takes other values.
+func choices(key string) []string {
+	return map[string][]string{
+		"policy":         {string(PolicyPaper), string(PolicyStrict)},
+		"stop_mode":      {StopModeStop, StopModeRestart, StopModeNone},
+		"leader_unknown": {"fail", "assume-local"},
+		"deep_probe":     {"yes", "no"},
+	}[key]
+}
+
+// setLocation changes a setting that names directories or a host.
+func (c *Config) setLocation(key, value string) error {
 	switch key {
 	case "statedir":
 		if !path.IsAbs(value) {
@@ -132,36 +175,6 @@ func (c *Config) set(key, value string) error {
 			return errors.New("must be a host name")
 		}
 		c.Node = value
-	case "policy":
-		if p := Policy(value); p != PolicyPaper && p != PolicyStrict {
-			return errors.New("must be paper or strict")
-		}
-		c.Policy = Policy(value)
-	case "flag_max_age":
-		return c.seconds(&c.FlagMaxAge, value, 1, 86400)
-	case "leader_confirm":
-		return c.seconds(&c.LeaderConfirm, value, 0, 15)
-	case "stop_mode":
-		if value != StopModeStop && value != StopModeRestart && value != StopModeNone {
-			return errors.New("must be stop, restart or none")
-		}
-		c.StopMode = value
-	case "leader_unknown":
-		if value != "fail" && value != "assume-local" {
-			return errors.New("must be fail or assume-local")
-		}
-		c.AssumeLocal = value == "assume-local"
-	case "unknown_tolerance":
-		n, err := strconv.Atoi(value)
-		if err != nil || n < 0 || n > 100 {
-			return errors.New("must be a number from 0 to 100")
-		}
-		c.UnknownTolerance = n
-	case "deep_probe":
-		if value != "yes" && value != "no" {
-			return errors.New("must be yes or no")
-		}
-		c.DeepProbe = value == "yes"
 	default:
 		return errors.New("no such key")
 	}

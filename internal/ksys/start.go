@@ -31,15 +31,7 @@ func (s *Script) Start(ctx context.Context) int { return s.run(ctx, s.start) }
 
 func (s *Script) start(ctx context.Context) error {
 	s.about = func() string { return "node=" + s.Node() + " leader=" + s.leader.String() }
-	s.interrupted = func() error {
-		switch {
-		case s.cancelled():
-			return s.end(ending{code: StartCancelled, verdict: "CANCELLED", text: "by stopksys"})
-		case s.left() <= 0:
-			return s.fail(StartNotActive, "budget of 110 s used up")
-		}
-		return nil
-	}
+	s.interrupted = s.startInterrupted
 	s.budget = StartBudget
 	if err := s.lock(ctx, startLockWait); err != nil {
 		return err
@@ -80,8 +72,23 @@ func (s *Script) start(ctx context.Context) error {
 		return err
 	}
 
-	// The restart took time. A half of a split domain that lost its quorum
-	// meanwhile must not report success.
+	return s.confirmLeader(ctx, before, pid)
+}
+
+// startInterrupted ends a start that stopksys has canceled, or whose time is up.
+func (s *Script) startInterrupted() error {
+	switch {
+	case s.cancelled():
+		return s.end(ending{code: StartCancelled, verdict: "CANCELLED", text: "by stopksys"})
+	case s.left() <= 0:
+		return s.fail(StartNotActive, "budget of 110 s used up")
+	}
+	return nil
+}
+
+// confirmLeader ends the start. The restart took time, and a half of a split domain
+// that has lost its quorum since must not report success.
+func (s *Script) confirmLeader(ctx context.Context, before Daemon, pid int) error {
 	for began := s.now(); ; {
 		s.leader = s.Commands.Leader(ctx, s.limit(QueryLimit), s.Self)
 		switch {

@@ -104,16 +104,11 @@ func EditConfigXML(data []byte, name, typ string) ([]byte, error) {
 
 // locate finds the one cluster element and the places of its values.
 func locate(data []byte) (xmlValues, error) {
-	var found xmlValues
 	if len(data) > MaxConfigXML {
-		return found, ErrXMLTooLarge
+		return xmlValues{}, ErrXMLTooLarge
 	}
 	d := xml.NewDecoder(bytes.NewReader(data))
-	clusters := 0
-	depth := 0     // below the cluster element
-	var in *span   // value element being read
-	inside := 0    // its depth
-	plain := false // it has held text only
+	l := locator{data: data}
 	for {
 		before := int(d.InputOffset())
 		tok, err := d.RawToken()
@@ -121,62 +116,82 @@ func locate(data []byte) (xmlValues, error) {
 			break
 		}
 		if err != nil {
-			return found, fmt.Errorf("%w: %v", ErrXMLSyntax, err)
+			return l.found, fmt.Errorf("%w: %v", ErrXMLSyntax, err)
 		}
-		after := int(d.InputOffset())
-		switch t := tok.(type) {
-		case xml.Directive:
-			return found, ErrXMLDeclaration
-		case xml.StartElement:
-			name := strings.ToLower(t.Name.Local)
-			switch {
-			case depth > 0:
-				depth++
-				if in != nil {
-					plain = false
-				}
-				if s := found.of(name); s != nil && depth == 2 {
-					if s.set {
-						return found, ErrXMLUnknown
-					}
-					in, inside, plain = s, depth, true
-					s.from, s.to = after, after
-				}
-			case name == "cluster" || name == "ksyscluster":
-				clusters++
-				depth = 1
-				attributes(data[before:after], before, t, &found)
-			}
-		case xml.CharData:
-			if in != nil && depth == inside {
-				in.to = after
-				in.value += string(t)
-			}
-		case xml.Comment, xml.ProcInst:
-			if in != nil {
-				plain = false
-			}
-		case xml.EndElement:
-			if depth > 0 {
-				if in != nil && depth == inside {
-					if !plain {
-						return found, ErrXMLUnknown
-					}
-					in.set = true
-					trim(data, in)
-					in = nil
-				}
-				depth--
-			}
+		if err := l.token(tok, before, int(d.InputOffset())); err != nil {
+			return l.found, err
 		}
 	}
 	if err := wellFormed(data); err != nil {
-		return found, err
+		return l.found, err
 	}
-	if clusters != 1 || !found.name.set || !found.state.set || !found.typ.set {
-		return found, ErrXMLUnknown
+	if l.clusters != 1 || !l.found.name.set || !l.found.state.set || !l.found.typ.set {
+		return l.found, ErrXMLUnknown
 	}
-	return found, nil
+	return l.found, nil
+}
+
+// locator follows the tokens of a document for locate.
+type locator struct {
+	data     []byte
+	found    xmlValues
+	clusters int
+	depth    int   // 1 inside the cluster element, 0 outside
+	in       *span // the value being read
+	plain    bool  // it has held only text so far
+}
+
+// valueDepth is the depth of the cluster element's children.
+const valueDepth = 2
+
+// token takes the token at data[before:after].
+func (l *locator) token(tok xml.Token, before, after int) error {
+	inValue := l.in != nil && l.depth == valueDepth
+	switch t := tok.(type) {
+	case xml.Directive:
+		return ErrXMLDeclaration
+	case xml.StartElement:
+		return l.open(t, before, after)
+	case xml.CharData:
+		if inValue {
+			l.in.to = after
+			l.in.value += string(t)
+		}
+	case xml.Comment, xml.ProcInst:
+		l.plain = false
+	case xml.EndElement:
+		if inValue {
+			if !l.plain {
+				return ErrXMLUnknown
+			}
+			l.in.set = true
+			trim(l.data, l.in)
+			l.in = nil
+		}
+		l.depth = max(l.depth-1, 0)
+	}
+	return nil
+}
+
+func (l *locator) open(t xml.StartElement, before, after int) error {
+	name := strings.ToLower(t.Name.Local)
+	switch {
+	case l.depth > 0:
+		l.depth++
+		l.plain = false
+		if s := l.found.of(name); s != nil && l.depth == valueDepth {
+			if s.set {
+				return ErrXMLUnknown
+			}
+			l.in, l.plain = s, true
+			s.from, s.to = after, after
+		}
+	case name == "cluster" || name == "ksyscluster":
+		l.clusters++
+		l.depth = 1
+		attributes(l.data[before:after], before, t, &l.found)
+	}
+	return nil
 }
 
 // wellFormed reads all tokens with the checks of nesting that RawToken leaves

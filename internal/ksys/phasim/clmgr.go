@@ -184,12 +184,18 @@ func (w *World) addCluster(n *Node, name string, attrs []Attr) Answer {
 			return clmgrError("disk \"%s\" on node \"%s\" cannot be used as a repository.", disk, m)
 		}
 	}
-	kind, heartbeat := "Standard", strings.ToLower(get(attrs, "HEARTBEAT_TYPE"))
-	if typ == "LC" {
-		kind = "Linked"
-	}
+	heartbeat := strings.ToLower(get(attrs, "HEARTBEAT_TYPE"))
 	w.Cluster = &Cluster{Name: name, Type: typ, Nodes: nodes, Heartbeat: cmp.Or(heartbeat, "multicast")}
 	w.Peer = Peer{Name: name, Online: true}
+	return Answer{Stdout: w.newClusterText(disk, heartbeat), Took: addClusterTime}
+}
+
+// newClusterText is the output of "clmgr add cluster". disk and heartbeat may be empty.
+func (w *World) newClusterText(disk, heartbeat string) string {
+	name, nodes, kind := w.Cluster.Name, w.Cluster.Nodes, "Standard"
+	if w.Cluster.Type == "LC" {
+		kind = "Linked"
+	}
 	var b strings.Builder
 	b.WriteString("Initializing..\nGathering cluster information, which may take a few minutes...\nProcessing...\n\n" +
 		"Storing the following information in file\n/usr/es/sbin/cluster/etc/config/clvg_config\n")
@@ -236,7 +242,7 @@ func (w *World) addCluster(n *Node, name string, attrs []Attr) Answer {
 		}
 	}
 	b.WriteString("IP Network Discovery completed normally\nDiscovering Volume Group Configuration\n")
-	return Answer{Stdout: b.String(), Took: addClusterTime}
+	return b.String()
 }
 
 func title(s string) string { return strings.ToUpper(s[:1]) + s[1:] }

@@ -78,8 +78,20 @@ func (w *World) Exec(c Call) Answer {
 			return Answer{Code: code, Took: commandTime}
 		}
 	}
+	a, found := w.program(c, n, name)
+	if !found {
+		return Answer{Stderr: name + ": not found\n", Code: codeMissing}
+	}
+	if a.Took == 0 {
+		a.Took = commandTime
+	}
+	a.Took += slow
+	return a
+}
+
+// program runs the simulated program name, if there is one.
+func (w *World) program(c Call, n *Node, name string) (a Answer, found bool) {
 	args := c.Argv[1:]
-	var a Answer
 	switch name {
 	case "lssrc":
 		a = w.lssrc(n, args)
@@ -114,13 +126,9 @@ func (w *World) Exec(c Call) Answer {
 	case "haobox":
 		a = Answer{Stdout: "haobox (simulated)\n"}
 	default:
-		return Answer{Stderr: name + ": not found\n", Code: codeMissing}
+		return a, false
 	}
-	if a.Took == 0 {
-		a.Took = commandTime
-	}
-	a.Took += slow
-	return a
+	return a, true
 }
 
 const srcHeader = "Subsystem         Group            PID          Status\n"
@@ -352,29 +360,12 @@ func (w *World) ksysmgr(c Call, n *Node, args []string) Answer {
 		return Answer{Stderr: "ERROR: Missing input\n", Code: 3}
 	}
 	verb, class := words[0], words[1]
-	cluster := class == "cl" || class == "cluster" || class == "ksyscluster"
+	query := verb == "q" || verb == "query"
 	hosts := class == "hg" || class == "host_group"
 	switch {
-	case (verb == "q" || verb == "query") && cluster:
-		data, err := c.Files.Read(n.Name, ksys.ConfigXML)
-		x, perr := ksys.ParseConfigXML(data)
-		if err != nil || perr != nil {
-			return Answer{Stderr: "ERROR: No ksyscluster found\n", Code: 2}
-		}
-		out := ksysmgrRow("Name", x.Name) + ksysmgrRow("State", x.State) + ksysmgrRow("Type", x.Type)
-		for i, m := range w.Nodes {
-			state := "Offline"
-			if m.Up {
-				state = "Online"
-			}
-			key := "Ksysnodes:"
-			if i > 0 {
-				key = ""
-			}
-			out += fmt.Sprintf("%-20s %s:%d:%s\n", key, m.Name, m.Number, state)
-		}
-		return Answer{Stdout: out + ksysmgrRow("KsysState", w.FQDN(n)+":Online")}
-	case (verb == "q" || verb == "query") && hosts:
+	case query && slices.Contains([]string{"cl", "cluster", "ksyscluster"}, class):
+		return w.queryKsysCluster(c, n)
+	case query && hosts:
 		if len(w.Hosts) == 0 {
 			return Answer{Stderr: "ERROR: No host group found\n", Code: 2}
 		}
@@ -384,16 +375,41 @@ func (w *World) ksysmgr(c Call, n *Node, args []string) Answer {
 		}
 		return Answer{Stdout: out}
 	case verb == "delete" && hosts && len(words) > 2:
-		if _, ok := w.faultOf(n, "clmgr fail", "delete host_group"); ok {
-			return Answer{Stderr: "ERROR: the host group is in use\n", Code: 1}
-		}
-		if !slices.Contains(w.Hosts, words[2]) {
-			return Answer{Stderr: "ERROR: No host group " + words[2] + "\n", Code: 2}
-		}
-		w.Hosts = slices.DeleteFunc(w.Hosts, func(h string) bool { return h == words[2] })
-		return Answer{Stdout: "Host group " + words[2] + " was removed\n", Took: 10 * time.Second}
+		return w.deleteHostGroup(n, words[2])
 	}
 	return Answer{Stderr: "ERROR: Bad input\n", Code: 4}
+}
+
+func (w *World) queryKsysCluster(c Call, n *Node) Answer {
+	data, err := c.Files.Read(n.Name, ksys.ConfigXML)
+	x, perr := ksys.ParseConfigXML(data)
+	if err != nil || perr != nil {
+		return Answer{Stderr: "ERROR: No ksyscluster found\n", Code: 2}
+	}
+	out := ksysmgrRow("Name", x.Name) + ksysmgrRow("State", x.State) + ksysmgrRow("Type", x.Type)
+	for i, m := range w.Nodes {
+		state := "Offline"
+		if m.Up {
+			state = "Online"
+		}
+		key := "Ksysnodes:"
+		if i > 0 {
+			key = ""
+		}
+		out += fmt.Sprintf("%-20s %s:%d:%s\n", key, m.Name, m.Number, state)
+	}
+	return Answer{Stdout: out + ksysmgrRow("KsysState", w.FQDN(n)+":Online")}
+}
+
+func (w *World) deleteHostGroup(n *Node, name string) Answer {
+	if _, ok := w.faultOf(n, "clmgr fail", "delete host_group"); ok {
+		return Answer{Stderr: "ERROR: the host group is in use\n", Code: 1}
+	}
+	if !slices.Contains(w.Hosts, name) {
+		return Answer{Stderr: "ERROR: No host group " + name + "\n", Code: 2}
+	}
+	w.Hosts = slices.DeleteFunc(w.Hosts, func(h string) bool { return h == name })
+	return Answer{Stdout: "Host group " + name + " was removed\n", Took: 10 * time.Second}
 }
 
 func (w *World) chrsrc(c Call, n *Node, args []string) Answer {

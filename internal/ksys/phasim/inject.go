@@ -100,29 +100,14 @@ func (w *World) apply(i Injection) {
 		if i.Node != "*" && w.Node(i.Node) != n {
 			continue
 		}
-		v := n.VMR()
 		switch i.What {
 		case "node crash":
 			w.crash(n)
 		case "node reboot":
 			w.crash(n)
 			n.RebootAt = w.Now + seconds(i.Value, 60000)
-		case "vmr crash":
-			if n.Up {
-				v.At = 0
-				w.become(v, stateDown)
-			}
-		case "vmr stuck-stopping":
-			v.StuckUntil = w.Now + seconds(i.Value, forever)
-		case "vmr fail-start":
-			v.FailStarts, _ = strconv.Atoi(i.Value)
-		case "vmr flap":
-			v.Flap = true
-			if i.For > 0 {
-				w.Due = append(w.Due, Injection{At: w.Now + i.For, Node: n.Name, What: "vmr calm"})
-			}
-		case "vmr calm":
-			v.Flap = false
+		case "vmr crash", "vmr stuck-stopping", "vmr fail-start", "vmr flap", "vmr calm":
+			w.applyToDaemon(n, i)
 		case "leader move":
 			w.loseLeader(n.Part, w.Node(i.Value).Name)
 		case "split":
@@ -135,11 +120,7 @@ func (w *World) apply(i Injection) {
 			w.Jump += seconds(i.Value, 0)
 			return
 		case "disk busy":
-			for d := range n.Disks {
-				if n.Disks[d].Name == i.Value {
-					n.Disks[d].VG = "othervg"
-				}
-			}
+			n.occupyDisk(i.Value)
 		case "fileset missing":
 			n.Filesets = slices.DeleteFunc(n.Filesets, func(f string) bool { return f == i.Value })
 		case "clcomd down":
@@ -149,6 +130,29 @@ func (w *World) apply(i Injection) {
 		default:
 			w.fault(n.Name, i)
 		}
+	}
+}
+
+// applyToDaemon carries out an injection into the VMR daemon of a node.
+func (w *World) applyToDaemon(n *Node, i Injection) {
+	v := n.VMR()
+	switch i.What {
+	case "vmr crash":
+		if n.Up {
+			v.At = 0
+			w.become(v, stateDown)
+		}
+	case "vmr stuck-stopping":
+		v.StuckUntil = w.Now + seconds(i.Value, forever)
+	case "vmr fail-start":
+		v.FailStarts, _ = strconv.Atoi(i.Value)
+	case "vmr flap":
+		v.Flap = true
+		if i.For > 0 {
+			w.Due = append(w.Due, Injection{At: w.Now + i.For, Node: n.Name, What: "vmr calm"})
+		}
+	case "vmr calm":
+		v.Flap = false
 	}
 }
 
@@ -206,5 +210,14 @@ func (w *World) heal() {
 	}
 	if l := w.Node(w.Parts[0].Leader); l == nil || !l.Up {
 		w.loseLeader(0, "")
+	}
+}
+
+// occupyDisk puts a disk into a volume group.
+func (n *Node) occupyDisk(name string) {
+	for d := range n.Disks {
+		if n.Disks[d].Name == name {
+			n.Disks[d].VG = "othervg"
+		}
 	}
 }

@@ -198,38 +198,8 @@ func (r *creator) validate() int {
 	if !o.Root && !o.DryRun {
 		add("only root can configure PowerHA")
 	}
-	nodes := o.all()
-	home := nodes
-	if o.Type == "dr" && !o.Yes {
-		home = o.Site1.Nodes
-	}
-	isLocal := func(n string) bool { return ksys.SameHost(n, o.LocalNode) }
-	if !slices.ContainsFunc(home, isLocal) && !dry {
-		add("this node, %s, is not among the nodes %s", o.LocalNode, strings.Join(home, ","))
-	}
-	for _, n := range nodes {
-		if dry || badNode(n) != "" {
-			continue
-		}
-		addresses, err := r.Resolve(r.ctx, n)
-		switch {
-		case err != nil || len(addresses) == 0:
-			add("node %s has no address", n)
-		case slices.ContainsFunc(addresses, func(ip string) bool { return strings.HasPrefix(ip, "127.") || ip == "::1" }):
-			add("node %s has a loopback address: %s", n, strings.Join(addresses, " "))
-		}
-	}
-	if o.HaveLspv && !dry {
-		disk := o.Disk
-		if o.Type == "dr" {
-			disk = o.Site1.Disk
-			if slices.ContainsFunc(o.Site2.Nodes, isLocal) {
-				disk = o.Site2.Disk
-			}
-		}
-		if f := r.checkDisk(o.LocalNode, disk, []string{"lspv"}); f != "" {
-			add("%s", f)
-		}
+	if !dry {
+		r.checkNodes(add)
 	}
 	if len(faults) > 0 {
 		for _, f := range faults {
@@ -248,6 +218,44 @@ func (r *creator) validate() int {
 		r.print("All filesets are present.\n\n")
 	}
 	return ExitOK
+}
+
+// checkNodes checks the names of the nodes and this node's disk, and calls add for each fault.
+func (r *creator) checkNodes(add func(format string, args ...any)) {
+	o := &r.o
+	nodes := o.all()
+	home := nodes
+	if o.Type == "dr" && !o.Yes {
+		home = o.Site1.Nodes
+	}
+	isLocal := func(n string) bool { return ksys.SameHost(n, o.LocalNode) }
+	if !slices.ContainsFunc(home, isLocal) {
+		add("this node, %s, is not among the nodes %s", o.LocalNode, strings.Join(home, ","))
+	}
+	for _, n := range nodes {
+		if badNode(n) != "" {
+			continue
+		}
+		addresses, err := r.Resolve(r.ctx, n)
+		switch {
+		case err != nil || len(addresses) == 0:
+			add("node %s has no address", n)
+		case slices.ContainsFunc(addresses, func(ip string) bool { return strings.HasPrefix(ip, "127.") || ip == "::1" }):
+			add("node %s has a loopback address: %s", n, strings.Join(addresses, " "))
+		}
+	}
+	if o.HaveLspv {
+		disk := o.Disk
+		if o.Type == "dr" {
+			disk = o.Site1.Disk
+			if slices.ContainsFunc(o.Site2.Nodes, isLocal) {
+				disk = o.Site2.Disk
+			}
+		}
+		if f := r.checkDisk(o.LocalNode, disk, []string{"lspv"}); f != "" {
+			add("%s", f)
+		}
+	}
 }
 
 // checkDisk looks at a disk with the given lspv command. A disk that belongs

@@ -262,119 +262,147 @@ func (p *faultParams) delayOr(d time.Duration) time.Duration {
 // execute (yes, no, late) and what do needs: at, delay, value, rc, rs. The
 // error names every part that is wrong and is an ErrFault.
 func ParseFault(text string) (Fault, error) {
-	f := Fault{Text: text}
-	var p faultParams
-	var errs []error
-	bad := func(format string, args ...any) {
-		errs = append(errs, fmt.Errorf("%w %q: %s", ErrFault, text, fmt.Sprintf(format, args...)))
-	}
-	var do, execute string
+	p := faultParser{f: Fault{Text: text}}
 	for _, part := range strings.Split(text, ",") {
 		key, value, ok := strings.Cut(strings.TrimSpace(part), "=")
 		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
-		if !ok || value == "" {
-			bad("%q is not key=value", part)
-			continue
-		}
-		if slices.Contains(p.given, key) {
-			bad("%s is given twice", key)
-			continue
-		}
-		p.given = append(p.given, key)
-		var err error
-		switch key {
-		case "function":
-			f.Function = value
-		case "target":
-			f.Target = value
-		case "member":
-			f.Member = value
-		case "user":
-			f.User = value
-		case "skip":
-			f.Skip, err = parseCount(value)
-		case "count":
-			f.Count, err = parseCount(value)
-		case "probability":
-			f.Probability, err = strconv.ParseFloat(value, 64)
-			if err == nil && !(f.Probability > 0 && f.Probability <= 1) {
-				err = errors.New("it must be above 0 and at most 1")
-			}
-		case "do":
-			do = value
-		case "execute":
-			execute = value
-		case "at":
-			p.at, err = parseCount(value)
-		case "delay":
-			p.delay, err = time.ParseDuration(value)
-			if err == nil && p.delay < 0 {
-				err = errors.New("it must not be negative")
-			}
-		case "value":
-			p.value, err = parseLie(value)
-		case "rc":
-			p.rc, err = parseCode(value)
-		case "rs":
-			p.rs, err = parseCode(value)
+		switch {
+		case !ok || value == "":
+			p.bad("%q is not key=value", part)
+		case slices.Contains(p.given, key):
+			p.bad("%s is given twice", key)
 		default:
-			bad("unknown key %q; known are function, target, member, user, skip, count, probability, do, execute, at, delay, value, rc and rs", key)
-		}
-		if err != nil {
-			bad("%s=%s: %v", key, value, err)
+			p.given = append(p.given, key)
+			if err := p.set(key, value); err != nil {
+				p.bad("%s=%s: %v", key, value, err)
+			}
 		}
 	}
-	if do == "" {
-		bad("do= is missing; it is one or several, joined by +, of %s", verbNames())
-	}
-	used := []string{"function", "target", "member", "user", "skip", "count", "probability", "do", "execute"}
-	for _, word := range strings.Split(do, "+") {
-		if do == "" {
-			break
+	p.applyDo()
+	p.applyExecute()
+	p.check()
+	return p.f, errors.Join(p.errs...)
+}
+
+// faultParser collects the parts of a fault, and everything that is wrong with them.
+type faultParser struct {
+	faultParams
+	f           Fault
+	do, execute string
+	used        []string // the parameters that do and execute take
+	errs        []error
+}
+
+func (p *faultParser) bad(format string, args ...any) {
+	p.errs = append(p.errs, fmt.Errorf("%w %q: %s", ErrFault, p.f.Text, fmt.Sprintf(format, args...)))
+}
+
+func (p *faultParser) set(key, value string) (err error) {
+	switch key {
+	case "function":
+		p.f.Function = value
+	case "target":
+		p.f.Target = value
+	case "member":
+		p.f.Member = value
+	case "user":
+		p.f.User = value
+	case "skip":
+		p.f.Skip, err = parseCount(value)
+	case "count":
+		p.f.Count, err = parseCount(value)
+	case "probability":
+		p.f.Probability, err = strconv.ParseFloat(value, 64)
+		if err == nil && !(p.f.Probability > 0 && p.f.Probability <= 1) {
+			err = errors.New("it must be above 0 and at most 1")
 		}
+	case "do":
+		p.do = value
+	case "execute":
+		p.execute = value
+	default:
+		return p.setParam(key, value)
+	}
+	return err
+}
+
+// setParam takes a parameter of do or execute.
+func (p *faultParser) setParam(key, value string) (err error) {
+	switch key {
+	case "at":
+		p.at, err = parseCount(value)
+	case "delay":
+		p.delay, err = time.ParseDuration(value)
+		if err == nil && p.delay < 0 {
+			err = errors.New("it must not be negative")
+		}
+	case "value":
+		p.value, err = parseLie(value)
+	case "rc":
+		p.rc, err = parseCode(value)
+	case "rs":
+		p.rs, err = parseCode(value)
+	default:
+		p.bad("unknown key %q; known are function, target, member, user, skip, count, probability, do, execute, at, delay, value, rc and rs", key)
+	}
+	return err
+}
+
+func (p *faultParser) applyDo() {
+	if p.do == "" {
+		p.bad("do= is missing; it is one or several, joined by +, of %s", verbNames())
+		return
+	}
+	for _, word := range strings.Split(p.do, "+") {
 		i := slices.IndexFunc(verbs, func(v verb) bool { return v.name == word })
 		if i < 0 {
-			bad("unknown do=%s; known are %s", word, verbNames())
+			p.bad("unknown do=%s; known are %s", word, verbNames())
 			continue
 		}
 		for _, n := range verbs[i].needs {
 			if !slices.Contains(p.given, n) {
-				bad("do=%s needs %s=", word, n)
+				p.bad("do=%s needs %s=", word, n)
 			}
 		}
-		verbs[i].set(&f.Effect, &p)
-		used = append(used, verbs[i].needs...)
+		verbs[i].set(&p.f.Effect, &p.faultParams)
+		p.used = append(p.used, verbs[i].needs...)
 		switch word {
 		case "late", "async":
-			used = append(used, "delay")
+			p.used = append(p.used, "delay")
 		case "code":
-			used = append(used, "rs")
+			p.used = append(p.used, "rs")
 		}
 	}
-	switch execute {
+}
+
+func (p *faultParser) applyExecute() {
+	switch p.execute {
 	case "":
 	case "yes":
-		f.Execute = ExecuteYes
+		p.f.Execute = ExecuteYes
 	case "no":
-		f.Execute = ExecuteNo
+		p.f.Execute = ExecuteNo
 	case "late":
-		f.Execute, f.Late = ExecuteLate, p.delayOr(DefaultLate)
-		used = append(used, "delay")
+		p.f.Execute, p.f.Late = ExecuteLate, p.delayOr(DefaultLate)
+		p.used = append(p.used, "delay")
 	default:
-		bad("execute=%s is not yes, no or late", execute)
+		p.bad("execute=%s is not yes, no or late", p.execute)
 	}
-	if f.Refuse && (f.Function != "" || f.Target != "" || f.User != "") {
-		bad("do=refuse happens before a request is read: it can be limited to a member alone")
+}
+
+// check finds parts that do not go together.
+func (p *faultParser) check() {
+	if p.f.Refuse && (p.f.Function != "" || p.f.Target != "" || p.f.User != "") {
+		p.bad("do=refuse happens before a request is read: it can be limited to a member alone")
 	}
 	for _, k := range p.given {
-		if do != "" && !slices.Contains(used, k) && slices.Contains([]string{"at", "delay", "value", "rc", "rs"}, k) {
-			bad("%s= has no meaning for do=%s", k, do)
+		if p.do != "" && !slices.Contains(p.used, k) && slices.Contains([]string{"at", "delay", "value", "rc", "rs"}, k) {
+			p.bad("%s= has no meaning for do=%s", k, p.do)
 		}
 	}
-	if len(errs) == 0 && f.Effect == (Effect{}) {
-		bad("it does nothing")
+	if len(p.errs) == 0 && p.f.Effect == (Effect{}) {
+		p.bad("it does nothing")
 	}
-	return f, errors.Join(errs...)
 }
 
 func verbNames() string {

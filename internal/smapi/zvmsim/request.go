@@ -264,9 +264,6 @@ const syntaxMissing smapi.SyntaxKind = 24
 // checkSyntax looks at the parameters in their order and returns the answer
 // to the first that is wrong, or nil.
 func (c *Core) checkSyntax(j *job) *answer {
-	bad := func(field int, kind smapi.SyntaxKind) *answer {
-		return &answer{ret: 24, reason: smapi.SyntaxReason(field, kind)}
-	}
 	req := j.req
 	if !j.conn.member.sys.Switches.StrictCase {
 		req.User, req.Target = upper(req.User), upper(req.Target)
@@ -274,82 +271,86 @@ func (c *Core) checkSyntax(j *job) *answer {
 	if e := req.Check(); e != nil {
 		return &answer{ret: e.Return, reason: e.Reason}
 	}
-	rest := req.Params
-	field := smapi.FieldTarget + 1 // the number of the next field
-	// text takes one string with its limits. Its own number is the second.
-	text := func(least, most int) (string, *answer) {
-		if len(rest) == 0 {
-			return "", bad(field+1, syntaxMissing)
-		}
-		s, r, err := smapi.CutString(rest)
-		switch {
-		case err != nil:
-			return "", bad(field+1, smapi.SyntaxEnd)
-		case len(s) < least:
-			return "", bad(field+1, smapi.SyntaxTooShort)
-		case len(s) > most:
-			return "", bad(field+1, smapi.SyntaxTooLong)
-		}
-		rest, field = r, field+2
-		return s, nil
+	p := paramChecker{rest: req.Params, field: smapi.FieldTarget + 1}
+	p.check(j.fn.Name)
+	if len(p.rest) > 0 {
+		p.fail(p.field, smapi.SyntaxExtra)
 	}
-	// number takes an integer of n bytes.
-	number := func(n int) *answer {
-		switch {
-		case len(rest) == 0:
-			return bad(field, syntaxMissing)
-		case len(rest) < n:
-			return bad(field, smapi.SyntaxEnd)
-		}
-		rest, field = rest[n:], field+1
-		return nil
+	return p.first
+}
+
+// paramChecker reads the parameters of a request and keeps the first syntax error.
+type paramChecker struct {
+	rest  []byte
+	field int // the number of the next field
+	first *answer
+}
+
+func (p *paramChecker) fail(field int, kind smapi.SyntaxKind) {
+	if p.first == nil {
+		p.first = &answer{ret: 24, reason: smapi.SyntaxReason(field, kind)}
 	}
-	switch j.fn.Name {
+}
+
+// text takes a string, which is two fields: its length and its bytes.
+func (p *paramChecker) text(least, most int) string {
+	s, rest, err := smapi.CutString(p.rest)
+	switch {
+	case len(p.rest) == 0:
+		p.fail(p.field+1, syntaxMissing)
+	case err != nil:
+		p.fail(p.field+1, smapi.SyntaxEnd)
+	case len(s) < least:
+		p.fail(p.field+1, smapi.SyntaxTooShort)
+	case len(s) > most:
+		p.fail(p.field+1, smapi.SyntaxTooLong)
+	}
+	p.rest, p.field = rest, p.field+2
+	return s
+}
+
+// number takes an integer of n bytes, and reports whether it was there.
+func (p *paramChecker) number(n int) bool {
+	switch {
+	case len(p.rest) == 0:
+		p.fail(p.field, syntaxMissing)
+	case len(p.rest) < n:
+		p.fail(p.field, smapi.SyntaxEnd)
+	default:
+		p.rest, p.field = p.rest[n:], p.field+1
+		return true
+	}
+	return false
+}
+
+// check takes the parameters of a function.
+func (p *paramChecker) check(function string) {
+	switch function {
 	case smapi.ImageDeactivate:
-		s, a := text(0, smapi.MaxForceLength)
-		if a != nil {
-			return a
-		}
-		if _, err := smapi.ParseForceTime(s); err != nil {
-			return bad(field-1, smapi.SyntaxValue)
+		if _, err := smapi.ParseForceTime(p.text(0, smapi.MaxForceLength)); err != nil {
+			p.fail(p.field-1, smapi.SyntaxValue)
 		}
 	case smapi.ImageQueryActivateTime:
-		if a := number(1); a != nil {
-			return a
-		}
-		if f := req.Params[0]; f < 1 || f > 5 {
-			return bad(field-1, smapi.SyntaxValue)
+		if format := p.rest; p.number(1) && (format[0] < 1 || format[0] > 5) {
+			p.fail(p.field-1, smapi.SyntaxValue)
 		}
 	case smapi.QueryAsynchronousOperationDM, smapi.ResponseRecovery:
-		if a := number(4); a != nil {
-			return a
-		}
+		p.number(4)
 	case smapi.AuthorizationListAdd, smapi.AuthorizationListRemove, smapi.AuthorizationListQuery:
-		for range 2 {
-			if _, a := text(1, smapi.MaxListLength); a != nil {
-				return a
-			}
-		}
+		p.text(1, smapi.MaxListLength)
+		p.text(1, smapi.MaxListLength)
 	case smapi.EventSubscribe:
-		if _, a := text(0, 16<<20); a != nil {
-			return a
-		}
+		p.text(0, 16<<20)
 	case smapi.EventStreamAdd:
-		if a := number(4); a != nil {
-			return a
-		}
-		rest = nil
+		p.number(4)
+		p.rest = nil
 	case smapi.ImageMDISKLinkQuery, smapi.VMRelocateStatus, smapi.SystemInformationQuery:
 		// KEY=VALUE, each ended by a zero byte.
-		if j.fn.Name == smapi.ImageMDISKLinkQuery && keyword(rest, "vdev") == "" {
-			return bad(field, syntaxMissing)
+		if function == smapi.ImageMDISKLinkQuery && keyword(p.rest, "vdev") == "" {
+			p.fail(p.field, syntaxMissing)
 		}
-		rest = nil
+		p.rest = nil
 	}
-	if len(rest) > 0 {
-		return bad(field, smapi.SyntaxExtra)
-	}
-	return nil
 }
 
 // keyword returns the value of a key in parameters of the form KEY=VALUE that

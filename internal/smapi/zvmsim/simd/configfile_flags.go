@@ -85,30 +85,7 @@ func (f Flags) apply(setup *Setup, read func(name string) ([]byte, error), note 
 		systems[0].Guests = append(systems[0].Guests, zvmsim.Guest{Name: name, On: state != "off"})
 	}
 	for i := range systems {
-		s := &systems[i]
-		for _, text := range f.Switches {
-			note("switch", SetSwitch(&s.Switches, text))
-		}
-		for _, d := range []struct {
-			from *time.Duration
-			to   *time.Duration
-		}{{f.Logoff, &s.Delays.Logoff}, {f.LogoffSpread, &s.Delays.LogoffSpread}, {f.Logon, &s.Delays.Logon}, {f.Answer, &s.Delays.Answer}} {
-			if d.from != nil {
-				*d.to = *d.from
-			}
-		}
-		for j := range s.Members {
-			if f.AuthList != "" {
-				text, err := read(f.AuthList)
-				note("authlist", err)
-				s.Members[j].AuthList = append(append([]byte{}, text...), '\n')
-			}
-			if f.NameList != "" {
-				text, err := read(f.NameList)
-				note("namelist", err)
-				s.Members[j].NameList = text
-			}
-		}
+		f.applySystem(&systems[i], read, note)
 	}
 	for _, text := range f.Authorize {
 		if u, err := ParseUser(text); note("authorize", err) {
@@ -120,6 +97,38 @@ func (f Flags) apply(setup *Setup, read func(name string) ([]byte, error), note 
 			setup.Sim.Faults = append(setup.Sim.Faults, fault)
 		}
 	}
+	f.applyDaemon(setup, note)
+}
+
+// applySystem applies the options that concern each simulated system.
+func (f Flags) applySystem(s *zvmsim.System, read func(name string) ([]byte, error), note func(string, error) bool) {
+	for _, text := range f.Switches {
+		note("switch", SetSwitch(&s.Switches, text))
+	}
+	for _, d := range []struct {
+		from *time.Duration
+		to   *time.Duration
+	}{{f.Logoff, &s.Delays.Logoff}, {f.LogoffSpread, &s.Delays.LogoffSpread}, {f.Logon, &s.Delays.Logon}, {f.Answer, &s.Delays.Answer}} {
+		if d.from != nil {
+			*d.to = *d.from
+		}
+	}
+	for j := range s.Members {
+		if f.AuthList != "" {
+			text, err := read(f.AuthList)
+			note("authlist", err)
+			s.Members[j].AuthList = append(append([]byte{}, text...), '\n')
+		}
+		if f.NameList != "" {
+			text, err := read(f.NameList)
+			note("namelist", err)
+			s.Members[j].NameList = text
+		}
+	}
+}
+
+// applyDaemon applies the options for hooks, the clock and the daemon's files.
+func (f Flags) applyDaemon(setup *Setup, note func(string, error) bool) {
 	if f.OnLogoff != "" {
 		setup.OnLogoff = ParseCommand(f.OnLogoff)
 	}
