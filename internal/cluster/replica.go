@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -273,17 +274,7 @@ func (r *Replica) message(ev Message) error {
 	}
 	switch body := ev.Payload[1:]; ev.Payload[0] {
 	case frameCommand:
-		if len(body) < 16 {
-			return fmt.Errorf("command of %d bytes from node %d: %w", len(body), ev.From.Node, ErrBadFrame)
-		}
-		if noted, err := r.noted(ev); noted || err != nil {
-			return err
-		}
-		if r.waiting {
-			r.held = append(r.held, ev)
-			return nil
-		}
-		r.command(ev)
+		return r.commandFrame(ev)
 	case frameHello:
 		h, err := decodeHello(body)
 		if err != nil {
@@ -310,6 +301,22 @@ func (r *Replica) message(ev Message) error {
 	return nil
 }
 
+// commandFrame takes a note or a command. Commands wait while a snapshot is expected.
+func (r *Replica) commandFrame(ev Message) error {
+	if body := ev.Payload[1:]; len(body) < 16 {
+		return fmt.Errorf("command of %d bytes from node %d: %w", len(body), ev.From.Node, ErrBadFrame)
+	}
+	if noted, err := r.noted(ev); noted || err != nil {
+		return err
+	}
+	if r.waiting {
+		r.held = append(r.held, ev)
+		return nil
+	}
+	r.command(ev)
+	return nil
+}
+
 // command applies a command if it was sent from this history.
 func (r *Replica) command(ev Message) {
 	version, rest := uint8(1), ev.Payload[1:]
@@ -333,32 +340,8 @@ func (r *Replica) command(ev Message) {
 // agree chooses the history that counts. All members do it at the same point
 // of the order with the same hellos.
 func (r *Replica) agree() {
-	type candidate struct {
-		hello
-		low   Member
-		count int
-	}
 	r.choose()
-	var best candidate
-	for _, m := range r.view.Members { // sorted: the first of a history is its lowest
-		if !r.speaks(m) {
-			continue
-		}
-		c := candidate{hello: r.round[m], low: m, count: 1}
-		if c.rank == current {
-			c.count = 0
-			for _, o := range r.view.Members {
-				if h := r.round[o]; h.rank == current && h.last == c.last && r.speaks(o) {
-					c.count++
-					c.quorate = max(c.quorate, h.quorate)
-				}
-			}
-		}
-		if best.count == 0 || c.rank > best.rank || c.rank == best.rank &&
-			(c.quorate > best.quorate || c.quorate == best.quorate && c.count > best.count) {
-			best = c
-		}
-	}
+	best := r.bestHistory()
 	mine := r.self == best.low || best.rank == current && r.rank == current && r.last() == best.last && r.speaks(r.self)
 	r.round, r.donor = nil, best.low
 	r.transfer = best.rank != current && len(r.view.Members) > 1 || best.rank == current && best.count < len(r.view.Members)
@@ -380,6 +363,37 @@ func (r *Replica) agree() {
 		r.out = append(r.out, r.snapshot())
 	}
 	r.m.Changed(r.view, true)
+}
+
+// candidate is a history that members have, with the lowest of them and their number.
+type candidate struct {
+	hello
+	low   Member
+	count int
+}
+
+// bestHistory compares the hellos of this round: by rank, then by the last quorate
+// ring, then by the number of members.
+func (r *Replica) bestHistory() (best candidate) {
+	for _, m := range r.view.Members { // sorted: the first of a history is its lowest
+		if !r.speaks(m) {
+			continue
+		}
+		c := candidate{hello: r.round[m], low: m, count: 1}
+		if c.rank == current {
+			c.count = 0
+			for _, o := range r.view.Members {
+				if h := r.round[o]; h.rank == current && h.last == c.last && r.speaks(o) {
+					c.count++
+					c.quorate = max(c.quorate, h.quorate)
+				}
+			}
+		}
+		if best.count == 0 || cmp.Or(cmp.Compare(c.rank, best.rank), cmp.Compare(c.quorate, best.quorate), c.count-best.count) > 0 {
+			best = c
+		}
+	}
+	return best
 }
 
 // snapshot is the state and what belongs to it: the history and since when

@@ -118,14 +118,19 @@ func (r *Replica) noted(ev Message) (done bool, err error) {
 			r.out = append(r.out, note(noteAnswer, answer...))
 		}
 	case noteAnswer:
-		if r.compared != nil && binary.BigEndian.Uint64(body) == r.question {
-			r.compared[ev.From] = binary.BigEndian.Uint64(body[8:])
-			if len(r.compared) == len(r.view.Members) {
-				r.compare()
-			}
-		}
+		r.takeAnswer(ev.From, body)
 	}
 	return true, nil
+}
+
+// takeAnswer records a member's checksum, and compares them all once they are in.
+func (r *Replica) takeAnswer(from Member, body []byte) {
+	if r.compared != nil && binary.BigEndian.Uint64(body) == r.question {
+		r.compared[from] = binary.BigEndian.Uint64(body[8:])
+		if len(r.compared) == len(r.view.Members) {
+			r.compare()
+		}
+	}
 }
 
 // choose finds the version that counts: the newest that all members know. If

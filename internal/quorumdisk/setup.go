@@ -87,33 +87,58 @@ func Prepare(conf *clusterconf.Config, node int) (Setup, []Log, error) {
 		logf(Warning, "There are %d nodes and no heuristic: after a split the part with the master goes on, whether clients reach it or not; see qdisk(5)", len(conf.Nodes))
 	}
 	if q.VotesAuto {
-		for _, n := range conf.Nodes {
-			if n.Votes != 1 {
-				logf(Error, "%s's vote count is %d", n.Name, n.Votes)
-				logf(Error, "Set all node vote counts to 1 or specify qdiskd's votes")
-				return s, logs, fmt.Errorf("the votes of the quorum disk can not be found out: node %s has %d votes", n.Name, n.Votes)
-			}
-		}
-		if q.Votes == 0 {
-			logf(Error, "Unable to determine qdiskd votes automatically")
-			return s, logs, fmt.Errorf("the votes of the quorum disk can not be found out: the cluster has one node")
+		if err := checkAutoVotes(conf, logf); err != nil {
+			return s, logs, err
 		}
 	}
+	if err := checkTimes(conf, logf); err != nil {
+		return s, logs, err
+	}
+	logMasterWins(conf, logf)
+	return s, logs, s.Config.Validate()
+}
+
+type logFunc func(l slog.Level, format string, args ...any)
+
+// checkAutoVotes checks that the votes of the disk follow from those of the nodes.
+func checkAutoVotes(conf *clusterconf.Config, logf logFunc) error {
+	for _, n := range conf.Nodes {
+		if n.Votes != 1 {
+			logf(Error, "%s's vote count is %d", n.Name, n.Votes)
+			logf(Error, "Set all node vote counts to 1 or specify qdiskd's votes")
+			return fmt.Errorf("the votes of the quorum disk can not be found out: node %s has %d votes", n.Name, n.Votes)
+		}
+	}
+	if conf.Quorumd.Votes == 0 {
+		logf(Error, "Unable to determine qdiskd votes automatically")
+		return fmt.Errorf("the votes of the quorum disk can not be found out: the cluster has one node")
+	}
+	return nil
+}
+
+// checkTimes checks that the disk can elect a new master within the token timeout.
+func checkTimes(conf *clusterconf.Config, logf logFunc) error {
+	q := conf.Quorumd
 	if q.TKO < 4 {
 		logf(Warning, "Quorum disk TKO (%d) is too low!", q.TKO)
 	}
 	token := conf.Totem.Token
 	if conf.Totem.TokenSet && token < minToken {
 		logf(Critical, "Token timeout %d is too fast to use with qdiskd!", token.Milliseconds())
-		return s, logs, fmt.Errorf("a token of %d ms is too short for a quorum disk: set at least %d", token.Milliseconds(), minToken.Milliseconds())
+		return fmt.Errorf("a token of %d ms is too short for a quorum disk: set at least %d", token.Milliseconds(), minToken.Milliseconds())
 	}
 	if r := q.MasterRecovery(); r >= token {
 		logf(Error, "Quorum disk timings are too slow for configured token timeout")
 		logf(Error, " * Totem Token timeout: %dms", token.Milliseconds())
 		logf(Error, " * Min. Master recovery time: %dms", r.Milliseconds())
 		logf(Error, "Please set token timeout to at least %dms", (r + q.Interval).Milliseconds())
-		return s, logs, fmt.Errorf("the timings of the quorum disk are too slow for the token of %d ms", token.Milliseconds())
+		return fmt.Errorf("the timings of the quorum disk are too slow for the token of %d ms", token.Milliseconds())
 	}
+	return nil
+}
+
+func logMasterWins(conf *clusterconf.Config, logf logFunc) {
+	q := conf.Quorumd
 	switch {
 	case q.MasterWins && !q.MasterWinsSet:
 		logf(Info, "Enabling master-wins mode for simple two-node cluster")
@@ -122,7 +147,6 @@ func Prepare(conf *clusterconf.Config, node int) (Setup, []Log, error) {
 	case q.MasterWinsSet && !q.MasterWins && len(conf.Nodes) > 2:
 		logf(Warning, "Master-wins mode disabled: there are more than two nodes")
 	}
-	return s, logs, s.Config.Validate()
 }
 
 // Reloaded is a Setup after a change of cluster.conf: what can change while
@@ -162,7 +186,14 @@ func (s Setup) Reloaded(conf *clusterconf.Config) (next Setup, logs []Log, remov
 			next.RunFlags &^= flagAutoWins | flagMasterWins
 		}
 	}
-	var late []string
+	if late := s.needRestart(q, next.MasterWins); len(late) > 0 {
+		logf(Warning, "What is new in %s of the quorum disk counts only after a restart of qdiskd", strings.Join(late, ", "))
+	}
+	return next, logs, false
+}
+
+// needRestart returns the changed attributes that a running qdiskd cannot take over.
+func (s Setup) needRestart(q *clusterconf.Quorumd, masterWins bool) (late []string) {
 	for _, c := range []struct {
 		name    string
 		changed bool
@@ -170,17 +201,14 @@ func (s Setup) Reloaded(conf *clusterconf.Config) (next Setup, logs []Log, remov
 		{"interval", q.Interval != s.Interval}, {"tko", q.TKO != s.TKO}, {"tko_up", q.TKOUp != s.TKOUp}, {"upgrade_wait", q.UpgradeWait != s.UpgradeWait},
 		{"master_wait", q.MasterWait != s.MasterWait}, {"min_score", q.MinScore != s.MinScore}, {"label", q.Label != s.Label},
 		{"device", q.Label == "" && s.Label == "" && q.Device != s.Device}, {"cman_label", q.CmanLabel != "" && q.CmanLabel != s.Name},
-		{"master_wins", q.MasterWinsSet && q.MasterWins != next.MasterWins}, {"reboot", q.Reboot && !s.Reboot},
+		{"master_wins", q.MasterWinsSet && q.MasterWins != masterWins}, {"reboot", q.Reboot && !s.Reboot},
 		{"heuristic", !slices.Equal(heuristicsOf(q), s.Heuristics)},
 	} {
 		if c.changed {
 			late = append(late, c.name)
 		}
 	}
-	if len(late) > 0 {
-		logf(Warning, "What is new in %s of the quorum disk counts only after a restart of qdiskd", strings.Join(late, ", "))
-	}
-	return next, logs, false
+	return late
 }
 
 func heuristicsOf(q *clusterconf.Quorumd) (all []Heuristic) {

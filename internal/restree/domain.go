@@ -181,31 +181,10 @@ func (s *Set) event(e *xmldoc.Element, ids map[string]int) (Event, bool) {
 		s.say(KindStderr, "event %s: no file and no script", ev.Name)
 		return ev, false
 	}
-	number := func(attr string) int {
-		if v, ok := e.Attr(attr); ok {
-			return Atoi(v)
-		}
-		return -1
-	}
 	switch class := e.Get("class"); class {
 	case "":
 	case "node":
-		ev.Class = NodeEvent
-		ev.NodeID, ev.NodeClean, ev.NodeLocal = number("node_id"), number("node_clean"), number("node_local")
-		if name, ok := e.Attr("node"); ok && ev.NodeID < 0 {
-			if id, known := ids[name]; known {
-				ev.NodeID = id
-			}
-		}
-		switch v := e.Get("node_state"); strings.ToLower(v) {
-		case "":
-		case "up":
-			ev.NodeState = 1
-		case "down":
-			ev.NodeState = 0
-		default:
-			ev.NodeState = Atoi(v)
-		}
+		ev.readNodeFilter(e, ids)
 	case "service", "resource", "rg":
 		ev.Class = ServiceEvent
 		ev.Service = e.Get("service")
@@ -222,6 +201,32 @@ func (s *Set) event(e *xmldoc.Element, ids map[string]int) (Event, bool) {
 		return ev, false
 	}
 	return ev, true
+}
+
+// readNodeFilter reads which node events an <event> is for.
+func (ev *Event) readNodeFilter(e *xmldoc.Element, ids map[string]int) {
+	number := func(attr string) int {
+		if v, ok := e.Attr(attr); ok {
+			return Atoi(v)
+		}
+		return -1
+	}
+	ev.Class = NodeEvent
+	ev.NodeID, ev.NodeClean, ev.NodeLocal = number("node_id"), number("node_clean"), number("node_local")
+	if name, ok := e.Attr("node"); ok && ev.NodeID < 0 {
+		if id, known := ids[name]; known {
+			ev.NodeID = id
+		}
+	}
+	switch v := e.Get("node_state"); strings.ToLower(v) {
+	case "":
+	case "up":
+		ev.NodeState = 1
+	case "down":
+		ev.NodeState = 0
+	default:
+		ev.NodeState = Atoi(v)
+	}
 }
 
 // owner reads service_owner: a node name gives its id; digits give 0 or 1,

@@ -456,12 +456,7 @@ func (w *walk) check(n *Node) int {
 	now := w.now()
 	best := -1
 	if w.sh.NoStatus == nil || !w.sh.NoStatus() {
-		for i, a := range n.Actions {
-			due := n.checked[i].IsZero() || now.Sub(n.checked[i]) >= time.Duration(a.Interval)*time.Second
-			if a.Name == "status" && a.Interval > 0 && due && (best < 0 || a.Depth > n.Actions[best].Depth) {
-				best = i
-			}
-		}
+		best = n.deepestDue(now)
 	}
 	if best < 0 {
 		if n.hasLast {
@@ -494,6 +489,18 @@ func (w *walk) check(n *Node) int {
 	}
 	n.last, n.hasLast = exit, true
 	return exit
+}
+
+// deepestDue returns the index of the deepest status check that is due, or -1.
+func (n *Node) deepestDue(now time.Time) int {
+	best := -1
+	for i, a := range n.Actions {
+		due := n.checked[i].IsZero() || now.Sub(n.checked[i]) >= time.Duration(a.Interval)*time.Second
+		if a.Name == "status" && a.Interval > 0 && due && (best < 0 || a.Depth > n.Actions[best].Depth) {
+			best = i
+		}
+	}
+	return best
 }
 
 func (n *Node) hasAction(name string) bool { return findAction(n.Actions, name, 0) != nil }

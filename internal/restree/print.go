@@ -65,23 +65,27 @@ func (r *Rule) print(b *bufio.Writer) {
 	}
 	b.WriteString("Explicitly defined child resource types:\n")
 	for _, c := range r.Children {
-		b.WriteString("  " + c.Type)
-		if c.Forbid {
-			b.WriteString(" (forbidden)")
-		} else if c.Start > 0 || c.Stop > 0 {
-			b.WriteString(" [")
-			if c.Start > 0 {
-				fmt.Fprintf(b, " startlevel = %d", c.Start)
-			}
-			if c.Stop > 0 {
-				fmt.Fprintf(b, " stoplevel = %d", c.Stop)
-			}
-			b.WriteString(" ] ")
-		}
-		b.WriteByte('\n')
+		c.print(b)
 	}
 	if len(r.Children) == 0 {
 		b.WriteString("  - None -\n")
+	}
+	b.WriteByte('\n')
+}
+
+func (c Child) print(b *bufio.Writer) {
+	b.WriteString("  " + c.Type)
+	if c.Forbid {
+		b.WriteString(" (forbidden)")
+	} else if c.Start > 0 || c.Stop > 0 {
+		b.WriteString(" [")
+		if c.Start > 0 {
+			fmt.Fprintf(b, " startlevel = %d", c.Start)
+		}
+		if c.Stop > 0 {
+			fmt.Fprintf(b, " stoplevel = %d", c.Stop)
+		}
+		b.WriteString(" ] ")
 	}
 	b.WriteByte('\n')
 }

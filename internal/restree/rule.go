@@ -159,10 +159,25 @@ func ParseRule(agent string, text []byte) (*Rule, []Message, error) {
 		Version: strings.TrimSpace(childText(root, "version")),
 		Short:   words(childText(root, "shortdesc")), Long: words(childText(root, "longdesc")),
 	}
-	var msgs []Message
-	void := func(m Message, err error) (*Rule, []Message, error) {
-		return nil, append(msgs, m), fmt.Errorf("%s: %w: type %s", agent, err, typ)
+	if text, err := r.parseParams(root); err != nil {
+		return nil, []Message{{Kind: KindError, Text: text}}, fmt.Errorf("%s: %w: type %s", agent, err, typ)
 	}
+	var msgs []Message
+	for _, e := range elementsOf(root, "actions", "action") {
+		if name := e.Get("name"); name != "" {
+			msgs = append(msgs, r.declare(e, name)...)
+		}
+	}
+	for _, s := range root.ChildrenNamed("special") {
+		if s.Get("tag") == "rgmanager" {
+			r.parseSpecial(s)
+		}
+	}
+	return r, msgs, nil
+}
+
+// parseParams reads the parameters. With an error it returns rgmanager's text for it.
+func (r *Rule) parseParams(root *xmldoc.Element) (string, error) {
 	primary := false
 	for _, e := range elementsOf(root, "parameters", "parameter") {
 		p, ok := parseParam(e)
@@ -170,11 +185,12 @@ func ParseRule(agent string, text []byte) (*Rule, []Message, error) {
 			continue
 		}
 		if p.Inherit != "" && (p.Primary || p.Unique || p.Required) {
-			return void(Message{Kind: KindError, Text: "Can not inherit and be primary, unique, or required"}, ErrInherit)
+			return "Can not inherit and be primary, unique, or required", ErrInherit
 		}
 		old := r.Param(p.Name)
-		if p.Primary && primary && (old == nil || !old.Primary) {
-			return void(Message{Kind: KindError, Text: "Multiple primary definitions for resource type " + typ}, ErrTwoPrimaries)
+		wasPrimary := old != nil && old.Primary
+		if p.Primary && primary && !wasPrimary {
+			return "Multiple primary definitions for resource type " + r.Type, ErrTwoPrimaries
 		}
 		if old != nil {
 			primary = primary && !old.Primary || p.Primary
@@ -190,17 +206,7 @@ func ParseRule(agent string, text []byte) (*Rule, []Message, error) {
 			r.Params[0], r.Params[last] = r.Params[last], r.Params[0]
 		}
 	}
-	for _, e := range elementsOf(root, "actions", "action") {
-		if name := e.Get("name"); name != "" {
-			msgs = append(msgs, r.declare(e, name)...)
-		}
-	}
-	for _, s := range root.ChildrenNamed("special") {
-		if s.Get("tag") == "rgmanager" {
-			r.parseSpecial(s)
-		}
-	}
-	return r, msgs, nil
+	return "", nil
 }
 
 // elementsOf returns all root/outer/inner elements.

@@ -30,28 +30,16 @@ func Uses(path string, r Roots) ([]string, error) {
 	if at := mountedAt(string(mounts), n); at != "" {
 		uses = append(uses, "mounted on "+at)
 	}
-	if swaps, err := os.ReadFile(filepath.Join(r.Proc, "swaps")); err == nil {
-		for line := range strings.Lines(string(swaps)) {
-			if f := strings.Fields(line); len(f) > 0 && strings.HasPrefix(f[0], "/") {
-				if m, err := NumberOf(f[0]); err == nil && m == n {
-					uses = append(uses, "swap space")
-				}
-			}
-		}
+	if isSwap(n, r) {
+		uses = append(uses, "swap space")
 	}
 	devices, err := Scan(r)
 	if err != nil {
 		return nil, err
 	}
 	for _, d := range devices {
-		switch {
-		case d.Number != n:
-		case d.RAID == Array:
-			uses = append(uses, "an active RAID array")
-		case d.RAID == Part:
-			uses = append(uses, "a member of an active RAID array")
-		case d.Holders > 0:
-			uses = append(uses, "below another block device (LVM, multipath or encryption)")
+		if use := d.stackedUse(); d.Number == n && use != "" {
+			uses = append(uses, use)
 		}
 	}
 	if len(uses) == 0 {
@@ -73,6 +61,32 @@ func Uses(path string, r Roots) ([]string, error) {
 		uses = append(uses, sign)
 	}
 	return uses, err
+}
+
+// isSwap reports whether the kernel swaps to a device.
+func isSwap(n Number, r Roots) bool {
+	swaps, _ := os.ReadFile(filepath.Join(r.Proc, "swaps")) // missing in kernels without swap
+	for line := range strings.Lines(string(swaps)) {
+		if f := strings.Fields(line); len(f) > 0 && strings.HasPrefix(f[0], "/") {
+			if m, err := NumberOf(f[0]); err == nil && m == n {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// stackedUse says how a device is part of a stack of devices, or "".
+func (d Info) stackedUse() string {
+	switch {
+	case d.RAID == Array:
+		return "an active RAID array"
+	case d.RAID == Part:
+		return "a member of an active RAID array"
+	case d.Holders > 0:
+		return "below another block device (LVM, multipath or encryption)"
+	}
+	return ""
 }
 
 // mountedAt returns a mount point of the device (proc_pid_mountinfo(5)).

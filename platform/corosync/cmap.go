@@ -69,29 +69,21 @@ func Number(n uint32) Value { return Value{Uint32, binary.NativeEndian.AppendUin
 // Uint returns the value of an integer type as a number. Negative values and
 // other types give false.
 func (v Value) Uint() (uint64, bool) {
-	n, signed := uint64(0), v.Type%2 == 1
-	switch {
-	case (v.Type == Int8 || v.Type == Uint8) && len(v.Bytes) == 1:
+	size, n := len(v.Bytes), uint64(0)
+	if v.Type < Int8 || v.Type > Uint64 || size != 1<<((v.Type-Int8)/2) {
+		return 0, false
+	}
+	switch size {
+	case 1:
 		n = uint64(v.Bytes[0])
-		if signed && int8(n) < 0 {
-			return 0, false
-		}
-	case (v.Type == Int16 || v.Type == Uint16) && len(v.Bytes) == 2:
+	case 2:
 		n = uint64(binary.NativeEndian.Uint16(v.Bytes))
-		if signed && int16(n) < 0 {
-			return 0, false
-		}
-	case (v.Type == Int32 || v.Type == Uint32) && len(v.Bytes) == 4:
+	case 4:
 		n = uint64(binary.NativeEndian.Uint32(v.Bytes))
-		if signed && int32(n) < 0 {
-			return 0, false
-		}
-	case (v.Type == Int64 || v.Type == Uint64) && len(v.Bytes) == 8:
+	case 8:
 		n = binary.NativeEndian.Uint64(v.Bytes)
-		if signed && int64(n) < 0 {
-			return 0, false
-		}
-	default:
+	}
+	if signed := v.Type%2 == 1; signed && n>>(8*size-1) != 0 {
 		return 0, false
 	}
 	return n, true

@@ -537,7 +537,12 @@ func (c *Conn) exchange(ctx context.Context, parts [][]byte, answer func(time.Ti
 	}
 	defer func() { <-c.call }()
 	stop := func() bool { return c.dead.Load() || ctx.Err() != nil }
-	err := guarded(func() error { return c.attempt(deadline, parts, answer, stop) })
+	return c.outcome(ctx, guarded(func() error { return c.attempt(deadline, parts, answer, stop) }))
+}
+
+// outcome turns the result of an exchange into the caller's error. It ends the connection
+// if that can no longer be used.
+func (c *Conn) outcome(ctx context.Context, err error) error {
 	var code Error
 	switch {
 	case errors.Is(err, ErrTryAgain) && c.Err() == nil && errors.Is(ctx.Err(), context.Canceled):

@@ -76,65 +76,39 @@ const (
 )
 
 func (e Error) Error() string {
-	switch e {
-	case ErrLibrary:
-		return "corosync: library error"
-	case ErrVersion:
-		return "corosync: wrong version"
-	case ErrInit:
-		return "corosync: initialisation error"
-	case ErrTimedOut:
-		return "corosync: timed out"
-	case ErrTryAgain:
-		return "corosync: try again"
-	case ErrInvalidParam:
-		return "corosync: invalid argument"
-	case ErrNoMemory:
-		return "corosync: out of memory"
-	case ErrBadHandle:
-		return "corosync: bad handle"
-	case ErrBusy:
-		return "corosync: busy"
-	case ErrAccess:
-		return "corosync: access denied"
-	case ErrNotExist:
-		return "corosync: does not exist"
-	case ErrNameTooLong:
-		return "corosync: name too long"
-	case ErrExist:
-		return "corosync: exists already"
-	case ErrNoSpace:
-		return "corosync: no space"
-	case ErrInterrupt:
-		return "corosync: interrupted"
-	case ErrNameNotFound:
-		return "corosync: name not found"
-	case ErrNoResources:
-		return "corosync: no resources"
-	case ErrNotSupported:
-		return "corosync: not supported"
-	case ErrBadOperation:
-		return "corosync: bad operation"
-	case ErrFailed:
-		return "corosync: operation failed"
-	case ErrMessage:
-		return "corosync: message error"
-	case ErrQueueFull:
-		return "corosync: queue full"
-	case ErrQueueMissing:
-		return "corosync: no queue"
-	case ErrBadFlags:
-		return "corosync: bad flags"
-	case ErrMessageTooBig:
-		return "corosync: too big"
-	case ErrNoSections:
-		return "corosync: no more entries"
-	case ErrNoContext:
-		return "corosync: no such context"
-	case ErrTooManyGroups:
-		return "corosync: too many groups"
-	case ErrSecurity:
-		return "corosync: security error"
+	texts := [...]string{
+		ErrLibrary:       "library error",
+		ErrVersion:       "wrong version",
+		ErrInit:          "initialisation error",
+		ErrTimedOut:      "timed out",
+		ErrTryAgain:      "try again",
+		ErrInvalidParam:  "invalid argument",
+		ErrNoMemory:      "out of memory",
+		ErrBadHandle:     "bad handle",
+		ErrBusy:          "busy",
+		ErrAccess:        "access denied",
+		ErrNotExist:      "does not exist",
+		ErrNameTooLong:   "name too long",
+		ErrExist:         "exists already",
+		ErrNoSpace:       "no space",
+		ErrInterrupt:     "interrupted",
+		ErrNameNotFound:  "name not found",
+		ErrNoResources:   "no resources",
+		ErrNotSupported:  "not supported",
+		ErrBadOperation:  "bad operation",
+		ErrFailed:        "operation failed",
+		ErrMessage:       "message error",
+		ErrQueueFull:     "queue full",
+		ErrQueueMissing:  "no queue",
+		ErrBadFlags:      "bad flags",
+		ErrMessageTooBig: "too big",
+		ErrNoSections:    "no more entries",
+		ErrNoContext:     "no such context",
+		ErrTooManyGroups: "too many groups",
+		ErrSecurity:      "security error",
+	}
+	if e >= 0 && int(e) < len(texts) && texts[e] != "" {
+		return "corosync: " + texts[e]
 	}
 	return fmt.Sprintf("corosync: error %d", int32(e))
 }
