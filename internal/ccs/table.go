@@ -1,6 +1,7 @@
 package ccs
 
 import (
+	"errors"
 	"path"
 	"slices"
 	"strconv"
@@ -95,6 +96,8 @@ func Commands() []Command {
 
 		{Name: "exp", Args: "ELEMENT [PLACE] " + attributes, Help: "add any element, at the XPath PLACE", does: custom, more: expert},
 		{Name: "exprm", Args: "PLACE", Help: "remove any element", does: custom, more: expert},
+		{Name: "expset", Args: "PLACE " + attributes, Help: "change some options of any element; name= removes one", does: custom, more: expertSet},
+		{Name: "expmove", Args: "PLACE up|down", Help: "swap any element with the one before or after it", does: custom, more: expertMove},
 	}
 }
 
@@ -263,12 +266,71 @@ func expert(x *edit) error {
 	e, err := clusterconf.Find(x.doc, place)
 	switch {
 	case err != nil:
-		return refuse("%s: nothing is at %s: %v; a place is written as /cluster/clusternodes/clusternode[2]", x.doc.Name, place, err)
+		return x.nothingAt(place, err)
 	case x.c.Name == "exp":
 		return give(e.Append(xmldoc.NewElement(x.words[0])), x.attrs)
 	case e.Parent == nil:
 		return refuse("%s is the whole configuration", place)
 	}
 	e.Parent.Remove(e)
+	return nil
+}
+
+func (x *edit) nothingAt(place string, err error) error {
+	return refuse("%s: nothing is at %s: %v; a place is written as /cluster/clusternodes/clusternode[2]", x.doc.Name, place, err)
+}
+
+// findOrMake returns the element at a place. It makes missing elements at the end of
+// the place if they are given by name alone, as in /cluster/cman/multicast.
+func findOrMake(doc *xmldoc.Document, place string) (*xmldoc.Element, error) {
+	e, err := clusterconf.Find(doc, place)
+	above, name := path.Split(place)
+	if !errors.Is(err, clusterconf.ErrNoData) || strings.HasSuffix(name, "]") || name == "" {
+		return e, err
+	}
+	if e, err = findOrMake(doc, strings.TrimSuffix(above, "/")); err != nil {
+		return nil, err
+	}
+	return put(e, name), nil
+}
+
+// expertSet changes the given attributes and keeps all others.
+func expertSet(x *edit) error {
+	e, err := findOrMake(x.doc, x.words[0])
+	if err != nil {
+		return x.nothingAt(x.words[0], err)
+	}
+	if err := give(e, x.attrs); err != nil {
+		return err
+	}
+	for _, a := range x.attrs {
+		if a.Value == "" {
+			e.RemoveAttr(a.Name)
+		}
+	}
+	return nil
+}
+
+// expertMove swaps an element with its neighbour. Comments stay where they are.
+func expertMove(x *edit) error {
+	place, way := x.words[0], x.words[1]
+	e, err := clusterconf.Find(x.doc, place)
+	if err != nil {
+		return x.nothingAt(place, err)
+	}
+	siblings := below(e.Parent)
+	step := map[string]int{"up": -1, "down": 1}[way]
+	to := slices.Index(siblings, e) + step
+	if step == 0 || to < 0 || to >= len(siblings) {
+		return refuse("cannot move %s %s: there is no element to swap it with", place, way)
+	}
+	for i, n := range e.Parent.Nodes {
+		switch n.Element {
+		case e:
+			e.Parent.Nodes[i].Element = siblings[to]
+		case siblings[to]:
+			e.Parent.Nodes[i].Element = e
+		}
+	}
 	return nil
 }
