@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced"
 	"github.com/haobox/haobox/applets/fencetools"
 	"github.com/haobox/haobox/applets/internal/wiring"
+	"github.com/haobox/haobox/applets/luci"
 	"github.com/haobox/haobox/applets/mkqdisk"
 	"github.com/haobox/haobox/applets/modclusterd"
 	"github.com/haobox/haobox/applets/qdiskd"
@@ -35,6 +36,7 @@ func native() []applet.Entry {
 		{Applet: &fencetools.Node, Links: []string{"sbin/fence_node"}},
 		{Applet: &fencetools.Tool, Links: []string{"sbin/fence_tool"}},
 		{Applet: &fenced.Applet, Links: []string{"sbin/fenced"}},
+		{Applet: &luci.Applet, Links: []string{"sbin/luci"}},
 		{Applet: &mkqdisk.Applet, Links: []string{"sbin/mkqdisk"}},
 		{Applet: &modclusterd.Applet, Links: []string{"sbin/modclusterd"}},
 		{Applet: &qdiskd.Applet, Links: []string{"sbin/qdiskd"}},

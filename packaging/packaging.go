@@ -9,7 +9,7 @@ import (
 	"path"
 )
 
-//go:embed *.service *.target *.preset *.logrotate *.needrestart *.sysusers *.tmpfiles *.xml
+//go:embed *.service *.socket *.target *.preset *.logrotate *.needrestart *.sysusers *.tmpfiles *.xml
 var files embed.FS
 
 // A File is one of these, and where it belongs: below the prefix, or at an

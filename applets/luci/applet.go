@@ -1,0 +1,172 @@
+//go:build linux
+
+// Package luci is luci(8), the web console. The pages are in internal/luci; here are the
+// options, the port, the certificates and the system's passwords.
+package luci
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	sd "github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/applets/internal/riccihost"
+	"github.com/haobox/haobox/internal/argv"
+	"github.com/haobox/haobox/internal/luci"
+	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/platform"
+)
+
+// Applet is the command.
+var Applet = applet.Applet{
+	Name: "luci", Section: 8, Class: applet.Daemon,
+	Summary: "web console: watch, configure and operate many clusters",
+	Run:     run,
+}
+
+const help = `Usage:
+
+luci [options]
+luci [options] --set-password USER [--admin]
+luci [options] --add-cluster [NODE=]HOST[:PORT] ...
+
+  --listen ADDRESS     serve HTTPS at this [HOST]:PORT (:8084)
+  --state DIR          keep users, clusters and certificates here (/var/lib/luci)
+  --idle TIME          end a login that is not used for this long (15m)
+  --set-password USER  add a user, or change the password; asks for it
+  --admin              with --set-password: make the user an administrator
+  --add-cluster        add the cluster of these nodes; asks for ricci's password
+  --check-password     check a system password for luci; systemd runs this
+  -h, --help           this text
+  -V                   version
+`
+
+// options are the command line, by name.
+type options map[string]string
+
+func (o options) has(name string) bool { _, ok := o[name]; return ok }
+
+func run(ctx context.Context, env platform.Env, args []string) error {
+	settings, words, err := argv.Parse(append(cmdline.Options("hV"), []argv.Option{
+		{Name: "listen", Arity: argv.Required}, {Name: "state", Arity: argv.Required}, {Name: "idle", Arity: argv.Required},
+		{Name: "set-password", Arity: argv.Required}, {Name: "admin"}, {Name: "add-cluster"}, {Name: "check-password"}}...), args[1:])
+	if err != nil {
+		return cmdline.GetoptFault(args[0], err)
+	}
+	o := options{"listen": ":8084", "state": stateDir, "idle": luci.DefaultIdle.String()}
+	for _, s := range settings {
+		if done, err := cmdline.Said(env.Stdout, args[0], help, s); done {
+			return err
+		}
+		o[s.Name] = s.Value
+	}
+	switch {
+	case o.has("admin") && !o.has("set-password"):
+		err = errors.New("--admin goes with --set-password")
+	case o.has("add-cluster") && (len(words) == 0 || o.has("set-password")):
+		err = errors.New("--add-cluster needs the nodes of the cluster, and no other command")
+	case !o.has("add-cluster") && len(words) > 0:
+		err = fmt.Errorf("unexpected argument %q; see luci --help", words[0])
+	case o.has("check-password"):
+		err = answerPasswordCheck(ctx, env)
+	default:
+		err = work(ctx, env, o, words)
+	}
+	if err != nil {
+		return applet.Exitf(1, "luci: %w", err)
+	}
+	return nil
+}
+
+func work(ctx context.Context, env platform.Env, o options, words []string) error {
+	idle, err := time.ParseDuration(o["idle"])
+	if err != nil || idle <= 0 {
+		return fmt.Errorf("--idle is %q; give a time such as 15m or 8h", o["idle"])
+	}
+	dir, err := filepath.Abs(o["state"])
+	if err == nil {
+		err = enterState(env.FS, dir)
+	}
+	if err != nil {
+		return fmt.Errorf("open the state folder: %w; run as root, or choose a folder with --state", err)
+	}
+	identity, err := riccihost.Certificate(env.FS, dir+"/certs")
+	if err != nil {
+		return fmt.Errorf("read the certificate for ricci in %s/certs: %w", dir, err)
+	}
+	env.Log = env.Log.With(platform.AppletKey, "luci")
+	server := luci.New(luci.Options{Env: env, Dir: dir, Certificate: &identity, Idle: idle, SystemPassword: system{env}.password})
+	switch {
+	case o.has("set-password"):
+		password, err := new(riccihost.Questions).Ask(ctx, env, "New password of "+o["set-password"])
+		if err != nil {
+			return fmt.Errorf("read the password: %w", err)
+		}
+		return server.SetPassword(o["set-password"], password, o.has("admin"))
+	case o.has("add-cluster"):
+		return addCluster(ctx, env, server, words)
+	}
+	return serve(ctx, env, server, o["listen"])
+}
+
+func addCluster(ctx context.Context, env platform.Env, server *luci.Server, words []string) error {
+	var nodes []luci.Node
+	for _, word := range words {
+		name, at, named := strings.Cut(word, "=")
+		if !named {
+			name, at = "", word
+		}
+		n := luci.Node{Host: at, Port: ricci.Port}
+		if host, port, err := net.SplitHostPort(at); err == nil {
+			n.Host = host
+			n.Port, _ = strconv.Atoi(port) // Import refuses 0
+		}
+		n.Name = cmp.Or(name, n.Host)
+		nodes = append(nodes, n)
+	}
+	password, err := new(riccihost.Questions).Ask(ctx, env, "Password of the user ricci")
+	if err != nil {
+		return fmt.Errorf("read the password: %w", err)
+	}
+	name, err := server.Import(ctx, nodes, password)
+	if err != nil {
+		return fmt.Errorf("add the cluster: %w", err)
+	}
+	fmt.Fprintf(env.Stdout, "Added cluster %s with these certificates (SHA-256):\n", name)
+	for _, n := range nodes {
+		fmt.Fprintf(env.Stdout, "%s %s\n", n.Fingerprint, n.Name)
+	}
+	return nil
+}
+
+func serve(ctx context.Context, env platform.Env, server *luci.Server, address string) error {
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return fmt.Errorf("%w; choose another [HOST]:PORT with --listen", err)
+	}
+	defer l.Close()
+	host, _, _ := net.SplitHostPort(address)
+	_, port, _ := net.SplitHostPort(l.Addr().String())
+	file := server.Dir + "/certs/host.pem"
+	pair, err := hostCertificate(env, file, host)
+	if err != nil {
+		return fmt.Errorf("use the certificate %s: %w; remove the file to get a new one", file, err)
+	}
+	if host == "" {
+		host, _ = env.Hostname()
+	}
+	fmt.Fprintf(env.Stdout, "luci is at https://%s/\nIts certificate has the SHA-256 fingerprint %x\n", net.JoinHostPort(host, port), sha256.Sum256(pair.Leaf.Raw))
+	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
+	return server.Serve(ctx, tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}))
+}

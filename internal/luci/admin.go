@@ -1,0 +1,203 @@
+package luci
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	release "github.com/haobox/haobox/internal/version"
+)
+
+func adminTabs(current string) []button {
+	return tabs("/admin", current, []option{{"", "Users and Permissions"}, {"/audit", "Audit Log"}})
+}
+
+func userURL(name string) string { return "/admin/users/" + url.PathEscape(name) }
+
+func (r *request) usersPage() error {
+	table := &card{Head: []string{"User", "Role", "Own Permissions For", "Password"}}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(r.s.stored("users"), root)))) {
+		u, err := r.s.user(name)
+		role, password := cell{Text: capital(cmp.Or(u.Role, "none"))}, "Kept by luci"
+		if err != nil {
+			role = cell{Level: bad, Text: "Damaged", Note: err.Error()}
+		} else if u.may(mayAdminister, "") {
+			role.Text = "Luci Administrator"
+		}
+		if u.Hash == nil {
+			password = "System account"
+		}
+		table.add(cell{Text: name, Href: userURL(name)}, role, cell{Text: list(slices.Sorted(maps.Keys(u.Clusters)))}, cell{Text: password})
+	}
+	return r.show(&page{Title: "Users and Permissions", Sub: adminTabs(""), Cards: []*card{table}, Buttons: []button{{Label: "Add a User", Style: "primary", Href: "/admin/add"}}})
+}
+
+// takePassword sets the password if one was typed.
+func (u *user) takePassword(f *field) error {
+	if f.Sealed == "" {
+		return nil
+	}
+	return u.setPassword(f.Value)
+}
+
+func (r *request) addUserPage() error {
+	s := &section{Fields: []field{{Name: "name", Label: "User to Add", Required: true},
+		{Name: "password", Label: "Password (optional)", Kind: secret, Help: "Leave it empty to use the password of the system account with this name."}}}
+	return r.serveForm(&page{Title: "Add a User", Sub: adminTabs(""), Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/admin"}}, func() (string, error) {
+		name := s.get("name").Value
+		if _, err := r.s.user(name); err == nil {
+			return "", fmt.Errorf("the user %s already exists", name)
+		}
+		r.did = "Add user " + name
+		return userURL(name), r.s.updateUser(name, true, func(u *user) error { return u.takePassword(s.get("password")) })
+	})
+}
+
+func permissionSection(title, prefix string, all []option, has []permission) *section {
+	s := &section{Title: title}
+	for _, o := range all {
+		s.Fields = append(s.Fields, field{Name: prefix + o.Value, Attr: o.Value, Label: o.Label, Kind: checkbox, Value: tick(slices.Contains(has, permission(o.Value)))})
+	}
+	return s
+}
+
+// grant applies the boxes that were changed, and notes them for the audit log.
+func (r *request) grant(s *section, has []permission) []permission {
+	for _, f := range s.Fields {
+		if !f.changed() {
+			continue
+		}
+		if has = slices.DeleteFunc(has, func(p permission) bool { return p == permission(f.Attr) }); f.on() {
+			has = append(has, permission(f.Attr))
+		}
+		r.did += fmt.Sprintf("; %s=%t", f.Name, f.on())
+	}
+	return has
+}
+
+// userPage is figure 6 of the manual.
+func (r *request) userPage() error {
+	u, err := r.s.user(r.PathValue("name"))
+	if err != nil {
+		return errNotFound
+	}
+	global := permissionSection("Luci", "", globalPermissions, u.Global)
+	account := &section{Title: "Account", Fields: []field{{Name: "role", Label: "Role for All Clusters", Options: roles, Value: u.Role},
+		{Name: "password", Label: "New Password", Kind: secret, Help: "luci keeps it, and no longer asks the system. This ends the user's logins."}}}
+	p := &page{Title: "User " + u.Name, Sub: adminTabs(""), Form: &form{Sections: []*section{global, account}, Button: "Submit", Back: "/admin"}}
+	if u.Name == root || u.Name == r.user.Name { // nobody locks themselves out
+		global.Fields[0].Value, global.Fields[0].Fixed = "1", true
+	} else {
+		p.Buttons = []button{{Label: "Delete", Style: "danger", Post: userURL(u.Name) + "/delete"}}
+	}
+	names := r.s.stored("clusters")
+	if len(names) > maxSidebar {
+		p.Search = "Find a cluster"
+	}
+	for _, name := range paginate(r, p, slices.DeleteFunc(names, func(name string) bool { return !matches(r.FormValue("q"), name) })) {
+		p.Form.Sections = append(p.Form.Sections, permissionSection(name, name+".", clusterPermissions, u.Clusters[name]))
+	}
+	return r.serveForm(p, func() (string, error) {
+		r.did = fmt.Sprintf("Change user %s; role=%s; new password: %t", u.Name, account.get("role").Value, account.get("password").on())
+		return "/admin", r.s.updateUser(u.Name, false, func(u *user) error {
+			if u.Global = r.grant(global, u.Global); account.get("role").changed() {
+				u.Role = account.get("role").Value
+			}
+			for _, s := range p.Form.Sections[2:] {
+				if u.Clusters[s.Title] = r.grant(s, u.Clusters[s.Title]); len(u.Clusters[s.Title]) == 0 {
+					delete(u.Clusters, s.Title)
+				}
+			}
+			return u.takePassword(account.get("password"))
+		})
+	})
+}
+
+func (r *request) deleteUser() error {
+	name := r.PathValue("name")
+	if name == root || name == r.user.Name {
+		return errors.New("you cannot delete root or yourself")
+	}
+	if !r.confirmed("") {
+		return r.confirm(&page{Title: "Delete user " + name + "?", Form: &form{Intro: "The user is logged out and loses all pending changes. A system account stays.", Button: "Delete", Back: "/admin"}}, "")
+	}
+	r.did = "Delete user " + name
+	r.s.usersMu.Lock()
+	err := r.s.Env.FS.Remove(r.s.file("users", name))
+	r.s.usersMu.Unlock()
+	for _, c := range r.s.allClusters() {
+		if len(c.pending(name)) > 0 {
+			err = errors.Join(err, c.store(func(rec *record) { delete(rec.Pending, name) }))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return r.redirect("/admin")
+}
+
+func (r *request) auditPage() error {
+	entries, err := r.s.searchAudit(r.FormValue("q"), 50*pageSize)
+	if err != nil {
+		return fmt.Errorf("read the audit log: %w", err)
+	}
+	table := &card{Head: []string{"Time", "User", "Cluster", "Action", "Result"}}
+	p := &page{Title: "Audit Log", Sub: adminTabs("/audit"), Search: "Search the audit log", Cards: []*card{table}, Buttons: []button{{Label: "Download", Href: "/admin/audit.jsonl"}}}
+	for _, e := range paginate(r, p, entries) {
+		result, action := cell{Level: good, Text: "Done"}, cell{Text: e.Action}
+		if e.Error != "" {
+			result = cell{Level: bad, Text: "Failed", Note: e.Error}
+		}
+		if head, commands, ok := strings.Cut(e.Action, ": ccs "); ok {
+			action = cell{Text: head, Note: "ccs " + commands}
+		}
+		table.add(cell{Text: timestamp(e.Time)}, cell{Text: e.User, Note: e.From}, cell{Text: e.Cluster}, action, result)
+	}
+	return r.show(p)
+}
+
+func (r *request) auditDownload() error {
+	text, err := r.s.Env.FS.ReadFile(r.s.auditFile())
+	if err != nil {
+		return fmt.Errorf("read the audit log: %w", err)
+	}
+	r.w.Header().Set("Content-Type", "application/jsonl")
+	r.w.Header().Set("Content-Disposition", "attachment")
+	_, _ = r.w.Write(text) // the browser may be gone
+	return nil
+}
+
+func (r *request) preferencesPage() error {
+	s := &section{Fields: []field{
+		{Name: "theme", Label: "Appearance", Kind: radio, Value: r.user.Theme, Options: []option{{"", "Follow the system"}, {"light", "Light"}, {"dark", "Dark"}}},
+		{Name: "expert", Label: `Enable "expert" mode`, Kind: checkbox, Value: tick(r.user.Expert), Help: "Forms open with their advanced fields. Wrong values there can break a cluster."},
+	}}
+	if r.user.Hash != nil {
+		s.Fields = append(s.Fields, field{Name: "current", Label: "Current Password", Kind: secret}, field{Name: "password", Label: "New Password", Kind: secret, Help: "You will have to log in again."})
+	}
+	return r.serveForm(&page{Title: "Preferences", Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/"}}, func() (string, error) {
+		if s.get("password").on() {
+			r.did = "Change own password"
+			if _, err := r.checkPassword(r.user.Name, s.get("current").Value); err != nil {
+				return "", err
+			}
+		}
+		return "/", r.s.updateUser(r.user.Name, false, func(u *user) error {
+			u.Theme, u.Expert = s.get("theme").Value, s.get("expert").on()
+			return u.takePassword(s.get("password"))
+		})
+	})
+}
+
+func (r *request) aboutPage() error {
+	table := &card{Head: []string{"Property", "Value"}}
+	table.add(cell{Text: "Release"}, cell{Text: release.String()})
+	table.add(cell{Text: "Licence"}, cell{Text: "Apache-2.0", Note: "with htmx (0BSD)"})
+	table.add(cell{Text: "Help"}, cell{Text: "man luci"})
+	table.add(cell{Text: "Time"}, cell{Text: timestamp(r.s.now()), Note: "All times are shown in this zone."})
+	return r.show(&page{Title: "About", Lead: "luci is the web console of haobox. Clusters keep running without it.", Cards: []*card{table}})
+}

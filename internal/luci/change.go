@@ -1,0 +1,265 @@
+package luci
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/ccs"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/xmldoc"
+)
+
+// command is a call of ccs(8). Forms edit cluster.conf by such calls only, so a form
+// and the command line cannot differ.
+type command struct {
+	Name string   `json:"name"`
+	Args []string `json:"args"`
+	// Was has the values that the user saw of the attributes that expset changes.
+	Was []clusterconf.Arg `json:"was,omitempty"`
+}
+
+// String is the command for a shell, without secrets.
+func (c command) String() string {
+	element := ""
+	if strings.Contains(c.Name, "fence") || c.Name == "expset" && strings.Contains(c.Args[0], "device[") {
+		element = "device"
+	}
+	words := []string{"--" + c.Name}
+	for _, w := range c.Args {
+		if name, value, ok := strings.Cut(w, "="); ok && !strings.HasPrefix(w, "/") {
+			if c.Args[0] == "/cluster/totem" {
+				element = "totem"
+			}
+			words = append(words, name+"="+shellWord(shown(element, name, value)))
+		} else {
+			words = append(words, shellWord(w))
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func shellWord(w string) string {
+	if strings.ContainsAny(w, " \t\n\"'\\$`*?[]{}()<>|&;#~!") {
+		return "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
+	}
+	return w
+}
+
+// run edits the document. The version stays unless the command sets it: many commands
+// make one new version.
+func (c command) run(doc *xmldoc.Document) error {
+	tool := ccs.Find(c.Name)
+	if tool == nil {
+		return fmt.Errorf("this release of ccs has no --%s", c.Name)
+	}
+	if c.Name != "setversion" {
+		defer doc.Root.SetAttr("config_version", doc.Root.Get("config_version"))
+	}
+	_, err := tool.Edit(doc, c.Args)
+	return err
+}
+
+// overwrites names the values that somebody else has changed since the user saw them.
+func (c command) overwrites(doc *xmldoc.Document) (notes []string) {
+	for _, was := range c.Was {
+		e, err := clusterconf.Find(doc, c.Args[0])
+		if err != nil {
+			break
+		}
+		if now := shown(e.Name, was.Name, e.Get(was.Name)); now != was.Value {
+			notes = append(notes, fmt.Sprintf("Somebody else has changed %s of %s from %q to %q. Your change replaces that value.", was.Name, describe(e), was.Value, now))
+		}
+	}
+	return notes
+}
+
+// change is what one form has asked for. It waits until its user applies it.
+type change struct {
+	ID       string    `json:"id"`
+	Title    string    `json:"title"`
+	Commands []command `json:"commands,omitempty"`
+	// Restore is the text of an older cluster.conf that replaces the whole file.
+	Restore string `json:"restore,omitempty"`
+}
+
+// replay returns a copy of the document with the change in it.
+func (c change) replay(base *xmldoc.Document) (doc *xmldoc.Document, notes []string, err error) {
+	if c.Restore != "" {
+		if doc, err = clusterconf.Parse(base.Name, []byte(c.Restore)); err == nil {
+			doc.Root.SetAttr("config_version", base.Root.Get("config_version"))
+		}
+		return doc, nil, err
+	}
+	doc = base.Clone()
+	for _, cmd := range c.Commands {
+		notes = append(notes, cmd.overwrites(doc)...)
+		if err := cmd.run(doc); err != nil {
+			return nil, nil, err
+		}
+	}
+	return doc, notes, nil
+}
+
+// replay puts changes on top of the newest configuration. A change that no longer fits
+// is left out, with a bad notice. Without changes the result is base itself.
+func replay(base *xmldoc.Document, changes []change) (doc *xmldoc.Document, notices []notice) {
+	doc = base
+	for _, c := range changes {
+		next, notes, err := c.replay(doc)
+		if err != nil {
+			notices = append(notices, notice{bad, fmt.Sprintf("%q no longer fits the configuration: %v. Discard this change to apply the others.", c.Title, err)})
+			continue
+		}
+		doc = next
+		for _, text := range notes {
+			notices = append(notices, notice{busy, text})
+		}
+	}
+	return doc, notices
+}
+
+// editor runs commands on a document and records them. After an error it does nothing.
+type editor struct {
+	doc      *xmldoc.Document
+	commands []command
+	err      error
+}
+
+func (e *editor) fail(err error) { e.err = cmp.Or(e.err, err) }
+
+func (e *editor) record(c command) {
+	if e.err == nil {
+		e.err, e.commands = c.run(e.doc), append(e.commands, c)
+	}
+}
+
+func (e *editor) ccs(name string, args ...string) { e.record(command{Name: name, Args: args}) }
+
+// add runs a command that takes a new name and then the other fields of a section.
+func (e *editor) add(name, what string, s *section, more ...string) {
+	e.fail(checkName(what, s.get("name").Value))
+	e.ccs(name, slices.Concat([]string{s.get("name").Value}, more, s.attributes("name"))...)
+}
+
+// update writes the fields that the user has changed.
+func (e *editor) update(sections ...*section) {
+	for _, s := range sections {
+		c := command{Name: "expset", Args: []string{s.at}}
+		for _, f := range s.Fields {
+			if f.Attr == "" || !f.changed() {
+				continue
+			}
+			c.Args = append(c.Args, f.Attr+"="+f.attribute())
+			if f.Kind != checkbox {
+				c.Was = append(c.Was, clusterconf.Arg{Name: f.Attr, Value: f.Was})
+			}
+		}
+		if len(c.Args) > 1 {
+			e.record(c)
+		}
+	}
+}
+
+// balanceVotes sets two_node and expected_votes to fit the nodes and the quorum disk.
+func (e *editor) balanceVotes() {
+	conf, twoNode, expected := clusterconf.Decode(e.doc), "", ""
+	switch {
+	case conf.Quorumd != nil:
+		expected = strconv.Itoa(conf.NodeVotes() + conf.DeviceVotes())
+	case len(conf.Nodes) == 2 && conf.NodeVotes() == 2:
+		twoNode, expected = "1", "1"
+	}
+	if cman := element(e.doc.Root, "cman"); cman.Get("two_node") != twoNode || cman.Get("expected_votes") != expected {
+		e.ccs("expset", "/cluster/cman", "two_node="+twoNode, "expected_votes="+expected)
+	}
+}
+
+// element follows names down from e. In place of a missing element it returns an empty
+// one that knows its parent, but is not in the document.
+func element(e *xmldoc.Element, names ...string) *xmldoc.Element {
+	for _, name := range names {
+		child := e.Child(name)
+		if child == nil {
+			child = xmldoc.NewElement(name)
+			child.Parent = e
+		}
+		e = child
+	}
+	return e
+}
+
+// named returns the child with this attribute "name", or nil.
+func named(parent *xmldoc.Element, name string) *xmldoc.Element {
+	for _, e := range parent.Elements() {
+		if e.Get("name") == name && name != "" {
+			return e
+		}
+	}
+	return nil
+}
+
+// descendants returns all elements below e, in the order of the file.
+func descendants(e *xmldoc.Element) (all []*xmldoc.Element) {
+	for _, c := range e.Elements() {
+		all = append(append(all, c), descendants(c)...)
+	}
+	return all
+}
+
+// identity returns the attribute that names an element, and its value.
+func identity(e *xmldoc.Element) (attr, value string) {
+	for _, attr := range []string{"ref", "subsys", "name", "address", "InstanceName", "SID", "program"} {
+		if v := e.Get(attr); v != "" && v == shown(e.Name, attr, v) {
+			return attr, v
+		}
+	}
+	return "", ""
+}
+
+func nameOf(e *xmldoc.Element) string { _, name := identity(e); return name }
+
+func describe(e *xmldoc.Element) string {
+	words := []option{{"clusternode", "node"}, {"fencedevice", "fence device"}, {"device", "fence instance"}, {"method", "fence method"},
+		{"failoverdomain", "failover domain"}, {"service", "service group"}}
+	return strings.TrimSpace(cmp.Or(labelOf(words, e.Name), e.Name) + " " + nameOf(e))
+}
+
+// placeOf is an element's place for ccs. It uses names where it can: they still mean
+// the same element after somebody else's edit.
+func placeOf(e *xmldoc.Element) string {
+	if e.Parent == nil {
+		return "/" + e.Name
+	}
+	place, siblings := placeOf(e.Parent)+"/"+e.Name, e.Parent.ChildrenNamed(e.Name)
+	attr, value := identity(e)
+	first := slices.IndexFunc(siblings, func(s *xmldoc.Element) bool { return s.Get(attr) == value })
+	switch {
+	case attr != "" && siblings[first] == e && !strings.Contains(value, `"`):
+		return place + "[@" + attr + `="` + value + `"]`
+	case len(siblings) > 1 || attr != "":
+		return fmt.Sprintf("%s[%d]", place, slices.Index(siblings, e)+1)
+	}
+	return place
+}
+
+// newIssues returns what the validator finds in doc and did not find in base.
+func newIssues(base, doc *xmldoc.Document, rules restree.Rules) (issues []clusterconf.Issue) {
+	key := func(i clusterconf.Issue) string {
+		text, _, _ := strings.Cut(i.Text, " line ") // edits move lines
+		return text + i.Found
+	}
+	known := map[string]int{}
+	for _, i := range clusterconf.Validate(base, clusterconf.Options{Rules: rules}).Issues {
+		known[key(i)]++
+	}
+	for _, i := range clusterconf.Validate(doc, clusterconf.Options{Rules: rules}).Issues {
+		if known[key(i)]--; known[key(i)] < 0 {
+			issues = append(issues, i)
+		}
+	}
+	return issues
+}

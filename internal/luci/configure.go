@@ -1,0 +1,253 @@
+package luci
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/xmldoc"
+)
+
+// configureTab is where the tab Configure leads. Who may not edit can read the file.
+func (r *request) configureTab() string {
+	if r.may(mayConfigure) {
+		return "configure/general"
+	}
+	return "versions"
+}
+
+func (r *request) configureTabs(current string) []button {
+	return r.only(mayConfigure, tabs(r.url(""), current, []option{{"configure/general", "General"}, {"configure/fence", "Fence Daemon"}, {"configure/network", "Network"},
+		{"configure/ring", "Redundant Ring"}, {"configure/qdisk", "QDisk"}, {"configure/logging", "Logging"}, {"versions", "History"}})...)
+}
+
+func (r *request) configurePage() error {
+	doc, name := r.draft(), r.PathValue("name")
+	build := map[string]func(root *xmldoc.Element) *dialog{"general": generalDialog, "fence": fenceDaemonDialog, "network": networkDialog,
+		"ring": ringDialog, "qdisk": r.qdiskDialog, "logging": r.loggingDialog}[name]
+	if build == nil {
+		return errNotFound
+	}
+	d := build(doc.Root)
+	d.Button, d.next = "Review and Apply", r.url("review")
+	p := &page{Tab: r.configureTab(), Sub: r.configureTabs("configure/" + name)}
+	if name == "logging" {
+		p.Cards = []*card{{Buttons: tabs("?type=", r.chosen(), loggers())}}
+	}
+	return r.serveDialog(p, doc, d)
+}
+
+// expert makes advanced fields from "attribute" and "attribute=default". The validator
+// knows their types.
+func expert(words string, first ...field) []field {
+	for word := range strings.FieldsSeq(words) {
+		f := field{Advanced: true}
+		f.Attr, f.Default, _ = strings.Cut(word, "=")
+		first = append(first, f)
+	}
+	return first
+}
+
+// settings is a section for the element with these names below the root.
+func settings(title string, root *xmldoc.Element, path string, fields ...field) *section {
+	e := element(root, strings.Fields(path)...)
+	return bind(title, e.Name+".", e, fields...)
+}
+
+func generalDialog(root *xmldoc.Element) *dialog {
+	head := bind("", "", root, field{Attr: "name", Label: "Cluster Name", Fixed: true},
+		field{Attr: "config_version", Label: "Configuration Version", Kind: number, Required: true, Help: "It goes up by itself with each change."})
+	rest := []*section{
+		settings("Cluster Manager", root, "cman", expert("expected_votes two_node=0 port=5405 shutdown_timeout=5000 quorum_dev_poll=10000 ccsd_poll=1000 keyfile cluster_id hash_cluster_id upgrading disallowed")...),
+		settings("Resource Manager", root, "rm", expert("status_child_max status_poll_interval=10 transition_throttling=5 central_processing=0")...),
+		settings("Lock Manager", root, "dlm", expert("protocol=detect log_debug timewarn enable_fencing enable_quorum enable_deadlk enable_plock plock_rate_limit plock_ownership drop_resources_time drop_resources_count drop_resources_age")...),
+	}
+	return newDialog("General Properties", func(e *editor) string {
+		if v := head.get("config_version"); v.changed() {
+			n, err := strconv.ParseInt(v.Value, 10, 31)
+			if err != nil || int(n) < versionOf(e.doc) {
+				e.fail(fmt.Errorf("the version must be at least %d, and below a billion", versionOf(e.doc)))
+			}
+			e.ccs("setversion", v.Value)
+		}
+		e.update(rest...)
+		return "Change the general properties"
+	}, append([]*section{head}, rest...)...)
+}
+
+func fenceDaemonDialog(root *xmldoc.Element) *dialog {
+	s := settings("", root, "fence_daemon", expert("fence_race_delay retry_max override_path override_time=3 clean_start=0 skip_undefined=0",
+		field{Attr: "post_fail_delay", Label: "Post Fail Delay (seconds)", Kind: number, Default: "0", Help: "The wait before a failed node is fenced."},
+		field{Attr: "post_join_delay", Label: "Post Join Delay (seconds)", Kind: number, Default: "6", Help: "The wait for missing nodes when the cluster starts."},
+		field{Attr: "fence_race", Label: "Fence Race", Options: choices("services lowest qdisk none"), Help: "Which half fences first when the cluster splits; see fenced(8)."})...)
+	return newDialog("Fence Daemon Properties", func(e *editor) string { e.update(s); return "Change the fence daemon" }, s)
+}
+
+var multicastFields = []field{
+	{Attr: "addr", Label: "Multicast Address", Default: "chosen by the cluster"},
+	{Attr: "port", Label: "Port", Kind: number, Advanced: true},
+	{Attr: "ttl", Label: "Time to Live", Kind: number, Default: "1", Advanced: true},
+}
+
+const knetNote = "corosync 3 sends everything by unicast (knet). These settings are only kept for older configurations."
+
+func networkDialog(root *xmldoc.Element) *dialog {
+	all := []*section{
+		settings("Timing", root, "totem", expert("join=60 consensus token_retransmits_before_loss_const fail_recv_const netmtu secauth=on",
+			field{Attr: "token", Label: "Token Timeout (milliseconds)", Kind: number, Default: "10000", Help: "A node that is silent for this long has failed."})...),
+		settings("Transport", root, "cman", expert("broadcast=no", field{Attr: "transport", Label: "Network Transport Type", Kind: radio,
+			Options: []option{{"", "UDP Multicast"}, {"udpb", "UDP Broadcast"}, {"udpu", "UDP Unicast (UDPU)"}}})...),
+		settings("Multicast", root, "cman multicast", multicastFields...),
+	}
+	all[1].Help = knetNote
+	return newDialog("Network Configuration", func(e *editor) string { e.update(all...); return "Change the network" }, all...)
+}
+
+func ringDialog(root *xmldoc.Element) *dialog {
+	var rows []*section
+	for _, n := range element(root, "clusternodes").Elements() {
+		row := bind(nameOf(n), nameOf(n)+".", element(n, "altname"), field{Attr: "name", Label: "Alternate Name"})
+		row.Row, rows = true, append(rows, row)
+	}
+	mode := settings("Rings", root, "totem", field{Attr: "rrp_mode", Label: "Redundant Ring Mode", Options: choices("passive active none")})
+	multicast := settings("Alternate Ring Multicast", root, "cman altmulticast", multicastFields...)
+	multicast.Help = knetNote
+	d := newDialog("Redundant Ring Configuration", func(e *editor) string {
+		for _, row := range rows {
+			switch name := row.get("name"); {
+			case name.on() != rows[0].get("name").on():
+				e.fail(errors.New("give an alternate name to all nodes, or to none"))
+			case !name.changed():
+			case !name.on():
+				e.ccs("rmalt", row.Title)
+			case name.Was == "":
+				e.ccs("addalt", row.Title, name.Value)
+			default:
+				e.update(row)
+			}
+		}
+		e.update(mode, multicast)
+		return "Change the redundant ring"
+	}, append(slices.Clone(rows), mode, multicast)...)
+	d.Intro = "Give each node a name or an address on a second network. The cluster then survives the loss of one."
+	return d
+}
+
+// maxHeuristics is the limit of qdisk(5).
+const maxHeuristics = 10
+
+// heuristicRows has a row for each heuristic, and empty ones for new heuristics.
+func (r *request) heuristicRows(disk *xmldoc.Element) (rows []*section) {
+	add := func(prefix string, e *xmldoc.Element) {
+		row := bind(fmt.Sprint("Heuristic ", len(rows)+1), prefix, e, field{Attr: "program", Label: "Path to Program"},
+			field{Attr: "interval", Label: "Interval", Kind: number}, field{Attr: "score", Label: "Score", Kind: number, Default: "1"}, field{Attr: "tko", Label: "TKO", Kind: number})
+		row.Row, rows = true, append(rows, row)
+	}
+	for _, e := range disk.Elements() {
+		add(fmt.Sprintf("h%x.", crc32.ChecksumIEEE([]byte(placeOf(e)))), e)
+	}
+	more := r.PostForm.Has("more")
+	for i := 0; len(rows) < maxHeuristics; i++ {
+		prefix := fmt.Sprintf("new%d.", i)
+		if i > 0 && !r.PostForm.Has(prefix+"program") {
+			if !more {
+				break
+			}
+			more = false
+		}
+		add(prefix, xmldoc.NewElement("heuristic"))
+	}
+	return rows
+}
+
+func (e *editor) setHeuristics(rows []*section) {
+	for _, row := range slices.Backward(rows) { // a removal changes the places after it
+		if program := row.get("program"); program.Was != "" && program.on() {
+			e.update(row)
+		} else if program.Was != "" {
+			e.ccs("exprm", row.at)
+		}
+	}
+	for _, row := range rows {
+		if program := row.get("program"); program.Was == "" && program.on() {
+			e.ccs("addheuristic", row.attributes("")...)
+		}
+	}
+}
+
+// qdiskDialog is figure 35 of the manual.
+func (r *request) qdiskDialog(root *xmldoc.Element) *dialog {
+	exists := root.Child("quorumd") != nil
+	use := &section{Fields: []field{{Name: "quorumd", Label: "Quorum Disk", Kind: radio, Value: tick(exists), Options: []option{{"", "Do Not Use a Quorum Disk"}, {"1", "Use a Quorum Disk"}}}}}
+	device := settings("Specify Physical Device", root, "quorumd",
+		field{Attr: "label", Label: "By Device Label", Help: "The label that you gave to mkqdisk."}, field{Attr: "device", Label: "By Filesystem Path to Device (deprecated)"})
+	score := settings("Score and Timing", root, "quorumd", expert("interval votes tko tko_up upgrade_wait=2 master_wait master_wins cman_label status_file max_error_cycles=0 scheduler=rr priority reboot=1 use_uptime=1 stop_cman=0 paranoid=0 io_timeout=0 allow_kill=1",
+		field{Attr: "min_score", Label: "Minimum Total Score", Kind: number, Help: "To remove a heuristic, clear its program."})...)
+	rows := r.heuristicRows(element(root, "quorumd"))
+	d := newDialog("Quorum Disk Configuration", func(e *editor) string {
+		wanted, byLabel, byPath := use.get("quorumd"), device.get("label").on(), device.get("device").on()
+		switch {
+		case !wanted.on() && wanted.changed():
+			e.ccs("setquorumd")
+			e.balanceVotes()
+			return "Remove the quorum disk"
+		case !wanted.on() && (byLabel || byPath):
+			e.fail(errors.New(`choose "Use a Quorum Disk", or clear the device`))
+		case wanted.on() && byLabel == byPath:
+			e.fail(errors.New("give either the label or the path of the quorum disk"))
+		case wanted.on():
+			e.update(device, score)
+			if e.setHeuristics(rows); wanted.changed() || score.get("votes").changed() {
+				e.balanceVotes()
+			}
+		}
+		return "Configure the quorum disk"
+	}, slices.Concat([]*section{use, device}, rows, []*section{score})...)
+	d.More = "Add Another Heuristic"
+	return d
+}
+
+// loggers are the daemons, and the subsystems of corosync, that have log settings.
+func loggers() []option {
+	all := choices("rgmanager fenced QDISKD dlm_controld corosync corosync:TOTEM corosync:QUORUM corosync:CPG corosync:MAIN corosync:SERV")
+	all[0].Label = "All Daemons"
+	return all
+}
+
+func (r *request) loggingDialog(root *xmldoc.Element) *dialog {
+	const priorities = "emerg alert crit err warning notice info debug"
+	at, who := element(root, "logging"), cmp.Or(labelOf(loggers(), r.chosen()), loggers()[0].Label)
+	daemon, subsystem, _ := strings.Cut(who, ":")
+	if who == r.chosen() {
+		all := at.Elements()
+		at = xmldoc.NewElement("logging_daemon")
+		if i := slices.IndexFunc(all, func(e *xmldoc.Element) bool {
+			return e.Get("name") == daemon && e.Get("subsys") == subsystem
+		}); i >= 0 {
+			at = all[i]
+		}
+	}
+	s := bind(who, "", at,
+		field{Attr: "debug", Label: "Log Debugging Messages", Options: choices("on off")},
+		field{Attr: "to_syslog", Label: "Log Messages to Syslog", Options: choices("yes no")},
+		field{Attr: "syslog_facility", Label: "Syslog Message Facility", Options: choices("daemon user local0 local1 local2 local3 local4 local5 local6 local7")},
+		field{Attr: "syslog_priority", Label: "Syslog Message Priority", Options: choices(priorities)},
+		field{Attr: "to_logfile", Label: "Log Messages to Log File", Options: choices("yes no")},
+		field{Attr: "logfile", Label: "Log File Path"},
+		field{Attr: "logfile_priority", Label: "Log File Message Priority", Options: choices(priorities)})
+	return newDialog("Logging Configuration", func(e *editor) string {
+		if words := s.attributes(""); at.Parent != nil {
+			e.update(s)
+		} else if len(words) > 0 {
+			if subsystem != "" {
+				words = append(words, "subsys="+subsystem)
+			}
+			e.ccs("addlogging", append([]string{"name=" + daemon}, words...)...)
+		}
+		return "Change logging: " + who
+	}, s)
+}

@@ -1,0 +1,87 @@
+package luci
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/xmldoc"
+)
+
+func (r *request) domainsPage() error {
+	root := r.draft().Root
+	table, users := &card{Head: []string{"Name", "Members", "Prioritized", "Restricted", "No Failback", "Used By", ""}}, usage(root)
+	p := &page{Title: "Failover Domains", Lead: "A domain says which nodes a service group prefers.", Tab: "failovers", Search: "Find a domain", Buttons: r.addButton("domain"), Cards: []*card{table}}
+	for _, d := range r.found(p, element(root, "rm", "failoverdomains").Elements()) {
+		var members []string
+		for _, m := range d.Elements() {
+			name := nameOf(m)
+			if isTrue(d.Get("ordered")) && m.Get("priority") != "" {
+				name += " (" + m.Get("priority") + ")"
+			}
+			members = append(members, name)
+		}
+		table.add(cell{Text: nameOf(d)}, cell{Text: list(members)}, yesNo(isTrue(d.Get("ordered"))), yesNo(isTrue(d.Get("restricted"))), yesNo(isTrue(d.Get("nofailback"))),
+			cell{Text: list(users[describe(d)])}, cell{Buttons: r.rowButtons("domain", d)})
+	}
+	return r.show(p)
+}
+
+// domainDialog is figure 25 of the manual.
+func (r *request) domainDialog(root, domain *xmldoc.Element) (*dialog, error) {
+	isNew := domain == root
+	if isNew {
+		domain = xmldoc.NewElement("failoverdomain")
+	}
+	head := bind("", "", domain, nameField("Name", domain),
+		field{Attr: "ordered", Label: "Prioritized", Kind: checkbox, Help: "Services prefer the member with the lowest number, from 1 to 100."},
+		field{Attr: "restricted", Label: "Restricted", Kind: checkbox, Help: "Services run only on members."},
+		field{Attr: "nofailback", Label: "No Failback", Kind: checkbox, Help: "A service stays where it is when a preferred node returns."})
+	d := newDialog("Edit "+describe(domain), nil, head)
+	for _, n := range element(root, "clusternodes").Elements() {
+		member := named(domain, nameOf(n))
+		box := field{Name: "member." + nameOf(n), Label: "Member", Kind: checkbox, Value: tick(member != nil)}
+		if member == nil {
+			member = xmldoc.NewElement("failoverdomainnode")
+		}
+		row := bind(nameOf(n), nameOf(n)+".", member, box, field{Attr: "priority", Label: "Priority", Kind: number})
+		row.Row, d.Sections = true, append(d.Sections, row)
+	}
+	if isNew {
+		d.title, d.Button = "Add Failover Domain to Cluster", "Create"
+	}
+	d.submit = func(e *editor) string {
+		name, verb := head.get("name").Value, "Change"
+		if isNew {
+			verb = "Add"
+			e.addDomain(head)
+		} else {
+			e.update(head)
+		}
+		for _, row := range d.Sections[1:] {
+			e.setMember(name, row)
+		}
+		return verb + " failover domain " + name
+	}
+	return d, nil
+}
+
+func (e *editor) addDomain(s *section) {
+	words := []string{s.get("name").Value}
+	for _, f := range s.Fields {
+		if f.Kind == checkbox && f.on() {
+			words = append(words, f.Attr)
+		}
+	}
+	e.fail(checkName("failover domain", words[0]))
+	e.ccs("addfailoverdomain", words...)
+}
+
+func (e *editor) setMember(domain string, row *section) {
+	switch member := row.Fields[0]; {
+	case member.on() && member.changed():
+		e.ccs("addfailoverdomainnode", slices.DeleteFunc([]string{domain, row.Title, row.get("priority").Value}, func(w string) bool { return w == "" })...)
+	case member.changed():
+		e.ccs("rmfailoverdomainnode", domain, row.Title)
+	case member.on():
+		e.update(row)
+	}
+}

@@ -1,0 +1,218 @@
+package luci
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/xmldoc"
+)
+
+// dialog is a form that edits cluster.conf.
+type dialog struct {
+	form
+	title string
+	// submit turns the fields into ccs commands, and returns a title for the change. It
+	// is nil in a dialog that only chooses the next one.
+	submit func(*editor) string
+	// next is the page after a submit; "" is Back.
+	next string
+}
+
+func newDialog(title string, submit func(*editor) string, sections ...*section) *dialog {
+	return &dialog{form: form{Sections: sections, Button: "Submit"}, title: title, submit: submit}
+}
+
+// updateDialog changes the attributes of an element.
+func updateDialog(e *xmldoc.Element, sections ...*section) *dialog {
+	return newDialog("Edit "+describe(e), func(x *editor) string {
+		x.update(sections...)
+		return "Change " + describe(e)
+	}, sections...)
+}
+
+// chooser asks for the parameter "type", and comes back to the same address.
+func (r *request) chooser(title, label, prompt string, options []option) *dialog {
+	d := newDialog(title, nil, &section{Fields: []field{{Name: "type", Label: label, Required: true, Options: append([]option{{"", prompt}}, options...)}}})
+	d.Get, d.Button, d.Hidden = true, "Continue", r.URL.Query()
+	d.Hidden.Del("type")
+	return d
+}
+
+// chosen is the answer to chooser.
+func (r *request) chosen() string { return r.URL.Query().Get("type") }
+
+// roleOf says what an element is to the forms: its name, or "resource".
+func roleOf(e *xmldoc.Element) string {
+	for above := e.Parent; above != nil; above = above.Parent {
+		if slices.Contains([]string{"resources", "service", "vm"}, above.Name) && e.Name != "action" {
+			return "resource"
+		}
+	}
+	return e.Name
+}
+
+// dialogKind is a page edit/NAME for the element at the place "at", which has a role.
+type dialogKind struct {
+	name, role, tab string
+	make            func(r *request, root, at *xmldoc.Element) (*dialog, error)
+}
+
+func dialogKinds() []dialogKind {
+	return []dialogKind{
+		{"node", "clusternode", "nodes", (*request).nodeDialog},
+		{"method", "clusternode", "nodes", (*request).addMethodDialog},
+		{"instance", "method", "nodes", (*request).addInstanceDialog},
+		{"instance", "clusternode", "nodes", (*request).addInstanceDialog},
+		{"instance", "device", "nodes", (*request).instanceDialog},
+		{"fence", "cluster", "fences", (*request).addDeviceDialog},
+		{"fence", "fencedevice", "fences", (*request).deviceDialog},
+		{"domain", "cluster", "failovers", (*request).domainDialog},
+		{"domain", "failoverdomain", "failovers", (*request).domainDialog},
+		{"resource", "cluster", "resources", (*request).addResourceDialog},
+		{"resource", "resource", "resources", (*request).resourceDialog},
+		{"child", "service", "services", (*request).addResourceDialog},
+		{"child", "resource", "services", (*request).addResourceDialog},
+		{"service", "cluster", "services", (*request).addServiceDialog},
+		{"service", "service", "services", (*request).serviceDialog},
+		{"service", "vm", "services", (*request).serviceDialog},
+	}
+}
+
+// target finds the element of the parameter "at". Only places that placeOf makes are
+// valid: others could ask for a password, one guess at a time.
+func (r *request) target(doc *xmldoc.Document) (*xmldoc.Element, error) {
+	at := cmp.Or(r.URL.Query().Get("at"), "/cluster")
+	if e, err := clusterconf.Find(doc, at); err == nil && placeOf(e) == at {
+		return e, nil
+	}
+	return nil, errors.New("this is no longer in the configuration; somebody may have removed it")
+}
+
+// home returns the tab and the page that show an element. The root has none.
+func (r *request) home(e *xmldoc.Element) (tab, href string) {
+	for ; e != nil; e = e.Parent {
+		switch roleOf(e) {
+		case "clusternode":
+			return "nodes", r.link("nodes", nameOf(e)).Href
+		case "service", "vm":
+			return "services", r.link("services", serviceName(e)).Href
+		}
+		if tab := labelOf([]option{{"fencedevices", "fences"}, {"failoverdomains", "failovers"}, {"resources", "resources"}, {"rm", "services"}}, e.Name); tab != "" {
+			return tab, r.url(tab)
+		}
+	}
+	return "", ""
+}
+
+func (r *request) editPage() error {
+	doc := r.draft()
+	at, err := r.target(doc)
+	if err != nil {
+		return err
+	}
+	for _, kind := range dialogKinds() {
+		if kind.name != r.PathValue("name") || kind.role != roleOf(at) {
+			continue
+		}
+		d, err := kind.make(r, doc.Root, at)
+		if err != nil {
+			return err
+		}
+		tab, back := r.home(at)
+		d.Back = cmp.Or(back, r.url(kind.tab))
+		return r.serveDialog(&page{Tab: cmp.Or(tab, kind.tab)}, doc, d)
+	}
+	return errNotFound
+}
+
+func (r *request) serveDialog(p *page, doc *xmldoc.Document, d *dialog) error {
+	p.Title, p.Form = d.title, &d.form
+	if d.submit == nil || r.PostForm.Has("more") {
+		r.read(p.Form)
+		return r.show(p)
+	}
+	return r.serveForm(p, func() (string, error) {
+		err := r.propose(doc, d.submit)
+		return cmp.Or(d.next, d.Back), err
+	})
+}
+
+// addButton opens a dialog for something new.
+func (r *request) addButton(dialog string) []button {
+	return r.only(mayConfigure, button{Label: "Add", Style: "primary", Href: r.url("edit/" + dialog)})
+}
+
+func (r *request) dialogButton(label, dialog string, e *xmldoc.Element) button {
+	return button{Label: label, Of: nameOf(e), Href: r.url("edit/"+dialog, "at", placeOf(e))}
+}
+
+func (r *request) deleteButton(label string, e *xmldoc.Element) button {
+	return button{Label: label, Of: nameOf(e), Style: "danger", Post: r.url("delete", "at", placeOf(e))}
+}
+
+// rowButtons are Edit and Delete.
+func (r *request) rowButtons(dialog string, e *xmldoc.Element) []button {
+	return r.only(mayConfigure, r.dialogButton("Edit", dialog, e), r.deleteButton("Delete", e))
+}
+
+// branchButtons adds Up, Down and Remove to the buttons of an element in a tree.
+func (r *request) branchButtons(e *xmldoc.Element, buttons ...button) []button {
+	siblings := e.Parent.Elements()
+	for i, way := range []string{"up", "down"} {
+		if siblings[i*(len(siblings)-1)] != e {
+			buttons = append(buttons, button{Label: capital(way), Of: nameOf(e), Post: r.url("move", "at", placeOf(e), "way", way)})
+		}
+	}
+	return r.only(mayConfigure, append(buttons, r.deleteButton("Remove", e))...)
+}
+
+// editElement proposes a change that needs no form. The review is its confirmation.
+func (r *request) editElement(edit func(*editor, *xmldoc.Element) string) error {
+	doc := r.draft()
+	at, err := r.target(doc)
+	if err != nil {
+		return err
+	}
+	_, back := r.home(at.Parent)
+	if back == "" {
+		return errNotFound
+	}
+	if err := r.propose(doc, func(e *editor) string { return edit(e, at) }); err != nil {
+		r.tell(bad, "%s", sentence(err))
+	}
+	return r.redirect(back)
+}
+
+func (r *request) moveElement() error {
+	return r.editElement(func(e *editor, at *xmldoc.Element) string {
+		e.ccs("expmove", placeOf(at), r.FormValue("way"))
+		return "Move " + describe(at) + " " + r.FormValue("way")
+	})
+}
+
+func (r *request) deleteElement() error {
+	return r.editElement(func(e *editor, at *xmldoc.Element) string {
+		users := usage(e.doc.Root)[describe(at)]
+		if len(users) > 0 && (at.Name == "failoverdomain" || at.Parent.Name == "resources") {
+			e.fail(fmt.Errorf("cannot delete %s: it is used by %s", describe(at), list(users)))
+		}
+		switch role := roleOf(at); role {
+		case "fencedevice":
+			for _, use := range slices.Backward(instancesOf(e.doc.Root, nameOf(at))) {
+				if use.Parent.Name == "method" && len(use.Parent.Elements()) == 1 {
+					use = use.Parent // an empty method fences nobody
+				}
+				e.ccs("exprm", placeOf(use))
+			}
+			e.ccs("rmfencedev", nameOf(at))
+		case "failoverdomain", "service", "vm":
+			e.ccs("rm"+role, nameOf(at))
+		default:
+			e.ccs("exprm", placeOf(at))
+		}
+		return "Remove " + describe(at)
+	})
+}

@@ -1,0 +1,83 @@
+package luci
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// signal tells any number of goroutines that something has changed.
+type signal struct {
+	mu    sync.Mutex
+	count int
+	next  chan struct{}
+}
+
+func (g *signal) fire() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.count++; g.next != nil {
+		close(g.next)
+		g.next = nil
+	}
+}
+
+// peek returns the number of changes so far, and a channel that the next one closes.
+func (g *signal) peek() (int, <-chan struct{}) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.next == nil {
+		g.next = make(chan struct{})
+	}
+	return g.count, g.next
+}
+
+// await waits for a change, but no longer than limit. It returns false if ctx ends.
+func (s *Server) await(ctx context.Context, change <-chan struct{}, limit time.Duration) bool {
+	over, stop := s.Env.Clock.After(limit)
+	defer stop()
+	select {
+	case <-change:
+	case <-over:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+const (
+	// heartbeat is the longest silence on a stream. luci.js marks a page as stale after
+	// two of them.
+	heartbeat = 15 * time.Second
+	// eventPause lets a burst of changes become one event.
+	eventPause = 100 * time.Millisecond
+)
+
+// events is a stream of Server-Sent Events that says "look again", and nothing else:
+// the page is then fetched with the usual checks.
+func (r *request) events() error {
+	changes, name := &r.s.changes, r.FormValue("cluster")
+	if name != "" {
+		c := r.s.cluster(name)
+		if c == nil || !r.user.may(mayView, name) {
+			return errNotFound
+		}
+		changes = &c.changes
+	}
+	r.w.Header().Set("Content-Type", "text/event-stream")
+	out := http.NewResponseController(r.w)
+	_ = out.SetReadDeadline(time.Time{})
+	for seen := r.FormValue("since"); r.identify() && (name == "" || r.user.may(mayView, name)); seen = "" {
+		count, change := changes.peek()
+		_ = out.SetWriteDeadline(r.s.now().Add(writeLimit))
+		if seen != strconv.Itoa(count) {
+			fmt.Fprint(r.w, "data: changed\n\n")
+		}
+		if out.Flush() != nil || !r.s.await(r.Context(), nil, eventPause) || !r.s.await(r.Context(), change, heartbeat) {
+			break
+		}
+	}
+	return nil
+}

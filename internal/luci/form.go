@@ -1,0 +1,275 @@
+package luci
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/xmldoc"
+)
+
+// The kinds of fields. A field without one is text, or a menu if it has options.
+const (
+	number   = "number"
+	secret   = "password"
+	checkbox = "checkbox"
+	radio    = "radio"
+)
+
+// masked stands for a secret wherever one would be shown.
+const masked = "***"
+
+type option struct{ Value, Label string }
+
+// choices makes a menu of words, with an entry for "not set" first.
+func choices(words string) []option {
+	out := []option{{"", "Default"}}
+	for w := range strings.FieldsSeq(words) {
+		out = append(out, option{w, w})
+	}
+	return out
+}
+
+func labelOf(options []option, value string) string {
+	for _, o := range options {
+		if o.Value == value {
+			return o.Label
+		}
+	}
+	return ""
+}
+
+// field is an input of a form.
+type field struct {
+	// Attr is the attribute of cluster.conf that the field edits, if any. Name is its
+	// name in the form; bind makes it from Attr.
+	Attr, Name        string
+	Label, Help, Kind string
+	Options           []option
+	// Default is what counts if the attribute is missing.
+	Default string
+	// Advanced fields are folded away. Fixed ones cannot be changed.
+	Required, Advanced, Fixed bool
+
+	// Value is "1" or "" for a checkbox. Was is the value when the form was opened: only
+	// what the user has changed is written, so the edits of two people merge.
+	Value, Was string
+	// Sealed carries a typed password when the form is shown again.
+	Sealed, Error string
+}
+
+func (f *field) changed() bool { return f.Value != f.Was }
+func (f *field) on() bool      { return f.Value != "" }
+
+func tick(on bool) string {
+	if on {
+		return "1"
+	}
+	return ""
+}
+
+func isTrue(value string) bool {
+	n, _ := strconv.Atoi(value)
+	return n != 0 || slices.Contains([]string{"yes", "on", "true"}, strings.ToLower(value))
+}
+
+// attribute is the field's value in cluster.conf, "" for none.
+func (f *field) attribute() string {
+	switch {
+	case f.Kind != checkbox:
+		return f.Value
+	case f.on() == isTrue(f.Default):
+		return ""
+	}
+	return cmp.Or(f.Value, "0")
+}
+
+// shown is an attribute's value without secrets.
+func shown(element, attr, value string) string {
+	if value != "" && clusterconf.Secret(element, attr) {
+		return masked
+	}
+	return clusterconf.WithoutPasswords(value)
+}
+
+// section is a group of fields. With Row they stand side by side.
+type section struct {
+	Title, Help string
+	Fields      []field
+	Row         bool
+	// at is the place of the element that the fields edit.
+	at string
+}
+
+// bind returns a section that shows the attributes of e. Its fields' names begin with
+// prefix.
+func bind(title, prefix string, e *xmldoc.Element, fields ...field) *section {
+	s := &section{Title: title, Fields: slices.Clone(fields), at: placeOf(e)}
+	for i := range s.Fields {
+		f := &s.Fields[i]
+		if f.Attr == "" {
+			continue
+		}
+		f.Name, f.Value = prefix+f.Attr, shown(e.Name, f.Attr, e.Get(f.Attr))
+		f.Label = cmp.Or(f.Label, f.Attr)
+		f.Advanced = f.Advanced && f.Value == ""
+		switch {
+		case f.Value == masked || clusterconf.Password(e.Name, f.Attr):
+			f.Kind, f.Options = secret, nil
+		case f.Kind == checkbox:
+			f.Value = tick(isTrue(cmp.Or(f.Value, f.Default)))
+		case f.Options != nil && labelOf(f.Options, f.Value) == "":
+			f.Options = append(slices.Clone(f.Options), option{f.Value, cmp.Or(f.Value, "Default")})
+		}
+	}
+	return s
+}
+
+// Part returns the advanced fields, or the others.
+func (s *section) Part(advanced bool) []field {
+	return slices.DeleteFunc(slices.Clone(s.Fields), func(f field) bool { return f.Advanced != advanced })
+}
+
+// get returns the field with this name or attribute, or an empty one.
+func (s *section) get(name string) *field {
+	for i, f := range s.Fields {
+		if f.Attr == name || f.Name == name {
+			return &s.Fields[i]
+		}
+	}
+	return &field{}
+}
+
+// attributes returns name=value for each field that is set, without the one named skip.
+func (s *section) attributes(skip string) (words []string) {
+	for _, f := range s.Fields {
+		if f.Attr != "" && f.Attr != skip && f.attribute() != "" {
+			words = append(words, f.Attr+"="+f.attribute())
+		}
+	}
+	return words
+}
+
+// form is a page's form. It works without scripts.
+type form struct {
+	Intro, Error string
+	Sections     []*section
+	Hidden       url.Values
+	// Action is where it goes; "" is the same address. With Get it only chooses a page.
+	Action string
+	Get    bool
+	// Button sends it, More is a second button that asks for more rows, Back is where
+	// Cancel leads.
+	Button, More, Back string
+	Danger             bool
+}
+
+// read notes the values that the form begins with, and takes what was posted. It
+// reports whether the form was posted without a fault.
+func (r *request) read(f *form) bool {
+	for _, s := range f.Sections {
+		for i := range s.Fields {
+			x := &s.Fields[i]
+			x.Was = x.Value
+			if !r.posted() || x.Fixed {
+				continue
+			}
+			r.readField(x)
+			x.Advanced = x.Advanced && !x.changed()
+			if x.Error = x.fault(); x.Error != "" {
+				r.status, f.Error = http.StatusUnprocessableEntity, "Please correct the marked fields."
+			}
+		}
+	}
+	return r.posted() && f.Error == ""
+}
+
+func (r *request) readField(f *field) {
+	typed := r.PostForm.Get(f.Name)
+	if r.PostForm.Has("was." + f.Name) {
+		f.Was = r.PostForm.Get("was." + f.Name)
+	} else if !r.PostForm.Has(f.Name) {
+		return // the field is newer than the page in the browser
+	}
+	switch f.Kind {
+	case checkbox:
+		f.Value = tick(typed != "")
+	case secret:
+		purpose := "field " + r.user.Name + " " + f.Name
+		if earlier, ok := r.s.unseal(purpose, r.PostForm.Get("sealed."+f.Name)); ok {
+			typed = cmp.Or(typed, earlier)
+		}
+		if f.Value = f.Was; typed != "" {
+			f.Value, f.Sealed = typed, r.s.seal(purpose, typed)
+		} else if r.PostForm.Has("clear." + f.Name) {
+			f.Value = ""
+		}
+	default:
+		f.Value = strings.TrimSpace(typed)
+	}
+}
+
+// maxValue bounds what is typed into a field, in bytes.
+const maxValue = 4096
+
+func (f *field) fault() string {
+	_, notNumber := strconv.Atoi(f.Value)
+	switch {
+	case f.Value == "" && f.Required:
+		return "This field is required."
+	case f.Value == "":
+	case len(f.Value) > maxValue || strings.ContainsFunc(f.Value, unicode.IsControl):
+		return "This is too long, or has a control character in it."
+	case !f.changed():
+	case f.Kind == number && notNumber != nil:
+		return "Enter a whole number."
+	case f.Options != nil && labelOf(f.Options, f.Value) == "":
+		return "Choose one from the list."
+	case f.Kind != secret && strings.Contains(f.Value, masked):
+		return "Type the password again in place of " + masked + "."
+	}
+	return ""
+}
+
+// serveForm shows the form of a page, and calls submit when it is posted. If that
+// fails, the form comes back with the error and everything that was typed.
+func (r *request) serveForm(p *page, submit func() (next string, err error)) error {
+	if r.read(p.Form) {
+		next, err := submit()
+		if err == nil {
+			return r.redirect(next)
+		}
+		r.reject(p.Form, err)
+	}
+	return r.show(p)
+}
+
+func (r *request) reject(f *form, err error) {
+	r.status, r.failure, f.Error = http.StatusUnprocessableEntity, err, sentence(err)
+}
+
+// confirmed reports whether the user has answered the question of confirm.
+func (r *request) confirmed(word string) bool {
+	return r.PostForm.Has("confirmed") && strings.TrimSpace(r.PostForm.Get("word")) == word
+}
+
+// confirm asks before a posted action is done. If word is set, the user has to type it.
+func (r *request) confirm(p *page, word string) error {
+	p.Form.Danger, p.Form.Hidden = true, r.PostForm
+	if word != "" {
+		f := field{Name: "word", Label: fmt.Sprintf("Type %s to confirm", word), Required: true}
+		if r.PostForm.Has("confirmed") {
+			f.Error = "That is not the name."
+		}
+		p.Form.Sections = []*section{{Fields: []field{f}}}
+	}
+	r.PostForm.Del("word")
+	r.PostForm.Set("confirmed", "1")
+	return r.show(p)
+}

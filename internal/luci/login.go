@@ -1,0 +1,240 @@
+package luci
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"maps"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+)
+
+const (
+	cookieName = "__Host-luci"
+	// DefaultIdle ends a login that is not used, as in the original.
+	DefaultIdle = 15 * time.Minute
+	// loginLimit ends every login.
+	loginLimit = 12 * time.Hour
+	// wrongPause delays the answer to a wrong password.
+	wrongPause = time.Second
+	// A network may try guessBurst wrong passwords at once, then one per guessInterval.
+	guessBurst    = 5
+	guessInterval = 20 * time.Second
+)
+
+// login is a browser that has shown a password. Server.mu guards used and notices.
+type login struct {
+	user, salt  string
+	began, used time.Time
+	// notices wait for the next page.
+	notices []notice
+}
+
+func (s *Server) expired(l *login) bool {
+	return s.now().Sub(l.used) > s.Idle || s.now().Sub(l.began) > loginLimit
+}
+
+// loginKey is a hash, so the time that a lookup takes says nothing about cookies.
+func (r *request) loginKey() (key [sha256.Size]byte) {
+	if c, err := r.Cookie(cookieName); err == nil {
+		key = sha256.Sum256([]byte(c.Value))
+	}
+	return key
+}
+
+// background reports whether a page asks by itself, which does not keep a login alive.
+func (r *request) background() bool {
+	return r.Header.Get("HX-Request") != "" || r.URL.Path == "/events"
+}
+
+// identify sets r.user and r.login, and reports whether the login is valid.
+func (r *request) identify() bool {
+	r.s.mu.Lock()
+	l := r.s.logins[r.loginKey()]
+	valid := l != nil && !r.s.expired(l)
+	if valid && !r.background() {
+		l.used = r.s.now()
+	}
+	r.s.mu.Unlock()
+	if !valid {
+		return false
+	}
+	u, err := r.s.user(l.user)
+	if err != nil || u.Salt != l.salt {
+		return false
+	}
+	r.user, r.login = u, l
+	return true
+}
+
+func (r *request) setCookie(value string, maxAge int) {
+	http.SetCookie(r.w, &http.Cookie{Name: cookieName, Value: value, MaxAge: maxAge, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
+}
+
+func (r *request) beginLogin(u *user) {
+	token, now := rand.Text(), r.s.now()
+	r.user, r.login = u, &login{user: u.Name, salt: u.Salt, began: now, used: now}
+	r.s.mu.Lock()
+	defer r.s.mu.Unlock()
+	delete(r.s.logins, r.loginKey())
+	maps.DeleteFunc(r.s.logins, func(_ [sha256.Size]byte, l *login) bool { return r.s.expired(l) })
+	r.s.logins[sha256.Sum256([]byte(token))] = r.login
+	r.setCookie(token, 0)
+}
+
+func (r *request) logout() error {
+	if r.identify() {
+		r.did = "Log out"
+	}
+	r.s.mu.Lock()
+	delete(r.s.logins, r.loginKey())
+	r.s.mu.Unlock()
+	r.setCookie("", -1)
+	return r.redirect("/login")
+}
+
+// network is what limits are counted by: an IPv4 address, or the /64 of an IPv6 one.
+func network(remote string) netip.Prefix {
+	at, _ := netip.ParseAddrPort(remote)
+	addr := at.Addr().Unmap()
+	prefix, _ := addr.Prefix(min(64, addr.BitLen()))
+	return prefix
+}
+
+// chargeGuess counts a guess before it is checked, so guessing in parallel gains
+// nothing. A negative cost gives one back.
+func (s *Server) chargeGuess(remote string, cost time.Duration) (allowed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now, from := s.now(), network(remote)
+	maps.DeleteFunc(s.guesses, func(_ netip.Prefix, paid time.Time) bool { return paid.Before(now) })
+	debt := max(0, s.guesses[from].Sub(now)) + cost
+	if debt > guessBurst*guessInterval {
+		return false
+	}
+	s.guesses[from] = now.Add(debt)
+	return true
+}
+
+const (
+	errWrongPassword = refusal("wrong user name or password")
+	errGuessing      = refusal("too many wrong passwords from your address; wait half a minute")
+	errNoSystemCheck = refusal("luci could not check the password with the system; its log says why")
+)
+
+// checkPassword limits guesses, and takes about as long for unknown users as for others.
+func (r *request) checkPassword(name, password string) (*user, error) {
+	if !r.s.chargeGuess(r.RemoteAddr, guessInterval) {
+		return nil, errGuessing
+	}
+	if err := r.s.hashing.take(r.Context()); err != nil {
+		return nil, err
+	}
+	u, err := r.s.user(name)
+	right := u.hasPassword(password) && err == nil
+	var broken error
+	if err == nil && u.Hash == nil {
+		right, broken = r.s.SystemPassword(r.Context(), name, password)
+	}
+	r.s.hashing.release()
+	if broken != nil {
+		r.s.warn("check the system password of "+name, broken)
+		return nil, errNoSystemCheck
+	}
+	if !right {
+		_ = r.s.Env.Clock.Sleep(r.Context(), wrongPause)
+		return nil, errWrongPassword
+	}
+	r.s.chargeGuess(r.RemoteAddr, -guessInterval)
+	return u, nil
+}
+
+// loginView is the login page. Resume is a sealed form that was sent too late.
+type loginView struct{ Name, Next, Resume, Error string }
+
+// askLogin answers a request without a valid login. A form travels with the login
+// page, so nothing typed is lost.
+func (r *request) askLogin() error {
+	next := r.URL.RequestURI()
+	switch {
+	case r.background():
+		http.Error(r.w, "log in again", http.StatusUnauthorized)
+		return nil
+	case r.posted():
+		r.status = http.StatusUnauthorized
+		return r.showLogin(loginView{Next: next, Resume: r.s.seal("form "+next, r.PostForm.Encode())})
+	case next == "/":
+		return r.redirect("/login")
+	}
+	return r.redirect("/login?next=" + url.QueryEscape(next))
+}
+
+func (r *request) showLogin(v loginView) error {
+	return r.show(&page{Title: "Login", template: "login", Data: v})
+}
+
+// localPath returns an address on this server, or else "/".
+func localPath(to string) string {
+	if _, err := url.Parse(to); err != nil || !strings.HasPrefix(to, "/") || strings.HasPrefix(to, "//") || strings.Contains(to, `\`) {
+		return "/"
+	}
+	return to
+}
+
+func (r *request) loginPage() error {
+	v := loginView{Name: r.PostFormValue("username"), Next: localPath(r.FormValue("next")), Resume: r.PostFormValue("form")}
+	if !r.posted() {
+		return r.showLogin(v)
+	}
+	u, err := r.checkPassword(v.Name, r.PostFormValue("password"))
+	if err != nil {
+		r.status, v.Error = http.StatusTooManyRequests, sentence(err)
+		if !errors.Is(err, errGuessing) { // or anybody could fill the disk
+			r.status, r.did, r.failure = http.StatusUnauthorized, "Log in as "+v.Name, err
+			if _, err := r.s.user(v.Name); err != nil {
+				r.did = "Log in as an unknown user" // the name may be a password in the wrong field
+			}
+		}
+		return r.showLogin(v)
+	}
+	r.did = "Log in"
+	r.beginLogin(u)
+	if v.Resume == "" {
+		return r.redirect(v.Next)
+	}
+	return r.show(&page{Title: "Welcome Back", Form: &form{
+		Intro:  "Your form for " + v.Next + " has not been sent yet. Everything you typed is still in it.",
+		Action: v.Next, Hidden: url.Values{"resume": {v.Resume}}, Button: "Send the Form", Back: "/"}})
+}
+
+// resume puts back the form that askLogin has sealed.
+func (r *request) resume() (err error) {
+	if !r.PostForm.Has("resume") {
+		return nil
+	}
+	text, ok := r.s.unseal("form "+r.URL.RequestURI(), r.PostForm.Get("resume"))
+	if !ok {
+		return errors.New("luci was restarted and cannot read the saved form; go back to it in your browser")
+	}
+	r.PostForm, err = url.ParseQuery(text)
+	maps.Copy(r.Form, r.PostForm)
+	return err
+}
+
+// seal encrypts a text that a page carries for luci, with a key that lives as long as
+// the process. Only unseal with the same purpose opens it.
+func (s *Server) seal(purpose, text string) string {
+	return base64.RawURLEncoding.EncodeToString(s.cipher.Seal(nil, nil, []byte(text), []byte(purpose)))
+}
+
+func (s *Server) unseal(purpose, sealed string) (string, bool) {
+	raw, err := base64.RawURLEncoding.DecodeString(sealed)
+	if err == nil {
+		raw, err = s.cipher.Open(nil, nil, raw, []byte(purpose))
+	}
+	return string(raw), err == nil
+}

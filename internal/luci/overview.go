@@ -1,0 +1,317 @@
+package luci
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/explain"
+	"github.com/haobox/haobox/internal/restree"
+)
+
+// visible returns the clusters that the user may see, the worst first.
+func (r *request) visible() (all []*snapshot) {
+	for _, c := range r.s.allClusters() {
+		if r.user.may(mayView, c.name) {
+			all = append(all, c.snapshot())
+		}
+	}
+	sort.Slice(all, func(i, j int) bool {
+		a, b := all[i], all[j]
+		return cmp.Or(b.Level.urgency()-a.Level.urgency(), cmp.Compare(a.Status, b.Status), cmp.Compare(a.Name, b.Name)) < 0
+	})
+	return all
+}
+
+// clustersPage begins a page that lists clusters, and returns those that it shows.
+func (r *request) clustersPage(title string, all []*snapshot) (*page, []*snapshot) {
+	p := &page{Title: title, Live: true, Search: "Find a cluster, node or service",
+		Buttons: append(r.only(mayImport, button{Label: "Add", Of: "an existing cluster", Href: "/import"}), r.only(mayCreate, button{Label: "Create", Of: "a new cluster", Style: "primary", Href: "/create"})...)}
+	return p, paginate(r, p, slices.DeleteFunc(slices.Clone(all), func(s *snapshot) bool { return !matches(r.FormValue("q"), s.words...) }))
+}
+
+// tile is a figure at the top of a page.
+type tile struct {
+	Label, Value, Note string
+	Level              level
+}
+
+func fraction(part, whole int) string { return fmt.Sprintf("%d of %d", part, whole) }
+
+func either(ok bool, otherwise level) level {
+	if ok {
+		return good
+	}
+	return otherwise
+}
+
+func (r *request) homePage() error {
+	all := r.visible()
+	p, shown := r.clustersPage("Homebase", all)
+	var healthy, joined, nodes, running, services int
+	for _, s := range all {
+		joined, nodes, running, services = joined+s.Joined, nodes+len(s.Nodes), running+s.Running, services+s.Services
+		if s.Level == good {
+			healthy++
+		}
+	}
+	var tiles []tile
+	if len(all) > 0 {
+		p.Lead = "All your clusters, the worst first."
+		tiles = []tile{{"Clusters healthy", fraction(healthy, len(all)), "", all[0].Level}, {"Nodes joined", fraction(joined, nodes), "", either(joined == nodes, bad)},
+			{"Services running", fraction(running, services), "", either(running == services, busy)}}
+	}
+	p.template, p.Data = "home", map[string]any{"Tiles": tiles, "Clusters": shown}
+	return r.show(p)
+}
+
+func (r *request) managePage() error {
+	p, shown := r.clustersPage("Manage Clusters", r.visible())
+	table := &card{Head: []string{"Cluster Name", "Status", "Votes", "Expected Votes", "Minimum Quorum", "Nodes Joined", ""}}
+	for _, s := range shown {
+		row := make([]cell, len(table.Head))
+		row[0], row[1] = cell{Text: s.Name, Href: s.Href}, cell{Level: either(s.status.Quorate, s.Level), Text: s.Status}
+		if s.speaker != nil {
+			row[2].Text, row[3].Text, row[4].Text = strconv.Itoa(s.status.Votes), strconv.Itoa(s.status.Expected), strconv.Itoa(s.status.Quorum)
+			row[5].Text = fraction(s.Joined, len(s.Nodes))
+		}
+		if r.user.may(mayRemove, s.Name) {
+			row[6].Buttons = []button{{Label: "Remove", Of: s.Name, Style: "danger", Post: s.Href + "remove"}}
+		}
+		table.add(row...)
+	}
+	p.Cards = []*card{table}
+	return r.show(p)
+}
+
+// spareNodes is how many members may fail, those with the most votes first, before the
+// quorum is lost.
+func (s *snapshot) spareNodes() (n int) {
+	var votes []int
+	for _, node := range s.conf.Nodes {
+		if s.member(node.Name) {
+			votes = append(votes, node.Votes)
+		}
+	}
+	slices.Sort(votes)
+	left := s.status.Votes
+	for i, v := range slices.Backward(votes) {
+		if left -= v; i > 0 && left >= s.status.Quorum {
+			n++
+		}
+	}
+	return n
+}
+
+func (s *snapshot) tiles(m *explain.Matrix) []tile {
+	if s.speaker == nil {
+		return nil
+	}
+	quorum := tile{"Quorum", s.Status, fmt.Sprintf("%s, %d needed", count(s.status.Votes, "vote"), s.status.Quorum), either(s.status.Quorate, bad)}
+	if d := s.status.Disk; d != nil {
+		quorum.Note += map[bool]string{true: ", with the quorum disk", false: ", quorum disk offline"}[d.Online]
+	}
+	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "Cannot lose another node", either(s.Joined == len(s.Nodes), bad)}
+	if spare := s.spareNodes(); !s.status.Quorate {
+		nodes.Note = "Too few for a quorum"
+	} else if spare > 0 {
+		nodes.Note = "Can lose " + count(spare, "more node")
+	}
+	services := tile{"Services running", fraction(s.Running, s.Services), fmt.Sprint("Configuration version ", s.conf.Version), either(s.Running == s.Services, busy)}
+	if !s.status.Complete {
+		services.Value, services.Level = "Unknown", unknown
+	}
+	fenced := 0
+	for _, c := range m.Columns {
+		fenced += min(1, len(c.Fence))
+	}
+	return []tile{quorum, nodes, services, {"Fencing", fraction(fenced, len(m.Columns)), "nodes have a fence method", either(fenced == len(m.Columns), bad)}}
+}
+
+// The matrix has a column for each node and a row for each service group. Each Href
+// leads to a what-if.
+type (
+	matrixColumn struct {
+		Name, Href, Votes, Fence string
+		State                    cell
+		Chosen                   bool
+	}
+	matrixRow struct {
+		Name, Href, Note string
+		// State is set if no cell shows it.
+		State cell
+		Cells []matrixCell
+	}
+	matrixCell struct{ Class, Text, Choice, Label, Href string }
+)
+
+func ordinal(n int) string {
+	switch {
+	case n == 0:
+		return ""
+	case n%10 > 3 || n%100/10 == 1:
+		return strconv.Itoa(n) + "th"
+	}
+	return strconv.Itoa(n) + []string{"th", "st", "nd", "rd"}[n%10]
+}
+
+// whatIf is the address of the overview with a question.
+func (r *request) whatIf(verb, service, node string) string {
+	return r.url("", "if", verb, "service", service, "node", node, "q", r.FormValue("q"))
+}
+
+func (r *request) matrixRow(m *explain.Matrix, row explain.Row, move conga.Move) matrixRow {
+	v, state := r.state.services[row.Name], r.state.serviceState(row.Name)
+	out := matrixRow{Name: row.Name, Href: r.whatIf("fail", row.Name, ""), Note: strings.Join(row.Addresses, ", "), State: state}
+	verb := "relocate"
+	if v.State != "started" {
+		verb, out.Href = "enable", r.whatIf("enable", row.Name, "")
+	}
+	for i, place := range row.Cells {
+		node := m.Columns[i].Name
+		c := matrixCell{Class: "free", Choice: ordinal(place.Choice), Label: row.Name + " on " + node + ": " + place.String()}
+		switch {
+		case node == move.To:
+			c.Class, c.Text = "arrives", "Would start"
+		case node == move.From:
+			c.Class, c.Text = "leaves", "Would stop"
+		case node == v.Node:
+			c.Class, c.Href = "owner "+string(state.Level), r.link("services", row.Name).Href
+			c.Text, _, _ = strings.Cut(state.Text, " on ")
+		case !place.Allowed:
+			c.Class = "barred"
+		case r.state.member(node):
+			c.Href = r.whatIf(verb, row.Name, node)
+		default:
+			c.Class = "away"
+		}
+		if out.Cells = append(out.Cells, c); node == v.Node {
+			out.State = cell{Note: state.Note}
+		}
+	}
+	return out
+}
+
+// matrix is made once for each configuration, when somebody first looks.
+func (r *request) matrix() *explain.Matrix {
+	r.c.mu.Lock()
+	defer r.c.mu.Unlock()
+	if r.c.matrixOf != r.state.conf {
+		r.c.matrix, r.c.matrixOf = explain.NewMatrix(r.state.conf.Doc, restree.Builtin()), r.state.conf
+	}
+	return r.c.matrix
+}
+
+func (r *request) overviewPage() error {
+	p, m := &page{Title: "Overview", Live: true, template: "overview", Search: "Find a service or address"}, r.matrix()
+	if r.state.drift {
+		n := strconv.Itoa(r.state.conf.Version)
+		p.Buttons = r.only(mayConfigure, button{Label: "Activate Version " + n + " Everywhere", Post: r.url("sync", "version", n)})
+	}
+	plan, moves := r.whatIfCard()
+	var columns []matrixColumn
+	for _, c := range m.Columns {
+		column := matrixColumn{Name: c.Name, Href: r.link("nodes", c.Name).Href, Votes: count(c.Votes, "vote"), Fence: strings.Join(c.Fence, " → "),
+			State: r.state.nodeState(c.Name), Chosen: c.Name == r.FormValue("node")}
+		if r.state.member(c.Name) {
+			column.Href = r.whatIf("kill", "", c.Name)
+		}
+		columns = append(columns, column)
+	}
+	var rows []matrixRow
+	for _, row := range paginate(r, p, r.rowsToShow(m, moves)) {
+		rows = append(rows, r.matrixRow(m, row, moves[row.Name]))
+	}
+	p.Data = map[string]any{"Tiles": r.state.tiles(m), "Problems": r.state.Worst(8), "Plan": plan, "Columns": columns, "Rows": rows, "Timeline": r.url("timeline")}
+	return r.show(p)
+}
+
+// rowsToShow keeps rows in their places while they fit on a page. Beyond that, those
+// that would move or need a person come first.
+func (r *request) rowsToShow(m *explain.Matrix, moves map[string]conga.Move) []explain.Row {
+	var first, rest []explain.Row
+	for _, row := range m.Rows {
+		_, moving := moves[row.Name]
+		switch {
+		case !matches(r.FormValue("q"), append([]string{row.Name}, row.Addresses...)...):
+		case len(m.Rows) > pageSize && (moving || r.state.serviceState(row.Name).Level == bad):
+			first = append(first, row)
+		default:
+			rest = append(rest, row)
+		}
+	}
+	return append(first, rest...)
+}
+
+// questions are the events that rgmanager can plan for.
+var questions = []option{{"kill", "fails"}, {"leave", "leaves"}, {"standby", "goes on standby"},
+	{"fail", "fails"}, {"relocate", "moves"}, {"disable", "is disabled"}, {"enable", "starts"}}
+
+// whatIfCard answers the question in the address; it is nil without one.
+func (r *request) whatIfCard() (*card, map[string]conga.Move) {
+	verb, service, node := r.FormValue("if"), r.FormValue("service"), r.FormValue("node")
+	if labelOf(questions, verb) == "" {
+		return nil, nil
+	}
+	title, others, open := cmp.Or(service, node)+" "+labelOf(questions, verb), questions[3:6], r.link("services", service)
+	var do []button
+	switch {
+	case service == "":
+		others, open, do = questions[:3], r.link("nodes", node), r.nodeButtons(node, verb)
+	case verb == "enable":
+		title, others, do = strings.TrimSuffix(title+" on "+node, " on "), nil, r.serviceButtons(service, node, "start")
+	case verb != "fail":
+		title, do = strings.TrimSuffix(title+" to "+node, " to "), r.serviceButtons(service, node, verb)
+	}
+	c, moves := r.planCard("What if "+title+"?", strings.Join(strings.Fields(verb+" "+service+" "+node), " "))
+	if service != "" {
+		node = ""
+	}
+	for _, o := range others {
+		if o.Value != verb {
+			c.Buttons = append(c.Buttons, button{Label: "If it " + o.Label, Href: r.whatIf(o.Value, service, node)})
+		}
+	}
+	c.Buttons = append(c.Buttons, button{Label: "Details", Of: open.Text, Href: open.Href}, button{Label: "Close", Href: r.whatIf("", "", "")})
+	for _, b := range do {
+		b.Style = "primary"
+		c.Buttons = append(c.Buttons, b)
+	}
+	return c, moves
+}
+
+// planCard asks rgmanager what it would do. The moves are by service.
+func (r *request) planCard(title, event string) (*card, map[string]conga.Move) {
+	c, moves := &card{Title: title, Help: "Nothing has been changed."}, map[string]conga.Move{}
+	plan, err := ask(r, r.state.speaker, func(c *conga.Client, ctx context.Context) (*conga.Plan, error) { return c.Plan(ctx, event) })
+	if err != nil {
+		c.Notices = []notice{{unknown, sentence(err)}}
+		return c, nil
+	}
+	if plan.Assumed != "" {
+		c.Help += " Assumed: " + strings.TrimSuffix(plan.Assumed, ".") + "."
+	}
+	if len(plan.Moves) == 0 {
+		c.Notices = []notice{{idle, strings.TrimSpace("No service would move. " + plan.Result)}}
+		return c, nil
+	}
+	const most = 10 // the matrix shows them all
+	c.Head = []string{"Service", "From", "To", "Why"}
+	for _, m := range plan.Moves {
+		to := cell{Text: m.To}
+		if moves[m.Service] = m; m.To == "" {
+			to = cell{Level: bad, Text: "Nowhere", Note: m.State}
+		}
+		c.add(cell{Text: m.Service}, cell{Text: m.From}, to, cell{Text: m.Why})
+	}
+	if len(c.Rows) > most {
+		sort.SliceStable(c.Rows, func(i, j int) bool { return c.Rows[i][2].Level.urgency() > c.Rows[j][2].Level.urgency() })
+		c.Rows, c.Help = c.Rows[:most], fmt.Sprintf("%s These are %s moves.", c.Help, fraction(most, len(c.Rows)))
+	}
+	return c, moves
+}

@@ -1,0 +1,364 @@
+package luci
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"crypto/sha256"
+	"embed"
+	"fmt"
+	"html/template"
+	"net/http"
+	"net/url"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/xmldoc"
+)
+
+//go:embed templates assets/*.js assets/*.css assets/*.svg
+var embedded embed.FS
+
+func serveAssets(mux *http.ServeMux) {
+	for _, file := range must(embedded.ReadDir("assets")) {
+		plain := must(embedded.ReadFile("assets/" + file.Name()))
+		var packed bytes.Buffer
+		z := gzip.NewWriter(&packed)
+		must(z.Write(plain))
+		z.Close()
+		tag := fmt.Sprintf(`W/"%x"`, sha256.Sum256(plain))
+		mux.HandleFunc("GET /assets/"+file.Name(), func(w http.ResponseWriter, r *http.Request) {
+			h, body := w.Header(), plain
+			h.Set("ETag", tag)
+			h.Set("Cache-Control", "max-age=60")
+			h.Set("Vary", "Accept-Encoding")
+			if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+				h.Set("Content-Encoding", "gzip")
+				body = packed.Bytes()
+			}
+			http.ServeContent(w, r, file.Name(), time.Time{}, bytes.NewReader(body))
+		})
+	}
+}
+
+// level is a class of the style sheet. Each has a colour and a shape.
+type level string
+
+const (
+	good    level = "good"
+	busy    level = "busy"
+	bad     level = "bad"
+	unknown level = "unknown"
+	idle    level = "idle"
+)
+
+func levelOf(l overview.Level) level {
+	switch l {
+	case overview.Good:
+		return good
+	case overview.Busy:
+		return busy
+	}
+	return bad
+}
+
+// urgency sorts levels: the higher, the sooner a person should look.
+func (l level) urgency() int { return slices.Index([]level{busy, unknown, bad}, l) }
+
+type notice struct {
+	Level level
+	Text  string
+}
+
+// button is a link, or with Post a button that sends the ticked rows to that address.
+// Of names what it acts on, for screen readers. Style is "primary", "danger" or
+// "current".
+type button struct{ Label, Href, Post, Of, Style string }
+
+// cell is a cell of a table. With a Level its text is a badge. Tick makes it a checkbox
+// with that value.
+type cell struct {
+	Text, Note, Href, Tick string
+	Level                  level
+	Buttons                []button
+}
+
+// card is a box on a page. It shows those parts that are set.
+type card struct {
+	Title, Help string
+	Buttons     []button
+	Notices     []notice
+	Head        []string
+	Rows        [][]cell
+	Tree        []branch
+	Lines       []line
+	// Half cards stand side by side where there is room.
+	Half bool
+}
+
+func (c *card) add(cells ...cell) { c.Rows = append(c.Rows, cells) }
+
+// branch is an entry of a tree: a resource, a fence method or a fence instance.
+type branch struct {
+	Order            int
+	Kind, Name, Note string
+	Buttons          []button
+	Below            []branch
+}
+
+// page is what a handler wants to show: its own template, then cards, then a form.
+type page struct {
+	Title, Lead string
+	Badge       notice
+	// Tab is the current tab of a cluster; Sub are the tabs below it.
+	Tab          string
+	Sub, Buttons []button
+	// Search labels a search field, if there is one.
+	Search  string
+	Notices []notice
+	Cards   []*card
+	Form    *form
+	// Live pages follow their cluster, or all clusters.
+	Live bool
+	// Range and Pager are set by paginate.
+	Range string
+	Pager []button
+
+	template string
+	Data     any
+}
+
+// frame is a page with what surrounds it.
+type frame struct {
+	*page
+	Body               template.HTML
+	Nonce, Path, Query string
+	User               *user
+	Admin              bool
+	Flash              []notice
+	Events             string
+	// Age is kept by a search of the logs.
+	Age      string
+	Clusters []*snapshot
+	Cluster  *summary
+	Tabs     []button
+	Tasks    []task
+	Pending  string
+}
+
+// maxSidebar is the number of clusters in the side bar.
+const maxSidebar = 12
+
+func (r *request) frame(p *page) *frame {
+	f := &frame{page: p, Nonce: r.nonce, Path: r.URL.Path, Query: r.Form.Get("q"), Age: r.Form.Get("age"), User: r.user, Events: "/events"}
+	if r.user == nil {
+		return f
+	}
+	f.Admin = r.may(mayAdminister)
+	all := r.visible()
+	f.Clusters = all[:min(len(all), maxSidebar)]
+	sort.Slice(f.Clusters, func(i, j int) bool { return all[i].Name < all[j].Name }) // links stay in their places
+	if !r.background() {
+		r.s.mu.Lock()
+		f.Flash, r.login.notices = r.login.notices, nil
+		r.s.mu.Unlock()
+	}
+	if r.c == nil {
+		return f
+	}
+	f.Cluster, f.Tasks = &r.state.summary, r.state.tasks
+	f.Events = address("/events", "cluster", r.c.name, "since", strconv.Itoa(r.state.count))
+	if n := len(r.pending()); n > 0 && p.Tab != "review" {
+		f.Pending = count(n, "change")
+	}
+	f.Tabs = tabs(r.url(""), p.Tab, []option{{"", "Overview"}, {"timeline", "Timeline"}, {"nodes", "Nodes"}, {"fences", "Fence Devices"},
+		{"failovers", "Failover Domains"}, {"resources", "Resources"}, {"services", "Service Groups"}, {r.configureTab(), "Configure"}, {"logs", "Logs"}, {"doctor", "Doctor"}})
+	return f
+}
+
+func tabs(prefix, current string, all []option) (out []button) {
+	for _, o := range all {
+		b := button{Label: o.Label, Href: prefix + o.Value}
+		if o.Value == current {
+			b.Style = "current"
+		}
+		out = append(out, b)
+	}
+	return out
+}
+
+func (r *request) show(p *page) error {
+	f := r.frame(p)
+	var out bytes.Buffer
+	if p.template != "" {
+		if err := r.s.templates.ExecuteTemplate(&out, p.template, p.Data); err != nil {
+			return err
+		}
+		f.Body = template.HTML(out.String()) // html/template has just escaped it
+		out.Reset()
+	}
+	if err := r.s.templates.ExecuteTemplate(&out, "frame", f); err != nil {
+		return err
+	}
+	r.w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	r.w.WriteHeader(r.status)
+	_, _ = out.WriteTo(r.w) // the browser may be gone
+	return nil
+}
+
+// tell leaves a notice for the next page.
+func (r *request) tell(l level, format string, args ...any) {
+	const maxNotices = 64
+	r.s.mu.Lock()
+	defer r.s.mu.Unlock()
+	if len(r.login.notices) < maxNotices {
+		r.login.notices = append(r.login.notices, notice{l, clusterconf.WithoutPasswords(fmt.Sprintf(format, args...))})
+	}
+}
+
+// address adds a query, given as names and values in turn.
+func address(path string, query ...string) string {
+	values := url.Values{}
+	for i := 0; i < len(query); i += 2 {
+		if query[i+1] != "" {
+			values.Add(query[i], query[i+1])
+		}
+	}
+	return strings.TrimSuffix(path+"?"+values.Encode(), "?")
+}
+
+func clusterURL(name string) string { return "/cluster/" + url.PathEscape(name) + "/" }
+
+// url is an address in the request's cluster.
+func (r *request) url(path string, query ...string) string {
+	return address(clusterURL(r.c.name)+path, query...)
+}
+
+// link is a cell that leads to an entry of a tab.
+func (r *request) link(tab, name string) cell {
+	return cell{Text: name, Href: r.url(tab + "/" + url.PathEscape(name))}
+}
+
+// only returns the buttons if the user has the permission.
+func (r *request) only(p permission, buttons ...button) []button {
+	if !r.may(p) {
+		return nil
+	}
+	return buttons
+}
+
+// pageSize is the number of rows on a page.
+const pageSize = 100
+
+// paginate returns the part of a list that the request asks for.
+func paginate[T any](r *request, p *page, all []T) []T {
+	from, to := r.window(p, len(all))
+	return all[from:to]
+}
+
+func (r *request) window(p *page, total int) (from, to int) {
+	if total <= pageSize {
+		return 0, total
+	}
+	from, _ = strconv.Atoi(r.FormValue("from"))
+	from = max(0, min(from, total-1))
+	to = min(from+pageSize, total)
+	p.Range = fmt.Sprintf("%d to %d of %d", from+1, to, total)
+	turn := func(label string, from int) {
+		query := r.URL.Query()
+		query.Set("from", strconv.Itoa(from))
+		p.Pager = append(p.Pager, button{Label: label, Href: "?" + query.Encode()})
+	}
+	if from > 0 {
+		turn("Previous", max(0, from-pageSize))
+	}
+	if to < total {
+		turn("Next", to)
+	}
+	return from, to
+}
+
+// found returns the page of elements that match the search.
+func (r *request) found(p *page, all []*xmldoc.Element) (out []*xmldoc.Element) {
+	for _, e := range all {
+		if matches(r.FormValue("q"), e.Name, nameOf(e)) {
+			out = append(out, e)
+		}
+	}
+	return paginate(r, p, out)
+}
+
+// sentence turns an error into a sentence. A first word that may be a name keeps its case.
+func sentence(err error) string {
+	text := strings.TrimSuffix(clusterconf.WithoutPasswords(err.Error()), ".") + "."
+	word, _, _ := strings.Cut(text, " ")
+	if word == "luci" || word == "ricci" || strings.Trim(word, "abcdefghijklmnopqrstuvwxyz") != "" {
+		return text
+	}
+	return capital(text)
+}
+
+func capital(text string) string {
+	if text == "" || text[0] < 'a' || text[0] > 'z' {
+		return text
+	}
+	return strings.ToUpper(text[:1]) + text[1:]
+}
+
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return strconv.Itoa(n) + " " + noun
+}
+
+// list names the first few of many.
+func list(names []string) string {
+	const most = 8
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return cmp.Or(strings.Join(names, ", "), "None")
+}
+
+func yesNo(yes bool) cell {
+	if yes {
+		return cell{Text: "Yes"}
+	}
+	return cell{Text: "No"}
+}
+
+// timestamp is a time in the zone of luci's machine.
+func timestamp(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05 MST") }
+
+func (r *request) ago(t time.Time) string {
+	switch d := r.s.now().Sub(t); {
+	case t.Unix() <= 0:
+		return ""
+	case d < time.Minute:
+		return "just now"
+	case d < time.Hour:
+		return count(int(d.Minutes()), "minute") + " ago"
+	case d < 48*time.Hour:
+		return count(int(d.Hours()), "hour") + " ago"
+	default:
+		return count(int(d.Hours()/24), "day") + " ago"
+	}
+}
+
+// values lists the attributes of an element, without its name and without secrets.
+func values(e *xmldoc.Element) string {
+	var out []string
+	key, _ := identity(e)
+	for _, a := range e.Attrs {
+		if a.Name != key {
+			out = append(out, a.Name+"="+shown(e.Name, a.Name, a.Value))
+		}
+	}
+	return strings.Join(out, ", ")
+}

@@ -1,0 +1,245 @@
+package luci
+
+import (
+	"cmp"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/ccs"
+	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/xmldoc"
+)
+
+// resourceTypes are the names that menus have for agents. Others show as they are called.
+var resourceTypes = []option{
+	{"apache", "Apache"}, {"ASEHAagent", "Sybase ASE"}, {"bind-mount", "Bind Mount"}, {"clusterfs", "GFS/GFS2"}, {"drbd", "DRBD"}, {"fs", "Filesystem"},
+	{"ip", "IP Address"}, {"lvm", "HA LVM"}, {"mysql", "MySQL"}, {"named", "DNS Server"}, {"netfs", "NFS/CIFS Mount"}, {"nfsclient", "NFS Client"},
+	{"nfsexport", "NFS Export"}, {"nfsserver", "NFS Server"}, {"ocf", "OCF Agent"}, {"openldap", "OpenLDAP"}, {"oracledb", "Oracle Database"},
+	{"orainstance", "Oracle Instance"}, {"oralistener", "Oracle Listener"}, {"postgres-8", "PostgreSQL"}, {"samba", "Samba Server"}, {"SAPDatabase", "SAP Database"},
+	{"SAPInstance", "SAP Instance"}, {"script", "Script"}, {"systemd", "Systemd Unit"}, {"tomcat-5", "Tomcat 5"}, {"tomcat-6", "Tomcat 6"}, {"vm", "Virtual Machine"},
+}
+
+func resourceType(name string) string { return cmp.Or(labelOf(resourceTypes, name), name) }
+
+// knownParams have the labels and the order of figures 22 to 26 of the manual. Each
+// agent gets those that it has; its other parameters follow.
+var knownParams = []field{
+	{Attr: "name", Label: "Name"},
+	{Attr: "address", Label: "IP Address"},
+	{Attr: "monitor_link", Label: "Monitor Link", Kind: checkbox},
+	{Attr: "disable_rdisc", Label: "Disable Updates to Static Routes", Kind: checkbox},
+	{Attr: "sleeptime", Label: "Number of Seconds to Sleep After Removing an IP Address", Kind: number},
+	{Attr: "mountpoint", Label: "Mount Point"},
+	{Attr: "device", Label: "Device, FS Label, or UUID"},
+	{Attr: "fstype", Label: "Filesystem Type"},
+	{Attr: "options", Label: "Mount Options"},
+	{Attr: "fsid", Label: "Filesystem ID (optional)"},
+	{Attr: "force_unmount", Label: "Force Unmount", Kind: checkbox},
+	{Attr: "nfsrestart", Label: "Enable NFS daemon and lockd workaround", Kind: checkbox},
+	{Attr: "vg_name", Label: "Volume Group Name"},
+	{Attr: "lv_name", Label: "Logical Volume Name"},
+	{Attr: "self_fence", Label: "Reboot Host Node if Unmount Fails", Kind: checkbox},
+	{Attr: "file", Label: "Full Path to Script File"},
+	{Attr: "server_root", Label: "Server Root"},
+	{Attr: "config_file", Label: "Config File"},
+	{Attr: "httpd_options", Label: "httpd Options"},
+	{Attr: "shutdown_wait", Label: "Shutdown Wait (seconds)", Kind: number},
+	{Attr: "autostart", Label: "Automatically Start This Service", Kind: checkbox},
+	{Attr: "exclusive", Label: "Run Exclusive", Kind: checkbox, Help: "It runs only on a node that has no other service."},
+	{Attr: "domain", Label: "Failover Domain"},
+	{Attr: "recovery", Label: "Recovery Policy", Options: []option{{"", "Default (Restart)"}, {"relocate", "Relocate"}, {"restart", "Restart"}, {"restart-disable", "Restart-Disable"}, {"disable", "Disable"}}},
+	{Attr: "max_restarts", Label: "Maximum Number of Restart Failures", Kind: number},
+	{Attr: "restart_expire_time", Label: "Seconds After Which to Forget a Restart"},
+}
+
+// subtreeFields are the attributes of a place in a service's tree (rgmanager(8)).
+var subtreeFields = []field{
+	{Attr: "__independent_subtree", Label: "If This Resource Fails", Options: []option{{"", "Recover the whole service group"},
+		{"1", "Independent Subtree: restart only this part"}, {"2", "Non-Critical: go on without this part"}}},
+	{Attr: "__max_restarts", Label: "Maximum Number of Restarts", Kind: number, Advanced: true},
+	{Attr: "__restart_expire_time", Label: "Restart Expire Time (seconds)", Advanced: true},
+	{Attr: "__max_failures", Label: "Maximum Number of Failures", Kind: number, Advanced: true},
+	{Attr: "__failure_expire_time", Label: "Failure Expire Time (seconds)", Advanced: true},
+	{Attr: "__enforce_timeouts", Label: "Enforce Timeouts", Kind: checkbox, Advanced: true},
+}
+
+// ruleFields makes the fields of a resource type from its metadata.
+func ruleFields(rule *restree.Rule) (fields []field) {
+	required := func(p *restree.Param) bool { return p.Primary || p.Required && !p.HasDefault && p.Inherit == "" }
+	for _, f := range knownParams {
+		if p := rule.Param(f.Attr); p != nil && p.Inherit == "" {
+			f.Default, f.Required = p.Default, required(p)
+			fields = append(fields, f)
+		}
+	}
+	for _, p := range rule.Params {
+		if !slices.ContainsFunc(fields, func(f field) bool { return f.Attr == p.Name }) {
+			f := paramField(ccs.Param{Name: p.Name, Short: p.Short, Type: p.ContentType, Default: p.Default})
+			f.Required, f.Advanced = required(&p), !required(&p)
+			fields = append(fields, f)
+		}
+	}
+	return fields
+}
+
+// resourceSection has the parameters of a resource. rule is nil for an unknown type.
+func resourceSection(rule *restree.Rule, e *xmldoc.Element) *section {
+	if e.Get("ref") != "" {
+		return bind(resourceType(e.Name), "", e, field{Attr: "ref", Label: "Global Resource", Fixed: true, Help: "Its settings are on the Resources tab."})
+	}
+	rule = cmp.Or(rule, &restree.Rule{})
+	fields := slices.DeleteFunc(withRest(ruleFields(rule), e), func(f field) bool { return strings.HasPrefix(f.Attr, "__") })
+	if rule.OpenParams {
+		fields = append(fields, field{Name: "other.name", Label: "Another Parameter: Name"}, field{Name: "other.value", Label: "Another Parameter: Value"})
+	}
+	s := bind(resourceType(e.Name), "", e, fields...)
+	s.Help = rule.Short
+	switch e.Name {
+	case "ip":
+		bits := field{Name: "netmask", Label: "Netmask Bits (optional)", Kind: number, Help: "A number such as 24, not 255.255.255.0."}
+		s.get("address").Value, bits.Value, _ = strings.Cut(e.Get("address"), "/")
+		s.Fields = slices.Insert(s.Fields, min(1, len(s.Fields)), bits)
+	case "clusterfs":
+		s.get("fstype").Options = []option{{"", "Autodetect"}, {"gfs2", "GFS2"}, {"gfs", "GFS"}, {"ocfs2", "OCFS2"}}
+		if e.Parent == nil {
+			s.get("fstype").Value = "gfs2"
+		}
+	case "nfsclient":
+		s.get("options").Label = "Export Options"
+	}
+	return s
+}
+
+// asAttributes returns a copy of a resourceSection in which the netmask and the other
+// parameter have become attributes.
+func asAttributes(typed *section) *section {
+	s := &section{at: typed.at, Fields: slices.Clone(typed.Fields)}
+	if bits, a := s.get("netmask"), s.get("address"); bits.Attr == "" {
+		a.Value, a.Was = strings.TrimSuffix(a.Value+"/"+bits.Value, "/"), strings.TrimSuffix(a.Was+"/"+bits.Was, "/")
+	}
+	s.get("other.value").Attr = s.get("other.name").Value
+	return s
+}
+
+// primary is the field that names a resource.
+func primary(rule *restree.Rule, s *section) *field {
+	if s.get("ref").on() || rule == nil || len(rule.Params) == 0 {
+		return s.get("ref")
+	}
+	return s.get(rule.Params[0].Name)
+}
+
+// freeFSID is the ID for NFS that the original gives a new file system.
+func freeFSID(root *xmldoc.Element, name string) string {
+	all := descendants(root)
+	for id := max(1, int(uint16(crc32.ChecksumIEEE([]byte(name))))); ; id++ {
+		if !slices.ContainsFunc(all, func(e *xmldoc.Element) bool { return e.Get("fsid") == strconv.Itoa(id) }) {
+			return strconv.Itoa(id)
+		}
+	}
+}
+
+// resourceMenu lists global resources as "TYPE:NAME", then the types.
+func resourceMenu(global []*xmldoc.Element, rules restree.Rules) (menu []option) {
+	for _, e := range global {
+		menu = append(menu, option{e.Name + ":" + nameOf(e), nameOf(e) + " (" + resourceType(e.Name) + ")"})
+	}
+	var types []option
+	for _, rule := range rules {
+		if rule.Type != "service" && rule.Type != "vm" {
+			types = append(types, option{rule.Type, resourceType(rule.Type)})
+		}
+	}
+	sort.Slice(types, func(i, j int) bool { return strings.ToLower(types[i].Label) < strings.ToLower(types[j].Label) })
+	return append(menu, types...)
+}
+
+// addResourceDialog adds a global resource, or one below a service or a resource.
+func (r *request) addResourceDialog(root, parent *xmldoc.Element) (*dialog, error) {
+	title, global, rules := "Add Resource to Cluster", []*xmldoc.Element(nil), r.rules()
+	if parent != root {
+		title, global = "Add Resource to "+nameOf(parent), element(root, "rm", "resources").Elements()
+	}
+	if menu := resourceMenu(global, rules); labelOf(menu, r.chosen()) == "" {
+		return r.chooser(title, "Resource", "-- Select a Resource Type --", menu), nil
+	}
+	kind, ref, isRef := strings.Cut(r.chosen(), ":")
+	blank, rule := xmldoc.NewElement(kind), rules.Find(kind)
+	if isRef {
+		blank.SetAttr("ref", ref)
+	}
+	typed, subtree := resourceSection(rule, blank), bind("Recovery", "", blank, subtreeFields...)
+	d := newDialog(title, func(e *editor) string {
+		s := asAttributes(typed)
+		name := primary(rule, s).Value
+		if id := s.get("fsid"); !id.on() && (kind == "fs" || kind == "clusterfs") {
+			id.Value = freeFSID(root, name)
+		}
+		e.addResource(parent, kind, append(s.attributes(""), subtree.attributes("")...))
+		return fmt.Sprintf("Add %s %s to %s", resourceType(kind), name, nameOf(parent))
+	}, typed)
+	if parent != root {
+		d.Sections = append(d.Sections, subtree)
+	}
+	return d, nil
+}
+
+func (e *editor) addResource(parent *xmldoc.Element, kind string, attrs []string) {
+	switch roleOf(parent) {
+	case "cluster":
+		e.ccs("addresource", append([]string{kind}, attrs...)...)
+	case "service":
+		e.ccs("addsubservice", append([]string{nameOf(parent), kind}, attrs...)...)
+	default: // addsubservice counts parents, and the count may change before Apply
+		e.ccs("exp", append([]string{kind, placeOf(parent)}, attrs...)...)
+	}
+}
+
+func (r *request) resourceDialog(_, at *xmldoc.Element) (*dialog, error) {
+	rule, global := r.rules().Find(at.Name), at.Parent.Name == "resources"
+	typed, subtree := resourceSection(rule, at), bind("Recovery", "", at, subtreeFields...)
+	return newDialog("Edit "+resourceType(at.Name)+" "+nameOf(at), func(e *editor) string {
+		s := asAttributes(typed)
+		e.update(subtree, s) // a new name changes the place, so it goes last
+		if name := primary(rule, s); global && name.changed() {
+			for _, use := range descendants(e.doc.Root) {
+				if use.Name == at.Name && use.Get("ref") == name.Was {
+					e.ccs("expset", placeOf(use), "ref="+name.Value)
+				}
+			}
+		}
+		return "Change " + resourceType(at.Name) + " " + nameOf(at)
+	}, typed, subtree), nil
+}
+
+// usage lists the service groups that use each failover domain and global resource. The
+// keys are those of describe.
+func usage(root *xmldoc.Element) map[string][]string {
+	users := map[string][]string{}
+	for _, group := range element(root, "rm").Elements() {
+		keys := []string{describe(xmldoc.NewElement("failoverdomain", "name", group.Get("domain")))}
+		for _, e := range descendants(group) {
+			if e.Get("ref") != "" && !slices.Contains(keys, describe(e)) {
+				keys = append(keys, describe(e))
+			}
+		}
+		for _, key := range keys {
+			users[key] = append(users[key], nameOf(group))
+		}
+	}
+	return users
+}
+
+func (r *request) resourcesPage() error {
+	root := r.draft().Root
+	table, users := &card{Head: []string{"Name", "Type", "In Use By", ""}}, usage(root)
+	p := &page{Title: "Resources", Lead: "Service groups can use these global resources, and have their own as well.", Tab: "resources", Search: "Find a resource", Buttons: r.addButton("resource"), Cards: []*card{table}}
+	for _, e := range r.found(p, element(root, "rm", "resources").Elements()) {
+		table.add(cell{Text: nameOf(e), Note: values(e)}, cell{Text: resourceType(e.Name)}, cell{Text: list(users[describe(e)])}, cell{Buttons: r.rowButtons("resource", e)})
+	}
+	return r.show(p)
+}

@@ -1,0 +1,211 @@
+package luci
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/overview"
+)
+
+// snapshot is what luci knows of a cluster at one moment. It never changes.
+type snapshot struct {
+	summary
+	count   int
+	conf    *clusterconf.Config
+	confKey string
+	peers   []*peer
+	// speaker is the node with the best view, nil if none answers. status is that view,
+	// or an empty one.
+	speaker  *peer
+	status   *conga.Status
+	services map[string]overview.Service
+	owed     map[string]int
+	tasks    []task
+	// drift: the nodes do not all have, and use, the same cluster.conf.
+	drift bool
+}
+
+// summary is a cluster in a list of clusters.
+type summary struct {
+	Name, Href string
+	Level      level
+	// Status is "Quorate", "Not Quorate" or "Unknown".
+	Status                    string
+	Nodes                     []notice
+	Joined, Running, Services int
+	Problems                  []notice
+	// words are the names that a search finds it by.
+	words []string
+}
+
+// Health is the level in words.
+func (s summary) Health() string {
+	if s.Status != "Quorate" {
+		return s.Status
+	}
+	return map[level]string{good: "Healthy", busy: "Needs a look", bad: "Needs attention"}[s.Level]
+}
+
+// Worst returns the n worst problems, and a line that counts the rest.
+func (s summary) Worst(n int) []notice {
+	if len(s.Problems) <= n+1 {
+		return s.Problems
+	}
+	return append(s.Problems[:n:n], notice{idle, fmt.Sprintf("and %d more", len(s.Problems)-n)})
+}
+
+func (c *cluster) snapshot() *snapshot {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.view != nil {
+		return c.view
+	}
+	s := &snapshot{conf: c.conf, confKey: c.confKey, status: &conga.Status{}, owed: maps.Clone(c.record.Owed), tasks: slices.Clone(c.record.Tasks)}
+	s.count, _ = c.changes.peek()
+	var all []*conga.Status
+	for _, p := range c.peers {
+		s.peers, all = append(s.peers, new(*p)), append(all, p.status)
+	}
+	if best := conga.Best(all); best != nil {
+		s.speaker, s.status = s.peers[slices.Index(all, best)], best
+	}
+	s.summarize(c.name)
+	c.view = s
+	return s
+}
+
+func (s *snapshot) summarize(name string) {
+	s.summary = summary{Name: name, Href: clusterURL(name), Level: levelOf(s.status.Level), Status: "Quorate", words: []string{name}}
+	switch {
+	case s.speaker == nil:
+		s.Level, s.Status = unknown, "Unknown"
+		s.problem(unknown, "No node answers. The cluster may still be running.")
+	case !s.status.Quorate:
+		s.Level, s.Status = bad, "Not Quorate"
+	}
+	for _, p := range s.status.Problems {
+		s.problem(levelOf(p.Level), "%s", p.Text)
+	}
+	s.services = make(map[string]overview.Service, len(s.status.Services))
+	for _, v := range s.status.Services {
+		if s.services[v.Name] = v; v.State == "started" && s.member(v.Node) {
+			s.Running++
+		}
+	}
+	for _, e := range serviceGroups(s.conf.Doc) {
+		s.Services, s.words = s.Services+1, append(s.words, nameOf(e))
+	}
+	for _, n := range s.conf.Nodes {
+		state := s.nodeState(n.Name)
+		s.Nodes, s.words = append(s.Nodes, notice{state.Level, n.Name + ": " + state.Text}), append(s.words, n.Name)
+		if s.member(n.Name) {
+			s.Joined++
+		}
+		s.judgeContact(n.Name)
+	}
+	sort.SliceStable(s.Problems, func(i, j int) bool { return s.Problems[i].Level.urgency() > s.Problems[j].Level.urgency() })
+}
+
+func (s *snapshot) problem(l level, format string, args ...any) {
+	s.Problems = append(s.Problems, notice{l, clusterconf.WithoutPasswords(fmt.Sprintf(format, args...))})
+	if l.urgency() > s.Level.urgency() {
+		s.Level = l
+	}
+}
+
+// judgeContact reports what is wrong between luci and a node.
+func (s *snapshot) judgeContact(name string) {
+	switch p := s.peer(name); {
+	case p == nil:
+		s.problem(busy, "Node %s is not connected to luci and gets no changes. Open the node and choose Connect.", name)
+	case errors.Is(p.err, conga.ErrCertificate):
+		s.problem(bad, "Node %s shows a different certificate, so luci does not talk to it. If it was reinstalled, open the node and choose Connect.", name)
+	case s.owed[name] > 0:
+		s.problem(busy, "Node %s has missed version %d of the configuration. luci sends it as soon as the node takes it.", name, s.owed[name])
+	case p.err != nil:
+		s.problem(busy, "luci cannot reach node %s. The node's page says why.", name)
+	case p.status == nil || s.confKey == "":
+	case p.status.ConfigVersion != s.conf.Version:
+		s.drift = true
+		s.problem(busy, "Node %s has version %d of the configuration, not %d.", name, p.status.ConfigVersion, s.conf.Version)
+	case p.status.Member && p.status.RunningVersion > 0 && p.status.RunningVersion != s.conf.Version:
+		s.drift = true
+		s.problem(busy, "Node %s has version %d of the configuration, but still runs with version %d.", name, s.conf.Version, p.status.RunningVersion)
+	}
+}
+
+// peer returns nil for a node that is not connected to luci.
+func (s *snapshot) peer(name string) *peer {
+	for _, p := range s.peers {
+		if p.Name == name {
+			return p
+		}
+	}
+	return nil
+}
+
+// source is the answering node with the newest cluster.conf, or nil.
+func (s *snapshot) source() *peer {
+	best := s.speaker
+	for _, p := range s.peers {
+		if best != nil && p.status != nil && p.status.ConfigVersion > best.status.ConfigVersion {
+			best = p
+		}
+	}
+	if best == nil || best.status.ConfigVersion == 0 {
+		return nil
+	}
+	return best
+}
+
+func (s *snapshot) node(name string) overview.Node {
+	for _, n := range s.status.Nodes {
+		if n.Name == name {
+			return n
+		}
+	}
+	return overview.Node{}
+}
+
+func (s *snapshot) member(name string) bool { return s.node(name).State == "online" }
+
+// nodeState uses the words of the original.
+func (s *snapshot) nodeState(name string) cell {
+	n, p := s.node(name), s.peer(name)
+	switch {
+	case s.member(name) && slices.Contains(s.status.Standby, name):
+		return cell{Level: busy, Text: "Standby"}
+	case s.member(name):
+		return cell{Level: levelOf(n.Level), Text: "Cluster Member"}
+	case n.State != "":
+		return cell{Level: bad, Text: "Not a cluster member", Note: n.Fencing}
+	case p != nil && p.status != nil:
+		return cell{Level: bad, Text: "Not a cluster member"}
+	}
+	return cell{Level: unknown, Text: "Status unknown"}
+}
+
+func (s *snapshot) serviceState(name string) cell {
+	v, known := s.services[name]
+	c := cell{Level: levelOf(v.Level), Text: capital(v.State), Note: strings.Join(v.Flags, ", ")}
+	switch {
+	case !known:
+		return cell{Level: unknown, Text: "Unknown"}
+	case v.State == "started" && !s.member(v.Node):
+		c.Text = "Last seen on " + v.Node
+	case v.State == "started":
+		c.Text = "Running on " + v.Node
+	case v.State == "disabled" && c.Level != bad:
+		c.Level = idle
+	}
+	if c.Level == bad && v.Reason != "" {
+		c.Note = clusterconf.WithoutPasswords(v.Reason)
+	}
+	return c
+}

@@ -1,0 +1,169 @@
+package luci
+
+import (
+	"crypto/rand"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/scrypt"
+)
+
+// permission is what a user needs for a page. The names are those of the original's
+// groups.
+type permission string
+
+const (
+	public   permission = "public"
+	loggedIn permission = "user"
+
+	mayAdminister permission = "managers"
+	mayCreate     permission = "create_cluster"
+	mayImport     permission = "import_cluster"
+
+	// These are given per cluster. Each of them includes mayView.
+	mayView        permission = "view"
+	mayConfigure   permission = "config"
+	mayRunServices permission = "service_cmd"
+	mayRunNodes    permission = "node_cmd"
+	mayChangeNodes permission = "membership"
+	mayRemove      permission = "remove"
+)
+
+var globalPermissions = []option{
+	{string(mayAdminister), "Luci Administrator"},
+	{string(mayCreate), "Can Create Clusters"},
+	{string(mayImport), "Can Import Existing Clusters"},
+}
+
+var clusterPermissions = []option{
+	{string(mayView), "View This Cluster"},
+	{string(mayConfigure), "Change the Cluster Configuration"},
+	{string(mayRunServices), "Enable, Disable, Relocate, and Migrate Service Groups"},
+	{string(mayRunNodes), "Stop, Start, and Reboot Cluster Nodes"},
+	{string(mayChangeNodes), "Add and Delete Nodes"},
+	{string(mayRemove), "Remove This Cluster from Luci"},
+}
+
+// A role is a set of permissions for all clusters.
+var roles = []option{
+	{"", "None: only the permissions given per cluster"},
+	{"viewer", "Viewer: sees every cluster"},
+	{"operator", "Operator: also starts and stops services and nodes"},
+	{"owner", "Owner: has every permission for every cluster"},
+}
+
+func rolePermissions(role string) []permission {
+	switch role {
+	case "viewer":
+		return []permission{mayView}
+	case "operator":
+		return []permission{mayView, mayRunServices, mayRunNodes}
+	case "owner":
+		return []permission{mayView, mayConfigure, mayRunServices, mayRunNodes, mayChangeNodes, mayRemove}
+	}
+	return nil
+}
+
+// root is always an administrator, and needs no file.
+const root = "root"
+
+// user is a file in the folder users. It is read for each request, so changes count at
+// once, also those made on the command line.
+type user struct {
+	Name string `json:"name"`
+	// Salt changes with the password, which ends the user's logins. Without a Hash the
+	// system checks the password.
+	Salt     string                  `json:"salt"`
+	Hash     []byte                  `json:"scrypt,omitempty"`
+	Global   []permission            `json:"global,omitempty"`
+	Role     string                  `json:"role,omitempty"`
+	Clusters map[string][]permission `json:"clusters,omitempty"`
+	Expert   bool                    `json:"expert,omitempty"`
+	Theme    string                  `json:"theme,omitempty"`
+}
+
+func (u *user) may(p permission, cluster string) bool {
+	if p == loggedIn || u.Name == root || slices.Contains(u.Global, mayAdminister) || slices.Contains(u.Global, p) {
+		return true
+	}
+	has := append(rolePermissions(u.Role), u.Clusters[cluster]...)
+	return slices.Contains(has, p) || p == mayView && len(has) > 0
+}
+
+// minPassword is in characters (NIST SP 800-63B, revision 3).
+const minPassword = 8
+
+// hashPassword takes 16 MiB. The parameters are from OWASP's password storage guide.
+func hashPassword(password, salt string) []byte {
+	return must(scrypt.Key([]byte(password), []byte(salt), 1<<14, 8, 5, 32))
+}
+
+func (u *user) setPassword(password string) error {
+	if len([]rune(password)) < minPassword {
+		return fmt.Errorf("the password is too short: use at least %d characters", minPassword)
+	}
+	u.Salt = rand.Text()
+	u.Hash = hashPassword(password, u.Salt)
+	return nil
+}
+
+func (u *user) hasPassword(password string) bool {
+	return subtle.ConstantTimeCompare(hashPassword(password, u.Salt), u.Hash) == 1
+}
+
+// checkName refuses names that would not be safe in a file name, an address or a
+// command line.
+func checkName(what, name string) error {
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-:@"
+	if name == "" || len(name) > 200 || name[0] == '-' || name[0] == '.' || strings.Trim(name, allowed) != "" {
+		return fmt.Errorf("%q cannot be the name of a %s: use letters, digits and _ . - : @, and begin with a letter or digit", name, what)
+	}
+	return nil
+}
+
+// user returns fs.ErrNotExist for a user whom nobody has added.
+func (s *Server) user(name string) (*user, error) {
+	u := &user{Name: name, Clusters: map[string][]permission{}}
+	err := s.load("users", name, u)
+	if name == root && errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return u, err
+}
+
+// updateUser changes a user. With create, the user need not exist yet.
+func (s *Server) updateUser(name string, create bool, change func(*user) error) error {
+	if err := checkName("user", name); err != nil {
+		return err
+	}
+	s.usersMu.Lock()
+	defer s.usersMu.Unlock()
+	u, err := s.user(name)
+	if create && errors.Is(err, fs.ErrNotExist) {
+		u.Salt, err = rand.Text(), nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := change(u); err != nil {
+		return err
+	}
+	return s.save("users", name, u)
+}
+
+// SetPassword gives a user a password that luci keeps, and adds the user if needed.
+// With admin the user becomes an administrator; without, the permissions stay.
+func (s *Server) SetPassword(name, password string, admin bool) error {
+	err := s.updateUser(name, true, func(u *user) error {
+		if admin && !u.may(mayAdminister, "") {
+			u.Global = append(u.Global, mayAdminister)
+		}
+		return u.setPassword(password)
+	})
+	s.audit(auditEntry{From: "command line", Action: fmt.Sprintf("Set the password of %s (make administrator: %t)", name, admin)}, err)
+	return err
+}
