@@ -3,9 +3,11 @@ package agents
 import (
 	"fmt"
 	stdnet "net"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -498,4 +500,45 @@ func TestIP_Loopback(t *testing.T) {
 	n.want(OK, "status", "address=127.0.0.5", "depth=10")
 	n.want(OK, "stop", "address=127.0.0.5")
 	n.want(NotRunning, "status", "address=127.0.0.5")
+}
+
+// TestIP_RemoveTogether: a removal puts back what the kernel took along. It must not
+// put back an address that was removed on purpose at the same time.
+func TestIP_RemoveTogether(t *testing.T) {
+	t.Parallel()
+	var net *netif.Net
+	var err error
+	netlabtest.New(t, "n1").In("n1", func() { net, err = netif.Open(true) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer net.Close()
+	const loopback = 1 // its index in every namespace
+	for range 5 {
+		var all []netip.Prefix
+		for i := range byte(20) {
+			all = append(all, netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 51, 100, 1 + i}), 24))
+			if err := net.Add(loopback, all[i]); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var wg sync.WaitGroup
+		for _, p := range all {
+			wg.Go(func() {
+				if err := net.Remove(loopback, p); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		wg.Wait()
+		state, err := net.State()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range all {
+			if state.Find(p.Addr()) != nil {
+				t.Fatalf("%v is back after its removal", p)
+			}
+		}
+	}
 }

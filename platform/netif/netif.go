@@ -37,6 +37,8 @@ const (
 
 // Net is a connection to rtnetlink. Safe for concurrent use.
 type Net struct {
+	// mu is held for a whole change. Remove compares the addresses before and after,
+	// and would otherwise put back one that another call has just removed.
 	mu sync.Mutex
 	l  *lister
 	h  calls
@@ -224,6 +226,8 @@ func (n *Net) Add(index int, p netip.Prefix) error {
 	if err != nil {
 		return err
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	a := &netlink.Addr{IPNet: ipnet(p), LinkIndex: index, Broadcast: net.IPv4zero}
 	if p.Addr().Is6() {
 		// A deprecated address serves, but is no source while there is another one
@@ -247,6 +251,8 @@ func (n *Net) Remove(index int, p netip.Prefix) error {
 	if err != nil {
 		return err
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	family := netlink.FAMILY_V4
 	if p.Addr().Is6() {
 		family = netlink.FAMILY_V6
@@ -267,10 +273,9 @@ func (n *Net) Remove(index int, p netip.Prefix) error {
 	if err != nil {
 		return fmt.Errorf("list addresses of interface %d: %w", index, err)
 	}
-	for i := range addrsBefore {
-		a := &addrsBefore[i]
-		q, ok := prefix(a.IPNet)
-		if !ok || q.Addr() == p.Addr() || hasAddr(addrsAfter, q) {
+	for _, a := range secondaries(addrsBefore, p) {
+		q, _ := prefix(a.IPNet)
+		if hasAddr(addrsAfter, q) {
 			continue
 		}
 		a.Flags &^= unix.IFA_F_SECONDARY | unix.IFA_F_PERMANENT
@@ -283,6 +288,25 @@ func (n *Net) Remove(index int, p netip.Prefix) error {
 		}
 	}
 	return errors.Join(append(faults, h.restore(index, family, p, routesBefore)...)...)
+}
+
+// secondaries returns the addresses that the kernel may remove along with p: if p is the
+// primary IPv4 address of its network, the others in it. Any other address that
+// disappears meanwhile was removed by another process.
+func secondaries(all []netlink.Addr, p netip.Prefix) (out []*netlink.Addr) {
+	primary := false
+	for i := range all {
+		switch q, _ := prefix(all[i].IPNet); {
+		case q == p:
+			primary = p.Addr().Is4() && all[i].Flags&unix.IFA_F_SECONDARY == 0
+		case q.Masked() == p.Masked():
+			out = append(out, &all[i])
+		}
+	}
+	if !primary {
+		return nil
+	}
+	return out
 }
 
 // routes lists the unicast routes through an interface, of every table but the
@@ -371,6 +395,8 @@ func (n *Net) PreferSource(index int, p netip.Prefix) error {
 	if err != nil {
 		return err
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	family := netlink.FAMILY_V4
 	if p.Addr().Is6() {
 		family = netlink.FAMILY_V6
