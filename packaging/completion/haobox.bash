@@ -5,7 +5,10 @@
 
 # _haobox_help APPLET [COMMAND]
 _haobox_help() {
-	if [ "$1" = haobox ]; then shift; fi
+	case $1 in
+	haobox) shift ;;
+	cman_tool | fence_tool | rg_test) set -- "$1" ;; # one text for all commands
+	esac
 	haobox "$@" --help 2>/dev/null </dev/null
 }
 
@@ -22,10 +25,16 @@ _haobox_options() {
 		}'
 }
 
-# _haobox_commands APPLET: the commands of its help, a line each.
+# _haobox_commands APPLET [COMMAND]: the commands of its help, a line each.
 _haobox_commands() {
-	_haobox_help "$1" | awk '
-		/^COMMANDS:/ { in_list = 1; next }
+	case $* in
+	cman_tool) _haobox_help "$1" | awk '/^  [a-z]/ { print $1 }'; return ;;
+	rg_test) printf '%s\n' delta noop rules test; return ;;
+	'haobox plan') printf '%s\n' disable enable fail kill leave migrate relocate restart stop; return ;;
+	fence_tool\ * | rg_test\ *) return ;; # their commands have no help of their own
+	esac
+	_haobox_help "$@" | awk '
+		/^(COMMANDS|Commands):/ { in_list = 1; next }
 		/^$/ { in_list = 0 }
 		in_list && $1 !~ /^-/ { sub(/,$/, "", $1); print $1 }'
 }
@@ -40,11 +49,17 @@ _haobox_kind() {
 	case $1:$2:$3 in
 	clusvcadm:*:-[dercMRsZU] | clustat:*:-s | haobox:why:*) echo service ;;
 	clusvcadm:*:-[mn] | haobox:idle:* | haobox:standby:* | fence_node:* | fence_ack_manual:*) echo node ;;
+	clustat:*:-m | cman_tool:*:-n | fence_history:*:--node | ccs_tool:delnode:delnode | ccs_sync:*:[!-]*) echo node ;;
+	ccs:*:-h | ccs:*:--host | ccs:*:--rmnode | ccs:*:--addalt | ccs:*:--rmalt | ccs:*:--lsfenceinst) echo node ;;
+	ccs:*:--rmservice | ccs:*:--addsubservice | ccs:*:--rmsubservice | ccs_tool:delservice:delservice) echo service ;;
+	haobox:plan:plan) ;;
+	haobox:plan:*able | haobox:plan:fail | haobox:plan:stop | haobox:plan:restart | haobox:plan:relocate | haobox:plan:migrate) echo service ;;
+	haobox:plan:*) echo node ;;
 	esac
 }
 
 _haobox() {
-	local cur=${COMP_WORDS[COMP_CWORD]} name=${COMP_WORDS[0]##*/} first=1 command="" words="" kind
+	local cur=${COMP_WORDS[COMP_CWORD]} name=${COMP_WORDS[0]##*/} first=1 command="" words="" word kind
 	# "haobox NAME ..." is NAME.
 	if [ "$name" = haobox ] && [ "$COMP_CWORD" -gt 1 ] && haobox --list | grep -qxF -- "${COMP_WORDS[1]}"; then
 		name=${COMP_WORDS[1]}
@@ -64,11 +79,17 @@ _haobox() {
 			words=$(_haobox_configured "$kind")
 		elif [ "$COMP_CWORD" = "$first" ]; then
 			words=$(_haobox_commands "$name")
-			if [ "$name" = haobox ]; then words+=" $(haobox --list)"; fi
+			if [ "$name" = haobox ]; then words+=$'\n'$(haobox --list); fi
+		elif [ -n "$command" ] && [ "$COMP_CWORD" = $((first + 1)) ]; then
+			words=$(_haobox_commands "$name" "$command")
 		fi
 		;;
 	esac
-	mapfile -t COMPREPLY < <(compgen -W "$words" -- "$cur")
+	# Not compgen -W, which would run a $(...) in a name from cluster.conf.
+	COMPREPLY=()
+	while read -r word; do
+		if [ -n "$word" ] && [[ $word == "$cur"* ]]; then printf -v 'COMPREPLY[${#COMPREPLY[@]}]' %q "$word"; fi
+	done <<<"$words"
 	if [ ${#COMPREPLY[@]} -eq 0 ] && [[ $cur != -* ]]; then
 		mapfile -t COMPREPLY < <(compgen -f -- "$cur")
 	fi
