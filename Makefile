@@ -2,7 +2,7 @@
 # the tests need of Debian, "make setup" (a part of "make test") installs.
 
 MODULE  := github.com/haobox/haobox
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+VERSION ?= $(shell tools/version)
 PREFIX  ?= /usr
 DESTDIR ?=
 
@@ -25,7 +25,7 @@ INLINED := runtime/... internal/... sync/... crypto/internal/... math math/bits 
 	strings bytes strconv bufio fmt reflect encoding/binary encoding/json
 GCFLAGS := -gcflags=all=-l $(INLINED:%=-gcflags=%=)
 
-BUILD := go build -trimpath $(GCFLAGS) -ldflags "$(LDFLAGS)"
+BUILD := go build -trimpath -buildvcs=false $(GCFLAGS) -ldflags "$(LDFLAGS)"
 # The test programs are a module of their own: tools/go.mod.
 TOOLS := CGO_ENABLED=0 GOFLAGS=-trimpath go build -C tools -o $(CURDIR)/bin/tools/
 GATE  := bin/tools/testgate
@@ -47,7 +47,7 @@ LAB                   ?= update-by-node boot-after-new-configuration tutorial fi
 LABFLAGS              ?=
 
 .NOTPARALLEL:
-.PHONY: help build binary figures dist packages aix install uninstall setup tools test test-unit test-tools test-race \
+.PHONY: help build binary figures dist packages repo aix install uninstall setup tools test test-unit test-tools test-race \
 	test-s390x test-kernel test-guest test-fresh report check lab lab-all bench lab-bench fuzz soak clean
 
 help: ## list the targets
@@ -73,7 +73,12 @@ dist: ## static binaries for every target in dist/
 
 packages: build dist ## Debian and RPM packages of the Linux binaries in dist/packages
 	rm -rf dist/packages
-	tools/pack '$(VERSION)' dist/packages s390x=dist/haobox-linux-s390x ppc64le=dist/haobox-linux-ppc64le x86_64=dist/haobox-linux-amd64
+	tools/pack '$(VERSION)' dist/packages $(foreach cpu,$(notdir $(filter linux/%,$(DIST))),$(cpu:amd64=x86_64)=dist/haobox-linux-$(cpu))
+
+repo: ## a repository for apt, dnf and zypper in dist/repo, signed with gpg's KEY, to be served at URL
+	@[ -n '$(KEY)' ] || { echo 'usage: make repo KEY=you@example.com [URL=https://example.com/haobox]; see docs/install.md' >&2; exit 2; }
+	$(MAKE) packages
+	tools/repo '$(KEY)' '$(or $(URL),file://$(CURDIR)/dist/repo)' dist/packages dist/repo
 
 aix: ## build and vet for AIX what builds there
 	@mkdir -p dist

@@ -8,6 +8,7 @@ go 1.26.0
 tool honnef.co/go/tools/cmd/staticcheck
 
 require (
+	github.com/CycloneDX/cyclonedx-go v0.12.0
 	github.com/cavaliergopher/cpio v1.0.1
 	github.com/fzipp/gocyclo v0.6.0
 	github.com/haobox/haobox v0.0.0
