@@ -93,6 +93,8 @@ func Commands() []Command {
 		{Name: "setlogging", Args: attributes, Help: "set the options of all logs", does: set, path: "logging"},
 		{Name: "addlogging", Args: "name=DAEMON " + attributes, Help: "set those of one daemon's log", does: add, path: "logging logging_daemon"},
 		{Name: "rmlogging", Args: "name=DAEMON " + attributes, Help: "remove that", does: pick, path: "logging logging_daemon"},
+		{Name: "addalert", Args: "name=NAME " + attributes, Help: "send events to a program or a webhook", does: add, path: "logging alert"},
+		{Name: "rmalert", Args: "name=NAME " + attributes, Help: "stop sending them", does: pick, path: "logging alert"},
 
 		{Name: "exp", Args: "ELEMENT [PLACE] " + attributes, Help: "add any element, at the XPath PLACE", does: custom, more: expert},
 		{Name: "exprm", Args: "PLACE", Help: "remove any element", does: custom, more: expert},

@@ -31,6 +31,7 @@ func (v *validator) contradictions() {
 	v.quorumDisk(c)
 	v.network(c)
 	v.fencing(c)
+	v.alerts(c)
 	set := c.Set(v.opt.Rules.Clone())
 	v.treeFaults(set)
 	v.domains(c, set)

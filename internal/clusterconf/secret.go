@@ -21,7 +21,7 @@ func Password(element, attr string) bool {
 			return true
 		}
 	}
-	return a == "token"
+	return a == "token" || element == "alert" && a == "url" // whoever knows a webhook can post to it
 }
 
 // Secret reports whether the value of an attribute must not be shown or logged.

@@ -1,0 +1,189 @@
+// Package alert decides which events of a cluster go to scripts and webhooks, and which
+// node sends them (docs/adr/0041).
+//
+// One node reports each event: see Members, Domain and OfService. It sends the event to a
+// group, and every member keeps it in its Outbox. One member delivers it. If that member
+// fails, or cannot reach the receiver, the next one takes over.
+package alert
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
+)
+
+// Limits of an outbox, all ours.
+const (
+	// MaxWaiting is how many events may wait for one receiver: enough for 1,000 services
+	// that stop and start.
+	MaxWaiting = 2048
+	// webhookAttempts take about ten minutes. A program gets fewer attempts, because it
+	// may have sent its mail before it failed.
+	webhookAttempts = 15
+	programAttempts = 3
+	// The pause between attempts doubles from a second to maxPause.
+	maxPause = time.Minute
+)
+
+// Event is what a receiver gets, as JSON.
+type Event struct {
+	// ID is the same in every attempt to deliver this event.
+	ID      string                `json:"id"`
+	Time    time.Time             `json:"time"`
+	Cluster string                `json:"cluster"`
+	Kind    clusterconf.EventKind `json:"event"`
+	Node    string                `json:"node,omitempty"`
+	Service string                `json:"service,omitempty"`
+	// Text is a sentence for people. Chat servers show the field of this name.
+	Text string `json:"text"`
+}
+
+// Environ returns the event as variables for a program.
+func (e Event) Environ() []string {
+	const p = "HAOBOX_ALERT_"
+	return []string{p + "ID=" + e.ID, p + "TIME=" + e.Time.Format(time.RFC3339Nano), p + "CLUSTER=" + e.Cluster,
+		p + "EVENT=" + string(e.Kind), p + "NODE=" + e.Node, p + "SERVICE=" + e.Service, p + "TEXT=" + e.Text}
+}
+
+// Delivery is an event on its way to one receiver.
+type Delivery struct {
+	// To is the name of an alert in cluster.conf.
+	To    string `json:"to"`
+	Event Event  `json:"event"`
+	// Failures counts the attempts that failed. It is given up when they reach Attempts.
+	Failures int `json:"failures"`
+	Attempts int `json:"attempts"`
+}
+
+// message is what members send each other. It is JSON so that later releases can add
+// fields and steps, which this one ignores.
+type message struct {
+	Step string `json:"step"`
+	Delivery
+}
+
+const (
+	stepNew    = "new"
+	stepFailed = "failed"
+	stepDone   = "done"
+)
+
+func encode(step string, d Delivery) []byte {
+	b, _ := json.Marshal(message{step, d}) // strings, numbers and a time of day
+	return b
+}
+
+// Result returns the message that tells the group how an attempt ended, and whether
+// another attempt follows.
+func (d Delivery) Result(delivered bool) (payload []byte, again bool) {
+	if delivered || d.Failures+1 >= d.Attempts {
+		return encode(stepDone, d), false
+	}
+	return encode(stepFailed, d), true
+}
+
+type entry struct {
+	Delivery
+	// holders are the members that have the entry. It is the turn of the first.
+	holders   []cluster.Member
+	notBefore time.Time
+	begun     bool // by this member
+}
+
+// Outbox holds the deliveries that are not done yet. Each receiver gets its events in
+// order, and no receiver waits for another. It is a core: it has no clock and does no I/O.
+type Outbox struct {
+	// Self is this member of the group.
+	Self cluster.Member
+	// Leaving makes this member begin only the deliveries that nobody else holds.
+	Leaving bool
+
+	members []cluster.Member
+	entries []*entry
+	unheard int // events that this member sent and has not got back yet
+}
+
+// Add returns the message that puts an event into all outboxes. It fails if too many
+// events are waiting for that receiver.
+func (o *Outbox) Add(e Event, to clusterconf.Alert) ([]byte, error) {
+	waiting := 0
+	for _, x := range o.entries {
+		if x.To == to.Name {
+			waiting++
+		}
+	}
+	if waiting >= MaxWaiting {
+		return nil, fmt.Errorf("%d events are waiting already", waiting)
+	}
+	d := Delivery{To: to.Name, Event: e, Attempts: webhookAttempts}
+	if to.Program != "" {
+		d.Attempts = programAttempts
+	}
+	o.unheard++
+	return encode(stepNew, d), nil
+}
+
+// Step takes a view or a message of the group.
+func (o *Outbox) Step(now time.Time, ev cluster.Event) {
+	switch ev := ev.(type) {
+	case cluster.View:
+		o.members = ev.Members
+		for _, x := range o.entries {
+			x.holders = slices.DeleteFunc(x.holders, func(m cluster.Member) bool { return !ev.Has(m) })
+		}
+	case cluster.Message:
+		var m message
+		if json.Unmarshal(ev.Payload, &m) == nil {
+			o.apply(now, ev.From, m)
+		}
+	}
+}
+
+func (o *Outbox) apply(now time.Time, from cluster.Member, m message) {
+	i := slices.IndexFunc(o.entries, func(x *entry) bool { return x.To == m.To && x.Event.ID == m.Event.ID })
+	switch {
+	case m.Step == stepNew:
+		o.entries = append(o.entries, &entry{Delivery: m.Delivery, holders: slices.Clone(o.members)})
+		if from == o.Self {
+			o.unheard--
+		}
+	case i < 0: // from before this member joined
+	case m.Step == stepDone:
+		o.entries = slices.Delete(o.entries, i, i+1)
+	case m.Step == stepFailed && o.entries[i].turnOf(from):
+		x := o.entries[i]
+		x.notBefore = now.Add(min(time.Second<<min(uint(x.Failures), 10), maxPause))
+		x.holders, x.begun = append(x.holders[1:], from), false
+		x.Failures++
+	}
+}
+
+func (x *entry) turnOf(m cluster.Member) bool { return len(x.holders) > 0 && x.holders[0] == m }
+
+// Due returns the deliveries that this member must attempt now, each of them once. The
+// caller sends their Result to the group. next is when to ask again; zero means after the
+// next Step.
+func (o *Outbox) Due(now time.Time) (due []Delivery, next time.Time) {
+	busy := map[string]bool{}
+	for _, x := range o.entries {
+		switch {
+		case busy[x.To], x.begun, !x.turnOf(o.Self), o.Leaving && len(x.holders) > 1:
+		case !now.Before(x.notBefore):
+			x.begun = true
+			due = append(due, x.Delivery)
+		case next.IsZero() || x.notBefore.Before(next):
+			next = x.notBefore
+		}
+		busy[x.To] = true
+	}
+	return due, next
+}
+
+// Settled reports whether this member can leave without losing or repeating an event.
+func (o *Outbox) Settled() bool {
+	return o.unheard == 0 && !slices.ContainsFunc(o.entries, func(x *entry) bool { return x.begun || len(x.holders) == 1 })
+}
