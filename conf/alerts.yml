@@ -61,3 +61,22 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "services have been locked for an hour (clusvcadm -u)"}
+      - alert: DaemonDown
+        expr: haobox_daemon_up == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.daemon }} does not answer on {{ $labels.instance }}"}
+      - alert: FencingFails
+        expr: sum by (node) (increase(haobox_fence_attempts_total{result="failure"}[15m])) > 0
+        labels: {severity: critical}
+        annotations: {summary: "an attempt to fence {{ $labels.node }} failed; fence_history says why"}
+      - alert: ClusterDisarmed
+        expr: max(haobox_fence_disarmed) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "fencing and recovery have been off for an hour (haobox arm)"}
+      - alert: QuorumDiskTrouble
+        expr: haobox_qdisk_write_age_seconds > 3 * haobox_qdisk_interval_seconds or haobox_qdisk_bad_cycles > 0 or haobox_qdisk_heuristic_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "the quorum disk or a heuristic fails on {{ $labels.instance }}"}

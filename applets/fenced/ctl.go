@@ -89,6 +89,7 @@ func (m *machine) serve() {
 		m.Step(fencing.Join{})
 		return nil
 	})
+	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)
 	m.d.HandleFunc("GET /v1/events", m.events)
 	m.d.HandleFunc("GET /v1/history", m.historyOf)
 	m.d.HandleFunc("POST /v1/leave", func(w http.ResponseWriter, r *http.Request) {

@@ -52,6 +52,8 @@ type machine struct {
 	ctx      context.Context
 	o        options
 	engine   cluster.Engine
+	alerts   alerts
+	attempts attempts
 	pipe     *proc.FIFO
 	watchers map[*watcher]bool
 	nodes    []fencing.NodeView // as the watchers know them
@@ -61,7 +63,7 @@ type machine struct {
 }
 
 func start(ctx context.Context, d *daemon.Daemon, o options) error {
-	m := &machine{d: d, agents: daemon.Unconfined(d), ctx: ctx, o: o, watchers: map[*watcher]bool{}, keep: make(chan []cluster.NodeID, 1), kept: make(chan struct{})}
+	m := &machine{d: d, agents: daemon.Unconfined(d), ctx: ctx, o: o, attempts: attempts{}, watchers: map[*watcher]bool{}, keep: make(chan []cluster.NodeID, 1), kept: make(chan struct{})}
 	d.Infof("fenced %s started", cmdline.SuiteVersion)
 	found := o.uncontrolled(d.Env.FS)
 	var err error
@@ -90,6 +92,7 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 		d.Errorf("%v", found)
 		return found
 	}
+	m.startAlerts(slices.Contains(before, m.engine.Local().ID))
 	m.Daemon = fenced.New(m, o.over)
 	if err := m.Start(before); err != nil {
 		return err
@@ -116,7 +119,10 @@ func (m *machine) After(d time.Duration, do func()) { m.d.Loop.After(d, do) }
 // Engine is the engine, with events that come in the loop.
 func (m *machine) Engine() cluster.Engine {
 	return cluster.Via{Engine: m.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
-		m.d.Loop.Post(func() { deliver(ev) })
+		m.d.Loop.Post(func() {
+			m.alerts.Report(m.alerts.members.Step(ev))
+			deliver(ev)
+		})
 	}}
 }
 
@@ -268,16 +274,18 @@ func (m *machine) Do(a fencing.Action) {
 			_ = proc.Kill(a.PID, 15)
 		}
 	case fenced.Attempted:
+		m.attempts.add(a)
 		if !a.Look {
 			m.signalBus(a)
 		}
 	}
 }
 
-// Changed tells systemd and the readers of streams.
+// Changed tells systemd, the alerts and the readers of streams.
 func (m *machine) Changed() {
 	m.publish()
 	in := m.Core().Info()
+	m.alerts.Report(m.alerts.domain.Step(in, m.Core().History()))
 	switch {
 	case m.Ending() != "":
 		m.d.Status(m.Ending())

@@ -55,6 +55,8 @@ type shell struct {
 	voter  *voter
 	io     *ioQueue
 	debug  bool
+	// published is when the last report came, by Now().Mono.
+	published time.Duration
 
 	status chan statusFile // the newest
 	// unhardened is the fault of harden that is in the log.
@@ -80,6 +82,7 @@ func newShell(ctx context.Context, d *daemon.Daemon, e cluster.Engine, setup quo
 	d.OnSignal(func(os.Signal) { s.Step(quorumdisk.Stop{}) })
 	d.OnReload(s.Reload)
 	d.HandleFunc("GET /v1/status", s.serveStatus)
+	d.HandleFunc("GET /v1/metrics", s.serveMetrics)
 	d.HandleFunc("POST /v1/debug", func(w http.ResponseWriter, r *http.Request) {
 		on := false
 		if d.Loop.Do(r.Context(), func() { s.debug = !s.debug; on = s.debug }) == nil {
@@ -266,6 +269,7 @@ func (s *shell) End(status int, reason string) {
 
 // publish shows a report.
 func (s *shell) publish(r quorumdisk.Report) {
+	s.published = s.Now().Mono
 	s.harden() // the Go run time may have new threads
 	// Its heartbeat is on the disk. Whoever needs quorum waits for that himself.
 	s.d.Ready(fmt.Sprintf("%s, master %d, score %d/%d", r.State, r.Master, r.Score, r.Max))
@@ -336,14 +340,16 @@ type statusAnswer struct {
 
 func (s *shell) serveStatus(w http.ResponseWriter, r *http.Request) {
 	var a statusAnswer
-	if s.d.Loop.Do(r.Context(), func() {
-		p, setup := s.Report(), s.Setup()
-		a = statusAnswer{Node: setup.Node, Master: p.Master, State: p.State.String(), Vote: s.Core().Voting(), Votes: setup.Votes, Score: p.Score, MaxScore: p.Max,
-			Needed: p.Needed, Visible: p.Visible.IDs(), Quorate: p.Quorate.IDs(), Device: setup.Device, Label: setup.Label, BadCycles: p.Errors,
-			LastRead: p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(), Heuristics: s.Scores().Dump()}
-	}) == nil {
+	if s.d.Loop.Do(r.Context(), func() { a = s.answer() }) == nil {
 		ctl.Reply(w, a)
 	}
+}
+
+func (s *shell) answer() statusAnswer {
+	p, setup := s.Report(), s.Setup()
+	return statusAnswer{Node: setup.Node, Master: p.Master, State: p.State.String(), Vote: s.Core().Voting(), Votes: setup.Votes, Score: p.Score, MaxScore: p.Max,
+		Needed: p.Needed, Visible: p.Visible.IDs(), Quorate: p.Quorate.IDs(), Device: setup.Device, Label: setup.Label, BadCycles: p.Errors,
+		LastRead: p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(), Heuristics: s.Scores().Dump()}
 }
 
 // close ends what newShell began. The disk may hang: it is left behind.

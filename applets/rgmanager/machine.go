@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/agents"
+	"github.com/haobox/haobox/internal/alert"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ragent"
@@ -56,6 +57,7 @@ type machine struct {
 	runs    runs
 	watch   *watching
 	metrics *metrics
+	alerts  *daemon.Alerts
 	ready   bool
 	unsaved []rgm.Kept // what could not be written for the next process
 
@@ -114,7 +116,7 @@ func (m *machine) start(ctx context.Context) error {
 
 // join has the daemon join the cluster.
 func (m *machine) join(e cluster.Engine) error {
-	m.engine = e
+	m.engine, m.alerts = e, m.d.Alerts(e, m.d.Env)
 	var kept []rgm.Kept
 	if !m.o.strict {
 		kept = m.kept()
@@ -187,6 +189,9 @@ func (m *machine) Do(a rgm.Action) {
 	case rgm.Changed:
 		m.metrics.changed(m.Now(), a)
 		m.watch.changed(a)
+		if m.ready && m.alerts.Wanted() { // until it is ready, it only learns what the others know
+			m.alerts.Report(alert.OfService(a, m.Core().Status))
+		}
 	case rgm.Save:
 		m.save(a.Kept)
 	case rgm.HardDown:

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/ragent"
@@ -147,9 +148,6 @@ func (m *metrics) changed(now time.Time, a rgm.Changed) {
 	}
 }
 
-// label is the text of a label's value.
-func label(s string) string { return strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(s) }
-
 func bit(b bool) int {
 	if b {
 		return 1
@@ -162,7 +160,7 @@ func (m *metrics) text(st rgm.Status, repairs int) []byte {
 	var b bytes.Buffer
 	head := func(name, kind, help string) { fmt.Fprintf(&b, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind) }
 	head("haobox_build_info", "gauge", "The version.")
-	fmt.Fprintf(&b, "haobox_build_info{version=\"%s\"} 1\n", label(version.String()))
+	fmt.Fprintf(&b, "haobox_build_info{version=\"%s\"} 1\n", ctl.Label(version.String()))
 	for _, g := range []struct {
 		name, help string
 		value      uint64
@@ -180,49 +178,49 @@ func (m *metrics) text(st rgm.Status, repairs int) []byte {
 	fmt.Fprintf(&b, "haobox_state_repairs_total %d\n", repairs)
 	head("haobox_node_waiting", "gauge", "A node that is gone and not known to be off: its services wait.")
 	for _, n := range st.Nodes {
-		fmt.Fprintf(&b, "haobox_node_waiting{node=\"%s\"} %d\n", label(n.Name), bit(n.Waiting))
+		fmt.Fprintf(&b, "haobox_node_waiting{node=\"%s\"} %d\n", ctl.Label(n.Name), bit(n.Waiting))
 	}
 	head("haobox_service_state", "gauge", "The state of a service: clustat's number.")
 	for _, g := range st.Services {
-		fmt.Fprintf(&b, "haobox_service_state{service=\"%s\",state=\"%s\",owner=\"%s\"} %d\n", label(g.Name), g.State, label(g.OwnerName), g.State)
+		fmt.Fprintf(&b, "haobox_service_state{service=\"%s\",state=\"%s\",owner=\"%s\"} %d\n", ctl.Label(g.Name), g.State, ctl.Label(g.OwnerName), g.State)
 	}
 	head("haobox_service_failure", "gauge", "1 with the reason of a service's last failure, until it is started again or stopped by a person.")
 	for _, g := range st.Services {
 		if g.Reason != "" {
-			fmt.Fprintf(&b, "haobox_service_failure{service=\"%s\",reason=\"%s\"} 1\n", label(g.Name), label(g.Reason))
+			fmt.Fprintf(&b, "haobox_service_failure{service=\"%s\",reason=\"%s\"} 1\n", ctl.Label(g.Name), ctl.Label(g.Reason))
 		}
 	}
 	head("haobox_service_started", "gauge", "Whether a service is started somewhere.")
 	for _, g := range st.Services {
-		fmt.Fprintf(&b, "haobox_service_started{service=\"%s\"} %d\n", label(g.Name), bit(g.State == rgm.Started))
+		fmt.Fprintf(&b, "haobox_service_started{service=\"%s\"} %d\n", ctl.Label(g.Name), bit(g.State == rgm.Started))
 	}
 	head("haobox_service_local", "gauge", "Whether a service is started on this node.")
 	for _, g := range st.Services {
-		fmt.Fprintf(&b, "haobox_service_local{service=\"%s\"} %d\n", label(g.Name), bit(g.State == rgm.Started && g.Owner == st.Self))
+		fmt.Fprintf(&b, "haobox_service_local{service=\"%s\"} %d\n", ctl.Label(g.Name), bit(g.State == rgm.Started && g.Owner == st.Self))
 	}
 	head("haobox_service_frozen", "gauge", "Whether a service is frozen.")
 	for _, g := range st.Services {
-		fmt.Fprintf(&b, "haobox_service_frozen{service=\"%s\"} %d\n", label(g.Name), bit(g.Flags&rgm.Frozen != 0))
+		fmt.Fprintf(&b, "haobox_service_frozen{service=\"%s\"} %d\n", ctl.Label(g.Name), bit(g.Flags&rgm.Frozen != 0))
 	}
 	head("haobox_service_restarts", "gauge", "Restarts of a service in a row.")
 	for _, g := range st.Services {
-		fmt.Fprintf(&b, "haobox_service_restarts{service=\"%s\"} %d\n", label(g.Name), g.Restarts)
+		fmt.Fprintf(&b, "haobox_service_restarts{service=\"%s\"} %d\n", ctl.Label(g.Name), g.Restarts)
 	}
 	head("haobox_service_transitions_total", "counter", "Transitions of a service into a state, as this node saw them.")
 	for _, k := range keys(m.transitions) {
-		fmt.Fprintf(&b, "haobox_service_transitions_total{service=\"%s\",state=\"%s\"} %d\n", label(k[0]), label(k[1]), m.transitions[k])
+		fmt.Fprintf(&b, "haobox_service_transitions_total{service=\"%s\",state=\"%s\"} %d\n", ctl.Label(k[0]), ctl.Label(k[1]), m.transitions[k])
 	}
 	head("haobox_agent_failures_total", "counter", "Runs of resource agents on this node that failed.")
 	for _, k := range keys(m.failures) {
-		fmt.Fprintf(&b, "haobox_agent_failures_total{type=\"%s\",action=\"%s\"} %d\n", label(k[0]), label(k[1]), m.failures[k])
+		fmt.Fprintf(&b, "haobox_agent_failures_total{type=\"%s\",action=\"%s\"} %d\n", ctl.Label(k[0]), ctl.Label(k[1]), m.failures[k])
 	}
 	head("haobox_agent_unknown_total", "counter", "Runs of resource agents on this node that found or did nothing, for want of processes, descriptors, memory or an answer.")
 	for _, k := range keys(m.unknown) {
-		fmt.Fprintf(&b, "haobox_agent_unknown_total{type=\"%s\",action=\"%s\"} %d\n", label(k[0]), label(k[1]), m.unknown[k])
+		fmt.Fprintf(&b, "haobox_agent_unknown_total{type=\"%s\",action=\"%s\"} %d\n", ctl.Label(k[0]), ctl.Label(k[1]), m.unknown[k])
 	}
 	head("haobox_agent_seconds", "histogram", "How long resource agents on this node took.")
 	for _, k := range keys(m.agents) {
-		m.agents[k].write(&b, "haobox_agent_seconds", fmt.Sprintf("type=\"%s\",action=\"%s\"", label(k[0]), label(k[1])))
+		m.agents[k].write(&b, "haobox_agent_seconds", fmt.Sprintf("type=\"%s\",action=\"%s\"", ctl.Label(k[0]), ctl.Label(k[1])))
 	}
 	head("haobox_phase_seconds", "histogram", "detect: from an event to the failure of a service; fence: from the loss of a node until it is known to be off; stop, start: of services.")
 	for _, p := range []string{"detect", "fence", "stop", "start"} {
@@ -257,13 +255,39 @@ func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
 		ctl.Fail(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-	w.Write(text)
+	page := new(ctl.Metrics)
+	page.Write(text)
+	addDaemons(page, m.d.Conf().Quorumd != nil, func(name string) error {
+		c := daemon.Client(m.d.Env, name)
+		c.Limit = daemonLimit
+		return c.Do(r.Context(), "GET", "/v1/metrics", nil, page)
+	})
+	page.Reply(w)
+}
+
+// addDaemons has fetch add the pages of the other daemons of this node. They have no TCP
+// address of their own, where strangers could delay fencing or a heartbeat.
+func addDaemons(page *ctl.Metrics, disk bool, fetch func(name string) error) {
+	names := []string{"fenced"}
+	if disk {
+		names = append(names, "qdiskd")
+	}
+	up := make([]bool, len(names))
+	for i, name := range names {
+		var refused *ctl.Error // by an older release, which has no metrics
+		err := fetch(name)
+		up[i] = err == nil || errors.As(err, &refused)
+	}
+	page.Family("haobox_daemon_up", "Whether another daemon of this node answers.")
+	for i, name := range names {
+		page.Sample(up[i], "daemon", name)
+	}
 }
 
 // Limits of the TCP address for metrics, where anybody may be a client; ours.
 const (
 	metricsLimit   = 10 * time.Second // for an answer to be read
+	daemonLimit    = 2 * time.Second  // for the page of another daemon
 	metricsClients = 4                // answers at a time
 )
 

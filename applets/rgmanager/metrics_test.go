@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/ragent"
 	"github.com/haobox/haobox/internal/rgm"
@@ -157,7 +158,16 @@ func parseMetrics(text string) (families map[string]*family, faults []string) {
 func TestMetrics_Used(t *testing.T) {
 	t.Parallel()
 	text, _ := page()
-	families, _ := parseMetrics(text)
+	var others ctl.Metrics
+	addDaemons(&others, true, func(name string) error {
+		golden, err := os.ReadFile("../" + name + "/testdata/metrics.golden")
+		others.Write(golden)
+		return err
+	})
+	families, faults := parseMetrics(text + others.String())
+	if len(faults) > 0 {
+		t.Errorf("with fenced and qdiskd, the page is not in the text format:\n%s", strings.Join(faults, "\n"))
+	}
 	used := regexp.MustCompile(`\b(haobox_[a-z0-9_]+)(?:\{([^}]*)\})?`)
 	matcher := regexp.MustCompile(`([a-z_]+)\s*(?:=~|!~|!=|=)\s*"`)
 	by := regexp.MustCompile(`\b(?:by|on)\s*\(([^)]*)\)`)

@@ -1,0 +1,71 @@
+//go:build linux
+
+package fenced
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/fenced"
+)
+
+// attempts counts what this daemon did to fence each node.
+type attempts map[cluster.NodeID]struct {
+	succeeded, failed int
+	spent             time.Duration
+}
+
+func (all attempts) add(a fenced.Attempted) {
+	if a.Look || a.Canceled {
+		return
+	}
+	n := all[a.Node]
+	if a.Result.OK {
+		n.succeeded++
+	} else {
+		n.failed++
+	}
+	for _, e := range a.Result.Entries {
+		n.spent += max(e.End.Sub(e.Start), 0)
+	}
+	all[a.Node] = n
+}
+
+// serveMetrics answers GET /v1/metrics.
+func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
+	var page *ctl.Metrics
+	if m.d.Loop.Do(r.Context(), func() { page = metrics(m.Core().Info(), m.attempts) }) == nil {
+		page.Reply(w)
+	}
+}
+
+func metrics(in fencing.Info, tried attempts) *ctl.Metrics {
+	p := new(ctl.Metrics)
+	p.Family("haobox_fence_joined", "Whether this node is a full member of the fence domain.").Sample(in.Complete)
+	p.Family("haobox_fence_members", "Members of the fence domain.").Sample(len(in.Members))
+	p.Family("haobox_fence_disarmed", "Whether fencing is switched off for maintenance.").Sample(!in.DisarmedUntil.IsZero())
+	p.Family("haobox_fence_victim", "Whether a node is waiting to be fenced.")
+	for _, n := range in.Nodes {
+		p.Sample(n.Victim, "node", n.Name)
+	}
+	p.Family("haobox_fence_last_timestamp_seconds", "When a node was last fenced.")
+	for _, n := range in.Nodes {
+		if n.LastHow != fencing.HowNone && n.LastHow != fencing.HowMember {
+			p.Sample(n.LastTime.Unix(), "node", n.Name)
+		}
+	}
+	// Counters start at 0, or increase() would miss the first attempt.
+	p.Family("haobox_fence_attempts_total", "Attempts by this node to fence a node.")
+	for _, n := range in.Nodes {
+		p.Sample(tried[n.ID].succeeded, "node", n.Name, "result", "success")
+		p.Sample(tried[n.ID].failed, "node", n.Name, "result", "failure")
+	}
+	p.Family("haobox_fence_agent_seconds_total", "Time that fence agents took in these attempts.")
+	for _, n := range in.Nodes {
+		p.Sample(tried[n.ID].spent.Seconds(), "node", n.Name)
+	}
+	return p
+}

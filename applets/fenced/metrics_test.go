@@ -1,0 +1,32 @@
+//go:build linux
+
+package fenced
+
+import (
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/fenced"
+	"github.com/haobox/haobox/internal/goldentest"
+)
+
+// TestMetrics compares the page with a golden file. The tests of rgmanager check its format.
+func TestMetrics(t *testing.T) {
+	t.Parallel()
+	at := time.Unix(1270000000, 0)
+	ran := []fencing.Entry{{Start: at, End: at.Add(1500 * time.Millisecond)}}
+	tried := attempts{}
+	for _, a := range []fenced.Attempted{
+		{Fence: fencing.Fence{Node: 2}, Result: fencing.Result{Entries: ran}},
+		{Fence: fencing.Fence{Node: 2}, Result: fencing.Result{Entries: ran, OK: true}},
+		{Fence: fencing.Fence{Node: 3, Look: true}},
+		{Fence: fencing.Fence{Node: 3}, Canceled: true},
+	} {
+		tried.add(a)
+	}
+	in := fencing.Info{Complete: true, Members: []cluster.NodeID{1}, Nodes: []fencing.NodeInfo{
+		{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", LastHow: fencing.HowAgent, LastTime: at}, {ID: 3, Name: `n"3`, Victim: true}}}
+	goldentest.Compare(t, "testdata/metrics.golden", metrics(in, tried).String())
+}
