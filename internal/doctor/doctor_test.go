@@ -144,6 +144,11 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"no OCF agent", plant(func(f *Facts) { delete(f.Files, "/usr/lib/ocf/resource.d/heartbeat/pgsql") }), `^problem agents ocf:db cannot start on this node.* -> install the package`},
 		{"no start script", plant(func(f *Facts) { delete(f.Files, "/etc/init.d/app") }), `^problem agents script:app cannot start on this node: there is no /etc/init.d/app`},
 		{"a resource without an agent", another(`<script name="app" file="/etc/init.d/app"/>`, `<openldap name="l" config_file="/x"/>`), `^problem agents openldap:l cannot start.* -> use systemd with slapd.service`},
+		{"an alert without its program", another(`<rm>`, `<logging><alert name="a" program="/x"/></logging><rm>`), `^warning agents alert a cannot be sent from this node: there is no /x`},
+		{"shared storage without its unit", func(t *testing.T, f *Facts) {
+			another(`<rm>`, `<clvmd/><rm>`)(t, f)
+			f.Loaded["dlm"], f.Files["/usr/sbin/dlm_controld"] = true, true
+		}, `^warning agents haobox-clvmd is not enabled.* -> systemctl enable haobox-clvmd$`},
 		{"no quorum disk", plant(func(f *Facts) { f.Disks = nil }), `^problem quorum-disk there is no quorum disk with the label QDISK.* -> link the minidisk`},
 		{"two quorum disks", plant(func(f *Facts) { f.Disks = append(f.Disks, Disk{Path: "/dev/sdb"}) }), `^problem quorum-disk /dev/dasde1 and /dev/sdb are all quorum disks`},
 		{"a quorum disk until the next boot", plant(func(f *Facts) { f.Disks[0].AtBoot = false }), `^warning quorum-disk .*not after the next boot -> chzdev --enable --persistent dasd 0.0.0200 safe$`},

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"regexp"
@@ -258,6 +259,45 @@ func (f *Facts) Wanted() (out []string) {
 	for _, n := range Needs(f.set()) {
 		out = append(out, n.File)
 	}
+	for _, h := range f.helpers() {
+		out = append(out, h.file)
+	}
+	return out
+}
+
+// helper is a file that alerts or shared storage need, and what to say without it.
+type helper struct {
+	file      string
+	verdict   Verdict
+	text, fix string
+}
+
+func (f *Facts) helpers() (out []helper) {
+	if f.Conf == nil {
+		return nil
+	}
+	for _, a := range f.Conf.Alerts() {
+		if file := cmp.Or(a.Program, a.CA); file != "" {
+			out = append(out, helper{file, Warning, fmt.Sprintf("alert %s cannot be sent from this node: there is no %s", a.Name, file), "install it on every node, then run haobox test-alert"})
+		}
+	}
+	gfs2 := slices.ContainsFunc(f.set().Resources, func(r *restree.Resource) bool {
+		return r.Value("fstype") == "gfs2" && !strings.Contains(r.Value("options"), "lock_nolock")
+	})
+	clvmd := f.Conf.Doc.Root.Child("clvmd") != nil
+	if gfs2 || clvmd {
+		out = append(out, helper{"/usr/sbin/dlm_controld", Problem, "shared storage needs dlm_controld, which is not installed", "install the package dlm (Debian: dlm-controld)"})
+	}
+	unit := func(name string) helper {
+		return helper{"/etc/systemd/system/haobox-cluster.target.wants/" + name + ".service", Warning,
+			name + " is not enabled: shared storage does not start and stop with the cluster", "systemctl enable " + name}
+	}
+	if gfs2 {
+		out = append(out, unit("haobox-gfs2"))
+	}
+	if clvmd {
+		out = append(out, unit("haobox-clvmd"))
+	}
 	return out
 }
 
@@ -274,6 +314,11 @@ func agents(f *Facts, r *report) string {
 	for _, n := range Needs(f.set()) {
 		if !f.Files[n.File] {
 			r.add(Problem, fmt.Sprintf("%s:%s cannot start on this node: there is no %s", n.Resource.Rule.Type, n.Resource.Name(), n.File), n.Fix)
+		}
+	}
+	for _, h := range f.helpers() {
+		if !f.Files[h.file] {
+			r.add(h.verdict, h.text, h.fix)
 		}
 	}
 	return "all are installed"

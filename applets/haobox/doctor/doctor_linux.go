@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path"
 	"runtime"
 	"slices"
@@ -240,7 +241,10 @@ func (e examiner) members(ctx context.Context, f *doctor.Facts) (answer, error) 
 func (e examiner) corosync(ctx context.Context, f *doctor.Facts) (answer, error) {
 	var out bytes.Buffer
 	_, err := e.env.Runner.Run(ctx, platform.Cmd{Path: "corosync", Args: []string{"corosync", "-v"}, Stdout: &out, Limit: machineLimit})
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, exec.ErrNotFound) && os.Geteuid() != 0 {
+		return nil, errRoot // sbin is not in everybody's PATH
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, exec.ErrNotFound) {
 		return nil, err
 	}
 	version, _, _ := strings.Cut(out.String(), "\n")
