@@ -48,7 +48,7 @@ LABFLAGS              ?=
 
 .NOTPARALLEL:
 .PHONY: help build binary figures dist packages repo aix install uninstall setup tools test test-unit test-tools test-race \
-	test-s390x test-kernel test-guest test-fresh report check lab lab-all bench lab-bench fuzz soak clean
+	test-s390x test-kernel test-guest test-gfs2 test-fresh report check lab lab-all bench lab-bench fuzz soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -101,7 +101,7 @@ install: build ## install below DESTDIR and PREFIX (/usr): binary, symlinks, uni
 		case " haobox $(AGENTS) " in *" $$name "*) ;; *) ln -sf haobox '$(COMPDIR)'/$$name ;; esac; \
 	done
 	install -d '$(SHARE)/doc/haobox/examples'
-	install -m 644 packaging/copyright CHANGELOG.md docs/update.md '$(SHARE)/doc/haobox/'
+	install -m 644 packaging/copyright CHANGELOG.md docs/gfs2.md docs/monitoring.md docs/update.md '$(SHARE)/doc/haobox/'
 	install -m 644 conf/cluster.conf.example conf/cluster.rng conf/alerts.yml conf/grafana.json conf/haobox.te '$(SHARE)/doc/haobox/examples/'
 	bin/haobox install --root '$(or $(DESTDIR),/)' --prefix '$(PREFIX)'
 
@@ -164,6 +164,10 @@ test-guest: tools ## a cluster of one s390x guest with real corosync, from start
 	$(MAKE) dist DIST=linux/s390x
 	bin/tools/vm run -cpus 1 -modules virtio_net -packages busybox-static,corosync -qemu '-nic user,model=virtio,restrict=on' \
 		-file dist/haobox-linux-s390x=/usr/sbin/haobox -file tools/mainframe/short=/short -- sh /short
+
+test-gfs2: setup tools ## docs/gfs2.md on one s390x guest with systemd; takes minutes, and is not part of CI
+	$(MAKE) dist DIST=linux/s390x
+	tools/try-gfs2 dist/haobox-linux-s390x
 
 # Lists the skips of the stages so far; with HAOBOX_CI=1 the last one,
 # tools/check, judges them.

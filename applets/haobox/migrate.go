@@ -29,6 +29,7 @@ func (t tool) migrate() *cli.Command {
 			"node. The exit status is 3 if something is left to a person.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "o", Usage: "write the corrected file to `NEW`, which must not exist"},
+			&cli.BoolFlag{Name: "without-gfs2", Usage: "replace GFS2 with XFS on a volume group that moves with its service"},
 			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
 		},
 		Action: func(c *cli.Context) error {
@@ -48,9 +49,10 @@ func (t tool) migrate() *cli.Command {
 				return cmdline.Fail("%v", err)
 			}
 			r := migrate.New(doc, migrate.Machine{
-				Rules:    confload.Rules(c.Context, t.env, doc, nil),
-				HasAgent: func(agent string) bool { return confload.HasAgent(t.env, agent) },
-				HasFile:  t.exists,
+				Rules:       confload.Rules(c.Context, t.env, doc, nil),
+				HasAgent:    func(agent string) bool { return confload.HasAgent(t.env, agent) },
+				WithoutGFS2: c.Bool("without-gfs2"),
+				HasFile:     t.exists,
 				HasUnit: func(unit string) bool {
 					return slices.ContainsFunc([]string{"/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"},
 						func(dir string) bool { return t.exists(path.Join(dir, unit)) })

@@ -59,6 +59,8 @@ type Machine struct {
 	// HasAgent reports whether a fence agent can be started, HasFile whether a file
 	// exists, HasUnit whether systemd has a unit.
 	HasAgent, HasFile, HasUnit func(name string) bool
+	// WithoutGFS2 says that it will have no GFS2, so services must use XFS.
+	WithoutGFS2 bool
 }
 
 // Result is the answer for one file.

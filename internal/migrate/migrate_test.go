@@ -79,3 +79,20 @@ func TestNew_Corpus(t *testing.T) {
 		}
 	}
 }
+
+// TestNew_WithoutGFS2: a volume group of one service moves to XFS; a shared one cannot.
+func TestNew_WithoutGFS2(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("testdata/gfs2.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	doc, err := clusterconf.Parse("cluster.conf", text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := machine()
+	m.WithoutGFS2 = true
+	r := New(doc, m)
+	goldentest.Compare(t, "testdata/gfs2.txt", Text(r.Rows)+string(r.Doc.Bytes()))
+}

@@ -19,7 +19,7 @@ import (
 func rules() []func(*migration, *clusterconf.Config) {
 	return []func(*migration, *clusterconf.Config){
 		(*migration).nodeIDs, (*migration).votes, (*migration).diskLog, (*migration).nothingReads, (*migration).encryption,
-		(*migration).firstStart, (*migration).fencing, (*migration).locking, (*migration).events, (*migration).resources,
+		(*migration).firstStart, (*migration).fencing, (*migration).locking, (*migration).events, (*migration).resources, (*migration).gfs2,
 	}
 }
 
@@ -210,10 +210,10 @@ func (g *migration) fencing(c *clusterconf.Config) {
 // locking is about the lock manager and what needs it.
 func (g *migration) locking(*clusterconf.Config) {
 	if e := g.doc.Root.Child("dlm"); e != nil {
-		g.say(Changed, e, "dlm", "dlm_controld reads /etc/dlm/dlm.conf and not this file", "", "see dlm.conf(5); its fencing: haobox export --to dlm")
+		g.say(Changed, e, "dlm", "dlm_controld reads /etc/dlm/dlm.conf, which haobox-dlm.service generates from this file", "", "systemctl enable haobox-dlm")
 	}
 	if e := g.doc.Root.Child("clvmd"); e != nil {
-		g.say(Changed, e, "clvmd", "lvmlockd took its place", "", "convert clustered volume groups: vgchange --lock-type dlm GROUP; see lvmlockd(8)")
+		g.say(Changed, e, "clvmd", "lvmlockd took its place", "", "systemctl enable haobox-clvmd, and convert clustered volume groups, see "+gfs2Page)
 	}
 }
 

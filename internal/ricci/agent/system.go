@@ -212,9 +212,13 @@ func lvmlockd(on bool) func(*Worker, context.Context, ricci.Vars) (ricci.Vars, e
 		}
 		switch {
 		case on:
+			// These need the cluster, so they start with it.
+			if err := w.systemctl(ctx, "enable", "haobox-clvmd.service", "haobox-gfs2.service"); err != nil {
+				return nil, err
+			}
 			return nil, w.systemctl(ctx, "enable", "--now", lockd)
 		case s.installed:
-			return nil, w.systemctl(ctx, "disable", "--now", lockd)
+			return nil, w.systemctl(ctx, "disable", "--now", "haobox-gfs2.service", "haobox-clvmd.service", lockd)
 		}
 		return nil, nil
 	}

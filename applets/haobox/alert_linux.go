@@ -1,0 +1,55 @@
+package haobox
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/alert"
+	"github.com/haobox/haobox/internal/clusterconf"
+)
+
+// testAlert is "haobox test-alert".
+func (t tool) testAlert() *cli.Command {
+	return &cli.Command{
+		Name:      "test-alert",
+		Usage:     "send a test event from this node to the alerts in cluster.conf",
+		ArgsUsage: "[NAME]",
+		Action: func(c *cli.Context) error {
+			if c.NArg() > 1 {
+				return applet.Exitf(cmdline.ExitUsage, "haobox test-alert: name one alert, or none for all")
+			}
+			file, name := daemon.File(t.env), c.Args().First()
+			conf, err := daemon.ReadConfig(t.env, file, daemon.Valid)
+			if err != nil {
+				return cmdline.Fail("haobox test-alert: %v", err)
+			}
+			all := conf.Alerts()
+			if len(all) == 0 {
+				return cmdline.Fail("haobox test-alert: %s has no alerts; see 'alert' in cluster.conf(5)", file)
+			}
+			if all = slices.DeleteFunc(all, func(a clusterconf.Alert) bool { return name != "" && a.Name != name }); len(all) == 0 {
+				return cmdline.Fail("haobox test-alert: %s has no alert '%s'", file, name)
+			}
+			host, _ := t.env.Hostname()
+			e := daemon.StampEvent(t.env, conf, alert.Event{Kind: "test", Node: host, Text: "this is a test from " + host})
+			var failed error
+			for _, to := range all {
+				if err := daemon.SendAlert(c.Context, t.env, to, e); err != nil {
+					failed = errors.Join(failed, fmt.Errorf("haobox test-alert: %s: %w", to.Name, err))
+					continue
+				}
+				fmt.Fprintf(t.env.Stdout, "%s: delivered\n", to.Name)
+			}
+			if failed != nil {
+				return cmdline.Fail("%v", failed)
+			}
+			return nil
+		},
+	}
+}

@@ -1,0 +1,86 @@
+package migrate
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/xmldoc"
+)
+
+const gfs2Page = "/usr/share/doc/haobox/gfs2.md"
+
+// gfs2 says what GFS2 needs now, or replaces it with XFS on a volume group that moves with
+// its service.
+func (g *migration) gfs2(c *clusterconf.Config) {
+	set := c.Set(g.m.Rules.Clone())
+	for _, r := range set.Resources {
+		switch {
+		case r.Rule.Type != "clusterfs" || !slices.Contains([]string{"", "gfs2"}, r.Value("fstype")):
+		case g.m.WithoutGFS2:
+			g.toXFS(set, r)
+		default:
+			g.say(Changed, r.Elem, id(r), "GFS2 needs dlm_controld, and RHEL 10 has neither", "",
+				"systemctl enable haobox-gfs2; or move to XFS with --without-gfs2, see "+gfs2Page)
+		}
+	}
+}
+
+// volumeGroup returns the volume group that a resource uses, or "".
+func volumeGroup(r *restree.Resource) string {
+	device := r.Value("device")
+	if m := regexp.MustCompile(`^/dev/mapper/((?:[^-/]|--)+)-[^-]`).FindStringSubmatch(device); m != nil && !strings.Contains(device, "-part") {
+		return strings.ReplaceAll(m[1], "--", "-")
+	}
+	if f := strings.Split(device, "/"); len(f) == 4 && f[1] == "dev" && !slices.Contains([]string{"mapper", "md", "mpath", "block", "cciss"}, f[2]) {
+		return f[2]
+	}
+	return r.Value("vg_name")
+}
+
+func (g *migration) toXFS(set *restree.Set, r *restree.Resource) {
+	group := volumeGroup(r)
+	var services, uses []*xmldoc.Element
+	managed := false
+	for _, top := range set.Tree {
+		top.All(func(n *restree.Node) {
+			if n.Resource == r {
+				uses = append(uses, n.Elem)
+			}
+			if volumeGroup(n.Resource) == group {
+				services = append(services, top.Elem)
+				managed = managed || n.Resource.Rule.Type == "lvm"
+			}
+		})
+	}
+	refuse := func(why, fix string) {
+		g.missing[id(r)] = true
+		g.say(Wrong, r.Elem, id(r), "cannot become XFS: "+why, "", fix)
+	}
+	switch {
+	case len(uses) == 0:
+		g.say(Changed, r.Elem, id(r), "no service uses it", "", "remove it")
+		return
+	case group == "":
+		refuse("its device is not the path of a logical volume", `write device="/dev/GROUP/VOLUME"`)
+		return
+	case len(uses) > 1 || len(slices.Compact(services)) > 1:
+		refuse("several services use the volume group "+group+", which only one node can have at a time", "merge the services, give each its own volume group, or share the files with NFS")
+		return
+	}
+	added := slices.ContainsFunc(services[0].ChildrenNamed("lvm"), func(e *xmldoc.Element) bool { return e.Get("vg_name") == group })
+	if !managed && !added {
+		services[0].Prepend(xmldoc.NewElement("lvm", "name", group, "vg_name", group))
+	}
+	uses[0].Rename("fs")
+	r.Elem.Rename("fs")
+	r.Elem.SetAttr("fstype", "xfs")
+	r.Elem.SetAttr("force_unmount", "1")
+	corrected := `fs fstype="xfs", with lvm vg_name="` + group + `"`
+	if options := r.Elem.Get("options"); r.Elem.RemoveAttr("options") {
+		corrected += "; without the mount options " + options
+	}
+	g.say(Changed, r.Elem, id(r), "only the node that runs the service will mount it", corrected, "copy the data to XFS before you use the new file, see "+gfs2Page)
+}
