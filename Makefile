@@ -86,8 +86,8 @@ aix: ## build and vet for AIX what builds there
 	tools/check vet-aix
 
 # Resource agents are no commands: their short names (ip, named) belong to
-# other programs, which keep their completion.
-AGENTS   = $(shell bin/haobox --list-full | awk -F '\t' '$$5 ~ /share\/cluster/ {gsub(",", " ", $$4); print $$1, $$4}')
+# other programs, which keep their completion. So do the commands that phasim simulates.
+AGENTS   = $(shell bin/haobox --list-full | awk -F '\t' '$$5 ~ /share\/cluster/ {gsub(",", " ", $$4); print $$1, $$4} $$1 == "phasim" {gsub(",", " ", $$4); print $$4}')
 SHARE   := $(DESTDIR)$(PREFIX)/share
 COMPDIR := $(SHARE)/bash-completion/completions
 
