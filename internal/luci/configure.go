@@ -36,7 +36,7 @@ func (r *request) configurePage() error {
 	d.Button, d.next = "Review and Apply", r.url("review")
 	p := &page{Tab: r.configureTab(), Sub: r.configureTabs("configure/" + name)}
 	if name == "logging" {
-		p.Cards = []*card{{Buttons: tabs("?type=", r.chosen(), loggers())}}
+		p.Cards = []*card{{Buttons: tabs(r.url("configure/logging")+"?type=", r.chosen(), loggers())}}
 	}
 	return r.serveDialog(p, doc, d)
 }

@@ -126,7 +126,7 @@ const (
 	errNoSystemCheck = refusal("luci could not check the password with the system; its log says why")
 )
 
-// checkPassword limits guesses, and takes about as long for unknown users as for others.
+// checkPassword limits guesses, and does the work of a check for unknown users, too.
 func (r *request) checkPassword(name, password string) (*user, error) {
 	if !r.s.chargeGuess(r.RemoteAddr, guessInterval) {
 		return nil, errGuessing
@@ -135,10 +135,12 @@ func (r *request) checkPassword(name, password string) (*user, error) {
 		return nil, err
 	}
 	u, err := r.s.user(name)
-	right := u.hasPassword(password) && err == nil
+	var right bool
 	var broken error
 	if err == nil && u.Hash == nil {
 		right, broken = r.s.SystemPassword(r.Context(), name, password)
+	} else {
+		right = u.hasPassword(password) && err == nil
 	}
 	r.s.hashing.release()
 	if broken != nil {

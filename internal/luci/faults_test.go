@@ -1,0 +1,201 @@
+package luci
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/platform/testskip"
+)
+
+const (
+	restarts = "Maximum Number of Restart Failures"
+	policy   = "Recovery Policy"
+)
+
+func (b *browser) editWeb(pairs ...string) *browser {
+	b.t.Helper()
+	return b.open("/cluster/c/services").click("Edit: web").fill(pairs...)
+}
+
+func TestTwoEditors(t *testing.T) {
+	c := newConsole(t)
+	n := c.manage(sample("c", "n1"), "n1")[0]
+	ann, bob := c.as("ann", mayConfigure), c.as("bob", mayConfigure)
+
+	// Different fields of one form merge.
+	ann.editWeb(restarts, "3")
+	bob.editWeb(policy, "Restart-Disable").click("Submit").apply()
+	ann.click("Submit").apply()
+	n.has(t, `recovery="restart-disable" max_restarts="3"`)
+
+	// The same field: the later one has to look again, and is told.
+	ann.editWeb(restarts, "4").click("Submit", "Review and Apply")
+	bob.editWeb(restarts, "5").click("Submit").apply()
+	ann.click("Apply").sees("look at it again", `max_restarts of service group web from "3" to "5"`)
+	n.has(t, `max_restarts="5"`)
+
+	// An edit by hand counts, even without a new version.
+	check(t, n.env.FS.WriteFile(clusterconf.Path, []byte(strings.Replace(n.file(), `"me"`, `"hand"`, 1)), 0o600))
+	ann.click("Apply").sees("look at it again").apply()
+	n.has(t, `max_restarts="4"`, `login="hand"`)
+
+	// What somebody has deleted cannot be changed; other changes stay.
+	ann.editWeb(restarts, "6").click("Submit", "Resources", "Delete: share")
+	bob.click("Service Groups", "Delete").apply()
+	ann.click("Review and Apply").sees("no longer fits", "cannot be applied").click("Discard: Change service group web").apply()
+	n.has(t, "!share", "!<service")
+}
+
+func TestNodeDown_CatchesUpAfterRestartOfLuci(t *testing.T) {
+	c := newConsole(t)
+	n2 := c.manage(sample("c", "n1", "n2"), "n1", "n2")[1]
+	n2.alter(func() { n2.down.Store(true) })
+	b := c.as(root).awaits("cannot reach node n2").editWeb(restarts, "3").click("Submit", "Review and Apply").sees("n2 is out of reach")
+	b.apply().sees("Node n2 does not have version 2 yet").editWeb(restarts, "4").click("Submit")
+	c.stop()
+	n2.has(t, `config_version="1"`)
+	n2.down.Store(false)
+	c.start(c.Options)
+	n2.has(t, `config_version="2"`, `max_restarts="3"`)
+	c.as(root).click("c").awaits("Healthy", "1 change not applied")
+}
+
+func TestNoNodeAnswers(t *testing.T) {
+	c := newConsole(t)
+	n := c.manage(sample("c", "n1"), "n1")[0]
+	c.manage(sample("a", "other"), "other")
+	b := c.as(root)
+	n.alter(func() { n.down.Store(true) })
+	b.awaits("No node answers")
+	if first := textOf(tags(b.doc, "h2")[0]); first != "c" {
+		t.Errorf("the first cluster is %s, not the worst", first)
+	}
+	b.open("/?q=OTHER").sees("Healthy", "!No node answers")
+	b.click("c").sees("Status unknown", "!Running").crawl()
+	b.editWeb(restarts, "3").click("Submit", "Review and Apply", "Apply").sees("cannot contact any node", "Your changes are kept")
+}
+
+func TestOlderRelease(t *testing.T) {
+	c := newConsole(t)
+	n := c.manage(sample("c", "old1"), "old1")[0]
+	b := c.as(root).click("c", "Nodes").sees("Cluster Member", "older release")
+	b.editWeb(restarts, "3").click("Submit").apply().crawl()
+	n.has(t, `max_restarts="3"`)
+}
+
+// crawl opens every page that links lead to. load looks for secrets and markup.
+func (b *browser) crawl() {
+	b.t.Helper()
+	seen := map[string]bool{}
+	for queue := []string{"/"}; len(queue) > 0; queue = queue[1:] {
+		if b.open(queue[0]).status != http.StatusOK {
+			b.t.Errorf("%s: status %d: %s", b.at, b.status, textOf(b.doc))
+		}
+		for _, a := range tags(b.doc, "a") {
+			if to, _, _ := strings.Cut(b.address(attr(a, "href")), "#"); !seen[to] {
+				seen[to], queue = true, append(queue, to)
+			}
+		}
+	}
+	if len(seen) < 20 {
+		b.t.Errorf("found only %d pages", len(seen))
+	}
+}
+
+func TestHostileNode(t *testing.T) {
+	c := newConsole(t)
+	const evil = `"&quot;'>&lt;blink>/?#"`
+	n := c.manage(strings.NewReplacer(`"web"`, evil, `"dom"`, evil, `"zvm"`, evil, `"n2"`, evil, `"m"`, evil, `"vm"`, evil).Replace(sample("c", "n1", "n2")), "n1")[0]
+	n.alter(func() { n.failure = "<blink>mount -o password=log-hush" })
+	c.as(root).click("c").awaits("<blink>mount").crawl()
+	c.as("guest", mayView).crawl()
+}
+
+func TestLoginEndsDuringForm(t *testing.T) {
+	c := newConsole(t)
+	n := c.manage(sample("c", "n1"), "n1")[0]
+	b := c.as(root).click("c", "Fence Devices", "Edit").fill("SNA Authorized User Name", "late", "SNA Authorized User Password", "late-hush")
+	c.clock.ahead.Add(int64(DefaultIdle + 1))
+	b.click("Submit").sees("nothing you typed is lost").login(root, "wrong").login(root, userPassword).click("Send the Form").apply()
+	n.has(t, `login="late" passwd="late-hush"`)
+}
+
+func TestLargeCluster(t *testing.T) {
+	testskip.IfShort(t, "reads 1,000 services many times")
+	c := newConsole(t)
+	var nodes []string
+	for i := range 32 {
+		nodes = append(nodes, fmt.Sprint("n", i))
+	}
+	var more strings.Builder
+	for i := range 999 {
+		fmt.Fprintf(&more, `<service name="s%d"><script name="s%[1]d" file="/s%[1]d"/></service>`, i)
+	}
+	n := c.manage(strings.Replace(sample("c", nodes...), "</rm>", more.String()+"</rm>", 1), "n0")[0]
+	b := c.as(root).click("c").sees("1000 of 1000", "32 of 32", "1 to 100 of 1000").click("Next").sees("101 to 200")
+	if cells := len(tags(b.doc, "td")); cells != 32*pageSize {
+		t.Errorf("the page has %d cells", cells)
+	}
+	b.open("?q=s998").sees("s998", "!s997").editWeb(restarts, "3").click("Submit", "Review and Apply").sees("!s500").apply()
+	n.has(t, `max_restarts="3"`)
+}
+
+func TestTasks(t *testing.T) {
+	c := newConsole(t)
+	n := c.manage(sample("c", "n1", "n2"), "n1")[0]
+	b := c.as(root).click("c", "Service Groups").fill("Select web", "on").click("Start").sees("already running")
+	b.click("web", "Relocate to n2").awaits("!Relocate web").click("Disable", "Cancel")
+	if ran := n.ran.String(); !holds(ran, []string{"web -m n2", "!-d web", "!web\n"}) {
+		t.Errorf("the node ran:\n%s", ran)
+	}
+	func() {
+		n.gate.Lock()
+		defer n.gate.Unlock()
+		b.click("Nodes", "n2", "Fence").fill("Type n2 to confirm", "n1").click("Fence").sees("That is not the name")
+		b.fill("Type n2 to confirm", "n2").click("Fence").sees("fencing n2")
+		c.stop()
+	}()
+	c.start(c.Options)
+	// ricci reports an end once, perhaps to the luci that was stopped.
+	b = c.as(root).click("c").awaits("Failed while fencing n2").click("Dismiss").sees("!fencing n2")
+
+	n.alter(func() { n.failure = "cannot unmount" })
+	b.click("Service Groups", "web").awaits("cannot unmount").click("Start").sees("can destroy data")
+}
+
+func TestAddAndDeleteNodes(t *testing.T) {
+	c := newConsole(t)
+	n1, n2 := c.manage(sample("c", "n1"), "n1")[0], newMachine(t, "n2", "")
+	b := c.as(root).click("c", "Nodes", "Add").enter(1, n2, ricciPassword).click("Add Nodes", "Trust and Continue").awaits("Healthy", "!Creating node")
+	n2.has(t, `name="n2" nodeid="2"`, `two_node="1"`)
+	b.fill("Select n2", "on").click("Delete").sees("must be stopped")
+	b.click("Nodes").fill("Select n1", "on", "Select n2", "on").click("Leave Cluster", "Leave Cluster").awaits("!leaving")
+	c.settle("c", func(s *conga.Status) bool { return !s.Member })
+	b.fill("Select n2", "on").click("Delete", "Delete")
+	n1.has(t, "!n2", "!two_node")
+	n2.has(t, "!cluster")
+	b.fill("Select n1", "on").click("Delete").fill("Type c to confirm", "c").click("Delete").sees("no longer manages c")
+	n1.has(t, "!cluster")
+}
+
+func TestEvents_EndWithThePermission(t *testing.T) {
+	c := newConsole(t)
+	c.manage(sample("c", "n1"), "n1")
+	b := c.as("ann", mayView)
+	res := must(b.client.Get(b.address("/events?cluster=c")))
+	defer res.Body.Close()
+	stream := bufio.NewReader(res.Body)
+	if line := must(stream.ReadString('\n')); line != "data: changed\n" {
+		t.Fatalf("the stream begins with %q", line)
+	}
+	c.as(root).click("Admin", "ann").fill("View This Cluster", "").click("Submit")
+	c.cluster("c").update(func() {})
+	must(io.ReadAll(stream))
+	b.open("/events?cluster=c").sees("Not Found")
+}

@@ -1,0 +1,201 @@
+package luci
+
+import (
+	"crypto/sha256"
+	"crypto/tls"
+	_ "embed"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestPermissions(t *testing.T) {
+	c := newConsole(t)
+	c.manage(sample("c", "n1"), "n1")
+	c.manage(sample("other", "n2"), "n2")
+	// What each permission opens for posting, written down apart from the routes.
+	opens := map[permission]string{
+		mayView:        "",
+		mayConfigure:   "configure/x edit/x delete move versions/x discard apply sync",
+		mayRunServices: "service-action",
+		mayRunNodes:    "node-action fence-check",
+		mayChangeNodes: "add-nodes connect delete-nodes",
+		mayRemove:      "remove",
+	}
+	b, stranger := c.as("ann"), c.browser()
+	for _, to := range routes() {
+		method, path, _ := strings.Cut(strings.NewReplacer("{$}", "", "{name}", "x").Replace(to.pattern), "/")
+		try := func(b *browser, cluster string) *browser {
+			if at := "/" + strings.Replace(path, "{cluster}", cluster, 1); method != "GET " {
+				return b.post(at, nil)
+			} else {
+				return b.open(at)
+			}
+		}
+		if try(stranger, "c").status != http.StatusUnauthorized && stranger.at.Path != "/login" {
+			t.Errorf("%s needs no login", to.pattern)
+		}
+		if strings.HasPrefix(path, "admin") || path == "create" || path == "import" {
+			try(b, "").sees("Not Allowed")
+		}
+		rest, inCluster := strings.CutPrefix(path, "cluster/{cluster}/")
+		if !inCluster {
+			continue
+		}
+		try(b, "other").sees("Not Found", "!other")
+		if method == "GET " {
+			continue
+		}
+		for p, paths := range opens {
+			check(t, c.updateUser("ann", false, func(u *user) error { u.Clusters["c"] = []permission{p}; return nil }))
+			if want := slices.Contains(strings.Fields(paths+" dismiss"), rest); want == (try(b, "c").status == http.StatusForbidden) {
+				t.Errorf("%s with %s: status %d", to.pattern, p, b.status)
+			}
+		}
+	}
+}
+
+func TestNodesOfAnotherCluster(t *testing.T) {
+	c := newConsole(t)
+	theirs := c.manage(sample("other", "n2"), "n2")[0]
+	ours := c.manage(sample("c", "n1", "n2"), "n1")[0]
+	before := theirs.file() + theirs.ran.String()
+	b := c.as("eve", rolePermissions("owner")...).click("c").sees("n2 is not connected")
+	b.editWeb(restarts, "3").click("Submit").apply()
+	b.click("Nodes", "n2", "Reboot", "Reboot").sees("not connected")
+	b.click("Nodes", "n2", "Connect").enter(1, theirs, ricciPassword).click("Connect", "Trust and Continue").sees("already knows this machine")
+	b.post(address("/cluster/c/delete", "at", `/cluster/clusternodes/clusternode[@name="n2"]`), nil).sees("Not Found")
+	b.open(address("/cluster/c/edit/fence", "at", `/cluster/fencedevices/fencedevice[@login="me"]`)).sees("no longer in the configuration")
+	if after := theirs.file() + theirs.ran.String(); after != before {
+		t.Errorf("the other cluster's node was reached:\n%s", after)
+	}
+
+	// A removed cluster still trusts luci. That is not enough to get it back.
+	b.click("Manage Clusters", "Remove", "Remove")
+	admin := c.as(root).click("Add").enter(1, ours, "guess").click("Connect", "Trust and Continue").sees("wrong password")
+	admin.enter(1, ours, ricciPassword).click("Connect").sees("Connect Nodes")
+	b.open("/cluster/c/").sees("Not Found")
+}
+
+func TestChangedCertificate(t *testing.T) {
+	c := newConsole(t)
+	n := c.manage(sample("c", "n1"), "n1")[0]
+	before := n.ran.String()
+	n.alter(func() { n.tls = newTLS() })
+	b := c.as(root).awaits("different certificate").click("c", "Nodes", "n1", "Connect").fill("Password", ricciPassword).click("Connect")
+	n.alter(func() { n.tls = newTLS() })
+	b.click("Trust and Continue").sees(fmt.Sprintf("%x", sha256.Sum256(n.tls.Certificates[0].Certificate[0])))
+	if n.ran.String() != before {
+		t.Error("the password went to a certificate that the user has not seen")
+	}
+	b.click("Trust and Continue").awaits("Healthy")
+}
+
+func TestWrongPasswords(t *testing.T) {
+	c := newConsole(t)
+	b := c.browser().open("/admin/audit").login("typo-hus", userPassword).sees("Wrong user name or password")
+	for range guessBurst - 1 {
+		b.login(root, "wrong-hush").sees("Wrong user name or password")
+	}
+	b.login(root, userPassword).sees("Too many wrong passwords")
+	c.clock.ahead.Add(int64(guessInterval))
+	b.login(root, userPassword).sees("Log in as root Failed", "Log in as an unknown user", "!typo")
+}
+
+func TestLoginsEnd(t *testing.T) {
+	c := newConsole(t)
+	admin := c.as(root).click("Admin", "Add a User").fill("User to Add", "../ann").click("Submit").sees("cannot be the name")
+	admin.fill("User to Add", "ann", "Password (optional)", "first-hush").click("Submit").fill("Can Create Clusters", "on").click("Submit")
+	ann := c.browser().open("/create").login("ann", userPassword).sees("Wrong").login("ann", "first-hush").sees("Create New Cluster")
+	ann.click("Preferences").fill("Current Password", "first-hush", "New Password", "second-hush").click("Submit").login("ann", "second-hush").sees("Homebase")
+	admin.click("ann", "Delete", "Delete")
+	ann.open("/").sees("Username")
+
+	// A page that updates itself does not keep its login alive.
+	c.clock.ahead.Add(int64(DefaultIdle))
+	update := must(http.NewRequest("GET", c.url, nil))
+	update.Header.Set("HX-Request", "true")
+	admin.load(admin.client.Do(update)).sees("Homebase")
+	c.clock.ahead.Add(1)
+	admin.open("/").login(root, userPassword)
+
+	stolen := admin.client.Jar.Cookies(admin.at)
+	admin.click("Logout").client.Jar.SetCookies(admin.at, stolen)
+	admin.open("/").login(root, userPassword)
+
+	for range loginLimit / DefaultIdle {
+		c.clock.ahead.Add(int64(DefaultIdle))
+		admin.open("/").sees("Homebase")
+	}
+	c.clock.ahead.Add(1)
+	admin.open("/").sees("Username")
+}
+
+func TestOtherSites(t *testing.T) {
+	c := newConsole(t)
+	b := c.browser()
+	b.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	res := must(b.client.PostForm(c.url+"/login", url.Values{"username": {root}, "password": {userPassword}, "next": {"//example.org"}}))
+	res.Body.Close()
+	if h := fmt.Sprint(res.Header); !holds(h, []string{"Location:[/]", "__Host-luci=", "HttpOnly; Secure; SameSite=Strict", "script-src 'nonce-", "frame-ancestors 'none'", "!unsafe", "no-store"}) {
+		t.Errorf("headers: %s", h)
+	}
+	forged := must(http.NewRequest("POST", c.url+"/logout", nil))
+	forged.Header.Set("Sec-Fetch-Site", "same-site")
+	if b.load(b.client.Do(forged)).status != http.StatusForbidden {
+		t.Errorf("a form of another site got status %d", b.status)
+	}
+	for _, to := range []string{"https://example.org", `/\example.org`, "/\t/example.org", "javascript:x"} {
+		if got := localPath(to); got != "/" {
+			t.Errorf("localPath(%q) = %q", to, got)
+		}
+	}
+}
+
+func TestConnectionLimit(t *testing.T) {
+	c := newConsole(t)
+	at := strings.TrimPrefix(c.url, "https://")
+	connects := func() bool {
+		conn, err := tls.Dial("tcp", at, &tls.Config{InsecureSkipVerify: true})
+		return err == nil && conn.Close() == nil
+	}
+	var held []net.Conn
+	for connects() { // again if the machine is so slow that luci drops the silent ones
+		if len(held) > 3*maxOfNetwork {
+			t.Fatal("luci serves any number of connections")
+		}
+		for range maxOfNetwork {
+			held = append(held, must(net.Dial("tcp", at)))
+		}
+	}
+	for _, conn := range held {
+		conn.Close()
+	}
+	eventually(t, func() string { return "a free connection" }, connects)
+}
+
+func TestAssets(t *testing.T) {
+	c := newConsole(t)
+	b, size := c.browser(), int64(0)
+	for _, file := range must(embedded.ReadDir("assets")) {
+		req := must(http.NewRequest("GET", c.url+"/assets/"+file.Name(), nil))
+		req.Header.Set("Accept-Encoding", "gzip")
+		res := must(b.client.Do(req))
+		size += must(io.Copy(io.Discard, res.Body))
+		res.Body.Close()
+	}
+	if t.Logf("%d bytes compressed", size); size < 10_000 || size > 60_000 {
+		t.Error("the limit is 60 KB")
+	}
+	if sum := fmt.Sprintf("%x", sha256.Sum256(must(embedded.ReadFile("assets/htmx.min.js")))); !strings.Contains(assetNotes, sum) {
+		t.Errorf("htmx has the checksum %s, which is not in assets/README.md", sum)
+	}
+}
+
+//go:embed assets/README.md
+var assetNotes string
