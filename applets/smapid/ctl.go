@@ -76,6 +76,7 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 			command("logon", "NAME [MEMBER]", "log a guest on as an operator does", 1, 2, guest("logon"), system),
 			command("relocate", "NAME MEMBER", "move a guest to another member of its SSI cluster while it runs", 2, 2, guest("relocate"), system),
 			command("die", "NAME", "end a guest as if by itself", 1, 1, guest("die"), system),
+			command("panic", "NAME", "report that the kernel of a guest has stopped", 1, 1, guest("panic"), system),
 			command("wait", "NAME STATE", "wait until a guest is OFF, STARTING, ON or STOPPING", 2, 2, t.wait, system,
 				&cli.DurationFlag{Name: "limit", Value: time.Minute, Usage: "give up after `TIME`"}),
 			command("member", "NAME STATE", "make a member "+strings.Join(zvmsim.MemberStates(), ", "), 2, 2, func(c *cli.Context) error {

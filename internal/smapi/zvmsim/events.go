@@ -76,6 +76,10 @@ type Relocate struct{ System, Guest, Member string }
 // No hook is asked for: it tells what has happened already.
 type Die struct{ System, Guest string }
 
+// Panic reports the failure condition of a guest whose kernel has stopped in a
+// disabled wait. The guest stays logged on, and no hook runs.
+type Panic struct{ System, Guest string }
+
 // SetGuest puts a guest into a state at once and without hooks, Off or On.
 // Member is as in LogOn.
 type SetGuest struct {
@@ -110,6 +114,7 @@ func (HookDone) event()     {}
 func (LogOff) event()       {}
 func (LogOn) event()        {}
 func (Die) event()          {}
+func (Panic) event()        {}
 func (Relocate) event()     {}
 func (SetGuest) event()     {}
 func (SetMember) event()    {}

@@ -317,6 +317,18 @@ func (c *Core) operate(ev Event) {
 	}
 }
 
+// panicked tells the subscribers that a guest cannot go on.
+func (c *Core) panicked(ev Panic) {
+	switch g, err := c.guest(ev.System, ev.Guest); {
+	case err != nil:
+		c.refuse(err)
+	case g.state != On:
+		c.refuse(fmt.Errorf("%w: %s is %v, not ON", ErrGuestState, g.name, g.state))
+	default:
+		c.pushEvent(g, smapi.GuestEvent{Kind: smapi.GuestFailure, Guest: g.name, Extra: []byte{disabledWait}})
+	}
+}
+
 // setGuest puts a guest into a state at once.
 func (c *Core) setGuest(g *guest, m *member, to State) {
 	g.gen++

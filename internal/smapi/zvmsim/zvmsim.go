@@ -431,6 +431,8 @@ func (c *Core) handle(ev Event) {
 		}
 	case HookDone:
 		c.hookDone(ev)
+	case Panic:
+		c.panicked(ev)
 	case LogOff, LogOn, Die, SetGuest, Relocate:
 		c.operate(ev)
 	case SetMember:

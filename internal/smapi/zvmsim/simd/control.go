@@ -67,7 +67,7 @@ type GuestReply struct {
 
 // GuestRequest is the body of POST /v1/guests/NAME.
 type GuestRequest struct {
-	// Do is logoff, logon, relocate, die, off or on.
+	// Do is logoff, logon, relocate, die, panic, off or on.
 	Do string `json:"do"`
 	// System and Member are as in zvmsim.LogOn.
 	System string `json:"system,omitempty"`
@@ -347,12 +347,14 @@ func (d *Daemon) postGuest(r *http.Request) (any, error) {
 		ev = zvmsim.Relocate{System: in.System, Guest: name, Member: in.Member}
 	case "die":
 		ev = zvmsim.Die{System: in.System, Guest: name}
+	case "panic":
+		ev = zvmsim.Panic{System: in.System, Guest: name}
 	case "off":
 		ev = zvmsim.SetGuest{System: in.System, Guest: name, State: zvmsim.Off}
 	case "on":
 		ev = zvmsim.SetGuest{System: in.System, Guest: name, Member: in.Member, State: zvmsim.On}
 	default:
-		return nil, fmt.Errorf("%q is not one of logoff, logon, relocate, die, off and on", in.Do)
+		return nil, fmt.Errorf("%q is not one of logoff, logon, relocate, die, panic, off and on", in.Do)
 	}
 	if err := d.event(ev); err != nil {
 		return nil, err

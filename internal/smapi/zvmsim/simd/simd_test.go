@@ -519,7 +519,7 @@ func TestDaemon_Control(t *testing.T) {
 		r.want("set off", r.ctl("POST", "/v1/guests/CNODE2", `{"do":"off"}`), guest("CNODE2", "OFF"))
 		r.want("die when off", r.ctl("POST", "/v1/guests/CNODE2", `{"do":"die"}`), "error: the guest is not in a state for this: CNODE2 is OFF, not ON")
 		r.want("no such guest", r.ctl("GET", "/v1/guests/CNODE9", ""), `error: no such guest: "CNODE9"`)
-		r.want("no such verb", r.ctl("POST", "/v1/guests/CNODE1", `{"do":"explode"}`), `error: "explode" is not one of logoff, logon, relocate, die, off and on`)
+		r.want("no such verb", r.ctl("POST", "/v1/guests/CNODE1", `{"do":"explode"}`), `error: "explode" is not one of logoff, logon, relocate, die, panic, off and on`)
 		r.want("a misspelt field", r.ctl("POST", "/v1/guests/CNODE1", `{"od":"off"}`), `error: read the request's JSON: json: unknown field "od"`)
 
 		// Waiting for a state ends when it comes, or when the time is over.
