@@ -103,7 +103,7 @@ func (s *setup) exec() string {
 }
 
 // authList lets the requesters switch the nodes and no other guest, and ask what
-// fence agents and "haobox doctor" want to know.
+// fenced, fence agents and "haobox doctor" want to know.
 func (s *setup) authList() string {
 	var b strings.Builder
 	// The fields begin in the columns 1, 66 and 131 (the manual, 4.4.3).
@@ -114,7 +114,7 @@ func (s *setup) authList() string {
 		for _, n := range s.nodes {
 			allow(r, n.guest, "IMAGE_OPERATIONS")
 		}
-		for _, f := range []string{smapi.SSIQuery, smapi.ImageNameQueryDM, smapi.ImageMDISKLinkQuery} {
+		for _, f := range []string{smapi.SSIQuery, smapi.ImageNameQueryDM, smapi.ImageMDISKLinkQuery, smapi.EventSubscribe, smapi.EventStreamAdd} {
 			allow(r, "ALL", f)
 		}
 	}

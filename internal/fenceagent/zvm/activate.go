@@ -59,6 +59,9 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 func (c *Core) answerActivate(now time.Time, i int, res result) {
 	if res.ret == 0 {
 		c.started, c.doubts.assumed = true, ""
+		if c.plan.SkipWaitOn && c.plan.Action == fenceagent.Reboot && c.doubts.active.IsZero() {
+			c.finish(Outcome{})
+		}
 		return
 	}
 	if !c.started && c.doubts.active.IsZero() && !(c.seenOn && c.members[c.home].forced) {

@@ -420,7 +420,7 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 		LookLimit: v.Duration("login_timeout") + v.Duration("shell_timeout"),
 		CallLimit: login + shell, PowerTimeout: power,
 		PowerWait: v.Duration("power_wait"), PollInterval: v.Duration("stonith_status_sleep"),
-		OnAttempts: v.Int("retry_on"),
+		OnAttempts: v.Int("retry_on"), SkipWaitOn: v.Bool("skip_wait_on"),
 	}
 	if r.action == fenceagent.On {
 		p.OnAttempts++ // the first one and retry_on more

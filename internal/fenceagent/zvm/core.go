@@ -95,6 +95,8 @@ type Plan struct {
 	PollInterval time.Duration
 	// OnAttempts is how often the way to "on" is tried, at least 1.
 	OnAttempts int
+	// SkipWaitOn ends a reboot when Image_Activate is accepted.
+	SkipWaitOn bool
 }
 
 // Call is a request that the core wants sent. Its answer, whatever it is,

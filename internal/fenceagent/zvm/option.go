@@ -124,6 +124,8 @@ var options = []fenceagent.Option{
 		Summary: "Longest pause between two looks at the guest's state; the first ones are shorter"},
 	{Name: "retry_on", Long: "retry-on", Arg: "attempts", Kind: fenceagent.Integer, Default: "1",
 		Summary: "Further attempts to switch the guest on"},
+	{Name: "skip_wait_on", Long: "skip-wait-on", Kind: fenceagent.Boolean,
+		Summary: "End a reboot as soon as z/VM has accepted the logon"},
 	{Name: "disable_timeout", Long: "disable-timeout", Arg: "true/false", Kind: fenceagent.Boolean,
 		Summary: "Leave the limits to the caller (default true under pacemaker-fenced)"},
 	{Name: "timeout", Long: "timeout", Short: "Tt", Arg: "seconds", Kind: fenceagent.Seconds, Internal: true, Ignored: true,
