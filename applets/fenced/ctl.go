@@ -90,6 +90,7 @@ func (m *machine) serve() {
 		return nil
 	})
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)
+	m.d.HandleFunc("POST /v1/vote", m.vote)
 	m.d.HandleFunc("GET /v1/events", m.events)
 	m.d.HandleFunc("GET /v1/history", m.historyOf)
 	m.d.HandleFunc("POST /v1/leave", func(w http.ResponseWriter, r *http.Request) {

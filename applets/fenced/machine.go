@@ -60,6 +60,8 @@ type machine struct {
 	silent   bool               // the engine gets no good-bye
 	keep     chan []cluster.NodeID
 	kept     chan struct{} // closed when all of keep was taken
+	// unsubscribe ends the subscriptions to z/VM; nil before the first ones.
+	unsubscribe context.CancelFunc
 }
 
 func start(ctx context.Context, d *daemon.Daemon, o options) error {
@@ -98,7 +100,11 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 		return err
 	}
 	go m.keepDomain()
-	d.OnReload(func(*clusterconf.Config) { m.Reload() })
+	m.subscribe(d.Conf())
+	d.OnReload(func(c *clusterconf.Config) {
+		m.Reload()
+		m.subscribe(c)
+	})
 	d.OnSignal(func(os.Signal) { m.Terminate() })
 	m.serve()
 	m.serveOld()
@@ -186,6 +192,11 @@ func (m *machine) find(ctx context.Context, q fenced.Question) (uint32, error) {
 		err = m.request(ctx, "qdiskd", 0, "GET", "/v1/status", nil, &out)
 	case fenced.HandOver:
 		err = m.request(ctx, "rgmanager", 0, "POST", "/v1/shutdown", map[string]bool{"keep": false}, nil)
+	case fenced.SpareVotes:
+		ctx, cancel := context.WithTimeout(ctx, fenced.AskLimit)
+		defer cancel()
+		st, err := m.engine.Status(ctx)
+		return uint32(max(st.Total-st.Needed, 0)), err
 	case fenced.InUse:
 		err = m.o.uncontrolled(m.d.Env.FS)
 	case fenced.Linked:
@@ -275,7 +286,7 @@ func (m *machine) Do(a fencing.Action) {
 		}
 	case fenced.Attempted:
 		m.attempts.add(a)
-		if !a.Look {
+		if !a.Look && !a.Early {
 			m.signalBus(a)
 		}
 	}

@@ -244,6 +244,8 @@ type FenceDaemon struct {
 	RaceDelay time.Duration
 	// RetryMax bounds the pause between attempts, 0 for fenced's default.
 	RetryMax time.Duration
+	// Events lets fenced act on what a hypervisor reports before corosync notices it.
+	Events bool
 }
 
 // DLM is the element dlm, with gfs_controld for what it leaves out.

@@ -131,8 +131,8 @@ func Decode(doc *xmldoc.Document) *Config {
 		PostJoinDelay: fd.sec("post_join_delay", defaultPostJoinDelay), PostFailDelay: fd.sec("post_fail_delay", defaultPostFailDelay),
 		OverrideTime: fd.sec("override_time", defaultOverrideTime), OverridePath: fd.str("override_path", DefaultOverridePath),
 		CleanStart: fd.flag("clean_start", false), SkipUndefined: fd.flag("skip_undefined", false),
-		CheckDelay: fd.sec("fence_check_delay", defaultCheckDelay),
-		Race:       fd.str("fence_race", defaultRace(c)), RaceDelay: fd.sec("fence_race_delay", 0), RetryMax: fd.sec("retry_max", 0),
+		CheckDelay: fd.sec("fence_check_delay", defaultCheckDelay), Events: fd.flag("fence_events", true),
+		Race: fd.str("fence_race", defaultRace(c)), RaceDelay: fd.sec("fence_race_delay", 0), RetryMax: fd.sec("retry_max", 0),
 	}
 	decodeDLM(c, root)
 	c.GroupdCompat = reader{root.Child("group")}.num("groupd_compat", 0)

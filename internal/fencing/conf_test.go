@@ -18,10 +18,10 @@ func TestConfigOf(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := Config{
-		Nodes:   []Node{{ID: 1, Name: "A"}, {ID: 2, Name: "B", Delay: 4 * time.Second, Methods: true}},
+		Nodes:   []Node{{ID: 1, Name: "A", Votes: 1}, {ID: 2, Name: "B", Delay: 4 * time.Second, Methods: true, Votes: 1}},
 		TwoNode: true, PostJoinDelay: 20 * time.Second, PostFailDelay: 2 * time.Second, CleanStart: true, SkipUndefined: true,
 		OverrideTime: 5 * time.Second, RetryMax: 90 * time.Second, CheckDelay: 5 * time.Second, Race: RaceServices, RaceDelay: 9 * time.Second,
-		Token: 3 * time.Second, OffTime: 5 * time.Second, Unheard: 3 * time.Second, Unfence: true,
+		Token: 3 * time.Second, OffTime: 5 * time.Second, Unheard: 3 * time.Second, Unfence: true, Events: true,
 	}
 	if diff := cmp.Diff(want, ConfigOf(clusterconf.Decode(doc), 2)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)

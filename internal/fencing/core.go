@@ -62,6 +62,7 @@ type Core struct {
 	race     raceInput   // race.go
 	change   change      // change.go
 	work     work        // fence.go
+	early    early       // early.go
 	external []external  // manual.go
 	said     logged      // log.go
 }
@@ -82,6 +83,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	if !c.over {
 		c.take(ev)
 		c.decide()
+		c.actEarly()
 	}
 	if c.shown() != before {
 		c.revision++
@@ -121,6 +123,9 @@ func (c *Core) take(ev Event) {
 		c.join.before = ev.Nodes
 	case Ended:
 		c.ended(ev)
+		c.endedEarly(ev)
+	case Vote:
+		c.vote(ev)
 	case Unfenced:
 		c.unfenced(ev.Result)
 	case Ack:

@@ -56,6 +56,9 @@ func (m *machine) Apply(from cluster.Member, b []byte) {
 		c.log(slog.LevelError, "message of node %d ignored: %v", from.Node, err)
 		return
 	}
+	if from == c.self && cmd.kind == kindRaceAck && cmd.change == 0 {
+		c.early.echoed()
+	}
 	c.revision++
 	wasVictim := c.st.victim(cmd.node) != nil
 	c.logReceived(from, cmd, len(b))

@@ -16,7 +16,7 @@ import (
 // cluster, one line each, and in the golden file what its fence daemons said and
 // did. "go test -run TestScenarios -update" writes them. The lines:
 //
-//	nodes COUNT [race WORD]         the cluster; the first line
+//	nodes COUNT [race WORD | token TIME]   the cluster; the first line
 //	boot 1 2 | crash 2              machines, with their fenced
 //	freeze 2 | thaw 2 | split 1 2 | heal
 //	kill 2 | fenced 2               fenced is killed, and started
@@ -24,6 +24,9 @@ import (
 //	join 2 | leave 2                fence_tool
 //	ack 1 CNODE2                    fence_ack_manual, on node 1
 //	disarm 1 TIME | arm 1           haobox disarm and arm, on node 1
+//	halt 2                          its kernel stops, its power stays on
+//	vote 2 failed | vote 2 off      z/VM tells all nodes
+//	post_fail_delay TIME            before the nodes boot
 //	weight 2 9                      what the services of a node are worth
 //	agents fail | agents work [TIME]
 //	rgmanager 2 runs | silent | gone
@@ -66,6 +69,9 @@ func (p *play) do(w []string) {
 	switch w[0] {
 	case "nodes":
 		p.lab = newLab(p.t, int(p.number(w[1])))
+		if len(w) > 3 && w[2] == "token" {
+			p.lab, w = newLabToken(p.t, int(p.number(w[1])), p.time(w[3])), w[:2]
+		}
 		p.told = func(by cluster.NodeID, what string) { fmt.Fprintln(&p.out, by, what) }
 		if len(w) > 3 {
 			p.cfg.Race, _ = fencing.ParseRace(w[3])
@@ -73,6 +79,9 @@ func (p *play) do(w []string) {
 		return
 	case "wait":
 		p.run(p.time(w[1]))
+		return
+	case "post_fail_delay":
+		p.cfg.PostFailDelay = p.time(w[1])
 		return
 	case "heal":
 		p.sim.Heal()
@@ -108,6 +117,14 @@ func (p *play) do(w []string) {
 	switch w[0] {
 	case "crash":
 		p.crash(id)
+	case "halt":
+		p.crash(id)
+		p.on[id] = true
+	case "vote":
+		for by := cluster.NodeID(1); int(by) <= len(p.nodes); by++ {
+			o := p.nodes[by]
+			o.do(func() { o.Vote(fencing.Vote{Verb: fencing.Verb(w[2]), Node: id, Voter: "z/VM"}) })
+		}
 	case "freeze":
 		p.sim.Freeze(id)
 	case "thaw":

@@ -75,7 +75,7 @@ func newLabToken(t *testing.T, n int, token time.Duration) *lab {
 	for i := 1; i <= n; i++ {
 		name := fmt.Sprintf("CNODE%d", i)
 		sc.Nodes = append(sc.Nodes, clustersim.NodeConfig{ID: cluster.NodeID(i), Name: name})
-		l.cfg.Nodes = append(l.cfg.Nodes, fencing.Node{ID: cluster.NodeID(i), Name: name, Methods: true})
+		l.cfg.Nodes = append(l.cfg.Nodes, fencing.Node{ID: cluster.NodeID(i), Name: name, Methods: true, Votes: 1})
 		text += fmt.Sprintf("<clusternode name='%s' nodeid='%d'><fence><method name='1'><device name='zvm' port='%d'/></method></fence></clusternode>", name, i, i)
 	}
 	doc, err := clusterconf.Parse("cluster.conf", []byte(text+"</clusternodes><fencedevices><fencedevice name='zvm' agent='fence_zvmip'/></fencedevices></cluster>"))
@@ -83,7 +83,7 @@ func newLabToken(t *testing.T, n int, token time.Duration) *lab {
 		t.Fatal(err)
 	}
 	l.conf = clusterconf.Decode(doc)
-	l.cfg.TwoNode = n == 2
+	l.cfg.TwoNode, l.cfg.Events = n == 2, true
 	l.cfg.PostJoinDelay = 6 * time.Second
 	l.cfg.Token = token
 	l.sim = clustersim.New(sc)
@@ -208,6 +208,7 @@ func (n *node) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 		default:
 			n.tell(". %s switches %s off", a.Agent, a.Victim)
 			l.fenced = append(l.fenced, fmt.Sprintf("%d by %d", victim, n.id))
+			l.on[victim] = l.on[victim] && !strings.Contains(string(a.Stdin), "action=off\n")
 			l.sim.Thaw(victim)
 			l.sim.Crash(victim)
 			if v := l.nodes[victim]; v != nil {
@@ -225,6 +226,9 @@ func (n *node) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()
 	switch q.(type) {
 	case fenced.Linked:
 		answer(bit[n.lab.linked], nil)
+	case fenced.SpareVotes:
+		st, err := n.engine.Status(n.lab.t.Context())
+		answer(uint32(max(st.Total-st.Needed, 0)), err)
 	case fenced.Restarting:
 		answer(bit[n.restart], nil)
 	case fenced.InUse:

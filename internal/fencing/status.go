@@ -68,6 +68,7 @@ func (c *Core) nodeView(id cluster.NodeID, ring uint64) NodeView {
 	case r != nil && r.fate == fateLeft:
 		n.State = StateLeft
 	}
+	c.showEarly(&n)
 	since, here := c.engine.since[id], c.engine.has(id)
 	if n.State == StateOff && ring >= since && (since > r.off || here && since == r.off) {
 		// It came back, and its daemon did not: what is known is of the life

@@ -48,6 +48,8 @@ type Config struct {
 	// Unfence says that this node has unfence devices, to be run before it
 	// joins.
 	Unfence bool
+	// Events lets voters speed up a failover.
+	Events bool
 }
 
 // Node is a node of the configuration.
@@ -58,6 +60,8 @@ type Node struct {
 	Delay time.Duration
 	// Methods says that there is a method to fence it.
 	Methods bool
+	// Votes are what it counts toward quorum.
+	Votes int
 }
 
 // Race is a policy for fence races.
@@ -259,6 +263,11 @@ type NodeView struct {
 	Ring uint64 `json:"ring"`
 	// Off is the ring in which the node was last known to be off.
 	Off uint64 `json:"off"`
+	// OffAt says of a member of Ring that it is proven off and that the others keep
+	// quorum. It is the time of the logoff in Unix milliseconds, and 0 otherwise.
+	OffAt int64 `json:"offAt,omitempty"`
+	// Watched says of this node that a voter would report its failure.
+	Watched bool `json:"watched,omitempty"`
 	// Instance is that of its daemon in Group as a member or victim; 0 if none
 	// is known.
 	Instance uint32 `json:"-"`
@@ -406,6 +415,8 @@ type (
 		Attempt int
 		// Look only finds out whether the node is off, and changes nothing.
 		Look bool
+		// Early says that the node is still a member. It is not switched on again.
+		Early bool
 	}
 	// Cancel ends an attempt: its agents are killed and its result does not
 	// count.

@@ -135,6 +135,22 @@ func (d *Daemon) Ack(name string) bool {
 	return false
 }
 
+// Vote takes what a hypervisor or another voter says about a node.
+func (d *Daemon) Vote(v fencing.Vote) {
+	if v.Verb == fencing.VerbWatch {
+		d.Step(v)
+		return
+	}
+	d.world.Ask(SpareVotes{}, func(n uint32, err error) {
+		if err != nil {
+			d.log(slog.LevelWarn, "ignoring the report of %s: cannot count the votes of the cluster: %v", v.Voter, err)
+			return
+		}
+		v.Spare = int(n)
+		d.Step(v)
+	})
+}
+
 // Step hands an event to the core and carries out what it wants. An event that
 // comes of that waits until all is carried out.
 func (d *Daemon) Step(ev fencing.Event) {
@@ -224,17 +240,26 @@ func (d *Daemon) fence(a fencing.Fence) {
 	}
 	at := &attempt{Fence: a}
 	d.attempts = append(d.attempts, at)
-	at.kill = run.Go(d.world.Now, actions, d.world.Run, func(done method.Done) {
-		r := done.Answer(a)
+	program := func(agent method.Start, ended func(method.Ended)) func() {
+		if r, off := run.Off(); off {
+			d.attempted(at, r, false) // services need not wait until the node is on again
+		}
+		return d.world.Run(agent, ended)
+	}
+	at.kill = run.Go(d.world.Now, actions, program, func(done method.Done) {
+		r, level := done.Answer(a), slog.LevelDebug
+		if !slices.Contains(d.attempts, at) {
+			level = slog.LevelWarn // the core has logged its result already
+		}
 		if done.Overflow > 0 {
 			d.log(slog.LevelError, "fence_node log overflow %d", done.Overflow)
 		}
 		for _, e := range r.Entries {
 			if e.Detail != "" {
-				d.log(slog.LevelDebug, "fence %s dev %d.%d: %s", a.Name, e.Method, e.Device, e.Detail)
+				d.log(level, "fence %s dev %d.%d: %s", a.Name, e.Method, e.Device, e.Detail)
 			}
 		}
-		if !a.Look || r.OK {
+		if !a.Look || a.Early || r.OK {
 			d.attempted(at, r, false)
 			return
 		}

@@ -80,6 +80,8 @@ type (
 	HandOver struct{}
 	// Linked asks the engine whether its network reaches a node: 1 if it does.
 	Linked struct{ Node cluster.NodeID }
+	// SpareVotes asks the engine how many votes this node can lose and keep quorum.
+	SpareVotes struct{}
 	// InUse asks whether something on this node relies on fencing, such as a lock
 	// space. The error says what.
 	InUse struct{}
@@ -95,6 +97,7 @@ func (Weight) question()     {}
 func (DiskMaster) question() {}
 func (HandOver) question()   {}
 func (Linked) question()     {}
+func (SpareVotes) question() {}
 func (InUse) question()      {}
 func (Restarting) question() {}
 

@@ -92,6 +92,11 @@ type Options struct {
 	AgentLimit time.Duration
 	// Method is the only one to ask in ModeStatus, from 1; 0 means all.
 	Method int
+	// Early is for a node that corosync still counts as a member. The run leaves
+	// the node off, and skips methods that cut it off without stopping it.
+	Early bool
+	// SkipWaitOn asks our z/VM agents not to wait for the logon after a reboot.
+	SkipWaitOn bool
 }
 
 // Secret is text that no log may show. Its String is redacted.
@@ -251,6 +256,7 @@ func Fence(now time.Time, conf *clusterconf.Config, victim string, opt Options) 
 
 // Attempt is New for what a fence daemon asks for. Done.Answer is its result.
 func Attempt(now time.Time, conf *clusterconf.Config, a fencing.Fence, opt Options) (*Run, []Action, error) {
+	opt.Early, opt.SkipWaitOn = a.Early, true
 	if a.Look {
 		return New(now, ModeStatus, conf, a.Name, opt)
 	}
@@ -301,6 +307,7 @@ func (r *Run) plan(n *clusterconf.Node) {
 		devices := first(methods, methods[m].Name).Devices
 		devices = devices[:min(len(devices), MaxDevices)]
 		switch {
+		case r.opt.Early && slices.ContainsFunc(devices, r.cutsOff):
 		case len(devices) == 0:
 			r.groups = append(r.groups, fault(m, fencing.CodeNoDevice))
 		case r.mode == ModeStatus:
@@ -350,7 +357,7 @@ func (r *Run) sequence(m int, devices []clusterconf.Device) []op {
 		}
 		verify := r.attr(d, "verify") == "1"
 		switch {
-		case r.reboots(d) && (several > 1 || verify):
+		case r.reboots(d) && (several > 1 || verify || r.opt.Early):
 			o.action = "off"
 			on = append(on, op{method: m, device: i, dev: d, action: "on", check: maySucceed, code: o.code})
 		case verify && r.action(d) == "":
@@ -361,7 +368,25 @@ func (r *Run) sequence(m int, devices []clusterconf.Device) []op {
 			off = append(off, op{method: m, device: i, dev: d, action: "status", check: mustBeOff, code: o.code})
 		}
 	}
+	if r.opt.Early {
+		return off
+	}
 	return append(off, on...)
+}
+
+// cutsOff reports whether a device fences a node without taking its power.
+func (r *Run) cutsOff(d clusterconf.Device) bool {
+	fd := r.conf.FenceDevice(d.Name)
+	return fd != nil && CutsOffForGood(fd.Agent)
+}
+
+// Off returns the result as soon as it is certain: the node is off, and the run
+// only has to switch it on again.
+func (r *Run) Off() (result fencing.Result, certain bool) {
+	if r.over || r.groups[r.group][r.next].check != maySucceed {
+		return fencing.Result{}, false
+	}
+	return fencing.Result{OK: true, Entries: slices.Clone(r.done.Result.Entries)}, true
 }
 
 // TurnsOn reports whether an action of a fence agent lets a node in again.
@@ -615,10 +640,8 @@ func (r *Run) proceed(now time.Time) []Action {
 		fd := *r.conf.FenceDevice(o.dev.Name)
 		r.id++
 		s := Start{ID: r.id, Victim: r.victim, Agent: fd.Agent, Stdin: text(o.dev, fd, r.victim, o.action), Limit: r.limit(o.dev)}
-		if o.check == reportStatus && Ours(fd.Agent) {
-			// "Off" decides here: a guest that may run elsewhere or have another name
-			// is not off. What is configured comes later and counts.
-			s.Stdin = append(Secret("verify_plug=1\n"), s.Stdin...)
+		if Ours(fd.Agent) {
+			s.Stdin = append(r.defaults(o), s.Stdin...)
 		}
 		s.Hide = hide(o.dev.Args, fd.Args)
 		r.args = append(r.args, Args{Method: o.method, Device: o.device, Text: shown(o.dev, fd, r.victim, o.action)})
@@ -631,6 +654,18 @@ func (r *Run) proceed(now time.Time) []Action {
 		return r.finish(r.seen && !r.failed)
 	}
 	return r.finish(false)
+}
+
+// defaults are arguments for our z/VM agents. What is configured comes later and wins.
+func (r *Run) defaults(o op) Secret {
+	switch {
+	case o.check == reportStatus:
+		// "Off" decides here: a guest that may run elsewhere or have another name is not off.
+		return Secret("verify_plug=1\n")
+	case r.opt.SkipWaitOn && o.action == "" && r.reboots(o.dev):
+		return Secret("skip_wait_on=1\n")
+	}
+	return nil
 }
 
 // unusable is an op that cannot be run.

@@ -86,6 +86,14 @@ func TestRun(t *testing.T) {
 			node:  `<fence><method name="a"><device name="d1" port="LINUX1" action="reboot" delay="5"/></method></fence>`,
 			asked: []string{"fence_zvmip port=LINUX1 action=reboot delay=5 nodename=CNODE1 agent=fence_zvmip ipaddr=1.2.3.4 login=L passwd=p w"},
 			ok:    true, lines: []string{"CNODE1 dev 0.0 agent fence_zvmip result: success"}},
+		{name: "an early attempt leaves the node off, and does not just cut it off", devices: two + `<fencedevice name="d3" agent="fence_scsi"/>`, opt: Options{Early: true},
+			node:  `<fence><method name="a"><device name="d3"/></method><method name="b"><device name="d1"/></method></fence>`,
+			asked: []string{"one nodename=CNODE1 action=off agent=one"}, ok: true, lines: []string{"CNODE1 dev 1.0 agent one result: success"}},
+		{name: "a missing reservation does not prove that a member is off", devices: `<fencedevice name="d3" agent="fence_scsi"/>`, mode: ModeStatus, opt: Options{Early: true},
+			node: `<fence><method name="a"><device name="d3"/></method></fence>`},
+		{name: "our agent need not wait for the logon", devices: zvm, opt: Options{SkipWaitOn: true},
+			node:  `<fence><method name="a"><device name="d1" port="L"/></method></fence>`,
+			asked: []string{"fence_zvmip skip_wait_on=1 port=L nodename=CNODE1 agent=fence_zvmip ipaddr=a"}, ok: true, lines: []string{"CNODE1 dev 0.0 agent fence_zvmip result: success"}},
 		{name: "nodename of the configuration stays", devices: two,
 			node:  `<fence><method name="a"><device name="d1" nodename="x" z="1"/></method></fence>`,
 			asked: []string{"one nodename=x z=1 agent=one"}, ok: true, lines: []string{"CNODE1 dev 0.0 agent one result: success"}},
@@ -450,4 +458,20 @@ func TestRun_AllSuppliesAreOffAtOnce(t *testing.T) {
 			t.Fatalf("success, and the node always had power: %s", node.String())
 		}
 	})
+}
+
+// TestRun_Off: a node with two power supplies is off when both are, before either is on again.
+func TestRun_Off(t *testing.T) {
+	t.Parallel()
+	c := conf(t, `<fence><method name="a"><device name="d" port="1"/><device name="d" port="2"/></method></fence>`, `<fencedevice name="d" agent="one"/>`)
+	run, actions, err := Fence(epoch, c, "CNODE1", Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []bool{false, false, true, true} {
+		if r, off := run.Off(); off != want || r.OK != want {
+			t.Errorf("before agent %d: off is %v, result %+v", i+1, off, r)
+		}
+		actions = run.Step(epoch, Ended{ID: actions[0].(Start).ID})
+	}
 }

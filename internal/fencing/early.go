@@ -1,0 +1,303 @@
+package fencing
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// A hypervisor knows that a node is down long before corosync does. This file acts
+// on such reports while the ring is broken and nothing can be agreed on. It changes
+// nothing in the fence domain: the node becomes a victim as usual when corosync has
+// noticed, and is switched on again then. See docs/adr/0045.
+
+// Verb is what a voter says about a node.
+type Verb string
+
+// The verbs. A report proves nothing: it only makes fenced look.
+const (
+	// VerbWatch promises to report the node's failure, for WatchLease.
+	VerbWatch Verb = "watch"
+	// VerbFailed reports that the node has power but cannot run.
+	VerbFailed Verb = "failed"
+	// VerbOff reports that the node has lost its power.
+	VerbOff Verb = "off"
+)
+
+const (
+	// WatchLease is how long VerbWatch counts. Ours: three heartbeats of a voter.
+	WatchLease = 90 * time.Second
+	// stallTime is how long the ring must stand still before a report is believed.
+	// Ours: a message goes round in a few milliseconds.
+	stallTime = 150 * time.Millisecond
+	// echoes is how many messages in a row must come back to refute a report. The node
+	// that holds the token can deliver one without the others.
+	echoes = 2
+	// maxLooks is how often the devices are asked after a report, lookPause apart. Ours.
+	maxLooks  = 3
+	lookPause = 250 * time.Millisecond
+	// maxVoter bounds the name of a voter, in bytes.
+	maxVoter = 64
+)
+
+// Vote is the event of a voter's report.
+type Vote struct {
+	Verb Verb
+	Node cluster.NodeID
+	// Voter is a name for the log.
+	Voter string
+	// Spare is how many votes the cluster can lose and keep quorum.
+	Spare int
+	// Lease takes the place of WatchLease if it is longer.
+	Lease time.Duration
+}
+
+func (Vote) event() {}
+
+// VoteRequest is the body of POST /v1/vote on fenced's control socket.
+type VoteRequest struct {
+	Verb Verb `json:"verb"`
+	// Name is a node, or the port of its fence device. With VerbWatch, "" means this node.
+	Name  string `json:"name"`
+	Voter string `json:"voter"`
+}
+
+// Check returns what is wrong with a request, in words for its sender.
+func (r VoteRequest) Check() error {
+	switch {
+	case r.Verb != VerbWatch && r.Verb != VerbFailed && r.Verb != VerbOff:
+		return fmt.Errorf("unknown verb %.32q: use watch, failed or off", r.Verb)
+	case r.Verb != VerbWatch && r.Name == "":
+		return fmt.Errorf("%q needs the name of a node", r.Verb)
+	case r.Voter == "" || len(r.Voter) > maxVoter || strings.ContainsFunc(r.Voter, unicode.IsControl):
+		return errors.New("the voter needs a name of 1 to 64 printable characters")
+	}
+	return nil
+}
+
+// early holds the reports about the members of one ring.
+type early struct {
+	watchedUntil time.Time // zero: no voter watches this node
+	ring         uint64
+	spare        int
+	suspects     []*suspect
+	// sent and returned count the echoes. One is on its way at most.
+	sent, returned int
+}
+
+// suspect is a member that a voter has reported.
+type suspect struct {
+	node  cluster.NodeID
+	voter string
+	// refutedBy is the echo whose return shows that the node passes the token on.
+	refutedBy int
+	// stalled: no echo has refuted the report by stallAt.
+	stalled bool
+	stallAt time.Time
+	// shot and look are the runs under way, 0 for none. It is shot once at most.
+	shot, look int
+	wasShot    bool
+	// offAt is when it was reported or switched off, zero before. From then on this
+	// node looks, until it has seen it off.
+	offAt, nextLook time.Time
+	looks           int
+	seenOff         bool
+	// proven: it is off, and the others would keep quorum.
+	proven bool
+}
+
+func (e *early) suspect(id cluster.NodeID) *suspect {
+	for _, s := range e.suspects {
+		if s.node == id {
+			return s
+		}
+	}
+	return nil
+}
+
+// mayActEarly: this node is a full member of a domain with quorum, in one ring.
+func (c *Core) mayActEarly() bool {
+	mine := c.mine()
+	return c.cfg.Events && c.ready() && mine != nil && mine.complete && c.consistent() && c.engine.quorate() && !c.disarmed()
+}
+
+// vote takes a report.
+func (c *Core) vote(v Vote) {
+	e := &c.early
+	if v.Verb == VerbWatch {
+		if v.Node == c.self.Node {
+			c.revision += uint64(bit(e.watchedUntil.IsZero()))
+			e.watchedUntil = c.now.Add(max(v.Lease, WatchLease))
+		}
+		return
+	}
+	if v.Node == c.self.Node || c.st.member(v.Node) == nil || !c.mayActEarly() {
+		return
+	}
+	s := e.suspect(v.Node)
+	if s == nil {
+		c.log(slog.LevelInfo, "%s reports %s as %s", v.Voter, c.name(v.Node), v.Verb)
+		s = &suspect{node: v.Node, voter: v.Voter, refutedBy: e.sent + echoes, stallAt: c.now.Add(stallTime)}
+		e.suspects = append(e.suspects, s)
+	}
+	e.ring, e.spare = c.engine.members.Ring.Seq, v.Spare
+	if v.Verb == VerbOff && s.offAt.IsZero() {
+		s.offAt = c.now
+	}
+}
+
+// actEarly does what is due about the suspects.
+func (c *Core) actEarly() {
+	e := &c.early
+	if c.cfg.Events && c.now.Before(e.watchedUntil) {
+		c.wake(e.watchedUntil)
+	} else if !e.watchedUntil.IsZero() {
+		e.watchedUntil = time.Time{}
+		c.revision++
+	}
+	if c.dropSuspects(); len(e.suspects) == 0 {
+		return
+	}
+	if e.returned == e.sent {
+		e.sent++
+		c.send(command{kind: kindRaceAck}) // of version 0: it changes nothing, in any release
+	}
+	quorate := c.quorateWithoutSuspects()
+	for _, s := range e.suspects {
+		c.awaitStall(s)
+		c.lookEarly(s)
+		if s.stalled && quorate {
+			c.conclude(s)
+		}
+	}
+}
+
+// echoed notes that an echo of this node has come back.
+func (e *early) echoed() { e.returned = min(e.returned+1, e.sent) }
+
+// dropSuspects forgets the reports that are refuted, and all when their ring has ended.
+func (c *Core) dropSuspects() {
+	e := &c.early
+	over := len(e.suspects) > 0 && (e.ring != c.engine.members.Ring.Seq || !c.mayActEarly())
+	if over {
+		e.returned = e.sent // it may never come
+	}
+	e.suspects = slices.DeleteFunc(e.suspects, func(s *suspect) bool {
+		if !over && e.returned < s.refutedBy {
+			return false
+		}
+		if !over {
+			c.log(slog.LevelWarn, "ignoring the report of %s: %s still answers in the cluster", s.voter, c.name(s.node))
+		}
+		c.cancelEarly(&s.shot)
+		c.cancelEarly(&s.look)
+		c.revision++
+		return true
+	})
+}
+
+func (c *Core) quorateWithoutSuspects() bool {
+	spare := c.early.spare
+	for _, n := range c.cfg.Nodes {
+		if c.early.suspect(n.ID) != nil {
+			spare -= n.Votes
+		}
+	}
+	return spare >= 0
+}
+
+// awaitStall gives the ring its time to refute a report.
+func (c *Core) awaitStall(s *suspect) {
+	if s.stalled {
+		return
+	}
+	if c.now.Sub(s.stallAt) > stallTime { // this node was paused: the echo may be waiting
+		s.stallAt = c.now.Add(stallTime)
+	}
+	if s.stalled = !c.now.Before(s.stallAt); !s.stalled {
+		c.wake(s.stallAt)
+	}
+}
+
+// lookEarly asks the fence devices about a node that is said to be off.
+func (c *Core) lookEarly(s *suspect) {
+	switch {
+	case s.offAt.IsZero(), s.seenOff, s.look != 0, s.looks == maxLooks:
+	case c.now.Before(s.nextLook):
+		c.wake(s.nextLook)
+	default:
+		s.looks++
+		s.look = c.runEarly(s, true)
+	}
+}
+
+// conclude acts on a report that the ring bears out. post_fail_delay asks that a
+// failed node is left alone for a while, for a dump.
+func (c *Core) conclude(s *suspect) {
+	switch {
+	case s.seenOff && !s.proven:
+		s.proven = true
+		c.revision++
+		c.cancelEarly(&s.shot) // somebody may switch it on from now on
+		c.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", c.name(s.node))
+	case s.offAt.IsZero() && !s.wasShot && c.cfg.PostFailDelay == 0 && c.shootsEarly():
+		c.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", c.name(s.node))
+		s.wasShot, s.shot = true, c.runEarly(s, false)
+	}
+}
+
+// shootsEarly reports whether this node would be the master without the suspects.
+func (c *Core) shootsEarly() bool {
+	i := slices.IndexFunc(c.st.domain, func(m member) bool { return m.complete && c.early.suspect(m.node) == nil })
+	return i >= 0 && c.st.domain[i].node == c.self.Node
+}
+
+func (c *Core) runEarly(s *suspect, look bool) (run int) {
+	c.work.lastRun++
+	c.out = append(c.out, Fence{Run: c.work.lastRun, Node: s.node, Name: c.name(s.node), Attempt: 1, Look: look, Early: true})
+	return c.work.lastRun
+}
+
+func (c *Core) cancelEarly(run *int) {
+	if *run != 0 {
+		c.out = append(c.out, Cancel{*run})
+		*run = 0
+	}
+}
+
+// endedEarly takes the end of a run. Only a look proves that a node is off.
+func (c *Core) endedEarly(ev Ended) {
+	for _, s := range c.early.suspects {
+		last := false
+		switch ev.Run {
+		case s.shot:
+			s.shot, last = 0, true
+			if ev.Result.OK && s.offAt.IsZero() {
+				s.offAt = c.now
+			}
+		case s.look:
+			s.look, s.seenOff, s.nextLook, last = 0, ev.Result.OK, c.now.Add(lookPause), s.looks == maxLooks
+		}
+		if last && !ev.Result.OK {
+			why := "no fence method takes its power"
+			for _, e := range ev.Result.Entries {
+				why = strings.TrimSuffix(e.Code.String()+": "+e.Detail, ": ")
+			}
+			c.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout", c.name(s.node), why)
+		}
+	}
+}
+
+// showEarly adds what is known from voters to the view of a node.
+func (c *Core) showEarly(n *NodeView) {
+	n.Watched = n.ID == c.self.Node && !c.early.watchedUntil.IsZero()
+	if s := c.early.suspect(n.ID); s != nil && s.proven && n.Ring == c.early.ring {
+		n.OffAt = s.offAt.UnixMilli()
+	}
+}
