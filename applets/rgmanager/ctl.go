@@ -153,7 +153,7 @@ func (m *machine) status(ctx context.Context) (*rgmctl.Status, error) {
 
 func service(g rgm.ServiceStatus) rgmctl.Service {
 	x := rgmctl.Service{Name: g.Name, State: g.State, StateName: g.State.String(), Flags: g.Flags,
-		Owner: uint32(g.Owner), LastOwner: uint32(g.LastOwner), OwnerName: g.OwnerName, LastOwnerName: g.LastOwnerName, Restarts: g.Restarts, Reason: g.Reason}
+		Owner: uint32(g.Owner), LastOwner: uint32(g.LastOwner), OwnerName: g.OwnerName, LastOwnerName: g.LastOwnerName, Restarts: g.Restarts, Reason: g.Reason, Heir: g.Heir}
 	if g.Transition != 0 {
 		x.Transition = time.Unix(g.Transition, 0).UTC()
 	}

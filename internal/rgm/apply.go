@@ -48,6 +48,8 @@ func (s *state) dispatch(cmd command, r *reader, view cluster.View) error {
 		return handle(r, decodeCheck, func(m checkMsg) { s.applyCheck(cmd, m) })
 	case cmdRequest:
 		return handle(r, decodeRequest, s.applyRequest)
+	case cmdHeir:
+		return handle(r, decodeHeir, s.applyHeir)
 	case cmdLeaving:
 		return handleEmpty(r, s.applyLeaving)
 	case cmdRetry:

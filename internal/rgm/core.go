@@ -41,6 +41,7 @@ type Core struct {
 	agenda     agenda        // work.go
 	jobs       jobTable      // jobs.go
 	validation validation    // validate.go
+	succession succession    // takeover.go
 	chores     chores        // housekeeping.go
 	shutdown   shutdown      // shutdown.go
 }
@@ -53,8 +54,9 @@ func New(opt Options) *Core {
 	c := &Core{
 		opt: opt, self: opt.Self, st: newState(), heard: heard{first: 1}, saved: slices.Clone(opt.Kept),
 		sent: map[string]bool{}, asked: map[uint64]bool{}, safe: map[cluster.NodeID]NodeSafe{}, locals: map[string]*local{},
-		engine: engineView{since: map[cluster.NodeID]time.Time{}},
-		jobs:   jobTable{running: map[uint64]*run{}},
+		engine:     engineView{since: map[cluster.NodeID]time.Time{}},
+		jobs:       jobTable{running: map[uint64]*run{}},
+		succession: succession{resigning: map[string]bool{}, off: map[cluster.NodeID]MemberOff{}},
 	}
 	c.st.self = opt.Self.Node
 	c.rep = cluster.NewReplica(machine{c}, opt.Self)
@@ -95,6 +97,12 @@ func (c *Core) take(ev Event) {
 		if !c.obsolete(ev) {
 			c.safe[ev.Node] = ev
 		}
+	case MemberOff:
+		if c.succession.off[ev.Node] = ev; ev.Ring == 0 {
+			delete(c.succession.off, ev.Node)
+		}
+	case Watched:
+		c.succession.watched, c.succession.stale = bool(ev), true
 	case AgentEnded:
 		c.agentEnded(ev)
 	case Check:
@@ -121,6 +129,9 @@ func (c *Core) Wake(checks bool) (time.Time, bool) {
 	}
 	if c.doubt.active && c.doubt.until.After(c.now) {
 		next.add(c.doubt.until)
+	}
+	if c.succession.stale && c.succession.reviewAt.After(c.now) {
+		next.add(c.succession.reviewAt)
 	}
 	c.choresDue(&next)
 	for _, q := range c.validation.questions {

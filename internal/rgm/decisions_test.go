@@ -21,7 +21,7 @@ const released = 1
 
 // recorded are the scenarios that are recorded: together they have every kind of
 // message and most decisions.
-var recorded = []string{"central-exclusive", "depend-node-fails", "domains", "exclusive", "freeze-and-lock", "guest-joiner", "guest-missed", "migrate", "node-leaves",
+var recorded = []string{"central-exclusive", "depend-node-fails", "domains", "exclusive", "freeze-and-lock", "guest-joiner", "guest-missed", "heir-takes-over", "migrate", "node-leaves",
 	"reconfigure", "recovery-restart", "relocate", "requests-wait", "start-fails", "stop-fails-disable"}
 
 // recording is what a process of rgmanager heard, a line for each event, and now and

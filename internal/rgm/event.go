@@ -70,6 +70,19 @@ type NodeSafe struct {
 	Left bool
 }
 
+// MemberOff says that fenced has proven a node off that corosync still counts as a
+// member of a ring. Ring 0 takes that back.
+type MemberOff struct {
+	Node cluster.NodeID
+	Ring uint64
+	// At is when it went off, for people.
+	At time.Time
+}
+
+// Watched says whether a hypervisor would report the failure of this node. Only then
+// do its services get heirs.
+type Watched bool
+
 // AgentEnded is the end of a RunAgent.
 type AgentEnded struct {
 	ID   uint64
@@ -101,6 +114,8 @@ type Tick struct{}
 func (Engine) rgmEvent()     {}
 func (Config) rgmEvent()     {}
 func (NodeSafe) rgmEvent()   {}
+func (MemberOff) rgmEvent()  {}
+func (Watched) rgmEvent()    {}
 func (AgentEnded) rgmEvent() {}
 func (Check) rgmEvent()      {}
 func (Client) rgmEvent()     {}

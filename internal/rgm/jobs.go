@@ -20,6 +20,7 @@ const (
 	forUpdate                  // condstop, condstart of a new configuration
 	forLook                    // does a guest run here, which is another node's or nobody's
 	forWatch                   // a check while this node has no part in decisions
+	forTakeover                // a start as the heir
 )
 
 // job is an operation on the tree of a service, on its way.
@@ -105,6 +106,10 @@ func (c *Core) begin(l *local, op restree.Op, why purpose, t task, target string
 		l.node.All((*restree.Node).Recheck)
 	}
 	if op == restree.Stop {
+		if l.started { // the next process must not adopt what is half stopped
+			l.started = false
+			c.save()
+		}
 		// All of it: no part is left out of the next start.
 		l.node.All(func(n *restree.Node) { n.Quiesce, n.NeedStart = false, false })
 	}
@@ -275,6 +280,8 @@ func (c *Core) takeResult(j *job, res restree.Result) {
 	switch j.why {
 	case forTask:
 		c.taskDone(j, ok)
+	case forTakeover:
+		c.takeoverDone(j, ok)
 	case forStatus:
 		c.statusDone(j, res)
 	case forWatch:
@@ -290,6 +297,7 @@ func (c *Core) takeResult(j *job, res restree.Result) {
 	case forAdopt:
 		c.adoptDone(l, ok)
 	case forDisowned:
+		c.succession.stopped = true
 		if !ok && !c.emergency.active() {
 			c.disownedStuck(l)
 		}

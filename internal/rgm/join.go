@@ -61,7 +61,9 @@ func (c *Core) beginInit() {
 		if j := c.locals[name].job; j != nil && j.op != restree.Stop {
 			c.abandon(j) // it belongs to the last life
 		}
+		c.locals[name].takeover = nil
 	}
+	clear(c.succession.resigning) // the join revokes every will that names this node
 	c.join.phase = phaseInit
 	c.join.life++
 }
@@ -129,7 +131,6 @@ func (c *Core) settleBeforeJoin(l *local) {
 	case !l.started || !mine:
 		// It was being started or stopped when this process or its part of the
 		// cluster ended, or others have it.
-		l.started = false
 		c.begin(l, restree.Stop, forDisowned, noTask, "")
 	}
 }

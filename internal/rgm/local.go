@@ -20,6 +20,11 @@ type local struct {
 	// epoch is what the state said when the last task began here.
 	epoch uint64
 	job   *job
+	// takeover is nil unless this node has started it as its heir. heirHintAt is when
+	// to log that the task of heirEpoch waits for another heir.
+	takeover   *takeover
+	heirEpoch  uint64
+	heirHintAt time.Time
 	// report is the command about what came of a task or a check, until it
 	// came through.
 	report    command

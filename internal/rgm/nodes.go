@@ -30,6 +30,7 @@ func (s *state) applyView(m viewMsg, view cluster.View) {
 			}
 		}
 	}
+	s.releaseGoneHeirs()
 	for _, n := range downs {
 		s.nodeDown(n)
 	}
@@ -63,6 +64,9 @@ func (s *state) removeMembers(m viewMsg) (downs []*node) {
 			}
 			if n.Joined || n.Quorate {
 				s.logNode(0, n.ID, LevelInfo, "State change: %s DOWN", n.Name)
+			}
+			if reason == cluster.Left && n.Joined {
+				s.releaseHeir(n.ID) // a claim would have come before
 			}
 			n.Member, n.Joined, n.Quorate, n.Leaving, n.Safe = false, false, false, false, false
 			n.GoneRing, n.Gone = m.ring, reason
@@ -157,6 +161,7 @@ func (s *state) applyJoin(m joinMsg) {
 		}
 	}
 	for _, r := range s.ordered() {
+		r.rejoined(n.ID)
 		if r.Owner == n.ID || r.Owner == 0 && !r.Known && r.State != Failed {
 			s.reconcile(r, n, m)
 		}
@@ -204,6 +209,7 @@ func (s *state) applySafe(m safeMsg) {
 		return
 	}
 	n.Safe, n.Known = true, true
+	s.releaseHeir(n.ID)
 	s.cause = "node " + n.Name + " is off"
 	if m.left {
 		s.cause = "node " + n.Name + " left in order"
@@ -231,7 +237,7 @@ func (s *state) applySafe(m safeMsg) {
 // without stopping them.
 func (s *state) leftIsEnough(n *node) bool {
 	for _, r := range s.records {
-		if r.Owner == n.ID {
+		if r.Owner == n.ID || r.Heir == n.ID {
 			return false
 		}
 	}
@@ -280,6 +286,7 @@ func (s *state) applyAssume(id cluster.NodeID) {
 
 func (s *state) assume(id cluster.NodeID, cause string) {
 	s.node(id).Known = true
+	s.releaseHeir(id)
 	s.cause = cause
 	s.evaluate(id, false)
 }

@@ -63,6 +63,7 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 		}
 	}
 	c.collect()
+	c.succession.stale = c.succession.stale || c.succession.watched
 	if from == c.self {
 		c.applied(b)
 	}
@@ -161,6 +162,8 @@ func (c *Core) applied(b []byte) {
 		}
 	case cmdSafe, cmdAssume:
 		delete(c.sent, fmt.Sprint(cmd, r.Node()))
+	case cmdHeir:
+		c.heirMsgReturned(r)
 	case cmdPing:
 		n := r.U64()
 		delete(c.sent, "ping")

@@ -92,7 +92,7 @@ func (s *state) setLocked(on bool) {
 
 // assumeIdle takes an administrator's word that a node runs no services.
 func (s *state) assumeIdle(q queued) Result {
-	if n := s.node(q.Target); n == nil || n.Member || n.Known {
+	if n := s.node(q.Target); n == nil || n.Member || n.Known && !s.isHeir(n.ID) {
 		return Invalid
 	}
 	who := q.Service

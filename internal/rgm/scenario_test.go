@@ -27,6 +27,8 @@ import (
 //	start a b | crash a | die a     machines and processes of rgmanager
 //	freeze a | thaw a | split a | heal | lose a (its engine) | resume a
 //	fence a | left a                what fenced says of a node
+//	watched a b | unwatched a       whether z/VM would report their failure
+//	logoff a                        it loses its power, and fenced proves that at once
 //	shutdown a [keep]
 //	fail ACTION RESOURCE on NODE [with CODE [saying TEXT]] | mend
 //	break RESOURCE on NODE          its checks fail until it is started again
@@ -160,6 +162,13 @@ func (p *play) do(w []string) {
 		delete(p.kept, w[1])
 		sim.Crash(p.id(w[1]))
 		sim.Run(3 * time.Second)
+	case "watched", "unwatched":
+		for _, n := range w[1:] {
+			p.procs[n].Step(rgm.Watched(w[0] == "watched"))
+		}
+	case "logoff":
+		p.logOff(w[1])
+		return
 	case "die":
 		a := p.procs[w[1]]
 		a.dead = true
@@ -266,6 +275,21 @@ func (p *play) do(w []string) {
 	sim.Run(3 * time.Second)
 }
 
+// logOff switches a node off, and lets a part of the token timeout pass.
+func (p *play) logOff(name string) {
+	ring, _ := p.sim.Ring(p.id(name))
+	p.procs[name].dead = true
+	delete(p.procs, name)
+	delete(p.kept, name)
+	p.sim.Crash(p.id(name))
+	for _, n := range p.names {
+		if a := p.procs[n]; a != nil {
+			a.Step(rgm.MemberOff{Node: p.id(name), Ring: ring.Seq, At: p.now()})
+		}
+	}
+	p.sim.Run(500 * time.Millisecond)
+}
+
 func (p *play) name(id cluster.NodeID) string {
 	if id == 0 {
 		return "nobody"
@@ -295,6 +319,9 @@ func (p *play) show() {
 		flags := ""
 		if f := s.Flags.Letters(); f != "" {
 			flags = " [" + f + "]"
+		}
+		if s.Heir != "" {
+			flags += ", heir " + s.Heir
 		}
 		fmt.Fprintf(&p.out, "    %-16s %-6s %s%s\n", s.Name, owner, s.StateText, flags)
 	}

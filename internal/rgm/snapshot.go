@@ -115,6 +115,11 @@ func (w *writer) record(r *record, words bool) {
 	if words && w.Version >= 2 {
 		w.Text(r.Reason)
 	}
+	if w.Version >= heirVersion {
+		w.Node(r.Heir)
+		w.Node(r.Testator)
+		w.Bool(r.Revoked)
+	}
 }
 
 func (r *reader) record() *record {
@@ -136,6 +141,9 @@ func (r *reader) record() *record {
 	}
 	if r.Version >= 2 {
 		x.Reason = r.Text()
+	}
+	if r.Version >= heirVersion {
+		x.will = will{r.Node(), r.Node(), r.Bool()}
 	}
 	if x.Name == "" || x.State < Stopped || x.State > Migrating || x.Task >= taskLast || x.Then >= thenLast {
 		r.Fail("service %q, state %d", x.Name, x.State)

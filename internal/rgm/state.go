@@ -39,6 +39,7 @@ const (
 // record is a service in the replicated state: the public part and the plan.
 type record struct {
 	Service
+	will
 	// Instance is the owner's process.
 	Instance uint32
 	// Epoch counts what the owner was told to do.

@@ -31,7 +31,7 @@ func (c *Core) Status() Status {
 	}
 	for _, r := range s.ordered() {
 		st.Services = append(st.Services, ServiceStatus{Name: r.Name, State: r.State, StateText: r.State.String(), Owner: r.Owner, OwnerName: name(r.Owner),
-			LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner), Restarts: r.Restarts, Transition: r.Transition, Flags: r.Flags, FlagNames: r.Flags.Names(), Reason: r.Reason})
+			LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner), Restarts: r.Restarts, Transition: r.Transition, Flags: r.Flags, FlagNames: r.Flags.Names(), Reason: r.Reason, Heir: name(r.Heir)})
 	}
 	slices.SortFunc(st.Services, byName)
 	return st

@@ -58,6 +58,9 @@ func (s *state) taskDone(r *record, m doneMsg) {
 	s.cause, r.Task, r.Cause = r.Cause, noTask, ""
 	switch t {
 	case taskStart:
+		if m.ok && m.reason != "" { // an heir says how long it took
+			s.decide(Decision{Service: r.Name, From: r.State, To: Started, Node: r.Owner, Why: Line(m.reason)})
+		}
 		s.startDone(r, m.ok)
 	case taskStop:
 		s.stopDone(r, m.ok)

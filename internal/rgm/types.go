@@ -283,6 +283,8 @@ type ServiceStatus struct {
 	// Reason is why it failed last, in the words of an agent, with the node in
 	// front. It is "" once the service is started again, or stopped by a person.
 	Reason string `json:"reason,omitempty"`
+	// Heir is the node that starts it as soon as its owner is proven off; "" for none.
+	Heir string `json:"heir,omitempty"`
 }
 
 // Kept is a service that a process of rgmanager may have left running on this node,

@@ -14,7 +14,7 @@ import (
 // everywhere. CONTRIBUTING.md says when there is a new one.
 const (
 	// Version is the newest, and that of this release.
-	Version = 2
+	Version = 3
 	// Oldest is the oldest that this release works with.
 	Oldest = 1
 )
@@ -47,6 +47,7 @@ const (
 	cmdLooked                     // whether a guest runs on a member
 	cmdCheck                      // asks a member whether it can run a service; since version 2
 	cmdChecked                    // what it says
+	cmdHeir                       // who may take a service over, and who did; since version 3
 	cmdLast
 )
 

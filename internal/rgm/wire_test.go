@@ -26,6 +26,7 @@ func messages(t testing.TB) [][]byte {
 		configMsg(at(1002), p), haveMsg{1, p.Sum}.encode(at(1003)), safeMsg{2, 8, true}.encode(at(1004)), assumeMsg(at(1005), 2),
 		doneMsg{"service:web", 3, true, 150, ""}.encode(cmdDone, at(1006)), doneMsg{"service:web", 3, false, 0, "why"}.encode(cmdFail, at(1006)),
 		requestMsg{5, Request{Relocate, "service:web", 2, true, 0}}.encode(at(1007)), newWriter(cmdLeaving, at(1008)).Bytes(), newWriter(cmdRetry, at(1009)).Bytes(), pingMsg(at(1010), 3),
+		heirMsg{{opAppoint, "service:web", 2}, {opClaim, "service:web", 0}}.encode(at(1011)),
 	}
 }
 
@@ -39,7 +40,7 @@ func rich(t testing.TB) *state {
 		}
 	}
 	for _, r := range s.records {
-		r.Cause, r.Reason = "a cause", "a reason"
+		r.Cause, r.Reason, r.will = "a cause", "a reason", will{2, 1, true}
 		r.Tried, r.RestartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, Frozen|Partial
 		r.Queue = []queued{{cluster.Member{Node: 2, Instance: 9}, requestMsg{4, Request{Enable, r.Name, 1, false, 0}}}}
 	}
@@ -320,6 +321,9 @@ func wireOf(version uint8) string {
 	} {
 		fmt.Fprintf(&out, "message %d: %x\n", b[3], b)
 	}
+	if version >= heirVersion {
+		fmt.Fprintf(&out, "message %d: %x\n", cmdHeir, heirMsg{{opAppoint, "a", 84}, {opClaim, "b", 0}}.encode(at(85)))
+	}
 	s := newState()
 	s.version = version
 	s.setPolicy(p)
@@ -331,7 +335,7 @@ func wireOf(version uint8) string {
 			Task: taskLast - 1, Then: thenLast - 1, Target: 65, Origin: 66, Home: true, Tried: []cluster.NodeID{67, 68}, Removed: true, Asker: one, Ask: 69, Kind: Relocate,
 			FailedOn: 70, Claims: true, RetryAt: 71, StartedAt: 72, RestartTimes: []int64{73, -74}, Look: []cluster.NodeID{75}, LookFor: 76,
 			Queue: []queued{{one, request}, {cluster.Member{Node: 77}, requestMsg{}}}},
-		"vm:g": {Service: Service{Name: "vm:g", State: Stopped, Flags: Partial}, WasFailed: true, Known: true, Looked: true},
+		"vm:g": {Service: Service{Name: "vm:g", State: Stopped, Flags: Partial}, WasFailed: true, Known: true, Looked: true, will: will{86, 87, true}},
 	}
 	s.history = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: Stopped, To: Starting, Node: 80, Why: "w",
 		Candidates: []Candidate{{81, 82, 1 << 17, 2}, {Node: 83}}}, {}}

@@ -41,6 +41,7 @@ func (c *Core) work() {
 	}
 	c.update()
 	c.lookLate()
+	c.succeed()
 	if c.agenda.all || !c.now.Before(c.agenda.dueAt) {
 		c.agenda.all, c.agenda.dueAt, c.agenda.touched = false, c.now.Add(24*time.Hour), nil
 		for _, name := range c.workList() {
@@ -81,6 +82,8 @@ func (c *Core) workOn(l *local) {
 		c.sendReport(l, r)
 	}
 	switch {
+	case l.takeover != nil:
+		c.finishTakeover(l, r)
 	case l.job != nil:
 		if c.outdated(l.job, r) {
 			c.abandon(l.job)
@@ -91,6 +94,8 @@ func (c *Core) workOn(l *local) {
 		c.disown(l, r)
 	case c.conf.holding, c.conf.updating && l.update == nil, c.shutdown.keep:
 	// No new job may begin.
+	case r.waitsForHeir():
+		c.awaitHeir(l, r)
 	case r.Task != noTask:
 		c.beginTask(l, r)
 	case r.State == Started:
@@ -159,7 +164,6 @@ func (c *Core) disown(l *local, r *record) {
 	}
 	if l.mayRun && !l.stuck && !c.conf.updating {
 		c.log(LevelWarning, l.name, "Stopping service %s: it is not this node's any more", l.name)
-		l.started = false
 		c.begin(l, restree.Stop, forDisowned, noTask, "")
 	}
 }

@@ -72,6 +72,8 @@ type Service struct {
 	LastOwnerName string `json:"lastOwnerName,omitempty"`
 	// Reason is why it failed last: "CNODE2: [fs] no such device".
 	Reason string `json:"reason,omitempty"`
+	// Heir is the node that starts it as soon as its owner is proven off; "" for none.
+	Heir string `json:"heir,omitempty"`
 }
 
 // Request is the body of POST /v1/request: something to do with a service.

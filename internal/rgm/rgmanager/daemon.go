@@ -118,7 +118,16 @@ func (d *Daemon) Fenced(n fencing.NodeView) {
 	if d.core == nil || d.Heard(n) {
 		return
 	}
+	old := d.heard[n.ID]
 	d.heard[n.ID] = n
+	if n.Watched != old.Watched {
+		d.Step(rgm.Watched(n.Watched))
+	}
+	if n.OffAt != 0 {
+		d.Step(rgm.MemberOff{Node: n.ID, Ring: n.Ring, At: time.UnixMilli(n.OffAt)})
+	} else if old.OffAt != 0 {
+		d.Step(rgm.MemberOff{Node: n.ID})
+	}
 	switch n.State {
 	case fencing.StateOff, fencing.StateLeft:
 		d.Step(rgm.NodeSafe{Node: n.ID, Ring: n.Ring, Left: n.State == fencing.StateLeft})
