@@ -148,6 +148,10 @@ func (w *world) fault() {
 		w.pauseSome()
 		return
 	}
+	if w.cfg.Events > 0 && h.watched && w.chance(w.cfg.Events) {
+		w.eventFault(h, s)
+		return
+	}
 	if w.cfg.Shortages > 0 && w.chance(w.cfg.Shortages) {
 		w.shortage(h, s)
 		return
@@ -329,7 +333,7 @@ func (w *world) split() {
 	w.sim.Partition(part)
 	w.sim.After(w.between(time.Second, 40*time.Second), func() {
 		w.line(0, true, rgm.LevelInfo, "the network is whole again")
-		w.parted = false
+		w.parted, w.healedAt = false, w.sim.Now()
 		w.sim.Heal()
 	})
 }
@@ -477,7 +481,7 @@ func (w *world) ask(h *host, r rgm.Request) {
 func (w *world) repair() {
 	w.calm = true
 	w.line(0, true, rgm.LevelInfo, "all faults end")
-	w.parted = false
+	w.parted, w.healedAt = false, w.sim.Now()
 	w.sim.Heal()
 	w.fenceBad = 0
 	if w.fences != nil {

@@ -66,6 +66,8 @@ type fdaemon struct {
 	known     map[cluster.NodeID]known
 	wasSelf   bool
 	transfers uint64
+	// Its subscription loses events until deafUntil, and holds them back until lateUntil.
+	deafUntil, lateUntil time.Duration
 }
 
 // known is what a daemon last said of a node.
@@ -138,6 +140,9 @@ func Assumptions(c *clusterconf.Config) (out []string) {
 	if len(real) > 0 {
 		out = append(out, fmt.Sprintf("%s: fenced by the code of the z/VM agents, at simulated systems %s", strings.Join(real, ", "), strings.Join(systems, ", ")))
 	}
+	if slices.ContainsFunc(c.Nodes, func(n clusterconf.Node) bool { return hasEvents(c, n, len(systems)) }) {
+		out = append(out, "z/VM reports logoffs and panics, sometimes late or wrongly; heirs take services over before the token timeout")
+	}
 	if len(assumed) > 0 {
 		out = append(out, fmt.Sprintf("assumed of %s: switches its node off within 8 s, and fails for a while at random", strings.Join(assumed, ", ")))
 	}
@@ -190,8 +195,28 @@ func newFences(w *world) *fences {
 			return f
 		}
 		f.hv = hv
+		f.watch()
 	}
 	return f
+}
+
+// watch marks the guests whose failures are reported: those with a device that names
+// all z/VM systems.
+func (f *fences) watch() {
+	c := f.w.cfg.Conf
+	for _, n := range c.Nodes {
+		h := f.w.host(cluster.NodeID(n.ID))
+		h.watched = f.w.cfg.Events > 0 && h.guest != "" && hasEvents(c, n, len(f.hv.Members))
+	}
+}
+
+func hasEvents(c *clusterconf.Config, n clusterconf.Node, systems int) bool {
+	return c.FenceDaemon.Events && slices.ContainsFunc(n.Methods, func(m clusterconf.Method) bool {
+		return slices.ContainsFunc(m.Devices, func(d clusterconf.Device) bool {
+			agent, in := zvmDevice(c, d)
+			return isZVM(agent) && len(in.Members) == systems
+		})
+	})
 }
 
 // changed follows what z/VM does with a guest.
@@ -203,6 +228,7 @@ func (f *fences) changed(a zvmsim.Changed) {
 		switch a.To {
 		case zvmsim.Off:
 			f.down(h, "z/VM logged it off")
+			h.report(fencing.VerbOff)
 		case zvmsim.On:
 			h.powerOn()
 		}
@@ -293,6 +319,9 @@ func (h *host) startFenced() {
 	h.w.fences.lives[d.Self()] = h.life
 	h.w.fences.newest[h.id] = d.Self().Instance
 	d.Step(fencing.Join{})
+	if h.watched {
+		d.Vote(fencing.Vote{Verb: fencing.VerbWatch, Node: h.id, Lease: wholeRun})
+	}
 }
 
 // end ends the process, with its agents.
@@ -368,6 +397,9 @@ func (d *fdaemon) Ask(q fenced.Question, answer func(uint32, error)) (cancel fun
 			p.Shutdown(false)
 			answer(0, nil)
 		})
+	case fenced.SpareVotes:
+		st, err := d.engine.Status(context.Background())
+		answer(uint32(max(st.Total-st.Needed, 0)), err)
 	case fenced.DiskMaster:
 	default:
 		answer(0, nil)
@@ -410,9 +442,15 @@ func (d *fdaemon) End(silently bool) {
 func (d *fdaemon) Do(a fencing.Action) {
 	switch a := a.(type) {
 	case fencing.Fence:
-		d.begin(a)
+		if a.Early {
+			d.beginEarly(a)
+		} else {
+			d.begin(a)
+		}
 	case fenced.Attempted:
-		d.ended(a)
+		if !a.Early {
+			d.ended(a)
+		}
 	case fencing.Override:
 		d.override = a.Open
 	case fencing.Kill:
@@ -554,7 +592,7 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 		}
 	}
 	if (isZVM(a.Agent) || w.story != nil) && w.fences.hv != nil && in.Port != "" {
-		return w.fences.hv.StartAgent(h, in.Members, in.Port, in.Action, func(o zvm.Outcome) {
+		return w.fences.hv.StartAgent(h, in, func(o zvm.Outcome) {
 			e := method.Ended{}
 			switch {
 			case o.Err != nil:
@@ -619,6 +657,9 @@ func (d *fdaemon) hold(n fencing.NodeView, o *host, self bool) {
 	if n.State == fencing.StateMember {
 		f.relied[cluster.Member{Node: n.ID, Instance: n.Instance}] = true
 		f.member[n.ID] = w.sim.Now()
+	}
+	if n.OffAt != 0 && o.power && o.life == f.lives[cluster.Member{Node: n.ID, Instance: n.Instance}] {
+		w.violation("called off", "fenced of %s calls the member %s off, which runs", d.h.name, o.name)
 	}
 	switch {
 	case n.State == fencing.StateMember, n.State == fencing.StateVictim && n.Instance != 0:

@@ -36,6 +36,7 @@ type host struct {
 	fenced              *fdaemon
 	qdiskd              *qdaemon
 	guest               string // of z/VM, "" if it is none
+	watched             bool   // z/VM reports its failures
 	shot                bool   // switched off by fencing, and not on since
 	met                 bool   // was a member together with another node since the story began
 	vouched             int    // life of it that a person said was over, wrongly

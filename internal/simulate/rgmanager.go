@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -22,6 +23,8 @@ type proc struct {
 	runs    int // agents
 	wake    uint64
 	told    map[cluster.NodeID]uint64 // that a host is off as of a ring
+	lagging bool
+	held    []func() // see lag
 }
 
 // startProc starts rgmanager.
@@ -86,6 +89,9 @@ func (p *proc) After(d time.Duration, do func()) {
 // Engine is that of the host, overheard for the rules.
 func (p *proc) Engine() cluster.Engine {
 	return cluster.Via{Engine: p.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
+		if p.holdBack(ev, deliver) {
+			return
+		}
 		switch ev := ev.(type) {
 		case cluster.Membership:
 			p.ring.seq, p.ring.members, p.ring.since = ev.Ring.Seq, ev.Members, p.h.w.sim.Now()
@@ -138,6 +144,9 @@ func (p *proc) Do(a rgm.Action) {
 	case rgm.Log:
 		if c := p.Core(); c != nil && c.Differed() > 0 {
 			w.violation("one state", "%s: %s", h.name, a.Text)
+		}
+		if strings.HasPrefix(a.Text, "Taking over service") {
+			w.count("takeovers")
 		}
 		if w.cfg.Trace && a.Level >= rgm.LevelInfo {
 			w.line(h.id, false, a.Level, "%s", a.Text)

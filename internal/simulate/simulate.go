@@ -64,6 +64,9 @@ type Config struct {
 	// a machine is fenced after a random time, by any quorate part that does not
 	// see it. See Assumptions.
 	Fencing bool
+	// Events is how many of a hundred faults z/VM reports to fenced, truly or not
+	// (eventFaults). With 0 it reports nothing. It needs Fencing.
+	Events int
 	// Stop, if set, is asked at every step; true ends the run (Result.Stopped).
 	Stop func() bool
 }
@@ -139,6 +142,7 @@ type world struct {
 	fences   *fences          // nil without Config.Fencing
 	disk     *disksim.Cluster // nil without a quorum disk
 	parted   bool
+	healedAt time.Duration
 	story    *story // nil for a configuration of somebody
 	// skipped is the time of the story that was passed over (pass).
 	skipped time.Duration

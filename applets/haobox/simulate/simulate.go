@@ -148,7 +148,7 @@ func (t tool) simulated(c *cli.Context) (simulate.Config, error) {
 	}
 	conf := clusterconf.Decode(doc)
 	cfg := simulate.Config{Conf: conf, Rules: restree.Builtin(), Faults: time.Duration(c.Float64("hours") * float64(time.Hour)),
-		Every: c.Duration("every"), Calm: !c.Bool("people"), Trace: c.IsSet("seed"), Together: true, Fencing: true}
+		Every: c.Duration("every"), Calm: !c.Bool("people"), Trace: c.IsSet("seed"), Together: true, Fencing: true, Events: 10}
 	if err := cfg.Check(); err != nil {
 		return cfg, cmdline.Fail("haobox simulate: %s: %v", file, err)
 	}

@@ -32,10 +32,10 @@ type agent struct {
 // StartAgent starts fence_zvmip on a machine for a guest at some members. done
 // is called when it has ended, on the machine, if that still runs. The function
 // that is returned kills it.
-func (h *Hypervisor) StartAgent(m Machine, members []string, guest, action string, done func(zvm.Outcome)) (kill func()) {
-	a := &agent{m: m, hv: h, members: members, open: map[int]func(){}, done: done, core: zvm.NewCore(zvm.Plan{
+func (h *Hypervisor) StartAgent(m Machine, in Input, done func(zvm.Outcome)) (kill func()) {
+	a := &agent{m: m, hv: h, members: in.Members, open: map[int]func(){}, done: done, core: zvm.NewCore(zvm.Plan{
 		// What fence_zvmip has for defaults.
-		Action: action, Guest: guest, Members: members, ForceTime: smapi.Immediate, MissingAsOff: true,
+		Action: in.Action, Guest: in.Port, Members: in.Members, SkipWaitOn: in.SkipWaitOn, ForceTime: smapi.Immediate, MissingAsOff: true,
 		LookLimit: 10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second, PollInterval: time.Second, OnAttempts: 1,
 	})}
 	// The start of a process takes a moment.
@@ -103,6 +103,8 @@ func (a *agent) call(c zvm.Call) {
 			switch c.Function {
 			case smapi.ImageStatusQuery, smapi.ImageNameQueryDM:
 				ans.Names, err = smapi.DecodeNameArray(resp.Data)
+			case smapi.SSIQuery:
+				ans.SSI, err = smapi.DecodeSSI(resp.Data)
 			case smapi.ImageQueryActivateTime:
 				var t smapi.ActivateTime
 				if t, err = smapi.DecodeActivateTime(resp.Data); err == nil {
@@ -133,6 +135,7 @@ func (a *agent) call(c zvm.Call) {
 type Input struct {
 	Port, Action string
 	Members      []string
+	SkipWaitOn   bool
 }
 
 // ReadInput reads it.
@@ -143,6 +146,8 @@ func ReadInput(stdin string) Input {
 		switch key {
 		case "port", "plug", "target":
 			in.Port = value
+		case "skip_wait_on":
+			in.SkipWaitOn = value == "1"
 		case "action", "option":
 			in.Action = value
 		case "ipaddr", "ip", "members":

@@ -1,0 +1,38 @@
+package simulate
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/restree"
+)
+
+// TestEvents runs seeds in which z/VM reports failures and heirs take services over.
+// Every kind of fault has to occur.
+func TestEvents(t *testing.T) {
+	t.Parallel()
+	var all []*clusterconf.Config
+	for _, text := range confs() {
+		all = append(all, decode(t, withFences(strings.Replace(text, " CENTRAL", "", 1), 0)))
+	}
+	withQuorumDisk := decode(t, withDisk(withFences(confs()[1], 0), 0))
+	rules := restree.Builtin()
+	_, counts := play(t, 2000, 60, func(seed uint64, trace bool) *Result {
+		conf := all[seed%uint64(len(all))]
+		if seed%100 == 99 {
+			conf = withQuorumDisk
+		}
+		return Run(Config{Conf: conf, Rules: rules, Seed: seed, Fencing: true, Events: 60, Faults: 20 * time.Second, Every: 5 * time.Second, Trace: trace, Together: together(seed)})
+	})
+	want := []string{"early attempts", "takeovers"}
+	for _, f := range eventFaults() {
+		want = append(want, f.name)
+	}
+	for _, name := range want {
+		if counts[name] == 0 && *oneSeed < 0 {
+			t.Errorf("%q never happened: the seeds do not test it", name)
+		}
+	}
+}
