@@ -1,0 +1,114 @@
+package haobox
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+// vote is "haobox vote": it passes on what a hypervisor or a monitor knows about nodes.
+func (t tool) vote() *cli.Command {
+	return &cli.Command{
+		Name:      "vote",
+		Usage:     "tell fenced that a node is down before corosync notices",
+		ArgsUsage: "watch | failed NODE | off NODE",
+		Description: "Run it on every node. \"watch\" promises reports for the next 90 seconds. \"failed\" reports a node that has power\n" +
+			"but cannot run, \"off\" one that has no power. fenced checks each report before it acts. For KVM guests:\n" +
+			"virsh -c URI event --event lifecycle --loop | haobox vote --virsh",
+		Flags:  []cli.Flag{&cli.BoolFlag{Name: "virsh", Usage: "read the output of \"virsh event\" from standard input"}},
+		Action: t.castVote,
+	}
+}
+
+func (t tool) castVote(c *cli.Context) error {
+	q := fencing.VoteRequest{Verb: fencing.Verb(c.Args().Get(0)), Name: c.Args().Get(1), Voter: "haobox vote"}
+	if c.NArg() > 2 || c.Bool("virsh") == c.Args().Present() {
+		return applet.Exitf(cmdline.ExitUsage, "haobox vote: use one of: watch, failed NODE, off NODE, --virsh")
+	}
+	client, err := fencedClient(t.env)
+	if err != nil {
+		return cmdline.Fail("haobox vote: %v", err)
+	}
+	if c.Bool("virsh") {
+		return t.followVirsh(c.Context, client)
+	}
+	if err := q.Check(); err != nil {
+		return applet.Exitf(cmdline.ExitUsage, "haobox vote: %v", err)
+	}
+	if err := client.Do(c.Context, "POST", "/v1/vote", q, nil); err != nil {
+		return cmdline.Fail("haobox vote: tell fenced: %v", err)
+	}
+	return nil
+}
+
+// followVirsh votes for as long as virsh reports. It outlives a restart of fenced.
+func (t tool) followVirsh(ctx context.Context, client *ctl.Client) error {
+	tell := func(q fencing.VoteRequest) {
+		q.Voter = "libvirt"
+		err := client.Do(ctx, "POST", "/v1/vote", q, nil)
+		if e, is := errors.AsType[*ctl.Error](err); is && e.Status == http.StatusNotFound && q.Name != "" {
+			return // the host has other guests, too
+		}
+		if err != nil {
+			fmt.Fprintf(t.env.Stderr, "haobox vote: tell fenced: %v\n", err)
+		}
+	}
+	votes := make(chan fencing.VoteRequest)
+	go t.readVirsh(ctx, votes)
+	for {
+		tell(fencing.VoteRequest{Verb: fencing.VerbWatch})
+		renew, stop := t.env.Clock.After(fencing.WatchLease / 3)
+		select {
+		case <-renew:
+		case <-ctx.Done():
+			stop()
+			return nil
+		case q, more := <-votes:
+			stop()
+			if !more {
+				return cmdline.Fail("haobox vote: virsh has ended, so failures are no longer reported; start both again")
+			}
+			tell(q)
+		}
+	}
+}
+
+// virshVote reads a line of "virsh event". A guest that migrates or is saved also counts
+// as stopped for libvirt, but lives on. One that runs a crash kernel may finish its dump.
+func virshVote(line string) (q fencing.VoteRequest, ok bool) {
+	_, rest, _ := strings.Cut(line, "event 'lifecycle' for domain ")
+	name, what, _ := strings.Cut(rest, ": ")
+	switch what {
+	case "Crashed Panicked":
+		q.Verb = fencing.VerbFailed
+	case "Stopped Shutdown", "Stopped Destroyed", "Stopped Crashed", "Stopped Failed":
+		q.Verb = fencing.VerbOff
+	}
+	q.Name = strings.Trim(name, "'")
+	return q, q.Verb != ""
+}
+
+func (t tool) readVirsh(ctx context.Context, votes chan<- fencing.VoteRequest) {
+	defer close(votes)
+	for lines := bufio.NewScanner(t.env.Stdin); lines.Scan(); {
+		q, ok := virshVote(lines.Text())
+		if !ok {
+			continue
+		}
+		select {
+		case votes <- q:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
