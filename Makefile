@@ -42,7 +42,7 @@ PACKAGES              ?= ./...
 BENCHFLAGS            ?=
 # make lab: the cases that CI runs; tools/lab/cases has them all.
 LAB                   ?= update-by-node boot-after-new-configuration tutorial first-start-2s \
-	relocate-during-failover orderly-shutdown restart-fenced
+	relocate-during-failover event-panic orderly-shutdown restart-fenced
 # Options of tools/labbench: make lab-bench LABFLAGS='-rounds 1 -only haobox,pacemaker -cases kill,move'.
 LABFLAGS              ?=
 
@@ -202,6 +202,7 @@ soak: ## SEEDS random stories of whole clusters in virtual time, on all processo
 	go test -count=1 -timeout 0 -run 'TestStories$$' -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run TestStories_Disk -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run TestSeeds -v ./internal/quorumdisk/disksim -seeds $(SEEDS)
+	go test -count=1 -timeout 0 -run TestEvents -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run 'TestSeeds$$' -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
 
 clean: ## remove bin and dist

@@ -15,6 +15,8 @@
 //	move     the service is moved to the other node by its command
 //	address  a service that is only an address is moved
 //	crash    the node of the service is cut off and all its processes killed
+//	logoff   z/VM logs that node off; with a token of 1 s, and again with 10 s
+//	panic    as crash, but z/VM reports a failure condition; with both tokens
 //	cpu      processor time of 100 and of 1,000 addresses, checked every 10 s
 //	memory   resident memory of rgmanager with 100 services
 //

@@ -27,7 +27,7 @@ const (
 
 var (
 	peerNames = []string{haobox, pacemaker, keepalived}
-	caseNames = []string{"kill", "move", "address", "crash", "cpu", "memory"}
+	caseNames = []string{"kill", "move", "address", "crash", "logoff", "panic", "cpu", "memory"}
 )
 
 // peer is one of those that are compared.
@@ -64,7 +64,7 @@ func address(i int) string { return fmt.Sprintf("10.77.%d.%d", 10+i/200, 1+i%200
 // conf is a cluster.conf with the services given, and the fence race given, ""
 // for the default. cman gives two nodes another
 // consensus time than corosync.conf has by itself, 1.2 times the token.
-func conf(services, race string) string {
+func conf(services, race string, token int) string {
 	if race != "" {
 		race = ` fence_race="` + race + `"`
 	}
@@ -133,7 +133,7 @@ func (l *lab) startHaobox(ctx context.Context, services, race string, count int)
 		return err
 	}
 	for _, n := range l.nodes {
-		if err := n.write("etc/cluster/cluster.conf", conf(services, race)); err != nil {
+		if err := n.write("etc/cluster/cluster.conf", conf(services, race, l.token)); err != nil {
 			return err
 		}
 		if err := os.WriteFile(filepath.Join(n.Dir, scriptPath), []byte(nginxScript), 0o755); err != nil {
@@ -171,6 +171,9 @@ func (l *lab) haoboxStarted(ctx context.Context, count int) error {
 
 // haobox measures ours.
 func (l *lab) haobox(ctx context.Context) error {
+	if err := l.events(ctx, func() error { return l.startHaobox(ctx, storyServices, "", 2) }); err != nil {
+		return err
+	}
 	if l.story() {
 		if err := l.startHaobox(ctx, storyServices, "none", 2); err != nil {
 			return err
@@ -187,7 +190,7 @@ func (l *lab) haobox(ctx context.Context) error {
 			return err
 		}
 		if l.has("crash") {
-			from, ring, survivor, err := l.crash(ctx, webURL)
+			from, ring, survivor, err := l.crash(ctx, "crash", webURL)
 			if err != nil {
 				return err
 			}
@@ -215,6 +218,26 @@ func (l *lab) haobox(ctx context.Context) error {
 		}
 		if err := l.cpu(ctx, "cpu1000", true); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// events measures the failures that z/VM reports, each on a cluster that start boots.
+func (l *lab) events(ctx context.Context, start func() error) error {
+	defer func() { l.token = shortToken }()
+	for _, name := range []string{"logoff", "panic"} {
+		if !l.has(name) {
+			continue
+		}
+		for _, l.token = range []int{shortToken, longToken} {
+			if err := start(); err != nil {
+				return err
+			}
+			if _, _, _, err := l.crash(ctx, name, webURL); err != nil {
+				return err
+			}
+			l.end()
 		}
 	}
 	return nil
@@ -423,8 +446,11 @@ func (l *lab) startPacemaker(ctx context.Context, resources string, count int) e
 
 // pacemaker measures Pacemaker 2.1.
 func (l *lab) pacemaker(ctx context.Context) error {
+	resources := "<group id=\"web\">\n" + ipPrimitive("web-ip", webAddress, 10) + nginxPrimitive + "</group>\n" + ipPrimitive("vip", vipAddress, 10)
+	if err := l.events(ctx, func() error { return l.startPacemaker(ctx, resources, 3) }); err != nil {
+		return err
+	}
 	if l.story() {
-		resources := "<group id=\"web\">\n" + ipPrimitive("web-ip", webAddress, 10) + nginxPrimitive + "</group>\n" + ipPrimitive("vip", vipAddress, 10)
 		if err := l.startPacemaker(ctx, resources, 3); err != nil {
 			return err
 		}
@@ -447,7 +473,7 @@ func (l *lab) pacemaker(ctx context.Context) error {
 			return err
 		}
 		if l.has("crash") {
-			from, ring, _, err := l.crash(ctx, webURL)
+			from, ring, _, err := l.crash(ctx, "crash", webURL)
 			if err != nil {
 				return err
 			}
@@ -523,7 +549,7 @@ func (l *lab) keepalived(ctx context.Context) error {
 		}
 		return nil
 	}
-	_, _, _, err := l.crash(ctx, vipURL)
+	_, _, _, err := l.crash(ctx, "crash", vipURL)
 	return err
 }
 

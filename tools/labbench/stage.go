@@ -38,9 +38,10 @@ const (
 	webAddress = "10.77.1.1"
 	vipAddress = "10.77.1.2"
 	vipPort    = "81"
-	// token is corosync's, in milliseconds: its default is 3000, the
-	// orientation of the comparison was measured with this one.
-	token = 1000
+	// Tokens of corosync, in milliseconds. The long one is cman's default.
+	shortToken, longToken = 1000, 10000
+	// zvmSocket is the control socket of the simulated z/VM.
+	zvmSocket = stageDir + "/zvm.sock"
 	// patience bounds every wait: Pacemaker needs half a minute to start,
 	// and minutes for 100 addresses on a busy machine.
 	patience = 6 * time.Minute
@@ -79,6 +80,7 @@ func pause(ctx context.Context, d time.Duration) {
 type lab struct {
 	options
 	round int
+	token int
 	peer  string
 	nodes [2]*node
 	vm    *exec.Cmd
@@ -101,7 +103,7 @@ type node struct {
 
 // stage measures everything and writes samples to standard output.
 func stage(ctx context.Context, text string) error {
-	l := &lab{}
+	l := &lab{token: shortToken}
 	if err := json.Unmarshal([]byte(text), &l.options); err != nil {
 		return err
 	}
@@ -182,7 +184,7 @@ func (l *lab) newNode(id int) (*node, error) {
 	// Its processes find nothing of the machine's.
 	return n, errors.Join(
 		n.write("etc/nginx/nginx.conf", fmt.Sprintf(nginxConf, name)),
-		n.write("etc/corosync/corosync.conf", corosyncConf()),
+		n.write("etc/corosync/corosync.conf", corosyncConf(l.token)),
 	)
 }
 
@@ -201,7 +203,7 @@ http {
 }
 `
 
-func corosyncConf() string {
+func corosyncConf(token int) string {
 	b := &strings.Builder{}
 	fmt.Fprintf(b, "totem {\n  version: 2\n  cluster_name: lab\n  transport: knet\n  crypto_cipher: aes256\n  crypto_hash: sha256\n  key: %s\n  token: %d\n  token_coefficient: 0\n}\nnodelist {\n",
 		strings.Repeat("labbench", 16), token)
@@ -260,7 +262,7 @@ func (l *lab) boot(ctx context.Context) error {
 	ready := filepath.Join(stageDir, "zvm")
 	_ = os.Remove(ready)
 	l.vm = exec.Command(l.Haobox, "smapid", "--listen", "tcp:"+stageAddress+":"+zvmPort, "--guests", "N1,N2",
-		"--authorize", "CMANAGER:SECRET", "--quiet", "--ready-file", ready, "--on-logoff", l.Self+" "+partOff+" "+stageDir+` "$1"`)
+		"--authorize", "CMANAGER:SECRET", "--quiet", "--control", zvmSocket, "--ready-file", ready, "--on-logoff", l.Self+" "+partOff+" "+stageDir+` "$1"`)
 	l.vm.Stderr = os.Stderr
 	if err := l.vm.Start(); err != nil {
 		return err
@@ -441,7 +443,7 @@ func (l *lab) move(ctx context.Context, name, url string, move func(from, to *no
 
 // crash measures the loss of the service's node. It reports when corosync on
 // the other one told of it; zero if there is no corosync.
-func (l *lab) crash(ctx context.Context, url string) (from, ring time.Time, survivor *node, err error) {
+func (l *lab) crash(ctx context.Context, how, url string) (from, ring time.Time, survivor *node, err error) {
 	c := newClient(ctx, url)
 	defer c.close()
 	on, err := c.served(ctx, time.Now(), "", false)
@@ -454,11 +456,19 @@ func (l *lab) crash(ctx context.Context, url string) (from, ring time.Time, surv
 		return from, ring, nil, err
 	}
 	from = time.Now()
-	n.off()
+	if how != "logoff" { // there z/VM takes the power
+		n.off()
+	}
+	if how != "crash" {
+		if out, err := exec.CommandContext(ctx, l.Haobox, "smapid", "ctl", "--control", zvmSocket, how, n.Name).CombinedOutput(); err != nil {
+			return from, ring, to, fmt.Errorf("smapid ctl %s: %w: %s", how, err, out)
+		}
+		how = fmt.Sprintf("%s-%ds", how, l.token/1000)
+	}
 	if _, err := c.served(ctx, from, to.Name, true); err != nil {
 		return from, ring, to, err
 	}
-	return from, ringAfter(to.read("ring"), from), to, l.report(c, "crash", from)
+	return from, ringAfter(to.read("ring"), from), to, l.report(c, how, from)
 }
 
 // ringAfter is the first line of a node's file of rings after a time: Unix
