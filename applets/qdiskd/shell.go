@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -230,11 +231,69 @@ func (s *shell) Do(a quorumdisk.Action) {
 
 // kill runs in a goroutine of its own. The node may be gone already.
 func (s *shell) kill(admin cluster.Admin, node int, limit time.Duration) {
+	if s.leaves(cluster.NodeID(node)) {
+		return
+	}
 	ctx, cancel := context.WithTimeout(s.ctx, limit)
 	defer cancel()
 	if err := admin.Kill(ctx, cluster.NodeID(node), "evicted from the quorum disk"); err != nil {
 		s.d.Warnf("end the cluster manager of node %d: %v", node, err)
 	}
+}
+
+// ringLimit is how long a kill waits for a broken ring. Ours: token and consensus
+// timeouts of a minute each.
+const ringLimit = 2 * time.Minute
+
+// leaves waits until the ring carries messages, and reports whether a node has left it
+// by then. corosync delivers a kill that was sent in a broken ring in the next one,
+// where it would hit a node that has rebooted meanwhile.
+func (s *shell) leaves(id cluster.NodeID) bool {
+	ctx, cancel := context.WithTimeout(s.ctx, ringLimit)
+	defer cancel()
+	events := make(chan cluster.Event)
+	deliver := func(ev cluster.Event) {
+		select {
+		case events <- ev:
+		case <-ctx.Done():
+		}
+	}
+	stop, err := s.engine.Watch(deliver)
+	if err != nil {
+		return false
+	}
+	// Joining a group takes one trip round the ring.
+	group, err := s.engine.Join(fmt.Sprint("haobox:evict-", id), deliver)
+	left := err == nil && leftBeforeJoin(ctx, events, id)
+	cancel()
+	stop()
+	if err == nil {
+		_ = group.Leave() // it also ends with the engine
+	}
+	return left
+}
+
+// leftBeforeJoin reads events until the membership is that of the group's first view.
+func leftBeforeJoin(ctx context.Context, events <-chan cluster.Event, id cluster.NodeID) bool {
+	var members *cluster.Membership
+	var view *cluster.View
+	for members == nil || view == nil || members.Ring.Seq < view.Ring.Seq {
+		select {
+		case <-ctx.Done():
+			return false
+		case ev := <-events:
+			switch ev := ev.(type) {
+			case cluster.View:
+				view = &ev
+			case cluster.Membership:
+				if members != nil && slices.Contains(ev.Left, id) {
+					return true
+				}
+				members = &ev
+			}
+		}
+	}
+	return false
 }
 
 func (s *shell) unregister() {

@@ -3,6 +3,8 @@ package fencing
 import (
 	"log/slog"
 	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
 )
 
 // delay is what goes before the fencing of the victims of a change.
@@ -94,7 +96,7 @@ func (c *Core) beginDelay(held int) {
 }
 
 // base is when a victim may be fenced, but for the race: after the delays, and
-// grace the same for a node whose fence daemon alone failed. A side of a race that
+// grace the same for a node that is in the cluster without its old daemon. A side of a race that
 // is in doubt waits from the longer of the two delays of the configuration,
 // because the other side may have chosen that one.
 func (c *Core) base(j *job, end time.Time) (base, grace time.Time) {
@@ -102,9 +104,7 @@ func (c *Core) base(j *job, end time.Time) (base, grace time.Time) {
 	if c.cfg.Race != RaceNone && !v.settled {
 		end = later(end, c.work.delay.start.Add(max(c.cfg.PostJoinDelay, c.cfg.PostFailDelay)))
 	}
-	if grace = end; v.reason == ReasonProcess {
-		grace = later(end, j.seen.Add(processGrace))
-	}
+	grace = later(end, j.seen.Add(processGrace))
 	for _, n := range c.cfg.Nodes {
 		if n.ID == j.node {
 			end, grace = end.Add(n.Delay), grace.Add(n.Delay)
@@ -117,7 +117,9 @@ func (c *Core) base(j *job, end time.Time) (base, grace time.Time) {
 // armed. base is the end of the delays.
 func (c *Core) awaitRelease(j *job) (base time.Time, over bool) {
 	base = j.base
-	if c.engine.has(j.node) {
+	// A node that rebooted within the token timeout leaves and joins in one membership.
+	v := c.st.victim(j.node)
+	if c.engine.has(j.node) && !v.shot && !c.replica.View().Has(cluster.Member{Node: j.node, Instance: v.instance}) {
 		base = j.grace
 	}
 	if first := later(base, c.work.pausedUntil); c.now.Before(first) {

@@ -227,7 +227,9 @@ func (e *corosyncEngine) Join(name string, deliver func(cluster.Event)) (cluster
 		return nil, fmt.Errorf("join group %s: %w", name, translate(err))
 	}
 	// 22 bits are the most a process id has (PID_MAX_LIMIT of the kernel).
-	pid := instances.Add(1)<<22 | uint32(os.Getpid())
+	// A daemon often has the same one after a reboot; the ring tells those lives apart.
+	members, _, _ := e.watches.state() // if the engine is gone, the join fails
+	pid := (instances.Add(1)+uint32(members.Ring.Seq))<<22 | uint32(os.Getpid())
 	g := &cpgGroup{e: e, name: name, self: cluster.Member{Node: e.local.ID, Instance: pid}, conn: conn, deliver: deliver,
 		ended: make(chan struct{}), wake: make(chan struct{}, 1)}
 	if err := conn.Join(ctx, name, pid); err != nil {
