@@ -36,7 +36,8 @@ ricci --worker [options]
 ricci --list-clients | --revoke FINGERPRINT
 
   -p PORT   listen at this port (11111)
-  -u USER   run as this user (ricci), if started by root
+  --listen ADDRESS  listen at this address only
+  -u USER   run as this user or user id (ricci), if started by root
   -c        tell the name of the node and the cluster to everybody
   -f        stay in the foreground, log to standard error
   -d        the same
@@ -51,14 +52,15 @@ ricci --list-clients | --revoke FINGERPRINT
 // options are the command line.
 type options struct {
 	port                                 uint32
-	user                                 string
+	user, address                        string
 	announce, foreground, worker, listed bool
 	revoke                               string
 }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
 	o := options{port: ricci.Port, user: agent.User}
-	list := append(cmdline.Options("cdfFhp:u:sxV"), argv.Option{Name: "worker"}, argv.Option{Name: "list-clients"}, argv.Option{Name: "revoke", Arity: argv.Required})
+	list := append(cmdline.Options("cdfFhp:u:sxV"), argv.Option{Name: "worker"}, argv.Option{Name: "list-clients"},
+		argv.Option{Name: "revoke", Arity: argv.Required}, argv.Option{Name: "listen", Arity: argv.Required})
 	settings, words, err := argv.Parse(list, args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
@@ -81,6 +83,8 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 				return applet.Exitf(1, "%s: -p is %q: it is a port, 1 to 65535", args[0], s.Value)
 			}
 			o.port = uint32(n)
+		case "listen":
+			o.address = s.Value
 		case "u":
 			o.user = s.Value
 		case "worker":

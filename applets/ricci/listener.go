@@ -3,6 +3,7 @@
 package ricci
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -90,11 +91,12 @@ func open(ctx context.Context, env platform.Env, o options) (*transport.Listener
 	if err != nil {
 		return nil, nil, err
 	}
-	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.TCP, Port: o.port}, nil)
+	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.TCP, Host: o.address, Port: o.port}, nil)
 	if err != nil {
 		return nil, nil, err
 	}
-	if os.Geteuid() == 0 {
+	err = cmp.Or(env.FS.MkdirAll(agent.StateDir, 0o755), env.FS.MkdirAll(agent.CertDir, 0o700))
+	if err == nil && os.Geteuid() == 0 && uid != 0 {
 		err = leaveRoot(env, uid, gid)
 	}
 	var pair tls.Certificate
@@ -111,12 +113,6 @@ func open(ctx context.Context, env platform.Env, o options) (*transport.Listener
 }
 
 func leaveRoot(env platform.Env, uid, gid int) error {
-	if err := env.FS.MkdirAll(agent.StateDir, 0o755); err != nil {
-		return err
-	}
-	if err := env.FS.MkdirAll(agent.CertDir, 0o700); err != nil {
-		return err
-	}
 	if err := os.Chown(env.FS.Path(agent.CertDir), uid, gid); err != nil {
 		return err
 	}
@@ -128,6 +124,11 @@ func leaveRoot(env platform.Env, uid, gid int) error {
 
 func account(name string) (uid, gid int, err error) {
 	u, err := user.Lookup(name)
+	if n, bad := strconv.ParseUint(name, 10, 31); err != nil && bad == nil {
+		if u, err = user.LookupId(name); err != nil {
+			return int(n), int(n), nil // it has no line in /etc/passwd
+		}
+	}
 	if err != nil {
 		return 0, 0, fmt.Errorf("there is no user %s: make it with \"useradd --system --home-dir %s --shell /usr/sbin/nologin %s\"", name, agent.StateDir, name)
 	}

@@ -193,6 +193,10 @@ func (d *Daemon) firstConfig() error {
 		d.Log.Errorf("starting without the services that have a fault: %v", err)
 		return d.take(file, true)
 	}
+	if d.cfg.NoConfig { // ricci is how a broken file gets replaced
+		d.Log.Warnf("starting without a configuration: %v", err)
+		return nil
+	}
 	return err
 }
 

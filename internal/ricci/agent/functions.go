@@ -180,7 +180,7 @@ func (w *Worker) setConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 		return nil, err
 	}
 	if propagate, _ := in.Bool("propagate"); propagate {
-		return nil, w.Own(ctx, "cman_tool", "version", "-r", "-S")
+		return nil, w.activate(ctx)
 	}
 	return nil, nil
 }
@@ -240,10 +240,18 @@ func (w *Worker) setVersion(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 	if w.runs(n) {
 		return nil, nil
 	}
-	if err = w.Own(ctx, "cman_tool", "version", "-r", "-S"); err != nil && w.runs(n) {
+	if err = w.activate(ctx); err != nil && w.runs(n) {
 		err = nil
 	}
 	return nil, err
+}
+
+// activate has the cluster use this node's cluster.conf.
+func (w *Worker) activate(ctx context.Context) error {
+	if !w.Embedded {
+		return w.Own(ctx, "cman_tool", "version", "-r", "-S")
+	}
+	return cmp.Or(w.Node.Daemon("fenced").Do(ctx, "POST", "/v1/reload", nil, nil), w.Node.Daemon("rgmanager").Do(ctx, "POST", "/v1/reload", nil, nil))
 }
 
 // runs reports whether the daemons of this node use that version of cluster.conf.

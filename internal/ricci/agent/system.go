@@ -3,7 +3,6 @@ package agent
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -222,76 +221,4 @@ func lvmlockd(on bool) func(*Worker, context.Context, ricci.Vars) (ricci.Vars, e
 		}
 		return nil, nil
 	}
-}
-
-// Limits of log/get, ours: the newest lines count.
-const (
-	maxLines = 2000
-	maxLine  = 2000
-)
-
-// log returns lines of the journal. Tags are names of programs, and those of the
-// original's groups.
-func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	age, has := in.Int("age")
-	if !has || age < 0 {
-		return nil, missingError("age")
-	}
-	now := w.Env.Clock.Now()
-	args := []string{"journalctl", "--quiet", "--no-pager", "--output=json", "--output-fields=MESSAGE,SYSLOG_IDENTIFIER,_PID",
-		"--since=@" + strconv.FormatInt(now.Add(-time.Duration(age)*time.Second).Unix(), 10), "--lines=" + strconv.Itoa(maxLines)}
-	tags := in.Strings("tags")
-	if len(tags) == 1 { // so that other programs do not use up maxLines
-		for _, program := range tagged(tags[0]) {
-			args = append(args, "--identifier="+program)
-		}
-	}
-	out, err := w.command(ctx, "", args...)
-	if err != nil {
-		return nil, err
-	}
-	var entries []*xmldoc.Element
-	for line := range strings.Lines(out) {
-		var l struct {
-			Time    string `json:"__REALTIME_TIMESTAMP"` // in microseconds
-			Message any    `json:"MESSAGE"`              // no string if it has odd bytes
-			Domain  string `json:"SYSLOG_IDENTIFIER"`
-			PID     string `json:"_PID"`
-		}
-		if json.Unmarshal([]byte(line), &l) != nil {
-			continue
-		}
-		text, _ := l.Message.(string)
-		var match []string
-		for _, t := range tags {
-			if strings.EqualFold(t, l.Domain) || slices.Contains(tagged(t), l.Domain) {
-				match = append(match, t)
-			}
-		}
-		if len(tags) > 0 && len(match) == 0 {
-			continue
-		}
-		µs, _ := strconv.ParseInt(l.Time, 10, 64)
-		e := xmldoc.NewElement("logentry", "domain", l.Domain, "pid", l.PID,
-			"age", strconv.Itoa(max(0, int(now.Sub(time.UnixMicro(µs)).Seconds()))), "msg", text[:min(len(text), maxLine)],
-			"haobox_time", time.UnixMicro(µs).UTC().Format(time.RFC3339Nano))
-		for _, t := range match {
-			e.Append(xmldoc.NewElement("match", "tag", t))
-		}
-		entries = append(entries, e)
-	}
-	return ricci.Vars{ricci.Elements("log_entries", entries...)}, nil
-}
-
-// tagged are the programs of a group.
-func tagged(group string) []string {
-	switch group {
-	case "cluster":
-		return []string{"corosync", "fenced", "qdiskd", "rgmanager", "ricci", "modclusterd", "dlm_controld", "cman_tool"}
-	case "cluster service manager":
-		return []string{"rgmanager"}
-	case "storage":
-		return []string{"lvm", "lvmlockd", "dlm_controld", "kernel"}
-	}
-	return nil
 }

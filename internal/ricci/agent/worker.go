@@ -68,6 +68,9 @@ type Worker struct {
 	Check func(ctx context.Context, name string, text []byte) error
 	// Node is for the functions of conga.Module. Without it the worker has none.
 	Node Node
+	// Embedded says that the node runs on the embedded engine, where each node
+	// activates a configuration for itself. It needs Node.
+	Embedded bool
 
 	monitor   monitor
 	mu        sync.Mutex
