@@ -116,7 +116,7 @@ uninstall: build ## remove what install put there, but for configuration
 	rm -rf '$(SHARE)/doc/haobox'
 
 demo: build ## move a web service between two nodes, through everything that happens to it
-	@bin/haobox demo service
+	@bin/haobox demo service --luci $$([ -t 0 ] && echo --keep)
 
 setup: ## install the Debian packages that the tests need, if missing
 	tools/setup

@@ -145,18 +145,30 @@ func Unplug(port string) error {
 // A Bind shows the folder From in the place of At. Where there is no At, the
 // folder above it is one of the node's own that shows what the machine's has, and
 // From.upper and From.work, beside From on the stage, hold the difference.
-type Bind struct{ From, At string }
+type Bind struct {
+	From, At string
+	// Overlay shows the machine's files of At below those of From. Changes go to From.
+	Overlay bool
+}
 
-func (b Bind) mount() error {
+func overlay(at, upper, work string) error {
+	if err := errors.Join(os.MkdirAll(upper, 0o755), os.MkdirAll(work, 0o755)); err != nil {
+		return err
+	}
+	if err := unix.Mount("overlay", at, "overlay", 0, "lowerdir="+at+",upperdir="+upper+",workdir="+work); err != nil {
+		return &os.PathError{Op: "mount an overlay at", Path: at, Err: err}
+	}
+	return nil
+}
+
+// Mount applies the Bind. Call it only after Stage; Node does it for a node.
+func (b Bind) Mount() error {
+	if b.Overlay {
+		return overlay(b.At, b.From, b.From+".work")
+	}
 	if _, err := os.Lstat(b.At); errors.Is(err, os.ErrNotExist) {
-		above, upper, work := filepath.Dir(b.At), b.From+".upper", b.From+".work"
-		for _, d := range []string{upper, work} {
-			if err := os.MkdirAll(d, 0o755); err != nil {
-				return err
-			}
-		}
-		if err := unix.Mount("overlay", above, "overlay", 0, "lowerdir="+above+",upperdir="+upper+",workdir="+work); err != nil {
-			return &os.PathError{Op: "mount an overlay at", Path: above, Err: err}
+		if err := overlay(filepath.Dir(b.At), b.From+".upper", b.From+".work"); err != nil {
+			return err
 		}
 		if err := os.MkdirAll(b.At, 0o755); err != nil {
 			return err
@@ -175,7 +187,7 @@ func Node(ctx context.Context, at netip.Prefix, binds []Bind) error {
 		return err
 	}
 	for _, b := range binds {
-		if err := b.mount(); err != nil {
+		if err := b.Mount(); err != nil {
 			return err
 		}
 	}
@@ -198,6 +210,8 @@ type Program struct {
 	Env  []string
 	// Output is the file that gets its output, appended.
 	Output string
+	// Once marks a program that may end without ending Init.
+	Once bool
 }
 
 // Init starts programs, and adopts and buries what they leave behind, as
@@ -223,7 +237,9 @@ func Init(ctx context.Context, programs []Program) error {
 		if err != nil {
 			return err
 		}
-		names[child.Pid] = p.Args[0]
+		if !p.Once {
+			names[child.Pid] = p.Args[0]
+		}
 		_ = child.Release() // it is waited for below
 	}
 	for {

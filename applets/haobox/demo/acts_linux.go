@@ -20,6 +20,9 @@ func (x *scene) acts(ctx, living context.Context, all *sync.WaitGroup) error {
 	release, err := x.prepare(ctx, living)
 	// The loop device is closed when the last node is gone.
 	context.AfterFunc(living, release)
+	if err == nil && x.options.luci {
+		err = x.prepareConsole()
+	}
 	if err != nil {
 		return err
 	}
@@ -33,6 +36,12 @@ func (x *scene) acts(ctx, living context.Context, all *sync.WaitGroup) error {
 
 	if err := x.startNodes(ctx, living, all); err != nil {
 		return err
+	}
+	if x.options.luci {
+		if err := errors.Join(x.showCluster(ctx, x.nodes), x.startLuci(ctx, living, all)); err != nil {
+			return err
+		}
+		s.tell("luci", "%s", x.console.login())
 	}
 	rejoin := func(ctx context.Context) error { return x.rejoin(ctx, living) }
 	acts := []func(context.Context) error{x.relocate, x.crashWeb, x.freeze, rejoin, x.failBack, x.epilogue}

@@ -73,7 +73,13 @@ func (w *watchedBuffer) String() string {
 // tell starts a story whose files may be in room. Ending ctx interrupts it.
 func tell(ctx context.Context, t *testing.T, binary, room string, args ...string) *telling {
 	t.Helper()
-	s := &telling{cmd: exec.CommandContext(ctx, binary, append([]string{"demo", "service"}, args...)...)}
+	return start(ctx, t, binary, room, append([]string{"service"}, args...)...)
+}
+
+// start is tell for any demo.
+func start(ctx context.Context, t *testing.T, binary, room string, args ...string) *telling {
+	t.Helper()
+	s := &telling{cmd: exec.CommandContext(ctx, binary, append([]string{"demo"}, args...)...)}
 	s.cmd.Env = append(os.Environ(), "TMPDIR="+room)
 	s.cmd.Stdout, s.cmd.Stderr = &s.out, &s.errs
 	s.cmd.Cancel = func() error { return s.cmd.Process.Signal(os.Interrupt) }

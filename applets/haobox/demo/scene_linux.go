@@ -2,6 +2,7 @@ package demo
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,6 +93,7 @@ type scene struct {
 	table   []act // one row for each act played
 	story   *story
 	z       *zvm
+	console *console  // nil without luci
 	nodes   []*member // the survivor, the one that is frozen
 
 	mu   sync.Mutex
@@ -132,8 +134,14 @@ func (x *scene) tell(ctx context.Context, o serviceOptions) error {
 	defer all.Wait()
 	defer end()
 	defer x.stop()
-	err := x.acts(acting, living, &all)
+	play := x.acts
+	if o.playground {
+		play = x.play
+	}
+	err := play(acting, living, &all)
 	switch {
+	case o.playground && err == nil:
+		return nil
 	case ctx.Err() != nil:
 		return errors.New("interrupted")
 	case err != nil:
@@ -209,7 +217,7 @@ func (x *scene) stop() {
 // simulated z/VM.
 func (x *scene) prepare(ctx, living context.Context) (release func(), err error) {
 	release = func() {}
-	folders := []string{x.dir + "/bin", x.dir + "/www", x.dir + "/httpd"}
+	folders := []string{x.dir + "/www", x.dir + "/httpd"}
 	for _, m := range x.nodes {
 		folders = append(folders, m.dir+"/etc/cluster")
 	}
@@ -218,10 +226,8 @@ func (x *scene) prepare(ctx, living context.Context) (release func(), err error)
 			return release, err
 		}
 	}
-	for _, e := range x.all {
-		if err := os.Symlink(x.self, x.dir+"/bin/"+e.Name); err != nil {
-			return release, err
-		}
+	if err := x.linkApplets(); err != nil {
+		return release, err
 	}
 	page := x.dir + "/www"
 	if x.private {
@@ -244,19 +250,23 @@ func (x *scene) prepare(ctx, living context.Context) (release func(), err error)
 	if err := x.prepareWeb(); err != nil {
 		return release, err
 	}
-	names, err := x.writeHosts()
-	if err != nil {
-		return release, err
-	}
-	x.z, err = x.startZVM(living, x.self, x.dir, x.vm, strings.Join(names, ","), x.options.logoff, "--on-logoff", `"`+x.dir+`/bin/haobox" demo service-off "`+x.dir+`" "$1"`)
-	if err != nil {
+	if err := x.startVM(living); err != nil {
 		return release, err
 	}
 	return release, x.configure(1, 1)
 }
 
-// writeHosts writes the nodes' hosts file and returns their names, sorted.
-func (x *scene) writeHosts() ([]string, error) {
+// linkApplets makes the folder in which the nodes find their commands.
+func (x *scene) linkApplets() error {
+	errs := []error{os.MkdirAll(x.dir+"/bin", 0o755)}
+	for _, e := range x.all {
+		errs = append(errs, os.Symlink(x.self, x.dir+"/bin/"+e.Name))
+	}
+	return cmp.Or(errs...)
+}
+
+// startVM writes the names of the nodes, and starts a z/VM with them as guests.
+func (x *scene) startVM(ctx context.Context, options ...string) (err error) {
 	names, hosts := make([]string, len(x.nodes)), "127.0.0.1 localhost\n"
 	for i, m := range x.nodes {
 		address, _, _ := strings.Cut(m.address, "/")
@@ -265,9 +275,11 @@ func (x *scene) writeHosts() ([]string, error) {
 	}
 	slices.Sort(names)
 	if err := os.WriteFile(x.dir+"/hosts", []byte(hosts), 0o644); err != nil {
-		return nil, err
+		return err
 	}
-	return names, nil
+	off := fmt.Sprintf(`[ ! -e "%[1]s/$1.pid" ] || "%[1]s/bin/haobox" demo service-off "%[1]s" "$1"`, x.dir)
+	x.z, err = x.startZVM(ctx, x.self, x.dir, x.vm, strings.Join(names, ","), x.options.logoff, append(options, "--on-logoff", off)...)
+	return err
 }
 
 // disk makes a file system with the page on a loop device, which both nodes see.
@@ -549,6 +561,9 @@ func (x *scene) howToPlay() {
 	on, err := x.onScript()
 	if err != nil {
 		x.story.tell("left out", "a way to play: %v", err)
+	}
+	if x.console != nil {
+		x.story.tell("luci", "%s", x.console.login())
 	}
 	x.story.heading("It goes on running until you press Ctrl-C. In another terminal:")
 	lines := []string{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -28,6 +29,10 @@ type serviceOptions struct {
 	fenceOnly bool
 	// logoff is how long the simulated z/VM takes to log a guest off.
 	logoff time.Duration
+	// luci shows the nodes in a web console, which is reached through door, a
+	// listening socket. playground is "demo luci": no acts, and more nodes.
+	luci, playground bool
+	door             *os.File
 }
 
 // valid finds what does not go together.
@@ -51,18 +56,40 @@ func (t tool) demoService() *cli.Command {
 			&cli.BoolFlag{Name: "keep", Usage: "go on running at the end, to play with, until interrupted"},
 			&cli.BoolFlag{Name: "loopback", Usage: "tell the smaller story that needs no root"},
 			&cli.BoolFlag{Name: "corosync", Usage: "let real corosync daemons keep the nodes together"},
+			&cli.BoolFlag{Name: "luci", Usage: "show the cluster in the web console, and print its address"},
 			&cli.IntFlag{Name: "nodes", Value: 2, Usage: "how many nodes: 2 or `3`"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errNoArguments, true)
 			}
-			o := serviceOptions{keep: c.Bool("keep"), loopback: c.Bool("loopback"), corosync: c.Bool("corosync"), nodes: c.Int("nodes"), logoff: demoLogoff}
+			o := serviceOptions{keep: c.Bool("keep"), loopback: c.Bool("loopback"), corosync: c.Bool("corosync"), nodes: c.Int("nodes"),
+				luci: c.Bool("luci"), logoff: demoLogoff}
 			if err := o.valid(); err != nil {
 				return cmdline.UsageError(c, err, true)
 			}
 			if err := t.tellService(c.Context, o); err != nil {
 				return cmdline.Fail("haobox demo service: %v", err)
+			}
+			return nil
+		},
+	}
+}
+
+func (t tool) demoLuci() *cli.Command {
+	return &cli.Command{
+		Name:  "luci",
+		Usage: "run three clusters and three free nodes, and show them in the web console",
+		Description: "It prints an address and a password, and runs until it is interrupted. As root, the free nodes have all that the\n" +
+			"manual's cluster needs. Without root, services can only consist of scripts.",
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "loopback", Usage: "use no namespaces, as without root"}},
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdline.UsageError(c, errNoArguments, true)
+			}
+			o := serviceOptions{playground: true, luci: true, keep: true, loopback: c.Bool("loopback"), nodes: 3, logoff: demoLogoff}
+			if err := t.tellService(c.Context, o); err != nil {
+				return cmdline.Fail("haobox demo luci: %v", err)
 			}
 			return nil
 		},

@@ -1,10 +1,12 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
@@ -45,8 +47,8 @@ const (
 	// of it logs. Ours.
 	leastRoom = 4 << 20
 	// longestRoom is how long its folder may be: a socket's path has at most 107
-	// bytes (unix(7)), and this story adds "/d-0123456789/n1/r/haobox/rgmanager.sock".
-	longestRoom = 107 - 40
+	// bytes (unix(7)), and this story adds "/d-0123456789/nBILLING1/r/haobox/ricci-worker.sock".
+	longestRoom = 107 - 50
 	// mkfsLimit bounds making a file system of 16 MiB.
 	mkfsLimit = 20 * time.Second
 )
@@ -66,6 +68,12 @@ func (t tool) tellService(ctx context.Context, o serviceOptions) error {
 	}
 	if o.corosync && !corosyncInstalled() {
 		return fmt.Errorf("--corosync: there is no corosync in %s; install it, or tell the story without --corosync", strings.Join(daemonFolders, " or "))
+	}
+	if o.luci {
+		if o.door, err = openDoor(); err != nil {
+			return err
+		}
+		defer o.door.Close()
 	}
 	smaller := func(why string) error {
 		if o.corosync {
@@ -93,10 +101,15 @@ func (t tool) inNamespaces(ctx context.Context, self string, o serviceOptions, s
 		defer cancel()
 	}
 	var errs strings.Builder
-	res, err := t.env.Runner.Run(run, platform.Cmd{
-		Path: self, Args: []string{"haobox", "demo", "service-stage", stageFolder(self), strconv.FormatBool(o.keep), strconv.FormatBool(o.corosync), strconv.Itoa(o.nodes)},
+	cmd := platform.Cmd{
+		Path: self, Args: []string{"haobox", "demo", "service-stage", stageFolder(self), strconv.FormatBool(o.keep), strconv.FormatBool(o.corosync), strconv.Itoa(o.nodes),
+			strconv.FormatBool(o.luci), strconv.FormatBool(o.playground)},
 		Stdout: t.env.Stdout, Stderr: &errs, Private: true, Grace: stopGrace,
-	})
+	}
+	if o.luci {
+		cmd.Stdin = o.door
+	}
+	res, err := t.env.Runner.Run(run, cmd)
 	switch {
 	case errors.Is(err, syscall.EPERM):
 		return smaller("this process may not make any (CAP_SYS_ADMIN)")
@@ -158,13 +171,15 @@ func (t tool) demoParts() []*cli.Command {
 	return []*cli.Command{
 		part("service-stage", 4, func(ctx context.Context, arg func(int) string) error {
 			nodes, _ := strconv.Atoi(arg(3))
-			o := serviceOptions{keep: arg(1) == "true", corosync: arg(2) == "true", nodes: nodes, logoff: demoLogoff}
+			o := serviceOptions{keep: arg(1) == "true", corosync: arg(2) == "true", nodes: nodes, logoff: demoLogoff,
+				luci: arg(4) == "true", playground: arg(5) == "true", door: os.Stdin}
 			if err := o.valid(); err != nil {
 				return cmdline.Fail("haobox demo service-stage: %v", err)
 			}
 			return t.stage(ctx, arg(0), o)
 		}),
 		part("service-node", 2, func(ctx context.Context, arg func(int) string) error { return t.node(ctx, arg(0), arg(1), arg(2)) }),
+		part("luci-node", 2, func(ctx context.Context, arg func(int) string) error { return t.machine(ctx, arg(0), arg(2)) }),
 		part("service-off", 2, func(ctx context.Context, arg func(int) string) error { return t.powerOff(ctx, arg(0), arg(1)) }),
 		part("service-freeze", 2, func(_ context.Context, arg func(int) string) error {
 			pid, err := nodePID(arg(0), arg(1))
@@ -183,6 +198,12 @@ func (t tool) stage(ctx context.Context, dir string, o serviceOptions) error {
 	outer, _ := os.Readlink("/proc/self") // its number outside
 	if err := sandbox.Stage(dir, netip.MustParsePrefix(stageAddress)); err != nil {
 		return applet.Exitf(exitNoStage, "%v", err)
+	}
+	if o.playground {
+		if err := devices(dir); err != nil {
+			return applet.Exitf(exitNoStage, "%v", err)
+		}
+		o.corosync = corosyncInstalled()
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -224,6 +245,13 @@ func (t tool) loopbackStory(ctx context.Context, self string, o serviceOptions, 
 	x.web = x.ownWeb()
 	x.without("namespaces: %s", why)
 	x.without("so the nodes are processes on the loopback interface;")
+	if o.luci { // ricci's port is fixed, so each demo takes a network of its own
+		x.vm = fmt.Sprintf("127.%d.%d.254", 32+rand.IntN(200), rand.IntN(256))
+	}
+	if o.playground {
+		x.without("addresses, file systems, Apache and the quorum disk")
+		return x.tell(ctx, o)
+	}
 	x.without("the address %s as a resource: %s is everywhere already;", serviceAddress, loopbackAddress)
 	x.without("the file system: only root can mount one;")
 	x.without("apache2 and nginx: the web server is the demo's own")
@@ -266,6 +294,7 @@ func freePort(address string) (string, error) {
 // member is a node of the story: a process, and what it has started.
 type member struct {
 	name, dir, port, address string
+	engine                   string // "" is that of the scene
 	proc                     platform.Process
 	ended                    chan struct{}
 	rgmanager, fenced        ctl.Client
@@ -279,25 +308,28 @@ func (x *scene) members(n int) []*member {
 		if i == 3 {
 			host = 4 // 172.17.16.3 is the service's
 		}
-		m := &member{
-			name: fmt.Sprint("CNODE", i), dir: fmt.Sprint(x.dir, "/n", i), port: fmt.Sprint("v", i),
-			address: fmt.Sprintf("172.17.16.%d/24", host),
-		}
-		out = append(out, m)
-		dial := func(name string) func(context.Context) (net.Conn, error) {
-			return func(ctx context.Context) (net.Conn, error) {
-				return new(net.Dialer).DialContext(ctx, "unix", m.dir+"/r/haobox/"+name+".sock")
-			}
-		}
-		m.rgmanager.Dial, m.fenced.Dial = dial("rgmanager"), dial("fenced")
+		out = append(out, x.member(fmt.Sprint("CNODE", i), host))
 	}
 	return out
+}
+
+// member describes a node. host is the last part of its address.
+func (x *scene) member(name string, host int) *member {
+	short := strings.TrimPrefix(name, "CNODE")
+	m := &member{name: name, dir: x.dir + "/n" + short, port: "v" + short, address: fmt.Sprintf("172.17.16.%d/24", host)}
+	dial := func(name string) func(context.Context) (net.Conn, error) {
+		return func(ctx context.Context) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", m.dir+"/r/haobox/"+name+".sock")
+		}
+	}
+	m.rgmanager.Dial, m.fenced.Dial = dial("rgmanager"), dial("fenced")
+	return m
 }
 
 // boot starts a node and connects it.
 func (x *scene) boot(ctx context.Context, m *member) error {
 	run := m.dir + "/r"
-	if err := os.RemoveAll(run); err != nil {
+	if err := cmp.Or(os.RemoveAll(run), os.RemoveAll(m.dir+"/shm")); err != nil {
 		return err
 	}
 	for _, d := range []string{run, m.dir + "/var/log/cluster", m.dir + "/var/lib/corosync", m.dir + "/etc/corosync", m.dir + "/shm"} {
@@ -306,6 +338,9 @@ func (x *scene) boot(ctx context.Context, m *member) error {
 		}
 	}
 	args := []string{"haobox", "demo", "service-node", x.dir, m.name}
+	if x.options.playground {
+		args[2] = "luci-node"
+	}
 	if x.private {
 		args = append(args, m.address)
 	}
@@ -318,11 +353,14 @@ func (x *scene) boot(ctx context.Context, m *member) error {
 		return err
 	}
 	m.ended = make(chan struct{})
+	pidFile := filepath.Join(x.dir, m.name+".pid")
+	err = os.WriteFile(pidFile, fmt.Append(nil, m.proc.PID()), 0o600)
 	go func(p platform.Process, ended chan struct{}) {
 		_, _ = p.Wait()
+		_ = os.Remove(pidFile) // the number may go to another process
 		close(ended)
 	}(m.proc, m.ended)
-	if err := os.WriteFile(filepath.Join(x.dir, m.name+".pid"), fmt.Append(nil, m.proc.PID()), 0o600); err != nil {
+	if err != nil {
 		return err
 	}
 	if x.private {
@@ -334,10 +372,16 @@ func (x *scene) boot(ctx context.Context, m *member) error {
 // environ is the environment of a node's programs, and of tools that ask it.
 func (x *scene) environ(m *member) []string {
 	out := []string{
-		"PATH=" + x.dir + "/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/", "LC_ALL=C", "TZ=" + x.env.Getenv("TZ"),
-		"TERM=" + x.env.Getenv("TERM"), engineVariable + "=" + x.engine(), "HAOBOX_NODE=" + m.name,
+		"PATH=" + x.dir + "/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.dir, "LC_ALL=C", "TZ=" + x.env.Getenv("TZ"),
+		"TERM=" + x.env.Getenv("TERM"), engineVariable + "=" + cmp.Or(m.engine, x.engine()), "HAOBOX_NODE=" + m.name,
 		// A node that can not stop something would reboot: not this machine.
 		"HAOBOX_HARD_DOWN=/bin/true", marked(x.dir),
+	}
+	if x.options.luci {
+		out = append(out, nodeVariable+"="+m.dir, ricciVariable+"="+x.reach(m), "SSL_CERT_FILE="+x.dir+"/zvm.pem")
+	}
+	if x.private && x.options.playground {
+		return out
 	}
 	if x.private {
 		return append(out, clusterconf.PathVariable+"="+m.conf())
@@ -385,10 +429,10 @@ func (t tool) node(ctx context.Context, dir, name, address string) error {
 			}
 		}
 	}
-	err = sandbox.Init(ctx, []sandbox.Program{
+	err = sandbox.Init(ctx, append([]sandbox.Program{
 		{Path: self, Args: []string{"fenced", "-D", "-q", "--join"}, Env: t.env.Environ(), Output: own + "/fenced.err"},
 		{Path: self, Args: []string{"rgmanager", "-f"}, Env: t.env.Environ(), Output: own + "/rgmanager.err"},
-	})
+	}, t.ricciPrograms(self, address != "")...))
 	if err != nil {
 		return cmdline.Fail("haobox demo service: %s: %v", name, err)
 	}
@@ -453,6 +497,9 @@ func (x *scene) command(ctx context.Context, m *member, args ...string) (string,
 	if x.private {
 		env = append(env, "HAOBOX_RUN="+m.dir+"/r") // the node has it as /run
 	}
+	if x.private && x.options.playground {
+		env = append(env, "HAOBOX_ROOT="+m.dir)
+	}
 	res, err := x.env.Runner.Run(ctx, platform.Cmd{Path: x.self, Args: args, Env: env, Stdout: &out, Stderr: &out, Limit: readyLimit})
 	if err == nil && !res.OK() {
 		err = fmt.Errorf("%s: exit status %d: %s", strings.Join(args, " "), res.ExitCode, strings.TrimSpace(out.String()))
@@ -475,7 +522,7 @@ func (x *scene) killWeb(m *member) int {
 // dumpLogs helps who must find out why the story stopped.
 func (x *scene) dumpLogs(to io.Writer) {
 	for _, m := range x.nodes {
-		for _, f := range []string{"node.err", "fenced.err", "rgmanager.err", "var/log/cluster/corosync.log"} {
+		for _, f := range []string{"node.err", "ricci.err", "fenced.err", "rgmanager.err", "var/log/cluster/corosync.log"} {
 			text, _ := os.ReadFile(filepath.Join(m.dir, f))
 			lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 			for _, l := range lines[max(0, len(lines)-12):] {

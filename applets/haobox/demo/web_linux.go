@@ -54,16 +54,7 @@ func (x *scene) prepareWeb() error {
 	var command string
 	switch x.web.name {
 	case "apache2":
-		return os.WriteFile(x.dir+"/httpd/httpd.conf", fmt.Appendf(nil, `ServerRoot "%[1]s/httpd"
-ServerName www
-User www-data
-Group www-data
-LoadModule mpm_event_module %[3]s/mod_mpm_event.so
-LoadModule authz_core_module %[3]s/mod_authz_core.so
-Listen 80
-DocumentRoot "%[2]s"
-ErrorLog "/var/log/httpd.log"
-`, x.dir, root, debianModules), 0o644)
+		return os.WriteFile(x.dir+"/httpd/httpd.conf", []byte(apacheConf(x.dir+"/httpd", root)), 0o644)
 	case "nginx":
 		conf := x.dir + "/nginx.conf"
 		if err := os.WriteFile(conf, fmt.Appendf(nil, `daemon off; pid /run/nginx.pid; error_log /var/log/nginx-error.log; events {}
@@ -110,4 +101,18 @@ esac
 		}
 	}
 	return nil
+}
+
+// apacheConf is a small configuration for Debian's apache2.
+func apacheConf(serverRoot, pages string) string {
+	return fmt.Sprintf(`ServerRoot "%[1]s"
+ServerName www
+User www-data
+Group www-data
+LoadModule mpm_event_module %[3]s/mod_mpm_event.so
+LoadModule authz_core_module %[3]s/mod_authz_core.so
+Listen 80
+DocumentRoot "%[2]s"
+ErrorLog "/var/log/httpd.log"
+`, serverRoot, pages, debianModules)
 }

@@ -1,0 +1,220 @@
+package demo
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sandbox"
+)
+
+//go:embed standins.sh
+var standIns string
+
+const (
+	luciUser = "admin"
+	// nodeVariable names the folder of a node that runs ricci, and ricciVariable the
+	// address that ricci listens at.
+	nodeVariable  = "HAOBOX_DEMO_NODE"
+	ricciVariable = "HAOBOX_DEMO_RICCI"
+	// tlsHandshake is the first byte that a TLS client sends (RFC 8446, 5.1).
+	tlsHandshake = 22
+)
+
+// console is the luci of a demo.
+type console struct {
+	// door is a port on the machine's own loopback interface. luci may be in a
+	// network that no browser can reach.
+	door net.Listener
+	// password is that of luci's user and of each ricci. It is random: who knows it
+	// can run programs as the user of the demo.
+	password string
+	// inside is where luci listens, room where the machine room does.
+	inside, room string
+}
+
+// openDoor listens at luci's usual port, or at any if that is taken.
+func openDoor() (*os.File, error) {
+	l, err := net.Listen("tcp", "127.0.0.1:8084")
+	if err != nil {
+		l, err = net.Listen("tcp", "127.0.0.1:0")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open a port for luci: %w", err)
+	}
+	defer l.Close()
+	return l.(*net.TCPListener).File()
+}
+
+// put writes a file, and makes its folder.
+func put(name, text string, mode os.FileMode) error {
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(name, []byte(text), mode)
+}
+
+// prepareConsole gives the nodes what ricci needs. It is called before they boot.
+func (x *scene) prepareConsole() error {
+	door, err := net.FileListener(x.options.door)
+	if err != nil {
+		return fmt.Errorf("take over the port for luci: %w", err)
+	}
+	x.console = &console{door: door, password: strings.ToLower(rand.Text()[:16])}
+	errs := []error{put(x.dir+"/password", x.console.password, 0o600), put(x.dir+"/standins", standIns, 0o755)}
+	for _, name := range []string{"systemctl", "journalctl", "unix_chkpwd", "apt-get", "dpkg-query", "dnf", "zypper", "rpm"} {
+		errs = append(errs, os.Symlink(x.dir+"/standins", x.dir+"/bin/"+name))
+	}
+	for _, m := range x.nodes {
+		errs = append(errs, put(m.dir+"/proc/uptime", "0.00 0.00\n", 0o644), put(m.dir+"/usr/bin/apt-get", "", 0o644), os.MkdirAll(m.dir+"/usr/sbin", 0o755),
+			os.Symlink(x.self, m.dir+"/usr/sbin/fence_zvmip"), os.Symlink(x.self, m.dir+"/usr/sbin/fence_zvm"))
+		if !x.options.playground {
+			errs = append(errs, put(m.dir+"/scripted", "", 0o644))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// reach is the address at which luci finds a node: in the network of the simulated
+// z/VM, which without namespaces is a part of 127.0.0.0/8.
+func (x *scene) reach(m *member) string {
+	address, _, _ := strings.Cut(m.address, "/")
+	return x.vm[:strings.LastIndex(x.vm, ".")] + address[strings.LastIndex(address, "."):]
+}
+
+// ricciPrograms are the two halves of ricci, or none if the demo has no luci. With
+// relocated, they keep all files in the node's folder.
+func (t tool) ricciPrograms(self string, relocated bool) []sandbox.Program {
+	own, env, user := t.env.Getenv(nodeVariable), t.env.Environ(), strconv.Itoa(os.Geteuid())
+	if own == "" {
+		return nil
+	}
+	if relocated {
+		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, clusterconf.PathVariable+"=") })
+		env = append(env, "HAOBOX_ROOT="+own, "HAOBOX_RUN="+own+"/r")
+	}
+	return []sandbox.Program{
+		{Path: self, Args: []string{"ricci", "-f", "-u", user, "--worker"}, Env: env, Output: own + "/ricci.err"},
+		{Path: self, Args: []string{"ricci", "-f", "-u", user, "--listen", t.env.Getenv(ricciVariable)}, Env: env, Output: own + "/ricci.err"},
+	}
+}
+
+func (x *scene) luciCommand(args ...string) platform.Cmd {
+	return platform.Cmd{Path: x.self, Args: append([]string{"luci", "--state", "/state"}, args...),
+		Env: []string{"HAOBOX_ROOT=" + x.dir + "/luci", "TZ=" + x.env.Getenv("TZ"), marked(x.dir)}}
+}
+
+// configureLuci runs a command of luci that reads the password.
+func (x *scene) configureLuci(ctx context.Context, args ...string) error {
+	var out strings.Builder
+	cmd := x.luciCommand(args...)
+	cmd.Stdin, cmd.Stderr, cmd.Limit = strings.NewReader(x.console.password+"\n"), &out, actLimit
+	res, err := x.env.Runner.Run(ctx, cmd)
+	if err == nil && !res.OK() {
+		err = fmt.Errorf("luci %s: exit status %d: %s", args[0], res.ExitCode, strings.TrimSpace(out.String()))
+	}
+	return err
+}
+
+// showCluster adds the cluster of these nodes to luci.
+func (x *scene) showCluster(ctx context.Context, nodes []*member) error {
+	args := []string{"--add-cluster"}
+	for _, m := range nodes {
+		if err := x.awaitRicci(ctx, m); err != nil {
+			return err
+		}
+		args = append(args, m.name+"="+x.reach(m))
+	}
+	return x.configureLuci(ctx, args...)
+}
+
+func (x *scene) awaitRicci(ctx context.Context, m *member) error {
+	listens := func(network, address string) bool {
+		c, err := net.DialTimeout(network, address, readyLimit)
+		return err == nil && c.Close() == nil
+	}
+	return x.eventually(ctx, "ricci of "+m.name+" answers", func() bool {
+		return listens("unix", m.dir+"/r/haobox/ricci-worker.sock") && listens("tcp", net.JoinHostPort(x.reach(m), strconv.Itoa(ricci.Port)))
+	})
+}
+
+// startLuci starts luci and opens the door to it, until living ends.
+func (x *scene) startLuci(ctx, living context.Context, all *sync.WaitGroup) error {
+	if err := x.configureLuci(ctx, "--set-password", luciUser, "--admin"); err != nil {
+		return err
+	}
+	out, err := os.Create(x.dir + "/luci.out")
+	if err != nil {
+		return err
+	}
+	defer out.Close()
+	cmd := x.luciCommand("--listen", "127.0.0.1:0")
+	cmd.Stdout, cmd.Stderr = out, out
+	luci, err := x.env.Runner.Start(living, cmd)
+	if err != nil {
+		return err
+	}
+	all.Go(func() { _, _ = luci.Wait() })
+	c := x.console
+	var said []byte
+	if err := x.eventually(ctx, "luci listens", func() (found bool) {
+		said, _ = os.ReadFile(out.Name())
+		_, rest, _ := strings.Cut(string(said), "luci is at https://")
+		c.inside, _, found = strings.Cut(rest, "/")
+		return found
+	}); err != nil {
+		return fmt.Errorf("%w: %s", err, said)
+	}
+	context.AfterFunc(living, func() { c.door.Close() })
+	all.Go(func() {
+		for living.Err() == nil {
+			if conn, err := c.door.Accept(); err == nil {
+				all.Go(func() { c.forward(living, conn) })
+			} else {
+				_ = x.env.Clock.Sleep(living, lookEvery)
+			}
+		}
+	})
+	return nil
+}
+
+// forward passes a connection on: HTTPS to luci, plain HTTP to the machine room.
+// With one port, one "ssh -L" is enough to try the demo on a server.
+func (c *console) forward(ctx context.Context, browser net.Conn) {
+	defer browser.Close()
+	defer context.AfterFunc(ctx, func() { browser.Close() })()
+	in, to := bufio.NewReader(browser), c.inside
+	if first, err := in.Peek(1); err != nil {
+		return
+	} else if first[0] != tlsHandshake && c.room != "" {
+		to = c.room
+	}
+	server, err := net.DialTimeout("tcp", to, readyLimit)
+	if err != nil {
+		return
+	}
+	go func() {
+		_, _ = io.Copy(server, in)
+		server.Close()
+	}()
+	_, _ = io.Copy(browser, server)
+}
+
+// login says how to get in.
+func (c *console) login() string {
+	return fmt.Sprintf("https://%s/  user %s, password %s", c.door.Addr(), luciUser, c.password)
+}

@@ -1,0 +1,311 @@
+package demo
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"html"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sandbox"
+)
+
+//go:embed room.html
+var roomPage string
+
+const (
+	// bootTime passes between a guest's logon and its first process. It lets fenced
+	// finish first, as on a real machine. Ours.
+	bootTime = 3 * time.Second
+	// operatorEvery is the time between two looks for guests that were logged on.
+	operatorEvery = 200 * time.Millisecond
+	// sharedDisk is the device of the manual's GFS2 file system.
+	sharedDisk = "/dev/mapper/vg_cluster-ha_lv"
+	// mountGFS2 is a helper for mount(8). All nodes share one kernel, so they can
+	// mount an ext4 at the same time.
+	mountGFS2 = "#!/bin/sh\nexec mount -t ext4 \"$@\"\n"
+)
+
+// playground is "haobox demo luci": machines that are left to the user.
+type playground struct {
+	*scene
+	living context.Context
+	// power is held while a node is booted, crashed or looked at.
+	power sync.Mutex
+	qdisk bool
+}
+
+// play sets the playground up, and runs it until living ends. ctx limits the setup.
+func (x *scene) play(ctx, living context.Context, all *sync.WaitGroup) error {
+	p := &playground{scene: x, living: living}
+	x.story.heading("haobox demo: three clusters and three free nodes in luci")
+	x.nodes = x.members(3)
+	slices.SortFunc(x.nodes, func(a, b *member) int { return strings.Compare(a.name, b.name) })
+	free := x.nodes
+	shown := x.showcases()
+	if err := p.prepare(ctx, shown); err != nil {
+		return err
+	}
+	for _, text := range x.missing {
+		x.story.tell("left out", "%s", text)
+	}
+	for _, m := range x.nodes {
+		if err := x.boot(living, m); err != nil {
+			return err
+		}
+	}
+	defer p.operate()()
+	for _, s := range shown {
+		if err := p.present(ctx, s); err != nil {
+			return err
+		}
+	}
+	for _, m := range free {
+		if err := x.awaitRicci(ctx, m); err != nil {
+			return err
+		}
+	}
+	on, err := x.onScript()
+	if err := errors.Join(err, p.openRoom(all), x.startLuci(ctx, living, all)); err != nil {
+		return err
+	}
+	if x.private {
+		on = "nsenter -t " + x.outer + " -m -p " + on
+	}
+	fmt.Fprintf(x.env.Stdout, "\n%s\nCrash a node:       http://%s/%s\nCommands on a node: %s SHOP1 clustat\n", p.hints(), x.console.door.Addr(), x.console.password, on)
+	x.story.heading("It runs until you press Ctrl-C.")
+	<-living.Done()
+	return nil
+}
+
+// hints has all that somebody needs to follow the manual.
+func (p *playground) hints() string {
+	var b strings.Builder
+	row := func(what, text string) { fmt.Fprintf(&b, "  %-16s  %s\n", what, text) }
+	fmt.Fprintf(&b, "luci: %s\nIts certificate is self-signed, so your browser will warn you.\n\nTo build the manual's cluster:\n", p.console.login())
+	for _, m := range p.nodes[:3] {
+		row("node "+m.name, "ricci hostname "+p.reach(m)+", the same password as above")
+	}
+	row("fence device", "z/VM over TCP/IP at "+p.vm+", user CMANAGER, password SECRET")
+	row("fence instance", "the virtual machine has the name of the node")
+	if p.device != "" {
+		row("GFS2", sharedDisk+" on /var/www/html (ext4 stands in for it)")
+	}
+	if p.private {
+		row("IP address", serviceAddress+"/24")
+	}
+	if p.web.name == "apache2" {
+		row("Apache", "with its defaults")
+	}
+	row("script", "/etc/init.d/demo, which only pretends to run")
+	if p.qdisk {
+		row("quorum disk", "label QDISK")
+	}
+	return b.String()
+}
+
+func (p *playground) prepare(ctx context.Context, shown []*showcase) error {
+	if err := p.linkApplets(); err != nil {
+		return err
+	}
+	// The manual's form has no fields for the port and the certificate.
+	err := p.startVM(p.living, "--listen", "tls:"+p.vm+":44444", "--tls-write-cert", p.dir+"/zvm.pem", "--on-logon", `touch "`+p.dir+`/$1.logon"`)
+	errs := []error{err, p.prepareConsole()}
+	for _, s := range shown {
+		errs = append(errs, s.install(p.scene))
+	}
+	for _, m := range p.nodes {
+		errs = append(errs, put(m.dir+"/etc/init.d/demo", pretender(m, "demo"), 0o755), put(m.dir+"/usr/sbin/mount.gfs2", mountGFS2, 0o755),
+			put(m.dir+"/etc/httpd/conf/httpd.conf", apacheConf("/etc/httpd", "/var/www/html"), 0o644))
+		for _, dir := range []string{"/etc/cluster", "/var/lib/haobox", "/var/lib/ricci", "/var/www/html", restree.AgentDir} {
+			errs = append(errs, os.MkdirAll(m.dir+dir, 0o755))
+		}
+	}
+	if err := errors.Join(errs...); err != nil || !p.private {
+		return err
+	}
+	if p.web.name != "apache2" {
+		p.without("Apache: Debian's apache2 is not installed")
+	}
+	if err := p.disks(ctx); err != nil {
+		p.without("shared disks: %v", err)
+	}
+	return sandbox.Bind{From: p.dir + "/hosts", At: "/etc/hosts"}.Mount() // for luci
+}
+
+// devices makes the /dev of the nodes, which has none of the machine's disks.
+func devices(dir string) error {
+	err := os.MkdirAll(dir+"/dev/shm", 0o755)
+	for _, name := range []string{"/dev/null", "/dev/zero", "/dev/random", "/dev/urandom"} {
+		err = cmp.Or(err, copyDevice(name, dir+name))
+	}
+	return err
+}
+
+func copyDevice(from, to string) error {
+	var st syscall.Stat_t
+	if err := cmp.Or(syscall.Stat(from, &st), os.MkdirAll(filepath.Dir(to), 0o755)); err != nil {
+		return err
+	}
+	if err := syscall.Mknod(to, st.Mode, int(st.Rdev)); err != nil {
+		return fmt.Errorf("make a copy of %s: %w", from, err)
+	}
+	return syscall.Chmod(to, st.Mode&0o777)
+}
+
+// disks makes the manual's file system and its quorum disk.
+func (p *playground) disks(ctx context.Context) error {
+	if err := put(p.dir+"/page/index.html", "<h1>"+demoPage+"</h1>\n", 0o644); err != nil {
+		return err
+	}
+	release, err := p.disk(ctx, p.dir+"/page")
+	context.AfterFunc(p.living, release)
+	if err != nil {
+		return err
+	}
+	file := p.dir + "/qdisk"
+	if err := cmp.Or(copyDevice(p.device, p.dir+sharedDisk), put(file, "", 0o600), os.Truncate(file, 16<<20)); err != nil {
+		return err
+	}
+	if _, err := os.Stat(clusterconf.Path); err == nil {
+		p.without("the quorum disk: this machine's own cluster would see it")
+		return nil
+	}
+	loop, err := sandbox.Loop(file)
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(p.living, func() { loop.Close() })
+	var out strings.Builder
+	res, err := p.env.Runner.Run(ctx, platform.Cmd{Path: p.self, Args: []string{"mkqdisk", "-c", loop.Name(), "-l", "QDISK"},
+		Stdin: strings.NewReader("y\n"), Stderr: &out, Limit: mkfsLimit})
+	if err == nil && !res.OK() {
+		err = fmt.Errorf("mkqdisk: exit status %d: %s", res.ExitCode, strings.TrimSpace(out.String()))
+	}
+	err = cmp.Or(err, copyDevice(loop.Name(), p.dir+"/dev/dasdq"))
+	p.qdisk = err == nil
+	return err
+}
+
+// machine is process 1 of a node of the playground. address is "" without
+// namespaces.
+func (t tool) machine(ctx context.Context, dir, address string) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	limited, cancel := context.WithTimeout(ctx, actLimit)
+	defer cancel()
+	if at, err := netip.ParsePrefix(address); err == nil {
+		own := t.env.Getenv(nodeVariable)
+		var binds []sandbox.Bind
+		for _, name := range []string{"/etc", "/var", "/usr/sbin"} {
+			binds = append(binds, sandbox.Bind{From: own + name, At: name, Overlay: true})
+		}
+		for _, name := range []string{"/etc/cluster", "/etc/corosync", "/var/log", "/var/lib/haobox", "/var/lib/ricci", "/var/lib/corosync", "/proc/uptime"} {
+			binds = append(binds, sandbox.Bind{From: own + name, At: name})
+		}
+		binds = append(binds, sandbox.Bind{From: own + "/r", At: "/run"}, sandbox.Bind{From: dir + "/hosts", At: "/etc/hosts"},
+			sandbox.Bind{From: dir + "/dev", At: "/dev"}, sandbox.Bind{From: own + "/shm", At: "/dev/shm"})
+		if _, err := os.Stat(restree.AgentDir); err == nil { // the machine's agents would slow down each start
+			binds = append(binds, sandbox.Bind{From: own + restree.AgentDir, At: restree.AgentDir})
+		}
+		if err := sandbox.Node(limited, at, binds); err != nil {
+			return err
+		}
+	}
+	boot := sandbox.Program{Path: dir + "/bin/systemctl", Args: []string{"systemctl", "default"}, Env: t.env.Environ(),
+		Output: t.env.Getenv(nodeVariable) + "/node.err", Once: true}
+	return sandbox.Init(ctx, append(t.ricciPrograms(self, false), boot))
+}
+
+// operate boots each node that z/VM has logged on or that wants a reboot, until
+// stop is called.
+func (p *playground) operate() (stop func()) {
+	ctx, cancel := context.WithCancel(p.living)
+	var all sync.WaitGroup
+	for _, m := range p.nodes {
+		all.Go(func() {
+			for p.env.Clock.Sleep(ctx, operatorEvery) == nil {
+				if os.Remove(p.dir+"/"+m.name+".logon") != nil {
+					continue
+				}
+				p.crash(ctx, m)
+				if p.env.Clock.Sleep(ctx, bootTime) != nil {
+					return
+				}
+				p.power.Lock()
+				if err := p.boot(p.living, m); err != nil {
+					fmt.Fprintf(p.env.Stdout, "%s does not boot: %v\n", m.name, err)
+				}
+				p.power.Unlock()
+			}
+		})
+	}
+	return func() { cancel(); all.Wait() }
+}
+
+// crash ends all processes of a node. For z/VM, the guest stays logged on.
+func (p *playground) crash(ctx context.Context, m *member) {
+	p.power.Lock()
+	defer p.power.Unlock()
+	if m.alive() && p.powerOff(ctx, p.dir, m.name) == nil {
+		<-m.ended
+	}
+}
+
+// openRoom serves the page on which nodes are crashed. The password in its path
+// keeps other users and other web sites out.
+func (p *playground) openRoom(all *sync.WaitGroup) error {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return fmt.Errorf("open a port for the machine room: %w", err)
+	}
+	p.console.room = l.Addr().String()
+	s := &http.Server{Handler: http.HandlerFunc(p.serveRoom), ReadHeaderTimeout: readyLimit}
+	context.AfterFunc(p.living, func() { s.Close() })
+	all.Go(func() { _ = s.Serve(l) })
+	return nil
+}
+
+func (p *playground) serveRoom(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path != "/"+p.console.password {
+		http.Redirect(w, r, "https://"+r.Host+"/", http.StatusSeeOther)
+		return
+	}
+	var rows strings.Builder
+	for _, m := range p.nodes {
+		switch r.PostFormValue(m.name) {
+		case "Crash":
+			p.crash(r.Context(), m)
+		case "Boot":
+			_ = put(p.dir+"/"+m.name+".logon", "", 0o600) // if it fails, the page shows a node that stays down
+		}
+		p.power.Lock()
+		state, action := "running", "Crash"
+		if !m.alive() {
+			state, action = "down", "Boot"
+		}
+		p.power.Unlock()
+		fmt.Fprintf(&rows, "<tr><th scope=row>%[1]s<td>%[2]s<td>%[3]s<td><button name=%[1]s value=%[4]s>%[4]s %[1]s</button>\n", m.name, p.reach(m), state, action)
+	}
+	if r.Method == http.MethodPost {
+		http.Redirect(w, r, r.URL.Path, http.StatusSeeOther)
+		return
+	}
+	fmt.Fprintf(w, roomPage, html.EscapeString(r.Host), rows.String(), html.EscapeString(p.hints()))
+}

@@ -1,0 +1,199 @@
+//go:build linux
+
+package demo_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/ccs"
+	"github.com/haobox/haobox/internal/cmdtest"
+	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/platform/testskip"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+// visit is a running "demo luci", seen through ricci.
+type visit struct {
+	*testing.T
+	ctx                     context.Context
+	network, room, password string
+}
+
+// watched is a node with the last status that Watch has delivered.
+type watched struct {
+	*conga.Client
+	status atomic.Pointer[conga.Status]
+}
+
+// TestDemoLuci uses all that package conga offers on the real daemons of the demo.
+// tools/browser does the same through luci, and with namespaces.
+func TestDemoLuci(t *testing.T) {
+	t.Parallel()
+	testskip.IfShort(t, "ten nodes with their daemons")
+	binary, room := ownFile(t, cmdtest.Build(t, "../../..", ".")), shortFolder(t)
+	ctx, cancel := context.WithTimeout(t.Context(), demoPatience)
+	defer cancel()
+	s := start(ctx, t, binary, room, "luci", "--loopback")
+	s.until(ctx, t, "Ctrl-C")
+	said := regexp.MustCompile(`(?s)ricci hostname (\S+\.)1,.*(http://\S+/(\w+))`).FindStringSubmatch(s.out.String())
+	if said == nil {
+		t.Fatalf("no addresses in\n%s", s.out.String())
+	}
+	for name, part := range map[string]func(visit){"crash": visit.crash, "maintenance": visit.maintenance, "repair": visit.repair, "create": visit.create} {
+		t.Run(name, func(t *testing.T) { part(visit{t, ctx, said[1], said[2], said[3]}) })
+	}
+	if err := errors.Join(s.cmd.Process.Signal(os.Interrupt), s.cmd.Wait()); err != nil {
+		t.Errorf("%v\n%s", err, s.errs.String())
+	}
+	nothingLeft(t, binary, room)
+}
+
+func (v visit) check(err error) {
+	v.Helper()
+	if err != nil {
+		v.Fatal(err)
+	}
+}
+
+func (v visit) until(what string, holds func() bool) {
+	v.Helper()
+	for !holds() {
+		if time.Sleep(50 * time.Millisecond); v.ctx.Err() != nil {
+			v.Fatalf("waited in vain until %s", what)
+		}
+	}
+}
+
+// node authenticates to the node whose address ends in host, and watches it.
+func (v visit) node(host int) *watched {
+	v.Helper()
+	own, _, err := transport.ServerTLS{}.Config(transport.Endpoint{})
+	v.check(err)
+	n := &watched{Client: &conga.Client{Address: fmt.Sprintf("%s%d:%d", v.network, host, ricci.Port), Certificate: &own.Certificates[0]}}
+	_, n.Fingerprint, err = n.Greet(v.ctx)
+	v.check(err)
+	_, err = n.Authenticate(v.ctx, v.password)
+	v.check(err)
+	first, err := n.Status(v.ctx)
+	v.check(err)
+	n.status.Store(first)
+	go n.Watch(v.Context(), n.status.Store)
+	return n
+}
+
+func (n *watched) runs(service, on string) func() bool {
+	return func() bool {
+		return slices.ContainsFunc(n.status.Load().Services, func(s overview.Service) bool { return s.Name == service && s.State == "started" && s.Node == on })
+	}
+}
+
+func (n *watched) good() bool { return n.status.Load().Level == overview.Good }
+
+func (v visit) crash() {
+	n := v.node(11)
+	v.until("SHOP3 is back", func() bool {
+		ops, _ := n.FenceHistory(v.ctx)
+		return len(ops) > 0 && n.good() && n.runs("payments", "SHOP3")()
+	})
+	plan, err := n.Plan(v.ctx, "kill SHOP2")
+	v.check(err)
+	if m := plan.Moves; len(m) != 2 || m[0].Service != "database" || m[0].From != "SHOP2" || m[0].To != "SHOP3" || m[0].Why == "" {
+		v.Errorf("the plan: %+v", plan)
+	}
+	answer, err := http.PostForm(v.room, url.Values{"SHOP2": {"Crash"}})
+	v.check(err)
+	answer.Body.Close()
+	want := regexp.MustCompile(`(?s)Token lost: SHOP2.*began to fence SHOP2.*SHOP2 was fenced.*database started on SHOP3.*SHOP2 joined`)
+	var story strings.Builder
+	defer func() { v.Log(story.String()) }()
+	v.until("the timeline has the crash", func() bool {
+		events, err := n.Timeline(v.ctx)
+		v.check(err)
+		story.Reset()
+		for _, e := range events {
+			fmt.Fprintln(&story, e.Time.Format("05.000"), e.Text, "|", e.Why)
+		}
+		return want.MatchString(story.String())
+	})
+	if why, err := n.Why(v.ctx, "database"); err != nil || len(why.Decisions) == 0 {
+		v.Errorf("why: %+v, %v", why, err)
+	}
+	lines, err := n.Log(v.ctx, time.Hour)
+	if !slices.ContainsFunc(lines, func(l conga.LogLine) bool { return l.Program == "fenced" && l.Text == "fence SHOP2 success" }) {
+		v.Errorf("the log: %v, %v", lines, err)
+	}
+}
+
+func (v visit) maintenance() {
+	n := v.node(21)
+	if s := n.status.Load(); s.Level != overview.Busy || !slices.Equal(s.Standby, []string{"BILLING2"}) || s.Votes != 2 || s.Node != "BILLING1" {
+		v.Errorf("the status: %+v", s)
+	}
+	v.check(n.Run(v.ctx, conga.Standby("BILLING2", false), conga.FreezeService("reports", false)))
+	v.until("the maintenance is over", n.good)
+	v.check(n.Run(v.ctx, conga.RestartService("reports"), conga.DisableService("reports"), conga.StartService("reports", "BILLING2")))
+	v.until("the service has moved", n.runs("reports", "BILLING2"))
+	if proofs, err := n.CheckFencing(v.ctx); len(proofs) != 2 || !proofs[1].OK || proofs[1].Node != "BILLING2" || proofs[1].Device != "ZVMPOWER" {
+		v.Errorf("the proofs: %+v, %v", proofs, err)
+	}
+	agent, err := n.FenceAgent(v.ctx, "fence_zvmip")
+	v.check(err)
+	if !slices.ContainsFunc(agent.Params, func(p ccs.Param) bool { return p.Name == "ipport" && p.Default == "44444" }) {
+		v.Errorf("the agent: %+v", agent)
+	}
+	if _, err := n.FenceAgent(v.ctx, "/usr/sbin/fence_zvmip"); err == nil {
+		v.Error("ricci ran a program that the client named by its path")
+	}
+	if findings, err := n.Doctor(v.ctx); len(findings) == 0 {
+		v.Errorf("doctor found nothing: %v", err)
+	}
+}
+
+func (v visit) repair() {
+	n := v.node(31)
+	v.until("fencing has failed", func() bool { return strings.Contains(fmt.Sprint(n.status.Load().Problems), "ARCHIVE2 could not be fenced") })
+	doc, err := n.Config(v.ctx)
+	v.check(err)
+	doc.Root.SetAttr("config_version", "2")
+	doc.Root.Child("fencedevices").Child("fencedevice").SetAttr("login", "CMANAGER")
+	v.check(n.Run(v.ctx, conga.SetConfig(doc, 1), conga.Activate(2)))
+	v.until("ARCHIVE has recovered", func() bool { return n.good() && n.status.Load().RunningVersion == 2 })
+}
+
+func (v visit) create() {
+	doc, key := conga.NewConfig("ZCLUSTER", []string{"CNODE1", "CNODE2"}), conga.NewKey()
+	one, two := v.node(1), v.node(2)
+	batch, err := two.Start(v.ctx, conga.Setup(doc, conga.SetupOptions{NewCluster: true, Key: key, Reboot: true, SharedStorage: true})...)
+	v.check(err)
+	v.check(one.Run(v.ctx, conga.Setup(doc, conga.SetupOptions{NewCluster: true, Key: key})...))
+	v.until("the batch has ended", func() bool {
+		p, _ := two.Progress(v.ctx, batch) // it does not answer while it reboots
+		v.check(p.Err)
+		return p.Done
+	})
+	v.until("both nodes are members", one.good)
+	if got, err := two.Key(v.ctx); !slices.Equal(got, key) {
+		v.Errorf("CNODE2 has another key: %v", err)
+	}
+	v.check(two.Run(v.ctx, conga.DeleteNode()))
+	v.until("CNODE2 has left cleanly", func() bool {
+		events, _ := one.Timeline(v.ctx)
+		return slices.ContainsFunc(events, func(e conga.Event) bool { return e.Kind == conga.Left && e.Node == "CNODE2" })
+	})
+	if doc, err := two.Config(v.ctx); doc != nil || err != nil {
+		v.Errorf("the deleted node still has a cluster.conf: %v", err)
+	}
+}

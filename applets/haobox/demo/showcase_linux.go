@@ -1,0 +1,131 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/rgmctl"
+)
+
+// showcase is a cluster that the playground starts with. It runs on the embedded
+// engine: corosync would lock more than 100 MiB for each node.
+type showcase struct {
+	name, about string
+	size        int
+	services    []string
+	// login is the z/VM user of its fence device.
+	login string
+	// commands run on the first node once all services are started. Then the last
+	// node crashes, if crash is set.
+	commands []string
+	crash    bool
+
+	nodes []*member
+}
+
+// showcases adds their nodes to the scene.
+func (x *scene) showcases() []*showcase {
+	all := []*showcase{
+		{name: "SHOP", about: "recovers from a crash of SHOP3 by itself: see its timeline", size: 3, login: "CMANAGER",
+			services: []string{"storefront", "database", "payments", "search", "mail"}, commands: []string{"fence_check -f"}, crash: true},
+		{name: "BILLING", about: "is in maintenance: a node on standby, a frozen service", size: 2, login: "CMANAGER",
+			services: []string{"invoices", "ledger", "reports"}, commands: []string{"haobox standby BILLING2", "clusvcadm -Z reports"}},
+		{name: "ARCHIVE", about: "cannot fence its crashed node; change its z/VM user to CMANAGER", size: 2, login: "RETIRED",
+			services: []string{"documents", "indexer"}, crash: true},
+	}
+	for i, s := range all {
+		for n := 1; n <= s.size; n++ {
+			m := x.member(fmt.Sprint(s.name, n), 10*(i+1)+n)
+			m.engine = "local:" + x.dir + "/" + s.name
+			s.nodes, x.nodes = append(s.nodes, m), append(x.nodes, m)
+		}
+	}
+	return all
+}
+
+// pretender is an init script that starts nothing. It forgets its state at a boot.
+func pretender(m *member, name string) string {
+	return fmt.Sprintf("#!/bin/sh\nf='%s/r/%s.on'\ncase $1 in start) : >\"$f\" ;; stop) rm -f \"$f\" ;; *) [ -e \"$f\" ] || exit 3 ;; esac\n", m.dir, name)
+}
+
+// install gives the nodes their cluster.conf and scripts.
+func (s *showcase) install(x *scene) error {
+	var errs []error
+	for _, m := range s.nodes {
+		errs = append(errs, put(m.conf(), s.conf(x), 0o600), put(m.dir+"/enabled", "", 0o644))
+		for _, name := range s.services {
+			errs = append(errs, put(m.dir+"/etc/init.d/"+name, pretender(m, name), 0o755))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// conf gives each node a failover domain that prefers it, and deals the services
+// out to these.
+func (s *showcase) conf(x *scene) string {
+	var b strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	line(`<cluster name="%s" config_version="1">`, s.name)
+	if s.size == 2 {
+		line(`  <cman two_node="1" expected_votes="1"/>`)
+	}
+	line(`  <logging to_syslog="no"/>` + "\n" + `  <fence_daemon post_join_delay="60"/>` + "\n  <clusternodes>")
+	for i, m := range s.nodes {
+		line(`    <clusternode name="%s" nodeid="%d">`, m.name, i+1)
+		line(`      <fence><method name="ZVMFENCE"><device name="ZVMPOWER" port="%s"/></method></fence>`+"\n    </clusternode>", m.name)
+	}
+	line("  </clusternodes>\n  <fencedevices>")
+	line(`    <fencedevice name="ZVMPOWER" agent="fence_zvmip" ipaddr="%s" login="%s" passwd="SECRET"/>`, x.vm, s.login)
+	line("  </fencedevices>\n  <rm>\n    <failoverdomains>")
+	for i, m := range s.nodes {
+		line(`      <failoverdomain name="PREFER_%s" ordered="1">`, m.name)
+		for rank := range s.size {
+			line(`        <failoverdomainnode name="%s" priority="%d"/>`, s.nodes[(i+rank)%s.size].name, rank+1)
+		}
+		line("      </failoverdomain>")
+	}
+	line("    </failoverdomains>")
+	for i, name := range s.services {
+		line(`    <service name="%s" domain="PREFER_%s" recovery="relocate">`, name, s.nodes[i%s.size].name)
+		line(`      <script name="%[1]s" file="/etc/init.d/%[1]s"/>`+"\n    </service>", name)
+	}
+	line("  </rm>\n</cluster>")
+	return b.String()
+}
+
+// settled reports whether each service runs on the node that it prefers.
+func (s *showcase) settled(ctx context.Context) bool {
+	var st rgmctl.Status
+	if s.nodes[0].rgmanager.Do(ctx, "GET", "/v1/status", nil, &st) != nil {
+		return false
+	}
+	for i, name := range s.services {
+		if g := st.Service("service:" + name); g == nil || g.State != rgm.Started || int(g.Owner) != i%s.size+1 {
+			return false
+		}
+	}
+	return true
+}
+
+// present brings a cluster into the state that it is to show, and into luci.
+func (p *playground) present(ctx context.Context, s *showcase) error {
+	if err := p.eventually(ctx, "the services of "+s.name+" run", func() bool { return s.settled(ctx) }); err != nil {
+		return err
+	}
+	if err := p.showCluster(ctx, s.nodes); err != nil {
+		return err
+	}
+	for _, line := range s.commands {
+		if _, err := p.command(ctx, s.nodes[0], strings.Fields(line)...); err != nil {
+			return err
+		}
+	}
+	if s.crash {
+		p.crash(ctx, s.nodes[s.size-1])
+	}
+	p.story.tell(s.name, "%s", s.about)
+	return nil
+}
