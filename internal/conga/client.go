@@ -40,9 +40,13 @@ const (
 	// ricci's own limits are a minute and, for services, half an hour.
 	askLimit = 70 * time.Second
 	runLimit = 31 * time.Minute
-	// maxCalls run at a time. ricci grants an address 8 connections: the others are
-	// for Watch, and for ccs on the same host.
-	maxCalls = 5
+	// maxCalls questions run at a time, and as many other requests: somebody who only
+	// looks cannot hold up an operator. ricci grants an address 8 connections; Watch
+	// takes one more.
+	maxCalls = 3
+	// maxNodes bounds the nodes that a hostile one can claim. Pages grow with nodes
+	// times services.
+	maxNodes = 256
 	// maxValues bounds the values in a JSON answer, and with that the memory that a
 	// hostile node can make us use. The status of 1,000 services has about 6,000.
 	maxValues = 200_000
@@ -76,8 +80,8 @@ type Client struct {
 	// Dial opens a connection; nil means net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-	once  sync.Once
-	calls chan struct{}
+	once             sync.Once
+	questions, calls chan struct{}
 }
 
 // link is an open connection that has been greeted.
@@ -94,10 +98,15 @@ func (l *link) within(ctx context.Context, limit time.Duration, f func() error) 
 	defer cancel()
 	defer context.AfterFunc(limited, func() { l.raw.Close() })()
 	err := f()
-	switch {
-	case err == nil || limited.Err() == nil:
-		return err
-	case errors.Is(ctx.Err(), context.Canceled):
+	if err != nil && limited.Err() != nil {
+		return gaveUp(limited)
+	}
+	return err
+}
+
+// gaveUp says why a context has ended.
+func gaveUp(ctx context.Context) error {
+	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()
 	}
 	return errors.New("no answer in time")
@@ -160,6 +169,14 @@ func (c *Client) sameCluster(name string) error {
 	return nil
 }
 
+// plausible checks what a node says about its cluster.
+func (c *Client) plausible(name string, nodes int) error {
+	if nodes > maxNodes {
+		return fmt.Errorf("it reports %d nodes; the limit is %d", nodes, maxNodes)
+	}
+	return c.sameCluster(name)
+}
+
 // fault names the node in an error; nil stays nil.
 func (c *Client) fault(err error) error {
 	if err == nil {
@@ -194,16 +211,46 @@ func (c *Client) Do(ctx context.Context, r *ricci.Request) (*ricci.Answer, error
 	return c.do(ctx, runLimit, r)
 }
 
+func (c *Client) makeSlots() {
+	c.questions, c.calls = make(chan struct{}, maxCalls), make(chan struct{}, maxCalls)
+}
+
 func (c *Client) do(ctx context.Context, limit time.Duration, r *ricci.Request) (*ricci.Answer, error) {
+	c.once.Do(c.makeSlots)
+	return c.queue(ctx, c.calls, limit, r)
+}
+
+// queue sends a request when a slot is free. If the caller gives up, a question
+// keeps its slot until the node answers or limit is over: the node is still busy.
+func (c *Client) queue(ctx context.Context, slots chan struct{}, limit time.Duration, r *ricci.Request) (*ricci.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	c.once.Do(func() { c.calls = make(chan struct{}, maxCalls) })
 	select {
-	case c.calls <- struct{}{}:
-		defer func() { <-c.calls }()
+	case slots <- struct{}{}:
 	case <-ctx.Done():
-		return nil, c.fault(fmt.Errorf("waiting for earlier requests: %w", ctx.Err()))
+		return nil, c.fault(fmt.Errorf("waiting for earlier requests: %w", gaveUp(ctx)))
 	}
+	life := ctx
+	if slots == c.questions {
+		life = context.WithoutCancel(ctx)
+	}
+	var a *ricci.Answer
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		a, err = c.send(life, limit, r)
+		<-slots
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return a, err
+	case <-ctx.Done():
+		return nil, c.fault(gaveUp(ctx))
+	}
+}
+
+func (c *Client) send(ctx context.Context, limit time.Duration, r *ricci.Request) (*ricci.Answer, error) {
 	l, err := c.open(ctx, true)
 	if err != nil {
 		return nil, c.fault(err)
@@ -215,7 +262,17 @@ func (c *Client) do(ctx context.Context, limit time.Duration, r *ricci.Request) 
 
 // ask calls a function that changes nothing.
 func (c *Client) ask(ctx context.Context, module, function string, in ...ricci.Var) (ricci.Vars, error) {
-	a, err := c.do(ctx, askLimit, ricci.Run(module, function, in...))
+	c.once.Do(c.makeSlots)
+	a, err := c.queue(ctx, c.questions, askLimit, ricci.Run(module, function, in...))
+	if err != nil {
+		return nil, err
+	}
+	return results(a.Batch)
+}
+
+// call is do for a batch whose results are wanted.
+func (c *Client) call(ctx context.Context, limit time.Duration, r *ricci.Request) (ricci.Vars, error) {
+	a, err := c.do(ctx, limit, r)
 	if err != nil {
 		return nil, err
 	}

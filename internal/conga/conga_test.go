@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,6 +111,7 @@ func TestClient_HostileNode(t *testing.T) {
 	t.Parallel()
 	for want, text := range map[string]string{
 		"too large":        `{"services":[` + strings.Repeat("0,", maxValues+1) + `0]}`,
+		"257 nodes":        `{"nodes":[` + strings.Repeat("{},", maxNodes) + `{}]}`,
 		"cannot unmarshal": `{"level":7}`,
 		"another cluster":  `{"cluster":"y"}`,
 	} {
@@ -118,10 +120,42 @@ func TestClient_HostileNode(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	ctx, giveUp := context.WithCancel(t.Context())
-	silent := scripted(t, func(*ricci.Request) ricci.Module { giveUp(); <-t.Context().Done(); return ricci.Module{} })
-	if _, err := silent.Doctor(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("a node that never answers: %v", err)
+}
+
+// A viewer who reloads a slow page must not use up the node's connections.
+func TestClient_AbandonedQuestions(t *testing.T) {
+	t.Parallel()
+	giveUp := make(chan context.CancelFunc, 1)
+	c := scripted(t, func(r *ricci.Request) ricci.Module {
+		if r.Batch.Modules[0].Name == Module {
+			(<-giveUp)()
+			<-t.Context().Done()
+		}
+		return ricci.Module{}
+	})
+	for range maxCalls {
+		ctx, cancel := context.WithCancel(t.Context())
+		giveUp <- cancel
+		if _, err := c.Doctor(ctx); !errors.Is(err, context.Canceled) {
+			t.Fatal(err)
+		}
+	}
+	if err := c.Run(t.Context(), StartService("web", "")); err != nil {
+		t.Errorf("the operator: %v", err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if _, err := c.Doctor(ctx); !strings.Contains(fmt.Sprint(err), "earlier requests") {
+		t.Errorf("one more question: %v", err)
+	}
+}
+
+func TestTimeline_KeepsTheCause(t *testing.T) {
+	t.Parallel()
+	conf := clusterconf.Decode(NewConfig("z", []string{"a", "b"}))
+	moves := slices.Repeat([]rgmctl.Decision{{Time: time.Unix(2, 0), Service: "s"}}, 1000)
+	if all := Timeline([]Event{lost(time.Unix(1, 0), "b", conf)}, nil, moves, conf); len(all) > MaxEvents || all[0].Kind != Lost {
+		t.Errorf("%d events, the first is %+v", len(all), all[0])
 	}
 }
 

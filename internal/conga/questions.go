@@ -29,7 +29,7 @@ func (c *Client) Current(ctx context.Context) (bool, error) {
 
 // Config returns the node's cluster.conf, or nil if it has none.
 func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
-	vars, err := c.ask(ctx, "cluster", "get_cluster.conf")
+	vars, err := c.call(ctx, askLimit, ricci.Run("cluster", "get_cluster.conf")) // an edit waits for this
 	if f := new(ricci.FunctionError); errors.As(err, &f) && f.Text == ricci.NoConfig {
 		return nil, nil
 	} else if err != nil {
@@ -39,7 +39,11 @@ func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
 	if e == nil {
 		return nil, c.fault(errors.New("its answer has no cluster.conf"))
 	}
-	if err := c.sameCluster(e.Get("name")); err != nil {
+	nodes := 0
+	for _, list := range e.ChildrenNamed("clusternodes") {
+		nodes += len(list.Elements())
+	}
+	if err := c.plausible(e.Get("name"), nodes); err != nil {
 		return nil, c.fault(err)
 	}
 	return clusterconf.Parse("cluster.conf", xmldoc.New("", e.Clone()).Bytes()) // for line numbers

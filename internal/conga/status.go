@@ -116,7 +116,7 @@ func (c *Client) Watch(ctx context.Context, each func(*Status)) error {
 			continue
 		}
 		if s != nil {
-			err = c.sameCluster(s.Cluster)
+			err = c.plausible(s.Cluster, len(s.Nodes))
 		}
 		if err != nil {
 			return c.fault(err)

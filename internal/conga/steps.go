@@ -31,10 +31,7 @@ func batch(steps []Step, async bool) *ricci.Request {
 
 // Run has the node do the steps in order, and waits. The first failure ends it.
 func (c *Client) Run(ctx context.Context, steps ...Step) error {
-	a, err := c.Do(ctx, batch(steps, false))
-	if err == nil {
-		_, err = results(a.Batch)
-	}
+	_, err := c.call(ctx, runLimit, batch(steps, false))
 	return err
 }
 

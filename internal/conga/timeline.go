@@ -17,6 +17,10 @@ import (
 // MaxEvents is the length of a timeline.
 const MaxEvents = 500
 
+// lag is how much later than a daemon ricci may notice something. Ours: a busy
+// node, and clocks that differ.
+const lag = 2 * time.Second
+
 // Kind is one of the constants below, or the new state of a service: "started".
 type Kind string
 
@@ -44,14 +48,55 @@ type Event struct {
 	Why     string         `json:"why"`
 }
 
-func newest(events []Event) []Event { return events[max(0, len(events)-MaxEvents):] }
-
-// Observe appends the changes of membership and quorum between two statuses of
-// one node. No daemon keeps a history of those.
-func Observe(events []Event, at time.Time, was, is *Status, conf *clusterconf.Config) []Event {
-	if was == nil || !is.Member {
-		return events
+// newest keeps MaxEvents. A fifth of them is reserved for nodes: the moves of many
+// services must not push out the crash that caused them.
+func newest(events []Event) (kept []Event) {
+	services := 0
+	for _, e := range slices.Backward(events) {
+		if e.Service != "" {
+			services++
+		}
+		if len(kept) < MaxEvents && (e.Service == "" || services <= MaxEvents*4/5) {
+			kept = append(kept, e)
+		}
 	}
+	slices.Reverse(kept)
+	return kept
+}
+
+// endOfSecond is for times from before this node joined, which come in whole
+// seconds. Rounding down would show a start before the fencing that allowed it.
+func endOfSecond(t time.Time) time.Time { return t.Add(time.Second - time.Millisecond) }
+
+// Observe appends what happened between two statuses of one node and is in no
+// daemon's history: changes of membership and quorum, and starts and stops that
+// have finished. was is nil at first.
+func Observe(events []Event, at time.Time, was, is *Status, conf *clusterconf.Config) []Event {
+	if was == nil {
+		was = &Status{}
+	} else if is.Member {
+		events = append(events, membership(at, was, is, conf)...)
+	}
+	before := make(map[string]overview.Service, len(was.Services))
+	for _, s := range was.Services {
+		before[s.Name] = s
+	}
+	for _, s := range is.Services {
+		old := before[s.Name]
+		if s.State != rgm.Started.String() && s.State != rgm.Disabled.String() || s.Since.IsZero() ||
+			s.State == old.State && s.Node == old.Node && s.Since.Equal(old.Since) {
+			continue
+		}
+		e := serviceEvent(rgmctl.Decision{Time: at, Service: s.Name, Node: s.Node, To: s.State})
+		if old.Name == "" && endOfSecond(s.Since).Before(at) {
+			e.Time = endOfSecond(s.Since)
+		}
+		events = append(events, e)
+	}
+	return newest(events)
+}
+
+func membership(at time.Time, was, is *Status, conf *clusterconf.Config) (events []Event) {
 	votes := fmt.Sprintf("votes present: %d, needed for quorum: %d", is.Votes, is.Quorum)
 	for _, n := range is.Nodes {
 		before := slices.ContainsFunc(was.Nodes, func(o overview.Node) bool { return o.Name == n.Name && o.State == "online" })
@@ -69,7 +114,7 @@ func Observe(events []Event, at time.Time, was, is *Status, conf *clusterconf.Co
 	case was.Member && !was.Quorate && is.Quorate:
 		events = append(events, Event{Time: at, Node: is.Node, Kind: Quorum, Text: "Quorum gained", Why: votes})
 	}
-	return newest(events)
+	return events
 }
 
 func gone(at time.Time, n overview.Node, conf *clusterconf.Config) Event {
@@ -93,10 +138,10 @@ func lost(at time.Time, node string, conf *clusterconf.Config) Event {
 // Timeline merges what a node observed with the histories of fenced and
 // rgmanager, which are the same on all members.
 func Timeline(observed []Event, ops []fencing.Op, decisions []rgmctl.Decision, conf *clusterconf.Config) []Event {
-	events := slices.Clone(observed)
+	events := slices.DeleteFunc(slices.Clone(observed), func(e Event) bool { return e.Service != "" })
 	fenced := map[string]time.Time{} // when each node was last dealt with
 	for _, op := range ops {
-		if op.Reason == fencing.ReasonNode {
+		if op.Reason != fencing.ReasonStartup {
 			events = withLoss(events, op, fenced[op.Name], conf)
 		}
 		if op.OK {
@@ -104,27 +149,97 @@ func Timeline(observed []Event, ops []fencing.Op, decisions []rgmctl.Decision, c
 		}
 		events = append(events, fenceEvents(op, conf)...)
 	}
+	events = append(events, decided(decisions, events)...)
+	events = append(events, slices.DeleteFunc(slices.Clone(observed), func(e Event) bool { return e.Service == "" })...)
+	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
+	return newest(explained(events))
+}
+
+// decided turns decisions into events, in the lane of the node that has the
+// service. nodes are the events of the nodes.
+func decided(decisions []rgmctl.Decision, nodes []Event) (events []Event) {
 	var last time.Time
-	for _, d := range decisions {
+	owner, previous := map[string]string{}, map[string]rgmctl.Decision{}
+	for i, d := range decisions {
+		if passing(d, decisions[i+1:]) {
+			continue
+		}
+		before, target := previous[d.Service], d.Node
+		previous[d.Service] = d
+		switch d.To {
+		case rgm.Stopping.String(): // its node is where the service goes
+			d.Node = owner[d.Service]
+		case rgm.Starting.String(), rgm.Started.String():
+			d.Node = cmp.Or(d.Node, owner[d.Service])
+			owner[d.Service] = d.Node
+			if before.To == rgm.Stopping.String() && before.Node == d.Node { // the second half of a move
+				d.Cause, d.Why, d.Candidates = before.Cause, before.Why, nil
+			}
+		default:
+			if d.From != d.To {
+				d.Node = cmp.Or(d.Node, owner[d.Service])
+				delete(owner, d.Service)
+			}
+		}
 		e := serviceEvent(d)
-		if e.Time.Nanosecond() == 0 {
-			// From before this node joined, in whole seconds. Rounding down would
-			// show a start before the fencing that allowed it.
-			e.Time = e.Time.Add(time.Second - time.Millisecond)
+		if target != "" && d.Node != "" && target != d.Node {
+			e.Text += " to move to " + target
 		}
-		if e.Time.Before(last) {
-			e.Time = last
-		}
+		e.Why, e.Time = reason(d), plausibleTime(e, last, nodes)
 		events, last = append(events, e), e.Time
 	}
-	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
-	return newest(events)
+	return events
+}
+
+// passing reports whether a stopped service waited only for a moment, as all do
+// while the nodes of a cluster start.
+func passing(d rgmctl.Decision, later []rgmctl.Decision) bool {
+	return d.From == d.To && d.To == rgm.Stopped.String() &&
+		slices.ContainsFunc(later, func(l rgmctl.Decision) bool { return l.Service == d.Service && l.Time.Sub(d.Time) < lag })
+}
+
+// plausibleTime keeps a decision after the one before it, and after the loss that
+// it waits on.
+func plausibleTime(e Event, last time.Time, nodes []Event) time.Time {
+	at := e.Time
+	if at.Nanosecond() == 0 {
+		at = endOfSecond(at)
+	}
+	for _, n := range nodes {
+		if e.Kind == Waiting && n.Kind == Lost && n.Node == e.Node && n.Time.After(at) && n.Time.Sub(at) < lag {
+			at = n.Time
+		}
+	}
+	if at.Before(last) {
+		return last
+	}
+	return at
+}
+
+// explained gives each observed start or stop the reason of the decision that led
+// to it, and drops it if it says nothing new.
+func explained(events []Event) (out []Event) {
+	last := map[string]Event{}
+	for _, e := range events {
+		before := last[e.Service]
+		if e.Service != "" && e.Why == "" {
+			if e.Kind == before.Kind && (e.Node == before.Node || e.Node == "") {
+				continue
+			}
+			brief, _, _ := strings.Cut(before.Why, " (") // without the candidates
+			e.Why, e.Node = cmp.Or(brief, "rgmanager no longer has the decision"), cmp.Or(e.Node, before.Node)
+		}
+		if e.Kind != Waiting {
+			last[e.Service] = e
+		}
+		out = append(out, e)
+	}
+	return out
 }
 
 // withLoss makes sure that a loss precedes the fencing of a failed node. ricci
 // may have noticed it after fenced did, or may not have been running.
 func withLoss(events []Event, op fencing.Op, after time.Time, conf *clusterconf.Config) []Event {
-	const lag = 2 * time.Second // ours: a busy node, and clocks that differ
 	for i, e := range events {
 		if e.Kind == Lost && e.Node == op.Name && e.Time.After(after) && e.Time.Before(op.End.Add(lag)) {
 			if e.Time.After(op.Start) {
@@ -132,6 +247,9 @@ func withLoss(events []Event, op fencing.Op, after time.Time, conf *clusterconf.
 			}
 			return events
 		}
+	}
+	if op.Reason != fencing.ReasonNode {
+		return events
 	}
 	return append(events, lost(op.Start, op.Name, conf))
 }
@@ -167,10 +285,14 @@ func fenceEvents(op fencing.Op, conf *clusterconf.Config) []Event {
 
 func serviceEvent(d rgmctl.Decision) Event {
 	name := short(d.Service)
-	e := Event{Time: d.Time, Node: d.Node, Service: name, Kind: Kind(d.To), Level: overview.Busy, Text: name + " " + d.To, Why: reason(d)}
+	e := Event{Time: d.Time, Node: d.Node, Service: name, Kind: Kind(d.To), Level: overview.Busy, Text: name + " " + d.To}
 	switch d.To {
 	case d.From:
-		e.Kind, e.Text = Waiting, name+" is still marked "+d.To
+		e.Kind, e.Text = Waiting, name+" stays where it is"
+		if d.Node == "" {
+			e.Text = name + " stays " + d.To
+		}
+		return e
 	case rgm.Started.String():
 		e.Level = overview.Good
 	case rgm.Failed.String(), rgm.Error.String(), rgm.Recover.String():
@@ -185,7 +307,7 @@ func serviceEvent(d rgmctl.Decision) Event {
 // reason is a decision in one line: its cause, the rule, and the first candidates.
 func reason(d rgmctl.Decision) string {
 	const most = 4
-	text := d.Cause + ": " + d.Why
+	text := strings.Join(slices.Compact([]string{d.Cause, d.Why}), ": ")
 	var verdicts []string
 	for _, c := range d.Candidates[:min(len(d.Candidates), most)] {
 		verdicts = append(verdicts, c.Node+": "+c.Verdict)

@@ -252,6 +252,19 @@ func Open(ctx context.Context, cfg Config) (*Bus, error) {
 	return b, nil
 }
 
+// Host makes this process the hub in dir until stop is called, without being a
+// node. Then the end of any node leaves the others undisturbed.
+func Host(dir string) (stop func(), err error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	b := &Bus{cfg: Config{Dir: dir, Token: DefaultToken}}
+	if b.lead(); b.hub == nil {
+		return nil, fmt.Errorf("cannot become the hub of the local engine in %s", dir)
+	}
+	return b.hub.stop, nil
+}
+
 // follow keeps what a welcome says of the hub.
 func (b *Bus) follow(h head) {
 	if b.token = time.Duration(h.TokenMS) * time.Millisecond; b.token <= 0 {

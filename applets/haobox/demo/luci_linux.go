@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/localbus"
 	"github.com/haobox/haobox/platform/sandbox"
 )
 
@@ -124,9 +125,9 @@ func (p *playground) prepare(ctx context.Context, shown []*showcase) error {
 	}
 	// The manual's form has no fields for the port and the certificate.
 	err := p.startVM(p.living, "--listen", "tls:"+p.vm+":44444", "--tls-write-cert", p.dir+"/zvm.pem", "--on-logon", `touch "`+p.dir+`/$1.logon"`)
-	errs := []error{err, p.prepareConsole()}
+	errs := []error{err, p.prepareConsole(), p.hostEngine(p.engine())}
 	for _, s := range shown {
-		errs = append(errs, s.install(p.scene))
+		errs = append(errs, s.install(p.scene), p.hostEngine(s.nodes[0].engine))
 	}
 	for _, m := range p.nodes {
 		errs = append(errs, put(m.dir+"/etc/init.d/demo", pretender(m, "demo"), 0o755), put(m.dir+"/usr/sbin/mount.gfs2", mountGFS2, 0o755),
@@ -145,6 +146,20 @@ func (p *playground) prepare(ctx context.Context, shown []*showcase) error {
 		p.without("shared disks: %v", err)
 	}
 	return sandbox.Bind{From: p.dir + "/hosts", At: "/etc/hosts"}.Mount() // for luci
+}
+
+// hostEngine keeps the hub of an embedded engine out of the nodes. If it crashed
+// with one, the others would lose each other, too.
+func (p *playground) hostEngine(engine string) error {
+	dir, embedded := strings.CutPrefix(engine, "local:")
+	if !embedded {
+		return nil
+	}
+	stop, err := localbus.Host(dir)
+	if err == nil {
+		context.AfterFunc(p.living, stop)
+	}
+	return err
 }
 
 // devices makes the /dev of the nodes, which has none of the machine's disks.

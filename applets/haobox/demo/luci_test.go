@@ -70,8 +70,8 @@ func (v visit) check(err error) {
 
 func (v visit) until(what string, holds func() bool) {
 	v.Helper()
-	for !holds() {
-		if time.Sleep(50 * time.Millisecond); v.ctx.Err() != nil {
+	for end := time.Now().Add(90 * time.Second); !holds(); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(end) {
 			v.Fatalf("waited in vain until %s", what)
 		}
 	}
@@ -116,7 +116,7 @@ func (v visit) crash() {
 	answer, err := http.PostForm(v.room, url.Values{"SHOP2": {"Crash"}})
 	v.check(err)
 	answer.Body.Close()
-	want := regexp.MustCompile(`(?s)Token lost: SHOP2.*began to fence SHOP2.*SHOP2 was fenced.*database started on SHOP3.*SHOP2 joined`)
+	want := regexp.MustCompile(`(?s)Token lost: SHOP2.*began to fence SHOP2.*SHOP2 was fenced.*database started on SHOP3.*SHOP2 joined.*database stopping on SHOP3 to move to SHOP2`)
 	var story strings.Builder
 	defer func() { v.Log(story.String()) }()
 	v.until("the timeline has the crash", func() bool {
@@ -164,7 +164,9 @@ func (v visit) maintenance() {
 
 func (v visit) repair() {
 	n := v.node(31)
-	v.until("fencing has failed", func() bool { return strings.Contains(fmt.Sprint(n.status.Load().Problems), "ARCHIVE2 could not be fenced") })
+	v.until("fencing has failed", func() bool {
+		return strings.Contains(fmt.Sprint(n.status.Load().Problems), "ARCHIVE2 could not be fenced")
+	})
 	doc, err := n.Config(v.ctx)
 	v.check(err)
 	doc.Root.SetAttr("config_version", "2")

@@ -220,7 +220,7 @@ func (t tool) stage(ctx context.Context, dir string, o serviceOptions) error {
 	defer host.Close()
 	x.host = host
 	if err := x.tell(ctx, o); err != nil {
-		return cmdline.Fail("haobox demo service: %v", err)
+		return cmdline.Fail("haobox demo: %v", err)
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ show() {
 	modclusterd) return ;;
 	ricci) printf '%s\n' UnitFileState=enabled ActiveState=active ;;
 	cluster) daemon=fenced ;;
-	corosync) on_corosync || return 0; member && echo ActiveState=active ;;
+	corosync) on_corosync && member && echo ActiveState=active ;;
 	esac
 	running "$daemon" && echo ActiveState=active
 	[ -e "$node/enabled" ] && echo UnitFileState=enabled

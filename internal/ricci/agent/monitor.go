@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,8 +33,8 @@ const (
 // monitor keeps the status of this node for any number of clients. It asks the
 // daemons when one of them announces a change.
 type monitor struct {
-	wake chan time.Time // when a new sample was first wanted
-	news atomic.Uint64  // counts announcements
+	wake chan struct{} // has an element if a new sample is wanted
+	news atomic.Uint64 // counts announcements
 
 	mu     sync.Mutex
 	latest *sample
@@ -79,7 +80,7 @@ func (c *confCache) read(fsys platform.FS, name string) {
 // startMonitor starts goroutines that end with ctx.
 func (w *Worker) startMonitor(ctx context.Context) {
 	m := &w.monitor
-	m.wake, m.latest = make(chan time.Time, 1), &sample{replaced: make(chan struct{})}
+	m.wake, m.latest = make(chan struct{}, 1), &sample{replaced: make(chan struct{})}
 	if text, err := w.Env.FS.ReadFile("/proc/uptime"); err == nil {
 		if up, err := modcluster.Uptime(text); err == nil {
 			m.booted = w.Env.Clock.Now().Add(-up).Round(time.Second)
@@ -92,8 +93,8 @@ func (w *Worker) startMonitor(ctx context.Context) {
 	go func() {
 		for {
 			select {
-			case at := <-m.wake:
-				w.takeSample(ctx, at)
+			case <-m.wake:
+				w.takeSample(ctx)
 				_ = w.Env.Clock.Sleep(ctx, samplePause)
 			case <-ctx.Done():
 				return
@@ -105,7 +106,7 @@ func (w *Worker) startMonitor(ctx context.Context) {
 // resample asks for a new sample, and does not wait.
 func (w *Worker) resample() {
 	select {
-	case w.monitor.wake <- w.Env.Clock.Now():
+	case w.monitor.wake <- struct{}{}:
 	default:
 	}
 }
@@ -133,12 +134,12 @@ func (m *monitor) current() *sample {
 	return m.latest
 }
 
-func (w *Worker) takeSample(ctx context.Context, wanted time.Time) {
+func (w *Worker) takeSample(ctx context.Context) {
 	m := &w.monitor
 	old := m.current()
 	s := &sample{began: w.Env.Clock.Now(), replaced: make(chan struct{})}
 	s.status, s.conf = w.look(ctx)
-	s.events = conga.Observe(old.events, wanted, old.status, s.status, s.conf)
+	s.events = conga.Observe(slices.Clip(old.events), w.Env.Clock.Now(), old.status, s.status, s.conf)
 	text, _ := json.Marshal(s.status) // it has nothing that cannot be encoded
 	s.json, s.tag = string(text), checksum(text)
 	m.mu.Lock()
