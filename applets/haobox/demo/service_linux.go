@@ -481,7 +481,16 @@ func (t tool) serveFiles(ctx context.Context, address, dir string) error {
 	if err := syscall.Setpgid(0, 0); err != nil && !errors.Is(err, syscall.EPERM) {
 		return cmdline.Fail("haobox demo service: make a process group: %v", err)
 	}
-	s := &http.Server{Addr: address, Handler: http.FileServer(http.Dir(dir)), ReadHeaderTimeout: readyLimit}
+	// Not http.FileServer: it answers /index.html with a redirect.
+	page := func(w http.ResponseWriter, r *http.Request) {
+		text, err := os.ReadFile(dir + "/index.html")
+		if err != nil {
+			http.NotFound(w, r)
+			return
+		}
+		_, _ = w.Write(text) // the client may be gone
+	}
+	s := &http.Server{Addr: address, Handler: http.HandlerFunc(page), ReadHeaderTimeout: readyLimit}
 	stop := context.AfterFunc(ctx, func() { _ = s.Close() })
 	defer stop()
 	if err := s.ListenAndServe(); err != nil && !errors.Is(err, http.ErrServerClosed) {
