@@ -251,7 +251,7 @@ const ringLimit = 2 * time.Minute
 func (s *shell) leaves(id cluster.NodeID) bool {
 	ctx, cancel := context.WithTimeout(s.ctx, ringLimit)
 	defer cancel()
-	events := make(chan cluster.Event)
+	events := make(chan cluster.Event, 64) // Watch delivers the first ones before it returns
 	deliver := func(ev cluster.Event) {
 		select {
 		case events <- ev:
