@@ -87,6 +87,8 @@ type early struct {
 	ring         uint64
 	spare        int
 	suspects     []*suspect
+	// leftOff are the nodes that this node has tried to switch off in the ring.
+	leftOff []cluster.NodeID
 	// sent and returned count the echoes. One is on its way at most.
 	sent, returned int
 }
@@ -161,7 +163,8 @@ func (c *Core) actEarly() {
 		e.watchedUntil = time.Time{}
 		c.revision++
 	}
-	if c.dropSuspects(); len(e.suspects) == 0 {
+	c.dropSuspects()
+	if c.switchOnAgain(); len(e.suspects) == 0 {
 		return
 	}
 	if e.returned == e.sent {
@@ -200,6 +203,23 @@ func (c *Core) dropSuspects() {
 		c.revision++
 		return true
 	})
+}
+
+// switchOnAgain finishes early attempts if the next ring has no quorum. Nobody fences
+// then, so nobody would switch on the nodes that the cluster needs.
+func (c *Core) switchOnAgain() {
+	e, ring := &c.early, c.engine.members.Ring
+	if e.ring == ring.Seq || c.engine.quorum.Ring != ring || c.over {
+		return
+	}
+	for _, id := range e.leftOff {
+		if !c.engine.quorate() && !c.engine.has(id) {
+			c.log(slog.LevelWarn, "switching %s on again: the cluster has lost quorum", c.name(id))
+			c.work.lastRun++
+			c.out = append(c.out, Fence{Run: c.work.lastRun, Node: id, Name: c.name(id), Attempt: 1, Early: true, On: true})
+		}
+	}
+	e.leftOff = nil
 }
 
 func (c *Core) quorateWithoutSuspects() bool {
@@ -249,6 +269,7 @@ func (c *Core) conclude(s *suspect) {
 	case s.offAt.IsZero() && !s.wasShot && c.cfg.PostFailDelay == 0 && c.shootsEarly():
 		c.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", c.name(s.node))
 		s.wasShot, s.shot = true, c.runEarly(s, false)
+		c.early.leftOff = append(c.early.leftOff, s.node)
 	}
 }
 

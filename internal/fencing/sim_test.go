@@ -198,6 +198,11 @@ func (n *node) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 		})
 		return func() { killed = true }
 	}
+	if strings.Contains(string(a.Stdin), "action=on\n") {
+		n.tell(". %s switches %s on", a.Agent, a.Victim)
+		n.After(time.Second, func() { ended(method.Ended{}) })
+		return func() {}
+	}
 	off, took := l.attempt(n.id, victim)
 	n.After(took, func() {
 		switch {

@@ -417,6 +417,8 @@ type (
 		Look bool
 		// Early says that the node is still a member. It is not switched on again.
 		Early bool
+		// On, with Early, switches the node on that an early attempt left off.
+		On bool
 	}
 	// Cancel ends an attempt: its agents are killed and its result does not
 	// count.

@@ -176,6 +176,16 @@ func (s *state) releaseHeir(id cluster.NodeID) {
 	}
 }
 
+// heirLeft ends the wills of an heir that left the group in order. Its claim would have
+// come before; one that was refused has revoked the will, and the service may still run.
+func (s *state) heirLeft(id cluster.NodeID) {
+	for _, r := range s.ordered() {
+		if r.Heir == id && !r.Revoked {
+			r.will = will{}
+		}
+	}
+}
+
 // isHeir reports whether any will names a node.
 func (s *state) isHeir(id cluster.NodeID) bool {
 	return slices.ContainsFunc(s.ordered(), func(r *record) bool { return r.Heir == id })

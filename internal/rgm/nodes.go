@@ -66,7 +66,7 @@ func (s *state) removeMembers(m viewMsg) (downs []*node) {
 				s.logNode(0, n.ID, LevelInfo, "State change: %s DOWN", n.Name)
 			}
 			if reason == cluster.Left && n.Joined {
-				s.releaseHeir(n.ID) // a claim would have come before
+				s.heirLeft(n.ID)
 			}
 			n.Member, n.Joined, n.Quorate, n.Leaving, n.Safe = false, false, false, false, false
 			n.GoneRing, n.Gone = m.ring, reason

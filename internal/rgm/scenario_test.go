@@ -28,6 +28,7 @@ import (
 //	freeze a | thaw a | split a | heal | lose a (its engine) | resume a
 //	fence a | left a                what fenced says of a node
 //	watched a b | unwatched a       whether z/VM would report their failure
+//	lag a                           it hears no messages until the next membership
 //	logoff a                        it loses its power, and fenced proves that at once
 //	shutdown a [keep]
 //	fail ACTION RESOURCE on NODE [with CODE [saying TEXT]] | mend
@@ -80,7 +81,8 @@ type actor struct {
 	name string
 	e    cluster.Engine
 	dead bool
-	up   bool // joined once: what it did before is not told
+	held []func() // not nil while it lags
+	up   bool     // joined once: what it did before is not told
 }
 
 func (p *play) id(name string) cluster.NodeID {
@@ -166,6 +168,8 @@ func (p *play) do(w []string) {
 		for _, n := range w[1:] {
 			p.procs[n].Step(rgm.Watched(w[0] == "watched"))
 		}
+	case "lag":
+		p.procs[w[1]].held = []func(){}
 	case "logoff":
 		p.logOff(w[1])
 		return
@@ -396,6 +400,14 @@ func (a *actor) After(d time.Duration, do func()) {
 
 func (a *actor) Engine() cluster.Engine {
 	return cluster.Via{Engine: a.e, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
+		if _, is := ev.(cluster.Message); is && a.held != nil {
+			a.held = append(a.held, func() { deliver(ev) })
+			return
+		}
+		for _, late := range a.held {
+			late()
+		}
+		a.held = nil
 		a.p.record.event(a, ev)
 		deliver(ev)
 	}}

@@ -107,8 +107,7 @@ func (c *Core) actAsHeir(l *local, r *record) (op heirOp, due bool) {
 	switch {
 	case l.takeover != nil:
 	case !r.inheritable():
-		// What is stuck here is a failed service, which only a person starts.
-		if c.owns(r) || !l.mayRun || l.stuck {
+		if c.owns(r) || !l.mayRun || r.FailedOn == c.self.Node {
 			c.succession.resigning[r.Name] = true
 			return opResign, true
 		}

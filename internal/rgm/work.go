@@ -170,7 +170,11 @@ func (c *Core) disown(l *local, r *record) {
 
 // disownedStuck reboots this node if it cannot stop a service of another node.
 func (c *Core) disownedStuck(l *local) {
-	if r := c.st.records[l.name]; r == nil || r.State == Failed || r.State == Disabled || r.Owner == c.self.Node {
+	switch r := c.st.records[l.name]; {
+	case r == nil || r.Owner == c.self.Node:
+		return
+	case r.Heir == c.self.Node && r.FailedOn != c.self.Node: // nobody knows that it is stuck here
+	case r.State == Failed || r.State == Disabled:
 		return
 	}
 	c.hardDown("service " + l.name + " runs here, belongs to another node and could not be stopped")

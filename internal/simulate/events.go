@@ -201,7 +201,7 @@ func (p *proc) catchUp() {
 // event must not switch off a member of a ring that works.
 func (d *fdaemon) beginEarly(a fencing.Fence) {
 	w := d.h.w
-	if a.Look {
+	if a.Look || a.On {
 		return
 	}
 	w.count("early attempts")

@@ -95,6 +95,8 @@ type Options struct {
 	// Early is for a node that corosync still counts as a member. The run leaves
 	// the node off, and skips methods that cut it off without stopping it.
 	Early bool
+	// On only runs what Early left out: it switches the node on again.
+	On bool
 	// SkipWaitOn asks our z/VM agents not to wait for the logon after a reboot.
 	SkipWaitOn bool
 }
@@ -256,7 +258,7 @@ func Fence(now time.Time, conf *clusterconf.Config, victim string, opt Options) 
 
 // Attempt is New for what a fence daemon asks for. Done.Answer is its result.
 func Attempt(now time.Time, conf *clusterconf.Config, a fencing.Fence, opt Options) (*Run, []Action, error) {
-	opt.Early, opt.SkipWaitOn = a.Early, true
+	opt.Early, opt.On, opt.SkipWaitOn = a.Early, a.On, true
 	if a.Look {
 		return New(now, ModeStatus, conf, a.Name, opt)
 	}
@@ -368,16 +370,20 @@ func (r *Run) sequence(m int, devices []clusterconf.Device) []op {
 			off = append(off, op{method: m, device: i, dev: d, action: "status", check: mustBeOff, code: o.code})
 		}
 	}
-	if r.opt.Early {
+	switch {
+	case r.opt.On:
+		return on
+	case r.opt.Early:
 		return off
 	}
 	return append(off, on...)
 }
 
-// cutsOff reports whether a device fences a node without taking its power.
+// cutsOff reports whether a device fences a node without taking its power. fence_kdump
+// keeps its place in a run that switches off: it protects the dump.
 func (r *Run) cutsOff(d clusterconf.Device) bool {
 	fd := r.conf.FenceDevice(d.Name)
-	return fd != nil && CutsOffForGood(fd.Agent)
+	return fd != nil && CutsOffForGood(fd.Agent) && (r.mode != ModeFence || r.opt.On || path.Base(fd.Agent) != "fence_kdump")
 }
 
 // Off returns the result as soon as it is certain: the node is off, and the run
