@@ -86,7 +86,7 @@ var rules = []rule{
 		why: "main chooses the applet and turns its error into a status, nothing more"},
 	{from: []string{"./..."}, except: support, forbidden: slices.Concat(support, []string{
 		"testing/...", "github.com/google/go-cmp/...", "github.com/rogpeppe/...", "pgregory.net/..."}),
-		why: "what tests need is no part of the product"},
+		why: "what tests need is not a part of the product"},
 	{from: []string{"./..."}, except: slices.Concat(support, simulators, []string{".", "applets", "applets/haobox", "applets/haobox/demo", "applets/haobox/simulate", "applets/phasim", "applets/smapid"}),
 		forbidden: simulators,
 		why:       "what runs in production cannot reach a simulator; applets that are simulators can, and haobox simulate and demo"},

@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// ExitNotFound is the status for a name that is no applet, as a shell gives
+// ExitNotFound is the status for a name that is not an applet, as a shell gives
 // it for a command that is not found.
 const ExitNotFound = 127
 
@@ -52,7 +52,7 @@ func Find(name string) (*applet.Applet, bool) {
 }
 
 // Main runs the applet chosen by argv: by the base name of argv[0], else, for
-// a binary with a name that is no applet (haobox-1.2, a test binary), by
+// a binary with a name that is not an applet (haobox-1.2, a test binary), by
 // argv[1]. The name it was called by is what the applet gets as args[0].
 func Main(ctx context.Context, env platform.Env, argv []string) error {
 	if len(argv) == 0 {

@@ -63,7 +63,7 @@ func TestApplets_Folders(t *testing.T) {
 	}
 	for _, f := range folders {
 		if a, ok := applets.Find(f.Name()); f.IsDir() && f.Name() != "applet" && f.Name() != "internal" && (!ok || a.Name != f.Name()) {
-			t.Errorf("applets/%s is no command", f.Name())
+			t.Errorf("applets/%s is not a command", f.Name())
 		}
 	}
 }

@@ -16,7 +16,7 @@ type Link struct {
 	// HW is the link-layer address, empty if there is none.
 	HW []byte
 	// Up is the administrator's state; Carrier is the kernel's word on the
-	// link below. A driver that can not tell always has Carrier.
+	// link below. A driver that cannot tell always has Carrier.
 	Up, Carrier bool
 	// Loopback; NoARP interfaces have nobody to ask (OSA cards and
 	// HiperSockets in layer 3 mode answer for themselves).

@@ -41,7 +41,7 @@ type Env struct {
 const AppletKey = "applet"
 
 // FacilityKey is the log attribute that holds the name of the syslog facility
-// ("daemon", "local4"); it is no part of the text.
+// ("daemon", "local4"); it is not a part of the text.
 const FacilityKey = "syslog_facility"
 
 // FieldsKey is a log attribute that says, with any value, that attributes of

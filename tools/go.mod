@@ -1,4 +1,4 @@
-// Module tools holds what builds and tests haobox and is no part of it:
+// Module tools holds what builds and tests haobox and is not a part of it:
 // linters as tool dependencies, and our own small programs. It is a module of
 // its own so that their dependencies stay out of the product's go.mod.
 module github.com/haobox/haobox/tools

@@ -45,7 +45,7 @@ var general = [...]struct {
 	{argv.Option{Name: "host", Short: "h", Arity: argv.Required}, " HOST", "work on that of a node, through its ricci (localhost)"},
 	{argv.Option{Name: "sync"}, "", "send it to all its nodes afterwards"},
 	{argv.Option{Name: "activate"}, "", "with --sync: let the running cluster use it"},
-	{argv.Option{Name: "ignore", Short: "i"}, "", "write a configuration with faults, too"},
+	{argv.Option{Name: "ignore", Short: "i"}, "", "write the configuration even if it has errors"},
 	{argv.Option{Name: "backup", Short: "b"}, "", "keep the old one in ~/.ccs/backup"},
 	{argv.Option{Name: "password", Short: "p", Arity: argv.Required}, " PASSWORD", "that of the user ricci, which others can read here then"},
 	{argv.Option{Name: "usealt"}, "", "try a node's alternate name if it does not answer"},
@@ -97,7 +97,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	case t.has("help"):
 		return help(env.Stdout)
 	case command == nil && !t.has("sync"):
-		return fail("ccs: say what to do: 'ccs --help' prints all options")
+		return fail("ccs: no command given: 'ccs --help' prints all options")
 	case command == nil && len(words) > 0:
 		return fail("ccs: --sync needs no '%s'", words[0])
 	}
@@ -356,7 +356,7 @@ func (t *tool) change(c *ccs.Command, old *xmldoc.Document, args []string) (now 
 	case fault != nil && !t.has("ignore"):
 		return nil, "", fail("Validation Failure, unable to modify configuration file (use -i to ignore this error): %v", fault)
 	case fault != nil:
-		t.say("this fault was ignored: %v", fault)
+		t.say("this error was ignored: %v", fault)
 	case open != nil:
 		t.say("the cluster cannot use the file before another edit: %v", open)
 	}

@@ -119,7 +119,7 @@ func (t *tool) sync(doc *xmldoc.Document) error {
 		return applet.Exit(min(failed, exitFailed))
 	}
 	if failed > 0 && !t.has("ignore") {
-		return fail("ccs: version %d was not activated, because %d of %d nodes do not have it: -i activates it all the same", clusterconf.Decode(doc).Version, failed, len(all))
+		return fail("ccs: version %d was not activated, because %d of %d nodes do not have it: -i activates it anyway", clusterconf.Decode(doc).Version, failed, len(all))
 	}
 	// One node tells all members.
 	for i, host := range all {

@@ -208,7 +208,7 @@ func TestHosts(t *testing.T) {
 
 	// A node that does not answer keeps the new version from being activated.
 	second.stop()
-	expect("was not activated, because 1 of 2 nodes do not have it: -i activates it all the same", 1, "", "-h", a, "--sync", "--activate")
+	expect("was not activated, because 1 of 2 nodes do not have it: -i activates it anyway", 1, "", "-h", a, "--sync", "--activate")
 	expect("Unable to connect to "+b+", make sure the ricci server is started", 1, "", "-h", a, "-i", "--sync", "--activate")
 	if got := len(first.calls()); got != 2 {
 		t.Errorf("%d activations, want 2", got)

@@ -64,9 +64,9 @@ func runValidate(ctx context.Context, env platform.Env, args []string) error {
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "version", Aliases: []string{"V"}, Usage: "print the version"},
 			&cli.BoolFlag{Name: "verbose", Aliases: []string{"v"}, Usage: "say what is done"},
-			&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "no word about a valid configuration, no warnings"},
+			&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "print nothing for a valid configuration, and no warnings"},
 			&cli.StringFlag{Name: "file", Aliases: []string{"f"}, Usage: "validate `FILE` as it is"},
-			&cli.StringFlag{Name: "load-file", Aliases: []string{"l"}, Usage: "load `FILE` and validate what comes out"},
+			&cli.StringFlag{Name: "load-file", Aliases: []string{"l"}, Usage: "load `FILE` and validate the result"},
 			&cli.BoolFlag{Name: "running", Aliases: []string{"r"}, Usage: "validate the running configuration"},
 			&cli.StringFlag{Name: "loader", Aliases: []string{"C"}, Usage: "load with `LOADER`; there is " + loader + " alone"},
 			&cli.BoolFlag{Name: "no-update", Aliases: []string{"u"}, Usage: "do not ask installed agents for unknown resource types"},

@@ -81,6 +81,6 @@ func (t *validateCmd) readable(doc *xmldoc.Document) {
 		return
 	}
 	if e, attr := clusterconf.Decode(doc).Password(); e != nil {
-		fmt.Fprintf(t.env.Stderr, "%v: %s/@%s: warning: everybody may read this file with its passwords: chmod o-r %s\n", e.AttrPos(attr), e.Path(), attr, doc.Name)
+		fmt.Fprintf(t.env.Stderr, "%v: %s/@%s: warning: all users can read the passwords in this file: chmod o-r %s\n", e.AttrPos(attr), e.Path(), attr, doc.Name)
 	}
 }

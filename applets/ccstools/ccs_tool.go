@@ -186,7 +186,7 @@ func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 	target := clusterconf.Target(t.env.FS, out)
 	info, err := t.env.FS.Stat(target)
 	if err == nil && !info.Mode().IsRegular() {
-		return applet.Exitf(toolExitFailed, "ccs_tool: write the configuration: %s is no file; use -o - for standard output", out)
+		return applet.Exitf(toolExitFailed, "ccs_tool: write the configuration: %s is not a file; use -o - for standard output", out)
 	}
 	if old, err := t.env.FS.ReadFile(target); err == nil {
 		if err := t.env.FS.WriteFile(out+".old", old, info.Mode().Perm()); err != nil {

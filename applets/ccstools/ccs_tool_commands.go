@@ -32,7 +32,7 @@ func (t *toolCmd) commands() []*cli.Command {
 	verbose := boolean("verbose", "v", "print the attributes too")
 	list := []*cli.Command{
 		{Name: "help", Usage: "print the commands", Action: cli.ShowAppHelp},
-		{Name: "query", Usage: "print what an XPath says in the configuration", ArgsUsage: "XPATH", Action: t.query,
+		{Name: "query", Usage: "print the result of an XPath query on the configuration", ArgsUsage: "XPATH", Action: t.query,
 			Flags: []cli.Flag{boolean("lite", "n", "use the reduced path language")}},
 		{Name: "addnode", Usage: "add a node", ArgsUsage: "NAME [name=value...]", Action: t.addNode,
 			Flags: editFlags(str("nodeid", "n", "the node's `ID`"), str("votes", "v", "its `VOTES` (1)"),
@@ -45,7 +45,7 @@ func (t *toolCmd) commands() []*cli.Command {
 		{Name: "addfs", Usage: "add a shared file system", ArgsUsage: "NAME DEVICE MOUNTPOINT [name=value...]",
 			Action: t.addPlain("fs", "device", "mountpoint"), Flags: editFlags()},
 		{Name: "addfdomain", Usage: "add a failover domain", ArgsUsage: "NAME NODE[:PRIORITY]...", Action: t.addDomain,
-			Flags: editFlags(boolean("restricted", "r", "the service runs on these nodes alone"), boolean("ordered", "p", "the nodes have priorities"),
+			Flags: editFlags(boolean("restricted", "r", "the service runs only on these nodes"), boolean("ordered", "p", "the nodes have priorities"),
 				boolean("nofailback", "f", "no move to a better node"))},
 		{Name: "lsnode", Usage: "list the nodes", Action: t.lsNode, Flags: []cli.Flag{inFlag(), verbose}},
 		{Name: "lsfence", Usage: "list the fence devices", Action: t.lsFence, Flags: []cli.Flag{inFlag(), verbose}},

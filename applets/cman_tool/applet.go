@@ -39,7 +39,7 @@ const (
 
 const (
 	// callLimit bounds each question to corosync. cman_tool had no limit; a
-	// stopped corosync would hold its callers for ever.
+	// stopped corosync would hold its callers forever.
 	callLimit = 30 * time.Second
 	// pollEvery is the pause of wait and leave -w (cman_tool(8): each second).
 	pollEvery = time.Second

@@ -336,7 +336,7 @@ func TestJoin_Refusals(t *testing.T) {
 	with(`<cman `, `<cmann `)
 	l.fails(1, "join", 1, "cman_tool: Not joining, configuration is not valid")
 	with(`name="n1"`, `name="elsewhere"`)
-	l.fails(1, "join -n elsewhere", 1, "node name elsewhere does not stand for an address of this machine")
+	l.fails(1, "join -n elsewhere", 1, "node name elsewhere does not resolve to an address of this machine")
 	with(`name="n1"`, `name="x1"`)
 	l.fails(1, "join", 1, "cman_tool: Cannot find node name in cluster.conf")
 	with(`nodeid="2"`, `nodeid="1"`)
@@ -372,7 +372,7 @@ func TestJoin_Refusals(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	put(string(good))
-	if _, errs, code := l.run(1, "join -w -t 60"); code != 0 || !strings.Contains(errs, "which is no secret") {
+	if _, errs, code := l.run(1, "join -w -t 60"); code != 0 || !strings.Contains(errs, "which is not secret") {
 		t.Errorf("join without a key: exit %d, %q", code, errs)
 	}
 	if err := os.Chmod(l.bin, 0o755); err != nil {

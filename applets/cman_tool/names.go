@@ -37,7 +37,7 @@ func (t *tool) local(cfg *clusterconf.Config) (string, error) {
 		return "", t.die("Cannot find node name in cluster.conf")
 	}
 	if !cman.Resolves(name, n) {
-		return "", t.die("node name %s does not stand for an address of this machine; correct /etc/hosts or the interfaces", name)
+		return "", t.die("node name %s does not resolve to an address of this machine; correct /etc/hosts or the interfaces", name)
 	}
 	return name, nil
 }
@@ -61,7 +61,7 @@ func (t *tool) known(name string) addresses {
 		return known.(addresses)
 	}
 	var a addresses
-	a.all, _ = host.Addresses(t.ctx, t.env.Runner, name) // no answer is no address
+	a.all, _ = host.Addresses(t.ctx, t.env.Runner, name) // no answer is not an address
 	if len(a.all) == 0 {
 		text, _ := t.env.FS.ReadFile(addressPath) // none at the first join
 		for line := range strings.Lines(string(text)) {

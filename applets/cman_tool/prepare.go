@@ -93,7 +93,7 @@ func (t *tool) configure(patience time.Duration) error {
 		return t.die("%v", err)
 	}
 	if cfg.Node(local) == nil {
-		return t.die("node %s is not in the configuration of the cluster any more, which has version %d", local, cfg.Version)
+		return t.die("node %s is no longer in the cluster's configuration, which has version %d", local, cfg.Version)
 	}
 	conf, err := t.translate(cfg, local, crypto)
 	if err != nil {
@@ -161,7 +161,7 @@ func (t *tool) agree(cfg *clusterconf.Config, local string, patience time.Durati
 		}
 		next := clusterconf.Decode(doc)
 		if next.Name != cfg.Name || next.Version != from.Version {
-			return fmt.Errorf("it is of cluster %s, version %d", next.Name, next.Version)
+			return fmt.Errorf("it belongs to cluster %s, version %d", next.Name, next.Version)
 		}
 		switch {
 		case !whole:

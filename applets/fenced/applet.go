@@ -56,8 +56,8 @@ fenced [options]
   -c        nobody waits at the start for nodes that are missing
   -s        nobody waits at the start for missing nodes without a method
   -q        no D-Bus signals
-  -j SECS   delay before fencing after a node joined (6); -1 for ever
-  -f SECS   delay before fencing after a node failed (0); -1 for ever
+  -j SECS   delay before fencing after a node joined (6); -1 forever
+  -f SECS   delay before fencing after a node failed (0); -1 forever
   -R SECS   wait for a manual override after a failed attempt (3)
   -O PATH   the pipe for it (/var/run/cluster/fenced_override)
   --join    join the fence domain at once, as "fence_tool join" does
@@ -134,7 +134,7 @@ func (o *options) parse(out io.Writer, called string, args []string) (done bool,
 	return false, nil
 }
 
-// seconds reads a delay: -1 is for ever.
+// seconds reads a delay: -1 is forever.
 func seconds(option, value string) (*time.Duration, error) {
 	n, err := strconv.ParseInt(value, 10, 32) // an int of the original
 	least := int64(-1)
@@ -142,7 +142,7 @@ func seconds(option, value string) (*time.Duration, error) {
 		least = minOverride
 	}
 	if err != nil || n < least {
-		return nil, fmt.Errorf("-%s is %q: it is a number of seconds, at least %d", option, value, least)
+		return nil, fmt.Errorf("-%s is %q: it must be a number of seconds, at least %d", option, value, least)
 	}
 	d := time.Duration(n) * time.Second
 	if n < 0 {

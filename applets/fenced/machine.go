@@ -85,7 +85,7 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 	var before []cluster.NodeID
 	if daemon.OnCorosync(d.Env) {
 		if before, err = engine.LoadDomain(ctx, corosync.Config{Limit: fenced.AskLimit}); err != nil {
-			d.Warnf("what the last fenced of this node knew is lost: %v", err)
+			d.Warnf("the state of the previous fenced is lost: %v", err)
 		}
 	}
 	// What runs since a fenced of this node was in the domain is known to the others:

@@ -28,7 +28,7 @@ import (
 // AckManual is the command.
 var AckManual = applet.Applet{
 	Name: "fence_ack_manual", Section: 8, Class: applet.Tool,
-	Summary: "say that a node is off which cannot be fenced",
+	Summary: "confirm that a node is off when fencing fails",
 	Run:     runAck,
 }
 
@@ -113,7 +113,7 @@ func writeAck(env platform.Env, pipe, node string) (done bool, err error) {
 	case err != nil:
 		return false, err
 	case info.Mode().Type() != fs.ModeNamedPipe:
-		return false, fmt.Errorf("%s is no pipe", pipe)
+		return false, fmt.Errorf("%s is not a pipe", pipe)
 	}
 	f, err := env.FS.OpenFile(pipe, os.O_WRONLY|syscall.O_NONBLOCK, 0)
 	switch {

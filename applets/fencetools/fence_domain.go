@@ -99,12 +99,12 @@ func parseDomain(in io.Reader, args []string) (domainRequest, error) {
 		switch name {
 		case "node":
 			if err != nil || n == 0 {
-				return r, fmt.Errorf("node=%q is no node id", value)
+				return r, fmt.Errorf("node=%q is not a node id", value)
 			}
 			r.node = n
 		case "timeout":
 			if err != nil || n == 0 {
-				return r, fmt.Errorf("timeout=%q is no number of seconds", value)
+				return r, fmt.Errorf("timeout=%q is not a number of seconds", value)
 			}
 			r.limit = time.Duration(n) * time.Second
 		case "action":

@@ -42,7 +42,7 @@ func runHistory(ctx context.Context, env platform.Env, args []string) error {
 	app := &cli.App{
 		Name: "fence_history", Usage: historySummary, UsageText: "fence_history [--follow] [--json] [--node NAME]",
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "go on with what happens, until interrupted"},
+			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "keep printing new operations until interrupted"},
 			&cli.BoolFlag{Name: "json", Usage: "print an object of JSON for each operation, one a line"},
 			&cli.StringFlag{Name: "node", Usage: "only what happened to the node `NAME`"},
 		},

@@ -132,7 +132,7 @@ func (t *nodeCmd) parse(args []string) (done bool, err error) {
 		case "m":
 			n, err := strconv.Atoi(s.Value)
 			if err != nil || n < 1 {
-				return true, applet.Exitf(nodeExitFailed, "%s: -m is %q: it is the number of a method, from 1", t.name, s.Value)
+				return true, applet.Exitf(nodeExitFailed, "%s: -m is %q: it must be the number of a method, from 1", t.name, s.Value)
 			}
 			t.method = n
 		}

@@ -56,7 +56,7 @@ Commands:
 
 Options:
   -n        show all nodes; for ls
-  -t SECS   try so long to reach the cluster (0), -1 for ever; for join
+  -t SECS   try so long to reach the cluster (0), -1 forever; for join
   -q SECS   wait so long for quorum (0); for join
   -m SECS   wait so long for all nodes of cluster.conf (0); for join
   -w SECS   wait so long for the result (0); for join and leave
@@ -71,7 +71,7 @@ type toolCmd struct {
 	name string
 	op   string
 	all  bool
-	// The waits in seconds; -1 is for ever.
+	// The waits in seconds; -1 is forever.
 	connect, quorum, members, result int
 }
 
@@ -106,7 +106,7 @@ func (t *toolCmd) parse(args []string) (done bool, err error) {
 		default:
 			to := map[string]*int{"t": &t.connect, "q": &t.quorum, "m": &t.members, "w": &t.result}[s.Name]
 			if *to, err = strconv.Atoi(s.Value); err != nil || *to < -1 {
-				return true, t.die("-%s is '%s': it is a number of seconds", s.Name, s.Value)
+				return true, t.die("-%s is '%s': it must be a number of seconds", s.Name, s.Value)
 			}
 		}
 	}
@@ -131,7 +131,7 @@ func (t *toolCmd) die(format string, args ...any) error {
 // original, and below it why.
 func (t *toolCmd) cannot(what string, err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, cluster.ErrDenied) {
-		return t.die("%s: permission denied, only root may", what)
+		return t.die("%s: permission denied; run the command as root", what)
 	}
 	return t.die("%s\n%s: %v", what, t.name, err)
 }
@@ -142,7 +142,7 @@ func (t *toolCmd) say(format string, args ...any) {
 }
 
 // until looks once a second until look says that it is done, at most seconds
-// (-1 for ever). Every ten times it says what it waits for.
+// (-1 forever). Every ten times it says what it waits for.
 func (t *toolCmd) until(seconds int, waiting string, look func() bool) bool {
 	for n := 0; ; n++ {
 		if look() {
@@ -250,7 +250,7 @@ func (t *toolCmd) join() error {
 	return nil
 }
 
-// wait waits for the result. That it does not come is no failure: fence_tool(8).
+// wait waits for the result. That it does not come is not a failure: fence_tool(8).
 func (t *toolCmd) wait(op string, joined bool) {
 	if t.result == 0 {
 		return

@@ -19,12 +19,12 @@ import (
 func (t tool) idle() *cli.Command {
 	return &cli.Command{
 		Name:      "idle",
-		Usage:     "say that a node without rgmanager runs no services",
+		Usage:     "confirm that a node without rgmanager runs no services",
 		ArgsUsage: "NODE",
 		Description: "Services that may run on NODE, because its rgmanager is not there to say so, are not started elsewhere. This\n" +
-			"is your word that nothing of them runs there; if something does, it runs twice and may destroy its data. Look first.\n" +
+			"confirms that none of them runs there. If one does, it will run twice and may destroy its data. Check first.\n" +
 			"Without -y the name of the node has to be typed again. For a node that is off there is fence_ack_manual.",
-		Flags:  []cli.Flag{&cli.BoolFlag{Name: "y", Usage: "do not ask: you have looked"}},
+		Flags:  []cli.Flag{&cli.BoolFlag{Name: "y", Usage: "do not ask for confirmation"}},
 		Action: t.vouchIdle,
 	}
 }
@@ -50,7 +50,7 @@ func (t tool) vouchIdle(c *cli.Context) error {
 	case n == nil || n.QDisk:
 		return cmdline.Fail("haobox idle: '%s' is not a node of the cluster; clustat lists them", name)
 	case n.RGManager:
-		return cmdline.Fail("haobox idle: rgmanager runs on %s and knows what it runs; to move its services away: rgmanager's stop there, or clusvcadm -r", n.Name)
+		return cmdline.Fail("haobox idle: rgmanager runs on %s and knows what it runs; to move its services away: stop rgmanager there, or use clusvcadm -r", n.Name)
 	case !n.Online:
 		return cmdline.Fail("haobox idle: %s is not a member of the cluster; if it is off, tell fenced: fence_ack_manual %s", n.Name, n.Name)
 	}
@@ -65,7 +65,7 @@ func (t tool) vouchIdle(c *cli.Context) error {
 	}
 	switch a.Code {
 	case rgm.OK:
-		return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s runs no services, by your word. Services that waited for it are started.\n", n.Name))
+		return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s runs no services, as you confirmed. Services that waited for it are started.\n", n.Name))
 	case rgm.Invalid:
 		return cmdline.Print(t.env.Stdout, fmt.Sprintf("Nothing waits for %s.\n", n.Name))
 	}
@@ -74,7 +74,7 @@ func (t tool) vouchIdle(c *cli.Context) error {
 
 // confirm has the person type the node's name.
 func (t tool) confirm(name string) error {
-	question := fmt.Sprintf("If something of a service runs on %[1]s, it will run twice and may destroy its data.\n"+
+	question := fmt.Sprintf("If part of a service runs on %[1]s, it will run twice and may destroy its data.\n"+
 		"Did you look on %[1]s, and nothing runs there? Then type its name: ", name)
 	if err := cmdline.Print(t.env.Stdout, question); err != nil {
 		return err
@@ -84,7 +84,7 @@ func (t tool) confirm(name string) error {
 		return cmdline.Fail("haobox idle: read the answer: %v", err)
 	}
 	if strings.TrimSpace(line) != name {
-		return cmdline.Fail("haobox idle: that is not '%s'; nothing was said to rgmanager", name)
+		return cmdline.Fail("haobox idle: that is not '%s'; nothing was sent to rgmanager", name)
 	}
 	return nil
 }

@@ -228,7 +228,7 @@ func (t tool) isNode(ctx context.Context, conf *clusterconf.Config, invited stri
 	local, _ := cman.FindLocal(all, cman.Names{Host: hostname, Local: host.Local(),
 		Reverse: func(a netip.Addr) []string { return host.Names(ctx, a) },
 		Lookup: func(name string) []netip.Addr {
-			found, _ := host.Addresses(ctx, t.env.Runner, name) // no answer is no address
+			found, _ := host.Addresses(ctx, t.env.Runner, name) // no answer is not an address
 			return found
 		}})
 	if local != invited {

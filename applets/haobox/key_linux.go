@@ -97,7 +97,7 @@ func (t tool) switchKey(ctx context.Context, e cluster.Engine, key []byte, other
 // firstKey makes the key of a cluster that does not run yet.
 func (t tool) firstKey(key []byte, force bool) error {
 	if _, err := t.env.FS.Stat(corosyncconf.KeyPath); !errors.Is(err, fs.ErrNotExist) && !force {
-		return cmdline.Fail("haobox key: there is a key %s, and corosync does not run; --force replaces it", corosyncconf.KeyPath)
+		return cmdline.Fail("haobox key: there is a key %s, and corosync is not running; --force replaces it", corosyncconf.KeyPath)
 	}
 	err := t.env.FS.MkdirAll("/etc/corosync", 0o755)
 	if err == nil {

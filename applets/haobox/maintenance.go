@@ -27,7 +27,7 @@ func (t tool) standby() *cli.Command {
 		Usage:     "move all services away from a node, and give it none",
 		ArgsUsage: "NODE",
 		Description: "Services move as soon as another node can run them; one that nobody else can run stays where it is. The node\n" +
-			"remains a member of the cluster, with its vote. That lasts until --off, also when the node is started anew.",
+			"remains a member of the cluster, with its vote. That lasts until --off, even if the node restarts.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "off", Usage: "the node may run services again"},
 			&cli.DurationFlag{Name: "wait", Value: defaultMove, Usage: "how long to wait until the services have moved"},
@@ -143,7 +143,7 @@ const defaultDisarm = time.Hour
 func (t tool) disarm() *cli.Command {
 	return &cli.Command{
 		Name:  "disarm",
-		Usage: "fence nobody and recover nothing for a time: maintenance of the whole cluster",
+		Usage: "suspend fencing and recovery, for maintenance of the whole cluster",
 		Description: "For work on switches, storage or z/VM. Services run on as they are, also without quorum; nobody checks, starts or\n" +
 			"stops them, and no node is fenced. It ends by itself, or with \"haobox arm\". What is still missing then is fenced.",
 		Flags: []cli.Flag{
@@ -159,7 +159,7 @@ func (t tool) disarm() *cli.Command {
 			err := in.Check()
 			switch {
 			case c.NArg() > 0:
-				err = fmt.Errorf("'%s' is too much; a reason goes behind --reason, in quotes", c.Args().First())
+				err = fmt.Errorf("'%s' is an unexpected argument; put the reason after --reason, in quotes", c.Args().First())
 			case err == nil && in.Seconds < 1:
 				err = errors.New("--for needs a second at least")
 			}
@@ -170,7 +170,7 @@ func (t tool) disarm() *cli.Command {
 				return err
 			}
 			until := t.env.Clock.Now().Add(length).Format("2006-01-02 15:04:05 MST")
-			return cmdline.Print(t.env.Stdout, fmt.Sprintf("Disarmed until %s: no node is fenced, and no service is looked after. \"haobox arm\" ends it.\n", until))
+			return cmdline.Print(t.env.Stdout, fmt.Sprintf("Disarmed until %s: no node is fenced, and no service is monitored. \"haobox arm\" ends it.\n", until))
 		},
 	}
 }
@@ -182,12 +182,12 @@ func (t tool) arm() *cli.Command {
 		Usage: "end \"disarm\": fence and recover again",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return applet.Exitf(cmdline.ExitUsage, "haobox arm: '%s' is too much", c.Args().First())
+				return applet.Exitf(cmdline.ExitUsage, "haobox arm: '%s' is an unexpected argument", c.Args().First())
 			}
 			if err := t.setDisarmed(c.Context, "arm", rgmctl.Disarm{By: t.who()}); err != nil {
 				return err
 			}
-			return cmdline.Print(t.env.Stdout, "Armed: failed nodes are fenced, and services looked after.\n")
+			return cmdline.Print(t.env.Stdout, "Armed: failed nodes are fenced, and services monitored.\n")
 		},
 	}
 }

@@ -16,17 +16,17 @@ import (
 	"github.com/haobox/haobox/internal/migrate"
 )
 
-// exitPerson is the status of "migrate" when something is left to a person.
+// exitPerson is the status of "migrate" when something is left for you to fix.
 const exitPerson = 3
 
 // migrate is "haobox migrate FILE": what becomes of a cluster.conf of RHEL 6.
 func (t tool) migrate() *cli.Command {
 	return &cli.Command{
 		Name:      "migrate",
-		Usage:     "say what becomes of a cluster.conf of RHEL 6, and correct it",
+		Usage:     "check and convert a cluster.conf from RHEL 6",
 		ArgsUsage: "FILE",
 		Description: "What works as before, what means something else now, and what this machine has no agent for: run it on a new\n" +
-			"node. The exit status is 3 if something is left to a person.",
+			"node. The exit status is 3 if something is left for you to fix.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "o", Usage: "write the corrected file to `NEW`, which must not exist"},
 			&cli.BoolFlag{Name: "without-gfs2", Usage: "replace GFS2 with XFS on a volume group that moves with its service"},
@@ -60,7 +60,7 @@ func (t tool) migrate() *cli.Command {
 			})
 			if to != "" {
 				if _, err := t.env.FS.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
-					return cmdline.Fail("haobox migrate: %s is there already: give the corrected file another name", to)
+					return cmdline.Fail("haobox migrate: %s already exists: give the corrected file another name", to)
 				}
 				// It has passwords, as the old one.
 				if err := t.env.FS.WriteFile(to, r.Doc.Bytes(), 0o640); err != nil {

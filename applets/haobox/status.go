@@ -22,13 +22,13 @@ func (t tool) status() *cli.Command {
 	return &cli.Command{
 		Name:  "status",
 		Usage: "show the whole cluster on one page: what needs you, nodes, services",
-		Description: "Exit status 0: nothing needs a person; 1: something does, or is unknown. STATE is one of: good, quorate,\n" +
+		Description: "Exit status 0: nothing needs attention; 1: something does, or is unknown. STATE is one of: good, quorate,\n" +
 			"NODE=online, NODE=offline, SERVICE=started or another state of a service. Colours are for terminals, and NO_COLOR\n" +
 			"switches them off.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
 			&cli.BoolFlag{Name: "watch", Usage: "again every second, until interrupted"},
-			&cli.StringFlag{Name: "wait-for", Usage: "print nothing, and end when the cluster has reached `STATE`"},
+			&cli.StringFlag{Name: "wait-for", Usage: "print nothing, and exit when the cluster has reached `STATE`"},
 			&cli.DurationFlag{Name: "timeout", Usage: "how long --wait-for waits", Value: waitLimit},
 		},
 		Action: t.showStatus,
@@ -38,7 +38,7 @@ func (t tool) status() *cli.Command {
 func (t tool) showStatus(c *cli.Context) error {
 	switch {
 	case c.Args().Present():
-		return applet.Exitf(cmdline.ExitUsage, "haobox status: '%s' is too much; clustat -s shows one service, haobox why explains it", c.Args().First())
+		return applet.Exitf(cmdline.ExitUsage, "haobox status: '%s' is an unexpected argument; clustat -s shows one service, haobox why explains it", c.Args().First())
 	case c.IsSet("wait-for") && (c.Bool("watch") || c.Bool("json")):
 		return applet.Exitf(cmdline.ExitUsage, "haobox status: --wait-for prints nothing: leave out --watch and --json")
 	case c.IsSet("wait-for"):
@@ -107,7 +107,7 @@ func (t tool) waitFor(c *cli.Context) error {
 		case reached:
 			return nil
 		case !known && p.Complete:
-			return applet.Exitf(cmdline.ExitUsage, "haobox status: '%s' is no state of this cluster, its nodes or its services; --help lists them", want)
+			return applet.Exitf(cmdline.ExitUsage, "haobox status: '%s' is not a state of this cluster, its nodes or its services; --help lists them", want)
 		case !t.env.Clock.Now().Before(end):
 			why := ""
 			if len(p.Problems) > 0 {

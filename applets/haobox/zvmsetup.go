@@ -22,7 +22,7 @@ func (t tool) zvmSetup() *cli.Command {
 		Usage:     "write the files that z/VM needs for a cluster",
 		UsageText: "haobox zvm-setup [--conf FILE] [--for MANAGER] [-o FOLDER]",
 		Description: "Directory entries, PROFILE EXEC, the virtual switch, who may fence, the shared disks, and a README with the steps.\n" +
-			"It only writes: a person gives the files to z/VM. Passwords are left out.",
+			"It only writes files, which you then apply to z/VM. Passwords are left out.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "conf", Usage: "the `FILE` to read instead of " + clusterconf.Path},
 			&cli.StringFlag{Name: "for", Value: zvmsetup.DirMaint, Usage: "the directory `MANAGER`: " + strings.Join(zvmsetup.Managers(), " or ")},
@@ -68,7 +68,7 @@ func (t tool) writeSetup(dir string, files []zvmsetup.File) error {
 		return applet.Exitf(cmdline.ExitUsage, "haobox zvm-setup: -o needs the name of a folder")
 	}
 	if _, err := t.env.FS.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return cmdline.Fail("haobox zvm-setup: %s is there already: name a new folder", dir)
+		return cmdline.Fail("haobox zvm-setup: %s already exists: name a new folder", dir)
 	}
 	if err := t.env.FS.MkdirAll(dir, 0o700); err != nil {
 		return cmdline.Fail("haobox zvm-setup: make the folder: %v", err)

@@ -69,7 +69,7 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 		&cli.DurationFlag{Name: "wait", Value: d.Wait, Usage: "how `LONG` to wait for the resource group"},
 		&cli.BoolFlag{Name: "dry-run", Usage: "print the commands and run none"},
 		&cli.BoolFlag{Name: "probe", Usage: "with --dry-run: run the queries, and print only what they leave to do"},
-		&cli.BoolFlag{Name: "resume", Usage: "go on after a failed step"},
+		&cli.BoolFlag{Name: "resume", Usage: "continue after a failed step"},
 		&cli.BoolFlag{Name: "rollback", Usage: "undo what this run added when a step fails"},
 		&cli.StringFlag{Name: "progress", Value: "plain", Usage: "`FORM` of the progress on standard error: plain, json or none"},
 		&cli.BoolFlag{Name: "paper-output", Usage: "print the paper's lines also where they are wrong"},
@@ -118,7 +118,7 @@ func setupOptions(c *cli.Context) (setup.Options, error) {
 	case "linked":
 		o.Type = "dr"
 	default:
-		return o, fmt.Errorf("--type %q: it is ha, standard, dr or linked", t)
+		return o, fmt.Errorf("--type %q: it must be ha, standard, dr or linked", t)
 	}
 	o.Nodes, o.Disk = setup.SplitNodes(text("nodes")), text("disk")
 	o.Site1 = setup.Site{Name: text("site1-name"), Nodes: setup.SplitNodes(text("site1-nodes")), Disk: text("site1-disk")}
@@ -130,7 +130,7 @@ func setupOptions(c *cli.Context) (setup.Options, error) {
 	o.Rollback, o.PaperOutput, o.ForceXML, o.Yes = yes("rollback"), yes("paper-output"), yes("force-xml"), yes("yes")
 	o.Wait = at("wait").Duration("wait")
 	if p := text("progress"); !slices.Contains([]string{"plain", "json", "none"}, p) {
-		return o, fmt.Errorf("--progress %q: it is plain, json or none", p)
+		return o, fmt.Errorf("--progress %q: it must be plain, json or none", p)
 	}
 	return o, nil
 }

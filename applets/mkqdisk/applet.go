@@ -125,7 +125,7 @@ func (c command) show() error {
 	switch {
 	case matches > 0:
 	case denied != nil: // it may be one of these
-		return failed("%v: root may look at all devices", denied)
+		return failed("%v: run as root to scan all devices", denied)
 	case c.find:
 		return failed("no quorum disk has the label %q; mkqdisk -L lists all", c.label)
 	default:

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// writeLimit bounds one block: a disk that is slower can not carry
+	// writeLimit bounds one block: a disk that is slower cannot carry
 	// heartbeats. slowAfter is when a person is told that it takes long. Ours.
 	writeLimit = 2 * time.Minute
 	slowAfter  = 3 * time.Second
@@ -40,7 +40,7 @@ func (c command) create(ctx context.Context) error {
 		var uses []string
 		uses, unknown = blockdev.Uses(path, blockdev.SystemRoots(c.env.FS.Path))
 		if len(uses) > 0 {
-			return failed("%s is %s: choose another device, or say --force if its content may be lost", c.device, strings.Join(uses, ", "))
+			return failed("%s is %s: choose another device, or use --force if its content may be lost", c.device, strings.Join(uses, ", "))
 		}
 	}
 	o := blockdev.Options{Write: true}
@@ -52,8 +52,8 @@ func (c command) create(ctx context.Context) error {
 		return failed("%v", err)
 	}
 	defer dev.Close()
-	if unknown != nil { // and not because it can not be opened
-		return failed("look whether %s is in use: %v: say --force if its content may be lost", c.device, unknown)
+	if unknown != nil { // and not because it cannot be opened
+		return failed("check whether %s is in use: %v: use --force if its content may be lost", c.device, unknown)
 	}
 	if need := quorumdisk.MinSize(dev.SectorSize()); dev.Size() < need {
 		return failed("%s is too small: it has %d bytes and a quorum disk needs %d", c.device, dev.Size(), need)
@@ -62,7 +62,7 @@ func (c command) create(ctx context.Context) error {
 	_, before := quorumdisk.Probe(d)
 	if before == nil && !c.force {
 		if ids := c.writers(ctx, d); len(ids) > 0 {
-			return failed("%s is the quorum disk of a running cluster, node %s writes to it: stop qdiskd there, or say --force", c.device, strings.Join(ids, ", "))
+			return failed("%s is the quorum disk of a running cluster, node %s writes to it: stop qdiskd there, or use --force", c.device, strings.Join(ids, ", "))
 		}
 	}
 	return c.format(d, before)

@@ -172,15 +172,15 @@ func TestCreate_Refused(t *testing.T) {
 		args   []string
 		stderr string
 	}{
-		{"a running cluster's", []string{"-c", live, "-l", "a"}, live + " is the quorum disk of a running cluster, node 3 writes to it: stop qdiskd there, or say --force"},
+		{"a running cluster's", []string{"-c", live, "-l", "a"}, live + " is the quorum disk of a running cluster, node 3 writes to it: stop qdiskd there, or use --force"},
 		{"too small", []string{"-c", small, "-l", "a"}, "is too small: it has 73216 bytes and a quorum disk needs 73728"},
-		{"in use", []string{"-c", used, "-l", "a"}, "is claimed by the kernel, or one of its partitions is: choose another device, or say --force"},
+		{"in use", []string{"-c", used, "-l", "a"}, "is claimed by the kernel, or one of its partitions is: choose another device, or use --force"},
 		{"no block device", []string{"-c", plain, "-l", "a"}, "not a block device"},
 		{"no device", []string{"-c", plain + "x", "-l", "a"}, "no such file or directory"},
 		{"a character device", []string{"-c", "/dev/zero", "-l", "a", "--force"}, "/dev/zero"},
 		{"119 characters", []string{"-c", good, "-l", strings.Repeat("x", 119)}, "the label has 119 characters: use at most 118"},
 	} {
-		// Nobody is asked about a device that can not be used anyhow.
+		// Nobody is asked about a device that cannot be used anyhow.
 		for _, yes := range []string{"-y", "-d"} {
 			code, out, errs := callWhile(t, heartbeat, "", append([]string{yes}, tc.args...)...)
 			if code != 255 || out != banner || !strings.Contains(errs, tc.stderr) || strings.Count(errs, "\n") != 1 {
@@ -299,7 +299,7 @@ func TestShow_NotRoot(t *testing.T) {
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = "/", append(os.Environ(), ownVariable+"=1"), &out, &errs
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	err = cmd.Run()
-	if cmd.ProcessState.ExitCode() != 255 || out.String() != banner || !strings.HasSuffix(errs.String(), ": permission denied: root may look at all devices\n") {
+	if cmd.ProcessState.ExitCode() != 255 || out.String() != banner || !strings.HasSuffix(errs.String(), ": permission denied: run as root to scan all devices\n") {
 		t.Errorf("%v\n%s%s", err, &out, &errs)
 	}
 }

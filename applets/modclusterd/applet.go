@@ -191,7 +191,7 @@ func (m *monitor) peer(_ context.Context, conn net.Conn) {
 	}
 	m.mu.Unlock()
 	if err != nil || name == "" {
-		m.d.Debugf("%v is no node of this cluster: ended the connection", conn.RemoteAddr())
+		m.d.Debugf("%v is not a node of this cluster: ended the connection", conn.RemoteAddr())
 		return
 	}
 	c := ricci.NewConn(conn)

@@ -64,7 +64,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			&cli.BoolFlag{Name: "debug", Aliases: []string{"d"}, Usage: "log debug lines; SIGUSR1 switches them"},
 			&cli.BoolFlag{Name: "quiet", Aliases: []string{"Q"}, Usage: "accepted for old scripts"},
 			&cli.StringFlag{Name: "watchdog", Aliases: []string{"w"}, Usage: "feed the hardware watchdog `DEVICE` with each heartbeat"},
-			&cli.BoolFlag{Name: "no-reboot", Usage: "for trials: end where the node would have to go down at once"},
+			&cli.BoolFlag{Name: "no-reboot", Usage: "for testing: exit instead of rebooting the node"},
 		},
 		Action: func(c *cli.Context) error {
 			o := options{foreground: c.Bool("foreground"), debug: c.Bool("debug"), noReboot: c.Bool("no-reboot"), watchdog: c.String("watchdog")}

@@ -135,7 +135,7 @@ func BenchmarkCycle(b *testing.B) {
 	b.ReportMetric(float64(d.writes)/float64(n), "writes/op")
 }
 
-// TestDisk_Refused: what qdiskd says of disks that it can not use.
+// TestDisk_Refused: what qdiskd says of disks that it cannot use.
 func TestDisk_Refused(t *testing.T) {
 	t.Parallel()
 	make := func(sector int, h *quorumdisk.Header) string {
@@ -206,7 +206,7 @@ func TestLeave(t *testing.T) {
 		want        []string
 	}{
 		{"it leaves", nil, nil, []string{"leave"}},
-		{"it can not leave", errors.New("nobody there"), errNoReboot, []string{"leave", "reboot"}},
+		{"it cannot leave", errors.New("nobody there"), errNoReboot, []string{"leave", "reboot"}},
 	} {
 		b, _ := newBoot(t)
 		clock := platformtest.NewClock()

@@ -88,7 +88,7 @@ func killNode(e cluster.Engine) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), endLimit)
 	defer cancel()
-	return admin.Kill(ctx, e.Local().ID, "the quorum disk wants this node down")
+	return admin.Kill(ctx, e.Local().ID, "the quorum disk requires this node to reboot")
 }
 
 // leave is "stop_cman": without its disk the node must not stay (qdiskd(8)).

@@ -158,7 +158,7 @@ func (m *member) start() {
 	m.env.Env.FS, m.env.Env.Clock = host.NewFS(platformtest.ShortDir(t)), platform.SystemClock{}
 	setup := quorumdisk.Setup{Config: quorumdisk.Config{
 		Node: int(m.n.ID), Interval: 150 * time.Millisecond, TKO: 14, TKOUp: 2, UpgradeWait: 1, MasterWait: 3, MasterWins: m.w.wins, Reboot: true,
-		// A node that has to go down cannot do so in a test, and is started anew.
+		// A node that has to go down cannot do so in a test, and is restarted.
 		AllowKill:   !m.w.wins,
 		VoteTimeout: 3 * time.Second, Incarnation: quorumdisk.Incarnation(time.Now().UnixMilli()),
 	}, Votes: m.w.votes, Device: m.w.dev, Name: "QDISK", StatusFile: "/run/qdisk.status",

@@ -418,7 +418,7 @@ func (s *shell) close() {
 	case s.m.watchdog == nil:
 	case !s.Left():
 		// The others take this node for running, and will evict it.
-		s.Log(quorumdisk.Critical, "this node did not leave the disk in order: its watchdog takes it down")
+		s.Log(quorumdisk.Critical, "this node did not leave the disk cleanly: its watchdog will reset it")
 		s.m.watchdog.Abandon()
 	default:
 		if err := s.m.watchdog.Stop(); err != nil {

@@ -228,7 +228,7 @@ func TestCorosync(t *testing.T) {
 			return nil
 		})
 		n2.members(2)
-		n2.in("web", rgm.Started, 1) // which n2 can not know
+		n2.in("web", rgm.Started, 1) // which n2 cannot know
 		off(n1, 1, n2)
 		n3.in("web", rgm.Started, 2)
 		if a := n1.ask("enable", "service:web", 0); a.Code != -9 {
@@ -281,7 +281,7 @@ func TestCorosync(t *testing.T) {
 		}
 	})
 
-	sub("quorum is lost and a stop fails: the node goes down hard", func(t *testing.T) {
+	sub("quorum is lost and a stop fails: the node reboots at once", func(t *testing.T) {
 		l.write(filepath.Join(l.shared, "fail.stop"), "", 0o644)
 		c.Nodes[0].Cut()
 		if err := n1.end(); err == nil || n1exit(err) != exitHardDown {

@@ -255,7 +255,7 @@ func (m *machine) idle(w http.ResponseWriter, r *http.Request) {
 	var in rgmctl.Idle
 	err := ctl.Read(r, &in)
 	if err == nil && (len(in.By) > maxName || strings.ContainsFunc(in.By, unicode.IsControl)) {
-		err = fmt.Errorf("who says so has up to %d characters that can be printed", maxName)
+		err = fmt.Errorf("the user name must be at most %d printable characters", maxName)
 	}
 	if err != nil {
 		ctl.Fail(w, http.StatusBadRequest, err)

@@ -284,7 +284,7 @@ func (m *machine) save(kept []rgm.Kept) {
 	}
 }
 
-// HardDownVariable says what takes this node down at once when it can not stop
+// HardDownVariable says what takes this node down at once when it cannot stop
 // its services: "reboot", the default on corosync; "exit", the default on the
 // embedded engine, only ends this process; or the path of a program.
 const HardDownVariable = "HAOBOX_HARD_DOWN"

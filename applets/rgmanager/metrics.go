@@ -214,7 +214,7 @@ func (m *metrics) text(st rgm.Status, repairs int) []byte {
 	for _, k := range keys(m.failures) {
 		fmt.Fprintf(&b, "haobox_agent_failures_total{type=\"%s\",action=\"%s\"} %d\n", ctl.Label(k[0]), ctl.Label(k[1]), m.failures[k])
 	}
-	head("haobox_agent_unknown_total", "counter", "Runs of resource agents on this node that found or did nothing, for want of processes, descriptors, memory or an answer.")
+	head("haobox_agent_unknown_total", "counter", "Runs of resource agents on this node that found or did nothing, for lack of processes, descriptors, memory or an answer.")
 	for _, k := range keys(m.unknown) {
 		fmt.Fprintf(&b, "haobox_agent_unknown_total{type=\"%s\",action=\"%s\"} %d\n", ctl.Label(k[0]), ctl.Label(k[1]), m.unknown[k])
 	}

@@ -159,7 +159,7 @@ func TestResources(t *testing.T) {
 		return cmd
 	}
 
-	act("the disk can not be unmounted", func(t *testing.T, before int) {
+	act("the disk cannot be unmounted", func(t *testing.T, before int) {
 		holder := hold()
 		if a := n2.ask("relocate", "service:data", 2); a.Code != -2 {
 			t.Errorf("relocate: %+v", a)

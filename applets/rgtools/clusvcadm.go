@@ -35,7 +35,7 @@ const (
 	// statusLimit bounds a question that rgmanager answers from memory.
 	statusLimit = 30 * time.Second
 	// requestLimit bounds what is asked for. Ours, longer than the longest
-	// start of an agent with a few tries; the original waited for ever.
+	// start of an agent with a few tries; the original waited forever.
 	requestLimit = 12 * time.Hour
 )
 

@@ -28,7 +28,7 @@ var RGTest = applet.Applet{
 	Run:     RunRGTest,
 }
 
-const rgTestSummary = "show and try what rgmanager makes of a cluster.conf"
+const rgTestSummary = "show and test how rgmanager reads a cluster.conf"
 
 // Exit statuses of the original.
 const (

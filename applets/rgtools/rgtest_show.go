@@ -9,7 +9,7 @@ import (
 )
 
 // showRgTest prints resources without their passwords: what rg_test says is sent to
-// others who are to help. Agents get them all the same.
+// others who are to help. Agents get them anyway.
 func showRgTest[T any](to *bytes.Buffer, write func(io.Writer, T), what T) {
 	var b bytes.Buffer
 	write(&b, what)

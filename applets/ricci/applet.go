@@ -80,7 +80,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		case "p":
 			n, err := strconv.ParseUint(s.Value, 10, 16)
 			if err != nil || n == 0 {
-				return applet.Exitf(1, "%s: -p is %q: it is a port, 1 to 65535", args[0], s.Value)
+				return applet.Exitf(1, "%s: -p is %q: it must be a port, 1 to 65535", args[0], s.Value)
 			}
 			o.port = uint32(n)
 		case "listen":

@@ -187,7 +187,7 @@ func parseLimit(s string) (time.Duration, error) {
 		d, err = time.Duration(n)*time.Second, nil
 	}
 	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("'%s' is no time above 0 in seconds or as 1m30s", s)
+		return 0, fmt.Errorf("'%s' is not a time above 0 in seconds or as 1m30s", s)
 	}
 	return d, nil
 }

@@ -314,7 +314,7 @@ var errEnough = errors.New("enough events")
 
 func (t *tool) events(c *cli.Context, x call) error {
 	if c.Int("count") < 0 {
-		return applet.Exitf(exitUsage, "smapictl: --count: %s is no number of events", strconv.Itoa(c.Int("count")))
+		return applet.Exitf(exitUsage, "smapictl: --count: %s is not a number of events", strconv.Itoa(c.Int("count")))
 	}
 	seen := 0
 	err := x.client.Subscribe(x.ctx, c.String("key"), func(e smapi.Event) error {

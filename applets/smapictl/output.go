@@ -100,7 +100,7 @@ func (t *tool) done(r result) error {
 	return nil
 }
 
-// refuse reports an answer that is no success and returns its exit status.
+// refuse reports an answer that is not a success and returns its exit status.
 func (t *tool) refuse(guest string, fault *smapi.ResultError) error {
 	return t.refuseResult(result{Function: fault.Function, Guest: guest, Return: fault.Return, Reason: fault.Reason})
 }

@@ -213,7 +213,7 @@ func TestCommands(t *testing.T) {
 		{"operand too many", nil, "check CNODE1", 2, ``, `smapictl: check takes no operand, got 'CNODE1'\n`},
 		{"guest too long", nil, "status " + strings.Repeat("A", 65), 2, ``, `smapictl: Image_Status_Query A+: the request is not valid: field 9 \(target\) is too long; nothing was sent\n`},
 		{"bad endpoint", nil, "status -c zvm1", 2, ``, `smapictl: --connect: "zvm1": not an endpoint: .*\n`},
-		{"bad limit", nil, "status -t 0", 2, ``, `smapictl: --timeout: '0' is no time above 0 in seconds or as 1m30s\n`},
+		{"bad limit", nil, "status -t 0", 2, ``, `smapictl: --timeout: '0' is not a time above 0 in seconds or as 1m30s\n`},
 		{"limit in seconds", nil, "check -t5", 0, `Check_Authentication.*\n`, ``},
 		{"nobody listens", nil, "check --connect=tcp:127.0.0.1:1", 3, ``, `smapictl: tcp:127\.0\.0\.1:1: Check_Authentication: cannot connect: dial tcp .*refused\n`},
 		{"bad count", nil, "events --count=-1", 2, ``, `smapictl: --count: .*\n`},

@@ -102,7 +102,7 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 			}),
 			command("clock", "[advance TIME | rate FACTOR]", "show the clock, move it forward, or change its speed", 0, 2, t.clock),
 			command("log", "", "show the operator's log", 0, 0, t.log,
-				&cli.BoolFlag{Name: "follow", Usage: "go on with new lines until interrupted"}),
+				&cli.BoolFlag{Name: "follow", Usage: "keep printing new lines until interrupted"}),
 			command("stop", "", "end the simulator", 0, 0, func(*cli.Context) error { return t.call("POST", "/v1/stop", nil, nil) }),
 		},
 	}

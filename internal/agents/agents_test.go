@@ -165,7 +165,7 @@ func TestMain_Statuses(t *testing.T) {
 		{"an unknown word", nil, 0, "script.sh dance", nil, 3},
 		{"no word for rgmanager", nil, 0, "script.sh", nil, 3},
 		{"no word for Pacemaker", nil, 0, "script", nil, 2},
-		{"a check level that is no number", nil, 0, "script.sh status", map[string]string{"OCF_CHECK_LEVEL": "deep"}, 2},
+		{"a check level that is not a number", nil, 0, "script.sh status", map[string]string{"OCF_CHECK_LEVEL": "deep"}, 2},
 		{"a timeout out of range", nil, 0, "script monitor", map[string]string{"OCF_RESKEY_CRM_meta_timeout": "99999999999"}, 2},
 		{"a required parameter is missing", nil, 0, "script.sh start", map[string]string{"OCF_RESKEY_file": ""}, 2},
 		{"a required parameter is missing for Pacemaker", nil, 0, "script start", map[string]string{"OCF_RESKEY_file": ""}, 6},

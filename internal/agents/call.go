@@ -334,7 +334,7 @@ const killWait = time.Second
 
 // guard runs a program and returns when it has ended, or when it was killed at
 // the end of its limit, even if it does not go: in an uninterruptible wait (a
-// device or server that is gone) it can not.
+// device or server that is gone) it cannot.
 func (c *Call) guard(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 	limit := cmd.Limit
 	cmd.Limit = 0

@@ -9,7 +9,7 @@
 //     (OCF resource agent API 1.0): monitor of a resource that is not running
 //     gives 7, and the metadata has what OCF asks for.
 //   - rgmanager's own process calls it, without any program, if the action
-//     can not block (Agent.InProcess).
+//     cannot block (Agent.InProcess).
 //
 // An agent sees the machine through its Call: parameters, files, programs with
 // a limit, time, and messages for the log. What needs system calls (netlink,

@@ -69,17 +69,17 @@ func reason(program, text string) string {
 }
 
 // Shortage reports whether a line of a program's output says that the program
-// could not work for want of processes, threads, descriptors or memory.
+// could not work for lack of processes, threads, descriptors or memory.
 func Shortage(line string) bool {
 	patterns.once.Do(compile)
 	return patterns.shortage.MatchString(line)
 }
 
-// killsSeen is how many processes the kernel had ended for want of memory when
+// killsSeen is how many processes the kernel had ended for lack of memory when
 // somebody last asked.
 var killsSeen atomic.Uint64
 
-// MemoryKill reports whether the kernel has ended processes for want of memory
+// MemoryKill reports whether the kernel has ended processes for lack of memory
 // since the last call: then one that SIGKILL ended says nothing about a resource.
 func MemoryKill(fs platform.FS) bool {
 	text, err := fs.ReadFile("/proc/vmstat")
@@ -126,7 +126,7 @@ func (c *Call) questioned(cmd platform.Cmd, res platform.Result, short string) {
 	case short != "":
 		_ = c.doubt.note(platform.Silent(errors.New(short)))
 	case res.Signal == SIGKILL && !res.TimedOut && MemoryKill(c.Env.FS):
-		_ = c.doubt.note(platform.Silent(fmt.Errorf("%s was killed for want of memory", cmd.Args[0])))
+		_ = c.doubt.note(platform.Silent(fmt.Errorf("%s was killed for lack of memory", cmd.Args[0])))
 	}
 }
 

@@ -43,7 +43,7 @@ const (
 	umountTries = 3
 	umountPause = 5 * time.Second
 	// syncLimit bounds the sync before a node reboots itself. Ours: a device
-	// that is gone would hold it for ever.
+	// that is gone would hold it forever.
 	syncLimit = 5 * time.Second
 	// deviceWait is how long a start waits for its device, which udev, multipath or
 	// iSCSI may be setting up. Ours.
@@ -165,7 +165,7 @@ func (m mounter) device(ctx context.Context, c *Call, missing int) (string, erro
 	case err != nil:
 		return "", Fail(missing, "%s: device %s: %w", c.Instance(), d, err)
 	case info.Mode()&iofs.ModeDevice == 0 || info.Mode()&iofs.ModeCharDevice != 0:
-		return "", Fail(missing, "%s: %s is no block device", c.Instance(), d)
+		return "", Fail(missing, "%s: %s is not a block device", c.Instance(), d)
 	}
 	return real, nil
 }
@@ -822,7 +822,7 @@ func (m mounter) giveUp(ctx context.Context, c *Call) error {
 	return Quiet(Generic)
 }
 
-// reboot makes this node go down hard: nothing else can free its resources.
+// reboot makes this node reboot at once: nothing else can free its resources.
 func (m mounter) reboot(ctx context.Context, c *Call, why string) {
 	selfFence(ctx, c, m.Machine, why)
 }

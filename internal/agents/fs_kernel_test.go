@@ -274,7 +274,7 @@ func TestFS_Busy(t *testing.T) {
 }
 
 // TestFS_Hung: a file system that does not answer fails the check in time,
-// though the program that looks can not even be killed.
+// though the program that looks cannot even be killed.
 func TestFS_Hung(t *testing.T) {
 	t.Parallel()
 	testskip.IfForeign(t, "mkfs, losetup and mount")

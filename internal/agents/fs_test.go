@@ -310,7 +310,7 @@ func TestPlace(t *testing.T) {
 	}
 }
 
-// TestMounters_SelfFence: what can not be unmounted takes the node down, and
+// TestMounters_SelfFence: what cannot be unmounted takes the node down, and
 // only if that is asked for.
 func TestMounters_SelfFence(t *testing.T) {
 	t.Parallel()

@@ -260,7 +260,7 @@ func choose(n *platform.Network, a address, monitor bool, prefer string) (*platf
 	return nil, netip.Prefix{}, Fail(Generic, "no interface for %s: %s", a.Text(), strings.Join(near, "; "))
 }
 
-// unfit says why an interface can not be used, or "".
+// unfit says why an interface cannot be used, or "".
 func unfit(n *platform.Network, l *platform.Link, monitor bool, prefer string) string {
 	switch {
 	case prefer != "" && l.Name != prefer:

@@ -4,7 +4,7 @@ package agents
 type Machine struct {
 	Kill Kill
 	// Reboot reboots at once, without an orderly shutdown. It returns only if
-	// it can not.
+	// it cannot.
 	Reboot func() error
 	// PID of this process, and of the one that started it: neither is killed.
 	PID, Parent int

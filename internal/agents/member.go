@@ -114,7 +114,7 @@ func (c *Call) members() []Process {
 // end stops what a program of somebody else has started. fault is why that program
 // cannot run; it may be gone with its disk, and then its processes are ended
 // instead. They are, too, if it reports success and leaves them: another node may
-// start the resource at once. For that the environment is no proof, only the control
+// start the resource at once. For that the environment is not a proof, only the control
 // group.
 func (c *Call) end(ctx context.Context, kill Kill, fault error, run func(context.Context, *Call, string) error) error {
 	patience := afterStop

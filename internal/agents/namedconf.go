@@ -31,7 +31,7 @@ func namedTokens(text string) ([]namedToken, error) {
 		case strings.HasPrefix(rest, "/*"):
 			j := strings.Index(rest[2:], "*/")
 			if j < 0 {
-				return nil, fmt.Errorf("a comment has no end")
+				return nil, fmt.Errorf("a comment is not closed")
 			}
 			i, space = i+j+4, true
 		case ch == '"':
@@ -41,7 +41,7 @@ func namedTokens(text string) ([]namedToken, error) {
 				}
 			}
 			if i++; i > len(text) {
-				return nil, fmt.Errorf("a string has no end")
+				return nil, fmt.Errorf("a string is not closed")
 			}
 		case strings.IndexByte("{};", ch) >= 0:
 			i++
@@ -108,7 +108,7 @@ func statements(tokens []namedToken, from, to int) ([]statement, error) {
 		}
 	}
 	if depth > 0 {
-		return nil, fmt.Errorf("a brace has no end")
+		return nil, fmt.Errorf("a brace is not closed")
 	}
 	return out, nil
 }

@@ -59,7 +59,7 @@ func TestReal_NetworkManagers(t *testing.T) {
 					t.Fatalf("%s does not set up the interface: %v", tc.name, own())
 				}
 			}
-			// It may be taken away along with the rest; a start and a stop work all the same.
+			// It may be taken away along with the rest; a start and a stop work anyway.
 			agent := "OCF_RESKEY_address=10.77.0.100 OCF_RESKEY_check_duplicate=0 ip.sh "
 			must("touch /run/loop; (while [ -e /run/loop ]; do " + tc.anew + "; done) >/dev/null 2>&1 & " +
 				"r=0; for i in $(seq 10); do " + agent + "start && " + agent + "stop || { r=1; break; }; done; rm /run/loop; wait; exit $r")

@@ -122,7 +122,7 @@ func nfsStart(ctx context.Context, c *Call) error {
 }
 
 // portmap starts rpcbind where it does not run: rpc.statd registers there and
-// ends without a word if it can not. The NFS server's stop leaves it alone.
+// ends without a word if it cannot. The NFS server's stop leaves it alone.
 func portmap(ctx context.Context, c *Call) error {
 	if len(systemDaemons(c, "rpcbind")) > 0 {
 		return nil
@@ -220,7 +220,7 @@ func NFSExport(kill Kill) *Agent {
 	return &Agent{
 		Type:  "nfsexport",
 		Start: ensure,
-		// The clients below have been unexported; an NFS server that can not be
+		// The clients below have been unexported; an NFS server that cannot be
 		// started does not keep the path.
 		Stop: func(context.Context, *Call) error { return nil },
 		Status: func(_ context.Context, c *Call) error {
@@ -401,7 +401,7 @@ func (n nfsClient) start(ctx context.Context, c *Call) error {
 func (n nfsClient) stop(ctx context.Context, c *Call) error {
 	n.forget(c)
 	if c.Param("target") == "" || c.Param("path") == "" || strings.HasPrefix(c.Param("target"), "-") {
-		return nil // can not have been exported
+		return nil // cannot have been exported
 	}
 	list, err := n.exports(ctx, c, false)
 	if err != nil {

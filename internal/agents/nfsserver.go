@@ -155,7 +155,7 @@ func (n nfsServer) statd(ctx context.Context, c *Call) error {
 		}
 	}
 	if callout == "" {
-		c.Warnf("The agent is installed neither for rgmanager nor for Pacemaker: rpc.statd can not report its clients to it")
+		c.Warnf("The agent is installed neither for rgmanager nor for Pacemaker: rpc.statd cannot report its clients to it")
 	} else {
 		args = append(args, "-H", callout)
 	}
@@ -258,7 +258,7 @@ func (n nfsServer) client(c *Call, add bool) error {
 // mark keeps or drops a client's name as a file. Names come from the network.
 func (n nfsServer) mark(c *Call, client string, add bool) error {
 	if client == "" || client[0] == '.' || len(client) > 255 || strings.ContainsAny(client, "/\x00\n") {
-		return Fail(BadArguments, "%q is no name of an NFS client", client)
+		return Fail(BadArguments, "%q is not a name of an NFS client", client)
 	}
 	list, err := nfsFolder(c, n.base(c)+"/statd", "sm-ha")
 	if err != nil {

@@ -67,7 +67,7 @@ func validateOCF(ctx context.Context, c *Call) error {
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0:
-		return Fail(NotInstalled, "%s: %s is no executable file", c.Instance(), file)
+		return Fail(NotInstalled, "%s: %s is not an executable file", c.Instance(), file)
 	}
 	if c.Action == "validate-all" {
 		return runOCF(ctx, c, "validate-all")

@@ -56,7 +56,7 @@ func runScript(ctx context.Context, c *Call, word string) error {
 	return Fail(Generic, "%s: %s of %s failed (returned %d)", c.Instance(), word, file, o.ExitCode)
 }
 
-// checkScript tells why file can not be run. The statuses are those of the
+// checkScript tells why file cannot be run. The statuses are those of the
 // script agent of resource-agents 3.9.
 func checkScript(c *Call, file string) error {
 	if file == "" {
@@ -69,7 +69,7 @@ func checkScript(c *Call, file string) error {
 	case err != nil:
 		return Fail(Generic, "%s: look at %s: %w", c.Instance(), file, err)
 	case !info.Mode().IsRegular():
-		return Fail(BadArguments, "%s: %s is no file but a %v; it must be a script or program", c.Instance(), file, info.Mode().Type())
+		return Fail(BadArguments, "%s: %s is not a file but a %v; it must be a script or program", c.Instance(), file, info.Mode().Type())
 	case info.Size() == 0:
 		return Fail(Generic, "%s: %s is empty", c.Instance(), file)
 	case info.Mode().Perm()&0o111 == 0:

@@ -195,7 +195,7 @@ func members(c *Call, group int) []int {
 }
 
 // monitor is status without the configuration: the pid file and its process. It
-// looks at the run-time folder and at /proc alone, which can not block.
+// looks at the run-time folder and at /proc alone, which cannot block.
 func (s *server) monitor(c *Call) error {
 	c.Debugf("Monitoring Service %s", c.Instance())
 	pid, state := s.look(c)

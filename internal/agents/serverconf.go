@@ -63,7 +63,7 @@ func serviceAddresses(c *Call, service string) ([]netip.Addr, error) {
 				bare, _, _ := strings.Cut(a, "/")
 				addr, err := netip.ParseAddr(strings.TrimSpace(bare))
 				if err != nil {
-					return Fail(Generic, "%v: address %q of service %s is no IP address", k.Pos(), a, service)
+					return Fail(Generic, "%v: address %q of service %s is not an IP address", k.Pos(), a, service)
 				}
 				out = append(out, addr)
 			}
@@ -158,7 +158,7 @@ func readLimited(c *Call, name string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, &fs.PathError{Op: "read", Path: name, Err: errors.New("is no regular file")}
+		return nil, &fs.PathError{Op: "read", Path: name, Err: errors.New("is not a regular file")}
 	}
 	if info.Size() > limit {
 		return nil, &fs.PathError{Op: "read", Path: name, Err: errors.New("is too long")}

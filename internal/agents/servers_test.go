@@ -475,7 +475,7 @@ Include /etc/shadow"/></service></rm></cluster>`)
 	if got, err := serviceAddresses(c, "none"); len(got) != 0 || err != nil {
 		t.Errorf("addresses of no service: %v, %v", got, err)
 	}
-	if _, err := serviceAddresses(c, "bad"); err == nil || !strings.Contains(err.Error(), "is no IP address") {
+	if _, err := serviceAddresses(c, "bad"); err == nil || !strings.Contains(err.Error(), "is not an IP address") {
 		t.Errorf("a line end in an address: %v", err)
 	}
 	// As the tools: another file by the variable, and what runs before any file.
@@ -738,7 +738,7 @@ func TestNFSClient_ExportedAs(t *testing.T) {
 		{"a name that the table has as an address", "client", "192.0.2.7", "192.0.2.7"},
 		{"a short name that the table has as a long one", "client", "client.example", "client.example"},
 		{"another", "other", "client.example", ""},
-		{"a wildcard is no name", "*.example", "client.example", ""},
+		{"a wildcard is not a name", "*.example", "client.example", ""},
 	} {
 		c := &Call{Type: "nfsclient", Params: []Param{{"target", tc.target}, {"path", "/srv/"}}}
 		got := nfsClient{find}.exportedAs(t.Context(), c, []export{{"/other", tc.target}, {"/srv", tc.client}})

@@ -178,7 +178,7 @@ func (g *guest) find() error {
 				continue
 			}
 			if !strings.HasPrefix(strings.TrimSpace(string(text)), "<") {
-				return Fail(BadArguments, "%s: %s is no XML; the configuration files of xm are not supported", g.c.Instance(), f)
+				return Fail(BadArguments, "%s: %s is not XML; the configuration files of xm are not supported", g.c.Instance(), f)
 			}
 			g.xml = f
 			return nil
@@ -242,7 +242,7 @@ func (g *guest) state(ctx context.Context) (vmState, string) {
 }
 
 // noLibvirt reports whether virsh failed because libvirt did not answer: it is
-// being started anew, or it is too busy.
+// being restarted, or it is too busy.
 func noLibvirt(o Output) bool {
 	text := strings.ToLower(o.Text)
 	for _, s := range [...]string{"failed to connect", "cannot recv data", "end of file while reading", "socket is closed", "connection refused", "connection reset", "disconnected"} {

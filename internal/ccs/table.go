@@ -105,7 +105,7 @@ func Commands() []Command {
 
 func setVersion(x *edit) error {
 	if n, err := strconv.Atoi(x.words[0]); err != nil || n < 1 {
-		return refuse("'%s' is no version: it is a number from 1", x.words[0])
+		return refuse("'%s' is not a version: it must be a number from 1", x.words[0])
 	}
 	x.doc.Root.SetAttr("config_version", x.words[0])
 	return nil

@@ -13,14 +13,14 @@ type Absence int
 const (
 	// Fault is anything else; the error says more.
 	Fault Absence = iota
-	// NotRunning: this node is no member, because its engine does not run.
+	// NotRunning: this node is not a member, because its engine does not run.
 	NotRunning
 	// Denied: the engine runs and does not talk to this user.
 	Denied
 	// Silent: the engine runs and does not answer within the limit. It may be
 	// stopped, and the others may have gone on without this node.
 	Silent
-	// Gone: the engine ended while it was asked. This node is no member.
+	// Gone: the engine ended while it was asked. This node is not a member.
 	Gone
 )
 
@@ -56,11 +56,11 @@ func (u *Unavailable) Error() string {
 	case NotRunning:
 		return `the cluster engine is not running on this node; start it with "cman_tool join"`
 	case Denied:
-		return "the cluster engine does not talk to this user; run the command as root, or name the user in uidgid of its configuration"
+		return "the cluster engine refuses this user; run the command as root, or name the user in uidgid of its configuration"
 	case Silent:
-		return "the cluster engine does not answer; it may be stopped, and what it would say is unknown: look at its process and its log"
+		return "the cluster engine does not answer; it may be suspended, so the cluster's state is unknown: check its process and its log"
 	case Gone:
-		return "the cluster engine ended while it was asked; this node is no member any more: its log says why"
+		return "the cluster engine exited during the request; this node is no longer a member: its log says why"
 	}
 	return fmt.Sprintf("ask the cluster engine: %v", u.Err)
 }

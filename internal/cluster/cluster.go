@@ -27,7 +27,7 @@ var (
 	// ErrNotRunning: there is no engine to connect to.
 	ErrNotRunning = errors.New("the cluster engine is not running")
 	// ErrDenied: the engine runs and does not talk to this user.
-	ErrDenied = errors.New("the cluster engine does not talk to this user")
+	ErrDenied = errors.New("the cluster engine refuses this user")
 	// ErrSilent: the engine runs and did not answer within the limit. It comes
 	// with ErrLost: what was asked has no answer, and nothing more is expected.
 	ErrSilent = errors.New("no answer from the cluster engine")

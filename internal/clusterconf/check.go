@@ -171,7 +171,7 @@ func (v *validator) quorumDisk(c *Config) {
 	if q.VotesAuto {
 		for _, n := range c.Nodes {
 			if n.Votes != 1 {
-				v.err(n.Elem, "votes", "the node has %d votes, so the votes of the quorum disk can not be found out: set votes of quorumd, or one vote for every node", n.Votes)
+				v.err(n.Elem, "votes", "the node has %d votes, so the votes of the quorum disk cannot be found out: set votes of quorumd, or one vote for every node", n.Votes)
 			}
 		}
 	}
@@ -255,12 +255,12 @@ func (v *validator) fencing(c *Config) {
 		}
 	}
 	if c.FenceDaemon.CleanStart {
-		v.warn(c.Doc.Root.Child("fence_daemon"), "clean_start", "clean_start: nodes that are not seen at the start are taken for off without fencing")
+		v.warn(c.Doc.Root.Child("fence_daemon"), "clean_start", "clean_start: nodes that are not seen at the start are treated as off without fencing")
 	}
 	if fd := c.Doc.Root.Child("fence_daemon"); fd != nil {
 		for _, name := range []string{"post_join_delay", "post_fail_delay", "override_time"} {
 			if (reader{fd}).num(name, 0) < 0 {
-				v.warn(fd, name, "a negative number is ignored in the file; -1 works on the command line alone")
+				v.warn(fd, name, "a negative number is ignored in the file; -1 works only on the command line")
 			}
 		}
 	}
@@ -319,7 +319,7 @@ func (v *validator) treeFaults(set *restree.Set) {
 		case restree.FaultMissing:
 			// The grammar names the attribute; rgmanager does more than that.
 			if f.Elem.Parent != nil && f.Elem.Parent.Name == "rm" {
-				v.err(f.Elem, "", "this %s can not be loaded, and no other below it in the file", typ)
+				v.err(f.Elem, "", "this %s cannot be loaded, and no other below it in the file", typ)
 			}
 		case restree.FaultCollision:
 			v.add(Contradiction, f.Elem, f.Attr, fmt.Sprintf("%s %q is used in line %d already: this %s is left out", f.Attr, clip(f.Value), f.Other.Elem.Pos().Line, typ), "")

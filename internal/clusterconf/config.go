@@ -230,7 +230,7 @@ type Heuristic struct {
 	Elem     *xmldoc.Element
 }
 
-// FenceDaemon is the element fence_daemon. A delay of -1 s means for ever.
+// FenceDaemon is the element fence_daemon. A delay of -1 s means forever.
 type FenceDaemon struct {
 	PostJoinDelay, PostFailDelay time.Duration
 	OverrideTime                 time.Duration

@@ -150,7 +150,7 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// The manual's figure 1 can not be read as printed; the shipped example, which
+// The manual's figure 1 cannot be read as printed; the shipped example, which
 // adds what it lacks, is valid without a warning.
 func TestExample_Valid(t *testing.T) {
 	t.Parallel()

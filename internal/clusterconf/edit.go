@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
-// EditError is a change that can not be made. Its text says why, in the words
+// EditError is a change that cannot be made. Its text says why, in the words
 // of the old ccs_tool where it had any.
 type EditError string
 

@@ -49,7 +49,7 @@ func Write(fsys platform.FS, name string, text []byte) error {
 	target, mode := Target(fsys, name), newMode
 	if info, err := fsys.Stat(target); err == nil {
 		if !info.Mode().IsRegular() {
-			return fmt.Errorf("%s is no file", name)
+			return fmt.Errorf("%s is not a file", name)
 		}
 		mode = info.Mode().Perm()
 	}

@@ -20,7 +20,7 @@ const (
 	// Schema is a breach of the grammar: what "xmllint --relaxng" finds too.
 	// The daemons ignore what they do not know.
 	Schema Class = iota
-	// Contradiction is allowed by the grammar, but can not be what anybody
+	// Contradiction is allowed by the grammar, but cannot be what anybody
 	// wants: a daemon would refuse the file or leave a part of it out.
 	Contradiction
 	// Warning is legal but dangerous.
@@ -47,7 +47,7 @@ type Issue struct {
 
 	elem *xmldoc.Element
 	attr string
-	// ignored: the service runs all the same, without what is said here.
+	// ignored: the service runs anyway, without what is said here.
 	ignored bool
 }
 

@@ -43,7 +43,7 @@ const (
 type State int
 
 const (
-	// Starting: its corosync does not run yet.
+	// Starting: its corosync is not running yet.
 	Starting State = iota
 	// Waiting: its corosync runs, without quorum.
 	Waiting

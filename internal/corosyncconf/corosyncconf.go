@@ -273,7 +273,7 @@ func (t *translator) number(e *xmldoc.Element, attr string) {
 		t.key(attr, n)
 		return
 	}
-	t.note(e.AttrPos(attr), "%s %q is no number and left out", attr, v)
+	t.note(e.AttrPos(attr), "%s %q is not a number and is ignored", attr, v)
 }
 
 // altnames are the further names of a node.

@@ -79,7 +79,7 @@ func KeyFile(c *clusterconf.Config, o Options) (name string, named bool) {
 func CheckKey(name string, info fs.FileInfo) error {
 	switch {
 	case !info.Mode().IsRegular():
-		return fmt.Errorf("key %s is no regular file", name)
+		return fmt.Errorf("key %s is not a regular file", name)
 	case info.Mode().Perm()&0o077 != 0:
 		return fmt.Errorf("key %s can be read or changed by others (mode %04o); run chmod 0400 %s", name, info.Mode().Perm(), name)
 	case info.Size() < minKey || info.Size() > maxKey:
@@ -123,7 +123,7 @@ func (t *translator) crypto(root, totem *xmldoc.Element, cluster string) {
 		}
 	default:
 		if !off && !alone {
-			t.note(root.Pos(), "there is no key %s: what the nodes send is encrypted with a key made from the cluster's name, which is no secret; \"haobox key\" makes one for all nodes", file)
+			t.note(root.Pos(), "there is no key %s: what the nodes send is encrypted with a key made from the cluster's name, which is not secret; \"haobox key\" makes one for all nodes", file)
 		}
 		t.key("key", PublicKey(cluster))
 	}

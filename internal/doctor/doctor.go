@@ -72,7 +72,7 @@ type Facts struct {
 	Members         map[string]confsync.Message
 	Sum, RunningSum []byte
 
-	// Status is nil where corosync does not run.
+	// Status is nil where corosync is not running.
 	Status *cluster.Status
 	// Corosync is the first line of "corosync -v", "" if it is not installed.
 	// CorosyncFault says why corosync cannot work with the options.

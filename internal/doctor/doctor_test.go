@@ -97,7 +97,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		want string
 	}{
 		{"no cluster.conf", plant(func(f *Facts) { f.Conf = nil }), `^warning config there is no /etc/cluster/cluster.conf.* -> copy it`},
-		{"a file that is no XML", plant(func(f *Facts) { f.Conf, f.Fault = nil, "cluster.conf:3:1: not well-formed" }), `^problem config .*not well-formed -> correct`},
+		{"a file that is not XML", plant(func(f *Facts) { f.Conf, f.Fault = nil, "cluster.conf:3:1: not well-formed" }), `^problem config .*not well-formed -> correct`},
 		{"two nodes with one id", another(`nodeid="2"`, `nodeid="1"`), `^problem config line 5: nodeid 1 is that of node cnode1.*no node joins`},
 		{"a reference to nothing", another(`<service name="web">`, `<service name="web"><ip ref="1.2.3.4"/>`), `^problem config line 10: reference to ip .* -> correct`},
 		{"a token too short for the quorum disk", another(`<rm>`, `<totem token="5000"/><rm>`), `^warning config line 7: the quorum disk is too slow for the token`},
@@ -115,9 +115,9 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"no secret key", plant(func(f *Facts) { f.Options.HaveKey = false }), `^warning corosync there is no secret key /etc/corosync/authkey.* -> .*haobox key$`},
 		{"a strange host name", plant(func(f *Facts) {
 			f.Host, f.Local, f.Names["cnode1"] = "localhost", nil, []netip.Addr{netip.MustParseAddr("10.0.0.9")}
-		}), `^problem names this machine is no node.*localhost`},
+		}), `^problem names this machine is not a node.*localhost`},
 		{"a name without an address", plant(func(f *Facts) { delete(f.Names, "cnode2") }), `^problem names there is no address for cnode2.* -> add it to /etc/hosts`},
-		{"the node's own name at 127.0.1.1", plant(func(f *Facts) { f.Names["cnode1"] = []netip.Addr{netip.MustParseAddr("127.0.1.1")} }), `^problem names cnode1 stands for a loopback address here, 127.0.1.1`},
+		{"the node's own name at 127.0.1.1", plant(func(f *Facts) { f.Names["cnode1"] = []netip.Addr{netip.MustParseAddr("127.0.1.1")} }), `^problem names cnode1 resolves to a loopback address here, 127.0.1.1`},
 		{"an old address of this node", plant(func(f *Facts) { f.Names["cnode1"] = []netip.Addr{netip.MustParseAddr("10.0.0.9")} }), `^problem names cnode1 is this node, but its address, 10.0.0.9,`},
 		{"two nodes with one address", plant(func(f *Facts) { f.Names["cnode2"] = f.Names["cnode1"] }), `^problem names cnode1 and cnode2 have the same address`},
 		{"the way back leads elsewhere", plant(func(f *Facts) { f.Reverse[f.Names["cnode2"][0]] = []string{"cnode1."} }), `^warning names cnode2 has the address 10.0.0.2, but that address has the name cnode1`},

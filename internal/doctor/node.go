@@ -21,7 +21,7 @@ import (
 func config(f *Facts, r *report) string {
 	switch {
 	case f.Conf == nil && f.Fault == "":
-		r.add(Warning, "there is no "+f.File+": only this machine was looked at", "copy it from another node, or begin one with ccs_tool create NAME")
+		r.add(Warning, "there is no "+f.File+": only this machine was checked", "copy it from another node, or begin one with ccs_tool create NAME")
 		return ""
 	case f.Conf == nil:
 		r.add(Problem, f.Fault, "correct the file; ccs_config_validate checks it")
@@ -41,7 +41,7 @@ func config(f *Facts, r *report) string {
 		}
 	}
 	if e, attr := f.Conf.Password(); e != nil && f.Mode.Perm()&0o004 != 0 {
-		r.safe(Warning, fmt.Sprintf("everybody on this machine may read the passwords in %s (line %d)", f.File, e.AttrPos(attr).Line), "chmod o-r "+quote(f.File))
+		r.safe(Warning, fmt.Sprintf("all users of this machine can read the passwords in %s (line %d)", f.File, e.AttrPos(attr).Line), "chmod o-r "+quote(f.File))
 	}
 	if run := f.Running; run != nil && f.Status != nil {
 		const activate = "cman_tool version -r"
@@ -52,7 +52,7 @@ func config(f *Facts, r *report) string {
 			r.add(Warning, fmt.Sprintf("the cluster uses version %d of cluster.conf; %s is older, version %d", run.Version, f.File, f.Conf.Version),
 				"cp "+clusterconf.RunningPath+" "+quote(f.File))
 		case !bytes.Equal(run.Doc.Bytes(), f.Conf.Doc.Bytes()):
-			r.add(Warning, fmt.Sprintf("%s was changed, but still has version %d, which the cluster uses: nobody takes the change over", f.File, run.Version),
+			r.add(Warning, fmt.Sprintf("%s was changed, but still has version %d, which the cluster uses: the change will not be loaded", f.File, run.Version),
 				fmt.Sprintf("set config_version to %d, then %s", run.Version+1, activate))
 		}
 	}
@@ -173,7 +173,7 @@ func names(f *Facts, r *report) string {
 	}
 	self, found := f.local()
 	if !found {
-		r.add(Problem, fmt.Sprintf("this machine is no node of the cluster: none of %s stands for its host name, %s, or its addresses", list(nodeNames(f.Conf)), f.Host),
+		r.add(Problem, fmt.Sprintf("this machine is not a node of the cluster: none of %s matches its host name, %s, or its addresses", list(nodeNames(f.Conf)), f.Host),
 			"correct the host name, /etc/hosts or the names in cluster.conf")
 	}
 	const hosts = "correct /etc/hosts, the same on every node"
@@ -185,7 +185,7 @@ func names(f *Facts, r *report) string {
 		case len(all) == 0:
 			missing = append(missing, name)
 		case slices.ContainsFunc(all, netip.Addr.IsLoopback) && len(f.Conf.Nodes) > 1:
-			r.add(Problem, fmt.Sprintf("%s stands for a loopback address here, %v: the other nodes cannot be reached over it", name, all[slices.IndexFunc(all, netip.Addr.IsLoopback)]), hosts)
+			r.add(Problem, fmt.Sprintf("%s resolves to a loopback address here, %v: the other nodes cannot be reached over it", name, all[slices.IndexFunc(all, netip.Addr.IsLoopback)]), hosts)
 		case name == self && !cman.Resolves(name, cman.Names{Local: f.Local, Lookup: func(string) []netip.Addr { return all }}):
 			r.add(Problem, fmt.Sprintf("%s is this node, but its address, %v, is not one of this machine", name, all[0]), hosts)
 		}

@@ -55,7 +55,7 @@ func interrupted(old, now *restree.Set) (out []string) {
 		after := now.TopLevel(n.Resource.Rule.Type, n.Resource.Name())
 		switch {
 		case after == nil && n.KeepOnDelete():
-			out = append(out, fmt.Sprintf("%s goes on running, but is no longer looked after", n.ID()))
+			out = append(out, fmt.Sprintf("%s keeps running, but is no longer monitored", n.ID()))
 		case after == nil:
 			out = append(out, fmt.Sprintf("this stops %s if it runs", n.ID()))
 		case len(stops) > 0:

@@ -193,7 +193,7 @@ func New(doc *xmldoc.Document, rules restree.Rules) *Page {
 func span(d time.Duration) string {
 	switch {
 	case d < 0:
-		return "for ever"
+		return "forever"
 	case d == 0:
 		return "0 s"
 	case d%time.Second != 0:

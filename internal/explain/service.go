@@ -140,7 +140,7 @@ func mark(n *restree.Node) string {
 	}
 	switch {
 	case n.NonCritical:
-		return "non-critical: the service goes on without it" + limit
+		return "non-critical: the service keeps running without it" + limit
 	case n.Independent:
 		return "independent: restarted in place" + limit
 	}
@@ -157,7 +157,7 @@ func outcomes(c *clusterconf.Config, d *restree.Domain, n *restree.Node, s *Serv
 		case x.NonCritical && x.MaxRestarts == 0:
 			add(x.ID()+" fails", "it is stopped with what is below it and stays so; the service goes on and is marked partial, until 'clusvcadm -c' or a restart")
 		case x.NonCritical:
-			add(x.ID()+" fails", "it is restarted in place; over its limit it is stopped and the service goes on without it")
+			add(x.ID()+" fails", "it is restarted in place; over its limit it is stopped and the service keeps running without it")
 		case x.Independent:
 			add(x.ID()+" fails", "it is restarted in place with what is below it; the rest of the service is not touched")
 		}
@@ -167,7 +167,7 @@ func outcomes(c *clusterconf.Config, d *restree.Domain, n *restree.Node, s *Serv
 	} else {
 		add("it does not start", "what was started is stopped again, and it is tried on the other nodes"+where(s)+"; if none can, it stays stopped until the membership changes")
 	}
-	add("it does not stop", "it is marked failed and is started nowhere until a person looks at it ('clusvcadm -d') or its node is fenced")
+	add("it does not stop", "it is marked failed and is not started again until you disable it ('clusvcadm -d') or its node is fenced")
 	add("its node fails", nodeFailure(c, s))
 	add("its node comes back", failback(d, s))
 	add("the cluster loses quorum", "it is stopped")
@@ -204,7 +204,7 @@ func resourceFailure(n *restree.Node, s *Service) string {
 	case s.Recovery == "relocate":
 		return "the service is stopped and started on another node" + where(s)
 	case s.Recovery == "disable":
-		return "the service is stopped and disabled: a person has to enable it"
+		return "the service is stopped and disabled: you have to enable it"
 	}
 	last := "; if that fails, on another node" + where(s)
 	if alone(s) {

@@ -65,7 +65,7 @@ func (t printer) quorum(p *Page) {
 	t.head("Quorum")
 	t.line("  Expected votes: %d (%s). The nodes have %d, the quorum disk has %d.", q.Expected, q.ExpectedWhy, q.NodeVotes, q.DiskVotes)
 	if q.TwoNode {
-		t.line("  Two-node mode: one vote is quorum. Who loses the other node fences it and goes on.")
+		t.line("  Two-node mode: one vote is quorum. A node that loses the other one fences it and continues.")
 	} else {
 		t.line("  Quorum: %s, more than half of the expected and of the present ones.", plural(q.Quorum, "vote"))
 	}
@@ -93,7 +93,7 @@ func (t printer) quorum(p *Page) {
 			auto = " (one less than there are nodes)"
 		}
 		t.line("  Quorum disk: %s, %s%s.", d.Where, plural(d.Votes, "vote"), auto)
-		t.line("    Each node writes every %s; one that misses more than %d in a row is evicted, after %s. A new master is there after %s.", d.Interval, d.TKO, d.Evicts, d.Recovery)
+		t.line("    Each node writes every %s; one that misses more than %d in a row is evicted, after %s. A new master is elected after %s.", d.Interval, d.TKO, d.Evicts, d.Recovery)
 		if d.MasterWins {
 			t.line("    The vote goes to the master alone: of two nodes that lose each other one wins.")
 		}
@@ -113,7 +113,7 @@ func (t printer) fencing(p *Page) {
 	t.line("  It is fenced %s later; at the start of the cluster, missing nodes after %s.", f.FailDelay, f.JoinDelay)
 	for _, n := range p.Nodes {
 		if len(n.Methods) == 0 {
-			t.line("  %s: no method. Its services wait until a person says that it is off (fence_ack_manual %s).", n.Name, n.Name)
+			t.line("  %s: no method. Its services wait until you confirm that it is off (fence_ack_manual %s).", n.Name, n.Name)
 			continue
 		}
 		for i, m := range n.Methods {
@@ -130,7 +130,7 @@ func (t printer) fencing(p *Page) {
 			t.line("  %s is let in again by %s", n.Name, u)
 		}
 	}
-	t.line("  If every method fails it begins again, for ever, with %s for a person to confirm through %s.", f.OverrideTime, f.Override)
+	t.line("  If every method fails it begins again, forever, with %s for you to confirm through %s.", f.OverrideTime, f.Override)
 	for _, d := range p.Devices {
 		t.line("  Device %s: %s", d.Name, strings.TrimSpace(d.Agent+" "+strings.Join(d.Args, " ")))
 	}
@@ -176,7 +176,7 @@ func (t printer) service(s *Service) {
 	t.line("  Runs on: %s", on)
 	start := "starts by itself when there is quorum"
 	if !s.Autostart {
-		start = "waits for a person to enable it"
+		start = "waits for you to enable it"
 	}
 	if s.Exclusive {
 		start += "; only on a node that runs nothing else"

@@ -20,7 +20,7 @@ const (
 	maxInput = 64 << 10
 	maxLine  = 64 << 10
 	// InputIdle is how long an agent waits for the next byte of its standard
-	// input: a caller that keeps the pipe open must not stop a fence for ever.
+	// input: a caller that keeps the pipe open must not stop a fence forever.
 	InputIdle = 10 * time.Second
 )
 
@@ -66,7 +66,7 @@ func FromArgs(options []Option, args []string) (*Values, error) {
 	}
 	for _, op := range operands {
 		if strings.HasPrefix(op, "-") {
-			return nil, usagef("Parse error: '%s' stands after '--'; options go before it", op)
+			return nil, usagef("Parse error: '%s' comes after '--'; options go before it", op)
 		}
 		v.Notes = append(v.Notes, fmt.Sprintf("operand '%s' is ignored", op))
 	}
@@ -136,7 +136,7 @@ func FromStdin(options []Option, r io.Reader, clock platform.Clock) (*Values, er
 }
 
 // FromText reads key=value lines. Blank lines, lines that start with # and
-// lines without = are passed over; blanks around key and value do not count;
+// lines without = are skipped; blanks around key and value do not count;
 // one pair of enclosing double quotes is dropped; keys fold case and take -
 // for _. A key that looks like a misspelt "action" is an error: falling
 // through to the default, a reboot, would be the worst reading of a slip.

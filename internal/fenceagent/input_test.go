@@ -154,7 +154,7 @@ func TestFromArgs(t *testing.T) {
 		{name: "an unknown letter", args: "-X", err: "unknown option '-X'"},
 		{name: "a missing value", args: "-o", err: "option needs a value '-o'"},
 		{name: "a value too many", args: "--quiet=1", err: "option takes no value '--quiet'"},
-		{name: "an option behind --", args: "-o off -- -n A", err: "'-n' stands after '--'"},
+		{name: "an option behind --", args: "-o off -- -n A", err: "'-n' comes after '--'"},
 		{name: "a bad number", args: "--delay=x", err: "delay must be"},
 	}
 	for _, tc := range tests {
@@ -220,7 +220,7 @@ func (neverEnding) Read(p []byte) (int, error) {
 }
 
 // TestFromStdin_SilentPipe: a caller that keeps the pipe open stops nothing
-// for ever, and what it did not say is not guessed.
+// forever, and what it did not say is not guessed.
 func TestFromStdin_SilentPipe(t *testing.T) {
 	t.Parallel()
 	for text, wantErr := range map[string]bool{"action=off\nplug=A\n": false, "plug=A\n": true, "": true} {

@@ -604,7 +604,7 @@ func (x *exporter) dlm() {
 				add(&devices, line)
 				add(&connects, fmt.Sprintf("connect %s node=%d%s", name, n.ID, l.own))
 				if at := slices.Index(devices, line); at < last {
-					x.note("node %s: its devices are tried in the order in which they stand here, not in that of its methods", n.Name)
+					x.note("node %s: its devices are tried in the order in which they appear here, not in that of its methods", n.Name)
 				} else {
 					last = at
 				}

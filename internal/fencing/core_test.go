@@ -236,7 +236,7 @@ func (s *solo) fail() {
 	s.feed(fencing.Ended{Run: f[len(f)-1].Run, Result: fencing.Result{Entries: []fencing.Entry{{Agent: "fence_zvmip", Code: fencing.CodeAgent, Start: at, End: at, Detail: "Connection timed out"}}}})
 }
 
-// TestCore_Retries: for ever, with pauses that grow up to a limit, and a log
+// TestCore_Retries: forever, with pauses that grow up to a limit, and a log
 // that does not fill the disk.
 func TestCore_Retries(t *testing.T) {
 	t.Parallel()
@@ -523,7 +523,7 @@ func TestCore_Unfence(t *testing.T) {
 	}
 }
 
-// TestCore_Check: fencing waits for a fence_check that runs, but not for ever.
+// TestCore_Check: fencing waits for a fence_check that runs, but not forever.
 func TestCore_Check(t *testing.T) {
 	t.Parallel()
 	s := newSolo(t, manual())

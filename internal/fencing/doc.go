@@ -38,7 +38,7 @@
 //
 // A node that was frozen or cut off comes back with its daemon. The domain
 // declared it failed, so it is a victim in the state it then receives; it does
-// nothing from there on, and is fenced. Only a daemon that was started anew, and
+// nothing from there on, and is fenced. Only a daemon that was restarted, and
 // therefore sends "clean", makes its node no victim. A daemon must not start on
 // a node where something still runs that relies on fencing; to find that out is
 // the work of the shell.

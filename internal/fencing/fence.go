@@ -245,7 +245,7 @@ func (c *Core) back(v *victim) bool {
 }
 
 // kill ends the engine of a victim that is there: its fence daemon failed, or it
-// came back without having been started anew. That is not fencing; it makes its
+// came back without having been restarted. That is not fencing; it makes its
 // daemons stop.
 func (c *Core) kill(v *victim) {
 	stale := c.replica.View().Has(cluster.Member{Node: v.node, Instance: v.instance})

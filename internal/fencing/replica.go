@@ -49,7 +49,7 @@ func (m *machine) Apply(from cluster.Member, b []byte) {
 	case errors.Is(err, ErrVersion):
 		if !slices.Contains(c.sync.foreign, from) { // said once
 			c.sync.foreign = append(slices.DeleteFunc(c.sync.foreign, func(m cluster.Member) bool { return m.Node == from.Node }), from)
-			c.log(slog.LevelError, "node %d is not heard: %v: install the same haobox", from.Node, err)
+			c.log(slog.LevelError, "ignoring fenced on node %d: %v; install the same haobox version everywhere", from.Node, err)
 		}
 		return
 	case err != nil:
@@ -95,7 +95,7 @@ func (m *machine) Restore(b []byte, replaced bool) {
 		c.log(slog.LevelWarn, "the cluster went on without this node while it was disarmed: it joins the fence domain again")
 	} else if replaced && c.sync.stateful {
 		c.sync.stale = true
-		c.log(slog.LevelError, "the cluster went on without this node: it does nothing until it is started anew")
+		c.log(slog.LevelError, "the cluster went on without this node: it does nothing until it is restarted")
 	}
 }
 
@@ -144,7 +144,7 @@ func (m *machine) Dropped(b []byte) {
 		j.sentDone, j.asked = false, false
 	}
 	if cmd, err := decodeCommand(b); err == nil && (cmd.kind == kindOverride || cmd.kind == kindExternal) {
-		c.log(slog.LevelWarn, "word about %s was lost while the cluster changed: say it again", c.name(cmd.node))
+		c.log(slog.LevelWarn, "the report about %s was lost during a membership change: repeat the command", c.name(cmd.node))
 	}
 }
 

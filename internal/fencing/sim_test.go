@@ -410,7 +410,7 @@ func TestCore_StartedAlone(t *testing.T) {
 	l.want(1, "1:member 2:off")
 }
 
-// TestCore_NewDaemonKnowsVictims: the last fenced is started anew while the other node
+// TestCore_NewDaemonKnowsVictims: the last fenced is restarted while the other node
 // hangs. That one was there, so it is fenced.
 func TestCore_NewDaemonKnowsVictims(t *testing.T) {
 	t.Parallel()
@@ -511,7 +511,7 @@ func TestCore_NextMaster(t *testing.T) {
 }
 
 // TestCore_DaemonKilled: the daemon of the master is killed; it comes back
-// within its grace and is no victim, and another one fences the node meanwhile.
+// within its grace and is not a victim, and another one fences the node meanwhile.
 func TestCore_DaemonKilled(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)

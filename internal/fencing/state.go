@@ -341,7 +341,7 @@ func (s *state) applyVictim(from cluster.Member, v cluster.View, c command) {
 	}
 }
 
-// forgives: a victim may come back as if it had been started anew. While nobody was
+// forgives: a victim may come back as if it had been restarted. While nobody was
 // fenced nobody has taken over from it either.
 func (s *state) forgives(x *victim, now time.Time) bool { return !x.shot && now.Before(s.disarmed) }
 

@@ -103,7 +103,7 @@ func TestState_Trust(t *testing.T) {
 }
 
 // TestState_Shot: a node that is being fenced stays a victim although it comes back,
-// but not for ever: if nobody is left in the domain it begins anew.
+// but not forever: if nobody is left in the domain it begins anew.
 func TestState_Shot(t *testing.T) {
 	t.Parallel()
 	s, v := newState()
@@ -141,7 +141,7 @@ func TestState_Forgives(t *testing.T) {
 		s.view(v)
 		s.apply(three, v, command{kind: kindClean, time: now.Add(time.Second)})
 		if s.victim(3) == nil {
-			t.Errorf("%s: it is no victim any more, and not yet a member", tc.name)
+			t.Errorf("%s: it is not a victim any more, and not yet a member", tc.name)
 		}
 		s.apply(three, v, command{kind: kindJoin, time: now.Add(time.Second)})
 		if m := s.member(3); (m != nil) != tc.is || m != nil && !m.complete {

@@ -308,7 +308,7 @@ type Info struct {
 	Master    cluster.NodeID `json:"master"`
 	Wait      WaitState      `json:"wait"`
 	// Current says that this node knows the state of the domain; Stale that the
-	// cluster went on without it, and it must be started anew.
+	// cluster went on without it, and it must be restarted.
 	Current bool `json:"current"`
 	Stale   bool `json:"stale"`
 	// DisarmedUntil is until when nobody is fenced, zero for armed; Disarmed says

@@ -32,7 +32,7 @@ const (
 type kind uint8
 
 const (
-	kindClean    kind = iota + 1 // this daemon is new: its node is no victim
+	kindClean    kind = iota + 1 // this daemon is new: its node is not a victim
 	kindJoin                     // join the domain; with who is to be fenced if it is new
 	kindLeave                    // leave the domain
 	kindStart                    // ready for a change

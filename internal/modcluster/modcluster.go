@@ -242,7 +242,7 @@ func (c *Cluster) Message() []byte {
 func ParseMessage(e *xmldoc.Element) (*Cluster, error) {
 	c := e.Child("cluster")
 	if e.Name != "clumond" || e.Get("type") != "clusterupdate" || c == nil {
-		return nil, errors.New("it is no clusterupdate")
+		return nil, errors.New("it is not a clusterupdate")
 	}
 	return Parse(c), nil
 }

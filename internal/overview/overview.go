@@ -122,7 +122,7 @@ func Judge(f Facts) *Page {
 			p.say(Bad, "what the services do is unknown: %v", f.RGManager)
 		}
 		if !st.DisarmedUntil.IsZero() {
-			p.say(Bad, "disarmed until %s: no service is looked after (%s); \"haobox arm\" ends that", clock(st.DisarmedUntil), st.Disarmed)
+			p.say(Bad, "disarmed until %s: no service is monitored (%s); \"haobox arm\" ends that", clock(st.DisarmedUntil), st.Disarmed)
 		}
 		if st.Locked {
 			p.say(Busy, "services are locked, none is started; \"clusvcadm -u\" unlocks them")
@@ -143,7 +143,7 @@ func (p *Page) fencing(f Facts) {
 	case f.Fenced != nil:
 		p.say(Bad, "no node is fenced from here: %v", f.Fenced)
 	case in.Stale:
-		p.say(Bad, "the cluster went on without this node; start it anew")
+		p.say(Bad, "the cluster went on without this node; restart it")
 	case !in.Joined:
 		p.say(Bad, "this node is not in the fence domain; join it with \"fence_tool join\"")
 	}
@@ -245,7 +245,7 @@ func (p *Page) services(st *rgmctl.Status) {
 			}
 		case rgm.Failed:
 			row.Level = Bad
-			p.say(Bad, "%s failed, and may be half stopped on %s; when nothing of it runs any more: \"clusvcadm -d %s\"", row.Name, st.NodeName(g.LastOwner), row.Name)
+			p.say(Bad, "%s failed, and may be half stopped on %s; once all of it has stopped: \"clusvcadm -d %s\"", row.Name, st.NodeName(g.LastOwner), row.Name)
 		case rgm.Stopped, rgm.Recover, rgm.Error, rgm.Checking:
 			row.Level = Bad
 			p.say(Bad, "%s is %s; \"haobox why %s\" tells why", row.Name, row.State, row.Name)

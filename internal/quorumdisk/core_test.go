@@ -296,7 +296,7 @@ func TestElection_WaitsForNodesThatStart(t *testing.T) {
 	delete(b.beats, 2) // it was nothing
 	b.cycles(12)
 	if b.own().State != StateMaster {
-		t.Errorf("it waits for ever:\n%s", strings.Join(b.log, "\n"))
+		t.Errorf("it waits forever:\n%s", strings.Join(b.log, "\n"))
 	}
 }
 

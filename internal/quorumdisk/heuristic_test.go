@@ -132,7 +132,7 @@ func TestPrepare(t *testing.T) {
 		{"a short token", two + `<totem token="5000"/><quorumd label="q"/>`, 1, "a token of 5000 ms is too short", "Token timeout 5000 is too fast to use with qdiskd!", 0},
 		{"slow timings", two + `<quorumd label="q" interval="2" tko="10"/>`, 1, "too slow for the token", "Please set token timeout to at least", 0},
 		{"a small tko", two + `<quorumd label="q" tko="3"/>`, 1, "", "Quorum disk TKO (3) is too low!", 0x731},
-		{"votes that can not be found out", strings.Replace(two, `nodeid="2"`, `nodeid="2" votes="2"`, 1) + `<quorumd label="q"/>`, 1, "node b has 2 votes", "Set all node vote counts to 1 or specify qdiskd's votes", 0},
+		{"votes that cannot be found out", strings.Replace(two, `nodeid="2"`, `nodeid="2" votes="2"`, 1) + `<quorumd label="q"/>`, 1, "node b has 2 votes", "Set all node vote counts to 1 or specify qdiskd's votes", 0},
 		{"one node", `<clusternodes><clusternode name="a" nodeid="1"/></clusternodes><quorumd label="q"/>`, 1, "the cluster has one node", "Unable to determine qdiskd votes automatically", 0},
 		{"a long name", two + `<quorumd label="q" cman_label="` + strings.Repeat("x", 255) + `"/>`, 1, "255 bytes: at most 254", "", 0},
 	} {
@@ -153,7 +153,7 @@ func TestPrepare(t *testing.T) {
 	}
 }
 
-// TestReloaded: what can change while qdiskd runs changes, and what can not is
+// TestReloaded: what can change while qdiskd runs changes, and what cannot is
 // named.
 func TestReloaded(t *testing.T) {
 	t.Parallel()
@@ -177,7 +177,7 @@ func TestReloaded(t *testing.T) {
 				s.StatusFile, s.Scheduler, s.Priority, s.MaxErrorCycles = "-", "fifo", 7, 9
 				s.Reboot, s.StopCman, s.IOTimeout, s.Paranoid, s.AllowKill = false, true, true, true, false
 			}},
-		{"all that can not", `<quorumd label="q" reboot="0"/>` + nodes,
+		{"all that cannot", `<quorumd label="q" reboot="0"/>` + nodes,
 			`<totem token="90000"/><quorumd label="r" interval="2" tko="9" tko_up="4" upgrade_wait="3" master_wait="8" min_score="2" cman_label="n" reboot="1"><heuristic program="x"/></quorumd>` + nodes,
 			[]Log{{Warning, "What is new in interval, tko, tko_up, upgrade_wait, master_wait, min_score, label, cman_label, reboot, heuristic of the quorum disk counts only after a restart of qdiskd"}},
 			func(s *Setup) { s.VoteTimeout = 90 * time.Second }}, // the token's
@@ -188,7 +188,7 @@ func TestReloaded(t *testing.T) {
 			func(s *Setup) { s.Votes, s.MasterWins, s.RunFlags = 3, false, 0x231 }},
 		{"votes of a disk whose master wins by wish", `<quorumd label="q" votes="1" master_wins="1"/>` + nodes, `<quorumd label="q" votes="2" master_wins="1"/>` + nodes,
 			[]Log{{Notice, "The quorum disk has 2 votes now, it had 1"}}, func(s *Setup) { s.Votes = 2 }},
-		{"votes that can not be found out", `<quorumd label="q"/>` + nodes, `<quorumd label="q"/>` + strings.Replace(nodes, `nodeid="2"`, `nodeid="2" votes="2"`, 1),
+		{"votes that cannot be found out", `<quorumd label="q"/>` + nodes, `<quorumd label="q"/>` + strings.Replace(nodes, `nodeid="2"`, `nodeid="2" votes="2"`, 1),
 			[]Log{{Error, "b's vote count is 2"}, {Error, "Unable to determine new vote value; retaining old value of 1"}}, func(*Setup) {}},
 		{"votes of one node", `<quorumd label="q"/>` + nodes, `<quorumd label="q"/><clusternodes><clusternode name="a" nodeid="1"/></clusternodes>`,
 			[]Log{{Error, "Unable to determine new vote value; retaining old value of 1"}}, func(*Setup) {}},

@@ -26,7 +26,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Limits of a run that has none of its own. rgmanager waits for ever unless
+// Limits of a run that has none of its own. rgmanager waits forever unless
 // __enforce_timeouts is set; these are long enough for what the action's hint
 // promises tenfold, and end a manager's wait for something that will not come.
 const (
@@ -241,7 +241,7 @@ func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
 }
 
 // Run runs an agent and waits for its end, or for the limit. ctx ends it
-// early, with the same means as the limit. That is no fault: a check that is
+// early, with the same means as the limit. That is not a fault: a check that is
 // broken off is in the log for debugging only, anything else is a warning, for
 // something may be half done.
 func (r *Runner) Run(ctx context.Context, j Job) Result {

@@ -220,7 +220,7 @@ func TestRun_Hang(t *testing.T) {
 	if diff := cmp.Diff(want, b.log.String()); diff != "" {
 		t.Errorf("log (-want +got):\n%s", diff)
 	}
-	// The last one that holds "never" is gone when it can not be opened for
+	// The last one that holds "never" is gone when it cannot be opened for
 	// writing without waiting: nobody reads it.
 	fd, err := syscall.Open(filepath.Join(b.dir, "never"), syscall.O_WRONLY|syscall.O_NONBLOCK, 0)
 	if err == nil {
@@ -450,7 +450,7 @@ func TestLoadRules_BadAgents(t *testing.T) {
 	}
 }
 
-// TestRun_BrokenOff: that we end an agent ourselves is no fault of anything. Of a
+// TestRun_BrokenOff: that we end an agent ourselves is not a fault of anything. Of a
 // check, which changes nothing, nobody needs to hear.
 func TestRun_BrokenOff(t *testing.T) {
 	t.Parallel()

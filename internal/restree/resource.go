@@ -77,7 +77,7 @@ func (r *Resource) ID() string { return r.Rule.Type + ":" + r.Name() }
 func (r *Resource) MaxRefs() int { return r.Rule.MaxInstances }
 
 // newResource reads an element as a resource of the rule. It returns nil for
-// one that can not be loaded: a required or primary parameter has no value, or
+// one that cannot be loaded: a required or primary parameter has no value, or
 // no parameter has one; missing names the parameter.
 func newResource(rule *Rule, e *xmldoc.Element) (r *Resource, missing string) {
 	r = &Resource{Rule: rule, Elem: e, Attrs: make([]Attr, 0, len(rule.Params))}

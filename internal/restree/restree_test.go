@@ -577,7 +577,7 @@ func TestNode_AdoptAndRecheck(t *testing.T) {
 	}
 }
 
-// A node without a number is in clusternodes all the same.
+// A node without a number is in clusternodes anyway.
 func TestDomain_NodeWithoutNumber(t *testing.T) {
 	t.Parallel()
 	doc, err := xmldoc.Parse("f", []byte(`<cluster name="zc"><clusternodes><clusternode name="A"/></clusternodes>

@@ -39,7 +39,7 @@ func (m Message) String() string {
 }
 
 // Atoi reads the leading digits of s after white space and a sign, as atoi(3)
-// does, and keeps within 32 bits. What is no number is 0.
+// does, and keeps within 32 bits. What is not a number is 0.
 func Atoi(s string) int {
 	s = strings.TrimLeft(s, " \t\n\v\f\r")
 	neg := false

@@ -215,7 +215,7 @@ type Fault struct {
 }
 
 // Load reads everything below <rm> of the root element <cluster>. It never
-// fails: what can not be used is left out, with a message and a fault. rules
+// fails: what cannot be used is left out, with a message and a fault. rules
 // are changed by <resource-defaults>; hand in a Clone to keep them.
 func Load(rules Rules, cluster *xmldoc.Element) *Set {
 	s := &Set{Rules: rules, index: newIndex()}
@@ -289,7 +289,7 @@ func (s *Set) say(kind Kind, format string, args ...any) {
 func (s *Set) fault(f Fault) { s.Faults = append(s.Faults, f) }
 
 // loadResources reads <resources>: for each rule its elements in turn. The
-// first that can not be loaded ends its type. [quirk]
+// first that cannot be loaded ends its type. [quirk]
 func (s *Set) loadResources(rm *xmldoc.Element) {
 	shared := rm.Child("resources")
 	if shared == nil {

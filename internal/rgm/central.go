@@ -184,7 +184,7 @@ const (
 // policy is left out.
 func (s *state) fire(ev trigger) bool {
 	if s.firing {
-		return false // what an order does is no event for the table
+		return false // what an order does is not an event for the table
 	}
 	s.firing = true
 	defer func() { s.firing = false }()

@@ -28,7 +28,7 @@
 //   - A service has one owner. It gets another one only when the owner said
 //     that it stopped it, when the owner's node joined anew and said that it
 //     does not run it, or when the node is known to be off (NodeSafe).
-//   - A node without quorum stops everything, and goes down hard if it can not.
+//   - A node without quorum stops everything, and reboots at once if it cannot.
 //   - A node that was paused runs no agent before a message of its own has come
 //     back to it, in the history that counts.
 //   - A stop that failed leaves the service failed, until a person or the

@@ -30,7 +30,7 @@ type Options struct {
 	Awake func() bool
 	// AssumeIdle is how long the members of the cluster whose rgmanager is not
 	// there are waited for after the first one of the group came, until they are
-	// taken to run no service. 0 means for ever: until their rgmanager comes,
+	// taken to run no service. 0 means forever: until their rgmanager comes,
 	// they are known to be off, or a person says so (AssumeIdleRequest). A
 	// process that was killed, or is still stopping after its engine ended, may
 	// have left services running for any time.

@@ -14,7 +14,7 @@ type Decision struct {
 	At int64 `json:"at"`
 	// Heard is the same moment by the clock of this node: Unix milliseconds, or 0
 	// where that is not known, because this process was not there or the clocks
-	// differ by a second. It is no part of the replicated state.
+	// differ by a second. It is not a part of the replicated state.
 	Heard   int64  `json:"-"`
 	Service string `json:"service"`
 	// Cause is the event.

@@ -50,7 +50,7 @@ func (c *Core) awaitUnknownNodes() {
 	}
 	if idle := c.idleNames(); idle != "" && !c.chores.hintAt.IsZero() && !c.now.Before(c.chores.hintAt) {
 		c.chores.hintAt = time.Time{}
-		c.log(LevelNotice, "", "If you know that nothing of them runs there, say so: haobox idle %s", idle)
+		c.log(LevelNotice, "", "If you know that none of them runs there, confirm it: haobox idle %s", idle)
 	}
 	for _, id := range unknown {
 		n := c.st.node(id)

@@ -151,7 +151,7 @@ func (c *Core) initialize(l *local, r *record) {
 		}
 		c.begin(l, restree.Status, forAdopt, noTask, "")
 	case guest && l.sick:
-		// Something of it may run all the same.
+		// Something of it may run anyway.
 		l.sick = false
 		c.begin(l, restree.Stop, forInit, noTask, "")
 	case !c.join.initialized && !l.initDone:

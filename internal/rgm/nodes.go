@@ -280,7 +280,7 @@ func (s *state) ownerStopped(r *record, why string) {
 // from before.
 func (s *state) applyAssume(id cluster.NodeID) {
 	if n := s.node(id); n != nil && !n.Known && !n.Member {
-		s.assume(id, "rgmanager does not run on "+n.Name)
+		s.assume(id, "rgmanager is not running on "+n.Name)
 	}
 }
 

@@ -247,7 +247,7 @@ func (s *state) better(r *record, id cluster.NodeID) bool {
 	if r.State != Started || r.Owner == id || s.ownerLost(r) || !s.usable(s.node(id)) {
 		return false
 	}
-	// A node that has not got a new configuration yet is there all the same.
+	// A node that has not got a new configuration yet is there anyway.
 	var online []cluster.NodeID
 	for _, n := range s.nodes {
 		if n.alive() && n.Quorate && !n.Leaving && !n.Standby {

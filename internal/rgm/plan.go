@@ -96,7 +96,7 @@ func (c *Core) Plan(event string, now time.Time) (*Plan, error) {
 func (p *planner) nodeEvent(plan *Plan, asker *node, word, what string) error {
 	n := p.st.named(what)
 	if !n.alive() {
-		return fmt.Errorf("rgmanager does not run on a node %q: %w", what, ErrPlan)
+		return fmt.Errorf("rgmanager is not running on a node %q: %w", what, ErrPlan)
 	}
 	switch word {
 	case "standby":

@@ -56,7 +56,7 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 		if errors.Is(err, ErrVersion) {
 			if who := fmt.Sprint("version ", from); !c.sent[who] {
 				c.sent[who] = true
-				c.logNode(from.Node, LevelErr, "", fmt.Sprintf("rgmanager of %s is not heard: %v; install the same haobox on all nodes", c.st.nodeName(from.Node), err))
+				c.logNode(from.Node, LevelErr, "", fmt.Sprintf("rgmanager of %s is ignored: %v; install the same haobox on all nodes", c.st.nodeName(from.Node), err))
 			}
 		} else {
 			c.log(LevelErr, "", "%v", err)
@@ -101,7 +101,7 @@ func (m machine) Restore(b []byte, replaced bool) {
 		// The cluster went on without this node: what it runs is its own only
 		// if the state says so.
 		if c.join.initialized && replaced {
-			c.log(LevelWarning, "", "The cluster went on without this node; checking what it may keep")
+			c.log(LevelWarning, "", "This node was cut off from the cluster; checking which services it may keep")
 		}
 		c.join.phase = phaseWait
 		for _, id := range slices.Sorted(maps.Keys(c.asked)) {

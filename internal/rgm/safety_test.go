@@ -35,7 +35,7 @@ func TestCore_MayActAfterAPause(t *testing.T) {
 }
 
 // TestCore_StopLimit: a node that lost quorum and cannot stop its services in time
-// goes down hard, and not before.
+// reboots at once, and not before.
 func TestCore_StopLimit(t *testing.T) {
 	t.Parallel()
 	a := newAlone(t, oneNode)

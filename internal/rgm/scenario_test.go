@@ -503,7 +503,7 @@ func (a *actor) Do(x rgm.Action) {
 	case rgm.Save:
 		p.kept[a.name] = x.Kept
 	case rgm.HardDown:
-		a.say("! goes down hard")
+		a.say("! reboots at once")
 		a.dead = true
 		delete(p.procs, a.name)
 		p.sim.Crash(p.id(a.name))

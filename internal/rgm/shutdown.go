@@ -78,7 +78,7 @@ func (c *Core) handOver(me *node) bool {
 	return true
 }
 
-// giveUp leaves a group that this process can not belong to.
+// giveUp leaves a group that this process cannot belong to.
 func (c *Core) giveUp() {
 	if !c.shutdown.left {
 		c.shutdown.left = true

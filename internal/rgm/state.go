@@ -114,7 +114,7 @@ type node struct {
 	// Known: what it runs is known, or that it runs nothing. Of a node that
 	// failed it is not: its part of the cluster may go on.
 	Known bool
-	// For one that is no member: the ring in which it went and why, and
+	// For one that is not a member: the ring in which it went and why, and
 	// whether it is known to be off since.
 	GoneRing uint64
 	Gone     cluster.Reason

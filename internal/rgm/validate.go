@@ -227,7 +227,7 @@ func (c *Core) expireValidations() {
 		case q.ID == 0:
 			c.log(LevelWarning, q.Request.Service, "Service %s is not stopped: %s did not say within %v whether it can run it", q.Request.Service, name, ValidateLimit)
 		default:
-			c.log(LevelWarning, q.Request.Service, "%s did not say within %v whether it can run %s; going on without its answer", name, ValidateLimit, q.Request.Service)
+			c.log(LevelWarning, q.Request.Service, "%s did not say within %v whether it can run %s; continuing without its answer", name, ValidateLimit, q.Request.Service)
 			c.send(q)
 		}
 	}

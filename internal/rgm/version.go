@@ -38,7 +38,7 @@ func (m machine) Agreed(a cluster.Agreement) {
 	c.sync.agreed = a
 	silent := a.SilentNodes()
 	if len(silent) > 0 && !slices.Equal(silent, was.SilentNodes()) {
-		c.log(LevelNotice, "", "rgmanager of %s is of an older release: all nodes work like it until it is updated", c.namesOf(silent))
+		c.log(LevelNotice, "", "rgmanager of %s is an older release: all nodes behave like it until it is updated", c.namesOf(silent))
 	}
 	if a.Outside {
 		if !was.Outside {

@@ -146,7 +146,7 @@ func FuzzApply(f *testing.F) {
 			_ = s.apply(cluster.Member{Node: cluster.NodeID(1 + i%2), Instance: uint32(7 + 2*(i%2))}, view, m)
 		}
 		if _, err := restore(s.snapshot()); err != nil {
-			t.Fatalf("the state can not be read back: %v", err)
+			t.Fatalf("the state cannot be read back: %v", err)
 		}
 	})
 }

@@ -192,7 +192,7 @@ func (c *Core) beginTask(l *local, r *record) {
 			l.node = n
 		}
 		if silent := c.cannotLook(r); len(silent) > 0 {
-			c.log(LevelNotice, l.name, "Nobody looked whether %s runs on %s, where rgmanager does not run", l.name, c.st.names(silent))
+			c.log(LevelNotice, l.name, "Could not check whether %s runs on %s: rgmanager is not running there", l.name, c.st.names(silent))
 		}
 		c.begin(l, restree.Start, forTask, r.Task, "")
 	case taskStop:

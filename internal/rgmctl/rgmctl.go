@@ -138,7 +138,7 @@ func (d Disarm) Check() error {
 		return fmt.Errorf("disarm for %d s: the longest time is %v", d.Seconds, MaxDisarm)
 	}
 	if len(d.By) > maxBy || strings.ContainsFunc(d.By, unicode.IsControl) {
-		return fmt.Errorf("who wants it, and why, has up to %d characters that can be printed", maxBy)
+		return fmt.Errorf("user name and reason must be at most %d printable characters", maxBy)
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func (w *Why) Text(zone *time.Location) string {
 		fmt.Fprintf(&b, "It failed last on %s\n", w.Service.Reason)
 	}
 	if len(w.Decisions) == 0 {
-		b.WriteString("\nNo decision about it is known any more.\n")
+		b.WriteString("\nNo decision about it is left in the history.\n")
 	}
 	for _, d := range w.Decisions {
 		b.WriteByte('\n')

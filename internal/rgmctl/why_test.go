@@ -38,7 +38,7 @@ func TestWhy_Text(t *testing.T) {
 		t.Errorf("after one restart: %s", got)
 	}
 	w = Why{Service: Service{Name: "service:x", State: rgm.Stopped}}
-	if diff := cmp.Diff("service:x is stopped.\n\nNo decision about it is known any more.\n", w.Text(time.UTC)); diff != "" {
+	if diff := cmp.Diff("service:x is stopped.\n\nNo decision about it is left in the history.\n", w.Text(time.UTC)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }

@@ -17,7 +17,7 @@ type Invitation struct {
 }
 
 // errInvitation: the text was not copied whole.
-var errInvitation = errors.New("this is no token of \"haobox invite\": copy the whole line")
+var errInvitation = errors.New("this is not a token of \"haobox invite\": copy the whole line")
 
 // NewInvitation is the invitation of a server with this certificate (DER). secret
 // has letters and digits alone.

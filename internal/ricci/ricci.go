@@ -209,7 +209,7 @@ func ParseAnswer(e *xmldoc.Element) (*Answer, error) {
 	case "SSL_required":
 		return nil, fmt.Errorf("ricci wants TLS")
 	case "Clients_SSL_certificate_required":
-		return nil, fmt.Errorf("ricci wants a client certificate")
+		return nil, fmt.Errorf("ricci requires a client certificate")
 	case "Timeout_reached_without_valid_XML_request":
 		return nil, fmt.Errorf("ricci waited too long for a request")
 	case "bye":
@@ -225,7 +225,7 @@ func ParseAnswer(e *xmldoc.Element) (*Answer, error) {
 	if s, has := e.Attr("success"); has {
 		n, err := strconv.ParseInt(s, 10, 16)
 		if err != nil {
-			return nil, fmt.Errorf("ricci answers with success=%.20q, which is no number", s)
+			return nil, fmt.Errorf("ricci answers with success=%.20q, which is not a number", s)
 		}
 		a.Code = Code(n)
 	}

@@ -73,7 +73,7 @@ func diskAssumptions(c *clusterconf.Config) []string {
 	if n := len(q.Heuristics); n > 0 {
 		what += fmt.Sprintf(", and so are %d heuristics: they take up to 0.3 s and fail or hang at random", n)
 	}
-	return []string{what, fmt.Sprintf("times of more than %v in which all is well are passed over at once", lullFor(c))}
+	return []string{what, fmt.Sprintf("times of more than %v in which all is well are skipped at once", lullFor(c))}
 }
 
 // addDisk adds the quorum disk.
@@ -198,7 +198,7 @@ func (q *qdaemon) Log(l quorumdisk.Log) {
 const shortestLull = 3 * time.Minute
 
 // lullFor is how long nothing happens before the rest of a time in which all is
-// well is passed over: with a quorum disk every second of it costs. What
+// well is skipped: with a quorum disk every second of it costs. What
 // rgmanager remembers of restarts must be over by then.
 func lullFor(c *clusterconf.Config) time.Duration {
 	d := shortestLull

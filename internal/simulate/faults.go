@@ -194,12 +194,12 @@ func (w *world) fault() {
 		}
 	case n < 52:
 		if h.power {
-			note("%s can not be started on %s for a while", s.name, h.name)
+			note("%s cannot be started on %s for a while", s.name, h.name)
 			h.startBad[s.name] = now + w.upTo(30*time.Second)
 		}
 	case n < 54:
 		if h.power {
-			note("%s can not be stopped on %s for a while", s.name, h.name)
+			note("%s cannot be stopped on %s for a while", s.name, h.name)
 			h.stopBad[s.name] = now + w.upTo(15*time.Second)
 		}
 	case n < 60:

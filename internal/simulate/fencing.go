@@ -676,7 +676,7 @@ func (d *fdaemon) hold(n fencing.NodeView, o *host, self bool) {
 	case old.State == fencing.StateMember && f.left[was]:
 		// It left in order.
 	case old.State == fencing.StateVictim, old.State == fencing.StateMember:
-		// Only by a daemon that was started anew, or had never been relied on, may a
+		// Only by a daemon that was restarted, or had never been relied on, may a
 		// node that was either become something else than off.
 		back := f.newest[n.ID] != old.Instance || !f.relied[was]
 		for _, i := range d.Core().Info().Nodes {

@@ -156,7 +156,7 @@ func (w *world) checkStart(p *proc, s *service) {
 	if !s.allows(h.id) {
 		w.violation("restricted domain", "%s is started on %s", s.name, h.name)
 	}
-	// With two_node both sides of a split go on. A pause below the limit can not
+	// With two_node both sides of a split go on. A pause below the limit cannot
 	// be noticed; the simulated engine leaves a node out at once when another
 	// one boots meanwhile, where corosync waits for its consensus timeout.
 	short := h.thawedAt != 0 && w.elapsed()-h.thawedAt < staleLag && h.thawedAt-h.frozenFrom <= w.pause()

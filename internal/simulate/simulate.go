@@ -156,7 +156,7 @@ func (w *world) crashed(why any, stack []byte) {
 	at := w.elapsed().Round(time.Millisecond)
 	text, _, _ := strings.Cut(fmt.Sprint(why), "\n")
 	w.res.Failure = fmt.Sprintf("%v into the story: %s", at, text)
-	w.line(0, true, slog.LevelError, "the story can not go on: %s", text)
+	w.line(0, true, slog.LevelError, "the story cannot go on: %s", text)
 	for line := range strings.Lines(string(stack)) {
 		w.line(0, true, rgm.LevelDebug, "%s", strings.TrimSuffix(line, "\n"))
 	}

@@ -296,7 +296,7 @@ func TestDisk(t *testing.T) {
 	}
 }
 
-// TestDisk_Lulls: times in which all is well are passed over, and yet are part
+// TestDisk_Lulls: times in which all is well are skipped, and yet are part
 // of the story; a seed is the same story traced or not.
 func TestDisk_Lulls(t *testing.T) {
 	t.Parallel()

@@ -629,7 +629,7 @@ func (s *story) mend() {
 const patience = 30
 
 // operate is what an operator does who looks at a node: start what is off; and what
-// hangs for minutes although the cluster should have dealt with it is started anew.
+// hangs for minutes although the cluster should have dealt with it is restarted.
 func (s *story) operate(h *host) {
 	w := s.w
 	s.start(h)

@@ -12,7 +12,7 @@ import (
 const byteOrderMark = "\ufeff"
 
 // Parse reads a document. name is used in positions only. The error is a
-// *SyntaxError for the first fault: what follows a broken tag can not be
+// *SyntaxError for the first fault: what follows a broken tag cannot be
 // judged.
 //
 // Entities beyond the five of XML are refused, so a document can neither

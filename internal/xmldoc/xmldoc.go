@@ -61,7 +61,7 @@ func (p Pos) String() string {
 	return p.File + ":" + strconv.Itoa(p.Line) + ":" + strconv.Itoa(p.Column)
 }
 
-// SyntaxError is a document that can not be read. Its text is one line.
+// SyntaxError is a document that cannot be read. Its text is one line.
 type SyntaxError struct {
 	Pos Pos
 	// Path is the element in which reading ended, "/" outside the root.

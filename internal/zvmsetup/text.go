@@ -98,7 +98,7 @@ func (s *setup) exec() string {
 	for _, u := range s.users {
 		add(u, nil)
 	}
-	b.WriteString("Exit 0\nError:\n  Say 'Line' sigl 'ended with' rc': mend it, and go on from there'\n  Exit rc\n")
+	b.WriteString("Exit 0\nError:\n  Say 'Line' sigl 'ended with' rc': fix it, and continue from there'\n  Exit rc\n")
 	return b.String()
 }
 
@@ -155,7 +155,7 @@ func (s *setup) readme() string {
 		say("\n%d. "+format, append([]any{step}, args...)...)
 	}
 	say("z/VM for the cluster %s", s.conf.Name)
-	say("\nFirst replace what stands in pointed brackets, in all files:\n")
+	say("\nFirst replace the values in angle brackets, in all files:\n")
 	say("  <PASSWORD>  a password for each user id; z/VM refuses this word itself")
 	say("  <VSWITCH>   the name of the virtual switch, for example VSWITCH2")
 	say("  <RDEV>      the OSA device of that switch, for example 1340")

@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	// ErrNotBlock: the path is no block device. Options.File allows files.
+	// ErrNotBlock: the path is not a block device. Options.File allows files.
 	ErrNotBlock = errors.New("not a block device")
 	// ErrReadOnly: the device is to be written, and the kernel lets nobody.
 	ErrReadOnly = errors.New("the device is read-only")
@@ -54,7 +54,7 @@ type Device struct {
 
 // Open opens a device. Other systems and other processes may have it open.
 func Open(path string, o Options) (*Device, error) {
-	// To open something else may wait for ever (a FIFO), or do something (a tape,
+	// To open something else may wait forever (a FIFO), or do something (a tape,
 	// a watchdog).
 	st, err := os.Stat(path)
 	if err != nil {
@@ -105,7 +105,7 @@ func (d *Device) measure(o Options) error {
 		return fmt.Errorf("ask for its sector size: %w", err)
 	}
 	d.sector = int(sector)
-	// Opening it for writing may succeed all the same.
+	// Opening it for writing may succeed anyway.
 	if ro, err := unix.IoctlGetUint32(int(d.f.Fd()), unix.BLKROGET); o.Write && err == nil && ro != 0 {
 		return ErrReadOnly
 	}

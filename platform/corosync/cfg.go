@@ -84,7 +84,7 @@ func decodeLinks(r reply) ([]Link, error) {
 }
 
 // Kill makes the daemon of a member exit at once. The others notice by the
-// loss of the token. It is not fencing: the node goes on running. A node that
+// loss of the token. It is not fencing: the node keeps running. A node that
 // is not a member gives ErrNotExist.
 func (c *Cfg) Kill(ctx context.Context, node uint32, reason string) error {
 	req := newRequest(cfgKill, 288, 0)

@@ -181,7 +181,7 @@ func (c *CMap) Uint(ctx context.Context, key string) (uint64, error) {
 	}
 	n, isInt := v.Uint()
 	if !isInt {
-		return 0, fmt.Errorf("get cmap key %s: %q is no number: %w", key, v, ErrInvalidParam)
+		return 0, fmt.Errorf("get cmap key %s: %q is not a number: %w", key, v, ErrInvalidParam)
 	}
 	return n, nil
 }

@@ -174,7 +174,7 @@ func deviceRequest(id int32, name string, size int) (request, error) {
 
 // RegisterDevice makes this node's quorum device known. The configuration must
 // have quorum.device.model and votes, or the answer is ErrAccess. ErrExist:
-// another name is registered. Registering the same name again is no error.
+// another name is registered. Registering the same name again is not an error.
 func (c *VoteQuorum) RegisterDevice(ctx context.Context, name string) error {
 	return c.device(ctx, voteRegister, name, 272, "register quorum device ", nil)
 }

@@ -52,7 +52,7 @@ func TestDialer(t *testing.T) {
 		{"restarting server", []unix.Errno{unix.ECONNREFUSED, unix.EAGAIN, unix.ECONNREFUSED, 0}, 5 * time.Second, nil, 4, time.Second},
 		{"a signal", []unix.Errno{unix.EINTR, 0}, 5 * time.Second, nil, 2, 0},
 		{"refused up to the limit", []unix.Errno{unix.ECONNREFUSED}, 5 * time.Second, ErrRefused, 6, 4 * time.Second},
-		{"refused for ever", []unix.Errno{unix.ECONNREFUSED}, 0, ErrRefused, 11, 70 * time.Second},
+		{"refused forever", []unix.Errno{unix.ECONNREFUSED}, 0, ErrRefused, 11, 70 * time.Second},
 		{"no connection free", []unix.Errno{unix.EAGAIN}, time.Second, ErrBusy, 3, 0},
 		{"not logged on", []unix.Errno{unix.ENETUNREACH}, 5 * time.Second, ErrNotLoggedOn, 1, 0},
 		{"no authority", []unix.Errno{unix.EACCES}, 5 * time.Second, ErrNoAuthority, 1, 0},

@@ -125,7 +125,7 @@ func (l *lister) addrs() (out []platform.LinkAddr, err error) {
 }
 
 // linkAddr reads an RTM_NEWADDR message without its header, at least as long
-// as struct ifaddrmsg. ok is false for what is no IP address.
+// as struct ifaddrmsg. ok is false for what is not an IP address.
 func linkAddr(b []byte) (a platform.LinkAddr, ok bool, err error) {
 	msg := nl.DeserializeIfAddrmsg(b)
 	attrs, err := nl.ParseRouteAttr(b[unix.SizeofIfAddrmsg:])

@@ -220,7 +220,7 @@ func ipnet(p netip.Prefix) *net.IPNet {
 
 // Add adds an address without label and broadcast address. IPv6 addresses are
 // valid at once, and never preferred as a source: the kernel does not look for duplicates, Probe does. One that
-// is there already is no error.
+// is there already is not an error.
 func (n *Net) Add(index int, p netip.Prefix) error {
 	h, err := n.calls()
 	if err != nil {

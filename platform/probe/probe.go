@@ -20,7 +20,7 @@ import (
 )
 
 // ErrNotHTTP is an answer that is not one of HTTP.
-var ErrNotHTTP = errors.New("answer is no HTTP")
+var ErrNotHTTP = errors.New("answer is not HTTP")
 
 // maxStatusLine is the longest status line that is read, in bytes. Ours.
 const maxStatusLine = 4096

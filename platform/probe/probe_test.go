@@ -58,7 +58,7 @@ func TestGet_Answers(t *testing.T) {
 		{"without a reason and an end of line", "HTTP/1.0 500", 500, nil},
 		{"another protocol", "SSH-2.0-OpenSSH_9.2\r\n", 0, ErrNotHTTP},
 		{"nothing", "", 0, ErrNotHTTP},
-		{"a status that is no number", "HTTP/1.1 2x0 OK\r\n", 0, ErrNotHTTP},
+		{"a status that is not a number", "HTTP/1.1 2x0 OK\r\n", 0, ErrNotHTTP},
 		{"a line without end", "HTTP/1.1" + strings.Repeat("x", 10000), 0, ErrNotHTTP},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 // lost its parent is killed with it, but goes on if the program ends by itself.
 func TestContained(t *testing.T) {
 	t.Parallel()
-	testskip.IfEmulated(t, "the emulator can not start a program in a control group")
+	testskip.IfEmulated(t, "the emulator cannot start a program in a control group")
 	probe := newCgroup("", false)
 	if probe == nil {
 		mounts, _ := os.ReadFile("/proc/self/mountinfo")
@@ -115,7 +115,7 @@ func TestContained(t *testing.T) {
 // goes with it, when the next program ends.
 func TestGroup(t *testing.T) {
 	t.Parallel()
-	testskip.IfEmulated(t, "the emulator can not start a program in a control group")
+	testskip.IfEmulated(t, "the emulator cannot start a program in a control group")
 	probe := newCgroup("", false)
 	if probe == nil {
 		testskip.Kernel(t, "cgroup2", "no control group can be made")
@@ -155,7 +155,7 @@ func TestGroup(t *testing.T) {
 // name from the start.
 func TestGroup_Stays(t *testing.T) {
 	t.Parallel()
-	testskip.IfEmulated(t, "the emulator can not start a program in a control group")
+	testskip.IfEmulated(t, "the emulator cannot start a program in a control group")
 	name := "script:" + t.Name() + "/" + filepath.Base(t.TempDir())
 	probe := newCgroup(name, true)
 	if probe == nil {

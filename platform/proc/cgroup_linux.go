@@ -181,7 +181,7 @@ func (g *cgroup) release(killed bool) {
 		for end := time.Now().Add(killedWait); !g.remove() && time.Now().Before(end); {
 			time.Sleep(killedPause)
 		}
-		return // with what can not be killed the empty folder stays
+		return // with what cannot be killed the empty folder stays
 	}
 	for range emptyRounds {
 		if g.remove() {
@@ -197,7 +197,7 @@ func (g *cgroup) release(killed bool) {
 			}
 		}
 		for pid := range bytes.FieldsSeq(pids) {
-			// One that ended meanwhile is no fault.
+			// One that ended meanwhile is not a fault.
 			_ = os.WriteFile(filepath.Join(g.rest, "cgroup.procs"), pid, 0)
 		}
 	}

@@ -23,8 +23,8 @@ const (
 	maxWords = 64
 )
 
-// ErrNotOurs: there is something of that name which is no pipe of this user.
-var ErrNotOurs = errors.New("is no pipe of this user")
+// ErrNotOurs: there is something of that name which is not a pipe of this user.
+var ErrNotOurs = errors.New("is not a pipe of this user")
 
 // FIFO is a named pipe, open for reading.
 type FIFO struct {

@@ -15,7 +15,7 @@ import (
 )
 
 // outputGrace is how long Wait goes on reading output after the program's own
-// end: a daemon that it left behind may hold the pipe open for ever.
+// end: a daemon that it left behind may hold the pipe open forever.
 const outputGrace = 500 * time.Millisecond
 
 // Runner runs programs of this machine, each in a process group of its own.
@@ -62,7 +62,7 @@ func (p *process) begin(ctx context.Context, cmd platform.Cmd) error {
 		if platform.Unknown(err) {
 			return err
 		}
-		// Kernels before 5.7 and emulators can not start it there.
+		// Kernels before 5.7 and emulators cannot start it there.
 		err = p.start(ctx, cmd)
 	}
 	return err

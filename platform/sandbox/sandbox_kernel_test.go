@@ -276,7 +276,7 @@ func loopPart(file string) error {
 	}
 	var st unix.Stat_t
 	if err := unix.Fstat(int(dev.Fd()), &st); err != nil || st.Mode&unix.S_IFMT != unix.S_IFBLK {
-		return fmt.Errorf("%s is no block device: mode %o, %v", dev.Name(), st.Mode, err)
+		return fmt.Errorf("%s is not a block device: mode %o, %v", dev.Name(), st.Mode, err)
 	}
 	return dev.Close()
 }

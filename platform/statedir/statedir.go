@@ -318,7 +318,7 @@ func retry(open func() (int, error)) (int, error) {
 	}
 }
 
-// AppendRotated appends a line to a log file that is no link, with mode 0640.
+// AppendRotated appends a line to a log file that is not a link, with mode 0640.
 // A file that has reached limit bytes is renamed to path.1 first, path.1 to
 // path.2 and so on; keep old ones stay.
 func AppendRotated(path, line string, limit int64, keep int) error {

@@ -32,7 +32,7 @@ const (
 	Unix  = "unix"
 )
 
-// ErrEndpoint: the text is no endpoint.
+// ErrEndpoint: the text is not an endpoint.
 var ErrEndpoint = errors.New("not an endpoint")
 
 // Endpoint says where to connect or listen.

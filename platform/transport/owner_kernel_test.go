@@ -46,7 +46,7 @@ func TestKernel_OwnerOnly(t *testing.T) {
 	stranger := uint32(65534)
 	if os.Getuid() != 0 {
 		// Without root there is no other user to become; that one's own
-		// connections get through is tested all the same.
+		// connections get through is tested anyway.
 		stranger = uint32(os.Getuid())
 	}
 	dir, err := os.MkdirTemp("", "owner")

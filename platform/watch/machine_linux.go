@@ -266,7 +266,7 @@ func over(fd int32) bool {
 const mountsEvery = 10 * time.Second
 
 // patience is how long run may sleep, in milliseconds as epoll_wait(2) has
-// them: for ever if only the kernel has something to tell.
+// them: forever if only the kernel has something to tell.
 func (m *machine) patience() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()

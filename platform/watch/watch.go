@@ -46,7 +46,7 @@ const MaxTargets = 16384
 
 // Watcher tells about targets. Safe for concurrent use.
 type Watcher interface {
-	// Set replaces the targets of key; none forgets it. A target that can not
+	// Set replaces the targets of key; none forgets it. A target that cannot
 	// be watched is an error, and the others are watched. A process that is
 	// gone already counts as changed.
 	Set(key string, targets []Target) error

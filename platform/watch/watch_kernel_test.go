@@ -132,7 +132,7 @@ func TestAddresses(t *testing.T) {
 	lab.Up("a", "eth0")
 	until("ip:6")
 	if err := w.Set("x", []watch.Target{{Kind: watch.Address, Name: "no address"}}); err == nil {
-		t.Error("watched what is no address")
+		t.Error("watched what is not an address")
 	}
 }
 

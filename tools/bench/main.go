@@ -278,7 +278,7 @@ func enterNet() (leave func(), err error) {
 		return nil, fmt.Errorf("make a network namespace: %w", err)
 	}
 	leave = func() {
-		// A thread that can not return is not unlocked, and ends with its goroutine.
+		// A thread that cannot return is not unlocked, and ends with its goroutine.
 		if unix.Setns(int(home.Fd()), unix.CLONE_NEWNET) == nil {
 			runtime.UnlockOSThread()
 		}

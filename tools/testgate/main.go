@@ -200,7 +200,7 @@ func newReader(stage string, w io.Writer) *reader {
 	return &reader{stage: stage, w: w, output: map[key][]string{}}
 }
 
-// read consumes the stream. A line that is no event is printed as it is: the
+// read consumes the stream. A line that is not an event is printed as it is: the
 // go command reports what it cannot even start that way.
 func (r *reader) read(in io.Reader) error {
 	sc := bufio.NewScanner(in)

@@ -30,7 +30,7 @@ func (x *scene) acts(ctx, living context.Context, all *sync.WaitGroup) error {
 	var dial func(context.Context, string, string) (net.Conn, error)
 	if x.host != nil {
 		dial = x.host.DialContext
-		s.tell("client", "a host of its own, 172.17.16.%d, asks http://%s/ every 10 ms", clientHost, x.address)
+		s.tell("client", "a separate host, 172.17.16.%d, asks http://%s/ every 10 ms", clientHost, x.address)
 	}
 	x.asks = newClient("http://"+x.address+"/index.html", x.env.Clock, dial)
 
@@ -140,7 +140,7 @@ func (x *scene) freeze(ctx context.Context) error {
 	s.heading("Act 4: #CP SLEEP on the console of CNODE1")
 	row := act{name: "CNODE1 frozen", start: x.env.Clock.Now()}
 	proc.StopTree(n1.proc.PID())
-	s.tell("CNODE1", "is frozen: its processes are there, and answer nobody")
+	s.tell("CNODE1", "is frozen: its processes exist, but do not answer")
 	var err error
 	row.detected, err = x.noticed(ctx, "the token is lost: CNODE1 has said nothing for too long", row.start, func(s sight) bool { return s.lost })
 	if err != nil {

@@ -257,7 +257,7 @@ func testStory(t *testing.T, binary string, args, want []string) {
 		`(?m)^  CNODE1 frozen +\d+\.\d+ s +\d+\.\d+ s +\d+\.\d+ s +[1-9]\d*$`,
 		`client +lost no request; the service is on CNODE2|client +is answered again by CNODE2`,
 		`(?m)^  CNODE1 back, nofailback="1" +- +- +(-|\d+\.\d+ s) +\d+$`, // a machine that is busy may be late with an answer
-		`client +a host of its own, 172\.17\.16\.100`,
+		`client +a separate host, 172\.17\.16\.100`,
 		`finds 172\.17\.16\.3 at 02:00:ac:11:10:01, CNODE1's eth0`, `finds 172\.17\.16\.3 at 02:00:ac:11:10:02, CNODE2's eth0`,
 		`(?m)^  nofailback="0" +- +- +\d+\.\d+ s +[1-9]\d*$`,
 	) {

@@ -105,7 +105,7 @@ type sight struct {
 	at    time.Time
 	state rgm.State
 	owner string
-	// lost: CNODE1 is no member, or has no rgmanager.
+	// lost: CNODE1 is not a member, or has no rgmanager.
 	lost bool
 }
 
@@ -151,7 +151,7 @@ func (x *scene) tell(ctx context.Context, o serviceOptions) error {
 	if o.keep {
 		x.howToPlay()
 		x.reboots(ctx, living)
-		x.story.heading("The end: everything is stopped and taken away")
+		x.story.heading("The end: everything is stopped and removed")
 	}
 	return nil
 }
@@ -484,7 +484,7 @@ func (x *scene) status(ctx context.Context, m *member) (st rgmctl.Status, servic
 
 // watch notes the changes of what a node's rgmanager shows.
 func (x *scene) watch(ctx context.Context, m *member) {
-	last := sight{} // 0 is no state
+	last := sight{} // 0 is not a state
 	for x.env.Clock.Sleep(ctx, lookEvery) == nil {
 		st, s, ok := x.status(ctx, m)
 		now := sight{at: x.env.Clock.Now(), state: s.State, owner: st.NodeName(s.Owner), lost: slices.ContainsFunc(st.Nodes, func(n rgmctl.Node) bool {
@@ -556,7 +556,7 @@ func (x *scene) names() string {
 	return "CNODE1, CNODE2 and CNODE3"
 }
 
-// howToPlay says how to look at what goes on running.
+// howToPlay says how to look at what keeps running.
 func (x *scene) howToPlay() {
 	on, err := x.onScript()
 	if err != nil {

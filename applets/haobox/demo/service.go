@@ -39,7 +39,7 @@ type serviceOptions struct {
 func (o serviceOptions) valid() error {
 	switch {
 	case o.nodes < 2 || o.nodes > 3:
-		return fmt.Errorf("--nodes %d: it is for 2 or 3", o.nodes)
+		return fmt.Errorf("--nodes %d: it must be 2 or 3", o.nodes)
 	case o.corosync && o.loopback:
 		return errors.New("--corosync and --loopback: corosync needs nodes with a network of their own")
 	}
@@ -51,10 +51,10 @@ func (t tool) demoService() *cli.Command {
 		Name:  "service",
 		Usage: "move a web service between two nodes, through everything that happens to it",
 		Description: "Nodes in namespaces of their own run the web service of the manual's figure 1; a client asks it every 10 ms.\n" +
-			"It needs root; without, a smaller story is told on loopback addresses.",
+			"It needs root; otherwise a smaller demo runs on loopback addresses.",
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "keep", Usage: "go on running at the end, to play with, until interrupted"},
-			&cli.BoolFlag{Name: "loopback", Usage: "tell the smaller story that needs no root"},
+			&cli.BoolFlag{Name: "keep", Usage: "keep the cluster running at the end, until interrupted"},
+			&cli.BoolFlag{Name: "loopback", Usage: "run the smaller demo that needs no root"},
 			&cli.BoolFlag{Name: "corosync", Usage: "let real corosync daemons keep the nodes together"},
 			&cli.BoolFlag{Name: "luci", Usage: "show the cluster in the web console, and print its address"},
 			&cli.IntFlag{Name: "nodes", Value: 2, Usage: "how many nodes: 2 or `3`"},

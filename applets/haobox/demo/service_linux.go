@@ -57,7 +57,7 @@ const (
 var daemonFolders = []string{"/usr/sbin", "/sbin"}
 
 // tellService tells the whole story in namespaces, or the smaller one where they
-// can not be had.
+// cannot be had.
 func (t tool) tellService(ctx context.Context, o serviceOptions) error {
 	if !slices.ContainsFunc(t.all, func(e applet.Entry) bool { return e.Answers("rgmanager") }) {
 		return errNoCluster
@@ -67,7 +67,7 @@ func (t tool) tellService(ctx context.Context, o serviceOptions) error {
 		return fmt.Errorf("find the running binary: %w", err)
 	}
 	if o.corosync && !corosyncInstalled() {
-		return fmt.Errorf("--corosync: there is no corosync in %s; install it, or tell the story without --corosync", strings.Join(daemonFolders, " or "))
+		return fmt.Errorf("--corosync: there is no corosync in %s; install it, or run the demo without --corosync", strings.Join(daemonFolders, " or "))
 	}
 	if o.luci {
 		if o.door, err = openDoor(); err != nil {
@@ -470,7 +470,7 @@ func nodePID(dir, name string) (pid int, err error) {
 		return 0, cmdline.Fail("haobox demo service: there is no node %s: %v", name, err)
 	}
 	if _, err := fmt.Sscan(string(text), &pid); err != nil || pid < 2 {
-		return 0, cmdline.Fail("haobox demo service: %s.pid is %q, which is no process number", name, text)
+		return 0, cmdline.Fail("haobox demo service: %s.pid is %q, which is not a process number", name, text)
 	}
 	return pid, nil
 }

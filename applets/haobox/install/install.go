@@ -56,7 +56,7 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 	t := tool{env: env, all: all}
 	return &cli.Command{
 		Name:      "install",
-		Usage:     "copy the binary to PREFIX/sbin/haobox, make the applets' symlinks, write the systemd units and their like",
+		Usage:     "copy the binary to PREFIX/sbin/haobox, make the applets' symlinks, write the systemd units and related files",
 		ArgsUsage: "[APPLET ...]",
 		Description: "Without names, everything is installed, except where another program's file is in the way: the output names it. With\n" +
 			"--force, such a file is kept beside the link with the suffix " + savedSuffix + ", and uninstall puts it back.",

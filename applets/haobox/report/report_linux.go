@@ -142,7 +142,7 @@ func (t tool) learn(ctx context.Context, host string) (*knownConf, error) {
 		if err != nil {
 			k.redactor.LearnBroken(string(text), &secrets)
 			if i < 2 {
-				k.files[file] = "left out, because nobody can tell the passwords in it: " + err.Error() + "\n"
+				k.files[file] = "left out, because the passwords in it cannot be identified: " + err.Error() + "\n"
 			}
 			continue
 		}

@@ -159,7 +159,7 @@ func serveKeyOrders(g cluster.Group, orders <-chan keyMessage, over <-chan struc
 
 func open(own *ecdh.PrivateKey, m keyMessage, node cluster.NodeID) ([]byte, error) {
 	if own == nil {
-		return nil, errors.New("nobody said hello before")
+		return nil, errors.New("the key exchange was not started")
 	}
 	a, err := shared(own, m.Public)
 	if err != nil {

@@ -115,7 +115,7 @@ func ReadConfig(env platform.Env, file string, trust Trust) (*clusterconf.Config
 	b, err := env.FS.ReadFile(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && trust != Running:
-		return nil, fmt.Errorf("%w: %w; ccs_tool create begins one, cluster.conf(5) tells of it", ErrConfig, err)
+		return nil, fmt.Errorf("%w: %w; create one with ccs_tool create; see cluster.conf(5)", ErrConfig, err)
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
@@ -320,7 +320,7 @@ func (d *Daemon) hearOfConfigurations(e cluster.Engine) {
 	stop, err := confload.Listen(e, confload.Command(ctx, d.Env))
 	if err != nil {
 		cancel()
-		d.Log.Warnf("new configurations of other members are not heard of: %v", err)
+		d.Log.Warnf("cannot receive new configurations from other members: %v", err)
 		return
 	}
 	d.OnStop(func() { cancel(); stop() })
@@ -351,7 +351,7 @@ func open(ctx context.Context, env platform.Env, conf *clusterconf.Config, confi
 	case OnCorosync(env):
 		return engine.OpenCorosync(ctx, config)
 	case !local || dir == "":
-		return nil, fmt.Errorf("%s is %q: it is corosync or local:DIR", EngineVariable, which)
+		return nil, fmt.Errorf("%s is %q: it must be corosync or local:DIR", EngineVariable, which)
 	case conf == nil:
 		return nil, fmt.Errorf("open the local engine: %w", ErrConfig)
 	}
@@ -383,7 +383,7 @@ func LocalName(env platform.Env, conf *clusterconf.Config) (string, error) {
 		return name, nil
 	}
 	if conf.Node(name) == nil {
-		return "", fmt.Errorf("%s is %s, which is no clusternode of %s", NodeVariable, name, conf.Name)
+		return "", fmt.Errorf("%s is %s, which is not a clusternode of %s", NodeVariable, name, conf.Name)
 	}
 	return name, nil
 }

@@ -80,7 +80,7 @@ type Config struct {
 	// OneProcessor has one thread at a time run Go code, unless GOMAXPROCS is
 	// set. A daemon that is mostly at rest costs less so: with more, each
 	// wake-up wakes a second thread that finds nothing to do. System calls and
-	// children run beside each other all the same. Not with Signals.
+	// children run beside each other anyway. Not with Signals.
 	OneProcessor bool
 	// EndLimit replaces the constant, for tests.
 	EndLimit time.Duration
@@ -311,7 +311,7 @@ func (d *Daemon) handOver(ctx context.Context, f func()) {
 const engineUnit = "corosync.service"
 
 // askLimit bounds the question to systemd. Ours: it is silent for a second while
-// it is started anew in place.
+// it is restarted in place.
 const askLimit = 3 * time.Second
 
 // Restarting tells f, in the loop, whether systemd ends this daemon, which runs
@@ -327,7 +327,7 @@ func (d *Daemon) Restarting(unit string, f func(bool)) {
 		defer cancel()
 		restart, err := systemd.Restarting(ctx, unit, engineUnit)
 		if err != nil {
-			d.Warnf("taken for a stop, not for a restart: %v", err)
+			d.Warnf("treated as a stop, not as a restart: %v", err)
 		}
 		d.Loop.Post(func() { f(restart) })
 	}()

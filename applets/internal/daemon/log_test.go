@@ -37,7 +37,7 @@ func fill(t *testing.T, w *os.File) {
 }
 
 // TestLog_HungFileAndStderr: nothing that hangs behind the log holds up who
-// writes, and it ends all the same. The file is a pipe that nobody opens for
+// writes, and it ends anyway. The file is a pipe that nobody opens for
 // reading. The test ends by its time limit if a line waits.
 func TestLog_HungFileAndStderr(t *testing.T) {
 	t.Parallel()

@@ -206,7 +206,7 @@ func (c *Client) Each(ctx context.Context, hosts []string, f func(s *Session) er
 func (c *Client) home() (string, error) {
 	home := c.Env.Getenv("HOME")
 	if home == "" {
-		return "", errors.New("HOME is not set: it says where .ccs is")
+		return "", errors.New("HOME is not set, so ~/.ccs cannot be found")
 	}
 	dir := path.Join(home, ".ccs")
 	return dir, c.Env.FS.MkdirAll(dir, 0o700)
@@ -285,7 +285,7 @@ func (c *Client) known(address string, cert *x509.Certificate) error {
 			if f[1] == print {
 				return nil
 			}
-			return fmt.Errorf("this is not the node that was there before: its certificate has changed; if it was installed anew, remove the line of %s from %s", address, file)
+			return fmt.Errorf("this is not the node that was there before: its certificate has changed; if it was reinstalled, remove the line of %s from %s", address, file)
 		}
 	}
 	return c.Env.FS.WriteFile(file, append(text, address+" "+print+"\n"...), 0o600)

@@ -32,7 +32,7 @@ const (
 	maxPassword = 200
 	// unlimitedExchange and unlimitedPower take the place of the limits when
 	// disable_timeout leaves them to the caller: an exchange that makes no
-	// progress, and a guest that does not go off, end all the same.
+	// progress, and a guest that does not go off, end anyway.
 	unlimitedExchange = 60 * time.Second
 	unlimitedPower    = 10 * time.Minute
 )
@@ -241,7 +241,7 @@ func (r *request) checkUser() error {
 	case r.user == "":
 		return usagef("Failed: You have to set login name")
 	case !smapi.ValidUserID(r.user):
-		return usagef("Failed: login name '%s' is no z/VM user id: 1 to 8 characters without blanks", r.user)
+		return usagef("Failed: login name '%s' is not a z/VM user id: 1 to 8 characters without blanks", r.user)
 	}
 	return nil
 }
@@ -293,7 +293,7 @@ func (r *request) checkPlugs() error {
 		case len(p) > smapi.MaxNameLength:
 			return usagef("Failed: Name of image can not be longer than 8 characters, as '%s' is", p)
 		case !smapi.ValidUserID(p):
-			return usagef("Failed: plug '%s' is no z/VM user id: 1 to 8 characters without blanks", p)
+			return usagef("Failed: plug '%s' is not a z/VM user id: 1 to 8 characters without blanks", p)
 		}
 		if !slices.Contains(r.plugs, p) {
 			r.plugs = append(r.plugs, p)
@@ -446,7 +446,7 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 // is.
 func (r *request) power(ctx context.Context, env platform.Env, log *logger, d *device, p Plan) int {
 	if p.ForceTime != smapi.Immediate && r.action != fenceagent.On && r.action != fenceagent.Status {
-		log.warn("force_time is '" + p.ForceTime + "', not IMMED: the guest goes on running for a time, which is not what fencing is for")
+		log.warn("force_time is '" + p.ForceTime + "', not IMMED: the guest keeps running for a time, which is not what fencing is for")
 	}
 	steps := []string{r.action}
 	if r.action == fenceagent.Reboot && len(r.plugs) > 1 {

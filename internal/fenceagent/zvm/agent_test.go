@@ -324,7 +324,7 @@ func TestAgent_DelayAndSignals(t *testing.T) {
 }
 
 // TestAgent_BrokenOutput: nobody reads what the agent says (fenced), or the
-// pipe is gone: the result stands all the same.
+// pipe is gone: the result stands anyway.
 func TestAgent_BrokenOutput(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

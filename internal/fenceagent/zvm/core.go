@@ -42,7 +42,7 @@ const (
 	// member of an SSI cluster can run the guest.
 	VerifyAlways
 	// VerifyNever does not ask. An answer that the guest does not exist counts
-	// all the same.
+	// anyway.
 	VerifyNever
 )
 
@@ -350,7 +350,7 @@ func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 		m.fault = transportFault(c.plan.Members[i], a.Err)
 		m.hopeless = permanent(a.Err)
 		if !m.hopeless && call.Function != smapi.ImageStatusQuery {
-			// What was asked for may have been done all the same: look first.
+			// What was asked for may have been done anyway: look first.
 			m.view = unknown
 			c.started = c.started || call.Function == smapi.ImageActivate && !errors.Is(a.Err, smapi.ErrConnect)
 		}

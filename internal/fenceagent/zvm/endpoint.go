@@ -38,7 +38,7 @@ func endpoint(agent, addr string, v *fenceagent.Values) (Endpoint, error) {
 	if agent == IUCV {
 		name := strings.ToUpper(addr)
 		if !smapi.ValidUserID(name) {
-			return e, usagef("Failed: '%s' is no z/VM user id for the SMAPI server: 1 to 8 characters without blanks", addr)
+			return e, usagef("Failed: '%s' is not a z/VM user id for the SMAPI server: 1 to 8 characters without blanks", addr)
 		}
 		e.Text = "iucv:" + name
 		return e, nil
@@ -86,10 +86,10 @@ func hostPort(addr, port string) (string, string, error) {
 		}
 	}
 	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
-		return "", "", usagef("Failed: '%s' of address '%s' is no TCP port: 1 to 65535", port, addr)
+		return "", "", usagef("Failed: '%s' of address '%s' is not a TCP port: 1 to 65535", port, addr)
 	}
 	if host == "" || strings.ContainsAny(host, " \t/[]") {
-		return "", "", usagef("Failed: '%s' is no host name or address", addr)
+		return "", "", usagef("Failed: '%s' is not a host name or address", addr)
 	}
 	if strings.Contains(host, ":") {
 		host = "[" + host + "]"

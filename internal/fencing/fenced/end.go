@@ -81,7 +81,7 @@ func (d *Daemon) handOver() {
 		case !errors.Is(err, ErrNoAnswer):
 			d.ending.heard = now
 		case now.Sub(d.ending.heard) >= leaveLimit:
-			d.log(slog.LevelError, "rgmanager has not answered for %v: what it runs goes on here, and no other node starts it", leaveLimit)
+			d.log(slog.LevelError, "rgmanager has not answered for %v: its services keep running here, and no other node starts them", leaveLimit)
 			d.release()
 			return
 		}

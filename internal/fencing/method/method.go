@@ -62,7 +62,7 @@ const (
 	MaxEntries = 32
 )
 
-// DefaultAgentLimit bounds a run of an agent. The original waits for ever. Ours:
+// DefaultAgentLimit bounds a run of an agent. The original waits forever. Ours:
 // our agents end by themselves within 2 minutes, old ones may need power_timeout
 // for off and for on.
 const DefaultAgentLimit = 5 * time.Minute
@@ -399,7 +399,7 @@ func (r *Run) Off() (result fencing.Result, certain bool) {
 func TurnsOn(action string) bool { return action == "on" || action == "enable" }
 
 // OnlyAsks reports whether an action of a fence agent leaves the node as it is:
-// its success is no proof that the node is off.
+// its success is not a proof that the node is off.
 func OnlyAsks(action string) bool {
 	switch action {
 	case "status", "monitor", "list", "list-status", "metadata", "manpage", "validate-all", "diag":
@@ -564,7 +564,7 @@ func describe(ev Ended) string {
 	case Killed:
 		return "the agent was killed"
 	case TimedOut:
-		return "the agent was ended by its limit"
+		return "the agent exceeded its time limit"
 	}
 	return "exit status " + strconv.Itoa(ev.Exit)
 }

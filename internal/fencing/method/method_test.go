@@ -169,7 +169,7 @@ func TestRun(t *testing.T) {
 			node:  `<fence><method name="a"><device name="d1"/></method><method name="b"><device name="d1"/></method><method name="c"><device name="d1"/></method><method name="d"><device name="d1"/></method><method name="e"><device name="d1"/></method></fence>`,
 			exits: []int{-1, -2, -3, -4, 2},
 			asked: slicesRepeat("one nodename=CNODE1 agent=one", 5),
-			lines: []string{"CNODE1 dev 0.0 agent one result: error from agent (the agent was killed)", "CNODE1 dev 1.0 agent one result: error from agent (the agent was ended by its limit)",
+			lines: []string{"CNODE1 dev 0.0 agent one result: error from agent (the agent was killed)", "CNODE1 dev 1.0 agent one result: error from agent (the agent exceeded its time limit)",
 				"CNODE1 dev 2.0 agent one result: error from agent (the agent could not be started)", "CNODE1 dev 3.0 agent one result: error from fork (no process could be started)",
 				"CNODE1 dev 4.0 agent one result: error from agent (exit status 2)"}},
 		{name: "no method", devices: two, undef: true, lines: []string{"CNODE1 dev 0.0 agent none result: error no method"}},

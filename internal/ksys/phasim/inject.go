@@ -15,7 +15,7 @@ type Injection struct {
 	// What is the kind and Value its parameters, as on phasim's command line.
 	What  string `json:"what"`
 	Value string `json:"value"`
-	// For is how long it lasts in milliseconds, 0 for ever.
+	// For is how long it lasts in milliseconds, 0 forever.
 	For int64 `json:"for_ms"`
 }
 

@@ -419,7 +419,7 @@ func (r *creator) build() int {
 	case known.OK():
 		r.exists = true
 	default:
-		r.tell("it cannot be told whether a cluster exists: clmgr query cluster: " + ksys.FirstLine(known.Text()))
+		r.tell("cannot determine whether a cluster exists: clmgr query cluster: " + ksys.FirstLine(known.Text()))
 		return ExitUndecided
 	}
 	if r.exists {
@@ -464,7 +464,7 @@ func (r *creator) adopt(known Ran) int {
 	attrs := ksys.ParseAttributes(known.Stdout)
 	name, ok := ksys.Attr(attrs, "CLUSTER_NAME")
 	if !ok {
-		r.tell("it cannot be told which cluster exists: clmgr query cluster prints no CLUSTER_NAME")
+		r.tell("cannot determine which cluster exists: clmgr query cluster prints no CLUSTER_NAME")
 		return ExitUndecided
 	}
 	if o.Existing == "abort" {

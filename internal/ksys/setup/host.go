@@ -27,7 +27,7 @@ const (
 	ExitOK        = 0
 	ExitInvalid   = 2  // answers or flags are wrong; nothing was changed
 	ExitFilesets  = 3  // a fileset is missing
-	ExitUndecided = 4  // it cannot be told whether a cluster exists
+	ExitUndecided = 4  // cannot determine whether a cluster exists
 	ExitExisting  = 5  // another cluster exists
 	ExitStep      = 6  // a step failed
 	ExitUsage     = 64 // command line

@@ -46,7 +46,7 @@ func (r *remover) removal() int {
 		r.tell("PowerHA SystemMirror is not installed: clmgr was not found")
 		return ExitNoPowerHA
 	case !exists && !strings.Contains(q.Text(), "no cluster is defined"):
-		r.tell("it cannot be told whether a cluster exists: " + ksys.FirstLine(q.Text()))
+		r.tell("cannot determine whether a cluster exists: " + ksys.FirstLine(q.Text()))
 		return ExitUndecided
 	}
 	name, _ := ksys.Attr(ksys.ParseAttributes(q.Stdout), "CLUSTER_NAME")
@@ -80,7 +80,7 @@ func (r *remover) confirm(exists bool, name string) (code int, sure bool) {
 		return ExitInvalid, false
 	}
 	r.print("This removes the PHA cluster " + name + " and all KSYS host groups.\n")
-	answer, end := r.question("Enter the cluster name to go on: ")
+	answer, end := r.question("Enter the cluster name to continue: ")
 	if name != "" && answer == name {
 		return ExitOK, true
 	}

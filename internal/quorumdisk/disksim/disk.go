@@ -22,7 +22,7 @@ var errIO = errors.New("input/output error")
 // cluster. It is for one goroutine.
 type Disk struct {
 	// Slow is the longest time of a call, Torn the chance of a write to lie on
-	// the disk half for a while, or for ever.
+	// the disk half for a while, or forever.
 	Slow time.Duration
 	Torn float64
 
@@ -159,7 +159,7 @@ func (p *Port) Write(a quorumdisk.WriteBlock, tell func(error)) {
 				if p.path == PathFails {
 					err = errIO
 				}
-				// A failed write may have reached the disk all the same.
+				// A failed write may have reached the disk anyway.
 				if err == nil || d.rng.IntN(2) == 0 {
 					land := func() { d.blocks[a.Node-1] = quorumdisk.Block{Status: a.Status} }
 					if d.rng.Float64() < d.Torn {

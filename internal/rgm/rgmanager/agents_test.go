@@ -15,7 +15,7 @@ func TestAgents_WaitForLeave(t *testing.T) {
 	d := New(nil, rgm.Options{})
 	d.core = rgm.New(rgm.Options{Self: cluster.Member{Node: 1, Instance: 1}, Name: "n1"})
 	if d.core.MayAct() {
-		t.Fatal("a node that is no member may act")
+		t.Fatal("a node that is not a member may act")
 	}
 	began := ""
 	for i, action := range []string{"start", "stop", "migrate", "promote"} {

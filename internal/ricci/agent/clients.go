@@ -57,7 +57,7 @@ func Fingerprint(der []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// List returns the clients. What is no certificate is left out.
+// List returns the clients. What is not a certificate is left out.
 func (c *Clients) List() ([]Trusted, error) {
 	files, err := c.FS.ReadDir(CertDir + "/clients")
 	if errors.Is(err, fs.ErrNotExist) {

@@ -43,7 +43,7 @@ func Invite(env platform.Env, node string, valid time.Duration) (ricci.Invitatio
 	} else if err != nil {
 		return none, err
 	} else if block == nil {
-		return none, fmt.Errorf("%s/cacert.pem is no certificate", CertDir)
+		return none, fmt.Errorf("%s/cacert.pem is not a certificate", CertDir)
 	}
 	i := ricci.NewInvitation(block.Bytes, rand.Text())
 	file, err := json.Marshal(invitation{Node: node, Until: env.Clock.Now().Add(valid)})

@@ -337,7 +337,7 @@ func (w *Worker) run(ctx context.Context, j *job) {
 			var a ricci.Response
 			switch {
 			case m.Status == ricci.Running && f != nil && f.kind == once:
-				a = failure(c, errors.New("ricci ended while this ran, and does not know what came of it"))
+				a = failure(c, errors.New("ricci ended while this ran, and does not know the result"))
 			case f != nil && f.kind == reboots:
 				a = w.reboot(ctx, j, i, c)
 			default:

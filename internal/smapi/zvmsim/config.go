@@ -156,7 +156,7 @@ type Switches struct {
 	// 8/n.
 	ElsewhereActivate int
 	// IsolatedLosesGuests logs the guests of a member off when it becomes
-	// isolated, as when it was started anew without joining.
+	// isolated, as when it was restarted without joining.
 	IsolatedLosesGuests bool
 	// NoQueue answers 900/8 when all workers are busy; else requests wait.
 	NoQueue bool
@@ -267,7 +267,7 @@ func (c *Config) Validate() error {
 		for _, g := range s.Guests {
 			unique(&guests, "guest", g.Name)
 			if g.Member != "" && !containsFold(members[first:], g.Member) {
-				bad("guest %s is on %q, which is no member of system %s", g.Name, g.Member, s.Name)
+				bad("guest %s is on %q, which is not a member of system %s", g.Name, g.Member, s.Name)
 			}
 		}
 		for _, u := range s.Users {

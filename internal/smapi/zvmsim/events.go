@@ -38,7 +38,7 @@ type Request struct {
 }
 
 // Hangup says that the client has gone. A request that was read is executed
-// all the same.
+// anyway.
 type Hangup struct{ Conn ConnID }
 
 // HalfClose says that the client sends no more; it may still read.
@@ -162,7 +162,7 @@ type Close struct {
 	Conn ConnID
 	How  End
 	// Refused says that the client was turned away at the door: with
-	// EndSilence it waits there for ever.
+	// EndSilence it waits there forever.
 	Refused bool
 }
 

@@ -106,7 +106,7 @@ func TestValidate_SaysAllThatIsWrong(t *testing.T) {
 	err := cfg.Validate()
 	for _, want := range []string{
 		"member a is there twice", "member A has -1 workers", `guest "TOOLONGNAME": a name has 1 to 8 characters`,
-		`guest CNODE1 is on "B", which is no member of system ONE`, "guest CNODE1 is there twice", `user ""`,
+		`guest CNODE1 is on "B", which is not a member of system ONE`, "guest CNODE1 is there twice", `user ""`,
 		"the password of user U is longer than 200 bytes", "system ONE has a negative delay", "system ONE is there twice", "system one has 0 members",
 	} {
 		if err == nil || !strings.Contains(strings.ToLower(err.Error()), strings.ToLower(want)) {

@@ -174,7 +174,7 @@ var (
 	// ErrRefused: as if nobody listened.
 	ErrRefused = errors.New("connection refused")
 	// ErrFull: as if the queue of connections were full, so that a client
-	// waits for ever.
+	// waits forever.
 	ErrFull = errors.New("connection not accepted")
 )
 

@@ -96,7 +96,7 @@ func (l *Lab) Cable(a, ifa, b, ifb string) {
 	l.up(from.h, ifa)
 }
 
-// Add makes an interface and sets it up. A kernel that can not make this kind
+// Add makes an interface and sets it up. A kernel that cannot make this kind
 // skips the test.
 func (l *Lab) Add(node string, link netlink.Link) {
 	l.t.Helper()

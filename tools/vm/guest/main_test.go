@@ -41,6 +41,6 @@ func TestOnline(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := online(dir); err == nil {
-		t.Error("a processor that cannot be read is no fault")
+		t.Error("a processor that cannot be read is not a fault")
 	}
 }

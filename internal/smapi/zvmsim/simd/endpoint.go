@@ -35,7 +35,7 @@ type Endpoint struct {
 	TLS  TLSFault
 }
 
-// ErrEndpoint: the text is no endpoint with its options.
+// ErrEndpoint: the text is not an endpoint with its options.
 var ErrEndpoint = errors.New("bad endpoint")
 
 // ParseEndpoint reads an endpoint with its options, in the form

@@ -29,7 +29,7 @@ type Command struct {
 
 // ParseCommand reads a command as it is given in one string: a single word is
 // a program; everything else is text for the shell, which has the arguments as
-// $1, $2 and $3. An empty text is no command.
+// $1, $2 and $3. An empty text is not a command.
 func ParseCommand(text string) Command {
 	switch {
 	case strings.TrimSpace(text) == "":
