@@ -24,9 +24,9 @@ func Silent(err error) error {
 	return silence{err}
 }
 
-// Unknown reports whether an error says nothing about what was asked: there was
-// a shortage of descriptors, processes or memory, or nobody answered (Silent).
-// Such a question is asked again; it is neither a good nor a bad answer.
+// Unknown reports whether an error leaves the question open: descriptors, processes
+// or memory ran out, or no answer came (Silent). The caller should ask again, and
+// treat it as neither success nor failure.
 func Unknown(err error) bool {
 	// A server that takes no more connections on its socket is an answer.
 	var call *os.SyscallError

@@ -25,7 +25,7 @@ func (h *Head) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// String is what was kept.
+// String returns the bytes that were kept.
 func (h *Head) String() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -45,7 +45,7 @@ func Severity(l slog.Level) int {
 	return len(levels) - 1
 }
 
-// LevelName is the word that syslog(3) has for a level: "emerg" to "debug".
+// LevelName returns the syslog(3) name of a level: "emerg" to "debug".
 func LevelName(l slog.Level) string { return levels[Severity(l)].words[0] }
 
 // ParseLevel finds the level of a word ("err", "warning", in any case) or of a

@@ -15,9 +15,9 @@ import (
 	"time"
 )
 
-// Env is what an applet gets of its surroundings. It is passed by value; no
-// package keeps a copy. Sockets and devices are not in it: they are handed in
-// where they are needed.
+// Env gives an applet access to its surroundings. It is passed by value; no package
+// keeps a copy. Sockets and devices are not in it: they are handed in where they
+// are needed.
 type Env struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer

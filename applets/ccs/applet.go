@@ -361,7 +361,7 @@ func (t *tool) change(c *ccs.Command, old *xmldoc.Document, args []string) (now 
 		t.say("the cluster cannot use the file before another edit: %v", open)
 	}
 	for _, w := range warnings {
-		// What was added is not finished: the next commands mend the rest.
+		// What was added is not finished: the next commands repair the rest.
 		if w.Rule != "" || !strings.HasPrefix(c.Name, "add") {
 			t.say("%v", w)
 		}

@@ -43,10 +43,10 @@ const (
 	callLimit = 30 * time.Second
 	// pollEvery is the pause of wait and leave -w (cman_tool(8): each second).
 	pollEvery = time.Second
-	// hintAfter is when a wait for quorum says what it waits for. Ours: two nodes
+	// hintAfter is when a wait for quorum says what it waits for. Our choice: two nodes
 	// that start together need 9 s with the default token.
 	hintAfter = 15 * time.Second
-	// strangerAfter is how long a node may have a link before it is a member. Ours:
+	// strangerAfter is how long a node may have a link before it is a member. Our choice:
 	// corosync was seen to need one second.
 	strangerAfter = 10 * time.Second
 	// maxList is how many nodes and fields are taken.

@@ -111,7 +111,7 @@ func TestKey(t *testing.T) {
 			if got := generation(); got != first {
 				t.Errorf("the membership changed: generation %s, before %s", got, first)
 			}
-			// A node that reads the key anew understands the one that goes on.
+			// A node that reads the key again understands the one that goes on.
 			l.run(2, "leave -w -t 30")
 			l.Nodes[0].WaitMembers(1)
 			l.run(2, "join -w -t 60")

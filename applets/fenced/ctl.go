@@ -19,7 +19,7 @@ import (
 )
 
 // maxQueue is how many objects may wait for one reader of a stream; a reader
-// that is slower is let go, and begins anew.
+// that is slower is let go, and begins again.
 const maxQueue = 4096
 
 // watcher is a reader of /v1/events or /v1/history. Its channel is closed in

@@ -38,7 +38,7 @@ const (
 	engineLimit = 3 * time.Second
 	// killLimit bounds the engine's answer to a kill.
 	killLimit = 10 * time.Second
-	// overridePause is the least time between two reads of the pipe: ours,
+	// overridePause is the least time between two reads of the pipe: our choice,
 	// against one who floods it.
 	overridePause = 100 * time.Millisecond
 )

@@ -44,7 +44,7 @@ const (
 	oldName = 256
 	// oldGroupMode is that of a cluster without groupd.
 	oldGroupMode = 3
-	// oldLimit bounds a request: ours.
+	// oldLimit bounds a request: our choice.
 	oldLimit = 10 * time.Second
 
 	enoent = 2 // ENOENT: the domain is not joined

@@ -10,7 +10,7 @@ import (
 )
 
 // vetoPause is the time until a connection to corosync that has ended is made
-// again. Ours.
+// again. Our choice.
 const vetoPause = time.Second
 
 // veto answers when corosync asks whether it may stop: not while this node is in

@@ -33,10 +33,10 @@ var Domain = applet.Applet{
 const domainExitFailed = 1
 
 const (
-	// defaultLimit bounds the wait: ours. dlm_controld has no limit of its own
+	// defaultLimit bounds the wait: our choice. dlm_controld has no limit of its own
 	// and tries again.
 	defaultLimit = time.Hour
-	// maxInput bounds standard input: ours.
+	// maxInput bounds standard input: our choice.
 	maxInput = 64 << 10
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/rgmctl"
 )
 
-// defaultMove is how long "standby" waits for the services to move. Ours: a large
+// defaultMove is how long "standby" waits for the services to move. Our choice: a large
 // database stops and starts in that time.
 const defaultMove = 2 * time.Minute
 
@@ -136,7 +136,7 @@ func (t tool) waitUntilMoved(ctx context.Context, limit time.Duration, status fu
 	}
 }
 
-// defaultDisarm is how long "disarm" lasts if nobody says. Ours.
+// defaultDisarm is how long "disarm" lasts if nobody says. Our choice.
 const defaultDisarm = time.Hour
 
 // disarm is "haobox disarm": maintenance of the whole cluster.

@@ -16,11 +16,11 @@ import (
 
 const (
 	// writeLimit bounds one block: a disk that is slower cannot carry
-	// heartbeats. slowAfter is when a person is told that it takes long. Ours.
+	// heartbeats. slowAfter is when a person is told that it takes long. Our choice.
 	writeLimit = 2 * time.Minute
 	slowAfter  = 3 * time.Second
 	// heartbeatLooks is how often a disk that was used is looked at for heartbeats,
-	// which come each second if nothing else is configured. Ours.
+	// which come each second if nothing else is configured. Our choice.
 	heartbeatLooks = 6
 	heartbeatPause = 500 * time.Millisecond
 )

@@ -49,7 +49,7 @@ modclusterd [options]
 `
 
 // askLimit bounds each question to a daemon of this node, sendLimit a message to
-// another one. Ours: both are below the 8 s after which a node counts as silent.
+// another one. Our choice: both are below the 8 s after which a node counts as silent.
 const (
 	askLimit  = 2 * time.Second
 	sendLimit = 4 * time.Second

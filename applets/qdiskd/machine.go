@@ -37,7 +37,7 @@ const (
 // daemon takes the highest, and leaves corosync the next one.
 const highest = 99
 
-// gcPercent lets the heap grow by a quarter between two collections. Ours.
+// gcPercent lets the heap grow by a quarter between two collections. Our choice.
 const gcPercent = 25
 
 // machine is the machine itself.

@@ -16,7 +16,7 @@ import (
 )
 
 // agentsEvery is how long after it was put into the agent directory an agent of
-// an administrator may wait until it is used in the place of ours. Ours: the
+// an administrator may wait until it is used in the place of ours. Our choice: the
 // checks of a moment look for it once.
 const agentsEvery = time.Second
 

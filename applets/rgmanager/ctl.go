@@ -19,7 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/rgmctl"
 )
 
-// engineAnswer bounds a question to the engine for a status. Ours: clustat
+// engineAnswer bounds a question to the engine for a status. Our choice: clustat
 // waits 10 s.
 const engineAnswer = 5 * time.Second
 

@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 )
 
-// fenceRetry is the pause before fenced is asked again. Ours: a failed node's
+// fenceRetry is the pause before fenced is asked again. Our choice: a failed node's
 // services wait for it.
 const fenceRetry = 500 * time.Millisecond
 

@@ -11,7 +11,7 @@ import (
 )
 
 // shownDecisions keeps the history of a cluster of 32 nodes within the size of an
-// answer. Ours.
+// answer. Our choice.
 const shownDecisions = 500
 
 // history answers GET /v1/history: the latest decisions about all services, oldest

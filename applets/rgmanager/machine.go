@@ -28,14 +28,14 @@ import (
 )
 
 const (
-	// engineLimit is how long the start waits for corosync. Ours: a boot may
+	// engineLimit is how long the start waits for corosync. Our choice: a boot may
 	// take that long; systemd starts the daemon again.
 	engineLimit = 10 * time.Minute
 	// keptFile holds what is in this node's hands, for the next process. It
 	// must not survive a boot.
 	keptFile = daemon.RunDir + "/rgmanager.services"
 	// refreshEvery is how often it is looked for a configuration that another
-	// daemon took over. Ours: ticks come more often with a short token.
+	// daemon took over. Our choice: ticks come more often with a short token.
 	refreshEvery = time.Second
 	// maxKept bounds it, ours: 16,000 services of 63 bytes.
 	maxKept = 4 << 20

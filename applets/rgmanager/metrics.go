@@ -23,7 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/version"
 )
 
-// buckets are the upper bounds of histograms in seconds. Ours: from a check in
+// buckets are the upper bounds of histograms in seconds. Our choice: from a check in
 // process to a file system check.
 var buckets = [...]float64{0.001, 0.005, 0.025, 0.1, 0.5, 1, 2.5, 5, 10, 30, 60, 300}
 
@@ -45,7 +45,7 @@ func (h *histogram) add(d time.Duration) {
 	}
 }
 
-// seenFor is how long after an event a failure is put down to it: ours.
+// seenFor is how long after an event a failure is put down to it: our choice.
 const seenFor = 30 * time.Second
 
 // metrics counts. It belongs to the loop.

@@ -18,12 +18,12 @@ import (
 )
 
 // calm is the least time between two checks that events ask for, for one
-// resource. Ours: a link that flaps must not keep a core busy.
+// resource. Our choice: a link that flaps must not keep a core busy.
 const calm = 100 * time.Millisecond
 
-// again is when a resource is checked once more after an event. Ours: a process
+// again is when a resource is checked once more after an event. Our choice: a process
 // that has ended exists for scripts until init has taken notice of it, and an
-// interface that is set up anew gets its own address back after DHCP has answered.
+// interface that is set up again gets its own address back after DHCP has answered.
 func again() []time.Duration { return []time.Duration{500 * time.Millisecond, 5 * time.Second} }
 
 // scans are how long after a start the processes of services are looked for:

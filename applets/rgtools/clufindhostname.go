@@ -34,7 +34,7 @@ const (
 	findHostnameExitNotFound = 2
 )
 
-// lookupLimit bounds the search. Ours: name servers that do not answer must
+// lookupLimit bounds the search. Our choice: name servers that do not answer must
 // not hold an agent up for longer than its other steps.
 const lookupLimit = 10 * time.Second
 

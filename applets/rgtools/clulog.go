@@ -33,7 +33,7 @@ var Clulog = applet.Applet{
 const clulogRgmanager = "rgmanager"
 
 // handLimit bounds how long a line waits for rgmanager. It is handed over then,
-// too, and is logged when the daemon goes on. Ours.
+// too, and is logged when the daemon goes on. Our choice.
 const handLimit = 50 * time.Millisecond
 
 func clulogOptions() []argv.Option {

@@ -42,7 +42,7 @@ const (
 	clustatExitError = 1
 	// clustatExitUnknown is a member or service that does not exist (-1).
 	clustatExitUnknown = 255
-	// callLimit bounds each question. Ours: a picture that takes longer is of
+	// callLimit bounds each question. Our choice: a picture that takes longer is of
 	// no use.
 	callLimit = 10 * time.Second
 )

@@ -49,8 +49,8 @@ const rgTestUsage = `usage: rg_test [agent_path] <args..>
 
 `
 
-// RunRGTest runs the command line args. Options do not exist but for help; every
-// word belongs to a mode.
+// RunRGTest runs rg_test. Its only option is help; all other arguments belong to a
+// mode.
 func RunRGTest(ctx context.Context, env platform.Env, args []string) error {
 	app := &cli.App{
 		Name: "rg_test", Usage: rgTestSummary,

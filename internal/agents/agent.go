@@ -23,7 +23,7 @@ const (
 	NotRunning    = 7
 )
 
-// Action is the work of an agent for one word. nil is success; an *Error
+// Action performs one action of an agent, such as start. nil is success; an *Error
 // carries its exit status, any other error is Generic.
 type Action func(ctx context.Context, c *Call) error
 
@@ -65,7 +65,7 @@ type Agent struct {
 	ruleErr error
 }
 
-// Named is an action with its word.
+// Named pairs an action with its name.
 type Named struct {
 	Name string
 	Do   Action
@@ -108,7 +108,7 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// Code is the exit status that an action's result stands for.
+// Code returns the exit status for an action's result.
 func Code(err error) int {
 	var e *Error
 	switch {

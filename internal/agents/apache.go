@@ -19,9 +19,9 @@ type Web interface {
 }
 
 const (
-	// gracefulRest is for SIGTERM after a graceful stop was not enough. Ours.
+	// gracefulRest is for SIGTERM after a graceful stop was not enough. Our choice.
 	gracefulRest = 10 * time.Second
-	// pageLimit is for one answer of the web server. Ours: two addresses that
+	// pageLimit is for one answer of the web server. Our choice: two addresses that
 	// hang still end within the 30 s that rgmanager gives a status at depth 10.
 	pageLimit = 5 * time.Second
 )

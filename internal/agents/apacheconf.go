@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// maxIncludes bounds the files that are read for one configuration. Ours:
+// maxIncludes bounds the files that are read for one configuration. Our choice:
 // Debian's default has about 60.
 const maxIncludes = 1000
 

@@ -17,7 +17,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Dialect is who calls, and so what words, statuses and messages mean.
+// Dialect identifies the caller, which determines the meaning of action names, exit
+// statuses and messages.
 type Dialect uint8
 
 const (
@@ -111,7 +112,7 @@ func No(v string) bool {
 	return err == nil && n == 0
 }
 
-// Seconds reads a number of seconds; def stands for none.
+// Seconds reads a number of seconds, or returns def if none is given.
 func (c *Call) Seconds(name string, def time.Duration) (time.Duration, error) {
 	v := strings.TrimSpace(c.Param(name))
 	if v == "" {
@@ -124,7 +125,7 @@ func (c *Call) Seconds(name string, def time.Duration) (time.Duration, error) {
 	return time.Duration(n) * time.Second, nil
 }
 
-// maxSeconds is the longest time a parameter may ask for: a day. Ours.
+// maxSeconds is the longest time a parameter may ask for: a day. Our choice.
 const maxSeconds = 86400
 
 // missing says which required parameter has no value.
@@ -169,15 +170,15 @@ func (c *Call) Probe() bool {
 
 // Limits of programs that agents start.
 const (
-	// QueryLimit is for programs that only look: lvs, findfs, exportfs -v. Ours.
+	// QueryLimit is for programs that only look: lvs, findfs, exportfs -v. Our choice.
 	QueryLimit = 30 * time.Second
 	// ActionLimit is for programs that change something, if the manager gives
 	// no time: the start timeout of fs, the longest of the common agents.
 	ActionLimit = 900 * time.Second
 	// LongLimit is for programs that somebody else wrote and that say nothing
-	// about their time. Ours: ragent.ActionLimit.
+	// about their time. Our choice: ragent.ActionLimit.
 	LongLimit = 2 * time.Hour
-	// outputSize is how much output of a program is kept, in bytes. Ours.
+	// outputSize is how much output of a program is kept, in bytes. Our choice.
 	outputSize = 1 << 20
 )
 
@@ -185,7 +186,7 @@ const (
 // set it themselves, because they get none.
 const Path = "/bin:/sbin:/usr/bin:/usr/sbin"
 
-// Output is what a program did.
+// Output holds a program's result and output.
 type Output struct {
 	platform.Result
 	// Text is standard output and standard error as they came, without the
@@ -212,7 +213,7 @@ func (o Output) Last() string {
 	return o.Ended()
 }
 
-// Why is how the program ended, with the last line of its text if it has any.
+// Why describes how the program ended, with its last line of output, if any.
 func (o Output) Why() string {
 	if last := o.Last(); last != o.Ended() {
 		return o.Ended() + ": " + last
@@ -429,7 +430,7 @@ func (c *Call) Must(ctx context.Context, limit time.Duration, name string, args 
 func (c *Call) Sleep(ctx context.Context, d time.Duration) error { return c.Env.Clock.Sleep(ctx, d) }
 
 // pollFirst is the part of an interval after which Poll looks again first; each
-// time it waits twice as long. Ours: most servers start and end in some
+// time it waits twice as long. Our choice: most servers start and end in some
 // milliseconds, which somebody waits for.
 const pollFirst = 20
 
@@ -448,9 +449,9 @@ func (c *Call) Poll(ctx context.Context, interval, limit time.Duration, done fun
 	}
 }
 
-// Await calls find until it succeeds or the limit is over, and returns its last
-// error: what a start needs of the machine may be gone for a moment, because
-// another program sets it up anew.
+// Await retries find until it succeeds or the limit expires, and returns its last
+// error. A start needs this when another program is briefly reconfiguring a device
+// or interface.
 func (c *Call) Await(ctx context.Context, limit time.Duration, find func() error) error {
 	err := find()
 	if err == nil || limit <= 0 {
@@ -461,11 +462,11 @@ func (c *Call) Await(ctx context.Context, limit time.Duration, find func() error
 	return err
 }
 
-// awaitInterval is between two looks of Await, in the end. Ours.
+// awaitInterval is between two looks of Await, in the end. Our choice.
 const awaitInterval = time.Second
 
-// Budget is the time for the whole action: what the manager gives, less a
-// margin to end in order, else def.
+// Budget returns the time for the whole action: the manager's timeout minus a
+// margin for a clean exit, or else def.
 func (c *Call) Budget(def time.Duration) time.Duration {
 	if c.Timeout <= 0 {
 		return def

@@ -20,13 +20,13 @@ import (
 // Unknown is the exit status of an action that could not find out, or could not
 // do, what it was asked for, because the machine was short of descriptors,
 // processes or memory, or because a program that knows did not answer. It says
-// nothing about the resource. Ours: "temporary failure" of sysexits(3), for our
+// nothing about the resource. Our choice: "temporary failure" of sysexits(3), for our
 // rgmanager alone. Others get Generic, Pacemaker after further tries.
 const Unknown = 75
 
 const (
 	// againPause is between two tries of an action for Pacemaker, and againLimit
-	// how long it is tried without a timeout of the manager. Ours.
+	// how long it is tried without a timeout of the manager. Our choice.
 	againPause = time.Second
 	againLimit = 10 * time.Second
 )

@@ -42,23 +42,23 @@ const (
 	mountPause  = 3 * time.Second
 	umountTries = 3
 	umountPause = 5 * time.Second
-	// syncLimit bounds the sync before a node reboots itself. Ours: a device
+	// syncLimit bounds the sync before a node reboots itself. Our choice: a device
 	// that is gone would hold it forever.
 	syncLimit = 5 * time.Second
 	// deviceWait is how long a start waits for its device, which udev, multipath or
-	// iSCSI may be setting up. Ours.
+	// iSCSI may be setting up. Our choice.
 	deviceWait = 10 * time.Second
 	// heldPause is how long the kernel may take to let go of a device after its
-	// last mount. Ours.
+	// last mount. Our choice.
 	heldPause = time.Second
-	// claimLimit bounds the question whether a device is in use. Ours: one that is
+	// claimLimit bounds the question whether a device is in use. Our choice: one that is
 	// gone may not answer.
 	claimLimit = 10 * time.Second
 	// accessLimit bounds the look into a mounted file system: twice the timeout
 	// of the deeper checks in the metadata, because that is a hint for
 	// rgmanager, and a busy device is not a dead one.
 	accessLimit = 60 * time.Second
-	// umountLimit bounds one umount. Ours: a device with much unwritten data
+	// umountLimit bounds one umount. Our choice: a device with much unwritten data
 	// needs minutes.
 	umountLimit = 10 * time.Minute
 	// noLook makes umount(8) take the mount point as it stands: else it looks at

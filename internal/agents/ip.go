@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Net is what the ip agent needs of the machine; platform/netif has it.
+// Net is the network access that the ip agent needs. platform/netif implements it.
 type Net interface {
 	// State lists interfaces and addresses. The result is not changed.
 	State() (*platform.Network, error)
@@ -46,12 +46,12 @@ const (
 	// took it in so short a time is found by what follows the start.
 	heldLimit = time.Second
 	// addressWait is how long a start waits for the interface or for its own address,
-	// which networkd, NetworkManager or DHCP may be setting up anew, and linkWait for
+	// which networkd, NetworkManager or DHCP may be setting up again, and linkWait for
 	// its link: about what two switches need to agree after a cable was plugged in.
-	// Ours.
+	// Our choice.
 	addressWait = 10 * time.Second
 	linkWait    = 3 * time.Second
-	// lossPause is until a loss is looked at again before it counts. Ours: others
+	// lossPause is until a loss is looked at again before it counts. Our choice: others
 	// who set up the network take away and bring back within 0.1 s.
 	lossPause = 300 * time.Millisecond
 	// pingLimit bounds the local echo request; rgmanager's agent: ping -w 2.

@@ -146,7 +146,7 @@ func (s *spokesman) Announce(*platform.Link, netip.Addr) error {
 }
 
 // TestIP_SilentWhenGone: an address that was removed, or moved to another interface,
-// is not announced any more: another node may have it by now.
+// is no longer announced: another node may have it by now.
 func TestIP_SilentWhenGone(t *testing.T) {
 	t.Parallel()
 	p := netip.MustParsePrefix("192.0.2.50/24")

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// Limits of what a program's output may put into the log. Ours.
+// Limits of what a program's output may put into the log. Our choice.
 const (
 	// lineBytes is the longest line; the rest of a longer one is dropped.
 	lineBytes = 2048
@@ -13,9 +13,9 @@ const (
 	lineCount = 1000
 )
 
-// LineWriter hands what is written to it to Line, line by line: without the
-// line end, control characters as blanks, lines of blanks left out. Safe for
-// concurrent use; Line is called by one goroutine at a time.
+// LineWriter calls Line for each non-blank line written to it, without the line
+// ending and with control characters replaced by blanks. Safe for concurrent use;
+// Line is called by one goroutine at a time.
 type LineWriter struct {
 	Line func(string)
 
@@ -47,8 +47,8 @@ func (w *LineWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Close hands over a last line without an end, and drops what a process left
-// behind may write from now on. It returns how many lines were too many.
+// Close flushes an unfinished last line and discards later writes from leftover
+// processes. It returns the number of lines over the limit.
 func (w *LineWriter) Close() (dropped int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 // manager puts into the log itself.
 const LogVariable = "HAOBOX_AGENT_LOG"
 
-// Debugf logs what a person looking for a fault wants to see.
+// Debugf logs details for troubleshooting.
 func (c *Call) Debugf(format string, args ...any) { c.logf(slog.LevelDebug, format, args...) }
 
 // Infof logs a step of an action.
@@ -31,7 +31,7 @@ func (c *Call) Warnf(format string, args ...any) { c.logf(slog.LevelWarn, format
 // Errorf logs a failure. Return Quiet after it, or the error instead of it.
 func (c *Call) Errorf(format string, args ...any) { c.logf(slog.LevelError, format, args...) }
 
-// Alertf logs what somebody must look at now.
+// Alertf logs a problem that needs immediate attention.
 func (c *Call) Alertf(format string, args ...any) { c.logf(platform.LevelAlert, format, args...) }
 
 // failure logs the error of an action. That a resource does not run is no

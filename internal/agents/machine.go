@@ -1,6 +1,6 @@
 package agents
 
-// Machine is what agents need beside files and programs.
+// Machine holds the system access that agents need besides files and programs.
 type Machine struct {
 	Kill Kill
 	// Reboot reboots at once, without an orderly shutdown. It returns only if
@@ -27,7 +27,7 @@ type Machine struct {
 	Units Units
 }
 
-// Kind is a resource agent of ours.
+// Kind describes a built-in resource agent.
 type Kind struct {
 	// Type is the resource type, "ip".
 	Type string

@@ -17,12 +17,12 @@ const (
 	instanceVariable = "OCF_RESOURCE_INSTANCE="
 	// rootVariable is there where several nodes share a machine.
 	rootVariable = "HAOBOX_ROOT"
-	// hintLimit bounds a look at a pid file: its owner can put a pipe there. Ours.
+	// hintLimit bounds a look at a pid file: its owner can put a pipe there. Our choice.
 	hintLimit = time.Second
 	// afterStop is how long processes may outlive a stop that reported success, as
-	// those of an init script that sends a signal and does not wait. Ours.
+	// those of an init script that sends a signal and does not wait. Our choice.
 	afterStop = 10 * time.Second
-	// maxHint is the longest pid file, in bytes. Ours.
+	// maxHint is the longest pid file, in bytes. Our choice.
 	maxHint = 64
 )
 

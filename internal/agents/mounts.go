@@ -289,7 +289,7 @@ func (c *Call) uses(pid int, mounts []Mount) (what, where string, ok bool) {
 }
 
 // lookLimit bounds a look at a file that a process has open: it may be on the
-// file system of a server that is gone. Ours.
+// file system of a server that is gone. Our choice.
 const lookLimit = 200 * time.Millisecond
 
 // detached is uses for the device itself, and for what was unmounted although it was

@@ -13,7 +13,7 @@ import (
 )
 
 // TestReal_NetworkManagers starts a virtual address while the real systemd-networkd
-// and the real NetworkManager set up its interface anew, which takes the
+// and the real NetworkManager set up its interface again, which takes the
 // interface's own address away for a moment.
 func TestReal_NetworkManagers(t *testing.T) {
 	systemdtest.Need(t)

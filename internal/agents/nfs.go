@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// nfsWait is for the daemons of the NFS server to appear or go. Ours: nfsd
+// nfsWait is for the daemons of the NFS server to appear or go. Our choice: nfsd
 // ends its threads within a second or so.
 const nfsWait = 15 * time.Second
 
@@ -264,7 +264,7 @@ const (
 	// agent.
 	cacheAge  = 30 * time.Second
 	cacheRoot = "/var/cache/cluster"
-	// lookupLimit bounds the name service in a status. Ours: below the 5 s that
+	// lookupLimit bounds the name service in a status. Our choice: below the 5 s that
 	// the metadata gives it.
 	lookupLimit = 2 * time.Second
 )

@@ -29,7 +29,7 @@ type nfsServer struct{ kill Kill }
 
 const (
 	varNFS = "/var/lib/nfs"
-	// maxClients bounds the clients in a list. Ours.
+	// maxClients bounds the clients in a list. Our choice.
 	maxClients = 100_000
 )
 

@@ -18,9 +18,9 @@ const (
 	// metadata.
 	postgresStartup = 10 * time.Second
 	// postgresSmart is for clients to end their sessions after SIGTERM, if
-	// shutdown_wait is not given. Ours.
+	// shutdown_wait is not given. Our choice.
 	postgresSmart = 10 * time.Second
-	// postgresFast is for a shutdown that ends the sessions (SIGINT). Ours.
+	// postgresFast is for a shutdown that ends the sessions (SIGINT). Our choice.
 	postgresFast = 10 * time.Second
 )
 

@@ -8,10 +8,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Script runs a script of the kind found in /etc/init.d for start, stop and
-// status. Any status but 0 is a failure, also of a stop. Pacemaker needs to
-// know what is cleanly stopped; for it, and for it alone, 3 is that, the status
-// that the Linux Standard Base, section 22.2, gives a stopped service.
+// Script runs an init script for start, stop and status. Any nonzero status is a
+// failure, even for stop. Under Pacemaker only, status 3 means cleanly stopped
+// (Linux Standard Base, section 22.2).
 func Script(kill Kill) *Agent {
 	return &Agent{
 		Type:  "script",

@@ -25,12 +25,12 @@ const (
 	// not given or 0: the default of rgmanager's agents.
 	shutdownWait = 20 * time.Second
 	// startLimit is for a server's program to go to the background, and for
-	// its pid file to appear then. Ours: agents of rgmanager have no limit.
+	// its pid file to appear then. Our choice: agents of rgmanager have no limit.
 	startLimit = 60 * time.Second
-	// checkLimit is for a server's check of its configuration. Ours: below the
+	// checkLimit is for a server's check of its configuration. Our choice: below the
 	// 10 s that rgmanager gives a status.
 	checkLimit = 8 * time.Second
-	// lastWait is between a stronger signal and the verdict. Ours.
+	// lastWait is between a stronger signal and the verdict. Our choice.
 	lastWait = 5 * time.Second
 	// pollInterval is between two looks at a process that starts or ends.
 	pollInterval = 100 * time.Millisecond

@@ -18,7 +18,7 @@ const (
 	// sumMark starts the last line of a generated file.
 	sumMark = "# rgmanager-sha1 "
 	// maxServerConf is the largest configuration of a server that is read, in
-	// bytes. Ours.
+	// bytes. Our choice.
 	maxServerConf = 4 << 20
 	appendFlags   = os.O_WRONLY | os.O_CREATE | os.O_APPEND
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Units is what the systemd agent needs of the machine; platform/systemd has
+// Units is the access to systemd that its agent needs. platform/systemd implements
 // it.
 type Units interface {
 	// Running reports whether the machine runs systemd.

@@ -21,21 +21,21 @@ import (
 )
 
 var (
-	// ErrLost: the engine's daemon is gone or let go of this process. For a
+	// ErrLost means that the engine's daemon is gone or let go of this process. For a
 	// daemon of the cluster this is the loss of membership of its node.
 	ErrLost = errors.New("the cluster engine is gone")
-	// ErrNotRunning: there is no engine to connect to.
+	// ErrNotRunning means that there is no engine to connect to.
 	ErrNotRunning = errors.New("the cluster engine is not running")
-	// ErrDenied: the engine runs and does not talk to this user.
+	// ErrDenied means that the engine runs and does not talk to this user.
 	ErrDenied = errors.New("the cluster engine refuses this user")
-	// ErrSilent: the engine runs and did not answer within the limit. It comes
+	// ErrSilent means that the engine runs and did not answer within the limit. It comes
 	// with ErrLost: what was asked has no answer, and nothing more is expected.
 	ErrSilent = errors.New("no answer from the cluster engine")
-	// ErrNotJoined: the group was left, or its engine closed.
+	// ErrNotJoined means that the group was left, or its engine closed.
 	ErrNotJoined = errors.New("not a member of the group")
-	// ErrNotMember: the node is not a member of the cluster.
+	// ErrNotMember means that the node is not a member of the cluster.
 	ErrNotMember = errors.New("node is not a member")
-	// ErrRefused: the engine does not do it with these values (expected votes
+	// ErrRefused means that the engine does not do it with these values (expected votes
 	// below the present votes, a device that the configuration does not have).
 	ErrRefused = errors.New("refused by the cluster engine")
 	// ErrWrongRing: the ring changed; act on the new one.
@@ -162,9 +162,9 @@ type Message struct {
 	Payload []byte
 }
 
-// Membership is a change of the cluster's members: the first one has the
-// members of the moment. A node that was paused and comes back finds the
-// others in Left and in Joined at once: they went on without it.
+// Membership reports a change of the cluster's members. The first one lists the
+// current members. A node that was dropped during a pause finds the others in both
+// Left and Joined.
 type Membership struct {
 	Ring         RingID
 	Members      []NodeID
@@ -255,7 +255,7 @@ type Node struct {
 	Name string
 }
 
-// NodeState is what the engine knows of a node.
+// NodeState is a node's state as the engine sees it.
 type NodeState int
 
 // States of a node, with the numbers of cman.
@@ -324,9 +324,9 @@ func (s Status) Members() []NodeID {
 	return ids
 }
 
-// QuorumNeeded is how many votes make quorum, by cman's rule (cman_tool(8),
-// "expected" and "votes"): more than half of the expected votes and of those
-// that are there; one vote in a cluster of two nodes that is configured so.
+// QuorumNeeded returns the votes needed for quorum under cman's rule (cman_tool(8),
+// "expected" and "votes"): more than half of both the expected and the present
+// votes, or one vote in two-node mode.
 func QuorumNeeded(expected, total int, twoNode bool, members int) int {
 	if twoNode && members <= 2 {
 		return 1

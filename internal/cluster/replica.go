@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// ErrBadFrame: a message of a group that no Replica sent.
+// ErrBadFrame means that a group message did not come from a Replica.
 var ErrBadFrame = errors.New("not a message of a replica")
 
 // Machine is the state that a Replica keeps the same on all members. Its
@@ -228,7 +228,7 @@ func (r *Replica) viewChange(v View) {
 	if f, is := r.m.(Fresh); is && merged && f.Fresh() {
 		r.rank = none
 	}
-	// A change in the middle of an agreement or transfer starts it anew, and one
+	// A change in the middle of an agreement or transfer starts it again, and one
 	// that lets somebody in who knew no common version begins one.
 	anew := len(v.Joined) > 0 || r.round != nil || r.transfer
 	if !anew && !v.Transitional {

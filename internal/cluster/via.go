@@ -7,12 +7,12 @@ type Via struct {
 	Pass func(ev Event, deliver func(Event))
 }
 
-// Watch is that of the engine.
+// Watch implements Engine.
 func (v Via) Watch(deliver func(Event)) (stop func(), err error) {
 	return v.Engine.Watch(func(ev Event) { v.Pass(ev, deliver) })
 }
 
-// Join is that of the engine.
+// Join implements Engine.
 func (v Via) Join(group string, deliver func(Event)) (Group, error) {
 	return v.Engine.Join(group, func(ev Event) { v.Pass(ev, deliver) })
 }

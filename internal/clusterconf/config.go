@@ -206,15 +206,16 @@ type Quorumd struct {
 	Elem                                  *xmldoc.Element
 }
 
-// MasterRecovery is how long a new master takes at least: it must be less than
-// the token.
+// MasterRecovery returns the minimum time to elect a new master. It must be less
+// than the token timeout.
 func (q *Quorumd) MasterRecovery() time.Duration {
 	return q.Interval * time.Duration(q.TKO+q.MasterWait+q.UpgradeWait)
 }
 
-// SyncTimeout is how long corosync holds a new membership for the word of qdiskd
-// (quorum.device.sync_timeout). When a node dies, its votes may count for up to three
-// intervals after the others have a new membership; qdiskd answers then. Ours.
+// SyncTimeout returns how long corosync holds a new membership while it waits for
+// qdiskd (quorum.device.sync_timeout). When a node dies, its votes may count for up
+// to three intervals after the others have a new membership; qdiskd answers then.
+// Our choice.
 func (q *Quorumd) SyncTimeout() time.Duration { return max(3*q.Interval, minSync) }
 
 // minSync is the least of it: below it a loaded node would lose its disk's vote at

@@ -375,7 +375,7 @@ func decodeRM(c *Config, root *xmldoc.Element) {
 	}
 }
 
-// Logging is how one daemon logs.
+// Logging holds the log settings of one daemon.
 type Logging struct {
 	ToSyslog, ToLogfile bool
 	Facility            string

@@ -45,8 +45,8 @@ func (c *Config) LocalNode(hostname string) string {
 	return ""
 }
 
-// Dump writes elements and attributes alone, one element a line, indented by
-// tabs: the format of ccs_config_dump(8).
+// Dump writes only elements and attributes, one element per line and indented with
+// tabs, as ccs_config_dump(8) does.
 func Dump(doc *xmldoc.Document) []byte {
 	var b bytes.Buffer
 	b.WriteString("<?xml version=\"1.0\"?>\n")

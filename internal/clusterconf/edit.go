@@ -259,7 +259,7 @@ func SetMulticast(doc *xmldoc.Document, addr string) bool {
 // Brought returns the first fault that an edit brought: old and changed are the
 // document before and after it. Contradictions count in what the edit changed of
 // the services alone: a cluster of two becomes one of three step by step. The
-// first of the others is open: a later edit has to mend it. The warnings are those
+// first of the others is open: a later edit has to repair it. The warnings are those
 // that the old document did not have.
 func Brought(old, changed *xmldoc.Document) (fault, open *Issue, warnings []Issue) {
 	had := map[string]bool{}

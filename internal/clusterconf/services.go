@@ -12,9 +12,9 @@ import (
 // and fencing alone.
 var apart = []string{"rm", "logging", "dlm", "gfs_controld", "group", "clvmd", "uidgid", "fence_xvmd"}
 
-// Stops returns the first finding that no daemon must start with, or nil:
-// membership, quorum or fencing would not be what the file means. Faults of a
-// service take out that service alone, see Config.Services.
+// Stops returns the first finding that must keep daemons from starting, or nil.
+// Such findings affect membership, quorum or fencing. An error in a service affects
+// only that service; see Config.Services.
 func (r *Report) Stops() *Issue { return r.stops }
 
 // stops finds it.

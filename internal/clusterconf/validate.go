@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
-// Class says how bad a finding is.
+// Class is the severity of a finding.
 type Class uint8
 
 const (
@@ -74,7 +74,7 @@ func (i Issue) String() string {
 	return b.String() + i.Message()
 }
 
-// Message is what is wrong, without the place.
+// Message describes the problem without its position.
 func (i Issue) Message() string {
 	switch {
 	case i.HasFound && i.Allowed != "":
@@ -106,7 +106,7 @@ func (r *Report) SchemaValid() bool {
 	return !slices.ContainsFunc(r.Issues, func(i Issue) bool { return i.Class == Schema })
 }
 
-// Options are what Validate may know beyond the file. The zero value is fine.
+// Options give Validate information from outside the file. The zero value is fine.
 type Options struct {
 	// Rules are the resource types; nil means those of restree.Builtin.
 	Rules restree.Rules
@@ -133,8 +133,8 @@ func Parse(name string, text []byte) (*xmldoc.Document, error) {
 	return doc, err
 }
 
-// MaxIssues is how many findings are kept: more help nobody, and a file of
-// nothing but faults must not fill the memory. Ours.
+// MaxIssues limits the findings that are kept, so that a file full of errors cannot
+// exhaust memory.
 const MaxIssues = 1000
 
 // Validate checks a document against the grammar and then its parts against

@@ -67,7 +67,7 @@ func StatusText(s cluster.Status) string {
 	return b.String()
 }
 
-// NodesOptions are those of "cman_tool nodes".
+// NodesOptions holds the options of "cman_tool nodes".
 type NodesOptions struct {
 	Addresses bool
 	// Names are the nodes to show; none means all.
@@ -160,7 +160,8 @@ func field(n cluster.NodeStatus, name string) (string, bool) {
 	return "", false
 }
 
-// Names is how the local node finds itself in the configuration.
+// Names holds the names and addresses that identify the local node in the
+// configuration.
 type Names struct {
 	// Wanted is the name of -n or CMAN_NODENAME; "" means none.
 	Wanted string
@@ -229,7 +230,7 @@ func FindLocal(configured []string, n Names) (string, bool) {
 	return "", false
 }
 
-// Resolves reports whether a configured name stands for a local address.
+// Resolves reports whether a configured name resolves to a local address.
 func Resolves(name string, n Names) bool {
 	if a, err := netip.ParseAddr(name); err == nil {
 		return slices.Contains(n.Local, a.Unmap())

@@ -39,7 +39,7 @@ const (
 	rounds = 100_000
 )
 
-// State is what a node does at the moment.
+// State is a node's progress in joining the cluster.
 type State int
 
 const (
@@ -92,7 +92,7 @@ func (k Key) aead() cipher.AEAD {
 	return a
 }
 
-// Keys are what a node needs to ask and to answer.
+// Keys holds the keys that a node needs to ask and answer.
 type Keys struct {
 	Packet Key
 	// Files has one key that lets others read cluster.conf. Where corosync's own
@@ -210,10 +210,10 @@ func (k Keys) Part(m Message, i int) (part []byte, ok bool) {
 	return part, err == nil && m.Offset+len(part) <= m.Size
 }
 
-// Choose returns the answer whose configuration this node should take instead of
-// its own, if there is one. A quorate member knows what the cluster uses, also
-// when this node has a newer file: nobody activated that. Otherwise the highest
-// version counts. final says that all agree, or that the cluster has spoken.
+// Choose returns the answer whose configuration this node should adopt, if any. A
+// quorate member wins even over a newer local file, which was never activated.
+// Otherwise the highest version wins. final reports that all nodes agree or that
+// the running cluster has answered.
 func Choose(own Message, peers int, answers map[string]Message) (m Message, other, final bool) {
 	same := len(answers) >= peers
 	for _, name := range slices.Sorted(maps.Keys(answers)) {

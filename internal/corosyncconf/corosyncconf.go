@@ -42,7 +42,7 @@ const (
 // Ours reports whether a corosync.conf was made by Translate.
 func Ours(conf []byte) bool { return bytes.HasPrefix(conf, []byte(Marker)) }
 
-// Options are what the file does not say.
+// Options holds the settings that do not come from cluster.conf.
 type Options struct {
 	// KeyFile names the key to use; "" means the one of the file or KeyPath.
 	KeyFile string
@@ -64,7 +64,7 @@ type Options struct {
 	Votes, NodeID int
 }
 
-// Note is something a person should know.
+// Note is a remark for the administrator.
 type Note struct {
 	Pos  xmldoc.Pos
 	Text string

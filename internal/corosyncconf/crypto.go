@@ -14,8 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
-// Crypto is how nodes protect what they send. All nodes of a cluster must use
-// the same values, so a node keeps what its cluster has.
+// Crypto holds the settings that protect traffic between nodes. All nodes of a
+// cluster must use the same values, so a node keeps what its cluster has.
 type Crypto struct{ Cipher, Hash string }
 
 // none is plain text. corosync's next releases refuse it.
@@ -53,9 +53,8 @@ func CryptoOf(conf []byte) (c Crypto) {
 	return c
 }
 
-// PublicKey is the key of a cluster that has no key file. cman, too, made one of
-// the cluster's name: it keeps clusters apart, and protects nothing from a
-// person who knows the name.
+// PublicKey returns the key of a cluster without a key file. As in cman, it is
+// derived from the cluster's name: it keeps clusters apart but is not secret.
 func PublicKey(cluster string) string {
 	a, b := sha512.Sum512([]byte("haobox 1 "+cluster)), sha512.Sum512([]byte("haobox 2 "+cluster))
 	return hex.EncodeToString(a[:]) + hex.EncodeToString(b[:])
@@ -74,8 +73,7 @@ func KeyFile(c *clusterconf.Config, o Options) (name string, named bool) {
 	return KeyPath, false
 }
 
-// CheckKey judges a key file by its size and mode: nobody but its owner may
-// read it.
+// CheckKey checks a key file's size, and that only its owner can read it.
 func CheckKey(name string, info fs.FileInfo) error {
 	switch {
 	case !info.Mode().IsRegular():

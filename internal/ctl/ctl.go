@@ -23,7 +23,7 @@ import (
 	"time"
 )
 
-// maxBody bounds a request and a response: ours. The largest are lists of
+// maxBody bounds a request and a response: our choice. The largest are lists of
 // guests and pages of a log.
 const maxBody = 4 << 20
 
@@ -79,8 +79,8 @@ func Fail(w http.ResponseWriter, status int, err error) {
 	w.Write(append(body, '\n'))
 }
 
-// Read decodes the JSON object of a request into v. A field that v does not
-// have is an error: a misspelt one must not be taken for its default.
+// Read decodes a request's JSON object into v. Unknown fields are an error, so that
+// a typo cannot silently select a default.
 func Read(r *http.Request, v any) error {
 	d := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxBody))
 	d.DisallowUnknownFields()
@@ -244,7 +244,7 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 	return nil
 }
 
-// maxLine bounds a line of a stream: ours.
+// maxLine bounds a line of a stream: our choice.
 const maxLine = 1 << 20
 
 // Lines requests path, whose answer is a stream of JSON objects, one a line,

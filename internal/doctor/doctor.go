@@ -20,7 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/restree"
 )
 
-// Verdict is how a check ended, the worst first.
+// Verdict is the result of a check. The worst sorts first.
 type Verdict string
 
 // The verdicts.
@@ -48,8 +48,8 @@ type Finding struct {
 	Open *Zone `json:"-"`
 }
 
-// Facts are what was found out about a machine. Zero values of parts that are not
-// in Silent mean what they say: no such file, no such module.
+// Facts describes a machine. Unless a part is listed in Silent, its zero value is a
+// real answer, such as a missing file or module.
 type Facts struct {
 	// Silent has the checks without an answer, by name, each with the reason.
 	Silent map[string]string

@@ -206,7 +206,7 @@ func (f *Facts) plugs(node string) []string {
 	return append(out, strings.ToUpper(node))
 }
 
-// mostDirectory is how long a directory manager may take. Ours: with its sleep of 2
+// mostDirectory is how long a directory manager may take. Our choice: with its sleep of 2
 // minutes it is a minute on average, without a few seconds.
 const mostDirectory = 10 * time.Second
 

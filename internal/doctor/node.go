@@ -237,7 +237,7 @@ const FirewallService = "haobox"
 // dlmPort is that of the distributed lock manager (dlm_controld(8)).
 const dlmPort = "21064/tcp"
 
-// Ports are those that other nodes must reach.
+// Ports returns the ports that other nodes must reach.
 func (f *Facts) Ports() (out []string) {
 	if f.Conf == nil {
 		return nil
@@ -266,7 +266,7 @@ func firewall(f *Facts, r *report) string {
 	return "firewalld lets in the other nodes"
 }
 
-// mostClock is how far clocks may be apart before it is worth a word. Ours: more than
+// mostClock is how far clocks may be apart before it is worth a word. Our choice: more than
 // that, and the logs of two nodes cannot be read side by side.
 const mostClock = time.Second
 

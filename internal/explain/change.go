@@ -11,8 +11,8 @@ import (
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
-// Change says what a running cluster loses when it takes over a changed document,
-// a line each: fencing, spare nodes, services that are interrupted.
+// Change lists, one per line, what a running cluster would lose with the changed
+// document: fencing, spare nodes, and interrupted services.
 func Change(old, now *xmldoc.Document, rules restree.Rules) (out []string) {
 	say := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	was, is := clusterconf.Decode(old), clusterconf.Decode(now)

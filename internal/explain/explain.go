@@ -85,7 +85,7 @@ type Quorum struct {
 	Cases       []Case `json:"cases"`
 }
 
-// Case is what a number of failed nodes means.
+// Case describes the effect of a given number of failed nodes.
 type Case struct {
 	Down    int  `json:"nodesDown"`
 	Disk    bool `json:"disk"` // the quorum disk, if there is one, counts
@@ -108,7 +108,7 @@ type Disk struct {
 	Heuristics []string `json:"heuristics"`
 }
 
-// Detection is how the failure of a node is noticed and answered.
+// Detection describes how a node failure is detected and handled.
 type Detection struct {
 	Token        string `json:"token"`
 	Consensus    string `json:"consensus"`
@@ -154,7 +154,7 @@ type Resource struct {
 	Children []Resource `json:"children,omitempty"`
 }
 
-// Outcome is what happens on a kind of failure.
+// Outcome describes the response to one kind of failure.
 type Outcome struct {
 	When string `json:"when"`
 	Then string `json:"then"`

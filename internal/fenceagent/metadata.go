@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Description is what an agent says of itself.
+// Description holds an agent's metadata.
 type Description struct {
 	// Name is the name it was called by.
 	Name string

@@ -22,13 +22,13 @@ import (
 )
 
 var (
-	// ErrFormat: there is no such format.
+	// ErrFormat means that there is no such format.
 	ErrFormat = errors.New("the formats are pacemaker, pcs, crm and dlm")
-	// ErrNothing: no node has a method with a fence device.
+	// ErrNothing means that no node has a method with a fence device.
 	ErrNothing = errors.New("no fence device is used by any node: there is nothing to export")
 	// ErrWord: crmsh has no way to write a value.
 	ErrWord = errors.New("crm has no way to write this value; pcs and pacemaker have")
-	// ErrName: the name of a node, a fence device or an agent is no plain word.
+	// ErrName means that the name of a node, a fence device or an agent is no plain word.
 	ErrName = errors.New("a name with blanks or with characters that mean something to a shell cannot be exported")
 )
 

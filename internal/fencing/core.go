@@ -12,7 +12,7 @@ import (
 const (
 	// defaultOverrideTime is override_time of fenced(8).
 	defaultOverrideTime = 3 * time.Second
-	// defaultRetryMax bounds the pause between attempts. Ours: the pause
+	// defaultRetryMax bounds the pause between attempts. Our choice: the pause
 	// doubles from override_time, and a z/VM that was down for a minute is asked
 	// again soon after it is back.
 	defaultRetryMax = 30 * time.Second
@@ -27,14 +27,14 @@ const (
 	// retries of the original's 3 s.
 	stillEvery = 30 * time.Minute
 	// lateOff is how long after an attempt that ran out of time the node may still be
-	// switched off. Ours: a guest of z/VM was seen to need 40 s for a logoff, and
+	// switched off. Our choice: a guest of z/VM was seen to need 40 s for a logoff, and
 	// the agent waits for 20.
 	lateOff = time.Minute
 	// externalLimit is how long the word of fence_node waits for its node to be
-	// called failed. Ours: longer than any token, and short, because nothing
+	// called failed. Our choice: longer than any token, and short, because nothing
 	// but the ring tells lives of a node apart.
 	externalLimit = time.Minute
-	// compareEvery is how often the members compare their states. Ours: a
+	// compareEvery is how often the members compare their states. Our choice: a
 	// difference is a fault of the program, and a daemon at rest should sleep.
 	compareEvery = time.Minute
 	// defaultCheckDelay is fence_check_delay.

@@ -467,7 +467,7 @@ func TestCore_LateJoinerFencesNobody(t *testing.T) {
 	l.wantFenced()
 }
 
-// TestCore_Modified: one of two victims comes back, so the delay begins anew and
+// TestCore_Modified: one of two victims comes back, so the delay begins again and
 // is the longer one.
 func TestCore_Modified(t *testing.T) {
 	t.Parallel()

@@ -103,7 +103,7 @@ func TestState_Trust(t *testing.T) {
 }
 
 // TestState_Shot: a node that is being fenced stays a victim although it comes back,
-// but not forever: if nobody is left in the domain it begins anew.
+// but not forever: if nobody is left in the domain it begins again.
 func TestState_Shot(t *testing.T) {
 	t.Parallel()
 	s, v := newState()

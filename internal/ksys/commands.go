@@ -25,11 +25,11 @@ var (
 )
 
 const (
-	// maxOutput bounds what is kept of each stream of a command. Ours: a
+	// maxOutput bounds what is kept of each stream of a command. Our choice: a
 	// status of a large domain is a few KiB.
 	maxOutput = 1 << 20
 	// killGrace is the time between SIGTERM and SIGKILL for a command that
-	// exceeded its limit. Ours.
+	// exceeded its limit. Our choice.
 	killGrace = 2 * time.Second
 )
 

@@ -16,7 +16,7 @@ import (
 // ConfigFile is the configuration of the KSYS applets.
 const ConfigFile = "/etc/haobox/ksys.conf"
 
-// Policy is how the startup monitor reads the flag file.
+// Policy selects how the startup monitor reads the flag file.
 type Policy string
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// FlagState is how far the start on this node has come.
+// FlagState is the progress of the start on this node.
 type FlagState string
 
 // The states of the flag file.
@@ -21,7 +21,7 @@ const (
 // flagMagic is the first line of a flag file that we wrote.
 const flagMagic = "haobox-ksys 1"
 
-// futureTolerance is how far in the future a flag may have been created. Ours:
+// futureTolerance is how far in the future a flag may have been created. Our choice:
 // more than any clock correction that is not a jump.
 const futureTolerance = time.Minute
 
@@ -85,7 +85,7 @@ func ParseFlag(data []byte, changed time.Time) (f Flag, ok bool) {
 	return f, seen == 31
 }
 
-// FlagVerdict is what the startup monitor makes of a flag file.
+// FlagVerdict is the startup monitor's judgement of a flag file.
 type FlagVerdict int
 
 // The verdicts.

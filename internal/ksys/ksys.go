@@ -86,7 +86,7 @@ const (
 	LongrunUnknown   = 4
 )
 
-// DaemonState is what SRC says about the daemon, in the words of lssrc.
+// DaemonState is the daemon's state as lssrc reports it.
 type DaemonState string
 
 // The states; the zero value is the one that proves nothing.
@@ -106,7 +106,7 @@ func (s DaemonState) String() string {
 	return string(s)
 }
 
-// Daemon is one look at the daemon.
+// Daemon is the result of one query of the daemon's state.
 type Daemon struct {
 	State DaemonState
 	// PID is 0 when there is no process.
@@ -127,7 +127,7 @@ const (
 	LeaderRemote
 )
 
-// Leader is one look at the group leader.
+// Leader is the result of one query for the group leader.
 type Leader struct {
 	Where Where
 	// Name is the leader's name as it was printed.

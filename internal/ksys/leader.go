@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Identity is what this node is called.
+// Identity holds the names of this node.
 type Identity struct {
 	// Names are the node's names: configured, host name, its first label.
 	Names []string

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The long-running monitor's own limits. Ours: the whole call stays below its
+// The long-running monitor's own limits. Our choice: the whole call stays below its
 // budget of 45 s, so that PowerHA's signal for a hung monitor at 60 s is never
 // how it ends.
 const (

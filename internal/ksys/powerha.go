@@ -105,7 +105,7 @@ func Attr(attrs []Attribute, key string) (string, bool) {
 	return "", false
 }
 
-// KsysCluster is what "ksysmgr query cluster" says.
+// KsysCluster holds the output of "ksysmgr query cluster".
 type KsysCluster struct{ Name, State, Type string }
 
 // ErrNoKsysCluster: ksysmgr printed no cluster.

@@ -18,12 +18,12 @@ const LogFile = "/var/ksys/log/haobox-ksys.log"
 const (
 	logLimit = 1 << 20 // bytes; then it is rotated. Ours.
 	logKeep  = 3
-	// loggerLimit bounds one run of logger(1). Ours.
+	// loggerLimit bounds one run of logger(1). Our choice.
 	loggerLimit = 2 * time.Second
 )
 
-// Machine is what the programs for KSYS nodes need of the operating system
-// beside platform.Env. applets/internal/wiring has the real one.
+// Machine holds the system access that the KSYS programs need besides platform.Env.
+// applets/internal/wiring has the real one.
 type Machine struct {
 	OpenStore   func(path string) (Store, error)
 	ReadTrusted func(path string) ([]byte, error)
@@ -61,9 +61,9 @@ type Script struct {
 	interrupted func() error
 }
 
-// NewScript gathers what a script decides on: the configuration, this node's
-// names and the state folder. Settings are keys and values that stand for lines
-// of the configuration; a value of "" changes nothing.
+// NewScript collects a script's inputs: the configuration, this node's names and
+// the state directory. Settings are keys and values that override the
+// configuration; empty values are ignored.
 func NewScript(env platform.Env, m Machine, name string, settings ...string) *Script {
 	s := &Script{Name: name, Env: env, PID: m.PID}
 	config, faults := ReadConfig(env, m)

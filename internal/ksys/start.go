@@ -9,7 +9,7 @@ import (
 )
 
 // The start script's own limits; together with a stop's 40 s they stay below
-// StartBudget, and that below the stabilization interval of 120 s. Ours.
+// StartBudget, and that below the stabilization interval of 120 s. Our choice.
 const (
 	startLockWait  = 5 * time.Second
 	leaderRetry    = 2 * time.Second

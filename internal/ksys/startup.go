@@ -8,7 +8,7 @@ import (
 )
 
 // flagRounds bounds how often a flag file is created, lost to another call
-// and read again. Ours.
+// and read again. Our choice.
 const flagRounds = 3
 
 // Startup is startupmonksys, the startup monitor: 0 tells PowerHA that the

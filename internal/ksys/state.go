@@ -49,8 +49,8 @@ func (s *Script) remove(name string) {
 	}
 }
 
-// FlagSeen is one look at the flag file. Err says that the state folder cannot
-// be used.
+// FlagSeen is the result of reading the flag file. Err is set if the state
+// directory is unusable.
 type FlagSeen struct {
 	Verdict FlagVerdict
 	State   FlagState
@@ -119,7 +119,7 @@ func (s *Script) bootID(ctx context.Context) string {
 	return s.Boot
 }
 
-// lockPoll is the pause between two looks at a lock that is held. Ours.
+// lockPoll is the pause between two looks at a lock that is held. Our choice.
 const lockPoll = 250 * time.Millisecond
 
 // lock takes the lock of this node's start and stop scripts. It is released at

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Observation is everything that the status is judged on. What could not be
-// asked stays unknown; unknown is never taken for well.
+// Observation holds all inputs of the status. Anything that could not be queried is
+// unknown, which never counts as healthy.
 type Observation struct {
 	Time time.Time
 	// Cluster is PowerHA's; Name is "" when unknown. Type is NSC or LC.

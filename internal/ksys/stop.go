@@ -9,10 +9,10 @@ import (
 
 const (
 	// stopLockWait is how long the stop script waits for a start script to give
-	// up; a start script looks for the request at least every 12 s. Ours.
+	// up; a start script looks for the request at least every 12 s. Our choice.
 	stopLockWait = 30 * time.Second
 	// maxRespawns is how many times a daemon that RMC starts again during the
-	// stop is stopped once more. Ours: a resource manager that is in demand
+	// stop is stopped once more. Our choice: a resource manager that is in demand
 	// comes back forever, and then the standby state of the paper is reached.
 	maxRespawns = 1
 )
@@ -81,7 +81,7 @@ func (s *Script) stop(ctx context.Context) error {
 
 // The times of a stop that escalates: the normal request, after 20 s a forced
 // one, 10 s later a cancel, which SRC ends with SIGKILL, and 10 s for that.
-// Ours: together they stay below the scripts' budgets.
+// Our choice: together they stay below the scripts' budgets.
 const (
 	forceAfter   = 20 * time.Second
 	cancelAfter  = 30 * time.Second

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// MaxConfigXML is the largest ksysmgr.xml that is read, in bytes. Ours.
+// MaxConfigXML is the largest ksysmgr.xml that is read, in bytes. Our choice.
 const MaxConfigXML = 1 << 20
 
 // The faults of ksysmgr.xml.

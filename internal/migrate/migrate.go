@@ -22,12 +22,12 @@ import (
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
-// Verdict is what becomes of a part of the file, the worst first.
+// Verdict is the outcome for one part of the file. The worst sorts first.
 type Verdict string
 
 // The verdicts.
 const (
-	// Wrong does not work until a person mends it.
+	// Wrong does not work until a person repairs it.
 	Wrong Verdict = "wrong"
 	// Missing is something that this machine has no agent or script for.
 	Missing Verdict = "missing"
@@ -52,7 +52,7 @@ type Row struct {
 	Fix       string `json:"fix,omitempty"`
 }
 
-// Machine is what the machine has that the services are to run on.
+// Machine describes the machine that will run the services.
 type Machine struct {
 	// Rules are the resource types; nil means those of restree.Builtin.
 	Rules restree.Rules
@@ -71,7 +71,7 @@ type Result struct {
 	Doc *xmldoc.Document
 }
 
-// Done reports whether nothing is left to a person.
+// Done reports whether nothing is left to fix by hand.
 func (r *Result) Done() bool {
 	return !slices.ContainsFunc(r.Rows, func(r Row) bool { return r.Verdict == Wrong || r.Verdict == Missing })
 }
@@ -84,7 +84,7 @@ type migration struct {
 	missing map[string]bool // resources and fence devices, by "type:name"
 }
 
-// New looks at a document, which stays as it is.
+// New examines a document without changing it.
 func New(doc *xmldoc.Document, m Machine) *Result {
 	if m.Rules == nil {
 		m.Rules = restree.Builtin()

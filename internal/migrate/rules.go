@@ -104,7 +104,7 @@ func (g *migration) nodeIDs(*clusterconf.Config) {
 	})
 }
 
-// votes mends a two_node that contradicts the rest.
+// votes repairs a two_node that contradicts the rest.
 func (g *migration) votes(c *clusterconf.Config) {
 	cman := g.doc.Root.Child("cman")
 	if !c.Cman.TwoNode {

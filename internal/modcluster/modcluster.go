@@ -27,7 +27,7 @@ const (
 	// counts as silent. Both are the original's.
 	Every = 5 * time.Second
 	Stale = 8 * time.Second
-	// MaxMessage and MaxNodes bound what others send. Ours.
+	// MaxMessage and MaxNodes bound what others send. Our choice.
 	MaxMessage = 1 << 20
 	MaxNodes   = 32
 )
@@ -35,7 +35,7 @@ const (
 // generation is the original's attribute cluster_version on RHEL 6.
 const generation = "6"
 
-// Cluster is what one node sees, or all of them together.
+// Cluster is the cluster as one node sees it, or the merged view of all nodes.
 type Cluster struct {
 	// Name is "" where there is no cluster.conf.
 	Name, Alias string
@@ -67,7 +67,7 @@ type Service struct {
 	Since time.Duration
 }
 
-// Facts are what a node knows.
+// Facts holds a node's local information.
 type Facts struct {
 	// Conf is nil where there is no cluster.conf.
 	Conf *clusterconf.Config
@@ -79,7 +79,7 @@ type Facts struct {
 	Now    time.Time
 }
 
-// View is what this node sees.
+// View returns this node's view of the cluster.
 func View(f Facts) *Cluster {
 	if f.Conf == nil {
 		return &Cluster{}

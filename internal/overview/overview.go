@@ -1,6 +1,6 @@
-// Package overview is the one page about a cluster that "haobox status" shows:
-// what needs a person, then nodes and services, from what the daemons of one node
-// say. What they do not say is unknown, and never taken for good.
+// Package overview builds the page of "haobox status" from the answers of one
+// node's daemons: problems first, then nodes and services. A missing answer is
+// unknown and never counts as healthy.
 package overview
 
 import (
@@ -28,7 +28,7 @@ type Facts struct {
 	Fenced  error
 }
 
-// Level says how much something wants a person.
+// Level says how urgently something needs attention.
 type Level int
 
 // Levels of a page, of a problem and of a row.

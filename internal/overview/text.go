@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/rgm"
 )
 
-// View is how a page is printed.
+// View holds the options for printing a page.
 type View struct {
 	Now time.Time
 	// Colour: with the colours of ECMA-48, which repeat what the words say.

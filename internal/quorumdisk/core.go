@@ -32,7 +32,7 @@ const (
 //     own, and takes it back when the disk was silent for TKO cycles, however
 //     long a call hangs.
 //   - It votes only in a membership that has the master whose mask names it,
-//     and with every new membership it decides anew.
+//     and with every new membership it decides again.
 //   - Before it accepts a bid of a node outside of its membership it takes its
 //     vote back.
 //   - When a node fell silent outside of the membership of a new master, nobody
@@ -414,8 +414,8 @@ func (c *Core) reboot(reason string) {
 // taken back.
 func (c *Core) Voting() bool { return c.ballot.cast }
 
-// Evicted reports whether this node has declared another one dead that did not
-// leave in order and has not come back.
+// Evicted reports whether this node has declared another node dead, and that node
+// has neither left cleanly nor returned.
 func (c *Core) Evicted(id int) bool {
 	return id >= 1 && id <= MaxNodes && (c.peers[id].state == StateEvicted || c.peers[id].evicted != 0)
 }

@@ -15,7 +15,7 @@ type Disk interface {
 	WriteAt(b []byte, offset int64) error
 }
 
-// ErrSectorSize: the disk was made with another sector size than it has now.
+// ErrSectorSize means that the disk was made with another sector size than it has now.
 var ErrSectorSize = errors.New("the sector size recorded on the disk is not that of the device")
 
 // SizeError says which sizes differ.

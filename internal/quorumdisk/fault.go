@@ -20,7 +20,7 @@ const (
 )
 
 // faultFirst is when a fault that lasts is in the log again, and how long it has
-// to be away to be a new one; after that the pauses double up to faultMax. Ours:
+// to be away to be a new one; after that the pauses double up to faultMax. Our choice:
 // the original wrote a line in every cycle, for each block.
 const (
 	faultFirst = time.Minute

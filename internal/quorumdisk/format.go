@@ -103,15 +103,15 @@ const (
 var (
 	// ErrShort: less than an envelope, or a payload that ends too early.
 	ErrShort = errors.New("block is too short")
-	// ErrHeaderCRC: the envelope's checksum is wrong: not a block, or torn.
+	// ErrHeaderCRC means that the envelope's checksum is wrong: not a block, or torn.
 	ErrHeaderCRC = errors.New("checksum of the block's header is wrong")
-	// ErrMagic: the envelope is whole, but not one of a quorum disk.
+	// ErrMagic means that the envelope is whole, but not one of a quorum disk.
 	ErrMagic = errors.New("wrong magic number")
-	// ErrDataCRC: the payload's checksum is wrong.
+	// ErrDataCRC means that the payload's checksum is wrong.
 	ErrDataCRC = errors.New("checksum of the block's data is wrong")
 	// ErrOldDisk: a disk of Red Hat Cluster Manager 1.2.
 	ErrOldDisk = errors.New("disk of Red Hat Cluster Manager 1.2")
-	// ErrZeroCRC: a checksum came out as 0, which the format does not allow.
+	// ErrZeroCRC means that a checksum came out as 0, which the format does not allow.
 	ErrZeroCRC = errors.New("checksum is 0")
 	// ErrLabel: a label with a NUL or of more than MaxLabel bytes.
 	ErrLabel = errors.New("label is too long or has a NUL")
@@ -135,7 +135,7 @@ type Header struct {
 	SectorSize uint32
 }
 
-// State is what a node says of itself, or the master of it.
+// State is a node's state, as written by the node itself or by the master.
 type State uint8
 
 // States of qdiskd.
@@ -165,7 +165,7 @@ func (s State) String() string {
 	return "ILLEGAL"
 }
 
-// Message is what a node says in an election.
+// Message is a node's election message.
 type Message uint16
 
 // Messages of qdiskd. A node never sends MessageNack or MessageMask.

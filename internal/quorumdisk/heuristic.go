@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Heuristic is a program, or a look of our own, that earns score (qdisk(5)).
+// Heuristic is a program or built-in check that contributes to the score
+// (qdisk(5)).
 type Heuristic struct {
 	Program  string
 	Score    int
@@ -15,7 +16,7 @@ type Heuristic struct {
 	TKO int
 }
 
-// ErrUnclear: a heuristic could not be run, or not with the rights that it may need.
+// ErrUnclear means that a heuristic could not be run, or not with the rights that it may need.
 var ErrUnclear = errors.New("cannot tell")
 
 // Heuristics decides when heuristics run and what they are worth. A run that
@@ -71,7 +72,7 @@ func NewHeuristics(all []Heuristic, interval time.Duration, tko int) *Heuristics
 // At returns a heuristic.
 func (h *Heuristics) At(i int) Heuristic { return h.all[i].Heuristic }
 
-// Dump is what there is to know of a heuristic.
+// Dump returns the state of a heuristic.
 type HeuristicDump struct {
 	Program string `json:"program"`
 	Score   int    `json:"score"`

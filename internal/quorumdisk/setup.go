@@ -14,7 +14,7 @@ import (
 // works (qdisk(5)).
 const minToken = 10 * time.Second
 
-// Setup is what qdiskd runs with.
+// Setup holds the settings of qdiskd.
 type Setup struct {
 	Config
 	Votes         int
@@ -149,9 +149,9 @@ func logMasterWins(conf *clusterconf.Config, logf logFunc) {
 	}
 }
 
-// Reloaded is a Setup after a change of cluster.conf: what can change while
-// qdiskd runs (qdisk(5)) is that of the new file, all else stays. removed says
-// that the file has no quorum disk any more, which is the end of qdiskd.
+// Reloaded returns the Setup after a change of cluster.conf. Only settings that can
+// change at run time (qdisk(5)) are updated. removed reports that the file no
+// longer has a quorum disk, so qdiskd must exit.
 func (s Setup) Reloaded(conf *clusterconf.Config) (next Setup, logs []Log, removed bool) {
 	logf := func(l slog.Level, format string, args ...any) {
 		logs = append(logs, Log{l, fmt.Sprintf(format, args...)})

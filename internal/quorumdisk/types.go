@@ -10,8 +10,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Config is what the core needs of the element quorumd of cluster.conf
-// (qdisk(5)), defaults applied, and of the machine.
+// Config holds the quorumd settings of cluster.conf (qdisk(5)), with defaults
+// applied, and facts about the machine.
 type Config struct {
 	// Node is this node's id, 1 to MaxNodes.
 	Node int
@@ -63,7 +63,7 @@ func (c Config) limit() time.Duration { return c.Interval * time.Duration(c.TKO)
 
 // fresh is for how long after its last good cycle a node may renew its vote:
 // one cycle, and one more that is late. Whoever counts without the node must
-// wait for this and for VoteTimeout. Ours.
+// wait for this and for VoteTimeout. Our choice.
 func (c Config) fresh() time.Duration { return 2 * c.Interval }
 
 // Time is a moment: Mono only grows, by whatever clock measures intervals, and
@@ -73,7 +73,7 @@ type Time struct {
 	Wall int64
 }
 
-// Event is what a Core is told: one of the types below.
+// Event is an input of a Core: one of the types below.
 type Event interface{ qdiskEvent() }
 
 // Events.
@@ -121,8 +121,8 @@ func (Reload) qdiskEvent()     {}
 func (Stop) qdiskEvent()       {}
 func (PeerHung) qdiskEvent()   {}
 
-// Action is what a Core wants done. Actions are carried out in their order, and
-// none after one that failed.
+// Action is an output of a Core. Actions are carried out in order, stopping at the
+// first failure.
 type Action interface{ qdiskAction() }
 
 // Actions.
@@ -224,7 +224,7 @@ func (c Call) String() string {
 	return fmt.Sprintf("call %d", uint32(c))
 }
 
-// Report is what there is to know of a node at the end of a cycle.
+// Report is a node's state at the end of a cycle.
 type Report struct {
 	Node                int
 	Wall                int64

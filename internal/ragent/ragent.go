@@ -159,7 +159,7 @@ func (j Job) looks() bool {
 // on one machine, and cluster.conf.
 var nodeVariables = [...]string{"HAOBOX_ROOT", "HAOBOX_RUN", clusterconf.PathVariable}
 
-// Result is how a run ended.
+// Result is the outcome of one run of an agent.
 type Result struct {
 	// Exit is the agent's status, 0 for success. It is Generic for an agent
 	// that was ended, ended by a signal or could not be run.

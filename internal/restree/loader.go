@@ -15,9 +15,9 @@ const (
 	// AgentDir is where rgmanager looks for resource agents.
 	AgentDir = "/usr/share/cluster"
 	// MetadataLimit is the longest time an agent gets to print its metadata.
-	// Ours: the original waits forever. A shell agent needs about 20 ms.
+	// Our choice: the original waits forever. A shell agent needs about 20 ms.
 	MetadataLimit = 10 * time.Second
-	// MetadataSize is the longest metadata that is read, in bytes. Ours.
+	// MetadataSize is the longest metadata that is read, in bytes. Our choice.
 	MetadataSize = 1 << 20
 )
 

@@ -55,7 +55,7 @@ const ExitUnknown = -1
 
 // unknownPause is until a check that found nothing out is repeated; it doubles
 // each time up to unknownPauseMax, but never exceeds the check's own interval.
-// Ours.
+// Our choice.
 const (
 	unknownPause    = time.Second
 	unknownPauseMax = 10 * time.Second
@@ -77,7 +77,7 @@ type Call struct {
 	Target string
 }
 
-// Shell is what an operation needs of its surroundings.
+// Shell gives an operation access to its surroundings.
 type Shell struct {
 	// Run runs an agent and returns its exit status; anything but 0 is a
 	// failure. A signal or a timeout is 1.

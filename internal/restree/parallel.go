@@ -17,7 +17,7 @@ import (
 // other result means no and is not a failure.
 const CheckParallel = "check-parallel"
 
-// checkParallelLimit bounds CheckParallel, which reads a few directory entries. Ours.
+// checkParallelLimit bounds CheckParallel, which reads a few directory entries. Our choice.
 const checkParallelLimit = 2 * time.Second
 
 // sameType applies op to siblings of one type and level, side by side where it can.

@@ -67,8 +67,8 @@ type Child struct {
 	Forbid bool
 }
 
-// Rule is what the manager knows of a resource type: the metadata of its
-// agent. Rules are not changed once resources were loaded with them.
+// Rule describes a resource type, from its agent's metadata. Do not change a rule
+// after resources have been loaded with it.
 type Rule struct {
 	Type string
 	// Agent is the base name of the agent's program ("ip.sh").
@@ -371,8 +371,8 @@ func (rs Rules) search(typ string) (int, bool) {
 	})
 }
 
-// Add stores a rule in its place. A type that is there already stays, and the
-// message says so.
+// Add stores a rule. If the type already exists, the old rule stays and the message
+// says so.
 func (rs *Rules) Add(r *Rule) (Message, bool) {
 	i, dup := rs.search(r.Type)
 	if dup {

@@ -18,7 +18,7 @@ const (
 	KindStderr
 )
 
-// Message is what loading has to say.
+// Message is a diagnostic from loading.
 type Message struct {
 	Kind Kind
 	// Text has no level in front of it: a daemon logs it like this.
@@ -102,8 +102,8 @@ func unitSeconds(c byte) int {
 	return 0
 }
 
-// Autostart reads that attribute of a service: it starts by itself unless a word or
-// number says that it does not.
+// Autostart parses a service's autostart attribute. It is true unless explicitly
+// turned off.
 func Autostart(v string) bool {
 	switch strings.ToLower(v) {
 	case "", "yes", "true", "on":

@@ -200,7 +200,7 @@ func (c *Core) finishUpdate() {
 	c.conf.updating, c.agenda.all = false, true
 }
 
-// letGo leaves a guest running that is not in the configuration any more.
+// letGo leaves a guest running that is no longer in the configuration.
 func (c *Core) letGo(l *local) {
 	if l.mayRun {
 		c.log(LevelNotice, l.name, "%s removed from the config, but I am not stopping it.", l.name)

@@ -11,7 +11,7 @@ import (
 // over. This node then stops all its services. If it cannot, it reboots at once.
 
 // StopLimit is how long a node that has to stop everything, because it lost
-// quorum or the engine, may take before it reboots at once. Ours: twice the 60 s
+// quorum or the engine, may take before it reboots at once. Our choice: twice the 60 s
 // that the slowest usual stop (a guest, then its end by force) takes.
 const StopLimit = 2 * time.Minute
 

@@ -26,7 +26,7 @@
 // What keeps a service from running twice:
 //
 //   - A service has one owner. It gets another one only when the owner said
-//     that it stopped it, when the owner's node joined anew and said that it
+//     that it stopped it, when the owner's node joined again and said that it
 //     does not run it, or when the node is known to be off (NodeSafe).
 //   - A node without quorum stops everything, and reboots at once if it cannot.
 //   - A node that was paused runs no agent before a message of its own has come

@@ -9,7 +9,7 @@ import (
 )
 
 // hintAfter is how long services wait for a node before the log says what a
-// person can do. Ours: longer than rgmanager takes to start.
+// person can do. Our choice: longer than rgmanager takes to start.
 const hintAfter = 15 * time.Second
 
 // chores is the state of housekeeping.

@@ -92,7 +92,7 @@ func (c *Core) initAndJoin() {
 	}
 	c.join.phase = phaseJoining
 	for _, l := range c.locals {
-		// What the state wants from now on is counted anew.
+		// What the state wants from now on is counted again.
 		l.report, l.failed, l.epoch, l.lookEpoch, l.left = 0, false, 0, 0, false
 	}
 	c.command("join", m.encode(c.stamp()))

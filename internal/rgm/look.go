@@ -82,7 +82,7 @@ const JoinLimit = 10 * time.Second
 
 // waitsForLookers: a guest that is not well on its owner may have been moved, to
 // a node whose rgmanager can be asked as soon as it has joined: after a pause of
-// several nodes each of them joins anew.
+// several nodes each of them joins again.
 func (c *Core) waitsForLookers(l *local, r *record) bool {
 	end := l.failedAt.Add(JoinLimit)
 	if !c.now.Before(end) || !c.st.pol(r).Migratory || !slices.ContainsFunc(c.st.nodes, func(n *node) bool { return n.Member && !n.Joined }) {
@@ -160,7 +160,7 @@ func (s *state) looked(r *record) {
 func (s *state) endLook(r *record) { r.Task, r.Look, r.LookFor = noTask, nil, 0 }
 
 // lookGone: nodes went while they looked. One that failed may run the guest
-// until it is known to be off or joins anew; of one that left in order, or
+// until it is known to be off or joins again; of one that left in order, or
 // whose rgmanager ended, the answer is no.
 func (s *state) lookGone() {
 	for _, r := range s.ordered() {

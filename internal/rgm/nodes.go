@@ -245,7 +245,7 @@ func (s *state) leftIsEnough(n *node) bool {
 }
 
 // ownerStopped: the owner does not run it any more, without having said so by
-// a stop: it is off, or has joined anew.
+// a stop: it is off, or has joined again.
 func (s *state) ownerStopped(r *record, why string) {
 	n := s.node(r.Owner)
 	s.log(s.lowest(), LevelDebug, r, "Marking %s on down member %d as stopped", r.Name, r.Owner)

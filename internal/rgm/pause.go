@@ -9,13 +9,13 @@ import (
 // Times of a Core.
 const (
 	// DefaultPause is half of corosync's shortest sensible token with some
-	// nodes, 3 s. Ours.
+	// nodes, 3 s. Our choice.
 	DefaultPause = 1500 * time.Millisecond
 	// TickEvery is how often a Tick must come at least, with the default pause.
-	// Ours: well below DefaultPause.
+	// Our choice: well below DefaultPause.
 	TickEvery = 500 * time.Millisecond
 	// shortestPause keeps a busy machine from taking each of its hiccups for a
-	// pause. Ours: half of cman's shortest consensus, 200 ms.
+	// pause. Our choice: half of cman's shortest consensus, 200 ms.
 	shortestPause = 100 * time.Millisecond
 )
 

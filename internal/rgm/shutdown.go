@@ -3,7 +3,7 @@ package rgm
 import "time"
 
 // LeaveLimit is how long a shutdown goes on while neither the cluster nor an agent
-// gives any news; then this node stops its services alone. Ours: a change of the
+// gives any news; then this node stops its services alone. Our choice: a change of the
 // membership takes 22 s with cman's default token.
 const LeaveLimit = 30 * time.Second
 

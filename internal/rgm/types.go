@@ -114,7 +114,7 @@ const (
 	Convalesce   Kind = 26
 	// AssumeIdleRequest is a person's word that the node Target, a member of
 	// the cluster without rgmanager, runs no service; Request.Service says who
-	// that is. Ours.
+	// that is. Our choice.
 	AssumeIdleRequest Kind = 100
 	// moveBetter comes from the owner of a service: the node Target, which its failover
 	// domain likes better, can run it. Ours, since version 2.

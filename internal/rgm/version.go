@@ -19,7 +19,7 @@ import (
 // not be stopped, and when a guest is missed. While there is one, this node
 // brings about nothing that they decide differently, and follows what they do.
 
-// CompareEvery is how often the members compare their states. Ours: a difference
+// CompareEvery is how often the members compare their states. Our choice: a difference
 // is a fault of the program, and seldom; comparing costs a message per member.
 const CompareEvery = 10 * time.Second
 

@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
-// Status says how far a batch or a module of it is.
+// Status is the progress of a batch or of one of its modules.
 type Status int
 
 // Statuses of batches and modules.

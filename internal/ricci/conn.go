@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
-// Limits for what a peer sends. Ours: the original had none, and a large
+// Limits for what a peer sends. Our choice: the original had none, and a large
 // cluster.conf overflowed its stack.
 const (
 	// MaxMessage is the largest document in bytes, MaxFirst that of a client that

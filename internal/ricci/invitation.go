@@ -30,7 +30,7 @@ func NewInvitation(certificate []byte, secret string) Invitation {
 
 func code() *base32.Encoding { return base32.StdEncoding.WithPadding(base32.NoPadding) }
 
-// String is what a person copies.
+// String returns the token for the administrator to copy.
 func (i Invitation) String() string { return code().EncodeToString(i.server[:]) + "-" + i.Secret }
 
 // ParseInvitation reads the text.

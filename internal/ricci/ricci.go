@@ -40,16 +40,15 @@ const (
 	Join = "haobox_join"
 )
 
-// Replaces is an argument of cluster/set_cluster.conf that only haobox knows: the
-// version that is to be replaced. If another one is there, somebody else was faster,
-// and nothing is written.
+// Replaces is a haobox extension of cluster/set_cluster.conf that names the version
+// to replace. If the node has a different version, nothing is written.
 const Replaces = "replaces"
 
 // KeepNewer is another one, a boolean: nothing is written if the node has a higher
 // version for the same cluster. Who sends a file to all nodes may have been away.
 const KeepNewer = "keep_newer"
 
-// Code says how a request went: the attribute "success" of an answer.
+// Code is the result of a request: the "success" attribute of an answer.
 type Code int
 
 // Codes of an answer.
@@ -91,8 +90,8 @@ func (c Code) Error() string {
 	return "it answers with the unknown code " + strconv.Itoa(int(c))
 }
 
-// Hello is what a server says of itself in its greeting and in each answer. All
-// but Authenticated is empty for clients that have not authenticated.
+// Hello describes a server in its greeting and in each answer. All but
+// Authenticated is empty for clients that have not authenticated.
 type Hello struct {
 	Authenticated bool
 	Hostname      string
@@ -116,7 +115,7 @@ func (h *Hello) Element() *xmldoc.Element {
 	return e
 }
 
-// Request is what a client asks for.
+// Request is a message from a client.
 type Request struct {
 	Function string
 	Password string // for Authenticate
@@ -178,7 +177,7 @@ func ParseRequest(e *xmldoc.Element) (*Request, Code) {
 	return r, OK
 }
 
-// Answer is what a server answers.
+// Answer is a server's reply to a Request.
 type Answer struct {
 	Hello
 	Code Code
@@ -201,8 +200,8 @@ func (a *Answer) Element() *xmldoc.Element {
 	return e
 }
 
-// ParseAnswer reads an answer or a greeting. A server that wants no more of this
-// client gives an error.
+// ParseAnswer reads an answer or a greeting. It returns an error if the server has
+// dismissed this client.
 func ParseAnswer(e *xmldoc.Element) (*Answer, error) {
 	switch e.Name {
 	case "ricci":

@@ -57,7 +57,7 @@ type fdaemon struct {
 	h      *host
 	engine cluster.Engine
 	dead   bool
-	// override: it asks persons to vouch for victims.
+	// override: it asks people to vouch for victims.
 	override bool
 	// stopped are the members that it saw leave the group in order.
 	stopped map[cluster.Member]bool
@@ -285,7 +285,7 @@ func (f *fences) mend() {
 }
 
 // operate: where the fence domain went on without each of the nodes, one after
-// the other, nobody is left to deal with them. A person starts them anew.
+// the other, nobody is left to deal with them. A person starts them again.
 func (f *fences) operate() {
 	for _, h := range f.w.hosts {
 		if h.power && (h.fenced == nil || !h.fenced.Core().Stale()) {

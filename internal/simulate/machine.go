@@ -143,7 +143,7 @@ func (h *host) bootLater() {
 	})
 }
 
-// rebootTime is the longest time from a reboot to the kernel's start. Ours.
+// rebootTime is the longest time from a reboot to the kernel's start. Our choice.
 const rebootTime = 5 * time.Second
 
 // run does something on the machine now, or when it is thawed.

@@ -20,7 +20,7 @@ import (
 )
 
 // Story is a short story of a random cluster of z/VM guests: many faults in a row,
-// above all of what fences. Then all faults are mended, an operator starts what is
+// above all of what fences. Then all faults are repaired, an operator starts what is
 // off, and everything has to be well within a bound.
 type Story struct {
 	Seed  uint64
@@ -502,7 +502,7 @@ func (s *story) start(h *host) {
 	}
 }
 
-// fencedFault is a fault of fenced, or what persons do with it.
+// fencedFault is a fault of fenced, or what people do with it.
 func (s *story) fencedFault(h *host) {
 	w, d := s.w, h.fenced
 	if !d.runs() {

@@ -36,7 +36,7 @@ func (p Power) String() string {
 	return "unknown"
 }
 
-// Result is what every answer has.
+// Result holds the fields common to all answers.
 type Result struct {
 	RequestID      uint32
 	Return, Reason int

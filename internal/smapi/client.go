@@ -14,18 +14,18 @@ import (
 
 // The kinds of a *TransportError.
 var (
-	// ErrRequest: the request breaks a rule that every server has; nothing
+	// ErrRequest means that the request breaks a rule that every server has; nothing
 	// was sent.
 	ErrRequest = errors.New("the request is not valid")
-	// ErrConnect: there is no connection; nothing was sent.
+	// ErrConnect means that there is no connection; nothing was sent.
 	ErrConnect = errors.New("cannot connect")
-	// ErrLost: the request was sent, at least in part, and no complete answer
+	// ErrLost means that the request was sent, at least in part, and no complete answer
 	// came. It may have been executed or not.
 	ErrLost = errors.New("no complete answer")
 	// ErrProtocol: what came is not an answer of SMAPI. The request may have
 	// been executed or not.
 	ErrProtocol = errors.New("the answer is not SMAPI's")
-	// ErrTLSServer: the server expects TLS and the connection has none. It
+	// ErrTLSServer means that the server expects TLS and the connection has none. It
 	// comes with ErrLost or ErrProtocol.
 	ErrTLSServer = errors.New("the server expects TLS; use it, for a fence agent with ssl=1")
 	// ErrTimeout: a limit of the client passed. It comes with ErrConnect or
@@ -33,7 +33,7 @@ var (
 	ErrTimeout = errors.New("time limit passed")
 )
 
-// TransportError says that there is no answer. errors.Is tells its Kind and
+// TransportError means that no answer arrived. errors.Is matches both its Kind and
 // its cause.
 type TransportError struct {
 	Function, Target string

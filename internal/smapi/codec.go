@@ -11,7 +11,7 @@ import (
 // The faults of a message. Those of a request have the return and reason code
 // that a server answers with: see RequestFault.
 var (
-	// ErrLengthRange: the length of a request is too small or too large.
+	// ErrLengthRange means that the length of a request is too small or too large.
 	ErrLengthRange = errors.New("length out of range")
 	// ErrLengthMismatch: the lengths inside a request do not add up to its
 	// total.
@@ -76,7 +76,7 @@ type Limits struct {
 	MaxRequest int
 }
 
-// DefaultMaxRequest is the largest request a server reads: ours, generous for
+// DefaultMaxRequest is the largest request a server reads: our choice, generous for
 // requests whose longest parameter is a password of 200 bytes.
 const DefaultMaxRequest = 64 << 10
 

@@ -42,7 +42,7 @@ type GuestEvent struct {
 	Extra []byte
 }
 
-// GuestEventKind is what happened.
+// GuestEventKind is the type of a guest event.
 type GuestEventKind int
 
 // The kinds that this package gives a meaning. GuestLeaves and GuestArrives

@@ -11,7 +11,7 @@ import (
 // field of a printed struct is out of fmt's reach: do not print such a struct.
 type Secret string
 
-// Masked is what is shown for a password that is set.
+// Masked is shown in place of a password that is set.
 const Masked = "********"
 
 // Reveal returns the password itself.

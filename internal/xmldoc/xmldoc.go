@@ -40,7 +40,7 @@ const (
 	// MaxDepth is the greatest nesting of elements, the limit that libxml2
 	// documents for its parser (xmlParserMaxDepth).
 	MaxDepth = 256
-	// MaxSize is the greatest length of a document in bytes. Ours: a file of
+	// MaxSize is the greatest length of a document in bytes. Our choice: a file of
 	// 10,000 services has about 5 MiB.
 	MaxSize = 64 << 20
 )
@@ -77,7 +77,7 @@ func (e *SyntaxError) Error() string {
 
 func (e *SyntaxError) Unwrap() error { return e.Err }
 
-// Kind says what a Node is.
+// Kind is the type of a Node.
 type Kind uint8
 
 const (

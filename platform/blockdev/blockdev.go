@@ -19,14 +19,14 @@ import (
 )
 
 var (
-	// ErrNotBlock: the path is not a block device. Options.File allows files.
+	// ErrNotBlock means that the path is not a block device. Options.File allows files.
 	ErrNotBlock = errors.New("not a block device")
-	// ErrReadOnly: the device is to be written, and the kernel lets nobody.
+	// ErrReadOnly means that the device is to be written, and the kernel lets nobody.
 	ErrReadOnly = errors.New("the device is read-only")
 	// ErrAlign: an offset or a length that is not whole sectors. A fault of
 	// the caller.
 	ErrAlign = errors.New("not whole sectors")
-	// ErrTimeout: the device did not answer within the limit, and may still.
+	// ErrTimeout means that the device did not answer within the limit, and may still.
 	ErrTimeout = errors.New("no answer of the device within the limit")
 	// ErrStuck: an earlier call that ran into its limit is still under way.
 	ErrStuck = errors.New("the device has not yet answered an earlier call")
@@ -207,7 +207,7 @@ func (d *Device) Close() error {
 	return d.f.Close()
 }
 
-// Storage is what Limited puts a limit on.
+// Storage is the device that Limited wraps.
 type Storage interface {
 	SectorSize() int
 	ReadAt(b []byte, offset int64) error
@@ -229,7 +229,7 @@ type Limited struct {
 // if a call is stuck.
 func Limit(d Storage, limit time.Duration) *Limited { return &Limited{d: d, limit: limit} }
 
-// SectorSize is that of the device.
+// SectorSize returns the device's sector size in bytes.
 func (l *Limited) SectorSize() int { return l.d.SectorSize() }
 
 // Stuck reports whether a call is still under way that ran into its limit.
@@ -252,7 +252,7 @@ func (l *Limited) stuck() bool {
 	}
 }
 
-// ReadAt is that of the device within the limit.
+// ReadAt reads from the device within the time limit.
 func (l *Limited) ReadAt(b []byte, offset int64) error {
 	own := make([]byte, len(b))
 	if err := l.do(func() error { return l.d.ReadAt(own, offset) }); err != nil {
@@ -262,7 +262,7 @@ func (l *Limited) ReadAt(b []byte, offset int64) error {
 	return nil
 }
 
-// WriteAt is that of the device within the limit. After ErrTimeout the bytes
+// WriteAt writes to the device within the time limit. After ErrTimeout the bytes
 // may or may not be written, now or later.
 func (l *Limited) WriteAt(b []byte, offset int64) error {
 	own := append([]byte(nil), b...)

@@ -39,7 +39,7 @@ func number(st os.FileInfo) (Number, bool) {
 	return Number{unix.Major(uint64(sys.Rdev)), unix.Minor(uint64(sys.Rdev))}, true
 }
 
-// RAID says what md(4) does with a device.
+// RAID is a device's role in md(4).
 type RAID int
 
 // Values of RAID.
@@ -63,8 +63,8 @@ type Info struct {
 	RAID            RAID
 }
 
-// Candidate reports whether a shared disk may be on the device: somebody can
-// open it, and nothing of this machine stands on it (mkqdisk(8)).
+// Candidate reports whether the device could hold a shared disk: it can be opened,
+// and no local device is built on it (mkqdisk(8)).
 func (i Info) Candidate() bool { return len(i.Paths) > 0 && i.Holders == 0 && i.RAID == NoRAID }
 
 // Roots are the folders that Scan reads; tests have their own.
@@ -75,8 +75,8 @@ type Roots struct {
 	Number func(path string) (Number, bool)
 }
 
-// SystemRoots are those of the machine below a root folder, as platform.FS
-// gives it with Path("/").
+// SystemRoots returns the system's directories below a root, as platform.FS gives
+// it with Path("/").
 func SystemRoots(path func(string) string) Roots {
 	return Roots{Sys: path("/sys"), Dev: path("/dev"), Proc: path("/proc")}
 }

@@ -13,10 +13,9 @@ import (
 
 type unixStat = syscall.Stat_t
 
-// Uses says for what this machine uses the device, in words for a person, or
-// nothing: mounted, swap, below another device, a partition or disk that is
-// claimed (open(2), O_EXCL), a member of LVM or md by what stands on it. An
-// error says what could not be found out: unknown is not unused.
+// Uses describes how this machine uses the device: mounted, as swap, below another
+// device, claimed exclusively (open(2), O_EXCL), or as a member of LVM or md. After
+// an error the use is unknown, which does not mean unused.
 func Uses(path string, r Roots) ([]string, error) {
 	n, err := NumberOf(path)
 	if err != nil {

@@ -96,7 +96,7 @@ func (c *Cfg) Kill(ctx context.Context, node uint32, reason string) error {
 	return wrap(err, fmt.Sprintf("kill node %d", node))
 }
 
-// Shutdown is how an ordered stop treats the clients that track it.
+// Shutdown selects how a clean stop treats the clients that track it.
 type Shutdown uint32
 
 // The kinds of an ordered stop (corosync_cfg_shutdown_flags_t of cfg.h).
@@ -170,7 +170,7 @@ func (c *Cfg) ReopenLogs(ctx context.Context) error {
 	return wrap(err, "reopen corosync's logs")
 }
 
-// NodeStatus is what this node knows of the way to another.
+// NodeStatus describes this node's links to another node.
 type NodeStatus struct {
 	Node              uint32
 	Reachable, Remote bool

@@ -12,7 +12,7 @@ import (
 var (
 	// ErrNotRunning: nobody listens on the service's socket.
 	ErrNotRunning = errors.New("corosync is not running")
-	// ErrNotReady: the daemon runs but did not let clients in within the limit
+	// ErrNotReady means that the daemon runs but did not let clients in within the limit
 	// (its first synchronisation is not over).
 	ErrNotReady = errors.New("corosync is not ready for clients")
 	// ErrNotAllowed: the daemon refuses this user. It lets in uid 0, gid 0 and
@@ -21,9 +21,9 @@ var (
 	// ErrNotDaemon: the process that listens runs under another user than root
 	// or this process's own, so it is not trusted with file names.
 	ErrNotDaemon = errors.New("the listener is not corosync")
-	// ErrNoService: the daemon does not offer this service.
+	// ErrNoService means that the daemon does not offer this service.
 	ErrNoService = errors.New("corosync does not offer the service")
-	// ErrLost: the daemon is gone, or dropped the connection.
+	// ErrLost means that the daemon is gone, or dropped the connection.
 	ErrLost = errors.New("connection to corosync lost")
 	// ErrTimeout: no answer within the limit. The connection goes on.
 	ErrTimeout = errors.New("no answer from corosync within the limit")
@@ -33,7 +33,7 @@ var (
 	ErrOverrun = errors.New("events of corosync were not read")
 	// ErrClosed: Close was called.
 	ErrClosed = errors.New("connection to corosync closed")
-	// ErrTooBig: a message or name beyond its limit; nothing was sent.
+	// ErrTooBig means that a message or name beyond its limit; nothing was sent.
 	ErrTooBig = errors.New("too big for corosync")
 )
 

@@ -57,7 +57,7 @@ const (
 	NodeLeaving NodeState = 3
 )
 
-// VoteInfo is what votequorum knows of a node and of the cluster.
+// VoteInfo holds votequorum's information about a node and the cluster.
 type VoteInfo struct {
 	Node                             uint32
 	State                            NodeState

@@ -22,7 +22,7 @@ const (
 	object = dbus.ObjectPath("/org/fedoraproject/FirewallD1")
 )
 
-// ErrNotRunning: there is no firewalld, or none that runs.
+// ErrNotRunning means that firewalld is not installed or not running.
 var ErrNotRunning = errors.New("firewalld is not running")
 
 // conn is a connection to the system bus.

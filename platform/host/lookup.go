@@ -47,7 +47,7 @@ func Interfaces(of []netip.Addr) (out []string, err error) {
 	return out, err
 }
 
-// Names returns the names of an address, none if nobody knows one.
+// Names returns the names of an address, if any.
 func Names(ctx context.Context, a netip.Addr) []string {
 	ctx, cancel := context.WithTimeout(ctx, LookupLimit)
 	defer cancel()
@@ -58,9 +58,9 @@ func Names(ctx context.Context, a netip.Addr) []string {
 	return names
 }
 
-// Addresses returns the addresses of a name, none if the name is not known. The
-// error says that nobody answered. corosync asks the C library, which knows sources
-// that Go does not: getent(1) as well.
+// Addresses returns the addresses of a name, or none if it is unknown. It fails if
+// the name service does not answer. It also asks getent(1), because corosync uses
+// the C library, which has more sources than Go.
 func Addresses(ctx context.Context, runner platform.Runner, name string) ([]netip.Addr, error) {
 	limited, cancel := context.WithTimeout(ctx, LookupLimit)
 	defer cancel()

@@ -14,9 +14,9 @@ import (
 var (
 	// ErrWrongRing: the ring changed; act on the new one.
 	ErrWrongRing = errors.New("not the ring of the moment")
-	// ErrNoDevice: the node has no quorum device of that name.
+	// ErrNoDevice means that the node has no quorum device of that name.
 	ErrNoDevice = errors.New("no such quorum device")
-	// ErrOtherDevice: the node has a quorum device with another name.
+	// ErrOtherDevice means that the node has a quorum device with another name.
 	ErrOtherDevice = errors.New("another quorum device is registered")
 )
 

@@ -11,7 +11,7 @@ import (
 	"io"
 )
 
-// ErrProtocol: something came over the socket that no localbus sends.
+// ErrProtocol means that the socket received an invalid message.
 var ErrProtocol = errors.New("not the protocol of the local engine")
 
 // A frame on the socket: uint32 length of the head @0, uint32 length of the

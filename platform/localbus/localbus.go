@@ -10,7 +10,7 @@
 // When it ends another takes the lock, and the rest connect to that one. For
 // them it looks like a moment in which everybody was alone: the others are
 // reported as failed and as merged at once, so that replicated state is agreed
-// on anew.
+// on again.
 //
 // A node is there as long as one process with its identity is connected. A
 // process that ends without a word has died; if it was the last one of its
@@ -38,17 +38,17 @@ import (
 )
 
 var (
-	// ErrLost: there was no hub for Config.Takeover, or the node was killed.
+	// ErrLost means that there was no hub for Config.Takeover, or the node was killed.
 	ErrLost = errors.New("the local engine is gone")
 	// ErrClosed: Close was called.
 	ErrClosed = errors.New("closed")
-	// ErrNotJoined: the group was not joined, or left.
+	// ErrNotJoined means that the group was not joined, or left.
 	ErrNotJoined = errors.New("not a member of the group")
-	// ErrJoined: the group was joined before.
+	// ErrJoined means that the group was joined before.
 	ErrJoined = errors.New("a member of the group already")
 	// ErrTooBig: a message beyond MaxMessage.
 	ErrTooBig = errors.New("message too big")
-	// ErrNoNode: no such node is there.
+	// ErrNoNode means that no such node is there.
 	ErrNoNode = errors.New("no such node")
 	// ErrTimeout: no answer of the hub within the limit.
 	ErrTimeout = errors.New("no answer of the hub")
@@ -650,7 +650,7 @@ func (b *Bus) Kill(ctx context.Context, node uint32) error {
 	return nil
 }
 
-// Err says why the bus is of no use any more; nil while it is.
+// Err returns why the bus failed, or nil while it works.
 func (b *Bus) Err() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -710,7 +710,7 @@ func (b *Bus) Close() error {
 	return nil
 }
 
-// Abandon ends the connection without a word, as the end of the process would.
+// Abandon drops the connection abruptly, as if the process had died.
 func (b *Bus) Abandon() {
 	b.mu.Lock()
 	h := b.hub

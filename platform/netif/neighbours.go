@@ -41,16 +41,16 @@ func listen(l *platform.Link, protocol int) (*packet.Conn, error) {
 	return c, nil
 }
 
-// Probe asks the neighbours whether somebody has the address, for 60 ms. It
-// returns the link-layer address of who does, or "". On an interface without
-// neighbours that could be asked nobody does.
+// Probe checks for 60 ms whether another host has the address. It returns that
+// host's link-layer address, or "". It returns "" on interfaces that cannot be
+// probed.
 func (n *Net) Probe(ctx context.Context, l *platform.Link, a netip.Addr) (string, error) {
 	return ask(ctx, l, a, probeCount, func(i int) time.Duration { return time.Duration(i+1) * probeFirst }, owner, l.HW)
 }
 
-// Claimed asks once whether somebody else has an address that is here, and waits
-// for the whole time. Only a neighbour that answers counts, none that is asking,
-// and nothing that comes from this machine's own interfaces.
+// Claimed probes once for another owner of a local address, and waits for the full
+// time. Only replies count; other hosts' probes and this machine's own packets are
+// ignored.
 func (n *Net) Claimed(ctx context.Context, l *platform.Link, a netip.Addr, wait time.Duration) (string, error) {
 	state, err := n.State()
 	if err != nil {
@@ -227,7 +227,7 @@ func (n *Net) Announce(l *platform.Link, a netip.Addr) error {
 }
 
 // pingInterval is how long an echo request may be under way before it is
-// repeated. Ours: the kernel gives a new IPv6 address its route a moment after
+// repeated. Our choice: the kernel gives a new IPv6 address its route a moment after
 // it has said that it is there.
 const pingInterval = 200 * time.Millisecond
 

@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	// replyLimit bounds each wait for the kernel's answer. Ours: it answers
+	// replyLimit bounds each wait for the kernel's answer. Our choice: it answers
 	// within microseconds, unless whole network namespaces are being removed.
 	replyLimit = 10 * time.Second
 	// dumpTries is how often a listing is repeated that changed meanwhile.

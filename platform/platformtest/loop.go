@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// attempts bounds the race for a free device with others: ours.
+// attempts bounds the race for a free device with others: our choice.
 const attempts = 100
 
 // Loop returns the path of a loop device of size bytes, all zero, and that of

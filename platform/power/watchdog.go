@@ -50,10 +50,11 @@ func OpenWatchdog(path string, timeout time.Duration) (*Watchdog, error) {
 	return d, nil
 }
 
-// Timeout is how long the machine lives without being fed.
+// Timeout returns how long the watchdog waits for a Feed before it resets the
+// machine.
 func (d *Watchdog) Timeout() time.Duration { return d.timeout }
 
-// Feed starts its time anew.
+// Feed restarts the watchdog's timer.
 func (d *Watchdog) Feed() error {
 	if _, err := d.f.Write([]byte{0}); err != nil {
 		return fmt.Errorf("feed the watchdog: %w", err)

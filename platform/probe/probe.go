@@ -22,10 +22,10 @@ import (
 // ErrNotHTTP is an answer that is not one of HTTP.
 var ErrNotHTTP = errors.New("answer is not HTTP")
 
-// maxStatusLine is the longest status line that is read, in bytes. Ours.
+// maxStatusLine is the longest status line that is read, in bytes. Our choice.
 const maxStatusLine = 4096
 
-// maxGreeting is the longest greeting that is read, in bytes. Ours.
+// maxGreeting is the longest greeting that is read, in bytes. Our choice.
 const maxGreeting = 1024
 
 // Client asks servers. Its zero value is ready; safe for concurrent use.

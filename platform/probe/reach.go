@@ -26,7 +26,7 @@ func (Client) Ping(ctx context.Context, at netip.Addr) error {
 	return err
 }
 
-// day is after what time the time stamps of ICMP begin anew.
+// day is after what time the time stamps of ICMP begin again.
 const day = 24 * time.Hour
 
 // Clock returns how far the clock of another machine is ahead of this one's, by a

@@ -156,7 +156,7 @@ func (g *cgroup) kill() error {
 }
 
 // unlessGone is err, but nil when it says that the kernel is an older one, or
-// that the group is not there any more: its program was waited for meanwhile. A
+// that the group is no longer there: its program was waited for meanwhile. A
 // file of a group that is opened before the group is removed answers ENODEV.
 func unlessGone(err error) error {
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENODEV) {

@@ -10,8 +10,8 @@ import (
 // ErrLocked is for Linux.
 var ErrLocked = errors.New("another process holds the lock")
 
-// Hold locks nothing: AIX has no flock(2), and nobody edits a cluster.conf there but
-// to try something.
+// Hold does nothing: AIX has no flock(2), and cluster.conf is edited there only for
+// tests.
 func Hold(string) (release func(), err error) { return func() {}, nil }
 
 // HideInput is for Linux.

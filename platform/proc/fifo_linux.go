@@ -19,11 +19,11 @@ const (
 	// maxRead is what is read at once: all that a pipe holds, see pipe(7), so
 	// that who floods it keeps nobody's word out.
 	maxRead = 64 << 10
-	// maxWords bounds what one read gives: ours, the newest count.
+	// maxWords bounds what one read gives: our choice, the newest count.
 	maxWords = 64
 )
 
-// ErrNotOurs: there is something of that name which is not a pipe of this user.
+// ErrNotOurs means that the name exists but is not a pipe owned by this user.
 var ErrNotOurs = errors.New("is not a pipe of this user")
 
 // FIFO is a named pipe, open for reading.

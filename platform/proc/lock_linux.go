@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// ErrLocked: another process holds the lock.
+// ErrLocked means that another process holds the lock.
 var ErrLocked = errors.New("another process holds the lock")
 
 // Lock locks the file at path without waiting, and makes it if it is missing. If
@@ -62,9 +62,9 @@ func holds(f *os.File) (int, error) {
 	return int(lock.Pid), nil
 }
 
-// Hold locks a file that is always replaced as a whole, such as cluster.conf,
-// without waiting: ErrLocked says that somebody else is about to replace it. Who
-// holds it reads the file, writes a new one under its name, and releases.
+// Hold locks a file that is always replaced as a whole, such as cluster.conf. It
+// returns ErrLocked at once if another process holds the lock. The holder reads the
+// file, replaces it, and releases the lock.
 func Hold(path string) (release func(), err error) {
 	for {
 		f, err := os.OpenFile(path, os.O_RDWR, 0) // NFS locks for writing only what is open for it

@@ -17,8 +17,8 @@ const treeRounds = 64
 // sessions of their own. It may be old when it returns; see StopTree.
 func Tree(leader int) []int { return append([]int{leader}, descendants(leader)...) }
 
-// StopTree stops a process and all its descendants (SIGSTOP), and returns them.
-// None of them can start another one any more.
+// StopTree stops a process and all its descendants (SIGSTOP), so that none can
+// fork, and returns them.
 func StopTree(leader int) []int {
 	found := []int{leader}
 	for range treeRounds {

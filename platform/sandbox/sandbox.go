@@ -36,9 +36,9 @@ const (
 	bridge = "br0"
 	// cable is the interface of a node.
 	cable = "eth0"
-	// tick is the time between two looks at what has no event. Ours.
+	// tick is the time between two looks at what has no event. Our choice.
 	tick = 10 * time.Millisecond
-	// reapEvery finds a child whose SIGCHLD came together with another's. Ours.
+	// reapEvery finds a child whose SIGCHLD came together with another's. Our choice.
 	reapEvery = time.Second
 )
 
@@ -60,9 +60,9 @@ func Stage(dir string, at netip.Prefix) error {
 	return configure(bridge, at)
 }
 
-// MAC is the hardware address of whoever has an IP address of the sandbox: a
-// locally administered one (IEEE 802, section 8.4) that ends with the last four
-// bytes of it.
+// MAC returns the hardware address for an IP address in the sandbox. It is locally
+// administered (IEEE 802, section 8.4) and ends with the IP address's last four
+// bytes.
 func MAC(of netip.Addr) net.HardwareAddr {
 	b := of.AsSlice()
 	return append(net.HardwareAddr{2, 0}, b[max(0, len(b)-4):]...)
@@ -131,9 +131,8 @@ func plug(port string, mac net.HardwareAddr, namespace any) error {
 	return netlink.LinkSetUp(veth)
 }
 
-// Unplug takes a cable away, both its ends. A node that dies keeps its network,
-// and answers for its addresses, until the kernel comes to take that down; without
-// a cable nobody hears it.
+// Unplug removes both ends of a cable. Otherwise a dead node would answer for its
+// addresses until the kernel removes its network.
 func Unplug(port string) error {
 	link, err := netlink.LinkByName(port)
 	if err != nil {
@@ -214,9 +213,8 @@ type Program struct {
 	Once bool
 }
 
-// Init starts programs, and adopts and buries what they leave behind, as
-// process 1 of a machine does. It returns when ctx ends, with nil, or one of the
-// programs does. It takes all children of the process: nobody else may wait for
+// Init starts programs and reaps orphans, like process 1. It returns when a program
+// exits, or nil when ctx ends. It reaps all children, so no other code may wait for
 // one.
 func Init(ctx context.Context, programs []Program) error {
 	// Outside a process namespace of its own, too, orphans come here.
@@ -281,8 +279,8 @@ func Fits(dir string, bytes uint64) error {
 	return nil
 }
 
-// Loop makes a file a block device. The device is gone when the file returned
-// is closed and nothing has it mounted any more.
+// Loop attaches a file to a loop device. The device disappears once the returned
+// file is closed and the device is no longer mounted.
 func Loop(path string) (*os.File, error) {
 	control, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {

@@ -25,7 +25,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// MaxFile is the largest state file that is read, in bytes. Ours: the largest
+// MaxFile is the largest state file that is read, in bytes. Our choice: the largest
 // one written is under 300.
 const MaxFile = 4096
 
@@ -381,5 +381,5 @@ func ReadTrusted(path string) ([]byte, error) {
 	return data, err
 }
 
-// maxConfig is the largest configuration file that is read, in bytes. Ours.
+// maxConfig is the largest configuration file that is read, in bytes. Our choice.
 const maxConfig = 64 << 10

@@ -9,9 +9,8 @@ import (
 // what a daemon says in minutes of trouble, and at most some MiB.
 const maxQueue = 2048
 
-// Queue hands lines to a log that may hang, without holding up who writes them.
-// One goroutine writes; it runs only while there are lines. Safe for concurrent
-// use.
+// Queue passes lines to a log that may hang, without blocking the caller. One
+// goroutine writes; it runs only while there are lines. Safe for concurrent use.
 type Queue[T any] struct {
 	// Write writes a line and takes as long as it takes.
 	Write func(T)

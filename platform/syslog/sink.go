@@ -17,7 +17,7 @@ import (
 
 const (
 	// endLimit bounds how long the end of a process waits for a log that does
-	// not read. Ours: an agent's result must not wait for its log.
+	// not read. Our choice: an agent's result must not wait for its log.
 	endLimit = 50 * time.Millisecond
 	// firstRetry and lastRetry are the pauses after which a log that took
 	// nothing is tried again: the first, doubled each time up to the last.

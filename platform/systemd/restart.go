@@ -9,9 +9,8 @@ import (
 	"github.com/coreos/go-systemd/v22/dbus"
 )
 
-// Restarting reports whether a unit is being stopped only to be started again:
-// its job is a restart, and there is no job for the unit that it stands on, which
-// would stop, too.
+// Restarting reports whether a unit is being restarted: its job is a restart, and
+// the unit that it depends on has no job.
 func Restarting(ctx context.Context, unit, base string) (bool, error) {
 	c, err := dbus.NewSystemConnectionContext(ctx)
 	if err != nil {

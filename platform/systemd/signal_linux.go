@@ -10,7 +10,7 @@ import (
 	"github.com/godbus/dbus/v5"
 )
 
-// limit bounds a signal: ours. Nobody waits for it.
+// limit bounds a signal: our choice. Nobody waits for it.
 const limit = 2 * time.Second
 
 // EmitSignal sends a signal on the system bus. A bus that is not there is an error

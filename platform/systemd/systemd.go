@@ -41,7 +41,7 @@ func Stop(ctx context.Context, unit string) error {
 }
 
 // jobLook is how often it is looked whether a job is still there: systemd forgets
-// who waits for its end when it starts anew in place (systemctl daemon-reexec).
+// who waits for its end when it starts again in place (systemctl daemon-reexec).
 const jobLook = time.Second
 
 func job(ctx context.Context, what, unit string, run func(*dbus.Conn, chan string) error) error {

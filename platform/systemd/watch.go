@@ -10,7 +10,7 @@ import (
 	"github.com/coreos/go-systemd/v22/dbus"
 )
 
-// watchQueue is how many changes may wait. Ours: a boot changes hundreds of
+// watchQueue is how many changes may wait. Our choice: a boot changes hundreds of
 // units at once; what is lost is told.
 const watchQueue = 1024
 

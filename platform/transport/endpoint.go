@@ -32,7 +32,7 @@ const (
 	Unix  = "unix"
 )
 
-// ErrEndpoint: the text is not an endpoint.
+// ErrEndpoint means that the text is not an endpoint.
 var ErrEndpoint = errors.New("not an endpoint")
 
 // Endpoint says where to connect or listen.

@@ -25,7 +25,7 @@ import (
 // The reasons why TLS does not come about. The texts say what can be done;
 // ssl_ca, ssl_insecure and disable_ssl are the fence agents' names for it.
 var (
-	// ErrPlainServer: the server does not speak TLS.
+	// ErrPlainServer means that the server does not speak TLS.
 	ErrPlainServer = errors.New("the server does not speak TLS on this port: use the TLS port, or connect without TLS (tcp:, disable_ssl=1)")
 	// ErrNoHandshake: the server ended the connection in the handshake.
 	ErrNoHandshake = errors.New("the server ended the connection in the TLS handshake: perhaps it does not speak TLS on this port (tcp:, disable_ssl=1)")
@@ -35,13 +35,13 @@ var (
 	ErrWrongHost = errors.New("the server's certificate is for another host: connect by a name in the certificate")
 	// ErrWeakSignature: an authority signed the certificate with SHA-1 or MD5.
 	ErrWeakSignature = errors.New("the server's certificate has an outdated signature: renew it, or trust that very certificate (ssl_ca=FILE)")
-	// ErrExpired: the certificate is out of its time.
+	// ErrExpired means that the certificate is out of its time.
 	ErrExpired = errors.New("the server's certificate is not valid at this time: renew it, or set the clock right")
 	// ErrTLSVersion: the server speaks only versions below 1.2.
 	ErrTLSVersion = errors.New("the server has no TLS version from 1.2 on: enable one there")
 	// ErrCipherSuite: the server accepts none of the cipher suites.
 	ErrCipherSuite = errors.New("the server accepts none of the cipher suites offered: enable one there with AES and ECDHE, or AES and RSA")
-	// ErrCAFile: the file with the authorities' certificates is unusable.
+	// ErrCAFile means that the file with the authorities' certificates is unusable.
 	ErrCAFile = errors.New("no certificate authorities")
 )
 

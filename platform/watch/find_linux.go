@@ -17,7 +17,7 @@ import (
 // (OCF resource agent API 1.0).
 const instanceVariable = "OCF_RESOURCE_INSTANCE="
 
-// maxEnviron bounds what is read of a process's environment. Ours: agents get
+// maxEnviron bounds what is read of a process's environment. Our choice: agents get
 // a few KiB.
 const maxEnviron = 64 << 10
 

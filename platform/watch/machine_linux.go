@@ -30,7 +30,7 @@ type Config struct {
 }
 
 // unitsPause is the pause before units are watched again after a failure.
-// Ours: polling covers the time in between.
+// Our choice: polling covers the time in between.
 const unitsPause = 5 * time.Second
 
 // machine is the Watcher of this machine. One goroutine waits for the kernel;
@@ -261,7 +261,7 @@ func over(fd int32) bool {
 	return n > 0 || err != nil
 }
 
-// mountsEvery is how often the mount table is read without being told. Ours:
+// mountsEvery is how often the mount table is read without being told. Our choice:
 // nothing is known to go untold, and a wake-up costs more than the read.
 const mountsEvery = 10 * time.Second
 

@@ -17,7 +17,7 @@ import (
 	"sync"
 )
 
-// Kind is what a Target is.
+// Kind is the type of a Target.
 type Kind uint8
 
 const (
@@ -40,7 +40,7 @@ type Target struct {
 	PID  int
 }
 
-// MaxTargets bounds the targets of one Watcher. Ours: 1,000 services with a
+// MaxTargets bounds the targets of one Watcher. Our choice: 1,000 services with a
 // few resources each stay far below it; each process costs a descriptor.
 const MaxTargets = 16384
 

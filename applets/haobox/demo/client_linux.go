@@ -17,7 +17,7 @@ import (
 const (
 	// askEvery is the time between two requests of the client.
 	askEvery = 10 * time.Millisecond
-	// askLimit is when an answer counts as lost. Ours: longer than an answer of
+	// askLimit is when an answer counts as lost. Our choice: longer than an answer of
 	// a busy machine, and shorter than the second after which TCP asks again.
 	askLimit = 500 * time.Millisecond
 	// demoPage is what the web server of the story shows.

@@ -33,7 +33,7 @@ const (
 	// lookEvery is the time between two looks at the service's state: how exact
 	// "detected after" is.
 	lookEvery = 10 * time.Millisecond
-	// actLimit bounds a wait of the story, and serviceLimit all of it. Ours: real
+	// actLimit bounds a wait of the story, and serviceLimit all of it. Our choice: real
 	// daemons on a machine that has other things to do.
 	actLimit     = time.Minute
 	serviceLimit = 4 * time.Minute
@@ -395,7 +395,7 @@ func (x *scene) daemons() string {
 	return "fenced, rgmanager"
 }
 
-// waitShown is after what time of waiting the story says what for. Ours.
+// waitShown is after what time of waiting the story says what for. Our choice.
 const waitShown = 300 * time.Millisecond
 
 // waiting shows, on a terminal, for what the story waits. It is called again and

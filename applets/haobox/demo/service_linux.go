@@ -44,7 +44,7 @@ const (
 	engineVariable = "HAOBOX_ENGINE"
 	corosyncEngine = "corosync"
 	// leastRoom is what the smaller story may write, in bytes; it is a tenth, most
-	// of it logs. Ours.
+	// of it logs. Our choice.
 	leastRoom = 4 << 20
 	// longestRoom is how long its folder may be: a socket's path has at most 107
 	// bytes (unix(7)), and this story adds "/d-0123456789/nBILLING1/r/haobox/ricci-worker.sock".

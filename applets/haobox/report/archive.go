@@ -26,8 +26,8 @@ type Source struct {
 // fence devices: haobox(8).
 const doctorLimit = 80 * time.Second
 
-// Sources are what is gathered for a cluster with these services. Logs and
-// configuration files are further ones, because their names differ.
+// Sources lists what to collect for a cluster with these services. Logs and
+// configuration files are added separately, because their names vary.
 func Sources(services []string) []Source {
 	ours := func(name string, command ...string) Source { return Source{Name: name, Command: command, Ours: true} }
 	program := func(name string, command ...string) Source { return Source{Name: name, Command: command} }
@@ -106,7 +106,7 @@ const (
 // Tar writes archives.
 type Tar struct{ W io.Writer }
 
-// Add adds a file that root alone may read. A name beyond 100 bytes is cut.
+// Add adds a file that only root can read. Names are cut to 100 bytes.
 func (t Tar) Add(name, text string, at time.Time) error {
 	h := make([]byte, block)
 	copy(h, name[:min(len(name), maxName)])

@@ -22,7 +22,8 @@ import (
 // below erase the rest of a line and of the screen (ECMA-48, CUP, EL, ED).
 const home, toEnd, below = "\x1b[H", "\x1b[K", "\x1b[J"
 
-// ScreenSize is that of the terminal in columns and lines, 0 if w is none.
+// ScreenSize returns the terminal's columns and lines, or zeros if w is not a
+// terminal.
 func ScreenSize(w io.Writer) (columns, lines int) {
 	f, ok := w.(*os.File)
 	if !ok {

@@ -19,7 +19,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Group is where members hear of a new configuration.
+// Group is the group in which members announce a new configuration.
 const Group = "haobox:conf"
 
 // LocalVariable makes "cman_tool version -r" prepare its own node only.

@@ -45,8 +45,8 @@ func ForCorosync(ctx context.Context, env platform.Env, cfg *clusterconf.Config,
 	return nil
 }
 
-// Crypto is what the corosync.conf of this machine uses. Without one, or with
-// one that was not made from cluster.conf, it is the zero value.
+// Crypto returns the encryption settings in this machine's corosync.conf. Without
+// one, or with one that was not made from cluster.conf, it is the zero value.
 func Crypto(env platform.Env) corosyncconf.Crypto {
 	conf, _ := env.FS.ReadFile(corosyncconf.Path)
 	return corosyncconf.CryptoOf(conf)

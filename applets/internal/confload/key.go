@@ -243,8 +243,8 @@ func StageKey(env platform.Env) func([]byte) error {
 	return func(key []byte) error { return env.FS.WriteFile(stagedKey, key, 0o400) }
 }
 
-// UseKey puts the key into place and writes corosync.conf for it. corosync itself
-// goes on until all nodes load their files again.
+// UseKey installs the key and writes a matching corosync.conf. corosync keeps the
+// old key until all nodes reload.
 func UseKey(ctx context.Context, env platform.Env) func() error {
 	return func() error {
 		if err := env.FS.Rename(stagedKey, corosyncconf.KeyPath); err != nil {

@@ -22,8 +22,8 @@ const (
 	pause = 20 * time.Millisecond
 )
 
-// Lock waits until nobody else edits the file, and holds others back until release.
-// A file that is not there needs no lock.
+// Lock waits for exclusive access to the file and keeps it until release is called.
+// A missing file needs no lock.
 func Lock(ctx context.Context, env platform.Env, name string) (release func(), err error) {
 	name = env.FS.Path(clusterconf.Target(env.FS, name))
 	end := env.Clock.Now().Add(limit)

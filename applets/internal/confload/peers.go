@@ -46,12 +46,12 @@ func Keys(env platform.Env, cfg *clusterconf.Config) confsync.Keys {
 	return confsync.NewKeys([]byte(corosyncconf.PublicKey(cfg.Name)), false, cfg)
 }
 
-// Self is what a node says of itself before its corosync runs.
+// Self describes this node before its corosync is running.
 func Self(env platform.Env, name string, cfg *clusterconf.Config) confsync.Message {
 	return confsync.Message{Node: name, Version: cfg.Version, Crypto: Crypto(env), BigEndian: binary.NativeEndian.Uint16([]byte{0, 1}) == 1}
 }
 
-// Known is what a node knows and tells others.
+// Known holds the information that a node shares with its peers.
 type Known struct {
 	Keys confsync.Keys
 	Own  confsync.Message
@@ -186,9 +186,9 @@ func (p *Peers) Agree(ctx context.Context, clock platform.Clock, patience time.D
 	}
 }
 
-// Survey asks nodes, addresses by name, what they run with, until all have answered
-// or patience is over. It changes nothing: known must say version 0, which nobody
-// takes over.
+// Survey asks the nodes which configuration they use, until all have answered or
+// patience has passed. It changes nothing: known must report version 0, which no
+// node adopts.
 func (p *Peers) Survey(ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort) map[string]confsync.Message {
 	answers := map[string]confsync.Message{}
 	over, stop := clock.After(patience)

@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Rules returns the resource types that a configuration may use: ours, and of
+// Rules returns the resource types that a configuration may use: our choice, and of
 // those that it has besides, the ones that agents of this machine know. Agents
 // are asked only if there are such; asking is called with their names before.
 func Rules(ctx context.Context, env platform.Env, doc *xmldoc.Document, asking func(unknown []string)) restree.Rules {

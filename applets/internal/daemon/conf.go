@@ -34,7 +34,7 @@ const (
 	NodeVariable = "HAOBOX_NODE"
 )
 
-// ErrConfig: there is no valid configuration.
+// ErrConfig means that there is no valid configuration.
 var ErrConfig = errors.New("no valid configuration")
 
 // SocketPath is the control socket of a daemon.
@@ -338,8 +338,7 @@ func OpenEngine(ctx context.Context, env platform.Env, conf *clusterconf.Config,
 	return open(ctx, env, conf, config, false)
 }
 
-// Observe opens the engine to look at it: on the embedded one this node becomes
-// no member by it, and without a running one there is none.
+// Observe opens the engine without joining it. It fails if no engine is running.
 func Observe(ctx context.Context, env platform.Env, conf *clusterconf.Config, config corosync.Config) (cluster.Engine, error) {
 	return open(ctx, env, conf, config, true)
 }

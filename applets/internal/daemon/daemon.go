@@ -57,7 +57,7 @@ import (
 // RunDir holds the control sockets and the running configuration.
 const RunDir = "/run/haobox"
 
-// Config says what a daemon is.
+// Config describes a daemon.
 type Config struct {
 	// Name is the command's name: of the control socket, the log file, the
 	// syslog tag.
@@ -88,8 +88,8 @@ type Config struct {
 	Signals <-chan os.Signal
 }
 
-// Daemon is what the core's shell works with. Its methods are safe for
-// concurrent use, if they do not say otherwise.
+// Daemon gives a core's shell its surroundings. Its methods are safe for concurrent
+// use unless they say otherwise.
 type Daemon struct {
 	Env platform.Env
 	*Log
@@ -223,10 +223,9 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 	return d.work(ctx)
 }
 
-// EndLimit is how long a daemon may take to end once Stop was called, and how
-// long its loop may take to hear of a signal. What hangs then, a call of the
-// kernel or of the engine, is left behind and ends with the process. Ours: an
-// engine that is silent takes 4 s.
+// EndLimit limits how long a daemon may take to exit after Stop, and how long its
+// loop may take to notice a signal. Calls that still hang then end with the
+// process. Our choice: a silent engine takes 4 s to time out.
 const EndLimit = 10 * time.Second
 
 // work is the daemon's life, and its end within EndLimit whatever hangs.
@@ -310,13 +309,13 @@ func (d *Daemon) handOver(ctx context.Context, f func()) {
 // engineUnit is what all of our units stand on.
 const engineUnit = "corosync.service"
 
-// askLimit bounds the question to systemd. Ours: it is silent for a second while
+// askLimit bounds the question to systemd. Our choice: it is silent for a second while
 // it is restarted in place.
 const askLimit = 3 * time.Second
 
-// Restarting tells f, in the loop, whether systemd ends this daemon, which runs
-// as unit, only to start it again, while the engine goes on. Without an answer it
-// is an end for good, which is the careful side.
+// Restarting tells f, in the loop, whether systemd is restarting unit while the
+// engine keeps running. If systemd does not answer, it assumes a final stop, which
+// is safer.
 func (d *Daemon) Restarting(unit string, f func(bool)) {
 	if d.Env.Getenv("INVOCATION_ID") == "" { // systemd.exec(5): not its child
 		f(false)
@@ -352,11 +351,11 @@ func (d *Daemon) Status(text string) {
 }
 
 // tell tells systemd something. It does not wait: systemd reads nothing while it
-// starts itself anew.
+// starts itself again.
 func (d *Daemon) tell(state string) { d.notes.Put(state) }
 
-// Started lets the one who started the daemon in the background go on,
-// although it is not a working member yet; systemd goes on waiting for Ready.
+// Started releases the process that started the daemon in the background, although
+// the daemon is not a working member yet. systemd keeps waiting for Ready.
 func (d *Daemon) Started() { d.ready(); d.ready = func() {} }
 
 // Stop ends the daemon; err is what Run returns. The first call counts.

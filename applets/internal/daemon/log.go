@@ -26,7 +26,7 @@ const (
 	// defaultLineMax bounds a line where the daemon has no limit of its own.
 	defaultLineMax = 4096
 	// endLimit bounds how long the end of a daemon waits for its log file and
-	// standard error. Ours: enough for a disk that is busy; a restart must not
+	// standard error. Our choice: enough for a disk that is busy; a restart must not
 	// take long.
 	endLimit = 500 * time.Millisecond
 )
@@ -57,8 +57,7 @@ type Log struct {
 	ended chan struct{}
 }
 
-// NewLog returns the log of a daemon, as its configuration wants it. Only the
-// fields of cfg that are about logs count.
+// NewLog returns a daemon's log. It uses only the logging fields of cfg.
 func NewLog(env platform.Env, cfg Config) *Log {
 	l := &Log{env: env, name: cfg.Name, logName: cfg.LogName, debug: cfg.Debug, lineMax: cfg.LineMax, dumpMax: cfg.DumpMax}
 	if l.logName == "" {
@@ -256,7 +255,7 @@ func (l *Log) Dump() []byte {
 	return out
 }
 
-// Reopen opens the log file anew: it was rotated.
+// Reopen reopens the log file after rotation.
 func (l *Log) Reopen() { l.file.reopen() }
 
 // Close writes what is left. It waits for a log that hangs no longer than

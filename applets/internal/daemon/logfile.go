@@ -46,7 +46,7 @@ func (f *logFile) begin(env platform.Env, tag string, fault func(string)) {
 
 func (f *logFile) put(path string, at time.Time, text string) { f.queue.Put(fileLine{path, at, text}) }
 
-// reopen lets the next line open the file anew.
+// reopen lets the next line open the file again.
 func (f *logFile) reopen() { f.stale.Store(true) }
 
 func (f *logFile) write(l fileLine) {

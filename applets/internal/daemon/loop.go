@@ -59,8 +59,8 @@ func (l *Loop) Do(ctx context.Context, f func()) error {
 	}
 }
 
-// After runs f in the loop after d. stop, called in the loop, makes sure that
-// f does not run any more.
+// After runs f in the loop after d. Calling stop in the loop guarantees that f will
+// not run.
 func (l *Loop) After(d time.Duration, f func()) (stop func()) {
 	stopped := false
 	run := func() {

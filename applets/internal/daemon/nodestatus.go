@@ -70,7 +70,7 @@ func StatusConf(env platform.Env) *clusterconf.Config {
 	return clusterconf.Decode(doc)
 }
 
-// StatusView is what this node sees of the cluster.
+// StatusView returns this node's view of the cluster.
 func StatusView(ctx context.Context, env platform.Env, limit time.Duration) (*modcluster.Cluster, error) {
 	f := modcluster.Facts{Conf: StatusConf(env), Now: env.Clock.Now()}
 	if f.Conf == nil {

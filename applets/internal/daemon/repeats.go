@@ -13,13 +13,13 @@ import (
 
 const (
 	// repeatWindow is how long lines are counted before the log says how many
-	// there were. Ours.
+	// there were. Our choice.
 	repeatWindow = 10 * time.Second
-	// maxOfKind is how many lines of one kind the log gets in a window. Ours:
+	// maxOfKind is how many lines of one kind the log gets in a window. Our choice:
 	// more than one fault of one resource says, and few enough that a member
 	// that sends nonsense fills no disk.
 	maxOfKind = 50
-	// maxKinds bounds the kinds that are counted at a time. Ours.
+	// maxKinds bounds the kinds that are counted at a time. Our choice.
 	maxKinds = 1024
 	// kindWords is how many words of a line make its kind: what follows are
 	// details.

@@ -39,7 +39,7 @@ const (
 	name = "agents"
 	// variable is set by the units that have a sandbox.
 	variable = "HAOBOX_CONFINED"
-	// helloLimit bounds the question whether somebody is there. Ours: a fence agent
+	// helloLimit bounds the question whether somebody is there. Our choice: a fence agent
 	// waits no longer for a helper that hangs.
 	helloLimit = 2 * time.Second
 	// answerMargin is for the answer after a program's own limit and grace.

@@ -44,7 +44,7 @@ type corosyncEngine struct {
 }
 
 // maxSeen is how many memberships may wait to be written down while corosync
-// answers nothing. Ours.
+// answers nothing. Our choice.
 const maxSeen = 64
 
 // instances makes the process ids that name memberships: corosync takes any

@@ -41,7 +41,7 @@ const (
 	callLimit = 10 * time.Minute
 )
 
-// Client has what all contacts of one command share.
+// Client holds the state shared by all connections of one command.
 type Client struct {
 	Env platform.Env
 	// Dir has cacert.pem and privkey.pem, the client's certificate; "" is ~/.ccs,

@@ -15,8 +15,8 @@ import (
 	"github.com/haobox/haobox/platform/blockdev"
 )
 
-// ProbeLimit bounds the look at one device. A disk that is slower than that is
-// no quorum disk; one that hangs must not hide the others. Ours.
+// ProbeLimit limits the time to probe one device, so that a hung disk cannot hide
+// the others. Our choice: a slower disk is useless as a quorum disk.
 const ProbeLimit = 10 * time.Second
 
 // FoundDisk is a device with a quorum disk.
@@ -34,8 +34,8 @@ func (f FoundDisk) Path() string { return f.Paths[0] }
 // reason. It may be nil.
 type DiskTrouble func(path string, err error)
 
-// QuorumDisks looks at all candidates in the order of sysfs and returns those that
-// have a quorum disk with sectors of the kernel's size.
+// QuorumDisks probes all candidates in sysfs order. It returns the quorum disks
+// whose sector size matches the kernel's.
 func QuorumDisks(roots blockdev.Roots, trouble DiskTrouble) ([]FoundDisk, error) {
 	devices, err := blockdev.Scan(roots)
 	if err != nil {

@@ -269,11 +269,11 @@ func (s *Sim) Start(id cluster.NodeID) {
 	s.At(n.linked, s.reform)
 }
 
-// Crash switches a node off: its processes are gone with it, and hear nothing.
+// Crash switches a node off. Its processes disappear without receiving an event.
 func (s *Sim) Crash(id cluster.NodeID) { s.down(id, nil) }
 
-// Lose ends the engine of a node (its corosync, say) while its processes go
-// on: they get Lost. The others see the node fail.
+// Lose ends a node's engine while its processes keep running. They receive Lost,
+// and the other nodes see a failure.
 func (s *Sim) Lose(id cluster.NodeID) { s.down(id, cluster.ErrLost) }
 
 func (s *Sim) down(id cluster.NodeID, why error) {
@@ -286,8 +286,8 @@ func (s *Sim) down(id cluster.NodeID, why error) {
 	s.detect()
 }
 
-// Stop ends the engine of a node in order: its processes get Lost, the others
-// see them as Died and the node go without waiting for the token.
+// Stop stops a node's engine cleanly. Its processes receive Lost. The other nodes
+// see them as Died, and see the node leave without a token timeout.
 func (s *Sim) Stop(id cluster.NodeID) {
 	n := s.nodes[id]
 	if n == nil || !n.up || n.frozen {
@@ -316,7 +316,7 @@ func (s *Sim) Freeze(id cluster.NodeID) {
 	}
 }
 
-// Thaw lets a frozen node go on.
+// Thaw resumes a frozen node.
 func (s *Sim) Thaw(id cluster.NodeID) {
 	n := s.nodes[id]
 	if n == nil || !n.frozen {
@@ -357,8 +357,8 @@ func (s *Sim) Votes(id cluster.NodeID) (quorate, device bool) {
 // their own.
 func (s *Sim) Frozen(id cluster.NodeID) bool { return s.nodes[id].frozen }
 
-// Partition splits the network: nodes of one list see each other, and nobody
-// else. Nodes that are not named are one further part.
+// Partition splits the network so that only nodes in the same list see each other.
+// Unlisted nodes form one more partition.
 func (s *Sim) Partition(parts ...[]cluster.NodeID) {
 	clear(s.tags)
 	for i, p := range parts {
@@ -375,7 +375,7 @@ func (s *Sim) Heal() {
 	s.resume()
 }
 
-// Kill ends the process that holds an engine, without a word.
+// Kill abruptly ends the process that holds an engine.
 func (s *Sim) Kill(e cluster.Engine) {
 	x := e.(*engine)
 	x.end(nil)

@@ -31,7 +31,7 @@ const (
 	consoleLimit = 2 * time.Second
 )
 
-// Verify says how it is found out that a guest exists that was never seen on.
+// Verify selects how to check that a guest exists if it was never seen running.
 // z/VM answers "not active" for a misspelt name as well.
 type Verify int
 
@@ -46,8 +46,7 @@ const (
 	VerifyNever
 )
 
-// Unreachable says what a member of an SSI cluster means that does not
-// answer.
+// Unreachable selects how to treat an SSI member that does not answer.
 type Unreachable int
 
 const (
@@ -63,7 +62,7 @@ const (
 	UnreachableDown
 )
 
-// Plan is what is to be done to one guest.
+// Plan describes the operation on one guest.
 type Plan struct {
 	// Action is one of fenceagent.On, Off, Reboot and Status.
 	Action string
@@ -99,8 +98,8 @@ type Plan struct {
 	SkipWaitOn bool
 }
 
-// Call is a request that the core wants sent. Its answer, whatever it is,
-// comes back in an Answer with the same ID.
+// Call is a request for the shell to send. Its result always comes back as an
+// Answer with the same ID.
 type Call struct {
 	ID       int
 	Member   int
@@ -112,7 +111,7 @@ type Call struct {
 	Limit time.Duration
 }
 
-// Answer is what became of a Call.
+// Answer is the result of a Call.
 type Answer struct {
 	ID             int
 	Return, Reason int
@@ -791,7 +790,7 @@ func (c *Core) offProven(now time.Time) {
 	c.finish(Outcome{Already: !c.seenOn})
 }
 
-// startOn begins the way to on, or begins it anew.
+// startOn begins the way to on, or begins it again.
 func (c *Core) startOn(now time.Time) {
 	c.stage = stageOn
 	c.deadline = now.Add(c.plan.PowerTimeout)

@@ -230,7 +230,7 @@ func (d *Daemon) act(a fencing.Action) {
 	}
 }
 
-// fence begins an attempt. The configuration is looked at anew for each.
+// fence begins an attempt. The configuration is looked at again for each.
 func (d *Daemon) fence(a fencing.Fence) {
 	run, actions, err := method.Attempt(d.world.Now(), d.world.Conf(), a, method.Options{Local: d.self.Name})
 	if err != nil {

@@ -13,14 +13,14 @@ import (
 
 const (
 	// leaveLimit is how long the others may take to hear that this node leaves.
-	// Ours: a change of the membership takes 22 s with cman's default token.
+	// Our choice: a change of the membership takes 22 s with cman's default token.
 	leaveLimit = 30 * time.Second
 	// activeLimit is how long a stop waits for lock spaces and cluster file systems
-	// to go, which a person may have to do. Ours.
+	// to go, which a person may have to do. Our choice.
 	activeLimit = 5 * time.Minute
-	// activeEvery is how often these are looked for. Ours.
+	// activeEvery is how often these are looked for. Our choice.
 	activeEvery = time.Second
-	// goneEvery is how often it is looked whether rgmanager has ended. Ours.
+	// goneEvery is how often it is looked whether rgmanager has ended. Our choice.
 	goneEvery = 100 * time.Millisecond
 )
 

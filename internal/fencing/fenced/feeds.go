@@ -13,7 +13,7 @@ const (
 	// ours.
 	pollEvery = time.Second
 	// weightWait is how long rgmanager may wait with its answer for another weight
-	// than the one that is known. Ours: one that hangs is noticed after this and
+	// than the one that is known. Our choice: one that hangs is noticed after this and
 	// AskLimit, and at rest a question costs ten times less than one each second.
 	weightWait = 10 * time.Second
 )

@@ -90,7 +90,7 @@ type (
 	Restarting struct{}
 )
 
-// AskLimit bounds each question to another daemon, Weight beyond its Wait. Ours.
+// AskLimit bounds each question to another daemon, Weight beyond its Wait. Our choice.
 const AskLimit = 2 * time.Second
 
 func (Weight) question()     {}

@@ -62,7 +62,7 @@ const (
 	MaxEntries = 32
 )
 
-// DefaultAgentLimit bounds a run of an agent. The original waits forever. Ours:
+// DefaultAgentLimit bounds a run of an agent. The original waits forever. Our choice:
 // our agents end by themselves within 2 minutes, old ones may need power_timeout
 // for off and for on.
 const DefaultAgentLimit = 5 * time.Minute
@@ -711,7 +711,7 @@ func (r *Run) finish(ok bool) []Action {
 }
 
 // minHidden is how long the value of an unknown parameter must be to be hidden in
-// what agents say. Ours: a "1" or "on" is everywhere.
+// what agents say. Our choice: a "1" or "on" is everywhere.
 const minHidden = 4
 
 // hide lists the secrets among arguments, the longest first: one may be the

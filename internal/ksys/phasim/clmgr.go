@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The times of the long commands. Ours: of the order of the paper's
+// The times of the long commands. Our choice: of the order of the paper's
 // transcripts, so that progress has something to show.
 const (
 	addClusterTime = 40 * time.Second

@@ -28,7 +28,7 @@ const (
 const (
 	stateFile = "state.json"
 	stateLock = "state.lock"
-	// lockPatience bounds the wait for the World of another process. Ours.
+	// lockPatience bounds the wait for the World of another process. Our choice.
 	lockPatience = 30 * time.Second
 	lockPause    = time.Millisecond
 )
@@ -62,8 +62,8 @@ func OpenDir(env platform.Env, open Opener, dir string, speed float64) (*Dir, er
 	return &Dir{Path: dir, FS: env.FS, Clock: env.Clock, Speed: speed, store: store}, nil
 }
 
-// With calls f with the World, alone among all processes, and stores what f
-// made of it.
+// With calls f with exclusive access to the World, across processes, and saves f's
+// changes.
 func (d *Dir) With(f func(w *World) error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

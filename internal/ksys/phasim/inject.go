@@ -19,7 +19,7 @@ type Injection struct {
 	For int64 `json:"for_ms"`
 }
 
-// Fault is one that is in force.
+// Fault is an injected fault that is in effect.
 type Fault struct {
 	Node  string `json:"node"`
 	What  string `json:"what"`

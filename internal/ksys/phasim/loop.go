@@ -40,7 +40,7 @@ type lostNode struct {
 	at   int64
 }
 
-// scriptPatience bounds one script in real time. Ours: with virtual time a
+// scriptPatience bounds one script in real time. Our choice: with virtual time a
 // script takes well under a second.
 const scriptPatience = 5 * time.Minute
 

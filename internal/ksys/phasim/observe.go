@@ -2,7 +2,7 @@ package phasim
 
 import "github.com/haobox/haobox/internal/ksys"
 
-// Observe is what ksysstatus would gather on the first node that is up.
+// Observe returns what ksysstatus would collect on the first node that is up.
 func (w *World) Observe() ksys.Observation {
 	o := ksys.Observation{Time: w.Clock(), FlagKnown: true, KsysWhy: "not simulated"}
 	var local *Node

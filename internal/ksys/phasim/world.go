@@ -26,7 +26,7 @@ import (
 // paper's transcripts.
 const epochSeconds = 1556157737
 
-// The durations of the simulated system. Ours: of the order that the paper's
+// The durations of the simulated system. Our choice: of the order that the paper's
 // transcripts and public documentation suggest.
 const (
 	commandTime   = 40 * time.Millisecond

@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/ksys"
 )
 
-// Limits of the commands. Ours: sync, verify and online of a large cluster
+// Limits of the commands. Our choice: sync, verify and online of a large cluster
 // take many minutes.
 const (
 	queryLimit = 60 * time.Second

@@ -38,10 +38,10 @@ const (
 // Journal is where every command of a run is recorded.
 const Journal = "/var/ksys/log/phaksyssetup.journal"
 
-// stillEvery is how often a long command is said to be running. Ours.
+// stillEvery is how often a long command is said to be running. Our choice.
 const stillEvery = 15 * time.Second
 
-// Host is the machine that is set up, and the person who does it.
+// Host gives access to the machine being set up and to its administrator.
 type Host struct {
 	Env      platform.Env
 	Commands ksys.Commands
@@ -110,7 +110,7 @@ func (h *Host) question(prompt string) (answer string, end bool) {
 	return strings.TrimSpace(line), err != nil
 }
 
-// Ran is how a command ended.
+// Ran is the result of a command.
 type Ran struct {
 	ksys.Output
 	// Missing: not installed. Err: it gave no status (time, signal).

@@ -54,9 +54,9 @@ type Site struct {
 	Disk  string
 }
 
-// DefaultOptions are those of the command line without flags. The monitor's
-// values give the restart interval that the paper prints: 1.1 x 1 x (60 +
-// 120) = 198 s; the factors are ours.
+// DefaultOptions returns the options used when no flags are given. The monitor's
+// values give the restart interval that the paper prints: 1.1 x 1 x (60 + 120) =
+// 198 s; the factors are ours.
 func DefaultOptions() Options {
 	return Options{
 		Site1: Site{Name: "site1"}, Site2: Site{Name: "site2"}, Startup: "OFAN", Interval: 60, Stabilize: 120, Restarts: 1,

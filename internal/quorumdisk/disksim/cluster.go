@@ -32,7 +32,7 @@ type Host interface {
 	Publish(quorumdisk.Report)
 }
 
-// Member is what a node has of the disk, over all its lives.
+// Member holds a node's connection to the disk, across restarts.
 type Member struct {
 	ID    cluster.NodeID
 	Name  string
@@ -85,9 +85,8 @@ func (s *Stats) Add(o Stats) {
 	s.Faults, s.Kills, s.Masters, s.Evictions = s.Faults+o.Faults, s.Kills+o.Kills, s.Masters+o.Masters, s.Evictions+o.Evictions
 }
 
-// RuleGrace is how long the news of a change may be on its way inside a node
-// and between nodes before a rule is broken; the simulated engine needs a few
-// milliseconds.
+// RuleGrace is how long a change may take to propagate before a rule counts as
+// broken. The simulated engine needs a few milliseconds.
 const RuleGrace = 30 * time.Millisecond
 
 // Add adds a node. name is the disk's towards the cluster.
@@ -163,8 +162,8 @@ func (m *Member) without(o *Member, ring []cluster.NodeID) bool {
 	return d != nil && d.Core().Evicted(int(o.ID)) && !slices.Contains(ring, o.ID)
 }
 
-// JustQuorate says that a node had quorum so lately that its daemons may not
-// know of the loss.
+// JustQuorate reports whether a node had quorum so recently that its daemons may
+// not know of the loss.
 func (m *Member) JustQuorate() bool {
 	return m.quorate != 0 && m.c.Sim.Now() <= m.quorate+RuleGrace
 }
@@ -253,7 +252,7 @@ func (c *Cluster) failHeuristics(m *Member, d *Daemon, last time.Duration) {
 	c.Sim.After(last, func() { bad[i] = false })
 }
 
-// Kill ends the daemon of a node without a word; it is started again later.
+// Kill abruptly ends a node's daemon, which is restarted later.
 func (m *Member) Kill(later time.Duration) {
 	d := m.Host.Daemon()
 	if d == nil {
@@ -294,7 +293,7 @@ func (c *Cluster) Mend() {
 	}
 }
 
-// Faulty says that a fault of the disk lasts.
+// Faulty reports whether a disk fault is in effect.
 func (c *Cluster) Faulty() bool {
 	return c.Disk.Slow > Brisk || c.Disk.Torn > 0 || slices.ContainsFunc(c.Members, func(m *Member) bool {
 		d := m.Host.Daemon()

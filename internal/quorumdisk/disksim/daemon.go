@@ -24,7 +24,7 @@ type Life interface {
 	Log(quorumdisk.Log)
 }
 
-// Daemon is a life of qdiskd on a simulated machine, and the world that it lives in.
+// Daemon is one run of qdiskd on a simulated machine, and implements its World.
 type Daemon struct {
 	*qdiskd.Daemon
 	m       *Member
@@ -35,8 +35,8 @@ type Daemon struct {
 	backlog []func()
 }
 
-// Start begins a life of the daemon: it opens the disk and joins the group. An
-// error says that the engine is of no use.
+// Start starts the daemon, which opens the disk and joins the group. It fails if
+// the engine is unusable.
 func (m *Member) Start(life Life, engine cluster.Engine) (*Daemon, error) {
 	d := &Daemon{m: m, life: life, engine: engine}
 	s := m.Setup
@@ -55,7 +55,7 @@ func (d *Daemon) tick() {
 	d.life.After(time.Second, d.tick)
 }
 
-// Master is the node that it takes for the master, 0 for none.
+// Master returns the node that the daemon considers master, or 0.
 func (d *Daemon) Master() int { return d.master }
 
 // run does something in the daemon now, or when it is no longer stopped, and looks
@@ -71,7 +71,7 @@ func (d *Daemon) run(do func()) {
 	}
 }
 
-// Tell hands an event to the daemon, later if it is stopped.
+// Tell delivers an event to the daemon, or queues it while the daemon is paused.
 func (d *Daemon) Tell(ev quorumdisk.Event) { d.run(func() { d.Step(ev) }) }
 
 // proceed is SIGCONT.
@@ -100,8 +100,8 @@ func (d *Daemon) After(t time.Duration, do func()) (cancel func()) {
 	return func() { canceled = true }
 }
 
-// Engine is that of the node. Views come in the middle of a change of the ring, when
-// no rule holds; the daemon has no use for them.
+// Engine returns the node's engine. The daemon does not use views, which arrive in
+// the middle of a ring change, when no rule holds.
 func (d *Daemon) Engine() cluster.Engine {
 	return cluster.Via{Engine: d.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		if _, is := ev.(cluster.View); !is {
@@ -185,7 +185,7 @@ func (d *Daemon) Log(level slog.Level, text string) {
 	d.life.Log(quorumdisk.Log{Level: level, Text: text})
 }
 
-// Do does what the daemon wants of the machine.
+// Do carries out an action of the daemon.
 func (d *Daemon) Do(a quorumdisk.Action) {
 	m, c := d.m, d.m.c
 	switch a := a.(type) {

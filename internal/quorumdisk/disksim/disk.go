@@ -52,7 +52,7 @@ const (
 	PathHangs
 )
 
-// String is what such a way does.
+// String describes the state of the path.
 func (p Path) String() string {
 	switch p {
 	case PathGood:
@@ -79,10 +79,11 @@ type Port struct {
 // Port returns a good way to the disk.
 func (d *Disk) Port() *Port { return &Port{disk: d} }
 
-// Open begins the life of a daemon.
+// Open opens the disk for a new run of the daemon.
 func (p *Port) Open(life Life) { p.queue, p.busy, p.life = nil, false, life }
 
-// SetPath changes the way. Calls that hung go on unless it hangs again.
+// SetPath changes the state of the path to the disk. Hung calls resume unless the
+// new path hangs too.
 func (p *Port) SetPath(path Path) {
 	p.path = path
 	if path == PathHangs {

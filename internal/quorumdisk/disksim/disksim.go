@@ -116,7 +116,7 @@ func (n *Node) Crash() {
 	})
 }
 
-// Freeze stops a machine, and Thaw lets it go on.
+// Freeze pauses a machine until Thaw.
 func (n *Node) Freeze() {
 	if n.up {
 		n.w.Trace("%s is frozen", n.Name)
@@ -124,7 +124,7 @@ func (n *Node) Freeze() {
 	}
 }
 
-// Thaw lets it go on.
+// Thaw resumes a frozen machine.
 func (n *Node) Thaw() {
 	if !n.w.Sim.Frozen(n.ID) {
 		return
@@ -139,13 +139,13 @@ func (n *Node) Thaw() {
 	}
 }
 
-// Executes says that it runs and is not frozen.
+// Executes reports whether the machine is running and not frozen.
 func (n *Node) Executes() bool { return n.up && !n.w.Sim.Frozen(n.ID) }
 
-// Woke says that it has just been thawed.
+// Woke reports whether the machine has just been thawed.
 func (n *Node) Woke() bool { return n.thawed != 0 && n.w.Sim.Now() <= n.thawed+RuleGrace }
 
-// After has do called in d, in this life of the machine.
+// After calls do after d, unless the machine goes down first.
 func (n *Node) After(d time.Duration, do func()) {
 	life := n.life
 	n.w.Sim.After(d, func() {
@@ -201,7 +201,7 @@ func (n *Node) Reboot(reason string) {
 	n.Crash()
 }
 
-// Publish: nobody asks.
+// Publish does nothing, because this simulation has no clients.
 func (n *Node) Publish(quorumdisk.Report) {}
 
 // process is a Life on a Node.

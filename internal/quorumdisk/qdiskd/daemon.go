@@ -63,17 +63,17 @@ func (d *Daemon) Start() (err error) {
 // Core is the core, to be read, as all that follows.
 func (d *Daemon) Core() *quorumdisk.Core { return d.core }
 
-// Setup is what the daemon runs with now.
+// Setup returns the daemon's current settings.
 func (d *Daemon) Setup() *quorumdisk.Setup { return &d.setup }
 
-// Report is what there was to know of this node at the end of the last cycle.
+// Report returns this node's state at the end of the last cycle.
 func (d *Daemon) Report() *quorumdisk.Report { return &d.report }
 
 // Scores are the heuristics.
 func (d *Daemon) Scores() *quorumdisk.Heuristics { return d.scores }
 
-// Left reports whether the others do not take this node for running, so that
-// nobody will evict it.
+// Left reports whether the other nodes consider this node stopped, and so will not
+// evict it.
 func (d *Daemon) Left() bool { return d.left || d.report.State < quorumdisk.StateRunning }
 
 // event takes an event of the engine.
@@ -119,7 +119,7 @@ func (d *Daemon) Reload(conf *clusterconf.Config) {
 	d.Step(quorumdisk.Reload{Config: next.Config})
 }
 
-// Step tells the core something and does what it wants.
+// Step passes an event to the core and carries out its actions.
 func (d *Daemon) Step(ev quorumdisk.Event) {
 	if d.over {
 		return
@@ -228,7 +228,8 @@ func (d *Daemon) Close() {
 	}
 }
 
-// Tick looks after the heuristics. The world calls it every second if there are any.
+// Tick runs the heuristics that are due. The world calls it every second if there
+// are any.
 func (d *Daemon) Tick() { d.heuristics(d.scores.Tick(d.world.Now().Mono)) }
 
 func (d *Daemon) heuristics(all []quorumdisk.HeuristicAction) {

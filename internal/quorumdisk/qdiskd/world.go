@@ -15,10 +15,10 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
-// World is what surrounds a daemon. Only Vote and Leave wait, and have a limit.
-// What it calls back comes one at a time, also beside the other methods of the
-// daemon, never before the method has returned, and no longer once the daemon's
-// process has ended.
+// World is the daemon's access to its surroundings. Only Vote and Leave block, and
+// both have a limit. Callbacks never overlap each other or the daemon's methods.
+// They run only after the method has returned, and never after the process has
+// ended.
 type World interface {
 	Now() quorumdisk.Time
 	// After has do called in d, unless cancel is called before.

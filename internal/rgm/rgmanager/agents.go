@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/rgm"
 )
 
-// How many agents run at a time. Ours: enough for a node that takes over 200
+// How many agents run at a time. Our choice: enough for a node that takes over 200
 // services, and few enough that their programs do not make the machine slow.
 // Checks have a limit of their own, so that hanging ones hold up no start.
 const (

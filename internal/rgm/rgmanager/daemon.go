@@ -14,7 +14,7 @@ import (
 )
 
 // leaveLimit is how long the end waits for the group to confirm that this node
-// left it. Ours.
+// left it. Our choice.
 const leaveLimit = 10 * time.Second
 
 // Daemon is rgmanager on a node. It is for one goroutine, but for Paused.

@@ -7,7 +7,7 @@
 //
 // The core of internal/rgm decides. The daemon around it owns the order of events
 // and actions, which agents run at a time, what is heard of fenced and when
-// services may be managed, and the requests of persons. All else is the World.
+// services may be managed, and the requests of people. All else is the World.
 package rgmanager
 
 import (
@@ -29,7 +29,7 @@ type World interface {
 	After(d time.Duration, do func())
 	// Engine is the cluster engine of this node.
 	Engine() cluster.Engine
-	// Conf is the newest configuration. Services loads its services, anew each
+	// Conf is the newest configuration. Services loads its services, again each
 	// time, and says which are left out for a fault.
 	Conf() *clusterconf.Config
 	Services(c *clusterconf.Config) (*restree.Set, []clusterconf.LeftOut)
@@ -50,10 +50,10 @@ type Agent func(ended func(rgm.AgentEnded)) (kill func())
 
 // Errors of requests.
 var (
-	// ErrStarting: the daemon has not joined the cluster.
+	// ErrStarting means that the daemon has not joined the cluster.
 	ErrStarting = errors.New("rgmanager has not joined the cluster yet")
 	// ErrFencing: nothing is known of services before the node is in the fence domain.
 	ErrFencing = errors.New("rgmanager is waiting for this node to join the fence domain: see fence_tool ls")
-	// ErrEnded: the daemon ended before it could answer.
+	// ErrEnded means that the daemon ended before it could answer.
 	ErrEnded = errors.New("rgmanager has ended")
 )

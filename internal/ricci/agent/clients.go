@@ -30,7 +30,7 @@ const (
 const (
 	// maxCertFile is the largest file of a client that is read, as in the original.
 	maxCertFile = 10 << 10
-	// maxTrusted bounds the files. Ours: each luci and each user of ccs has one.
+	// maxTrusted bounds the files. Our choice: each luci and each user of ccs has one.
 	maxTrusted = 1000
 )
 

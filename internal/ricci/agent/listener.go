@@ -26,7 +26,7 @@ const (
 	// The fourth wrong password ends the connection.
 	maxWrong = 4
 	// maxClients are served at a time, and maxOfNetwork of one network, so that
-	// nobody keeps the others out. Ours: the original took eleven in all.
+	// nobody keeps the others out. Our choice: the original took eleven in all.
 	maxClients   = 64
 	maxOfNetwork = 8
 )

@@ -31,9 +31,8 @@ type Entry struct {
 	Function string
 }
 
-// LineFault is a line that a parser could not use. It does not end the file:
-// the real server skips such lines without a word, which is the operator's
-// most frequent riddle.
+// LineFault describes a line that a parser skipped. The real server skips such
+// lines silently, which often confuses operators.
 type LineFault struct {
 	// Line counts from 1.
 	Line int
@@ -47,7 +46,7 @@ func (f LineFault) Unwrap() error { return f.Err }
 
 // The causes of a LineFault.
 var (
-	// ErrMisaligned: a field of an AUTHLIST record does not stand in its
+	// ErrMisaligned means that a field of an AUTHLIST record does not stand in its
 	// columns, so the record matches nothing.
 	ErrMisaligned = errors.New("misaligned")
 	// ErrNameList: a part of a NAMELIST belongs to no list, or names a list

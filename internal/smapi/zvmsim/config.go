@@ -87,7 +87,7 @@ type Guest struct {
 	LogoffHook, LogonHook bool
 }
 
-// User is somebody who may send requests.
+// User is an account that may send requests.
 type User struct {
 	Name     string
 	Password smapi.Secret
@@ -172,7 +172,7 @@ type Switches struct {
 	IgnoreHooks bool
 }
 
-// ErrorOutput is what comes with a return code that is not zero.
+// ErrorOutput selects the output that accompanies a nonzero return code.
 type ErrorOutput int
 
 const (

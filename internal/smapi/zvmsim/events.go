@@ -135,7 +135,7 @@ type Send struct {
 	Wire Wire
 }
 
-// Wire is how the bytes of a reply differ from what they should be.
+// Wire describes how to corrupt the bytes of a reply.
 type Wire struct {
 	// OneByte sends every byte in a write of its own, with a pause after each.
 	OneByte bool
@@ -199,7 +199,7 @@ type Operator struct {
 	Member, Line string
 }
 
-// Warning is something that the person who runs the simulator should know.
+// Warning is a message for the simulator's operator.
 type Warning struct {
 	Time time.Time
 	Text string
@@ -211,7 +211,7 @@ type FaultAdded struct{ ID int }
 // Refused says that the event of the step could not be carried out.
 type Refused struct{ Err error }
 
-// Audit is what became of one request. There is one for each that was read.
+// Audit records the outcome of one request. Every request that was read has one.
 type Audit struct {
 	// Time is when the request came, Latency how long the answer took.
 	Time    time.Time

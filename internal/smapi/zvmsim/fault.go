@@ -9,9 +9,8 @@ import (
 	"time"
 )
 
-// Fault is a rule that makes requests go wrong. Of several rules that match a
-// request, the first one in order of adding that is not used up applies, and
-// it alone.
+// Fault is a rule that makes requests go wrong. Only the first matching rule that
+// is not used up applies.
 type Fault struct {
 	// ID is given by the core when the rule is added.
 	ID int
@@ -33,7 +32,7 @@ type Fault struct {
 	Effect
 }
 
-// Execution says what becomes of the work that a request asks for.
+// Execution selects whether and when a request is executed.
 type Execution int
 
 const (
@@ -160,7 +159,7 @@ func (e *Effect) execution() Execution {
 var ErrFault = errors.New("bad fault")
 
 // DefaultLate is the delay of a late execution and the time of an
-// asynchronous one for a fault whose text has no delay: ours, longer than a
+// asynchronous one for a fault whose text has no delay: our choice, longer than a
 // guest takes to log off by default.
 const DefaultLate = 3 * time.Second
 

@@ -12,16 +12,16 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// DefaultRequestLimit is how long a client may take to send its request: ours.
+// DefaultRequestLimit is how long a client may take to send its request: our choice.
 // Agents send it in one write, and a server has to get rid of those that send
 // a byte now and then.
 const DefaultRequestLimit = 30 * time.Second
 
-// DefaultWriteLimit is how long one write may take: ours. The replies fit into
+// DefaultWriteLimit is how long one write may take: our choice. The replies fit into
 // any socket buffer, so a write that waits has a client that does not read.
 const DefaultWriteLimit = 30 * time.Second
 
-// ServerConfig is what a Server needs beside its core.
+// ServerConfig holds a Server's dependencies other than its core.
 type ServerConfig struct {
 	// Clock is the time of the simulated system; nil means the machine's.
 	Clock platform.Clock
@@ -159,7 +159,7 @@ func (s *Server) pass(id ConnID, a Action) {
 	}
 }
 
-// Client is what a transport knows of the other side of a connection.
+// Client describes the peer of a connection.
 type Client struct {
 	// Member is whose server was called; "" means the first.
 	Member string

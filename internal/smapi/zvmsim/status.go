@@ -109,8 +109,8 @@ func (c *Core) Faults() []FaultStatus {
 	return out
 }
 
-// Snapshot is what a simulator has to remember to go on after a restart. Rules
-// are not in it: they come from the configuration.
+// Snapshot is the state that a simulator needs to resume after a restart. Rules are
+// not in it: they come from the configuration.
 type Snapshot struct {
 	// Version is 1.
 	Version int `json:"version"`

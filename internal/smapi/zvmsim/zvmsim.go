@@ -28,7 +28,7 @@ import (
 	"github.com/haobox/haobox/internal/smapi"
 )
 
-// State is what a guest does.
+// State is the power state of a guest.
 type State int
 
 const (
@@ -55,7 +55,7 @@ func (s State) String() string {
 	return "OFF"
 }
 
-// MemberState is what a member and its SMAPI servers do.
+// MemberState is the state of a member and its SMAPI servers.
 type MemberState int
 
 const (
@@ -219,7 +219,7 @@ type operation struct {
 }
 
 // keptResponses is how many responses Response_Recovery can find, and how many
-// asynchronous operations are remembered: ours.
+// asynchronous operations are remembered: our choice.
 const keptResponses = 64
 
 // firstRequestID is the id of the first request: any number will do, and one
@@ -528,7 +528,7 @@ func (c *Core) setMember(m *member, state MemberState) {
 	m.state = state
 	for _, other := range m.sys.members {
 		if other != m {
-			// The last two bytes are the old and the new state: ours, no source has
+			// The last two bytes are the old and the new state: our choice, no source has
 			// the codes.
 			c.publish(other, smapi.EncodeGuestEvents(smapi.GuestEvent{
 				Class: 2, Kind: smapi.MemberState, Guest: m.name, Extra: []byte{byte(from), byte(state)},

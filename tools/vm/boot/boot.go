@@ -40,7 +40,7 @@ const (
 	// modules, the guest's init program adds the others: under qemu's
 	// multi-threaded emulation a second one may run the init code of an
 	// earlier module once more, from translations of an address that was
-	// given anew (qemu 7.2, s390x: one boot in ten). An oops ends the guest
+	// given again (qemu 7.2, s390x: one boot in ten). An oops ends the guest
 	// at once.
 	kernelLine = "quiet maxcpus=1 oops=panic panic=-1 rdinit=/init"
 	// bootLimit bounds the time from the emulator's start to the guest's

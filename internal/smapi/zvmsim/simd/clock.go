@@ -9,10 +9,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// MaxRate is how much faster than the machine's a Clock may run: ours.
+// MaxRate is the highest speed of a Clock, as a multiple of real time.
 const MaxRate = 10000
 
-// ErrClock: a clock cannot run so.
+// ErrClock means that a clock setting is invalid.
 var ErrClock = errors.New("the clock runs forward, at a rate above 0 and at most 10000")
 
 // Clock is a platform.Clock for a simulated system: it can run faster or

@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/smapi/zvmsim"
 )
 
-// Flags are the options of the command line, which go on top of a file.
+// Flags holds the command-line options, which override the file.
 type Flags struct {
 	// Config is the configuration file, "" for none.
 	Config string

@@ -284,5 +284,5 @@ func (d *document) strings(to *[]string) func(ast.Node, string) {
 // ErrConfigFile is the cause of every error about a configuration file.
 var ErrConfigFile = errors.New("bad configuration")
 
-// maxFile bounds a configuration file in bytes: ours.
+// maxFile bounds a configuration file in bytes: our choice.
 const maxFile = 1 << 20

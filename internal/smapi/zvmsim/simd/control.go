@@ -130,7 +130,7 @@ type LogReply struct {
 }
 
 // maxLogLines is how many lines of the log are kept, and maxWait how long a
-// request for more may wait: ours.
+// request for more may wait: our choice.
 const (
 	maxLogLines = 10000
 	maxWait     = time.Minute

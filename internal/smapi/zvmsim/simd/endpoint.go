@@ -16,7 +16,7 @@ import (
 )
 
 // maxConns is how many connections an endpoint serves at a time; more are
-// closed at once. Ours: agents of a large cluster come nowhere near.
+// closed at once. Our choice: agents of a large cluster come nowhere near.
 const maxConns = 512
 
 // reopenPause is the time between attempts to open a listener again, ours.
@@ -35,7 +35,7 @@ type Endpoint struct {
 	TLS  TLSFault
 }
 
-// ErrEndpoint: the text is not an endpoint with its options.
+// ErrEndpoint means that the text is not an endpoint with its options.
 var ErrEndpoint = errors.New("bad endpoint")
 
 // ParseEndpoint reads an endpoint with its options, in the form
@@ -201,7 +201,7 @@ func (e *endpoint) isOpen(open bool, fault TLSFault) {
 	}
 }
 
-// settleLimit bounds the wait for listeners to be opened and closed: ours.
+// settleLimit bounds the wait for listeners to be opened and closed: our choice.
 const settleLimit = 5 * time.Second
 
 // settle waits until the endpoints are as their members and faults say, so

@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// DefaultHookLimit bounds a hook: ours. A power switch or the end of a
+// DefaultHookLimit bounds a hook: our choice. A power switch or the end of a
 // container takes seconds.
 const DefaultHookLimit = 30 * time.Second
 
@@ -139,7 +139,7 @@ func (h *hooks) run(ctx context.Context, hook zvmsim.Hook) error {
 }
 
 // maxHookOutput is how much of a hook's output is kept for a message, in
-// bytes: ours.
+// bytes: our choice.
 const maxHookOutput = 1 << 10
 
 // said is a hook's output on one line and after a colon.

@@ -107,7 +107,7 @@ type Network interface {
 	Backlog(l net.Listener, n int)
 }
 
-// Config is what a Daemon stands on.
+// Config holds a Daemon's dependencies.
 type Config struct {
 	Setup
 	Network Network
