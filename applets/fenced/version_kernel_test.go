@@ -147,7 +147,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	})
 	stranger.Leave()
 	domain(1)
-	want := []string{"node 2 is not heard: another version of fenced: it speaks version 3, this one 1 to 2: install the same haobox"}
+	want := []string{"ignoring fenced on node 2: another version of fenced: it speaks version 3, this one 1 to 2; install the same haobox version everywhere"}
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}

@@ -53,8 +53,8 @@ func TestIdle(t *testing.T) {
 		name, args, typed, out, fault string
 		heard                         []rgmctl.Idle
 	}{
-		{name: "the name was typed", args: "CNODE2", typed: "CNODE2\n", out: "by your word", heard: []rgmctl.Idle{{Node: 2, By: "fred as root"}}},
-		{name: "-y", args: "-y CNODE2", out: "by your word", heard: []rgmctl.Idle{{Node: 2, By: "fred as root"}}},
+		{name: "the name was typed", args: "CNODE2", typed: "CNODE2\n", out: "as you confirmed", heard: []rgmctl.Idle{{Node: 2, By: "fred as root"}}},
+		{name: "-y", args: "-y CNODE2", out: "as you confirmed", heard: []rgmctl.Idle{{Node: 2, By: "fred as root"}}},
 		{name: "yes is not a name", args: "CNODE2", typed: "yes\n", fault: "that is not 'CNODE2'"},
 		{name: "nothing was typed", args: "CNODE2", fault: "that is not 'CNODE2'"},
 		{name: "an endless answer", args: "CNODE2", typed: strings.Repeat("CNODE2", 1000), fault: "that is not 'CNODE2'"},

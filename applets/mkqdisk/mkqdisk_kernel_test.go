@@ -251,7 +251,7 @@ func TestCreate_UnknownUse(t *testing.T) {
 			t.Fatal(err)
 		}
 		written := slices.ContainsFunc(b, func(c byte) bool { return c != 0 })
-		if (code == 0) != force || written != force || !force && !strings.Contains(env.Stderr.String(), "look whether /disk is in use: find out what is mounted: ") {
+		if (code == 0) != force || written != force || !force && !strings.Contains(env.Stderr.String(), "check whether /disk is in use: find out what is mounted: ") {
 			t.Errorf("forced %v: %d, written %v, %q", force, code, written, env.Stderr)
 		}
 	}

@@ -92,7 +92,7 @@ func updateOneByOne(t *testing.T, old string, first int) {
 	}
 	for _, m := range l.nodes {
 		for _, line := range m.log() {
-			if strings.Contains(line, "is not heard") || strings.Contains(line, "differ") {
+			if strings.Contains(line, "install the same haobox") || strings.Contains(line, "differ") {
 				t.Errorf("%s: %s", m.name, line)
 			}
 		}

@@ -20,7 +20,7 @@ import (
 )
 
 // TestAnotherVersion: a process of a version that is to come joins those that run,
-// is not heard, and touches nothing; then it is there first, and rgmanager of this
+// is ignored, and touches nothing; then it is there first, and rgmanager of this
 // version ends without touching anything. Each says why, once.
 func TestAnotherVersion(t *testing.T) {
 	t.Parallel()
@@ -78,7 +78,7 @@ func TestAnotherVersion(t *testing.T) {
 	for i := range byte(3) {
 		stranger.Say([]byte{'R', 'G', future, i, 0, 0})
 	}
-	n1.logged("is not heard")
+	n1.logged("is ignored")
 	// It is a process on that node, but no rgmanager for this one.
 	n1.members(1)
 	if a := n1.ask("freeze", "service:web", 0); a.Code != 0 {
@@ -88,7 +88,7 @@ func TestAnotherVersion(t *testing.T) {
 		t.Errorf("unfreeze: %+v", a)
 	}
 	n1.in("web", rgm.Started, 1)
-	want := []string{"rgmanager of n2 is not heard: another version of rgmanager: it speaks version 3, this one 1 to 2; install the same haobox on all nodes"}
+	want := []string{"rgmanager of n2 is ignored: another version of rgmanager: it speaks version 3, this one 1 to 2; install the same haobox on all nodes"}
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}

@@ -81,7 +81,7 @@ func twice[T any](list []T, key func(T) string, dup func(again, first T)) {
 
 func (v *validator) nodes(c *Config) {
 	twice(c.Nodes, func(n Node) string { return n.Name }, func(n, first Node) {
-		v.err(n.Elem, "name", "node %s is there already, in line %d", n.Name, first.Elem.Pos().Line)
+		v.err(n.Elem, "name", "node %s is already defined in line %d", n.Name, first.Elem.Pos().Line)
 	})
 	twice(c.Nodes, func(n Node) string {
 		if n.ID <= 0 {
@@ -171,7 +171,7 @@ func (v *validator) quorumDisk(c *Config) {
 	if q.VotesAuto {
 		for _, n := range c.Nodes {
 			if n.Votes != 1 {
-				v.err(n.Elem, "votes", "the node has %d votes, so the votes of the quorum disk cannot be found out: set votes of quorumd, or one vote for every node", n.Votes)
+				v.err(n.Elem, "votes", "the node has %d votes, so the votes of the quorum disk cannot be determined: set votes of quorumd, or one vote for every node", n.Votes)
 			}
 		}
 	}
@@ -269,7 +269,7 @@ func (v *validator) fencing(c *Config) {
 // nodeFencing checks the fence methods of a node, and adds their devices to used.
 func (v *validator) nodeFencing(c *Config, n Node, used map[string]bool) {
 	if len(n.Methods) == 0 {
-		v.warn(n.Elem, "", "no fence method for node %s: when it fails, nothing that it ran is started elsewhere until a person confirms that it is off", n.Name)
+		v.warn(n.Elem, "", "no fence method for node %s: when it fails, its services do not start elsewhere until an administrator confirms that it is off", n.Name)
 	}
 	if len(n.Methods) > maxMethods {
 		v.warn(n.Methods[maxMethods].Elem, "", "%d methods: only the first %d are used", len(n.Methods), maxMethods)
@@ -279,7 +279,7 @@ func (v *validator) nodeFencing(c *Config, n Node, used map[string]bool) {
 			strings.Join(split, ", "))
 	}
 	twice(n.Methods, func(m Method) string { return m.Name }, func(m, first Method) {
-		v.err(m.Elem, "name", "method %s of node %s is there already, in line %d: the first is used twice and this one never", m.Name, n.Name, first.Elem.Pos().Line)
+		v.err(m.Elem, "name", "method %s of node %s is already defined in line %d: the first is used twice and this one never", m.Name, n.Name, first.Elem.Pos().Line)
 	})
 	for _, m := range n.Methods {
 		if len(m.Devices) == 0 {
@@ -363,7 +363,7 @@ func (v *validator) domains(c *Config, set *restree.Set) {
 	}
 	list := outer.ChildrenNamed("failoverdomain")
 	twice(list, func(e *xmldoc.Element) string { return strings.ToLower(e.Get("name")) }, func(e, first *xmldoc.Element) {
-		v.err(e, "name", "failover domain %s is there already, in line %d: this one and all that follow are not read", clip(e.Get("name")), first.Pos().Line)
+		v.err(e, "name", "failover domain %s is already defined in line %d: this one and all that follow are not read", clip(e.Get("name")), first.Pos().Line)
 	})
 	for _, e := range list {
 		members := e.ChildrenNamed("failoverdomainnode")

@@ -266,7 +266,7 @@ func (h *hurtView) noUnfence(say sayFunc) {
 
 func (h *hurtView) fabricWithQdisk(say sayFunc) {
 	if h.Quorumd != nil {
-		h.onlyAgents(say, "reservations of disks as the only fencing beside a quorum disk: the node is cut off, but goes on running; add a method with a power device", "fence_scsi", "fence_mpath")
+		h.onlyAgents(say, "reservations of disks as the only fencing beside a quorum disk: the node is cut off, but keeps running; add a method with a power device", "fence_scsi", "fence_mpath")
 	}
 }
 
@@ -287,7 +287,7 @@ func (h *hurtView) ipmiCycle(say sayFunc) {
 func (h *hurtView) fenceManual(say sayFunc) {
 	for _, d := range h.FenceDevices {
 		if a := path.Base(d.Agent); a == "fence_manual" || a == "fence_ack_manual" {
-			say(d.Elem, "agent", "%s waits for a person: nothing is taken over at night", a)
+			say(d.Elem, "agent", "%s waits for an administrator: failover is not automatic", a)
 		}
 	}
 }
@@ -445,7 +445,7 @@ func (h *hurtView) serverBeforeAddress(say sayFunc) {
 func (h *hurtView) noForceUnmount(say sayFunc) {
 	for _, r := range h.of("fs") {
 		if !yes(r.Value("force_unmount")) && !yes(r.Value("self_fence")) {
-			say(r.Elem, "", "without force_unmount one open file keeps the service from moving: the stop fails, and a person has to mend it")
+			say(r.Elem, "", "without force_unmount one open file keeps the service from moving: the stop fails, and an administrator has to fix it")
 		}
 	}
 }
@@ -582,7 +582,7 @@ func (h *hurtView) nameUnknown(say sayFunc) {
 		case err != nil:
 			say(n.Elem, "name", "%s cannot be resolved on this machine: put it into /etc/hosts of every node", clip(n.Name))
 		case slices.ContainsFunc(list, netip.Addr.IsLoopback) && len(h.Nodes) > 1:
-			say(n.Elem, "name", "%s resolves to a loopback address on this machine, where no other node hears it: mend /etc/hosts", clip(n.Name))
+			say(n.Elem, "name", "%s resolves to a loopback address on this machine, which other nodes cannot reach: correct /etc/hosts", clip(n.Name))
 		}
 	}
 }

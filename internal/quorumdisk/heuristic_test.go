@@ -132,7 +132,7 @@ func TestPrepare(t *testing.T) {
 		{"a short token", two + `<totem token="5000"/><quorumd label="q"/>`, 1, "a token of 5000 ms is too short", "Token timeout 5000 is too fast to use with qdiskd!", 0},
 		{"slow timings", two + `<quorumd label="q" interval="2" tko="10"/>`, 1, "too slow for the token", "Please set token timeout to at least", 0},
 		{"a small tko", two + `<quorumd label="q" tko="3"/>`, 1, "", "Quorum disk TKO (3) is too low!", 0x731},
-		{"votes that cannot be found out", strings.Replace(two, `nodeid="2"`, `nodeid="2" votes="2"`, 1) + `<quorumd label="q"/>`, 1, "node b has 2 votes", "Set all node vote counts to 1 or specify qdiskd's votes", 0},
+		{"votes that cannot be determined", strings.Replace(two, `nodeid="2"`, `nodeid="2" votes="2"`, 1) + `<quorumd label="q"/>`, 1, "node b has 2 votes", "Set all node vote counts to 1 or specify qdiskd's votes", 0},
 		{"one node", `<clusternodes><clusternode name="a" nodeid="1"/></clusternodes><quorumd label="q"/>`, 1, "the cluster has one node", "Unable to determine qdiskd votes automatically", 0},
 		{"a long name", two + `<quorumd label="q" cman_label="` + strings.Repeat("x", 255) + `"/>`, 1, "255 bytes: at most 254", "", 0},
 	} {
@@ -188,7 +188,7 @@ func TestReloaded(t *testing.T) {
 			func(s *Setup) { s.Votes, s.MasterWins, s.RunFlags = 3, false, 0x231 }},
 		{"votes of a disk whose master wins by wish", `<quorumd label="q" votes="1" master_wins="1"/>` + nodes, `<quorumd label="q" votes="2" master_wins="1"/>` + nodes,
 			[]Log{{Notice, "The quorum disk has 2 votes now, it had 1"}}, func(s *Setup) { s.Votes = 2 }},
-		{"votes that cannot be found out", `<quorumd label="q"/>` + nodes, `<quorumd label="q"/>` + strings.Replace(nodes, `nodeid="2"`, `nodeid="2" votes="2"`, 1),
+		{"votes that cannot be determined", `<quorumd label="q"/>` + nodes, `<quorumd label="q"/>` + strings.Replace(nodes, `nodeid="2"`, `nodeid="2" votes="2"`, 1),
 			[]Log{{Error, "b's vote count is 2"}, {Error, "Unable to determine new vote value; retaining old value of 1"}}, func(*Setup) {}},
 		{"votes of one node", `<quorumd label="q"/>` + nodes, `<quorumd label="q"/><clusternodes><clusternode name="a" nodeid="1"/></clusternodes>`,
 			[]Log{{Error, "Unable to determine new vote value; retaining old value of 1"}}, func(*Setup) {}},

@@ -118,8 +118,8 @@ func (s *state) setStandby(id cluster.NodeID, on bool) Result {
 		s.logNode(0, id, LevelNotice, "Node %s is on standby: its services move away", n.Name)
 		s.cause = "node " + n.Name + " is on standby"
 	} else {
-		s.logNode(0, id, LevelNotice, "Node %s is not on standby any more", n.Name)
-		s.cause = "node " + n.Name + " is not on standby any more"
+		s.logNode(0, id, LevelNotice, "Node %s is no longer on standby", n.Name)
+		s.cause = "node " + n.Name + " is no longer on standby"
 	}
 	s.evaluate(id, true)
 	return OK

@@ -163,7 +163,7 @@ func (c *Core) disown(l *local, r *record) {
 		return
 	}
 	if l.mayRun && !l.stuck && !c.conf.updating {
-		c.log(LevelWarning, l.name, "Stopping service %s: it is not this node's any more", l.name)
+		c.log(LevelWarning, l.name, "Stopping service %s: it now belongs to another node", l.name)
 		c.begin(l, restree.Stop, forDisowned, noTask, "")
 	}
 }

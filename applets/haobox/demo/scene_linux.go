@@ -565,7 +565,7 @@ func (x *scene) howToPlay() {
 	if x.console != nil {
 		x.story.tell("luci", "%s", x.console.login())
 	}
-	x.story.heading("It goes on running until you press Ctrl-C. In another terminal:")
+	x.story.heading("It keeps running until you press Ctrl-C. In another terminal:")
 	lines := []string{
 		"$on CNODE2 clustat -i 1",
 		"$on CNODE2 clusvcadm -r ZHA_WEBSERVICE -m CNODE2",

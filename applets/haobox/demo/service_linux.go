@@ -374,7 +374,7 @@ func (x *scene) environ(m *member) []string {
 	out := []string{
 		"PATH=" + x.dir + "/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.dir, "LC_ALL=C", "TZ=" + x.env.Getenv("TZ"),
 		"TERM=" + x.env.Getenv("TERM"), engineVariable + "=" + cmp.Or(m.engine, x.engine()), "HAOBOX_NODE=" + m.name,
-		// A node that can not stop something would reboot: not this machine.
+		// A node that cannot stop something would reboot: not this machine.
 		"HAOBOX_HARD_DOWN=/bin/true", marked(x.dir),
 	}
 	if x.options.luci {

@@ -399,7 +399,7 @@ func Command(ctx context.Context, env platform.Env, open Opener, args []string) 
 		if speed == 0 {
 			return hangCode
 		}
-		// For ever; the caller's limit ends the process.
+		// Forever; the caller's limit ends the process.
 		<-ctx.Done()
 		return codeDown
 	}

@@ -1,0 +1,73 @@
+package docs_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/platform/testskip"
+)
+
+// A phrase is one that plain English does without. Those that are not marked
+// everywhere are refused only in documents and manual pages.
+type phrase struct {
+	text, instead string
+	everywhere    bool
+}
+
+var phrases = []phrase{
+	{"can not", "cannot", true},
+	{"for ever", "forever", true},
+	{"goes down hard", "reboots at once", true},
+	{"any more", "no longer", false},
+	{"anew", "again", false},
+	{"passed over", "ignored", false},
+	{"stands on", "needs", false},
+	{"persons", "administrators", false},
+	{"is no member", "is not a member", false},
+}
+
+// oldLines are messages of the original programs. Scripts read them, so they stay.
+var oldLines = []string{"can not be set together", "can not be longer than 8", "can not inherit", "can not start."}
+
+func stilted(text string, code bool) (found []phrase) {
+	text = strings.ToLower(text)
+	for _, old := range oldLines {
+		text = strings.ReplaceAll(text, old, "")
+	}
+	for _, p := range phrases {
+		if (p.everywhere || !code) && strings.Contains(text, p.text) && regexp.MustCompile(`\b`+p.text+`\b`).MatchString(text) {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// TestLanguage looks for these phrases in documents, manual pages and the product's sources.
+func TestLanguage(t *testing.T) {
+	t.Parallel()
+	testskip.IfForeign(t, "reads all sources, and says the same of them on any machine")
+	if got := stilted("It Can not wait for everyone; can not start.", true); !slices.Equal(got, phrases[:1]) {
+		t.Fatalf("found %v in the example, want only %v", got, phrases[0])
+	}
+	check := func(name string, _ fs.DirEntry, err error) error {
+		ext := filepath.Ext(name)
+		if err != nil || strings.HasSuffix(name, "_test.go") || !slices.Contains([]string{".go", ".md", ".5", ".8"}, ext) {
+			return err
+		}
+		text, err := os.ReadFile(name)
+		for _, p := range stilted(string(text), ext == ".go") {
+			t.Errorf("%s: write %q instead of %q", name, p.instead, p.text)
+		}
+		return err
+	}
+	for _, root := range []string{"README.md", "CONTRIBUTING.md", "docs", "man", "applets", "internal", "platform"} {
+		if err := filepath.WalkDir(root, check); err != nil {
+			t.Error(err)
+		}
+	}
+}
