@@ -14,8 +14,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ctl"
-	"github.com/haobox/haobox/internal/ctl/ctltest"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -65,7 +65,7 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 			}
 			ctl.Reply(w, map[string]int{"weight": 5, "master": 2})
 		})
-		ctltest.Serve(t, env.Root, x.daemon, mux)
+		cmdtest.ServeControl(t, env.Root, x.daemon, mux)
 	}
 	conf("none")
 	ctx, cancel := context.WithCancel(context.Background())

@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ctl"
-	"github.com/haobox/haobox/internal/ctl/ctltest"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/platform/host"
@@ -41,7 +41,7 @@ func vouched(t *testing.T) (root string, heard *[]rgmctl.Idle) {
 		}
 		ctl.Reply(w, a)
 	})
-	ctltest.Serve(t, root, "rgmanager", mux)
+	cmdtest.ServeControl(t, root, "rgmanager", mux)
 	return root, heard
 }
 

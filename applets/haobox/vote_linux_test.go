@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ctl"
-	"github.com/haobox/haobox/internal/ctl/ctltest"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -53,7 +53,7 @@ func TestVote(t *testing.T) {
 				heard = append(heard, string(in.Verb)+" "+in.Name)
 				ctl.Reply(w, nil)
 			})
-			ctltest.Serve(t, root, "fenced", mux)
+			cmdtest.ServeControl(t, root, "fenced", mux)
 			env := platformtest.NewEnv(t)
 			env.FS, env.Vars["HAOBOX_ROOT"] = host.NewFS(root), root
 			err := Run(t.Context(), env.WithStdin(virshEvents), nil, append([]string{"haobox", "vote"}, strings.Fields(tc.args)...))

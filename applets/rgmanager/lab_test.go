@@ -23,8 +23,8 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ctl"
-	"github.com/haobox/haobox/internal/ctl/ctltest"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
@@ -428,7 +428,7 @@ func (l *lab) fenced() {
 				}
 			}
 		})
-		ctltest.Serve(l.t, m.root, "fenced", mux)
+		cmdtest.ServeControl(l.t, m.root, "fenced", mux)
 	}
 }
 

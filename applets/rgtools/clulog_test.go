@@ -11,8 +11,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ctl"
-	"github.com/haobox/haobox/internal/ctl/ctltest"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -89,7 +89,7 @@ func TestRun_HandsItsLineToRGManager(t *testing.T) {
 		root := platformtest.ShortDir(t)
 		env.Root, env.Env.FS = root, host.NewFS(root)
 		got := make(chan daemon.LogLine, 1)
-		ctltest.Serve(t, root, "rgmanager", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		cmdtest.ServeControl(t, root, "rgmanager", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			var in daemon.LogLine
 			if err := ctl.Read(r, &in); err != nil || r.URL.Path != daemon.LogPath {
 				t.Errorf("%s: %v", r.URL, err)

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ctl"
-	"github.com/haobox/haobox/internal/ctl/ctltest"
 	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
@@ -65,7 +65,7 @@ func serve(t *testing.T, f func() *rgmctl.Status) (root string) {
 		}
 		ctl.Reply(w, st)
 	})
-	ctltest.Serve(t, root, "rgmanager", mux)
+	cmdtest.ServeControl(t, root, "rgmanager", mux)
 	return root
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ctl"
-	"github.com/haobox/haobox/internal/ctl/ctltest"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/platform/host"
@@ -71,7 +71,7 @@ func clusvcadmRgmanager(t *testing.T) (root string, asked *[]rgmctl.Request) {
 		}
 		ctl.Reply(w, a)
 	})
-	ctltest.Serve(t, root, "rgmanager", mux)
+	cmdtest.ServeControl(t, root, "rgmanager", mux)
 	return root, asked
 }
 

@@ -6,14 +6,13 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/platform/netif"
-	"github.com/haobox/haobox/platform/netif/netlabtest"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // BenchmarkIP_1000Checks is 1,000 status checks of 300 addresses as rgmanager
 // makes them, in its own process. The limit of the project is 50 ms.
 func BenchmarkIP_1000Checks(b *testing.B) {
-	lab := netlabtest.New(b, "n1")
+	lab := platformtest.NewNetLab(b, "n1")
 	const count, checks = 300, 1000
 	lab.Address("n1", "eth0", "10.1.0.1/16")
 	name := func(i int) string { return fmt.Sprintf("10.1.%d.%d/16", 1+i/200, 1+i%200) }

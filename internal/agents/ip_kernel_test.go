@@ -16,19 +16,18 @@ import (
 
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/netif"
-	"github.com/haobox/haobox/platform/netif/netlabtest"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // node runs the ip agent in a node of a lab.
 type node struct {
 	t    *testing.T
-	lab  *netlabtest.Lab
+	lab  *platformtest.NetLab
 	name string
 	env  *platformtest.Env
 }
 
-func newNode(t *testing.T, lab *netlabtest.Lab, name string) node {
+func newNode(t *testing.T, lab *platformtest.NetLab, name string) node {
 	env := platformtest.NewEnv(t)
 	// The repetition of announcements; here it is called by hand.
 	env.Runner.Programs = map[string]platformtest.Program{"exe": {}}
@@ -93,7 +92,7 @@ func TestIP_Takeover(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			lab := netlabtest.New(t, "n1", "n2")
+			lab := platformtest.NewNetLab(t, "n1", "n2")
 			one, two := newNode(t, lab, "n1"), newNode(t, lab, "n2")
 			addr := "address=" + tc.addr
 			one.want(NotRunning, "status", addr)
@@ -138,7 +137,7 @@ func TestIP_Takeover(t *testing.T) {
 func TestIP_LateCollision(t *testing.T) {
 	t.Parallel()
 	for _, prefix := range []string{"192.0.2.55/24", "2001:db8::55/64"} {
-		lab := netlabtest.New(t, "n1", "n2")
+		lab := platformtest.NewNetLab(t, "n1", "n2")
 		one := newNode(t, lab, "n1")
 		addr := "address=" + prefix
 		one.want(OK, "start", addr)
@@ -155,18 +154,18 @@ func TestIP_LateCollision(t *testing.T) {
 
 func TestIP_Link(t *testing.T) {
 	t.Parallel()
-	lab := netlabtest.New(t, "n1")
+	lab := platformtest.NewNetLab(t, "n1")
 	one := newNode(t, lab, "n1")
 	addr := "address=192.0.2.60/24"
 	one.want(OK, "start", addr)
-	lab.Down(netlabtest.Hub, "p1") // the other end of eth0
+	lab.Down(platformtest.NetHub, "p1") // the other end of eth0
 	one.want(NotRunning, "status", addr)
 	if out := one.env.Stdout.String(); !strings.Contains(out, "<warning> Link for eth0: Not detected\n<warning> No link on eth0...\n") {
 		t.Errorf("output:\n%s", out)
 	}
 	one.want(OK, "status", addr, "monitor_link=0")
 	one.want(OK, "status", addr, "monitor_link=off")
-	lab.Up(netlabtest.Hub, "p1")
+	lab.Up(platformtest.NetHub, "p1")
 	eventually(t, "the check with the link back", func() string { return fmt.Sprint(one.run("status", addr)) }, "0")
 	lab.Down("n1", "eth0")
 	one.want(BadArguments, "status", addr)
@@ -183,16 +182,16 @@ func TestIP_LowerLinks(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		// build makes the interface "top" in n1 above the cable p2 of the hub.
-		build func(l *netlabtest.Lab)
+		build func(l *platformtest.NetLab)
 	}{
-		{"bridge", func(l *netlabtest.Lab) {
+		{"bridge", func(l *platformtest.NetLab) {
 			l.Add("n1", &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "top"}})
 			enslave(l, "n1", "low", "top")
 		}},
-		{"VLAN", func(l *netlabtest.Lab) {
+		{"VLAN", func(l *platformtest.NetLab) {
 			l.Add("n1", &netlink.Vlan{LinkAttrs: netlink.LinkAttrs{Name: "top", ParentIndex: index(l, "n1", "low")}, VlanId: 7})
 		}},
-		{"bond that does not watch its ports", func(l *netlabtest.Lab) {
+		{"bond that does not watch its ports", func(l *platformtest.NetLab) {
 			b := netlink.NewLinkBond(netlink.LinkAttrs{Name: "top"})
 			b.Mode, b.Miimon = netlink.BOND_MODE_ACTIVE_BACKUP, 0
 			l.Add("n1", b)
@@ -200,14 +199,14 @@ func TestIP_LowerLinks(t *testing.T) {
 			enslave(l, "n1", "low", "top")
 			l.Up("n1", "low")
 		}},
-		{"macvlan", func(l *netlabtest.Lab) {
+		{"macvlan", func(l *platformtest.NetLab) {
 			l.Add("n1", &netlink.Macvlan{LinkAttrs: netlink.LinkAttrs{Name: "top", ParentIndex: index(l, "n1", "low")}, Mode: netlink.MACVLAN_MODE_BRIDGE})
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			lab := netlabtest.New(t, "n1")
-			lab.Cable("n1", "low", netlabtest.Hub, "q1")
+			lab := platformtest.NewNetLab(t, "n1")
+			lab.Cable("n1", "low", platformtest.NetHub, "q1")
 			tc.build(lab)
 			lab.Address("n1", "top", "198.51.100.1/24")
 			one := newNode(t, lab, "n1")
@@ -217,16 +216,16 @@ func TestIP_LowerLinks(t *testing.T) {
 				t.Errorf("addresses %s", got)
 			}
 			one.want(OK, "status", addr)
-			lab.Down(netlabtest.Hub, "q1")
+			lab.Down(platformtest.NetHub, "q1")
 			eventually(t, "the check without a link", func() string { return fmt.Sprint(one.run("status", addr)) }, "7")
-			lab.Up(netlabtest.Hub, "q1")
+			lab.Up(platformtest.NetHub, "q1")
 			eventually(t, "the check with the link back", func() string { return fmt.Sprint(one.run("status", addr)) }, "0")
 			one.want(OK, "stop", addr)
 		})
 	}
 }
 
-func index(l *netlabtest.Lab, node, name string) int {
+func index(l *platformtest.NetLab, node, name string) int {
 	link, err := l.Handle(node).LinkByName(name)
 	if err != nil {
 		return 0
@@ -234,7 +233,7 @@ func index(l *netlabtest.Lab, node, name string) int {
 	return link.Attrs().Index
 }
 
-func enslave(l *netlabtest.Lab, node, port, master string) {
+func enslave(l *platformtest.NetLab, node, port, master string) {
 	h := l.Handle(node)
 	p, _ := h.LinkByName(port)
 	m, _ := h.LinkByName(master)
@@ -245,7 +244,7 @@ func enslave(l *netlabtest.Lab, node, port, master string) {
 // the others of the network and the routes stay.
 func TestIP_KeepsWhatIsNotIts(t *testing.T) {
 	t.Parallel()
-	lab := netlabtest.New(t, "n1")
+	lab := platformtest.NewNetLab(t, "n1")
 	one := newNode(t, lab, "n1")
 	h := lab.Handle("n1")
 	eth0, err := h.LinkByName("eth0")
@@ -300,7 +299,7 @@ func ip4(s string) []byte {
 // while it is there.
 func TestIP_UpdateSource(t *testing.T) {
 	t.Parallel()
-	lab := netlabtest.New(t, "n1")
+	lab := platformtest.NewNetLab(t, "n1")
 	one := newNode(t, lab, "n1")
 	source := func() string {
 		routes, err := lab.Handle("n1").RouteGet(ip4("192.0.2.254"))
@@ -324,7 +323,7 @@ func TestIP_UpdateSource(t *testing.T) {
 // from the virtual addresses.
 func TestIP_SetUpAnew(t *testing.T) {
 	t.Parallel()
-	lab := netlabtest.New(t, "n1")
+	lab := platformtest.NewNetLab(t, "n1")
 	h := lab.Handle("n1")
 	eth0, err := h.LinkByName("eth0")
 	if err != nil {
@@ -401,7 +400,7 @@ func TestIP_SetUpAnew(t *testing.T) {
 // TestIP_Hundreds: several hundred addresses on one interface.
 func TestIP_Hundreds(t *testing.T) {
 	t.Parallel()
-	lab := netlabtest.New(t, "n1")
+	lab := platformtest.NewNetLab(t, "n1")
 	one := newNode(t, lab, "n1")
 	lab.Address("n1", "eth0", "10.1.0.1/16")
 	const count = 300
@@ -423,7 +422,7 @@ func TestIP_Hundreds(t *testing.T) {
 // TestNetif_Watch: with events, a listing is reused until something changes.
 func TestNetif_Watch(t *testing.T) {
 	t.Parallel()
-	lab := netlabtest.New(t, "n1")
+	lab := platformtest.NewNetLab(t, "n1")
 	lab.In("n1", func() {
 		net, err := netif.Open(true)
 		if err != nil {
@@ -447,7 +446,7 @@ func TestNetif_Watch(t *testing.T) {
 		if second == first || len(second.Addrs) != len(first.Addrs)+1 {
 			t.Error("a new address is not seen")
 		}
-		lab.Down(netlabtest.Hub, "p1")
+		lab.Down(platformtest.NetHub, "p1")
 		eventually(t, "the link", func() string { s := state(); return fmt.Sprint(s.HasLink(index(lab, "n1", "eth0"))) }, "false")
 	})
 }
@@ -457,11 +456,11 @@ func TestNetif_Watch(t *testing.T) {
 // listings take several reads.
 func TestNetif_HardwareAddresses(t *testing.T) {
 	t.Parallel()
-	lab := netlabtest.New(t, "n1", "n2", "n3", "n4")
+	lab := platformtest.NewNetLab(t, "n1", "n2", "n3", "n4")
 	for i := range 100 {
-		lab.Address(netlabtest.Hub, "br0", fmt.Sprintf("10.2.%d.1/24", i))
+		lab.Address(platformtest.NetHub, "br0", fmt.Sprintf("10.2.%d.1/24", i))
 	}
-	lab.In(netlabtest.Hub, func() {
+	lab.In(platformtest.NetHub, func() {
 		n, err := netif.Open(false)
 		if err != nil {
 			t.Fatal(err)
@@ -495,7 +494,7 @@ func TestNetif_HardwareAddresses(t *testing.T) {
 // TestIP_Loopback: an address beside 127.0.0.1, for a service of this node alone.
 func TestIP_Loopback(t *testing.T) {
 	t.Parallel()
-	n := newNode(t, netlabtest.New(t, "n1"), "n1")
+	n := newNode(t, platformtest.NewNetLab(t, "n1"), "n1")
 	n.want(OK, "start", "address=127.0.0.5")
 	n.want(OK, "status", "address=127.0.0.5", "depth=10")
 	n.want(OK, "stop", "address=127.0.0.5")
@@ -508,7 +507,7 @@ func TestIP_RemoveTogether(t *testing.T) {
 	t.Parallel()
 	var net *netif.Net
 	var err error
-	netlabtest.New(t, "n1").In("n1", func() { net, err = netif.Open(true) })
+	platformtest.NewNetLab(t, "n1").In("n1", func() { net, err = netif.Open(true) })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/netif/netlabtest"
+	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/testskip"
 	"github.com/haobox/haobox/platform/watch"
@@ -87,7 +87,7 @@ func TestProcesses(t *testing.T) {
 }
 
 func TestAddresses(t *testing.T) {
-	lab := netlabtest.New(t, "a")
+	lab := platformtest.NewNetLab(t, "a")
 	var w watch.Watcher
 	lab.In("a", func() { w = open(t, watch.Config{}) })
 	lab.Address("a", "eth0", "192.0.2.50/24", "2001:db8::50/64")

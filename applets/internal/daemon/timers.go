@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/platform/alarm"
+	"github.com/haobox/haobox/platform/host"
 )
 
 // timers are what a Loop is to run later, on the machine's clock. One alarm
@@ -17,7 +17,7 @@ type timers struct {
 	post func(func())
 
 	mu     sync.Mutex // guards the fields below, and what the alarm is set to
-	alarm  *alarm.Alarm
+	alarm  *host.Alarm
 	failed bool // there is no alarm, and never will be
 	closed bool
 	all    []*timer // in the order in which they are due
@@ -38,7 +38,7 @@ func (t *timers) add(d time.Duration, run func()) (stop func(), ok bool) {
 		return func() {}, true
 	}
 	if t.alarm == nil && !t.failed {
-		a, err := alarm.New()
+		a, err := host.NewAlarm()
 		if t.failed = err != nil; err == nil {
 			t.alarm, t.ended = a, make(chan struct{})
 			go t.wait(a)
@@ -73,7 +73,7 @@ func (t *timers) drop(x *timer) {
 
 // wait posts what is due, until close. Without it a daemon would not notice its
 // own pauses: should the alarm ever fail, package time takes over.
-func (t *timers) wait(a *alarm.Alarm) {
+func (t *timers) wait(a *host.Alarm) {
 	defer close(t.ended)
 	for err := a.Wait(); err == nil; {
 		t.mu.Lock()

@@ -18,8 +18,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ctl"
-	"github.com/haobox/haobox/internal/ctl/ctltest"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
@@ -108,7 +108,7 @@ func TestRunner_Releases(t *testing.T) {
 	mux.HandleFunc("POST /v1/run", func(w http.ResponseWriter, _ *http.Request) {
 		ctl.Fail(w, http.StatusBadRequest, errors.New("unknown field"))
 	})
-	ctltest.Serve(t, old.FS.Path("/"), name, mux)
+	cmdtest.ServeControl(t, old.FS.Path("/"), name, mux)
 	var out strings.Builder
 	cmd := shell("cat")
 	cmd.Stdout = &out

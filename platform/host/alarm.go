@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package alarm is a clock that wakes one goroutine for the price of one
+// This file is a clock that wakes one goroutine for the price of one
 // context switch. Go's own timers wake two threads each: the one that runs the
 // timer, and the runtime's monitor (sysmon), which sleeps until the next timer,
 // too, looks around several times, and sleeps again. For a daemon at rest that
@@ -8,7 +8,8 @@
 // timerfd_create(2) wakes the network poller alone.
 //
 // The limits of deeds, which are hardly ever reached, stay with package time.
-package alarm
+
+package host
 
 import (
 	"fmt"
@@ -27,8 +28,8 @@ type Alarm struct {
 	raw syscall.RawConn
 }
 
-// New returns an Alarm that is not set.
-func New() (*Alarm, error) {
+// NewAlarm returns an Alarm that is not set.
+func NewAlarm() (*Alarm, error) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK)
 	if err != nil {
 		return nil, fmt.Errorf("create a timer: %w", err)

@@ -1,10 +1,11 @@
 //go:build linux
 
-// Package netlabtest builds small networks out of network namespaces for
+// This file builds small networks out of network namespaces for
 // tests: nodes, each in a namespace of its own with an interface eth0, on one
 // bridge in another namespace that also has an address. It needs root and the
 // kernel's veth and bridge.
-package netlabtest
+
+package platformtest
 
 import (
 	"errors"
@@ -23,12 +24,12 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// Hub is the name of the namespace with the bridge br0.
-const Hub = "hub"
+// NetHub is the name of the namespace with the bridge br0.
+const NetHub = "hub"
 
-// Lab is a set of namespaces. It belongs to the goroutine of the test, whose
+// NetLab is a set of namespaces. It belongs to the goroutine of the test, whose
 // thread goes from one to the other.
-type Lab struct {
+type NetLab struct {
 	t     testing.TB
 	home  netns.NsHandle
 	spots []spot
@@ -40,17 +41,17 @@ type spot struct {
 	h    *netlink.Handle
 }
 
-// New builds a network with the nodes. Node i (from 1) has i and i+100 as host
+// NewNetLab builds a network with the nodes. Node i (from 1) has i and i+100 as host
 // parts of 192.0.2.0/24 and 2001:db8::/64 on eth0; the hub has 254 and fe.
 // The calling goroutine stays locked to its thread, which ends with it.
-func New(t testing.TB, nodes ...string) *Lab {
+func NewNetLab(t testing.TB, nodes ...string) *NetLab {
 	t.Helper()
 	testskip.IfEmulated(t, "network namespaces and rtnetlink need the real system calls")
 	if os.Geteuid() != 0 {
 		t.Fatal("not root; network namespaces need it")
 	}
 	runtime.LockOSThread() // never unlocked: the thread is not to be used again
-	l := &Lab{t: t}
+	l := &NetLab{t: t}
 	home, err := netns.Get()
 	l.must("look at the network namespace", err)
 	l.home = home
@@ -62,7 +63,7 @@ func New(t testing.TB, nodes ...string) *Lab {
 		}
 		l.home.Close()
 	})
-	for _, name := range append([]string{Hub}, nodes...) {
+	for _, name := range append([]string{NetHub}, nodes...) {
 		ns, err := netns.New()
 		l.must("make a network namespace", err)
 		h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
@@ -71,11 +72,11 @@ func New(t testing.TB, nodes ...string) *Lab {
 		l.up(h, "lo")
 	}
 	hub := l.spots[0]
-	l.Add(Hub, &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}})
+	l.Add(NetHub, &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}})
 	l.address(hub.h, "br0", "192.0.2.254/24", "2001:db8::fe/64")
 	for i, s := range l.spots[1:] {
 		port := fmt.Sprintf("p%d", i+1)
-		l.Cable(s.name, "eth0", Hub, port)
+		l.Cable(s.name, "eth0", NetHub, port)
 		br, err := hub.h.LinkByName("br0")
 		l.must("find br0", err)
 		p, err := hub.h.LinkByName(port)
@@ -83,12 +84,12 @@ func New(t testing.TB, nodes ...string) *Lab {
 		l.must("plug "+port, hub.h.LinkSetMaster(p, br))
 		l.address(s.h, "eth0", fmt.Sprintf("192.0.2.%d/24", i+1), fmt.Sprintf("2001:db8::%x/64", i+1))
 	}
-	l.In(Hub, func() {})
+	l.In(NetHub, func() {})
 	return l
 }
 
 // Cable connects two interfaces, each end up in its namespace.
-func (l *Lab) Cable(a, ifa, b, ifb string) {
+func (l *NetLab) Cable(a, ifa, b, ifb string) {
 	l.t.Helper()
 	from, to := l.spot(a), l.spot(b)
 	l.Add(a, &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: ifa}, PeerName: ifb, PeerNamespace: netlink.NsFd(to.ns)})
@@ -98,7 +99,7 @@ func (l *Lab) Cable(a, ifa, b, ifb string) {
 
 // Add makes an interface and sets it up. A kernel that cannot make this kind
 // skips the test.
-func (l *Lab) Add(node string, link netlink.Link) {
+func (l *NetLab) Add(node string, link netlink.Link) {
 	l.t.Helper()
 	s := l.spot(node)
 	if err := s.h.LinkAdd(link); err != nil {
@@ -122,10 +123,10 @@ func module(kind string) string {
 }
 
 // Handle is netlink inside a node.
-func (l *Lab) Handle(node string) *netlink.Handle { return l.spot(node).h }
+func (l *NetLab) Handle(node string) *netlink.Handle { return l.spot(node).h }
 
 // In runs f with the thread inside a node.
-func (l *Lab) In(node string, f func()) {
+func (l *NetLab) In(node string, f func()) {
 	l.t.Helper()
 	l.must("enter "+node, netns.Set(l.spot(node).ns))
 	f()
@@ -133,7 +134,7 @@ func (l *Lab) In(node string, f func()) {
 }
 
 // HW is the link-layer address of an interface.
-func (l *Lab) HW(node, name string) string {
+func (l *NetLab) HW(node, name string) string {
 	l.t.Helper()
 	link, err := l.spot(node).h.LinkByName(name)
 	l.must("find "+name, err)
@@ -142,7 +143,7 @@ func (l *Lab) HW(node, name string) string {
 
 // Learn makes the hub believe that an address is at a link-layer address, as
 // if it had just been told so.
-func (l *Lab) Learn(a, hw string) {
+func (l *NetLab) Learn(a, hw string) {
 	l.t.Helper()
 	br, err := l.spots[0].h.LinkByName("br0")
 	l.must("find br0", err)
@@ -152,7 +153,7 @@ func (l *Lab) Learn(a, hw string) {
 }
 
 // Neighbour is where the hub believes an address to be, or "".
-func (l *Lab) Neighbour(a string) string {
+func (l *NetLab) Neighbour(a string) string {
 	l.t.Helper()
 	br, err := l.spots[0].h.LinkByName("br0")
 	l.must("find br0", err)
@@ -168,7 +169,7 @@ func (l *Lab) Neighbour(a string) string {
 }
 
 // Addresses lists the global addresses of an interface, blank separated.
-func (l *Lab) Addresses(node, name string) string {
+func (l *NetLab) Addresses(node, name string) string {
 	l.t.Helper()
 	s := l.spot(node)
 	link, err := s.h.LinkByName(name)
@@ -185,7 +186,7 @@ func (l *Lab) Addresses(node, name string) string {
 }
 
 // Down takes an interface down, Up sets it up.
-func (l *Lab) Down(node, name string) {
+func (l *NetLab) Down(node, name string) {
 	l.t.Helper()
 	link, err := l.spot(node).h.LinkByName(name)
 	l.must("find "+name, err)
@@ -193,18 +194,18 @@ func (l *Lab) Down(node, name string) {
 }
 
 // Up sets an interface up.
-func (l *Lab) Up(node, name string) {
+func (l *NetLab) Up(node, name string) {
 	l.t.Helper()
 	l.up(l.spot(node).h, name)
 }
 
 // Address adds addresses that are valid at once.
-func (l *Lab) Address(node, name string, prefixes ...string) {
+func (l *NetLab) Address(node, name string, prefixes ...string) {
 	l.t.Helper()
 	l.address(l.spot(node).h, name, prefixes...)
 }
 
-func (l *Lab) address(h *netlink.Handle, name string, prefixes ...string) {
+func (l *NetLab) address(h *netlink.Handle, name string, prefixes ...string) {
 	l.t.Helper()
 	link, err := h.LinkByName(name)
 	l.must("find "+name, err)
@@ -218,14 +219,14 @@ func (l *Lab) address(h *netlink.Handle, name string, prefixes ...string) {
 	}
 }
 
-func (l *Lab) up(h *netlink.Handle, name string) {
+func (l *NetLab) up(h *netlink.Handle, name string) {
 	l.t.Helper()
 	link, err := h.LinkByName(name)
 	l.must("find "+name, err)
 	l.must("set "+name+" up", h.LinkSetUp(link))
 }
 
-func (l *Lab) spot(name string) spot {
+func (l *NetLab) spot(name string) spot {
 	l.t.Helper()
 	for _, s := range l.spots {
 		if s.name == name {
@@ -236,7 +237,7 @@ func (l *Lab) spot(name string) spot {
 	return spot{}
 }
 
-func (l *Lab) must(what string, err error) {
+func (l *NetLab) must(what string, err error) {
 	l.t.Helper()
 	if err != nil {
 		l.t.Fatalf("%s: %v", what, err)

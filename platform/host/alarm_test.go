@@ -1,6 +1,6 @@
 //go:build linux
 
-package alarm
+package host
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 
 func newAlarm(t *testing.T) *Alarm {
 	t.Helper()
-	a, err := New()
+	a, err := NewAlarm()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestAlarm_CloseEndsWait(t *testing.T) {
 // an Alarm and by a timer of package time: the figures of docs/adr/0040.
 func BenchmarkWake(b *testing.B) {
 	const pause = 20 * time.Millisecond // long enough for the runtime to fall asleep
-	a, err := New()
+	a, err := NewAlarm()
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -1,5 +1,6 @@
-// Package ctltest stands in for our daemons in tests of what talks to them.
-package ctltest
+// This file stands in for our daemons in tests of what talks to them.
+
+package cmdtest
 
 import (
 	"context"
@@ -12,10 +13,10 @@ import (
 	"github.com/haobox/haobox/internal/ctl"
 )
 
-// Serve answers on the control socket of a daemon, "rgmanager", below the root
+// ServeControl answers on the control socket of a daemon, "rgmanager", below the root
 // folder root, until the test ends. The folder's path must be short, as
 // platformtest.ShortDir makes them.
-func Serve(t testing.TB, root, daemon string, h http.Handler) {
+func ServeControl(t testing.TB, root, daemon string, h http.Handler) {
 	t.Helper()
 	dir := filepath.Join(root, "run/haobox") // daemon.RunDir of the applets
 	if err := os.MkdirAll(dir, 0o755); err != nil {
