@@ -19,7 +19,7 @@ func TestUnavailable(t *testing.T) {
 		{fmt.Errorf("open: %w", cluster.ErrNotRunning), cluster.NotRunning, `"cman_tool join"`},
 		{fmt.Errorf("open: %w", cluster.ErrDenied), cluster.Denied, "run the command as root"},
 		{fmt.Errorf("%w: %w", cluster.ErrLost, cluster.ErrSilent), cluster.Silent, "does not answer"},
-		{cluster.ErrLost, cluster.Gone, "no member any more"},
+		{cluster.ErrLost, cluster.Gone, "no longer a member"},
 		{errors.New("odd"), cluster.Fault, "ask the cluster engine: odd"},
 	} {
 		u := cluster.NewUnavailable(tc.err)

@@ -168,7 +168,7 @@ func TestCheckKey(t *testing.T) {
 		{info{4097, 0o400}, "4097 bytes"},
 		{info{256, 0o440}, "0440"},
 		{info{256, 0o604}, "0604"},
-		{info{256, fs.ModeDir | 0o700}, "no regular file"},
+		{info{256, fs.ModeDir | 0o700}, "not a regular file"},
 	} {
 		err := corosyncconf.CheckKey("/k", tc.info)
 		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {

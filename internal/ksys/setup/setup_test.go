@@ -452,10 +452,10 @@ func TestCreate_BadInput(t *testing.T) {
 		{"no PowerHA", func(_ *rig, o *Options) { o.HavePHA = false }, ExitNoPowerHA, "not installed"},
 		{"garbage from clmgr", func(r *rig, _ *Options) {
 			r.w.Inject(phasim.Injection{Node: "ksys810", What: "cmd", Value: "clmgr garbage"})
-		}, ExitUndecided, "cannot be told"},
+		}, ExitUndecided, "cannot determine"},
 		{"clmgr hangs", func(r *rig, _ *Options) {
 			r.w.Inject(phasim.Injection{Node: "ksys810", What: "cmd", Value: "clmgr timeout"})
-		}, ExitUndecided, "cannot be told"},
+		}, ExitUndecided, "cannot determine"},
 		{"another cluster", func(r *rig, o *Options) {
 			r.w.Define()
 			o.ClusterName = "mine"

@@ -220,7 +220,7 @@ func TestWorker_Interrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := finish(t, after, j.batch.ID)
-	if _, err := b.Response(); err == nil || !strings.Contains(err.Error(), "does not know what came of it") {
+	if _, err := b.Response(); err == nil || !strings.Contains(err.Error(), "does not know the result") {
 		t.Errorf("the fencing: %v", err)
 	}
 	if b.Status != ricci.Failed || b.Modules[1].Status != ricci.Removed || len(ran) != 0 {
