@@ -3,6 +3,7 @@ package luci
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,16 +25,16 @@ type command struct {
 
 // String is the command for a shell, without secrets.
 func (c command) String() string {
-	element := ""
-	if strings.Contains(c.Name, "fence") || c.Name == "expset" && strings.Contains(c.Args[0], "device[") {
+	element := "" // it decides what is secret
+	switch {
+	case strings.Contains(c.Name, "fence"), c.Name == "expset" && strings.Contains(c.Args[0], "device["):
 		element = "device"
+	case c.Name == "expset":
+		element = path.Base(c.Args[0])
 	}
 	words := []string{"--" + c.Name}
 	for _, w := range c.Args {
 		if name, value, ok := strings.Cut(w, "="); ok && !strings.HasPrefix(w, "/") {
-			if c.Args[0] == "/cluster/totem" {
-				element = "totem"
-			}
 			words = append(words, name+"="+shellWord(shown(element, name, value)))
 		} else {
 			words = append(words, shellWord(w))

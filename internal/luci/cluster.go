@@ -63,6 +63,8 @@ type cluster struct {
 	changes signal
 	// writing is held while luci reads or replaces the nodes' cluster.conf.
 	writing slots
+	// examining is held for doctor and logs, so that viewers leave connections for others.
+	examining slots
 
 	mu     sync.Mutex
 	record record
@@ -119,7 +121,8 @@ func (s *Server) scan() {
 // open reads a cluster's file and watches its nodes. If the file is damaged, the
 // cluster shows up without nodes, so that somebody notices.
 func (s *Server) open(name string) *cluster {
-	c := &cluster{s: s, name: name, writing: make(slots, 1), record: record{Name: name, Pending: map[string][]change{}, Owed: map[string]int{}}}
+	c := &cluster{s: s, name: name, writing: make(slots, 1), examining: make(slots, 1),
+		record: record{Name: name, Pending: map[string][]change{}, Owed: map[string]int{}}}
 	s.warn("open cluster "+name, s.load("clusters", name, &c.record))
 	c.conf = clusterconf.Decode(c.lastKnown())
 	if s.life != nil {
@@ -228,8 +231,20 @@ func (c *cluster) fetch(ctx context.Context) (*peer, *xmldoc.Document, error) {
 	if doc == nil || doc.Root.Get("name") != c.name {
 		return nil, nil, fmt.Errorf("node %s does not have the cluster.conf of %s", p.Name, c.name)
 	}
+	if err := checkSize(doc); err != nil {
+		return nil, nil, err
+	}
 	c.adopt(doc, configKey(p.status), version{})
 	return p, doc, nil
+}
+
+// checkSize keeps a hostile node from slowing down the pages that list all clusters.
+func checkSize(doc *xmldoc.Document) error {
+	const maxNodes = 384 // corosync's limit
+	if n := len(nodeNames(doc)); n > maxNodes {
+		return fmt.Errorf("cluster.conf lists %d nodes; a cluster has at most %d", n, maxNodes)
+	}
+	return nil
 }
 
 // adopt makes doc the configuration that pages show, and adds it to the history.

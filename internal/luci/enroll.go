@@ -140,7 +140,7 @@ func (s *Server) importNodes(ctx context.Context, all []*candidate) (*cluster, *
 		return nil, nil, fmt.Errorf("node %s belongs to no cluster; create one instead", all[0].Name)
 	}
 	name := doc.Root.Get("name")
-	if err := cmp.Or(belongTo(name, all), listedIn(doc, all)); err != nil {
+	if err := cmp.Or(checkSize(doc), belongTo(name, all), listedIn(doc, all)); err != nil {
 		return nil, nil, err
 	}
 	c, err := s.register(name, all)
@@ -232,7 +232,7 @@ func (r *request) trusted(p *page, all []*candidate) bool {
 	seen := true
 	table := &card{Title: "Are These Your Nodes?", Head: []string{"Node", "SHA-256 Fingerprint"},
 		Help:  "No password has been sent yet. Compare each fingerprint with the output of this command on the node.",
-		Lines: []line{{Text: "openssl x509 -in /var/lib/ricci/certs/cacert.pem -outform DER | sha256sum"}}}
+		Lines: []line{{Text: "grep -v CERTIFICATE /var/lib/ricci/certs/cacert.pem | base64 -d | sha256sum"}}}
 	p.Form.Hidden = url.Values{}
 	for _, n := range all {
 		pin := n.address() + " " + n.Fingerprint
@@ -443,6 +443,9 @@ func (r *request) deleteNodes() error {
 	for _, name := range names {
 		if state := r.state.nodeState(name); r.state.member(name) || state.Level == unknown {
 			return fmt.Errorf("node %s must be stopped before it is deleted, but its status is %q; choose Leave Cluster first", name, state.Text)
+		}
+		if r.state.unfenced(name) {
+			return fmt.Errorf("node %s has not been fenced and may still run services; wait, or switch it off and run fence_ack_manual", name)
 		}
 	}
 	if len(names) == len(r.state.conf.Nodes) {

@@ -47,7 +47,9 @@ func TestTwoEditors(t *testing.T) {
 
 	// What somebody has deleted cannot be changed; other changes stay.
 	ann.editWeb(restarts, "6").click("Submit", "Resources", "Delete: share")
+	ann.editWeb(restarts, "77")
 	bob.click("Service Groups", "Delete").apply()
+	ann.click("Submit").sees("somebody may have removed it", "max_restarts 77")
 	ann.click("Review and Apply").sees("no longer fits", "cannot be applied").click("Discard: Change service group web").apply()
 	n.has(t, "!share", "!<service")
 }
@@ -172,7 +174,8 @@ func TestTasks(t *testing.T) {
 func TestAddAndDeleteNodes(t *testing.T) {
 	c := newConsole(t)
 	n1, n2 := c.manage(sample("c", "n1"), "n1")[0], newMachine(t, "n2", "")
-	b := c.as(root).click("c", "Nodes", "Add").enter(1, n2, ricciPassword).click("Add Nodes", "Trust and Continue").awaits("Healthy", "!Creating node")
+	b := c.as(root).click("c", "Nodes", "Add").enter(1, n2, ricciPassword).click("Add Nodes", "Trust and Continue").awaits("!Creating node")
+	b.click("Overview").sees("no fencing for n2").click("Nodes")
 	n2.has(t, `name="n2" nodeid="2"`, `two_node="1"`)
 	b.fill("Select n2", "on").click("Delete").sees("must be stopped")
 	b.click("Nodes").fill("Select n1", "on", "Select n2", "on").click("Leave Cluster", "Leave Cluster").awaits("!leaving")

@@ -3,6 +3,7 @@ package luci
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -248,6 +249,24 @@ func (r *request) serveForm(p *page, submit func() (next string, err error)) err
 		r.reject(p.Form, err)
 	}
 	return r.show(p)
+}
+
+// typed shows the changed fields of a form that cannot come back, because somebody has
+// deleted what it edits.
+func (r *request) typed() []*card {
+	c := &card{Title: "What You Typed", Head: []string{"Field", "Value"}}
+	for _, name := range slices.Sorted(maps.Keys(r.PostForm)) {
+		if value := r.PostForm.Get(name); value != "" && r.PostForm.Has("was."+name) && value != r.PostForm.Get("was."+name) {
+			if r.PostForm.Get("was."+name) == masked {
+				value = masked
+			}
+			c.add(cell{Text: name}, cell{Text: shown("", name, value)})
+		}
+	}
+	if c.Rows == nil {
+		return nil
+	}
+	return []*card{c}
 }
 
 func (r *request) reject(f *form, err error) {

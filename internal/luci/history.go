@@ -49,8 +49,10 @@ func (r *request) timelinePage() error {
 			Kind: strings.ReplaceAll(string(e.Kind), "-", " "), Service: e.Service, Text: clusterconf.WithoutPasswords(e.Text), Why: clusterconf.WithoutPasswords(e.Why)}
 		if gap := at.Sub(last.began); i == 0 || e.Kind != last.kind || gap > time.Second {
 			last = &moment{Time: at.Format(time.TimeOnly), After: m.Day, Marks: map[string][]mark{}, kind: e.Kind, began: at}
-			if moments = append(moments, last); gap < time.Hour {
-				last.After = "+" + gap.Round(10*time.Millisecond).String()
+			if moments = append(moments, last); gap < time.Minute {
+				last.After = fmt.Sprintf("+%.1f s", gap.Seconds())
+			} else if gap < time.Hour {
+				last.After = fmt.Sprintf("+%.0f min", gap.Minutes())
 			}
 		}
 		if !slices.Contains(lanes, m.Lane) {
@@ -77,6 +79,9 @@ func (r *request) logsPage() error {
 	}
 	p := &page{Title: "Logs", Lead: "All nodes side by side, newest first.", Tab: "logs", Sub: tabs("?age=", age, ages), Search: "Search the logs", template: "logs"}
 	peers := r.state.peers
+	if err := r.c.examining.take(r.Context()); err != nil {
+		return err
+	}
 	logs := make([][]conga.LogLine, len(peers))
 	errs := inParallel(len(peers), func(i int) (err error) {
 		logs[i], err = ask(r, peers[i], func(c *conga.Client, ctx context.Context) ([]conga.LogLine, error) {
@@ -84,6 +89,7 @@ func (r *request) logsPage() error {
 		})
 		return err
 	})
+	r.c.examining.release()
 	var rows []*logRow
 	bySecond, hide := map[int64]*logRow{}, r.withoutSecrets()
 	for i, lines := range logs {
@@ -118,6 +124,9 @@ func (r *request) withoutSecrets() func(string) string {
 const doctorLimit = time.Minute
 
 func (r *request) doctorPage() error {
+	if err := r.c.examining.take(r.Context()); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), doctorLimit)
 	defer cancel()
 	peers := r.state.peers
@@ -128,6 +137,7 @@ func (r *request) doctorPage() error {
 		}
 		return err
 	})
+	r.c.examining.release()
 	table := &card{Head: []string{"Result", "Check", "Finding", "Nodes"}}
 	p := &page{Title: "Doctor", Lead: `What "haobox doctor" finds on each node, the worst first.`, Tab: "doctor", Cards: []*card{table}, Buttons: []button{{Label: "Check Again", Href: r.url("doctor")}}}
 	var distinct []doctor.Finding

@@ -168,13 +168,13 @@ func (r *request) daemonsCard(name string) *card {
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c
 	}
-	c.Head = []string{"Daemon", "Status", "Starts at Boot"}
+	c.Head = []string{"Daemon", "Status"}
 	for _, d := range daemons {
 		state := cell{Level: idle, Text: "Not running"}
 		if d.Running {
 			state = cell{Level: good, Text: "Running"}
 		}
-		c.add(cell{Text: d.Name}, state, yesNo(d.Enabled))
+		c.add(cell{Text: d.Name}, state)
 	}
 	return c
 }

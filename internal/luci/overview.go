@@ -90,11 +90,11 @@ func (r *request) managePage() error {
 }
 
 // spareNodes is how many members may fail, those with the most votes first, before the
-// quorum is lost.
+// quorum is lost or no node is left to run services.
 func (s *snapshot) spareNodes() (n int) {
 	var votes []int
 	for _, node := range s.conf.Nodes {
-		if s.member(node.Name) {
+		if s.active(node.Name) {
 			votes = append(votes, node.Votes)
 		}
 	}
@@ -126,11 +126,18 @@ func (s *snapshot) tiles(m *explain.Matrix) []tile {
 	if !s.status.Complete {
 		services.Value, services.Level = "Unknown", unknown
 	}
+	return []tile{quorum, nodes, services, s.fencingTile(m)}
+}
+
+func (s *snapshot) fencingTile(m *explain.Matrix) tile {
 	fenced := 0
 	for _, c := range m.Columns {
+		if s.unfenced(c.Name) {
+			return tile{"Fencing", "Waiting", c.Name + " is not fenced yet", bad}
+		}
 		fenced += min(1, len(c.Fence))
 	}
-	return []tile{quorum, nodes, services, {"Fencing", fraction(fenced, len(m.Columns)), "nodes have a fence method", either(fenced == len(m.Columns), bad)}}
+	return tile{"Fencing", fraction(fenced, len(m.Columns)), "nodes have a fence method", either(fenced == len(m.Columns), bad)}
 }
 
 // The matrix has a column for each node and a row for each service group. Each Href
@@ -185,7 +192,7 @@ func (r *request) matrixRow(m *explain.Matrix, row explain.Row, move conga.Move)
 			c.Text, _, _ = strings.Cut(state.Text, " on ")
 		case !place.Allowed:
 			c.Class = "barred"
-		case r.state.member(node):
+		case r.state.active(node):
 			c.Href = r.whatIf(verb, row.Name, node)
 		default:
 			c.Class = "away"
@@ -214,6 +221,10 @@ func (r *request) overviewPage() error {
 		p.Buttons = r.only(mayConfigure, button{Label: "Activate Version " + n + " Everywhere", Post: r.url("sync", "version", n)})
 	}
 	plan, moves := r.whatIfCard()
+	if len(moves) > 0 { // the reasons go below, so that the cells stay in sight
+		p.Cards = []*card{{Title: "Why It Would Move", Head: plan.Head, Rows: plan.Rows}}
+		plan.Head, plan.Rows = nil, nil
+	}
 	var columns []matrixColumn
 	for _, c := range m.Columns {
 		column := matrixColumn{Name: c.Name, Href: r.link("nodes", c.Name).Href, Votes: count(c.Votes, "vote"), Fence: strings.Join(c.Fence, " → "),
@@ -285,6 +296,23 @@ func (r *request) whatIfCard() (*card, map[string]conga.Move) {
 	return c, moves
 }
 
+// doubts says where the assumptions of a plan do not hold: rgmanager takes quorum and
+// fencing for granted.
+func (s *snapshot) doubts(event string) (out []notice) {
+	verb, name, _ := strings.Cut(event, " ")
+	n := s.conf.Node(name)
+	if n == nil || verb != "kill" && verb != "leave" {
+		return nil
+	}
+	if left := s.status.Votes - n.Votes; left < s.status.Quorum {
+		out = append(out, notice{bad, fmt.Sprintf("That leaves %s, and the quorum needs %d. Without a quorum all services stop, whatever this plan says.", count(left, "vote"), s.status.Quorum)})
+	}
+	if verb == "kill" && !canBeFenced(n) {
+		out = append(out, notice{bad, name + " has no fence method. Nothing moves until a person confirms that it is off."})
+	}
+	return out
+}
+
 // planCard asks rgmanager what it would do. The moves are by service.
 func (r *request) planCard(title, event string) (*card, map[string]conga.Move) {
 	c, moves := &card{Title: title, Help: "Nothing has been changed."}, map[string]conga.Move{}
@@ -293,11 +321,12 @@ func (r *request) planCard(title, event string) (*card, map[string]conga.Move) {
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c, nil
 	}
+	c.Notices = r.state.doubts(event)
 	if plan.Assumed != "" {
 		c.Help += " Assumed: " + strings.TrimSuffix(plan.Assumed, ".") + "."
 	}
 	if len(plan.Moves) == 0 {
-		c.Notices = []notice{{idle, strings.TrimSpace("No service would move. " + plan.Result)}}
+		c.Notices = append(c.Notices, notice{idle, strings.TrimSpace("No service would move. " + plan.Result)})
 		return c, nil
 	}
 	const most = 10 // the matrix shows them all
@@ -311,7 +340,7 @@ func (r *request) planCard(title, event string) (*card, map[string]conga.Move) {
 	}
 	if len(c.Rows) > most {
 		sort.SliceStable(c.Rows, func(i, j int) bool { return c.Rows[i][2].Level.urgency() > c.Rows[j][2].Level.urgency() })
-		c.Rows, c.Help = c.Rows[:most], fmt.Sprintf("%s These are %s moves.", c.Help, fraction(most, len(c.Rows)))
+		c.Rows, c.Help = c.Rows[:most], fmt.Sprintf("%s The table explains %s moves.", c.Help, fraction(most, len(c.Rows)))
 	}
 	return c, moves
 }

@@ -173,7 +173,7 @@ func (r *request) frame(p *page) *frame {
 	}
 	f.Cluster, f.Tasks = &r.state.summary, r.state.tasks
 	f.Events = address("/events", "cluster", r.c.name, "since", strconv.Itoa(r.state.count))
-	if n := len(r.pending()); n > 0 && p.Tab != "review" {
+	if n := len(r.pending()); n > 0 && p.Tab != "review" && p.Form == nil { // its link would drop what is typed
 		f.Pending = count(n, "change")
 	}
 	f.Tabs = tabs(r.url(""), p.Tab, []option{{"", "Overview"}, {"timeline", "Timeline"}, {"nodes", "Nodes"}, {"fences", "Fence Devices"},

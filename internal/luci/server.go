@@ -322,7 +322,7 @@ func (r *request) authorize(needs permission) error {
 }
 
 func (r *request) showError(err error) {
-	p := &page{Title: "That Did Not Work", Notices: []notice{{bad, sentence(err)}}}
+	p := &page{Title: "That Did Not Work", Notices: []notice{{bad, sentence(err)}}, Cards: r.typed()}
 	switch r.status = http.StatusConflict; {
 	case errors.Is(err, errNotFound):
 		r.status, p.Title = http.StatusNotFound, "Not Found"

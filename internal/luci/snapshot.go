@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/overview"
 )
 
@@ -101,6 +102,7 @@ func (s *snapshot) summarize(name string) {
 	for _, e := range serviceGroups(s.conf.Doc) {
 		s.Services, s.words = s.Services+1, append(s.words, nameOf(e))
 	}
+	var unfenced []string
 	for _, n := range s.conf.Nodes {
 		state := s.nodeState(n.Name)
 		s.Nodes, s.words = append(s.Nodes, notice{state.Level, n.Name + ": " + state.Text}), append(s.words, n.Name)
@@ -108,6 +110,12 @@ func (s *snapshot) summarize(name string) {
 			s.Joined++
 		}
 		s.judgeContact(n.Name)
+		if !canBeFenced(&n) {
+			unfenced = append(unfenced, n.Name)
+		}
+	}
+	if len(unfenced) > 0 && s.conf.Version > 0 {
+		s.problem(busy, "There is no fencing for %s, so services cannot fail over from there. Add a fence device, then a fence method on each node's page.", list(unfenced))
 	}
 	sort.SliceStable(s.Problems, func(i, j int) bool { return s.Problems[i].Level.urgency() > s.Problems[j].Level.urgency() })
 }
@@ -175,6 +183,20 @@ func (s *snapshot) node(name string) overview.Node {
 
 func (s *snapshot) member(name string) bool { return s.node(name).State == "online" }
 
+// active is a member that takes services.
+func (s *snapshot) active(name string) bool {
+	return s.member(name) && !slices.Contains(s.status.Standby, name)
+}
+
+// unfenced is a node that has failed and is not known to be off.
+func (s *snapshot) unfenced(name string) bool {
+	return s.node(name).Fencing == string(fencing.StateVictim)
+}
+
+func canBeFenced(n *clusterconf.Node) bool {
+	return slices.ContainsFunc(n.Methods, func(m clusterconf.Method) bool { return len(m.Devices) > 0 })
+}
+
 // nodeState uses the words of the original.
 func (s *snapshot) nodeState(name string) cell {
 	n, p := s.node(name), s.peer(name)
@@ -184,7 +206,7 @@ func (s *snapshot) nodeState(name string) cell {
 	case s.member(name):
 		return cell{Level: levelOf(n.Level), Text: "Cluster Member"}
 	case n.State != "":
-		return cell{Level: bad, Text: "Not a cluster member", Note: n.Fencing}
+		return cell{Level: bad, Text: "Not a cluster member", Note: labelOf([]option{{"victim", "not fenced yet"}, {"off", "fenced"}, {"left", "left cleanly"}}, n.Fencing)}
 	case p != nil && p.status != nil:
 		return cell{Level: bad, Text: "Not a cluster member"}
 	}
