@@ -32,6 +32,7 @@ import (
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/testskip"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -157,6 +158,7 @@ func (m *machine) programs() map[string]platformtest.Program {
 
 // newMachine starts a node. One whose name begins with "old" is of an older release.
 func newMachine(t *testing.T, name, conf string) *machine {
+	testskip.IfForeign(t, "hundreds of TLS handshakes with ricci are too slow there")
 	socket := must(net.Listen("tcp", "127.0.0.1:0"))
 	m := &machine{Node: Node{Name: name, Host: "127.0.0.1", Port: socket.Addr().(*net.TCPAddr).Port}, env: platformtest.NewEnv(t), tls: newTLS()}
 	m.env.Env.Clock, m.env.Runner.Programs = platform.SystemClock{}, m.programs()
