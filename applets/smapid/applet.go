@@ -1,6 +1,6 @@
 // Package smapid is the simulated z/VM as a service. The systems are in
-// internal/smapi/zvmsim, the service in its package simd, the configuration in
-// its configuration file; here are the options, the network and the control socket.
+// internal/smapi/zvmsim, the service in its package simd. This package has
+// the options, the network and the control socket.
 package smapid
 
 import (

@@ -166,7 +166,7 @@ func (c *Core) read(all *Blocks) {
 		c.initialize()
 		return
 	}
-	if c.rate() {
+	if c.checkScore() {
 		return
 	}
 	c.elect()

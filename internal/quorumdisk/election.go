@@ -14,9 +14,9 @@ func (c *Core) say(m Message) {
 	c.own.Sequence++
 }
 
-// rate compares the score with what is needed, and reports whether this is the
-// end.
-func (c *Core) rate() bool {
+// checkScore compares the score with the minimum, and reports whether the daemon
+// must end.
+func (c *Core) checkScore() bool {
 	needed := c.needed()
 	if c.score < needed {
 		if c.own.State < StateRunning {
