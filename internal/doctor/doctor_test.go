@@ -101,7 +101,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"two nodes with one id", another(`nodeid="2"`, `nodeid="1"`), `^problem config line 5: nodeid 1 is that of node cnode1.*no node joins`},
 		{"a reference to nothing", another(`<service name="web">`, `<service name="web"><ip ref="1.2.3.4"/>`), `^problem config line 10: reference to ip .* -> correct`},
 		{"a token too short for the quorum disk", another(`<rm>`, `<totem token="5000"/><rm>`), `^warning config line 7: the quorum disk is too slow for the token`},
-		{"passwords for everybody", plant(func(f *Facts) { f.Mode = 0o644 }), `^warning config everybody .* -> chmod o-r /etc/cluster/cluster.conf safe$`},
+		{"passwords for everybody", plant(func(f *Facts) { f.Mode = 0o644 }), `^warning config all users .* -> chmod o-r /etc/cluster/cluster.conf safe$`},
 		{"a newer file that is not used", func(t *testing.T, f *Facts) { f.Conf = parse(t, strings.Replace(conf, `"4"`, `"5"`, 1)) }, `^warning config the cluster uses version 4.* -> cman_tool version -r$`},
 		{"an edit without a new version", func(t *testing.T, f *Facts) { f.Conf = parse(t, conf+"<!-- -->") }, `^warning config .*was changed, but still has version 4.* -> set config_version to 5`},
 		{"another version on a node", plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 3} }), `^problem members not all nodes .*: this one has version 4, cnode2 has version 3 -> copy`},

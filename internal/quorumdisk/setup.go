@@ -106,12 +106,12 @@ func checkAutoVotes(conf *clusterconf.Config, logf logFunc) error {
 		if n.Votes != 1 {
 			logf(Error, "%s's vote count is %d", n.Name, n.Votes)
 			logf(Error, "Set all node vote counts to 1 or specify qdiskd's votes")
-			return fmt.Errorf("the votes of the quorum disk cannot be found out: node %s has %d votes", n.Name, n.Votes)
+			return fmt.Errorf("the votes of the quorum disk cannot be determined: node %s has %d votes", n.Name, n.Votes)
 		}
 	}
 	if conf.Quorumd.Votes == 0 {
 		logf(Error, "Unable to determine qdiskd votes automatically")
-		return fmt.Errorf("the votes of the quorum disk cannot be found out: the cluster has one node")
+		return fmt.Errorf("the votes of the quorum disk cannot be determined: the cluster has one node")
 	}
 	return nil
 }
