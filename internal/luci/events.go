@@ -71,7 +71,7 @@ func (r *request) events() error {
 	_ = out.SetReadDeadline(time.Time{})
 	for seen := r.FormValue("since"); r.identify() && (name == "" || r.user.may(mayView, name)); seen = "" {
 		count, change := changes.peek()
-		_ = out.SetWriteDeadline(time.Now().Add(writeLimit))
+		_ = out.SetWriteDeadline(r.s.now().Add(writeLimit))
 		if seen != strconv.Itoa(count) {
 			fmt.Fprint(r.w, "data: changed\n\n")
 		}

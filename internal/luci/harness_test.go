@@ -228,7 +228,8 @@ func holds(in string, texts []string) bool {
 	})
 }
 
-// clock shows a time that only the test moves. Its waits are real, but short.
+// clock shows a time that only the test moves. It is in the future, as deadlines need.
+// Its waits are real, but short.
 type clock struct {
 	platform.SystemClock
 	began time.Time
@@ -251,7 +252,7 @@ type console struct {
 
 func newConsole(t *testing.T) *console {
 	t.Parallel()
-	env, c := platformtest.NewEnv(t), &console{t: t, clock: &clock{began: time.Now()}}
+	env, c := platformtest.NewEnv(t), &console{t: t, clock: &clock{began: time.Now().Add(time.Hour)}}
 	env.Env.Clock = c.clock
 	c.start(Options{Env: env.Env, Dir: "/", Idle: DefaultIdle, Certificate: &newTLS().Certificates[0],
 		SystemPassword: func(_ context.Context, _, password string) (bool, error) { return password == userPassword, nil }})
