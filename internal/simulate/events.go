@@ -145,19 +145,33 @@ func (h *host) diesAndReturns() {
 	h.w.soon(time.Second, func() { h.w.fences.hv.Do(zvmsim.SetGuest{Guest: h.guest, State: zvmsim.On}) })
 }
 
-// diesDuringMove: the host's services are moved while one rgmanager hears the cluster
-// late, and the host dies.
+// diesDuringMove: the host's services are moved or stopped while their heirs hear the
+// cluster late, and the host dies. Nothing else happens meanwhile.
 func (h *host) diesDuringMove() {
+	const span = 10 * time.Second // a move, with its validation
 	w := h.w
-	span := w.cfg.Conf.Totem.Token
-	if p := w.anyHost().proc; p != nil && p.h != h {
-		p.lag(span)
+	if h.proc == nil {
+		return
 	}
-	for _, s := range w.services {
-		if s.node == h.id {
-			w.ask(h, rgm.Request{Kind: rgm.Relocate, Service: s.name, Target: w.anyHost().id})
+	for _, s := range h.proc.Core().Status().Services {
+		if s.Owner != h.id {
+			continue
 		}
+		r := rgm.Request{Kind: rgm.Relocate, Service: s.Name}
+		for _, o := range w.hosts {
+			if o.name == s.Heir && o.proc != nil {
+				o.proc.lag(span)
+			} else if o != h {
+				r.Target = o.id
+			}
+		}
+		if w.chance(30) {
+			w.ask(h, rgm.Request{Kind: rgm.UserStop, Service: s.Name})
+			r.Kind = rgm.Enable
+		}
+		w.ask(h, r)
 	}
+	w.quiet = w.sim.Now() + span
 	w.soon(span, h.dies)
 }
 

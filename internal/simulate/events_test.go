@@ -19,7 +19,7 @@ func TestEvents(t *testing.T) {
 	}
 	withQuorumDisk := decode(t, withDisk(withFences(confs()[1], 0), 0))
 	rules := restree.Builtin()
-	_, counts := play(t, 2000, 60, func(seed uint64, trace bool) *Result {
+	_, counts := play(t, 1000, 60, func(seed uint64, trace bool) *Result {
 		conf := all[seed%uint64(len(all))]
 		if seed%100 == 99 {
 			conf = withQuorumDisk
