@@ -34,7 +34,7 @@ type Node struct {
 	Resource *Resource
 	Parent   *Node
 	Children []*Node
-	// Actions is this occurrence's copy of the action table.
+	// Actions is the resource's action table. It is shared and must not be changed.
 	Actions []Action
 	// Elem is the occurrence: the inline definition, or what has the ref.
 	Elem *xmldoc.Element
@@ -442,7 +442,7 @@ func (s *Set) node(parent *Node, rule *Rule, e *xmldoc.Element, xpath string) (*
 		return nil, skipped
 	}
 	r.Refs++
-	n := &Node{Resource: r, Parent: parent, Elem: e, Actions: slices.Clone(r.Actions), xpath: xpath}
+	n := &Node{Resource: r, Parent: parent, Elem: e, Actions: r.Actions, xpath: xpath}
 	n.checked = make([]time.Time, len(n.Actions))
 	s.specials(n)
 	n.Children = s.build(n, e, xpath)

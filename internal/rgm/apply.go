@@ -10,6 +10,7 @@ import (
 // apply changes the state by a command. A message that cannot be read returns an
 // error and changes nothing.
 func (s *state) apply(from cluster.Member, view cluster.View, b []byte) error {
+	s.only, s.redundant = nil, false
 	cmd, at, r, err := open(b)
 	if err != nil {
 		return err
@@ -21,7 +22,9 @@ func (s *state) apply(from cluster.Member, view cluster.View, b []byte) error {
 	if err := s.dispatch(cmd, r, view); err != nil {
 		return fmt.Errorf("message %d of node %d: %w", cmd, from.Node, err)
 	}
-	s.settle()
+	if s.redundant = s.redundant && s.settled; !s.redundant {
+		s.settle()
+	}
 	return nil
 }
 
@@ -160,6 +163,9 @@ func (s *state) applyService(cmd command, m doneMsg) {
 	}
 	if r == nil || r.Owner != s.from.Node || r.Instance != s.from.Instance || r.Epoch != m.epoch {
 		return // of what is over
+	}
+	if s.isolated(r) {
+		s.only = r
 	}
 	if text := Line(m.reason); !m.ok && text != "" {
 		r.Reason, s.reason = s.nodeName(r.Owner)+": "+text, ": "+text

@@ -118,9 +118,9 @@ func (c *Core) changeOver() {
 	c.setTree(now.Set)
 	c.conf.updating = true
 	c.log(LevelInfo, "", "Restarting changed resources.")
-	for _, name := range c.localNames() {
-		c.replaceTree(c.locals[name], fresh[name])
-		delete(fresh, name)
+	for _, l := range c.sortedLocals() {
+		c.replaceTree(l, fresh[l.name])
+		delete(fresh, l.name)
 	}
 	// New ones are stopped once, before anybody starts them.
 	for _, n := range now.Set.Tree {
@@ -180,10 +180,9 @@ func (c *Core) updateDone(j *job, ok bool) {
 
 // finishUpdate ends the change of configuration once every service has made it.
 func (c *Core) finishUpdate() {
-	for _, name := range c.localNames() {
-		l := c.locals[name]
+	for _, l := range c.sortedLocals() {
 		if l.update != nil && l.job == nil {
-			r := c.st.records[name]
+			r := c.st.records[l.name]
 			if r == nil || r.Owner != c.self.Node || r.State != Started || r.Task != noTask {
 				// It is stopped meanwhile, or about to be, with the old tree.
 				if !l.mayRun {

@@ -29,7 +29,7 @@ type Core struct {
 	heard heard
 
 	locals map[string]*local
-	names  []string // of locals, sorted; see localNames
+	sorted []*local // cache of sortedLocals
 	saved  []Kept   // as of the last Save
 
 	engine     engineView    // membership.go
@@ -70,11 +70,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	}
 	c.now = now
 	c.detectPause(now)
-	switch ev.(type) {
-	case AgentEnded, Check, Tick, NodeSafe, Client:
-	default:
-		c.agenda.all = true
-	}
+	c.agenda.note(ev)
 	switch ev.(type) {
 	case Engine, AgentEnded, Shutdown:
 		c.shutdown.newsAt = now

@@ -89,10 +89,9 @@ func (c *Core) spared() bool {
 func (c *Core) stopAll() {
 	c.claimMigrated()
 	busy := false
-	for _, name := range c.localNames() {
-		l := c.locals[name]
+	for _, l := range c.sortedLocals() {
 		if !c.stopUnclean(l) {
-			c.hardDown("service " + name + " could not be stopped after " + c.emergency.why)
+			c.hardDown("service " + l.name + " could not be stopped after " + c.emergency.why)
 			return
 		}
 		busy = busy || l.job != nil

@@ -161,11 +161,21 @@ func (s *state) considerBetter(r *record, id cluster.NodeID, asked bool) {
 // started considers what depends on a service that came up.
 func (s *state) started(r *record) {
 	s.cause = r.Name + " started"
+	if !s.needed[r.Name] {
+		return
+	}
 	for _, o := range s.ordered() {
 		if s.pol(o).Depend == r.Name && o.State == Stopped {
 			s.consider(o)
 		}
 	}
+}
+
+// isolated reports whether a report about a service cannot affect any other one. Most
+// commands are such reports, and with thousands of services they must not cost a look
+// at each.
+func (s *state) isolated(r *record) bool {
+	return s.settled && !s.policy.Central && !s.needed[r.Name] && !r.Removed && len(r.Queue) == 0
 }
 
 // settle does what follows from the state by itself, until nothing does.
@@ -184,12 +194,16 @@ func (s *state) settle() {
 		if s.policy.Central {
 			again = s.fresh < len(s.changes) || again
 		}
-		for _, r := range s.ordered() {
+		affected := s.ordered()
+		if s.only != nil {
+			affected = []*record{s.only}
+		}
+		for _, r := range affected {
 			if s.follow(r) {
 				again = true
 			}
 		}
-		if !again {
+		if s.settled = !again; s.settled {
 			return
 		}
 	}

@@ -156,12 +156,12 @@ func (p *policy) anyExclusive() bool {
 func (s *state) releaseGoneHeirs() {
 	witness := s.sender()
 	for _, n := range s.nodes {
-		if n.Member {
+		if n.Member || !n.Safe && n.Gone == cluster.Failed {
 			continue
 		}
 		for _, r := range s.ordered() {
 			if r.Heir == n.ID && (n.Safe || n.Gone != cluster.Failed && witness.alive() && witness.ID == r.Testator) {
-				r.will = will{}
+				r.will, s.redundant = will{}, false
 			}
 		}
 	}

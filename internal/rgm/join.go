@@ -57,23 +57,34 @@ func (c *Core) beginInit() {
 			c.log(LevelInfo, "", "Skipping stop-before-start: overridden by administrator")
 		}
 	}
-	for _, name := range c.localNames() {
-		if j := c.locals[name].job; j != nil && j.op != restree.Stop {
+	for _, l := range c.sortedLocals() {
+		if j := l.job; j != nil && j.op != restree.Stop {
 			c.abandon(j) // it belongs to the last life
 		}
-		c.locals[name].takeover = nil
+		l.takeover = nil
 	}
 	clear(c.succession.resigning) // the join revokes every will that names this node
 	c.join.phase = phaseInit
 	c.join.life++
 }
 
+// initWindow is how many agents the first join has under way, so that thousands of
+// services do not each hold the memory of a job. Ours: four times what the daemon runs
+// at a time.
+const initWindow = 256
+
 // initAndJoin stops what this node should not run, then tells the others what it runs.
 func (c *Core) initAndJoin() {
+	if !c.join.initialized && len(c.jobs.running) > initWindow/2 {
+		return // refill the window in one pass, not after each agent
+	}
 	busy := false
 	m := joinMsg{life: c.join.life, leaving: c.shutdown.asked, config: c.conf.policy.Version, sum: c.conf.policy.Sum}
-	for _, name := range c.localNames() {
-		l := c.locals[name]
+	for _, l := range c.sortedLocals() {
+		if !l.mayRun && len(c.jobs.running) >= initWindow {
+			busy = true
+			continue
+		}
 		if l.job == nil && !c.doubt.active {
 			c.settleBeforeJoin(l)
 		}

@@ -3,6 +3,7 @@ package rgm
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/restree"
@@ -59,17 +60,17 @@ func (c *Core) local(name string) *local {
 	if l == nil {
 		l = &local{name: name}
 		c.locals[name] = l
-		c.names = nil
+		c.sorted = nil
 	}
 	return l
 }
 
-// localNames are those of all local services, sorted.
-func (c *Core) localNames() []string {
-	if c.names == nil {
-		c.names = slices.Sorted(maps.Keys(c.locals))
+// sortedLocals returns all local services in the order of their names.
+func (c *Core) sortedLocals() []*local {
+	if c.sorted == nil {
+		c.sorted = slices.SortedFunc(maps.Values(c.locals), func(a, b *local) int { return strings.Compare(a.name, b.name) })
 	}
-	return c.names
+	return c.sorted
 }
 
 // reported notes that a report has come back or was dropped. It is sent again if
@@ -87,9 +88,9 @@ func (l *local) reported(cmd command, epoch uint64) {
 // save records which services may be running here, if that has changed.
 func (c *Core) save() {
 	var kept []Kept
-	for _, name := range c.localNames() {
-		if l := c.locals[name]; l.mayRun {
-			kept = append(kept, Kept{Name: name, Started: l.started, Epoch: l.epoch})
+	for _, l := range c.sortedLocals() {
+		if l.mayRun {
+			kept = append(kept, Kept{Name: l.name, Started: l.started, Epoch: l.epoch})
 		}
 	}
 	if !slices.Equal(kept, c.saved) {
@@ -130,5 +131,5 @@ func (l *local) nextDue(next *earliest, now time.Time, checks bool) {
 
 // anyMayRun reports whether any service may be running here.
 func (c *Core) anyMayRun() bool {
-	return slices.ContainsFunc(c.localNames(), func(name string) bool { return c.locals[name].mayRun })
+	return slices.ContainsFunc(c.sortedLocals(), func(l *local) bool { return l.mayRun })
 }

@@ -167,6 +167,7 @@ func (s *state) lookGone() {
 		if r.Task != taskLook {
 			continue
 		}
+		s.redundant = false
 		before := len(r.Look)
 		r.Look = slices.DeleteFunc(r.Look, func(id cluster.NodeID) bool {
 			n := s.node(id)

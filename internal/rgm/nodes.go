@@ -17,6 +17,7 @@ func (s *state) applyView(m viewMsg, view cluster.View) {
 	if s.began == 0 {
 		s.began = s.now
 	}
+	s.redundant = s.knowsView(m)
 	s.ring, s.behind = m.ring, false
 	s.addMembers(m)
 	downs := s.removeMembers(m)
@@ -35,6 +36,18 @@ func (s *state) applyView(m viewMsg, view cluster.View) {
 		s.nodeDown(n)
 	}
 	s.lookGone()
+}
+
+// knowsView reports whether the state already has the members of a view, and the quorum
+// of its sender.
+func (s *state) knowsView(m viewMsg) bool {
+	if n := s.sender(); s.behind || s.ring != m.ring || n == nil || n.Quorate != m.quorate {
+		return false
+	}
+	return !slices.ContainsFunc(m.members, func(x cluster.Member) bool {
+		n := s.node(x.Node)
+		return n == nil || !n.Member || n.Instance != x.Instance
+	})
 }
 
 // addMembers records the processes that are new in a view.
@@ -206,6 +219,7 @@ func withPartial(f Flags, partial bool) Flags {
 func (s *state) applySafe(m safeMsg) {
 	n := s.node(m.node)
 	if n == nil || n.Member || n.Safe || m.ring < n.GoneRing || m.left && !s.leftIsEnough(n) {
+		s.redundant = true
 		return
 	}
 	n.Safe, n.Known = true, true

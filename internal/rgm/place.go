@@ -112,7 +112,7 @@ type load struct{ running, exclusive map[cluster.NodeID]int }
 // loads counts the services of each node.
 func (s *state) loads() load {
 	l := load{map[cluster.NodeID]int{}, map[cluster.NodeID]int{}}
-	for _, r := range s.records {
+	for _, r := range s.ordered() {
 		if r.Owner != 0 && r.State != Failed {
 			l.running[r.Owner]++
 			if s.pol(r).Exclusive > 0 {

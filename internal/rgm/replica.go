@@ -64,6 +64,9 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 	}
 	c.collect()
 	c.succession.stale = c.succession.stale || c.succession.watched
+	if r := c.st.only; from == c.self || !c.st.redundant && (r == nil || c.involved(r)) {
+		c.agenda.all = true
+	}
 	if from == c.self {
 		c.applied(b)
 	}
@@ -73,6 +76,7 @@ func (m machine) Snapshot() []byte { return m.c.st.snapshot() }
 
 func (m machine) Restore(b []byte, replaced bool) {
 	c := m.c
+	c.agenda.all = true
 	st, err := restore(b)
 	if err != nil {
 		c.sync.refused = fmt.Errorf("the state of the group: %w", err)
@@ -113,7 +117,7 @@ func (m machine) Restore(b []byte, replaced bool) {
 }
 
 func (m machine) Changed(v cluster.View, current bool) {
-	m.c.engine.view = v
+	m.c.engine.view, m.c.agenda.all = v, true
 	delete(m.c.sent, "view")
 	if !v.Has(m.c.self) && m.c.shutdown.left {
 		m.c.finish(0)
@@ -121,6 +125,7 @@ func (m machine) Changed(v cluster.View, current bool) {
 }
 
 func (m machine) Dropped(b []byte) {
+	m.c.agenda.all = true
 	if cmd, _, r, err := open(b); err == nil && cmd == cmdRequest {
 		if q, err := decodeRequest(r); err == nil && m.c.asked[q.id] {
 			delete(m.c.asked, q.id)

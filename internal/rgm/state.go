@@ -92,6 +92,10 @@ type record struct {
 	// node in front: "CNODE2: [fs] no such device". "" once it is started again,
 	// or stopped by a person.
 	Reason string
+
+	// slot is where state.pol last found the service in the policy. It is only a hint,
+	// and no part of the state.
+	slot int
 }
 
 // queued is a request that waits for another one of its service.
@@ -157,7 +161,16 @@ type state struct {
 	reason  string // of an agent, in the present command: ": text", or ""
 	index   map[string]int
 	order   []*record // cache of ordered
-	firing  bool
+	// needed holds the names of the services that others depend on.
+	needed map[string]bool
+	// settled says that settle has nothing left to do. only is the one service that the
+	// present command can affect, or nil if it can affect any.
+	settled bool
+	only    *record
+	// redundant says that the present command only repeats what another member has
+	// reported. Every member reports each view and each node that is off.
+	redundant bool
+	firing    bool
 	// behind: members are gone and no command has said so yet. Nothing is given
 	// to start then: what they are about to do is not known.
 	behind bool
@@ -193,6 +206,9 @@ func newState() *state {
 }
 
 func (s *state) node(id cluster.NodeID) *node {
+	if i := int(id) - 1; i >= 0 && i < len(s.nodes) && s.nodes[i].ID == id {
+		return s.nodes[i] // most clusters number their nodes from 1
+	}
 	for _, n := range s.nodes {
 		if n.ID == id {
 			return n
@@ -351,7 +367,11 @@ func (s *state) ordered() []*record {
 
 // pol is the policy of a service; for one that was removed an empty one.
 func (s *state) pol(r *record) *svcPolicy {
+	if all := s.policy.Services; r.slot < len(all) && all[r.slot].Name == r.Name {
+		return &all[r.slot]
+	}
 	if i, ok := s.index[r.Name]; ok {
+		r.slot = i
 		return &s.policy.Services[i]
 	}
 	return &svcPolicy{Name: r.Name}
@@ -359,21 +379,20 @@ func (s *state) pol(r *record) *svcPolicy {
 
 func (s *state) setPolicy(p *policy) {
 	s.policy, s.order = p, nil
+	s.needed = map[string]bool{}
 	s.index = make(map[string]int, len(p.Services))
 	for i := range p.Services {
 		s.index[p.Services[i].Name] = i
+		s.needed[p.Services[i].Depend] = true
 	}
 }
 
 func (s *state) names(ids []cluster.NodeID) string {
-	out := ""
+	names := make([]string, len(ids))
 	for i, id := range ids {
-		if i > 0 {
-			out += ", "
-		}
-		out += s.nodeName(id)
+		names[i] = s.nodeName(id)
 	}
-	return out
+	return strings.Join(names, ", ")
 }
 
 // sender returns the member that sent the present command, or nil if it has gone.

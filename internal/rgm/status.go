@@ -93,9 +93,8 @@ func (c *Core) Dump() string {
 		fmt.Fprintf(&b, "service %s %v owner %d.%d last %d epoch %d task %d then %d known %v queue %d tried %v failed on %d retry %d\n",
 			r.Name, r.State, r.Owner, r.Instance, r.LastOwner, r.Epoch, r.Task, r.Then, r.Known, len(r.Queue), r.Tried, r.FailedOn, r.RetryAt)
 	}
-	for _, name := range c.localNames() {
-		l := c.locals[name]
-		fmt.Fprintf(&b, "local %s mayRun %v started %v stuck %v epoch %d report %d failed %v", name, l.mayRun, l.started, l.stuck, l.epoch, l.report, l.failed)
+	for _, l := range c.sortedLocals() {
+		fmt.Fprintf(&b, "local %s mayRun %v started %v stuck %v epoch %d report %d failed %v", l.name, l.mayRun, l.started, l.stuck, l.epoch, l.report, l.failed)
 		if j := l.job; j != nil {
 			fmt.Fprintf(&b, " job op %d why %d task %d agents %d running %v kill %v", j.op, j.why, j.task, len(j.runs), j.running(), j.kill)
 		}

@@ -35,7 +35,7 @@ func (m machine) Versions() (oldest, newest uint8) { return Oldest, Version }
 func (m machine) Agreed(a cluster.Agreement) {
 	c := m.c
 	was := c.sync.agreed
-	c.sync.agreed = a
+	c.sync.agreed, c.agenda.all = a, true
 	silent := a.SilentNodes()
 	if len(silent) > 0 && !slices.Equal(silent, was.SilentNodes()) {
 		c.log(LevelNotice, "", "rgmanager of %s is an older release: all nodes behave like it until it is updated", c.namesOf(silent))
@@ -198,8 +198,7 @@ func (s *state) mayHide() (out []cluster.NodeID) {
 // decisions.
 func (c *Core) watch() {
 	c.agenda.touched, c.agenda.all = nil, true // nobody else works
-	for _, name := range c.localNames() {
-		l := c.locals[name]
+	for _, l := range c.sortedLocals() {
 		if l.started && l.job == nil && l.node != nil && !c.now.Before(l.due) {
 			c.begin(l, restree.Status, forWatch, noTask, "")
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/goldentest"
@@ -56,7 +57,7 @@ func TestSnapshot_RoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(s.records, got.records, cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
+	if diff := cmp.Diff(s.records, got.records, cmpopts.IgnoreFields(record{}, "slot"), cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
 		t.Errorf("records (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(s.history, got.history); diff != "" || len(s.history) == 0 {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/restree"
 )
 
@@ -15,6 +16,31 @@ type agenda struct {
 	looks   []*local  // guests that were looked for less than LookLimit ago
 	allowed bool      // this node was allowed to work in the last step
 }
+
+// note puts every service on the agenda, unless an event is about a single one.
+func (a *agenda) note(ev Event) {
+	switch ev := ev.(type) {
+	case AgentEnded, Check, Tick, NodeSafe, Client:
+	case Engine:
+		_, message := ev.Event.(cluster.Message)
+		a.all = a.all || !message // for a message, the methods of machine decide
+	default:
+		a.all = true
+	}
+}
+
+// involved reports whether this node has, or had until now, anything to do with a service.
+func (c *Core) involved(r *record) bool {
+	return r.assigned(c.self.Node) || r.Heir == c.self.Node || c.locals[r.Name].active()
+}
+
+// assigned reports whether a node owns the service or has to look for it.
+func (r *record) assigned(id cluster.NodeID) bool {
+	return r.Owner == id || slices.Contains(r.Look, id)
+}
+
+// active reports whether the service may be running here or has a report pending. l may be nil.
+func (l *local) active() bool { return l != nil && (l.mayRun || l.report != 0) }
 
 // dueBy makes sure that every service is looked at no later than t.
 func (a *agenda) dueBy(t time.Time) {
@@ -60,19 +86,24 @@ func (c *Core) work() {
 
 // workList are the services that this node may have to do something about.
 func (c *Core) workList() []string {
-	var out []string
+	var out, unlisted []string
+	stray := map[*record]bool{} // active here, but not this node's
+	for _, l := range c.sortedLocals() {
+		if !l.active() {
+			continue
+		}
+		if r := c.st.records[l.name]; r == nil && l.mayRun {
+			unlisted = append(unlisted, l.name)
+		} else if r != nil && r.Owner != c.self.Node {
+			stray[r] = true
+		}
+	}
 	for _, r := range c.st.ordered() {
-		l := c.locals[r.Name]
-		if r.Owner == c.self.Node || l != nil && (l.mayRun || l.report != 0) || slices.Contains(r.Look, c.self.Node) {
+		if r.assigned(c.self.Node) || stray[r] {
 			out = append(out, r.Name)
 		}
 	}
-	for _, name := range c.localNames() {
-		if c.locals[name].mayRun && c.st.records[name] == nil {
-			out = append(out, name)
-		}
-	}
-	return out
+	return append(out, unlisted...)
 }
 
 // workOn takes the next step that brings a local service in line with the state.
