@@ -520,6 +520,9 @@ func (w *world) repair() {
 					}
 				}
 				st := h.proc.Core().Status()
+				if st.DisarmedUntil != 0 && i == 2 { // the last round repairs what shows then
+					w.ask(h, rgm.Request{Kind: rgm.Arm})
+				}
 				if st.Locked {
 					w.ask(h, rgm.Request{Kind: rgm.Unlock})
 				}
