@@ -209,6 +209,7 @@ func TestBusOf(t *testing.T) {
 	for _, tc := range []struct{ path, bus, typ string }{
 		{"../../devices/css0/0.0.0004/0.0.0200/block/dasde/dasde1", "0.0.0200", "dasd"},
 		{"../../devices/css0/0.0.000a/0.0.1940/host0/rport-0:0-0/target0:0:0/0:0:0:1/block/sda/sda1", "0.0.1940", "zfcp-host"},
+		{"../../devices/css0/0.0.0002/0.0.0200/virtio3/block/vdc/vdc1", "", ""},
 		{"../../devices/pci0000:00/0000:00:04.0/virtio1/block/vda", "", ""},
 	} {
 		if bus, typ := BusOf(tc.path); bus != tc.bus || typ != tc.typ {

@@ -39,10 +39,11 @@ func ReadModules(text string) map[string]bool {
 const device = `[0-9a-f]\.[0-3]\.[0-9a-f]{4}`
 
 // BusOf finds a disk's device of the channel subsystem in its path in sysfs, and
-// what chzdev calls its type. Of a SCSI disk it is the adapter.
+// what chzdev calls its type. Of a SCSI disk it is the adapter. It returns nothing
+// for a virtio disk of a KVM guest, which the kernel brings online by itself.
 func BusOf(sysfs string) (bus, typ string) {
 	all := regexp.MustCompile(`/(`+device+`)\b`).FindAllStringSubmatch(sysfs, -1)
-	if len(all) == 0 {
+	if len(all) == 0 || strings.Contains(sysfs, "/virtio") {
 		return "", ""
 	}
 	bus, typ = all[len(all)-1][1], "dasd"
