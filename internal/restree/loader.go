@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/conf"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -69,6 +70,13 @@ var errNoMetadata = errors.New("no metadata")
 
 // metadata runs "FILE meta-data". Only the output counts, not the status.
 func metadata(ctx context.Context, fsys platform.FS, runner platform.Runner, file string) ([]byte, error) {
+	// haobox need not start itself for each of its agents: on a slow guest, that delayed
+	// rgmanager by 20 s.
+	if target, err := fsys.Readlink(file); err == nil && path.Base(target) == "haobox" {
+		if text, ok := conf.AgentMetadata(path.Base(file)); ok {
+			return text, nil
+		}
+	}
 	out := platform.Head{Limit: MetadataSize}
 	res, err := runner.Run(ctx, platform.Cmd{
 		Path: fsys.Path(file), Args: []string{file, "meta-data"}, Stdout: &out, Limit: MetadataLimit,

@@ -283,3 +283,24 @@ func slowDelta(old, now *Set) {
 	}
 	siblings(old.Tree, now.Tree)
 }
+
+func TestLoadRules_OwnAgentsAreNotRun(t *testing.T) {
+	t.Parallel()
+	env := platformtest.NewEnv(t)
+	dir := filepath.Join(env.Root, AgentDir)
+	err := os.MkdirAll(dir, 0o755)
+	for agent, program := range map[string]string{"ip.sh": "../haobox", "fs.sh": "../other"} {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, program), nil, 0o755), os.Symlink(program, filepath.Join(dir, agent)))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	env.Runner.Programs = map[string]platformtest.Program{
+		"ip.sh": {Stdout: "<resource-agent name='ip_was_run'/>"},
+		"fs.sh": {Stdout: "<resource-agent name='fs_was_run'/>"},
+	}
+	rules, err := LoadRules(context.Background(), env.FS, env.Env.Runner, AgentDir, nil)
+	if err != nil || rules.Find("ip") == nil || rules.Find("fs_was_run") == nil {
+		t.Errorf("want the built-in ip and the foreign fs, got %v, %v", rules, err)
+	}
+}
