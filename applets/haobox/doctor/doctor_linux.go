@@ -39,8 +39,8 @@ import (
 // The limits of the questions, all ours: what is longer than that is no good answer
 // for a cluster either. haobox(8) has them.
 const (
-	machineLimit   = 5 * time.Second  // files and programs of this machine
-	corosyncLimit  = 5 * time.Second  // corosync of this node
+	machineLimit   = 15 * time.Second // files and programs of this machine; all questions may share one slow processor
+	corosyncLimit  = 15 * time.Second // corosync of this node
 	nameLimit      = 15 * time.Second // the name service
 	memberLimit    = 3 * time.Second  // other nodes, which answer at once
 	diskLimit      = 15 * time.Second // all block devices; qdiskd gives up a disk earlier
