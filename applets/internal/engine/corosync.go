@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -32,7 +33,9 @@ type corosyncEngine struct {
 	// device is the quorum device's own line: its vote waits for no question
 	// about votes.
 	device *redialer[*corosync.VoteQuorum]
-	idle   sync.WaitGroup
+	// sharedName is another node's path of the quorum disk; see RegisterDevice.
+	sharedName atomic.Pointer[string]
+	idle       sync.WaitGroup
 	// ctx ends with Close. seen are memberships for the books.
 	ctx  context.Context
 	end  context.CancelFunc
@@ -480,22 +483,46 @@ func vote(ctx context.Context, l *redialer[*corosync.VoteQuorum], f func(*corosy
 	return translate(err)
 }
 
+// RegisterDevice uses the path that another node has registered, if there is one. corosync
+// allows one name in a cluster, but a disk may be /dev/dasdb1 here and /dev/dasdc1 there.
 func (e *corosyncEngine) RegisterDevice(ctx context.Context, name string) error {
-	return e.onDevice(ctx, func(v *corosync.VoteQuorum) error { return v.RegisterDevice(ctx, name) })
+	return e.onDevice(ctx, func(v *corosync.VoteQuorum) error {
+		refused := v.RegisterDevice(ctx, e.deviceName(name))
+		if !errors.Is(refused, corosync.ErrExist) || !path.IsAbs(name) {
+			return refused
+		}
+		info, err := v.Info(ctx, 0)
+		if err != nil {
+			return err
+		}
+		if !path.IsAbs(info.DeviceName) { // not a disk: corosync-qdevice, for instance
+			return refused
+		}
+		e.sharedName.Store(&info.DeviceName)
+		return v.RegisterDevice(ctx, info.DeviceName)
+	})
+}
+
+// deviceName returns corosync's name for this node's quorum device.
+func (e *corosyncEngine) deviceName(own string) string {
+	if shared := e.sharedName.Load(); shared != nil {
+		return *shared
+	}
+	return own
 }
 
 func (e *corosyncEngine) UnregisterDevice(ctx context.Context, name string) error {
-	return e.onDevice(ctx, func(v *corosync.VoteQuorum) error { return v.UnregisterDevice(ctx, name) })
+	return e.onDevice(ctx, func(v *corosync.VoteQuorum) error { return v.UnregisterDevice(ctx, e.deviceName(name)) })
 }
 
 func (e *corosyncEngine) PollDevice(ctx context.Context, name string, cast bool, ring cluster.RingID) error {
 	return e.onDevice(ctx, func(v *corosync.VoteQuorum) error {
-		return v.PollDevice(ctx, name, cast, corosync.RingID{Node: uint32(ring.Node), Seq: ring.Seq})
+		return v.PollDevice(ctx, e.deviceName(name), cast, corosync.RingID{Node: uint32(ring.Node), Seq: ring.Seq})
 	})
 }
 
 func (e *corosyncEngine) MasterWins(ctx context.Context, name string, allow bool) error {
-	return e.onDevice(ctx, func(v *corosync.VoteQuorum) error { return v.MasterWins(ctx, name, allow) })
+	return e.onDevice(ctx, func(v *corosync.VoteQuorum) error { return v.MasterWins(ctx, e.deviceName(name), allow) })
 }
 
 func (e *corosyncEngine) SetExpected(ctx context.Context, votes int) error {

@@ -124,6 +124,34 @@ func TestAsk_Corosync(t *testing.T) {
 	why(AskLimit, cluster.NotRunning)
 }
 
+// TestCorosync_DevicePathsDiffer: the quorum disk votes on each node, whatever its path is there.
+func TestCorosync_DevicePathsDiffer(t *testing.T) {
+	corotest.Need(t)
+	c := corotest.Start(t, corotest.Options{Nodes: 2, Quorum: []string{"device {", "  model: haobox", "  votes: 1", "}"}})
+	ctx := t.Context()
+	for i, disk := range []string{"/dev/dasdb1", "/dev/dasdc1"} {
+		e, err := open(ctx, c.Nodes[i])
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer e.Close()
+		d := e.(cluster.Device)
+		if err := c.Nodes[i].In(func() error { return d.RegisterDevice(ctx, disk) }); err != nil {
+			t.Fatal(err)
+		}
+		c.Eventually("the vote of "+disk, func() error {
+			st, err := e.Status(ctx)
+			if err = errors.Join(err, d.PollDevice(ctx, disk, true, st.Ring)); err != nil || st.Total != 3 {
+				return fmt.Errorf("%+v, %v", st, err)
+			}
+			return nil
+		})
+		if err := errors.Join(d.MasterWins(ctx, disk, false), d.UnregisterDevice(ctx, disk)); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 // TestCorosync_DeviceAndVotes: what qdiskd and cman_tool ask of the engine.
 func TestCorosync_DeviceAndVotes(t *testing.T) {
 	corotest.Need(t)
