@@ -66,10 +66,11 @@ type Disk struct {
 
 // Best picks the status to believe, or nil if all are nil. A node that froze still
 // looks healthy in its last status, so the newest ring wins among quorate ones.
+// Among equals, the node that booted first has seen the most.
 func Best(all []*Status) (best *Status) {
 	for _, s := range all {
 		if s != nil && (best == nil || cmp.Or(order(s.Quorate, best.Quorate), order(s.Member, best.Member), cmp.Compare(s.Ring, best.Ring),
-			order(s.Complete, best.Complete), cmp.Compare(s.ConfigVersion, best.ConfigVersion)) > 0) {
+			order(s.Complete, best.Complete), cmp.Compare(s.ConfigVersion, best.ConfigVersion), best.Booted.Compare(s.Booted)) > 0) {
 			best = s
 		}
 	}

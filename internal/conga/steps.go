@@ -192,11 +192,10 @@ func Setup(doc *xmldoc.Document, o SetupOptions) []Step {
 	if o.SharedStorage {
 		sets = append(sets, set("Clustered Storage"))
 	}
-	// Debian starts corosync with a sample configuration when it is installed.
-	corosync := xmldoc.NewElement("service", "name", "corosync")
 	steps := []Step{
 		step("installing packages", "rpm", "install", ricci.Elements("sets", sets...), ricci.Bool("upgrade", o.Download)),
-		step("disabling services", "service", "disable", ricci.Elements("services", append(sets, corosync)...)),
+		step("disabling services", "service", "disable", ricci.Elements("services", sets...)),
+		step("enabling ricci at boot", "service", "enable", ricci.Elements("services", xmldoc.NewElement("service", "name", "ricci"))),
 	}
 	if o.Reboot {
 		steps = append(steps, Reboot())

@@ -35,6 +35,8 @@ const (
 	FenceFailed Kind = "fence-failed"
 	// Waiting is a decision that left a service in its state.
 	Waiting Kind = "waiting"
+	// Requested is a request of a person, such as to disable a service.
+	Requested Kind = "requested"
 )
 
 // Event is a mark on the timeline. Node and Service are "" if it concerns none.
@@ -182,7 +184,10 @@ func decided(decisions []rgmctl.Decision, nodes []Event) (events []Event) {
 			}
 		}
 		e := serviceEvent(d)
-		if target != "" && d.Node != "" && target != d.Node {
+		if e.Kind == Waiting && strings.HasPrefix(d.Cause, "request ") {
+			e.Kind, e.Text, d.Why = Requested, e.Service+": "+d.Why, d.Cause
+		}
+		if d.Node != "" && cmp.Or(target, d.Node) != d.Node {
 			e.Text += " to move to " + target
 		}
 		e.Why, e.Time = reason(d), plausibleTime(e, last, nodes)
@@ -191,10 +196,10 @@ func decided(decisions []rgmctl.Decision, nodes []Event) (events []Event) {
 	return events
 }
 
-// passing reports whether a stopped service waited only for a moment, as all do
-// while the nodes of a cluster start.
+// passing reports whether a service was stopped only for a moment: between the
+// fencing and the next start, or while the nodes of a cluster start.
 func passing(d rgmctl.Decision, later []rgmctl.Decision) bool {
-	return d.From == d.To && d.To == rgm.Stopped.String() &&
+	return d.To == rgm.Stopped.String() && (d.From == d.To || d.Cause == d.Why) &&
 		slices.ContainsFunc(later, func(l rgmctl.Decision) bool { return l.Service == d.Service && l.Time.Sub(d.Time) < lag })
 }
 
@@ -217,24 +222,27 @@ func plausibleTime(e Event, last time.Time, nodes []Event) time.Time {
 }
 
 // explained gives each observed start or stop the reason of the decision that led
-// to it, and drops it if it says nothing new.
-func explained(events []Event) (out []Event) {
-	last := map[string]Event{}
-	for _, e := range events {
-		before := last[e.Service]
+// to it, and drops it if it says nothing new. A quick start is one event.
+func explained(events []Event) []Event {
+	last := map[string]*Event{}
+	for i := range events {
+		e := &events[i]
+		before := cmp.Or(last[e.Service], &Event{Why: "rgmanager has forgotten why, because it was restarted or much has happened since"})
 		if e.Service != "" && e.Why == "" {
 			if e.Kind == before.Kind && (e.Node == before.Node || e.Node == "") {
+				e.Kind = ""
 				continue
 			}
-			brief, _, _ := strings.Cut(before.Why, " (") // without the candidates
-			e.Why, e.Node = cmp.Or(brief, "rgmanager no longer has the decision"), cmp.Or(e.Node, before.Node)
+			e.Why, e.Node = before.Why, cmp.Or(e.Node, before.Node)
+			if before.Kind == Kind(rgm.Starting.String()) && e.Time.Sub(before.Time) < lag {
+				before.Kind = ""
+			}
 		}
-		if e.Kind != Waiting {
+		if e.Kind != Waiting && e.Kind != Requested {
 			last[e.Service] = e
 		}
-		out = append(out, e)
 	}
-	return out
+	return slices.DeleteFunc(events, func(e Event) bool { return e.Kind == "" })
 }
 
 // withLoss makes sure that a loss precedes the fencing of a failed node. ricci

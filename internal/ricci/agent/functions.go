@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -278,6 +279,9 @@ func (w *Worker) startNode(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 	if _, err := w.conf(); err != nil {
 		return nil, err
 	}
+	if err := w.stopSample(ctx); err != nil {
+		return nil, err
+	}
 	if enable, has := in.Bool("enable_services"); enable || !has {
 		if err := w.systemctl(ctx, "enable", target); err != nil {
 			return nil, err
@@ -287,6 +291,16 @@ func (w *Worker) startNode(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 		return nil, err
 	}
 	return nil, w.systemctl(ctx, "start", corosync)
+}
+
+// stopSample ends the one-node cluster that Debian starts when corosync is
+// installed. Any other corosync is left alone: Pacemaker may use it.
+func (w *Worker) stopSample(ctx context.Context) error {
+	text, _ := w.Env.FS.ReadFile(corosyncconf.Path)
+	if corosyncconf.Ours(text) || !bytes.Contains(text, []byte("cluster_name: debian\n")) || !bytes.Contains(text, []byte("ring0_addr: 127.0.0.1\n")) {
+		return nil
+	}
+	return w.systemctl(ctx, "disable", "--now", corosync)
 }
 
 func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {

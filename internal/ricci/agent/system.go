@@ -64,7 +64,7 @@ func allUnits() []unit {
 	const base, manager, storage = "Cluster Base", "Cluster Service Manager", "Clustered Storage"
 	return []unit{
 		{"cman", base, target}, {"rgmanager", manager, "haobox-rgmanager.service"},
-		{"clvmd", storage, lockd}, {"gfs2", storage, ""}, {"scsi_reserve", storage, ""},
+		{"clvmd", storage, lockd}, {"gfs2", storage, "haobox-gfs2.service"}, {"scsi_reserve", storage, ""},
 		{"corosync", "", corosync}, {"fenced", "", "haobox-fenced.service"}, {"qdiskd", "", "haobox-qdiskd.service"},
 		{"ricci", "", "haobox-ricci.service"}, {"modclusterd", "", "haobox-modclusterd.service"},
 	}
