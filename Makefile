@@ -48,7 +48,7 @@ LABFLAGS              ?=
 
 .NOTPARALLEL:
 .PHONY: help build binary figures dist packages repo aix install uninstall setup tools test test-unit test-tools test-race \
-	test-s390x test-kernel test-guest test-gfs2 test-fresh report check lab lab-all bench lab-bench fuzz soak clean
+	test-browser test-s390x test-kernel test-guest test-gfs2 test-fresh report check lab lab-all bench lab-bench fuzz soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -141,6 +141,9 @@ test-tools: tools ## the tests of the programs in tools
 test-race: tools
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=10 $(GATE) run -stage race -out bin/test/race.json -- \
 		go test -json -race -timeout $(TEST_TIMEOUT) $(PACKAGES)
+
+test-browser: build ## the manual's cluster, built by clicks in Chromium; screenshots in bin/screenshots
+	tools/browser/run -v
 
 test-s390x: tools ## the unit tests as s390x (big-endian) under user-mode emulation
 	HAOBOX_EMULATED=1 HAOBOX_EMULATOR=$$(command -v qemu-s390x-static) GOARCH=s390x \

@@ -1,0 +1,293 @@
+//go:build browser
+
+package browser
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+)
+
+// TestManual follows chapters 4.14 to 7 of the manual. Each part builds on the one
+// before. Every page on the way is examined.
+func TestManual(t *testing.T) {
+	check(t, os.RemoveAll(*screenshots))
+	u := newUser(t, startDemo(t))
+	u.inspected = map[string]bool{}
+	for _, part := range []struct {
+		name string
+		play func()
+	}{
+		{"create the cluster", u.createCluster},
+		{"fence devices", u.addFencing},
+		{"resources", u.addResources},
+		{"service group", u.addService},
+		{"quorum disk", u.addQuorumDisk},
+		{"the same with ccs", u.compareWithCCS},
+		{"a node crashes", u.crashNode},
+		{"repair without scripts", u.repairWithoutScripts},
+		{"users", u.addViewer},
+		{"every page was examined", u.checkCoverage},
+	} {
+		finished := false
+		t.Run(part.name, func(t *testing.T) { u.TB = t; part.play(); finished = true })
+		if !finished {
+			t.FailNow()
+		}
+	}
+}
+
+func (u *user) apply() {
+	u.Helper()
+	u.click("Review and Apply", "Apply")
+	u.see(`Version \d+ is applied`)
+}
+
+const bothMembers = `CNODE1 1 1 Cluster Member \d\d:\d\d:\d\d:\d\d.*CNODE2 2 1 Cluster Member \d\d:`
+
+func (u *user) createCluster() {
+	u.open(u.luci)
+	u.logIn("admin", u.password)
+	u.click("Manage Clusters", "Create")
+	u.fill("Cluster Name", "ZCLUSTER", "Node 1 > Node Name", "CNODE1", "Node 1 > Password", u.password, "Node 2 > Node Name", "CNODE2")
+	u.tick("Use the Same Password for All Nodes", "Download Packages", "Reboot Nodes Before Joining Cluster", "Enable Shared Storage Support")
+	u.click("Create Cluster", "Trust and Continue")
+	u.tour() // while the nodes reboot
+	u.click("ZCLUSTER", "Nodes")
+	u.see(bothMembers)
+	u.do("idle")
+	// The reboot has killed ricci in the middle of its batch.
+	if log := u.shell("CNODE1", "cat /var/log/cluster/ricci.log"); strings.Count(log, "goes on") != 1 {
+		u.Errorf("the batch did not continue exactly once:\n%s", log)
+	}
+}
+
+// tour visits the pages that the manual does not need.
+func (u *user) tour() {
+	u.click("Homebase")
+	u.see("worst first.*ARCHIVE Needs attention.*BILLING Needs a look.*SHOP Healthy")
+	u.click("Add", "About", "Preferences", "BILLING", "SHOP", "Logs")
+	u.see("fence SHOP3 success")
+	u.click("Configure", "Fence Daemon", "Network", "Redundant Ring", "Logging", "History", "Version 1", "Nodes", "Add", "Cancel",
+		"SHOP1", "Update Properties", "Cancel", "Connect")
+}
+
+func (u *user) addFencing() {
+	u.click("Fence Devices", "Add")
+	u.fill("Fence Type", "IBM z/VM – SNA over TCP/IP")
+	u.click("Continue")
+	u.fill("Name", "ZVMPOWER", "SNA Virtual Machine Host IP Name/Address", "172.17.16.254",
+		"SNA Authorized User Name", "CMANAGER", "SNA Authorized User Password", "SECRET")
+	u.click("Submit")
+	for _, node := range []string{"CNODE1", "CNODE2"} {
+		u.click("Nodes", node, "Add Fence Method")
+		u.fill("Method Name", "ZVMFENCE")
+		u.click("Submit", "Add Fence Instance")
+		u.fill("Fence Device", "ZVMPOWER")
+		u.click("Continue")
+		u.fill("Target Virtual Machine to Fence", node)
+		u.click("Submit")
+	}
+	u.click("Review and Apply")
+	u.see(`^(?!.*SECRET).*\+ <fencedevice .*--addfencedev ZVMPOWER`)
+	u.click("Apply", "Fence Devices", "Check Now", "ZVMPOWER")
+	u.see("CNODE1 ZVMFENCE port=CNODE1 Worked.*CNODE2 ZVMFENCE port=CNODE2 Worked")
+}
+
+func (u *user) addResource(button, kind string, fields ...string) {
+	u.Helper()
+	u.click(button)
+	u.fill("Resource", kind)
+	u.click("Continue")
+	u.fill(fields...)
+	u.click("Submit")
+}
+
+func (u *user) addResources() {
+	u.click("Resources")
+	u.addResource("Add", "Apache", "Name", "ZHA-WEB")
+	u.addResource("Add", "GFS", "Name", "ZHA-GFS", "Mount Point", "/var/www/html", "Device, FS Label, or UUID", "/dev/mapper/vg_cluster-ha_lv", "Filesystem ID (optional)", "4711")
+	u.addResource("Add", "IP Address", "IP Address", "172.17.16.3", "Netmask Bits (optional)", "24")
+	u.click("Failover Domains", "Add")
+	u.fill("Name", "ZHA_FAILOVER")
+	u.tick("No Failback", "CNODE1 > Member", "CNODE2 > Member")
+	u.click("Create")
+}
+
+// served asks the web service from a machine outside the cluster.
+func (u *user) served() {
+	u.Helper()
+	u.shell("CNODE3", "curl -fsS --noproxy '*' --max-time 5 --retry 10 --retry-all-errors http://172.17.16.3/index.html | grep '<h1>'")
+}
+
+func (u *user) addService() {
+	u.click("Service Groups", "Add")
+	u.fill("Service Name", "ZHA_WEBSERVICE", "Failover Domain", "ZHA_FAILOVER", "Recovery Policy", "Relocate")
+	u.click("Submit")
+	for _, resource := range []string{"ZHA-GFS", "172.17.16.3/24", "ZHA-WEB"} {
+		u.addResource("Add Resource", resource)
+	}
+	u.apply()
+	u.click("Service Groups")
+	u.see("ZHA_WEBSERVICE Running on CNODE")
+	u.disable()
+	u.tick("Select ZHA_WEBSERVICE")
+	u.click("Start")
+	u.see("ZHA_WEBSERVICE Running on CNODE")
+	u.served()
+}
+
+func (u *user) disable() {
+	u.tick("Select ZHA_WEBSERVICE")
+	u.click("Disable", "Disable")
+	u.see("ZHA_WEBSERVICE Disabled")
+}
+
+func (u *user) addQuorumDisk() {
+	u.click("Configure", "QDisk")
+	u.tick("Use a Quorum Disk")
+	u.fill("By Device Label", "QDISK")
+	u.apply()
+	u.see("restart of the cluster")
+	u.click("Nodes")
+	u.tick("Select CNODE1", "Select CNODE2")
+	u.click("Leave Cluster", "Leave Cluster")
+	u.see("CNODE1 1 1 Not a cluster member.*CNODE2 2 1 Not a cluster member")
+	u.do("idle")
+	u.tick("Select CNODE1", "Select CNODE2")
+	u.click("Join Cluster")
+	u.see(bothMembers)
+	u.click("CNODE2")
+	u.see("qdiskd Running")
+	u.click("Doctor", "Overview")
+	u.see("3 votes, 2 needed, with the quorum disk")
+}
+
+// sameByCCS has the steps so far, for ccs.
+const sameByCCS = `--createcluster ZCLUSTER
+--addnode CNODE1 --votes 1
+--addnode CNODE2 --votes 1
+--setcman two_node=1 expected_votes=1
+--addfencedev ZVMPOWER agent=fence_zvmip ipaddr=172.17.16.254 login=CMANAGER passwd=SECRET
+--addmethod ZVMFENCE CNODE1
+--addmethod ZVMFENCE CNODE2
+--addfenceinst ZVMPOWER CNODE1 ZVMFENCE port=CNODE1
+--addfenceinst ZVMPOWER CNODE2 ZVMFENCE port=CNODE2
+--addresource apache name=ZHA-WEB
+--addresource clusterfs name=ZHA-GFS mountpoint=/var/www/html device=/dev/mapper/vg_cluster-ha_lv fstype=gfs2 fsid=4711
+--addresource ip address=172.17.16.3/24
+--addfailoverdomain ZHA_FAILOVER nofailback
+--addfailoverdomainnode ZHA_FAILOVER CNODE1
+--addfailoverdomainnode ZHA_FAILOVER CNODE2
+--addservice ZHA_WEBSERVICE domain=ZHA_FAILOVER recovery=relocate
+--addsubservice ZHA_WEBSERVICE clusterfs ref=ZHA-GFS
+--addsubservice ZHA_WEBSERVICE ip ref=172.17.16.3/24
+--addsubservice ZHA_WEBSERVICE apache ref=ZHA-WEB
+--setcman expected_votes=3
+--setquorumd label=QDISK
+`
+
+// compareWithCCS builds the file again, through ricci of a node that is not used.
+func (u *user) compareWithCCS() {
+	script := ""
+	for line := range strings.Lines(sameByCCS) {
+		script += fmt.Sprintf("ccs -h CNODE3 -p %s %s", u.password, line)
+	}
+	u.shell("CNODE3", script)
+	const show = `sed 's/config_version="[0-9]*"//' /etc/cluster/cluster.conf`
+	want := u.shell("CNODE3", show+"; rm /etc/cluster/cluster.conf")
+	for _, node := range []string{"CNODE1", "CNODE2"} {
+		if got := u.shell(node, show); got != want {
+			u.Errorf("luci wrote on %s\n%s\nccs wrote\n%s", node, got, want)
+		}
+	}
+}
+
+func (u *user) crashNode() {
+	u.click("Service Groups")
+	u.see("ZHA_WEBSERVICE Running on CNODE")
+	u.disable()
+	u.click("ZHA_WEBSERVICE", "Start on CNODE2")
+	u.see("Running on CNODE2")
+	u.click("Overview", "CNODE2")
+	u.see(`What if CNODE2 fails\?.*Would start.*Would stop.*ZHA_WEBSERVICE CNODE2 CNODE1`)
+	u.open(u.room)
+	u.click("Crash CNODE2")
+	u.open(u.luci)
+	u.click("ZCLUSTER", "Timeline")
+	u.see("Newest First.*ZHA_WEBSERVICE started on CNODE1 node CNODE2 is off.*CNODE2 was fenced fence_zvmip confirmed.*Token lost: CNODE2")
+	u.examine("Timeline after the crash")
+	u.served()
+	u.click("Fence Devices")
+	u.see("CNODE2 Fenced node failed CNODE1")
+}
+
+func (u *user) repairWithoutScripts() {
+	scripts := func(on bool) {
+		_, err := chromedp.Call(u.tab, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: !on})
+		check(u, err)
+	}
+	u.click("ARCHIVE")
+	u.see("ARCHIVE2 could not be fenced")
+	u.examine("Overview when fencing fails")
+	plain := *u
+	plain.inspected = nil // axe-core is a script
+	scripts(false)
+	plain.click("Fence Devices", "Edit")
+	plain.fill("SNA Authorized User Name", "CMANAGER")
+	plain.click("Submit")
+	plain.apply()
+	scripts(true)
+	u.click("Overview")
+	u.see("Services running 2 of 2")
+}
+
+func (u *user) addViewer() {
+	u.click("Admin", "Add a User")
+	u.fill("User to Add", "guest", "Password (optional)", "only looking")
+	u.click("Submit")
+	u.tick("ZCLUSTER > View This Cluster")
+	u.click("Submit", "Audit Log")
+	u.see("^(?!.*SECRET).*Add user guest.*--addfencedev ZVMPOWER")
+	u.click("Logout")
+	u.logIn("guest", "only looking")
+	u.see("^(?!.*SHOP).*ZCLUSTER Healthy") // the crashed node is back
+	u.click("ZCLUSTER", "Service Groups")
+	u.see("^(?!.*Disable).*Running on CNODE1")
+	u.open(u.luci + "/cluster/ZCLUSTER/configure/qdisk")
+	u.see("Not Allowed")
+	u.open(u.luci + "/nothing")
+	u.see("Not Found")
+}
+
+// checkCoverage fails if luci has a page that axe-core has not seen.
+func (u *user) checkCoverage() {
+	source, err := os.ReadFile("../../internal/luci/server.go")
+	check(u, err)
+	text := strings.NewReplacer(`" + c + "`, "/cluster/{cluster}/", `{c + "`, `{"/cluster/{cluster}/`).Replace(string(source))
+	mux, seen := http.NewServeMux(), map[string]bool{"/events": true, "/admin/audit.jsonl": true} // these two are not pages
+	routes := regexp.MustCompile(`\t\{"(?:GET )?(/\S*)",`).FindAllStringSubmatch(text, -1)
+	if len(routes) == 0 {
+		u.Fatal("found no routes in luci's source")
+	}
+	for _, route := range routes {
+		mux.Handle(route[1], http.NotFoundHandler())
+	}
+	for identity := range u.inspected {
+		_, pattern := mux.Handler(httptest.NewRequest("GET", strings.Fields(identity)[0], nil))
+		seen[pattern] = true
+	}
+	for _, route := range routes {
+		if !seen[route[1]] {
+			u.Errorf("nobody has opened %s; add it to the tour", route[1])
+		}
+	}
+	u.Logf("%d pages of %d routes", len(u.inspected), len(routes))
+}
