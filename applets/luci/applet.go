@@ -106,7 +106,7 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 		return fmt.Errorf("read the certificate for ricci in %s/certs: %w", dir, err)
 	}
 	env.Log = env.Log.With(platform.AppletKey, "luci")
-	server := luci.New(luci.Options{Env: env, Dir: dir, Certificate: &identity, Idle: idle, SystemPassword: system{env}.password})
+	server := luci.New(luci.Options{Env: env, Dir: dir, Certificate: &identity, Dial: new(net.Dialer).DialContext, Idle: idle, SystemPassword: system{env}.password})
 	switch {
 	case o.has("set-password"):
 		password, err := new(riccihost.Questions).Ask(ctx, env, "New password of "+o["set-password"])

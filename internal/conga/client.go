@@ -1,7 +1,7 @@
 // Package conga is what a console needs from a node: a typed client of ricci, the
 // answers of ricci's module "haobox", and the rules that make those answers.
 //
-//	c := &conga.Client{Address: "cnode1:11111", Certificate: &own, Fingerprint: pinned}
+//	c := &conga.Client{Address: "cnode1:11111", Certificate: &own, Fingerprint: pinned, Dial: dial, Clock: clock}
 //	err := c.Watch(ctx, func(s *conga.Status) { show(s) })
 //	err = c.Run(ctx, conga.StartService("web", "cnode2"))
 //
@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -77,8 +78,9 @@ type Client struct {
 	Fingerprint string
 	// Cluster, if set, refuses a node that names another cluster in its greeting.
 	Cluster string
-	// Dial opens a connection; nil means net.Dialer.
-	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Dial opens a connection, as net.Dialer.DialContext does.
+	Dial  func(ctx context.Context, network, address string) (net.Conn, error)
+	Clock platform.Clock
 
 	once             sync.Once
 	questions, calls chan struct{}
@@ -127,11 +129,7 @@ func (l *link) do(ctx context.Context, limit time.Duration, r *ricci.Request) (a
 func (c *Client) open(ctx context.Context, pinned bool) (*link, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetLimit)
 	defer cancel()
-	dial := c.Dial
-	if dial == nil {
-		dial = new(net.Dialer).DialContext
-	}
-	raw, err := dial(ctx, "tcp", c.Address)
+	raw, err := c.Dial(ctx, "tcp", c.Address)
 	if op := new(net.OpError); errors.As(err, &op) {
 		return nil, op.Err // the caller names the address
 	} else if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -53,7 +54,8 @@ func scripted(t *testing.T, f func(*ricci.Request) ricci.Module) *Client {
 			go serve(raw)
 		}
 	}()
-	c := &Client{Address: l.Addr().String(), Certificate: &config.Certificates[0], Cluster: "z"}
+	c := &Client{Address: l.Addr().String(), Certificate: &config.Certificates[0], Cluster: "z",
+		Dial: new(net.Dialer).DialContext, Clock: platform.SystemClock{}}
 	if _, c.Fingerprint, err = c.Greet(t.Context()); err != nil {
 		t.Fatal(err)
 	}

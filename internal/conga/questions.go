@@ -165,7 +165,7 @@ type LogLine struct {
 // give whole seconds.
 func (c *Client) Log(ctx context.Context, age time.Duration) (lines []LogLine, err error) {
 	vars, err := c.ask(ctx, "log", "get", ricci.Int("age", int(age.Seconds())), ricci.Strings("tags", "cluster"))
-	now := time.Now()
+	now := c.Clock.Now()
 	for _, e := range vars.Elements("log_entries") {
 		at, err := time.Parse(time.RFC3339Nano, e.Get("haobox_time"))
 		if err != nil {

@@ -125,10 +125,8 @@ func (c *Client) Watch(ctx context.Context, each func(*Status)) error {
 		if s != nil {
 			each(s)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := c.Clock.Sleep(ctx, pause); err != nil {
+			return err
 		}
 	}
 }

@@ -29,7 +29,7 @@ type Node struct {
 func (n Node) address() string { return net.JoinHostPort(n.Host, strconv.Itoa(n.Port)) }
 
 func (s *Server) client(n Node, cluster string) *conga.Client {
-	return &conga.Client{Address: n.address(), Certificate: s.Certificate, Fingerprint: n.Fingerprint, Cluster: cluster}
+	return &conga.Client{Address: n.address(), Certificate: s.Certificate, Fingerprint: n.Fingerprint, Cluster: cluster, Dial: s.Dial, Clock: s.Env.Clock}
 }
 
 // record is a file in the folder clusters.

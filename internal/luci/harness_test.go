@@ -254,7 +254,7 @@ func newConsole(t *testing.T) *console {
 	t.Parallel()
 	env, c := platformtest.NewEnv(t), &console{t: t, clock: &clock{began: time.Now().Add(time.Hour)}}
 	env.Env.Clock = c.clock
-	c.start(Options{Env: env.Env, Dir: "/", Idle: DefaultIdle, Certificate: &newTLS().Certificates[0],
+	c.start(Options{Dial: new(net.Dialer).DialContext, Env: env.Env, Dir: "/", Idle: DefaultIdle, Certificate: &newTLS().Certificates[0],
 		SystemPassword: func(_ context.Context, _, password string) (bool, error) { return password == userPassword, nil }})
 	t.Cleanup(func() {
 		c.stop()

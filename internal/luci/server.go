@@ -39,6 +39,8 @@ type Options struct {
 	Dir string
 	// Certificate is what luci shows to ricci.
 	Certificate *tls.Certificate
+	// Dial connects to a node.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Idle ends a login that is not used for this long.
 	Idle time.Duration
 	// SystemPassword checks the password of a system account. An error means that it

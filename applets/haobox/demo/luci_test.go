@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -21,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/testskip"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -82,7 +84,8 @@ func (v visit) node(host int) *watched {
 	v.Helper()
 	own, _, err := transport.ServerTLS{}.Config(transport.Endpoint{})
 	v.check(err)
-	n := &watched{Client: &conga.Client{Address: fmt.Sprintf("%s%d:%d", v.network, host, ricci.Port), Certificate: &own.Certificates[0]}}
+	n := &watched{Client: &conga.Client{Address: fmt.Sprintf("%s%d:%d", v.network, host, ricci.Port), Certificate: &own.Certificates[0],
+		Dial: new(net.Dialer).DialContext, Clock: platform.SystemClock{}}}
 	_, n.Fingerprint, err = n.Greet(v.ctx)
 	v.check(err)
 	_, err = n.Authenticate(v.ctx, v.password)
