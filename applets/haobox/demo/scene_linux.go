@@ -184,7 +184,9 @@ func (x *scene) reboots(ctx, living context.Context) {
 		}
 		x.story.tell(m.name, "was switched off, and boots")
 		if err := x.boot(living, m); err != nil {
-			x.story.tell(m.name, "does not boot: %v", err)
+			if ctx.Err() == nil {
+				x.story.tell(m.name, "does not boot: %v", err)
+			}
 			return
 		}
 	}
