@@ -17,11 +17,11 @@ import (
 // The start budget, for everything that an agent's process does before Run.
 // Time in it is only reported: it is noise on a busy machine.
 const (
-	// Measured: 160 packages and 90 KB (docs/adr/0040).
+	// Measured: 166 packages and 112 KB.
 	maxInitPackages = 185
-	maxInitBytes    = 112 << 10
+	maxInitBytes    = 128 << 10
 	// maxFaults bounds the pages that an agent touches, which is most of its
-	// processor time. Measured: 500. A Go program that does nothing takes 180.
+	// processor time. Measured: 515. A Go program that does nothing takes 180.
 	maxFaults = 600
 	// errorSize is what errors.New allocates. The shipped binary is built without
 	// inlining, so named errors are made at the start.
