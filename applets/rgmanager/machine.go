@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"runtime/debug"
 	"strconv"
 	"time"
 
@@ -178,8 +179,18 @@ func (m *machine) Conf() *clusterconf.Config { return m.d.Conf() }
 
 // Services loads the services with the rules of the agents that are installed.
 func (m *machine) Services(c *clusterconf.Config) (*restree.Set, []clusterconf.LeftOut) {
+	if rm := c.Doc.Root.Child("rm"); rm != nil && len(rm.Elements()) >= manyServices && m.d.Env.Getenv("GOGC") == "" {
+		debug.SetGCPercent(manyServicesGC)
+	}
 	return c.Services(m.rules)
 }
+
+// With manyServices or more, garbage may grow to manyServicesGC percent of the live
+// heap instead of 100. Ours: 10,000 services keep about 50 MiB alive.
+const (
+	manyServices   = 5000
+	manyServicesGC = 30
+)
 
 // Do carries out what only a machine can.
 func (m *machine) Do(a rgm.Action) {
