@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"time"
@@ -151,6 +152,9 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, word
 }
 
 func serve(ctx context.Context, env platform.Env, server *luci.Server, address string) error {
+	if env.Getenv("GOGC") == "" {
+		debug.SetGCPercent(40) // with the default, 1,000 clusters take 300 MiB
+	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return fmt.Errorf("%w; choose another [HOST]:PORT with --listen", err)
