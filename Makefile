@@ -165,7 +165,7 @@ test-kernel: tools test-guest ## the tests as s390x on Debian's s390x kernel, bo
 
 test-guest: tools ## a cluster of one s390x guest with real corosync, from start to stop
 	$(MAKE) dist DIST=linux/s390x
-	bin/tools/vm run -cpus 1 -modules virtio_net -packages busybox-static,corosync -qemu '-nic user,model=virtio,restrict=on' \
+	bin/tools/vm run -cpus 1 -modules virtio_net -packages busybox-static,corosync -qemu '-smp 1,maxcpus=2 -nic user,model=virtio,restrict=on' \
 		-file dist/haobox-linux-s390x=/usr/sbin/haobox -file tools/mainframe/short=/short -- sh /short
 
 test-gfs2: setup tools ## docs/gfs2.md on one s390x guest with systemd; takes minutes, and is not part of CI
@@ -186,6 +186,18 @@ lab: setup tools ## boot clusters of real machines and let some things happen to
 
 lab-all: setup tools ## all cases of docs/faults.md three times, and all pairs of faults; takes hours
 	tools/lab/run -j 2 -n 3 -o bin/lab
+
+.PHONY: mainframe mainframe-packages
+mainframe: mainframe-packages ## the manual's cluster on three emulated s390x guests; writes docs/mainframe.md
+	tools/setup chromium fonts-dejavu-core
+	GOFLAGS=-trimpath go -C tools test -c -tags browser,mainframe -o $(CURDIR)/bin/tools/ ./browser
+	tools/mainframe/run
+
+# Hardly compressed: emulated guests unpack them.
+mainframe-packages: setup build tools
+	$(MAKE) dist DIST=linux/s390x
+	rm -rf bin/mainframe-packages
+	HAOBOX_PACK_LEVEL=0 tools/pack '$(VERSION)' bin/mainframe-packages s390x=dist/haobox-linux-s390x
 
 bench: build dist tools ## ours and the commands it replaces, in turn: medians and ratios, no judgement
 	tools/setup corosync fence-agents gcc libc6-dev libcfg-dev libcmap-dev libcpg-dev libquorum-dev libvotequorum-dev
