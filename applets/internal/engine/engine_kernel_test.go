@@ -146,9 +146,11 @@ func TestCorosync_DevicePathsDiffer(t *testing.T) {
 			}
 			return nil
 		})
-		if err := errors.Join(d.MasterWins(ctx, disk, false), d.UnregisterDevice(ctx, disk)); err != nil {
-			t.Error(err)
-		}
+		defer func() { // only at the end: it frees the name
+			if err := errors.Join(d.MasterWins(ctx, disk, false), d.UnregisterDevice(ctx, disk)); err != nil {
+				t.Error(err)
+			}
+		}()
 	}
 }
 
