@@ -48,7 +48,7 @@ LABFLAGS              ?=
 
 .NOTPARALLEL:
 .PHONY: help build binary figures dist packages repo aix install uninstall setup tools test test-unit test-tools test-race \
-	test-browser test-s390x test-kernel test-guest test-gfs2 test-fresh report check lab lab-all bench lab-bench fuzz soak clean
+	test-browser test-s390x test-kernel test-guest test-gfs2 test-fresh report check lab lab-all mainframe mainframe-packages bench lab-bench fuzz soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -187,7 +187,6 @@ lab: setup tools ## boot clusters of real machines and let some things happen to
 lab-all: setup tools ## all cases of docs/faults.md three times, and all pairs of faults; takes hours
 	tools/lab/run -j 2 -n 3 -o bin/lab
 
-.PHONY: mainframe mainframe-packages
 mainframe: mainframe-packages ## the manual's cluster on three emulated s390x guests; writes docs/mainframe.md
 	tools/setup chromium fonts-dejavu-core
 	GOFLAGS=-trimpath go -C tools test -c -tags browser,mainframe -o $(CURDIR)/bin/tools/ ./browser
