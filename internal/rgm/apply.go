@@ -149,8 +149,9 @@ func (s *state) applyRetry() {
 	s.cause = "retry"
 	for _, r := range s.ordered() {
 		if r.RetryAt != 0 && r.RetryAt <= s.now && r.State == Stopped && r.Task == noTask {
-			r.RetryAt = 0
-			s.consider(r)
+			if s.consider(r); r.RetryAt <= s.now {
+				r.RetryAt = 0
+			}
 		}
 	}
 }

@@ -63,7 +63,32 @@ func (s *state) considerWith(r *record, l *load) {
 		s.decide(Decision{Service: r.Name, From: Stopped, To: Stopped, Why: "needs " + p.Depend + ", which is not started"})
 		return
 	}
-	s.startOnBest(r, l)
+	if !s.awaitConfig(r) {
+		s.startOnBest(r, l)
+	}
+}
+
+// configWait is how long a new service waits for the nodes of its failover domain to load
+// the configuration, in seconds. Ours: they do within one.
+const configWait = 5
+
+// awaitConfig reports whether a new service waits for that. Otherwise it would start on
+// the first node that has the configuration, and with nofailback stay there.
+func (s *state) awaitConfig(r *record) bool {
+	if s.version < 3 || r.Transition != 0 || r.RetryAt != 0 && r.RetryAt <= s.now {
+		return false
+	}
+	d := s.policy.domain(s.pol(r).Domain)
+	if d == nil || !slices.ContainsFunc(d.Nodes, func(x domainNode) bool {
+		n := s.node(x.ID)
+		return n.alive() && n.Config < s.policy.Version
+	}) {
+		return false
+	}
+	if r.RetryAt == 0 {
+		r.RetryAt = s.now + configWait
+	}
+	return true
 }
 
 // startOnBest starts a stopped service on the best node, and adds it to the load.
