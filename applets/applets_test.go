@@ -55,14 +55,16 @@ func TestApplets_Table(t *testing.T) {
 	}
 }
 
-// TestApplets_Folders: a folder of applets is named exactly like its command.
+// TestApplets_Folders: a folder of applets is named exactly like its command, or holds
+// a family of small ones (docs/adr/0039).
 func TestApplets_Folders(t *testing.T) {
 	folders, err := os.ReadDir("applets")
 	if err != nil {
 		t.Fatal(err)
 	}
+	others := map[string]bool{"applet": true, "internal": true, "ccstools": true, "fencetools": true, "ksystools": true, "rgtools": true}
 	for _, f := range folders {
-		if a, ok := applets.Find(f.Name()); f.IsDir() && f.Name() != "applet" && f.Name() != "internal" && (!ok || a.Name != f.Name()) {
+		if a, ok := applets.Find(f.Name()); f.IsDir() && !others[f.Name()] && (!ok || a.Name != f.Name()) {
 			t.Errorf("applets/%s is not a command", f.Name())
 		}
 	}
