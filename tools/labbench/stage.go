@@ -210,7 +210,7 @@ func corosyncConf(token int) string {
 	for i := 1; i <= 2; i++ {
 		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %d\n    name: n%d\n  }\n", i, i, i)
 	}
-	b.WriteString("}\nquorum {\n  provider: corosync_votequorum\n  two_node: 1\n  wait_for_all: 0\n}\n" +
+	b.WriteString("}\nquorum {\n  provider: corosync_votequorum\n  two_node: 1\n  wait_for_all: 1\n}\n" +
 		"logging {\n  to_stderr: no\n  to_syslog: no\n  to_logfile: yes\n  logfile: /var/log/corosync/corosync.log\n  timestamp: hires\n}\n")
 	return b.String()
 }
