@@ -43,7 +43,7 @@ func common() []applet.Entry {
 		{Applet: &applet.Applet{
 			Name: "phasim", Section: 8, Class: applet.Tool, Summary: phasim.Summary,
 			Run: func(ctx context.Context, env platform.Env, args []string) error {
-				return phasim.Run(ctx, env, func(name string) wiring.KSYSProgram {
+				return phasim.Run(ctx, env, ksystools.Machine(), func(name string) phasim.Program {
 					_, program := ksysProgram(strings.TrimSuffix(name, ".sh"))
 					return program
 				}, args)
@@ -71,8 +71,8 @@ func zvmAgent(name, summary, kind string) *applet.Applet {
 
 // ksysProgram returns the program for KSYS nodes of that name, nil if there is
 // none.
-func ksysProgram(name string) (summary string, program wiring.KSYSProgram) {
-	script := func(summary string, run func(*ksys.Script, context.Context) int) (string, wiring.KSYSProgram) {
+func ksysProgram(name string) (summary string, program ksystools.Program) {
+	script := func(summary string, run func(*ksys.Script, context.Context) int) (string, ksystools.Program) {
 		return summary, func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
 			return applet.Exit(ksys.Main(ctx, env, m, args, name, summary, run))
 		}

@@ -20,7 +20,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/internal/ksys/phasim"
 	"github.com/haobox/haobox/platform"
@@ -43,8 +42,8 @@ const (
 
 // Run runs the command. program returns the program for KSYS nodes of that
 // name, nil if there is none: exec runs it on a simulated node.
-func Run(ctx context.Context, env platform.Env, program func(name string) wiring.KSYSProgram, args []string) error {
-	t := &tool{env: env, machine: wiring.KSYSMachine(), program: program}
+func Run(ctx context.Context, env platform.Env, machine ksys.Machine, program func(name string) Program, args []string) error {
+	t := &tool{env: env, machine: machine, program: program}
 	if slices.Contains(phasim.Names(), args[0]) {
 		return applet.Exit(phasim.Command(ctx, env, t.machine.OpenStore, args))
 	}
@@ -89,7 +88,7 @@ func Run(ctx context.Context, env platform.Env, program func(name string) wiring
 type tool struct {
 	env     platform.Env
 	machine ksys.Machine
-	program func(name string) wiring.KSYSProgram
+	program func(name string) Program
 }
 
 // open opens the simulation that the command line or the environment names.
@@ -307,3 +306,6 @@ func holds(w *phasim.World, expr string) (bool, error) {
 	}
 	return false, fmt.Errorf("expression %q: the forms are leader=NODE, group=NODE, vmr:NODE=STATE, up:NODE=yes", expr)
 }
+
+// Program is a program for KSYS nodes, which phasim runs on a simulated one.
+type Program = func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error

@@ -558,7 +558,7 @@ func TestKsysBuildsForAIX(t *testing.T) {
 	t.Parallel()
 	testskip.IfForeign(t, "needs the go command")
 	packages := []string{"./platform/statedir", "./internal/ksys/...",
-		"./applets/internal/wiring", "./applets/ksystools", "./applets/phasim"}
+		"./applets/ksystools", "./applets/phasim"}
 	for _, target := range []string{"aix/ppc64", "linux/ppc64le", "linux/amd64"} {
 		goos, arch, _ := strings.Cut(target, "/")
 		env := append(os.Environ(), "GOOS="+goos, "GOARCH="+arch, "CGO_ENABLED=0")

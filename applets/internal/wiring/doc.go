@@ -1,4 +1,4 @@
 // Package wiring connects packages of internal to the operating system, where
-// several applets need the same connection: resource agents, fence agents, z/VM,
-// quorum disks and KSYS.
+// several applets need the same connection: resource agents, fence agents, z/VM
+// and quorum disks.
 package wiring

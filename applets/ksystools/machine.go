@@ -1,7 +1,4 @@
-// This file joins the programs for KSYS nodes to the operating
-// system.
-
-package wiring
+package ksystools
 
 import (
 	"context"
@@ -13,18 +10,18 @@ import (
 	"github.com/haobox/haobox/platform/statedir"
 )
 
-// KSYSProgram is a program for KSYS nodes. The table has each one twice: as an
+// Program is a program for KSYS nodes. The table has each one twice: as an
 // applet, where it runs on this machine, and for phasim, which runs it on
 // simulated nodes. The program itself does not know the difference.
-type KSYSProgram func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error
+type Program func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error
 
 // Run runs the program on this machine.
-func (p KSYSProgram) Run(ctx context.Context, env platform.Env, args []string) error {
-	return p(ctx, env, KSYSMachine(), args)
+func (p Program) Run(ctx context.Context, env platform.Env, args []string) error {
+	return p(ctx, env, Machine(), args)
 }
 
-// KSYSMachine is this machine.
-func KSYSMachine() ksys.Machine {
+// Machine is this machine.
+func Machine() ksys.Machine {
 	return ksys.Machine{
 		OpenStore: func(path string) (ksys.Store, error) {
 			d, err := statedir.Open(path)
