@@ -74,7 +74,7 @@ func (t tool) symptoms(ctx context.Context) (*doctor.Facts, error) {
 	t.readConfig(ctx, base)
 	sysinfo, _ := t.env.FS.ReadFile("/proc/sysinfo") // only Linux on IBM Z has it
 	base.Guest, _ = iucv.Identity(string(sysinfo))
-	e := examiner{t.env}
+	e := examiner(t)
 	tell := func(checks []string) {
 		fmt.Fprintf(t.env.Stderr, "waiting for an answer about %s\n", strings.Join(checks, ", "))
 	}
