@@ -61,8 +61,10 @@ func managers() []manager {
 
 // manager finds that of this machine.
 func (w *Worker) manager() (manager, error) {
+	// Debian has packages of dnf and zypper, too, which know nothing of what is installed.
+	_, notDebian := w.Env.FS.Stat("/etc/debian_version")
 	for _, m := range managers() {
-		if _, err := w.Env.FS.Stat("/usr/bin/" + m.install[0]); err == nil {
+		if _, err := w.Env.FS.Stat("/usr/bin/" + m.install[0]); err == nil && (m.deb || notDebian != nil) {
 			return m, nil
 		}
 	}
