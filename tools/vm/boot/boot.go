@@ -53,7 +53,7 @@ const (
 	slackLimit = 30 * time.Second
 	// memoryBase is the guest's memory in MiB for kernel and programs;
 	// the initial file system comes on top twice, packed and unpacked.
-	memoryBase = 1024
+	memoryBase = 2048
 )
 
 // File is a file of the guest.
