@@ -32,7 +32,8 @@ type serviceOptions struct {
 	// luci shows the nodes in a web console, which is reached through door, a
 	// listening socket. playground is "demo luci": no acts, and more nodes.
 	luci, playground bool
-	door             *os.File
+	//lint:ignore U1000 only Linux has this demo
+	door *os.File
 }
 
 // valid finds what does not go together.
