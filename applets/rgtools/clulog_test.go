@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
@@ -104,7 +105,12 @@ func TestRun_HandsItsLineToRGManager(t *testing.T) {
 		if err := RunClulog(t.Context(), env.Env, []string{"clulog", "-m", "ip", "-s", "alert", "gone"}); err != nil {
 			t.Error(err)
 		}
-		if want := (daemon.LogLine{Severity: 1, Text: "[ip] gone"}); <-got != want {
+		var line daemon.LogLine
+		select {
+		case line = <-got:
+		case <-time.After(20 * time.Second): // clulog gave up before it had sent the line
+		}
+		if want := (daemon.LogLine{Severity: 1, Text: "[ip] gone"}); line != want {
 			t.Errorf("the daemon did not get %+v", want)
 		}
 		if _, err := os.Stat(filepath.Join(root, "var/log/cluster")); err == nil || env.Log.String() != "" {
