@@ -1,8 +1,6 @@
 package demo
 
 import (
-	"context"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -11,7 +9,6 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -25,33 +22,6 @@ const (
 
 // marked is the variable that tells the processes of the story in dir.
 func marked(dir string) string { return storyVariable + "=" + dir }
-
-// guarded has a process watch this one, and take away what the story in dir
-// leaves even if this process is killed: processes, frozen or not, and the
-// folder. tidy, called at the end, removes the folder and ends the guard.
-func (t tool) guarded(ctx context.Context, self, dir string) (tidy func(), err error) {
-	if err := os.WriteFile(filepath.Join(dir, storyFile), nil, 0o600); err != nil {
-		return nil, err
-	}
-	r, w, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	// It has a process group of its own, where no Ctrl-C finds it.
-	guard, err := t.env.Runner.Start(context.WithoutCancel(ctx), platform.Cmd{
-		Path: self, Args: []string{"haobox", "demo", "guard", dir}, Stdin: r, Env: t.env.Environ(),
-	})
-	if err != nil {
-		w.Close()
-		return nil, fmt.Errorf("start the guard of the story: %w", err)
-	}
-	return func() {
-		_ = os.RemoveAll(dir) // the guard tries it, too
-		w.Close()
-		_, _ = guard.Wait()
-	}, nil
-}
 
 func (t tool) demoGuard() *cli.Command {
 	return &cli.Command{Name: "guard", Hidden: true, Usage: "a process of the others", Action: func(c *cli.Context) error {
