@@ -98,7 +98,7 @@ func (c *Core) begin(l *local, op restree.Op, why purpose, t task, target string
 		c.jobDone(j, 0)
 		return
 	}
-	if op == restree.Start || op == restree.Convalesce || op == restree.CondStart {
+	if op == restree.Start || op == restree.Convalesce || op == restree.CondStart || why == forUpdate {
 		l.mayRun = true
 		c.save()
 	}
@@ -250,7 +250,7 @@ func (c *Core) jobDone(j *job, res restree.Result) {
 	before := Kept{Started: l.started, Epoch: l.epoch}
 	had := l.mayRun
 	defer func() {
-		if had != l.mayRun || before != (Kept{Started: l.started, Epoch: l.epoch}) {
+		if j.why == forUpdate || had != l.mayRun || before != (Kept{Started: l.started, Epoch: l.epoch}) {
 			c.save()
 		}
 	}()

@@ -90,7 +90,8 @@ func (c *Core) save() {
 	var kept []Kept
 	for _, l := range c.sortedLocals() {
 		if l.mayRun {
-			kept = append(kept, Kept{Name: l.name, Started: l.started, Epoch: l.epoch})
+			changing := l.job != nil && l.job.why == forUpdate // parts of it are stopped
+			kept = append(kept, Kept{Name: l.name, Started: l.started && !changing, Epoch: l.epoch})
 		}
 	}
 	if !slices.Equal(kept, c.saved) {

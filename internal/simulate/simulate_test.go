@@ -146,8 +146,8 @@ func runSeed(all []scene, rules restree.Rules, seed uint64, trace bool) *Result 
 func TestSeeds(t *testing.T) {
 	t.Parallel()
 	all, rules := scenes(t), restree.Builtin()
-	// Those that found something, once each: the last one with several pauses at a time.
-	for i, seed := range []uint64{54486, 64106, 112927, 120090, 123332, 143952, 524998} {
+	// Those that found something, once each: the last two with several pauses at a time.
+	for i, seed := range []uint64{54486, 64106, 112927, 120090, 123332, 143952, 524998, 1813} {
 		if together(seed) != (i >= 6) {
 			t.Errorf("seed %d is another story than the one that found something", seed)
 		}
