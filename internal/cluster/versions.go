@@ -149,10 +149,14 @@ func (r *Replica) choose() bool {
 	}
 	a := Agreement{}
 	var best [2]int
-	for v := 255; v > 0; v-- {
+	var newest uint8
+	for _, m := range r.view.Members {
+		newest = max(newest, r.span(m).newest)
+	}
+	for v := newest; v > 0; v-- {
 		var n [2]int
 		for _, m := range r.view.Members {
-			if s := r.span(m); s.oldest <= uint8(v) && uint8(v) <= s.newest {
+			if s := r.span(m); s.oldest <= v && v <= s.newest {
 				n[1]++
 				if s.used != 0 {
 					n[0]++
@@ -160,11 +164,11 @@ func (r *Replica) choose() bool {
 			}
 		}
 		if n[1] == len(r.view.Members) {
-			a.Version = uint8(v)
+			a.Version = v
 			break
 		}
 		if slices.Compare(n[:], best[:]) > 0 {
-			a.Version, best = uint8(v), n
+			a.Version, best = v, n
 		}
 	}
 	for _, m := range r.view.Members {

@@ -106,8 +106,10 @@ func (m *machine) Agreed(a cluster.Agreement) {
 	c := (*Core)(m)
 	if !a.Outside {
 		older := a.Version < c.st.version
-		c.st.version = a.Version
-		if st, err := decodeState(c.st.encode()); older && err == nil {
+		if c.st.version = a.Version; !older {
+			return
+		}
+		if st, err := decodeState(c.st.encode()); err == nil {
 			// What the version does not have is forgotten by all.
 			st.notes, c.st = c.st.notes, st
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -12,9 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/disksim"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/xmldoc"
 )
 
 const (
@@ -73,7 +70,7 @@ func diskAssumptions(c *clusterconf.Config) []string {
 	if n := len(q.Heuristics); n > 0 {
 		what += fmt.Sprintf(", and so are %d heuristics: they take up to 0.3 s and fail or hang at random", n)
 	}
-	return []string{what, fmt.Sprintf("times of more than %v in which all is well are skipped at once", lullFor(c))}
+	return []string{what}
 }
 
 // addDisk adds the quorum disk.
@@ -194,82 +191,3 @@ func (q *qdaemon) Log(l quorumdisk.Log) {
 	q.h.w.line(q.h.id, false, l.Level, "qdiskd: %s", l.Text)
 }
 
-// shortestLull is longer than what a cluster needs after a fault; see lullFor.
-const shortestLull = 3 * time.Minute
-
-// lullFor is how long nothing happens before the rest of a time in which all is
-// well is skipped: with a quorum disk every second of it costs. What
-// rgmanager remembers of restarts must be over by then.
-func lullFor(c *clusterconf.Config) time.Duration {
-	d := shortestLull
-	var look func(*xmldoc.Element)
-	look = func(e *xmldoc.Element) {
-		for _, name := range []string{"restart_expire_time", "__restart_expire_time", "__failure_expire_time"} {
-			d = max(d, time.Duration(restree.ParseTime(e.Get(name)))*time.Second)
-		}
-		for _, child := range e.Elements() {
-			look(child)
-		}
-	}
-	look(c.Doc.Root)
-	return d
-}
-
-func (w *world) lull() time.Duration { return lullFor(w.cfg.Conf) }
-
-// pass passes the rest of a time without faults over, as soon as all is well:
-// everything stands still, but for the clock of the story.
-func (w *world) pass(left time.Duration, end time.Duration) {
-	const again = 10 * time.Second
-	switch {
-	case left > again && !w.well():
-		w.sim.After(again, func() { w.pass(left-again, end) })
-	case left > again:
-		left = min(left, end-w.elapsed())
-		w.line(0, true, rgm.LevelInfo, "nothing happens for %v", left.Round(time.Second))
-		w.skipped += left
-		w.nextFault(end)
-	default:
-		w.sim.After(left, func() { w.nextFault(end) })
-	}
-}
-
-// settle lets the cluster become well. With a disk it goes on only as long as it
-// is not, once people have done what they do then.
-func (w *world) settle() {
-	end := w.elapsed() + w.cfg.Settle
-	if w.disk == nil {
-		w.run(end)
-		return
-	}
-	const people, again = 5 * time.Minute, 10 * time.Second
-	w.run(min(w.elapsed()+people, end))
-	for w.elapsed() < end && !w.well() {
-		w.run(min(w.elapsed()+again, end))
-	}
-}
-
-// well says that nothing is wrong and nothing under way.
-func (w *world) well() bool {
-	if w.parted || w.sim.Now() < w.fenceBad || w.disk.Faulty() || w.disk.Settled() != "" {
-		return false
-	}
-	return !slices.ContainsFunc(w.hosts, func(h *host) bool { return !h.well() })
-}
-
-func (h *host) well() bool {
-	if !h.power || !h.engine || h.w.sim.Frozen(h.id) || h.shooting || h.proc == nil || h.proc.runs > 0 || !h.proc.Core().Ready() || !h.proc.quorate {
-		return false
-	}
-	if h.w.fences != nil && h.outside() != "" {
-		return false
-	}
-	for _, c := range h.parts {
-		if c != up {
-			return false
-		}
-	}
-	return !slices.ContainsFunc(h.proc.Core().Status().Services, func(s rgm.ServiceStatus) bool {
-		return s.State != rgm.Started && s.State != rgm.Failed && s.State != rgm.Disabled
-	})
-}

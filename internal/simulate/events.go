@@ -71,7 +71,7 @@ func (h *host) report(verb fencing.Verb) {
 
 // soon does something within d, unless the faults are over by then.
 func (w *world) soon(d time.Duration, do func()) {
-	w.sim.After(w.upTo(d), func() {
+	w.sim.After(w.lasts(w.upTo(d)), func() {
 		if !w.calm {
 			do()
 		}
@@ -128,14 +128,14 @@ func (h *host) isSlandered() {
 
 func (h *host) diesUnheard() {
 	if d := h.w.anyHost().fenced; d != nil {
-		d.lateUntil = h.w.sim.Now() + h.w.upTo(20*time.Second)
+		d.lateUntil = h.w.sim.Now() + h.w.lasts(h.w.upTo(20*time.Second))
 	}
 	h.diesAndReturns()
 }
 
 func (h *host) diesUnwatched() {
 	if d := h.w.anyHost().fenced; d != nil {
-		d.deafUntil = h.w.sim.Now() + h.w.upTo(zvm.HeartbeatEvery)
+		d.deafUntil = h.w.sim.Now() + h.w.lasts(h.w.upTo(zvm.HeartbeatEvery))
 	}
 	h.dies()
 }
@@ -171,7 +171,7 @@ func (h *host) diesDuringMove() {
 		}
 		w.ask(h, r)
 	}
-	w.quiet = w.sim.Now() + span
+	w.quiet = w.sim.Now() + w.lasts(span)
 	w.soon(span, h.dies)
 }
 

@@ -123,8 +123,8 @@ func (w *world) nextFault(end time.Duration) {
 		w.fault()
 	}
 	d := w.upTo(2 * w.cfg.Every)
-	if lull := w.lull(); w.disk != nil && d > lull {
-		w.sim.After(lull, func() { w.pass(d-lull, end) })
+	if d > longGap {
+		w.skipTo(min(w.elapsed()+d, end), func() { w.nextFault(end) })
 		return
 	}
 	w.sim.After(d, func() { w.nextFault(end) })
@@ -195,17 +195,17 @@ func (w *world) fault() {
 	case n < 52:
 		if h.power {
 			note("%s cannot be started on %s for a while", s.name, h.name)
-			h.startBad[s.name] = now + w.upTo(30*time.Second)
+			h.startBad[s.name] = now + w.lasts(w.upTo(30*time.Second))
 		}
 	case n < 54:
 		if h.power {
 			note("%s cannot be stopped on %s for a while", s.name, h.name)
-			h.stopBad[s.name] = now + w.upTo(15*time.Second)
+			h.stopBad[s.name] = now + w.lasts(w.upTo(15*time.Second))
 		}
 	case n < 60:
 		if h.power {
 			note("agents of %s on %s are slow for a while", s.name, h.name)
-			h.slow[s.name] = now + w.upTo(20*time.Second)
+			h.slow[s.name] = now + w.lasts(w.upTo(20*time.Second))
 		}
 	case n < 66:
 		w.line(0, true, rgm.LevelInfo, "fencing fails for a while")
@@ -258,7 +258,7 @@ func (w *world) shortage(h *host, s *service) {
 	}
 	d := w.between(100*time.Millisecond, 50*time.Second)
 	w.line(h.id, true, rgm.LevelInfo, "%s for %v", what, d.Round(time.Millisecond))
-	h.short[key] = w.sim.Now() + d
+	h.short[key] = w.sim.Now() + w.lasts(d)
 	p := h.proc
 	if p == nil {
 		return
@@ -285,12 +285,12 @@ func (w *world) pauseSome() {
 	k := 2 + w.rng.IntN(len(all)-1)
 	last := w.between(200*time.Millisecond, 40*time.Second)
 	if w.chance(40) { // before, while they are paused, or as they go on
-		w.sim.After(w.upTo(last+last/4), w.splitUnlessOver)
+		w.sim.After(w.lasts(w.upTo(last+last/4)), w.splitUnlessOver)
 		if w.chance(50) {
 			w.split()
 		}
 	}
-	at := w.upTo(3 * time.Second)
+	at := w.lasts(w.upTo(3 * time.Second))
 	same := w.chance(50)
 	w.sim.After(at, func() {
 		if w.calm {
@@ -311,7 +311,7 @@ func (w *world) pauseSome() {
 	})
 	if k < len(all) && w.chance(30) {
 		h := w.hosts[all[k]]
-		w.sim.After(at+w.upTo(last), func() {
+		w.sim.After(w.lasts(at+w.upTo(last)), func() {
 			if !w.calm && h.power {
 				h.off("it crashed")
 				h.bootLater()
@@ -331,7 +331,7 @@ func (w *world) split() {
 	w.line(0, true, rgm.LevelInfo, "the network splits: %v on one side", part)
 	w.parted = true
 	w.sim.Partition(part)
-	w.sim.After(w.between(time.Second, 40*time.Second), func() {
+	w.sim.After(w.lasts(w.between(time.Second, 40*time.Second)), func() {
 		w.line(0, true, rgm.LevelInfo, "the network is whole again")
 		w.parted, w.healedAt = false, w.sim.Now()
 		w.sim.Heal()
@@ -394,7 +394,7 @@ func (w *world) maintain(h *host) {
 	kinds := []rgm.Kind{rgm.NodeStandby, rgm.NodeStandby, rgm.NodeActive, rgm.Disarm, rgm.Arm}
 	r := rgm.Request{Kind: kinds[w.rng.IntN(len(kinds))], Target: w.anyHost().id}
 	if r.Kind == rgm.Disarm {
-		r.Until = w.now().Add(time.Duration(1+w.rng.IntN(300)) * time.Second).Unix()
+		r.Until = w.now().Add(w.lasts(time.Duration(1+w.rng.IntN(300)) * time.Second)).Unix()
 	}
 	w.ask(h, r)
 	if d := h.fenced; d.runs() && (r.Kind == rgm.Disarm || r.Kind == rgm.Arm) {
@@ -431,7 +431,7 @@ func (w *world) byHand(s *service) {
 	}
 	w.line(0, true, rgm.LevelInfo, "somebody moves %s from %s to %s by hand", s.name, h.name, to.name)
 	h.migrated(s, to.name)
-	w.quiet = w.sim.Now() + 20*time.Second
+	w.quiet = w.sim.Now() + w.lasts(20*time.Second)
 	p := h.proc
 	var check func()
 	check = func() {

@@ -149,7 +149,7 @@ func Assumptions(c *clusterconf.Config) (out []string) {
 	if len(none) > 0 {
 		out = append(out, fmt.Sprintf("%s: no fence method; services of it wait until it comes back", strings.Join(none, ", ")))
 	}
-	return append(out, diskAssumptions(c)...)
+	return append(append(out, diskAssumptions(c)...), "long times in which nothing changes are skipped")
 }
 
 func newFences(w *world) *fences {

@@ -144,8 +144,9 @@ type world struct {
 	parted   bool
 	healedAt time.Duration
 	story    *story // nil for a configuration of somebody
-	// skipped is the time of the story that was passed over (pass).
-	skipped time.Duration
+	// skipped is the time of the story that was passed over (skipTo). Nothing is
+	// skipped before faultEnd, nor until the cluster has been well for memory.
+	skipped, faultEnd, memory time.Duration
 }
 
 // epoch is the time of day at which runs begin.
@@ -211,6 +212,7 @@ func (w *world) build() {
 	}
 	slices.SortFunc(w.hosts, func(a, b *host) int { return int(a.id) - int(b.id) })
 	w.sim = clustersim.New(sc)
+	w.memory = longestMemory(c.Doc.Root)
 	w.learn(c)
 	if w.cfg.Fencing {
 		w.fences = newFences(w)
@@ -251,10 +253,6 @@ func (w *world) elapsed() time.Duration { return w.sim.Now() + w.skipped }
 
 // run goes on until a time of the story.
 func (w *world) run(end time.Duration) {
-	if w.disk == nil && w.cfg.Stop == nil {
-		w.sim.Run(end - w.elapsed())
-		return
-	}
 	w.until(end-w.elapsed(), func() bool {
 		w.res.Stopped = w.res.Stopped || w.cfg.Stop != nil && w.cfg.Stop()
 		return w.elapsed() >= end || w.res.Stopped

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -163,6 +164,7 @@ func (t tool) simulated(c *cli.Context) (simulate.Config, error) {
 // ctx ends, the runs end, and what they would have said is left out. The result
 // is that of the last run, nil without one.
 func simulateAll(ctx context.Context, bar *bar, seeds simulate.Seeds) (*simulate.Report, *simulate.Result) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // runs make much garbage and keep little
 	var ended atomic.Bool
 	defer context.AfterFunc(ctx, func() { ended.Store(true) })()
 	seeds.Stop = ended.Load

@@ -17,7 +17,6 @@
 package clustersim
 
 import (
-	"container/heap"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -192,26 +191,41 @@ type event struct {
 	do     func()
 }
 
+func (e event) before(o event) bool { return e.at < o.at || e.at == o.at && e.serial < o.serial }
+
+// events is a binary heap. container/heap would allocate twice for each event.
 type events []event
 
-func (e events) Len() int { return len(e) }
-func (e events) Less(i, j int) bool {
-	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].serial < e[j].serial
+func (q *events) push(e event) {
+	h := append(*q, e)
+	i := len(h) - 1
+	for ; i > 0 && e.before(h[(i-1)/2]); i = (i - 1) / 2 {
+		h[i] = h[(i-1)/2]
+	}
+	h[i], *q = e, h
 }
-func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
-func (e *events) Push(x any)   { *e = append(*e, x.(event)) }
-func (e *events) Pop() any {
-	last := len(*e) - 1
-	x := (*e)[last]
-	(*e)[last] = event{}
-	*e = (*e)[:last]
-	return x
+
+func (q *events) pop() event {
+	h, n := *q, len(*q)-1
+	first, last, i := h[0], h[n], 0
+	for child := 1; child < n; child = 2*i + 1 {
+		if child+1 < n && h[child+1].before(h[child]) {
+			child++
+		}
+		if last.before(h[child]) {
+			break
+		}
+		h[i], i = h[child], child
+	}
+	h[i] = last
+	h[n], *q = event{}, h[:n]
+	return first
 }
 
 // At has do called at a time; a time that is past means now.
 func (s *Sim) At(at time.Duration, do func()) {
 	s.serial++
-	heap.Push(&s.queue, event{max(at, s.now), s.serial, do})
+	s.queue.push(event{max(at, s.now), s.serial, do})
 }
 
 // After has do called in d from now.
@@ -222,7 +236,7 @@ func (s *Sim) Step() bool {
 	if len(s.queue) == 0 {
 		return false
 	}
-	e := heap.Pop(&s.queue).(event)
+	e := s.queue.pop()
 	s.now = e.at
 	e.do()
 	return true
