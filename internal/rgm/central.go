@@ -260,7 +260,7 @@ func (s *state) displace(r *record) bool {
 	online := s.usableNodes()
 	for _, o := range s.ordered() {
 		x := s.pol(o).Exclusive
-		if o.State != Started || o.Task != noTask || s.frozen(o) || x <= s.pol(r).Exclusive || s.rank(r, online).score(o.Owner) == 0 {
+		if o.State != Started || o.Task != noTask || s.frozen(o) || x <= s.pol(r).Exclusive || s.rank(r, online).Score(o.Owner) == 0 {
 			continue
 		}
 		s.log(o.Owner, LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)

@@ -40,7 +40,7 @@
 //
 //	apply.go          applies a command
 //	nodes.go          a node joins, fails, leaves or is off
-//	place.go          which node a service goes to
+//	place.go          which node a service goes to; the rules are in package placement
 //	evaluate.go       when a service starts or moves
 //	transition.go     what follows a start, a stop or a migration
 //	recovery.go       what follows a failure

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
 // evaluate looks at all services after a node came (up), went, or became safe.
@@ -79,7 +80,7 @@ func (s *state) awaitConfig(r *record) bool {
 		return false
 	}
 	d := s.policy.domain(s.pol(r).Domain)
-	if d == nil || !slices.ContainsFunc(d.Nodes, func(x domainNode) bool {
+	if d == nil || !slices.ContainsFunc(d.Nodes, func(x placement.DomainNode) bool {
 		n := s.node(x.ID)
 		return n.alive() && n.Config < s.policy.Version
 	}) {
@@ -99,7 +100,7 @@ func (s *state) startOnBest(r *record, l *load) {
 		return
 	}
 	if best == 0 {
-		if slices.ContainsFunc(all, Candidate.occupied) {
+		if slices.ContainsFunc(all, placement.Candidate.Occupied) {
 			r.RetryAt = s.now + int64(RetryAfter.Seconds())
 		}
 		s.decide(Decision{Service: r.Name, From: Stopped, To: Stopped, Why: "no node may run it", Candidates: all})

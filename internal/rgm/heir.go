@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
 // corosync orders no messages from the failure of a node until its next membership.
@@ -212,7 +213,7 @@ func (s *state) chooseHeir(r *record, l *load) cluster.NodeID {
 	if best == 0 {
 		return 0
 	}
-	if slices.ContainsFunc(all, func(c Candidate) bool { return c.Node == r.Heir && c.Verdict == BusierNode }) {
+	if slices.ContainsFunc(all, func(c placement.Candidate) bool { return c.Node == r.Heir && c.Verdict == placement.BusierNode }) {
 		best = r.Heir
 	}
 	l.running[best]++

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
 // Decision is one decision about a service, with its inputs. Decisions are
@@ -26,17 +27,17 @@ type Decision struct {
 	Node cluster.NodeID `json:"node"`
 	Why  string         `json:"why"`
 	// Candidates are the nodes that were looked at, if any were.
-	Candidates []Candidate `json:"candidates,omitempty"`
+	Candidates []placement.Candidate `json:"candidates,omitempty"`
 }
 
 // Verdict says in words what became of a candidate. The node that was taken was
 // not always the best one: a person or the recovery policy may have named it.
-func (d *Decision) Verdict(c Candidate) string {
-	best := c.Verdict == Fits || c.Verdict == LowerPriority || c.Verdict == BusierNode
+func (d *Decision) Verdict(c placement.Candidate) string {
+	best := c.Verdict == placement.Fits || c.Verdict == placement.LowerPriority || c.Verdict == placement.BusierNode
 	switch {
 	case c.Node == d.Node && best:
-		return Fits.String()
-	case c.Verdict == Fits && d.Node != 0:
+		return placement.Fits.String()
+	case c.Verdict == placement.Fits && d.Node != 0:
 		return "would be the best"
 	}
 	return c.Verdict.String()

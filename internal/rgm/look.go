@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
 // Guests can be moved without rgmanager being asked. Before one is started,
@@ -150,7 +151,7 @@ func (s *state) looked(r *record) {
 		s.exhausted(r, FencePending, "it is not known whether it runs on "+s.names(s.unknownNodes()), nil)
 	case !s.canDepend(r):
 		s.exhausted(r, Depend, "needs "+s.pol(r).Depend+", which is not started", nil)
-	case s.usable(n) && s.may(r, target) == Fits:
+	case s.usable(n) && s.may(r, target) == placement.Fits:
 		s.startOn(r, target, "no other member runs it")
 	default:
 		s.walk(r)

@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
 // recovery is what follows a failure of a service.
@@ -56,26 +57,6 @@ type svcPolicy struct {
 	Domain string
 }
 
-type domainNode struct {
-	ID       cluster.NodeID
-	Priority int
-}
-
-type domain struct {
-	Name                            string
-	Ordered, Restricted, NoFailback bool
-	Nodes                           []domainNode
-}
-
-func (d *domain) priority(id cluster.NodeID) (int, bool) {
-	for _, n := range d.Nodes {
-		if n.ID == id {
-			return n.Priority, true
-		}
-	}
-	return 0, false
-}
-
 type nodeName struct {
 	ID   cluster.NodeID
 	Name string
@@ -89,12 +70,12 @@ type policy struct {
 	Sum      uint64
 	Central  bool
 	Nodes    []nodeName
-	Domains  []domain
+	Domains  []placement.Domain
 	Services []svcPolicy
 	Triggers []trigger
 }
 
-func (p *policy) domain(name string) *domain {
+func (p *policy) domain(name string) *placement.Domain {
 	for i := range p.Domains {
 		if strings.EqualFold(p.Domains[i].Name, name) {
 			return &p.Domains[i]
@@ -117,10 +98,10 @@ func newPolicy(cfg *clusterconf.Config, set *restree.Set) *policy {
 		}
 	}
 	for _, d := range set.Domains {
-		x := domain{Name: d.Name, Ordered: d.Ordered, Restricted: d.Restricted, NoFailback: d.NoFailback}
+		x := placement.Domain{Name: d.Name, Ordered: d.Ordered, Restricted: d.Restricted, NoFailback: d.NoFailback}
 		for _, n := range d.Nodes {
 			if n.ID > 0 {
-				x.Nodes = append(x.Nodes, domainNode{cluster.NodeID(n.ID), n.Priority})
+				x.Nodes = append(x.Nodes, placement.DomainNode{ID: cluster.NodeID(n.ID), Priority: n.Priority})
 			}
 		}
 		p.Domains = append(p.Domains, x)
@@ -187,9 +168,9 @@ func (r *reader) policy() *policy {
 		p.Nodes = append(p.Nodes, nodeName{r.Node(), r.Text()})
 	}
 	for range r.Count(maxServices, 9) {
-		d := domain{Name: r.Text(), Ordered: r.Bool(), Restricted: r.Bool(), NoFailback: r.Bool()}
+		d := placement.Domain{Name: r.Text(), Ordered: r.Bool(), Restricted: r.Bool(), NoFailback: r.Bool()}
 		for range r.Count(maxNodes, 5) {
-			d.Nodes = append(d.Nodes, domainNode{r.Node(), int(r.U8())})
+			d.Nodes = append(d.Nodes, placement.DomainNode{ID: r.Node(), Priority: int(r.U8())})
 		}
 		p.Domains = append(p.Domains, d)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
 // recoverStopped runs the events for a failed service, and then its recovery policy.
@@ -124,7 +125,7 @@ func (s *state) walk(r *record) {
 		r.Tried = append(r.Tried, r.Origin)
 	}
 	best, all := s.candidates(r, nil)
-	if t := r.Target; t != 0 && !slices.Contains(r.Tried, t) && s.may(r, t) == Fits {
+	if t := r.Target; t != 0 && !slices.Contains(r.Tried, t) && s.may(r, t) == placement.Fits {
 		best = t
 	}
 	if best != 0 {
@@ -141,7 +142,7 @@ func (s *state) walk(r *record) {
 		}
 	}
 	res := Fail
-	if !slices.ContainsFunc(all, func(c Candidate) bool { return !c.occupied() }) {
+	if !slices.ContainsFunc(all, func(c placement.Candidate) bool { return !c.Occupied() }) {
 		res = NotExclusive
 	}
 	s.exhausted(r, res, "no node could start it", all)
@@ -149,7 +150,7 @@ func (s *state) walk(r *record) {
 
 // exhausted ends a walk without success: it stays stopped, and is tried again
 // when something changes or after RetryAfter.
-func (s *state) exhausted(r *record, res Result, why string, all []Candidate) {
+func (s *state) exhausted(r *record, res Result, why string, all []placement.Candidate) {
 	was := r.State
 	s.set(r, func() { r.State = Stopped })
 	r.RetryAt = s.now + int64(RetryAfter.Seconds())

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
 // request serves a request, or queues it if its service is busy.
@@ -285,11 +286,11 @@ func (s *state) enable(r *record, q queued) (Result, bool) {
 	best, all := s.candidates(r, nil)
 	if target != 0 && target != best {
 		switch s.may(r, target) {
-		case Fits:
+		case placement.Fits:
 			best = target
-		case NotInDomain:
+		case placement.NotInDomain:
 			return Fail, true
-		case NotMember, NotQuorate, NodeLeaving:
+		case placement.NotMember, placement.NotQuorate, placement.NodeLeaving:
 			if q.Target != 0 {
 				return NoNode, true
 			}
@@ -301,7 +302,7 @@ func (s *state) enable(r *record, q queued) (Result, bool) {
 		return 0, false
 	}
 	if best == 0 {
-		if slices.ContainsFunc(all, Candidate.occupied) {
+		if slices.ContainsFunc(all, placement.Candidate.Occupied) {
 			return NotExclusive, true
 		}
 		return NotRunnable, true
@@ -385,9 +386,9 @@ func (s *state) serveRelocate(r *record, q queued) (Result, bool) {
 	target := q.Target
 	if target != 0 {
 		switch s.may(r, target) {
-		case ExclusiveThere, NotEmpty:
+		case placement.ExclusiveThere, placement.NotEmpty:
 			return Depend, true
-		case Fits:
+		case placement.Fits:
 		default:
 			target = 0
 		}
@@ -432,7 +433,7 @@ func (s *state) serveMigrate(r *record, q queued) (Result, bool) {
 			return Again, true
 		}
 		return Fail, true
-	case s.may(r, n.ID) != Fits:
+	case s.may(r, n.ID) != placement.Fits:
 		return Depend, true
 	}
 	s.migrate(r, n.ID)

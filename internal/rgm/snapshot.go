@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/rgm/placement"
 	"github.com/haobox/haobox/internal/wire"
 )
 
@@ -172,7 +173,7 @@ func (w *writer) decision(d *Decision) {
 func (r *reader) decision() Decision {
 	d := Decision{Serial: r.U64(), At: r.I64(), Service: r.Text(), Cause: r.Text(), From: State(r.U8()), To: State(r.U8()), Node: r.Node(), Why: r.Text()}
 	for range r.Count(maxNodes, 8) {
-		d.Candidates = append(d.Candidates, Candidate{r.Node(), int(r.U8()), int(r.U16()), Verdict(r.U8())})
+		d.Candidates = append(d.Candidates, placement.Candidate{Node: r.Node(), Score: int(r.U8()), Running: int(r.U16()), Verdict: placement.Verdict(r.U8())})
 	}
 	return d
 }

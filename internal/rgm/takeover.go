@@ -133,7 +133,7 @@ func (c *Core) mayInherit(l *local, r *record) bool {
 		return false
 	}
 	s := c.st
-	return s.mayHaveHeir(r) && s.usable(c.me()) && s.rank(r, []cluster.NodeID{c.self.Node}).score(c.self.Node) > 0 &&
+	return s.mayHaveHeir(r) && s.usable(c.me()) && s.rank(r, []cluster.NodeID{c.self.Node}).Score(c.self.Node) > 0 &&
 		!c.crowdedHere(r) && c.dependencyRuns(r)
 }
 

@@ -4,10 +4,11 @@ import (
 	"fmt"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
 // start gives a service to a node, as a decision of its own.
-func (s *state) start(r *record, id cluster.NodeID, why string, all []Candidate) {
+func (s *state) start(r *record, id cluster.NodeID, why string, all []placement.Candidate) {
 	if s.look(r, id) {
 		return
 	}

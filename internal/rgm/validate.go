@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
 // A restart and a relocation stop a service that works, for a person or because a better
@@ -60,7 +61,7 @@ func (s *state) successor(q Request, not []cluster.NodeID) (next cluster.NodeID,
 	x := *r
 	x.State, x.Owner, x.Tried = Stopped, 0, append(slices.Clone(not), r.Owner)
 	next, _ = s.candidates(&x, nil)
-	if q.Kind == Relocate && q.Target != 0 && s.may(&x, q.Target) == Fits {
+	if q.Kind == Relocate && q.Target != 0 && s.may(&x, q.Target) == placement.Fits {
 		next = q.Target
 	}
 	return next, true

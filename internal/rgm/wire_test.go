@@ -14,6 +14,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
 // messages are one of each kind.
@@ -210,9 +211,9 @@ func big(t testing.TB) (*state, cluster.View) {
 		view.Members = append(view.Members, cluster.Member{Node: id, Instance: uint32(id)})
 	}
 	for i := range 20 {
-		d := domain{Name: fmt.Sprintf("domain-%d", i), Ordered: true, Restricted: i%2 == 0}
+		d := placement.Domain{Name: fmt.Sprintf("domain-%d", i), Ordered: true, Restricted: i%2 == 0}
 		for k := range 8 {
-			d.Nodes = append(d.Nodes, domainNode{cluster.NodeID((i+k)%16 + 1), k + 1})
+			d.Nodes = append(d.Nodes, placement.DomainNode{ID: cluster.NodeID((i+k)%16 + 1), Priority: k + 1})
 		}
 		p.Domains = append(p.Domains, d)
 	}
@@ -304,7 +305,7 @@ func TestWire_Golden(t *testing.T) {
 func wireOf(version uint8) string {
 	at := func(n int64) stamp { return stamp{version, n} }
 	p := &policy{Version: 1, Sum: 1<<40 + 2, Central: true, Nodes: []nodeName{{3, "a"}, {4, ""}},
-		Domains: []domain{{Name: "d", Ordered: true, Nodes: []domainNode{{5, 6}, {7, 8}}}, {Name: "e", Restricted: true, NoFailback: true}},
+		Domains: []placement.Domain{{Name: "d", Ordered: true, Nodes: []placement.DomainNode{{ID: 5, Priority: 6}, {ID: 7, Priority: 8}}}, {Name: "e", Restricted: true, NoFailback: true}},
 		Services: []svcPolicy{{Name: "service:s", Autostart: true, Exclusive: 9, Recovery: recoverDisable, Depend: "service:t", DependSoft: true,
 			MaxRestarts: 10, RestartExpire: 11, Priority: -12, Domain: "d"}, {Name: "vm:g", Migratory: true}},
 		Triggers: []trigger{{Name: "n", Class: classService, NodeID: -1, NodeState: 13, Service: "service:s", ServiceState: 14, ServiceOwner: -15, Final: true,
@@ -339,7 +340,7 @@ func wireOf(version uint8) string {
 		"vm:g": {Service: Service{Name: "vm:g", State: Stopped, Flags: Partial}, WasFailed: true, Known: true, Looked: true, will: will{86, 87, true}},
 	}
 	s.history = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: Stopped, To: Starting, Node: 80, Why: "w",
-		Candidates: []Candidate{{81, 82, 1 << 17, 2}, {Node: 83}}}, {}}
+		Candidates: []placement.Candidate{{Node: 81, Score: 82, Running: 1 << 17, Verdict: 2}, {Node: 83}}}, {}}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.snapshot())
 	return out.String()
 }
