@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
-	"github.com/haobox/haobox/platform/power"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/probe"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -43,7 +43,7 @@ const gcPercent = 25
 // machine is the machine itself.
 func (b *boot) machine(local bool, e cluster.Engine) machine {
 	env := daemon.Unconfined(b.d)
-	m := machine{reboot: power.Reboot, leave: leaveCorosync, run: func(ctx context.Context, program string) error { return heuristic(ctx, env, program) }}
+	m := machine{reboot: host.Reboot, leave: leaveCorosync, run: func(ctx context.Context, program string) error { return heuristic(ctx, env, program) }}
 	switch {
 	case local:
 		// The nodes share this machine: what goes down is the node's engine.
@@ -119,7 +119,7 @@ func leaveCorosync(ctx context.Context) error {
 
 // openWatchdog starts a watchdog.
 func openWatchdog(path string, limit time.Duration) (watchdog, error) {
-	d, err := power.OpenWatchdog(path, limit)
+	d, err := host.OpenWatchdog(path, limit)
 	if err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ type machine struct {
 	run func(ctx context.Context, program string) error
 }
 
-// watchdog is a power.Watchdog.
+// watchdog is a host.Watchdog.
 type watchdog interface {
 	Feed() error
 	Stop() error

@@ -13,7 +13,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/power"
+	"github.com/haobox/haobox/platform/host"
 )
 
 // guardedVariable tells a process that another one watches it.
@@ -65,5 +65,5 @@ func guard(ctx context.Context, env platform.Env, args []string, o options) erro
 		_ = env.Clock.Sleep(ctx, killallWait)
 	}
 	env.Log.With(platform.AppletKey, Name).Error("Watchdog: Daemon died, rebooting...")
-	return takeDown(env, "Daemon died", power.Reboot)
+	return takeDown(env, "Daemon died", host.Reboot)
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/power"
+	"github.com/haobox/haobox/platform/host"
 )
 
 const (
@@ -206,7 +206,7 @@ func (m *machine) Do(a rgm.Action) {
 	case rgm.Save:
 		m.save(a.Kept)
 	case rgm.HardDown:
-		m.d.Stop(takeDown(m.d.Env, a.Reason, power.Reboot))
+		m.d.Stop(takeDown(m.d.Env, a.Reason, host.Reboot))
 	}
 }
 

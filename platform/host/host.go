@@ -1,4 +1,5 @@
-// Package host builds the platform.Env of the real machine.
+// Package host builds the platform.Env of the real machine, and reboots that machine:
+// at once or through a watchdog.
 package host
 
 import (

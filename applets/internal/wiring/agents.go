@@ -11,8 +11,8 @@ import (
 
 	"github.com/haobox/haobox/internal/agents"
 	"github.com/haobox/haobox/platform/blockdev"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/netif"
-	"github.com/haobox/haobox/platform/power"
 	"github.com/haobox/haobox/platform/probe"
 	"github.com/haobox/haobox/platform/proc"
 	units "github.com/haobox/haobox/platform/systemd"
@@ -24,7 +24,7 @@ import (
 func AgentMachine(watch bool) (m agents.Machine, done func()) {
 	l := links{watch: watch}
 	return agents.Machine{
-		Kill: proc.Kill, Reboot: power.Reboot, PID: os.Getpid(), Parent: os.Getppid(), Root: os.Geteuid() == 0,
+		Kill: proc.Kill, Reboot: host.Reboot, PID: os.Getpid(), Parent: os.Getppid(), Root: os.Geteuid() == 0,
 		Held: blockdev.Held, FileOn: func(file string) string { return blockdev.FileOn(file).String() },
 		Net: l.open, Probe: probe.Client{}, Names: net.DefaultResolver, Units: units.Manager{},
 	}, l.close

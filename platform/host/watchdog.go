@@ -4,7 +4,7 @@
 // nobody feeds it for its time (Documentation/watchdog/watchdog-api.rst of the
 // kernel). On z/VM it is the module diag288_wdt, elsewhere softdog will do.
 
-package power
+package host
 
 import (
 	"fmt"

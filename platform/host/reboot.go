@@ -1,7 +1,6 @@
 //go:build linux
 
-// Package power reboots this machine, at once or through a watchdog.
-package power
+package host
 
 import (
 	"fmt"

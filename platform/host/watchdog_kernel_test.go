@@ -1,6 +1,6 @@
 //go:build linux
 
-package power_test
+package host_test
 
 import (
 	"bufio"
@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/platform/power"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -25,7 +25,7 @@ const patience = 60 * time.Second
 func needWatchdog(t *testing.T) {
 	t.Helper()
 	testskip.IfEmulated(t, "the emulator does not translate the ioctls of watchdogs")
-	if _, err := os.Stat(power.WatchdogPath); errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(host.WatchdogPath); errors.Is(err, os.ErrNotExist) {
 		testskip.Kernel(t, "softdog", err.Error())
 	}
 	if os.Getenv(testskip.GuestVariable) != "1" {
@@ -48,7 +48,7 @@ func state(t *testing.T) string {
 // under the tests that follow.
 func TestDevice_LivesWhileFed(t *testing.T) {
 	needWatchdog(t)
-	d, err := power.OpenWatchdog(power.WatchdogPath, patience)
+	d, err := host.OpenWatchdog(host.WatchdogPath, patience)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,10 +67,10 @@ func TestDevice_LivesWhileFed(t *testing.T) {
 	if s := state(t); s != "inactive" {
 		t.Errorf("after Stop it is %s", s)
 	}
-	if _, err := power.OpenWatchdog(t.TempDir()+"/none", time.Second); !errors.Is(err, os.ErrNotExist) {
+	if _, err := host.OpenWatchdog(t.TempDir()+"/none", time.Second); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("no device: %v", err)
 	}
-	if _, err := power.OpenWatchdog("/dev/null", time.Second); err == nil {
+	if _, err := host.OpenWatchdog("/dev/null", time.Second); err == nil {
 		t.Error("/dev/null is taken for a watchdog")
 	}
 }
@@ -86,7 +86,7 @@ func TestDevice_OutlivesItsOwner(t *testing.T) {
 				t.Fatalf("at the start it is %s", s)
 			}
 			t.Cleanup(func() {
-				d, err := power.OpenWatchdog(power.WatchdogPath, patience)
+				d, err := host.OpenWatchdog(host.WatchdogPath, patience)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -150,7 +150,7 @@ func TestMain(m *testing.M) {
 // own is what the owner does: it feeds the watchdog, and abandons it at the end
 // of its input if it is not killed before.
 func own() error {
-	d, err := power.OpenWatchdog(power.WatchdogPath, patience)
+	d, err := host.OpenWatchdog(host.WatchdogPath, patience)
 	if err != nil {
 		return err
 	}
