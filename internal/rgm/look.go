@@ -154,6 +154,9 @@ func (s *state) looked(r *record) {
 	case s.usable(n) && s.may(r, target) == placement.Fits:
 		s.startOn(r, target, "no other member runs it")
 	default:
+		if s.version >= 3 {
+			r.Looked = false // the target was not asked, and the guest may have migrated there
+		}
 		s.walk(r)
 	}
 }
