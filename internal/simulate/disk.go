@@ -190,4 +190,3 @@ func (q *qdaemon) Log(l quorumdisk.Log) {
 	}
 	q.h.w.line(q.h.id, false, l.Level, "qdiskd: %s", l.Text)
 }
-
