@@ -1,7 +1,7 @@
 // Package qdiskd is the daemon of the quorum disk, written once for two worlds: the
 // machine (applets/qdiskd) and virtual time (internal/quorumdisk/disksim, which
-// internal/whatif and internal/rgm/rgmsim use). What simulations find is therefore
-// true of the daemon that ships.
+// internal/simulate uses). What simulations find is therefore true of
+// the daemon that ships.
 //
 //	d := qdiskd.New(world, setup)
 //	if err := d.Start(); err != nil { … }
