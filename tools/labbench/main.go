@@ -14,7 +14,8 @@
 //	kill     all processes of the web server are killed (SIGKILL)
 //	move     the service is moved to the other node by its command
 //	address  a service that is only an address is moved
-//	crash    the node of the service is cut off and all its processes killed
+//	crash    the node of the service is cut off and all its processes killed;
+//	         with corosync's default consensus timeout, and again with cman's
 //	logoff   z/VM logs that node off; with a token of 1 s, and again with 10 s
 //	panic    as crash, but z/VM reports a failure condition; with both tokens
 //	cpu      processor time of 100 and of 1,000 addresses, checked every 10 s

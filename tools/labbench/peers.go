@@ -62,9 +62,8 @@ const (
 func address(i int) string { return fmt.Sprintf("10.77.%d.%d", 10+i/200, 1+i%200) }
 
 // conf is a cluster.conf with the services given, and the fence race given, ""
-// for the default. cman gives two nodes another
-// consensus time than corosync.conf has by itself, 1.2 times the token.
-func conf(services, race string, token int) string {
+// for the default.
+func conf(services, race string, t totem) string {
 	if race != "" {
 		race = ` fence_race="` + race + `"`
 	}
@@ -85,7 +84,7 @@ func conf(services, race string, token int) string {
   <rm>
 %s  </rm>
 </cluster>
-`, token, token*6/5, nodes, stageAddress, zvmPort, race, services)
+`, t.token, t.consensus, nodes, stageAddress, zvmPort, race, services)
 }
 
 // nginxScript is an init script for nginx. Debian's own sleeps for a second in
@@ -133,7 +132,7 @@ func (l *lab) startHaobox(ctx context.Context, services, race string, count int)
 		return err
 	}
 	for _, n := range l.nodes {
-		if err := n.write("etc/cluster/cluster.conf", conf(services, race, l.token)); err != nil {
+		if err := n.write("etc/cluster/cluster.conf", conf(services, race, l.totem)); err != nil {
 			return err
 		}
 		if err := os.WriteFile(filepath.Join(n.Dir, scriptPath), []byte(nginxScript), 0o755); err != nil {
@@ -171,7 +170,7 @@ func (l *lab) haoboxStarted(ctx context.Context, count int) error {
 
 // haobox measures ours.
 func (l *lab) haobox(ctx context.Context) error {
-	if err := l.events(ctx, func() error { return l.startHaobox(ctx, storyServices, "", 2) }); err != nil {
+	if err := l.losses(ctx, func(race string) error { return l.startHaobox(ctx, storyServices, race, 2) }); err != nil {
 		return err
 	}
 	if l.story() {
@@ -223,24 +222,39 @@ func (l *lab) haobox(ctx context.Context) error {
 	return nil
 }
 
-// events measures the failures that z/VM reports, each on a cluster that start boots.
-func (l *lab) events(ctx context.Context, start func() error) error {
-	defer func() { l.token = shortToken }()
-	for _, name := range []string{"logoff", "panic"} {
-		if !l.has(name) {
+// losses measures the losses of a node that need a cluster of their own. start boots
+// one, with the fence race given if the peer has one.
+func (l *lab) losses(ctx context.Context, start func(race string) error) error {
+	defer func() { l.totem = shortToken }()
+	for _, c := range []struct {
+		name, race string
+		totem      totem
+	}{
+		{"logoff-1s", "", shortToken},
+		{"logoff-10s", "", longToken},
+		{"panic-1s", "", shortToken},
+		{"panic-10s", "", longToken},
+		{"crash-cman", "none", cmanConsensus},
+	} {
+		if !l.has(caseOf(c.name)) {
 			continue
 		}
-		for _, l.token = range []int{shortToken, longToken} {
-			if err := start(); err != nil {
-				return err
-			}
-			if _, _, _, err := l.crash(ctx, name, webURL); err != nil {
-				return err
-			}
-			l.end()
+		l.totem = c.totem
+		if err := start(c.race); err != nil {
+			return err
 		}
+		if _, _, _, err := l.crash(ctx, c.name, webURL); err != nil {
+			return err
+		}
+		l.end()
 	}
 	return nil
+}
+
+// caseOf is the case that a sample belongs to: "panic" for "panic-10s".
+func caseOf(sample string) string {
+	name, _, _ := strings.Cut(sample, "-")
+	return name
 }
 
 // moves measures the cases move and address: relocate moves a service by the
@@ -447,7 +461,7 @@ func (l *lab) startPacemaker(ctx context.Context, resources string, count int) e
 // pacemaker measures Pacemaker 2.1.
 func (l *lab) pacemaker(ctx context.Context) error {
 	resources := "<group id=\"web\">\n" + ipPrimitive("web-ip", webAddress, 10) + nginxPrimitive + "</group>\n" + ipPrimitive("vip", vipAddress, 10)
-	if err := l.events(ctx, func() error { return l.startPacemaker(ctx, resources, 3) }); err != nil {
+	if err := l.losses(ctx, func(string) error { return l.startPacemaker(ctx, resources, 3) }); err != nil {
 		return err
 	}
 	if l.story() {

@@ -38,8 +38,6 @@ const (
 	webAddress = "10.77.1.1"
 	vipAddress = "10.77.1.2"
 	vipPort    = "81"
-	// Tokens of corosync, in milliseconds. The long one is cman's default.
-	shortToken, longToken = 1000, 10000
 	// zvmSocket is the control socket of the simulated z/VM.
 	zvmSocket = stageDir + "/zvm.sock"
 	// patience bounds every wait: Pacemaker needs half a minute to start,
@@ -75,12 +73,23 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
+// totem holds corosync's timeouts, in milliseconds. All peers get the same.
+type totem struct{ token, consensus int }
+
+var (
+	// corosync's own default for consensus is 1.2 times the token. The long token is cman's default.
+	shortToken = totem{1000, 1200}
+	longToken  = totem{10000, 12000}
+	// cmanConsensus is what cman and haobox make of <totem token="1000"/> on two nodes.
+	cmanConsensus = totem{1000, 200}
+)
+
 // lab is the stage: it has the bridge, the client, the simulated z/VM and the
 // nodes of one peer at a time.
 type lab struct {
 	options
 	round int
-	token int
+	totem totem
 	peer  string
 	nodes [2]*node
 	vm    *exec.Cmd
@@ -103,7 +112,7 @@ type node struct {
 
 // stage measures everything and writes samples to standard output.
 func stage(ctx context.Context, text string) error {
-	l := &lab{token: shortToken}
+	l := &lab{totem: shortToken}
 	if err := json.Unmarshal([]byte(text), &l.options); err != nil {
 		return err
 	}
@@ -184,7 +193,7 @@ func (l *lab) newNode(id int) (*node, error) {
 	// Its processes find nothing of the machine's.
 	return n, errors.Join(
 		n.write("etc/nginx/nginx.conf", fmt.Sprintf(nginxConf, name)),
-		n.write("etc/corosync/corosync.conf", corosyncConf(l.token)),
+		n.write("etc/corosync/corosync.conf", corosyncConf(l.totem)),
 	)
 }
 
@@ -203,10 +212,10 @@ http {
 }
 `
 
-func corosyncConf(token int) string {
+func corosyncConf(t totem) string {
 	b := &strings.Builder{}
-	fmt.Fprintf(b, "totem {\n  version: 2\n  cluster_name: lab\n  transport: knet\n  crypto_cipher: aes256\n  crypto_hash: sha256\n  key: %s\n  token: %d\n  token_coefficient: 0\n}\nnodelist {\n",
-		strings.Repeat("labbench", 16), token)
+	fmt.Fprintf(b, "totem {\n  version: 2\n  cluster_name: lab\n  transport: knet\n  crypto_cipher: aes256\n  crypto_hash: sha256\n  key: %s\n  token: %d\n  consensus: %d\n  token_coefficient: 0\n}\nnodelist {\n",
+		strings.Repeat("labbench", 16), t.token, t.consensus)
 	for i := 1; i <= 2; i++ {
 		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %d\n    name: n%d\n  }\n", i, i, i)
 	}
@@ -443,7 +452,7 @@ func (l *lab) move(ctx context.Context, name, url string, move func(from, to *no
 
 // crash measures the loss of the service's node. It reports when corosync on
 // the other one told of it; zero if there is no corosync.
-func (l *lab) crash(ctx context.Context, how, url string) (from, ring time.Time, survivor *node, err error) {
+func (l *lab) crash(ctx context.Context, name, url string) (from, ring time.Time, survivor *node, err error) {
 	c := newClient(ctx, url)
 	defer c.close()
 	on, err := c.served(ctx, time.Now(), "", false)
@@ -456,6 +465,7 @@ func (l *lab) crash(ctx context.Context, how, url string) (from, ring time.Time,
 		return from, ring, nil, err
 	}
 	from = time.Now()
+	how := caseOf(name)
 	if how != "logoff" { // there z/VM takes the power
 		n.off()
 	}
@@ -463,12 +473,11 @@ func (l *lab) crash(ctx context.Context, how, url string) (from, ring time.Time,
 		if out, err := exec.CommandContext(ctx, l.Haobox, "smapid", "ctl", "--control", zvmSocket, how, n.Name).CombinedOutput(); err != nil {
 			return from, ring, to, fmt.Errorf("smapid ctl %s: %w: %s", how, err, out)
 		}
-		how = fmt.Sprintf("%s-%ds", how, l.token/1000)
 	}
 	if _, err := c.served(ctx, from, to.Name, true); err != nil {
 		return from, ring, to, err
 	}
-	return from, ringAfter(to.read("ring"), from), to, l.report(c, how, from)
+	return from, ringAfter(to.read("ring"), from), to, l.report(c, name, from)
 }
 
 // ringAfter is the first line of a node's file of rings after a time: Unix

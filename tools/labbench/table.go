@@ -52,6 +52,8 @@ func rows() []row {
 		{what: "  of it corosync's detection", ours: one("crash-ring"), peer: pacemaker, theirs: "crash-ring", unit: "s", digits: 3},
 		{what: "  of it the fence agent", ours: one("crash-agent"), unit: "s", digits: 3},
 		{what: "  of it everything else", ours: figure{plus: []string{"crash"}, minus: []string{"crash-ring", "crash-agent"}}, atMost: 0.150, unit: "s", digits: 3},
+		{what: "node crashed, consensus 0.2 s", ours: one("crash-cman"), peer: pacemaker, theirs: "crash-cman", unit: "s", digits: 3},
+		{what: "node crashed, consensus 0.2 s", ours: one("crash-cman"), peer: keepalived, theirs: "crash", atLeast: 1, unit: "s", digits: 3},
 		{what: "guest logged off, token 10 s", ours: one("logoff-10s"), peer: pacemaker, theirs: "logoff-10s", atLeast: 20, unit: "s", digits: 3},
 		{what: "guest logged off, token 1 s", ours: one("logoff-1s"), peer: pacemaker, theirs: "logoff-1s", atLeast: 5, unit: "s", digits: 3},
 		{what: "guest logged off, token 10 s", ours: one("logoff-10s"), peer: keepalived, theirs: "crash", atLeast: 1, unit: "s", digits: 3},
