@@ -1,10 +1,10 @@
 package ksystools
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/ksys"
@@ -16,44 +16,38 @@ type gatherer struct {
 	local bool
 	limit time.Duration
 	ends  time.Time
-	views []*ksys.NodeView
 }
 
-// left is what a command may take: the query limit, and no more than is left
-// of the whole.
-func (g *gatherer) left() time.Duration {
-	return max(min(ksys.QueryLimit, g.ends.Sub(g.Env.Clock.Now())), 100*time.Millisecond)
-}
-
+// ask runs a command within the query limit and the time that is left.
 func (g *gatherer) ask(ctx context.Context, argv ...string) (ksys.Output, error) {
-	return g.Commands.Run(ctx, g.left(), argv...)
+	limit := max(min(ksys.QueryLimit, g.ends.Sub(g.Env.Clock.Now())), 100*time.Millisecond)
+	return g.Commands.Run(ctx, limit, argv...)
 }
 
-// view is the entry for a node.
-func (g *gatherer) view(node string) *ksys.NodeView {
-	for _, v := range g.views {
+// view returns the entry for a node, and adds one if there is none.
+func view(o *ksys.Observation, node string) *ksys.NodeView {
+	for i, v := range o.Nodes {
 		if ksys.SameHost(v.Name, node) {
-			return v
+			return &o.Nodes[i]
 		}
 	}
-	g.views = append(g.views, &ksys.NodeView{Name: node})
-	return g.views[len(g.views)-1]
+	o.Nodes = append(o.Nodes, ksys.NodeView{Name: node})
+	return &o.Nodes[len(o.Nodes)-1]
 }
 
 // report gathers and judges. installed says that PowerHA is there at all.
 func (g *gatherer) report(ctx context.Context, preconfig bool) (r ksys.Report, installed bool) {
 	now := g.Env.Clock.Now()
-	g.ends, g.views = now.Add(g.limit), nil
+	g.ends = now.Add(g.limit)
 	o := ksys.Observation{Time: now, Local: g.Node()}
 	flag := g.Flag(ctx)
 	o.Flag, o.FlagKnown = flag.Verdict, flag.Err == nil
 	installed = g.cluster(ctx, &o)
-	o.Reached = !g.local && g.everywhere(ctx)
-	if !o.Reached {
-		g.here(ctx)
+	if !g.local {
+		g.everywhere(ctx, &o)
 	}
-	for _, v := range g.views {
-		o.Nodes = append(o.Nodes, *v)
+	if !o.Reached {
+		g.here(ctx, view(&o, g.Node()))
 	}
 	return ksys.Judge(o, preconfig), installed
 }
@@ -68,7 +62,7 @@ func (g *gatherer) cluster(ctx context.Context, o *ksys.Observation) bool {
 			o.ClusterName, _ = ksys.Attr(attrs, "CLUSTER_NAME")
 			o.ClusterType, _ = ksys.Attr(attrs, "TYPE")
 			if nodes, ok := ksys.Attr(attrs, "NODES"); ok && !g.local {
-				o.Defined = strings.FieldsFunc(nodes, func(r rune) bool { return r == ' ' || r == ',' })
+				o.Defined = ksys.SplitList(nodes)
 			}
 		}
 	}
@@ -85,10 +79,7 @@ func (g *gatherer) cluster(ctx context.Context, o *ksys.Observation) bool {
 	case out.Code == 2: // ksysmgr's "not found"
 		o.KsysWhy = "no cluster"
 	case out.Code != 0:
-		o.KsysWhy = ksys.FirstLine(out.Text())
-		if o.KsysWhy == "" {
-			o.KsysWhy = "failed"
-		}
+		o.KsysWhy = cmp.Or(ksys.FirstLine(out.Text()), "failed")
 	default:
 		if o.Ksys, err = ksys.ParseKsysmgr(out.Stdout); err != nil {
 			o.KsysWhy = "no cluster"
@@ -111,25 +102,22 @@ type question struct {
 	take func(v *ksys.NodeView, text string)
 }
 
-// everywhere asks all nodes through clcmd; false if that does not work.
-func (g *gatherer) everywhere(ctx context.Context) bool {
-	good := false
+// everywhere asks all nodes through clcmd, and sets o.Reached if that works.
+func (g *gatherer) everywhere(ctx context.Context, o *ksys.Observation) {
 	for _, q := range questions() {
 		out, err := g.ask(ctx, append([]string{"clcmd"}, q.argv...)...)
 		if err != nil {
 			continue
 		}
 		for _, n := range ksys.ParseClcmd(out.Stdout) {
-			good = true
-			q.take(g.view(n.Node), n.Text)
+			o.Reached = true
+			q.take(view(o, n.Node), n.Text)
 		}
 	}
-	return good
 }
 
 // here asks this node alone.
-func (g *gatherer) here(ctx context.Context) {
-	v := g.view(g.Node())
+func (g *gatherer) here(ctx context.Context, v *ksys.NodeView) {
 	for _, q := range questions() {
 		if out, err := g.ask(ctx, q.argv...); err == nil {
 			q.take(v, out.Text())

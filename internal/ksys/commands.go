@@ -59,11 +59,11 @@ func (o Output) Text() string { return o.Stdout + o.Stderr }
 // the command exited by itself, whatever its status; the output is returned
 // with an error too, as far as there is any.
 func (c Commands) Run(ctx context.Context, limit time.Duration, argv ...string) (Output, error) {
-	return c.Stream(ctx, limit, nil, argv...)
+	return c.Stream(ctx, limit, io.Discard, argv...)
 }
 
-// Stream is Run with each piece of output also handed to see as it arrives.
-func (c Commands) Stream(ctx context.Context, limit time.Duration, see func(p []byte), argv ...string) (Output, error) {
+// Stream is like Run, but also writes both streams to see as they arrive.
+func (c Commands) Stream(ctx context.Context, limit time.Duration, see io.Writer, argv ...string) (Output, error) {
 	for _, dir := range c.Dirs {
 		o, err := c.start(ctx, limit, see, path.Join(dir, argv[0]), argv)
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
@@ -73,7 +73,7 @@ func (c Commands) Stream(ctx context.Context, limit time.Duration, see func(p []
 	return Output{Code: -1}, fmt.Errorf("look up %s in %s: %w", argv[0], strings.Join(c.Dirs, ":"), fs.ErrNotExist)
 }
 
-func (c Commands) start(ctx context.Context, limit time.Duration, see func([]byte), program string, argv []string) (Output, error) {
+func (c Commands) start(ctx context.Context, limit time.Duration, see io.Writer, program string, argv []string) (Output, error) {
 	stdout, stderr := &platform.Head{Limit: maxOutput}, &platform.Head{Limit: maxOutput}
 	// Nothing is inherited: what root runs does not depend on who called it.
 	// RSCT needs the management scope of the peer domain, the paper's first
@@ -81,7 +81,7 @@ func (c Commands) start(ctx context.Context, limit time.Duration, see func([]byt
 	env := []string{"LC_ALL=C", "LANG=C", "HOME=/", "ODMDIR=/etc/objrepos", "CT_MANAGEMENT_SCOPE=2", "PATH=" + strings.Join(c.Dirs, ":")}
 	res, err := c.Runner.Run(ctx, platform.Cmd{
 		Path: program, Args: append([]string{program}, argv[1:]...), Env: env, Dir: "/",
-		Stdout: io.MultiWriter(observer(see), stdout), Stderr: io.MultiWriter(observer(see), stderr), Limit: limit, Grace: killGrace,
+		Stdout: io.MultiWriter(see, stdout), Stderr: io.MultiWriter(see, stderr), Limit: limit, Grace: killGrace,
 	})
 	o := Output{Stdout: stdout.String(), Stderr: stderr.String(), Code: res.ExitCode}
 	line := strings.Join(argv, " ")
@@ -96,16 +96,6 @@ func (c Commands) start(ctx context.Context, limit time.Duration, see func([]byt
 		return o, fmt.Errorf("run %s: %w %d", line, errSignal, res.Signal)
 	}
 	return o, nil
-}
-
-// observer is a writer that calls a function, which may be nil.
-type observer func(p []byte)
-
-func (see observer) Write(p []byte) (int, error) {
-	if see != nil {
-		see(p)
-	}
-	return len(p), nil
 }
 
 // Daemon asks SRC for the state of the KSYS daemon.

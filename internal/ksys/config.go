@@ -123,9 +123,9 @@ func (c *Config) set(key, value string) error {
 	case "policy":
 		c.Policy = Policy(value)
 	case "flag_max_age":
-		return c.seconds(&c.FlagMaxAge, value, 1, 86400)
+		return setSeconds(&c.FlagMaxAge, value, 1, 86400)
 	case "leader_confirm":
-		return c.seconds(&c.LeaderConfirm, value, 0, 15)
+		return setSeconds(&c.LeaderConfirm, value, 0, 15)
 	case "stop_mode":
 		c.StopMode = value
 	case "leader_unknown":
@@ -181,7 +181,7 @@ func (c *Config) setLocation(key, value string) error {
 	return nil
 }
 
-func (*Config) seconds(to *time.Duration, value string, low, high int) error {
+func setSeconds(to *time.Duration, value string, low, high int) error {
 	n, err := strconv.Atoi(value)
 	if err != nil || n < low || n > high {
 		return fmt.Errorf("must be a number of seconds from %d to %d", low, high)

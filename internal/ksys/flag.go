@@ -2,6 +2,7 @@ package ksys
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -51,38 +52,22 @@ func ParseFlag(data []byte, changed time.Time) (f Flag, ok bool) {
 	if lines[0] != flagMagic {
 		return Flag{State: FlagRequested, Created: changed}, true
 	}
-	seen := 0
+	values := map[string]string{}
 	for _, line := range lines[1:] {
-		key, value, found := strings.Cut(line, "=")
-		if !found || value == "" {
+		key, value, _ := strings.Cut(line, "=")
+		if value == "" || !slices.Contains([]string{"node", "state", "created", "boot", "pid"}, key) {
 			continue
 		}
-		var err error
-		bit := 0
-		switch key {
-		case "node":
-			f.Node, bit = value, 1
-		case "state":
-			f.State, bit = FlagState(value), 2
-			ok := f.State == FlagRequested || f.State == FlagStarted || f.State == FlagRejected || f.State == FlagFailed
-			if !ok {
-				return f, false
-			}
-		case "created":
-			f.Created, err = time.Parse(time.RFC3339, value)
-			bit = 4
-		case "boot":
-			f.Boot, bit = value, 8
-		case "pid":
-			f.PID, err = strconv.Atoi(value)
-			bit = 16
+		if values[key] != "" {
+			return Flag{}, false
 		}
-		if err != nil || seen&bit != 0 {
-			return f, false
-		}
-		seen |= bit
+		values[key] = value
 	}
-	return f, seen == 31
+	created, badTime := time.Parse(time.RFC3339, values["created"])
+	pid, badPID := strconv.Atoi(values["pid"])
+	f = Flag{Node: values["node"], State: FlagState(values["state"]), Created: created, Boot: values["boot"], PID: pid}
+	knownState := slices.Contains([]FlagState{FlagRequested, FlagStarted, FlagRejected, FlagFailed}, f.State)
+	return f, knownState && f.Node != "" && f.Boot != "" && badTime == nil && badPID == nil
 }
 
 // FlagVerdict is the startup monitor's judgement of a flag file.

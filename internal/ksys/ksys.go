@@ -14,7 +14,10 @@
 // configuration keys, so that a real system can correct them.
 package ksys
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // The names that the paper fixes.
 const (
@@ -50,7 +53,6 @@ const (
 	RequestLimit = 15 * time.Second // startsrc and stopsrc; ours
 	BootLimit    = 2 * time.Second  // who -b; ours
 
-	StartupBudget = 10 * time.Second
 	StartBudget   = 110 * time.Second
 	StopBudget    = 90 * time.Second
 	LongrunBudget = 45 * time.Second
@@ -99,12 +101,7 @@ const (
 )
 
 // String returns the word used in messages.
-func (s DaemonState) String() string {
-	if s == DaemonUnknown {
-		return "unknown"
-	}
-	return string(s)
-}
+func (s DaemonState) String() string { return cmp.Or(string(s), "unknown") }
 
 // Daemon is the result of one query of the daemon's state.
 type Daemon struct {

@@ -1,6 +1,7 @@
 package ksys
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,12 +34,7 @@ func (i Identity) Is(name string, id uint64) bool {
 	if id != 0 && i.ID != 0 {
 		return id == i.ID
 	}
-	for _, n := range i.Names {
-		if SameHost(n, name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(i.Names, func(n string) bool { return SameHost(n, name) })
 }
 
 // SameHost reports whether two host names can mean one host: equal without
@@ -61,6 +57,9 @@ func FirstLabel(name string) string {
 	l, _, _ := strings.Cut(name, ".")
 	return l
 }
+
+// ShortName is the first label in lower case, for use as a key.
+func ShortName(name string) string { return strings.ToLower(FirstLabel(name)) }
 
 // ParseNodeID reads /etc/ct_node_id: the RSCT node id in hexadecimal on the
 // first line. It returns 0 for anything else.

@@ -2,6 +2,7 @@ package ksys
 
 import (
 	"errors"
+	"slices"
 	"strings"
 )
 
@@ -26,7 +27,7 @@ func ParseClcmd(text string) []NodeText {
 	var out []NodeText
 	for line := range strings.Lines(text) {
 		trimmed := strings.TrimSpace(line)
-		if len(trimmed) >= 3 && strings.Trim(trimmed, "-") == "" {
+		if isDashes(trimmed) {
 			continue
 		}
 		if name, ok := strings.CutPrefix(trimmed, "NODE "); ok && !strings.Contains(strings.TrimSpace(name), " ") {
@@ -40,6 +41,8 @@ func ParseClcmd(text string) []NodeText {
 	return out
 }
 
+func isDashes(line string) bool { return len(line) >= 3 && strings.Trim(line, "-") == "" }
+
 // GroupState is a resource group's state on one node.
 type GroupState struct{ Group, State, Node string }
 
@@ -51,7 +54,7 @@ func ParseGroups(text string) []GroupState {
 	group := ""
 	for line := range strings.Lines(text) {
 		trimmed := strings.TrimSpace(line)
-		if trimmed == "" || len(trimmed) >= 3 && strings.Trim(trimmed, "-") == "" || strings.HasPrefix(trimmed, "Group Name") {
+		if trimmed == "" || isDashes(trimmed) || strings.HasPrefix(trimmed, "Group Name") {
 			continue
 		}
 		f := strings.Fields(trimmed)
@@ -103,6 +106,11 @@ func Attr(attrs []Attribute, key string) (string, bool) {
 		}
 	}
 	return "", false
+}
+
+// SplitList splits an attribute's value at blanks and commas.
+func SplitList(value string) []string {
+	return strings.FieldsFunc(value, func(r rune) bool { return r == ' ' || r == ',' })
 }
 
 // KsysCluster holds the output of "ksysmgr query cluster".
@@ -164,22 +172,17 @@ func ParseVolumes(text string) []Volume {
 
 // Fileset is one fileset's line of "lslpp -lc".
 type Fileset struct {
-	Name, Level string
-	Broken      bool
+	Level  string
+	Broken bool
 }
 
 // FindFileset looks for a fileset in the output of "lslpp -lc NAME".
 func FindFileset(text, name string) (Fileset, bool) {
 	for line := range strings.Lines(text) {
 		f := strings.Split(strings.TrimSpace(line), ":")
-		if len(f) < 3 || f[1] != name {
-			continue
+		if len(f) >= 3 && f[1] == name {
+			return Fileset{f[2], slices.Contains(f, "BROKEN")}, true
 		}
-		broken := false
-		for _, v := range f {
-			broken = broken || v == "BROKEN"
-		}
-		return Fileset{name, f[2], broken}, true
 	}
 	return Fileset{}, false
 }

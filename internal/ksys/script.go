@@ -23,7 +23,7 @@ const (
 )
 
 // Machine holds the system access that the KSYS programs need besides platform.Env.
-// applets/internal/wiring has the real one.
+// applets/ksystools has the real one.
 type Machine struct {
 	OpenStore   func(path string) (Store, error)
 	ReadTrusted func(path string) ([]byte, error)

@@ -60,18 +60,20 @@ func (h Health) String() string { return [...]string{"ok", "unknown", "warn", "f
 // MarshalText implements encoding.TextMarshaler.
 func (h Health) MarshalText() ([]byte, error) { return []byte(h.String()), nil }
 
-// The exit statuses of ksysstatus.
-const (
-	StatusWarn    = 1
-	StatusFail    = 2
-	StatusUnknown = 3
-)
-
 // Check is the result of one check.
 type Check struct {
 	ID     string `json:"id"`
 	Result Health `json:"result"`
 	Detail string `json:"detail"`
+}
+
+// add records a finding. The worst one decides the result.
+func (c *Check) add(h Health, format string, args ...any) {
+	c.Result = max(c.Result, h)
+	if c.Detail != "" {
+		c.Detail += "; "
+	}
+	c.Detail += fmt.Sprintf(format, args...)
 }
 
 // Report is the judged status.
@@ -110,17 +112,9 @@ type ReportNode struct {
 	RG      *string `json:"rg"`
 }
 
-// ExitCode is the exit status for a report.
+// ExitCode is the exit status of ksysstatus.
 func (r Report) ExitCode() int {
-	switch r.Result {
-	case HealthWarn:
-		return StatusWarn
-	case HealthFail:
-		return StatusFail
-	case HealthUnknown:
-		return StatusUnknown
-	}
-	return ExitOK
+	return [...]int{HealthOK: 0, HealthWarn: 1, HealthFail: 2, HealthUnknown: 3}[r.Result]
 }
 
 // judge holds what several checks need.
@@ -139,7 +133,7 @@ type judge struct {
 func Judge(o Observation, preconfig bool) Report {
 	j := judge{o: o, views: map[string]NodeView{}, states: map[string]string{}, preconfig: preconfig}
 	add := func(name string) string {
-		name = strings.ToLower(FirstLabel(name))
+		name = ShortName(name)
 		if name != "" && !slices.Contains(j.names, name) {
 			j.names = append(j.names, name)
 		}
@@ -204,12 +198,8 @@ func kind(t string) string {
 }
 
 func (j *judge) node(name string) ReportNode {
-	v, ok := j.views[name]
-	n := ReportNode{Name: name, RG: known(j.states[name])}
-	if !ok {
-		return n
-	}
-	n.FQDN, n.Manager = known(v.Name), known(v.Manager)
+	v := j.views[name]
+	n := ReportNode{Name: name, FQDN: known(v.Name), Manager: known(v.Manager), RG: known(j.states[name])}
 	if v.Daemon.State != DaemonUnknown {
 		n.VMR = known(v.Daemon.State.String())
 		n.PID = &v.Daemon.PID
@@ -224,28 +214,21 @@ func (j *judge) node(name string) ReportNode {
 // managers is C1: every cluster manager is stable.
 func (j *judge) managers() Check {
 	c := Check{ID: "C1"}
-	worse := func(h Health, format string, args ...any) {
-		c.Result = max(c.Result, h)
-		if c.Detail != "" {
-			c.Detail += "; "
-		}
-		c.Detail += fmt.Sprintf(format, args...)
-	}
 	if len(j.names) == 0 {
-		worse(HealthUnknown, "no node is known")
+		c.add(HealthUnknown, "no node is known")
 	}
 	for _, n := range j.names {
 		v, ok := j.views[n]
 		switch {
 		case !ok && j.o.Reached:
-			worse(HealthFail, "%s does not answer", n)
+			c.add(HealthFail, "%s does not answer", n)
 		case !ok || v.Manager == "":
-			worse(HealthUnknown, "%s unknown", n)
+			c.add(HealthUnknown, "%s unknown", n)
 		case v.Manager == "ST_STABLE":
 		case v.Manager == "ST_RP_RUNNING", v.Manager == "ST_BARRIER", v.Manager == "ST_CBARRIER":
-			worse(HealthWarn, "%s is %s", n, v.Manager)
+			c.add(HealthWarn, "%s is %s", n, v.Manager)
 		default:
-			worse(HealthFail, "%s is %s", n, v.Manager)
+			c.add(HealthFail, "%s is %s", n, v.Manager)
 		}
 	}
 	return c
@@ -328,26 +311,18 @@ func (j *judge) daemons() Check {
 	}
 	for _, n := range j.names {
 		v, ok := j.views[n]
-		h := HealthWarn
-		text := v.Daemon.State.String()
+		ifDown := HealthWarn
+		if n == j.owner || j.preconfig {
+			ifDown = HealthFail
+		}
 		switch {
-		case ok && v.Daemon.State == DaemonActive:
-			continue
 		case !ok && j.o.Reached:
-			text = "not there"
-			if n == j.owner || j.preconfig {
-				h = HealthFail
-			}
+			c.add(ifDown, "%s not there", n)
 		case v.Daemon.State == DaemonUnknown:
-			h = HealthUnknown
-		case n == j.owner, j.preconfig:
-			h = HealthFail
+			c.add(HealthUnknown, "%s unknown", n)
+		case v.Daemon.State != DaemonActive:
+			c.add(ifDown, "%s %s", n, v.Daemon.State)
 		}
-		c.Result = max(c.Result, h)
-		if c.Detail != "" {
-			c.Detail += "; "
-		}
-		c.Detail += n + " " + text
 	}
 	return c
 }
@@ -372,7 +347,7 @@ func (j *judge) ksys() Check {
 
 // flag is C7: there is no flag file on this node, unless it is acquiring.
 func (j *judge) flag() Check {
-	state := j.states[strings.ToLower(FirstLabel(j.o.Local))]
+	state := j.states[ShortName(j.o.Local)]
 	switch {
 	case !j.o.FlagKnown:
 		return Check{"C7", HealthUnknown, "state folder cannot be read"}
@@ -399,10 +374,7 @@ func (r Report) Table() string {
 		}
 		return *s
 	}
-	leader := "-"
-	if r.Cluster.Leader != nil {
-		leader = FirstLabel(*r.Cluster.Leader)
-	}
+	leader := FirstLabel(text(r.Cluster.Leader))
 	var b strings.Builder
 	fmt.Fprintf(&b, "CLUSTER %s  TYPE %s  LEADER %s  RG %s\n", text(r.Cluster.Name), text(r.Cluster.Type), leader, r.Cluster.RG.Name)
 	width := 10
@@ -428,13 +400,10 @@ func (r Report) Table() string {
 		row(n.Name, text(n.Manager), text(n.VMR), pid, is, text(n.RG))
 	}
 	b.WriteString("CHECKS")
-	for i, c := range r.Checks {
-		if i > 0 {
-			b.WriteByte(' ')
-		}
-		b.WriteString(" " + c.ID + " " + c.Result.String())
+	for _, c := range r.Checks {
+		fmt.Fprintf(&b, " %s %s ", c.ID, c.Result)
 	}
-	b.WriteString("     RESULT " + r.Result.String() + "\n")
+	fmt.Fprintf(&b, "    RESULT %s\n", r.Result)
 	for _, c := range r.Checks {
 		if c.Result != HealthOK {
 			fmt.Fprintf(&b, "%s %s: %s\n", c.ID, c.Result, c.Detail)

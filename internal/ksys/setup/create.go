@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -40,18 +41,24 @@ type creator struct {
 	// exists says that the cluster is there already; left that the person
 	// does not want to go on.
 	exists, left bool
+	// owner is the node where the resource group came online.
+	owner string
 }
 
 // Create builds the cluster. A dry run returns its commands.
 func (h *Host) Create(ctx context.Context, o Options) (plan []PlanStep, code int) {
 	r := &creator{sequence: h.sequence(ctx, o, steps)}
+	r.why = inDetail
 	code = r.done(r.create())
 	return r.plan, code
 }
 
 func (r *creator) create() int {
-	if code, quit := r.questions(); quit {
-		return code
+	switch answered := r.chooseType() && r.questions(); {
+	case r.left: // q and the end of the input are not errors
+		return ExitOK
+	case !answered:
+		return ExitInvalid
 	}
 	if code := r.validate(); code != ExitOK {
 		return code
@@ -74,68 +81,59 @@ const menu = `  PHA integration with KSYS
 
 `
 
-// questions asks for what the flags left open: the dialogue of the paper's
-// figures 3 and 4.
-func (r *creator) questions() (code int, quit bool) {
-	o := &r.o
-	if o.Type == "" && o.Yes {
+// chooseType shows the menu unless --type was given. It reports whether the type is known.
+func (r *creator) chooseType() bool {
+	if r.o.Type != "" {
+		return true
+	}
+	if r.o.Yes {
 		r.tell("--type is needed with --yes")
-		return ExitInvalid, true
+		return false
 	}
-	if o.Type == "" {
-		for tries := 0; o.Type == ""; tries++ {
-			if tries == maxTries {
-				return ExitInvalid, true
-			}
-			r.print(menu)
-			answer, end := r.question("  Enter your selection: ")
-			switch answer {
-			case "1":
-				o.Type = "ha"
-				r.print("\n")
-			case "2":
-				o.Type = "dr"
-			case "q", "Q":
-				return ExitOK, true
-			default:
-				if end {
-					return ExitOK, true
-				}
-				r.tell("Invalid selection.")
-			}
+	for range maxTries {
+		r.print(menu)
+		switch answer, end := r.question("  Enter your selection: "); {
+		case answer == "1":
+			r.o.Type = "ha"
+			r.print("\nYou selected cluster type as HA\nPlease provide the HA values.\n\n")
+			return true
+		case answer == "2":
+			r.o.Type = "dr"
+			r.print("You selected cluster type as DR\nPlease provide the DR values.\n\n")
+			return true
+		case end, strings.EqualFold(answer, "q"):
+			r.left = true
+			return false
 		}
-		word := strings.ToUpper(o.Type)
-		r.print("You selected cluster type as " + word + "\nPlease provide the " + word + " values.\n\n")
+		r.tell("Invalid selection.")
 	}
+	return false
+}
+
+// questions asks for the nodes and disks that the flags left open, as in the paper's
+// figures 3 and 4. It reports whether it got all answers.
+func (r *creator) questions() bool {
+	o := &r.o
 	if o.Type == "ha" {
 		ok := r.list("Enter the ksys nodes separated by ',' : ", &o.Nodes, 2) && r.disk("Enter the shared disk: ", &o.Disk)
 		if !ok {
-			return r.gaveUp()
+			return false
 		}
 		r.print("User provided KSYS nodes to be part of PHA: " + strings.Join(o.Nodes, ",") + "\n\n")
-		return 0, false
+		return true
 	}
 	ok := r.list("Enter the ksys nodes separated by ',' for site1: ", &o.Site1.Nodes, 1) &&
 		r.disk("Enter repository disk for Site1: ", &o.Site1.Disk) &&
 		r.list("Enter the ksys nodes separated by ',' for site2: ", &o.Site2.Nodes, 1) &&
 		r.disk("Enter repository disk for Site2: ", &o.Site2.Disk)
 	if !ok {
-		return r.gaveUp()
+		return false
 	}
 	for i, s := range []Site{o.Site1, o.Site2} {
 		r.print(fmt.Sprintf("User provided KSYS nodes to be part of site%d: %s\nUser provided Repository disk to be part of site%d: %s\n",
 			i+1, strings.Join(s.Nodes, ","), i+1, s.Disk))
 	}
-	return 0, false
-}
-
-// gaveUp is the status after a question without an answer: the end of the
-// input and q are no errors.
-func (r *creator) gaveUp() (int, bool) {
-	if r.left {
-		return ExitOK, true
-	}
-	return ExitInvalid, true
+	return true
 }
 
 // ask asks up to maxTries times until check finds no fault.
@@ -154,37 +152,22 @@ func (r *creator) ask(prompt string, check func(text string) []string) bool {
 		if len(faults) == 0 {
 			return true
 		}
-		for _, f := range faults {
-			r.tell(f)
-		}
+		r.tell(faults...)
 	}
 	return false
 }
 
 func (r *creator) list(prompt string, to *[]string, low int) bool {
-	if len(*to) > 0 {
-		return true
-	}
-	return r.ask(prompt, func(text string) []string {
-		nodes := SplitNodes(text)
-		faults := checkNodes(nodes, low)
-		if len(faults) == 0 {
-			*to = nodes
-		}
-		return faults
+	return len(*to) > 0 || r.ask(prompt, func(text string) []string {
+		*to = SplitNodes(text)
+		return checkNodes(*to, low)
 	})
 }
 
 func (r *creator) disk(prompt string, to *string) bool {
-	if *to != "" {
-		return true
-	}
-	return r.ask(prompt, func(text string) []string {
-		if f := badDisk(text); f != "" {
-			return []string{f}
-		}
+	return *to != "" || r.ask(prompt, func(text string) []string {
 		*to = text
-		return nil
+		return checkDiskName(text)
 	})
 }
 
@@ -194,25 +177,22 @@ func (r *creator) validate() int {
 	o := &r.o
 	faults := o.static()
 	add := func(format string, args ...any) { faults = append(faults, fmt.Sprintf(format, args...)) }
-	dry := o.DryRun && !o.Probe
 	if !o.Root && !o.DryRun {
 		add("only root can configure PowerHA")
 	}
-	if !dry {
+	if o.queries() {
 		r.checkNodes(add)
 	}
 	if len(faults) > 0 {
-		for _, f := range faults {
-			r.tell(f)
-		}
+		r.tell(faults...)
 		return ExitInvalid
 	}
 	if !o.HavePHA && !o.DryRun {
 		r.tell("PowerHA SystemMirror is not installed: clmgr was not found")
 		return ExitNoPowerHA
 	}
-	if o.HaveLslpp && !dry {
-		if !r.filesets("", nil) {
+	if o.HaveLslpp && o.queries() {
+		if !r.filesets("") {
 			return ExitFilesets
 		}
 		r.print("All filesets are present.\n\n")
@@ -252,7 +232,7 @@ func (r *creator) checkNodes(add func(format string, args ...any)) {
 				disk = o.Site2.Disk
 			}
 		}
-		if f := r.checkDisk(o.LocalNode, disk, []string{"lspv"}); f != "" {
+		if f := r.checkDisk(o.LocalNode, disk, "lspv"); f != "" {
 			add("%s", f)
 		}
 	}
@@ -260,7 +240,7 @@ func (r *creator) checkNodes(add func(format string, args ...any)) {
 
 // checkDisk looks at a disk with the given lspv command. A disk that belongs
 // to the repository of the existing cluster is found in caavg_private.
-func (r *creator) checkDisk(node, disk string, argv []string) string {
+func (r *creator) checkDisk(node, disk string, argv ...string) string {
 	ran := r.exec(queryLimit, argv...)
 	if !ran.OK() {
 		return fmt.Sprintf("disks of %s cannot be listed", node)
@@ -283,12 +263,9 @@ func (r *creator) checkDisk(node, disk string, argv []string) string {
 // the fileset's name.
 var levels = []struct{ prefix, level string }{{"cluster.es.", "7.1.3"}, {"ksys.", "1.3.0.2"}}
 
-// filesets checks the filesets of a node; prefix is how commands get there.
-func (r *creator) filesets(node string, prefix []string) bool {
-	where := ""
-	if node != "" {
-		where = " on " + node
-	}
+// filesets checks the filesets of a node. For another node, where is " on NODE" and
+// prefix is the command that gets there.
+func (r *creator) filesets(where string, prefix ...string) bool {
 	good := true
 	optional := "ksys.main.msg.en_US.cmds"
 	for _, name := range append(ksys.Filesets(r.o.Type), optional) {
@@ -299,11 +276,7 @@ func (r *creator) filesets(node string, prefix []string) bool {
 			r.tell("warning: fileset " + name + " is not installed" + where)
 		case !ok || f.Broken || ran.Code != 0:
 			good = false
-			if node == "" {
-				r.print("Fileset " + name + " is not installed.\n")
-			} else {
-				r.print("Fileset " + name + " is not installed on " + node + ".\n")
-			}
+			r.print("Fileset " + name + " is not installed" + where + ".\n")
 		default:
 			for _, l := range levels {
 				if strings.HasPrefix(name, l.prefix) && older(f.Level, l.level) {
@@ -334,15 +307,14 @@ func older(a, b string) bool {
 // query runs a command that changes nothing. In a dry run without --probe it
 // is not run, and nothing is taken to exist.
 func (r *creator) query(argv ...string) Ran {
-	if r.o.DryRun && !r.o.Probe {
+	if !r.o.queries() {
 		return Ran{Output: ksys.Output{Code: 1, Stderr: "ERROR: no cluster is defined.\n"}}
 	}
 	return r.exec(queryLimit, argv...)
 }
 
-// failed reports a step that did not work, with the end of what was printed.
-func (r *creator) failed(name string, argv []string, ran Ran) int {
-	r.end(name, "failed")
+// inDetail explains a failure with the last lines of the output, and says how to go on.
+func inDetail(ran Ran) string {
 	why := fmt.Sprintf("exit status %d", ran.Code)
 	switch {
 	case ran.Missing:
@@ -350,35 +322,34 @@ func (r *creator) failed(name string, argv []string, ran Ran) int {
 	case ran.Err != nil:
 		why = ran.Err.Error()
 	}
-	r.tell(fmt.Sprintf("step %d, %s, failed: %s: %s", r.step, name, Quote(argv), why))
 	lines := strings.Split(strings.TrimRight(ran.Text(), "\n"), "\n")
-	for _, l := range lines[max(0, len(lines)-20):] {
-		r.tell("  " + l)
-	}
-	r.tell("what was done stays; correct the cause and run it again with --resume")
-	return ExitStep
+	last := strings.Join(lines[max(0, len(lines)-20):], "\n  ")
+	return why + "\n  " + last + "\nwhat was done stays; correct the cause and run it again with --resume"
 }
 
-// add makes one PowerHA object unless it is there. undo is its class and name.
-func (r *creator) add(number int, class, name string, attrs ...string) int {
-	title := "add " + class + " " + name
-	r.begin(number, title)
-	if q := r.query(clmgr, "query", class, name); q.OK() {
-		return r.compare(title, class, name, ksys.ParseAttributes(q.Stdout), attrs)
-	}
-	argv := append([]string{clmgr, "add", class, name}, attrs...)
-	if ran := r.change(addLimit, argv...); !ran.OK() {
-		return r.failed(title, argv, ran)
+// add is a step that makes a PowerHA object unless it exists.
+func (r *creator) add(number int, class, name string, attrs ...string) bool {
+	return r.do(number, "add "+class+" "+name, func() (string, error) {
+		if q := r.query(clmgr, "query", class, name); q.OK() {
+			return r.compare(class, name, ksys.ParseAttributes(q.Stdout), attrs)
+		}
+		return "ok", r.define(class, name, attrs, name)
+	})
+}
+
+// define runs "clmgr add". A rollback runs "clmgr delete" with the class and undo.
+func (r *creator) define(class, name string, attrs []string, undo string) error {
+	if err := r.apply(addLimit, append([]string{clmgr, "add", class, name}, attrs...)...); err != nil {
+		return err
 	}
 	r.changed = true
-	r.made = append(r.made, []string{clmgr, "delete", class, name})
-	r.end(title, "ok")
-	return ExitOK
+	r.made = append(r.made, []string{clmgr, "delete", class, undo})
+	return nil
 }
 
 // compare looks at an object that exists: differences are warnings, or are
 // changed with --existing update.
-func (r *creator) compare(title, class, name string, have []ksys.Attribute, want []string) int {
+func (r *creator) compare(class, name string, have []ksys.Attribute, want []string) (string, error) {
 	var differ []string
 	for _, w := range want {
 		k, v, _ := strings.Cut(w, "=")
@@ -388,29 +359,19 @@ func (r *creator) compare(title, class, name string, have []ksys.Attribute, want
 		}
 	}
 	if len(differ) > 0 && r.o.Existing == "update" {
-		argv := append([]string{clmgr, "modify", class, name}, differ...)
-		if ran := r.change(addLimit, argv...); !ran.OK() {
-			return r.failed(title, argv, ran)
-		}
 		r.changed = true
-		r.end(title, "updated")
-		return ExitOK
+		return "updated", r.apply(addLimit, append([]string{clmgr, "modify", class, name}, differ...)...)
 	}
-	r.end(title, "exists")
-	return ExitOK
+	return "exists", nil
 }
 
 // sameValue compares attribute values; lists can have blanks or commas.
 func sameValue(a, b string) bool {
-	norm := func(s string) string {
-		return strings.ToLower(strings.Join(strings.FieldsFunc(s, func(r rune) bool { return r == ' ' || r == ',' }), ","))
-	}
-	return norm(a) == norm(b)
+	return slices.Equal(ksys.SplitList(strings.ToLower(a)), ksys.SplitList(strings.ToLower(b)))
 }
 
 // build is the ordered part: the paper's steps 2 to 14.
 func (r *creator) build() int {
-	o := &r.o
 	// The query decides whether step 3 is needed; its text is shown at its
 	// place in the paper's order.
 	known := r.query(clmgr, "query", "cluster")
@@ -418,44 +379,58 @@ func (r *creator) build() int {
 	case strings.Contains(known.Text(), "no cluster is defined"):
 	case known.OK():
 		r.exists = true
+		if code := r.adopt(known); code != ExitOK {
+			return code
+		}
 	default:
 		r.tell("cannot determine whether a cluster exists: clmgr query cluster: " + ksys.FirstLine(known.Text()))
 		return ExitUndecided
 	}
-	if r.exists {
-		if code := r.adopt(known); code != ExitOK {
-			return code
-		}
-	}
-	for _, part := range []func() int{r.rhosts, r.clcomd} {
-		if code := part(); code != ExitOK {
-			return code
-		}
+	if !r.do(2, "add nodes to "+rhostsFile, r.rhosts) || !r.do(3, "restart clcomd", r.clcomd) {
+		return ExitStep
 	}
 	if !r.exists {
 		if code := r.remote(); code != ExitOK {
 			return code
 		}
-		r.begin(4, "query cluster")
-		blank := "\n"
-		if o.Type == "dr" {
-			blank = ""
-		}
-		if !o.DryRun {
-			r.print(blank + strings.TrimRight(known.Text(), "\n") + "\n" + blank +
-				"No PHA cluster is present. Creating PHA cluster with name " + o.clusterName() + ".\n")
-		}
-		r.end("query cluster", "none")
-		if code := r.cluster(); code != ExitOK {
-			return code
+		r.do(4, "query cluster", func() (string, error) {
+			blank := "\n"
+			if r.o.Type == "dr" {
+				blank = ""
+			}
+			r.say(blank + strings.TrimRight(known.Text(), "\n") + "\n" + blank +
+				"No PHA cluster is present. Creating PHA cluster with name " + r.o.clusterName() + ".\n")
+			return "none", nil
+		})
+		if !r.do(5, "add cluster "+r.o.clusterName(), r.cluster) {
+			return ExitStep
 		}
 	}
-	for _, part := range []func() int{r.objects, r.xml, r.collection, r.sync, r.online, r.settle} {
-		if code := part(); code != ExitOK {
-			return code
-		}
+	return r.deploy()
+}
+
+// deploy adds KSYS to the cluster and brings it online.
+func (r *creator) deploy() int {
+	ok := r.objects() &&
+		r.do(10, "write "+ksys.ConfigXML, r.xml) &&
+		r.collection() &&
+		r.do(12, "synchronize and verify", r.sync) &&
+		r.do(13, "bring the cluster online", r.online) &&
+		r.do(14, "wait for the resource group", r.settle)
+	if !ok {
+		return ExitStep
+	}
+	if r.owner != "" {
+		r.tell(ksys.ResourceGroup + " is online on " + r.owner)
 	}
 	return ExitOK
+}
+
+// say prints text, except in a dry run.
+func (r *creator) say(text string) {
+	if !r.o.DryRun {
+		r.print(text)
+	}
 }
 
 // adopt compares an existing cluster with the wanted one.
@@ -482,21 +457,17 @@ func (r *creator) adopt(known Ran) int {
 		labels := func(list []string) string {
 			var out []string
 			for _, n := range list {
-				out = append(out, strings.ToLower(ksys.FirstLabel(n)))
+				out = append(out, ksys.ShortName(n))
 			}
 			slices.Sort(out)
 			return strings.Join(out, ",")
 		}
-		a := labels(strings.FieldsFunc(have, func(c rune) bool { return c == ' ' || c == ',' }))
-		if b := labels(o.all()); a != b {
+		if a, b := labels(ksys.SplitList(have)), labels(o.all()); a != b {
 			differ = append(differ, fmt.Sprintf("nodes: %s exist, %s are wanted", a, b))
 		}
 	}
 	if len(differ) > 0 {
-		r.tell("PHA cluster " + name + " exists and differs:")
-		for _, d := range differ {
-			r.tell("  " + d)
-		}
+		r.tell("PHA cluster " + name + " exists and differs:\n  " + strings.Join(differ, "\n  "))
 		return ExitExisting
 	}
 	o.ClusterName = name
@@ -512,20 +483,17 @@ func (r *creator) clusterType() string {
 }
 
 // rhosts is step 2: clcomd talks only to the addresses in its file.
-func (r *creator) rhosts() int {
-	const title = "add nodes to " + rhostsFile
-	r.begin(2, title)
+func (r *creator) rhosts() (string, error) {
 	if r.o.Rhosts == "keep" || r.exists {
-		r.end(title, "kept")
-		return ExitOK
+		return "kept", nil
 	}
 	if r.o.DryRun {
 		r.print("+ add the addresses of " + strings.Join(r.o.all(), " ") + " to " + rhostsFile + "\n")
-		return ExitOK
+		return "ok", nil
 	}
 	text, _, err := r.read(rhostsFile)
 	if err != nil {
-		return r.failed(title, []string{"read", rhostsFile}, Ran{Err: err})
+		return "", r.failure(Ran{Err: err}, "read", rhostsFile)
 	}
 	have := strings.Fields(text)
 	if text != "" && !strings.HasSuffix(text, "\n") {
@@ -543,40 +511,34 @@ func (r *creator) rhosts() int {
 		}
 	}
 	if !added {
-		r.end(title, "nothing to add")
-		return ExitOK
+		return "nothing to add", nil
 	}
 	if err := r.save(rhostsFile, text, 0o600); err != nil {
-		return r.failed(title, []string{"write", rhostsFile}, Ran{Err: err})
+		return "", r.failure(Ran{Err: err}, "write", rhostsFile)
 	}
-	r.end(title, "ok")
-	return ExitOK
+	return "ok", nil
 }
 
 // clcomd is step 3: the daemon reads its file only at its start.
-func (r *creator) clcomd() int {
-	const title = "restart clcomd"
-	r.begin(3, title)
+func (r *creator) clcomd() (string, error) {
 	if r.exists {
-		r.end(title, "not needed")
-		return ExitOK
+		return "not needed", nil
 	}
 	for _, part := range []struct{ verb, want string }{{"stopsrc", "inoperative"}, {"startsrc", "active"}} {
 		argv := []string{part.verb, "-s", "clcomd"}
 		ran := r.change(srcLimit, argv...)
 		down := strings.Contains(ran.Text(), "0513-004") || strings.Contains(ran.Text(), "0513-029")
 		if !ran.OK() && !down {
-			return r.failed(title, argv, ran)
+			return "", r.failure(ran, argv...)
 		}
 		if !r.until(srcWait, pollPause, func() bool {
 			q := r.exec(srcLimit, "lssrc", "-s", "clcomd")
 			return stateOf(q.Stdout, "clcomd") == part.want
 		}) {
-			return r.failed(title, argv, Ran{Err: fmt.Errorf("clcomd is not %s within %v", part.want, srcWait)})
+			return "", r.failure(Ran{Err: fmt.Errorf("clcomd is not %s within %v", part.want, srcWait)}, argv...)
 		}
 	}
-	r.end(title, "ok")
-	return ExitOK
+	return "ok", nil
 }
 
 // stateOf is the last word of a subsystem's line.
@@ -593,7 +555,7 @@ func stateOf(text, name string) string {
 // works from step 3 on. Without cl_rsh clmgr has the last word.
 func (r *creator) remote() int {
 	o := &r.o
-	if !o.HaveRemote || o.DryRun && !o.Probe {
+	if !o.HaveRemote || !o.queries() {
 		return ExitOK
 	}
 	good := true
@@ -602,12 +564,11 @@ func (r *creator) remote() int {
 		if ksys.SameHost(n, o.LocalNode) {
 			continue
 		}
-		prefix := []string{"cl_rsh", n}
-		if ran := r.exec(queryLimit, append(slices.Clone(prefix), "lslpp", "-lc", "cluster.es.server.rte")...); ran.Missing || ran.Err != nil || ran.Text() == "" {
+		if ran := r.exec(queryLimit, "cl_rsh", n, "lslpp", "-lc", "cluster.es.server.rte"); ran.Missing || ran.Err != nil || ran.Text() == "" {
 			r.tell("warning: " + n + " cannot be asked through clcomd; its filesets and disks are not checked")
 			continue
 		}
-		good = r.filesets(n, prefix) && good
+		good = r.filesets(" on "+n, "cl_rsh", n) && good
 		disk := o.Disk
 		if o.Type == "dr" {
 			disk = o.Site2.Disk
@@ -615,13 +576,11 @@ func (r *creator) remote() int {
 				disk = o.Site1.Disk
 			}
 		}
-		if f := r.checkDisk(n, disk, append(slices.Clone(prefix), "lspv")); f != "" {
+		if f := r.checkDisk(n, disk, "cl_rsh", n, "lspv"); f != "" {
 			faults = append(faults, f)
 		}
 	}
-	for _, f := range faults {
-		r.tell(f)
-	}
+	r.tell(faults...)
 	switch {
 	case !good:
 		return ExitFilesets
@@ -631,93 +590,65 @@ func (r *creator) remote() int {
 	return ExitOK
 }
 
-// cluster is step 5.
-func (r *creator) cluster() int {
+func (r *creator) cluster() (string, error) {
 	o := &r.o
-	title := "add cluster " + o.clusterName()
-	r.begin(5, title)
-	argv := []string{clmgr, "add", "cluster", o.clusterName(), "TYPE=" + r.clusterType(), "NODES=" + strings.Join(o.all(), ",")}
+	attrs := []string{"TYPE=" + r.clusterType(), "NODES=" + strings.Join(o.all(), ",")}
 	if o.Type == "ha" {
-		argv = append(argv, "REPOSITORIES="+o.Disk)
+		attrs = append(attrs, "REPOSITORIES="+o.Disk)
 	}
 	if o.Heartbeat != "" {
-		argv = append(argv, "HEARTBEAT_TYPE="+o.Heartbeat)
+		attrs = append(attrs, "HEARTBEAT_TYPE="+o.Heartbeat)
 	}
-	if ran := r.change(addLimit, argv...); !ran.OK() {
-		return r.failed(title, argv, ran)
-	}
-	r.changed = true
-	r.made = append(r.made, []string{clmgr, "delete", "cluster", "NODES=ALL"})
-	r.end(title, "ok")
-	return ExitOK
+	return "ok", r.define("cluster", o.clusterName(), attrs, "NODES=ALL")
 }
 
 // objects are steps 5 (sites) to 9.
-func (r *creator) objects() int {
+func (r *creator) objects() bool {
 	o := &r.o
+	where := []string{"NODES=" + strings.Join(o.all(), ",")}
 	if o.Type == "dr" {
+		where = []string{"PRIMARYNODES=" + o.Site1.Name, "SECONDARYNODES=" + o.Site2.Name, "SITE_POLICY=ignore"}
 		for _, s := range []Site{o.Site1, o.Site2} {
-			if code := r.add(5, "site", s.Name, "NODES="+strings.Join(s.Nodes, ","), "REPOSITORIES="+s.Disk); code != ExitOK {
-				return code
+			if !r.add(5, "site", s.Name, "NODES="+strings.Join(s.Nodes, ","), "REPOSITORIES="+s.Disk) {
+				return false
 			}
 		}
 	}
-	say := func(text string) {
-		if !o.DryRun {
-			r.print(text)
-		}
-	}
-	present := func(class, name string) bool { return r.exists && r.query(clmgr, "query", class, name).OK() }
-	if !present("application_controller", ksys.Controller) {
-		say("Adding KSYS app controller " + ksys.Controller + ".\n")
-	}
-	attrs := []string{"STARTSCRIPT=" + scriptPath("startksys"), "STOPSCRIPT=" + scriptPath("stopksys")}
+	controller := []string{"STARTSCRIPT=" + scriptPath("startksys"), "STOPSCRIPT=" + scriptPath("stopksys")}
 	if o.StartMode != "" {
-		attrs = append(attrs, "STARTUP_MODE="+o.StartMode)
-	}
-	if code := r.add(6, "application_controller", ksys.Controller, attrs...); code != ExitOK {
-		return code
+		controller = append(controller, "STARTUP_MODE="+o.StartMode)
 	}
 	monitor := func(mode, script string) []string {
 		return []string{"TYPE=Custom", "MODE=" + mode, "APPLICATIONS=" + ksys.Controller, "MONITORMETHOD=" + scriptPath(script),
 			fmt.Sprintf("MONITORINTERVAL=%d", o.Interval), fmt.Sprintf("STABILIZATION=%d", o.Stabilize),
 			fmt.Sprintf("RESTARTCOUNT=%d", o.Restarts), "FAILUREACTION=fallover"}
 	}
-	if !present("application_monitor", ksys.StartupMonitor) {
-		say("Adding KSYS startup app monitor " + ksys.StartupMonitor + ".\n")
+	longrun := ksys.LongrunMonitor
+	if o.PaperOutput {
+		longrun = "" // the paper's script has an empty variable here
 	}
-	if code := r.add(7, "application_monitor", ksys.StartupMonitor, monitor("startup", "startupmonksys")...); code != ExitOK {
-		return code
-	}
-	if !present("application_monitor", ksys.LongrunMonitor) {
-		name := ksys.LongrunMonitor
-		if o.PaperOutput {
-			name = "" // the paper's script has an empty variable here
+	addAloud := func(number int, class, name, shown string, attrs []string) bool {
+		if !r.exists || !r.query(clmgr, "query", class, name).OK() {
+			r.say("Adding KSYS " + shown + ".\n")
 		}
-		say("Adding KSYS long running app monitor " + name + ".\n")
+		return r.add(number, class, name, attrs...)
 	}
-	if code := r.add(8, "application_monitor", ksys.LongrunMonitor, monitor("longrunning", "longrunmonksys")...); code != ExitOK {
-		return code
-	}
-	where := []string{"NODES=" + strings.Join(o.all(), ",")}
-	if o.Type == "dr" {
-		where = []string{"PRIMARYNODES=" + o.Site1.Name, "SECONDARYNODES=" + o.Site2.Name, "SITE_POLICY=ignore"}
-	}
-	return r.add(9, "resource_group", ksys.ResourceGroup, append(where, "STARTUP="+o.Startup, "FALLOVER=FNPN", "FALLBACK=NFB", "APPLICATIONS="+ksys.Controller)...)
+	return addAloud(6, "application_controller", ksys.Controller, "app controller "+ksys.Controller, controller) &&
+		addAloud(7, "application_monitor", ksys.StartupMonitor, "startup app monitor "+ksys.StartupMonitor, monitor("startup", "startupmonksys")) &&
+		addAloud(8, "application_monitor", ksys.LongrunMonitor, "long running app monitor "+longrun, monitor("longrunning", "longrunmonksys")) &&
+		r.add(9, "resource_group", ksys.ResourceGroup, append(where, "STARTUP="+o.Startup, "FALLOVER=FNPN", "FALLBACK=NFB", "APPLICATIONS="+ksys.Controller)...)
 }
 
 // xml is step 10: KSYS reads its cluster's name and type from the file.
-func (r *creator) xml() int {
-	const title = "write " + ksys.ConfigXML
-	r.begin(10, title)
+func (r *creator) xml() (string, error) {
 	typ := strings.ToUpper(r.o.Type)
 	if r.o.DryRun {
 		r.print("+ write cluster name " + r.o.clusterName() + " and type " + typ + " to " + ksys.ConfigXML + "\n")
-		return ExitOK
+		return "ok", nil
 	}
 	old, exists, err := r.read(ksys.ConfigXML)
 	if err != nil {
-		return r.failed(title, []string{"read", ksys.ConfigXML}, Ran{Err: err})
+		return "", r.failure(Ran{Err: err}, "read", ksys.ConfigXML)
 	}
 	data := ksys.NewConfigXML(ksys.KsysCluster{Name: r.o.clusterName(), State: "Online", Type: typ})
 	if exists {
@@ -730,24 +661,21 @@ func (r *creator) xml() int {
 		default:
 			r.tell("warning: " + ksys.ConfigXML + " is left as it is: " + err.Error() + " (--force-xml replaces it)")
 			r.tell("xml: skipped")
-			r.end(title, "skipped")
-			return ExitOK
+			return "skipped", nil
 		}
 	}
 	if exists && string(data) == old {
-		r.end(title, "identical")
-		return ExitOK
+		return "identical", nil
 	}
 	if err := r.save(ksys.ConfigXML, string(data), 0o644); err != nil {
-		return r.failed(title, []string{"write", ksys.ConfigXML}, Ran{Err: err})
+		return "", r.failure(Ran{Err: err}, "write", ksys.ConfigXML)
 	}
 	r.changed = true
-	r.end(title, "ok")
-	return ExitOK
+	return "ok", nil
 }
 
 // collection is step 11, with the scripts themselves.
-func (r *creator) collection() int {
+func (r *creator) collection() bool {
 	files := make([]string, 0, 5)
 	for _, s := range scripts() {
 		files = append(files, scriptPath(s))
@@ -756,7 +684,8 @@ func (r *creator) collection() int {
 			continue
 		}
 		if err := r.script(s, r.o.Layout); err != nil {
-			return r.failed("install "+s, []string{"write", scriptPath(s)}, Ran{Err: err})
+			r.failed("install "+s, r.failure(Ran{Err: err}, "write", scriptPath(s)))
+			return false
 		}
 	}
 	return r.add(11, "file_collection", ksys.FileCollection, "FILES="+strings.Join(append(files, ksys.ConfigXML), ","),
@@ -765,27 +694,20 @@ func (r *creator) collection() int {
 
 // sync is step 12. PowerHA knows whether something is not yet deployed; an
 // answer without that attribute counts only what this run changed.
-func (r *creator) sync() int {
-	const title = "synchronize and verify"
-	r.begin(12, title)
-	need := r.changed || r.o.DryRun && !r.o.Probe
+func (r *creator) sync() (string, error) {
+	need := r.changed || !r.o.queries()
 	if !need {
 		q := r.query(clmgr, "query", "cluster")
 		v, ok := ksys.Attr(ksys.ParseAttributes(q.Stdout), "UNSYNCED_CHANGES")
 		need = ok && !strings.EqualFold(v, "false") || !ok && r.o.Resume
 	}
 	if !need {
-		r.end(title, "not needed")
-		return ExitOK
+		return "not needed", nil
 	}
-	for _, verb := range []string{"sync", "verify"} {
-		argv := []string{clmgr, verb, "cluster"}
-		if ran := r.change(longLimit, argv...); !ran.OK() {
-			return r.failed(title, argv, ran)
-		}
+	if err := r.apply(longLimit, clmgr, "sync", "cluster"); err != nil {
+		return "", err
 	}
-	r.end(title, "ok")
-	return ExitOK
+	return "ok", r.apply(longLimit, clmgr, "verify", "cluster")
 }
 
 // stable reports whether every node's cluster manager is stable.
@@ -796,81 +718,53 @@ func (r *creator) stable() bool {
 		if ksys.ClusterManagerState(n.Text) != "ST_STABLE" {
 			return false
 		}
-		seen[strings.ToLower(ksys.FirstLabel(n.Node))] = true
+		seen[ksys.ShortName(n.Node)] = true
 	}
-	for _, n := range r.o.all() {
-		if !seen[strings.ToLower(ksys.FirstLabel(n))] {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(r.o.all(), func(n string) bool { return !seen[ksys.ShortName(n)] })
 }
 
-// online is step 13.
-func (r *creator) online() int {
-	const title = "bring the cluster online"
-	r.begin(13, title)
+func (r *creator) online() (string, error) {
 	switch {
 	case r.o.NoOnline:
-		r.end(title, "left out")
-		return ExitOK
-	case (!r.o.DryRun || r.o.Probe) && r.stable():
-		r.end(title, "is online")
-		return ExitOK
+		return "left out", nil
+	case r.o.queries() && r.stable():
+		return "is online", nil
 	}
 	argv := []string{clmgr, "online", "cluster", "WHEN=now", "MANAGE=auto"}
 	if r.o.PaperOutput {
 		// The paper's script leaves both out, and clmgr says so.
 		argv = argv[:3]
 	}
-	if ran := r.change(longLimit, argv...); !ran.OK() {
-		return r.failed(title, argv, ran)
-	}
-	r.end(title, "ok")
-	return ExitOK
+	return "ok", r.apply(longLimit, argv...)
 }
 
 // settle is step 14: wait until the cluster is stable and the group online.
-func (r *creator) settle() int {
-	const title = "wait for the resource group"
-	r.begin(14, title)
+func (r *creator) settle() (string, error) {
 	if r.o.NoOnline || r.o.DryRun {
-		r.end(title, "left out")
-		return ExitOK
+		return "left out", nil
 	}
-	online := func() string {
-		q := r.query("clRGinfo")
-		for _, g := range ksys.ParseGroups(q.Stdout) {
+	online := func() bool {
+		for _, g := range ksys.ParseGroups(r.query("clRGinfo").Stdout) {
 			if g.Group == ksys.ResourceGroup && g.State == "ONLINE" {
-				return g.Node
+				r.owner = g.Node
+				break
 			}
 		}
-		return ""
+		return r.owner != ""
 	}
-	node := ""
-	if !r.until(r.o.Wait, statePause, func() bool {
-		if !r.stable() {
-			return false
-		}
-		node = online()
-		return node != ""
-	}) {
-		return r.failed(title, []string{"clRGinfo"}, Ran{Err: fmt.Errorf("%s is not online on a stable cluster within %v", ksys.ResourceGroup, r.o.Wait)})
+	if !r.until(r.o.Wait, statePause, func() bool { return r.stable() && online() }) {
+		return "", r.failure(Ran{Err: fmt.Errorf("%s is not online on a stable cluster within %v", ksys.ResourceGroup, r.o.Wait)}, "clRGinfo")
 	}
 	q := r.query("clcmd", "haobox", "--version")
 	version := ""
 	for _, n := range ksys.ParseClcmd(q.Stdout) {
 		text := strings.TrimSpace(n.Text)
-		if version == "" {
-			version = text
-		}
+		version = cmp.Or(version, text)
 		if text != version {
 			r.tell(fmt.Sprintf("warning: haobox differs between the nodes: %q on %s, %q on the first", text, n.Node, version))
 		}
 	}
-	r.end(title, "ok")
-	r.tell(ksys.ResourceGroup + " is online on " + node)
-	return ExitOK
+	return "ok", nil
 }
 
 // rollback undoes what this run added, newest first.

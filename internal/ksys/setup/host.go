@@ -7,10 +7,12 @@ package setup
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -65,6 +67,8 @@ type sequence struct {
 	o        Options
 	step, of int
 	plan     []PlanStep
+	// why explains a command that failed.
+	why func(Ran) string
 }
 
 // PlanStep is one command of a dry run.
@@ -88,19 +92,23 @@ func (s *sequence) done(code int) int {
 	return code
 }
 
-// print writes to standard output, tell a line to standard error.
-func (h *Host) print(text string) { h.write([]byte(text)) }
+// print writes to standard output, tell writes lines to standard error.
+func (h *Host) print(text string) { _, _ = h.Write([]byte(text)) }
 
-func (h *Host) tell(text string) {
+func (h *Host) tell(lines ...string) {
 	h.out.Lock()
 	defer h.out.Unlock()
-	fmt.Fprintln(h.Env.Stderr, text)
+	for _, line := range lines {
+		fmt.Fprintln(h.Env.Stderr, line)
+	}
 }
 
-func (h *Host) write(p []byte) {
+// Write writes to standard output. It ignores errors, which must not stop a command.
+func (h *Host) Write(p []byte) (int, error) {
 	h.out.Lock()
 	defer h.out.Unlock()
 	_, _ = h.Env.Stdout.Write(p)
+	return len(p), nil
 }
 
 // question prints a prompt and reads a line. end says that the input is over.
@@ -122,7 +130,9 @@ type Ran struct {
 func (r Ran) OK() bool { return r.Err == nil && !r.Missing && r.Code == 0 }
 
 // exec runs a command.
-func (s *sequence) exec(limit time.Duration, argv ...string) Ran { return s.run(limit, nil, argv) }
+func (s *sequence) exec(limit time.Duration, argv ...string) Ran {
+	return s.run(limit, io.Discard, argv)
+}
 
 // change runs a command that changes something: its output is shown as it comes,
 // and it is recorded. A dry run shows the command instead.
@@ -134,13 +144,25 @@ func (s *sequence) change(limit time.Duration, argv ...string) Ran {
 	}
 	began := s.Env.Clock.Now()
 	stop := s.still(limit, argv)
-	ran := s.run(limit, s.write, argv)
+	ran := s.run(limit, s.Host, argv)
 	stop()
 	s.journal(argv, began, ran)
 	return ran
 }
 
-func (s *sequence) run(limit time.Duration, see func([]byte), argv []string) Ran {
+// apply is like change, for a command that the step cannot do without.
+func (s *sequence) apply(limit time.Duration, argv ...string) error {
+	if ran := s.change(limit, argv...); !ran.OK() {
+		return s.failure(ran, argv...)
+	}
+	return nil
+}
+
+func (s *sequence) failure(ran Ran, argv ...string) error {
+	return fmt.Errorf("%s: %s", Quote(argv), s.why(ran))
+}
+
+func (s *sequence) run(limit time.Duration, see io.Writer, argv []string) Ran {
 	if err := s.ctx.Err(); err != nil {
 		return Ran{Err: err}
 	}
@@ -284,30 +306,37 @@ func (h *Host) script(name, layout string) error {
 	return h.Env.FS.WriteFile(p, WrapperText(name), 0o755)
 }
 
-// begin reports the start of a step, end its result, both on standard error.
-func (s *sequence) begin(number int, name string) {
+// do runs a step, shows its progress, and reports whether it succeeded. work returns
+// the result to show, which is ignored after an error.
+func (s *sequence) do(number int, title string, work func() (result string, err error)) bool {
 	s.step, s.began = number, s.Env.Clock.Now()
-	s.report(name, "")
+	s.report(title, "")
+	result, err := work()
+	if err != nil {
+		s.failed(title, err)
+		return false
+	}
+	s.report(title, result)
+	return true
 }
 
-func (s *sequence) end(name, result string) { s.report(name, result) }
+func (s *sequence) failed(title string, err error) {
+	s.report(title, "failed")
+	s.tell(fmt.Sprintf("step %d, %s, failed: %v", s.step, title, err))
+}
 
 func (s *sequence) report(name, result string) {
 	took := s.Env.Clock.Now().Sub(s.began)
 	switch {
 	case s.o.DryRun:
 	case s.Progress == "json":
-		state := result
-		if state == "" {
-			state = "running"
-		}
 		line, err := json.Marshal(struct {
 			Step    int     `json:"step"`
 			Of      int     `json:"of"`
 			Name    string  `json:"name"`
 			State   string  `json:"state"`
 			Seconds float64 `json:"seconds"`
-		}{s.step, s.of, name, state, took.Seconds()})
+		}{s.step, s.of, name, cmp.Or(result, "running"), took.Seconds()})
 		if err == nil {
 			s.tell(string(line))
 		}

@@ -3,6 +3,7 @@ package setup
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -75,10 +76,13 @@ func SplitNodes(text string) []string {
 	return out
 }
 
+// queries reports whether the run may query the system.
+func (o *Options) queries() bool { return !o.DryRun || o.Probe }
+
 // all are the nodes of the cluster.
 func (o *Options) all() []string {
 	if o.Type == "dr" {
-		return append(append([]string(nil), o.Site1.Nodes...), o.Site2.Nodes...)
+		return slices.Concat(o.Site1.Nodes, o.Site2.Nodes)
 	}
 	return o.Nodes
 }
@@ -120,7 +124,7 @@ func checkNodes(nodes []string, low int) []string {
 			faults = append(faults, f)
 			continue
 		}
-		label := strings.ToLower(ksys.FirstLabel(n))
+		label := ksys.ShortName(n)
 		if seen[label] {
 			faults = append(faults, fmt.Sprintf("node %s is named twice", n))
 		}
@@ -132,13 +136,13 @@ func checkNodes(nodes []string, low int) []string {
 	return faults
 }
 
-// badDisk says what is wrong with a disk's name.
-func badDisk(d string) string {
+// checkDiskName returns the faults of a disk's name.
+func checkDiskName(d string) []string {
 	digits, ok := strings.CutPrefix(d, "hdisk")
 	if !ok || digits == "" || len(digits) > 6 || strings.Trim(digits, "0123456789") != "" {
-		return fmt.Sprintf("disk %q: the name of a hard disk is hdisk and a number", d)
+		return []string{fmt.Sprintf("disk %q: the name of a hard disk is hdisk and a number", d)}
 	}
-	return ""
+	return nil
 }
 
 func badCluster(n string) string {
@@ -153,15 +157,11 @@ func badCluster(n string) string {
 func (o *Options) static() []string {
 	var out []string
 	if o.Type == "dr" {
-		out = append(append(out, checkNodes(o.Site1.Nodes, 1)...), checkNodes(o.Site2.Nodes, 1)...)
+		out = slices.Concat(checkNodes(o.Site1.Nodes, 1), checkNodes(o.Site2.Nodes, 1))
 		if len(out) == 0 {
 			out = checkNodes(o.all(), 2)
 		}
-		for _, d := range []string{o.Site1.Disk, o.Site2.Disk} {
-			if f := badDisk(d); f != "" {
-				out = append(out, f)
-			}
-		}
+		out = slices.Concat(out, checkDiskName(o.Site1.Disk), checkDiskName(o.Site2.Disk))
 		if o.Site1.Name == o.Site2.Name {
 			out = append(out, fmt.Sprintf("both sites are named %q", o.Site1.Name))
 		}
@@ -171,21 +171,15 @@ func (o *Options) static() []string {
 			}
 		}
 	} else {
-		out = checkNodes(o.Nodes, 2)
-		if f := badDisk(o.Disk); f != "" {
-			out = append(out, f)
-		}
+		out = slices.Concat(checkNodes(o.Nodes, 2), checkDiskName(o.Disk))
 	}
 	if f := badCluster(o.clusterName()); f != "" {
 		out = append(out, f)
 	}
 	oneOf := func(what, v string, words ...string) {
-		for _, w := range words {
-			if v == w {
-				return
-			}
+		if !slices.Contains(words, v) {
+			out = append(out, fmt.Sprintf("%s %q: it is one of %s", what, v, strings.Trim(strings.Join(words, ", "), ", ")))
 		}
-		out = append(out, fmt.Sprintf("%s %q: it is one of %s", what, v, strings.Trim(strings.Join(words, ", "), ", ")))
 	}
 	oneOf("--startup", o.Startup, "OFAN", "OHN")
 	oneOf("--start-mode", o.StartMode, "", "background", "foreground")

@@ -20,68 +20,68 @@ const removeSteps = 6
 // that cannot be deleted stops it before the cluster goes, because without the
 // cluster nobody could delete it later.
 func (h *Host) Remove(ctx context.Context, o Options) int {
-	r := &remover{h.sequence(ctx, o, removeSteps)}
+	r := &remover{sequence: h.sequence(ctx, o, removeSteps)}
+	r.why = briefly
 	return r.done(r.removal())
 }
 
-type remover struct{ *sequence }
+type remover struct {
+	*sequence
+	// exists and name describe the PowerHA cluster.
+	exists bool
+	name   string
+}
 
-func (r *remover) failed(name string, argv []string, ran Ran) int {
-	r.end(name, "failed")
-	why := fmt.Sprintf("exit status %d: %s", ran.Code, ksys.FirstLine(ran.Text()))
+func briefly(ran Ran) string {
 	if ran.Err != nil {
-		why = ran.Err.Error()
+		return ran.Err.Error()
 	}
-	r.tell(fmt.Sprintf("step %d, %s, failed: %s: %s", r.step, name, Quote(argv), why))
-	return ExitStep
+	return fmt.Sprintf("exit status %d: %s", ran.Code, ksys.FirstLine(ran.Text()))
 }
 
 func (r *remover) query(argv ...string) Ran { return r.exec(queryLimit, argv...) }
 
 func (r *remover) removal() int {
 	q := r.query(clmgr, "query", "cluster")
-	exists := q.OK()
+	r.exists = q.OK()
 	switch {
 	case q.Missing:
 		r.tell("PowerHA SystemMirror is not installed: clmgr was not found")
 		return ExitNoPowerHA
-	case !exists && !strings.Contains(q.Text(), "no cluster is defined"):
+	case !r.exists && !strings.Contains(q.Text(), "no cluster is defined"):
 		r.tell("cannot determine whether a cluster exists: " + ksys.FirstLine(q.Text()))
 		return ExitUndecided
 	}
-	name, _ := ksys.Attr(ksys.ParseAttributes(q.Stdout), "CLUSTER_NAME")
-	if code, sure := r.confirm(exists, name); !sure {
+	r.name, _ = ksys.Attr(ksys.ParseAttributes(q.Stdout), "CLUSTER_NAME")
+	if code, sure := r.confirm(); !sure {
 		return code
 	}
-	for _, part := range []func() int{
-		func() int { return r.offline(exists) },
-		func() int { return r.domain(exists, name) },
-		func() int { return r.hostGroups() },
-		func() int { return r.stopDomain(exists, name) },
-		func() int { return r.cluster(exists) },
-		r.files,
-	} {
-		if code := part(); code != ExitOK {
-			return code
-		}
+	ok := r.do(1, "take the cluster offline", r.offline) &&
+		r.do(2, "start the peer domain", r.domain) &&
+		r.do(3, "delete the host groups", r.hostGroups) &&
+		r.do(4, "stop the peer domain", r.stopDomain) &&
+		r.do(5, "delete the cluster", r.cluster) &&
+		r.do(6, "remove the state files and unchanged scripts", r.files)
+	if !ok {
+		return ExitStep
 	}
 	return ExitOK
 }
 
 // confirm wants the cluster's name typed, or given with --yes.
-func (r *remover) confirm(exists bool, name string) (code int, sure bool) {
+func (r *remover) confirm() (code int, sure bool) {
 	switch {
-	case !exists || r.o.DryRun:
+	case !r.exists || r.o.DryRun:
 		return ExitOK, true
-	case r.o.Yes && r.o.ClusterName == name:
+	case r.o.Yes && r.o.ClusterName == r.name:
 		return ExitOK, true
 	case r.o.Yes:
-		r.tell(fmt.Sprintf("--cluster-name %q is not the name of the cluster, %s", r.o.ClusterName, name))
+		r.tell(fmt.Sprintf("--cluster-name %q is not the name of the cluster, %s", r.o.ClusterName, r.name))
 		return ExitInvalid, false
 	}
-	r.print("This removes the PHA cluster " + name + " and all KSYS host groups.\n")
+	r.print("This removes the PHA cluster " + r.name + " and all KSYS host groups.\n")
 	answer, end := r.question("Enter the cluster name to continue: ")
-	if name != "" && answer == name {
+	if r.name != "" && answer == r.name {
 		return ExitOK, true
 	}
 	r.tell("that is not the cluster's name; nothing was changed")
@@ -91,10 +91,7 @@ func (r *remover) confirm(exists bool, name string) (code int, sure bool) {
 	return ExitInvalid, false
 }
 
-// offline is step 1.
-func (r *remover) offline(exists bool) int {
-	const title = "take the cluster offline"
-	r.begin(1, title)
+func (r *remover) offline() (string, error) {
 	idle := func() bool {
 		for _, g := range ksys.ParseGroups(r.query("clRGinfo").Stdout) {
 			if g.State == "ONLINE" || g.State == "ACQUIRING" || g.State == "RELEASING" {
@@ -105,25 +102,23 @@ func (r *remover) offline(exists bool) int {
 	}
 	q := r.query(clmgr, "query", "cluster")
 	state, _ := ksys.Attr(ksys.ParseAttributes(q.Stdout), "STATE")
-	if !exists || strings.EqualFold(state, "OFFLINE") && idle() {
-		r.end(title, "is offline")
-		return ExitOK
+	if !r.exists || strings.EqualFold(state, "OFFLINE") && idle() {
+		return "is offline", nil
 	}
 	argv := []string{clmgr, "offline", "cluster", "WHEN=now", "MANAGE=offline"}
-	if ran := r.change(longLimit, argv...); !ran.OK() {
-		return r.failed(title, argv, ran)
+	if err := r.apply(longLimit, argv...); err != nil {
+		return "", err
 	}
 	if !r.until(r.o.Wait, statePause, idle) {
-		return r.failed(title, argv, Ran{Err: errors.New("a resource group is still online")})
+		return "", r.failure(Ran{Err: errors.New("a resource group is still online")}, argv...)
 	}
-	r.end(title, "ok")
-	return ExitOK
+	return "ok", nil
 }
 
 // domainState is the state of the peer domain, "" if there is none.
-func (r *remover) domainState(name string) string {
+func (r *remover) domainState() string {
 	for _, d := range ksys.ParseDomains(r.query("lsrpdomain").Stdout) {
-		if name == "" || d.Name == name {
+		if r.name == "" || d.Name == r.name {
 			return d.OpState
 		}
 	}
@@ -131,87 +126,58 @@ func (r *remover) domainState(name string) string {
 }
 
 // domain is step 2: host groups can be deleted only in an online domain.
-func (r *remover) domain(exists bool, name string) int {
-	const title = "start the peer domain"
-	r.begin(2, title)
-	state := r.domainState(name)
-	if !exists || state == "" || state == "Online" {
-		r.end(title, "not needed")
-		return ExitOK
+func (r *remover) domain() (string, error) {
+	state := r.domainState()
+	if !r.exists || state == "" || state == "Online" {
+		return "not needed", nil
 	}
-	argv := []string{"startrpdomain", name}
-	if ran := r.change(addLimit, argv...); !ran.OK() {
-		return r.failed(title, argv, ran)
+	argv := []string{"startrpdomain", r.name}
+	if err := r.apply(addLimit, argv...); err != nil {
+		return "", err
 	}
-	if !r.until(domainWait, statePause, func() bool { return r.domainState(name) == "Online" }) {
-		return r.failed(title, argv, Ran{Err: fmt.Errorf("the domain is not online within %v", domainWait)})
+	if !r.until(domainWait, statePause, func() bool { return r.domainState() == "Online" }) {
+		return "", r.failure(Ran{Err: fmt.Errorf("the domain is not online within %v", domainWait)}, argv...)
 	}
-	r.end(title, "ok")
-	return ExitOK
+	return "ok", nil
 }
 
-// hostGroups is step 3.
-func (r *remover) hostGroups() int {
-	const title = "delete the host groups"
-	r.begin(3, title)
+func (r *remover) hostGroups() (string, error) {
 	argv := []string{"ksysmgr", "query", "host_group"}
 	q := r.query(argv...)
 	// 2 is ksysmgr's "not found".
 	if q.Code == 2 || q.Missing {
-		r.end(title, "none")
-		return ExitOK
+		return "none", nil
 	}
 	if !q.OK() {
-		return r.failed(title, argv, q)
+		return "", r.failure(q, argv...)
 	}
 	for _, name := range ksys.KsysNames(q.Stdout) {
-		argv := []string{"ksysmgr", "-f", "delete", "host_group", name}
-		if ran := r.change(addLimit, argv...); !ran.OK() {
-			return r.failed(title, argv, ran)
+		if err := r.apply(addLimit, "ksysmgr", "-f", "delete", "host_group", name); err != nil {
+			return "", err
 		}
 	}
-	r.end(title, "ok")
-	return ExitOK
+	return "ok", nil
 }
 
 // stopDomain is step 4. On a domain that CAA made the command does nothing;
 // that it exits with 0 is enough.
-func (r *remover) stopDomain(exists bool, name string) int {
-	const title = "stop the peer domain"
-	r.begin(4, title)
-	if !exists || r.domainState(name) != "Online" {
-		r.end(title, "not needed")
-		return ExitOK
+func (r *remover) stopDomain() (string, error) {
+	if !r.exists || r.domainState() != "Online" {
+		return "not needed", nil
 	}
-	argv := []string{"stoprpdomain", name}
-	if ran := r.change(addLimit, argv...); !ran.OK() {
-		return r.failed(title, argv, ran)
-	}
-	r.end(title, "ok")
-	return ExitOK
+	return "ok", r.apply(addLimit, "stoprpdomain", r.name)
 }
 
-// cluster is step 5.
-func (r *remover) cluster(exists bool) int {
-	const title = "delete the cluster"
-	r.begin(5, title)
-	if !exists {
-		r.end(title, "none")
-		return ExitOK
+func (r *remover) cluster() (string, error) {
+	if !r.exists {
+		return "none", nil
 	}
-	argv := []string{clmgr, "delete", "cluster", "NODES=ALL"}
-	if ran := r.change(longLimit, argv...); !ran.OK() {
-		return r.failed(title, argv, ran)
-	}
-	r.end(title, "ok")
-	return ExitOK
+	return "ok", r.apply(longLimit, clmgr, "delete", "cluster", "NODES=ALL")
 }
 
 // files is step 6: our own files. ksysmgr.xml and the logs stay, and so does
 // a wrapper that somebody changed.
-func (r *remover) files() int {
-	const title = "remove the state files and unchanged scripts"
-	r.begin(6, title)
+func (r *remover) files() (string, error) {
 	dir := ksys.DefaultConfig().StateDir
 	for _, f := range []string{ksys.FlagFile, ksys.LockFile, ksys.CounterFile, ksys.CancelFile} {
 		r.remove(dir + "/" + f)
@@ -221,8 +187,7 @@ func (r *remover) files() int {
 			r.remove(scriptPath(s))
 		}
 	}
-	r.end(title, "ok")
-	return ExitOK
+	return "ok", nil
 }
 
 // environmentFile is where AIX keeps every process's environment.
