@@ -12,6 +12,7 @@ import (
 	"path"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -46,14 +47,8 @@ func placementFlags() []cli.Flag {
 	}
 }
 
-type tool struct {
-	env platform.Env
-	all []applet.Entry
-}
-
 // Command returns "haobox install". all is the table of applets.
 func Command(env platform.Env, all []applet.Entry) *cli.Command {
-	t := tool{env: env, all: all}
 	return &cli.Command{
 		Name:      "install",
 		Usage:     "copy the binary to PREFIX/sbin/haobox, make the applets' symlinks, write the systemd units and related files",
@@ -64,7 +59,7 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 			&cli.BoolFlag{Name: "force", Usage: "move files out of the way that are not haobox's"},
 			&cli.BoolFlag{Name: "no-copy", Usage: "only make the links; the binary is there already"}),
 		Action: func(c *cli.Context) error {
-			p, entries, err := t.place(c)
+			p, links, err := place(c, env, all)
 			if err != nil {
 				return err
 			}
@@ -75,12 +70,8 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 					return cmdline.Fail("haobox install: %v", err)
 				}
 			}
-			for _, e := range entries {
-				for _, link := range e.Links {
-					if name := p.path(link); name != p.binary {
-						errs = append(errs, p.link(name))
-					}
-				}
+			for _, name := range links {
+				errs = append(errs, p.link(name))
 			}
 			if p.all {
 				errs = append(errs, p.files(p.write), p.configurationFolder())
@@ -92,7 +83,6 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 
 // Uninstall returns "haobox uninstall". all is the table of applets.
 func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
-	t := tool{env: env, all: all}
 	return &cli.Command{
 		Name:        "uninstall",
 		Usage:       "remove the applets' symlinks, and without names everything but configuration",
@@ -100,17 +90,13 @@ func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 		Description: "Only links that point to the installed binary are removed; files that install moved away come back. Configuration stays.",
 		Flags:       placementFlags(),
 		Action: func(c *cli.Context) error {
-			p, entries, err := t.place(c)
+			p, links, err := place(c, env, all)
 			if err != nil {
 				return err
 			}
 			var errs []error
-			for _, e := range entries {
-				for _, link := range e.Links {
-					if name := p.path(link); name != p.binary {
-						errs = append(errs, p.unlink(name))
-					}
-				}
+			for _, name := range links {
+				errs = append(errs, p.unlink(name))
 			}
 			if !c.Args().Present() {
 				errs = append(errs, p.files(func(name string, _ []byte) error {
@@ -170,8 +156,8 @@ func (p *placement) configurationFolder() error {
 	return p.do("make "+name, func() error { return p.fs.MkdirAll(name, 0o750) })
 }
 
-// place reads the flags and the applets named.
-func (t tool) place(c *cli.Context) (*placement, []applet.Entry, error) {
+// place reads the flags. It also returns the links of the named applets, or of all.
+func place(c *cli.Context, env platform.Env, all []applet.Entry) (*placement, []string, error) {
 	prefix := path.Clean(c.String("prefix"))
 	if !path.IsAbs(prefix) {
 		return nil, nil, applet.Exitf(cmdline.ExitUsage, "haobox %s: --prefix '%s' is not an absolute path", c.Command.Name, c.String("prefix"))
@@ -181,31 +167,29 @@ func (t tool) place(c *cli.Context) (*placement, []applet.Entry, error) {
 		return nil, nil, cmdline.Fail("haobox %s: --root: %v", c.Command.Name, err)
 	}
 	p := &placement{
-		fs: below{t.env.FS, root}, prefix: prefix, binary: path.Join(prefix, "sbin", "haobox"),
-		dryRun: c.Bool("dry-run"), out: t.env.Stdout,
-	}
-	if !c.Args().Present() {
-		return p, t.all, nil
+		fs: platform.Below(env.FS, root), prefix: prefix, binary: path.Join(prefix, "sbin", "haobox"),
+		dryRun: c.Bool("dry-run"), out: env.Stdout,
 	}
 	var entries []applet.Entry
 	for _, name := range c.Args().Slice() {
-		e, ok := t.entry(name)
-		if !ok {
+		i := slices.IndexFunc(all, func(e applet.Entry) bool { return e.Answers(name) })
+		if i < 0 {
 			return nil, nil, applet.Exitf(cmdline.ExitUsage, "haobox %s: no applet is called '%s'; 'haobox --list' prints them", c.Command.Name, name)
 		}
-		entries = append(entries, e)
+		entries = append(entries, all[i])
 	}
-	return p, entries, nil
-}
-
-// entry finds an applet by its name or an alias.
-func (t tool) entry(name string) (applet.Entry, bool) {
-	for _, e := range t.all {
-		if e.Answers(name) {
-			return e, true
+	if entries == nil {
+		entries = all
+	}
+	var links []string
+	for _, e := range entries {
+		for _, link := range e.Links {
+			if name := p.path(link); name != p.binary {
+				links = append(links, name)
+			}
 		}
 	}
-	return applet.Entry{}, false
+	return p, links, nil
 }
 
 // path is a link's place: relative ones are below the prefix.
@@ -265,15 +249,6 @@ func (p *placement) target(name string) string {
 	return rel
 }
 
-// ours reports whether a link holds the way to the installed binary, relative
-// or absolute.
-func (p *placement) ours(name, target string) bool {
-	if !path.IsAbs(target) {
-		target = path.Join(path.Dir(name), target)
-	}
-	return path.Clean(target) == p.binary
-}
-
 // link makes one symlink.
 func (p *placement) link(name string) error {
 	switch info, err := p.fs.Lstat(name); {
@@ -308,9 +283,13 @@ func (p *placement) link(name string) error {
 	})
 }
 
+// linksToUs reports whether name is a symlink to the installed binary, relative or absolute.
 func (p *placement) linksToUs(name string) bool {
 	target, err := p.fs.Readlink(name)
-	return err == nil && p.ours(name, target)
+	if !path.IsAbs(target) {
+		target = path.Join(path.Dir(name), target)
+	}
+	return err == nil && path.Clean(target) == p.binary
 }
 
 // unlink removes one symlink if it is ours and puts back what it replaced.
@@ -330,26 +309,4 @@ func (p *placement) unlink(name string) error {
 		return nil
 	}
 	return p.do("move "+name+savedSuffix+" to "+name, func() error { return p.fs.Rename(name+savedSuffix, name) })
-}
-
-// below is a file system below one more folder.
-type below struct {
-	platform.FS
-	root string
-}
-
-func (b below) at(name string) string { return path.Join(b.root, strings.TrimPrefix(name, "/")) }
-
-func (b below) ReadFile(name string) ([]byte, error)   { return b.FS.ReadFile(b.at(name)) }
-func (b below) Stat(name string) (fs.FileInfo, error)  { return b.FS.Stat(b.at(name)) }
-func (b below) Lstat(name string) (fs.FileInfo, error) { return b.FS.Lstat(b.at(name)) }
-func (b below) Readlink(name string) (string, error)   { return b.FS.Readlink(b.at(name)) }
-func (b below) Symlink(target, name string) error      { return b.FS.Symlink(target, b.at(name)) }
-func (b below) Rename(from, to string) error           { return b.FS.Rename(b.at(from), b.at(to)) }
-func (b below) Remove(name string) error               { return b.FS.Remove(b.at(name)) }
-func (b below) MkdirAll(name string, perm fs.FileMode) error {
-	return b.FS.MkdirAll(b.at(name), perm)
-}
-func (b below) WriteFile(name string, data []byte, perm fs.FileMode) error {
-	return b.FS.WriteFile(b.at(name), data, perm)
 }
