@@ -4,6 +4,7 @@
 package phasim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,10 +94,7 @@ type tool struct {
 
 // open opens the simulation that the command line or the environment names.
 func (t *tool) open(c *cli.Context, speed float64) (*phasim.Dir, error) {
-	dir := c.String("dir")
-	if dir == "" {
-		dir = t.env.Getenv(phasim.EnvDir)
-	}
+	dir := cmp.Or(c.String("dir"), t.env.Getenv(phasim.EnvDir))
 	if dir == "" {
 		return nil, applet.Exitf(exitUsage, "%s: which simulation? give --dir or PHASIM_DIR", name)
 	}
@@ -105,6 +103,15 @@ func (t *tool) open(c *cli.Context, speed float64) (*phasim.Dir, error) {
 		return nil, err
 	}
 	return phasim.OpenDir(t.env, t.machine.OpenStore, abs, speed)
+}
+
+// with opens the simulation and calls f with exclusive access to its World.
+func (t *tool) with(c *cli.Context, f func(*phasim.Dir, *phasim.World) error) error {
+	d, err := t.open(c, 0)
+	if err != nil {
+		return err
+	}
+	return d.With(func(w *phasim.World) error { return f(d, w) })
 }
 
 func (t *tool) init(c *cli.Context) error {
@@ -172,10 +179,10 @@ func (t *tool) run(c *cli.Context) error {
 			stop = func(w *phasim.World) bool { ok, _ := holds(w, c.String("until")); return ok }
 		}
 	}
-	if err := d.With(func(w *phasim.World) error { return sc.Prepare(w) }); err != nil {
+	if err := d.With(sc.Prepare); err != nil {
 		return err
 	}
-	l := &phasim.Loop{Dir: d, Env: t.env, Settings: phasim.DefaultSettings(), Out: t.env.Stdout, Normalize: c.Bool("normalize")}
+	l := &phasim.Loop{Dir: d, Env: t.env, Out: t.env.Stdout, Normalize: c.Bool("normalize")}
 	if err := l.Run(c.Context, seconds, stop); err != nil {
 		return err
 	}
@@ -186,11 +193,7 @@ func (t *tool) run(c *cli.Context) error {
 }
 
 func (t *tool) show(c *cli.Context) error {
-	d, err := t.open(c, 0)
-	if err != nil {
-		return err
-	}
-	return d.With(func(w *phasim.World) error {
+	return t.with(c, func(_ *phasim.Dir, w *phasim.World) error {
 		fmt.Fprintf(t.env.Stdout, "T+%06d\n%s", w.Now/1000, ksys.Judge(w.Observe(), false).Table())
 		for _, f := range w.Faults {
 			fmt.Fprintf(t.env.Stdout, "FAULT %s %s %s\n", f.Node, f.What, f.Value)
@@ -241,21 +244,12 @@ func (t *tool) step(c *cli.Context) error {
 	if err != nil || s < 0 || s > 1e7 {
 		return applet.Exitf(exitUsage, "%s step: %q is not a number of seconds", name, c.Args().First())
 	}
-	d, err := t.open(c, 0)
-	if err != nil {
-		return err
-	}
-	return d.With(func(w *phasim.World) error { w.AdvanceTo(w.Now + int64(s*1000)); return nil })
+	return t.with(c, func(_ *phasim.Dir, w *phasim.World) error { w.AdvanceTo(w.Now + int64(s*1000)); return nil })
 }
 
 func (t *tool) inject(c *cli.Context) error {
-	d, err := t.open(c, 0)
-	if err != nil {
-		return err
-	}
-	after, lasting := seconds(c.Float64("after")), seconds(c.Float64("for"))
-	return d.With(func(w *phasim.World) error {
-		i, err := w.ParseInjection(c.Args().First(), c.Args().Tail(), after, lasting)
+	return t.with(c, func(d *phasim.Dir, w *phasim.World) error {
+		i, err := w.ParseInjection(c.Args().First(), c.Args().Tail(), seconds(c.Float64("after")), seconds(c.Float64("for")))
 		if err != nil {
 			return applet.Exitf(exitUsage, "%s: %v", name, err)
 		}
@@ -270,11 +264,7 @@ func (t *tool) inject(c *cli.Context) error {
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 func (t *tool) assert(c *cli.Context) error {
-	d, err := t.open(c, 0)
-	if err != nil {
-		return err
-	}
-	return d.With(func(w *phasim.World) error {
+	return t.with(c, func(_ *phasim.Dir, w *phasim.World) error {
 		for _, e := range c.Args().Slice() {
 			ok, err := holds(w, e)
 			if err != nil {

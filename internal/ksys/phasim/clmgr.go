@@ -30,13 +30,8 @@ var (
 // expand returns the only word that s begins.
 func expand(s string, words []string) string {
 	s = strings.ToLower(s)
-	switch s {
-	case "q":
-		return "query"
-	case "cl":
-		return "cluster"
-	case "rg":
-		return "resource_group"
+	if word, ok := map[string]string{"q": "query", "cl": "cluster", "rg": "resource_group"}[s]; ok {
+		return word
 	}
 	found := ""
 	for _, w := range words {
@@ -177,10 +172,10 @@ func (w *World) addCluster(n *Node, name string, attrs []Attr) Answer {
 	}
 	for _, m := range nodes {
 		node := w.Node(m)
-		if node == nil || !node.Up || node.subsystem("clcomd").State != stateActive {
+		if node == nil || !node.reachable() {
 			return clmgrError("cannot communicate with node \"%s\" through clcomd.", m)
 		}
-		if disk != "" && node.vg(disk) != "None" {
+		if disk != "" && node.disk(disk).VG != "None" {
 			return clmgrError("disk \"%s\" on node \"%s\" cannot be used as a repository.", disk, m)
 		}
 	}
@@ -219,7 +214,7 @@ func (w *World) newClusterText(disk, heartbeat string) string {
 	}
 	repository := "None"
 	if disk != "" {
-		repository = disk + " (" + w.Node(nodes[0]).pvid(disk) + ")"
+		repository = disk + " (" + w.Node(nodes[0]).disk(disk).PVID + ")"
 		b.WriteString("\nSuccessfully added a primary repository disk.\nTo view the complete configuration of repository disks use:\n" +
 			"\"clmgr query repository\" or \"clmgr view report repository\"\n")
 	}
@@ -247,24 +242,6 @@ func (w *World) newClusterText(disk, heartbeat string) string {
 
 func title(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
-func (n *Node) vg(disk string) string {
-	for _, d := range n.Disks {
-		if d.Name == disk {
-			return d.VG
-		}
-	}
-	return ""
-}
-
-func (n *Node) pvid(disk string) string {
-	for _, d := range n.Disks {
-		if d.Name == disk {
-			return d.PVID
-		}
-	}
-	return ""
-}
-
 func collection(nodes []string) string {
 	out := "Retrieving data from available cluster nodes. This could take a few minutes.\n"
 	for _, m := range nodes {
@@ -291,10 +268,11 @@ const propagationTime = 1556175617
 // syncCluster copies the file collections, as the paper's transcript shows.
 func (w *World) syncCluster(c Call, n *Node) Answer {
 	var b strings.Builder
-	var names []string
+	var names, files []string
 	for _, o := range w.Objects {
 		if o.Class == "file_collection" {
 			names = append(names, o.Name)
+			files = append(files, strings.Split(get(o.Attrs, "FILES"), ",")...)
 		}
 	}
 	if len(names) > 0 {
@@ -305,33 +283,26 @@ func (w *World) syncCluster(c Call, n *Node) Answer {
 		if node == nil || node == n {
 			continue
 		}
-		if !node.Up || node.subsystem("clcomd").State != stateActive {
+		if !node.reachable() {
 			return Answer{Stdout: b.String(), Stderr: "ERROR: cannot reach node " + m + " through clcomd.\n", Code: 1}
 		}
 		if len(names) == 0 {
 			continue
 		}
 		fmt.Fprintf(&b, "Starting file propagation to remote node %s.\n", m)
-		total := 0
-		for _, o := range w.Objects {
-			if o.Class != "file_collection" {
-				continue
+		for _, f := range files {
+			data, err := c.Files.Read(n.Name, f)
+			if err == nil {
+				err = c.Files.Write(m, f, data)
 			}
-			for _, f := range strings.Split(get(o.Attrs, "FILES"), ",") {
-				data, err := c.Files.Read(n.Name, f)
-				if err == nil {
-					err = c.Files.Write(m, f, data)
-				}
-				if err != nil {
-					return Answer{Stdout: b.String(), Stderr: fmt.Sprintf("ERROR: cannot propagate %s to node %s: %v\n", f, m, err), Code: 1}
-				}
-				fmt.Fprintf(&b, "clfileprop[1649]: Fetching file modification time for name=%s on node %s\n"+
-					"clfileprop[1669]: Updating file modification time for %s on node %s to %d\n"+
-					"Successfully propagated file %s to node %s.\n", f, m, f, m, propagationTime, f, m)
-				total++
+			if err != nil {
+				return Answer{Stdout: b.String(), Stderr: fmt.Sprintf("ERROR: cannot propagate %s to node %s: %v\n", f, m, err), Code: 1}
 			}
+			fmt.Fprintf(&b, "clfileprop[1649]: Fetching file modification time for name=%s on node %s\n"+
+				"clfileprop[1669]: Updating file modification time for %s on node %s to %d\n"+
+				"Successfully propagated file %s to node %s.\n", f, m, f, m, propagationTime, f, m)
 		}
-		fmt.Fprintf(&b, "Total number of files propagated to node %s: %d\n", m, total)
+		fmt.Fprintf(&b, "Total number of files propagated to node %s: %d\n", m, len(files))
 	}
 	b.WriteString("Committing any changes, as required, to all available nodes...\n" + verifyText(w.Cluster.Nodes) + "Verification has completed normally.\n")
 	w.Cluster.Synced = true
@@ -366,11 +337,7 @@ func (w *World) online(attrs []Attr) Answer {
 	// In the simulation PowerHA brings the group online by itself only in the
 	// event loop; without one it is online on the leader at once.
 	for _, g := range w.Groups {
-		placed := false
-		for _, p := range g.Nodes {
-			placed = placed || p.State == "ONLINE"
-		}
-		if !placed {
+		if !slices.ContainsFunc(g.Nodes, func(p Placement) bool { return p.State == "ONLINE" }) {
 			w.Place(g.Name, w.Parts[0].Leader, "ONLINE")
 		}
 	}
@@ -407,16 +374,13 @@ func (w *World) clmgrObject(n *Node, action, class, name string, attrs []Attr) A
 	if name == "" {
 		return clmgrError("a name is required.")
 	}
+	if at < 0 && slices.Contains([]string{"query", "modify", "delete"}, action) {
+		return clmgrError("\"%s\" does not exist.", name)
+	}
 	switch action {
 	case "query":
-		if at < 0 {
-			return clmgrError("\"%s\" does not exist.", name)
-		}
 		return Answer{Stdout: quoted(append([]Attr{{"NAME", name}}, w.Objects[at].Attrs...))}
 	case "modify":
-		if at < 0 {
-			return clmgrError("\"%s\" does not exist.", name)
-		}
 		for _, a := range attrs {
 			o := &w.Objects[at]
 			if i := slices.IndexFunc(o.Attrs, func(b Attr) bool { return b.Key == a.Key }); i >= 0 {
@@ -428,9 +392,6 @@ func (w *World) clmgrObject(n *Node, action, class, name string, attrs []Attr) A
 		w.Cluster.Synced = false
 		return Answer{}
 	case "delete":
-		if at < 0 {
-			return clmgrError("\"%s\" does not exist.", name)
-		}
 		w.Objects = slices.Delete(w.Objects, at, at+1)
 		w.Groups = slices.DeleteFunc(w.Groups, func(g RG) bool { return class == "resource_group" && g.Name == name })
 		w.Cluster.Synced = false
@@ -488,11 +449,11 @@ func (w *World) addObject(n *Node, class, name string, attrs []Attr) Answer {
 		}
 		a.Stdout = "Successfully added a primary repository disk.\n"
 	case "file_collection":
-		if len(strings.Split(get(attrs, "FILES"), ",")) == 0 || get(attrs, "FILES") == "" {
+		if get(attrs, "FILES") == "" {
 			return clmgrError("FILES is required.")
 		}
 	case "repository":
-		if n.vg(name) != "None" {
+		if n.disk(name).VG != "None" {
 			return clmgrError("disk \"%s\" cannot be used as a repository.", name)
 		}
 	}

@@ -82,10 +82,7 @@ func (w *World) Exec(c Call) Answer {
 	if !found {
 		return Answer{Stderr: name + ": not found\n", Code: codeMissing}
 	}
-	if a.Took == 0 {
-		a.Took = commandTime
-	}
-	a.Took += slow
+	a.Took = cmp.Or(a.Took, commandTime) + slow
 	return a
 }
 
@@ -145,12 +142,10 @@ func notOnFile(name string) Answer {
 	return Answer{Stderr: fmt.Sprintf("0513-085 The %s Subsystem is not on file.\n", name), Code: 1}
 }
 
-// option returns the word after one of the given options.
-func option(args []string, names ...string) (string, bool) {
-	for i, a := range args {
-		if slices.Contains(names, a) && i+1 < len(args) {
-			return args[i+1], true
-		}
+// option returns the word after an option.
+func option(args []string, name string) (string, bool) {
+	if i := slices.Index(args, name); i >= 0 && i+1 < len(args) {
+		return args[i+1], true
 	}
 	return "", false
 }
@@ -226,20 +221,9 @@ func (w *World) startstop(n *Node, verb string, args []string) Answer {
 		if name == "clcomd" && w.has(n, "clcomd down") {
 			return Answer{Stderr: "0513-017 The clcomd Subsystem could not be started.\n", Code: 1}
 		}
-		out, errText, code := w.startSubsystem(s)
-		return Answer{Stdout: out, Stderr: errText, Code: code}
+		return w.startSubsystem(s)
 	}
-	level := ""
-	for _, l := range []string{"-f", "-c"} {
-		if slices.Contains(args, l) {
-			level = l
-		}
-	}
-	text, code := w.stopSubsystem(s, level)
-	if code != 0 {
-		return Answer{Stderr: text, Code: code}
-	}
-	return Answer{Stdout: text}
+	return w.stopSubsystem(s, slices.Contains(args, "-f") || slices.Contains(args, "-c"))
 }
 
 // dashes31 is the line of dashes around a node's name in clcmd's output.
@@ -257,7 +241,7 @@ func (w *World) clcmd(c Call, n *Node, args []string) Answer {
 	}
 	var a Answer
 	for _, m := range slices.Backward(w.Nodes) {
-		if !m.Up || m != n && m.subsystem("clcomd").State != stateActive {
+		if m != n && !m.reachable() {
 			continue
 		}
 		one := w.Exec(Call{Node: m.Name, Argv: args, Scope: c.Scope, Files: c.Files})
@@ -276,7 +260,7 @@ func (w *World) clrsh(c Call, n *Node, args []string) Answer {
 		return Answer{Stderr: "usage: cl_rsh node command\n", Code: 1}
 	}
 	m := w.Node(args[0])
-	if m == nil || !m.Up || m.subsystem("clcomd").State != stateActive || n.subsystem("clcomd").State != stateActive {
+	if m == nil || !m.reachable() || !n.reachable() {
 		return Answer{Code: 1}
 	}
 	return w.Exec(Call{Node: m.Name, Argv: args[1:], Scope: c.Scope, Files: c.Files})
@@ -350,12 +334,7 @@ func (w *World) rpdomain(n *Node, verb string, args []string) Answer {
 func ksysmgrRow(key, value string) string { return fmt.Sprintf("%-20s %s\n", key+":", value) }
 
 func (w *World) ksysmgr(c Call, n *Node, args []string) Answer {
-	var words []string
-	for _, a := range args {
-		if !strings.HasPrefix(a, "-") {
-			words = append(words, a)
-		}
-	}
+	words := slices.DeleteFunc(slices.Clone(args), func(a string) bool { return strings.HasPrefix(a, "-") })
 	if len(words) < 2 {
 		return Answer{Stderr: "ERROR: Missing input\n", Code: 3}
 	}

@@ -86,7 +86,7 @@ func (d *Dir) With(f func(w *World) error) error {
 	}
 	ferr := f(w)
 	if len(w.Trace) > 0 {
-		if err := d.append("log/events.log", strings.Join(w.Trace, "\n")+"\n"); err != nil {
+		if err := d.put("log/events.log", os.O_APPEND, strings.Join(w.Trace, "\n")+"\n"); err != nil {
 			return err
 		}
 	}
@@ -100,16 +100,11 @@ func (d *Dir) save(w *World) error {
 	if err != nil {
 		return err
 	}
-	tmp := path.Join(d.Path, stateFile+".new")
-	f, err := d.FS.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
+	const tmp = stateFile + ".new"
+	if err := d.put(tmp, os.O_TRUNC, string(data)); err != nil {
 		return err
 	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return d.FS.Rename(tmp, path.Join(d.Path, stateFile))
+	return d.FS.Rename(path.Join(d.Path, tmp), path.Join(d.Path, stateFile))
 }
 
 func (d *Dir) lock() (func(), error) {
@@ -128,13 +123,13 @@ func (d *Dir) lock() (func(), error) {
 	}
 }
 
-// append adds a line to a file of the simulation.
-func (d *Dir) append(name, line string) error {
-	f, err := d.FS.OpenFile(path.Join(d.Path, name), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+// put writes to a file of the simulation. how is os.O_APPEND or os.O_TRUNC.
+func (d *Dir) put(name string, how int, text string) error {
+	f, err := d.FS.OpenFile(path.Join(d.Path, name), os.O_WRONLY|os.O_CREATE|how, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = io.WriteString(f, line)
+	_, err = io.WriteString(f, text)
 	return errors.Join(err, f.Close())
 }
 
@@ -223,7 +218,7 @@ func (d *Dir) Machine(env platform.Env, m ksys.Machine, node string) (platform.E
 	env.Hostname = func() (string, error) { return node, nil }
 	env.Clock = c
 	env.Runner = &runner{Runner: env.Runner, clock: c}
-	env.FS = below{env.FS, d.Root(node), boot}
+	env.FS = nodeFS{platform.Below(env.FS, d.Root(node)), boot}
 	open := m.OpenStore
 	m.OpenStore = func(p string) (ksys.Store, error) {
 		s, err := open(p)
@@ -325,19 +320,7 @@ var (
 )
 
 func (s *faultyStore) fault() error {
-	var out error
-	err := s.clock.dir.With(func(w *World) error {
-		n := w.Node(s.clock.node)
-		switch {
-		case n == nil:
-		case w.has(n, "fs readonly"):
-			out = errReadOnly
-		case w.has(n, "fs full"):
-			out = errNoSpace
-		}
-		return nil
-	})
-	return errors.Join(err, out)
+	return s.clock.dir.With(func(w *World) error { return w.writeFault(w.Node(s.clock.node)) })
 }
 
 func (s *faultyStore) Create(name string, data []byte) error {
@@ -389,7 +372,7 @@ func Command(ctx context.Context, env platform.Env, open Opener, args []string) 
 		if a.Hang {
 			code = "hang"
 		}
-		return d.append("log/calls.log", fmt.Sprintf("T+%06d %s %s rc=%s %q\n", at/1000, node, strings.Join(args, " "), code, ksys.FirstLine(a.Stdout+a.Stderr)))
+		return d.put("log/calls.log", os.O_APPEND, fmt.Sprintf("T+%06d %s %s rc=%s %q\n", at/1000, node, strings.Join(args, " "), code, ksys.FirstLine(a.Stdout+a.Stderr)))
 	})
 	if err != nil {
 		fmt.Fprintln(env.Stderr, err)
@@ -411,40 +394,17 @@ func Command(ctx context.Context, env platform.Env, open Opener, args []string) 
 	return a.Code
 }
 
-// below are a node's files: those below root, and the kernel's name for the
-// current boot.
-type below struct {
-	fs         platform.FS
-	root, boot string
+// nodeFS has a node's files, and the kernel's name for its current boot.
+type nodeFS struct {
+	platform.FS
+	boot string
 }
 
-func (b below) ReadFile(name string) ([]byte, error) {
+func (n nodeFS) ReadFile(name string) ([]byte, error) {
 	if name == "/proc/sys/kernel/random/boot_id" {
-		return []byte(b.boot), nil
+		return []byte(n.boot), nil
 	}
-	return b.fs.ReadFile(b.at(name))
-}
-
-func (b below) at(name string) string { return path.Join(b.root, path.Clean("/"+name)) }
-
-func (b below) Path(name string) string                    { return b.fs.Path(b.at(name)) }
-func (b below) Open(name string) (platform.File, error)    { return b.fs.Open(b.at(name)) }
-func (b below) Stat(name string) (fs.FileInfo, error)      { return b.fs.Stat(b.at(name)) }
-func (b below) Lstat(name string) (fs.FileInfo, error)     { return b.fs.Lstat(b.at(name)) }
-func (b below) ReadDir(name string) ([]fs.DirEntry, error) { return b.fs.ReadDir(b.at(name)) }
-func (b below) Readlink(name string) (string, error)       { return b.fs.Readlink(b.at(name)) }
-func (b below) Symlink(target, name string) error          { return b.fs.Symlink(target, b.at(name)) }
-func (b below) Rename(from, to string) error               { return b.fs.Rename(b.at(from), b.at(to)) }
-func (b below) Remove(name string) error                   { return b.fs.Remove(b.at(name)) }
-func (b below) OpenRoot(name string) (*os.Root, error)     { return b.fs.OpenRoot(b.at(name)) }
-func (b below) MkdirAll(name string, perm fs.FileMode) error {
-	return b.fs.MkdirAll(b.at(name), perm)
-}
-func (b below) OpenFile(name string, flag int, perm fs.FileMode) (platform.File, error) {
-	return b.fs.OpenFile(b.at(name), flag, perm)
-}
-func (b below) WriteFile(name string, data []byte, perm fs.FileMode) error {
-	return b.fs.WriteFile(b.at(name), data, perm)
+	return n.FS.ReadFile(name)
 }
 
 // Resolve gives every name the address that the paper's nodes would have.

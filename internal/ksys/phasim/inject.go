@@ -120,7 +120,7 @@ func (w *World) apply(i Injection) {
 			w.Jump += seconds(i.Value, 0)
 			return
 		case "disk busy":
-			n.occupyDisk(i.Value)
+			n.disk(i.Value).VG = "othervg"
 		case "fileset missing":
 			n.Filesets = slices.DeleteFunc(n.Filesets, func(f string) bool { return f == i.Value })
 		case "clcomd down":
@@ -170,6 +170,17 @@ func (w *World) has(n *Node, what string) bool {
 	return ok
 }
 
+// writeFault returns the injected error for a write to the node's disk, or nil.
+func (w *World) writeFault(n *Node) error {
+	switch {
+	case w.has(n, "fs readonly"):
+		return errReadOnly
+	case w.has(n, "fs full"):
+		return errNoSpace
+	}
+	return nil
+}
+
 // faultOf returns the rest of the value of a fault whose value begins with
 // the given words.
 func (w *World) faultOf(n *Node, what, begin string) (string, bool) {
@@ -210,14 +221,5 @@ func (w *World) heal() {
 	}
 	if l := w.Node(w.Parts[0].Leader); l == nil || !l.Up {
 		w.loseLeader(0, "")
-	}
-}
-
-// occupyDisk puts a disk into a volume group.
-func (n *Node) occupyDisk(name string) {
-	for d := range n.Disks {
-		if n.Disks[d].Name == name {
-			n.Disks[d].VG = "othervg"
-		}
 	}
 }

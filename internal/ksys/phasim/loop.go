@@ -19,9 +19,8 @@ import (
 // as PowerHA would. One script runs at a time; what is due meanwhile happens
 // when the script lets the time pass.
 type Loop struct {
-	Dir      *Dir
-	Env      platform.Env
-	Settings Settings
+	Dir *Dir
+	Env platform.Env
 	// Out gets the event log.
 	Out io.Writer
 	// Normalize leaves the times out of the log.
@@ -55,19 +54,16 @@ func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) err
 		}
 		w.Cluster.Online = true
 		start = w.Now
-		for _, n := range w.Nodes {
-			l.powerha.Nodes = append(l.powerha.Nodes, n.Name)
-			l.known[n.Name] = n.Up
-			if n.Up {
-				up = append(up, n.Name)
-			}
+		l.powerha.Nodes, up = w.names()
+		for _, name := range up {
+			l.known[name] = true
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	l.powerha.Settings = l.Settings
+	l.powerha.Settings = DefaultSettings()
 	if err := l.tell(ctx, ClusterOnline{Up: up}); err != nil {
 		return err
 	}
@@ -81,9 +77,7 @@ func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) err
 			for _, n := range l.lost {
 				next = min(next, n.at)
 			}
-			if due, ok := w.nextDue(); ok {
-				next = min(next, max(due, w.Now))
-			}
+			next = min(next, max(w.nextDue(), w.Now))
 			if l.Dir.Speed == 0 {
 				w.AdvanceTo(next)
 			}
@@ -123,7 +117,7 @@ func (l *Loop) happen(ctx context.Context) error {
 			if joined {
 				events = append(events, NodeJoined{n.Name})
 			} else if !n.Up {
-				l.lost = append(l.lost, lostNode{n.Name, w.Now + l.Settings.Detect.Milliseconds()})
+				l.lost = append(l.lost, lostNode{n.Name, w.Now + l.powerha.Settings.Detect.Milliseconds()})
 			}
 		}
 		l.lost = slices.DeleteFunc(l.lost, func(n lostNode) bool {
@@ -133,17 +127,13 @@ func (l *Loop) happen(ctx context.Context) error {
 			}
 			return n.at <= w.Now
 		})
-		var due []SetTimer
 		l.timers = slices.DeleteFunc(l.timers, func(t SetTimer) bool {
-			if l.ms(w, t.At) <= w.Now {
-				due = append(due, t)
-				return true
+			due := l.ms(w, t.At) <= w.Now
+			if due {
+				events = append(events, TimerDue{t.ID})
 			}
-			return false
+			return due
 		})
-		for _, t := range due {
-			events = append(events, TimerDue{t.ID})
-		}
 		return nil
 	})
 	if err != nil {
@@ -232,15 +222,15 @@ func (l *Loop) script(ctx context.Context, r RunScript) (done ScriptDone, ended 
 			return l.log(w, "%s %s gone with its node", r.Node, r.Script)
 		}
 		if took := time.Duration(w.Now-began) * time.Millisecond; r.Limit > 0 && took > r.Limit {
-			done.Hung = true
+			done.Code = codeDown
 		}
-		l.Calls = append(l.Calls, fmt.Sprintf("%s %s %d", r.Node, r.Script, done.Code))
+		l.Calls = append(l.Calls, fmt.Sprintf("%s %s %d", r.Node, r.Script, res.ExitCode))
 		text := ksys.FirstLine(out.String())
 		if l.Normalize {
 			// Process numbers and the like are in the details.
-			return l.log(w, "%s %s rc=%d", r.Node, r.Script, done.Code)
+			return l.log(w, "%s %s rc=%d", r.Node, r.Script, res.ExitCode)
 		}
-		return l.log(w, "%s %s rc=%d %q", r.Node, r.Script, done.Code, text)
+		return l.log(w, "%s %s rc=%d %q", r.Node, r.Script, res.ExitCode, text)
 	})
 	return done, ended, err
 }

@@ -5,16 +5,11 @@ import "github.com/haobox/haobox/internal/ksys"
 // Observe returns what ksysstatus would collect on the first node that is up.
 func (w *World) Observe() ksys.Observation {
 	o := ksys.Observation{Time: w.Clock(), FlagKnown: true, KsysWhy: "not simulated"}
-	var local *Node
-	for _, n := range w.Nodes {
-		if n.Up && local == nil {
-			local = n
-		}
-	}
-	if local == nil {
+	_, up := w.names()
+	if len(up) == 0 {
 		return o
 	}
-	o.Local = local.Name
+	o.Local = up[0]
 	if w.Cluster != nil {
 		o.ClusterName, o.ClusterType, o.Defined = w.Cluster.Name, w.Cluster.Type, w.Cluster.Nodes
 		typ := "HA"

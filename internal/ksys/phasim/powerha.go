@@ -72,28 +72,23 @@ const (
 	groupCleanup
 	groupRestart
 	groupReleasing
-	groupStopping // clmgr offline
 	groupError
 )
 
 // The events of PowerHA.
 type (
 	// ClusterOnline starts the cluster services; Operator brings a group in
-	// ERROR online again; ClusterOffline stops all.
-	ClusterOnline  struct{ Up []string }
-	Operator       struct{}
-	ClusterOffline struct{}
+	// ERROR online again.
+	ClusterOnline struct{ Up []string }
+	Operator      struct{}
 	// MoveGroup is an operator who moves the group to the next node; events
 	// that wait for a script are not interrupted.
 	MoveGroup struct{}
 	// NodeJoined and NodeLost come when PowerHA has noticed.
 	NodeJoined struct{ Node string }
 	NodeLost   struct{ Node string }
-	// ScriptDone is the result of RunScript. Hung: it was killed.
-	ScriptDone struct {
-		ID, Code int
-		Hung     bool
-	}
+	// ScriptDone is the result of RunScript. Code is codeDown if it was killed.
+	ScriptDone struct{ ID, Code int }
 	// TimerDue is a timer that was set.
 	TimerDue struct{ ID int }
 )
@@ -139,13 +134,6 @@ func (m *PowerHA) Step(now time.Time, ev any) []any {
 		}
 		m.stuck, m.tried = false, nil
 		return m.next(now)
-	case ClusterOffline:
-		if m.node == "" || m.state == groupError {
-			m.state = groupOffline
-			return nil
-		}
-		m.state = groupStopping
-		return []any{SetState{m.node, "RELEASING"}, m.script("stopksys", 0)}
 	case MoveGroup:
 		if m.state != groupOnline && m.state != groupConfirm {
 			return nil
@@ -172,16 +160,12 @@ func (m *PowerHA) Step(now time.Time, ev any) []any {
 	case TimerDue:
 		if ev.ID == m.timer {
 			m.timer = 0
-			return m.due(now)
+			return m.due()
 		}
 	case ScriptDone:
 		if ev.ID == m.run {
 			m.run = 0
-			code := ev.Code
-			if ev.Hung {
-				code = codeDown
-			}
-			return m.done(now, code)
+			return m.done(now, ev.Code)
 		}
 	}
 	return nil
@@ -304,13 +288,6 @@ func (m *PowerHA) done(now time.Time, code int) []any {
 		}
 		out := []any{SetState{m.node, "OFFLINE"}}
 		return append(out, m.next(now)...)
-	case groupStopping:
-		if code != 0 {
-			return m.failed()
-		}
-		node := m.node
-		m.state, m.node = groupOffline, ""
-		return []any{SetState{node, "OFFLINE"}}
 	}
 	return nil
 }
@@ -322,7 +299,7 @@ func (m *PowerHA) failed() []any {
 }
 
 // due handles the timer.
-func (m *PowerHA) due(time.Time) []any {
+func (m *PowerHA) due() []any {
 	switch m.state {
 	case groupConfirm:
 		return []any{m.script("startupmonksys", m.Settings.Stabilization)}

@@ -112,15 +112,10 @@ func (f simFile) held() bool { return f.holder != nil && !f.holder.over }
 
 // write is the fault that keeps the script from writing.
 func (p *proc) write() error {
-	switch {
-	case p.over:
+	if p.over {
 		return ErrNodeDown
-	case p.sim.World.has(p.node, "fs readonly"):
-		return errReadOnly
-	case p.sim.World.has(p.node, "fs full"):
-		return errNoSpace
 	}
-	return nil
+	return p.sim.World.writeFault(p.node)
 }
 
 func (p *proc) files() disk { return p.sim.files[p.node.Name] }

@@ -2,6 +2,7 @@ package phasim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,9 +25,9 @@ type Scenario struct {
 	Result ksys.Health
 }
 
-// ScenarioStep injects What on Node at a time in seconds, for so many.
+// ScenarioStep injects What on Node at a time in seconds.
 type ScenarioStep struct {
-	At, For    int
+	At         int
 	Node, What string
 }
 
@@ -105,7 +106,7 @@ func FindScenario(name string) (Scenario, error) {
 // Prepare schedules the scenario's injections.
 func (sc Scenario) Prepare(w *World) error {
 	for _, st := range sc.Steps {
-		i, err := w.ParseInjection(st.Node, strings.Fields(st.What), time.Duration(st.At)*time.Second, time.Duration(st.For)*time.Second)
+		i, err := w.ParseInjection(st.Node, strings.Fields(st.What), time.Duration(st.At)*time.Second, 0)
 		if err != nil {
 			return err
 		}
@@ -116,20 +117,9 @@ func (sc Scenario) Prepare(w *World) error {
 
 // Check compares the calls with the expected ones.
 func (sc Scenario) Check(calls []string) error {
-	got := Collapse(calls)
-	if strings.Join(got, "\n") != strings.Join(sc.Want, "\n") {
+	got := slices.Compact(slices.Clone(calls))
+	if !slices.Equal(got, sc.Want) {
 		return fmt.Errorf("scenario %s: calls\n  %s\nwant\n  %s", sc.Name, strings.Join(got, "\n  "), strings.Join(sc.Want, "\n  "))
 	}
 	return nil
-}
-
-// Collapse drops calls that equal the one before.
-func Collapse(calls []string) []string {
-	var out []string
-	for _, c := range calls {
-		if len(out) == 0 || out[len(out)-1] != c {
-			out = append(out, c)
-		}
-	}
-	return out
 }

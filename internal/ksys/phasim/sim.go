@@ -25,8 +25,7 @@ type Sim struct {
 	// Done, if set, is called for each script that ended by itself.
 	Done func(s *Sim, c ScriptCall)
 
-	queue []pending
-	seq   int
+	queue []pending // sorted by time, then by arrival
 	procs []*proc
 	files map[string]disk
 	known map[string]bool // nodes that the manager takes for up
@@ -43,19 +42,17 @@ type ScriptCall struct {
 	Epoch, Now int
 }
 
-// pending is something due at a time; seq keeps the order of equals.
+// pending is something due at a time.
 type pending struct {
-	at  int64
-	seq int
-	do  func()
+	at int64
+	do func()
 }
 
 // NewSim returns a simulation of the defined cluster of w.
 func NewSim(w *World, s Settings, c ksys.Config) *Sim {
 	sim := &Sim{World: w, Config: c, files: map[string]disk{}, known: map[string]bool{}, expelled: map[string]int{}}
-	names := make([]string, 0, len(w.Nodes))
+	names, _ := w.names()
 	for _, n := range w.Nodes {
-		names = append(names, n.Name)
 		sim.files[n.Name] = disk{}
 		sim.known[n.Name] = n.Up
 	}
@@ -65,51 +62,37 @@ func NewSim(w *World, s Settings, c ksys.Config) *Sim {
 
 // Online starts the cluster services on the nodes that are up.
 func (s *Sim) Online() {
-	var up []string
-	for _, n := range s.World.Nodes {
-		if n.Up {
-			up = append(up, n.Name)
-		}
-	}
-	s.at(s.World.Now, func() { s.tell(ClusterOnline{Up: up}) })
+	_, up := s.World.names()
+	s.Send(ClusterOnline{Up: up})
 }
 
 // Send tells the manager something now.
 func (s *Sim) Send(ev any) { s.at(s.World.Now, func() { s.tell(ev) }) }
 
 func (s *Sim) at(t int64, do func()) {
-	s.seq++
-	s.queue = append(s.queue, pending{t, s.seq, do})
+	s.queue = append(s.queue, pending{t, do})
+	for i := len(s.queue) - 1; i > 0 && s.queue[i-1].at > t; i-- {
+		s.queue[i-1], s.queue[i] = s.queue[i], s.queue[i-1]
+	}
 }
 
 // RunUntil runs everything up to the virtual time t, or until stop says so.
 func (s *Sim) RunUntil(t int64, stop func() bool) {
 	for {
-		next := int64(-1)
-		at := -1
-		for i, p := range s.queue {
-			if at < 0 || p.at < s.queue[at].at || p.at == s.queue[at].at && p.seq < s.queue[at].seq {
-				at, next = i, p.at
-			}
-		}
-		due, found := s.World.nextDue()
-		worldFirst := found && (at < 0 || due <= next)
-		if worldFirst {
-			next = due
-		}
-		if next < 0 || next > t {
-			s.World.AdvanceTo(t)
-			return
-		}
-		if worldFirst {
+		// The World goes first when both have something due.
+		switch due := s.World.nextDue(); {
+		case len(s.queue) > 0 && s.queue[0].at < due && s.queue[0].at <= t:
+			next := s.queue[0]
+			s.queue = s.queue[1:]
+			s.World.AdvanceTo(max(next.at, s.World.Now))
+			next.do()
+		case due <= t:
 			s.World.AdvanceTo(max(due, s.World.Now))
 			s.flush()
 			s.notice()
-		} else {
-			s.World.AdvanceTo(max(next, s.World.Now))
-			do := s.queue[at].do
-			s.queue = slices.Delete(s.queue, at, at+1)
-			do()
+		default:
+			s.World.AdvanceTo(t)
+			return
 		}
 		s.flush()
 		if s.Watch != nil {
@@ -151,10 +134,8 @@ func (s *Sim) notice() {
 		}
 		s.known[n.Name] = joined
 		if joined {
-			s.at(w.Now, func() { s.tell(NodeJoined{n.Name}) })
-			continue
-		}
-		if !n.Up {
+			s.Send(NodeJoined{n.Name})
+		} else if !n.Up {
 			s.at(w.Now+s.PowerHA.Settings.Detect.Milliseconds(), func() {
 				s.World.event(fmt.Sprintf("NODE_DOWN_COMPLETE on node %d", n.Number))
 				s.tell(NodeLost{n.Name})
@@ -198,7 +179,7 @@ func (s *Sim) start(r RunScript) {
 			if !p.over {
 				p.kill()
 				s.trace("%s %s killed: no answer within %v", n.Name, p.script, r.Limit)
-				s.tell(ScriptDone{ID: r.ID, Hung: true})
+				s.tell(ScriptDone{ID: r.ID, Code: codeDown})
 			}
 		})
 	}

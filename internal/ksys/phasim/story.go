@@ -1,9 +1,9 @@
 package phasim
 
 import (
-	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/ksys"
@@ -18,9 +18,6 @@ const (
 	// vmWork is how long the daemon works on one virtual machine.
 	vmWork = 90
 )
-
-// errStory: the simulated cluster did not do what the paper tells.
-var errStory = errors.New("the story went another way")
 
 // story tells the paper's four steps while a Sim runs.
 type story struct {
@@ -80,7 +77,7 @@ func (t *story) until(what string, cond func(w *World) bool) {
 	t.sim.RunUntil(storyEnd*1000, func() bool { met = cond(t.sim.World); return met })
 	t.flush()
 	if !met {
-		t.err = fmt.Errorf("%w: never %s", errStory, what)
+		t.err = fmt.Errorf("the story went another way: never %s", what)
 	}
 }
 
@@ -96,10 +93,11 @@ func (t *story) say(format string, args ...any) {
 }
 
 // show prints a command as typed on a node, and what it prints.
-func (t *story) show(node, line string, argv ...string) {
-	a := t.sim.World.Exec(Call{Node: node, Argv: argv})
+func (t *story) show(node, line string) {
+	command, filter, piped := strings.Cut(line, "| ")
+	a := t.sim.World.Exec(Call{Node: node, Argv: strings.Fields(command)})
 	out := strings.TrimLeft(a.Stdout, "\n")
-	if _, filter, ok := strings.Cut(line, "| "); ok {
+	if piped {
 		var kept strings.Builder
 		for l := range strings.Lines(out) {
 			switch {
@@ -124,8 +122,6 @@ const (
 	leaderLine  = "lssrc -ls IBM.ConfigRM | grep -w GroupLeader | head -1 | cut -f1 -d',' | cut -f2 -d':'"
 	managerLine = `clcmd lssrc -ls clstrmgrES | egrep "NODE|state"`
 )
-
-func (t *story) leader(node string) { t.show(node, leaderLine, "lssrc", "-ls", "IBM.ConfigRM") }
 
 // table prints the paper's table of daemon and leader as it is now.
 func (t *story) table(title string) {
@@ -163,16 +159,14 @@ func (t *story) work() {
 	case v.state == "crashed" && pid != 0:
 		v.state, v.by, v.left = "recovering", pid, vmWork*1000
 		t.say("vm1 restart and cleanup begins: IBM.VMR %d on %s", pid, owner)
-	case v.state == "recovering" && v.by != 0 && pid != v.by:
-		t.say("vm1 left in the middle of its recovery: %d s are to do", (v.left+999)/1000)
-		v.by = 0
+	case v.state == "recovering" && pid != v.by:
+		if v.by != 0 {
+			t.say("vm1 left in the middle of its recovery: %d s are to do", (v.left+999)/1000)
+		}
+		v.by = pid
 		if pid != 0 {
-			v.by = pid
 			t.say("vm1 restart and cleanup resumes: IBM.VMR %d on %s", pid, owner)
 		}
-	case v.state == "recovering" && v.by == 0 && pid != 0:
-		v.by = pid
-		t.say("vm1 restart and cleanup resumes: IBM.VMR %d on %s", pid, owner)
 	case v.state == "recovering" && v.by != 0 && v.left <= 0:
 		v.state = "running"
 		t.say("vm1 running on the next host of its host group")
@@ -183,13 +177,11 @@ func (t *story) tell() {
 	s, w := t.sim, t.sim.World
 	t.print("A PowerHA cluster of two KSYS nodes, simulated. Times are virtual; the scripts\ndecide with the code that PowerHA would call.\n\nStep 1: the cluster comes up on the group leader\n\n")
 	s.Online()
-	t.until("stable with a checked group", func(w *World) bool {
-		return strings.Contains(strings.Join(s.Calls, "\n"), n1+" longrunmonksys 0")
-	})
-	t.show(n1, "clcmd lssrc -s IBM.VMR", "clcmd", "lssrc", "-s", "IBM.VMR")
-	t.show(n1, managerLine, "clcmd", "lssrc", "-ls", "clstrmgrES")
-	t.leader(n1)
-	t.show(n1, "clRGinfo", "clRGinfo")
+	t.until("stable with a checked group", func(w *World) bool { return slices.Contains(s.Calls, n1+" longrunmonksys 0") })
+	t.show(n1, "clcmd lssrc -s IBM.VMR")
+	t.show(n1, managerLine)
+	t.show(n1, leaderLine)
+	t.show(n1, "clRGinfo")
 	t.table("Table 1. Daemon status and group leader identification")
 
 	t.print("Step 2: a virtual machine crashes, then the KSYS node that recovers it\n\n")
@@ -211,21 +203,21 @@ func (t *story) tell() {
 	t.until("the leader moved", func(w *World) bool { return w.LeaderOf(w.Node(n2)) == n2 })
 	t.table("Table 2. New status of the KSYS daemon and the group leader node")
 	t.until("the group is acquired", func(w *World) bool { return w.Placed(ksys.ResourceGroup, n2) == "ACQUIRING" })
-	t.show(n2, "clRGinfo", "clRGinfo")
-	t.leader(n2)
+	t.show(n2, "clRGinfo")
+	t.show(n2, leaderLine)
 
 	t.print("Step 4: the start script restarts the daemon, which resumes the work\n\n")
 	t.until("the daemon is stopping", func(w *World) bool { return w.Node(n2).VMR().State == stateStopping })
-	t.show(n2, "lssrc -s IBM.VMR", "lssrc", "-s", "IBM.VMR")
+	t.show(n2, "lssrc -s IBM.VMR")
 	t.table("Table 3. The start script toggles the KSYS daemon on the next group leader")
 	t.until("the daemon is active again", func(w *World) bool { return w.Node(n2).VMR().State == stateActive })
-	t.show(n2, "lssrc -s IBM.VMR", "lssrc", "-s", "IBM.VMR")
+	t.show(n2, "lssrc -s IBM.VMR")
 	t.table("Table 3, after the restart")
 	t.until("the group is online", func(w *World) bool { return w.Placed(ksys.ResourceGroup, n2) == "ONLINE" })
-	t.show(n2, "clRGinfo", "clRGinfo")
+	t.show(n2, "clRGinfo")
 	t.until("the virtual machine runs", func(*World) bool { return t.vm.state == "running" })
 	t.until("the node is back", func(w *World) bool { return w.Node(n1).Up && w.Node(n1).Manager == "ST_STABLE" })
-	t.show(n2, "clcmd lssrc -s IBM.VMR", "clcmd", "lssrc", "-s", "IBM.VMR")
+	t.show(n2, "clcmd lssrc -s IBM.VMR")
 	t.until("the group is checked", func(w *World) bool { return w.Now > 700_000 })
 	t.print("\nThe end, as ksysstatus says it\n\n%s", s.Status().Table())
 }

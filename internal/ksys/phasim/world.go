@@ -15,6 +15,7 @@ package phasim
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -164,18 +165,14 @@ const DefaultSuffix = "ausprv.stglabs.ibm.com"
 // New returns a World with the nodes up, RSCT and the KSYS daemon running,
 // and no PowerHA cluster.
 func New(o Options) (*World, error) {
-	if o.Type == "" {
-		o.Type = "ha"
-	}
+	o.Type = cmp.Or(o.Type, "ha")
 	if o.Type != "ha" && o.Type != "dr" {
 		return nil, fmt.Errorf("simulate a cluster of type %q: it is ha or dr", o.Type)
 	}
 	if len(o.Nodes) < 1 || len(o.Nodes) > 16 {
 		return nil, fmt.Errorf("simulate %d nodes: 1 to 16 are possible", len(o.Nodes))
 	}
-	if o.Suffix == "" {
-		o.Suffix = DefaultSuffix
-	}
+	o.Suffix = cmp.Or(o.Suffix, DefaultSuffix)
 	w := &World{Seed: o.Seed, Rand: o.Seed*0x9e3779b97f4a7c15 + 1, Type: o.Type, Suffix: o.Suffix, Parts: []Part{{}}}
 	seen := map[string]bool{}
 	for i, name := range o.Nodes {
@@ -188,10 +185,8 @@ func New(o Options) (*World, error) {
 		for _, s := range [...][2]string{{"IBM.VMR", "rsct_rm"}, {"IBM.ConfigRM", "rsct_rm"}, {"ctrmc", "rsct"}, {"clcomd", "caa"}, {"clstrmgrES", "cluster"}} {
 			n.Subsys = append(n.Subsys, &Subsystem{Name: s[0], Group: s[1], PID: w.newPID(), State: stateActive})
 		}
-		n.Filesets = append(n.Filesets, ksys.Filesets("dr")...)
-		n.Filesets = append(n.Filesets, "ksys.hautils.rte", "ksys.ha.license", "ksys.main.msg.en_US.cmds")
+		n.Filesets = append(ksys.Filesets("ha"), "ksys.main.msg.en_US.cmds")
 		slices.Sort(n.Filesets)
-		n.Filesets = slices.Compact(n.Filesets)
 		n.Disks = append(n.Disks, Disk{"hdisk0", fmt.Sprintf("00f8309c%08x", uint32(w.random())), "rootvg"})
 		for d, pvid := range [...]string{"00f8309c0695258b", "00f8309c0695cc72", "00f8309c0695ccb3", "00f8309c0695ccf0", "00f8309c0695cd39"} {
 			n.Disks = append(n.Disks, Disk{fmt.Sprintf("hdisk%d", d+1), pvid, "None"})
@@ -249,6 +244,17 @@ func (w *World) Node(name string) *Node {
 	return nil
 }
 
+// names returns the names of all nodes, and of those that are up.
+func (w *World) names() (all, up []string) {
+	for _, n := range w.Nodes {
+		all = append(all, n.Name)
+		if n.Up {
+			up = append(up, n.Name)
+		}
+	}
+	return all, up
+}
+
 // FQDN is the node's full name.
 func (w *World) FQDN(n *Node) string { return n.Name + "." + w.Suffix }
 
@@ -265,6 +271,19 @@ func (n *Node) subsystem(name string) *Subsystem {
 	return nil
 }
 
+// reachable reports whether the node answers through clcomd.
+func (n *Node) reachable() bool { return n.Up && n.subsystem("clcomd").State == stateActive }
+
+// disk returns the node's disk of that name, or an empty one if there is none.
+func (n *Node) disk(name string) *Disk {
+	for i, d := range n.Disks {
+		if d.Name == name {
+			return &n.Disks[i]
+		}
+	}
+	return &Disk{}
+}
+
 // VMR is the node's KSYS daemon.
 func (n *Node) VMR() *Subsystem { return n.subsystem(ksys.DaemonName) }
 
@@ -276,12 +295,15 @@ func (w *World) LeaderOf(n *Node) string {
 	return w.Parts[n.Part].Leader
 }
 
+// never is the result of nextDue when nothing is due.
+const never = math.MaxInt64
+
 // nextDue is the earliest time at which something happens by itself.
-func (w *World) nextDue() (int64, bool) {
-	due, found := int64(0), false
+func (w *World) nextDue() int64 {
+	due := int64(never)
 	see := func(t int64) {
-		if t > 0 && (!found || t < due) {
-			due, found = t, true
+		if t > 0 {
+			due = min(due, t)
 		}
 	}
 	for i := range w.Due {
@@ -300,17 +322,13 @@ func (w *World) nextDue() (int64, bool) {
 	for _, f := range w.Faults {
 		see(f.Until)
 	}
-	return due, found
+	return due
 }
 
 // AdvanceTo moves virtual time to t (milliseconds), with everything that
 // happens on the way, in order of time.
 func (w *World) AdvanceTo(t int64) {
-	for {
-		due, found := w.nextDue()
-		if !found || due > t {
-			break
-		}
+	for due := w.nextDue(); due != never && due <= t; due = w.nextDue() {
 		w.Now = max(w.Now, due)
 		w.happen()
 	}
@@ -442,12 +460,10 @@ func (w *World) boot(n *Node) {
 	}
 }
 
-// StopVMR, StartVMR are what stopsrc and startsrc do to the daemon; they
-// return the message and the exit status.
-func (w *World) stopSubsystem(s *Subsystem, level string) (string, int) {
+func (w *World) stopSubsystem(s *Subsystem, forced bool) Answer {
 	switch s.State {
 	case stateDown:
-		return fmt.Sprintf("0513-004 The Subsystem or Group, %s, is currently inoperative.\n", s.Name), 1
+		return Answer{Stderr: fmt.Sprintf("0513-004 The Subsystem or Group, %s, is currently inoperative.\n", s.Name), Code: 1}
 	case stateActive:
 		s.State, s.Next = stateStopping, stateDown
 		s.At = w.Now + w.between(stopDelayMin, stopDelayMax)
@@ -455,18 +471,18 @@ func (w *World) stopSubsystem(s *Subsystem, level string) (string, int) {
 	if s.StuckUntil > w.Now {
 		// A process in the kernel: no signal reaches it.
 		s.At = s.StuckUntil
-	} else if level != "" && s.At == 0 {
+	} else if forced && s.At == 0 {
 		s.At = w.Now + time.Second.Milliseconds()
 	}
-	return fmt.Sprintf("0513-044 The %s Subsystem was requested to stop.\n", s.Name), 0
+	return Answer{Stdout: fmt.Sprintf("0513-044 The %s Subsystem was requested to stop.\n", s.Name)}
 }
 
-func (w *World) startSubsystem(s *Subsystem) (string, string, int) {
+func (w *World) startSubsystem(s *Subsystem) Answer {
 	switch s.State {
 	case stateActive:
-		return "", fmt.Sprintf("0513-029 The %s Subsystem is already active.\nMultiple instances are not supported.\n", s.Name), 1
+		return Answer{Stderr: fmt.Sprintf("0513-029 The %s Subsystem is already active.\nMultiple instances are not supported.\n", s.Name), Code: 1}
 	case stateStopping:
-		return "", fmt.Sprintf("0513-015 The %s Subsystem could not be started.\nPlease check subsystem resources and try again later.\n", s.Name), 1
+		return Answer{Stderr: fmt.Sprintf("0513-015 The %s Subsystem could not be started.\nPlease check subsystem resources and try again later.\n", s.Name), Code: 1}
 	}
 	s.At = 0
 	pid := w.newPID()
@@ -475,7 +491,7 @@ func (w *World) startSubsystem(s *Subsystem) (string, string, int) {
 	} else {
 		s.State, s.PID = stateActive, pid
 	}
-	return fmt.Sprintf("0513-059 The %s Subsystem has been started. Subsystem PID is %d.\n", s.Name, pid), "", 0
+	return Answer{Stdout: fmt.Sprintf("0513-059 The %s Subsystem has been started. Subsystem PID is %d.\n", s.Name, pid)}
 }
 
 // Place sets a resource group's state on a node.
@@ -509,10 +525,9 @@ func (w *World) Placed(group, node string) string {
 // Define makes the cluster of the paper's setup at once, online, for
 // simulations that begin after the setup.
 func (w *World) Define() {
-	names := make([]string, 0, len(w.Nodes))
+	names, _ := w.names()
 	rg := RG{Name: ksys.ResourceGroup}
 	for _, n := range w.Nodes {
-		names = append(names, n.Name)
 		rg.Nodes = append(rg.Nodes, Placement{n.Name, "OFFLINE"})
 		n.Manager = "ST_STABLE"
 		n.Last = fmt.Sprintf("JOIN_NODE_CO on node %d", w.Nodes[len(w.Nodes)-1].Number)
