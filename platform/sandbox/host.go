@@ -3,6 +3,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -34,11 +35,10 @@ func NewHost(port string, at netip.Prefix) (*Host, error) {
 	if h.here, err = os.Open(threadNet); err != nil {
 		return nil, fmt.Errorf("open the network namespace: %w", err)
 	}
-	if err := h.make(); err != nil {
-		h.Close()
-		return nil, err
+	err = h.make()
+	if err == nil {
+		err = plug(port, MAC(at.Addr()), netlink.NsFd(h.there.Fd()))
 	}
-	err = plug(port, MAC(at.Addr()), netlink.NsFd(h.there.Fd()))
 	if err == nil {
 		err = h.in(func() error { return configure(cable, at) })
 	}
@@ -120,9 +120,7 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 	}
 	conn, err := d.DialContext(ctx, network, address)
 	if !left {
-		if e := leave(); e != nil && err == nil {
-			err = e
-		}
+		err = cmp.Or(err, leave())
 	}
 	return conn, err
 }
@@ -155,9 +153,6 @@ func (h *Host) Close() {
 	h.using.Lock()
 	defer h.using.Unlock()
 	h.closed = true
-	for _, f := range []*os.File{h.there, h.here} {
-		if f != nil {
-			_ = f.Close()
-		}
-	}
+	_ = h.there.Close() // a nil file only returns an error
+	_ = h.here.Close()
 }

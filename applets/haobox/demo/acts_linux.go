@@ -17,9 +17,7 @@ import (
 func (x *scene) acts(ctx, living context.Context, all *sync.WaitGroup) error {
 	s := x.story
 	s.heading("haobox demo: a web service that moves (the manual, chapter 6)")
-	release, err := x.prepare(ctx, living)
-	// The loop device is closed when the last node is gone.
-	context.AfterFunc(living, release)
+	err := x.prepare(ctx, living)
 	if err == nil && x.options.luci {
 		err = x.prepareConsole()
 	}
@@ -27,12 +25,11 @@ func (x *scene) acts(ctx, living context.Context, all *sync.WaitGroup) error {
 		return err
 	}
 	x.introduce()
-	var dial func(context.Context, string, string) (net.Conn, error)
+	x.asks = &client{url: "http://" + x.address + "/index.html", clock: x.env.Clock, dial: new(net.Dialer).DialContext}
 	if x.host != nil {
-		dial = x.host.DialContext
+		x.asks.dial = x.host.DialContext
 		s.tell("client", "a separate host, 172.17.16.%d, asks http://%s/ every 10 ms", clientHost, x.address)
 	}
-	x.asks = newClient("http://"+x.address+"/index.html", x.env.Clock, dial)
 
 	if err := x.startNodes(ctx, living, all); err != nil {
 		return err
@@ -95,13 +92,13 @@ func (x *scene) startNodes(ctx, living context.Context, all *sync.WaitGroup) err
 		}
 	}
 	all.Go(func() { x.watch(living, n2) })
-	if err := x.runsOn(ctx, n1, start); err != nil {
+	if err := x.runsOn(ctx, n1); err != nil {
 		return err
 	}
 	_, back := x.asks.since(start)
 	x.table = append(x.table, act{name: "start of all nodes", start: start, back: back})
 	s.at(back, "client", "has the first answer of http://%s/", x.address)
-	if err := x.showNeighbour(n1); err != nil {
+	if err := x.showNeighbour(); err != nil {
 		return err
 	}
 	return x.domain(ctx, n2)
@@ -205,13 +202,11 @@ func (x *scene) failBack(ctx context.Context) error {
 		return err
 	}
 	for _, m := range x.nodes {
-		for _, d := range []struct {
-			name string
-			do   func(context.Context, string, string, any, any) error
-		}{{"fenced", m.fenced.Do}, {"rgmanager", m.rgmanager.Do}} {
-			if err := d.do(ctx, "POST", "/v1/reload", nil, nil); err != nil {
-				return fmt.Errorf("reload %s of %s: %w", d.name, m.name, err)
-			}
+		if err := m.fenced.Do(ctx, "POST", "/v1/reload", nil, nil); err != nil {
+			return fmt.Errorf("reload fenced of %s: %w", m.name, err)
+		}
+		if err := m.rgmanager.Do(ctx, "POST", "/v1/reload", nil, nil); err != nil {
+			return fmt.Errorf("reload rgmanager of %s: %w", m.name, err)
 		}
 	}
 	return x.ends(ctx, n1, &row)

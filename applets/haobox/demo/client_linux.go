@@ -41,14 +41,6 @@ type client struct {
 	probes []probe
 }
 
-// newClient makes a client; dial is nil for the network of this process.
-func newClient(url string, clock platform.Clock, dial func(context.Context, string, string) (net.Conn, error)) *client {
-	if dial == nil {
-		dial = new(net.Dialer).DialContext
-	}
-	return &client{url: url, clock: clock, dial: dial}
-}
-
 // run asks until ctx ends, and waits for the answers.
 func (c *client) run(ctx context.Context) {
 	var all sync.WaitGroup

@@ -37,7 +37,7 @@ func TestClient_LossesAndReturn(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			c := newClient("http://192.0.2.1/", platform.SystemClock{}, nil)
+			c := &client{url: "http://192.0.2.1/", clock: platform.SystemClock{}}
 			c.probes = tc.probes
 			lost, back := c.since(at(tc.from))
 			if lost != tc.lost || !back.Equal(tc.back) {

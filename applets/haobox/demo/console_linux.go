@@ -120,13 +120,9 @@ func (x *scene) luciCommand(args ...string) platform.Cmd {
 
 // configureLuci runs a command of luci that reads the password.
 func (x *scene) configureLuci(ctx context.Context, args ...string) error {
-	var out strings.Builder
 	cmd := x.luciCommand(args...)
-	cmd.Stdin, cmd.Stderr, cmd.Limit = strings.NewReader(x.console.password+"\n"), &out, actLimit
-	res, err := x.env.Runner.Run(ctx, cmd)
-	if err == nil && !res.OK() {
-		err = fmt.Errorf("luci %s: exit status %d: %s", args[0], res.ExitCode, strings.TrimSpace(out.String()))
-	}
+	cmd.Stdin, cmd.Stdout, cmd.Limit = strings.NewReader(x.console.password+"\n"), io.Discard, actLimit
+	_, err := x.run(ctx, "luci "+args[0], cmd)
 	return err
 }
 

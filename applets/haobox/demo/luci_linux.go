@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"html"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
@@ -184,12 +185,7 @@ func copyDevice(from, to string) error {
 
 // disks makes the manual's file system and its quorum disk.
 func (p *playground) disks(ctx context.Context) error {
-	if err := put(p.dir+"/page/index.html", "<h1>"+demoPage+"</h1>\n", 0o644); err != nil {
-		return err
-	}
-	release, err := p.disk(ctx, p.dir+"/page")
-	context.AfterFunc(p.living, release)
-	if err != nil {
+	if err := p.disk(ctx, p.living); err != nil {
 		return err
 	}
 	file := p.dir + "/qdisk"
@@ -205,12 +201,8 @@ func (p *playground) disks(ctx context.Context) error {
 		return err
 	}
 	context.AfterFunc(p.living, func() { loop.Close() })
-	var out strings.Builder
-	res, err := p.env.Runner.Run(ctx, platform.Cmd{Path: p.self, Args: []string{"mkqdisk", "-c", loop.Name(), "-l", "QDISK"},
-		Stdin: strings.NewReader("y\n"), Stderr: &out, Limit: mkfsLimit})
-	if err == nil && !res.OK() {
-		err = fmt.Errorf("mkqdisk: exit status %d: %s", res.ExitCode, strings.TrimSpace(out.String()))
-	}
+	_, err = p.run(ctx, "mkqdisk", platform.Cmd{Path: p.self, Args: []string{"mkqdisk", "-c", loop.Name(), "-l", "QDISK"},
+		Stdin: strings.NewReader("y\n"), Stdout: io.Discard, Limit: mkfsLimit})
 	err = cmp.Or(err, copyDevice(loop.Name(), p.dir+"/dev/dasdq"))
 	p.qdisk = err == nil
 	return err

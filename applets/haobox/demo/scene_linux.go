@@ -217,46 +217,30 @@ func (x *scene) stop() {
 
 // prepare makes the folders, the file system, the configuration and the
 // simulated z/VM.
-func (x *scene) prepare(ctx, living context.Context) (release func(), err error) {
-	release = func() {}
-	folders := []string{x.dir + "/www", x.dir + "/httpd"}
-	for _, m := range x.nodes {
-		folders = append(folders, m.dir+"/etc/cluster")
-	}
-	for _, d := range folders {
-		if err := os.MkdirAll(d, 0o755); err != nil {
-			return release, err
-		}
-	}
-	if err := x.linkApplets(); err != nil {
-		return release, err
-	}
-	page := x.dir + "/www"
-	if x.private {
-		page = x.dir + "/page"
-		if err := os.MkdirAll(page, 0o755); err != nil {
-			return release, err
-		}
-	}
-	if err := os.WriteFile(page+"/index.html", []byte("<h1>"+demoPage+"</h1>\n"), 0o644); err != nil {
-		return release, err
+func (x *scene) prepare(ctx, living context.Context) error {
+	if err := cmp.Or(os.MkdirAll(x.dir+"/www", 0o755), os.MkdirAll(x.dir+"/httpd", 0o755), x.linkApplets()); err != nil {
+		return err
 	}
 	if x.private {
-		if release, err = x.disk(ctx, page); err != nil {
+		if err := x.disk(ctx, living); err != nil {
 			x.without("the file system: %v", err)
-			if err := os.Rename(page+"/index.html", x.dir+"/www/index.html"); err != nil {
-				return release, err
-			}
+		}
+	}
+	if x.device == "" {
+		if err := putPage(x.dir + "/www"); err != nil {
+			return err
 		}
 	}
 	if err := x.prepareWeb(); err != nil {
-		return release, err
+		return err
 	}
 	if err := x.startVM(living); err != nil {
-		return release, err
+		return err
 	}
-	return release, x.configure(1, 1)
+	return x.configure(1, 1)
 }
+
+func putPage(dir string) error { return put(dir+"/index.html", "<h1>"+demoPage+"</h1>\n", 0o644) }
 
 // linkApplets makes the folder in which the nodes find their commands.
 func (x *scene) linkApplets() error {
@@ -284,32 +268,24 @@ func (x *scene) startVM(ctx context.Context, options ...string) (err error) {
 	return err
 }
 
-// disk makes a file system with the page on a loop device, which both nodes see.
-func (x *scene) disk(ctx context.Context, page string) (release func(), err error) {
-	release = func() {}
-	file := x.dir + "/disk"
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		return release, err
+// disk makes a file system with the page on a loop device, which all nodes see until
+// living ends.
+func (x *scene) disk(ctx, living context.Context) error {
+	page, file := x.dir+"/page", x.dir+"/disk"
+	if err := cmp.Or(putPage(page), put(file, "", 0o600), os.Truncate(file, 16<<20)); err != nil {
+		return err
 	}
-	if err := os.Truncate(file, 16<<20); err != nil {
-		return release, err
-	}
-	var out strings.Builder
-	res, err := x.env.Runner.Run(ctx, platform.Cmd{
-		Path: "/sbin/mkfs.ext4", Args: []string{"mkfs.ext4", "-q", "-F", "-d", page, file}, Stdout: &out, Stderr: &out, Limit: mkfsLimit,
-	})
-	if err != nil {
-		return release, err
-	}
-	if !res.OK() {
-		return release, fmt.Errorf("mkfs.ext4: exit status %d: %s", res.ExitCode, strings.TrimSpace(out.String()))
+	mkfs := platform.Cmd{Path: "/sbin/mkfs.ext4", Args: []string{"mkfs.ext4", "-q", "-F", "-d", page, file}, Limit: mkfsLimit}
+	if _, err := x.run(ctx, "mkfs.ext4", mkfs); err != nil {
+		return err
 	}
 	dev, err := sandbox.Loop(file)
 	if err != nil {
-		return release, err
+		return err
 	}
 	x.device = dev.Name()
-	return func() { _ = dev.Close() }, nil
+	context.AfterFunc(living, func() { _ = dev.Close() })
+	return nil
 }
 
 // configure writes cluster.conf for both nodes.
@@ -339,9 +315,9 @@ func (x *scene) configure(version, nofailback int) error {
 		fmt.Fprintf(&nodes, node, i+1)
 		fmt.Fprintf(&domain, "        <failoverdomainnode name=\"CNODE%[1]d\" priority=\"%[1]d\"/>\n", i+1)
 	}
-	text := fmt.Appendf(nil, sceneConf, version, votes, totem, nodes.String(), x.vm, x.z.port, nofailback, domain.String(), resources.String())
+	text := fmt.Sprintf(sceneConf, version, votes, totem, nodes.String(), x.vm, x.z.port, nofailback, domain.String(), resources.String())
 	for _, m := range x.nodes {
-		if err := os.WriteFile(m.conf(), text, 0o600); err != nil {
+		if err := put(m.conf(), text, 0o600); err != nil {
 			return err
 		}
 	}
@@ -351,7 +327,7 @@ func (x *scene) configure(version, nofailback int) error {
 // ends waits for the end of an act, when the service runs on m and answers, and
 // adds its row.
 func (x *scene) ends(ctx context.Context, m *member, row *act) error {
-	if err := x.runsOn(ctx, m, row.start); err != nil {
+	if err := x.runsOn(ctx, m); err != nil {
 		return err
 	}
 	lost, back := x.asks.since(row.start)
@@ -361,7 +337,7 @@ func (x *scene) ends(ctx context.Context, m *member, row *act) error {
 	} else {
 		row.back = back
 		x.story.at(back, "client", "is answered again by %s, after %.3f s; %d requests were lost", m.name, back.Sub(row.start).Seconds(), lost)
-		if err := x.showNeighbour(m); err != nil {
+		if err := x.showNeighbour(); err != nil {
 			return err
 		}
 	}
@@ -371,7 +347,7 @@ func (x *scene) ends(ctx context.Context, m *member, row *act) error {
 
 // showNeighbour shows where the client sends what is for the service: what the
 // address's announcements have told it.
-func (x *scene) showNeighbour(m *member) error {
+func (x *scene) showNeighbour() error {
 	if x.host == nil {
 		return nil
 	}
@@ -518,7 +494,7 @@ func (x *scene) noticed(ctx context.Context, what string, from time.Time, is fun
 
 // runsOn waits until the service is started on a node, and a request made
 // afterwards was answered.
-func (x *scene) runsOn(ctx context.Context, m *member, from time.Time) error {
+func (x *scene) runsOn(ctx context.Context, m *member) error {
 	if err := x.eventually(ctx, "ZHA_WEBSERVICE is started on "+m.name, func() bool {
 		st, s, ok := x.status(ctx, x.nodes[0])
 		return ok && s.State == rgm.Started && st.NodeName(s.Owner) == m.name
@@ -635,16 +611,4 @@ func (t tool) printLines(log string, first []string, last string) {
 			return
 		}
 	}
-}
-
-// eventually looks again and again, at most for readyLimit.
-func (t tool) eventually(ctx context.Context, what string, look func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, readyLimit)
-	defer cancel()
-	for !look() {
-		if t.env.Clock.Sleep(ctx, 20*time.Millisecond) != nil {
-			return fmt.Errorf("waited for %v until %s", readyLimit, what)
-		}
-	}
-	return nil
 }

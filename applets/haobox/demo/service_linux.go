@@ -302,28 +302,21 @@ type member struct {
 
 // members: the first is the hub of the embedded engine, and never frozen.
 func (x *scene) members(n int) []*member {
-	var out []*member
-	for _, i := range []int{2, 1, 3}[:n] {
-		host := i
-		if i == 3 {
-			host = 4 // 172.17.16.3 is the service's
-		}
-		out = append(out, x.member(fmt.Sprint("CNODE", i), host))
-	}
-	return out
+	// 172.17.16.3 is the address of the service.
+	return []*member{x.member("CNODE2", 2), x.member("CNODE1", 1), x.member("CNODE3", 4)}[:n]
 }
 
 // member describes a node. host is the last part of its address.
 func (x *scene) member(name string, host int) *member {
 	short := strings.TrimPrefix(name, "CNODE")
 	m := &member{name: name, dir: x.dir + "/n" + short, port: "v" + short, address: fmt.Sprintf("172.17.16.%d/24", host)}
-	dial := func(name string) func(context.Context) (net.Conn, error) {
-		return func(ctx context.Context) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", m.dir+"/r/haobox/"+name+".sock")
-		}
-	}
-	m.rgmanager.Dial, m.fenced.Dial = dial("rgmanager"), dial("fenced")
+	m.rgmanager.Dial = dialUnix(m.dir + "/r/haobox/rgmanager.sock")
+	m.fenced.Dial = dialUnix(m.dir + "/r/haobox/fenced.sock")
 	return m
+}
+
+func dialUnix(socket string) func(context.Context) (net.Conn, error) {
+	return func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "unix", socket) }
 }
 
 // boot starts a node and connects it.
@@ -424,7 +417,8 @@ func (t tool) node(ctx context.Context, dir, name, address string) error {
 			return cmdline.Fail("haobox demo service: %s: %v", name, err)
 		}
 		if onCorosync {
-			if err := t.joinCorosync(limited, self, name); err != nil {
+			join := platform.Cmd{Path: self, Args: []string{"cman_tool", "join", "-w", "-n", name}}
+			if _, err := t.run(limited, "cman_tool join", join); err != nil {
 				return cmdline.Fail("haobox demo service: %s: %v", name, err)
 			}
 		}
@@ -439,14 +433,19 @@ func (t tool) node(ctx context.Context, dir, name, address string) error {
 	return nil
 }
 
-// joinCorosync is what an administrator does first on a node.
-func (t tool) joinCorosync(ctx context.Context, self, name string) error {
+// run runs a program and returns its output: standard error, and standard output unless
+// cmd redirects it. An exit status other than 0 is an error that begins with what.
+func (t tool) run(ctx context.Context, what string, cmd platform.Cmd) (string, error) {
 	var out strings.Builder
-	res, err := t.env.Runner.Run(ctx, platform.Cmd{Path: self, Args: []string{"cman_tool", "join", "-w", "-n", name}, Stdout: &out, Stderr: &out})
-	if err == nil && !res.OK() {
-		err = fmt.Errorf("cman_tool join: exit status %d: %s", res.ExitCode, strings.TrimSpace(out.String()))
+	cmd.Stderr = &out
+	if cmd.Stdout == nil {
+		cmd.Stdout = &out
 	}
-	return err
+	res, err := t.env.Runner.Run(ctx, cmd)
+	if err == nil && !res.OK() {
+		err = fmt.Errorf("%s: exit status %d: %s", what, res.ExitCode, strings.TrimSpace(out.String()))
+	}
+	return out.String(), err
 }
 
 // powerOff is the simulated z/VM's logoff of a guest: the network is gone first,
@@ -460,7 +459,14 @@ func (t tool) powerOff(ctx context.Context, dir, name string) error {
 	if err := proc.KillTree(pid); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return cmdline.Fail("haobox demo service: end %s: %v", name, err)
 	}
-	return t.eventually(ctx, name+" is gone", func() bool { return syscall.Kill(pid, 0) != nil })
+	ctx, cancel := context.WithTimeout(ctx, readyLimit)
+	defer cancel()
+	for syscall.Kill(pid, 0) == nil {
+		if t.env.Clock.Sleep(ctx, 20*time.Millisecond) != nil {
+			return fmt.Errorf("waited for %v until %s is gone", readyLimit, name)
+		}
+	}
+	return nil
 }
 
 // nodePID is the number of a node's first process.
@@ -501,7 +507,6 @@ func (t tool) serveFiles(ctx context.Context, address, dir string) error {
 
 // command runs an applet as on a node, and returns what it prints.
 func (x *scene) command(ctx context.Context, m *member, args ...string) (string, error) {
-	var out strings.Builder
 	env := x.environ(m)
 	if x.private {
 		env = append(env, "HAOBOX_RUN="+m.dir+"/r") // the node has it as /run
@@ -509,11 +514,7 @@ func (x *scene) command(ctx context.Context, m *member, args ...string) (string,
 	if x.private && x.options.playground {
 		env = append(env, "HAOBOX_ROOT="+m.dir)
 	}
-	res, err := x.env.Runner.Run(ctx, platform.Cmd{Path: x.self, Args: args, Env: env, Stdout: &out, Stderr: &out, Limit: readyLimit})
-	if err == nil && !res.OK() {
-		err = fmt.Errorf("%s: exit status %d: %s", strings.Join(args, " "), res.ExitCode, strings.TrimSpace(out.String()))
-	}
-	return out.String(), err
+	return x.run(ctx, strings.Join(args, " "), platform.Cmd{Path: x.self, Args: args, Env: env, Limit: readyLimit})
 }
 
 // killWeb kills the web server of a node, and reports how many processes it had.

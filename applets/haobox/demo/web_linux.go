@@ -25,27 +25,21 @@ func (x *scene) chooseWeb() webServer {
 			resource: fmt.Sprintf(`<apache name="ZHA-WEB" server_root="%s/httpd" config_file="httpd.conf" shutdown_wait="0"/>`, x.dir),
 		}
 	case has("/usr/sbin/nginx"):
-		w := x.scriptWeb()
-		w.name, w.mark = "nginx", "nginx"
-		return w
+		return x.scriptWeb("nginx", "nginx")
 	}
 	return x.ownWeb()
 }
 
-func (x *scene) ownWeb() webServer {
-	w := x.scriptWeb()
-	w.name, w.mark = "the demo's own web server", "service-web"
-	return w
-}
+func (x *scene) ownWeb() webServer { return x.scriptWeb("the demo's own web server", "service-web") }
 
 // scriptWeb is a web server under a script; the file is looked up below the
 // node's root.
-func (x *scene) scriptWeb() webServer {
+func (x *scene) scriptWeb(name, mark string) webServer {
 	file := "/web"
 	if x.private {
 		file = x.dir + "/web"
 	}
-	return webServer{resource: fmt.Sprintf(`<script name="ZHA-WEB" file="%s"/>`, file)}
+	return webServer{name: name, mark: mark, resource: fmt.Sprintf(`<script name="ZHA-WEB" file="%s"/>`, file)}
 }
 
 // prepareWeb writes the configuration of the web server, or its script.
@@ -96,7 +90,7 @@ esac
 		return os.WriteFile(x.dir+"/web", fmt.Appendf(nil, script, "/run/ZHA-WEB.pid", command), 0o755)
 	}
 	for _, m := range x.nodes {
-		if err := os.WriteFile(m.dir+"/web", fmt.Appendf(nil, script, m.dir+"/r/ZHA-WEB.pid", command), 0o755); err != nil {
+		if err := put(m.dir+"/web", fmt.Sprintf(script, m.dir+"/r/ZHA-WEB.pid", command), 0o755); err != nil {
 			return err
 		}
 	}

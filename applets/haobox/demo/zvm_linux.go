@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -45,9 +44,7 @@ func (t tool) startZVM(ctx context.Context, self, dir, at, guests string, logoff
 		return nil, err
 	}
 	z := &zvm{proc: proc, ended: make(chan platform.Result, 1)}
-	z.client.Dial = func(ctx context.Context) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
-	}
+	z.client.Dial = dialUnix(socket)
 	go func() {
 		res, _ := proc.Wait()
 		z.ended <- res
