@@ -2,6 +2,7 @@ package haobox
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,22 +40,13 @@ func (t tool) runCorosyncConf(ctx context.Context, check bool, file string) erro
 	if check || file == "" { // else it is for another machine
 		o.Crypto = confload.Crypto(t.env)
 	}
-	if file == "" {
-		file = clusterconf.File(t.env.Getenv)
-	}
-	b, err := clusterconf.Read(t.env.FS, file)
+	file = cmp.Or(file, clusterconf.File(t.env.Getenv))
+	doc, err := t.readConf("haobox", file)
 	if err != nil {
-		return cmdline.Fail("haobox: read the configuration: %v", err)
-	}
-	doc, err := clusterconf.Parse(file, b)
-	if err != nil {
-		return cmdline.Fail("%v", err)
+		return err
 	}
 	cfg := clusterconf.Decode(doc)
-	var faults []error
-	if err := confload.ForCorosync(ctx, t.env, cfg, &o); err != nil {
-		faults = append(faults, err)
-	}
+	faults := []error{confload.ForCorosync(ctx, t.env, cfg, &o)}
 	conf, notes := corosyncconf.Translate(cfg, o)
 	for _, n := range notes {
 		if n.Fatal {

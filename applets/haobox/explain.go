@@ -38,13 +38,9 @@ func (t tool) explain() *cli.Command {
 			if !ok {
 				return applet.Exitf(cmdline.ExitUsage, "haobox explain: unknown format '%s'; there are text, json and svg", c.String("format"))
 			}
-			text, err := clusterconf.Read(t.env.FS, file)
+			doc, err := t.readConf("haobox explain", file)
 			if err != nil {
-				return cmdline.Fail("haobox explain: read the configuration: %v", err)
-			}
-			doc, err := clusterconf.Parse(file, text)
-			if err != nil {
-				return cmdline.Fail("%v", err)
+				return err
 			}
 			if err := write(explain.New(doc, restree.Builtin())); err != nil {
 				return fmt.Errorf("haobox explain: write the page: %w", err)

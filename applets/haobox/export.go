@@ -1,6 +1,7 @@
 package haobox
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 
@@ -29,19 +30,11 @@ func (t tool) export() *cli.Command {
 			if c.NArg() > 1 {
 				return applet.Exitf(cmdline.ExitUsage, "haobox export: unexpected argument '%s'; see 'haobox export --help'", c.Args().Get(1))
 			}
-			file := c.Args().First()
-			if file == "" {
-				file = clusterconf.File(t.env.Getenv)
-			}
-			b, err := clusterconf.Read(t.env.FS, file)
+			conf, err := t.clusterConf(cmp.Or(c.Args().First(), clusterconf.File(t.env.Getenv)))
 			if err != nil {
 				return cmdline.Fail("haobox export: %v", err)
 			}
-			doc, err := clusterconf.Parse(file, b)
-			if err != nil {
-				return cmdline.Fail("haobox export: %v", err)
-			}
-			text, err := fenceexport.Export(clusterconf.Decode(doc), c.String("to"), c.Bool("secrets"))
+			text, err := fenceexport.Export(conf, c.String("to"), c.Bool("secrets"))
 			switch {
 			case errors.Is(err, fenceexport.ErrFormat):
 				return applet.Exitf(cmdline.ExitUsage, "haobox export: %w", err)

@@ -17,7 +17,9 @@ import (
 	"github.com/haobox/haobox/applets/haobox/report"
 	"github.com/haobox/haobox/applets/haobox/simulate"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/version"
+	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -104,4 +106,25 @@ func (t tool) listing(full bool) string {
 		b.WriteByte('\n')
 	}
 	return b.String()
+}
+
+// readConf parses a cluster.conf. who begins the message if the file cannot be read.
+func (t tool) readConf(who, file string) (*xmldoc.Document, error) {
+	text, err := clusterconf.Read(t.env.FS, file)
+	if err != nil {
+		return nil, cmdline.Fail("%s: read the configuration: %v", who, err)
+	}
+	return clusterconf.Parse(file, text)
+}
+
+// callRgmanager sends a request to this node's rgmanager. doing describes it in an error.
+func (t tool) callRgmanager(c *cli.Context, doing, method, path string, in, out any) error {
+	client, err := rgmanagerClient(t.env)
+	if err != nil {
+		return cmdline.Fail("haobox %s: %v", c.Command.Name, err)
+	}
+	if err := client.Do(c.Context, method, path, in, out); err != nil {
+		return cmdline.Fail("haobox %s: %s: %v", c.Command.Name, doing, err)
+	}
+	return nil
 }

@@ -2,13 +2,13 @@ package haobox
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
@@ -33,22 +33,10 @@ func (t tool) idle() *cli.Command {
 const maxAnswer = 1024
 
 func (t tool) vouchIdle(c *cli.Context) error {
-	if c.NArg() != 1 {
-		return applet.Exitf(cmdline.ExitUsage, "haobox idle: the name of one node is needed")
-	}
-	client, err := rgmanagerClient(t.env)
-	if err != nil {
-		return cmdline.Fail("haobox idle: %v", err)
-	}
-	var st rgmctl.Status
-	if err := client.Do(c.Context, "GET", "/v1/status", nil, &st); err != nil {
-		return cmdline.Fail("haobox idle: ask rgmanager: %v", err)
-	}
-	name := c.Args().First()
-	n := st.Node(name)
+	n, err := t.namedNode(c)
 	switch {
-	case n == nil || n.QDisk:
-		return cmdline.Fail("haobox idle: '%s' is not a node of the cluster; clustat lists them", name)
+	case err != nil:
+		return err
 	case n.RGManager:
 		return cmdline.Fail("haobox idle: rgmanager runs on %s and knows what it runs; to move its services away: stop rgmanager there, or use clusvcadm -r", n.Name)
 	case !n.Online:
@@ -60,8 +48,8 @@ func (t tool) vouchIdle(c *cli.Context) error {
 		}
 	}
 	var a rgmctl.Answer
-	if err := client.Do(c.Context, "POST", "/v1/idle", rgmctl.Idle{Node: n.ID, By: t.who()}, &a); err != nil {
-		return cmdline.Fail("haobox idle: tell rgmanager: %v", err)
+	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/idle", rgmctl.Idle{Node: n.ID, By: t.who()}, &a); err != nil {
+		return err
 	}
 	switch a.Code {
 	case rgm.OK:
@@ -91,10 +79,7 @@ func (t tool) confirm(name string) error {
 
 // who is the person, for the log.
 func (t tool) who() string {
-	user := t.env.Getenv("USER")
-	if user == "" {
-		user = "root"
-	}
+	user := cmp.Or(t.env.Getenv("USER"), "root")
 	if sudo := t.env.Getenv("SUDO_USER"); sudo != "" && sudo != user {
 		user = sudo + " as " + user
 	}

@@ -2,6 +2,7 @@ package haobox
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/base64"
@@ -50,7 +51,7 @@ func (t tool) invite() *cli.Command {
 			if c.NArg() != 1 {
 				return cmdline.UsageError(c, errors.New("invite takes the name of one node"), true)
 			}
-			conf, err := t.clusterConf()
+			conf, err := t.clusterConf(clusterconf.File(t.env.Getenv))
 			if err != nil {
 				return cmdline.Fail("haobox invite: %v", err)
 			}
@@ -62,9 +63,7 @@ func (t tool) invite() *cli.Command {
 			if err != nil {
 				return cmdline.Fail("haobox invite: ask for the host name: %v", err)
 			}
-			if local := conf.LocalNode(host); local != "" {
-				host = local
-			}
+			host = cmp.Or(conf.LocalNode(host), host)
 			i, err := agent.Invite(t.env, node, c.Duration("valid"))
 			if err != nil {
 				return cmdline.Fail("haobox invite: %v", err)
@@ -75,8 +74,7 @@ func (t tool) invite() *cli.Command {
 	}
 }
 
-func (t tool) clusterConf() (*clusterconf.Config, error) {
-	file := clusterconf.File(t.env.Getenv)
+func (t tool) clusterConf(file string) (*clusterconf.Config, error) {
 	text, err := clusterconf.Read(t.env.FS, file)
 	if err != nil {
 		return nil, err
@@ -192,7 +190,7 @@ func (t tool) settle(ctx context.Context, vars ricci.Vars) error {
 		return err
 	}
 	file := clusterconf.File(t.env.Getenv)
-	switch old, err := t.clusterConf(); {
+	switch old, err := t.clusterConf(file); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return err

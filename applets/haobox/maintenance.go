@@ -1,7 +1,6 @@
 package haobox
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -36,40 +35,43 @@ func (t tool) standby() *cli.Command {
 	}
 }
 
-func (t tool) putOnStandby(c *cli.Context) error {
+func (t tool) rgmanagerStatus(c *cli.Context) (st rgmctl.Status, err error) {
+	err = t.callRgmanager(c, "ask rgmanager", "GET", "/v1/status", nil, &st)
+	return st, err
+}
+
+// namedNode asks rgmanager for the node that is the command's only argument.
+func (t tool) namedNode(c *cli.Context) (*rgmctl.Node, error) {
 	if c.NArg() != 1 {
-		return applet.Exitf(cmdline.ExitUsage, "haobox standby: the name of one node is needed")
+		return nil, applet.Exitf(cmdline.ExitUsage, "haobox %s: the name of one node is needed", c.Command.Name)
 	}
-	client, err := rgmanagerClient(t.env)
+	st, err := t.rgmanagerStatus(c)
 	if err != nil {
-		return cmdline.Fail("haobox standby: %v", err)
+		return nil, err
 	}
-	ctx := c.Context
-	status := func() (st rgmctl.Status, err error) {
-		if err = client.Do(ctx, "GET", "/v1/status", nil, &st); err != nil {
-			err = cmdline.Fail("haobox standby: ask rgmanager: %v", err)
-		}
-		return st, err
+	n := st.Node(c.Args().First())
+	if n == nil || n.QDisk {
+		return nil, cmdline.Fail("haobox %s: '%s' is not a node of the cluster; clustat lists them", c.Command.Name, c.Args().First())
 	}
-	st, err := status()
+	return n, nil
+}
+
+func (t tool) putOnStandby(c *cli.Context) error {
+	n, err := t.namedNode(c)
 	if err != nil {
 		return err
 	}
-	name, on := c.Args().First(), !c.Bool("off")
-	n := st.Node(name)
-	if n == nil || n.QDisk {
-		return cmdline.Fail("haobox standby: '%s' is not a node of the cluster; clustat lists them", name)
-	}
+	on := !c.Bool("off")
 	// Those that the plan leaves there are not waited for.
 	var plan rgmctl.Plan
 	if on && n.RGManager {
-		if err := client.Do(ctx, "POST", "/v1/plan", rgmctl.PlanRequest{Event: "standby " + n.Name}, &plan); err != nil {
-			return cmdline.Fail("haobox standby: ask rgmanager what would move: %v", err)
+		if err := t.callRgmanager(c, "ask rgmanager what would move", "POST", "/v1/plan", rgmctl.PlanRequest{Event: "standby " + n.Name}, &plan); err != nil {
+			return err
 		}
 	}
 	var a rgmctl.Answer
-	if err := client.Do(ctx, "POST", "/v1/standby", rgmctl.Standby{Node: n.ID, On: on}, &a); err != nil {
-		return cmdline.Fail("haobox standby: tell rgmanager: %v", err)
+	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/standby", rgmctl.Standby{Node: n.ID, On: on}, &a); err != nil {
+		return err
 	}
 	if a.Code != rgm.OK {
 		return cmdline.Fail("haobox standby: %s: %s%s", n.Name, a.Text, olderRelease(a))
@@ -77,19 +79,19 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	if !on {
 		return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s may run services again.\n", n.Name))
 	}
-	return t.awaitStandby(c, n, plan, status)
+	return t.awaitStandby(c, n, plan)
 }
 
 // awaitStandby waits for the planned moves and reports the services that remain on n.
-func (t tool) awaitStandby(c *cli.Context, n *rgmctl.Node, plan rgmctl.Plan, status func() (rgmctl.Status, error)) error {
+func (t tool) awaitStandby(c *cli.Context, n *rgmctl.Node, plan rgmctl.Plan) error {
 	runs := func(g rgmctl.Service) bool { return g.State == rgm.Started && g.Owner != n.ID }
 	moving := func(g rgmctl.Service) bool {
 		return slices.ContainsFunc(plan.After, func(x rgmctl.Service) bool { return x.Name == g.Name }) && !runs(g) && g.State != rgm.Failed && g.State != rgm.Disabled
 	}
-	if err := t.waitUntilMoved(c.Context, c.Duration("wait"), status, moving); err != nil {
+	if err := t.waitUntilMoved(c, moving); err != nil {
 		return err
 	}
-	st, err := status()
+	st, err := t.rgmanagerStatus(c)
 	if err != nil {
 		return err
 	}
@@ -123,14 +125,14 @@ func olderRelease(a rgmctl.Answer) string {
 // movedEvery is how often the services are looked at.
 const movedEvery = 500 * time.Millisecond
 
-// waitUntilMoved waits until no service moves any more, or the time is over.
-func (t tool) waitUntilMoved(ctx context.Context, limit time.Duration, status func() (rgmctl.Status, error), moving func(rgmctl.Service) bool) error {
-	end := t.env.Clock.Now().Add(limit)
+// waitUntilMoved waits until no service is moving, or --wait runs out.
+func (t tool) waitUntilMoved(c *cli.Context, moving func(rgmctl.Service) bool) error {
+	end := t.env.Clock.Now().Add(c.Duration("wait"))
 	for {
-		if st, err := status(); err != nil || !slices.ContainsFunc(st.Services, moving) || !t.env.Clock.Now().Before(end) {
+		if st, err := t.rgmanagerStatus(c); err != nil || !slices.ContainsFunc(st.Services, moving) || !t.env.Clock.Now().Before(end) {
 			return err
 		}
-		if err := t.env.Clock.Sleep(ctx, movedEvery); err != nil {
+		if err := t.env.Clock.Sleep(c.Context, movedEvery); err != nil {
 			return cmdline.Fail("haobox standby: interrupted while the services move: %v", err)
 		}
 	}
@@ -166,7 +168,7 @@ func (t tool) disarm() *cli.Command {
 			if err != nil {
 				return applet.Exitf(cmdline.ExitUsage, "haobox disarm: %v", err)
 			}
-			if err := t.setDisarmed(c.Context, "disarm", in); err != nil {
+			if err := t.setDisarmed(c, in); err != nil {
 				return err
 			}
 			until := t.env.Clock.Now().Add(length).Format("2006-01-02 15:04:05 MST")
@@ -184,7 +186,7 @@ func (t tool) arm() *cli.Command {
 			if c.NArg() > 0 {
 				return applet.Exitf(cmdline.ExitUsage, "haobox arm: '%s' is an unexpected argument", c.Args().First())
 			}
-			if err := t.setDisarmed(c.Context, "arm", rgmctl.Disarm{By: t.who()}); err != nil {
+			if err := t.setDisarmed(c, rgmctl.Disarm{By: t.who()}); err != nil {
 				return err
 			}
 			return cmdline.Print(t.env.Stdout, "Armed: failed nodes are fenced, and services monitored.\n")
@@ -195,28 +197,24 @@ func (t tool) arm() *cli.Command {
 // setDisarmed tells fenced and rgmanager. Fencing is armed before services are
 // recovered and disarmed after that, so that no service waits for a node that nobody
 // fences.
-func (t tool) setDisarmed(ctx context.Context, word string, in rgmctl.Disarm) error {
+func (t tool) setDisarmed(c *cli.Context, in rgmctl.Disarm) error {
 	rgmanager := func(in rgmctl.Disarm) error {
-		client, err := rgmanagerClient(t.env)
-		if err != nil {
-			return cmdline.Fail("haobox %s: %v", word, err)
-		}
 		var a rgmctl.Answer
-		if err := client.Do(ctx, "POST", "/v1/disarm", in, &a); err != nil {
-			return cmdline.Fail("haobox %s: tell rgmanager: %v", word, err)
+		if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/disarm", in, &a); err != nil {
+			return err
 		}
 		if a.Code != rgm.OK {
-			return cmdline.Fail("haobox %s: rgmanager: %s%s", word, a.Text, olderRelease(a))
+			return cmdline.Fail("haobox %s: rgmanager: %s%s", c.Command.Name, a.Text, olderRelease(a))
 		}
 		return nil
 	}
 	fenced := func() error {
 		client, err := fencedClient(t.env)
 		if err == nil {
-			err = client.Do(ctx, "POST", "/v1/disarm", in, nil)
+			err = client.Do(c.Context, "POST", "/v1/disarm", in, nil)
 		}
 		if err != nil {
-			return cmdline.Fail("haobox %s: tell fenced: %v", word, err)
+			return cmdline.Fail("haobox %s: tell fenced: %v", c.Command.Name, err)
 		}
 		return nil
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/migrate"
 )
 
@@ -40,13 +39,9 @@ func (t tool) migrate() *cli.Command {
 			if c.IsSet("o") && to == "" {
 				return applet.Exitf(cmdline.ExitUsage, "haobox migrate: -o needs the name of a file")
 			}
-			text, err := clusterconf.Read(t.env.FS, file)
+			doc, err := t.readConf("haobox migrate", file)
 			if err != nil {
-				return cmdline.Fail("haobox migrate: read the configuration: %v", err)
-			}
-			doc, err := clusterconf.Parse(file, text)
-			if err != nil {
-				return cmdline.Fail("%v", err)
+				return err
 			}
 			r := migrate.New(doc, migrate.Machine{
 				Rules:       confload.Rules(c.Context, t.env, doc, nil),

@@ -3,9 +3,16 @@
 package haobox
 
 import (
+	"context"
+	"errors"
+
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/platform"
 )
 
 func (tool) storage() *cli.Command   { return linuxOnly("storage") }
@@ -13,4 +20,26 @@ func (tool) testAlert() *cli.Command { return linuxOnly("test-alert") }
 
 func linuxOnly(name string) *cli.Command {
 	return &cli.Command{Name: name, Hidden: true, Action: func(*cli.Context) error { return cmdline.Fail("haobox %s runs on Linux only", name) }}
+}
+
+func rgmanagerClient(platform.Env) (*ctl.Client, error) {
+	return nil, errors.New("rgmanager runs on Linux only")
+}
+
+func fencedClient(platform.Env) (*ctl.Client, error) {
+	return nil, errors.New("fenced runs on Linux only")
+}
+
+func (t tool) runAgents(context.Context) error { return errors.New("fenced runs on Linux only") }
+
+func (t tool) facts(context.Context) (overview.Facts, error) {
+	return overview.Facts{}, errors.New("the cluster's daemons run on Linux only")
+}
+
+func openQuorumDisk(string) (quorumdisk.Disk, func(), error) {
+	return nil, nil, errors.New("quorum disks are read on Linux only")
+}
+
+func (t tool) runKey(context.Context, bool) error {
+	return cmdline.Fail("haobox key: corosync runs on Linux only")
 }

@@ -92,24 +92,17 @@ func (t tool) qdiskShow(c *cli.Context) error {
 
 // render formats the dump as --json and --watch ask.
 func (d diskDump) render(c *cli.Context) (string, error) {
-	text := d.text()
 	switch {
 	case c.Bool("json") && c.Bool("watch"):
 		line, err := json.Marshal(d)
-		if err != nil {
-			return "", err
-		}
-		text = string(line) + "\n"
+		return string(line) + "\n", err
 	case c.Bool("json"):
 		page, err := json.MarshalIndent(d, "", "  ")
-		if err != nil {
-			return "", err
-		}
-		text = string(page) + "\n"
+		return string(page) + "\n", err
 	case c.Bool("watch"):
-		text = "\x1b[H\x1b[2J" + text // ECMA-48: home, clear
+		return "\x1b[H\x1b[2J" + d.text(), nil // ECMA-48: home, clear
 	}
-	return text, nil
+	return d.text(), nil
 }
 
 // text is the dump for people.

@@ -24,14 +24,10 @@ func (t tool) why() *cli.Command {
 			if c.NArg() != 1 || c.Args().First() == "" {
 				return applet.Exitf(cmdline.ExitUsage, "haobox why: the name of one service is needed")
 			}
-			client, err := rgmanagerClient(t.env)
-			if err != nil {
-				return cmdline.Fail("haobox why: %v", err)
-			}
 			var out rgmctl.Why
 			path := "/v1/why?service=" + url.QueryEscape(c.Args().First())
-			if err := client.Do(c.Context, "GET", path, nil, &out); err != nil {
-				return cmdline.Fail("haobox why: ask rgmanager: %v", err)
+			if err := t.callRgmanager(c, "ask rgmanager", "GET", path, nil, &out); err != nil {
+				return err
 			}
 			if c.Bool("json") {
 				return cmdline.PrintJSON(t.env.Stdout, out)
@@ -55,14 +51,10 @@ func (t tool) plan() *cli.Command {
 			if c.NArg() == 0 {
 				return applet.Exitf(cmdline.ExitUsage, "haobox plan: an event is needed, like 'kill CNODE1'")
 			}
-			client, err := rgmanagerClient(t.env)
-			if err != nil {
-				return cmdline.Fail("haobox plan: %v", err)
-			}
 			var out rgmctl.Plan
 			in := rgmctl.PlanRequest{Event: strings.Join(c.Args().Slice(), " ")}
-			if err := client.Do(c.Context, "POST", "/v1/plan", in, &out); err != nil {
-				return cmdline.Fail("haobox plan: ask rgmanager: %v", err)
+			if err := t.callRgmanager(c, "ask rgmanager", "POST", "/v1/plan", in, &out); err != nil {
+				return err
 			}
 			if c.Bool("json") {
 				return cmdline.PrintJSON(t.env.Stdout, out)

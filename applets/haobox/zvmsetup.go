@@ -1,6 +1,7 @@
 package haobox
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -32,17 +33,10 @@ func (t tool) zvmSetup() *cli.Command {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errors.New("zvm-setup takes no arguments; --conf names the file"), true)
 			}
-			file := c.String("conf")
-			if file == "" {
-				file = clusterconf.File(t.env.Getenv)
-			}
-			text, err := clusterconf.Read(t.env.FS, file)
+			file := cmp.Or(c.String("conf"), clusterconf.File(t.env.Getenv))
+			doc, err := t.readConf("haobox zvm-setup", file)
 			if err != nil {
-				return cmdline.Fail("haobox zvm-setup: read the configuration: %v", err)
-			}
-			doc, err := clusterconf.Parse(file, text)
-			if err != nil {
-				return cmdline.Fail("%v", err)
+				return err
 			}
 			files, err := zvmsetup.Files(clusterconf.Decode(doc), c.String("for"))
 			switch {

@@ -63,9 +63,7 @@ func (t tool) writeReport(ctx context.Context, to string) (err error) {
 	}
 	out := t.env.Stdout
 	if to != "-" {
-		if to == "" {
-			to = folder + ".tar.gz"
-		}
+		to = cmp.Or(to, folder+".tar.gz")
 		f, err := t.env.FS.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if err != nil {
 			return cmdline.Fail("haobox report: make the archive: %v", err)
@@ -235,6 +233,12 @@ func (t tool) members(ctx context.Context, k *knownConf, doc *xmldoc.Document, h
 	}
 }
 
+// gathered is the text of a source, and why it is incomplete.
+type gathered struct {
+	text string
+	err  error
+}
+
 // pack writes the archive. What cannot be had is said in its README.
 func (t tool) pack(ctx context.Context, tar Tar, folder, host string, now time.Time, k *knownConf) error {
 	var index []Entry
@@ -261,10 +265,6 @@ func (t tool) pack(ctx context.Context, tar Tar, folder, host string, now time.T
 		if e.Type().IsRegular() {
 			sources = append(sources, Source{Name: "log/" + strings.TrimSuffix(e.Name(), ".gz"), Path: path.Join(clusterLogs, e.Name())})
 		}
-	}
-	type gathered struct {
-		text string
-		err  error
 	}
 	results := make([]chan gathered, len(sources))
 	slots := make(chan struct{}, atOnce)
@@ -308,14 +308,10 @@ func (t tool) gatherSource(ctx context.Context, s Source) (string, error) {
 		})
 		return lastLines(&out), err
 	case s.Path != "":
-		type read struct {
-			text string
-			err  error
-		}
-		done := make(chan read, 1) // a file system that hangs holds up its reader alone
+		done := make(chan gathered, 1) // a file system that hangs holds up its reader alone
 		go func() {
 			text, err := t.readLast(s.Path)
-			done <- read{text, err}
+			done <- gathered{text, err}
 		}()
 		select {
 		case r := <-done:
@@ -335,13 +331,10 @@ func (t tool) gatherSource(ctx context.Context, s Source) (string, error) {
 	out := platform.Tail{Limit: maxGathered}
 	cmd.Stdout, cmd.Stderr = &out, &out
 	res, err := t.env.Runner.Run(ctx, cmd)
-	switch {
-	case err != nil:
-		return lastLines(&out), err
-	case res.TimedOut:
-		return lastLines(&out), fmt.Errorf("ended after %v", limit)
+	if err == nil && res.TimedOut {
+		err = fmt.Errorf("ended after %v", limit)
 	}
-	return lastLines(&out), nil // a status of 1 is an answer, too
+	return lastLines(&out), err // a status of 1 is an answer, too
 }
 
 // readLast reads the end of a file, which may be packed.

@@ -2,6 +2,7 @@
 package simulate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -208,7 +209,7 @@ func simulateAll(ctx context.Context, bar *bar, seeds simulate.Seeds) (*simulate
 	return report, last
 }
 
-func draw(file string, conf *clusterconf.Config, r *simulate.Result) (err error) {
+func draw(file string, conf *clusterconf.Config, r *simulate.Result) error {
 	names := map[cluster.NodeID]string{}
 	for _, n := range conf.Nodes {
 		names[cluster.NodeID(n.ID)] = n.Name
@@ -217,12 +218,7 @@ func draw(file string, conf *clusterconf.Config, r *simulate.Result) (err error)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if cerr := f.Close(); err == nil {
-			err = cerr
-		}
-	}()
-	return r.SVG(f, names)
+	return cmp.Or(r.SVG(f, names), f.Close())
 }
 
 // bar is a progress bar on a terminal; on anything else it is silent.

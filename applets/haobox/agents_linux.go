@@ -1,9 +1,0 @@
-package haobox
-
-import (
-	"context"
-
-	"github.com/haobox/haobox/applets/internal/daemon"
-)
-
-func (t tool) runAgents(ctx context.Context) error { return daemon.ServeUnconfined(ctx, t.env) }

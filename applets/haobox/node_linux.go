@@ -1,0 +1,40 @@
+package haobox
+
+import (
+	"context"
+	"time"
+
+	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/blockdev"
+)
+
+// rgmanagerClient talks to rgmanager of this node.
+func rgmanagerClient(env platform.Env) (*ctl.Client, error) {
+	return daemon.Client(env, "rgmanager"), nil
+}
+
+// fencedClient talks to fenced of this node.
+func fencedClient(env platform.Env) (*ctl.Client, error) { return daemon.Client(env, "fenced"), nil }
+
+func (t tool) runAgents(ctx context.Context) error { return daemon.ServeUnconfined(ctx, t.env) }
+
+func (t tool) facts(ctx context.Context) (overview.Facts, error) {
+	return daemon.Facts(ctx, t.env, daemonLimit)
+}
+
+// showLimit bounds one call of a device that is only looked at.
+const showLimit = 10 * time.Second
+
+// openQuorumDisk opens a device, or an image in a file, for reading.
+func openQuorumDisk(path string) (quorumdisk.Disk, func(), error) {
+	d, err := blockdev.Open(path, blockdev.Options{File: 512})
+	if err != nil {
+		return nil, nil, err
+	}
+	// Closing waits for a call that hangs; the process ends anyway.
+	return blockdev.Limit(d, showLimit), func() { go d.Close() }, nil
+}
