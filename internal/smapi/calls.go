@@ -1,10 +1,12 @@
 package smapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Power is the state of an image.
@@ -36,16 +38,11 @@ func (p Power) String() string {
 	return "unknown"
 }
 
-// Result holds the fields common to all answers.
-type Result struct {
-	RequestID      uint32
-	Return, Reason int
-}
-
 // ImageResult is the answer of Image_Activate, Image_Deactivate and
 // Image_Recycle.
 type ImageResult struct {
-	Result
+	RequestID      uint32
+	Return, Reason int
 	ImageCounts
 }
 
@@ -56,15 +53,7 @@ func (c *Client) call(ctx context.Context, function, target string, params []byt
 	if err != nil || resp.Return == 0 {
 		return resp, err
 	}
-	fault := &ResultError{Function: function, Return: resp.Return, Reason: resp.Reason}
-	if resp.Return == 592 {
-		// The id is the output, or the reason code of an older server.
-		fault.Operation = uint32(resp.Reason)
-		if id, _, err := CutInt4(resp.Data); err == nil && resp.Reason == 0 {
-			fault.Operation = id
-		}
-	}
-	return resp, fault
+	return resp, &ResultError{Function: function, Return: resp.Return, Reason: resp.Reason}
 }
 
 // malformed is the error of an answer that says success and cannot be read.
@@ -73,24 +62,15 @@ func malformed(function, target string, err error) error {
 }
 
 // self is the target of a function that asks about no image.
-func (c *Client) self() string {
-	switch {
-	case c.User != "":
-		return c.User
-	case c.Self != "":
-		return c.Self
-	}
-	return "ALL"
-}
+func (c *Client) self() string { return cmp.Or(c.User, c.Self, "ALL") }
 
 // ImageStatus asks whether one image is active. The errors are a *ResultError
 // or a *TransportError, and the state is then PowerUnknown. An answer that
 // contradicts itself is an ErrProtocol.
 func (c *Client) ImageStatus(ctx context.Context, target string) (Power, error) {
 	resp, err := c.call(ctx, ImageStatusQuery, target, nil)
-	var fault *ResultError
 	switch {
-	case errors.As(err, &fault) && fault.Return == 200 && fault.Reason == 16:
+	case errors.Is(err, &ResultError{Return: 200, Reason: 16}):
 		return PowerGoingOff, nil
 	case err != nil:
 		return PowerUnknown, err
@@ -111,12 +91,7 @@ func (c *Client) ImageStatus(ctx context.Context, target string) (Power, error) 
 }
 
 // trimName makes a name from the wire comparable.
-func trimName(s string) string {
-	for len(s) > 0 && s[len(s)-1] == ' ' {
-		s = s[:len(s)-1]
-	}
-	return upper(s)
-}
+func trimName(s string) string { return upper(strings.TrimRight(s, " ")) }
 
 // ActiveImages lists the active images, in the server's order. With an
 // ErrProtocol the names before the fault are returned.
@@ -164,7 +139,7 @@ func (c *Client) ImageRecycle(ctx context.Context, target string) (ImageResult, 
 // data.
 func (c *Client) image(ctx context.Context, function, target string, params []byte) (ImageResult, error) {
 	resp, err := c.call(ctx, function, target, params)
-	res := ImageResult{Result: Result{resp.RequestID, resp.Return, resp.Reason}}
+	res := ImageResult{RequestID: resp.RequestID, Return: resp.Return, Reason: resp.Reason}
 	var fault *ResultError
 	if err != nil && !errors.As(err, &fault) {
 		return res, err

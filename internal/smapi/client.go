@@ -1,6 +1,7 @@
 package smapi
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -212,11 +213,10 @@ func (x *exchange) close() {
 
 // send writes the request and reads the first part of the reply.
 func (x *exchange) send() error {
-	msg := AppendRequest(nil, x.req)
 	if x.client.Trace != nil {
-		x.client.Trace('>', x.req.masked(msg))
+		x.client.Trace('>', x.req.masked())
 	}
-	if _, err := x.conn.Write(msg); err != nil {
+	if _, err := x.conn.Write(AppendRequest(nil, x.req)); err != nil {
 		return x.fail(ErrLost, x.cause(fmt.Errorf("send the request: %w", err)))
 	}
 	return x.read(func(r io.Reader) error {
@@ -238,14 +238,10 @@ func (x *exchange) hint() string {
 	return ""
 }
 
-// masked returns a copy of the request's wire form without the password.
-func (r Request) masked(msg []byte) []byte {
-	out := append([]byte(nil), msg...)
-	from, to := r.passwordSpan()
-	for i := from; i < to; i++ {
-		out[i] = '*'
-	}
-	return out
+// masked returns the request's wire form with asterisks for the password.
+func (r Request) masked() []byte {
+	r.Password = Secret(strings.Repeat("*", len(r.Password)))
+	return AppendRequest(nil, r)
 }
 
 // read lets f read one message and traces it, also one that breaks off.
@@ -254,10 +250,10 @@ func (x *exchange) read(f func(io.Reader) error) error {
 	if x.client.Trace == nil {
 		err = f(x.conn)
 	} else {
-		rec := recorder{r: x.conn}
-		err = f(&rec)
-		if len(rec.seen) > 0 {
-			x.client.Trace('<', rec.seen)
+		var seen bytes.Buffer
+		err = f(io.TeeReader(x.conn, &seen))
+		if seen.Len() > 0 {
+			x.client.Trace('<', seen.Bytes())
 		}
 	}
 	if err == nil {
@@ -267,18 +263,6 @@ func (x *exchange) read(f func(io.Reader) error) error {
 		return x.fail(ErrProtocol, err)
 	}
 	return x.fail(ErrLost, x.cause(err))
-}
-
-// recorder keeps what is read through it.
-type recorder struct {
-	r    io.Reader
-	seen []byte
-}
-
-func (r *recorder) Read(p []byte) (int, error) {
-	n, err := r.r.Read(p)
-	r.seen = append(r.seen, p[:n]...)
-	return n, err
 }
 
 // cause puts the reason why ctx ended, if it did, in front of the error that
@@ -296,7 +280,6 @@ func (x *exchange) cause(err error) error {
 	return err
 }
 
-// fail builds the error of the exchange.
 func (x *exchange) fail(kind, err error) error {
 	return &TransportError{Function: x.req.Function, Target: x.req.Target, Kind: kind, Err: err}
 }

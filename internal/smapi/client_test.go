@@ -47,7 +47,7 @@ func (p *pipe) Dial(ctx context.Context) (Conn, error) {
 // answer serves one request with a fixed response.
 func answer(ret, reason int, data []byte) func(net.Conn) {
 	return func(conn net.Conn) {
-		if _, err := ReadRequest(conn, Limits{}); err != nil {
+		if _, err := ReadRequest(conn); err != nil {
 			return
 		}
 		conn.Write(AppendRequestID(nil, 7))
@@ -58,7 +58,7 @@ func answer(ret, reason int, data []byte) func(net.Conn) {
 // raw reads the request, writes bytes and closes.
 func raw(b []byte) func(net.Conn) {
 	return func(conn net.Conn) {
-		ReadRequest(conn, Limits{})
+		ReadRequest(conn)
 		conn.Write(b)
 	}
 }
@@ -71,7 +71,7 @@ func TestClient_SendsWhatTheServerExpects(t *testing.T) {
 	t.Parallel()
 	var got []Request
 	p := &pipe{serve: func(conn net.Conn) {
-		req, err := ReadRequest(conn, Limits{})
+		req, err := ReadRequest(conn)
 		if err != nil {
 			return
 		}
@@ -204,7 +204,7 @@ func TestClient_Limits(t *testing.T) {
 	t.Parallel()
 	silent := func(conn net.Conn) { io.Copy(io.Discard, conn) }
 	drip := func(conn net.Conn) {
-		ReadRequest(conn, Limits{})
+		ReadRequest(conn)
 		for _, b := range AppendResponse(AppendRequestID(nil, 7), Response{RequestID: 7}) {
 			time.Sleep(time.Second)
 			if _, err := conn.Write([]byte{b}); err != nil {
@@ -326,7 +326,7 @@ func TestClient_TraceHasNoPassword(t *testing.T) {
 	t.Parallel()
 	var log, warnings bytes.Buffer
 	p := &pipe{serve: func(conn net.Conn) {
-		ReadRequest(conn, Limits{})
+		ReadRequest(conn)
 		conn.Write(AppendResponse(AppendRequestID(nil, 7), Response{RequestID: 8, Reason: 12}))
 	}}
 	c := testClient(p)
@@ -357,7 +357,7 @@ func TestClient_AsynchronousOperation(t *testing.T) {
 			p := &pipe{serve: serve}
 			_, err := testClient(p).DirectoryNames(t.Context())
 			var fault *ResultError
-			if !errors.As(err, &fault) || fault.Operation != 4711 || fault.Class() != Started {
+			if !errors.As(err, &fault) || Classify(fault.Function, fault.Return, fault.Reason) != Started {
 				t.Errorf("error %#v", err)
 			}
 			p.wg.Wait()
@@ -378,7 +378,7 @@ func TestClient_Subscribe(t *testing.T) {
 		{
 			name: "events far apart",
 			serve: func(conn net.Conn) {
-				ReadRequest(conn, Limits{})
+				ReadRequest(conn)
 				conn.Write(AppendRequestID(nil, 7))
 				for i := range 3 {
 					time.Sleep(time.Hour)

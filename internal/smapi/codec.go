@@ -2,10 +2,12 @@ package smapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // The faults of a message. Those of a request have the return and reason code
@@ -63,22 +65,9 @@ func AppendRequest(dst []byte, r Request) []byte {
 	return dst
 }
 
-// passwordSpan is where the password's bytes are in the wire form.
-func (r Request) passwordSpan() (from, to int) {
-	from = 4 + 4 + len(r.Function) + 4 + len(r.User) + 4
-	return from, from + len(r.Password)
-}
-
-// Limits bounds what a server reads.
-type Limits struct {
-	// MaxRequest is the largest total length accepted, in bytes; 0 means
-	// DefaultMaxRequest.
-	MaxRequest int
-}
-
-// DefaultMaxRequest is the largest request a server reads: our choice, generous for
+// MaxRequest is the largest request a server reads: our choice, generous for
 // requests whose longest parameter is a password of 200 bytes.
-const DefaultMaxRequest = 64 << 10
+const MaxRequest = 64 << 10
 
 // minRequest is the smallest total length: three empty strings.
 const minRequest = 12
@@ -88,17 +77,13 @@ const minRequest = 12
 // ErrLengthRange or ErrLengthMismatch (see RequestFault), or that of the
 // reader. A request with the wrong lengths is returned as far as it could be
 // read, so that a log can name its function.
-func ReadRequest(r io.Reader, limits Limits) (Request, error) {
+func ReadRequest(r io.Reader) (Request, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return Request{}, err
 	}
 	n := binary.BigEndian.Uint32(head[:])
-	limit := limits.MaxRequest
-	if limit == 0 {
-		limit = DefaultMaxRequest
-	}
-	if n < minRequest || uint64(n) > uint64(limit) {
+	if n < minRequest || n > MaxRequest {
 		err := fmt.Errorf("request length %d: %w", n, ErrLengthRange)
 		switch {
 		case looksLikeHello(head[:]):
@@ -110,10 +95,7 @@ func ReadRequest(r io.Reader, limits Limits) (Request, error) {
 	}
 	body := make([]byte, n)
 	if _, err := io.ReadFull(r, body); err != nil {
-		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
-		}
-		return Request{}, err
+		return Request{}, unexpected(err)
 	}
 	return DecodeRequest(body)
 }
@@ -186,12 +168,8 @@ func AppendRequestID(dst []byte, id uint32) []byte { return AppendInt4(dst, id) 
 // return code, reason code and data. ResponseID is used if it is set, else
 // RequestID.
 func AppendResponse(dst []byte, r Response) []byte {
-	id := r.ResponseID
-	if id == 0 {
-		id = r.RequestID
-	}
 	dst = AppendInt4(dst, uint32(minResponse+len(r.Data)))
-	dst = AppendInt4(dst, id)
+	dst = AppendInt4(dst, cmp.Or(r.ResponseID, r.RequestID))
 	dst = AppendInt4(dst, uint32(int32(r.Return)))
 	dst = AppendInt4(dst, uint32(int32(r.Reason)))
 	return append(dst, r.Data...)
@@ -299,12 +277,7 @@ func looksLikeHello(b []byte) bool {
 
 // looksLikeHTTPRequest recognises the start of an HTTP request line.
 func looksLikeHTTPRequest(b []byte) bool {
-	for _, method := range [...]string{"GET ", "HEAD", "POST", "PUT ", "DELE", "CONN", "OPTI", "TRAC", "PATC", "PRI "} {
-		if string(b) == method {
-			return true
-		}
-	}
-	return false
+	return slices.Contains([]string{"GET ", "HEAD", "POST", "PUT ", "DELE", "CONN", "OPTI", "TRAC", "PATC", "PRI "}, string(b))
 }
 
 // AppendInt4 appends a four-byte integer.
@@ -320,13 +293,6 @@ func CutString(b []byte) (s string, rest []byte, err error) {
 	d := decoder{b: b}
 	s = d.str()
 	return s, d.b, d.err
-}
-
-// CutInt4 takes a four-byte integer off the front of b.
-func CutInt4(b []byte) (v uint32, rest []byte, err error) {
-	d := decoder{b: b}
-	v = d.int4()
-	return v, d.b, d.err
 }
 
 // decoder takes fields off the front of b. After the first fault every field

@@ -61,7 +61,7 @@ func TestRequest_Dumps(t *testing.T) {
 			if diff := cmp.Diff(want, AppendRequest(nil, tc.req)); diff != "" {
 				t.Errorf("encoded (-want +got):\n%s", diff)
 			}
-			got, err := ReadRequest(iotest.OneByteReader(bytes.NewReader(want)), Limits{})
+			got, err := ReadRequest(iotest.OneByteReader(bytes.NewReader(want)))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -197,7 +197,7 @@ func TestReadRequest_Faults(t *testing.T) {
 	for _, tc := range tests {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			_, err := ReadRequest(bytes.NewReader(tc.in), Limits{})
+			_, err := ReadRequest(bytes.NewReader(tc.in))
 			for _, want := range tc.want {
 				if !errors.Is(err, want) {
 					t.Errorf("error %v, want one that is %v", err, want)
@@ -347,7 +347,7 @@ func TestRequest_RoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := genRequest().Draw(t, "request")
 		msg := AppendRequest([]byte("prefix"), want)[len("prefix"):]
-		got, err := ReadRequest(iotest.HalfReader(bytes.NewReader(msg)), Limits{})
+		got, err := ReadRequest(iotest.HalfReader(bytes.NewReader(msg)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -403,7 +403,7 @@ func FuzzReadRequest(f *testing.F) {
 	f.Add([]byte{0x16, 3, 1, 2, 0, 1})
 	f.Add([]byte("POST / HTTP/1.1\r\n"))
 	f.Fuzz(func(t *testing.T, in []byte) {
-		req, err := ReadRequest(bytes.NewReader(in), Limits{})
+		req, err := ReadRequest(bytes.NewReader(in))
 		if err != nil {
 			return
 		}

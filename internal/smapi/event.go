@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -210,10 +211,7 @@ func DecodeGuestEvents(e Event) ([]GuestEvent, error) {
 // name of special characters alone is not told apart).
 func decodeUserID(b []byte) string {
 	var s strings.Builder
-	ebcdic := false
-	for _, c := range b {
-		ebcdic = ebcdic || c >= 0x80
-	}
+	ebcdic := slices.ContainsFunc(b, func(c byte) bool { return c >= 0x80 })
 	for _, c := range b {
 		r := rune(c)
 		if ebcdic {

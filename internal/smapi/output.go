@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // Failing is one image of a list for which a function failed.
@@ -63,12 +62,12 @@ func decodeArray(data []byte, what string, entry func(d *decoder)) error {
 func EncodeImageCounts(done, notDone int, failing []Failing) []byte {
 	b := AppendInt4(nil, uint32(done))
 	b = AppendInt4(b, uint32(notDone))
-	return append(b, EncodeFailingArray(failing)...)
+	return append(b, encodeFailingArray(failing)...)
 }
 
-// EncodeFailingArray encodes the total length in bytes and then each entry:
+// encodeFailingArray encodes the total length in bytes and then each entry:
 // its length, the name, the return and the reason code.
-func EncodeFailingArray(failing []Failing) []byte {
+func encodeFailingArray(failing []Failing) []byte {
 	b := AppendInt4(nil, 0)
 	for _, f := range failing {
 		b = AppendInt4(b, uint32(4+len(f.Name)+8))
@@ -135,30 +134,8 @@ func DecodeRecordArray(data []byte) ([]string, error) {
 	return records, err
 }
 
-// DateFormat is how Image_Query_Activate_Time writes the date.
-type DateFormat byte
-
-// The date formats of the API.
-const (
-	DateMMDDYY DateFormat = 1 + iota
-	DateMMDDYYYY
-	DateYYMMDD
-	DateYYYYMMDD
-	DateDDMMYY
-	DateDDMMYYYY
-)
-
-// layout is the format for package time, "" if it is not one of the six.
-func (f DateFormat) layout() string {
-	layouts := [...]string{
-		DateMMDDYY: "01/02/06", DateMMDDYYYY: "01/02/2006", DateYYMMDD: "06/01/02",
-		DateYYYYMMDD: "2006/01/02", DateDDMMYY: "02/01/06", DateDDMMYYYY: "02/01/2006",
-	}
-	if int(f) >= len(layouts) {
-		return ""
-	}
-	return layouts[f]
-}
+// DateYYYYMMDD asks Image_Query_Activate_Time for a date with the year first.
+const DateYYYYMMDD = 4
 
 // ActivateTime is the output of Image_Query_Activate_Time: when the image was
 // logged on, by the system's own clock and zone.
@@ -166,13 +143,6 @@ type ActivateTime struct {
 	Image string
 	// Date is in the format asked for, Time is hh:mm:ss.
 	Date, Time string
-}
-
-// NewActivateTime writes t in the format; ok is false if the format is not one
-// of the six.
-func NewActivateTime(image string, t time.Time, f DateFormat) (a ActivateTime, ok bool) {
-	layout := f.layout()
-	return ActivateTime{image, t.Format(layout), t.Format(time.TimeOnly)}, layout != ""
 }
 
 // EncodeActivateTime encodes three strings.
@@ -313,8 +283,8 @@ func DecodeImageConfiguration(data []byte) (ImageConfiguration, error) {
 		Memory: d.int4(), MemoryUnit: MemoryUnit(d.int1()), ShareType: ShareType(d.int1()),
 		Share: d.str(), CPUCount: d.int4(),
 	}
-	cpus, devices := d.block(), decoder{}
-	if devices.b, devices.err = d.block(), d.err; d.err != nil {
+	cpus, devices := d.block(), d.block()
+	if d.err != nil {
 		return ImageConfiguration{}, fmt.Errorf("image configuration: %w", d.err)
 	}
 	for d := (decoder{b: cpus}); len(d.b) > 0; {
@@ -324,7 +294,7 @@ func DecodeImageConfiguration(data []byte) (ImageConfiguration, error) {
 			return ImageConfiguration{}, fmt.Errorf("processor %d of an image configuration: %w", len(c.CPUs), e.err)
 		}
 	}
-	for d := devices; len(d.b) > 0; {
+	for d := (decoder{b: devices}); len(d.b) > 0; {
 		e := decoder{b: d.block(), err: d.err}
 		c.Devices = append(c.Devices, Device{Type: DeviceType(e.int1()), Address: e.str()})
 		if e.err != nil {
@@ -337,27 +307,37 @@ func DecodeImageConfiguration(data []byte) (ImageConfiguration, error) {
 // SSI is the output of SSI_Query: the single-system image cluster of the
 // server's system.
 type SSI struct {
-	Name string
+	Name string `json:"name"`
 	// Mode is "Stable", "Influx" or "Safe" as z/VM writes it.
-	Mode string
+	Mode string `json:"mode"`
 	// CrossSystemTimeouts is "Enabled" or "Disabled".
-	CrossSystemTimeouts string
+	CrossSystemTimeouts string `json:"cross_system_timeouts"`
 	// PDR is where the persistent data record is: VOLUME_on_DEVICE.
-	PDR     string
-	Members []SSIMember
+	PDR     string      `json:"pdr"`
+	Members []SSIMember `json:"members"`
 }
 
 // SSIMember is a member system of an SSI cluster.
 type SSIMember struct {
 	// Slot is 1 to 8.
-	Slot   int
-	System string
+	Slot   int    `json:"slot"`
+	System string `json:"system"`
 	// State is "Joined", "Joining", "Leaving", "Down", "Isolated",
 	// "Suspended" or "Unknown" as z/VM writes it.
-	State string
+	State string `json:"state"`
 	// PDRHeartbeat and ReceivedHeartbeat are mm/dd/yyyy_hh:mm:ss, or another
 	// text where there is none.
-	PDRHeartbeat, ReceivedHeartbeat string
+	PDRHeartbeat      string `json:"pdr_heartbeat,omitempty"`
+	ReceivedHeartbeat string `json:"received_heartbeat,omitempty"`
+}
+
+// SystemNames lists the members for a message, with commas between them.
+func SystemNames(members []SSIMember) string {
+	var names []string
+	for _, m := range members {
+		names = append(names, m.System)
+	}
+	return strings.Join(names, ", ")
 }
 
 // EncodeSSI encodes the strings of an SSI, each ended by a zero byte; a member
@@ -398,9 +378,11 @@ func DecodeSSI(data []byte) (SSI, error) {
 // DiskLink is a user of a minidisk, as Image_MDISK_Link_Query gives it.
 type DiskLink struct {
 	// System and User are who uses it, Device is its address there.
-	System, User, Device string
+	System string `json:"system"`
+	User   string `json:"user"`
+	Device string `json:"device"`
 	// Mode is "READ" or "WRITE".
-	Mode string
+	Mode string `json:"mode"`
 }
 
 // EncodeDiskLinks encodes the total length in bytes, and each link as a string
@@ -449,11 +431,14 @@ func WithoutLink(links []DiskLink, guests []string) []string {
 // Relocation is a guest on its way from one member of an SSI cluster to
 // another, as VMRELOCATE_Status gives it.
 type Relocation struct {
-	Guest, From, To string
+	Guest string `json:"guest"`
+	From  string `json:"from"`
+	To    string `json:"to"`
 	// By is who began it, Elapsed how long ago, as hh:mm:ss.
-	By, Elapsed string
+	By      string `json:"by"`
+	Elapsed string `json:"elapsed"`
 	// Status is how far it is; it may be missing.
-	Status string
+	Status string `json:"status,omitempty"`
 }
 
 // EncodeRelocations encodes each relocation as a string of six words that is
@@ -498,13 +483,4 @@ func EncodeSystemInformation(lines []string) []byte {
 		b.WriteString(l + "\x00")
 	}
 	return AppendString(nil, b.String())
-}
-
-// DecodeSystemInformation returns its lines.
-func DecodeSystemInformation(data []byte) ([]string, error) {
-	s, _, err := CutString(data)
-	if err != nil {
-		return nil, fmt.Errorf("system information: %w", err)
-	}
-	return splitZero([]byte(s)), nil
 }

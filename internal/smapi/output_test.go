@@ -3,7 +3,6 @@ package smapi
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -70,21 +69,9 @@ func TestSSI_Dump(t *testing.T) {
 
 func TestActivateTime(t *testing.T) {
 	t.Parallel()
-	at := time.Date(2013, 12, 31, 14, 38, 18, 0, time.UTC)
-	for format, want := range map[DateFormat]string{
-		DateMMDDYY: "12/31/13", DateMMDDYYYY: "12/31/2013", DateYYMMDD: "13/12/31",
-		DateYYYYMMDD: "2013/12/31", DateDDMMYY: "31/12/13", DateDDMMYYYY: "31/12/2013",
-	} {
-		a, ok := NewActivateTime("CNODE1", at, format)
-		got, err := DecodeActivateTime(EncodeActivateTime(a))
-		if !ok || err != nil || got != (ActivateTime{"CNODE1", want, "14:38:18"}) {
-			t.Errorf("format %d: %+v, %v, %v; want date %s", format, got, ok, err, want)
-		}
-	}
-	for _, format := range []DateFormat{0, 7, 255} {
-		if _, ok := NewActivateTime("CNODE1", at, format); ok {
-			t.Errorf("format %d is taken", format)
-		}
+	want := ActivateTime{"CNODE1", "2013/12/31", "14:38:18"}
+	if got, err := DecodeActivateTime(EncodeActivateTime(want)); err != nil || got != want {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }
 
@@ -215,10 +202,6 @@ func TestOutputs_RoundTrip(t *testing.T) {
 		same(t, "SSI", ssi, gotSSI, err)
 		gotEvents, err := DecodeGuestEvents(EncodeGuestEvents(events...))
 		same(t, "guest events", events, gotEvents, err)
-
-		lines := rapid.SliceOf(rapid.StringMatching(`[ -~]{1,20}`)).Draw(t, "lines")
-		gotLines, err := DecodeSystemInformation(EncodeSystemInformation(lines))
-		same(t, "system information", lines, gotLines, err)
 	})
 }
 
@@ -238,7 +221,6 @@ func FuzzDecodeOutputs(f *testing.F) {
 		keep(DecodeImageConfiguration(in))
 		keep(DecodeActivateTime(in))
 		keep(DecodeSSI(in))
-		keep(DecodeSystemInformation(in))
 		keep(DecodeGuestEvents(Event{Data: in}))
 		for _, err := range faults {
 			if err != nil && !errors.Is(err, ErrMalformed) {

@@ -9,9 +9,6 @@ import (
 type ResultError struct {
 	Function       string
 	Return, Reason int
-	// Operation is the id to ask Query_Asynchronous_Operation_DM about, for
-	// return code 592.
-	Operation uint32
 }
 
 // Error names the function, both codes, the symbolic name and the meaning.
@@ -26,9 +23,6 @@ func (e *ResultError) Is(target error) bool {
 	t, ok := target.(*ResultError)
 	return ok && e.Return == t.Return && e.Reason == t.Reason && (t.Function == "" || t.Function == e.Function)
 }
-
-// Class returns the class of the codes.
-func (e *ResultError) Class() Class { return Classify(e.Function, e.Return, e.Reason) }
 
 // Class says what a caller can do about an answer.
 type Class int
@@ -51,27 +45,6 @@ const (
 	// Started: the work goes on; ask Query_Asynchronous_Operation_DM.
 	Started
 )
-
-// String returns the class in one word.
-func (c Class) String() string {
-	switch c {
-	case OK:
-		return "ok"
-	case Warning:
-		return "warning"
-	case State:
-		return "state"
-	case Transient:
-		return "transient"
-	case Credentials:
-		return "credentials"
-	case Privilege:
-		return "privilege"
-	case Started:
-		return "started"
-	}
-	return "permanent"
-}
 
 // anyReason stands in the table for a reason code that is a number of its own.
 const anyReason = -1 << 31
@@ -184,28 +157,24 @@ var codes = []code{
 	{900, anyReason, "", Permanent, "SRV_OTHER", "the server failed"},
 }
 
-// lookup returns the row for an answer; ok is false if the return code is not
-// in the table.
-func lookup(function string, ret, reason int) (code, bool) {
+// lookup returns the row for an answer, or makes one up if the table has none.
+func lookup(function string, ret, reason int) code {
 	for _, c := range codes {
 		if c.ret == ret && (c.reason == reason || c.reason == anyReason) && (c.function == "" || c.function == function) {
-			return c, true
+			return c
 		}
 	}
 	if ret >= 404 && ret <= 460 {
-		return code{class: Permanent, name: "DEF_ERROR", meaning: "the operation on the directory definition failed"}, true
+		return code{class: Permanent, name: "DEF_ERROR", meaning: "the operation on the directory definition failed"}
 	}
-	return code{}, false
+	return code{class: Permanent, name: "UNKNOWN", meaning: "codes that are not in the book; see the server's console"}
 }
 
 // Describe returns the symbolic name and the meaning in plain words of an
 // answer of the function. Codes that are not in IBM's book are "UNKNOWN".
 func Describe(function string, ret, reason int) (name, meaning string) {
-	c, ok := lookup(function, ret, reason)
-	switch {
-	case !ok:
-		return "UNKNOWN", "codes that are not in the book; see the server's console"
-	case c.name == "SYNTAX":
+	c := lookup(function, ret, reason)
+	if c.name == "SYNTAX" {
 		return c.name, describeSyntax(reason)
 	}
 	return c.name, c.meaning
@@ -214,10 +183,7 @@ func Describe(function string, ret, reason int) (name, meaning string) {
 // Classify returns the class of an answer of the function. A code that is not
 // known is Permanent.
 func Classify(function string, ret, reason int) Class {
-	if c, ok := lookup(function, ret, reason); ok {
-		return c.class
-	}
-	return Permanent
+	return lookup(function, ret, reason).class
 }
 
 // SyntaxKind is what is wrong with a parameter: the last two digits of the
@@ -301,12 +267,13 @@ func describeSyntax(reason int) string {
 	return fmt.Sprintf("field %d %v", n, k)
 }
 
+func (r Request) syntax(field int, k SyntaxKind) *ResultError {
+	return &ResultError{Function: r.Function, Return: 24, Reason: SyntaxReason(field, k)}
+}
+
 // sendable returns the fault of a request that no server can take: lengths,
 // blanks and control characters. What names are valid is for z/VM to decide.
 func (r Request) sendable() *ResultError {
-	syntax := func(n int, k SyntaxKind) *ResultError {
-		return &ResultError{Function: r.Function, Return: 24, Reason: SyntaxReason(n, k)}
-	}
 	limit := MaxNameLength
 	f, known := LookupFunction(r.Function)
 	if f.Target == ListTarget || f.Target == StatusTarget {
@@ -314,21 +281,21 @@ func (r Request) sendable() *ResultError {
 	}
 	switch {
 	case len(r.User) > MaxUserLength:
-		return syntax(FieldUser, SyntaxTooLong)
+		return r.syntax(FieldUser, SyntaxTooLong)
 	case !printable(r.User):
-		return syntax(FieldUser, SyntaxBlank)
+		return r.syntax(FieldUser, SyntaxBlank)
 	case len(r.Password) > MaxPasswordLength:
-		return syntax(FieldPassword, SyntaxTooLong)
+		return r.syntax(FieldPassword, SyntaxTooLong)
 	case !known:
 	case f.Target == NoTarget && len(r.Params) > 0:
-		return syntax(FieldTarget-1, SyntaxExtra)
+		return r.syntax(FieldTarget-1, SyntaxExtra)
 	case f.Target == NoTarget:
 	case r.Target == "":
-		return syntax(FieldTarget, SyntaxTooShort)
+		return r.syntax(FieldTarget, SyntaxTooShort)
 	case len(r.Target) > limit:
-		return syntax(FieldTarget, SyntaxTooLong)
+		return r.syntax(FieldTarget, SyntaxTooLong)
 	case !printable(r.Target):
-		return syntax(FieldTarget, SyntaxBlank)
+		return r.syntax(FieldTarget, SyntaxBlank)
 	}
 	return nil
 }
@@ -342,16 +309,13 @@ func printable(s string) bool {
 // request, nil if there is none: lengths and characters of user id, password
 // and target. It expects the upper case that Client makes.
 func (r Request) Check() *ResultError {
-	syntax := func(n int, k SyntaxKind) *ResultError {
-		return &ResultError{Function: r.Function, Return: 24, Reason: SyntaxReason(n, k)}
-	}
 	switch {
 	case len(r.User) > MaxUserLength:
-		return syntax(FieldUser, SyntaxTooLong)
+		return r.syntax(FieldUser, SyntaxTooLong)
 	case !inClass(r.User, userIDClass):
-		return syntax(FieldUser, SyntaxUserID)
+		return r.syntax(FieldUser, SyntaxUserID)
 	case len(r.Password) > MaxPasswordLength:
-		return syntax(FieldPassword, SyntaxTooLong)
+		return r.syntax(FieldPassword, SyntaxTooLong)
 	}
 	f, ok := LookupFunction(r.Function)
 	if !ok {
@@ -361,7 +325,7 @@ func (r Request) Check() *ResultError {
 	switch f.Target {
 	case NoTarget:
 		if len(r.Params) > 0 {
-			return syntax(FieldTarget-1, SyntaxExtra)
+			return r.syntax(FieldTarget-1, SyntaxExtra)
 		}
 		return nil
 	case ListTarget, StatusTarget:
@@ -369,14 +333,14 @@ func (r Request) Check() *ResultError {
 	}
 	switch {
 	case r.Target == "":
-		return syntax(FieldTarget, SyntaxTooShort)
+		return r.syntax(FieldTarget, SyntaxTooShort)
 	case len(r.Target) > limit:
-		return syntax(FieldTarget, SyntaxTooLong)
+		return r.syntax(FieldTarget, SyntaxTooLong)
 	case f.Target == StatusTarget && r.Target == "*":
 	case strings.HasPrefix(r.Target, ":") && limit == MaxListLength:
-		return syntax(FieldTarget, 1)
+		return r.syntax(FieldTarget, 1)
 	case !inClass(r.Target, class):
-		return syntax(FieldTarget, kind)
+		return r.syntax(FieldTarget, kind)
 	}
 	return nil
 }

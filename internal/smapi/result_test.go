@@ -47,7 +47,7 @@ func TestResultError(t *testing.T) {
 		if got := tc.err.Error(); !strings.Contains(got, tc.text) || strings.Contains(got, "\n") {
 			t.Errorf("%d/%d: text %q, want %q in it", tc.err.Return, tc.err.Reason, got, tc.text)
 		}
-		if got := tc.err.Class(); got != tc.class {
+		if got := Classify(tc.err.Function, tc.err.Return, tc.err.Reason); got != tc.class {
 			t.Errorf("%d/%d: class %v, want %v", tc.err.Return, tc.err.Reason, got, tc.class)
 		}
 	}
@@ -73,7 +73,7 @@ func TestCodes_EveryRowIsFound(t *testing.T) {
 		if reason == anyReason {
 			reason = 987654
 		}
-		if got, ok := lookup(c.function, c.ret, reason); !ok || got != c {
+		if got := lookup(c.function, c.ret, reason); got != c {
 			t.Errorf("row %+v is hidden by %+v", c, got)
 		}
 		if c.name == "" || c.meaning == "" || strings.HasSuffix(c.meaning, ".") {

@@ -1,10 +1,12 @@
 package zvmsim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,10 +14,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// DefaultRequestLimit is how long a client may take to send its request: our choice.
+// RequestLimit is how long a client may take to send its request: our choice.
 // Agents send it in one write, and a server has to get rid of those that send
 // a byte now and then.
-const DefaultRequestLimit = 30 * time.Second
+const RequestLimit = 30 * time.Second
 
 // DefaultWriteLimit is how long one write may take: our choice. The replies fit into
 // any socket buffer, so a write that waits has a client that does not read.
@@ -25,10 +27,10 @@ const DefaultWriteLimit = 30 * time.Second
 type ServerConfig struct {
 	// Clock is the time of the simulated system; nil means the machine's.
 	Clock platform.Clock
-	// RequestLimit and WriteLimit bound what a client can hold up, on the
-	// clock Wall; 0 means the defaults, nil the machine's clock.
-	RequestLimit, WriteLimit time.Duration
-	Wall                     platform.Clock
+	// WriteLimit bounds one write; 0 means DefaultWriteLimit.
+	WriteLimit time.Duration
+	// Wall measures that limit and RequestLimit; nil means the machine's clock.
+	Wall platform.Clock
 	// Observe, if set, sees every action in order. It is called with the core
 	// locked and must not call the Server; the value is its own.
 	Observe func(Action)
@@ -63,12 +65,7 @@ func NewServer(core *Core, cfg ServerConfig) *Server {
 	if cfg.Wall == nil {
 		cfg.Wall = platform.SystemClock{}
 	}
-	if cfg.RequestLimit == 0 {
-		cfg.RequestLimit = DefaultRequestLimit
-	}
-	if cfg.WriteLimit == 0 {
-		cfg.WriteLimit = DefaultWriteLimit
-	}
+	cfg.WriteLimit = cmp.Or(cfg.WriteLimit, DefaultWriteLimit)
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Server{
 		cfg: cfg, core: core, conns: map[ConnID]*outbox{},
@@ -108,23 +105,13 @@ func (s *Server) run(ctx context.Context) {
 	}
 }
 
-// Wake makes the server look at its clock again, after the clock was moved.
-func (s *Server) Wake() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
-
 // Do lets an event happen now and returns the actions. Those for connections
 // have been passed on.
 func (s *Server) Do(ev Event) []Action {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, _ := s.core.Next()
-	actions := s.core.Step(s.cfg.Clock.Now(), ev)
-	out := make([]Action, len(actions))
-	copy(out, actions)
+	out := slices.Clone(s.core.Step(s.cfg.Clock.Now(), ev))
 	for _, a := range out {
 		switch a := a.(type) {
 		case Send:
@@ -139,7 +126,10 @@ func (s *Server) Do(ev Event) []Action {
 		}
 	}
 	if after, ok := s.core.Next(); ok && !after.Equal(before) {
-		s.Wake()
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
 	}
 	return out
 }
@@ -235,8 +225,8 @@ func (x *Session) Serve(ctx context.Context, conn smapi.Conn) error {
 	// wait.
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	var req smapi.Request
-	err := s.limited(conn, s.cfg.RequestLimit, func() (err error) {
-		req, err = smapi.ReadRequest(conn, smapi.Limits{})
+	err := s.limited(conn, RequestLimit, func() (err error) {
+		req, err = smapi.ReadRequest(conn)
 		return err
 	})
 	if err != nil {
@@ -252,7 +242,7 @@ func (x *Session) Serve(ctx context.Context, conn smapi.Conn) error {
 		defer close(input)
 		// Nothing is to come; what does is read up to a limit, so that a
 		// client that goes on and on does not keep us busy.
-		io.CopyN(io.Discard, conn, smapi.DefaultMaxRequest)
+		io.CopyN(io.Discard, conn, smapi.MaxRequest)
 	}()
 	err = s.reply(ctx, conn, id, box, input)
 	conn.Close()

@@ -123,8 +123,8 @@ func TestServer_SlowClientIsDropped(t *testing.T) {
 		if _, err := io.ReadAll(conn); err != nil {
 			t.Errorf("read: %v", err)
 		}
-		if d := time.Since(start); d != zvmsim.DefaultRequestLimit {
-			t.Errorf("dropped after %v, want %v", d, zvmsim.DefaultRequestLimit)
+		if d := time.Since(start); d != zvmsim.RequestLimit {
+			t.Errorf("dropped after %v, want %v", d, zvmsim.RequestLimit)
 		}
 	})
 }
