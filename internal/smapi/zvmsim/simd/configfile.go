@@ -23,6 +23,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,40 +34,23 @@ import (
 	"github.com/haobox/haobox/internal/smapi/zvmsim"
 )
 
-// reader reads one file.
-type reader struct {
-	document
-	setup *Setup
-	// read reads a file that is named in this one.
-	read func(name string) ([]byte, error)
-}
-
 // ParseConfig reads the text of a configuration file called name. read opens the
 // files that it names; their names are taken relative to its folder. All
-// faults are in the error, which is an ErrFile.
+// faults are in the error, which is an ErrConfigFile.
 func ParseConfig(name string, text []byte, read func(name string) ([]byte, error)) (Setup, error) {
 	var setup Setup
-	r := &reader{document: document{name: name}, setup: &setup}
-	r.read = func(file string) ([]byte, error) { return read(r.relative(file)) }
+	r := &reader{name: name, readFile: read}
 	root := r.parse(text)
 	if len(r.errs) > 0 {
 		return Setup{}, errors.Join(r.errs...)
 	}
 	var wait *bool
-	fields := r.globals(&wait)
-	if r.has(root, "systems") {
-		fields = append(fields, field{"systems", func(n ast.Node, path string) {
-			r.list(n, path, func(n ast.Node, path string) {
-				s := newSystem(&setup)
-				r.mapping(n, path, s.fields(r))
-				s.finish(r, n, path)
-			})
-		}})
-		r.mapping(root, "", fields)
+	globals := r.globals(&setup, &wait)
+	pairs, _ := pairsOf(root)
+	if slices.ContainsFunc(pairs, func(p *ast.MappingValueNode) bool { return scalarText(p.Key) == "systems" }) {
+		r.mapping(root, "", append(globals, field{"systems", r.list(r.system(&setup, nil))}))
 	} else {
-		s := newSystem(&setup)
-		r.mapping(root, "", append(fields, s.fields(r)...))
-		s.finish(r, root, "")
+		r.system(&setup, globals)(root, "")
 	}
 	if len(r.errs) > 0 {
 		return Setup{}, errors.Join(r.errs...)
@@ -90,30 +74,14 @@ func (r *reader) relative(name string) string {
 	return path.Join(path.Dir(r.name), name)
 }
 
-// has reports whether the mapping n has a key.
-func (r *reader) has(n ast.Node, key string) bool {
-	m, ok := n.(*ast.MappingNode)
-	if !ok {
-		v, ok := n.(*ast.MappingValueNode)
-		return ok && scalarText(v.Key) == key
-	}
-	for _, v := range m.Values {
-		if scalarText(v.Key) == key {
-			return true
-		}
-	}
-	return false
-}
-
 // globals are the keys for the whole simulator.
-func (r *reader) globals(wait **bool) []field {
-	s := r.setup
-	file := func(to *string) func(ast.Node, string) {
-		return value(&r.document, to, func(name string) (string, error) { return r.relative(name), nil })
+func (r *reader) globals(s *Setup, wait **bool) []field {
+	file := func(to *string) setter {
+		return value(r, to, func(name string) (string, error) { return r.relative(name), nil })
 	}
 	return []field{
-		{"seed", value(&r.document, &s.Sim.Seed, parseSeed)},
-		{"clock_rate", value(&r.document, &s.ClockRate, ParseRate)},
+		{"seed", value(r, &s.Sim.Seed, parseSeed)},
+		{"clock_rate", value(r, &s.ClockRate, parseRate)},
 		{"control", file(&s.Control)},
 		{"state", file(&s.StateFile)},
 		{"audit", file(&s.AuditFile)},
@@ -129,21 +97,17 @@ func (r *reader) globals(wait **bool) []field {
 				r.bad(n, path, "cert and key go together")
 			}
 		}},
-		{"hooks", func(n ast.Node, path string) {
-			r.mapping(n, path, []field{
-				{"on_logoff", r.command(&s.OnLogoff)},
-				{"on_logon", r.command(&s.OnLogon)},
-				{"limit", r.duration(&s.HookLimit)},
-				{"wait", func(n ast.Node, path string) { *wait = new(bool); r.boolean(*wait)(n, path) }},
-			})
-		}},
-		{"faults", func(n ast.Node, path string) {
-			r.list(n, path, func(n ast.Node, path string) {
-				var f zvmsim.Fault
-				value(&r.document, &f, zvmsim.ParseFault)(n, path)
-				s.Sim.Faults = append(s.Sim.Faults, f)
-			})
-		}},
+		{"hooks", r.keys([]field{
+			{"on_logoff", r.command(&s.OnLogoff)},
+			{"on_logon", r.command(&s.OnLogon)},
+			{"limit", r.duration(&s.HookLimit)},
+			{"wait", func(n ast.Node, path string) { *wait = new(bool); r.boolean(*wait)(n, path) }},
+		})},
+		{"faults", r.list(r.scalar(func(text string) error {
+			f, err := zvmsim.ParseFault(text)
+			s.Sim.Faults = append(s.Sim.Faults, f)
+			return err
+		}))},
 	}
 }
 
@@ -155,23 +119,23 @@ func parseSeed(s string) (uint64, error) {
 	return v, nil
 }
 
-// ParseRate reads how much faster than the machine's a clock runs.
-func ParseRate(s string) (float64, error) {
+// parseRate reads how much faster than the machine's a clock runs.
+func parseRate(s string) (float64, error) {
 	v, err := strconv.ParseFloat(s, 64)
-	if err != nil || !(v > 0 && v <= MaxRate) {
+	if err != nil || !validRate(v) {
 		return 0, fmt.Errorf("%q is not a number above 0 and at most %d", s, MaxRate)
 	}
 	return v, nil
 }
 
 // command reads a hook: text, or a list of a program and its arguments.
-func (r *reader) command(to *Command) func(ast.Node, string) {
+func (r *reader) command(to *Command) setter {
 	return func(n ast.Node, path string) {
 		if _, ok := r.plain(n, path).(*ast.SequenceNode); ok {
 			r.strings(&to.Args)(n, path)
 			return
 		}
-		value(&r.document, to, func(s string) (Command, error) { return ParseCommand(s), nil })(n, path)
+		value(r, to, func(s string) (Command, error) { return ParseCommand(s), nil })(n, path)
 	}
 }
 
@@ -201,11 +165,15 @@ type member struct {
 	listen []Endpoint
 }
 
-func newSystem(setup *Setup) *system {
-	s := &system{setup: setup}
-	s.Name = "ZVM1"
-	s.OtherUsers, s.Level, s.Delays = zvmsim.DefaultOtherUsers, zvmsim.DefaultLevel, zvmsim.DefaultDelays()
-	return s
+// system reads one system into setup. Its mapping may have other keys as well.
+func (r *reader) system(setup *Setup, other []field) setter {
+	return func(n ast.Node, path string) {
+		s := &system{setup: setup}
+		s.Name = "ZVM1"
+		s.OtherUsers, s.Level, s.Delays = zvmsim.DefaultOtherUsers, zvmsim.DefaultLevel, zvmsim.DefaultDelays()
+		r.mapping(n, path, append(other, s.fields(r)...))
+		s.finish(r, n, path)
+	}
 }
 
 // fields are the keys of a system.
@@ -215,25 +183,19 @@ func (s *system) fields(r *reader) []field {
 		{"ssi", r.boolean(&s.SSI)},
 		{"other_users", r.integer(&s.OtherUsers, 0, 1_000_000)},
 		{"level", r.integer(&s.Level, 0, 9999)},
-		{"delays", func(n ast.Node, path string) { r.mapping(n, path, delayFields(r, &s.Delays)) }},
-		{"switches", func(n ast.Node, path string) { r.mapping(n, path, switchFields(r, &s.Switches)) }},
-		{"directory_manager", func(n ast.Node, path string) {
-			r.mapping(n, path, []field{{"down", r.boolean(&s.DirectoryDown)}, {"deny", r.strings(&s.DirectoryDenies)}})
-		}},
-		{"security_manager", func(n ast.Node, path string) {
-			r.mapping(n, path, []field{{"deny", r.strings(&s.SecurityDenies)}})
-		}},
-		{"users", func(n ast.Node, path string) { r.list(n, path, s.user(r)) }},
-		{"authorize", func(n ast.Node, path string) {
-			r.list(n, path, func(n ast.Node, path string) {
-				var u zvmsim.User
-				value(&r.document, &u, ParseUser)(n, path)
-				s.authorize = append(s.authorize, u)
-			})
-		}},
-		{"guests", func(n ast.Node, path string) { r.list(n, path, s.guest(r)) }},
-		{"members", func(n ast.Node, path string) { r.list(n, path, s.member(r)) }},
-		{"listen", func(n ast.Node, path string) { r.list(n, path, r.endpoint(&s.listen)) }},
+		{"delays", r.keys(delayFields(r, &s.Delays))},
+		{"switches", r.keys(switchFields(r, &s.Switches))},
+		{"directory_manager", r.keys([]field{{"down", r.boolean(&s.DirectoryDown)}, {"deny", r.strings(&s.DirectoryDenies)}})},
+		{"security_manager", r.keys([]field{{"deny", r.strings(&s.SecurityDenies)}})},
+		{"users", r.list(s.user(r))},
+		{"authorize", r.list(r.scalar(func(text string) error {
+			u, err := ParseUser(text)
+			s.authorize = append(s.authorize, u)
+			return err
+		}))},
+		{"guests", r.list(s.guest(r))},
+		{"members", r.list(s.member(r))},
+		{"listen", r.list(r.endpoint(&s.listen))},
 	}
 	return append(fields, s.auth.fields(r)...)
 }
@@ -249,17 +211,14 @@ func ParseUser(text string) (zvmsim.User, error) {
 
 // fields are the keys of AUTHLIST and NAMELIST.
 func (a *authority) fields(r *reader) []field {
-	text := func(to *[]byte, given *bool) func(ast.Node, string) {
-		return value(&r.document, to, func(s string) ([]byte, error) { *given = true; return []byte(s), nil })
+	text := func(to *[]byte, given *bool) setter {
+		return value(r, to, func(s string) ([]byte, error) { *given = true; return []byte(s), nil })
 	}
-	file := func(to *[]byte, given *bool) func(ast.Node, string) {
-		return value(&r.document, to, func(name string) ([]byte, error) {
+	file := func(to *[]byte, given *bool) setter {
+		return value(r, to, func(name string) ([]byte, error) {
 			*given = true
-			b, err := r.read(name)
-			if b == nil {
-				b = []byte{}
-			}
-			return b, err
+			b, err := r.readFile(r.relative(name))
+			return append([]byte{}, b...), err // an empty file is not a missing one
 		})
 	}
 	var names bool
@@ -303,7 +262,7 @@ func switchFields(r *reader, s *zvmsim.Switches) []field {
 		{"isolated_loses_guests", r.boolean(&s.IsolatedLosesGuests)},
 		{"no_queue", r.boolean(&s.NoQueue)},
 		{"half_close_aborts", r.boolean(&s.HalfCloseAborts)},
-		{"errors", value(&r.document, &s.Errors, func(t string) (zvmsim.ErrorOutput, error) {
+		{"errors", value(r, &s.Errors, func(t string) (zvmsim.ErrorOutput, error) {
 			switch t {
 			case "counted":
 				return zvmsim.ErrorsCounted, nil
@@ -319,16 +278,15 @@ func switchFields(r *reader, s *zvmsim.Switches) []field {
 	}
 }
 
-// user reads one user.
-func (s *system) user(r *reader) func(ast.Node, string) {
+func (s *system) user(r *reader) setter {
 	return func(n ast.Node, path string) {
 		var u zvmsim.User
 		var password string
 		r.mapping(n, path, []field{
 			{"name", r.str(&u.Name)},
 			{"password", r.str(&password)},
-			{"password_file", value(&r.document, &password, func(name string) (string, error) {
-				b, err := r.read(name)
+			{"password_file", value(r, &password, func(name string) (string, error) {
+				b, err := r.readFile(r.relative(name))
 				return strings.TrimRight(string(b), "\r\n"), err
 			})},
 			{"expired", r.boolean(&u.Expired)},
@@ -342,7 +300,7 @@ func (s *system) user(r *reader) func(ast.Node, string) {
 }
 
 // guest reads one guest: its name, or keys.
-func (s *system) guest(r *reader) func(ast.Node, string) {
+func (s *system) guest(r *reader) setter {
 	return func(n ast.Node, path string) {
 		g := zvmsim.Guest{On: true}
 		if !r.isMapping(n, path) {
@@ -377,7 +335,7 @@ func (s *system) guest(r *reader) func(ast.Node, string) {
 }
 
 // member reads one member: its name, or keys.
-func (s *system) member(r *reader) func(ast.Node, string) {
+func (s *system) member(r *reader) setter {
 	return func(n ast.Node, path string) {
 		m := &member{}
 		if !r.isMapping(n, path) {
@@ -385,9 +343,9 @@ func (s *system) member(r *reader) func(ast.Node, string) {
 		} else {
 			r.mapping(n, path, append([]field{
 				{"name", r.str(&m.Name)},
-				{"listen", func(n ast.Node, path string) { r.list(n, path, r.endpoint(&m.listen)) }},
+				{"listen", r.list(r.endpoint(&m.listen))},
 				{"workers", r.integer(&m.Workers, 1, 100)},
-				{"state", value(&r.document, &m.State, zvmsim.ParseMemberState)},
+				{"state", value(r, &m.State, zvmsim.ParseMemberState)},
 			}, m.auth.fields(r)...))
 			if m.Name == "" {
 				r.bad(n, path, "a member has a name")
@@ -398,16 +356,16 @@ func (s *system) member(r *reader) func(ast.Node, string) {
 }
 
 // endpoint reads one endpoint: text as on the command line, or keys.
-func (r *reader) endpoint(to *[]Endpoint) func(ast.Node, string) {
+func (r *reader) endpoint(to *[]Endpoint) setter {
 	return func(n ast.Node, path string) {
 		var e Endpoint
 		if !r.isMapping(n, path) {
-			value(&r.document, &e, ParseEndpoint)(n, path)
+			value(r, &e, ParseEndpoint)(n, path)
 		} else {
 			r.mapping(n, path, []field{
 				{"at", r.str(&e.Text)},
 				{"peer", r.str(&e.Peer)},
-				{"tls", value(&r.document, &e.TLS, ParseTLSFault)},
+				{"tls", value(r, &e.TLS, ParseTLSFault)},
 			})
 			if e.Text == "" {
 				r.bad(n, path, "an endpoint has at: tcp:HOST:PORT, tls:HOST:PORT, unix:PATH, vsock:PORT or iucv:PROGRAM")

@@ -1,6 +1,7 @@
 package simd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -105,14 +106,11 @@ func (f Flags) applySystem(s *zvmsim.System, read func(name string) ([]byte, err
 	for _, text := range f.Switches {
 		note("switch", SetSwitch(&s.Switches, text))
 	}
-	for _, d := range []struct {
-		from *time.Duration
-		to   *time.Duration
-	}{{f.Logoff, &s.Delays.Logoff}, {f.LogoffSpread, &s.Delays.LogoffSpread}, {f.Logon, &s.Delays.Logon}, {f.Answer, &s.Delays.Answer}} {
-		if d.from != nil {
-			*d.to = *d.from
-		}
-	}
+	d := &s.Delays
+	d.Logoff = *cmp.Or(f.Logoff, &d.Logoff)
+	d.LogoffSpread = *cmp.Or(f.LogoffSpread, &d.LogoffSpread)
+	d.Logon = *cmp.Or(f.Logon, &d.Logon)
+	d.Answer = *cmp.Or(f.Answer, &d.Answer)
 	for j := range s.Members {
 		if f.AuthList != "" {
 			text, err := read(f.AuthList)
@@ -144,18 +142,17 @@ func (f Flags) applyDaemon(setup *Setup, note func(string, error) bool) {
 		setup.Sim.Seed = seed
 	}
 	if f.Rate != "" {
-		rate, err := ParseRate(f.Rate)
+		rate, err := parseRate(f.Rate)
 		note("clock-rate", err)
 		setup.ClockRate = rate
 	}
-	for _, p := range []struct{ from, to *string }{
-		{&f.Control, &setup.Control}, {&f.State, &setup.StateFile}, {&f.Audit, &setup.AuditFile}, {&f.ReadyFile, &setup.ReadyFile},
-		{&f.CertFile, &setup.Certificate.CertFile}, {&f.KeyFile, &setup.Certificate.KeyFile}, {&f.CAFile, &setup.CAFile},
-	} {
-		if *p.from != "" {
-			*p.to = *p.from
-		}
-	}
+	setup.Control = cmp.Or(f.Control, setup.Control)
+	setup.StateFile = cmp.Or(f.State, setup.StateFile)
+	setup.AuditFile = cmp.Or(f.Audit, setup.AuditFile)
+	setup.ReadyFile = cmp.Or(f.ReadyFile, setup.ReadyFile)
+	setup.CAFile = cmp.Or(f.CAFile, setup.CAFile)
+	setup.Certificate.CertFile = cmp.Or(f.CertFile, setup.Certificate.CertFile)
+	setup.Certificate.KeyFile = cmp.Or(f.KeyFile, setup.Certificate.KeyFile)
 	if (setup.Certificate.CertFile == "") != (setup.Certificate.KeyFile == "") {
 		note("tls-cert", errors.New("--tls-cert and --tls-key go together"))
 	}
@@ -169,7 +166,7 @@ func SetSwitch(s *zvmsim.Switches, text string) error {
 	if !given {
 		value = "true"
 	}
-	r := &reader{document: document{name: "switch"}}
+	r := &reader{name: "switch"}
 	for _, f := range switchFields(r, s) {
 		if f.key == name {
 			f.set(textNode(value), name)

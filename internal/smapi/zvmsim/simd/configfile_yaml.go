@@ -3,6 +3,7 @@ package simd
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,24 +13,29 @@ import (
 	"github.com/goccy/go-yaml/token"
 )
 
-// document is a YAML text that is being read. Faults are collected, so that a
-// person sees all of them at once.
-type document struct {
-	name    string
-	errs    []error
-	anchors map[string]ast.Node
+// reader reads one YAML file. It collects the faults, so that a person sees all
+// of them at once.
+type reader struct {
+	name string
+	// readFile reads a file that this one names.
+	readFile func(name string) ([]byte, error)
+	errs     []error
+	anchors  map[string]ast.Node
 }
+
+// A setter reads the node at a path and stores what it finds.
+type setter func(n ast.Node, path string)
 
 // field is one key of a mapping.
 type field struct {
 	key string
-	set func(n ast.Node, path string)
+	set setter
 }
 
 // parse returns the root of text, nil if it is empty.
-func (d *document) parse(text []byte) ast.Node {
+func (r *reader) parse(text []byte) ast.Node {
 	if len(text) > maxFile {
-		d.errs = append(d.errs, fmt.Errorf("%s: %w: it has %d bytes, more than %d", d.name, ErrConfigFile, len(text), maxFile))
+		r.errs = append(r.errs, fmt.Errorf("%s: %w: it has %d bytes, more than %d", r.name, ErrConfigFile, len(text), maxFile))
 		return nil
 	}
 	file, err := parser.ParseBytes(text, 0)
@@ -41,15 +47,15 @@ func (d *document) parse(text []byte) ast.Node {
 			GetMessage() string
 		}
 		if errors.As(err, &at) && at.GetToken() != nil && at.GetToken().Position != nil {
-			d.errs = append(d.errs, fmt.Errorf("%s:%d: %w: %s", d.name, at.GetToken().Position.Line, ErrConfigFile, at.GetMessage()))
+			r.errs = append(r.errs, fmt.Errorf("%s:%d: %w: %s", r.name, at.GetToken().Position.Line, ErrConfigFile, at.GetMessage()))
 		} else {
-			d.errs = append(d.errs, fmt.Errorf("%s: %w: %w", d.name, ErrConfigFile, err))
+			r.errs = append(r.errs, fmt.Errorf("%s: %w: %w", r.name, ErrConfigFile, err))
 		}
 		return nil
 	}
 	switch {
 	case len(file.Docs) > 1:
-		d.bad(file.Docs[1].Body, "", "there is a second document; only one is read")
+		r.bad(file.Docs[1].Body, "", "there is a second document; only one is read")
 		return nil
 	case len(file.Docs) == 0:
 		return nil
@@ -58,7 +64,7 @@ func (d *document) parse(text []byte) ast.Node {
 }
 
 // bad notes a fault at n.
-func (d *document) bad(n ast.Node, path, format string, args ...any) {
+func (r *reader) bad(n ast.Node, path, format string, args ...any) {
 	line := 0
 	if n != nil {
 		if t := n.GetToken(); t != nil && t.Position != nil {
@@ -68,26 +74,26 @@ func (d *document) bad(n ast.Node, path, format string, args ...any) {
 	if path != "" {
 		path += ": "
 	}
-	d.errs = append(d.errs, fmt.Errorf("%s:%d: %w: %s%s", d.name, line, ErrConfigFile, path, fmt.Sprintf(format, args...)))
+	r.errs = append(r.errs, fmt.Errorf("%s:%d: %w: %s%s", r.name, line, ErrConfigFile, path, fmt.Sprintf(format, args...)))
 }
 
 // plain follows anchors, aliases and tags to the value itself; nil is null.
-func (d *document) plain(n ast.Node, path string) ast.Node {
+func (r *reader) plain(n ast.Node, path string) ast.Node {
 	// An alias may stand for another one; a chain longer than this is a loop.
 	for range 10 {
 		switch v := n.(type) {
 		case *ast.AnchorNode:
 			if v.Name != nil {
-				if d.anchors == nil {
-					d.anchors = map[string]ast.Node{}
+				if r.anchors == nil {
+					r.anchors = map[string]ast.Node{}
 				}
-				d.anchors[v.Name.String()] = v.Value
+				r.anchors[v.Name.String()] = v.Value
 			}
 			n = v.Value
 		case *ast.AliasNode:
-			target, ok := d.anchors[v.Value.String()]
+			target, ok := r.anchors[v.Value.String()]
 			if !ok {
-				d.bad(n, path, "nothing above is called &%s", v.Value.String())
+				r.bad(n, path, "nothing above is called &%s", v.Value.String())
 				return nil
 			}
 			n = target
@@ -99,71 +105,69 @@ func (d *document) plain(n ast.Node, path string) ast.Node {
 			return n
 		}
 	}
-	d.bad(n, path, "it stands for itself")
+	r.bad(n, path, "it stands for itself")
 	return nil
 }
 
 // mapping reads the keys of n.
-func (d *document) mapping(n ast.Node, path string, fields []field) {
-	v := d.plain(n, path)
+func (r *reader) mapping(n ast.Node, path string, fields []field) {
+	v := r.plain(n, path)
 	if v == nil {
 		return
 	}
-	var pairs []*ast.MappingValueNode
-	switch v := v.(type) {
-	case *ast.MappingNode:
-		pairs = v.Values
-	case *ast.MappingValueNode:
-		pairs = []*ast.MappingValueNode{v}
-	default:
-		d.bad(n, path, "it is %s, not keys with values", kind(v))
+	pairs, ok := pairsOf(v)
+	if !ok {
+		r.bad(n, path, "it is %s, not keys with values", kind(v))
 		return
+	}
+	known := make([]string, len(fields))
+	for i, f := range fields {
+		known[i] = f.key
 	}
 	for _, p := range pairs {
 		key := scalarText(p.Key)
-		found := false
-		for _, f := range fields {
-			if f.key == key {
-				found = true
-				at := key
-				if path != "" {
-					at = path + "." + key
-				}
-				f.set(p.Value, at)
-			}
-		}
-		if !found {
-			names := make([]string, len(fields))
-			for i, f := range fields {
-				names[i] = f.key
-			}
-			d.bad(p.Key, path, "unknown key %q; known are %s", key, strings.Join(names, ", "))
+		if i := slices.Index(known, key); i >= 0 {
+			fields[i].set(p.Value, strings.TrimPrefix(path+"."+key, "."))
+		} else {
+			r.bad(p.Key, path, "unknown key %q; known are %s", key, strings.Join(known, ", "))
 		}
 	}
+}
+
+// keys is mapping as a setter.
+func (r *reader) keys(fields []field) setter {
+	return func(n ast.Node, path string) { r.mapping(n, path, fields) }
+}
+
+// pairsOf returns the keys and values of n; ok is false if it is not a mapping.
+func pairsOf(n ast.Node) (pairs []*ast.MappingValueNode, ok bool) {
+	switch n := n.(type) {
+	case *ast.MappingNode:
+		return n.Values, true
+	case *ast.MappingValueNode:
+		return []*ast.MappingValueNode{n}, true
+	}
+	return nil, false
 }
 
 // isMapping reports whether n has keys.
-func (d *document) isMapping(n ast.Node, path string) bool {
-	switch d.plain(n, path).(type) {
-	case *ast.MappingNode, *ast.MappingValueNode:
-		return true
-	}
-	return false
+func (r *reader) isMapping(n ast.Node, path string) bool {
+	_, ok := pairsOf(r.plain(n, path))
+	return ok
 }
 
-// list calls each for every item of n; a single value is a list of one.
-func (d *document) list(n ast.Node, path string, each func(n ast.Node, path string)) {
-	v := d.plain(n, path)
-	if v == nil {
-		return
-	}
-	s, ok := v.(*ast.SequenceNode)
-	if !ok {
-		each(n, path)
-		return
-	}
-	for i, item := range s.Values {
-		each(item, fmt.Sprintf("%s[%d]", path, i))
+// list reads every item with each; a single value is a list of one.
+func (r *reader) list(each setter) setter {
+	return func(n ast.Node, path string) {
+		switch v := r.plain(n, path).(type) {
+		case nil:
+		case *ast.SequenceNode:
+			for i, item := range v.Values {
+				each(item, fmt.Sprintf("%s[%d]", path, i))
+			}
+		default:
+			each(n, path)
+		}
 	}
 }
 
@@ -205,40 +209,37 @@ func textNode(text string) ast.Node {
 	return ast.String(token.New(text, text, &token.Position{}))
 }
 
-// scalar returns the text of a scalar; ok is false, and the fault noted, if it
-// is none.
-func (d *document) scalar(n ast.Node, path string) (text string, ok bool) {
-	v := d.plain(n, path)
-	switch v.(type) {
-	case nil, *ast.MappingNode, *ast.MappingValueNode, *ast.SequenceNode:
-		d.bad(n, path, "it is %s, not a single value", kind(v))
-		return "", false
-	}
-	return scalarText(v), true
-}
-
-// value reads a scalar with convert and notes what that says.
-func value[T any](d *document, to *T, convert func(string) (T, error)) func(ast.Node, string) {
+// scalar passes the text of a single value to take, and notes its error.
+func (r *reader) scalar(take func(text string) error) setter {
 	return func(n ast.Node, path string) {
-		text, ok := d.scalar(n, path)
-		if !ok {
-			return
+		switch v := r.plain(n, path); v.(type) {
+		case nil, *ast.MappingNode, *ast.MappingValueNode, *ast.SequenceNode:
+			r.bad(n, path, "it is %s, not a single value", kind(v))
+		default:
+			if err := take(scalarText(v)); err != nil {
+				r.bad(n, path, "%v", err)
+			}
 		}
-		v, err := convert(text)
-		if err != nil {
-			d.bad(n, path, "%v", err)
-			return
-		}
-		*to = v
 	}
 }
 
-func (d *document) str(to *string) func(ast.Node, string) {
-	return value(d, to, func(s string) (string, error) { return s, nil })
+// value converts a single value and stores it if it is valid.
+func value[T any](r *reader, to *T, convert func(string) (T, error)) setter {
+	return r.scalar(func(text string) error {
+		v, err := convert(text)
+		if err == nil {
+			*to = v
+		}
+		return err
+	})
 }
 
-func (d *document) boolean(to *bool) func(ast.Node, string) {
-	return value(d, to, func(s string) (bool, error) {
+func (r *reader) str(to *string) setter {
+	return value(r, to, func(s string) (string, error) { return s, nil })
+}
+
+func (r *reader) boolean(to *bool) setter {
+	return value(r, to, func(s string) (bool, error) {
 		switch strings.ToLower(s) {
 		case "true", "yes", "on":
 			return true, nil
@@ -249,8 +250,8 @@ func (d *document) boolean(to *bool) func(ast.Node, string) {
 	})
 }
 
-func (d *document) integer(to *int, least, most int) func(ast.Node, string) {
-	return value(d, to, func(s string) (int, error) {
+func (r *reader) integer(to *int, least, most int) setter {
+	return value(r, to, func(s string) (int, error) {
 		v, err := strconv.Atoi(s)
 		if err != nil || v < least || v > most {
 			return 0, fmt.Errorf("%q is not a number from %d to %d", s, least, most)
@@ -259,26 +260,21 @@ func (d *document) integer(to *int, least, most int) func(ast.Node, string) {
 	})
 }
 
-func (d *document) duration(to *time.Duration) func(ast.Node, string) {
-	return value(d, to, parseDuration)
+func (r *reader) duration(to *time.Duration) setter {
+	return value(r, to, func(s string) (time.Duration, error) {
+		v, err := time.ParseDuration(s)
+		if err != nil || v < 0 {
+			return 0, fmt.Errorf("%q is not a duration such as 1.5s or 300ms", s)
+		}
+		return v, nil
+	})
 }
 
-func parseDuration(s string) (time.Duration, error) {
-	v, err := time.ParseDuration(s)
-	if err != nil || v < 0 {
-		return 0, fmt.Errorf("%q is not a duration such as 1.5s or 300ms", s)
-	}
-	return v, nil
-}
-
-func (d *document) strings(to *[]string) func(ast.Node, string) {
-	return func(n ast.Node, path string) {
-		d.list(n, path, func(n ast.Node, path string) {
-			if s, ok := d.scalar(n, path); ok {
-				*to = append(*to, s)
-			}
-		})
-	}
+func (r *reader) strings(to *[]string) setter {
+	return r.list(r.scalar(func(s string) error {
+		*to = append(*to, s)
+		return nil
+	}))
 }
 
 // ErrConfigFile is the cause of every error about a configuration file.
