@@ -4,6 +4,7 @@
 package smapid
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -128,19 +129,15 @@ func takeDurations(c *cli.Context, f *simd.Flags) {
 		if !c.IsSet(name) {
 			return nil
 		}
-		d := c.Duration(name)
-		return &d
+		return new(c.Duration(name))
 	}
 	f.Logoff, f.LogoffSpread = take("logoff-delay"), take("logoff-spread")
 	f.Logon, f.Answer = take("logon-delay"), take("answer-delay")
 	f.HookLimit = c.Duration("hook-limit")
 }
 
-// serve runs the service.
 func serve(ctx context.Context, env platform.Env, f simd.Flags, quiet bool) error {
-	if f.Control == "" {
-		f.Control = env.Getenv(controlVariable)
-	}
+	f.Control = cmp.Or(f.Control, env.Getenv(controlVariable))
 	setup, err := f.Setup(env.FS.ReadFile)
 	if err != nil {
 		return applet.Exitf(exitUsage, "smapid: %w", err)

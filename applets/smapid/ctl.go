@@ -1,6 +1,7 @@
 package smapid
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -86,11 +87,11 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 				&cli.StringFlag{Name: "authlist", Usage: "by the AUTHLIST in `FILE`; without it, the member has none"},
 				&cli.StringFlag{Name: "namelist", Usage: "and the NAMELIST in `FILE`"}),
 			command("faults", "", "show the faults", 0, 0, func(*cli.Context) error {
-				var out []simd.FaultReply
+				var out []zvmsim.FaultStatus
 				return t.get("/v1/faults", &out, func(w io.Writer) { printFaults(w, out) })
 			}),
 			command("fault", "FAULT", "add a fault, and print its number", 1, 1, func(c *cli.Context) error {
-				var out simd.FaultReply
+				var out zvmsim.FaultStatus
 				return t.show("POST", "/v1/faults", simd.FaultRequest{Fault: c.Args().First()}, &out, func(w io.Writer) { fmt.Fprintln(w, out.ID) })
 			}),
 			command("unfault", "[NUMBER]", "remove a fault, or all", 0, 1, func(c *cli.Context) error {
@@ -117,17 +118,14 @@ func (t *control) failed(name string, err error) error {
 	return applet.Exitf(exitFailed, "smapid ctl %s: %w", name, err)
 }
 
-// client connects to the control socket.
-func (t *control) client() (*ctl.Client, error) {
-	path := t.path
+// call makes a request on the control socket.
+func (t *control) call(method, target string, in, out any) error {
+	path := cmp.Or(t.path, t.env.Getenv(controlVariable))
 	if path == "" {
-		path = t.env.Getenv(controlVariable)
-	}
-	if path == "" {
-		return nil, applet.Exitf(exitUsage, "smapid ctl: no control socket; give --control PATH as to the simulator, or set %s", controlVariable)
+		return applet.Exitf(exitUsage, "smapid ctl: no control socket; give --control PATH as to the simulator, or set %s", controlVariable)
 	}
 	real := t.env.FS.Path(path)
-	return &ctl.Client{Dial: func(ctx context.Context) (net.Conn, error) {
+	client := &ctl.Client{Dial: func(ctx context.Context) (net.Conn, error) {
 		for end := t.env.Clock.Now().Add(t.patience); ; {
 			conn, err := new(net.Dialer).DialContext(ctx, "unix", real)
 			switch {
@@ -137,16 +135,8 @@ func (t *control) client() (*ctl.Client, error) {
 				return nil, fmt.Errorf("%w: is the simulator running with --control %s?", err, path)
 			}
 		}
-	}, Limit: t.patience + ctl.DefaultLimit}, nil
-}
-
-// call makes a request.
-func (t *control) call(method, path string, in, out any) error {
-	c, err := t.client()
-	if err != nil {
-		return err
-	}
-	return c.Do(t.ctx, method, path, in, out)
+	}, Limit: t.patience + ctl.DefaultLimit}
+	return client.Do(t.ctx, method, target, in, out)
 }
 
 // show makes a request and prints its answer, as JSON or with text.
@@ -155,12 +145,9 @@ func (t *control) show(method, path string, in, out any, text func(w io.Writer))
 		return err
 	}
 	if t.json {
-		b, err := json.MarshalIndent(out, "", "  ")
-		if err != nil {
-			return err
-		}
-		_, err = fmt.Fprintf(t.env.Stdout, "%s\n", b)
-		return err
+		enc := json.NewEncoder(t.env.Stdout)
+		enc.SetIndent("", "  ")
+		return enc.Encode(out)
 	}
 	w := tabwriter.NewWriter(t.env.Stdout, 0, 8, 2, ' ', 0)
 	text(w)
@@ -194,7 +181,7 @@ func (t *control) status(*cli.Context) error {
 	})
 }
 
-func printGuest(w io.Writer, g simd.GuestReply) {
+func printGuest(w io.Writer, g zvmsim.GuestStatus) {
 	var notes []string
 	if g.Waiting {
 		notes = append(notes, "its logoff hook runs")
@@ -208,7 +195,7 @@ func printGuest(w io.Writer, g simd.GuestReply) {
 	fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", g.Name, g.State, g.Member, strings.Join(notes, ", "))
 }
 
-func printFaults(w io.Writer, faults []simd.FaultReply) {
+func printFaults(w io.Writer, faults []zvmsim.FaultStatus) {
 	fmt.Fprintln(w, "NUMBER\tHITS\tLEFT\tFAULT")
 	for _, f := range faults {
 		left := "no end"
@@ -222,7 +209,7 @@ func printFaults(w io.Writer, faults []simd.FaultReply) {
 // guest shows a guest or does something to it.
 func (t *control) guest(c *cli.Context, do, member string) error {
 	path := "/v1/guests/" + url.PathEscape(c.Args().First())
-	var g simd.GuestReply
+	var g zvmsim.GuestStatus
 	text := func(w io.Writer) { printGuest(w, g) }
 	if do == "" {
 		return t.get(path+"?system="+url.QueryEscape(c.String("system")), &g, text)
@@ -237,11 +224,11 @@ func (t *control) wait(c *cli.Context) error {
 	for end := t.env.Clock.Now().Add(limit); ; {
 		left := end.Sub(t.env.Clock.Now())
 		q.Set("wait", max(min(left, waitStep), 0).String())
-		var g simd.GuestReply
+		var g zvmsim.GuestStatus
 		if err := t.call("GET", "/v1/guests/"+url.PathEscape(name)+"?"+q.Encode(), nil, &g); err != nil {
 			return err
 		}
-		if g.State == state {
+		if g.State.String() == state {
 			return nil
 		}
 		if left <= 0 || c.Context.Err() != nil {
@@ -258,8 +245,7 @@ func (t *control) authority(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		s := string(text)
-		in.AuthList = &s
+		in.AuthList = new(string(text))
 	}
 	if name := c.String("namelist"); name != "" {
 		text, err := t.env.FS.ReadFile(name)
@@ -302,10 +288,7 @@ func (t *control) clock(c *cli.Context) error {
 	default:
 		return applet.Exitf(exitUsage, "smapid ctl clock: it is 'clock', 'clock advance TIME' or 'clock rate FACTOR'")
 	}
-	var out struct {
-		Time time.Time `json:"time"`
-		Rate float64   `json:"rate"`
-	}
+	var out simd.ClockReply
 	return t.show("POST", "/v1/clock", in, &out, func(w io.Writer) {
 		fmt.Fprintf(w, "%s, rate %v\n", out.Time.Format("2006-01-02 15:04:05.000"), out.Rate)
 	})
@@ -313,12 +296,10 @@ func (t *control) clock(c *cli.Context) error {
 
 // log prints the operator's log.
 func (t *control) log(c *cli.Context) error {
-	prefix := false
 	var s simd.StatusReply
 	if err := t.call("GET", "/v1/status", nil, &s); err != nil {
 		return err
 	}
-	prefix = len(s.Members) > 1
 	for after := 0; ; {
 		q := url.Values{"after": {strconv.Itoa(after)}}
 		if c.Bool("follow") {
@@ -334,7 +315,7 @@ func (t *control) log(c *cli.Context) error {
 			switch {
 			case t.json:
 				err = json.NewEncoder(t.env.Stdout).Encode(l)
-			case prefix:
+			case len(s.Members) > 1:
 				_, err = fmt.Fprintf(t.env.Stdout, "%s | %s\n", l.Member, l.Line)
 			default:
 				_, err = fmt.Fprintln(t.env.Stdout, l.Line)

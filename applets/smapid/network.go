@@ -14,14 +14,9 @@ import (
 // network is the machine's network for the simulator.
 type network struct{}
 
-// defaults are what an endpoint may leave out.
-func defaults() transport.Defaults {
-	return transport.Defaults{Port: smapi.Port, Program: smapi.Program}
-}
-
 // Listen opens an endpoint, with what is to be wrong with its TLS.
 func (network) Listen(ctx context.Context, endpoint string, cert simd.Certificate, fault simd.TLSFault) (net.Listener, string, []byte, error) {
-	e, err := transport.ParseListen(endpoint, defaults())
+	e, err := transport.ParseListen(endpoint, transport.Defaults{Port: smapi.Port, Program: smapi.Program})
 	if err != nil {
 		return nil, "", nil, err
 	}

@@ -3,6 +3,7 @@ package zvmsim
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/smapi"
@@ -94,23 +95,20 @@ func parseEntry(line string) (Entry, error) {
 			pos++
 			continue
 		}
-		end := pos
-		for end < len(line) && line[end] != ' ' {
-			end++
-		}
+		word, _, _ := strings.Cut(line[pos:], " ")
 		switch {
 		case n == len(fields):
-			return Entry{}, fmt.Errorf("%w: %q in column %d is one field too many", ErrMisaligned, line[pos:end], pos+1)
+			return Entry{}, fmt.Errorf("%w: %q in column %d is one field too many", ErrMisaligned, word, pos+1)
 		case pos+1 != columns[n]:
-			return Entry{}, fmt.Errorf("%w: the %s %q starts in column %d, not in %d", ErrMisaligned, names[n], line[pos:end], pos+1, columns[n])
-		case end-pos > fieldWidth:
-			return Entry{}, fmt.Errorf("%w: the %s is %d characters long, its field has %d", ErrMisaligned, names[n], end-pos, fieldWidth)
-		case strings.ContainsAny(line[pos:end], "\t\v\f"):
+			return Entry{}, fmt.Errorf("%w: the %s %q starts in column %d, not in %d", ErrMisaligned, names[n], word, pos+1, columns[n])
+		case len(word) > fieldWidth:
+			return Entry{}, fmt.Errorf("%w: the %s is %d characters long, its field has %d", ErrMisaligned, names[n], len(word), fieldWidth)
+		case strings.ContainsAny(word, "\t\v\f"):
 			return Entry{}, fmt.Errorf("%w: a tab stands in the %s; only blanks fill columns", ErrMisaligned, names[n])
 		}
-		fields[n] = upper(line[pos:end])
+		fields[n] = upper(word)
 		n++
-		pos = end
+		pos += len(word)
 	}
 	if n < len(fields) {
 		return Entry{}, fmt.Errorf("%w: there is no %s in column %d", ErrMisaligned, names[n], columns[n])
@@ -259,12 +257,7 @@ func matches(field, name string, list func(string) ([]string, bool)) bool {
 		return true
 	}
 	items, _ := list(field)
-	for _, item := range items {
-		if strings.EqualFold(item, name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(items, func(item string) bool { return strings.EqualFold(item, name) })
 }
 
 // upper folds ASCII letters alone: user ids and names of z/VM have no others.

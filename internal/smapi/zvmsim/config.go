@@ -3,6 +3,7 @@ package zvmsim
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/smapi"
@@ -287,10 +288,5 @@ func (c *Config) Validate() error {
 }
 
 func containsFold(names []string, name string) bool {
-	for _, n := range names {
-		if upper(n) == upper(name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(names, func(n string) bool { return upper(n) == upper(name) })
 }

@@ -796,9 +796,9 @@ func TestAuditOfEveryRequest(t *testing.T) {
 	b.send("", "", request(smapi.ImageActivate, "CNODE1"))
 	b.wait(time.Second)
 	want := []Audit{
-		{Time: figure21, Latency: 20 * time.Millisecond, Member: "ZVM1", Peer: "CNODE7", Remote: "127.0.0.1:50000", Worker: "VSMWORK1",
+		{Time: figure21, LatencyMS: 20, Member: "ZVM1", Peer: "CNODE7", Remote: "127.0.0.1:50000", Worker: "VSMWORK1",
 			RequestID: 10009, Function: "Image_Status_Query", User: "CMANAGER", Target: "CNODE1", Answered: true, Executed: true},
-		{Time: figure21.Add(20 * time.Millisecond), Latency: 20 * time.Millisecond, Member: "ZVM1", Worker: "VSMWORK1",
+		{Time: figure21.Add(20 * time.Millisecond), LatencyMS: 20, Member: "ZVM1", Worker: "VSMWORK1",
 			RequestID: 10010, Function: "Image_Activate", User: "CMANAGER", Target: "CNODE1", Return: 200, Reason: 8, Executed: true, Fault: 1},
 	}
 	if diff := cmp.Diff(want, b.audits); diff != "" {

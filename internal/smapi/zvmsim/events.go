@@ -51,22 +51,12 @@ type HookDone struct {
 	Err error
 }
 
-// LogOff and LogOn are what an operator does on the console, with the delays
-// and hooks of the real thing. System may be empty if the guest's name is
-// unique.
-type (
-	LogOff struct {
-		System, Guest string
-		// By is who did it; "" means OPERATOR.
-		By string
-	}
-	LogOn struct {
-		System, Guest string
-		// Member is where; "" means where it was last.
-		Member string
-		By     string
-	}
-)
+// LogOff forces a guest off as an operator does, with delays and hooks. System
+// may be empty if the guest's name is unique.
+type LogOff struct{ System, Guest string }
+
+// LogOn is the reverse of LogOff. An empty Member means where the guest was last.
+type LogOn struct{ System, Guest, Member string }
 
 // Relocate moves a guest that is on to another member of its SSI cluster. It
 // runs on where it is until Delays.Relocation has passed.
@@ -187,7 +177,6 @@ type Changed struct {
 
 // MemberChanged says that a member changed its state.
 type MemberChanged struct {
-	Time   time.Time
 	Member string
 	State  MemberState
 }
@@ -200,10 +189,7 @@ type Operator struct {
 }
 
 // Warning is a message for the simulator's operator.
-type Warning struct {
-	Time time.Time
-	Text string
-}
+type Warning struct{ Text string }
 
 // FaultAdded gives the ID of a rule.
 type FaultAdded struct{ ID int }
@@ -212,27 +198,30 @@ type FaultAdded struct{ ID int }
 type Refused struct{ Err error }
 
 // Audit records the outcome of one request. Every request that was read has one.
+// Its JSON is a line of smapid's audit file.
 type Audit struct {
-	// Time is when the request came, Latency how long the answer took.
-	Time    time.Time
-	Latency time.Duration
-	Member  string
-	Peer    string
-	Remote  string
-	Worker  string
+	// Time is when the request came.
+	Time   time.Time `json:"time"`
+	Member string    `json:"member"`
+	Peer   string    `json:"peer,omitempty"`
+	Remote string    `json:"remote,omitempty"`
+	Worker string    `json:"worker,omitempty"`
 	// RequestID is the id it was given.
-	RequestID uint32
-	Function  string
-	User      string
-	Target    string
-	Return    int
-	Reason    int
+	RequestID uint32 `json:"request_id,omitempty"`
+	Function  string `json:"function"`
+	User      string `json:"user"`
+	Target    string `json:"target,omitempty"`
+	Return    int    `json:"rc"`
+	Reason    int    `json:"rs"`
+	// LatencyMS is how long the answer took, in milliseconds.
+	LatencyMS float64 `json:"latency_ms"`
 	// Answered says that a response was sent, whatever became of it. Executed
 	// says that the request's work was done; one that asks for nothing but an
 	// answer is executed when that was worked out.
-	Answered, Executed bool
+	Answered bool `json:"answered"`
+	Executed bool `json:"executed"`
 	// Fault is the rule that applied, 0 for none.
-	Fault int
+	Fault int `json:"fault,omitempty"`
 }
 
 func (Send) action()          {}

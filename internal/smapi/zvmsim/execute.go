@@ -79,8 +79,8 @@ func (c *Core) executeFunction(j *job, pretend bool) answer {
 		return c.operation(j)
 	case smapi.ResponseRecovery:
 		id := binary.BigEndian.Uint32(j.req.Params)
-		for i := range c.saved {
-			if r := &c.saved[i].resp; c.saved[i].id == id {
+		for _, r := range c.saved {
+			if r.RequestID == id {
 				return answer{ret: r.Return, reason: r.Reason, data: r.Data}
 			}
 		}
@@ -116,43 +116,37 @@ func (c *Core) executeFunction(j *job, pretend bool) answer {
 // target. some is the reason code when it failed for a part of a list.
 func (c *Core) each(j *job, some int, do func(*guest) (ret, reason int)) answer {
 	s := j.conn.member.sys
-	name := upper(j.req.Target)
+	names := []string{upper(j.req.Target)}
 	list := c.images(j)
-	var failing []smapi.Failing
-	var a answer
-	done := 0
-	one := func(name string) {
-		// IBM's tables have "no such image" for Image_Activate and
-		// Image_Recycle only.
-		ret, reason := 200, 4
-		if g := s.byName[name]; g != nil {
-			ret, reason = do(g)
-		} else if j.fn.Name == smapi.ImageDeactivate {
-			reason = 12
-		}
-		if ret != 0 {
-			failing = append(failing, smapi.Failing{Name: name, Return: ret, Reason: reason})
-		} else {
-			done++
-		}
-		a.ret, a.reason = ret, reason
-	}
 	switch {
 	case list != nil:
-		for _, n := range list {
-			one(n)
+		names = list
+	case len(names[0]) > smapi.MaxNameLength:
+		return answer{ret: 200, reason: 24}
+	}
+	var failing []smapi.Failing
+	var a answer
+	for _, name := range names {
+		// IBM's tables have "no such image" for Image_Activate and
+		// Image_Recycle only.
+		a.ret, a.reason = 200, 4
+		if g := s.byName[name]; g != nil {
+			a.ret, a.reason = do(g)
+		} else if j.fn.Name == smapi.ImageDeactivate {
+			a.reason = 12
 		}
+		if a.ret != 0 {
+			failing = append(failing, smapi.Failing{Name: name, Return: a.ret, Reason: a.reason})
+		}
+	}
+	if list != nil {
 		a.ret, a.reason = 0, 0
 		if len(failing) > 0 {
 			a.ret, a.reason = 200, some
 		}
-	case len(name) > smapi.MaxNameLength:
-		return answer{ret: 200, reason: 24}
-	default:
-		one(name)
 	}
 	// The array stands behind two counters.
-	a.data, a.arrayAt = smapi.EncodeImageCounts(done, len(failing), failing), 8+1
+	a.data, a.arrayAt = smapi.EncodeImageCounts(len(names)-len(failing), len(failing), failing), 8+1
 	return a
 }
 
@@ -162,7 +156,7 @@ func (c *Core) visible(m *member, g *guest) bool {
 	if g.member != m && !sw.ElsewhereVisible {
 		return false
 	}
-	return g.state == On || g.state == Stopping || g.state == Starting && sw.StartingIsActive
+	return g.running() || g.state == Starting && sw.StartingIsActive
 }
 
 // status is Image_Status_Query.
@@ -220,9 +214,8 @@ func (c *Core) activateTime(j *job) answer {
 		return a
 	}
 	layouts := [...]string{"01/02/06", "01/02/2006", "06-01-02", "2006-01-02", "02/01/06"}
-	b := smapi.AppendString(nil, g.name)
-	b = smapi.AppendString(b, g.since.Format(layouts[j.req.Params[0]-1]))
-	return answer{data: smapi.AppendString(b, g.since.Format("15:04:05"))}
+	t := smapi.ActivateTime{Image: g.name, Date: g.since.Format(layouts[j.req.Params[0]-1]), Time: g.since.Format(time.TimeOnly)}
+	return answer{data: smapi.EncodeActivateTime(t)}
 }
 
 // configuration is Image_Active_Configuration_Query: a guest of 2 GB with two
@@ -232,32 +225,15 @@ func (c *Core) configuration(j *job) answer {
 	if g == nil {
 		return a
 	}
-	b := smapi.AppendInt4(nil, 2)
-	b = append(b, unitGigabytes, shareRelative)
-	b = smapi.AppendString(b, "100")
-	b = smapi.AppendInt4(b, 2)
-	var cpus, devices []byte
-	for i, state := range []byte{cpuBase, cpuActive} {
-		e := smapi.AppendInt4(nil, uint32(i))
-		e = smapi.AppendString(e, fmt.Sprintf("FF000123456789%02d", i))
-		cpus = smapi.AppendString(cpus, string(append(e, state)))
+	config := smapi.ImageConfiguration{
+		Memory: 2, MemoryUnit: smapi.GiB, ShareType: smapi.ShareRelative, Share: "100", CPUCount: 2,
+		CPUs: []smapi.CPU{{ID: "FF00012345678900", State: smapi.CPUBase}, {Number: 1, ID: "FF00012345678901", State: smapi.CPUActive}},
 	}
-	devices = smapi.AppendString(devices, string(smapi.AppendString([]byte{deviceConsole}, "0009")))
-	devices = smapi.AppendString(devices, string(smapi.AppendString([]byte{deviceDisk}, "0150")))
-	b = smapi.AppendString(b, string(cpus))
-	at := len(b)
-	return answer{data: smapi.AppendString(b, string(devices)), arrayAt: at + 1}
+	// Without devices, the output ends with the length of their array.
+	at := len(smapi.EncodeImageConfiguration(config)) - 4
+	config.Devices = []smapi.Device{{Type: smapi.DeviceConsole, Address: "0009"}, {Type: smapi.DeviceDASD, Address: "0150"}}
+	return answer{data: smapi.EncodeImageConfiguration(config), arrayAt: at + 1}
 }
-
-// Values of one byte in the output of Image_Active_Configuration_Query.
-const (
-	unitGigabytes = 3
-	shareRelative = 1
-	cpuBase       = 1
-	cpuActive     = 4
-	deviceConsole = 1
-	deviceDisk    = 5
-)
 
 // statements are the directory statements of a guest.
 func (g *guest) statements() []string {
@@ -303,54 +279,41 @@ func (c *Core) diskLinks(j *job) answer {
 	if g == nil {
 		return answer{ret: 8, reason: 12}
 	}
-	owner, disk, ok := g.disk(keyword(j.req.Params, "vdev"))
-	if !ok {
+	disks, at := g.disks(), address(keyword(j.req.Params, "vdev"))
+	i := slices.IndexFunc(disks, func(d disk) bool { return d.at == at })
+	if i < 0 {
 		return answer{ret: 8, reason: 8}
 	}
 	var links []smapi.DiskLink
 	for _, user := range g.sys.guests {
-		if user.state != On && user.state != Stopping {
-			continue
-		}
-		for _, s := range user.statements() {
-			w := strings.Fields(upper(s))
-			if o, d, ok := user.diskOf(w); ok && o == owner && d == disk {
-				mode := "READ"
-				if strings.ContainsAny(w[len(w)-1], "WM") {
-					mode = "WRITE"
-				}
-				at := w[1]
-				if w[0] == "LINK" {
-					at = w[3]
-				}
-				links = append(links, smapi.DiskLink{System: user.member.name, User: user.name, Device: address(at), Mode: mode})
+		for _, d := range user.disks() {
+			if user.running() && d.owner == disks[i].owner && d.ownerAt == disks[i].ownerAt {
+				links = append(links, smapi.DiskLink{System: user.member.name, User: user.name, Device: d.at, Mode: d.mode})
 			}
 		}
 	}
 	return answer{data: smapi.EncodeDiskLinks(links), arrayAt: 1}
 }
 
-// disk finds the owner of the guest's disk at an address, and its address
-// there.
-func (g *guest) disk(at string) (owner, disk string, ok bool) {
+// disk is a minidisk, with its addresses at its owner and at the guest that uses it.
+type disk struct{ owner, ownerAt, at, mode string }
+
+// disks reads the statements "MDISK ADDRESS ... MODE" and "LINK OWNER ADDRESS ADDRESS MODE".
+func (g *guest) disks() (out []disk) {
 	for _, s := range g.statements() {
 		w := strings.Fields(upper(s))
-		if owner, disk, ok := g.diskOf(w); ok && (w[0] == "MDISK" && disk == address(at) || w[0] == "LINK" && address(w[3]) == address(at)) {
-			return owner, disk, true
+		mode := "READ"
+		if len(w) > 0 && strings.ContainsAny(w[len(w)-1], "WM") {
+			mode = "WRITE"
+		}
+		switch {
+		case len(w) > 2 && w[0] == "MDISK":
+			out = append(out, disk{g.name, address(w[1]), address(w[1]), mode})
+		case len(w) > 4 && w[0] == "LINK":
+			out = append(out, disk{w[1], address(w[2]), address(w[3]), mode})
 		}
 	}
-	return "", "", false
-}
-
-// diskOf reads "MDISK ADDRESS ..." and "LINK OWNER ADDRESS ADDRESS MODE".
-func (g *guest) diskOf(words []string) (owner, disk string, ok bool) {
-	switch {
-	case len(words) > 2 && words[0] == "MDISK":
-		return g.name, address(words[1]), true
-	case len(words) > 4 && words[0] == "LINK":
-		return words[1], address(words[2]), true
-	}
-	return "", "", false
+	return out
 }
 
 // address brings a device address to four digits.

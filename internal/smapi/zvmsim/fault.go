@@ -163,16 +163,15 @@ var ErrFault = errors.New("bad fault")
 // guest takes to log off by default.
 const DefaultLate = 3 * time.Second
 
-// verb is a word of do=.
-type verb struct {
-	name, meaning string
+// Verb is a word of do= in the text of a fault.
+type Verb struct {
+	Name, Meaning string
 	// needs are the parameters without which it makes no sense.
 	needs []string
 	set   func(e *Effect, p *faultParams)
 }
 
-// verbs are the words of do= with what they do.
-var verbs = []verb{
+var verbs = []Verb{
 	{"drop", "close before the request id; not executed", nil,
 		func(e *Effect, _ *faultParams) { e.Cut = CutBeforeID }},
 	{"close-after-id", "close after the request id; not executed", nil,
@@ -223,17 +222,8 @@ var verbs = []verb{
 		func(e *Effect, p *faultParams) { e.Async, e.AsyncTime = true, p.delayOr(DefaultLate) }},
 }
 
-// Verb is a word of do= in the text of a fault.
-type Verb struct{ Name, Meaning string }
-
 // Verbs returns what a fault can do, for a help text.
-func Verbs() []Verb {
-	out := make([]Verb, len(verbs))
-	for i, v := range verbs {
-		out[i] = Verb{v.name, v.meaning}
-	}
-	return out
-}
+func Verbs() []Verb { return verbs }
 
 // faultParams are the parameters of verbs.
 type faultParams struct {
@@ -353,7 +343,7 @@ func (p *faultParser) applyDo() {
 		return
 	}
 	for _, word := range strings.Split(p.do, "+") {
-		i := slices.IndexFunc(verbs, func(v verb) bool { return v.name == word })
+		i := slices.IndexFunc(verbs, func(v Verb) bool { return v.Name == word })
 		if i < 0 {
 			p.bad("unknown do=%s; known are %s", word, verbNames())
 			continue
@@ -407,7 +397,7 @@ func (p *faultParser) check() {
 func verbNames() string {
 	names := make([]string, len(verbs))
 	for i, v := range verbs {
-		names[i] = v.name
+		names[i] = v.Name
 	}
 	return strings.Join(names, ", ")
 }
@@ -450,8 +440,6 @@ func parseLie(s string) (Lie, error) {
 type ruleState struct {
 	Fault
 	skipped int
-	// left is what remains of Count.
-	left int
 	// hits is how often it applied.
 	hits int
 }
@@ -460,7 +448,7 @@ type ruleState struct {
 func (c *Core) pickFault(refuse bool, function, target, member, user string) *ruleState {
 	for _, r := range c.faults {
 		if r.Refuse != refuse ||
-			r.Count > 0 && r.left == 0 ||
+			r.Count > 0 && r.hits == r.Count ||
 			!fits(r.Function, function) || !fits(r.Target, target) || !fits(r.Member, member) || !fits(r.User, user) {
 			continue
 		}
@@ -470,9 +458,6 @@ func (c *Core) pickFault(refuse bool, function, target, member, user string) *ru
 		if r.skipped < r.Skip {
 			r.skipped++
 			continue
-		}
-		if r.Count > 0 {
-			r.left--
 		}
 		r.hits++
 		return r

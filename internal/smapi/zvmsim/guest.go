@@ -15,6 +15,9 @@ const disabledWait = 1
 // operatorName is the user id of z/VM's primary system operator.
 const operatorName = "OPERATOR"
 
+// running reports whether the guest is logged on, even if its logoff is pending.
+func (g *guest) running() bool { return g.state == On || g.state == Stopping }
+
 // stop lets a guest that is On or Starting go off after d.
 func (c *Core) stop(g *guest, d time.Duration, by, cause string) {
 	g.by, g.cause, g.hookFailed = by, cause, false
@@ -61,19 +64,20 @@ func (c *Core) guestDue(g *guest) {
 	case Starting:
 		c.cameOn(g)
 	case Stopping:
-		if !g.def.LogoffHook {
-			c.loggedOff(g)
-			return
+		if g.def.LogoffHook {
+			g.ticket = c.hook(g, Off)
 		}
-		c.ticket++
-		if g.sys.Switches.IgnoreHooks {
-			c.emit(Hook{Ticket: c.ticket, System: g.sys.Name, Member: g.member.name, Guest: g.name, Event: Off})
+		if !g.def.LogoffHook || g.sys.Switches.IgnoreHooks {
 			c.loggedOff(g)
-			return
 		}
-		g.ticket = c.ticket
-		c.emit(Hook{Ticket: g.ticket, System: g.sys.Name, Member: g.member.name, Guest: g.name, Event: Off})
 	}
+}
+
+// hook asks for the guest's command and returns the ticket.
+func (c *Core) hook(g *guest, event State) uint64 {
+	c.ticket++
+	c.emit(Hook{Ticket: c.ticket, System: g.sys.Name, Member: g.member.name, Guest: g.name, Event: event})
+	return c.ticket
 }
 
 // moved completes a relocation. The members tell of it with an event each, and
@@ -97,8 +101,7 @@ func (c *Core) cameOn(g *guest) {
 	c.operatorLine(g.member, "AUTO LOGON *** %s USERS = %d BY %s", g.name, c.users(g.member), g.by)
 	c.push(g, smapi.GuestLogon, smapi.GuestRunnable)
 	if g.def.LogonHook {
-		c.ticket++
-		c.emit(Hook{Ticket: c.ticket, System: g.sys.Name, Member: g.member.name, Guest: g.name, Event: On})
+		c.hook(g, On)
 	}
 }
 
@@ -125,8 +128,7 @@ func (c *Core) loggedOff(g *guest) {
 
 // wentOff ends a guest by itself or with its member.
 func (c *Core) wentOff(g *guest, cause string) {
-	wasOn := g.state == On || g.state == Stopping
-	crashed := wasOn && cause == g.name
+	wasOn := g.running()
 	g.cause = cause
 	g.gen++
 	g.ticket, g.hookFailed = 0, false
@@ -137,11 +139,11 @@ func (c *Core) wentOff(g *guest, cause string) {
 		if g.member.state != MemberDown {
 			c.operatorLine(g.member, "GRAF %s LOGOFF AS %s USERS = %d", g.terminal, g.name, c.users(g.member))
 		}
-		events := []smapi.GuestEvent{{Kind: smapi.GuestLogoff, Guest: g.name}}
-		if crashed {
-			events = append([]smapi.GuestEvent{{Kind: smapi.GuestFailure, Guest: g.name, Extra: []byte{disabledWait}}}, events...)
+		if cause == g.name { // it crashed
+			c.push(g, smapi.GuestFailure, smapi.GuestLogoff)
+		} else {
+			c.push(g, smapi.GuestLogoff)
 		}
-		c.pushEvent(g, events...)
 	}
 	if again != nil {
 		c.start(g, again, g.by, g.cause)
@@ -180,7 +182,7 @@ func (c *Core) retryHook(g *guest) {
 func (c *Core) users(m *member) int {
 	n := m.sys.OtherUsers
 	for _, g := range m.sys.guests {
-		if g.member == m && (g.state == On || g.state == Stopping) {
+		if g.member == m && g.running() {
 			n++
 		}
 	}
@@ -198,7 +200,11 @@ func (c *Core) operatorLine(m *member, format string, args ...any) {
 func (c *Core) push(g *guest, kinds ...smapi.GuestEventKind) {
 	list := make([]smapi.GuestEvent, 0, len(kinds))
 	for _, k := range kinds {
-		list = append(list, smapi.GuestEvent{Kind: k, Guest: g.name})
+		e := smapi.GuestEvent{Kind: k, Guest: g.name}
+		if k == smapi.GuestFailure {
+			e.Extra = []byte{disabledWait}
+		}
+		list = append(list, e)
 	}
 	c.pushEvent(g, list...)
 }
@@ -237,100 +243,93 @@ func (c *Core) guest(sys, name string) (*guest, error) {
 	return found, nil
 }
 
-// operate carries out what is done to a guest from outside SMAPI.
-func (c *Core) operate(ev Event) {
-	var sys, name, where string
-	switch ev := ev.(type) {
-	case LogOff:
-		sys, name = ev.System, ev.Guest
-	case LogOn:
-		sys, name, where = ev.System, ev.Guest, ev.Member
-	case Die:
-		sys, name = ev.System, ev.Guest
-	case SetGuest:
-		sys, name, where = ev.System, ev.Guest, ev.Member
-	case Relocate:
-		sys, name, where = ev.System, ev.Guest, ev.Member
-	}
+// operate does something to a guest from outside SMAPI. do gets the member
+// called where, or else the guest's own.
+func (c *Core) operate(sys, name, where string, do func(*guest, *member) error) error {
 	g, err := c.guest(sys, name)
 	if err != nil {
-		c.refuse(err)
-		return
+		return err
 	}
 	m := g.member
 	if where != "" {
-		if m = g.sys.find(where); m == nil {
-			c.refuse(fmt.Errorf("%w: %q in system %s", ErrNoMember, where, g.sys.Name))
-			return
+		if m = findMember(g.sys.members, where); m == nil {
+			return fmt.Errorf("%w: %q in system %s", ErrNoMember, where, g.sys.Name)
 		}
 	}
-	state := func(want string) { c.refuse(fmt.Errorf("%w: %s is %v, not %s", ErrGuestState, g.name, g.state, want)) }
-	switch ev := ev.(type) {
-	case LogOff:
-		by := operatorOr(ev.By)
-		switch g.state {
-		case On, Starting:
-			g.immediate = true
-			c.stop(g, c.logoffTime(g), by, by)
-		case Stopping:
-			c.retryHook(g)
-		default:
-			state("ON")
-		}
-	case LogOn:
-		by := operatorOr(ev.By)
-		switch {
-		case g.state != Off:
-			state("OFF")
-		case m.state == MemberDown:
-			c.refuse(fmt.Errorf("%w: member %s is down", ErrGuestState, m.name))
-		default:
-			c.start(g, m, by, by)
-		}
-	case Relocate:
-		switch {
-		case g.state != On:
-			state("ON")
-		case m == g.member:
-			c.refuse(fmt.Errorf("%w: %s is on member %s already", ErrGuestState, g.name, m.name))
-		case m.state != MemberUp:
-			c.refuse(fmt.Errorf("%w: member %s is %v", ErrGuestState, m.name, m.state))
-		default:
-			g.moveTo, g.moveBegan = m, c.now
-			c.schedule(g.sys.Delays.Relocation, timer{kind: timerMove, guest: g, gen: g.gen})
-		}
-	case Die:
-		if g.state == Off {
-			state("ON")
-			return
-		}
-		c.wentOff(g, g.name)
-	case SetGuest:
-		switch {
-		case ev.State != On && ev.State != Off:
-			c.refuse(fmt.Errorf("%w: a guest can be set to ON and OFF, not to %v", ErrGuestState, ev.State))
-		case ev.State == On && m.state == MemberDown:
-			c.refuse(fmt.Errorf("%w: member %s is down", ErrGuestState, m.name))
-		default:
-			c.setGuest(g, m, ev.State)
-		}
+	return do(g, m)
+}
+
+func (g *guest) stateError(want State) error {
+	return fmt.Errorf("%w: %s is %v, not %v", ErrGuestState, g.name, g.state, want)
+}
+
+func (m *member) stateError() error {
+	return fmt.Errorf("%w: member %s is %v", ErrGuestState, m.name, m.state)
+}
+
+func (c *Core) logOff(g *guest, _ *member) error {
+	switch g.state {
+	case Off:
+		return g.stateError(On)
+	case Stopping:
+		c.retryHook(g)
+	default:
+		g.immediate = true
+		c.stop(g, c.logoffTime(g), operatorName, operatorName)
 	}
+	return nil
+}
+
+func (c *Core) logOn(g *guest, m *member) error {
+	switch {
+	case g.state != Off:
+		return g.stateError(Off)
+	case m.state == MemberDown:
+		return m.stateError()
+	}
+	c.start(g, m, operatorName, operatorName)
+	return nil
+}
+
+func (c *Core) relocate(g *guest, m *member) error {
+	switch {
+	case g.state != On:
+		return g.stateError(On)
+	case m == g.member:
+		return fmt.Errorf("%w: %s is on member %s already", ErrGuestState, g.name, m.name)
+	case m.state != MemberUp:
+		return m.stateError()
+	}
+	g.moveTo, g.moveBegan = m, c.now
+	c.schedule(g.sys.Delays.Relocation, timer{kind: timerMove, guest: g, gen: g.gen})
+	return nil
+}
+
+func (c *Core) die(g *guest, _ *member) error {
+	if g.state == Off {
+		return g.stateError(On)
+	}
+	c.wentOff(g, g.name)
+	return nil
 }
 
 // panicked tells the subscribers that a guest cannot go on.
-func (c *Core) panicked(ev Panic) {
-	switch g, err := c.guest(ev.System, ev.Guest); {
-	case err != nil:
-		c.refuse(err)
-	case g.state != On:
-		c.refuse(fmt.Errorf("%w: %s is %v, not ON", ErrGuestState, g.name, g.state))
-	default:
-		c.pushEvent(g, smapi.GuestEvent{Kind: smapi.GuestFailure, Guest: g.name, Extra: []byte{disabledWait}})
+func (c *Core) panicked(g *guest, _ *member) error {
+	if g.state != On {
+		return g.stateError(On)
 	}
+	c.push(g, smapi.GuestFailure)
+	return nil
 }
 
 // setGuest puts a guest into a state at once.
-func (c *Core) setGuest(g *guest, m *member, to State) {
+func (c *Core) setGuest(g *guest, m *member, to State) error {
+	switch {
+	case to != On && to != Off:
+		return fmt.Errorf("%w: a guest can be set to ON and OFF, not to %v", ErrGuestState, to)
+	case to == On && m.state == MemberDown:
+		return m.stateError()
+	}
 	g.gen++
 	g.ticket, g.hookFailed, g.recycle, g.moveTo = 0, false, nil, nil
 	g.cause = operatorName
@@ -339,7 +338,7 @@ func (c *Core) setGuest(g *guest, m *member, to State) {
 		g.member, g.since = m, c.now
 	}
 	if was == to {
-		return
+		return nil
 	}
 	c.setState(g, to)
 	switch {
@@ -348,13 +347,7 @@ func (c *Core) setGuest(g *guest, m *member, to State) {
 	case was != Starting:
 		c.push(g, smapi.GuestLogoff)
 	}
-}
-
-func operatorOr(by string) string {
-	if by == "" {
-		return operatorName
-	}
-	return upper(by)
+	return nil
 }
 
 // deactivate is Image_Deactivate for one guest.

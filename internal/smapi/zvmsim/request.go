@@ -20,13 +20,11 @@ type job struct {
 	fault  *answer
 	effect Effect
 	id     uint32
-	came   time.Time
 	// slot is the worker server, -1 before one took the job.
 	slot int
 	// requester is who asks, once that is known.
 	requester string
 	answer    answer
-	op        int
 	audit     Audit
 }
 
@@ -67,7 +65,7 @@ func (c *Core) request(ev Request) {
 	if c.requestID++; c.requestID > math.MaxInt32 {
 		c.requestID = 1
 	}
-	j := &job{conn: cn, req: ev.Request, id: c.requestID, came: c.now, slot: -1, op: -1}
+	j := &job{conn: cn, req: ev.Request, id: c.requestID, slot: -1}
 	j.audit = Audit{
 		Time: c.now, Member: cn.member.name, Peer: cn.peer, Remote: cn.remote,
 		RequestID: j.id, Function: j.req.Function, User: upper(j.req.User), Target: upper(j.req.Target),
@@ -94,10 +92,8 @@ func (c *Core) accept(j *job) {
 		c.auditEnd(j, false)
 		return
 	}
-	if e.Cut == CutNowhere || e.Cut == CutAfterID || e.Cut == CutInside {
-		if !e.OneWrite || e.Cut == CutAfterID {
-			c.send(j, true, false)
-		}
+	if e.Cut == CutAfterID || e.Cut != CutBeforeID && !e.OneWrite {
+		c.send(j, true, false)
 	}
 	if j.fault != nil {
 		j.answer = *j.fault
@@ -137,8 +133,8 @@ func (c *Core) begin(j *job) {
 func (c *Core) work(j *job) answer {
 	e := &j.effect
 	how := e.execution()
+	a, granted := c.admit(j)
 	if e.Async {
-		a, granted := c.admit(j)
 		if !granted {
 			return a
 		}
@@ -149,7 +145,6 @@ func (c *Core) work(j *job) answer {
 		c.schedule(e.AsyncTime, timer{kind: timerLate, job: j})
 		return answer{ret: 592, data: smapi.AppendInt4(nil, j.id)}
 	}
-	a, granted := c.admit(j)
 	if granted {
 		a = c.execute(j, how != ExecuteYes)
 		j.audit.Executed = how == ExecuteYes
@@ -218,7 +213,7 @@ func (c *Core) keep(j *job) {
 	if len(c.saved) >= keptResponses {
 		c.saved = slices.Delete(c.saved, 0, 1)
 	}
-	c.saved = append(c.saved, savedResponse{j.id, j.response()})
+	c.saved = append(c.saved, j.response())
 }
 
 func (j *job) response() smapi.Response {
@@ -252,7 +247,7 @@ func (c *Core) send(j *job, id, body bool) {
 
 func (c *Core) auditEnd(j *job, answered bool) {
 	a := j.audit
-	a.Latency = c.now.Sub(j.came)
+	a.LatencyMS = float64(c.now.Sub(a.Time)) / float64(time.Millisecond)
 	a.Return, a.Reason = j.answer.ret, j.answer.reason
 	a.Answered = answered
 	c.emit(a)

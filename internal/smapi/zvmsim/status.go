@@ -8,40 +8,47 @@ import (
 
 // GuestStatus is a guest as it is now.
 type GuestStatus struct {
-	System, Name string
-	State        State
+	System string `json:"system"`
+	Name   string `json:"name"`
+	State  State  `json:"state"`
 	// Member is where it is or was last logged on.
-	Member string
+	Member string `json:"member"`
 	// Since is when it came on; zero if it has been on from the start.
-	Since time.Time
+	Since time.Time `json:"since,omitzero"`
 	// Deadline is when Starting or Stopping ends, at the earliest.
-	Deadline time.Time
+	Deadline time.Time `json:"deadline,omitzero"`
 	// Waiting says that a logoff waits for its hook, HookFailed that the hook
 	// has failed and that it waits to be asked again.
-	Waiting, HookFailed bool
+	Waiting    bool `json:"waiting_for_hook,omitempty"`
+	HookFailed bool `json:"hook_failed,omitempty"`
 	// Recycling says that it is logged on again afterwards.
-	Recycling bool
+	Recycling bool `json:"recycling,omitempty"`
 }
 
 // MemberStatus is a member as it is now.
 type MemberStatus struct {
-	System, Name string
-	SSI          bool
-	State        MemberState
+	System string      `json:"system"`
+	Name   string      `json:"name"`
+	SSI    bool        `json:"ssi"`
+	State  MemberState `json:"state"`
 	// Users is how many users are logged on.
-	Users int
-	// Busy workers of Workers, and requests that wait for one.
-	Busy, Workers, Queued int
+	Users int `json:"users"`
+	// Of all Workers, Busy have a request; Queued requests wait for one.
+	Workers int `json:"workers"`
+	Busy    int `json:"busy"`
+	Queued  int `json:"queued"`
 	// Entries is the number of AUTHLIST entries.
-	Entries int
+	Entries int `json:"authlist_entries"`
 }
 
 // FaultStatus is a rule with what it has done.
 type FaultStatus struct {
-	Fault
+	ID    int    `json:"id"`
+	Fault string `json:"fault"`
 	// Hits is how often it applied, Left how often it still will; -1 is
 	// without end.
-	Hits, Left int
+	Hits int `json:"hits"`
+	Left int `json:"left"`
 }
 
 func (g *guest) status() GuestStatus {
@@ -100,9 +107,9 @@ func (c *Core) Members() []MemberStatus {
 func (c *Core) Faults() []FaultStatus {
 	var out []FaultStatus
 	for _, r := range c.faults {
-		st := FaultStatus{Fault: r.Fault, Hits: r.hits, Left: -1}
+		st := FaultStatus{ID: r.ID, Fault: r.Text, Hits: r.hits, Left: -1}
 		if r.Count > 0 {
-			st.Left = r.left
+			st.Left = r.Count - r.hits
 		}
 		out = append(out, st)
 	}
@@ -186,12 +193,12 @@ func (c *Core) Restore(now time.Time, s Snapshot) []Warning {
 	}
 	for _, gs := range s.Guests {
 		g, err := c.guest(gs.System, gs.Name)
-		i := slices.Index([]string{"OFF", "STARTING", "ON", "STOPPING"}, gs.State)
+		i := slices.Index(states, gs.State)
 		if err != nil || i < 0 {
 			c.warn("the kept state of guest %q (%s) is skipped", gs.Name, gs.State)
 			continue
 		}
-		if m := g.sys.find(gs.Member); m != nil {
+		if m := findMember(g.sys.members, gs.Member); m != nil {
 			g.member = m
 		}
 		g.state, g.since, g.by, g.cause = State(i), gs.Since, gs.By, gs.Cause
@@ -202,11 +209,5 @@ func (c *Core) Restore(now time.Time, s Snapshot) []Warning {
 			c.guestTimer(g, gs.Deadline.Sub(s.Time))
 		}
 	}
-	var out []Warning
-	for _, a := range c.take() {
-		if w, ok := a.(Warning); ok {
-			out = append(out, w)
-		}
-	}
-	return out
+	return c.warnings()
 }

@@ -18,11 +18,12 @@
 package zvmsim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strconv"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/smapi"
@@ -42,17 +43,23 @@ const (
 	Stopping
 )
 
+// states are the names of the states, in their order.
+var states = []string{"OFF", "STARTING", "ON", "STOPPING"}
+
 // String returns the state in upper case, as operators write it.
-func (s State) String() string {
-	switch s {
-	case Starting:
-		return "STARTING"
-	case On:
-		return "ON"
-	case Stopping:
-		return "STOPPING"
+func (s State) String() string { return states[s] }
+
+// MarshalText writes the state by its name.
+func (s State) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// UnmarshalText is the reverse of MarshalText.
+func (s *State) UnmarshalText(name []byte) error {
+	i := slices.Index(states, string(name))
+	if i < 0 {
+		return fmt.Errorf("guest state %q is not one of %v", name, states)
 	}
-	return "OFF"
+	*s = State(i)
+	return nil
 }
 
 // MemberState is the state of a member and its SMAPI servers.
@@ -82,11 +89,15 @@ var memberStates = []string{"up", "down", "noservice", "hung", "full", "isolated
 func MemberStates() []string { return memberStates }
 
 // String returns the name of the state.
-func (s MemberState) String() string {
-	if s < 0 || int(s) >= len(memberStates) {
-		return strconv.Itoa(int(s))
-	}
-	return memberStates[s]
+func (s MemberState) String() string { return memberStates[s] }
+
+// MarshalText writes the state by its name.
+func (s MemberState) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// UnmarshalText is the reverse of MarshalText.
+func (s *MemberState) UnmarshalText(name []byte) (err error) {
+	*s, err = ParseMemberState(string(name))
+	return err
 }
 
 // ParseMemberState is the reverse of String.
@@ -115,7 +126,6 @@ type Core struct {
 
 	now    time.Time
 	timers []timer
-	seq    uint64
 	out    []Action
 
 	conns map[ConnID]*conn
@@ -125,7 +135,7 @@ type Core struct {
 	requestID uint32
 	faultID   int
 	ticket    uint64
-	saved     []savedResponse
+	saved     []smapi.Response
 	ops       []operation
 }
 
@@ -201,16 +211,10 @@ const (
 
 type timer struct {
 	at    time.Time
-	seq   uint64
 	kind  timerKind
 	guest *guest
 	gen   uint64
 	job   *job
-}
-
-type savedResponse struct {
-	id   uint32
-	resp smapi.Response
 }
 
 type operation struct {
@@ -244,13 +248,7 @@ func New(cfg Config) (*Core, []Warning, error) {
 	for _, f := range cfg.Faults {
 		c.addFault(f)
 	}
-	var warnings []Warning
-	for _, a := range c.take() {
-		if w, ok := a.(Warning); ok {
-			warnings = append(warnings, w)
-		}
-	}
-	return c, warnings, nil
+	return c, c.warnings(), nil
 }
 
 func (c *Core) addSystem(cfg System) {
@@ -258,10 +256,7 @@ func (c *Core) addSystem(cfg System) {
 	s.Name = upper(s.Name)
 	for i, mc := range cfg.Members {
 		m := &member{name: upper(mc.Name), slot: i + 1, sys: s, state: mc.State}
-		m.busy = make([]bool, max(mc.Workers, 0))
-		if mc.Workers == 0 {
-			m.busy = make([]bool, DefaultWorkers)
-		}
+		m.busy = make([]bool, cmp.Or(mc.Workers, DefaultWorkers))
 		c.setAuthority(m, mc.AuthList, mc.NameList)
 		s.members = append(s.members, m)
 		c.members = append(c.members, m)
@@ -270,7 +265,7 @@ func (c *Core) addSystem(cfg System) {
 		g := &guest{name: upper(gc.Name), sys: s, def: gc, member: s.members[0]}
 		// The first guest sits at L0003, as CNODE1 does in figure 21.
 		g.terminal = fmt.Sprintf("L%04X", i+3)
-		if m := s.find(gc.Member); m != nil {
+		if m := findMember(s.members, gc.Member); m != nil {
 			g.member = m
 		}
 		if gc.On && g.member.state != MemberDown {
@@ -279,7 +274,7 @@ func (c *Core) addSystem(cfg System) {
 		s.guests = append(s.guests, g)
 		s.byName[g.name] = g
 	}
-	slices.SortFunc(s.guests, func(a, b *guest) int { return cmpString(a.name, b.name) })
+	slices.SortFunc(s.guests, func(a, b *guest) int { return strings.Compare(a.name, b.name) })
 	for i := range s.Users {
 		u := &s.Users[i]
 		s.users[upper(u.Name)] = u
@@ -287,22 +282,12 @@ func (c *Core) addSystem(cfg System) {
 	c.systems = append(c.systems, s)
 }
 
-func cmpString(a, b string) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
-}
-
 // ssi reports whether the system is an SSI cluster.
 func (s *system) ssi() bool { return s.SSI || len(s.members) > 1 }
 
-// find returns the member of that name or nil.
-func (s *system) find(name string) *member {
-	for _, m := range s.members {
+// findMember returns the member of that name or nil.
+func findMember(members []*member, name string) *member {
+	for _, m := range members {
 		if m.name == upper(name) {
 			return m
 		}
@@ -337,7 +322,9 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	}
 	c.runTimers(now)
 	c.now = now
-	c.handle(ev)
+	if err := c.handle(ev); err != nil {
+		c.emit(Refused{err})
+	}
 	c.runTimers(now)
 	return c.out
 }
@@ -351,33 +338,29 @@ func (c *Core) Next() (at time.Time, ok bool) {
 	return c.timers[0].at, true
 }
 
-// take returns the actions so far, for code outside Step.
-func (c *Core) take() []Action {
-	out := slices.Clone(c.out)
-	c.out = c.out[:0]
+// warnings returns the warnings so far, for code outside Step.
+func (c *Core) warnings() (out []Warning) {
+	for _, a := range c.out {
+		if w, ok := a.(Warning); ok {
+			out = append(out, w)
+		}
+	}
 	return out
 }
 
 func (c *Core) emit(a Action) { c.out = append(c.out, a) }
 
 func (c *Core) warn(format string, args ...any) {
-	c.emit(Warning{Time: c.now, Text: fmt.Sprintf(format, args...)})
+	c.emit(Warning{Text: fmt.Sprintf(format, args...)})
 }
 
 // schedule adds a timer at now+d, behind those of the same time.
 func (c *Core) schedule(d time.Duration, t timer) {
 	t.at = c.now.Add(max(d, 0))
-	c.seq++
-	t.seq = c.seq
-	i, _ := slices.BinarySearchFunc(c.timers, t, func(a, b timer) int {
-		if n := a.at.Compare(b.at); n != 0 {
-			return n
-		}
-		if a.seq < b.seq {
-			return -1
-		}
-		return 1
-	})
+	i := len(c.timers)
+	for i > 0 && c.timers[i-1].at.After(t.at) {
+		i--
+	}
 	c.timers = slices.Insert(c.timers, i, t)
 }
 
@@ -416,7 +399,7 @@ func (c *Core) spread(d, s time.Duration) time.Duration {
 	return d
 }
 
-func (c *Core) handle(ev Event) {
+func (c *Core) handle(ev Event) error {
 	switch ev := ev.(type) {
 	case Tick:
 	case Connect:
@@ -431,15 +414,22 @@ func (c *Core) handle(ev Event) {
 		}
 	case HookDone:
 		c.hookDone(ev)
+	case LogOff:
+		return c.operate(ev.System, ev.Guest, "", c.logOff)
+	case LogOn:
+		return c.operate(ev.System, ev.Guest, ev.Member, c.logOn)
+	case Relocate:
+		return c.operate(ev.System, ev.Guest, ev.Member, c.relocate)
+	case Die:
+		return c.operate(ev.System, ev.Guest, "", c.die)
 	case Panic:
-		c.panicked(ev)
-	case LogOff, LogOn, Die, SetGuest, Relocate:
-		c.operate(ev)
+		return c.operate(ev.System, ev.Guest, "", c.panicked)
+	case SetGuest:
+		return c.operate(ev.System, ev.Guest, ev.Member, func(g *guest, m *member) error { return c.setGuest(g, m, ev.State) })
 	case SetMember:
 		m := c.member(ev.Member)
 		if m == nil {
-			c.refuse(fmt.Errorf("%w: %q", ErrNoMember, ev.Member))
-			return
+			return fmt.Errorf("%w: %q", ErrNoMember, ev.Member)
 		}
 		c.setMember(m, ev.State)
 	case AddFault:
@@ -448,24 +438,22 @@ func (c *Core) handle(ev Event) {
 		n := len(c.faults)
 		c.faults = slices.DeleteFunc(c.faults, func(r *ruleState) bool { return ev.ID == 0 || r.ID == ev.ID })
 		if len(c.faults) == n && ev.ID != 0 {
-			c.refuse(fmt.Errorf("%w: %d", ErrNoFault, ev.ID))
+			return fmt.Errorf("%w: %d", ErrNoFault, ev.ID)
 		}
 	case SetAuthority:
 		m := c.member(ev.Member)
 		if m == nil {
-			c.refuse(fmt.Errorf("%w: %q", ErrNoMember, ev.Member))
-			return
+			return fmt.Errorf("%w: %q", ErrNoMember, ev.Member)
 		}
 		c.setAuthority(m, ev.AuthList, ev.NameList)
 	}
+	return nil
 }
-
-func (c *Core) refuse(err error) { c.emit(Refused{err}) }
 
 func (c *Core) addFault(f Fault) int {
 	c.faultID++
 	f.ID = c.faultID
-	c.faults = append(c.faults, &ruleState{Fault: f, left: f.Count})
+	c.faults = append(c.faults, &ruleState{Fault: f})
 	return f.ID
 }
 
@@ -474,12 +462,7 @@ func (c *Core) member(name string) *member {
 	if name == "" {
 		return c.members[0]
 	}
-	for _, m := range c.members {
-		if m.name == upper(name) {
-			return m
-		}
-	}
-	return nil
+	return findMember(c.members, name)
 }
 
 func (c *Core) connect(ev Connect) {
@@ -488,16 +471,13 @@ func (c *Core) connect(ev Connect) {
 	switch {
 	case m == nil, m.state == MemberDown, m.state == MemberNoService:
 		turnAway(EndReset)
-		return
 	case m.state == MemberFull:
 		turnAway(EndSilence)
-		return
-	}
-	if r := c.pickFault(true, "", "", m.name, ""); r != nil {
+	case c.pickFault(true, "", "", m.name, "") != nil:
 		turnAway(EndReset)
-		return
+	default:
+		c.conns[ev.Conn] = &conn{id: ev.Conn, member: m, peer: upper(ev.Peer), remote: ev.Remote}
 	}
-	c.conns[ev.Conn] = &conn{id: ev.Conn, member: m, peer: upper(ev.Peer), remote: ev.Remote}
 }
 
 // drop forgets a connection.
@@ -510,10 +490,7 @@ func (c *Core) drop(id ConnID) {
 
 // closeConn ends a connection from our side.
 func (c *Core) closeConn(id ConnID, how End) {
-	if c.conns[id] == nil {
-		return
-	}
-	if how != EndSilence {
+	if c.conns[id] != nil && how != EndSilence {
 		c.drop(id)
 		c.emit(Close{Conn: id, How: how})
 	}
@@ -535,7 +512,7 @@ func (c *Core) setMember(m *member, state MemberState) {
 			}), m.name)
 		}
 	}
-	c.emit(MemberChanged{Time: c.now, Member: m.name, State: state})
+	c.emit(MemberChanged{Member: m.name, State: state})
 	// Whoever is connected loses the connection, except to a member that
 	// hangs: its connections stay open and silent. The ids are sorted so that
 	// the order of a map does not show.

@@ -1,6 +1,7 @@
 package simd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -31,9 +32,7 @@ type Clock struct {
 // NewClock returns a clock that shows the machine's time and runs at rate
 // times its speed; 0 means 1.
 func NewClock(real platform.Clock, rate float64) (*Clock, error) {
-	if rate == 0 {
-		rate = 1
-	}
+	rate = cmp.Or(rate, 1)
 	if !validRate(rate) {
 		return nil, ErrClock
 	}
@@ -92,18 +91,6 @@ func (c *Clock) change(jump time.Duration, rate float64) {
 	c.changed = make(chan struct{})
 }
 
-// state returns the time, what it takes on the machine's clock for d to pass,
-// and what tells of a change.
-func (c *Clock) state(d time.Duration) (now time.Time, wait time.Duration, changed <-chan struct{}) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	wait = time.Duration(float64(d) / c.rate)
-	if d > 0 && wait < 1 {
-		wait = 1
-	}
-	return c.now(), wait, c.changed
-}
-
 // After returns a channel that delivers when d has passed on this clock, also
 // if the clock is changed meanwhile.
 func (c *Clock) After(d time.Duration) (<-chan time.Time, func()) {
@@ -121,13 +108,13 @@ func (c *Clock) After(d time.Duration) (<-chan time.Time, func()) {
 func (c *Clock) Sleep(ctx context.Context, d time.Duration) error {
 	end := c.Now().Add(d)
 	for {
-		now, _, _ := c.state(0)
-		left := end.Sub(now)
+		c.mu.Lock()
+		left, rate, changed := end.Sub(c.now()), c.rate, c.changed
+		c.mu.Unlock()
 		if left <= 0 {
 			return ctx.Err()
 		}
-		_, wait, changed := c.state(left)
-		due, stop := c.real.After(wait)
+		due, stop := c.real.After(max(time.Duration(float64(left)/rate), 1))
 		select {
 		case <-due:
 		case <-changed:

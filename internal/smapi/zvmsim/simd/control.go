@@ -1,6 +1,7 @@
 package simd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,11 +25,11 @@ type StatusReply struct {
 	Time time.Time `json:"time"`
 	Rate float64   `json:"rate"`
 	// Up is how long the simulator has run.
-	Up        string          `json:"up"`
-	Endpoints []EndpointReply `json:"endpoints"`
-	Members   []MemberReply   `json:"members"`
-	Guests    []GuestReply    `json:"guests"`
-	Faults    []FaultReply    `json:"faults"`
+	Up        string                `json:"up"`
+	Endpoints []EndpointReply       `json:"endpoints"`
+	Members   []zvmsim.MemberStatus `json:"members"`
+	Guests    []zvmsim.GuestStatus  `json:"guests"`
+	Faults    []zvmsim.FaultStatus  `json:"faults"`
 }
 
 // EndpointReply is one endpoint.
@@ -37,32 +38,6 @@ type EndpointReply struct {
 	Endpoint string `json:"endpoint"`
 	Peer     string `json:"peer,omitempty"`
 	TLS      string `json:"tls,omitempty"`
-}
-
-// MemberReply is one member.
-type MemberReply struct {
-	System  string `json:"system"`
-	Name    string `json:"name"`
-	SSI     bool   `json:"ssi"`
-	State   string `json:"state"`
-	Users   int    `json:"users"`
-	Workers int    `json:"workers"`
-	Busy    int    `json:"busy"`
-	Queued  int    `json:"queued"`
-	Entries int    `json:"authlist_entries"`
-}
-
-// GuestReply is one guest.
-type GuestReply struct {
-	System     string    `json:"system"`
-	Name       string    `json:"name"`
-	State      string    `json:"state"`
-	Member     string    `json:"member"`
-	Since      time.Time `json:"since,omitzero"`
-	Deadline   time.Time `json:"deadline,omitzero"`
-	Waiting    bool      `json:"waiting_for_hook,omitempty"`
-	HookFailed bool      `json:"hook_failed,omitempty"`
-	Recycling  bool      `json:"recycling,omitempty"`
 }
 
 // GuestRequest is the body of POST /v1/guests/NAME.
@@ -86,15 +61,6 @@ type AuthorityRequest struct {
 	NameList string  `json:"namelist,omitempty"`
 }
 
-// FaultReply is one rule.
-type FaultReply struct {
-	ID    int    `json:"id"`
-	Fault string `json:"fault"`
-	Hits  int    `json:"hits"`
-	// Left is how often it will still apply, -1 without end.
-	Left int `json:"left"`
-}
-
 // FaultRequest is the body of POST /v1/faults.
 type FaultRequest struct {
 	Fault string `json:"fault"`
@@ -112,6 +78,12 @@ type ClockRequest struct {
 	// Advance lets that much time pass at once; Rate changes the speed.
 	Advance string  `json:"advance,omitempty"`
 	Rate    float64 `json:"rate,omitempty"`
+}
+
+// ClockReply is the answer to a ClockRequest.
+type ClockReply struct {
+	Time time.Time `json:"time"`
+	Rate float64   `json:"rate"`
 }
 
 // LogLine is one line of an operator's log.
@@ -182,7 +154,6 @@ func (d *Daemon) serveControl(ctx context.Context) {
 		return
 	}
 	if d.cfg.Control == nil {
-		<-ctx.Done()
 		return
 	}
 	if err := ctl.Serve(ctx, d.cfg.Control, d.handler()); err != nil {
@@ -190,7 +161,6 @@ func (d *Daemon) serveControl(ctx context.Context) {
 	}
 }
 
-// handler is the control socket's.
 func (d *Daemon) handler() http.Handler {
 	mux := http.NewServeMux()
 	// do answers with what f returns.
@@ -207,12 +177,12 @@ func (d *Daemon) handler() http.Handler {
 	do("GET /v1/status", func(*http.Request) (any, error) { return d.status(), nil })
 	do("GET /v1/guests", func(*http.Request) (any, error) { return d.status().Guests, nil })
 	do("GET /v1/guests/{name}", d.getGuest)
-	do("POST /v1/guests/{name}", d.postGuest)
+	do("POST /v1/guests/{name}", withBody(d.postGuest))
 	do("GET /v1/members", func(*http.Request) (any, error) { return d.status().Members, nil })
-	do("POST /v1/members/{name}", d.postMember)
-	do("PUT /v1/members/{name}/authority", d.putAuthority)
+	do("POST /v1/members/{name}", withBody(d.postMember))
+	do("PUT /v1/members/{name}/authority", withBody(d.putAuthority))
 	do("GET /v1/faults", func(*http.Request) (any, error) { return d.status().Faults, nil })
-	do("POST /v1/faults", d.postFault)
+	do("POST /v1/faults", withBody(d.postFault))
 	do("DELETE /v1/faults", func(*http.Request) (any, error) { return nil, d.event(zvmsim.RemoveFault{}) })
 	do("DELETE /v1/faults/{id}", func(r *http.Request) (any, error) {
 		id, err := strconv.Atoi(r.PathValue("id"))
@@ -221,14 +191,25 @@ func (d *Daemon) handler() http.Handler {
 		}
 		return nil, d.event(zvmsim.RemoveFault{ID: id})
 	})
-	do("POST /v1/tls", d.postTLS)
-	do("POST /v1/clock", d.postClock)
+	do("POST /v1/tls", withBody(d.postTLS))
+	do("POST /v1/clock", withBody(d.postClock))
 	do("GET /v1/log", d.getLog)
 	do("POST /v1/stop", func(*http.Request) (any, error) {
 		d.stop()
 		return nil, nil
 	})
 	return mux
+}
+
+// withBody decodes the body of a request for f.
+func withBody[T any](f func(*http.Request, T) (any, error)) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		var in T
+		if err := ctl.Read(r, &in); err != nil {
+			return nil, err
+		}
+		return f(r, in)
+	}
 }
 
 // statusOf is the HTTP status for an error.
@@ -255,10 +236,10 @@ func (d *Daemon) event(ev zvmsim.Event) error {
 func (d *Daemon) status() StatusReply {
 	s := StatusReply{
 		Version: d.cfg.Version, Rate: d.clock.Rate(), Up: d.cfg.Clock.Now().Sub(d.started).Round(time.Millisecond).String(),
-		Endpoints: []EndpointReply{}, Members: []MemberReply{}, Guests: []GuestReply{}, Faults: []FaultReply{},
+		Endpoints: []EndpointReply{}, Guests: []zvmsim.GuestStatus{}, Faults: []zvmsim.FaultStatus{},
 	}
 	for _, e := range d.endpoints {
-		r := EndpointReply{Member: e.member, Endpoint: e.text(), Peer: e.Peer}
+		r := EndpointReply{Member: e.member.name, Endpoint: e.text(), Peer: e.Peer}
 		if isTLS(e.Text) {
 			f, _ := e.faultNow()
 			r.TLS = f.String()
@@ -267,21 +248,11 @@ func (d *Daemon) status() StatusReply {
 	}
 	d.server.View(func(c *zvmsim.Core) {
 		s.Time = c.Now()
-		for _, m := range c.Members() {
-			s.Members = append(s.Members, MemberReply{m.System, m.Name, m.SSI, m.State.String(), m.Users, m.Workers, m.Busy, m.Queued, m.Entries})
-		}
-		for _, g := range c.Guests() {
-			s.Guests = append(s.Guests, guestReply(g))
-		}
-		for _, f := range c.Faults() {
-			s.Faults = append(s.Faults, FaultReply{f.ID, f.Text, f.Hits, f.Left})
-		}
+		s.Members = c.Members()
+		s.Guests = append(s.Guests, c.Guests()...)
+		s.Faults = append(s.Faults, c.Faults()...)
 	})
 	return s
-}
-
-func guestReply(g zvmsim.GuestStatus) GuestReply {
-	return GuestReply{g.System, g.Name, g.State.String(), g.Member, g.Since, g.Deadline, g.Waiting, g.HookFailed, g.Recycling}
 }
 
 // getGuest is GET /v1/guests/NAME?system=NAME&state=STATE&wait=DURATION: with
@@ -299,7 +270,7 @@ func (d *Daemon) getGuest(r *http.Request) (any, error) {
 		changed := d.guests
 		d.mu.Unlock()
 		g, err := d.guest(q.Get("system"), r)
-		if err != nil || q.Get("state") == "" || strings.EqualFold(g.State, q.Get("state")) {
+		if err != nil || q.Get("state") == "" || strings.EqualFold(g.State.String(), q.Get("state")) {
 			return g, err
 		}
 		select {
@@ -324,18 +295,12 @@ func waitTime(text string) (time.Duration, error) {
 	return min(d, maxWait), nil
 }
 
-func (d *Daemon) guest(system string, r *http.Request) (GuestReply, error) {
-	var g zvmsim.GuestStatus
-	var err error
+func (d *Daemon) guest(system string, r *http.Request) (g zvmsim.GuestStatus, err error) {
 	d.server.View(func(c *zvmsim.Core) { g, err = c.Guest(system, r.PathValue("name")) })
-	return guestReply(g), err
+	return g, err
 }
 
-func (d *Daemon) postGuest(r *http.Request) (any, error) {
-	var in GuestRequest
-	if err := ctl.Read(r, &in); err != nil {
-		return nil, err
-	}
+func (d *Daemon) postGuest(r *http.Request, in GuestRequest) (any, error) {
 	name := r.PathValue("name")
 	var ev zvmsim.Event
 	switch in.Do {
@@ -362,11 +327,7 @@ func (d *Daemon) postGuest(r *http.Request) (any, error) {
 	return d.guest(in.System, r)
 }
 
-func (d *Daemon) postMember(r *http.Request) (any, error) {
-	var in MemberRequest
-	if err := ctl.Read(r, &in); err != nil {
-		return nil, err
-	}
+func (d *Daemon) postMember(r *http.Request, in MemberRequest) (any, error) {
 	state, err := zvmsim.ParseMemberState(in.State)
 	if err != nil {
 		return nil, err
@@ -377,11 +338,7 @@ func (d *Daemon) postMember(r *http.Request) (any, error) {
 	return nil, d.settle(r.Context())
 }
 
-func (d *Daemon) putAuthority(r *http.Request) (any, error) {
-	var in AuthorityRequest
-	if err := ctl.Read(r, &in); err != nil {
-		return nil, err
-	}
+func (d *Daemon) putAuthority(r *http.Request, in AuthorityRequest) (any, error) {
 	ev := zvmsim.SetAuthority{Member: r.PathValue("name"), NameList: []byte(in.NameList)}
 	if in.AuthList != nil {
 		ev.AuthList = []byte(*in.AuthList)
@@ -401,19 +358,12 @@ func (d *Daemon) putAuthority(r *http.Request) (any, error) {
 	return reply, nil
 }
 
-func (d *Daemon) postFault(r *http.Request) (any, error) {
-	var in FaultRequest
-	if err := ctl.Read(r, &in); err != nil {
-		return nil, err
-	}
+func (d *Daemon) postFault(_ *http.Request, in FaultRequest) (any, error) {
 	f, err := zvmsim.ParseFault(in.Fault)
 	if err != nil {
 		return nil, err
 	}
-	reply := FaultReply{Fault: in.Fault, Left: f.Count}
-	if f.Count == 0 {
-		reply.Left = -1
-	}
+	reply := zvmsim.FaultStatus{Fault: in.Fault, Left: cmp.Or(f.Count, -1)}
 	for _, a := range d.server.Do(zvmsim.AddFault{Fault: f}) {
 		if a, ok := a.(zvmsim.FaultAdded); ok {
 			reply.ID = a.ID
@@ -422,11 +372,7 @@ func (d *Daemon) postFault(r *http.Request) (any, error) {
 	return reply, nil
 }
 
-func (d *Daemon) postTLS(r *http.Request) (any, error) {
-	var in TLSRequest
-	if err := ctl.Read(r, &in); err != nil {
-		return nil, err
-	}
+func (d *Daemon) postTLS(r *http.Request, in TLSRequest) (any, error) {
 	f, err := ParseTLSFault(in.Fault)
 	if err != nil {
 		return nil, err
@@ -444,11 +390,7 @@ func (d *Daemon) postTLS(r *http.Request) (any, error) {
 	return nil, d.settle(r.Context())
 }
 
-func (d *Daemon) postClock(r *http.Request) (any, error) {
-	var in ClockRequest
-	if err := ctl.Read(r, &in); err != nil {
-		return nil, err
-	}
+func (d *Daemon) postClock(_ *http.Request, in ClockRequest) (any, error) {
 	if in.Rate != 0 {
 		if err := d.clock.SetRate(in.Rate); err != nil {
 			return nil, err
@@ -464,23 +406,18 @@ func (d *Daemon) postClock(r *http.Request) (any, error) {
 		}
 	}
 	d.server.Do(zvmsim.Tick{})
-	return struct {
-		Time time.Time `json:"time"`
-		Rate float64   `json:"rate"`
-	}{d.clock.Now(), d.clock.Rate()}, nil
+	return ClockReply{d.clock.Now(), d.clock.Rate()}, nil
 }
 
 func (d *Daemon) getLog(r *http.Request) (any, error) {
 	q := r.URL.Query()
-	var after int
 	wait, err := waitTime(q.Get("wait"))
 	if err != nil {
 		return nil, err
 	}
-	if q.Get("after") != "" {
-		if after, err = strconv.Atoi(q.Get("after")); err != nil {
-			return nil, fmt.Errorf("after=%q is not a number", q.Get("after"))
-		}
+	after, err := strconv.Atoi(cmp.Or(q.Get("after"), "0"))
+	if err != nil {
+		return nil, fmt.Errorf("after=%q is not a number", q.Get("after"))
 	}
 	lines, more := d.log.after(after)
 	if len(lines) == 0 && wait > 0 {

@@ -83,7 +83,7 @@ func isTLS(endpoint string) bool { return strings.HasPrefix(endpoint, "tls") }
 type endpoint struct {
 	d *Daemon
 	Endpoint
-	member string
+	member *memberState
 
 	mu sync.Mutex
 	// actual is the text with the real port, once that is known.
@@ -113,12 +113,7 @@ func (e *endpoint) text() string {
 func (d *Daemon) open(ctx context.Context) error {
 	for _, cfg := range d.cfg.Endpoints {
 		e := &endpoint{d: d, Endpoint: cfg, actual: cfg.Text, fault: cfg.TLS, changed: make(chan struct{}), settled: make(chan struct{})}
-		for i, m := range d.members {
-			if strings.EqualFold(m.name, cfg.Member) || cfg.Member == "" && i == 0 {
-				e.member = m.name
-			}
-		}
-		if e.member == "" {
+		if e.member = d.member(cfg.Member); e.member == nil {
 			d.closeFirst()
 			return fmt.Errorf("listen at %s: there is no member %q", cfg.Text, cfg.Member)
 		}
@@ -211,7 +206,7 @@ func (d *Daemon) settle(ctx context.Context) error {
 	defer stop()
 	for _, e := range d.endpoints {
 		for {
-			state, _ := d.memberNow(e.member)
+			state, _ := e.member.now()
 			e.mu.Lock()
 			done := e.open == !closed(state) && (!e.open || e.openFault == e.fault)
 			settled := e.settled
@@ -242,7 +237,7 @@ func (e *endpoint) serve(ctx context.Context) {
 	defer wg.Wait()
 	l, fault := e.first, e.TLS
 	for ctx.Err() == nil {
-		state, changed := e.d.memberNow(e.member)
+		state, changed := e.member.now()
 		if closed(state) {
 			if l != nil {
 				l.Close()
@@ -260,7 +255,6 @@ func (e *endpoint) serve(ctx context.Context) {
 			if l, fault, err = e.listen(ctx); err != nil {
 				e.d.warn("listen at %s again: %v", e.text(), err)
 				e.d.cfg.Clock.Sleep(ctx, reopenPause)
-				l = nil
 				continue
 			}
 			if err := e.d.writeCA(); err != nil {
@@ -285,35 +279,13 @@ func (e *endpoint) accept(ctx context.Context, l net.Listener, opened TLSFault, 
 		return
 	}
 	e.isOpen(true, fault)
-	over := make(chan struct{})
 	var closing atomic.Bool
-	watcher := e.d.background(ctx, func(ctx context.Context) {
-		for {
-			state, changed := e.d.memberNow(e.member)
-			full := state == zvmsim.MemberFull
-			if full {
-				e.d.cfg.Network.Backlog(l, 0)
-			}
-			if closed(state) {
-				break
-			}
-			select {
-			case <-changed:
-				if full {
-					e.d.cfg.Network.Backlog(l, defaultBacklog)
-				}
-				continue
-			case <-tlsChanged:
-			case <-over:
-			case <-ctx.Done():
-			}
-			break
-		}
+	endWatch := background(ctx, func(ctx context.Context) {
+		e.watch(ctx, l, tlsChanged)
 		closing.Store(true)
 		l.Close()
 	})
-	defer watcher()
-	defer close(over)
+	defer endWatch()
 	slots := make(chan struct{}, maxConns)
 	for {
 		conn, err := l.Accept()
@@ -344,20 +316,40 @@ func (e *endpoint) accept(ctx context.Context, l net.Listener, opened TLSFault, 
 	}
 }
 
+// watch keeps the queue of l short while the member is full. It returns when l
+// has to be closed.
+func (e *endpoint) watch(ctx context.Context, l net.Listener, tlsChanged <-chan struct{}) {
+	for state, changed := e.member.now(); !closed(state); state, changed = e.member.now() {
+		if state == zvmsim.MemberFull {
+			e.d.cfg.Network.Backlog(l, 0)
+		}
+		select {
+		case <-changed:
+		case <-tlsChanged:
+			return
+		case <-ctx.Done():
+			return
+		}
+		if state == zvmsim.MemberFull {
+			e.d.cfg.Network.Backlog(l, defaultBacklog)
+		}
+	}
+}
+
 // defaultBacklog is what a listener of Go has on Linux: net.core.somaxconn.
 const defaultBacklog = 4096
 
 // admit asks the core about a connection. While the member takes no more, the
 // connection and all after it wait.
 func (e *endpoint) admit(ctx context.Context, conn net.Conn) (*zvmsim.Session, bool) {
-	client := zvmsim.Client{Member: e.member, Peer: e.Peer, Remote: remoteName(conn)}
+	client := zvmsim.Client{Member: e.member.name, Peer: e.Peer, Remote: remoteName(conn)}
 	if client.Peer == "" {
 		if name, ok := e.d.cfg.Network.PeerName(conn); ok {
 			client.Peer = name
 		}
 	}
 	for {
-		_, changed := e.d.memberNow(e.member)
+		_, changed := e.member.now()
 		session, err := e.d.server.Accept(client)
 		if err == nil {
 			return session, true

@@ -1,8 +1,10 @@
 package simd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -53,14 +55,7 @@ type GuestHooks struct {
 // hooks runs the commands of guests: for one guest one after the other, for
 // several at the same time.
 type hooks struct {
-	runner  platform.Runner
-	limit   time.Duration
-	environ []string
-	// command finds the command for a hook.
-	command func(zvmsim.Hook) Command
-	// done is told the result.
-	done func(zvmsim.HookDone)
-	log  func(format string, args ...any)
+	d *Daemon
 
 	mu sync.Mutex
 	// queues has an entry for each guest with hooks that have not ended.
@@ -95,34 +90,30 @@ func (h *hooks) work(ctx context.Context, key string) {
 		h.mu.Unlock()
 		err := h.run(ctx, hook)
 		if err != nil {
-			h.log("%v", err)
+			h.d.warn("%v", err)
 		}
-		h.done(zvmsim.HookDone{Ticket: hook.Ticket, Err: err})
+		h.d.server.Do(zvmsim.HookDone{Ticket: hook.Ticket, Err: err})
 	}
-}
-
-// eventName is what a hook is told.
-func eventName(s zvmsim.State) string {
-	if s == zvmsim.Off {
-		return "logoff"
-	}
-	return "logon"
 }
 
 // run runs one hook and waits for its end.
 func (h *hooks) run(ctx context.Context, hook zvmsim.Hook) error {
-	c := h.command(hook)
+	c := h.d.command(hook)
 	if c.IsZero() {
 		return nil
 	}
-	event := eventName(hook.Event)
-	args := append(append([]string(nil), c.Args...), hook.Guest, event, hook.Member)
+	event := "logon"
+	if hook.Event == zvmsim.Off {
+		event = "logoff"
+	}
+	limit := cmp.Or(h.d.cfg.HookLimit, DefaultHookLimit)
+	args := append(slices.Clone(c.Args), hook.Guest, event, hook.Member)
 	out := &platform.Head{Limit: maxHookOutput}
-	res, err := h.runner.Run(ctx, platform.Cmd{
+	res, err := h.d.cfg.Runner.Run(ctx, platform.Cmd{
 		Path: c.Args[0], Args: args,
-		Env: append(append([]string(nil), h.environ...),
+		Env: append(slices.Clone(h.d.cfg.Environ),
 			"SMAPID_GUEST="+hook.Guest, "SMAPID_EVENT="+event, "SMAPID_MEMBER="+hook.Member, "SMAPID_SYSTEM="+hook.System),
-		Stdout: out, Stderr: out, Limit: h.limit, Grace: hookGrace,
+		Stdout: out, Stderr: out, Limit: limit, Grace: hookGrace,
 	})
 	what := fmt.Sprintf("%s hook of guest %s (%s)", event, hook.Guest, strings.Join(c.Args, " "))
 	switch {
@@ -131,7 +122,7 @@ func (h *hooks) run(ctx context.Context, hook zvmsim.Hook) error {
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s: %w", what, ctx.Err())
 	case res.TimedOut:
-		return fmt.Errorf("%s: not done after %v%s", what, h.limit, said(out.String()))
+		return fmt.Errorf("%s: not done after %v%s", what, limit, said(out.String()))
 	case !res.OK():
 		return fmt.Errorf("%s: exit status %d%s", what, res.ExitCode, said(out.String()))
 	}

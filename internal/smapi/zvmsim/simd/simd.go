@@ -138,14 +138,13 @@ type Daemon struct {
 	started time.Time
 
 	endpoints []*endpoint
+	members   []*memberState
 
 	audit platform.File
 	dirty chan struct{}
 	stop  context.CancelFunc
 
 	mu sync.Mutex
-	// members are the states as told by the core, for the endpoints.
-	members []memberState
 	// opened is closed when all endpoints are open.
 	opened chan struct{}
 	// guests is closed when a guest changes its state.
@@ -158,10 +157,27 @@ type Daemon struct {
 
 // memberState is what the endpoints of a member have to know.
 type memberState struct {
-	name  string
+	name string
+
+	mu    sync.Mutex
 	state zvmsim.MemberState
 	// changed is closed when state changes.
 	changed chan struct{}
+}
+
+func (m *memberState) set(state zvmsim.MemberState) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.state = state
+	close(m.changed)
+	m.changed = make(chan struct{})
+}
+
+// now returns the state, and a channel that is closed when it changes.
+func (m *memberState) now() (zvmsim.MemberState, <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state, m.changed
 }
 
 // Run runs a simulator until ctx is done or it is told to stop on its control
@@ -188,7 +204,7 @@ func Run(ctx context.Context, cfg Config) (err error) {
 		d.warn("%s", w.Text)
 	}
 	for _, m := range core.Members() {
-		d.members = append(d.members, memberState{m.Name, m.State, make(chan struct{})})
+		d.members = append(d.members, &memberState{name: m.Name, state: m.State, changed: make(chan struct{})})
 	}
 	if cfg.AuditFile != "" {
 		d.audit, err = cfg.FS.OpenFile(cfg.AuditFile, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
@@ -206,9 +222,9 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	d.server.Do(zvmsim.Tick{})
 
 	// What is started last is ended first.
-	save := d.background(context.Background(), d.saveStates)
+	save := background(context.Background(), d.saveStates)
 	defer save()
-	control := d.background(context.Background(), d.serveControl)
+	control := background(context.Background(), d.serveControl)
 	defer control()
 	defer func() {
 		endHooks()
@@ -236,7 +252,7 @@ func Run(ctx context.Context, cfg Config) (err error) {
 }
 
 // background starts f and returns what ends it and waits for that.
-func (d *Daemon) background(ctx context.Context, f func(context.Context)) (end func()) {
+func background(ctx context.Context, f func(context.Context)) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
@@ -249,18 +265,16 @@ func (d *Daemon) background(ctx context.Context, f func(context.Context)) (end f
 	}
 }
 
-// print writes a line to Out.
-func (d *Daemon) print(format string, args ...any) {
+// print writes a whole line to w.
+func (d *Daemon) print(w io.Writer, line string) {
 	d.outMu.Lock()
 	defer d.outMu.Unlock()
-	fmt.Fprintf(d.cfg.Out, format+"\n", args...)
+	fmt.Fprintln(w, line)
 }
 
 // warn writes a warning to Err.
 func (d *Daemon) warn(format string, args ...any) {
-	d.outMu.Lock()
-	defer d.outMu.Unlock()
-	fmt.Fprintf(d.cfg.Err, "smapid: "+format+"\n", args...)
+	d.print(d.cfg.Err, "smapid: "+fmt.Sprintf(format, args...))
 }
 
 // prepareHooks tells the core which guests have hooks.
@@ -289,15 +303,7 @@ func (d *Daemon) prepareHooks() error {
 			g.LogonHook = !d.command(zvmsim.Hook{System: sys.Name, Guest: g.Name, Event: zvmsim.On}).IsZero()
 		}
 	}
-	d.hooks = hooks{
-		runner: d.cfg.Runner, limit: s.HookLimit, environ: d.cfg.Environ, command: d.command,
-		done:   func(ev zvmsim.HookDone) { d.server.Do(ev) },
-		log:    d.warn,
-		queues: map[string][]zvmsim.Hook{},
-	}
-	if d.hooks.limit == 0 {
-		d.hooks.limit = DefaultHookLimit
-	}
+	d.hooks = hooks{d: d, queues: map[string][]zvmsim.Hook{}}
 	return nil
 }
 
@@ -329,9 +335,10 @@ func (d *Daemon) observe(a zvmsim.Action) {
 	switch a := a.(type) {
 	case zvmsim.Operator:
 		d.log.add(a.Time, a.Member, a.Line)
-		d.outMu.Lock()
-		fmt.Fprintf(d.cfg.Log, "%s%s\n", d.logPrefix(a.Member), a.Line)
-		d.outMu.Unlock()
+		if len(d.members) > 1 {
+			a.Line = a.Member + " | " + a.Line
+		}
+		d.print(d.cfg.Log, a.Line)
 	case zvmsim.Warning:
 		d.warn("%s", a.Text)
 	case zvmsim.Audit:
@@ -342,28 +349,8 @@ func (d *Daemon) observe(a zvmsim.Action) {
 		d.touch()
 		d.guestChanged()
 	case zvmsim.MemberChanged:
-		d.setMember(a.Member, a.State)
+		d.member(a.Member).set(a.State)
 		d.touch()
-	}
-}
-
-// logPrefix names the member in front of a log line if there are several.
-func (d *Daemon) logPrefix(member string) string {
-	if len(d.members) > 1 {
-		return member + " | "
-	}
-	return ""
-}
-
-func (d *Daemon) setMember(name string, state zvmsim.MemberState) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for i := range d.members {
-		if m := &d.members[i]; m.name == name {
-			m.state = state
-			close(m.changed)
-			m.changed = make(chan struct{})
-		}
 	}
 }
 
@@ -375,35 +362,14 @@ func (d *Daemon) guestChanged() {
 	d.guests = make(chan struct{})
 }
 
-// memberNow returns the state of a member and what tells of a change.
-func (d *Daemon) memberNow(name string) (zvmsim.MemberState, <-chan struct{}) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for i := range d.members {
-		if m := &d.members[i]; strings.EqualFold(m.name, name) || name == "" && i == 0 {
-			return m.state, m.changed
+// member returns the member of that name, the first for "", or nil.
+func (d *Daemon) member(name string) *memberState {
+	for _, m := range d.members {
+		if name == "" || strings.EqualFold(m.name, name) {
+			return m
 		}
 	}
-	return zvmsim.MemberDown, nil
-}
-
-// auditLine is one line of the audit.
-type auditLine struct {
-	Time      time.Time `json:"time"`
-	Member    string    `json:"member"`
-	Peer      string    `json:"peer,omitempty"`
-	Remote    string    `json:"remote,omitempty"`
-	Worker    string    `json:"worker,omitempty"`
-	RequestID uint32    `json:"request_id,omitempty"`
-	Function  string    `json:"function"`
-	User      string    `json:"user"`
-	Target    string    `json:"target,omitempty"`
-	Return    int       `json:"rc"`
-	Reason    int       `json:"rs"`
-	LatencyMS float64   `json:"latency_ms"`
-	Answered  bool      `json:"answered"`
-	Executed  bool      `json:"executed"`
-	Fault     int       `json:"fault,omitempty"`
+	return nil
 }
 
 // writeAudit writes before the answer is sent, so that who has the answer
@@ -412,11 +378,7 @@ func (d *Daemon) writeAudit(a zvmsim.Audit) {
 	if d.audit == nil {
 		return
 	}
-	line, err := json.Marshal(auditLine{
-		Time: a.Time, Member: a.Member, Peer: a.Peer, Remote: a.Remote, Worker: a.Worker, RequestID: a.RequestID,
-		Function: a.Function, User: a.User, Target: a.Target, Return: a.Return, Reason: a.Reason,
-		LatencyMS: float64(a.Latency) / float64(time.Millisecond), Answered: a.Answered, Executed: a.Executed, Fault: a.Fault,
-	})
+	line, err := json.Marshal(a)
 	if err == nil {
 		_, err = d.audit.Write(append(line, '\n'))
 	}
@@ -458,7 +420,6 @@ func (d *Daemon) touch() {
 // saveStates keeps the state whenever it has changed, and at the end.
 func (d *Daemon) saveStates(ctx context.Context) {
 	if d.cfg.StateFile == "" {
-		<-ctx.Done()
 		return
 	}
 	for ctx.Err() == nil {
@@ -482,12 +443,12 @@ func (d *Daemon) saveStates(ctx context.Context) {
 func (d *Daemon) ready() error {
 	var b strings.Builder
 	for _, e := range d.endpoints {
-		fmt.Fprintf(&b, "listen %s %s\n", e.member, e.text())
+		fmt.Fprintf(&b, "listen %s %s\n", e.member.name, e.text())
 	}
 	if d.cfg.Control != nil {
 		fmt.Fprintf(&b, "control unix:%s\n", d.cfg.Setup.Control)
 	}
-	d.print("%sready", b.String())
+	d.print(d.cfg.Out, b.String()+"ready")
 	if d.cfg.ReadyFile != "" {
 		if err := d.cfg.FS.WriteFile(d.cfg.ReadyFile, []byte(b.String()), 0o644); err != nil {
 			return fmt.Errorf("write the ready file: %w", err)

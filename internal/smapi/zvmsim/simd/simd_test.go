@@ -220,7 +220,7 @@ func (r *rig) want(what, got, want string) {
 
 func (r *rig) state(guest string) string {
 	r.t.Helper()
-	var g GuestReply
+	var g struct{ State string }
 	if err := json.Unmarshal([]byte(r.ctl("GET", "/v1/guests/"+guest, "")), &g); err != nil {
 		r.t.Fatal(err)
 	}
