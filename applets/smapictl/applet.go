@@ -43,7 +43,8 @@ const (
 
 // tool is one run of the command.
 type tool struct {
-	env platform.Env
+	env    platform.Env
+	client *smapi.Client
 	// out prints results; see output.go.
 	out    printer
 	log    *traceLog
@@ -119,8 +120,8 @@ func (t *tool) noCommand(c *cli.Context) error {
 	return applet.Exitf(exitUsage, "smapictl: the command is missing; see 'smapictl --help'")
 }
 
-// client builds the client from the options. Every error is a usage error.
-func (t *tool) client(c *cli.Context) (*smapi.Client, error) {
+// newClient builds the client from the options. Every error is a usage error.
+func (t *tool) newClient(c *cli.Context) (*smapi.Client, error) {
 	text := t.value(c, "connect", connectVariable)
 	endpoint, err := transport.Parse(text, transport.Defaults{Port: smapi.Port, Program: smapi.Program})
 	if err != nil {

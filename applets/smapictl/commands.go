@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -41,8 +40,7 @@ func (t *tool) commands() []*cli.Command {
 }
 
 // command builds a subcommand; operands is "", "GUEST ..." or "[GUEST ...]".
-// do is called with the guests, and with what it must call after each answer.
-func (t *tool) command(name, operands, usage string, do func(*cli.Context, call) error, flags ...cli.Flag) *cli.Command {
+func (t *tool) command(name, operands, usage string, do cli.ActionFunc, flags ...cli.Flag) *cli.Command {
 	return &cli.Command{
 		Name: name, Usage: usage, ArgsUsage: operands, Flags: flags,
 		Action: func(c *cli.Context) error {
@@ -52,23 +50,17 @@ func (t *tool) command(name, operands, usage string, do func(*cli.Context, call)
 			case operands == "GUEST ..." && !c.Args().Present():
 				return applet.Exitf(exitUsage, "smapictl: %s needs a guest", name)
 			}
-			client, err := t.client(c)
-			if err != nil {
+			var err error
+			if t.client, err = t.newClient(c); err != nil {
 				return err
 			}
-			err = t.finish(do(c, call{c.Context, client}))
+			err = t.finish(do(c))
 			if cerr := t.log.end(); cerr != nil {
 				fmt.Fprintf(t.env.Stderr, "smapictl: the trace is not complete: %v\n", cerr)
 			}
 			return err
 		},
 	}
-}
-
-// call is what every call of the client needs.
-type call struct {
-	ctx    context.Context
-	client *smapi.Client
 }
 
 // each does f for every guest. A refusal is reported and the next guest comes;
@@ -92,15 +84,15 @@ func (t *tool) each(c *cli.Context, f func(guest string) error) error {
 	return refused
 }
 
-func (t *tool) check(_ *cli.Context, x call) error {
-	if err := x.client.CheckAuthentication(x.ctx); err != nil {
+func (t *tool) check(c *cli.Context) error {
+	if err := t.client.CheckAuthentication(c.Context); err != nil {
 		return err
 	}
 	return t.done(result{Function: smapi.CheckAuthentication})
 }
 
-func (t *tool) level(_ *cli.Context, x call) error {
-	level, err := x.client.FunctionalLevel(x.ctx)
+func (t *tool) level(c *cli.Context) error {
+	level, err := t.client.FunctionalLevel(c.Context)
 	if err != nil {
 		return err
 	}
@@ -111,21 +103,21 @@ func (t *tool) level(_ *cli.Context, x call) error {
 	return t.done(result{Function: smapi.QueryAPIFunctionalLevel, Reason: level, System: system})
 }
 
-func (t *tool) activate(c *cli.Context, x call) error {
+func (t *tool) activate(c *cli.Context) error {
 	return t.each(c, func(guest string) error {
-		res, err := x.client.ImageActivate(x.ctx, guest)
+		res, err := t.client.ImageActivate(c.Context, guest)
 		return t.image(smapi.ImageActivate, guest, res, err)
 	})
 }
 
-func (t *tool) recycle(c *cli.Context, x call) error {
+func (t *tool) recycle(c *cli.Context) error {
 	return t.each(c, func(guest string) error {
-		res, err := x.client.ImageRecycle(x.ctx, guest)
+		res, err := t.client.ImageRecycle(c.Context, guest)
 		return t.image(smapi.ImageRecycle, guest, res, err)
 	})
 }
 
-func (t *tool) deactivate(c *cli.Context, x call) error {
+func (t *tool) deactivate(c *cli.Context) error {
 	when := c.String("force-time")
 	if c.Bool("now") {
 		if c.IsSet("force-time") {
@@ -137,7 +129,7 @@ func (t *tool) deactivate(c *cli.Context, x call) error {
 		return applet.Exitf(exitUsage, "smapictl: --force-time: %v", err)
 	}
 	return t.each(c, func(guest string) error {
-		res, err := x.client.ImageDeactivate(x.ctx, guest, when)
+		res, err := t.client.ImageDeactivate(c.Context, guest, when)
 		return t.image(smapi.ImageDeactivate, guest, res, err)
 	})
 }
@@ -159,19 +151,19 @@ func (t *tool) image(function, guest string, res smapi.ImageResult, err error) e
 	return t.done(r)
 }
 
-func (t *tool) status(c *cli.Context, x call) error {
+func (t *tool) status(c *cli.Context) error {
 	if !c.Args().Present() {
-		return t.active(x)
+		return t.active(c)
 	}
 	return t.each(c, func(guest string) error {
-		power, err := x.client.ImageStatus(x.ctx, guest)
+		power, err := t.client.ImageStatus(c.Context, guest)
 		if err != nil {
 			return err
 		}
 		r := result{Function: smapi.ImageStatusQuery, Guest: guest, State: power.String()}
 		switch power {
 		case smapi.PowerOff:
-			r.Reason, r.State = 12, t.notActive(x)
+			r.Reason, r.State = 12, t.notActive(c)
 		case smapi.PowerGoingOff:
 			r.Return, r.Reason = 200, 16
 		}
@@ -180,62 +172,58 @@ func (t *tool) status(c *cli.Context, x call) error {
 }
 
 // active lists the active guests.
-func (t *tool) active(x call) error {
-	names, err := x.client.ActiveImages(x.ctx)
+func (t *tool) active(c *cli.Context) error {
+	names, err := t.client.ActiveImages(c.Context)
 	slices.Sort(names)
-	t.states(x, names, names)
+	t.states(c, names, names)
 	return err
 }
 
 // notActive is the state of guests that are not active here. In an SSI cluster
 // they may run on another member.
-func (t *tool) notActive(x call) string {
+func (t *tool) notActive(c *cli.Context) string {
 	if t.elsewhere == "" {
 		t.elsewhere = smapi.PowerOff.String()
-		if ssi, err := x.client.SSI(x.ctx); err == nil && len(ssi.Members) > 1 {
+		if ssi, err := t.client.SSI(c.Context); err == nil && len(ssi.Members) > 1 {
 			t.elsewhere = "unknown"
-			names := make([]string, len(ssi.Members))
-			for i, m := range ssi.Members {
-				names[i] = m.System
-			}
-			fmt.Fprintf(t.env.Stderr, "smapictl: a guest that is not active here may run on another member of the SSI cluster (%s): ask them all\n", strings.Join(names, ", "))
+			fmt.Fprintf(t.env.Stderr, "smapictl: a guest that is not active here may run on another member of the SSI cluster (%s): ask them all\n", smapi.SystemNames(ssi.Members))
 		}
 	}
 	return t.elsewhere
 }
 
-func (t *tool) list(c *cli.Context, x call) error {
+func (t *tool) list(c *cli.Context) error {
 	if c.Bool("active") {
-		return t.active(x)
+		return t.active(c)
 	}
-	names, err := x.client.DirectoryNames(x.ctx)
+	names, err := t.client.DirectoryNames(c.Context)
 	if err != nil {
 		return err
 	}
-	active, err := x.client.ActiveImages(x.ctx)
+	active, err := t.client.ActiveImages(c.Context)
 	if err != nil {
 		return err
 	}
 	names = slices.Concat(names, active)
 	slices.Sort(names)
-	t.states(x, slices.Compact(names), active)
+	t.states(c, slices.Compact(names), active)
 	return nil
 }
 
 // states prints a line for each name.
-func (t *tool) states(x call, names, active []string) {
+func (t *tool) states(c *cli.Context, names, active []string) {
 	for _, n := range names {
 		state := smapi.PowerOn.String()
 		if !slices.Contains(active, n) {
-			state = t.notActive(x)
+			state = t.notActive(c)
 		}
 		t.out.print(fmt.Sprintf("%-8s  %s", n, state), guestState{n, state})
 	}
 }
 
-func (t *tool) config(c *cli.Context, x call) error {
+func (t *tool) config(c *cli.Context) error {
 	return t.each(c, func(guest string) error {
-		config, err := x.client.ActiveConfiguration(x.ctx, guest)
+		config, err := t.client.ActiveConfiguration(c.Context, guest)
 		if err != nil {
 			return err
 		}
@@ -244,9 +232,9 @@ func (t *tool) config(c *cli.Context, x call) error {
 	})
 }
 
-func (t *tool) directory(c *cli.Context, x call) error {
+func (t *tool) directory(c *cli.Context) error {
 	return t.each(c, func(guest string) error {
-		entry, err := x.client.DirectoryEntry(x.ctx, guest)
+		entry, err := t.client.DirectoryEntry(c.Context, guest)
 		if err != nil {
 			return err
 		}
@@ -255,36 +243,39 @@ func (t *tool) directory(c *cli.Context, x call) error {
 	})
 }
 
-func (t *tool) ssi(_ *cli.Context, x call) error {
-	ssi, err := x.client.SSI(x.ctx)
+func (t *tool) ssi(c *cli.Context) error {
+	ssi, err := t.client.SSI(c.Context)
 	if err != nil {
 		return err
 	}
-	t.out.print(ssiText(ssi), ssiJSON(ssi))
+	if ssi.Members == nil {
+		ssi.Members = []smapi.SSIMember{} // [] in JSON, not null
+	}
+	t.out.print(ssiText(ssi), ssi)
 	return nil
 }
 
-func (t *tool) console(c *cli.Context, x call) error {
+func (t *tool) console(c *cli.Context) error {
 	return t.each(c, func(guest string) error {
-		if err := x.client.ConsoleGet(x.ctx, guest); err != nil {
+		if err := t.client.ConsoleGet(c.Context, guest); err != nil {
 			return err
 		}
 		return t.done(result{Function: smapi.ImageConsoleGet, Guest: guest})
 	})
 }
 
-func (t *tool) links(c *cli.Context, x call) error {
+func (t *tool) links(c *cli.Context) error {
 	device := c.String("device")
 	if device == "" {
 		return applet.Exitf(exitUsage, "smapictl: links needs --device, the address of the disk at the first guest")
 	}
 	guests := c.Args().Slice()
-	links, err := x.client.DiskLinks(x.ctx, guests[0], device)
+	links, err := t.client.DiskLinks(c.Context, guests[0], device)
 	if err != nil {
 		return err
 	}
 	for _, l := range links {
-		t.out.print(fmt.Sprintf("%-8s  %-8s  %-4s  %s", l.System, l.User, l.Device, l.Mode), diskLink(l))
+		t.out.print(fmt.Sprintf("%-8s  %-8s  %-4s  %s", l.System, l.User, l.Device, l.Mode), l)
 	}
 	if missing := smapi.WithoutLink(links, guests); len(missing) > 0 {
 		return applet.Exitf(exitRefused, "smapictl: %s: not using disk %s of %s", strings.Join(missing, ", "), device, strings.ToUpper(guests[0]))
@@ -292,18 +283,18 @@ func (t *tool) links(c *cli.Context, x call) error {
 	return nil
 }
 
-func (t *tool) relocations(c *cli.Context, x call) error {
+func (t *tool) relocations(c *cli.Context) error {
 	guests := c.Args().Slice()
 	if len(guests) == 0 {
 		guests = []string{""} // all
 	}
 	for _, g := range guests {
-		list, err := x.client.Relocations(x.ctx, g)
+		list, err := t.client.Relocations(c.Context, g)
 		if err != nil {
 			return err
 		}
 		for _, r := range list {
-			t.out.print(strings.TrimRight(fmt.Sprintf("%-8s  from %s to %s by %s, %s  %s", r.Guest, r.From, r.To, r.By, r.Elapsed, r.Status), " "), relocation(r))
+			t.out.print(strings.TrimRight(fmt.Sprintf("%-8s  from %s to %s by %s, %s  %s", r.Guest, r.From, r.To, r.By, r.Elapsed, r.Status), " "), r)
 		}
 	}
 	return nil
@@ -312,12 +303,12 @@ func (t *tool) relocations(c *cli.Context, x call) error {
 // errEnough ends a subscription after the number of events asked for.
 var errEnough = errors.New("enough events")
 
-func (t *tool) events(c *cli.Context, x call) error {
+func (t *tool) events(c *cli.Context) error {
 	if c.Int("count") < 0 {
-		return applet.Exitf(exitUsage, "smapictl: --count: %s is not a number of events", strconv.Itoa(c.Int("count")))
+		return applet.Exitf(exitUsage, "smapictl: --count: %d is not a number of events", c.Int("count"))
 	}
 	seen := 0
-	err := x.client.Subscribe(x.ctx, c.String("key"), func(e smapi.Event) error {
+	err := t.client.Subscribe(c.Context, c.String("key"), func(e smapi.Event) error {
 		for _, v := range eventsOf(t.env.Clock.Now(), e) {
 			t.out.print(v.text(), v)
 			if seen++; seen == c.Int("count") {

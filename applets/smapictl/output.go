@@ -183,30 +183,6 @@ func configText(guest string, c smapi.ImageConfiguration) string {
 	return lines(out)
 }
 
-type ssiMember struct {
-	Slot              int    `json:"slot"`
-	System            string `json:"system"`
-	State             string `json:"state"`
-	PDRHeartbeat      string `json:"pdr_heartbeat,omitempty"`
-	ReceivedHeartbeat string `json:"received_heartbeat,omitempty"`
-}
-
-type ssiState struct {
-	Name                string      `json:"name"`
-	Mode                string      `json:"mode"`
-	CrossSystemTimeouts string      `json:"cross_system_timeouts"`
-	PDR                 string      `json:"pdr"`
-	Members             []ssiMember `json:"members"`
-}
-
-func ssiJSON(s smapi.SSI) ssiState {
-	out := ssiState{s.Name, s.Mode, s.CrossSystemTimeouts, s.PDR, []ssiMember{}}
-	for _, m := range s.Members {
-		out.Members = append(out.Members, ssiMember(m))
-	}
-	return out
-}
-
 func ssiText(s smapi.SSI) string {
 	out := []string{fmt.Sprintf("%s  %s, cross-system timeouts %s, PDR %s", s.Name, s.Mode, s.CrossSystemTimeouts, s.PDR)}
 	for _, m := range s.Members {
@@ -214,24 +190,6 @@ func ssiText(s smapi.SSI) string {
 	}
 	return lines(out)
 }
-
-// diskLink and relocation are the answers as JSON.
-type (
-	diskLink struct {
-		System string `json:"system"`
-		User   string `json:"user"`
-		Device string `json:"device"`
-		Mode   string `json:"mode"`
-	}
-	relocation struct {
-		Guest   string `json:"guest"`
-		From    string `json:"from"`
-		To      string `json:"to"`
-		By      string `json:"by"`
-		Elapsed string `json:"elapsed"`
-		Status  string `json:"status,omitempty"`
-	}
-)
 
 // event is one event as it is printed.
 type event struct {
