@@ -1,6 +1,9 @@
 package fenceagent
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // The actions of the Fence Agent API.
 const (
@@ -37,10 +40,8 @@ func ParseAction(word string) (string, error) {
 	case Help, Version:
 		return w, nil
 	}
-	for _, a := range actions {
-		if a == w {
-			return a, nil
-		}
+	if slices.Contains(actions, w) {
+		return w, nil
 	}
 	return "", usagef("Failed: Unrecognised action '%s'", clip(word))
 }

@@ -18,7 +18,6 @@ import (
 // limit of its own.
 const (
 	maxInput = 64 << 10
-	maxLine  = 64 << 10
 	// InputIdle is how long an agent waits for the next byte of its standard
 	// input: a caller that keeps the pipe open must not stop a fence forever.
 	InputIdle = 10 * time.Second
@@ -56,7 +55,6 @@ func FromArgs(options []Option, args []string) (*Values, error) {
 			value = "1"
 			if o.Name == "verbose" {
 				verbose++
-				value = strconv.Itoa(min(verbose, 1))
 				v.set["verbose_level"] = strconv.Itoa(verbose)
 			}
 		}

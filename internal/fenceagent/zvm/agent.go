@@ -7,10 +7,12 @@
 package zvm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -28,8 +30,6 @@ const (
 	DefaultsFile = "/etc/haobox/smapi.conf"
 	// passwordScriptLimit bounds password_script.
 	passwordScriptLimit = 10 * time.Second
-	// maxPassword is the longest password SMAPI takes.
-	maxPassword = 200
 	// unlimitedExchange and unlimitedPower take the place of the limits when
 	// disable_timeout leaves them to the caller: an exchange that makes no
 	// progress, and a guest that does not go off, end anyway.
@@ -340,8 +340,8 @@ func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
 		return usagef("Failed: You have to enter password or password script")
 	case password == "":
 		return usagef("Failed: You have to set login password: the password script or file gave an empty one")
-	case len(password) > maxPassword:
-		return usagef("Failed: the password is longer than the %d bytes that SMAPI takes", maxPassword)
+	case len(password) > smapi.MaxPasswordLength:
+		return usagef("Failed: the password is longer than the %d bytes that SMAPI takes", smapi.MaxPasswordLength)
 	}
 	r.password = smapi.Secret(password)
 	return nil
@@ -351,21 +351,15 @@ func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
 // state.
 func (r *request) limits(env platform.Env) (login, shell, power time.Duration) {
 	v := r.values
-	login, shell, power = v.Duration("login_timeout"), v.Duration("shell_timeout"), v.Duration("power_timeout")
 	unlimited := env.Getenv("PCMK_service") == "pacemaker-fenced"
 	if _, given := v.Given("disable_timeout"); given {
 		unlimited = v.Bool("disable_timeout")
 	}
-	// 0 is without a limit, as in the Python agent; an agent of ours has one.
-	for _, l := range []struct {
-		limit *time.Duration
-		cap   time.Duration
-	}{{&login, unlimitedExchange}, {&shell, unlimitedExchange}, {&power, unlimitedPower}} {
-		if unlimited || *l.limit == 0 {
-			*l.limit = l.cap
-		}
+	if !unlimited {
+		login, shell, power = v.Duration("login_timeout"), v.Duration("shell_timeout"), v.Duration("power_timeout")
 	}
-	return login, shell, power
+	// In the Python agent 0 means no limit; ours always has one.
+	return cmp.Or(login, unlimitedExchange), cmp.Or(shell, unlimitedExchange), cmp.Or(power, unlimitedPower)
 }
 
 // clients returns a client for each address.
@@ -384,10 +378,7 @@ func (r *request) clients(env platform.Env, trace func(direction byte, data []by
 func (r *request) execute(ctx context.Context, env platform.Env, log *logger) int {
 	v := r.values
 	login, shell, power := r.limits(env)
-	d := &device{names: r.names, clients: r.clients(env, log.trace), clock: env.Clock, log: log, self: r.user}
-	if d.self == "" {
-		d.self = "ALL"
-	}
+	d := &device{names: r.names, clients: r.clients(env, log.trace), clock: env.Clock, log: log, self: cmp.Or(r.user, "ALL")}
 	ignoreSilent := v.Text("ssi_unreachable") == "ignore"
 	switch r.action {
 	case fenceagent.Monitor:
@@ -517,18 +508,15 @@ func (r *request) conclude(log *logger, err error) int {
 // listing is the output of list and list-status: name, separator, alias, and
 // for list-status one more separator and the state. There is no alias:
 // Pacemaker would take it for another guest.
-func (r *request) listing(guests []guest) string {
+func (r *request) listing(guests map[string]string) string {
 	var b strings.Builder
 	sep := r.values.Text("separator")
-	for _, g := range guests {
-		b.WriteString(g.name + sep)
+	for _, name := range slices.Sorted(maps.Keys(guests)) {
+		b.WriteString(name + sep)
 		if r.action == fenceagent.ListStatus {
-			b.WriteString(sep + g.state)
+			b.WriteString(sep + guests[name])
 		}
 		b.WriteByte('\n')
 	}
 	return b.String()
 }
-
-// trimName makes a name of an answer comparable.
-func trimName(n string) string { return strings.ToUpper(strings.TrimSpace(n)) }

@@ -300,13 +300,15 @@ func (c *Core) anyOn() bool {
 	return slices.ContainsFunc(c.members, func(m member) bool { return m.view == on || m.view == goingOff })
 }
 
-// name is how messages call a member: nothing if there is only one.
-func (c *Core) name(i int) string {
-	if len(c.members) == 1 {
+// where starts a message about member i: with nothing if there is only one.
+func where(members []string, i int) string {
+	if len(members) == 1 {
 		return ""
 	}
-	return "member " + c.plan.Members[i] + ": "
+	return "member " + members[i] + ": "
 }
+
+func (c *Core) name(i int) string { return where(c.plan.Members, i) }
 
 // answer takes in the answer to a call.
 func (c *Core) answer(now time.Time, a *Answer) {
@@ -626,7 +628,7 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 // early reports whether it is too early to ask a member again that said off
 // before the guest was seen on elsewhere: first the others have to be off.
 func (c *Core) early(i int) bool {
-	return c.members[i].view == off && slices.ContainsFunc(c.members, func(m member) bool { return m.view == on || m.view == goingOff })
+	return c.members[i].view == off && c.anyOn()
 }
 
 // drive sends the next call to a member that is not known to be off.
@@ -722,12 +724,7 @@ func (c *Core) answerSSI(now time.Time, a *Answer) {
 	if a.Err != nil || a.Return != 0 || len(a.SSI.Members) != len(c.members) {
 		return
 	}
-	down, silent := 0, 0
-	for _, m := range a.SSI.Members {
-		if strings.EqualFold(m.State, "down") {
-			down++
-		}
-	}
+	down, silent := countDown(a.SSI.Members), 0
 	for i := range c.members {
 		if m := &c.members[i]; m.silent() && !c.saidOff(i) {
 			silent++
@@ -779,15 +776,6 @@ func (c *Core) offFault() *fenceagent.FaultError {
 		fault = &fenceagent.FaultError{Fault: fenceagent.WaitingOff, Detail: fault.Detail}
 	}
 	return fault
-}
-
-// offProven goes on after the guest is known to be off.
-func (c *Core) offProven(now time.Time) {
-	if c.plan.Action == fenceagent.Reboot {
-		c.startOn(now)
-		return
-	}
-	c.finish(Outcome{Already: !c.seenOn})
 }
 
 // startOn begins the way to on, or begins it again.

@@ -89,7 +89,7 @@ func (l Listener) checkMembers(ctx context.Context) error {
 	}
 	ssi, err := smapi.DecodeSSI(resp.Data)
 	if err == nil && len(ssi.Members) > l.Members {
-		return fmt.Errorf("%w (%s)", ErrMembers, systemNames(ssi.Members))
+		return fmt.Errorf("%w (%s)", ErrMembers, smapi.SystemNames(ssi.Members))
 	}
 	return err
 }

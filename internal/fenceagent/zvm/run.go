@@ -1,9 +1,10 @@
 package zvm
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,8 +24,8 @@ type device struct {
 	log   *logger
 }
 
-// errInterrupted ends an operation when the agent is told to stop.
-var errInterrupted = errors.New("interrupted by a signal before the result was known")
+// interrupted is why an operation ends when the agent is told to stop.
+const interrupted = "interrupted by a signal before the result was known"
 
 // fence runs the core for one plan against the device: it sends the calls
 // that the core asks for, each in a goroutine, and feeds back the answers. It
@@ -61,7 +62,7 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 			answer = nil
 		case <-ctx.Done():
 			stop()
-			return Outcome{Err: &fenceagent.FaultError{Fault: fenceagent.GenericError, Detail: errInterrupted.Error()}}
+			return Outcome{Err: &fenceagent.FaultError{Fault: fenceagent.GenericError, Detail: interrupted}}
 		}
 		stop()
 	}
@@ -78,7 +79,7 @@ func (d *device) send(ctx context.Context, call Call) Answer {
 	case smapi.ImageNameQueryDM:
 		req.Target = d.self
 	case smapi.ImageQueryActivateTime:
-		req.Params = []byte{byte(smapi.DateYYYYMMDD)} // any would do: they are only compared
+		req.Params = []byte{smapi.DateYYYYMMDD} // any would do: they are only compared
 	}
 	return d.do(ctx, call.ID, call.Member, req)
 }
@@ -125,43 +126,28 @@ func (d *device) monitor(ctx context.Context, ignoreSilent bool) error {
 		case a.Err != nil:
 			return transportFault(d.names[i], a.Err)
 		case a.Return != 0:
-			f := result{smapi.CheckAuthentication, a.Return, a.Reason}.fault(d.where(i))
-			return f
+			return result{smapi.CheckAuthentication, a.Return, a.Reason}.fault(where(d.names, i))
 		}
 		heard++
 	}
 	if heard == 0 {
 		return &fenceagent.FaultError{Fault: fenceagent.LoginDenied, Detail: "no member of the SSI cluster answers"}
 	}
-	if text := d.unnamed(ctx); text != "" {
-		d.log.warn(text)
-	}
+	d.warnUnnamed(ctx)
 	return nil
 }
 
-// unnamed returns a warning if the z/VM system belongs to an SSI cluster with
-// members that have no address here: its "off" does not say that a guest is
-// off. It is "" if that is not so or cannot be asked.
-func (d *device) unnamed(ctx context.Context) string {
+// warnUnnamed warns if the z/VM system belongs to an SSI cluster with members
+// that have no address here: its "off" does not say that a guest is off. It
+// returns false if that is not so or cannot be asked.
+func (d *device) warnUnnamed(ctx context.Context) bool {
 	a := d.do(ctx, 0, 0, smapi.Request{Function: smapi.SSIQuery, Target: "ALL"})
 	if a.Err != nil || a.Return != 0 || len(a.SSI.Members) <= len(d.clients) {
-		return ""
+		return false
 	}
-	return "this z/VM system belongs to an SSI cluster (" + systemNames(a.SSI.Members) +
-		"): name the addresses of all members in ip, separated by commas; without them a guest that is off cannot be fenced"
-}
-
-func (d *device) where(i int) string {
-	if len(d.names) == 1 {
-		return ""
-	}
-	return "member " + d.names[i] + ": "
-}
-
-// guest is one line of list and list-status.
-type guest struct {
-	name  string
-	state string // on, off or unknown
+	d.log.warn("this z/VM system belongs to an SSI cluster (" + smapi.SystemNames(a.SSI.Members) +
+		"): name the addresses of all members in ip, separated by commas; without them a guest that is off cannot be fenced")
+	return true
 }
 
 // listBusy is how often list asks again after a while when the directory
@@ -171,34 +157,14 @@ const (
 	listBusyPause = time.Second
 )
 
-// list returns all guests of the directory and those that are active, sorted
-// by name, on request with their states. Any member that does not answer fully is an error: a list with
-// holes looks like guests that do not exist.
-func (d *device) list(ctx context.Context, ignoreSilent, states bool) ([]guest, error) {
-	var guests []guest
+// list returns all guests of the directory and those that are active, each with
+// on, off or unknown; "off" is checked only with states. A member that does not
+// answer fully is an error: a list with holes looks like guests that do not exist.
+func (d *device) list(ctx context.Context, ignoreSilent, states bool) (map[string]string, error) {
+	guests := map[string]string{}
 	off := "off"
-	if states {
-		if text := d.unnamed(ctx); text != "" {
-			d.log.warn(text)
-			off = "unknown"
-		}
-	}
-	add := func(name string, on bool) {
-		i, found := slices.BinarySearchFunc(guests, name, func(g guest, n string) int {
-			switch {
-			case g.name < n:
-				return -1
-			case g.name > n:
-				return 1
-			}
-			return 0
-		})
-		if !found {
-			guests = slices.Insert(guests, i, guest{name, off})
-		}
-		if on {
-			guests[i].state = "on"
-		}
+	if states && d.warnUnnamed(ctx) {
+		off = "unknown"
 	}
 	heard := 0
 	for i := range d.clients {
@@ -216,7 +182,11 @@ func (d *device) list(ctx context.Context, ignoreSilent, states bool) ([]guest, 
 			}
 			heard++
 			for _, n := range a.Names {
-				add(trimName(n), req.Target == "*")
+				n = strings.ToUpper(strings.TrimSpace(n))
+				guests[n] = cmp.Or(guests[n], off)
+				if req.Target == "*" {
+					guests[n] = "on"
+				}
 			}
 		}
 	}
@@ -238,10 +208,10 @@ func (d *device) patient(ctx context.Context, i int, req smapi.Request) (Answer,
 			return a, nil
 		case smapi.Classify(r.function, r.ret, r.reason) == smapi.Started && try < listBusyTries:
 			if err := d.clock.Sleep(ctx, listBusyPause); err != nil {
-				return a, &fenceagent.FaultError{Fault: fenceagent.GenericError, Detail: errInterrupted.Error()}
+				return a, &fenceagent.FaultError{Fault: fenceagent.GenericError, Detail: interrupted}
 			}
 		default:
-			return a, r.fault(d.where(i))
+			return a, r.fault(where(d.names, i))
 		}
 	}
 }

@@ -119,11 +119,14 @@ func (c *Core) advanceVerify(now time.Time, acts *Actions) {
 
 // verified goes on with a guest that is off, as far as can be known.
 func (c *Core) verified(now time.Time) {
-	if c.plan.Action == fenceagent.Status {
+	switch c.plan.Action {
+	case fenceagent.Status:
 		c.finish(Outcome{})
-		return
+	case fenceagent.Reboot:
+		c.startOn(now)
+	default:
+		c.finish(Outcome{Already: !c.seenOn})
 	}
-	c.offProven(now)
 }
 
 // answerDoubt takes in the answer to a question.
@@ -231,26 +234,22 @@ func (c *Core) answerPlaces(now time.Time, q Call, a *Answer, res result) {
 	if missing := d.alone + len(d.systems) - len(c.members); missing > 0 && !c.downExcuses(missing) {
 		c.fail(&fenceagent.FaultError{Fault: fenceagent.StatusUnknown, Detail: fmt.Sprintf(
 			"guest %s is not active here, but it can run on another member of the SSI cluster (%s): name the addresses of all members in ip, separated by commas",
-			c.plan.Guest, systemNames(d.systems))})
+			c.plan.Guest, smapi.SystemNames(d.systems))})
 	}
 }
 
 // downExcuses reports whether the members that have no address are down, and
 // the plan accepts that.
 func (c *Core) downExcuses(missing int) bool {
-	down := 0
-	for _, m := range c.doubts.systems {
-		if strings.EqualFold(m.State, "down") {
-			down++
-		}
-	}
-	return c.plan.Unreachable == UnreachableDown && down >= missing
+	return c.plan.Unreachable == UnreachableDown && countDown(c.doubts.systems) >= missing
 }
 
-func systemNames(list []smapi.SSIMember) string {
-	var names []string
-	for _, m := range list {
-		names = append(names, m.System)
+// countDown counts the members that SSI_Query calls down.
+func countDown(members []smapi.SSIMember) (n int) {
+	for _, m := range members {
+		if strings.EqualFold(m.State, "down") {
+			n++
+		}
 	}
-	return strings.Join(names, ", ")
+	return n
 }
