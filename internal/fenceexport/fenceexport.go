@@ -141,9 +141,12 @@ func (x *exporter) whole(node string, m clusterconf.Method) bool {
 }
 
 func (x *exporter) note(format string, args ...any) {
-	n := fmt.Sprintf(format, args...)
-	if !slices.Contains(x.notes, n) {
-		x.notes = append(x.notes, n)
+	addOnce(&x.notes, fmt.Sprintf(format, args...))
+}
+
+func addOnce(list *[]string, s string) {
+	if !slices.Contains(*list, s) {
+		*list = append(*list, s)
 	}
 }
 
@@ -163,14 +166,12 @@ func (x *exporter) resources() {
 			l := level{node: n.Name, index: i + 1}
 			for _, d := range m.Devices {
 				fd := x.conf.FenceDevice(d.Name)
-				if a := action(d, *fd); a == "on" || a == "enable" {
-					x.note("node %s, method %s: Pacemaker switches all devices of a level off, and then on, by itself; the ones with action=%q are left out", n.Name, m.Name, a)
+				if x.switchesOn(d) {
+					x.note("node %s, method %s: Pacemaker switches all devices of a level off, and then on, by itself; the ones with action=%q are left out", n.Name, m.Name, action(d, *fd))
 					continue
 				}
 				r := x.resource(n, d, *fd, x.again(m, d.Name))
-				if !slices.Contains(l.devices, r.name) {
-					l.devices = append(l.devices, r.name)
-				}
+				addOnce(&l.devices, r.name)
 				if i == 0 && len(l.devices) == 1 { // once, before the first attempt
 					r.host(n.Name).delay = n.FenceDelay
 				}
@@ -203,22 +204,23 @@ func (x *exporter) unfencing() {
 // action is what is configured; the last one counts.
 func action(d clusterconf.Device, fd clusterconf.FenceDevice) string {
 	out := ""
-	for _, l := range [][]clusterconf.Arg{d.Args, fd.Args} {
-		for _, a := range l {
-			if a.Name == "action" || a.Name == "option" {
-				out = strings.ToLower(a.Value)
-			}
+	for _, a := range slices.Concat(d.Args, fd.Args) {
+		if a.Name == "action" || a.Name == "option" {
+			out = strings.ToLower(a.Value)
 		}
 	}
 	return out
 }
 
+// switchesOn reports whether a device of a whole method switches its node on.
+func (x *exporter) switchesOn(d clusterconf.Device) bool {
+	a := action(d, *x.conf.FenceDevice(d.Name))
+	return a == "on" || a == "enable"
+}
+
 // again reports whether a method switches a device on again.
 func (x *exporter) again(m clusterconf.Method, device string) bool {
-	return slices.ContainsFunc(m.Devices, func(d clusterconf.Device) bool {
-		fd := x.conf.FenceDevice(d.Name)
-		return d.Name == device && fd != nil && (action(d, *fd) == "on" || action(d, *fd) == "enable")
-	})
+	return slices.ContainsFunc(m.Devices, func(d clusterconf.Device) bool { return d.Name == device && x.switchesOn(d) })
 }
 
 // resource finds or makes the resource for a node's device.
@@ -315,9 +317,7 @@ func (x *exporter) hide(device string, params []clusterconf.Arg) []clusterconf.A
 				out[i].Value = "\x00" + out[i].Value
 			}
 		}
-		if !slices.Contains(*list, device) {
-			*list = append(*list, device)
-		}
+		addOnce(list, device)
 	}
 	return out
 }
@@ -457,42 +457,28 @@ func (x *exporter) crm() error {
 
 // cib is the part of the CIB, for cibadmin --modify --allow-create.
 func (x *exporter) cib() string {
+	add := func(parent *xmldoc.Element, name string, attrs ...string) *xmldoc.Element {
+		return parent.Append(xmldoc.NewElement(name, attrs...))
+	}
 	root := xmldoc.NewElement("configuration")
-	resources := root.Append(xmldoc.NewElement("resources"))
+	resources := add(root, "resources")
 	for _, r := range x.all {
-		p := resources.Append(xmldoc.NewElement("primitive"))
-		p.SetAttr("id", r.name)
-		p.SetAttr("class", "stonith")
-		p.SetAttr("type", r.agent)
+		p := add(resources, "primitive", "id", r.name, "class", "stonith", "type", r.agent)
 		if r.unfences {
-			meta := p.Append(xmldoc.NewElement("meta_attributes"))
-			meta.SetAttr("id", r.name+"-meta_attributes")
-			nv := meta.Append(xmldoc.NewElement("nvpair"))
-			nv.SetAttr("id", r.name+"-provides")
-			nv.SetAttr("name", "provides")
-			nv.SetAttr("value", "unfencing")
+			meta := add(p, "meta_attributes", "id", r.name+"-meta_attributes")
+			add(meta, "nvpair", "id", r.name+"-provides", "name", "provides", "value", "unfencing")
 		}
-		attrs := p.Append(xmldoc.NewElement("instance_attributes"))
-		attrs.SetAttr("id", r.name+"-instance_attributes")
+		attrs := add(p, "instance_attributes", "id", r.name+"-instance_attributes")
 		for _, a := range r.all() {
-			nv := attrs.Append(xmldoc.NewElement("nvpair"))
-			nv.SetAttr("id", r.name+"-"+a.Name)
-			nv.SetAttr("name", a.Name)
-			nv.SetAttr("value", a.Value)
+			add(attrs, "nvpair", "id", r.name+"-"+a.Name, "name", a.Name, "value", a.Value)
 		}
-		op := p.Append(xmldoc.NewElement("operations")).Append(xmldoc.NewElement("op"))
-		op.SetAttr("id", r.name+"-monitor-interval-60s")
-		op.SetAttr("name", "monitor")
-		op.SetAttr("interval", "60s")
+		add(add(p, "operations"), "op", "id", r.name+"-monitor-interval-60s", "name", "monitor", "interval", "60s")
 	}
 	if x.needsLevels() {
-		topology := root.Append(xmldoc.NewElement("fencing-topology"))
+		topology := add(root, "fencing-topology")
 		for _, l := range x.levels {
-			e := topology.Append(xmldoc.NewElement("fencing-level"))
-			e.SetAttr("id", fmt.Sprintf("fl-%s-%d", l.node, l.index))
-			e.SetAttr("target", l.node)
-			e.SetAttr("index", strconv.Itoa(l.index))
-			e.SetAttr("devices", strings.Join(l.devices, ","))
+			index := strconv.Itoa(l.index)
+			add(topology, "fencing-level", "id", "fl-"+l.node+"-"+index, "target", l.node, "index", index, "devices", strings.Join(l.devices, ","))
 		}
 	}
 	var b strings.Builder
@@ -573,11 +559,6 @@ func (x *exporter) dlm() {
 	}
 	x.b.WriteString("\n# Where fenced runs, it does the fencing, and dlm_controld waits for it:\n# fence_all /usr/sbin/fence_domain\n# Without it, dlm_controld does the same by itself:\n")
 	var devices, connects, unfence []string
-	add := func(list *[]string, s string) {
-		if !slices.Contains(*list, s) {
-			*list = append(*list, s)
-		}
-	}
 	if r := x.conf.FenceDaemon.Race; r != "" && r != "none" && len(x.conf.Nodes) == 2 {
 		x.note("fence_race=%q has no counterpart: give the devices of one node a delay", r)
 	}
@@ -601,8 +582,8 @@ func (x *exporter) dlm() {
 					name = fmt.Sprintf("%s_%d", n.Name, mi+1)
 				}
 				line := fmt.Sprintf("device %s %s%s", name, l.agent, l.args)
-				add(&devices, line)
-				add(&connects, fmt.Sprintf("connect %s node=%d%s", name, n.ID, l.own))
+				addOnce(&devices, line)
+				addOnce(&connects, fmt.Sprintf("connect %s node=%d%s", name, n.ID, l.own))
 				if at := slices.Index(devices, line); at < last {
 					x.note("node %s: its devices are tried in the order in which they appear here, not in that of its methods", n.Name)
 				} else {
@@ -611,11 +592,10 @@ func (x *exporter) dlm() {
 			}
 		}
 		for _, dev := range n.Unfence {
-			add(&unfence, "unfence "+dev.Name)
+			addOnce(&unfence, dev.Name)
 		}
 	}
-	for _, u := range unfence {
-		name := strings.TrimPrefix(u, "unfence ")
+	for _, name := range unfence {
 		if !slices.ContainsFunc(devices, func(d string) bool { return strings.Fields(d)[1] == name }) {
 			x.note("unfence by %s is left out: no method uses this device alone", name)
 		}
@@ -629,7 +609,7 @@ func (x *exporter) dlm() {
 				x.b.WriteString(c + "\n")
 			}
 		}
-		if slices.Contains(unfence, "unfence "+name) {
+		if slices.Contains(unfence, name) {
 			x.b.WriteString("unfence " + name + "\n")
 		}
 	}
@@ -650,10 +630,7 @@ func (x *exporter) dlmMethod(n clusterconf.Node, m clusterconf.Method) (out []dl
 			return nil
 		}
 	}
-	off := slices.DeleteFunc(slices.Clone(m.Devices), func(d clusterconf.Device) bool {
-		a := action(d, *x.conf.FenceDevice(d.Name))
-		return a == "on" || a == "enable"
-	})
+	off := slices.DeleteFunc(slices.Clone(m.Devices), x.switchesOn)
 	if len(off) > 1 || len(off) < len(m.Devices) {
 		x.note("node %s, method %s: dlm_controld runs its devices at the same time, so they switch off and not on: the node stays off", n.Name, m.Name)
 	}
