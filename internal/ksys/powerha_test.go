@@ -160,6 +160,7 @@ func TestConfigXML_Refused(t *testing.T) {
 		{"no state", "<cluster><name>a</name><type>c</type></cluster>", ErrXMLUnknown},
 		{"two names", "<cluster name='x'><name>a</name><state>b</state><type>c</type></cluster>", ErrXMLUnknown},
 		{"a value that is not text", "<cluster><name><b/>a</name><state>b</state><type>c</type></cluster>", ErrXMLUnknown},
+		{"a name without an end tag", "<cluster><name/><state>b</state><type>c</type></cluster>", ErrXMLUnknown},
 		{"empty", "", ErrXMLUnknown},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -95,6 +95,9 @@ func EditConfigXML(data []byte, name, typ string) ([]byte, error) {
 	slices.SortFunc(changes, func(a, b change) int { return b.from - a.from })
 	out := slices.Clone(data)
 	for _, c := range changes {
+		if bytes.HasSuffix(data[:c.from], []byte("/>")) {
+			return nil, ErrXMLUnknown // <name/> has no place for a value
+		}
 		if c.value != c.text {
 			out = slices.Replace(out, c.from, c.to, []byte(escapeXML(c.text))...)
 		}
