@@ -64,7 +64,8 @@ func (t tool) writeReport(ctx context.Context, to string) (err error) {
 	out := t.env.Stdout
 	if to != "-" {
 		to = cmp.Or(to, folder+".tar.gz")
-		f, err := t.env.FS.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		var f platform.File // the deferred function must see the result err
+		f, err = t.env.FS.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if err != nil {
 			return cmdline.Fail("haobox report: make the archive: %v", err)
 		}
