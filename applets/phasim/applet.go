@@ -254,6 +254,9 @@ func (t *tool) inject(c *cli.Context) error {
 			return applet.Exitf(exitUsage, "%s: %v", name, err)
 		}
 		if strings.HasPrefix(i.What, "flag ") {
+			if i.Node == "*" {
+				return applet.Exitf(exitUsage, "%s: inject %s: name one node", name, i.What)
+			}
 			return attack(t.env, d, w, i)
 		}
 		w.Inject(i)
