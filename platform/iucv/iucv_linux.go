@@ -65,7 +65,7 @@ func (d *Dialer) Dial(ctx context.Context) (net.Conn, error) {
 		if err == nil {
 			return conn, nil
 		}
-		err = fmt.Errorf("connect to %s over IUCV: %w", trimmed(to), err)
+		err = fmt.Errorf("connect to %s over IUCV: %w", addrOf(&to), err)
 		if ctx.Err() != nil || !passing(err) || attempt == len(pauses) {
 			return nil, err
 		}
@@ -198,8 +198,6 @@ func addrOf(sa unix.Sockaddr) Addr {
 	return Addr{}
 }
 
-func trimmed(sa unix.SockaddrIUCV) Addr { return addrOf(&sa) }
-
 // Listener accepts connections from programs in other guests.
 type Listener struct {
 	socket *socket.Conn
@@ -210,7 +208,7 @@ type Listener struct {
 }
 
 // Listen waits for connections to a program name of this guest.
-func Listen(program string) (*Listener, error) {
+func Listen(program string) (net.Listener, error) {
 	name, err := padded("program", program)
 	if err != nil {
 		return nil, fmt.Errorf("listen over IUCV: %w", err)

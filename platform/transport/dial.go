@@ -40,10 +40,7 @@ func NewDialer(text string, def Defaults, tls ClientTLS) (*Dialer, error) {
 // that returns true.
 func (d *Dialer) Dial(ctx context.Context) (net.Conn, error) {
 	conn, err := d.connect(ctx)
-	if err != nil {
-		return nil, mark(err)
-	}
-	return conn, nil
+	return conn, mark(err)
 }
 
 func (d *Dialer) connect(ctx context.Context) (net.Conn, error) {

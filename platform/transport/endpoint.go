@@ -16,6 +16,7 @@
 package transport
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -79,10 +80,7 @@ func Parse(text string, def Defaults) (Endpoint, error) {
 		}
 	case IUCV:
 		e.Host, e.Program, _ = strings.Cut(rest, ":")
-		e.Host, e.Program = strings.ToUpper(e.Host), strings.ToUpper(e.Program)
-		if e.Program == "" {
-			e.Program = def.Program
-		}
+		e.Host, e.Program = strings.ToUpper(e.Host), cmp.Or(strings.ToUpper(e.Program), def.Program)
 		switch {
 		case e.Host == "":
 			err = errors.New("the guest is missing")
@@ -116,9 +114,7 @@ func ParseListen(text string, def Defaults) (Endpoint, error) {
 	case TCP, TLS:
 		err = e.hostPort(rest, def)
 	case IUCV:
-		if e.Program = strings.ToUpper(rest); e.Program == "" {
-			e.Program = def.Program
-		}
+		e.Program = cmp.Or(strings.ToUpper(rest), def.Program)
 		switch {
 		case e.Program == "":
 			err = errors.New("the program is missing")

@@ -18,7 +18,7 @@ type Listener struct {
 	net.Listener
 	// Endpoint is where, with the port that it really has.
 	Endpoint Endpoint
-	// base is the listener below TLS.
+	// base is the TCP or unix listener, below any TLS; nil for other transports.
 	base net.Listener
 }
 
@@ -47,7 +47,7 @@ func Listen(ctx context.Context, e Endpoint, config *tls.Config) (*Listener, err
 			out.Listener = tls.NewListener(out.Listener, config)
 		}
 	case IUCV:
-		out.Listener, err = listenIUCV(e.Program)
+		out.Listener, err = iucv.Listen(e.Program)
 	case VSock:
 		if out.Listener, err = ListenVSock(e.Port); err == nil {
 			out.Endpoint.Port, _ = VSockPort(out.Listener)
@@ -62,15 +62,6 @@ func Listen(ctx context.Context, e Endpoint, config *tls.Config) (*Listener, err
 		return nil, err
 	}
 	return out, nil
-}
-
-// listenIUCV keeps a nil pointer out of the interface.
-func listenIUCV(program string) (net.Listener, error) {
-	l, err := iucv.Listen(program)
-	if err != nil {
-		return nil, err
-	}
-	return l, nil
 }
 
 // staleLimit bounds the question whether anybody listens at a unix socket; on

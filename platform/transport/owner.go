@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"net"
 	"os"
+	"syscall"
 )
 
 // OwnerOnly returns l without the connections of other users: on a unix socket
@@ -46,10 +47,7 @@ func Reset(conn net.Conn) {
 // nothing on transports other than TCP and unix sockets, and on systems other
 // than Linux.
 func (l *Listener) Backlog(n int) error {
-	switch raw := l.base.(type) {
-	case *net.TCPListener:
-		return setBacklog(raw, n)
-	case *net.UnixListener:
+	if raw, ok := l.base.(syscall.Conn); ok {
 		return setBacklog(raw, n)
 	}
 	return nil

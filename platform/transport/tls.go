@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -119,9 +120,7 @@ func (c ClientTLS) verifyHost(cert *x509.Certificate, host string) error {
 func (c ClientTLS) config(host string) (*tls.Config, error) {
 	// A zone is not part of the address that a certificate names.
 	host, _, _ = strings.Cut(host, "%")
-	if c.ServerName == "" {
-		c.ServerName = host
-	}
+	c.ServerName = cmp.Or(c.ServerName, host)
 	config := &tls.Config{
 		ServerName: c.ServerName, CipherSuites: cipherSuites(),
 		// TLS 1.2: what the Python fence_zvmip asks for, and z/VM 6.4 has.

@@ -58,16 +58,6 @@ func ListenVSock(port uint32) (net.Listener, error) {
 	return l, nil
 }
 
-// VSockPeer returns the context id of the other end of a connection of this
-// package.
-func VSockPeer(c net.Conn) (cid uint32, ok bool) {
-	a, ok := c.RemoteAddr().(*vsock.Addr)
-	if !ok {
-		return 0, false
-	}
-	return a.ContextID, true
-}
-
 // VSockPort returns the port of a listener of this package.
 func VSockPort(l net.Listener) (port uint32, ok bool) {
 	a, ok := l.Addr().(*vsock.Addr)

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mdlayher/vsock"
+
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -60,8 +62,8 @@ func TestKernel_Exchange(t *testing.T) {
 			return
 		}
 		defer conn.Close()
-		if cid, ok := VSockPeer(conn); !ok || cid != VSockLocal {
-			t.Errorf("peer is %d, %v; want %d", cid, ok, VSockLocal)
+		if a, ok := conn.RemoteAddr().(*vsock.Addr); !ok || a.ContextID != VSockLocal {
+			t.Errorf("peer is %v; want %d", conn.RemoteAddr(), VSockLocal)
 		}
 		_, err = io.Copy(conn, io.LimitReader(conn, 4))
 		done <- err
