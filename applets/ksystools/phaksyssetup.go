@@ -4,6 +4,7 @@
 package ksystools
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -96,20 +97,23 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 	return app.RunContext(ctx, args)
 }
 
-// setupOptions reads the flags; a flag before the word counts like one behind it.
+// given returns the context that holds a flag: one before the word counts like one after it.
+func given(c *cli.Context, flag string) *cli.Context {
+	for _, l := range c.Lineage() {
+		if l.Command != nil && l.IsSet(flag) {
+			return l
+		}
+	}
+	return c
+}
+
+func wantsJSON(c *cli.Context) bool { return given(c, "json").Bool("json") }
+
 func setupOptions(c *cli.Context) (setup.Options, error) {
 	o := setup.DefaultOptions()
-	at := func(flag string) *cli.Context {
-		for _, l := range c.Lineage() {
-			if l.Command != nil && l.IsSet(flag) {
-				return l
-			}
-		}
-		return c
-	}
-	text := func(flag string) string { return at(flag).String(flag) }
-	number := func(flag string) int { return at(flag).Int(flag) }
-	yes := func(flag string) bool { return at(flag).Bool(flag) }
+	text := func(flag string) string { return given(c, flag).String(flag) }
+	number := func(flag string) int { return given(c, flag).Int(flag) }
+	yes := func(flag string) bool { return given(c, flag).Bool(flag) }
 	switch t := text("type"); t {
 	case "", "ha", "dr":
 		o.Type = t
@@ -128,7 +132,7 @@ func setupOptions(c *cli.Context) (setup.Options, error) {
 	o.Heartbeat, o.Existing, o.Rhosts, o.Layout = text("heartbeat"), text("existing"), text("rhosts"), text("layout")
 	o.NoOnline, o.DryRun, o.Probe, o.Resume = yes("no-online"), yes("dry-run"), yes("probe"), yes("resume")
 	o.Rollback, o.PaperOutput, o.ForceXML, o.Yes = yes("rollback"), yes("paper-output"), yes("force-xml"), yes("yes")
-	o.Wait = at("wait").Duration("wait")
+	o.Wait = given(c, "wait").Duration("wait")
 	if p := text("progress"); !slices.Contains([]string{"plain", "json", "none"}, p) {
 		return o, fmt.Errorf("--progress %q: it must be plain, json or none", p)
 	}
@@ -150,14 +154,13 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 		return slices.ContainsFunc(cfg.Path, func(dir string) bool { _, err := exec.LookPath(filepath.Join(dir, cmd)); return err == nil })
 	}
 	host, _ := env.Hostname()
-	o.LocalNode = ksys.NodeNames(cfg.Node, host)[0]
-	o.Root = m.Root
+	o.LocalNode, o.StateDir, o.Root = cmp.Or(cfg.Node, host), cfg.StateDir, m.Root
 	o.HavePHA, o.HaveLspv, o.HaveLslpp, o.HaveRemote = have("clmgr"), have("lspv"), have("lslpp"), have("cl_rsh")
 	if kind == "plan" {
 		o.DryRun = true
 	}
 	h := &setup.Host{
-		Env: env, Progress: c.String("progress"),
+		Env: env, Progress: given(c, "progress").String("progress"),
 		Commands: commands, Resolve: m.Resolve,
 		Link: func(to string) error {
 			self, err := os.Executable()
@@ -174,7 +177,7 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 			return os.ReadFile(filepath.Clean(self))
 		},
 	}
-	if c.Bool("json") {
+	if wantsJSON(c) {
 		h.Progress = "json"
 	}
 	if !o.DryRun && kind != "verify" {
@@ -194,7 +197,7 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 func sequence(c *cli.Context, env platform.Env, h *setup.Host, o setup.Options, kind string) error {
 	var plan []setup.PlanStep
 	var code int
-	asJSON := kind == "plan" || o.DryRun && c.Bool("json")
+	asJSON := kind == "plan" || o.DryRun && wantsJSON(c)
 	switch kind {
 	case "remove":
 		code = h.Remove(c.Context, o)

@@ -676,6 +676,7 @@ func (r *creator) xml() (string, error) {
 
 // collection is step 11, with the scripts themselves.
 func (r *creator) collection() bool {
+	r.step = 11
 	files := make([]string, 0, 5)
 	for _, s := range scripts() {
 		files = append(files, scriptPath(s))

@@ -41,8 +41,9 @@ type Options struct {
 
 	// What the shell knows of the machine.
 	LocalNode  string
-	Root       bool // effective user 0, and not by setuid
-	HavePHA    bool // clmgr is there
+	StateDir   string // of the scripts
+	Root       bool   // effective user 0, and not by setuid
+	HavePHA    bool   // clmgr is there
 	HaveLspv   bool
 	HaveLslpp  bool
 	HaveRemote bool // cl_rsh is there
@@ -61,7 +62,7 @@ type Site struct {
 func DefaultOptions() Options {
 	return Options{
 		Site1: Site{Name: "site1"}, Site2: Site{Name: "site2"}, Startup: "OFAN", Interval: 60, Stabilize: 120, Restarts: 1,
-		Existing: "reuse", Rhosts: "write", Layout: "wrapper", Wait: 600 * time.Second,
+		Existing: "reuse", Rhosts: "write", Layout: "wrapper", Wait: 600 * time.Second, StateDir: ksys.DefaultConfig().StateDir,
 	}
 }
 

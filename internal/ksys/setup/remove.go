@@ -178,9 +178,8 @@ func (r *remover) cluster() (string, error) {
 // files is step 6: our own files. ksysmgr.xml and the logs stay, and so does
 // a wrapper that somebody changed.
 func (r *remover) files() (string, error) {
-	dir := ksys.DefaultConfig().StateDir
 	for _, f := range []string{ksys.FlagFile, ksys.LockFile, ksys.CounterFile, ksys.CancelFile} {
-		r.remove(dir + "/" + f)
+		r.remove(r.o.StateDir + "/" + f)
 	}
 	for _, s := range scripts() {
 		if text, exists, _ := r.read(scriptPath(s)); exists && text == string(WrapperText(s)) {
