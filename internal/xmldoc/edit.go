@@ -19,22 +19,15 @@ func NewElement(name string, attrs ...string) *Element {
 func New(name string, root *Element) *Document {
 	d := &Document{Name: name, Root: root, lines: []int{0}, nodes: []Node{
 		{Kind: KindOther, Raw: `<?xml version="1.0"?>`},
-		{Kind: KindText, Raw: "\n", Text: "\n"},
+		text("\n"),
 		{Kind: KindElement, Element: root},
-		{Kind: KindText, Raw: "\n", Text: "\n"},
+		text("\n"),
 	}}
 	root.adopt(d)
 	return d
 }
 
-func (e *Element) adopt(d *Document) {
-	e.doc = d
-	for _, n := range e.Nodes {
-		if n.Kind == KindElement {
-			n.Element.adopt(d)
-		}
-	}
-}
+func (e *Element) adopt(d *Document) { e.Walk(func(x *Element) { x.doc = d }) }
 
 // SetAttr gives the attribute name the value; a new one goes to the end.
 func (e *Element) SetAttr(name, value string) {
@@ -84,7 +77,6 @@ func (e *Element) Append(c *Element) *Element {
 		e.Nodes = append(e.Nodes, text(e.indent()))
 	}
 	e.Nodes = slices.Insert(e.Nodes, at, text(indent), Node{Kind: KindElement, Element: c})
-	e.empty = false
 	return c
 }
 
@@ -114,7 +106,7 @@ func (e *Element) Remove(c *Element) bool {
 	e.Nodes = slices.Delete(e.Nodes, from, i+1)
 	if !slices.ContainsFunc(e.Nodes, func(n Node) bool { return !n.blank() }) {
 		e.Nodes = nil
-		e.endRaw, e.empty = "", true
+		e.endRaw = ""
 	}
 	c.Parent = nil
 	return true

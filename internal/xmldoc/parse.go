@@ -33,7 +33,6 @@ func Parse(name string, text []byte) (*Document, error) {
 
 type parser struct {
 	doc   *Document
-	dec   *xml.Decoder
 	cur   *Element // the innermost open element
 	depth int
 }
@@ -71,10 +70,7 @@ func declaredEncoding(s string) string {
 		return ""
 	}
 	decl, _, _ := strings.Cut(s, "?>")
-	_, rest, ok := strings.Cut(decl, "encoding")
-	if !ok {
-		return ""
-	}
+	_, rest, _ := strings.Cut(decl, "encoding")
 	rest = strings.TrimLeft(rest, " \t\r\n=")
 	if rest == "" || rest[0] != '"' && rest[0] != '\'' {
 		return ""
@@ -112,13 +108,12 @@ func (p *parser) fail(off int, cause error, text string) error {
 
 func (p *parser) read() error {
 	src := p.doc.src
-	p.dec = xml.NewDecoder(strings.NewReader(src))
-	p.dec.Strict = true
-	p.dec.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // src is UTF-8
+	dec := xml.NewDecoder(strings.NewReader(src))
+	dec.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // src is UTF-8
 	for {
-		start := int(p.dec.InputOffset())
-		tok, err := p.dec.RawToken()
-		end := int(p.dec.InputOffset())
+		start := int(dec.InputOffset())
+		tok, err := dec.RawToken()
+		end := int(dec.InputOffset())
 		if errors.Is(err, io.EOF) {
 			break
 		}
@@ -191,15 +186,12 @@ func (p *parser) open(t xml.StartElement, start, end int) error {
 	if err := p.attrs(e, t.Attr, start, end); err != nil {
 		return err
 	}
-	n := Node{Kind: KindElement, Element: e}
 	if p.cur == nil {
 		p.doc.Root = e
-		p.doc.nodes = append(p.doc.nodes, n)
-	} else {
-		p.cur.Nodes = append(p.cur.Nodes, n)
 	}
+	err := p.add(Node{Kind: KindElement, Element: e}, start)
 	p.cur = e
-	return nil
+	return err
 }
 
 // attrs cuts the start tag src[start:end] into its attributes. The decoder
@@ -229,7 +221,7 @@ func (p *parser) attrs(e *Element, values []xml.Attr, start, end int) error {
 		if at == from {
 			return p.fail(at, ErrSyntax, "no white space before attribute "+name)
 		}
-		if _, dup := e.Attr(name); dup {
+		if e.Has(name) {
 			return p.fail(at, ErrSyntax, fmt.Sprintf("attribute %s twice in <%s>", name, e.Name))
 		}
 		if strings.ContainsAny(raw, "\t\r\n") {
@@ -237,8 +229,7 @@ func (p *parser) attrs(e *Element, values []xml.Attr, start, end int) error {
 		}
 		e.Attrs = append(e.Attrs, Attr{Name: name, Value: v.Value, off: at, raw: src[from:i], lead: src[from:at]})
 	}
-	e.tail = strings.TrimSuffix(src[i:end], ">")
-	e.tail, e.empty = strings.CutSuffix(e.tail, "/")
+	e.tail = strings.TrimRight(src[i:end], "/>")
 	return nil
 }
 
@@ -253,13 +244,7 @@ func skipSpace(s string, i, end int) int {
 // breaks: each stands for a blank, those given as references stay (XML 1.0,
 // 3.3.3). The decoder has checked the references.
 func normalise(raw string) string {
-	raw = strings.ReplaceAll(raw, "\r\n", "\n")
-	raw = strings.Map(func(r rune) rune {
-		if r == '\t' || r == '\n' || r == '\r' {
-			return ' '
-		}
-		return r
-	}, raw)
+	raw = strings.NewReplacer("\r\n", " ", "\t", " ", "\n", " ", "\r", " ").Replace(raw)
 	dec := xml.NewDecoder(strings.NewReader(`<a b="` + strings.ReplaceAll(raw, `"`, "&quot;") + `"/>`))
 	if tok, err := dec.RawToken(); err == nil {
 		if t, ok := tok.(xml.StartElement); ok && len(t.Attr) == 1 {
@@ -279,9 +264,7 @@ func (p *parser) close(t xml.EndElement, start, end int) error {
 		return p.fail(start, ErrSyntax, fmt.Sprintf("</%s> where </%s> is expected, to end <%s> of line %d",
 			name, p.cur.Name, p.cur.Name, p.cur.Pos().Line))
 	}
-	if start != end {
-		p.cur.endRaw = p.doc.src[start:end]
-	}
+	p.cur.endRaw = p.doc.src[start:end]
 	p.depth--
 	p.cur = p.cur.Parent
 	return nil

@@ -16,6 +16,7 @@
 package xmldoc
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -108,7 +109,9 @@ type Attr struct {
 	lead        string // that white space
 }
 
-// Element is an element with its content.
+// Element is an element with its content. Attr, Get, Has, Elements, Child,
+// ChildrenNamed and the positions treat nil as an empty element, so that calls
+// can be chained.
 type Element struct {
 	Name   string
 	Attrs  []Attr
@@ -118,7 +121,6 @@ type Element struct {
 	doc    *Document
 	off    int    // of '<', -1 if added
 	tail   string // white space before '>' or '/>' of the start tag
-	empty  bool   // written as <a/>
 	endRaw string // the end tag as written, "" if there is none yet
 }
 
@@ -171,21 +173,13 @@ func (d *Document) Clone() *Document {
 // Clone returns a copy of e that is in no document yet.
 func (e *Element) Clone() *Element {
 	c := e.clone(nil, nil)
-	c.added()
-	return c
-}
-
-// added takes the places in the old document away.
-func (e *Element) added() {
-	e.off = -1
-	for i := range e.Attrs {
-		e.Attrs[i].off = -1
-	}
-	for _, n := range e.Nodes {
-		if n.Kind == KindElement {
-			n.Element.added()
+	c.Walk(func(x *Element) {
+		x.off = -1
+		for i := range x.Attrs {
+			x.Attrs[i].off = -1
 		}
-	}
+	})
+	return c
 }
 
 func (e *Element) clone(doc *Document, parent *Element) *Element {
@@ -217,17 +211,10 @@ func (e *Element) write(b *strings.Builder) {
 			b.WriteString(a.raw)
 			continue
 		}
-		if a.lead == "" {
-			a.lead = " "
-		}
-		b.WriteString(a.lead)
-		b.WriteString(a.Name)
-		b.WriteString(`="`)
-		escape(b, a.Value)
-		b.WriteByte('"')
+		b.WriteString(cmp.Or(a.lead, " ") + a.Name + `="` + Escape(a.Value) + `"`)
 	}
 	b.WriteString(e.tail)
-	if len(e.Nodes) == 0 && (e.empty || e.endRaw == "") {
+	if len(e.Nodes) == 0 && e.endRaw == "" {
 		b.WriteString("/>")
 		return
 	}
@@ -235,22 +222,13 @@ func (e *Element) write(b *strings.Builder) {
 	for _, n := range e.Nodes {
 		n.write(b)
 	}
-	if e.endRaw != "" {
-		b.WriteString(e.endRaw)
-	} else {
-		b.WriteString("</" + e.Name + ">")
-	}
+	b.WriteString(cmp.Or(e.endRaw, "</"+e.Name+">"))
 }
 
 // Escape returns s as it is written inside a double-quoted attribute or as
 // character data. Characters that XML has no way to write become U+FFFD.
 func Escape(s string) string {
 	var b strings.Builder
-	escape(&b, s)
-	return b.String()
-}
-
-func escape(b *strings.Builder, s string) {
 	for _, r := range s {
 		switch r {
 		case '&':
@@ -274,10 +252,17 @@ func escape(b *strings.Builder, s string) {
 			b.WriteRune(r)
 		}
 	}
+	return b.String()
 }
 
 // Attr returns the value of the attribute name and whether it is there.
+// It has hundreds of callers, so inlining it would bloat the binary.
+//
+//go:noinline
 func (e *Element) Attr(name string) (string, bool) {
+	if e == nil {
+		return "", false
+	}
 	for i := range e.Attrs {
 		if e.Attrs[i].Name == name {
 			return e.Attrs[i].Value, true
@@ -292,8 +277,27 @@ func (e *Element) Get(name string) string {
 	return v
 }
 
+// Has reports whether e has the attribute name.
+func (e *Element) Has(name string) bool {
+	_, ok := e.Attr(name)
+	return ok
+}
+
+// Walk calls f for e and then for every element below it, in document order.
+func (e *Element) Walk(f func(*Element)) {
+	f(e)
+	for _, n := range e.Nodes {
+		if n.Kind == KindElement {
+			n.Element.Walk(f)
+		}
+	}
+}
+
 // Elements returns the child elements in document order.
 func (e *Element) Elements() []*Element {
+	if e == nil {
+		return nil
+	}
 	out := make([]*Element, 0, len(e.Nodes)/2)
 	for i := range e.Nodes {
 		if e.Nodes[i].Kind == KindElement {
@@ -306,6 +310,9 @@ func (e *Element) Elements() []*Element {
 // ChildrenNamed returns the child elements with exactly this name, in
 // document order.
 func (e *Element) ChildrenNamed(name string) []*Element {
+	if e == nil {
+		return nil
+	}
 	var out []*Element
 	for i := range e.Nodes {
 		if c := e.Nodes[i].Element; c != nil && c.Name == name {
@@ -315,8 +322,7 @@ func (e *Element) ChildrenNamed(name string) []*Element {
 	return out
 }
 
-// Child returns the first child element with exactly this name, or nil. It may
-// be called on nil, so that Child calls can be chained.
+// Child returns the first child element with exactly this name, or nil.
 func (e *Element) Child(name string) *Element {
 	if e == nil {
 		return nil
@@ -340,7 +346,7 @@ func (e *Element) Text() string {
 	return b.String()
 }
 
-// Pos returns where e begins. It may be called on nil.
+// Pos returns where e begins.
 func (e *Element) Pos() Pos {
 	if e == nil {
 		return Pos{}
@@ -362,7 +368,7 @@ func (e *Element) AttrPos(name string) Pos {
 }
 
 // Offset returns where e begins, in bytes, or -1 for an added element. It
-// orders what was found in a document. It may be called on nil.
+// orders what was found in a document.
 func (e *Element) Offset() int {
 	if e == nil {
 		return -1
@@ -420,8 +426,11 @@ func (p Paths) count(e *Element) string {
 
 // pos turns an offset into a place.
 func (d *Document) pos(off int) Pos {
-	if off < 0 || d == nil {
-		return Pos{File: d.name()}
+	if d == nil {
+		return Pos{}
+	}
+	if off < 0 {
+		return Pos{File: d.Name}
 	}
 	line, found := slices.BinarySearch(d.lines, off)
 	if !found {
@@ -451,11 +460,4 @@ func starts(s string) (n int) {
 		}
 	}
 	return n
-}
-
-func (d *Document) name() string {
-	if d == nil {
-		return ""
-	}
-	return d.Name
 }
