@@ -9,7 +9,6 @@ package argv
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -47,6 +46,14 @@ type Setting struct {
 	// Value is its value; HasValue tells an empty one from none.
 	Value    string
 	HasValue bool
+}
+
+// Flag returns the setting as "--name" or "--name=value".
+func (s Setting) Flag() string {
+	if s.HasValue {
+		return "--" + s.Name + "=" + s.Value
+	}
+	return "--" + s.Name
 }
 
 // The causes of a *SyntaxError.
@@ -140,10 +147,10 @@ func findLong(options []Option, name string) (*Option, error) {
 		if o.Hidden {
 			continue
 		}
-		if o.hasLong(name) {
-			return o, nil
-		}
 		for _, n := range append([]string{o.Name}, o.Long...) {
+			if n == name {
+				return o, nil
+			}
 			if name == "" || !strings.HasPrefix(n, name) {
 				continue
 			}
@@ -159,10 +166,6 @@ func findLong(options []Option, name string) (*Option, error) {
 		return nil, &SyntaxError{Spelling: "--" + name, Candidates: candidates, Err: ErrAmbiguous}
 	}
 	return found, nil
-}
-
-func (o *Option) hasLong(name string) bool {
-	return o.Name == name || slices.Contains(o.Long, name)
 }
 
 // cluster reads the short options of one argument, given without the dash.
@@ -213,11 +216,7 @@ func Canonical(options []Option, args []string) ([]string, error) {
 	}
 	out := make([]string, 0, len(settings)+len(operands)+1)
 	for _, s := range settings {
-		if s.HasValue {
-			out = append(out, "--"+s.Name+"="+s.Value)
-		} else {
-			out = append(out, "--"+s.Name)
-		}
+		out = append(out, s.Flag())
 	}
 	return append(append(out, "--"), operands...), nil
 }

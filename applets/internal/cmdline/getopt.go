@@ -23,19 +23,22 @@ func Version(name string) string {
 	return fmt.Sprintf("%s %s (haobox %s)\n", name, SuiteVersion, version.String())
 }
 
-// Options makes the options of a getopt string such as "gcj:hV"; -h is also
-// --help.
+// Options makes the options of a getopt string such as "gcj:d::h?V". -h is also
+// --help, and "?" is another name for the option before it.
 func Options(letters string) (out []argv.Option) {
-	for i := 0; i < len(letters); i++ {
-		o := argv.Option{Name: letters[i : i+1], Short: letters[i : i+1]}
-		if o.Name == "h" {
-			o.Name = "help"
+	for _, c := range letters {
+		switch last := len(out) - 1; {
+		case c == ':' && out[last].Arity == argv.None:
+			out[last].Arity = argv.Required
+		case c == ':':
+			out[last].Arity = argv.Optional
+		case c == '?':
+			out[last].Short += "?"
+		case c == 'h':
+			out = append(out, argv.Option{Name: "help", Short: "h"})
+		default:
+			out = append(out, argv.Option{Name: string(c), Short: string(c)})
 		}
-		if i+1 < len(letters) && letters[i+1] == ':' {
-			o.Arity = argv.Required
-			i++
-		}
-		out = append(out, o)
 	}
 	return out
 }

@@ -1,6 +1,7 @@
 package cmdline
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,6 +29,14 @@ func UsageError(c *cli.Context, err error, _ bool) error {
 		help = c.Command.HelpName
 	}
 	return applet.Exitf(ExitUsage, "%s: %v; see '%s --help'", c.App.Name, err, help)
+}
+
+// Run runs app with the streams of env. It leaves errors and the version to the caller.
+func Run(ctx context.Context, env platform.Env, app *cli.App, args []string) error {
+	app.Reader, app.Writer, app.ErrWriter = env.Stdin, env.Stdout, env.Stderr
+	app.ExitErrHandler = func(*cli.Context, error) {}
+	app.HideVersion, app.HideHelpCommand, app.EnableBashCompletion = true, true, true
+	return app.RunContext(ctx, args)
 }
 
 // Fail returns an error that ends the command with ExitFailed.

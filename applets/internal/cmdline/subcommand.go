@@ -33,20 +33,21 @@ func Arrange(flags []cli.Flag, commands []*cli.Command, args []string) ([]string
 	}
 	out, own := args[:1:1], []string(nil)
 	for _, s := range settings {
-		text := "--" + s.Name
-		if s.HasValue {
-			text += "=" + s.Value
-		}
 		if slices.ContainsFunc(common, func(o argv.Option) bool { return o.Name == s.Name }) || len(operands) == 0 {
-			out = append(out, text)
+			out = append(out, s.Flag())
 		} else {
-			own = append(own, text)
+			own = append(own, s.Flag())
 		}
 	}
 	if len(operands) == 0 {
 		return out, nil
 	}
 	return slices.Concat(out, operands[:1], own, []string{"--"}, operands[1:]), nil
+}
+
+// Canonical is argv.Canonical for a command with these flags and -h.
+func Canonical(flags []cli.Flag, args []string) ([]string, error) {
+	return argv.Canonical(append([]argv.Option{{Name: "help", Short: "h"}}, optionsOf(flags)...), args)
 }
 
 // optionsOf describes flags for package argv.
