@@ -86,15 +86,19 @@ func (t *tool) find(e cluster.Engine, name string) (cluster.Node, error) {
 	return cluster.Node{}, cluster.ErrNotMember
 }
 
+// withTimeout applies the limit of -t, if there is one.
+func (t *tool) withTimeout() (context.Context, context.CancelFunc) {
+	if n := t.numbers["t"]; n > 0 {
+		return context.WithTimeout(t.ctx, time.Duration(n)*time.Second)
+	}
+	return t.ctx, func() {}
+}
+
 // wait waits for membership, with -q for quorum, at most -t seconds. grace is
 // how long corosync may be missing before that is an error.
 func (t *tool) wait(grace time.Duration) error {
-	ctx := t.ctx
-	if n := t.numbers["t"]; n > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Duration(n)*time.Second)
-		defer cancel()
-	}
+	ctx, cancel := t.withTimeout()
+	defer cancel()
 	begin, linked, told := t.env.Clock.Now(), time.Time{}, false
 	for {
 		e, err := t.connect(ctx)
@@ -183,7 +187,7 @@ func (t *tool) services() error {
 // debug switches corosync's debug messages: any bit of the mask is on.
 func (t *tool) debug() error {
 	mask, err := strconv.ParseUint(t.set["d"], 0, 32)
-	if t.has("d") && t.set["d"] != "" && err != nil {
+	if t.set["d"] != "" && err != nil {
 		return t.die("argument to d (%s) is not an integer", t.set["d"])
 	}
 	c, err := corosync.DialCMap(t.ctx, corosync.Config{Limit: callLimit})

@@ -4,6 +4,7 @@ package cmantool
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,13 +85,13 @@ func (t *tool) join() error {
 
 func (t *tool) file() string { return clusterconf.File(t.env.Getenv) }
 
-// load reads cluster.conf.
-func (t *tool) load() (*clusterconf.Config, error) {
-	b, err := t.env.FS.ReadFile(t.file())
+// load reads a cluster.conf; what names it in the error.
+func (t *tool) load(file, what string) (*clusterconf.Config, error) {
+	b, err := t.env.FS.ReadFile(file)
 	if err != nil {
-		return nil, t.die("read the configuration: %v", err)
+		return nil, t.die("read the %s: %v", what, err)
 	}
-	doc, err := clusterconf.Parse(t.file(), b)
+	doc, err := clusterconf.Parse(file, b)
 	if err != nil {
 		return nil, t.die("%v", err)
 	}
@@ -102,10 +103,7 @@ func (t *tool) load() (*clusterconf.Config, error) {
 func (t *tool) validate(cfg *clusterconf.Config, refusal string, good func(*clusterconf.Report) bool) error {
 	mode := "f"
 	if t.has("D") {
-		mode = "n"
-		if v := t.set["D"]; v != "" {
-			mode = v[:1]
-		}
+		mode = cmp.Or(t.set["D"], "none")[:1]
 	}
 	if mode == "n" {
 		return nil

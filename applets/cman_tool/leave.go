@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/cluster"
@@ -33,12 +32,8 @@ func (t *tool) leave() error {
 	if t.force {
 		how = corosync.ShutdownRegardless
 	}
-	ctx := t.ctx
-	if n := t.numbers["t"]; n > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Duration(n)*time.Second)
-		defer cancel()
-	}
+	ctx, cancel := t.withTimeout()
+	defer cancel()
 	pid := 0
 	for {
 		err := t.shutdown(ctx, how, &pid)
@@ -62,15 +57,14 @@ func (t *tool) leave() error {
 // giveUpVotes makes the others' quorum what it is without this node. stay puts
 // everything back, for a node that may not go.
 func (t *tool) giveUpVotes(e cluster.Engine) (stay func(), err error) {
-	nothing := func() {}
 	s, err := e.Status(t.ctx)
 	if err != nil {
-		return nothing, err
+		return nil, err
 	}
 	own, _ := s.Node(s.Local)
 	do := e.(cluster.Admin)
 	if len(s.Members()) < 2 {
-		return nothing, nil
+		return func() {}, nil
 	}
 	stay = func() {
 		ctx := context.WithoutCancel(t.ctx) // also when it was interrupted
@@ -83,11 +77,11 @@ func (t *tool) giveUpVotes(e cluster.Engine) (stay func(), err error) {
 		}
 	}
 	if err = do.SetVotes(t.ctx, s.Local, 0); err != nil {
-		return nothing, err
+		return nil, err
 	}
 	if err = do.SetExpected(t.ctx, max(s.Total-own.Votes, 1)); err != nil {
 		stay()
-		return nothing, err
+		return nil, err
 	}
 	return stay, nil
 }

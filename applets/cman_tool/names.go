@@ -5,7 +5,6 @@ package cmantool
 import (
 	"fmt"
 	"net/netip"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -111,11 +110,7 @@ func (t *tool) resolve(cfg *clusterconf.Config) (map[string]string, error) {
 		fmt.Fprintf(&kept, "%v %s\n", x, name)
 	}
 	if old, err := t.env.FS.ReadFile(addressPath); err != nil || string(old) != kept.String() {
-		err := t.env.FS.MkdirAll(path.Dir(addressPath), 0o755)
-		if err == nil {
-			err = t.env.FS.WriteFile(addressPath, []byte(kept.String()), 0o644)
-		}
-		if err != nil {
+		if err := t.write(addressPath, []byte(kept.String()), 0o644); err != nil {
 			fmt.Fprintf(t.env.Stderr, "%s: warning: keep the nodes' addresses for a time without name service: %v\n", t.name, err)
 		}
 	}

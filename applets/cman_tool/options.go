@@ -15,28 +15,15 @@ import (
 	"github.com/haobox/haobox/internal/version"
 )
 
-// options is getopt's m:n:v:e:2p:c:i:N:t:o:k:F:C:VAPwfqazh?XD::Sd::r:: of the
-// original.
-func options() []argv.Option {
-	var out []argv.Option
-	for _, c := range "mnveipcNtokFC" {
-		out = append(out, argv.Option{Name: string(c), Short: string(c), Arity: argv.Required})
-	}
-	for _, c := range "2VAPwfqazXS" {
-		out = append(out, argv.Option{Name: string(c), Short: string(c)})
-	}
-	for _, c := range "Ddr" {
-		out = append(out, argv.Option{Name: string(c), Short: string(c), Arity: argv.Optional})
-	}
-	return append(out, argv.Option{Name: "help", Short: "h?"})
-}
+// options is the getopt string of the original.
+const options = "m:n:v:e:2p:c:i:N:t:o:k:F:C:VAPwfqazh?XD::Sd::r::"
 
 // commands of cman_tool(8). prepare is ours, for the boot.
 var commands = []string{"join", "prepare", "leave", "kill", "expected", "votes", "version", "wait", "status", "nodes", "services", "debug"}
 
 // parse reads the command line. done means that all is said.
 func (t *tool) parse(args []string) (done bool, err error) {
-	settings, words, err := argv.Parse(options(), args)
+	settings, words, err := argv.Parse(cmdline.Options(options), args)
 	if err != nil {
 		return true, cmdline.GetoptFault(t.name, err)
 	}
@@ -71,8 +58,7 @@ func (t *tool) parse(args []string) (done bool, err error) {
 		io.WriteString(t.env.Stdout, helpText(t.command))
 		return true, nil
 	}
-	err = t.checkOptions()
-	return err != nil, err
+	return false, t.checkOptions()
 }
 
 // parseWords reads the operation and its modifiers.

@@ -113,22 +113,17 @@ func (t *tool) configure(patience time.Duration) error {
 // first is the configuration to begin with. At a boot that is the last one that
 // worked if the file is broken; whole says that it is the file.
 func (t *tool) first() (cfg *clusterconf.Config, whole bool, err error) {
-	cfg, err = t.load()
+	cfg, err = t.load(t.file(), "configuration")
 	if err == nil {
 		err = t.validate(cfg, "Not joining, configuration is not valid", (*clusterconf.Report).Joinable)
 	}
 	if err == nil || t.command != "prepare" {
 		return cfg, true, err
 	}
-	b, lastErr := t.env.FS.ReadFile(lastPath)
+	cfg, lastErr := t.load(lastPath, "last configuration")
 	if lastErr != nil {
 		return nil, false, err
 	}
-	doc, lastErr := clusterconf.Parse(lastPath, b)
-	if lastErr != nil {
-		return nil, false, err
-	}
-	cfg = clusterconf.Decode(doc)
 	fmt.Fprintf(t.env.Stderr, "%v; going on with version %d, which this node used last\n", err, cfg.Version)
 	return cfg, false, nil
 }

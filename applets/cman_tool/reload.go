@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
 
 	"github.com/haobox/haobox/applets/internal/confload"
@@ -41,14 +40,14 @@ func (t *tool) reload(s cluster.Status) error {
 	if t.env.Getenv(confload.LocalVariable) == confload.LocalKey {
 		return t.rekey(local.Name)
 	}
-	cfg, err := t.load()
+	cfg, err := t.load(t.file(), "configuration")
 	if err != nil {
 		return err
 	}
 	if cfg.Version <= 0 {
 		return t.die("Unable to retrive the new config version")
 	}
-	if clusterconf.CompareVersions(int(s.ConfigVersion), cfg.Version) != nil {
+	if cfg.Version <= int(s.ConfigVersion) {
 		return t.die("Not reloading, config version older or equal the running config")
 	}
 	if err := t.validate(cfg, "Not reloading, configuration is not valid", (*clusterconf.Report).Valid); err != nil {
@@ -90,15 +89,11 @@ func (t *tool) reload(s cluster.Status) error {
 
 // rekey writes corosync.conf again, for the key that is there now.
 func (t *tool) rekey(local string) error {
-	b, err := t.env.FS.ReadFile(clusterconf.RunningPath)
+	cfg, err := t.load(clusterconf.RunningPath, "running configuration")
 	if err != nil {
-		return t.die("read the running configuration: %v", err)
+		return err
 	}
-	doc, err := clusterconf.Parse(clusterconf.RunningPath, b)
-	if err != nil {
-		return t.die("%v", err)
-	}
-	conf, err := t.translate(clusterconf.Decode(doc), local, confload.Crypto(t.env))
+	conf, err := t.translate(cfg, local, confload.Crypto(t.env))
 	if err != nil {
 		return err
 	}
@@ -135,11 +130,7 @@ func (t *tool) spread(s cluster.Status, version int) error {
 // it for the next boot.
 func (t *tool) keepRunning(cfg *clusterconf.Config) error {
 	for _, name := range []string{clusterconf.RunningPath, lastPath} {
-		err := t.env.FS.MkdirAll(path.Dir(name), 0o755)
-		if err == nil {
-			err = t.env.FS.WriteFile(name, cfg.Doc.Bytes(), 0o600)
-		}
-		if err != nil {
+		if err := t.write(name, cfg.Doc.Bytes(), 0o600); err != nil {
 			return t.die("keep the running configuration: %v", err)
 		}
 	}
@@ -158,14 +149,19 @@ func (t *tool) install(conf []byte) error {
 				return t.die("keep %s: %v", corosyncconf.Path, err)
 			}
 		}
-	case err != nil && !errors.Is(err, os.ErrNotExist):
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return t.die("read %s: %v", corosyncconf.Path, err)
 	}
-	if err := t.env.FS.MkdirAll("/etc/corosync", 0o755); err != nil {
-		return t.die("write %s: %v", corosyncconf.Path, err)
-	}
-	if err := t.env.FS.WriteFile(corosyncconf.Path, conf, 0o644); err != nil {
+	if err := t.write(corosyncconf.Path, conf, 0o644); err != nil {
 		return t.die("write %s: %v", corosyncconf.Path, err)
 	}
 	return nil
+}
+
+// write writes a file, and makes its folder if that is missing.
+func (t *tool) write(name string, text []byte, mode fs.FileMode) error {
+	if err := t.env.FS.MkdirAll(path.Dir(name), 0o755); err != nil {
+		return err
+	}
+	return t.env.FS.WriteFile(name, text, mode)
 }

@@ -3,6 +3,7 @@
 package cman
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -59,13 +60,12 @@ func StatusText(s cluster.Status) string {
 	line("Node name: %s", local.Name)
 	line("Node ID: %d", s.Local)
 	line("Multicast addresses: ")
-	addresses := ""
-	for _, a := range local.Addresses {
-		addresses += a + " "
-	}
-	line("Node addresses: %s", addresses)
+	line("Node addresses: %s", spaced(local.Addresses))
 	return b.String()
 }
+
+// spaced puts a blank after each word.
+func spaced(words []string) string { return strings.Join(append(slices.Clip(words), ""), " ") }
 
 // NodesOptions holds the options of "cman_tool nodes".
 type NodesOptions struct {
@@ -74,7 +74,7 @@ type NodesOptions struct {
 	Names []string
 	// Format are the fields of -F; none means the table.
 	Format []string
-	// Zone is where times are shown.
+	// Zone is where times are shown. It must not be nil.
 	Zone *time.Location
 }
 
@@ -104,20 +104,12 @@ func NodesText(s cluster.Status, o NodesOptions) string {
 		}
 		at := noTime
 		if n.State == cluster.NodeMember && !n.JoinedAt.IsZero() {
-			zone := o.Zone
-			if zone == nil {
-				zone = time.Local
-			}
-			at = n.JoinedAt.In(zone).Format("2006-01-02 15:04:05")
+			at = n.JoinedAt.In(o.Zone).Format(time.DateTime)
 		}
 		letter, _ := stateOf(n.State)
 		fmt.Fprintf(&b, "%4d   %c  %5d   %s  %s\n", n.ID, letter, n.Incarnation, at, n.Name)
 		if o.Addresses && len(n.Addresses) > 0 {
-			b.WriteString("       Addresses: ")
-			for _, a := range n.Addresses {
-				b.WriteString(a + " ")
-			}
-			b.WriteByte('\n')
+			fmt.Fprintf(&b, "       Addresses: %s\n", spaced(n.Addresses))
 		}
 	}
 	return b.String()
@@ -180,27 +172,23 @@ type Names struct {
 // the names of the local addresses; by the addresses as text; by what the
 // configured names resolve to.
 func FindLocal(configured []string, n Names) (string, bool) {
-	name := n.Wanted
-	if name == "" {
-		name = n.Host
-	}
 	short := func(s string) string { s, _, _ = strings.Cut(s, "."); return s }
-	exact := func(s string) (string, bool) { return s, s != "" && slices.Contains(configured, s) }
-	byShort := func(s string) (string, bool) {
-		for _, c := range configured {
-			if s != "" && short(c) == short(s) && !isAddress(c) {
-				return c, true
+	// exact returns the first of names that is configured.
+	exact := func(names ...string) (string, bool) {
+		for _, s := range names {
+			if s != "" && slices.Contains(configured, s) {
+				return s, true
 			}
 		}
 		return "", false
 	}
-	for _, try := range []func() (string, bool){
-		func() (string, bool) { return exact(name) },
-		func() (string, bool) { return exact(short(name)) },
-		func() (string, bool) { return byShort(name) },
-	} {
-		if s, found := try(); found {
-			return s, true
+	name := cmp.Or(n.Wanted, n.Host)
+	if s, found := exact(name, short(name)); found {
+		return s, true
+	}
+	for _, c := range configured {
+		if name != "" && short(c) == short(name) && !isAddress(c) {
+			return c, true
 		}
 	}
 	if n.Wanted != "" {
@@ -208,11 +196,7 @@ func FindLocal(configured []string, n Names) (string, bool) {
 	}
 	for _, a := range n.Local {
 		for _, r := range n.Reverse(a) {
-			r = strings.TrimSuffix(r, ".")
-			if s, found := exact(r); found {
-				return s, true
-			}
-			if s, found := exact(short(r)); found {
+			if s, found := exact(strings.TrimSuffix(r, "."), short(r)); found {
 				return s, true
 			}
 		}
@@ -235,12 +219,7 @@ func Resolves(name string, n Names) bool {
 	if a, err := netip.ParseAddr(name); err == nil {
 		return slices.Contains(n.Local, a.Unmap())
 	}
-	for _, a := range n.Lookup(name) {
-		if slices.Contains(n.Local, a.Unmap()) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.Lookup(name), func(a netip.Addr) bool { return slices.Contains(n.Local, a.Unmap()) })
 }
 
 func isAddress(s string) bool { _, err := netip.ParseAddr(s); return err == nil }
