@@ -5,14 +5,11 @@ package ccstools
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/version"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -32,30 +29,14 @@ const (
 )
 
 func runDump(ctx context.Context, env platform.Env, args []string) error {
-	canonical, err := argv.Canonical([]argv.Option{{Name: "help", Short: "h"}, {Name: "version", Short: "V"}, {Name: "running", Short: "r"}}, args[1:])
-	if err != nil {
-		return applet.Exitf(dumpExitError, "%s: %v", dumpName, err)
-	}
-	app := &cli.App{
-		Name: dumpName, Usage: dumpSummary, UsageText: dumpName + " [options]",
+	return runApp(ctx, env, args, dumpName+":", &cli.App{
+		Name: dumpName, Usage: dumpSummary,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "running", Aliases: []string{"r"}, Usage: "the running configuration instead of the file"},
-			&cli.BoolFlag{Name: "version", Aliases: []string{"V"}, Usage: "print the version"},
+			boolean("running", "r", "the running configuration instead of the file"),
+			boolean("version", "V", "print the version"),
 		},
-		Action: func(c *cli.Context) error {
-			if c.Bool("version") {
-				fmt.Fprintf(env.Stdout, "%s version %s\n", dumpName, version.String())
-				return nil
-			}
-			return dump(env, c.Bool("running"))
-		},
-		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
-		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			return applet.Exitf(dumpExitError, "%s: %v", dumpName, err)
-		},
-		HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
-	}
-	return app.RunContext(ctx, append([]string{dumpName}, canonical...))
+		Action: func(c *cli.Context) error { return dump(env, c.Bool("running")) },
+	})
 }
 
 func dump(env platform.Env, running bool) error {
@@ -63,17 +44,12 @@ func dump(env platform.Env, running bool) error {
 	if running {
 		file = clusterconf.RunningPath
 	}
-	text, err := clusterconf.Read(env.FS, file)
-	if err != nil {
-		return applet.Exitf(dumpExitError, "%s: read the configuration: %v", dumpName, err)
-	}
-	doc, err := clusterconf.Parse(file, text)
+	doc, err := load(env, file, dumpName+": read the configuration")
 	if err != nil {
 		return applet.Exitf(dumpExitError, "%v", err)
 	}
 	host, _ := env.Hostname() // without a name there is no nodename to add
-	loaded := clusterconf.Loaded(doc, clusterconf.Decode(doc).LocalNode(host))
-	if _, err := env.Stdout.Write(clusterconf.Dump(loaded)); err != nil {
+	if _, err := env.Stdout.Write(clusterconf.Dump(clusterconf.Loaded(doc, host))); err != nil {
 		return applet.Exitf(dumpExitError, "%s: write the output: %v", dumpName, err)
 	}
 	return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/argv"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/version"
 	"github.com/haobox/haobox/internal/xmldoc"
@@ -43,58 +43,56 @@ const (
 // loader is the only one of the cluster manager's loaders that there is here.
 const loader = "xmlconfig"
 
-func validateOptions() []argv.Option {
-	return []argv.Option{
-		{Name: "help", Short: "h"}, {Name: "version", Short: "V"}, {Name: "verbose", Short: "v"}, {Name: "quiet", Short: "q"},
-		{Name: "file", Short: "f", Arity: argv.Required}, {Name: "load-file", Short: "l", Arity: argv.Required},
-		{Name: "running", Short: "r"}, {Name: "loader", Short: "C", Arity: argv.Required},
-		{Name: "no-update", Short: "u"}, {Name: "temp", Short: "t", Arity: argv.Required}, {Name: "keep", Short: "n"},
-		{Name: "overwrite", Short: "o"}, {Name: "newer-than", Short: "R", Arity: argv.Required},
-	}
-}
-
 func runValidate(ctx context.Context, env platform.Env, args []string) error {
 	t := &validateCmd{env: env}
-	canonical, err := argv.Canonical(validateOptions(), args[1:])
-	if err != nil {
-		return applet.Exitf(validateExitError, "Error: invalid options. %v", err)
-	}
-	app := &cli.App{
-		Name: validateName, Usage: validateSummary, UsageText: validateName + " [options]",
+	return runApp(ctx, env, args, "Error: invalid options.", &cli.App{
+		Name: validateName, Usage: validateSummary,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "version", Aliases: []string{"V"}, Usage: "print the version"},
-			&cli.BoolFlag{Name: "verbose", Aliases: []string{"v"}, Usage: "say what is done"},
-			&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "print nothing for a valid configuration, and no warnings"},
-			&cli.StringFlag{Name: "file", Aliases: []string{"f"}, Usage: "validate `FILE` as it is"},
-			&cli.StringFlag{Name: "load-file", Aliases: []string{"l"}, Usage: "load `FILE` and validate the result"},
-			&cli.BoolFlag{Name: "running", Aliases: []string{"r"}, Usage: "validate the running configuration"},
-			&cli.StringFlag{Name: "loader", Aliases: []string{"C"}, Usage: "load with `LOADER`; there is " + loader + " alone"},
-			&cli.BoolFlag{Name: "no-update", Aliases: []string{"u"}, Usage: "do not ask installed agents for unknown resource types"},
-			&cli.StringFlag{Name: "temp", Aliases: []string{"t"}, Usage: "write what was loaded to `TMP`"},
-			&cli.BoolFlag{Name: "keep", Aliases: []string{"n"}, Usage: "keep that file"},
-			&cli.BoolFlag{Name: "overwrite", Aliases: []string{"o"}, Usage: "overwrite that file if it exists"},
-			&cli.StringFlag{Name: "newer-than", Aliases: []string{"R"}, Usage: "require a config_version greater than `VERSION`"},
+			boolean("version", "V", "print the version"),
+			boolean("verbose", "v", "say what is done"),
+			boolean("quiet", "q", "print nothing for a valid configuration, and no warnings"),
+			str("file", "f", "validate `FILE` as it is"),
+			str("load-file", "l", "load `FILE` and validate the result"),
+			boolean("running", "r", "validate the running configuration"),
+			str("loader", "C", "load with `LOADER`; there is "+loader+" alone"),
+			boolean("no-update", "u", "do not ask installed agents for unknown resource types"),
+			str("temp", "t", "write what was loaded to `TMP`"),
+			boolean("keep", "n", "keep that file"),
+			boolean("overwrite", "o", "overwrite that file if it exists"),
+			str("newer-than", "R", "require a config_version greater than `VERSION`"),
 		},
-		Action: t.action, Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
-		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			return applet.Exitf(validateExitError, "Error: invalid options. %v", err)
-		},
-		HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
+		Action: t.action,
+	})
+}
+
+// runApp runs ccs_config_validate or ccs_config_dump: it reads the options as getopt
+// does and answers -V. prefix begins the message about a bad option.
+func runApp(ctx context.Context, env platform.Env, args []string, prefix string, app *cli.App) error {
+	badOption := func(err error) error { return applet.Exitf(validateExitError, "%s %v", prefix, err) }
+	canonical, err := cmdline.Canonical(app.Flags, args[1:])
+	if err != nil {
+		return badOption(err)
 	}
-	return app.RunContext(ctx, append([]string{validateName}, canonical...))
+	action := app.Action
+	app.Action = func(c *cli.Context) error {
+		if c.Bool("version") {
+			fmt.Fprintf(env.Stdout, "%s version %s\n", app.Name, version.String())
+			return nil
+		}
+		return action(c)
+	}
+	app.UsageText = app.Name + " [options]"
+	app.OnUsageError = func(_ *cli.Context, err error, _ bool) error { return badOption(err) }
+	return cmdline.Run(ctx, env, app, append([]string{app.Name}, canonical...))
 }
 
 type validateCmd struct{ env platform.Env }
 
 func (t *validateCmd) action(c *cli.Context) error {
-	if c.Bool("version") {
-		fmt.Fprintf(t.env.Stdout, "%s version %s\n", validateName, version.String())
-		return nil
-	}
-	if err := exclusive(c, "file", "load-file", "running", "loader"); err != nil {
+	if err := exclusive(c, "f", "l", "r", "C"); err != nil {
 		return err
 	}
-	if err := exclusive(c, "verbose", "quiet"); err != nil {
+	if err := exclusive(c, "v", "q"); err != nil {
 		return err
 	}
 	if l := c.String("loader"); c.IsSet("loader") && l != loader {
@@ -122,21 +120,12 @@ func exclusive(c *cli.Context, names ...string) error {
 		switch {
 		case !c.IsSet(n):
 		case given != "":
-			return applet.Exitf(validateExitError, "Error: invalid options. -%s can not be set together with -%s", letter(given), letter(n))
+			return applet.Exitf(validateExitError, "Error: invalid options. -%s can not be set together with -%s", given, n)
 		default:
 			given = n
 		}
 	}
 	return nil
-}
-
-func letter(name string) string {
-	for _, o := range validateOptions() {
-		if o.Name == name {
-			return o.Short
-		}
-	}
-	return name
 }
 
 // load reads the file that the options name.
@@ -157,8 +146,7 @@ func (t *validateCmd) load(c *cli.Context) (*xmldoc.Document, error) {
 	}
 	doc, err := xmldoc.Parse(file, text) // the validator names a wrong root element
 	if err != nil {
-		fmt.Fprintln(t.env.Stderr, err)
-		return nil, applet.Exit(validateExitNotWellFormed)
+		return nil, applet.Exitf(validateExitNotWellFormed, "%v", err)
 	}
 	return doc, nil
 }
@@ -182,7 +170,7 @@ func (t *validateCmd) newer(c *cli.Context, doc *xmldoc.Document) error {
 	if err != nil {
 		return applet.Exitf(validateExitNoVersion, "Error: Unable to determine new config version!")
 	}
-	if clusterconf.CompareVersions(running, offered) != nil {
+	if offered <= running {
 		return applet.Exitf(validateExitOldVersion, "Error: Configuration version is older than running config!")
 	}
 	return nil
@@ -201,8 +189,7 @@ func (t *validateCmd) temporary(c *cli.Context, doc *xmldoc.Document) error {
 		return applet.Exitf(validateExitError, "Selected temporary file %s already exists\nUse -o to force overwrite (dangerous)", tmp)
 	}
 	host, _ := t.env.Hostname()
-	loaded := clusterconf.Loaded(doc, clusterconf.Decode(doc).LocalNode(host))
-	if err := t.env.FS.WriteFile(tmp, clusterconf.Dump(loaded), 0o600); err != nil {
+	if err := t.env.FS.WriteFile(tmp, clusterconf.Dump(clusterconf.Loaded(doc, host)), 0o600); err != nil {
 		return applet.Exitf(validateExitError, "write the temporary file %s: %v", tmp, err)
 	}
 	if c.Bool("keep") {

@@ -5,6 +5,7 @@
 package ccstools
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 
@@ -76,7 +77,7 @@ func runSync(ctx context.Context, env platform.Env, args []string) error {
 		}
 	}
 	if increment {
-		if err := bump(ctx, env, o.File); err != nil {
+		if err := bump(ctx, env, cmp.Or(o.File, clusterconf.File(env.Getenv))); err != nil {
 			return applet.Exitf(1, "%s: %w", args[0], err)
 		}
 	}
@@ -88,9 +89,6 @@ func runSync(ctx context.Context, env platform.Env, args []string) error {
 
 // bump adds one to the version of a file.
 func bump(ctx context.Context, env platform.Env, file string) error {
-	if file == "" {
-		file = clusterconf.File(env.Getenv)
-	}
 	release, err := confload.Lock(ctx, env, file)
 	if err != nil {
 		return err

@@ -4,8 +4,8 @@
 package ccstools
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,8 +13,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/version"
 	"github.com/haobox/haobox/internal/xmldoc"
@@ -35,7 +35,7 @@ const (
 
 // Exit statuses of ccs_tool(8).
 const (
-	toolExitFailed      = 1
+	toolExitFailed      = 1 // also that of a plain error
 	toolExitQueryFailed = 255
 )
 
@@ -50,9 +50,7 @@ func runTool(ctx context.Context, env platform.Env, args []string) error {
 			&cli.BoolFlag{Name: "verbose", Usage: "say what is done"},
 		},
 		Commands: t.commands(), Action: t.root,
-		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError: usageError,
-		HideVersion:  true, HideHelpCommand: true, EnableBashCompletion: true,
 	}
 	words := args[1:]
 	global := 0
@@ -62,36 +60,17 @@ func runTool(ctx context.Context, env platform.Env, args []string) error {
 	line := append([]string{toolName}, words[:global]...)
 	if global < len(words) {
 		command := words[global]
-		i := slices.IndexFunc(app.Commands, func(c *cli.Command) bool { return c.Name == command })
-		if i < 0 {
+		c := app.Command(command)
+		if c == nil {
 			return applet.Exitf(toolExitFailed, "Unknown command, %s.\nTry 'ccs_tool help' for help.", command)
 		}
-		rest, err := argv.Canonical(optionsOf(app.Commands[i]), words[global+1:])
+		rest, err := cmdline.Canonical(c.Flags, words[global+1:])
 		if err != nil {
 			return applet.Exitf(toolExitFailed, "ccs_tool %s: %v", command, err)
 		}
 		line = append(append(line, command), rest...)
 	}
-	return app.RunContext(ctx, line)
-}
-
-// optionsOf describes the flags of a command for getopt's way of writing them.
-func optionsOf(c *cli.Command) []argv.Option {
-	out := []argv.Option{{Name: "help", Short: "h"}}
-	for _, f := range c.Flags {
-		names := f.Names()
-		o := argv.Option{Name: names[0]}
-		for _, n := range names {
-			if len(n) == 1 {
-				o.Short += n
-			}
-		}
-		if _, flag := f.(*cli.BoolFlag); !flag {
-			o.Arity = argv.Required
-		}
-		out = append(out, o)
-	}
-	return out
+	return cmdline.Run(ctx, env, app, line)
 }
 
 func usageError(c *cli.Context, err error, _ bool) error {
@@ -109,29 +88,23 @@ func (t *toolCmd) root(c *cli.Context) error {
 	return cli.ShowAppHelp(c)
 }
 
-// defaultFile is the installed configuration.
-func (t *toolCmd) defaultFile() string { return clusterconf.File(t.env.Getenv) }
-
-// file is that of -c.
+// file returns the file of -c, or else the installed configuration.
 func (t *toolCmd) file(c *cli.Context) string {
-	if file := c.String("config"); file != "" {
-		return file
-	}
-	return t.defaultFile()
+	return cmp.Or(c.String("config"), clusterconf.File(t.env.Getenv))
 }
 
 // input reads the file of -c.
 func (t *toolCmd) input(c *cli.Context) (*xmldoc.Document, error) {
-	file := t.file(c)
-	text, err := clusterconf.Read(t.env.FS, file)
+	return load(t.env, t.file(c), "ccs_tool: read the configuration")
+}
+
+// load reads and parses a file. If it cannot be read, the error begins with prefix.
+func load(env platform.Env, file, prefix string) (*xmldoc.Document, error) {
+	text, err := clusterconf.Read(env.FS, file)
 	if err != nil {
-		return nil, applet.Exitf(toolExitFailed, "ccs_tool: read the configuration: %v", err)
+		return nil, fmt.Errorf("%s: %w", prefix, err)
 	}
-	doc, err := clusterconf.Parse(file, text)
-	if err != nil {
-		return nil, applet.Exitf(toolExitFailed, "%v", err)
-	}
-	return doc, nil
+	return clusterconf.Parse(file, text)
 }
 
 // edit reads the file, changes it, increments its version and writes it. A
@@ -148,10 +121,6 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 	}
 	old := doc.Clone()
 	if err := change(doc); err != nil {
-		var refused clusterconf.EditError
-		if errors.As(err, &refused) {
-			return applet.Exitf(toolExitFailed, "%v", err)
-		}
 		return err
 	}
 	clusterconf.Bump(doc)
@@ -175,10 +144,7 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 
 // output writes a document to the file of -o, keeping what was there.
 func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
-	out := c.String("output")
-	if out == "" {
-		out = doc.Name
-	}
+	out := cmp.Or(c.String("output"), doc.Name)
 	if out == "-" {
 		_, err := t.env.Stdout.Write(doc.Bytes())
 		return err
@@ -204,13 +170,9 @@ func (t *toolCmd) query(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return applet.Exitf(toolExitFailed, "usage: ccs_tool query [-n] XPATH")
 	}
-	text, err := clusterconf.Read(t.env.FS, t.defaultFile())
+	doc, err := load(t.env, clusterconf.File(t.env.Getenv), "Unable to connect to ccs")
 	if err != nil {
-		return applet.Exitf(toolExitFailed, "Unable to connect to ccs: %v", err)
-	}
-	doc, err := clusterconf.Parse(t.defaultFile(), text)
-	if err != nil {
-		return applet.Exitf(toolExitFailed, "%v", err)
+		return err
 	}
 	ask := clusterconf.Query
 	if c.Bool("lite") {

@@ -1,6 +1,7 @@
 package ccstools
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -29,7 +30,6 @@ func boolean(long, short, usage string) cli.Flag {
 }
 
 func (t *toolCmd) commands() []*cli.Command {
-	verbose := boolean("verbose", "v", "print the attributes too")
 	list := []*cli.Command{
 		{Name: "help", Usage: "print the commands", Action: cli.ShowAppHelp},
 		{Name: "query", Usage: "print the result of an XPath query on the configuration", ArgsUsage: "XPATH", Action: t.query,
@@ -37,7 +37,7 @@ func (t *toolCmd) commands() []*cli.Command {
 		{Name: "addnode", Usage: "add a node", ArgsUsage: "NAME [name=value...]", Action: t.addNode,
 			Flags: editFlags(str("nodeid", "n", "the node's `ID`"), str("votes", "v", "its `VOTES` (1)"),
 				str("altname", "a", "its `NAME` on the second ring"), str("fence", "f", "the `DEVICE` that fences it"))},
-		{Name: "addfence", Usage: "add a fence device", ArgsUsage: "NAME AGENT [name=value...]", Action: t.addFence, Flags: editFlags()},
+		{Name: "addfence", Usage: "add a fence device", ArgsUsage: "NAME AGENT [name=value...]", Action: t.addPlain("fence", "agent"), Flags: editFlags()},
 		{Name: "addservice", Usage: "add a service", ArgsUsage: "NAME [name=value...]", Action: t.addPlain("service"),
 			Flags: editFlags(str("domain", "d", "its failover `DOMAIN`"), str("autostart", "a", "0 or 1"), str("exclusive", "x", "0 or 1"), str("recovery", "r", "its `POLICY`"))},
 		{Name: "addscript", Usage: "add a shared script", ArgsUsage: "NAME FILE [name=value...]", Action: t.addPlain("script", "file"), Flags: editFlags()},
@@ -47,13 +47,13 @@ func (t *toolCmd) commands() []*cli.Command {
 		{Name: "addfdomain", Usage: "add a failover domain", ArgsUsage: "NAME NODE[:PRIORITY]...", Action: t.addDomain,
 			Flags: editFlags(boolean("restricted", "r", "the service runs only on these nodes"), boolean("ordered", "p", "the nodes have priorities"),
 				boolean("nofailback", "f", "no move to a better node"))},
-		{Name: "lsnode", Usage: "list the nodes", Action: t.lsNode, Flags: []cli.Flag{inFlag(), verbose}},
-		{Name: "lsfence", Usage: "list the fence devices", Action: t.lsFence, Flags: []cli.Flag{inFlag(), verbose}},
-		{Name: "lsservice", Usage: "list the services", Action: t.lsService, Flags: []cli.Flag{inFlag(), verbose}},
-		{Name: "lsscript", Usage: "list the shared scripts", Action: t.lsResource("script", "Name", "Path", "file"), Flags: []cli.Flag{inFlag(), verbose}},
-		{Name: "lsip", Usage: "list the shared addresses", Action: t.lsResource("ip", "IP Address", "Monitor Link", "monitor_link"), Flags: []cli.Flag{inFlag(), verbose}},
-		{Name: "lsfs", Usage: "list the shared file systems", Action: t.lsResource("fs", "Name", "Mountpoint", "mountpoint"), Flags: []cli.Flag{inFlag(), verbose}},
-		{Name: "lsfdomains", Usage: "list the failover domains", Action: t.lsDomains, Flags: []cli.Flag{inFlag(), verbose}},
+		t.list("lsnode", "list the nodes", lsNode),
+		t.list("lsfence", "list the fence devices", lsFence),
+		t.list("lsservice", "list the services", lsService),
+		t.list("lsscript", "list the shared scripts", lsResource("script", "Name", "Path", "file")),
+		t.list("lsip", "list the shared addresses", lsResource("ip", "IP Address", "Monitor Link", "monitor_link")),
+		t.list("lsfs", "list the shared file systems", lsResource("fs", "Name", "Mountpoint", "mountpoint")),
+		t.list("lsfdomains", "list the failover domains", lsDomains),
 		{Name: "create", Usage: "make a new configuration", ArgsUsage: "NAME", Action: t.create,
 			Flags: []cli.Flag{boolean("two-node", "2", "a cluster of two nodes without a quorum disk"), str("nodes", "n", "with `N` nodes"),
 				str("fence", "f", "with a fence device of `AGENT`"), inFlag()}},
@@ -79,34 +79,12 @@ func (t *toolCmd) addNode(c *cli.Context) error {
 	}
 	more, err := clusterconf.ParseArgs(c.Args().Tail())
 	if err != nil {
-		return applet.Exitf(toolExitFailed, "%v", err)
+		return err
 	}
 	return t.edit(c, func(doc *xmldoc.Document) error {
-		return clusterconf.AddNode(doc, doc.Name, clusterconf.NewNode{Name: c.Args().First(), ID: c.String("nodeid"), Votes: c.String("votes"),
+		return clusterconf.AddNode(doc, clusterconf.NewNode{Name: c.Args().First(), ID: c.String("nodeid"), Votes: c.String("votes"),
 			AltName: c.String("altname"), Fence: c.String("fence"), FenceArgs: more})
 	})
-}
-
-func (t *toolCmd) addFence(c *cli.Context) error {
-	if c.NArg() < 2 {
-		return toolUsage(c)
-	}
-	more, err := clusterconf.ParseArgs(c.Args().Slice()[2:])
-	if err != nil {
-		return applet.Exitf(toolExitFailed, "%v", err)
-	}
-	return t.edit(c, func(doc *xmldoc.Document) error {
-		return clusterconf.AddFence(doc, doc.Name, c.Args().Get(0), c.Args().Get(1), more)
-	})
-}
-
-func kind(word string) clusterconf.Kind {
-	for _, k := range clusterconf.Kinds() {
-		if k.Word == word {
-			return k
-		}
-	}
-	return clusterconf.Kind{}
 }
 
 // addPlain adds a thing whose first words are its name and these attributes;
@@ -128,10 +106,10 @@ func (t *toolCmd) addPlain(word string, attrs ...string) cli.ActionFunc {
 		}
 		more, err := clusterconf.ParseArgs(words[1+len(attrs):])
 		if err != nil {
-			return applet.Exitf(toolExitFailed, "%v", err)
+			return err
 		}
 		return t.edit(c, func(doc *xmldoc.Document) error {
-			_, err := kind(word).Add(doc, doc.Name, words[0], append(args, more...))
+			_, err := clusterconf.KindOf(word).Add(doc, words[0], append(args, more...))
 			return err
 		})
 	}
@@ -148,7 +126,7 @@ func (t *toolCmd) addDomain(c *cli.Context) error {
 				flags = append(flags, clusterconf.Arg{Name: f, Value: "1"})
 			}
 		}
-		e, err := kind("fdomain").Add(doc, doc.Name, c.Args().First(), flags)
+		e, err := clusterconf.KindOf("fdomain").Add(doc, c.Args().First(), flags)
 		if err != nil {
 			return err
 		}
@@ -164,7 +142,7 @@ func (t *toolCmd) remove(k clusterconf.Kind) cli.ActionFunc {
 		if c.NArg() != 1 {
 			return toolUsage(c)
 		}
-		return t.edit(c, func(doc *xmldoc.Document) error { return k.Delete(doc, doc.Name, c.Args().First()) })
+		return t.edit(c, func(doc *xmldoc.Document) error { return k.Delete(doc, c.Args().First()) })
 	}
 }
 
@@ -172,19 +150,13 @@ func (t *toolCmd) create(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return toolUsage(c)
 	}
-	file := c.String("config")
-	if file == "" {
-		file = t.defaultFile()
-	}
+	file := t.file(c)
 	if _, err := t.env.FS.Lstat(file); err == nil {
 		return applet.Exitf(toolExitFailed, "%s already exists", file)
 	}
-	nodes := 0
-	if n := c.String("nodes"); n != "" {
-		var err error
-		if nodes, err = strconv.Atoi(n); err != nil || nodes < 0 || nodes > 255 {
-			return applet.Exitf(toolExitFailed, "ccs_tool create: -n needs a number of nodes from 0 to 255, not '%s'", n)
-		}
+	nodes, err := strconv.Atoi(cmp.Or(c.String("nodes"), "0"))
+	if err != nil || nodes < 0 || nodes > 255 {
+		return applet.Exitf(toolExitFailed, "ccs_tool create: -n needs a number of nodes from 0 to 255, not '%s'", c.String("nodes"))
 	}
 	doc := clusterconf.Create(file, c.Args().First(), nodes, c.Bool("two-node"), c.String("fence"))
 	for _, i := range clusterconf.Validate(doc, clusterconf.Options{}).Issues {
@@ -196,12 +168,9 @@ func (t *toolCmd) create(c *cli.Context) error {
 }
 
 func (t *toolCmd) addNodeIDs(c *cli.Context) error {
-	start := 1
-	if s := c.String("start"); s != "" {
-		var err error
-		if start, err = strconv.Atoi(s); err != nil || start < 1 {
-			return applet.Exitf(toolExitFailed, "ccs_tool addnodeids: -n needs a number from 1, not '%s'", s)
-		}
+	start, err := strconv.Atoi(cmp.Or(c.String("start"), "1"))
+	if err != nil || start < 1 {
+		return applet.Exitf(toolExitFailed, "ccs_tool addnodeids: -n needs a number from 1, not '%s'", c.String("start"))
 	}
 	return t.edit(c, func(doc *xmldoc.Document) error {
 		clusterconf.AddNodeIDs(doc, start, func(node string, id int) {

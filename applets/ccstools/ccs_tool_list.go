@@ -2,6 +2,8 @@ package ccstools
 
 import (
 	"fmt"
+	"io"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -11,21 +13,40 @@ import (
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
-// header prints what all lists but that of fence devices begin with.
-func (t *toolCmd) header(c *clusterconf.Config) {
-	fmt.Fprintf(t.env.Stdout, "\nCluster name: %s, config_version: %d\n\n", c.Name, c.Version)
+// listing is one call of an ls command.
+type listing struct {
+	*clusterconf.Config
+	out     io.Writer
+	verbose bool
 }
 
-// properties prints attributes of an element but the named ones, without
-// secrets.
-func (t *toolCmd) properties(e *xmldoc.Element, but ...string) {
-	b := strings.Builder{}
-attrs:
-	for _, a := range e.Attrs {
-		for _, skip := range but {
-			if a.Name == skip {
-				continue attrs
+// list makes an ls command.
+func (t *toolCmd) list(name, usage string, show func(listing)) *cli.Command {
+	return &cli.Command{Name: name, Usage: usage, Flags: []cli.Flag{inFlag(), boolean("verbose", "v", "print the attributes too")},
+		Action: func(c *cli.Context) error {
+			doc, err := t.input(c)
+			if err == nil {
+				show(listing{clusterconf.Decode(doc), t.env.Stdout, c.Bool("verbose")})
 			}
+			return err
+		}}
+}
+
+// header prints what all lists but that of fence devices begin with.
+func (l listing) header() {
+	fmt.Fprintf(l.out, "\nCluster name: %s, config_version: %d\n\n", l.Name, l.Version)
+}
+
+// properties prints, with -v, an element's attributes except the named ones. It
+// hides secrets.
+func (l listing) properties(e *xmldoc.Element, but ...string) {
+	if !l.verbose {
+		return
+	}
+	var b strings.Builder
+	for _, a := range e.Attrs {
+		if slices.Contains(but, a.Name) {
+			continue
 		}
 		value := a.Value
 		if clusterconf.Secret(e.Name, a.Name) {
@@ -33,61 +54,42 @@ attrs:
 		}
 		b.WriteString(" " + a.Name + "=" + value)
 	}
-	fmt.Fprintf(t.env.Stdout, "  Properties: %s\n", b.String())
+	fmt.Fprintf(l.out, "  Properties: %s\n", b.String())
 }
 
-func (t *toolCmd) lsNode(c *cli.Context) error {
-	doc, err := t.input(c)
-	if err != nil {
-		return err
+func lsNode(l listing) {
+	l.header()
+	if addr := l.Doc.Root.Child("cman").Child("multicast").Get("addr"); addr != "" {
+		fmt.Fprintf(l.out, "Multicast address for cluster: %s\n\n", addr)
 	}
-	cfg := clusterconf.Decode(doc)
-	t.header(cfg)
-	if m := doc.Root.Child("cman").Child("multicast"); m != nil && m.Get("addr") != "" {
-		fmt.Fprintf(t.env.Stdout, "Multicast address for cluster: %s\n\n", m.Get("addr"))
-	}
-	fmt.Fprintln(t.env.Stdout, "Nodename                        Votes Nodeid Fencetype")
-	for _, n := range cfg.Nodes {
+	fmt.Fprintln(l.out, "Nodename                        Votes Nodeid Fencetype")
+	for _, n := range l.Nodes {
 		fence := ""
 		if len(n.Methods) > 0 && len(n.Methods[0].Devices) > 0 {
 			fence = n.Methods[0].Devices[0].Name
 		}
-		fmt.Fprintf(t.env.Stdout, "%-32s %3d  %3d    %s\n", n.Name, n.Votes, n.ID, fence)
-		if c.Bool("verbose") {
-			t.properties(n.Elem, "name", "votes", "nodeid")
-			for _, m := range n.Methods {
-				for _, d := range m.Devices {
-					t.properties(d.Elem)
-				}
+		fmt.Fprintf(l.out, "%-32s %3d  %3d    %s\n", n.Name, n.Votes, n.ID, fence)
+		l.properties(n.Elem, "name", "votes", "nodeid")
+		for _, m := range n.Methods {
+			for _, d := range m.Devices {
+				l.properties(d.Elem)
 			}
 		}
 	}
-	return nil
 }
 
-func (t *toolCmd) lsFence(c *cli.Context) error {
-	doc, err := t.input(c)
-	if err != nil {
-		return err
+func lsFence(l listing) {
+	fmt.Fprintln(l.out, "Name             Agent")
+	for _, fd := range l.FenceDevices {
+		fmt.Fprintf(l.out, "%-16s %s\n", fd.Name, fd.Agent)
+		l.properties(fd.Elem, "name", "agent")
 	}
-	fmt.Fprintln(t.env.Stdout, "Name             Agent")
-	for _, fd := range clusterconf.Decode(doc).FenceDevices {
-		fmt.Fprintf(t.env.Stdout, "%-16s %s\n", fd.Name, fd.Agent)
-		if c.Bool("verbose") {
-			t.properties(fd.Elem, "name", "agent")
-		}
-	}
-	return nil
 }
 
-func (t *toolCmd) lsService(c *cli.Context) error {
-	doc, err := t.input(c)
-	if err != nil {
-		return err
-	}
-	t.header(clusterconf.Decode(doc))
-	fmt.Fprintln(t.env.Stdout, "Name                             Autostart Exclusive Recovery")
-	for _, e := range kind("service").List(doc) {
+func lsService(l listing) {
+	l.header()
+	fmt.Fprintln(l.out, "Name                             Autostart Exclusive Recovery")
+	for _, e := range clusterconf.KindOf("service").List(l.Doc) {
 		autostart, recovery := 0, "restart"
 		if restree.Autostart(e.Get("autostart")) {
 			autostart = 1
@@ -95,41 +97,27 @@ func (t *toolCmd) lsService(c *cli.Context) error {
 		if v, ok := e.Attr("recovery"); ok {
 			recovery = v
 		}
-		fmt.Fprintf(t.env.Stdout, "%-32s       %3d       %3d %s\n", e.Get("name"), autostart, restree.Exclusive(e.Get("exclusive")), recovery)
-		if c.Bool("verbose") {
-			t.properties(e, "name", "autostart", "exclusive", "recovery")
-		}
+		fmt.Fprintf(l.out, "%-32s       %3d       %3d %s\n", e.Get("name"), autostart, restree.Exclusive(e.Get("exclusive")), recovery)
+		l.properties(e, "name", "autostart", "exclusive", "recovery")
 	}
-	return nil
 }
 
 // lsResource lists shared resources with one attribute beside the name.
-func (t *toolCmd) lsResource(word, first, second, attr string) cli.ActionFunc {
-	return func(c *cli.Context) error {
-		doc, err := t.input(c)
-		if err != nil {
-			return err
+func lsResource(word, first, second, attr string) func(listing) {
+	return func(l listing) {
+		l.header()
+		fmt.Fprintf(l.out, "%-32s %s\n", first, second)
+		for _, e := range clusterconf.KindOf(word).List(l.Doc) {
+			fmt.Fprintf(l.out, "%-32s %s\n", clusterconf.KindOf(word).Name(e), e.Get(attr))
+			l.properties(e, "name", "address", attr)
 		}
-		t.header(clusterconf.Decode(doc))
-		fmt.Fprintf(t.env.Stdout, "%-32s %s\n", first, second)
-		for _, e := range kind(word).List(doc) {
-			fmt.Fprintf(t.env.Stdout, "%-32s %s\n", kind(word).Name(e), e.Get(attr))
-			if c.Bool("verbose") {
-				t.properties(e, "name", "address", attr)
-			}
-		}
-		return nil
 	}
 }
 
-func (t *toolCmd) lsDomains(c *cli.Context) error {
-	doc, err := t.input(c)
-	if err != nil {
-		return err
-	}
-	t.header(clusterconf.Decode(doc))
-	fmt.Fprintln(t.env.Stdout, "Name                             Ordered Restricted Nofailback Nodes")
-	for _, e := range kind("fdomain").List(doc) {
+func lsDomains(l listing) {
+	l.header()
+	fmt.Fprintln(l.out, "Name                             Ordered Restricted Nofailback Nodes")
+	for _, e := range clusterconf.KindOf("fdomain").List(l.Doc) {
 		var nodes []string
 		for _, n := range e.ChildrenNamed("failoverdomainnode") {
 			s := n.Get("name")
@@ -138,8 +126,7 @@ func (t *toolCmd) lsDomains(c *cli.Context) error {
 			}
 			nodes = append(nodes, s)
 		}
-		fmt.Fprintf(t.env.Stdout, "%-32s     %3d        %3d        %3d %s\n", e.Get("name"), restree.Atoi(e.Get("ordered")),
+		fmt.Fprintf(l.out, "%-32s     %3d        %3d        %3d %s\n", e.Get("name"), restree.Atoi(e.Get("ordered")),
 			restree.Atoi(e.Get("restricted")), restree.Atoi(e.Get("nofailback")), strings.Join(nodes, " "))
 	}
-	return nil
 }

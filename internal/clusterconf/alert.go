@@ -51,11 +51,7 @@ var eventKinds = []EventKind{NodeJoined, NodeLeft, NodeLost, FenceSucceeded, Fen
 
 // Alerts returns the alerts in the order of the file.
 func (c *Config) Alerts() (all []Alert) {
-	logging := c.Doc.Root.Child("logging")
-	if logging == nil {
-		return nil
-	}
-	for _, e := range logging.ChildrenNamed("alert") {
+	for _, e := range c.Doc.Root.Child("logging").ChildrenNamed("alert") {
 		all = append(all, Alert{Elem: e, Name: e.Get("name"), Program: e.Get("program"), URL: e.Get("url"), CA: e.Get("ssl_ca"),
 			Events:  strings.Fields(strings.ReplaceAll(e.Get("events"), ",", " ")),
 			Timeout: time.Duration(max(reader{e}.num("timeout", defaultAlertTimeout), 1)) * time.Second})

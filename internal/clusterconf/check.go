@@ -25,7 +25,7 @@ const (
 // contradictions checks the parts of a file against each other.
 func (v *validator) contradictions() {
 	c := Decode(v.doc)
-	v.controls(v.doc.Root)
+	v.doc.Root.Walk(v.controls)
 	v.nodes(c)
 	v.votes(c)
 	v.quorumDisk(c)
@@ -34,7 +34,7 @@ func (v *validator) contradictions() {
 	v.alerts(c)
 	set := c.Set(v.opt.Rules.Clone())
 	v.treeFaults(set)
-	v.domains(c, set)
+	v.domains(c)
 	v.groups(c, set)
 	v.dependencies(set)
 	v.addresses(set)
@@ -57,9 +57,6 @@ func (v *validator) controls(e *xmldoc.Element) {
 		default:
 			v.add(Warning, e, a.Name, "a line break or another control character", "", a.Value)
 		}
-	}
-	for _, c := range e.Elements() {
-		v.controls(c)
 	}
 }
 
@@ -187,7 +184,7 @@ func (v *validator) quorumDisk(c *Config) {
 	if total = max(total, 1); q.MinScore > total {
 		v.warn(q.Elem, "min_score", "a score of %d is never reached: all heuristics together give %d", q.MinScore, total)
 	}
-	if q.MasterWinsSet && (reader{q.Elem}).flag("master_wins", false) && !q.MasterWins {
+	if (reader{q.Elem}).flag("master_wins", false) && !q.MasterWins {
 		v.warn(q.Elem, "master_wins", "master_wins has no effect with heuristics or more than two nodes")
 	}
 }
@@ -202,7 +199,7 @@ func (v *validator) quorumDiskTimes(c *Config) {
 		v.warn(q.Elem, "", "the quorum disk is too slow for the token: interval x (tko + master_wait + upgrade_wait) is %d ms, the token %d ms; set the token to at least %d ms",
 			r.Milliseconds(), c.Totem.Token.Milliseconds(), (r + q.Interval).Milliseconds())
 	}
-	if cman, cycle := c.Doc.Root.Child("cman"), q.Interval*time.Duration(q.TKO); (reader{cman}).has("quorum_dev_poll") && c.Cman.QuorumDevPoll < cycle {
+	if cman, cycle := c.Doc.Root.Child("cman"), q.Interval*time.Duration(q.TKO); cman.Has("quorum_dev_poll") && c.Cman.QuorumDevPoll < cycle {
 		v.warn(cman, "quorum_dev_poll", "%d ms are too short: qdiskd refuses less than interval x tko, which is %d ms", c.Cman.QuorumDevPoll.Milliseconds(), cycle.Milliseconds())
 	}
 	if q.TKO < minTKO {
@@ -212,16 +209,13 @@ func (v *validator) quorumDiskTimes(c *Config) {
 
 func (v *validator) network(c *Config) {
 	cman := c.Doc.Root.Child("cman")
-	if cman == nil {
-		return
-	}
 	if c.Cman.Transport == "rdma" {
 		v.err(cman, "transport", "corosync 3 has no transport rdma: remove it")
 	}
 	addr := map[string]netip.Addr{}
 	for _, name := range []string{"multicast", "altmulticast"} {
 		e := cman.Child(name)
-		if e == nil || e.Get("addr") == "" {
+		if e.Get("addr") == "" {
 			continue
 		}
 		a, err := netip.ParseAddr(e.Get("addr"))
@@ -254,14 +248,13 @@ func (v *validator) fencing(c *Config) {
 			v.warn(fd.Elem, "agent", "the fence agent %s is not installed here", fd.Agent)
 		}
 	}
+	fd := c.Doc.Root.Child("fence_daemon")
 	if c.FenceDaemon.CleanStart {
-		v.warn(c.Doc.Root.Child("fence_daemon"), "clean_start", "clean_start: nodes that are not seen at the start are treated as off without fencing")
+		v.warn(fd, "clean_start", "clean_start: nodes that are not seen at the start are treated as off without fencing")
 	}
-	if fd := c.Doc.Root.Child("fence_daemon"); fd != nil {
-		for _, name := range []string{"post_join_delay", "post_fail_delay", "override_time"} {
-			if (reader{fd}).num(name, 0) < 0 {
-				v.warn(fd, name, "a negative number is ignored in the file; -1 works only on the command line")
-			}
+	for _, name := range []string{"post_join_delay", "post_fail_delay", "override_time"} {
+		if (reader{fd}).num(name, 0) < 0 {
+			v.warn(fd, name, "a negative number is ignored in the file; -1 works only on the command line")
 		}
 	}
 }
@@ -338,11 +331,9 @@ func (v *validator) treeFaults(set *restree.Set) {
 	}
 	for _, top := range set.Tree {
 		top.All(func(n *restree.Node) {
-			if _, isRef := n.Elem.Attr("ref"); isRef {
-				for _, a := range n.Elem.Attrs {
-					if n.Resource.Rule.Param(a.Name) != nil {
-						v.warn(n.Elem, a.Name, "%s is ignored beside ref", a.Name)
-					}
+			for _, a := range n.Elem.Attrs {
+				if n.Elem.Has("ref") && n.Resource.Rule.Param(a.Name) != nil {
+					v.warn(n.Elem, a.Name, "%s is ignored beside ref", a.Name)
 				}
 			}
 		})
@@ -356,12 +347,8 @@ func times(n int) string {
 	return fmt.Sprintf("%d times", n)
 }
 
-func (v *validator) domains(c *Config, set *restree.Set) {
-	outer := c.Doc.Root.Child("rm").Child("failoverdomains")
-	if outer == nil {
-		return
-	}
-	list := outer.ChildrenNamed("failoverdomain")
+func (v *validator) domains(c *Config) {
+	list := c.Doc.Root.Child("rm").Child("failoverdomains").ChildrenNamed("failoverdomain")
 	twice(list, func(e *xmldoc.Element) string { return strings.ToLower(e.Get("name")) }, func(e, first *xmldoc.Element) {
 		v.err(e, "name", "failover domain %s is already defined in line %d: this one and all that follow are not read", clip(e.Get("name")), first.Pos().Line)
 	})
@@ -374,7 +361,7 @@ func (v *validator) domains(c *Config, set *restree.Set) {
 			if name := m.Get("name"); name != "" && c.Node(name) == nil {
 				v.err(m, "name", "node %q is not in clusternodes", clip(name))
 			}
-			if _, has := m.Attr("priority"); has && !(reader{e}).flag("ordered", false) {
+			if m.Has("priority") && !(reader{e}).flag("ordered", false) {
 				v.warn(m, "priority", "the priority is not used: the domain is not ordered")
 			}
 		}
@@ -482,43 +469,28 @@ func (v *validator) cycle(way []*restree.Node) {
 // addresses finds virtual addresses that are there twice: the same text is a
 // collision already, "10.0.0.1" and "10.0.0.1/24" are not.
 func (v *validator) addresses(set *restree.Set) {
-	var ips []*restree.Resource
-	for _, r := range set.Resources {
-		if r.Rule.Type == "ip" {
-			ips = append(ips, r)
-		}
-	}
 	seen := map[netip.Addr]*restree.Resource{}
-	for _, r := range ips {
+	for _, r := range resourcesOf(set, "ip") {
 		text := r.Value("address")
 		a, ok := parseAddr(text)
-		if _, bits, cut := strings.Cut(text, "/"); ok && cut {
-			_, err := netip.ParsePrefix(text)
-			if err != nil {
-				v.add(Contradiction, r.Elem, "address", "the prefix length is wrong", fmt.Sprintf("0 to %d", a.BitLen()), bits)
-				continue
-			}
-		}
-		if !ok {
+		_, bits, hasBits := strings.Cut(text, "/")
+		switch _, err := netip.ParsePrefix(text); {
+		case !ok:
 			v.add(Contradiction, r.Elem, "address", "not an IP address", "an IPv4 or IPv6 address, with /length", text)
-			continue
+		case hasBits && err != nil:
+			v.add(Contradiction, r.Elem, "address", "the prefix length is wrong", fmt.Sprintf("0 to %d", a.BitLen()), bits)
+		case seen[a] != nil:
+			v.warn(r.Elem, "address", "address %v is that of line %d too: two services would fight for it", a, seen[a].Elem.Pos().Line)
+		default:
+			seen[a] = r
 		}
-		if first := seen[a]; first != nil {
-			v.warn(r.Elem, "address", "address %v is that of line %d too: two services would fight for it", a, first.Elem.Pos().Line)
-			continue
-		}
-		seen[a] = r
 	}
 }
 
 // timesOf checks time expressions, which are 0 where they make no sense.
 func (v *validator) timesOf(set *restree.Set) {
 	check := func(e *xmldoc.Element, attr string) {
-		text, ok := e.Attr(attr)
-		if !ok || text == "" {
-			return
-		}
-		if strings.Trim(text, "0123456789smhdwySMHDWY ") != "" {
+		if text := e.Get(attr); strings.Trim(text, "0123456789smhdwySMHDWY ") != "" {
 			v.add(Warning, e, attr, "not a time: what is not understood counts as 0", "numbers with the units s, m, h, d, w, y", text)
 		}
 	}
@@ -528,15 +500,13 @@ func (v *validator) timesOf(set *restree.Set) {
 			check(x.Elem, "__failure_expire_time")
 			check(x.Elem, "__restart_expire_time")
 			pair := func(number, window string) {
-				_, a := x.Elem.Attr(number)
-				_, b := x.Elem.Attr(window)
-				if a != b {
+				if x.Elem.Has(number) != x.Elem.Has(window) {
 					v.warn(x.Elem, "", "%s and %s work together only: one of them is missing", number, window)
 				}
 			}
 			pair("__max_failures", "__failure_expire_time")
 			pair("__max_restarts", "__restart_expire_time")
-			if _, ok := x.Elem.Attr("__independent_subtree"); ok && x.Parent == nil {
+			if x.Elem.Has("__independent_subtree") && x.Parent == nil {
 				v.warn(x.Elem, "__independent_subtree", "__independent_subtree has no effect at the top")
 			}
 		})
@@ -550,11 +520,7 @@ func (v *validator) timesOf(set *restree.Set) {
 }
 
 func (v *validator) eventTriggers() {
-	outer := v.doc.Root.Child("rm").Child("events")
-	if outer == nil {
-		return
-	}
-	for _, e := range outer.ChildrenNamed("event") {
+	for _, e := range v.doc.Root.Child("rm").Child("events").ChildrenNamed("event") {
 		if c := e.Get("class"); c == "config" || c == "reconfig" {
 			v.warn(e, "class", "events of class %s are known but never delivered: the event is left out", c)
 		}

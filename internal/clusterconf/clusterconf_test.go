@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -82,7 +83,7 @@ func TestCorpus(t *testing.T) {
 		}
 		got := "ok"
 		switch {
-		case !r.SchemaValid():
+		case slices.ContainsFunc(r.Issues, func(i Issue) bool { return i.Class == Schema }):
 			got = "bad"
 		case !r.Valid():
 			got = "err"

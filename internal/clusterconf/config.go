@@ -1,6 +1,7 @@
 package clusterconf
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -26,12 +27,7 @@ const (
 
 // File is the configuration file of a machine with this environment: the one
 // that PathVariable names, or Path.
-func File(getenv func(string) string) string {
-	if v := getenv(PathVariable); v != "" {
-		return v
-	}
-	return Path
-}
+func File(getenv func(string) string) string { return cmp.Or(getenv(PathVariable), Path) }
 
 // RunningFile is the file with the configuration that a node runs with: the
 // copy that daemons keep, or, where exists says that there is none, File.
@@ -55,25 +51,22 @@ type Config struct {
 	FenceDaemon  FenceDaemon
 	FenceDevices []FenceDevice
 	DLM          DLM
-	// GroupdCompat is group/@groupd_compat.
-	GroupdCompat int
 	RM           RM
 
 	// Doc is where it all comes from.
 	Doc *xmldoc.Document
 
-	// Where things stand in Nodes and FenceDevices; nil without Decode.
-	nodeAt, deviceAt map[string]int
-	idAt             map[int]int
+	// Indexes into Nodes and FenceDevices, made by Decode.
+	nodeByName   map[string]*Node
+	nodeByID     map[int]*Node
+	deviceByName map[string]*FenceDevice
 }
 
 // Node is a clusternode.
 type Node struct {
-	Name  string
-	ID    int
-	Votes int
-	// Weight is for the DLM, -1 if it is not set.
-	Weight  int
+	Name    string
+	ID      int
+	Votes   int
 	AltName *AltName
 	// FenceDelay is the wait before this node is fenced.
 	FenceDelay time.Duration
@@ -86,9 +79,8 @@ type Node struct {
 
 // AltName is a node's name on the second ring.
 type AltName struct {
-	Name, Mcast string
-	Port, TTL   int
-	Elem        *xmldoc.Element
+	Name string
+	Elem *xmldoc.Element
 }
 
 // Method is a way to fence a node: all its devices, in order.
@@ -161,20 +153,14 @@ type Cman struct {
 	// Config.ExpectedVotes.
 	ExpectedVotes int
 	// QuorumDevPoll is how long a quorum device may be silent.
-	QuorumDevPoll   time.Duration
-	ShutdownTimeout time.Duration
-	CCSDPoll        time.Duration
-	Port            int
+	QuorumDevPoll time.Duration
+	Port          int
 	// ClusterID is the configured or computed id of the cluster.
 	ClusterID int
 	Transport string
-	Broadcast bool
 	KeyFile   string
-	// Disallowed enables the disallowed mode.
-	Disallowed bool
-	// Multicast addresses of the rings, configured or computed.
-	Multicast, AltMulticast string
-	TTL                     int
+	// Multicast is the address of the first ring, configured or computed.
+	Multicast string
 }
 
 // Totem is the element totem.
@@ -251,18 +237,14 @@ type FenceDaemon struct {
 
 // DLM is the element dlm, with gfs_controld for what it leaves out.
 type DLM struct {
-	Protocol                                                string
-	LogDebug                                                bool
-	EnableFencing, EnableQuorum, EnableDeadlk, EnablePlock  bool
-	PlockDebug, PlockOwnership                              bool
-	PlockRateLimit                                          int
-	DropResourcesTime, DropResourcesCount, DropResourcesAge int // ms, number, ms
-	TimeWarn                                                int // centiseconds, 0 for the kernel's default
+	Protocol                    string
+	LogDebug                    bool
+	EnableFencing               bool
+	EnablePlock, PlockOwnership bool
 }
 
 // RM are the attributes of the element rm.
 type RM struct {
-	Present bool
 	// StatusPollInterval is 10 s, or with StatusPollSet what the file says:
 	// then no service is checked more often, whatever its agents want.
 	StatusPollInterval time.Duration
@@ -272,48 +254,29 @@ type RM struct {
 	// StatusMax is how many clients may ask for the state of services at a time,
 	// at least 3, or 0 for no limit. Differs from rgmanager: 5 without the
 	// attribute.
-	StatusMax            int
-	TransitionThrottling time.Duration
-	CentralProcessing    bool
-	Disabled             bool
+	StatusMax         int
+	CentralProcessing bool
+	Disabled          bool
 }
 
 // Node returns the node with exactly this name, or nil.
-func (c *Config) Node(name string) *Node {
-	return lookup(c.Nodes, c.nodeAt, name, func(n *Node) string { return n.Name })
-}
+func (c *Config) Node(name string) *Node { return c.nodeByName[name] }
 
 // NodeByID returns the node with the id, or nil.
-func (c *Config) NodeByID(id int) *Node {
-	return lookup(c.Nodes, c.idAt, id, func(n *Node) int { return n.ID })
-}
+func (c *Config) NodeByID(id int) *Node { return c.nodeByID[id] }
 
 // FenceDevice returns the fence device with the name, or nil.
-func (c *Config) FenceDevice(name string) *FenceDevice {
-	return lookup(c.FenceDevices, c.deviceAt, name, func(d *FenceDevice) string { return d.Name })
-}
+func (c *Config) FenceDevice(name string) *FenceDevice { return c.deviceByName[name] }
 
-// index says where the first element with each key stands.
-func index[T any, K comparable](list []T, key func(*T) K) map[K]int {
-	at := make(map[K]int, len(list))
+// index maps each key to the first element that has it.
+func index[T any, K comparable](list []T, key func(*T) K) map[K]*T {
+	first := make(map[K]*T, len(list))
 	for i := range list {
-		k := key(&list[i])
-		if _, has := at[k]; !has {
-			at[k] = i
+		if k := key(&list[i]); first[k] == nil {
+			first[k] = &list[i]
 		}
 	}
-	return at
-}
-
-// lookup finds the first element with a key: by the index, which may be missing.
-func lookup[T any, K comparable](list []T, at map[K]int, want K, key func(*T) K) *T {
-	if at == nil {
-		at = index(list, key)
-	}
-	if i, has := at[want]; has && i < len(list) {
-		return &list[i]
-	}
-	return nil
+	return first
 }
 
 // NodeVotes is the sum of the votes of all nodes.
@@ -372,7 +335,7 @@ func HashClusterID(name string) int {
 }
 
 // MulticastAddress is the address that cman computes for a cluster id. The
-// second ring has that of id+1. The last byte is modulo 255, not 256. [quirk]
+// last byte is modulo 255, not 256. [quirk]
 func MulticastAddress(id int) string {
 	return fmt.Sprintf("239.192.%d.%d", id>>8&0xFF, id%255)
 }

@@ -1,6 +1,7 @@
 package clusterconf
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,25 +13,21 @@ import (
 )
 
 // The defaults of cman(5), qdisk(5), fenced(8), dlm_controld(8) and
-// rgmanager(8), all of them. A time of a file is milliseconds where the name
+// rgmanager(8). A time of a file is milliseconds where the name
 // has no other unit.
 const (
-	defaultVotes           = 1
-	defaultPort            = 5405
-	broadcastAltPort       = 5407 // port of the second ring with broadcast
-	defaultTTL             = 1
-	defaultQuorumDevPoll   = 10000 * time.Millisecond
-	defaultShutdownTimeout = 5000 * time.Millisecond
-	defaultCCSDPoll        = 1000 * time.Millisecond
-	defaultToken           = 10000 * time.Millisecond
-	defaultJoin            = 60 * time.Millisecond
+	defaultVotes         = 1
+	defaultPort          = 5405
+	defaultQuorumDevPoll = 10000 * time.Millisecond
+	defaultToken         = 10000 * time.Millisecond
+	defaultJoin          = 60 * time.Millisecond
 	// consensus of up to two nodes is a fifth of the token within limits, of
 	// more the token and two seconds.
 	minConsensus   = 200 * time.Millisecond
 	maxConsensus   = 2000 * time.Millisecond
 	extraConsensus = 2000 * time.Millisecond
 
-	defaultQuorumdInterval = 1 * time.Second
+	defaultQuorumdInterval = 1 // second
 	defaultUpgradeWait     = 2
 	minTKOUp               = 2
 	// maxHeuristics is how many heuristics qdiskd reads.
@@ -44,12 +41,7 @@ const (
 	DefaultOverridePath = "/var/run/cluster/fenced_override"
 
 	defaultStatusPoll    = 10 * time.Second
-	defaultThrottling    = 5 * time.Second
-	minThrottling        = 1 * time.Second
 	minStatusMax         = 3
-	defaultDropTime      = 10000
-	defaultDropCount     = 10
-	defaultDropAge       = 10000
 	defaultTransport     = "udp"
 	broadcastTransport   = "udpb"
 	broadcastAddress     = "255.255.255.255"
@@ -59,45 +51,37 @@ const (
 
 // reader takes values from an element that may be nil. Numbers are read as
 // atoi(3) does.
-type reader struct{ e *xmldoc.Element }
-
-func (r reader) has(name string) bool {
-	if r.e == nil {
-		return false
-	}
-	_, ok := r.e.Attr(name)
-	return ok
-}
+type reader struct{ *xmldoc.Element }
 
 func (r reader) str(name, def string) string {
-	if r.has(name) {
-		return r.e.Get(name)
+	if r.Has(name) {
+		return r.Get(name)
 	}
 	return def
 }
 
 func (r reader) num(name string, def int) int {
-	if r.has(name) {
-		return restree.Atoi(r.e.Get(name))
+	if r.Has(name) {
+		return restree.Atoi(r.Get(name))
 	}
 	return def
 }
 
 func (r reader) flag(name string, def bool) bool {
-	if r.has(name) {
-		return restree.Atoi(r.e.Get(name)) != 0
+	if r.Has(name) {
+		return restree.Atoi(r.Get(name)) != 0
 	}
 	return def
 }
 
 // word is a flag that is written as yes or on.
 func (r reader) word(name string) bool {
-	v := r.str(name, "")
+	v := r.Get(name)
 	return v == "yes" || v == "on" || v == "1"
 }
 
 func (r reader) ms(name string, def time.Duration) time.Duration {
-	if r.has(name) {
+	if r.Has(name) {
 		return time.Duration(max(r.num(name, 0), 0)) * time.Millisecond
 	}
 	return def
@@ -117,12 +101,14 @@ func (r reader) sec(name string, def time.Duration) time.Duration {
 func Decode(doc *xmldoc.Document) *Config {
 	root := doc.Root
 	top := reader{root}
-	c := &Config{Name: top.str("name", ""), Version: top.num("config_version", 0), Doc: doc}
+	c := &Config{Name: top.Get("name"), Version: top.num("config_version", 0), Doc: doc}
 	decodeNodes(c, root)
-	decodeFenceDevices(c, root)
-	c.nodeAt = index(c.Nodes, func(n *Node) string { return n.Name })
-	c.idAt = index(c.Nodes, func(n *Node) int { return n.ID })
-	c.deviceAt = index(c.FenceDevices, func(d *FenceDevice) string { return d.Name })
+	for _, e := range root.Child("fencedevices").ChildrenNamed("fencedevice") {
+		c.FenceDevices = append(c.FenceDevices, FenceDevice{Name: e.Get("name"), Agent: e.Get("agent"), Args: args(e), Elem: e})
+	}
+	c.nodeByName = index(c.Nodes, func(n *Node) string { return n.Name })
+	c.nodeByID = index(c.Nodes, func(n *Node) int { return n.ID })
+	c.deviceByName = index(c.FenceDevices, func(d *FenceDevice) string { return d.Name })
 	decodeCman(c, root)
 	decodeTotem(c, root)
 	decodeQuorumd(c, root)
@@ -135,7 +121,6 @@ func Decode(doc *xmldoc.Document) *Config {
 		Race: fd.str("fence_race", defaultRace(c)), RaceDelay: fd.sec("fence_race_delay", 0), RetryMax: fd.sec("retry_max", 0),
 	}
 	decodeDLM(c, root)
-	c.GroupdCompat = reader{root.Child("group")}.num("groupd_compat", 0)
 	decodeRM(c, root)
 	return c
 }
@@ -149,29 +134,15 @@ func defaultRace(c *Config) string {
 }
 
 func decodeNodes(c *Config, root *xmldoc.Element) {
-	nodes := root.Child("clusternodes")
-	if nodes == nil {
-		return
-	}
-	altPort := defaultPort
-	if cman := (reader{root.Child("cman")}); cman.word("broadcast") || cman.str("transport", "") == broadcastTransport {
-		altPort = broadcastAltPort
-	}
-	for _, e := range nodes.ChildrenNamed("clusternode") {
-		r := reader{e}
-		n := Node{Name: r.str("name", ""), ID: r.num("nodeid", 0), Votes: r.num("votes", defaultVotes), Weight: r.num("weight", -1), Elem: e}
+	for _, e := range root.Child("clusternodes").ChildrenNamed("clusternode") {
+		r, fence := reader{e}, reader{e.Child("fence")}
+		n := Node{Name: r.Get("name"), ID: r.num("nodeid", 0), Votes: r.num("votes", defaultVotes),
+			FenceDelay: fence.sec("delay", 0), Unfence: decodeDevices(e.Child("unfence")), Elem: e}
 		if a := e.Child("altname"); a != nil {
-			ar := reader{a}
-			n.AltName = &AltName{Name: ar.str("name", ""), Mcast: ar.str("mcast", ""), Port: ar.num("port", altPort), TTL: ar.num("ttl", defaultTTL), Elem: a}
+			n.AltName = &AltName{Name: a.Get("name"), Elem: a}
 		}
-		if f := e.Child("fence"); f != nil {
-			n.FenceDelay = reader{f}.sec("delay", 0)
-			for _, m := range f.ChildrenNamed("method") {
-				n.Methods = append(n.Methods, Method{Name: m.Get("name"), Devices: decodeDevices(m), Elem: m})
-			}
-		}
-		if u := e.Child("unfence"); u != nil {
-			n.Unfence = decodeDevices(u)
+		for _, m := range fence.ChildrenNamed("method") {
+			n.Methods = append(n.Methods, Method{Name: m.Get("name"), Devices: decodeDevices(m), Elem: m})
 		}
 		c.Nodes = append(c.Nodes, n)
 	}
@@ -196,14 +167,6 @@ func args(e *xmldoc.Element) []Arg {
 	return out
 }
 
-func decodeFenceDevices(c *Config, root *xmldoc.Element) {
-	if outer := root.Child("fencedevices"); outer != nil {
-		for _, e := range outer.ChildrenNamed("fencedevice") {
-			c.FenceDevices = append(c.FenceDevices, FenceDevice{Name: e.Get("name"), Agent: e.Get("agent"), Args: args(e), Elem: e})
-		}
-	}
-}
-
 func decodeCman(c *Config, root *xmldoc.Element) {
 	e := root.Child("cman")
 	r := reader{e}
@@ -214,27 +177,20 @@ func decodeCman(c *Config, root *xmldoc.Element) {
 	id = r.num("cluster_id", id)
 	c.Cman = Cman{
 		TwoNode: r.flag("two_node", false), ExpectedVotes: max(r.num("expected_votes", 0), 0),
-		QuorumDevPoll: r.ms("quorum_dev_poll", defaultQuorumDevPoll), ShutdownTimeout: r.ms("shutdown_timeout", defaultShutdownTimeout),
-		CCSDPoll: r.ms("ccsd_poll", defaultCCSDPoll), Port: r.num("port", defaultPort), ClusterID: id,
-		Transport: r.str("transport", defaultTransport), Broadcast: r.word("broadcast"), KeyFile: r.str("keyfile", ""),
-		Disallowed: r.num("disallowed", 0) >= 1,
-		Multicast:  reader{e.Child("multicast")}.str("addr", MulticastAddress(id)), TTL: reader{e.Child("multicast")}.num("ttl", defaultTTL),
-		AltMulticast: reader{e.Child("altmulticast")}.str("addr", MulticastAddress(id+1)),
+		QuorumDevPoll: r.ms("quorum_dev_poll", defaultQuorumDevPoll), Port: r.num("port", defaultPort), ClusterID: id,
+		Transport: r.str("transport", defaultTransport), KeyFile: r.Get("keyfile"),
+		Multicast: reader{e.Child("multicast")}.str("addr", MulticastAddress(id)),
 	}
-	if c.Cman.Broadcast {
-		c.Cman.Transport = broadcastTransport
-	}
-	if c.Cman.Transport == broadcastTransport {
-		c.Cman.Broadcast = true
-		c.Cman.Multicast, c.Cman.AltMulticast = broadcastAddress, broadcastAddress
+	if r.word("broadcast") || c.Cman.Transport == broadcastTransport {
+		c.Cman.Transport, c.Cman.Multicast = broadcastTransport, broadcastAddress
 	}
 }
 
 func decodeTotem(c *Config, root *xmldoc.Element) {
 	r := reader{root.Child("totem")}
-	t := Totem{Token: r.ms("token", defaultToken), TokenSet: r.has("token"), Join: r.ms("join", defaultJoin), RRPMode: r.str("rrp_mode", "none")}
+	t := Totem{Token: r.ms("token", defaultToken), TokenSet: r.Has("token"), Join: r.ms("join", defaultJoin), RRPMode: r.str("rrp_mode", "none")}
 	t.SecAuth = r.str("secauth", "on") == "on" || r.str("secauth", "on") == "1"
-	if !r.has("rrp_mode") && c.rings() > 1 {
+	if !r.Has("rrp_mode") && slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.AltName != nil }) {
 		t.RRPMode = "passive"
 	}
 	t.Consensus = t.Token + extraConsensus
@@ -245,55 +201,37 @@ func decodeTotem(c *Config, root *xmldoc.Element) {
 	c.Totem = t
 }
 
-// rings is 2 if some node has a second name.
-func (c *Config) rings() int {
-	for _, n := range c.Nodes {
-		if n.AltName != nil {
-			return 2
-		}
-	}
-	return 1
-}
-
 func decodeQuorumd(c *Config, root *xmldoc.Element) {
 	e := root.Child("quorumd")
 	if e == nil {
 		return
 	}
 	r := reader{e}
-	q := &Quorumd{Elem: e, Interval: defaultQuorumdInterval}
-	if r.has("interval") {
-		q.Interval = time.Duration(max(r.num("interval", 1), 1)) * time.Second
-	}
+	q := &Quorumd{Elem: e, Interval: time.Duration(max(r.num("interval", defaultQuorumdInterval), 1)) * time.Second}
 	seconds := int(q.Interval / time.Second)
 	q.TKO = max(r.num("tko", (int(c.Totem.Token/time.Second)-seconds)/2), 1)
 	q.TKOUp = max(r.num("tko_up", q.TKO/3), minTKOUp)
 	q.UpgradeWait = max(r.num("upgrade_wait", defaultUpgradeWait), 1)
-	if q.MasterWait = r.num("master_wait", q.TKO/2); q.MasterWait <= q.TKOUp {
-		q.MasterWait = q.TKOUp + 1
-	}
-	q.VotesAuto = !r.has("votes")
+	q.MasterWait = max(r.num("master_wait", q.TKO/2), q.TKOUp+1)
+	q.VotesAuto = !r.Has("votes")
 	q.Votes = max(r.num("votes", len(c.Nodes)-1), 0)
 	q.MinScore = max(r.num("min_score", 0), 0)
-	q.Device, q.Label = r.str("device", ""), r.str("label", "")
-	q.CmanLabel, q.StatusFile = r.str("cman_label", q.Device), r.str("status_file", "")
-	q.Scheduler, q.Priority = schedulerName(r.str("scheduler", "")), r.num("priority", 1)
+	q.Device, q.Label = r.Get("device"), r.Get("label")
+	q.CmanLabel, q.StatusFile = r.str("cman_label", q.Device), r.Get("status_file")
+	q.Scheduler, q.Priority = schedulerName(r.Get("scheduler")), r.num("priority", 1)
 	q.Reboot, q.StopCman, q.IOTimeout = r.flag("reboot", true), r.flag("stop_cman", false), r.flag("io_timeout", false)
 	q.Paranoid, q.AllowKill, q.UseUptime = r.flag("paranoid", false), r.flag("allow_kill", true), r.flag("use_uptime", true)
 	q.MaxErrorCycles = max(r.num("max_error_cycles", 0), 0)
-	if !(reader{root.Child("cman")}).has("quorum_dev_poll") {
+	if !root.Child("cman").Has("quorum_dev_poll") {
 		// A device that is silent must not be given up before its node, which the
 		// original left to the one who raised the token.
 		c.Cman.QuorumDevPoll = max(c.Cman.QuorumDevPoll, c.Totem.Token)
 	}
-	q.MasterWinsSet = r.has("master_wins")
+	q.MasterWinsSet = r.Has("master_wins")
 	decodeHeuristics(q, e, seconds)
 	// Automatic with the one vote that two nodes need, whether it is written out or
 	// not.
-	q.MasterWins = r.flag("master_wins", q.Votes == 1)
-	if len(q.Heuristics) > 0 || len(c.Nodes) != 2 {
-		q.MasterWins = false
-	}
+	q.MasterWins = r.flag("master_wins", q.Votes == 1) && len(q.Heuristics) == 0 && len(c.Nodes) == 2
 	c.Quorumd = q
 }
 
@@ -328,7 +266,7 @@ func decodeHeuristics(q *Quorumd, e *xmldoc.Element, seconds int) {
 		if every <= 0 {
 			every = 2
 		}
-		q.Heuristics = append(q.Heuristics, Heuristic{Program: r.str("program", ""), Score: max(r.num("score", 1), 1),
+		q.Heuristics = append(q.Heuristics, Heuristic{Program: r.Get("program"), Score: max(r.num("score", 1), 1),
 			Interval: time.Duration(every) * time.Second, TKO: max(r.num("tko", patience/every), 1), Elem: h})
 	}
 }
@@ -336,14 +274,10 @@ func decodeHeuristics(q *Quorumd, e *xmldoc.Element, seconds int) {
 func decodeDLM(c *Config, root *xmldoc.Element) {
 	r, g := reader{root.Child("dlm")}, reader{root.Child("gfs_controld")}
 	// dlm_controld takes the plock values from gfs_controld if it has none.
-	num := func(name string, def int) int { return r.num(name, g.num(name, def)) }
+	plock := func(name string) bool { return r.flag(name, g.flag(name, true)) }
 	c.DLM = DLM{
-		Protocol: protocolName(r.str("protocol", defaultDLMProtocol)), LogDebug: r.flag("log_debug", false), TimeWarn: r.num("timewarn", 0),
-		EnableFencing: r.flag("enable_fencing", true), EnableQuorum: r.flag("enable_quorum", false),
-		EnableDeadlk: r.flag("enable_deadlk", false), EnablePlock: num("enable_plock", 1) != 0,
-		PlockDebug: num("plock_debug", 0) != 0, PlockRateLimit: num("plock_rate_limit", 0), PlockOwnership: num("plock_ownership", 1) != 0,
-		DropResourcesTime: num("drop_resources_time", defaultDropTime), DropResourcesCount: num("drop_resources_count", defaultDropCount),
-		DropResourcesAge: num("drop_resources_age", defaultDropAge),
+		Protocol: protocolName(r.str("protocol", defaultDLMProtocol)), LogDebug: r.flag("log_debug", false),
+		EnableFencing: r.flag("enable_fencing", true), EnablePlock: plock("enable_plock"), PlockOwnership: plock("plock_ownership"),
 	}
 }
 
@@ -360,12 +294,10 @@ func protocolName(s string) string {
 }
 
 func decodeRM(c *Config, root *xmldoc.Element) {
-	e := root.Child("rm")
-	r := reader{e}
+	r := reader{root.Child("rm")}
 	c.RM = RM{
-		Present: e != nil, StatusPollInterval: defaultStatusPoll, StatusChildMax: max(r.num("status_child_max", 0), 0),
-		TransitionThrottling: max(r.sec("transition_throttling", defaultThrottling), minThrottling),
-		CentralProcessing:    r.flag("central_processing", false), Disabled: r.num("disabled", 0) == 1,
+		StatusPollInterval: defaultStatusPoll, StatusChildMax: max(r.num("status_child_max", 0), 0),
+		CentralProcessing: r.flag("central_processing", false), Disabled: r.num("disabled", 0) == 1,
 	}
 	if n := r.num("status_poll_interval", 0); n >= 1 {
 		c.RM.StatusPollInterval, c.RM.StatusPollSet = time.Duration(n)*time.Second, true
@@ -400,12 +332,9 @@ func (c *Config) Logging(daemon string) Logging {
 		})
 	}
 	outer := c.Doc.Root.Child("logging")
-	if outer == nil {
-		return l
-	}
 	l.apply(outer.Get)
 	for _, e := range outer.ChildrenNamed("logging_daemon") {
-		if _, sub := e.Attr("subsys"); e.Get("name") == daemon && !sub {
+		if e.Get("name") == daemon && !e.Has("subsys") {
 			l.apply(e.Get)
 		}
 	}
@@ -418,16 +347,14 @@ func (c *Config) Logging(daemon string) Logging {
 // apply takes over the attributes that are there. Unknown facilities and
 // priorities are ignored; a priority gets its name of syslog(3).
 func (l *Logging) apply(attr func(name string) string) {
-	yesNo := func(name string, v *bool) {
-		switch attr(name) {
-		case "yes":
-			*v = true
-		case "no":
-			*v = false
+	flag := func(name, yes, no string, v *bool) {
+		if x := attr(name); x == yes || x == no {
+			*v = x == yes
 		}
 	}
-	yesNo("to_syslog", &l.ToSyslog)
-	yesNo("to_logfile", &l.ToLogfile)
+	flag("to_syslog", "yes", "no", &l.ToSyslog)
+	flag("to_logfile", "yes", "no", &l.ToLogfile)
+	flag("debug", "on", "off", &l.Debug)
 	if x := attr("syslog_facility"); slices.Contains(facilities(), x) {
 		l.Facility = x
 	}
@@ -438,15 +365,7 @@ func (l *Logging) apply(attr func(name string) string) {
 	}
 	priority("syslog_priority", &l.SyslogPriority)
 	priority("logfile_priority", &l.LogfilePriority)
-	if f := attr("logfile"); f != "" {
-		l.Logfile = f
-	}
-	switch attr("debug") {
-	case "on":
-		l.Debug = true
-	case "off":
-		l.Debug = false
-	}
+	l.Logfile = cmp.Or(attr("logfile"), l.Logfile)
 }
 
 // Bump adds one to config_version and returns the new number.

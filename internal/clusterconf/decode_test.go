@@ -1,7 +1,6 @@
 package clusterconf
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -41,15 +40,15 @@ func TestDecode_Defaults(t *testing.T) {
 	c.Doc, c.Nodes[0].Elem, c.Nodes[1].Elem, c.Quorumd.Elem = nil, nil, nil, nil
 	want := &Config{
 		Name: "alpha", Version: 7,
-		Nodes: []Node{{Name: "a.example", ID: 1, Votes: 1, Weight: -1}, {Name: "b", ID: 2, Votes: 1, Weight: -1}},
-		Cman: Cman{QuorumDevPoll: 10 * time.Second, ShutdownTimeout: 5 * time.Second, CCSDPoll: time.Second, Port: 5405, ClusterID: 3169,
-			Transport: "udp", Multicast: "239.192.12.109", AltMulticast: "239.192.12.110", TTL: 1},
+		Nodes: []Node{{Name: "a.example", ID: 1, Votes: 1}, {Name: "b", ID: 2, Votes: 1}},
+		Cman: Cman{QuorumDevPoll: 10 * time.Second, Port: 5405, ClusterID: 3169,
+			Transport: "udp", Multicast: "239.192.12.109"},
 		Totem: Totem{Token: 10 * time.Second, Join: 60 * time.Millisecond, Consensus: 2 * time.Second, RRPMode: "none", SecAuth: true},
 		Quorumd: &Quorumd{Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 2, MasterWait: 3, Votes: 1, VotesAuto: true, Label: "q",
 			Scheduler: "rr", Priority: 1, Reboot: true, AllowKill: true, UseUptime: true, MasterWins: true},
 		FenceDaemon: FenceDaemon{PostJoinDelay: 6 * time.Second, OverrideTime: 3 * time.Second, OverridePath: DefaultOverridePath, CheckDelay: 5 * time.Second, Race: "none", Events: true},
-		DLM:         DLM{Protocol: "detect", EnableFencing: true, EnablePlock: true, PlockOwnership: true, DropResourcesTime: 10000, DropResourcesCount: 10, DropResourcesAge: 10000},
-		RM:          RM{StatusPollInterval: 10 * time.Second, TransitionThrottling: 5 * time.Second},
+		DLM:         DLM{Protocol: "detect", EnableFencing: true, EnablePlock: true, PlockOwnership: true},
+		RM:          RM{StatusPollInterval: 10 * time.Second},
 	}
 	if diff := cmp.Diff(want, c, cmpopts.IgnoreUnexported(Config{})); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
@@ -66,7 +65,6 @@ func TestDecode_Values(t *testing.T) {
 	}{
 		{"three nodes wait two seconds longer for consensus", three, func(c *Config) any { return c.Totem.Consensus }, 12 * time.Second},
 		{"two rings are passive", three, func(c *Config) any { return c.Totem.RRPMode }, "passive"},
-		{"broadcast moves the second ring", three + `<cman broadcast="yes"/>`, func(c *Config) any { return c.Nodes[2].AltName.Port }, 5407},
 		{"broadcast is a transport", twoNodes + `<cman broadcast="yes"/>`, func(c *Config) any { return c.Cman.Transport + c.Cman.Multicast }, "udpb255.255.255.255"},
 		{"a short token has a lower limit of consensus", twoNodes + `<totem token="500"/>`, func(c *Config) any { return c.Totem.Consensus }, 200 * time.Millisecond},
 		{"expected votes are those of the nodes", three, func(c *Config) any { return c.ExpectedVotes() }, 4},
@@ -92,8 +90,8 @@ func TestDecode_Values(t *testing.T) {
 				return fmt.Sprint(c.FenceDaemon.Race, c.FenceDaemon.RaceDelay, c.FenceDaemon.RetryMax)
 			}, "lowest7s 1m0s"},
 		{"plock values of gfs_controld", twoNodes + `<gfs_controld plock_ownership="0"/>`, func(c *Config) any { return c.DLM.PlockOwnership }, false},
-		{"poll interval below one is ignored", twoNodes + `<rm status_poll_interval="0" transition_throttling="0"/>`,
-			func(c *Config) any { return fmt.Sprint(c.RM.StatusPollInterval, c.RM.TransitionThrottling) }, "10s 1s"},
+		{"poll interval below one is ignored", twoNodes + `<rm status_poll_interval="0"/>`,
+			func(c *Config) any { return fmt.Sprint(c.RM.StatusPollInterval) }, "10s"},
 		{"statusmax has a least value", `<rm statusmax="1"/>`, func(c *Config) any { return c.RM.StatusMax }, 3},
 		{"statusmax", `<rm statusmax="7"/>`, func(c *Config) any { return c.RM.StatusMax }, 7},
 		{"logging: daemon over general over default", twoNodes + `<logging to_syslog="no" debug="on" syslog_facility="local9"><logging_daemon name="fenced" debug="off" logfile="/f"/></logging>`,
@@ -131,16 +129,8 @@ func TestFenceArgs_OrderAndDuplicates(t *testing.T) {
 	}
 }
 
-func TestVersions(t *testing.T) {
+func TestBump(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct {
-		running, offered int
-		want             error
-	}{{3, 4, nil}, {3, 3, ErrSameVersion}, {3, 2, ErrOlder}} {
-		if err := CompareVersions(tc.running, tc.offered); !errors.Is(err, tc.want) {
-			t.Errorf("%d to %d: %v", tc.running, tc.offered, err)
-		}
-	}
 	doc := mustParse(t, "<cluster  name='c' config_version = '9'><!-- keep --></cluster>")
 	if n := Bump(doc); n != 10 {
 		t.Errorf("bumped to %d", n)

@@ -9,19 +9,16 @@ import (
 )
 
 // Loaded returns the tree as the cluster manager has it after loading a file:
-// with what it adds to <cman>, the name of the local node ("" if that is not
-// in the file) and the id of the cluster.
-func Loaded(doc *xmldoc.Document, nodename string) *xmldoc.Document {
+// with what it adds to <cman>, the node name of this host (if the file has one)
+// and the id of the cluster.
+func Loaded(doc *xmldoc.Document, hostname string) *xmldoc.Document {
 	doc = doc.Clone()
 	c := Decode(doc)
-	cman := doc.Root.Child("cman")
-	if cman == nil {
-		cman = doc.Root.Append(xmldoc.NewElement("cman"))
-	}
-	if nodename != "" {
+	cman := ensure(doc.Root, "cman")
+	if nodename := c.LocalNode(hostname); nodename != "" {
 		cman.SetAttr("nodename", nodename)
 	}
-	if _, ok := cman.Attr("cluster_id"); !ok {
+	if !cman.Has("cluster_id") {
 		cman.SetAttr("cluster_id", strconv.Itoa(c.Cman.ClusterID))
 	}
 	return doc

@@ -1,6 +1,7 @@
 package clusterconf
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -27,23 +28,6 @@ func ensure(parent *xmldoc.Element, name string) *xmldoc.Element {
 	return parent.Append(xmldoc.NewElement(name))
 }
 
-// named returns the element with the name attribute among the children of
-// root/PATH, or nil, and its parent.
-func named(root *xmldoc.Element, elem, attr, value string, path ...string) (e, parent *xmldoc.Element) {
-	parent = root
-	for _, p := range path {
-		if parent = parent.Child(p); parent == nil {
-			return nil, nil
-		}
-	}
-	for _, c := range parent.ChildrenNamed(elem) {
-		if c.Get(attr) == value {
-			return c, parent
-		}
-	}
-	return nil, parent
-}
-
 // setAll sets attributes of a new element. One that it has already is what the
 // command was told to make.
 func setAll(e *xmldoc.Element, more []Arg) error {
@@ -65,28 +49,24 @@ type NewNode struct {
 	FenceArgs []Arg
 }
 
-// AddNode adds a clusternode with a method "single". file is for messages.
-func AddNode(doc *xmldoc.Document, file string, n NewNode) error {
+// AddNode adds a clusternode with a method "single".
+func AddNode(doc *xmldoc.Document, n NewNode) error {
 	if n.ID == "" {
 		return refuse("nodeid not specified")
 	}
 	if strings.ContainsFunc(n.Name, unicode.IsSpace) {
 		return refuse("'%s' has a blank: a node name is that of a host", n.Name)
 	}
-	if e, _ := named(doc.Root, "clusternode", "name", n.Name, "clusternodes"); e != nil {
-		return refuse("node %s already exists in %s", n.Name, file)
+	if KindOf("node").find(doc, "name", n.Name) != nil {
+		return refuse("node %s already exists in %s", n.Name, doc.Name)
 	}
-	if e, _ := named(doc.Root, "clusternode", "nodeid", n.ID, "clusternodes"); e != nil {
+	if KindOf("node").find(doc, "nodeid", n.ID) != nil {
 		return refuse("nodeid %s already in use", n.ID)
 	}
-	if n.Fence != "" {
-		if e, _ := named(doc.Root, "fencedevice", "name", n.Fence, "fencedevices"); e == nil {
-			return refuse("fence type '%s' not known", n.Fence)
-		}
+	if n.Fence != "" && KindOf("fence").find(doc, "name", n.Fence) == nil {
+		return refuse("fence type '%s' not known", n.Fence)
 	}
-	if n.Votes == "" {
-		n.Votes = strconv.Itoa(defaultVotes)
-	}
+	n.Votes = cmp.Or(n.Votes, strconv.Itoa(defaultVotes))
 	e := ensure(doc.Root, "clusternodes").Append(xmldoc.NewElement("clusternode", "name", n.Name, "votes", n.Votes, "nodeid", n.ID))
 	if n.AltName != "" {
 		e.Append(xmldoc.NewElement("altname", "name", n.AltName))
@@ -96,14 +76,6 @@ func AddNode(doc *xmldoc.Document, file string, n NewNode) error {
 		return setAll(method.Append(xmldoc.NewElement("device", "name", n.Fence)), n.FenceArgs)
 	}
 	return nil
-}
-
-// AddFence adds a fence device.
-func AddFence(doc *xmldoc.Document, file, name, agent string, more []Arg) error {
-	if e, _ := named(doc.Root, "fencedevice", "name", name, "fencedevices"); e != nil {
-		return refuse("fence device %s already exists in %s", name, file)
-	}
-	return setAll(ensure(doc.Root, "fencedevices").Append(xmldoc.NewElement("fencedevice", "name", name, "agent", agent)), more)
 }
 
 // Kind is a sort of thing that ccs_tool adds and deletes.
@@ -130,24 +102,38 @@ func Kinds() []Kind {
 	}
 }
 
+// KindOf returns the one of Kinds that has this word.
+func KindOf(word string) Kind {
+	all := Kinds()
+	return all[slices.IndexFunc(all, func(k Kind) bool { return k.Word == word })]
+}
+
 // List returns the elements of a kind in the file.
 func (k Kind) List(doc *xmldoc.Document) []*xmldoc.Element {
 	parent := doc.Root
 	for _, p := range k.path {
-		if parent = parent.Child(p); parent == nil {
-			return nil
-		}
+		parent = parent.Child(p)
 	}
 	return parent.ChildrenNamed(k.elem)
+}
+
+// find returns the first element of the kind whose attribute has the value, or nil.
+func (k Kind) find(doc *xmldoc.Document, attr, value string) *xmldoc.Element {
+	for _, e := range k.List(doc) {
+		if e.Get(attr) == value {
+			return e
+		}
+	}
+	return nil
 }
 
 // Name returns what identifies an element of the kind.
 func (k Kind) Name(e *xmldoc.Element) string { return e.Get(k.attr) }
 
-// Add adds an element of the kind below <rm>.
-func (k Kind) Add(doc *xmldoc.Document, file, name string, more []Arg) (*xmldoc.Element, error) {
-	if e, _ := named(doc.Root, k.elem, k.attr, name, k.path...); e != nil {
-		return nil, refuse("%s %s already exists in %s", k.What, name, file)
+// Add adds an element of the kind.
+func (k Kind) Add(doc *xmldoc.Document, name string, more []Arg) (*xmldoc.Element, error) {
+	if k.find(doc, k.attr, name) != nil {
+		return nil, refuse("%s %s already exists in %s", k.What, name, doc.Name)
 	}
 	parent := doc.Root
 	for _, p := range k.path {
@@ -158,12 +144,12 @@ func (k Kind) Add(doc *xmldoc.Document, file, name string, more []Arg) (*xmldoc.
 }
 
 // Delete removes an element of the kind.
-func (k Kind) Delete(doc *xmldoc.Document, file, name string) error {
-	e, parent := named(doc.Root, k.elem, k.attr, name, k.path...)
+func (k Kind) Delete(doc *xmldoc.Document, name string) error {
+	e := k.find(doc, k.attr, name)
 	if e == nil {
-		return refuse("%s %s does not exist in %s", k.What, name, file)
+		return refuse("%s %s does not exist in %s", k.What, name, doc.Name)
 	}
-	parent.Remove(e)
+	e.Parent.Remove(e)
 	return nil
 }
 
@@ -197,27 +183,21 @@ func Create(file, name string, nodes int, twoNode bool, agent string) *xmldoc.Do
 // AddNodeIDs gives an id to every node without one, counting from start and
 // leaving out those in use. It calls given for each.
 func AddNodeIDs(doc *xmldoc.Document, start int, given func(name string, id int)) {
-	nodes := doc.Root.Child("clusternodes")
-	if nodes == nil {
-		return
-	}
-	list := nodes.ChildrenNamed("clusternode")
-	var used []int
+	list := KindOf("node").List(doc)
+	used := map[int]bool{}
 	for _, n := range list {
-		if id := restree.Atoi(n.Get("nodeid")); id > 0 {
-			used = append(used, id)
-		}
+		used[restree.Atoi(n.Get("nodeid"))] = true
 	}
 	next := max(start, 1)
 	for _, n := range list {
 		if restree.Atoi(n.Get("nodeid")) > 0 {
 			continue
 		}
-		for slices.Contains(used, next) {
+		for used[next] {
 			next++
 		}
 		n.SetAttr("nodeid", strconv.Itoa(next))
-		used = append(used, next)
+		used[next] = true
 		given(n.Get("name"), next)
 	}
 }
@@ -250,10 +230,8 @@ func AddDomainNode(domain *xmldoc.Element, word string) {
 func SetMulticast(doc *xmldoc.Document, addr string) bool {
 	if addr != "" {
 		ensure(ensure(doc.Root, "cman"), "multicast").SetAttr("addr", addr)
-		return true
 	}
-	m := doc.Root.Child("cman").Child("multicast")
-	return m != nil && m.Get("addr") != ""
+	return doc.Root.Child("cman").Child("multicast").Get("addr") != ""
 }
 
 // Brought returns the first fault that an edit brought: old and changed are the
@@ -267,14 +245,7 @@ func Brought(old, changed *xmldoc.Document) (fault, open *Issue, warnings []Issu
 		had[i.lineless()] = true
 	}
 	tags := map[string]bool{}
-	var walk func(e *xmldoc.Element)
-	walk = func(e *xmldoc.Element) {
-		tags[tag(e)] = true
-		for _, c := range e.Elements() {
-			walk(c)
-		}
-	}
-	walk(old.Root)
+	old.Root.Walk(func(e *xmldoc.Element) { tags[tag(e)] = true })
 	for _, i := range check(changed, Options{}).issues {
 		if had[i.lineless()] {
 			continue

@@ -1,6 +1,9 @@
 package clusterconf
 
 import (
+	"cmp"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -90,43 +93,27 @@ type grammar struct {
 }
 
 func (g *grammar) add(key string, d *elemDef) {
-	if d.name == "" {
-		d.name = key
-	}
+	d.name = cmp.Or(d.name, key)
 	g.defs[key] = d
 	g.order = append(g.order, key)
 }
 
-func text(names ...string) []attrDef { return attrsOf(anyText, names) }
-func ints(names ...string) []attrDef { return attrsOf(integer, names) }
-func nats(names ...string) []attrDef { return attrsOf(natural, names) }
+func text(names ...string) []attrDef  { return attrsLike(attrDef{typ: anyText}, names) }
+func ints(names ...string) []attrDef  { return attrsLike(attrDef{typ: integer}, names) }
+func nats(names ...string) []attrDef  { return attrsLike(attrDef{typ: natural}, names) }
+func flags(names ...string) []attrDef { return attrsLike(choice("", "0", "1"), names) }
 
-func attrsOf(t valueType, names []string) []attrDef {
+func attrsLike(a attrDef, names []string) []attrDef {
 	out := make([]attrDef, len(names))
 	for i, n := range names {
-		out[i] = attrDef{name: n, typ: t}
+		out[i] = a
+		out[i].name = n
 	}
 	return out
 }
 
 func choice(name string, values ...string) attrDef {
 	return attrDef{name: name, typ: oneOf, values: values}
-}
-
-func flags(names ...string) []attrDef {
-	out := make([]attrDef, len(names))
-	for i, n := range names {
-		out[i] = choice(n, "0", "1")
-	}
-	return out
-}
-
-func join(lists ...[]attrDef) []attrDef {
-	var out []attrDef
-	for _, l := range lists {
-		out = append(out, l...)
-	}
-	return out
 }
 
 func one(defs ...string) []childDef {
@@ -169,7 +156,7 @@ func newGrammar(rules restree.Rules) *grammar {
 func (g *grammar) addCore() {
 	yesOn := []string{"yes", "no", "on", "off"}
 	g.add("cman", &elemDef{
-		attrs: join(flags("two_node"),
+		attrs: slices.Concat(flags("two_node"),
 			[]attrDef{{name: "expected_votes", typ: positive}},
 			nats("quorum_dev_poll", "shutdown_timeout", "ccsd_poll", "cluster_id"),
 			[]attrDef{{name: "port", typ: ranged, max: 65535}, choice("hash_cluster_id", yesOn...)},
@@ -180,11 +167,11 @@ func (g *grammar) addCore() {
 		children: one("multicast", "altmulticast"),
 	})
 	for _, name := range []string{"multicast", "altmulticast"} {
-		g.add(name, &elemDef{attrs: join([]attrDef{{name: "addr", typ: nonEmpty}}, nats("ttl"), []attrDef{{name: "port", typ: ranged, max: 65535}})})
+		g.add(name, &elemDef{attrs: slices.Concat([]attrDef{{name: "addr", typ: nonEmpty}}, nats("ttl"), []attrDef{{name: "port", typ: ranged, max: 65535}})})
 	}
 	g.add("uidgid", &elemDef{attrs: text("uid", "gid")})
 	g.add("totem", &elemDef{
-		attrs: join(nats("token", "join", "consensus", "fail_recv_const"),
+		attrs: slices.Concat(nats("token", "join", "consensus", "fail_recv_const"),
 			[]attrDef{choice("rrp_mode", "none", "active", "passive")}, nats("rrp_problem_count_threshold"),
 			[]attrDef{choice("secauth", "on", "off", "1", "0")}, text("keyfile"),
 			nats("netmtu", "window_size", "max_messages", "seqno_unchanged_const", "miss_count_const", "token_retransmits_before_loss_const"),
@@ -194,23 +181,23 @@ func (g *grammar) addCore() {
 			text("vsftype", "clear_node_high_bit")),
 		children: many("interface"),
 	})
-	g.add("interface", &elemDef{attrs: join(nats("ringnumber"), text("bindnetaddr", "mcastaddr"),
+	g.add("interface", &elemDef{attrs: slices.Concat(nats("ringnumber"), text("bindnetaddr", "mcastaddr"),
 		[]attrDef{{name: "mcastport", typ: ranged, max: 65535}, choice("broadcast", "yes", "no")})})
 	g.add("quorumd", &elemDef{
-		attrs: join(ints("interval", "tko", "tko_up", "upgrade_wait", "master_wait", "votes", "min_score"),
+		attrs: slices.Concat(ints("interval", "tko", "tko_up", "upgrade_wait", "master_wait", "votes", "min_score"),
 			text("device", "label", "cman_label", "status_file"), []attrDef{{name: "scheduler", typ: scheduler}}, ints("priority"),
 			flags("reboot", "stop_cman", "io_timeout", "paranoid", "allow_kill"), ints("max_error_cycles"), flags("use_uptime", "master_wins")),
 		children: many("heuristic"),
 	})
-	g.add("heuristic", &elemDef{attrs: join([]attrDef{{name: "program", typ: nonEmpty, required: true}}, ints("score", "interval", "tko"))})
+	g.add("heuristic", &elemDef{attrs: slices.Concat([]attrDef{{name: "program", typ: nonEmpty, required: true}}, ints("score", "interval", "tko"))})
 	g.add("group", &elemDef{attrs: []attrDef{choice("groupd_compat", "0", "1", "2")}})
 	logging := []attrDef{choice("to_syslog", "yes", "no"), choice("to_logfile", "yes", "no"),
 		{name: "syslog_facility", typ: oneOf, values: facilities()},
 		{name: "syslog_priority", typ: oneOf, values: priorities()}, {name: "logfile", typ: nonEmpty},
 		{name: "logfile_priority", typ: oneOf, values: priorities()}, choice("debug", "on", "off")}
 	g.add("logging", &elemDef{attrs: logging, children: many("logging_daemon", "alert")})
-	g.add("alert", &elemDef{attrs: join([]attrDef{requiredName()}, text("program", "url", "ssl_ca", "events"), []attrDef{{name: "timeout", typ: ranged, max: 3600}})})
-	g.add("logging_daemon", &elemDef{attrs: join([]attrDef{requiredName()}, text("subsys"), logging)})
+	g.add("alert", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("program", "url", "ssl_ca", "events"), []attrDef{{name: "timeout", typ: ranged, max: 3600}})})
+	g.add("logging_daemon", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("subsys"), logging)})
 	g.add("clvmd", &elemDef{attrs: []attrDef{choice("interface", "cman", "corosync", "openais")}})
 }
 
@@ -225,7 +212,7 @@ func priorities() []string {
 }
 
 func (g *grammar) addFencing() {
-	g.add("fence_daemon", &elemDef{attrs: join(ints("post_join_delay", "post_fail_delay"), text("override_path"), ints("override_time"),
+	g.add("fence_daemon", &elemDef{attrs: slices.Concat(ints("post_join_delay", "post_fail_delay"), text("override_path"), ints("override_time"),
 		flags("clean_start", "skip_undefined", "fence_events"), []attrDef{choice("fence_race", "none", "services", "lowest", "qdisk")},
 		nats("fence_race_delay", "retry_max"))})
 	g.add("fence_xvmd", &elemDef{attrs: text("debug", "port", "use_uuid", "multicast_address", "auth", "hash", "uri", "key_file", "multicast_interface")})
@@ -247,32 +234,32 @@ func (g *grammar) addFencing() {
 
 func (g *grammar) addLocking() {
 	g.add("dlm", &elemDef{
-		attrs: join(flags("log_debug"), nats("timewarn"), []attrDef{choice("protocol", "tcp", "sctp", "detect", "0", "1", "2")},
+		attrs: slices.Concat(flags("log_debug"), nats("timewarn"), []attrDef{choice("protocol", "tcp", "sctp", "detect", "0", "1", "2")},
 			flags("enable_fencing", "enable_quorum", "enable_deadlk", "enable_plock"), flags("plock_debug"), nats("plock_rate_limit"), flags("plock_ownership"),
 			nats("drop_resources_time", "drop_resources_count", "drop_resources_age")),
 		children: many("lockspace"),
 	})
-	g.add("lockspace", &elemDef{attrs: join([]attrDef{requiredName()}, flags("nodir")), children: many("master")})
-	g.add("master", &elemDef{attrs: join([]attrDef{requiredName()}, nats("weight"))})
-	g.add("gfs_controld", &elemDef{attrs: join(flags("enable_withdraw", "enable_plock", "plock_debug"), nats("plock_rate_limit"), flags("plock_ownership"),
+	g.add("lockspace", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, flags("nodir")), children: many("master")})
+	g.add("master", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, nats("weight"))})
+	g.add("gfs_controld", &elemDef{attrs: slices.Concat(flags("enable_withdraw", "enable_plock", "plock_debug"), nats("plock_rate_limit"), flags("plock_ownership"),
 		nats("drop_resources_time", "drop_resources_count", "drop_resources_age"))})
 }
 
 func (g *grammar) addResources() {
 	g.add("rm", &elemDef{
-		attrs: join(ints("log_level"), []attrDef{{name: "log_facility", typ: oneOf, values: facilities()}},
+		attrs: slices.Concat(ints("log_level"), []attrDef{{name: "log_facility", typ: oneOf, values: facilities()}},
 			ints("status_child_max", "status_poll_interval", "statusmax", "transition_throttling", "central_processing", "disabled"),
 			flags("reboot_on_pid_exhaustion")),
 		children: append(one("failoverdomains", "events", "resources", "resource-defaults"), many(g.topLevel()...)...),
 	})
 	g.add("failoverdomains", &elemDef{children: many("failoverdomain")})
-	g.add("failoverdomain", &elemDef{attrs: join([]attrDef{requiredName()}, flags("ordered", "restricted", "nofailback")), children: many("failoverdomainnode")})
+	g.add("failoverdomain", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, flags("ordered", "restricted", "nofailback")), children: many("failoverdomainnode")})
 	g.add("failoverdomainnode", &elemDef{attrs: []attrDef{requiredName(), {name: "priority", typ: ranged, max: 100}}})
 	g.add("events", &elemDef{children: many("event")})
-	g.add("event", &elemDef{text: true, attrs: join(
+	g.add("event", &elemDef{text: true, attrs: slices.Concat(
 		[]attrDef{requiredName(), choice("class", "node", "service", "resource", "rg", "config", "reconfig"), {name: "priority", typ: ranged, max: 100}},
 		text("file", "node", "node_id", "node_state", "node_clean", "node_local", "service", "service_state", "service_owner"))})
-	g.add("action", &elemDef{attrs: join([]attrDef{requiredName()}, text("depth", "timeout", "interval"))})
+	g.add("action", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("depth", "timeout", "interval"))})
 
 	var shared, defaults, inner []childDef
 	for _, r := range g.rules {
@@ -295,8 +282,8 @@ func (g *grammar) addResources() {
 				plain = append(plain, attrDef{name: p.Name})
 			}
 		}
-		g.add("resource:"+r.Type, &elemDef{name: r.Type, rule: r, attrs: join(params, occurrence()), open: r.OpenParams, children: many("action")})
-		g.add("use:"+r.Type, &elemDef{name: r.Type, rule: r, use: true, attrs: join(params, occurrence()), open: r.OpenParams, children: inner})
+		g.add("resource:"+r.Type, &elemDef{name: r.Type, rule: r, attrs: slices.Concat(params, occurrence()), open: r.OpenParams, children: many("action")})
+		g.add("use:"+r.Type, &elemDef{name: r.Type, rule: r, use: true, attrs: slices.Concat(params, occurrence()), open: r.OpenParams, children: inner})
 		g.add("default:"+r.Type, &elemDef{name: r.Type, attrs: plain})
 	}
 }
@@ -351,14 +338,12 @@ func (a *attrDef) accepts(v string) bool {
 	case nonEmpty:
 		return v != ""
 	case integer, natural, positive, ranged:
-		return a.acceptsNumber(v)
+		// XML Schema allows white space around a number, and a sign.
+		n, err := strconv.Atoi(strings.Trim(v, " \t\r\n"))
+		low, high := a.bounds()
+		return err == nil && low <= n && n <= high
 	case oneOf:
-		for _, x := range a.values {
-			if v == x {
-				return true
-			}
-		}
-		return false
+		return slices.Contains(a.values, v)
 	case shortText:
 		n := utf8.RuneCountInString(v)
 		return n >= 1 && n <= a.max
@@ -370,27 +355,17 @@ func (a *attrDef) accepts(v string) bool {
 	return true
 }
 
-// acceptsNumber reads a number as XML Schema's integer types do: white space
-// around it, an optional sign, digits.
-func (a *attrDef) acceptsNumber(v string) bool {
-	v = strings.Trim(v, " \t\r\n")
-	digits := strings.TrimLeft(v, "+-")
-	if len(v)-len(digits) > 1 || digits == "" || strings.Trim(digits, "0123456789") != "" {
-		return false
-	}
-	n, err := strconv.ParseInt(strings.TrimPrefix(v, "+"), 10, 32)
-	if err != nil {
-		return false // more than the daemons' int holds
-	}
+// bounds returns the range of a numeric type. The old daemons' int has 32 bits.
+func (a *attrDef) bounds() (low, high int) {
 	switch a.typ {
 	case natural:
-		return n >= 0
+		return 0, math.MaxInt32
 	case positive:
-		return n >= 1
+		return 1, math.MaxInt32
 	case ranged:
-		return n >= 1 && n <= int64(a.max)
+		return 1, a.max
 	}
-	return true // integer
+	return math.MinInt32, math.MaxInt32
 }
 
 // isNCName reports whether v is a name without a colon, as XML IDs are.

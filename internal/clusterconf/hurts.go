@@ -1,6 +1,7 @@
 package clusterconf
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"path"
@@ -24,7 +25,7 @@ type hurt struct {
 	// source says where it is described.
 	source string
 	// find calls say for each place that has it.
-	find func(h *hurtView, say func(e *xmldoc.Element, attr, format string, args ...any))
+	find func(h *hurtView, say sayFunc)
 }
 
 // hurtView is what the rules look at.
@@ -142,29 +143,24 @@ func (h *hurtView) agent(d Device) string {
 	return ""
 }
 
-// fenceAction is the action in effect; "" is the agent's default.
-func (h *hurtView) fenceAction(d Device) string {
-	fd := h.FenceDevice(d.Name)
-	if fd == nil {
-		return ""
-	}
-	if a := last(d.Args, fd.Args, "action"); a != "" {
-		return a
-	}
-	return last(d.Args, fd.Args, "option")
-}
-
-// last is the value that agents take of several: the last one.
-func last(own, device []Arg, name string) string {
-	out := ""
-	for _, l := range [][]Arg{own, device} {
-		for _, a := range l {
-			if a.Name == name {
-				out = strings.ToLower(strings.TrimSpace(a.Value))
-			}
+// arg returns the value that a device's agent sees for the first of names that has one.
+func (h *hurtView) arg(d Device, names ...string) (value string) {
+	if fd := h.FenceDevice(d.Name); fd != nil {
+		for _, name := range names {
+			value = cmp.Or(value, last(slices.Concat(d.Args, fd.Args), name))
 		}
 	}
-	return out
+	return value
+}
+
+// last returns the last value of an argument, which is the one that agents use.
+func last(args []Arg, name string) (value string) {
+	for _, a := range args {
+		if a.Name == name {
+			value = strings.ToLower(strings.TrimSpace(a.Value))
+		}
+	}
+	return value
 }
 
 // onlyAgents calls say for each node that has no other fence agents.
@@ -182,9 +178,9 @@ func (h *hurtView) onlyAgents(say sayFunc, text string, agents ...string) {
 	}
 }
 
-// of are the resources of these types.
-func (h *hurtView) of(types ...string) (out []*restree.Resource) {
-	for _, r := range h.set.Resources {
+// resourcesOf returns the resources of these types.
+func resourcesOf(set *restree.Set, types ...string) (out []*restree.Resource) {
+	for _, r := range set.Resources {
 		if slices.Contains(types, r.Rule.Type) {
 			out = append(out, r)
 		}
@@ -278,7 +274,7 @@ func (h *hurtView) sharedPower(say sayFunc) {
 
 func (h *hurtView) ipmiCycle(say sayFunc) {
 	for _, d := range h.fenceUses {
-		if fd := h.FenceDevice(d.Name); fd != nil && (last(d.Args, fd.Args, "method") == "cycle") {
+		if h.arg(d, "method") == "cycle" {
 			say(d.Elem, "", "method=\"cycle\" reports success before the node is off: another node may write to its disks at the same time; use method=\"onoff\"")
 		}
 	}
@@ -305,7 +301,7 @@ func (h *hurtView) wrongAction(say sayFunc) {
 		for _, m := range n.Methods {
 			off := len(m.Devices) == 0
 			for _, d := range m.Devices {
-				switch a := h.fenceAction(d); a {
+				switch a := h.arg(d, "action", "option"); a {
 				case "on", "enable":
 				case "status", "monitor", "list", "list-status", "metadata", "manpage", "validate-all", "diag":
 					say(d.Elem, "action", "action=%q does not switch the node off: the method fails", a)
@@ -323,19 +319,10 @@ func (h *hurtView) wrongAction(say sayFunc) {
 
 func (h *hurtView) zvmGuest(say sayFunc) {
 	for n, d := range h.fenceUses {
-		fd := h.FenceDevice(d.Name)
-		if a := h.agent(d); fd == nil || a != "fence_zvmip" && a != "fence_zvm" {
+		if a := h.agent(d); a != "fence_zvmip" && a != "fence_zvm" {
 			continue
 		}
-		get := func(names ...string) string {
-			for _, name := range names {
-				if v := last(d.Args, fd.Args, name); v != "" {
-					return v
-				}
-			}
-			return ""
-		}
-		guest := get("port", "plug", "target")
+		guest := h.arg(d, "port", "plug", "target")
 		switch {
 		case guest == "":
 			say(d.Elem, "", "no port: the agent does not know which guest %s is, and fencing fails; add port with its z/VM user id", n.Name)
@@ -349,7 +336,7 @@ func (h *hurtView) fenceSelf(say sayFunc) {
 	type plug struct{ device, port string }
 	seen := map[plug]string{}
 	for n, d := range h.fenceUses {
-		p := plug{d.Name, last(d.Args, nil, "port") + last(d.Args, nil, "plug")}
+		p := plug{d.Name, last(d.Args, "port") + last(d.Args, "plug")}
 		if o := seen[p]; p.port != "" && o != "" && o != n.Name {
 			say(d.Elem, "port", "plug %s of %s belongs to node %s, too: one of the two is switched off for the other", clip(p.port), clip(p.device), o)
 		}
@@ -408,7 +395,7 @@ func (h *hurtView) unstableDevice(say sayFunc) {
 	if q := h.Quorumd; q != nil && q.Label == "" && h.unstable.MatchString(q.Device) {
 		say(q.Elem, "device", text, q.Device)
 	}
-	for _, r := range h.of("fs", "clusterfs") {
+	for _, r := range resourcesOf(h.set, "fs", "clusterfs") {
 		if d := r.Value("device"); h.unstable.MatchString(d) {
 			say(r.Elem, "device", text, d)
 		}
@@ -416,7 +403,7 @@ func (h *hurtView) unstableDevice(say sayFunc) {
 }
 
 func (h *hurtView) consensusShort(say sayFunc) {
-	if t := h.Totem; (reader{h.Doc.Root.Child("totem")}).has("consensus") && t.Consensus*5 < t.Token*6 {
+	if t := h.Totem; h.Doc.Root.Child("totem").Has("consensus") && t.Consensus*5 < t.Token*6 {
 		say(h.Doc.Root.Child("totem"), "consensus", "a consensus of %v is less than 1.2 times the token of %v", t.Consensus, t.Token)
 	}
 }
@@ -443,7 +430,7 @@ func (h *hurtView) serverBeforeAddress(say sayFunc) {
 }
 
 func (h *hurtView) noForceUnmount(say sayFunc) {
-	for _, r := range h.of("fs") {
+	for _, r := range resourcesOf(h.set, "fs") {
 		if !yes(r.Value("force_unmount")) && !yes(r.Value("self_fence")) {
 			say(r.Elem, "", "without force_unmount one open file keeps the service from moving: the stop fails, and an administrator has to fix it")
 		}
@@ -455,10 +442,10 @@ func (h *hurtView) volumeUnmanaged(say sayFunc) {
 		return
 	}
 	groups := map[string]bool{}
-	for _, r := range h.of("lvm") {
+	for _, r := range resourcesOf(h.set, "lvm") {
 		groups[r.Value("vg_name")] = true
 	}
-	for _, r := range h.of("fs") {
+	for _, r := range resourcesOf(h.set, "fs") {
 		if vg, ok := volumeGroup(r.Value("device")); ok && !groups[vg] {
 			say(r.Elem, "device", "no lvm resource looks after the volume group %s: two nodes can use it at the same time", clip(vg))
 		}
@@ -466,12 +453,12 @@ func (h *hurtView) volumeUnmanaged(say sayFunc) {
 }
 
 func (h *hurtView) clusterFileSystemAsFs(say sayFunc) {
-	for _, r := range h.of("fs") {
+	for _, r := range resourcesOf(h.set, "fs") {
 		if t := r.Value("fstype"); t == "gfs" || t == "gfs2" || t == "ocfs2" {
 			say(r.Elem, "fstype", "%s is mounted on several nodes: use clusterfs", t)
 		}
 	}
-	for _, r := range h.of("clusterfs") {
+	for _, r := range resourcesOf(h.set, "clusterfs") {
 		if t := r.Value("fstype"); strings.HasPrefix(t, "ext") || t == "xfs" || t == "btrfs" {
 			say(r.Elem, "fstype", "%s breaks when two nodes mount it: use fs", t)
 		}
@@ -480,7 +467,7 @@ func (h *hurtView) clusterFileSystemAsFs(say sayFunc) {
 
 func (h *hurtView) mountpointTwice(say sayFunc) {
 	at := func(r *restree.Resource) string { return strings.TrimSuffix(r.Value("mountpoint"), "/") }
-	twice(h.of("fs"), at, func(r, first *restree.Resource) {
+	twice(resourcesOf(h.set, "fs"), at, func(r, first *restree.Resource) {
 		say(r.Elem, "mountpoint", "%s is the mount point of line %d, too: one hides the files of the other", clip(at(r)), first.Elem.Pos().Line)
 	})
 }
@@ -521,18 +508,13 @@ func (h *hurtView) scriptOnServiceDisk(say sayFunc) {
 }
 
 func (h *hurtView) nfsserverTwice(say sayFunc) {
-	var first *restree.Resource
-	for _, r := range h.of("nfsserver") {
-		if first == nil {
-			first = r
-			continue
-		}
+	twice(resourcesOf(h.set, "nfsserver"), func(r *restree.Resource) string { return r.Rule.Type }, func(r, first *restree.Resource) {
 		say(r.Elem, "", "a second nfsserver beside that of line %d: a machine has one NFS server, so the stop of one service ends the other's", first.Elem.Pos().Line)
-	}
+	})
 }
 
 func (h *hurtView) nodeAddressAsService(say sayFunc) {
-	for _, r := range h.of("ip") {
+	for _, r := range resourcesOf(h.set, "ip") {
 		a, ok := parseAddr(r.Value("address"))
 		for _, n := range h.Nodes {
 			if own, err := netip.ParseAddr(n.Name); ok && err == nil && own.Unmap() == a {

@@ -3,6 +3,7 @@ package clusterconf
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -99,19 +100,17 @@ func lite(doc *xmldoc.Document, path string) (list []*xmldoc.Element, attr strin
 		if attr, ok := strings.CutPrefix(step, "@"); ok && rest == "" && !first {
 			return list, attr, nil
 		}
-		name, pred, err := splitPredicate(step)
-		if err != nil {
+		candidates := []*xmldoc.Element{doc.Root}
+		if !first {
+			candidates = nil
+			for _, e := range list {
+				candidates = append(candidates, e.Elements()...)
+			}
+		}
+		if list, err = selectStep(candidates, step); err != nil {
 			return nil, "", err
 		}
-		var next []*xmldoc.Element
-		if !first {
-			for _, e := range list {
-				next = append(next, e.ChildrenNamed(name)...)
-			}
-		} else if doc.Root.Name == name {
-			next = []*xmldoc.Element{doc.Root}
-		}
-		if list = pred(next); len(list) == 0 {
+		if len(list) == 0 {
 			return nil, "", ErrNoData
 		}
 	}
@@ -134,43 +133,29 @@ func cutStep(path string) (step, rest string) {
 	return path, ""
 }
 
-type selection func([]*xmldoc.Element) []*xmldoc.Element
-
-// splitPredicate returns a step's name and what selects among the elements.
-func splitPredicate(step string) (string, selection, error) {
-	name, pred, has := strings.Cut(step, "[")
-	if !has {
-		if name == "" {
-			return "", nil, ErrBadQuery
-		}
-		return name, func(l []*xmldoc.Element) []*xmldoc.Element { return l }, nil
+// selectStep reduces list to the elements that a step's name and predicate select.
+func selectStep(list []*xmldoc.Element, step string) ([]*xmldoc.Element, error) {
+	name, pred, opened := strings.Cut(step, "[")
+	pred, closed := strings.CutSuffix(pred, "]")
+	if name == "" || opened != closed {
+		return nil, ErrBadQuery
 	}
-	pred, ok := strings.CutSuffix(pred, "]")
-	if !ok || name == "" {
-		return "", nil, ErrBadQuery
+	list = slices.DeleteFunc(list, func(e *xmldoc.Element) bool { return e.Name != name })
+	if !opened {
+		return list, nil
 	}
 	if n, err := strconv.Atoi(pred); err == nil && n >= 1 {
-		return name, func(l []*xmldoc.Element) []*xmldoc.Element {
-			if n > len(l) {
-				return nil
-			}
-			return l[n-1 : n]
-		}, nil
+		if n > len(list) {
+			return nil, nil
+		}
+		return list[n-1 : n], nil
 	}
-	attr, value, ok := strings.Cut(pred, "=")
-	if !ok || !strings.HasPrefix(attr, "@") || len(value) < 2 || value[0] != '"' || value[len(value)-1] != '"' {
-		return "", nil, ErrBadQuery
+	attr, value, _ := strings.Cut(pred, "=")
+	if !strings.HasPrefix(attr, "@") || len(value) < 2 || value[0] != '"' || value[len(value)-1] != '"' {
+		return nil, ErrBadQuery
 	}
 	attr, value = attr[1:], value[1:len(value)-1]
-	return name, func(l []*xmldoc.Element) []*xmldoc.Element {
-		var out []*xmldoc.Element
-		for _, e := range l {
-			if v, ok := e.Attr(attr); ok && v == value {
-				out = append(out, e)
-			}
-		}
-		return out
-	}, nil
+	return slices.DeleteFunc(list, func(e *xmldoc.Element) bool { return !e.Has(attr) || e.Get(attr) != value }), nil
 }
 
 // firstText is the first character data of e that is more than white space.
@@ -309,12 +294,7 @@ func (n *navigator) place() (*xmldoc.Element, int) {
 	if n.e == nil || n.attr > 0 || n.e.Parent == nil {
 		return nil, 0
 	}
-	for i := range n.e.Parent.Nodes {
-		if n.e.Parent.Nodes[i].Element == n.e {
-			return n.e.Parent, i
-		}
-	}
-	return nil, 0
+	return n.e.Parent, slices.IndexFunc(n.e.Parent.Nodes, func(x xmldoc.Node) bool { return x.Element == n.e })
 }
 
 func (n *navigator) MoveToNext() bool {

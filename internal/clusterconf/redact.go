@@ -65,8 +65,7 @@ type Elsewhere struct{ Files, Scripts []string }
 
 // LearnConfig learns the secrets of a document, and adds to where the others are.
 func (r *Redactor) LearnConfig(doc *xmldoc.Document, to *Elsewhere) {
-	var walk func(e *xmldoc.Element)
-	walk = func(e *xmldoc.Element) {
+	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
 			name := strings.ToLower(a.Name)
 			if base, ok := strings.CutSuffix(name, "_file"); ok && Password("", base) {
@@ -87,11 +86,7 @@ func (r *Redactor) LearnConfig(doc *xmldoc.Document, to *Elsewhere) {
 				to.Files = append(to.Files, file)
 			}
 		}
-		for _, c := range e.Elements() {
-			walk(c)
-		}
-	}
-	walk(doc.Root)
+	})
 }
 
 // LearnBroken is LearnConfig for a text that cannot be read as a whole: it reads the
@@ -231,18 +226,13 @@ func lowerASCII(s string) string {
 // and without comments: people write passwords there, too.
 func WithoutSecrets(doc *xmldoc.Document) string {
 	doc = doc.Clone()
-	var walk func(e *xmldoc.Element)
-	walk = func(e *xmldoc.Element) {
+	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range slices.Clone(e.Attrs) {
 			if Secret(e.Name, a.Name) {
 				e.SetAttr(a.Name, hidden)
 			}
 		}
-		for _, c := range e.Elements() {
-			walk(c)
-		}
-	}
-	walk(doc.Root)
+	})
 	text := string(doc.Bytes())
 	var b strings.Builder
 	for {

@@ -3,7 +3,6 @@ package clusterconf
 import (
 	"bytes"
 	"fmt"
-	"math"
 	"strings"
 
 	"github.com/haobox/haobox/internal/restree"
@@ -83,11 +82,7 @@ func (w *rngWriter) element(key string, d *elemDef) {
 // shared writes what every resource in a service has in common.
 func (w *rngWriter) shared() {
 	w.open(`<define name="occurrence">`)
-	for _, a := range occurrence() {
-		w.open(`<optional>`)
-		w.attribute(&a)
-		w.close(`</optional>`)
-	}
+	w.attributes(&elemDef{attrs: occurrence()}, func(*attrDef) bool { return true }, true)
 	w.close(`</define>`)
 	w.open(`<define name="inside">`)
 	w.interleave(w.g.inside)
@@ -144,14 +139,9 @@ func (w *rngWriter) attribute(a *attrDef) {
 		w.line(`<data type="string"><param name="minLength">1</param></data>`)
 	case shortText:
 		w.line(`<data type="string"><param name="minLength">1</param><param name="maxLength">%d</param></data>`, a.max)
-	case integer:
-		w.number(math.MinInt32, math.MaxInt32)
-	case natural:
-		w.number(0, math.MaxInt32)
-	case positive:
-		w.number(1, math.MaxInt32)
-	case ranged:
-		w.number(1, a.max)
+	case integer, natural, positive, ranged:
+		low, high := a.bounds()
+		w.line(`<data type="integer"><param name="minInclusive">%d</param><param name="maxInclusive">%d</param></data>`, low, high)
 	case oneOf:
 		w.open(`<choice>`)
 		for _, v := range a.values {
@@ -166,10 +156,6 @@ func (w *rngWriter) attribute(a *attrDef) {
 		w.line(`<data type="IDREF"/>`)
 	}
 	w.close(`</attribute>`)
-}
-
-func (w *rngWriter) number(low, high int) {
-	w.line(`<data type="integer"><param name="minInclusive">%d</param><param name="maxInclusive">%d</param></data>`, low, high)
 }
 
 // content writes the children of d, in any order.

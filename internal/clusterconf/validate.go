@@ -1,6 +1,7 @@
 package clusterconf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -63,15 +64,11 @@ func (i *Issue) place(paths xmldoc.Paths) {
 
 // String returns the issue as one line: "file:line:column: path: text".
 func (i Issue) String() string {
-	var b strings.Builder
-	b.WriteString(i.Pos.String() + ": " + i.Path + ": ")
-	switch i.Class {
-	case Schema:
-		b.WriteString("Relax-NG validity error : ")
-	default:
-		b.WriteString(i.Class.String() + ": ")
+	class := i.Class.String()
+	if i.Class == Schema {
+		class = "Relax-NG validity error "
 	}
-	return b.String() + i.Message()
+	return fmt.Sprintf("%v: %s: %s: %s", i.Pos, i.Path, class, i.Message())
 }
 
 // Message describes the problem without its position.
@@ -98,12 +95,6 @@ type Report struct {
 // contradictions.
 func (r *Report) Valid() bool {
 	return !slices.ContainsFunc(r.Issues, func(i Issue) bool { return i.Class != Warning })
-}
-
-// SchemaValid reports whether the grammar is kept: the verdict of
-// "xmllint --relaxng conf/cluster.rng".
-func (r *Report) SchemaValid() bool {
-	return !slices.ContainsFunc(r.Issues, func(i Issue) bool { return i.Class == Schema })
 }
 
 // Options give Validate information from outside the file. The zero value is fine.
@@ -151,7 +142,7 @@ func check(doc *xmldoc.Document, opt Options) *validator {
 	}
 	v := &validator{g: newGrammar(opt.Rules), opt: opt, doc: doc}
 	if doc.Root.Name != "cluster" {
-		v.schema(doc.Root, "", "Expecting element cluster, got "+doc.Root.Name, "cluster", doc.Root.Name)
+		v.add(Schema, doc.Root, "", "Expecting element cluster, got "+doc.Root.Name, "cluster", doc.Root.Name)
 	} else {
 		v.element(doc.Root, v.g.defs["cluster"])
 		v.references()
@@ -212,18 +203,14 @@ func oneLine(text string) string {
 		}
 		return r
 	}, text)
-	if r := []rune(text[:min(len(text), 4*longest+4)]); len(r) > longest {
-		return string(r[:longest]) + "..."
-	}
-	return text
+	return shorten(text, longest)
 }
 
 // clip keeps a value short: nobody wants a page of it in a fault.
-func clip(s string) string {
-	const longest = 80
-	if len(s) <= longest {
-		return s
-	}
+func clip(s string) string { return shorten(s, 80) }
+
+// shorten cuts s after longest characters.
+func shorten(s string, longest int) string {
 	if r := []rune(s[:min(len(s), 4*longest+4)]); len(r) > longest {
 		return string(r[:longest]) + "..."
 	}
@@ -232,10 +219,6 @@ func clip(s string) string {
 
 // ignored says that the last issue takes out nothing.
 func (v *validator) ignored() { v.issues[len(v.issues)-1].ignored = true }
-
-func (v *validator) schema(e *xmldoc.Element, attr, text, allowed string, found ...string) {
-	v.add(Schema, e, attr, text, allowed, found...)
-}
 
 func (v *validator) err(e *xmldoc.Element, attr, format string, args ...any) {
 	v.add(Contradiction, e, attr, fmt.Sprintf(format, args...), "")
@@ -247,31 +230,28 @@ func (v *validator) warn(e *xmldoc.Element, attr, format string, args ...any) {
 
 // element checks one element against its definition, and what is below it.
 func (v *validator) element(e *xmldoc.Element, d *elemDef) {
-	_, isRef := e.Attr("ref")
-	isRef = isRef && d.use
-	for i := range e.Attrs {
-		a := &e.Attrs[i]
+	isRef := d.use && e.Has("ref")
+	for _, a := range e.Attrs {
 		def := d.attr(a.Name)
 		switch {
 		case def != nil:
 			if !def.accepts(a.Value) {
-				v.schema(e, a.Name, fmt.Sprintf("Element %s failed to validate attribute %s", e.Name, a.Name), def.allowed(), a.Value)
+				v.add(Schema, e, a.Name, fmt.Sprintf("Element %s failed to validate attribute %s", e.Name, a.Name), def.allowed(), a.Value)
 			}
 		case d.open || isRef && a.Name == "ref":
 		default:
-			v.schema(e, a.Name, fmt.Sprintf("Invalid attribute %s for element %s%s", a.Name, e.Name, remark(e.Name, a.Name)),
+			v.add(Schema, e, a.Name, fmt.Sprintf("Invalid attribute %s for element %s%s", a.Name, e.Name, remark(e.Name, a.Name)),
 				attrNames(d), a.Value)
 			v.ignored()
 		}
 	}
-	for i := range d.attrs {
-		a := &d.attrs[i]
-		if _, ok := e.Attr(a.name); !ok && a.required && !isRef {
+	for _, a := range d.attrs {
+		if a.required && !isRef && !e.Has(a.name) {
 			allowed := a.allowed()
 			if d.use {
 				allowed += ", or a ref to a shared resource"
 			}
-			v.schema(e, "", fmt.Sprintf("Element %s needs the attribute %s", e.Name, a.name), allowed)
+			v.add(Schema, e, "", fmt.Sprintf("Element %s needs the attribute %s", e.Name, a.name), allowed)
 		}
 	}
 	v.children(e, d)
@@ -290,22 +270,18 @@ func remark(elem, attr string) string {
 }
 
 func attrNames(d *elemDef) string {
-	if len(d.attrs) == 0 {
-		return "no attribute"
-	}
 	names := make([]string, len(d.attrs))
 	for i, a := range d.attrs {
 		names[i] = a.name
 	}
-	return strings.Join(names, ", ")
+	return cmp.Or(strings.Join(names, ", "), "no attribute")
 }
 
 func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 	var seen []string
-	for i := range e.Nodes {
-		n := &e.Nodes[i]
+	for _, n := range e.Nodes {
 		if n.Kind == xmldoc.KindText && !d.text && strings.TrimSpace(n.Text) != "" {
-			v.schema(e, "", fmt.Sprintf("Did not expect text in element %s content", e.Name), "elements only", strings.Join(strings.Fields(n.Text), " "))
+			v.add(Schema, e, "", fmt.Sprintf("Did not expect text in element %s content", e.Name), "elements only", strings.Join(strings.Fields(n.Text), " "))
 		}
 		c := n.Element
 		if c == nil {
@@ -314,10 +290,10 @@ func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 		def, many := v.child(d, c.Name)
 		switch {
 		case def == nil:
-			v.schema(c, "", fmt.Sprintf("Did not expect element %s there", c.Name), v.childNames(d))
+			v.add(Schema, c, "", fmt.Sprintf("Did not expect element %s there", c.Name), v.childNames(d))
 			continue
 		case !many && slices.Contains(seen, c.Name):
-			v.schema(c, "", fmt.Sprintf("Extra element %s in interleave", c.Name), "one "+c.Name)
+			v.add(Schema, c, "", fmt.Sprintf("Extra element %s in interleave", c.Name), "one "+c.Name)
 		}
 		if !many {
 			seen = append(seen, c.Name)
@@ -326,7 +302,7 @@ func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 	}
 	for _, c := range d.children {
 		if name := v.g.defs[c.def].name; c.required && !slices.Contains(seen, name) {
-			v.schema(e, "", fmt.Sprintf("Element %s needs an element %s", e.Name, name), "one "+name)
+			v.add(Schema, e, "", fmt.Sprintf("Element %s needs an element %s", e.Name, name), "one "+name)
 		}
 	}
 }
@@ -341,57 +317,45 @@ func (v *validator) child(d *elemDef, name string) (def *elemDef, many bool) {
 }
 
 func (v *validator) childNames(d *elemDef) string {
-	if len(d.children) == 0 {
-		return "no element"
-	}
 	names := make([]string, len(d.children))
 	for i, c := range d.children {
 		names[i] = v.g.defs[c.def].name
 	}
-	return strings.Join(names, ", ")
+	return cmp.Or(strings.Join(names, ", "), "no element")
 }
 
 // references checks IDs: the names of fence devices.
 func (v *validator) references() {
 	ids := map[string]*xmldoc.Element{}
-	for _, outer := range v.doc.Root.ChildrenNamed("fencedevices") {
-		for _, e := range outer.ChildrenNamed("fencedevice") {
-			name, ok := e.Attr("name")
-			if !ok {
-				continue
+	for _, e := range descend(v.doc.Root, "fencedevices", "fencedevice") {
+		name, ok := e.Attr("name")
+		if !ok {
+			continue
+		}
+		if first := ids[name]; first != nil {
+			v.add(Schema, e, "name", "ID "+clip(name)+" already defined", fmt.Sprintf("a name other than that of line %d", first.Pos().Line), name)
+			continue
+		}
+		ids[name] = e
+	}
+	for _, n := range descend(v.doc.Root, "clusternodes", "clusternode") {
+		for _, d := range append(descend(n, "fence", "method", "device"), descend(n, "unfence", "device")...) {
+			if name, ok := d.Attr("name"); ok && ids[name] == nil {
+				v.add(Schema, d, "name", fmt.Sprintf("IDREF attribute name references an unknown ID %q", clip(name)), "the name of a fencedevice", name)
 			}
-			if first := ids[name]; first != nil {
-				v.schema(e, "name", "ID "+clip(name)+" already defined", fmt.Sprintf("a name other than that of line %d", first.Pos().Line), name)
-				continue
-			}
-			ids[name] = e
 		}
 	}
-	v.devices(func(d *xmldoc.Element) {
-		if name, ok := d.Attr("name"); ok && ids[name] == nil {
-			v.schema(d, "name", fmt.Sprintf("IDREF attribute name references an unknown ID %q", clip(name)), "the name of a fencedevice", name)
-		}
-	})
 }
 
-// devices calls f for every <device>.
-func (v *validator) devices(f func(*xmldoc.Element)) {
-	for _, nodes := range v.doc.Root.ChildrenNamed("clusternodes") {
-		for _, n := range nodes.ChildrenNamed("clusternode") {
-			for _, fence := range n.ChildrenNamed("fence") {
-				for _, m := range fence.ChildrenNamed("method") {
-					for _, d := range m.ChildrenNamed("device") {
-						f(d)
-					}
-				}
-			}
-			for _, u := range n.ChildrenNamed("unfence") {
-				for _, d := range u.ChildrenNamed("device") {
-					f(d)
-				}
-			}
-		}
+// descend returns all elements at a path below e.
+func descend(e *xmldoc.Element, path ...string) (out []*xmldoc.Element) {
+	if len(path) == 0 {
+		return []*xmldoc.Element{e}
 	}
+	for _, c := range e.ChildrenNamed(path[0]) {
+		out = append(out, descend(c, path[1:]...)...)
+	}
+	return out
 }
 
 // UnknownTypes returns the names of elements that stand where a resource
@@ -399,21 +363,15 @@ func (v *validator) devices(f func(*xmldoc.Element)) {
 // no place for them; an installed agent may know them.
 func UnknownTypes(doc *xmldoc.Document, rules restree.Rules) []string {
 	var out []string
-	var look func(e *xmldoc.Element)
-	look = func(e *xmldoc.Element) {
-		for _, c := range e.Elements() {
-			if c.Name != "action" && rules.Find(c.Name) == nil && !slices.Contains(out, c.Name) {
-				out = append(out, c.Name)
-			}
-			look(c)
+	for _, top := range doc.Root.Child("rm").Elements() {
+		if top.Name != "resources" && rules.Find(top.Name) == nil {
+			continue
 		}
-	}
-	if rm := doc.Root.Child("rm"); rm != nil {
-		for _, c := range rm.Elements() {
-			if c.Name == "resources" || rules.Find(c.Name) != nil {
-				look(c)
+		top.Walk(func(e *xmldoc.Element) {
+			if e != top && e.Name != "action" && rules.Find(e.Name) == nil && !slices.Contains(out, e.Name) {
+				out = append(out, e.Name)
 			}
-		}
+		})
 	}
 	return out
 }
