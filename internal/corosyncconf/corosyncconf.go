@@ -148,26 +148,14 @@ func (t *translator) add(pos xmldoc.Pos, fatal bool, text string) {
 	t.notes = append(t.notes, Note{Pos: pos, Text: text, Fatal: fatal})
 }
 
-// child is an element of the root, or one without attributes at the root's
-// place.
-func (t *translator) child(name string) *xmldoc.Element {
-	if e := t.c.Doc.Root.Child(name); e != nil {
-		return e
-	}
-	return xmldoc.NewElement(name)
-}
-
 // passed are the values of totem that corosync still has under the same name
 // (corosync.conf(5)); cman's own defaults are those of cman(5).
 var passed = []string{"token_retransmits_before_loss_const", "hold", "merge", "downcheck", "send_join", "seqno_unchanged_const",
 	"window_size", "max_messages", "miss_count_const", "netmtu"}
 
 func (t *translator) totem() {
-	root, cman, totem := t.c.Doc.Root, t.child("cman"), t.child("totem")
-	name := t.c.Name
-	if t.o.ClusterName != "" {
-		name = t.o.ClusterName
-	}
+	cman, totem := t.c.Doc.Root.Child("cman"), t.c.Doc.Root.Child("totem")
+	name := cmp.Or(t.o.ClusterName, t.c.Name)
 	switch tr := t.c.Cman.Transport; {
 	case tr == "rdma":
 		t.fatal(cman.AttrPos("transport"), "transport rdma does not exist in corosync 3; remove it")
@@ -207,8 +195,8 @@ func (t *translator) totem() {
 				t.number(totem, a)
 			}
 		}
-		links := t.links()
-		if links > 1 {
+		t.checkLinks()
+		if t.links() > 1 {
 			mode := "passive"
 			switch m := t.c.Totem.RRPMode; m {
 			case "active":
@@ -219,31 +207,31 @@ func (t *translator) totem() {
 			}
 			t.key("link_mode", mode)
 		}
-		t.crypto(root, totem, name)
-		port := t.c.Cman.Port
-		if t.o.Port > 0 {
-			port = t.o.Port
+		t.crypto(totem, name)
+		for link := range t.links() {
+			t.link(link)
 		}
-		for i := range links {
-			p := 0
-			if i == 0 && port != 0 && port != defaultPort {
-				p = port
-			}
-			if i > 0 {
-				p = t.altPort(i)
-			}
-			if p == 0 && links == 1 {
-				continue
-			}
-			t.section("interface", func() {
-				t.key("linknumber", i)
-				if p != 0 {
-					t.key("mcastport", p)
-				}
-				if links > 1 {
-					t.pings()
-				}
-			})
+	})
+}
+
+// link writes the settings of a link, unless corosync's defaults do.
+func (t *translator) link(link int) {
+	port := cmp.Or(t.o.Port, t.c.Cman.Port)
+	if link > 0 {
+		port = t.altPort(link)
+	}
+	ownPort := port != 0 && port != defaultPort
+	if !ownPort && t.links() == 1 {
+		return
+	}
+	t.section("interface", func() {
+		t.key("linknumber", link)
+		if ownPort {
+			t.key("mcastport", port)
+		}
+		if timeout := LinkTimeout(t.c); t.links() > 1 {
+			t.key("knet_ping_interval", (timeout / 2).Milliseconds())
+			t.key("knet_ping_timeout", timeout.Milliseconds())
 		}
 	})
 }
@@ -258,12 +246,6 @@ func LinkTimeout(c *clusterconf.Config) time.Duration {
 	const least = 500 * time.Millisecond
 	token := c.Totem.Token
 	return max(token/5, min(token/2, least))
-}
-
-func (t *translator) pings() {
-	timeout := LinkTimeout(t.c)
-	t.key("knet_ping_interval", (timeout / 2).Milliseconds())
-	t.key("knet_ping_timeout", timeout.Milliseconds())
 }
 
 // number passes an unsigned number on.
@@ -284,6 +266,13 @@ func (t *translator) links() int {
 	if len(t.c.Nodes) == 0 {
 		return 1
 	}
+	return min(1+len(altnames(t.c.Nodes[0])), maxLinks)
+}
+
+func (t *translator) checkLinks() {
+	if len(t.c.Nodes) == 0 {
+		return
+	}
 	first := t.c.Nodes[0]
 	links := 1 + len(altnames(first))
 	for _, n := range t.c.Nodes[1:] {
@@ -295,7 +284,6 @@ func (t *translator) links() int {
 	if links > maxLinks {
 		t.note(first.Elem.Pos(), "at most %d links are used", maxLinks)
 	}
-	return min(links, maxLinks)
 }
 
 func (t *translator) altPort(link int) int {
@@ -321,18 +309,13 @@ func Ports(c *clusterconf.Config) []int {
 }
 
 func (t *translator) nodelist() {
-	links := t.links1()
+	links := t.links()
 	seen := map[int]bool{}
 	t.section("nodelist", func() {
 		for _, n := range t.c.Nodes {
 			id, votes := n.ID, n.Votes
 			if n.Name == t.o.Local {
-				if t.o.NodeID > 0 {
-					id = t.o.NodeID
-				}
-				if t.o.Votes > 0 {
-					votes = t.o.Votes
-				}
+				id, votes = cmp.Or(t.o.NodeID, id), cmp.Or(t.o.Votes, votes)
 			}
 			switch {
 			case id <= 0:
@@ -363,21 +346,10 @@ func (t *translator) nodelist() {
 
 func (t *translator) address(name string) string { return cmp.Or(t.o.Addresses[name], name) }
 
-// links1 is links without saying again what is wrong.
-func (t *translator) links1() int {
-	notes := t.notes
-	n := t.links()
-	t.notes = notes
-	return n
-}
-
 func (t *translator) quorum() {
-	cman := t.child("cman")
+	cman := t.c.Doc.Root.Child("cman")
 	two := t.c.Cman.TwoNode || t.o.TwoNode
-	expected := t.c.Cman.ExpectedVotes
-	if t.o.Expected > 0 {
-		expected = t.o.Expected
-	}
+	expected := cmp.Or(t.o.Expected, t.c.Cman.ExpectedVotes)
 	t.section("quorum", func() {
 		t.key("provider", "corosync_votequorum")
 		switch {
@@ -433,7 +405,7 @@ func (t *translator) logging() {
 		t.key("syslog_priority", l.SyslogPriority)
 		t.key("debug", yes(l.Debug, "off", "on"))
 		t.key("timestamp", "on")
-		for _, e := range t.child("logging").ChildrenNamed("logging_daemon") {
+		for _, e := range t.c.Doc.Root.Child("logging").ChildrenNamed("logging_daemon") {
 			if e.Get("name") != "corosync" || e.Get("subsys") == "" {
 				continue
 			}

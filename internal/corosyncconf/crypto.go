@@ -3,6 +3,7 @@ package corosyncconf
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/sha512"
 	"encoding/binary"
 	"encoding/hex"
@@ -62,15 +63,8 @@ func PublicKey(cluster string) string {
 
 // KeyFile is the key that the translation uses, and whether the file names it.
 func KeyFile(c *clusterconf.Config, o Options) (name string, named bool) {
-	switch {
-	case o.KeyFile != "":
-		return o.KeyFile, true
-	case c.Doc.Root.Child("totem") != nil && c.Doc.Root.Child("totem").Get("keyfile") != "":
-		return c.Doc.Root.Child("totem").Get("keyfile"), true
-	case c.Cman.KeyFile != "":
-		return c.Cman.KeyFile, true
-	}
-	return KeyPath, false
+	name = cmp.Or(o.KeyFile, c.Doc.Root.Child("totem").Get("keyfile"), c.Cman.KeyFile)
+	return cmp.Or(name, KeyPath), name != ""
 }
 
 // CheckKey checks a key file's size, and that only its owner can read it.
@@ -86,12 +80,9 @@ func CheckKey(name string, info fs.FileInfo) error {
 	return nil
 }
 
-func (t *translator) crypto(root, totem *xmldoc.Element, cluster string) {
+func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 	file, named := KeyFile(t.c, t.o)
-	use := t.o.Crypto
-	if use == (Crypto{}) {
-		use = defaultCrypto()
-	}
+	use := cmp.Or(t.o.Crypto, defaultCrypto())
 	off := !t.c.Totem.SecAuth
 	// The others do so, and this corosync cannot.
 	alone := use.plain() && !off && t.o.MustEncrypt
@@ -104,9 +95,9 @@ func (t *translator) crypto(root, totem *xmldoc.Element, cluster string) {
 	case !t.o.HaveKey && named:
 		t.fatal(totem.Pos(), "there is no key %s: make one with corosync-keygen and copy it to all nodes, or remove keyfile", file)
 	case alone:
-		t.note(root.Pos(), "this corosync refuses plain text and does not understand nodes of this cluster that still send it; run \"haobox key\" on one of them")
+		t.note(t.c.Doc.Root.Pos(), "this corosync refuses plain text and does not understand nodes of this cluster that still send it; run \"haobox key\" on one of them")
 	case !t.o.HaveKey && use.plain():
-		t.note(root.Pos(), "the nodes of this cluster send plain text, which the next releases of corosync refuse; run \"haobox key\" on one of them")
+		t.note(t.c.Doc.Root.Pos(), "the nodes of this cluster send plain text, which the next releases of corosync refuse; run \"haobox key\" on one of them")
 	}
 	if use.plain() && (t.o.HaveKey && !off || t.o.MustEncrypt) {
 		use = defaultCrypto()
@@ -121,7 +112,7 @@ func (t *translator) crypto(root, totem *xmldoc.Element, cluster string) {
 		}
 	default:
 		if !off && !alone {
-			t.note(root.Pos(), "there is no key %s: what the nodes send is encrypted with a key made from the cluster's name, which is not secret; \"haobox key\" makes one for all nodes", file)
+			t.note(t.c.Doc.Root.Pos(), "there is no key %s: what the nodes send is encrypted with a key made from the cluster's name, which is not secret; \"haobox key\" makes one for all nodes", file)
 		}
 		t.key("key", PublicKey(cluster))
 	}
