@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/restree"
@@ -62,13 +61,11 @@ func interrupted(old, now *restree.Set) (out []string) {
 			starts := calls(restree.CondStart, "start", after)
 			again := slices.DeleteFunc(slices.Clone(stops), func(id string) bool { return !slices.Contains(starts, id) })
 			gone := slices.DeleteFunc(stops, func(id string) bool { return slices.Contains(starts, id) })
-			for _, x := range []struct {
-				verb string
-				list []string
-			}{{"stops", gone}, {"restarts", again}} {
-				if len(x.list) > 0 {
-					out = append(out, fmt.Sprintf("this %s %s in %s if it runs", x.verb, strings.Join(x.list, ", "), n.ID()))
-				}
+			if len(gone) > 0 {
+				out = append(out, fmt.Sprintf("this stops %s in %s if it runs", strings.Join(gone, ", "), n.ID()))
+			}
+			if len(again) > 0 {
+				out = append(out, fmt.Sprintf("this restarts %s in %s if it runs", strings.Join(again, ", "), n.ID()))
 			}
 		}
 	}
@@ -77,14 +74,10 @@ func interrupted(old, now *restree.Set) (out []string) {
 
 // calls are the resources whose agents an operation calls with an action.
 func calls(op restree.Op, action string, n *restree.Node) (ids []string) {
-	restree.OperateNode(op, n, restree.Shell{
-		Now: func() time.Time { return time.Time{} },
-		Run: func(c restree.Call) int {
-			if c.Action == action && c.Node.Resource.Rule.Type != "service" {
-				ids = append(ids, c.Node.ID())
-			}
-			return 0
-		},
-	})
+	for _, c := range dryRun(op, n) {
+		if c.Action == action && c.Node.Resource.Rule.Type != "service" {
+			ids = append(ids, c.Node.ID())
+		}
+	}
 	return ids
 }

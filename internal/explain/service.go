@@ -12,13 +12,9 @@ import (
 
 // settings is the part of a Service that its own elements say.
 func settings(n *restree.Node) Service {
-	get := func(name string) string {
-		v, _ := n.Value(name)
-		return v
-	}
-	s := Service{ID: n.ID(), Domain: get("domain"), RunsOn: []string{}, Elsewhere: true, Recovery: strings.ToLower(get("recovery")), Depends: get("depend"),
-		Exclusive: restree.Exclusive(get("exclusive")) > 0, Addresses: []string{}, StopOrder: []string{}}
-	s.Autostart = restree.Autostart(get("autostart"))
+	s := Service{ID: n.ID(), Domain: value(n, "domain"), RunsOn: []string{}, Recovery: strings.ToLower(value(n, "recovery")), Depends: value(n, "depend"),
+		Exclusive: restree.Exclusive(value(n, "exclusive")) > 0, Addresses: []string{}, StopOrder: []string{}}
+	s.Autostart = restree.Autostart(value(n, "autostart"))
 	if !slices.Contains([]string{"relocate", "disable", "restart-disable"}, s.Recovery) {
 		s.Recovery = "restart"
 	}
@@ -37,7 +33,6 @@ func service(c *clusterconf.Config, set *restree.Set, n *restree.Node) Service {
 		for _, x := range c.Nodes {
 			s.RunsOn = append(s.RunsOn, x.Name)
 		}
-		s.Elsewhere = false
 	} else {
 		for _, x := range ranked(*d) {
 			if c.Node(x.Name) != nil {
@@ -46,23 +41,30 @@ func service(c *clusterconf.Config, set *restree.Set, n *restree.Node) Service {
 		}
 		s.Elsewhere = !d.Restricted && len(s.RunsOn) < len(c.Nodes)
 	}
-	s.Tree = tree(set, n)
-	restree.OperateNode(restree.Stop, n, restree.Shell{Run: func(call restree.Call) int {
+	s.Tree = tree(n)
+	for _, call := range dryRun(restree.Stop, n) {
 		s.StopOrder = append(s.StopOrder, call.Node.ID())
-		return 0
-	}})
+	}
 	s.Failures = outcomes(c, d, n, &s)
 	return s
 }
 
-// tree describes a resource and what is below it, in start order.
-func tree(set *restree.Set, top *restree.Node) Resource {
-	// The order is what a start would do; it is asked of the tree itself.
-	order := map[*restree.Node]int{}
-	restree.OperateNode(restree.Start, top, restree.Shell{Run: func(call restree.Call) int {
-		order[call.Node] = len(order) + 1
+// dryRun returns the calls of agents that an operation makes if all succeed.
+func dryRun(op restree.Op, n *restree.Node) (all []restree.Call) {
+	restree.OperateNode(op, n, restree.Shell{Run: func(c restree.Call) int {
+		all = append(all, c)
 		return 0
 	}})
+	return all
+}
+
+// tree describes a resource and what is below it, in start order.
+func tree(top *restree.Node) Resource {
+	// The order is what a start would do; it is asked of the tree itself.
+	order := map[*restree.Node]int{}
+	for i, call := range dryRun(restree.Start, top) {
+		order[call.Node] = i + 1
+	}
 	var describe func(n *restree.Node) Resource
 	describe = func(n *restree.Node) Resource {
 		r := Resource{ID: n.ID(), What: what(n), Checks: checks(n), Mark: mark(n), Shared: n.Resource.Refs > 1}
@@ -224,14 +226,11 @@ func value(n *restree.Node, name string) string {
 }
 
 func nodeFailure(c *clusterconf.Config, s *Service) string {
-	text := fmt.Sprintf("noticed after %s, fenced, and only then started on another node", span(c.Totem.Token+c.Totem.Consensus))
-	if len(s.RunsOn) > 1 {
-		return text + where(s)
+	noticed := "noticed after " + span(c.Totem.Token+c.Totem.Consensus)
+	if alone(s) {
+		return noticed + "; there is no other node for it, so it waits for this one"
 	}
-	if !alone(s) {
-		return text
-	}
-	return fmt.Sprintf("noticed after %s; there is no other node for it, so it waits for this one", span(c.Totem.Token+c.Totem.Consensus))
+	return noticed + ", fenced, and only then started on another node" + where(s)
 }
 
 func failback(d *restree.Domain, s *Service) string {

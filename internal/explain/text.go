@@ -2,6 +2,7 @@ package explain
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -163,10 +164,7 @@ func (t printer) domains(p *Page) {
 
 func (t printer) service(s *Service) {
 	t.head("Service " + s.ID)
-	on := strings.Join(s.RunsOn, ", ")
-	if on == "" {
-		on = "no node"
-	}
+	on := cmp.Or(strings.Join(s.RunsOn, ", "), "no node")
 	if s.Elsewhere {
 		on += "; elsewhere if none of them is there"
 	}
