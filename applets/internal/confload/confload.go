@@ -61,22 +61,40 @@ func decode(b []byte) (m message, ok bool) {
 // Listen has load called for each order of another node, one at a time, until
 // stop is called or the engine is gone. stop waits for a running load.
 func Listen(e cluster.Engine, load func(version int) error) (stop func(), err error) {
-	orders := make(chan int, 16)
-	over := make(chan struct{})
-	var once sync.Once
-	end := func() { once.Do(func() { close(over) }) }
-	g, err := e.Join(Group, func(ev cluster.Event) {
+	return serve(e, Group, func(ev cluster.Message) job {
+		m, ok := decode(ev.Payload)
+		if !ok || m.Answer {
+			return nil
+		}
+		return func(g cluster.Group) {
+			answer := message{Version: m.Version, Answer: true}
+			if err := load(m.Version); err != nil {
+				answer.Error = err.Error()
+			}
+			_ = g.Send(answer.bytes()) // fails with the engine only
+		}
+	})
+}
+
+// job carries out an order and answers it.
+type job func(cluster.Group)
+
+// serve joins a group and passes each message to accept, which returns a job or nil.
+// It runs the jobs that other nodes ordered, one at a time, until stop is called or
+// the engine is gone.
+func serve(e cluster.Engine, group string, accept func(cluster.Message) job) (stop func(), err error) {
+	jobs, over := make(chan job, 16), make(chan struct{})
+	end := sync.OnceFunc(func() { close(over) })
+	g, err := e.Join(group, func(ev cluster.Event) {
 		switch ev := ev.(type) {
 		case cluster.Lost:
 			end()
 		case cluster.Message:
-			m, ok := decode(ev.Payload)
-			if !ok || m.Answer || ev.From.Node == e.Local().ID {
-				return
-			}
-			select {
-			case orders <- m.Version:
-			default: // somebody calls again and again; he hears nothing
+			if j := accept(ev); j != nil && ev.From.Node != e.Local().ID {
+				select {
+				case jobs <- j:
+				default: // too many orders: this one gets no answer
+				}
 			}
 		}
 	})
@@ -87,12 +105,8 @@ func Listen(e cluster.Engine, load func(version int) error) (stop func(), err er
 	idle.Go(func() {
 		for {
 			select {
-			case v := <-orders:
-				m := message{Version: v, Answer: true}
-				if err := load(v); err != nil {
-					m.Error = err.Error()
-				}
-				_ = g.Send(m.bytes()) // fails with the engine only
+			case j := <-jobs:
+				j(g)
 			case <-over:
 				return
 			}

@@ -13,7 +13,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/corosyncconf"
@@ -91,47 +90,16 @@ func shared(own *ecdh.PrivateKey, public []byte) (cipher.AEAD, error) {
 // until stop is called or the engine is gone. changing is called on all members,
 // also on that of "haobox key", just before the key changes. fenced does it.
 func ListenForKeys(e cluster.Engine, stage func(key []byte) error, use func() error, changing func()) (stop func(), err error) {
-	orders, over := make(chan keyMessage, 16), make(chan struct{})
-	var once sync.Once
-	end := func() { once.Do(func() { close(over) }) }
-	g, err := e.Join(KeyGroup, func(ev cluster.Event) {
-		switch ev := ev.(type) {
-		case cluster.Lost:
-			end()
-		case cluster.Message:
-			m, ok := decodeKey(ev.Payload)
-			if !ok || m.Answer {
-				return
-			}
-			if m.Step == stepUse {
-				changing()
-			}
-			if ev.From.Node != e.Local().ID {
-				select {
-				case orders <- m:
-				default:
-				}
-			}
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	var idle sync.WaitGroup
-	idle.Go(func() {
-		serveKeyOrders(g, orders, over, stage, use)
-	})
-	return func() { end(); idle.Wait(); _ = g.Leave() }, nil
-}
-
-// serveKeyOrders carries out and answers the steps of a key change until over is closed.
-func serveKeyOrders(g cluster.Group, orders <-chan keyMessage, over <-chan struct{}, stage func([]byte) error, use func() error) {
 	var own *ecdh.PrivateKey
-	for {
-		select {
-		case <-over:
-			return
-		case m := <-orders:
+	return serve(e, KeyGroup, func(ev cluster.Message) job {
+		m, ok := decodeKey(ev.Payload)
+		if !ok || m.Answer {
+			return nil
+		}
+		if m.Step == stepUse {
+			changing()
+		}
+		return func(g cluster.Group) {
 			answer := keyMessage{Step: m.Step, Answer: true}
 			var err error
 			switch m.Step {
@@ -147,14 +115,14 @@ func serveKeyOrders(g cluster.Group, orders <-chan keyMessage, over <-chan struc
 			case stepUse:
 				err = use()
 			default:
-				continue
+				return
 			}
 			if err != nil {
 				answer.Error = err.Error()
 			}
 			_ = g.Send(answer.bytes()) // fails with the engine only
 		}
-	}
+	})
 }
 
 func open(own *ecdh.PrivateKey, m keyMessage, node cluster.NodeID) ([]byte, error) {

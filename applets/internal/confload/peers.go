@@ -3,6 +3,7 @@
 package confload
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -118,6 +119,27 @@ func (p *Peers) send(k Known, q confsync.Message, to netip.AddrPort) {
 	_, _ = p.conn.WriteToUDPAddrPort(k.Keys.Seal(q), to)
 }
 
+// round passes answers to done until it returns true or it is time to ask again.
+// The error is that of ctx, or errGone when over delivers.
+func (p *Peers) round(ctx context.Context, clock platform.Clock, over <-chan time.Time, done func(confsync.Message) bool) error {
+	again, stop := clock.After(askEvery)
+	defer stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-over:
+			return errGone
+		case <-again:
+			return nil
+		case m := <-p.answers:
+			if done(m) {
+				return nil
+			}
+		}
+	}
+}
+
 // Agree asks nodes, addresses by name, until all have the same version, a
 // quorate member says what the cluster uses, or patience is over. take is called
 // with each better configuration and its node, and changes what known returns;
@@ -135,53 +157,42 @@ func (p *Peers) Agree(ctx context.Context, clock platform.Clock, patience time.D
 		for _, to := range nodes {
 			p.send(k, q, to)
 		}
-		again, stopAgain := clock.After(askEvery)
-	wait:
-		for {
-			select {
-			case <-ctx.Done():
-				stopAgain()
-				return ctx.Err()
-			case <-over:
-				stopAgain()
-				return nil
-			case <-again:
-				break wait
-			case m := <-p.answers:
-				if _, listed := nodes[m.Node]; !listed || m.ID != id {
-					continue
-				}
-				if m.BigEndian != k.Own.BigEndian && (m.State != confsync.Starting || m.Node < k.Own.Node) {
-					stopAgain()
-					return fmt.Errorf("node %s has another byte order than this one, and corosync cannot have both in one cluster; see docs/mixed.md for what works", m.Node)
-				}
-				if answers[m.Node] = m; m.State != confsync.Starting {
-					member(m)
-				}
+		var best confsync.Message
+		var other, final bool
+		var foreign error
+		err := p.round(ctx, clock, over, func(m confsync.Message) bool {
+			if _, listed := nodes[m.Node]; !listed || m.ID != id {
+				return false
 			}
-			best, other, final := confsync.Choose(k.Own, len(nodes), answers)
-			if other {
-				stopAgain()
-				file, err := p.fetch(ctx, clock, k, nodes[best.Node])
-				if err == nil {
-					err = take(file, best)
-				}
-				if errors.Is(err, errGone) && best.State != confsync.Quorate {
-					delete(answers, best.Node) // it starts as well, and is back soon
-					break wait
-				}
-				if err != nil {
-					return fmt.Errorf("node %s has version %d of cluster.conf, this node %d: %w", best.Node, best.Version, k.Own.Version, err)
-				}
-				if best.State == confsync.Quorate {
-					return nil
-				}
-				break wait // the others hear of it
+			if m.BigEndian != k.Own.BigEndian && (m.State != confsync.Starting || m.Node < k.Own.Node) {
+				foreign = fmt.Errorf("node %s has another byte order than this one, and corosync cannot have both in one cluster; see docs/mixed.md for what works", m.Node)
+				return true
 			}
-			if final {
-				stopAgain()
-				return nil
+			if answers[m.Node] = m; m.State != confsync.Starting {
+				member(m)
 			}
+			best, other, final = confsync.Choose(k.Own, len(nodes), answers)
+			return other || final
+		})
+		switch err = cmp.Or(err, foreign); {
+		case errors.Is(err, errGone), final && !other:
+			return nil
+		case err != nil:
+			return err
+		case !other:
+			continue
+		}
+		file, err := p.fetch(ctx, clock, k, nodes[best.Node])
+		if err == nil {
+			err = take(file, best)
+		}
+		switch {
+		case errors.Is(err, errGone) && best.State != confsync.Quorate:
+			delete(answers, best.Node) // it starts as well, and is back soon
+		case err != nil:
+			return fmt.Errorf("node %s has version %d of cluster.conf, this node %d: %w", best.Node, best.Version, k.Own.Version, err)
+		case best.State == confsync.Quorate:
+			return nil
 		}
 	}
 }
@@ -201,24 +212,15 @@ func (p *Peers) Survey(ctx context.Context, clock platform.Clock, patience time.
 				p.send(k, k.Own, to)
 			}
 		}
-		again, stopAgain := clock.After(askEvery)
-		for waiting := true; waiting && len(answers) < len(nodes); {
-			select {
-			case <-ctx.Done():
-				stopAgain()
-				return answers
-			case <-over:
-				stopAgain()
-				return answers
-			case <-again:
-				waiting = false
-			case m := <-p.answers:
-				if _, listed := nodes[m.Node]; listed && m.ID == k.Own.ID {
-					answers[m.Node] = m
-				}
+		err := p.round(ctx, clock, over, func(m confsync.Message) bool {
+			if _, listed := nodes[m.Node]; listed && m.ID == k.Own.ID {
+				answers[m.Node] = m
 			}
+			return len(answers) == len(nodes)
+		})
+		if err != nil {
+			break
 		}
-		stopAgain()
 	}
 	return answers
 }
@@ -239,36 +241,26 @@ func (p *Peers) fetch(ctx context.Context, clock platform.Clock, k Known, from n
 		q.ID = rand.Uint64()
 		q = k.Keys.Ask(q, i, len(file))
 		p.send(k, q, from)
-		again, stopAgain := clock.After(askEvery)
-		for got := false; !got; {
-			select {
-			case <-ctx.Done():
-				stopAgain()
-				return nil, ctx.Err()
-			case <-over:
-				stopAgain()
-				return nil, errGone
-			case <-again:
-				got = true
-			case m := <-p.answers:
-				if m.ID != q.ID {
-					continue
-				}
-				got = true
-				part, ok := k.Keys.Part(m, i)
-				switch {
-				case !ok:
-					i, file = i+1, nil
-				case m.Offset != len(file):
-				default:
-					if file = append(file, part...); len(file) == m.Size {
-						stopAgain()
-						return file, nil
-					}
-				}
+		var m confsync.Message
+		answered := false
+		err := p.round(ctx, clock, over, func(a confsync.Message) bool {
+			m, answered = a, a.ID == q.ID
+			return answered
+		})
+		if err != nil {
+			return nil, err
+		}
+		if !answered {
+			continue
+		}
+		switch part, ok := k.Keys.Part(m, i); {
+		case !ok:
+			i, file = i+1, nil
+		case m.Offset == len(file):
+			if file = append(file, part...); len(file) == m.Size {
+				return file, nil
 			}
 		}
-		stopAgain()
 	}
 	return nil, errUnreadable
 }
