@@ -7,6 +7,7 @@ package fencetools
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,9 +68,7 @@ func runAck(ctx context.Context, env platform.Env, args []string) error {
 	node := words[0]
 	pipe := clusterconf.DefaultOverridePath
 	if conf, err := daemon.RunningConfig(env); err == nil {
-		if conf.FenceDaemon.OverridePath != "" {
-			pipe = conf.FenceDaemon.OverridePath
-		}
+		pipe = cmp.Or(conf.FenceDaemon.OverridePath, pipe)
 		if !slices.ContainsFunc(conf.Nodes, func(n clusterconf.Node) bool { return strings.EqualFold(n.Name, node) }) {
 			fmt.Fprintf(env.Stderr, "fence_ack_manual: warning: no clusternode of %s has the name %s: fenced will ignore it\n", conf.Name, node)
 		}
@@ -123,8 +122,6 @@ func writeAck(env platform.Env, pipe, node string) (done bool, err error) {
 		return false, err
 	}
 	defer f.Close()
-	if _, err := io.WriteString(f, node+"\n"); err != nil {
-		return false, err
-	}
-	return true, nil
+	_, err = io.WriteString(f, node+"\n")
+	return err == nil, err
 }

@@ -49,8 +49,8 @@ const (
 
 const (
 	logFile = "/var/log/cluster/fence_check.log"
-	// checkCallLimit bounds each question to the cluster.
-	checkCallLimit = 10 * time.Second
+	// callLimit bounds each question to the cluster, in all commands of this package.
+	callLimit = 10 * time.Second
 )
 
 const checkHelp = `Usage:
@@ -133,8 +133,7 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 		return applet.Exitf(checkExitError, "fence_check: %w", err)
 	}
 	failed := false
-	for i := range conf.Nodes {
-		n := &conf.Nodes[i]
+	for _, n := range conf.Nodes {
 		if err := t.check(ctx, conf); err != nil {
 			return err
 		}
@@ -142,8 +141,7 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 			ok := t.test(ctx, conf, n.Name, m+1)
 			failed = failed || !ok
 			if ctx.Err() != nil {
-				t.print("Unable to perform fence_check: interrupted")
-				return applet.Exit(checkExitError)
+				return t.unable(checkExitError, "interrupted")
 			}
 		}
 		if len(n.Methods) == 0 && t.verbose {
@@ -184,7 +182,7 @@ func (t *checkCmd) check(ctx context.Context, conf *clusterconf.Config) error {
 		}
 	}
 	tell("cman is running")
-	e, err := daemon.Observe(ctx, t.env, conf, corosync.Config{Limit: checkCallLimit})
+	e, err := daemon.Observe(ctx, t.env, conf, corosync.Config{Limit: callLimit})
 	if err != nil {
 		return t.unable(checkExitNoCman, "cman is not running")
 	}

@@ -52,12 +52,6 @@ is that of a fence agent, lines of name=value: node=NODEID, and timeout=SECONDS
   -h   this text
 `
 
-var (
-	errNoNode = errors.New("no node: node=NODEID is missing")
-	errLeft   = errors.New("it left the fence domain before it failed: nobody fences it")
-	errEnded  = errors.New("fenced ended")
-)
-
 // domainRequest is what is asked.
 type domainRequest struct {
 	node   uint64
@@ -71,10 +65,7 @@ func runDomain(ctx context.Context, env platform.Env, args []string) error {
 		return err
 	}
 	r, err := parseDomain(env.Stdin, args[1:])
-	if err == nil {
-		if r.action == "on" { // unfencing: fenced lets a node in, nobody else
-			return nil
-		}
+	if err == nil && r.action != "on" { // "on" is unfencing, which only fenced does
 		err = waitDomain(ctx, env, r)
 	}
 	if err != nil {
@@ -115,7 +106,7 @@ func parseDomain(in io.Reader, args []string) (domainRequest, error) {
 		return r, err
 	}
 	if r.node == 0 {
-		return r, errNoNode
+		return r, errors.New("no node: node=NODEID is missing")
 	}
 	return r, nil
 }
@@ -146,7 +137,7 @@ func waitDomain(ctx context.Context, env platform.Env, r domainRequest) error {
 		case n.State == fencing.StateOff, n.Off > off:
 			return errSafe
 		case n.State == fencing.StateLeft:
-			return errLeft
+			return errors.New("it left the fence domain before it failed: nobody fences it")
 		}
 		return nil
 	})
@@ -154,7 +145,7 @@ func waitDomain(ctx context.Context, env platform.Env, r domainRequest) error {
 	case errors.Is(err, errSafe):
 		return nil
 	case err == nil:
-		err = errEnded
+		err = errors.New("fenced ended")
 	case ctx.Err() != nil:
 		err = fmt.Errorf("it is not known to be off after %v", r.limit)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fencing"
@@ -53,14 +54,11 @@ func runHistory(ctx context.Context, env platform.Env, args []string) error {
 			conf, _ := daemon.RunningConfig(env) // only for names
 			return showHistory(c, env, conf)
 		},
-		Reader: env.Stdin, Writer: env.Stdout, ErrWriter: env.Stderr,
-		ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
 			return applet.Exitf(historyExitUsage, "fence_history: %v; see 'fence_history --help'", err)
 		},
-		HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
 	}
-	return app.RunContext(ctx, args)
+	return cmdline.Run(ctx, env, app, args)
 }
 
 // object is an operation as JSON for scripts: words in the place of numbers.
@@ -99,42 +97,33 @@ func objectOf(op fencing.Op, conf *clusterconf.Config) object {
 
 func showHistory(c *cli.Context, env platform.Env, conf *clusterconf.Config) error {
 	client := daemon.Client(env, "fenced")
-	wanted := func(op fencing.Op) bool {
-		return c.String("node") == "" || strings.EqualFold(c.String("node"), op.Name)
-	}
-	if !c.Bool("follow") {
-		var all []fencing.Op
-		if err := client.Do(c.Context, "GET", "/v1/history", nil, &all); err != nil {
-			return applet.Exitf(historyExitFailed, "fence_history: ask fenced: %w", err)
-		}
-		w := io.Writer(env.Stdout)
-		table := tabwriter.NewWriter(env.Stdout, 0, 8, 2, ' ', 0)
-		if !c.Bool("json") {
-			w = table
-			io.WriteString(w, historyHeader)
-		}
-		for _, op := range all {
-			if wanted(op) {
-				if err := historyLine(w, objectOf(op, conf), c.Bool("json")); err != nil {
+	table := tabwriter.NewWriter(env.Stdout, 0, 8, 2, ' ', 0) // JSON has no tabs and passes through
+	show := func(ops ...fencing.Op) error {
+		for _, op := range ops {
+			if node := c.String("node"); node == "" || strings.EqualFold(node, op.Name) {
+				if err := historyLine(table, objectOf(op, conf), c.Bool("json")); err != nil {
 					return err
 				}
 			}
 		}
 		return table.Flush()
 	}
+	if !c.Bool("follow") {
+		var all []fencing.Op
+		if err := client.Do(c.Context, "GET", "/v1/history", nil, &all); err != nil {
+			return applet.Exitf(historyExitFailed, "fence_history: ask fenced: %w", err)
+		}
+		if !c.Bool("json") {
+			io.WriteString(table, historyHeader)
+		}
+		return show(all...)
+	}
 	err := client.Lines(c.Context, "/v1/history?follow=1", func(b []byte) error {
 		var op fencing.Op
 		if err := json.Unmarshal(b, &op); err != nil {
 			return fmt.Errorf("read fenced's answer: %w", err)
 		}
-		if !wanted(op) {
-			return nil
-		}
-		table := tabwriter.NewWriter(env.Stdout, 0, 8, 2, ' ', 0)
-		if err := historyLine(table, objectOf(op, conf), c.Bool("json")); err != nil {
-			return err
-		}
-		return table.Flush()
+		return show(op)
 	})
 	switch {
 	case c.Context.Err() != nil:
@@ -150,12 +139,7 @@ const historyHeader = "END\tNODE\tRESULT\tHOW\tBY\tTOOK\tTRIES\tDEVICE\tAGENT\tR
 // historyLine writes an operation.
 func historyLine(w io.Writer, o object, asJSON bool) error {
 	if asJSON {
-		b, err := json.Marshal(o)
-		if err != nil {
-			return err
-		}
-		_, err = w.Write(append(b, '\n'))
-		return err
+		return json.NewEncoder(w).Encode(o)
 	}
 	result := "failed"
 	if o.OK {

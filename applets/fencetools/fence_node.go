@@ -42,8 +42,6 @@ const (
 	// connectTries with connectPause between them: fence_node(8).
 	connectTries = 3
 	connectPause = time.Second
-	// nodeCallLimit bounds each question to the cluster.
-	nodeCallLimit = 10 * time.Second
 )
 
 const nodeHelp = `Usage:
@@ -105,7 +103,7 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 	}
 	done := wiring.FenceRunner{Env: env}.All(ctx, run, actions)
 	t.entries(run, done)
-	if done.Result.OK && victim != nil && t.tell && t.mode == method.ModeFence {
+	if done.Result.OK && ring != 0 {
 		t.external(ctx, cluster.NodeID(victim.ID), ring)
 	}
 	return t.report(done)
@@ -137,8 +135,7 @@ func (t *nodeCmd) parse(args []string) (done bool, err error) {
 			t.method = n
 		}
 	}
-	err = t.parseNode(words)
-	return err != nil, err
+	return false, t.parseNode(words)
 }
 
 // parseNode reads the node's name and checks it against the options.
@@ -160,7 +157,7 @@ func (t *nodeCmd) parseNode(words []string) error {
 func (t *nodeCmd) connect(ctx context.Context) (cluster.Engine, error) {
 	conf, _ := daemon.RunningConfig(t.env) // for the embedded engine
 	for try := 1; ; try++ {
-		e, err := daemon.Observe(ctx, t.env, conf, corosync.Config{Limit: nodeCallLimit})
+		e, err := daemon.Observe(ctx, t.env, conf, corosync.Config{Limit: callLimit})
 		if err == nil {
 			return e, nil
 		}
@@ -184,11 +181,8 @@ func (t *nodeCmd) ring(ctx context.Context, id cluster.NodeID) uint64 {
 	return 0
 }
 
-// external tells fenced. That fenced is not there is no fault.
+// external tells fenced that the node was fenced. A failure is only a warning.
 func (t *nodeCmd) external(ctx context.Context, id cluster.NodeID, ring uint64) {
-	if ring == 0 {
-		return
-	}
 	in := struct {
 		Node cluster.NodeID `json:"node"`
 		Ring uint64         `json:"ring"`

@@ -40,8 +40,6 @@ const (
 	// fence_tool(8).
 	toolPause = time.Second
 	sayEvery  = 10
-	// toolCallLimit bounds each question to the cluster.
-	toolCallLimit = 10 * time.Second
 )
 
 const toolHelp = `Usage:
@@ -209,7 +207,7 @@ func (t *toolCmd) join() error {
 	var err error
 	if !t.until(t.connect, "retrying cman connection", func() bool {
 		conf, why := daemon.RunningConfig(t.env) // for the embedded engine
-		if e, err = daemon.Observe(t.ctx, t.env, conf, corosync.Config{Limit: toolCallLimit}); err != nil {
+		if e, err = daemon.Observe(t.ctx, t.env, conf, corosync.Config{Limit: callLimit}); err != nil {
 			err = errors.Join(err, why)
 		}
 		return err == nil
