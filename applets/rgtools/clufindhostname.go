@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -88,8 +89,6 @@ func findHostnameHelp(ctx context.Context, env platform.Env, args []string) erro
 			&cli.StringFlag{Name: "i", Usage: "the address, of IPv4 or IPv6"},
 			&cli.StringFlag{Name: "n", Usage: "the name"},
 		},
-		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
-		HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
 	}
-	return app.RunContext(ctx, []string{args[0], "--help"})
+	return cmdline.Run(ctx, env, app, []string{args[0], "--help"})
 }

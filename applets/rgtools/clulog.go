@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/clusterconf"
@@ -36,18 +37,12 @@ const clulogRgmanager = "rgmanager"
 // too, and is logged when the daemon goes on. Our choice.
 const handLimit = 50 * time.Millisecond
 
-func clulogOptions() []argv.Option {
-	return []argv.Option{
-		{Name: "m", Short: "m", Arity: argv.Required}, {Name: "s", Short: "sl", Arity: argv.Required},
-		{Name: "help", Short: "h"},
-	}
-}
-
 // RunClulog runs the command line args. The exit status is 0 whatever happens: a log
 // line must not decide over an agent.
 func RunClulog(ctx context.Context, env platform.Env, args []string) error {
 	level, name := platform.LevelInfo, ""
-	settings, words, err := argv.Parse(clulogOptions(), args[1:])
+	options := append(cmdline.Options("m:h"), argv.Option{Name: "s", Short: "sl", Arity: argv.Required})
+	settings, words, err := argv.Parse(options, args[1:])
 	if err != nil {
 		return clulogUsage(env.Stderr, args[0])
 	}

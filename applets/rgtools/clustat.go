@@ -47,17 +47,6 @@ const (
 	callLimit = 10 * time.Second
 )
 
-func clustatOptions() []argv.Option {
-	out := []argv.Option{{Name: "help", Short: "h?"}, {Name: "json"}}
-	for _, c := range "ims" {
-		out = append(out, argv.Option{Name: string(c), Short: string(c), Arity: argv.Required})
-	}
-	for _, c := range "IlQvxf" {
-		out = append(out, argv.Option{Name: string(c), Short: string(c)})
-	}
-	return out
-}
-
 const clustatUsage = `usage: clustat <options>
     -i SECONDS   refresh every SECONDS seconds; not together with -x
     -I           print the id of the local node
@@ -104,7 +93,7 @@ func runClustat(ctx context.Context, env platform.Env, args []string, limit time
 }
 
 func (t *clustatCmd) parse(args []string) (done bool, err error) {
-	settings, _, err := argv.Parse(clustatOptions(), args[1:])
+	settings, _, err := argv.Parse(append(cmdline.Options("i:m:s:IlQvxfh?"), argv.Option{Name: "json"}), args[1:])
 	if err != nil {
 		fmt.Fprintf(t.env.Stderr, "%s: %v\n", args[0], err)
 		io.WriteString(t.env.Stdout, clustatUsage)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/ctl"
@@ -52,17 +53,6 @@ func verbs() []verb {
 	}
 }
 
-func clusvcadmOptions() []argv.Option {
-	out := []argv.Option{{Name: "help", Short: "h?"}, {Name: "n", Short: "mn", Arity: argv.Required}}
-	for _, v := range verbs() {
-		out = append(out, argv.Option{Name: v.option, Short: v.option, Arity: argv.Required})
-	}
-	for _, c := range "lSuFqv" {
-		out = append(out, argv.Option{Name: string(c), Short: string(c)})
-	}
-	return out
-}
-
 // clusvcadmCmd is one call.
 type clusvcadmCmd struct {
 	ctx context.Context
@@ -92,12 +82,10 @@ func RunClusvcadm(ctx context.Context, env platform.Env, args []string) error {
 // parse reads the command line; done means that all is said. The last action
 // wins, -l, -S, -u and -v act where they stand.
 func (t *clusvcadmCmd) parse(args []string) (done bool, err error) {
-	settings, _, err := argv.Parse(clusvcadmOptions(), args[1:])
+	options := append(cmdline.Options("e:d:s:R:Z:U:c:r:M:lSuFqvh?"), argv.Option{Name: "n", Short: "mn", Arity: argv.Required})
+	settings, _, err := argv.Parse(options, args[1:])
 	if err != nil {
-		var s *argv.SyntaxError
-		if errors.As(err, &s) {
-			fmt.Fprintf(t.env.Stderr, "%s: %v\n", args[0], err)
-		}
+		fmt.Fprintf(t.env.Stderr, "%s: %v\n", args[0], err)
 		return true, t.usage(clusvcadmExitError)
 	}
 	if len(args) == 2 && args[1] == "--help" {
@@ -115,22 +103,19 @@ func (t *clusvcadmCmd) parse(args []string) (done bool, err error) {
 			return false, nil
 		case "q":
 			t.out = io.Discard
-		case "F", "n":
-			if s.Name == "F" {
-				t.byDomain = true
-			} else {
-				t.member = s.Value
-			}
-			if t.byDomain && t.member != "" {
-				fmt.Fprintln(t.env.Stderr, "Cannot use '-F' with '-n' or '-m'")
-				return true, applet.Exit(clusvcadmExitError)
-			}
+		case "F":
+			t.byDomain = true
+		case "n":
+			t.member = s.Value
 		default:
 			for _, v := range verbs() {
 				if v.option == s.Name {
 					t.do, t.service = v, s.Value
 				}
 			}
+		}
+		if t.byDomain && t.member != "" {
+			return true, applet.Exitf(clusvcadmExitError, "Cannot use '-F' with '-n' or '-m'")
 		}
 	}
 	if t.service == "" {
@@ -159,23 +144,22 @@ func (t *clusvcadmCmd) client(limit time.Duration) *ctl.Client {
 
 // locking is -l, -u and -S.
 func (t *clusvcadmCmd) locking() error {
-	words := [...]string{"Resource groups unlocked", "Resource groups locked"}
 	in, fault := rgmctl.Lock{}, "Query operation failed"
-	if yes := t.lock == "l"; t.lock != "S" {
-		in.Lock = &yes
-		fault = "Unlock operation failed"
-		if yes {
-			fault = "Lock operation failed"
-		}
+	lock := t.lock == "l"
+	switch t.lock {
+	case "l":
+		in.Lock, fault = &lock, "Lock operation failed"
+	case "u":
+		in.Lock, fault = &lock, "Unlock operation failed"
 	}
 	var out rgmctl.Lock
 	if err := t.client(statusLimit).Do(t.ctx, "POST", "/v1/lock", in, &out); err != nil {
 		fmt.Fprintln(t.out, fault)
 		return t.why(err)
 	}
-	text := words[0]
+	text := "Resource groups unlocked"
 	if out.Locked {
-		text = words[1]
+		text = "Resource groups locked"
 	}
 	fmt.Fprintln(t.out, text)
 	return nil

@@ -7,6 +7,7 @@ package rgtools
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -57,14 +59,12 @@ func RunRGTest(ctx context.Context, env platform.Env, args []string) error {
 		UsageText: "rg_test [agent_dir ...] rules\n" +
 			"rg_test [agent_dir ...] test|noop FILE [start|stop|status|migrate TYPE NAME [NODE]]\n" +
 			"rg_test [agent_dir ...] delta OLD NEW",
-		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
-		HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
 		OnUsageError: func(*cli.Context, error, bool) error { return badUsage(env) },
 		Action: func(c *cli.Context) error {
 			return (&rgTestCmd{ctx: ctx, env: env, b: &bytes.Buffer{}}).run(c.Args().Slice())
 		},
 	}
-	return app.RunContext(ctx, args)
+	return cmdline.Run(ctx, env, app, args)
 }
 
 func badUsage(env platform.Env) error {
@@ -138,12 +138,7 @@ func (t *rgTestCmd) mode(args []string) error {
 func (t *rgTestCmd) progress(text string) { fmt.Fprintln(t.env.Stderr, text) }
 
 // agents is the agent directory.
-func (t *rgTestCmd) agents() string {
-	if t.dir == "" {
-		return restree.AgentDir
-	}
-	return t.dir
-}
+func (t *rgTestCmd) agents() string { return cmp.Or(t.dir, restree.AgentDir) }
 
 // rules runs the agents. A missing folder means no rules, as ever, if it is
 // named; without a name the rules are those that rgmanager works with.

@@ -1,6 +1,7 @@
 package rgmctl
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -35,32 +36,11 @@ type View struct {
 	Zone *time.Location
 }
 
-// ctime is the layout of ctime(3), without the line end.
-const ctime = "Mon Jan _2 15:04:05 2006"
+// time formats t as ctime(3) does, without the line end.
+func (v *View) time(t time.Time) string { return t.In(cmp.Or(v.Zone, time.Local)).Format(time.ANSIC) }
 
-func (v *View) time(t time.Time) string {
-	zone := v.Zone
-	if zone == nil {
-		zone = time.Local
-	}
-	return t.In(zone).Format(ctime)
-}
-
-// pad is printf's %-*.*s.
-func pad(s string, width, precision int) string {
-	s = cut(s, precision)
-	if n := width - len(s); n > 0 {
-		s += strings.Repeat(" ", n)
-	}
-	return s
-}
-
-func cut(s string, n int) string {
-	if len(s) > n {
-		return s[:max(n, 0)]
-	}
-	return s
-}
+// pad cuts or fills s to width bytes, as printf(3) does; fmt counts characters.
+func pad(s string, width int) string { return (s + strings.Repeat(" ", width))[:width] }
 
 // Text is clustat's plain and long output.
 func (s *Status) Text(v View) string {
@@ -100,18 +80,15 @@ func (s *Status) Text(v View) string {
 // members is the table of nodes.
 func (s *Status) members(b *strings.Builder, v View) {
 	w := min(max(v.Width/2, 1), maxName)
-	fmt.Fprintf(b, " %s%-4.4s %s\n", pad("Member Name", w, w), "ID", "Status")
-	fmt.Fprintf(b, " %s%-4.4s %s\n", pad("------ ----", w, w), "----", "------")
-	for _, n := range s.sortedNodes() {
-		if v.Member != "" && n.Name != v.Member {
-			continue
-		}
-		fmt.Fprintf(b, " %s %4d %s\n", pad(n.Name, w, w), n.ID, n.words())
+	fmt.Fprintf(b, " %s%-4.4s %s\n", pad("Member Name", w), "ID", "Status")
+	fmt.Fprintf(b, " %s%-4.4s %s\n", pad("------ ----", w), "----", "------")
+	for _, n := range s.sortedNodes(v.Member) {
+		fmt.Fprintf(b, " %s %4d %s\n", pad(n.Name, w), n.ID, n.words())
 	}
 }
 
-func (s *Status) sortedNodes() []Node {
-	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n Node) bool { return n.Estranged && !n.Online })
+func (s *Status) sortedNodes(only string) []Node {
+	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n Node) bool { return n.Estranged && !n.Online || only != "" && n.Name != only })
 	sort.SliceStable(nodes, func(i, j int) bool { return nodes[i].ID < nodes[j].ID })
 	return nodes
 }
@@ -137,26 +114,19 @@ func (n *Node) words() string {
 	return out
 }
 
-// showsLast reports whether a state shows its last owner.
-func showsLast(state rgm.State) bool {
-	switch state {
-	case rgm.Stopped, rgm.Disabled, rgm.Error, rgm.Failed:
-		return true
-	}
-	return false
-}
-
 func (s *Status) table(b *strings.Builder, v View) {
 	a := min(max((v.Width-20)/2, 3), maxName)
 	row := func(name, owner, state string) {
-		fmt.Fprintf(b, " %s %s %s\n", pad(name, a, a), pad(owner, a, a), pad(state, stateWidth, stateWidth))
+		fmt.Fprintf(b, " %s %s %s\n", pad(name, a), pad(owner, a), pad(state, stateWidth))
 	}
 	row("Service Name", "Owner (Last)", "State")
 	row("------- ----", "----- ------", "-----")
 	for _, g := range s.sortedServices(v.Service) {
 		owner := s.NodeName(g.Owner)
-		if showsLast(g.State) {
-			owner = "(" + cut(s.NodeName(g.LastOwner), a-2) + ")"
+		switch g.State {
+		case rgm.Stopped, rgm.Disabled, rgm.Error, rgm.Failed:
+			last := s.NodeName(g.LastOwner)
+			owner = "(" + last[:min(len(last), a-2)] + ")"
 		}
 		row(g.Name, owner, g.stateField())
 	}
@@ -170,7 +140,7 @@ func (g *Service) stateField() string {
 		return state
 	}
 	w := stateWidth - (2 + len(letters))
-	return pad(state, w, w) + "[" + letters + "]"
+	return pad(state, w) + "[" + letters + "]"
 }
 
 func (s *Status) sortedServices(only string) []Service {
@@ -187,10 +157,7 @@ func (s *Status) sortedServices(only string) []Service {
 func (s *Status) long(b *strings.Builder, v View) {
 	b.WriteString("Service Information\n------- -----------\n\n")
 	for _, g := range s.sortedServices(v.Service) {
-		names := strings.Join(g.Flags.Names(), ", ")
-		if names == "" {
-			names = "none"
-		}
+		names := cmp.Or(strings.Join(g.Flags.Names(), ", "), "none")
 		fmt.Fprintf(b, "Service Name      : %s\n", g.Name)
 		fmt.Fprintf(b, "  Current State   : %s (%d)\n", g.State.String(), g.State)
 		fmt.Fprintf(b, "  Flags           : %s (%d)\n", names, g.Flags)
@@ -242,10 +209,7 @@ func (s *Status) XML(v View) string {
 	}
 	if v.Service == "" {
 		line(`  <nodes>`)
-		for _, n := range s.sortedNodes() {
-			if v.Member != "" && n.Name != v.Member {
-				continue
-			}
+		for _, n := range s.sortedNodes(v.Member) {
 			line(`    <node name="%s" state="%d" local="%d" estranged="%d" rgmanager="%d" rgmanager_master="%d" qdisk="%d" nodeid="0x%08x"/>`,
 				attr(n.Name), bit(n.Online), bit(n.Local), bit(n.Estranged), bit(n.RGManager), bit(n.Master), bit(n.QDisk), n.ID)
 		}
@@ -272,10 +236,7 @@ func (s *Status) XML(v View) string {
 // restricted as the text is.
 func (s *Status) JSON(v View) (string, error) {
 	out := *s
-	out.Nodes = s.sortedNodes()
-	if v.Member != "" {
-		out.Nodes = slices.DeleteFunc(out.Nodes, func(n Node) bool { return n.Name != v.Member })
-	}
+	out.Nodes = s.sortedNodes(v.Member)
 	out.Services = s.sortedServices(v.Service)
 	for i := range out.Services {
 		g := &out.Services[i]
