@@ -134,23 +134,16 @@ type patient struct {
 
 // WriteAt writes one block.
 func (p *patient) WriteAt(b []byte, offset int64) error {
-	done := make(chan struct{})
-	told := make(chan struct{})
-	go func() {
-		defer close(told)
-		for waited := slowAfter; ; waited += slowAfter {
-			after, stop := p.c.env.Clock.After(slowAfter)
-			select {
-			case <-done:
-				stop()
-				return
-			case <-after:
-				fmt.Fprintf(p.c.env.Stderr, "%s: %s has not answered for %v; it has %v in all\n", name, p.c.device, waited, writeLimit)
-			}
+	done := make(chan error)
+	go func() { done <- p.Limited.WriteAt(b, offset) }()
+	for waited := slowAfter; ; waited += slowAfter {
+		after, stop := p.c.env.Clock.After(slowAfter)
+		select {
+		case err := <-done:
+			stop()
+			return err
+		case <-after:
+			fmt.Fprintf(p.c.env.Stderr, "%s: %s has not answered for %v; it has %v in all\n", name, p.c.device, waited, writeLimit)
 		}
-	}()
-	err := p.Limited.WriteAt(b, offset)
-	close(done)
-	<-told
-	return err
+	}
 }
