@@ -324,6 +324,15 @@ func ClusterID(name string) int {
 	return int(h & 0xFFFF)
 }
 
+// RunningID is the id of the running cluster of that name. c may be nil, or describe
+// another cluster; then the name alone decides.
+func RunningID(name string, c *Config) int {
+	if c != nil && c.Name == name {
+		return c.Cman.ClusterID
+	}
+	return ClusterID(name)
+}
+
 // HashClusterID is the stronger id of hash_cluster_id: FNV-1a of 32 bits,
 // folded to 16.
 func HashClusterID(name string) int {

@@ -3,10 +3,12 @@ package cman_test
 import (
 	"net/netip"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
 	"github.com/haobox/haobox/internal/goldentest"
 )
@@ -35,10 +37,17 @@ func example() cluster.Status {
 func TestStatusText(t *testing.T) {
 	t.Parallel()
 	s := example()
-	golden(t, "status", cman.StatusText(s))
+	golden(t, "status", cman.StatusText(s, nil))
 	s.Quorate, s.TwoNode, s.DeviceName, s.DeviceVotes, s.Needed = false, true, "", 0, 1
-	golden(t, "status_blocked", cman.StatusText(s))
-	golden(t, "status_nothing", cman.StatusText(cluster.Status{}))
+	golden(t, "status_blocked", cman.StatusText(s, nil))
+	golden(t, "status_nothing", cman.StatusText(cluster.Status{}, nil))
+
+	for name, want := range map[string]bool{s.Cluster: true, "another": false} {
+		cfg := &clusterconf.Config{Name: name, Cman: clusterconf.Cman{ClusterID: 77}}
+		if got := cman.StatusText(s, cfg); strings.Contains(got, "Cluster Id: 77\n") != want {
+			t.Errorf("with cluster_id 77 in the file of cluster %s:\n%s", name, got)
+		}
+	}
 }
 
 func TestNodesText(t *testing.T) {

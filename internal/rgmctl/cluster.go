@@ -15,7 +15,7 @@ func FromCluster(s cluster.Status, cfg *clusterconf.Config) *Status {
 	if out.Cluster == "" && cfg != nil {
 		out.Cluster = cfg.Name
 	}
-	out.ID = clusterconf.ClusterID(out.Cluster)
+	out.ID = clusterconf.RunningID(out.Cluster, cfg)
 	for _, n := range s.Nodes {
 		x := Node{ID: uint32(n.ID), Name: n.Name, Online: n.State == cluster.NodeMember, Local: n.ID == s.Local}
 		if cfg != nil {
