@@ -1,6 +1,9 @@
 package platform
 
-import "net/netip"
+import (
+	"encoding/binary"
+	"net/netip"
+)
 
 // Network is the state of the network interfaces at one moment.
 type Network struct {
@@ -101,4 +104,19 @@ func (n *Network) Slave(l *Link) bool {
 	}
 	m := n.Link(l.Master)
 	return m != nil && (m.Kind == "bond" || m.Kind == "team")
+}
+
+// Checksum returns the internet checksum of RFC 1071.
+func Checksum(b []byte) uint16 {
+	var sum uint32
+	for ; len(b) > 1; b = b[2:] {
+		sum += uint32(binary.BigEndian.Uint16(b))
+	}
+	if len(b) == 1 {
+		sum += uint32(b[0]) << 8
+	}
+	for sum>>16 != 0 {
+		sum = sum&0xffff + sum>>16
+	}
+	return ^uint16(sum)
 }
