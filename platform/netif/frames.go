@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"net/netip"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // ARP packet for IPv4 over Ethernet, RFC 826; all fields big-endian:
@@ -122,23 +124,9 @@ func (p ndp) encode() []byte {
 // checksum field counts as it is: 0 gives the value to put there, and over a
 // complete packet the result is 0.
 func checksum(b []byte) uint16 {
-	var sum uint32
-	add := func(p []byte) {
-		for len(p) > 1 {
-			sum += uint32(binary.BigEndian.Uint16(p))
-			p = p[2:]
-		}
-		if len(p) == 1 {
-			sum += uint32(p[0]) << 8
-		}
-	}
-	add(b[8:ipv6Size])
-	add(b[ipv6Size:])
-	sum += uint32(len(b)-ipv6Size) + icmpv6
-	for sum>>16 != 0 {
-		sum = sum&0xffff + sum>>16
-	}
-	return ^uint16(sum)
+	// The pseudo-header is the length, the protocol and both addresses, in any order.
+	pseudo := []byte{b[4], b[5], 0, icmpv6}
+	return platform.Checksum(append(pseudo, b[8:]...))
 }
 
 // decodeNDP reads a packet and checks what RFC 4861, section 7.1, demands.

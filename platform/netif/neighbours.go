@@ -23,10 +23,7 @@ import (
 // The duplicate address check. RFC 5227 waits for 5 to 7 seconds, for
 // configuration without a person; an owner of the address that is alive answers
 // at once. Probe asks three times in 60 ms, because a service waits for it.
-const (
-	probeCount = 3
-	probeFirst = 10 * time.Millisecond // and 20, and 30
-)
+const probeFirst = 10 * time.Millisecond
 
 // ethernet is the length of a link-layer address that ARP and neighbour
 // discovery work with here.
@@ -45,7 +42,8 @@ func listen(l *platform.Link, protocol int) (*packet.Conn, error) {
 // host's link-layer address, or "". It returns "" on interfaces that cannot be
 // probed.
 func (n *Net) Probe(ctx context.Context, l *platform.Link, a netip.Addr) (string, error) {
-	return ask(ctx, l, a, probeCount, func(i int) time.Duration { return time.Duration(i+1) * probeFirst }, owner, l.HW)
+	claims := func(b []byte, from net.Addr) net.HardwareAddr { return owner(b, from, a, l.HW) }
+	return ask(ctx, l, a, claims, probeFirst, 2*probeFirst, 3*probeFirst)
 }
 
 // Claimed probes once for another owner of a local address, and waits for the full
@@ -60,7 +58,7 @@ func (n *Net) Claimed(ctx context.Context, l *platform.Link, a netip.Addr, wait 
 	for i := range state.Links {
 		own = append(own, state.Links[i].HW)
 	}
-	answers := func(b []byte, from net.Addr, a netip.Addr, own ...[]byte) net.HardwareAddr {
+	answers := func(b []byte, from net.Addr) net.HardwareAddr {
 		if a.Is4() {
 			if p, err := decodeARP(b); err != nil || p.op != arpReply || !bytes.Equal(p.targetHW[:], l.HW) {
 				return nil
@@ -70,23 +68,19 @@ func (n *Net) Claimed(ctx context.Context, l *platform.Link, a netip.Addr, wait 
 		}
 		return owner(b, from, a, own...)
 	}
-	return ask(ctx, l, a, 1, func(int) time.Duration { return wait }, answers, own...)
+	return ask(ctx, l, a, answers, wait)
 }
 
-// ask sends probes, waits after each, and returns who claims the address by what
-// it says or asks itself, or "".
-func ask(ctx context.Context, l *platform.Link, a netip.Addr, count int, wait func(int) time.Duration,
-	claims func([]byte, net.Addr, netip.Addr, ...[]byte) net.HardwareAddr, own ...[]byte,
-) (string, error) {
+// ask sends one probe for each wait. It returns the first host that claims finds in a
+// packet, or "".
+func ask(ctx context.Context, l *platform.Link, a netip.Addr, claims func([]byte, net.Addr) net.HardwareAddr, waits ...time.Duration) (string, error) {
 	if !ethernet(l) {
 		return "", nil
 	}
-	var hw [hwSize]byte
-	copy(hw[:], l.HW)
 	protocol, frame, to := unix.ETH_P_ARP, []byte(nil), net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
 	if a.Is4() {
 		// RFC 5227, section 1.1: the sender's protocol address is 0.
-		frame = arp{op: arpRequest, senderHW: hw, sender: netip.IPv4Unspecified(), target: a}.encode()
+		frame = arp{op: arpRequest, senderHW: [hwSize]byte(l.HW), sender: netip.IPv4Unspecified(), target: a}.encode()
 	} else {
 		group := solicited(a)
 		protocol, to = unix.ETH_P_IPV6, groupHW(group)
@@ -106,11 +100,11 @@ func ask(ctx context.Context, l *platform.Link, a netip.Addr, count int, wait fu
 	stop := context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(time.Now()) })
 	defer stop()
 	buf := make([]byte, 2048) // what is longer is neither ARP nor a claim
-	for i := range count {
+	for _, wait := range waits {
 		if _, err := c.WriteTo(frame, &packet.Addr{HardwareAddr: to}); err != nil {
 			return "", fmt.Errorf("probe for %v on %s: %w", a, l.Name, err)
 		}
-		if err := c.SetReadDeadline(time.Now().Add(wait(i))); err != nil {
+		if err := c.SetReadDeadline(time.Now().Add(wait)); err != nil {
 			return "", fmt.Errorf("probe for %v on %s: %w", a, l.Name, err)
 		}
 		for ctx.Err() == nil {
@@ -121,7 +115,7 @@ func ask(ctx context.Context, l *platform.Link, a netip.Addr, count int, wait fu
 			if err != nil {
 				return "", fmt.Errorf("wait for the owner of %v on %s: %w", a, l.Name, err)
 			}
-			if who := claims(buf[:k], from, a, own...); who != nil {
+			if who := claims(buf[:k], from); who != nil {
 				return who.String(), nil
 			}
 		}
@@ -130,7 +124,7 @@ func ask(ctx context.Context, l *platform.Link, a netip.Addr, count int, wait fu
 		}
 	}
 	// On a busy machine the time may be over before what came in it was read.
-	return waiting(c, buf, func(b []byte, from net.Addr) net.HardwareAddr { return claims(b, from, a, own...) })
+	return waiting(c, buf, claims)
 }
 
 // waiting looks through what has come and was not read yet.
@@ -199,8 +193,7 @@ func (n *Net) Announce(l *platform.Link, a netip.Addr) error {
 	if !ethernet(l) {
 		return nil
 	}
-	var own [hwSize]byte
-	copy(own[:], l.HW)
+	own := [hwSize]byte(l.HW)
 	protocol, to := unix.ETH_P_ARP, net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
 	var frames [][]byte
 	if a.Is4() {
@@ -253,7 +246,7 @@ func (n *Net) Ping(ctx context.Context, a netip.Addr, limit time.Duration) error
 	binary.BigEndian.PutUint16(msg[4:], id)
 	binary.BigEndian.PutUint64(msg[8:], uint64(time.Now().UnixNano()))
 	if a.Is4() {
-		binary.BigEndian.PutUint16(msg[2:], sum16(msg)) // for IPv6 the kernel does it
+		binary.BigEndian.PutUint16(msg[2:], platform.Checksum(msg)) // for IPv6 the kernel does it
 	}
 	buf := make([]byte, 1500)
 	for ctx.Err() == nil && time.Now().Before(end) {
@@ -280,16 +273,4 @@ func (n *Net) Ping(ctx context.Context, a netip.Addr, limit time.Duration) error
 		return fmt.Errorf("ping %v: %w", a, err)
 	}
 	return fmt.Errorf("ping %v: no answer within %v", a, limit)
-}
-
-// sum16 is the internet checksum, RFC 1071, of an even number of bytes.
-func sum16(b []byte) uint16 {
-	var sum uint32
-	for ; len(b) > 1; b = b[2:] {
-		sum += uint32(binary.BigEndian.Uint16(b))
-	}
-	for sum>>16 != 0 {
-		sum = sum&0xffff + sum>>16
-	}
-	return ^uint16(sum)
 }

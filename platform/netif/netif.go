@@ -198,20 +198,17 @@ func link(l netlink.Link) platform.Link {
 	return out
 }
 
-// prefix turns a net.IPNet into a netip.Prefix.
-func prefix(n *net.IPNet) (netip.Prefix, bool) {
+// prefix converts a net.IPNet. It returns the zero Prefix if there is no address.
+func prefix(n *net.IPNet) netip.Prefix {
 	if n == nil {
-		return netip.Prefix{}, false
+		return netip.Prefix{}
 	}
-	a, ok := netip.AddrFromSlice(n.IP)
-	if !ok {
-		return netip.Prefix{}, false
-	}
+	a, _ := netip.AddrFromSlice(n.IP)
 	bits, _ := n.Mask.Size()
 	if a.Is4In6() && bits > 32 {
 		bits -= 96
 	}
-	return netip.PrefixFrom(a.Unmap(), bits), true
+	return netip.PrefixFrom(a.Unmap(), bits)
 }
 
 func ipnet(p netip.Prefix) *net.IPNet {
@@ -253,29 +250,25 @@ func (n *Net) Remove(index int, p netip.Prefix) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	family := netlink.FAMILY_V4
-	if p.Addr().Is6() {
-		family = netlink.FAMILY_V6
-	}
-	addrsBefore, err := dump(func() ([]netlink.Addr, error) { return h.AddrList(byIndex(index), family) })
+	addrsBefore, err := h.addrs(index, p)
 	if err != nil {
-		return fmt.Errorf("list addresses of interface %d: %w", index, err)
+		return err
 	}
-	routesBefore, err := dump(func() ([]netlink.Route, error) { return h.routes(index, family) })
+	routesBefore, err := h.routes(index, p)
 	if err != nil {
-		return fmt.Errorf("list routes of interface %d: %w", index, err)
+		return err
 	}
 	if err := h.AddrDel(nil, &netlink.Addr{IPNet: ipnet(p), LinkIndex: index}); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
 		return fmt.Errorf("remove %v from interface %d: %w", p, index, err)
 	}
 	var faults []error
-	addrsAfter, err := dump(func() ([]netlink.Addr, error) { return h.AddrList(byIndex(index), family) })
+	addrsAfter, err := h.addrs(index, p)
 	if err != nil {
-		return fmt.Errorf("list addresses of interface %d: %w", index, err)
+		return err
 	}
 	for _, a := range secondaries(addrsBefore, p) {
-		q, _ := prefix(a.IPNet)
-		if hasAddr(addrsAfter, q) {
+		q := prefix(a.IPNet)
+		if slices.ContainsFunc(addrsAfter, func(o netlink.Addr) bool { return prefix(o.IPNet) == q }) {
 			continue
 		}
 		a.Flags &^= unix.IFA_F_SECONDARY | unix.IFA_F_PERMANENT
@@ -287,7 +280,7 @@ func (n *Net) Remove(index int, p netip.Prefix) error {
 			faults = append(faults, fmt.Errorf("put %v back on interface %d: %w", q, index, err))
 		}
 	}
-	return errors.Join(append(faults, h.restore(index, family, p, routesBefore)...)...)
+	return errors.Join(append(faults, h.restore(index, p, routesBefore)...)...)
 }
 
 // secondaries returns the addresses that the kernel may remove along with p: if p is the
@@ -296,7 +289,7 @@ func (n *Net) Remove(index int, p netip.Prefix) error {
 func secondaries(all []netlink.Addr, p netip.Prefix) (out []*netlink.Addr) {
 	primary := false
 	for i := range all {
-		switch q, _ := prefix(all[i].IPNet); {
+		switch q := prefix(all[i].IPNet); {
 		case q == p:
 			primary = p.Addr().Is4() && all[i].Flags&unix.IFA_F_SECONDARY == 0
 		case q.Masked() == p.Masked():
@@ -309,26 +302,49 @@ func secondaries(all []netlink.Addr, p netip.Prefix) (out []*netlink.Addr) {
 	return out
 }
 
-// routes lists the unicast routes through an interface, of every table but the
-// kernel's own "local".
-func (h calls) routes(index, family int) ([]netlink.Route, error) {
-	return h.RouteListFiltered(family, &netlink.Route{LinkIndex: index, Type: unix.RTN_UNICAST, Table: unix.RT_TABLE_UNSPEC},
-		netlink.RT_FILTER_OIF|netlink.RT_FILTER_TYPE|netlink.RT_FILTER_TABLE)
+// family returns the address family of p.
+func family(p netip.Prefix) int {
+	if p.Addr().Is6() {
+		return netlink.FAMILY_V6
+	}
+	return netlink.FAMILY_V4
+}
+
+// addrs lists the addresses of an interface in the family of p.
+func (h calls) addrs(index int, p netip.Prefix) ([]netlink.Addr, error) {
+	device := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}
+	list, err := dump(func() ([]netlink.Addr, error) { return h.AddrList(device, family(p)) })
+	if err != nil {
+		return nil, fmt.Errorf("list addresses of interface %d: %w", index, err)
+	}
+	return list, nil
+}
+
+// routes lists the unicast routes through an interface in the family of p, of every
+// table but the kernel's own "local".
+func (h calls) routes(index int, p netip.Prefix) ([]netlink.Route, error) {
+	filter := &netlink.Route{LinkIndex: index, Type: unix.RTN_UNICAST, Table: unix.RT_TABLE_UNSPEC}
+	list, err := dump(func() ([]netlink.Route, error) {
+		return h.RouteListFiltered(family(p), filter, netlink.RT_FILTER_OIF|netlink.RT_FILTER_TYPE|netlink.RT_FILTER_TABLE)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list routes of interface %d: %w", index, err)
+	}
+	return list, nil
 }
 
 // restore puts routes back that went with the address p.
-func (h calls) restore(index, family int, p netip.Prefix, before []netlink.Route) []error {
-	after, err := dump(func() ([]netlink.Route, error) { return h.routes(index, family) })
+func (h calls) restore(index int, p netip.Prefix, before []netlink.Route) []error {
+	after, err := h.routes(index, p)
 	if err != nil {
-		return []error{fmt.Errorf("list routes of interface %d: %w", index, err)}
+		return []error{err}
 	}
-	state, err := dump(func() ([]netlink.Addr, error) { return h.AddrList(byIndex(index), family) })
+	state, err := h.addrs(index, p)
 	if err != nil {
-		return []error{fmt.Errorf("list addresses of interface %d: %w", index, err)}
+		return []error{err}
 	}
 	var faults []error
-	for i := range before {
-		r := before[i]
+	for _, r := range before {
 		if has(after, &r) {
 			continue
 		}
@@ -336,7 +352,7 @@ func (h calls) restore(index, family int, p netip.Prefix, before []netlink.Route
 			r.Src = nil
 		}
 		connected := r.Gw == nil && r.Dst != nil && r.Protocol == unix.RTPROT_KERNEL
-		if connected && !covers(state, r.Dst) {
+		if connected && !slices.ContainsFunc(state, func(a netlink.Addr) bool { return r.Dst.Contains(a.IP) }) {
 			continue // the network of the address alone
 		}
 		r.Flags &^= int(unix.RTNH_F_LINKDOWN) | int(unix.RTNH_F_DEAD)
@@ -347,41 +363,12 @@ func (h calls) restore(index, family int, p netip.Prefix, before []netlink.Route
 	return faults
 }
 
-func byIndex(index int) netlink.Link {
-	return &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}
-}
-
-func hasAddr(list []netlink.Addr, p netip.Prefix) bool {
-	for i := range list {
-		if q, ok := prefix(list[i].IPNet); ok && q == p {
-			return true
-		}
-	}
-	return false
-}
-
 // has reports whether the list has a route of the same destination, gateway,
 // table and metric.
 func has(list []netlink.Route, r *netlink.Route) bool {
 	for i := range list {
 		o := &list[i]
-		if o.Table == r.Table && o.Priority == r.Priority && o.Gw.Equal(r.Gw) && sameNet(o.Dst, r.Dst) {
-			return true
-		}
-	}
-	return false
-}
-
-func sameNet(a, b *net.IPNet) bool {
-	pa, aok := prefix(a)
-	pb, bok := prefix(b)
-	return aok == bok && pa == pb
-}
-
-// covers reports whether an address of the interface is in the network.
-func covers(list []netlink.Addr, dst *net.IPNet) bool {
-	for i := range list {
-		if dst.Contains(list[i].IP) {
+		if o.Table == r.Table && o.Priority == r.Priority && o.Gw.Equal(r.Gw) && prefix(o.Dst) == prefix(r.Dst) {
 			return true
 		}
 	}
@@ -397,26 +384,16 @@ func (n *Net) PreferSource(index int, p netip.Prefix) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	family := netlink.FAMILY_V4
-	if p.Addr().Is6() {
-		family = netlink.FAMILY_V6
-	}
-	list, err := dump(func() ([]netlink.Route, error) { return h.routes(index, family) })
+	list, err := h.routes(index, p)
 	if err != nil {
-		return fmt.Errorf("list routes of interface %d: %w", index, err)
+		return err
 	}
 	src := net.IP(p.Addr().AsSlice())
 	var faults []error
 	for _, r := range list {
-		through := r.Gw
-		if through == nil {
-			if r.Dst == nil || !r.Dst.Contains(src) {
-				continue
-			}
-		} else if !ipnet(p).Contains(through) {
-			continue
-		}
-		if r.Src.Equal(src) {
+		direct := r.Gw == nil && r.Dst != nil && r.Dst.Contains(src)
+		viaGateway := r.Gw != nil && ipnet(p).Contains(r.Gw)
+		if !direct && !viaGateway || r.Src.Equal(src) {
 			continue
 		}
 		r.Src = src

@@ -10,6 +10,8 @@ import (
 	"net/netip"
 	"os"
 	"time"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // ErrNoEcho is the answer to a ping that never came.
@@ -70,7 +72,7 @@ func icmp(ctx context.Context, at netip.Addr, request, answer byte, data ...[]by
 	binary.BigEndian.PutUint16(b[6:], seq)
 	b = append(b, bytes.Join(data, nil)...)
 	if network == "ip4:icmp" { // the kernel does it for IPv6
-		binary.BigEndian.PutUint16(b[2:], checksum(b))
+		binary.BigEndian.PutUint16(b[2:], platform.Checksum(b))
 	}
 	if _, err := conn.Write(b); err != nil {
 		return nil, err
@@ -90,18 +92,6 @@ func icmp(ctx context.Context, at netip.Addr, request, answer byte, data ...[]by
 			return p, nil
 		}
 	}
-}
-
-// checksum is that of RFC 1071.
-func checksum(b []byte) uint16 {
-	sum := uint32(0)
-	for i := 0; i+1 < len(b); i += 2 {
-		sum += uint32(binary.BigEndian.Uint16(b[i:]))
-	}
-	for sum>>16 != 0 {
-		sum = sum&0xffff + sum>>16
-	}
-	return ^uint16(sum)
 }
 
 // Connect opens and closes a TCP connection: somebody listens. ctx bounds it.
