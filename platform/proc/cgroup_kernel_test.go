@@ -81,7 +81,8 @@ func TestContained(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer syscall.Kill(orphan, syscall.SIGKILL)
-			if parent, ok := parentOf(strconv.Itoa(orphan)); !ok || parent == p.PID() {
+			stat, err := os.ReadFile("/proc/" + strconv.Itoa(orphan) + "/stat")
+			if parent := platform.ParentPID(string(stat)); err != nil || parent == p.PID() {
 				t.Errorf("the orphan's parent is %d", parent)
 			}
 			if err := tc.end(p, cancel, filepath.Join(dir, "gate")); err != nil {

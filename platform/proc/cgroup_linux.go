@@ -121,19 +121,14 @@ func sweep(parent string) {
 // ownCgroup is the folder of this process's group.
 func ownCgroup() (string, bool) {
 	text, err := os.ReadFile("/proc/self/cgroup")
-	if err != nil {
+	name := platform.Cgroup(string(text))
+	if err != nil || name == "" {
 		return "", false
 	}
-	for line := range strings.Lines(string(text)) {
-		name, ok := strings.CutPrefix(strings.TrimSuffix(line, "\n"), "0::")
-		if !ok {
-			continue
-		}
-		for _, root := range cgroupRoots {
-			var st unix.Statfs_t
-			if unix.Statfs(root, &st) == nil && st.Type == unix.CGROUP2_SUPER_MAGIC {
-				return filepath.Join(root, name), true
-			}
+	for _, root := range cgroupRoots {
+		var st unix.Statfs_t
+		if unix.Statfs(root, &st) == nil && st.Type == unix.CGROUP2_SUPER_MAGIC {
+			return filepath.Join(root, name), true
 		}
 	}
 	return "", false
@@ -147,12 +142,7 @@ func (g *cgroup) kill() error {
 	if g.shared {
 		return nil
 	}
-	f, err := os.OpenFile(filepath.Join(g.dir, "cgroup.kill"), os.O_WRONLY, 0)
-	if err == nil {
-		_, err = f.WriteString("1")
-		f.Close()
-	}
-	return unlessGone(err)
+	return unlessGone(writeExisting(filepath.Join(g.dir, "cgroup.kill"), "1"))
 }
 
 // unlessGone is err, but nil when it says that the kernel is an older one, or

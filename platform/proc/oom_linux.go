@@ -28,7 +28,7 @@ func (p *protection) without(start func() error) error {
 	if p.users == 0 {
 		text, _ := os.ReadFile(scoreFile)
 		p.own = strings.TrimSpace(string(text))
-		if p.own == "0" || setScore("0") != nil {
+		if p.own == "0" || writeExisting(scoreFile, "0") != nil {
 			p.own = ""
 		}
 	}
@@ -38,14 +38,15 @@ func (p *protection) without(start func() error) error {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.users--; p.users == 0 && p.own != "" {
-			_ = setScore(p.own) // what this process may raise it may lower again
+			_ = writeExisting(scoreFile, p.own) // what this process may raise it may lower again
 		}
 	}()
 	return start()
 }
 
-func setScore(text string) error {
-	f, err := os.OpenFile(scoreFile, os.O_WRONLY, 0)
+// writeExisting writes to a file of the kernel. Unlike os.WriteFile, it creates none.
+func writeExisting(file, text string) error {
+	f, err := os.OpenFile(file, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}

@@ -119,7 +119,7 @@ func (p *process) Signal(sig os.Signal) error {
 	// Once it was waited for, its number may be another process's.
 	var err error
 	if p.cmd.Process.Signal(syscall.Signal(0)) == nil {
-		err = killTree(p.PID())
+		err = KillTree(p.PID())
 	} else {
 		err = syscall.Kill(-p.PID(), s)
 	}

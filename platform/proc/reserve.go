@@ -35,15 +35,13 @@ func Reserve() {
 	// Go keeps a thread that it has made once.
 	var all, over sync.WaitGroup
 	all.Add(spareThreads)
-	over.Add(spareThreads)
 	for range spareThreads {
-		go func() {
-			defer over.Done()
+		over.Go(func() {
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
 			all.Done()
 			all.Wait()
-		}()
+		})
 	}
 	over.Wait()
 }

@@ -78,9 +78,9 @@ func TestProtection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = setScore(strings.TrimSpace(string(before))) }()
+	defer func() { _ = writeExisting(scoreFile, strings.TrimSpace(string(before))) }()
 	for _, own := range []string{"7", "-7"} {
-		if err := setScore(own); err != nil {
+		if err := writeExisting(scoreFile, own); err != nil {
 			testskip.Kernel(t, "oom_score_adj", "change the score of this process: "+err.Error())
 		}
 		for group, want := range map[string]string{"": own + "\n", "script:s": "0\n"} {

@@ -1,15 +1,18 @@
 package proc
 
 import (
-	"bytes"
 	"errors"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
+
+	"github.com/haobox/haobox/platform"
 )
 
-// treeRounds bounds how often killTree looks for new descendants: one that is
+// treeRounds bounds how often KillTree looks for new descendants: one that is
 // stopped makes none, so each round goes one generation further.
 const treeRounds = 64
 
@@ -34,12 +37,12 @@ func StopTree(leader int) []int {
 	return found
 }
 
-// killTree kills a process group and all descendants of its leader, also those
+// KillTree kills a process group and all descendants of its leader, also those
 // in groups and sessions of their own (setsid, timeout, su). They are stopped
 // first: a process whose parent is gone could not be found any more. What was
 // a daemon before, with init as its parent, is none of the program's
 // descendants and stays.
-func killTree(leader int) error {
+func KillTree(leader int) error {
 	found := StopTree(leader)
 	err := syscall.Kill(-leader, syscall.SIGKILL)
 	for _, pid := range found[1:] {
@@ -50,28 +53,35 @@ func killTree(leader int) error {
 	return err
 }
 
-// descendants lists the processes below one, by their parents in
-// /proc/PID/stat (proc(5)).
-func descendants(leader int) []int {
+// eachProcess calls f with the text of /proc/PID/file for every process where it can be read.
+func eachProcess(file string, f func(pid int, text string)) {
 	dir, err := os.Open("/proc")
 	if err != nil {
-		return nil
+		return
 	}
 	defer dir.Close()
 	names, err := dir.Readdirnames(-1)
 	if err != nil {
-		return nil
+		return
 	}
-	children := map[int][]int{}
 	for _, name := range names {
 		pid, err := strconv.Atoi(name)
 		if err != nil {
 			continue
 		}
-		if parent, ok := parentOf(name); ok {
-			children[parent] = append(children[parent], pid)
+		if text, err := os.ReadFile("/proc/" + name + "/" + file); err == nil {
+			f(pid, string(text))
 		}
 	}
+}
+
+// descendants lists the processes below one.
+func descendants(leader int) []int {
+	children := map[int][]int{}
+	eachProcess("stat", func(pid int, stat string) {
+		parent := platform.ParentPID(stat)
+		children[parent] = append(children[parent], pid)
+	})
 	out := children[leader]
 	for i := 0; i < len(out); i++ {
 		out = append(out, children[out[i]]...)
@@ -100,49 +110,10 @@ func KillMarked(mark string) {
 // marked lists the processes with a variable in the environment that they were
 // started with (proc(5)), but this one. Those that have ended have none.
 func marked(mark string) (out []int) {
-	dir, err := os.Open("/proc")
-	if err != nil {
-		return nil
-	}
-	defer dir.Close()
-	names, err := dir.Readdirnames(-1)
-	if err != nil {
-		return nil
-	}
-	for _, name := range names {
-		pid, err := strconv.Atoi(name)
-		if err != nil || pid == os.Getpid() {
-			continue
+	eachProcess("environ", func(pid int, environ string) {
+		if pid != os.Getpid() && slices.Contains(strings.Split(environ, "\x00"), mark) {
+			out = append(out, pid)
 		}
-		text, err := os.ReadFile("/proc/" + name + "/environ")
-		if err != nil {
-			continue
-		}
-		for kv := range bytes.SplitSeq(text, []byte{0}) {
-			if string(kv) == mark {
-				out = append(out, pid)
-				break
-			}
-		}
-	}
+	})
 	return out
-}
-
-// KillTree kills a process that leads its group, stopped or not, and all its
-// descendants.
-func KillTree(leader int) error { return killTree(leader) }
-
-// parentOf reads the fourth field; the second, in parentheses, may hold
-// anything.
-func parentOf(pid string) (int, bool) {
-	text, err := os.ReadFile("/proc/" + pid + "/stat")
-	if err != nil {
-		return 0, false
-	}
-	fields := bytes.Fields(text[bytes.LastIndexByte(text, ')')+1:])
-	if len(fields) < 2 {
-		return 0, false
-	}
-	parent, err := strconv.Atoi(string(fields[1]))
-	return parent, err == nil
 }
