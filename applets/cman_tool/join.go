@@ -174,7 +174,7 @@ func (t *tool) start() error {
 		// enabled. This is done, with the options of join.
 		err := t.env.FS.WriteFile(preparedPath, nil, 0o600)
 		if err == nil {
-			err = systemd.Start(ctx, corosyncUnit)
+			err = systemd.Manager{}.Start(ctx, corosyncUnit)
 			t.env.FS.Remove(preparedPath)
 		}
 		if err != nil {

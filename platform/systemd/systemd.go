@@ -23,35 +23,63 @@ func Running() bool {
 	return err == nil && st.IsDir()
 }
 
+// Manager is the systemd of this machine.
+type Manager struct{}
+
+// Running is the function Running.
+func (Manager) Running() bool { return Running() }
+
 // Start starts a unit and waits for the end of the job, until ctx ends. A job
 // that did not come to "done" is an error.
-func Start(ctx context.Context, unit string) error {
-	return job(ctx, "start", unit, func(c *dbus.Conn, done chan string) error {
-		_, err := c.StartUnitContext(ctx, unit, "replace", done)
-		return err
-	})
+func (Manager) Start(ctx context.Context, unit string) error {
+	return job(ctx, "start", unit, (*dbus.Conn).StartUnitContext)
 }
 
 // Stop stops a unit in the same way.
-func Stop(ctx context.Context, unit string) error {
-	return job(ctx, "stop", unit, func(c *dbus.Conn, done chan string) error {
-		_, err := c.StopUnitContext(ctx, unit, "replace", done)
-		return err
-	})
+func (Manager) Stop(ctx context.Context, unit string) error {
+	return job(ctx, "stop", unit, (*dbus.Conn).StopUnitContext)
+}
+
+// Reload makes a unit read its configuration again, or restarts it if it cannot.
+func (Manager) Reload(ctx context.Context, unit string) error {
+	return job(ctx, "reload", unit, (*dbus.Conn).ReloadOrTryRestartUnitContext)
+}
+
+// State returns the words that "systemctl status" shows: LoadState ("loaded",
+// "not-found", "masked"), ActiveState ("active", "inactive", "failed",
+// "activating", ...) and SubState ("running", "exited", "auto-restart", ...).
+func (Manager) State(ctx context.Context, unit string) (load, active, sub string, err error) {
+	c, err := dbus.NewSystemConnectionContext(ctx)
+	if err != nil {
+		return "", "", "", fmt.Errorf("state of %s: connect to systemd: %w", unit, platform.Silent(err))
+	}
+	defer c.Close()
+	p, err := c.GetUnitPropertiesContext(ctx, unit)
+	if err != nil {
+		return "", "", "", fmt.Errorf("state of %s: %w", unit, answer(err))
+	}
+	for name, to := range map[string]*string{"LoadState": &load, "ActiveState": &active, "SubState": &sub} {
+		s, ok := p[name].(string)
+		if !ok {
+			return "", "", "", fmt.Errorf("state of %s: systemd's answer has no %s", unit, name)
+		}
+		*to = s
+	}
+	return load, active, sub, nil
 }
 
 // jobLook is how often it is looked whether a job is still there: systemd forgets
 // who waits for its end when it starts again in place (systemctl daemon-reexec).
 const jobLook = time.Second
 
-func job(ctx context.Context, what, unit string, run func(*dbus.Conn, chan string) error) error {
+func job(ctx context.Context, what, unit string, run func(*dbus.Conn, context.Context, string, string, chan<- string) (int, error)) error {
 	c, err := dbus.NewSystemConnectionContext(ctx)
 	if err != nil {
 		return fmt.Errorf("%s %s: connect to systemd: %w", what, unit, platform.Silent(err))
 	}
 	defer c.Close()
 	done := make(chan string, 1)
-	if err := run(c, done); err != nil {
+	if _, err := run(c, ctx, unit, "replace", done); err != nil {
 		return fmt.Errorf("%s %s: %w", what, unit, answer(err))
 	}
 	look := time.NewTicker(jobLook)

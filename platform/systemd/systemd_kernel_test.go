@@ -31,18 +31,18 @@ func TestRealSystemd(t *testing.T) {
 		}
 	}
 	active("inactive")
-	if err := systemd.Start(ctx, "good.service"); err != nil {
+	if err := (systemd.Manager{}).Start(ctx, "good.service"); err != nil {
 		t.Error(err)
 	}
 	active("active")
-	if err := systemd.Stop(ctx, "good.service"); err != nil {
+	if err := (systemd.Manager{}).Stop(ctx, "good.service"); err != nil {
 		t.Error(err)
 	}
 	active("inactive")
-	if err := systemd.Start(ctx, "bad.service"); err == nil || !strings.Contains(err.Error(), `the job ended as "failed"`) {
+	if err := (systemd.Manager{}).Start(ctx, "bad.service"); err == nil || !strings.Contains(err.Error(), `the job ended as "failed"`) {
 		t.Errorf("a unit that fails: %v", err)
 	}
-	if err := systemd.Start(ctx, "missing.service"); err == nil {
+	if err := (systemd.Manager{}).Start(ctx, "missing.service"); err == nil {
 		t.Error("a unit that does not exist was started")
 	}
 }

@@ -133,7 +133,7 @@ func Start(t testing.TB, o Options) *Machine {
 	line, err := bufio.NewReader(out).ReadString('\n')
 	keeper, aerr := strconv.Atoi(strings.TrimSpace(line))
 	if err != nil || aerr != nil {
-		m.end(log.Name(), fmt.Sprintf("the namespaces were not made: %q, %v", line, err))
+		t.Fatalf("the namespaces were not made: %q, %v", line, err)
 	}
 	go io.Copy(io.Discard, out)
 	var last error
@@ -142,7 +142,7 @@ func Start(t testing.TB, o Options) *Machine {
 			return m
 		}
 		if errors.Is(last, os.ErrNotExist) || time.Now().After(deadline) {
-			m.end(log.Name(), fmt.Sprintf("systemd is not up: %v", last))
+			t.Fatalf("systemd is not up: %v", last)
 		}
 	}
 }
@@ -193,10 +193,4 @@ func (m *Machine) tell(log string) {
 	}
 	text, _ := os.ReadFile(log)
 	m.t.Logf("boot:\n%s", text[max(0, len(text)-4000):])
-}
-
-// end fails the test.
-func (m *Machine) end(log, why string) {
-	m.t.Helper()
-	m.t.Fatalf("%s", why)
 }
