@@ -36,7 +36,7 @@ func scans() []time.Duration {
 // loop.
 type watching struct {
 	m *machine
-	w watch.Watcher
+	w *watch.Watcher
 	// services are those that run here: their nodes by key.
 	services map[string]map[string]*restree.Node
 	byKey    map[string]string // key to service

@@ -13,12 +13,3 @@ func FuzzDecodeAddr(f *testing.F) {
 		}
 	})
 }
-
-func TestUnescape(t *testing.T) {
-	t.Parallel()
-	for in, want := range map[string]string{"/a": "/a", `/a\040b`: "/a b", `/a\134040`: `/a\040`, `/a\0`: `/a\0`, `\999x`: `\999x`} {
-		if got := unescape(in); got != want {
-			t.Errorf("%s: %q, want %q", in, got, want)
-		}
-	}
-}

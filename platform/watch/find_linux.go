@@ -42,7 +42,8 @@ func Processes(proc, root string) (map[string][]int, error) {
 		if err != nil {
 			continue
 		}
-		all[pid] = info{parent: parentOf(proc, pid), instance: instanceOf(proc, root, pid)}
+		stat, _ := os.ReadFile(filepath.Join(proc, e.Name(), "stat")) // it may have ended
+		all[pid] = info{parent: platform.ParentPID(string(stat)), instance: instanceOf(proc, root, pid)}
 	}
 	self := os.Getpid()
 	out := map[string][]int{}
@@ -93,31 +94,9 @@ func instanceOf(proc, root string, pid int) string {
 
 // groupInstance is the name of the innermost platform.Cmd.Group in the text of
 // /proc/PID/cgroup (cgroups(7)), or "".
-func groupInstance(text string) string {
-	for line := range strings.Lines(text) {
-		path, ok := strings.CutPrefix(strings.TrimSuffix(line, "\n"), "0::")
-		if !ok {
-			continue
-		}
-		if escaped, ok := strings.CutPrefix(path[strings.LastIndexByte(path, '/')+1:], platform.GroupPrefix); ok {
-			if name, err := url.PathUnescape(escaped); err == nil {
-				return name
-			}
-		}
+func groupInstance(text string) (name string) {
+	if escaped, ok := strings.CutPrefix(filepath.Base(platform.Cgroup(text)), platform.GroupPrefix); ok {
+		name, _ = url.PathUnescape(escaped)
 	}
-	return ""
-}
-
-func parentOf(proc string, pid int) int {
-	text, err := os.ReadFile(filepath.Join(proc, strconv.Itoa(pid), "stat"))
-	if err != nil {
-		return 0
-	}
-	// "PID (name) STATE PARENT ..."; the name may hold blanks and parentheses.
-	f := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
-	if len(f) < 2 {
-		return 0
-	}
-	n, _ := strconv.Atoi(f[1]) // 0: no parent
-	return n
+	return name
 }

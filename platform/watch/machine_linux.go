@@ -2,18 +2,19 @@ package watch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // Config says what the machine's Watcher uses.
@@ -33,9 +34,9 @@ type Config struct {
 // Our choice: polling covers the time in between.
 const unitsPause = 5 * time.Second
 
-// machine is the Watcher of this machine. One goroutine waits for the kernel;
-// sources are opened when there is the first target for them.
-type machine struct {
+// Watcher reports changes of targets. One goroutine waits for the kernel; a source is
+// opened with its first target. Safe for concurrent use.
+type Watcher struct {
 	*pending
 	cfg  Config
 	ep   int
@@ -47,64 +48,54 @@ type machine struct {
 	count   int
 	// byName finds keys by target: addresses, mounts and units.
 	byName  map[Target]map[string]bool
-	procs   map[int32]process // pidfd to its key
-	links   map[int32]bool    // interface index: it has a carrier
-	net     int               // netlink socket, -1 if none
-	mounts  int               // the mount table, -1 if it is not open
-	read    time.Time         // when it was read last
-	present map[string]bool   // mount points that are there
+	procs   map[int32]string // pidfd to its key
+	links   map[int32]bool   // interface index: it has a carrier
+	net     int              // netlink socket, -1 if none
+	mounts  int              // the mount table, -1 if it is not open
+	read    time.Time        // when it was read last
+	present map[string]bool  // mount points that are there
 
-	done   chan struct{}
 	cancel context.CancelFunc
 	ctx    context.Context
 	units  bool
 	wg     sync.WaitGroup
 }
 
-type process struct {
-	key string
-	pid int
-}
-
 // Open returns the Watcher of this machine. It belongs to the network
 // namespace of the calling thread.
-func Open(cfg Config) (Watcher, error) {
-	if cfg.MountInfo == "" {
-		cfg.MountInfo = "/proc/self/mountinfo"
-	}
-	if cfg.MountsEvery == 0 {
-		cfg.MountsEvery = mountsEvery
-	}
+func Open(cfg Config) (*Watcher, error) {
+	cfg.MountInfo = cmp.Or(cfg.MountInfo, "/proc/self/mountinfo")
+	cfg.MountsEvery = cmp.Or(cfg.MountsEvery, mountsEvery)
 	ctx, cancel := context.WithCancel(context.Background())
-	m := &machine{pending: newPending(), cfg: cfg, ep: -1, wake: -1, net: -1, mounts: -1, targets: map[string][]Target{},
-		byName: map[Target]map[string]bool{}, procs: map[int32]process{}, links: map[int32]bool{},
-		done: make(chan struct{}), ctx: ctx, cancel: cancel}
+	w := &Watcher{pending: newPending(), cfg: cfg, ep: -1, wake: -1, net: -1, mounts: -1, targets: map[string][]Target{},
+		byName: map[Target]map[string]bool{}, procs: map[int32]string{}, links: map[int32]bool{},
+		ctx: ctx, cancel: cancel}
 	var err error
-	if m.ep, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+	if w.ep, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		cancel()
 		return nil, fmt.Errorf("watch resources: epoll: %w", err)
 	}
-	if m.wake, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err == nil {
-		err = m.wait(m.wake, unix.EPOLLIN)
+	if w.wake, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err == nil {
+		err = w.wait(w.wake, unix.EPOLLIN)
 	}
 	if err == nil {
 		// Opened now, because it belongs to this thread's namespace.
-		err = m.openNet()
+		err = w.openNet()
 	}
 	if err != nil {
 		cancel()
-		m.release()
+		w.release()
 		return nil, fmt.Errorf("watch resources: %w", err)
 	}
-	go m.run()
-	return m, nil
+	w.wg.Go(w.run)
+	return w, nil
 }
 
-func (m *machine) wait(fd int, events uint32) error {
-	return unix.EpollCtl(m.ep, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: events, Fd: int32(fd)})
+func (w *Watcher) wait(fd int, events uint32) error {
+	return unix.EpollCtl(w.ep, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: events, Fd: int32(fd)})
 }
 
-func (m *machine) openNet() error {
+func (w *Watcher) openNet() error {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_ROUTE)
 	if err != nil {
 		return fmt.Errorf("open a netlink socket: %w", err)
@@ -114,39 +105,40 @@ func (m *machine) openNet() error {
 		unix.Close(fd)
 		return fmt.Errorf("listen to changes of network interfaces: %w", err)
 	}
-	m.net = fd
-	return m.wait(fd, unix.EPOLLIN)
+	w.net = fd
+	return w.wait(fd, unix.EPOLLIN)
 }
 
-// Set implements Watcher.
-func (m *machine) Set(key string, targets []Target) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.closed {
+// Set replaces the targets of key; none forgets it. A target that cannot be watched is
+// an error, and the others are watched. A process that is gone already counts as changed.
+func (w *Watcher) Set(key string, targets []Target) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
 		return errors.New("watch resources: closed")
 	}
-	m.forget(key)
+	w.forget(key)
 	var faults []error
 	var kept []Target
 	for _, t := range targets {
-		if m.count >= MaxTargets {
-			faults = append(faults, fmt.Errorf("watch %s: %d targets are watched already", key, m.count))
+		if w.count >= MaxTargets {
+			faults = append(faults, fmt.Errorf("watch %s: %d targets are watched already", key, w.count))
 			break
 		}
-		if err := m.begin(key, &t); err != nil {
+		if err := w.begin(key, &t); err != nil {
 			faults = append(faults, fmt.Errorf("watch %s: %w", key, err))
 			continue
 		}
 		kept = append(kept, t)
-		m.count++
+		w.count++
 	}
 	if len(kept) > 0 {
-		m.targets[key] = kept
+		w.targets[key] = kept
 	}
 	return errors.Join(faults...)
 }
 
-func (m *machine) begin(key string, t *Target) error {
+func (w *Watcher) begin(key string, t *Target) error {
 	switch t.Kind {
 	case Address:
 		a, err := netip.ParseAddr(t.Name)
@@ -157,100 +149,98 @@ func (m *machine) begin(key string, t *Target) error {
 	case Process:
 		fd, err := unix.PidfdOpen(t.PID, 0)
 		if errors.Is(err, unix.ESRCH) {
-			m.add(key)
+			w.add(key)
 			return nil
 		}
 		if err != nil {
 			return fmt.Errorf("process %d: %w", t.PID, err)
 		}
-		m.procs[int32(fd)] = process{key, t.PID}
-		if err := m.wait(fd, unix.EPOLLIN); err != nil {
-			delete(m.procs, int32(fd))
+		if err := w.wait(fd, unix.EPOLLIN); err != nil {
 			unix.Close(fd)
 			return fmt.Errorf("process %d: %w", t.PID, err)
 		}
+		w.procs[int32(fd)] = key
 		return nil
 	case Mount:
-		if m.mounts < 0 {
+		if w.mounts < 0 {
 			// The kernel keeps the number of the last change that was told
 			// with the open file, and the first poll of it takes the event. An
 			// os.File would be polled by Go's runtime, too.
-			fd, err := unix.Open(m.cfg.MountInfo, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+			fd, err := unix.Open(w.cfg.MountInfo, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 			if err != nil {
-				return &os.PathError{Op: "open", Path: m.cfg.MountInfo, Err: err}
+				return &os.PathError{Op: "open", Path: w.cfg.MountInfo, Err: err}
 			}
-			if err := m.wait(fd, unix.EPOLLPRI); err != nil {
+			if err := w.wait(fd, unix.EPOLLPRI); err != nil {
 				unix.Close(fd)
-				return fmt.Errorf("%s: %w", m.cfg.MountInfo, err)
+				return fmt.Errorf("%s: %w", w.cfg.MountInfo, err)
 			}
-			m.mounts = fd
-			m.nudge() // it is read from time to time from now on
+			w.mounts = fd
+			w.nudge() // it is read from time to time from now on
 		}
 		// Read each time: what was mounted before this call is in it. What
 		// others lost since the last time is told to them.
-		if err := m.readMounts(); err != nil {
+		if err := w.readMounts(); err != nil {
 			return err
 		}
-		if !m.present[t.Name] {
-			m.add(key)
+		if !w.present[t.Name] {
+			w.add(key)
 		}
 	case Unit:
-		if m.cfg.Units == nil {
+		if w.cfg.Units == nil {
 			return errors.New("units are not watched on this machine")
 		}
-		if !m.units {
-			m.units = true
-			m.wg.Add(1)
-			go m.watchUnits()
+		if !w.units {
+			w.units = true
+			w.wg.Go(w.watchUnits)
 		}
 	default:
 		return fmt.Errorf("kind %d is not known", t.Kind)
 	}
-	keys := m.byName[Target{Kind: t.Kind, Name: t.Name}]
+	keys := w.byName[Target{Kind: t.Kind, Name: t.Name}]
 	if keys == nil {
 		keys = map[string]bool{}
-		m.byName[Target{Kind: t.Kind, Name: t.Name}] = keys
+		w.byName[Target{Kind: t.Kind, Name: t.Name}] = keys
 	}
 	keys[key] = true
 	return nil
 }
 
 // forget drops the targets of a key.
-func (m *machine) forget(key string) {
-	for _, t := range m.targets[key] {
-		m.count--
+func (w *Watcher) forget(key string) {
+	for _, t := range w.targets[key] {
+		w.count--
 		name := Target{Kind: t.Kind, Name: t.Name}
-		if keys := m.byName[name]; keys != nil {
+		if keys := w.byName[name]; keys != nil {
 			if delete(keys, key); len(keys) == 0 {
-				delete(m.byName, name)
+				delete(w.byName, name)
 			}
 		}
 	}
-	for fd, p := range m.procs {
-		if p.key == key {
-			m.endProcess(fd)
+	for fd, owner := range w.procs {
+		if owner == key {
+			w.endProcess(fd)
 		}
 	}
-	delete(m.targets, key)
+	delete(w.targets, key)
 }
 
-func (m *machine) endProcess(fd int32) {
-	delete(m.procs, fd)
+func (w *Watcher) endProcess(fd int32) {
+	delete(w.procs, fd)
 	unix.Close(int(fd)) // and out of the epoll set with it
 }
 
 // fire tells about the keys of a target.
-func (m *machine) fire(t Target) {
-	for k := range m.byName[t] {
-		m.add(k)
+func (w *Watcher) fire(t Target) {
+	for k := range w.byName[t] {
+		w.add(k)
 	}
 }
 
 // fireKind tells about everything of a kind.
-func (m *machine) fireKind(k Kind) {
-	for t := range m.byName {
+func (w *Watcher) fireKind(k Kind) {
+	for t := range w.byName {
 		if t.Kind == k {
-			m.fire(t)
+			w.fire(t)
 		}
 	}
 }
@@ -267,67 +257,64 @@ const mountsEvery = 10 * time.Second
 
 // patience is how long run may sleep, in milliseconds as epoll_wait(2) has
 // them: forever if only the kernel has something to tell.
-func (m *machine) patience() int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.mounts < 0 {
+func (w *Watcher) patience() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.mounts < 0 {
 		return -1
 	}
-	left := min(time.Until(m.read.Add(m.cfg.MountsEvery)), time.Hour)
+	left := min(time.Until(w.read.Add(w.cfg.MountsEvery)), time.Hour)
 	return int(max(left+time.Millisecond-1, 0) / time.Millisecond)
 }
 
 // nudge wakes run.
-func (m *machine) nudge() {
-	one := make([]byte, 8)
-	binary.NativeEndian.PutUint64(one, 1)
-	_, _ = unix.Write(m.wake, one)
+func (w *Watcher) nudge() {
+	_, _ = unix.Write(w.wake, binary.NativeEndian.AppendUint64(nil, 1))
 }
 
-func (m *machine) run() {
-	defer close(m.done)
+func (w *Watcher) run() {
 	events := make([]unix.EpollEvent, 64)
 	buf := make([]byte, 1<<16)
 	for {
-		n, err := unix.EpollWait(m.ep, events, m.patience())
+		n, err := unix.EpollWait(w.ep, events, w.patience())
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
-		m.mu.Lock()
-		if m.closed || err != nil {
-			m.mu.Unlock()
+		w.mu.Lock()
+		if w.closed || err != nil {
+			w.mu.Unlock()
 			return
 		}
-		if m.mounts >= 0 && time.Since(m.read) >= m.cfg.MountsEvery {
-			_ = m.readMounts() // told to all if it fails
+		if w.mounts >= 0 && time.Since(w.read) >= w.cfg.MountsEvery {
+			_ = w.readMounts() // told to all if it fails
 		}
 		for _, ev := range events[:max(n, 0)] {
-			switch p, isProcess := m.procs[ev.Fd]; {
+			switch key, isProcess := w.procs[ev.Fd]; {
 			case isProcess && over(ev.Fd):
-				m.add(p.key)
-				m.endProcess(ev.Fd)
+				w.add(key)
+				w.endProcess(ev.Fd)
 			case isProcess: // the number was another process's a moment ago
-			case int(ev.Fd) == m.net:
-				m.readNet(buf)
-			case int(ev.Fd) == m.mounts:
-				_ = m.readMounts()
-			case int(ev.Fd) == m.wake:
-				_, _ = unix.Read(m.wake, buf[:8])
+			case int(ev.Fd) == w.net:
+				w.readNet(buf)
+			case int(ev.Fd) == w.mounts:
+				_ = w.readMounts()
+			case int(ev.Fd) == w.wake:
+				_, _ = unix.Read(w.wake, buf[:8])
 			}
 		}
-		m.mu.Unlock()
+		w.mu.Unlock()
 	}
 }
 
 // readNet takes all messages off the socket.
-func (m *machine) readNet(buf []byte) {
+func (w *Watcher) readNet(buf []byte) {
 	for {
-		n, _, err := unix.Recvfrom(m.net, buf, unix.MSG_DONTWAIT)
+		n, _, err := unix.Recvfrom(w.net, buf, unix.MSG_DONTWAIT)
 		switch {
 		case errors.Is(err, unix.EINTR):
 			continue
 		case errors.Is(err, unix.ENOBUFS): // some were lost
-			m.fireKind(Address)
+			w.fireKind(Address)
 			continue
 		case err != nil:
 			return
@@ -338,14 +325,14 @@ func (m *machine) readNet(buf []byte) {
 			if l < unix.NLMSG_HDRLEN || l > len(b) {
 				break
 			}
-			m.message(typ, b[unix.NLMSG_HDRLEN:l])
+			w.message(typ, b[unix.NLMSG_HDRLEN:l])
 			b = b[min((l+3)&^3, len(b)):]
 		}
 	}
 }
 
 // message looks at one message of rtnetlink(7).
-func (m *machine) message(typ uint16, b []byte) {
+func (w *Watcher) message(typ uint16, b []byte) {
 	switch typ {
 	case unix.RTM_DELADDR, unix.RTM_NEWADDR:
 		a, flags, ok := decodeAddr(b)
@@ -353,7 +340,7 @@ func (m *machine) message(typ uint16, b []byte) {
 		// what this machine sends.
 		first := a.Is4() && flags&unix.IFA_F_SECONDARY == 0
 		if ok && (typ == unix.RTM_DELADDR || flags&unix.IFA_F_DADFAILED != 0 || first) {
-			m.fire(Target{Kind: Address, Name: a.String()})
+			w.fire(Target{Kind: Address, Name: a.String()})
 		}
 	case unix.RTM_NEWLINK, unix.RTM_DELLINK:
 		// struct ifinfomsg: family u8, pad u8, type u16, index i32 @4, flags u32 @8.
@@ -362,14 +349,14 @@ func (m *machine) message(typ uint16, b []byte) {
 		}
 		index, flags := int32(binary.NativeEndian.Uint32(b[4:])), binary.NativeEndian.Uint32(b[8:])
 		up := typ == unix.RTM_NEWLINK && flags&unix.IFF_UP != 0 && flags&unix.IFF_LOWER_UP != 0
-		if was, known := m.links[index]; known && was == up {
+		if was, known := w.links[index]; known && was == up {
 			return // statistics, addresses of bridges and the like
 		}
-		m.links[index] = up
+		w.links[index] = up
 		if typ == unix.RTM_DELLINK {
-			delete(m.links, index)
+			delete(w.links, index)
 		}
-		m.fireKind(Address)
+		w.fireKind(Address)
 	}
 }
 
@@ -407,19 +394,19 @@ func decodeAddr(b []byte) (a netip.Addr, flags uint32, ok bool) {
 }
 
 // readMounts finds out which mounts have gone.
-func (m *machine) readMounts() error {
-	m.read = time.Now()
-	now, err := mountPoints(m.cfg.MountInfo)
+func (w *Watcher) readMounts() error {
+	w.read = time.Now()
+	now, err := mountPoints(w.cfg.MountInfo)
 	if err != nil {
-		m.fireKind(Mount)
+		w.fireKind(Mount)
 		return err
 	}
-	for t := range m.byName {
-		if t.Kind == Mount && m.present[t.Name] && !now[t.Name] {
-			m.fire(t)
+	for t := range w.byName {
+		if t.Kind == Mount && w.present[t.Name] && !now[t.Name] {
+			w.fire(t)
 		}
 	}
-	m.present = now
+	w.present = now
 	return nil
 }
 
@@ -433,76 +420,53 @@ func mountPoints(file string) (map[string]bool, error) {
 	for line := range bytes.Lines(text) {
 		f := bytes.Fields(line)
 		if len(f) > 4 {
-			out[unescape(string(f[4]))] = true
+			out[platform.UnescapePath(string(f[4]))] = true
 		}
 	}
 	return out, nil
 }
 
-// unescape turns \040 and the like back.
-func unescape(s string) string {
-	if !strings.Contains(s, `\`) {
-		return s
-	}
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		if s[i] == '\\' && i+4 <= len(s) {
-			if n, err := strconv.ParseUint(s[i+1:i+4], 8, 8); err == nil {
-				b.WriteByte(byte(n))
-				i += 3
-				continue
-			}
-		}
-		b.WriteByte(s[i])
-	}
-	return b.String()
-}
-
 // watchUnits keeps the subscription to systemd. After each gap everything may
 // have changed.
-func (m *machine) watchUnits() {
-	defer m.wg.Done()
+func (w *Watcher) watchUnits() {
 	for {
-		_ = m.cfg.Units(m.ctx, func(unit string) {
-			m.mu.Lock()
-			defer m.mu.Unlock()
+		_ = w.cfg.Units(w.ctx, func(unit string) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
 			if unit == "" {
-				m.fireKind(Unit)
+				w.fireKind(Unit)
 				return
 			}
-			m.fire(Target{Kind: Unit, Name: unit})
+			w.fire(Target{Kind: Unit, Name: unit})
 		})
-		t := time.NewTimer(unitsPause)
 		select {
-		case <-m.ctx.Done():
-			t.Stop()
+		case <-w.ctx.Done():
 			return
-		case <-t.C:
+		case <-time.After(unitsPause):
 		}
 	}
 }
 
-// Close implements Watcher.
-func (m *machine) Close() {
-	m.mu.Lock()
-	if m.closed {
-		m.mu.Unlock()
+// Close stops watching. Changed delivers nothing more.
+func (w *Watcher) Close() {
+	w.mu.Lock()
+	if w.closed {
+		w.mu.Unlock()
 		return
 	}
-	m.closed = true
-	m.mu.Unlock()
-	m.cancel()
-	m.nudge()
-	<-m.done
-	m.wg.Wait()
-	m.release()
+	w.closed = true
+	w.mu.Unlock()
+	w.cancel()
+	w.nudge()
+	w.wg.Wait()
+	w.release()
 }
 
-func (m *machine) release() {
-	for fd := range m.procs {
-		m.endProcess(fd)
+func (w *Watcher) release() {
+	for fd := range w.procs {
+		w.endProcess(fd)
 	}
-	for _, fd := range []int{m.mounts, m.net, m.wake, m.ep} {
+	for _, fd := range []int{w.mounts, w.net, w.wake, w.ep} {
 		if fd >= 0 {
 			unix.Close(fd)
 		}

@@ -44,21 +44,6 @@ type Target struct {
 // few resources each stay far below it; each process costs a descriptor.
 const MaxTargets = 16384
 
-// Watcher tells about targets. Safe for concurrent use.
-type Watcher interface {
-	// Set replaces the targets of key; none forgets it. A target that cannot
-	// be watched is an error, and the others are watched. A process that is
-	// gone already counts as changed.
-	Set(key string, targets []Target) error
-	// Changed delivers after something happened that Take has not returned.
-	Changed() <-chan struct{}
-	// Take returns the keys for which something may have happened, sorted,
-	// each once.
-	Take() []string
-	// Close ends it. Changed delivers nothing more.
-	Close()
-}
-
 // pending collects keys until they are taken: however many events come, it
 // holds each key once.
 type pending struct {
@@ -69,14 +54,9 @@ type pending struct {
 
 func newPending() *pending { return &pending{keys: map[string]bool{}, c: make(chan struct{}, 1)} }
 
-func (p *pending) add(keys ...string) {
-	if len(keys) == 0 {
-		return
-	}
+func (p *pending) add(key string) {
 	p.mu.Lock()
-	for _, k := range keys {
-		p.keys[k] = true
-	}
+	p.keys[key] = true
 	p.mu.Unlock()
 	select {
 	case p.c <- struct{}{}:
@@ -84,10 +64,10 @@ func (p *pending) add(keys ...string) {
 	}
 }
 
-// Changed implements Watcher.
+// Changed delivers after something happened that Take has not returned.
 func (p *pending) Changed() <-chan struct{} { return p.c }
 
-// Take implements Watcher.
+// Take returns the keys for which something may have happened, sorted, each once.
 func (p *pending) Take() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

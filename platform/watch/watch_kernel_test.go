@@ -26,7 +26,7 @@ import (
 // limit bounds each wait for something that must come.
 const limit = time.Minute
 
-func open(t *testing.T, cfg watch.Config) watch.Watcher {
+func open(t *testing.T, cfg watch.Config) *watch.Watcher {
 	t.Helper()
 	testskip.IfEmulated(t, "epoll, pidfds and rtnetlink need the real system calls")
 	w, err := watch.Open(cfg)
@@ -37,14 +37,14 @@ func open(t *testing.T, cfg watch.Config) watch.Watcher {
 	return w
 }
 
-func set(t *testing.T, w watch.Watcher, key string, targets ...watch.Target) {
+func set(t *testing.T, w *watch.Watcher, key string, targets ...watch.Target) {
 	t.Helper()
 	if err := w.Set(key, targets); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func expect(t *testing.T, w watch.Watcher, want ...string) {
+func expect(t *testing.T, w *watch.Watcher, want ...string) {
 	t.Helper()
 	var got []string
 	for len(got) < len(want) {
@@ -88,7 +88,7 @@ func TestProcesses(t *testing.T) {
 
 func TestAddresses(t *testing.T) {
 	lab := platformtest.NewNetLab(t, "a")
-	var w watch.Watcher
+	var w *watch.Watcher
 	lab.In("a", func() { w = open(t, watch.Config{}) })
 	lab.Address("a", "eth0", "192.0.2.50/24", "2001:db8::50/64")
 	set(t, w, "ip:4", watch.Target{Kind: watch.Address, Name: "192.0.2.50"})

@@ -13,7 +13,6 @@ func TestPending(t *testing.T) {
 	for _, k := range []string{"b", "b", "a"} {
 		p.add(k)
 	}
-	p.add()
 	<-p.Changed()
 	if diff := cmp.Diff([]string{"a", "b"}, p.Take()); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
