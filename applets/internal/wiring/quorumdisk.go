@@ -62,7 +62,7 @@ func QuorumDisks(roots blockdev.Roots, trouble DiskTrouble) ([]FoundDisk, error)
 	return out, nil
 }
 
-// LabelledDisk is All with that label, letter by letter.
+// LabelledDisk returns the QuorumDisks with exactly that label.
 func LabelledDisk(roots blockdev.Roots, label string, trouble DiskTrouble) ([]FoundDisk, error) {
 	all, err := QuorumDisks(roots, trouble)
 	var out []FoundDisk
@@ -97,12 +97,10 @@ func ProbeDisk(path string) (FoundDisk, error) {
 		h, err := quorumdisk.Probe(d)
 		done <- answer{FoundDisk{Paths: []string{path}, Sector: d.SectorSize(), Header: h}, err}
 	}()
-	t := time.NewTimer(ProbeLimit)
-	defer t.Stop()
 	select {
 	case a := <-done:
 		return a.f, a.err
-	case <-t.C:
+	case <-time.After(ProbeLimit):
 		return FoundDisk{}, fmt.Errorf("look at %s: %w (%v)", path, blockdev.ErrTimeout, ProbeLimit)
 	}
 }
