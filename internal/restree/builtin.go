@@ -2,10 +2,10 @@ package restree
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/haobox/haobox/internal/xmldoc"
 )
@@ -55,17 +55,10 @@ const ocfTimeout = 1200
 func (r *Rule) emit(ocf bool) []byte {
 	var b bytes.Buffer
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	version := r.Version
-	if version == "" {
-		version = "1.0"
-	}
+	version := cmp.Or(r.Version, "1.0")
 	line(`<?xml version="1.0"?>`)
 	line(`<!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">`)
-	if ocf {
-		line(`<resource-agent name="%s" version="%s">`, esc(r.Type), esc(version))
-	} else {
-		line(`<resource-agent name="%s">`, esc(r.Type))
-	}
+	line(`<resource-agent name="%s"%s>`, esc(r.Type), attrIf(ocf, "version", version))
 	line("  <version>%s</version>", esc(version))
 	line("  <longdesc lang=\"en\">%s</longdesc>", esc(r.Long))
 	line("  <shortdesc lang=\"en\">%s</shortdesc>", esc(r.Short))
@@ -97,36 +90,25 @@ func (r *Rule) emit(ocf bool) []byte {
 
 func esc(s string) string { return xmldoc.Escape(s) }
 
-func (p *Param) emit(line func(string, ...any), ocf bool) {
-	attrs := ""
-	add := func(on bool, name, value string) {
-		if on {
-			attrs += " " + name + `="` + esc(value) + `"`
-		}
+// attrIf returns an XML attribute with a blank in front, or "" if it is not wanted.
+func attrIf(wanted bool, name string, value any) string {
+	if !wanted {
+		return ""
 	}
+	return " " + name + `="` + esc(fmt.Sprint(value)) + `"`
+}
+
+func (p *Param) emit(line func(string, ...any), ocf bool) {
+	attrs := attrIf(p.Primary, "primary", 1) + attrIf(p.Unique, "unique", 1) + attrIf(p.Required, "required", 1) +
+		attrIf(p.Reconfig, "reconfig", 1) + attrIf(p.Inherit != "", "inherit", p.Inherit)
 	if ocf {
 		// Pacemaker has no primary parameter: the name of a resource is its own.
-		add(true, "unique", strconv.Itoa(btoi(p.Unique)))
-		add(true, "required", strconv.Itoa(btoi(p.Required)))
-	} else {
-		add(p.Primary, "primary", "1")
-		add(p.Unique, "unique", "1")
-		add(p.Required, "required", "1")
-		add(p.Reconfig, "reconfig", "1")
-		add(p.Inherit != "", "inherit", p.Inherit)
+		attrs = fmt.Sprintf(` unique="%d" required="%d"`, btoi(p.Unique), btoi(p.Required))
 	}
 	line(`    <parameter name="%s"%s>`, esc(p.Name), attrs)
 	line("      <longdesc lang=\"en\">%s</longdesc>", esc(p.Long))
 	line("      <shortdesc lang=\"en\">%s</shortdesc>", esc(p.Short))
-	typ := p.ContentType
-	if typ == "" {
-		typ = "string"
-	}
-	def := ""
-	if p.HasDefault {
-		def = ` default="` + esc(p.Default) + `"`
-	}
-	line(`      <content type="%s"%s/>`, esc(typ), def)
+	line(`      <content type="%s"%s/>`, esc(cmp.Or(p.ContentType, "string")), attrIf(p.HasDefault, "default", p.Default))
 	line("    </parameter>")
 }
 
@@ -145,57 +127,28 @@ func (a Action) emit(line func(string, ...any), ocf bool) {
 		}
 		return
 	}
-	attrs, unit := "", ""
-	timeout := a.Timeout
+	unit := ""
 	if ocf {
 		unit = "s"
 		if a.Name == "status" || a.Name == "reconfig" || a.Name == "recover" || a.Name == "verify-all" {
 			return // rgmanager's words; monitor stands for status
 		}
-		if timeout == 0 {
-			timeout = ocfTimeout
-		}
+		a.Timeout = cmp.Or(a.Timeout, ocfTimeout)
 	}
-	if a.Depth != 0 {
-		attrs += ` depth="` + strconv.Itoa(a.Depth) + `"`
-	}
-	attrs += ` timeout="` + strconv.Itoa(timeout) + unit + `"`
-	if a.Interval != 0 {
-		attrs += ` interval="` + strconv.Itoa(a.Interval) + unit + `"`
-	}
-	line(`    <action name="%s"%s/>`, esc(a.Name), attrs)
+	line(`    <action name="%s"%s timeout="%d%s"%s/>`, esc(a.Name), attrIf(a.Depth != 0, "depth", a.Depth),
+		a.Timeout, unit, attrIf(a.Interval != 0, "interval", strconv.Itoa(a.Interval)+unit))
 }
 
 func (r *Rule) emitSpecial(line func(string, ...any)) {
 	line(`  <special tag="rgmanager">`)
-	var attrs []string
-	if r.MaxInstances > 0 {
-		attrs = append(attrs, fmt.Sprintf(`maxinstances="%d"`, r.MaxInstances))
-	}
-	if !r.InitOnAdd {
-		attrs = append(attrs, `init_on_add="0"`)
-	}
-	if !r.DestroyOnDelete {
-		attrs = append(attrs, `destroy_on_delete="0"`)
-	}
-	if r.OpenParams {
-		attrs = append(attrs, `any="1"`)
-	}
-	if len(attrs) > 0 {
-		line("    <attributes %s/>", strings.Join(attrs, " "))
+	attrs := attrIf(r.MaxInstances > 0, "maxinstances", r.MaxInstances) + attrIf(!r.InitOnAdd, "init_on_add", 0) +
+		attrIf(!r.DestroyOnDelete, "destroy_on_delete", 0) + attrIf(r.OpenParams, "any", 1)
+	if attrs != "" {
+		line("    <attributes%s/>", attrs)
 	}
 	for _, c := range r.Children {
-		s := ""
-		if c.Forbid {
-			s = ` forbid="1"`
-		}
-		if c.Start > 0 {
-			s += fmt.Sprintf(` start="%d"`, c.Start)
-		}
-		if c.Stop > 0 {
-			s += fmt.Sprintf(` stop="%d"`, c.Stop)
-		}
-		line(`    <child type="%s"%s/>`, esc(c.Type), s)
+		attrs := attrIf(c.Forbid, "forbid", 1) + attrIf(c.Start > 0, "start", c.Start) + attrIf(c.Stop > 0, "stop", c.Stop)
+		line(`    <child type="%s"%s/>`, esc(c.Type), attrs)
 	}
 	line("  </special>")
 }

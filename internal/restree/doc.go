@@ -3,7 +3,7 @@
 // the order in which a tree is started, stopped and checked, and what has to
 // happen when a configuration replaces another.
 //
-//	rules, _ := restree.Builtin()
+//	rules := restree.Builtin()
 //	set := restree.Load(rules, doc.Root)
 //	for _, m := range set.Messages { log(m) }
 //	rg := set.Find("service", "web")

@@ -1,6 +1,7 @@
 package restree
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -36,12 +37,8 @@ func (s *Set) Domain(name string) *Domain {
 // loadDomains reads the failover domains. A domain that has no name or was
 // defined before ends the list, and a node likewise those of its domain.
 func (s *Set) loadDomains(rm, cluster *xmldoc.Element) {
-	outer := rm.Child("failoverdomains")
-	if outer == nil {
-		return
-	}
 	ids := nodeIDs(cluster)
-	for _, e := range outer.ChildrenNamed("failoverdomain") {
+	for _, e := range section(rm, "failoverdomains", "failoverdomain") {
 		name := e.Get("name")
 		if name == "" {
 			return
@@ -92,11 +89,7 @@ func (s *Set) domainNodes(d *Domain, e *xmldoc.Element, ids map[string]int) {
 
 func nodeIDs(cluster *xmldoc.Element) map[string]int {
 	ids := map[string]int{}
-	nodes := cluster.Child("clusternodes")
-	if nodes == nil {
-		return ids
-	}
-	for _, n := range nodes.ChildrenNamed("clusternode") {
+	for _, n := range section(cluster, "clusternodes", "clusternode") {
 		if _, dup := ids[n.Get("name")]; !dup {
 			ids[n.Get("name")] = Atoi(n.Get("nodeid"))
 		}
@@ -122,9 +115,8 @@ type Event struct {
 	// File is the script's path, or "" with an inline Script.
 	File, Script string
 
-	// NodeID and NodeState (1 up, 0 down) are -1 for any; so are NodeClean and
-	// NodeLocal.
-	NodeID, NodeState, NodeClean, NodeLocal int
+	// NodeID and NodeState (1 up, 0 down) are -1 for any.
+	NodeID, NodeState int
 	// Service is "type:name", "" for any.
 	Service string
 	// ServiceState is the number of a state, -1 for any.
@@ -144,15 +136,13 @@ const (
 // loadEvents reads the event triggers and adds the built-in one. An event
 // without a name ends the list, an invalid one is left out.
 func (s *Set) loadEvents(rm, cluster *xmldoc.Element) {
-	if outer := rm.Child("events"); outer != nil {
-		ids := nodeIDs(cluster)
-		for _, e := range outer.ChildrenNamed("event") {
-			if e.Get("name") == "" {
-				break
-			}
-			if ev, ok := s.event(e, ids); ok {
-				s.Events = append(s.Events, ev)
-			}
+	ids := nodeIDs(cluster)
+	for _, e := range section(rm, "events", "event") {
+		if e.Get("name") == "" {
+			break
+		}
+		if ev, ok := s.event(e, ids); ok {
+			s.Events = append(s.Events, ev)
 		}
 	}
 	def := newEvent("Default")
@@ -161,8 +151,7 @@ func (s *Set) loadEvents(rm, cluster *xmldoc.Element) {
 }
 
 func newEvent(name string) Event {
-	return Event{Name: name, Priority: defaultEventPriority, NodeID: -1, NodeState: -1, NodeClean: -1, NodeLocal: -1,
-		ServiceState: -1, ServiceOwner: -1}
+	return Event{Name: name, Priority: defaultEventPriority, NodeID: -1, NodeState: -1, ServiceState: -1, ServiceOwner: -1}
 }
 
 func (s *Set) event(e *xmldoc.Element, ids map[string]int) (Event, bool) {
@@ -189,9 +178,7 @@ func (s *Set) event(e *xmldoc.Element, ids map[string]int) (Event, bool) {
 		ev.Class = ServiceEvent
 		ev.Service = e.Get("service")
 		if v := e.Get("service_state"); v != "" {
-			if ev.ServiceState = stateNumber(v); ev.ServiceState < 0 {
-				ev.ServiceState = Atoi(v)
-			}
+			ev.ServiceState = stateNumber(v)
 		}
 		if v := e.Get("service_owner"); v != "" {
 			ev.ServiceOwner = owner(v, ids)
@@ -205,14 +192,10 @@ func (s *Set) event(e *xmldoc.Element, ids map[string]int) (Event, bool) {
 
 // readNodeFilter reads which node events an <event> is for.
 func (ev *Event) readNodeFilter(e *xmldoc.Element, ids map[string]int) {
-	number := func(attr string) int {
-		if v, ok := e.Attr(attr); ok {
-			return Atoi(v)
-		}
-		return -1
-	}
 	ev.Class = NodeEvent
-	ev.NodeID, ev.NodeClean, ev.NodeLocal = number("node_id"), number("node_clean"), number("node_local")
+	if v, ok := e.Attr("node_id"); ok {
+		ev.NodeID = Atoi(v)
+	}
 	if name, ok := e.Attr("node"); ok && ev.NodeID < 0 {
 		if id, known := ids[name]; known {
 			ev.NodeID = id
@@ -249,13 +232,14 @@ func stateNames() []string {
 	return []string{"stopped", "starting", "started", "stopping", "failed", "uninitialized", "checking", "recoverable", "recovering", "disabled", "migrating"}
 }
 
+// stateNumber reads the name or the number of a state.
 func stateNumber(name string) int {
 	for i, s := range stateNames() {
 		if strings.EqualFold(s, name) {
 			return firstState + i
 		}
 	}
-	return -1
+	return Atoi(name)
 }
 
 func stateName(n int) string {
@@ -271,11 +255,7 @@ func (e *Event) describe() string {
 	case NodeEvent:
 		return fmt.Sprintf("Node %d State %d", e.NodeID, e.NodeState)
 	case ServiceEvent:
-		name := e.Service
-		if name == "" {
-			name = "(null)"
-		}
-		return fmt.Sprintf("RG %s State %s", name, stateName(e.ServiceState))
+		return fmt.Sprintf("RG %s State %s", cmp.Or(e.Service, "(null)"), stateName(e.ServiceState))
 	}
 	return "(Any event)"
 }

@@ -2,7 +2,6 @@ package restree
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -47,8 +46,8 @@ func LoadRules(ctx context.Context, fsys platform.FS, runner platform.Runner, di
 			continue
 		}
 		out(Message{Text: "Loading resource rule from " + file})
-		text, err := metadata(ctx, fsys, runner, file)
-		if err != nil {
+		text := metadata(ctx, fsys, runner, file)
+		if len(text) == 0 {
 			continue
 		}
 		r, msgs, err := ParseRule(name, text)
@@ -65,27 +64,22 @@ func LoadRules(ctx context.Context, fsys platform.FS, runner platform.Runner, di
 	return rules, nil
 }
 
-// errNoMetadata is an agent that prints nothing, too much, or not in time.
-var errNoMetadata = errors.New("no metadata")
-
-// metadata runs "FILE meta-data". Only the output counts, not the status.
-func metadata(ctx context.Context, fsys platform.FS, runner platform.Runner, file string) ([]byte, error) {
+// metadata runs "FILE meta-data". Only the output counts, not the status. It returns
+// nothing for an agent that prints too much, or not in time.
+func metadata(ctx context.Context, fsys platform.FS, runner platform.Runner, file string) []byte {
 	// haobox need not start itself for each of its agents: on a slow guest, that delayed
 	// rgmanager by 20 s.
 	if target, err := fsys.Readlink(file); err == nil && path.Base(target) == "haobox" {
 		if text, ok := conf.AgentMetadata(path.Base(file)); ok {
-			return text, nil
+			return text
 		}
 	}
 	out := platform.Head{Limit: MetadataSize}
 	res, err := runner.Run(ctx, platform.Cmd{
 		Path: fsys.Path(file), Args: []string{file, "meta-data"}, Stdout: &out, Limit: MetadataLimit,
 	})
-	if err != nil {
-		return nil, err
+	if err != nil || res.TimedOut || out.Dropped() {
+		return nil
 	}
-	if res.TimedOut || out.Dropped() || out.String() == "" {
-		return nil, errNoMetadata
-	}
-	return []byte(out.String()), nil
+	return []byte(out.String())
 }

@@ -220,20 +220,17 @@ func (w *walk) children(n *Node, op Op) Result {
 			loose = append(loose, c)
 		}
 	}
-	var res Result
 	switch op {
 	case Start, Status, StatusInquiry, Validate:
-		if res = w.levels(n, op); res&Failure != 0 {
+		res := w.levels(n, op)
+		if res&Failure != 0 {
 			return res
 		}
 		return res | w.each(loose, op, false, true)
-	case Stop:
-		res = w.each(loose, op, true, false)
-		return res | w.levels(n, op)
 	}
-	// Conditional operations take the loose children first and backward and do
-	// not end at a failure there. [quirk]
-	res = w.each(loose, op, true, false)
+	// Stop takes the loose children first and backward, and does not end at a failure
+	// there. So do the conditional operations, even those that start. [quirk]
+	res := w.each(loose, op, true, false)
 	return res | w.levels(n, op)
 }
 
@@ -344,7 +341,7 @@ func (w *walk) start(n *Node, op Op, action string, fresh bool) Result {
 	for i := range n.checked {
 		n.checked[i] = now
 	}
-	n.failures, n.hasLast = nil, false
+	n.failures, n.last = nil, 0
 	return w.children(n, op)
 }
 
@@ -459,10 +456,7 @@ func (w *walk) check(n *Node) int {
 		best = n.deepestDue(now)
 	}
 	if best < 0 {
-		if n.hasLast {
-			return n.last
-		}
-		return 0
+		return n.last
 	}
 	n.checked[best] = now
 	exit := w.run(n, "status", n.Actions[best].Depth)
@@ -471,10 +465,7 @@ func (w *walk) check(n *Node) int {
 		pause := min(unknownPause<<min(n.unknown, 4), unknownPauseMax, interval)
 		n.unknown++
 		n.checked[best] = now.Add(pause - interval)
-		if n.hasLast {
-			return n.last
-		}
-		return 0
+		return n.last
 	}
 	n.unknown = 0
 	if exit != 0 && n.MaxFailures > 0 && n.FailureWindow > 0 {
@@ -487,7 +478,7 @@ func (w *walk) check(n *Node) int {
 	if exit != 0 && n.hasAction("recover") && w.run(n, "recover", 0) == 0 {
 		exit = 0
 	}
-	n.last, n.hasLast = exit, true
+	n.last = exit
 	return exit
 }
 

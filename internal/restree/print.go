@@ -1,7 +1,7 @@
 package restree
 
 import (
-	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -11,83 +11,80 @@ import (
 
 // PrintRules prints all rules, sorted.
 func PrintRules(w io.Writer, rules Rules) {
-	b := bufio.NewWriter(w)
-	defer b.Flush()
 	for _, r := range rules {
-		r.print(b)
+		r.print(w)
 	}
 }
 
-func (r *Rule) print(b *bufio.Writer) {
-	fmt.Fprintf(b, "Resource Rules for \"%s\"\n", r.Type)
+func (r *Rule) print(w io.Writer) {
+	fmt.Fprintf(w, "Resource Rules for \"%s\"\n", r.Type)
 	if r.MaxInstances > 0 {
-		fmt.Fprintf(b, "Max instances: %d\n", r.MaxInstances)
+		fmt.Fprintf(w, "Max instances: %d\n", r.MaxInstances)
 	}
-	fmt.Fprintf(b, "Agent: %s\n", r.Agent)
-	flags := ""
-	if r.InitOnAdd {
-		flags += "init_on_add "
-	}
-	if r.DestroyOnDelete {
-		flags += "destroy_on_delete "
-	}
-	if flags == "" {
-		flags = "(none)"
-	}
-	fmt.Fprintf(b, "Flags: %s\n", flags)
-	b.WriteString("Attributes:\n")
+	fmt.Fprintf(w, "Agent: %s\n", r.Agent)
+	flags := cmp.Or(when(r.InitOnAdd, "init_on_add ")+when(r.DestroyOnDelete, "destroy_on_delete "), "(none)")
+	fmt.Fprintf(w, "Flags: %s\n", flags)
+	io.WriteString(w, "Attributes:\n")
 	for i := range r.Params {
 		p := &r.Params[i]
-		fmt.Fprintf(b, "  %s%s", p.Name, flagList(p.Primary, "primary", p.Unique, "unique", p.Required, "required", p.Inherit != "", "inherit", p.Reconfig, "reconfig"))
+		fmt.Fprintf(w, "  %s%s", p.Name, flagList(p.Primary, "primary", p.Unique, "unique", p.Required, "required", p.Inherit != "", "inherit", p.Reconfig, "reconfig"))
 		switch {
 		case p.Inherit != "":
-			fmt.Fprintf(b, " default=\"%s\"", p.Inherit)
+			fmt.Fprintf(w, " default=\"%s\"", p.Inherit)
 		case p.HasDefault:
-			fmt.Fprintf(b, " default=\"%s\"", p.Default)
+			fmt.Fprintf(w, " default=\"%s\"", p.Default)
 		}
-		b.WriteByte('\n')
+		fmt.Fprintln(w)
 	}
 	if len(r.Params) == 0 {
-		b.WriteString("  - None -\n")
+		io.WriteString(w, "  - None -\n")
 	}
-	b.WriteString("Actions:\n")
+	io.WriteString(w, "Actions:\n")
 	for _, a := range r.Actions {
-		fmt.Fprintf(b, "  %s\n", a.Name)
+		fmt.Fprintf(w, "  %s\n", a.Name)
 		if a.Timeout != 0 {
-			fmt.Fprintf(b, "    Timeout (hint): %d seconds\n", a.Timeout)
+			fmt.Fprintf(w, "    Timeout (hint): %d seconds\n", a.Timeout)
 		}
 		if a.Depth != 0 {
-			fmt.Fprintf(b, "    OCF Check Depth (status/monitor): %d seconds\n", a.Depth)
+			fmt.Fprintf(w, "    OCF Check Depth (status/monitor): %d seconds\n", a.Depth)
 		}
 		if a.Interval != 0 {
-			fmt.Fprintf(b, "    Check Interval: %d seconds\n", a.Interval)
+			fmt.Fprintf(w, "    Check Interval: %d seconds\n", a.Interval)
 		}
 	}
-	b.WriteString("Explicitly defined child resource types:\n")
+	io.WriteString(w, "Explicitly defined child resource types:\n")
 	for _, c := range r.Children {
-		c.print(b)
+		c.print(w)
 	}
 	if len(r.Children) == 0 {
-		b.WriteString("  - None -\n")
+		io.WriteString(w, "  - None -\n")
 	}
-	b.WriteByte('\n')
+	fmt.Fprintln(w)
 }
 
-func (c Child) print(b *bufio.Writer) {
-	b.WriteString("  " + c.Type)
+func (c Child) print(w io.Writer) {
+	io.WriteString(w, "  "+c.Type)
 	if c.Forbid {
-		b.WriteString(" (forbidden)")
+		io.WriteString(w, " (forbidden)")
 	} else if c.Start > 0 || c.Stop > 0 {
-		b.WriteString(" [")
+		io.WriteString(w, " [")
 		if c.Start > 0 {
-			fmt.Fprintf(b, " startlevel = %d", c.Start)
+			fmt.Fprintf(w, " startlevel = %d", c.Start)
 		}
 		if c.Stop > 0 {
-			fmt.Fprintf(b, " stoplevel = %d", c.Stop)
+			fmt.Fprintf(w, " stoplevel = %d", c.Stop)
 		}
-		b.WriteString(" ] ")
+		io.WriteString(w, " ] ")
 	}
-	b.WriteByte('\n')
+	fmt.Fprintln(w)
+}
+
+// when returns text if the condition holds, or else "".
+func when(condition bool, text string) string {
+	if condition {
+		return text
+	}
+	return ""
 }
 
 // flagList formats pairs of a condition and a word as " [ a b ]", or "".
@@ -98,104 +95,65 @@ func flagList(pairs ...any) string {
 			s += " " + pairs[i+1].(string)
 		}
 	}
-	if s == "" {
-		return ""
-	}
-	return " [" + s + " ]"
+	return when(s != "", " ["+s+" ]")
 }
 
 // PrintResources prints the list of resources.
 func PrintResources(w io.Writer, list []*Resource) {
-	b := bufio.NewWriter(w)
-	defer b.Flush()
 	for _, r := range list {
-		fmt.Fprintf(b, "Resource type: %s", r.Rule.Type)
-		for _, f := range []struct {
-			on   bool
-			word string
-		}{{r.Inline, "INLINE"}, {r.NeedStart, "NEEDSTART"}, {r.NeedStop, "NEEDSTOP"}, {r.Reconfig, "RECONFIG"}} {
-			if f.on {
-				b.WriteString(" [" + f.word + "]")
-			}
+		flags := when(r.Inline, " [INLINE]") + when(r.NeedStart, " [NEEDSTART]") + when(r.NeedStop, " [NEEDSTOP]") + when(r.Reconfig, " [RECONFIG]")
+		fmt.Fprintf(w, "Resource type: %s%s\n", r.Rule.Type, flags)
+		if m := r.Rule.MaxInstances; m > 0 {
+			fmt.Fprintf(w, "Instances: %d/%d\n", r.Refs, m)
 		}
-		b.WriteByte('\n')
-		if m := r.MaxRefs(); m > 0 {
-			fmt.Fprintf(b, "Instances: %d/%d\n", r.Refs, m)
+		fmt.Fprintf(w, "Agent: %s\n", r.Rule.Agent)
+		io.WriteString(w, "Attributes:\n")
+		for _, a := range r.Attrs {
+			flags := flagList(a.Primary, "primary", a.Unique, "unique", a.Required, "required", a.Reconfig, "reconfig", a.Inherited, `inherit("`+a.Value+`")`)
+			fmt.Fprintf(w, "  %s%s%s\n", a.Name, when(!a.Inherited, " = "+a.Value), flags)
 		}
-		fmt.Fprintf(b, "Agent: %s\n", r.Rule.Agent)
-		b.WriteString("Attributes:\n")
-		for i := range r.Attrs {
-			a := &r.Attrs[i]
-			b.WriteString("  " + a.Name)
-			inherit := ""
-			if a.Inherited {
-				inherit = fmt.Sprintf("inherit(\"%s\")", a.Value)
-			} else {
-				b.WriteString(" = " + a.Value)
-			}
-			b.WriteString(flagList(a.Primary, "primary", a.Unique, "unique", a.Required, "required", a.Reconfig, "reconfig", a.Inherited, inherit))
-			b.WriteByte('\n')
-		}
-		b.WriteByte('\n')
+		fmt.Fprintln(w)
 	}
 }
 
 // PrintTree prints the tree.
 func PrintTree(w io.Writer, tree []*Node) {
-	b := bufio.NewWriter(w)
-	defer b.Flush()
 	for _, n := range tree {
-		n.print(b, 0)
+		n.print(w, 0)
 	}
 }
 
-func (n *Node) print(b *bufio.Writer, depth int) {
+func (n *Node) print(w io.Writer, depth int) {
 	indent := strings.Repeat("  ", depth)
-	b.WriteString(indent + n.Resource.Rule.Type)
-	b.WriteString(flagList(n.NeedStop, "NEEDSTOP", n.NeedStart, "NEEDSTART", n.Independent, "INDEPENDENT", n.Reconfig, "RECONFIG",
+	io.WriteString(w, indent+n.Resource.Rule.Type)
+	io.WriteString(w, flagList(n.NeedStop, "NEEDSTOP", n.NeedStart, "NEEDSTART", n.Independent, "INDEPENDENT", n.Reconfig, "RECONFIG",
 		n.EnforceTimeouts, "ENFORCE-TIMEOUTS", n.NonCritical, "NON-CRITICAL"))
-	b.WriteString(" {\n")
+	io.WriteString(w, " {\n")
 	for _, v := range n.Values() {
 		if v.Null {
 			v.Value = "(null)"
 		}
-		fmt.Fprintf(b, "%s  %s = \"%s\";\n", indent, v.Name, v.Value)
+		fmt.Fprintf(w, "%s  %s = \"%s\";\n", indent, v.Name, v.Value)
 	}
 	for _, c := range n.Children {
-		c.print(b, depth+1)
+		c.print(w, depth+1)
 	}
-	b.WriteString(indent + "}\n")
+	io.WriteString(w, indent+"}\n")
 }
 
 // PrintDomains prints the failover domains.
 func PrintDomains(w io.Writer, domains []Domain) {
-	b := bufio.NewWriter(w)
-	defer b.Flush()
 	for _, d := range domains {
-		flags := ""
-		if d.Ordered {
-			flags += "Ordered "
-		}
-		if d.Restricted {
-			flags += "Restricted "
-		}
-		if d.NoFailback {
-			flags += "No Failback"
-		}
-		if flags == "" {
-			flags = "none"
-		}
-		fmt.Fprintf(b, "Failover domain: %s\nFlags: %s\n", d.Name, flags)
+		flags := cmp.Or(when(d.Ordered, "Ordered ")+when(d.Restricted, "Restricted ")+when(d.NoFailback, "No Failback"), "none")
+		fmt.Fprintf(w, "Failover domain: %s\nFlags: %s\n", d.Name, flags)
 		for _, n := range d.Nodes {
-			fmt.Fprintf(b, "  Node %s (id %d, priority %d)\n", n.Name, n.ID, n.Priority)
+			fmt.Fprintf(w, "  Node %s (id %d, priority %d)\n", n.Name, n.ID, n.Priority)
 		}
 	}
 }
 
 // PrintEvents prints the event triggers by priority.
 func PrintEvents(w io.Writer, events []Event) {
-	b := bufio.NewWriter(w)
-	defer b.Flush()
 	for p := 1; p <= 100; p++ {
 		first := true
 		for i := range events {
@@ -204,14 +162,14 @@ func PrintEvents(w io.Writer, events []Event) {
 				continue
 			}
 			if first {
-				fmt.Fprintf(b, "Event Priority Level %d:\n", p)
+				fmt.Fprintf(w, "Event Priority Level %d:\n", p)
 				first = false
 			}
-			fmt.Fprintf(b, "  Name: %s\n    %s\n", e.Name, e.describe())
+			fmt.Fprintf(w, "  Name: %s\n    %s\n", e.Name, e.describe())
 			if e.File != "" {
-				fmt.Fprintf(b, "    File: %s\n", e.File)
+				fmt.Fprintf(w, "    File: %s\n", e.File)
 			} else {
-				b.WriteString("    Inline script.\n")
+				io.WriteString(w, "    Inline script.\n")
 			}
 		}
 	}

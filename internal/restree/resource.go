@@ -1,10 +1,6 @@
 package restree
 
-import (
-	"fmt"
-
-	"github.com/haobox/haobox/internal/xmldoc"
-)
+import "github.com/haobox/haobox/internal/xmldoc"
 
 // Attr is an attribute of a resource.
 type Attr struct {
@@ -17,8 +13,6 @@ type Attr struct {
 	Inherited bool
 	// Primary, Unique, Required and Reconfig are the parameter's.
 	Primary, Unique, Required, Reconfig bool
-	// FromDefault: the configuration does not have it.
-	FromDefault bool
 }
 
 // Resource is a parsed instance. It is in the tree as often as it is
@@ -73,9 +67,6 @@ func (r *Resource) Name() string {
 // ID is "type:name".
 func (r *Resource) ID() string { return r.Rule.Type + ":" + r.Name() }
 
-// MaxRefs is how often it may be referenced, 0 for no limit.
-func (r *Resource) MaxRefs() int { return r.Rule.MaxInstances }
-
 // newResource reads an element as a resource of the rule. It returns nil for
 // one that cannot be loaded: a required or primary parameter has no value, or
 // no parameter has one; missing names the parameter.
@@ -89,9 +80,9 @@ func newResource(rule *Rule, e *xmldoc.Element) (r *Resource, missing string) {
 		case ok:
 			a.Value = v
 		case p.Inherit != "":
-			a.Value, a.Inherited, a.FromDefault = p.Inherit, true, true
+			a.Value, a.Inherited = p.Inherit, true
 		case p.HasDefault:
-			a.Value, a.FromDefault = p.Default, true
+			a.Value = p.Default
 		case p.Required || p.Primary:
 			return nil, p.Name
 		default:
@@ -120,18 +111,18 @@ func special(name string) bool { return name == "ref" || len(name) > 2 && name[:
 func (r *Resource) overrideActions() []Message {
 	var msgs []Message
 	own := false
-	for _, n := range r.Elem.Nodes {
-		if n.Element == nil || n.Element.Name != "action" || n.Element.Get("name") == "" {
+	for _, e := range r.Elem.ChildrenNamed("action") {
+		if e.Get("name") == "" {
 			continue
 		}
 		if !own {
 			r.Actions, own = append([]Action(nil), r.Actions...), true
 		}
-		o := parseOverride(n.Element)
+		o := parseOverride(e)
 		m, found := o.apply(r.Actions)
 		msgs = append(msgs, m...)
-		if !found && o.depth != anyDepth && o.hasTimeout && o.hasInterval {
-			r.Actions = append(r.Actions, Action{Name: o.name, Depth: o.depth, Timeout: o.timeout, Interval: o.interval})
+		if !found && o.Depth != anyDepth && o.hasTimeout && o.hasInterval {
+			r.Actions = append(r.Actions, o.Action)
 		}
 	}
 	return msgs
@@ -185,22 +176,9 @@ func (x *index) store(r *Resource) (*Attr, *Resource) {
 		if a.Primary {
 			x.primary[k] = r
 		}
-		if a.Unique && a.Required {
-			if _, dup := x.fallback[k]; !dup {
-				x.fallback[k] = r
-			}
+		if a.Unique && a.Required && x.fallback[k] == nil {
+			x.fallback[k] = r
 		}
 	}
 	return nil, nil
-}
-
-func collision(r *Resource, a *Attr) []Message {
-	what := "Unique"
-	if a.Primary {
-		what = "Primary"
-	}
-	return []Message{
-		{Kind: KindError, Text: fmt.Sprintf("%s attribute collision. type=%s attr=%s value=%s", what, r.Rule.Type, a.Name, a.Value)},
-		{Kind: KindNote, Text: fmt.Sprintf("Error storing %s resource", r.Rule.Type)},
-	}
 }

@@ -164,8 +164,8 @@ func ParseRule(agent string, text []byte) (*Rule, []Message, error) {
 	}
 	var msgs []Message
 	for _, e := range elementsOf(root, "actions", "action") {
-		if name := e.Get("name"); name != "" {
-			msgs = append(msgs, r.declare(e, name)...)
+		if e.Get("name") != "" {
+			msgs = append(msgs, r.declare(e)...)
 		}
 	}
 	for _, s := range root.ChildrenNamed("special") {
@@ -249,23 +249,15 @@ func metaBool(s string) bool { return Atoi(s) != 0 || strings.HasPrefix(s, "y") 
 
 // declare adds an action of the metadata, or merges it into one of the same
 // name and depth.
-func (r *Rule) declare(e *xmldoc.Element, name string) []Message {
-	a := Action{Name: name}
-	if checks(name) {
-		a.Depth = Atoi(e.Get("depth"))
+func (r *Rule) declare(e *xmldoc.Element) []Message {
+	o := parseOverride(e)
+	o.Depth = 0 // metadata has no wildcard
+	if checks(o.Name) {
+		o.Depth = Atoi(e.Get("depth"))
 	}
-	timeout, hasTimeout := e.Attr("timeout")
-	interval, hasInterval := e.Attr("interval")
-	if hasTimeout {
-		a.Timeout = ParseTime(timeout)
-	}
-	if hasInterval {
-		a.Interval = max(ParseTime(interval), 1)
-	}
-	o := override{name: name, depth: a.Depth, timeout: a.Timeout, interval: a.Interval, hasTimeout: hasTimeout, hasInterval: hasInterval}
 	msgs, found := o.apply(r.Actions)
 	if !found {
-		r.Actions = append(r.Actions, a)
+		r.Actions = append(r.Actions, o.Action)
 	}
 	return msgs
 }
@@ -280,24 +272,22 @@ const anyDepth = -1
 
 // override is a change to an action table.
 type override struct {
-	name                    string
-	depth                   int
-	timeout, interval       int
+	Action
 	hasTimeout, hasInterval bool
 }
 
-// parseOverride reads an <action> below a resource.
+// parseOverride reads an <action>.
 func parseOverride(e *xmldoc.Element) override {
-	o := override{name: e.Get("name"), depth: anyDepth}
-	if depth, ok := e.Attr("depth"); ok && depth != "*" && checks(o.name) {
-		o.depth = Atoi(depth)
+	o := override{Action: Action{Name: e.Get("name"), Depth: anyDepth}}
+	if depth, ok := e.Attr("depth"); ok && depth != "*" && checks(o.Name) {
+		o.Depth = Atoi(depth)
 	}
 	var s string
 	if s, o.hasTimeout = e.Attr("timeout"); o.hasTimeout {
-		o.timeout = ParseTime(s)
+		o.Timeout = ParseTime(s)
 	}
 	if s, o.hasInterval = e.Attr("interval"); o.hasInterval {
-		o.interval = max(ParseTime(s), 1)
+		o.Interval = max(ParseTime(s), 1)
 	}
 	return o
 }
@@ -306,18 +296,18 @@ func parseOverride(e *xmldoc.Element) override {
 func (o override) apply(table []Action) (msgs []Message, found bool) {
 	for i := range table {
 		a := &table[i]
-		if !strings.EqualFold(a.Name, o.name) || o.depth != anyDepth && o.depth != a.Depth {
+		if !strings.EqualFold(a.Name, o.Name) || o.Depth != anyDepth && o.Depth != a.Depth {
 			continue
 		}
 		found = true
 		text := fmt.Sprintf("Replacing action '%s' depth %d: ", a.Name, a.Depth)
 		if o.hasTimeout {
-			text += fmt.Sprintf("timeout: %d->%d ", a.Timeout, o.timeout)
-			a.Timeout = o.timeout
+			text += fmt.Sprintf("timeout: %d->%d ", a.Timeout, o.Timeout)
+			a.Timeout = o.Timeout
 		}
 		if o.hasInterval {
-			text += fmt.Sprintf("interval: %d->%d", a.Interval, o.interval)
-			a.Interval = o.interval
+			text += fmt.Sprintf("interval: %d->%d", a.Interval, o.Interval)
+			a.Interval = o.Interval
 		}
 		msgs = append(msgs, Message{Kind: KindNote, Text: text})
 	}

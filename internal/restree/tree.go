@@ -63,9 +63,8 @@ type Node struct {
 	failures []time.Time
 	restarts []time.Time
 	checked  []time.Time // per entry of Actions: when it was last run
-	last     int         // the last check's exit status
-	hasLast  bool
-	unknown  int // checks in a row that found nothing out
+	last     int         // the last check's exit status; 0 after a start
+	unknown  int         // checks in a row that found nothing out
 }
 
 // ID is "type:name" of its resource.
@@ -106,8 +105,6 @@ type Resolved struct {
 	Name, Value string
 	// Null: an inherited attribute that no ancestor gives.
 	Null bool
-	// Inherited and FromDefault say that the element itself does not have it.
-	Inherited, FromDefault bool
 }
 
 // Values returns all attributes in the order of slots.
@@ -116,9 +113,17 @@ func (n *Node) Values() []Resolved {
 	for i := range n.Resource.Attrs {
 		a := &n.Resource.Attrs[i]
 		v, ok := n.resolve(a)
-		out = append(out, Resolved{a.Name, v, !ok, a.Inherited, a.FromDefault})
+		out = append(out, Resolved{a.Name, v, !ok})
 	}
 	return out
+}
+
+// Others returns how many other occurrences of n's resource are started on this node.
+func (n *Node) Others() int {
+	if n.State == Started || n.State == Failed {
+		return max(n.Resource.Incarnations-1, 0)
+	}
+	return n.Resource.Incarnations
 }
 
 // Environ returns the whole environment of the agent for an action at a depth,
@@ -131,17 +136,12 @@ func (n *Node) Environ(root, action string, depth int) []string {
 			env = append(env, "OCF_RESKEY_"+v.Name+"="+v.Value)
 		}
 	}
-	// Others that are started: the count without this occurrence.
-	others := n.Resource.Incarnations
-	if n.State == Started || n.State == Failed {
-		others = max(others-1, 0)
-	}
 	timeout := 0
 	if a := findAction(n.Actions, action, depth); a != nil && !n.EnforceTimeouts {
 		timeout = a.Timeout
 	}
 	return append(env,
-		"OCF_RESKEY_RGMANAGER_meta_refcnt="+strconv.Itoa(others),
+		"OCF_RESKEY_RGMANAGER_meta_refcnt="+strconv.Itoa(n.Others()),
 		"OCF_RESKEY_RGMANAGER_meta_timeout="+strconv.Itoa(timeout),
 		"OCF_RESOURCE_INSTANCE="+n.ID(),
 		"OCF_RESOURCE_TYPE="+n.Resource.Rule.Type,
@@ -217,25 +217,15 @@ type Fault struct {
 // Load reads everything below <rm> of the root element <cluster>. It never
 // fails: what cannot be used is left out, with a message and a fault. rules
 // are changed by <resource-defaults>; hand in a Clone to keep them.
-func Load(rules Rules, cluster *xmldoc.Element) *Set {
-	s := &Set{Rules: rules, index: newIndex()}
-	s.Messages = append(s.Messages, ApplyDefaults(rules, cluster)...)
-	s.load(cluster)
-	return s
-}
+func Load(rules Rules, cluster *xmldoc.Element) *Set { return LoadDelta(rules, rules, cluster) }
 
 // LoadDelta reads the second file of "rg_test delta": its resource defaults
 // are applied to the first file's rules, where they have no effect on it, and
 // the messages compare with those. [quirk]
 func LoadDelta(first, rules Rules, cluster *xmldoc.Element) *Set {
 	s := &Set{Rules: rules, index: newIndex()}
-	s.Messages = append(s.Messages, ApplyDefaults(first, cluster)...)
-	s.load(cluster)
-	return s
-}
-
-func (s *Set) load(cluster *xmldoc.Element) {
 	rm := cluster.Child("rm")
+	s.applyDefaults(first, rm.Child("resource-defaults"))
 	if cluster.Name != "cluster" {
 		rm = nil
 	}
@@ -245,15 +235,11 @@ func (s *Set) load(cluster *xmldoc.Element) {
 		s.loadDomains(rm, cluster)
 	}
 	s.loadEvents(rm, cluster)
+	return s
 }
 
-// ApplyDefaults changes the defaults of rules as <resource-defaults> says.
-func ApplyDefaults(rules Rules, cluster *xmldoc.Element) []Message {
-	defaults := cluster.Child("rm").Child("resource-defaults")
-	if defaults == nil {
-		return nil
-	}
-	var msgs []Message
+// applyDefaults changes the defaults of rules as <resource-defaults> says.
+func (s *Set) applyDefaults(rules Rules, defaults *xmldoc.Element) {
 	for _, r := range rules {
 		e := defaults.Child(r.Type)
 		if e == nil {
@@ -272,14 +258,13 @@ func ApplyDefaults(rules Rules, cluster *xmldoc.Element) []Message {
 			switch {
 			case had && old == v:
 			case had:
-				msgs = append(msgs, Message{Text: fmt.Sprintf("changing default for %s attr %s from %s to %s", r.Type, p.Name, old, v)})
+				s.say(KindNote, "changing default for %s attr %s from %s to %s", r.Type, p.Name, old, v)
 			default:
-				msgs = append(msgs, Message{Text: fmt.Sprintf("setting default for %s attr %s to %s", r.Type, p.Name, v)})
+				s.say(KindNote, "setting default for %s attr %s to %s", r.Type, p.Name, v)
 			}
 			p.Inherit, p.Default, p.HasDefault = "", v, true
 		}
 	}
-	return msgs
 }
 
 func (s *Set) say(kind Kind, format string, args ...any) {
@@ -291,26 +276,27 @@ func (s *Set) fault(f Fault) { s.Faults = append(s.Faults, f) }
 // loadResources reads <resources>: for each rule its elements in turn. The
 // first that cannot be loaded ends its type. [quirk]
 func (s *Set) loadResources(rm *xmldoc.Element) {
-	shared := rm.Child("resources")
-	if shared == nil {
-		return
-	}
-	byType := make(map[string][]*xmldoc.Element, len(s.Rules))
-	for _, e := range shared.Elements() {
-		byType[e.Name] = append(byType[e.Name], e)
-	}
 	for _, rule := range s.Rules {
-		for i, e := range byType[rule.Type] {
+		elems := section(rm, "resources", rule.Type)
+		for i, e := range elems {
 			r, missing := newResource(rule, e)
 			if r == nil {
 				s.fault(Fault{Kind: FaultMissing, Elem: e, Attr: missing, Rule: rule})
-				s.lost(byType[rule.Type][i+1:], rule)
+				s.lost(elems[i+1:], rule)
 				break
 			}
 			s.Messages = append(s.Messages, r.overrideActions()...)
 			s.store(r)
 		}
 	}
+}
+
+// section returns the elements named inner in the first child of e named outer.
+func section(e *xmldoc.Element, outer, inner string) []*xmldoc.Element {
+	if o := e.Child(outer); o != nil {
+		return o.ChildrenNamed(inner)
+	}
+	return nil
 }
 
 func (s *Set) lost(elems []*xmldoc.Element, rule *Rule) {
@@ -322,7 +308,12 @@ func (s *Set) lost(elems []*xmldoc.Element, rule *Rule) {
 // store adds a resource to the list, or says what it collides with.
 func (s *Set) store(r *Resource) bool {
 	if a, other := s.index.store(r); a != nil {
-		s.Messages = append(s.Messages, collision(r, a)...)
+		what := "Unique"
+		if a.Primary {
+			what = "Primary"
+		}
+		s.say(KindError, "%s attribute collision. type=%s attr=%s value=%s", what, r.Rule.Type, a.Name, a.Value)
+		s.say(KindNote, "Error storing %s resource", r.Rule.Type)
 		s.fault(Fault{Kind: FaultCollision, Elem: r.Elem, Attr: a.Name, Value: a.Value, Other: other, Rule: r.Rule})
 		return false
 	}
@@ -357,15 +348,11 @@ func (s *Set) build(parent *Node, e *xmldoc.Element, xpath string) []*Node {
 		if c.Forbid || rule == nil {
 			continue
 		}
-		count := 0
-		for _, child := range children {
-			if child.Name != c.Type {
-				continue
-			}
-			count++
-			n, res := s.node(parent, rule, child, xpath+"/"+c.Type+"["+strconv.Itoa(count)+"]")
+		elems := e.ChildrenNamed(c.Type)
+		for i, child := range elems {
+			n, res := s.node(parent, rule, child, xpath+"/"+c.Type+"["+strconv.Itoa(i+1)+"]")
 			if res == notLoadable {
-				s.lostAfter(children, child, func(x *xmldoc.Element) bool { return x.Name == c.Type })
+				s.lost(elems[i+1:], rule)
 				break
 			}
 			if res == built {
@@ -388,9 +375,7 @@ func (s *Set) build(parent *Node, e *xmldoc.Element, xpath string) []*Node {
 		n, res := s.node(parent, rule, child, path)
 		if res == notLoadable {
 			s.say(KindNote, "No resource found @ %s", path)
-			s.lostAfter(children, child, func(x *xmldoc.Element) bool {
-				return s.Rules.Find(x.Name) != nil && !slices.ContainsFunc(declared, func(c Child) bool { return c.Type == x.Name })
-			})
+			s.lostUndeclared(children[i+1:], declared)
 			break
 		}
 		if res == built {
@@ -400,13 +385,12 @@ func (s *Set) build(parent *Node, e *xmldoc.Element, xpath string) []*Node {
 	return out
 }
 
-func (s *Set) lostAfter(children []*xmldoc.Element, bad *xmldoc.Element, concerns func(*xmldoc.Element) bool) {
-	after := false
-	for _, c := range children {
-		if after && concerns(c) {
-			s.fault(Fault{Kind: FaultLost, Elem: c, Rule: s.Rules.Find(c.Name)})
+// lostUndeclared marks the resources among elems as lost, except those of declared types.
+func (s *Set) lostUndeclared(elems []*xmldoc.Element, declared []Child) {
+	for _, e := range elems {
+		if rule := s.Rules.Find(e.Name); rule != nil && !slices.ContainsFunc(declared, func(c Child) bool { return c.Type == e.Name }) {
+			s.fault(Fault{Kind: FaultLost, Elem: e, Rule: rule})
 		}
-		after = after || c == bad
 	}
 }
 
@@ -436,7 +420,7 @@ func (s *Set) node(parent *Node, rule *Rule, e *xmldoc.Element, xpath string) (*
 			return nil, skipped
 		}
 	}
-	if m := r.MaxRefs(); m > 0 && r.Refs >= m {
+	if m := r.Rule.MaxInstances; m > 0 && r.Refs >= m {
 		s.say(KindWarning, "Max references exceeded for resource %s (type %s)", r.Attrs[0].Name, rule.Type)
 		s.fault(Fault{Kind: FaultMaxRefs, Elem: e, Attr: "ref", Value: r.Name(), Other: r, Rule: rule})
 		return nil, skipped
