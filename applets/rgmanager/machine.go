@@ -16,7 +16,6 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/agents"
 	"github.com/haobox/haobox/internal/alert"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
@@ -84,7 +83,7 @@ func (m *machine) start(ctx context.Context) error {
 	m.native = newNative()
 	m.runs.ctx, m.runs.end = context.WithCancel(context.WithoutCancel(ctx))
 	m.d.OnStop(m.endAgents)
-	m.runs.runner = ragent.Runner{Env: m.d.Env, Dir: restree.AgentDir, Native: func(t string) *agents.Agent { return m.native.byType[t] },
+	m.runs.runner = ragent.Runner{Env: m.d.Env, Dir: restree.AgentDir, Native: m.native.byType,
 		Remember: agentsEvery, Log: m.agentLine}
 	var err error
 	if m.watch, err = newWatching(m); err != nil {

@@ -4,13 +4,14 @@
 // run ends within a limit, its output becomes lines of the log, and its result
 // is one exit status:
 //
-//	r := ragent.Runner{Env: env, Dir: restree.AgentDir, Native: registry}
-//	shell.Run = func(c restree.Call) int { return r.Run(ctx, ragent.FromCall(c)).Exit }
+//	r := ragent.Runner{Env: env, Dir: restree.AgentDir, Native: registry, Log: log}
+//	shell.Run = func(c restree.Call) int { return r.Run(ctx, ragent.FromCall(c, r.Dir)).Exit }
 //
 // It does not decide what is run when; that is package restree.
 package ragent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -80,9 +81,6 @@ type said struct {
 }
 
 func (s *said) note(level slog.Level, text string) {
-	if s == nil {
-		return
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if level = min(level, platform.LevelErr); s.text == "" || level >= s.level {
@@ -115,7 +113,7 @@ func FromCall(c restree.Call, dir string) Job {
 	j := Job{
 		Type: n.Resource.Rule.Type, Name: n.Resource.Name(), Program: n.Resource.Rule.Agent,
 		Action: c.Action, Depth: c.Depth, Target: c.Target, Environ: n.Environ(dir, c.Action, c.Depth),
-		Others: n.Resource.Incarnations, Timeout: c.Timeout, Enforced: c.Enforced,
+		Others: n.Others(), Timeout: c.Timeout, Enforced: c.Enforced,
 		Silent: c.Action == "status" && n.State != restree.Started,
 	}
 	top := n
@@ -123,9 +121,6 @@ func FromCall(c restree.Call, dir string) Job {
 		top = top.Parent
 	}
 	j.Service = top.ID()
-	if n.State == restree.Started || n.State == restree.Failed {
-		j.Others = max(j.Others-1, 0)
-	}
 	for _, v := range n.Values() {
 		if !v.Null {
 			j.Params = append(j.Params, agents.Param{Name: v.Name, Value: v.Value})
@@ -181,25 +176,24 @@ type Result struct {
 	Elapsed   time.Duration
 }
 
-// Text is what rgmanager prints for a status: 7 and above are "unspecified".
-func Text(exit int) string {
-	switch exit {
-	case agents.OK:
-		return "success"
-	case agents.Generic:
-		return "generic error"
-	case agents.BadArguments:
-		return "invalid argument(s)"
-	case agents.Unimplemented:
-		return "function not implemented"
-	case agents.Permission:
-		return "insufficient privileges"
-	case agents.NotInstalled:
-		return "program not installed"
-	case agents.NotConfigured:
-		return "program not configured"
+// exitTexts are rgmanager's words for the exit statuses of agents.
+var exitTexts = [...]string{
+	agents.OK:            "success",
+	agents.Generic:       "generic error",
+	agents.BadArguments:  "invalid argument(s)",
+	agents.Unimplemented: "function not implemented",
+	agents.Permission:    "insufficient privileges",
+	agents.NotInstalled:  "program not installed",
+	agents.NotConfigured: "program not configured",
+}
+
+// returned is rgmanager's log line for an exit status.
+func (j Job) returned(exit int) string {
+	text := "unspecified"
+	if exit >= 0 && exit < len(exitTexts) {
+		text = exitTexts[exit]
 	}
-	return "unspecified"
+	return fmt.Sprintf(`%s on %s "%s" returned %d (%s)`, j.Action, j.Type, j.Name, exit, text)
 }
 
 // Runner runs agents. Safe for concurrent use.
@@ -209,8 +203,8 @@ type Runner struct {
 	Env platform.Env
 	// Dir is the agent directory, restree.AgentDir.
 	Dir string
-	// Native finds our own agent of a type; nil means there are none.
-	Native func(typ string) *agents.Agent
+	// Native holds our own agents by type.
+	Native map[string]*agents.Agent
 	// Self is this program, to run our agents as children; "" means
 	// /proc/self/exe.
 	Self string
@@ -218,11 +212,10 @@ type Runner struct {
 	// agent that comes before ours; 0 means that it is looked for in each run.
 	Remember time.Duration
 	// Log gets the messages about a job, with "[type] " in front of those of
-	// agents; nil means Env.Log.
+	// agents.
 	Log func(j Job, level slog.Level, text string)
 
-	mu   sync.Mutex
-	ours map[string]time.Time // when it was seen that a file is none, or ours
+	ours sync.Map // file name to the time.Time when it was last found missing, or ours
 }
 
 func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
@@ -231,13 +224,7 @@ func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
 	if len(j.Absent) > 0 {
 		level = slog.LevelDebug
 	}
-	if r.Log != nil {
-		r.Log(j, level, text)
-		return
-	}
-	if r.Env.Log != nil {
-		r.Env.Log.Log(context.Background(), level, text)
-	}
+	r.Log(j, level, text)
 }
 
 // Run runs an agent and waits for its end, or for the limit. ctx ends it
@@ -250,14 +237,13 @@ func (r *Runner) Run(ctx context.Context, j Job) Result {
 	res := r.dispatch(ctx, j)
 	res.Elapsed = r.Env.Clock.Now().Sub(start)
 	if res.Exit != agents.OK {
-		if res.Reason = j.reason(); res.TimedOut {
+		res.Reason = cmp.Or(j.reason(), j.returned(res.Exit))
+		if res.TimedOut {
 			res.Reason = j.late()
-		} else if res.Reason == "" {
-			res.Reason = fmt.Sprintf(`%s on %s "%s" returned %d (%s)`, j.Action, j.Type, j.Name, res.Exit, Text(res.Exit))
 		}
-	}
-	if res.Exit != agents.OK && len(j.Absent) > 0 && !agents.Local(r.Env, res.Reason, j.Absent) {
-		res.Unknown = true
+		if len(j.Absent) > 0 && !agents.Local(r.Env, res.Reason, j.Absent) {
+			res.Unknown = true
+		}
 	}
 	switch {
 	case res.BrokenOff:
@@ -270,7 +256,7 @@ func (r *Runner) Run(ctx context.Context, j Job) Result {
 		// Exit is Generic, or Unknown; neither is the resource's.
 		r.log(j, slog.LevelWarn, `%s on %s "%s" found nothing out`, j.Action, j.Type, j.Name)
 	case res.Exit != agents.OK && !j.Silent:
-		r.log(j, platform.LevelNotice, `%s on %s "%s" returned %d (%s)`, j.Action, j.Type, j.Name, res.Exit, Text(res.Exit))
+		r.log(j, platform.LevelNotice, "%s", j.returned(res.Exit))
 	}
 	return res
 }
@@ -279,7 +265,7 @@ func (r *Runner) Run(ctx context.Context, j Job) Result {
 // directory has precedence over ours of the same name.
 func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 	file := path.Join(r.Dir, j.Program)
-	ours := r.native(j.Type)
+	ours := r.Native[j.Type]
 	switch {
 	case ours != nil && !r.precedes(file):
 	case j.Action == restree.CheckParallel:
@@ -298,24 +284,13 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 	if j.Action == restree.CheckParallel || ours.InProcess != nil && ours.InProcess(c) {
 		return r.inside(ctx, ours, c, j)
 	}
-	self := r.Self
-	if self == "" {
-		self = "/proc/self/exe"
-	}
 	env := append(append([]string{}, j.Environ...), agents.LogVariable+"=parent")
 	for _, name := range nodeVariables {
 		if v := r.Env.Getenv(name); v != "" {
 			env = append(env, name+"="+v) // it belongs to the same node
 		}
 	}
-	return r.child(ctx, j, platform.Cmd{Path: self, Args: r.words(ours.Program(), j), Env: env}, true)
-}
-
-func (r *Runner) native(typ string) *agents.Agent {
-	if r.Native == nil {
-		return nil
-	}
-	return r.Native(typ)
+	return r.child(ctx, j, platform.Cmd{Path: cmp.Or(r.Self, "/proc/self/exe"), Args: r.words(ours.Program(), j), Env: env}, true)
 }
 
 func (r *Runner) exists(file string) bool {
@@ -325,25 +300,14 @@ func (r *Runner) exists(file string) bool {
 
 // precedes is foreign with Remember.
 func (r *Runner) precedes(file string) bool {
-	if r.Remember <= 0 {
-		return r.foreign(file)
-	}
 	now := r.Env.Clock.Now()
-	r.mu.Lock()
-	at, known := r.ours[file]
-	r.mu.Unlock()
-	if known && now.Sub(at) < r.Remember {
+	if at, known := r.ours.Load(file); known && now.Sub(at.(time.Time)) < r.Remember {
 		return false
 	}
 	if r.foreign(file) {
 		return true
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.ours == nil {
-		r.ours = map[string]time.Time{}
-	}
-	r.ours[file] = now
+	r.ours.Store(file, now)
 	return false
 }
 
@@ -388,7 +352,7 @@ func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Others, c.Self = j.Others, r.Self
+	c.Others = j.Others
 	if !j.Enforced {
 		c.Timeout = j.Timeout
 	}
@@ -563,15 +527,9 @@ func (r *Runner) line(j Job, line string, native bool) {
 
 // cutLevel splits "<err> text".
 func cutLevel(line string) (slog.Level, string, bool) {
-	rest, ok := strings.CutPrefix(line, "<")
-	if !ok {
-		return 0, line, false
-	}
-	word, text, ok := strings.Cut(rest, ">")
-	if !ok {
-		return 0, line, false
-	}
-	if l, ok := platform.ParseLevel(word); ok {
+	rest, opened := strings.CutPrefix(line, "<")
+	word, text, closed := strings.Cut(rest, ">")
+	if l, known := platform.ParseLevel(word); opened && closed && known {
 		return l, strings.TrimSpace(text), true
 	}
 	return 0, line, false

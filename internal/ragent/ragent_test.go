@@ -280,7 +280,7 @@ func TestRun_InProcess(t *testing.T) {
 				b := newBench(t, "")
 				b.Env.Clock = platform.SystemClock{}
 				a := &agents.Agent{Type: "script", Start: nothing, Stop: nothing, Status: tc.status, InProcess: yes}
-				b.Native = func(string) *agents.Agent { return a }
+				b.Native = map[string]*agents.Agent{a.Type: a}
 				got := b.Run(t.Context(), Job{Type: "script", Name: "x", Program: "script.sh", Action: "status",
 					Timeout: 10 * time.Second, Enforced: true, Params: []agents.Param{{Name: "name", Value: "x"}, {Name: "file", Value: "/y"}}})
 				got.Reason = "" // TestRun_Reason
@@ -303,7 +303,7 @@ func TestRun_InProcessThatIgnoresItsContext(t *testing.T) {
 		release := make(chan struct{})
 		a := &agents.Agent{Type: "service", InProcess: func(*agents.Call) bool { return true },
 			Start: func(context.Context, *agents.Call) error { <-release; return nil }}
-		b.Native = func(string) *agents.Agent { return a }
+		b.Native = map[string]*agents.Agent{a.Type: a}
 		got := b.Run(t.Context(), Job{Type: "service", Name: "x", Program: "service.sh", Action: "start", Timeout: time.Second, Enforced: true,
 			Params: []agents.Param{{Name: "name", Value: "x"}}})
 		close(release)
@@ -319,7 +319,7 @@ func TestRun_NativeChild(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, "")
 	a := &agents.Agent{Type: "fs"}
-	b.Native = func(string) *agents.Agent { return a }
+	b.Native = map[string]*agents.Agent{a.Type: a}
 	b.Self = filepath.Join(b.dir, "self")
 	if err := os.WriteFile(b.Self, []byte("#!/bin/sh\necho \"<warning> $1 $HAOBOX_AGENT_LOG $OCF_RESKEY_name $COROSYNC_CLUSTER_CONFIG_FILE\"\nexit 6\n"), 0o755); err != nil {
 		t.Fatal(err)
@@ -359,7 +359,7 @@ func TestRun_ForeignAgentWins(t *testing.T) {
 	b := newBench(t, "exit 3")
 	ok := func(context.Context, *agents.Call) error { return nil }
 	a := &agents.Agent{Type: "service", Start: ok, InProcess: func(*agents.Call) bool { return true }}
-	b.Native = func(string) *agents.Agent { return a }
+	b.Native = map[string]*agents.Agent{a.Type: a}
 	j := Job{Type: "service", Name: "x", Program: "bad.sh", Action: "start", Params: []agents.Param{{Name: "name", Value: "x"}}}
 	if got := b.Run(t.Context(), j); got.Exit != 3 || got.InProcess {
 		t.Errorf("the foreign agent: %+v", got)
@@ -383,7 +383,7 @@ func TestRun_Remember(t *testing.T) {
 	b := newBench(t, "")
 	ok := func(context.Context, *agents.Call) error { return nil }
 	a := &agents.Agent{Type: "service", Start: ok, InProcess: func(*agents.Call) bool { return true }}
-	b.Native = func(string) *agents.Agent { return a }
+	b.Native = map[string]*agents.Agent{a.Type: a}
 	clock := platformtest.NewClock()
 	b.Env.Clock, b.Remember = clock, time.Minute
 	j := Job{Type: "service", Name: "x", Program: "service.sh", Action: "start", Params: []agents.Param{{Name: "name", Value: "x"}}}
@@ -483,7 +483,7 @@ func TestRun_BrokenOff(t *testing.T) {
 					Params: []agents.Param{{Name: "name", Value: "x"}, {Name: "file", Value: "/y"}}}
 				wait := func(ctx context.Context, _ *agents.Call) error { cancel(); <-ctx.Done(); return ctx.Err() }
 				a := &agents.Agent{Type: "script", Start: wait, Stop: wait, Status: wait, InProcess: func(*agents.Call) bool { return true }}
-				b.Native = func(string) *agents.Agent { return a }
+				b.Native = map[string]*agents.Agent{a.Type: a}
 			} else {
 				go func() { // the agent runs when it reads the pipe
 					_ = os.WriteFile(filepath.Join(b.dir, "gate"), []byte("go\n"), 0)
