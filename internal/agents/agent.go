@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/platform"
@@ -28,7 +27,7 @@ const (
 type Action func(ctx context.Context, c *Call) error
 
 // Agent is a resource agent. It holds no state of a resource: what counts is
-// read from the machine each time. Safe for concurrent use; not to be copied.
+// read from the machine each time. Safe for concurrent use.
 type Agent struct {
 	// Type is the resource type, "ip". The metadata is that of the program
 	// Type.sh in package conf.
@@ -59,11 +58,11 @@ type Agent struct {
 	// Parallel reports whether the resource may start and stop at the same time as
 	// its siblings; see restree.CheckParallel. nil means never.
 	Parallel func(c *Call) bool
-
-	once    sync.Once
-	rule    *restree.Rule
-	ruleErr error
 }
+
+func nothing(context.Context, *Call) error { return nil }
+
+func always(*Call) bool { return true }
 
 // Named pairs an action with its name.
 type Named struct {
@@ -76,13 +75,10 @@ func (a *Agent) Program() string { return a.Type + ".sh" }
 
 // Rule is the agent's metadata. It is not to be changed.
 func (a *Agent) Rule() (*restree.Rule, error) {
-	a.once.Do(func() {
-		var ok bool
-		if a.rule, ok = restree.BuiltinRule(a.Program()); !ok {
-			a.ruleErr = fmt.Errorf("agent %s has no metadata in this binary", a.Type)
-		}
-	})
-	return a.rule, a.ruleErr
+	if rule, ok := restree.BuiltinRule(a.Program()); ok {
+		return rule, nil
+	}
+	return nil, fmt.Errorf("agent %s has no metadata in this binary", a.Type)
 }
 
 // Error is a failure with an exit status.
@@ -147,7 +143,7 @@ func (a *Agent) action(word string) Action {
 		if a.Reload != nil {
 			return a.Reload
 		}
-		return func(context.Context, *Call) error { return nil }
+		return nothing
 	}
 	for _, n := range a.More {
 		if n.Name == word {
@@ -210,8 +206,7 @@ func (a *Agent) Do(ctx context.Context, c *Call) int {
 		return Code(err)
 	}
 	err := c.insist(ctx, do)
-	var e *Error
-	if err != nil && !(errors.As(err, &e) && e.Err == nil) {
+	if err != nil {
 		c.failure(err)
 	}
 	code := Code(err)

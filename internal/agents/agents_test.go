@@ -23,7 +23,7 @@ func all() []*Agent {
 	kill := func(int, int) error { return nil }
 	return []*Agent{
 		Script(kill), Service(kill), Apache(kill, nil), MySQL(kill, nil), Postgres(kill), BIND(kill), Samba(kill),
-		NFSServer(kill), NFSExport(kill), NFSClient(nil), VM(true),
+		NFSServer(kill), NFSExport(), NFSClient(nil), VM(true),
 		FS(Machine{}), ClusterFS(Machine{}), NetFS(Machine{}), LVM(Machine{}), Systemd(&units{load: "not-found"}), OCFAgent(kill),
 		IP(func() (Net, error) { return &wire{}, nil }, kill),
 	}

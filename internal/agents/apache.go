@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"path"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/platform"
@@ -33,10 +32,9 @@ const (
 // addresses stay as configured.
 func Apache(kill Kill, web Web) *Agent {
 	a := apache{kill, web}
-	return &Agent{
-		Type: "apache", Validate: a.verify,
-		Start: a.start, Stop: a.stop, Status: a.status,
-	}
+	agent := serverAgent("apache", a.verify, a.start, a.stop, a.status)
+	agent.InProcess = nil // its status reads the configuration, which may hang
+	return agent
 }
 
 type apache struct {
@@ -44,17 +42,13 @@ type apache struct {
 	web  Web
 }
 
-func (a apache) server(c *Call) (*server, error) {
-	inst, err := instanceFile(c)
-	if err != nil {
-		return nil, err
-	}
-	s := &server{kill: a.kill, pid: pidRoot + "/apache/" + inst + ".pid",
+func (a apache) server(c *Call) *server {
+	s := &server{kill: a.kill, pid: pidFile(c),
 		programs: []string{"httpd", "apache2", "httpd-prefork", "httpd-worker", "httpd-event", "httpd.worker", "httpd.event"}}
 	if p := c.Param("httpd"); p != "" {
 		s.programs, s.wrapped = append(s.programs, path.Base(p)), true
 	}
-	return s, nil
+	return s
 }
 
 // config is the server's own configuration file.
@@ -66,7 +60,7 @@ func (a apache) config(c *Call) string {
 	return path.Join(c.Param("server_root"), f)
 }
 
-// command is the server's program with what all its calls have in common.
+// command prepares a call of the server's program, with the folders that it needs.
 func (a apache) command(c *Call, config string, words ...string) (platform.Cmd, error) {
 	opts, err := options(c, "httpd_options")
 	if err != nil {
@@ -77,14 +71,16 @@ func (a apache) command(c *Call, config string, words ...string) (platform.Cmd, 
 	if err != nil {
 		return platform.Cmd{}, err
 	}
-	cmd := platform.Cmd{Env: []string{"PATH=" + Path, "LC_ALL=C", "HOME=/"}}
+	cmd := platform.Cmd{Env: environ()}
 	for _, v := range vars {
 		cmd.Env = append(cmd.Env, v.Name+"="+v.Value)
 	}
-	cmd.Path, err = a.program(c)
+	if cmd.Path, err = a.program(c); err != nil {
+		return platform.Cmd{}, err
+	}
 	args := append([]string{cmd.Path, "-D" + c.Name, "-d", root, "-f", config}, opts...)
 	cmd.Args = append(args, words...)
-	return cmd, err
+	return cmd, a.folders(c, vars)
 }
 
 func (a apache) program(c *Call) (string, error) {
@@ -92,7 +88,7 @@ func (a apache) program(c *Call) (string, error) {
 		return p, nil
 	}
 	for _, p := range []string{"/usr/sbin/httpd", "/usr/sbin/apache2"} {
-		if _, err := c.Env.FS.Stat(p); err == nil {
+		if c.exists(p) {
 			return p, nil
 		}
 	}
@@ -101,13 +97,6 @@ func (a apache) program(c *Call) (string, error) {
 
 // verify checks what the server needs and asks it to check its configuration.
 func (a apache) verify(ctx context.Context, c *Call) error {
-	c.Debugf("Verifying Configuration Of %s", c.Instance())
-	if _, err := a.server(c); err != nil {
-		return err
-	}
-	if err := inService(c); err != nil {
-		return err
-	}
 	root, file := c.Param("server_root"), a.config(c)
 	if err := folder(c, root); err != nil {
 		return incomplete(c, "server_root %w", err)
@@ -120,23 +109,11 @@ func (a apache) verify(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	// A check fails without them, and Debian makes them only for its own unit.
-	if err := a.folders(c, cmd.Env); err != nil {
-		return err
-	}
-	cmd.Limit = checkLimit
-	o, err := c.Run(ctx, cmd)
-	if err != nil {
-		return err
-	}
-	return checked(c, file, o)
+	return checkSyntax(ctx, c, file, cmd, Output.All)
 }
 
 func (a apache) start(ctx context.Context, c *Call) error {
-	s, err := a.server(c)
-	if err != nil {
-		return err
-	}
+	s := a.server(c)
 	if done, err := s.begin(ctx, c); done || err != nil {
 		return err
 	}
@@ -156,29 +133,14 @@ func (a apache) start(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	if err := a.folders(c, cmd.Env); err != nil {
-		return err
-	}
-	cmd.Limit = c.Budget(startLimit)
-	o, err := c.Run(ctx, cmd)
-	if err == nil && !o.OK() {
-		err = fmt.Errorf("%s: %s", o.Ended(), strings.Join(o.Lines(), "; "))
-	}
-	if err == nil {
-		err = s.await(ctx, c, c.Budget(startLimit), nil)
-	}
-	if err != nil {
-		c.Errorf("Starting Service %s > Failed: %v", c.Instance(), err)
-		return Quiet(max(Code(err), Generic))
-	}
-	c.Infof("Starting Service %s > Succeed", c.Instance())
-	return nil
+	return started(c, s.launch(ctx, c, cmd, func(o Output) string { return o.Ended() + ": " + o.All() }))
 }
 
-// folders makes the run-time folders that Debian's start script makes.
-func (a apache) folders(c *Call, env []string) error {
-	for _, kv := range env {
-		k, v, _ := strings.Cut(kv, "=")
+// folders makes the run-time folders that Debian's start script makes. Even a
+// syntax check fails without them.
+func (a apache) folders(c *Call, vars []Param) error {
+	for _, p := range vars {
+		k, v := p.Name, p.Value
 		if (k == "APACHE_RUN_DIR" || k == "APACHE_LOCK_DIR") && path.IsAbs(v) {
 			if to, err := c.Env.FS.Readlink(v); err == nil { // Debian's /var/lock is one to /run/lock
 				if !path.IsAbs(to) {
@@ -199,11 +161,8 @@ func (a apache) folders(c *Call, env []string) error {
 // agent does, but does not need it: that may be gone with its disk, or be the reason
 // for the stop.
 func (a apache) stop(ctx context.Context, c *Call) error {
-	s, err := a.server(c)
-	if err != nil {
-		return neverStarted(c, err)
-	}
-	if err, ok := within(c, checkLimit+killWait, func() error { return a.verify(ctx, c) }); err != nil {
+	s := a.server(c)
+	if err, ok := within(c, checkLimit+killWait, func() error { return verifyServer(ctx, c, a.verify) }); err != nil {
 		c.Warnf("%v", err)
 	} else if !ok {
 		c.Warnf("Verifying Configuration Of %s > It Does Not Answer", c.Instance())
@@ -216,16 +175,11 @@ func (a apache) stop(ctx context.Context, c *Call) error {
 }
 
 func (a apache) status(ctx context.Context, c *Call) error {
-	s, err := a.server(c)
-	if err != nil {
-		return err
-	}
+	s := a.server(c)
 	if !c.Probe() {
 		// A server that runs goes on with a file that somebody broke: taking it
 		// down for that would make a warning an outage.
-		if err := a.verify(ctx, c); err != nil {
-			c.Warnf("%v", err)
-		}
+		c.warn(verifyServer(ctx, c, a.verify))
 	}
 	if err := s.monitor(c); err != nil {
 		return err

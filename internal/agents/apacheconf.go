@@ -47,14 +47,7 @@ func envvars(c *Call, root string) ([]Param, error) {
 	return vars, nil
 }
 
-func isName(s string) bool {
-	for i, r := range s {
-		if r != '_' && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') && (i == 0 || r < '0' || r > '9') {
-			return false
-		}
-	}
-	return s != ""
-}
+func isName(s string) bool { return s != "" && (s[0] < '0' || s[0] > '9') && alphanumeric(s, "_") }
 
 // expand replaces $NAME and ${NAME}; unknown ones become empty.
 func expand(s string, vars []Param) string {
@@ -72,7 +65,7 @@ func expand(s string, vars []Param) string {
 			}
 		} else {
 			i := 0
-			for i < len(rest) && isName("x"+rest[i:i+1]) {
+			for i < len(rest) && alphanumeric(rest[i:i+1], "_") {
 				i++
 			}
 			name, after = rest[:i], rest[i:]
@@ -121,7 +114,7 @@ func (a apache) rewrite(c *Call, file string, ips []netip.Addr, pid string) (str
 	if err != nil {
 		return "", err
 	}
-	fmt.Fprintf(&r.out, "# Made from %s for %s. A file that is edited is left alone from then on.\n", file, c.Instance())
+	r.out.WriteString(madeFrom(c, file))
 	fmt.Fprintf(&r.out, "PidFile \"%s\"\n", pid)
 	if err := r.file(file, text, 0); err != nil {
 		return "", err
@@ -324,19 +317,12 @@ func listens(text string, vars []Param) (sure, perhaps []netip.AddrPort) {
 				if !ok {
 					continue
 				}
-				at = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port)
-			}
-			if at.Addr().IsUnspecified() {
-				local := netip.AddrFrom4([4]byte{127, 0, 0, 1})
-				if at.Addr().Is6() {
-					local = netip.IPv6Loopback()
-				}
-				at = netip.AddrPortFrom(local, at.Port())
+				at = netip.AddrPortFrom(netip.IPv4Unspecified(), port)
 			}
 			if level == 0 {
-				sure = append(sure, at)
+				sure = append(sure, dialable(at))
 			} else {
-				perhaps = append(perhaps, at)
+				perhaps = append(perhaps, dialable(at))
 			}
 		}
 	}

@@ -1,9 +1,11 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -30,6 +32,14 @@ const (
 	InProcess
 )
 
+// code chooses the exit status where the two managers expect different ones.
+func (d Dialect) code(rgmanager, ocf int) int {
+	if d == OCF {
+		return ocf
+	}
+	return rgmanager
+}
+
 // Param is a parameter of a resource.
 type Param struct{ Name, Value string }
 
@@ -54,8 +64,6 @@ type Call struct {
 	Params []Param
 	// Log gets the agent's messages; nil means those of the dialect.
 	Log func(level slog.Level, text string)
-	// Self is the program to start for parts that may hang; "" means this one.
-	Self string
 
 	rule *restree.Rule
 	// doubt is there while an action runs.
@@ -65,26 +73,31 @@ type Call struct {
 // Instance is "type:name", the form of rgmanager's logs and file names.
 func (c *Call) Instance() string { return c.Type + ":" + c.Name }
 
-// Lookup returns a parameter's value, or its default. ok is false if there is
-// neither.
-func (c *Call) Lookup(name string) (value string, ok bool) {
+// Param returns a parameter's value or default, "" without either.
+func (c *Call) Param(name string) string {
 	for i := range c.Params {
 		if c.Params[i].Name == name {
-			return c.Params[i].Value, true
+			return c.Params[i].Value
 		}
 	}
 	if c.rule != nil {
 		if p := c.rule.Param(name); p != nil {
-			return p.Default, p.HasDefault
+			return p.Default
 		}
 	}
-	return "", false
+	return ""
 }
 
-// Param returns a parameter's value or default, "" without either.
-func (c *Call) Param(name string) string {
-	v, _ := c.Lookup(name)
-	return v
+// misconfigured returns the error for a parameter that is wrong on every node.
+func (c *Call) misconfigured(format string, args ...any) error {
+	return Fail(c.Dialect.code(BadArguments, NotConfigured), format, args...)
+}
+
+// alphanumeric reports whether s holds only ASCII letters, digits and characters of extra.
+func alphanumeric(s, extra string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool {
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune(extra, r)
+	})
 }
 
 // Bool reads a switch: yes, true, on and numbers but 0 are true, in any case
@@ -136,23 +149,14 @@ func (c *Call) missing() error {
 	for i := range c.rule.Params {
 		p := &c.rule.Params[i]
 		if p.Required && c.Param(p.Name) == "" {
-			code := BadArguments
-			if c.Dialect == OCF {
-				code = NotConfigured
-			}
-			return Fail(code, "no parameter %q for %s: %s", p.Name, c.Instance(), strings.ToLower(p.Short))
+			return c.misconfigured("no parameter %q for %s: %s", p.Name, c.Instance(), strings.ToLower(p.Short))
 		}
 	}
 	return nil
 }
 
-// self is the program to start for parts that run beside this one.
-func (c *Call) self() string {
-	if c.Self != "" {
-		return c.Self
-	}
-	return "/proc/self/exe"
-}
+// self is this program, for the parts of an action that run in a process of their own.
+const self = "/proc/self/exe"
 
 // checking reports whether the action is a status check.
 func (c *Call) checking() bool { return c.Action == "status" || c.Action == "monitor" }
@@ -205,6 +209,9 @@ func (o Output) Lines() []string {
 	return out
 }
 
+// All returns the whole text in one line.
+func (o Output) All() string { return strings.Join(o.Lines(), "; ") }
+
 // Last is the last line of the text: usually the reason of a failure.
 func (o Output) Last() string {
 	if l := o.Lines(); len(l) > 0 {
@@ -244,7 +251,7 @@ func (c *Call) Exec(ctx context.Context, limit time.Duration, name string, args 
 func environ() []string { return []string{"PATH=" + Path, "LC_ALL=C", "HOME=/"} }
 
 // Run is Exec for a command with other surroundings: Cmd.Env nil means that of
-// Exec. Output writers are set by Run.
+// Exec. Cmd.Args must be set; Run sets the output writers.
 func (c *Call) Run(ctx context.Context, cmd platform.Cmd) (Output, error) {
 	path, err := c.Find(cmd.Path)
 	if err != nil {
@@ -258,14 +265,9 @@ func (c *Call) Run(ctx context.Context, cmd platform.Cmd) (Output, error) {
 	if instance := instanceVariable + c.Instance(); !slices.Contains(cmd.Env, instance) {
 		cmd.Env = append(slices.Clip(cmd.Env), instance)
 	}
-	if cmd.Limit == 0 {
-		cmd.Limit = ActionLimit
-	}
+	cmd.Limit = cmp.Or(cmd.Limit, ActionLimit)
 	both, out := platform.Head{Limit: outputSize}, platform.Head{Limit: outputSize}
-	cmd.Stdout, cmd.Stderr = tee{&out, &both}, &both
-	if cmd.Args == nil {
-		cmd.Args = []string{cmd.Path}
-	}
+	cmd.Stdout, cmd.Stderr = io.MultiWriter(&out, &both), &both
 	res, err := c.guard(ctx, cmd)
 	o := Output{Result: res, Text: strings.TrimRight(both.String(), "\n"), Stdout: out.String()}
 	if !res.OK() {
@@ -285,16 +287,12 @@ func notRun(err error) error {
 	return &Error{Code: Generic, Err: err}
 }
 
-// Stream is Run with the output handed over line by line as it comes. Output
-// holds no text then.
-func (c *Call) Stream(ctx context.Context, cmd platform.Cmd, line func(string)) (Output, error) {
-	path, err := c.Find(cmd.Path)
+// Stream runs "file word", a script or agent of somebody else, and passes each line
+// of output to line. Output holds no text.
+func (c *Call) Stream(ctx context.Context, file, word string, env []string, line func(string)) (Output, error) {
+	path, err := c.Find(file)
 	if err != nil {
 		return Output{}, err
-	}
-	cmd.Path = path
-	if cmd.Limit == 0 {
-		cmd.Limit = LongLimit
 	}
 	short := ""
 	w := &LineWriter{Line: func(l string) {
@@ -303,10 +301,10 @@ func (c *Call) Stream(ctx context.Context, cmd platform.Cmd, line func(string)) 
 		}
 		line(l)
 	}}
-	cmd.Stdout, cmd.Stderr = w, w
+	cmd := platform.Cmd{Path: path, Args: []string{file, word}, Env: env, Stdout: w, Stderr: w, Limit: LongLimit}
 	res, err := c.guard(ctx, cmd)
 	if n := w.Close(); n > 0 {
-		c.Warnf("%d more lines of output of %s were dropped", n, cmd.Args[0])
+		c.Warnf("%d more lines of output of %s were dropped", n, file)
 	}
 	c.questioned(cmd, res, short)
 	return Output{Result: res}, notRun(err)
@@ -394,12 +392,27 @@ func (c *Call) Find(name string) (string, error) {
 	return "", Fail(NotInstalled, "no program %s in %s; install the package that has it", name, Path)
 }
 
-// tee writes to two buffers that one stream fills alone.
-type tee struct{ a, b *platform.Head }
+// read returns the text of a file, or "" if it cannot be read. If that is because of a
+// shortage, doubtFS has noted it.
+func (c *Call) read(file string) string {
+	text, err := c.Env.FS.ReadFile(file)
+	if err != nil {
+		return ""
+	}
+	return string(text)
+}
 
-func (t tee) Write(p []byte) (int, error) {
-	_, _ = t.a.Write(p)
-	return t.b.Write(p)
+// write replaces a file, and makes its folder if it is missing.
+func (c *Call) write(file, text string, mode fs.FileMode) error {
+	if err := c.Env.FS.MkdirAll(path.Dir(file), 0o755); err != nil {
+		return err
+	}
+	return c.Env.FS.WriteFile(file, []byte(text), mode)
+}
+
+func (c *Call) exists(file string) bool {
+	_, err := c.Env.FS.Stat(file)
+	return err == nil
 }
 
 // folder is nil if dir is the absolute path of a folder.
@@ -416,14 +429,20 @@ func folder(c *Call, dir string) error {
 	return nil
 }
 
-// Must is Exec for a program whose failure is the action's: the error says
-// what was run and the last line it printed.
-func (c *Call) Must(ctx context.Context, limit time.Duration, name string, args ...string) (Output, error) {
+// Query is Exec for a program that must succeed. It returns the standard output. The
+// error names the command and quotes its last line.
+func (c *Call) Query(ctx context.Context, limit time.Duration, name string, args ...string) (string, error) {
 	o, err := c.Exec(ctx, limit, name, args...)
 	if err == nil && !o.OK() {
 		err = Fail(Generic, "%s %s: %s", name, strings.Join(args, " "), o.Why())
 	}
-	return o, err
+	return o.Stdout, err
+}
+
+// Must is Query without the output.
+func (c *Call) Must(ctx context.Context, limit time.Duration, name string, args ...string) error {
+	_, err := c.Query(ctx, limit, name, args...)
+	return err
 }
 
 // Sleep waits; it ends early with the context's error.

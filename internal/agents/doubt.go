@@ -100,9 +100,9 @@ type doubt struct {
 	err error
 }
 
-// note keeps an error if it is a reason for doubt, and returns it.
+// note keeps an error if it is a reason for doubt, and returns it. d may be nil.
 func (d *doubt) note(err error) error {
-	if err != nil && platform.Unknown(err) {
+	if d != nil && err != nil && platform.Unknown(err) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if d.err == nil {

@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,23 +111,19 @@ func (m mounter) agent() *Agent {
 }
 
 func (m mounter) validate(_ context.Context, c *Call) error {
-	bad := BadArguments
-	if c.Dialect == OCF {
-		bad = NotConfigured
-	}
 	point := c.Param("mountpoint")
 	if !path.IsAbs(point) {
-		return Fail(bad, "parameter mountpoint of %s is %q; it must begin with /", c.Instance(), point)
+		return c.misconfigured("parameter mountpoint of %s is %q; it must begin with /", c.Instance(), point)
 	}
 	if t := c.Param("fstype"); t != "" && !slices.Contains(m.types, t) {
-		return Fail(bad, "parameter fstype of %s is %q; it must be one of %s", c.Instance(), t, strings.Join(m.types, ", "))
+		return c.misconfigured("parameter fstype of %s is %q; it must be one of %s", c.Instance(), t, strings.Join(m.types, ", "))
 	}
 	if o := c.Param("options"); strings.ContainsFunc(o, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
-		return Fail(bad, "parameter options of %s is %q; it must be mount options separated by commas, without blanks", c.Instance(), o)
+		return c.misconfigured("parameter options of %s is %q; it must be mount options separated by commas, without blanks", c.Instance(), o)
 	}
 	if m.kind == "netfs" {
 		if h := c.Param("host"); strings.HasPrefix(h, "-") || strings.ContainsAny(h, " \t\n") {
-			return Fail(bad, "parameter host of %s is %q; it must be a name or address", c.Instance(), h)
+			return c.misconfigured("parameter host of %s is %q; it must be a name or address", c.Instance(), h)
 		}
 		return nil
 	}
@@ -139,7 +136,7 @@ func (m mounter) validate(_ context.Context, c *Call) error {
 	if c.Param("fstype") == "tmpfs" && !strings.HasPrefix(d, "-") {
 		return nil
 	}
-	return Fail(bad, "parameter device of %s is %q; it must be a path, LABEL= or UUID=", c.Instance(), d)
+	return c.misconfigured("parameter device of %s is %q; it must be a path, LABEL= or UUID=", c.Instance(), d)
 }
 
 // device finds what is to be mounted. missing is the status if it is not there.
@@ -317,18 +314,12 @@ func makeMountPoint(c *Call, device, point string) error {
 // runMount runs mount(8), and then sets up quotas and NFS locks.
 func (m mounter) runMount(ctx context.Context, c *Call, device, point string) error {
 	fstype, options := c.Param("fstype"), c.Param("options")
-	if m.kind == "netfs" {
-		if fstype == "" {
-			fstype = "nfs"
-		}
-		if options == "" {
-			options = "sync,soft,noac"
-			if fstype == "cifs" {
-				options = "guest"
-			}
-		}
+	if m.kind == "netfs" && fstype == "cifs" {
+		options = cmp.Or(options, "guest")
+	} else if m.kind == "netfs" {
+		fstype, options = cmp.Or(fstype, "nfs"), cmp.Or(options, "sync,soft,noac")
 	}
-	args := []string{}
+	var args []string
 	if fstype != "" {
 		args = append(args, "-t", fstype)
 	}
@@ -396,9 +387,7 @@ func fsck(ctx context.Context, c *Call, device, fstype string) error {
 	log := "/var/log/cluster/" + path.Base(device) + ".fsck.log"
 	// fsck(8): 0 no errors, 1 errors corrected.
 	if o.TimedOut || o.Signal != 0 || o.ExitCode > 1 {
-		if err := c.Env.FS.MkdirAll(path.Dir(log), 0o755); err == nil {
-			_ = c.Env.FS.WriteFile(log, []byte(o.Text+"\n"), 0o600)
-		}
+		_ = c.write(log, o.Text+"\n", 0o600)
 		_, _ = c.Exec(ctx, QueryLimit, "blockdev", "--flushbufs", device)
 		return Fail(Generic, "'fsck -p %s' failed, error=%d; check %s for errors", device, o.ExitCode, log)
 	}
@@ -429,7 +418,7 @@ func (m mounter) after(ctx context.Context, c *Call, point, options string) {
 		}
 	}
 	for _, words := range [][]string{{"quotacheck", "-ugm", point}, {"quotaon", point}} {
-		if _, err := c.Must(ctx, ActionLimit, words[0], words[1:]...); err != nil {
+		if err := c.Must(ctx, ActionLimit, words[0], words[1:]...); err != nil {
 			c.Warnf("quotas on %s: %v", point, err)
 			return
 		}
@@ -441,7 +430,7 @@ const movingList = ".clumanager/statd/sm"
 
 // statdFolder is where rpc.statd keeps its list, "sm".
 func statdFolder(c *Call) string {
-	if _, err := c.Env.FS.Stat("/var/lib/nfs/statd/sm"); err == nil {
+	if c.exists("/var/lib/nfs/statd/sm") {
 		return "/var/lib/nfs/statd"
 	}
 	return "/var/lib/nfs"
@@ -504,11 +493,7 @@ func (m mounter) viewer(c *Call, device, point string, all bool) viewer {
 // is seen at its place, or noted: the place may be a symlink that is gone.
 func (m mounter) copied(c *Call, device, point string, mounts []Mount) bool {
 	x := at(mounts, point)
-	started := x != nil && m.same(c, x, device, point)
-	if !started {
-		by, err := c.Env.FS.ReadFile(noteFile(device))
-		started = err == nil && strings.TrimSpace(string(by)) == c.Instance()
-	}
+	started := x != nil && m.same(c, x, device, point) || strings.TrimSpace(c.read(noteFile(device))) == c.Instance()
 	return m.kind == "fs" && started &&
 		!slices.ContainsFunc(mounts, func(x Mount) bool { return x.Point == "/" && m.same(c, &x, device, point) })
 }
@@ -554,16 +539,14 @@ func (m mounter) stop(ctx context.Context, c *Call) error {
 	if err := m.unmountAll(ctx, c, v, point); err != nil {
 		return err
 	}
-	if _, err := c.Env.FS.Stat(noteFile(device)); err == nil {
+	if c.exists(noteFile(device)) {
 		if err := m.evict(ctx, c, device, point); platform.Unknown(err) {
 			return err
 		} else if err != nil {
 			c.Errorf("%v", err)
 			return m.giveUp(ctx, c)
 		}
-		if err := c.Env.FS.Remove(noteFile(device)); err != nil {
-			c.Warnf("%v", err)
-		}
+		c.warn(c.Env.FS.Remove(noteFile(device)))
 	}
 	c.Infof("%s is not mounted", device)
 	return nil
@@ -606,11 +589,11 @@ func (m mounter) unmountAll(ctx context.Context, c *Call, v viewer, point string
 			try = min(try, umountTries-1)
 			continue
 		}
-		if nested := m.nested(c, top.Point); len(nested) > 0 {
+		if nested := below(c, top.Point); len(nested) > 0 {
 			c.Warnf("mounted below %s: %s", top.Point, strings.Join(nested, ", "))
 		}
 		if try == umountTries {
-			m.name(c, v, point)
+			v.report(c, point)
 			c.Errorf("'umount %s' failed, error=%d", top.Point, o.ExitCode)
 			return m.giveUp(ctx, c)
 		}
@@ -651,11 +634,7 @@ func noteFile(device string) string {
 }
 
 func (m mounter) note(c *Call, device string) {
-	err := c.Env.FS.MkdirAll(pidRoot+"/mounted", 0o755)
-	if err == nil {
-		err = c.Env.FS.WriteFile(noteFile(device), []byte(c.Instance()+"\n"), 0o644)
-	}
-	if err != nil {
+	if err := c.write(noteFile(device), c.Instance()+"\n", 0o644); err != nil {
 		c.Warnf("note that %s is mounted: %v", device, err)
 	}
 }
@@ -677,16 +656,13 @@ func (m mounter) evict(ctx context.Context, c *Call, device, point string) error
 	}
 	v := m.viewer(c, device, point, m.kind != "netfs")
 	v.copies = true
-	held := func() (bool, error) {
-		if m.kind == "netfs" {
-			return len(v.users(c)) > 0, nil
-		}
-		return m.held(c, device)
-	}
 	var failure error
 	free := func() bool {
+		if m.kind == "netfs" {
+			return len(v.users(c)) == 0
+		}
 		var busy bool
-		busy, failure = held()
+		busy, failure = m.held(c, device)
 		return !busy || failure != nil
 	}
 	// What was just unmounted may take a moment, those who are told to end longer.
@@ -694,21 +670,13 @@ func (m mounter) evict(ctx context.Context, c *Call, device, point string) error
 	for try := 1; !c.Poll(ctx, 50*time.Millisecond, wait, free); try++ {
 		v.device, v.node = c.deviceNumber(device), device
 		if !c.Bool("force_unmount") || try == umountTries {
-			m.name(c, v, device)
+			v.report(c, device)
 			return Fail(Generic, "%s: %s is not mounted here, but a process on this node still uses it; end that process, or set force_unmount", c.Instance(), device)
 		}
 		m.force(ctx, c, v, nil, try)
 		wait = umountPause
 	}
 	return failure
-}
-
-func (m mounter) nested(c *Call, point string) []string {
-	mounts, err := Mounts(c)
-	if err != nil {
-		return nil
-	}
-	return below(mounts, point)
 }
 
 // before does what must be done while it is still mounted.
@@ -719,7 +687,7 @@ func (m mounter) before(ctx context.Context, c *Call, here *Mount, point string)
 			copyClients(c, statdFolder(c), "sm", point, movingList)
 		}
 		if o := c.Param("options"); strings.Contains(o, "quota") {
-			if _, err := c.Must(ctx, QueryLimit, "quotaoff", point); err != nil {
+			if err := c.Must(ctx, QueryLimit, "quotaoff", point); err != nil {
 				c.Warnf("quotas on %s: %v", point, err)
 			}
 		}
@@ -728,7 +696,7 @@ func (m mounter) before(ctx context.Context, c *Call, here *Mount, point string)
 			c.Warnf("Dropping node-wide NFS locks")
 			DropLocks(c, m.Kill)
 		}
-		if _, err := c.Must(ctx, QueryLimit, "blockdev", "--flushbufs", here.Source); err != nil {
+		if err := c.Must(ctx, QueryLimit, "blockdev", "--flushbufs", here.Source); err != nil {
 			c.Debugf("%v", err)
 		}
 	case "netfs":
@@ -739,7 +707,7 @@ func (m mounter) before(ctx context.Context, c *Call, here *Mount, point string)
 		if err != nil {
 			c.Warnf("the NFS server is not asked: %v", err)
 		} else if !o.OK() {
-			m.reboot(ctx, c, "NFS server not responding - REBOOTING")
+			m.selfFence(ctx, c, "NFS server not responding - REBOOTING")
 		}
 	}
 }
@@ -769,9 +737,7 @@ func (m mounter) force(ctx context.Context, c *Call, v viewer, here *Mount, try 
 		return
 	}
 	if m.kind == "netfs" && here.Type != "cifs" {
-		if _, err := c.Must(ctx, umountLimit, "umount", "-f", noLook, here.Point); err != nil {
-			c.Warnf("%v", err)
-		}
+		c.warn(c.Must(ctx, umountLimit, "umount", "-f", noLook, here.Point))
 		return
 	}
 	if c.Bool("nfslock") {
@@ -791,43 +757,28 @@ func restartNFS(ctx context.Context, c *Call, point string) {
 	if err != nil {
 		c.Warnf("read the list of exports: %v", err)
 	}
-	if _, err := c.Must(ctx, ActionLimit, "systemctl", "try-restart", "nfs-server.service"); err != nil {
-		c.Warnf("%v", err)
-	}
+	c.warn(c.Must(ctx, ActionLimit, "systemctl", "try-restart", "nfs-server.service"))
 	// "PATH<tab>CLIENT(OPTIONS)", exports(5).
 	for line := range strings.Lines(string(table)) {
 		dir, rest, ok := strings.Cut(strings.TrimSpace(line), "\t")
 		client, options, ok2 := strings.Cut(strings.TrimSuffix(rest, ")"), "(")
-		if dir = unescape(dir); !ok || !ok2 || dir == point || strings.HasPrefix(dir, point+"/") {
+		if dir = platform.UnescapePath(dir); !ok || !ok2 || dir == point || strings.HasPrefix(dir, point+"/") {
 			continue
 		}
-		if _, err := c.Must(ctx, QueryLimit, "exportfs", "-i", "-o", options, client+":"+dir); err != nil {
-			c.Warnf("%v", err)
-		}
-	}
-}
-
-// name says who is in the way.
-func (m mounter) name(c *Call, v viewer, what string) {
-	for _, u := range v.users(c) {
-		c.Errorf("process %d (%s) still uses %s: %s %s", u.PID, u.Command, what, u.What, u.Path)
+		c.warn(c.Must(ctx, QueryLimit, "exportfs", "-i", "-o", options, client+":"+dir))
 	}
 }
 
 // giveUp is the end of a stop that did not work.
 func (m mounter) giveUp(ctx context.Context, c *Call) error {
 	if c.Bool("self_fence") {
-		m.reboot(ctx, c, "umount failed - REBOOTING")
+		m.selfFence(ctx, c, "umount failed - REBOOTING")
 	}
 	return Quiet(Generic)
 }
 
-// reboot makes this node reboot at once: nothing else can free its resources.
-func (m mounter) reboot(ctx context.Context, c *Call, why string) {
-	selfFence(ctx, c, m.Machine, why)
-}
-
-func selfFence(ctx context.Context, c *Call, m Machine, why string) {
+// selfFence reboots this node at once: nothing else can free its resources.
+func (m Machine) selfFence(ctx context.Context, c *Call, why string) {
 	c.Alertf("%s", why)
 	_, _ = c.Exec(ctx, syncLimit, "sync")
 	if err := m.Reboot(); err != nil {
@@ -865,7 +816,7 @@ func (m mounter) status(ctx context.Context, c *Call) error {
 	if c.Dialect == OCF {
 		limit = c.Budget(accessLimit)
 	}
-	o, err := c.Run(ctx, platform.Cmd{Path: c.self(), Args: []string{m.kind + ".sh", accessWord}, Limit: limit,
+	o, err := c.Run(ctx, platform.Cmd{Path: self, Args: []string{m.kind + ".sh", accessWord}, Limit: limit,
 		Env: []string{"OCF_RESKEY_mountpoint=" + here.Point, "OCF_RESKEY_name=" + c.Name, "OCF_RESOURCE_INSTANCE=" + c.Instance(),
 			"OCF_CHECK_LEVEL=" + strconv.Itoa(depth), LogVariable + "=parent",
 			// Required, but of no interest to it.

@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,80 +68,36 @@ const (
 // IP is a virtual address. open gives the network, per call; the agent does
 // not close it.
 func IP(open func() (Net, error), kill Kill) *Agent {
-	a := ipAgent{open, kill, &held{}, &virtual{}}
+	a := &ipAgent{open: open, kill: kill}
 	return &Agent{
 		Type:  "ip",
 		Start: a.start, Stop: a.stop, Status: a.status, Validate: a.validate, Parallel: a.parallel,
 		More: []Named{{announceWord, a.announce}, {"verify-all", a.validate}},
 		// Every wait is a timer of its own; the few programs have limits.
-		InProcess: func(*Call) bool { return true },
+		InProcess: always,
 	}
 }
 
 type ipAgent struct {
 	open func() (Net, error)
 	kill Kill
-	held *held
-	// virtual are the addresses of resources on this node.
-	virtual *virtual
+	// virtual has the netip.Addr of each resource on this node as a key.
+	virtual sync.Map
+	// removed maps a netip.Addr to its last removal. Only a manager that runs the agent in
+	// its own process finds one here, when it restarts a service in place.
+	removed sync.Map
 }
 
-// virtual is a set of addresses. Safe for concurrent use.
-type virtual struct {
-	mu  sync.Mutex
-	all map[netip.Addr]bool
-}
-
-func (v *virtual) set(a netip.Addr, here bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.all == nil {
-		v.all = map[netip.Addr]bool{}
-	}
-	if v.all[a] = here; !here {
-		delete(v.all, a)
-	}
-}
-
-func (v *virtual) has(a netip.Addr) bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.all[a]
-}
-
-// held are the addresses that were removed here a moment ago, as in the restart
-// of a service in its place. Only who runs the agent in its own process has any.
-// Safe for concurrent use.
-type held struct {
-	mu  sync.Mutex
-	all []heldAddress
-}
-
-type heldAddress struct {
-	addr netip.Addr
+type removal struct {
 	link int
-	till time.Time
+	at   time.Time
 }
 
-// add notes an address that was here until now.
-func (h *held) add(a netip.Addr, link int, now time.Time) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.all = slices.DeleteFunc(h.all, func(x heldAddress) bool { return x.addr == a || now.After(x.till) })
-	h.all = append(h.all, heldAddress{a, link, now.Add(heldLimit)})
-}
-
-// take says whether the address was on this interface a moment ago, once.
-func (h *held) take(a netip.Addr, link int, now time.Time) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	i := slices.IndexFunc(h.all, func(x heldAddress) bool { return x.addr == a })
-	if i < 0 {
-		return false
-	}
-	x := h.all[i]
-	h.all = slices.Delete(h.all, i, i+1)
-	return x.link == link && !now.After(x.till)
+// justRemoved reports, once, whether the address was on this interface a moment ago.
+func (ip *ipAgent) justRemoved(a netip.Addr, link int, now time.Time) bool {
+	v, _ := ip.removed.LoadAndDelete(a)
+	r, ok := v.(removal)
+	return ok && r.link == link && now.Sub(r.at) <= heldLimit
 }
 
 // address is the parameter "address" taken apart.
@@ -165,13 +122,9 @@ func (a address) family() string {
 }
 
 func parseAddress(c *Call) (address, error) {
-	code := BadArguments
-	if c.Dialect == OCF {
-		code = NotConfigured
-	}
 	text := strings.TrimSpace(c.Param("address"))
 	if text == "" {
-		return address{}, Fail(code, "%s: no parameter \"address\": an IPv4 or IPv6 address, with or without /bits", c.Instance())
+		return address{}, c.misconfigured("%s: no parameter \"address\": an IPv4 or IPv6 address, with or without /bits", c.Instance())
 	}
 	a := address{bits: -1}
 	var err error
@@ -183,14 +136,14 @@ func parseAddress(c *Call) (address, error) {
 		a.Addr, err = netip.ParseAddr(text)
 	}
 	if err != nil || a.Zone() != "" || a.Is4In6() || a.IsUnspecified() || a.IsMulticast() {
-		return address{}, Fail(code, "parameter address of %s is %q; it must be an IPv4 or IPv6 address of one host, with or without /bits", c.Instance(), text)
+		return address{}, c.misconfigured("parameter address of %s is %q; it must be an IPv4 or IPv6 address of one host, with or without /bits", c.Instance(), text)
 	}
 	switch family := c.Param("family"); {
 	case family == "" || family == "inet" && a.Is4() || family == "inet6" && a.Is6():
 	case family == "inet" || family == "inet6":
-		return address{}, Fail(code, "parameter family of %s is %s, but %v is %s", c.Instance(), family, a.Addr, a.family())
+		return address{}, c.misconfigured("parameter family of %s is %s, but %v is %s", c.Instance(), family, a.Addr, a.family())
 	default:
-		return address{}, Fail(code, "parameter family of %s is %q; it must be inet or inet6", c.Instance(), family)
+		return address{}, c.misconfigured("parameter family of %s is %q; it must be inet or inet6", c.Instance(), family)
 	}
 	return a, nil
 }
@@ -198,7 +151,7 @@ func parseAddress(c *Call) (address, error) {
 // monitorLink reports whether the interface must have a link.
 func monitorLink(c *Call) bool { return !No(c.Param("monitor_link")) }
 
-func (ip ipAgent) validate(_ context.Context, c *Call) error {
+func (ip *ipAgent) validate(_ context.Context, c *Call) error {
 	if _, err := parseAddress(c); err != nil {
 		return err
 	}
@@ -273,16 +226,12 @@ func unfit(n *platform.Network, l *platform.Link, monitor bool, prefer string) s
 	return ""
 }
 
-func (ip ipAgent) start(ctx context.Context, c *Call) error {
+func (ip *ipAgent) start(ctx context.Context, c *Call) error {
 	a, err := parseAddress(c)
 	if err != nil {
 		return err
 	}
-	net, err := ip.open()
-	if err != nil {
-		return err
-	}
-	state, err := net.State()
+	net, _, state, err := ip.where(a)
 	if err != nil {
 		return err
 	}
@@ -298,7 +247,7 @@ func (ip ipAgent) start(ctx context.Context, c *Call) error {
 		return err
 	}
 	c.Infof("Adding %s address %v to %s", a.family(), p, l.Name)
-	if checkDuplicate(c) && !ip.held.take(a.Addr, l.Index, c.Env.Clock.Now()) {
+	if checkDuplicate(c) && !ip.justRemoved(a.Addr, l.Index, c.Env.Clock.Now()) {
 		c.Debugf("Ping addr %v from dev %s", a.Addr, l.Name)
 		owner, err := net.Probe(ctx, l, a.Addr)
 		if err != nil {
@@ -311,20 +260,16 @@ func (ip ipAgent) start(ctx context.Context, c *Call) error {
 	if err := net.Add(l.Index, p); err != nil {
 		return err
 	}
-	ip.virtual.set(a.Addr, true)
+	ip.virtual.Store(a.Addr, true)
 	ip.afterAdd(ctx, c, net, l, a, p)
 	return nil
 }
 
 // afterAdd makes a new address known. Nothing in it fails the start.
-func (ip ipAgent) afterAdd(ctx context.Context, c *Call, net Net, l *platform.Link, a address, p netip.Prefix) {
-	if err := ip.tell(ctx, c, net, l, a, p); err != nil {
-		c.Warnf("%v", err)
-	}
+func (ip *ipAgent) afterAdd(ctx context.Context, c *Call, net Net, l *platform.Link, a address, p netip.Prefix) {
+	c.warn(ip.tell(ctx, c, net, l, a, p))
 	if c.Bool("update_source") {
-		if err := net.PreferSource(l.Index, p); err != nil {
-			c.Warnf("%v", err)
-		}
+		c.warn(net.PreferSource(l.Index, p))
 	}
 	ip.rdisc(ctx, c, a)
 	if c.Bool("nfslock") {
@@ -354,13 +299,10 @@ func awaitInterface(ctx context.Context, c *Call, net Net, a address) (l *platfo
 	return l, p, err
 }
 
-func checkDuplicate(c *Call) bool {
-	v, ok := c.Lookup("check_duplicate")
-	return !ok || v == "" || Yes(v)
-}
+func checkDuplicate(c *Call) bool { return Yes(cmp.Or(c.Param("check_duplicate"), "yes")) }
 
 // tell announces the address, now and, without waiting for it, again.
-func (ip ipAgent) tell(ctx context.Context, c *Call, net Net, l *platform.Link, a address, p netip.Prefix) error {
+func (ip *ipAgent) tell(ctx context.Context, c *Call, net Net, l *platform.Link, a address, p netip.Prefix) error {
 	c.Debugf("Sending gratuitous ARP: %v %s brd ff:ff:ff:ff:ff:ff", a.Addr, hex(l.HW))
 	if err := net.Announce(l, a.Addr); err != nil {
 		return err
@@ -378,7 +320,7 @@ func (ip ipAgent) tell(ctx context.Context, c *Call, net Net, l *platform.Link, 
 	}
 	// A process of its own goes on after this one has ended.
 	_, err := c.Env.Runner.Start(context.WithoutCancel(ctx), platform.Cmd{
-		Path: c.self(), Args: []string{"ip.sh", announceWord}, Limit: announceCount * announceInterval * 2,
+		Path: self, Args: []string{"ip.sh", announceWord}, Limit: announceCount * announceInterval * 2,
 		Env: []string{"OCF_RESKEY_address=" + c.Param("address"), "OCF_RESKEY_check_duplicate=" + c.Param("check_duplicate"),
 			"OCF_RESOURCE_INSTANCE=" + c.Instance()},
 	})
@@ -424,7 +366,7 @@ func repeat(ctx context.Context, c *Call, net Net, l *platform.Link, p netip.Pre
 }
 
 // announce is the action of the process that tell starts.
-func (ip ipAgent) announce(ctx context.Context, c *Call) error {
+func (ip *ipAgent) announce(ctx context.Context, c *Call) error {
 	a, err := parseAddress(c)
 	if err != nil {
 		return err
@@ -437,7 +379,7 @@ func (ip ipAgent) announce(ctx context.Context, c *Call) error {
 }
 
 // where finds the address on this machine. l is nil if it is not there.
-func (ip ipAgent) where(a address) (net Net, l *platform.Link, state *platform.Network, err error) {
+func (ip *ipAgent) where(a address) (net Net, l *platform.Link, state *platform.Network, err error) {
 	if net, err = ip.open(); err != nil {
 		return nil, nil, nil, err
 	}
@@ -450,15 +392,9 @@ func (ip ipAgent) where(a address) (net Net, l *platform.Link, state *platform.N
 	return net, l, state, nil
 }
 
-func hex(hw []byte) string {
-	parts := make([]string, len(hw))
-	for i, b := range hw {
-		parts[i] = fmt.Sprintf("%02x", b)
-	}
-	return strings.Join(parts, ":")
-}
+func hex(hw []byte) string { return strings.ReplaceAll(fmt.Sprintf("% x", hw), " ", ":") }
 
-func (ip ipAgent) stop(ctx context.Context, c *Call) error {
+func (ip *ipAgent) stop(ctx context.Context, c *Call) error {
 	a, err := parseAddress(c)
 	if err != nil {
 		return neverStarted(c, err)
@@ -471,7 +407,7 @@ func (ip ipAgent) stop(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	ip.virtual.set(a.Addr, false)
+	ip.virtual.Delete(a.Addr)
 	if l == nil {
 		c.Debugf("%s is not configured", a.Text())
 		return nil
@@ -498,7 +434,7 @@ func (ip ipAgent) stop(ctx context.Context, c *Call) error {
 		if fault != nil {
 			c.Warnf("%v", fault)
 		} else if !have.Failed {
-			ip.held.add(a.Addr, have.Link, c.Env.Clock.Now())
+			ip.removed.Store(a.Addr, removal{have.Link, c.Env.Clock.Now()})
 		}
 		state = after
 	}
@@ -509,7 +445,7 @@ func (ip ipAgent) stop(ctx context.Context, c *Call) error {
 	return nil
 }
 
-func (ip ipAgent) status(ctx context.Context, c *Call) error {
+func (ip *ipAgent) status(ctx context.Context, c *Call) error {
 	a, err := parseAddress(c)
 	if err != nil {
 		return err
@@ -533,13 +469,10 @@ func (ip ipAgent) status(ctx context.Context, c *Call) error {
 }
 
 // checkPresent checks an address that is configured on the interface l.
-func (ip ipAgent) checkPresent(ctx context.Context, c *Call, net Net, state *platform.Network, l *platform.Link, a address) error {
+func (ip *ipAgent) checkPresent(ctx context.Context, c *Call, net Net, state *platform.Network, l *platform.Link, a address) error {
 	// rgmanager's agent gives 7 for what follows, and 2 for an interface that
 	// is down. For Pacemaker 7 would mean that the address is not here.
-	broken, down := NotRunning, BadArguments
-	if c.Dialect == OCF {
-		broken, down = Generic, Generic
-	}
+	broken, down := c.Dialect.code(NotRunning, Generic), c.Dialect.code(BadArguments, Generic)
 	if have := state.Find(a.Addr); have.Failed {
 		return Fail(broken, "%v on %s: another node has it (duplicate address detection)", a.Addr, l.Name)
 	}
@@ -556,7 +489,7 @@ func (ip ipAgent) checkPresent(ctx context.Context, c *Call, net Net, state *pla
 		c.Debugf("Link detected on %s", l.Name)
 	}
 	if c.Dialect == InProcess {
-		ip.virtual.set(a.Addr, true)
+		ip.virtual.Store(a.Addr, true)
 		if err := ip.yield(c, net, state, state.Find(a.Addr)); err != nil {
 			return err
 		}
@@ -569,9 +502,7 @@ func (ip ipAgent) checkPresent(ctx context.Context, c *Call, net Net, state *pla
 		c.Debugf("Local ping to %v succeeded", a.Addr)
 	}
 	if c.Bool("arp_refresh") {
-		if err := net.Announce(l, a.Addr); err != nil {
-			c.Warnf("%v", err)
-		}
+		c.warn(net.Announce(l, a.Addr))
 	}
 	return nil
 }
@@ -579,18 +510,19 @@ func (ip ipAgent) checkPresent(ctx context.Context, c *Call, net Net, state *pla
 // yield puts virtual addresses behind the interface's own one. The kernel sends
 // from the first address of a network: when an interface loses its own address
 // and gets it back, that is a virtual one.
-func (ip ipAgent) yield(c *Call, net Net, state *platform.Network, have *platform.LinkAddr) error {
+func (ip *ipAgent) yield(c *Call, net Net, state *platform.Network, have *platform.LinkAddr) error {
 	if have.Secondary || have.Prefix.Addr().Is6() || c.Bool("update_source") {
 		return nil // an IPv6 address is never preferred, see Net.Add
 	}
 	var before []netip.Prefix
 	own := netip.Addr{}
 	for _, x := range state.Addrs {
-		switch {
-		case x.Link != have.Link || x.Prefix.Masked() != have.Prefix.Masked():
-		case ip.virtual.has(x.Prefix.Addr()):
+		if x.Link != have.Link || x.Prefix.Masked() != have.Prefix.Masked() {
+			continue
+		}
+		if _, virtual := ip.virtual.Load(x.Prefix.Addr()); virtual {
 			before = append(before, x.Prefix)
-		case x.Secondary:
+		} else if x.Secondary {
 			own = x.Prefix.Addr()
 		}
 	}
@@ -599,9 +531,7 @@ func (ip ipAgent) yield(c *Call, net Net, state *platform.Network, have *platfor
 	}
 	c.Noticef("%v came before %v, the interface's own address, and was the source of what this node sends; putting it behind", have.Prefix.Addr(), own)
 	for _, p := range before {
-		if err := net.Remove(have.Link, p); err != nil {
-			c.Warnf("%v", err)
-		}
+		c.warn(net.Remove(have.Link, p))
 	}
 	var faults []error
 	for _, p := range before {
@@ -611,7 +541,7 @@ func (ip ipAgent) yield(c *Call, net Net, state *platform.Network, have *platfor
 }
 
 // rdisc wakes the router discovery daemon, or starts it, where there is one.
-func (ip ipAgent) rdisc(ctx context.Context, c *Call, a address) {
+func (ip *ipAgent) rdisc(ctx context.Context, c *Call, a address) {
 	if c.Bool("disable_rdisc") || a.Is6() {
 		return
 	}
@@ -630,11 +560,9 @@ func (ip ipAgent) rdisc(ctx context.Context, c *Call, a address) {
 }
 
 // notify tells NFS clients to claim their locks again from this address.
-func (ip ipAgent) notify(ctx context.Context, c *Call, a address) {
-	if _, err := c.Env.FS.Stat("/var/lib/nfs/statd"); err != nil {
-		if _, err := c.Env.FS.Stat("/var/lib/nfs/sm"); err != nil {
-			return
-		}
+func (ip *ipAgent) notify(ctx context.Context, c *Call, a address) {
+	if !c.exists(varNFS+"/statd") && !c.exists(varNFS+"/sm") {
+		return
 	}
 	o, err := c.Exec(ctx, QueryLimit, "sm-notify", "-f", "-v", a.Addr.String())
 	switch {

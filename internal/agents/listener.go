@@ -56,21 +56,23 @@ func endpoint(c *Call, pid int) (network, address string, ok bool) {
 	}
 	for _, table := range []string{"net/tcp", "net/tcp6"} {
 		for _, f := range listeners(c, pid, table) {
-			a, ok := procAddress(f[1])
-			if !ok {
-				continue
+			if a, ok := procAddress(f[1]); ok {
+				return "tcp", dialable(a).String(), true
 			}
-			if a.Addr().IsUnspecified() {
-				local := netip.AddrFrom4([4]byte{127, 0, 0, 1})
-				if a.Addr().Is6() {
-					local = netip.IPv6Loopback()
-				}
-				a = netip.AddrPortFrom(local, a.Port())
-			}
-			return "tcp", a.String(), true
 		}
 	}
 	return "", "", false
+}
+
+// dialable replaces an unspecified address with the loopback address.
+func dialable(at netip.AddrPort) netip.AddrPort {
+	switch at.Addr() {
+	case netip.IPv4Unspecified():
+		return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), at.Port())
+	case netip.IPv6Unspecified():
+		return netip.AddrPortFrom(netip.IPv6Loopback(), at.Port())
+	}
+	return at
 }
 
 // listeners are the lines, in fields, of a table of sockets that are listening
@@ -88,17 +90,13 @@ func listeners(c *Call, pid int, table string) [][]string {
 			}
 		}
 	}
-	text, err := c.Env.FS.ReadFile(procFile(pid, table))
-	if err != nil {
-		return nil
-	}
 	// TCP: the state 0A is TCP_LISTEN. Unix: the flag is __SO_ACCEPTCON.
 	state, value, inode := 3, "0A", 9
 	if table == "net/unix" {
 		state, value, inode = 3, "00010000", 6
 	}
 	var out [][]string
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(c.read(procFile(pid, table))) {
 		if f := strings.Fields(line); len(f) > inode && f[state] == value && own[f[inode]] {
 			out = append(out, f)
 		}

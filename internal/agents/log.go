@@ -34,24 +34,41 @@ func (c *Call) Errorf(format string, args ...any) { c.logf(slog.LevelError, form
 // Alertf logs a problem that needs immediate attention.
 func (c *Call) Alertf(format string, args ...any) { c.logf(platform.LevelAlert, format, args...) }
 
-// failure logs the error of an action. That a resource does not run is no
-// fault if Pacemaker only asks.
+// warn logs an error that does not fail the action, if there is one.
+func (c *Call) warn(err error) {
+	if err != nil {
+		c.Warnf("%v", err)
+	}
+}
+
+// absentf logs that something is not running. That is an error in a status check, but
+// not in a start or a probe, which only want to know.
+func (c *Call) absentf(format string, args ...any) {
+	if c.checking() && !c.Probe() {
+		c.Errorf(format, args...)
+	} else {
+		c.Debugf(format, args...)
+	}
+}
+
+// failure logs the error of an action. In a probe, a resource that is not running is
+// not a fault.
 func (c *Call) failure(err error) {
 	var e *Error
-	if c.Probe() && errors.As(err, &e) && (e.Code == NotRunning || e.Code == NotInstalled) {
+	switch ok := errors.As(err, &e); {
+	case ok && e.Err == nil: // Quiet
+	case ok && c.Probe() && (e.Code == NotRunning || e.Code == NotInstalled):
 		c.Debugf("%v", err)
-		return
+	default:
+		c.Errorf("%v", err)
 	}
-	c.Errorf("%v", err)
 }
 
 func (c *Call) logf(level slog.Level, format string, args ...any) {
-	if c.doubt != nil {
-		// What is told instead of being returned may be a reason for doubt, too.
-		for _, a := range args {
-			if err, ok := a.(error); ok {
-				_ = c.doubt.note(err)
-			}
+	// An error that is logged and not returned may be a reason for doubt, too.
+	for _, a := range args {
+		if err, ok := a.(error); ok {
+			_ = c.doubt.note(err)
 		}
 	}
 	// One line each, whatever a program printed, and no password of its options.

@@ -41,10 +41,7 @@ func (l lvmAgent) validate(_ context.Context, c *Call) error {
 	for _, p := range [...]string{"vg_name", "lv_name"} {
 		v := c.Param(p)
 		// lvm(8), "Valid names".
-		bad := strings.ContainsFunc(v, func(r rune) bool {
-			return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("+_.-", r)
-		})
-		if bad || strings.HasPrefix(v, "-") || v == "." || v == ".." {
+		if !alphanumeric(v, "+_.-") || strings.HasPrefix(v, "-") || v == "." || v == ".." {
 			return Fail(BadArguments, "parameter %s of %s is %q; it must be letters, digits and +_.- and not begin with a hyphen", p, c.Instance(), v)
 		}
 	}
@@ -72,11 +69,11 @@ func (l lvmAgent) look(ctx context.Context, c *Call) (*volumes, error) {
 	}
 	v := &volumes{clustered: f[0][5] == 'c', shared: f[2] == "dlm" || f[2] == "sanlock", tags: list(f[1])}
 	v.shared = v.shared || f[0][5] == 's'
-	if o, err = c.Must(ctx, QueryLimit, "lvs", "--noheadings", "--separator", "|", "-o", "lv_name,lv_attr,lv_tags", vg); err != nil {
+	lvs, err := c.Query(ctx, QueryLimit, "lvs", "--noheadings", "--separator", "|", "-o", "lv_name,lv_attr,lv_tags", vg)
+	if err != nil {
 		return nil, err
 	}
-	found := lv == ""
-	for line := range strings.Lines(o.Stdout) {
+	for line := range strings.Lines(lvs) {
 		f := strings.Split(strings.TrimSpace(line), "|")
 		if len(f) != 3 || len(f[1]) < 5 {
 			continue
@@ -84,7 +81,7 @@ func (l lvmAgent) look(ctx context.Context, c *Call) (*volumes, error) {
 		if v.total++; lv != "" && f[0] != lv {
 			continue
 		}
-		if found = true; lv != "" {
+		if lv != "" {
 			v.tags = list(f[2])
 		}
 		v.names = append(v.names, f[0])
@@ -92,7 +89,7 @@ func (l lvmAgent) look(ctx context.Context, c *Call) (*volumes, error) {
 			v.active = append(v.active, f[0])
 		}
 	}
-	if !found {
+	if lv != "" && len(v.names) == 0 {
 		return nil, Fail(NotInstalled, "HA LVM:  Unable to find logical volume %q in volume group %q", lv, vg)
 	}
 	return v, nil
@@ -114,16 +111,12 @@ func (l lvmAgent) node(c *Call) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text, err := c.Env.FS.ReadFile(clusterFile(c))
-	if err != nil {
-		return host, nil
-	}
 	var conf struct {
 		Nodes []struct {
 			Name string `xml:"name,attr"`
 		} `xml:"clusternodes>clusternode"`
 	}
-	if xml.Unmarshal(text, &conf) != nil {
+	if xml.Unmarshal([]byte(c.read(clusterFile(c))), &conf) != nil {
 		return host, nil
 	}
 	short, _, _ := strings.Cut(host, ".")
@@ -143,10 +136,10 @@ func (l lvmAgent) node(c *Call) (string, error) {
 // error: a node that may run must not lose its volumes.
 func (l lvmAgent) member(ctx context.Context, c *Call, node string) (bool, error) {
 	if c.Dialect == OCF {
-		o, err := c.Must(ctx, QueryLimit, "crm_node", "-p")
-		return err == nil && slices.Contains(strings.Fields(o.Stdout), node), err
+		out, err := c.Query(ctx, QueryLimit, "crm_node", "-p")
+		return err == nil && slices.Contains(strings.Fields(out), node), err
 	}
-	o, err := c.Must(ctx, QueryLimit, "clustat", "-xm")
+	out, err := c.Query(ctx, QueryLimit, "clustat", "-xm")
 	if err != nil {
 		return false, err
 	}
@@ -156,7 +149,7 @@ func (l lvmAgent) member(ctx context.Context, c *Call, node string) (bool, error
 			State string `xml:"state,attr"`
 		} `xml:"nodes>node"`
 	}
-	if err := xml.Unmarshal([]byte(o.Stdout), &stat); err != nil {
+	if err := xml.Unmarshal([]byte(out), &stat); err != nil {
 		return false, err
 	}
 	if len(stat.Nodes) == 0 {
@@ -223,24 +216,19 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 	}
 	what, vg := l.name(c), c.Param("vg_name")
 	c.Infof("Starting volume group, %s", what)
-	command := "vgchange"
-	if c.Param("lv_name") != "" {
-		command = "lvchange"
-	}
+	command := l.change(c)
 	switch {
 	case v.shared:
 		// lvmlockd(8): start the lock space, then activate exclusively.
-		if _, err := c.Must(ctx, ActionLimit, "vgchange", "--lockstart", vg); err != nil {
+		if err := c.Must(ctx, ActionLimit, "vgchange", "--lockstart", vg); err != nil {
 			return err
 		}
-		_, err := c.Must(ctx, ActionLimit, command, "-aey", what)
-		return err
+		return c.Must(ctx, ActionLimit, command, "-aey", what)
 	case v.clustered:
 		if o, err := c.Exec(ctx, QueryLimit, "clvmd", "-V"); err != nil || !o.OK() {
 			return Fail(Generic, "HA LVM:  Improper setup detected: %s is clustered and clvmd is not here; convert it: vgchange --lock-type dlm %s", vg, vg)
 		}
-		_, err := c.Must(ctx, ActionLimit, command, "-aey", what)
-		return err
+		return c.Must(ctx, ActionLimit, command, "-aey", what)
 	}
 	node, err := l.node(c)
 	if err != nil {
@@ -267,9 +255,7 @@ func (l lvmAgent) activate(ctx context.Context, c *Call, command string) error {
 	}
 	if !o.OK() && command == "vgchange" {
 		c.Warnf("vgchange -ay %s: %s; trying again without the volumes that are gone", what, o.Last())
-		if _, err := c.Must(ctx, ActionLimit, "vgreduce", "--removemissing", "--mirrorsonly", vg); err != nil {
-			c.Warnf("%v", err)
-		}
+		c.warn(c.Must(ctx, ActionLimit, "vgreduce", "--removemissing", "--mirrorsonly", vg))
 		if o, err = c.Exec(ctx, ActionLimit, command, "-ay", what); err != nil {
 			return err
 		}
@@ -309,15 +295,14 @@ func (l lvmAgent) claim(ctx context.Context, c *Call, v *volumes, node string) e
 			return Fail(Generic, "HA LVM:  %s belongs to %s, which is a member of the cluster; unable to activate it", what, t)
 		}
 		c.Noticef("Owner of %s is not in the cluster: taking it from %s", what, t)
-		if _, err := c.Must(ctx, ActionLimit, command, "--deltag", t, what); err != nil {
+		if err := c.Must(ctx, ActionLimit, command, "--deltag", t, what); err != nil {
 			return err
 		}
 	}
 	if slices.Contains(v.tags, node) {
 		return nil
 	}
-	_, err := c.Must(ctx, ActionLimit, command, "--addtag", node, what)
-	return err
+	return c.Must(ctx, ActionLimit, command, "--addtag", node, what)
 }
 
 func (l lvmAgent) change(c *Call) string {
@@ -362,12 +347,10 @@ func (l lvmAgent) mapped(c *Call) []string {
 	var out []string
 	for _, e := range entries {
 		dir := "/sys/class/block/" + e.Name() + "/dm/"
-		name, err := c.Env.FS.ReadFile(dir + "name")
-		id, err2 := c.Env.FS.ReadFile(dir + "uuid")
-		if err != nil || err2 != nil || !strings.HasPrefix(string(id), "LVM-") {
+		if !strings.HasPrefix(c.read(dir+"uuid"), "LVM-") {
 			continue
 		}
-		n := strings.TrimSpace(string(name))
+		n := strings.TrimSpace(c.read(dir + "name"))
 		if rest, ok := strings.CutPrefix(n, group); ok && !strings.HasPrefix(rest, "-") && (volume == "" || rest == volume) {
 			out = append(out, n)
 		}
@@ -386,16 +369,14 @@ func (l lvmAgent) inTheWay(c *Call, volume string) {
 			}
 		}
 	}
-	for _, u := range v.users(c) {
-		c.Errorf("process %d (%s) still uses %s: %s %s", u.PID, u.Command, volume, u.What, u.Path)
-	}
+	v.report(c, volume)
 }
 
 // giveUp is the end of a stop that did not work.
 func (l lvmAgent) giveUp(ctx context.Context, c *Call, active []string, why string) error {
 	c.Errorf("HA LVM:  Unable to deactivate %s: %s are active: %s", l.name(c), strings.Join(active, ", "), why)
 	if c.Bool("self_fence") {
-		selfFence(ctx, c, l.Machine, "Unable to deactivate "+l.name(c)+" - REBOOTING")
+		l.selfFence(ctx, c, "Unable to deactivate "+l.name(c)+" - REBOOTING")
 	}
 	return Quiet(Generic)
 }
@@ -406,8 +387,7 @@ func (l lvmAgent) stop(ctx context.Context, c *Call) error {
 		err = Fail(BadArguments, "%s names no volume group", c.Instance())
 	}
 	if err != nil {
-		c.Warnf("%v; so it was never started", err)
-		return nil
+		return neverStarted(c, err)
 	}
 	v, err := l.look(ctx, c)
 	if Code(err) == NotInstalled {
@@ -448,14 +428,12 @@ func (l lvmAgent) stop(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	if err := l.improper(ctx, c, node); err != nil {
-		c.Warnf("%v", err)
-	}
+	c.warn(l.improper(ctx, c, node))
 	if !slices.Contains(v.tags, node) {
 		return nil
 	}
 	c.Noticef("Removing ownership tag (%s) from %s", node, what)
-	if _, err := c.Must(ctx, ActionLimit, l.change(c), "--deltag", node, what); err != nil {
+	if err := c.Must(ctx, ActionLimit, l.change(c), "--deltag", node, what); err != nil {
 		c.Warnf("%v; other nodes take %s only when this one has left the cluster", err, what) // disks may be missing
 	}
 	return nil
@@ -483,9 +461,6 @@ func (l lvmAgent) status(ctx context.Context, c *Call) error {
 		return err
 	}
 	if v.shared {
-		if len(v.names) == 0 {
-			return nil
-		}
 		return l.nodes(c, v)
 	}
 	node, err := l.node(c)
@@ -497,7 +472,7 @@ func (l lvmAgent) status(ctx context.Context, c *Call) error {
 	}
 	if !slices.Equal(v.tags, []string{node}) {
 		c.Errorf("HA LVM:  %s is active, but its tags are [%s] and not %s: deactivating it", l.name(c), strings.Join(v.tags, " "), node)
-		if _, err := c.Must(ctx, ActionLimit, l.change(c), "-an", l.name(c)); err != nil {
+		if err := c.Must(ctx, ActionLimit, l.change(c), "-an", l.name(c)); err != nil {
 			c.Errorf("%v", err)
 		}
 		return Quiet(Generic)

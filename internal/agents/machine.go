@@ -48,7 +48,7 @@ var Kinds = []Kind{
 	{"named", "a BIND name server", func(m Machine) *Agent { return BIND(m.Kill) }},
 	{"netfs", "a network file system", NetFS},
 	{"nfsclient", "a path exported to NFS clients", func(m Machine) *Agent { return NFSClient(m.Names) }},
-	{"nfsexport", "the place of an exported path", func(m Machine) *Agent { return NFSExport(m.Kill) }},
+	{"nfsexport", "the place of an exported path", func(Machine) *Agent { return NFSExport() }},
 	{"nfsserver", "the NFS server of the node", func(m Machine) *Agent { return NFSServer(m.Kill) }},
 	{"ocf", "an OCF agent", func(m Machine) *Agent { return OCFAgent(m.Kill) }},
 	{"postgres-8", "a PostgreSQL server", func(m Machine) *Agent { return Postgres(m.Kill) }},

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/conf"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -22,7 +23,7 @@ func (a *Agent) Main(ctx context.Context, env platform.Env, args []string) int {
 	}
 	if len(words) == 0 {
 		io.WriteString(env.Stderr, a.usage(name))
-		return a.noAction(dialect)
+		return dialect.code(Unimplemented, BadArguments)
 	}
 	switch words[0] {
 	case "--help", "-h", "help", "usage":
@@ -53,15 +54,6 @@ func (a *Agent) Main(ctx context.Context, env platform.Env, args []string) int {
 		return Unimplemented
 	}
 	return a.Do(ctx, c)
-}
-
-// noAction is the status without an action: an unknown one for rgmanager, bad
-// arguments for OCF.
-func (a *Agent) noAction(d Dialect) int {
-	if d == OCF {
-		return BadArguments
-	}
-	return Unimplemented
 }
 
 // words are the actions that the agent knows.
@@ -175,7 +167,10 @@ func (a *Agent) NewCallFor(env platform.Env, action string, depth int, name stri
 // Metadata is the agent's metadata in a dialect.
 func (a *Agent) Metadata(d Dialect) ([]byte, error) {
 	if d != OCF {
-		return metadata(a.Program())
+		if text, ok := conf.AgentMetadata(a.Program()); ok {
+			return text, nil // the file as it is shipped
+		}
+		return nil, fmt.Errorf("no metadata of %s in this binary", a.Program())
 	}
 	rule, err := a.Rule()
 	if err != nil {

@@ -41,12 +41,8 @@ func (c *Call) belongs(pid int) (mine, sure bool) {
 	if c.contained() && group != "" && group == c.group("/proc/self/") {
 		return true, true
 	}
-	environ, err := c.Env.FS.ReadFile(procFile(pid, "environ"))
-	if err != nil {
-		return false, false
-	}
 	root := ""
-	for v := range strings.SplitSeq(string(environ), "\x00") {
+	for v := range strings.SplitSeq(c.read(procFile(pid, "environ")), "\x00") {
 		if name, ok := strings.CutPrefix(v, instanceVariable); ok {
 			mine, sure = name == c.Instance() || c.Type == "ocf" && name == c.Name, true
 		} else if r, ok := strings.CutPrefix(v, rootVariable+"="); ok {
@@ -84,30 +80,19 @@ func groupInstance(group string) string {
 }
 
 // group is the control group of a process (cgroups(7), version 2), or "".
-func (c *Call) group(dir string) string {
-	text, err := c.Env.FS.ReadFile(dir + "cgroup")
-	if err != nil {
-		return ""
-	}
-	for line := range strings.Lines(string(text)) {
-		if g, ok := strings.CutPrefix(strings.TrimSuffix(line, "\n"), "0::"); ok {
-			return g
-		}
-	}
-	return ""
-}
+func (c *Call) group(dir string) string { return platform.Cgroup(c.read(dir + "cgroup")) }
 
 // members lists the processes in the control group of the resource.
-func (c *Call) members() []Process {
-	return slices.DeleteFunc(Processes(c), func(p Process) bool {
-		group := c.group(procFile(p.PID, ""))
+func (c *Call) members() []int {
+	return c.pids(func(pid int) bool {
+		group := c.group(procFile(pid, ""))
 		mine := groupInstance(group) == c.groupName()
 		if group == "" {
 			// The environment counts only on a machine without such groups: every user
 			// can start processes with any.
-			mine, _ = c.belongs(p.PID)
+			mine, _ = c.belongs(pid)
 		}
-		return !mine || c.foreign(p.PID) || !Alive(c, p.PID) || c.vital(p.PID)
+		return mine && !c.foreign(pid) && Alive(c, pid) && !c.vital(pid)
 	})
 }
 
@@ -139,19 +124,12 @@ func (c *Call) end(ctx context.Context, kill Kill, fault error, run func(context
 // clear ends everything that the resource has started and that is left after some
 // patience, and reports whether it is gone.
 func (c *Call) clear(ctx context.Context, kill Kill, patience time.Duration) bool {
-	list := func() []int {
-		var out []int
-		for _, p := range c.members() {
-			out = append(out, p.PID)
-		}
-		return out
-	}
-	left := list()
+	left := c.members()
 	if len(left) == 0 {
 		return true
 	}
 	defer c.removeGroup(c.group(procFile(left[0], "")))
-	return c.Poll(ctx, pollInterval, patience, func() bool { return len(list()) == 0 }) || c.reap(ctx, kill, list)
+	return c.Poll(ctx, pollInterval, patience, func() bool { return len(c.members()) == 0 }) || c.reap(ctx, kill, c.members)
 }
 
 // reap ends the processes of a list, with SIGTERM first, with SIGKILL then, also those
@@ -217,9 +195,7 @@ func (c *Call) hint(file string) (pid int, written time.Time) {
 			return
 		}
 		text, err := root.ReadFile(path.Base(file))
-		if c.doubt != nil {
-			_ = c.doubt.note(err)
-		}
+		_ = c.doubt.note(err)
 		if a.text = strings.TrimSpace(string(text)); a.text == "" {
 			return answer{} // it is about to be written
 		}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // Mount is a line of /proc/self/mountinfo, proc(5).
@@ -56,7 +58,7 @@ func parseMount(line string) (Mount, error) {
 	if !ok || len(h) < 6 || len(t) < 2 {
 		return Mount{}, errMountinfo
 	}
-	m := Mount{Device: h[2], Point: unescape(h[4]), Type: t[0], Source: unescape(t[1])}
+	m := Mount{Device: h[2], Point: platform.UnescapePath(h[4]), Type: t[0], Source: platform.UnescapePath(t[1])}
 	var err1, err2 error
 	m.ID, err1 = strconv.Atoi(h[0])
 	m.Parent, err2 = strconv.Atoi(h[1])
@@ -65,25 +67,6 @@ func parseMount(line string) (Mount, error) {
 	}
 	m.ReadOnly = hasOption(h[5], "ro") || len(t) > 2 && hasOption(t[2], "ro")
 	return m, nil
-}
-
-// unescape turns the \ooo of mountinfo into bytes.
-func unescape(s string) string {
-	if !strings.Contains(s, `\`) {
-		return s
-	}
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		if s[i] == '\\' && i+3 < len(s) {
-			if n, err := strconv.ParseUint(s[i+1:i+4], 8, 8); err == nil {
-				b.WriteByte(byte(n))
-				i += 3
-				continue
-			}
-		}
-		b.WriteByte(s[i])
-	}
-	return b.String()
 }
 
 func hasOption(list, option string) bool {
@@ -101,7 +84,8 @@ func at(mounts []Mount, point string) *Mount {
 }
 
 // below lists what is mounted under a place.
-func below(mounts []Mount, point string) []string {
+func below(c *Call, point string) []string {
+	mounts, _ := Mounts(c) // only for a message
 	var out []string
 	for _, m := range mounts {
 		if strings.HasPrefix(m.Point, strings.TrimSuffix(point, "/")+"/") {
@@ -173,11 +157,7 @@ func (c *Call) sameDevice(m *Mount, device string) bool {
 
 // deviceNumber is "major:minor" of a block device, or "".
 func (c *Call) deviceNumber(device string) string {
-	number, err := c.Env.FS.ReadFile("/sys/class/block/" + path.Base(device) + "/dev")
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSpace(string(number))
+	return strings.TrimSpace(c.read("/sys/class/block/" + path.Base(device) + "/dev"))
 }
 
 // User is a process that keeps a file system busy.
@@ -245,6 +225,13 @@ func (v viewer) users(c *Call) []User {
 	return out
 }
 
+// report logs who is in the way.
+func (v viewer) report(c *Call, what string) {
+	for _, u := range v.users(c) {
+		c.Errorf("process %d (%s) still uses %s: %s %s", u.PID, u.Command, what, u.What, u.Path)
+	}
+}
+
 // uses looks at one process. It reads names and tables only: a look at the
 // files themselves could hang.
 func (c *Call) uses(pid int, mounts []Mount) (what, where string, ok bool) {
@@ -275,11 +262,7 @@ func (c *Call) uses(pid int, mounts []Mount) (what, where string, ok bool) {
 		}
 	}
 	// address perms offset dev inode path
-	maps, err := c.Env.FS.ReadFile(dir + "maps")
-	if err != nil {
-		return "", "", false
-	}
-	for line := range strings.Lines(string(maps)) {
+	for line := range strings.Lines(c.read(dir + "maps")) {
 		f := strings.Fields(line)
 		if len(f) >= 6 && strings.HasPrefix(f[5], "/") && inside(strings.Join(f[5:], " ")) {
 			return "mapped", f[5], true
@@ -323,11 +306,7 @@ func (v viewer) detached(c *Call, pid int) (what, where string, ok bool) {
 
 // mountID reads "mnt_id:" of a file in /proc/PID/fdinfo, or -1.
 func (c *Call) mountID(file string) int {
-	text, err := c.Env.FS.ReadFile(file)
-	if err != nil {
-		return -1
-	}
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(c.read(file)) {
 		if v, ok := strings.CutPrefix(line, "mnt_id:"); ok {
 			if n, err := strconv.Atoi(strings.TrimSpace(v)); err == nil {
 				return n

@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -27,7 +28,7 @@ type Greeter interface {
 // Where a package has no mysqld_safe, the server is started itself.
 func MySQL(kill Kill, greeter Greeter) *Agent {
 	m := mysql{kill, greeter}
-	return &Agent{Type: "mysql", Validate: m.verify, Start: m.start, Stop: m.stop, Status: m.status, InProcess: (*Call).checking}
+	return serverAgent("mysql", m.verify, m.start, m.stop, m.status)
 }
 
 type mysql struct {
@@ -35,127 +36,90 @@ type mysql struct {
 	greeter Greeter
 }
 
-func (m mysql) server(c *Call) (*server, error) {
-	inst, err := instanceFile(c)
-	if err != nil {
-		return nil, err
-	}
-	s := &server{kill: m.kill, pid: pidRoot + "/mysql/" + inst + ".pid", programs: []string{"mysqld", "mariadbd"}}
+func (m mysql) server(c *Call) *server {
+	s := &server{kill: m.kill, pid: pidFile(c), programs: []string{"mysqld", "mariadbd"}}
 	// A server that mysqld_safe was just starting has no pid file yet.
 	s.own = func(c *Call) []int { return s.group(c, m.guard(c, s)) }
-	return s, nil
+	return s
 }
 
 // guard is the file with the process of mysqld_safe.
 func (s *server) guard() string { return strings.TrimSuffix(s.pid, ".pid") + ".safe" }
 
 func (m mysql) verify(_ context.Context, c *Call) error {
-	c.Debugf("Verifying Configuration Of %s", c.Instance())
-	if _, err := m.server(c); err != nil {
-		return err
-	}
-	if err := inService(c); err != nil {
-		return err
-	}
 	if a := c.Param("listen_address"); a != "" {
 		if _, err := netip.ParseAddr(a); err != nil {
 			return Fail(BadArguments, "parameter listen_address of %s is %q; it must be an IP address", c.Instance(), a)
 		}
 	}
-	if _, err := c.Seconds("startup_wait", mysqlStartup); err != nil {
-		return err
-	}
-	if _, err := waitFor(c, shutdownWait); err != nil {
-		return err
-	}
-	if _, err := options(c, "mysqld_options"); err != nil {
-		return err
-	}
-	if _, err := m.program(c); err != nil {
+	if _, err := m.settings(c); err != nil {
 		return err
 	}
 	return needsSource(c, c.Param("config_file"))
 }
 
-func (m mysql) program(c *Call) (string, error) {
-	if p := firstFile(c, []string{"/usr/bin/mysqld_safe", "/usr/bin/mariadbd-safe", "/usr/sbin/mysqld", "/usr/libexec/mysqld", "/usr/sbin/mariadbd"}); p != "" {
-		return p, nil
+// settings checks the parameters and finds the program.
+func (m mysql) settings(c *Call) (set settings, err error) {
+	if set.startup, err = c.Seconds("startup_wait", mysqlStartup); err != nil {
+		return set, err
 	}
-	return "", Fail(NotInstalled, "no /usr/bin/mysqld_safe and no server of its own for %s; install MySQL or MariaDB", c.Instance())
-}
-
-// bind is what the server listens on: the parameter, or the service's addresses
-// (a list needs MySQL 8.0.13 or MariaDB 10.11), or "" for none.
-func (m mysql) bind(c *Call) (string, error) {
-	found, err := addresses(c)
-	if err != nil {
-		return "", err
+	if _, err := waitFor(c, shutdownWait); err != nil {
+		return set, err
 	}
-	if a := c.Param("listen_address"); a != "" {
-		return a, nil
+	if set.options, err = options(c, "mysqld_options"); err != nil {
+		return set, err
 	}
-	text := make([]string, len(found))
-	for i, a := range found {
-		text[i] = a.String()
+	set.program = firstFile(c, []string{"/usr/bin/mysqld_safe", "/usr/bin/mariadbd-safe", "/usr/sbin/mysqld", "/usr/libexec/mysqld", "/usr/sbin/mariadbd"})
+	if set.program == "" {
+		return set, Fail(NotInstalled, "no /usr/bin/mysqld_safe and no server of its own for %s; install MySQL or MariaDB", c.Instance())
 	}
-	return strings.Join(text, ","), nil
+	return set, nil
 }
 
 func (m mysql) start(ctx context.Context, c *Call) error {
-	s, err := m.server(c)
-	if err != nil {
-		return err
-	}
+	s := m.server(c)
 	if _, state := s.look(c); state != pidAlive {
 		m.endGuard(ctx, c, s, 0) // it would start the server as well
 	}
 	if done, err := s.begin(ctx, c); done || err != nil {
 		return err
 	}
-	address, err := m.bind(c)
+	ips, err := addresses(c)
 	if err != nil {
 		return err
 	}
-	program, err := m.program(c)
+	set, err := m.settings(c)
 	if err != nil {
 		return err
 	}
-	wait, err := c.Seconds("startup_wait", mysqlStartup)
-	if err != nil {
-		return err
-	}
-	words, err := options(c, "mysqld_options")
-	if err != nil {
-		return err
-	}
-	args := []string{program, "--defaults-file=" + c.Param("config_file"), "--pid-file=" + c.Env.FS.Path(s.pid)}
-	if address != "" { // MariaDB does not start with an empty one
+	args := []string{set.program, "--defaults-file=" + c.Param("config_file"), "--pid-file=" + c.Env.FS.Path(s.pid)}
+	// A list needs MySQL 8.0.13 or MariaDB 10.11. MariaDB does not start with an empty one.
+	if address := cmp.Or(c.Param("listen_address"), joinAddresses(ips, ",")); address != "" {
 		args = append(args, "--bind-address="+address)
 	}
-	safe := strings.HasSuffix(program, "safe")
+	safe := strings.HasSuffix(set.program, "safe")
 	if !safe {
 		args = append(args, "--user=mysql")
 	}
-	if err := m.folder(ctx, c, words); err != nil {
+	if err := m.folder(ctx, c, set.options); err != nil {
 		return err
 	}
 	p, gone, log, err := background(ctx, c, platform.Cmd{
-		Path: program, Args: append(args, words...), Dir: c.Env.FS.Path("/"),
-		Env: []string{"PATH=" + Path, "LC_ALL=C", "HOME=/"},
+		Path: set.program, Args: append(args, set.options...), Dir: c.Env.FS.Path("/"),
+		Env: environ(),
 	})
 	if err == nil && safe {
 		err = c.Env.FS.WriteFile(s.guard(), fmt.Appendf(nil, "%d\n", p.PID()), 0o644)
 	}
 	if err == nil {
-		err = s.await(ctx, c, max(wait, time.Second), gone)
+		err = s.await(ctx, c, max(set.startup, time.Second), gone)
 	}
 	if err != nil {
 		c.Errorf("Starting Service %s > Failed - Timeout Error: %v; last line of %s: %s; the server's own messages are in its error log or the system log", c.Instance(), err, log, lastLogged(c, log))
-		return Quiet(max(Code(err), Generic))
+		return Quiet(Code(err))
 	}
-	m.ready(ctx, c, s, max(wait, time.Second))
-	c.Infof("Starting Service %s > Succeed", c.Instance())
-	return nil
+	m.ready(ctx, c, s, max(set.startup, time.Second))
+	return started(c, nil)
 }
 
 // ready waits until the server greets its clients: it writes its pid file long
@@ -230,8 +194,8 @@ func (m mysql) guarding(c *Call, s *server) int {
 		return 0
 	}
 	// Its number may be another program's by now.
-	line, err := c.Env.FS.ReadFile(procFile(pid, "cmdline"))
-	if err != nil || !strings.Contains(string(line), "safe\x00") || !strings.Contains(string(line), path.Base(s.pid)) {
+	line := c.read(procFile(pid, "cmdline"))
+	if !strings.Contains(line, "safe\x00") || !strings.Contains(line, path.Base(s.pid)) {
 		return 0
 	}
 	return pid
@@ -241,10 +205,7 @@ func (m mysql) guarding(c *Call, s *server) int {
 // the server had crashed, mysqld_safe may be about to start it again: then it
 // is ended first (it takes no signal but SIGKILL).
 func (m mysql) stop(ctx context.Context, c *Call) error {
-	s, err := m.server(c)
-	if err != nil {
-		return neverStarted(c, err)
-	}
+	s := m.server(c)
 	wait := patience(c, shutdownWait)
 	if _, state := s.look(c); state != pidAlive && s.main(c) == 0 {
 		m.endGuard(ctx, c, s, 0)
@@ -284,9 +245,5 @@ func (m mysql) endGuard(ctx context.Context, c *Call, s *server, patience time.D
 }
 
 func (m mysql) status(_ context.Context, c *Call) error {
-	s, err := m.server(c)
-	if err != nil {
-		return err
-	}
-	return s.monitor(c)
+	return m.server(c).monitor(c)
 }

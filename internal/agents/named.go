@@ -2,7 +2,6 @@ package agents
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"strings"
 	"time"
@@ -20,47 +19,37 @@ const namedWait = 5 * time.Second
 // there is one and named_options does not say another.
 func BIND(kill Kill) *Agent {
 	n := named{kill}
-	return &Agent{Type: "named", Validate: n.verify, Start: n.start, Stop: n.stop, Status: n.status, InProcess: (*Call).checking}
+	return serverAgent("named", n.verify, n.start, n.stop, n.status)
 }
 
 type named struct{ kill Kill }
 
 // server has its pid file in a folder of its own: named writes it as its own
 // user, and makes a lock file beside it.
-func (n named) server(c *Call) (*server, error) {
-	inst, err := instanceFile(c)
-	if err != nil {
-		return nil, err
-	}
-	return &server{kill: n.kill, pid: pidRoot + "/named/" + inst + ".pid", programs: []string{"named", "named-sdb", "named_sdb"}}, nil
+func (n named) server(c *Call) *server {
+	return &server{kill: n.kill, pid: pidFile(c), programs: []string{"named", "named-sdb", "named_sdb"}}
 }
 
-func (n named) program(c *Call) (string, error) {
+// settings checks the parameters and finds the program.
+func (n named) settings(c *Call) (set settings, err error) {
+	if set.options, err = options(c, "named_options"); err != nil {
+		return set, err
+	}
+	if _, err := waitFor(c, namedWait); err != nil {
+		return set, err
+	}
 	names := []string{"/usr/sbin/named"}
 	if c.Bool("named_sdb") {
 		names = []string{"/usr/sbin/named-sdb", "/usr/sbin/named_sdb"}
 	}
-	if p := firstFile(c, names); p != "" {
-		return p, nil
+	if set.program = firstFile(c, names); set.program == "" {
+		return set, Fail(NotInstalled, "no %s; install BIND", strings.Join(names, " and no "))
 	}
-	return "", Fail(NotInstalled, "no %s; install BIND", strings.Join(names, " and no "))
+	return set, nil
 }
 
 func (n named) verify(ctx context.Context, c *Call) error {
-	c.Debugf("Verifying Configuration Of %s", c.Instance())
-	if _, err := n.server(c); err != nil {
-		return err
-	}
-	if err := inService(c); err != nil {
-		return err
-	}
-	if _, err := options(c, "named_options"); err != nil {
-		return err
-	}
-	if _, err := waitFor(c, namedWait); err != nil {
-		return err
-	}
-	if _, err := n.program(c); err != nil {
+	if _, err := n.settings(c); err != nil {
 		return err
 	}
 	dir := c.Param("named_working_dir")
@@ -71,30 +60,16 @@ func (n named) verify(ctx context.Context, c *Call) error {
 	if err := needsSource(c, file); err != nil {
 		return err
 	}
-	return n.check(ctx, c, file)
-}
-
-// check asks BIND's own checker, if it is installed.
-func (n named) check(ctx context.Context, c *Call, file string) error {
 	if _, err := c.Find("named-checkconf"); err != nil {
-		return nil
+		return nil // it is optional
 	}
 	c.Debugf("Checking Syntax Of The File %s", file)
-	o, err := c.Run(ctx, platform.Cmd{
-		Path: "named-checkconf", Args: []string{"named-checkconf", c.Env.FS.Path(file)},
-		Dir: c.Env.FS.Path(c.Param("named_working_dir")), Limit: checkLimit,
-	})
-	if err != nil {
-		return err
-	}
-	return checked(c, file, o)
+	cmd := platform.Cmd{Path: "named-checkconf", Args: []string{"named-checkconf", c.Env.FS.Path(file)}, Dir: c.Env.FS.Path(dir)}
+	return checkSyntax(ctx, c, file, cmd, Output.All)
 }
 
 func (n named) start(ctx context.Context, c *Call) error {
-	s, err := n.server(c)
-	if err != nil {
-		return err
-	}
+	s := n.server(c)
 	if done, err := s.begin(ctx, c); done || err != nil {
 		return err
 	}
@@ -110,28 +85,19 @@ func (n named) start(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	words, err := options(c, "named_options")
+	set, err := n.settings(c)
 	if err != nil {
 		return err
 	}
-	program, err := n.program(c)
-	if err != nil {
-		return err
-	}
-	words, user := n.user(c, words)
+	words, user := n.user(c, set.options)
 	if err := owned(ctx, c, pidRoot+"/named", user); err != nil {
 		return err
 	}
-	o, err := c.Run(ctx, platform.Cmd{
-		Path: program, Args: append([]string{program, "-c", c.Env.FS.Path(to)}, words...),
-		Dir: c.Env.FS.Path(c.Param("named_working_dir")), Limit: c.Budget(startLimit),
-	})
-	if err == nil && !o.OK() {
-		err = fmt.Errorf("named: %s; its own messages are in the system log", o.Why())
+	cmd := platform.Cmd{
+		Path: set.program, Args: append([]string{set.program, "-c", c.Env.FS.Path(to)}, words...),
+		Dir: c.Env.FS.Path(c.Param("named_working_dir")),
 	}
-	if err == nil {
-		err = s.await(ctx, c, c.Budget(startLimit), nil)
-	}
+	err = s.launch(ctx, c, cmd, func(o Output) string { return "named: " + o.Why() + "; its own messages are in the system log" })
 	if err == nil {
 		want := make([]netip.AddrPort, len(ips))
 		for i, a := range ips {
@@ -144,23 +110,13 @@ func (n named) start(ctx context.Context, c *Call) error {
 			}
 		}
 	}
-	if err != nil {
-		c.Errorf("Starting Service %s > Failed: %v", c.Instance(), err)
-		return Quiet(max(Code(err), Generic))
-	}
-	c.Infof("Starting Service %s > Succeed", c.Instance())
-	return nil
+	return started(c, err)
 }
 
 // user is the user that named runs as; the options get one if they have none.
 func (n named) user(c *Call, words []string) ([]string, string) {
-	for i, w := range words {
-		if w == "-u" && i+1 < len(words) {
-			return words, words[i+1]
-		}
-		if u, ok := strings.CutPrefix(w, "-u"); ok && u != "" {
-			return words, u
-		}
+	if u, ok := optionValue(words, "-u"); ok {
+		return words, u
 	}
 	for _, u := range []string{"named", "bind"} {
 		if isUser(c, u) {
@@ -171,17 +127,9 @@ func (n named) user(c *Call, words []string) ([]string, string) {
 }
 
 func (n named) stop(ctx context.Context, c *Call) error {
-	s, err := n.server(c)
-	if err != nil {
-		return neverStarted(c, err)
-	}
-	return s.end(ctx, c, step{SIGTERM, patience(c, namedWait)})
+	return n.server(c).end(ctx, c, step{SIGTERM, patience(c, namedWait)})
 }
 
 func (n named) status(_ context.Context, c *Call) error {
-	s, err := n.server(c)
-	if err != nil {
-		return err
-	}
-	return s.monitor(c)
+	return n.server(c).monitor(c)
 }

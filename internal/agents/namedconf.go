@@ -1,9 +1,11 @@
 package agents
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -124,28 +126,23 @@ func joinTokens(t []namedToken) string {
 // namedConf is the given configuration with the resource's addresses and pid
 // file in its options. Included files that hold the options are taken in.
 func namedConf(c *Call, file string, ips []netip.Addr, pid string) (string, error) {
-	var b strings.Builder
-	fmt.Fprintf(&b, "# Made from %s for %s. A file that is edited is left alone from then on.\n", file, c.Instance())
 	body, found, err := namedFile(c, file, ips, pid, 0)
 	if err != nil {
 		return "", err
 	}
-	b.WriteString(body)
 	if !found {
-		fmt.Fprintf(&b, "\noptions {\n\tdirectory \"%s\";\n%s};\n", c.Param("named_working_dir"), namedOptions(ips, pid, nil))
+		body += fmt.Sprintf("\noptions {\n\tdirectory \"%s\";\n%s};\n", c.Param("named_working_dir"), namedOptions(ips, pid, nil))
 	}
-	return b.String(), nil
+	return madeFrom(c, file) + body, nil
 }
 
-// listenOn is what a removed listen-on statement said beside its addresses.
-type listenOn struct{ extra string } // "port 5353", "tls ephemeral"
-
-// namedOptions are the resource's statements for the options.
-func namedOptions(ips []netip.Addr, pid string, ports []listenOn) string {
+// namedOptions are the resource's statements for the options. ports holds what each
+// removed listen-on said before its addresses: "", " port 5353", " tls ephemeral".
+func namedOptions(ips []netip.Addr, pid string, ports []string) string {
 	var b strings.Builder
 	if len(ips) > 0 {
 		if len(ports) == 0 {
-			ports = []listenOn{{}}
+			ports = []string{""}
 		}
 		for _, p := range ports {
 			for _, family := range []string{"listen-on", "listen-on-v6"} {
@@ -155,10 +152,7 @@ func namedOptions(ips []netip.Addr, pid string, ports []listenOn) string {
 						list += " " + a.WithZone("").String() + ";"
 					}
 				}
-				if list == "" {
-					list = " none;"
-				}
-				fmt.Fprintf(&b, "\t%s%s {%s };\n", family, p.extra, list)
+				fmt.Fprintf(&b, "\t%s%s {%s };\n", family, p, cmp.Or(list, " none;"))
 			}
 		}
 	}
@@ -228,7 +222,7 @@ func readNamed(c *Call, file string) ([]namedToken, []statement, error) {
 func rewriteOptions(tokens []namedToken, s statement, inner []statement, ips []netip.Addr, pid string) string {
 	var b strings.Builder
 	last := s.open + 1
-	var ports []listenOn
+	var ports []string
 	for _, o := range inner {
 		name := ""
 		if len(o.words) > 0 {
@@ -238,7 +232,7 @@ func rewriteOptions(tokens []namedToken, s statement, inner []statement, ips []n
 		if name != "pid-file" && (!listen || len(ips) == 0) {
 			continue
 		}
-		if p := (listenOn{joinWords(o.words)}); listen && !hasPort(ports, p) {
+		if p := strings.TrimPrefix(strings.Join(o.words, " "), name); listen && !slices.Contains(ports, p) {
 			ports = append(ports, p)
 		}
 		b.WriteString(joinTokens(tokens[last:o.from]))
@@ -251,22 +245,4 @@ func rewriteOptions(tokens []namedToken, s statement, inner []statement, ips []n
 
 func (s statement) includesOneFile() bool {
 	return len(s.words) == 2 && s.words[0] == "include" && !strings.ContainsAny(s.words[1], "*?[")
-}
-
-// joinWords are the words after the first, each with a blank in front.
-func joinWords(words []string) string {
-	out := ""
-	for _, w := range words[1:] {
-		out += " " + w
-	}
-	return out
-}
-
-func hasPort(list []listenOn, p listenOn) bool {
-	for _, o := range list {
-		if o == p {
-			return true
-		}
-	}
-	return false
 }

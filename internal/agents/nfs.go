@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // nfsWait is for the daemons of the NFS server to appear or go. Our choice: nfsd
@@ -68,11 +70,7 @@ func nfsMissing(c *Call) []string {
 // nfsThreads reports whether the kernel has threads of the server for this
 // network namespace (nfsd(7), "threads"); in a container they are no processes.
 func nfsThreads(c *Call) bool {
-	text, err := c.Env.FS.ReadFile("/proc/fs/nfsd/threads")
-	if err != nil {
-		return false
-	}
-	n, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	n, err := strconv.Atoi(strings.TrimSpace(c.read("/proc/fs/nfsd/threads")))
 	return err == nil && n > 0
 }
 
@@ -81,38 +79,12 @@ func nfsThreads(c *Call) bool {
 func nfsStart(ctx context.Context, c *Call) error {
 	if unit := nfsUnit(c); unit != "" {
 		for _, u := range []string{"rpc-statd.service", unit} {
-			if _, err := c.Must(ctx, c.Budget(ActionLimit), "systemctl", "start", "--", u); err != nil {
+			if err := c.Must(ctx, c.Budget(ActionLimit), "systemctl", "start", "--", u); err != nil {
 				return err
 			}
 		}
-	} else {
-		missing := nfsMissing(c)
-		if err := portmap(ctx, c); err != nil {
-			return err
-		}
-		for _, d := range []struct {
-			name string
-			args []string
-		}{
-			{"rpc.statd", nil},
-			// 8 threads: the default of nfsd(8).
-			{"rpc.nfsd", []string{"8"}},
-			{"rpc.mountd", nil},
-		} {
-			daemon := d.name
-			if daemon == "rpc.nfsd" {
-				daemon = "nfsd"
-			}
-			if !slices.Contains(missing, daemon) {
-				continue
-			}
-			if daemon == "nfsd" {
-				nfsMount(ctx, c)
-			}
-			if _, err := c.Must(ctx, QueryLimit, d.name, d.args...); err != nil {
-				return err
-			}
-		}
+	} else if err := nfsStartDaemons(ctx, c); err != nil {
+		return err
 	}
 	var missing []string
 	if !c.Poll(ctx, pollInterval, nfsWait, func() bool { missing = nfsMissing(c); return len(missing) == 0 }) {
@@ -121,14 +93,32 @@ func nfsStart(ctx context.Context, c *Call) error {
 	return nil
 }
 
+// nfsStartDaemons starts the missing daemons without systemd.
+func nfsStartDaemons(ctx context.Context, c *Call) error {
+	missing := nfsMissing(c)
+	err := portmap(ctx, c)
+	if err == nil && slices.Contains(missing, "rpc.statd") {
+		err = c.Must(ctx, QueryLimit, "rpc.statd")
+	}
+	if err == nil && slices.Contains(missing, "nfsd") {
+		if !c.exists("/proc/fs/nfsd/threads") { // if the mount fails, rpc.nfsd says what it lacks
+			c.warn(c.Must(ctx, QueryLimit, "mount", "-t", "nfsd", "nfsd", "/proc/fs/nfsd"))
+		}
+		err = c.Must(ctx, QueryLimit, "rpc.nfsd", "8") // threads: the default of nfsd(8)
+	}
+	if err == nil && slices.Contains(missing, "rpc.mountd") {
+		err = c.Must(ctx, QueryLimit, "rpc.mountd")
+	}
+	return err
+}
+
 // portmap starts rpcbind where it does not run: rpc.statd registers there and
 // ends without a word if it cannot. The NFS server's stop leaves it alone.
 func portmap(ctx context.Context, c *Call) error {
 	if len(systemDaemons(c, "rpcbind")) > 0 {
 		return nil
 	}
-	_, err := c.Must(ctx, QueryLimit, "rpcbind")
-	return err
+	return c.Must(ctx, QueryLimit, "rpcbind")
 }
 
 // exported checks the path that an NFS resource inherits from its file system.
@@ -143,15 +133,14 @@ func exported(c *Call) error {
 	return nil
 }
 
-// nfsMount mounts the file system of nfsd where nothing else did; rpc.nfsd
-// says itself what it lacks.
-func nfsMount(ctx context.Context, c *Call) {
-	if _, err := c.Env.FS.Stat("/proc/fs/nfsd/threads"); err == nil {
-		return
+// endDaemons sends SIGTERM to daemons of the system.
+func endDaemons(c *Call, kill Kill, names ...string) error {
+	for _, p := range systemDaemons(c, names...) {
+		if err := kill(p.PID, SIGTERM); err != nil && Alive(c, p.PID) {
+			return Fail(Generic, "end %s (process %d): %w", p.Command, p.PID, err)
+		}
 	}
-	if _, err := c.Must(ctx, QueryLimit, "mount", "-t", "nfsd", "nfsd", "/proc/fs/nfsd"); err != nil {
-		c.Warnf("%v", err)
-	}
+	return nil
 }
 
 // nfsStop stops the node's NFS server; with it what it exports is not served
@@ -159,21 +148,19 @@ func nfsMount(ctx context.Context, c *Call) {
 func nfsStop(ctx context.Context, c *Call, kill Kill) error {
 	if unit := nfsUnit(c); unit != "" {
 		for _, u := range []string{unit, "rpc-statd.service"} {
-			if _, err := c.Must(ctx, c.Budget(ActionLimit), "systemctl", "stop", "--", u); err != nil {
+			if err := c.Must(ctx, c.Budget(ActionLimit), "systemctl", "stop", "--", u); err != nil {
 				return err
 			}
 		}
 	} else {
 		missing := nfsMissing(c)
 		if !slices.Contains(missing, "nfsd") {
-			if _, err := c.Must(ctx, QueryLimit, "rpc.nfsd", "0"); err != nil {
+			if err := c.Must(ctx, QueryLimit, "rpc.nfsd", "0"); err != nil {
 				return err
 			}
 		}
-		for _, p := range systemDaemons(c, "rpc.mountd", "rpc.statd") {
-			if err := kill(p.PID, SIGTERM); err != nil && Alive(c, p.PID) {
-				return Fail(Generic, "end %s (process %d): %w", p.Command, p.PID, err)
-			}
+		if err := endDaemons(c, kill, "rpc.mountd", "rpc.statd"); err != nil {
+			return err
 		}
 	}
 	var left []string
@@ -190,12 +177,12 @@ func nfsStop(ctx context.Context, c *Call, kill Kill) error {
 
 // nfsUnit is the unit of the NFS server if systemd runs here and has it, else "".
 func nfsUnit(c *Call) string {
-	if _, err := c.Env.FS.Stat("/run/systemd/system"); err != nil {
+	if !c.exists("/run/systemd/system") {
 		return ""
 	}
 	for _, u := range []string{"nfs-server.service", "nfs-kernel-server.service", "nfsserver.service"} {
 		for _, dir := range []string{"/etc/systemd/system/", "/usr/lib/systemd/system/", "/lib/systemd/system/"} {
-			if _, err := c.Env.FS.Stat(dir + u); err == nil {
+			if c.exists(dir + u) {
 				return u
 			}
 		}
@@ -205,7 +192,7 @@ func nfsUnit(c *Call) string {
 
 // NFSExport holds the place of a path below a file system. It exports nothing
 // itself; it sees to it that the NFS server runs.
-func NFSExport(kill Kill) *Agent {
+func NFSExport() *Agent {
 	ensure := func(ctx context.Context, c *Call) error {
 		missing := nfsMissing(c)
 		if len(missing) == 0 {
@@ -222,15 +209,11 @@ func NFSExport(kill Kill) *Agent {
 		Start: ensure,
 		// The clients below have been unexported; an NFS server that cannot be
 		// started does not keep the path.
-		Stop: func(context.Context, *Call) error { return nil },
+		Stop: nothing,
 		Status: func(_ context.Context, c *Call) error {
 			missing := nfsMissing(c)
 			for _, d := range missing {
-				if c.Probe() {
-					c.Debugf("NFS daemon %s is not running.", d)
-				} else {
-					c.Errorf("NFS daemon %s is not running.", d)
-				}
+				c.absentf("NFS daemon %s is not running.", d)
 			}
 			if len(missing) > 0 {
 				return Quiet(NotRunning)
@@ -386,12 +369,8 @@ func (n nfsClient) start(ctx context.Context, c *Call) error {
 		if last = o.Last(); !o.OK() {
 			continue
 		}
-		list, err := n.exports(ctx, c, false)
-		if err != nil {
+		if name, err := n.lookup(ctx, c, false); err != nil || name != "" {
 			return err
-		}
-		if n.exportedAs(ctx, c, list) != "" {
-			return nil
 		}
 	}
 	return Fail(Generic, "exportfs did not export %s: %s", n.what(c), last)
@@ -403,14 +382,13 @@ func (n nfsClient) stop(ctx context.Context, c *Call) error {
 	if c.Param("target") == "" || c.Param("path") == "" || strings.HasPrefix(c.Param("target"), "-") {
 		return nil // cannot have been exported
 	}
-	list, err := n.exports(ctx, c, false)
+	name, err := n.lookup(ctx, c, false)
 	if err != nil {
 		if Code(err) == NotInstalled || slices.Contains(nfsMissing(c), "nfsd") {
 			return nil // nobody serves it
 		}
 		return err
 	}
-	name := n.exportedAs(ctx, c, list)
 	if name == "" {
 		c.Debugf("%s is not exported", n.what(c))
 		return nil
@@ -421,38 +399,28 @@ func (n nfsClient) stop(ctx context.Context, c *Call) error {
 	} else if !o.OK() {
 		c.Debugf("exportfs -u %s: %s", n.what(c), o.Last())
 	}
-	if list, err = n.exports(ctx, c, false); err != nil {
+	if left, err := n.lookup(ctx, c, false); err != nil || left == "" {
 		return err
-	}
-	if n.exportedAs(ctx, c, list) == "" {
-		return nil
 	}
 	// Its table has another name for the target.
-	if _, err := c.Must(ctx, QueryLimit, "exportfs", "-u", bracketed(name)+":"+c.Param("path")); err != nil {
+	if err := c.Must(ctx, QueryLimit, "exportfs", "-u", bracketed(name)+":"+c.Param("path")); err != nil {
 		return err
 	}
-	if list, err = n.exports(ctx, c, false); err == nil && n.exportedAs(ctx, c, list) != "" {
-		err = Fail(Generic, "%s is still exported after exportfs -u", n.what(c))
+	if left, err := n.lookup(ctx, c, false); err != nil || left == "" {
+		return err
 	}
-	return err
+	return Fail(Generic, "%s is still exported after exportfs -u", n.what(c))
 }
 
 func (n nfsClient) status(ctx context.Context, c *Call) error {
-	list, err := n.exports(ctx, c, c.Bool("use_cache"))
-	if err != nil {
-		if Code(err) == NotInstalled && c.Probe() {
-			return Quiet(NotRunning)
-		}
+	name, err := n.lookup(ctx, c, c.Bool("use_cache"))
+	if Code(err) == NotInstalled && c.Probe() {
+		return Quiet(NotRunning)
+	}
+	if err != nil || name != "" {
 		return err
 	}
-	if n.exportedAs(ctx, c, list) != "" {
-		return nil
-	}
-	if c.Probe() {
-		c.Debugf("nfsclient:%s is missing!", c.Name)
-	} else {
-		c.Errorf("nfsclient:%s is missing!", c.Name)
-	}
+	c.absentf("nfsclient:%s is missing!", c.Name)
 	return Quiet(NotRunning)
 }
 
@@ -472,32 +440,28 @@ func (n nfsClient) recover(ctx context.Context, c *Call) error {
 // export is one line of "exportfs -v".
 type export struct{ path, client string }
 
-// exports reads the export table, with cached one that other clients of the
-// service have read a moment ago.
-func (n nfsClient) exports(ctx context.Context, c *Call, cached bool) ([]export, error) {
+// lookup returns the target's name in the export table, or "". With cached it may use the
+// table that another client of the service has just read.
+func (n nfsClient) lookup(ctx context.Context, c *Call, cached bool) (string, error) {
 	file := n.cache(c)
 	if cached && file != "" {
 		if info, err := c.Env.FS.Stat(file); err == nil {
 			age := c.Env.Clock.Now().Sub(info.ModTime())
 			if text, err := readLimited(c, file, outputSize); err == nil && age >= 0 && age < cacheAge {
-				return parseExports(string(text)), nil
+				return n.exportedAs(ctx, c, parseExports(string(text))), nil
 			}
 		}
 	}
-	o, err := c.Must(ctx, QueryLimit, "exportfs", "-v")
+	table, err := c.Query(ctx, QueryLimit, "exportfs", "-v")
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	if cached && file != "" {
-		err := c.Env.FS.MkdirAll(cacheRoot, 0o755)
-		if err == nil {
-			err = c.Env.FS.WriteFile(file, []byte(o.Stdout), 0o600)
-		}
-		if err != nil {
+		if err := c.write(file, table, 0o600); err != nil {
 			c.Warnf("Cache the export table: %v", err)
 		}
 	}
-	return parseExports(o.Stdout), nil
+	return n.exportedAs(ctx, c, parseExports(table)), nil
 }
 
 // cache is the file of the service's cached table, or "" without a service.
@@ -548,7 +512,7 @@ func parseExports(text string) []export {
 		if client == "<world>" {
 			client = "*"
 		}
-		out = append(out, export{unescape(name), client})
+		out = append(out, export{platform.UnescapePath(name), client})
 	}
 	return out
 }

@@ -18,10 +18,7 @@ func NFSServer(kill Kill) *Agent {
 	n := nfsServer{kill}
 	return &Agent{
 		Type: "nfsserver", Validate: n.verify, Start: n.start, Stop: n.stop, Status: n.status,
-		More: []Named{
-			{Name: "add-client", Do: func(_ context.Context, c *Call) error { return n.client(c, true) }},
-			{Name: "del-client", Do: func(_ context.Context, c *Call) error { return n.client(c, false) }},
-		},
+		More: []Named{{"add-client", n.client}, {"del-client", n.client}},
 	}
 }
 
@@ -84,7 +81,7 @@ func (n nfsServer) start(ctx context.Context, c *Call) error {
 		if n.bound(c, b[1]) {
 			continue
 		}
-		if _, err := c.Must(ctx, QueryLimit, "mount", "--bind", "--", c.Env.FS.Path(b[0]), c.Env.FS.Path(b[1])); err != nil {
+		if err := c.Must(ctx, QueryLimit, "mount", "--bind", "--", c.Env.FS.Path(b[0]), c.Env.FS.Path(b[1])); err != nil {
 			return err
 		}
 	}
@@ -121,9 +118,8 @@ func (n nfsServer) tree(ctx context.Context, c *Call) error {
 		}
 	}
 	for _, like := range []string{varNFS + "/statd", varNFS + "/sm"} {
-		if _, err := c.Env.FS.Stat(like); err == nil && !n.bound(c, like) {
-			_, err := c.Must(ctx, QueryLimit, "chown", "-R", "--reference="+c.Env.FS.Path(like), "--", c.Env.FS.Path(base+"/statd"))
-			return err
+		if c.exists(like) && !n.bound(c, like) {
+			return c.Must(ctx, QueryLimit, "chown", "-R", "--reference="+c.Env.FS.Path(like), "--", c.Env.FS.Path(base+"/statd"))
 		}
 	}
 	return nil
@@ -132,13 +128,10 @@ func (n nfsServer) tree(ctx context.Context, c *Call) error {
 // endStatd ends an rpc.statd that was started for something else: it keeps its
 // list on this node.
 func (n nfsServer) endStatd(ctx context.Context, c *Call) error {
-	running := func() bool { return !slices.Contains(nfsMissing(c), "rpc.statd") }
-	for _, p := range systemDaemons(c, "rpc.statd") {
-		if err := n.kill(p.PID, SIGTERM); err != nil && Alive(c, p.PID) {
-			return Fail(Generic, "end rpc.statd (process %d): %w", p.PID, err)
-		}
+	if err := endDaemons(c, n.kill, "rpc.statd"); err != nil {
+		return err
 	}
-	if !c.Poll(ctx, pollInterval, lastWait, func() bool { return !running() }) {
+	if !c.Poll(ctx, pollInterval, lastWait, func() bool { return slices.Contains(nfsMissing(c), "rpc.statd") }) {
 		return Fail(Generic, "rpc.statd does not end")
 	}
 	return nil
@@ -147,17 +140,11 @@ func (n nfsServer) endStatd(ctx context.Context, c *Call) error {
 // statd starts rpc.statd with the service's state and this agent as callout.
 func (n nfsServer) statd(ctx context.Context, c *Call) error {
 	args := []string{"rpc.statd", "-P", c.Env.FS.Path(n.base(c) + "/statd")}
-	callout := ""
-	for _, f := range []string{"/usr/share/cluster/nfsserver.sh", "/usr/lib/ocf/resource.d/haobox/nfsserver"} {
-		if _, err := c.Env.FS.Stat(f); err == nil {
-			callout = c.Env.FS.Path(f)
-			break
-		}
-	}
-	if callout == "" {
-		c.Warnf("The agent is installed neither for rgmanager nor for Pacemaker: rpc.statd cannot report its clients to it")
+	callouts := []string{"/usr/share/cluster/nfsserver.sh", "/usr/lib/ocf/resource.d/haobox/nfsserver"}
+	if i := slices.IndexFunc(callouts, c.exists); i >= 0 {
+		args = append(args, "-H", c.Env.FS.Path(callouts[i]))
 	} else {
-		args = append(args, "-H", callout)
+		c.Warnf("The agent is installed neither for rgmanager nor for Pacemaker: rpc.statd cannot report its clients to it")
 	}
 	if p := c.Param("statdport"); p != "" {
 		args = append(args, "-p", p)
@@ -192,7 +179,7 @@ func (n nfsServer) stop(ctx context.Context, c *Call) error {
 		if !n.bound(c, b[1]) {
 			continue
 		}
-		if _, err := c.Must(ctx, QueryLimit, "umount", noLook, "--", c.Env.FS.Path(b[1])); err != nil {
+		if err := c.Must(ctx, QueryLimit, "umount", noLook, "--", c.Env.FS.Path(b[1])); err != nil {
 			return err
 		}
 	}
@@ -230,14 +217,10 @@ func (n nfsServer) status(_ context.Context, c *Call) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	say := c.Errorf
-	if !c.checking() || c.Probe() {
-		say = c.Debugf
-	}
 	for _, d := range missing {
-		say("NFS daemon %s is not running.", d)
+		c.absentf("NFS daemon %s is not running.", d)
 	}
-	if len(missing) == len(nfsDaemons()) || slices.Contains(missing, "nfsd") {
+	if slices.Contains(missing, "nfsd") {
 		return Quiet(NotRunning)
 	}
 	return Quiet(Generic)
@@ -245,14 +228,14 @@ func (n nfsServer) status(_ context.Context, c *Call) error {
 
 // client is a callout of rpc.statd: the words are the action, the client's name
 // and the server's.
-func (n nfsServer) client(c *Call, add bool) error {
+func (n nfsServer) client(ctx context.Context, c *Call) error {
 	if len(c.Args) == 0 {
 		return Fail(BadArguments, "%s needs the name of a client", c.Action)
 	}
-	if err := n.verify(context.Background(), c); err != nil {
+	if err := n.verify(ctx, c); err != nil {
 		return err
 	}
-	return n.mark(c, c.Args[0], add)
+	return n.mark(c, c.Args[0], c.Action == "add-client")
 }
 
 // mark keeps or drops a client's name as a file. Names come from the network.

@@ -32,7 +32,7 @@ func OCFAgent(kill Kill) *Agent {
 		Reload:   func(ctx context.Context, c *Call) error { return runOCF(ctx, c, "reload") },
 		Validate: validateOCF,
 		// It waits for a program that can be killed, nothing else.
-		InProcess: func(*Call) bool { return true },
+		InProcess: always,
 	}
 }
 
@@ -40,17 +40,9 @@ func OCFAgent(kill Kill) *Agent {
 func ocfFile(c *Call) (provider, typ, file string, err error) {
 	name := strings.TrimPrefix(c.Param("agent"), "ocf:")
 	provider, typ, ok := strings.Cut(name, ":")
-	wrong := func(s string) bool {
-		return s == "" || strings.HasPrefix(s, ".") || strings.ContainsFunc(s, func(r rune) bool {
-			return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("-_.", r)
-		})
-	}
+	wrong := func(s string) bool { return s == "" || s[0] == '.' || !alphanumeric(s, "-_.") }
 	if !ok || wrong(provider) || wrong(typ) {
-		bad := BadArguments
-		if c.Dialect == OCF {
-			bad = NotConfigured
-		}
-		return "", "", "", Fail(bad, "parameter agent of %s is %q; it must be PROVIDER:TYPE, the name of a file %s/resource.d/PROVIDER/TYPE", c.Instance(), c.Param("agent"), ocfRoot)
+		return "", "", "", c.misconfigured("parameter agent of %s is %q; it must be PROVIDER:TYPE, the name of a file %s/resource.d/PROVIDER/TYPE", c.Instance(), c.Param("agent"), ocfRoot)
 	}
 	return provider, typ, ocfRoot + "/resource.d/" + provider + "/" + typ, nil
 }
@@ -92,13 +84,12 @@ func runOCF(ctx context.Context, c *Call, word string) error {
 	if word == "monitor" && !c.Probe() {
 		interval = 1 // anything but 0: this is no probe
 	}
-	env := []string{
-		"PATH=" + Path, "LC_ALL=C", "HOME=/",
-		"OCF_ROOT=" + ocfRoot, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=0",
-		"OCF_RESOURCE_INSTANCE=" + c.Name, "OCF_RESOURCE_TYPE=" + typ, "OCF_RESOURCE_PROVIDER=" + provider,
-		"OCF_CHECK_LEVEL=" + level,
-		"OCF_RESKEY_CRM_meta_name=" + word, "OCF_RESKEY_CRM_meta_interval=" + strconv.Itoa(interval*1000),
-	}
+	env := append(environ(),
+		"OCF_ROOT="+ocfRoot, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=0",
+		"OCF_RESOURCE_INSTANCE="+c.Name, "OCF_RESOURCE_TYPE="+typ, "OCF_RESOURCE_PROVIDER="+provider,
+		"OCF_CHECK_LEVEL="+level,
+		"OCF_RESKEY_CRM_meta_name="+word, "OCF_RESKEY_CRM_meta_interval="+strconv.Itoa(interval*1000),
+	)
 	if root := c.root(); root != "" {
 		env = append(env, rootVariable+"="+root)
 	}
@@ -110,7 +101,7 @@ func runOCF(ctx context.Context, c *Call, word string) error {
 			env = append(env, "OCF_RESKEY_"+p.Name+"="+p.Value)
 		}
 	}
-	o, err := c.Stream(ctx, platform.Cmd{Path: file, Args: []string{file, word}, Env: env}, func(line string) { c.ocfLine(word, line) })
+	o, err := c.Stream(ctx, file, word, env, func(line string) { c.ocfLine(word, line) })
 	if err != nil {
 		return err
 	}

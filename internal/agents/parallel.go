@@ -34,6 +34,6 @@ func (m mounter) parallel(c *Call) bool {
 // parallel reports whether an address is independent of the others. With
 // prefer_interface it may bring the network for the next one, with update_source the
 // last one wins, and nfslock acts on the node's NFS server.
-func (ipAgent) parallel(c *Call) bool {
+func (*ipAgent) parallel(c *Call) bool {
 	return c.Param("prefer_interface") == "" && !c.Bool("update_source") && !c.Bool("nfslock")
 }

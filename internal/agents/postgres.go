@@ -31,19 +31,15 @@ const (
 // shutdown (PostgreSQL documentation, "Shutting Down the Server").
 func Postgres(kill Kill) *Agent {
 	p := postgres{kill}
-	return &Agent{Type: "postgres-8", Validate: p.verify, Start: p.start, Stop: p.stop, Status: p.status, InProcess: (*Call).checking}
+	return serverAgent("postgres-8", p.verify, p.start, p.stop, p.status)
 }
 
 type postgres struct{ kill Kill }
 
-func (p postgres) server(c *Call) (*server, error) {
-	inst, err := instanceFile(c)
-	if err != nil {
-		return nil, err
-	}
-	s := &server{kill: p.kill, pid: pidRoot + "/postgres-8/" + inst + ".pid", programs: []string{"postgres", "postmaster"}}
+func (p postgres) server(c *Call) *server {
+	s := &server{kill: p.kill, pid: pidFile(c), programs: []string{"postgres", "postmaster"}}
 	s.own = func(c *Call) []int { return p.inData(c, s) }
-	return s, nil
+	return s
 }
 
 // inData lists the server's processes that work in the data folder. Each child
@@ -55,7 +51,7 @@ func (p postgres) inData(c *Call, s *server) []int {
 	if err != nil {
 		return nil
 	}
-	dir := dataFolder(words)
+	dir, _ := optionValue(words, "-D")
 	if dir == "" {
 		dir = dataDirectory(c)
 	}
@@ -66,17 +62,13 @@ func (p postgres) inData(c *Call, s *server) []int {
 	if err != nil {
 		return nil // nothing can be written to a folder that is not there
 	}
-	var out []int
-	for _, proc := range Processes(c) {
-		exe, err := c.Env.FS.Readlink(procFile(proc.PID, "exe"))
-		if err != nil || !s.ours(exe) || !Alive(c, proc.PID) {
-			continue
+	return c.pids(func(pid int) bool {
+		if !s.ours(c, pid) || !Alive(c, pid) {
+			return false
 		}
-		if cwd, err := c.Env.FS.Stat(procFile(proc.PID, "cwd")); err == nil && os.SameFile(cwd, data) {
-			out = append(out, proc.PID)
-		}
-	}
-	return out
+		cwd, err := c.Env.FS.Stat(procFile(pid, "cwd"))
+		return err == nil && os.SameFile(cwd, data)
+	})
 }
 
 // dataDirectory is the last data_directory of the configuration file, or "".
@@ -106,54 +98,36 @@ func dataDirectory(c *Call) string {
 }
 
 func (p postgres) verify(_ context.Context, c *Call) error {
-	c.Debugf("Verifying Configuration Of %s", c.Instance())
-	if _, err := p.server(c); err != nil {
-		return err
-	}
-	if err := inService(c); err != nil {
-		return err
-	}
 	if user := c.Param("postmaster_user"); strings.HasPrefix(user, "-") || !isUser(c, user) {
 		return Fail(BadArguments, "parameter postmaster_user of %s is %q; /etc/passwd has no such user", c.Instance(), user)
 	}
-	if _, err := options(c, "postmaster_options"); err != nil {
-		return err
-	}
-	if _, err := c.Seconds("startup_wait", postgresStartup); err != nil {
-		return err
-	}
-	if _, err := waitFor(c, postgresSmart); err != nil {
-		return err
-	}
-	if err := needsSource(c, c.Param("config_file")); err != nil {
-		return err
-	}
-	_, err := p.program(c)
+	_, err := p.settings(c)
 	return err
 }
 
-// dataFolder is the value of -D in the options, or "".
-func dataFolder(words []string) string {
-	for i, w := range words {
-		if w == "-D" && i+1 < len(words) {
-			return words[i+1]
-		}
-		if d, ok := strings.CutPrefix(w, "-D"); ok && d != "" {
-			return d
-		}
+// settings checks the parameters and finds the program.
+func (p postgres) settings(c *Call) (set settings, err error) {
+	if set.options, err = options(c, "postmaster_options"); err != nil {
+		return set, err
 	}
-	return ""
+	if set.startup, err = c.Seconds("startup_wait", postgresStartup); err != nil {
+		return set, err
+	}
+	if _, err := waitFor(c, postgresSmart); err != nil {
+		return set, err
+	}
+	if err := needsSource(c, c.Param("config_file")); err != nil {
+		return set, err
+	}
+	set.program, err = p.program(c, set.options)
+	return set, err
 }
 
 // program is /usr/bin/postmaster or postgres, or that of the version that the
 // database was made with where several are installed side by side.
-func (p postgres) program(c *Call) (string, error) {
-	words, err := options(c, "postmaster_options")
-	if err != nil {
-		return "", err
-	}
+func (p postgres) program(c *Call, words []string) (string, error) {
 	choices := []string{"/usr/bin/postmaster", "/usr/bin/postgres"}
-	if dir := dataFolder(words); dir != "" {
+	if dir, _ := optionValue(words, "-D"); dir != "" {
 		if v, err := readLimited(c, path.Join(dir, "PG_VERSION"), 64); err == nil {
 			if v := strings.TrimSpace(string(v)); strings.Trim(v, "0123456789.") == "" && v != "" {
 				choices = append([]string{"/usr/lib/postgresql/" + v + "/bin/postgres", "/usr/pgsql-" + v + "/bin/postgres", "/usr/lib/postgresql" + v + "/bin/postgres"}, choices...)
@@ -167,10 +141,7 @@ func (p postgres) program(c *Call) (string, error) {
 }
 
 func (p postgres) start(ctx context.Context, c *Call) error {
-	s, err := p.server(c)
-	if err != nil {
-		return err
-	}
+	s := p.server(c)
 	if done, err := s.begin(ctx, c); done || err != nil {
 		return err
 	}
@@ -182,15 +153,7 @@ func (p postgres) start(ctx context.Context, c *Call) error {
 	if err := generate(c, to, from, postgresConf(c, ips, s.pid), 0o644); err != nil {
 		return err
 	}
-	program, err := p.program(c)
-	if err != nil {
-		return err
-	}
-	words, err := options(c, "postmaster_options")
-	if err != nil {
-		return err
-	}
-	wait, err := c.Seconds("startup_wait", postgresStartup)
+	set, err := p.settings(c)
 	if err != nil {
 		return err
 	}
@@ -199,51 +162,37 @@ func (p postgres) start(ctx context.Context, c *Call) error {
 		return err
 	}
 	// runuser starts the program itself; su would put a shell in between.
-	args := append([]string{"runuser", "-u", user, "--", program, "-c", "config_file=" + c.Env.FS.Path(to)}, words...)
+	args := append([]string{"runuser", "-u", user, "--", set.program, "-c", "config_file=" + c.Env.FS.Path(to)}, set.options...)
 	_, gone, log, err := background(ctx, c, platform.Cmd{
 		Path: "runuser", Args: args, Dir: c.Env.FS.Path("/"),
-		Env: []string{"PATH=" + Path, "LC_ALL=C", "HOME=/", "PGSYSCONFDIR=/etc/postgresql-common"},
+		Env: append(environ(), "PGSYSCONFDIR=/etc/postgresql-common"),
 	})
 	if err == nil {
-		err = s.await(ctx, c, max(wait, time.Second), gone)
+		err = s.await(ctx, c, max(set.startup, time.Second), gone)
 	}
 	if err != nil {
-		c.Errorf("Starting Service %s > Failed: %v; last line of %s: %s", c.Instance(), err, log, lastLogged(c, log))
-		return Quiet(max(Code(err), Generic))
+		err = fmt.Errorf("%w; last line of %s: %s", err, log, lastLogged(c, log))
 	}
-	c.Infof("Starting Service %s > Succeed", c.Instance())
-	return nil
+	return started(c, err)
 }
 
 // postgresConf is the generated configuration. A quote in a value is doubled.
 func postgresConf(c *Call, ips []netip.Addr, pid string) string {
 	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Made from %s for %s. A file that is edited is left alone from then on.\n", c.Param("config_file"), c.Instance())
+	b.WriteString(madeFrom(c, c.Param("config_file")))
 	fmt.Fprintf(&b, "include %s\n", quote(c.Env.FS.Path(c.Param("config_file"))))
 	if len(ips) > 0 {
-		text := make([]string, len(ips))
-		for i, a := range ips {
-			text[i] = a.String()
-		}
-		fmt.Fprintf(&b, "listen_addresses = %s\n", quote(strings.Join(text, ",")))
+		fmt.Fprintf(&b, "listen_addresses = %s\n", quote(joinAddresses(ips, ",")))
 	}
 	fmt.Fprintf(&b, "external_pid_file = %s\n", quote(c.Env.FS.Path(pid)))
 	return b.String()
 }
 
 func (p postgres) stop(ctx context.Context, c *Call) error {
-	s, err := p.server(c)
-	if err != nil {
-		return neverStarted(c, err)
-	}
-	return s.end(ctx, c, step{SIGTERM, patience(c, postgresSmart)}, step{sigINT, postgresFast}, step{SIGQUIT, lastWait})
+	return p.server(c).end(ctx, c, step{SIGTERM, patience(c, postgresSmart)}, step{sigINT, postgresFast}, step{SIGQUIT, lastWait})
 }
 
 func (p postgres) status(_ context.Context, c *Call) error {
-	s, err := p.server(c)
-	if err != nil {
-		return err
-	}
-	return s.monitor(c)
+	return p.server(c).monitor(c)
 }

@@ -4,15 +4,18 @@ import (
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // Signals that agents send; the numbers are the same on every Linux.
 const (
-	SIGHUP  = 1
-	SIGQUIT = 3
-	SIGKILL = 9
-	SIGUSR1 = 10
-	SIGTERM = 15
+	SIGHUP   = 1
+	sigINT   = 2
+	SIGQUIT  = 3
+	SIGKILL  = 9
+	SIGTERM  = 15
+	sigWINCH = 28
 )
 
 // Kill sends a signal to a process, or to a group if pid is negative. Signal 0
@@ -47,6 +50,17 @@ func Processes(c *Call) []Process {
 	return out
 }
 
+// pids lists the processes for which keep is true.
+func (c *Call) pids(keep func(pid int) bool) []int {
+	var out []int
+	for _, p := range Processes(c) {
+		if keep(p.PID) {
+			out = append(out, p.PID)
+		}
+	}
+	return out
+}
+
 // Alive reports whether a process exists and is more than a zombie. One whose
 // first thread has ended is alive until the last has: they share its files and
 // ports.
@@ -76,8 +90,7 @@ func ended(c *Call, dir string) bool {
 	if err != nil {
 		return true
 	}
-	// "PID (name) STATE ..."; the name may hold blanks and parentheses.
-	f := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+	f := platform.StatFields(string(stat))
 	return len(f) > 0 && (f[0] == "Z" || f[0] == "X")
 }
 
@@ -89,9 +102,9 @@ func (c *Call) vital(pid int) bool {
 	if err != nil || c.status(pid, "Uid") != "0 0 0 0" || strings.Contains(c.status(pid, "NSpid"), " ") {
 		return false
 	}
-	self, err := c.Env.FS.Readlink("/proc/self/exe")
+	own, err := c.Env.FS.Readlink(self)
 	name := path.Base(strings.TrimSuffix(exe, " (deleted)"))
-	return err == nil && exe == self || name == "corosync" || strings.HasPrefix(name, "pacemaker") || strings.HasPrefix(name, "systemd")
+	return err == nil && exe == own || name == "corosync" || strings.HasPrefix(name, "pacemaker") || strings.HasPrefix(name, "systemd")
 }
 
 // personal reports whether a process runs as the user of a person, by the usual
@@ -104,11 +117,7 @@ func (c *Call) personal(pid int) bool {
 
 // status is a line of /proc/PID/status with single blanks, or "".
 func (c *Call) status(pid int, key string) string {
-	text, err := c.Env.FS.ReadFile(procFile(pid, "status"))
-	if err != nil {
-		return ""
-	}
-	_, rest, _ := strings.Cut(string(text), "\n"+key+":")
+	_, rest, _ := strings.Cut(c.read(procFile(pid, "status")), "\n"+key+":")
 	line, _, _ := strings.Cut(rest, "\n")
 	return strings.Join(strings.Fields(line), " ")
 }

@@ -966,7 +966,7 @@ func TestReal_NFSServer(t *testing.T) {
 	}
 	nfsRoom(t)
 	server := resource{t: t, agent: NFSServer(proc.Kill), params: []string{"path=/srv/state"}}
-	export := resource{t: t, agent: NFSExport(proc.Kill), params: []string{"path=/srv/state"}}
+	export := resource{t: t, agent: NFSExport(), params: []string{"path=/srv/state"}}
 	export.want(Generic, "status")
 	server.want(NotRunning, "status")
 	server.want(OK, "stop")

@@ -15,7 +15,7 @@ import (
 // files. Without NetBIOS ("disable netbios = yes") there is no nmbd.
 func Samba(kill Kill) *Agent {
 	s := samba{kill}
-	return &Agent{Type: "samba", Validate: s.verify, Start: s.start, Stop: s.stop, Status: s.status, InProcess: (*Call).checking}
+	return serverAgent("samba", s.verify, s.start, s.stop, s.status)
 }
 
 type samba struct{ kill Kill }
@@ -23,26 +23,15 @@ type samba struct{ kill Kill }
 // daemons are the servers in the order of their start. Both are "second": the
 // agent says once what happens to the pair. The names of their pid
 // files are those that they choose for a configuration named smb.conf.
-func (s samba) daemons(c *Call) ([]*server, error) {
-	inst, err := instanceFile(c)
-	if err != nil {
-		return nil, err
-	}
-	dir := pidRoot + "/samba/" + inst
+func (s samba) daemons(c *Call) []*server {
+	dir := pidRoot + "/samba/" + c.Instance()
 	return []*server{
 		{kill: s.kill, pid: dir + "/smbd.pid", programs: []string{"smbd"}, second: true},
 		{kill: s.kill, pid: dir + "/nmbd.pid", programs: []string{"nmbd"}, second: true},
-	}, nil
+	}
 }
 
 func (s samba) verify(ctx context.Context, c *Call) error {
-	c.Debugf("Verifying Configuration Of %s", c.Instance())
-	if _, err := s.daemons(c); err != nil {
-		return err
-	}
-	if err := inService(c); err != nil {
-		return err
-	}
 	for _, p := range []string{"smbd_options", "nmbd_options"} {
 		if _, err := options(c, p); err != nil {
 			return err
@@ -62,22 +51,12 @@ func (s samba) verify(ctx context.Context, c *Call) error {
 		return nil // an optional package; smbd says itself what is wrong
 	}
 	c.Debugf("Checking Syntax Of The File %s", file)
-	o, err := c.Exec(ctx, checkLimit, "testparm", "-s", c.Env.FS.Path(file))
-	if err != nil {
-		return err
-	}
-	if !o.OK() {
-		return Fail(Generic, "Checking Syntax Of The File %s [%s] > Failed: %s", file, c.Instance(), o.Last())
-	}
-	c.Debugf("Checking Syntax Of The File %s > Succeed", file)
-	return nil
+	cmd := platform.Cmd{Path: "testparm", Args: []string{"testparm", "-s", c.Env.FS.Path(file)}}
+	return checkSyntax(ctx, c, file, cmd, Output.Last)
 }
 
 func (s samba) start(ctx context.Context, c *Call) error {
-	daemons, err := s.daemons(c)
-	if err != nil {
-		return err
-	}
+	daemons := s.daemons(c)
 	text, err := source(c, c.Param("config_file"))
 	if err != nil {
 		return err
@@ -127,38 +106,28 @@ func (s samba) launch(ctx context.Context, c *Call, want []*server, ips []netip.
 			return err
 		}
 		args := append([]string{d.programs[0], "-D", "-s", c.Env.FS.Path(conf)}, words...)
-		o, err := c.Run(ctx, platform.Cmd{Path: d.programs[0], Args: args, Limit: c.Budget(startLimit)})
-		if err == nil && !o.OK() {
-			err = fmt.Errorf("%s: %s", d.programs[0], o.Why())
-		}
-		if err == nil {
-			err = d.await(ctx, c, c.Budget(startLimit), nil)
-		}
+		err = d.launch(ctx, c, platform.Cmd{Path: args[0], Args: args}, func(o Output) string { return args[0] + ": " + o.Why() })
 		if err == nil && i == 0 {
 			err = s.listening(ctx, c, d, ips, text)
 		}
 		if err == nil {
 			continue
 		}
-		c.Errorf("Starting Service %s > Failed: %v", c.Instance(), err)
+		err = started(c, err)
 		// What has started would go on without its fellow.
-		for _, started := range want[:i+1] {
-			if err := started.end(ctx, c, step{SIGTERM, shutdownWait}); err != nil {
-				c.Warnf("Stop %s again: %v", started.programs[0], err)
+		for _, d := range want[:i+1] {
+			if err := d.end(ctx, c, step{SIGTERM, shutdownWait}); err != nil {
+				c.Warnf("Stop %s again: %v", d.programs[0], err)
 			}
 		}
-		return Quiet(max(Code(err), Generic))
+		return err
 	}
-	c.Infof("Starting Service %s > Succeed", c.Instance())
-	return nil
+	return started(c, nil)
 }
 
 // stop ends the daemons in the order of their start, each with its children.
 func (s samba) stop(ctx context.Context, c *Call) error {
-	daemons, err := s.daemons(c)
-	if err != nil {
-		return neverStarted(c, err)
-	}
+	daemons := s.daemons(c)
 	wait := patience(c, shutdownWait)
 	c.Infof("Stopping Service %s", c.Instance())
 	var first error
@@ -182,12 +151,8 @@ func (s samba) stop(ctx context.Context, c *Call) error {
 // listening waits until smbd has its ports on all addresses: it goes on with a
 // message in its log when another program has one.
 func (s samba) listening(ctx context.Context, c *Call, d *server, ips []netip.Addr, text string) error {
-	ports := []string{"445", "139"} // the default of "smb ports", smb.conf(5)
-	sambaLines(text, func(section, line string) {
-		if k, v := sambaParam(line); k == "smbports" && (section == "global" || section == "globals") {
-			ports = strings.FieldsFunc(v, func(r rune) bool { return r == ' ' || r == ',' || r == '\t' })
-		}
-	})
+	list := sambaGlobal(text, "smbports", "445 139") // the default of smb.conf(5)
+	ports := strings.FieldsFunc(list, func(r rune) bool { return r == ' ' || r == ',' || r == '\t' })
 	var want []netip.AddrPort
 	for _, a := range ips {
 		for _, p := range ports {
@@ -200,10 +165,7 @@ func (s samba) listening(ctx context.Context, c *Call, d *server, ips []netip.Ad
 }
 
 func (s samba) status(_ context.Context, c *Call) error {
-	daemons, err := s.daemons(c)
-	if err != nil {
-		return err
-	}
+	daemons := s.daemons(c)
 	if err := daemons[0].monitor(c); err != nil {
 		// With one of two alive it is not cleanly stopped.
 		if _, state := daemons[1].look(c); Code(err) == NotRunning && state == pidAlive {
@@ -241,50 +203,50 @@ func sambaSection(line string) (string, bool) {
 	return strings.ToLower(strings.Join(strings.Fields(name), "")), ok
 }
 
-// sambaLines are the lines of a configuration with continued ones joined, each
-// with the section that it belongs to.
-func sambaLines(text string, each func(section, line string)) {
-	section := "global" // lines before the first section are global ones
+// sambaLines calls each for every line, with continued lines joined. name and value are
+// set if the line is a parameter of the global section.
+func sambaLines(text string, each func(line, name, value string)) {
+	global := true // lines before the first section are global
 	for _, line := range logical(text) {
 		if s, ok := sambaSection(line); ok {
-			section = s
+			global = s == "global" || s == "globals"
 		}
-		each(section, line)
+		var name, value string
+		if global {
+			name, value = sambaParam(line)
+		}
+		each(line, name, value)
 	}
 }
 
-func noNetBIOS(text string) bool {
-	off := false
-	sambaLines(text, func(section, line string) {
-		if k, v := sambaParam(line); k == "disablenetbios" && (section == "global" || section == "globals") {
-			off = Yes(v)
+// sambaGlobal returns the last value of a global parameter, or def.
+func sambaGlobal(text, param, def string) string {
+	last := def
+	sambaLines(text, func(_, name, value string) {
+		if name == param {
+			last = value
 		}
 	})
-	return off
+	return last
 }
+
+func noNetBIOS(text string) bool { return Yes(sambaGlobal(text, "disablenetbios", "no")) }
 
 // sambaConf is the given configuration without its own interfaces and pid
 // folder, and with those of the resource in a global section at its end, where
 // no included file can change them any more.
 func sambaConf(c *Call, text string, ips []netip.Addr, dir string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Made from %s for %s. A file that is edited is left alone from then on.\n", c.Param("config_file"), c.Instance())
-	sambaLines(text, func(section, line string) {
-		if section == "global" || section == "globals" {
-			switch k, _ := sambaParam(line); {
-			case k == "piddirectory", len(ips) > 0 && (k == "interfaces" || k == "bindinterfacesonly"):
-				return
-			}
+	b.WriteString(madeFrom(c, c.Param("config_file")))
+	sambaLines(text, func(line, name, _ string) {
+		replaced := name == "piddirectory" || len(ips) > 0 && (name == "interfaces" || name == "bindinterfacesonly")
+		if !replaced {
+			b.WriteString(line + "\n")
 		}
-		b.WriteString(line + "\n")
 	})
 	b.WriteString("[global]\n")
 	if len(ips) > 0 {
-		b.WriteString("\tinterfaces =")
-		for _, a := range ips {
-			b.WriteString(" " + a.String())
-		}
-		b.WriteString("\n\tbind interfaces only = yes\n")
+		fmt.Fprintf(&b, "\tinterfaces = %s\n\tbind interfaces only = yes\n", joinAddresses(ips, " "))
 	}
 	fmt.Fprintf(&b, "\tpid directory = %s\n", dir)
 	return b.String()

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-
-	"github.com/haobox/haobox/platform"
 )
 
 // Script runs an init script for start, stop and status. Any nonzero status is a
@@ -21,7 +19,7 @@ func Script(kill Kill) *Agent {
 		Status:   func(ctx context.Context, c *Call) error { return runScript(ctx, c, "status") },
 		Validate: func(_ context.Context, c *Call) error { return checkScript(c, c.Param("file")) },
 		// It waits for a program that can be killed, nothing else.
-		InProcess: func(*Call) bool { return true },
+		InProcess: always,
 	}
 }
 
@@ -34,7 +32,7 @@ func runScript(ctx context.Context, c *Call, word string) error {
 		return err
 	}
 	c.Infof("Executing %s %s", file, word)
-	o, err := c.Stream(ctx, platform.Cmd{Path: file, Args: []string{file, word}, Env: c.Environ()}, func(line string) {
+	o, err := c.Stream(ctx, file, word, c.Environ(), func(line string) {
 		if word == "status" {
 			c.Debugf("%s", line)
 			return
@@ -80,7 +78,7 @@ func checkScript(c *Call, file string) error {
 // Environ is the environment for programs that are agents themselves: what
 // rgmanager's agents pass on, that is the resource's parameters and a PATH.
 func (c *Call) Environ() []string {
-	env := []string{"PATH=" + Path, "LC_ALL=C", "HOME=/"}
+	env := environ()
 	for _, p := range c.Params {
 		env = append(env, "OCF_RESKEY_"+p.Name+"="+p.Value)
 	}

@@ -2,11 +2,13 @@ package agents
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode"
 
@@ -36,12 +38,6 @@ const (
 	pollInterval = 100 * time.Millisecond
 )
 
-// Numbers of further signals that agents send to servers.
-const (
-	sigINT   = 2
-	sigWINCH = 28
-)
-
 // server is what the agents of servers with a pid file have in common: texts,
 // file names, what running means, and how to end one.
 type server struct {
@@ -58,26 +54,59 @@ type server struct {
 	own func(c *Call) []int
 }
 
-// instanceFile checks that the resource's name can be a part of paths and of
-// configuration files, and returns "type:name".
-func instanceFile(c *Call) (string, error) {
-	bad := func(r rune) bool { return unicode.IsControl(r) || strings.ContainsRune("/\\\"'%$\ufffd", r) }
-	if c.Name == "" {
-		return "", Fail(BadArguments, "no name for the %s resource", c.Type)
-	}
-	if strings.ContainsFunc(c.Name, bad) || len(c.Name) > 200 {
-		return "", Fail(BadArguments, "name of the %s resource is %q; it names files, so it must have no slash, quote, backslash, $, %% or control character and at most 200 bytes", c.Type, c.Name)
-	}
-	return c.Instance(), nil
+// settings are the checked parameters that a server is started with.
+type settings struct {
+	program string
+	options []string
+	startup time.Duration // startup_wait, where the agent has it
 }
 
-// inService checks that the resource belongs to a service. Pacemaker has none.
-func inService(c *Call) error {
-	if c.Param("service_name") == "" && c.Dialect != OCF {
-		return Fail(BadArguments, "Service %s Is Not A Child Of A Service", c.Instance())
+// serverAgent returns the agent of a server. Its actions only run for a resource whose
+// name has passed checkName; start runs after verify.
+func serverAgent(typ string, verify, start, stop, status Action) *Agent {
+	return &Agent{
+		Type: typ, Start: start, InProcess: (*Call).checking,
+		Validate: func(ctx context.Context, c *Call) error { return verifyServer(ctx, c, verify) },
+		Stop: func(ctx context.Context, c *Call) error {
+			if err := checkName(c); err != nil {
+				return neverStarted(c, err)
+			}
+			return stop(ctx, c)
+		},
+		Status: func(ctx context.Context, c *Call) error {
+			if err := checkName(c); err != nil {
+				return err
+			}
+			return status(ctx, c)
+		},
+	}
+}
+
+// checkName checks that the resource's name is safe in paths and configuration files.
+func checkName(c *Call) error {
+	bad := func(r rune) bool { return unicode.IsControl(r) || strings.ContainsRune("/\\\"'%$\ufffd", r) }
+	if c.Name == "" {
+		return Fail(BadArguments, "no name for the %s resource", c.Type)
+	}
+	if strings.ContainsFunc(c.Name, bad) || len(c.Name) > 200 {
+		return Fail(BadArguments, "name of the %s resource is %q; it names files, so it must have no slash, quote, backslash, $, %% or control character and at most 200 bytes", c.Type, c.Name)
 	}
 	return nil
 }
+
+// verifyServer checks what every server needs, and then calls verify.
+func verifyServer(ctx context.Context, c *Call, verify Action) error {
+	c.Debugf("Verifying Configuration Of %s", c.Instance())
+	if err := checkName(c); err != nil {
+		return err
+	}
+	if c.Param("service_name") == "" && c.Dialect != OCF { // Pacemaker has no services
+		return Fail(BadArguments, "Service %s Is Not A Child Of A Service", c.Instance())
+	}
+	return verify(ctx, c)
+}
+
+func pidFile(c *Call) string { return pidRoot + "/" + c.Type + "/" + c.Instance() + ".pid" }
 
 // pidState is what a pid file says.
 type pidState uint8
@@ -103,30 +132,15 @@ func (s *server) look(c *Call) (pid int, state pidState) {
 
 // serves reports whether a process is the server, whoever wrote its number down.
 func (s *server) serves(c *Call, pid int) bool {
-	exe, err := c.Env.FS.Readlink(procFile(pid, "exe"))
-	program := err == nil && s.ours(exe)
+	program := s.ours(c, pid)
 	mine, sure := c.belongs(pid)
 	return program && (mine || !sure) || s.wrapped && mine
 }
 
-// ours reports whether an executable is one of the server's.
-func (s *server) ours(exe string) bool {
-	exe = path.Base(strings.TrimSuffix(exe, " (deleted)"))
-	for _, p := range s.programs {
-		if exe == p {
-			return true
-		}
-	}
-	return false
-}
-
-// statFields are the fields of /proc/PID/stat from the third, the state, on.
-func statFields(c *Call, pid int) []string {
-	text, err := c.Env.FS.ReadFile(procFile(pid, "stat"))
-	if err != nil {
-		return nil
-	}
-	return strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
+// ours reports whether a process runs one of the server's programs.
+func (s *server) ours(c *Call, pid int) bool {
+	exe, err := c.Env.FS.Readlink(procFile(pid, "exe"))
+	return err == nil && slices.Contains(s.programs, path.Base(strings.TrimSuffix(exe, " (deleted)")))
 }
 
 func procFile(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
@@ -135,9 +149,9 @@ func procFile(pid int, name string) string { return "/proc/" + strconv.Itoa(pid)
 // programs that belong to the resource or are in its process group, and its own.
 func (s *server) left(c *Call, leader int) []int {
 	out := s.group(c, leader)
-	for _, p := range c.members() {
-		if exe, err := c.Env.FS.Readlink(procFile(p.PID, "exe")); err == nil && s.ours(exe) {
-			out = append(out, p.PID)
+	for _, pid := range c.members() {
+		if s.ours(c, pid) {
+			out = append(out, pid)
 		}
 	}
 	if s.own != nil {
@@ -150,13 +164,7 @@ func (s *server) left(c *Call, leader int) []int {
 // group lists the processes of a process group that run one of the server's
 // programs, but for the leader. Those of another resource are none.
 func (s *server) group(c *Call, leader int) []int {
-	var out []int
-	for _, pid := range members(c, leader) {
-		if pid != leader && s.serves(c, pid) {
-			out = append(out, pid)
-		}
-	}
-	return out
+	return slices.DeleteFunc(members(c, leader), func(pid int) bool { return pid == leader || !s.serves(c, pid) })
 }
 
 // main is the process that the others of the server come from, by the control
@@ -168,9 +176,7 @@ func (s *server) main(c *Call) int {
 	}
 	parents := make([]int, len(left))
 	for i, pid := range left {
-		if f := statFields(c, pid); len(f) > 1 {
-			parents[i], _ = strconv.Atoi(f[1]) // 0: it has ended
-		}
+		parents[i] = platform.ParentPID(c.read(procFile(pid, "stat"))) // 0: it has ended
 	}
 	for i, pid := range left {
 		if slices.Contains(parents, pid) && !slices.Contains(left, parents[i]) {
@@ -185,13 +191,10 @@ func members(c *Call, group int) []int {
 	if group < 2 {
 		return nil
 	}
-	var out []int
-	for _, p := range Processes(c) {
-		if f := statFields(c, p.PID); len(f) > 2 && f[2] == strconv.Itoa(group) && Alive(c, p.PID) {
-			out = append(out, p.PID)
-		}
-	}
-	return out
+	return c.pids(func(pid int) bool {
+		f := platform.StatFields(c.read(procFile(pid, "stat")))
+		return len(f) > 2 && f[2] == strconv.Itoa(group) && Alive(c, pid)
+	})
 }
 
 // monitor is status without the configuration: the pid file and its process. It
@@ -203,24 +206,17 @@ func (s *server) monitor(c *Call) error {
 		c.Debugf("Monitoring Service %s > Service Is Running", c.Instance())
 		return nil
 	}
-	say := c.Errorf
-	if c.Action != "status" && c.Action != "monitor" || c.Probe() {
-		say = c.Debugf // a start or a probe only wants to know
-	}
 	if state == pidNone {
-		say("Checking Existence Of File %s [%s] > Failed", s.pid, c.Instance())
+		c.absentf("Checking Existence Of File %s [%s] > Failed", s.pid, c.Instance())
 		if left := s.left(c, 0); len(left) > 0 {
-			say("Monitoring Service %s > Service Has Lost Its PID File, But Process %d Runs", c.Instance(), left[0])
+			c.absentf("Monitoring Service %s > Service Has Lost Its PID File, But Process %d Runs", c.Instance(), left[0])
 			return Quiet(Generic)
 		}
-		say("Monitoring Service %s > Service Is Not Running", c.Instance())
+		c.absentf("Monitoring Service %s > Service Is Not Running", c.Instance())
 		return Quiet(NotRunning)
 	}
-	say("Monitoring Service %s > Service Is Not Running: process %d has ended and left %s", c.Instance(), pid, s.pid)
-	if c.Dialect == OCF {
-		return Quiet(NotRunning)
-	}
-	return Quiet(Generic)
+	c.absentf("Monitoring Service %s > Service Is Not Running: process %d has ended and left %s", c.Instance(), pid, s.pid)
+	return Quiet(c.Dialect.code(Generic, NotRunning))
 }
 
 // begin opens a start: done is true if the server runs already. It makes the
@@ -249,14 +245,38 @@ func (s *server) begin(ctx context.Context, c *Call) (done bool, err error) {
 	return false, nil
 }
 
+// launch runs a program that goes to the background by itself, and waits for its pid file.
+// why picks the reason for a failure from the output.
+func (s *server) launch(ctx context.Context, c *Call, cmd platform.Cmd, why func(Output) string) error {
+	cmd.Limit = c.Budget(startLimit)
+	o, err := c.Run(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	if !o.OK() {
+		return errors.New(why(o))
+	}
+	return s.await(ctx, c, cmd.Limit, func() bool { return false })
+}
+
+// started logs how a start has ended, and returns its result.
+func started(c *Call, err error) error {
+	if err != nil {
+		c.Errorf("Starting Service %s > Failed: %v", c.Instance(), err)
+		return Quiet(Code(err))
+	}
+	c.Infof("Starting Service %s > Succeed", c.Instance())
+	return nil
+}
+
 // await waits for the pid file of a server that was just started.
 func (s *server) await(ctx context.Context, c *Call, limit time.Duration, gone func() bool) error {
 	up := func() bool { _, state := s.look(c); return state == pidAlive }
-	c.Poll(ctx, pollInterval, limit, func() bool { return up() || gone != nil && gone() })
+	c.Poll(ctx, pollInterval, limit, func() bool { return up() || gone() })
 	if up() {
 		return nil
 	}
-	if gone != nil && gone() {
+	if gone() {
 		return fmt.Errorf("the program ended before there was a process in %s", s.pid)
 	}
 	return fmt.Errorf("no running process in %s after %v", s.pid, limit)
@@ -402,26 +422,16 @@ func background(ctx context.Context, c *Call, cmd platform.Cmd) (p platform.Proc
 	if err != nil {
 		return nil, nil, "", &Error{Code: NotInstalled, Err: err}
 	}
-	done := make(chan struct{})
+	var ended atomic.Bool
 	// It ends with the program, or with this process.
-	go func() { _, _ = p.Wait(); close(done) }()
-	return p, func() bool {
-		select {
-		case <-done:
-			return true
-		default:
-			return false
-		}
-	}, log, nil
+	go func() { _, _ = p.Wait(); ended.Store(true) }()
+	return p, ended.Load, log, nil
 }
 
 // lastLogged is the last line of a file that is not blank, for messages.
 func lastLogged(c *Call, name string) string {
-	text, err := c.Env.FS.ReadFile(name)
-	if err != nil {
-		return ""
-	}
-	lines := Output{Text: string(text[max(0, len(text)-4096):])}.Lines()
+	text := c.read(name)
+	lines := Output{Text: text[max(0, len(text)-4096):]}.Lines()
 	if len(lines) == 0 {
 		return ""
 	}
@@ -481,4 +491,17 @@ func options(c *Call, name string) ([]string, error) {
 		return nil, Fail(BadArguments, "parameter %s of %s: %w", name, c.Instance(), err)
 	}
 	return words, nil
+}
+
+// optionValue returns the value of the first "-x VALUE" or "-xVALUE" among words.
+func optionValue(words []string, option string) (value string, found bool) {
+	for i, w := range words {
+		if w == option && i+1 < len(words) {
+			return words[i+1], true
+		}
+		if v, ok := strings.CutPrefix(w, option); ok && v != "" {
+			return v, true
+		}
+	}
+	return "", false
 }

@@ -1,6 +1,8 @@
 package agents
 
 import (
+	"cmp"
+	"context"
 	"crypto/sha1" //nolint:gosec // a mark of rgmanager's agents that tells an edited file, no protection
 	"errors"
 	"fmt"
@@ -8,10 +10,12 @@ import (
 	"net/netip"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -27,62 +31,64 @@ func isMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
 // clusterFile is the cluster.conf that the node runs with: that of rgmanager
 // may be older than the file, and its addresses are the ones that are up.
-func clusterFile(c *Call) string {
-	return clusterconf.RunningFile(c.Env.Getenv, func(file string) bool {
-		_, err := c.Env.FS.Stat(file)
-		return err == nil
-	})
+func clusterFile(c *Call) string { return clusterconf.RunningFile(c.Env.Getenv, c.exists) }
+
+func readCluster(c *Call) (*xmldoc.Document, error) {
+	file := clusterFile(c)
+	text, err := readLimited(c, file, xmldoc.MaxSize)
+	if err != nil {
+		return nil, err
+	}
+	return xmldoc.Parse(file, text)
+}
+
+// subtree lists an element and all elements below it, in the order of the document.
+func subtree(e *xmldoc.Element) []*xmldoc.Element {
+	out := []*xmldoc.Element{e}
+	for _, child := range e.Elements() {
+		out = append(out, subtree(child)...)
+	}
+	return out
 }
 
 // serviceAddresses are the addresses of the service of a resource, without
 // prefix lengths, in the order of cluster.conf: its ip elements at any level,
 // written out or references.
 func serviceAddresses(c *Call, service string) ([]netip.Addr, error) {
-	file := clusterFile(c)
-	text, err := readLimited(c, file, xmldoc.MaxSize)
-	if err != nil {
+	doc, err := readCluster(c)
+	if err != nil || doc.Root.Child("rm") == nil {
 		return nil, err
 	}
-	doc, err := xmldoc.Parse(file, text)
-	if err != nil {
-		return nil, err
-	}
-	rm := doc.Root.Child("rm")
-	if rm == nil {
+	services := doc.Root.Child("rm").ChildrenNamed("service")
+	i := slices.IndexFunc(services, func(s *xmldoc.Element) bool { return cmp.Or(s.Get("ref"), s.Get("name")) == service })
+	if i < 0 {
 		return nil, nil
 	}
 	var out []netip.Addr
-	var walk func(e *xmldoc.Element) error
-	walk = func(e *xmldoc.Element) error {
-		for _, k := range e.Elements() {
-			if k.Name == "ip" {
-				a := k.Get("address")
-				if ref, ok := k.Attr("ref"); ok {
-					a = ref
-				}
-				bare, _, _ := strings.Cut(a, "/")
-				addr, err := netip.ParseAddr(strings.TrimSpace(bare))
-				if err != nil {
-					return Fail(Generic, "%v: address %q of service %s is not an IP address", k.Pos(), a, service)
-				}
-				out = append(out, addr)
-			}
-			if err := walk(k); err != nil {
-				return err
-			}
+	for _, e := range subtree(services[i]) {
+		if e.Name != "ip" {
+			continue
 		}
-		return nil
+		a, isRef := e.Attr("ref")
+		if !isRef {
+			a = e.Get("address")
+		}
+		bare, _, _ := strings.Cut(a, "/")
+		addr, err := netip.ParseAddr(strings.TrimSpace(bare))
+		if err != nil {
+			return nil, Fail(Generic, "%v: address %q of service %s is not an IP address", e.Pos(), a, service)
+		}
+		out = append(out, addr)
 	}
-	for _, s := range rm.ChildrenNamed("service") {
-		name := s.Get("name")
-		if ref := s.Get("ref"); ref != "" {
-			name = ref
-		}
-		if name == service {
-			return out, walk(s)
-		}
+	return out, nil
+}
+
+func joinAddresses(ips []netip.Addr, sep string) string {
+	text := make([]string, len(ips))
+	for i, a := range ips {
+		text[i] = a.String()
 	}
-	return nil, nil
+	return strings.Join(text, sep)
 }
 
 // addresses looks for the addresses of the resource's service and says so. Without
@@ -119,12 +125,7 @@ func someAddresses(c *Call) ([]netip.Addr, error) {
 // unmounted is the mount point of a file system in cluster.conf that is not mounted
 // here, and on which a parameter of the resource names a file, or "".
 func (c *Call) unmounted() string {
-	file := clusterFile(c)
-	text, err := readLimited(c, file, xmldoc.MaxSize)
-	if err != nil {
-		return ""
-	}
-	doc, err := xmldoc.Parse(file, text)
+	doc, err := readCluster(c)
 	if err != nil {
 		return ""
 	}
@@ -132,8 +133,7 @@ func (c *Call) unmounted() string {
 	if err != nil {
 		return ""
 	}
-	var find func(e *xmldoc.Element) string
-	find = func(e *xmldoc.Element) string {
+	for _, e := range subtree(doc.Root) {
 		if point := strings.TrimSuffix(e.Get("mountpoint"), "/"); path.IsAbs(point) && at(mounts, c.place(point, mounts)) == nil {
 			for _, p := range c.Params {
 				if p.Name != "mountpoint" && (p.Value == point || strings.HasPrefix(p.Value, point+"/")) {
@@ -141,14 +141,8 @@ func (c *Call) unmounted() string {
 				}
 			}
 		}
-		for _, k := range e.Elements() {
-			if point := find(k); point != "" {
-				return point
-			}
-		}
-		return ""
 	}
-	return find(doc.Root)
+	return ""
 }
 
 // readLimited reads a file that is not longer than limit bytes.
@@ -178,11 +172,7 @@ func source(c *Call, name string) (string, error) {
 // incomplete is how validate-all fails for something that is not there: a wrong
 // parameter to rgmanager, and to Pacemaker what is not installed on this node.
 func incomplete(c *Call, format string, args ...any) error {
-	code := BadArguments
-	if c.Dialect == OCF {
-		code = NotInstalled
-	}
-	return Fail(code, "Verifying Configuration Of %s > Failed - %w", c.Instance(), fmt.Errorf(format, args...))
+	return Fail(c.Dialect.code(BadArguments, NotInstalled), "Verifying Configuration Of %s > Failed - %w", c.Instance(), fmt.Errorf(format, args...))
 }
 
 // needsSource fails if a server's own configuration cannot be read.
@@ -206,6 +196,11 @@ func firstFile(c *Call, names []string) string {
 // generated is where the configuration for a resource is written.
 func generated(c *Call, name string) string {
 	return confRoot + "/" + c.Type + "/" + c.Instance() + "/" + name
+}
+
+// madeFrom is the first line of a generated file.
+func madeFrom(c *Call, file string) string {
+	return fmt.Sprintf("# Made from %s for %s. A file that is edited is left alone from then on.\n", file, c.Instance())
 }
 
 // edited reports whether a generated file was changed by hand: its last line is
@@ -263,10 +258,16 @@ func inherited(c *Call, from string) fs.FileMode {
 	return info.Mode().Perm() & 0o644
 }
 
-// checked is what a program that checks a configuration says of it.
-func checked(c *Call, file string, o Output) error {
+// checkSyntax runs a server's own check of a configuration file. why picks the reason for
+// a failure from the output.
+func checkSyntax(ctx context.Context, c *Call, file string, cmd platform.Cmd, why func(Output) string) error {
+	cmd.Limit = checkLimit
+	o, err := c.Run(ctx, cmd)
+	if err != nil {
+		return err
+	}
 	if !o.OK() {
-		return Fail(Generic, "Checking Syntax Of The File %s [%s] > Failed: %s", file, c.Instance(), strings.Join(o.Lines(), "; "))
+		return Fail(Generic, "Checking Syntax Of The File %s [%s] > Failed: %s", file, c.Instance(), why(o))
 	}
 	c.Debugf("Checking Syntax Of The File %s > Succeed", file)
 	return nil

@@ -428,10 +428,7 @@ func TestPostgres_Leftovers(t *testing.T) {
 			}
 		}
 		c := &Call{Env: m.env.Env, Type: "postgres-8", Name: "p", Params: params}
-		s, err := postgres{m.kill(SIGKILL)}.server(c)
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := postgres{m.kill(SIGKILL)}.server(c)
 		s.pid = "/run/x.pid"
 		if err := s.end(t.Context(), c, step{SIGTERM, time.Second}); err != nil {
 			t.Fatal(err)
@@ -442,14 +439,14 @@ func TestPostgres_Leftovers(t *testing.T) {
 	}
 }
 
-func TestInstanceFile(t *testing.T) {
+func TestCheckName(t *testing.T) {
 	t.Parallel()
 	for name, ok := range map[string]bool{
 		"web": true, "ZHA-WEB": true, "a b": true, "a;b": true, "web:0": true, "w\u00e9b": true,
 		"": false, "../x": false, "a/b": false, `a"b`: false, "a'b": false, `a\b`: false, "a%b": false, "${x}": false,
 		"a\nb": false, "a\x00b": false, "a\xffb": false, strings.Repeat("x", 201): false,
 	} {
-		_, err := instanceFile(&Call{Type: "apache", Name: name})
+		err := checkName(&Call{Type: "apache", Name: name})
 		if (err == nil) != ok {
 			t.Errorf("name %q: %v", name, err)
 		}
@@ -671,7 +668,7 @@ func TestPostgres_Conf(t *testing.T) {
 		}
 	}
 	for words, want := range map[string]string{"-D /x -p 1": "/x", "-p 1 -D/y": "/y", "-D": "", "": ""} {
-		if got := dataFolder(strings.Fields(words)); got != want {
+		if got, _ := optionValue(strings.Fields(words), "-D"); got != want {
 			t.Errorf("data folder of %q: %q", words, got)
 		}
 	}
@@ -842,7 +839,7 @@ func FuzzServerText(f *testing.F) {
 		listens(text, []Param{{"A", "80"}})
 		noNetBIOS(text)
 		sambaConf(&Call{}, text, nil, "/x")
-		if len(unescape(text)) > len(text) {
+		if len(platform.UnescapePath(text)) > len(text) {
 			t.Errorf("%q grows", text)
 		}
 		expand(text, []Param{{"A", "b"}})

@@ -6,7 +6,6 @@ import "context"
 // locks: with nfslock, a start makes the node's lock manager let go of all
 // locks, so that clients claim theirs again. It never fails.
 func Service(kill Kill) *Agent {
-	nothing := func(context.Context, *Call) error { return nil }
 	return &Agent{
 		Type: "service",
 		Start: func(_ context.Context, c *Call) error {
@@ -15,8 +14,8 @@ func Service(kill Kill) *Agent {
 			}
 			return nil
 		},
-		Stop: nothing, Status: nothing, Recover: nothing, Reload: nothing,
-		InProcess: func(*Call) bool { return true },
+		Stop: nothing, Status: nothing, Recover: nothing,
+		InProcess: always,
 	}
 }
 

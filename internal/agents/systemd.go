@@ -35,7 +35,7 @@ func Systemd(u Units) *Agent {
 		Type:  "systemd",
 		Start: a.start, Stop: a.stop, Status: a.status, Reload: a.reload, Validate: a.validate,
 		// It talks to systemd only, with a limit.
-		InProcess: func(*Call) bool { return true },
+		InProcess: always,
 	}
 }
 
@@ -46,16 +46,9 @@ var unitSuffixes = [...]string{".service", ".socket", ".target", ".mount", ".aut
 
 func (s systemdAgent) unit(c *Call) (string, error) {
 	name := c.Param("unit")
-	bad := BadArguments
-	if c.Dialect == OCF {
-		bad = NotConfigured
-	}
 	// systemd.unit(5): letters, digits and ":-_.\@", at most 255 characters.
-	wrong := func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune(`:-_.\@`, r)
-	}
-	if name == "" || len(name) > 240 || strings.HasPrefix(name, "-") || strings.ContainsFunc(name, wrong) {
-		return "", Fail(bad, "parameter unit of %s is %q; it must be the name of a unit of systemd", c.Instance(), name)
+	if name == "" || len(name) > 240 || strings.HasPrefix(name, "-") || !alphanumeric(name, `:-_.\@`) {
+		return "", c.misconfigured("parameter unit of %s is %q; it must be the name of a unit of systemd", c.Instance(), name)
 	}
 	for _, suffix := range unitSuffixes {
 		if strings.HasSuffix(name, suffix) {

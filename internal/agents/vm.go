@@ -2,7 +2,6 @@ package agents
 
 import (
 	"context"
-	"errors"
 	"path"
 	"strings"
 	"time"
@@ -32,10 +31,9 @@ const migrateUncertain = 150
 // root.
 func VM(root bool) *Agent {
 	v := vm{root}
-	nothing := func(context.Context, *Call) error { return nil }
 	return &Agent{
 		Type: "vm", Validate: v.validate, Start: v.start, Stop: v.stop, Status: v.status,
-		Recover: nothing, Reload: nothing,
+		Recover: nothing,
 		More: []Named{
 			{Name: "migrate", Do: v.migrate},
 			{Name: "migrate_to", Do: v.migrate},
@@ -48,7 +46,6 @@ type vm struct{ root bool }
 
 // guest is a validated guest.
 type guest struct {
-	vm
 	c *Call
 	// kind is the hypervisor: "qemu", "xen", "lxc", "test".
 	kind, uri string
@@ -101,11 +98,7 @@ func (v vm) parameters(c *Call) error {
 // connect finds virsh and the hypervisor.
 func (v vm) connect(ctx context.Context, c *Call) (*guest, error) {
 	if !v.root {
-		code := Generic
-		if c.Dialect == OCF {
-			code = Permission
-		}
-		return nil, Fail(code, "Cannot control %s as non-root user", c.Instance())
+		return nil, Fail(c.Dialect.code(Generic, Permission), "Cannot control %s as non-root user", c.Instance())
 	}
 	name := c.Param("name")
 	if name == "" || strings.HasPrefix(name, "-") || strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r == '/' || r == 0x7f }) {
@@ -114,7 +107,7 @@ func (v vm) connect(ctx context.Context, c *Call) (*guest, error) {
 	if _, err := c.Find("virsh"); err != nil {
 		return nil, err
 	}
-	g := &guest{vm: v, c: c, kind: c.Param("hypervisor"), uri: c.Param("hypervisor_uri"), xml: c.Param("xmlfile")}
+	g := &guest{c: c, kind: c.Param("hypervisor"), uri: c.Param("hypervisor_uri"), xml: c.Param("xmlfile")}
 	switch g.kind {
 	case "auto", "":
 		if err := g.detect(ctx); err != nil {
@@ -269,11 +262,11 @@ func (g *guest) process() int {
 		if !strings.HasPrefix(p.Command, "qemu") && !strings.HasPrefix(p.Command, "kvm") && !strings.HasPrefix(p.Command, "CPU ") {
 			continue
 		}
-		line, err := g.c.Env.FS.ReadFile(procFile(p.PID, "cmdline"))
-		if err != nil || g.c.personal(p.PID) {
+		line := g.c.read(procFile(p.PID, "cmdline"))
+		if g.c.personal(p.PID) {
 			continue
 		}
-		words := strings.Split(string(line), "\x00")
+		words := strings.Split(line, "\x00")
 		for i, w := range words[:max(len(words)-1, 0)] {
 			if w != "-name" {
 				continue
@@ -355,21 +348,19 @@ func (v vm) start(ctx context.Context, c *Call) error {
 func (g *guest) boot(ctx context.Context) error {
 	c := g.c
 	limit := c.Budget(ActionLimit)
-	if snap := g.snapshot(); snap != "" {
-		if _, err := c.Env.FS.Stat(snap); err == nil {
-			c.Infof("Restoring virtual machine %s from %s", c.Name, snap)
-			o, err := g.virsh(ctx, limit, "restore", "--file", c.Env.FS.Path(snap))
-			if err != nil {
-				return err
-			}
-			if !o.OK() {
-				return silence(o, Fail(Generic, "restore virtual machine %s from %s: %s", c.Name, snap, o.Last()))
-			}
-			if err := c.Env.FS.Remove(snap); err != nil {
-				return Fail(Generic, "remove the snapshot of %s, which is used up: %w", c.Name, err)
-			}
-			return nil
+	if snap := g.snapshot(); snap != "" && c.exists(snap) {
+		c.Infof("Restoring virtual machine %s from %s", c.Name, snap)
+		o, err := g.virsh(ctx, limit, "restore", "--file", c.Env.FS.Path(snap))
+		if err != nil {
+			return err
 		}
+		if !o.OK() {
+			return silence(o, Fail(Generic, "restore virtual machine %s from %s: %s", c.Name, snap, o.Last()))
+		}
+		if err := c.Env.FS.Remove(snap); err != nil {
+			return Fail(Generic, "remove the snapshot of %s, which is used up: %w", c.Name, err)
+		}
+		return nil
 	}
 	args := []string{"start", "--domain", c.Param("name")}
 	if g.xml != "" {
@@ -404,7 +395,7 @@ func (v vm) stop(ctx context.Context, c *Call) error {
 	switch {
 	case Code(err) == BadArguments:
 		return neverStarted(c, err)
-	case Code(err) == NotInstalled && (&guest{vm: v, c: c}).process() == 0:
+	case Code(err) == NotInstalled && (&guest{c: c}).process() == 0:
 		c.Warnf("%v; virtual machine %s has no process here", err, c.Name)
 		return nil
 	case err != nil:
@@ -536,15 +527,14 @@ func (g *guest) migrateArgs(target string) ([]string, error) {
 // migrateError turns a failed migration into a status that says where the guest is.
 func (g *guest) migrateError(ctx context.Context, target string, o Output) error {
 	c := g.c
-	cause := Fail(Generic, "migrate virtual machine %s to %s: %s", c.Name, target, o.Why())
+	code := Generic
 	if strings.Contains(o.Text, "does not exist") || strings.Contains(o.Text, "Domain not found") ||
 		strings.Contains(o.Text, "failed to get domain") {
-		return &Error{Code: NotConfigured, Err: errors.Unwrap(cause)}
+		code = NotConfigured
+	} else if s, _ := g.state(ctx); c.Dialect != OCF && (s == vmRunning || s == vmPaused) {
+		code = migrateUncertain
 	}
-	if s, _ := g.state(ctx); c.Dialect != OCF && (s == vmRunning || s == vmPaused) {
-		return &Error{Code: migrateUncertain, Err: errors.Unwrap(cause)}
-	}
-	return cause
+	return Fail(code, "migrate virtual machine %s to %s: %s", c.Name, target, o.Why())
 }
 
 // mapped is the host to migrate to for a node: "node:host,node:host".
