@@ -416,7 +416,7 @@ func background(ctx context.Context, c *Call, cmd platform.Cmd) (p platform.Proc
 	cmd.Stdout, cmd.Stderr = f, f
 	cmd.Env = append(cmd.Env, instanceVariable+c.Instance())
 	if !c.contained() {
-		cmd.Group, cmd.Stays = c.Instance(), true
+		cmd.Group, cmd.Stays = c.groupName(), true
 	}
 	p, err = c.Env.Runner.Start(context.WithoutCancel(ctx), cmd)
 	if err != nil {

@@ -439,6 +439,25 @@ func TestPostgres_Leftovers(t *testing.T) {
 	}
 }
 
+// Where nodes share a machine, a server must start in the group in which its node looks for it.
+func TestBackground_GroupOfTheNode(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.env.Vars[rootVariable] = "/nodes/1"
+	group := make(chan string, 1)
+	m.env.Runner.Programs = map[string]platformtest.Program{"mysqld": {Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+		group <- cmd.Group
+		return platform.Result{}, nil
+	}}}
+	c := &Call{Env: m.env.Env, Type: "mysql", Name: "db"}
+	if _, _, _, err := background(t.Context(), c, platform.Cmd{Path: "/usr/sbin/mysqld", Args: []string{"mysqld"}}); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := <-group, platform.GroupName("mysql:db", "/nodes/1"); got != want {
+		t.Errorf("group %q, want %q", got, want)
+	}
+}
+
 func TestCheckName(t *testing.T) {
 	t.Parallel()
 	for name, ok := range map[string]bool{
