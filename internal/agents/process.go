@@ -31,31 +31,25 @@ type Process struct {
 
 // Processes lists /proc. Those that end meanwhile are left out.
 func Processes(c *Call) []Process {
-	entries, err := c.Env.FS.ReadDir("/proc")
-	if err != nil {
-		return nil
-	}
 	var out []Process
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil {
-			continue
+	for _, pid := range c.pids(func(int) bool { return true }) {
+		if comm, err := c.Env.FS.ReadFile(procFile(pid, "comm")); err == nil {
+			out = append(out, Process{PID: pid, Command: strings.TrimRight(string(comm), "\n")})
 		}
-		comm, err := c.Env.FS.ReadFile("/proc/" + e.Name() + "/comm")
-		if err != nil {
-			continue
-		}
-		out = append(out, Process{PID: pid, Command: strings.TrimRight(string(comm), "\n")})
 	}
 	return out
 }
 
 // pids lists the processes for which keep is true.
 func (c *Call) pids(keep func(pid int) bool) []int {
+	entries, err := c.Env.FS.ReadDir("/proc")
+	if err != nil {
+		return nil
+	}
 	var out []int
-	for _, p := range Processes(c) {
-		if keep(p.PID) {
-			out = append(out, p.PID)
+	for _, e := range entries {
+		if pid, err := strconv.Atoi(e.Name()); err == nil && keep(pid) {
+			out = append(out, pid)
 		}
 	}
 	return out
