@@ -43,10 +43,10 @@ func Delta(old, now *Set) {
 		matched[r] = true
 		switch compare(l, r) {
 		case 0:
-			r.Incarnations = l.Incarnations
+			r.users = l.users
 		case 2:
 			r.NeedStart, r.Reconfig = true, true
-			r.Incarnations = l.Incarnations
+			r.users = l.users
 		default:
 			l.NeedStop = true
 			r.NeedStart = true
@@ -79,7 +79,7 @@ func deltaNodes(old, now []*Node) {
 			l.NeedStop = true
 			continue
 		}
-		found := false
+		found, use := false, l.ownUse()
 		for _, r := range byType.like(l) {
 			if r.Resource.NeedStart {
 				r.NeedStart = true
@@ -96,6 +96,9 @@ func deltaNodes(old, now []*Node) {
 				continue
 			}
 			found, matched[r] = true, true
+			if r.use == nil { // of equal siblings, each takes one
+				r.use, use = use, nil
+			}
 			deltaNodes(l.Children, r.Children)
 		}
 		if !found {

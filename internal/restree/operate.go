@@ -333,9 +333,7 @@ func (w *walk) start(n *Node, op Op, action string, fresh bool) Result {
 		}
 		return Failure
 	}
-	if n.State != Started {
-		n.Resource.Incarnations++
-	}
+	n.count(true)
 	n.State = Started
 	now := w.now()
 	for i := range n.checked {
@@ -379,9 +377,7 @@ func (w *walk) stop(n *Node) Result {
 	}
 	n.NeedStop = false
 	if exit == 0 {
-		if n.State == Started || n.State == Failed {
-			n.Resource.Incarnations = max(n.Resource.Incarnations-1, 0)
-		}
+		n.count(false)
 		n.State = Stopped
 	}
 	if exit != 0 || res&Failure != 0 {
@@ -554,7 +550,7 @@ func (n *Node) KeepOnAdd() bool {
 func (n *Node) Adopt() {
 	n.All(func(x *Node) {
 		if x.State == Started {
-			x.Resource.Incarnations++
+			x.count(true)
 		}
 	})
 }

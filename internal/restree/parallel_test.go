@@ -65,5 +65,5 @@ func TestOperation_ParallelFailureCountsTheOthers(t *testing.T) {
 	n := load(t, `<service name="x">`+mounts("/a", "/b")+`</service>`).Tree[0]
 	batches(Start, n, "start a")
 	a, b := n.Children[0], n.Children[1]
-	same(t, "states and users", fmt.Sprint(a.State, b.State, b.Resource.Incarnations), "failed started 1")
+	same(t, "states and users", fmt.Sprint(a.State, b.State, *b.Resource.users), "failed started 1")
 }

@@ -29,12 +29,13 @@ type Resource struct {
 	Refs int
 	// NeedStart, NeedStop and Reconfig are set by Delta.
 	NeedStart, NeedStop, Reconfig bool
-	// Incarnations is the number of started occurrences on this node.
-	Incarnations int
 	// Elem is where it is defined.
 	Elem *xmldoc.Element
 
 	nonCritical bool
+	// users is the number of started occurrences on this node. The resource shares it with
+	// its predecessor, because the old tree still stops things after a reload.
+	users *int
 }
 
 // Attr returns the attribute with the name, or nil.
@@ -71,7 +72,7 @@ func (r *Resource) ID() string { return r.Rule.Type + ":" + r.Name() }
 // one that cannot be loaded: a required or primary parameter has no value, or
 // no parameter has one; missing names the parameter.
 func newResource(rule *Rule, e *xmldoc.Element) (r *Resource, missing string) {
-	r = &Resource{Rule: rule, Elem: e, Attrs: make([]Attr, 0, len(rule.Params))}
+	r = &Resource{Rule: rule, Elem: e, Attrs: make([]Attr, 0, len(rule.Params)), users: new(int)}
 	for i := range rule.Params {
 		p := &rule.Params[i]
 		a := Attr{Name: p.Name, Primary: p.Primary, Unique: p.Unique, Required: p.Required, Reconfig: p.Reconfig}

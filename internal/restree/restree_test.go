@@ -256,7 +256,7 @@ func TestOperate_EveryOccurrence(t *testing.T) {
 	s := load(t, `<resources><script name="s" file="/s"/><clusterfs name="g" device="/dev/g" mountpoint="/g"/></resources>
 	 <service name="a"><clusterfs ref="g"><script ref="s"/></clusterfs></service><service name="b"><script ref="s"/></service>`)
 	same(t, "start", script(s, Start, s.Find("script", "s"), time.Time{}, nil), lines("start script:s", "start script:s", "= 0"))
-	if n := s.Find("script", "s").Incarnations; n != 2 {
+	if n := *s.Find("script", "s").users; n != 2 {
 		t.Errorf("incarnations %d, want 2", n)
 	}
 	same(t, "by the unique and required attribute", s.Find("script", "/s").ID(), "script:s")
@@ -528,7 +528,7 @@ func TestDelta_KeepsConditions(t *testing.T) {
 	if now.Tree[0].State != Started || now.Tree[0].Children[0].State != Disabled {
 		t.Errorf("conditions lost: %v %v", now.Tree[0].State, now.Tree[0].Children[0].State)
 	}
-	if n := now.Find("ip", "10.0.0.1").Incarnations; n != 1 {
+	if n := *now.Find("ip", "10.0.0.1").users; n != 1 {
 		t.Errorf("incarnations %d", n)
 	}
 }
@@ -563,7 +563,7 @@ func TestNode_AdoptAndRecheck(t *testing.T) {
 		t.Errorf("the first check ran at depths %v, want the deepest", got)
 	}
 	set.Tree[0].Adopt()
-	if n := set.Tree[0].Children[0].Resource.Incarnations; n != 1 {
+	if n := *set.Tree[0].Children[0].Resource.users; n != 1 {
 		t.Errorf("%d instances are counted, want 1", n)
 	}
 	now = now.Add(time.Second)

@@ -60,6 +60,7 @@ type Node struct {
 	State State
 
 	xpath    string
+	use      *use // shared with the same occurrence before a reload
 	failures []time.Time
 	restarts []time.Time
 	checked  []time.Time // per entry of Actions: when it was last run
@@ -116,14 +117,6 @@ func (n *Node) Values() []Resolved {
 		out = append(out, Resolved{a.Name, v, !ok})
 	}
 	return out
-}
-
-// Others returns how many other occurrences of n's resource are started on this node.
-func (n *Node) Others() int {
-	if n.State == Started || n.State == Failed {
-		return max(n.Resource.Incarnations-1, 0)
-	}
-	return n.Resource.Incarnations
 }
 
 // Environ returns the whole environment of the agent for an action at a depth,
