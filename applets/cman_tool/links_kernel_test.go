@@ -4,6 +4,7 @@ package cmantool
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -94,18 +95,26 @@ func TestJoin_EightLinks(t *testing.T) {
 // linksTo is on which links a node reaches another, as digits.
 func linksTo(n *corotest.Node, other uint32) (got string, err error) {
 	err = n.In(func() error {
-		c, err := corosync.DialCfg(context.Background(), corosync.Config{})
+		c, err := corosync.DialCMap(context.Background(), corosync.Config{})
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		st, err := c.Node(context.Background(), other)
-		for _, link := range st.Links {
-			if link.Enabled && link.Connected {
-				got += fmt.Sprint(link.Number)
+		if err := c.Statistics(context.Background()); err != nil {
+			return err
+		}
+		for link := range 8 {
+			key := fmt.Sprintf("stats.knet.node%d.link%d.", other, link)
+			enabled, err1 := c.Uint(context.Background(), key+"enabled")
+			connected, err2 := c.Uint(context.Background(), key+"connected")
+			if err := errors.Join(err1, err2); err != nil {
+				return err
+			}
+			if enabled == 1 && connected == 1 {
+				got += fmt.Sprint(link)
 			}
 		}
-		return err
+		return nil
 	})
 	return got, err
 }

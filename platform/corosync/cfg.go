@@ -14,24 +14,15 @@ type Cfg struct{ *Conn }
 
 // Requests and events of service cfg (ipc_cfg.h).
 const (
-	cfgRingStatus    = 0
 	cfgKill          = 2
 	cfgTryShutdown   = 3
 	cfgReplyShutdown = 4
 	cfgAddresses     = 5
 	cfgLocal         = 6
 	cfgReload        = 7
-	cfgReopenLogs    = 8
-	cfgNodeStatus    = 9
 	cfgTrackStart    = 10
-	cfgTrackStop     = 11
 	cfgShutdownEvent = 10
 
-	cfgMaxLinks     = 16
-	cfgLinkName     = 128
-	cfgLinkStatus   = 512
-	cfgNodeLinks    = 8
-	cfgLinkRecord   = 520
 	cfgMaxReason    = 255
 	cfgMaxAddresses = 16
 )
@@ -53,34 +44,6 @@ func (c *Cfg) LocalNode(ctx context.Context) (uint32, error) {
 	}
 	id := r.u32(24)
 	return id, r.err("local node id")
-}
-
-// Link is one link of the ring as the daemon describes it: its number and
-// local address in Name ("0 10.77.0.1"), and one character for each node in
-// the order of ids: n for this node, d for no link, ? for unknown, else a digit
-// with bit 0 enabled, bit 1 connected, bit 2 dynamic.
-type Link struct{ Name, Status string }
-
-// Links returns the state of all links.
-func (c *Cfg) Links(ctx context.Context) ([]Link, error) {
-	r, err := c.do(ctx, newRequest(cfgRingStatus, 16, 0))
-	if err != nil {
-		return nil, wrap(err, "ask for the state of links")
-	}
-	return decodeLinks(r)
-}
-
-func decodeLinks(r reply) ([]Link, error) {
-	n := r.u32(24)
-	if n > cfgMaxLinks {
-		return nil, fmt.Errorf("decode %d links: %w", n, ErrProtocol)
-	}
-	out := make([]Link, n)
-	for i := range out {
-		out[i].Name = r.text(32+i*cfgLinkName, cfgLinkName)
-		out[i].Status = r.text(32+cfgMaxLinks*cfgLinkName+i*cfgLinkStatus, cfgLinkStatus)
-	}
-	return out, r.err("links")
 }
 
 // Kill makes the daemon of a member exit at once. The others notice by the
@@ -164,55 +127,6 @@ func (c *Cfg) Reload(ctx context.Context) error {
 	return wrap(err, "reload corosync's configuration")
 }
 
-// ReopenLogs makes the daemon open its log files again.
-func (c *Cfg) ReopenLogs(ctx context.Context) error {
-	_, err := c.do(ctx, newRequest(cfgReopenLogs, 16, 0))
-	return wrap(err, "reopen corosync's logs")
-}
-
-// NodeStatus describes this node's links to another node.
-type NodeStatus struct {
-	Node              uint32
-	Reachable, Remote bool
-	Links             []NodeLink
-}
-
-// NodeLink is one knet link to a node; links that are not configured are left
-// out.
-type NodeLink struct {
-	Number                      int
-	Enabled, Connected, Dynamic bool
-	MTU                         uint32
-	Source, Destination         string
-}
-
-// Node returns the state of the links to a node.
-func (c *Cfg) Node(ctx context.Context, node uint32) (NodeStatus, error) {
-	req := newRequest(cfgNodeStatus, 32, 0)
-	req.u32(16, node)
-	req.u32(24, 1)
-	r, err := c.do(ctx, req)
-	if err != nil {
-		return NodeStatus{}, wrap(err, fmt.Sprintf("ask for the state of node %d", node))
-	}
-	return decodeNodeStatus(r)
-}
-
-func decodeNodeStatus(r reply) (NodeStatus, error) {
-	st := NodeStatus{Node: r.u32(28), Reachable: r.u8(32) != 0, Remote: r.u8(33) != 0}
-	for i := range cfgNodeLinks {
-		at := 40 + i*cfgLinkRecord
-		l := NodeLink{
-			Number: i, Enabled: r.u8(at) != 0, Connected: r.u8(at+1) != 0, Dynamic: r.u8(at+2) != 0,
-			MTU: r.u32(at + 4), Source: r.text(at+8, 256), Destination: r.text(at+264, 256),
-		}
-		if l.Enabled || l.Source != "" {
-			st.Links = append(st.Links, l)
-		}
-	}
-	return st, r.err("node status")
-}
-
 // ShutdownEvent asks a tracker whether the daemon may stop. A tracker that
 // does not answer in time (TimedOut) counted as a no.
 type ShutdownEvent struct {
@@ -226,12 +140,6 @@ type ShutdownEvent struct {
 func (c *Cfg) TrackShutdown(ctx context.Context) error {
 	_, err := c.do(ctx, newRequest(cfgTrackStart, 24, 0))
 	return wrap(err, "track stops of corosync")
-}
-
-// UntrackShutdown ends TrackShutdown.
-func (c *Cfg) UntrackShutdown(ctx context.Context) error {
-	_, err := c.do(ctx, newRequest(cfgTrackStop, 16, 0))
-	return wrap(err, "end tracking stops of corosync")
 }
 
 // Next waits for the next question.

@@ -16,19 +16,15 @@ import (
 // local to the node and vanish with the daemon.
 type CMap struct{ *Conn }
 
-// Requests and events of service cmap (ipc_cmap.h).
+// Requests of service cmap (ipc_cmap.h).
 const (
-	cmapSet        = 0
-	cmapDelete     = 1
-	cmapGet        = 2
-	cmapAdjust     = 3
-	cmapIterInit   = 4
-	cmapIterNext   = 5
-	cmapIterEnd    = 6
-	cmapTrackAdd   = 7
-	cmapTrackDel   = 8
-	cmapSetMap     = 9
-	cmapTrackEvent = 9
+	cmapSet      = 0
+	cmapDelete   = 1
+	cmapGet      = 2
+	cmapIterInit = 4
+	cmapIterNext = 5
+	cmapIterEnd  = 6
+	cmapSetMap   = 9
 
 	cmapMaxValue = 16384
 	cmapMaxKey   = 255
@@ -62,9 +58,6 @@ type Value struct {
 
 // Text makes a value of type String.
 func Text(s string) Value { return Value{String, []byte(s)} }
-
-// Number makes a value of type Uint32.
-func Number(n uint32) Value { return Value{Uint32, binary.NativeEndian.AppendUint32(nil, n)} }
 
 // Uint returns the value of an integer type as a number. Negative values and
 // other types give false.
@@ -212,17 +205,6 @@ func (c *CMap) Delete(ctx context.Context, key string) error {
 	return wrap(err, "delete cmap key "+key)
 }
 
-// Adjust adds step to an integer key.
-func (c *CMap) Adjust(ctx context.Context, key string, step int32) error {
-	req, err := keyRequest(cmapAdjust, key, 288, 0)
-	if err != nil {
-		return err
-	}
-	req.i32(280, step)
-	_, err = c.do(ctx, req)
-	return wrap(err, "adjust cmap key "+key)
-}
-
 // Keys lists the keys that begin with prefix, in the store's (alphabetical)
 // order.
 func (c *CMap) Keys(ctx context.Context, prefix string) (keys []string, err error) {
@@ -261,88 +243,6 @@ func (c *CMap) Keys(ctx context.Context, prefix string) (keys []string, err erro
 		}
 		keys = append(keys, key)
 	}
-}
-
-// Change is what happened to a tracked key; a Value without bytes is absent.
-type Change struct {
-	Cookie   uint64
-	Key      string
-	Kind     TrackKind // Added, Deleted or Modified
-	New, Old Value
-}
-
-// TrackKind is a set of changes to a key (CMAP_TRACK_* of cmap.h).
-type TrackKind int32
-
-// Kinds of changes, and Prefix for a tracker of all keys with a prefix.
-const (
-	Deleted  TrackKind = 1
-	Modified TrackKind = 2
-	Added    TrackKind = 4
-	Prefix   TrackKind = 8
-)
-
-// Track asks for the changes of a key, or of all with a prefix. They arrive
-// through Next with the cookie. It returns the tracker's handle for Untrack.
-func (c *CMap) Track(ctx context.Context, key string, kinds TrackKind, cookie uint64) (uint64, error) {
-	req, err := keyRequest(cmapTrackAdd, key, 296, 0)
-	if err != nil {
-		return 0, err
-	}
-	req.i32(280, int32(kinds))
-	req.u64(288, cookie)
-	r, err := c.do(ctx, req)
-	if err != nil {
-		return 0, wrap(err, "track cmap key "+key)
-	}
-	h := r.u64(24)
-	return h, r.err("cmap tracker")
-}
-
-// Untrack ends a tracker.
-func (c *CMap) Untrack(ctx context.Context, handle uint64) error {
-	req := newRequest(cmapTrackDel, 24, 0)
-	req.u64(16, handle)
-	_, err := c.do(ctx, req)
-	return wrap(err, "end cmap tracker")
-}
-
-// Next waits for the next change of a tracked key.
-func (c *CMap) Next(ctx context.Context) (Change, error) {
-	for {
-		b, err := c.next(ctx)
-		if err != nil {
-			return Change{}, err
-		}
-		ch, known, err := decodeChange(b)
-		if err != nil {
-			c.fail(err)
-			return Change{}, err
-		}
-		if known {
-			return ch, nil
-		}
-	}
-}
-
-// decodeChange reads event 9: uint64 cookie @24, key @32, int32 kind @296,
-// uint8 new type @304, old type @312, uint64 new length @320, old length @328,
-// new value @336 and the old one right after it.
-func decodeChange(b []byte) (ch Change, known bool, err error) {
-	id, _, err := header(b)
-	if err != nil || id != cmapTrackEvent {
-		return ch, false, err
-	}
-	r := reply{b: b}
-	ch = Change{Cookie: r.u64(24), Key: r.counted16(32), Kind: TrackKind(r.i32(296))}
-	ch.New.Type, ch.Old.Type = Type(r.u8(304)), Type(r.u8(312))
-	n, o := r.u64(320), r.u64(328)
-	if n > cmapMaxValue || o > cmapMaxValue {
-		return ch, false, fmt.Errorf("cmap change of %d and %d bytes: %w", n, o, ErrProtocol)
-	}
-	ch.New.Bytes = r.bytes(336, int(n))
-	ch.Old.Bytes = r.bytes(336+int(n), int(o))
-	return ch, true, r.err("cmap change")
 }
 
 // wrap says what was attempted.

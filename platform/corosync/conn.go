@@ -34,8 +34,7 @@ const (
 
 	// smallMessages is the message size asked for on services with short
 	// messages; it costs 200 kB of /dev/shm instead of 3 MB. The largest
-	// answer is that of cfg's ring status with 10,272 bytes, the largest
-	// request a cmap value of 16 KiB.
+	// is a cmap value of 16 KiB.
 	smallMessages = 64 << 10
 	// fullMessages is what the daemon's own libraries ask for. On cpg a
 	// smaller size stops all deliveries at the first bigger message.
@@ -69,8 +68,6 @@ type Config struct {
 	// Address returns the address of a service's socket as net.Dial takes it;
 	// nil means the daemon's own.
 	Address func(service string) string
-	// MaxMessage overrides the message size that the service needs, for a test.
-	MaxMessage int
 }
 
 // Address is where a service listens: the abstract name padded with NULs to
@@ -155,9 +152,6 @@ func dial(ctx context.Context, service string, maxMsg int, cfg Config) (*Conn, e
 	if c.queue <= 0 {
 		c.queue = DefaultQueueLimit
 	}
-	if cfg.MaxMessage > 0 {
-		c.maxMsg = cfg.MaxMessage
-	}
 	addr := cfg.Address
 	if addr == nil {
 		addr = Address
@@ -178,8 +172,7 @@ func dial(ctx context.Context, service string, maxMsg int, cfg Config) (*Conn, e
 		case <-time.After(notReadyPause):
 		}
 	}
-	c.idle.Add(1)
-	go c.read()
+	c.idle.Go(c.read)
 	return c, nil
 }
 
@@ -370,7 +363,6 @@ func (c *Conn) fail(err error) {
 
 // read is the goroutine of the connection.
 func (c *Conn) read() {
-	defer c.idle.Done()
 	switch ch := c.ch.(type) {
 	case stepper:
 		c.readThere(ch)
@@ -661,18 +653,14 @@ func spin(ready func() bool) bool {
 	return false
 }
 
-// removeChannel removes the files of one ring.
+// removeChannel removes the files of one ring, at least one, and their folder.
 func removeChannel(names ...string) {
 	for _, n := range names {
-		if n != "" {
-			os.Remove(n)
-		}
+		os.Remove(n)
 	}
-	if len(names) > 0 && names[0] != "" {
-		// Fails while other files are in it, and for libqb 1, which has no
-		// folder for each connection.
-		if dir := filepath.Dir(names[0]); strings.HasPrefix(filepath.Base(dir), "qb-") {
-			os.Remove(dir)
-		}
+	// Fails while other files are in it, and for libqb 1, which has no
+	// folder for each connection.
+	if dir := filepath.Dir(names[0]); strings.HasPrefix(filepath.Base(dir), "qb-") {
+		os.Remove(dir)
 	}
 }

@@ -81,13 +81,10 @@ func TestServices_Answer(t *testing.T) {
 		if err := m.Set(ctx, "nodelist.node.0.name", corosync.Text("x")); !errors.Is(err, corosync.ErrAccess) {
 			t.Errorf("read-only key: %v", err)
 		}
-		if _, err := m.Track(ctx, "haobox.", corosync.Prefix|corosync.Added|corosync.Modified|corosync.Deleted, 42); err != nil {
-			t.Fatal(err)
-		}
 		long := strings.Repeat("z", 16000)
 		for _, step := range []error{
 			m.Set(ctx, "haobox.test", corosync.Text("one")), m.Set(ctx, "haobox.test", corosync.Text(long)),
-			m.Set(ctx, "haobox.number", corosync.Number(7)), m.Adjust(ctx, "haobox.number", -2),
+			m.Set(ctx, "haobox.number", corosync.Text("7")),
 		} {
 			if step != nil {
 				t.Fatal(step)
@@ -103,17 +100,8 @@ func TestServices_Answer(t *testing.T) {
 		if err := m.Delete(ctx, "haobox.test"); err != nil {
 			t.Error(err)
 		}
-		var got []string
-		for range 5 {
-			ch, err := m.Next(ctx)
-			if err != nil {
-				t.Fatal(err)
-			}
-			got = append(got, fmt.Sprintf("%d %d %s %.3s %.3s", ch.Cookie, ch.Kind, ch.Key, ch.Old, ch.New))
-		}
-		want := []string{"42 4 haobox.test  one", "42 2 haobox.test one zzz", "42 4 haobox.number  7", "42 2 haobox.number 7 5", "42 1 haobox.test zzz "}
-		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("changes (-want +got):\n%s", diff)
+		if _, err := m.Get(ctx, "haobox.test"); !errors.Is(err, corosync.ErrNotExist) {
+			t.Errorf("deleted key: %v", err)
 		}
 		st := in(t, n, corosync.DialCMap, corosync.Config{})
 		if err := st.Statistics(ctx); err != nil {
@@ -127,33 +115,16 @@ func TestServices_Answer(t *testing.T) {
 		if id, err := g.LocalNode(ctx); id != 1 || err != nil {
 			t.Errorf("local node %d, %v", id, err)
 		}
-		c.Eventually("both links up", func() error {
-			links, err := g.Links(ctx)
-			if diff := cmp.Diff([]corosync.Link{{Name: "0 10.77.0.1", Status: "n3"}}, links); err != nil || diff != "" {
-				return fmt.Errorf("links (-want +got):\n%s%v", diff, err)
-			}
-			return nil
-		})
 		if a, err := g.Addresses(ctx, 2); err != nil || fmt.Sprint(a) != "[10.77.0.2]" {
 			t.Errorf("addresses of node 2: %v, %v", a, err)
 		}
-		node, err := g.Node(ctx, 2)
-		if err != nil || !node.Reachable || len(node.Links) != 1 || node.Links[0].Destination != "10.77.0.2" || !node.Links[0].Connected {
-			t.Errorf("state of node 2: %+v, %v", node, err)
-		}
 		if err := g.Kill(ctx, 9, "test"); !errors.Is(err, corosync.ErrNotExist) {
 			t.Errorf("kill a stranger: %v", err)
-		}
-		if err := g.ReopenLogs(ctx); err != nil {
-			t.Error(err)
 		}
 
 		q := in(t, n, corosync.DialQuorum, corosync.Config{})
 		if yes, err := q.Quorate(ctx); !yes || err != nil {
 			t.Errorf("quorate %v, %v", yes, err)
-		}
-		if yes, err := q.HasProvider(ctx); !yes || err != nil {
-			t.Errorf("provider %v, %v", yes, err)
 		}
 		if err := q.Track(ctx); err != nil {
 			t.Fatal(err)
@@ -174,9 +145,6 @@ func TestServices_Answer(t *testing.T) {
 		if !seen["state"] || !seen["ring"] {
 			t.Errorf("events of the present state: %v", seen)
 		}
-		if err := q.Untrack(ctx); err != nil {
-			t.Error(err)
-		}
 
 		v := in(t, n, corosync.DialVoteQuorum, corosync.Config{})
 		info, err := v.Info(ctx, 0)
@@ -193,9 +161,6 @@ func TestServices_Answer(t *testing.T) {
 		if err := v.SetVotes(ctx, 77, 1); !errors.Is(err, corosync.ErrNameNotFound) {
 			t.Errorf("votes for a stranger: %v", err)
 		}
-		if err := v.Track(ctx); err != nil {
-			t.Fatal(err)
-		}
 		if err := v.SetVotes(ctx, 2, 3); err != nil {
 			t.Error(err)
 		}
@@ -206,9 +171,6 @@ func TestServices_Answer(t *testing.T) {
 			}
 			return nil
 		})
-		if err := v.Untrack(ctx); err != nil {
-			t.Error(err)
-		}
 		// corosync 3.1.7 registers a device without a section for it; what
 		// it gets is no votes.
 		if err := v.RegisterDevice(ctx, "x"); err != nil {
@@ -225,20 +187,10 @@ func TestServices_Answer(t *testing.T) {
 		if err := p.Join(ctx, "haobox:other", 0); !errors.Is(err, corosync.ErrExist) {
 			t.Errorf("second group on a connection: %v", err)
 		}
-		group{p, t}.members(1)
-		if got, err := p.Members(ctx, "haobox:test"); err != nil || len(got) != 1 || got[0] != (corosync.Process{Node: 1, PID: uint32(os.Getpid())}) {
-			t.Errorf("members %v, %v", got, err)
-		}
-		if got, err := p.Groups(ctx); err != nil || len(got) != 1 || got[0].Group != "haobox:test" {
-			t.Errorf("groups %v, %v", got, err)
-		}
-		if id, err := p.LocalNode(ctx); id != 1 || err != nil {
-			t.Errorf("local node %d, %v", id, err)
+		if got := (group{p, t}).members(1).Members; got[0] != (corosync.Process{Node: 1, PID: uint32(os.Getpid())}) {
+			t.Errorf("members %v", got)
 		}
 		if err := p.Leave(ctx, "haobox:test", 0); err != nil {
-			t.Error(err)
-		}
-		if err := p.Finalize(ctx); err != nil {
 			t.Error(err)
 		}
 	})
@@ -725,7 +677,8 @@ func TestQDevice_Votes(t *testing.T) {
 		"device {", "  model: haobox", "  votes: 1", "  timeout: 3000", "  sync_timeout: 5000", "}"}})
 	ctx := limited(t)
 	v := in(t, c.Nodes[0], corosync.DialVoteQuorum, corosync.Config{})
-	if err := v.Track(ctx); err != nil {
+	q := in(t, c.Nodes[0], corosync.DialQuorum, corosync.Config{})
+	if err := q.Track(ctx); err != nil {
 		t.Fatal(err)
 	}
 	if err := v.RegisterDevice(ctx, name); err != nil {
@@ -740,11 +693,11 @@ func TestQDevice_Votes(t *testing.T) {
 	nodes := func(want int) corosync.RingID {
 		t.Helper()
 		for {
-			ev, err := v.Next(ctx)
+			ev, err := q.Next(ctx)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if r, is := ev.(corosync.VoteNodes); is && len(r.Members) == want {
+			if r, is := ev.(corosync.RingChange); is && len(r.Members) == want {
 				return r.Ring
 			}
 		}
@@ -789,20 +742,10 @@ func TestQDevice_Votes(t *testing.T) {
 	if err := v.PollDevice(ctx, name, true, newRing); err != nil {
 		t.Fatal(err)
 	}
-	q := in(t, c.Nodes[0], corosync.DialQuorum, corosync.Config{})
 	if yes, err := q.Quorate(ctx); !yes || err != nil {
 		t.Errorf("the survivor with the device: quorate %v, %v", yes, err)
 	}
-	if err := v.RenameDevice(ctx, name, "renamed"); err != nil {
-		t.Error(err)
-	}
-	c.Eventually("the new name", func() error {
-		if info, err := v.Info(ctx, 0); err != nil || info.DeviceName != "renamed" {
-			return fmt.Errorf("%+v, %v", info, err)
-		}
-		return nil
-	})
-	if err := v.UnregisterDevice(ctx, "renamed"); err != nil {
+	if err := v.UnregisterDevice(ctx, name); err != nil {
 		t.Error(err)
 	}
 	c.Eventually("quorum lost without the device", func() error {
@@ -914,15 +857,8 @@ func TestBeside_Pacemaker(t *testing.T) {
 			t.Fatalf("message %q, want %d", m.Payload, i)
 		}
 	}
-	g, err := a.Groups(limited(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	names := map[string]int{}
-	for _, m := range g {
-		names[strings.TrimRight(m.Group, "\x00")]++ // Pacemaker counts the end of the string
-	}
-	if names["haobox:beside"] != 2 || names["crmd"] != 2 {
-		t.Errorf("groups %v", names)
+	out, err := c.Nodes[0].Command("corosync-cpgtool", "-d", ",").CombinedOutput() // a line for each member
+	if err != nil || strings.Count(string(out), "\nhaobox:beside,") != 2 || strings.Count(string(out), "\ncrmd") != 2 {
+		t.Errorf("groups: %v\n%s", err, out)
 	}
 }

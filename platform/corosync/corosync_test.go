@@ -77,13 +77,7 @@ func TestRequests_Layout(t *testing.T) {
 		{"cmap delete", func(c conns) error { return c.m.Delete(ctx, key) }, 280, []field{{0, 4, 1}, {16, 2, 10}}, map[int]string{24: key}},
 		{"cmap get", func(c conns) error { _, err := c.m.Get(ctx, key); return err }, 288,
 			[]field{{0, 4, 2}, {16, 2, 10}, {280, 8, 16384}}, map[int]string{24: key}},
-		{"cmap adjust", func(c conns) error { return c.m.Adjust(ctx, key, -2) }, 288,
-			[]field{{0, 4, 3}, {16, 2, 10}, {280, 4, math.MaxUint32 - 1}}, map[int]string{24: key}},
-		{"cmap track", func(c conns) error { _, err := c.m.Track(ctx, key, Prefix|Added, 77); return err }, 296,
-			[]field{{0, 4, 7}, {16, 2, 10}, {280, 4, 12}, {288, 8, 77}}, map[int]string{24: key}},
-		{"cmap untrack", func(c conns) error { return c.m.Untrack(ctx, 1<<40) }, 24, []field{{0, 4, 8}, {16, 8, 1 << 40}}, nil},
 		{"cmap statistics", func(c conns) error { return c.m.Statistics(ctx) }, 24, []field{{0, 4, 9}, {16, 4, 1}}, nil},
-		{"cfg links", func(c conns) error { _, err := c.g.Links(ctx); return err }, 16, []field{{0, 4, 0}}, nil},
 		{"cfg kill", func(c conns) error { return c.g.Kill(ctx, 2, "gone") }, 288,
 			[]field{{0, 4, 2}, {16, 4, 2}, {24, 2, 4}}, map[int]string{26: "gone"}},
 		{"cfg shutdown", func(c conns) error { return c.g.TryShutdown(ctx, ShutdownImmediate) }, 24, []field{{0, 4, 3}, {16, 4, 2}}, nil},
@@ -91,32 +85,20 @@ func TestRequests_Layout(t *testing.T) {
 		{"cfg addresses", func(c conns) error { _, err := c.g.Addresses(ctx, 9); return err }, 24, []field{{0, 4, 5}, {16, 4, 9}}, nil},
 		{"cfg local node", func(c conns) error { _, err := c.g.LocalNode(ctx); return err }, 16, []field{{0, 4, 6}}, nil},
 		{"cfg reload", func(c conns) error { return c.g.Reload(ctx) }, 16, []field{{0, 4, 7}}, nil},
-		{"cfg reopen logs", func(c conns) error { return c.g.ReopenLogs(ctx) }, 16, []field{{0, 4, 8}}, nil},
-		{"cfg node status", func(c conns) error { _, err := c.g.Node(ctx, 2); return err }, 32, []field{{0, 4, 9}, {16, 4, 2}, {24, 4, 1}}, nil},
 		{"cfg track", func(c conns) error { return c.g.TrackShutdown(ctx) }, 24, []field{{0, 4, 10}}, nil},
-		{"cfg untrack", func(c conns) error { return c.g.UntrackShutdown(ctx) }, 16, []field{{0, 4, 11}}, nil},
 		{"cpg join", func(c conns) error { return c.p.Join(ctx, group, 4711) }, 168,
 			[]field{{0, 4, 0}, {16, 4, 8}, {152, 4, 4711}, {160, 4, 1}}, map[int]string{24: group}},
 		{"cpg leave", func(c conns) error { return c.p.Leave(ctx, group, 4711) }, 160,
 			[]field{{0, 4, 1}, {16, 4, 8}, {152, 4, 4711}}, map[int]string{24: group}},
 		{"cpg multicast", func(c conns) error { return c.p.Multicast(ctx, []byte("payload")) }, 47,
 			[]field{{0, 4, 2}, {24, 4, 2}, {32, 4, 7}}, map[int]string{40: "payload"}},
-		{"cpg members", func(c conns) error { _, err := c.p.Members(ctx, group); return err }, 152,
-			[]field{{0, 4, 3}, {16, 4, 8}}, map[int]string{24: group}},
-		{"cpg local node", func(c conns) error { _, err := c.p.LocalNode(ctx); return err }, 16, []field{{0, 4, 4}}, nil},
-		{"cpg finalize", func(c conns) error { return c.p.Finalize(ctx) }, 16, []field{{0, 4, 8}}, nil},
 		{"quorum get", func(c conns) error { _, err := c.q.Quorate(ctx); return err }, 16, []field{{0, 4, 0}}, nil},
 		{"quorum track", func(c conns) error { return c.q.Track(ctx) }, 24, []field{{0, 4, 1}, {16, 4, 2}}, nil},
-		{"quorum untrack", func(c conns) error { return c.q.Untrack(ctx) }, 16, []field{{0, 4, 2}}, nil},
-		{"quorum type", func(c conns) error { _, err := c.q.HasProvider(ctx); return err }, 16, []field{{0, 4, 3}}, nil},
 		{"votes info", func(c conns) error { _, err := c.v.Info(ctx, 5); return err }, 24, []field{{0, 4, 0}, {16, 4, 5}}, nil},
 		{"votes expected", func(c conns) error { return c.v.SetExpected(ctx, 5) }, 24, []field{{0, 4, 1}, {16, 4, 5}}, nil},
 		{"votes set", func(c conns) error { return c.v.SetVotes(ctx, 2, 7) }, 24, []field{{0, 4, 2}, {16, 4, 7}, {20, 4, 2}}, nil},
-		{"votes track", func(c conns) error { return c.v.Track(ctx) }, 32, []field{{0, 4, 3}, {24, 4, 2}}, nil},
-		{"votes untrack", func(c conns) error { return c.v.Untrack(ctx) }, 16, []field{{0, 4, 4}}, nil},
 		{"device register", func(c conns) error { return c.v.RegisterDevice(ctx, dev) }, 272, []field{{0, 4, 5}}, map[int]string{16: dev}},
 		{"device unregister", func(c conns) error { return c.v.UnregisterDevice(ctx, dev) }, 272, []field{{0, 4, 6}}, map[int]string{16: dev}},
-		{"device rename", func(c conns) error { return c.v.RenameDevice(ctx, dev, "new") }, 528, []field{{0, 4, 7}}, map[int]string{16: dev, 271: "new"}},
 		{"device poll", func(c conns) error { return c.v.PollDevice(ctx, dev, true, ring) }, 296,
 			[]field{{0, 4, 8}, {272, 4, 1}, {280, 4, 3}, {288, 8, 0x1122334455}}, map[int]string{16: dev}},
 		{"device master wins", func(c conns) error { return c.v.MasterWins(ctx, dev, true) }, 280,
@@ -200,14 +182,6 @@ func eventSeeds() []struct {
 		{"quorum nodes", fields(76, []field{{0, 4, 7}, {8, 4, 76}, {16, 4, 1}, {24, 4, 2}, {32, 8, 1 << 33}, {40, 4, 1}, {48, 4, 1}, {56, 4, 2},
 			{60, 4, 1}, {64, 4, 1}, {68, 4, 3}, {72, 4, 4}}, nil),
 			RingChange{Ring: ring, Members: []uint32{1}, Joined: []uint32{1}, Left: []uint32{3, 4}}},
-		{"votes state", fields(64, []field{{0, 4, 3}, {8, 4, 64}, {16, 4, 1}, {24, 4, 1}, {32, 8, 5}, {40, 4, 2}, {48, 4, 1}, {52, 4, 1}, {56, 4, 0}, {60, 4, 2}}, nil),
-			VoteState{Quorate: true, Nodes: []VoteNode{{1, NodeMember}, {0, NodeDead}}}},
-		{"votes expected", fields(40, []field{{0, 4, 4}, {8, 4, 40}, {16, 4, 1}, {32, 4, 3}}, nil), ExpectedVotes{3}},
-		{"votes nodes", fields(64, []field{{0, 4, 5}, {8, 4, 64}, {16, 4, 1}, {32, 4, 2}, {40, 8, 1 << 33}, {48, 4, 2}, {56, 4, 1}, {60, 4, 2}}, nil),
-			VoteNodes{Ring: ring, Members: []uint32{1, 2}}},
-		{"cmap change", fields(342, []field{{0, 4, 9}, {8, 4, 342}, {16, 4, 1}, {24, 8, 77}, {32, 2, 3}, {296, 4, 2}, {304, 1, 11}, {312, 1, 11},
-			{320, 8, 4}, {328, 8, 2}}, map[int]string{40: "a.b", 336: "new\x00o\x00"}),
-			Change{Cookie: 77, Key: "a.b", Kind: Modified, New: Value{String, []byte("new\x00")}, Old: Value{String, []byte("o\x00")}}},
 		{"shutdown", fields(32, []field{{0, 4, 10}, {8, 4, 32}, {16, 4, 5}, {24, 4, 1}}, nil), ShutdownEvent{How: ShutdownRegardless, TimedOut: true}},
 	}
 }
@@ -219,11 +193,6 @@ func decodeAs(service string, b []byte) (any, error) {
 		return (&CPG{}).decode(b)
 	case "quorum":
 		return decodeQuorum(b)
-	case "votes":
-		return decodeVote(b)
-	case "cmap":
-		ev, _, err := decodeChange(b)
-		return ev, err
 	}
 	ev, _, err := decodeShutdown(b)
 	return ev, err
@@ -252,18 +221,9 @@ func TestEvents_Layout(t *testing.T) {
 
 func TestAnswers_Layout(t *testing.T) {
 	t.Parallel()
-	links := fields(10272, []field{{24, 4, 2}}, map[int]string{32: "0 10.0.0.1", 160: "1 10.1.0.1", 2080: "n3", 2592: "n1"})
-	if got, err := decodeLinks(reply{b: links}); err != nil || !cmp.Equal(got, []Link{{"0 10.0.0.1", "n3"}, {"1 10.1.0.1", "n1"}}) {
-		t.Errorf("links %v, %v", got, err)
-	}
 	addr := fields(64, []field{{24, 4, 10}, {28, 4, 2}, {32, 1, 0xfd}, {47, 1, 1}, {48, 1, 0xfd}, {63, 1, 2}}, nil)
 	if got, err := decodeAddresses(reply{b: addr}); err != nil || !cmp.Equal(got, []netip.Addr{netip.MustParseAddr("fd00::1"), netip.MustParseAddr("fd00::2")}, cmpopts.EquateComparable(netip.Addr{})) {
 		t.Errorf("addresses %v, %v", got, err)
-	}
-	node := fields(4200, []field{{24, 4, 1}, {28, 4, 2}, {32, 1, 1}, {40 + 520, 1, 1}, {40 + 521, 1, 1}, {40 + 524, 4, 1446}}, map[int]string{40 + 528: "10.0.0.1", 40 + 784: "10.0.0.2"})
-	want := NodeStatus{Node: 2, Reachable: true, Links: []NodeLink{{Number: 1, Enabled: true, Connected: true, MTU: 1446, Source: "10.0.0.1", Destination: "10.0.0.2"}}}
-	if got, err := decodeNodeStatus(reply{b: node}); err != nil || !cmp.Equal(got, want) {
-		t.Errorf("node %+v, %v", got, err)
 	}
 	info := fields(320, []field{{24, 4, 1}, {28, 4, 1}, {32, 4, 2}, {36, 4, 3}, {40, 4, 4}, {44, 4, 5}, {48, 4, 6}, {52, 4, 962}, {56, 4, 7}}, map[int]string{60: "dev"})
 	wantInfo := VoteInfo{1, NodeMember, 2, 3, 4, 5, 6, FlagQuorate | FlagDeviceRegistered | FlagDeviceAlive | FlagDeviceCasts | FlagDeviceMasterWins, 7, "dev"}
@@ -276,10 +236,6 @@ func TestAnswers_Layout(t *testing.T) {
 		}
 	}
 	for name, err := range map[string]error{
-		"17 links": func() error {
-			_, err := decodeLinks(reply{b: fields(10272, []field{{24, 4, 17}}, nil)})
-			return err
-		}(),
 		"4 billion addresses": func() error {
 			_, err := decodeAddresses(reply{b: fields(64, []field{{28, 4, math.MaxUint32}}, nil)})
 			return err
@@ -517,7 +473,7 @@ func TestConn_GarbageInAnswers(t *testing.T) {
 			}
 			defer c.Close()
 			if tc.want == nil {
-				if err := c.ReopenLogs(context.Background()); err != nil {
+				if err := c.Reload(context.Background()); err != nil {
 					t.Error(err)
 				}
 				return
@@ -649,20 +605,20 @@ func TestConn_FlowControl(t *testing.T) {
 	if err := c.Multicast(soon(), []byte("x")); !errors.Is(err, ErrTryAgain) {
 		t.Errorf("multicast while the membership changes: %v", err)
 	}
-	if _, err := c.LocalNode(soon()); !errors.Is(err, ErrTimeout) {
+	if err := c.Join(soon(), "g", 0); !errors.Is(err, ErrTimeout) {
 		t.Errorf("question while the membership changes: %v", err)
 	}
 	flow(1)
-	if _, err := c.LocalNode(soon()); !errors.Is(err, ErrTryAgain) {
+	if err := c.Join(soon(), "g", 0); !errors.Is(err, ErrTryAgain) {
 		t.Errorf("closed: %v", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, err := c.LocalNode(ctx); !errors.Is(err, context.Canceled) {
+	if err := c.Join(ctx, "g", 0); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled: %v", err)
 	}
 	flow(flowOpen)
-	if _, err := c.LocalNode(context.Background()); err != nil {
+	if err := c.Join(context.Background(), "g", 0); err != nil {
 		t.Errorf("open again: %v", err)
 	}
 	if n := len(f.requests()); n != 1 {
@@ -757,7 +713,6 @@ func TestConn_LimitsOfRequests(t *testing.T) {
 		"no group":    p.Leave(ctx, "", 0),
 		"device":      v.RegisterDevice(ctx, strings.Repeat("d", 255)),
 		"device name": v.RegisterDevice(ctx, "a\x00b"),
-		"new name":    v.RenameDevice(ctx, "a", ""),
 	} {
 		if !errors.Is(err, ErrTooBig) {
 			t.Errorf("%s: %v, want ErrTooBig", name, err)
@@ -835,12 +790,10 @@ func FuzzEvents(f *testing.F) {
 	f.Add([]byte{})
 	f.Add(fields(184, []field{{0, 4, 4}, {8, 4, 184}, {160, 4, math.MaxUint32}, {168, 4, math.MaxUint32}}, nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, service := range []string{"cpg", "quorum", "votes", "cmap", "shutdown"} {
+		for _, service := range []string{"cpg", "quorum", "shutdown"} {
 			decodeAs(service, b)
 		}
-		decodeLinks(reply{b: b})
 		decodeAddresses(reply{b: b})
-		decodeNodeStatus(reply{b: b})
 		decodeVoteInfo(reply{b: b})
 		decodeValue(reply{b: b})
 		decodeHandshake(b)

@@ -25,12 +25,6 @@ const (
 	cpgJoin      = 0
 	cpgLeave     = 1
 	cpgMulticast = 2
-	cpgMembers   = 3
-	cpgLocal     = 4
-	cpgIterInit  = 5
-	cpgIterNext  = 6
-	cpgIterEnd   = 7
-	cpgFinalize  = 8
 	cpgPartial   = 12
 
 	cpgConfChgEvent = 4
@@ -72,22 +66,6 @@ const (
 	ReasonNodeUp   Reason = 4 // a part of the group came back with its node
 	ReasonProcDown Reason = 5
 )
-
-func (r Reason) String() string {
-	switch r {
-	case ReasonJoin:
-		return "join"
-	case ReasonLeave:
-		return "leave"
-	case ReasonNodeDown:
-		return "node down"
-	case ReasonNodeUp:
-		return "node up"
-	case ReasonProcDown:
-		return "process down"
-	}
-	return fmt.Sprintf("reason %d", uint32(r))
-}
 
 // Moved is a process that joined or left, and why.
 type Moved struct {
@@ -244,83 +222,6 @@ again:
 		}
 	}
 	return nil
-}
-
-// Members returns the members of a group as this node knows them.
-func (c *CPG) Members(ctx context.Context, group string) ([]Process, error) {
-	req, err := groupRequest(cpgMembers, group, 152)
-	if err != nil {
-		return nil, err
-	}
-	r, err := c.do(ctx, req)
-	if err != nil {
-		return nil, wrap(err, "ask for the members of group "+group)
-	}
-	moved := r.addresses(32, r.u32(24))
-	out := make([]Process, len(moved))
-	for i, m := range moved {
-		out[i] = m.Process
-	}
-	return out, r.err("members of a group")
-}
-
-// GroupMember is a member of any group.
-type GroupMember struct {
-	Group string
-	Process
-}
-
-// Groups lists the members of all groups of the cluster.
-func (c *CPG) Groups(ctx context.Context) (all []GroupMember, err error) {
-	req := newRequest(cpgIterInit, 160, 0)
-	req.u32(152, 3)
-	r, err := c.do(ctx, req)
-	if err != nil {
-		return nil, wrap(err, "list groups")
-	}
-	handle := r.u64(24)
-	if err := r.err("list of groups"); err != nil {
-		return nil, err
-	}
-	defer func() {
-		end := newRequest(cpgIterEnd, 24, 0)
-		end.u64(16, handle)
-		if _, eerr := c.do(ctx, end); err == nil {
-			err = wrap(eerr, "end list of groups")
-		}
-	}()
-	next := newRequest(cpgIterNext, 24, 0)
-	next.u64(16, handle)
-	for {
-		r, err := c.do(ctx, next)
-		if errors.Is(err, ErrNoSections) {
-			return all, nil
-		}
-		if err != nil {
-			return nil, wrap(err, "list groups")
-		}
-		m := GroupMember{r.counted32(24), Process{r.u32(160), r.u32(164)}}
-		if err := r.err("list of groups"); err != nil {
-			return nil, err
-		}
-		all = append(all, m)
-	}
-}
-
-// LocalNode returns the id of this node.
-func (c *CPG) LocalNode(ctx context.Context) (uint32, error) {
-	r, err := c.do(ctx, newRequest(cpgLocal, 16, 0))
-	if err != nil {
-		return 0, wrap(err, "ask for the local node id")
-	}
-	id := r.u32(24)
-	return id, r.err("local node id")
-}
-
-// Finalize says good-bye; Close follows.
-func (c *CPG) Finalize(ctx context.Context) error {
-	_, err := c.do(ctx, newRequest(cpgFinalize, 16, 0))
-	return wrap(err, "finalize cpg")
 }
 
 // Next waits for the next event of the group.

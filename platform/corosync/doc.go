@@ -3,7 +3,7 @@
 // daemon's five services, each on a connection of its own:
 //
 //   - CMap, the run-time key/value store;
-//   - Cfg, link status, killing a node, ordered shutdown, reload;
+//   - Cfg, addresses, killing a node, ordered shutdown, reload;
 //   - CPG, closed process groups: totally ordered multicast and membership;
 //   - Quorum, the quorate flag and the members of the ring;
 //   - VoteQuorum, votes, expected votes and the quorum device.

@@ -15,8 +15,6 @@ type Quorum struct{ *Conn }
 const (
 	quorumGet        = 0
 	quorumTrackStart = 1
-	quorumTrackStop  = 2
-	quorumType       = 3
 	quorumModelType  = 4
 
 	quorumOldEvent   = 3
@@ -24,10 +22,8 @@ const (
 	quorumNodesEvent = 7
 )
 
-// Track flags (CS_TRACK_* of corotypes.h).
-const (
-	trackChanges = 2
-)
+// trackChanges is CS_TRACK_CHANGES of corotypes.h.
+const trackChanges = 2
 
 // QuorumEvent is one of QuorumState and RingChange.
 type QuorumEvent interface{ quorumEvent() }
@@ -76,29 +72,12 @@ func (c *Quorum) Quorate(ctx context.Context) (bool, error) {
 	return q != 0, r.err("quorum")
 }
 
-// HasProvider reports whether quorum is computed at all; without a provider
-// the cluster is always quorate.
-func (c *Quorum) HasProvider(ctx context.Context) (bool, error) {
-	r, err := c.do(ctx, newRequest(quorumType, 16, 0))
-	if err != nil {
-		return false, wrap(err, "ask for the quorum provider")
-	}
-	t := r.u32(24)
-	return t != 0, r.err("quorum provider")
-}
-
 // Track asks for the present state and each change, through Next.
 func (c *Quorum) Track(ctx context.Context) error {
 	req := newRequest(quorumTrackStart, 24, 0)
 	req.u32(16, trackChanges)
 	_, err := c.do(ctx, req)
 	return wrap(err, "track quorum")
-}
-
-// Untrack ends Track.
-func (c *Quorum) Untrack(ctx context.Context) error {
-	_, err := c.do(ctx, newRequest(quorumTrackStop, 16, 0))
-	return wrap(err, "end tracking quorum")
 }
 
 // Next waits for the next event.

@@ -33,8 +33,13 @@ type rings struct {
 	got    [512]byte
 }
 
-// ringPrefix is put before a name that is not a path (libqb 1).
-const ringPrefix = "/dev/shm/qb-"
+// ringPath completes a name that is not a path (libqb 1).
+func ringPath(name string) string {
+	if strings.HasPrefix(name, "/") {
+		return name
+	}
+	return "/dev/shm/qb-" + name
+}
 
 // openRings maps the files that the daemon made for this connection.
 func openRings(h handshake, sock *net.UnixConn) (*rings, error) {
@@ -55,48 +60,36 @@ func openRings(h handshake, sock *net.UnixConn) (*rings, error) {
 		}
 		return true
 	}
-	for _, x := range []struct {
-		name string
-		r    *ring
-	}{{h.request, &s.req}, {h.response, &s.resp}, {h.event, &s.ev}} {
-		name := x.name
-		if !strings.HasPrefix(name, "/") {
-			name = ringPrefix + name
-		}
-		hdrName := name + "-header"
-		s.files = append(s.files, hdrName)
-		hdr, err := mapFile(hdrName, ringHeaderSize)
-		if err != nil {
-			s.unmap()
-			return nil, err
-		}
-		x.r.hdr = hdr // so that unmap finds it
-		dataName, err := dataPath(hdr)
-		if err != nil {
-			s.unmap()
-			return nil, err
-		}
-		if !strings.HasPrefix(dataName, "/") {
-			dataName = ringPrefix + dataName
-		}
-		s.files = append(s.files, dataName)
-		words := binary.NativeEndian.Uint32(hdr[offWords:])
-		data, err := mapFile(dataName, int64(min(words, maxRingWords))*4)
-		if err != nil {
-			s.unmap()
-			return nil, err
-		}
-		x.r.data = data
-		if *x.r, err = newRing(hdr, data); err != nil {
-			x.r.hdr, x.r.data = hdr, data
+	all := []*ring{&s.req, &s.resp, &s.ev}
+	for i, name := range []string{h.request, h.response, h.event} {
+		if err := s.mapRing(all[i], ringPath(name)+"-header"); err != nil {
 			s.unmap()
 			return nil, err
 		}
 	}
-	for _, r := range []*ring{&s.req, &s.resp, &s.ev} {
+	for _, r := range all {
 		atomic.AddUint32(r.word(offRefCount), 1)
 	}
 	return s, nil
+}
+
+// mapRing maps the two files of a ring. After an error, r has what unmap must free.
+func (s *rings) mapRing(r *ring, header string) (err error) {
+	if r.hdr, err = mapFile(header, ringHeaderSize); err != nil {
+		return err
+	}
+	data, err := dataPath(r.hdr)
+	if err != nil {
+		return err
+	}
+	s.files = append(s.files, header, ringPath(data))
+	words := binary.NativeEndian.Uint32(r.hdr[offWords:])
+	if r.data, err = mapFile(ringPath(data), int64(min(words, maxRingWords))*4); err != nil {
+		return err
+	}
+	checked, err := newRing(r.hdr, r.data)
+	r.words = checked.words
+	return err
 }
 
 // mapFile maps a file of at least size bytes.

@@ -3,6 +3,7 @@
 package corosync
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -26,7 +27,6 @@ type sockets struct {
 	ev   *net.UnixConn // events in
 	max  int
 	sock *net.UnixConn // carries nothing but its end
-	stop atomic.Bool
 }
 
 // Offsets in the control file, all int32.
@@ -71,12 +71,8 @@ func (s *sockets) pair(local, remote string) (*net.UnixConn, error) {
 func (s *sockets) word(off int) *int32 { return (*int32)(unsafe.Pointer(&s.ctl[off])) }
 
 func (s *sockets) send(deadline time.Time, parts [][]byte) error {
-	var msg []byte
-	for _, p := range parts {
-		msg = append(msg, p...)
-	}
 	s.req.SetWriteDeadline(deadline)
-	switch _, err := s.req.Write(msg); {
+	switch _, err := s.req.Write(bytes.Join(parts, nil)); {
 	case errors.Is(err, syscall.ENOBUFS), errors.Is(err, syscall.EAGAIN):
 		return ErrTryAgain
 	case err != nil:
@@ -88,7 +84,7 @@ func (s *sockets) send(deadline time.Time, parts [][]byte) error {
 
 func (s *sockets) recv(deadline time.Time, stop func() bool) ([]byte, error) {
 	for {
-		s.req.SetReadDeadline(earlier(deadline, time.Now().Add(waitSlice)))
+		s.req.SetReadDeadline(time.Now().Add(min(time.Until(deadline), waitSlice)))
 		b, err := s.read(s.req, offResponseSent)
 		switch {
 		case err == nil:
@@ -130,13 +126,6 @@ func (s *sockets) read(c *net.UnixConn, counter int) ([]byte, error) {
 	return b, nil
 }
 
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
-}
-
 func (s *sockets) flow() uint32  { return uint32(atomic.LoadInt32(s.word(offRequestFlow))) }
 func (s *sockets) dropped() bool { return false } // only the socket's end tells
 
@@ -148,7 +137,6 @@ func (s *sockets) run(put func([]byte) error) error {
 		if err == nil {
 			err = io.EOF
 		}
-		s.stop.Store(true)
 		s.ev.SetReadDeadline(time.Now())
 		over <- err
 	}()
@@ -160,7 +148,7 @@ func (s *sockets) run(put func([]byte) error) error {
 		if err != nil {
 			s.sock.Close()
 			cause := <-over
-			if s.stop.Load() && errors.Is(err, os.ErrDeadlineExceeded) {
+			if errors.Is(err, os.ErrDeadlineExceeded) {
 				return ended(cause)
 			}
 			return err

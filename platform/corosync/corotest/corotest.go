@@ -9,6 +9,7 @@ package corotest
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,8 +42,6 @@ type Options struct {
 	// TokenMS is the token timeout in ms; 0 means 1000. Smaller values make
 	// members come and go on a loaded machine.
 	TokenMS int
-	// Votes of node N at index N-1; missing means 1.
-	Votes []int
 	// Quorum are further lines of the quorum section.
 	Quorum []string
 	// Links is how many networks there are, 0 and 1 mean one; node N has the
@@ -51,8 +50,6 @@ type Options struct {
 	Links int
 	// Sockets makes the daemon talk to its clients through sockets.
 	Sockets bool
-	// Conf replaces the whole configuration of a node.
-	Conf func(node int) string
 	// Idle leaves the daemons stopped.
 	Idle bool
 }
@@ -137,12 +134,8 @@ func Start(t testing.TB, o Options) *Cluster {
 	c := &Cluster{t: t, links: max(o.Links, 1)}
 	c.hub = c.keep(exec.Command("unshare", "-n", "sh", "-c", hubScript, "sh", strconv.Itoa(max(o.Links, 1))))
 	for i := range max(o.Nodes, 1) {
-		n := &Node{ID: uint32(i + 1), Dir: filepath.Join(t.TempDir()), c: c}
-		conf := o.conf(n)
-		if o.Conf != nil {
-			conf = o.Conf(i + 1)
-		}
-		if err := os.WriteFile(filepath.Join(n.Dir, "corosync.conf"), []byte(conf), 0o644); err != nil {
+		n := &Node{ID: uint32(i + 1), Dir: t.TempDir(), c: c}
+		if err := os.WriteFile(filepath.Join(n.Dir, "corosync.conf"), []byte(o.conf(n)), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		n.keeper = c.keep(exec.Command("unshare", "-n", "-m", "--propagation", "private", "sh", "-c", nodeScript, "sh", n.Dir))
@@ -218,19 +211,11 @@ func (c *Cluster) ip(k *keeper, args ...string) {
 // conf is the configuration of a node. It has a key, because the next releases
 // of corosync refuse plain text.
 func (o Options) conf(n *Node) string {
-	token := o.TokenMS
-	if token == 0 {
-		token = 1000
-	}
 	b := &strings.Builder{}
 	fmt.Fprintf(b, "totem {\n  version: 2\n  cluster_name: corotest\n  transport: knet\n  crypto_cipher: aes256\n  crypto_hash: sha256\n"+
-		"  key: %s\n  token: %d\n  token_coefficient: 0\n}\nnodelist {\n", strings.Repeat("corotest", 16), token)
+		"  key: %s\n  token: %d\n  token_coefficient: 0\n}\nnodelist {\n", strings.Repeat("corotest", 16), cmp.Or(o.TokenMS, 1000))
 	for i := range max(o.Nodes, 1) {
-		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %d\n    name: n%d\n", i+1, i+1, i+1)
-		if i < len(o.Votes) {
-			fmt.Fprintf(b, "    quorum_votes: %d\n", o.Votes[i])
-		}
-		b.WriteString("  }\n")
+		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %d\n    name: n%d\n  }\n", i+1, i+1, i+1)
 	}
 	b.WriteString("}\nquorum {\n  provider: corosync_votequorum\n")
 	for _, l := range o.Quorum {
