@@ -76,15 +76,13 @@ func startHub(dir string, lock *os.File, token time.Duration) (*hub, error) {
 		return nil, err
 	}
 	h := &hub{lock: lock, token: token, listener: l, groups: map[string][]Member{}, stopped: make(chan struct{})}
-	h.idle.Add(2)
-	go h.accept()
-	go h.ping()
+	h.idle.Go(h.accept)
+	h.idle.Go(h.ping)
 	return h, nil
 }
 
-// abandon ends the hub without a word to anybody, as the end of its process
-// would.
-func (h *hub) abandon() {
+// close stops listening and calls end for each client. Only the first call counts.
+func (h *hub) close(end func(*client)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.over {
@@ -92,24 +90,15 @@ func (h *hub) abandon() {
 	}
 	h.over = true
 	close(h.stopped)
-	h.listener.Close()
+	h.listener.Close() // removes the socket
 	for _, c := range h.clients {
-		c.end()
+		end(c)
 	}
 }
 
 // stop ends the hub; the lock is given up last.
 func (h *hub) stop() {
-	h.mu.Lock()
-	if !h.over {
-		h.over = true
-		close(h.stopped)
-		h.listener.Close() // removes the socket
-		for _, c := range h.clients {
-			c.finish() // what is queued still goes out
-		}
-	}
-	h.mu.Unlock()
+	h.close((*client).finish) // what is queued still goes out
 	h.idle.Wait()
 	h.lock.Close()
 }
@@ -118,7 +107,6 @@ func (h *hub) stop() {
 // silent for a token: they are stopped, and so is their node if none of its
 // processes runs.
 func (h *hub) ping() {
-	defer h.idle.Done()
 	tick := time.NewTicker(h.token / pingsPerToken)
 	defer tick.Stop()
 	last := time.Now()
@@ -184,7 +172,6 @@ func (h *hub) dismiss(self Member) {
 }
 
 func (h *hub) accept() {
-	defer h.idle.Done()
 	for {
 		conn, err := h.listener.Accept()
 		if err != nil {
@@ -194,14 +181,12 @@ func (h *hub) accept() {
 			conn.Close()
 			continue
 		}
-		h.idle.Add(1)
-		go h.serve(conn)
+		h.idle.Go(func() { h.serve(conn) })
 	}
 }
 
 // serve reads one client's frames.
 func (h *hub) serve(conn net.Conn) {
-	defer h.idle.Done()
 	r := bufio.NewReader(conn)
 	conn.SetReadDeadline(time.Now().Add(writeLimit))
 	hello, _, err := readFrame(r)
@@ -216,8 +201,7 @@ func (h *hub) serve(conn net.Conn) {
 		conn.Close()
 		return
 	}
-	h.idle.Add(1)
-	go c.writer(&h.idle, max(h.token, writeLimit))
+	h.idle.Go(func() { c.writer(max(h.token, writeLimit)) })
 	for {
 		f, body, err := readFrame(r)
 		if err != nil || !h.handle(c, f, body) {
@@ -284,9 +268,7 @@ func (h *hub) drop(gone []*client) {
 		h.devices = slices.DeleteFunc(h.devices, func(d *hubDevice) bool {
 			return !slices.ContainsFunc(nodes, func(n Node) bool { return n.ID == d.Node })
 		})
-		if len(h.clients) > 0 {
-			h.toAll(head{Kind: kindRing, Ring: h.ring(), Nodes: nodes, Devices: h.deviceList()})
-		}
+		h.toAll(head{Kind: kindRing, Ring: h.ring(), Nodes: nodes, Devices: h.deviceList()})
 	}
 	for _, c := range gone {
 		reason := Died
@@ -346,10 +328,7 @@ func (h *hub) toGroup(name string, f head, body []byte, also *client) {
 func (h *hub) handle(c *client, f head, body []byte) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.over {
-		return false
-	}
-	if !slices.Contains(h.clients, c) {
+	if h.over || !slices.Contains(h.clients, c) {
 		return false // dropped
 	}
 	c.heard = time.Now()
@@ -459,10 +438,7 @@ func (c *client) put(h head, body []byte) {
 		c.closed = true
 		c.conn.Close()
 	}
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	nudge(c.wake)
 }
 
 // finish ends the client when what is queued is written.
@@ -470,10 +446,7 @@ func (c *client) finish() {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	nudge(c.wake)
 }
 
 // end ends the client at once.
@@ -487,8 +460,7 @@ func (c *client) end() {
 const writeBatch = 64
 
 // writer writes what is queued, each frame within limit.
-func (c *client) writer(idle *sync.WaitGroup, limit time.Duration) {
-	defer idle.Done()
+func (c *client) writer(limit time.Duration) {
 	w := bufio.NewWriter(c.conn)
 	for range c.wake {
 		for {

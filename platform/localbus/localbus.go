@@ -31,10 +31,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/platform/transport"
 )
 
 var (
@@ -243,12 +244,8 @@ func Open(ctx context.Context, cfg Config) (*Bus, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the local engine in %s: %w", cfg.Dir, err)
 	}
-	b.conn = conn
-	b.follow(h)
-	b.event(Ring{ID: h.Ring, Nodes: h.Nodes, Devices: h.Devices}, 0)
-	b.ring, b.devices = h.Ring, h.Devices
-	b.idle.Add(1)
-	go b.read(conn)
+	b.follow(conn, h, false)
+	b.idle.Go(func() { b.read(conn) })
 	return b, nil
 }
 
@@ -265,11 +262,13 @@ func Host(dir string) (stop func(), err error) {
 	return b.hub.stop, nil
 }
 
-// follow keeps what a welcome says of the hub.
-func (b *Bus) follow(h head) {
+// follow starts to use the hub that sent the welcome h. b.mu is held, or b is not shared yet.
+func (b *Bus) follow(conn net.Conn, h head, newHub bool) {
+	b.conn, b.ring, b.devices = conn, h.Ring, h.Devices
 	if b.token = time.Duration(h.TokenMS) * time.Millisecond; b.token <= 0 {
 		b.token = DefaultToken
 	}
+	b.event(Ring{ID: h.Ring, Nodes: h.Nodes, Devices: h.Devices, NewHub: newHub})
 }
 
 // connect finds a hub or becomes it, until ctx ends.
@@ -347,7 +346,6 @@ func (b *Bus) lead() {
 
 // read takes frames until the connection and all that follow it are gone.
 func (b *Bus) read(conn net.Conn) {
-	defer b.idle.Done()
 	for conn != nil {
 		err := b.frames(conn)
 		conn.Close()
@@ -409,10 +407,10 @@ func (b *Bus) frame(h head, body []byte) error {
 		}
 	case kindRing:
 		b.ring, b.devices = h.Ring, h.Devices
-		b.eventLocked(Ring{ID: h.Ring, Nodes: h.Nodes, Devices: h.Devices}, 0)
+		b.event(Ring{ID: h.Ring, Nodes: h.Nodes, Devices: h.Devices})
 	case kindDevices:
 		b.devices = h.Devices
-		b.eventLocked(Devices(h.Devices), 0)
+		b.event(Devices(h.Devices))
 	case kindView:
 		g := b.group(h.Group)
 		if g == nil {
@@ -428,7 +426,7 @@ func (b *Bus) frame(h head, body []byte) error {
 			return nil
 		}
 		g.joined, g.members = true, h.Members
-		b.eventLocked(v, 0)
+		b.event(v)
 		if !slices.Contains(h.Members, g.self) {
 			b.groups = slices.DeleteFunc(b.groups, func(o *group) bool { return o == g })
 		}
@@ -440,7 +438,7 @@ func (b *Bus) frame(h head, body []byte) error {
 		if h.From == g.self && len(g.mine) > 0 {
 			g.mine = g.mine[1:]
 		}
-		b.eventLocked(Message{Group: h.Group, From: h.From, Payload: body}, len(body))
+		b.event(Message{Group: h.Group, From: h.From, Payload: body})
 	}
 	if b.queued > maxQueue {
 		return fmt.Errorf("events were not read: %w", ErrLost)
@@ -450,26 +448,25 @@ func (b *Bus) frame(h head, body []byte) error {
 
 // merge reports that the others were lost with the hub, and found again.
 func (b *Bus) merge(g *group, now View) {
-	v := View{Group: g.name, Ring: now.Ring, Members: []Member{g.self}}
+	left := g.others(Failed)
+	g.members = now.Members
+	joined := g.others(Merged)
+	if len(left) > 0 {
+		b.event(View{Group: g.name, Ring: now.Ring, Members: []Member{g.self}, Left: left, Transitional: len(joined) > 0})
+	}
+	if len(joined) > 0 {
+		b.event(View{Group: g.name, Ring: now.Ring, Members: now.Members, Joined: joined})
+	}
+}
+
+// others returns a change for each member except this process.
+func (g *group) others(why Reason) (out []Change) {
 	for _, m := range g.members {
 		if m != g.self {
-			v.Left = append(v.Left, Change{m, Failed})
+			out = append(out, Change{m, why})
 		}
 	}
-	w := View{Group: g.name, Ring: now.Ring, Members: now.Members}
-	for _, m := range now.Members {
-		if m != g.self {
-			w.Joined = append(w.Joined, Change{m, Merged})
-		}
-	}
-	g.members = now.Members
-	v.Transitional = len(w.Joined) > 0
-	if len(v.Left) > 0 {
-		b.eventLocked(v, 0)
-	}
-	if len(w.Joined) > 0 {
-		b.eventLocked(w, 0)
-	}
+	return out
 }
 
 // reconnect finds the next hub and joins the groups again; nil if there is
@@ -488,7 +485,7 @@ func (b *Bus) reconnect() net.Conn {
 	for _, g := range b.groups {
 		for _, m := range g.mine {
 			if g.joined {
-				b.eventLocked(Message{Group: g.name, From: g.self, Payload: m}, len(m))
+				b.event(Message{Group: g.name, From: g.self, Payload: m})
 			}
 		}
 		g.mine = nil
@@ -507,19 +504,11 @@ func (b *Bus) reconnect() net.Conn {
 		conn.Close()
 		return nil
 	}
-	b.conn, b.ring, b.devices = conn, h.Ring, h.Devices
-	b.follow(h)
-	b.eventLocked(Ring{ID: h.Ring, Nodes: h.Nodes, Devices: h.Devices, NewHub: true}, 0)
+	b.follow(conn, h, true)
 	for _, g := range slices.Clone(b.groups) {
 		if g.leaving {
 			// It left the old hub, which is gone: nobody else is there to know.
-			v := View{Group: g.name, Ring: h.Ring, Left: []Change{{g.self, Left}}}
-			for _, m := range g.members {
-				if m != g.self {
-					v.Left = append(v.Left, Change{m, Failed})
-				}
-			}
-			b.eventLocked(v, 0)
+			b.event(View{Group: g.name, Ring: h.Ring, Left: append([]Change{{g.self, Left}}, g.others(Failed)...)})
 			b.groups = slices.DeleteFunc(b.groups, func(o *group) bool { return o == g })
 			continue
 		}
@@ -555,17 +544,19 @@ func (b *Bus) group(name string) *group {
 	return nil
 }
 
-func (b *Bus) event(ev Event, size int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.eventLocked(ev, size)
+// event queues an event for Next; b.mu is held.
+func (b *Bus) event(ev Event) {
+	b.events = append(b.events, ev)
+	if m, is := ev.(Message); is {
+		b.queued += len(m.Payload)
+	}
+	nudge(b.ready)
 }
 
-func (b *Bus) eventLocked(ev Event, size int) {
-	b.events = append(b.events, ev)
-	b.queued += size
+// nudge wakes whoever waits on c, which has room for one. It does not wait.
+func nudge(c chan<- struct{}) {
 	select {
-	case b.ready <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -696,15 +687,14 @@ func (b *Bus) Next(ctx context.Context) (Event, error) {
 // over. The error is always nil.
 func (b *Bus) Close() error {
 	b.mu.Lock()
-	if b.err == nil {
+	h, alive := b.hub, b.err == nil
+	if alive {
 		b.post(head{Kind: kindBye}, nil)
 	}
-	if h := b.hub; h != nil && b.err == nil {
-		b.mu.Unlock()
-		h.dismiss(b.self) // not left to chance: the hub stops right after
-		b.mu.Lock()
-	}
 	b.mu.Unlock()
+	if h != nil && alive {
+		h.dismiss(b.self) // not left to chance: the hub stops right after
+	}
 	b.fail(ErrClosed)
 	b.end()
 	return nil
@@ -716,7 +706,7 @@ func (b *Bus) Abandon() {
 	h := b.hub
 	b.mu.Unlock()
 	if h != nil { // first, or it would tell the others of the rest
-		h.abandon()
+		h.close((*client).end)
 	}
 	b.fail(ErrClosed)
 	b.end()
@@ -737,18 +727,6 @@ func (b *Bus) end() {
 // peerAllowed reports whether the other side of a unix socket may be here: the
 // same user, or root.
 func peerAllowed(c net.Conn) bool {
-	u, isUnix := c.(*net.UnixConn)
-	if !isUnix {
-		return false
-	}
-	raw, err := u.SyscallConn()
-	if err != nil {
-		return false
-	}
-	allowed := false
-	raw.Control(func(fd uintptr) {
-		cred, err := unix.GetsockoptUcred(int(fd), syscall.SOL_SOCKET, unix.SO_PEERCRED)
-		allowed = err == nil && (cred.Uid == 0 || int(cred.Uid) == os.Geteuid())
-	})
-	return allowed
+	uid, known := transport.PeerUID(c)
+	return known && (uid == 0 || uid == os.Geteuid())
 }
