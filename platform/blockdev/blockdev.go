@@ -115,9 +115,6 @@ func (d *Device) measure(o Options) error {
 	return nil
 }
 
-// Path is the path it was opened by.
-func (d *Device) Path() string { return d.path }
-
 // SectorSize is the logical sector size in bytes.
 func (d *Device) SectorSize() int { return d.sector }
 
@@ -128,20 +125,11 @@ func (d *Device) Size() int64 { return d.size }
 // the device ends before.
 func (d *Device) ReadAt(b []byte, offset int64) error {
 	err := d.io(len(b), offset, func(buf []byte) error {
-		for done := 0; done < len(buf); {
-			n, err := unix.Pread(int(d.f.Fd()), buf[done:], offset+int64(done))
-			switch {
-			case errors.Is(err, unix.EINTR):
-			case err != nil:
-				return err
-			case n == 0:
-				return io.ErrUnexpectedEOF
-			default:
-				done += n
-			}
+		err := d.transfer(unix.Pread, buf, offset, io.ErrUnexpectedEOF)
+		if err == nil {
+			copy(b, buf)
 		}
-		copy(b, buf)
-		return nil
+		return err
 	})
 	if err != nil {
 		return fmt.Errorf("read %s at %d: %w", d.path, offset, err)
@@ -154,22 +142,27 @@ func (d *Device) ReadAt(b []byte, offset int64) error {
 func (d *Device) WriteAt(b []byte, offset int64) error {
 	err := d.io(len(b), offset, func(buf []byte) error {
 		copy(buf, b)
-		for done := 0; done < len(buf); {
-			n, err := unix.Pwrite(int(d.f.Fd()), buf[done:], offset+int64(done))
-			switch {
-			case errors.Is(err, unix.EINTR):
-			case err != nil:
-				return err
-			case n == 0:
-				return io.ErrShortWrite
-			default:
-				done += n
-			}
-		}
-		return nil
+		return d.transfer(unix.Pwrite, buf, offset, io.ErrShortWrite)
 	})
 	if err != nil {
 		return fmt.Errorf("write %s at %d: %w", d.path, offset, err)
+	}
+	return nil
+}
+
+// transfer repeats a system call until all of buf is done. It returns short if a call does nothing.
+func (d *Device) transfer(call func(int, []byte, int64) (int, error), buf []byte, offset int64, short error) error {
+	for done := 0; done < len(buf); {
+		n, err := call(int(d.f.Fd()), buf[done:], offset+int64(done))
+		switch {
+		case errors.Is(err, unix.EINTR):
+		case err != nil:
+			return err
+		case n == 0:
+			return short
+		default:
+			done += n
+		}
 	}
 	return nil
 }
@@ -232,26 +225,6 @@ func Limit(d Storage, limit time.Duration) *Limited { return &Limited{d: d, limi
 // SectorSize returns the device's sector size in bytes.
 func (l *Limited) SectorSize() int { return l.d.SectorSize() }
 
-// Stuck reports whether a call is still under way that ran into its limit.
-func (l *Limited) Stuck() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.stuck()
-}
-
-func (l *Limited) stuck() bool {
-	if l.late == nil {
-		return false
-	}
-	select {
-	case <-l.late:
-		l.late = nil
-		return false
-	default:
-		return true
-	}
-}
-
 // ReadAt reads from the device within the time limit.
 func (l *Limited) ReadAt(b []byte, offset int64) error {
 	own := make([]byte, len(b))
@@ -272,8 +245,13 @@ func (l *Limited) WriteAt(b []byte, offset int64) error {
 func (l *Limited) do(f func() error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.stuck() {
-		return ErrStuck
+	if l.late != nil {
+		select {
+		case <-l.late:
+			l.late = nil
+		default:
+			return ErrStuck
+		}
 	}
 	done := make(chan error, 1)
 	go func() { done <- f() }()

@@ -86,13 +86,14 @@ func TestLimited_HungDevice(t *testing.T) {
 	if err := l.ReadAt(b, 0); !errors.Is(err, blockdev.ErrTimeout) {
 		t.Fatalf("a read that hangs: %v", err)
 	}
-	if err := l.WriteAt(b, 0); !errors.Is(err, blockdev.ErrStuck) || !l.Stuck() {
+	if err := l.WriteAt(b, 0); !errors.Is(err, blockdev.ErrStuck) {
 		t.Errorf("the next call: %v", err)
 	}
 	d.answer <- nil
-	for l.Stuck() {
+	for errors.Is(l.ReadAt(make([]byte, len(b)), 0), blockdev.ErrStuck) {
 		time.Sleep(time.Millisecond)
 	}
+	d.answer <- nil // to the read that got through
 	if b[0] != 0 {
 		t.Error("a call that was given up wrote into the caller's buffer")
 	}
@@ -122,7 +123,6 @@ func TestScan_Tree(t *testing.T) {
 	numbers := map[string]blockdev.Number{}
 	disk := func(name string, major, minor uint32, paths ...string) {
 		write("devices/"+name+"/dev", fmt.Sprintf("%d:%d\n", major, minor))
-		write("devices/"+name+"/removable", "0\n")
 		for _, p := range paths {
 			write("dev/"+p, "")
 			numbers[filepath.Join(root, "dev", p)] = blockdev.Number{Major: major, Minor: minor}
@@ -137,8 +137,6 @@ func TestScan_Tree(t *testing.T) {
 	disk("sdb/sdb1", 8, 17, "sdb1")
 	disk("sdc", 8, 32)
 	write("devices/sda/holders/dm-0/x", "")
-	write("devices/sdb/sdb1/slaves/y/x", "")
-	write("devices/sdb/removable", "1\n")
 	write("proc/mdstat", "Personalities : [raid1]\nmd0 : active raid1 sdb1[1] sdq9[0](F)\n      100 blocks\nmd1 : inactive sdc[0]\n")
 	if err := os.MkdirAll(filepath.Join(root, "sys/block"), 0o755); err != nil {
 		t.Fatal(err)
@@ -158,26 +156,25 @@ func TestScan_Tree(t *testing.T) {
 		t.Fatal(err)
 	}
 	type row struct {
-		Name            string
-		Paths           int
-		Holders, Slaves int
-		Removable       bool
-		RAID            blockdev.RAID
-		Candidate       bool
+		Name      string
+		Paths     int
+		Holders   int
+		RAID      blockdev.RAID
+		Candidate bool
 	}
 	var got []row
 	for _, d := range all {
-		got = append(got, row{d.Name, len(d.Paths), d.Holders, d.Slaves, d.Removable, d.RAID, d.Candidate()})
+		got = append(got, row{d.Name, len(d.Paths), d.Holders, d.RAID, d.Candidate()})
 	}
 	want := []row{
-		{"dasda", 2, 0, 0, false, blockdev.NoRAID, true},
-		{"dasda1", 1, 0, 0, false, blockdev.NoRAID, true},
-		{"md0", 1, 0, 0, false, blockdev.Array, false},
-		{"sda", 1, 1, 0, false, blockdev.NoRAID, false},
-		{"sda1", 1, 1, 0, false, blockdev.NoRAID, false},
-		{"sdb", 1, 0, 0, true, blockdev.NoRAID, true},
-		{"sdb1", 1, 0, 1, false, blockdev.Part, false},
-		{"sdc", 0, 0, 0, false, blockdev.NoRAID, false},
+		{"dasda", 2, 0, blockdev.NoRAID, true},
+		{"dasda1", 1, 0, blockdev.NoRAID, true},
+		{"md0", 1, 0, blockdev.Array, false},
+		{"sda", 1, 1, blockdev.NoRAID, false},
+		{"sda1", 1, 1, blockdev.NoRAID, false},
+		{"sdb", 1, 0, blockdev.NoRAID, true},
+		{"sdb1", 1, 0, blockdev.Part, false},
+		{"sdc", 0, 0, blockdev.NoRAID, false},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -32,7 +33,7 @@ func NumberOf(path string) (Number, error) {
 }
 
 func number(st os.FileInfo) (Number, bool) {
-	sys, is := st.Sys().(*unixStat)
+	sys, is := st.Sys().(*syscall.Stat_t)
 	if !is || st.Mode()&os.ModeDevice == 0 || st.Mode()&os.ModeCharDevice != 0 {
 		return Number{}, false
 	}
@@ -57,10 +58,9 @@ type Info struct {
 	// Paths in /dev, nodes and symlinks, in the order of the walk.
 	Paths []string
 	// Holders is how many devices stand on this one or, for a partition, on
-	// its disk; Slaves is on how many this one stands.
-	Holders, Slaves int
-	Removable       bool
-	RAID            RAID
+	// its disk.
+	Holders int
+	RAID    RAID
 }
 
 // Candidate reports whether the device could hold a shared disk: it can be opened,
@@ -128,8 +128,7 @@ func (s *scanner) sysfs(dir, name string, holders, depth int) {
 		holders = max(holders, count(filepath.Join(dir, "holders")))
 		if _, seen := s.index[n]; !seen {
 			s.index[n] = len(s.all)
-			s.all = append(s.all, Info{Number: n, Name: name, Holders: holders, Slaves: count(filepath.Join(dir, "slaves")),
-				Removable: readLine(filepath.Join(dir, "removable")) == "1"})
+			s.all = append(s.all, Info{Number: n, Name: name, Holders: holders})
 		}
 	}
 	for _, e := range entries {

@@ -8,10 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 )
-
-type unixStat = syscall.Stat_t
 
 // Uses describes how this machine uses the device: mounted, as swap, below another
 // device, claimed exclusively (open(2), O_EXCL), or as a member of LVM or md. After
