@@ -29,17 +29,14 @@ func Loop(t testing.TB, size int64, sector int) (device, file string) {
 		t.Fatal("loop devices need root")
 	}
 	file = filepath.Join(t.TempDir(), "disk")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Truncate(file, size); err != nil {
-		t.Fatal(err)
-	}
-	backing, err := os.OpenFile(file, os.O_RDWR, 0)
+	backing, err := os.OpenFile(file, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer backing.Close()
+	if err := backing.Truncate(size); err != nil {
+		t.Fatal(err)
+	}
 	control, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {
 		testskip.Kernel(t, "loop", fmt.Sprintf("open /dev/loop-control: %v", err))
@@ -66,7 +63,7 @@ func Loop(t testing.TB, size int64, sector int) (device, file string) {
 		case err != nil:
 			t.Fatalf("set up %s with sectors of %d: %v", device, sector, err)
 		}
-		t.Cleanup(func() { DetachLoop(t, device) })
+		t.Cleanup(func() { detachLoop(t, device) })
 		return device, file
 	}
 	t.Fatalf("no free loop device in %d attempts", attempts)
@@ -86,9 +83,9 @@ func node(device string, minor int) error {
 	return err
 }
 
-// DetachLoop takes the file from below a loop device. While others have it open
+// detachLoop takes the file from below a loop device. While others have it open
 // the device vanishes when they close it.
-func DetachLoop(t testing.TB, device string) {
+func detachLoop(t testing.TB, device string) {
 	t.Helper()
 	loop, err := os.OpenFile(device, os.O_RDWR, 0)
 	if err != nil {

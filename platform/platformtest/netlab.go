@@ -69,20 +69,15 @@ func NewNetLab(t testing.TB, nodes ...string) *NetLab {
 		h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 		l.must("open netlink", err)
 		l.spots = append(l.spots, spot{name, ns, h})
-		l.up(h, "lo")
+		l.Up(name, "lo")
 	}
-	hub := l.spots[0]
 	l.Add(NetHub, &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}})
-	l.address(hub.h, "br0", "192.0.2.254/24", "2001:db8::fe/64")
+	l.Address(NetHub, "br0", "192.0.2.254/24", "2001:db8::fe/64")
 	for i, s := range l.spots[1:] {
 		port := fmt.Sprintf("p%d", i+1)
 		l.Cable(s.name, "eth0", NetHub, port)
-		br, err := hub.h.LinkByName("br0")
-		l.must("find br0", err)
-		p, err := hub.h.LinkByName(port)
-		l.must("find "+port, err)
-		l.must("plug "+port, hub.h.LinkSetMaster(p, br))
-		l.address(s.h, "eth0", fmt.Sprintf("192.0.2.%d/24", i+1), fmt.Sprintf("2001:db8::%x/64", i+1))
+		l.must("plug "+port, l.Handle(NetHub).LinkSetMaster(l.link(NetHub, port), l.link(NetHub, "br0")))
+		l.Address(s.name, "eth0", fmt.Sprintf("192.0.2.%d/24", i+1), fmt.Sprintf("2001:db8::%x/64", i+1))
 	}
 	l.In(NetHub, func() {})
 	return l
@@ -91,24 +86,22 @@ func NewNetLab(t testing.TB, nodes ...string) *NetLab {
 // Cable connects two interfaces, each end up in its namespace.
 func (l *NetLab) Cable(a, ifa, b, ifb string) {
 	l.t.Helper()
-	from, to := l.spot(a), l.spot(b)
-	l.Add(a, &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: ifa}, PeerName: ifb, PeerNamespace: netlink.NsFd(to.ns)})
-	l.up(to.h, ifb)
-	l.up(from.h, ifa)
+	l.Add(a, &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: ifa}, PeerName: ifb, PeerNamespace: netlink.NsFd(l.spot(b).ns)})
+	l.Up(b, ifb)
+	l.Up(a, ifa)
 }
 
 // Add makes an interface and sets it up. A kernel that cannot make this kind
 // skips the test.
 func (l *NetLab) Add(node string, link netlink.Link) {
 	l.t.Helper()
-	s := l.spot(node)
-	if err := s.h.LinkAdd(link); err != nil {
+	if err := l.Handle(node).LinkAdd(link); err != nil {
 		if errors.Is(err, unix.EOPNOTSUPP) {
 			testskip.Kernel(l.t, module(link.Type()), fmt.Sprintf("make interface %s: %v", link.Attrs().Name, err))
 		}
 		l.must("make interface "+link.Attrs().Name, err)
 	}
-	l.up(s.h, link.Attrs().Name)
+	l.Up(node, link.Attrs().Name)
 }
 
 // module is the kernel module of a kind of interface.
@@ -136,28 +129,22 @@ func (l *NetLab) In(node string, f func()) {
 // HW is the link-layer address of an interface.
 func (l *NetLab) HW(node, name string) string {
 	l.t.Helper()
-	link, err := l.spot(node).h.LinkByName(name)
-	l.must("find "+name, err)
-	return link.Attrs().HardwareAddr.String()
+	return l.link(node, name).Attrs().HardwareAddr.String()
 }
 
 // Learn makes the hub believe that an address is at a link-layer address, as
 // if it had just been told so.
 func (l *NetLab) Learn(a, hw string) {
 	l.t.Helper()
-	br, err := l.spots[0].h.LinkByName("br0")
-	l.must("find br0", err)
 	mac, err := net.ParseMAC(hw)
 	l.must("read "+hw, err)
-	l.must("learn "+a, l.spots[0].h.NeighSet(&netlink.Neigh{LinkIndex: br.Attrs().Index, IP: net.ParseIP(a), HardwareAddr: mac, State: netlink.NUD_REACHABLE}))
+	l.must("learn "+a, l.spots[0].h.NeighSet(&netlink.Neigh{LinkIndex: l.link(NetHub, "br0").Attrs().Index, IP: net.ParseIP(a), HardwareAddr: mac, State: netlink.NUD_REACHABLE}))
 }
 
 // Neighbour is where the hub believes an address to be, or "".
 func (l *NetLab) Neighbour(a string) string {
 	l.t.Helper()
-	br, err := l.spots[0].h.LinkByName("br0")
-	l.must("find br0", err)
-	list, err := l.spots[0].h.NeighList(br.Attrs().Index, netlink.FAMILY_ALL)
+	list, err := l.spots[0].h.NeighList(l.link(NetHub, "br0").Attrs().Index, netlink.FAMILY_ALL)
 	l.must("list neighbours", err)
 	ip := net.ParseIP(a)
 	for _, n := range list {
@@ -171,10 +158,7 @@ func (l *NetLab) Neighbour(a string) string {
 // Addresses lists the global addresses of an interface, blank separated.
 func (l *NetLab) Addresses(node, name string) string {
 	l.t.Helper()
-	s := l.spot(node)
-	link, err := s.h.LinkByName(name)
-	l.must("find "+name, err)
-	list, err := s.h.AddrList(link, netlink.FAMILY_ALL)
+	list, err := l.Handle(node).AddrList(l.link(node, name), netlink.FAMILY_ALL)
 	l.must("list addresses", err)
 	var out []string
 	for _, a := range list {
@@ -188,42 +172,33 @@ func (l *NetLab) Addresses(node, name string) string {
 // Down takes an interface down, Up sets it up.
 func (l *NetLab) Down(node, name string) {
 	l.t.Helper()
-	link, err := l.spot(node).h.LinkByName(name)
-	l.must("find "+name, err)
-	l.must("take "+name+" down", l.spot(node).h.LinkSetDown(link))
+	l.must("take "+name+" down", l.spot(node).h.LinkSetDown(l.link(node, name)))
 }
 
 // Up sets an interface up.
 func (l *NetLab) Up(node, name string) {
 	l.t.Helper()
-	l.up(l.spot(node).h, name)
+	l.must("set "+name+" up", l.Handle(node).LinkSetUp(l.link(node, name)))
 }
 
 // Address adds addresses that are valid at once.
 func (l *NetLab) Address(node, name string, prefixes ...string) {
 	l.t.Helper()
-	l.address(l.spot(node).h, name, prefixes...)
-}
-
-func (l *NetLab) address(h *netlink.Handle, name string, prefixes ...string) {
-	l.t.Helper()
-	link, err := h.LinkByName(name)
-	l.must("find "+name, err)
 	for _, p := range prefixes {
 		a, err := netlink.ParseAddr(p)
 		l.must("read "+p, err)
 		if a.IP.To4() == nil {
 			a.Flags = unix.IFA_F_NODAD
 		}
-		l.must("add "+p, h.AddrAdd(link, a))
+		l.must("add "+p, l.Handle(node).AddrAdd(l.link(node, name), a))
 	}
 }
 
-func (l *NetLab) up(h *netlink.Handle, name string) {
+func (l *NetLab) link(node, name string) netlink.Link {
 	l.t.Helper()
-	link, err := h.LinkByName(name)
+	link, err := l.Handle(node).LinkByName(name)
 	l.must("find "+name, err)
-	l.must("set "+name+" up", h.LinkSetUp(link))
+	return link
 }
 
 func (l *NetLab) spot(name string) spot {

@@ -40,8 +40,6 @@ type Cluster struct {
 	Freeze, Thaw func(cluster.NodeID)
 	// Cut takes a node off the network for as long; Heal puts it back.
 	Cut, Heal func(cluster.NodeID)
-	// Big is the size of the largest message to try, in bytes; 0 means 5 MB.
-	Big int
 	// Messages is how many messages each node sends to compare the orders; 0
 	// means 5,000, sent by all nodes at a time.
 	Messages int
@@ -101,6 +99,25 @@ type recorder struct {
 	log []cluster.Event
 }
 
+// engine opens the engine of a new process on a node, until the test ends.
+func (c *Cluster) engine(t *testing.T, id cluster.NodeID) cluster.Engine {
+	t.Helper()
+	e, err := c.Open(id)
+	if err != nil {
+		t.Fatalf("open node %d: %v", id, err)
+	}
+	t.Cleanup(func() { e.Close() })
+	return e
+}
+
+// three joins a group on nodes 1 to 3 and waits until they see each other.
+func (c *Cluster) three(t *testing.T, group string) []*recorder {
+	t.Helper()
+	all := []*recorder{c.open(t, 1, group), c.open(t, 2, group), c.open(t, 3, group)}
+	c.members(3, all...)
+	return all
+}
+
 // open joins a group on a node through a new process.
 func (c *Cluster) open(t *testing.T, id cluster.NodeID, group string) *recorder {
 	t.Helper()
@@ -113,17 +130,14 @@ func (c *Cluster) open(t *testing.T, id cluster.NodeID, group string) *recorder 
 // come before join returns.
 func (c *Cluster) join(t *testing.T, r *recorder, id cluster.NodeID, group string) {
 	t.Helper()
-	e, err := c.Open(id)
-	if err != nil {
-		t.Fatalf("open node %d: %v", id, err)
-	}
-	t.Cleanup(func() { e.Close() })
+	e := c.engine(t, id)
 	if got := e.Local().ID; got != id {
 		t.Fatalf("local node %d, want %d", got, id)
 	}
 	r.t, r.name, r.engine = t, fmt.Sprintf("node %d", id), e
 	r.mu.Lock() // group is set before the first event is looked at
-	r.group, err = e.Join(group, r.deliver)
+	g, err := e.Join(group, r.deliver)
+	r.group = g
 	r.mu.Unlock()
 	if err != nil {
 		t.Fatalf("join on node %d: %v", id, err)
@@ -202,12 +216,7 @@ func (c *Cluster) members(n int, all ...*recorder) {
 // delivered waits until all have n messages.
 func (c *Cluster) delivered(n int, all ...*recorder) {
 	c.Until(fmt.Sprintf("%d messages", n), func() bool {
-		for _, r := range all {
-			if len(r.messages()) < n {
-				return false
-			}
-		}
-		return true
+		return !slices.ContainsFunc(all, func(r *recorder) bool { return len(r.messages()) < n })
 	})
 }
 
@@ -322,16 +331,10 @@ func agreedOrder(t *testing.T, c *Cluster) {
 	if each == 0 {
 		each = 5000
 	}
-	var all []*recorder
-	for id := range cluster.NodeID(3) {
-		all = append(all, c.open(t, id+1, "haobox:order"))
-	}
-	c.members(3, all...)
+	all := c.three(t, "haobox:order")
 	var wg sync.WaitGroup
 	for i, r := range all {
-		wg.Add(1)
 		send := func() {
-			defer wg.Done()
 			for k := range each {
 				msg := binary.BigEndian.AppendUint32(nil, uint32(k))
 				r.send(append(msg, bytes.Repeat([]byte{byte(i)}, k%700)...))
@@ -340,7 +343,7 @@ func agreedOrder(t *testing.T, c *Cluster) {
 		if c.Messages != 0 {
 			send() // one goroutine only, in virtual time
 		} else {
-			go send()
+			wg.Go(send)
 		}
 	}
 	wg.Wait()
@@ -358,12 +361,8 @@ func agreedOrder(t *testing.T, c *Cluster) {
 func bigMessages(t *testing.T, c *Cluster) {
 	a, b := c.open(t, 1, "haobox:big"), c.open(t, 2, "haobox:big")
 	c.members(2, a, b)
-	big := c.Big
-	if big == 0 {
-		big = 5_000_000
-	}
 	var want []string
-	for i, size := range []int{0, 1, 1 << 20, big, 1} {
+	for i, size := range []int{0, 1, 1 << 20, 5_000_000, 1} {
 		msg := bytes.Repeat([]byte{byte(i + 1)}, size)
 		sum := sha256.Sum256(msg)
 		if size <= 4096 {
@@ -398,6 +397,13 @@ func reasons(all []cluster.Change) string {
 	return s
 }
 
+func wantReasons(t *testing.T, all []cluster.Change, want string) {
+	t.Helper()
+	if got := reasons(all); got != want {
+		t.Errorf("changes %q, want %q", got, want)
+	}
+}
+
 func joinAndLeave(t *testing.T, c *Cluster) {
 	a := c.open(t, 1, "haobox:come")
 	c.members(1, a)
@@ -406,17 +412,13 @@ func joinAndLeave(t *testing.T, c *Cluster) {
 	c.members(2, a, b)
 	d := c.open(t, 3, "haobox:come")
 	c.members(3, a, b, d)
-	if got := reasons(a.view().Joined); got != "3 joined," {
-		t.Errorf("joined %q", got)
-	}
+	wantReasons(t, a.view().Joined, "3 joined,")
 	b.send([]byte("last words"))
 	if err := b.group.Leave(); err != nil {
 		t.Fatal(err)
 	}
 	c.members(2, a, d)
-	if got := reasons(a.view().Left); got != "2 left," {
-		t.Errorf("left %q", got)
-	}
+	wantReasons(t, a.view().Left, "2 left,")
 	c.Until("the leaver's last view", func() bool { return len(b.view().Left) == 1 && !b.view().Has(b.group.Self()) })
 	if err := b.group.Send([]byte("late")); err == nil {
 		t.Error("a message after Leave was taken")
@@ -450,9 +452,7 @@ func processDies(t *testing.T, c *Cluster) {
 	c.members(2, a, b)
 	c.End(b.engine)
 	c.members(1, a)
-	if got := reasons(a.view().Left); got != "2 died," {
-		t.Errorf("left %q", got)
-	}
+	wantReasons(t, a.view().Left, "2 died,")
 	a.send([]byte("alone"))
 	c.delivered(1, a)
 	check(t, a)
@@ -510,10 +510,7 @@ func (c *Cluster) quorum(n int, quorate bool, all ...*watcher) {
 }
 
 func watchOnly(t *testing.T, c *Cluster) {
-	e, err := c.Open(1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	e := c.engine(t, 1)
 	w := c.watch(t, e)
 	c.quorum(2, true, w)
 	st, err := e.Status(t.Context())
@@ -538,16 +535,13 @@ func watchOnly(t *testing.T, c *Cluster) {
 
 // status is what commands show: complete for members, and for a failed node.
 func status(t *testing.T, c *Cluster) {
-	e, err := c.Open(2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer e.Close()
+	e := c.engine(t, 2)
 	w := c.watch(t, e)
 	c.quorum(3, true, w)
 	look := func(members int) (st cluster.Status) {
 		t.Helper()
 		c.Until(fmt.Sprintf("a status with %d members", members), func() bool {
+			var err error
 			if st, err = e.Status(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -620,19 +614,13 @@ func misuse(t *testing.T, c *Cluster) {
 }
 
 func nodeFails(t *testing.T, c *Cluster) {
-	var all []*recorder
-	for id := range cluster.NodeID(3) {
-		all = append(all, c.open(t, id+1, "haobox:fail"))
-	}
-	c.members(3, all...)
+	all := c.three(t, "haobox:fail")
 	w := c.watch(t, all[0].engine)
 	c.quorum(3, true, w)
 	c.Kill(3)
 	c.Until("Lost on the failed node", all[2].lost)
 	c.members(2, all[0], all[1])
-	if got := reasons(all[0].view().Left); got != "3 failed," {
-		t.Errorf("left %q", got)
-	}
+	wantReasons(t, all[0].view().Left, "3 failed,")
 	if err := all[2].group.Send([]byte("x")); err == nil {
 		t.Error("a message without an engine was taken")
 	}
@@ -644,18 +632,12 @@ func nodeFails(t *testing.T, c *Cluster) {
 	c.quorum(3, true, w)
 	back := c.open(t, 3, "haobox:fail")
 	c.members(3, all[0], all[1], back)
-	if got := reasons(all[0].view().Joined); got != "3 joined," {
-		t.Errorf("joined %q", got)
-	}
+	wantReasons(t, all[0].view().Joined, "3 joined,")
 	check(t, append(all, back)...)
 }
 
 func failsUnderLoad(t *testing.T, c *Cluster) {
-	var all []*recorder
-	for id := range cluster.NodeID(3) {
-		all = append(all, c.open(t, id+1, "haobox:load"))
-	}
-	c.members(3, all...)
+	all := c.three(t, "haobox:load")
 	const batch = 200
 	for k := range batch {
 		for _, r := range all {
@@ -684,16 +666,10 @@ func failsUnderLoad(t *testing.T, c *Cluster) {
 }
 
 func nodeStops(t *testing.T, c *Cluster) {
-	var all []*recorder
-	for id := range cluster.NodeID(3) {
-		all = append(all, c.open(t, id+1, "haobox:stop"))
-	}
-	c.members(3, all...)
+	all := c.three(t, "haobox:stop")
 	c.Stop(2)
 	c.members(2, all[0], all[2])
-	if got := reasons(all[0].view().Left); got != "2 died," {
-		t.Errorf("left %q", got)
-	}
+	wantReasons(t, all[0].view().Left, "2 died,")
 	c.Until("Lost on the stopped node", all[1].lost)
 	check(t, all...)
 }
@@ -722,11 +698,7 @@ func quorumLost(t *testing.T, c *Cluster) {
 }
 
 func twoNode(t *testing.T, c *Cluster) {
-	e, err := c.Open(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer e.Close()
+	e := c.engine(t, 1)
 	w := c.watch(t, e)
 	c.quorum(2, true, w)
 	c.Kill(2)
@@ -739,11 +711,7 @@ func twoNode(t *testing.T, c *Cluster) {
 
 // frozen: a node that was declared failed comes back, and is told so.
 func frozen(t *testing.T, c *Cluster) {
-	var all []*recorder
-	for id := range cluster.NodeID(3) {
-		all = append(all, c.open(t, id+1, "haobox:frozen"))
-	}
-	c.members(3, all...)
+	all := c.three(t, "haobox:frozen")
 	c.Freeze(1)
 	c.members(2, all[1], all[2])
 	all[1].send([]byte("while you were away"))
@@ -754,9 +722,7 @@ func frozen(t *testing.T, c *Cluster) {
 	c.Until("the frozen node has the view of the others", func() bool {
 		return all[0].view().Ring == all[1].view().Ring && !all[0].view().Transitional
 	})
-	if got := reasons(all[1].view().Joined); got != "1 merged," {
-		t.Errorf("joined %q", got)
-	}
+	wantReasons(t, all[1].view().Joined, "1 merged,")
 	left := ""
 	for _, ev := range all[0].events() {
 		if v, is := ev.(cluster.View); is {
@@ -774,12 +740,11 @@ func frozen(t *testing.T, c *Cluster) {
 // machine is a replicated list: a hash of all commands in their order, and
 // their number.
 type machine struct {
-	replica           *cluster.Replica
-	sum               [32]byte
-	count             int
-	restored, voided  int
-	current           bool
-	droppedByReplicas []string
+	replica          *cluster.Replica
+	sum              [32]byte
+	count            int
+	restored, voided int
+	current          bool
 }
 
 func (m *machine) Apply(from cluster.Member, command []byte) {
@@ -801,9 +766,7 @@ func (m *machine) Restore(b []byte, replaced bool) {
 }
 
 func (m *machine) Changed(_ cluster.View, current bool) { m.current = current }
-func (m *machine) Dropped(command []byte) {
-	m.droppedByReplicas = append(m.droppedByReplicas, string(command))
-}
+func (m *machine) Dropped([]byte)                       {}
 
 // replicated is a process that keeps a machine.
 type replicated struct {
@@ -837,9 +800,7 @@ func (p *replicated) step(ev cluster.Event) {
 		p.t.Errorf("%s: %v", p.name, err)
 	}
 	for _, b := range send {
-		if err := p.group.Send(b); err != nil {
-			p.t.Errorf("%s: %v", p.name, err)
-		}
+		p.send(b)
 	}
 }
 
@@ -851,9 +812,7 @@ func (p *replicated) command(text string) {
 		p.t.Errorf("%s: no view yet", p.name)
 		return
 	}
-	if err := p.group.Send(p.m.replica.Command([]byte(text))); err != nil {
-		p.t.Errorf("%s: %v", p.name, err)
-	}
+	p.send(p.m.replica.Command([]byte(text)))
 }
 
 // state is the machine's state and whether it is current.
