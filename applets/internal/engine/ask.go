@@ -11,11 +11,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// AskLimit is the most that Ask waits where its caller has no other limit: a
-// call waits while the membership changes, 22 s with cman's default token of
-// 10 s and its consensus.
-const AskLimit = 30 * time.Second
-
 // Ask opens an engine, asks it for the whole state of the cluster, and closes
 // it: members with states, incarnations and addresses, votes and quorum, the
 // device, the version of the configuration. It is what commands that only look

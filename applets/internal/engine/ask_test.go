@@ -58,7 +58,7 @@ func TestAsk(t *testing.T) {
 		})
 	}
 	closed := make(chan struct{})
-	st, err := Ask(t.Context(), AskLimit, func(context.Context) (cluster.Engine, error) {
+	st, err := Ask(t.Context(), 30*time.Second, func(context.Context) (cluster.Engine, error) {
 		return stub{status: func(context.Context) (cluster.Status, error) { return cluster.Status{Cluster: "c"}, nil }, closed: closed}, nil
 	})
 	if err != nil || st.Cluster != "c" {
@@ -67,7 +67,7 @@ func TestAsk(t *testing.T) {
 	<-closed
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := Ask(ctx, AskLimit, func(ctx context.Context) (cluster.Engine, error) { <-ctx.Done(); return nil, ctx.Err() }); !errors.Is(err, context.Canceled) {
+	if _, err := Ask(ctx, 30*time.Second, func(ctx context.Context) (cluster.Engine, error) { <-ctx.Done(); return nil, ctx.Err() }); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled: %v", err)
 	}
 }
@@ -76,7 +76,7 @@ func TestAsk(t *testing.T) {
 func TestAsk_Local(t *testing.T) {
 	t.Parallel()
 	cfg := LocalConfig{Dir: t.TempDir(), Cluster: "small", Node: 1, Nodes: []LocalNode{{Node: cluster.Node{ID: 1, Name: "a"}}, {Node: cluster.Node{ID: 2, Name: "b"}}}}
-	st, err := Ask(t.Context(), AskLimit, func(ctx context.Context) (cluster.Engine, error) { return OpenLocal(ctx, cfg) })
+	st, err := Ask(t.Context(), 30*time.Second, func(ctx context.Context) (cluster.Engine, error) { return OpenLocal(ctx, cfg) })
 	if err != nil || st.Cluster != "small" || st.Quorate || fmt.Sprint(st.Members()) != "[1]" {
 		t.Errorf("%+v, %v", st, err)
 	}

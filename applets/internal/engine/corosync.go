@@ -93,9 +93,8 @@ func OpenCorosync(ctx context.Context, cfg corosync.Config) (_ cluster.Engine, e
 		e.watches.tell(quorumEvent(ev))
 	}
 	e.remember(ctx, e.watches.membership) // for the first Status
-	e.idle.Add(2)
-	go e.watchQuorum()
-	go e.keepBooks()
+	e.idle.Go(e.watchQuorum)
+	e.idle.Go(e.keepBooks)
 	return e, nil
 }
 
@@ -153,7 +152,6 @@ func quorumEvent(ev corosync.QuorumEvent) cluster.Event {
 
 // watchQuorum is the goroutine of the quorum connection.
 func (e *corosyncEngine) watchQuorum() {
-	defer e.idle.Done()
 	for {
 		ev, err := e.quorumConn.Next(context.Background())
 		if err != nil {
@@ -174,7 +172,6 @@ func (e *corosyncEngine) watchQuorum() {
 // keepBooks writes memberships down, however long corosync takes: it answers no
 // such request while its membership changes.
 func (e *corosyncEngine) keepBooks() {
-	defer e.idle.Done()
 	for {
 		select {
 		case m := <-e.seen:
@@ -196,7 +193,6 @@ func (e *corosyncEngine) Watch(deliver func(cluster.Event)) (func(), error) {
 
 // cpgGroup is a membership in a group, with a connection of its own.
 type cpgGroup struct {
-	e       *corosyncEngine
 	name    string
 	self    cluster.Member
 	conn    *corosync.CPG
@@ -233,7 +229,7 @@ func (e *corosyncEngine) Join(name string, deliver func(cluster.Event)) (cluster
 	// A daemon often has the same one after a reboot; the ring tells those lives apart.
 	members, _, _ := e.watches.state() // if the engine is gone, the join fails
 	pid := (instances.Add(1)+uint32(members.Ring.Seq))<<22 | uint32(os.Getpid())
-	g := &cpgGroup{e: e, name: name, self: cluster.Member{Node: e.local.ID, Instance: pid}, conn: conn, deliver: deliver,
+	g := &cpgGroup{name: name, self: cluster.Member{Node: e.local.ID, Instance: pid}, conn: conn, deliver: deliver,
 		ended: make(chan struct{}), wake: make(chan struct{}, 1)}
 	if err := conn.Join(ctx, name, pid); err != nil {
 		conn.Close()
@@ -247,9 +243,8 @@ func (e *corosyncEngine) Join(name string, deliver func(cluster.Event)) (cluster
 			return false
 		}
 	}), g)
-	e.idle.Add(2)
-	go g.receive()
-	go g.transmit()
+	e.idle.Go(g.receive)
+	e.idle.Go(g.transmit)
 	return g, nil
 }
 
@@ -297,7 +292,6 @@ func (g *cpgGroup) Leave() error {
 
 // transmit sends what waits. It ends with the connection.
 func (g *cpgGroup) transmit() {
-	defer g.e.idle.Done()
 	for {
 		g.mu.Lock()
 		var next []byte
@@ -343,7 +337,6 @@ func (g *cpgGroup) again(f func(context.Context) error) error {
 // receive delivers what comes. It ends with the connection, or when this
 // process has left.
 func (g *cpgGroup) receive() {
-	defer g.e.idle.Done()
 	defer close(g.ended)
 	defer g.conn.Close()
 	a := &cluster.Assembler{Group: g.name, Self: g.self}
@@ -470,23 +463,10 @@ func (e *corosyncEngine) closeConns() {
 	e.device.close()
 }
 
-// onDevice does something about the quorum device.
-func (e *corosyncEngine) onDevice(ctx context.Context, f func(*corosync.VoteQuorum) error) error {
-	return vote(ctx, e.device, f)
-}
-
-func vote(ctx context.Context, l *redialer[*corosync.VoteQuorum], f func(*corosync.VoteQuorum) error) error {
-	v, err := l.get(ctx)
-	if err == nil {
-		err = f(v)
-	}
-	return translate(err)
-}
-
 // RegisterDevice uses the path that another node has registered, if there is one. corosync
 // allows one name in a cluster, but a disk may be /dev/dasdb1 here and /dev/dasdc1 there.
 func (e *corosyncEngine) RegisterDevice(ctx context.Context, name string) error {
-	return e.onDevice(ctx, func(v *corosync.VoteQuorum) error {
+	return e.device.do(ctx, func(v *corosync.VoteQuorum) error {
 		refused := v.RegisterDevice(ctx, e.deviceName(name))
 		if !errors.Is(refused, corosync.ErrExist) || !path.IsAbs(name) {
 			return refused
@@ -512,33 +492,29 @@ func (e *corosyncEngine) deviceName(own string) string {
 }
 
 func (e *corosyncEngine) UnregisterDevice(ctx context.Context, name string) error {
-	return e.onDevice(ctx, func(v *corosync.VoteQuorum) error { return v.UnregisterDevice(ctx, e.deviceName(name)) })
+	return e.device.do(ctx, func(v *corosync.VoteQuorum) error { return v.UnregisterDevice(ctx, e.deviceName(name)) })
 }
 
 func (e *corosyncEngine) PollDevice(ctx context.Context, name string, cast bool, ring cluster.RingID) error {
-	return e.onDevice(ctx, func(v *corosync.VoteQuorum) error {
+	return e.device.do(ctx, func(v *corosync.VoteQuorum) error {
 		return v.PollDevice(ctx, e.deviceName(name), cast, corosync.RingID{Node: uint32(ring.Node), Seq: ring.Seq})
 	})
 }
 
 func (e *corosyncEngine) MasterWins(ctx context.Context, name string, allow bool) error {
-	return e.onDevice(ctx, func(v *corosync.VoteQuorum) error { return v.MasterWins(ctx, e.deviceName(name), allow) })
+	return e.device.do(ctx, func(v *corosync.VoteQuorum) error { return v.MasterWins(ctx, e.deviceName(name), allow) })
 }
 
 func (e *corosyncEngine) SetExpected(ctx context.Context, votes int) error {
-	return vote(ctx, e.votes, func(v *corosync.VoteQuorum) error { return v.SetExpected(ctx, uint32(max(votes, 0))) })
+	return e.votes.do(ctx, func(v *corosync.VoteQuorum) error { return v.SetExpected(ctx, uint32(max(votes, 0))) })
 }
 
 func (e *corosyncEngine) SetVotes(ctx context.Context, node cluster.NodeID, votes int) error {
-	return vote(ctx, e.votes, func(v *corosync.VoteQuorum) error {
+	return e.votes.do(ctx, func(v *corosync.VoteQuorum) error {
 		return v.SetVotes(ctx, uint32(node), uint32(max(votes, 0)))
 	})
 }
 
 func (e *corosyncEngine) Kill(ctx context.Context, node cluster.NodeID, reason string) error {
-	ctl, err := e.ctl.get(ctx)
-	if err == nil {
-		err = ctl.Kill(ctx, uint32(node), reason)
-	}
-	return translate(err)
+	return e.ctl.do(ctx, func(c *corosync.Cfg) error { return c.Kill(ctx, uint32(node), reason) })
 }

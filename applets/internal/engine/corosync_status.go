@@ -40,24 +40,22 @@ func (e *corosyncEngine) remember(ctx context.Context, m cluster.Membership) {
 	}
 }
 
-// listed is an entry of corosync's nodelist.
-type listed struct {
-	id    cluster.NodeID
-	name  string
-	votes int
+// unlisted is a node that corosync's nodelist says nothing about, named as cman did.
+func unlisted(id cluster.NodeID) cluster.NodeStatus {
+	return cluster.NodeStatus{Node: cluster.Node{ID: id, Name: fmt.Sprintf("Node%d", id)}, State: cluster.NodeDead, Votes: 1}
 }
 
-func nameOf(all []listed, id cluster.NodeID) string {
+func nameOf(all []cluster.NodeStatus, id cluster.NodeID) string {
 	for _, n := range all {
-		if n.id == id {
-			return n.name
+		if n.ID == id {
+			return n.Name
 		}
 	}
-	return fmt.Sprintf("Node%d", id) // as cman named nodes without configuration
+	return unlisted(id).Name
 }
 
 // nodeList reads the nodes of the configuration, sorted by id.
-func (e *corosyncEngine) nodeList(ctx context.Context) ([]listed, error) {
+func (e *corosyncEngine) nodeList(ctx context.Context) ([]cluster.NodeStatus, error) {
 	cmap, err := e.cmap.get(ctx)
 	if err != nil {
 		return nil, err
@@ -66,7 +64,7 @@ func (e *corosyncEngine) nodeList(ctx context.Context) ([]listed, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out []listed
+	var out []cluster.NodeStatus
 	for _, k := range keys {
 		at, found := strings.CutSuffix(k, ".nodeid")
 		if !found {
@@ -76,19 +74,19 @@ func (e *corosyncEngine) nodeList(ctx context.Context) ([]listed, error) {
 		if err != nil {
 			return nil, err
 		}
-		n := listed{id: cluster.NodeID(id), votes: 1}
-		if n.name, err = cmap.String(ctx, at+".name"); errors.Is(err, corosync.ErrNotExist) {
-			n.name, err = cmap.String(ctx, at+".ring0_addr")
+		n := unlisted(cluster.NodeID(id))
+		if n.Name, err = cmap.String(ctx, at+".name"); errors.Is(err, corosync.ErrNotExist) {
+			n.Name, err = cmap.String(ctx, at+".ring0_addr")
 		}
 		if err != nil {
 			return nil, err
 		}
 		if v, err := cmap.Uint(ctx, at+".quorum_votes"); err == nil {
-			n.votes = int(v)
+			n.Votes = int(v)
 		}
 		out = append(out, n)
 	}
-	sort.Slice(out, func(i, j int) bool { return out[i].id < out[j].id })
+	sort.Slice(out, func(i, j int) bool { return out[i].ID < out[j].ID })
 	return out, nil
 }
 
@@ -134,24 +132,23 @@ func (e *corosyncEngine) status(ctx context.Context, m cluster.Membership, q clu
 		return st, err
 	}
 	for _, id := range m.Members { // without a nodelist
-		if !slices.ContainsFunc(nodes, func(n listed) bool { return n.id == id }) {
-			nodes = append(nodes, listed{id: id, name: fmt.Sprintf("Node%d", id), votes: 1})
+		if !slices.ContainsFunc(nodes, func(n cluster.NodeStatus) bool { return n.ID == id }) {
+			nodes = append(nodes, unlisted(id))
 		}
 	}
 	v, err := e.addTotals(ctx, &st)
 	if err != nil {
 		return st, err
 	}
-	for _, n := range nodes {
-		ns := cluster.NodeStatus{Node: cluster.Node{ID: n.id, Name: n.name}, State: cluster.NodeDead, Votes: n.votes}
-		if slices.Contains(m.Members, n.id) {
+	for _, ns := range nodes {
+		if slices.Contains(m.Members, ns.ID) {
 			ns.State = cluster.NodeMember
 			joinedAt(ctx, cmap, &ns)
 		}
 		if err := addVotes(ctx, v, &ns); err != nil {
 			return st, err
 		}
-		all, err := ctl.Addresses(ctx, uint32(n.id))
+		all, err := ctl.Addresses(ctx, uint32(ns.ID))
 		if err != nil && !answered(err) {
 			return st, err
 		}

@@ -105,7 +105,7 @@ func TestAsk_Corosync(t *testing.T) {
 	ask := func(limit time.Duration) (cluster.Status, error) {
 		return Ask(t.Context(), limit, func(ctx context.Context) (cluster.Engine, error) { return open(ctx, n) })
 	}
-	st, err := ask(AskLimit)
+	st, err := ask(corosync.DefaultLimit)
 	if err != nil || st.Engine != "corosync" || !st.Quorate || fmt.Sprint(st.Nodes[0].Addresses) != "[10.77.0.1]" {
 		t.Errorf("%+v, %v", st, err)
 	}
@@ -121,7 +121,7 @@ func TestAsk_Corosync(t *testing.T) {
 	why(300*time.Millisecond, cluster.Silent)
 	n.Thaw()
 	n.Kill()
-	why(AskLimit, cluster.NotRunning)
+	why(corosync.DefaultLimit, cluster.NotRunning)
 }
 
 // TestCorosync_DevicePathsDiffer: the quorum disk votes on each node, whatever its path is there.
@@ -239,7 +239,7 @@ func TestCorosync_AfterSilence(t *testing.T) {
 		_, err := e.Status(ctx)
 		return err
 	}
-	if err := ask(AskLimit); err != nil {
+	if err := ask(corosync.DefaultLimit); err != nil {
 		t.Fatal(err)
 	}
 	n.Freeze()
@@ -249,7 +249,7 @@ func TestCorosync_AfterSilence(t *testing.T) {
 		}
 	}
 	n.Thaw()
-	if err := ask(AskLimit); err != nil {
+	if err := ask(corosync.DefaultLimit); err != nil {
 		t.Errorf("afterwards: %v", err)
 	}
 	own := e.(inside).corosyncEngine
@@ -261,7 +261,7 @@ func TestCorosync_AfterSilence(t *testing.T) {
 		if err := end(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if err := ask(AskLimit); err != nil {
+		if err := ask(corosync.DefaultLimit); err != nil {
 			t.Errorf("after the end of a connection: %v", err)
 		}
 	}

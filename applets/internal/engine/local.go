@@ -31,8 +31,6 @@ type LocalConfig struct {
 	TwoNode bool
 	// Observe only looks on: the node becomes no member by it.
 	Observe bool
-	// Takeover is how long to wait for another hub; 0 means 10 s.
-	Takeover time.Duration
 	// Token is after what time a stopped process counts as gone; 0 means 10 s.
 	Token time.Duration
 	// DeviceVotes are those of a quorum device; 0 means that none may be
@@ -81,7 +79,7 @@ func OpenLocal(ctx context.Context, cfg LocalConfig) (cluster.Engine, error) {
 		cfg.DeviceTimeout = defaultDeviceTimeout
 	}
 	local := cfg.Nodes[i].Node
-	bus, err := localbus.Open(ctx, localbus.Config{Dir: cfg.Dir, Observe: cfg.Observe, Takeover: cfg.Takeover, Token: cfg.Token, Node: localbus.Node{ID: uint32(local.ID), Name: local.Name}})
+	bus, err := localbus.Open(ctx, localbus.Config{Dir: cfg.Dir, Observe: cfg.Observe, Token: cfg.Token, Node: localbus.Node{ID: uint32(local.ID), Name: local.Name}})
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("%w (%v)", cluster.ErrDenied, err)
@@ -97,8 +95,7 @@ func OpenLocal(ctx context.Context, cfg LocalConfig) (cluster.Engine, error) {
 	e.ring(ev.(localbus.Ring))
 	var run context.Context
 	run, e.cancel = context.WithCancel(context.Background())
-	e.idle.Add(1)
-	go e.run(run)
+	e.idle.Go(func() { e.run(run) })
 	return e, nil
 }
 
@@ -131,7 +128,6 @@ type busGroup struct {
 
 // run delivers all events.
 func (e *localEngine) run(ctx context.Context) {
-	defer e.idle.Done()
 	for {
 		ev, err := e.bus.Next(ctx)
 		if err != nil {

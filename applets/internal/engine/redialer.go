@@ -74,6 +74,15 @@ func (r *redialer[C]) get(ctx context.Context) (C, error) {
 	return c, nil
 }
 
+// do calls f with a connection, and translates the error.
+func (r *redialer[C]) do(ctx context.Context, f func(C) error) error {
+	c, err := r.get(ctx)
+	if err == nil {
+		err = f(c)
+	}
+	return translate(err)
+}
+
 func (r *redialer[C]) living() (c C, ok bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
