@@ -20,19 +20,14 @@ import (
 // checks of a moment look for it once.
 const agentsEvery = time.Second
 
-// native are our own agents, made once, by resource type.
-type native struct {
-	byType map[string]*agents.Agent
-	close  func()
-}
-
-func newNative() *native {
+// nativeAgents makes our own agents, by resource type. done frees what they share.
+func nativeAgents() (byType map[string]*agents.Agent, done func()) {
 	m, done := wiring.AgentMachine(true)
-	n := &native{byType: map[string]*agents.Agent{}, close: done}
+	byType = map[string]*agents.Agent{}
 	for _, k := range agents.Kinds {
-		n.byType[k.Type] = k.New(m)
+		byType[k.Type] = k.New(m)
 	}
-	return n
+	return byType, done
 }
 
 // runs are the resource agents that run.

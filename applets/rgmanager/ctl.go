@@ -23,50 +23,30 @@ import (
 // waits 10 s.
 const engineAnswer = 5 * time.Second
 
-var errAction = errors.New("no such action")
-
 // routes are the requests of the control socket.
 func (m *machine) routes() {
-	m.d.HandleFunc("GET /v1/status", atMost(func() int { return m.d.Conf().RM.StatusMax }, func(w http.ResponseWriter, r *http.Request) {
-		st, err := m.status(r.Context())
-		if err != nil {
-			ctl.Fail(w, http.StatusServiceUnavailable, err)
-			return
-		}
-		ctl.Reply(w, st)
-	}))
-	m.d.HandleFunc("POST /v1/request", m.request)
-	m.d.HandleFunc("POST /v1/lock", m.lock)
-	m.d.HandleFunc("POST /v1/idle", m.idle)
-	m.d.HandleFunc("POST /v1/standby", m.standby)
-	m.d.HandleFunc("POST /v1/disarm", m.disarm)
+	m.d.HandleFunc("GET /v1/status", atMost(func() int { return m.d.Conf().RM.StatusMax }, ctl.Answer(m.status)))
+	m.d.HandleFunc("POST /v1/request", ctl.Take(m.request))
+	m.d.HandleFunc("POST /v1/lock", ctl.Take(m.lock))
+	m.d.HandleFunc("POST /v1/idle", ctl.Take(m.idle))
+	m.d.HandleFunc("POST /v1/standby", ctl.Take(m.standby))
+	m.d.HandleFunc("POST /v1/disarm", ctl.Take(m.disarm))
+	m.d.HandleFunc("POST /v1/plan", ctl.Take(m.plan))
+	m.d.HandleFunc("POST /v1/shutdown", ctl.Take(m.shutdown))
+	m.d.HandleFunc("GET /v1/why", ctl.Answer(m.why))
+	m.d.HandleFunc("GET /v1/history", ctl.Answer(m.history))
 	m.d.HandleFunc("GET /v1/weight", m.weight)
-	m.d.HandleFunc("GET /v1/why", func(w http.ResponseWriter, r *http.Request) {
-		out, err := m.why(r.Context(), r.URL.Query().Get("service"))
-		if err != nil {
-			ctl.Fail(w, http.StatusNotFound, err)
-			return
-		}
-		ctl.Reply(w, out)
-	})
-	m.d.HandleFunc("POST /v1/plan", m.plan)
-	m.d.HandleFunc("GET /v1/history", m.history)
 	m.d.HandleFunc("GET /v1/changes", m.changes)
-	m.d.HandleFunc("POST /v1/shutdown", func(w http.ResponseWriter, r *http.Request) {
-		var in struct {
-			Keep bool `json:"keep"`
-		}
-		err := ctl.Read(r, &in)
-		if err == nil {
-			err = m.in(r.Context(), func() error { m.Shutdown(in.Keep); return nil })
-		}
-		if err != nil {
-			ctl.Fail(w, http.StatusBadRequest, err)
-			return
-		}
-		ctl.Reply(w, nil)
-	})
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)
+}
+
+type shutdownRequest = struct {
+	Keep bool `json:"keep"`
+}
+
+func (m *machine) shutdown(ctx context.Context, in *shutdownRequest) (any, error) {
+	err := m.in(ctx, func() error { m.Shutdown(in.Keep); return nil })
+	return nil, ctl.Refuse(http.StatusBadRequest, err)
 }
 
 // atMost lets so many clients at a time get an answer of h, 0 for any number, and
@@ -111,13 +91,13 @@ func (m *machine) managing(ctx context.Context, f func() error) error {
 }
 
 // status is everything that clustat shows.
-func (m *machine) status(ctx context.Context) (*rgmctl.Status, error) {
+func (m *machine) status(r *http.Request) (any, error) {
 	var st rgm.Status
 	var e cluster.Engine
-	if err := m.managing(ctx, func() error { st, e = m.Core().Status(), m.engine; return nil }); err != nil {
+	if err := m.managing(r.Context(), func() error { st, e = m.Core().Status(), m.engine; return nil }); err != nil {
 		return nil, err
 	}
-	limit, cancel := context.WithTimeout(ctx, engineAnswer)
+	limit, cancel := context.WithTimeout(r.Context(), engineAnswer)
 	defer cancel()
 	es, err := e.Status(limit)
 	if err != nil {
@@ -160,53 +140,23 @@ func service(g rgm.ServiceStatus) rgmctl.Service {
 	return x
 }
 
-func kind(action string) (rgm.Kind, error) {
-	switch action {
-	case "enable":
-		return rgm.Enable, nil
-	case "disable":
-		return rgm.Disable, nil
-	case "stop":
-		return rgm.UserStop, nil
-	case "restart":
-		return rgm.Restart, nil
-	case "relocate":
-		return rgm.Relocate, nil
-	case "migrate":
-		return rgm.Migrate, nil
-	case "freeze":
-		return rgm.Freeze, nil
-	case "unfreeze":
-		return rgm.Unfreeze, nil
-	case "convalesce":
-		return rgm.Convalesce, nil
-	}
-	return 0, fmt.Errorf("%w: %q", errAction, action)
-}
-
 // maxName bounds the name in a request: restree.RGNameMax with room.
 const maxName = 256
 
-func (m *machine) request(w http.ResponseWriter, r *http.Request) {
-	var in rgmctl.Request
-	err := ctl.Read(r, &in)
-	var k rgm.Kind
-	if err == nil {
-		k, err = kind(in.Action)
+func (m *machine) request(ctx context.Context, in *rgmctl.Request) (any, error) {
+	kind, known := map[string]rgm.Kind{
+		"enable": rgm.Enable, "disable": rgm.Disable, "stop": rgm.UserStop,
+		"restart": rgm.Restart, "relocate": rgm.Relocate, "migrate": rgm.Migrate,
+		"freeze": rgm.Freeze, "unfreeze": rgm.Unfreeze, "convalesce": rgm.Convalesce,
+	}[in.Action]
+	if !known {
+		return nil, ctl.Refuse(http.StatusBadRequest, fmt.Errorf("no such action: %q", in.Action))
 	}
-	if err == nil && (in.Service == "" || len(in.Service) > maxName) {
-		err = fmt.Errorf("a service's name has 1 to %d bytes", maxName)
+	if in.Service == "" || len(in.Service) > maxName {
+		return nil, ctl.Refuse(http.StatusBadRequest, fmt.Errorf("a service's name has 1 to %d bytes", maxName))
 	}
-	if err != nil {
-		ctl.Fail(w, http.StatusBadRequest, err)
-		return
-	}
-	a, err := m.ask(r.Context(), rgm.Request{Kind: k, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain})
-	if err != nil {
-		ctl.Fail(w, http.StatusServiceUnavailable, err)
-		return
-	}
-	ctl.Reply(w, rgmctl.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason})
+	a, err := m.ask(ctx, rgm.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain})
+	return rgmctl.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason}, err
 }
 
 // ask gives the core a request and waits for its answer, as long as the client
@@ -226,12 +176,7 @@ func (m *machine) ask(ctx context.Context, req rgm.Request) (rgm.Reply, error) {
 	}
 }
 
-func (m *machine) lock(w http.ResponseWriter, r *http.Request) {
-	var in rgmctl.Lock
-	if err := ctl.Read(r, &in); err != nil {
-		ctl.Fail(w, http.StatusBadRequest, err)
-		return
-	}
+func (m *machine) lock(ctx context.Context, in *rgmctl.Lock) (any, error) {
 	req := rgm.Request{Kind: rgm.QueryLock}
 	if in.Lock != nil {
 		req.Kind = rgm.Unlock
@@ -239,99 +184,70 @@ func (m *machine) lock(w http.ResponseWriter, r *http.Request) {
 			req.Kind = rgm.Lock
 		}
 	}
-	a, err := m.ask(r.Context(), req)
+	a, err := m.ask(ctx, req)
 	if err == nil && a.Result < 0 {
 		err = errors.New(a.Result.String())
 	}
-	if err != nil {
-		ctl.Fail(w, http.StatusServiceUnavailable, err)
-		return
-	}
-	ctl.Reply(w, rgmctl.Lock{Locked: req.Kind == rgm.Lock || req.Kind == rgm.QueryLock && a.Result == rgm.Yes})
+	return rgmctl.Lock{Locked: req.Kind == rgm.Lock || req.Kind == rgm.QueryLock && a.Result == rgm.Yes}, err
 }
 
 // idle takes a person's word about a node.
-func (m *machine) idle(w http.ResponseWriter, r *http.Request) {
-	var in rgmctl.Idle
-	err := ctl.Read(r, &in)
-	if err == nil && (len(in.By) > maxName || strings.ContainsFunc(in.By, unicode.IsControl)) {
-		err = fmt.Errorf("the user name must be at most %d printable characters", maxName)
+func (m *machine) idle(ctx context.Context, in *rgmctl.Idle) (any, error) {
+	if len(in.By) > maxName || strings.ContainsFunc(in.By, unicode.IsControl) {
+		return nil, ctl.Refuse(http.StatusBadRequest, fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
-	if err != nil {
-		ctl.Fail(w, http.StatusBadRequest, err)
-		return
-	}
-	m.reply(w, r, rgm.Request{Kind: rgm.AssumeIdleRequest, Service: in.By, Target: cluster.NodeID(in.Node)})
+	return m.reply(ctx, rgm.Request{Kind: rgm.AssumeIdleRequest, Service: in.By, Target: cluster.NodeID(in.Node)})
 }
 
 // standby takes a node out of service, or back.
-func (m *machine) standby(w http.ResponseWriter, r *http.Request) {
-	var in rgmctl.Standby
-	if err := ctl.Read(r, &in); err != nil {
-		ctl.Fail(w, http.StatusBadRequest, err)
-		return
-	}
+func (m *machine) standby(ctx context.Context, in *rgmctl.Standby) (any, error) {
 	req := rgm.Request{Kind: rgm.NodeActive, Target: cluster.NodeID(in.Node)}
 	if in.On {
 		req.Kind = rgm.NodeStandby
 	}
-	m.reply(w, r, req)
+	return m.reply(ctx, req)
 }
 
 // disarm begins or ends the time in which nothing is done about failures.
-func (m *machine) disarm(w http.ResponseWriter, r *http.Request) {
-	var in rgmctl.Disarm
-	err := ctl.Read(r, &in)
-	if err == nil {
-		err = in.Check()
-	}
-	if err != nil {
-		ctl.Fail(w, http.StatusBadRequest, err)
-		return
+func (m *machine) disarm(ctx context.Context, in *rgmctl.Disarm) (any, error) {
+	if err := in.Check(); err != nil {
+		return nil, ctl.Refuse(http.StatusBadRequest, err)
 	}
 	req := rgm.Request{Kind: rgm.Arm}
 	if in.Seconds > 0 {
 		req = rgm.Request{Kind: rgm.Disarm, Service: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
 	}
-	m.reply(w, r, req)
+	return m.reply(ctx, req)
 }
 
 // reply answers with what a request came to.
-func (m *machine) reply(w http.ResponseWriter, r *http.Request, req rgm.Request) {
-	a, err := m.ask(r.Context(), req)
-	if err != nil {
-		ctl.Fail(w, http.StatusServiceUnavailable, err)
-		return
-	}
-	ctl.Reply(w, rgmctl.Answer{Code: a.Result, Text: a.Result.String()})
+func (m *machine) reply(ctx context.Context, req rgm.Request) (any, error) {
+	a, err := m.ask(ctx, req)
+	return rgmctl.Answer{Code: a.Result, Text: a.Result.String()}, err
 }
 
 // why is the history of a service.
-func (m *machine) why(ctx context.Context, name string) (*rgmctl.Why, error) {
+func (m *machine) why(r *http.Request) (any, error) {
 	var out rgmctl.Why
-	err := m.managing(ctx, func() error {
-		names := map[cluster.NodeID]string{}
-		name = m.Core().FullName(name)
-		st := m.Core().Status()
-		for _, n := range st.Nodes {
-			names[n.ID] = n.Name
-		}
-		found := false
+	asked := r.URL.Query().Get("service")
+	err := m.managing(r.Context(), func() error {
+		name, st := m.Core().FullName(asked), m.Core().Status()
 		for _, g := range st.Services {
 			if g.Name == name {
-				out.Service, found = service(g), true
+				out.Service, out.Decisions = service(g), decisions(m.Core().Why(name), st.Nodes)
+				return nil
 			}
 		}
-		if !found {
-			return fmt.Errorf("there is no service %s", name)
-		}
-		out.Decisions = decisions(m.Core().Why(name), names)
-		return nil
+		return fmt.Errorf("there is no service %s", name)
 	})
-	return &out, err
+	return &out, ctl.Refuse(http.StatusNotFound, err)
 }
 
-func decisions(all []rgm.Decision, names map[cluster.NodeID]string) (out []rgmctl.Decision) {
+func decisions(all []rgm.Decision, nodes []rgm.NodeStatus) (out []rgmctl.Decision) {
+	names := map[cluster.NodeID]string{}
+	for _, n := range nodes {
+		names[n.ID] = n.Name
+	}
 	for _, d := range all {
 		if d.To == 0 { // nothing was decided yet
 			d.To = d.From
@@ -350,19 +266,14 @@ func decisions(all []rgm.Decision, names map[cluster.NodeID]string) (out []rgmct
 }
 
 // plan is what would happen after an event.
-func (m *machine) plan(w http.ResponseWriter, r *http.Request) {
-	var in rgmctl.PlanRequest
-	if err := ctl.Read(r, &in); err != nil {
-		ctl.Fail(w, http.StatusBadRequest, err)
-		return
-	}
+func (m *machine) plan(ctx context.Context, in *rgmctl.PlanRequest) (any, error) {
 	var out rgmctl.Plan
-	err := m.managing(r.Context(), func() error {
+	err := m.managing(ctx, func() error {
 		p, err := m.Core().Plan(in.Event, m.d.Env.Clock.Now())
 		if err != nil {
 			return err
 		}
-		out = rgmctl.Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result, Decisions: decisions(p.Decisions, m.nodeNames())}
+		out = rgmctl.Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result, Decisions: decisions(p.Decisions, m.Core().Status().Nodes)}
 		for _, g := range p.Before {
 			out.Before = append(out.Before, service(g))
 		}
@@ -371,9 +282,5 @@ func (m *machine) plan(w http.ResponseWriter, r *http.Request) {
 		}
 		return nil
 	})
-	if err != nil {
-		ctl.Fail(w, http.StatusBadRequest, err)
-		return
-	}
-	ctl.Reply(w, out)
+	return &out, ctl.Refuse(http.StatusBadRequest, err)
 }

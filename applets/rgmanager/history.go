@@ -5,7 +5,6 @@ package rgmanager
 import (
 	"net/http"
 
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/rgmctl"
 )
@@ -16,27 +15,14 @@ const shownDecisions = 500
 
 // history answers GET /v1/history: the latest decisions about all services, oldest
 // first.
-func (m *machine) history(w http.ResponseWriter, r *http.Request) {
+func (m *machine) history(r *http.Request) (any, error) {
 	out := []rgmctl.Decision{}
 	err := m.managing(r.Context(), func() error {
 		all := m.Core().History()
-		out = append(out, decisions(all[max(0, len(all)-shownDecisions):], m.nodeNames())...)
+		out = append(out, decisions(all[max(0, len(all)-shownDecisions):], m.Core().Status().Nodes)...)
 		return nil
 	})
-	if err != nil {
-		ctl.Fail(w, http.StatusServiceUnavailable, err)
-		return
-	}
-	ctl.Reply(w, out)
-}
-
-// nodeNames runs in the loop.
-func (m *machine) nodeNames() map[cluster.NodeID]string {
-	names := map[cluster.NodeID]string{}
-	for _, n := range m.Core().Status().Nodes {
-		names[n.ID] = n.Name
-	}
-	return names
+	return &out, err
 }
 
 // changes answers GET /v1/changes: an empty object at once, and another whenever the

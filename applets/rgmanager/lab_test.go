@@ -38,7 +38,8 @@ const daemonVariable = "RGMANAGER_TEST_DAEMON"
 func TestMain(m *testing.M) {
 	// Started by rgmanager: one of our agents as a child.
 	if typ, ok := strings.CutSuffix(filepath.Base(os.Args[0]), ".sh"); ok {
-		os.Exit(newNative().byType[typ].Main(context.Background(), host.Env(), os.Args))
+		native, _ := nativeAgents()
+		os.Exit(native[typ].Main(context.Background(), host.Env(), os.Args))
 	}
 	if os.Getenv(daemonVariable) == "1" {
 		os.Exit(applet.Status(Run(context.Background(), host.Env(), os.Args), os.Stderr))

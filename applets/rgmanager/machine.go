@@ -53,7 +53,6 @@ type machine struct {
 
 	engine  cluster.Engine
 	rules   restree.Rules
-	native  *native
 	runs    runs
 	watch   *watching
 	metrics *metrics
@@ -80,16 +79,16 @@ func (m *machine) start(ctx context.Context) error {
 			m.engine.Close()
 		}
 	})
-	m.native = newNative()
+	native, closeAgents := nativeAgents()
 	m.runs.ctx, m.runs.end = context.WithCancel(context.WithoutCancel(ctx))
 	m.d.OnStop(m.endAgents)
-	m.runs.runner = ragent.Runner{Env: m.d.Env, Dir: restree.AgentDir, Native: m.native.byType,
+	m.runs.runner = ragent.Runner{Env: m.d.Env, Dir: restree.AgentDir, Native: native,
 		Remember: agentsEvery, Log: m.agentLine}
 	var err error
 	if m.watch, err = newWatching(m); err != nil {
 		return err
 	}
-	m.d.OnStop(func() { m.watch.close(); m.native.close() })
+	m.d.OnStop(func() { m.watch.close(); closeAgents() })
 	m.rules = m.loadRules()
 	m.routes()
 	if m.o.metrics != "" {
@@ -305,7 +304,7 @@ func takeDown(env platform.Env, reason string, reboot func() error) error {
 	how := env.Getenv(HardDownVariable)
 	if how == "" {
 		how = "reboot"
-		if v := env.Getenv(daemon.EngineVariable); v != "" && v != "corosync" {
+		if !daemon.OnCorosync(env) {
 			how = "exit"
 		}
 	}

@@ -3,14 +3,12 @@
 package rgmanager
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -148,87 +146,68 @@ func (m *metrics) changed(now time.Time, a rgm.Changed) {
 	}
 }
 
-func bit(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
-}
-
-// text is the page.
-func (m *metrics) text(st rgm.Status, repairs int) []byte {
-	var b bytes.Buffer
-	head := func(name, kind, help string) { fmt.Fprintf(&b, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind) }
-	head("haobox_build_info", "gauge", "The version.")
-	fmt.Fprintf(&b, "haobox_build_info{version=\"%s\"} 1\n", ctl.Label(version.String()))
-	for _, g := range []struct {
-		name, help string
-		value      uint64
-	}{
-		{"haobox_quorate", "Whether this node's part of the cluster has quorum.", uint64(bit(m.quorate))},
-		{"haobox_members", "Members of the cluster.", uint64(m.members)},
-		{"haobox_ring", "Sequence of the ring.", m.ring},
-		{"haobox_locked", "Whether services are locked (clusvcadm -l).", uint64(bit(st.Locked))},
-		{"haobox_config_version", "Version of the configuration in use.", uint64(max(st.ConfigVersion, 0))},
-	} {
-		head(g.name, "gauge", g.help)
-		fmt.Fprintf(&b, "%s %d\n", g.name, g.value)
-	}
-	head("haobox_state_repairs_total", "counter", "How often the members knew different things of the services, and were made to agree.")
-	fmt.Fprintf(&b, "haobox_state_repairs_total %d\n", repairs)
-	head("haobox_node_waiting", "gauge", "A node that is gone and not known to be off: its services wait.")
+func (m *metrics) page(st rgm.Status, repairs int) *ctl.Metrics {
+	p := new(ctl.Metrics)
+	p.Family("haobox_build_info", "The version.").Sample(1, "version", version.String())
+	p.Family("haobox_quorate", "Whether this node's part of the cluster has quorum.").Sample(m.quorate)
+	p.Family("haobox_members", "Members of the cluster.").Sample(m.members)
+	p.Family("haobox_ring", "Sequence of the ring.").Sample(m.ring)
+	p.Family("haobox_locked", "Whether services are locked (clusvcadm -l).").Sample(st.Locked)
+	p.Family("haobox_config_version", "Version of the configuration in use.").Sample(max(st.ConfigVersion, 0))
+	p.Family("haobox_state_repairs_total", "How often the members knew different things of the services, and were made to agree.").Sample(repairs)
+	p.Family("haobox_node_waiting", "A node that is gone and not known to be off: its services wait.")
 	for _, n := range st.Nodes {
-		fmt.Fprintf(&b, "haobox_node_waiting{node=\"%s\"} %d\n", ctl.Label(n.Name), bit(n.Waiting))
+		p.Sample(n.Waiting, "node", n.Name)
 	}
-	head("haobox_service_state", "gauge", "The state of a service: clustat's number.")
+	p.Family("haobox_service_state", "The state of a service: clustat's number.")
 	for _, g := range st.Services {
-		fmt.Fprintf(&b, "haobox_service_state{service=\"%s\",state=\"%s\",owner=\"%s\"} %d\n", ctl.Label(g.Name), g.State, ctl.Label(g.OwnerName), g.State)
+		p.Sample(int(g.State), "service", g.Name, "state", g.State.String(), "owner", g.OwnerName)
 	}
-	head("haobox_service_failure", "gauge", "1 with the reason of a service's last failure, until it is started again or stopped by a person.")
+	p.Family("haobox_service_failure", "1 with the reason of a service's last failure, until it is started again or stopped by a person.")
 	for _, g := range st.Services {
 		if g.Reason != "" {
-			fmt.Fprintf(&b, "haobox_service_failure{service=\"%s\",reason=\"%s\"} 1\n", ctl.Label(g.Name), ctl.Label(g.Reason))
+			p.Sample(1, "service", g.Name, "reason", g.Reason)
 		}
 	}
-	head("haobox_service_started", "gauge", "Whether a service is started somewhere.")
+	p.Family("haobox_service_started", "Whether a service is started somewhere.")
 	for _, g := range st.Services {
-		fmt.Fprintf(&b, "haobox_service_started{service=\"%s\"} %d\n", ctl.Label(g.Name), bit(g.State == rgm.Started))
+		p.Sample(g.State == rgm.Started, "service", g.Name)
 	}
-	head("haobox_service_local", "gauge", "Whether a service is started on this node.")
+	p.Family("haobox_service_local", "Whether a service is started on this node.")
 	for _, g := range st.Services {
-		fmt.Fprintf(&b, "haobox_service_local{service=\"%s\"} %d\n", ctl.Label(g.Name), bit(g.State == rgm.Started && g.Owner == st.Self))
+		p.Sample(g.State == rgm.Started && g.Owner == st.Self, "service", g.Name)
 	}
-	head("haobox_service_frozen", "gauge", "Whether a service is frozen.")
+	p.Family("haobox_service_frozen", "Whether a service is frozen.")
 	for _, g := range st.Services {
-		fmt.Fprintf(&b, "haobox_service_frozen{service=\"%s\"} %d\n", ctl.Label(g.Name), bit(g.Flags&rgm.Frozen != 0))
+		p.Sample(g.Flags&rgm.Frozen != 0, "service", g.Name)
 	}
-	head("haobox_service_restarts", "gauge", "Restarts of a service in a row.")
+	p.Family("haobox_service_restarts", "Restarts of a service in a row.")
 	for _, g := range st.Services {
-		fmt.Fprintf(&b, "haobox_service_restarts{service=\"%s\"} %d\n", ctl.Label(g.Name), g.Restarts)
+		p.Sample(g.Restarts, "service", g.Name)
 	}
-	head("haobox_service_transitions_total", "counter", "Transitions of a service into a state, as this node saw them.")
+	p.Family("haobox_service_transitions_total", "Transitions of a service into a state, as this node saw them.")
 	for _, k := range keys(m.transitions) {
-		fmt.Fprintf(&b, "haobox_service_transitions_total{service=\"%s\",state=\"%s\"} %d\n", ctl.Label(k[0]), ctl.Label(k[1]), m.transitions[k])
+		p.Sample(m.transitions[k], "service", k[0], "state", k[1])
 	}
-	head("haobox_agent_failures_total", "counter", "Runs of resource agents on this node that failed.")
+	p.Family("haobox_agent_failures_total", "Runs of resource agents on this node that failed.")
 	for _, k := range keys(m.failures) {
-		fmt.Fprintf(&b, "haobox_agent_failures_total{type=\"%s\",action=\"%s\"} %d\n", ctl.Label(k[0]), ctl.Label(k[1]), m.failures[k])
+		p.Sample(m.failures[k], "type", k[0], "action", k[1])
 	}
-	head("haobox_agent_unknown_total", "counter", "Runs of resource agents on this node that found or did nothing, for lack of processes, descriptors, memory or an answer.")
+	p.Family("haobox_agent_unknown_total", "Runs of resource agents on this node that found or did nothing, for lack of processes, descriptors, memory or an answer.")
 	for _, k := range keys(m.unknown) {
-		fmt.Fprintf(&b, "haobox_agent_unknown_total{type=\"%s\",action=\"%s\"} %d\n", ctl.Label(k[0]), ctl.Label(k[1]), m.unknown[k])
+		p.Sample(m.unknown[k], "type", k[0], "action", k[1])
 	}
-	head("haobox_agent_seconds", "histogram", "How long resource agents on this node took.")
+	p.Histogram("haobox_agent_seconds", "How long resource agents on this node took.")
 	for _, k := range keys(m.agents) {
-		m.agents[k].write(&b, "haobox_agent_seconds", fmt.Sprintf("type=\"%s\",action=\"%s\"", ctl.Label(k[0]), ctl.Label(k[1])))
+		m.agents[k].write(p, "type", k[0], "action", k[1])
 	}
-	head("haobox_phase_seconds", "histogram", "detect: from an event to the failure of a service; fence: from the loss of a node until it is known to be off; stop, start: of services.")
-	for _, p := range []string{"detect", "fence", "stop", "start"} {
-		if h := m.phases[p]; h != nil {
-			h.write(&b, "haobox_phase_seconds", "phase=\""+p+"\"")
+	p.Histogram("haobox_phase_seconds", "detect: from an event to the failure of a service; fence: from the loss of a node until it is known to be off; stop, start: of services.")
+	for _, phase := range []string{"detect", "fence", "stop", "start"} {
+		if h := m.phases[phase]; h != nil {
+			h.write(p, "phase", phase)
 		}
 	}
-	return b.Bytes()
+	return p
 }
 
 func keys[V any](m map[[2]string]V) [][2]string {
@@ -240,23 +219,23 @@ func keys[V any](m map[[2]string]V) [][2]string {
 	return out
 }
 
-func (h *histogram) write(b *bytes.Buffer, name, labels string) {
+func (h *histogram) write(p *ctl.Metrics, labels ...string) {
 	for i, le := range buckets {
-		fmt.Fprintf(b, "%s_bucket{%s,le=\"%s\"} %d\n", name, labels, strconv.FormatFloat(le, 'g', -1, 64), h.counts[i])
+		p.Part("_bucket", h.counts[i], append(labels, "le", fmt.Sprint(le))...)
 	}
-	fmt.Fprintf(b, "%s_bucket{%s,le=\"+Inf\"} %d\n%s_sum{%s} %g\n%s_count{%s} %d\n", name, labels, h.n, name, labels, h.sum, name, labels, h.n)
+	p.Part("_bucket", h.n, append(labels, "le", "+Inf")...)
+	p.Part("_sum", h.sum, labels...)
+	p.Part("_count", h.n, labels...)
 }
 
 // serveMetrics answers GET /v1/metrics.
 func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	var text []byte
-	err := m.in(r.Context(), func() error { text = m.metrics.text(m.Core().Status(), m.Core().Differed()); return nil })
+	var page *ctl.Metrics
+	err := m.in(r.Context(), func() error { page = m.metrics.page(m.Core().Status(), m.Core().Differed()); return nil })
 	if err != nil {
 		ctl.Fail(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	page := new(ctl.Metrics)
-	page.Write(text)
 	addDaemons(page, m.d.Conf().Quorumd != nil, func(name string) error {
 		c := daemon.Client(m.d.Env, name)
 		c.Limit = daemonLimit

@@ -49,12 +49,12 @@ func page() (string, *metrics) {
 	m.engine(at(10000), cluster.Membership{Ring: cluster.RingID{Seq: 12}, Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2, 3}})
 	m.safe(at(12500), 2, false)
 	m.safe(at(12500), 3, true) // it left in order: nobody was fenced
-	return string(m.text(rgm.Status{Self: 1, ConfigVersion: 7,
+	return m.page(rgm.Status{Self: 1, ConfigVersion: 7,
 		Nodes: []rgm.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", Waiting: true}},
 		Services: []rgm.ServiceStatus{
 			{Name: "service:web", State: rgm.Started, Owner: 1, OwnerName: "n1"},
 			{Name: "vm:two", State: rgm.Disabled, Flags: rgm.Frozen, OwnerName: "none", Reason: `n2: [vm] no "disk"`},
-		}}, 2)), m
+		}}, 2).String(), m
 }
 
 // TestMetrics compares the page with a golden file and checks it against the

@@ -3,6 +3,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -80,10 +81,7 @@ func (x *watching) close() { x.w.Close() }
 
 // changed follows the services of this node.
 func (x *watching) changed(a rgm.Changed) {
-	name := a.New.Name
-	if name == "" {
-		name = a.Old.Name
-	}
+	name := cmp.Or(a.New.Name, a.Old.Name)
 	switch {
 	case a.New.State != rgm.Started || a.New.Owner != x.m.Self().Node:
 		x.forget(name)
@@ -145,7 +143,8 @@ func (x *watching) follow(service string) {
 		}
 		x.set(key, []watch.Target{t})
 		if t.Kind == watch.Address {
-			x.checkOnce(key)
+			// ip's late probe of the network may have given up the address before it was watched.
+			x.m.d.Loop.Post(func() { x.check(key) })
 		}
 	}
 	for _, after := range scans() {
@@ -153,15 +152,11 @@ func (x *watching) follow(service string) {
 	}
 }
 
-// checkOnce checks what is watched from now on: the late part of ip's question
-// to the network may have given the address up before.
-func (x *watching) checkOnce(key string) {
-	service, resource, _ := strings.Cut(key, "\n")
-	x.m.d.Loop.Post(func() {
-		if x.byKey[key] == service {
-			x.m.Step(rgm.Check{Service: service, Resource: resource})
-		}
-	})
+// check asks for a check of a resource, if it is still watched.
+func (x *watching) check(key string) {
+	if service, resource, _ := strings.Cut(key, "\n"); x.byKey[key] == service {
+		x.m.Step(rgm.Check{Service: service, Resource: resource})
+	}
 }
 
 func (x *watching) set(key string, t []watch.Target) {
@@ -188,10 +183,7 @@ func target(n *restree.Node) (watch.Target, bool) {
 			return watch.Target{Kind: watch.Mount, Name: p}, true
 		}
 	case "systemd":
-		unit := value("unit")
-		if unit == "" {
-			unit = n.Resource.Name()
-		}
+		unit := cmp.Or(value("unit"), n.Resource.Name())
 		if !strings.Contains(unit, ".") {
 			unit += ".service"
 		}
@@ -275,11 +267,7 @@ func (x *watching) fired(key string) {
 	x.m.line(slog.LevelDebug, service, resource, fmt.Sprintf("something happened to %s of %s; checking it", resource, service))
 	x.m.Step(rgm.Check{Service: service, Resource: resource})
 	for _, after := range again() {
-		x.m.d.Loop.After(after, func() {
-			if x.byKey[key] == service {
-				x.m.Step(rgm.Check{Service: service, Resource: resource})
-			}
-		})
+		x.m.d.Loop.After(after, func() { x.check(key) })
 	}
 	for _, after := range scans() {
 		x.scanAfter(after)

@@ -20,13 +20,15 @@ func (m *Metrics) Family(name, help string) *Metrics {
 	if strings.HasSuffix(name, "_total") {
 		kind = "counter"
 	}
-	m.family = name
-	fmt.Fprintf(m, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind)
+	m.begin(name, kind, help)
 	return m
 }
 
 // Sample adds a number or a bool to the last Family. labels are pairs of name and value.
-func (m *Metrics) Sample(value any, labels ...string) {
+func (m *Metrics) Sample(value any, labels ...string) { m.Part("", value, labels...) }
+
+// Part is Sample with a suffix on the metric's name, such as _bucket.
+func (m *Metrics) Part(suffix string, value any, labels ...string) {
 	switch value {
 	case true:
 		value = 1
@@ -35,17 +37,28 @@ func (m *Metrics) Sample(value any, labels ...string) {
 	}
 	var pairs []string
 	for i := 0; i+1 < len(labels); i += 2 {
-		pairs = append(pairs, labels[i]+`="`+Label(labels[i+1])+`"`)
+		pairs = append(pairs, labels[i]+`="`+escape(labels[i+1])+`"`)
 	}
-	m.WriteString(m.family)
+	m.WriteString(m.family + suffix)
 	if pairs != nil {
 		m.WriteString("{" + strings.Join(pairs, ",") + "}")
 	}
 	fmt.Fprintf(m, " %v\n", value)
 }
 
-// Label escapes the value of a label.
-func Label(s string) string { return strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(s) }
+// Histogram begins a metric whose samples are added with Part.
+func (m *Metrics) Histogram(name, help string) { m.begin(name, "histogram", help) }
+
+func (m *Metrics) begin(name, kind, help string) {
+	m.family = name
+	fmt.Fprintf(m, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind)
+}
+
+// escape escapes the value of a label.
+func escape(s string) string {
+	s = strings.ReplaceAll(s, `\`, `\\`)
+	return strings.ReplaceAll(strings.ReplaceAll(s, `"`, `\"`), "\n", `\n`)
+}
 
 // Reply answers with the page.
 func (m *Metrics) Reply(w http.ResponseWriter) {
