@@ -141,7 +141,7 @@ func (b *boot) begin(ctx context.Context) error {
 	}
 	b.d.Debugf("Run Flags: %08x", setup.RunFlags)
 	setup.Incarnation = quorumdisk.Incarnation(b.d.Env.Clock.Now().Unix())
-	local := b.local()
+	local := !daemon.OnCorosync(b.d.Env)
 	if !local {
 		b.compare(ctx, &setup)
 	}
@@ -204,12 +204,6 @@ func (b *boot) wait(ctx context.Context) (cluster.Engine, error) {
 			return nil, err
 		}
 	}
-}
-
-// local reports whether the engine is the embedded one.
-func (b *boot) local() bool {
-	v := b.d.Env.Getenv(daemon.EngineVariable)
-	return v != "" && v != "corosync"
 }
 
 // compare looks at what corosync runs with, which need not come of cluster.conf.

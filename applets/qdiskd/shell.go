@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -54,22 +53,31 @@ type shell struct {
 	engine cluster.Engine
 	device cluster.Device // nil on an engine without, and so is voter
 	voter  *voter
-	io     *ioQueue
 	debug  bool
 	// published is when the last report came, by Now().Mono.
 	published time.Duration
 
-	status chan statusFile // the newest
+	// io uses disk and buf, one call at a time. It hangs for as long as the disk does.
+	io    *daemon.Loop
+	endIO context.CancelFunc
+	disk  quorumdisk.Disk
+	buf   []byte
+
+	status  chan statusFile // the newest
+	written chan struct{}   // closed when writeStatus has ended
 	// unhardened is the fault of harden that is in the log.
 	unhardened string
 	refreshing atomic.Bool
-	idle       sync.WaitGroup
 	ctx        context.Context
 }
 
 // newShell begins to work on a disk that is open. It is called in the loop.
 func newShell(ctx context.Context, d *daemon.Daemon, e cluster.Engine, setup quorumdisk.Setup, disk quorumdisk.Disk, m machine) (*shell, error) {
-	s := &shell{d: d, began: d.Env.Clock.Now(), m: m, engine: e, io: newIO(disk), status: make(chan statusFile, 1), ctx: ctx}
+	s := &shell{d: d, began: d.Env.Clock.Now(), m: m, engine: e, ctx: ctx,
+		disk: disk, buf: make([]byte, quorumdisk.ReadAllSize(disk.SectorSize())),
+		status: make(chan statusFile, 1), written: make(chan struct{})}
+	untilClose, endIO := context.WithCancel(context.Background())
+	s.io, s.endIO = daemon.StartLoop(untilClose, d.Env.Clock), endIO
 	s.Daemon = qdiskd.New(s, setup)
 	if device, is := e.(cluster.Device); is {
 		s.device = device
@@ -77,7 +85,6 @@ func newShell(ctx context.Context, d *daemon.Daemon, e cluster.Engine, setup quo
 		go s.voter.run(ctx)
 	}
 	// Whatever hangs behind a file must not hang the heartbeat.
-	s.idle.Add(1)
 	go s.writeStatus()
 	d.OnStop(s.close)
 	d.OnSignal(func(os.Signal) { s.Step(quorumdisk.Stop{}) })
@@ -138,16 +145,16 @@ func (s *shell) Log(l slog.Level, text string) {
 
 // Read reads the disk, however long that takes.
 func (s *shell) Read(done func(*quorumdisk.Blocks)) {
-	s.io.add(func() {
-		b := quorumdisk.ReadAll(s.io.disk, s.io.buf)
+	s.io.Post(func() {
+		b := quorumdisk.ReadAll(s.disk, s.buf)
 		s.d.Loop.Post(func() { done(b) })
 	})
 }
 
 // Write writes a block after that.
 func (s *shell) Write(w quorumdisk.WriteBlock, done func(error)) {
-	s.io.add(func() {
-		err := quorumdisk.WriteStatus(s.io.disk, w.Node, w.Status)
+	s.io.Post(func() {
+		err := quorumdisk.WriteStatus(s.disk, w.Node, w.Status)
 		s.d.Loop.Post(func() { done(err) })
 	})
 }
@@ -351,7 +358,7 @@ type statusFile struct {
 
 // writeStatus rewrites the status file.
 func (s *shell) writeStatus() {
-	defer s.idle.Done()
+	defer close(s.written)
 	for f := range s.status {
 		text := f.report.Status(func(at int64) string { return time.Unix(at, 0).Local().Format(time.ANSIC) })
 		if f.path == "-" {
@@ -425,70 +432,11 @@ func (s *shell) close() {
 			s.Log(quorumdisk.Error, fmt.Sprintf("stop the watchdog: %v", err))
 		}
 	}
-	s.io.close()
+	s.endIO()
 	s.engine.Close()
 	close(s.status)
-	ended := make(chan struct{})
-	go func() { s.idle.Wait(); close(ended) }()
-	t := time.NewTimer(endLimit)
-	defer t.Stop()
 	select {
-	case <-ended:
-	case <-t.C:
-	}
-}
-
-// ioQueue does the calls of the disk one after the other in a goroutine, which
-// may hang for as long as the disk does.
-type ioQueue struct {
-	disk quorumdisk.Disk
-	buf  []byte
-	mu   sync.Mutex
-	jobs []func()
-	over bool
-	wake chan struct{}
-}
-
-func newIO(d quorumdisk.Disk) *ioQueue {
-	q := &ioQueue{disk: d, buf: make([]byte, quorumdisk.ReadAllSize(d.SectorSize())), wake: make(chan struct{}, 1)}
-	go q.run()
-	return q
-}
-
-func (q *ioQueue) add(job func()) {
-	q.mu.Lock()
-	q.jobs = append(q.jobs, job)
-	q.mu.Unlock()
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
-}
-
-func (q *ioQueue) close() {
-	q.mu.Lock()
-	q.over = true
-	q.mu.Unlock()
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
-}
-
-func (q *ioQueue) run() {
-	for {
-		q.mu.Lock()
-		jobs, over := q.jobs, q.over
-		q.jobs = nil
-		q.mu.Unlock()
-		if over {
-			return
-		}
-		for _, job := range jobs {
-			job()
-		}
-		if len(jobs) == 0 {
-			<-q.wake
-		}
+	case <-s.written:
+	case <-time.After(endLimit):
 	}
 }

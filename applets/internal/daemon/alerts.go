@@ -54,9 +54,9 @@ type Alerts struct {
 // Alerts starts the alerts of a daemon. Programs run in env. Call it after the engine's
 // Close was given to OnStop, so that the alerts end first.
 func (d *Daemon) Alerts(e cluster.Engine, env platform.Env) *Alerts {
-	a := &Alerts{d: d, env: env, engine: e, loop: newLoop(env.Clock), stopTimer: func() {}}
+	a := &Alerts{d: d, env: env, engine: e, stopTimer: func() {}}
 	a.ctx, a.end = context.WithCancel(context.Background())
-	go a.loop.run(a.ctx)
+	a.loop = StartLoop(a.ctx, env.Clock)
 	a.loop.Post(a.join)
 	d.OnReload(func(*clusterconf.Config) { a.loop.Post(a.join) })
 	d.OnStop(a.close)

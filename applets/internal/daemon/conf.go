@@ -302,7 +302,7 @@ func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.E
 	e, err := engine.Wait(ctx, d.Env.Clock, func(ctx context.Context) (cluster.Engine, error) {
 		return OpenEngine(ctx, d.Env, d.Conf(), corosync.Config{})
 	})
-	if which := d.Env.Getenv(EngineVariable); err == nil && (which == "" || which == "corosync") {
+	if err == nil && OnCorosync(d.Env) {
 		d.hearOfConfigurations(e)
 		d.answerStarters(e)
 		if d.cfg.Name == "fenced" {

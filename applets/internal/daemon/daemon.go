@@ -28,6 +28,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -142,9 +143,7 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 	if cfg.Signals == nil {
 		proc.Reserve()
 	}
-	if cfg.EndLimit == 0 {
-		cfg.EndLimit = EndLimit
-	}
+	cfg.EndLimit = cmp.Or(cfg.EndLimit, EndLimit)
 	d := &Daemon{Env: env, cfg: cfg, Loop: newLoop(env.Clock), mux: http.NewServeMux(), ready: ready}
 	d.notes.Write = func(state string) { _, _ = sd.SdNotify(false, state) }
 	d.notes.Lost = func(int) string { return "" }
@@ -198,14 +197,10 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Write(d.Log.Dump())
 	})
-	d.HandleFunc("POST "+LogPath, d.Log.serve)
-	d.HandleFunc("POST /v1/reload", func(w http.ResponseWriter, _ *http.Request) {
-		if err := d.Reload(); err != nil {
-			ctl.Fail(w, http.StatusConflict, err)
-			return
-		}
-		ctl.Reply(w, nil)
-	})
+	d.HandleFunc("POST "+LogPath, ctl.Take(d.Log.serve))
+	d.HandleFunc("POST /v1/reload", ctl.Answer(func(*http.Request) (any, error) {
+		return nil, ctl.Refuse(http.StatusConflict, d.Reload())
+	}))
 	serve, endServe := context.WithCancel(context.WithoutCancel(ctx))
 	served := make(chan error, 1)
 	go func() { served <- ctl.Serve(serve, transport.OwnerOnly(l), d.mux) }()

@@ -3,18 +3,18 @@
 package daemon
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"log/slog"
-	"net/http"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/syslog"
 )
@@ -59,15 +59,8 @@ type Log struct {
 
 // NewLog returns a daemon's log. It uses only the logging fields of cfg.
 func NewLog(env platform.Env, cfg Config) *Log {
-	l := &Log{env: env, name: cfg.Name, logName: cfg.LogName, debug: cfg.Debug, lineMax: cfg.LineMax, dumpMax: cfg.DumpMax}
-	if l.logName == "" {
-		l.logName = cfg.Name
-	}
-	for _, n := range []*int{&l.lineMax, &l.dumpMax} {
-		if *n == 0 {
-			*n = defaultLineMax
-		}
-	}
+	l := &Log{env: env, name: cfg.Name, logName: cmp.Or(cfg.LogName, cfg.Name), debug: cfg.Debug,
+		lineMax: cmp.Or(cfg.LineMax, defaultLineMax), dumpMax: cmp.Or(cfg.DumpMax, defaultLineMax)}
 	if cfg.Foreground {
 		l.stderr = env.Stderr
 	}
@@ -205,34 +198,19 @@ type LogLine struct {
 	Text     string `json:"text"`
 }
 
-func (l *Log) serve(w http.ResponseWriter, r *http.Request) {
-	var in LogLine
-	if err := ctl.Read(r, &in); err != nil {
-		ctl.Fail(w, http.StatusBadRequest, err)
-		return
-	}
+func (l *Log) serve(_ context.Context, in *LogLine) (any, error) {
 	level, _ := platform.ParseLevel(strconv.Itoa(in.Severity))
 	l.Line(level, in.Text)
-	ctl.Reply(w, nil)
+	return nil, nil
 }
 
 // cut is the first most bytes of s.
-func cut(s string, most int) string {
-	if len(s) > most {
-		return s[:most]
-	}
-	return s
-}
+func cut(s string, most int) string { return s[:min(len(s), most)] }
 
 // keep puts a line into the ring.
 func (l *Log) keep(line string) {
-	if room := dumpSize - len(l.dump); room >= len(line) {
-		l.dump = append(l.dump, line...)
-		return
-	} else if room > 0 {
-		l.dump = append(l.dump, line[:room]...)
-		line = line[room:]
-	}
+	fits := cut(line, dumpSize-len(l.dump))
+	l.dump, line = append(l.dump, fits...), line[len(fits):]
 	for line != "" {
 		n := copy(l.dump[l.dumpAt:], line)
 		l.dumpAt, line = (l.dumpAt+n)%dumpSize, line[n:]
@@ -246,11 +224,7 @@ func (l *Log) Dump() []byte {
 	defer l.mu.Unlock()
 	out := append(append(make([]byte, 0, len(l.dump)), l.dump[l.dumpAt:]...), l.dump[:l.dumpAt]...)
 	if len(l.dump) == dumpSize { // the oldest line is not whole
-		for i, c := range out {
-			if c == '\n' {
-				return out[i+1:]
-			}
-		}
+		return out[bytes.IndexByte(out, '\n')+1:]
 	}
 	return out
 }

@@ -30,6 +30,13 @@ func newLoop(clock platform.Clock) *Loop {
 	return l
 }
 
+// StartLoop starts a loop beside the daemon's own, for work that may wait. It ends with ctx.
+func StartLoop(ctx context.Context, clock platform.Clock) *Loop {
+	l := newLoop(clock)
+	go l.run(ctx)
+	return l
+}
+
 // Post queues f and does not wait. After the end of the loop f is dropped.
 func (l *Loop) Post(f func()) {
 	l.mu.Lock()

@@ -5,6 +5,7 @@ package daemon
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,7 +54,7 @@ type run struct {
 
 // add takes a line and returns those to write now.
 func (r *repeats) add(l line) (out []line) {
-	if l.text == r.last.text && l.level == r.last.level && sameAttrs(l.attrs, r.last.attrs) && l.at.Sub(r.last.at) < repeatWindow {
+	if l.text == r.last.text && l.level == r.last.level && slices.EqualFunc(l.attrs, r.last.attrs, slog.Attr.Equal) && l.at.Sub(r.last.at) < repeatWindow {
 		if r.again.held == 0 {
 			r.again.since = l.at
 		}
@@ -129,18 +130,6 @@ func (x *run) summary(how string) []line {
 	l.text = fmt.Sprintf("message repeated %d times%s: [%s]", x.held, how, l.text)
 	x.held = 0
 	return []line{l}
-}
-
-func sameAttrs(a, b []slog.Attr) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if !a[i].Equal(b[i]) {
-			return false
-		}
-	}
-	return true
 }
 
 // kindOf is what a line has in common with others of its kind: its level, the

@@ -5,8 +5,8 @@
 // program may need anything. "haobox agents" starts them instead, in a unit without
 // a sandbox:
 //
-//	outside.Serve(ctx, env)                    // haobox agents
-//	outside.Env(d).Runner.Run(ctx, cmd)        // fenced, qdiskd
+//	ServeUnconfined(ctx, env)           // haobox agents
+//	Unconfined(d).Runner.Run(ctx, cmd)  // fenced, qdiskd
 //
 // When nobody answers there, the daemon starts the program itself: a fence agent in
 // a sandbox is better than none.
