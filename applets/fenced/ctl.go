@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
@@ -73,94 +72,88 @@ func (m *machine) publish() {
 
 // serve answers requests on the control socket.
 func (m *machine) serve() {
-	reply := func(pattern string, f func() any) {
-		m.d.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			var v any
-			if err := m.d.Loop.Do(r.Context(), func() { v = f() }); err != nil {
-				ctl.Fail(w, http.StatusServiceUnavailable, errors.New("fenced is ending"))
-				return
-			}
-			ctl.Reply(w, v)
-		})
-	}
-	reply("GET /v1/nodes", func() any { return m.Core().Nodes() })
-	reply("GET /v1/domain", func() any { return m.Core().Info() })
-	reply("POST /v1/join", func() any {
-		m.Step(fencing.Join{})
-		return nil
-	})
+	m.d.HandleFunc("GET /v1/nodes", m.reply(func() any { return m.Core().Nodes() }))
+	m.d.HandleFunc("GET /v1/domain", m.reply(func() any { return m.Core().Info() }))
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)
-	m.d.HandleFunc("POST /v1/vote", m.vote)
 	m.d.HandleFunc("GET /v1/events", m.events)
 	m.d.HandleFunc("GET /v1/history", m.historyOf)
-	m.d.HandleFunc("POST /v1/leave", func(w http.ResponseWriter, r *http.Request) {
-		if busy(r.Context(), m.d) {
-			ctl.Fail(w, http.StatusConflict, errors.New("rgmanager runs services on this node"))
-			return
-		}
-		if m.d.Loop.Do(r.Context(), func() { m.Step(fencing.Leave{}) }) == nil {
-			ctl.Reply(w, nil)
-		}
+	m.d.HandleFunc("POST /v1/join", ctl.Answer(func(r *http.Request) (any, error) {
+		return nil, m.in(r.Context(), func() { m.Step(fencing.Join{}) })
+	}))
+	m.d.HandleFunc("POST /v1/leave", m.leave)
+	m.d.HandleFunc("POST /v1/vote", ctl.Take(m.vote))
+	m.d.HandleFunc("POST /v1/external", ctl.Take(m.external))
+	m.d.HandleFunc("POST /v1/disarm", ctl.Take(m.disarm))
+	m.d.HandleFunc("POST /v1/ack", ctl.Take(m.ack))
+}
+
+// in runs f in the loop. After an error, f may or may not run.
+func (m *machine) in(ctx context.Context, f func()) error {
+	if m.d.Loop.Do(ctx, f) != nil {
+		return errors.New("fenced is ending")
+	}
+	return nil
+}
+
+// reply answers with what f returns in the loop.
+func (m *machine) reply(f func() any) http.HandlerFunc {
+	return ctl.Answer(func(r *http.Request) (any, error) {
+		var v any
+		return &v, m.in(r.Context(), func() { v = f() })
 	})
-	m.d.HandleFunc("POST /v1/external", func(w http.ResponseWriter, r *http.Request) {
-		var in struct {
-			Node cluster.NodeID `json:"node"`
-			Ring uint64         `json:"ring"`
-		}
-		if err := ctl.Read(r, &in); err != nil {
-			ctl.Fail(w, http.StatusBadRequest, err)
-			return
-		}
-		if m.d.Loop.Do(r.Context(), func() { m.Step(fencing.External{Node: in.Node, Ring: in.Ring}) }) == nil {
-			ctl.Reply(w, nil)
-		}
-	})
-	m.d.HandleFunc("POST /v1/disarm", func(w http.ResponseWriter, r *http.Request) {
-		var in rgmctl.Disarm
-		err := ctl.Read(r, &in)
-		if err == nil {
-			err = in.Check()
-		}
-		if err != nil {
-			ctl.Fail(w, http.StatusBadRequest, err)
-			return
-		}
-		if m.d.Loop.Do(r.Context(), func() {
-			if err = m.Core().MayDisarm(); err != nil {
-				return
-			}
-			ev := fencing.Disarm{By: in.By}
-			if in.Seconds > 0 {
-				ev.Until = m.d.Env.Clock.Now().Add(time.Duration(in.Seconds) * time.Second)
-			}
-			m.Step(ev)
-		}) != nil {
-			return
-		}
-		if err != nil {
-			ctl.Fail(w, http.StatusConflict, err)
-			return
-		}
+}
+
+// leave does not fail when fenced is ending: this very request may have ended it.
+func (m *machine) leave(w http.ResponseWriter, r *http.Request) {
+	if m.busy(r.Context()) {
+		ctl.Fail(w, http.StatusConflict, errors.New("rgmanager runs services on this node"))
+		return
+	}
+	if m.in(r.Context(), func() { m.Step(fencing.Leave{}) }) == nil {
 		ctl.Reply(w, nil)
+	}
+}
+
+type externalRequest = struct {
+	Node cluster.NodeID `json:"node"`
+	Ring uint64         `json:"ring"`
+}
+
+func (m *machine) external(ctx context.Context, in *externalRequest) (any, error) {
+	return nil, m.in(ctx, func() { m.Step(fencing.External{Node: in.Node, Ring: in.Ring}) })
+}
+
+func (m *machine) disarm(ctx context.Context, in *rgmctl.Disarm) (any, error) {
+	if err := in.Check(); err != nil {
+		return nil, ctl.Refuse(http.StatusBadRequest, err)
+	}
+	var refused error
+	err := m.in(ctx, func() {
+		if refused = m.Core().MayDisarm(); refused != nil {
+			return
+		}
+		ev := fencing.Disarm{By: in.By}
+		if in.Seconds > 0 {
+			ev.Until = m.Now().Add(time.Duration(in.Seconds) * time.Second)
+		}
+		m.Step(ev)
 	})
-	m.d.HandleFunc("POST /v1/ack", func(w http.ResponseWriter, r *http.Request) {
-		var in struct {
-			Name string `json:"name"`
-		}
-		if err := ctl.Read(r, &in); err != nil {
-			ctl.Fail(w, http.StatusBadRequest, err)
-			return
-		}
-		known := false
-		if m.d.Loop.Do(r.Context(), func() { known = m.Ack(in.Name) }) != nil {
-			return
-		}
-		if !known {
-			ctl.Fail(w, http.StatusNotFound, fmt.Errorf("%.64q is not to be fenced", in.Name))
-			return
-		}
-		ctl.Reply(w, nil)
-	})
+	if err != nil {
+		return nil, err
+	}
+	return nil, ctl.Refuse(http.StatusConflict, refused)
+}
+
+type ackRequest = struct {
+	Name string `json:"name"`
+}
+
+func (m *machine) ack(ctx context.Context, in *ackRequest) (any, error) {
+	known := false
+	if err := m.in(ctx, func() { known = m.Ack(in.Name) }); err != nil || known {
+		return nil, err
+	}
+	return nil, ctl.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is not to be fenced", in.Name))
 }
 
 // events is the stream of the nodes' states: first all, then those that change.
@@ -215,11 +208,7 @@ func (m *machine) stream(w http.ResponseWriter, r *http.Request, wa *watcher) {
 
 // busy asks rgmanager whether it runs services here: leaving the fence domain
 // would let others start them.
-func busy(ctx context.Context, d *daemon.Daemon) bool {
-	c := daemon.Client(d.Env, "rgmanager")
-	c.Limit = fenced.AskLimit
-	var weight struct {
-		Weight uint32 `json:"weight"`
-	}
-	return c.Do(ctx, "GET", "/v1/weight", nil, &weight) == nil && weight.Weight > 0
+func (m *machine) busy(ctx context.Context) bool {
+	weight, err := m.find(ctx, fenced.Weight{})
+	return err == nil && weight > 0
 }

@@ -144,7 +144,7 @@ func (m *machine) oldCommand(r oldRequest, conn io.Reader) {
 	case oldJoin:
 		_ = m.d.Loop.Do(m.ctx, func() { m.Step(fencing.Join{}) })
 	case oldLeave:
-		if !busy(m.ctx, m.d) {
+		if !m.busy(m.ctx) {
 			_ = m.d.Loop.Do(m.ctx, func() { m.Step(fencing.Leave{}) })
 		}
 	case oldExternal:
@@ -213,10 +213,9 @@ func (m *machine) oldQuery(r oldRequest) []byte {
 // padding, and the time in seconds since 1970.
 func oldNode(n fencing.NodeInfo) []byte {
 	order := binary.NativeEndian
-	bit := map[bool]uint32{true: 1}
 	b := order.AppendUint32(nil, uint32(n.ID))
-	b = order.AppendUint32(b, bit[n.Member])
-	b = order.AppendUint32(b, bit[n.Victim])
+	b = order.AppendUint32(b, bit(n.Member))
+	b = order.AppendUint32(b, bit(n.Victim))
 	b = order.AppendUint32(b, uint32(n.LastMaster))
 	b = order.AppendUint32(b, uint32(n.LastHow))
 	b = order.AppendUint32(b, 0)

@@ -162,31 +162,21 @@ func (m *machine) noEvents(ctx context.Context, device string, err error, advice
 }
 
 // vote serves an external voter, such as "haobox vote".
-func (m *machine) vote(w http.ResponseWriter, r *http.Request) {
-	var in fencing.VoteRequest
-	err := ctl.Read(r, &in)
-	if err == nil {
-		err = in.Check()
-	}
-	if err != nil {
-		ctl.Fail(w, http.StatusBadRequest, err)
-		return
+func (m *machine) vote(ctx context.Context, in *fencing.VoteRequest) (any, error) {
+	if err := in.Check(); err != nil {
+		return nil, ctl.Refuse(http.StatusBadRequest, err)
 	}
 	conf := m.d.Conf()
 	if !conf.FenceDaemon.Events {
-		ctl.Fail(w, http.StatusConflict, errors.New(`cluster.conf has fence_events="0": remove it to use voters`))
-		return
+		return nil, ctl.Refuse(http.StatusConflict, errors.New(`cluster.conf has fence_events="0": remove it to use voters`))
 	}
 	v := fencing.Vote{Verb: in.Verb, Node: m.engine.Local().ID, Voter: in.Voter}
 	if in.Name != "" {
 		if v.Node = nodeOf(conf, in.Name); v.Node == 0 {
-			ctl.Fail(w, http.StatusNotFound, fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
-			return
+			return nil, ctl.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
 		}
 	}
-	if m.d.Loop.Do(r.Context(), func() { m.Vote(v) }) == nil {
-		ctl.Reply(w, nil)
-	}
+	return nil, m.in(ctx, func() { m.Vote(v) })
 }
 
 // nodeOf finds a node by its name or by what its fence device calls it; 0 if there is none.
