@@ -233,8 +233,6 @@ type Device interface {
 	// node. It must come at once after each Membership, with its ring, and
 	// then more often than the configured limit.
 	PollDevice(ctx context.Context, name string, cast bool, ring RingID) error
-	// MasterWins lets a node whose device votes be quorate by that alone.
-	MasterWins(ctx context.Context, name string, allow bool) error
 	// UnregisterDevice takes the device and its votes away at once.
 	UnregisterDevice(ctx context.Context, name string) error
 }

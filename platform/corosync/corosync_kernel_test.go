@@ -709,11 +709,8 @@ func TestQDevice_Votes(t *testing.T) {
 	if err := v.PollDevice(ctx, name, true, ring); err != nil {
 		t.Fatal(err)
 	}
-	if err := v.MasterWins(ctx, name, true); err != nil {
-		t.Error(err)
-	}
 	info, err := v.Info(ctx, 0)
-	want := corosync.FlagQuorate | corosync.FlagDeviceRegistered | corosync.FlagDeviceAlive | corosync.FlagDeviceCasts | corosync.FlagDeviceMasterWins
+	want := corosync.FlagQuorate | corosync.FlagDeviceRegistered | corosync.FlagDeviceAlive | corosync.FlagDeviceCasts
 	if err != nil || info.Total != 3 || info.DeviceVotes != 1 || info.DeviceName != name || info.Flags != want {
 		t.Errorf("votes with the device: %+v, %v", info, err)
 	}

@@ -101,8 +101,6 @@ func TestRequests_Layout(t *testing.T) {
 		{"device unregister", func(c conns) error { return c.v.UnregisterDevice(ctx, dev) }, 272, []field{{0, 4, 6}}, map[int]string{16: dev}},
 		{"device poll", func(c conns) error { return c.v.PollDevice(ctx, dev, true, ring) }, 296,
 			[]field{{0, 4, 8}, {272, 4, 1}, {280, 4, 3}, {288, 8, 0x1122334455}}, map[int]string{16: dev}},
-		{"device master wins", func(c conns) error { return c.v.MasterWins(ctx, dev, true) }, 280,
-			[]field{{0, 4, 9}, {272, 4, 1}}, map[int]string{16: dev}},
 	}
 	f := newFake(t)
 	f.answer = func(c *fakeConn, req []byte) {

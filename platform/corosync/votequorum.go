@@ -19,7 +19,6 @@ const (
 	voteRegister    = 5
 	voteUnregister  = 6
 	votePoll        = 8
-	voteMasterWins  = 9
 
 	voteNameSize = 255
 )
@@ -130,16 +129,6 @@ func (c *VoteQuorum) PollDevice(ctx context.Context, name string, cast bool, rin
 			r.u32(272, 1)
 		}
 		r.ringID(280, ring)
-	})
-}
-
-// MasterWins allows (or forbids) this node to be quorate although short of
-// votes, as long as a member that has it allowed too casts its device's vote.
-func (c *VoteQuorum) MasterWins(ctx context.Context, name string, allow bool) error {
-	return c.device(ctx, voteMasterWins, name, 280, "set master wins of quorum device ", func(r request) {
-		if allow {
-			r.u32(272, 1)
-		}
 	})
 }
 

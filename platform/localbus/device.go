@@ -29,7 +29,6 @@ type Device struct {
 	Name  string `json:"name"`
 	Alive bool   `json:"alive,omitempty"`
 	Cast  bool   `json:"cast,omitempty"`
-	Wins  bool   `json:"wins,omitempty"`
 	Ring  RingID `json:"ring,omitzero"` // of the last poll
 	// LimitMS is how long it lives after a poll, in ms.
 	LimitMS int64 `json:"limit,omitempty"`
@@ -39,7 +38,6 @@ type Device struct {
 const (
 	opRegister   = "register"
 	opPoll       = "poll"
-	opWins       = "wins"
 	opUnregister = "unregister"
 )
 
@@ -134,8 +132,6 @@ func (h *hub) ask(c *client, f head) (code string) {
 		}
 		d.Alive, d.Cast, d.Ring = true, want.Cast, want.Ring
 		h.watch(d)
-	case opWins:
-		d.Wins = want.Wins
 	case opUnregister:
 		h.devices = slices.DeleteFunc(h.devices, func(o *hubDevice) bool { return o == d })
 		h.tellDevices()
@@ -168,11 +164,6 @@ func (b *Bus) PollDevice(ctx context.Context, name string, cast bool, ring RingI
 		return ErrWrongRing
 	}
 	return err
-}
-
-// MasterWins lets a node with this device be quorate by its vote alone.
-func (b *Bus) MasterWins(ctx context.Context, name string, allow bool) error {
-	return b.deviceCall(ctx, opWins, Device{Name: name, Wins: allow})
 }
 
 // UnregisterDevice takes the device of this node and its vote away.

@@ -501,10 +501,6 @@ func (e *corosyncEngine) PollDevice(ctx context.Context, name string, cast bool,
 	})
 }
 
-func (e *corosyncEngine) MasterWins(ctx context.Context, name string, allow bool) error {
-	return e.device.do(ctx, func(v *corosync.VoteQuorum) error { return v.MasterWins(ctx, e.deviceName(name), allow) })
-}
-
 func (e *corosyncEngine) SetExpected(ctx context.Context, votes int) error {
 	return e.votes.do(ctx, func(v *corosync.VoteQuorum) error { return v.SetExpected(ctx, uint32(max(votes, 0))) })
 }

@@ -153,9 +153,6 @@ func TestLocal_Device(t *testing.T) {
 	}
 	hears("quorate true, quorate false")
 	is(disk, "1 of 3, 2 needed, false, disk 0")
-	if err := mortal.MasterWins(ctx, "disk", true); err != nil {
-		t.Error(err)
-	}
 
 	none := open(1, func(c *LocalConfig) { c.DeviceVotes = 0 }).(cluster.Device)
 	if err := none.RegisterDevice(ctx, "disk"); !errors.Is(err, cluster.ErrRefused) {
@@ -253,44 +250,4 @@ func TestLocal_Observe(t *testing.T) {
 	})
 	one.Close()
 	wait("there is nothing left to look at", func() bool { return strings.Contains(members(again), "gone") })
-}
-
-// TestLocal_MasterWins: a node whose device votes, or is in the ring of one that
-// does, is quorate although votes are missing.
-func TestLocal_MasterWins(t *testing.T) {
-	t.Parallel()
-	cfg := LocalConfig{Dir: t.TempDir(), DeviceVotes: 1, Expected: 9, Node: 1, Nodes: []LocalNode{{Node: cluster.Node{ID: 1, Name: "a"}}, {Node: cluster.Node{ID: 2, Name: "b"}}}}
-	var all []cluster.Engine
-	for id := cluster.NodeID(1); id <= 2; id++ {
-		cfg.Node = id
-		e, err := OpenLocal(t.Context(), cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { e.Close() })
-		all = append(all, e)
-	}
-	wait := until(t)
-	for i, e := range all {
-		d := e.(cluster.Device)
-		if err := d.RegisterDevice(t.Context(), "disk"); err != nil {
-			t.Fatal(err)
-		}
-		if err := d.MasterWins(t.Context(), "disk", true); err != nil {
-			t.Fatal(err)
-		}
-		wait("the poll is taken", func() bool {
-			st, err := e.Status(t.Context())
-			return err == nil && d.PollDevice(t.Context(), "disk", i == 0, st.Ring) == nil
-		})
-	}
-	for _, e := range all {
-		wait("quorate", func() bool { st, err := e.Status(t.Context()); return err == nil && st.Quorate && st.Total < st.Needed })
-	}
-	if err := all[0].(cluster.Device).UnregisterDevice(t.Context(), "disk"); err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range all {
-		wait("not quorate", func() bool { st, err := e.Status(t.Context()); return err == nil && !st.Quorate })
-	}
 }

@@ -147,7 +147,7 @@ func TestCorosync_DevicePathsDiffer(t *testing.T) {
 			return nil
 		})
 		defer func() { // only at the end: it frees the name
-			if err := errors.Join(d.MasterWins(ctx, disk, false), d.UnregisterDevice(ctx, disk)); err != nil {
+			if err := d.UnregisterDevice(ctx, disk); err != nil {
 				t.Error(err)
 			}
 		}()
@@ -186,9 +186,6 @@ func TestCorosync_DeviceAndVotes(t *testing.T) {
 		}
 		return nil
 	})
-	if err := d.MasterWins(ctx, "disk", true); err != nil {
-		t.Error(err)
-	}
 	if err := d.RegisterDevice(ctx, "other"); !errors.Is(err, cluster.ErrRefused) {
 		t.Errorf("a second device: %v", err)
 	}

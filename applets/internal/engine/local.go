@@ -248,8 +248,7 @@ type counted struct {
 }
 
 // count counts as votequorum does: a device's votes count on the node that casts
-// them, in the ring in which it does; with master wins a node is quorate if any
-// member's device votes so.
+// them, in the ring in which it does.
 func (e *localEngine) count(m cluster.Membership) (c counted) {
 	for _, n := range e.cfg.Nodes {
 		v := max(n.Votes, 1)
@@ -264,20 +263,17 @@ func (e *localEngine) count(m cluster.Membership) (c counted) {
 	e.mu.Lock()
 	devices := e.devices
 	e.mu.Unlock()
-	wins := false
 	for _, d := range devices {
-		votes := d.Alive && d.Cast && localRing(d.Ring) == m.Ring
-		wins = wins || votes && d.Wins && slices.Contains(m.Members, cluster.NodeID(d.Node))
 		if cluster.NodeID(d.Node) != e.local.ID {
 			continue
 		}
 		c.device, c.waits = d, d.Alive && localRing(d.Ring) != m.Ring
-		if votes {
+		if d.Alive && d.Cast && localRing(d.Ring) == m.Ring {
 			c.total += e.cfg.DeviceVotes
 		}
 	}
 	c.needed = cluster.QuorumNeeded(c.expected, c.total, e.cfg.TwoNode, len(m.Members))
-	c.quorate = c.total >= c.needed || c.device.Alive && c.device.Wins && wins
+	c.quorate = c.total >= c.needed
 	return c
 }
 
@@ -393,11 +389,6 @@ func (e *localEngine) RegisterDevice(ctx context.Context, name string) error {
 // PollDevice casts a vote, or none, in a ring.
 func (e *localEngine) PollDevice(ctx context.Context, name string, cast bool, ring cluster.RingID) error {
 	return e.deviceError(e.bus.PollDevice(ctx, name, cast, localbus.RingID{Node: uint32(ring.Node), Seq: ring.Seq}))
-}
-
-// MasterWins makes the vote of the device enough.
-func (e *localEngine) MasterWins(ctx context.Context, name string, allow bool) error {
-	return e.deviceError(e.bus.MasterWins(ctx, name, allow))
 }
 
 // UnregisterDevice takes the device away.

@@ -104,10 +104,10 @@ type node struct {
 
 // device is the quorum device of a node.
 type device struct {
-	name              string
-	alive, cast, wins bool
-	polls             uint64
-	ring              cluster.RingID // of the last poll
+	name        string
+	alive, cast bool
+	polls       uint64
+	ring        cluster.RingID // of the last poll
 }
 
 // ring is a membership with its order of messages.
@@ -753,12 +753,6 @@ func (n *node) count() {
 	}
 	n.waiting = false
 	n.quorate = n.total() >= n.needed()
-	if n.device.alive && n.device.wins && !n.quorate {
-		for _, id := range n.ring.members {
-			d := n.sim.nodes[id].device
-			n.quorate = n.quorate || d.counts(n.ring) && d.wins
-		}
-	}
 }
 
 // recount tells the watches if quorum changed, or in any case.
@@ -987,15 +981,6 @@ func (e *engine) PollDevice(_ context.Context, name string, cast bool, ring clus
 	})
 	n.recount(waited)
 	n.sim.recountAll()
-	return nil
-}
-
-func (e *engine) MasterWins(_ context.Context, name string, allow bool) error {
-	if e.err != nil || e.n.device.name != name {
-		return cluster.ErrRefused
-	}
-	e.n.device.wins = allow
-	e.n.sim.recountAll()
 	return nil
 }
 
