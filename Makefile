@@ -177,7 +177,7 @@ test-gfs2: setup tools ## docs/gfs2.md on one s390x guest with systemd; takes mi
 report: tools
 	$(GATE) report bin/test/*.json
 
-check: setup tools ## gofmt, vet, staticcheck, lints, sizes, layering, start cost, s390x unit tests
+check: setup tools ## gofmt, vet, staticcheck, lints, sizes, layering, start cost, packages
 	tools/check
 
 # Two at a time: a case waits most of its time.
