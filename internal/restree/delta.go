@@ -79,7 +79,7 @@ func deltaNodes(old, now []*Node) {
 			l.NeedStop = true
 			continue
 		}
-		found, use := false, l.ownUse()
+		found := false
 		for _, r := range byType.like(l) {
 			if r.Resource.NeedStart {
 				r.NeedStart = true
@@ -96,8 +96,8 @@ func deltaNodes(old, now []*Node) {
 				continue
 			}
 			found, matched[r] = true, true
-			if r.use == nil { // of equal siblings, each takes one
-				r.use, use = use, nil
+			if r.use == nil && !l.replaced { // equal occurrences pair up
+				r.use, l.replaced = l.ownUse(), true
 			}
 			deltaNodes(l.Children, r.Children)
 		}

@@ -61,6 +61,7 @@ type Node struct {
 
 	xpath    string
 	use      *use // shared with the same occurrence before a reload
+	replaced bool // a node of a newer tree shares use
 	failures []time.Time
 	restarts []time.Time
 	checked  []time.Time // per entry of Actions: when it was last run

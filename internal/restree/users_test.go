@@ -42,3 +42,17 @@ func TestOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestOthers_EqualOccurrences(t *testing.T) {
+	t.Parallel()
+	const twin = `<script ref="p"><clusterfs ref="g"/></script>`
+	const conf = `<resources><script name="p" file="/p"/><clusterfs name="g" device="/dev/g" mountpoint="/g"/></resources>
+		<service name="a">` + twin + twin + `</service>`
+	old, now := load(t, conf), load(t, conf)
+	batches(Start, old.Tree[0], "")
+	Delta(old, now)
+	batches(Stop, now.Tree[0], "")
+	if n := now.Tree[0].Children[0].Children[0].Others(); n != 0 {
+		t.Errorf("%d users are left after a reload and a stop", n)
+	}
+}
