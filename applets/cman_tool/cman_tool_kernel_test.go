@@ -202,6 +202,9 @@ func TestCluster(t *testing.T) {
 		return nil
 	})
 
+	l.write(l.Nodes[0], 1, 1500)
+	l.fails(1, "version -r -S", 1, "cman_tool: Not reloading, config version older or equal the running config")
+
 	// With a daemon on node 2, one command is enough.
 	if _, errs, code := l.run(2, "version -r -S"); code != 1 || !strings.Contains(errs, "older or equal") {
 		t.Errorf("the same version: exit %d, %q", code, errs)
