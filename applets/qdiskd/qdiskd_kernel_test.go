@@ -394,6 +394,15 @@ func TestTwoNodes(t *testing.T) {
 		}
 		return nil
 	})
+	evicted := func() error {
+		s, err := quorumdisk.ReadStatus(other.disk.Device, int(m.n.ID))
+		if err == nil && s.State != quorumdisk.StateEvicted {
+			err = fmt.Errorf("state %v", s.State)
+		}
+		return err
+	}
+	// The notice follows a cycle later. A real node does not boot that fast.
+	w.c.Eventually("the unfit node is evicted", evicted)
 	m.unfit.Store(false)
 	m.start()
 	m, other = w.masterWins()
@@ -411,13 +420,7 @@ func TestTwoNodes(t *testing.T) {
 		t.Error("the frozen node does not say so")
 	}
 	fed := m.dog.fed.Load()
-	w.c.Eventually("the frozen node is evicted", func() error {
-		s, err := quorumdisk.ReadStatus(other.disk.Device, int(m.n.ID))
-		if err == nil && s.State != quorumdisk.StateEvicted {
-			err = fmt.Errorf("state %v", s.State)
-		}
-		return err
-	})
+	w.c.Eventually("the frozen node is evicted", evicted)
 	// No heartbeat on the disk, no food: a hardware watchdog takes it down.
 	if now := m.dog.fed.Load(); now != fed || fed == 0 || other.dog.fed.Load() == 0 {
 		t.Errorf("the watchdog of the frozen node was fed %d times, and %d times more without its disk", fed, now-fed)
