@@ -43,7 +43,7 @@ func newLab(t *testing.T, o corotest.Options) *lab {
 	t.Helper()
 	corotest.Need(t)
 	o.Nodes, o.Idle = 2, true
-	l := &lab{corotest.Start(t, o), t, cmdtest.Build(t, "../..", ".")}
+	l := &lab{corotest.Start(t, o), t, cmdtest.Build(t)}
 	key := strings.Repeat("k", 256)
 	for _, n := range l.Nodes {
 		l.write(n, 1, 1000)
@@ -257,6 +257,9 @@ func TestCluster(t *testing.T) {
 	l.ok(2, "leave remove -w -t 30")
 	l.Nodes[0].WaitMembers(1)
 	l.fails(2, "status", 1, "is it running ?")
+	// A second corosync does not start while the first one is still exiting.
+	l.ok(1, "leave")
+	l.ok(1, "join")
 	l.ok(1, "leave -w -t 30")
 	l.fails(1, "status", 1, "is it running ?")
 }

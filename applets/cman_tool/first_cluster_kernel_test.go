@@ -25,7 +25,7 @@ func TestFirstCluster(t *testing.T) {
 		t.Fatalf("the section has %d blocks of commands, this test knows what to do with 4", len(blocks))
 	}
 	c := corotest.Start(t, corotest.Options{Nodes: 2, Idle: true})
-	bin := cmdtest.Build(t, "../..", ".")
+	bin := cmdtest.Build(t)
 	sh := func(id int, script string) string {
 		t.Helper()
 		out, err := c.Nodes[id-1].Command("sh", "-ec", "PATH=/run/bin:$PATH\n"+script).CombinedOutput()

@@ -33,7 +33,7 @@ var help = []struct{ command, text string }{
 	{"leave", `  leave            stop corosync in order
     remove           lower the quorum of the others
     force            go even if a client refuses
-    -w               wait until it is gone
+    -w               keep trying while a client refuses
     -t SECONDS       limit of the waiting
 `},
 	{"kill", `  kill             make corosync of other nodes end at once

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/cluster"
@@ -14,7 +15,12 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// leave stops corosync in order. Clients that have services running may refuse.
+// exitLimit is how long corosync may take to exit after it has agreed to. It needs about
+// a second; this is systemd's default limit for a stop.
+const exitLimit = 90 * time.Second
+
+// leave stops corosync in order, and waits until it has exited. Clients that have
+// services running may refuse.
 func (t *tool) leave() error {
 	e, err := t.open()
 	if err != nil {
@@ -39,10 +45,7 @@ func (t *tool) leave() error {
 		err := t.shutdown(ctx, how, &pid)
 		switch {
 		case err == nil, errors.Is(err, corosync.ErrLost), errors.Is(err, corosync.ErrNotRunning):
-			if t.has("w") {
-				return t.gone(ctx, pid)
-			}
-			return nil
+			return t.gone(ctx, pid)
 		case ctx.Err() == nil && (!t.has("w") || !errors.Is(err, corosync.ErrBusy) && !errors.Is(err, corosync.ErrExist)):
 			stay()
 			return t.die("Error leaving cluster: %s", text(err))
@@ -100,6 +103,8 @@ func (t *tool) shutdown(ctx context.Context, how corosync.Shutdown, pid *int) er
 // gone waits until corosync lets nobody in any more, its process has ended and
 // systemd has noticed: a join right after it would fail before that.
 func (t *tool) gone(ctx context.Context, pid int) error {
+	ctx, cancel := context.WithTimeout(ctx, exitLimit)
+	defer cancel()
 	for {
 		c, err := corosync.DialCfg(ctx, corosync.Config{Limit: callLimit})
 		if err == nil {

@@ -25,7 +25,7 @@ func TestJoin_ThroughSystemd(t *testing.T) {
 </cluster>
 `,
 		},
-		Binds: map[string]string{"/usr/sbin/cman_tool": cmdtest.Build(t, "../..", ".")},
+		Binds: map[string]string{"/usr/sbin/cman_tool": cmdtest.Build(t)},
 		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; rm -rf $ROOT/etc/corosync; mkdir $ROOT/etc/corosync",
 	})
 	run := func(want bool, name string, args ...string) string {
@@ -43,7 +43,7 @@ func TestJoin_ThroughSystemd(t *testing.T) {
 	if out := run(true, "systemctl", "is-active", "corosync.service"); out != "active\n" {
 		t.Errorf("after join: %q", out)
 	}
-	run(true, "cman_tool", "leave", "-w", "-t", "60")
+	run(true, "cman_tool", "leave")
 	run(false, "systemctl", "is-active", "corosync.service")
 	run(false, "cman_tool", "status")
 
@@ -68,7 +68,7 @@ func TestTarget(t *testing.T) {
 </cluster>
 `,
 		},
-		Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t, "../..", ".")},
+		Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t)},
 		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up",
 	})
 	run := func(name string, args ...string) string {
