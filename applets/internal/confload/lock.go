@@ -16,28 +16,41 @@ import (
 )
 
 const (
-	// limit bounds the wait for another command, ours: an edit takes milliseconds,
+	// editLimit bounds the wait for one other command, ours: an edit takes milliseconds,
 	// on a busy machine a second.
-	limit = 10 * time.Second
-	pause = 20 * time.Millisecond
+	editLimit = 10 * time.Second
+	// queueLimit bounds the wait for many commands that edit one after the other, ours.
+	queueLimit = 5 * time.Minute
+	lockEvery  = 50 * time.Millisecond
 )
 
 // Lock waits for exclusive access to the file and keeps it until release is called.
-// A missing file needs no lock.
+// A missing file needs no lock. It keeps waiting as long as others replace the file.
 func Lock(ctx context.Context, env platform.Env, name string) (release func(), err error) {
-	name = env.FS.Path(clusterconf.Target(env.FS, name))
-	end := env.Clock.Now().Add(limit)
+	name = clusterconf.Target(env.FS, name)
+	path := env.FS.Path(name)
+	began := env.Clock.Now()
+	changed := began
+	var written time.Time
 	for {
-		release, err = proc.Hold(name)
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
+		release, err = proc.Hold(path)
+		if errors.Is(err, fs.ErrNotExist) {
 			return func() {}, nil
-		case !errors.Is(err, proc.ErrLocked):
-			return release, err
-		case env.Clock.Now().After(end):
-			return nil, fmt.Errorf("another command has been editing %s for %v: try again when it has ended", name, limit)
 		}
-		if err := env.Clock.Sleep(ctx, pause); err != nil {
+		if !errors.Is(err, proc.ErrLocked) {
+			return release, err
+		}
+		now := env.Clock.Now()
+		if info, err := env.FS.Stat(name); err == nil && !info.ModTime().Equal(written) {
+			written, changed = info.ModTime(), now
+		}
+		if now.Sub(changed) > editLimit {
+			return nil, fmt.Errorf("another command has been editing %s for %v: try again when it has ended", path, editLimit)
+		}
+		if now.Sub(began) > queueLimit {
+			return nil, fmt.Errorf("other commands have been editing %s for %v: try again when they have ended", path, queueLimit)
+		}
+		if err := env.Clock.Sleep(ctx, lockEvery); err != nil {
 			return nil, err
 		}
 	}
