@@ -63,6 +63,9 @@ func WithoutPasswords(text string) string {
 	return settings.re.ReplaceAllStringFunc(text, func(s string) string {
 		end := strings.IndexAny(s, "= ")
 		name := strings.TrimLeft(s[:end], "-")
+		if strings.HasPrefix(s, "--no-") && s[end] == ' ' { // "systemctl --no-ask-password start" has no value
+			return s
+		}
 		if !Password("", name) && !slices.Contains([]string{"pass", "pwd", "pw"}, strings.ToLower(name)) {
 			return s
 		}

@@ -43,6 +43,7 @@ func TestWithoutPasswords(t *testing.T) {
 		"mount -o user=u,pass=S3CRET //h/x /m":                       "mount -o user=u,pass=*** //h/x /m",
 		`repmgr --password="S3 CRET" --user=u`:                       "repmgr --password=*** --user=u",
 		`x --db-password "S3 CRET" --force`:                          "x --db-password *** --force",
+		"systemctl --no-ask-password start x":                        "systemctl --no-ask-password start x",
 		"rep_password=-S3CRET":                                       "rep_password=***",
 		"credentials=/etc/cifs,password_file=/etc/x":                 "credentials=/etc/cifs,password_file=/etc/x",
 		"the password is wrong; --password --user = x":               "the password is wrong; --password --user = x",
