@@ -832,6 +832,8 @@ func (m mounter) status(ctx context.Context, c *Call) error {
 		// Another node would find the same disk as full.
 		c.Warnf("%s: nothing can be written to %s: %s; the service stays where it is", c.Instance(), point, why)
 		return nil
+	case ctx.Err() != nil:
+		return ctx.Err()
 	case o.TimedOut:
 		return Fail(Generic, "%s: %s does not answer within %v: Mount point is not accessible!", c.Instance(), point, limit)
 	case o.ExitCode == noDirectory:
