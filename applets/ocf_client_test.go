@@ -26,7 +26,7 @@ func TestOCF_Pacemaker(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Fatal("not root; namespaces and mounts need it")
 	}
-	binary := cmdtest.Build(t, ".", ".")
+	binary := cmdtest.Build(t)
 	disk, point, script := filepath.Join(t.TempDir(), "disk"), t.TempDir(), filepath.Join(t.TempDir(), "svc")
 	if err := os.WriteFile(script, []byte("#!/bin/sh\ncase $1 in\nstart) touch $0.on ;;\nstop) rm -f $0.on ;;\nstatus) [ -e $0.on ] || exit 3 ;;\nesac\n"), 0o755); err != nil {
 		t.Fatal(err)

@@ -4,14 +4,13 @@ import (
 	"bytes"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
-	"github.com/haobox/haobox/platform/testskip"
+	"github.com/haobox/haobox/internal/cmdtest"
 )
 
 // The start budget, for everything that an agent's process does before Run.
@@ -33,11 +32,7 @@ const (
 // stays within the budget.
 func TestStartCost(t *testing.T) {
 	t.Parallel()
-	testskip.IfForeign(t, "needs make and the go command")
-	binary := filepath.Join(t.TempDir(), "haobox")
-	if out, err := exec.Command("make", "-s", "binary", "CGO_ENABLED=0", "OUT="+binary).CombinedOutput(); err != nil {
-		t.Fatalf("make binary: %v\n%s", err, out)
-	}
+	binary := cmdtest.Build(t)
 	t.Run("pages of an agent", func(t *testing.T) { pages(t, binary) })
 	cmd := exec.Command(binary, "--version")
 	cmd.Env = append(os.Environ(), "GODEBUG=inittrace=1")

@@ -24,7 +24,7 @@ func TestCluster(t *testing.T) {
 	t.Parallel()
 	m := systemdtest.Start(t, systemdtest.Options{
 		Files: map[string]string{"/etc/hosts": "127.0.0.1 localhost\n10.77.0.1 n1\n"},
-		Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t, "../..", ".")},
+		Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t)},
 		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; rm -rf $ROOT/etc/cluster $ROOT/usr/share/cluster",
 	})
 	sh := func(want, command string) {

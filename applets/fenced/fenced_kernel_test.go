@@ -235,7 +235,7 @@ func attempts(history string) (n int) {
 // TestKernel_Fencing has a cluster of three for each story; they mostly wait.
 func TestKernel_Fencing(t *testing.T) {
 	corotest.Need(t)
-	bin := cmdtest.Build(t, "../..", ".")
+	bin := cmdtest.Build(t)
 	for _, tc := range []struct {
 		name string
 		run  func(*testing.T, *lab)

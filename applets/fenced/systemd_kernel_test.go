@@ -25,7 +25,7 @@ func TestUnit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bin := cmdtest.Build(t, "../..", ".")
+	bin := cmdtest.Build(t)
 	const conf = `<cluster name="unit" config_version="1">
 <totem token="1000"/>
 <clusternodes><clusternode name="n1" nodeid="1"/></clusternodes>

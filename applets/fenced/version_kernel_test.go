@@ -36,7 +36,7 @@ const versionConf = `<cluster name="lab" config_version="1"><cman two_node="1" e
 func TestKernel_AnotherVersion(t *testing.T) {
 	t.Parallel()
 	testskip.IfForeign(t, "a second program")
-	bin, dir := cmdtest.Build(t, "../..", "."), platformtest.ShortDir(t)
+	bin, dir := cmdtest.Build(t), platformtest.ShortDir(t)
 	vars := map[string]string{daemon.EngineVariable: "local:" + dir + "/bus", "HAOBOX_RUN": dir + "/run", "HAOBOX_ROOT": dir}
 	if err := os.MkdirAll(dir+"/etc/cluster", 0o755); err != nil {
 		t.Fatal(err)

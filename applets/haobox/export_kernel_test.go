@@ -64,7 +64,7 @@ func TestExport_RealTools(t *testing.T) {
 	t.Parallel()
 	testskip.IfForeign(t, "cibadmin, pcs and crm")
 	testskip.IfShort(t, "pcs and crm take seconds for each command")
-	binary := cmdtest.Build(t, "../..", ".")
+	binary := cmdtest.Build(t)
 	dir := t.TempDir()
 	conf := filepath.Join(dir, "cluster.conf")
 	if err := os.WriteFile(conf, []byte(exported), 0o600); err != nil {

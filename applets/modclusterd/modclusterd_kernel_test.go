@@ -28,7 +28,7 @@ func TestModclusterd(t *testing.T) {
 			// What a client does, and what comes back.
 			"/ask": "import socket, sys\ns = socket.socket(socket.AF_UNIX)\ns.connect(sys.argv[1])\ns.sendall(sys.argv[2].encode())\nprint(s.recv(65536).decode())\n",
 		},
-		Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t, "../..", ".")},
+		Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t)},
 		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up",
 	})
 	run := func(script string) string {

@@ -19,53 +19,19 @@ import (
 	"github.com/creack/pty"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/internal/ksys/phasim"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// built is the program that the tests of this package start: one for all,
-// and built as it is shipped, because a test binary with the race detector
-// sleeps for a second at the end of every process.
-var built struct {
-	sync.Once
-	path string
-}
-
-// program builds haobox at the first call.
+// program is haobox as it ships. A test binary with the race detector would sleep
+// at the end of every process.
 func program(t *testing.T) string {
 	t.Helper()
-	testskip.IfForeign(t, startsPrograms)
-	built.Do(func() {
-		// Not the first test's own folder: the others need it longer.
-		dir, err := os.MkdirTemp("", "haobox-phasim-test-")
-		if err != nil {
-			t.Fatal(err)
-		}
-		path := filepath.Join(dir, "haobox")
-		cmd := exec.Command("go", "build", "-trimpath", "-tags=urfave_cli_no_docs", "-o", path, ".")
-		cmd.Dir = "../.."
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("build: %v\n%s", err, out)
-		}
-		built.path = path
-	})
-	if built.path == "" {
-		t.Fatal("haobox was not built")
-	}
-	return built.path
+	testskip.IfForeign(t, "a simulated node starts programs of its own, which the go command built")
+	return cmdtest.Build(t)
 }
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if built.path != "" {
-		os.RemoveAll(filepath.Dir(built.path))
-	}
-	os.Exit(code)
-}
-
-const startsPrograms = "a simulated node starts programs of its own, which the go command built"
 
 // lab is a simulation in a folder.
 type lab struct {
@@ -506,13 +472,7 @@ func TestPPC64LE(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: install qemu-user-static (tools/packages)", err)
 	}
-	bin := filepath.Join(t.TempDir(), "haobox")
-	build := exec.Command("go", "build", "-trimpath", "-tags=urfave_cli_no_docs", "-o", bin, ".")
-	build.Dir = "../.."
-	build.Env = append(os.Environ(), "GOARCH=ppc64le", "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
+	bin := cmdtest.BuildFor(t, "ppc64le")
 	root, path := t.TempDir(), t.TempDir()
 	lssrc := "#!/bin/sh\ncase \"$*\" in\n\"-s IBM.VMR\") echo ' IBM.VMR          rsct_rm          13238600     active';;\n*) echo '   GroupLeader: ksys7001, 0x1, 1';;\nesac\n"
 	if err := os.WriteFile(filepath.Join(path, "lssrc"), []byte(lssrc), 0o755); err != nil {

@@ -48,7 +48,7 @@ func TestManual(t *testing.T) {
 	pad := strings.Repeat(" ", max(0, len(dev)-len("/dev/loop0")))
 	theirs := strings.NewReplacer(dev+"  ", "/dev/loop0  "+pad, dev, "/dev/loop0", fmt.Sprint("QD", os.Getpid()), "QDISK")
 	n := corotest.Start(t, corotest.Options{Idle: true}).Nodes[0]
-	binary := cmdtest.Build(t, "../..", ".")
+	binary := cmdtest.Build(t)
 	sh := func(script string) string {
 		// The exit status is not looked at: corosync-quorumtool has 2 without
 		// quorum, and what a command prints tells whether it failed.

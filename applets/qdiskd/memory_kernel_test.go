@@ -27,7 +27,7 @@ import (
 // that is 12 MiB.
 func BenchmarkCycle_Memory(b *testing.B) {
 	corotest.Need(b)
-	binary := cmdtest.Build(b, "../..", ".")
+	binary := cmdtest.Build(b)
 	path, _ := platformtest.Loop(b, 1<<20, 512)
 	disk, err := blockdev.Open(path, blockdev.Options{Write: true})
 	if err != nil {

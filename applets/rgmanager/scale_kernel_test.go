@@ -30,7 +30,7 @@ type bigLab struct {
 // Run it with -benchtime 1x. 32 nodes need about 10 GiB of memory.
 func BenchmarkCluster(b *testing.B) {
 	corotest.Need(b)
-	haobox := cmdtest.Build(b, "../..", ".")
+	haobox := cmdtest.Build(b)
 	for _, tc := range []struct {
 		name            string
 		nodes, services int

@@ -27,7 +27,7 @@ func TestUnits(t *testing.T) {
 	corotest.Need(t)
 	systemdtest.Need(t)
 	t.Parallel()
-	bin := cmdtest.Build(t, "../..", ".")
+	bin := cmdtest.Build(t)
 	disk := filepath.Join(t.TempDir(), "disk")
 	if err := os.WriteFile(disk, make([]byte, 10<<20), 0o600); err != nil {
 		t.Fatal(err)

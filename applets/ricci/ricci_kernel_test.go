@@ -74,7 +74,7 @@ func TestRicci(t *testing.T) {
 	t.Parallel()
 	m := systemdtest.Start(t, systemdtest.Options{
 		Files: map[string]string{"/etc/hosts": "127.0.0.1 localhost\n10.77.0.1 n1\n", "/web": "#!/bin/sh\n"},
-		Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t, "../..", ".")},
+		Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t)},
 		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; chmod 755 $ROOT/web; rm -rf $ROOT/etc/cluster $ROOT/usr/share/cluster",
 	})
 	run := func(args ...string) string {

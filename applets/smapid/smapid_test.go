@@ -36,7 +36,7 @@ func binary(t *testing.T) string {
 		return p
 	}
 	product.once.Do(func() {
-		built := cmdtest.Build(t, "../..", ".")
+		built := cmdtest.Build(t)
 		dir, err := os.MkdirTemp("", "haobox-clients-")
 		if err != nil {
 			t.Fatal(err)

@@ -18,7 +18,7 @@ import (
 func TestReal_NetworkManagers(t *testing.T) {
 	systemdtest.Need(t)
 	t.Parallel()
-	bin := cmdtest.Build(t, "../..", ".")
+	bin := cmdtest.Build(t)
 	for _, tc := range []struct{ name, prepare, anew string }{
 		{"systemd-networkd", "rm -f /etc/systemd/system/systemd-networkd.service; systemctl daemon-reload; systemctl start systemd-networkd", "networkctl reconfigure eth0"},
 		{"NetworkManager", "systemctl start NetworkManager && nmcli device set eth0 managed yes && " +

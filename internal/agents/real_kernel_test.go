@@ -56,11 +56,7 @@ func enter(t *testing.T, bin bool) {
 	}
 	vars := append(os.Environ(), insideVariable+"=1")
 	if bin {
-		root, err := filepath.Abs("../..")
-		if err != nil {
-			t.Fatal(err)
-		}
-		vars = append(vars, "HAOBOX_TEST_BINARY="+cmdtest.Build(t, root, "."))
+		vars = append(vars, "HAOBOX_TEST_BINARY="+cmdtest.Build(t))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

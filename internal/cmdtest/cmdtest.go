@@ -18,6 +18,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -134,18 +135,29 @@ func emulate(t *testing.T, names []string) string {
 	return dir
 }
 
-// Build builds the command of package path (".", "./tools/x" from the module's
-// root) for this machine as it is shipped, static and with the product's tags,
-// and returns the program's path. It needs the go command.
-func Build(t testing.TB, root, path string) string {
+// Build returns the path of the test's own copy of haobox, built as it ships. It
+// needs make and the go command.
+func Build(t testing.TB) string {
+	t.Helper()
+	return BuildFor(t, runtime.GOARCH)
+}
+
+// BuildFor is Build for another GOARCH. The binary stays in bin, so that the go command
+// links it once for all tests.
+func BuildFor(t testing.TB, arch string) string {
 	t.Helper()
 	testskip.IfForeign(t, "needs the go command")
+	const script = `cd "$(dirname "$(go env GOMOD)")"
+		mkdir -p bin/built
+		exec 9>"bin/built/$GOARCH.lock"
+		flock 9
+		make -s binary CGO_ENABLED=0 OUT="bin/built/$GOARCH"
+		cp "bin/built/$GOARCH" "$0"`
 	out := filepath.Join(t.TempDir(), "haobox")
-	cmd := exec.Command("go", "build", "-trimpath", "-tags=urfave_cli_no_docs,nethttpomithttp2", "-ldflags=-s -w", "-o", out, path)
-	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	cmd := exec.Command("sh", "-ec", script, out)
+	cmd.Env = append(os.Environ(), "GOARCH="+arch)
 	if text, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", path, err, text)
+		t.Fatalf("build haobox for %s: %v\n%s", arch, err, text)
 	}
 	return out
 }

@@ -30,7 +30,7 @@ func TestDemoService(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Fatal("not root; namespaces need it")
 	}
-	binary := cmdtest.Build(t, "../../..", ".")
+	binary := cmdtest.Build(t)
 	for _, tc := range []struct {
 		name string
 		args []string
@@ -187,7 +187,7 @@ func TestDemoService_Ended(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Fatal("not root; namespaces need it")
 	}
-	binary := cmdtest.Build(t, "../../..", ".")
+	binary := cmdtest.Build(t)
 	for _, tc := range []struct {
 		name string
 		args []string

@@ -45,7 +45,7 @@ type watched struct {
 func TestDemoLuci(t *testing.T) {
 	t.Parallel()
 	testskip.IfShort(t, "ten nodes with their daemons")
-	binary, room := ownFile(t, cmdtest.Build(t, "../../..", ".")), shortFolder(t)
+	binary, room := ownFile(t, cmdtest.Build(t)), shortFolder(t)
 	ctx, cancel := context.WithTimeout(t.Context(), demoPatience)
 	defer cancel()
 	s := start(ctx, t, binary, room, "luci", "--loopback")

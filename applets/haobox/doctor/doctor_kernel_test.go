@@ -34,7 +34,7 @@ const doctorConf = `<cluster name="corotest" config_version="%d">
 // z/VM. fenced of the second one says which cluster.conf is used there.
 func TestDoctor(t *testing.T) {
 	corotest.Need(t)
-	bin, zvm := cmdtest.Build(t, "../../..", "."), platformtest.ShortDir(t)
+	bin, zvm := cmdtest.Build(t), platformtest.ShortDir(t)
 	l := corotest.Start(t, corotest.Options{Nodes: 2, Quorum: []string{"two_node: 1"}})
 	n1, n2 := l.Nodes[0], l.Nodes[1]
 	write := func(n *corotest.Node, version int, password string) {
