@@ -43,6 +43,9 @@ type runs struct {
 func (m *machine) Agent(a rgm.RunAgent) rgmanager.Agent {
 	j := ragent.FromCall(a.Call, restree.AgentDir)
 	j.Silent, j.Absent = j.Silent || a.Silent, a.Absent
+	if a.Off != "" {
+		j.Environ = append(j.Environ, agents.OffVariable+"="+a.Off)
+	}
 	return func(ended func(rgm.AgentEnded)) (kill func()) {
 		ctx, cancel := context.WithCancel(m.runs.ctx)
 		m.runs.all.Go(func() {

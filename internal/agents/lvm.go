@@ -132,12 +132,19 @@ func (l lvmAgent) node(c *Call) (string, error) {
 	return found, nil
 }
 
+// OffVariable is set by rgmanager when it starts a service before corosync has noticed
+// that its last owner failed. It holds the name of that node, which is proven off.
+const OffVariable = "OCF_RESKEY_RGMANAGER_meta_node_off"
+
 // member reports whether a node is in the cluster now. Not to know is an
 // error: a node that may run must not lose its volumes.
 func (l lvmAgent) member(ctx context.Context, c *Call, node string) (bool, error) {
 	if c.Dialect == OCF {
 		out, err := c.Query(ctx, QueryLimit, "crm_node", "-p")
 		return err == nil && slices.Contains(strings.Fields(out), node), err
+	}
+	if node == c.Env.Getenv(OffVariable) {
+		return false, nil
 	}
 	out, err := c.Query(ctx, QueryLimit, "clustat", "-xm")
 	if err != nil {

@@ -219,6 +219,7 @@ func TestLVM_Ownership(t *testing.T) {
 		m       lvmMachine
 		action  string
 		fence   string
+		off     string // the node that rgmanager has proven off
 		want    int
 		tags    string
 		active  bool
@@ -228,6 +229,8 @@ func TestLVM_Ownership(t *testing.T) {
 		{name: "a free group is claimed", m: lvmMachine{attr: "wz--n-", volumeList: listed}, action: "start", tags: "cnode2", active: true},
 		{name: "a dead node's is taken", m: lvmMachine{attr: "wz--n-", tags: "cnode1", volumeList: listed, clustat: members}, action: "start", tags: "cnode2", active: true},
 		{name: "a live node's is not", m: lvmMachine{attr: "wz--n-", tags: "cnode3", volumeList: listed, clustat: members}, action: "start", want: Generic, tags: "cnode3"},
+		{name: "a member's is taken if it is proven off", m: lvmMachine{attr: "wz--n-", tags: "cnode3", volumeList: listed, clustat: members}, off: "cnode3", action: "start", tags: "cnode2", active: true},
+		{name: "but not if another one is", m: lvmMachine{attr: "wz--n-", tags: "cnode3", volumeList: listed, clustat: members}, off: "cnode1", action: "start", want: Generic, tags: "cnode3"},
 		{name: "not to know is no yes", m: lvmMachine{attr: "wz--n-", tags: "cnode1", volumeList: listed}, action: "start", want: Generic, tags: "cnode1"},
 		{name: "no volume_list", m: lvmMachine{attr: "wz--n-"}, action: "start", want: Generic},
 		{name: "volume_list without this node", m: lvmMachine{attr: "wz--n-", volumeList: `volume_list="root"`}, action: "start", want: Generic},
@@ -266,6 +269,7 @@ func TestLVM_Ownership(t *testing.T) {
 			}
 			write(t, env, "dev/vg/lv", "")
 			write(t, env, "etc/cluster/cluster.conf", `<cluster><clusternodes><clusternode name="cnode2"/></clusternodes></cluster>`)
+			env.Vars[OffVariable] = tc.off
 			reboots := 0
 			a := LVM(Machine{Reboot: func() error { reboots++; return nil }})
 			if got := do(t, env, a, RGManager, tc.action, 0, "vg_name=vg", "self_fence="+tc.fence); got != tc.want {

@@ -140,6 +140,9 @@ type RunAgent struct {
 	// Silent: a failure is not worth a notice (the stop of everything at the
 	// start, or a status check of something that was not started).
 	Silent bool
+	// Off is the name of the service's last owner during a takeover, else "". That node
+	// is proven off, but corosync may still list it as a member.
+	Off string
 }
 
 // KillAgent ends a run that takes too long to wait for: its AgentEnded is still

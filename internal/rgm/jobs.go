@@ -162,7 +162,11 @@ func (c *Core) issue(j *job) {
 			c.jobs.running[r.id] = r
 			call := r.step.Call
 			silent := j.why == forInit || call.Action == restree.CheckParallel || call.Action == "status" && call.Node.State != restree.Started
-			c.do(RunAgent{ID: r.id, Service: j.l.name, Call: call, Silent: silent})
+			a := RunAgent{ID: r.id, Service: j.l.name, Call: call, Silent: silent}
+			if t := j.l.takeover; t != nil {
+				a.Off = c.st.nodeName(t.owner.Node)
+			}
+			c.do(a)
 		}
 	}
 }

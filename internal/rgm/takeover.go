@@ -36,7 +36,8 @@ type takeover struct {
 	// offAt is when the owner went off, endedAt when the start ended, and noticedAt
 	// when the claim came back.
 	offAt, endedAt, noticedAt time.Time
-	reason                    string // of a start that failed
+	// owner is the process that was proven off.
+	owner cluster.Member
 }
 
 // String is the text for "haobox why".
@@ -113,7 +114,8 @@ func (c *Core) actAsHeir(l *local, r *record) (op heirOp, due bool) {
 		}
 	case c.provenOff(r.Owner) && c.mayInherit(l, r):
 		c.log(LevelNotice, r.Name, "Taking over service %s from down member %s", r.Name, c.st.nodeName(r.Owner))
-		l.takeover, l.node = &takeover{offAt: c.succession.off[r.Owner].At}, c.conf.tree[r.Name]
+		l.takeover = &takeover{offAt: c.succession.off[r.Owner].At, owner: cluster.Member{Node: r.Owner, Instance: r.Instance}}
+		l.node, l.stuck = c.conf.tree[r.Name], false
 		c.begin(l, restree.Start, forTakeover, noTask, "")
 		return opClaim, true
 	}
@@ -185,29 +187,39 @@ func (c *Core) heirMsgReturned(r *reader) {
 func (c *Core) takeoverDone(j *job, ok bool) {
 	l := j.l
 	l.started = ok
-	l.takeover.endedAt, l.takeover.reason = c.now, j.reason
+	l.takeover.endedAt = c.now
 	if ok {
 		c.log(LevelNotice, l.name, "Service %s is running here, %.2f s after its owner went off", l.name, c.now.Sub(l.takeover.offAt).Seconds())
+	} else {
+		c.log(LevelWarning, l.name, "Could not take over service %s early; trying again when the cluster has noticed the failure", l.name)
 	}
 }
 
-// finishTakeover reports a takeover as the start that the state now asks for.
+// finishTakeover reports a takeover as the start that the state now asks for. A failed
+// one does not count, because an agent may need the new membership: the service is
+// stopped, and then started as usual.
 func (c *Core) finishTakeover(l *local, r *record) {
 	switch t := l.takeover; {
 	case t.noticedAt.IsZero():
 		return
 	case !c.owns(r) || r.Task != taskStart: // the claim was refused
-		if l.job != nil {
+		if l.job != nil && l.job.why == forTakeover {
 			c.abandon(l.job)
 		}
 	case l.job != nil || c.dependencyStarts(r):
 		return
-	default:
+	case l.started:
 		l.epoch = r.Epoch
-		c.report(l, cmdDone, r.Epoch, l.started, 0)
-		if l.message.reason = t.reason; l.started {
-			l.message.reason = t.String()
-		}
+		c.report(l, cmdDone, r.Epoch, true, 0)
+		l.message.reason = t.String()
+	case l.stuck:
+		l.epoch = r.Epoch
+		c.report(l, cmdDone, r.Epoch, false, 0)
+	case l.mayRun:
+		c.begin(l, restree.Stop, forDisowned, noTask, "")
+		return
+	case c.engine.view.Has(t.owner):
+		return
 	}
 	l.takeover = nil
 	c.agenda.touched = append(c.agenda.touched, l)

@@ -37,6 +37,10 @@ func TestWhy_Text(t *testing.T) {
 	if got := w.Text(time.UTC); !strings.HasPrefix(got, "service:x is started on CNODE2, after a restart.\n") {
 		t.Errorf("after one restart: %s", got)
 	}
+	w.Service.Heir = "CNODE1"
+	if got := w.Text(time.UTC); !strings.Contains(got, ".\nIts heir is CNODE1, ") {
+		t.Errorf("with an heir: %s", got)
+	}
 	w = Why{Service: Service{Name: "service:x", State: rgm.Stopped}}
 	if diff := cmp.Diff("service:x is stopped.\n\nNo decision about it is left in the history.\n", w.Text(time.UTC)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
