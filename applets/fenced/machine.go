@@ -62,6 +62,7 @@ type machine struct {
 	kept     chan struct{} // closed when all of keep was taken
 	// unsubscribe ends the subscriptions to z/VM; nil before the first ones.
 	unsubscribe context.CancelFunc
+	zvmDevices  []*zvmDevice
 }
 
 func start(ctx context.Context, d *daemon.Daemon, o options) error {

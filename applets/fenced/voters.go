@@ -6,11 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"path"
 	"slices"
 	"strings"
-	"time"
+	"sync/atomic"
 
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/wiring"
@@ -23,21 +24,16 @@ import (
 	"github.com/haobox/haobox/internal/smapi"
 )
 
-// Pauses before a subscription is tried again. Ours.
-const (
-	// The pause doubles from resubscribeFirst to resubscribeMax.
-	resubscribeFirst = time.Second
-	resubscribeMax   = time.Minute
-	// refusedPause follows a refusal that only an administrator can end: each one is a
-	// line in z/VM's security log.
-	refusedPause = time.Hour
-)
-
-// zvmDevice is a fence device of z/VM: its SMAPI servers and the nodes that it fences.
+// zvmDevice is a fence device of z/VM with one list of SMAPI servers, and the nodes
+// that it fences.
 type zvmDevice struct {
-	name    string
-	clients []*smapi.Client
-	nodes   map[string]cluster.NodeID // by guest
+	name      string
+	agent     *zvm.Agent
+	options   []byte // of its first node
+	addresses []string
+	nodes     map[string]cluster.NodeID // by guest
+	// incomplete says that the addresses lack a member of the SSI cluster.
+	incomplete atomic.Bool
 }
 
 // subscribe follows the events of all z/VM fence devices of a configuration, in
@@ -45,6 +41,7 @@ type zvmDevice struct {
 func (m *machine) subscribe(conf *clusterconf.Config) {
 	if m.unsubscribe != nil {
 		m.unsubscribe()
+		m.zvmDevices = nil
 	}
 	// The embedded engine has no token, so nothing is gained there.
 	if !conf.FenceDaemon.Events || !daemon.OnCorosync(m.d.Env) {
@@ -52,43 +49,39 @@ func (m *machine) subscribe(conf *clusterconf.Config) {
 	}
 	ctx, cancel := context.WithCancel(m.ctx)
 	m.unsubscribe = cancel
-	for _, fd := range conf.FenceDevices {
-		if !method.Ours(fd.Agent) {
-			continue
+	m.zvmDevices = m.findZVMDevices(conf)
+	for _, dev := range m.zvmDevices {
+		for i := range dev.addresses {
+			go m.follow(ctx, dev, i)
 		}
-		go func() { // a password script may take its time
-			dev, err := m.openDevice(ctx, conf, fd)
-			if err != nil {
-				m.noEvents(ctx, fd.Name, err, "check it with fence_check")
-				return
-			}
-			for i := range dev.clients {
-				go m.follow(ctx, dev, i)
-			}
-		}()
 	}
 }
 
-// openDevice reads a device's options as its agent does.
-func (m *machine) openDevice(ctx context.Context, conf *clusterconf.Config, fd clusterconf.FenceDevice) (zvmDevice, error) {
-	dev := zvmDevice{name: fd.Name, nodes: map[string]cluster.NodeID{}}
-	agent := zvm.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}
+// findZVMDevices reads the options of the devices as their agents do. A node can give
+// a device other addresses.
+func (m *machine) findZVMDevices(conf *clusterconf.Config) (all []*zvmDevice) {
 	for _, n := range conf.Nodes {
 		for _, d := range devicesOf(n) {
-			if d.Name != fd.Name {
+			fd := conf.FenceDevice(d.Name)
+			if fd == nil || !method.Ours(fd.Agent) {
 				continue
 			}
-			clients, guests, err := agent.Clients(ctx, m.d.Env, clusterconf.FenceArgs(d, fd, n.Name))
+			agent, options := &zvm.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}, clusterconf.FenceArgs(d, *fd, n.Name)
+			addresses, guests, err := agent.Names(m.agents, options)
 			if err != nil {
-				return dev, err
+				m.noEvents(fd.Name, err, "check it with fence_check")
+				continue
 			}
-			dev.clients = clients
+			i := slices.IndexFunc(all, func(o *zvmDevice) bool { return o.name == fd.Name && slices.Equal(o.addresses, addresses) })
+			if i < 0 {
+				i, all = len(all), append(all, &zvmDevice{name: fd.Name, agent: agent, options: options, addresses: addresses, nodes: map[string]cluster.NodeID{}})
+			}
 			for _, g := range guests {
-				dev.nodes[g] = cluster.NodeID(n.ID)
+				all[i].nodes[g] = cluster.NodeID(n.ID)
 			}
 		}
 	}
-	return dev, nil
+	return all
 }
 
 func devicesOf(n clusterconf.Node) (all []clusterconf.Device) {
@@ -99,23 +92,33 @@ func devicesOf(n clusterconf.Node) (all []clusterconf.Device) {
 }
 
 // follow keeps a subscription at one server of a device until ctx ends.
-func (m *machine) follow(ctx context.Context, dev zvmDevice, server int) {
+func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 	name := dev.name
-	if len(dev.clients) > 1 {
-		name = fmt.Sprintf("%s, address %d", name, server+1)
+	if len(dev.addresses) > 1 {
+		name += " at " + dev.addresses[server]
 	}
 	vote := func(verb fencing.Verb, id cluster.NodeID) {
 		m.d.Loop.Post(func() { m.Vote(fencing.Vote{Verb: verb, Node: id, Voter: "z/VM"}) })
 	}
-	pause, works, logged := resubscribeFirst, false, false
-	l := zvm.Listener{Client: dev.clients[server], Clock: m.d.Env.Clock, Members: len(dev.clients)}
+	works, advised := false, ""
+	l := zvm.Listener{Agent: dev.agent, Env: m.agents, Options: dev.options, Server: server}
 	l.Alive = func() {
 		if !works {
 			m.d.Infof("receiving z/VM events from fence device %s", name)
 		}
-		pause, works, logged = resubscribeFirst, true, false
+		works, advised = true, ""
+		dev.incomplete.Store(false)
 		for _, id := range dev.nodes {
 			vote(fencing.VerbWatch, id)
+		}
+	}
+	l.Broken = func(err error, advice string) {
+		if advice != advised {
+			m.noEvents(name, err, advice)
+		}
+		works, advised = false, advice
+		if errors.Is(err, zvm.ErrMembers) {
+			dev.incomplete.Store(true)
 		}
 	}
 	l.Event = func(e smapi.GuestEvent) {
@@ -126,39 +129,11 @@ func (m *machine) follow(ctx context.Context, dev zvmDevice, server int) {
 			vote(fencing.VerbFailed, id)
 		}
 	}
-	for {
-		err := l.Listen(ctx)
-		advice, wait := retry(err, pause)
-		if !logged || wait == 0 {
-			m.noEvents(ctx, name, err, advice)
-		}
-		pause, works, logged = min(2*pause, resubscribeMax), false, true
-		if wait == 0 || m.d.Env.Clock.Sleep(ctx, wait) != nil {
-			return
-		}
-	}
+	l.Listen(ctx)
 }
 
-// retry says what to do about a subscription that ended, and when to try again: 0 for never.
-func retry(err error, pause time.Duration) (advice string, wait time.Duration) {
-	if errors.Is(err, zvm.ErrMembers) {
-		return "name them all in ipaddr, separated by commas", refusedPause
-	}
-	if r, refused := errors.AsType[*smapi.ResultError](err); refused {
-		switch smapi.Classify(r.Function, r.Return, r.Reason) {
-		case smapi.Credentials: // RACF revokes a user after a few wrong passwords
-			return "correct the password, then restart fenced or activate a new configuration", 0
-		case smapi.Privilege:
-			return `add the AUTHLIST lines of "haobox zvm-setup"`, refusedPause
-		}
-	}
-	return "trying again", pause
-}
-
-func (m *machine) noEvents(ctx context.Context, device string, err error, advice string) {
-	if ctx.Err() == nil {
-		m.d.Warnf("no z/VM events from fence device %s, so failover waits for the token timeout: %v; %s", device, err, advice)
-	}
+func (m *machine) noEvents(device string, err error, advice string) {
+	m.d.Warnf("no z/VM events from fence device %s, so failover waits for the token timeout: %v; %s", device, err, advice)
 }
 
 // vote serves an external voter, such as "haobox vote".
@@ -176,7 +151,20 @@ func (m *machine) vote(ctx context.Context, in *fencing.VoteRequest) (any, error
 			return nil, ctl.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
 		}
 	}
-	return nil, m.in(ctx, func() { m.Vote(v) })
+	return nil, m.in(ctx, func() {
+		if v.Verb == fencing.VerbFailed && m.unprovable(v.Node) {
+			m.d.Warnf("ignoring the report of %s: %v", v.Voter, zvm.ErrMembers)
+			return
+		}
+		m.Vote(v)
+	})
+}
+
+// unprovable reports whether a node could no longer be fenced once it is off.
+func (m *machine) unprovable(id cluster.NodeID) bool {
+	return slices.ContainsFunc(m.zvmDevices, func(dev *zvmDevice) bool {
+		return dev.incomplete.Load() && slices.Contains(slices.Collect(maps.Values(dev.nodes)), id)
+	})
 }
 
 // nodeOf finds a node by its name or by what its fence device calls it; 0 if there is none.

@@ -82,19 +82,35 @@ func usage(log *logger, err error) int {
 // Clients are for those who ask z/VM something else with the options of a fence
 // device: a client for each address, and the guests that the options name.
 func (a *Agent) Clients(ctx context.Context, env platform.Env, stdin []byte) (clients []*smapi.Client, guests []string, err error) {
-	options := Options(a.Name)
-	v, err := fenceagent.FromText(options, stdin)
+	r, err := a.request(env, stdin)
+	if err == nil {
+		err = r.check(ctx, env)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := defaults(env, options, v); err != nil {
-		return nil, nil, err
-	}
-	r := request{agent: a, action: fenceagent.Status, values: v, warn: func(string) {}}
-	if err := r.check(ctx, env); err != nil {
-		return nil, nil, err
-	}
 	return r.clients(env, nil), r.plugs, nil
+}
+
+// Names returns the addresses and the guests in the options of a fence device. Unlike
+// Clients, it needs no password.
+func (a *Agent) Names(env platform.Env, stdin []byte) (addresses, guests []string, err error) {
+	r, err := a.request(env, stdin)
+	if err != nil {
+		return nil, nil, err
+	}
+	err = cmp.Or(r.checkAddress(), r.checkPlugs())
+	return r.names, r.plugs, err
+}
+
+// request reads the options of a fence device as those of a status request.
+func (a *Agent) request(env platform.Env, stdin []byte) (*request, error) {
+	options := Options(a.Name)
+	v, err := fenceagent.FromText(options, stdin)
+	if err != nil {
+		return nil, err
+	}
+	return &request{agent: a, action: fenceagent.Status, values: v, warn: func(string) {}}, defaults(env, options, v)
 }
 
 func (a *Agent) run(ctx context.Context, env platform.Env, log *logger, options []fenceagent.Option, v *fenceagent.Values) int {
@@ -313,10 +329,10 @@ func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
 		if r.action == fenceagent.ValidateAll {
 			return nil // nothing is run to validate
 		}
-		out, errs := platform.Head{Limit: 64 << 10}, platform.Head{Limit: 1 << 10}
+		// The Runner of a daemon in a sandbox would mix standard error into the password.
+		out := platform.Head{Limit: 64 << 10}
 		res, err := env.Runner.Run(ctx, platform.Cmd{
-			Path: "/bin/sh", Args: []string{"sh", "-c", script},
-			Stdout: &out, Stderr: &errs, Limit: passwordScriptLimit,
+			Path: "/bin/sh", Args: []string{"sh", "-c", "exec 2>/dev/null; " + script}, Stdout: &out, Limit: passwordScriptLimit,
 		})
 		switch {
 		case err != nil:

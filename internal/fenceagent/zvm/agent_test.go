@@ -237,7 +237,7 @@ func TestAgent_PasswordSources(t *testing.T) {
 				t.Errorf("%q: status %d: %s", extra, s, b.env.Stderr)
 			}
 		}
-		if diff := cmp.Diff([]string{"sh", "-c", "get password"}, asked.Args); diff != "" || asked.Limit != passwordScriptLimit {
+		if diff := cmp.Diff([]string{"sh", "-c", "exec 2>/dev/null; get password"}, asked.Args); diff != "" || asked.Limit != passwordScriptLimit {
 			t.Errorf("limit %v, arguments (-want +got):\n%s", asked.Limit, diff)
 		}
 		b.env.Runner.Programs["sh"] = platformtest.Program{Result: platform.Result{ExitCode: -1, Signal: 9, TimedOut: true}}

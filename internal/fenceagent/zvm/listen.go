@@ -27,6 +27,16 @@ const (
 	heartbeatType = 0x48414f42
 )
 
+// Pauses before a subscription is tried again. Ours.
+const (
+	// The pause doubles from resubscribeFirst to resubscribeMax.
+	resubscribeFirst = time.Second
+	resubscribeMax   = time.Minute
+	// refusedPause follows a refusal that only an administrator can end: each one is a
+	// line in z/VM's security log.
+	refusedPause = time.Hour
+)
+
 var (
 	// ErrNoHeartbeat means that events no longer arrive, although the connection is open.
 	ErrNoHeartbeat = errors.New("the subscription no longer delivers events")
@@ -34,29 +44,93 @@ var (
 	ErrMembers = errors.New("the fence device does not name all members of the SSI cluster")
 )
 
-// Listener follows what one z/VM system reports about its guests.
+// Listener follows what one z/VM system reports about its guests. Its functions are
+// called from several goroutines.
 type Listener struct {
-	Client *smapi.Client
-	Clock  platform.Clock
-	// Members is how many systems the fence device names.
-	Members int
+	Agent *Agent
+	Env   platform.Env
+	// Options are what the agent gets on standard input. Server is the index of an
+	// address in them.
+	Options []byte
+	Server  int
 	// Alive is called whenever the subscription has shown that it works.
 	Alive func()
 	// Event is called for each logoff and each failure condition of any guest.
 	Event func(smapi.GuestEvent)
+	// Broken is called whenever a subscription has ended. err is ErrMembers,
+	// ErrNoHeartbeat, a fault of the options, or an error of package smapi.
+	Broken func(err error, advice string)
+
+	password smapi.Secret  // the last one that was sent
+	pause    time.Duration // before the next subscription
 }
 
-// Listen subscribes and reports until ctx ends or the subscription breaks. It always
-// returns an error: ErrMembers, ErrNoHeartbeat, or one of package smapi.
-func (l Listener) Listen(ctx context.Context) error {
-	if err := l.checkMembers(ctx); err != nil {
+// Listen keeps a subscription until ctx ends. It never sends a password that was
+// refused: RACF revokes a user after a few wrong ones, and fencing would then fail.
+func (l *Listener) Listen(ctx context.Context) {
+	for {
+		err := l.subscribe(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		l.pause = min(max(2*l.pause, resubscribeFirst), resubscribeMax)
+		switch {
+		case refused(err, smapi.Credentials):
+			l.Broken(err, "correct the password; if it is right by now, restart fenced")
+			l.awaitNewPassword(ctx)
+			continue
+		case refused(err, smapi.Privilege):
+			l.Broken(err, `add the AUTHLIST lines of "haobox zvm-setup"`)
+			l.pause = refusedPause
+		case errors.Is(err, ErrMembers):
+			l.Broken(err, "name them all in ipaddr, separated by commas")
+			l.pause = refusedPause
+		default:
+			l.Broken(err, "trying again")
+		}
+		_ = l.Env.Clock.Sleep(ctx, l.pause) // subscribe notices the end
+	}
+}
+
+func refused(err error, why smapi.Class) bool {
+	r, is := errors.AsType[*smapi.ResultError](err)
+	return is && smapi.Classify(r.Function, r.Return, r.Reason) == why
+}
+
+func (l *Listener) awaitNewPassword(ctx context.Context) {
+	for wrong := l.password; l.password == wrong && l.Env.Clock.Sleep(ctx, resubscribeMax) == nil; {
+		_, _, _ = l.client(ctx) // a failure leaves the password as it is
+	}
+}
+
+// client reads the options anew, because the password in a file or from a script can
+// change at any time. It also returns the number of addresses.
+func (l *Listener) client(ctx context.Context) (c *smapi.Client, addresses int, err error) {
+	all, _, err := l.Agent.Clients(ctx, l.Env, l.Options)
+	if err != nil {
+		return nil, 0, err
+	}
+	if l.Server >= len(all) {
+		return nil, 0, fmt.Errorf("%s no longer has address %d", DefaultsFile, l.Server+1)
+	}
+	l.password = all[l.Server].Password
+	return all[l.Server], len(all), nil
+}
+
+// subscribe reports events until ctx ends or the subscription breaks, and returns why.
+func (l *Listener) subscribe(ctx context.Context) error {
+	client, addresses, err := l.client(ctx)
+	if err != nil {
+		return err
+	}
+	if err := checkMembers(ctx, client, addresses); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	heard := make(chan struct{}, 1)
 	var heartbeat sync.WaitGroup
 	heartbeat.Go(func() { cancel(l.heartbeat(ctx, heard)) })
-	cancel(l.Client.Subscribe(ctx, "", func(e smapi.Event) error {
+	cancel(client.Subscribe(ctx, "", func(e smapi.Event) error {
 		// Other types give no events; a damaged bundle gives those before the damage.
 		events, _ := smapi.DecodeGuestEvents(e)
 		for _, g := range events {
@@ -77,8 +151,8 @@ func (l Listener) Listen(ctx context.Context) error {
 // checkMembers refuses a device that names only some members of an SSI cluster. It
 // can fence a guest that runs, but not one that was forced off after an event
 // (docs/adr/0025).
-func (l Listener) checkMembers(ctx context.Context) error {
-	resp, err := l.Client.Do(ctx, smapi.Request{Function: smapi.SSIQuery, Target: "ALL"})
+func checkMembers(ctx context.Context, client *smapi.Client, addresses int) error {
+	resp, err := client.Do(ctx, smapi.Request{Function: smapi.SSIQuery, Target: "ALL"})
 	switch r := (result{smapi.SSIQuery, resp.Return, resp.Reason}); {
 	case err != nil:
 		return err
@@ -88,7 +162,7 @@ func (l Listener) checkMembers(ctx context.Context) error {
 		return &smapi.ResultError{Function: r.function, Return: r.ret, Reason: r.reason}
 	}
 	ssi, err := smapi.DecodeSSI(resp.Data)
-	if err == nil && len(ssi.Members) > l.Members {
+	if err == nil && len(ssi.Members) > addresses {
 		return fmt.Errorf("%w (%s)", ErrMembers, smapi.SystemNames(ssi.Members))
 	}
 	return err
@@ -96,9 +170,9 @@ func (l Listener) checkMembers(ctx context.Context) error {
 
 // heartbeat sends an event whenever the subscription is silent. Any event counts as
 // the answer, also the heartbeat of another node.
-func (l Listener) heartbeat(ctx context.Context, heard <-chan struct{}) error {
+func (l *Listener) heartbeat(ctx context.Context, heard <-chan struct{}) error {
 	for wait, tries := heartbeatFirst, 0; ; {
-		silent, stop := l.Clock.After(wait)
+		silent, stop := l.Env.Clock.After(wait)
 		select {
 		case <-ctx.Done():
 			stop()
@@ -106,12 +180,16 @@ func (l Listener) heartbeat(ctx context.Context, heard <-chan struct{}) error {
 		case <-heard:
 			stop()
 			l.Alive()
-			wait, tries = HeartbeatEvery, 0
+			wait, tries, l.pause = HeartbeatEvery, 0, 0
 		case <-silent:
 			if tries == heartbeatTries {
 				return ErrNoHeartbeat
 			}
-			if err := l.Client.AddEvent(ctx, smapi.Event{Type: heartbeatType, Data: []byte("haobox")}); err != nil {
+			client, _, err := l.client(ctx)
+			if err != nil {
+				return err
+			}
+			if err := client.AddEvent(ctx, smapi.Event{Type: heartbeatType, Data: []byte("haobox")}); err != nil {
 				return err
 			}
 			wait, tries = heartbeatLimit, tries+1

@@ -1,73 +1,136 @@
 package zvm
 
 import (
-	"errors"
+	"fmt"
+	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/smapi"
 	"github.com/haobox/haobox/internal/smapi/zvmsim"
 	"github.com/haobox/haobox/internal/smapi/zvmsim/zvmtest"
 )
 
-func (b *bench) listener(t *testing.T) Listener {
-	clients, _, err := b.agent.Clients(t.Context(), b.env.Env, []byte(manualStdin))
+// heard is what the listeners of a test have reported.
+type heard struct {
+	mu    sync.Mutex
+	lines []string
+	beats int
+}
+
+func (h *heard) add(line string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.lines = append(h.lines, line)
+}
+
+// expect lets time pass, and compares the new reports. Of errors, a part is enough.
+func (h *heard) expect(t *testing.T, wait time.Duration, want ...string) (beats int) {
+	t.Helper()
+	time.Sleep(wait)
+	synctest.Wait()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !slices.EqualFunc(h.lines, want, strings.Contains) {
+		t.Fatalf("reported %q, want %q", h.lines, want)
+	}
+	beats, h.lines, h.beats = h.beats, nil, 0
+	return beats
+}
+
+// listen follows every address of the options until the test ends.
+func (b *bench) listen(t *testing.T, options string) *heard {
+	addresses, _, err := b.agent.Names(b.env.Env, []byte(options))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Listener{Client: clients[0], Clock: b.env.Env.Clock, Members: 1}
+	h := &heard{}
+	for i, address := range addresses {
+		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(options), Server: i}
+		l.Alive = func() { h.mu.Lock(); h.beats++; h.mu.Unlock() }
+		l.Event = func(e smapi.GuestEvent) { h.add(fmt.Sprint(address, " ", e.Guest, " ", e)) }
+		l.Broken = func(err error, advice string) { h.add(fmt.Sprint(err, "; ", advice)) }
+		go l.Listen(t.Context())
+	}
+	return h
+}
+
+func (b *bench) fault(t *testing.T, text string) {
+	f, err := zvmsim.ParseFault(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.sim.Do(zvmsim.AddFault{Fault: f})
 }
 
 // TestListen: failures and logoffs are reported, a quiet subscription lasts, and one
-// that loses its events ends.
+// that loses its events is replaced.
 func TestListen(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, zvmtest.Config("CNODE1", "CNODE2"))
-		var heard []string
-		var beats atomic.Int64
-		l, ended := b.listener(t), make(chan error, 1)
-		l.Alive = func() { beats.Add(1) }
-		l.Event = func(e smapi.GuestEvent) { heard = append(heard, e.Guest+" "+e.String()) }
-		go func() { ended <- l.Listen(t.Context()) }()
-		time.Sleep(10 * HeartbeatEvery)
-		if len(ended) > 0 || beats.Load() != 10 {
-			t.Fatalf("ended: %v, after %d heartbeats; want 10", len(ended) > 0, beats.Load())
+		h := b.listen(t, manualStdin)
+		if beats := h.expect(t, 10*HeartbeatEvery); beats != 10 {
+			t.Fatalf("%d heartbeats, want 10", beats)
 		}
-		lose, err := zvmsim.ParseFault("function=Event_Stream_Add,do=not-executed")
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, ev := range []zvmsim.Event{zvmsim.Panic{Guest: "CNODE1"}, zvmsim.LogOff{Guest: "CNODE2"}, zvmsim.LogOn{Guest: "CNODE2"}, zvmsim.AddFault{Fault: lose}} {
-			b.sim.Do(ev)
-			time.Sleep(5 * time.Second)
-		}
-		if err := <-ended; !errors.Is(err, ErrNoHeartbeat) {
-			t.Errorf("a subscription without events ended with %v", err)
-		}
-		want := []string{"CNODE1 " + smapi.GuestEvent{Kind: smapi.GuestFailure}.String(), "CNODE2 logoff"}
-		if diff := cmp.Diff(want, heard); diff != "" {
-			t.Errorf("events (-want +got):\n%s", diff)
-		}
+		b.sim.Do(zvmsim.Panic{Guest: "CNODE1"})
+		h.expect(t, time.Second, "CNODE1 "+smapi.GuestEvent{Kind: smapi.GuestFailure}.String())
+		b.fault(t, "function=Event_Stream_Add,count=3,do=not-executed")
+		h.expect(t, 2*HeartbeatEvery, ErrNoHeartbeat.Error()+"; trying again")
+		b.sim.Do(zvmsim.LogOff{Guest: "CNODE2"})
+		h.expect(t, 5*time.Second, "CNODE2 logoff")
 	})
 }
 
-// TestListen_UnnamedMember: a device that cannot prove a logoff gets no events.
-func TestListen_UnnamedMember(t *testing.T) {
+// TestListen_Password: the password is read for each request, and a refused one is not
+// sent again.
+func TestListen_Password(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, zvmtest.Config("CNODE1"))
+		write := func(password smapi.Secret) {
+			if err := b.env.FS.WriteFile("/password", []byte(password), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		h := b.listen(t, manualStdin+"password_file=/password\n")
+		h.expect(t, time.Second/2, "cannot read password_file")
+		write(zvmtest.Password)
+		if h.expect(t, 5*time.Second) == 0 {
+			t.Fatal("no subscription once the file is there")
+		}
+		write("WRONG")
+		h.expect(t, 24*time.Hour, "correct the password")
+		write(zvmtest.Password)
+		h.expect(t, 2*resubscribeMax)
+		b.sim.Do(zvmsim.LogOff{Guest: "CNODE1"})
+		h.expect(t, 5*time.Second, "CNODE1 logoff")
+	})
+}
+
+// TestListen_SSI: each member reports its own guests. A device that does not name them
+// all cannot prove a logoff, and gets no events.
+func TestListen_SSI(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg := zvmtest.Config("CNODE1")
 		s := &cfg.Systems[0]
 		s.Members = append(s.Members, s.Members[0])
 		s.Members[1].Name = "ZVM2"
-		if err := newBench(t, cfg).listener(t).Listen(t.Context()); !errors.Is(err, ErrMembers) {
-			t.Errorf("Listen returned %v", err)
-		}
+		b := newBench(t, cfg)
+		partial, whole := b.listen(t, manualStdin), b.listen(t, manualStdin+"ipaddr=ZVM1,ZVM2\n")
+		partial.expect(t, time.Second, ErrMembers.Error())
+		b.sim.Do(zvmsim.Relocate{Guest: "CNODE1", Member: "ZVM2"})
+		time.Sleep(time.Minute)
+		whole.mu.Lock()
+		whole.lines = nil // the member that it left may call that a logoff
+		whole.mu.Unlock()
+		b.sim.Do(zvmsim.LogOff{Guest: "CNODE1"})
+		whole.expect(t, 5*time.Second, "ZVM2 CNODE1 logoff")
+		partial.expect(t, 0)
 	})
 }
 
