@@ -124,6 +124,7 @@ func (c *Core) take(ev Event) {
 	case Ended:
 		c.ended(ev)
 		c.endedEarly(ev)
+		c.switchedOn(ev)
 	case Vote:
 		c.vote(ev)
 	case Unfenced:

@@ -1,6 +1,7 @@
 package fencing
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -42,6 +43,10 @@ const (
 	// maxLooks is how often the devices are asked after a report, lookPause apart. Ours.
 	maxLooks  = 3
 	lookPause = 250 * time.Millisecond
+	// maxSwitchOns is how often a node is switched on again, switchOnPause apart. Ours:
+	// long enough for SMAPI to restart.
+	maxSwitchOns  = 10
+	switchOnPause = 30 * time.Second
 	// maxVoter bounds the name of a voter, in bytes.
 	maxVoter = 64
 )
@@ -54,7 +59,7 @@ type Vote struct {
 	Voter string
 	// Spare is how many votes the cluster can lose and keep quorum.
 	Spare int
-	// Lease takes the place of WatchLease if it is longer.
+	// Lease takes the place of WatchLease if it is not 0.
 	Lease time.Duration
 }
 
@@ -89,8 +94,18 @@ type early struct {
 	suspects     []*suspect
 	// leftOff are the nodes that this node has tried to switch off in the ring.
 	leftOff []cluster.NodeID
+	// switchOns are those of an earlier ring that are still to be switched on.
+	switchOns []*switchOn
 	// sent and returned count the echoes. One is on its way at most.
 	sent, returned int
+}
+
+// switchOn is a node that was switched off early, and that the cluster needs for quorum.
+type switchOn struct {
+	node  cluster.NodeID
+	run   int // 0 between two tries
+	tries int
+	next  time.Time
 }
 
 // suspect is a member that a voter has reported.
@@ -135,7 +150,7 @@ func (c *Core) vote(v Vote) {
 	if v.Verb == VerbWatch {
 		if v.Node == c.self.Node {
 			c.revision += uint64(bit(e.watchedUntil.IsZero()))
-			e.watchedUntil = c.now.Add(max(v.Lease, WatchLease))
+			e.watchedUntil = c.now.Add(cmp.Or(v.Lease, WatchLease))
 		}
 		return
 	}
@@ -213,13 +228,39 @@ func (c *Core) switchOnAgain() {
 		return
 	}
 	for _, id := range e.leftOff {
-		if !c.engine.quorate() && !c.engine.has(id) {
-			c.log(slog.LevelWarn, "switching %s on again: the cluster has lost quorum", c.name(id))
-			c.work.lastRun++
-			c.out = append(c.out, Fence{Run: c.work.lastRun, Node: id, Name: c.name(id), Attempt: 1, Early: true, On: true})
-		}
+		e.switchOns = append(e.switchOns, &switchOn{node: id})
 	}
 	e.leftOff = nil
+	e.switchOns = slices.DeleteFunc(e.switchOns, func(s *switchOn) bool { return c.engine.quorate() || c.engine.has(s.node) })
+	for _, s := range e.switchOns {
+		switch {
+		case s.run != 0:
+		case c.now.Before(s.next):
+			c.wake(s.next)
+		default:
+			c.log(slog.LevelWarn, "switching %s on again: the cluster has lost quorum", c.name(s.node))
+			c.work.lastRun++
+			s.run, s.tries = c.work.lastRun, s.tries+1
+			c.out = append(c.out, Fence{Run: s.run, Node: s.node, Name: c.name(s.node), Attempt: s.tries, Early: true, On: true})
+		}
+	}
+}
+
+// switchedOn takes the end of a run of switchOnAgain.
+func (c *Core) switchedOn(ev Ended) {
+	c.early.switchOns = slices.DeleteFunc(c.early.switchOns, func(s *switchOn) bool {
+		switch {
+		case s.run != ev.Run:
+			return false
+		case ev.Result.OK:
+			return true
+		case s.tries == maxSwitchOns:
+			c.log(slog.LevelError, "cannot switch %s on (%s); switch it on by hand", c.name(s.node), lastFault(ev.Result))
+			return true
+		}
+		s.run, s.next = 0, c.now.Add(switchOnPause)
+		return false
+	})
 }
 
 func (c *Core) quorateWithoutSuspects() bool {
@@ -306,13 +347,18 @@ func (c *Core) endedEarly(ev Ended) {
 			s.look, s.seenOff, s.nextLook, last = 0, ev.Result.OK, c.now.Add(lookPause), s.looks == maxLooks
 		}
 		if last && !ev.Result.OK {
-			why := "no fence method takes its power"
-			for _, e := range ev.Result.Entries {
-				why = strings.TrimSuffix(e.Code.String()+": "+e.Detail, ": ")
-			}
-			c.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout", c.name(s.node), why)
+			c.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout", c.name(s.node), lastFault(ev.Result))
 		}
 	}
+}
+
+// lastFault says why an early run failed.
+func lastFault(r Result) string {
+	if len(r.Entries) == 0 {
+		return "its first fence method does not control its power"
+	}
+	e := r.Entries[len(r.Entries)-1]
+	return strings.TrimSuffix(e.Code.String()+": "+e.Detail, ": ")
 }
 
 // showEarly adds what is known from voters to the view of a node.

@@ -199,6 +199,11 @@ func (n *node) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 		return func() { killed = true }
 	}
 	if strings.Contains(string(a.Stdin), "action=on\n") {
+		if works, _ := l.attempt(n.id, victim); !works {
+			n.tell(". %s cannot switch %s on", a.Agent, a.Victim)
+			n.After(time.Second, func() { ended(method.Ended{Exit: 1}) })
+			return func() {}
+		}
 		n.tell(". %s switches %s on", a.Agent, a.Victim)
 		n.After(time.Second, func() { ended(method.Ended{}) })
 		return func() {}

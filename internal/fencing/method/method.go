@@ -93,7 +93,8 @@ type Options struct {
 	// Method is the only one to ask in ModeStatus, from 1; 0 means all.
 	Method int
 	// Early is for a node that corosync still counts as a member. The run leaves
-	// the node off, and skips methods that cut it off without stopping it.
+	// the node off, and uses no method that cuts it off without stopping it. It does
+	// not switch it off by a method behind such a one: nobody would switch it on again.
 	Early bool
 	// On only runs what Early left out: it switches the node on again.
 	On bool
@@ -310,6 +311,9 @@ func (r *Run) plan(n *clusterconf.Node) {
 		devices = devices[:min(len(devices), MaxDevices)]
 		switch {
 		case r.opt.Early && slices.ContainsFunc(devices, r.cutsOff):
+			if r.mode == ModeFence && !r.opt.On {
+				return
+			}
 		case len(devices) == 0:
 			r.groups = append(r.groups, fault(m, fencing.CodeNoDevice))
 		case r.mode == ModeStatus:
@@ -372,6 +376,9 @@ func (r *Run) sequence(m int, devices []clusterconf.Device) []op {
 	}
 	switch {
 	case r.opt.On:
+		for i := range on {
+			on[i].check = mustSucceed
+		}
 		return on
 	case r.opt.Early:
 		return off
