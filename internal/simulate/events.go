@@ -27,6 +27,7 @@ func eventFaults() []eventFault {
 		{"false event", (*host).isSlandered},
 		{"late event", (*host).diesUnheard},
 		{"broken subscription", (*host).diesUnwatched},
+		{"expired subscription", (*host).diesAsLeaseEnds},
 		{"immediate logon", (*host).diesAndReturns},
 		{"logoff during a move", (*host).diesDuringMove},
 		{"rgmanager dies at a logoff", (*host).diesWithRgmanager},
@@ -138,6 +139,20 @@ func (h *host) diesUnwatched() {
 		d.deafUntil = h.w.sim.Now() + h.w.lasts(h.w.upTo(zvm.HeartbeatEvery))
 	}
 	h.dies()
+}
+
+// diesAsLeaseEnds: the host's own subscription has broken, so it revokes its heirs. It
+// dies at about that time, or gets a new subscription.
+func (h *host) diesAsLeaseEnds() {
+	const span = 2 * time.Second
+	w, d := h.w, h.fenced
+	if d == nil {
+		return
+	}
+	watch := func(lease time.Duration) { d.Vote(fencing.Vote{Verb: fencing.VerbWatch, Node: h.id, Lease: lease}) }
+	d.After(0, func() { watch(span / 2) })
+	d.After(w.between(span/2, span), func() { watch(wholeRun) })
+	w.soon(span, h.dies)
 }
 
 func (h *host) diesAndReturns() {

@@ -115,6 +115,11 @@ func input(agent, stdin string) vmsim.Input {
 // configuration, and what of it is not simulated.
 func Assumptions(c *clusterconf.Config) (out []string) {
 	var real, systems, assumed, none []string
+	layout, err := layoutZVM(c, false)
+	if err != nil {
+		why, _, _ := strings.Cut(err.Error(), "\n")
+		out = append(out, "z/VM is left out: "+why)
+	}
 	add := func(list *[]string, x string) {
 		if !slices.Contains(*list, x) {
 			*list = append(*list, x)
@@ -126,7 +131,7 @@ func Assumptions(c *clusterconf.Config) (out []string) {
 		}
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
-				if agent, in := zvmDevice(c, d); isZVM(agent) {
+				if agent, in := zvmDevice(c, d); isZVM(agent) && err == nil && in.Port != "" {
 					add(&real, n.Name)
 					for _, s := range in.Members {
 						add(&systems, s)
@@ -140,7 +145,7 @@ func Assumptions(c *clusterconf.Config) (out []string) {
 	if len(real) > 0 {
 		out = append(out, fmt.Sprintf("%s: fenced by the code of the z/VM agents, at simulated systems %s", strings.Join(real, ", "), strings.Join(systems, ", ")))
 	}
-	if slices.ContainsFunc(c.Nodes, func(n clusterconf.Node) bool { return hasEvents(c, n, len(systems)) }) {
+	if len(layout.watched) > 0 {
 		out = append(out, "z/VM reports logoffs and panics, sometimes late or wrongly; heirs take services over before the token timeout")
 	}
 	if len(assumed) > 0 {
@@ -154,69 +159,23 @@ func Assumptions(c *clusterconf.Config) (out []string) {
 
 func newFences(w *world) *fences {
 	f := &fences{w: w, lives: map[cluster.Member]int{}, newest: map[cluster.NodeID]uint32{}, member: map[cluster.NodeID]time.Duration{}, relied: map[cluster.Member]bool{}, left: map[cluster.Member]bool{}}
-	c := w.cfg.Conf
-	var members []string
-	var guests []vmsim.Guest
-	for i, n := range c.Nodes {
-		h := w.host(cluster.NodeID(n.ID))
-		for _, m := range n.Methods {
-			for _, d := range m.Devices {
-				agent, in := zvmDevice(c, d)
-				if !isZVM(agent) || in.Port == "" || len(in.Members) == 0 {
-					continue
-				}
-				for _, s := range in.Members {
-					if !slices.Contains(members, s) {
-						members = append(members, s)
-					}
-				}
-				if h.guest == "" && !slices.ContainsFunc(guests, func(g vmsim.Guest) bool { return g.Name == in.Port }) {
-					h.guest = in.Port
-					on := 0
-					if w.story != nil {
-						on = i % len(in.Members)
-					}
-					guests = append(guests, vmsim.Guest{Name: in.Port, Member: in.Members[on]})
-				}
-			}
-		}
+	layout, _ := layoutZVM(w.cfg.Conf, w.story != nil) // Assumptions tells of an error
+	if len(layout.guests) == 0 {
+		return f
 	}
-	if len(guests) > 0 {
-		delays := zvmsim.Delays{Logoff: time.Second, LogoffSpread: 3 * time.Second, Logon: time.Second, Answer: 5 * time.Millisecond, AnswerSpread: 50 * time.Millisecond}
-		if w.story != nil {
-			delays = w.story.delays()
-		}
-		hv, err := vmsim.New(w.sim, epoch(), w.cfg.Seed, members, guests, delays, f.changed)
-		if err != nil {
-			// Names that z/VM does not know: these devices count as others.
-			for _, h := range w.hosts {
-				h.guest = ""
-			}
-			return f
-		}
-		f.hv = hv
-		f.watch()
+	for _, h := range w.hosts {
+		h.guest = layout.guests[int(h.id)]
+		h.watched = w.cfg.Events > 0 && slices.Contains(layout.watched, int(h.id))
+	}
+	delays := zvmsim.Delays{Logoff: time.Second, LogoffSpread: 3 * time.Second, Logon: time.Second, Answer: 5 * time.Millisecond, AnswerSpread: 50 * time.Millisecond}
+	if w.story != nil {
+		delays = w.story.delays()
+	}
+	var err error
+	if f.hv, err = vmsim.New(w.sim, epoch(), w.cfg.Seed, layout.clusters, delays, f.changed); err != nil {
+		panic(err) // layoutZVM has checked it
 	}
 	return f
-}
-
-// watch marks the guests whose failures are reported: those with a device that names
-// all z/VM systems.
-func (f *fences) watch() {
-	c := f.w.cfg.Conf
-	for _, n := range c.Nodes {
-		h := f.w.host(cluster.NodeID(n.ID))
-		h.watched = f.w.cfg.Events > 0 && h.guest != "" && hasEvents(c, n, len(f.hv.Members))
-	}
-}
-
-func hasEvents(c *clusterconf.Config, n clusterconf.Node, systems int) bool {
-	return c.FenceDaemon.Events && slices.ContainsFunc(n.Methods, func(m clusterconf.Method) bool {
-		return slices.ContainsFunc(m.Devices, func(d clusterconf.Device) bool {
-			agent, in := zvmDevice(c, d)
-			return isZVM(agent) && len(in.Members) == systems
-		})
-	})
 }
 
 // changed follows what z/VM does with a guest.

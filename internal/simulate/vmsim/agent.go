@@ -151,7 +151,7 @@ func ReadInput(stdin string) Input {
 		case "action", "option":
 			in.Action = value
 		case "ipaddr", "ip", "members":
-			in.Members = strings.Split(value, ",")
+			in.Members = strings.Fields(strings.ReplaceAll(value, ",", " "))
 		}
 	}
 	return in

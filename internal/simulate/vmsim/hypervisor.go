@@ -6,6 +6,7 @@ package vmsim
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -23,8 +24,8 @@ type Hypervisor struct {
 	conns   []*conn // those that are open
 	last    zvmsim.ConnID
 	due     time.Duration
-	// Members are the names of its systems.
-	Members []string
+	// Members are the names of its systems, addresses what fence devices call them.
+	Members, addresses []string
 }
 
 // conn is a call of an agent under way.
@@ -39,26 +40,49 @@ const (
 	smapiPassword smapi.Secret = "SECRET"
 )
 
-// Guest is a guest and the member of the z/VM cluster that it runs on.
-type Guest struct{ Name, Member string }
+// Cluster is an SSI cluster, or one system that stands alone.
+type Cluster struct {
+	// Addresses are those of its members, as fence devices name them.
+	Addresses []string
+	Guests    []Guest
+}
 
-// New returns a z/VM cluster with all guests off. epoch is the time of day at
-// which sim begins; changed is told of what happens to guests.
-func New(sim *clustersim.Sim, epoch time.Time, seed uint64, members []string, guests []Guest, delays zvmsim.Delays, changed func(zvmsim.Changed)) (*Hypervisor, error) {
-	cfg := zvmsim.Config{Seed: seed, Systems: []zvmsim.System{{Name: "SSI", Delays: delays}}}
-	s := &cfg.Systems[0]
-	for _, m := range members {
-		s.Members = append(s.Members, zvmsim.Member{Name: m})
-	}
-	for _, g := range guests {
-		s.Guests = append(s.Guests, zvmsim.Guest{Name: g.Name, Member: g.Member})
+// Guest is a guest and the address of the member that it runs on.
+type Guest struct{ Name, Address string }
+
+// config describes clusters to package zvmsim. The members are called ZVM1, ZVM2 and so on.
+func config(clusters []Cluster, delays zvmsim.Delays) (cfg zvmsim.Config, members, addresses []string) {
+	for i, c := range clusters {
+		s := zvmsim.System{Name: fmt.Sprint("SSI", i+1), Delays: delays}
+		for _, a := range c.Addresses {
+			name := fmt.Sprint("ZVM", len(members)+1)
+			members, addresses, s.Members = append(members, name), append(addresses, a), append(s.Members, zvmsim.Member{Name: name})
+		}
+		for _, g := range c.Guests {
+			s.Guests = append(s.Guests, zvmsim.Guest{Name: g.Name, Member: members[slices.Index(addresses, g.Address)]})
+		}
+		cfg.Systems = append(cfg.Systems, s)
 	}
 	cfg.Authorize(smapiUser, smapiPassword)
+	return cfg, members, addresses
+}
+
+// Check returns why New would fail, or nil.
+func Check(clusters []Cluster) error {
+	cfg, _, _ := config(clusters, zvmsim.Delays{})
+	return cfg.Validate()
+}
+
+// New returns z/VM clusters with all guests off. No two guests may have the same name.
+// epoch is the time of day at which sim begins; changed is told of what happens to guests.
+func New(sim *clustersim.Sim, epoch time.Time, seed uint64, clusters []Cluster, delays zvmsim.Delays, changed func(zvmsim.Changed)) (*Hypervisor, error) {
+	cfg, members, addresses := config(clusters, delays)
+	cfg.Seed = seed
 	core, _, err := zvmsim.New(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &Hypervisor{sim: sim, epoch: epoch, changed: changed, core: core, Members: members, due: -1}, nil
+	return &Hypervisor{sim: sim, epoch: epoch, changed: changed, core: core, Members: members, addresses: addresses, due: -1}, nil
 }
 
 func (h *Hypervisor) now() time.Time { return h.epoch.Add(h.sim.Now()) }
@@ -116,10 +140,14 @@ func (h *Hypervisor) end(c *conn, refused bool) {
 	c.done(r, err)
 }
 
-// Call sends a request to a member; done is called once with what came back,
+// Call sends a request to the member at an address; done is called once with what came back,
 // or never. The way there and back takes a moment. The function that is returned
 // hangs up.
-func (h *Hypervisor) Call(member string, req smapi.Request, done func(smapi.Response, error)) (hangup func()) {
+func (h *Hypervisor) Call(address string, req smapi.Request, done func(smapi.Response, error)) (hangup func()) {
+	member := address // nobody answers there
+	if i := slices.Index(h.addresses, address); i >= 0 {
+		member = h.Members[i]
+	}
 	h.last++
 	c := &conn{id: h.last, done: done}
 	h.conns = append(h.conns, c)
