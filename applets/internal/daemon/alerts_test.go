@@ -28,6 +28,7 @@ import (
 func hang(_ http.ResponseWriter, r *http.Request) {
 	io.Copy(io.Discard, r.Body)
 	<-r.Context().Done()
+	panic(http.ErrAbortHandler) // the client may still be reading, and must not get "200 OK"
 }
 
 func TestSendAlert_Webhook(t *testing.T) {
