@@ -97,12 +97,18 @@ func (c *Core) update() {
 	}
 	c.conf.holding = true
 	for _, l := range c.locals {
-		if l.job != nil {
+		if l.job != nil || c.resultPending(l) {
 			return
 		}
 	}
 	c.conf.holding, c.agenda.all = false, true
 	c.changeOver()
+}
+
+// resultPending reports whether the state has yet to hear how a task ended. Until then a
+// service that has started does not count as started, and would keep its old resources.
+func (c *Core) resultPending(l *local) bool {
+	return l.report == cmdDone && c.wanted(l, c.st.records[l.name]) || l.takeover != nil && l.started
 }
 
 // changeOver puts the next configuration into use.
