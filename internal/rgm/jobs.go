@@ -164,7 +164,7 @@ func (c *Core) issue(j *job) {
 			silent := j.why == forInit || call.Action == restree.CheckParallel || call.Action == "status" && call.Node.State != restree.Started
 			a := RunAgent{ID: r.id, Service: j.l.name, Call: call, Silent: silent}
 			if t := j.l.takeover; t != nil {
-				a.Off = c.st.nodeName(t.owner.Node)
+				a.Off = c.st.nodeName(t.owner)
 			}
 			c.do(a)
 		}

@@ -36,8 +36,9 @@ type takeover struct {
 	// offAt is when the owner went off, endedAt when the start ended, and noticedAt
 	// when the claim came back.
 	offAt, endedAt, noticedAt time.Time
-	// owner is the process that was proven off.
-	owner cluster.Member
+	// owner is the node that was proven off, in ring.
+	owner cluster.NodeID
+	ring  uint64
 }
 
 // String is the text for "haobox why".
@@ -114,7 +115,8 @@ func (c *Core) actAsHeir(l *local, r *record) (op heirOp, due bool) {
 		}
 	case c.provenOff(r.Owner) && c.mayInherit(l, r):
 		c.log(LevelNotice, r.Name, "Taking over service %s from down member %s", r.Name, c.st.nodeName(r.Owner))
-		l.takeover = &takeover{offAt: c.succession.off[r.Owner].At, owner: cluster.Member{Node: r.Owner, Instance: r.Instance}}
+		proof := c.succession.off[r.Owner]
+		l.takeover = &takeover{offAt: proof.At, owner: r.Owner, ring: proof.Ring}
 		l.node, l.stuck = c.conf.tree[r.Name], false
 		c.begin(l, restree.Start, forTakeover, noTask, "")
 		return opClaim, true
@@ -218,7 +220,7 @@ func (c *Core) finishTakeover(l *local, r *record) {
 	case l.mayRun:
 		c.begin(l, restree.Stop, forDisowned, noTask, "")
 		return
-	case c.engine.view.Has(t.owner):
+	case c.engine.view.Ring.Seq <= t.ring:
 		return
 	}
 	l.takeover = nil
