@@ -252,7 +252,7 @@ func (c *Core) switchedOn(ev Ended) {
 		switch {
 		case s.run != ev.Run:
 			return false
-		case ev.Result.OK:
+		case ev.Result.OK, len(ev.Result.Entries) == 0: // no entries: its methods leave it off
 			return true
 		case s.tries == maxSwitchOns:
 			c.log(slog.LevelError, "cannot switch %s on (%s); switch it on by hand", c.name(s.node), lastFault(ev.Result))
@@ -342,6 +342,9 @@ func (c *Core) endedEarly(ev Ended) {
 			s.shot, last = 0, true
 			if ev.Result.OK && s.offAt.IsZero() {
 				s.offAt = c.now
+			}
+			if len(ev.Result.Entries) == 0 { // no agent has run
+				c.early.leftOff = slices.DeleteFunc(c.early.leftOff, func(id cluster.NodeID) bool { return id == s.node })
 			}
 		case s.look:
 			s.look, s.seenOff, s.nextLook, last = 0, ev.Result.OK, c.now.Add(lookPause), s.looks == maxLooks

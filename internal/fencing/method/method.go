@@ -323,7 +323,9 @@ func (r *Run) plan(n *clusterconf.Node) {
 			}
 			r.groups = append(r.groups, g)
 		default:
-			r.groups = append(r.groups, r.sequence(m, devices))
+			if g := r.sequence(m, devices); len(g) > 0 { // with On, a method may have nothing to do
+				r.groups = append(r.groups, g)
+			}
 		}
 	}
 }
