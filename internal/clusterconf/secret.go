@@ -63,10 +63,11 @@ func WithoutPasswords(text string) string {
 	return settings.re.ReplaceAllStringFunc(text, func(s string) string {
 		end := strings.IndexAny(s, "= ")
 		name := strings.TrimLeft(s[:end], "-")
-		if strings.HasPrefix(s, "--no-") && s[end] == ' ' { // "systemctl --no-ask-password start" has no value
-			return s
-		}
-		if !Password("", name) && !slices.Contains([]string{"pass", "pwd", "pw"}, strings.ToLower(name)) {
+		secret := Password("", name) || slices.Contains([]string{"pass", "pwd", "pw"}, strings.ToLower(name))
+		switch {
+		case s[end] == ' ' && (!secret || strings.HasPrefix(name, "no-")): // what follows may not be its value
+			return s[:end] + WithoutPasswords(s[end:])
+		case !secret:
 			return s
 		}
 		return s[:end+1] + "***"

@@ -44,6 +44,7 @@ func TestWithoutPasswords(t *testing.T) {
 		`repmgr --password="S3 CRET" --user=u`:                       "repmgr --password=*** --user=u",
 		`x --db-password "S3 CRET" --force`:                          "x --db-password *** --force",
 		"systemctl --no-ask-password start x":                        "systemctl --no-ask-password start x",
+		"x --no-ask-password pw=S3CRET --verbose password=S3CRET":    "x --no-ask-password pw=*** --verbose password=***",
 		"rep_password=-S3CRET":                                       "rep_password=***",
 		"credentials=/etc/cifs,password_file=/etc/x":                 "credentials=/etc/cifs,password_file=/etc/x",
 		"the password is wrong; --password --user = x":               "the password is wrong; --password --user = x",
