@@ -78,22 +78,15 @@ type known struct {
 	life int
 }
 
-// zvmDevice reports whether an agent is one of ours for z/VM, with the systems
-// that it asks and the guest, from the arguments of its device.
-func zvmDevice(c *clusterconf.Config, d clusterconf.Device) (agent string, in vmsim.Input) {
-	var text strings.Builder
-	for _, f := range c.FenceDevices {
-		if f.Name == d.Name {
-			agent = f.Agent
-			for _, a := range f.Args {
-				fmt.Fprintf(&text, "%s=%s\n", a.Name, a.Value)
-			}
-		}
+// zvmDevice returns the agent of a device and what it reads. simulated says that it is
+// one of ours for z/VM, and that cluster.conf names the systems and the guest.
+func zvmDevice(c *clusterconf.Config, d clusterconf.Device) (agent string, in vmsim.Input, simulated bool) {
+	fd := c.FenceDevice(d.Name)
+	if fd == nil {
+		return "", in, false
 	}
-	for _, a := range d.Args {
-		fmt.Fprintf(&text, "%s=%s\n", a.Name, a.Value)
-	}
-	return agent, input(agent, text.String())
+	in = input(fd.Agent, string(clusterconf.FenceArgs(d, *fd, "")))
+	return fd.Agent, in, isZVM(fd.Agent) && in.Complete()
 }
 
 func isZVM(agent string) bool {
@@ -131,7 +124,7 @@ func Assumptions(c *clusterconf.Config) (out []string) {
 		}
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
-				if agent, in := zvmDevice(c, d); isZVM(agent) && err == nil && in.Port != "" {
+				if agent, in, simulated := zvmDevice(c, d); simulated && err == nil {
 					add(&real, n.Name)
 					for _, s := range in.Members {
 						add(&systems, s)
@@ -550,7 +543,7 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 			return func() {}
 		}
 	}
-	if (isZVM(a.Agent) || w.story != nil) && w.fences.hv != nil && in.Port != "" {
+	if (isZVM(a.Agent) || w.story != nil) && w.fences.hv != nil && in.Complete() {
 		return w.fences.hv.StartAgent(h, in, func(o zvm.Outcome) {
 			e := method.Ended{}
 			switch {

@@ -23,7 +23,7 @@ type zvmLayout struct {
 func zvmInputs(c *clusterconf.Config, n clusterconf.Node) (all []vmsim.Input) {
 	for _, m := range n.Methods {
 		for _, d := range m.Devices {
-			if agent, in := zvmDevice(c, d); isZVM(agent) && in.Port != "" && len(in.Members) > 0 {
+			if _, in, simulated := zvmDevice(c, d); simulated {
 				all = append(all, in)
 			}
 		}

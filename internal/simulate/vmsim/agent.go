@@ -138,6 +138,9 @@ type Input struct {
 	SkipWaitOn   bool
 }
 
+// Complete reports whether it names a guest and a system.
+func (in Input) Complete() bool { return in.Port != "" && len(in.Members) > 0 }
+
 // ReadInput reads it.
 func ReadInput(stdin string) Input {
 	in := Input{Action: fenceagent.Reboot}
