@@ -92,11 +92,12 @@ journal() {
 		awk -v d="$offset" -v since="$2" '$1 + d >= since {$1 = sprintf("%.3f", $1 + d); sub(/\[[0-9]+\]/, "", $2); print}'
 }
 
-# story GUEST SINCE PATTERN: like show, for the matching lines of the journal, merged
-# with what z/VM did. Times are seconds after SINCE.
+# story GUEST SINCE PATTERN ["TIME TEXT"]: like show, for the matching lines of the journal,
+# merged with what z/VM did. Times are seconds after SINCE.
 story() {
 	output=$({
 		journal "$1" "$2" | grep -E -- "$3"
+		if [ $# = 4 ]; then echo "$4"; fi
 		awk -v since="$2" '$1 >= since {print $1, "z/VM:", $2, ($3 == "logoff" ? "is off: its emulator has ended" : "is logged on")}' "$dir/power.log"
 	} | sort -s -n -k 1,1 | awk -v since="$2" '{$1 = sprintf("%5.1f s ", $1 - since); print}')
 	indent <<<"$output"
