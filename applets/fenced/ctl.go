@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
@@ -210,5 +211,8 @@ func (m *machine) stream(w http.ResponseWriter, r *http.Request, wa *watcher) {
 // would let others start them.
 func (m *machine) busy(ctx context.Context) bool {
 	weight, err := m.find(ctx, fenced.Weight{})
-	return err == nil && weight > 0
+	if err != nil {
+		return daemon.AnyKept(m.d.Env.FS)
+	}
+	return weight > 0
 }

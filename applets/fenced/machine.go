@@ -198,6 +198,8 @@ func (m *machine) find(ctx context.Context, q fenced.Question) (uint32, error) {
 		defer cancel()
 		st, err := m.engine.Status(ctx)
 		return uint32(max(st.Total-st.Needed, 0)), err
+	case fenced.Busy:
+		return bit(daemon.AnyKept(m.d.Env.FS)), nil
 	case fenced.InUse:
 		err = m.o.uncontrolled(m.d.Env.FS)
 	case fenced.Linked:

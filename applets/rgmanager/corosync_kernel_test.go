@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/platform/corosync/corotest"
@@ -200,7 +201,7 @@ func TestCorosync(t *testing.T) {
 		n1.cmd.Process.Signal(syscall.SIGSTOP) // it is not to notice
 		c.Nodes[0].Kill()
 		n1.kill(syscall.SIGKILL)
-		os.Remove(filepath.Join(n1.root, keptFile)) // gone with the machine
+		os.Remove(filepath.Join(n1.root, daemon.KeptFile)) // gone with the machine
 		n2.members(2)
 		n2.in("web", rgm.Started, 1)
 		off(n1, 1, n2)
@@ -294,7 +295,7 @@ func TestCorosync(t *testing.T) {
 		_ = syscall.Kill(n1.pid("web"), syscall.SIGKILL)
 		os.Remove(filepath.Join(l.shared, "fail.stop"))
 		os.Remove(filepath.Join(l.shared, "web.n1.pid"))
-		os.Remove(filepath.Join(n1.root, keptFile))
+		os.Remove(filepath.Join(n1.root, daemon.KeptFile))
 		n2.members(2)
 		off(n1, 1, n2)
 		n3.in("web", rgm.Started, 2)

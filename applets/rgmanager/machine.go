@@ -31,9 +31,6 @@ const (
 	// engineLimit is how long the start waits for corosync. Our choice: a boot may
 	// take that long; systemd starts the daemon again.
 	engineLimit = 10 * time.Minute
-	// keptFile holds what is in this node's hands, for the next process. It
-	// must not survive a boot.
-	keptFile = daemon.RunDir + "/rgmanager.services"
 	// refreshEvery is how often it is looked for a configuration that another
 	// daemon took over. Our choice: ticks come more often with a short token.
 	refreshEvery = time.Second
@@ -260,19 +257,19 @@ func (m *machine) line(level slog.Level, service, resource, text string) {
 
 // kept reads what the process before this one had in its hands.
 func (m *machine) kept() []rgm.Kept {
-	f, err := m.d.Env.FS.Open(keptFile)
+	f, err := m.d.Env.FS.Open(daemon.KeptFile)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil || info.Size() > maxKept {
-		m.d.Errorf("read %s: it has more than %d bytes; every service is stopped and started", keptFile, maxKept)
+		m.d.Errorf("read %s: it has more than %d bytes; every service is stopped and started", daemon.KeptFile, maxKept)
 		return nil
 	}
 	var kept []rgm.Kept
 	if err := json.NewDecoder(f).Decode(&kept); err != nil {
-		m.d.Errorf("read %s: %v; every service is stopped and started", keptFile, err)
+		m.d.Errorf("read %s: %v; every service is stopped and started", daemon.KeptFile, err)
 		return nil
 	}
 	return kept
@@ -284,7 +281,7 @@ func (m *machine) save(kept []rgm.Kept) {
 	}
 	text, err := json.Marshal(kept)
 	if err == nil {
-		err = m.d.Env.FS.WriteFile(keptFile, text, 0o600)
+		err = m.d.Env.FS.WriteFile(daemon.KeptFile, text, 0o600)
 	}
 	m.unsaved = nil
 	if err != nil {

@@ -118,7 +118,7 @@ func (c *Core) take(ev Event) {
 	case Join:
 		c.join.wanted, c.join.leave = true, false
 	case Leave:
-		c.join.wanted, c.join.leave = false, true
+		c.join.wanted, c.join.leave, c.join.busy = false, true, ev.Busy
 	case Before:
 		c.join.before = ev.Nodes
 	case Ended:

@@ -9,6 +9,7 @@ import (
 
 // joining is this node's way into the fence domain, and out of it.
 type joining struct {
+	busy          bool // see Leave
 	wanted, leave bool
 	unfence       unfencing
 	// before is the domain as the previous daemon of this node knew it.
@@ -40,7 +41,11 @@ func (c *Core) advanceJoin() {
 	c.sent.join = false
 	if c.join.leave && !c.sent.leave {
 		c.sent.leave = true
-		c.send(command{kind: kindLeave})
+		if c.join.busy && c.st.version != 1 {
+			c.send(command{kind: kindLeaveBusy})
+		} else {
+			c.send(command{kind: kindLeave})
+		}
 	}
 	c.tellRaceInput(mine)
 }

@@ -247,6 +247,8 @@ func (n *node) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()
 			return
 		}
 		answer(0, nil)
+	case fenced.Busy:
+		answer(bit[n.rgmanager == "silent"], nil)
 	case fenced.HandOver:
 		switch n.rgmanager {
 		case "":

@@ -277,9 +277,11 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 // applyMember takes the commands that only members of the domain may send.
 func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c command) {
 	switch c.kind {
-	case kindLeave:
+	case kindLeave, kindLeaveBusy:
 		s.remove(from.Node)
-		s.record(from.Node).fate = fateLeft
+		if s.record(from.Node).fate = fateLeft; c.kind == kindLeaveBusy {
+			s.record(from.Node).fate = fateUnknown
+		}
 		s.change++
 		s.note(noteLeft, from.Node)
 	case kindExternal:

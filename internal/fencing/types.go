@@ -50,6 +50,9 @@ type Config struct {
 	Unfence bool
 	// Events lets voters speed up a failover.
 	Events bool
+	// Newest makes the core act as a release that knows no later version of the
+	// protocol, for simulations. 0 means that of this release.
+	Newest uint8
 }
 
 // Node is a node of the configuration.
@@ -346,7 +349,11 @@ type (
 	Join struct{}
 	// Leave asks to leave it (fence_tool leave). Whether file systems or
 	// services are in use is for the shell to find out before.
-	Leave struct{}
+	Leave struct {
+		// Busy says that services may still run on this node. The others then call
+		// it unknown instead of left, unless one of them is an older release.
+		Busy bool
+	}
 	// Before tells a new daemon what Domain said last on this node, in this life of
 	// the engine. It comes before Join.
 	Before struct{ Nodes []cluster.NodeID }

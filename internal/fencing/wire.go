@@ -32,20 +32,21 @@ const (
 type kind uint8
 
 const (
-	kindClean    kind = iota + 1 // this daemon is new: its node is not a victim
-	kindJoin                     // join the domain; with who is to be fenced if it is new
-	kindLeave                    // leave the domain
-	kindStart                    // ready for a change
-	kindDone                     // a victim is one no more
-	kindFailed                   // an attempt failed
-	kindComplete                 // a change is done
-	kindExternal                 // fence_node fenced a node
-	kindOverride                 // a person vouches for a victim
-	kindRace                     // what decides races has changed
-	kindRaceAck                  // and is known
-	kindStale                    // this daemon was in another domain: its node is to be fenced
-	kindShot                     // a victim is being fenced, and stays one; or no longer is (version 2)
-	kindDisarm                   // nobody is to be fenced for a time (version 2)
+	kindClean     kind = iota + 1 // this daemon is new: its node is not a victim
+	kindJoin                      // join the domain; with who is to be fenced if it is new
+	kindLeave                     // leave the domain
+	kindStart                     // ready for a change
+	kindDone                      // a victim is one no more
+	kindFailed                    // an attempt failed
+	kindComplete                  // a change is done
+	kindExternal                  // fence_node fenced a node
+	kindOverride                  // a person vouches for a victim
+	kindRace                      // what decides races has changed
+	kindRaceAck                   // and is known
+	kindStale                     // this daemon was in another domain: its node is to be fenced
+	kindShot                      // a victim is being fenced, and stays one; or no longer is (version 2)
+	kindDisarm                    // nobody is to be fenced for a time (version 2)
+	kindLeaveBusy                 // leave the domain, but services may still run on this node (version 2)
 )
 
 // command is a message: version uint8 @0, kind uint8 @1, time int64 @2, then
@@ -208,7 +209,7 @@ func decodeCommand(b []byte) (command, error) {
 // body reads the fields that a command's kind has.
 func (d *decoder) body(c *command) {
 	switch c.kind {
-	case kindClean, kindLeave, kindStale:
+	case kindClean, kindLeave, kindLeaveBusy, kindStale:
 	case kindJoin:
 		for range d.Count(maxNodes, 6) {
 			c.nodes = append(c.nodes, named{d.Node(), d.Text()})

@@ -45,7 +45,7 @@ func drawOp(t *rapid.T) Op {
 func TestCommand_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		c := command{version: version, kind: kind(rapid.IntRange(int(kindClean), int(kindDisarm)).Draw(t, "kind")), time: drawTime(t, "time")}
+		c := command{version: version, kind: kind(rapid.IntRange(int(kindClean), int(kindLeaveBusy)).Draw(t, "kind")), time: drawTime(t, "time")}
 		switch c.kind {
 		case kindJoin:
 			for range rapid.IntRange(0, 5).Draw(t, "nodes") {
@@ -141,7 +141,7 @@ func TestCommand_Bytes(t *testing.T) {
 
 // FuzzCommand: no message makes the decoder panic or a state machine fall over.
 func FuzzCommand(f *testing.F) {
-	for k := kindClean; k <= kindDisarm; k++ {
+	for k := kindClean; k <= kindLeaveBusy; k++ {
 		f.Add(command{kind: k, node: 2, nodes: []named{{2, "CNODE2"}}, op: Op{Name: "CNODE2"}}.encode())
 	}
 	f.Add([]byte{1, byte(kindJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff})
@@ -319,7 +319,7 @@ func wireOf(version uint8) string {
 	var out strings.Builder
 	last := kindStale
 	if version >= 2 {
-		last = kindDisarm
+		last = kindLeaveBusy
 	}
 	for k := kindClean; k <= last; k++ {
 		c := command{version: version, kind: k, change: 1<<40 + 8, node: 9, id: 10, ring: 11, how: HowMember, op: op, nodes: []named{{12, "a"}, {13, ""}}, weight: 14, master: 15, on: true, until: at(36), by: "root: why", time: at(16)}

@@ -37,6 +37,9 @@ type Options struct {
 	AssumeIdle time.Duration
 	// Debug logs what rgmanager logs at its debug level, too.
 	Debug bool
+	// Newest makes the core act as a release that knows no later version of the
+	// protocol, for simulations. 0 means Version.
+	Newest uint8
 }
 
 // RetryAfter is how long a service waits that no node could start, before it

@@ -1,6 +1,7 @@
 package rgm
 
 import (
+	"cmp"
 	"errors"
 	"hash/fnv"
 	"slices"
@@ -30,7 +31,7 @@ var errOutside = errors.New("the other nodes have a release that this one does n
 func (c *Core) stamp() stamp { return stamp{c.st.version, unix(c.now)} }
 
 // Versions implements cluster.Versioned, as the next methods do.
-func (m machine) Versions() (oldest, newest uint8) { return Oldest, Version }
+func (m machine) Versions() (oldest, newest uint8) { return Oldest, cmp.Or(m.c.opt.Newest, Version) }
 
 func (m machine) Agreed(a cluster.Agreement) {
 	c := m.c

@@ -300,7 +300,7 @@ func (d *Daemon) unfence() {
 func (d *Daemon) end(silently bool) {
 	if !d.over {
 		d.Close()
-		d.world.End(silently)
+		d.world.End(silently || d.ending.busy)
 	}
 }
 

@@ -27,6 +27,8 @@ const (
 // ending is how far the daemon's end in order has come.
 type ending struct {
 	begun, leaving bool
+	// busy: services may still run here, so the others must not hear a good-bye.
+	busy bool
 	// heard is when rgmanager last answered, and since when this node could leave
 	// but for something that relies on fencing.
 	heard, since time.Time
@@ -53,7 +55,7 @@ func (d *Daemon) Terminate() {
 	}
 	d.ending.begun = true
 	if !d.core.Info().Joined {
-		d.end(false)
+		d.askBusy(func() { d.end(false) })
 		return
 	}
 	d.world.Ask(Restarting{}, func(n uint32, err error) {
@@ -104,7 +106,7 @@ func (d *Daemon) release() {
 			d.ending.since = now
 		}
 		if err == nil {
-			d.leave()
+			d.askBusy(d.leave)
 			return
 		}
 		d.waitFor(fmt.Sprintf("cannot leave the fence domain: %v; unmount it, or end what uses it", err))
@@ -117,15 +119,27 @@ func (d *Daemon) release() {
 	})
 }
 
+// askBusy finds out whether rgmanager has left services running. An rgmanager that starts
+// on another node would not know of them, and takes "left in order" to mean that none runs.
+func (d *Daemon) askBusy(then func()) {
+	d.world.Ask(Busy{}, func(n uint32, err error) {
+		d.ending.busy = n > 0 || err != nil
+		then()
+	})
+}
+
 func (d *Daemon) leave() {
 	d.ending.leaving = true
+	if d.ending.busy {
+		d.log(slog.LevelWarn, "services may still be running here, so other nodes will not start them: start rgmanager here again, or fence this node")
+	}
 	d.world.After(leaveLimit, func() {
 		if !d.over {
 			d.log(slog.LevelError, "the fence domain did not hear in %v that this node leaves: the others may fence it", leaveLimit)
 			d.end(false)
 		}
 	})
-	d.Step(fencing.Leave{})
+	d.Step(fencing.Leave{Busy: d.ending.busy})
 }
 
 // left ends a daemon whose node has left the domain, if that is what it waits for.

@@ -85,6 +85,9 @@ type (
 	// InUse asks whether something on this node relies on fencing, such as a lock
 	// space. The error says what.
 	InUse struct{}
+	// Busy asks whether rgmanager's list for its next process has any service: not 0
+	// if it does. rgmanager need not be running.
+	Busy struct{}
 	// Restarting asks whether this process is ended only to be started again: 1 if
 	// it is. Without an answer it is not, which is the careful side.
 	Restarting struct{}
@@ -99,6 +102,7 @@ func (HandOver) question()   {}
 func (Linked) question()     {}
 func (SpareVotes) question() {}
 func (InUse) question()      {}
+func (Busy) question()       {}
 func (Restarting) question() {}
 
 // Errors of answers. All others mean that the daemon answered, and refused.
