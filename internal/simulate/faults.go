@@ -138,111 +138,175 @@ func (w *world) fault() {
 	if len(w.services) == 0 {
 		return
 	}
-	h, s, now := w.anyHost(), w.anyService(), w.sim.Now()
+	h, s := w.anyHost(), w.anyService()
 	w.faults++
-	if w.disk != nil && w.chance(diskFaults) {
+	switch {
+	case w.disk != nil && w.chance(diskFaults):
 		w.disk.Fault(w.disk.Members[w.rng.IntN(len(w.disk.Members))])
-		return
-	}
-	if w.cfg.Together && len(w.hosts) > 1 && w.chance(togetherFaults) {
+	case w.cfg.Together && len(w.hosts) > 1 && w.chance(togetherFaults):
 		w.pauseSome()
-		return
-	}
-	if w.cfg.Events > 0 && h.watched && w.chance(w.cfg.Events) {
+	case w.cfg.Events > 0 && h.watched && w.chance(w.cfg.Events):
 		w.eventFault(h, s)
-		return
-	}
-	if w.cfg.Shortages > 0 && w.chance(w.cfg.Shortages) {
+	case w.cfg.Shortages > 0 && w.chance(w.cfg.Shortages):
 		w.shortage(h, s)
-		return
+	case w.cfg.HandOvers > 0 && w.chance(w.cfg.HandOvers):
+		h.mute()
+	default:
+		w.commonFault(h, s)
 	}
-	note := func(format string, args ...any) { w.line(h.id, true, rgm.LevelInfo, format, args...) }
+}
+
+// commonFault is one of the faults that every run has. The numbers are percentiles.
+func (w *world) commonFault(h *host, s *service) {
+	const byPeople = 78
 	n := w.rng.IntN(100)
-	if w.cfg.Calm && n >= 78 {
-		n = w.rng.IntN(78)
+	if w.cfg.Calm && n >= byPeople {
+		n = w.rng.IntN(byPeople)
 	}
 	switch {
 	case n < 10:
-		if h.power {
-			h.off("it crashed")
-			h.bootLater()
-		}
+		h.crash()
 	case n < 22:
-		if h.power && !w.sim.Frozen(h.id) {
-			note("%s is frozen", h.name)
-			h.freeze()
-			h.thawIn(w.between(200*time.Millisecond, 40*time.Second))
-		}
+		h.pause()
 	case n < 30:
 		w.split()
 	case n < 46:
-		// Something of a service ends by itself.
-		if o := w.host(s.node); o != nil && len(s.checked) > 0 {
-			part := s.checked[w.rng.IntN(len(s.checked))]
-			w.line(o.id, true, rgm.LevelInfo, "%s of %s fails", part, s.name)
-			o.set(s.name+"/"+part, broken)
-			if o.proc != nil {
-				p := o.proc
-				w.sim.After(w.upTo(10*time.Second), func() {
-					o.run(func() {
-						if !p.dead {
-							p.Step(rgm.Check{Service: s.name})
-						}
-					})
-				})
-			}
-		}
+		w.breakPart(s)
 	case n < 52:
-		if h.power {
-			note("%s cannot be started on %s for a while", s.name, h.name)
-			h.startBad[s.name] = now + w.lasts(w.upTo(30*time.Second))
-		}
+		h.spoil(h.startBad, s, 30*time.Second, "%s cannot be started on %s for a while")
 	case n < 54:
-		if h.power {
-			note("%s cannot be stopped on %s for a while", s.name, h.name)
-			h.stopBad[s.name] = now + w.lasts(w.upTo(15*time.Second))
-		}
+		h.spoil(h.stopBad, s, 15*time.Second, "%s cannot be stopped on %s for a while")
 	case n < 60:
-		if h.power {
-			note("agents of %s on %s are slow for a while", s.name, h.name)
-			h.slow[s.name] = now + w.lasts(w.upTo(20*time.Second))
-		}
+		h.spoil(h.slow, s, 20*time.Second, "agents of %s on %s are slow for a while")
 	case n < 66:
-		w.line(0, true, rgm.LevelInfo, "fencing fails for a while")
-		if w.fences != nil {
-			w.fences.fail(w.upTo(2 * time.Minute))
-			return
-		}
-		w.fenceBad = now + w.upTo(30*time.Second)
-	case n < 70:
-		if h.power && h.engine && !w.sim.Frozen(h.id) {
-			h.loseEngine()
-		}
-	case n < 72 && w.fences != nil:
-		if d := h.fenced; d != nil && !w.sim.Frozen(h.id) {
-			note("fenced of %s is killed", h.name)
-			d.end()
-			w.sim.Kill(d.engine)
-			h.After(w.between(200*time.Millisecond, 5*time.Second), h.startFenced)
-		}
-	case n < 78:
-		if p := h.proc; p != nil && !w.sim.Frozen(h.id) {
-			note("rgmanager of %s is killed", h.name)
-			p.kill()
-			life := h.life
-			w.sim.After(w.between(200*time.Millisecond, 5*time.Second), func() { h.startProc(life) })
-		}
+		w.spoilFencing()
 	case n < 82:
-		if p := h.proc; p != nil && !w.sim.Frozen(h.id) {
-			keep := w.chance(50)
-			note("rgmanager of %s is restarted, services kept: %v", h.name, keep)
-			p.Step(rgm.Shutdown{Keep: keep})
+		if !w.sim.Frozen(h.id) {
+			h.endDaemon(n)
 		}
 	case n < 84:
 		w.update()
 	default:
 		w.person(h, s)
 	}
+}
+
+// note writes a line about a fault of the host.
+func (h *host) note(format string, args ...any) { h.w.line(h.id, true, rgm.LevelInfo, format, args...) }
+
+func (h *host) crash() {
+	if h.power {
+		h.off("it crashed")
+		h.bootLater()
+	}
+}
+
+func (h *host) pause() {
+	if h.power && !h.w.sim.Frozen(h.id) {
+		h.note("%s is frozen", h.name)
+		h.freeze()
+		h.thawIn(h.w.between(200*time.Millisecond, 40*time.Second))
+	}
+}
+
+// breakPart makes something of a service end by itself.
+func (w *world) breakPart(s *service) {
+	h := w.host(s.node)
+	if h == nil || len(s.checked) == 0 {
+		return
+	}
+	part := s.checked[w.rng.IntN(len(s.checked))]
+	h.note("%s of %s fails", part, s.name)
+	h.set(s.name+"/"+part, broken)
+	if p := h.proc; p != nil {
+		w.sim.After(w.upTo(10*time.Second), func() {
+			h.run(func() {
+				if !p.dead {
+					p.Step(rgm.Check{Service: s.name})
+				}
+			})
+		})
+	}
+}
+
+// spoil makes the agents of a service misbehave for up to d. format gets the names of
+// the service and the host.
+func (h *host) spoil(until map[string]time.Duration, s *service, d time.Duration, format string) {
+	if w := h.w; h.power {
+		h.note(format, s.name, h.name)
+		until[s.name] = w.sim.Now() + w.lasts(w.upTo(d))
+	}
+}
+
+func (w *world) spoilFencing() {
+	w.line(0, true, rgm.LevelInfo, "fencing fails for a while")
+	if w.fences != nil {
+		w.fences.fail(w.upTo(2 * time.Minute))
+		return
+	}
+	w.fenceBad = w.sim.Now() + w.upTo(30*time.Second)
+}
+
+// endDaemon ends one of the host's daemons. n is the percentile of commonFault.
+func (h *host) endDaemon(n int) {
+	w, d, p, life := h.w, h.fenced, h.proc, h.life
+	switch {
+	case n < 70:
+		if h.power && h.engine {
+			h.loseEngine()
+		}
+	case n < 72 && w.fences != nil:
+		if d != nil {
+			h.note("fenced of %s is killed", h.name)
+			d.end()
+			w.sim.Kill(d.engine)
+			h.After(w.between(200*time.Millisecond, 5*time.Second), h.startFenced)
+		}
+	case p == nil:
+	case n < 78:
+		h.note("rgmanager of %s is killed", h.name)
+		p.kill()
+		w.sim.After(w.between(200*time.Millisecond, 5*time.Second), func() { h.startProc(life) })
+	default:
+		keep := w.chance(50)
+		h.note("rgmanager of %s is restarted, services kept: %v", h.name, keep)
+		p.Step(rgm.Shutdown{Keep: keep})
+	}
+}
+
+// mute keeps fenced and rgmanager of the host from hearing each other for a while. Of
+// what fenced has to say meanwhile, only the last arrives.
+func (h *host) mute() {
+	w, d := h.w, h.fenced
+	if d == nil || w.sim.Frozen(h.id) || h.muted() {
+		return
+	}
+	span := w.lasts(w.upTo(45 * time.Second)) // fenced gives up after 30 s
+	w.count("muted daemons")
+	h.note("fenced and rgmanager of %s do not hear each other for %v", h.name, span.Round(time.Millisecond))
+	h.mutedUntil = w.sim.Now() + span
+	w.sim.After(span, func() { h.run(func() { h.fenced.tell() }) })
+	if w.chance(30) {
+		w.count("hand-overs")
+		h.note("fenced of %s is stopped", h.name)
+		w.fences.left[d.Self()] = true
+		for _, s := range w.services {
+			s.settle(h) // a node that leaves in order speaks for its earlier lives, too
+		}
+		d.Terminate()
+	}
+}
+
+func (h *host) muted() bool { return h.w.sim.Now() < h.mutedUntil }
+
+// release is the newest version of rgmanager's protocol that a starting daemon knows,
+// 0 for that of this release.
+func (w *world) release() uint8 {
+	if !w.cfg.Releases || w.chance(70) {
+		return 0
+	}
+	w.count("older releases")
+	return uint8(rgm.Oldest + w.rng.IntN(rgm.Version-rgm.Oldest))
 }
 
 // shortage leaves a node without descriptors, processes or memory for a while, or
@@ -312,9 +376,8 @@ func (w *world) pauseSome() {
 	if k < len(all) && w.chance(30) {
 		h := w.hosts[all[k]]
 		w.sim.After(w.lasts(at+w.upTo(last)), func() {
-			if !w.calm && h.power {
-				h.off("it crashed")
-				h.bootLater()
+			if !w.calm {
+				h.crash()
 			}
 		})
 	}

@@ -262,7 +262,8 @@ func (h *host) startFenced() {
 		return
 	}
 	d := &fdaemon{h: h, engine: e, stopped: map[cluster.Member]bool{}, known: map[cluster.NodeID]known{}}
-	d.Daemon = fenced.New(d, nil)
+	newest := min(h.w.release(), 1) // fenced has two versions
+	d.Daemon = fenced.New(d, func(c fencing.Config) fencing.Config { c.Newest = newest; return c })
 	h.fenced = d
 	if d.Start(h.domain) != nil {
 		d.end()
@@ -336,7 +337,8 @@ func (d *fdaemon) Ask(q fenced.Question, answer func(uint32, error)) (cancel fun
 		switch {
 		case len(d.h.w.services) == 0: // a story says what they are worth
 		case p != nil:
-			return vmsim.Weigh(p.Daemon, q, d.After, answer)
+			late := func(t time.Duration, do func()) { d.After(max(t, d.h.mutedUntil-d.h.w.sim.Now()), do) }
+			return vmsim.Weigh(p.Daemon, q, late, answer)
 		default:
 			d.After(time.Millisecond, func() { answer(0, fenced.ErrNotRunning) })
 		}
@@ -346,12 +348,18 @@ func (d *fdaemon) Ask(q fenced.Question, answer func(uint32, error)) (cancel fun
 				answer(0, fenced.ErrNotRunning)
 				return
 			}
+			if d.h.muted() {
+				answer(0, fenced.ErrNoAnswer)
+				return
+			}
 			p.Shutdown(false)
 			answer(0, nil)
 		})
 	case fenced.SpareVotes:
 		st, err := d.engine.Status(context.Background())
 		answer(uint32(max(st.Total-st.Needed, 0)), err)
+	case fenced.Busy:
+		answer(uint32(len(d.h.kept)), nil)
 	case fenced.DiskMaster:
 	default:
 		answer(0, nil)
@@ -642,7 +650,7 @@ func (d *fdaemon) hold(n fencing.NodeView, o *host, self bool) {
 
 // tell has rgmanager of the same host hear what fenced says; nil says nothing.
 func (d *fdaemon) tell() {
-	if d == nil || d.dead || d.h.proc == nil {
+	if d == nil || d.dead || d.h.proc == nil || d.h.muted() {
 		return
 	}
 	for _, n := range d.Core().Nodes() {

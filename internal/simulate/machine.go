@@ -32,6 +32,7 @@ type host struct {
 	offFrom, frozenFrom time.Duration
 	thawedAt            time.Duration
 	engineFrom          time.Duration // when its engine started
+	mutedUntil          time.Duration // its fenced and rgmanager do not hear each other
 	shooting            bool
 	fenced              *fdaemon
 	qdiskd              *qdaemon

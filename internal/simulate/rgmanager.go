@@ -38,7 +38,7 @@ func (h *host) startProc(life int) {
 			return
 		}
 		p := &proc{h: h, engine: e, told: map[cluster.NodeID]uint64{}}
-		p.Daemon = rgmanager.New(p, rgm.Options{Awake: func() bool {
+		p.Daemon = rgmanager.New(p, rgm.Options{Newest: h.w.release(), Awake: func() bool {
 			paused := h.paused
 			h.paused = false
 			return !paused

@@ -67,6 +67,12 @@ type Config struct {
 	// Events is how many of a hundred faults z/VM reports to fenced, truly or not
 	// (eventFaults). With 0 it reports nothing. It needs Fencing.
 	Events int
+	// HandOvers is how many of a hundred faults are these: fenced and rgmanager of a node
+	// do not hear each other for a while, and fenced may be stopped meanwhile. It needs Fencing.
+	HandOvers int
+	// Releases gives each daemon that starts a random release, as in an update that goes
+	// back and forth: it knows only the protocol versions of that release.
+	Releases bool
 	// Stop, if set, is asked at every step; true ends the run (Result.Stopped).
 	Stop func() bool
 }
