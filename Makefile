@@ -32,6 +32,8 @@ GATE  := bin/tools/testgate
 # Time limit of one package's tests, for a machine that is four times slower.
 TEST_TIMEOUT          ?= 30m
 TEST_TIMEOUT_EMULATED ?= 40m
+# Packages that are tested at a time. Tests with real daemons wait most of their time.
+RACE_PACKAGES         ?= $(shell echo $$((2 * $$(nproc))))
 FUZZTIME              ?= 10s
 # make soak: how many stories, and the seed of the first.
 SEEDS                 ?= 1000000
@@ -140,7 +142,7 @@ test-tools: tools ## the tests of the programs in tools
 # makes every process sleep for a second at its end.
 test-race: tools
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=10 $(GATE) run -stage race -out bin/test/race.json -- \
-		go test -json -race -timeout $(TEST_TIMEOUT) $(PACKAGES)
+		go test -json -race -p $(RACE_PACKAGES) -timeout $(TEST_TIMEOUT) $(PACKAGES)
 
 test-browser: build ## the manual's cluster, built by clicks in Chromium; screenshots in bin/screenshots
 	tools/browser/run -v
@@ -160,7 +162,7 @@ empty :=
 space := $(empty) $(empty)
 test-kernel: tools test-guest ## the tests as s390x on Debian's s390x kernel, booted under emulation
 	$(GATE) run -stage kernel -out bin/test/kernel.json -- \
-		bin/tools/vm test -arch s390x -short -packages $(subst $(space),$(comma),$(KERNEL_PACKAGES)) \
+		bin/tools/vm test -arch s390x -guests 2 -short -packages $(subst $(space),$(comma),$(KERNEL_PACKAGES)) \
 		-modules $(subst $(space),$(comma),$(KERNEL_MODULES)) -limit $(TEST_TIMEOUT_EMULATED) $(PACKAGES)
 
 test-guest: tools ## a cluster of one s390x guest with real corosync, from start to stop
