@@ -19,7 +19,7 @@ var help = []struct{ command, text string }{
     -w               wait until the node is a member
     -q               wait until the cluster is quorate
     -t SECONDS       limit of the waiting
-    -m ADDR          accepted; there is no multicast any more
+    -m ADDR          accepted; multicast is no longer used
     -C MODULE        accepted
     -o NAME          accepted
     -i ID            accepted

@@ -29,7 +29,7 @@ func (t *tool) leave() error {
 	defer e.Close()
 	stay := func() {}
 	if t.remove {
-		// The votes of this node must not count for the others any more.
+		// The votes of this node must no longer count for the others.
 		if stay, err = t.giveUpVotes(e); err != nil {
 			return t.die("Error leaving cluster: %s", text(err))
 		}
@@ -100,7 +100,7 @@ func (t *tool) shutdown(ctx context.Context, how corosync.Shutdown, pid *int) er
 	return c.TryShutdown(ctx, how)
 }
 
-// gone waits until corosync lets nobody in any more, its process has ended and
+// gone waits until corosync refuses connections, its process has ended and
 // systemd has noticed: a join right after it would fail before that.
 func (t *tool) gone(ctx context.Context, pid int) error {
 	ctx, cancel := context.WithTimeout(ctx, exitLimit)

@@ -18,9 +18,9 @@ type request struct {
 	faults []string
 }
 
-// parse reads a command line as the original did: it never fails. Options that
-// it does not know are complained about and passed over, operands too, without
-// a word; the last of -L and -f decides. -h ends it at once. The long options
+// parse reads a command line as the original did: it never fails. It warns
+// about unknown options and ignores them. It ignores operands without a
+// warning. The last of -L and -f decides. -h ends it at once. The long options
 // and -y are ours.
 func parse(name string, args []string) request {
 	r := request{verbosity: 1}

@@ -1,6 +1,6 @@
 // Package phasim is the command line of the simulated AIX, RSCT and PowerHA
 // environment. By the name of a simulated command it is that command, and
-// only below a simulation, so that it never stands in for a real one.
+// only below a simulation, so that it never replaces a real one.
 package phasim
 
 import (

@@ -19,7 +19,7 @@ type voter struct {
 	name   string
 	limit  time.Duration // for each call
 	next   chan ballot   // the newest alone
-	failed func(error)   // the engine has no use for this daemon any more
+	failed func(error)   // the engine no longer needs this daemon
 	cast   bool          // as last told; of the daemon's loop
 	over   atomic.Bool   // the device is being taken away
 }
@@ -42,7 +42,7 @@ func (v *voter) vote(ctx context.Context, p quorumdisk.Poll, follows bool) bool 
 	back := v.cast && !p.Cast
 	v.cast = p.Cast
 	select {
-	case <-v.next: // an older one that nobody needs any more
+	case <-v.next: // an older one that is no longer needed
 	default:
 	}
 	v.next <- b
@@ -57,7 +57,7 @@ func (v *voter) vote(ctx context.Context, p quorumdisk.Poll, follows bool) bool 
 	}
 }
 
-// end is called before the device is taken away: no vote counts any more.
+// end is called before the device is taken away: after that, no vote counts.
 func (v *voter) end() { v.over.Store(true) }
 
 // run is the goroutine; it ends with ctx.

@@ -271,7 +271,7 @@ func (t *clustatCmd) members() (*rgmctl.Status, error) {
 		text, hint := "Connection refused", err.Error()
 		switch {
 		case !daemon.OnCorosync(t.env) && errors.Is(err, cluster.ErrNotRunning):
-			text, hint = "No such file or directory", "nobody is on the embedded engine: fenced, rgmanager or qdiskd makes this node a member"
+			text, hint = "No such file or directory", "no daemon is using the embedded engine; start fenced, rgmanager or qdiskd to make this node a member"
 		case errors.Is(err, cluster.ErrNotRunning), errors.Is(err, corosync.ErrNotRunning):
 			text, hint = "No such file or directory", `corosync is not running on this node; start it with "cman_tool join"`
 		case errors.Is(err, cluster.ErrDenied), errors.Is(err, corosync.ErrNotAllowed), errors.Is(err, os.ErrPermission):

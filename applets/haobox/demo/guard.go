@@ -29,8 +29,8 @@ func (t tool) demoGuard() *cli.Command {
 	}}
 }
 
-// guard is that process: when its standard input ends, nobody tells the story any
-// more. A process between fork and exec still holds the other end of that pipe.
+// guard is that process: when its standard input ends, the demo is over.
+// A process between fork and exec still holds the other end of that pipe.
 func (t tool) guard(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, storyFile)); err != nil {
 		return applet.Exitf(cmdline.ExitUsage, "haobox demo guard: only a story starts it: %v", err)

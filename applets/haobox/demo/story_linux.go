@@ -21,7 +21,7 @@ type story struct {
 	live, color bool
 
 	waits   time.Time // since when, zero: it does not
-	pending string    // the line of waiting that stands on the terminal
+	pending string    // the progress line that the terminal shows now
 }
 
 // Control sequences of a terminal (ECMA-48): CR and EL, SGR.

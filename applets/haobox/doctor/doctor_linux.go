@@ -36,7 +36,7 @@ import (
 	netprobe "github.com/haobox/haobox/platform/probe"
 )
 
-// The limits of the questions, all ours: what is longer than that is no good answer
+// The time limits of the checks, all ours: an answer that takes longer is too slow
 // for a cluster either. haobox(8) has them.
 const (
 	machineLimit   = 15 * time.Second // files and programs of this machine; all questions may share one slow processor

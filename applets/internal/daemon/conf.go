@@ -88,7 +88,7 @@ type notRunning struct {
 }
 
 func (e notRunning) Error() string {
-	return fmt.Sprintf("%s is not running on this node: nobody listens at %s (start it: systemctl start haobox-%s)", e.name, e.socket, e.name)
+	return fmt.Sprintf("%s is not running on this node: nothing is listening on %s (start it: systemctl start haobox-%s)", e.name, e.socket, e.name)
 }
 
 func (e notRunning) Unwrap() error { return e.why }
@@ -236,7 +236,7 @@ func (d *Daemon) take(c *clusterconf.Config, write bool) error {
 
 // Reload reads the configuration file. A file that is bad or has no higher
 // version changes nothing: the log and the error say so. An unchanged file is
-// no error.
+// not an error.
 func (d *Daemon) Reload() error {
 	err := d.reload()
 	if err != nil {

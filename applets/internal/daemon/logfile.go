@@ -21,7 +21,7 @@ type logFile struct {
 	tag   string
 	fault func(text string) // gets the first of several faults
 	queue syslog.Queue[fileLine]
-	stale atomic.Bool // open the file anew
+	stale atomic.Bool // reopen the file
 
 	// These belong to the queue's goroutine.
 	out    platform.File

@@ -197,7 +197,7 @@ type cpgGroup struct {
 	self    cluster.Member
 	conn    *corosync.CPG
 	deliver func(cluster.Event)
-	// ended is closed when nothing is delivered any more.
+	// ended is closed when delivery has stopped.
 	ended chan struct{}
 	quiet atomic.Bool // Close was called: deliver nothing
 
