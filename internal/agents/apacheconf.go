@@ -95,7 +95,7 @@ type rewriter struct {
 	files int
 }
 
-// listen is an address that stands in the output, and in which sections.
+// listen is an address in the output, with the sections it appears in.
 type listen struct {
 	stack []string
 	text  string

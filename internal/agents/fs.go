@@ -618,7 +618,7 @@ func (m mounter) awaitUnmount(ctx context.Context, c *Call, v viewer, mounted []
 		if !c.Bool("force_unmount") || len(v.users(c)) > 0 {
 			return false
 		}
-		// A process that ends cannot be seen here any more a moment
+		// An exiting process disappears from here a moment
 		// before it lets go of its files, and one that looks at the files
 		// of others holds them for that long.
 		o, err := c.Exec(ctx, umountLimit, "umount", noLook, mounted[0].Point)

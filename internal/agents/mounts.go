@@ -24,7 +24,7 @@ type Mount struct {
 	ReadOnly bool
 }
 
-// errMountinfo is a line that is no line of mountinfo.
+// errMountinfo means that a line of mountinfo is malformed.
 var errMountinfo = errors.New("not a line of mountinfo")
 
 // mountTable is the mount table of this process.
@@ -179,8 +179,8 @@ type viewer struct {
 	ours func(x *Mount, foreign bool) bool
 	// copies makes those holders, too, that do no more than have such a mount.
 	copies bool
-	// device is its number, "major:minor", to find those who use what is mounted
-	// nowhere any more (umount -l), or "". node is its file in /dev, to find those who
+	// device is its number, "major:minor", to find the users of a file system that is
+	// no longer mounted (umount -l), or "". node is its file in /dev, to find those who
 	// have that open, or "".
 	device, node string
 }

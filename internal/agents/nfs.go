@@ -143,8 +143,7 @@ func endDaemons(c *Call, kill Kill, names ...string) error {
 	return nil
 }
 
-// nfsStop stops the node's NFS server; with it what it exports is not served
-// any more.
+// nfsStop stops the node's NFS server, so its exports are no longer served.
 func nfsStop(ctx context.Context, c *Call, kill Kill) error {
 	if unit := nfsUnit(c); unit != "" {
 		for _, u := range []string{unit, "rpc-statd.service"} {

@@ -82,7 +82,7 @@ func runOCF(ctx context.Context, c *Call, word string) error {
 	}
 	interval := 0
 	if word == "monitor" && !c.Probe() {
-		interval = 1 // anything but 0: this is no probe
+		interval = 1 // anything but 0: this is not a probe
 	}
 	env := append(environ(),
 		"OCF_ROOT="+ocfRoot, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=0",

@@ -234,7 +234,7 @@ func noNetBIOS(text string) bool { return Yes(sambaGlobal(text, "disablenetbios"
 
 // sambaConf is the given configuration without its own interfaces and pid
 // folder, and with those of the resource in a global section at its end, where
-// no included file can change them any more.
+// no included file can override them.
 func sambaConf(c *Call, text string, ips []netip.Addr, dir string) string {
 	var b strings.Builder
 	b.WriteString(madeFrom(c, c.Param("config_file")))

@@ -83,8 +83,8 @@ func (p *printer) line(depth int, name string, attrs []string) {
 }
 
 // first are the attributes of e: those that are named first, with the value that
-// follows them if they are missing, unless that is "". The name stands in front of
-// the line already.
+// follows them if they are missing, unless that is "". The name is already at the
+// start of the line.
 func first(e *xmldoc.Element, names ...string) (out []string) {
 	show := func(name, value string) {
 		if clusterconf.Secret(e.Name, name) {

@@ -294,8 +294,8 @@ type NodeStatus struct {
 	Expected int
 	// Addresses are those of its links.
 	Addresses []string
-	// Incarnation is the sequence of the ring in which it joined, 0 if it is no
-	// member or that was before our time.
+	// Incarnation is the sequence of the ring in which it joined, 0 if it is not
+	// a member or that was before our time.
 	Incarnation uint64
 	// JoinedAt is when it was seen to join: by this node on corosync, by the
 	// hub on the embedded engine. Zero if unknown.

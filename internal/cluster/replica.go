@@ -20,7 +20,7 @@ type Machine interface {
 	// Snapshot returns the state.
 	Snapshot() []byte
 	// Restore replaces the state. replaced says that there was a state which
-	// is now void: the cluster went on without this member.
+	// is now void: this member was cut off from the cluster.
 	Restore(snapshot []byte, replaced bool)
 	// Changed tells of a view. current says whether this member's state is that
 	// of the cluster; if not, nothing must be decided on it until the Changed
@@ -152,7 +152,7 @@ func (r *Replica) Command(command []byte) []byte {
 }
 
 // Step takes one event of the group, or a Quorum event of the engine, and
-// returns the messages to send. A message that is no frame gives ErrBadFrame
+// returns the messages to send. A message that is not a frame gives ErrBadFrame
 // and changes nothing.
 func (r *Replica) Step(ev Event) (send [][]byte, err error) {
 	switch ev := ev.(type) {
@@ -230,11 +230,11 @@ func (r *Replica) viewChange(v View) {
 	}
 	// A change in the middle of an agreement or transfer starts it again, and one
 	// that lets somebody in who knew no common version begins one.
-	anew := len(v.Joined) > 0 || r.round != nil || r.transfer
-	if !anew && !v.Transitional {
-		anew = r.choose()
+	newRound := len(v.Joined) > 0 || r.round != nil || r.transfer
+	if !newRound && !v.Transitional {
+		newRound = r.choose()
 	}
-	if anew {
+	if newRound {
 		r.round, r.transfer, r.waiting, r.held = map[Member]hello{}, false, false, nil
 		r.announce()
 		r.out = append(r.out, r.hello().encode())

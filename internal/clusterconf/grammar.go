@@ -54,7 +54,7 @@ type elemDef struct {
 	open bool
 	// text: character data is allowed.
 	text bool
-	// rule: the element is a resource of this type. With use, it stands in a
+	// rule: the element is a resource of this type. With use, it is inside a
 	// service, where it is either a reference or a definition; without, in
 	// <resources>, where it is a definition.
 	rule *restree.Rule

@@ -35,7 +35,7 @@ type hurtView struct {
 	opt Options
 
 	ping, pingWait *regexp.Regexp // a command line with ping, and its limit
-	unstable       *regexp.Regexp // names that the kernel gives anew at each boot
+	unstable       *regexp.Regexp // names that the kernel reassigns at each boot
 }
 
 const (

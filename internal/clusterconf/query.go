@@ -17,7 +17,7 @@ var (
 	// ErrNoData is a path that nothing in the file has.
 	//lint:ignore ST1005 the text of the system's error, which scripts see
 	ErrNoData = errors.New("No data available")
-	// ErrBadQuery is a path that is no path.
+	// ErrBadQuery means that a path is malformed.
 	//lint:ignore ST1005 likewise
 	ErrBadQuery = errors.New("Invalid argument")
 )

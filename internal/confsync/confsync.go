@@ -96,7 +96,7 @@ func (k Key) aead() cipher.AEAD {
 type Keys struct {
 	Packet Key
 	// Files has one key that lets others read cluster.conf. Where corosync's own
-	// key is no secret, there is one for each password in the file instead: who
+	// key is not secret, there is one for each password in the file instead: who
 	// asks must know one of them, and learns no other password otherwise.
 	Files []Key
 }
@@ -160,7 +160,7 @@ func (k Keys) Seal(m Message) []byte {
 	return a.Seal(nil, nil, b, nil)
 }
 
-// Open returns false for everything that is no packet of this cluster.
+// Open returns false for anything that is not a packet of this cluster.
 func (k Keys) Open(packet []byte) (m Message, ok bool) {
 	if len(packet) != PacketSize {
 		return Message{}, false

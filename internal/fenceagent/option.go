@@ -119,7 +119,7 @@ func spec(options []Option) []argv.Option {
 type Values struct {
 	options []Option
 	set     map[string]string
-	// Notes are remarks for the debug log: lines that were passed over.
+	// Notes are remarks for the debug log: lines that were ignored.
 	Notes []string
 }
 
@@ -140,7 +140,7 @@ func (v *Values) Text(name string) string {
 	return ""
 }
 
-// Bool returns a Boolean's value. Text that is no boolean was refused or
+// Bool returns a Boolean's value. Text that is not a boolean was refused or
 // dropped when it was read.
 func (v *Values) Bool(name string) bool {
 	b, _ := ParseBool(v.Text(name))

@@ -28,7 +28,7 @@ var (
 	ErrNothing = errors.New("no fence device is used by any node: there is nothing to export")
 	// ErrWord: crmsh has no way to write a value.
 	ErrWord = errors.New("crm has no way to write this value; pcs and pacemaker have")
-	// ErrName means that the name of a node, a fence device or an agent is no plain word.
+	// ErrName means that the name of a node, a fence device or an agent is not a plain word.
 	ErrName = errors.New("a name with blanks or with characters that mean something to a shell cannot be exported")
 )
 

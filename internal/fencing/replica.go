@@ -16,7 +16,7 @@ type replication struct {
 	// usable says that the state is that of the domain.
 	usable bool
 	// stateful says that this daemon was in the domain for a whole change, so others
-	// may rely on what it did. stale says that the domain then went on without it.
+	// may rely on what it did. stale says that it was then cut off from the domain.
 	stateful, stale bool
 	transfers       uint64 // how often the state was received
 	differed        int    // how often it had to be repaired
@@ -93,10 +93,10 @@ func (m *machine) Restore(b []byte, replaced bool) {
 	c.dropJobs()
 	if x := st.victim(c.self.Node); replaced && c.sync.stateful && x != nil && st.forgives(x, c.now) {
 		c.sync.stateful = false
-		c.log(slog.LevelWarn, "the cluster went on without this node while it was disarmed: it joins the fence domain again")
+		c.log(slog.LevelWarn, "this node was cut off from the cluster while it was disarmed: it joins the fence domain again")
 	} else if replaced && c.sync.stateful {
 		c.sync.stale = true
-		c.log(slog.LevelError, "the cluster went on without this node: it does nothing until it is restarted")
+		c.log(slog.LevelError, "this node was cut off from the cluster: it does nothing until it is restarted")
 	}
 }
 

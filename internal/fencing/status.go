@@ -103,7 +103,7 @@ func (c *Core) Domain() []cluster.NodeID {
 	return ids
 }
 
-// Stale says that the domain went on without this node: see Info.
+// Stale says that this node was cut off from the domain: see Info.
 func (c *Core) Stale() bool { return c.sync.stale }
 
 // Transfers counts how often the state was taken over from others: what Nodes

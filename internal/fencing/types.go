@@ -310,8 +310,8 @@ type Info struct {
 	VictimNow cluster.NodeID `json:"victim_now"`
 	Master    cluster.NodeID `json:"master"`
 	Wait      WaitState      `json:"wait"`
-	// Current says that this node knows the state of the domain; Stale that the
-	// cluster went on without it, and it must be restarted.
+	// Current says that this node knows the state of the domain; Stale that it
+	// was cut off from the cluster and must be restarted.
 	Current bool `json:"current"`
 	Stale   bool `json:"stale"`
 	// DisarmedUntil is until when nobody is fenced, zero for armed; Disarmed says

@@ -1,6 +1,6 @@
 // Package goldentest compares what a test produced with golden files: files of
-// the tree that hold what is expected, are reviewed like code, and are written
-// anew by
+// the tree that hold what is expected, are reviewed like code, and are
+// rewritten by
 //
 //	go test -run TestX ./internal/smapi -update
 package goldentest

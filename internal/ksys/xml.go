@@ -49,7 +49,7 @@ func escapeXML(s string) string {
 	return b.String()
 }
 
-// span is where a value stands in the file.
+// span is the position of a value in the file.
 type span struct {
 	from, to int
 	set      bool

@@ -42,7 +42,7 @@ func verdicts() []Verdict { return []Verdict{Wrong, Missing, Changed, Works} }
 // Row is one line of the answer.
 type Row struct {
 	Verdict Verdict `json:"verdict"`
-	// Line is where it stands in the file, 0 for what was added.
+	// Line is its line number in the file, 0 for what was added.
 	Line int `json:"line,omitempty"`
 	// What is the element or the resource, Text what there is to say.
 	What string `json:"what"`

@@ -23,8 +23,8 @@ func rules() []func(*migration, *clusterconf.Config) {
 	}
 }
 
-// gone are attributes, or with none whole elements, that nothing reads any more. The
-// corrected file is without them.
+// gone are attributes, or with none whole elements, that are no longer read. The
+// corrected file leaves them out.
 var gone = []struct{ path, attrs, why string }{
 	{"", "alias", "the name alone counts"},
 	{"cman", "transport broadcast", knet},
@@ -189,7 +189,7 @@ func (g *migration) fencing(c *clusterconf.Config) {
 		switch agent := path.Base(d.Agent); {
 		case agent == "fence_manual":
 			g.missing["fencedevice:"+d.Name] = true
-			g.say(Missing, d.Elem, what, "there is no fence_manual any more: it only waited for a person", "", "take it out of the methods; fence_ack_manual says that a node is off")
+			g.say(Missing, d.Elem, what, "fence_manual no longer exists: it only waited for a person", "", "take it out of the methods; fence_ack_manual says that a node is off")
 		case d.Agent != "" && !g.m.HasAgent(d.Agent):
 			g.missing["fencedevice:"+d.Name] = true
 			g.say(Missing, d.Elem, what, "there is no agent "+d.Agent+" on this machine", "", "install the package with it (fence-agents)")
@@ -235,7 +235,7 @@ func (g *migration) resources(c *clusterconf.Config) {
 			g.say(Changed, r.Elem, id(r), "use_virsh: the xm command of Xen is gone, virsh does its work", "removed", "")
 		case r.Rule.Type == "clusterfs" && r.Value("fstype") == "gfs":
 			g.missing[id(r)] = true
-			g.say(Missing, r.Elem, id(r), "no kernel has GFS any more", "", `convert the file system with gfs2_convert, then write fstype="gfs2"`)
+			g.say(Missing, r.Elem, id(r), "Linux no longer supports GFS", "", `convert the file system with gfs2_convert, then write fstype="gfs2"`)
 		}
 	}
 	for _, n := range doctor.Needs(c.Set(g.m.Rules.Clone())) {

@@ -143,7 +143,7 @@ func (p *Page) fencing(f Facts) {
 	case f.Fenced != nil:
 		p.say(Bad, "no node is fenced from here: %v", f.Fenced)
 	case in.Stale:
-		p.say(Bad, "the cluster went on without this node; restart it")
+		p.say(Bad, "this node was cut off from the cluster; restart the node")
 	case !in.Joined:
 		p.say(Bad, "this node is not in the fence domain; join it with \"fence_tool join\"")
 	}

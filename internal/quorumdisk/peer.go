@@ -179,7 +179,7 @@ func (c *Core) unread(id int, err error, none bool) {
 	case id == 1:
 		c.fault(faultOfAll, "Error reading node ID block 1 and all others: %v", err)
 	}
-	// What is torn is no heartbeat of that node, and no fault of the way to the
+	// A torn block is neither a heartbeat of that node nor a fault of the path to the
 	// disk. What the disk does not give says nothing of the node.
 	switch {
 	case !content(err):

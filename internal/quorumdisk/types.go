@@ -141,7 +141,7 @@ type (
 	// Poll tells the cluster that the device is alive on this node and whether
 	// it votes here. It is done before what follows. If it fails because the
 	// ring is another one, a Members event is under way; after any other
-	// failure the daemon is not a part of the cluster any more.
+	// failure the daemon is no longer part of the cluster.
 	Poll struct {
 		Ring cluster.RingID
 		Cast bool

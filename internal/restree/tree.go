@@ -163,7 +163,7 @@ type Set struct {
 	// Tree holds the top level resource groups.
 	Tree    []*Node
 	Domains []Domain
-	// domainAt says where a domain stands in Domains, by its name in lower case.
+	// domainAt gives the index of a domain in Domains, by its name in lower case.
 	domainAt map[string]int
 	Events   []Event
 	// Messages is what loading had to say, in order.

@@ -31,7 +31,7 @@ func (r *record) inheritable() bool {
 
 // waitsForHeir reports whether the owner must put off its task until the heir has
 // resigned. The testator may restart the service: while it lives, the heir does
-// nothing. A relocation waits before its stop, so that the wait is no outage.
+// nothing. A relocation waits before its stop, so that the wait causes no outage.
 func (r *record) waitsForHeir() bool {
 	switch {
 	case r.Heir == 0 || r.Heir == r.Owner:

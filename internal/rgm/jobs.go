@@ -16,7 +16,7 @@ const (
 	forRepair                  // inline recovery: condstop, condstart
 	forInit                    // nothing should run here
 	forAdopt                   // check of what a former process left
-	forDisowned                // it is not ours to run any more
+	forDisowned                // it is no longer ours to run
 	forUpdate                  // condstop, condstart of a new configuration
 	forLook                    // does a guest run here, which is another node's or nobody's
 	forWatch                   // a check while this node has no part in decisions

@@ -132,7 +132,7 @@ func (s *state) witnessed(view cluster.View) bool {
 	})
 }
 
-// doubtGone: nobody here is quorate any more, or was there for a while, so another
+// doubtGone: no node here is quorate now, or none was here for a while, so another
 // part of the cluster may be quorate, or have been, with nodes that were off when
 // they were last heard of. What is said of them counts again as of a ring.
 func (s *state) doubtGone(ring uint64) {
@@ -201,7 +201,7 @@ func (s *state) reconcile(r *record, n *node, m joinMsg) {
 		})
 		s.decide(Decision{Service: r.Name, From: was, To: Started, Node: n.ID, Why: "was left running and is adopted"})
 	case r.Owner == n.ID:
-		s.ownerStopped(r, "does not run on "+n.Name+" any more")
+		s.ownerStopped(r, "no longer runs on "+n.Name)
 	case failed:
 		r.LastOwner, r.Known = n.ID, true
 		s.markFailed(r, Fail)
@@ -258,8 +258,8 @@ func (s *state) leftIsEnough(n *node) bool {
 	return true
 }
 
-// ownerStopped: the owner does not run it any more, without having said so by
-// a stop: it is off, or has joined again.
+// ownerStopped: the owner no longer runs it, but has not reported
+// a stop: the owner is off, or has joined again.
 func (s *state) ownerStopped(r *record, why string) {
 	n := s.node(r.Owner)
 	s.log(s.lowest(), LevelDebug, r, "Marking %s on down member %d as stopped", r.Name, r.Owner)

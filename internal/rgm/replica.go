@@ -102,7 +102,7 @@ func (m machine) Restore(b []byte, replaced bool) {
 		}
 	}
 	if replaced || c.join.phase == phaseReady {
-		// The cluster went on without this node: what it runs is its own only
+		// This node was cut off from the cluster: what it runs is its own only
 		// if the state says so.
 		if c.join.initialized && replaced {
 			c.log(LevelWarning, "", "This node was cut off from the cluster; checking which services it may keep")

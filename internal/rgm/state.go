@@ -32,7 +32,7 @@ const (
 	thenRecover              // the recovery policy decides
 	thenRelocate             // the next node of a walk
 	thenRestart              // the same node
-	thenRemove               // it is not in the configuration any more
+	thenRemove               // it is no longer in the configuration
 	thenLast
 )
 
@@ -67,7 +67,7 @@ type record struct {
 	// FailedOn is where a failed service may still be running, also after it was
 	// disabled and its stop failed once more.
 	FailedOn cluster.NodeID
-	// Removed: not in the configuration any more.
+	// Removed: no longer in the configuration.
 	Removed bool
 	// Known: it runs nowhere without this state knowing. If not, it is not
 	// started while there are nodes of which it is not known what they run.
@@ -338,7 +338,7 @@ func (r *record) endWalk() {
 }
 
 // services in the order of the tree, with central processing in that of their
-// priorities; those that are in no configuration any more come last, by name.
+// priorities; those that are no longer in any configuration come last, by name.
 func (s *state) ordered() []*record {
 	if s.order != nil {
 		return s.order

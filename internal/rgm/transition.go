@@ -198,7 +198,7 @@ func (s *state) endTask(r *record) {
 	r.endWalk()
 }
 
-// drop forgets a service that is in no configuration any more.
+// drop forgets a service that is no longer in any configuration.
 func (s *state) drop(r *record) {
 	s.answer(r, NoService)
 	for _, q := range r.Queue {

@@ -119,7 +119,7 @@ const (
 	// moveBetter comes from the owner of a service: the node Target, which its failover
 	// domain likes better, can run it. Ours, since version 2.
 	moveBetter Kind = 101
-	// NodeStandby: the node Target gets no services any more, and those that it
+	// NodeStandby: the node Target gets no new services, and those that it
 	// runs move away as soon as others can run them. NodeActive takes it back.
 	// Ours, since version 2.
 	NodeStandby Kind = 102

@@ -148,7 +148,7 @@ func (s *state) followSilent(r *record, m doneMsg) {
 
 // failAnew says that a disabled service could not be stopped once more. Older
 // releases disagree about what follows when its owner says so; when a node joins
-// anew and says that a service failed there they do not: it is failed.
+// again and says that a service failed there, they all agree that it is failed.
 func (c *Core) failAnew() {
 	m := joinMsg{life: c.join.life + 1, config: c.conf.policy.Version, sum: c.conf.policy.Sum}
 	for _, r := range c.st.ordered() {

@@ -171,7 +171,7 @@ func decodeView(r *reader) (m viewMsg, err error) {
 type joinMsg struct {
 	// life tells the joins of one process apart.
 	life uint32
-	// leaving: it only comes to say that it runs nothing any more.
+	// leaving: it only comes to say that it no longer runs anything.
 	leaving bool
 	config  uint64
 	sum     uint64

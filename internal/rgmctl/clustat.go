@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// DefaultWidth is the width of clustat's text when standard output is no
-	// terminal.
+	// DefaultWidth is the width of clustat's text when standard output is not
+	// a terminal.
 	DefaultWidth = 80
 	// maxName is the widest column of names.
 	maxName = 64

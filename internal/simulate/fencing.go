@@ -236,7 +236,7 @@ func (f *fences) mend() {
 	}
 }
 
-// operate: where the fence domain went on without each of the nodes, one after
+// operate: if all nodes were cut off from the fence domain, one after
 // the other, nobody is left to deal with them. A person starts them again.
 func (f *fences) operate() {
 	for _, h := range f.w.hosts {
@@ -246,7 +246,7 @@ func (f *fences) operate() {
 	}
 	for _, h := range f.w.hosts {
 		if h.power {
-			h.off("a person starts it anew")
+			h.off("a person restarts it")
 			h.bootLater()
 		}
 	}

@@ -163,7 +163,7 @@ func (w *world) checkStart(p *proc, s *service) {
 	if mine, ok := w.ringOf(h); ok && !w.cfg.Conf.Cman.TwoNode && !short {
 		for _, o := range w.hosts {
 			if r, ok := w.ringOf(o); ok && o != h && r.quorate && r.seq > mine.seq && w.sim.Now()-r.since > staleLag && !slices.Contains(r.members, h.id) {
-				w.violation("stale node", "%s starts something of %s while the cluster went on without it", h.name, s.name)
+				w.violation("stale node", "%s starts something of %s after it was cut off from the cluster", h.name, s.name)
 			}
 		}
 	}

@@ -150,7 +150,7 @@ type world struct {
 	parted   bool
 	healedAt time.Duration
 	story    *story // nil for a configuration of somebody
-	// skipped is the time of the story that was passed over (skipTo). Nothing is
+	// skipped is how much of the story's time skipTo has left out. Nothing is
 	// skipped before faultEnd, nor until the cluster has been well for memory.
 	skipped, faultEnd, memory time.Duration
 }

@@ -281,7 +281,7 @@ func (s *story) fencing() string {
 	return ""
 }
 
-// outside says why a host is no whole member of a fence domain in which all is well.
+// outside says why a host is not a full member of a healthy fence domain.
 func (h *host) outside() string {
 	switch {
 	case !h.power:
@@ -353,7 +353,7 @@ func (s *story) split() {
 	s.pass(3 * time.Minute)
 	alive := slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return !h.power })
 	if s.broken() || len(alive) == 2 && w.hosts[0].life+w.hosts[1].life != lives {
-		return // one lost the disk as well and booted anew: it waits for the other, or for a person
+		return // one lost the disk as well and rebooted: it waits for the other, or for a person
 	}
 	if len(alive) != 1 {
 		w.violation("fence race", "%d of 2 nodes survived the split", len(alive))

@@ -181,7 +181,7 @@ const minResponse = 12
 // ReadResponse reads both parts of a reply, however they are cut into
 // segments. A response of more than maxOutput bytes is refused unread; memory
 // is taken only for bytes that arrived. Errors wrap ErrProtocol if what
-// arrived is no reply, else they are the reader's, with io.EOF turned into
+// arrived is not a reply, else they are the reader's, with io.EOF turned into
 // io.ErrUnexpectedEOF after the first byte.
 func ReadResponse(r io.Reader, maxOutput int) (Response, error) {
 	id, err := readRequestID(r)

@@ -46,7 +46,7 @@ const (
 	Started
 )
 
-// anyReason stands in the table for a reason code that is a number of its own.
+// In the table, anyReason marks a reason code that is a number of its own.
 const anyReason = -1 << 31
 
 // code is one row of the table of codes: "Systems Management Application

@@ -4,8 +4,8 @@
 //
 //	files, err := zvmsetup.Files(conf, zvmsetup.DirMaint)
 //
-// A person gives the files to z/VM. What only that person knows stands in them in
-// pointed brackets, passwords too: z/VM refuses <PASSWORD>, which is too long.
+// A person gives the files to z/VM. Values that only that person knows appear in
+// angle brackets, passwords too: z/VM refuses <PASSWORD>, which is too long.
 package zvmsetup
 
 import (

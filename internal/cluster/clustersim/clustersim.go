@@ -131,7 +131,7 @@ type engine struct {
 	n       *node
 	watches []*watch
 	groups  []*group
-	err     error // why it is of no use any more
+	err     error // why it can no longer be used
 }
 
 type watch struct {

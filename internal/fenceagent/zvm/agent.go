@@ -319,7 +319,7 @@ func (r *request) checkPlugs() error {
 }
 
 // checkPassword finds the password: from a script, a file, or as given. It
-// stands in no message.
+// never appears in a message.
 func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
 	v := r.values
 	script, file := v.Text("password_script"), v.Text("password_file")

@@ -168,7 +168,7 @@ type member struct {
 	next  time.Time
 	pause time.Duration
 	// fault is why the last call gave no view; hopeless says that repeating
-	// is no use.
+	// will not help.
 	fault    *fenceagent.FaultError
 	hopeless bool
 	// heard says that it has answered at least once.
@@ -585,7 +585,7 @@ func (c *Core) secondRound(now time.Time) {
 	}
 }
 
-// lost reports whether a member will not answer any more: a refusal that
+// lost reports whether a member has stopped answering for good: a refusal that
 // stays, or silence for LookLimit since the start.
 func (c *Core) lost(now time.Time, i int) bool {
 	m := &c.members[i]

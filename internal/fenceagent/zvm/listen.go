@@ -103,7 +103,7 @@ func (l *Listener) awaitNewPassword(ctx context.Context) {
 	}
 }
 
-// client reads the options anew, because the password in a file or from a script can
+// client reads the options again, because the password in a file or from a script can
 // change at any time. It also returns the number of addresses.
 func (l *Listener) client(ctx context.Context) (c *smapi.Client, addresses int, err error) {
 	all, _, err := l.Agent.Clients(ctx, l.Env, l.Options)

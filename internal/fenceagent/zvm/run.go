@@ -85,7 +85,7 @@ func (d *device) send(ctx context.Context, call Call) Answer {
 }
 
 // do sends a request to a member and reads from the answer what the core
-// needs. An answer that says success and cannot be read is no answer.
+// needs. An answer that reports success but cannot be read does not count.
 func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answer {
 	started := d.clock.Now()
 	resp, err := d.clients[member].Do(ctx, req)

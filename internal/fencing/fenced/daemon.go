@@ -175,7 +175,7 @@ func (d *Daemon) Step(ev fencing.Event) {
 			d.domain = ids
 			d.world.Save(ids)
 		}
-		d.world.Changed() // also that a daemon which ends knows nothing any more
+		d.world.Changed() // also reports that a stopping daemon no longer knows the state
 	}
 	if d.over {
 		return

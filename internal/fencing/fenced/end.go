@@ -95,7 +95,7 @@ func (d *Daemon) handOver() {
 	})
 }
 
-// release leaves the domain when nothing here relies on fencing any more.
+// release leaves the domain once nothing here relies on fencing.
 func (d *Daemon) release() {
 	if d.over {
 		return

@@ -153,7 +153,7 @@ func (m *PowerHA) Step(now time.Time, ev any) []any {
 		if ev.Node != m.node {
 			return nil
 		}
-		// Nothing can be run there any more; its group goes to the next.
+		// It can no longer run anything; its group goes to the next node.
 		out := []any{SetState{m.node, "OFFLINE"}}
 		m.tried, m.stuck = nil, false
 		return append(out, m.next(now)...)

@@ -33,7 +33,7 @@ type World interface {
 	Register(limit time.Duration, done func(error))
 	// Vote tells the engine what the votes of the disk are worth here. If something
 	// relies on a vote being taken back, it returns when the engine knows. An error
-	// says that there is no engine to vote in any more.
+	// says that there is no longer an engine to vote in.
 	Vote(p quorumdisk.Poll, relied bool) error
 	// Run runs a heuristic, for limit at most.
 	Run(program string, limit time.Duration, ended func(error)) (kill func())

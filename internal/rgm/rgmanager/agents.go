@@ -101,9 +101,9 @@ func (d *Daemon) kill(id uint64) {
 	d.Step(rgm.AgentEnded{ID: id, Exit: 1})
 }
 
-// Paused says that an agent must not begin any more, because this process was
-// paused after the core had wanted it: it may belong to a cluster that went on
-// without it. Any goroutine may ask, at the last moment.
+// Paused says that an agent must no longer start, because this process was
+// paused after the core asked for it: this node may have been cut off from the
+// cluster since. Any goroutine may ask, at the last moment.
 func (d *Daemon) Paused(a rgm.RunAgent) bool {
 	return !free(a) && d.world.Now().Sub(d.base.Add(time.Duration(d.stepped.Load()))) > d.opt.Pause
 }

@@ -274,7 +274,7 @@ func (w *Worker) clusterStatus(ctx context.Context, _ ricci.Vars) (ricci.Vars, e
 }
 
 // startNode starts all of the cluster on this node. It answers when corosync runs:
-// what stands on that waits for the other nodes.
+// the daemons that need corosync wait for the other nodes.
 func (w *Worker) startNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	if _, err := w.conf(); err != nil {
 		return nil, err

@@ -56,7 +56,7 @@ func (w *Worker) password(ctx context.Context, password string) (right bool, err
 type unit struct {
 	// name and set are those of the old init scripts.
 	name, set string
-	// unit is "" for what needs no unit any more.
+	// unit is "" for what no longer needs a unit.
 	unit string
 }
 

@@ -19,7 +19,7 @@ const (
 	fieldWidth      = 64
 )
 
-// allWord stands in an AUTHLIST for every target or every function.
+// allWord means every target or every function in an AUTHLIST.
 const allWord = "ALL"
 
 // Entry is one grant of an AUTHLIST. All names are in upper case.
@@ -104,7 +104,7 @@ func parseEntry(line string) (Entry, error) {
 		case len(word) > fieldWidth:
 			return Entry{}, fmt.Errorf("%w: the %s is %d characters long, its field has %d", ErrMisaligned, names[n], len(word), fieldWidth)
 		case strings.ContainsAny(word, "\t\v\f"):
-			return Entry{}, fmt.Errorf("%w: a tab stands in the %s; only blanks fill columns", ErrMisaligned, names[n])
+			return Entry{}, fmt.Errorf("%w: there is a tab in the %s; only blanks fill columns", ErrMisaligned, names[n])
 		}
 		fields[n] = upper(word)
 		n++

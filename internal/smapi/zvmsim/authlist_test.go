@@ -43,7 +43,7 @@ func TestParseAuthList(t *testing.T) {
 		{name: "no function", line: record(1, "A", 66, "B"), fault: "misaligned: there is no function in column 131"},
 		{name: "a fourth field", line: record(1, "A", 66, "B", 131, "C", 140, "D"), fault: `misaligned: "D" in column 140 is one field too many`},
 		{name: "a field too wide", line: record(1, "A", 66, "B", 131, long+"A"), fault: "misaligned: the function is 65 characters long, its field has 64"},
-		{name: "tabs", line: "A\t", fault: "misaligned: a tab stands in the requester; only blanks fill columns"},
+		{name: "tabs", line: "A\t", fault: "misaligned: there is a tab in the requester; only blanks fill columns"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

@@ -174,7 +174,7 @@ func (c *Core) Snapshot() Snapshot {
 // Restore puts guests and members into the states of a snapshot that was taken
 // from a core of a similar configuration; call it before the first Step.
 // Changes that were pending go on at now: they take as long as was left of them
-// when the snapshot was taken. What the configuration does not know any more is
+// when the snapshot was taken. What the configuration no longer has is
 // skipped; what the snapshot does not know stays as it is.
 func (c *Core) Restore(now time.Time, s Snapshot) []Warning {
 	c.out = c.out[:0]

@@ -13,7 +13,7 @@
 // operator's log are those of the manual (4.4.3, figure 21). Where no source
 // says what z/VM does, Switches has the choice.
 //
-// It is no z/VM: nothing runs inside its guests. A Hook lets each stand for
+// It is not a real z/VM: nothing runs inside its guests. A Hook lets each stand for
 // something that does.
 package zvmsim
 

@@ -204,7 +204,7 @@ func scalarText(n ast.Node) string {
 	return ""
 }
 
-// textNode is a scalar that stands in no file.
+// textNode is a scalar that does not come from a file.
 func textNode(text string) ast.Node {
 	return ast.String(token.New(text, text, &token.Position{}))
 }

@@ -401,10 +401,10 @@ func (d *Daemon) restore(core *zvmsim.Core) ([]zvmsim.Warning, error) {
 	}
 	var snap zvmsim.Snapshot
 	if err := json.Unmarshal(text, &snap); err != nil {
-		return nil, fmt.Errorf("read the kept state %s: %w; remove the file to start anew", d.cfg.StateFile, err)
+		return nil, fmt.Errorf("read the kept state %s: %w; remove the file to start from scratch", d.cfg.StateFile, err)
 	}
 	if snap.Version != 1 {
-		return nil, fmt.Errorf("read the kept state %s: version %d is not 1; remove the file to start anew", d.cfg.StateFile, snap.Version)
+		return nil, fmt.Errorf("read the kept state %s: version %d is not 1; remove the file to start from scratch", d.cfg.StateFile, snap.Version)
 	}
 	return core.Restore(d.clock.Now(), snap), nil
 }

@@ -280,8 +280,8 @@ func TestDaemon_Files(t *testing.T) {
 func TestDaemon_BadFiles(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, state, want string }{
-		{"not JSON", "{", "read the kept state /state: unexpected end of JSON input; remove the file to start anew"},
-		{"another version", `{"version": 2}`, "read the kept state /state: version 2 is not 1; remove the file to start anew"},
+		{"not JSON", "{", "read the kept state /state: unexpected end of JSON input; remove the file to start from scratch"},
+		{"another version", `{"version": 2}`, "read the kept state /state: version 2 is not 1; remove the file to start from scratch"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
