@@ -138,7 +138,7 @@ func (s *scanner) sysfs(dir, name string, holders, depth int) {
 	}
 }
 
-// dev attaches the paths of /dev: in a folder first what stands in it, so that
+// dev attaches the paths of /dev: a folder's files before its subfolders, so that
 // the kernel's own name comes before those in /dev/disk.
 func (s *scanner) dev(dir string, depth int) {
 	entries, err := os.ReadDir(dir)

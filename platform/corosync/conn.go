@@ -340,7 +340,7 @@ func (c *Conn) Close() error {
 	c.fail(ErrClosed)
 	c.once.Do(func() {
 		c.idle.Wait()
-		c.call <- struct{}{} // no call is under way any more; never released
+		c.call <- struct{}{} // the last call has ended; never released
 		c.turn.taken <- struct{}{}
 		c.ch.close()
 	})
@@ -626,7 +626,7 @@ func (c *Conn) round(deadline time.Time, parts [][]byte, answer func(time.Time, 
 	return c.await(func() error { return answer(deadline, stop) })
 }
 
-// await waits for an answer and keeps in mind when nobody waits for it any more.
+// await waits for an answer and remembers if the caller has stopped waiting for it.
 func (c *Conn) await(answer func() error) error {
 	err := answer()
 	c.late = !c.dead.Load() && (errors.Is(err, ErrTimeout) || errors.Is(err, errGaveUp))

@@ -378,7 +378,7 @@ func (b *Bus) frames(conn net.Conn) error {
 }
 
 // await waits for the first byte of a frame, and gives all of it a token. A
-// deadline that has long passed is no silence of the hub: this process was
+// deadline that has long passed does not mean a silent hub: this process was
 // stopped, and what came in between, or the end, is still to be read.
 func (b *Bus) await(conn net.Conn, r *bufio.Reader) error {
 	for {

@@ -83,7 +83,7 @@ const (
 	hopLimit = 255
 )
 
-// errNotNDP is a packet that is no neighbour solicitation or advertisement.
+// errNotNDP is a packet that is not a neighbour solicitation or advertisement.
 var errNotNDP = errors.New("not a neighbour solicitation or advertisement")
 
 // ndp is a neighbour solicitation or advertisement in its IPv6 packet.

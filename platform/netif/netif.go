@@ -227,7 +227,7 @@ func (n *Net) Add(index int, p netip.Prefix) error {
 	defer n.mu.Unlock()
 	a := &netlink.Addr{IPNet: ipnet(p), LinkIndex: index, Broadcast: net.IPv4zero}
 	if p.Addr().Is6() {
-		// A deprecated address serves, but is no source while there is another one
+		// A deprecated address works, but is not used as a source while there is another one
 		// (RFC 6724, section 5, rule 3): its preferred lifetime is 0.
 		a.Flags, a.ValidLft = unix.IFA_F_NODAD, math.MaxUint32
 	} else if p.Addr().IsLoopback() {

@@ -49,7 +49,7 @@ func MakeFIFO(path string) (*FIFO, error) {
 	if err != nil {
 		return nil, &os.PathError{Op: "mkfifo", Path: path, Err: err}
 	}
-	// Open for writing as well, so that the last writer's close is no end.
+	// Open for writing as well, so that reading does not end when the last writer closes.
 	f, err := os.OpenFile(path, os.O_RDWR|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
 	if err != nil {
 		os.Remove(path)

@@ -39,7 +39,7 @@ func StopTree(leader int) []int {
 
 // KillTree kills a process group and all descendants of its leader, also those
 // in groups and sessions of their own (setsid, timeout, su). They are stopped
-// first: a process whose parent is gone could not be found any more. What was
+// first: a process whose parent is gone could no longer be found. What was
 // a daemon before, with init as its parent, is none of the program's
 // descendants and stays.
 func KillTree(leader int) error {

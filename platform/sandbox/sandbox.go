@@ -12,7 +12,7 @@
 //	sandbox.Init(ctx, programs)                                       // the node
 //
 // Nothing of it outlives the processes: the kernel ends the interfaces, mounts
-// and loop devices with the last of them. It is no jail: user ids, host name and
+// and loop devices with the last of them. It is not a jail: user ids, host name and
 // all folders that are not named stay the machine's.
 package sandbox
 
@@ -52,7 +52,7 @@ func Stage(dir string, at netip.Prefix) error {
 		return &os.PathError{Op: "mount a file system in memory at", Path: dir, Err: err}
 	}
 	// Without an address of its own a bridge takes the lowest of its ports', and
-	// another one when that is unplugged: nobody would find the stage any more.
+	// another one when that is unplugged: the stage would become unreachable.
 	br := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: bridge, HardwareAddr: MAC(at.Addr())}}
 	if err := netlink.LinkAdd(br); err != nil {
 		return fmt.Errorf("make the bridge %s: %w", bridge, err)
@@ -263,8 +263,8 @@ func Init(ctx context.Context, programs []Program) error {
 	}
 }
 
-// Fits reports why a folder is no place for files of so many bytes, among them
-// programs (mount(8), "noexec"); nil means that it is one.
+// Fits reports why a folder cannot hold files of so many bytes, among them
+// programs (mount(8), "noexec"); nil means that it can.
 func Fits(dir string, bytes uint64) error {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {

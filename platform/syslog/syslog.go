@@ -91,7 +91,7 @@ func (h *Handler) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// Text is the message with its attributes as key=value, as it stands in a
+// Text is the message with its attributes as key=value, as it appears in a
 // syslog line; values with blanks or quotes are quoted.
 func Text(msg string, attrs []slog.Attr) string {
 	var b strings.Builder

@@ -8,7 +8,7 @@
 //	unix:PATH            a socket in the file system; unix:NAME@PATH tells
 //	                     the server a name, see PeerName
 //
-// An IPv6 address stands in brackets when a port follows. To listen, HOST may
+// An IPv6 address goes in brackets when a port follows. To listen, HOST may
 // be empty (all addresses), an IUCV endpoint is iucv:PROGRAM, a vsock endpoint
 // is vsock:PORT, and port 0 is any free one.
 //

@@ -26,7 +26,7 @@ type Listener struct {
 // endpoint, from ServerTLS.Config; others do not use it. The handshake happens
 // in the first read or write of a connection, so a deadline bounds it. A unix
 // socket is accessible for its owner only (mode 0600), replaces one that
-// nobody listens at any more, and is removed by Close.
+// no longer has a listener, and is removed by Close.
 func Listen(ctx context.Context, e Endpoint, config *tls.Config) (*Listener, error) {
 	out := &Listener{Endpoint: e}
 	var err error
@@ -92,7 +92,7 @@ func listenUnix(ctx context.Context, path string) (net.Listener, error) {
 	return l, nil
 }
 
-// removeStale removes a socket that nobody listens at.
+// removeStale removes a socket that has no listener.
 func removeStale(ctx context.Context, path string) error {
 	ctx, cancel := context.WithTimeout(ctx, staleLimit)
 	defer cancel()

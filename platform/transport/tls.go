@@ -230,7 +230,7 @@ type ServerTLS struct {
 	// NotBefore and NotAfter bound it; zero means an hour ago and ten years
 	// from now. They are for servers that are to be refused.
 	NotBefore, NotAfter time.Time
-	// MaxVersion limits the version, to try clients; 0 is no limit. A version
+	// MaxVersion limits the version, to try clients; 0 means no limit. A version
 	// below 1.2 becomes the lowest too.
 	MaxVersion uint16
 }
