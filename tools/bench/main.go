@@ -10,7 +10,7 @@
 // started it, so each command is started by a small process of its own; the
 // line "floor" shows what /bin/true gets that way.
 //
-// The last one, corosync, is no pair of commands: see corosyncBench.
+// The last one, corosync, is not a pair of commands: see corosyncBench.
 package main
 
 import (
