@@ -12,35 +12,33 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// A phrase is one that plain English does without. Those that are not marked
-// everywhere are refused only in documents and manual pages.
-type phrase struct {
-	text, instead string
-	everywhere    bool
-}
+// A phrase is one that plain English does without.
+type phrase struct{ text, instead string }
 
 var phrases = []phrase{
-	{"can not", "cannot", true},
-	{"for ever", "forever", true},
-	{"goes down hard", "reboots at once", true},
-	{"any more", "no longer", false},
-	{"anew", "again", false},
-	{"passed over", "ignored", false},
-	{"stands on", "needs", false},
-	{"persons", "administrators", false},
-	{"is no member", "is not a member", false},
+	{"can not", "cannot"},
+	{"for ever", "forever"},
+	{"goes down hard", "reboots at once"},
+	{"any more", "no longer"},
+	{"anew", "again"},
+	{"passed over", "ignored"},
+	{"stands on", "needs"},
+	{"persons", "administrators"},
+	{"is no member", "is not a member"},
+	{"went on without", "was cut off from"},
+	{"nobody listens at", "nothing is listening on"},
 }
 
 // oldLines are messages of the original programs. Scripts read them, so they stay.
 var oldLines = []string{"can not be set together", "can not be longer than 8", "can not inherit", "can not start."}
 
-func stilted(text string, code bool) (found []phrase) {
-	text = strings.ToLower(text)
+func stilted(text string) (found []phrase) {
+	text = strings.ReplaceAll(strings.ToLower(text), "there is no ", "") // good English
 	for _, old := range oldLines {
 		text = strings.ReplaceAll(text, old, "")
 	}
 	for _, p := range phrases {
-		if (p.everywhere || !code) && strings.Contains(text, p.text) && regexp.MustCompile(`\b`+p.text+`\b`).MatchString(text) {
+		if strings.Contains(text, p.text) && regexp.MustCompile(`\b`+p.text+`\b`).MatchString(text) {
 			found = append(found, p)
 		}
 	}
@@ -51,16 +49,15 @@ func stilted(text string, code bool) (found []phrase) {
 func TestLanguage(t *testing.T) {
 	t.Parallel()
 	testskip.IfForeign(t, "reads all sources, and says the same of them on any machine")
-	if got := stilted("It Can not wait for everyone; can not start.", true); !slices.Equal(got, phrases[:1]) {
+	if got := stilted("It Can not wait for everyone; can not start."); !slices.Equal(got, phrases[:1]) {
 		t.Fatalf("found %v in the example, want only %v", got, phrases[0])
 	}
 	check := func(name string, _ fs.DirEntry, err error) error {
-		ext := filepath.Ext(name)
-		if err != nil || strings.HasSuffix(name, "_test.go") || !slices.Contains([]string{".go", ".md", ".5", ".8"}, ext) {
+		if err != nil || strings.HasSuffix(name, "_test.go") || !slices.Contains([]string{".go", ".md", ".5", ".8"}, filepath.Ext(name)) {
 			return err
 		}
 		text, err := os.ReadFile(name)
-		for _, p := range stilted(string(text), ext == ".go") {
+		for _, p := range stilted(string(text)) {
 			t.Errorf("%s: write %q instead of %q", name, p.instead, p.text)
 		}
 		return err
