@@ -146,6 +146,8 @@ func (c *Call) unmounted() string {
 }
 
 // readLimited reads a file that is not longer than limit bytes.
+// It uses ReadFile, not platform.ReadAtMost: doubtFS does not see the errors of
+// an open file.
 func readLimited(c *Call, name string, limit int64) ([]byte, error) {
 	info, err := c.Env.FS.Stat(name)
 	if err != nil {
@@ -155,7 +157,7 @@ func readLimited(c *Call, name string, limit int64) ([]byte, error) {
 		return nil, &fs.PathError{Op: "read", Path: name, Err: errors.New("is not a regular file")}
 	}
 	if info.Size() > limit {
-		return nil, &fs.PathError{Op: "read", Path: name, Err: errors.New("is too long")}
+		return nil, &fs.PathError{Op: "read", Path: name, Err: platform.ErrTooLong}
 	}
 	return c.Env.FS.ReadFile(name)
 }

@@ -21,6 +21,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // maxBody bounds a request and a response: our choice. The largest are lists of
@@ -257,12 +259,12 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 		return fail("read the daemon's answer", err)
 	}
 	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxBody+1))
+	text, err := platform.ReadAtMost(resp.Body, maxBody)
+	if errors.Is(err, platform.ErrTooLong) {
+		return fmt.Errorf("read the daemon's answer: more than %d bytes", maxBody)
+	}
 	if err != nil {
 		return fail("read the daemon's answer", err)
-	}
-	if len(text) > maxBody {
-		return fmt.Errorf("read the daemon's answer: more than %d bytes", maxBody)
 	}
 	if resp.StatusCode >= 400 {
 		return refusal(method, path, resp.StatusCode, text)

@@ -23,6 +23,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // MaxFile is the largest state file that is read, in bytes. Our choice: the largest
@@ -141,8 +143,8 @@ func (d *Dir) Read(name string) ([]byte, time.Time, error) {
 	if err != nil {
 		return nil, time.Time{}, err
 	}
-	data, err := io.ReadAll(io.LimitReader(f, MaxFile+1))
-	if err == nil && len(data) > MaxFile {
+	data, err := platform.ReadAtMost(f, MaxFile)
+	if errors.Is(err, platform.ErrTooLong) {
 		return nil, time.Time{}, unsafef("state file %s: larger than %d bytes", f.Name(), MaxFile)
 	}
 	return data, st.ModTime(), err
@@ -374,8 +376,8 @@ func ReadTrusted(path string) ([]byte, error) {
 	case st.Mode&0o022 != 0:
 		return nil, unsafef("configuration %s: writable by others, mode %o", path, st.Mode&0o777)
 	}
-	data, err := io.ReadAll(io.LimitReader(f, maxConfig+1))
-	if err == nil && len(data) > maxConfig {
+	data, err := platform.ReadAtMost(f, maxConfig)
+	if errors.Is(err, platform.ErrTooLong) {
 		return nil, unsafef("configuration %s: larger than %d bytes", path, maxConfig)
 	}
 	return data, err
