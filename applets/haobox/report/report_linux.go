@@ -104,6 +104,8 @@ func unread(file string, err error) error {
 		return nil
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("read %s, to know which passwords to leave out: run this command as root", file)
+	case errors.Is(err, platform.ErrTooLong):
+		return fmt.Errorf("read %s, to know which passwords to leave out: %w; shorten the file, or move it away", file, err)
 	}
 	return fmt.Errorf("read the passwords to leave out: %w; make %s readable, or remove it", err, file)
 }
@@ -207,7 +209,7 @@ func (t tool) secret(file string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxSecrets))
+	text, err := platform.ReadAtMost(f, maxSecrets)
 	return string(text), err
 }
 
