@@ -17,13 +17,11 @@ func (c *Core) execute(j *job, pretend bool) answer {
 }
 
 func (c *Core) executeFunction(j *job, pretend bool) answer {
-	m := j.conn.member
-	s := m.sys
 	switch j.fn.Name {
 	case smapi.CheckAuthentication:
 		return answer{}
 	case smapi.QueryAPIFunctionalLevel:
-		return answer{reason: s.Level}
+		return answer{reason: j.conn.member.sys.Level}
 	case smapi.ImageActivate:
 		return c.each(j, 28, func(g *guest) (int, int) { return c.activate(j, g, pretend) })
 	case smapi.ImageRecycle:
@@ -35,19 +33,9 @@ func (c *Core) executeFunction(j *job, pretend bool) answer {
 	case smapi.ImageStatusQuery:
 		return c.status(j)
 	case smapi.ImageNameQueryDM:
-		var names []string
-		for _, g := range s.guests {
-			if !g.def.Undefined {
-				names = append(names, g.name)
-			}
-		}
-		return answer{data: smapi.EncodeNameArray(names), arrayAt: 1}
+		return c.directoryNames(j)
 	case smapi.ImageQueryDM:
-		g := s.byName[upper(j.req.Target)]
-		if g == nil || g.def.Undefined {
-			return answer{ret: 400, reason: 4}
-		}
-		return answer{data: smapi.EncodeRecordArray(g.statements()), arrayAt: 1}
+		return c.directoryEntry(j)
 	case smapi.ImageQueryActivateTime:
 		return c.activateTime(j)
 	case smapi.ImageActiveConfigurationQuery:
@@ -55,20 +43,9 @@ func (c *Core) executeFunction(j *job, pretend bool) answer {
 	case smapi.SSIQuery:
 		return c.ssiQuery(j)
 	case smapi.SystemInformationQuery:
-		lines := []string{
-			"SYSTEM_ID=" + m.name, "VMM_INFO=z/VM (simulated)", fmt.Sprintf("USERS=%d", c.users(m)),
-			"STORAGE=64G CONFIGURED=64G RESERVED=0 STANDBY=0", "TIME=" + c.now.Format("2006-01-02 15:04:05"),
-		}
-		return answer{data: smapi.EncodeSystemInformation(lines)}
+		return c.systemInformation(j)
 	case smapi.ImageConsoleGet:
-		g, _ := c.active(j)
-		if g == nil {
-			return answer{ret: 8, reason: 8}
-		}
-		if !pretend {
-			c.operatorLine(m, "RDR FILE SENT FROM %s CON TO %s", g.name, j.requester)
-		}
-		return answer{}
+		return c.consoleGet(j, pretend)
 	case smapi.ImageMDISKLinkQuery:
 		return c.diskLinks(j)
 	case smapi.VMRelocateStatus:
@@ -78,38 +55,100 @@ func (c *Core) executeFunction(j *job, pretend bool) answer {
 	case smapi.QueryAsynchronousOperationDM:
 		return c.operation(j)
 	case smapi.ResponseRecovery:
-		id := binary.BigEndian.Uint32(j.req.Params)
-		for _, r := range c.saved {
-			if r.RequestID == id {
-				return answer{ret: r.Return, reason: r.Reason, data: r.Data}
-			}
-		}
-		return answer{ret: 4, reason: 4}
+		return c.savedResponse(j)
 	case smapi.AuthorizationListAdd, smapi.AuthorizationListRemove, smapi.AuthorizationListQuery:
 		return c.authorizationList(j, pretend)
 	case smapi.EventSubscribe:
-		if !pretend {
-			key, _, _ := smapi.CutString(j.req.Params)
-			j.conn.matchKey, j.conn.requester = upper(key), j.requester
-		}
-		return answer{stay: !pretend}
+		return c.eventSubscribe(j, pretend)
 	case smapi.EventUnsubscribe:
-		if !pretend {
-			for _, cn := range slices.Clone(c.subscribers) {
-				if cn.member == m && cn.requester == j.requester {
-					c.closeConn(cn.id, EndClose)
-				}
-			}
-		}
-		return answer{idOnly: true}
+		return c.eventUnsubscribe(j, pretend)
 	case smapi.EventStreamAdd:
-		if !pretend {
-			e := smapi.Event{Type: int(int32(binary.BigEndian.Uint32(j.req.Params))), Data: j.req.Params[4:]}
-			c.publish(m, e, string(e.Data))
-		}
-		return answer{}
+		return c.eventStreamAdd(j, pretend)
 	}
 	return answer{ret: 900, reason: 4}
+}
+
+// directoryNames is Image_Name_Query_DM.
+func (c *Core) directoryNames(j *job) answer {
+	var names []string
+	for _, g := range j.conn.member.sys.guests {
+		if !g.def.Undefined {
+			names = append(names, g.name)
+		}
+	}
+	return answer{data: smapi.EncodeNameArray(names), arrayAt: 1}
+}
+
+// directoryEntry is Image_Query_DM.
+func (c *Core) directoryEntry(j *job) answer {
+	g := j.conn.member.sys.byName[upper(j.req.Target)]
+	if g == nil || g.def.Undefined {
+		return answer{ret: 400, reason: 4}
+	}
+	return answer{data: smapi.EncodeRecordArray(g.statements()), arrayAt: 1}
+}
+
+// systemInformation is System_Information_Query.
+func (c *Core) systemInformation(j *job) answer {
+	m := j.conn.member
+	lines := []string{
+		"SYSTEM_ID=" + m.name, "VMM_INFO=z/VM (simulated)", fmt.Sprintf("USERS=%d", c.users(m)),
+		"STORAGE=64G CONFIGURED=64G RESERVED=0 STANDBY=0", "TIME=" + c.now.Format("2006-01-02 15:04:05"),
+	}
+	return answer{data: smapi.EncodeSystemInformation(lines)}
+}
+
+// consoleGet is Image_Console_Get.
+func (c *Core) consoleGet(j *job, pretend bool) answer {
+	g, _ := c.active(j)
+	if g == nil {
+		return answer{ret: 8, reason: 8}
+	}
+	if !pretend {
+		c.operatorLine(j.conn.member, "RDR FILE SENT FROM %s CON TO %s", g.name, j.requester)
+	}
+	return answer{}
+}
+
+// savedResponse is Response_Recovery.
+func (c *Core) savedResponse(j *job) answer {
+	id := binary.BigEndian.Uint32(j.req.Params)
+	for _, r := range c.saved {
+		if r.RequestID == id {
+			return answer{ret: r.Return, reason: r.Reason, data: r.Data}
+		}
+	}
+	return answer{ret: 4, reason: 4}
+}
+
+// eventSubscribe is Event_Subscribe.
+func (c *Core) eventSubscribe(j *job, pretend bool) answer {
+	if !pretend {
+		key, _, _ := smapi.CutString(j.req.Params)
+		j.conn.matchKey, j.conn.requester = upper(key), j.requester
+	}
+	return answer{stay: !pretend}
+}
+
+// eventUnsubscribe is Event_Unsubscribe.
+func (c *Core) eventUnsubscribe(j *job, pretend bool) answer {
+	if !pretend {
+		for _, cn := range slices.Clone(c.subscribers) {
+			if cn.member == j.conn.member && cn.requester == j.requester {
+				c.closeConn(cn.id, EndClose)
+			}
+		}
+	}
+	return answer{idOnly: true}
+}
+
+// eventStreamAdd is Event_Stream_Add.
+func (c *Core) eventStreamAdd(j *job, pretend bool) answer {
+	if !pretend {
+		e := smapi.Event{Type: int(int32(binary.BigEndian.Uint32(j.req.Params))), Data: j.req.Params[4:]}
+		c.publish(j.conn.member, e, string(e.Data))
+	}
+	return answer{}
 }
 
 // each does something to the guest or to every guest of the list that is the
