@@ -3,6 +3,8 @@ package docs_test
 import (
 	"fmt"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -74,10 +76,10 @@ func TestServices_Example(t *testing.T) {
 	}
 }
 
-// TestReadme_Demo: the table of the README has the acts of the demonstration, whose
+// TestDemo: the table of demo.md has the acts of the demonstration, whose
 // own test runs it, and its commands have options that there are.
-func TestReadme_Demo(t *testing.T) {
-	text, err := os.ReadFile("README.md")
+func TestDemo(t *testing.T) {
+	text, err := os.ReadFile("docs/demo.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +95,7 @@ func TestReadme_Demo(t *testing.T) {
 	}
 	want := []string{"start of all nodes", "relocate by clusvcadm", "web server killed", "CNODE1 frozen", `CNODE1 back, nofailback="1"`, `nofailback="0"`}
 	if diff := cmp.Diff(want, acts); !found || diff != "" {
-		t.Errorf("the acts in README.md (-want +got):\n%s", diff)
+		t.Errorf("the acts in docs/demo.md (-want +got):\n%s", diff)
 	}
 	help, _ := onNobody(t, t.TempDir(), "haobox", "demo", "service", "--help")
 	for _, line := range strings.Split(string(text), "\n") {
@@ -101,8 +103,40 @@ func TestReadme_Demo(t *testing.T) {
 		command, _, _ = strings.Cut(command, "#")
 		for _, word := range strings.Fields(command) {
 			if isDemo && strings.HasPrefix(word, "--") && !strings.Contains(help, word+" ") {
-				t.Errorf("README.md: %q: there is no %s:\n%s", line, word, help)
+				t.Errorf("docs/demo.md: %q: there is no %s:\n%s", line, word, help)
 			}
+		}
+	}
+}
+
+// TestReadme: the README fits on two screens, its links and those of the index
+// lead to files, and the index lists every page.
+func TestReadme(t *testing.T) {
+	t.Parallel()
+	const maxLines = 60 // two screens
+	link := regexp.MustCompile(`\]\(([^):#]+)[)#]`)
+	const index = "docs/README.md"
+	listed := map[string]bool{index: true}
+	for _, page := range []string{"README.md", index} {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n := strings.Count(string(text), "\n"); page != index && n > maxLines {
+			t.Errorf("%s has %d lines, want at most %d: move something to docs", page, n, maxLines)
+		}
+		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
+			target := filepath.Join(filepath.Dir(page), m[1])
+			if _, err := os.Stat(target); err != nil {
+				t.Errorf("%s: broken link: %v", page, err)
+			}
+			listed[target] = listed[target] || page == index
+		}
+	}
+	pages, _ := filepath.Glob("docs/*.md") // the pattern is valid
+	for _, page := range pages {
+		if !listed[page] {
+			t.Errorf("%s does not list %s", index, page)
 		}
 	}
 }
