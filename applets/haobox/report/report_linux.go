@@ -31,7 +31,7 @@ const (
 	packLimit   = 5 * time.Minute  // the whole
 	atOnce      = 4                // sources at a time: the machine has other things to do
 	maxGathered = 8 << 20          // bytes of each source: the last ones
-	maxSecrets  = 64 << 10         // bytes of a file with passwords
+	maxSecrets  = 1 << 20          // bytes of a file with passwords
 )
 
 const (
