@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -60,6 +61,7 @@ type Core struct {
 	initLeft int // cycles until this node takes part
 	stopping bool
 	exitLeft int // cycles that a master waits for its successor
+	linger   int // cycles that it stays after its last block
 }
 
 // cycle is the one under way.
@@ -265,6 +267,11 @@ func (c *Core) wrote(ev Wrote) {
 		c.calls.tookWrite(c.now.Mono - began)
 		c.do(Alive{})
 	}
+	if c.phase == phaseLast && c.linger > 0 {
+		c.linger--
+		c.cycle.idle, c.cycle.next = true, c.cycle.began+c.cfg.Interval
+		return
+	}
 	if c.phase == phaseLast {
 		if len(c.calls.writes) == 0 && !c.calls.reading {
 			c.end(0, "stopped")
@@ -368,8 +375,8 @@ func (c *Core) stop() {
 	case c.phase != phaseRun:
 		c.logf(Info, "Shutdown request received during initialization")
 		c.last()
-	case c.cfg.MasterWins && c.own.State == StateMaster:
-		// The other node would lose quorum until it has elected itself.
+	case c.own.State == StateMaster && (c.cfg.MasterWins || slices.ContainsFunc(c.peers[:], func(p peer) bool { return p.runs() })):
+		// In a ring without a master the disk has no votes, and the others may lose quorum.
 		c.stopping, c.own.State = true, StateExiting
 		c.exitLeft = 2*c.cfg.TKO + c.cfg.UpgradeWait + c.cfg.MasterWait
 	default:

@@ -183,6 +183,11 @@ func (c *Core) bid() {
 	}
 }
 
+// lingerCycles is how long a former master stays after it has given up its slot. The
+// others must have read that, and know the successor, before its node leaves the ring:
+// otherwise they hold their votes back. Ours: one cycle for each, and one to spare.
+const lingerCycles = 3
+
 // succeed is a cycle of a master that waits for its successor.
 func (c *Core) succeed() {
 	c.own.MasterMask = 0
@@ -191,7 +196,7 @@ func (c *Core) succeed() {
 		p := &c.peers[id]
 		if p.state == StateMaster && p.block.State == StateMaster {
 			c.logf(Debug, "New master elected: %d", id)
-			c.exitLeft = 0
+			c.exitLeft, c.linger = 0, lingerCycles
 			return
 		}
 		others = others || p.state >= StateRunning
