@@ -337,6 +337,7 @@ const killWait = time.Second
 func (c *Call) guard(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 	limit := cmd.Limit
 	cmd.Limit = 0
+	began := c.Env.Clock.Now()
 	expired, stop := c.Env.Clock.After(limit)
 	defer stop()
 	if !c.contained() && !c.checking() {
@@ -360,6 +361,7 @@ func (c *Call) guard(ctx context.Context, cmd platform.Cmd) (platform.Result, er
 		return e.res, e.err
 	case <-expired:
 	case <-ctx.Done():
+		limit = c.Env.Clock.Now().Sub(began)
 	}
 	_ = p.Signal(os.Kill) // it may be gone by now
 	gone, stopGone := c.Env.Clock.After(killWait)
