@@ -172,7 +172,7 @@ func (c *Core) read(all *Blocks) {
 		return
 	}
 	c.elect()
-	if c.own.State == StateExiting && c.exitLeft <= 0 {
+	if c.stopping && (c.own.State != StateExiting || c.exitLeft <= 0) {
 		c.last()
 		return
 	}
@@ -269,6 +269,9 @@ func (c *Core) wrote(ev Wrote) {
 	}
 	if c.phase == phaseLast && c.linger > 0 {
 		c.linger--
+		if ev.Err == nil {
+			c.publish() // the slot is free
+		}
 		c.cycle.idle, c.cycle.next = true, c.cycle.began+c.cfg.Interval
 		return
 	}
