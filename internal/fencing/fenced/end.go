@@ -20,6 +20,9 @@ const (
 	activeLimit = 5 * time.Minute
 	// activeEvery is how often these are looked for. Our choice.
 	activeEvery = time.Second
+	// joinLimit is how long a join that was just sent may take to come back. Our choice:
+	// it takes milliseconds.
+	joinLimit = time.Second
 	// goneEvery is how often it is looked whether rgmanager has ended. Our choice.
 	goneEvery = 100 * time.Millisecond
 )
@@ -54,10 +57,27 @@ func (d *Daemon) Terminate() {
 		return
 	}
 	d.ending.begun = true
-	if !d.core.Info().Joined {
-		d.askBusy(func() { d.end(false) })
+	if d.core.Info().Joined {
+		d.endMember()
 		return
 	}
+	d.askBusy(func() {
+		if !d.ending.busy {
+			d.end(false)
+			return
+		}
+		d.world.After(joinLimit, func() { // a member that goes without a word is fenced
+			if d.core.Info().Joined {
+				d.endMember()
+			} else {
+				d.end(true)
+			}
+		})
+	})
+}
+
+// endMember is Terminate in the fence domain.
+func (d *Daemon) endMember() {
 	d.world.Ask(Restarting{}, func(n uint32, err error) {
 		if err == nil && n > 0 {
 			d.log(slog.LevelInfo, "restarting; this node stays in the fence domain")
