@@ -162,7 +162,7 @@ empty :=
 space := $(empty) $(empty)
 test-kernel: tools test-guest ## the tests as s390x on Debian's s390x kernel, booted under emulation
 	$(GATE) run -stage kernel -out bin/test/kernel.json -- \
-		bin/tools/vm test -arch s390x -guests 2 -short -packages $(subst $(space),$(comma),$(KERNEL_PACKAGES)) \
+		bin/tools/vm test -arch s390x -short -packages $(subst $(space),$(comma),$(KERNEL_PACKAGES)) \
 		-modules $(subst $(space),$(comma),$(KERNEL_MODULES)) -limit $(TEST_TIMEOUT_EMULATED) $(PACKAGES)
 
 test-guest: tools ## a cluster of one s390x guest with real corosync, from start to stop

@@ -24,7 +24,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -67,7 +66,7 @@ type options struct {
 	arch, cache              string
 	modules, packages, files list
 	emulator                 list
-	cpus, guests             int
+	cpus                     int
 	refresh                  bool
 	limit                    time.Duration
 }
@@ -91,7 +90,6 @@ func vm(ctx context.Context, args []string) (int, error) {
 	fs.IntVar(&o.cpus, "cpus", 2, "processors of the guest")
 	fs.BoolVar(&o.refresh, "refresh", false, "fetch the kernel and the packages again")
 	fs.DurationVar(&o.limit, "limit", 10*time.Minute, "time limit of each command, or of each package's tests")
-	fs.IntVar(&o.guests, "guests", 1, "test: guests that run side by side, each with a share of the packages")
 	short := fs.Bool("short", false, "test: go test -short")
 	runOnly := fs.String("run", "", "test: go test -run")
 	skip := fs.String("skip", "", "test: regular expression of import paths to leave out")
@@ -238,43 +236,14 @@ func (o *options) test(ctx context.Context, patterns []string, short bool, runOn
 	if err != nil {
 		return 1, err
 	}
+	if err := o.build(ctx, dir, packages); err != nil {
+		return 1, err
+	}
 	tree, err := tracked(ctx, root)
 	if err != nil {
 		return 1, err
 	}
 	cfg.Files = append(cfg.Files, tree...)
-	args := []string{"-test.v=test2json", "-test.paniconexit0", "-test.timeout=" + o.limit.String()}
-	if short {
-		args = append(args, "-test.short")
-	}
-	if runOnly != "" {
-		args = append(args, "-test.run="+runOnly)
-	}
-	var guests sync.WaitGroup
-	var mu sync.Mutex // for code and err
-	code := 0
-	for share := range slices.Chunk(packages, (len(packages)-1)/max(o.guests, 1)+1) {
-		guests.Go(func() {
-			c, e := o.testIn(ctx, cfg, dir, root, share, args)
-			mu.Lock()
-			defer mu.Unlock()
-			code, err = max(code, c), errors.Join(err, e)
-		})
-	}
-	guests.Wait()
-	return code, err
-}
-
-// stdout keeps the events of one package together.
-var stdout sync.Mutex
-
-// testIn builds the tests of some packages below dir, and runs them with args in a guest of
-// their own. root is the source tree.
-func (o *options) testIn(ctx context.Context, cfg boot.Config, dir, root string, packages []pkg, args []string) (int, error) {
-	if err := o.build(ctx, dir, packages); err != nil {
-		return 1, err
-	}
-	cfg.Files = slices.Clone(cfg.Files)
 	conv := make([]*converter, len(packages))
 	for i, p := range packages {
 		rel, err := filepath.Rel(root, p.Dir)
@@ -283,8 +252,15 @@ func (o *options) testIn(ctx context.Context, cfg boot.Config, dir, root string,
 		}
 		guest := fmt.Sprintf("/test/%d/%s", i, filepath.Base(p.binary))
 		cfg.Files = append(cfg.Files, boot.File{Name: guest, Source: p.binary, Mode: 0o755})
+		args := []string{guest, "-test.v=test2json", "-test.paniconexit0", "-test.timeout=" + o.limit.String()}
+		if short {
+			args = append(args, "-test.short")
+		}
+		if runOnly != "" {
+			args = append(args, "-test.run="+runOnly)
+		}
 		cfg.Commands = append(cfg.Commands, wire.Command{
-			Args: append([]string{guest}, args...), Dir: filepath.Join(source, rel), Env: []string{"HAOBOX_GUEST=1"},
+			Args: args, Dir: filepath.Join(source, rel), Env: []string{"HAOBOX_GUEST=1"},
 			// The tests' own limit tells more: it comes first.
 			Limit: o.limit + 10*time.Second,
 		})
@@ -300,8 +276,6 @@ func (o *options) testIn(ctx context.Context, cfg boot.Config, dir, root string,
 		if r.TimedOut {
 			fmt.Fprintf(&conv[i].buf, "did not end within %v\n", cfg.Commands[i].Limit)
 		}
-		stdout.Lock()
-		defer stdout.Unlock()
 		if err := conv[i].convert(ctx, os.Stdout, r); err != nil {
 			fmt.Fprintln(os.Stderr, "vm:", err)
 			failed = true
@@ -356,7 +330,7 @@ func (o *options) build(ctx context.Context, dir string, packages []pkg) error {
 	slots := make(chan struct{}, runtime.NumCPU())
 	for i := range packages {
 		p := &packages[i]
-		p.binary = filepath.Join(dir, p.ImportPath, filepath.Base(p.ImportPath)+".test")
+		p.binary = filepath.Join(dir, fmt.Sprint(i), filepath.Base(p.ImportPath)+".test")
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
