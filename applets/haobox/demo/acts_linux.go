@@ -99,10 +99,10 @@ func (x *scene) startNodes(ctx, living context.Context, all *sync.WaitGroup) err
 		}
 	}
 	all.Go(func() { x.watch(living, n2) })
-	if err := x.runsOn(ctx, n1); err != nil {
+	_, back, err := x.runsOn(ctx, n1, start)
+	if err != nil {
 		return err
 	}
-	_, back := x.asks.since(start)
 	x.table = append(x.table, act{name: "start of all nodes", start: start, back: back})
 	s.at(back, "client", "has the first answer of http://%s/", x.address)
 	if err := x.showNeighbour(); err != nil {

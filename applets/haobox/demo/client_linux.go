@@ -80,38 +80,30 @@ func (c *client) ask(ctx context.Context) bool {
 	return err == nil && answer.StatusCode == http.StatusOK && strings.Contains(string(page), demoPage)
 }
 
-// settled reports whether a request that was made after a time was answered,
-// and none before it is under way.
-func (c *client) settled(after time.Time) bool {
+// outage sums up the requests from a time on, up to the first answered one that was
+// made after the time "started": how many were lost, and when the first answer after
+// the last loss came, or the first one if none was lost. What becomes of later requests
+// does not count. back is zero as long as one of these requests is under way.
+func (c *client) outage(from, started time.Time) (lost int, back time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.probes {
 		switch {
+		case p.sent.Before(from):
+			continue
 		case p.done.IsZero():
-			return false
-		case p.ok && p.sent.After(after):
-			return true
-		}
-	}
-	return false
-}
-
-// since sums up the requests made from a time on: how many were lost, and when
-// the first answer after the last loss came, or the first one if none was lost.
-func (c *client) since(from time.Time) (lost int, back time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, p := range c.probes {
-		switch {
-		case p.sent.Before(from) || p.done.IsZero():
+			return 0, time.Time{}
 		case !p.ok:
 			lost++
 			back = time.Time{}
 		case back.IsZero():
 			back = p.done
 		}
+		if p.ok && p.sent.After(started) {
+			return lost, back
+		}
 	}
-	return lost, back
+	return 0, time.Time{}
 }
 
 // act is a row of the table; a zero time is one that there is not.

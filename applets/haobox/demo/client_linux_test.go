@@ -21,30 +21,27 @@ func TestClient_LossesAndReturn(t *testing.T) {
 		{at(40), at(43), true}, {at(50), at(52), false}, {at(60), at(64), true}, {at(70), at(71), true},
 	}
 	for _, tc := range []struct {
-		name         string
-		probes       []probe
-		from         int
-		lost         int
-		back         time.Time
-		after        int
-		settledAfter bool
+		name          string
+		probes        []probe
+		from, started int
+		lost          int
+		back          time.Time
 	}{
-		{"all of them", probes, 0, 3, at(64), 60, true},
-		{"only those made since", probes, 45, 1, at(64), 45, true},
-		{"none lost: the first answer", probes, 55, 0, at(64), 70, false},
-		{"one that is under way is no loss, and nothing is settled", []probe{{sent: at(0)}, {at(10), at(12), true}}, 0, 0, at(12), 0, false},
-		{"no answer at all", probes[2:4], 0, 2, time.Time{}, 0, false},
+		{"all of them", probes, 0, 60, 3, at(64)},
+		{"only those made since", probes, 45, 45, 1, at(64)},
+		{"none lost: the first answer", probes, 55, 65, 0, at(64)},
+		{"a loss after the service was back does not count", probes[:6], 0, 35, 2, at(43)},
+		{"no request since the start", probes, 0, 70, 0, time.Time{}},
+		{"one is under way", []probe{{sent: at(0)}, {at(10), at(12), true}}, 0, 0, 0, time.Time{}},
+		{"no answer at all", probes[2:4], 0, 0, 0, time.Time{}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			c := &client{url: "http://192.0.2.1/", clock: platform.SystemClock{}}
 			c.probes = tc.probes
-			lost, back := c.since(at(tc.from))
+			lost, back := c.outage(at(tc.from), at(tc.started))
 			if lost != tc.lost || !back.Equal(tc.back) {
-				t.Errorf("since: %d lost, back at %v; want %d, %v", lost, back, tc.lost, tc.back)
-			}
-			if got := c.settled(at(tc.after)); got != tc.settledAfter {
-				t.Errorf("settled after %d ms: %v, want %v", tc.after, got, tc.settledAfter)
+				t.Errorf("%d lost, back at %v; want %d, %v", lost, back, tc.lost, tc.back)
 			}
 		})
 	}

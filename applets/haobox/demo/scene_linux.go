@@ -327,10 +327,10 @@ func (x *scene) configure(version, nofailback int) error {
 // ends waits for the end of an act, when the service runs on m and answers, and
 // adds its row.
 func (x *scene) ends(ctx context.Context, m *member, row *act) error {
-	if err := x.runsOn(ctx, m); err != nil {
+	lost, back, err := x.runsOn(ctx, m, row.start)
+	if err != nil {
 		return err
 	}
-	lost, back := x.asks.since(row.start)
 	row.counted, row.lost = true, lost
 	if lost == 0 {
 		x.story.tell("client", "lost no request; the service is on %s", m.name)
@@ -493,16 +493,20 @@ func (x *scene) noticed(ctx context.Context, what string, from time.Time, is fun
 }
 
 // runsOn waits until the service is started on a node, and a request made
-// afterwards was answered.
-func (x *scene) runsOn(ctx context.Context, m *member) error {
+// afterwards was answered. It returns the client's outage since a time.
+func (x *scene) runsOn(ctx context.Context, m *member, since time.Time) (lost int, back time.Time, err error) {
 	if err := x.eventually(ctx, "ZHA_WEBSERVICE is started on "+m.name, func() bool {
 		st, s, ok := x.status(ctx, x.nodes[0])
 		return ok && s.State == rgm.Started && st.NodeName(s.Owner) == m.name
 	}); err != nil {
-		return err
+		return 0, time.Time{}, err
 	}
-	now := x.env.Clock.Now()
-	return x.eventually(ctx, "the web server answers", func() bool { return x.asks.settled(now) })
+	started := x.env.Clock.Now()
+	err = x.eventually(ctx, "the web server answers", func() bool {
+		lost, back = x.asks.outage(since, started)
+		return !back.IsZero()
+	})
+	return lost, back, err
 }
 
 // domain waits until both nodes are in the fence domain.
