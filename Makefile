@@ -31,6 +31,8 @@ BENCHFLAGS            ?=
 # make lab: the cases that CI runs; tools/lab/cases has them all.
 LAB                   ?= update-by-node boot-after-new-configuration tutorial first-start-2s \
 	relocate-during-failover event-panic orderly-shutdown restart-fenced
+# make vmlab: cases of tools/vmlab/cases; all of them without a name.
+VMLAB                 ?=
 # Options of tools/labbench: make lab-bench LABFLAGS='-rounds 1 -only haobox,pacemaker -cases kill,move'.
 LABFLAGS              ?=
 
@@ -132,7 +134,7 @@ clean: ## remove bin and dist
 
 # The targets below need root and Debian packages. They run in tools/cleanroom, which has them.
 IN_CLEANROOM := test-system test-long test-tools test-race test-kernel test-guest test-browser test-gfs2 \
-	check lab lab-all mainframe mainframe-packages bench lab-bench
+	check lab lab-all vmlab mainframe mainframe-packages bench lab-bench
 .PHONY: $(IN_CLEANROOM)
 
 ifndef HAOBOX_CLEANROOM
@@ -155,6 +157,7 @@ test-long: tools ## as root: what takes too long for CI; run it before you finis
 	go test -count=1 -timeout 0 ./internal/quorumdisk/disksim -seeds 20000
 	go test -count=1 -timeout 0 ./internal/cluster/clustersim ./internal/ksys/phasim -seeds 400
 	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
+	tools/vmlab/run
 	$(MAKE) test-kernel KERNEL_TESTS=./... KERNEL_SKIP=
 	$(MAKE) test-gfs2
 
@@ -207,6 +210,9 @@ lab: tools ## as root: boot clusters of real machines and let some things happen
 
 lab-all: tools ## as root: all cases of docs/faults.md three times, and all pairs of faults; takes hours
 	tools/lab/run -j 2 -n 3 -o bin/lab
+
+vmlab: ## as root: cases on virtual machines with kernels of their own: LVM, NFS, watchdogs; VMLAB names some
+	tools/vmlab/run $(VMLAB)
 
 mainframe: mainframe-packages ## as root: the manual's cluster on three emulated s390x guests; writes docs/mainframe.md
 	go -C tools test -c -tags browser,mainframe -o $(CURDIR)/bin/tools/ ./browser
