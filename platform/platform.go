@@ -99,6 +99,11 @@ type Cmd struct {
 	// Stays starts the program in the named Group itself: it is a server that
 	// goes on when this process ends.
 	Stays bool
+	// Later opens the file that gets the output of what the program leaves running,
+	// which then outlives this process as well. It is called only if something is
+	// left. If it returns nil, that output is thrown away. Without Later, such a
+	// process gets SIGPIPE when it writes.
+	Later func() File
 }
 
 // GroupPrefix begins the name of the folder of a Cmd.Group; the escaped name

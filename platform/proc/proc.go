@@ -2,6 +2,7 @@
 package proc
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -68,7 +69,37 @@ func (p *process) begin(ctx context.Context, cmd platform.Cmd) error {
 	return err
 }
 
+// shell runs scripts that name no interpreter.
+const shell = "/bin/sh"
+
+// start starts cmd. A script without "#!" goes to the shell, as with execvp(3).
 func (p *process) start(ctx context.Context, cmd platform.Cmd) error {
+	err := p.exec(ctx, cmd)
+	if !errors.Is(err, syscall.ENOEXEC) || !isScript(p.cmd.Path) {
+		return err
+	}
+	cmd.Path, cmd.Args = shell, append([]string{shell, p.cmd.Path}, p.cmd.Args[1:]...)
+	return p.exec(ctx, cmd)
+}
+
+// scriptHead is how many bytes of a file tell a script from a program: what Linux reads, BINPRM_BUF_SIZE.
+const scriptHead = 256
+
+// isScript reports whether a file begins with text. A program for another
+// machine does not, and neither does an empty file, which the shell would call a success.
+func isScript(file string) bool {
+	f, err := os.Open(file)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	head := make([]byte, scriptHead)
+	n, _ := f.Read(head) // none after an error
+	head = bytes.TrimSpace(head[:n])
+	return len(head) > 0 && bytes.IndexByte(head, 0) < 0
+}
+
+func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 	c := exec.CommandContext(ctx, cmd.Path)
 	if len(cmd.Args) > 0 {
 		c.Args = cmd.Args
@@ -87,7 +118,15 @@ func (p *process) start(ctx context.Context, cmd platform.Cmd) error {
 	c.WaitDelay = outputGrace
 	c.Cancel = p.end
 	p.cmd = c
-	if err := c.Start(); err != nil {
+	if p.later = cmd.Later; p.later != nil {
+		if p.outlets, err = connect(c); err != nil {
+			return err
+		}
+	}
+	err = c.Start()
+	p.outlets.started()
+	if err != nil {
+		p.outlets.close(nil)
 		return err
 	}
 	p.started = time.Now()
@@ -100,6 +139,8 @@ type process struct {
 	grace   time.Duration
 	started time.Time
 	group   *cgroup // or nil
+	outlets outlets
+	later   func() platform.File
 	killed  atomic.Bool
 	// ended is written by exec's watcher before Wait returns.
 	ended bool
@@ -152,6 +193,10 @@ func (p *process) end() error {
 func (p *process) Wait() (platform.Result, error) {
 	defer p.cancel()
 	err := p.cmd.Wait()
+	if p.killed.Load() {
+		p.later = nil // what is left is on its way out
+	}
+	p.outlets.close(p.later)
 	if p.group != nil && (!p.ended || p.grace <= 0) { // else it is for end
 		p.group.release(p.killed.Load())
 	}

@@ -1,0 +1,89 @@
+package proc_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/proc"
+)
+
+// TestRun_Later: what a program leaves running can write more than a pipe holds, to
+// both outputs, wherever that goes.
+func TestRun_Later(t *testing.T) {
+	t.Parallel()
+	const script = `(until [ -e go ]; do sleep 0.02; done; set -e; echo late; echo late >&2; dd if=/dev/zero bs=1024 count=200; : >alive) &
+echo early`
+	for _, tc := range []struct {
+		name  string
+		flags int
+		apart bool
+		size  int
+	}{
+		{"into the file", os.O_WRONLY | os.O_APPEND, false, 200 << 10},
+		{"from two pipes", os.O_WRONLY | os.O_APPEND, true, 200 << 10},
+		{"with a file that takes nothing, as on a full disk", os.O_RDONLY, false, 0},
+		{"without a file", -1, false, 0},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			log := filepath.Join(dir, "log")
+			var out, other platformtest.Buffer
+			cmd := platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Dir: dir, Stdout: &out, Stderr: &out}
+			if tc.apart {
+				cmd.Stderr = &other
+			}
+			cmd.Later = func() platform.File {
+				if tc.flags < 0 {
+					return nil
+				}
+				f, err := os.OpenFile(log, tc.flags|os.O_CREATE, 0o600)
+				if err != nil {
+					t.Error(err)
+				}
+				return f
+			}
+			if res, err := (proc.Runner{}).Run(t.Context(), cmd); err != nil || !res.OK() || out.String() != "early\n" {
+				t.Errorf("%+v, %v, output %q", res, err, out.String())
+			}
+			if err := os.WriteFile(filepath.Join(dir, "go"), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			platformtest.Eventually(t, "the process outlives its output", func() error {
+				if text, _ := os.ReadFile(log); len(text) < tc.size {
+					return fmt.Errorf("the file has %d bytes", len(text))
+				}
+				_, err := os.Stat(filepath.Join(dir, "alive"))
+				return err
+			})
+		})
+	}
+}
+
+func TestRun_WithoutFirstLine(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name, text, want string
+		err              error
+	}{
+		{"a script goes to the shell", `echo "$# $2"`, "2 b c\n", nil},
+		{"an empty file is not a success", "\n", "", syscall.ENOEXEC},
+		{"nor is one that a crash has filled with zeros", "\x00\x00\x00\x00", "", syscall.ENOEXEC},
+	} {
+		file := filepath.Join(t.TempDir(), "x")
+		if err := platformtest.WriteFile(file, tc.text, 0o755); err != nil {
+			t.Fatal(err)
+		}
+		var out platformtest.Buffer
+		_, err := proc.Runner{}.Run(t.Context(), platform.Cmd{Path: file, Args: []string{"x", "a", "b c"}, Stdout: &out})
+		if !errors.Is(err, tc.err) || out.String() != tc.want {
+			t.Errorf("%s: %q, %v; want %q, %v", tc.name, out.String(), err, tc.want, tc.err)
+		}
+	}
+}
