@@ -31,9 +31,9 @@
       <content type="integer" default="20"/>
     </parameter>
     <parameter name="startup_wait">
-      <longdesc lang="en">Seconds to wait for the server on start.</longdesc>
+      <longdesc lang="en">Seconds to wait for the first answer on start. A server that is busy, as in a crash recovery, gets up to an hour.</longdesc>
       <shortdesc lang="en">Seconds to wait for the server on start</shortdesc>
-      <content type="integer" default="30"/>
+      <content type="integer" default="300"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">
       <longdesc lang="en">Name of the service that the resource belongs to.</longdesc>

@@ -2,7 +2,7 @@
 <!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">
 <resource-agent name="ocf">
   <version>1.0</version>
-  <longdesc lang="en">Runs any agent of /usr/lib/ocf/resource.d as a resource of a service. Attributes that are not listed here are its parameters.</longdesc>
+  <longdesc lang="en">Runs any agent of /usr/lib/ocf/resource.d as a resource of a service. Attributes that are not listed here are its parameters. For one with a name that is taken, write param_ in front: param_name.</longdesc>
   <shortdesc lang="en">An OCF agent</shortdesc>
   <parameters>
     <parameter name="name" primary="1">
@@ -19,6 +19,11 @@
       <longdesc lang="en">OCF_CHECK_LEVEL of its monitor action.</longdesc>
       <shortdesc lang="en">OCF_CHECK_LEVEL of its monitor action</shortdesc>
       <content type="integer" default="0"/>
+    </parameter>
+    <parameter name="validate" reconfig="1">
+      <longdesc lang="en">Run the agent's validate-all before a move or a restart. Turn this off for an agent whose check fails although the resource works.</longdesc>
+      <shortdesc lang="en">Ask the agent before a move</shortdesc>
+      <content type="boolean" default="1"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">
       <longdesc lang="en">Name of the service that the resource belongs to.</longdesc>

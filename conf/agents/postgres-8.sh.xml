@@ -26,14 +26,14 @@
       <content type="string" default="-D /var/lib/pgsql/data"/>
     </parameter>
     <parameter name="shutdown_wait">
-      <longdesc lang="en">Kept for old configurations.</longdesc>
-      <shortdesc lang="en">Kept for old configurations</shortdesc>
+      <longdesc lang="en">Seconds to wait for a fast shutdown.</longdesc>
+      <shortdesc lang="en">Seconds to wait for a fast shutdown</shortdesc>
       <content type="integer"/>
     </parameter>
     <parameter name="startup_wait">
-      <longdesc lang="en">Seconds to wait for the server on start.</longdesc>
+      <longdesc lang="en">Seconds to wait for the first answer on start. A server that is busy, as in a crash recovery, gets up to an hour.</longdesc>
       <shortdesc lang="en">Seconds to wait for the server on start</shortdesc>
-      <content type="integer" default="10"/>
+      <content type="integer" default="300"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">
       <longdesc lang="en">Name of the service that the resource belongs to.</longdesc>
@@ -42,7 +42,7 @@
     </parameter>
   </parameters>
   <actions>
-    <action name="start" timeout="30"/>
+    <action name="start" timeout="3600"/>
     <action name="stop" timeout="30"/>
     <action name="status" timeout="10" interval="60"/>
     <action name="monitor" timeout="10" interval="60"/>

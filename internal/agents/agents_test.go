@@ -22,7 +22,7 @@ import (
 func all() []*Agent {
 	kill := func(int, int) error { return nil }
 	return []*Agent{
-		Script(kill), Service(kill), Apache(kill, nil), MySQL(kill, nil), Postgres(kill), BIND(kill), Samba(kill),
+		Script(kill), Service(kill), Apache(kill, nil), MySQL(kill, nil), Postgres(kill, nil), BIND(kill, nil), Samba(kill, nil),
 		NFSServer(kill), NFSExport(), NFSClient(nil), VM(true),
 		FS(Machine{}), ClusterFS(Machine{}), NetFS(Machine{}), LVM(Machine{}), Systemd(&units{load: "not-found"}), OCFAgent(kill),
 		IP(func() (Net, error) { return &wire{}, nil }, kill),

@@ -12,6 +12,7 @@ import (
 
 // Web asks a web server for a page.
 type Web interface {
+	Asker
 	// Get returns the status of the answer of the server at an address to
 	// "GET page". The limit of ctx bounds it.
 	Get(ctx context.Context, at netip.AddrPort, page string) (status int, err error)
@@ -43,7 +44,7 @@ type apache struct {
 }
 
 func (a apache) server(c *Call) *server {
-	s := &server{kill: a.kill, pid: pidFile(c),
+	s := &server{kill: a.kill, pid: pidFile(c), ask: question{Asker: a.web, text: httpQuestion},
 		programs: []string{"httpd", "apache2", "httpd-prefork", "httpd-worker", "httpd-event", "httpd.worker", "httpd.event"}}
 	if p := c.Param("httpd"); p != "" {
 		s.programs, s.wrapped = append(s.programs, path.Base(p)), true
@@ -51,13 +52,20 @@ func (a apache) server(c *Call) *server {
 	return s
 }
 
+// root is the server's folder.
+func (apache) root(c *Call) string { return c.located("server_root", "/etc/apache2") }
+
 // config is the server's own configuration file.
 func (a apache) config(c *Call) string {
 	f := c.Param("config_file")
 	if path.IsAbs(f) {
 		return f
 	}
-	return path.Join(c.Param("server_root"), f)
+	root := a.root(c)
+	if debian := path.Join(root, "apache2.conf"); c.isDefault("config_file") && !c.exists(path.Join(root, f)) && c.exists(debian) {
+		return debian
+	}
+	return path.Join(root, f)
 }
 
 // command prepares a call of the server's program, with the folders that it needs.
@@ -66,7 +74,7 @@ func (a apache) command(c *Call, config string, words ...string) (platform.Cmd, 
 	if err != nil {
 		return platform.Cmd{}, err
 	}
-	root := c.Param("server_root")
+	root := a.root(c)
 	vars, err := envvars(c, root)
 	if err != nil {
 		return platform.Cmd{}, err
@@ -97,7 +105,7 @@ func (a apache) program(c *Call) (string, error) {
 
 // verify checks what the server needs and asks it to check its configuration.
 func (a apache) verify(ctx context.Context, c *Call) error {
-	root, file := c.Param("server_root"), a.config(c)
+	root, file := a.root(c), a.config(c)
 	if err := folder(c, root); err != nil {
 		return incomplete(c, "server_root %w", err)
 	}
@@ -114,7 +122,7 @@ func (a apache) verify(ctx context.Context, c *Call) error {
 
 func (a apache) start(ctx context.Context, c *Call) error {
 	s := a.server(c)
-	if done, err := s.begin(ctx, c); done || err != nil {
+	if done, err := s.begin(ctx, c, startLimit); done {
 		return err
 	}
 	ips, err := someAddresses(c)
@@ -133,7 +141,10 @@ func (a apache) start(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	return started(c, s.launch(ctx, c, cmd, func(o Output) string { return o.Ended() + ": " + o.All() }))
+	if err = s.launch(ctx, c, cmd, func(o Output) string { return o.Ended() + ": " + o.All() }); err == nil {
+		err = s.ready(ctx, c, startLimit, nil)
+	}
+	return started(c, err)
 }
 
 // folders makes the run-time folders that Debian's start script makes. Even a
@@ -197,7 +208,7 @@ func (a apache) request(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	vars, err := envvars(c, c.Param("server_root"))
+	vars, err := envvars(c, a.root(c))
 	if err != nil {
 		return err
 	}

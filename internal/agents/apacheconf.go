@@ -105,11 +105,11 @@ type listen struct {
 // (and in Port, its name before Apache 2) and with its own pid file. Included
 // files that have such lines are taken in.
 func (a apache) rewrite(c *Call, file string, ips []netip.Addr, pid string) (string, error) {
-	vars, err := envvars(c, c.Param("server_root"))
+	vars, err := envvars(c, a.root(c))
 	if err != nil {
 		return "", err
 	}
-	r := rewriter{c: c, root: c.Param("server_root"), vars: vars, ips: ips}
+	r := rewriter{c: c, root: a.root(c), vars: vars, ips: ips}
 	text, err := source(c, file)
 	if err != nil {
 		return "", err

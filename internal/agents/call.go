@@ -288,26 +288,27 @@ func notRun(err error) error {
 }
 
 // Stream runs "file word", a script or agent of somebody else, and passes each line
-// of output to line. Output holds no text.
+// of output to line. Output.Text is the line that tells best why it failed.
 func (c *Call) Stream(ctx context.Context, file, word string, env []string, line func(string)) (Output, error) {
 	path, err := c.Find(file)
 	if err != nil {
 		return Output{}, err
 	}
-	short := ""
-	w := &LineWriter{Line: func(l string) {
+	short, why := "", lastWord{}
+	note := func(l string) {
 		if Shortage(l) {
 			short = l
 		}
-		line(l)
-	}}
+		why.note(l)
+	}
+	w := &LineWriter{Line: func(l string) { note(l); line(l) }, Dropped: note}
 	cmd := platform.Cmd{Path: path, Args: []string{file, word}, Env: env, Stdout: w, Stderr: w, Limit: LongLimit}
 	res, err := c.guard(ctx, cmd)
 	if n := w.Close(); n > 0 {
 		c.Warnf("%d more lines of output of %s were dropped", n, file)
 	}
 	c.questioned(cmd, res, short)
-	return Output{Result: res}, notRun(err)
+	return Output{Result: res, Text: why.text}, notRun(err)
 }
 
 // contained reports whether rgmanager has put this agent, a program, into a
@@ -336,7 +337,7 @@ const killWait = time.Second
 // device or server that is gone) it cannot.
 func (c *Call) guard(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 	limit := cmd.Limit
-	cmd.Limit = 0
+	cmd.Limit, cmd.Later = 0, Later(c.Env.FS, c.Type, c.Name)
 	began := c.Env.Clock.Now()
 	expired, stop := c.Env.Clock.After(limit)
 	defer stop()

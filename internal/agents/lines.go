@@ -18,6 +18,8 @@ const (
 // Line is called by one goroutine at a time.
 type LineWriter struct {
 	Line func(string)
+	// Dropped gets the lines over the limit in the place of Line. It may be nil.
+	Dropped func(string)
 
 	mu      sync.Mutex
 	part    []byte
@@ -70,6 +72,9 @@ func (w *LineWriter) flush() {
 	}
 	if w.lines++; w.lines > lineCount {
 		w.dropped++
+		if w.Dropped != nil {
+			w.Dropped(text)
+		}
 		return
 	}
 	w.Line(text)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -46,22 +47,30 @@ func hasListener(c *Call, pid int, at netip.AddrPort) bool {
 	return false
 }
 
-// endpoint is where a process listens: for "unix" or "tcp". ok is false if it
-// does not listen at all. An unspecified address is that of the loopback.
-func endpoint(c *Call, pid int) (network, address string, ok bool) {
-	for _, f := range listeners(c, pid, "net/unix") {
-		if len(f) > 7 && strings.HasPrefix(f[7], "/") {
-			return "unix", f[7], true
-		}
-	}
-	for _, table := range []string{"net/tcp", "net/tcp6"} {
-		for _, f := range listeners(c, pid, table) {
-			if a, ok := procAddress(f[1]); ok {
-				return "tcp", dialable(a).String(), true
+// endpoint is where a process listens. network is "unix" or "tcp".
+type endpoint struct{ network, address string }
+
+// endpoints lists where a process listens: its unix sockets if local is set, then those of
+// TCP with the lowest port first. An unspecified address is that of the loopback.
+func endpoints(c *Call, pid int, local bool) (out []endpoint) {
+	if local {
+		for _, f := range listeners(c, pid, "net/unix") {
+			if len(f) == 8 && strings.HasPrefix(f[7], "/") {
+				out = append(out, endpoint{"unix", f[7]})
 			}
 		}
 	}
-	return "", "", false
+	var tcp []netip.AddrPort
+	for _, f := range append(listeners(c, pid, "net/tcp"), listeners(c, pid, "net/tcp6")...) {
+		if a, ok := procAddress(f[1]); ok && !slices.Contains(tcp, dialable(a)) {
+			tcp = append(tcp, dialable(a))
+		}
+	}
+	slices.SortStableFunc(tcp, func(a, b netip.AddrPort) int { return int(a.Port()) - int(b.Port()) })
+	for _, a := range tcp {
+		out = append(out, endpoint{"tcp", a.String()})
+	}
+	return out
 }
 
 // dialable replaces an unspecified address with the loopback address.

@@ -91,6 +91,9 @@ func (c *Call) logf(level slog.Level, format string, args ...any) {
 		if level > slog.LevelDebug {
 			io.WriteString(c.Env.Stderr, strings.ToUpper(platform.LevelName(level))+": "+c.Type+"("+c.Name+"): "+text+"\n")
 		}
+		if level >= slog.LevelError {
+			io.WriteString(c.Env.Stderr, ExitReason+text+"\n") // pcs status shows the last one
+		}
 	default:
 		c.send("rgmanager", level, "["+c.Type+"] "+text)
 	}

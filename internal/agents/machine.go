@@ -18,10 +18,7 @@ type Machine struct {
 	// Net opens the interfaces; an agent that needs none never does.
 	Net func() (Net, error)
 	// Probe talks to the servers that an agent started.
-	Probe interface {
-		Web
-		Greeter
-	}
+	Probe Web
 	// Names finds the names of an address.
 	Names Reverse
 	Units Units
@@ -45,14 +42,14 @@ var Kinds = []Kind{
 	{"ip", "a virtual IP address", func(m Machine) *Agent { return IP(m.Net, m.Kill) }},
 	{"lvm", "an LVM volume group", LVM},
 	{"mysql", "a MySQL or MariaDB server", func(m Machine) *Agent { return MySQL(m.Kill, m.Probe) }},
-	{"named", "a BIND name server", func(m Machine) *Agent { return BIND(m.Kill) }},
+	{"named", "a BIND name server", func(m Machine) *Agent { return BIND(m.Kill, m.Probe) }},
 	{"netfs", "a network file system", NetFS},
 	{"nfsclient", "a path exported to NFS clients", func(m Machine) *Agent { return NFSClient(m.Names) }},
 	{"nfsexport", "the place of an exported path", func(Machine) *Agent { return NFSExport() }},
 	{"nfsserver", "the NFS server of the node", func(m Machine) *Agent { return NFSServer(m.Kill) }},
 	{"ocf", "an OCF agent", func(m Machine) *Agent { return OCFAgent(m.Kill) }},
-	{"postgres-8", "a PostgreSQL server", func(m Machine) *Agent { return Postgres(m.Kill) }},
-	{"samba", "a Samba file server", func(m Machine) *Agent { return Samba(m.Kill) }},
+	{"postgres-8", "a PostgreSQL server", func(m Machine) *Agent { return Postgres(m.Kill, m.Probe) }},
+	{"samba", "a Samba file server", func(m Machine) *Agent { return Samba(m.Kill, m.Probe) }},
 	{"script", "run an init script", func(m Machine) *Agent { return Script(m.Kill) }},
 	{"service", "a group of resources", func(m Machine) *Agent { return Service(m.Kill) }},
 	{"systemd", "a unit of systemd", func(m Machine) *Agent { return Systemd(m.Units) }},

@@ -173,9 +173,20 @@ func (c *Call) removeGroup(group string) {
 }
 
 // hint is the process in a file that a server's own user may write, or 0. What it
-// holds proves nothing, no link in it is followed out of its folder, and nothing of
-// it gets into a log.
+// holds proves nothing, and nothing of it gets into a log.
 func (c *Call) hint(file string) (pid int, written time.Time) {
+	text, written := c.untrusted(file, maxHint)
+	first, _, _ := strings.Cut(text, "\n")
+	n, err := strconv.ParseUint(strings.TrimSpace(first), 10, 31)
+	if err != nil || n < 2 {
+		return 0, written
+	}
+	return int(n), written
+}
+
+// untrusted reads a file of at most limit bytes that a server's own user may write. No
+// link is followed out of its folder. written is zero for one that is missing or empty.
+func (c *Call) untrusted(file string, limit int64) (text string, written time.Time) {
 	type answer struct {
 		text string
 		at   time.Time
@@ -191,7 +202,7 @@ func (c *Call) hint(file string) (pid int, written time.Time) {
 			return
 		}
 		a.at = info.ModTime()
-		if !info.Mode().IsRegular() || info.Size() > maxHint {
+		if !info.Mode().IsRegular() || info.Size() > limit {
 			return
 		}
 		text, err := root.ReadFile(path.Base(file))
@@ -201,12 +212,7 @@ func (c *Call) hint(file string) (pid int, written time.Time) {
 		}
 		return
 	})
-	first, _, _ := strings.Cut(a.text, "\n")
-	n, err := strconv.ParseUint(strings.TrimSpace(first), 10, 31)
-	if err != nil || n < 2 {
-		return 0, a.at
-	}
-	return int(n), a.at
+	return a.text, a.at
 }
 
 // within returns what f finds, unless it takes longer than the limit: then f goes

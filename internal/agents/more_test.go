@@ -103,7 +103,12 @@ func TestOCF_Actions(t *testing.T) {
 			"<info> start /usr/lib/ocf x acme:thing 80 []\n"},
 		{"with ocf in front", "exit 0", "start", "ocf:acme:thing", OK, ""},
 		{"levels of messages", `echo "ERROR: a"; echo "WARNING: b: c" >&2; exit 1`, "stop", "acme:thing", Generic,
-			"<err> a\n<warning> b: c\n<err> ocf:x: stop of thing returned 1\n"},
+			"<err> a\n<warning> b: c\n<err> ocf:x: stop of thing returned 1: a\n"},
+		{"the exit reason goes before all else", `echo ocf-exit-reason:no disk; echo "Dec 26 07:00:00 ERROR: a"; exit 6`,
+			"start", "acme:thing", NotConfigured, "<info> ocf-exit-reason:no disk\n<err> a\n<err> ocf:x: start of thing returned 6: no disk\n"},
+		{"the last line is better than no reason", `echo a; echo b; exit 7`, "status", "acme:thing", NotRunning,
+			"<debug> a\n<debug> b\n<err> ocf:x: thing is not running: b\n"},
+		{"a parameter with a name that is taken", `echo "$OCF_RESKEY_name"`, "start", "acme:thing", OK, "<info> shop\n"},
 		{"status is monitor", `[ "$1" = monitor ]; exit $?`, "status", "acme:thing", OK, ""},
 		{"not running", "exit 7", "status", "acme:thing", NotRunning, "<err> ocf:x: thing is not running\n"},
 		{"promoted", "exit 8", "status", "acme:thing", OK, ""},
@@ -122,7 +127,7 @@ func TestOCF_Actions(t *testing.T) {
 			env := platformtest.NewEnv(t)
 			env.Env.Runner = proc.Runner{}
 			write(t, env, agent, "#!/bin/sh\n"+tc.script+"\n")
-			if got := do(t, env, OCFAgent(nil), RGManager, tc.action, 0, "agent="+tc.agent, "port=80"); got != tc.want {
+			if got := do(t, env, OCFAgent(nil), RGManager, tc.action, 0, "agent="+tc.agent, "port=80", "param_name=shop"); got != tc.want {
 				t.Errorf("%d, want %d", got, tc.want)
 			}
 			if diff := cmp.Diff(tc.out, env.Stdout.String()); diff != "" {

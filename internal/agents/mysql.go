@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"os"
 	"path"
 	"strings"
 	"time"
@@ -12,32 +13,25 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// mysqlStartup is startup_wait when it is not given: the default of
-// rgmanager's agent.
-const mysqlStartup = 30 * time.Second
-
-// Greeter asks a server that speaks first.
-type Greeter interface {
-	// Greeting connects by "tcp" or "unix" and returns what the server sends of
-	// its own accord. The limit of ctx bounds it.
-	Greeting(ctx context.Context, network, address string) ([]byte, error)
-}
-
 // MySQL runs a MySQL or MariaDB server on listen_address, or on the addresses
 // of its service, below mysqld_safe, which starts it again when it crashes.
 // Where a package has no mysqld_safe, the server is started itself.
-func MySQL(kill Kill, greeter Greeter) *Agent {
-	m := mysql{kill, greeter}
+func MySQL(kill Kill, asker Asker) *Agent {
+	m := mysql{kill, asker}
 	return serverAgent("mysql", m.verify, m.start, m.stop, m.status)
 }
 
 type mysql struct {
-	kill    Kill
-	greeter Greeter
+	kill  Kill
+	asker Asker
 }
+
+// config is the server's own configuration file.
+func (mysql) config(c *Call) string { return c.located("config_file", "/etc/mysql/my.cnf") }
 
 func (m mysql) server(c *Call) *server {
 	s := &server{kill: m.kill, pid: pidFile(c), programs: []string{"mysqld", "mariadbd"}}
+	s.ask = question{Asker: m.asker, local: true} // it speaks first
 	// A server that mysqld_safe was just starting has no pid file yet.
 	s.own = func(c *Call) []int { return s.group(c, m.guard(c, s)) }
 	return s
@@ -55,12 +49,12 @@ func (m mysql) verify(_ context.Context, c *Call) error {
 	if _, err := m.settings(c); err != nil {
 		return err
 	}
-	return needsSource(c, c.Param("config_file"))
+	return needsSource(c, m.config(c))
 }
 
 // settings checks the parameters and finds the program.
 func (m mysql) settings(c *Call) (set settings, err error) {
-	if set.startup, err = c.Seconds("startup_wait", mysqlStartup); err != nil {
+	if set.startup, err = startupWait(c); err != nil {
 		return set, err
 	}
 	if _, err := waitFor(c, shutdownWait); err != nil {
@@ -77,22 +71,22 @@ func (m mysql) settings(c *Call) (set settings, err error) {
 }
 
 func (m mysql) start(ctx context.Context, c *Call) error {
+	set, err := m.settings(c)
+	if err != nil {
+		return err
+	}
 	s := m.server(c)
 	if _, state := s.look(c); state != pidAlive {
 		m.endGuard(ctx, c, s, 0) // it would start the server as well
 	}
-	if done, err := s.begin(ctx, c); done || err != nil {
+	if done, err := s.begin(ctx, c, set.startup); done {
 		return err
 	}
 	ips, err := addresses(c)
 	if err != nil {
 		return err
 	}
-	set, err := m.settings(c)
-	if err != nil {
-		return err
-	}
-	args := []string{set.program, "--defaults-file=" + c.Param("config_file"), "--pid-file=" + c.Env.FS.Path(s.pid)}
+	args := []string{set.program, "--defaults-file=" + m.config(c), "--pid-file=" + c.Env.FS.Path(s.pid)}
 	// A list needs MySQL 8.0.13 or MariaDB 10.11. MariaDB does not start with an empty one.
 	if address := cmp.Or(c.Param("listen_address"), joinAddresses(ips, ",")); address != "" {
 		args = append(args, "--bind-address="+address)
@@ -112,36 +106,15 @@ func (m mysql) start(ctx context.Context, c *Call) error {
 		err = c.Env.FS.WriteFile(s.guard(), fmt.Appendf(nil, "%d\n", p.PID()), 0o644)
 	}
 	if err == nil {
-		err = s.await(ctx, c, max(set.startup, time.Second), gone)
+		if err = s.ready(ctx, c, set.startup, gone); err != nil && !gone() {
+			c.warn(p.Signal(os.Kill)) // MariaDB hangs when it is told to end while it starts, so the stop would fail
+		}
 	}
 	if err != nil {
-		c.Errorf("Starting Service %s > Failed - Timeout Error: %v; last line of %s: %s; the server's own messages are in its error log or the system log", c.Instance(), err, log, lastLogged(c, log))
-		return Quiet(Code(err))
+		err = fmt.Errorf("%w; last line of %s: %s; the server's own messages are in its error log or the system log",
+			err, log, lastLogged(c, log))
 	}
-	m.ready(ctx, c, s, max(set.startup, time.Second))
-	return started(c, nil)
-}
-
-// ready waits until the server greets its clients: it writes its pid file long
-// before, and until then MariaDB hangs when it is told to end.
-func (m mysql) ready(ctx context.Context, c *Call, s *server, limit time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	greets := func() bool {
-		pid, state := s.look(c)
-		if state != pidAlive {
-			return true
-		}
-		network, address, ok := endpoint(c, pid)
-		if !ok {
-			return false
-		}
-		_, err := m.greeter.Greeting(ctx, network, address)
-		return err == nil
-	}
-	if !c.Poll(ctx, pollInterval, limit, greets) {
-		c.Warnf("The server of %s runs, but does not answer after %v; it may be recovering its tables", c.Instance(), limit)
-	}
+	return started(c, err)
 }
 
 // folder lets the server write its pid file: it does so as its own user.
@@ -212,7 +185,9 @@ func (m mysql) stop(ctx context.Context, c *Call) error {
 	} else {
 		// mysqld_safe may have started it a moment ago; MariaDB hangs when it is
 		// told to end while it starts.
-		m.ready(ctx, c, s, lastWait)
+		soon, cancel := context.WithTimeout(ctx, lastWait)
+		defer cancel()
+		c.Poll(soon, pollInterval, lastWait, func() bool { _, err := s.runs(c); return err != nil || s.answers(soon, c) == nil })
 	}
 	if err := s.end(ctx, c, step{SIGTERM, wait}); err != nil {
 		return err

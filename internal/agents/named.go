@@ -17,17 +17,25 @@ const namedWait = 5 * time.Second
 // configuration made from the given one: listen-on, listen-on-v6 and pid-file
 // of its options are the resource's. It runs as the user named or bind, if
 // there is one and named_options does not say another.
-func BIND(kill Kill) *Agent {
-	n := named{kill}
+func BIND(kill Kill, asker Asker) *Agent {
+	n := named{kill, asker}
 	return serverAgent("named", n.verify, n.start, n.stop, n.status)
 }
 
-type named struct{ kill Kill }
+type named struct {
+	kill  Kill
+	asker Asker
+}
+
+// namedSource is the server's own configuration file, and namedDir its working folder.
+func namedSource(c *Call) string { return c.located("config_file", "/etc/bind/named.conf") }
+func namedDir(c *Call) string    { return c.located("named_working_dir", "/var/cache/bind") }
 
 // server has its pid file in a folder of its own: named writes it as its own
 // user, and makes a lock file beside it.
 func (n named) server(c *Call) *server {
-	return &server{kill: n.kill, pid: pidFile(c), programs: []string{"named", "named-sdb", "named_sdb"}}
+	return &server{kill: n.kill, pid: pidFile(c), programs: []string{"named", "named-sdb", "named_sdb"},
+		ask: question{Asker: n.asker, text: dnsQuestion}}
 }
 
 // settings checks the parameters and finds the program.
@@ -52,11 +60,11 @@ func (n named) verify(ctx context.Context, c *Call) error {
 	if _, err := n.settings(c); err != nil {
 		return err
 	}
-	dir := c.Param("named_working_dir")
+	dir := namedDir(c)
 	if err := folder(c, dir); err != nil {
 		return incomplete(c, "named_working_dir %w", err)
 	}
-	file := c.Param("config_file")
+	file := namedSource(c)
 	if err := needsSource(c, file); err != nil {
 		return err
 	}
@@ -70,14 +78,14 @@ func (n named) verify(ctx context.Context, c *Call) error {
 
 func (n named) start(ctx context.Context, c *Call) error {
 	s := n.server(c)
-	if done, err := s.begin(ctx, c); done || err != nil {
+	if done, err := s.begin(ctx, c, startLimit); done {
 		return err
 	}
 	ips, err := someAddresses(c)
 	if err != nil {
 		return err
 	}
-	from, to := c.Param("config_file"), generated(c, "named.conf")
+	from, to := namedSource(c), generated(c, "named.conf")
 	text, err := namedConf(c, from, ips, c.Env.FS.Path(s.pid))
 	if err == nil {
 		err = generate(c, to, from, text, inherited(c, from))
@@ -95,7 +103,7 @@ func (n named) start(ctx context.Context, c *Call) error {
 	}
 	cmd := platform.Cmd{
 		Path: set.program, Args: append([]string{set.program, "-c", c.Env.FS.Path(to)}, words...),
-		Dir: c.Env.FS.Path(c.Param("named_working_dir")),
+		Dir: c.Env.FS.Path(namedDir(c)),
 	}
 	err = s.launch(ctx, c, cmd, func(o Output) string { return "named: " + o.Why() + "; its own messages are in the system log" })
 	if err == nil {
@@ -103,8 +111,11 @@ func (n named) start(ctx context.Context, c *Call) error {
 		for i, a := range ips {
 			want[i] = netip.AddrPortFrom(a, 0)
 		}
-		if err = s.listening(ctx, c, want); err != nil {
-			// Without its address it is of no use, and its pid file says that it runs.
+		if err = s.listening(ctx, c, want); err == nil {
+			err = s.ready(ctx, c, startLimit, nil)
+		}
+		if err != nil {
+			// It is of no use, and its pid file says that it runs.
 			if e := s.end(ctx, c, step{SIGTERM, namedWait}); e != nil {
 				c.Warnf("Stop named again: %v", e)
 			}

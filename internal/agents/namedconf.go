@@ -131,7 +131,7 @@ func namedConf(c *Call, file string, ips []netip.Addr, pid string) (string, erro
 		return "", err
 	}
 	if !found {
-		body += fmt.Sprintf("\noptions {\n\tdirectory \"%s\";\n%s};\n", c.Param("named_working_dir"), namedOptions(ips, pid, nil))
+		body += fmt.Sprintf("\noptions {\n\tdirectory \"%s\";\n%s};\n", namedDir(c), namedOptions(ips, pid, nil))
 	}
 	return madeFrom(c, file) + body, nil
 }
@@ -185,7 +185,7 @@ func namedFile(c *Call, file string, ips []netip.Addr, pid string, depth int) (t
 		case s.includesOneFile() && depth < 16: // the limit is ours; BIND has none
 			name := s.words[1]
 			if !path.IsAbs(name) {
-				name = path.Join(c.Param("named_working_dir"), name)
+				name = path.Join(namedDir(c), name)
 			}
 			inner, has, err := namedFile(c, name, ips, pid, depth+1)
 			if err != nil || !has || found {

@@ -7,12 +7,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/platform"
 )
 
 const (
-	// ocfRoot is where OCF agents are, by the resource agent API.
-	ocfRoot = "/usr/lib/ocf"
 	// Statuses of monitor that only OCF has: promoted, failed while promoted,
 	// running or promoted but degraded (Pacemaker Administration, "OCF return
 	// codes").
@@ -36,22 +35,22 @@ func OCFAgent(kill Kill) *Agent {
 	}
 }
 
-// ocfFile takes "provider:type", with or without "ocf:" in front, apart.
-func ocfFile(c *Call) (provider, typ, file string, err error) {
-	name := strings.TrimPrefix(c.Param("agent"), "ocf:")
-	provider, typ, ok := strings.Cut(name, ":")
-	wrong := func(s string) bool { return s == "" || s[0] == '.' || !alphanumeric(s, "-_.") }
-	if !ok || wrong(provider) || wrong(typ) {
-		return "", "", "", c.misconfigured("parameter agent of %s is %q; it must be PROVIDER:TYPE, the name of a file %s/resource.d/PROVIDER/TYPE", c.Instance(), c.Param("agent"), ocfRoot)
+// ocfAgent is the agent that the resource names.
+func ocfAgent(c *Call) (restree.OCFAgent, error) {
+	a, ok := restree.ParseOCFAgent(c.Param("agent"))
+	if !ok {
+		return a, c.misconfigured("parameter agent of %s is %q; it must be PROVIDER:TYPE, the name of a file %s/resource.d/PROVIDER/TYPE",
+			c.Instance(), c.Param("agent"), restree.OCFRoot)
 	}
-	return provider, typ, ocfRoot + "/resource.d/" + provider + "/" + typ, nil
+	return a, nil
 }
 
 func validateOCF(ctx context.Context, c *Call) error {
-	_, _, file, err := ocfFile(c)
+	a, err := ocfAgent(c)
 	if err != nil {
 		return err
 	}
+	file := a.File()
 	info, err := c.Env.FS.Stat(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -61,7 +60,7 @@ func validateOCF(ctx context.Context, c *Call) error {
 	case !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0:
 		return Fail(NotInstalled, "%s: %s is not an executable file", c.Instance(), file)
 	}
-	if c.Action == "validate-all" {
+	if c.Action == "validate-all" && !No(c.Param("validate")) {
 		return runOCF(ctx, c, "validate-all")
 	}
 	return nil
@@ -69,10 +68,11 @@ func validateOCF(ctx context.Context, c *Call) error {
 
 // runOCF runs the agent with the environment of the API.
 func runOCF(ctx context.Context, c *Call, word string) error {
-	provider, typ, file, err := ocfFile(c)
+	a, err := ocfAgent(c)
 	if err != nil {
 		return err
 	}
+	file := a.File()
 	if _, err := c.Env.FS.Stat(file); errors.Is(err, fs.ErrNotExist) {
 		return Fail(NotInstalled, "%s: there is no agent %s", c.Instance(), file)
 	}
@@ -84,10 +84,8 @@ func runOCF(ctx context.Context, c *Call, word string) error {
 	if word == "monitor" && !c.Probe() {
 		interval = 1 // anything but 0: this is not a probe
 	}
-	env := append(environ(),
-		"OCF_ROOT="+ocfRoot, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=0",
-		"OCF_RESOURCE_INSTANCE="+c.Name, "OCF_RESOURCE_TYPE="+typ, "OCF_RESOURCE_PROVIDER="+provider,
-		"OCF_CHECK_LEVEL="+level,
+	env := append(append(environ(), a.Environ()...),
+		"OCF_RESOURCE_INSTANCE="+c.Name, "OCF_CHECK_LEVEL="+level,
 		"OCF_RESKEY_CRM_meta_name="+word, "OCF_RESKEY_CRM_meta_interval="+strconv.Itoa(interval*1000),
 	)
 	if root := c.root(); root != "" {
@@ -98,20 +96,22 @@ func runOCF(ctx context.Context, c *Call, word string) error {
 	}
 	for _, p := range c.Params {
 		if c.rule == nil || c.rule.Param(p.Name) == nil {
-			env = append(env, "OCF_RESKEY_"+p.Name+"="+p.Value)
+			env = append(env, "OCF_RESKEY_"+strings.TrimPrefix(p.Name, restree.OCFPrefix)+"="+p.Value)
 		}
 	}
 	o, err := c.Stream(ctx, file, word, env, func(line string) { c.ocfLine(word, line) })
 	if err != nil {
 		return err
 	}
-	return c.ocfResult(word, typ, o)
+	return c.ocfResult(word, a.Type, o)
 }
 
-// ocfLine logs a line of an OCF agent; "ERROR: text" has its level in front.
+// ocfLine logs a line of an OCF agent; "ERROR: text" has its level in it.
 func (c *Call) ocfLine(word, line string) {
-	head, text, ok := strings.Cut(line, ": ")
-	if level, known := platform.ParseLevel(head); ok && known {
+	if level, text, ok := leveled(line); ok {
+		if word == "monitor" && level < platform.LevelWarning {
+			level = platform.LevelDebug // it comes with every check
+		}
 		c.logf(level, "%s", text)
 		return
 	}
@@ -126,7 +126,7 @@ func (c *Call) ocfLine(word, line string) {
 func (c *Call) ocfResult(word, typ string, o Output) error {
 	switch {
 	case o.TimedOut || o.Signal != 0:
-		return Fail(Generic, "%s: %s of %s: %s", c.Instance(), word, typ, o.Ended())
+		return Fail(Generic, "%s: %s of %s: %s%s", c.Instance(), word, typ, o.Ended(), o.because())
 	case o.ExitCode == OK:
 		return nil
 	case word == "monitor" && o.ExitCode == ocfPromoted:
@@ -135,13 +135,13 @@ func (c *Call) ocfResult(word, typ string, o Output) error {
 		c.Warnf("%s: %s runs, but says that it is degraded (%d)", c.Instance(), typ, o.ExitCode)
 		return nil
 	case word == "monitor" && o.ExitCode == ocfFailedPromoted:
-		return Fail(Generic, "%s: %s has failed while promoted (%d)", c.Instance(), typ, o.ExitCode)
+		return Fail(Generic, "%s: %s has failed while promoted (%d)%s", c.Instance(), typ, o.ExitCode, o.because())
 	case word == "stop" && o.ExitCode == NotRunning:
 		return nil
 	case word == "reload" && o.ExitCode == Unimplemented:
 		return nil
 	case word == "monitor" && o.ExitCode == NotRunning:
-		return Fail(NotRunning, "%s: %s is not running", c.Instance(), typ)
+		return Fail(NotRunning, "%s: %s is not running%s", c.Instance(), typ, o.because())
 	}
-	return Fail(o.ExitCode, "%s: %s of %s returned %d", c.Instance(), word, typ, o.ExitCode)
+	return Fail(o.ExitCode, "%s: %s of %s returned %d%s", c.Instance(), word, typ, o.ExitCode, o.because())
 }

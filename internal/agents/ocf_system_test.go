@@ -5,8 +5,10 @@ package agents
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -14,6 +16,14 @@ import (
 func TestReal_OCF(t *testing.T) {
 	testskip.IfForeign(t, "needs resource-agents")
 	env, state := realEnv(t), filepath.Join(t.TempDir(), "state")
+	address := restree.OCFAgent{Provider: "heartbeat", Type: "IPaddr2"}
+	if r := address.Rule(t.Context(), env.Env.FS, env.Env.Runner); r == nil || r.Param("ip") == nil || !r.Param("ip").Required {
+		t.Errorf("the metadata of IPaddr2 does not ask for an address: %+v", r)
+	}
+	do(t, env, OCFAgent(nil), RGManager, "start", 0, "agent=heartbeat:IPaddr2")
+	if !strings.Contains(env.Stdout.String(), "returned 6: IP address") {
+		t.Errorf("no exit reason in\n%s", env.Stdout)
+	}
 	for _, step := range []struct {
 		action string
 		want   int

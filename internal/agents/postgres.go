@@ -2,64 +2,97 @@ package agents
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
 	"path"
+	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/haobox/haobox/platform"
 )
 
-// Times of postgres-8, below the 30 s that its metadata gives start and stop.
 const (
-	// postgresStartup is startup_wait when it is not given: the default of the
-	// metadata.
-	postgresStartup = 10 * time.Second
-	// postgresSmart is for clients to end their sessions after SIGTERM, if
-	// shutdown_wait is not given. Our choice.
-	postgresSmart = 10 * time.Second
-	// postgresFast is for a shutdown that ends the sessions (SIGINT). Our choice.
-	postgresFast = 10 * time.Second
+	// postgresAbort is for an immediate shutdown. PostgreSQL kills its children after 5 s of it.
+	postgresAbort = 10 * time.Second
+	// postgresSockets is where the packages of Debian and Red Hat keep the server's sockets.
+	postgresSockets = "/var/run/postgresql"
+	// maxLockFile is the longest postmaster.pid that is read, in bytes: it has two paths.
+	maxLockFile = 4096
+)
+
+// The lines of postmaster.pid and of a socket's lock file, from 0 (PostgreSQL
+// documentation, "Database File Layout").
+const (
+	lockPID = iota
+	lockData
+	lockTime
+	lockPort
+	lockSockets
+	lockAddress
+	lockMemory
+	lockState
 )
 
 // Postgres runs a PostgreSQL server on the addresses of its service, as its
 // own user. The generated configuration includes the given one and then sets
 // listen_addresses and external_pid_file, so that relative names in the given
-// file keep their meaning. Stop is a smart, then a fast, then an immediate
-// shutdown (PostgreSQL documentation, "Shutting Down the Server").
-func Postgres(kill Kill) *Agent {
-	p := postgres{kill}
+// file keep their meaning. Stop is a fast, then an immediate shutdown
+// (PostgreSQL documentation, "Shutting Down the Server").
+func Postgres(kill Kill, asker Asker) *Agent {
+	p := postgres{kill, asker}
 	return serverAgent("postgres-8", p.verify, p.start, p.stop, p.status)
 }
 
-type postgres struct{ kill Kill }
+type postgres struct {
+	kill  Kill
+	asker Asker
+}
 
 func (p postgres) server(c *Call) *server {
 	s := &server{kill: p.kill, pid: pidFile(c), programs: []string{"postgres", "postmaster"}}
-	s.own = func(c *Call) []int { return p.inData(c, s) }
+	s.ask = question{Asker: p.asker, text: postgresQuestion, local: true, early: postgresEarly, judge: postgresJudge}
+	data := sync.OnceValue(func() string { return findPostgres(c).data })
+	s.own = func(c *Call) []int { return p.inData(c, s, data()) }
 	return s
+}
+
+// lockFile reads the lines of a lock file. Those that it does not have are "".
+func lockFile(c *Call, file string) (lines [lockState + 1]string) {
+	text, _ := c.untrusted(file, maxLockFile)
+	copy(lines[:], strings.Split(text, "\n"))
+	return lines
+}
+
+// postgresEarly spares the server's log a line for each question during a recovery.
+// Before version 10, postmaster.pid has no state.
+func postgresEarly(c *Call, pid int) error {
+	switch state := strings.TrimSpace(lockFile(c, procFile(pid, "cwd/postmaster.pid"))[lockState]); state {
+	case "starting", "standby", "stopping":
+		return fmt.Errorf("its state in postmaster.pid is %q", state)
+	}
+	return nil
+}
+
+// postgresJudge looks for the error cannot_connect_now. Any other one is about the
+// user of the question (PostgreSQL documentation, "Error Codes").
+func postgresJudge(answer string) error {
+	if strings.HasPrefix(answer, "E") && strings.Contains(answer, "C57P03\x00") {
+		return errors.New("it takes no connections yet")
+	}
+	return nil
 }
 
 // inData lists the server's processes that work in the data folder. Each child
 // of postmaster leads a process group of its own, and outlives a postmaster that
 // was killed until it looks for it: on a shared disk it would write beside the
 // server that was started elsewhere.
-func (p postgres) inData(c *Call, s *server) []int {
-	words, err := options(c, "postmaster_options")
-	if err != nil {
-		return nil
-	}
-	dir, _ := optionValue(words, "-D")
-	if dir == "" {
-		dir = dataDirectory(c)
-	}
-	if dir == "" {
-		return nil
-	}
+func (p postgres) inData(c *Call, s *server, dir string) []int {
 	data, err := c.Env.FS.Stat(dir)
-	if err != nil {
+	if dir == "" || err != nil {
 		return nil // nothing can be written to a folder that is not there
 	}
 	return c.pids(func(pid int) bool {
@@ -71,94 +104,101 @@ func (p postgres) inData(c *Call, s *server) []int {
 	})
 }
 
-// dataDirectory is the last data_directory of the configuration file, or "".
-// Files that it includes are not read.
-func dataDirectory(c *Call) string {
-	text, err := readLimited(c, c.Param("config_file"), 1<<20)
-	if err != nil {
-		return ""
+// unlock removes the lock files of a server that has died, on this node or on another one.
+// PostgreSQL does not start if one is empty, or if its number is that of any process of
+// its user. No server of this node works in the folder: prepare has seen to that.
+func (p postgres) unlock(c *Call, data string) error {
+	if c.doubt != nil && c.doubt.reason() != nil {
+		return c.doubt.reason() // prepare may have missed a process
 	}
-	dir := ""
-	for line := range strings.Lines(string(text)) {
-		rest, ok := strings.CutPrefix(strings.TrimSpace(line), "data_directory")
-		if !ok {
-			continue
-		}
-		value := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(rest), "="))
-		if value, ok = strings.CutPrefix(value, "'"); !ok {
-			continue
-		}
-		// A quote in the value is doubled; a comment may follow the last one.
-		value = strings.ReplaceAll(value, "''", "\x00")
-		if value, _, ok = strings.Cut(value, "'"); ok {
-			dir = strings.ReplaceAll(value, "\x00", "'")
+	files := []string{path.Join(data, "postmaster.pid")}
+	dead := lockFile(c, files[0])
+	if port, err := strconv.Atoi(dead[lockPort]); err == nil {
+		socket := path.Join("/", dead[lockSockets], fmt.Sprintf(".s.PGSQL.%d.lock", port))
+		if l := lockFile(c, socket); l[lockPID] == dead[lockPID] && l[lockData] == dead[lockData] {
+			files = []string{socket, files[0]}
 		}
 	}
-	return dir
+	for _, file := range files {
+		switch err := c.Env.FS.Remove(file); {
+		case err == nil:
+			c.Noticef("Removed %s, which a server has left that no longer runs", file)
+		case !isMissing(err):
+			c.Warnf("Remove a stale lock file: %v", err) // the server may cope
+		}
+	}
+	return nil
 }
 
 func (p postgres) verify(_ context.Context, c *Call) error {
 	if user := c.Param("postmaster_user"); strings.HasPrefix(user, "-") || !isUser(c, user) {
 		return Fail(BadArguments, "parameter postmaster_user of %s is %q; /etc/passwd has no such user", c.Instance(), user)
 	}
-	_, err := p.settings(c)
+	_, err := p.settings(c, findPostgres(c))
 	return err
 }
 
 // settings checks the parameters and finds the program.
-func (p postgres) settings(c *Call) (set settings, err error) {
-	if set.options, err = options(c, "postmaster_options"); err != nil {
+func (p postgres) settings(c *Call, at postgresLayout) (set settings, err error) {
+	if _, err = options(c, "postmaster_options"); err != nil {
 		return set, err
 	}
-	if set.startup, err = c.Seconds("startup_wait", postgresStartup); err != nil {
+	if set.startup, err = startupWait(c); err != nil {
 		return set, err
 	}
-	if _, err := waitFor(c, postgresSmart); err != nil {
+	if _, err := waitFor(c, shutdownWait); err != nil {
 		return set, err
 	}
-	if err := needsSource(c, c.Param("config_file")); err != nil {
+	if err := needsSource(c, at.config); err != nil {
 		return set, err
 	}
-	set.program, err = p.program(c, set.options)
+	set.options = at.options
+	set.program, err = p.program(c, at.data)
 	return set, err
 }
 
-// program is /usr/bin/postmaster or postgres, or that of the version that the
-// database was made with where several are installed side by side.
-func (p postgres) program(c *Call, words []string) (string, error) {
+// program is that of the version that the database was made with where several are
+// installed side by side, or else /usr/bin/postmaster or postgres.
+func (p postgres) program(c *Call, data string) (string, error) {
 	choices := []string{"/usr/bin/postmaster", "/usr/bin/postgres"}
-	if dir, _ := optionValue(words, "-D"); dir != "" {
-		if v, err := readLimited(c, path.Join(dir, "PG_VERSION"), 64); err == nil {
-			if v := strings.TrimSpace(string(v)); strings.Trim(v, "0123456789.") == "" && v != "" {
-				choices = append([]string{"/usr/lib/postgresql/" + v + "/bin/postgres", "/usr/pgsql-" + v + "/bin/postgres", "/usr/lib/postgresql" + v + "/bin/postgres"}, choices...)
-			}
-		}
+	text, err := readLimited(c, path.Join(data, "PG_VERSION"), 64)
+	if v := strings.TrimSpace(string(text)); strings.Trim(v, "0123456789.") == "" && v != "" {
+		choices = append([]string{"/usr/lib/postgresql/" + v + "/bin/postgres", "/usr/pgsql-" + v + "/bin/postgres",
+			"/usr/lib/postgresql" + v + "/bin/postgres"}, choices...)
 	}
 	if p := firstFile(c, choices); p != "" {
 		return p, nil
+	}
+	if err != nil { // the message names the folder, which may be on a disk that another node has
+		return "", Fail(NotInstalled, "no database for %s: %w", c.Instance(), err)
 	}
 	return "", Fail(NotInstalled, "no PostgreSQL server for %s; looked for %s", c.Instance(), strings.Join(choices, ", "))
 }
 
 func (p postgres) start(ctx context.Context, c *Call) error {
-	s := p.server(c)
-	if done, err := s.begin(ctx, c); done || err != nil {
+	s, at := p.server(c), findPostgres(c)
+	set, err := p.settings(c, at)
+	if err != nil {
+		return err
+	}
+	if done, err := s.begin(ctx, c, set.startup); done {
 		return err
 	}
 	ips, err := someAddresses(c)
 	if err != nil {
 		return err
 	}
-	from, to := c.Param("config_file"), generated(c, "postgresql.conf")
-	if err := generate(c, to, from, postgresConf(c, ips, s.pid), 0o644); err != nil {
+	to, user := generated(c, "postgresql.conf"), c.Param("postmaster_user")
+	if err := generate(c, to, at.config, postgresConf(c, at.config, ips, s.pid), 0o644); err != nil {
 		return err
 	}
-	set, err := p.settings(c)
-	if err != nil {
-		return err
-	}
-	user := c.Param("postmaster_user")
 	if err := owned(ctx, c, path.Dir(s.pid), user); err != nil {
+		return err
+	}
+	if !c.exists(postgresSockets) && c.Env.FS.MkdirAll(postgresSockets, 0o755) == nil { // as pg_ctlcluster(1) does
+		c.warn(owned(ctx, c, postgresSockets, user))
+	}
+	if err := p.unlock(c, at.data); err != nil {
 		return err
 	}
 	// runuser starts the program itself; su would put a shell in between.
@@ -168,7 +208,7 @@ func (p postgres) start(ctx context.Context, c *Call) error {
 		Env: append(environ(), "PGSYSCONFDIR=/etc/postgresql-common"),
 	})
 	if err == nil {
-		err = s.await(ctx, c, max(set.startup, time.Second), gone)
+		err = s.ready(ctx, c, set.startup, gone)
 	}
 	if err != nil {
 		err = fmt.Errorf("%w; last line of %s: %s", err, log, lastLogged(c, log))
@@ -177,11 +217,11 @@ func (p postgres) start(ctx context.Context, c *Call) error {
 }
 
 // postgresConf is the generated configuration. A quote in a value is doubled.
-func postgresConf(c *Call, ips []netip.Addr, pid string) string {
+func postgresConf(c *Call, from string, ips []netip.Addr, pid string) string {
 	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 	var b strings.Builder
-	b.WriteString(madeFrom(c, c.Param("config_file")))
-	fmt.Fprintf(&b, "include %s\n", quote(c.Env.FS.Path(c.Param("config_file"))))
+	b.WriteString(madeFrom(c, from))
+	fmt.Fprintf(&b, "include %s\n", quote(c.Env.FS.Path(from)))
 	if len(ips) > 0 {
 		fmt.Fprintf(&b, "listen_addresses = %s\n", quote(joinAddresses(ips, ",")))
 	}
@@ -190,7 +230,7 @@ func postgresConf(c *Call, ips []netip.Addr, pid string) string {
 }
 
 func (p postgres) stop(ctx context.Context, c *Call) error {
-	return p.server(c).end(ctx, c, step{SIGTERM, patience(c, postgresSmart)}, step{sigINT, postgresFast}, step{SIGQUIT, lastWait})
+	return p.server(c).end(ctx, c, step{sigINT, patience(c, shutdownWait)}, step{SIGQUIT, postgresAbort})
 }
 
 func (p postgres) status(_ context.Context, c *Call) error {

@@ -725,7 +725,7 @@ func TestReal_Samba(t *testing.T) {
 	}
 	put(t, "/tmp/room/smb.conf", "[global]\n\tworkgroup = T\n\tinterfaces = lo\n\tlog file = /var/log/samba/%m\n\n[share]\n\tpath = /tmp\n")
 	l := &life{
-		resource: resource{t: t, agent: Samba(proc.Kill), params: []string{"config_file=/tmp/room/smb.conf"}},
+		resource: resource{t: t, agent: Samba(proc.Kill, netprobe.Client{}), params: []string{"config_file=/tmp/room/smb.conf"}},
 		pid:      "/run/cluster/samba/samba:T/smbd.pid", fellow: "/run/cluster/samba/samba:T/nmbd.pid", programs: []string{"smbd", "nmbd"}, port: 445,
 		breakIt: broken(t, "/tmp/room/smb.conf", "[broken"), option: "smbd_options",
 	}
@@ -804,13 +804,15 @@ func TestReal_Postgres(t *testing.T) {
 	}
 	sh(t, "runuser", "-u", "postgres", "--", programs[len(programs)-1], "-D", data)
 	l := &life{
-		resource: resource{t: t, agent: Postgres(proc.Kill), params: []string{"config_file=" + data + "/postgresql.conf", "postmaster_options=-D " + data, "shutdown_wait=2"}},
-		pid:      "/run/cluster/postgres-8/postgres-8:T.pid", programs: []string{"postgres"}, port: 5432,
+		resource: resource{t: t, agent: Postgres(proc.Kill, netprobe.Client{}),
+			params: []string{"config_file=" + data + "/postgresql.conf", "postmaster_options=-D " + data, "shutdown_wait=2"}},
+		pid: "/run/cluster/postgres-8/postgres-8:T.pid", programs: []string{"postgres"}, port: 5432,
 		breakIt: broken(t, data+"/postgresql.conf", "nonsense = 1"), option: "postmaster_options",
 	}
 	l.test()
 	l.noAddress()
-	// A client that stays holds a smart shutdown up; then it is a fast one.
+	// A client that stays does not hold the stop up.
+	l.params = append(l.params, "shutdown_wait=50")
 	l.want(OK, "start")
 	client := exec.Command("psql", "-h", "/run/postgresql", "-U", "postgres", "-Atc", "select 'connected', pg_sleep(60)")
 	if err := client.Start(); err != nil {
@@ -821,7 +823,9 @@ func TestReal_Postgres(t *testing.T) {
 		return strings.TrimSpace(string(out)) == "1"
 	})
 	l.want(OK, "stop")
-	l.says("after signal 15")
+	if strings.Contains(l.out, "after signal") {
+		t.Errorf("the stop waited for the client:\n%s", l.out)
+	}
 	_ = client.Wait()
 	l.gone()
 }
@@ -839,8 +843,9 @@ func TestReal_Named(t *testing.T) {
 	private(t, "/run/named")
 	sh(t, "chown", "bind", "/run/named")
 	l := &life{
-		resource: resource{t: t, agent: BIND(proc.Kill), params: []string{"config_file=/tmp/room/bind/named.conf", "named_working_dir=/var/cache/bind"}},
-		pid:      "/run/cluster/named/named:T.pid", programs: []string{"named"}, port: 53,
+		resource: resource{t: t, agent: BIND(proc.Kill, netprobe.Client{}),
+			params: []string{"config_file=/tmp/room/bind/named.conf", "named_working_dir=/var/cache/bind"}},
+		pid: "/run/cluster/named/named:T.pid", programs: []string{"named"}, port: 53,
 		breakIt: broken(t, "/tmp/room/bind/named.conf.options", "nonsense;"), option: "named_options",
 	}
 	l.test()

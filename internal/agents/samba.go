@@ -13,12 +13,15 @@ import (
 // Samba runs smbd and nmbd on the addresses of its service, with a
 // configuration made from the given one and a folder of their own for the pid
 // files. Without NetBIOS ("disable netbios = yes") there is no nmbd.
-func Samba(kill Kill) *Agent {
-	s := samba{kill}
+func Samba(kill Kill, asker Asker) *Agent {
+	s := samba{kill, asker}
 	return serverAgent("samba", s.verify, s.start, s.stop, s.status)
 }
 
-type samba struct{ kill Kill }
+type samba struct {
+	kill  Kill
+	asker Asker
+}
 
 // daemons are the servers in the order of their start. Both are "second": the
 // agent says once what happens to the pair. The names of their pid
@@ -26,7 +29,7 @@ type samba struct{ kill Kill }
 func (s samba) daemons(c *Call) []*server {
 	dir := pidRoot + "/samba/" + c.Instance()
 	return []*server{
-		{kill: s.kill, pid: dir + "/smbd.pid", programs: []string{"smbd"}, second: true},
+		{kill: s.kill, pid: dir + "/smbd.pid", programs: []string{"smbd"}, second: true, ask: question{Asker: s.asker, text: smbQuestion}},
 		{kill: s.kill, pid: dir + "/nmbd.pid", programs: []string{"nmbd"}, second: true},
 	}
 }
@@ -72,18 +75,17 @@ func (s samba) start(ctx context.Context, c *Call) error {
 		}
 	}
 	if running == len(want) {
-		c.Debugf("Monitoring Service %s > Service Is Running", c.Instance())
-		return nil
+		_, err := want[0].begin(ctx, c, startLimit)
+		return err
 	}
 	c.Infof("Starting Service %s", c.Instance())
 	for _, d := range want {
-		done, err := d.begin(ctx, c)
-		if err != nil {
-			return err
-		}
-		if done {
+		if d.monitor(c) == nil {
 			c.Errorf("Checking Non-Existence of PID File %s [%s] > Failed - PID File Exists For %s", d.pid, c.Instance(), c.Instance())
 			return Quiet(Generic)
+		}
+		if err := d.prepare(ctx, c); err != nil {
+			return err
 		}
 	}
 	ips, err := someAddresses(c)
@@ -148,8 +150,8 @@ func (s samba) stop(ctx context.Context, c *Call) error {
 	return first
 }
 
-// listening waits until smbd has its ports on all addresses: it goes on with a
-// message in its log when another program has one.
+// listening waits until smbd has its ports on all addresses, and answers: it goes on
+// with a message in its log when another program has one.
 func (s samba) listening(ctx context.Context, c *Call, d *server, ips []netip.Addr, text string) error {
 	list := sambaGlobal(text, "smbports", "445 139") // the default of smb.conf(5)
 	ports := strings.FieldsFunc(list, func(r rune) bool { return r == ' ' || r == ',' || r == '\t' })
@@ -161,7 +163,10 @@ func (s samba) listening(ctx context.Context, c *Call, d *server, ips []netip.Ad
 			}
 		}
 	}
-	return d.listening(ctx, c, want)
+	if err := d.listening(ctx, c, want); err != nil {
+		return err
+	}
+	return d.ready(ctx, c, startLimit, nil)
 }
 
 func (s samba) status(_ context.Context, c *Call) error {

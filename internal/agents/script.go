@@ -48,9 +48,9 @@ func runScript(ctx context.Context, c *Call, word string) error {
 	case word == "status" && c.Dialect == OCF && o.ExitCode == lsbStopped && !o.TimedOut:
 		return Fail(NotRunning, "%s: %s is not running", c.Instance(), file)
 	case o.Signal != 0 || o.TimedOut:
-		return Fail(Generic, "%s: %s of %s failed (%s)", c.Instance(), word, file, o.Ended())
+		return Fail(Generic, "%s: %s of %s failed (%s)%s", c.Instance(), word, file, o.Ended(), o.because())
 	}
-	return Fail(Generic, "%s: %s of %s failed (returned %d)", c.Instance(), word, file, o.ExitCode)
+	return Fail(Generic, "%s: %s of %s failed (returned %d)%s", c.Instance(), word, file, o.ExitCode, o.because())
 }
 
 // checkScript tells why file cannot be run. The statuses are those of the

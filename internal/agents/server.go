@@ -26,8 +26,8 @@ const (
 	// shutdownWait is how long a server may take to end when shutdown_wait is
 	// not given or 0: the default of rgmanager's agents.
 	shutdownWait = 20 * time.Second
-	// startLimit is for a server's program to go to the background, and for
-	// its pid file to appear then. Our choice: agents of rgmanager have no limit.
+	// startLimit is for a server's program to go to the background, for its pid
+	// file to appear then, and for its first answer. Our choice: agents of rgmanager have no limit.
 	startLimit = 60 * time.Second
 	// checkLimit is for a server's check of its configuration. Our choice: below the
 	// 10 s that rgmanager gives a status.
@@ -52,6 +52,8 @@ type server struct {
 	wrapped bool
 	// own lists more processes that belong to it although no pid file says so.
 	own func(c *Call) []int
+	// ask tells whether it has started.
+	ask question
 }
 
 // settings are the checked parameters that a server is started with.
@@ -219,30 +221,39 @@ func (s *server) monitor(c *Call) error {
 	return Quiet(c.Dialect.code(Generic, NotRunning))
 }
 
-// begin opens a start: done is true if the server runs already. It makes the
-// folder of the pid file, removes a stale one, and ends what is left of an earlier
-// start.
-func (s *server) begin(ctx context.Context, c *Call) (done bool, err error) {
-	if s.monitor(c) == nil {
-		return true, nil
+// begin opens a start: done is true if that is all, because of an error or because the
+// server runs already. Then it has to answer within the limit: its first start may have been cut off.
+func (s *server) begin(ctx context.Context, c *Call, limit time.Duration) (done bool, err error) {
+	if s.monitor(c) != nil {
+		err = s.prepare(ctx, c)
+		return err != nil, err
 	}
+	if err := s.ready(ctx, c, limit, nil); err != nil {
+		return true, started(c, err)
+	}
+	return true, nil
+}
+
+// prepare makes the folder of the pid file, removes a stale one, and ends what is left
+// of an earlier start.
+func (s *server) prepare(ctx context.Context, c *Call) error {
 	if !s.second {
 		c.Infof("Starting Service %s", c.Instance())
 	}
 	if err := c.Env.FS.MkdirAll(path.Dir(s.pid), 0o755); err != nil {
-		return false, Fail(Generic, "make the folder of pid file %s: %w", s.pid, err)
+		return Fail(Generic, "make the folder of pid file %s: %w", s.pid, err)
 	}
 	pid, state := s.look(c)
 	if !s.sweep(ctx, c, pid) {
-		return false, Fail(Generic, "Starting Service %s > Failed: processes %v of an earlier start do not end", c.Instance(), s.left(c, pid))
+		return Fail(Generic, "Starting Service %s > Failed: processes %v of an earlier start do not end", c.Instance(), s.left(c, pid))
 	}
 	if state == pidStale {
 		c.Warnf("Removing stale pid file %s", s.pid)
 	}
 	if err := c.Env.FS.Remove(s.pid); err != nil && !isMissing(err) {
-		return false, Fail(Generic, "remove stale pid file %s: %w", s.pid, err)
+		return Fail(Generic, "remove stale pid file %s: %w", s.pid, err)
 	}
-	return false, nil
+	return nil
 }
 
 // launch runs a program that goes to the background by itself, and waits for its pid file.
@@ -256,7 +267,11 @@ func (s *server) launch(ctx context.Context, c *Call, cmd platform.Cmd, why func
 	if !o.OK() {
 		return errors.New(why(o))
 	}
-	return s.await(ctx, c, cmd.Limit, func() bool { return false })
+	c.Poll(ctx, pollInterval, cmd.Limit, func() bool { _, err = s.runs(c); return err == nil })
+	if err != nil {
+		return fmt.Errorf("%w after %v", err, cmd.Limit)
+	}
+	return nil
 }
 
 // started logs how a start has ended, and returns its result.
@@ -267,19 +282,6 @@ func started(c *Call, err error) error {
 	}
 	c.Infof("Starting Service %s > Succeed", c.Instance())
 	return nil
-}
-
-// await waits for the pid file of a server that was just started.
-func (s *server) await(ctx context.Context, c *Call, limit time.Duration, gone func() bool) error {
-	up := func() bool { _, state := s.look(c); return state == pidAlive }
-	c.Poll(ctx, pollInterval, limit, func() bool { return up() || gone() })
-	if up() {
-		return nil
-	}
-	if gone() {
-		return fmt.Errorf("the program ended before there was a process in %s", s.pid)
-	}
-	return fmt.Errorf("no running process in %s after %v", s.pid, limit)
 }
 
 // step is a signal and the time a server may take to obey.
@@ -403,12 +405,9 @@ func background(ctx context.Context, c *Call, cmd platform.Cmd) (p platform.Proc
 		return nil, nil, "", err
 	}
 	cmd.Path = real
-	log = logRoot + "/" + c.Type + "/" + c.Instance() + ".log"
-	if err := c.Env.FS.MkdirAll(path.Dir(log), 0o755); err != nil {
-		return nil, nil, "", Fail(Generic, "make the folder of %s: %w", log, err)
-	}
+	log = outputFile(c.Type, c.Name)
 	// A file and no pipe, because the program outlives its reader.
-	f, err := c.Env.FS.OpenFile(log, appendFlags, 0o640)
+	f, err := openOutput(c.Env.FS, log)
 	if err != nil {
 		return nil, nil, "", Fail(Generic, "open the log %s: %w", log, err)
 	}

@@ -274,3 +274,34 @@ func checkSyntax(ctx context.Context, c *Call, file string, cmd platform.Cmd, wh
 	c.Debugf("Checking Syntax Of The File %s > Succeed", file)
 	return nil
 }
+
+// located returns a parameter that names a file or folder. The defaults are Red Hat's: if
+// the parameter has its default and there is no such file, it stands for the first of the
+// others that exists.
+func (c *Call) located(param string, others ...string) string {
+	value := c.Param(param)
+	if !c.isDefault(param) || c.hasPlace(value) {
+		return value
+	}
+	if i := slices.IndexFunc(others, c.hasPlace); i >= 0 {
+		return others[i]
+	}
+	return value
+}
+
+// isDefault reports whether a parameter has its default.
+func (c *Call) isDefault(param string) bool {
+	return c.rule != nil && c.rule.Param(param) != nil && c.Param(param) == c.rule.Param(param).Default
+}
+
+// hasPlace reports whether a file exists, or may exist on a file system of cluster.conf.
+func (c *Call) hasPlace(file string) bool {
+	if c.exists(file) {
+		return true
+	}
+	doc, err := readCluster(c)
+	return err == nil && slices.ContainsFunc(subtree(doc.Root), func(e *xmldoc.Element) bool {
+		point := strings.TrimSuffix(e.Get("mountpoint"), "/")
+		return point != "" && strings.HasPrefix(file+"/", point+"/")
+	})
+}

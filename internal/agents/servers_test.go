@@ -123,11 +123,12 @@ func TestApache_ManualLog(t *testing.T) {
 	m.env.Runner.Programs = map[string]platformtest.Program{"httpd": {Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
 		if slices.Contains(cmd.Args, "start") {
 			m.process(4711, "/usr/sbin/httpd", "S", 4711)
+			m.listen(4711, 80)
 			m.file(pid, "4711\n")
 		}
 		return platform.Result{}, nil
 	}}}
-	agent := Apache(m.kill(sigWINCH), nil)
+	agent := Apache(m.kill(sigWINCH), hungWeb{})
 	params := []string{"service_name=ZHA_WEBSERVICE", "shutdown_wait=0"}
 	check := `<debug> Verifying Configuration Of apache:ZHA-WEB
 <debug> Checking Syntax Of The File /etc/httpd/conf/httpd.conf
@@ -429,7 +430,7 @@ func TestPostgres_Leftovers(t *testing.T) {
 			}
 		}
 		c := &Call{Env: m.env.Env, Type: "postgres-8", Name: "p", Params: params}
-		s := postgres{m.kill(SIGKILL)}.server(c)
+		s := postgres{kill: m.kill(SIGKILL)}.server(c)
 		s.pid = "/run/x.pid"
 		if err := s.end(t.Context(), c, step{SIGTERM, time.Second}); err != nil {
 			t.Fatal(err)
@@ -681,7 +682,7 @@ interfaces = kept
 func TestPostgres_Conf(t *testing.T) {
 	t.Parallel()
 	c := &Call{Env: newMachine(t).env.Env, Type: "postgres-8", Name: "p", Params: []Param{{"config_file", "/a'b/postgresql.conf"}}}
-	got := postgresConf(c, []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("::1")}, "/run/p")
+	got := postgresConf(c, c.Param("config_file"), []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("::1")}, "/run/p")
 	for _, want := range []string{"/a''b/postgresql.conf'\n", "\nlisten_addresses = '10.0.0.1,::1'\n", "/run/p'\n"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
@@ -797,6 +798,10 @@ func (w hungWeb) Get(_ context.Context, at netip.AddrPort, page string) (int, er
 		return s, nil
 	}
 	return 0, context.DeadlineExceeded
+}
+
+func (hungWeb) Ask(context.Context, string, string, string) ([]byte, error) {
+	return []byte("HTTP/1.1 200 OK"), nil
 }
 
 func TestApache_Request(t *testing.T) {

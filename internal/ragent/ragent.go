@@ -427,8 +427,9 @@ func (r *Runner) child(ctx context.Context, j Job, cmd platform.Cmd, native bool
 	out := &agents.LineWriter{Line: func(line string) {
 		short = short || agents.Shortage(line)
 		r.line(j, line, native)
-	}}
+	}, Dropped: func(line string) { j.note(line, native) }}
 	cmd.Stdout, cmd.Stderr, cmd.Contained = out, out, true
+	cmd.Later = agents.Later(r.Env.FS, j.Type, j.Name)
 	if !j.looks() {
 		// What it leaves running is watched, and found by this.
 		cmd.Group = platform.GroupName(j.Type+":"+j.Name, r.Env.Getenv("HAOBOX_ROOT"))
@@ -504,15 +505,7 @@ func (r *Runner) ended(j Job, res platform.Result, err error) Result {
 // rgmanager print "<level> text" or "<digit> text" for what they have sent to
 // the log themselves: that is for debugging only.
 func (r *Runner) line(j Job, line string, native bool) {
-	level, text, tagged := cutLevel(line)
-	who := j.Type
-	if !native {
-		who += ":" + j.Name
-	}
-	text = "[" + who + "] " + text
-	if tagged {
-		j.said.note(level, j.hide(text))
-	}
+	level, text, tagged := j.note(line, native)
 	switch {
 	case tagged && !native:
 		level = slog.LevelDebug
@@ -525,6 +518,21 @@ func (r *Runner) line(j Job, line string, native bool) {
 	r.log(j, level, "%s", text)
 }
 
+// note keeps a line of output as a possible reason of a failure, and returns it as the log has it.
+func (j Job) note(line string, native bool) (level slog.Level, text string, tagged bool) {
+	level, text, tagged = cutLevel(line)
+	if reason, ok := strings.CutPrefix(line, agents.ExitReason); ok {
+		level, text = platform.LevelErr, strings.TrimSpace(reason)
+	}
+	who := j.Type
+	if !native {
+		who += ":" + j.Name
+	}
+	text = "[" + who + "] " + text
+	j.said.note(level, j.hide(text))
+	return level, text, tagged
+}
+
 // cutLevel splits "<err> text".
 func cutLevel(line string) (slog.Level, string, bool) {
 	rest, opened := strings.CutPrefix(line, "<")
@@ -532,5 +540,5 @@ func cutLevel(line string) (slog.Level, string, bool) {
 	if l, known := platform.ParseLevel(word); opened && closed && known {
 		return l, strings.TrimSpace(text), true
 	}
-	return 0, line, false
+	return slog.LevelInfo, line, false
 }

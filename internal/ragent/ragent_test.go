@@ -130,6 +130,33 @@ func TestRun_ShellAgents(t *testing.T) {
 	}
 }
 
+// TestRun_ServerWritesLater: what an agent or a script leaves running keeps a working output.
+func TestRun_ServerWritesLater(t *testing.T) {
+	t.Parallel()
+	const text = `(until [ -e "$0.go" ]; do sleep 0.02; done; echo late) &`
+	script := Job{Type: "script", Name: "a/b", Program: "script.sh", Action: "start",
+		Params: []agents.Param{{Name: "file", Value: "/agents/bad.sh"}}}
+	for log, job := range map[string]Job{"bad/bad:x.log": bad("start"), "script/script:a_b.log": script} {
+		t.Run(job.Type, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t, text)
+			b.Native = map[string]*agents.Agent{"script": agents.Script(nil)}
+			if got := b.Run(t.Context(), job); got.Exit != 0 {
+				t.Fatalf("%+v\n%s", got, b.log)
+			}
+			if err := os.WriteFile(filepath.Join(b.dir, "bad.sh.go"), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			platformtest.Eventually(t, "the line is in "+log, func() error {
+				if got, err := b.env.FS.ReadFile("/var/log/cluster/" + log); string(got) != "late\n" {
+					return fmt.Errorf("%q, %v", got, err)
+				}
+				return nil
+			})
+		})
+	}
+}
+
 // TestRun_Reason: a run that fails says why, in the last error line of its agent,
 // whatever comes after it, and without passwords.
 func TestRun_Reason(t *testing.T) {
@@ -137,6 +164,8 @@ func TestRun_Reason(t *testing.T) {
 	for _, tc := range []struct{ name, script, want string }{
 		{"success", `echo "<err> no"; exit 0`, ""},
 		{"the last error", `echo "<err> first"; echo "<crit> no such device"; echo "<info> done"; exit 1`, "[bad:x] no such device"},
+		{"an exit reason", "echo ocf-exit-reason:no disk; echo done; exit 1", "[bad:x] no disk"},
+		{"after more lines than the log takes", `yes | head -n 1001; echo "<err> no disk"; exit 1`, "[bad:x] no disk"},
 		{"no level", "echo one; echo two >&2; exit 1", "[bad:x] two"},
 		{"nothing", "exit 4", `start on bad "x" returned 4 (insufficient privileges)`},
 		{"a signal", "kill -9 $$", "start on bad:x was ended by signal 9"},

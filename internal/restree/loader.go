@@ -46,7 +46,7 @@ func LoadRules(ctx context.Context, fsys platform.FS, runner platform.Runner, di
 			continue
 		}
 		out(Message{Text: "Loading resource rule from " + file})
-		text := metadata(ctx, fsys, runner, file)
+		text := metadata(ctx, fsys, runner, file, nil)
 		if len(text) == 0 {
 			continue
 		}
@@ -65,8 +65,8 @@ func LoadRules(ctx context.Context, fsys platform.FS, runner platform.Runner, di
 }
 
 // metadata runs "FILE meta-data". Only the output counts, not the status. It returns
-// nothing for an agent that prints too much, or not in time.
-func metadata(ctx context.Context, fsys platform.FS, runner platform.Runner, file string) []byte {
+// nothing for an agent that prints too much, or not in time. env is that of platform.Cmd.
+func metadata(ctx context.Context, fsys platform.FS, runner platform.Runner, file string, env []string) []byte {
 	// haobox need not start itself for each of its agents: on a slow guest, that delayed
 	// rgmanager by 20 s.
 	if target, err := fsys.Readlink(file); err == nil && path.Base(target) == "haobox" {
@@ -76,7 +76,7 @@ func metadata(ctx context.Context, fsys platform.FS, runner platform.Runner, fil
 	}
 	out := platform.Head{Limit: MetadataSize}
 	res, err := runner.Run(ctx, platform.Cmd{
-		Path: fsys.Path(file), Args: []string{file, "meta-data"}, Stdout: &out, Limit: MetadataLimit,
+		Path: fsys.Path(file), Args: []string{file, "meta-data"}, Env: env, Stdout: &out, Limit: MetadataLimit,
 	})
 	if err != nil || res.TimedOut || out.Dropped() {
 		return nil

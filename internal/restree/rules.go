@@ -220,7 +220,7 @@ var builtinRules = [...]Rule{
 		{Name: "listen_address", ContentType: "string", Short: "Address to listen on instead of those of the service", Long: "Address to listen on instead of those of the service."},
 		{Name: "mysqld_options", ContentType: "string", Short: "More options of the server", Long: "More options of the server."},
 		{Name: "shutdown_wait", Default: "20", HasDefault: true, ContentType: "integer", Short: "Seconds to wait for the end of the service on stop", Long: "Seconds to wait for the end of the service on stop."},
-		{Name: "startup_wait", Default: "30", HasDefault: true, ContentType: "integer", Short: "Seconds to wait for the server on start", Long: "Seconds to wait for the server on start."},
+		{Name: "startup_wait", Default: "300", HasDefault: true, ContentType: "integer", Short: "Seconds to wait for the server on start", Long: "Seconds to wait for the first answer on start. A server that is busy, as in a crash recovery, gets up to an hour."},
 		{Name: "service_name", Inherit: "service%name", ContentType: "string", Short: "Name of the service that the resource belongs to", Long: "Name of the service that the resource belongs to."},
 	}, Actions: []Action{
 		{Name: "start"},
@@ -336,6 +336,7 @@ var builtinRules = [...]Rule{
 		{Name: "name", Primary: true, ContentType: "string", Short: "Name of the resource", Long: "Name of the resource."},
 		{Name: "agent", Required: true, ContentType: "string", Short: "The agent as provider:type", Long: "The agent as provider:type."},
 		{Name: "check_level", Default: "0", HasDefault: true, ContentType: "integer", Short: "OCF_CHECK_LEVEL of its monitor action", Long: "OCF_CHECK_LEVEL of its monitor action."},
+		{Name: "validate", Reconfig: true, Default: "1", HasDefault: true, ContentType: "boolean", Short: "Ask the agent before a move", Long: "Run the agent's validate-all before a move or a restart. Turn this off for an agent whose check fails although the resource works."},
 		{Name: "service_name", Inherit: "service%name", ContentType: "string", Short: "Name of the service that the resource belongs to", Long: "Name of the service that the resource belongs to."},
 	}, Actions: []Action{
 		{Name: "start", Timeout: 120},
@@ -344,7 +345,7 @@ var builtinRules = [...]Rule{
 		{Name: "monitor", Timeout: 60, Interval: 30},
 		{Name: "meta-data", Timeout: 5},
 		{Name: "validate-all", Timeout: 20},
-	}, InitOnAdd: true, DestroyOnDelete: true, OpenParams: true, Short: "An OCF agent", Long: "Runs any agent of /usr/lib/ocf/resource.d as a resource of a service. Attributes that are not listed here are its parameters.", Version: "1.0"},
+	}, InitOnAdd: true, DestroyOnDelete: true, OpenParams: true, Short: "An OCF agent", Long: "Runs any agent of /usr/lib/ocf/resource.d as a resource of a service. Attributes that are not listed here are its parameters. For one with a name that is taken, write param_ in front: param_name.", Version: "1.0"},
 	{Type: "openldap", Agent: "openldap.sh", Params: []Param{
 		{Name: "name", Primary: true, ContentType: "string", Short: "Name of the server", Long: "Name of the server."},
 		{Name: "config_file", Default: "/etc/openldap/slapd.conf", HasDefault: true, ContentType: "string", Short: "Configuration file", Long: "Configuration file."},
@@ -423,11 +424,11 @@ var builtinRules = [...]Rule{
 		{Name: "config_file", Default: "/var/lib/pgsql/data/postgresql.conf", HasDefault: true, ContentType: "string", Short: "Configuration file", Long: "Configuration file."},
 		{Name: "postmaster_user", Default: "postgres", HasDefault: true, ContentType: "string", Short: "User that runs the server", Long: "User that runs the server."},
 		{Name: "postmaster_options", Default: "-D /var/lib/pgsql/data", HasDefault: true, ContentType: "string", Short: "Options of the server", Long: "Options of the server."},
-		{Name: "shutdown_wait", ContentType: "integer", Short: "Kept for old configurations", Long: "Kept for old configurations."},
-		{Name: "startup_wait", Default: "10", HasDefault: true, ContentType: "integer", Short: "Seconds to wait for the server on start", Long: "Seconds to wait for the server on start."},
+		{Name: "shutdown_wait", ContentType: "integer", Short: "Seconds to wait for a fast shutdown", Long: "Seconds to wait for a fast shutdown."},
+		{Name: "startup_wait", Default: "300", HasDefault: true, ContentType: "integer", Short: "Seconds to wait for the server on start", Long: "Seconds to wait for the first answer on start. A server that is busy, as in a crash recovery, gets up to an hour."},
 		{Name: "service_name", Inherit: "service%name", ContentType: "string", Short: "Name of the service that the resource belongs to", Long: "Name of the service that the resource belongs to."},
 	}, Actions: []Action{
-		{Name: "start", Timeout: 30},
+		{Name: "start", Timeout: 3600},
 		{Name: "stop", Timeout: 30},
 		{Name: "status", Timeout: 10, Interval: 60},
 		{Name: "monitor", Timeout: 10, Interval: 60},

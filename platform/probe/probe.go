@@ -2,8 +2,8 @@
 // status line of one answer to HTTP/1.0 (RFC 1945): a port that speaks TLS
 // answers that with status 400 (Apache, nginx), so there is no TLS here. It
 // follows nothing and keeps nothing, and it does without net/http, whose start
-// would cost a resource agent more than the request. Of a server that speaks
-// first it reads the first bytes.
+// would cost a resource agent more than the request. Of any other server
+// it reads the first bytes.
 package probe
 
 import (
@@ -25,8 +25,8 @@ var ErrNotHTTP = errors.New("answer is not HTTP")
 // maxStatusLine is the longest status line that is read, in bytes. Our choice.
 const maxStatusLine = 4096
 
-// maxGreeting is the longest greeting that is read, in bytes. Our choice.
-const maxGreeting = 1024
+// maxAnswer is how much of an answer Ask reads, in bytes. Our choice.
+const maxAnswer = 1024
 
 // Client asks servers. Its zero value is ready; safe for concurrent use.
 type Client struct{}
@@ -54,21 +54,22 @@ func (Client) Get(ctx context.Context, at netip.AddrPort, page string) (int, err
 	return status(line)
 }
 
-// Greeting connects to a server, by "tcp" or "unix", and returns the first bytes
-// that it sends of its own accord. ctx bounds it all.
-func (Client) Greeting(ctx context.Context, network, address string) ([]byte, error) {
+// Ask connects to a server, by "tcp" or "unix", sends the question and returns the
+// first bytes of the answer. A server that speaks first gets "". ctx bounds it all.
+func (Client) Ask(ctx context.Context, network, address, question string) ([]byte, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
-	buf := make([]byte, maxGreeting)
+	_, _ = io.WriteString(conn, question) // one that has refused us may have said so first
+	buf := make([]byte, maxAnswer)
 	n, err := conn.Read(buf)
 	if n > 0 {
 		return buf[:n], nil
 	}
-	return nil, fmt.Errorf("read the greeting of %s: %w", address, err)
+	return nil, fmt.Errorf("read the answer of %s: %w", address, err)
 }
 
 // status reads "HTTP/1.1 200 OK".

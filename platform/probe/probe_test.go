@@ -89,7 +89,7 @@ func TestGet_Page(t *testing.T) {
 	}
 }
 
-func TestGreeting(t *testing.T) {
+func TestAsk(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -106,20 +106,23 @@ func TestGreeting(t *testing.T) {
 			c.Close()
 		}
 	}()
-	got, err := Client{}.Greeting(t.Context(), "tcp", l.Addr().String())
+	got, err := Client{}.Ask(t.Context(), "tcp", l.Addr().String(), "")
 	if string(got) != "hello" || err != nil {
 		t.Errorf("greeting %q, %v", got, err)
 	}
-	if got, err := (Client{}).Greeting(t.Context(), "tcp", l.Addr().String()); !errors.Is(err, io.EOF) {
+	if got, err := (Client{}).Ask(t.Context(), "tcp", l.Addr().String(), ""); !errors.Is(err, io.EOF) {
 		t.Errorf("a server that says nothing: %q, %v", got, err)
 	}
-	if _, err := (Client{}).Greeting(t.Context(), "unix", t.TempDir()+"/none"); err == nil {
+	if _, err := (Client{}).Ask(t.Context(), "unix", t.TempDir()+"/none", ""); err == nil {
 		t.Error("a greeting of nobody")
+	}
+	if got, err := (Client{}).Ask(t.Context(), "tcp", serve(t, "yes", false).String(), "GET / HTTP/1.0\r\n\r\n"); string(got) != "yes" {
+		t.Errorf("a server that waits for the question: %q, %v", got, err)
 	}
 	at := serve(t, "", true)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := (Client{}).Greeting(ctx, "tcp", at.String()); err == nil {
+	if _, err := (Client{}).Ask(ctx, "tcp", at.String(), ""); err == nil {
 		t.Error("a greeting of a server that hangs")
 	}
 }

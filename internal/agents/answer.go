@@ -1,0 +1,166 @@
+package agents
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// Asker asks a server whether it answers.
+type Asker interface {
+	// Ask connects by "tcp" or "unix", sends the question and returns the first bytes
+	// of the answer, one at least. The limit of ctx bounds it.
+	Ask(ctx context.Context, network, address, question string) ([]byte, error)
+}
+
+const (
+	// databaseStartup is startup_wait when it is not given: the default of the metadata. Our choice.
+	databaseStartup = 5 * time.Minute
+	// recoveryLimit is for the start of a server that stays busy. Our choice: half of LongLimit.
+	recoveryLimit = time.Hour
+	// answerLimit is for one answer. Our choice.
+	answerLimit = 10 * time.Second
+	// workBytes of input and output count as much as a tick of processor time, 10 ms. Our choice.
+	workBytes = 64 << 10
+)
+
+// The questions. None needs an account or reaches an application. A refusal is an answer, too.
+const (
+	// httpQuestion is RFC 9110, 9.3.7. A port that speaks TLS answers it with an error.
+	httpQuestion = "OPTIONS * HTTP/1.0\r\n\r\n"
+	// dnsQuestion asks for the SOA of the root, without recursion (RFC 1035, 4.1 and 4.2.2).
+	dnsQuestion = "\x00\x11" + "hb\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00" + "\x00\x00\x06\x00\x01"
+	// smbQuestion offers all versions of the protocol (MS-SMB2, 3.2.4.2.2.1): length, header, dialects.
+	smbQuestion = "\x00\x00\x00\x45" + "\xffSMB\x72\x00\x00\x00\x00\x18\x01\xc8" +
+		"\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00" +
+		"\x00\x22\x00" + "\x02NT LM 0.12\x00\x02SMB 2.002\x00\x02SMB 2.???\x00"
+	// postgresQuestion is the StartupMessage of protocol 3.0, as pg_isready(1) sends it.
+	postgresQuestion = "\x00\x00\x00\x15" + "\x00\x03\x00\x00" + "user\x00haobox\x00\x00"
+)
+
+// question says how a server is asked whether it answers.
+type question struct {
+	Asker
+	text string
+	// local prefers the server's unix sockets, which no firewall closes.
+	local bool
+	// early returns an error while it is too early to ask a process. It may be nil.
+	early func(c *Call, pid int) error
+	// judge returns an error for an answer that means "not yet". It may be nil.
+	judge func(answer string) error
+}
+
+// startupWait is startup_wait. 0 stands for the default: a start that does not wait
+// could not know its result.
+func startupWait(c *Call) (time.Duration, error) {
+	d, err := c.Seconds("startup_wait", databaseStartup)
+	return cmp.Or(d, databaseStartup), err
+}
+
+// runs returns the server's main process, or an error if there is none.
+func (s *server) runs(c *Call) (int, error) {
+	pid, state := s.look(c)
+	if state != pidAlive {
+		return 0, fmt.Errorf("no running process in %s", s.pid)
+	}
+	return pid, nil
+}
+
+// answers returns nil if the server answers at one of the places where it listens.
+func (s *server) answers(ctx context.Context, c *Call) error {
+	pid, err := s.runs(c)
+	if err == nil && s.ask.early != nil {
+		err = s.ask.early(c, pid)
+	}
+	if err != nil {
+		return err
+	}
+	for _, at := range endpoints(c, pid, s.ask.local) {
+		one, cancel := context.WithTimeout(ctx, answerLimit)
+		answer, failure := s.ask.Ask(one, at.network, at.address, s.ask.text)
+		cancel()
+		switch {
+		case failure != nil:
+			err = errors.Join(err, failure)
+		case s.ask.judge != nil:
+			return s.ask.judge(string(answer))
+		default:
+			return nil
+		}
+	}
+	if err == nil {
+		return fmt.Errorf("process %d is not listening", pid)
+	}
+	return fmt.Errorf("no answer: %w", err)
+}
+
+// ready waits until the server answers. gone reports that it never will; nil means
+// that its process is known already, and that its end tells.
+func (s *server) ready(ctx context.Context, c *Call, limit time.Duration, gone func() bool) error {
+	if gone == nil {
+		gone = func() bool { _, err := s.runs(c); return err != nil }
+	}
+	began, told := c.Env.Clock.Now(), false
+	waited := func() time.Duration { return c.Env.Clock.Now().Sub(began).Round(time.Second) }
+	var err error
+	over := func() bool {
+		if err = s.answers(ctx, c); err != nil && gone() {
+			err = errEnded
+		}
+		if err != nil && !told && waited() >= lastWait {
+			c.Noticef("Waiting for %s to answer, for %v or as long as it is busy: %v", c.Instance(), limit, err)
+			told = true
+		}
+		return err == nil || errors.Is(err, errEnded)
+	}
+	// A recovery that is cut off begins again on the next node, and is cut off there as well.
+	// So the limit counts only for a server that was idle in the second half of it.
+	most, half := max(limit, recoveryLimit), max(limit/2, time.Second)
+	if c.Dialect == OCF { // rgmanager's timeout is only a hint
+		most = c.Budget(most)
+	}
+	round := func() bool { return c.Poll(ctx, pollInterval, min(half, most-waited()), over) }
+	if round() {
+		return err
+	}
+	for before := s.work(c); !round(); {
+		now := s.work(c)
+		if now-before <= int64(half/time.Second) || waited() >= most || ctx.Err() != nil { // 1% of a processor
+			return fmt.Errorf("the server does not answer after %v: %w", waited(), err)
+		}
+		before = now
+	}
+	return err
+}
+
+var errEnded = errors.New("the server ended before it answered")
+
+// work is the processor time that the server has used, in ticks, plus its input and
+// output in workBytes (proc_pid_stat(5), proc_pid_io(5)).
+func (s *server) work(c *Call) (sum int64) {
+	main, _ := s.runs(c)
+	left := s.left(c, main)
+	number := func(s string) int64 { n, _ := strconv.ParseInt(strings.TrimSpace(s), 10, 64); return n }
+	for _, pid := range c.pids(func(pid int) bool {
+		mine, _ := c.belongs(pid)
+		return pid == main || slices.Contains(left, pid) || mine && s.ours(c, pid)
+	}) {
+		// utime, stime, and those of the children that have ended.
+		if f := platform.StatFields(c.read(procFile(pid, "stat"))); len(f) > 14 {
+			sum += number(f[11]) + number(f[12]) + number(f[13]) + number(f[14])
+		}
+		for line := range strings.Lines(c.read(procFile(pid, "io"))) {
+			if key, value, _ := strings.Cut(line, ":"); key == "read_bytes" || key == "write_bytes" {
+				sum += number(value) / workBytes
+			}
+		}
+	}
+	return sum
+}

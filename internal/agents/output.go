@@ -1,0 +1,71 @@
+package agents
+
+import (
+	"log/slog"
+	"path"
+	"strings"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// ExitReason begins the line in which an OCF agent says why it fails (OCF resource agent API 1.1, "Output").
+const ExitReason = "ocf-exit-reason:"
+
+// outputFile is where the output of a resource's server goes.
+func outputFile(typ, name string) string {
+	return logRoot + "/" + typ + "/" + typ + ":" + strings.ReplaceAll(name, "/", "_") + ".log"
+}
+
+// openOutput opens an outputFile for appending.
+func openOutput(fs platform.FS, file string) (platform.File, error) {
+	if err := fs.MkdirAll(path.Dir(file), 0o755); err != nil {
+		return nil, err
+	}
+	return fs.OpenFile(file, appendFlags, 0o640)
+}
+
+// Later returns the platform.Cmd.Later for the programs of a resource.
+func Later(fs platform.FS, typ, name string) func() platform.File {
+	return func() platform.File {
+		f, err := openOutput(fs, outputFile(typ, name))
+		if err != nil {
+			return nil // the server matters more than its output
+		}
+		return f
+	}
+}
+
+// leveled splits a line of ocf_log: "ERROR: text", perhaps with a date in front.
+func leveled(line string) (level slog.Level, text string, ok bool) {
+	head, text, found := strings.Cut(line, ": ")
+	word := head[strings.LastIndexAny(head, " _")+1:]
+	level, known := platform.ParseLevel(word)
+	return level, text, found && known && len(word) > 1 && (word == head || word == strings.ToUpper(word))
+}
+
+// lastWord is the line that tells best why a program failed: its last exit reason,
+// else its last error, else its last line.
+type lastWord struct {
+	text string
+	rank int
+}
+
+func (w *lastWord) note(line string) {
+	next := lastWord{line, 0}
+	if text, ok := strings.CutPrefix(line, ExitReason); ok {
+		next = lastWord{strings.TrimSpace(text), 2}
+	} else if level, text, ok := leveled(line); ok && level >= platform.LevelErr {
+		next = lastWord{text, 1}
+	}
+	if next.text != "" && next.rank >= w.rank {
+		*w = next
+	}
+}
+
+// because is the end of a message about a failure: the text of Stream, if there is one.
+func (o Output) because() string {
+	if o.Text == "" {
+		return ""
+	}
+	return ": " + o.Text
+}

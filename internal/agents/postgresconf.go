@@ -1,0 +1,105 @@
+package agents
+
+import (
+	"cmp"
+	"path"
+	"regexp"
+	"strings"
+	"sync"
+)
+
+const (
+	// debianClusters has Debian's configurations, as VERSION/NAME/postgresql.conf (pg_createcluster(1)).
+	debianClusters = "/etc/postgresql"
+	// postgresNesting is how deep PostgreSQL follows includes.
+	postgresNesting = 10
+	// postgresFiles is how many files of one configuration are read. Our choice.
+	postgresFiles = 200
+)
+
+// postgresLayout says where the files of a server are.
+type postgresLayout struct {
+	config, data string
+	// options are postmaster_options, with a -D.
+	options []string
+}
+
+// findPostgres finds the files as the server does (PostgreSQL documentation, "File
+// Locations"). A parameter whose default does not fit this machine follows the other one.
+func findPostgres(c *Call) (at postgresLayout) {
+	at.options, _ = options(c, "postmaster_options") // a start checks them, and a stop goes on
+	dir, _ := optionValue(at.options, "-D")
+	if c.isDefault("postmaster_options") && !c.hasPlace(dir) {
+		at.options, dir = nil, ""
+	}
+	if dir != "" {
+		at.config = c.located("config_file", path.Join(dir, "postgresql.conf"))
+	} else {
+		at.config = c.located("config_file", onlyCluster(c)...)
+		dir = path.Dir(at.config)
+		at.options = append([]string{"-D", c.Env.FS.Path(dir)}, at.options...)
+	}
+	files := postgresFiles
+	at.data = cmp.Or(dataDirectory(c, at.config, postgresNesting, &files), dir)
+	for _, word := range at.options {
+		// "-c data_directory=DIR" has several spellings (postgres(1)).
+		if name, value, _ := strings.Cut(word, "="); strings.HasSuffix(strings.ReplaceAll(name, "-", "_"), "data_directory") {
+			at.data = value
+		}
+	}
+	return at
+}
+
+// onlyCluster lists the configuration of Debian's cluster, if there is exactly one. With
+// Red Hat's folder on the machine, the database may be on a disk that is not mounted.
+func onlyCluster(c *Call) (found []string) {
+	versions, _ := c.Env.FS.ReadDir(debianClusters) // none on other systems
+	for _, v := range versions {
+		names, _ := c.Env.FS.ReadDir(path.Join(debianClusters, v.Name()))
+		for _, n := range names {
+			found = append(found, path.Join(debianClusters, v.Name(), n.Name(), "postgresql.conf"))
+		}
+	}
+	if len(found) != 1 || c.exists("/var/lib/pgsql") {
+		return nil
+	}
+	return found
+}
+
+// postgresSetting matches a line "name = 'value'". The sign is optional, and so are the quotes for one word.
+var postgresSetting = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\s*(\w+)\s*=?\s*(?:'((?:[^'\\]|''|\\.)*)'|([^\s#']+))`)
+})
+
+// dataDirectory is the last data_directory of a configuration file and those that it includes, or "".
+func dataDirectory(c *Call, file string, nesting int, files *int) (dir string) {
+	if *files--; nesting < 0 || *files < 0 {
+		return ""
+	}
+	text, _ := readLimited(c, file, maxServerConf) // the server says what is wrong with it
+	for line := range strings.Lines(string(text)) {
+		m := postgresSetting().FindStringSubmatch(line)
+		if m == nil {
+			continue
+		}
+		value := strings.NewReplacer("''", "'", `\'`, "'", `\\`, `\`).Replace(m[2]) + m[3]
+		name := value
+		if !path.IsAbs(name) {
+			name = path.Join(path.Dir(file), name)
+		}
+		switch strings.ToLower(m[1]) {
+		case "data_directory":
+			dir = value
+		case "include", "include_if_exists":
+			dir = cmp.Or(dataDirectory(c, name, nesting-1, files), dir)
+		case "include_dir":
+			entries, _ := c.Env.FS.ReadDir(name)
+			for _, e := range entries {
+				if strings.HasSuffix(e.Name(), ".conf") && e.Name()[0] != '.' {
+					dir = cmp.Or(dataDirectory(c, path.Join(name, e.Name()), nesting-1, files), dir)
+				}
+			}
+		}
+	}
+	return dir
+}
