@@ -27,7 +27,10 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 			t.say(c, "Asking the agents in "+restree.AgentDir+" for "+strings.Join(unknown, ", "))
 		})
 	}
-	report := clusterconf.Validate(doc, clusterconf.Options{Rules: rules, HasAgent: func(agent string) bool { return confload.HasAgent(t.env, agent) }, HasResource: t.hasResource, Resolve: t.resolver(c.Context, doc)})
+	report := clusterconf.Validate(doc, clusterconf.Options{
+		Rules: rules, HasAgent: func(agent string) bool { return confload.HasAgent(t.env, agent) },
+		HasResource: t.hasResource, OCF: confload.OCF(c.Context, t.env), Resolve: t.resolver(c.Context, doc),
+	})
 	for _, i := range report.Issues {
 		if i.Class != clusterconf.Warning || !c.Bool("quiet") {
 			fmt.Fprintln(t.env.Stderr, i)
@@ -48,7 +51,10 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 
 // hasResource looks for the agent of a resource type as rgmanager does.
 func (t *validateCmd) hasResource(agent string) bool {
-	_, err := t.env.FS.Stat(path.Join(restree.AgentDir, agent))
+	if !path.IsAbs(agent) {
+		agent = path.Join(restree.AgentDir, agent)
+	}
+	_, err := t.env.FS.Stat(agent)
 	return err == nil
 }
 

@@ -100,7 +100,7 @@ func (t *tool) load(file, what string) (*clusterconf.Config, error) {
 
 // validate prints all that is wrong with the file. By -D it stops there (fail,
 // the default), goes on (warn) or does not look (none).
-func (t *tool) validate(cfg *clusterconf.Config, refusal string, good func(*clusterconf.Report) bool) error {
+func (t *tool) validate(cfg *clusterconf.Config, opt clusterconf.Options, refusal string, good func(*clusterconf.Report) bool) error {
 	mode := "f"
 	if t.has("D") {
 		mode = cmp.Or(t.set["D"], "none")[:1]
@@ -108,7 +108,8 @@ func (t *tool) validate(cfg *clusterconf.Config, refusal string, good func(*clus
 	if mode == "n" {
 		return nil
 	}
-	report := clusterconf.Validate(cfg.Doc, clusterconf.Options{Rules: confload.Rules(t.ctx, t.env, cfg.Doc, nil)})
+	opt.Rules = confload.Rules(t.ctx, t.env, cfg.Doc, nil)
+	report := clusterconf.Validate(cfg.Doc, opt)
 	if report.Valid() {
 		return nil // what is legal but dangerous is for ccs_config_validate to say
 	}

@@ -115,7 +115,7 @@ func (t *tool) configure(patience time.Duration) error {
 func (t *tool) first() (cfg *clusterconf.Config, whole bool, err error) {
 	cfg, err = t.load(t.file(), "configuration")
 	if err == nil {
-		err = t.validate(cfg, "Not joining, configuration is not valid", (*clusterconf.Report).Joinable)
+		err = t.validate(cfg, clusterconf.Options{}, "Not joining, configuration is not valid", (*clusterconf.Report).Joinable)
 	}
 	if err == nil || t.command != "prepare" {
 		return cfg, true, err

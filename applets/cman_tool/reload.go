@@ -50,7 +50,8 @@ func (t *tool) reload(s cluster.Status) error {
 	if cfg.Version <= int(s.ConfigVersion) {
 		return t.die("Not reloading, config version older or equal the running config")
 	}
-	if err := t.validate(cfg, "Not reloading, configuration is not valid", (*clusterconf.Report).Valid); err != nil {
+	agents := clusterconf.Options{OCF: confload.OCF(t.ctx, t.env)}
+	if err := t.validate(cfg, agents, "Not reloading, configuration is not valid", (*clusterconf.Report).Valid); err != nil {
 		return err
 	}
 	conf, err := t.translate(cfg, local.Name, confload.Crypto(t.env))

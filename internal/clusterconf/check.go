@@ -39,6 +39,7 @@ func (v *validator) contradictions() {
 	v.dependencies(set)
 	v.addresses(set)
 	v.timesOf(set)
+	v.ocfParameters(set)
 	v.eventTriggers()
 	v.knownToHurt(c, set)
 }

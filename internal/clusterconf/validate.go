@@ -104,8 +104,12 @@ type Options struct {
 	// nobody looks.
 	HasAgent func(agent string) bool
 	// HasResource reports whether the agent of a resource type is in the
-	// machine's agent directory ("oracledb.sh"); nil means that nobody looks.
+	// machine's agent directory ("oracledb.sh"), or at an absolute path; nil means
+	// that nobody looks.
 	HasResource func(agent string) bool
+	// OCF returns the metadata of an OCF agent, or nil if this machine has none;
+	// nil means that nobody looks.
+	OCF func(restree.OCFAgent) *restree.Rule
 	// Resolve finds the addresses of a node's name; nil means that nobody looks.
 	Resolve func(name string) ([]netip.Addr, error)
 }

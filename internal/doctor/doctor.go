@@ -64,6 +64,8 @@ type Facts struct {
 	Conf  *clusterconf.Config
 	Fault string
 	Rules restree.Rules
+	// OCF has the metadata of the OCF agents that Conf names and this machine has.
+	OCF map[restree.OCFAgent]*restree.Rule
 	// Running is the configuration that the daemons of this node use, if they do.
 	Running *clusterconf.Config
 

@@ -235,8 +235,8 @@ func Needs(set *restree.Set) (out []Need) {
 		file, fix := "", "install it on every node that may run the service"
 		switch res.Rule.Type {
 		case "ocf":
-			if provider, typ, ok := strings.Cut(strings.TrimPrefix(res.Value("agent"), "ocf:"), ":"); ok {
-				file, fix = "/usr/lib/ocf/resource.d/"+provider+"/"+typ, "install the package with it (resource-agents)"
+			if a, ok := restree.ParseOCFAgent(res.Value("agent")); ok {
+				file, fix = a.File(), "install the package with it (resource-agents)"
 			}
 		case "script":
 			if file = res.Value("file"); !strings.HasPrefix(file, "/") {

@@ -27,7 +27,8 @@ func config(f *Facts, r *report) string {
 		r.add(Problem, f.Fault, "correct the file; ccs_config_validate checks it")
 		return ""
 	}
-	result := clusterconf.Validate(f.Conf.Doc, clusterconf.Options{Rules: f.Rules})
+	ocf := func(a restree.OCFAgent) *restree.Rule { return f.OCF[a] }
+	result := clusterconf.Validate(f.Conf.Doc, clusterconf.Options{Rules: f.Rules, OCF: ocf})
 	stops := result.Stops()
 	for _, i := range result.Issues {
 		text := fmt.Sprintf("line %d: %s", i.Pos.Line, i.Message())

@@ -26,7 +26,9 @@ import (
 	"github.com/haobox/haobox/internal/doctor"
 	zvmfence "github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 	"github.com/haobox/haobox/platform/corosync"
@@ -166,6 +168,12 @@ func (t tool) readConfig(ctx context.Context, f *doctor.Facts) {
 		return
 	}
 	f.Conf, f.Rules = clusterconf.Decode(doc), confload.Rules(ctx, t.env, doc, nil)
+	f.OCF = map[restree.OCFAgent]*restree.Rule{}
+	doc.Root.Walk(func(e *xmldoc.Element) {
+		if a, ok := restree.ParseOCFAgent(e.Get("agent")); ok && e.Name == "ocf" && f.OCF[a] == nil {
+			f.OCF[a] = a.Rule(ctx, t.env.FS, t.env.Runner)
+		}
+	})
 	if info, err := t.env.FS.Stat(f.File); err == nil {
 		f.Mode = info.Mode()
 	}

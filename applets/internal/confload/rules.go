@@ -33,3 +33,8 @@ func Rules(ctx context.Context, env platform.Env, doc *xmldoc.Document, asking f
 	}
 	return rules
 }
+
+// OCF returns the clusterconf.Options.OCF that asks the agents of this machine.
+func OCF(ctx context.Context, env platform.Env) func(restree.OCFAgent) *restree.Rule {
+	return func(a restree.OCFAgent) *restree.Rule { return a.Rule(ctx, env.FS, env.Runner) }
+}

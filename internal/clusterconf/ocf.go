@@ -1,0 +1,63 @@
+package clusterconf
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/restree"
+)
+
+// ocfGeneral are the parameters that the shell library of OCF agents reads for all of them.
+var ocfGeneral = []string{"trace_ra", "trace_file", "trace_dir"}
+
+// ocfParameters checks the attributes of <ocf> against the metadata of the agents.
+func (v *validator) ocfParameters(set *restree.Set) {
+	if v.opt.OCF == nil {
+		return
+	}
+	asked := map[restree.OCFAgent]*restree.Rule{}
+	for _, r := range resourcesOf(set, "ocf") {
+		a, ok := restree.ParseOCFAgent(r.Value("agent"))
+		if !ok {
+			v.add(Contradiction, r.Elem, "agent", "not the name of an OCF agent", "PROVIDER:TYPE", r.Value("agent"))
+			continue
+		}
+		if _, known := asked[a]; !known {
+			asked[a] = v.opt.OCF(a)
+		}
+		if asked[a] != nil {
+			v.ocfResource(r, asked[a])
+		}
+	}
+}
+
+// ocfResource checks one resource against the metadata of its agent.
+func (v *validator) ocfResource(r *restree.Resource, agent *restree.Rule) {
+	// attribute is how a parameter of the agent is written.
+	attribute := func(name string) string {
+		if r.Rule.Param(name) != nil || name == "ref" || strings.HasPrefix(name, restree.OCFPrefix) {
+			return restree.OCFPrefix + name
+		}
+		return name
+	}
+	var allowed []string
+	for _, p := range agent.Params {
+		allowed = append(allowed, attribute(p.Name))
+		if p.Required && p.Default == "" && r.Attr(attribute(p.Name)) == nil && r.Attr(restree.OCFPrefix+p.Name) == nil {
+			v.err(r.Elem, "", "%s needs the attribute %s", r.Value("agent"), attribute(p.Name))
+		}
+	}
+	for _, a := range r.Attrs {
+		name, forced := strings.CutPrefix(a.Name, restree.OCFPrefix)
+		general := slices.Contains(ocfGeneral, name) || strings.HasPrefix(name, "CRM_meta_")
+		if general || r.Rule.Param(a.Name) != nil || agent.Param(name) != nil {
+			continue
+		}
+		class := Contradiction
+		if forced {
+			class = Warning // some agents read more than they declare
+		}
+		v.add(class, r.Elem, a.Name, fmt.Sprintf("%s has no parameter %s", r.Value("agent"), name), strings.Join(allowed, ", "))
+	}
+}
