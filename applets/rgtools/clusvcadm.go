@@ -61,6 +61,7 @@ type clusvcadmCmd struct {
 	service  string
 	member   string
 	byDomain bool
+	force    bool
 	lock     string // "l", "u" or "S"
 }
 
@@ -80,7 +81,8 @@ func RunClusvcadm(ctx context.Context, env platform.Env, args []string) error {
 // parse reads the command line; done means that all is said. The last action
 // wins, -l, -S, -u and -v act where they stand.
 func (t *clusvcadmCmd) parse(args []string) (done bool, err error) {
-	options := append(cmdline.Options("e:d:s:R:Z:U:c:r:M:lSuFqvh?"), argv.Option{Name: "n", Short: "mn", Arity: argv.Required})
+	options := append(cmdline.Options("e:d:s:R:Z:U:c:r:M:lSuFqvh?"),
+		argv.Option{Name: "n", Short: "mn", Arity: argv.Required}, argv.Option{Name: "force"})
 	settings, _, err := argv.Parse(options, args[1:])
 	if err != nil {
 		fmt.Fprintf(t.env.Stderr, "%s: %v\n", args[0], err)
@@ -103,6 +105,8 @@ func (t *clusvcadmCmd) parse(args []string) (done bool, err error) {
 			t.out = io.Discard
 		case "F":
 			t.byDomain = true
+		case "force":
+			t.force = true
 		case "n":
 			t.member = s.Value
 		default:
@@ -170,6 +174,9 @@ func (t *clusvcadmCmd) why(err error) error {
 
 // request is everything that has a service.
 func (t *clusvcadmCmd) request() error {
+	if t.force && t.do.action != "relocate" && t.do.action != "restart" {
+		return applet.Exitf(clusvcadmExitError, "clusvcadm: --force works only with -r and -R")
+	}
 	if t.do.action == "migrate" && t.member == "" {
 		fmt.Fprintln(t.out, "Migration requires a target cluster member")
 		return applet.Exit(clusvcadmExitError)
@@ -188,7 +195,7 @@ func (t *clusvcadmCmd) request() error {
 	}
 	t.announce()
 	var a rgmctl.Answer
-	in := rgmctl.Request{Service: t.service, Action: t.do.action, Target: target, ByDomain: t.byDomain}
+	in := rgmctl.Request{Service: t.service, Action: t.do.action, Target: target, ByDomain: t.byDomain, Force: t.force}
 	if err := t.client(requestLimit).Do(t.ctx, "POST", "/v1/request", in, &a); err != nil {
 		var refused *ctl.Error
 		if !errors.As(err, &refused) {

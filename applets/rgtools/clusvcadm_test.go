@@ -28,6 +28,7 @@ const clusvcadmConf = `<cluster name="c" config_version="1"><clusternodes>
 <service name="only-a" autostart="0"><script name="only-a" file="/only-a"/></service>
 <service name="why" autostart="0"><script name="why" file="/why"/></service>
 <service name="crash" autostart="0"><script name="crash" file="/crash"/></service>
+<service name="picky" autostart="0"><ocf name="picky" agent="site:picky"/></service>
 <vm name="both" autostart="0" hypervisor="qemu"/><vm name="guest" autostart="0" hypervisor="qemu"/>
 </rm></cluster>`
 
@@ -55,6 +56,7 @@ func TestTexts(t *testing.T) {
 	for _, n := range nodes {
 		n.Write("usr/bin/virsh", "#!/bin/sh\necho shut off\n")
 		n.Write("only-a", "#!/bin/sh\n[ $1 != start ] || [ "+n.Name+" = lnxa ]\n")
+		n.Write("usr/lib/ocf/resource.d/site/picky", "#!/bin/sh\n[ $1 != validate-all ] || { echo ocf-exit-reason:bad URL; exit 2; }\n")
 		n.Write("why", "#!/bin/sh\n[ $1 != start ] || exit 1\n")
 		n.Write("crash", "#!/bin/sh\n[ $1 != start ] || kill -9 $(cat "+n.Root+"/run/rgmanager.pid)\n")
 	}
@@ -85,6 +87,12 @@ func TestTexts(t *testing.T) {
 		{args: "-M vm:guest -m off", out: "'off' is offline\n", exit: 1},
 		{args: "-e why", out: "Local machine trying to enable service:why...Failure\n",
 			err: "lnxb: [script] script:why: start of /why failed (returned 1)\n", exit: 255},
+		{args: "-q -e picky"},
+		{args: "-q -r picky", exit: 239,
+			err: "lnxb: [ocf] ocf:picky: validate-all of picky returned 2: bad URL; clusvcadm --force skips this check\n"},
+		{args: "-r picky --force", out: "Trying to relocate service:picky...Success\nservice:picky is now running on lnxb\n"},
+		{args: "--force -R picky", out: "Local machine trying to restart service:picky...Success\n"},
+		{args: "--force -e picky", err: "clusvcadm: --force works only with -r and -R\n", exit: 1},
 		{args: "-e none", out: "Local machine trying to enable service:none...Service does not exist\n", exit: 252},
 		{args: "-q -e U"},
 		{args: "-r web -m lnx", out: "'lnx' not in membership list\nMore than one possible match for 'lnx' found\n", exit: 1},

@@ -18,6 +18,8 @@ Resource Group Control Commands:
                         (virtual machines)
   -q                    Quiet: nothing on standard output
   -R <group>            Restart <group> where it is
+  --force               With -r or -R: do it even if an agent's
+                        validate-all fails on the next node
   -s <group>            Stop <group>: until the next change of members
                         or services, or until it is enabled
   -Z <group>            Freeze <group>: no checks, no start, no stop

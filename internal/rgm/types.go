@@ -172,6 +172,9 @@ type Request struct {
 	Target cluster.NodeID
 	// Best: enable it where its failover domain likes it best (clusvcadm -F).
 	Best bool
+	// Force skips validate-all before a restart or a relocation (clusvcadm --force).
+	// It stays on the node that got the request.
+	Force bool
 	// Until is the end of Disarm, Unix seconds.
 	Until int64
 }

@@ -13,7 +13,8 @@ import (
 // node came. Before that, the node that would start the service next runs validate-all of
 // its resources: if one fails, the service goes on, and the person hears why. The node
 // that got the request asks, or the owner, and no state waits for the answer: a failure, a
-// lock or a shutdown goes its way meanwhile. What has to be stopped anyway asks nobody.
+// lock or a shutdown goes its way meanwhile. What has to be stopped anyway asks nobody, and
+// neither does a forced request.
 
 // ValidateLimit is how long the asking node waits for the answer. After that a person's
 // request goes on, and an automatic move to a better node is dropped. It is the timeout
@@ -77,6 +78,9 @@ func (s *state) movable(r *record) bool {
 func (c *Core) forward(q *question) {
 	next, stops := c.st.successor(q.Request, q.refused)
 	switch n := c.st.node(next); {
+	case stops && next != 0 && q.Request.Force:
+		c.log(LevelNotice, q.Request.Service, "Service %s is stopped without a check of the next node, as was asked for", q.Request.Service)
+		c.send(q)
 	case stops && next != 0 && c.st.version >= 2:
 		q.node, q.until = cluster.Member{Node: n.ID, Instance: n.Instance}, c.now.Add(ValidateLimit)
 		c.validation.questions = append(c.validation.questions, q)
@@ -105,7 +109,7 @@ func (c *Core) send(q *question) {
 
 func (c *Core) refuse(q *question) {
 	c.log(LevelWarning, q.Request.Service, "Service %s is not stopped: %s", q.Request.Service, q.reason)
-	c.reply(q, Reply{Result: Restored, Reason: q.reason})
+	c.reply(q, Reply{Result: Restored, Reason: q.reason + "; clusvcadm --force skips this check"})
 }
 
 // reply answers a client whose request comes to nothing.

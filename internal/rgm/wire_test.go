@@ -27,7 +27,7 @@ func messages(t testing.TB) [][]byte {
 		joinMsg{life: 1, config: 1, sum: p.Sum, running: []string{"service:web"}, failed: []string{"service:off"}, partial: []string{"service:web"}}.encode(at(1001)),
 		configMsg(at(1002), p), haveMsg{1, p.Sum}.encode(at(1003)), safeMsg{2, 8, true}.encode(at(1004)), assumeMsg(at(1005), 2),
 		doneMsg{"service:web", 3, true, 150, ""}.encode(cmdDone, at(1006)), doneMsg{"service:web", 3, false, 0, "why"}.encode(cmdFail, at(1006)),
-		requestMsg{5, Request{Relocate, "service:web", 2, true, 0}}.encode(at(1007)), newWriter(cmdLeaving, at(1008)).Bytes(), newWriter(cmdRetry, at(1009)).Bytes(), pingMsg(at(1010), 3),
+		requestMsg{5, Request{Relocate, "service:web", 2, true, false, 0}}.encode(at(1007)), newWriter(cmdLeaving, at(1008)).Bytes(), newWriter(cmdRetry, at(1009)).Bytes(), pingMsg(at(1010), 3),
 		heirMsg{{opAppoint, "service:web", 2}, {opClaim, "service:web", 0}}.encode(at(1011)),
 	}
 }
@@ -44,7 +44,7 @@ func rich(t testing.TB) *state {
 	for _, r := range s.records {
 		r.Cause, r.Reason, r.will = "a cause", "a reason", will{2, 1, true}
 		r.Tried, r.RestartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, Frozen|Partial
-		r.Queue = []queued{{cluster.Member{Node: 2, Instance: 9}, requestMsg{4, Request{Enable, r.Name, 1, false, 0}}}}
+		r.Queue = []queued{{cluster.Member{Node: 2, Instance: 9}, requestMsg{4, Request{Enable, r.Name, 1, false, false, 0}}}}
 	}
 	return s
 }
@@ -312,7 +312,7 @@ func wireOf(version uint8) string {
 			Orders: []order{{Kind: Relocate, Service: "vm:g", On: 16, Best: true}, {Kind: Enable}}}},
 	}
 	one := cluster.Member{Node: 17, Instance: 18}
-	request := requestMsg{19, Request{Migrate, "vm:g", 20, true, 21}}
+	request := requestMsg{19, Request{Migrate, "vm:g", 20, true, false, 21}}
 	var out strings.Builder
 	for _, b := range [][]byte{
 		viewMsg{ring: 21, quorate: true, members: []cluster.Member{one, {Node: 22}}, gone: []cluster.Change{{Member: one, Reason: cluster.Left}}}.encode(at(23)),

@@ -86,6 +86,8 @@ type Request struct {
 	Target uint32 `json:"target,omitempty"`
 	// ByDomain: the failover domain decides where to (clusvcadm -e -F).
 	ByDomain bool `json:"byDomain,omitempty"`
+	// Force skips validate-all before a restart or a relocation (clusvcadm --force).
+	Force bool `json:"force,omitempty"`
 }
 
 // Answer is what a request came to.
