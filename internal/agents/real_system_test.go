@@ -141,6 +141,7 @@ func user(t *testing.T, name string, id int) {
 func room(t *testing.T) {
 	t.Helper()
 	private(t, "/etc/cluster", "/run/cluster", "/var/log/cluster", "/var/cache/cluster", "/tmp/room")
+	sh(t, "chmod", "750", "/etc/cluster") // as the package makes it
 	for _, line := range []string{
 		"link set lo up", "link add eth9 type veth peer name eth8",
 		"link set eth9 address 02:00:00:00:00:6d", "link set eth9 up", "link set eth8 up",

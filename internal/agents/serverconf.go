@@ -197,7 +197,12 @@ func firstFile(c *Call, names []string) string {
 
 // generated is where the configuration for a resource is written.
 func generated(c *Call, name string) string {
-	return confRoot + "/" + c.Type + "/" + c.Instance() + "/" + name
+	root := confRoot
+	if c.Type == "named" || c.Type == "postgres-8" {
+		// These read it as their own user, who cannot enter the folder of cluster.conf.
+		root = cacheRoot
+	}
+	return root + "/" + c.Type + "/" + c.Instance() + "/" + name
 }
 
 // madeFrom is the first line of a generated file.
