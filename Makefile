@@ -133,7 +133,7 @@ clean: ## remove bin and dist
 	rm -rf bin dist
 
 # The targets below need root and Debian packages. They run in tools/cleanroom, which has them.
-IN_CLEANROOM := test-system test-long test-tools test-race test-kernel test-guest test-browser test-gfs2 \
+IN_CLEANROOM := test-system test-long test-tools test-race test-kernel test-guest test-browser test-gfs2 test-ocf \
 	check lab lab-all vmlab mainframe mainframe-packages bench lab-bench
 .PHONY: $(IN_CLEANROOM)
 
@@ -196,6 +196,9 @@ test-guest: tools ## a stage of test-system: a cluster of one s390x guest with r
 
 test-browser: build ## a stage of test-system: the manual's cluster, built by clicks; screenshots in bin/screenshots
 	tools/browser/run -v
+
+test-ocf: build ## as root: runs Debian's OCF agents, and writes docs/ocf-agents.md; takes minutes
+	tools/try-ocf -w docs/ocf-agents.md bin/haobox
 
 test-gfs2: tools ## as root: docs/gfs2.md on one s390x guest with systemd; takes minutes
 	$(MAKE) dist DIST=linux/s390x
