@@ -156,6 +156,7 @@ test-long: tools ## as root: what takes too long for CI; run it before you finis
 	go test -count=1 -timeout 0 ./internal/simulate -long
 	go test -count=1 -timeout 0 ./internal/quorumdisk/disksim -seeds 20000
 	go test -count=1 -timeout 0 ./internal/cluster/clustersim ./internal/ksys/phasim -seeds 400
+	bash -c '. tools/lab/agents.sh && tools/lab/lab base' # beforehand: it would use up the time limit of a case
 	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
 	tools/vmlab/run
 	$(MAKE) test-kernel KERNEL_TESTS=./... KERNEL_SKIP=
