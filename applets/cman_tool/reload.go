@@ -14,6 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
 	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/explain"
+	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -58,6 +60,7 @@ func (t *tool) reload(s cluster.Status) error {
 	if err != nil {
 		return err
 	}
+	t.announce(cfg)
 	if !t.has("S") {
 		// In this process, because it may have to ask for passwords.
 		if err := (riccihost.Sync{Local: func(*clusterconf.Config) string { return local.Name }}).Run(t.ctx, t.env); err != nil {
@@ -86,6 +89,17 @@ func (t *tool) reload(s cluster.Status) error {
 		return t.die("Error loading configuration in corosync/cman: %v", err)
 	}
 	return nil
+}
+
+// announce says what the new configuration interrupts, before any node has it.
+func (t *tool) announce(cfg *clusterconf.Config) {
+	running, err := t.load(clusterconf.RunningPath, "running configuration")
+	if err != nil || t.env.Getenv(confload.LocalVariable) != "" {
+		return
+	}
+	for _, line := range explain.Interrupted(running.Set(restree.Builtin()), cfg.Set(restree.Builtin())) {
+		fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, line)
+	}
 }
 
 // rekey writes corosync.conf again, for the key that is there now.

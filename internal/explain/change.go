@@ -26,7 +26,7 @@ func Change(old, now *xmldoc.Document, rules restree.Rules) (out []string) {
 	if before, after := spare(was), spare(is); after < before {
 		say("this lowers how many nodes may fail at the same time from %d to %d", before, after)
 	}
-	return append(out, interrupted(was.Set(rules.Clone()), is.Set(rules.Clone()))...)
+	return append(out, Interrupted(was.Set(rules.Clone()), is.Set(rules.Clone()))...)
 }
 
 // fenced reports whether a node has a fence device that exists.
@@ -46,8 +46,9 @@ func spare(c *clusterconf.Config) (most int) {
 	return most
 }
 
-// interrupted says which running services are stopped, or parts of them restarted.
-func interrupted(old, now *restree.Set) (out []string) {
+// Interrupted says which running services are stopped, or parts of them restarted. It
+// leaves its marks on both sets.
+func Interrupted(old, now *restree.Set) (out []string) {
 	restree.Delta(old, now)
 	for _, n := range old.Tree {
 		stops := calls(restree.CondStop, "stop", n)

@@ -60,6 +60,7 @@ func Delta(old, now *Set) {
 		}
 	}
 	deltaNodes(old.Tree, now.Tree)
+	deltaListeners(old.Tree, now.Tree)
 }
 
 // counterpart finds the resource of the new set that has the type and the

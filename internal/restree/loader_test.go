@@ -224,6 +224,7 @@ func TestDelta_AgreesWithTheObviousOne(t *testing.T) {
 		Delta(old, now)
 		old2, now2 := loadRapid(t, a), loadRapid(t, b)
 		slowDelta(old2, now2)
+		deltaListeners(old2.Tree, now2.Tree)
 		got, want := marksOf(old)+"|"+marksOf(now), marksOf(old2)+"|"+marksOf(now2)
 		if got != want {
 			t.Fatalf("got  %s\nwant %s\nfor %s\nto %s", got, want, a, b)

@@ -220,8 +220,7 @@ func (w *walk) children(n *Node, op Op) Result {
 			loose = append(loose, c)
 		}
 	}
-	switch op {
-	case Start, Status, StatusInquiry, Validate:
+	if op == Start || op == Status || op == StatusInquiry || op == Validate || op == CondStart && n.inOrder {
 		res := w.levels(n, op)
 		if res&Failure != 0 {
 			return res

@@ -56,11 +56,14 @@ type Node struct {
 	// NeedStart, NeedStop and Reconfig say what a reload or a failed check
 	// left to do. Quiesce: stop it and leave it stopped.
 	NeedStart, NeedStop, Reconfig, Quiesce bool
+	// Readdressed says that NeedStart is set only because the addresses of the service changed.
+	Readdressed bool
 	// State is the condition on this machine.
 	State State
 
 	xpath    string
 	use      *use // shared with the same occurrence before a reload
+	inOrder  bool // CondStart keeps the order of Start: a server needs an address that starts
 	replaced bool // a node of a newer tree shares use
 	failures []time.Time
 	restarts []time.Time

@@ -165,6 +165,11 @@ func (c *Core) replaceTree(l *local, n *restree.Node) {
 		}
 	default:
 		l.update = n
+		n.All(func(x *restree.Node) {
+			if x.Readdressed {
+				c.log(LevelNotice, l.name, "Restarting %s: the addresses of %s have changed", x.ID(), l.name)
+			}
+		})
 	}
 }
 

@@ -46,6 +46,17 @@ func TestConfig_Change(t *testing.T) {
 	}
 }
 
+func TestConfig_AddressChanges(t *testing.T) {
+	t.Parallel()
+	const web = `<service name="web" domain="d"><ip address="192.0.2.1"/><apache name="a"/></service>`
+	r := newRig(t, 1, web)
+	r.configure(2, strings.Replace(web, "192.0.2.1", "192.0.2.2", 1), 1)
+	r.wait(2 * time.Second)
+	r.want("1: stop a", "1: stop 192.0.2.1", "1: start 192.0.2.2", "1: start a")
+	r.wantLog(1, "Restarting apache:a: the addresses of service:web have changed")
+	r.wantState(1, "web started on 1")
+}
+
 func TestConfig_OldResourceStopsAtTheSecondTry(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, webWithScripts)
