@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	iofs "io/fs"
-	"net/url"
 	"os"
 	"path"
 	"slices"
@@ -102,7 +101,7 @@ func NetFS(m Machine) *Agent { return mounter{m, "netfs", []string{"nfs", "nfs4"
 func (m mounter) agent() *Agent {
 	return &Agent{
 		Type:  m.kind,
-		Start: m.start, Stop: m.stop, Status: m.status, Validate: m.validate, Parallel: m.parallel,
+		Start: m.start, Stop: m.stop, Status: m.status, Validate: m.validateAhead, Parallel: m.parallel,
 		More: []Named{{accessWord, m.access}},
 		// A check reads the mount table; what may hang is done by a program
 		// that is killed or left behind.
@@ -110,7 +109,15 @@ func (m mounter) agent() *Agent {
 	}
 }
 
-func (m mounter) validate(_ context.Context, c *Call) error {
+// validateAhead is validate, and before a service that works is stopped it looks at the disks, too.
+func (m mounter) validateAhead(ctx context.Context, c *Call) error {
+	if err := m.validate(c); err != nil || c.Action != "validate-all" && c.Action != "restart" {
+		return err
+	}
+	return m.unambiguous(ctx, c)
+}
+
+func (m mounter) validate(c *Call) error {
 	point := c.Param("mountpoint")
 	if !path.IsAbs(point) {
 		return c.misconfigured("parameter mountpoint of %s is %q; it must begin with /", c.Instance(), point)
@@ -128,71 +135,13 @@ func (m mounter) validate(_ context.Context, c *Call) error {
 		return nil
 	}
 	d := c.Param("device")
-	for _, prefix := range [...]string{"/", "LABEL=", "UUID=", "PARTLABEL=", "PARTUUID="} {
-		if strings.HasPrefix(d, prefix) {
-			return nil
-		}
+	if _, _, link := splitTag(d); link != "" || path.IsAbs(d) {
+		return nil
 	}
 	if c.Param("fstype") == "tmpfs" && !strings.HasPrefix(d, "-") {
 		return nil
 	}
 	return c.misconfigured("parameter device of %s is %q; it must be a path, LABEL= or UUID=", c.Instance(), d)
-}
-
-// device finds what is to be mounted. missing is the status if it is not there.
-func (m mounter) device(ctx context.Context, c *Call, missing int) (string, error) {
-	d := c.Param("device")
-	switch {
-	case m.kind == "netfs" && c.Param("fstype") == "cifs":
-		return "//" + c.Param("host") + "/" + strings.TrimPrefix(c.Param("export"), "/"), nil
-	case m.kind == "netfs":
-		h := c.Param("host")
-		if strings.Contains(h, ":") && !strings.HasPrefix(h, "[") {
-			h = "[" + h + "]"
-		}
-		return h + ":" + c.Param("export"), nil
-	case c.Param("fstype") == "tmpfs":
-		return d, nil
-	case !strings.HasPrefix(d, "/"):
-		return c.tagged(ctx, d, missing)
-	}
-	real := c.real(d)
-	info, err := c.Env.FS.Stat(real)
-	switch {
-	case err != nil:
-		return "", Fail(missing, "%s: device %s: %w", c.Instance(), d, err)
-	case info.Mode()&iofs.ModeDevice == 0 || info.Mode()&iofs.ModeCharDevice != 0:
-		return "", Fail(missing, "%s: %s is not a block device", c.Instance(), d)
-	}
-	return real, nil
-}
-
-// tagged finds the block device with a tag (LABEL=data). udev knows it; where
-// there is no udev, every device is looked at. The cache of libblkid is not
-// used: for two seconds it believes that a device is what it was.
-func (c *Call) tagged(ctx context.Context, tag string, missing int) (string, error) {
-	key, value, _ := strings.Cut(tag, "=")
-	link := "/dev/disk/by-" + strings.ToLower(key) + "/" + value
-	if !strings.ContainsAny(value, "/\\ ") {
-		if real := c.real(link); real != link {
-			return real, nil
-		}
-	}
-	o, err := c.Exec(ctx, QueryLimit, "blkid", "-c", "/dev/null", "-o", "device", "-t", tag)
-	if err != nil {
-		return "", err
-	}
-	found := ""
-	for _, d := range strings.Fields(o.Stdout) {
-		// The paths of a multipath device have its tags, too.
-		if found == "" || strings.HasPrefix(d, "/dev/mapper/") {
-			found = d
-		}
-	}
-	if found == "" {
-		return "", Fail(missing, "%s: no device with %s", c.Instance(), tag)
-	}
-	return c.real(found), nil
 }
 
 // same reports whether a mount is of the resource's file system.
@@ -251,11 +200,24 @@ func (m mounter) start(ctx context.Context, c *Call) error {
 }
 
 func (m mounter) mount(ctx context.Context, c *Call) error {
-	var device string
-	err := c.Await(ctx, deviceWait, func() (err error) {
-		device, err = m.device(ctx, c, BadArguments)
+	mounts, err := Mounts(c)
+	if err != nil {
+		return err
+	}
+	place := m.point(c, mounts)
+	if x := at(mounts, place); x != nil && m.noted(c, mounts, x) != "" {
+		c.Debugf("%s already mounted on %s", x.Source, place)
+		return m.writable(c, x)
+	}
+	var found []disk
+	err = c.Await(ctx, deviceWait, func() (err error) {
+		found, err = m.lookUp(ctx, c, BadArguments)
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	device, err := m.only(c, found)
 	if err != nil {
 		return err
 	}
@@ -267,7 +229,7 @@ func (m mounter) mount(ctx context.Context, c *Call) error {
 		return err
 	case here != nil:
 		c.Debugf("%s already mounted on %s", device, point)
-		m.note(c, device)
+		m.note(c, device, place)
 		return m.writable(c, here)
 	case elsewhere == "/" && m.kind == "fs":
 		return Fail(BadArguments, "%s: device %s has the root file system of this node; a service needs one of its own", c.Instance(), device)
@@ -275,7 +237,7 @@ func (m mounter) mount(ctx context.Context, c *Call) error {
 		// The service needs its files in their place, and whatever becomes of
 		// this start: no other node may mount the device before it is free here.
 		c.Warnf("Device %s is mounted on %s; the stop of %s takes it off there, too", device, elsewhere, c.Instance())
-		m.note(c, device)
+		m.note(c, device, place)
 	}
 	if inUse {
 		return Fail(BadArguments, "Cannot mount %s on %s, the device or mount point is already in use!", device, point)
@@ -284,13 +246,14 @@ func (m mounter) mount(ctx context.Context, c *Call) error {
 		return err
 	}
 	if elsewhere == "" && m.kind == "fs" { // others may be mounted by many
-		if err := m.evict(ctx, c, device, point); err != nil {
+		if err := m.evict(ctx, c, device, place); err != nil {
 			return err
 		}
 		if err := fsck(ctx, c, device, c.Param("fstype")); err != nil {
 			return err
 		}
 	}
+	m.note(c, device, place)
 	return m.runMount(ctx, c, device, point)
 }
 
@@ -331,7 +294,6 @@ func (m mounter) runMount(ctx context.Context, c *Call, device, point string) er
 		args = append(args, "-o", shown)
 	}
 	args = append(args, device, point)
-	m.note(c, device)
 	c.Infof("mounting %s on %s", device, point)
 	c.Debugf("mount %s", strings.Join(args, " "))
 	cmd := platform.Cmd{Limit: ActionLimit, Path: "mount", Args: append([]string{"mount"}, args...)}
@@ -345,6 +307,7 @@ func (m mounter) runMount(ctx context.Context, c *Call, device, point string) er
 	if !o.OK() {
 		return Fail(Generic, "'mount %s' failed, error=%d: %s", strings.Join(args, " "), o.ExitCode, o.Last())
 	}
+	m.renote(c, device)
 	m.after(ctx, c, point, options)
 	return nil
 }
@@ -488,67 +451,45 @@ func (m mounter) viewer(c *Call, device, point string, all bool) viewer {
 	return v
 }
 
-// copied reports whether a stop takes off all mounts of the device: only of fs,
-// and only where it was started. Else they are somebody else's. That it was started
-// is seen at its place, or noted: the place may be a symlink that is gone.
-func (m mounter) copied(c *Call, device, point string, mounts []Mount) bool {
-	x := at(mounts, point)
-	started := x != nil && m.same(c, x, device, point) || strings.TrimSpace(c.read(noteFile(device))) == c.Instance()
-	return m.kind == "fs" && started &&
-		!slices.ContainsFunc(mounts, func(x Mount) bool { return x.Point == "/" && m.same(c, &x, device, point) })
-}
-
-// here lists what a stop unmounts, the latest mount first.
-func (m mounter) here(c *Call, v viewer) ([]Mount, error) {
-	mounts, err := Mounts(c)
-	if err != nil {
-		return nil, err
-	}
-	slices.Reverse(mounts)
-	return slices.DeleteFunc(mounts, func(x Mount) bool { return !v.ours(&x, false) }), nil
-}
-
 // stop needs neither the configuration nor the device: what is mounted is
 // unmounted, and what was never mounted is stopped.
 func (m mounter) stop(ctx context.Context, c *Call) error {
 	if m.skipsStop(c) {
 		return nil
 	}
+	notes, err := m.owned(ctx, c)
+	if err != nil {
+		return err
+	}
+	for _, n := range notes {
+		if err := m.release(ctx, c, n); err != nil {
+			return err
+		}
+	}
+	c.Infof("%s is not mounted", m.source(c))
+	return nil
+}
+
+// release unmounts a device, and proves that the kernel has let go of it.
+func (m mounter) release(ctx context.Context, c *Call, n note) error {
 	mounts, err := Mounts(c)
 	if err != nil {
 		return err
 	}
-	point := m.point(c, mounts)
-	device, err := m.device(ctx, c, NotInstalled)
-	if err != nil {
-		// The device is gone; what was mounted from it may still be there.
-		x := at(mounts, point)
-		if x == nil {
-			if Code(err) != NotInstalled {
-				return err
-			}
-			c.Infof("%v; nothing is mounted on %s", err, point)
-			return nil
-		}
-		device = x.Source
-	}
-	if x := at(mounts, point); x != nil && m.same(c, x, device, point) {
-		m.note(c, device) // an older release, or a person, has mounted it
-	}
-	v := m.viewer(c, device, point, m.copied(c, device, point, mounts))
-	if err := m.unmountAll(ctx, c, v, point); err != nil {
+	// Only fs has its device for itself. Other mounts of the others are somebody else's.
+	all := m.kind == "fs" && !m.mountedOn(c, mounts, n.device, "/")
+	if err := m.unmountAll(ctx, c, m.viewer(c, n.device, n.point, all), n.point); err != nil {
 		return err
 	}
-	if c.exists(noteFile(device)) {
-		if err := m.evict(ctx, c, device, point); platform.Unknown(err) {
-			return err
-		} else if err != nil {
-			c.Errorf("%v", err)
-			return m.giveUp(ctx, c)
-		}
-		c.warn(c.Env.FS.Remove(noteFile(device)))
+	if err := m.evict(ctx, c, n.device, n.point); platform.Unknown(err) {
+		return err
+	} else if err != nil {
+		c.Errorf("%v", err)
+		return m.giveUp(ctx, c)
 	}
-	c.Infof("%s is not mounted", device)
+	if err := c.Env.FS.Remove(noteFile(n.device)); !isMissing(err) {
+		c.warn(err)
+	}
 	return nil
 }
 
@@ -569,74 +510,110 @@ func (m mounter) skipsStop(c *Call) bool {
 	return true
 }
 
-// unmountAll unmounts every mount that v selects, the latest first.
+// unmountAll unmounts every mount that v selects. With force_unmount it first removes all
+// that needs them.
 func (m mounter) unmountAll(ctx context.Context, c *Call, v viewer, point string) error {
+	list, err := v.blockers(c)
+	if err != nil || len(list) == 0 {
+		return err
+	}
+	last := list[len(list)-1].mount
+	m.before(ctx, c, last, point)
+	if m.kind == "fs" && c.Bool("force_unmount") {
+		// A file system that is frozen for a backup unmounts, but keeps its device.
+		if o, err := c.Exec(ctx, syncLimit, "fsfreeze", "--unfreeze", last.Point); err == nil && o.OK() {
+			c.Warnf("%s was frozen, and is thawed now", last.Point)
+		}
+	}
+	said := map[string]bool{}
 	for try := 1; ; try++ {
-		mounted, err := m.here(c, v)
-		if err != nil || len(mounted) == 0 {
+		stuck, o, err := m.sweep(ctx, c, v, said)
+		if err != nil || stuck == nil {
 			return err
 		}
-		top := &mounted[0]
-		if try == 1 {
-			m.before(ctx, c, top, point)
-		}
-		c.Infof("unmounting %s", top.Point)
-		o, err := c.Exec(ctx, umountLimit, "umount", noLook, top.Point)
-		if err != nil {
+		if list, err = v.blockers(c); err != nil || len(list) == 0 {
 			return err
 		}
-		if o.OK() {
-			try = min(try, umountTries-1)
-			continue
-		}
-		if nested := below(c, top.Point); len(nested) > 0 {
-			c.Warnf("mounted below %s: %s", top.Point, strings.Join(nested, ", "))
-		}
+		command := stuck.free[0] + " " + stuck.free[len(stuck.free)-1]
+		c.Warnf("%s: %s", command, o.Last())
 		if try == umountTries {
-			v.report(c, point)
-			c.Errorf("'umount %s' failed, error=%d", top.Point, o.ExitCode)
+			nameBlockers(c, list)
+			v.with(list).report(c, point)
+			c.Errorf("'%s' failed, error=%d", command, o.ExitCode)
 			return m.giveUp(ctx, c)
 		}
-		c.Warnf("umount %s: %s", top.Point, o.Last())
 		if c.Bool("force_unmount") {
-			m.force(ctx, c, v, top, try)
+			m.force(ctx, c, v.with(list), list[len(list)-1].mount, try)
+			if x := stuck.mount; x != nil && strings.HasPrefix(x.Type, "nfs") {
+				c.warn(c.Must(ctx, umountLimit, "umount", "-f", noLook, x.Point))
+			}
 		}
-		m.awaitUnmount(ctx, c, v, mounted)
+		m.awaitUnmount(ctx, c, v, stuck.what, said)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
 }
 
-// awaitUnmount pauses after a failed umount of mounted[0]. It returns early once that
-// mount is gone.
-func (m mounter) awaitUnmount(ctx context.Context, c *Call, v viewer, mounted []Mount) {
-	c.Poll(ctx, 50*time.Millisecond, umountPause, func() bool {
-		if left, err := m.here(c, v); err == nil && len(left) < len(mounted) {
-			return true // "umount -f" of m.force
+// sweep removes blockers until there is none, or one stays. It returns that one, with the
+// result of its command. said has the blockers that the log has named.
+func (m mounter) sweep(ctx context.Context, c *Call, v viewer, said map[string]bool) (stuck *blocker, o Output, err error) {
+	type key struct {
+		what  string
+		mount int
+	}
+	tried := map[key]bool{}
+	for {
+		// One unmount can take others along, and uncover a mount that is somebody else's.
+		list, err := v.blockers(c)
+		if err != nil {
+			return nil, o, err
 		}
-		if !c.Bool("force_unmount") || len(v.users(c)) > 0 {
+		var next *blocker
+		stuck = nil
+		for i := range list {
+			b, k := &list[i], key{what: list[i].what}
+			if b.mount != nil {
+				k.mount = b.mount.ID
+			}
+			if b.own || c.Bool("force_unmount") {
+				if stuck = b; !tried[k] { // a busy loop device stays, although losetup succeeds
+					next, tried[k] = b, true
+					break
+				}
+			}
+		}
+		if next == nil {
+			return stuck, o, nil
+		}
+		first := !said[next.what]
+		said[next.what] = true
+		switch o, err = next.remove(ctx, c, first); {
+		case err != nil || !o.OK() && next.mount != nil:
+			return next, o, err
+		case !o.OK() && first: // the unmount will show whether it matters
+			c.Warnf("%s: %s", next.free[0], o.Last())
+		}
+	}
+}
+
+// awaitUnmount pauses after the blocker named stuck did not go. It returns early once all
+// are gone.
+func (m mounter) awaitUnmount(ctx context.Context, c *Call, v viewer, stuck string, said map[string]bool) {
+	c.Poll(ctx, 50*time.Millisecond, umountPause, func() bool {
+		list, err := v.blockers(c)
+		if err != nil || len(list) == 0 {
+			return true
+		}
+		if !c.Bool("force_unmount") || len(v.with(list).users(c)) > 0 {
 			return false
 		}
 		// An exiting process disappears from here a moment
 		// before it lets go of its files, and one that looks at the files
 		// of others holds them for that long.
-		o, err := c.Exec(ctx, umountLimit, "umount", noLook, mounted[0].Point)
-		return err != nil || o.OK()
+		b, _, err := m.sweep(ctx, c, v, said)
+		return err != nil || b == nil || b.what != stuck
 	})
-}
-
-// noteFile says, until the next boot, that an agent has mounted a device here and has
-// not seen yet that the kernel let go of it. A device that no
-// agent has mounted has nothing to do with the cluster, and a stop ignores its users.
-func noteFile(device string) string {
-	return pidRoot + "/mounted/" + url.PathEscape(device)
-}
-
-func (m mounter) note(c *Call, device string) {
-	if err := c.write(noteFile(device), c.Instance()+"\n", 0o644); err != nil {
-		c.Warnf("note that %s is mounted: %v", device, err)
-	}
 }
 
 // evict makes sure that nobody on this node has the file system, though it is not
@@ -646,16 +623,21 @@ func (m mounter) evict(ctx context.Context, c *Call, device, point string) error
 	if m.kind == "fs" && c.Param("fstype") == "tmpfs" {
 		return nil
 	}
-	switch _, elsewhere, _, err := m.mounted(c, device); {
+	switch here, elsewhere, _, err := m.mounted(c, device); {
 	case err != nil:
 		return err
-	case elsewhere == "/" || elsewhere != "" && m.kind != "fs":
+	case elsewhere == "/" || (elsewhere != "" || here != nil) && m.kind != "fs":
 		return nil // the node's own disk, or another resource's mount of the same
 	case elsewhere != "":
 		return Fail(Generic, "%s: %s is mounted on %s as well; unmount it there", c.Instance(), device, elsewhere)
 	}
 	v := m.viewer(c, device, point, m.kind != "netfs")
 	v.copies = true
+	if ours := v.ours; m.kind != "netfs" {
+		v.ours = func(x *Mount, foreign bool) bool {
+			return ours(x, foreign) || slices.ContainsFunc(x.layers(), func(dir string) bool { return under(point, dir) })
+		}
+	}
 	var failure error
 	free := func() bool {
 		if m.kind == "netfs" {
@@ -670,13 +652,34 @@ func (m mounter) evict(ctx context.Context, c *Call, device, point string) error
 	for try := 1; !c.Poll(ctx, 50*time.Millisecond, wait, free); try++ {
 		v.device, v.node = c.deviceNumber(device), device
 		if !c.Bool("force_unmount") || try == umountTries {
-			v.report(c, device)
-			return Fail(Generic, "%s: %s is not mounted here, but a process on this node still uses it; end that process, or set force_unmount", c.Instance(), device)
+			return m.stillHeld(c, v, device, point)
 		}
 		m.force(ctx, c, v, nil, try)
+		for _, b := range v.remains(c, point) {
+			if o, err := b.remove(ctx, c, true); err == nil && !o.OK() {
+				c.Debugf("%s", o.Last())
+			}
+		}
 		wait = umountPause
 	}
 	return failure
+}
+
+// stillHeld names all that keeps a device, and returns the error for it.
+func (m mounter) stillHeld(c *Call, v viewer, device, point string) error {
+	nameBlockers(c, v.remains(c, point))
+	if v.report(c, device) {
+		advice := "end that process, or set force_unmount"
+		if c.Bool("force_unmount") {
+			advice = "it cannot be killed, or the node needs it"
+		}
+		return Fail(Generic, "%s: %s is not mounted here, but a process on this node still uses it; %s", c.Instance(), device, advice)
+	}
+	why := "look for a loop device, an overlay or an NFS export with files on it, or a frozen file system"
+	if above := c.builtOn(path.Base(device)); len(above) > 0 {
+		why = "remove what is built on it: " + strings.Join(above, ", ")
+	}
+	return Fail(Generic, "%s: %s is not mounted here and no process uses it, but the kernel still does; %s", c.Instance(), device, why)
 }
 
 // before does what must be done while it is still mounted.
@@ -736,10 +739,6 @@ func (m mounter) force(ctx context.Context, c *Call, v viewer, here *Mount, try 
 	if here == nil {
 		return
 	}
-	if m.kind == "netfs" && here.Type != "cifs" {
-		c.warn(c.Must(ctx, umountLimit, "umount", "-f", noLook, here.Point))
-		return
-	}
 	if c.Bool("nfslock") {
 		c.Warnf("Dropping node-wide NFS locks")
 		DropLocks(c, m.Kill)
@@ -788,19 +787,12 @@ func (m Machine) selfFence(ctx context.Context, c *Call, why string) {
 
 func (m mounter) status(ctx context.Context, c *Call) error {
 	c.Debugf("Checking fs %q, level %d", c.Name, c.Depth)
-	if err := m.validate(ctx, c); err != nil {
+	if err := m.validate(c); err != nil {
 		return err
 	}
-	device, err := m.device(ctx, c, NotRunning)
+	here, device, err := m.running(ctx, c)
 	if err != nil {
 		return err
-	}
-	here, _, _, err := m.mounted(c, device)
-	if err != nil {
-		return err
-	}
-	if here == nil {
-		return Fail(NotRunning, "%s: %s is not mounted on %s", c.Instance(), device, c.Param("mountpoint"))
 	}
 	if err := m.writable(c, here); err != nil {
 		return err

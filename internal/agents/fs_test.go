@@ -23,10 +23,14 @@ func TestParseMount(t *testing.T) {
 		want Mount
 	}{
 		{"36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue",
-			Mount{ID: 36, Parent: 35, Device: "98:0", Point: "/mnt2", Source: "/dev/root", Type: "ext3"}},
+			Mount{ID: 36, Parent: 35, Device: "98:0", Point: "/mnt2", Source: "/dev/root", Type: "ext3",
+				Root: "/mnt1", Options: "rw,errors=continue"}},
 		{`40 35 0:50 / /with\040blank\134 ro shared:2 master:1 - nfs4 srv:/a\040b rw`,
-			Mount{ID: 40, Parent: 35, Device: "0:50", Point: `/with blank\`, Source: "srv:/a b", Type: "nfs4", ReadOnly: true}},
-		{"41 35 0:51 / /x rw - tmpfs tmpfs ro", Mount{ID: 41, Parent: 35, Device: "0:51", Point: "/x", Source: "tmpfs", Type: "tmpfs", ReadOnly: true}},
+			Mount{ID: 40, Parent: 35, Device: "0:50", Point: `/with blank\`, Source: "srv:/a b", Type: "nfs4", ReadOnly: true,
+				Root: "/", Options: "rw", Peers: "2"}},
+		{"41 35 0:51 / /x rw - tmpfs tmpfs ro",
+			Mount{ID: 41, Parent: 35, Device: "0:51", Point: "/x", Source: "tmpfs", Type: "tmpfs", ReadOnly: true,
+				Root: "/", Options: "ro"}},
 	} {
 		got, err := parseMount(tc.line)
 		if err != nil || got != tc.want {

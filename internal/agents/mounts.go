@@ -22,6 +22,13 @@ type Mount struct {
 	Point, Source, Type string
 	// ReadOnly is the mount's own or the file system's option.
 	ReadOnly bool
+	// Root is the folder of the file system that is seen at Point.
+	Root string
+	// Options are those of the file system, with the kernel's escapes.
+	Options string
+	// Peers is the same for all mounts that pass mounts and unmounts on to each other, or
+	// "", mount_namespaces(7).
+	Peers string
 }
 
 // errMountinfo means that a line of mountinfo is malformed.
@@ -65,7 +72,15 @@ func parseMount(line string) (Mount, error) {
 	if err1 != nil || err2 != nil {
 		return Mount{}, errMountinfo
 	}
-	m.ReadOnly = hasOption(h[5], "ro") || len(t) > 2 && hasOption(t[2], "ro")
+	if m.Root = h[3]; len(t) > 2 {
+		m.Options = t[2]
+	}
+	m.ReadOnly = hasOption(h[5], "ro") || hasOption(m.Options, "ro")
+	for _, field := range h[6:] {
+		if group, ok := strings.CutPrefix(field, "shared:"); ok {
+			m.Peers = group
+		}
+	}
 	return m, nil
 }
 
@@ -81,18 +96,6 @@ func at(mounts []Mount, point string) *Mount {
 		}
 	}
 	return nil
-}
-
-// below lists what is mounted under a place.
-func below(c *Call, point string) []string {
-	mounts, _ := Mounts(c) // only for a message
-	var out []string
-	for _, m := range mounts {
-		if strings.HasPrefix(m.Point, strings.TrimSuffix(point, "/")+"/") {
-			out = append(out, m.Point)
-		}
-	}
-	return out
 }
 
 // real resolves symlinks as far as they lead, below the root folder.
@@ -157,17 +160,20 @@ func (c *Call) sameDevice(m *Mount, device string) bool {
 
 // deviceNumber is "major:minor" of a block device, or "".
 func (c *Call) deviceNumber(device string) string {
-	return strings.TrimSpace(c.read("/sys/class/block/" + path.Base(device) + "/dev"))
+	return strings.TrimSpace(c.read(sysBlock + path.Base(device) + "/dev"))
 }
 
 // User is a process that keeps a file system busy.
 type User struct {
 	Process
-	// What it has there: "cwd", "root", "exe", "fd 3", "mapped".
+	// What it has there: "cwd", "root", "exe", "fd 3", "mapped", "socket", or copyOnly.
 	What string
 	// Path of it.
 	Path string
 }
+
+// copyOnly is User.What of a process that does no more than have a copy of the mount.
+const copyOnly = "a mount namespace of its own with"
 
 // viewer finds who keeps a file system on this node, in whatever mount
 // namespace: a program that was started while it was mounted may have a copy of
@@ -183,17 +189,25 @@ type viewer struct {
 	// no longer mounted (umount -l), or "". node is its file in /dev, to find those who
 	// have that open, or "".
 	device, node string
+	// more find the users of what is built on files of the file system.
+	more []viewer
 }
 
 // users lists the processes that keep the file system busy, as fuser -m does: by
-// their folders, program, open and mapped files. This process and process 1 are
+// their folders, program, sockets, open and mapped files. This process and process 1 are
 // left out: neither is to be killed.
 func (v viewer) users(c *Call) []User {
+	return slices.DeleteFunc(v.allUsers(c), func(u User) bool { return u.PID == 1 })
+}
+
+// allUsers is users with process 1, which has the sockets of systemd's units.
+func (v viewer) allUsers(c *Call) []User {
+	sockets := c.boundSockets()
 	here, _ := c.Env.FS.Readlink("/proc/self/ns/mnt")
 	tables := map[string][]Mount{}
 	var out []User
 	for _, p := range Processes(c) {
-		if p.PID == 1 || p.PID == v.PID {
+		if p.PID == v.PID {
 			continue
 		}
 		space, err := c.Env.FS.Readlink(procFile(p.PID, "ns/mnt"))
@@ -214,35 +228,51 @@ func (v viewer) users(c *Call) []User {
 			}
 			tables[space] = mounts
 		}
-		if what, where, ok := c.uses(p.PID, mounts); ok {
+		if what, where, ok := c.uses(p.PID, mounts, sockets); ok {
 			out = append(out, User{p, what, where})
 		} else if v.copies && space != here && len(mounts) > 0 {
-			out = append(out, User{p, "a mount namespace of its own with", mounts[0].Point})
+			out = append(out, User{p, copyOnly, mounts[0].Point})
 		} else if what, where, ok := v.detached(c, p.PID); ok {
 			out = append(out, User{p, what, where})
+		}
+	}
+	for _, other := range v.more {
+		out = append(out, other.allUsers(c)...)
+	}
+	slices.SortStableFunc(out, func(a, b User) int { return a.PID - b.PID })
+	return slices.CompactFunc(out, func(a, b User) bool { return a.PID == b.PID })
+}
+
+// report logs who is in the way, and reports whether anybody is.
+func (v viewer) report(c *Call, what string) bool {
+	users := v.allUsers(c)
+	for _, u := range users {
+		c.Errorf("process %d (%s) still uses %s: %s %s", u.PID, u.Command, what, u.What, u.Path)
+	}
+	return len(users) > 0
+}
+
+// boundSockets maps what /proc/PID/fd shows of a UNIX socket to its file, proc_net(5).
+func (c *Call) boundSockets() map[string]string {
+	out := map[string]string{}
+	for line := range strings.Lines(c.read("/proc/net/unix")) {
+		// Num RefCount Protocol Flags Type St Inode Path
+		if f := strings.Fields(line); len(f) > 7 && path.IsAbs(f[7]) {
+			out["socket:["+f[6]+"]"] = strings.Join(f[7:], " ")
 		}
 	}
 	return out
 }
 
-// report logs who is in the way.
-func (v viewer) report(c *Call, what string) {
-	for _, u := range v.users(c) {
-		c.Errorf("process %d (%s) still uses %s: %s %s", u.PID, u.Command, what, u.What, u.Path)
-	}
-}
-
 // uses looks at one process. It reads names and tables only: a look at the
 // files themselves could hang.
-func (c *Call) uses(pid int, mounts []Mount) (what, where string, ok bool) {
+func (c *Call) uses(pid int, mounts []Mount, sockets map[string]string) (what, where string, ok bool) {
 	if len(mounts) == 0 {
 		return "", "", false
 	}
 	dir := procFile(pid, "")
 	inside := func(p string) bool {
-		return slices.ContainsFunc(mounts, func(m Mount) bool {
-			return p == m.Point || strings.HasPrefix(p, strings.TrimSuffix(m.Point, "/")+"/")
-		})
+		return slices.ContainsFunc(mounts, func(m Mount) bool { return under(m.Point, p) })
 	}
 	for _, what := range [...]string{"cwd", "root", "exe"} {
 		if p, err := c.Env.FS.Readlink(dir + what); err == nil && inside(p) {
@@ -252,6 +282,9 @@ func (c *Call) uses(pid int, mounts []Mount) (what, where string, ok bool) {
 	if fds, err := c.Env.FS.ReadDir(dir + "fd"); err == nil {
 		for _, fd := range fds {
 			p, err := c.Env.FS.Readlink(dir + "fd/" + fd.Name())
+			if file, bound := sockets[p]; bound && inside(file) {
+				return "socket", file, true
+			}
 			if err != nil || !strings.HasPrefix(p, "/") {
 				continue
 			}

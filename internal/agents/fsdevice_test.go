@@ -1,0 +1,134 @@
+package agents
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+// TestFS_OneDiskOrTwo: which devices with one label are the same disk. TestFS_Copy and
+// TestDisk_Stacked have the real blkid.
+func TestFS_OneDiskOrTwo(t *testing.T) {
+	t.Parallel()
+	const record = "S:disk/by-label/my\\x20data\nE:ID_FS_TYPE=xfs\n"
+	for _, tc := range []struct {
+		// found are the lines of blkid; "hangs" is no answer. want is what is mounted, or the two that are refused.
+		name, found, want string
+		// files are below /sys/class/block.
+		files map[string]string
+	}{
+		{"a copy", "DEVNAME=/dev/sda DEVNAME=/dev/sdb", "/dev/sda and /dev/sdb", nil},
+		{"multipath", "DEVNAME=/dev/sda DEVNAME=/dev/sdb DEVNAME=/dev/dm-0", "/dev/dm-0",
+			map[string]string{"sda/holders/dm-0": "", "sdb/holders/dm-0": ""}},
+		{"a partition of multipath", "DEVNAME=/dev/sda1 DEVNAME=/dev/dm-1", "/dev/dm-1",
+			map[string]string{"sda/holders/dm-0": "", "dm-0/holders/dm-1": ""}},
+		{"multipath and its copy", "DEVNAME=/dev/sda DEVNAME=/dev/sdb DEVNAME=/dev/dm-0 DEVNAME=/dev/dm-1", "/dev/dm-0 and /dev/dm-1",
+			map[string]string{"sda/holders/dm-0": "", "sdb/holders/dm-1": ""}},
+		{"a copy beside multipath that cannot be read", "DEVNAME=/dev/sda DEVNAME=/dev/sdb", "/dev/sda and /dev/sdb",
+			map[string]string{"sda/holders/dm-0": ""}},
+		{"two paths without multipath", "DEVNAME=/dev/sda DEVNAME=/dev/sdb", "/dev/sda",
+			map[string]string{"sda/device/wwid": "naa.6005\n", "sdb/device/wwid": "naa.6005\n"}},
+		{"a copy on the same disk", "DEVNAME=/dev/sda1 DEVNAME=/dev/sda2", "/dev/sda1 and /dev/sda2",
+			map[string]string{"sda/device/wwid": "naa.6005\n"}},
+		{"a name that the vendor made up", "DEVNAME=/dev/sda DEVNAME=/dev/sdb", "/dev/sda and /dev/sdb",
+			map[string]string{"sda/device/wwid": "t10.DISK\n", "sdb/device/wwid": "t10.DISK\n"}},
+		{"btrfs on two disks", "DEVNAME=/dev/sda UUID=u UUID_SUB=1 DEVNAME=/dev/sdb UUID=u UUID_SUB=2", "/dev/sda", nil},
+		{"a copy of btrfs", "DEVNAME=/dev/sda UUID=u UUID_SUB=1 DEVNAME=/dev/sdb UUID=u UUID_SUB=1", "/dev/sda and /dev/sdb", nil},
+		{"another btrfs", "DEVNAME=/dev/sda UUID=u UUID_SUB=1 DEVNAME=/dev/sdb UUID=v UUID_SUB=2", "/dev/sda and /dev/sdb", nil},
+		{"another disk hangs", "hangs", "/dev/sda", map[string]string{"sda/dev": "8:0\n"}},
+		{"another disk hangs, and udev knows a copy", "hangs", "/dev/sda and /dev/sdb",
+			map[string]string{"sda/dev": "8:0\n", "sdb/dev": "8:16\n"}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			env := table(t, "", "blkid")
+			env.Runner.Programs["blkid"] = platformtest.Program{Stdout: strings.ReplaceAll(tc.found, " ", "\n"),
+				Result: platform.Result{TimedOut: tc.found == "hangs"}}
+			write(t, env, "run/udev/data/b8:0", record)
+			write(t, env, "run/udev/data/b8:16", record)
+			for _, part := range []string{"1", "2"} {
+				write(t, env, sysBlock+"sda/sda"+part+"/partition", part+"\n")
+				if err := os.Symlink("sda/sda"+part, filepath.Join(env.Root, sysBlock, "sda"+part)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for file, text := range tc.files {
+				write(t, env, sysBlock+file, text)
+			}
+			status, said := OK, "mounting "+tc.want+" on /m"
+			if strings.Contains(tc.want, " and ") {
+				status, said = BadArguments, "is ambiguous: "+tc.want+" have that name"
+			}
+			for _, name := range []string{"LABEL=my data", `/dev/disk/by-label/my\x20data`} {
+				for _, a := range []*Agent{FS(Machine{}), ClusterFS(Machine{})} {
+					before := len(env.Stdout.String())
+					start := do(t, env, a, RGManager, "start", 0, "device="+name, "mountpoint=/m")
+					log := env.Stdout.String()[before:]
+					valid := do(t, env, a, RGManager, "validate-all", 0, "device="+name, "mountpoint=/m")
+					if start != status || valid != status || !strings.Contains(log, said) {
+						t.Errorf("%s %s: start %d, validate-all %d, want %d and %q in:\n%s", a.Type, name, start, valid, status, said, log)
+					}
+				}
+			}
+			if calls := words(env.Runner.Calls); strings.Count(calls, "-t LABEL=my data") != 8 {
+				t.Errorf("programs:\n%s", calls)
+			}
+		})
+	}
+}
+
+// TestMounters_StopGoesByTheNote: what a stop unmounts after the start has mounted /dev/sda
+// or srv:/a on /m.
+func TestMounters_StopGoesByTheNote(t *testing.T) {
+	t.Parallel()
+	const disk, share = "device=/dev/sda fstype=ext4", "host=srv export=/a"
+	for _, tc := range []struct {
+		// mounted is the source that the kernel shows after the start, and later the table at the stop.
+		name, start, mounted, later, diskseq, stop, want string
+	}{
+		{"another device is configured now", disk, "/dev/sda", "", "1", "device=/dev/sdb mountpoint=/m", "/m"},
+		{"another mount point is configured now", share, "srv:/a", "", "1", share + " mountpoint=/n", "/m"},
+		{"the kernel has another name for it", share, "srv:/b", "", "1", share + " mountpoint=/m", "/m"},
+		{"it was moved", disk, "/dev/sda", "5 1 8:0 / /n rw - ext4 /dev/sda rw\n", "1", disk + " mountpoint=/m", "/n"},
+		{"another disk has its name now", disk, "/dev/sda", "5 1 8:0 / /n rw - ext4 /dev/sda rw\n", "2", disk + " mountpoint=/m", ""},
+		{"its name is gone, and another disk is in its place", disk, "/dev/sda", "5 1 8:16 / /m rw - ext4 /dev/sdb rw\n", "1",
+			"device=LABEL=gone mountpoint=/m", ""},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			env, a, unmounted := table(t, ""), FS(Machine{}), ""
+			env.Env.FS = blockFS{env.Env.FS}
+			if tc.start == share {
+				a = NetFS(Machine{})
+			}
+			env.Runner.Programs["mount"] = tableSetter(t, env, "5 1 8:0 / /m rw - x "+tc.mounted+" rw\n", new(string))
+			env.Runner.Programs["umount"] = tableSetter(t, env, "", &unmounted)
+			write(t, env, sysBlock+"sda/diskseq", "1\n")
+			for _, action := range []string{"start", "status", "start"} {
+				if got := do(t, env, a, RGManager, action, 0, strings.Fields(tc.start+" mountpoint=/m quick_status=1")...); got != OK {
+					t.Fatalf("%s: %d\n%s", action, got, env.Stdout)
+				}
+			}
+			if write(t, env, sysBlock+"sda/diskseq", tc.diskseq+"\n"); tc.later != "" {
+				write(t, env, "proc/self/mountinfo", tc.later)
+			}
+			if got := do(t, env, a, RGManager, "stop", 0, strings.Fields(tc.stop)...); got != OK || unmounted != tc.want {
+				t.Errorf("status %d after the unmount of %q, want %q\n%s", got, unmounted, tc.want, env.Stdout)
+			}
+		})
+	}
+}
+
+// tableSetter is a program that leaves a mount table, and notes its last word.
+func tableSetter(t *testing.T, env *platformtest.Env, mountinfo string, last *string) platformtest.Program {
+	return platformtest.Program{Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+		*last = cmd.Args[len(cmd.Args)-1]
+		write(t, env, "proc/self/mountinfo", mountinfo)
+		return platform.Result{}, nil
+	}}
+}
