@@ -3,6 +3,7 @@ package platform
 import (
 	"encoding/binary"
 	"net/netip"
+	"slices"
 )
 
 // Network is the state of the network interfaces at one moment.
@@ -29,7 +30,7 @@ type Link struct {
 	// Parent is the index of the interface below a VLAN and the like, 0 if
 	// there is none in this network namespace.
 	Parent int
-	// Master is the index of the bond, team or bridge that it is a port of,
+	// Master is the index of the bond, team, bridge or VRF that it is a port of,
 	// or 0.
 	Master int
 }
@@ -64,6 +65,21 @@ func (n *Network) Find(a netip.Addr) *LinkAddr {
 		}
 	}
 	return nil
+}
+
+// Has reports whether an interface has an address with this prefix length.
+func (n *Network) Has(link int, p netip.Prefix) bool {
+	return slices.ContainsFunc(n.Addrs, func(a LinkAddr) bool { return a.Link == link && a.Prefix == p })
+}
+
+// VRF returns the name of the routing domain that an interface is in, or "" for the default one.
+func (n *Network) VRF(l *Link) string {
+	for _, x := range [...]*Link{l, n.Link(l.Master)} {
+		if x != nil && x.Kind == "vrf" {
+			return x.Name
+		}
+	}
+	return ""
 }
 
 // HasLink reports whether packets can leave through the interface: it has a

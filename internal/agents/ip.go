@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -33,8 +32,8 @@ type Net interface {
 	Claimed(ctx context.Context, l *platform.Link, a netip.Addr, wait time.Duration) (string, error)
 	// Announce tells the neighbours once where the address is.
 	Announce(l *platform.Link, a netip.Addr) error
-	// Ping sends an echo request from the address to itself.
-	Ping(ctx context.Context, a netip.Addr, limit time.Duration) error
+	// Ping sends an echo request from the address to itself, in a VRF unless that is "".
+	Ping(ctx context.Context, a netip.Addr, vrf string, limit time.Duration) error
 }
 
 const (
@@ -103,10 +102,11 @@ func (ip *ipAgent) justRemoved(a netip.Addr, link int, now time.Time) bool {
 	return ok && r.link == link && now.Sub(r.at) <= heldLimit
 }
 
-// address is the parameter "address" taken apart.
+// address is the parameter "address" taken apart, with "prefer_interface".
 type address struct {
 	netip.Addr
-	bits int // -1 if it states none
+	bits   int // -1 if it states none
+	prefer string
 }
 
 // Text is the address as rgmanager's log has it.
@@ -129,7 +129,7 @@ func parseAddress(c *Call) (address, error) {
 	if text == "" {
 		return address{}, c.misconfigured("%s: no parameter \"address\": an IPv4 or IPv6 address, with or without /bits", c.Instance())
 	}
-	a := address{bits: -1}
+	a := address{bits: -1, prefer: c.Param("prefer_interface")}
 	var err error
 	if strings.Contains(text, "/") {
 		var p netip.Prefix
@@ -176,76 +176,24 @@ func sleepTime(c *Call) (time.Duration, error) {
 	return d, err
 }
 
-// choose finds the interface for an address: the first whose own address is in
-// the same network, in the kernel's order. The error says what was wrong with
-// each that came close.
-func choose(n *platform.Network, a address, monitor bool, prefer string) (*platform.Link, netip.Prefix, error) {
-	var near []string
-	for i := range n.Addrs {
-		have := n.Addrs[i]
-		l := n.Link(have.Link)
-		if l == nil || n.Slave(l) || have.Prefix.Addr().Is4() != a.Is4() || !have.Prefix.Masked().Contains(a.Addr) {
-			continue
-		}
-		why := unfit(n, l, monitor, prefer)
-		if why == "" && a.bits >= 0 && a.bits != have.Prefix.Bits() {
-			why = fmt.Sprintf("its address %v has another prefix length", have.Prefix)
-		}
-		if why == "" {
-			return l, netip.PrefixFrom(a.Addr, have.Prefix.Bits()), nil
-		}
-		near = append(near, l.Name+": "+why)
-	}
-	// Differs from rgmanager: an interface that is named needs no address of
-	// the network if the prefix length is stated.
-	for i := range n.Links {
-		if l := &n.Links[i]; prefer != "" && l.Name == prefer && a.bits >= 0 {
-			if why := unfit(n, l, monitor, prefer); why != "" {
-				near = append(near, l.Name+": "+why)
-				break
-			}
-			return l, netip.PrefixFrom(a.Addr, a.bits), nil
-		}
-	}
-	switch {
-	case prefer != "" && !slices.ContainsFunc(n.Links, func(l platform.Link) bool { return l.Name == prefer }):
-		near = []string{"prefer_interface is " + prefer + ", which is not here"}
-	case len(near) == 0:
-		near = []string{"no interface has an address in its network"}
-	}
-	return nil, netip.Prefix{}, Fail(Generic, "no interface for %s: %s", a.Text(), strings.Join(near, "; "))
-}
-
-// unfit says why an interface cannot be used, or "".
-func unfit(n *platform.Network, l *platform.Link, monitor bool, prefer string) string {
-	switch {
-	case prefer != "" && l.Name != prefer:
-		return "prefer_interface is " + prefer
-	case !l.Up:
-		return "it is down"
-	case monitor && !n.HasLink(l.Index):
-		return "it has no link"
-	}
-	return ""
-}
-
 func (ip *ipAgent) start(ctx context.Context, c *Call) error {
 	a, err := parseAddress(c)
 	if err != nil {
 		return err
 	}
-	net, _, state, err := ip.where(a)
+	net, have, state, err := ip.where(c, a)
 	if err != nil {
 		return err
 	}
-	if have := state.Find(a.Addr); have != nil {
+	if have != nil {
 		if have.Failed {
 			return Fail(Generic, "%s address %v is configured, but another node has it (duplicate address detection)", a.family(), a.Addr)
 		}
 		c.Debugf("%s already configured", a.Text())
+		a.note(c, state.Link(have.Link))
 		return nil
 	}
-	l, p, err := awaitInterface(ctx, c, net, a)
+	state, l, p, err := awaitInterface(ctx, c, net, a)
 	if err != nil {
 		return err
 	}
@@ -260,6 +208,8 @@ func (ip *ipAgent) start(ctx context.Context, c *Call) error {
 			return Fail(Generic, "%s address collision %v: %s has it", a.family(), a.Addr, owner)
 		}
 	}
+	allowTakeover(c, state, l, a)
+	a.note(c, l)
 	if err := net.Add(l.Index, p); err != nil {
 		return err
 	}
@@ -281,13 +231,13 @@ func (ip *ipAgent) afterAdd(ctx context.Context, c *Call, net Net, l *platform.L
 }
 
 // awaitInterface waits for an interface that fits an address, and for its link.
-func awaitInterface(ctx context.Context, c *Call, net Net, a address) (l *platform.Link, p netip.Prefix, err error) {
+func awaitInterface(ctx context.Context, c *Call, net Net, a address) (n *platform.Network, l *platform.Link, p netip.Prefix, err error) {
 	monitor := monitorLink(c)
 	look := func(monitor bool) func() error {
 		return func() error {
-			state, err := net.State()
-			if err == nil {
-				l, p, err = choose(state, a, monitor, c.Param("prefer_interface"))
+			var err error
+			if n, err = net.State(); err == nil {
+				l, p, err = choose(n, a, monitor)
 			}
 			return err
 		}
@@ -299,7 +249,7 @@ func awaitInterface(ctx context.Context, c *Call, net Net, a address) (l *platfo
 	if err == nil && monitor {
 		c.Debugf("Link for %s: Detected", l.Name)
 	}
-	return l, p, err
+	return n, l, p, err
 }
 
 func checkDuplicate(c *Call) bool { return Yes(cmp.Or(c.Param("check_duplicate"), "yes")) }
@@ -325,7 +275,7 @@ func (ip *ipAgent) tell(ctx context.Context, c *Call, net Net, l *platform.Link,
 	_, err := c.Env.Runner.Start(context.WithoutCancel(ctx), platform.Cmd{
 		Path: self, Args: []string{"ip.sh", announceWord}, Limit: announceLimit,
 		Env: []string{"OCF_RESKEY_address=" + c.Param("address"), "OCF_RESKEY_check_duplicate=" + c.Param("check_duplicate"),
-			"OCF_RESOURCE_INSTANCE=" + c.Instance()},
+			"OCF_RESKEY_prefer_interface=" + l.Name, "OCF_RESOURCE_INSTANCE=" + c.Instance()},
 	})
 	if err != nil {
 		return fmt.Errorf("repeat the announcement of %v: %w", a.Addr, err)
@@ -354,7 +304,7 @@ func repeat(ctx context.Context, c *Call, net Net, l *platform.Link, p netip.Pre
 		if err != nil {
 			return err
 		}
-		if have := state.Find(p.Addr()); have == nil || have.Link != l.Index {
+		if !state.Has(l.Index, p) {
 			return nil
 		}
 		if owner != "" {
@@ -374,25 +324,22 @@ func (ip *ipAgent) announce(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	net, l, state, err := ip.where(a)
-	if err != nil || l == nil {
+	net, have, state, err := ip.where(c, a)
+	if err != nil || have == nil {
 		return err
 	}
-	return repeat(ctx, c, net, l, state.Find(a.Addr).Prefix)
+	return repeat(ctx, c, net, state.Link(have.Link), have.Prefix)
 }
 
-// where finds the address on this machine. l is nil if it is not there.
-func (ip *ipAgent) where(a address) (net Net, l *platform.Link, state *platform.Network, err error) {
+// where finds the resource's address on this machine. have is nil if it is not there.
+func (ip *ipAgent) where(c *Call, a address) (net Net, have *platform.LinkAddr, state *platform.Network, err error) {
 	if net, err = ip.open(); err != nil {
 		return nil, nil, nil, err
 	}
 	if state, err = net.State(); err != nil {
 		return nil, nil, nil, err
 	}
-	if have := state.Find(a.Addr); have != nil {
-		l = state.Link(have.Link)
-	}
-	return net, l, state, nil
+	return net, a.find(c, state), state, nil
 }
 
 func hex(hw []byte) string { return strings.ReplaceAll(fmt.Sprintf("% x", hw), " ", ":") }
@@ -406,44 +353,54 @@ func (ip *ipAgent) stop(ctx context.Context, c *Call) error {
 	if err != nil {
 		c.Warnf("%v; a stop does not wait", err)
 	}
-	net, l, state, err := ip.where(a)
+	net, _, state, err := ip.where(c, a)
 	if err != nil {
 		return err
 	}
 	ip.virtual.Delete(a.Addr)
-	if l == nil {
-		c.Debugf("%s is not configured", a.Text())
-		return nil
-	}
 	// It may be there more than once: on several interfaces, or with several
 	// prefix lengths.
-	for have := state.Find(a.Addr); have != nil; have = state.Find(a.Addr) {
-		name := fmt.Sprintf("interface %d", have.Link)
-		if l := state.Link(have.Link); l != nil {
-			name = l.Name
-		}
-		c.Infof("Removing %s address %v from %s", a.family(), have.Prefix, name)
-		fault := net.Remove(have.Link, have.Prefix)
-		after, err := net.State()
-		if err != nil {
-			return errors.Join(fault, err)
-		}
-		if slices.ContainsFunc(after.Addrs, func(x platform.LinkAddr) bool { return x.Link == have.Link && x.Prefix == have.Prefix }) {
-			if fault == nil {
-				fault = errors.New("the kernel still has it")
+	removed := false
+	for _, have := range state.Addrs {
+		switch l := state.Link(have.Link); {
+		case have.Prefix.Addr() != a.Addr || l == nil:
+		case a.ours(c, state, have) || a.strayed(state, have):
+			if err := ip.remove(c, net, l, a, have); err != nil {
+				return err
 			}
-			return Fail(Generic, "Failed to remove %v: %w", a.Addr, fault)
+			removed = true
+		default:
+			c.Noticef("%v stays on %s: %s does not use that interface", have.Prefix, l.Name, c.Instance())
 		}
-		if fault != nil {
-			c.Warnf("%v", fault)
-		} else if !have.Failed {
-			ip.removed.Store(a.Addr, removal{have.Link, c.Env.Clock.Now()})
-		}
-		state = after
+	}
+	if err := c.Env.FS.Remove(a.noteFile()); !isMissing(err) {
+		c.warn(err)
+	}
+	if !removed {
+		c.Debugf("%s is not configured", a.Text())
+		return nil
 	}
 	if pause > 0 {
 		c.Debugf("Waiting %v after the removal of %v", pause, a.Addr)
 		return c.Sleep(ctx, pause)
+	}
+	return nil
+}
+
+// remove removes one entry, and proves that it is gone.
+func (ip *ipAgent) remove(c *Call, net Net, l *platform.Link, a address, have platform.LinkAddr) error {
+	c.Infof("Removing %s address %v from %s", a.family(), have.Prefix, l.Name)
+	fault := net.Remove(have.Link, have.Prefix)
+	after, err := net.State()
+	switch {
+	case err != nil:
+		return errors.Join(fault, err)
+	case after.Has(have.Link, have.Prefix):
+		return Fail(Generic, "Failed to remove %v: %w", a.Addr, cmp.Or(fault, errors.New("the kernel still has it")))
+	case fault != nil:
+		c.Warnf("%v", fault)
+	case !have.Failed:
+		ip.removed.Store(a.Addr, removal{have.Link, c.Env.Clock.Now()})
 	}
 	return nil
 }
@@ -454,29 +411,31 @@ func (ip *ipAgent) status(ctx context.Context, c *Call) error {
 		return err
 	}
 	c.Debugf("Checking %s, Level %d", a.Text(), c.Depth)
-	net, l, state, err := ip.where(a)
-	if err == nil && !c.Probe() && (l == nil || !l.Up || monitorLink(c) && !state.HasLink(l.Index)) && c.Sleep(ctx, lossPause) == nil {
-		net, l, state, err = ip.where(a)
+	net, have, state, err := ip.where(c, a)
+	lost := have == nil || !state.Link(have.Link).Up || monitorLink(c) && !state.HasLink(have.Link)
+	if err == nil && !c.Probe() && lost && c.Sleep(ctx, lossPause) == nil {
+		net, have, state, err = ip.where(c, a)
 	}
 	if err != nil {
 		return err
 	}
-	if l == nil {
+	if have == nil {
 		if !c.Probe() {
 			c.Warnf("%s is not configured", a.Text())
 		}
 		return Quiet(NotRunning)
 	}
-	c.Debugf("%s present on %s", a.Text(), l.Name)
-	return ip.checkPresent(ctx, c, net, state, l, a)
+	return ip.checkPresent(ctx, c, net, state, have, a)
 }
 
-// checkPresent checks an address that is configured on the interface l.
-func (ip *ipAgent) checkPresent(ctx context.Context, c *Call, net Net, state *platform.Network, l *platform.Link, a address) error {
+// checkPresent checks an address that is configured.
+func (ip *ipAgent) checkPresent(ctx context.Context, c *Call, net Net, state *platform.Network, have *platform.LinkAddr, a address) error {
+	l := state.Link(have.Link)
+	c.Debugf("%s present on %s", a.Text(), l.Name)
 	// rgmanager's agent gives 7 for what follows, and 2 for an interface that
 	// is down. For Pacemaker 7 would mean that the address is not here.
 	broken, down := c.Dialect.code(NotRunning, Generic), c.Dialect.code(BadArguments, Generic)
-	if have := state.Find(a.Addr); have.Failed {
+	if have.Failed {
 		return Fail(broken, "%v on %s: another node has it (duplicate address detection)", a.Addr, l.Name)
 	}
 	if !l.Up {
@@ -493,12 +452,12 @@ func (ip *ipAgent) checkPresent(ctx context.Context, c *Call, net Net, state *pl
 	}
 	if c.Dialect == InProcess {
 		ip.virtual.Store(a.Addr, true)
-		if err := ip.yield(c, net, state, state.Find(a.Addr)); err != nil {
+		if err := ip.yield(c, net, state, have); err != nil {
 			return err
 		}
 	}
 	if c.Depth >= 10 {
-		if err := net.Ping(ctx, a.Addr, pingLimit); err != nil {
+		if err := net.Ping(ctx, a.Addr, state.VRF(l), pingLimit); err != nil {
 			c.Warnf("Failed to ping %v: %v", a.Addr, err)
 			return Quiet(broken)
 		}

@@ -51,7 +51,7 @@ func (w *wire) Claimed(context.Context, *platform.Link, netip.Addr, time.Duratio
 
 func (w *wire) Announce(*platform.Link, netip.Addr) error { return nil }
 
-func (w *wire) Ping(context.Context, netip.Addr, time.Duration) error { return nil }
+func (w *wire) Ping(context.Context, netip.Addr, string, time.Duration) error { return nil }
 
 // TestIP_RestartInPlace: the neighbours are not asked for an address that this
 // process removed from the same interface a moment ago.
@@ -110,26 +110,6 @@ func TestIP_RestartInPlace(t *testing.T) {
 		if tc.do(); w.asked != tc.asked || len(w.state.Addrs) != 2 {
 			t.Errorf("%s: asked %d times, want %d; %v", tc.name, w.asked, tc.asked, w.state.Addrs)
 		}
-	}
-}
-
-// TestIP_StopRemovesAll: an address that somebody added elsewhere, or with
-// another prefix length, is gone after one stop as well.
-func TestIP_StopRemovesAll(t *testing.T) {
-	t.Parallel()
-	env := platformtest.NewEnv(t)
-	w := &wire{state: platform.Network{Links: []platform.Link{{Index: 2, Name: "eth0", Up: true, Carrier: true}, {Index: 3, Name: "eth1", Up: true}}}}
-	for link, list := range map[int][]string{2: {"192.0.2.1/24", "192.0.2.50/24", "192.0.2.50/32"}, 3: {"192.0.2.50/32", "192.0.2.51/32"}} {
-		for _, p := range list {
-			w.state.Addrs = append(w.state.Addrs, platform.LinkAddr{Link: link, Prefix: netip.MustParsePrefix(p)})
-		}
-	}
-	a := IP(func() (Net, error) { return w, nil }, nil)
-	if got := do(t, env, a, RGManager, "stop", 0, "address=192.0.2.50/24"); got != OK {
-		t.Errorf("status %d\n%s", got, env.Stdout)
-	}
-	if w.state.Find(netip.MustParseAddr("192.0.2.50")) != nil || len(w.state.Addrs) != 2 {
-		t.Errorf("left: %v", w.state.Addrs)
 	}
 }
 

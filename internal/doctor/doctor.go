@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/qeth"
 	"github.com/haobox/haobox/internal/restree"
 )
 
@@ -98,6 +99,9 @@ type Facts struct {
 	Closed   []Zone
 	Firewall bool
 
+	// Cards are the qeth cards in layer 3 mode, once for each address of a service on them.
+	Cards []qeth.Card
+
 	// Synchronised is of this clock; Clocks are how far those of other nodes are
 	// ahead, as far as that is known.
 	Synchronised bool
@@ -167,6 +171,7 @@ var rows = []struct {
 	{"names", names},
 	{"ports", ports},
 	{"firewall", firewall},
+	{"qeth", takeover},
 	{"clock", clock},
 	{"kernel", kernel},
 	{"zvm", zvm},

@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/qeth"
 )
 
 const conf = `<cluster name="Z" config_version="4">
@@ -53,6 +54,7 @@ func healthy(t *testing.T) *Facts {
 		Corosync: "Corosync Cluster Engine, version '3.1.9'", Options: corosyncconf.Options{HaveKey: true},
 		Names: map[string][]netip.Addr{"cnode1": {one}, "cnode2": {two}}, Reverse: map[netip.Addr][]string{one: {"cnode1."}, two: {"cnode2.example.com."}}, Local: []netip.Addr{one},
 		UDP: map[int]string{5405: "corosync", 5404: "rgmanager", 123: "chronyd"}, Firewall: true, Synchronised: true, Clocks: map[string]time.Duration{"cnode2": 3 * time.Millisecond},
+		Cards:  []qeth.Card{{Interface: "encf500", Bus: "0.0.f500", Address: netip.MustParseAddr("10.0.0.9"), Enabled: true}},
 		Loaded: map[string]bool{"af_iucv": true}, Installed: map[string]bool{"xfs": true}, Guest: "GUEST1", VMCP: true,
 		Fencing: "Testing cnode1 method 1: success\nTesting cnode2 method 1: success\n", Directory: time.Second,
 		Agents: map[string]string{}, Files: map[string]bool{"/etc/init.d/app": true, "/usr/lib/ocf/resource.d/heartbeat/pgsql": true},
@@ -153,6 +155,8 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"two quorum disks", plant(func(f *Facts) { f.Disks = append(f.Disks, Disk{Path: "/dev/sdb"}) }), `^problem quorum-disk /dev/dasde1 and /dev/sdb are all quorum disks`},
 		{"a quorum disk until the next boot", plant(func(f *Facts) { f.Disks[0].AtBoot = false }), `^warning quorum-disk .*not after the next boot -> chzdev --enable --persistent dasd 0.0.0200 safe$`},
 		{"a guest without the disk", plant(func(f *Facts) { f.Unlinked = []string{"GUEST2"} }), `^problem disk-links the guest GUEST2 has no link to the quorum disk -> add a LINK`},
+		{"no takeover on a card", plant(func(f *Facts) { f.Cards[0].Enabled = false }),
+			`^warning qeth 10.0.0.9 cannot move here .* encf500 .* -> .*chzdev .* qeth 0.0.f500 .*enable=1, then reboot$`},
 		{"no watchdog", plant(func(f *Facts) { f.Watchdog = false }), `^warning watchdog .* -> modprobe diag288_wdt .* safe$`},
 		{"a program from a home folder", plant(func(f *Facts) { f.Label = "unconfined_u:object_r:user_home_t:s0" }), `^problem selinux .*user_home_t -> restorecon -F -v /usr/sbin/haobox safe$`},
 		{"a check that hung", plant(func(f *Facts) { f.Silent["clock"] = "no answer within 3s" }), `^unknown clock no answer within 3s`},

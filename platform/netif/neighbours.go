@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/mdlayher/packet"
@@ -224,14 +225,25 @@ func (n *Net) Announce(l *platform.Link, a netip.Addr) error {
 // it has said that it is there.
 const pingInterval = 200 * time.Millisecond
 
+// bindTo puts a socket into a VRF, unless that is "". Other sockets do not see its addresses.
+func bindTo(vrf string) func(_, _ string, c syscall.RawConn) error {
+	return func(_, _ string, c syscall.RawConn) (err error) {
+		if vrf == "" {
+			return nil
+		}
+		control := c.Control(func(fd uintptr) { err = unix.BindToDevice(int(fd), vrf) })
+		return errors.Join(control, err)
+	}
+}
+
 // Ping sends echo requests from the address to itself and waits for an answer:
-// the address works on this node.
-func (n *Net) Ping(ctx context.Context, a netip.Addr, limit time.Duration) error {
+// the address works on this node. vrf names its routing domain, or is "".
+func (n *Net) Ping(ctx context.Context, a netip.Addr, vrf string, limit time.Duration) error {
 	network, request, reply := "ip4:icmp", byte(8), byte(0) // RFC 792
 	if a.Is6() {
 		network, request, reply = "ip6:ipv6-icmp", 128, 129 // RFC 4443
 	}
-	c, err := (&net.ListenConfig{}).ListenPacket(ctx, network, a.String())
+	c, err := (&net.ListenConfig{Control: bindTo(vrf)}).ListenPacket(ctx, network, a.String())
 	if err != nil {
 		return fmt.Errorf("ping %v: %w", a, err)
 	}

@@ -83,7 +83,7 @@ func (t tool) symptoms(ctx context.Context) (*doctor.Facts, error) {
 	f := gather(ctx, base, tell, []question{
 		{"cluster", corosyncLimit, e.cluster}, {"members", nameLimit + memberLimit, e.members}, {"corosync", machineLimit, e.corosync},
 		{"names", nameLimit, e.names}, {"ports", machineLimit, e.ports}, {"firewall", nameLimit, e.firewall},
-		{"clock", nameLimit + memberLimit, e.clock},
+		{"clock", nameLimit + memberLimit, e.clock}, {"qeth", machineLimit, e.takeover},
 		{"kernel", machineLimit, e.kernel}, {"zvm", zvmLimit, e.zvm}, {"fencing", fenceLimit, e.fencing},
 		{"directory", zvmLimit, e.directory}, {"agents", machineLimit, e.agents}, {"quorum-disk", diskLimit, e.quorumDisk},
 		{"disk-links", diskLimit + zvmLimit, e.diskLinks}, {"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},

@@ -1,0 +1,28 @@
+package doctor
+
+import "github.com/haobox/haobox/internal/restree"
+
+// Addresses lists the ip resources of cluster.conf.
+func (f *Facts) Addresses() (out []*restree.Resource) {
+	for _, res := range f.set().Resources {
+		if res.Rule.Type == "ip" {
+			out = append(out, res)
+		}
+	}
+	return out
+}
+
+// takeover is about the addresses of services on qeth cards in layer 3 mode.
+func takeover(f *Facts, r *report) string {
+	told := map[string]bool{}
+	for _, card := range f.Cards {
+		if why, fix := card.Obstacle(); why != "" && !told[fix] {
+			told[fix] = true
+			r.add(Warning, why, fix)
+		}
+	}
+	if len(f.Cards) == 0 {
+		return ""
+	}
+	return "the cards in layer 3 mode can take over the addresses of the services"
+}
