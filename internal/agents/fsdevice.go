@@ -172,8 +172,8 @@ func (c *Call) names(folder string) (out []string) {
 func (m mounter) only(c *Call, found []disk) (string, error) {
 	// The paths of a multipath disk show its names, too. So does what is below DRBD.
 	top := slices.DeleteFunc(slices.Clone(found), func(d disk) bool {
-		above := c.builtOn(path.Base(d.path))
-		return slices.ContainsFunc(found, func(o disk) bool { return slices.Contains(above, path.Base(o.path)) })
+		above := c.builtOn(c.kernelName(d.path))
+		return slices.ContainsFunc(found, func(o disk) bool { return slices.Contains(above, c.kernelName(o.path)) })
 	})
 	var distinct []disk
 	for _, d := range top {
@@ -198,6 +198,19 @@ func (m mounter) only(c *Call, found []disk) (string, error) {
 			c.Instance(), m.source(c), strings.Join(names, " and "))
 	}
 	return distinct[0].path, nil
+}
+
+// kernelName is the name of a device in sysfs. Without udev, the files in /dev/mapper are
+// not links to it.
+func (c *Call) kernelName(device string) string {
+	if mapped, ok := strings.CutPrefix(device, "/dev/mapper/"); ok {
+		for _, name := range c.names(sysBlock) {
+			if c.read(sysBlock+name+"/dm/name") == mapped+"\n" {
+				return name
+			}
+		}
+	}
+	return path.Base(device)
 }
 
 // wholeDisk is the kernel's name of the disk that has a partition, or else name.
@@ -265,7 +278,7 @@ func (m mounter) note(c *Call, device, point string) note {
 // incarnation changes when the kernel gives the name of a device to another disk. It is ""
 // while there is no such device.
 func (c *Call) incarnation(device string) string {
-	dir := sysBlock + c.wholeDisk(path.Base(device))
+	dir := sysBlock + c.wholeDisk(c.kernelName(device))
 	return strings.TrimSpace(cmp.Or(c.read(dir+"/diskseq"), c.read(dir+"/dm/uuid"), c.read(dir+"/device/wwid"))) // diskseq: Linux 5.15
 }
 

@@ -25,6 +25,8 @@ func TestFS_OneDiskOrTwo(t *testing.T) {
 		{"a copy", "DEVNAME=/dev/sda DEVNAME=/dev/sdb", "/dev/sda and /dev/sdb", nil},
 		{"multipath", "DEVNAME=/dev/sda DEVNAME=/dev/sdb DEVNAME=/dev/dm-0", "/dev/dm-0",
 			map[string]string{"sda/holders/dm-0": "", "sdb/holders/dm-0": ""}},
+		{"multipath without udev", "DEVNAME=/dev/sda DEVNAME=/dev/mapper/m", "/dev/mapper/m",
+			map[string]string{"sda/holders/dm-0": "", "dm-0/dm/name": "m\n"}},
 		{"a partition of multipath", "DEVNAME=/dev/sda1 DEVNAME=/dev/dm-1", "/dev/dm-1",
 			map[string]string{"sda/holders/dm-0": "", "dm-0/holders/dm-1": ""}},
 		{"multipath and its copy", "DEVNAME=/dev/sda DEVNAME=/dev/sdb DEVNAME=/dev/dm-0 DEVNAME=/dev/dm-1", "/dev/dm-0 and /dev/dm-1",
