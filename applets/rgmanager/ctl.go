@@ -29,6 +29,8 @@ func (m *machine) routes() {
 	m.d.HandleFunc("POST /v1/request", ctl.Take(m.request))
 	m.d.HandleFunc("POST /v1/lock", ctl.Take(m.lock))
 	m.d.HandleFunc("POST /v1/idle", ctl.Take(m.idle))
+	m.d.HandleFunc("GET /v1/self", ctl.Answer(m.self))
+	m.d.HandleFunc("POST /v1/vouch", ctl.Take(m.vouch))
 	m.d.HandleFunc("POST /v1/standby", ctl.Take(m.standby))
 	m.d.HandleFunc("POST /v1/disarm", ctl.Take(m.disarm))
 	m.d.HandleFunc("POST /v1/plan", ctl.Take(m.plan))
@@ -197,6 +199,25 @@ func (m *machine) idle(ctx context.Context, in *rgmctl.Idle) (any, error) {
 		return nil, ctl.Refuse(http.StatusBadRequest, fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
 	return m.reply(ctx, rgm.Request{Kind: rgm.AssumeIdleRequest, Service: in.By, Target: cluster.NodeID(in.Node)})
+}
+
+// self tells an agent the name of its node.
+func (m *machine) self(r *http.Request) (any, error) {
+	name := make(chan string, 1)
+	if err := m.in(r.Context(), func() error { name <- m.Name(); return nil }); err != nil {
+		return nil, err
+	}
+	return rgmctl.Self{Name: <-name}, nil
+}
+
+// vouch tells an agent whether it may take a resource from another node.
+func (m *machine) vouch(ctx context.Context, in *rgmctl.Vouch) (any, error) {
+	req := rgm.Request{Kind: rgm.Vouch, Service: in.Resource}
+	if n := m.d.Conf().Node(in.Node); n != nil {
+		req.Target = cluster.NodeID(n.ID)
+	}
+	a, err := m.ask(ctx, req)
+	return rgmctl.Answer{Code: a.Result, Text: a.Result.String(), Reason: a.Reason}, err
 }
 
 // standby takes a node out of service, or back.

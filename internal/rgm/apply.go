@@ -47,7 +47,7 @@ func (s *state) dispatch(cmd command, r *reader, view cluster.View) error {
 		return handle(r, decodeDone, func(m doneMsg) { s.applyService(cmd, m) })
 	case cmdLooked:
 		return handle(r, decodeDone, s.applyLooked)
-	case cmdCheck, cmdChecked:
+	case cmdCheck, cmdChecked, cmdVouch, cmdVouched:
 		return handle(r, decodeCheck, func(m checkMsg) { s.applyCheck(cmd, m) })
 	case cmdRequest:
 		return handle(r, decodeRequest, s.applyRequest)

@@ -27,6 +27,8 @@ type Core struct {
 	// safe holds the last report of fenced for each node that is off.
 	safe  map[cluster.NodeID]NodeSafe
 	heard heard
+	// inspections holds the questions of other members, by the ID of the agent run that answers each.
+	inspections map[uint64]check
 
 	locals map[string]*local
 	sorted []*local // cache of sortedLocals
@@ -54,9 +56,10 @@ func New(opt Options) *Core {
 	c := &Core{
 		opt: opt, self: opt.Self, st: newState(), heard: heard{first: 1}, saved: slices.Clone(opt.Kept),
 		sent: map[string]bool{}, asked: map[uint64]bool{}, safe: map[cluster.NodeID]NodeSafe{}, locals: map[string]*local{},
-		engine:     engineView{since: map[cluster.NodeID]time.Time{}},
-		jobs:       jobTable{running: map[uint64]*run{}},
-		succession: succession{resigning: map[string]bool{}, off: map[cluster.NodeID]MemberOff{}},
+		inspections: map[uint64]check{},
+		engine:      engineView{since: map[cluster.NodeID]time.Time{}},
+		jobs:        jobTable{running: map[uint64]*run{}},
+		succession:  succession{resigning: map[string]bool{}, off: map[cluster.NodeID]MemberOff{}},
 	}
 	c.rep = cluster.NewReplica(machine{c}, opt.Self)
 	return c
@@ -103,7 +106,11 @@ func (c *Core) take(ev Event) {
 	case Check:
 		c.check(ev)
 	case Client:
-		c.client(ev)
+		if ev.Request.Kind == Vouch {
+			c.vouch(ev)
+		} else {
+			c.client(ev)
+		}
 	case Shutdown:
 		if !c.shutdown.asked {
 			c.shutdown.asked, c.shutdown.keep = true, ev.Keep

@@ -55,6 +55,7 @@
 //	corosync_lost.go  stops everything when corosync is silent or quorum is lost
 //	work.go           picks the next job for each service
 //	jobs.go           runs the agents of a job
+//	vouch.go          tells an agent whether another node may still use a resource
 //	config.go         changes to a new cluster.conf
 //	shutdown.go       hands its services over and leaves
 //

@@ -193,6 +193,7 @@ func (c *Core) agentEnded(ev AgentEnded) {
 	r := c.jobs.running[ev.ID]
 	if r == nil {
 		c.validated(ev)
+		c.inspected(ev)
 		return
 	}
 	delete(c.jobs.running, ev.ID)

@@ -21,6 +21,8 @@ type local struct {
 	// epoch is what the state said when the last task began here.
 	epoch uint64
 	job   *job
+	// handover is the last one to this node.
+	handover handover
 	// takeover is nil unless this node has started it as its heir. heirHintAt is when
 	// to log that the task of heirEpoch waits for another heir.
 	takeover   *takeover

@@ -62,6 +62,7 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 			c.log(LevelErr, "", "%v", err)
 		}
 	}
+	c.noteHandover(from, b)
 	c.collect()
 	c.succession.stale = c.succession.stale || c.succession.watched
 	if r := c.st.only; from == c.self || !c.st.redundant && (r == nil || c.involved(r)) {

@@ -129,6 +129,9 @@ const (
 	// version 2.
 	Disarm Kind = 104
 	Arm    Kind = 105
+	// Vouch asks whether the resource in Request.Service, such as "lvm:data", is proven
+	// not to be active on the node Target. OK means yes. It changes nothing. Ours.
+	Vouch Kind = 120
 )
 
 // String returns the name that rgmanager logs.

@@ -197,6 +197,10 @@ func (c *Core) consult() {
 		case m.to != c.self:
 		case m.cmd == cmdCheck:
 			c.try(m)
+		case m.cmd == cmdVouch:
+			c.inspect(m)
+		case m.cmd == cmdVouched:
+			c.vouched(m)
 		default:
 			c.told(m)
 		}

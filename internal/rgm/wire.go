@@ -48,6 +48,8 @@ const (
 	cmdCheck                      // asks a member whether it can run a service; since version 2
 	cmdChecked                    // what it says
 	cmdHeir                       // who may take a service over, and who did; since version 3
+	cmdVouch                      // asks a member whether the resource in checkMsg.reason is stopped; since version 3
+	cmdVouched                    // what it says
 	cmdLast
 )
 

@@ -116,6 +116,19 @@ type Idle struct {
 	By   string `json:"by"`
 }
 
+// Self is the answer to GET /v1/self.
+type Self struct {
+	// Name is the name of this node in cluster.conf.
+	Name string `json:"name"`
+}
+
+// Vouch is the body of POST /v1/vouch. It asks whether a resource, such as "lvm:data", is
+// proven not to be active on a node. The Answer has the code 0 if so, and always a reason.
+type Vouch struct {
+	Node     string `json:"node"`
+	Resource string `json:"resource"`
+}
+
 // Standby is the body of POST /v1/standby: a node is to run no services, or may
 // again.
 type Standby struct {
