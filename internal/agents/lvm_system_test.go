@@ -4,6 +4,7 @@ package agents
 
 import (
 	"context"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/testskip"
 )
@@ -37,18 +39,23 @@ func TestLVM_Device(t *testing.T) {
 	runTool(t, "vgcreate", "haoboxvg", device)
 	t.Cleanup(func() { _ = exec.Command("vgremove", "-ff", "-y", "haoboxvg").Run() })
 	runTool(t, "lvcreate", "-an", "-Zn", "-L", "8M", "-n", "lv", "haoboxvg")
+	machine := here()
+	machine.Manager = func(platform.Env) *ctl.Client {
+		return &ctl.Client{Dial: func(context.Context) (net.Conn, error) { return nil, os.ErrNotExist }}
+	}
+	machine.Here = func(context.Context, platform.Env, string) bool { return false }
 	env.Env.Runner = withEnv{env.Env.Runner, "LVM_SYSTEM_DIR=" + conf}
 	for _, step := range []struct {
 		action string
 		want   int
 	}{{"status", NotRunning}, {"start", OK}, {"status", OK}, {"stop", OK}, {"stop", OK}} {
-		if got := do(t, env, LVM(here()), RGManager, step.action, 0, "vg_name=haoboxvg"); got != step.want {
+		if got := do(t, env, LVM(machine), RGManager, step.action, 0, "vg_name=haoboxvg"); got != step.want {
 			t.Errorf("%s: %d, want %d\n%s", step.action, got, step.want, env.Stdout)
 		}
 	}
 	lvm := func(want int, action string) {
 		t.Helper()
-		if got := do(t, env, LVM(here()), RGManager, action, 0, "vg_name=haoboxvg"); got != want {
+		if got := do(t, env, LVM(machine), RGManager, action, 0, "vg_name=haoboxvg"); got != want {
 			t.Errorf("%s: %d, want %d\n%s", action, got, want, env.Stdout)
 		}
 	}
@@ -90,8 +97,23 @@ func TestLVM_Device(t *testing.T) {
 		t.Errorf("after the stop there is %s\n%s", left, env.Stdout)
 	}
 	lvm(OK, "stop")
-	if err := os.WriteFile(filepath.Join(conf, "lvm.conf"), []byte(text), 0o644); err != nil {
-		t.Fatal(err)
+	// The group changes to a system ID, and the resource names the volume. The second ID finds autoactivation off.
+	configure := func(id string) {
+		t.Helper()
+		text := "activation/udev_sync=0\nactivation/udev_rules=0\nglobal/system_id_source=\"lvmlocal\"\nlocal/system_id=\"" + id + "\"\n"
+		if err := os.WriteFile(filepath.Join(conf, "lvm.conf"), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, step := range []struct{ id, action, want string }{
+		{"one", "start", "one active"}, {"one", "stop", nobody}, {"two", "start", "two active"},
+	} {
+		configure(step.id)
+		status := do(t, env, LVM(machine), RGManager, step.action, 0, "vg_name=haoboxvg", "lv_name=lv")
+		got := lastLine(runTool(t, "lvs", "--foreign", "--noheadings", "--separator", " ", "-o", "vg_sysid,lv_active", "haoboxvg"))
+		if status != OK || strings.TrimSpace(got) != step.want {
+			t.Errorf("%s on %s: status %d, and lvs says %q, want %q\n%s", step.action, step.id, status, got, step.want, env.Stdout)
+		}
 	}
 }
 

@@ -1,5 +1,12 @@
 package agents
 
+import (
+	"context"
+
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/platform"
+)
+
 // Machine holds the system access that agents need besides files and programs.
 type Machine struct {
 	Kill Kill
@@ -22,6 +29,10 @@ type Machine struct {
 	// Names finds the names of an address.
 	Names Reverse
 	Units Units
+	// Manager returns a client of this node's rgmanager.
+	Manager func(env platform.Env) *ctl.Client
+	// Here reports whether a host name has an address of this machine.
+	Here func(ctx context.Context, env platform.Env, name string) bool
 }
 
 // Kind describes a built-in resource agent.

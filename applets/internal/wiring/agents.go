@@ -5,11 +5,17 @@
 package wiring
 
 import (
+	"context"
 	"net"
+	"net/netip"
 	"os"
+	"slices"
 	"sync"
 
+	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/agents"
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/netif"
@@ -27,7 +33,14 @@ func AgentMachine(watch bool) (m agents.Machine, done func()) {
 		Kill: proc.Kill, Reboot: host.Reboot, PID: os.Getpid(), Parent: os.Getppid(), Root: os.Geteuid() == 0,
 		Held: blockdev.Held, FileOn: func(file string) string { return blockdev.FileOn(file).String() },
 		Net: l.open, Probe: probe.Client{}, Names: net.DefaultResolver, Units: units.Manager{},
+		Manager: func(env platform.Env) *ctl.Client { return daemon.Client(env, "rgmanager") }, Here: here,
 	}, l.close
+}
+
+// here reports whether a host name has an address of this machine.
+func here(ctx context.Context, env platform.Env, name string) bool {
+	found, _ := host.Addresses(ctx, env.Runner, name) // a name without an answer is not ours
+	return slices.ContainsFunc(found, func(a netip.Addr) bool { return slices.Contains(host.Local(), a.Unmap()) })
 }
 
 // links are the network interfaces, opened by the first who needs them.
