@@ -127,6 +127,9 @@ type Facts struct {
 	Agents map[string]string
 	Files  map[string]bool
 
+	// Volumes are the lvm resources.
+	Volumes []Volume
+
 	// Disks are the devices with the quorum disk's label, or the one that
 	// cluster.conf names. DiskFault is why that cannot be used.
 	Disks     []Disk
@@ -178,6 +181,7 @@ var rows = []struct {
 	{"fencing", fenceDevices},
 	{"directory", directory},
 	{"agents", agents},
+	{"lvm", volumes},
 	{"quorum-disk", quorumDisk},
 	{"disk-links", diskLinks},
 	{"watchdog", watchdog},

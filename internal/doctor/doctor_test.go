@@ -58,7 +58,8 @@ func healthy(t *testing.T) *Facts {
 		Loaded: map[string]bool{"af_iucv": true}, Installed: map[string]bool{"xfs": true}, Guest: "GUEST1", VMCP: true,
 		Fencing: "Testing cnode1 method 1: success\nTesting cnode2 method 1: success\n", Directory: time.Second,
 		Agents: map[string]string{}, Files: map[string]bool{"/etc/init.d/app": true, "/usr/lib/ocf/resource.d/heartbeat/pgsql": true},
-		Disks: []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{}, Watchdog: true,
+		Volumes: []Volume{{Resource: "lvm:data", Guard: "its system ID"}},
+		Disks:   []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{}, Watchdog: true,
 		SELinux: "enforcing", Label: "system_u:object_r:bin_t:s0", Program: "/usr/sbin/haobox",
 	}
 }
@@ -151,6 +152,8 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			another(`<rm>`, `<clvmd/><rm>`)(t, f)
 			f.Loaded["dlm"], f.Files["/usr/sbin/dlm_controld"] = true, true
 		}, `^warning agents haobox-clvmd is not enabled.* -> systemctl enable haobox-clvmd$`},
+		{"a volume group that nothing guards", plant(func(f *Facts) { f.Volumes[0].Fault = "HA LVM:  LVM has no system ID; set one" }),
+			`^problem lvm lvm:data: LVM has no system ID -> set one$`},
 		{"no quorum disk", plant(func(f *Facts) { f.Disks = nil }), `^problem quorum-disk there is no quorum disk with the label QDISK.* -> link the minidisk`},
 		{"two quorum disks", plant(func(f *Facts) { f.Disks = append(f.Disks, Disk{Path: "/dev/sdb"}) }), `^problem quorum-disk /dev/dasde1 and /dev/sdb are all quorum disks`},
 		{"a quorum disk until the next boot", plant(func(f *Facts) { f.Disks[0].AtBoot = false }), `^warning quorum-disk .*not after the next boot -> chzdev --enable --persistent dasd 0.0.0200 safe$`},

@@ -86,6 +86,7 @@ func (t tool) symptoms(ctx context.Context) (*doctor.Facts, error) {
 		{"clock", nameLimit + memberLimit, e.clock}, {"qeth", machineLimit, e.takeover},
 		{"kernel", machineLimit, e.kernel}, {"zvm", zvmLimit, e.zvm}, {"fencing", fenceLimit, e.fencing},
 		{"directory", zvmLimit, e.directory}, {"agents", machineLimit, e.agents}, {"quorum-disk", diskLimit, e.quorumDisk},
+		{"lvm", diskLimit + machineLimit, e.volumes},
 		{"disk-links", diskLimit + zvmLimit, e.diskLinks}, {"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
 	})
 	return f, ctx.Err()

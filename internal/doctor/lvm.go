@@ -1,0 +1,38 @@
+package doctor
+
+import (
+	"strings"
+
+	"github.com/haobox/haobox/internal/restree"
+)
+
+// Volume is what the agent says of an lvm resource on this machine.
+type Volume struct {
+	Resource string
+	// Guard is what keeps other nodes from the group. Fault is what is wrong, with the
+	// remedy after a semicolon, or "" if nothing is.
+	Guard, Fault string
+}
+
+// LVM returns the resources that Facts.Volumes must describe.
+func (f *Facts) LVM() (out []*restree.Resource) {
+	for _, res := range f.set().Resources {
+		if res.Rule.Type == "lvm" {
+			out = append(out, res)
+		}
+	}
+	return out
+}
+
+// volumes is about the volume groups that move with services.
+func volumes(f *Facts, r *report) string {
+	var fine []string
+	for _, v := range f.Volumes {
+		if v.Fault != "" {
+			text, fix, _ := strings.Cut(strings.TrimPrefix(v.Fault, "HA LVM:  "), "; ")
+			r.add(Problem, v.Resource+": "+text, fix)
+		}
+		fine = append(fine, v.Resource+" is guarded by "+v.Guard)
+	}
+	return strings.Join(fine, "; ")
+}
