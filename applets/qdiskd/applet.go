@@ -65,7 +65,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			&cli.BoolFlag{Name: "foreground", Aliases: []string{"f"}, Usage: "stay in the foreground and log to standard error as well"},
 			&cli.BoolFlag{Name: "debug", Aliases: []string{"d"}, Usage: "log debug lines; SIGUSR1 switches them"},
 			&cli.BoolFlag{Name: "quiet", Aliases: []string{"Q"}, Usage: "accepted for old scripts"},
-			&cli.StringFlag{Name: "watchdog", Aliases: []string{"w"}, Usage: "feed the hardware watchdog `DEVICE` with each heartbeat"},
+			&cli.StringFlag{Name: "watchdog", Aliases: []string{"w"}, Usage: "use the watchdog `DEVICE` instead of that of cluster.conf"},
 			&cli.BoolFlag{Name: "no-reboot", Usage: "for testing: exit instead of rebooting the node"},
 		},
 		Action: func(c *cli.Context) error {
@@ -123,6 +123,9 @@ func (b *boot) run(ctx context.Context) {
 }
 
 func (b *boot) begin(ctx context.Context) error {
+	if err := awaitReset(ctx, b.d); err != nil {
+		return err
+	}
 	e, err := b.wait(ctx)
 	if err != nil {
 		return err
@@ -157,10 +160,10 @@ func (b *boot) begin(ctx context.Context) error {
 	}
 	closing = false
 	b.d.Loop.Post(func() {
-		if b.watchdog != "" {
+		if path := b.watchdogPath(&setup, local); path != "" {
 			// Not before: a daemon that was stopped meanwhile never comes here, and
 			// nobody would disarm it.
-			if m.watchdog, err = openWatchdog(b.watchdog, setup.Interval*time.Duration(setup.TKO)); err != nil {
+			if m.watchdog, err = arm(b.d, path, &setup, openWatchdog); err != nil {
 				e.Close()
 				b.d.Errorf("%v", err)
 				b.d.Stop(applet.Exitf(exitFailed, "%s: %w", name, err))

@@ -119,19 +119,6 @@ func leaveCorosync(ctx context.Context) error {
 	return c.TryShutdown(ctx, corosync.ShutdownImmediate)
 }
 
-// openWatchdog starts a watchdog.
-func openWatchdog(path string, limit time.Duration) (watchdog, error) {
-	d, err := host.OpenWatchdog(path, limit)
-	if err != nil {
-		return nil, err
-	}
-	if d.Timeout() > 2*limit {
-		d.Stop()
-		return nil, fmt.Errorf("the watchdog %s waits at least %v, and a node is evicted after %v", path, d.Timeout(), limit)
-	}
-	return d, nil
-}
-
 // heuristic looks itself where the program has one of our forms, and runs the
 // program in a shell otherwise:
 //

@@ -33,6 +33,7 @@ func metrics(a statusAnswer, interval time.Duration) *ctl.Metrics {
 	p.Family("haobox_qdisk_interval_seconds", "The time between heartbeats.").Sample(interval.Seconds())
 	p.Family("haobox_qdisk_read_age_seconds", "Time since the last good read.").Sample(a.LastRead)
 	p.Family("haobox_qdisk_write_age_seconds", "Time since the last good write.").Sample(a.LastWrite)
+	p.Family("haobox_qdisk_watchdog_seconds", "The timeout of the armed watchdog; 0 without one.").Sample(a.Watchdog)
 	// By number: anybody may read this page, and a command line can hold a password.
 	p.Family("haobox_qdisk_heuristic_up", "Whether a heuristic succeeds; 1 is the first in cluster.conf.")
 	for i, h := range a.Heuristics {

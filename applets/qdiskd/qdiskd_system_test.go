@@ -70,6 +70,11 @@ func (e inside) RegisterDevice(ctx context.Context, name string) error {
 	return e.n.In(func() error { return e.Device.RegisterDevice(ctx, name) })
 }
 
+func (e inside) NodeQuorum(ctx context.Context) (quorate bool, err error) {
+	err = e.n.In(func() (err error) { quorate, err = e.Engine.(counter).NodeQuorum(ctx); return err })
+	return quorate, err
+}
+
 // valve is a way to the disk that can be closed: calls then hang.
 type valve struct {
 	*blockdev.Device
@@ -150,6 +155,7 @@ func (m *member) start() {
 		Node: int(m.n.ID), Interval: 150 * time.Millisecond, TKO: 14, TKOUp: 2, UpgradeWait: 1, MasterWait: 3, MasterWins: m.w.wins, Reboot: true,
 		// A node that has to go down cannot do so in a test, and is restarted.
 		AllowKill:   !m.w.wins,
+		Watchdog:    6 * time.Second,
 		VoteTimeout: 3 * time.Second, Incarnation: quorumdisk.Incarnation(time.Now().UnixMilli()),
 	}, Votes: m.w.votes, Device: m.w.dev, Name: "QDISK", StatusFile: "/run/qdisk.status",
 		Heuristics: []quorumdisk.Heuristic{{Program: "fit", Score: 1, Interval: time.Second, TKO: 1}}}
@@ -291,6 +297,9 @@ func TestThreeNodes(t *testing.T) {
 		}
 		return nil
 	})
+	if quorate, err := m.engine.(counter).NodeQuorum(t.Context()); quorate {
+		t.Errorf("safety rule: the disk's votes count as those of nodes: %v", err)
+	}
 	for _, o := range w.nodes {
 		if o == m {
 			continue
@@ -379,7 +388,7 @@ func (w *world) masterWins() (m, other *member) {
 // TestTwoNodes: the master alone has the disk's vote. With a score that is too low
 // it lets go of that, and goes down. With a disk that is frozen under it, it takes
 // its vote back by itself, is evicted, and has to go down when the disk answers
-// again.
+// again. Meanwhile it feeds its watchdog for as long as it has the other node.
 func TestTwoNodes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2, 1, 512, true)
@@ -421,12 +430,22 @@ func TestTwoNodes(t *testing.T) {
 		t.Error("the frozen node still votes")
 	}
 	m.logged("withdrawing its votes")
-	fed := m.dog.fed.Load()
 	w.c.Eventually("the frozen node is evicted", evicted)
-	// No heartbeat on the disk, no food: a hardware watchdog takes it down.
-	if now := m.dog.fed.Load(); now != fed || fed == 0 || other.dog.fed.Load() == 0 {
-		t.Errorf("the watchdog of the frozen node was fed %d times, and %d times more without its disk", fed, now-fed)
-	}
+	fed := m.dog.fed.Load()
+	w.c.Eventually("two nodes have quorum without the disk, which feeds the watchdog", func() error {
+		if m.dog.fed.Load() == fed {
+			return errors.New("it is not fed")
+		}
+		return nil
+	})
+	m.n.Cut()
+	m.n.WaitMembers(1)
+	w.c.Eventually("alone, the node stops feeding it", func() error {
+		if log := m.env.Stderr.String(); strings.LastIndex(log, "the watchdog resets it") < strings.LastIndex(log, "feeding the watchdog") {
+			return errors.New("it is still fed")
+		}
+		return nil
+	})
 	if m.dog.stopped.Load() {
 		t.Error("the watchdog of the frozen node was disarmed")
 	}

@@ -32,17 +32,10 @@ type machine struct {
 	harden func(scheduler string, priority int) error
 	// leave stops the cluster manager of this node.
 	leave func(ctx context.Context) error
-	// watchdog is fed with each heartbeat; nil for none.
+	// watchdog is fed when the core says Alive; nil for none.
 	watchdog watchdog
 	// run runs a heuristic.
 	run func(ctx context.Context, program string) error
-}
-
-// watchdog is a host.Watchdog.
-type watchdog interface {
-	Feed() error
-	Stop() error
-	Abandon()
 }
 
 // shell is the World of qdiskd on a real machine, with the daemon that lives in it.
@@ -192,6 +185,29 @@ func (s *shell) Register(limit time.Duration, done func(error)) {
 			cancel()
 		}
 		s.d.Loop.Post(func() { done(err) })
+	}()
+}
+
+// counter is an engine that can say with one call whether the nodes have quorum. Its Status takes
+// dozens, and on a busy machine they would not end within the limit of a proof.
+type counter interface {
+	NodeQuorum(ctx context.Context) (bool, error)
+}
+
+// NodeQuorum asks the engine, which may hang.
+func (s *shell) NodeQuorum(limit time.Duration, done func(bool, error)) {
+	ask := func(ctx context.Context) (bool, error) {
+		st, err := s.engine.Status(ctx)
+		return quorumdisk.NodeQuorum(st), err
+	}
+	if c, is := s.engine.(counter); is {
+		ask = c.NodeQuorum
+	}
+	go func() {
+		ctx, cancel := context.WithTimeout(s.ctx, limit)
+		defer cancel()
+		quorate, err := ask(ctx)
+		s.d.Loop.Post(func() { done(quorate, err) })
 	}()
 }
 
@@ -403,6 +419,7 @@ type statusAnswer struct {
 	BadCycles  int                        `json:"bad_cycles"`
 	LastRead   float64                    `json:"last_read_seconds"`
 	LastWrite  float64                    `json:"last_write_seconds"`
+	Watchdog   float64                    `json:"watchdog_seconds"`
 	Heuristics []quorumdisk.HeuristicDump `json:"heuristics"`
 }
 
@@ -417,7 +434,7 @@ func (s *shell) answer() statusAnswer {
 	p, setup := s.Report(), s.Setup()
 	return statusAnswer{Node: setup.Node, Master: p.Master, State: p.State.String(), Vote: s.Core().Voting(), Votes: setup.Votes, Score: p.Score, MaxScore: p.Max,
 		Needed: p.Needed, Visible: p.Visible.IDs(), Quorate: p.Quorate.IDs(), Device: setup.Device, Label: setup.Label, BadCycles: p.Errors,
-		LastRead: p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(), Heuristics: s.Scores().Dump()}
+		LastRead: p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(), Watchdog: setup.Watchdog.Seconds(), Heuristics: s.Scores().Dump()}
 }
 
 // close ends what newShell began. The disk may hang: it is left behind.

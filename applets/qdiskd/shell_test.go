@@ -26,11 +26,13 @@ type dog struct {
 	fed                atomic.Int64
 	stopped, abandoned atomic.Bool
 	err                error
+	timeout            time.Duration
 }
 
-func (d *dog) Feed() error { d.fed.Add(1); return d.err }
-func (d *dog) Stop() error { d.stopped.Store(true); return d.err }
-func (d *dog) Abandon()    { d.abandoned.Store(true) }
+func (d *dog) Timeout() time.Duration { return d.timeout }
+func (d *dog) Feed() error            { d.fed.Add(1); return d.err }
+func (d *dog) Stop() error            { d.stopped.Store(true); return d.err }
+func (d *dog) Abandon()               { d.abandoned.Store(true) }
 
 // oneNode has a node evicted after 4 s. It is master after 10 cycles.
 func oneNode() quorumdisk.Setup {

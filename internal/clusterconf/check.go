@@ -174,6 +174,7 @@ func (v *validator) quorumDisk(c *Config) {
 		}
 	}
 	v.quorumDiskTimes(c)
+	v.watchdog(c)
 	hs := q.Elem.ChildrenNamed("heuristic")
 	if len(hs) > maxHeuristics {
 		v.warn(hs[maxHeuristics], "", "%d heuristics: only the first %d are used", len(hs), maxHeuristics)
@@ -205,6 +206,25 @@ func (v *validator) quorumDiskTimes(c *Config) {
 	}
 	if q.TKO < minTKO {
 		v.warn(q.Elem, "tko", "a tko of %d is too low: a short delay of the disk evicts a node", q.TKO)
+	}
+}
+
+func (v *validator) watchdog(c *Config) {
+	q := c.Quorumd
+	switch least, ring := MinWatchdog(q.Interval, q.TKO), ringRecovery(c.Totem, q); {
+	case q.WatchdogTimeout < least:
+		v.err(q.Elem, "watchdog_timeout", "a timeout of %v would reset healthy nodes: qdiskd refuses less than %v", q.WatchdogTimeout, least)
+	case q.WatchdogTimeout < ring:
+		v.warn(q.Elem, "watchdog_timeout", "a new membership takes up to %v: without the disk, all nodes may be reset meanwhile", ring)
+	}
+	switch {
+	case q.Watchdog == "" && q.Elem.Has("watchdog_timeout"):
+		v.warn(q.Elem, "watchdog_timeout", `there is no watchdog for this timeout: add watchdog="/dev/watchdog"`)
+	case q.Watchdog == "":
+	case !strings.HasPrefix(q.Watchdog, "/dev/"):
+		v.err(q.Elem, "watchdog", "%q is not the path of a device, such as /dev/watchdog", q.Watchdog)
+	case q.MaxErrorCycles > 0:
+		v.warn(q.Elem, "max_error_cycles", "max_error_cycles has no effect with a watchdog: qdiskd must keep running to feed it")
 	}
 }
 

@@ -188,8 +188,11 @@ type Quorumd struct {
 	AllowKill, UseUptime                  bool
 	MasterWins, MasterWinsSet             bool
 	MaxErrorCycles                        int
-	Heuristics                            []Heuristic
-	Elem                                  *xmldoc.Element
+	// Watchdog is the path of the watchdog, or empty. WatchdogTimeout is set in any case.
+	Watchdog        string
+	WatchdogTimeout time.Duration
+	Heuristics      []Heuristic
+	Elem            *xmldoc.Element
 }
 
 // MasterRecovery returns the minimum time to elect a new master. It must be less
@@ -207,6 +210,15 @@ func (q *Quorumd) SyncTimeout() time.Duration { return max(3*q.Interval, minSync
 // minSync is the least of it: below it a loaded node would lose its disk's vote at
 // every change.
 const minSync = 3 * time.Second
+
+// MinWatchdog returns the shortest timeout of a watchdog that leaves healthy nodes alone: the
+// time until an eviction, and enough cycles to miss the disk and to prove quorum without it.
+func MinWatchdog(interval time.Duration, tko int) time.Duration {
+	return interval * time.Duration(max(tko, minTKO))
+}
+
+// ringRecovery returns how long the ring may carry no messages when a node fails.
+func ringRecovery(t Totem, q *Quorumd) time.Duration { return t.Token + t.Consensus + q.SyncTimeout() }
 
 // Heuristic is a program that earns score.
 type Heuristic struct {

@@ -30,6 +30,8 @@ const (
 	defaultQuorumdInterval = 1 // second
 	defaultUpgradeWait     = 2
 	minTKOUp               = 2
+	// diag288Timeout is the shortest timeout that the watchdog of IBM Z takes (the kernel's diag288_wdt).
+	diag288Timeout = 15 * time.Second
 	// maxHeuristics is how many heuristics qdiskd reads.
 	maxHeuristics = 10
 
@@ -226,6 +228,11 @@ func decodeQuorumd(c *Config, root *xmldoc.Element) {
 		// A device that is silent must not be given up before its node, which the
 		// original left to the one who raised the token.
 		c.Cman.QuorumDevPoll = max(c.Cman.QuorumDevPoll, c.Totem.Token)
+	}
+	q.Watchdog, q.WatchdogTimeout = r.Get("watchdog"), time.Duration(r.num("watchdog_timeout", 0))*time.Second
+	if q.WatchdogTimeout <= 0 {
+		least := max(diag288Timeout, ringRecovery(c.Totem, q), MinWatchdog(q.Interval, q.TKO))
+		q.WatchdogTimeout = (least + time.Second - 1).Truncate(time.Second)
 	}
 	q.MasterWinsSet = r.Has("master_wins")
 	decodeHeuristics(q, e, seconds)

@@ -81,6 +81,8 @@ const (
 	maxNodeName = 255
 	// maxVotes is the greatest number of votes of one node.
 	maxVotes = 255
+	// maxWatchdog is the longest timeout of a watchdog in seconds (the kernel's diag288_wdt).
+	maxWatchdog = 3600
 )
 
 // grammar is the definitions by key.
@@ -186,7 +188,8 @@ func (g *grammar) addCore() {
 	g.add("quorumd", &elemDef{
 		attrs: slices.Concat(ints("interval", "tko", "tko_up", "upgrade_wait", "master_wait", "votes", "min_score"),
 			text("device", "label", "cman_label", "status_file"), []attrDef{{name: "scheduler", typ: scheduler}}, ints("priority"),
-			flags("reboot", "stop_cman", "io_timeout", "paranoid", "allow_kill"), ints("max_error_cycles"), flags("use_uptime", "master_wins")),
+			flags("reboot", "stop_cman", "io_timeout", "paranoid", "allow_kill"), ints("max_error_cycles"),
+			flags("use_uptime", "master_wins"), text("watchdog"), []attrDef{{name: "watchdog_timeout", typ: ranged, max: maxWatchdog}}),
 		children: many("heuristic"),
 	})
 	g.add("heuristic", &elemDef{attrs: slices.Concat([]attrDef{{name: "program", typ: nonEmpty, required: true}}, ints("score", "interval", "tko"))})

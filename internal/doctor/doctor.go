@@ -138,7 +138,8 @@ type Facts struct {
 	// that was not asked.
 	Unlinked []string
 
-	Watchdog bool
+	// Watchdog is nil if the device is missing.
+	Watchdog *Watchdog
 	// SELinux is "", "permissive" or "enforcing"; Label is that of the program.
 	SELinux, Label string
 	Program        string

@@ -22,7 +22,7 @@ const conf = `<cluster name="Z" config_version="4">
     <clusternode name="cnode1" nodeid="1"><fence><method name="1"><device name="ZVM" port="GUEST1"/></method></fence></clusternode>
     <clusternode name="cnode2" nodeid="2"><fence><method name="1"><device name="ZVM" port="GUEST2"/></method></fence></clusternode>
   </clusternodes>
-  <quorumd label="QDISK"/>
+  <quorumd label="QDISK" watchdog="/dev/watchdog"/>
   <fencedevices><fencedevice name="ZVM" agent="fence_zvm" ipaddr="VSMREQIU" passwd="SECRET"/></fencedevices>
   <rm>
     <service name="web">
@@ -59,8 +59,9 @@ func healthy(t *testing.T) *Facts {
 		Fencing: "Testing cnode1 method 1: success\nTesting cnode2 method 1: success\n", Directory: time.Second,
 		Agents: map[string]string{}, Files: map[string]bool{"/etc/init.d/app": true, "/usr/lib/ocf/resource.d/heartbeat/pgsql": true},
 		Volumes: []Volume{{Resource: "lvm:data", Guard: "its system ID"}},
-		Disks:   []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{}, Watchdog: true,
-		SELinux: "enforcing", Label: "system_u:object_r:bin_t:s0", Program: "/usr/sbin/haobox",
+		Disks:   []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{},
+		Watchdog: &Watchdog{Min: 15 * time.Second, Max: time.Hour},
+		SELinux:  "enforcing", Label: "system_u:object_r:bin_t:s0", Program: "/usr/sbin/haobox",
 	}
 }
 
@@ -160,7 +161,17 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a guest without the disk", plant(func(f *Facts) { f.Unlinked = []string{"GUEST2"} }), `^problem disk-links the guest GUEST2 has no link to the quorum disk -> add a LINK`},
 		{"no takeover on a card", plant(func(f *Facts) { f.Cards[0].Enabled = false }),
 			`^warning qeth 10.0.0.9 cannot move here .* encf500 .* -> .*chzdev .* qeth 0.0.f500 .*enable=1, then reboot$`},
-		{"no watchdog", plant(func(f *Facts) { f.Watchdog = false }), `^warning watchdog .* -> modprobe diag288_wdt .* safe$`},
+		{"no watchdog", plant(func(f *Facts) { f.Watchdog, f.Conf.Quorumd.Watchdog = nil, "" }),
+			`^warning watchdog .* -> modprobe diag288_wdt .* safe$`},
+		{"a missing watchdog", plant(func(f *Facts) { f.Watchdog = nil }), `^problem watchdog .*qdiskd does not start -> modprobe .* safe$`},
+		{"an unused watchdog", plant(func(f *Facts) { f.Watchdog.Idle, f.Conf.Quorumd.Watchdog = true, "" }),
+			`^warning watchdog .* -> add watchdog="/dev/watchdog"`},
+		{"a watchdog that waits for a restart", plant(func(f *Facts) { f.Watchdog.Idle, f.Status.DeviceName = true, "QDISK" }),
+			`^warning watchdog .* -> systemctl restart haobox-qdiskd$`},
+		{"nowayout", plant(func(f *Facts) { f.Watchdog.NoWayOut = true }), `^problem watchdog .*options diag288_wdt nowayout=0`},
+		{"a timeout that is too short", plant(func(f *Facts) { f.Watchdog.Min = time.Minute }), `^warning watchdog .*from 60 to 3600 s`},
+		{"a timeout that is too long", plant(func(f *Facts) { f.Conf.Quorumd.WatchdogTimeout = 2 * time.Hour }),
+			`^warning watchdog .*of 7200 s`},
 		{"a program from a home folder", plant(func(f *Facts) { f.Label = "unconfined_u:object_r:user_home_t:s0" }), `^problem selinux .*user_home_t -> restorecon -F -v /usr/sbin/haobox safe$`},
 		{"a check that hung", plant(func(f *Facts) { f.Silent["clock"] = "no answer within 3s" }), `^unknown clock no answer within 3s`},
 	} {

@@ -369,22 +369,6 @@ func diskLinks(f *Facts, r *report) string {
 	return "all guests of the cluster have the quorum disk"
 }
 
-// watchdog is about the device that takes a hanging node down.
-func watchdog(f *Facts, r *report) string {
-	switch {
-	case f.Watchdog:
-		return "there is one; qdiskd -w uses it"
-	case f.Conf == nil || f.Conf.Quorumd == nil:
-		return ""
-	}
-	module := "softdog"
-	if f.Arch == "s390x" {
-		module = "diag288_wdt"
-	}
-	r.safe(Warning, "there is no /dev/watchdog: a node that hangs as a whole does not go down by itself when it is evicted", fmt.Sprintf("modprobe %s && echo %[1]s >/etc/modules-load.d/watchdog.conf", module))
-	return ""
-}
-
 // selinux is about the label of the program: systemd cannot start one that was moved
 // here from a home folder.
 func selinux(f *Facts, r *report) string {

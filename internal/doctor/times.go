@@ -54,6 +54,10 @@ func Times(c *clusterconf.Config) []Time {
 		add("a node that does not write is evicted", q.Interval*time.Duration(q.TKO+1), "interval x (tko + 1), tko "+fmt.Sprint(q.TKO)+" by "+from(e, "tko", "the token"))
 		add("the quorum disk has a new master", q.MasterRecovery(), "interval x (tko + master_wait + upgrade_wait); must be below the token")
 		add("votes of a silent qdiskd are lost", c.Cman.QuorumDevPoll, from(cman, "quorum_dev_poll", "the token, at least 10 s"))
+		if q.Watchdog != "" {
+			add("a node without disk and quorum is reset", q.WatchdogTimeout,
+				from(e, "watchdog_timeout", "token + consensus + 3 x interval, at least 15 s"))
+		}
 		for _, h := range q.Heuristics {
 			add("heuristic fails: "+h.Program, h.Interval*time.Duration(h.TKO), fmt.Sprintf("line %d: its interval x tko", h.Elem.Pos().Line))
 		}

@@ -187,6 +187,9 @@ func (r *request) qdiskDialog(root *xmldoc.Element) *dialog {
 		field{Attr: "label", Label: "By Device Label", Help: "The label that you gave to mkqdisk."}, field{Attr: "device", Label: "By Filesystem Path to Device (deprecated)"})
 	score := settings("Score and Timing", root, "quorumd", expert("interval votes tko tko_up upgrade_wait=2 master_wait master_wins cman_label status_file max_error_cycles=0 scheduler=rr priority reboot=1 use_uptime=1 stop_cman=0 paranoid=0 io_timeout=0 allow_kill=1",
 		field{Attr: "min_score", Label: "Minimum Total Score", Kind: number, Help: "To remove a heuristic, clear its program."})...)
+	dog := settings("Watchdog", root, "quorumd",
+		field{Attr: "watchdog", Label: "Watchdog Device", Help: "Usually /dev/watchdog. Each node needs it, and a restart of qdiskd."},
+		field{Attr: "watchdog_timeout", Label: "Watchdog Timeout (seconds)", Kind: number, Help: "The default depends on the token."})
 	rows := r.heuristicRows(element(root, "quorumd"))
 	d := newDialog("Quorum Disk Configuration", func(e *editor) string {
 		wanted, byLabel, byPath := use.get("quorumd"), device.get("label").on(), device.get("device").on()
@@ -200,13 +203,13 @@ func (r *request) qdiskDialog(root *xmldoc.Element) *dialog {
 		case wanted.on() && byLabel == byPath:
 			e.fail(errors.New("give either the label or the path of the quorum disk"))
 		case wanted.on():
-			e.update(device, score)
+			e.update(device, score, dog)
 			if e.setHeuristics(rows); wanted.changed() || score.get("votes").changed() {
 				e.balanceVotes()
 			}
 		}
 		return "Configure the quorum disk"
-	}, slices.Concat([]*section{use, device}, rows, []*section{score})...)
+	}, slices.Concat([]*section{use, device}, rows, []*section{dog, score})...)
 	d.More = "Add Another Heuristic"
 	return d
 }

@@ -124,8 +124,9 @@ func TestForms(t *testing.T) {
 	b.click("Configure", "QDisk").fill("Use a Quorum Disk", "on", "By Device Label", "Q", "Path to Program", "/one").click("Add Another Heuristic")
 	b.fill("Heuristic 2 > Path to Program", "/two").click("Review and Apply")
 	gives(`<altname name="n2b"/>`, `token="20000"`, `post_join_delay="30"`, `name="fenced" debug="on"`, `config_version="40"`, "/one", "/two")
-	b.click("Configure", "QDisk").fill("Heuristic 1 > Path to Program", "", "Heuristic 2 > Score", "2").click("Review and Apply")
-	gives("!/one", `program="/two" score="2"`)
+	b.click("Configure", "QDisk").fill("Heuristic 1 > Path to Program", "", "Heuristic 2 > Score", "2")
+	b.fill("Watchdog Device", "/dev/watchdog", "Watchdog Timeout (seconds)", "40").click("Review and Apply")
+	gives("!/one", `program="/two" score="2"`, `watchdog="/dev/watchdog" watchdog_timeout="40"`)
 	b.click("Configure", "QDisk").fill("Do Not Use a Quorum Disk", "on").click("Review and Apply")
 	gives("!quorumd", `two_node="1"`)
 

@@ -92,6 +92,7 @@ func (c *Core) watch() {
 	case c.phase == phaseLast && c.now.Mono-c.cycle.began >= limit:
 		c.end(0, "the last block could not be written")
 	default:
+		c.ping()
 		c.do(SetTimer{c.wake()})
 	}
 }
@@ -111,7 +112,7 @@ func (c *Core) wake() time.Duration {
 			c.hangs(call, now-began)
 		}
 	}
-	for _, at := range []time.Duration{c.calls.lastWrite + limit, c.calls.lastRead + limit, c.ballot.hold} {
+	for _, at := range []time.Duration{c.calls.lastWrite + limit, c.calls.lastRead + limit, c.ballot.hold, c.nextPing()} {
 		if at > now {
 			next = min(next, at)
 		}

@@ -57,6 +57,7 @@ type Core struct {
 	election election
 	ballot   ballot
 	faults   faults
+	feeding  feeding
 
 	initLeft int // cycles until this node takes part
 	stopping bool
@@ -107,6 +108,10 @@ func (c *Core) Step(now Time, ev Event) []Action {
 		c.stop()
 	case PeerHung:
 		c.peerHung(ev)
+	case Echo:
+		c.echo(ev)
+	case Counted:
+		c.counted(ev)
 	}
 	c.watch()
 	return c.out
@@ -126,6 +131,7 @@ func (c *Core) start() {
 	c.logf(Info, "Quorum Daemon Initializing")
 	c.phase, c.own.State, c.initLeft = phaseInit, StateInitializing, c.cfg.TKO
 	c.calls.lastRead, c.calls.lastWrite, c.cycle.began = c.now.Mono, c.now.Mono, c.now.Mono
+	c.feeding.fed = c.now.Mono
 	c.heartbeat()
 }
 
@@ -274,7 +280,7 @@ func (c *Core) wrote(ev Wrote) {
 	default:
 		c.calls.lastWrite = began
 		c.calls.tookWrite(c.now.Mono - began)
-		c.do(Alive{})
+		c.feed()
 	}
 	if c.phase == phaseLast && c.linger > 0 {
 		c.linger--
@@ -307,7 +313,8 @@ func (c *Core) finish() {
 	if !c.cycle.bad {
 		c.cycle.badInARow = 0
 	}
-	if c.cfg.MaxErrorCycles > 0 && !c.cfg.IOTimeout && c.cycle.badInARow >= c.cfg.MaxErrorCycles {
+	// With a watchdog, giving up would reset the node.
+	if c.cfg.MaxErrorCycles > 0 && !c.cfg.IOTimeout && c.cfg.Watchdog == 0 && c.cycle.badInARow >= c.cfg.MaxErrorCycles {
 		c.logf(Alert, "Too many I/O errors; giving up.")
 		c.end(0, "too many I/O errors")
 		return

@@ -7,16 +7,18 @@ import (
 
 // What faults are of: the blocks of the nodes from 1, all of them at once, the
 // writing of this node's, and of notices, cycles that take too long, calls that
-// hang, what the others say of theirs, and members without the daemon.
+// hang, a watchdog that is fed without the disk, what the others say of their calls,
+// and members without the daemon.
 const (
-	faultOfAll    = 0
-	faultOfWrite  = MaxNodes + 1
-	faultOfNotice = MaxNodes + 2
-	faultOfCycle  = MaxNodes + 3
-	faultOfCall   = MaxNodes + 4
-	faultOfPeer   = MaxNodes + 4           // and its id
-	faultOfAbsent = faultOfPeer + MaxNodes // and its id
-	faultsOf      = faultOfAbsent + MaxNodes + 1
+	faultOfAll     = 0
+	faultOfWrite   = MaxNodes + 1
+	faultOfNotice  = MaxNodes + 2
+	faultOfCycle   = MaxNodes + 3
+	faultOfCall    = MaxNodes + 4
+	faultOfFeeding = MaxNodes + 5
+	faultOfPeer    = MaxNodes + 5           // and its id
+	faultOfAbsent  = faultOfPeer + MaxNodes // and its id
+	faultsOf       = faultOfAbsent + MaxNodes + 1
 )
 
 // faultFirst is when a fault that lasts is in the log again, and how long it has

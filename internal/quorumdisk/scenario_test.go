@@ -23,6 +23,7 @@ import (
 //	boot 1 2 | crash 2 | freeze 2 | thaw 2 | split 1 2 | heal
 //	kill 2 | stop 2 | start 2       qdiskd
 //	hangs 2 | fails 2 | works 2     the way to the disk
+//	deaf 2                          its corosync does not answer for a minute
 //	unfit 2 | fit 2                 what the heuristics say
 //	wait TIME
 func TestScenarios(t *testing.T) {
@@ -59,6 +60,7 @@ var lines = map[string]func(*disksim.Node){
 	"hangs":  func(n *disksim.Node) { n.Port.SetPath(disksim.PathHangs) },
 	"fails":  func(n *disksim.Node) { n.Port.SetPath(disksim.PathFails) },
 	"works":  func(n *disksim.Node) { n.Port.SetPath(disksim.PathGood) },
+	"deaf":   func(n *disksim.Node) { n.Deafen(time.Minute) },
 	"unfit":  func(n *disksim.Node) { n.Daemon().Tell(quorumdisk.Score{Score: 0, Max: 1}) },
 	"fit":    func(n *disksim.Node) { n.Daemon().Tell(quorumdisk.Score{Score: 1, Max: 1}) },
 }
@@ -112,7 +114,9 @@ func (p *play) number(word string) int {
 
 func (p *play) start(w []string) {
 	cfg := quorumdisk.Config{Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 2, MasterWait: 3, AllowKill: true, VoteTimeout: 10 * time.Second, SyncTimeout: 3 * time.Second}
-	options := map[string]*bool{"master_wins": &cfg.MasterWins, "reboot": &cfg.Reboot, "io_timeout": &cfg.IOTimeout}
+	var watchdog, oneVote bool
+	options := map[string]*bool{"master_wins": &cfg.MasterWins, "reboot": &cfg.Reboot, "io_timeout": &cfg.IOTimeout,
+		"watchdog": &watchdog, "one_vote": &oneVote}
 	for _, word := range w[1:] {
 		*options[word] = true
 	}
@@ -120,11 +124,18 @@ func (p *play) start(w []string) {
 	if nodes > 2 {
 		consensus = 12 * time.Second
 	}
-	p.World = disksim.New(disksim.Config{Nodes: nodes, Quorumdisk: cfg, Consensus: consensus, Stay: true, Trace: func(line string) {
+	if watchdog {
+		cfg.Watchdog = 10*time.Second + consensus + cfg.SyncTimeout
+	}
+	world := disksim.Config{Nodes: nodes, Quorumdisk: cfg, Consensus: consensus, Stay: true, Trace: func(line string) {
 		if _, text, _ := strings.Cut(strings.TrimSpace(line), " "); !p.mute && !strings.Contains(text, "missed an update") {
 			fmt.Fprintln(&p.out, text)
 		}
-	}})
+	}}
+	if oneVote {
+		world.Votes = 1
+	}
+	p.World = disksim.New(world)
 }
 
 const lookEvery = 100 * time.Millisecond

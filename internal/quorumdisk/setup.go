@@ -25,6 +25,9 @@ type Setup struct {
 	Scheduler  string
 	Priority   int
 	Heuristics []Heuristic
+	// WatchdogPath and WatchdogTimeout are as cluster.conf has them. Config.Watchdog is what the device took.
+	WatchdogPath    string
+	WatchdogTimeout time.Duration
 	// RunFlags are those of the original, for its log line.
 	RunFlags uint32
 }
@@ -66,7 +69,10 @@ func Prepare(conf *clusterconf.Config, node int) (Setup, []Log, error) {
 		},
 		Votes: q.Votes, Device: q.Device, Label: q.Label, Name: q.CmanLabel, StatusFile: q.StatusFile, Scheduler: q.Scheduler, Priority: q.Priority,
 	}
-	s.Heuristics = heuristicsOf(q)
+	s.Heuristics, s.WatchdogPath, s.WatchdogTimeout = heuristicsOf(q), q.Watchdog, q.WatchdogTimeout
+	if q.Watchdog != "" {
+		s.Watchdog = q.WatchdogTimeout
+	}
 	for _, f := range []struct {
 		set  bool
 		flag uint32
@@ -203,6 +209,7 @@ func (s Setup) needRestart(q *clusterconf.Quorumd, masterWins bool) (late []stri
 		{"device", q.Label == "" && s.Label == "" && q.Device != s.Device}, {"cman_label", q.CmanLabel != "" && q.CmanLabel != s.Name},
 		{"master_wins", q.MasterWinsSet && q.MasterWins != masterWins}, {"reboot", q.Reboot && !s.Reboot},
 		{"heuristic", !slices.Equal(heuristicsOf(q), s.Heuristics)},
+		{"watchdog", q.Watchdog != s.WatchdogPath}, {"watchdog_timeout", s.Watchdog != 0 && q.WatchdogTimeout != s.WatchdogTimeout},
 	} {
 		if c.changed {
 			late = append(late, c.name)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -38,6 +39,8 @@ type Config struct {
 	// SyncTimeout is how long the cluster holds a new membership for the word of
 	// this daemon: quorum.device.sync_timeout.
 	SyncTimeout time.Duration
+	// Watchdog is the timeout of the node's watchdog, or 0 without one.
+	Watchdog time.Duration
 	// Incarnation tells this life of the daemon from others; see Incarnation.
 	Incarnation uint64
 }
@@ -55,6 +58,8 @@ func (c Config) Validate() error {
 	fault(c.TKO < 1, "tko %d: it must be 1 or more", c.TKO)
 	fault(c.TKOUp < 1 || c.UpgradeWait < 0 || c.MasterWait < 1, "tko_up %d, upgrade_wait %d, master_wait %d: too small", c.TKOUp, c.UpgradeWait, c.MasterWait)
 	fault(c.VoteTimeout < c.limit(), "the votes of the disk last %v, but a node is evicted after %v: set quorum_dev_poll to more than interval x tko", c.VoteTimeout, c.limit())
+	least := clusterconf.MinWatchdog(c.Interval, c.TKO)
+	fault(c.Watchdog != 0 && c.Watchdog < least, "watchdog timeout %v: it must be at least %v", c.Watchdog, least)
 	return errors.Join(errs...)
 }
 
@@ -108,6 +113,13 @@ type (
 		Node int
 		Call Call
 	}
+	// Echo is the answer to Ping: the message has come back through the ring.
+	Echo struct{ Sent time.Duration }
+	// Counted is the answer to Count.
+	Counted struct {
+		Sent    time.Duration
+		Quorate bool
+	}
 )
 
 func (Start) qdiskEvent()      {}
@@ -120,6 +132,8 @@ func (Registered) qdiskEvent() {}
 func (Reload) qdiskEvent()     {}
 func (Stop) qdiskEvent()       {}
 func (PeerHung) qdiskEvent()   {}
+func (Echo) qdiskEvent()       {}
+func (Counted) qdiskEvent()    {}
 
 // Action is an output of a Core. Actions are carried out in order, stopping at the
 // first failure.
@@ -161,9 +175,13 @@ type (
 	}
 	// Publish is what there is to know of this node, once a cycle.
 	Publish struct{ Report Report }
-	// Alive says that the node's heartbeat is on the disk: it feeds a hardware
-	// watchdog.
+	// Alive feeds the watchdog: the node's heartbeat is on the disk, or the nodes
+	// have quorum without the disk.
 	Alive struct{}
+	// Ping sends a message through the ring to this node: Echo, which may never come.
+	Ping struct{ Sent time.Duration }
+	// Count asks the engine whether the nodes have quorum without the disk: Counted, which may never come.
+	Count struct{ Sent time.Duration }
 	// Reboot takes the machine down at once.
 	Reboot struct{ Reason string }
 	// LeaveCluster stops the cluster manager of this node.
@@ -186,6 +204,8 @@ func (Announce) qdiskAction()     {}
 func (Log) qdiskAction()          {}
 func (Publish) qdiskAction()      {}
 func (Alive) qdiskAction()        {}
+func (Ping) qdiskAction()         {}
+func (Count) qdiskAction()        {}
 func (Reboot) qdiskAction()       {}
 func (LeaveCluster) qdiskAction() {}
 func (Exit) qdiskAction()         {}

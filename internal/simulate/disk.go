@@ -70,6 +70,9 @@ func diskAssumptions(c *clusterconf.Config) []string {
 	if n := len(q.Heuristics); n > 0 {
 		what += fmt.Sprintf(", and so are %d heuristics: they take up to 0.3 s and fail or hang at random", n)
 	}
+	if q.Watchdog != "" {
+		what += fmt.Sprintf("; a watchdog resets a node after %v", q.WatchdogTimeout)
+	}
 	return []string{what}
 }
 

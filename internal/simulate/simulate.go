@@ -233,6 +233,7 @@ func (w *world) play() {
 	w.build()
 	if w.disk != nil {
 		w.cfg.Settle += diskSettle * w.cfg.Conf.Quorumd.MasterRecovery()
+		w.cfg.Settle += 2 * w.disk.Members[0].Setup.Watchdog // an engine may hang that long, and then the watchdog expires
 	}
 	for _, h := range w.hosts {
 		w.sim.After(w.upTo(3*time.Second), func() { h.boot() })

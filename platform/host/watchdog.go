@@ -7,11 +7,18 @@
 package host
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // WatchdogPath is the first watchdog of the machine.
@@ -24,30 +31,70 @@ type Watchdog struct {
 	timeout time.Duration
 }
 
-// OpenWatchdog starts a watchdog with a time in whole seconds, at least one; the device
-// may round it, see Timeout.
+// OpenWatchdog starts a watchdog with a timeout in whole seconds, at least one. If the
+// device refuses or rounds it, the nearest one that it takes counts: see Timeout.
 func OpenWatchdog(path string, timeout time.Duration) (*Watchdog, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open the watchdog: %w", err)
 	}
-	d := &Watchdog{f: f}
-	seconds := int(max(timeout, time.Second).Round(time.Second) / time.Second)
-	// The kernel reads and writes an int of 32 bits (WDIOC_SETTIMEOUT).
-	if err := unix.IoctlSetPointerInt(int(f.Fd()), unix.WDIOC_SETTIMEOUT, seconds); err != nil {
-		// The device has a fixed time; it counts.
-		if n, err := unix.IoctlGetUint32(int(f.Fd()), unix.WDIOC_GETTIMEOUT); err == nil {
-			d.timeout = time.Duration(n) * time.Second
-			return d, nil
-		}
+	d, fd := &Watchdog{f: f}, int(f.Fd())
+	if _, err := unix.IoctlGetWatchdogInfo(fd); err != nil {
+		f.Close() // Stop would write to it, and it may be a disk
+		return nil, fmt.Errorf("%s is not a watchdog: %w", path, err)
+	}
+	// The kernel reads and writes an int of 32 bits.
+	seconds, err := unix.IoctlGetUint32(fd, unix.WDIOC_GETTIMEOUT)
+	if err == nil {
+		wanted := int(max(timeout, time.Second).Round(time.Second) / time.Second)
+		setNearest(wanted, int(seconds), func(n int) error { return unix.IoctlSetPointerInt(fd, unix.WDIOC_SETTIMEOUT, n) })
+		seconds, err = unix.IoctlGetUint32(fd, unix.WDIOC_GETTIMEOUT)
+	}
+	if err != nil {
 		d.Stop()
-		return nil, fmt.Errorf("set the time of the watchdog %s to %d s: %w", path, seconds, err)
+		return nil, fmt.Errorf("read the timeout of the watchdog %s: %w", path, err)
 	}
 	d.timeout = time.Duration(seconds) * time.Second
-	if n, err := unix.IoctlGetUint32(int(f.Fd()), unix.WDIOC_GETTIMEOUT); err == nil && n > 0 {
-		d.timeout = time.Duration(n) * time.Second
-	}
 	return d, nil
+}
+
+// setNearest sets the timeout that is nearest to the wanted one. A device refuses one that is
+// out of its range, and no ioctl tells that range. But the current timeout lies within it.
+func setNearest(wanted, current int, set func(seconds int) error) {
+	for n := wanted; n != current && errors.Is(set(n), unix.EINVAL); {
+		n += cmp.Compare(current, n)
+	}
+}
+
+// WatchdogInfo is what the kernel says of a watchdog (sysfs-class-watchdog). What it does
+// not say is zero: the files need CONFIG_WATCHDOG_SYSFS, and the range Linux 5.14.
+type WatchdogInfo struct {
+	// Idle says that nobody has armed it, and NoWayOut that nobody can disarm it.
+	Idle, NoWayOut bool
+	// Min and Max are the limits of its timeout.
+	Min, Max time.Duration
+}
+
+// InspectWatchdog looks at a watchdog without opening it, because that would arm it.
+func InspectWatchdog(files platform.FS, path string) (WatchdogInfo, error) {
+	device, err := filepath.EvalSymlinks(files.Path(path))
+	if err != nil {
+		return WatchdogInfo{}, err
+	}
+	name := filepath.Base(device)
+	if name == "watchdog" {
+		name = "watchdog0"
+	}
+	read := func(file string) string {
+		text, _ := files.ReadFile("/sys/class/watchdog/" + name + "/" + file)
+		return strings.TrimSpace(string(text))
+	}
+	seconds := func(file string) time.Duration {
+		n, _ := strconv.Atoi(read(file))
+		return time.Duration(n) * time.Second
+	}
+	return WatchdogInfo{Idle: read("state") == "inactive", NoWayOut: read("nowayout") == "1",
+		Min: seconds("min_timeout"), Max: seconds("max_timeout")}, nil
 }
 
 // Timeout returns how long the watchdog waits for a Feed before it resets the
@@ -62,8 +109,8 @@ func (d *Watchdog) Feed() error {
 	return nil
 }
 
-// Stop disarms the watchdog ("magic close") and closes it. A kernel that was
-// built without that takes the machine down later.
+// Stop disarms the watchdog ("magic close") and closes it. A device with
+// NoWayOut ignores that without an error, and takes the machine down later.
 func (d *Watchdog) Stop() error {
 	_, err := d.f.Write([]byte("V"))
 	if cerr := d.f.Close(); err == nil {

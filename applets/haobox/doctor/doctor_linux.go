@@ -615,9 +615,12 @@ func unlinked(ctx context.Context, client *smapi.Client, self, bus string, guest
 	return out, nil
 }
 
-func (e examiner) watchdog(context.Context, *doctor.Facts) (answer, error) {
-	_, err := e.env.FS.Stat("/dev/watchdog")
-	return func(f *doctor.Facts) { f.Watchdog = err == nil }, nil
+func (e examiner) watchdog(_ context.Context, f *doctor.Facts) (answer, error) {
+	info, err := host.InspectWatchdog(e.env.FS, f.WatchdogPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return func(f *doctor.Facts) { f.Watchdog = (*doctor.Watchdog)(&info) }, err
 }
 
 func (e examiner) selinux(ctx context.Context, f *doctor.Facts) (answer, error) {

@@ -31,7 +31,7 @@ func TestGather(t *testing.T) {
 		f := gather(t.Context(), &doctor.Facts{Silent: map[string]string{}}, func(checks []string) { told = checks }, []question{
 			{"hangs", 10 * time.Second, func(context.Context, *doctor.Facts) (answer, error) { <-over; return nil, nil }},
 			{"answers", time.Second, func(context.Context, *doctor.Facts) (answer, error) {
-				return func(f *doctor.Facts) { f.Watchdog = true }, nil
+				return func(f *doctor.Facts) { f.VMCP = true }, nil
 			}},
 			{"half", 5 * time.Second, func(ctx context.Context, _ *doctor.Facts) (answer, error) {
 				<-ctx.Done()
@@ -41,8 +41,8 @@ func TestGather(t *testing.T) {
 			{"fails", time.Second, func(context.Context, *doctor.Facts) (answer, error) { return nil, errors.New("no such thing") }},
 		})
 		want := map[string]string{"hangs": "no answer within 10s", "forbidden": errRoot.Error(), "fails": "no such thing"}
-		if diff := cmp.Diff(want, f.Silent); diff != "" || !f.Watchdog || f.Fencing != "half" {
-			t.Errorf("facts %v, %q (-want +got)\n%s", f.Watchdog, f.Fencing, diff)
+		if diff := cmp.Diff(want, f.Silent); diff != "" || !f.VMCP || f.Fencing != "half" {
+			t.Errorf("facts %v, %q (-want +got)\n%s", f.VMCP, f.Fencing, diff)
 		}
 		if !slices.Equal(told, []string{"hangs", "half"}) {
 			t.Errorf("told to wait for %q", told)

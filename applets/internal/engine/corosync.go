@@ -501,6 +501,20 @@ func (e *corosyncEngine) PollDevice(ctx context.Context, name string, cast bool,
 	})
 }
 
+// NodeQuorum reports whether the members have quorum without the votes of the device.
+func (e *corosyncEngine) NodeQuorum(ctx context.Context) (quorate bool, err error) {
+	err = e.votes.do(ctx, func(v *corosync.VoteQuorum) error {
+		info, err := v.Info(ctx, 0)
+		needed := info.Quorum
+		if info.Flags&corosync.FlagDeviceCasts != 0 {
+			needed += info.DeviceVotes
+		}
+		quorate = err == nil && info.Flags&corosync.FlagQuorate != 0 && info.Total >= needed
+		return err
+	})
+	return quorate, err
+}
+
 func (e *corosyncEngine) SetExpected(ctx context.Context, votes int) error {
 	return e.votes.do(ctx, func(v *corosync.VoteQuorum) error { return v.SetExpected(ctx, uint32(max(votes, 0))) })
 }

@@ -367,6 +367,20 @@ func (s *Sim) Votes(id cluster.NodeID) (quorate, device bool) {
 	return n.quorate, n.device.counts(n.ring)
 }
 
+// NodeQuorum reports whether a node is in a ring that carries messages, and whose
+// members have quorum without the votes of a device.
+func (s *Sim) NodeQuorum(id cluster.NodeID) bool {
+	n := s.nodes[id]
+	if n == nil || !n.up || s.broken(n.ring) {
+		return false
+	}
+	votes := n.total()
+	if n.device.counts(n.ring) {
+		votes -= s.cfg.DeviceVotes
+	}
+	return votes >= n.needed()
+}
+
 // Frozen reports whether a node is frozen, for processes that have timers of
 // their own.
 func (s *Sim) Frozen(id cluster.NodeID) bool { return s.nodes[id].frozen }

@@ -46,6 +46,8 @@ type Member struct {
 	quorate time.Duration
 	// fails and hangs are its heuristics that do so at the moment.
 	fails, hangs []bool
+	// deaf is until when its engine does not answer, and doomed when a watchdog without a daemon expires.
+	deaf, doomed time.Duration
 }
 
 // Cluster is a quorum disk with a qdiskd on every node, for simulations of whole
@@ -182,6 +184,10 @@ func (c *Cluster) Fault(m *Member) {
 		return
 	}
 	c.Stats.Faults++
+	if m.Setup.Watchdog > 0 && c.Rand.IntN(4) == 0 {
+		c.starve(m)
+		return
+	}
 	r, d := c.Rand, m.Host.Daemon()
 	last := time.Duration(r.Int64N(int64(c.Span)))
 	later := func(do func()) {
@@ -295,7 +301,7 @@ func (c *Cluster) Mend() {
 
 // Faulty reports whether a disk fault is in effect.
 func (c *Cluster) Faulty() bool {
-	return c.Disk.Slow > Brisk || c.Disk.Torn > 0 || slices.ContainsFunc(c.Members, func(m *Member) bool {
+	return c.Disk.Slow > Brisk || c.Disk.Torn > 0 || c.threatened() || slices.ContainsFunc(c.Members, func(m *Member) bool {
 		d := m.Host.Daemon()
 		return m.Port.path != PathGood || m.Clock.Stuck || slices.Contains(m.fails, true) || slices.Contains(m.hangs, true) || d == nil || d.stopped
 	})

@@ -33,6 +33,7 @@ type Daemon struct {
 	master  int
 	stopped bool // by SIGSTOP, the daemon alone
 	backlog []func()
+	dog     dog
 }
 
 // Start starts the daemon, which opens the disk and joins the group. It fails if
@@ -43,10 +44,13 @@ func (m *Member) Start(life Life, engine cluster.Engine) (*Daemon, error) {
 	s.Incarnation = quorumdisk.Incarnation(m.Clock.Wall()) // a stuck clock gives the same one again
 	m.Port.Open(life)
 	d.Daemon = qdiskd.New(d, s)
+	d.arm()
 	if len(s.Heuristics) > 0 {
 		life.After(time.Second, d.tick)
 	}
-	return d, d.Daemon.Start()
+	err := d.Daemon.Start()
+	d.dog.armed = d.dog.armed && err == nil
+	return d, err
 }
 
 // tick looks after the heuristics every second.
@@ -66,6 +70,7 @@ func (d *Daemon) run(do func()) {
 	case d.stopped:
 		d.backlog = append(d.backlog, do)
 	default:
+		d.look()
 		do()
 		d.m.c.Check()
 	}
@@ -104,7 +109,11 @@ func (d *Daemon) After(t time.Duration, do func()) (cancel func()) {
 // the middle of a ring change, when no rule holds.
 func (d *Daemon) Engine() cluster.Engine {
 	return cluster.Via{Engine: d.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
-		if _, is := ev.(cluster.View); !is {
+		switch ev.(type) {
+		case cluster.View:
+		case cluster.Message:
+			d.hear(func() { deliver(ev) })
+		default:
 			d.run(func() { deliver(ev) })
 		}
 	}}
@@ -120,7 +129,14 @@ func (d *Daemon) Write(w quorumdisk.WriteBlock, done func(error)) {
 	if cluster.NodeID(w.Node) != d.m.ID {
 		d.m.c.Stats.Evictions++
 	}
-	d.m.Port.Write(w, func(err error) { d.run(func() { done(err) }) })
+	d.m.Port.Write(w, func(err error) {
+		d.run(func() {
+			if err == nil && cluster.NodeID(w.Node) == d.m.ID {
+				d.dog.wrote = d.m.c.Sim.Now()
+			}
+			done(err)
+		})
+	})
 }
 
 // device is the engine's part for the votes of the disk.
@@ -189,6 +205,8 @@ func (d *Daemon) Log(level slog.Level, text string) {
 func (d *Daemon) Do(a quorumdisk.Action) {
 	m, c := d.m, d.m.c
 	switch a := a.(type) {
+	case quorumdisk.Alive:
+		d.feed()
 	case quorumdisk.Unregister:
 		_ = d.told("unregister", d.device().UnregisterDevice(context.Background(), c.name))
 	case quorumdisk.Kill:
@@ -213,6 +231,7 @@ func (d *Daemon) Do(a quorumdisk.Action) {
 
 // End ends the process; what runs it starts it again.
 func (d *Daemon) End(int, string) {
+	d.dog.armed = d.dog.armed && !d.Left()
 	if d.life.Alive() {
 		d.life.After(0, d.life.Exit)
 		d.m.Host.StartDaemon(time.Second + time.Duration(d.m.c.Rand.Int64N(int64(20*time.Second))))

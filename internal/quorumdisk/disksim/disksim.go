@@ -2,13 +2,14 @@
 // quorum disk and one simulated cluster (clustersim), in virtual time. Everything is
 // decided by a seed, faults included: late, failing, hanging and torn I/O, a node
 // that loses its way to the disk, all that lose it, clocks that stand still or jump,
-// daemons and nodes that freeze and go on, crashes, partitions.
+// daemons and nodes that freeze and go on, crashes, partitions, engines that hang.
 //
 // Cluster has the daemons, the faults of the disk and the rules, for simulations of
 // whole clusters; World is the least of these: machines that run nothing else.
 package disksim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -26,6 +27,8 @@ type Config struct {
 	// Quorumdisk is the configuration of all nodes; Node and Incarnation are
 	// filled in.
 	Quorumdisk quorumdisk.Config
+	// Votes are those of the disk; 0 means one less than there are nodes.
+	Votes int
 	// Consensus is that of clustersim.Config.
 	Consensus time.Duration
 	// Stay: what goes down, machine or daemon, is not started again.
@@ -55,8 +58,7 @@ type Node struct {
 	backlog []func()
 }
 
-// New builds a world in which no node runs. The disk has one vote less than there
-// are nodes.
+// New builds a world in which no node runs.
 func New(cfg Config) *World {
 	w := &World{stay: cfg.Stay}
 	trace := func(format string, args ...any) {
@@ -64,7 +66,8 @@ func New(cfg Config) *World {
 			cfg.Trace(fmt.Sprintf("%10.3f ", w.Sim.Now().Seconds()) + fmt.Sprintf(format, args...))
 		}
 	}
-	c := clustersim.Config{Seed: cfg.Seed, DeviceVotes: max(cfg.Nodes-1, 1), DeviceTimeout: cfg.Quorumdisk.VoteTimeout, Consensus: cfg.Consensus}
+	votes := cmp.Or(cfg.Votes, max(cfg.Nodes-1, 1))
+	c := clustersim.Config{Seed: cfg.Seed, DeviceVotes: votes, DeviceTimeout: cfg.Quorumdisk.VoteTimeout, Consensus: cfg.Consensus}
 	for id := 1; id <= cfg.Nodes; id++ {
 		c.Nodes = append(c.Nodes, clustersim.NodeConfig{ID: cluster.NodeID(id), Name: fmt.Sprint("n", id)})
 	}

@@ -41,6 +41,10 @@ func random(seed uint64) Config {
 	if c.Nodes == 2 {
 		c.Quorumdisk.MasterWins = r.IntN(2) == 0
 	}
+	if r.IntN(2) == 0 {
+		c.Quorumdisk.Watchdog = time.Duration(8+r.IntN(20)) * time.Second
+		c.Votes = 1 + r.IntN(c.Nodes-1)
+	}
 	return c
 }
 
@@ -69,7 +73,7 @@ func life(c Config) string {
 }
 
 // TestSeeds: never two parts that count the disk's votes, whatever happens, and
-// one master in the end.
+// one master in the end. Half of the seeds have watchdogs, which must keep their rules.
 func TestSeeds(t *testing.T) {
 	t.Parallel()
 	if *seed != 0 {

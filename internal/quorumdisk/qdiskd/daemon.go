@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// group carries the hung calls that the original sent on port 178 of cman.
+	// group carries the hung calls that the original sent on port 178 of cman, in 4 bytes,
+	// and pings of the ring, in 8 bytes. A daemon ignores other lengths.
 	group = "haobox:qdiskd"
 	// registerLimit bounds the attempts to register the device: a change of the
 	// membership refuses it for some token timeouts.
@@ -80,8 +81,11 @@ func (d *Daemon) Left() bool { return d.left || d.report.State < quorumdisk.Stat
 func (d *Daemon) event(ev cluster.Event) {
 	switch ev := ev.(type) {
 	case cluster.Message:
-		if len(ev.Payload) == 4 {
+		switch {
+		case len(ev.Payload) == 4:
 			d.Step(quorumdisk.PeerHung{Node: int(ev.From.Node), Call: quorumdisk.Call(binary.BigEndian.Uint32(ev.Payload))})
+		case len(ev.Payload) == 8 && ev.From == d.group.Self():
+			d.Step(quorumdisk.Echo{Sent: time.Duration(binary.BigEndian.Uint64(ev.Payload))})
 		}
 	case cluster.Membership:
 		var m quorumdisk.Mask
@@ -160,9 +164,11 @@ func (d *Daemon) act(action quorumdisk.Action) {
 	case quorumdisk.Register:
 		d.register(d.world.Now().Mono + registerLimit)
 	case quorumdisk.Announce:
-		if err := d.group.Send(binary.BigEndian.AppendUint32(nil, uint32(a.Call))); err != nil {
-			d.log(quorumdisk.Debug, "tell the other nodes: %v", err)
-		}
+		d.send(binary.BigEndian.AppendUint32(nil, uint32(a.Call)))
+	case quorumdisk.Ping:
+		d.send(binary.BigEndian.AppendUint64(nil, uint64(a.Sent)))
+	case quorumdisk.Count:
+		d.count(a.Sent)
 	case quorumdisk.Log:
 		d.world.Log(a.Level, a.Text)
 	case quorumdisk.LeaveCluster:
@@ -180,6 +186,23 @@ func (d *Daemon) act(action quorumdisk.Action) {
 	default:
 		d.world.Do(action)
 	}
+}
+
+func (d *Daemon) send(payload []byte) {
+	if err := d.group.Send(payload); err != nil {
+		d.log(quorumdisk.Debug, "tell the other nodes: %v", err)
+	}
+}
+
+// count asks the engine for its votes. Without an answer nothing is proven.
+func (d *Daemon) count(sent time.Duration) {
+	d.world.NodeQuorum(d.setup.ProofLimit(), func(quorate bool, err error) {
+		if err != nil {
+			d.log(quorumdisk.Debug, "count the votes of the nodes: %v", err)
+			return
+		}
+		d.Step(quorumdisk.Counted{Sent: sent, Quorate: quorate})
+	})
 }
 
 // register has the engine count the device. until is when it has to have done so.

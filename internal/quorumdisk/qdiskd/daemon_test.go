@@ -195,6 +195,32 @@ func TestHungCalls(t *testing.T) {
 	}
 }
 
+// TestPing: without the disk, the daemon's own message and then an answer of the engine feed the watchdog.
+func TestPing(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		from   cluster.Member
+		status error
+		want   string
+	}{
+		{cluster.Member{Node: 2, Instance: 7}, nil, "Alive"},
+		{cluster.Member{Node: 2, Instance: 7}, cluster.ErrSilent, ""},
+		{cluster.Member{Node: 2, Instance: 6}, nil, ""},
+		{cluster.Member{Node: 3, Instance: 7}, nil, ""},
+	} {
+		w := newWorld(t, func(s *quorumdisk.Setup) { s.Watchdog = 15 * time.Second }).master()
+		w.fails["write"], w.fails["status"] = errBroken, tc.status
+		w.run(2 * time.Second)
+		if len(w.sent) != 1 {
+			t.Fatalf("it sent %v", w.sent)
+		}
+		w.toGroup(cluster.Message{From: tc.from, Payload: w.sent[0]})
+		if w.run(0); w.story("Alive") != tc.want {
+			t.Errorf("%+v: the daemon did %q", tc, w.story())
+		}
+	}
+}
+
 // TestMembership: a new ring is answered at once, and the node of the last slot is a member too.
 func TestMembership(t *testing.T) {
 	t.Parallel()

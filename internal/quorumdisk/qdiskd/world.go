@@ -35,6 +35,8 @@ type World interface {
 	// relies on a vote being taken back, it returns when the engine knows. An error
 	// says that there is no longer an engine to vote in.
 	Vote(p quorumdisk.Poll, relied bool) error
+	// NodeQuorum asks the engine whether the nodes have quorum without the disk, for limit at most.
+	NodeQuorum(limit time.Duration, done func(bool, error))
 	// Run runs a heuristic, for limit at most.
 	Run(program string, limit time.Duration, ended func(error)) (kill func())
 	// Leave stops the cluster engine of this node.

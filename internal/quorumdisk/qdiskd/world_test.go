@@ -29,7 +29,7 @@ type world struct {
 	toGroup, toWatch func(cluster.Event)
 	sent             [][]byte
 	diskHangs        bool
-	// fails has the errors by call: join, watch, register, vote, write, leave and heuristic.
+	// fails has the errors by call: join, watch, register, vote, write, status, leave and heuristic.
 	fails map[string]error
 }
 
@@ -165,6 +165,12 @@ func (w *world) End(status int, reason string) {
 func (w *world) Send(payload []byte) error {
 	w.sent = append(w.sent, payload)
 	return nil
+}
+
+func (w *world) Self() cluster.Member { return cluster.Member{Node: 2, Instance: 7} }
+
+func (w *world) NodeQuorum(_ time.Duration, done func(bool, error)) {
+	w.After(0, func() { done(true, w.fails["status"]) })
 }
 
 func (w *world) Engine() cluster.Engine { return engine{w: w} }

@@ -1,0 +1,59 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+// Watchdog is what the kernel says of the device that WatchdogPath names. What it does not say is zero.
+type Watchdog struct {
+	// Idle says that nobody has armed it, and NoWayOut that nobody can disarm it.
+	Idle, NoWayOut bool
+	// Min and Max are the limits of its timeout.
+	Min, Max time.Duration
+}
+
+// WatchdogPath is the watchdog of cluster.conf, or else the first one of the machine.
+func (f *Facts) WatchdogPath() string {
+	const first = "/dev/watchdog"
+	if f.Conf == nil || f.Conf.Quorumd == nil {
+		return first
+	}
+	return cmp.Or(f.Conf.Quorumd.Watchdog, first)
+}
+
+// watchdog is about the device that takes a hanging node down.
+func watchdog(f *Facts, r *report) string {
+	if f.Conf == nil || f.Conf.Quorumd == nil {
+		return ""
+	}
+	q, w, path := f.Conf.Quorumd, f.Watchdog, f.WatchdogPath()
+	module := "softdog"
+	if f.Arch == "s390x" {
+		module = "diag288_wdt"
+	}
+	load := fmt.Sprintf("modprobe %s && echo %[1]s >/etc/modules-load.d/watchdog.conf", module)
+	wayOut := "put \"options " + module + " nowayout=0\" (or the name of its module) into /etc/modprobe.d/watchdog.conf, and reboot"
+	switch {
+	case w == nil && q.Watchdog == "":
+		r.safe(Warning, "there is no "+path+": a node that hangs as a whole does not go down by itself when it is evicted", load)
+	case w == nil:
+		r.safe(Problem, "there is no "+path+", so qdiskd does not start", load)
+	case w.NoWayOut && q.Watchdog != "":
+		r.add(Problem, path+" cannot be disarmed (nowayout), so qdiskd does not start", wayOut)
+	case w.NoWayOut:
+		r.add(Warning, path+" cannot be disarmed (nowayout), so qdiskd cannot use it", wayOut)
+	case q.Watchdog == "" && w.Idle:
+		r.add(Warning, "qdiskd does not use "+path+": a node that hangs as a whole does not go down by itself when it is evicted",
+			fmt.Sprintf("add watchdog=%q to quorumd, and restart qdiskd on one node after the other", path))
+	case q.Watchdog == "":
+		return "there is " + path + "; cluster.conf does not name it"
+	case w.Idle && f.Status != nil && f.Status.DeviceName != "":
+		r.add(Warning, "qdiskd is running, but has not armed "+path, "systemctl restart haobox-qdiskd")
+	case q.WatchdogTimeout < w.Min || w.Max > 0 && q.WatchdogTimeout > w.Max:
+		r.add(Warning, fmt.Sprintf("%s takes timeouts from %.0f to %.0f s, so qdiskd uses the nearest one instead of %.0f s",
+			path, w.Min.Seconds(), w.Max.Seconds(), q.WatchdogTimeout.Seconds()), "set watchdog_timeout of quorumd to one of these")
+	}
+	return fmt.Sprintf("%s, with a timeout of %.0f s", path, q.WatchdogTimeout.Seconds())
+}

@@ -1,0 +1,83 @@
+package quorumdisk
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// feeding is what a node remembers of its watchdog. Two things feed it (docs/adr/0056):
+//
+//   - A heartbeat that reached the disk.
+//   - Without heartbeats, a proof that the nodes have quorum with their own votes. A
+//     message of this node has come back through the ring, and the engine has counted
+//     the votes after that. A silent engine or a broken ring gives no proof.
+type feeding struct {
+	fed, pinged time.Duration
+	warned      bool // of the reset, since it was last fed
+}
+
+// ProofLimit is how long after its Ping a proof of quorum still feeds the watchdog. A node
+// is therefore reset at most this much later than Watchdog after it last had quorum. Our choice:
+// 5 s with the default times, which leaves room for a busy machine.
+func (c Config) ProofLimit() time.Duration { return c.Watchdog / 3 }
+
+func (c *Core) feed() {
+	c.feeding.fed, c.feeding.warned = c.now.Mono, false
+	c.do(Alive{})
+}
+
+// nextPing is when a proof is due: once a cycle, from the second heartbeat that is missing.
+func (c *Core) nextPing() time.Duration {
+	if c.cfg.Watchdog == 0 {
+		return 0
+	}
+	return max(c.calls.lastWrite+c.cfg.fresh(), c.feeding.pinged+c.cfg.Interval)
+}
+
+// ping begins a proof if one is due, and warns when half of the watchdog's time is over.
+func (c *Core) ping() {
+	if c.cfg.Watchdog == 0 || c.now.Mono < c.nextPing() {
+		return
+	}
+	c.feeding.pinged = c.now.Mono
+	c.do(Ping{c.now.Mono})
+	if left := c.feeding.fed + c.cfg.Watchdog - c.now.Mono; left <= c.cfg.Watchdog/2 && !c.feeding.warned {
+		c.feeding.warned = true
+		c.logf(Critical, "This node has neither the quorum disk nor a proven quorum; unless one returns, the watchdog resets it in %s",
+			seconds(max(left, 0)))
+	}
+}
+
+// timely reports whether a proof that began at that time still counts.
+func (c *Core) timely(sent time.Duration) bool { return c.now.Mono-sent <= c.cfg.ProofLimit() }
+
+func (c *Core) echo(ev Echo) {
+	if c.timely(ev.Sent) {
+		c.do(Count(ev))
+	}
+}
+
+// NodeQuorum reports whether the members have quorum with their own votes.
+func NodeQuorum(st cluster.Status) bool {
+	votes := 0
+	for _, n := range st.Nodes {
+		if n.State == cluster.NodeMember {
+			votes += n.Votes
+		}
+	}
+	// The engine's total may include the disk, and its list of members may be older than its total.
+	return st.Quorate && min(votes, st.Total) >= st.Needed
+}
+
+// counted ends a proof.
+func (c *Core) counted(ev Counted) {
+	if !ev.Quorate || !c.timely(ev.Sent) {
+		return
+	}
+	const text = "No heartbeat reaches the quorum disk, but the nodes have quorum without it: feeding the watchdog"
+	if again, due := c.faults.due(c.now.Mono, faultOfFeeding, text); due || c.feeding.warned {
+		c.logf(Warning, "%s%s", text, again)
+	}
+	c.feed()
+}
