@@ -858,9 +858,25 @@ func TestBeside_Pacemaker(t *testing.T) {
 	if err != nil || strings.Count(string(out), "\nhaobox:beside,") != 2 || strings.Count(string(out), "\ncrmd") != 2 {
 		t.Errorf("groups: %v\n%s", err, out)
 	}
-	// The LVM agent asks this before it takes a tag; its own tests have a fake of crm_node.
+	// The LVM agent asks this before it takes a group; its own tests have fakes of attrd_updater and crm_node.
+	for _, step := range []struct {
+		change  []string
+		stopped bool
+	}{{[]string{"-D"}, false}, {[]string{"-U", "stopped"}, true}, {[]string{"-D"}, false}} {
+		args := append([]string{"-n", "haobox-lvm-x", "-p"}, step.change...)
+		if out, err := c.Nodes[1].Command("attrd_updater", args...).CombinedOutput(); err != nil {
+			t.Errorf("attrd_updater %v: %v: %s", args, err, out)
+		}
+		c.Eventually(fmt.Sprint("n1 hears of attrd_updater ", args), func() error {
+			out, _ := c.Nodes[0].Command("attrd_updater", "-n", "haobox-lvm-x", "-Q", "-N", "n2").Output()
+			if strings.Contains(string(out), `host="n2" value="stopped"`) != step.stopped {
+				return fmt.Errorf("it says %q", out)
+			}
+			return nil
+		})
+	}
 	c.Nodes[1].Kill()
-	for option, want := range map[string]string{"-l": "1 n1 member\n2 n2 lost", "-p": "n1"} {
+	for option, want := range map[string]string{"-l": "1 n1 member\n2 n2 lost", "-p": "n1", "-n": "n1"} {
 		c.Eventually("crm_node "+option+" knows that n2 is lost", func() error {
 			out, err := c.Nodes[0].Command("crm_node", option).Output()
 			if err != nil || strings.TrimSpace(string(out)) != want {
