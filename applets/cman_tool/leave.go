@@ -140,6 +140,6 @@ func unitIs(ctx context.Context, unit, state string) bool {
 	if !systemd.Running() {
 		return false
 	}
-	_, active, _, err := systemd.Manager{}.State(ctx, unit)
-	return err == nil && active == state
+	u, err := systemd.Manager{}.Describe(ctx, unit)
+	return err == nil && u[0].Active == state
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/agents"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/platform/host"
@@ -181,11 +182,7 @@ func target(n *restree.Node) (watch.Target, bool) {
 			return watch.Target{Kind: watch.Mount, Name: p}, true
 		}
 	case "systemd":
-		unit := cmp.Or(value("unit"), n.Resource.Name())
-		if !strings.Contains(unit, ".") {
-			unit += ".service"
-		}
-		return watch.Target{Kind: watch.Unit, Name: unit}, true
+		return watch.Target{Kind: watch.Unit, Name: agents.UnitName(value("unit"))}, true
 	}
 	return watch.Target{}, false
 }

@@ -16,14 +16,14 @@
       <content type="string"/>
     </parameter>
     <parameter name="start_timeout">
-      <longdesc lang="en">Seconds to wait until the unit is active.</longdesc>
+      <longdesc lang="en">Seconds to wait until the unit is active. By default the limits of the unit apply.</longdesc>
       <shortdesc lang="en">Seconds to wait until the unit is active</shortdesc>
-      <content type="integer" default="90"/>
+      <content type="integer"/>
     </parameter>
     <parameter name="stop_timeout">
-      <longdesc lang="en">Seconds to wait until the unit is inactive.</longdesc>
+      <longdesc lang="en">Seconds to wait until the unit is inactive; then its processes are killed. By default the limits of the unit apply.</longdesc>
       <shortdesc lang="en">Seconds to wait until the unit is inactive</shortdesc>
-      <content type="integer" default="90"/>
+      <content type="integer"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">
       <longdesc lang="en">Name of the service that the resource belongs to.</longdesc>

@@ -24,7 +24,7 @@ func all() []*Agent {
 	return []*Agent{
 		Script(kill), Service(kill), Apache(kill, nil), MySQL(kill, nil), Postgres(kill, nil), BIND(kill, nil), Samba(kill, nil),
 		NFSServer(kill), NFSExport(), NFSClient(nil), VM(true),
-		FS(Machine{}), ClusterFS(Machine{}), NetFS(Machine{}), LVM(Machine{}), Systemd(&units{load: "not-found"}), OCFAgent(kill),
+		FS(Machine{}), ClusterFS(Machine{}), NetFS(Machine{}), LVM(Machine{}), Systemd(&units{}, kill), OCFAgent(kill),
 		IP(func() (Net, error) { return &wire{}, nil }, kill),
 	}
 }

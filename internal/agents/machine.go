@@ -63,6 +63,6 @@ var Kinds = []Kind{
 	{"samba", "a Samba file server", func(m Machine) *Agent { return Samba(m.Kill, m.Probe) }},
 	{"script", "run an init script", func(m Machine) *Agent { return Script(m.Kill) }},
 	{"service", "a group of resources", func(m Machine) *Agent { return Service(m.Kill) }},
-	{"systemd", "a unit of systemd", func(m Machine) *Agent { return Systemd(m.Units) }},
+	{"systemd", "a unit of systemd", func(m Machine) *Agent { return Systemd(m.Units, m.Kill) }},
 	{"vm", "a virtual machine of libvirt", func(m Machine) *Agent { return VM(m.Root) }},
 }

@@ -1,8 +1,6 @@
 package agents
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"testing"
 
@@ -11,84 +9,6 @@ import (
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
 )
-
-// units is a systemd with one unit.
-type units struct {
-	absent             bool
-	load, active, sub  string
-	afterStart, startE string
-	calls              []string
-}
-
-func (u *units) Running() bool { return !u.absent }
-
-func (u *units) Start(_ context.Context, unit string) error {
-	u.calls = append(u.calls, "start "+unit)
-	if u.startE != "" {
-		return errors.New(u.startE)
-	}
-	u.active = u.afterStart
-	return nil
-}
-
-func (u *units) Stop(_ context.Context, unit string) error {
-	u.calls = append(u.calls, "stop "+unit)
-	u.active, u.sub = "inactive", "dead"
-	return nil
-}
-
-func (u *units) Reload(_ context.Context, unit string) error {
-	u.calls = append(u.calls, "reload "+unit)
-	return nil
-}
-
-func (u *units) State(context.Context, string) (string, string, string, error) {
-	return u.load, u.active, u.sub, nil
-}
-
-func TestSystemd_Actions(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		name    string
-		u       units
-		unit    string
-		action  string
-		dialect Dialect
-		want    int
-		calls   []string
-	}{
-		{"start", units{load: "loaded", active: "inactive", afterStart: "active"}, "nginx", "start", RGManager, OK, []string{"start nginx.service"}},
-		{"a type of unit is kept", units{load: "loaded", active: "inactive", afterStart: "active"}, "a.socket", "start", RGManager, OK, []string{"start a.socket"}},
-		{"start of what is active", units{load: "loaded", active: "active"}, "nginx", "start", RGManager, OK, nil},
-		{"a job that fails", units{load: "loaded", active: "inactive", startE: "the job ended as failed"}, "nginx", "start", RGManager, Generic, []string{"start nginx.service"}},
-		{"a unit that does not stay", units{load: "loaded", active: "inactive", afterStart: "failed"}, "nginx", "start", RGManager, Generic, []string{"start nginx.service"}},
-		{"no such unit", units{load: "not-found", active: "inactive"}, "nginx", "start", RGManager, NotInstalled, nil},
-		{"a masked unit", units{load: "masked", active: "inactive"}, "nginx", "start", RGManager, NotConfigured, nil},
-		{"no systemd", units{absent: true}, "nginx", "start", RGManager, NotInstalled, nil},
-		{"stop", units{load: "loaded", active: "active"}, "nginx", "stop", RGManager, OK, []string{"stop nginx.service"}},
-		{"stop of what is inactive", units{load: "loaded", active: "inactive"}, "nginx", "stop", RGManager, OK, nil},
-		{"stop of what has failed", units{load: "loaded", active: "failed"}, "nginx", "stop", RGManager, OK, nil},
-		{"stop without the unit for Pacemaker", units{load: "not-found", active: "inactive"}, "nginx", "stop", OCF, OK, nil},
-		{"status active", units{load: "loaded", active: "active"}, "nginx", "status", RGManager, OK, nil},
-		{"status inactive", units{load: "loaded", active: "inactive"}, "nginx", "status", RGManager, NotRunning, nil},
-		{"status failed", units{load: "loaded", active: "failed"}, "nginx", "monitor", OCF, NotRunning, nil},
-		{"status of what systemd restarts again and again", units{load: "loaded", active: "activating", sub: "auto-restart"}, "nginx", "status", RGManager, Generic, nil},
-		{"reload", units{load: "loaded", active: "active"}, "nginx", "reload", RGManager, OK, []string{"reload nginx.service"}},
-		{"a name with a path", units{}, "../x", "start", RGManager, BadArguments, nil},
-		{"an option for a name", units{}, "--now", "start", OCF, NotConfigured, nil},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
-			env := platformtest.NewEnv(t)
-			if got := do(t, env, Systemd(&tc.u), tc.dialect, tc.action, 0, "unit="+tc.unit); got != tc.want {
-				t.Errorf("%d, want %d\n%s%s", got, tc.want, env.Stdout, env.Stderr)
-			}
-			if diff := cmp.Diff(tc.calls, tc.u.calls); diff != "" {
-				t.Errorf("calls (-want +got):\n%s", diff)
-			}
-		})
-	}
-}
 
 func TestOCF_Actions(t *testing.T) {
 	t.Parallel()

@@ -2,8 +2,13 @@ package agents
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // Units is the access to systemd that its agent needs. platform/systemd implements
@@ -11,26 +16,37 @@ import (
 type Units interface {
 	// Running reports whether the machine runs systemd.
 	Running() bool
+	// Describe returns the units with these names, in the same order.
+	Describe(ctx context.Context, names ...string) ([]platform.Unit, error)
 	// Start, Stop and Reload wait for the end of the job.
 	Start(ctx context.Context, unit string) error
 	Stop(ctx context.Context, unit string) error
 	Reload(ctx context.Context, unit string) error
-	// State returns LoadState, ActiveState and SubState.
-	State(ctx context.Context, unit string) (load, active, sub string, err error)
+	// Hold keeps a shutdown from stopping a unit and its parts until Release is called.
+	// It returns those that it cannot hold.
+	Hold(ctx context.Context, unit string, parts []string) (loose []string, err error)
+	Release(ctx context.Context, unit string) error
+	// ShuttingDown reports whether the machine is shutting down.
+	ShuttingDown(ctx context.Context) (bool, error)
 }
 
 const (
-	// unitTimeout is systemd's own DefaultTimeoutStartSec,
-	// systemd-system.conf(5).
-	unitTimeout = 90 * time.Second
 	// stateLimit bounds a question to systemd; the timeout of the check in
 	// the metadata.
 	stateLimit = 10 * time.Second
+	// unitNoKillWait replaces afterStop for the processes that a unit with SendSIGKILL=no
+	// has left: systemd's own DefaultTimeoutStopSec, systemd-system.conf(5).
+	unitNoKillWait = 90 * time.Second
+	// unitKillWait is how long killed processes get to disappear, and the unit to run its
+	// ExecStopPost. Our choice: a database needs seconds to give back its memory.
+	unitKillWait = 30 * time.Second
+	// unitInterval is between two looks at units that are changing, in the end. Our choice.
+	unitInterval = 500 * time.Millisecond
 )
 
-// Systemd is any unit of systemd.
-func Systemd(u Units) *Agent {
-	a := systemdAgent{u}
+// Systemd is any unit of systemd, with the units that belong to it (Family).
+func Systemd(u Units, kill Kill) *Agent {
+	a := systemdAgent{u, kill}
 	return &Agent{
 		Type:  "systemd",
 		Start: a.start, Stop: a.stop, Status: a.status, Reload: a.reload, Validate: a.validate,
@@ -39,10 +55,25 @@ func Systemd(u Units) *Agent {
 	}
 }
 
-type systemdAgent struct{ u Units }
+type systemdAgent struct {
+	u    Units
+	kill Kill
+}
 
 // unitSuffixes are the types of units that can be started, systemd.unit(5).
-var unitSuffixes = [...]string{".service", ".socket", ".target", ".mount", ".automount", ".timer", ".path", ".slice", ".scope", ".swap", ".device"}
+var unitSuffixes = [...]string{
+	".service", ".socket", ".target", ".mount", ".automount", ".timer", ".path", ".slice", ".scope", ".swap", ".device",
+}
+
+// UnitName adds ".service" to a name without a type.
+func UnitName(name string) string {
+	for _, suffix := range unitSuffixes {
+		if strings.HasSuffix(name, suffix) {
+			return name
+		}
+	}
+	return name + ".service"
+}
 
 func (s systemdAgent) unit(c *Call) (string, error) {
 	name := c.Param("unit")
@@ -50,12 +81,7 @@ func (s systemdAgent) unit(c *Call) (string, error) {
 	if name == "" || len(name) > 240 || strings.HasPrefix(name, "-") || !alphanumeric(name, `:-_.\@`) {
 		return "", c.misconfigured("parameter unit of %s is %q; it must be the name of a unit of systemd", c.Instance(), name)
 	}
-	for _, suffix := range unitSuffixes {
-		if strings.HasSuffix(name, suffix) {
-			return name, nil
-		}
-	}
-	return name + ".service", nil
+	return UnitName(name), nil
 }
 
 func (s systemdAgent) validate(_ context.Context, c *Call) error {
@@ -63,79 +89,136 @@ func (s systemdAgent) validate(_ context.Context, c *Call) error {
 		return err
 	}
 	for _, p := range [...]string{"start_timeout", "stop_timeout"} {
-		if _, err := c.Seconds(p, unitTimeout); err != nil {
+		if _, err := c.Seconds(p, 0); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// present finds the unit, and says what is wrong if there is none.
-func (s systemdAgent) present(ctx context.Context, c *Call) (unit, active, sub string, err error) {
-	if unit, err = s.unit(c); err != nil {
-		return "", "", "", err
+// unitLimit returns the time that a parameter gives a job, and whether it is set. If not,
+// systemd applies the unit's own limits, and ours is the longest that a parameter may ask for.
+func unitLimit(c *Call, param string) (limit time.Duration, set bool) {
+	limit, err := c.Seconds(param, 0)
+	if err != nil {
+		c.Warnf("%v; the limits of the unit apply", err)
+	}
+	if limit == 0 {
+		return maxSeconds * time.Second, false
+	}
+	return limit, true
+}
+
+// family describes the resource's unit and those that belong to it.
+func (s systemdAgent) family(ctx context.Context, c *Call) (*Family, error) {
+	unit, err := s.unit(c)
+	if err != nil {
+		return nil, err
 	}
 	if !s.u.Running() {
-		return "", "", "", Fail(NotInstalled, "%s: this machine does not run systemd (there is no /run/systemd/system); use a script resource instead", c.Instance())
+		return nil, Fail(NotInstalled,
+			"%s: this machine does not run systemd (there is no /run/systemd/system); use a script resource instead", c.Instance())
 	}
 	ctx, cancel := context.WithTimeout(ctx, stateLimit)
 	defer cancel()
-	load, active, sub, err := s.u.State(ctx, unit)
+	return FamilyOf(ctx, s.u.Describe, unit)
+}
+
+// present is family for a unit that must exist.
+func (s systemdAgent) present(ctx context.Context, c *Call) (*Family, error) {
+	f, err := s.family(ctx, c)
 	switch {
 	case err != nil:
-		return "", "", "", err
-	case active == "active":
-	case load == "not-found":
-		return "", "", "", Fail(NotInstalled, "%s: systemd knows no unit %s", c.Instance(), unit)
-	case load == "masked" || load == "error" || load == "bad-setting":
-		if c.Action == "start" {
-			return "", "", "", Fail(NotConfigured, "%s: unit %s is %s; see systemctl status %s", c.Instance(), unit, load, unit)
-		}
+		return nil, err
+	case f.Unit.Up():
+	case f.Unit.Load == "not-found":
+		return nil, Fail(NotInstalled, "%s: systemd knows no unit %s", c.Instance(), f.Unit.Name)
+	case f.Unit.Load != "loaded" && c.Action == "start":
+		return nil, Fail(NotConfigured, "%s: unit %s is %s; see systemctl status %[2]s", c.Instance(), f.Unit.Name, f.Unit.Load)
 	}
-	return unit, active, sub, nil
+	return f, nil
+}
+
+// await looks at the units until done accepts them or the limit is over. It returns the last look.
+func (s systemdAgent) await(ctx context.Context, c *Call, limit time.Duration, done func(*Family) bool) (f *Family, err error) {
+	c.Poll(ctx, unitInterval, limit, func() bool {
+		f, err = s.family(ctx, c)
+		return err != nil || done(f)
+	})
+	return f, err
 }
 
 func (s systemdAgent) start(ctx context.Context, c *Call) error {
-	unit, active, _, err := s.present(ctx, c)
+	f, err := s.present(ctx, c)
 	if err != nil {
 		return err
 	}
-	if active == "active" {
+	s.hold(ctx, c, f)
+	unit := f.Unit.Name
+	if f.faulty() == nil {
 		c.Debugf("%s is active already", unit)
 		return nil
 	}
 	c.Infof("Starting %s", unit)
-	if err := s.job(ctx, c, "start_timeout", unit, s.u.Start); err != nil {
-		return err
+	limit, _ := unitLimit(c, "start_timeout")
+	end := c.Env.Clock.Now().Add(limit)
+	err = s.run(ctx, limit, s.u.Start, append(f.enabledTriggers(), unit))
+	if errors.Is(err, errUnitLate) {
+		return Fail(Generic, "%s: %s did not start within %v; raise start_timeout, or leave it out", c.Instance(), unit, limit)
 	}
-	_, active, sub, err := s.present(ctx, c)
 	if err != nil {
 		return err
 	}
-	if active != "active" && active != "reloading" {
-		return Fail(Generic, "%s: %s was started, but it is %s (%s); see systemctl status %s", c.Instance(), unit, active, sub, unit)
+	// The job of an umbrella does not always wait for its parts.
+	f, err = s.await(ctx, c, end.Sub(c.Env.Clock.Now()), func(f *Family) bool {
+		return !slices.ContainsFunc(f.needed(), func(u *platform.Unit) bool { return u.Job })
+	})
+	if err != nil {
+		return err
+	}
+	if u := f.faulty(); u != nil {
+		return Fail(Generic, "%s: %s was started, but %s; see systemctl status %s", c.Instance(), unit, unitState(u), u.Name)
 	}
 	return nil
 }
 
-func (s systemdAgent) job(ctx context.Context, c *Call, param, unit string, do func(context.Context, string) error) error {
-	limit, err := c.Seconds(param, unitTimeout)
-	if err != nil && c.Action != "stop" {
-		return err
-	} else if err != nil {
-		c.Warnf("%v; a stop may take %v", err, unitTimeout)
-		limit = unitTimeout
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// hold leaves the stop at a shutdown to the cluster. A unit works without that.
+func (s systemdAgent) hold(ctx context.Context, c *Call, f *Family) {
+	ctx, cancel := context.WithTimeout(ctx, stateLimit)
 	defer cancel()
-	return do(ctx, unit)
+	loose, err := s.u.Hold(ctx, f.Unit.Name, unitNames(f.Parts))
+	if err != nil {
+		c.Warnf("%v; a shutdown may stop it before its turn", err)
+	}
+	for _, name := range loose {
+		c.Warnf("%s is ordered after the cluster's manager, so a shutdown stops it before its turn; check its After=", name)
+	}
+}
+
+// errUnitLate means that the jobs of run did not end within its limit.
+var errUnitLate = errors.New("the job did not end in time")
+
+// run does a job for one unit after the other.
+func (s systemdAgent) run(ctx context.Context, limit time.Duration, job func(context.Context, string) error, units []string) error {
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for _, unit := range units {
+		err := job(limited, unit)
+		if err != nil && limited.Err() != nil && ctx.Err() == nil {
+			return fmt.Errorf("%s: %w", unit, errUnitLate)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s systemdAgent) stop(ctx context.Context, c *Call) error {
 	if _, err := s.unit(c); err != nil {
 		return neverStarted(c, err)
 	}
-	unit, active, _, err := s.present(ctx, c)
+	f, err := s.family(ctx, c)
 	if Code(err) == NotInstalled {
 		c.Infof("%v", err)
 		return nil // what is not there does not run
@@ -143,44 +226,123 @@ func (s systemdAgent) stop(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	if active == "inactive" || active == "failed" {
-		c.Debugf("%s is %s already", unit, active)
+	unit := f.Unit.Name
+	if err := s.run(ctx, stateLimit, s.u.Release, []string{unit}); err != nil {
+		c.Warnf("%v", err) // the stop gets past a hold too, only later
+	}
+	if f.stopped() {
+		c.Debugf("%s is %s already", unit, f.Unit.Active)
 		return nil
 	}
 	c.Infof("Stopping %s", unit)
-	if err := s.job(ctx, c, "stop_timeout", unit, s.u.Stop); err != nil {
+	limit, set := unitLimit(c, "stop_timeout")
+	end := c.Env.Clock.Now().Add(limit)
+	if err := s.stopJobs(ctx, c, f, limit); err != nil && !errors.Is(err, errUnitLate) {
 		return err
 	}
-	_, active, sub, err := s.present(ctx, c)
-	if err != nil && Code(err) != NotInstalled {
+	if f, err = s.family(ctx, c); err != nil || f.stopped() {
 		return err
 	}
-	if err == nil && active != "inactive" && active != "failed" {
-		return Fail(Generic, "%s: %s was stopped, but it is %s (%s)", c.Instance(), unit, active, sub)
+	wait := end.Sub(c.Env.Clock.Now())
+	if !set {
+		wait = afterStop
+		if slices.ContainsFunc(f.All(), func(u *platform.Unit) bool { return u.NoKill && len(u.Processes) > 0 }) {
+			wait = unitNoKillWait
+		}
 	}
-	return nil
+	return s.endLeftovers(ctx, c, f, wait)
+}
+
+// stopJobs has systemd stop what runs. The triggers come first, because they would start the unit again.
+func (s systemdAgent) stopJobs(ctx context.Context, c *Call, f *Family, limit time.Duration) error {
+	return s.run(ctx, limit, func(ctx context.Context, name string) error {
+		// Most parts have stopped with their unit by now, and some refuse a stop of their own.
+		question, cancel := context.WithTimeout(ctx, stateLimit)
+		defer cancel()
+		u, err := s.u.Describe(question, name)
+		if err != nil || u[0].Down() && !u[0].Job {
+			return err
+		}
+		if name != f.Unit.Name {
+			c.Infof("Waiting for the stop of %s, which belongs to %s", name, f.Unit.Name)
+		}
+		if err = s.u.Stop(ctx, name); err == nil || platform.Unknown(err) || ctx.Err() != nil || name == f.Unit.Name {
+			return err
+		}
+		c.Warnf("%v", err)
+		_, err = s.await(ctx, c, limit, func(f *Family) bool {
+			return !slices.ContainsFunc(f.All(), func(u *platform.Unit) bool { return u.Name == name && u.Job })
+		})
+		return err
+	}, unitNames(f.All()))
+}
+
+// endLeftovers ends the processes that systemd has left, and proves the stop.
+func (s systemdAgent) endLeftovers(ctx context.Context, c *Call, f *Family, wait time.Duration) (err error) {
+	if wait > 0 {
+		c.Warnf("%s; sending SIGTERM, and waiting for up to %v", f.left(), wait.Round(time.Second))
+		s.signal(f, SIGTERM)
+		if f, err = s.await(ctx, c, wait, (*Family).stopped); err != nil || f.stopped() {
+			return err
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	c.Warnf("%s; sending SIGKILL", f.left())
+	s.signal(f, SIGKILL)
+	// stop_timeout may have ended before each unit had its job, and systemd may restart those.
+	if err := s.stopJobs(ctx, c, f, unitKillWait); err != nil {
+		c.Warnf("%v", err)
+	}
+	f, err = s.await(ctx, c, unitKillWait, func(f *Family) bool {
+		s.signal(f, SIGKILL)
+		return f.stopped()
+	})
+	if err != nil || f.stopped() {
+		return err
+	}
+	return Fail(Generic, "%s: %s did not stop: %s; see systemctl status %[2]s", c.Instance(), f.Unit.Name, f.left())
+}
+
+func (s systemdAgent) signal(f *Family, signal int) {
+	for _, u := range f.All() {
+		for _, pid := range u.Processes {
+			if pid > 1 {
+				_ = s.kill(pid, signal) // the next look shows whether it is gone
+			}
+		}
+	}
 }
 
 func (s systemdAgent) status(ctx context.Context, c *Call) error {
-	unit, active, sub, err := s.present(ctx, c)
+	f, err := s.present(ctx, c)
 	if err != nil {
 		return err
 	}
-	switch active {
-	case "active", "reloading", "refreshing":
-		c.Debugf("%s is %s (%s)", unit, active, sub)
+	u := f.faulty()
+	if u == nil {
+		c.Debugf("%s", unitState(&f.Unit))
 		return nil
-	case "inactive", "failed":
-		return Fail(NotRunning, "%s: %s is %s (%s)", c.Instance(), unit, active, sub)
 	}
-	// Activating (again), deactivating, maintenance: it does not work now.
-	return Fail(Generic, "%s: %s is %s (%s)", c.Instance(), unit, active, sub)
+	ctx, cancel := context.WithTimeout(ctx, stateLimit)
+	defer cancel()
+	// A unit that could not be held has not failed when a shutdown stops it.
+	if down, _ := s.u.ShuttingDown(ctx); down && c.Dialect != OCF {
+		return platform.Silent(fmt.Errorf("%s: %s, and this machine is shutting down", c.Instance(), unitState(u)))
+	}
+	if f.Unit.Down() && !slices.ContainsFunc(f.Members(), (*platform.Unit).Alive) {
+		return Fail(NotRunning, "%s: %s", c.Instance(), unitState(u))
+	}
+	// It is starting again, stopping or half stopped: it does not work now, and needs a stop.
+	return Fail(Generic, "%s: %s", c.Instance(), unitState(u))
 }
 
 func (s systemdAgent) reload(ctx context.Context, c *Call) error {
-	unit, _, _, err := s.present(ctx, c)
+	f, err := s.present(ctx, c)
 	if err != nil {
 		return err
 	}
-	return s.job(ctx, c, "start_timeout", unit, s.u.Reload)
+	limit, _ := unitLimit(c, "start_timeout")
+	return s.run(ctx, limit, s.u.Reload, []string{f.Unit.Name})
 }

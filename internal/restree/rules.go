@@ -512,8 +512,8 @@ var builtinRules = [...]Rule{
 	{Type: "systemd", Agent: "systemd.sh", Params: []Param{
 		{Name: "name", Primary: true, ContentType: "string", Short: "Name of the resource", Long: "Name of the resource."},
 		{Name: "unit", Unique: true, Required: true, ContentType: "string", Short: "Unit", Long: "Unit; .service is added to a name without a type."},
-		{Name: "start_timeout", Default: "90", HasDefault: true, ContentType: "integer", Short: "Seconds to wait until the unit is active", Long: "Seconds to wait until the unit is active."},
-		{Name: "stop_timeout", Default: "90", HasDefault: true, ContentType: "integer", Short: "Seconds to wait until the unit is inactive", Long: "Seconds to wait until the unit is inactive."},
+		{Name: "start_timeout", ContentType: "integer", Short: "Seconds to wait until the unit is active", Long: "Seconds to wait until the unit is active. By default the limits of the unit apply."},
+		{Name: "stop_timeout", ContentType: "integer", Short: "Seconds to wait until the unit is inactive", Long: "Seconds to wait until the unit is inactive; then its processes are killed. By default the limits of the unit apply."},
 		{Name: "service_name", Inherit: "service%name", ContentType: "string", Short: "Name of the service that the resource belongs to", Long: "Name of the service that the resource belongs to."},
 	}, Actions: []Action{
 		{Name: "start", Timeout: 100},

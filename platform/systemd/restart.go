@@ -5,16 +5,14 @@ package systemd
 import (
 	"context"
 	"fmt"
-
-	"github.com/coreos/go-systemd/v22/dbus"
 )
 
 // Restarting reports whether a unit is being restarted: its job is a restart, and
 // the unit that it depends on has no job.
 func Restarting(ctx context.Context, unit, base string) (bool, error) {
-	c, err := dbus.NewSystemConnectionContext(ctx)
+	c, err := connect(ctx)
 	if err != nil {
-		return false, fmt.Errorf("ask for the job of %s: connect to systemd: %w", unit, err)
+		return false, fmt.Errorf("ask for the job of %s: %w", unit, err)
 	}
 	defer c.Close()
 	jobs, err := c.ListJobsContext(ctx)

@@ -32,54 +32,35 @@ func (Manager) Running() bool { return Running() }
 // Start starts a unit and waits for the end of the job, until ctx ends. A job
 // that did not come to "done" is an error.
 func (Manager) Start(ctx context.Context, unit string) error {
-	return job(ctx, "start", unit, (*dbus.Conn).StartUnitContext)
+	return job(ctx, "start", unit, "replace", (*dbus.Conn).StartUnitContext)
 }
 
-// Stop stops a unit in the same way.
+// Stop stops a unit in the same way. If the job waits for the end of the cluster's
+// manager, as it can in a shutdown, it is run out of order.
 func (Manager) Stop(ctx context.Context, unit string) error {
-	return job(ctx, "stop", unit, (*dbus.Conn).StopUnitContext)
+	return job(ctx, "stop", unit, "replace", (*dbus.Conn).StopUnitContext)
 }
 
 // Reload makes a unit read its configuration again, or restarts it if it cannot.
 func (Manager) Reload(ctx context.Context, unit string) error {
-	return job(ctx, "reload", unit, (*dbus.Conn).ReloadOrTryRestartUnitContext)
-}
-
-// State returns the words that "systemctl status" shows: LoadState ("loaded",
-// "not-found", "masked"), ActiveState ("active", "inactive", "failed",
-// "activating", ...) and SubState ("running", "exited", "auto-restart", ...).
-func (Manager) State(ctx context.Context, unit string) (load, active, sub string, err error) {
-	c, err := dbus.NewSystemConnectionContext(ctx)
-	if err != nil {
-		return "", "", "", fmt.Errorf("state of %s: connect to systemd: %w", unit, platform.Silent(err))
-	}
-	defer c.Close()
-	p, err := c.GetUnitPropertiesContext(ctx, unit)
-	if err != nil {
-		return "", "", "", fmt.Errorf("state of %s: %w", unit, answer(err))
-	}
-	for name, to := range map[string]*string{"LoadState": &load, "ActiveState": &active, "SubState": &sub} {
-		s, ok := p[name].(string)
-		if !ok {
-			return "", "", "", fmt.Errorf("state of %s: systemd's answer has no %s", unit, name)
-		}
-		*to = s
-	}
-	return load, active, sub, nil
+	return job(ctx, "reload", unit, "replace", (*dbus.Conn).ReloadOrTryRestartUnitContext)
 }
 
 // jobLook is how often it is looked whether a job is still there: systemd forgets
 // who waits for its end when it starts again in place (systemctl daemon-reexec).
 const jobLook = time.Second
 
-func job(ctx context.Context, what, unit string, run func(*dbus.Conn, context.Context, string, string, chan<- string) (int, error)) error {
-	c, err := dbus.NewSystemConnectionContext(ctx)
+// queue is a method of dbus.Conn that queues a job for a unit, in a mode.
+type queue func(*dbus.Conn, context.Context, string, string, chan<- string) (int, error)
+
+func job(ctx context.Context, what, unit, mode string, run queue) error {
+	c, err := connect(ctx)
 	if err != nil {
-		return fmt.Errorf("%s %s: connect to systemd: %w", what, unit, platform.Silent(err))
+		return fmt.Errorf("%s %s: %w", what, unit, err)
 	}
 	defer c.Close()
 	done := make(chan string, 1)
-	if _, err := run(c, ctx, unit, "replace", done); err != nil {
+	if _, err := run(c.Conn, ctx, unit, mode, done); err != nil {
 		return fmt.Errorf("%s %s: %w", what, unit, answer(err))
 	}
 	look := time.NewTicker(jobLook)
@@ -96,16 +77,29 @@ func job(ctx context.Context, what, unit string, run func(*dbus.Conn, context.Co
 			if gone {
 				return nil // how it ended is to be seen in the state of the unit
 			}
+			if !c.Connected() && ctx.Err() == nil {
+				return fmt.Errorf("%s %s: %w", what, unit, platform.Silent(errors.New("the connection to systemd is gone")))
+			}
 			p, err := c.GetUnitPropertyContext(ctx, unit, "Job")
 			if err != nil {
 				continue
 			}
-			id, ok := p.Value.Value().([]any)
-			gone = ok && len(id) > 0 && id[0] == uint32(0)
+			id := jobID(p.Value.Value())
+			if gone = id == 0; !gone && what == "stop" && c.waitsForManager(ctx, id) {
+				_, _ = run(c.Conn, ctx, unit, unordered, nil) // it joins the job; the next look tries again
+			}
 		case <-ctx.Done():
 			return fmt.Errorf("%s %s: %w", what, unit, ctx.Err())
 		}
 	}
+}
+
+// jobID is the number in the property Job of a unit, 0 without a job.
+func jobID(property any) (id uint32) {
+	if job, _ := property.([]any); len(job) > 0 {
+		id, _ = job[0].(uint32)
+	}
+	return id
 }
 
 // answer marks an error that does not come from systemd itself: it was not there,

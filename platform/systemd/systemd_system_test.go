@@ -29,8 +29,8 @@ func TestRealSystemd(t *testing.T) {
 		if got := strings.TrimSpace(string(out)); got != want {
 			t.Errorf("good.service is %q, want %q", got, want)
 		}
-		if load, got, _, err := (systemd.Manager{}).State(ctx, "good.service"); load != "loaded" || got != want {
-			t.Errorf("State: %s and %s, want %s: %v", load, got, want, err)
+		if u, err := (systemd.Manager{}).Describe(ctx, "good.service"); err != nil || u[0].Load != "loaded" || u[0].Active != want {
+			t.Errorf("Describe: %+v, want %s: %v", u, want, err)
 		}
 	}
 	active("inactive")
@@ -53,8 +53,8 @@ func TestRealSystemd(t *testing.T) {
 		t.Error("a unit that does not exist was started")
 	}
 	for unit, want := range map[string]string{"bad.service": "loaded failed", "missing.service": "not-found inactive"} {
-		if load, active, _, err := (systemd.Manager{}).State(ctx, unit); load+" "+active != want {
-			t.Errorf("%s is %s and %s, want %s: %v", unit, load, active, want, err)
+		if u, err := (systemd.Manager{}).Describe(ctx, unit); err != nil || u[0].Load+" "+u[0].Active != want {
+			t.Errorf("%s is %+v, want %s: %v", unit, u, want, err)
 		}
 	}
 }

@@ -35,6 +35,12 @@ const (
 	unitPath    = root + "/unit/nginx_2eservice"
 )
 
+type anyInterface struct{ *prop.Properties }
+
+func (a anyInterface) GetAll(string) (map[string]dbus.Variant, *dbus.Error) {
+	return a.Properties.GetAll(destination + ".Unit")
+}
+
 func (m *manager) Subscribe() *dbus.Error { return nil }
 
 func (m *manager) job(unit, active, sub string) (dbus.ObjectPath, *dbus.Error) {
@@ -90,11 +96,16 @@ func TestManager_OnABus(t *testing.T) {
 	}
 	defer conn.Close()
 	props, err := prop.Export(conn, unitPath, prop.Map{destination + ".Unit": {
+		"Id":          {Value: "nginx.service"},
 		"LoadState":   {Value: "loaded"},
 		"ActiveState": {Value: "inactive", Emit: prop.EmitTrue},
 		"SubState":    {Value: "dead"},
 	}})
 	if err != nil {
+		t.Fatal(err)
+	}
+	// systemd answers GetAll for all interfaces if none is named; package prop does not.
+	if err := conn.Export(anyInterface{props}, unitPath, "org.freedesktop.DBus.Properties"); err != nil {
 		t.Fatal(err)
 	}
 	m := &manager{conn: conn, props: props, result: "done"}
@@ -105,11 +116,11 @@ func TestManager_OnABus(t *testing.T) {
 		t.Fatal(err)
 	}
 	state := func() string {
-		load, active, sub, err := Manager{}.State(t.Context(), "nginx.service")
+		u, err := Manager{}.Describe(t.Context(), "nginx.service")
 		if err != nil {
 			t.Fatal(err)
 		}
-		return load + " " + active + " " + sub
+		return u[0].Load + " " + u[0].Active + " " + u[0].Sub
 	}
 	if got := state(); got != "loaded inactive dead" {
 		t.Errorf("state %s", got)
@@ -166,7 +177,7 @@ func TestManager_OnABus(t *testing.T) {
 	if _, err := conn.ReleaseName(destination); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, _, err := (Manager{}).State(t.Context(), "nginx.service"); err == nil {
+	if _, err := (Manager{}).Describe(t.Context(), "nginx.service"); err == nil {
 		t.Error("a state without systemd")
 	}
 }

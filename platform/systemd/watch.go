@@ -14,13 +14,13 @@ import (
 // units at once; what is lost is told.
 const watchQueue = 1024
 
-// Watch calls changed with the name of each unit that is no longer "active",
-// and with "" when changes may have been missed, also at the beginning. It
-// returns when ctx is done or the bus is gone.
+// Watch calls changed with the name of each unit that is no longer "active", with its
+// aliases and the units that it is a part of. It calls it with "" when changes may
+// have been missed, also at the beginning. It returns when ctx is done or the bus is gone.
 func Watch(ctx context.Context, changed func(unit string)) error {
-	c, err := dbus.NewSystemConnectionContext(ctx)
+	c, err := connect(ctx)
 	if err != nil {
-		return fmt.Errorf("watch units: connect to systemd: %w", err)
+		return fmt.Errorf("watch units: %w", err)
 	}
 	defer c.Close()
 	updates := make(chan *dbus.PropertiesUpdate, watchQueue)
@@ -40,9 +40,18 @@ func Watch(ctx context.Context, changed func(unit string)) error {
 			if !ok || u == nil {
 				return errors.New("watch units: the connection to systemd is gone")
 			}
-			v, has := u.Changed["ActiveState"]
-			if state, word := v.Value().(string); has && word && state != "active" {
+			state, _ := u.Changed["ActiveState"].Value().(string)
+			if state != "" && state != "active" {
 				changed(u.UnitName)
+			}
+			// An inactive unit may be unloaded, and a question would load it again.
+			if state == "deactivating" || state == "failed" {
+				p, _ := c.GetUnitPropertiesContext(ctx, u.UnitName) // else the next check finds it
+				for _, name := range properties(p).units("Names", "PartOf", "BindsTo") {
+					if name != u.UnitName {
+						changed(name)
+					}
+				}
 			}
 		}
 	}

@@ -1,0 +1,68 @@
+//go:build linux
+
+package systemd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+
+	"github.com/coreos/go-systemd/v22/dbus"
+	godbus "github.com/godbus/dbus/v5"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// busName is systemd's name on the bus, and the prefix of its interfaces and errors.
+const busName = "org.freedesktop.systemd1"
+
+// conn is a connection to systemd. manager is for the calls that dbus.Conn lacks.
+type conn struct {
+	*dbus.Conn
+	manager godbus.BusObject
+}
+
+// connect opens a connection that ends with ctx.
+func connect(ctx context.Context) (*conn, error) {
+	c := &conn{}
+	var err error
+	c.Conn, err = dbus.NewConnection(func() (*godbus.Conn, error) {
+		bus, err := dial(ctx)
+		if err == nil && c.manager == nil {
+			c.manager = bus.Object(busName, "/org/freedesktop/systemd1")
+		}
+		return bus, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("connect to systemd: %w", platform.Silent(err))
+	}
+	return c, nil
+}
+
+// dial connects to the system bus. Without one, root uses systemd's own socket, as
+// systemctl does: a stop must not need a daemon that may be gone.
+func dial(ctx context.Context) (*godbus.Conn, error) {
+	options := []godbus.ConnOption{godbus.WithContext(ctx)}
+	auth := godbus.AuthExternal(strconv.Itoa(os.Getuid()))
+	bus, err := godbus.ConnectSystemBus(append(options, godbus.WithAuth(auth))...)
+	if err == nil {
+		return bus, nil
+	}
+	bus, direct := godbus.Dial("unix:path=/run/systemd/private", options...)
+	if direct != nil {
+		return nil, err
+	}
+	if err := bus.Auth([]godbus.Auth{auth}); err != nil {
+		bus.Close()
+		return nil, err
+	}
+	return bus, nil
+}
+
+// property returns a property of the manager that is a text.
+func (c *conn) property(ctx context.Context, name string) (string, error) {
+	var text string
+	err := c.manager.CallWithContext(ctx, "org.freedesktop.DBus.Properties.Get", 0, busName+".Manager", name).Store(&text)
+	return text, answer(err)
+}

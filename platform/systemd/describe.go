@@ -1,0 +1,134 @@
+//go:build linux
+
+package systemd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// Describe returns what systemd and the kernel know of some units, in the same order.
+// A unit that does not exist is no error: its Load is "not-found".
+func (Manager) Describe(ctx context.Context, names ...string) ([]platform.Unit, error) {
+	c, err := connect(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("state of %s: %w", strings.Join(names, ", "), err)
+	}
+	defer c.Close()
+	var out []platform.Unit
+	for _, name := range names {
+		u, err := c.describe(ctx, name)
+		if err != nil {
+			return nil, fmt.Errorf("state of %s: %w", name, err)
+		}
+		out = append(out, u)
+	}
+	return out, nil
+}
+
+// properties are those of a unit. One that this systemd does not have counts as empty.
+type properties map[string]any
+
+func (p properties) text(name string) string { s, _ := p[name].(string); return s }
+
+// units joins lists of units.
+func (p properties) units(names ...string) (out []string) {
+	for _, name := range names {
+		list, _ := p[name].([]string)
+		out = append(out, list...)
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+func (c *conn) describe(ctx context.Context, name string) (platform.Unit, error) {
+	all, err := c.GetAllPropertiesContext(ctx, name)
+	if err != nil {
+		return platform.Unit{}, answer(err)
+	}
+	p := properties(all)
+	tested, _ := p["ConditionTimestamp"].(uint64)
+	u := platform.Unit{
+		Name: p.text("Id"), Load: p.text("LoadState"), Active: p.text("ActiveState"), Sub: p.text("SubState"), File: p.text("UnitFileState"),
+		Job: jobID(p["Job"]) != 0, Skipped: tested != 0 && p["ConditionResult"] == false,
+		OneShot: p.text("Type") == "oneshot", NoKill: p["SendSIGKILL"] == false,
+		Parts:       p.units("ConsistsOf", "BoundBy", "PropagatesStopTo", "Triggers"),
+		TriggeredBy: p.units("TriggeredBy"),
+		Wants:       p.units("Wants", "Requires", "BindsTo", "Upholds"),
+		WantedBy:    p.units("WantedBy", "RequiredBy", "BoundBy", "UpheldBy"),
+	}
+	if u.Name == "" || u.Active == "" {
+		return u, errors.New("systemd's answer has no Id or no ActiveState")
+	}
+	commands, _ := p["ExecStart"].([][]any)
+	for _, command := range commands {
+		program, _ := command[0].(string)
+		u.Programs = append(u.Programs, program)
+	}
+	group := p.text("ControlGroup")
+	if slice := p.text("Slice"); group == "" && slice != "" {
+		// Older releases forget the group of a stopped unit, even with processes in it.
+		root, err := c.property(ctx, "ControlGroup")
+		if err != nil {
+			return u, err
+		}
+		group = path.Join("/", root, slicePath(slice), u.Name)
+	}
+	if group != "" {
+		u.Processes, err = processes(cgroupTrees, group)
+	}
+	return u, err
+}
+
+// slicePath is the control group of a slice: "a.slice/a-b.slice" for "a-b.slice",
+// systemd.slice(5).
+func slicePath(slice string) string {
+	if slice == "-.slice" {
+		return ""
+	}
+	if i := strings.LastIndexByte(slice, '-'); i > 0 {
+		return path.Join(slicePath(slice[:i]+".slice"), slice)
+	}
+	return slice
+}
+
+// cgroupTrees are where systemd tracks processes: with control groups of version 2, with
+// both versions, and with version 1.
+var cgroupTrees = []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"}
+
+// processes lists those of a control group and of all groups below it.
+func processes(trees []string, group string) (pids []int, err error) {
+	read := func(file string, d fs.DirEntry, err error) error {
+		if err == nil && d.Name() == "cgroup.procs" {
+			var text []byte
+			text, err = os.ReadFile(file)
+			for word := range strings.FieldsSeq(string(text)) {
+				pid, _ := strconv.Atoi(word) // the kernel writes only numbers
+				pids = append(pids, pid)
+			}
+		}
+		// A group may go at any time. The processes of a threaded one are listed above it.
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENODEV) || errors.Is(err, syscall.EOPNOTSUPP) {
+			return nil
+		}
+		return err
+	}
+	for _, tree := range trees {
+		if err := filepath.WalkDir(filepath.Join(tree, group), read); err != nil {
+			return nil, fmt.Errorf("list its processes: %w", err)
+		}
+	}
+	slices.Sort(pids)
+	return slices.Compact(pids), nil
+}

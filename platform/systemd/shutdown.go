@@ -1,0 +1,150 @@
+//go:build linux
+
+// This file lets the cluster stop its units in its own order when the machine shuts
+// down. docs/adr/0053 has the reasons.
+
+package systemd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"slices"
+
+	"github.com/coreos/go-systemd/v22/dbus"
+	godbus "github.com/godbus/dbus/v5"
+)
+
+// managers are the units of the daemons that run resource agents.
+var managers = []string{"haobox-rgmanager.service", "pacemaker.service"}
+
+// unordered is the mode of a job that waits for no other job, systemctl(1), --job-mode.
+const unordered = "ignore-dependencies"
+
+// holdName is the name of the empty slice that holds a unit. The unit's own name may be
+// too long to be a part of it.
+func holdName(unit string) string {
+	h := fnv.New64a()
+	h.Write([]byte(unit))
+	return fmt.Sprintf("haobox-hold%016x.slice", h.Sum64())
+}
+
+// Hold keeps a shutdown from stopping a unit and its parts until Release is called, or
+// until the cluster's manager has ended. It returns the units that cannot be held,
+// because they are ordered after the manager.
+func (Manager) Hold(ctx context.Context, unit string, parts []string) (loose []string, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("order %s before the cluster: %w", unit, err)
+		}
+	}()
+	c, err := connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	// systemd forgets a stopped unit and its order. This keeps it, with all that it needs, but works only on the bus.
+	c.manager.CallWithContext(ctx, busName+".Manager.RefUnit", 0, unit)
+	later, err := c.afterManagers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var held []string
+	for _, name := range append([]string{unit}, parts...) {
+		after, err := c.ordered(ctx, name, "After")
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(append(after, name), func(n string) bool { return slices.Contains(later, n) }) {
+			loose = append(loose, name) // systemd would break the cycle by dropping any stop
+		} else {
+			held = append(held, name)
+		}
+	}
+	if len(held) == 0 {
+		return loose, nil
+	}
+	_, err = c.StartTransientUnitContext(ctx, holdName(unit), unordered, []dbus.Property{
+		dbus.PropDescription("Order at shutdown: the cluster stops " + unit), dbus.PropAfter(held...), dbus.PropBefore(managers...),
+	}, nil)
+	if refusal(err, "UnitExists") {
+		_, err = c.StartUnitContext(ctx, holdName(unit), unordered, nil)
+	}
+	return loose, answer(err)
+}
+
+// afterManagers lists the units that are ordered after a manager, directly or not.
+func (c *conn) afterManagers(ctx context.Context) ([]string, error) {
+	all := slices.Clone(managers)
+	for i := 0; i < len(all); i++ {
+		next, err := c.ordered(ctx, all[i], "Before")
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range next {
+			if !slices.Contains(all, name) {
+				all = append(all, name)
+			}
+		}
+	}
+	return all, nil
+}
+
+// ordered returns the property Before or After of a unit.
+func (c *conn) ordered(ctx context.Context, unit, property string) ([]string, error) {
+	p, err := c.GetUnitPropertyContext(ctx, unit, property)
+	if err != nil {
+		return nil, answer(err)
+	}
+	units, _ := p.Value.Value().([]string)
+	return units, nil
+}
+
+// Release ends the Hold of a unit, if there is one.
+func (Manager) Release(ctx context.Context, unit string) error {
+	if err := job(ctx, "stop", holdName(unit), unordered, (*dbus.Conn).StopUnitContext); !refusal(err, "NoSuchUnit") {
+		return err
+	}
+	return nil
+}
+
+// refusal reports whether err is systemd's error with that name.
+func refusal(err error, name string) bool {
+	var e godbus.Error
+	return errors.As(err, &e) && e.Name == busName+"."+name
+}
+
+// ShuttingDown reports whether the machine is shutting down.
+func (Manager) ShuttingDown(ctx context.Context) (bool, error) {
+	c, err := connect(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	state, err := c.property(ctx, "SystemState")
+	return state == "stopping", err
+}
+
+// waitsForManager reports whether a job waits for nothing but the job of a manager,
+// directly or not. If that manager waits for the job in turn, neither ever ends.
+func (c *conn) waitsForManager(ctx context.Context, id uint32) bool {
+	found := false
+	for i, ids := 0, []uint32{id}; i < len(ids); i++ {
+		var before []dbus.JobStatus
+		if c.manager.CallWithContext(ctx, busName+".Manager.GetJobBefore", 0, ids[i]).Store(&before) != nil {
+			return false // the job has ended, or the next look tells
+		}
+		for _, j := range before {
+			switch running := j.Status == "running"; {
+			case running && slices.Contains(managers, j.Unit):
+				found = true
+			case running:
+				return false
+			case !slices.Contains(ids, j.Id):
+				ids = append(ids, j.Id)
+			}
+		}
+	}
+	return found
+}
