@@ -22,8 +22,13 @@ func fencedClient(env platform.Env) (*ctl.Client, error) { return daemon.Client(
 
 func (t tool) runAgents(ctx context.Context) error { return daemon.ServeUnconfined(ctx, t.env) }
 
-func (t tool) facts(ctx context.Context) (overview.Facts, error) {
-	return daemon.Facts(ctx, t.env, daemonLimit)
+// facts asks the daemons of this node. With rivals, rgmanager asks all nodes, which takes longer.
+func (t tool) facts(ctx context.Context, rivals bool) (overview.Facts, error) {
+	f, err := daemon.Facts(ctx, t.env, daemonLimit)
+	if err == nil && rivals && f.RGManager == nil {
+		f.Rivals = daemon.AskRivals(ctx, t.env, true)
+	}
+	return f, err
 }
 
 // showLimit bounds one call of a device that is only looked at.

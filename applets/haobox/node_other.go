@@ -32,7 +32,7 @@ func fencedClient(platform.Env) (*ctl.Client, error) {
 
 func (t tool) runAgents(context.Context) error { return errors.New("fenced runs on Linux only") }
 
-func (t tool) facts(context.Context) (overview.Facts, error) {
+func (t tool) facts(context.Context, bool) (overview.Facts, error) {
 	return overview.Facts{}, errors.New("the cluster's daemons run on Linux only")
 }
 

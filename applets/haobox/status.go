@@ -56,7 +56,7 @@ func (t tool) printStatus(c *cli.Context) error {
 	columns, _ := cmdline.ScreenSize(t.env.Stdout)
 	view := overview.View{Colour: columns > 0 && t.env.Getenv("NO_COLOR") == ""}
 	page := func() (*overview.Page, error) {
-		f, err := t.facts(c.Context)
+		f, err := t.facts(c.Context, true)
 		if err != nil {
 			return nil, cmdline.Fail("haobox status: %v", err)
 		}
@@ -97,7 +97,7 @@ func (t tool) waitFor(c *cli.Context) error {
 	want, limit := c.String("wait-for"), c.Duration("timeout")
 	end := t.env.Clock.Now().Add(limit)
 	for {
-		f, err := t.facts(c.Context)
+		f, err := t.facts(c.Context, want == "good")
 		if err != nil {
 			return cmdline.Fail("haobox status: %v", err)
 		}

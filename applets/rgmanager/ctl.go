@@ -37,6 +37,7 @@ func (m *machine) routes() {
 	m.d.HandleFunc("POST /v1/shutdown", ctl.Take(m.shutdown))
 	m.d.HandleFunc("GET /v1/why", ctl.Answer(m.why))
 	m.d.HandleFunc("GET /v1/history", ctl.Answer(m.history))
+	m.d.HandleFunc("GET /v1/rivals", ctl.Answer(m.rivals))
 	m.d.HandleFunc("GET /v1/weight", m.weight)
 	m.d.HandleFunc("GET /v1/changes", m.changes)
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)

@@ -52,6 +52,7 @@ type machine struct {
 	rules   restree.Rules
 	runs    runs
 	watch   *watching
+	surveys surveys
 	metrics *metrics
 	alerts  *daemon.Alerts
 	ready   bool
@@ -61,7 +62,7 @@ type machine struct {
 }
 
 func newMachine(d *daemon.Daemon, o options) *machine {
-	m := &machine{d: d, o: o, metrics: newMetrics()}
+	m := &machine{d: d, o: o, metrics: newMetrics(), surveys: surveys{asked: map[uint64]chan rgm.Survey{}}}
 	m.Daemon = rgmanager.New(m, rgm.Options{SkipInit: o.skipInit, Debug: true})
 	return m
 }
@@ -200,6 +201,8 @@ func (m *machine) Do(a rgm.Action) {
 		}
 	case rgm.Save:
 		m.save(a.Kept)
+	case rgm.Survey:
+		m.surveyed(a)
 	case rgm.HardDown:
 		m.d.Stop(takeDown(m.d.Env, a.Reason, host.Reboot))
 	}
@@ -233,16 +236,21 @@ func (m *machine) terminate() {
 func (m *machine) log(a rgm.Log) {
 	name := m.Name()
 	if a.Node != m.Self().Node {
-		name = strconv.Itoa(int(a.Node))
-		if n := m.d.Conf().NodeByID(int(a.Node)); n != nil {
-			name = n.Name
-		}
+		name = m.nodeName(a.Node)
 	}
 	attrs := []slog.Attr{slog.String("node", name)}
 	if a.Service != "" {
 		attrs = append(attrs, slog.String("service", a.Service))
 	}
 	m.d.Line(a.Level, a.Text, attrs...)
+}
+
+// nodeName is the name of a node, or its number if cluster.conf does not have it.
+func (m *machine) nodeName(id cluster.NodeID) string {
+	if n := m.d.Conf().NodeByID(int(id)); n != nil {
+		return n.Name
+	}
+	return strconv.Itoa(int(id))
 }
 
 // agentLine writes a line about the run of an agent. Any goroutine.

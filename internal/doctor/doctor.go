@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/qeth"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/rgm"
 )
 
 // Verdict is the result of a check. The worst sorts first.
@@ -129,6 +130,8 @@ type Facts struct {
 
 	// Volumes are the lvm resources.
 	Volumes []Volume
+	// Rivals is what starts resources outside the cluster, here and on the other nodes.
+	Rivals []rgm.Finding
 
 	// Disks are the devices with the quorum disk's label, or the one that
 	// cluster.conf names. DiskFault is why that cannot be used.
@@ -183,6 +186,7 @@ var rows = []struct {
 	{"directory", directory},
 	{"agents", agents},
 	{"lvm", volumes},
+	{"resources", resources},
 	{"quorum-disk", quorumDisk},
 	{"disk-links", diskLinks},
 	{"watchdog", watchdog},

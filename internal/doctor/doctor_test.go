@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/qeth"
+	"github.com/haobox/haobox/internal/rgm"
 )
 
 const conf = `<cluster name="Z" config_version="4">
@@ -155,6 +156,10 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		}, `^warning agents haobox-clvmd is not enabled.* -> systemctl enable haobox-clvmd$`},
 		{"a volume group that nothing guards", plant(func(f *Facts) { f.Volumes[0].Fault = "HA LVM:  LVM has no system ID; set one" }),
 			`^problem lvm lvm:data: LVM has no system ID -> set one$`},
+		{"a unit that is enabled", plant(func(f *Facts) {
+			f.Rivals = []rgm.Finding{{Verdict: rgm.FoundWarning, Text: "a is enabled", Fix: "disable it"}}
+		}),
+			`^warning resources a is enabled -> disable it$`},
 		{"no quorum disk", plant(func(f *Facts) { f.Disks = nil }), `^problem quorum-disk there is no quorum disk with the label QDISK.* -> link the minidisk`},
 		{"two quorum disks", plant(func(f *Facts) { f.Disks = append(f.Disks, Disk{Path: "/dev/sdb"}) }), `^problem quorum-disk /dev/dasde1 and /dev/sdb are all quorum disks`},
 		{"a quorum disk until the next boot", plant(func(f *Facts) { f.Disks[0].AtBoot = false }), `^warning quorum-disk .*not after the next boot -> chzdev --enable --persistent dasd 0.0.0200 safe$`},

@@ -26,6 +26,8 @@ type Facts struct {
 	Nodes   []fencing.NodeView
 	History []fencing.Op
 	Fenced  error
+	// Rivals is what the nodes found that starts resources outside the cluster.
+	Rivals []rgm.Finding
 }
 
 // Level says how urgently something needs attention.
@@ -131,6 +133,7 @@ func Judge(f Facts) *Page {
 		p.services(st)
 	}
 	p.fencing(f)
+	p.rivals(f.Rivals)
 	slices.SortStableFunc(p.Problems, func(a, b Problem) int { return cmp.Compare(b.Level, a.Level) })
 	for _, x := range p.Problems {
 		p.Level = max(p.Level, x.Level)
@@ -170,6 +173,16 @@ func (p *Page) fencing(f Facts) {
 			}
 		}
 		p.say(level, "%s", text)
+	}
+}
+
+func (p *Page) rivals(all []rgm.Finding) {
+	for _, x := range all {
+		level := Bad
+		if x.Verdict == rgm.FoundUnknown {
+			level = Busy // a node that really hangs is soon reported as offline
+		}
+		p.say(level, "%s", strings.TrimSuffix(x.Text+"; "+x.Fix, "; "))
 	}
 }
 

@@ -53,6 +53,8 @@ func (s *state) dispatch(cmd command, r *reader, view cluster.View) error {
 		return handle(r, decodeRequest, s.applyRequest)
 	case cmdHeir:
 		return handle(r, decodeHeir, s.applyHeir)
+	case cmdSurvey:
+		return handle(r, decodeSurvey, func(m Survey) { s.surveys = append(s.surveys, m) })
 	case cmdLeaving:
 		return handleEmpty(r, s.applyLeaving)
 	case cmdRetry:

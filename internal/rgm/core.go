@@ -111,6 +111,8 @@ func (c *Core) take(ev Event) {
 		} else {
 			c.client(ev)
 		}
+	case Survey:
+		c.survey(ev)
 	case Shutdown:
 		if !c.shutdown.asked {
 			c.shutdown.asked, c.shutdown.keep = true, ev.Keep

@@ -202,6 +202,10 @@ func (c *Core) collect() {
 	for _, x := range s.changes {
 		c.do(x)
 	}
+	for _, m := range s.surveys {
+		c.surveyed(m)
+	}
+	s.surveys = nil
 	c.heard.upTo(s.nextDec, c.now)
 	c.validation.checks, c.validation.moves = append(c.validation.checks, s.checks...), append(c.validation.moves, s.moves...)
 	s.notes, s.replies, s.changes, s.checks, s.moves, s.fresh = nil, nil, nil, nil, nil, 0

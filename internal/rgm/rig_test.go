@@ -46,6 +46,7 @@ type proc struct {
 	inbox   []cluster.Message
 	kept    []Kept
 	changed []Changed
+	surveys []Survey
 }
 
 // web is a service that prefers the nodes in the order of their numbers.
@@ -128,6 +129,8 @@ func (r *rig) act(p *proc, a Action) []Event {
 		p.kept = a.Kept
 	case Changed:
 		p.changed = append(p.changed, a)
+	case Survey:
+		p.surveys = append(p.surveys, a)
 	case Reply:
 		r.replies = append(r.replies, a)
 	case RunAgent:

@@ -155,6 +155,7 @@ type state struct {
 	replies []reply
 	changes []Changed
 	checks  []check
+	surveys []Survey
 	moves   []Request // that the owners should make when the target agrees
 	cause   string    // of the decisions of the present command
 	reason  string    // of an agent, in the present command: ": text", or ""

@@ -50,6 +50,7 @@ const (
 	cmdHeir                       // who may take a service over, and who did; since version 3
 	cmdVouch                      // asks a member whether the resource in checkMsg.reason is stopped; since version 3
 	cmdVouched                    // what it says
+	cmdSurvey                     // asks what the members find on their machines, or answers; since version 3
 	cmdLast
 )
 

@@ -29,6 +29,7 @@ func messages(t testing.TB) [][]byte {
 		doneMsg{"service:web", 3, true, 150, ""}.encode(cmdDone, at(1006)), doneMsg{"service:web", 3, false, 0, "why"}.encode(cmdFail, at(1006)),
 		requestMsg{5, Request{Relocate, "service:web", 2, true, false, 0}}.encode(at(1007)), newWriter(cmdLeaving, at(1008)).Bytes(), newWriter(cmdRetry, at(1009)).Bytes(), pingMsg(at(1010), 3),
 		heirMsg{{opAppoint, "service:web", 2}, {opClaim, "service:web", 0}}.encode(at(1011)),
+		Survey{m, 6, 2, []Finding{{FoundWarning, "a", "b"}}}.encode(at(1012)),
 	}
 }
 
@@ -325,6 +326,9 @@ func wireOf(version uint8) string {
 	}
 	if version >= heirVersion {
 		fmt.Fprintf(&out, "message %d: %x\n", cmdHeir, heirMsg{{opAppoint, "a", 84}, {opClaim, "b", 0}}.encode(at(85)))
+	}
+	if version >= surveyVersion {
+		fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, Survey{one, 88, 89, []Finding{{FoundProblem, "t", "f"}, {}}}.encode(at(90)))
 	}
 	s := newState()
 	s.version = version

@@ -76,6 +76,14 @@ type Service struct {
 	Heir string `json:"heir,omitempty"`
 }
 
+// Rivals is one node's part of the answer to GET /v1/rivals: what starts resources there
+// outside the cluster.
+type Rivals struct {
+	// Local says that it is the node that was asked.
+	Local    bool          `json:"local,omitempty"`
+	Findings []rgm.Finding `json:"findings,omitempty"`
+}
+
 // Request is the body of POST /v1/request: something to do with a service.
 type Request struct {
 	Service string `json:"service"`

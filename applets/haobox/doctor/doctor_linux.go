@@ -88,6 +88,7 @@ func (t tool) symptoms(ctx context.Context) (*doctor.Facts, error) {
 		{"directory", zvmLimit, e.directory}, {"agents", machineLimit, e.agents}, {"quorum-disk", diskLimit, e.quorumDisk},
 		{"lvm", diskLimit + machineLimit, e.volumes},
 		{"disk-links", diskLimit + zvmLimit, e.diskLinks}, {"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
+		{"resources", machineLimit, e.resources},
 	})
 	return f, ctx.Err()
 }

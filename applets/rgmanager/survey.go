@@ -1,0 +1,115 @@
+//go:build linux
+
+package rgmanager
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/rivals"
+)
+
+const (
+	// answersLimit is how long the answers of the nodes are waited for. Our choice: a person waits for them.
+	answersLimit = 4 * time.Second
+	// lookLimit bounds the look at this machine. Our choice: that of an agent's question to systemd.
+	lookLimit = 10 * time.Second
+)
+
+// surveys are the questions for rivals (package rivals) that are under way. They belong to the loop.
+type surveys struct {
+	last  uint64                     // the ID of this node's last question
+	asked map[uint64]chan rgm.Survey // this node's questions
+	// waiting are the questions that the next look answers. One look runs at a time.
+	waiting []rgm.Survey
+	looking bool
+}
+
+// rivals asks all nodes, and returns what each one has found.
+func (m *machine) rivals(r *http.Request) (any, error) {
+	out := []rgmctl.Rivals{}
+	var nodes []cluster.NodeID
+	var answers chan rgm.Survey
+	var id uint64
+	err := m.managing(r.Context(), func() error {
+		if m.Set() == nil || len(rivals.Claims(m.Set(), "")) == 0 {
+			return nil
+		}
+		nodes = m.Core().Surveyed()
+		m.surveys.last++
+		id, answers = m.surveys.last, make(chan rgm.Survey, len(m.d.Conf().Nodes)+len(nodes))
+		m.surveys.asked[id] = answers
+		m.Step(rgm.Survey{Asker: m.Self(), ID: id})
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer m.d.Loop.Post(func() { delete(m.surveys.asked, id) })
+	for _, n := range nodes {
+		text := fmt.Sprintf("%s did not say within %v whether anything starts resources outside the cluster", m.nodeName(n), answersLimit)
+		out = append(out, rgmctl.Rivals{Local: n == m.Self().Node, Findings: []rgm.Finding{{Verdict: rgm.FoundUnknown, Text: text}}})
+	}
+	over, stop := m.d.Env.Clock.After(answersLimit)
+	defer stop()
+	for left := len(nodes); left > 0; {
+		select {
+		case a := <-answers:
+			if i := slices.Index(nodes, a.From); i >= 0 {
+				out[i].Findings, left = a.Findings, left-1
+			}
+		case <-over:
+			return out, nil
+		case <-r.Context().Done():
+			return nil, r.Context().Err()
+		}
+	}
+	return out, nil
+}
+
+// surveyed takes a question to this node, or an answer to one of its own.
+func (m *machine) surveyed(s rgm.Survey) {
+	if s.From == 0 {
+		m.surveys.waiting = append(m.surveys.waiting, s)
+		m.look()
+		return
+	}
+	select {
+	case m.surveys.asked[s.ID] <- s:
+	default: // it comes too late
+	}
+}
+
+// look examines this machine for the questions that wait.
+func (m *machine) look() {
+	if m.surveys.looking || len(m.surveys.waiting) == 0 {
+		return
+	}
+	questions := m.surveys.waiting
+	m.surveys.waiting, m.surveys.looking = nil, true
+	var claims []rivals.Claim
+	if m.Set() != nil {
+		claims = rivals.Claims(m.Set(), m.Name())
+	}
+	node := daemon.Rivals(m.d.Env, m.Name())
+	go func() {
+		ctx, cancel := context.WithTimeout(m.ctx, lookLimit)
+		defer cancel()
+		found := node.Look(ctx, claims)
+		m.d.Loop.Post(func() {
+			for _, q := range questions {
+				q.From, q.Findings = m.Self().Node, found
+				m.Step(q)
+			}
+			m.surveys.looking = false
+			m.look()
+		})
+	}()
+}
