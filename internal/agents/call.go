@@ -487,11 +487,12 @@ func (c *Call) Await(ctx context.Context, limit time.Duration, find func() error
 // awaitInterval is between two looks of Await, in the end. Our choice.
 const awaitInterval = time.Second
 
-// Budget returns the time for the whole action: the manager's timeout minus a
-// margin for a clean exit, or else def.
+// Budget returns the time for the whole action. Pacemaker ends an action at its
+// timeout, so there it is that timeout minus a margin for a clean exit. rgmanager's
+// timeout is only a hint: it can give more time than def, but never less.
 func (c *Call) Budget(def time.Duration) time.Duration {
-	if c.Timeout <= 0 {
-		return def
+	if c.Dialect != OCF || c.Timeout <= 0 {
+		return max(def, c.Timeout)
 	}
 	return c.Timeout - min(c.Timeout/10, 2*time.Second)
 }

@@ -52,6 +52,10 @@ func (r *Rule) OCF() []byte { return r.emit(true) }
 // have: 20 minutes, longer than the start of any agent here but SAPDatabase.
 const ocfTimeout = 1200
 
+// ocfLeast is the shortest timeout that we advise Pacemaker to use, in seconds: its own
+// default. Shorter ones are hints of rgmanager, and pcs would make hard limits of them.
+const ocfLeast = 20
+
 func (r *Rule) emit(ocf bool) []byte {
 	var b bytes.Buffer
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -133,7 +137,7 @@ func (a Action) emit(line func(string, ...any), ocf bool) {
 		if a.Name == "status" || a.Name == "reconfig" || a.Name == "recover" || a.Name == "verify-all" {
 			return // rgmanager's words; monitor stands for status
 		}
-		a.Timeout = cmp.Or(a.Timeout, ocfTimeout)
+		a.Timeout = max(cmp.Or(a.Timeout, ocfTimeout), ocfLeast)
 	}
 	line(`    <action name="%s"%s timeout="%d%s"%s/>`, esc(a.Name), attrIf(a.Depth != 0, "depth", a.Depth),
 		a.Timeout, unit, attrIf(a.Interval != 0, "interval", strconv.Itoa(a.Interval)+unit))
