@@ -78,6 +78,8 @@ var hurts = []hurt{
 	{"mountpoint-inside", rhBehavior, (*hurtView).mountpointInside},
 	{"script-on-service-disk", rhOverview, (*hurtView).scriptOnServiceDisk},
 	{"nfsserver-twice", "nfsd(8)", (*hurtView).nfsserverTwice},
+	{"nfsserver-and-nfsexport", "nfsserver.sh(8)", (*hurtView).nfsserverAndExport},
+	{"address-before-export", "nfsserver.sh(8)", (*hurtView).addressBeforeExport},
 	{"node-address-as-service", "ip(8)", (*hurtView).nodeAddressAsService},
 	{"no-way-out", "rgmanager(8)", (*hurtView).noWayOut},
 	{"exclusive-crowd", "rgmanager(8)", (*hurtView).exclusiveCrowd},
@@ -509,6 +511,39 @@ func (h *hurtView) nfsserverTwice(say sayFunc) {
 	twice(resourcesOf(h.set, "nfsserver"), func(r *restree.Resource) string { return r.Rule.Type }, func(r, first *restree.Resource) {
 		say(r.Elem, "", "a second nfsserver beside that of line %d: a machine has one NFS server, so the stop of one service ends the other's", first.Elem.Pos().Line)
 	})
+}
+
+func (h *hurtView) nfsserverAndExport(say sayFunc) {
+	first := func(top *restree.Node, typ string) *restree.Node {
+		order := startOrder(top)
+		if i := slices.IndexFunc(order, func(n *restree.Node) bool { return n.Resource.Rule.Type == typ }); i >= 0 {
+			return order[i]
+		}
+		return nil
+	}
+	if !slices.ContainsFunc(h.set.Tree, func(top *restree.Node) bool { return first(top, "nfsserver") != nil }) {
+		return
+	}
+	for _, top := range h.set.Tree {
+		if export := first(top, "nfsexport"); export != nil && first(top, "nfsserver") == nil {
+			say(export.Elem, "", "another service has an nfsserver, whose stop ends this export too; keep them on different nodes")
+		}
+	}
+}
+
+func (h *hurtView) addressBeforeExport(say sayFunc) {
+	for _, top := range h.set.Tree {
+		var address *restree.Node
+		for _, n := range startOrder(top) {
+			if t := n.Resource.Rule.Type; t == "ip" {
+				address = n
+			} else if t == "nfsclient" && address != nil {
+				say(address.Elem, "", "this address starts before the NFS export of line %d: in a move, clients get errors and lose "+
+					"their locks; put it after the exports", n.Elem.Pos().Line)
+				break
+			}
+		}
+	}
 }
 
 func (h *hurtView) nodeAddressAsService(say sayFunc) {
