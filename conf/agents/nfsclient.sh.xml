@@ -53,7 +53,7 @@
   </parameters>
   <actions>
     <action name="start" timeout="90"/>
-    <action name="stop" timeout="5"/>
+    <action name="stop" timeout="90"/>
     <action name="recover" timeout="90"/>
     <action name="status" timeout="5" interval="60"/>
     <action name="monitor" timeout="5" interval="60"/>

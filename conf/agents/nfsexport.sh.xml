@@ -27,9 +27,9 @@
     </parameter>
   </parameters>
   <actions>
-    <action name="start" timeout="5"/>
+    <action name="start" timeout="120"/>
     <action name="stop" timeout="5"/>
-    <action name="recover" timeout="5"/>
+    <action name="recover" timeout="120"/>
     <action name="status" timeout="5" interval="3600"/>
     <action name="monitor" timeout="5" interval="3600"/>
     <action name="meta-data" timeout="5"/>

@@ -26,15 +26,15 @@
       <content type="integer"/>
     </parameter>
     <parameter name="krbhost">
-      <longdesc lang="en">Host name for Kerberos.</longdesc>
-      <shortdesc lang="en">Host name for Kerberos</shortdesc>
+      <longdesc lang="en">Name of the server that clients of version 3 are told after a move, besides its addresses.</longdesc>
+      <shortdesc lang="en">Name of the server for its clients</shortdesc>
       <content type="string"/>
     </parameter>
   </parameters>
   <actions>
-    <action name="start" timeout="5"/>
-    <action name="stop" timeout="5"/>
-    <action name="recover" timeout="5"/>
+    <action name="start" timeout="120"/>
+    <action name="stop" timeout="120"/>
+    <action name="recover" timeout="120"/>
     <action name="status" timeout="5" interval="30"/>
     <action name="monitor" timeout="5" interval="30"/>
     <action name="meta-data" timeout="5"/>

@@ -16,14 +16,15 @@ import (
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 // all are the agents with whatever they need from outside faked.
 func all() []*Agent {
 	kill := func(int, int) error { return nil }
 	return []*Agent{
-		Script(kill), Service(kill), Apache(kill, nil), MySQL(kill, nil), Postgres(kill, nil), BIND(kill, nil), Samba(kill, nil),
-		NFSServer(kill), NFSExport(), NFSClient(nil), VM(true),
+		Script(kill), Service(), Apache(kill, nil), MySQL(kill, nil), Postgres(kill, nil), BIND(kill, nil), Samba(kill, nil),
+		NFSServer(Machine{Hold: proc.Hold}), NFSExport(Machine{Hold: proc.Hold}), NFSClient(nil), VM(true),
 		FS(Machine{}), ClusterFS(Machine{}), NetFS(Machine{}), LVM(Machine{}), Systemd(&units{}, kill), OCFAgent(kill),
 		IP(func() (Net, error) { return &wire{}, nil }, kill),
 	}
@@ -301,35 +302,5 @@ func TestScript_Checks(t *testing.T) {
 		if got := Script(nil).Do(t.Context(), c); got != tc.want {
 			t.Errorf("%s: %d, want %d", tc.name, got, tc.want)
 		}
-	}
-}
-
-func TestService_DropsLocks(t *testing.T) {
-	t.Parallel()
-	env := platformtest.NewEnv(t)
-	// The kernel's threads have no program; a user's process can have any name.
-	for pid, x := range map[string]struct{ comm, exe string }{"17": {comm: "lockd"}, "18": {"bash", "/bin/bash"}, "19": {"lockd", "/home/u/lockd"}, "20": {"lockd", "/usr/bin/python3"}} {
-		write(t, env, "proc/"+pid+"/comm", x.comm+"\n")
-		write(t, env, "proc/"+pid+"/stat", pid+" ("+x.comm+") S 2 0")
-		if x.exe == "" {
-			continue
-		}
-		if err := os.Symlink(x.exe, filepath.Join(env.Root, "proc", pid, "exe")); err != nil {
-			t.Fatal(err)
-		}
-	}
-	var killed []int
-	a := Service(func(pid, sig int) error { killed = append(killed, pid, sig); return nil })
-	for _, lock := range []string{"0", "1"} {
-		c, err := a.NewCallFor(env.Env, "start", 0, "web", []Param{{"name", "web"}, {"nfslock", lock}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := a.Do(t.Context(), c); got != 0 {
-			t.Errorf("start: %d", got)
-		}
-	}
-	if want := []int{17, SIGKILL}; !cmp.Equal(want, killed) {
-		t.Errorf("killed (-want +got):\n%s", cmp.Diff(want, killed))
 	}
 }

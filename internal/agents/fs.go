@@ -101,7 +101,7 @@ func NetFS(m Machine) *Agent { return mounter{m, "netfs", []string{"nfs", "nfs4"
 func (m mounter) agent() *Agent {
 	return &Agent{
 		Type:  m.kind,
-		Start: m.start, Stop: m.stop, Status: m.status, Validate: m.validateAhead, Parallel: m.parallel,
+		Start: m.keepingNFSClients(m.start), Stop: m.stop, Status: m.status, Validate: m.validateAhead, Parallel: m.parallel,
 		More: []Named{{accessWord, m.access}},
 		// A check reads the mount table; what may hang is done by a program
 		// that is killed or left behind.
@@ -274,7 +274,7 @@ func makeMountPoint(c *Call, device, point string) error {
 	return nil
 }
 
-// runMount runs mount(8), and then sets up quotas and NFS locks.
+// runMount runs mount(8), and then sets up quotas.
 func (m mounter) runMount(ctx context.Context, c *Call, device, point string) error {
 	fstype, options := c.Param("fstype"), c.Param("options")
 	if m.kind == "netfs" && fstype == "cifs" {
@@ -361,9 +361,6 @@ func fsck(ctx context.Context, c *Call, device, fstype string) error {
 // after does what belongs to a mount that has worked; nothing of it fails the
 // start.
 func (m mounter) after(ctx context.Context, c *Call, point, options string) {
-	if m.kind == "fs" && c.Bool("nfslock") {
-		copyClients(c, point, movingList, statdFolder(c), "sm")
-	}
 	user, group := hasOption(options, "quota") || hasOption(options, "usrquota"), hasOption(options, "grpquota")
 	if m.kind != "fs" || !user && !group {
 		return
@@ -388,59 +385,6 @@ func (m mounter) after(ctx context.Context, c *Call, point, options string) {
 	}
 }
 
-// movingList is the list of NFS clients that moves with a file system.
-const movingList = ".clumanager/statd/sm"
-
-// statdFolder is where rpc.statd keeps its list, "sm".
-func statdFolder(c *Call) string {
-	if c.exists("/var/lib/nfs/statd/sm") {
-		return "/var/lib/nfs/statd"
-	}
-	return "/var/lib/nfs"
-}
-
-// copyClients copies the entries of a list of NFS clients that another one does
-// not have, readable for rpc.statd, which runs as a user of its own.
-func copyClients(c *Call, fromTop, from, toTop, to string) {
-	bad := func(err error) {
-		c.Warnf("copy the list of NFS clients from %s/%s to %s/%s: %v", fromTop, from, toTop, to, err)
-	}
-	source, err := nfsFolder(c, fromTop, from)
-	if err != nil {
-		if !isMissing(err) {
-			bad(err)
-		}
-		return
-	}
-	defer source.Close()
-	entries, err := iofs.ReadDir(source.FS(), ".")
-	if entries = slices.DeleteFunc(entries, func(e iofs.DirEntry) bool { return !e.Type().IsRegular() }); err != nil || len(entries) == 0 {
-		if err != nil {
-			bad(err)
-		}
-		return
-	}
-	target, err := nfsFolder(c, toTop, to)
-	if err != nil {
-		bad(err)
-		return
-	}
-	defer target.Close()
-	for _, e := range entries {
-		if _, err := target.Lstat(e.Name()); err == nil {
-			continue
-		}
-		text, err := source.ReadFile(e.Name())
-		if err == nil {
-			err = target.WriteFile(e.Name(), text, 0o644)
-		}
-		if err != nil {
-			bad(err)
-			return
-		}
-	}
-}
-
 // viewer finds who uses the file system that is, or was, mounted at a place: by
 // its mounts there, or by all.
 func (m mounter) viewer(c *Call, device, point string, all bool) viewer {
@@ -457,6 +401,7 @@ func (m mounter) stop(ctx context.Context, c *Call) error {
 	if m.skipsStop(c) {
 		return nil
 	}
+	c.warn(detachClients(ctx, c))
 	notes, err := m.owned(ctx, c)
 	if err != nil {
 		return err
@@ -684,21 +629,15 @@ func (m mounter) stillHeld(c *Call, v viewer, device, point string) error {
 
 // before does what must be done while it is still mounted.
 func (m mounter) before(ctx context.Context, c *Call, here *Mount, point string) {
+	m.releaseNFS(ctx, c, here)
 	switch m.kind {
 	case "fs":
-		if c.Bool("nfslock") {
-			copyClients(c, statdFolder(c), "sm", point, movingList)
-		}
 		if o := c.Param("options"); strings.Contains(o, "quota") {
 			if err := c.Must(ctx, QueryLimit, "quotaoff", point); err != nil {
 				c.Warnf("quotas on %s: %v", point, err)
 			}
 		}
 	case "clusterfs":
-		if c.Bool("nfslock") {
-			c.Warnf("Dropping node-wide NFS locks")
-			DropLocks(c, m.Kill)
-		}
 		if err := c.Must(ctx, QueryLimit, "blockdev", "--flushbufs", here.Source); err != nil {
 			c.Debugf("%v", err)
 		}
@@ -736,35 +675,8 @@ func (m mounter) force(ctx context.Context, c *Call, v viewer, here *Mount, try 
 			c.Debugf("%s to process %d: %v", word, u.PID, err)
 		}
 	}
-	if here == nil {
-		return
-	}
-	if c.Bool("nfslock") {
-		c.Warnf("Dropping node-wide NFS locks")
-		DropLocks(c, m.Kill)
-	}
-	if c.Bool("nfsrestart") {
-		restartNFS(ctx, c, here.Point)
-	}
-}
-
-// restartNFS makes the kernel's NFS server let go of a file system, and gives
-// back what else was exported.
-func restartNFS(ctx context.Context, c *Call, point string) {
-	c.Warnf("Restarting the NFS server to free %s", point)
-	table, err := c.Env.FS.ReadFile("/var/lib/nfs/etab")
-	if err != nil {
-		c.Warnf("read the list of exports: %v", err)
-	}
-	c.warn(c.Must(ctx, ActionLimit, "systemctl", "try-restart", "nfs-server.service"))
-	// "PATH<tab>CLIENT(OPTIONS)", exports(5).
-	for line := range strings.Lines(string(table)) {
-		dir, rest, ok := strings.Cut(strings.TrimSpace(line), "\t")
-		client, options, ok2 := strings.Cut(strings.TrimSuffix(rest, ")"), "(")
-		if dir = platform.UnescapePath(dir); !ok || !ok2 || dir == point || strings.HasPrefix(dir, point+"/") {
-			continue
-		}
-		c.warn(c.Must(ctx, QueryLimit, "exportfs", "-i", "-o", options, client+":"+dir))
+	if here != nil && c.Bool("nfsrestart") {
+		nfsd{m.Machine}.restartToFree(ctx, c, here)
 	}
 }
 

@@ -86,7 +86,7 @@ func (f *fsCase) want(code int, action string, depth int, more ...string) {
 
 func here() Machine {
 	return Machine{
-		Kill: proc.Kill, Reboot: func() error { return os.ErrPermission }, PID: os.Getpid(), Parent: os.Getppid(),
+		Kill: proc.Kill, Hold: proc.Hold, Reboot: func() error { return os.ErrPermission }, PID: os.Getpid(), Parent: os.Getppid(),
 		Held: blockdev.Held, FileOn: func(file string) string { return blockdev.FileOn(file).String() },
 	}
 }

@@ -59,10 +59,6 @@ const (
 	lossPause = 300 * time.Millisecond
 	// pingLimit bounds the local echo request; rgmanager's agent: ping -w 2.
 	pingLimit = 2 * time.Second
-	// nfsDrain is the pause after an address of a service with NFS locks is
-	// removed, for nfsd and lockd to finish; rgmanager's agent pauses for every
-	// address.
-	nfsDrain = 10 * time.Second
 	// announceWord is the action that repeats announcements.
 	announceWord = "announce"
 )
@@ -163,15 +159,11 @@ func (ip *ipAgent) validate(_ context.Context, c *Call) error {
 }
 
 // sleepTime is the pause after a stop. Differs from rgmanager: without the
-// parameter there is one only for NFS.
+// parameter there is none.
 func sleepTime(c *Call) (time.Duration, error) {
-	def := time.Duration(0)
-	if c.Bool("nfslock") {
-		def = nfsDrain
-	}
-	d, err := c.Seconds("sleep_time", def)
+	d, err := c.Seconds("sleep_time", 0)
 	if err == nil && c.Param("sleep_time") == "" {
-		d, err = c.Seconds("sleeptime", def)
+		d, err = c.Seconds("sleeptime", 0)
 	}
 	return d, err
 }
@@ -225,9 +217,6 @@ func (ip *ipAgent) afterAdd(ctx context.Context, c *Call, net Net, l *platform.L
 		c.warn(net.PreferSource(l.Index, p))
 	}
 	ip.rdisc(ctx, c, a)
-	if c.Bool("nfslock") {
-		ip.notify(ctx, c, a)
-	}
 }
 
 // awaitInterface waits for an interface that fits an address, and for its link.
@@ -518,19 +507,5 @@ func (ip *ipAgent) rdisc(ctx context.Context, c *Call, a address) {
 	}
 	if o, err := c.Exec(ctx, QueryLimit, "rdisc", "-fs"); err != nil || !o.OK() {
 		c.Debugf("rdisc -fs: %v %s", err, o.Ended())
-	}
-}
-
-// notify tells NFS clients to claim their locks again from this address.
-func (ip *ipAgent) notify(ctx context.Context, c *Call, a address) {
-	if !c.exists(varNFS+"/statd") && !c.exists(varNFS+"/sm") {
-		return
-	}
-	o, err := c.Exec(ctx, QueryLimit, "sm-notify", "-f", "-v", a.Addr.String())
-	switch {
-	case err != nil:
-		c.Warnf("NFS clients of %v are not told to claim their locks: %v", a.Addr, err)
-	case !o.OK():
-		c.Warnf("sm-notify for %v: %s", a.Addr, o.Why())
 	}
 }

@@ -22,6 +22,9 @@ type Machine struct {
 	Held func(device string) (bool, error)
 	// FileOn is the device that a file is on, "major:minor". It may hang.
 	FileOn func(file string) string
+	// Hold locks a file that exists, against other processes and goroutines. It fails at
+	// once if one of them holds the lock.
+	Hold func(file string) (release func(), err error)
 	// Net opens the interfaces; an agent that needs none never does.
 	Net func() (Net, error)
 	// Probe talks to the servers that an agent started.
@@ -50,19 +53,19 @@ var Kinds = []Kind{
 	{"apache", "an Apache HTTP server", func(m Machine) *Agent { return Apache(m.Kill, m.Probe) }},
 	{"clusterfs", "a cluster file system", ClusterFS},
 	{"fs", "a file system", FS},
-	{"ip", "a virtual IP address", func(m Machine) *Agent { return IP(m.Net, m.Kill) }},
+	{"ip", "a virtual IP address", func(m Machine) *Agent { return nfsd{m}.following(IP(m.Net, m.Kill)) }},
 	{"lvm", "an LVM volume group", LVM},
 	{"mysql", "a MySQL or MariaDB server", func(m Machine) *Agent { return MySQL(m.Kill, m.Probe) }},
 	{"named", "a BIND name server", func(m Machine) *Agent { return BIND(m.Kill, m.Probe) }},
 	{"netfs", "a network file system", NetFS},
 	{"nfsclient", "a path exported to NFS clients", func(m Machine) *Agent { return NFSClient(m.Names) }},
-	{"nfsexport", "the place of an exported path", func(Machine) *Agent { return NFSExport() }},
-	{"nfsserver", "the NFS server of the node", func(m Machine) *Agent { return NFSServer(m.Kill) }},
+	{"nfsexport", "the place of an exported path", NFSExport},
+	{"nfsserver", "the NFS server of the node", NFSServer},
 	{"ocf", "an OCF agent", func(m Machine) *Agent { return OCFAgent(m.Kill) }},
 	{"postgres-8", "a PostgreSQL server", func(m Machine) *Agent { return Postgres(m.Kill, m.Probe) }},
 	{"samba", "a Samba file server", func(m Machine) *Agent { return Samba(m.Kill, m.Probe) }},
 	{"script", "run an init script", func(m Machine) *Agent { return Script(m.Kill) }},
-	{"service", "a group of resources", func(m Machine) *Agent { return Service(m.Kill) }},
+	{"service", "a group of resources", func(Machine) *Agent { return Service() }},
 	{"systemd", "a unit of systemd", func(m Machine) *Agent { return Systemd(m.Units, m.Kill) }},
 	{"vm", "a virtual machine of libvirt", func(m Machine) *Agent { return VM(m.Root) }},
 }

@@ -3,7 +3,6 @@ package agents
 import (
 	"context"
 	"net/netip"
-	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -12,114 +11,6 @@ import (
 
 	"github.com/haobox/haobox/platform"
 )
-
-// nfsWait is for the daemons of the NFS server to appear or go. Our choice: nfsd
-// ends its threads within a second or so.
-const nfsWait = 15 * time.Second
-
-// nfsDaemons must run for exports to be served (the names as in /proc/PID/comm).
-var nfsDaemons = []string{"nfsd", "rpc.mountd", "rpc.statd"}
-
-// systemDaemons lists the running processes with one of these names that are the
-// kernel's threads or programs of the system. A name alone proves nothing: every
-// user can give his processes any.
-func systemDaemons(c *Call, names ...string) []Process {
-	return slices.DeleteFunc(Processes(c), func(p Process) bool {
-		if !slices.Contains(names, p.Command) || !Alive(c, p.PID) {
-			return true
-		}
-		exe, err := c.Env.FS.Readlink(procFile(p.PID, "exe"))
-		if err != nil {
-			return false // a thread of the kernel has none
-		}
-		dir, file := path.Split(strings.TrimSuffix(exe, " (deleted)"))
-		return file != p.Command || !slices.Contains([]string{"/usr/sbin/", "/usr/bin/", "/sbin/", "/bin/"}, dir)
-	})
-}
-
-// nfsFolder opens dir below top, and makes it if it is missing. The folders of
-// rpc.statd belong to its user, who must not send root elsewhere with a link.
-func nfsFolder(c *Call, top, dir string) (*os.Root, error) {
-	root, err := c.Env.FS.OpenRoot(top)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
-	if err := root.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
-	}
-	return root.OpenRoot(dir)
-}
-
-// nfsMissing lists the daemons that do not run.
-func nfsMissing(c *Call) []string {
-	running := systemDaemons(c, nfsDaemons...)
-	var out []string
-	for _, d := range nfsDaemons {
-		runs := slices.ContainsFunc(running, func(p Process) bool { return p.Command == d })
-		if d == "nfsd" && !runs {
-			runs = nfsThreads(c)
-		}
-		if !runs {
-			out = append(out, d)
-		}
-	}
-	return out
-}
-
-// nfsThreads reports whether the kernel has threads of the server for this
-// network namespace (nfsd(7), "threads"); in a container they are no processes.
-func nfsThreads(c *Call) bool {
-	n, err := strconv.Atoi(strings.TrimSpace(c.read("/proc/fs/nfsd/threads")))
-	return err == nil && n > 0
-}
-
-// nfsStart starts the node's NFS server: its systemd unit where systemd runs,
-// else the programs themselves.
-func nfsStart(ctx context.Context, c *Call) error {
-	if unit := nfsUnit(c); unit != "" {
-		for _, u := range []string{"rpc-statd.service", unit} {
-			if err := c.Must(ctx, c.Budget(ActionLimit), "systemctl", "start", "--", u); err != nil {
-				return err
-			}
-		}
-	} else if err := nfsStartDaemons(ctx, c); err != nil {
-		return err
-	}
-	var missing []string
-	if !c.Poll(ctx, pollInterval, nfsWait, func() bool { missing = nfsMissing(c); return len(missing) == 0 }) {
-		return Fail(Generic, "NFS daemon %s is not running after its start", strings.Join(missing, ", "))
-	}
-	return nil
-}
-
-// nfsStartDaemons starts the missing daemons without systemd.
-func nfsStartDaemons(ctx context.Context, c *Call) error {
-	missing := nfsMissing(c)
-	err := portmap(ctx, c)
-	if err == nil && slices.Contains(missing, "rpc.statd") {
-		err = c.Must(ctx, QueryLimit, "rpc.statd")
-	}
-	if err == nil && slices.Contains(missing, "nfsd") {
-		if !c.exists("/proc/fs/nfsd/threads") { // if the mount fails, rpc.nfsd says what it lacks
-			c.warn(c.Must(ctx, QueryLimit, "mount", "-t", "nfsd", "nfsd", "/proc/fs/nfsd"))
-		}
-		err = c.Must(ctx, QueryLimit, "rpc.nfsd", "8") // threads: the default of nfsd(8)
-	}
-	if err == nil && slices.Contains(missing, "rpc.mountd") {
-		err = c.Must(ctx, QueryLimit, "rpc.mountd")
-	}
-	return err
-}
-
-// portmap starts rpcbind where it does not run: rpc.statd registers there and
-// ends without a word if it cannot. The NFS server's stop leaves it alone.
-func portmap(ctx context.Context, c *Call) error {
-	if len(systemDaemons(c, "rpcbind")) > 0 {
-		return nil
-	}
-	return c.Must(ctx, QueryLimit, "rpcbind")
-}
 
 // exported checks the path that an NFS resource inherits from its file system.
 func exported(c *Call) error {
@@ -133,92 +24,21 @@ func exported(c *Call) error {
 	return nil
 }
 
-// endDaemons sends SIGTERM to daemons of the system.
-func endDaemons(c *Call, kill Kill, names ...string) error {
-	for _, p := range systemDaemons(c, names...) {
-		if err := kill(p.PID, SIGTERM); err != nil && Alive(c, p.PID) {
-			return Fail(Generic, "end %s (process %d): %w", p.Command, p.PID, err)
-		}
-	}
-	return nil
-}
-
-// nfsStop stops the node's NFS server, so its exports are no longer served.
-func nfsStop(ctx context.Context, c *Call, kill Kill) error {
-	if unit := nfsUnit(c); unit != "" {
-		for _, u := range []string{unit, "rpc-statd.service"} {
-			if err := c.Must(ctx, c.Budget(ActionLimit), "systemctl", "stop", "--", u); err != nil {
-				return err
-			}
-		}
-	} else {
-		missing := nfsMissing(c)
-		if !slices.Contains(missing, "nfsd") {
-			if err := c.Must(ctx, QueryLimit, "rpc.nfsd", "0"); err != nil {
-				return err
-			}
-		}
-		if err := endDaemons(c, kill, "rpc.mountd", "rpc.statd"); err != nil {
-			return err
-		}
-	}
-	var left []string
-	gone := func() bool {
-		missing := nfsMissing(c)
-		left = slices.DeleteFunc(slices.Clone(nfsDaemons), func(d string) bool { return slices.Contains(missing, d) })
-		return len(left) == 0
-	}
-	if !c.Poll(ctx, pollInterval, nfsWait, gone) {
-		return Fail(Generic, "NFS daemon %s still runs after its stop", strings.Join(left, ", "))
-	}
-	return nil
-}
-
-// nfsUnit is the unit of the NFS server if systemd runs here and has it, else "".
-func nfsUnit(c *Call) string {
-	if !c.exists("/run/systemd/system") {
-		return ""
-	}
-	for _, u := range []string{"nfs-server.service", "nfs-kernel-server.service", "nfsserver.service"} {
-		for _, dir := range []string{"/etc/systemd/system/", "/usr/lib/systemd/system/", "/lib/systemd/system/"} {
-			if c.exists(dir + u) {
-				return u
-			}
-		}
-	}
-	return ""
-}
-
 // NFSExport holds the place of a path below a file system. It exports nothing
 // itself; it sees to it that the NFS server runs.
-func NFSExport() *Agent {
-	ensure := func(ctx context.Context, c *Call) error {
-		missing := nfsMissing(c)
-		if len(missing) == 0 {
-			return nil
-		}
-		for _, d := range missing {
-			c.Errorf("NFS daemon %s is not running.", d)
-		}
-		c.Errorf("Restarting NFS daemons")
-		return nfsStart(ctx, c)
-	}
+func NFSExport(m Machine) *Agent {
+	n := nfsd{m}
 	return &Agent{
-		Type:  "nfsexport",
-		Start: ensure,
-		// The clients below have been unexported; an NFS server that cannot be
-		// started does not keep the path.
+		Type: "nfsexport",
+		Start: func(ctx context.Context, c *Call) error {
+			return n.alone(ctx, c, func() error { return n.start(ctx, c, nfsMissing(c, nfsDaemons...)...) })
+		},
+		// The clients below have been unexported, and other services may use the server.
 		Stop: nothing,
 		Status: func(_ context.Context, c *Call) error {
-			missing := nfsMissing(c)
-			for _, d := range missing {
-				c.absentf("NFS daemon %s is not running.", d)
-			}
-			if len(missing) > 0 {
-				return Quiet(NotRunning)
-			}
-			return nil
+			return nfsCheck(c, NotRunning, nfsDaemons...)
 		},
+		Recover:   func(ctx context.Context, c *Call) error { return n.repair(ctx, c, nfsDaemons...) },
 		Stopped:   Generic,
 		InProcess: (*Call).checking,
 	}
@@ -381,7 +201,7 @@ func (n nfsClient) stop(ctx context.Context, c *Call) error {
 	}
 	name, err := n.lookup(ctx, c, false)
 	if err != nil {
-		if Code(err) == NotInstalled || slices.Contains(nfsMissing(c), "nfsd") {
+		if Code(err) == NotInstalled || nfsThreads(c) == 0 {
 			return nil // nobody serves it
 		}
 		return err

@@ -2,36 +2,41 @@ package agents
 
 import (
 	"context"
-	"io/fs"
+	"crypto/rand"
+	"errors"
 	"path"
 	"slices"
 	"strings"
-
-	"github.com/haobox/haobox/platform"
 )
 
-// NFSServer runs the NFS server of the node with its state on a file system of
-// the service: the list of clients that hold locks, and the clients of version
-// 4, move with the service. rpc.statd calls the agent back (add-client,
-// del-client, rpc.statd(8), option -H).
-func NFSServer(kill Kill) *Agent {
-	n := nfsServer{kill}
+// NFSServer runs the NFS server of the node with its state on a file system of the
+// service: the clients of versions 3 and 4, and the server scope. rpc.statd calls the
+// agent back with add-client and del-client.
+func NFSServer(m Machine) *Agent {
+	n := nfsServer{nfsd{m}}
 	return &Agent{
-		Type: "nfsserver", Validate: n.verify, Start: n.start, Stop: n.stop, Status: n.status,
-		More: []Named{{"add-client", n.client}, {"del-client", n.client}},
+		Type: "nfsserver", Validate: n.verify, Start: n.start, Stop: n.stop, Status: n.status, Recover: n.recover,
+		More: []Named{{"add-client", n.client}, {"del-client", n.client}, {recordWord, n.server.record}},
 	}
 }
 
-type nfsServer struct{ kill Kill }
+type nfsServer struct{ server nfsd }
 
-const (
-	varNFS = "/var/lib/nfs"
-	// maxClients bounds the clients in a list. Our choice.
-	maxClients = 100_000
-)
+// trackerTries is how often the kernel's server is started until it uses nfsdcld. It waits
+// only a second for that daemon. Our choice.
+const trackerTries = 3
 
-// base is the folder of the state.
-func (n nfsServer) base(c *Call) string { return path.Join(c.Param("path"), c.Param("nfspath")) }
+// trackerFolders, below varNFS, have the clients of version 4: that of nfsdcld, and those of
+// the two older ways that the kernel tries without it.
+var trackerFolders = []string{clientDaemon, "nfsdcltrack", "v4recovery"}
+
+// tracking returns the daemons and the folders that keep the clients of version 4 on this node.
+func tracking(c *Call) (daemons, folders []string) {
+	if _, err := c.Find(clientDaemon); err != nil {
+		return nil, trackerFolders[1:]
+	}
+	return []string{clientDaemon}, trackerFolders[:1]
+}
 
 func (n nfsServer) verify(_ context.Context, c *Call) error {
 	dir := c.Param("path")
@@ -58,40 +63,25 @@ func pathLocal(p string) bool {
 	return p != "." && p != ".." && !strings.HasPrefix(p, "../")
 }
 
-// binds are the folders of the state and where the programs look for them.
-func (n nfsServer) binds(c *Call) [][2]string {
-	var out [][2]string
-	for _, d := range []string{"statd", "v4recovery"} {
-		if info, err := c.Env.FS.Stat(varNFS + "/" + d); err == nil && info.IsDir() {
-			out = append(out, [2]string{n.base(c) + "/" + d, varNFS + "/" + d})
-		}
-	}
-	return out
-}
+// ours reports whether this resource has taken the server. One that runs is not enough:
+// Debian starts it at each boot.
+func (nfsServer) ours(c *Call) bool { return isBound(c, attachedList(c)) }
 
 func (n nfsServer) start(ctx context.Context, c *Call) error {
 	if n.status(ctx, c) == nil {
 		return nil
 	}
-	c.Infof("Starting NFS Server %s", c.Name)
-	if err := n.tree(ctx, c); err != nil {
-		return err
+	if !n.ours(c) && slices.ContainsFunc(trackerFolders, func(dir string) bool { return isBound(c, dir) }) {
+		return Fail(Generic, "%s: the state of another NFS server is mounted below %s; a node has only one server", c.Instance(), varNFS)
 	}
-	for _, b := range n.binds(c) {
-		if n.bound(c, b[1]) {
-			continue
-		}
-		if err := c.Must(ctx, QueryLimit, "mount", "--bind", "--", c.Env.FS.Path(b[0]), c.Env.FS.Path(b[1])); err != nil {
+	c.Infof("Starting NFS Server %s", c.Name)
+	err := n.server.alone(ctx, c, func() error {
+		if err := n.takeOver(ctx, c); err != nil {
 			return err
 		}
-	}
-	if err := n.endStatd(ctx, c); err != nil {
-		return err
-	}
-	if err := n.statd(ctx, c); err != nil {
-		return err
-	}
-	if err := nfsStart(ctx, c); err != nil {
+		return n.serve(ctx, c)
+	})
+	if err != nil {
 		c.Errorf("Failed to start NFS Server %s", c.Name)
 		return err
 	}
@@ -99,164 +89,215 @@ func (n nfsServer) start(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// tree makes the folders and files of the state, with the owner of the node's
-// own state, because rpc.statd runs as that user.
-func (n nfsServer) tree(ctx context.Context, c *Call) error {
-	base := n.base(c)
-	for _, d := range []string{"statd/sm", "statd/sm.bak", "statd/sm-ha", "v4recovery"} {
-		if err := c.Env.FS.MkdirAll(base+"/"+d, 0o755); err != nil {
-			return Fail(Generic, "make the state of %s: %w", c.Instance(), err)
-		}
-	}
-	for _, f := range []string{"etab", "xtab", "rmtab"} {
-		file, err := c.Env.FS.OpenFile(base+"/"+f, appendFlags, 0o644)
-		if err != nil {
-			return Fail(Generic, "make the state of %s: %w", c.Instance(), err)
-		}
-		if err := file.Close(); err != nil {
-			return Fail(Generic, "make the state of %s: %w", c.Instance(), err)
-		}
-	}
-	for _, like := range []string{varNFS + "/statd", varNFS + "/sm"} {
-		if c.exists(like) && !n.bound(c, like) {
-			return c.Must(ctx, QueryLimit, "chown", "-R", "--reference="+c.Env.FS.Path(like), "--", c.Env.FS.Path(base+"/statd"))
-		}
-	}
-	return nil
-}
-
-// endStatd ends an rpc.statd that was started for something else: it keeps its
-// list on this node.
-func (n nfsServer) endStatd(ctx context.Context, c *Call) error {
-	if err := endDaemons(c, n.kill, "rpc.statd"); err != nil {
-		return err
-	}
-	if !c.Poll(ctx, pollInterval, lastWait, func() bool { return slices.Contains(nfsMissing(c), "rpc.statd") }) {
-		return Fail(Generic, "rpc.statd does not end")
-	}
-	return nil
-}
-
-// statd starts rpc.statd with the service's state and this agent as callout.
-func (n nfsServer) statd(ctx context.Context, c *Call) error {
-	args := []string{"rpc.statd", "-P", c.Env.FS.Path(n.base(c) + "/statd")}
-	callouts := []string{"/usr/share/cluster/nfsserver.sh", "/usr/lib/ocf/resource.d/haobox/nfsserver"}
-	if i := slices.IndexFunc(callouts, c.exists); i >= 0 {
-		args = append(args, "-H", c.Env.FS.Path(callouts[i]))
-	} else {
-		c.Warnf("The agent is installed neither for rgmanager nor for Pacemaker: rpc.statd cannot report its clients to it")
-	}
-	if p := c.Param("statdport"); p != "" {
-		args = append(args, "-p", p)
-	}
-	if h := c.Param("krbhost"); h != "" {
-		args = append(args, "-n", h)
-	}
-	if err := portmap(ctx, c); err != nil {
-		return err
-	}
-	o, err := c.Run(ctx, platform.Cmd{Path: "rpc.statd", Args: args, Limit: QueryLimit, Env: c.Environ()})
+// takeOver ends what runs with the node's own state, and puts that of the service in its place.
+func (n nfsServer) takeOver(ctx context.Context, c *Call) error {
+	outdated, err := n.server.prepareStatd(ctx, c)
 	if err != nil {
 		return err
 	}
-	if !o.OK() {
-		return Fail(Generic, "rpc.statd: %s; its own messages are in the system log", o.Ended())
-	}
-	return nil
-}
-
-func (n nfsServer) stop(ctx context.Context, c *Call) error {
-	c.Infof("Stopping NFS Server %s", c.Name)
-	if err := nfsStop(ctx, c, n.kill); err != nil {
-		c.Errorf("Failed to stop NFS Server %s", c.Name)
+	trackers, folders := tracking(c)
+	if err := n.server.endThreads(ctx, c); err != nil {
 		return err
 	}
-	if c.Param("path") != "" && n.verify(ctx, c) == nil {
-		n.save(c)
+	if err := n.server.stop(ctx, c, append(outdated, nfsRunning(c, trackers...)...)...); err != nil {
+		return err
 	}
-	DropLocks(c, n.kill)
-	for _, b := range n.binds(c) {
-		if !n.bound(c, b[1]) {
-			continue
-		}
-		if err := c.Must(ctx, QueryLimit, "umount", noLook, "--", c.Env.FS.Path(b[1])); err != nil {
+	top, state := c.Param("path"), c.Param("nfspath")
+	if err := attachClients(ctx, c, top, state+"/statd"); err != nil {
+		return err
+	}
+	for _, dir := range folders {
+		if err := bindState(ctx, c, top, state+"/"+dir, dir); err != nil {
 			return err
 		}
+	}
+	scope, err := n.scope(c)
+	if err != nil {
+		return err
+	}
+	return c.write(scopeFile, scope, 0o600)
+}
+
+// scope returns the server scope, which the first start chooses. A client of version 4.1 reclaims
+// only from a server with the same one (RFC 8881, 2.10.4), and no other server may have it.
+func (nfsServer) scope(c *Call) (string, error) {
+	state, err := stateFolder(c, c.Param("path"), c.Param("nfspath"))
+	if err != nil {
+		return "", err
+	}
+	defer state.Close()
+	file := path.Join(c.Param("path"), c.Param("nfspath"), "scope")
+	text, err := state.ReadFile("scope")
+	if isMissing(err) {
+		text = []byte("haobox-" + rand.Text() + "\n")
+		err = c.Env.FS.WriteFile(file, text, 0o644)
+	}
+	scope := strings.TrimSpace(string(text))
+	if err == nil && (scope == "" || len(scope) > 64 || !alphanumeric(scope, ".-_")) { // HOST_NAME_MAX
+		err = Fail(Generic, "%s: %s does not hold a host name; remove the file to get a new server scope", c.Instance(), file)
+	}
+	return scope, err
+}
+
+// serve starts the daemons. The address comes later, so no client sees the server before it has its scope.
+func (n nfsServer) serve(ctx context.Context, c *Call) error {
+	trackers, _ := tracking(c)
+	if err := n.server.start(ctx, c, append([]string{statDaemon}, trackers...)...); err != nil {
+		return err
+	}
+	// nfsdcld goes to the background before it opens its database and waits for the kernel.
+	ready := func() bool {
+		return trackerHas(c, "anon_inode:inotify") && trackerHas(c, "/"+clientDaemon+"/main.sqlite")
+	}
+	if len(trackers) > 0 && !c.Poll(ctx, pollInterval, nfsWait, ready) {
+		return Fail(Generic, "%s: nfsdcld did not open %s/%s within %v; see the system log, and storagedir in nfs.conf",
+			c.Instance(), varNFS, clientDaemon, nfsWait)
+	}
+	for try := 1; ; try++ {
+		if err := n.server.start(ctx, c, kernelServer, mountDaemon); err != nil {
+			return err
+		}
+		if len(trackers) == 0 || trackerHas(c, "/nfsd/cld") || !strings.Contains(c.read(nfsControl+"/versions"), "+4") {
+			break
+		}
+		if try == trackerTries {
+			c.Errorf("The kernel does not use nfsdcld, so clients of NFS version 4 lose their locks in a move; see the kernel's log")
+			break
+		}
+		if err := n.server.endThreads(ctx, c); err != nil {
+			return err
+		}
+	}
+	if err := n.server.setThreads(ctx, c, nfsThreads(c)); err != nil {
+		return err
+	}
+	watchReclaims(ctx, c)
+	if err := graceBegan(c, nil); err != nil {
+		return err
+	}
+	return c.write(nameFile, c.Param("krbhost"), 0o600)
+}
+
+// trackerHas reports whether nfsdcld has a file open whose name has this end.
+func trackerHas(c *Call, end string) bool {
+	for _, p := range systemDaemons(c, clientDaemon) {
+		files, _ := c.Env.FS.ReadDir(procFile(p.PID, "fd")) // it may have ended
+		for _, f := range files {
+			if name, err := c.Env.FS.Readlink(procFile(p.PID, "fd/"+f.Name())); err == nil && strings.HasSuffix(name, end) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// stop needs no parameter, and leaves a server alone that the resource has not taken.
+func (n nfsServer) stop(ctx context.Context, c *Call) error {
+	if !n.ours(c) {
+		c.Debugf("NFS Server %s is not running", c.Name)
+		return nil
+	}
+	c.Infof("Stopping NFS Server %s", c.Name)
+	if err := n.server.alone(ctx, c, func() error { return n.giveBack(ctx, c) }); err != nil {
+		c.Errorf("Failed to stop NFS Server %s", c.Name)
+		return err
 	}
 	c.Infof("Stopped NFS Server %s", c.Name)
 	return nil
 }
 
-// save adds the clients that statd watches to the list that moves along.
-func (n nfsServer) save(c *Call) {
-	var sm []fs.DirEntry
-	list, err := nfsFolder(c, n.base(c)+"/statd", "sm")
-	if err == nil {
-		defer list.Close()
-		sm, err = fs.ReadDir(list.FS(), ".")
+func (n nfsServer) giveBack(ctx context.Context, c *Call) error {
+	for _, list := range attachedNames(c) {
+		c.warn(saveClients(c, list))
 	}
-	if err != nil {
-		c.Warnf("Save the list of NFS clients: %v", err)
-	}
-	for _, e := range sm[:min(len(sm), maxClients)] {
-		if err := n.mark(c, e.Name(), true); err != nil {
-			c.Warnf("Save the list of NFS clients: %v", err)
-			return
+	trackers, _ := tracking(c)
+	daemons := append([]string{kernelServer, mountDaemon}, trackers...)
+	if !mountsVersion3(c) {
+		daemons = append(daemons, statDaemon)
+	} else if mounts, err := Mounts(c); err == nil && nfsThreads(c) > 0 {
+		// The node's own mounts need rpc.statd. They also keep lockd running, with the locks of our clients.
+		for _, m := range mounts {
+			if strings.HasPrefix(m.Source, "/dev/") {
+				c.warn(tellKernel(c, nfsControl+"/unlock_filesystem", m.Point))
+			}
 		}
 	}
-}
-
-// bound reports whether something is mounted at a folder.
-func (n nfsServer) bound(c *Call, folder string) bool {
-	mounts, err := Mounts(c)
-	return err == nil && at(mounts, c.Env.FS.Path(folder)) != nil
+	if err := n.server.stop(ctx, c, daemons...); err != nil {
+		return err
+	}
+	for _, file := range []string{scopeFile, nameFile} {
+		_ = c.Env.FS.Remove(file) // the start may not have got this far
+	}
+	for _, dir := range trackerFolders {
+		if err := unbindState(ctx, c, dir); err != nil {
+			return err
+		}
+	}
+	return detachClients(ctx, c)
 }
 
 func (n nfsServer) status(_ context.Context, c *Call) error {
-	missing := nfsMissing(c)
-	if len(missing) == 0 {
-		return nil
-	}
-	for _, d := range missing {
-		c.absentf("NFS daemon %s is not running.", d)
-	}
-	if slices.Contains(missing, "nfsd") {
+	if !n.ours(c) {
+		c.absentf("NFS Server %s is not running.", c.Name)
 		return Quiet(NotRunning)
 	}
-	return Quiet(Generic)
+	if err := n.whole(c); err != nil {
+		return err
+	}
+	trackers, _ := tracking(c)
+	return nfsCheck(c, Generic, slices.Concat(nfsDaemons, trackers)...)
 }
 
-// client is a callout of rpc.statd: the words are the action, the client's name
-// and the server's.
+// whole checks that a start has come to its end, and that the state is still in its place.
+func (nfsServer) whole(c *Call) error {
+	_, folders := tracking(c)
+	if !c.exists(nameFile) || slices.ContainsFunc(folders, func(dir string) bool { return !isBound(c, dir) }) {
+		return Fail(Generic, "%s: the NFS server does not run with the state of the service", c.Instance())
+	}
+	return nil
+}
+
+func (n nfsServer) recover(ctx context.Context, c *Call) error {
+	if err := n.whole(c); err != nil {
+		return err
+	}
+	trackers, _ := tracking(c)
+	return n.server.repair(ctx, c, slices.Concat(nfsDaemons, trackers)...)
+}
+
+// client adds a client to a list, or drops it. rpc.statd calls it without parameters, and
+// means all attached lists. Its del-client is ignored: it also comes when the server stops.
 func (n nfsServer) client(ctx context.Context, c *Call) error {
 	if len(c.Args) == 0 {
 		return Fail(BadArguments, "%s needs the name of a client", c.Action)
 	}
+	client, add := c.Args[0], c.Action == "add-client"
+	if !clientName(client) {
+		return Fail(BadArguments, "%q is not a name of an NFS client", client)
+	}
+	if c.Param("path") == "" {
+		var faults []error
+		for _, list := range attachedNames(c) {
+			if add {
+				faults = append(faults, addClients(c, varNFS, attachedLists+"/"+list, client))
+			}
+		}
+		return errors.Join(faults...)
+	}
 	if err := n.verify(ctx, c); err != nil {
 		return err
 	}
-	return n.mark(c, c.Args[0], c.Action == "add-client")
-}
-
-// mark keeps or drops a client's name as a file. Names come from the network.
-func (n nfsServer) mark(c *Call, client string, add bool) error {
-	if client == "" || client[0] == '.' || len(client) > 255 || strings.ContainsAny(client, "/\x00\n") {
-		return Fail(BadArguments, "%q is not a name of an NFS client", client)
+	top, dir := c.Param("path"), c.Param("nfspath")+"/statd"
+	if add {
+		return addClients(c, top, dir, client)
 	}
-	list, err := nfsFolder(c, n.base(c)+"/statd", "sm-ha")
+	recent, err := stateFolder(c, top, dir+"/"+recentClients)
 	if err != nil {
-		return Fail(Generic, "open the list of NFS clients: %w", err)
+		return err
 	}
-	defer list.Close()
-	if !add {
-		if err := list.Remove(client); err != nil && !isMissing(err) {
-			return Fail(Generic, "drop NFS client %s: %w", client, err)
-		}
-		return nil
+	defer recent.Close()
+	if err := recent.Remove(client); err != nil && !isMissing(err) {
+		return Fail(Generic, "drop NFS client %s: %w", client, err)
 	}
-	f, err := list.OpenFile(client, appendFlags, 0o644)
-	if err != nil {
-		return Fail(Generic, "keep NFS client %s: %w", client, err)
-	}
-	return f.Close()
+	return nil
 }

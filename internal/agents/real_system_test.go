@@ -63,7 +63,7 @@ func enter(t *testing.T, bin bool) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	// The shell is the first process in there: it reaps what servers leave.
-	cmd := exec.CommandContext(ctx, "unshare", "-m", "-n", "-p", "-f", "--mount-proc", "--kill-child",
+	cmd := exec.CommandContext(ctx, "unshare", "-m", "-n", "-u", "-p", "-f", "--mount-proc", "--kill-child",
 		"sh", "-c", `"$0" "$@"; exit $?`, self, "-test.run=^"+t.Name()+"$", "-test.count=1", "-test.v", "-test.timeout=15m")
 	cmd.Env = vars
 	out, err := cmd.CombinedOutput()
@@ -977,8 +977,8 @@ func TestReal_NFSServer(t *testing.T) {
 		return
 	}
 	nfsRoom(t)
-	server := resource{t: t, agent: NFSServer(proc.Kill), params: []string{"path=/srv/state"}}
-	export := resource{t: t, agent: NFSExport(), params: []string{"path=/srv/state"}}
+	server := resource{t: t, agent: NFSServer(here()), params: []string{"path=/srv/state"}}
+	export := resource{t: t, agent: NFSExport(here()), params: []string{"path=/srv/state"}}
 	export.want(Generic, "status")
 	server.want(NotRunning, "status")
 	server.want(OK, "stop")
@@ -988,6 +988,7 @@ func TestReal_NFSServer(t *testing.T) {
 	export.want(OK, "status")
 	export.want(OK, "start")
 	netFS(t)
+	lockSurvives(t, &server)
 	for _, p := range Processes(call()) {
 		if p.Command == "rpc.mountd" {
 			killed(t, p.PID, SIGKILL)
@@ -1013,9 +1014,8 @@ func netFS(t *testing.T) {
 		depths []int
 	}{
 		{[]string{"fstype=nfs", "options=vers=3,nolock"}, []int{0, 10, 20}},
-		// Version 4 opens no file for writing in the first 90 seconds of a
-		// server, when clients claim their locks.
-		{[]string{"fstype=nfs4"}, []int{0, 10}},
+		// A server without former clients has no grace period, so level 20 can write at once.
+		{[]string{"fstype=nfs4"}, []int{0, 20}},
 	} {
 		mounted := resource{t: t, agent: NetFS(here()), params: append(v.params,
 			"name=T", "host=127.0.0.1", "export=/srv/state/export", "mountpoint=/tmp/room/mnt", "force_unmount=1")}
@@ -1044,66 +1044,6 @@ func netFS(t *testing.T) {
 		status(NotRunning)
 	}
 	client.want(OK, "stop")
-}
-
-// TestReal_NFSServerState has the parts of nfsserver that need no NFS server in
-// the kernel: the state, rpc.statd with its callout, and an honest failure.
-func TestReal_NFSServerState(t *testing.T) {
-	if !inside(t, true) {
-		return
-	}
-	nfsRoom(t)
-	private(t, "/usr/share/cluster")
-	sh(t, "cp", os.Getenv("HAOBOX_TEST_BINARY"), "/usr/share/cluster/nfsserver.sh")
-	server := resource{t: t, agent: NFSServer(proc.Kill), params: []string{"path=/srv/state", "statdport=4711"}}
-	code := server.run(false, 0, "start")
-	if text, err := os.ReadFile("/proc/filesystems"); err == nil && !strings.Contains(string(text), "\tnfsd\n") && code != Generic {
-		t.Errorf("start without an NFS server in the kernel: %d\n%s", code, server.out)
-	}
-	var statd int
-	for _, p := range Processes(call()) {
-		if p.Command == "rpc.statd" && Alive(call(), p.PID) {
-			statd = p.PID
-		}
-	}
-	if statd == 0 {
-		t.Fatalf("rpc.statd does not run\n%s", server.out)
-	}
-	line, err := os.ReadFile(procFile(statd, "cmdline"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{"-P\x00/srv/state/.clumanager/nfs/statd", "-H\x00/usr/share/cluster/nfsserver.sh", "-p\x004711"} {
-		if !bytes.Contains(line, []byte(want)) {
-			t.Errorf("rpc.statd runs as %q, without %q", line, want)
-		}
-	}
-	if text, err := os.ReadFile("/proc/self/mountinfo"); err != nil || !strings.Contains(string(text), " /var/lib/nfs/v4recovery ") {
-		t.Errorf("the clients of NFS 4 are not kept with the service: %v", err)
-	}
-	server.want(OK, "add-client", "client1", "server")
-	if _, err := os.Stat("/srv/state/.clumanager/nfs/statd/sm-ha/client1"); err != nil {
-		t.Error(err)
-	}
-	server.want(BadArguments, "add-client", "../../evil")
-	server.want(OK, "del-client", "client1", "server")
-	server.want(OK, "del-client", "client1", "server")
-	put(t, "/srv/state/.clumanager/nfs/statd/sm/client2", "")
-	server.want(OK, "stop")
-	if _, err := os.Stat("/srv/state/.clumanager/nfs/statd/sm-ha/client2"); err != nil {
-		t.Errorf("a client that holds locks is forgotten: %v", err)
-	}
-	if Alive(call(), statd) {
-		t.Error("rpc.statd goes on after stop")
-	}
-	if text, err := os.ReadFile("/proc/self/mountinfo"); err != nil || strings.Contains(string(text), " /var/lib/nfs/v4recovery ") {
-		t.Errorf("the state is still mounted: %v", err)
-	}
-	server.want(OK, "stop")
-	for _, bad := range []string{"nfspath=../x", "nfspath=/abs", "path=relative", "statdport=99999", "krbhost=-x"} {
-		server.params = []string{"path=/srv/state", bad}
-		server.want(BadArguments, "start")
-	}
 }
 
 // libvirtRoom starts libvirtd with the drivers for QEMU and for tests.

@@ -1,0 +1,378 @@
+package agents
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// nfsd is the one NFS server of a node: the kernel's threads and the daemons of
+// nfs-utils. Where systemd runs, it owns the daemons (docs/adr/0052).
+type nfsd struct{ Machine }
+
+const (
+	varNFS = "/var/lib/nfs"
+	// nfsControl has the kernel's files for the server, nfsd(7).
+	nfsControl = "/proc/fs/nfsd"
+	// nfsRun has what the agents of this node tell each other about the server.
+	nfsRun = pidRoot + "/nfs"
+	// scopeFile has the server scope while an nfsserver runs.
+	scopeFile = nfsRun + "/scope"
+	// statdDropIn gives rpc.statd our options until the next boot.
+	statdDropIn = "/run/systemd/system/rpc-statd.service.d/haobox.conf"
+	// pipeFolder is where rpc_pipefs is mounted on a node without systemd.
+	pipeFolder = "/run/rpc_pipefs"
+
+	// nfsWait is for the daemons of the NFS server to appear or go. Our choice: they
+	// need a second or so.
+	nfsWait = 30 * time.Second
+	// nfsLimit bounds a start or stop of the server, and the wait for another agent that
+	// does one. Our choice: two of systemd's default limits, which then speak first.
+	nfsLimit = 3 * time.Minute
+)
+
+// The daemons, by their names in /proc/PID/comm.
+const (
+	kernelServer = "nfsd"
+	mountDaemon  = "rpc.mountd"
+	statDaemon   = "rpc.statd"
+	clientDaemon = "nfsdcld"
+)
+
+// nfsDaemons must run for exports to be served.
+var nfsDaemons = []string{kernelServer, mountDaemon, statDaemon}
+
+// nfsUnits are the units that nfs-utils has for the daemons.
+var nfsUnits = map[string]string{
+	kernelServer: "nfs-server.service", mountDaemon: "nfs-mountd.service",
+	statDaemon: "rpc-statd.service", clientDaemon: "nfsdcld.service",
+}
+
+// systemDaemons lists the running processes with one of these names that are the
+// kernel's threads or programs of the system. A name alone proves nothing: every
+// user can give his processes any.
+func systemDaemons(c *Call, names ...string) []Process {
+	return slices.DeleteFunc(Processes(c), func(p Process) bool {
+		if !slices.Contains(names, p.Command) || !Alive(c, p.PID) || c.foreign(p.PID) {
+			return true
+		}
+		exe, err := c.Env.FS.Readlink(procFile(p.PID, "exe"))
+		if err != nil {
+			return false // a thread of the kernel has none
+		}
+		dir, file := path.Split(strings.TrimSuffix(exe, " (deleted)"))
+		return file != p.Command || !slices.Contains([]string{"/usr/sbin/", "/usr/bin/", "/sbin/", "/bin/"}, dir)
+	})
+}
+
+// nfsMissing lists those of the daemons that do not run.
+func nfsMissing(c *Call, names ...string) []string {
+	running := systemDaemons(c, names...)
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		if name == kernelServer {
+			return nfsThreads(c) > 0
+		}
+		return slices.ContainsFunc(running, func(p Process) bool { return p.Command == name })
+	})
+}
+
+// nfsRunning lists those of the daemons that run.
+func nfsRunning(c *Call, names ...string) []string {
+	missing := nfsMissing(c, names...)
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(missing, name) })
+}
+
+// nfsCheck fails with a code if one of the daemons does not run.
+func nfsCheck(c *Call, code int, names ...string) (err error) {
+	for _, name := range nfsMissing(c, names...) {
+		c.absentf("NFS daemon %s is not running.", name)
+		err = Quiet(code)
+	}
+	return err
+}
+
+// nfsThreads is the number of the server's threads in this network namespace. The
+// kernel does not answer while a stop of the server waits for a dead disk.
+func nfsThreads(c *Call) int {
+	text, ok := within(c, QueryLimit, func() string { return c.read(nfsControl + "/threads") })
+	if !ok {
+		c.warn(platform.Silent(fmt.Errorf("the kernel does not say within %v whether the NFS server runs", QueryLimit)))
+	}
+	n, _ := strconv.Atoi(strings.TrimSpace(text)) // there is no such file without the server's module
+	return n
+}
+
+// tellKernel writes one word to a file of the kernel.
+func tellKernel(c *Call, file, word string) error {
+	err, ok := within(c, QueryLimit, func() error {
+		f, err := c.Env.FS.OpenFile(file, os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		escape := strings.NewReplacer(`\`, `\134`, " ", `\040`, "\t", `\011`, "\n", `\012`) // as in the mount table
+		_, err = io.WriteString(f, escape.Replace(word)+"\n")
+		return err
+	})
+	if !ok {
+		return fmt.Errorf("write %s to %s: no answer within %v", word, file, QueryLimit)
+	}
+	return err
+}
+
+// alone runs f while no other agent of this node changes the server: several
+// services may arrive at the same time.
+func (n nfsd) alone(ctx context.Context, c *Call, f func() error) error {
+	const file = nfsRun + "/lock"
+	if err := c.Env.FS.MkdirAll(nfsRun, 0o755); err != nil {
+		return err
+	}
+	made, err := c.Env.FS.OpenFile(file, appendFlags, 0o600)
+	if err != nil {
+		return err
+	}
+	c.warn(made.Close())
+	var release func()
+	limit := c.Budget(nfsLimit)
+	if !c.Poll(ctx, pollInterval, limit, func() bool { release, err = n.Hold(c.Env.FS.Path(file)); return err == nil }) {
+		return platform.Silent(fmt.Errorf("waited %v for another agent that changes the NFS server: %s: %w", limit, file, err))
+	}
+	defer release()
+	return f()
+}
+
+func hasSystemd(c *Call) bool { return c.exists("/run/systemd/system") }
+
+// systemctl starts or stops the units of daemons, in one transaction.
+func (nfsd) systemctl(ctx context.Context, c *Call, verb string, names []string) error {
+	args := []string{verb, "--"}
+	for _, name := range names {
+		args = append(args, nfsUnits[name])
+	}
+	if verb == "start" && slices.Contains(names, statDaemon) {
+		// This runs once in a boot, and ends lockd's grace period if the node itself has
+		// no clients. So it must be over before a grace period of ours begins.
+		args = append(args, "rpc-statd-notify.service")
+	}
+	return c.Must(ctx, c.Budget(nfsLimit), "systemctl", args...)
+}
+
+// start starts daemons, and waits for them.
+func (n nfsd) start(ctx context.Context, c *Call, names ...string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	c.Infof("Starting NFS daemons: %s", strings.Join(names, ", "))
+	var err error
+	if hasSystemd(c) {
+		err = n.systemctl(ctx, c, "start", names)
+	} else {
+		err = n.startByHand(ctx, c, nfsMissing(c, names...))
+	}
+	// The unit stays active when somebody has ended the threads.
+	if err == nil && slices.Contains(names, kernelServer) && nfsThreads(c) == 0 {
+		err = n.setThreads(ctx, c, 0)
+	}
+	if err != nil {
+		return err
+	}
+	if !c.Poll(ctx, pollInterval, nfsWait, func() bool { names = nfsMissing(c, names...); return len(names) == 0 }) {
+		return Fail(Generic, "NFS daemon %s is not running %v after its start; its messages are in the system log", names[0], nfsWait)
+	}
+	return nil
+}
+
+// startByHand does what the units would do, except for the kernel's threads.
+func (nfsd) startByHand(ctx context.Context, c *Call, names []string) error {
+	var steps [][]string
+	if len(systemDaemons(c, "rpcbind")) == 0 { // rpc.statd ends without a word if it cannot register there
+		steps = append(steps, []string{"rpcbind"})
+	}
+	if slices.Contains(names, statDaemon) {
+		steps = append(steps, append([]string{statDaemon, "--no-notify"}, statdOptions(c)...))
+	}
+	if !c.exists(nfsControl + "/threads") {
+		steps = append(steps, []string{"mount", "-t", "nfsd", "nfsd", nfsControl})
+	}
+	if slices.Contains(names, clientDaemon) {
+		if !c.exists(pipeFolder + "/nfsd") {
+			c.warn(c.Env.FS.MkdirAll(pipeFolder, 0o755))
+			steps = append(steps, []string{"mount", "-t", "rpc_pipefs", "sunrpc", pipeFolder})
+		}
+		steps = append(steps, []string{clientDaemon, "-p", pipeFolder})
+	}
+	if slices.Contains(names, mountDaemon) {
+		steps = append(steps, []string{mountDaemon})
+	}
+	for _, words := range steps {
+		if err := c.Must(ctx, QueryLimit, words[0], words[1:]...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stop stops daemons, also those that systemd did not start, and sees that they are gone.
+func (n nfsd) stop(ctx context.Context, c *Call, names ...string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	if hasSystemd(c) {
+		c.warn(n.systemctl(ctx, c, "stop", names))
+	}
+	if slices.Contains(names, kernelServer) {
+		if err := n.endThreads(ctx, c); err != nil {
+			return err
+		}
+	}
+	for _, p := range systemDaemons(c, slices.DeleteFunc(slices.Clone(names), func(s string) bool { return s == kernelServer })...) {
+		if err := n.Kill(p.PID, SIGTERM); err != nil && Alive(c, p.PID) {
+			return Fail(Generic, "end %s (process %d): %w", p.Command, p.PID, err)
+		}
+	}
+	if !c.Poll(ctx, pollInterval, nfsWait, func() bool { names = nfsRunning(c, names...); return len(names) == 0 }) {
+		return Fail(Generic, "NFS daemon %s still runs %v after its stop", names[0], nfsWait)
+	}
+	return nil
+}
+
+// repair starts daemons again that have died beside a running server.
+func (n nfsd) repair(ctx context.Context, c *Call, names ...string) error {
+	return n.alone(ctx, c, func() error {
+		if nfsThreads(c) == 0 {
+			// Clients must not reach a new server before its exports are back.
+			return Fail(Generic, "%s: the NFS server has stopped; the whole service must restart", c.Instance())
+		}
+		return n.start(ctx, c, nfsMissing(c, names...)...)
+	})
+}
+
+// endThreads ends the kernel's server. The exports and the daemons stay.
+func (nfsd) endThreads(ctx context.Context, c *Call) error {
+	if nfsThreads(c) == 0 {
+		return nil
+	}
+	return c.Must(ctx, c.Budget(nfsLimit), "rpc.nfsd", "0")
+}
+
+// setThreads starts the kernel's server, or changes the one that runs. A count of 0 means
+// that of nfs.conf(5). Each time, the kernel takes the caller's host name as the server
+// scope; the option --scope of rpc.nfsd does the same, but only since nfs-utils 2.6.3.
+func (nfsd) setThreads(ctx context.Context, c *Call, count int) error {
+	words := []string{"rpc.nfsd"}
+	if count > 0 {
+		words = append(words, strconv.Itoa(count))
+	}
+	if scope := c.read(scopeFile); scope != "" {
+		words = append([]string{"unshare", "--uts", "sh", "-c", `echo "$0" >/proc/sys/kernel/hostname && exec "$@"`, scope}, words...)
+	}
+	return c.Must(ctx, c.Budget(nfsLimit), words[0], words[1:]...)
+}
+
+// statdOptions make rpc.statd call "nfsserver.sh add-client" before lockd grants a
+// client its first lock (rpc.statd(8), "High-availability callouts").
+func statdOptions(c *Call) (options []string) {
+	callouts := []string{"/usr/share/cluster/nfsserver.sh", "/usr/lib/ocf/resource.d/haobox/nfsserver"}
+	if i := slices.IndexFunc(callouts, c.exists); i >= 0 {
+		options = []string{"-H", c.Env.FS.Path(callouts[i])}
+	} else {
+		c.Warnf("nfsserver.sh is not installed, so clients of NFS version 3 lose their locks if this node fails")
+	}
+	if p := c.Param("statdport"); p != "" {
+		options = append(options, "-p", p)
+	}
+	return options
+}
+
+// prepareStatd gives rpc.statd our options for its next start. It returns the daemon's
+// name if it runs without them now.
+func (nfsd) prepareStatd(ctx context.Context, c *Call) (outdated []string, err error) {
+	program, err := c.Find(statDaemon)
+	if err != nil {
+		return nil, err
+	}
+	options := strings.Join(statdOptions(c), " ")
+	for _, p := range systemDaemons(c, statDaemon) {
+		if strings.Contains(strings.ReplaceAll(c.read(procFile(p.PID, "cmdline")), "\x00", " "), options+" ") {
+			return nil, nil
+		}
+		outdated = []string{statDaemon}
+	}
+	text := "# Written by haobox; see nfsserver.sh(8).\n[Service]\nExecStart=\nExecStart=" + program + " " + options + "\n"
+	if !hasSystemd(c) || c.read(statdDropIn) == text {
+		return outdated, nil
+	}
+	if err := c.write(statdDropIn, text, 0o644); err != nil {
+		return nil, err
+	}
+	if err := c.Must(ctx, c.Budget(nfsLimit), "systemctl", "daemon-reload"); err != nil {
+		c.warn(c.Env.FS.Remove(statdDropIn)) // so that the next start tries again
+		return nil, err
+	}
+	return outdated, nil
+}
+
+// stateFolder makes a folder below the top of a file system, and opens it. Other users and
+// NFS clients may write there, so no part of the way may be a link.
+func stateFolder(c *Call, top, dir string) (*os.Root, error) {
+	root, err := c.Env.FS.OpenRoot(top)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	way := ""
+	for part := range strings.SplitSeq(path.Clean(dir), "/") {
+		way = path.Join(way, part)
+		if info, err := root.Lstat(way); err == nil && info.IsDir() {
+			continue
+		}
+		if err := root.Mkdir(way, 0o755); err != nil {
+			return nil, fmt.Errorf("make the folder %s, which must not be a link: %w", path.Join(top, way), err)
+		}
+		if err := root.Chmod(way, 0o755); err != nil { // whatever the umask
+			return nil, err
+		}
+	}
+	return root.OpenRoot(way)
+}
+
+// isBound reports whether something is mounted on a folder below varNFS.
+func isBound(c *Call, dir string) bool {
+	mounts, err := Mounts(c)
+	return err == nil && at(mounts, c.Env.FS.Path(path.Join(c.real(varNFS), dir))) != nil
+}
+
+// bindState mounts the folder from, below top, on a folder below varNFS. All of varNFS
+// cannot move: it has the table of exports, and on RHEL rpc_pipefs.
+func bindState(ctx context.Context, c *Call, top, from, dir string) error {
+	if isBound(c, dir) {
+		return nil
+	}
+	for _, f := range [][2]string{{top, from}, {varNFS, dir}} {
+		root, err := stateFolder(c, f[0], f[1])
+		if err != nil {
+			return err
+		}
+		c.warn(root.Close())
+	}
+	source, target := c.Env.FS.Path(path.Join(top, from)), c.Env.FS.Path(path.Join(varNFS, dir))
+	if c.exists("/sys/fs/selinux/enforce") {
+		c.warn(c.Must(ctx, QueryLimit, "chcon", "-R", "--reference="+target, "--", source))
+	}
+	return c.Must(ctx, QueryLimit, "mount", "--bind", "--", source, target)
+}
+
+func unbindState(ctx context.Context, c *Call, dir string) error {
+	if !isBound(c, dir) {
+		return nil
+	}
+	return c.Must(ctx, QueryLimit, "umount", noLook, "--", c.Env.FS.Path(path.Join(c.real(varNFS), dir)))
+}
