@@ -158,7 +158,8 @@ func (m *machine) request(ctx context.Context, in *rgmctl.Request) (any, error) 
 	if in.Service == "" || len(in.Service) > maxName {
 		return nil, ctl.Refuse(http.StatusBadRequest, fmt.Errorf("a service's name has 1 to %d bytes", maxName))
 	}
-	a, err := m.ask(ctx, rgm.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain, Force: in.Force})
+	a, err := m.ask(ctx, rgm.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain,
+		Force: in.Force})
 	return rgmctl.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason}, err
 }
 

@@ -127,7 +127,8 @@ func (l lvmAgent) look(ctx context.Context, c *Call) (*volumeGroup, error) {
 	}
 	attr, tags, lock := rows[0][0], rows[0][1], rows[0][2]
 	g := &volumeGroup{
-		clustered: attr[5] == 'c', shared: attr[5] == 's' || lock == "dlm" || lock == "sanlock", partial: attr[3] == 'p', systemID: rows[0][3],
+		clustered: attr[5] == 'c', shared: attr[5] == 's' || lock == "dlm" || lock == "sanlock", partial: attr[3] == 'p',
+		systemID: rows[0][3],
 	}
 	for _, t := range list(tags) {
 		if strings.HasPrefix(t, pairPrefix) {
@@ -233,7 +234,8 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 		return c.Must(ctx, ActionLimit, l.change(c), "-aey", what)
 	case g.clustered:
 		if o, err := c.Exec(ctx, QueryLimit, "clvmd", "-V"); err != nil || !o.OK() {
-			return Fail(Generic, "HA LVM:  Improper setup detected: %s is clustered and clvmd is not here; convert it: vgchange --lock-type dlm %s",
+			return Fail(Generic,
+				"HA LVM:  Improper setup detected: %s is clustered and clvmd is not here; convert it: vgchange --lock-type dlm %s",
 				vg, vg)
 		}
 		return c.Must(ctx, ActionLimit, l.change(c), "-aey", what)

@@ -290,7 +290,8 @@ func ExamineLVM(ctx context.Context, env platform.Env, m Machine, params []Param
 	}
 	for _, other := range nodes {
 		if other != node && slices.Contains(entries, "@"+other) {
-			return "", fmt.Errorf(`this node can activate it while %s uses it; remove "@%[1]s" from activation/volume_list in lvm.conf`, other)
+			return "", fmt.Errorf(`this node can activate it while %s uses it; remove "@%[1]s" from activation/volume_list in lvm.conf`,
+				other)
 		}
 	}
 	for _, t := range g.tags {

@@ -213,7 +213,8 @@ func (v *validator) watchdog(c *Config) {
 	q := c.Quorumd
 	switch least, ring := MinWatchdog(q.Interval, q.TKO), ringRecovery(c.Totem, q); {
 	case q.WatchdogTimeout < least:
-		v.err(q.Elem, "watchdog_timeout", "a timeout of %v would reset healthy nodes: qdiskd refuses less than %v", q.WatchdogTimeout, least)
+		v.err(q.Elem, "watchdog_timeout", "a timeout of %v would reset healthy nodes: qdiskd refuses less than %v",
+			q.WatchdogTimeout, least)
 	case q.WatchdogTimeout < ring:
 		v.warn(q.Elem, "watchdog_timeout", "a new membership takes up to %v: without the disk, all nodes may be reset meanwhile", ring)
 	}

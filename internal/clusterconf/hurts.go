@@ -611,7 +611,8 @@ func (h *hurtView) noAgent(say sayFunc) {
 			say(r.Elem, "", "there is no agent for %s on this machine (%s): its service cannot start; %s", r.Rule.Type, r.Rule.Agent, use)
 		}
 		if a, ok := restree.ParseOCFAgent(r.Value("agent")); ok && r.Rule.Type == "ocf" && !h.opt.HasResource(a.File()) {
-			say(r.Elem, "agent", "there is no agent %s on this machine: its service cannot start; correct the name, or install it", a.File())
+			say(r.Elem, "agent", "there is no agent %s on this machine: its service cannot start; correct the name, or install it",
+				a.File())
 		}
 	}
 }

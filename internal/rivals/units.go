@@ -119,7 +119,8 @@ func (s *survey) running(c *Claim, f *agents.Family, owners map[string][]string)
 	}
 	for _, u := range f.Triggers {
 		if !u.Down() {
-			s.add(rgm.FoundWarning, owners[u.Name], "systemctl stop "+word(u.Name), "%s is active on %s: it can trigger a second copy of %s",
+			s.add(rgm.FoundWarning, owners[u.Name], "systemctl stop "+word(u.Name),
+				"%s is active on %s: it can trigger a second copy of %s",
 				u.Name, s.Name, c.Resource)
 		}
 	}

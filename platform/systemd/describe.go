@@ -60,8 +60,9 @@ func (c *conn) describe(ctx context.Context, name string) (platform.Unit, error)
 	p := properties(all)
 	tested, _ := p["ConditionTimestamp"].(uint64)
 	u := platform.Unit{
-		Name: p.text("Id"), Load: p.text("LoadState"), Active: p.text("ActiveState"), Sub: p.text("SubState"), File: p.text("UnitFileState"),
-		Job: jobID(p["Job"]) != 0, Skipped: tested != 0 && p["ConditionResult"] == false,
+		Name: p.text("Id"), Load: p.text("LoadState"), Active: p.text("ActiveState"), Sub: p.text("SubState"),
+		File: p.text("UnitFileState"),
+		Job:  jobID(p["Job"]) != 0, Skipped: tested != 0 && p["ConditionResult"] == false,
 		OneShot: p.text("Type") == "oneshot", NoKill: p["SendSIGKILL"] == false,
 		Parts:       p.units("ConsistsOf", "BoundBy", "PropagatesStopTo", "Triggers"),
 		TriggeredBy: p.units("TriggeredBy"),
