@@ -26,8 +26,8 @@ func TestEnv_LogsBelowTheRoot(t *testing.T) {
 	defer log.Close()
 	t.Setenv(host.RootVariable, root)
 	env := host.Env()
+	defer host.End(env) // only after the line has come: End does not wait long for it
 	env.Log.Info("a line of a test")
-	host.End(env)
 
 	_ = log.SetReadDeadline(time.Now().Add(platformtest.Patience))
 	line := make([]byte, 1024)
