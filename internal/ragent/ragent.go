@@ -88,11 +88,12 @@ func (s *said) note(level slog.Level, text string) {
 	}
 }
 
-// reason is why the job failed.
+// reason is why the job failed, without secrets. They are hidden only here, because
+// that is slow and an agent may print megabytes.
 func (j Job) reason() string {
 	j.said.mu.Lock()
 	defer j.said.mu.Unlock()
-	return j.said.text
+	return j.hide(j.said.text)
 }
 
 // hide returns a text without the values of secret parameters, which agents print.
@@ -529,7 +530,7 @@ func (j Job) note(line string, native bool) (level slog.Level, text string, tagg
 		who += ":" + j.Name
 	}
 	text = "[" + who + "] " + text
-	j.said.note(level, j.hide(text))
+	j.said.note(level, text)
 	return level, text, tagged
 }
 
