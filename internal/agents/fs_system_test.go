@@ -16,6 +16,7 @@ import (
 
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/testskip"
@@ -25,7 +26,7 @@ import (
 func realEnv(t *testing.T) *platformtest.Env {
 	t.Helper()
 	env := platformtest.NewEnv(t)
-	env.Env.FS, env.Env.Runner, env.Env.Clock = hostFS(), proc.Runner{}, platform.SystemClock{}
+	env.Env.FS, env.Env.Runner, env.Env.Clock = host.NewFS(""), proc.Runner{}, platform.SystemClock{}
 	return env
 }
 

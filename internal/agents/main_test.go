@@ -8,7 +8,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
@@ -46,6 +45,3 @@ func privateMounts() {
 	args := append([]string{"unshare", "--mount", "--", exe}, os.Args[1:]...)
 	_ = syscall.Exec(unshare, args, append(os.Environ(), mountsVariable+"=1"))
 }
-
-// hostFS is the file system of the machine itself.
-func hostFS() platform.FS { return host.NewFS("") }
