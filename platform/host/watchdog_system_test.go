@@ -74,6 +74,24 @@ func TestDevice_LivesWhileFed(t *testing.T) {
 	}
 }
 
+// TestDevice_Range: the kernel tells the range of timeouts without arming the device, and
+// one beyond it becomes the nearest.
+func TestDevice_Range(t *testing.T) {
+	needWatchdog(t)
+	info, err := host.InspectWatchdog(host.NewFS(""), host.WatchdogPath)
+	if want := (host.WatchdogInfo{Idle: true, Min: time.Second, Max: 65535 * time.Second}); err != nil || info != want {
+		t.Fatalf("softdog is %+v, want %+v: %v", info, want, err)
+	}
+	d, err := host.OpenWatchdog(host.WatchdogPath, info.Max+time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	armed, err := host.InspectWatchdog(host.NewFS(""), host.WatchdogPath)
+	if err = errors.Join(err, d.Stop()); err != nil || armed.Idle || d.Timeout() != info.Max {
+		t.Errorf("armed, it is %+v with a timeout of %v: %v", armed, d.Timeout(), err)
+	}
+}
+
 // TestDevice_OutlivesItsOwner: a process that is killed, or that abandons the
 // watchdog, leaves it armed, so that the machine goes down; who opens it next may
 // disarm it, which keeps this one up.
