@@ -31,6 +31,7 @@ func NFSExport(m Machine) *Agent {
 	return &Agent{
 		Type: "nfsexport",
 		Start: func(ctx context.Context, c *Call) error {
+			n.hold(ctx, c) // until rgmanager ends, because other services may use the server
 			return n.alone(ctx, c, func() error { return n.start(ctx, c, nfsMissing(c, nfsDaemons...)...) })
 		},
 		// The clients below have been unexported, and other services may use the server.

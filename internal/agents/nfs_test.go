@@ -216,6 +216,55 @@ func TestNFSServer_TheNodesOwn(t *testing.T) {
 	}
 }
 
+// TestNFS_Shutdown: a start takes the units away from a shutdown, and only the stop of nfsserver gives them back.
+func TestNFS_Shutdown(t *testing.T) {
+	t.Parallel()
+	hold := []string{"hold nfs-server.service[nfs-mountd.service rpc-statd.service nfsdcld.service]"}
+	for _, tc := range []struct {
+		name   string
+		agent  func(Machine) *Agent
+		action string
+		want   []string
+	}{
+		{"start of nfsserver", NFSServer, "start", hold},
+		{"start of nfsexport", NFSExport, "start", hold},
+		{"stop of nfsserver", NFSServer, "stop",
+			[]string{"release", "stop nfs-server.service", "stop nfs-mountd.service", "stop rpc-statd.service"}},
+		{"stop of nfsexport", NFSExport, "stop", nil},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			n, systemd := newNFSNode(t), &units{}
+			n.machine.Units = systemd
+			n.bind(attachedLists+"/nfsserver:x", "nfsdcltrack", "v4recovery")
+			for _, file := range []string{"/run/systemd/system/x", "/srv/x", nameFile} {
+				write(t, n.Env, file, "")
+			}
+			if tc.action == "start" { // of a server that runs already
+				for pid, name := range map[string]string{"17": statDaemon, "18": mountDaemon} {
+					write(t, n.Env, "proc/"+pid+"/comm", name+"\n")
+					write(t, n.Env, "proc/"+pid+"/stat", pid+" ("+name+") S 2 0")
+				}
+			}
+			if code := do(t, n.Env, tc.agent(n.machine), RGManager, tc.action, 0, "path=/srv"); code != OK {
+				t.Errorf("status %d\n%s%s", code, n.Stdout, n.Stderr)
+			}
+			if d := cmp.Diff(tc.want, systemd.calls); d != "" {
+				t.Errorf("calls (-want +got):\n%s", d)
+			}
+		})
+	}
+}
+
+// bind puts folders below varNFS into the mount table.
+func (n *nfsNode) bind(dirs ...string) {
+	var text string
+	for _, dir := range dirs {
+		text += "30 1 8:16 /state " + n.FS.Path(varNFS+"/"+dir) + " rw - ext4 /dev/sdb rw\n"
+	}
+	write(n.t, n.Env, mountTable, text)
+}
+
 // TestNFS_Release: the kernel frees a file system, and only one that still has files of version 4 costs a restart.
 func TestNFS_Release(t *testing.T) {
 	t.Parallel()

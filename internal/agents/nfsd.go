@@ -151,13 +151,32 @@ func (n nfsd) alone(ctx context.Context, c *Call, f func() error) error {
 
 func hasSystemd(c *Call) bool { return c.exists("/run/systemd/system") }
 
-// systemctl starts or stops the units of daemons, in one transaction.
-func (nfsd) systemctl(ctx context.Context, c *Call, verb string, names []string) error {
-	args := []string{verb, "--"}
+// hold keeps a shutdown from stopping the server while the addresses of its services are up.
+func (n nfsd) hold(ctx context.Context, c *Call) {
+	if hasSystemd(c) {
+		holdUnit(ctx, c, n.Units, nfsUnits[kernelServer], []string{nfsUnits[mountDaemon], nfsUnits[statDaemon], nfsUnits[clientDaemon]})
+	}
+}
+
+// stopUnits stops the units of daemons. In a shutdown, systemctl could wait for the end of rgmanager.
+func (n nfsd) stopUnits(ctx context.Context, c *Call, names []string) {
+	ctx, cancel := context.WithTimeout(ctx, c.Budget(nfsLimit))
+	defer cancel()
+	if slices.Contains(names, kernelServer) {
+		c.warn(n.Units.Release(ctx, nfsUnits[kernelServer]))
+	}
+	for _, name := range names {
+		c.warn(n.Units.Stop(ctx, nfsUnits[name]))
+	}
+}
+
+// startUnits starts the units of daemons, in one transaction.
+func (nfsd) startUnits(ctx context.Context, c *Call, names []string) error {
+	args := []string{"start", "--"}
 	for _, name := range names {
 		args = append(args, nfsUnits[name])
 	}
-	if verb == "start" && slices.Contains(names, statDaemon) {
+	if slices.Contains(names, statDaemon) {
 		// This runs once in a boot, and ends lockd's grace period if the node itself has
 		// no clients. So it must be over before a grace period of ours begins.
 		args = append(args, "rpc-statd-notify.service")
@@ -173,7 +192,7 @@ func (n nfsd) start(ctx context.Context, c *Call, names ...string) error {
 	c.Infof("Starting NFS daemons: %s", strings.Join(names, ", "))
 	var err error
 	if hasSystemd(c) {
-		err = n.systemctl(ctx, c, "start", names)
+		err = n.startUnits(ctx, c, names)
 	} else {
 		err = n.startByHand(ctx, c, nfsMissing(c, names...))
 	}
@@ -226,7 +245,7 @@ func (n nfsd) stop(ctx context.Context, c *Call, names ...string) error {
 		return nil
 	}
 	if hasSystemd(c) {
-		c.warn(n.systemctl(ctx, c, "stop", names))
+		n.stopUnits(ctx, c, names)
 	}
 	if slices.Contains(names, kernelServer) {
 		if err := n.endThreads(ctx, c); err != nil {

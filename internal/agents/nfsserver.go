@@ -68,6 +68,7 @@ func pathLocal(p string) bool {
 func (nfsServer) ours(c *Call) bool { return isBound(c, attachedList(c)) }
 
 func (n nfsServer) start(ctx context.Context, c *Call) error {
+	n.server.hold(ctx, c)
 	if n.status(ctx, c) == nil {
 		return nil
 	}

@@ -153,7 +153,7 @@ func (s systemdAgent) start(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	s.hold(ctx, c, f)
+	holdUnit(ctx, c, s.u, f.Unit.Name, unitNames(f.Parts))
 	unit := f.Unit.Name
 	if f.faulty() == nil {
 		c.Debugf("%s is active already", unit)
@@ -182,11 +182,11 @@ func (s systemdAgent) start(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// hold leaves the stop at a shutdown to the cluster. A unit works without that.
-func (s systemdAgent) hold(ctx context.Context, c *Call, f *Family) {
+// holdUnit leaves the stop at a shutdown to the cluster. A unit works without that.
+func holdUnit(ctx context.Context, c *Call, u Units, unit string, parts []string) {
 	ctx, cancel := context.WithTimeout(ctx, stateLimit)
 	defer cancel()
-	loose, err := s.u.Hold(ctx, f.Unit.Name, unitNames(f.Parts))
+	loose, err := u.Hold(ctx, unit, parts)
 	if err != nil {
 		c.Warnf("%v; a shutdown may stop it before its turn", err)
 	}
