@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -193,8 +194,38 @@ func (l lvmAgent) allActive(c *Call, g *volumeGroup) error {
 	return nil
 }
 
-// spare matches the hidden volumes that a group can do without: lvm(8), "Valid names".
-var spare = regexp.MustCompile(`_(rimage|rmeta|mimage|mlog|pmspare)`)
+// Names of hidden volumes: lvm(8), "Valid names".
+var (
+	// spare matches those that a group can do without, if enough others are left.
+	spare = regexp.MustCompile(`_(rimage|rmeta|mimage|mlog|pmspare)`)
+	// legName has the name of a mirror or RAID volume, and the number of one of its legs.
+	legName = regexp.MustCompile(`^\[(.+)_(?:rimage|rmeta|mimage)_(\d+)\]$`)
+)
+
+// survives reports whether a volume with a missing disk still has all its data, lvmraid(7).
+// missing says for each of its legs whether that lacks a disk.
+func survives(segtype string, missing map[int]bool) bool {
+	lost, pair := 0, false
+	for leg := range missing {
+		if missing[leg] {
+			lost++
+			pair = pair || missing[leg^1] // raid10 mirrors leg 0 on leg 1, leg 2 on leg 3, and so on
+		}
+	}
+	switch kind, _, _ := strings.Cut(segtype, "_"); kind {
+	case "linear", "striped", "raid0":
+		return false
+	case "mirror", "raid1":
+		return lost < len(missing)
+	case "raid4", "raid5":
+		return lost <= 1
+	case "raid6":
+		return lost <= 2
+	case "raid10":
+		return !pair
+	}
+	return true // pools and caches: their hidden volumes tell
+}
 
 // whole fails if this node lacks a disk with data of which there is no other copy.
 func (l lvmAgent) whole(ctx context.Context, c *Call, g *volumeGroup) error {
@@ -203,9 +234,18 @@ func (l lvmAgent) whole(ctx context.Context, c *Call, g *volumeGroup) error {
 	}
 	rows, err := l.report(ctx, c, "lvs", []string{"lv_name", "segtype", "lv_health_status"}, "-a")
 	for _, f := range rows {
-		single := f[1] == "linear" || f[1] == "striped" || strings.HasPrefix(f[1], "raid0")
-		if f[2] == "partial" && single && !spare.MatchString(f[0]) {
-			return Fail(Generic, "HA LVM:  A disk of %s/%s is missing on this node", c.Param("vg_name"), strings.Trim(f[0], "[]"))
+		if f[2] != "partial" || spare.MatchString(f[0]) {
+			continue
+		}
+		name, missing := strings.Trim(f[0], "[]"), map[int]bool{}
+		for _, hidden := range rows {
+			if m := legName.FindStringSubmatch(hidden[0]); m != nil && m[1] == name {
+				leg, _ := strconv.Atoi(m[2]) // digits
+				missing[leg] = missing[leg] || hidden[2] == "partial"
+			}
+		}
+		if !survives(f[1], missing) {
+			return Fail(Generic, "HA LVM:  A disk of %s/%s is missing on this node", c.Param("vg_name"), name)
 		}
 	}
 	return err

@@ -173,7 +173,7 @@ func TestLVM_Ownership(t *testing.T) {
 	const (
 		pair    = "haobox:two=cnode2"
 		thin    = "  pool|twi---tz--||thin,pool\n  backup|Vwi---tz-k||thin,sparse\n  unused|Cwi---C---||cache,pool\n"
-		mirror  = "  lv|mirror|partial\n  [lv_mimage_1]|linear|partial\n"
+		mirror  = "  lv|mirror|partial\n  [lv_mimage_0]|linear|\n  [lv_mimage_1]|linear|partial\n"
 		partial = "wz-pn-"
 	)
 	listed, paced := volumeList(`["root","@cnode2"]`), onNodeVariable+"=cnode2"
@@ -330,6 +330,31 @@ func TestLVM_Ownership(t *testing.T) {
 				t.Errorf("no %q in the calls:\n%s", tc.call, calls)
 			}
 		})
+	}
+}
+
+// TestLVM_MissingLegs: vgreduce would destroy a volume that lacks too many legs. legs has an x for each missing one.
+func TestLVM_MissingLegs(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		segtype, legs string
+		want          int
+	}{
+		{"raid1", "x.x", OK}, {"raid1", "xx", Generic}, {"mirror", "xx", Generic},
+		{"raid5_ls", ".x.", OK}, {"raid5", "x.x", Generic}, {"raid4", "xx.", Generic},
+		{"raid6_zr", "xx...", OK}, {"raid6", "xxx..", Generic},
+		{"raid10", ".xx.", OK}, {"raid10", "..xx", Generic}, {"raid0_meta", ".x", Generic},
+	} {
+		m := lvmMachine{attr: "wz-pn-", id: nobody, local: "two", hidden: "  lv|" + tc.segtype + "|partial\n  [other_rimage_9]|linear|\n"}
+		image := map[bool]string{true: "mimage", false: "rimage"}[tc.segtype == "mirror"]
+		for i, leg := range tc.legs {
+			m.hidden += fmt.Sprintf("  [lv_%s_%d]|linear|%s\n", image, i, map[rune]string{'x': "partial"}[leg])
+		}
+		machine := m.install(t, nil)
+		got := do(t, m.env, LVM(machine), RGManager, "start", 0, "vg_name=vg")
+		if calls := words(m.env.Runner.Calls); got != tc.want || strings.Contains(calls, "vgreduce") != (tc.want == OK) {
+			t.Errorf("%s %s: status %d, want %d, after:\n%s", tc.segtype, tc.legs, got, tc.want, calls)
+		}
 	}
 }
 
