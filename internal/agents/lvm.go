@@ -29,8 +29,8 @@ const (
 	// udev may have a volume open for a moment after it was unmounted. Our choice.
 	lvmRetries = 10
 	lvmPause   = 500 * time.Millisecond
-	// claimedDir has a file for each group that a resource with lv_name has claimed since
-	// the boot. Its stop must also deactivate the volume's pool and snapshots.
+	// claimedDir has a file for each resource with lv_name that has a group for itself. Its stop
+	// must also deactivate the volume's pool and snapshots, even if LVM no longer finds them.
 	claimedDir = "/run/cluster/lvm/"
 )
 
@@ -48,7 +48,11 @@ type volumeGroup struct {
 }
 
 // volume is a logical volume. lvs(8), "Notes", explains attr.
-type volume struct{ name, attr, layout string }
+type volume struct {
+	name, attr, layout string
+	// snapshot says that its origin is a volume of the service. attr does not tell that of a thin one.
+	snapshot bool
+}
 
 // active also holds for a volume that is suspended, as it is while a snapshot is taken.
 func (v volume) active() bool { return v.attr[4] != '-' }
@@ -56,7 +60,12 @@ func (v volume) active() bool { return v.attr[4] != '-' }
 // needed reports whether the volume must be active for a service. Pools and snapshots
 // follow the volumes that use them, and LVM itself skips some volumes.
 func (v volume) needed() bool {
-	return !strings.Contains("tdsS", v.attr[:1]) && !slices.Contains(list(v.layout), "pool") && v.attr[9] != 'k'
+	return !v.snapshot && !strings.Contains("tdsS", v.attr[:1]) && !slices.Contains(list(v.layout), "pool") && v.attr[9] != 'k'
+}
+
+// single reports whether the group has nothing but the resource, with its pools and snapshots.
+func (g *volumeGroup) single() bool {
+	return !g.shared && !g.clustered && !slices.ContainsFunc(g.others, volume.needed)
 }
 
 // volumeNames returns the names of the volumes that fit.
@@ -149,13 +158,16 @@ func (l lvmAgent) lookInside(ctx context.Context, c *Call, g *volumeGroup) error
 	if g.listed {
 		return nil
 	}
-	rows, err := l.report(ctx, c, "lvs", []string{"lv_name", "lv_attr", "lv_tags", "lv_layout"})
+	rows, err := l.report(ctx, c, "lvs", []string{"lv_name", "lv_attr", "lv_tags", "lv_layout", "origin"})
 	if err != nil {
 		return err
 	}
 	lv := c.Param("lv_name")
+	parse := func(f []string) volume { return volume{name: f[0], attr: f[1] + "----------", layout: f[3]} }
 	for _, f := range rows {
-		switch v := (volume{f[0], f[1] + "----------", f[3]}); {
+		v := parse(f)
+		v.snapshot = slices.ContainsFunc(rows, func(o []string) bool { return o[0] == f[4] && (o[0] == lv || lv == "" && parse(o).needed()) })
+		switch {
 		case lv == "":
 			g.volumes = append(g.volumes, v)
 		case lv == v.name:
@@ -283,10 +295,8 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 	if err := l.claim(ctx, c, g); err != nil {
 		return err
 	}
-	if c.Param("lv_name") != "" {
-		if err := c.write(claimedDir+vg, "", 0o644); err != nil {
-			return err
-		}
+	if err := l.noteClaim(c, g); err != nil {
+		return err
 	}
 	if err := l.alter(ctx, c, g, nil, l.change(c), "-ay", what); err != nil {
 		return Fail(Generic, "HA LVM:  Failed to activate %s: %w", what, err)
@@ -318,9 +328,19 @@ func (l lvmAgent) alter(ctx context.Context, c *Call, g *volumeGroup, options []
 	return c.Must(ctx, ActionLimit, program, args...)
 }
 
+func claimedFile(c *Call) string { return claimedDir + c.Param("vg_name") + ":" + c.Param("lv_name") }
+
+// noteClaim writes the resource's file in claimedDir, if it is to have one.
+func (l lvmAgent) noteClaim(c *Call, g *volumeGroup) error {
+	if c.Param("lv_name") == "" || !g.single() {
+		return nil
+	}
+	return c.write(claimedFile(c), "", 0o644)
+}
+
 // target is what a stop deactivates, and the program that does it.
 func (l lvmAgent) target(c *Call) (program, what string) {
-	if c.exists(claimedDir + c.Param("vg_name")) {
+	if c.exists(claimedFile(c)) {
 		return "vgchange", c.Param("vg_name")
 	}
 	return l.change(c), l.name(c)
@@ -441,6 +461,7 @@ func (l lvmAgent) stop(ctx context.Context, c *Call) error {
 	}
 	g, err := l.look(ctx, c)
 	if err == nil {
+		c.warn(l.noteClaim(c, g)) // a person or the boot may have activated it
 		err = l.deactivate(ctx, c, g)
 	}
 	why := "LVM has left them"
@@ -452,7 +473,7 @@ func (l lvmAgent) stop(ctx context.Context, c *Call) error {
 	if err := l.unmap(ctx, c, why); err != nil {
 		return err
 	}
-	if err := c.Env.FS.Remove(claimedDir + c.Param("vg_name")); !errors.Is(err, fs.ErrNotExist) {
+	if err := c.Env.FS.Remove(claimedFile(c)); !errors.Is(err, fs.ErrNotExist) {
 		c.warn(err)
 	}
 	if err != nil {
@@ -486,7 +507,7 @@ func (l lvmAgent) status(ctx context.Context, c *Call) error {
 	case g.clustered && !g.shared:
 		return nil
 	}
-	active = active || slices.ContainsFunc(g.volumes, volume.active)
+	active = active || slices.ContainsFunc(g.volumes, volume.active) || g.single() && slices.ContainsFunc(g.others, volume.active)
 	if !active && len(l.wanted(c, g)) > 0 {
 		return Fail(NotRunning, "HA LVM:  %s is not active", l.name(c))
 	}

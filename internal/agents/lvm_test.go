@@ -176,6 +176,7 @@ func TestLVM_Ownership(t *testing.T) {
 		mirror  = "  lv|mirror|partial\n  [lv_mimage_0]|linear|\n  [lv_mimage_1]|linear|partial\n"
 		partial = "wz-pn-"
 	)
+	const unskipped = thin + "  copy|Vwi---tz--||thin,sparse|lv\n"
 	listed, paced := volumeList(`["root","@cnode2"]`), onNodeVariable+"=cnode2"
 	for _, tc := range []struct {
 		name string
@@ -267,6 +268,15 @@ func TestLVM_Ownership(t *testing.T) {
 			params: "lv_name=lv", do: "start status", after: "||cnode2 active", call: "lvchange -ay vg/lv"},
 		{name: "lv_name: its pool and snapshots stop too", m: lvmMachine{lists: listed, more: thin}, params: "lv_name=lv", do: "start stop",
 			after: "||", call: "vgchange -an vg\nlvchange --deltag cnode2 vg/lv"},
+		{name: "lv_name: also if somebody else has activated them", m: lvmMachine{id: "two", local: "two", active: true, more: thin},
+			params: "lv_name=lv", do: "stop", after: nobody + "||", call: "vgchange -an vg\n"},
+		{name: "lv_name: an active pool is not stopped", m: lvmMachine{lvTags: "cnode2", more: "  pool|twi-a-tz--||thin,pool\n"},
+			params: "lv_name=lv", do: "status", want: Generic, after: "||cnode2"},
+		{name: "lv_name: a thin snapshot that LVM does not skip", m: lvmMachine{lists: listed, more: unskipped}, params: "lv_name=lv",
+			do: "start status", after: "||cnode2 active"},
+		{name: "that need not be active", m: lvmMachine{lists: listed, more: unskipped}, do: "start status", after: "|cnode2| active"},
+		{name: "lv_name: a clone of another volume is a second one", params: "lv_name=lv", do: "start", want: Generic, after: "||",
+			m: lvmMachine{lists: listed, more: thin + "  clone|Vwi---tz--||thin,sparse|backup\n"}},
 		{name: "lv_name: a second volume", m: lvmMachine{lists: listed, more: "  b|-wi-a-----||linear\n"}, params: "lv_name=lv", do: "start",
 			want: Generic, after: "||"},
 		{name: "lv_name: a stop leaves that alone", m: lvmMachine{id: "two", local: "two", active: true, more: "  b|-wi-a-----||linear\n"},
@@ -355,6 +365,18 @@ func TestLVM_MissingLegs(t *testing.T) {
 		if calls := words(m.env.Runner.Calls); got != tc.want || strings.Contains(calls, "vgreduce") != (tc.want == OK) {
 			t.Errorf("%s %s: status %d, want %d, after:\n%s", tc.segtype, tc.legs, got, tc.want, calls)
 		}
+	}
+}
+
+// A second resource in the same group is refused. Its stop must not take the group from the first.
+func TestLVM_StopOfASecondResource(t *testing.T) {
+	t.Parallel()
+	m := lvmMachine{id: "two", local: "two"}
+	a := LVM(m.install(t, nil))
+	started := do(t, m.env, a, RGManager, "start", 0, "vg_name=vg", "lv_name=lv")
+	m.more = "  b|-wi-------||linear\n"
+	if stopped := do(t, m.env, a, RGManager, "stop", 0, "vg_name=vg", "lv_name=b"); started != OK || stopped != OK || !m.active {
+		t.Errorf("start %d, stop %d, state %q, after:\n%s", started, stopped, &m, words(m.env.Runner.Calls))
 	}
 }
 
