@@ -114,7 +114,7 @@ func (a address) ours(c *Call, n *platform.Network, have platform.LinkAddr) bool
 		return true
 	}
 	if name, _ := c.Env.FS.Readlink(a.noteFile()); name == l.Name { // the networks have changed since the start
-		return true
+		return a.prefer == "" || a.prefer == l.Name // else another resource has it, in another VRF
 	}
 	// Its interface may have lost its own address. Then a start could have made this entry.
 	return len(homes) == 0 && !l.Loopback && (a.prefer == "" || a.prefer == l.Name) &&
@@ -133,7 +133,7 @@ func (a address) find(c *Call, n *platform.Network) *platform.LinkAddr {
 
 // strayed reports whether an entry is one that an older release has made in a wider network.
 func (a address) strayed(n *platform.Network, have platform.LinkAddr) bool {
-	return a.prefer == "" && !n.Link(have.Link).Loopback && slices.ContainsFunc(n.Addrs, func(x platform.LinkAddr) bool {
+	return a.prefer == "" && a.bits < 0 && !n.Link(have.Link).Loopback && slices.ContainsFunc(n.Addrs, func(x platform.LinkAddr) bool {
 		return x.Link == have.Link && a.within(x) && x.Prefix.Bits() == have.Prefix.Bits()
 	})
 }

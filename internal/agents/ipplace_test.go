@@ -65,6 +65,7 @@ func TestIP_Interface(t *testing.T) {
 		{"lo has it, and there is no network", "lo=10.1.2.9/24", "address=10.1.2.9/24", ""},
 		{"another interface has it", "e1=10.1.2.9/24 e0=10.1.2.5/24", "address=10.1.2.9/24", "e0=10.1.2.9/24"},
 		{"another interface has it, and there is no network", "e1=10.1.2.9/32", "address=10.1.2.9", ""},
+		{"a wider network than the stated one has it", "e1=10.0.0.5/8 e1=10.1.2.9/8 e0=10.1.2.5/24", "address=10.1.2.9/24", "e0=10.1.2.9/24"},
 		{"another VRF has it", "e1=10.1.2.5/24 e1=10.1.2.9/24 e0=10.1.2.5/24", "address=10.1.2.9 prefer_interface=e0", "e0=10.1.2.9/24"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -114,6 +115,21 @@ func TestIP_StopAfterChanges(t *testing.T) {
 				t.Errorf("status %d with %s, want %s\n%s", got, w, tc.left, env.Stdout)
 			}
 		})
+	}
+}
+
+// TestIP_OneAddressInTwoVRFs: each resource has its own entry, although both write the same note.
+func TestIP_OneAddressInTwoVRFs(t *testing.T) {
+	t.Parallel()
+	const own = "e0=10.1.2.5/24 e1=10.1.2.5/24"
+	env, w := platformtest.NewEnv(t), wireWith(own)
+	for _, step := range [][3]string{
+		{"start", "e0", " e0=10.1.2.9/24"}, {"start", "e1", " e0=10.1.2.9/24 e1=10.1.2.9/24"}, {"stop", "e0", " e1=10.1.2.9/24"},
+	} {
+		got := do(t, env, w.agent(), OCF, step[0], 0, "address=10.1.2.9", "prefer_interface="+step[1])
+		if got != OK || w.String() != own+step[2] {
+			t.Fatalf("%s on %s: status %d with %s, want %s", step[0], step[1], got, w, own+step[2])
+		}
 	}
 }
 
