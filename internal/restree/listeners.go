@@ -45,13 +45,14 @@ func deltaListeners(old, now []*Node) {
 			if l.NeedStop {
 				continue
 			}
-			if !slices.Equal(l.addresses(), r.addresses()) {
+			changed := !slices.Equal(l.addresses(), r.addresses())
+			if changed {
 				l.eachListener(func(x *Node) bool { return x.NeedStop }, func(x *Node) { x.NeedStop = true })
 				r.eachListener(func(x *Node) bool { return x.NeedStart && !x.Reconfig }, func(x *Node) {
 					x.NeedStart, x.Reconfig, x.Readdressed = true, false, true
 				})
 			}
-			server, address := false, false
+			server, address := false, changed // an address below a new resource has no mark of its own
 			r.All(func(x *Node) {
 				server = server || x.listens()
 				address = address || x.Resource.Rule.Type == "ip" && x.NeedStart

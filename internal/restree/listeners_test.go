@@ -21,6 +21,8 @@ func TestDelta_Listeners(t *testing.T) {
 			"stop 10.0.0.1/24, stop w, start 10.0.0.2/24, start w"},
 		{"a server with an address of its own", one + own, two + own, "stop 10.0.0.1/24, start 10.0.0.2/24"},
 		{"the same address, written otherwise", one + web, `<ip address="10.0.0.1"/>` + web, "stop 10.0.0.1/24, start 10.0.0.1"},
+		{"an address below a new resource", one + web, one + `<fs name="f" device="/dev/x" mountpoint="/f">` + two + `</fs>` + web,
+			"stop w, start f, start 10.0.0.2/24, start w"},
 		{"another order", one + two + web, two + one + web, ""},
 		{"a new server starts after its new address", ``, web + one, "start 10.0.0.1/24, start w"},
 	} {
