@@ -33,8 +33,11 @@ const (
 
 // The questions. None needs an account or reaches an application. A refusal is an answer, too.
 const (
-	// httpQuestion is RFC 9110, 9.3.7. A port that speaks TLS answers it with an error.
-	httpQuestion = "OPTIONS * HTTP/1.0\r\n\r\n"
+	// httpQuestion has no Host, so it is refused (RFC 9112, 3.2). A port that speaks TLS refuses
+	// it, too, but only for GET, HEAD, POST and PUT: with other methods, OpenSSL just hangs up.
+	httpQuestion = "HEAD / HTTP/1.1\r\n\r\n"
+	// proxiedQuestion is for a port behind a load balancer (HAProxy's "The PROXY protocol", 2.1).
+	proxiedQuestion = "PROXY TCP4 127.0.0.1 127.0.0.1 1 1\r\n" + httpQuestion
 	// dnsQuestion asks for the SOA of the root, without recursion (RFC 1035, 4.1 and 4.2.2).
 	dnsQuestion = "\x00\x11" + "hb\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00" + "\x00\x00\x06\x00\x01"
 	// smbQuestion offers all versions of the protocol (MS-SMB2, 3.2.4.2.2.1): length, header, dialects.
@@ -48,7 +51,8 @@ const (
 // question says how a server is asked whether it answers.
 type question struct {
 	Asker
-	text string
+	// text is the question. second is asked if that gets no answer; it may be "".
+	text, second string
 	// local prefers the server's unix sockets, which no firewall closes.
 	local bool
 	// early returns an error while it is too early to ask a process. It may be nil.
@@ -85,6 +89,9 @@ func (s *server) answers(ctx context.Context, c *Call) error {
 	for _, at := range endpoints(c, pid, s.ask.local) {
 		one, cancel := context.WithTimeout(ctx, answerLimit)
 		answer, failure := s.ask.Ask(one, at.network, at.address, s.ask.text)
+		if failure != nil && s.ask.second != "" {
+			answer, failure = s.ask.Ask(one, at.network, at.address, s.ask.second)
+		}
 		cancel()
 		switch {
 		case failure != nil:

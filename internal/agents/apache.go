@@ -44,7 +44,7 @@ type apache struct {
 }
 
 func (a apache) server(c *Call) *server {
-	s := &server{kill: a.kill, pid: pidFile(c), ask: question{Asker: a.web, text: httpQuestion},
+	s := &server{kill: a.kill, pid: pidFile(c), ask: question{Asker: a.web, text: httpQuestion, second: proxiedQuestion},
 		programs: []string{"httpd", "apache2", "httpd-prefork", "httpd-worker", "httpd-event", "httpd.worker", "httpd.event"}}
 	if p := c.Param("httpd"); p != "" {
 		s.programs, s.wrapped = append(s.programs, path.Base(p)), true

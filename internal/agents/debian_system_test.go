@@ -135,3 +135,28 @@ func TestDebian_ApacheAndNamed(t *testing.T) {
 	}
 	dns.want(OK, "stop")
 }
+
+// TestDebian_ApacheWithoutPlainHTTP: the only port of a server need not speak plain HTTP.
+func TestDebian_ApacheWithoutPlainHTTP(t *testing.T) {
+	if !inside(t, false) {
+		return
+	}
+	private(t, "/run", "/run/lock", "/var/log/apache2")
+	room(t)
+	scratch(t, "/etc/apache2")
+	const (
+		tls = "LoadModule ssl_module /usr/lib/apache2/modules/mod_ssl.so\nSSLEngine on\n" +
+			"SSLCertificateFile /etc/ssl/certs/ssl-cert-snakeoil.pem\nSSLCertificateKeyFile /etc/ssl/private/ssl-cert-snakeoil.key\n"
+		proxy = "LoadModule remoteip_module /usr/lib/apache2/modules/mod_remoteip.so\nRemoteIPProxyProtocol on\n"
+	)
+	web := resource{t: t, agent: Apache(proc.Kill, netprobe.Client{})}
+	put(t, "/etc/apache2/ports.conf", "Listen 80\n")
+	for _, conf := range []string{tls, proxy, tls + proxy} {
+		put(t, "/etc/apache2/conf-enabled/port.conf", conf)
+		web.want(OK, "start")
+		if exec.Command("curl", "-fsS", "--noproxy", "*", "http://"+webIP4).Run() == nil {
+			t.Errorf("the port speaks plain HTTP with\n%s", conf)
+		}
+		web.want(OK, "stop")
+	}
+}
