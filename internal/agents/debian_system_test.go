@@ -160,3 +160,20 @@ func TestDebian_ApacheWithoutPlainHTTP(t *testing.T) {
 		web.want(OK, "stop")
 	}
 }
+
+// TestDebian_NamedWithSecrets: named.conf is often for root and named's group alone, and always on Red Hat.
+func TestDebian_NamedWithSecrets(t *testing.T) {
+	if !inside(t, false) {
+		return
+	}
+	private(t, "/run", "/run/named")
+	room(t)
+	scratch(t, "/etc/bind", "/var/cache/bind")
+	sh(t, "chmod", "640", "/etc/bind/named.conf")
+	dns := resource{t: t, agent: BIND(proc.Kill, netprobe.Client{})}
+	dns.want(OK, "start")
+	if got := sh(t, "stat", "-c", "%a %U %G", cacheRoot+"/named/named:T/named.conf"); got != "640 root bind\n" {
+		t.Errorf("the generated file has the mode and owners %q", got)
+	}
+	dns.want(OK, "stop")
+}

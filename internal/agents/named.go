@@ -85,19 +85,15 @@ func (n named) start(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	from, to := namedSource(c), generated(c, "named.conf")
-	text, err := namedConf(c, from, ips, c.Env.FS.Path(s.pid))
-	if err == nil {
-		err = generate(c, to, from, text, inherited(c, from))
-	}
-	if err != nil {
-		return err
-	}
 	set, err := n.settings(c)
 	if err != nil {
 		return err
 	}
 	words, user := n.user(c, set.options)
+	to := generated(c, "named.conf")
+	if err := n.generate(ctx, c, to, ips, user); err != nil {
+		return err
+	}
 	if err := owned(ctx, c, pidRoot+"/named", user); err != nil {
 		return err
 	}
@@ -122,6 +118,24 @@ func (n named) start(ctx context.Context, c *Call) error {
 		}
 	}
 	return started(c, err)
+}
+
+// generate writes the configuration for root and the group of named's user alone: named
+// reads it as that user, and it may have keys from an included file.
+func (named) generate(ctx context.Context, c *Call, to string, ips []netip.Addr, user string) error {
+	from := namedSource(c)
+	text, err := namedConf(c, from, ips, c.Env.FS.Path(pidFile(c)))
+	if err != nil {
+		return err
+	}
+	group, err := c.Query(ctx, QueryLimit, "id", "-g", "--", user)
+	if err != nil {
+		return err
+	}
+	if err := generate(c, to, from, text, 0o640); err != nil {
+		return err
+	}
+	return c.Must(ctx, QueryLimit, "chgrp", "--", strings.TrimSpace(group), c.Env.FS.Path(to))
 }
 
 // user is the user that named runs as; the options get one if they have none.
