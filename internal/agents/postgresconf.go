@@ -33,7 +33,7 @@ func findPostgres(c *Call) (at postgresLayout) {
 		at.options, dir = nil, ""
 	}
 	if dir != "" {
-		at.config = c.located("config_file", path.Join(dir, "postgresql.conf"))
+		at.config = c.located("config_file", configOf(c, dir))
 	} else {
 		at.config = c.located("config_file", onlyCluster(c)...)
 		dir = path.Dir(at.config)
@@ -50,18 +50,37 @@ func findPostgres(c *Call) (at postgresLayout) {
 	return at
 }
 
+// configOf is the configuration in a folder, or else that of Debian's cluster with its data there.
+func configOf(c *Call, dir string) string {
+	own := path.Join(dir, "postgresql.conf")
+	if c.exists(own) {
+		return own
+	}
+	for _, file := range clusterConfigs(c) {
+		if files := postgresFiles; path.Clean(dataDirectory(c, file, postgresNesting, &files)) == path.Clean(dir) {
+			return file
+		}
+	}
+	return own
+}
+
 // onlyCluster lists the configuration of Debian's cluster, if there is exactly one. With
 // Red Hat's folder on the machine, the database may be on a disk that is not mounted.
-func onlyCluster(c *Call) (found []string) {
+func onlyCluster(c *Call) []string {
+	if found := clusterConfigs(c); len(found) == 1 && !c.exists("/var/lib/pgsql") {
+		return found
+	}
+	return nil
+}
+
+// clusterConfigs lists the configurations of Debian's clusters.
+func clusterConfigs(c *Call) (found []string) {
 	versions, _ := c.Env.FS.ReadDir(debianClusters) // none on other systems
 	for _, v := range versions {
 		names, _ := c.Env.FS.ReadDir(path.Join(debianClusters, v.Name()))
 		for _, n := range names {
 			found = append(found, path.Join(debianClusters, v.Name(), n.Name(), "postgresql.conf"))
 		}
-	}
-	if len(found) != 1 || c.exists("/var/lib/pgsql") {
-		return nil
 	}
 	return found
 }
