@@ -26,7 +26,7 @@
       <content type="string"/>
     </parameter>
     <parameter name="force_unmount">
-      <longdesc lang="en">Unmount on stop, and kill the processes that hold it.</longdesc>
+      <longdesc lang="en">Unmount on stop, with all that is mounted below it, and kill the processes that hold it.</longdesc>
       <shortdesc lang="en">Unmount on stop</shortdesc>
       <content type="boolean"/>
     </parameter>

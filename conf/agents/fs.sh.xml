@@ -26,7 +26,7 @@
       <content type="string"/>
     </parameter>
     <parameter name="force_unmount">
-      <longdesc lang="en">Kill the processes that hold the file system when it does not unmount.</longdesc>
+      <longdesc lang="en">Unmount all that is mounted below it, and kill the processes that hold the file system when it does not unmount.</longdesc>
       <shortdesc lang="en">Kill the processes that hold the file system when it does not unmount</shortdesc>
       <content type="boolean"/>
     </parameter>

@@ -384,6 +384,7 @@ func TestExamineLVM(t *testing.T) {
 	t.Parallel()
 	for want, m := range map[string]lvmMachine{
 		"its system ID <nil>":          {id: nobody, local: "two"},
+		"nothing yet: its first start": {local: "two"},
 		"a lock manager <nil>":         {lockType: "dlm"},
 		"change to a system ID) <nil>": {tags: "cnode3", lists: volumeList(`["@cnode2"]`)},
 		"Unable to find":               {lost: true},

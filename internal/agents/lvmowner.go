@@ -286,6 +286,9 @@ func ExamineLVM(ctx context.Context, env platform.Env, m Machine, params []Param
 		if set && !l.lists(c, entries) {
 			err = errors.New("activation/volume_list in lvm.conf forbids it; a group with a system ID needs no such list")
 		}
+		if g.systemID == "" && err == nil {
+			return "nothing yet: its first start gives it a system ID", nil
+		}
 		return "its system ID", err
 	}
 	for _, other := range nodes {
