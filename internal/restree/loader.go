@@ -41,6 +41,10 @@ func LoadRules(ctx context.Context, fsys platform.FS, runner platform.Runner, di
 		if err != nil || !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0 || strings.HasSuffix(name, "~") {
 			continue
 		}
+		// The package fence-agents (seen in Debian 13) puts checks for watchdog(8) here. Each run starts Python.
+		if strings.HasPrefix(name, "fence_") {
+			continue
+		}
 		if ext := path.Ext(name); len(ext) >= 4 && strings.EqualFold(ext[:4], ".rpm") {
 			out(Message{Kind: KindStderr, Text: fmt.Sprintf("Warning: Ignoring %s: Bad extension %s", file, ext)})
 			continue

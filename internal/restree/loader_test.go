@@ -38,6 +38,8 @@ func TestLoadRules_GarbageGivesNoRule(t *testing.T) {
 		"ip.sh":        {Stdout: string(ip)},
 		"z-ip.sh":      {Stdout: string(ip)},
 		"old.sh~":      {Stdout: string(ip)}, "ip.sh.RPMsave": {Stdout: string(ip)}, "plain.sh": {Stdout: string(ip)},
+
+		"fence_scsi_check": {Stdout: "<resource-agent name='check_was_run'/>"},
 	}
 	for name := range programs {
 		mode := os.FileMode(0o755)
