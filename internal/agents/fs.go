@@ -667,7 +667,7 @@ func (m mounter) force(ctx context.Context, c *Call, v viewer, here *Mount, try 
 	}
 	c.Warnf("Sending %s to processes on %s", word, point)
 	for _, u := range v.users(c) {
-		if u.PID == m.Parent || c.vital(u.PID) {
+		if u.PID == m.Parent || c.spared(u) {
 			continue
 		}
 		c.Warnf("%s to process %d (%s): %s %s", word, u.PID, u.Command, u.What, u.Path)

@@ -199,7 +199,7 @@ func (v viewer) remains(c *Call, point string) []blocker {
 		return append([]string{"umount", "--internal-only", noLook, "--namespace", namespace}, words...)
 	}
 	for _, u := range v.users(c) {
-		if u.What == copyOnly && c.vital(u.PID) {
+		if u.What == copyOnly && c.spared(u) {
 			s.found = append(s.found, blocker{what: fmt.Sprintf("the copy of the mount that process %d (%s) has", u.PID, u.Command),
 				free: unmount(procFile(u.PID, "ns/mnt"), "--lazy", u.Path)})
 		}

@@ -93,11 +93,15 @@ func (m mounter) lookUp(ctx context.Context, c *Call, missing int) ([]disk, erro
 		c.Warnf("%v; going by what udev knows of %s", err, name)
 	}
 	// blkid does not know the names of all partitions of multipath disks.
-	if err != nil || strings.HasPrefix(key, "PART") {
-		for _, d := range c.claimants(link) {
-			if !slices.ContainsFunc(found, func(o disk) bool { return o.path == d }) {
-				found = append(found, disk{name: d, path: d})
-			}
+	byUdev := err != nil || strings.HasPrefix(key, "PART")
+	for _, d := range c.claimants(link) {
+		switch {
+		case slices.ContainsFunc(found, func(o disk) bool { return o.path == d }):
+		case byUdev:
+			found = append(found, disk{name: d, path: d})
+		// blkid passes over a disk that has lost its paths. Then the one that it has found may be the copy.
+		case len(found) > 0 && c.Must(ctx, QueryLimit, "dd", "if="+d, "of=/dev/null", "bs=4096", "count=1", "iflag=direct") != nil:
+			found = append(found, disk{name: d + " (unreadable)", path: d})
 		}
 	}
 	if len(found) == 0 {

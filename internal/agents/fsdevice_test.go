@@ -42,13 +42,20 @@ func TestFS_OneDiskOrTwo(t *testing.T) {
 		{"btrfs on two disks", "DEVNAME=/dev/sda UUID=u UUID_SUB=1 DEVNAME=/dev/sdb UUID=u UUID_SUB=2", "/dev/sda", nil},
 		{"a copy of btrfs", "DEVNAME=/dev/sda UUID=u UUID_SUB=1 DEVNAME=/dev/sdb UUID=u UUID_SUB=1", "/dev/sda and /dev/sdb", nil},
 		{"another btrfs", "DEVNAME=/dev/sda UUID=u UUID_SUB=1 DEVNAME=/dev/sdb UUID=v UUID_SUB=2", "/dev/sda and /dev/sdb", nil},
+		{"the original has lost its path", "DEVNAME=/dev/sdb", "/dev/sdb and /dev/sda (unreadable)", map[string]string{"sda/dev": "8:0\n"}},
+		{"one of two paths is lost", "DEVNAME=/dev/sdb", "/dev/sdb",
+			map[string]string{"sda/dev": "8:0\n", "sda/device/wwid": "naa.6005\n", "sdb/device/wwid": "naa.6005\n"}},
+		{"another node has renamed the copy", "DEVNAME=/dev/sda", "/dev/sda", map[string]string{"sdb/dev": "8:16\n"}},
 		{"another disk hangs", "hangs", "/dev/sda", map[string]string{"sda/dev": "8:0\n"}},
 		{"another disk hangs, and udev knows a copy", "hangs", "/dev/sda and /dev/sdb",
 			map[string]string{"sda/dev": "8:0\n", "sdb/dev": "8:16\n"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			env := table(t, "", "blkid")
+			env := table(t, "", "blkid", "dd")
+			if strings.Contains(tc.name, "lost") {
+				env.Runner.Programs["dd"] = platformtest.Program{Result: platform.Result{ExitCode: 1}}
+			}
 			env.Runner.Programs["blkid"] = platformtest.Program{Stdout: strings.ReplaceAll(tc.found, " ", "\n"),
 				Result: platform.Result{TimedOut: tc.found == "hangs"}}
 			write(t, env, "run/udev/data/b8:0", record)
@@ -133,4 +140,33 @@ func tableSetter(t *testing.T, env *platformtest.Env, mountinfo string, last *st
 		write(t, env, "proc/self/mountinfo", mountinfo)
 		return platform.Result{}, nil
 	}}
+}
+
+// TestFS_Spared: whom force_unmount does not kill. The case fs-copy-and-chroot of tools/vmlab has the real udevd.
+func TestFS_Spared(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name, program, group, what, pids string
+		want                             bool
+	}{
+		{"udevd", "udevadm", "/system.slice/systemd-udevd.service/udev", copyOnly, "7", true},
+		{"a unit with a sandbox", "chronyd", "/system.slice/chrony.service", copyOnly, "7", true},
+		{"an instance of one", "openvpn", "/system.slice/system-openvpn.slice/openvpn@a.service", copyOnly, "7", true},
+		{"one that has a file open", "chronyd", "/system.slice/chrony.service", "fd 3", "7", false},
+		{"a container", "sh", "/system.slice/box.service", copyOnly, "7\t1", false},
+		{"a server of the cluster", "httpd", "/system.slice/haobox-rgmanager.service/apache:web", copyOnly, "7", false},
+		{"a server beside the agent", "httpd", "/system.slice/pacemaker.service", copyOnly, "7", false},
+		{"a person", "sh", "/user.slice/user-0.slice/session-1.scope", copyOnly, "7", false},
+	} {
+		env := platformtest.NewEnv(t)
+		write(t, env, "proc/self/cgroup", "0::/system.slice/pacemaker.service\n")
+		write(t, env, "proc/7/cgroup", "0::"+tc.group+"\n")
+		write(t, env, "proc/7/status", "Name:\tx\nUid:\t0\t0\t0\t0\nNSpid:\t"+tc.pids+"\n")
+		if err := os.Symlink("/usr/bin/"+tc.program, filepath.Join(env.Root, "proc/7/exe")); err != nil {
+			t.Fatal(err)
+		}
+		if got := (&Call{Env: env.Env}).spared(User{Process: Process{PID: 7}, What: tc.what}); got != tc.want {
+			t.Errorf("%s: spared is %v, want %v", tc.name, got, tc.want)
+		}
+	}
 }

@@ -2,6 +2,7 @@ package agents
 
 import (
 	"path"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -98,8 +99,20 @@ func (c *Call) vital(pid int) bool {
 	}
 	own, err := c.Env.FS.Readlink(self)
 	name := path.Base(strings.TrimSuffix(exe, " (deleted)"))
-	return err == nil && exe == own || name == "corosync" || strings.HasPrefix(name, "pacemaker") || strings.HasPrefix(name, "systemd")
+	return err == nil && exe == own || name == "corosync" || strings.HasPrefix(name, "pacemaker") || strings.HasPrefix(name, "systemd") ||
+		name == "udevadm" // systemd-udevd is a link to it (seen in systemd 257)
 }
+
+// spared reports whether force_unmount leaves a process alive: a vital one, or another unit of the
+// node that has no more than a copy of the mount. systemd gives one to each unit with a sandbox.
+func (c *Call) spared(u User) bool {
+	group := c.read(procFile(u.PID, "cgroup"))
+	return c.vital(u.PID) || u.What == copyOnly && !strings.Contains(c.status(u.PID, "NSpid"), " ") &&
+		systemService.MatchString(group) && group != c.read("/proc/self/cgroup")
+}
+
+// systemService matches the control group of a unit. What rgmanager starts is in groups below its own.
+var systemService = regexp.MustCompile(`(?m):/system\.slice/([^/]+\.slice/)*[^/]+\.service$`)
 
 // personal reports whether a process runs as the user of a person, by the usual
 // numbers (login.defs(5), UID_MIN and UID_MAX).
