@@ -3,6 +3,7 @@ package agents
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -166,6 +167,19 @@ func TestNFS_Addresses(t *testing.T) {
 	n.address("start", "192.0.2.51", "1", append(restart, "192.0.2.50 tells a", "192.0.2.51 tells a")...)
 	write(t, n.Env, lockdGrace, "Y\n")
 	n.address("start", "192.0.2.61", "0") // the grace period is over
+}
+
+// TestNFS_LateAddress: the log says so if the grace period has ended before any client could reach the server.
+func TestNFS_LateAddress(t *testing.T) {
+	t.Parallel()
+	n := newNFSNode(t)
+	write(t, n.Env, graceFile, "1")
+	write(t, n.Env, lockdGrace, "Y\n")
+	write(t, n.Env, untoldFolder+"/nfsserver:nfs", "a")
+	n.address("start", "192.0.2.50", "0")
+	if log := fmt.Sprint(n.Log); !strings.Contains(log, "192.0.2.50 came after the grace period") {
+		t.Errorf("log:\n%s", log)
+	}
 }
 
 // TestNFS_GraceEnds: lockd does not wait for clients that do not exist.

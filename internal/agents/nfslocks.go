@@ -230,8 +230,10 @@ func detachClients(ctx context.Context, c *Call) error {
 func inGrace(c *Call) bool { return strings.HasPrefix(c.read(lockdGrace), "N") }
 
 // awaitedClients lists who may reclaim locks on this node.
-func awaitedClients(c *Call) (names []string) {
-	for _, dir := range []string{untoldFolder, toldFolder} {
+func awaitedClients(c *Call) []string { return listedClients(c, untoldFolder, toldFolder) }
+
+func listedClients(c *Call, folders ...string) (names []string) {
+	for _, dir := range folders {
 		entries, _ := c.Env.FS.ReadDir(dir) // it is missing until it is needed
 		for _, e := range entries {
 			names = append(names, strings.Fields(c.read(dir+"/"+e.Name()))...)
@@ -355,7 +357,7 @@ func notify(ctx context.Context, c *Call, limit time.Duration, name string, serv
 func (n nfsd) following(ip *Agent) *Agent {
 	start, stop := ip.Start, ip.Stop
 	ip.Start = func(ctx context.Context, c *Call) error {
-		if !c.Bool("nfslock") && !(c.exists(graceFile) && inGrace(c)) {
+		if !c.Bool("nfslock") && !(c.exists(graceFile) && (inGrace(c) || len(listedClients(c, untoldFolder)) > 0)) {
 			return start(ctx, c)
 		}
 		return n.alone(ctx, c, func() error { return n.addAddress(ctx, c, start) })
