@@ -383,9 +383,7 @@ func bindState(ctx context.Context, c *Call, top, from, dir string) error {
 		c.warn(root.Close())
 	}
 	source, target := c.Env.FS.Path(path.Join(top, from)), c.Env.FS.Path(path.Join(varNFS, dir))
-	if c.exists("/sys/fs/selinux/enforce") {
-		c.warn(c.Must(ctx, QueryLimit, "chcon", "-R", "--reference="+target, "--", source))
-	}
+	labelLike(ctx, c, path.Join(varNFS, dir), path.Join(top, from))
 	return c.Must(ctx, QueryLimit, "mount", "--bind", "--", source, target)
 }
 

@@ -198,6 +198,11 @@ func (p postgres) start(ctx context.Context, c *Call) error {
 	if !c.exists(postgresSockets) && c.Env.FS.MkdirAll(postgresSockets, 0o755) == nil { // as pg_ctlcluster(1) does
 		c.warn(owned(ctx, c, postgresSockets, user))
 	}
+	logs := path.Dir(outputFile(c.Type, c.Name))
+	c.warn(c.Env.FS.MkdirAll(logs, 0o755))
+	labelLike(ctx, c, at.config, to)
+	labelLike(ctx, c, postgresSockets, path.Dir(s.pid))
+	labelLike(ctx, c, "/var/log/postgresql", logs)
 	if err := p.unlock(c, at.data); err != nil {
 		return err
 	}

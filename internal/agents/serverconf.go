@@ -255,6 +255,14 @@ func generate(c *Call, file, from, text string, mode fs.FileMode) error {
 	return nil
 }
 
+// labelLike gives a file, or a folder with all in it, the SELinux label of another one. A server
+// with a domain of its own may use nothing else. It does nothing without SELinux, or without that other one.
+func labelLike(ctx context.Context, c *Call, other, file string) {
+	if c.exists("/sys/fs/selinux/enforce") && c.exists(other) {
+		c.warn(c.Must(ctx, QueryLimit, "chcon", "-R", "--reference="+c.Env.FS.Path(other), "--", c.Env.FS.Path(file)))
+	}
+}
+
 // inherited is the mode of a generated file: never more than its source gives,
 // because the source may hold passwords.
 func inherited(c *Call, from string) fs.FileMode {
