@@ -11,6 +11,7 @@ CASE=$(basename "$0")
 TMP=$(mktemp -d)
 VIP=10.88.0.100
 DISK=/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_ # and a, b or c
+STAYS_OFF='<device name="zvm" port="@" action="off"/>' # as METHOD, it spares the boot of a victim
 slack=${LAB_SLACK:-1}
 mine=
 
