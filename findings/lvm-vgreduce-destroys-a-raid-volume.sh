@@ -6,18 +6,21 @@
 #   legs: linear error error
 #
 # So the lvm agent counts the missing legs first (internal/agents/lvm.go).
-# Run it as root on Debian 12, with lvm2. It needs loop devices, and no device mapper.
+# Run it as root on Debian 12. It needs loop devices, and no device mapper.
 set -euo pipefail
 dir=$(mktemp -d) disks=()
 trap '[ ${#disks[@]} = 0 ] || losetup -d "${disks[@]}"; rm -rf "$dir"' EXIT
 cd "$dir"
+apt-get -qq -o APT::Sandbox::User=root download lvm2=2.03.16-2 {libdevmapper-event1.02.1,libdevmapper1.02.1}=2:1.02.185-2 libaio1 libedit2
+for deb in *.deb; do dpkg-deb -x "$deb" .; done
 for i in 0 1 2; do
 	truncate -s 32M $i
 	disks+=("$(losetup -f --show $i)")
 done
-export LVM_SYSTEM_DIR=$dir/none
+export LD_LIBRARY_PATH LVM_SYSTEM_DIR=$dir/none
+LD_LIBRARY_PATH=$(printf '%s:' "$dir"/{usr/,}lib/*-linux-gnu)
 all=${disks[0]},${disks[1]},${disks[2]}
-lvm() { command lvm "$@" --driverloaded n --nolocking --devices "${visible:-$all}" --config 'backup/backup=0 backup/archive=0'; }
+lvm() { sbin/lvm "$@" --driverloaded n --nolocking --devices "${visible:-$all}" --config 'backup/backup=0 backup/archive=0'; }
 
 # Without the device mapper, lvcreate makes no RAID volume. So it makes the legs, and the metadata is edited.
 lvm vgcreate finding "${disks[@]}"
