@@ -85,7 +85,11 @@ func Hold(path string) (release func(), err error) {
 		if err == nil {
 			var now os.FileInfo
 			if now, err = os.Stat(path); err == nil && os.SameFile(mine, now) {
-				return func() { f.Close() }, nil
+				return func() {
+					// Closing is not enough: a child that is being started has a copy of the descriptor.
+					_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) // it fails only after an earlier release
+					f.Close()
+				}, nil
 			}
 		}
 		f.Close() // it was replaced between open and lock
