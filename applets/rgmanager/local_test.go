@@ -327,7 +327,8 @@ func TestReload(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.eventually("a in part", func() error {
-			if g := state(n1, "a"); g.Flags != rgm.Partial {
+			// Another node can be a message ahead of the owner, or behind it.
+			if g := state(owner, "a"); g.Flags != rgm.Partial {
 				return errShort{fmt.Sprint(g)}
 			}
 			return nil
