@@ -3,6 +3,7 @@
 package phasim_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"os/exec"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -35,9 +37,16 @@ func TestPPC64LE(t *testing.T) {
 		t.Fatal(err)
 	}
 	run := func(args ...string) (string, int) {
-		cmd := exec.Command(qemu, append([]string{bin}, args...)...)
-		cmd.Env = []string{"HAOBOX_ROOT=" + root}
+		ctx, cancel := context.WithTimeout(t.Context(), platformtest.Patience)
+		defer cancel()
+		cmd := exec.CommandContext(ctx, qemu, append([]string{bin}, args...)...)
+		// With the slice allocator of GLib before 2.76, a child of the emulator can hang (QEMU issue 285).
+		cmd.Env = []string{"HAOBOX_ROOT=" + root, "G_SLICE=always-malloc"}
+		cmd.WaitDelay = platformtest.Patience // such a child keeps the output open
 		out, err := cmd.CombinedOutput()
+		if ctx.Err() != nil {
+			platformtest.TimedOut(t, "%v under the emulator:\n%s", args, out)
+		}
 		var exit *exec.ExitError
 		if errors.As(err, &exit) {
 			return string(out), exit.ExitCode()
