@@ -9,7 +9,7 @@ import (
 
 // TestADR: each decision has a number of its own, in its name and its heading.
 func TestADR(t *testing.T) {
-	t.Parallel()
+	atTop(t)
 	files, err := filepath.Glob("docs/adr/[0-9]*.md")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no decisions: %v", err)

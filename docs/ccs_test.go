@@ -18,6 +18,7 @@ import (
 // together they make the cluster of the tutorial. go test ./docs -run TestCCS
 // -update writes their output into the page.
 func TestCCS(t *testing.T) {
+	atTop(t)
 	const page = "docs/ccs.md"
 	text, err := os.ReadFile(page)
 	if err != nil {

@@ -19,7 +19,7 @@ const faultsPage = "docs/faults.md"
 // TestFaults_Cases compares the tables of docs/faults.md with the cases of both labs. go test ./docs -run TestFaults -update
 // rewrites them, with the results that make lab-all has left in bin/lab.
 func TestFaults_Cases(t *testing.T) {
-	// Not parallel: it may rewrite the page that others read.
+	atTop(t)
 	const head = "| case | what happens | what is right |"
 	faultsTable(t, head+" result |").expect(t, "tools/lab/cases", func(name string, old []string) []string {
 		if r := caseResult(name); r != "" && goldentest.Updating() {
@@ -36,7 +36,7 @@ func TestFaults_Cases(t *testing.T) {
 
 // TestFaults_Agents: the table of agents has each one that we ship, and names only cases that exist.
 func TestFaults_Agents(t *testing.T) {
-	t.Parallel()
+	atTop(t)
 	var want, got []string
 	for _, e := range applets.All() {
 		if name, ok := strings.CutSuffix(e.Name, ".sh"); ok {

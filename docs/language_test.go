@@ -47,7 +47,7 @@ func stilted(text string) (found []phrase) {
 
 // TestLanguage looks for these phrases in documents, manual pages and the product's sources.
 func TestLanguage(t *testing.T) {
-	t.Parallel()
+	atTop(t)
 	testskip.IfForeign(t, "reads all sources, and says the same of them on any machine")
 	if got := stilted("It Can not wait for everyone; can not start."); !slices.Equal(got, phrases[:1]) {
 		t.Fatalf("found %v in the example, want only %v", got, phrases[0])

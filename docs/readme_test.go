@@ -18,7 +18,7 @@ import (
 // TestCommands checks the table of commands.md against the one of the binary; go
 // test ./docs -run TestCommands -update rewrites it.
 func TestCommands(t *testing.T) {
-	t.Parallel()
+	atTop(t)
 	const head, end = "| applet | what it is | installed as |\n|---|---|---|\n", "\n\n"
 	const page = "docs/commands.md"
 	text, err := os.ReadFile(page)
@@ -52,7 +52,7 @@ func TestCommands(t *testing.T) {
 // TestServices_Example: the service of services.md is valid in a cluster, and every
 // attribute is one of its agents.
 func TestServices_Example(t *testing.T) {
-	t.Parallel()
+	atTop(t)
 	text, err := os.ReadFile("docs/services.md")
 	if err != nil {
 		t.Fatal(err)
@@ -79,6 +79,7 @@ func TestServices_Example(t *testing.T) {
 // TestDemo: the table of demo.md has the acts of the demonstration, whose
 // own test runs it, and its commands have options that there are.
 func TestDemo(t *testing.T) {
+	atTop(t)
 	text, err := os.ReadFile("docs/demo.md")
 	if err != nil {
 		t.Fatal(err)
@@ -112,7 +113,7 @@ func TestDemo(t *testing.T) {
 // TestReadme: the README fits on two screens, its links and those of the index
 // lead to files, and the index lists every page.
 func TestReadme(t *testing.T) {
-	t.Parallel()
+	atTop(t)
 	const maxLines = 60 // two screens
 	link := regexp.MustCompile(`\]\(([^):#]+)[)#]`)
 	const index = "docs/README.md"

@@ -14,13 +14,9 @@ import (
 	"github.com/haobox/haobox/platform/host"
 )
 
-// TestMain: the tests name files as the pages do, from the top of the project.
-func TestMain(m *testing.M) {
-	if err := os.Chdir(".."); err != nil {
-		panic(err)
-	}
-	os.Exit(m.Run())
-}
+// atTop lets a test name files as the pages do, from the top of the project. TestMain cannot do
+// that for all: the go command would not see it, and report a cached pass after a page has changed.
+func atTop(t *testing.T) { t.Chdir("..") }
 
 // tutorial is docs/tutorial.md: its examples, without their indentation.
 func tutorial(t *testing.T) []string {
@@ -73,6 +69,7 @@ func onNobody(t *testing.T, root string, args ...string) (out string, status int
 // TestTutorial_Configuration: the cluster.conf of the tutorial has no fault, and
 // starts in the order that the tutorial shows.
 func TestTutorial_Configuration(t *testing.T) {
+	atTop(t)
 	lines := tutorial(t)
 	root := t.TempDir()
 	for _, d := range []string{"etc/cluster", "usr/sbin"} {
@@ -107,6 +104,7 @@ func TestTutorial_Configuration(t *testing.T) {
 // TestTutorial_Commands: every command of the tutorial is one of ours or known to
 // be of somebody else, and those that only ask take their options.
 func TestTutorial_Commands(t *testing.T) {
+	atTop(t)
 	foreign := []string{"chccwdev", "vgchange", "mkfs.ext4", "apt-get", "systemctl", "echo"}
 	// These would start something, or answer for a file that is not there.
 	started := []string{"smapid", "cman_tool", "ccs_config_validate", "rg_test"}
@@ -144,7 +142,7 @@ func TestTutorial_Commands(t *testing.T) {
 // TestTutorial_Log: the log of a killed web server is the one that the test with
 // real corosync daemons sees.
 func TestTutorial_Log(t *testing.T) {
-	t.Parallel()
+	atTop(t)
 	golden, err := os.ReadFile("applets/rgmanager/testdata/manual_6_10.golden")
 	if err != nil {
 		t.Fatal(err)
