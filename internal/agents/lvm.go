@@ -166,7 +166,9 @@ func (l lvmAgent) lookInside(ctx context.Context, c *Call, g *volumeGroup) error
 	parse := func(f []string) volume { return volume{name: f[0], attr: f[1] + "----------", layout: f[3]} }
 	for _, f := range rows {
 		v := parse(f)
-		v.snapshot = slices.ContainsFunc(rows, func(o []string) bool { return o[0] == f[4] && (o[0] == lv || lv == "" && parse(o).needed()) })
+		v.snapshot = slices.ContainsFunc(rows, func(o []string) bool {
+			return o[0] == f[4] && (o[0] == lv || lv == "" && parse(o).needed())
+		})
 		switch {
 		case lv == "":
 			g.volumes = append(g.volumes, v)
