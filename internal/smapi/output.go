@@ -341,19 +341,21 @@ func SystemNames(members []SSIMember) string {
 }
 
 // EncodeSSI encodes the strings of an SSI, each ended by a zero byte; a member
-// is one string of five words.
+// is one string of five words, or of three without heartbeats.
 func EncodeSSI(s SSI) []byte {
 	var b []byte
 	for _, text := range []string{s.Name, s.Mode, s.CrossSystemTimeouts, s.PDR} {
 		b = append(append(b, text...), 0)
 	}
 	for _, m := range s.Members {
-		b = fmt.Appendf(b, "%d %s %s %s %s\x00", m.Slot, m.System, m.State, m.PDRHeartbeat, m.ReceivedHeartbeat)
+		line := fmt.Sprintf("%d %s %s %s %s", m.Slot, m.System, m.State, m.PDRHeartbeat, m.ReceivedHeartbeat)
+		b = append(append(b, strings.TrimRight(line, " ")...), 0)
 	}
 	return b
 }
 
-// DecodeSSI decodes what EncodeSSI makes. A member may lack its heartbeats.
+// DecodeSSI decodes what EncodeSSI makes. A member may lack its heartbeats. z/VM lists
+// all its slots; the free ones are left out.
 func DecodeSSI(data []byte) (SSI, error) {
 	fields := splitZero(data)
 	if len(fields) < 4 {
@@ -370,7 +372,9 @@ func DecodeSSI(data []byte) (SSI, error) {
 			return SSI{}, fmt.Errorf("%w: SSI member %q has no slot number", ErrMalformed, text)
 		}
 		words = append(words, "", "")
-		s.Members = append(s.Members, SSIMember{int(slot), words[1], words[2], words[3], words[4]})
+		if m := (SSIMember{int(slot), words[1], words[2], words[3], words[4]}); !m.free() {
+			s.Members = append(s.Members, m)
+		}
 	}
 	return s, nil
 }

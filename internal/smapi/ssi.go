@@ -1,0 +1,40 @@
+package smapi
+
+import (
+	"slices"
+	"strings"
+)
+
+// FreeSlot stands in the place of a system's name in a slot of an SSI cluster that has none.
+const FreeSlot = "--------"
+
+func (m SSIMember) is(state string) bool { return strings.EqualFold(m.State, state) }
+
+// free reports whether a line of SSI_Query is a slot without a system. IBM's client smcli
+// skips the state Available; Feilong's tests have no name and the state Down.
+func (m SSIMember) free() bool { return m.is("Available") || m.System == FreeSlot && m.is("Down") }
+
+// Away returns the members that are not joined.
+func (s SSI) Away() []SSIMember {
+	return slices.DeleteFunc(slices.Clone(s.Members), func(m SSIMember) bool { return m.is("Joined") })
+}
+
+// Hosts returns the members on which a guest may be running. A member that is Down is left
+// out only if the cluster agrees on that: its mode is Stable, and all others are joined.
+// Any other word, also one that we do not know, proves nothing (docs/adr/0060).
+func (s SSI) Hosts() []SSIMember {
+	hosts := slices.DeleteFunc(slices.Clone(s.Members), func(m SSIMember) bool { return m.is("Down") })
+	if !strings.EqualFold(s.Mode, "Stable") || len(hosts) == 0 || len(SSI{Members: hosts}.Away()) > 0 {
+		return s.Members
+	}
+	return hosts
+}
+
+// Summary describes the cluster for a message: "SSI cluster A is in mode Safe (ZVM1 Joined, ZVM2 Unknown)".
+func (s SSI) Summary() string {
+	var states []string
+	for _, m := range s.Members {
+		states = append(states, m.System+" "+m.State)
+	}
+	return "SSI cluster " + s.Name + " is in mode " + s.Mode + " (" + strings.Join(states, ", ") + ")"
+}
