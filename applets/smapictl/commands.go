@@ -184,9 +184,10 @@ func (t *tool) active(c *cli.Context) error {
 func (t *tool) notActive(c *cli.Context) string {
 	if t.elsewhere == "" {
 		t.elsewhere = smapi.PowerOff.String()
-		if ssi, err := t.client.SSI(c.Context); err == nil && len(ssi.Members) > 1 {
+		if ssi, err := t.client.SSI(c.Context); err == nil && len(ssi.Hosts()) > 1 {
 			t.elsewhere = "unknown"
-			fmt.Fprintf(t.env.Stderr, "smapictl: a guest that is not active here may run on another member of the SSI cluster (%s): ask them all\n", smapi.SystemNames(ssi.Members))
+			fmt.Fprintf(t.env.Stderr, "smapictl: a guest that is not active here may run on "+
+				"another member of the SSI cluster (%s): ask them all\n", smapi.SystemNames(ssi.Hosts()))
 		}
 	}
 	return t.elsewhere

@@ -160,6 +160,8 @@ func TestCommands(t *testing.T) {
 			"status of one that runs on another member", members, "status CNODE1 CNODE2", 0,
 			`CNODE1    unknown    Image_Status_Query: .*\nCNODE2    on .*\n`, `smapictl: .* may run on another member of the SSI cluster \(ZVM1, ZVM2\): ask them all\n`,
 		},
+		{"list beside a member that is down", func(c *zvmsim.Config) { members(c); c.Systems[0].Members[1].State = zvmsim.MemberDown },
+			"list", 0, `CNODE1    off\nCNODE2    on\n`, ``},
 		{"list of one member", members, "list", 0, `CNODE1    unknown\nCNODE2    on\n`, `smapictl: .*\n`},
 		{"status of all as JSON", nil, "status --json", 0, `\{"guest":"CNODE1","state":"on"\}\n\{"guest":"CNODE2","state":"on"\}\n`, ``},
 		{
@@ -392,7 +394,7 @@ func TestTrace(t *testing.T) {
 20131231 14:38:18.000000 < 0
 +0000  XXXXXXXX                                                             *....*
 20131231 14:38:18.000000 < 0
-+0000  00000018XXXXXXXX0000000000000000000000010000000000000000             *............................*
++0000  0000000CXXXXXXXX0000000000000000                                     *................*
 20131231 14:38:18.000000 L 0
 CNODE1    Image_Recycle: return code 0, reason code 0 (OK): done or accepted
 `
@@ -409,7 +411,7 @@ CNODE1    Image_Recycle: return code 0, reason code 0 (OK): done or accepted
 		got = strings.ReplaceAll(got, m[1], "XXXXXXXX")
 	}
 	got = regexp.MustCompile(`(XXXXXXXX +)\*.{4}\*`).ReplaceAllString(got, "$1*....*")
-	got = regexp.MustCompile(`(\+0000  00000018XXXXXXXX.*)\*.{28}\*`).ReplaceAllString(got, "$1*"+strings.Repeat(".", 28)+"*")
+	got = regexp.MustCompile(`(\+0000  0000000CXXXXXXXX.*)\*.{16}\*`).ReplaceAllString(got, "$1*"+strings.Repeat(".", 16)+"*")
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

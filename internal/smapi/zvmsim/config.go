@@ -227,8 +227,8 @@ func (c *Config) Authorize(user string, password smapi.Secret) {
 // ErrConfig is the cause of every error of Validate.
 var ErrConfig = errors.New("bad configuration")
 
-// maxMembers is the number of slots of an SSI cluster.
-const maxMembers = 8
+// An SSI cluster has four slots (IBM, "SSI Statement"), or up to eight since z/VM 7.3.
+const usualSlots, maxMembers = 4, 8
 
 // Validate returns all faults of the configuration, joined.
 func (c *Config) Validate() error {

@@ -543,22 +543,28 @@ func TestSSI_MemberStates(t *testing.T) {
 
 	b = newBench(t, cluster(nil))
 	states := func() string {
-		var out []string
-		for _, part := range strings.Split(string(b.response(query).Data), "\x00") {
-			if f := strings.Fields(part); len(f) > 3 && strings.HasPrefix(f[1], "ZVM") {
-				out = append(out, f[1]+"="+f[2])
-			}
+		parts := strings.Split(strings.TrimSuffix(string(b.response(query).Data), "\x00"), "\x00")
+		out := []string{parts[1]}
+		for _, part := range parts[4:] {
+			out = append(out, strings.Join(strings.Fields(part)[1:3], "="))
 		}
 		return strings.Join(out, " ")
 	}
-	b.want("members", states(), "ZVM1=Joined ZVM2=Joined")
+	const free = " --------=Available --------=Available"
+	b.want("members", states(), "Stable ZVM1=Joined ZVM2=Joined"+free)
 	b.step(SetMember{Member: "zvm2", State: MemberIsolated})
-	b.want("members", states(), "ZVM1=Joined ZVM2=Isolated")
+	b.want("members", states(), "Safe ZVM1=Joined ZVM2=Isolated"+free)
 	b.want("guest of an isolated member", b.state("CNODE2"), "ON")
 	b.step(Die{Guest: "CNODE1"})
 	b.want("activate on an isolated member", b.askAt("ZVM2", "", request(smapi.ImageActivate, "CNODE1")), "8/3006")
+	b.step(SetMember{Member: "zvm2", State: MemberCrashed})
+	b.want("members", states(), "Safe ZVM1=Joined ZVM2=Unknown"+free)
+	b.want("guest of a member that has crashed", b.state("CNODE2"), "OFF")
+	b.want("a member that has crashed", b.askAt("ZVM2", "", query), "none")
+	b.want("activate beside it", b.ask(request(smapi.ImageActivate, "CNODE1")), "8/3006")
 	b.step(SetMember{Member: "zvm2", State: MemberDown})
-	b.want("members", states(), "ZVM1=Joined ZVM2=Down")
+	b.want("members", states(), "Stable ZVM1=Joined ZVM2=Down"+free)
+	b.want("activate once it is declared down", b.ask(request(smapi.ImageActivate, "CNODE1")), "0/0")
 	b.want("guest of a member that is down", b.state("CNODE2"), "OFF")
 	b.want("a member that is down", b.askAt("ZVM2", "", query), "none")
 

@@ -184,6 +184,9 @@ func (c *Core) each(j *job, some int, do func(*guest) (ret, reason int)) answer 
 			a.ret, a.reason = 200, some
 		}
 	}
+	if list == nil && a.ret == 0 {
+		return a // no counters for one guest, as recorded of Image_Activate on z/VM 7.1
+	}
 	// The array stands behind two counters.
 	a.data, a.arrayAt = smapi.EncodeImageCounts(len(names)-len(failing), len(failing), failing), 8+1
 	return a
@@ -297,16 +300,19 @@ func (c *Core) ssiQuery(j *job) answer {
 	out := smapi.SSI{Name: s.Name, Mode: "Stable", CrossSystemTimeouts: "Enabled", PDR: "SSIPDR_on_EC30"}
 	beat := c.now.Format("01/02/2006_15:04:05")
 	for _, m := range s.members {
-		state := "Joined"
+		line := smapi.SSIMember{Slot: m.slot, System: m.name, State: "Joined", PDRHeartbeat: beat, ReceivedHeartbeat: beat}
 		switch m.state {
 		case MemberDown:
-			state = "Down"
+			line = smapi.SSIMember{Slot: m.slot, System: m.name, State: "Down"}
 		case MemberIsolated:
-			state = "Isolated"
+			line.State, out.Mode = "Isolated", "Safe"
+		case MemberCrashed:
+			line.State, out.Mode = "Unknown", "Safe"
 		}
-		out.Members = append(out.Members, smapi.SSIMember{
-			Slot: m.slot, System: m.name, State: state, PDRHeartbeat: beat, ReceivedHeartbeat: beat,
-		})
+		out.Members = append(out.Members, line)
+	}
+	for slot := len(s.members) + 1; slot <= usualSlots; slot++ {
+		out.Members = append(out.Members, smapi.SSIMember{Slot: slot, System: smapi.FreeSlot, State: "Available"})
 	}
 	return answer{data: smapi.EncodeSSI(out)}
 }

@@ -136,7 +136,7 @@ func (c *Core) wentOff(g *guest, cause string) {
 	g.recycle = nil
 	c.setState(g, Off)
 	if wasOn {
-		if g.member.state != MemberDown {
+		if !g.member.state.gone() {
 			c.operatorLine(g.member, "GRAF %s LOGOFF AS %s USERS = %d", g.terminal, g.name, c.users(g.member))
 		}
 		if cause == g.name { // it crashed
@@ -284,7 +284,7 @@ func (c *Core) logOn(g *guest, m *member) error {
 	switch {
 	case g.state != Off:
 		return g.stateError(Off)
-	case m.state == MemberDown:
+	case m.state.gone():
 		return m.stateError()
 	}
 	c.start(g, m, operatorName, operatorName)
@@ -327,7 +327,7 @@ func (c *Core) setGuest(g *guest, m *member, to State) error {
 	switch {
 	case to != On && to != Off:
 		return fmt.Errorf("%w: a guest can be set to ON and OFF, not to %v", ErrGuestState, to)
-	case to == On && m.state == MemberDown:
+	case to == On && m.state.gone():
 		return m.stateError()
 	}
 	g.gen++
@@ -428,7 +428,7 @@ func (c *Core) activate(j *job, g *guest, pretend bool) (ret, reason int) {
 		return 200, 8
 	case g.def.Undefined:
 		return 200, 4
-	case m.state == MemberIsolated && m.sys.ssi():
+	case m.state == MemberIsolated && m.sys.ssi(), m.sys.crashed():
 		return 8, 3006
 	}
 	if !pretend {

@@ -40,7 +40,7 @@ func drawEvent(t *rapid.T, conns int) Event {
 	case 3:
 		return SetGuest{Guest: guest, Member: member, State: rapid.SampledFrom([]State{Off, On, Stopping}).Draw(t, "state")}
 	case 4:
-		return SetMember{Member: member, State: MemberState(rapid.IntRange(0, 5).Draw(t, "member state"))}
+		return SetMember{Member: member, State: MemberState(rapid.IntRange(0, len(memberStates)-1).Draw(t, "member state"))}
 	case 5:
 		return AddFault{drawFault(t)}
 	case 6:
@@ -188,7 +188,7 @@ func checkCore(t *rapid.T, c *Core, state map[string]State) {
 		if pending && !g.Waiting && !g.HookFailed && !c.hasTimer(g.Name) {
 			t.Fatalf("%s is %v and nothing will end that", g.Name, g.State)
 		}
-		if m := c.member(g.Member); m.state == MemberDown && g.State != Off {
+		if m := c.member(g.Member); m.state.gone() && g.State != Off {
 			t.Fatalf("%s is %v on %s, which is down", g.Name, g.State, g.Member)
 		}
 	}

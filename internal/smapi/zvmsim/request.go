@@ -88,7 +88,7 @@ func (c *Core) request(ev Request) {
 func (c *Core) accept(j *job) {
 	m := j.conn.member
 	e := &j.effect
-	if m.state == MemberDown || m.state == MemberNoService {
+	if m.state.Refuses() {
 		c.auditEnd(j, false)
 		return
 	}
@@ -160,7 +160,7 @@ func (c *Core) work(j *job) answer {
 
 // late does the work of a job whose answer has gone out already.
 func (c *Core) late(j *job) {
-	if m := j.conn.member; m.state == MemberDown {
+	if m := j.conn.member; m.state.gone() {
 		return
 	}
 	a := c.execute(j, false)

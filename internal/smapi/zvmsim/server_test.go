@@ -80,7 +80,7 @@ func TestServer_Bytes(t *testing.T) {
 			{"force of CNODE1",
 				"0000003d 00000010 496d6167 655f4465 61637469 76617465 00000008 434d414e 41474552" +
 					"00000006 53454352 45540000 0006434e 4f444531 00000005 494d4d45 44",
-				"00002719 00000018 00002719 00000000 00000000 00000001 00000000 00000000"},
+				"00002719 0000000c 00002719 00000000 00000000"},
 			{"force of CNODE2, which is off",
 				"0000003d 00000010 496d6167 655f4465 61637469 76617465 00000008 434d414e 41474552" +
 					"00000006 53454352 45540000 0006434e 4f444532 00000005 494d4d45 44",
@@ -179,8 +179,11 @@ func TestServer_FaultsAsTheClientSeesThem(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			bubble(t, func(c *zvmsim.Config) { c.Faults = []zvmsim.Fault{fault} }, func(t *testing.T, sim *zvmtest.Sim, c *smapi.Client) {
-				_, err := c.ImageDeactivate(t.Context(), "CNODE1", smapi.Immediate)
+			list := func(c *zvmsim.Config) { // only the answer for a list has an array
+				c.Faults, c.Systems[0].Members[0].NameList = []zvmsim.Fault{fault}, []byte(":nick.LIST :list.CNODE1")
+			}
+			bubble(t, list, func(t *testing.T, sim *zvmtest.Sim, c *smapi.Client) {
+				_, err := c.ImageDeactivate(t.Context(), "LIST", smapi.Immediate)
 				var result *smapi.ResultError
 				switch {
 				case errors.As(err, &result):

@@ -68,8 +68,8 @@ type MemberState int
 const (
 	// MemberUp: everything works.
 	MemberUp MemberState = iota
-	// MemberDown: the system is not there. Connections are refused and its
-	// guests are gone.
+	// MemberDown: the system was shut down. Connections are refused, its guests
+	// are gone, and the other members know that.
 	MemberDown
 	// MemberNoService: only the SMAPI servers are not there; guests run.
 	MemberNoService
@@ -80,10 +80,19 @@ const (
 	MemberFull
 	// MemberIsolated: the member works, but is not joined to the SSI cluster.
 	MemberIsolated
+	// MemberCrashed is like MemberDown, but the other members do not know what has
+	// become of the system. They log nobody on until it is up or declared down.
+	MemberCrashed
 )
 
+// gone reports whether the system and its guests are not there.
+func (s MemberState) gone() bool { return s == MemberDown || s == MemberCrashed }
+
+// Refuses reports whether connections are refused.
+func (s MemberState) Refuses() bool { return s.gone() || s == MemberNoService }
+
 // memberStates are the names of the states, in their order.
-var memberStates = []string{"up", "down", "noservice", "hung", "full", "isolated"}
+var memberStates = []string{"up", "down", "noservice", "hung", "full", "isolated", "crashed"}
 
 // MemberStates returns the names of the states.
 func MemberStates() []string { return memberStates }
@@ -268,7 +277,7 @@ func (c *Core) addSystem(cfg System) {
 		if m := findMember(s.members, gc.Member); m != nil {
 			g.member = m
 		}
-		if gc.On && g.member.state != MemberDown {
+		if gc.On && !g.member.state.gone() {
 			g.state = On
 		}
 		s.guests = append(s.guests, g)
@@ -280,6 +289,11 @@ func (c *Core) addSystem(cfg System) {
 		s.users[upper(u.Name)] = u
 	}
 	c.systems = append(c.systems, s)
+}
+
+// crashed reports whether a member has crashed.
+func (s *system) crashed() bool {
+	return slices.ContainsFunc(s.members, func(m *member) bool { return m.state == MemberCrashed })
 }
 
 // ssi reports whether the system is an SSI cluster.
@@ -469,7 +483,7 @@ func (c *Core) connect(ev Connect) {
 	m := c.member(ev.Member)
 	turnAway := func(how End) { c.emit(Close{Conn: ev.Conn, How: how, Refused: true}) }
 	switch {
-	case m == nil, m.state == MemberDown, m.state == MemberNoService:
+	case m == nil, m.state.Refuses():
 		turnAway(EndReset)
 	case m.state == MemberFull:
 		turnAway(EndSilence)
@@ -519,7 +533,7 @@ func (c *Core) setMember(m *member, state MemberState) {
 	if state != MemberHung && state != MemberFull {
 		var ids []ConnID
 		for id, cn := range c.conns {
-			if cn.member == m && (cn.asked || state == MemberDown || state == MemberNoService) {
+			if cn.member == m && (cn.asked || state.Refuses()) {
 				ids = append(ids, id)
 			}
 		}
@@ -528,10 +542,10 @@ func (c *Core) setMember(m *member, state MemberState) {
 			c.closeConn(id, EndReset)
 		}
 	}
-	if state == MemberDown {
+	if state.gone() {
 		m.queue = nil
 	}
-	if state == MemberDown || state == MemberIsolated && m.sys.Switches.IsolatedLosesGuests {
+	if state.gone() || state == MemberIsolated && m.sys.Switches.IsolatedLosesGuests {
 		for _, g := range m.sys.guests {
 			if g.member == m && g.state != Off {
 				g.recycle = nil

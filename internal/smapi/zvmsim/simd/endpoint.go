@@ -208,7 +208,7 @@ func (d *Daemon) settle(ctx context.Context) error {
 		for {
 			state, _ := e.member.now()
 			e.mu.Lock()
-			done := e.open == !closed(state) && (!e.open || e.openFault == e.fault)
+			done := e.open == !state.Refuses() && (!e.open || e.openFault == e.fault)
 			settled := e.settled
 			e.mu.Unlock()
 			if done {
@@ -226,11 +226,6 @@ func (d *Daemon) settle(ctx context.Context) error {
 	return nil
 }
 
-// closed reports whether nobody listens for a member in that state.
-func closed(s zvmsim.MemberState) bool {
-	return s == zvmsim.MemberDown || s == zvmsim.MemberNoService
-}
-
 // serve accepts connections while the member is there, until ctx is done.
 func (e *endpoint) serve(ctx context.Context) {
 	var wg sync.WaitGroup
@@ -238,7 +233,7 @@ func (e *endpoint) serve(ctx context.Context) {
 	l, fault := e.first, e.TLS
 	for ctx.Err() == nil {
 		state, changed := e.member.now()
-		if closed(state) {
+		if state.Refuses() {
 			if l != nil {
 				l.Close()
 				l = nil
@@ -319,7 +314,7 @@ func (e *endpoint) accept(ctx context.Context, l net.Listener, opened TLSFault, 
 // watch keeps the queue of l short while the member is full. It returns when l
 // has to be closed.
 func (e *endpoint) watch(ctx context.Context, l net.Listener, tlsChanged <-chan struct{}) {
-	for state, changed := e.member.now(); !closed(state); state, changed = e.member.now() {
+	for state, changed := e.member.now(); !state.Refuses(); state, changed = e.member.now() {
 		if state == zvmsim.MemberFull {
 			e.d.cfg.Network.Backlog(l, 0)
 		}

@@ -469,7 +469,8 @@ func TestDaemon_MembersOpenAndClose(t *testing.T) {
 			t.Errorf("network (-want +got):\n%s", diff)
 		}
 		r.want("no such member", r.ctl("POST", "/v1/members/ZVM9", `{"state":"up"}`), `error: no such member: "ZVM9"`)
-		r.want("no such state", r.ctl("POST", "/v1/members/ZVM1", `{"state":"x"}`), `error: member state "x" is not one of [up down noservice hung full isolated]`)
+		r.want("no such state", r.ctl("POST", "/v1/members/ZVM1", `{"state":"x"}`),
+			`error: member state "x" is not one of [up down noservice hung full isolated crashed]`)
 	})
 }
 
