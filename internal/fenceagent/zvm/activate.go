@@ -64,7 +64,7 @@ func (c *Core) answerActivate(now time.Time, i int, res result) {
 		}
 		return
 	}
-	if !c.started && c.doubts.active.IsZero() && !(c.seenOn && c.members[c.home].forced) {
+	if !c.started && c.doubts.active.IsZero() && (c.unheard || !c.members[c.home].forced) {
 		c.doubts.active = now
 	}
 	for j := range c.members {

@@ -390,17 +390,24 @@ func (r *request) clients(env platform.Env, trace func(direction byte, data []by
 	return out
 }
 
+// device returns the z/VM systems at the addresses.
+func (r *request) device(env platform.Env, log *logger) *device {
+	return &device{names: r.names, clients: r.clients(env, log.trace), clock: env.Clock, log: log, self: cmp.Or(r.user, "ALL"),
+		unreachable: UnreachableOf(r.values.Text("ssi_unreachable"))}
+}
+
 // execute does what was asked for and returns the exit status.
 func (r *request) execute(ctx context.Context, env platform.Env, log *logger) int {
 	v := r.values
 	login, shell, power := r.limits(env)
-	d := &device{names: r.names, clients: r.clients(env, log.trace), clock: env.Clock, log: log, self: cmp.Or(r.user, "ALL")}
-	ignoreSilent := v.Text("ssi_unreachable") == "ignore"
+	d, plan := r.device(env, log), r.plan(login, shell, power)
 	switch r.action {
 	case fenceagent.Monitor:
-		return r.conclude(log, d.monitor(ctx, ignoreSilent))
+		d.limitConnect(plan.LookLimit)
+		return r.conclude(log, d.monitor(ctx))
 	case fenceagent.List, fenceagent.ListStatus:
-		guests, err := d.list(ctx, ignoreSilent, r.action == fenceagent.ListStatus)
+		d.limitConnect(plan.LookLimit)
+		guests, err := d.list(ctx, r.action == fenceagent.ListStatus)
 		if err != nil {
 			return r.conclude(log, err)
 		}
@@ -412,7 +419,7 @@ func (r *request) execute(ctx context.Context, env platform.Env, log *logger) in
 			return r.conclude(log, &fenceagent.FaultError{Fault: fenceagent.GenericError, Detail: "interrupted during the delay; nothing was done"})
 		}
 	}
-	return r.power(ctx, env, log, d, r.plan(login, shell, power))
+	return r.power(ctx, env, log, d, plan)
 }
 
 // plan is the plan for a guest still to be named.
@@ -427,7 +434,7 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 		LookLimit: v.Duration("login_timeout") + v.Duration("shell_timeout"),
 		CallLimit: login + shell, PowerTimeout: power,
 		PowerWait: v.Duration("power_wait"), PollInterval: v.Duration("stonith_status_sleep"),
-		OnAttempts: v.Int("retry_on"), SkipWaitOn: v.Bool("skip_wait_on"),
+		OnAttempts: v.Int("retry_on"), SkipWaitOn: v.Bool("skip_wait_on"), Unreachable: UnreachableOf(v.Text("ssi_unreachable")),
 	}
 	if r.action == fenceagent.On {
 		p.OnAttempts++ // the first one and retry_on more
@@ -437,12 +444,6 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 		p.Verify = VerifyAlways
 	case "0":
 		p.Verify = VerifyNever
-	}
-	switch v.Text("ssi_unreachable") {
-	case "ignore":
-		p.Unreachable = UnreachableIgnored
-	case "down":
-		p.Unreachable = UnreachableDown
 	}
 	return p
 }

@@ -27,6 +27,9 @@ const (
 	cyclePause = 200 * time.Millisecond
 	// lastLook is the shortest time that a member gets for its first answer.
 	lastLook = time.Second
+	// silentAfter is when SSI_Query is asked about a member whose first call is still under
+	// way. A system that is down does not refuse a connection, so that call lasts to its limit.
+	silentAfter = time.Second
 	// consoleLimit is how long fencing waits for the console output.
 	consoleLimit = 2 * time.Second
 )
@@ -44,22 +47,6 @@ const (
 	// VerifyNever does not ask. An answer that the guest does not exist counts
 	// anyway.
 	VerifyNever
-)
-
-// Unreachable selects how to treat an SSI member that does not answer.
-type Unreachable int
-
-const (
-	// UnreachableFails: the guest could be running there, so off is not
-	// proven.
-	UnreachableFails Unreachable = iota
-	// UnreachableIgnored: the members that answer decide. A guest that runs
-	// on the silent member is then reported as off.
-	UnreachableIgnored
-	// UnreachableDown: the members that answer decide if SSI_Query says that
-	// as many members are down as are silent. Which one it is cannot be told
-	// by its address, and the layout of the answer is an assumption.
-	UnreachableDown
 )
 
 // Plan describes the operation on one guest.
@@ -241,6 +228,10 @@ type Core struct {
 	// when the others had said "off", and when the silent ones were given up.
 	ssiEarly bool
 	ssiAsked bool
+	// ssi is the answer that did not excuse them. unheard says that one was excused
+	// although it may be running.
+	ssi      smapi.SSI
+	unheard  bool
 	doubts   doubts
 	warnings []string
 	notices  []string
@@ -411,6 +402,10 @@ func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
 		c.refused(i, res)
 		return
 	}
+	if m.excused && !c.started {
+		c.fail(&fenceagent.FaultError{Fault: fenceagent.StatusUnknown,
+			Detail: c.name(i) + "answers late that guest " + c.plan.Guest + " is logged on there; try again"})
+	}
 	m.seenOn, m.asked = true, m.sent
 	c.seenOn, c.home, c.allOff = true, i, time.Time{}
 	if m.sent.After(c.lastOn) {
@@ -513,8 +508,10 @@ func (c *Core) wake(now time.Time) time.Time {
 		if m.busy.ID == 0 && !m.hopeless && !c.settled(i) && m.next.After(now) && m.next.Before(at) {
 			at = m.next
 		}
-		if look := c.begun.Add(c.plan.LookLimit); !m.heard && look.After(now) && look.Before(at) {
-			at = look
+		for _, look := range []time.Time{c.begun.Add(c.plan.LookLimit), m.sent.Add(silentAfter)} {
+			if !m.heard && look.After(now) && look.Before(at) {
+				at = look
+			}
 		}
 	}
 	return at
@@ -589,11 +586,22 @@ func (c *Core) secondRound(now time.Time) {
 // stays, or silence for LookLimit since the start.
 func (c *Core) lost(now time.Time, i int) bool {
 	m := &c.members[i]
-	return m.hopeless || !m.heard && m.fault != nil && !now.Before(c.begun.Add(c.plan.LookLimit))
+	return m.hopeless || !m.heard && (m.fault != nil || c.forcedOff()) && !now.Before(c.begun.Add(c.plan.LookLimit))
+}
+
+// forcedOff reports whether the guest is gone from the member that forced it off. Silent members
+// do not matter then: an SSI cluster has a guest on one member at a time. A guest that was
+// given time to shut down may have been moved in that time.
+func (c *Core) forcedOff() bool {
+	h := &c.members[c.home]
+	return c.plan.Unreachable == UnreachableDown && (h.cycled || h.forced && c.saidOff(c.home) && c.plan.ForceTime == smapi.Immediate)
 }
 
 // advanceOff drives every member to "off", or only looks for status.
 func (c *Core) advanceOff(now time.Time, acts *Actions) {
+	if c.ssiAsked && c.query.ID != 0 && !now.Before(c.deadline) {
+		c.answer(now, &Answer{ID: c.query.ID, Err: smapi.ErrTimeout})
+	}
 	c.secondRound(now)
 	open, lost := 0, 0
 	for i := range c.members {
@@ -609,7 +617,7 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 			}
 		}
 	}
-	if c.plan.Unreachable == UnreachableDown && !c.ssiEarly && c.onlySilent() {
+	if c.plan.Unreachable == UnreachableDown && !c.ssiEarly && c.onlySilent(now) {
 		c.ssiEarly = true
 		c.askSSI(now, acts)
 	}
@@ -661,7 +669,7 @@ func (c *Core) drive(now time.Time, i int, acts *Actions) {
 // excuse decides on members that do not answer while the others say off. It
 // returns true if the operation goes on.
 func (c *Core) excuse(now time.Time, acts *Actions) bool {
-	if !c.onlySilent() {
+	if !c.onlySilent(now) {
 		return false // or all had said "off", and one did not say it again
 	}
 	switch c.plan.Unreachable {
@@ -688,7 +696,7 @@ func (c *Core) excuse(now time.Time, acts *Actions) bool {
 
 // onlySilent reports whether some members are silent, and all others say
 // "off".
-func (c *Core) onlySilent() bool {
+func (c *Core) onlySilent(now time.Time) bool {
 	silent, off := 0, 0
 	for i := range c.members {
 		m := &c.members[i]
@@ -698,10 +706,10 @@ func (c *Core) onlySilent() bool {
 			off++
 		case !m.silent():
 			return false
-		case m.fault != nil || m.busy.ID == 0:
+		case m.fault != nil || m.busy.ID == 0 || now.Sub(m.sent) >= silentAfter:
 			silent++
 		default:
-			return false // the first call is under way
+			return false // the first call has just begun
 		}
 	}
 	return silent > 0 && off > 0
@@ -720,31 +728,34 @@ func (m *member) silent() bool {
 	return !m.seenOn && !m.hopeless && (!m.heard || m.fault != nil)
 }
 
-// answerSSI excuses the silent members if SSI_Query calls as many down.
+// answerSSI excuses the silent members if z/VM says that they are down. When they have had
+// their time, it also excuses them if the guest was forced off on another member.
 func (c *Core) answerSSI(now time.Time, a *Answer) {
-	if a.Err != nil || a.Return != 0 || len(a.SSI.Members) != len(c.members) {
-		return
-	}
-	down, silent := countDown(a.SSI.Members), 0
+	var silent []int
 	for i := range c.members {
-		if m := &c.members[i]; m.silent() && !c.saidOff(i) {
-			silent++
+		if c.members[i].silent() && !c.saidOff(i) {
+			silent = append(silent, i)
 		}
 	}
-	if silent != down && !c.ssiAsked {
+	why := "SSI_Query says that it is down"
+	switch {
+	case len(silent) == 0:
+		return
+	case restIsDown(a.SSI, len(c.members)-len(silent), len(silent)):
+	case !c.ssiAsked:
 		return // they may still answer
-	}
-	if silent != down {
-		c.warnf("%d members do not answer, but SSI_Query says that %d are down", silent, down)
+	case c.forcedOff() && !(result{smapi.SSIQuery, a.Return, a.Reason}).alone():
+		why, c.unheard = "guest "+c.plan.Guest+" was forced off on "+c.plan.Members[c.home], true
+	default:
+		c.ssi = a.SSI
 		return
 	}
-	for i := range c.members {
-		if m := &c.members[i]; m.silent() && !c.saidOff(i) {
-			c.warnf("%sdoes not answer; SSI_Query says that it is down", c.name(i))
-			m.excused = true
-		}
+	for _, i := range silent {
+		c.warnf("%sdoes not answer; %s", c.name(i), why)
+		c.members[i].excused = true
 	}
-	c.deadline = now.Add(c.plan.CallLimit) // for the second round of the others
+	// The others are asked again: the guest may have moved to them before its member went down.
+	c.allOff, c.deadline = time.Time{}, now.Add(c.plan.CallLimit)
 }
 
 // offFault says why off is not proven: the guest is on, or the worst member
@@ -774,9 +785,9 @@ func (c *Core) offFault() *fenceagent.FaultError {
 		fault = &fenceagent.FaultError{Fault: fenceagent.StatusUnknown, Detail: "no member says whether guest " + c.plan.Guest + " is on"}
 	}
 	if c.anyOn() {
-		fault = &fenceagent.FaultError{Fault: fenceagent.WaitingOff, Detail: fault.Detail}
+		return &fenceagent.FaultError{Fault: fenceagent.WaitingOff, Detail: fault.Detail}
 	}
-	return fault
+	return &fenceagent.FaultError{Fault: fault.Fault, Detail: fault.Detail + notDown(c.ssi)}
 }
 
 // startOn begins the way to on, or begins it again.

@@ -1,6 +1,7 @@
 package zvm
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -417,12 +418,12 @@ func TestCore(t *testing.T) {
 		},
 		{
 			name: "in an SSI cluster a silent member makes off unknown", action: "off",
-			world: func() *world { w := newWorld(powerOn, powerOff); w.members[1].closed = true; return w }(),
+			world: func() *world { w := newWorld(powerOff, powerOn); w.members[1].closed = true; return w }(),
 			want:  "Unable to connect/login to fencing device: ZVM2: ",
 		},
 		{
 			name: "a silent member is given up after the limit for its first answer", action: "off",
-			world: func() *world { w := newWorld(powerOn, powerOff); w.members[1].closed = true; return w }(),
+			world: func() *world { w := newWorld(powerOff, powerOn); w.members[1].closed = true; return w }(),
 			plan:  func(p *Plan) { p.PowerTimeout = time.Hour },
 			want:  "Unable to connect/login to fencing device: ZVM2: ", within: time.Minute,
 		},
@@ -453,13 +454,13 @@ func TestCore(t *testing.T) {
 		{
 			name: "ssi_unreachable=down fails for a member that is only isolated", action: "off",
 			world: func() *world {
-				w := newWorld(powerOn, powerOff)
+				w := newWorld(powerOff, powerOn)
 				w.members[1].closed = true
 				w.members[0].lines = []string{"Joined", "Isolated"}
 				return w
 			}(),
 			plan: func(p *Plan) { p.Unreachable = UnreachableDown },
-			want: "Unable to connect/login to fencing device: ZVM2: ", warning: "0 are down",
+			want: "Unable to connect/login to fencing device: ZVM2: ",
 		},
 		{
 			name: "in an SSI cluster a reboot activates where the guest ran", action: "reboot",
@@ -538,11 +539,22 @@ func TestCore_NeverLies(t *testing.T) {
 				w.members[i].noDirectory = true
 			}
 		}
+		// Members without the guest may be down, and all others say so.
+		states := make([]string, len(w.members))
+		for i := range w.members {
+			s := &w.members[i]
+			states[i], s.lines = rapid.SampledFrom([]string{"Joined", "Joined", "Down", "Unknown"}).Draw(t, "state"), states
+			if !s.closed && !s.dead || s.power == powerOn && states[i] == "Down" {
+				states[i] = "Joined"
+			}
+		}
 		w.elsewhere = !w.active() && rapid.Bool().Draw(t, "elsewhere")
 		if w.elsewhere {
-			w.members[0].lines = make([]string, len(w.members)+1)
+			for i := range w.members {
+				w.members[i].lines = append(slices.Clone(states), "Joined")
+			}
 		}
-		if n := rapid.IntRange(0, 12).Draw(t, "move"); n > 0 {
+		if n := rapid.IntRange(0, 12).Draw(t, "move"); n > 0 && !slices.Contains(states, "Down") {
 			w.moves = []int{n}
 		}
 		w.known = rapid.Bool().Draw(t, "known") || w.active() || w.elsewhere
@@ -554,16 +566,20 @@ func TestCore_NeverLies(t *testing.T) {
 		p.Console = rapid.Bool().Draw(t, "console")
 		p.Verify = rapid.SampledFrom([]Verify{VerifyAuto, VerifyAlways, VerifyNever}).Draw(t, "verify")
 		p.MissingAsOff = rapid.Bool().Draw(t, "missing")
-		lies := false
+		lies, escapes := false, false
 		for _, f := range w.faults {
 			// A server that forges the answer of a status query, or an
 			// activation time, cannot be seen through.
 			lies = lies || f.kind == "code" && f.ret == 0 && f.reason == 12
 			// Without authority for SSI_Query, off is believed with a warning
-			// (docs/adr/0025).
-			lies = lies || f.kind == "code" && f.ret == 100 && w.elsewhere
+			// (docs/adr/0025). So is a z/VM that claims not to know the function.
+			lies = lies || f.kind == "code" && (f.ret == 100 || f.ret == 900 && f.reason == 12) && w.elsewhere
+			// Nor can one that confirms a force, and lets the guest move to a silent member
+			// instead (docs/adr/0060).
+			escapes = escapes || (f.kind == "lie" || f.ret == 200 && f.reason == 16) && w.moves != nil
 		}
 		o, took := w.run(t, p)
+		lies = lies || escapes && strings.Contains(strings.Join(w.log, "\n"), "was forced off on")
 		off := !w.active() && !w.elsewhere || lies
 		switch {
 		case o.Err != nil:

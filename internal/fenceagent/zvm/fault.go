@@ -17,6 +17,10 @@ type result struct {
 
 func (r result) is(ret, reason int) bool { return r.ret == ret && r.reason == reason }
 
+// alone reports whether an answer to SSI_Query says that the system is not in an SSI cluster.
+// A z/VM that does not know the function has no such clusters.
+func (r result) alone() bool { return r.is(4, 3008) || r.is(900, 12) }
+
 // permanent reports whether the same request will be refused again, so that
 // asking on until the deadline is a waste of the caller's time.
 func (r result) permanent() bool {

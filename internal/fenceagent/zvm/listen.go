@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/haobox/haobox/internal/smapi"
@@ -63,6 +64,7 @@ type Listener struct {
 
 	password smapi.Secret  // the last one that was sent
 	pause    time.Duration // before the next subscription
+	alone    atomic.Bool   // the device has one address, and its system is not in an SSI cluster
 }
 
 // Listen keeps a subscription until ctx ends. It never sends a password that was
@@ -123,7 +125,7 @@ func (l *Listener) subscribe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := checkMembers(ctx, client, addresses); err != nil {
+	if err := l.checkMembers(ctx, client, addresses); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -148,21 +150,23 @@ func (l *Listener) subscribe(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// checkMembers refuses a device that names only some members of an SSI cluster. It
+// checkMembers refuses a device that names only some running members of an SSI cluster. It
 // can fence a guest that runs, but not one that was forced off after an event
 // (docs/adr/0025).
-func checkMembers(ctx context.Context, client *smapi.Client, addresses int) error {
+func (l *Listener) checkMembers(ctx context.Context, client *smapi.Client, addresses int) error {
 	resp, err := client.Do(ctx, smapi.Request{Function: smapi.SSIQuery, Target: "ALL"})
 	switch r := (result{smapi.SSIQuery, resp.Return, resp.Reason}); {
 	case err != nil:
 		return err
-	case r.is(4, 3008), r.is(900, 12): // the system stands alone
+	case r.alone():
+		l.alone.Store(addresses == 1)
 		return nil
 	case r.ret != 0:
 		return &smapi.ResultError{Function: r.function, Return: r.ret, Reason: r.reason}
 	}
+	l.alone.Store(false)
 	ssi, err := smapi.DecodeSSI(resp.Data)
-	if err == nil && len(ssi.Members) > addresses {
+	if err == nil && len(ssi.Hosts()) > addresses {
 		return fmt.Errorf("%w (%s)", ErrMembers, smapi.SystemNames(ssi.Members))
 	}
 	return err

@@ -23,7 +23,7 @@ type call struct {
 	// options come after those of the manual, separated by "; ".
 	options string
 	// prepare is "ssi" for a second member, "signal" for one after 1.5 s, "FILE: TEXT", "exit N" for the
-	// password script, or a fault of z/VM. Several are separated by "; ".
+	// password script, "ZVM2 STATE", or a fault of z/VM. Several are separated by "; ".
 	prepare string
 	// want has parts of the result, separated by "; ". One that begins with "!" must not be in it.
 	want string
@@ -44,6 +44,12 @@ func (c call) result(t *testing.T) string {
 	for step := range strings.SplitSeq(c.prepare, "; ") {
 		var script platformtest.Program
 		switch file, text, _ := strings.Cut(step, ": "); {
+		case strings.HasPrefix(step, "ZVM2 "):
+			state, err := zvmsim.ParseMemberState(step[5:])
+			if err != nil {
+				t.Fatal(err)
+			}
+			b.sim.Do(zvmsim.SetMember{Member: "ZVM2", State: state})
 		case step == "signal":
 			time.AfterFunc(1500*time.Millisecond, signal)
 		case text != "":
@@ -133,9 +139,8 @@ func TestAgent_Options(t *testing.T) {
 		{"action=off; plug=LONGNAME", "ssi", "exit 1; name the addresses of all members"},
 		{"action=off; plug=CNODE9; verify_plug=0", "", "exit 0"},
 		{"action=off; plug=CNODE9", DefaultsFile + ": missing_as_off=1", "exit 1"},
-		{"action=off; ip=ZVM1,down", "ssi", "exit 1"},
+		{"action=off; ip=ZVM1,down; ssi_unreachable=fail", "ssi", "exit 1"},
 		{"action=off; ip=ZVM1,down; ssi_unreachable=ignore", "ssi", "exit 0"},
-		{"action=off; ip=ZVM1,down; ssi_unreachable=down", "ssi", "exit 1; 0 are down"},
 		{"action=off; console=1", "", "exit 0; INFO: the console output; guest=CNODE1 elapsed"},
 		{"method=cycle; verbose=1", "", "exit 0 after 0s [CNODE1 off CNODE1 on]; !Image_Deactivate"},
 		{"delay=3; verbose=1", "", "exit 0 after 3s; waiting for the delay"},

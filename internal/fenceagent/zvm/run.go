@@ -1,9 +1,7 @@
 package zvm
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"strings"
 	"sync"
 	"time"
@@ -22,6 +20,8 @@ type device struct {
 	self  string
 	clock platform.Clock
 	log   *logger
+	// unreachable is the option ssi_unreachable.
+	unreachable Unreachable
 }
 
 // interrupted is why an operation ends when the agent is told to stop.
@@ -35,9 +35,7 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	defer cancel()
-	// Room for one call per member and one of the operation's own, so that
-	// no goroutine waits for a reader that is gone.
-	answers := make(chan Answer, len(d.clients)+1)
+	answers := make(chan Answer)
 	core := NewCore(p)
 	var answer *Answer
 	for {
@@ -52,7 +50,12 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 			return *acts.Done
 		}
 		for _, call := range acts.Calls {
-			calls.Go(func() { answers <- d.send(ctx, call) })
+			calls.Go(func() {
+				select {
+				case answers <- d.send(ctx, call):
+				case <-ctx.Done():
+				}
+			})
 		}
 		wake, stop := d.clock.After(acts.Wake.Sub(d.clock.Now()))
 		select {
@@ -111,43 +114,28 @@ func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answ
 }
 
 // monitor asks every member whether the credentials are good.
-func (d *device) monitor(ctx context.Context, ignoreSilent bool) error {
-	heard := 0
-	for i := range d.clients {
-		a := d.do(ctx, 0, i, smapi.Request{Function: smapi.CheckAuthentication})
-		if r := (result{smapi.CheckAuthentication, a.Return, a.Reason}); a.Err == nil && (r.is(900, 12) || a.Return == 24) {
-			// A server that does not know it, or not without a user id.
-			a = d.do(ctx, 0, i, smapi.Request{Function: smapi.QueryAPIFunctionalLevel, Target: d.self})
-		}
-		switch {
-		case a.Err != nil && ignoreSilent && len(d.clients) > 1 && errors.Is(a.Err, smapi.ErrConnect):
-			d.log.warn(transportFault(d.names[i], a.Err).Detail)
-			continue
-		case a.Err != nil:
-			return transportFault(d.names[i], a.Err)
-		case a.Return != 0:
-			return result{smapi.CheckAuthentication, a.Return, a.Reason}.fault(where(d.names, i))
-		}
-		heard++
+func (d *device) monitor(ctx context.Context) error {
+	c, err := d.census(ctx, d.login)
+	if err != nil {
+		return err
 	}
-	if heard == 0 {
-		return &fenceagent.FaultError{Fault: fenceagent.LoginDenied, Detail: "no member of the SSI cluster answers"}
-	}
-	d.warnUnnamed(ctx)
-	return nil
+	return d.report(c, true)
 }
 
-// warnUnnamed warns if the z/VM system belongs to an SSI cluster with members
-// that have no address here: its "off" does not say that a guest is off. It
-// returns false if that is not so or cannot be asked.
-func (d *device) warnUnnamed(ctx context.Context) bool {
-	a := d.do(ctx, 0, 0, smapi.Request{Function: smapi.SSIQuery, Target: "ALL"})
-	if a.Err != nil || a.Return != 0 || len(a.SSI.Members) <= len(d.clients) {
-		return false
+// login asks one member whether the credentials are good.
+func (d *device) login(ctx context.Context, i int) (Answer, error) {
+	a := d.do(ctx, 0, i, smapi.Request{Function: smapi.CheckAuthentication})
+	if r := (result{smapi.CheckAuthentication, a.Return, a.Reason}); a.Err == nil && (r.is(900, 12) || a.Return == 24) {
+		// A server that does not know it, or not without a user id.
+		a = d.do(ctx, 0, i, smapi.Request{Function: smapi.QueryAPIFunctionalLevel, Target: d.self})
 	}
-	d.log.warn("this z/VM system belongs to an SSI cluster (" + smapi.SystemNames(a.SSI.Members) +
-		"): name the addresses of all members in ip, separated by commas; without them a guest that is off cannot be fenced")
-	return true
+	switch {
+	case a.Err != nil:
+		return a, transportFault(d.names[i], a.Err)
+	case a.Return != 0:
+		return a, result{smapi.CheckAuthentication, a.Return, a.Reason}.fault(where(d.names, i))
+	}
+	return a, nil
 }
 
 // listBusy is how often list asks again after a while when the directory
@@ -158,42 +146,40 @@ const (
 )
 
 // list returns all guests of the directory and those that are active, each with
-// on, off or unknown; "off" is checked only with states. A member that does not
-// answer fully is an error: a list with holes looks like guests that do not exist.
-func (d *device) list(ctx context.Context, ignoreSilent, states bool) (map[string]string, error) {
-	guests := map[string]string{}
-	off := "off"
-	if states && d.warnUnnamed(ctx) {
-		off = "unknown"
-	}
-	heard := 0
-	for i := range d.clients {
+// on, off or unknown. A member that does not answer fully is an error unless it is
+// excused: a list with holes looks like guests that do not exist.
+func (d *device) list(ctx context.Context, states bool) (map[string]string, error) {
+	active := map[string]bool{}
+	c, err := d.census(ctx, func(ctx context.Context, i int) (a Answer, err error) {
 		for _, req := range []smapi.Request{
 			{Function: smapi.ImageStatusQuery, Target: "*"},
 			{Function: smapi.ImageNameQueryDM, Target: d.self},
 		} {
-			a, err := d.patient(ctx, i, req)
-			if err != nil && ignoreSilent && len(d.clients) > 1 && errors.Is(a.Err, smapi.ErrConnect) {
-				d.log.warn(err.Error())
+			if a, err = d.patient(ctx, i, req); err != nil {
 				break
 			}
-			if err != nil {
-				return nil, err
-			}
-			heard++
 			for _, n := range a.Names {
 				n = strings.ToUpper(strings.TrimSpace(n))
-				guests[n] = cmp.Or(guests[n], off)
-				if req.Target == "*" {
-					guests[n] = "on"
-				}
+				active[n] = active[n] || req.Target == "*"
 			}
 		}
+		return a, err
+	})
+	if err != nil {
+		return nil, err
 	}
-	if heard == 0 {
-		return nil, &fenceagent.FaultError{Fault: fenceagent.LoginDenied, Detail: "no member of the SSI cluster answers"}
+	guests := map[string]string{}
+	for n, on := range active {
+		switch {
+		case on:
+			guests[n] = "on"
+		case c.Gap != nil:
+			guests[n] = "unknown"
+		default:
+			guests[n] = "off"
+		}
 	}
-	return guests, nil
+	return guests, d.report(c, states)
 }
 
 // patient makes a list call, again while the answer is that the work goes on.

@@ -89,14 +89,14 @@ func stuck(w *world, _ *Plan)     { w.logoff = time.Hour }
 func once(_ *world, p *Plan)      { p.OnAttempts = 1 }
 func cycle(_ *world, p *Plan)     { p.Cycle = true }
 func ignore(_ *world, p *Plan)    { p.Unreachable = UnreachableIgnored }
+func strict(_ *world, p *Plan)    { p.Unreachable = UnreachableFails }
 func console(_ *world, p *Plan)   { p.Console = true }
 func patient(_ *world, p *Plan)   { p.CallLimit = time.Minute }
 func elsewhere(w *world, _ *Plan) { w.elsewhere = true }
 
-// down is ssi_unreachable=down, with the states that SSI_Query gives.
+// down sets the states that SSI_Query gives.
 func down(states string) func(*world, *Plan) {
-	return func(w *world, p *Plan) {
-		p.Unreachable = UnreachableDown
+	return func(w *world, _ *Plan) {
 		for i := range w.members {
 			w.members[i].lines = strings.Fields(states)
 		}
@@ -180,11 +180,17 @@ func TestStories_Cycle(t *testing.T) {
 // TestStories_SilentMembers has ssi_unreachable.
 func TestStories_SilentMembers(t *testing.T) {
 	const ignored, isDown = " member ZVM2: does not answer and is ignored*, ", " does not answer; SSI_Query says that it is down, "
+	const (
+		twice    = "0s SSI_Query@1, 10s SSI_Query@1, "
+		asked    = "0s Deactivate@1, 1s SSI_Query@1, 10s SSI_Query@1, "
+		forced   = asked + "10s member ZVM2: does not answer; guest CNODE1 was forced off on ZVM1, "
+		unproven = asked + "10s Unable to connect*"
+	)
 	runStories(t, []story{
-		{"by default a member that is down is not excused", "off", "on | closed",
-			func(w *world, _ *Plan) { w.members[0].lines = []string{"Joined", "Down"} }, "0s Deactivate@1, 10s Unable to connect*"},
+		{"fail: a member that is down is not excused", "off", "on | closed",
+			func(w *world, p *Plan) { down("Joined Down")(w, p); strict(w, p) }, "0s Deactivate@1, 10s Unable to connect*"},
 		{"a member that answers late starts the second round again", "status",
-			"off; Status: off@10s off@1s on | off; Status: refuse@9800ms off@1s", nil, "11s on"},
+			"off; Status: off@10s off@1s on | off; Status: refuse@9800ms off@1s", strict, "11s on"},
 
 		{"ignore: somebody must answer", "off", "closed | closed", ignore, "10s Unable to connect*"},
 		{"ignore: never the member that had the guest", "off", "off | on; Status: - drop...; Deactivate: drop", ignore,
@@ -200,11 +206,38 @@ func TestStories_SilentMembers(t *testing.T) {
 		{"ignore: the logon does not wait for it", "reboot", "on | dead", ignore,
 			"0s Deactivate@1, 10s" + ignored + "10s Activate@1, 10s ok"},
 
-		{"down: a slow member is not silent", "off", "off | on; Status: -@3s", down("Joined Down"), "3s Deactivate@2, 4s ok"},
-		{"down: the member that is down may be one without an address", "off", "on | closed", down("Joined Joined Down"),
-			"0s Deactivate@1, 1s SSI_Query@1, 10s SSI_Query@1, 10s Unable to connect*"},
-		{"down: the numbers must agree", "off", "on | closed | closed", down("Joined Joined Down"),
-			"0s Deactivate@1, 1s SSI_Query@1, 10s SSI_Query@1, 10s 2 members do not answer*1 are down, 10s Unable to connect*"},
+		{"down: a slow member is waited for", "off", "off | on; Status: -@3s", nil, "1s SSI_Query@1, 3s Deactivate@2, 4s ok"},
+		{"down: the member that is down may be one without an address", "off", "off | closed", down("Joined Joined Down"),
+			twice + "10s Unable to connect*a guest can be running on a member that does not answer"},
+		{"down: the numbers must agree", "off", "off | closed | closed", down("Joined Joined Down"), twice + "10s Unable to connect*"},
+		{"down: an address too many is not a member", "off", "off | closed | closed", down("Joined Down"),
+			twice + "10s Unable to connect*"},
+		{"down: a guest that is gone with its member", "reboot", "off | closed", down("Joined Down"),
+			"0s SSI_Query@1, 0s member ZVM2:" + isDown + "0s SSI_Query@1, 0s Recycle@1, 0s Activate@1, 0s ok"},
+		{"down: a connection that is never refused costs a second", "status", "off | dead", down("Joined Down Down"),
+			"1s SSI_Query@1, 1s member ZVM2:" + isDown + "1s SSI_Query@1, 1s Name_Query_DM@1, 1s off"},
+		{"down: only in mode Stable", "off", "off | closed", func(w *world, p *Plan) { down("Joined Down")(w, p); w.mode = "Influx" },
+			twice + "10s Unable to connect*mode Influx*"},
+		{"down: a member that has crashed needs a person", "off", "off | closed", down("Joined Unknown"),
+			twice + "10s Unable to connect*ZVM2 Unknown*SET SSI MEMBER*"},
+		{"down: its late word counts", "off", "off; SSI: - -@5s | on; Status: -@3s", down("Joined Down"),
+			"1s SSI_Query@1, 1s member ZVM2:" + isDown + "1s SSI_Query@1, 3s *member ZVM2: answers late*"},
+		{"down: the others are asked after SSI_Query", "status", "off; Status: - - on; SSI: drop -@1s | closed",
+			func(w *world, p *Plan) { down("Joined Down")(w, p); p.LookLimit = time.Millisecond },
+			"0s SSI_Query@1, 0s SSI_Query@1, 1s member ZVM2:" + isDown + "1s on"},
+
+		{"forced: a silent member does not matter", "reboot", "on | closed", nil, forced + "10s Activate@1, 10s ok"},
+		{"forced: nor does authority for SSI_Query", "off", "on; SSI: 100/16... | closed", nil, forced + "10s ok"},
+		{"forced: nor an answer to it", "off", "on; SSI: hang... | closed", nil, asked + "20s *was forced off on ZVM1, 20s ok"},
+		{"forced: nor a call without an end", "off", "on | dead", patient, forced + "10s ok"},
+		{"forced: Image_Activate takes it back", "reboot", "on; Activate: 200/8 | closed", nil,
+			forced + "10s Activate@1, 12s *it runs on another member*"},
+		{"forced: a system that stands alone says nothing about another", "off", "on; SSI: 4/3008... | closed", nil, unproven},
+		{"forced: a guest that was given time may have moved", "off", "on | closed", func(_ *world, p *Plan) { p.ForceTime = "WITHIN 8" },
+			unproven},
+		{"forced: so may one that left by itself", "off", "off; Status: on; Deactivate: 200/12 | closed", nil,
+			"0s Deactivate@1, " + twice + "10s Unable to connect*"},
+
 		{"down: the last question and the second round have their own time", "off",
 			"on; Status: - -@2s...; SSI: drop -@9s | off; Status: 900/99...", down("Joined Down"),
 			"0s Deactivate@1, 4s SSI_Query@1, 20s SSI_Query@1, 29s member ZVM2:" + isDown + "32s ok"},
@@ -215,7 +248,7 @@ func TestStories_SilentMembers(t *testing.T) {
 			"0s SSI_Query@1, 1s member ZVM3:" + isDown + "11s Connection timed out: ZVM2: *"},
 		{"down: the member may answer before SSI_Query does", "off", "on; SSI: -@5s | off; Status: refuse@2s",
 			down("Joined Joined"),
-			"0s Deactivate@1, 2s SSI_Query@1, 2s ok"},
+			"0s Deactivate@1, 1s SSI_Query@1, 2s ok"},
 	})
 }
 

@@ -3,7 +3,6 @@ package zvm
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/fenceagent"
@@ -19,8 +18,8 @@ type doubts struct {
 	places, existence []question
 	// tries is how often the first question was asked without an answer.
 	tries int
-	// systems are the members of the SSI clusters that the addresses belong
-	// to, alone is how many addresses belong to a system without a cluster.
+	// systems are the members of the addresses' SSI clusters that can run a guest.
+	// alone is how many addresses belong to a system without a cluster.
 	systems []smapi.SSIMember
 	alone   int
 	// assumed says what is only assumed; "" if nothing is. Image_Activate can
@@ -191,16 +190,22 @@ func (c *Core) unproven() {
 // answerPlaces takes in the answer of one member to SSI_Query.
 func (c *Core) answerPlaces(now time.Time, q Call, a *Answer, res result) {
 	d := &c.doubts
+	down := 0 // addresses that were excused by SSI_Query, which has to say so again
+	for _, m := range c.members {
+		if m.excused && c.plan.Unreachable == UnreachableDown {
+			down++
+		}
+	}
 	switch {
-	case res.is(4, 3008), res.is(900, 12):
-		d.alone++ // a z/VM that does not know the function has no SSI clusters
+	case res.alone():
+		d.alone++
 	case res.ret == 0 && len(a.SSI.Members) > 0:
-		for _, m := range a.SSI.Members {
+		for _, m := range c.plan.Unreachable.hosts(a.SSI) {
 			if !slices.ContainsFunc(d.systems, func(have smapi.SSIMember) bool { return have.System == m.System }) {
 				d.systems = append(d.systems, m)
 			}
 		}
-	case smapi.Classify(res.function, res.ret, res.reason) == smapi.Privilege:
+	case smapi.Classify(res.function, res.ret, res.reason) == smapi.Privilege && down == 0:
 		text := "the SMAPI user may not call SSI_Query, which says whether the z/VM system belongs to an SSI cluster: a guest that runs on a member not named in ip looks as if it were off"
 		switch {
 		case c.plan.Action == fenceagent.Reboot:
@@ -231,25 +236,14 @@ func (c *Core) answerPlaces(now time.Time, q Call, a *Answer, res result) {
 	if d.alone == 0 && len(d.systems) == len(c.members) {
 		d.places = nil // all members are of one cluster
 	}
-	if missing := d.alone + len(d.systems) - len(c.members); missing > 0 && !c.downExcuses(missing) {
-		c.fail(&fenceagent.FaultError{Fault: fenceagent.StatusUnknown, Detail: fmt.Sprintf(
-			"guest %s is not active here, but it can run on another member of the SSI cluster (%s): name the addresses of all members in ip, separated by commas",
-			c.plan.Guest, smapi.SystemNames(d.systems))})
+	if d.alone+len(d.systems) <= len(c.members)-down {
+		return
 	}
-}
-
-// downExcuses reports whether the members that have no address are down, and
-// the plan accepts that.
-func (c *Core) downExcuses(missing int) bool {
-	return c.plan.Unreachable == UnreachableDown && countDown(c.doubts.systems) >= missing
-}
-
-// countDown counts the members that SSI_Query calls down.
-func countDown(members []smapi.SSIMember) (n int) {
-	for _, m := range members {
-		if strings.EqualFold(m.State, "down") {
-			n++
-		}
+	advice := "name the addresses of all members in ip, separated by commas"
+	if down > 0 {
+		advice = "a member that does not answer is no longer down, or ip names a system outside the cluster"
 	}
-	return n
+	c.fail(&fenceagent.FaultError{Fault: fenceagent.StatusUnknown, Detail: fmt.Sprintf(
+		"guest %s is not active here, but it can run on another member of the SSI cluster (%s): %s",
+		c.plan.Guest, smapi.SystemNames(d.systems), advice)})
 }

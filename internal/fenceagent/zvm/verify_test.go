@@ -61,6 +61,7 @@ func TestVerify(t *testing.T) {
 		elsewhere        = ": guest CNODE1 is not active here, but it can run on another member"
 		perhaps          = ": guest CNODE1 is not active here, and it is not known whether other z/VM systems can run it: "
 	)
+	excused := func(c *Core) { c.members[0].excused = true }
 	type answers = []*Answer
 	for _, tc := range []struct {
 		name    string
@@ -77,7 +78,12 @@ func TestVerify(t *testing.T) {
 		{"a system, and one member of a cluster", 2, nil, answers{alone, ssi(0, "A", "B")}, "SSI_Query@1 SSI_Query@2" + elsewhere},
 		{"a missing member that is not down", 1, func(c *Core) { c.plan.Unreachable = UnreachableDown }, answers{ssi(0, "A", "B")},
 			"SSI_Query@1" + elsewhere},
-		{"an excused member", 2, func(c *Core) { c.members[0].excused = true }, answers{alone, inactive}, "SSI_Query@2 Recycle@2: off"},
+		{"an excused member", 2, excused, answers{alone, inactive}, "SSI_Query@2 Recycle@2: off"},
+		{"it has joined since", 2, excused, answers{ssi(0, "A", "B")}, "SSI_Query@2" + elsewhere},
+		{"nobody says again that it is down", 2, excused, answers{forbidden, forbidden, forbidden},
+			strings.ReplaceAll(thrice, "@1", "@2") + perhaps},
+		{"another system has answered in a member's place", 3, excused, answers{ssi(0, "A", "B"), alone},
+			"SSI_Query@2 SSI_Query@3" + elsewhere},
 		{"a guest that was seen to cycle", 1, func(c *Core) { c.seenOn, c.members[0].cycled = true, true }, nil, ": off"},
 		{"a cluster without members, or with an error", 1, nil, answers{ssi(0), ssi(8, "A"), ssi(0)}, thrice + perhaps + "SMAPI SSI_Query"},
 		{"each member has its own tries", 2, nil, answers{lost, lost, alone, lost, alone, inactive},

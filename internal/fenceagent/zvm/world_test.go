@@ -1,6 +1,7 @@
 package zvm
 
 import (
+	"cmp"
 	"container/heap"
 	"errors"
 	"fmt"
@@ -39,6 +40,8 @@ type world struct {
 	// elsewhere says that the guest runs on a member that nobody asks.
 	elsewhere  bool
 	activation int
+	// mode is that of the SSI cluster; "" is Stable.
+	mode string
 }
 
 type system struct {
@@ -226,6 +229,7 @@ func (w *world) serve(c Call) Answer {
 		case s.lines == nil && len(w.members) == 1:
 			return code(4, 3008)
 		}
+		a.SSI.Name, a.SSI.Mode = "SSI1", cmp.Or(w.mode, "Stable")
 		for i := range max(len(w.members), len(s.lines)) {
 			state := "Joined"
 			if i < len(s.lines) {

@@ -37,6 +37,7 @@ func (h *Hypervisor) StartAgent(m Machine, in Input, done func(zvm.Outcome)) (ki
 		// What fence_zvmip has for defaults.
 		Action: in.Action, Guest: in.Port, Members: in.Members, SkipWaitOn: in.SkipWaitOn, ForceTime: smapi.Immediate, MissingAsOff: true,
 		LookLimit: 10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second, PollInterval: time.Second, OnAttempts: 1,
+		Unreachable: in.Unreachable,
 	})}
 	// The start of a process takes a moment.
 	m.After(5*time.Millisecond, func() { a.step(nil) })
@@ -136,6 +137,7 @@ type Input struct {
 	Port, Action string
 	Members      []string
 	SkipWaitOn   bool
+	Unreachable  zvm.Unreachable
 }
 
 // Complete reports whether it names a guest and a system.
@@ -151,6 +153,8 @@ func ReadInput(stdin string) Input {
 			in.Port = value
 		case "skip_wait_on":
 			in.SkipWaitOn = value == "1"
+		case "ssi_unreachable":
+			in.Unreachable = zvm.UnreachableOf(value)
 		case "action", "option":
 			in.Action = value
 		case "ipaddr", "ip", "members":
