@@ -32,8 +32,8 @@ type zvmDevice struct {
 	options   []byte // of its first node
 	addresses []string
 	nodes     map[string]cluster.NodeID // by guest
-	// incomplete says that the addresses lack a member of the SSI cluster.
-	incomplete atomic.Bool
+	// listener is that of any of the addresses.
+	listener atomic.Pointer[zvm.Listener]
 }
 
 // subscribe follows the events of all z/VM fence devices of a configuration, in
@@ -107,7 +107,6 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 			m.d.Infof("receiving z/VM events from fence device %s", name)
 		}
 		works, advised = true, ""
-		dev.incomplete.Store(false)
 		for _, id := range dev.nodes {
 			vote(fencing.VerbWatch, id)
 		}
@@ -117,18 +116,16 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 			m.noEvents(name, err, advice)
 		}
 		works, advised = false, advice
-		if errors.Is(err, zvm.ErrMembers) {
-			dev.incomplete.Store(true)
-		}
 	}
 	l.Event = func(e smapi.GuestEvent) {
 		switch id, ours := dev.nodes[e.Guest]; {
 		case ours && e.Kind == smapi.GuestLogoff:
 			vote(fencing.VerbOff, id)
-		case ours:
+		case ours && m.provable(ctx, dev, id, "z/VM"):
 			vote(fencing.VerbFailed, id)
 		}
 	}
+	dev.listener.Store(&l)
 	l.Listen(ctx)
 }
 
@@ -151,20 +148,31 @@ func (m *machine) vote(ctx context.Context, in *fencing.VoteRequest) (any, error
 			return nil, ctl.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
 		}
 	}
-	return nil, m.in(ctx, func() {
-		if v.Verb == fencing.VerbFailed && m.unprovable(v.Node) {
-			m.d.Warnf("ignoring the report of %s: %v", v.Voter, zvm.ErrMembers)
-			return
+	var devices []*zvmDevice
+	if v.Verb == fencing.VerbFailed {
+		if err := m.in(ctx, func() { devices = m.zvmDevices }); err != nil {
+			return nil, err
 		}
-		m.Vote(v)
-	})
+	}
+	if slices.ContainsFunc(devices, func(dev *zvmDevice) bool { return !m.provable(ctx, dev, v.Node, v.Voter) }) {
+		return nil, nil
+	}
+	return nil, m.in(ctx, func() { m.Vote(v) })
 }
 
-// unprovable reports whether a node could no longer be fenced once it is off.
-func (m *machine) unprovable(id cluster.NodeID) bool {
-	return slices.ContainsFunc(m.zvmDevices, func(dev *zvmDevice) bool {
-		return dev.incomplete.Load() && slices.Contains(slices.Collect(maps.Values(dev.nodes)), id)
-	})
+// provable reports whether a device could still fence a node that is switched off for a
+// voter's report. If not, the node has to stay on until it is fenced (docs/adr/0060).
+func (m *machine) provable(ctx context.Context, dev *zvmDevice, id cluster.NodeID, voter string) bool {
+	l := dev.listener.Load()
+	if l == nil || !slices.Contains(slices.Collect(maps.Values(dev.nodes)), id) {
+		return true
+	}
+	err := l.Provable(ctx)
+	if err != nil {
+		m.d.Warnf("ignoring the report of %s on node %d, so failover waits for the token timeout: fence device %s: %v",
+			voter, id, dev.name, err)
+	}
+	return err == nil
 }
 
 // nodeOf finds a node by its name or by what its fence device calls it; 0 if there is none.
