@@ -119,6 +119,8 @@ type Facts struct {
 
 	// Fencing is the output of fence_check.
 	Fencing string
+	// SSI has the z/VM fence devices that belong to an SSI cluster or have several addresses.
+	SSI []SSI
 	// Directory is how long z/VM's directory manager took to answer, 0 if it was
 	// not asked.
 	Directory time.Duration
@@ -183,6 +185,7 @@ var rows = []struct {
 	{"kernel", kernel},
 	{"zvm", zvm},
 	{"fencing", fenceDevices},
+	{"ssi", ssi},
 	{"directory", directory},
 	{"agents", agents},
 	{"lvm", volumes},

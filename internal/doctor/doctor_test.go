@@ -61,6 +61,7 @@ func healthy(t *testing.T) *Facts {
 		Agents: map[string]string{}, Files: map[string]bool{"/etc/init.d/app": true, "/usr/lib/ocf/resource.d/heartbeat/pgsql": true},
 		Volumes: []Volume{{Resource: "lvm:data", Guard: "its system ID"}},
 		Disks:   []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{},
+		SSI:      []SSI{{Device: "ZVM", Summary: "all joined"}},
 		Watchdog: &Watchdog{Min: 15 * time.Second, Max: time.Hour},
 		SELinux:  "enforcing", Label: "system_u:object_r:bin_t:s0", Program: "/usr/sbin/haobox",
 	}
@@ -144,6 +145,10 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a fence device that hangs", plant(func(f *Facts) {
 			f.Fencing = "Testing cnode1 method 1: success\nUnable to perform fence_check: no answer within 1m0s\n"
 		}), `^unknown fencing 1 of 2 methods of fencing could not be tried: no answer within 1m0s`},
+		{"an SSI member in maintenance", plant(func(f *Facts) { f.SSI[0].Away = true }), `^warning ssi fence device ZVM works, but`},
+		{"a silent SSI member", plant(func(f *Facts) { f.SSI[0].Gap = "why" }), `^problem ssi fence device ZVM cannot fence .*: why -> see`},
+		{"an SSI member without an address", plant(func(f *Facts) { f.SSI[0].Unnamed = true }), `^warning ssi .* stay down.* -> name the`},
+		{"no authority for SSI_Query", plant(func(f *Facts) { f.SSI[0].Forbidden = true }), `^warning ssi .* -> add SSI_QUERY`},
 		{"DirMaint that sleeps", plant(func(f *Facts) { f.Directory = 70 * time.Second }), `^warning directory .*took 1m10s.* -> have DirMaint sleep 10 seconds`},
 		{"no fence agent", plant(func(f *Facts) { f.Agents["fence_zvm"] = "file does not exist" }), `^problem agents fence device ZVM cannot work: there is no agent fence_zvm`},
 		{"no OCF agent", plant(func(f *Facts) { delete(f.Files, "/usr/lib/ocf/resource.d/heartbeat/pgsql") }), `^problem agents ocf:db cannot start on this node.* -> install the package`},

@@ -86,7 +86,7 @@ func (t tool) symptoms(ctx context.Context) (*doctor.Facts, error) {
 		{"clock", nameLimit + memberLimit, e.clock}, {"qeth", machineLimit, e.takeover},
 		{"kernel", machineLimit, e.kernel}, {"zvm", zvmLimit, e.zvm}, {"fencing", fenceLimit, e.fencing},
 		{"directory", zvmLimit, e.directory}, {"agents", machineLimit, e.agents}, {"quorum-disk", diskLimit, e.quorumDisk},
-		{"lvm", diskLimit + machineLimit, e.volumes},
+		{"lvm", diskLimit + machineLimit, e.volumes}, {"ssi", zvmLimit, e.ssi},
 		{"disk-links", diskLimit + zvmLimit, e.diskLinks}, {"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
 		{"resources", machineLimit, e.resources},
 	})
@@ -475,7 +475,7 @@ func (e examiner) smapi(ctx context.Context, conf *clusterconf.Config) (client *
 					return nil, nil, err
 				}
 				if client == nil {
-					client = clients[0]
+					client = reachable(ctx, clients)
 				}
 				guests[n.Name] = plugs[0]
 			}
