@@ -127,7 +127,7 @@ func TestTutorial_Commands(t *testing.T) {
 		}
 		asked++
 		out, status := onNobody(t, t.TempDir(), words...)
-		for _, fault := range []string{"sage:", "not defined", "invalid option", "no command", "Incorrect"} {
+		for _, fault := range []string{"sage:", "not defined", "unknown option", "invalid option", "no command", "Incorrect"} {
 			if status == 0 && words[0] != "clustat" || strings.Contains(out, fault) {
 				t.Errorf("%q: status %d: %s", line, status, out)
 				break

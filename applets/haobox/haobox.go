@@ -64,22 +64,12 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 	}
 	for _, c := range app.Commands {
 		c.OnUsageError = cmdline.UsageError
-		if len(c.Subcommands) == 0 {
-			c.Before = optionsFirst
-		}
+	}
+	args, err := cmdline.OptionsFirst(app.Commands, args)
+	if err != nil {
+		return err
 	}
 	return app.RunContext(ctx, args)
-}
-
-// optionsFirst refuses an option behind another word: the library takes it for one
-// more word.
-func optionsFirst(c *cli.Context) error {
-	for _, word := range c.Args().Tail() {
-		if len(word) > 1 && word[0] == '-' {
-			return applet.Exitf(cmdline.ExitUsage, "%s: options come first: %s belongs before %s", c.Command.HelpName, word, c.Args().First())
-		}
-	}
-	return nil
 }
 
 // root is "haobox" without a command.

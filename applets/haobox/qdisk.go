@@ -30,7 +30,6 @@ func (t tool) qdisk() *cli.Command {
 				&cli.BoolFlag{Name: "watch", Usage: "again every second, until interrupted"},
 				&cli.BoolFlag{Name: "all", Usage: "also the blocks of nodes in state None"},
 			},
-			Before:       optionsFirst,
 			Action:       t.qdiskShow,
 			OnUsageError: cmdline.UsageError,
 		}},

@@ -5,9 +5,11 @@ package cmdline
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/argv"
 )
 
@@ -45,6 +47,29 @@ func Arrange(flags []cli.Flag, commands []*cli.Command, args []string) ([]string
 	return slices.Concat(out, operands[:1], own, []string{"--"}, operands[1:]), nil
 }
 
+// OptionsFirst is Canonical for the words behind a subcommand, at any depth. args[0] is the name of the
+// command. A line that does not begin with a subcommand stays as it is. An error has the status ExitUsage.
+func OptionsFirst(commands []*cli.Command, args []string) ([]string, error) {
+	var flags []cli.Flag
+	n := 1
+	for ; len(commands) > 0; n++ {
+		i := slices.IndexFunc(commands, func(c *cli.Command) bool { return n < len(args) && c.HasName(args[n]) })
+		if i < 0 || slices.Contains(args, "--generate-bash-completion") {
+			return args, nil
+		}
+		flags, commands = commands[i].Flags, commands[i].Subcommands
+	}
+	rest, err := Canonical(flags, args[n:])
+	if err != nil {
+		name := strings.Join(args[:n], " ")
+		return nil, applet.Exitf(ExitUsage, "%s: %v; see '%s --help'", name, err, name)
+	}
+	if slices.Contains(rest[:slices.Index(rest, "--")], "--help") {
+		rest = []string{"--help"} // the library would take an operand for a topic
+	}
+	return slices.Concat(args[:n], rest), nil
+}
+
 // Canonical is argv.Canonical for a command with these flags and -h.
 func Canonical(flags []cli.Flag, args []string) ([]string, error) {
 	return argv.Canonical(append([]argv.Option{{Name: "help", Short: "h"}}, optionsOf(flags)...), args)
@@ -58,8 +83,10 @@ func optionsOf(flags []cli.Flag) []argv.Option {
 		if _, ok := f.(*cli.BoolFlag); ok {
 			o.Arity = argv.None
 		}
-		for _, n := range f.Names()[1:] {
-			o.Short += n
+		for i, n := range f.Names() {
+			if i > 0 || len(n) == 1 {
+				o.Short += n
+			}
 		}
 		out = append(out, o)
 	}
