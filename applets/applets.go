@@ -45,7 +45,8 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 	}
 	name := base(argv[0])
 	a, ok := Find(name)
-	if (!ok || a.Name == haobox.Name) && len(argv) > 1 {
+	// "haobox qdisk" is a command of haobox; only a link of that name is the daemon.
+	if (!ok || a.Name == haobox.Name) && len(argv) > 1 && argv[1] != "qdisk" {
 		if inner, found := Find(base(argv[1])); found {
 			a, ok, argv = inner, true, argv[1:]
 			name = base(argv[0])

@@ -69,6 +69,10 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			&cli.BoolFlag{Name: "no-reboot", Usage: "for testing: exit instead of rebooting the node"},
 		},
 		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return applet.Exitf(exitFailed, "%s: unexpected argument '%s'; this is the daemon; 'haobox qdisk show' prints a disk",
+					name, c.Args().First())
+			}
 			o := options{foreground: c.Bool("foreground"), debug: c.Bool("debug"), noReboot: c.Bool("no-reboot"), watchdog: c.String("watchdog")}
 			return serve(ctx, env, args, o)
 		},
