@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -52,6 +53,13 @@ func (a *Agent) Main(ctx context.Context, env platform.Env, args []string) int {
 	if a.action(c.Action) == nil {
 		io.WriteString(env.Stderr, a.usage(name))
 		return Unimplemented
+	}
+	// "haobox service stop web" must not succeed by stopping nothing. A manager always describes the resource.
+	own := slices.ContainsFunc(a.More, func(n Named) bool { return n.Name == c.Action })
+	if len(c.Args) > 0 && !own && c.Name == "" && len(c.Params) == 0 {
+		fmt.Fprintf(env.Stderr, "%s: cannot %s %q: this is a resource agent, which reads OCF_RESKEY_ variables; "+
+			"control services with clusvcadm, and see them with clustat\n", name, c.Action, c.Args[0])
+		return BadArguments
 	}
 	return a.Do(ctx, c)
 }
