@@ -179,7 +179,8 @@ func TestLife(t *testing.T) {
 		return nil
 	})
 	m.in("web", rgm.Started, 1)
-	if page := m.page("/v1/metrics"); !strings.Contains(page, "haobox_service_started{service=\"service:web\"} 1\n") || !strings.Contains(page, "haobox_phase_seconds_count{phase=\"detect\"}") {
+	if page := m.page("/v1/metrics"); !strings.Contains(page, `haobox_service_started{cluster="lab",service="service:web"} 1`) ||
+		!strings.Contains(page, `haobox_phase_seconds_count{cluster="lab",phase="detect"} 1`) {
 		t.Errorf("metrics:\n%s", page)
 	}
 

@@ -3,6 +3,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/ragent"
 	"github.com/haobox/haobox/internal/restree"
@@ -130,6 +132,7 @@ func (m *metrics) changed(now time.Time, a rgm.Changed) {
 		return
 	}
 	m.transitions[[2]string{name, a.New.State.String()}]++
+	m.transitions[[2]string{name, rgm.Recover.String()}] += 0 // or increase() would miss the first recovery
 	at, known := m.since[name]
 	m.since[name] = now
 	switch {
@@ -203,9 +206,8 @@ func (m *metrics) page(st rgm.Status, repairs int) *ctl.Metrics {
 	}
 	p.Histogram("haobox_phase_seconds", "detect: from an event to the failure of a service; fence: from the loss of a node until it is known to be off; stop, start: of services.")
 	for _, phase := range []string{"detect", "fence", "stop", "start"} {
-		if h := m.phases[phase]; h != nil {
-			h.write(p, "phase", phase)
-		}
+		// Each starts at 0, or rate() would miss the first fencing.
+		cmp.Or(m.phases[phase], &histogram{}).write(p, "phase", phase)
 	}
 	return p
 }
@@ -236,7 +238,7 @@ func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
 		ctl.Fail(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	addDaemons(page, m.d.Conf().Quorumd != nil, func(name string) error {
+	complete(page, m.d.Conf(), func(name string) error {
 		c := daemon.Client(m.d.Env, name)
 		c.Limit = daemonLimit
 		return c.Do(r.Context(), "GET", "/v1/metrics", nil, page)
@@ -244,11 +246,11 @@ func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	page.Reply(w)
 }
 
-// addDaemons has fetch add the pages of the other daemons of this node. They have no TCP
-// address of their own, where strangers could delay fencing or a heartbeat.
-func addDaemons(page *ctl.Metrics, disk bool, fetch func(name string) error) {
+// complete has fetch add the pages of the other daemons of this node, and names the cluster in every
+// sample. Those daemons have no TCP address of their own, where strangers could delay fencing or a heartbeat.
+func complete(page *ctl.Metrics, conf *clusterconf.Config, fetch func(name string) error) {
 	names := []string{"fenced"}
-	if disk {
+	if conf.Quorumd != nil {
 		names = append(names, "qdiskd")
 	}
 	up := make([]bool, len(names))
@@ -261,6 +263,7 @@ func addDaemons(page *ctl.Metrics, disk bool, fetch func(name string) error) {
 	for i, name := range names {
 		page.Sample(up[i], "daemon", name)
 	}
+	page.LabelAll("cluster", conf.Name)
 }
 
 // Limits of the TCP address for metrics, where anybody may be a client; ours.

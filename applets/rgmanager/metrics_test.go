@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/ragent"
@@ -158,13 +159,19 @@ func parseMetrics(text string) (families map[string]*family, faults []string) {
 func TestMetrics_Used(t *testing.T) {
 	t.Parallel()
 	text, _ := page()
-	var others ctl.Metrics
-	addDaemons(&others, true, func(name string) error {
+	var whole ctl.Metrics
+	whole.WriteString(text)
+	complete(&whole, &clusterconf.Config{Name: `a "b"`, Quorumd: &clusterconf.Quorumd{}}, func(name string) error {
 		golden, err := os.ReadFile("../" + name + "/testdata/metrics.golden")
-		others.Write(golden)
+		whole.Write(golden)
 		return err
 	})
-	families, faults := parseMetrics(text + others.String())
+	for line := range strings.Lines(whole.String()) {
+		if line[0] != '#' && !strings.Contains(line, `{cluster="a \"b\""`) {
+			t.Errorf("a sample does not name the cluster: %s", line)
+		}
+	}
+	families, faults := parseMetrics(whole.String())
 	if len(faults) > 0 {
 		t.Errorf("with fenced and qdiskd, the page is not in the text format:\n%s", strings.Join(faults, "\n"))
 	}
@@ -172,7 +179,7 @@ func TestMetrics_Used(t *testing.T) {
 	matcher := regexp.MustCompile(`([a-z_]+)\s*(?:=~|!~|!=|=)\s*"`)
 	by := regexp.MustCompile(`\b(?:by|on)\s*\(([^)]*)\)`)
 	legend := regexp.MustCompile(`\{\{\s*(?:\$labels\.)?([a-z_]+)\s*\}\}`)
-	all := map[string]bool{"instance": true} // Prometheus adds it
+	all := map[string]bool{"job": true, "instance": true} // Prometheus adds them
 	for _, f := range families {
 		for l := range f.labels {
 			all[l] = true

@@ -54,6 +54,22 @@ func (m *Metrics) begin(name, kind, help string) {
 	fmt.Fprintf(m, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind)
 }
 
+// LabelAll puts a label in front of the others in every sample so far, also in those of appended pages.
+func (m *Metrics) LabelAll(name, value string) {
+	text, pair := m.String(), name+`="`+escape(value)+`"`
+	m.Reset()
+	for line := range strings.Lines(text) {
+		switch end := strings.IndexAny(line, "{ "); {
+		case end < 0 || line[0] == '#':
+			m.WriteString(line)
+		case line[end] == '{':
+			m.WriteString(line[:end] + "{" + pair + "," + line[end+1:])
+		default:
+			m.WriteString(line[:end] + "{" + pair + "}" + line[end:])
+		}
+	}
+}
+
 // escape escapes the value of a label.
 func escape(s string) string {
 	s = strings.ReplaceAll(s, `\`, `\\`)
