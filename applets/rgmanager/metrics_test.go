@@ -235,26 +235,79 @@ func TestMetrics_Used(t *testing.T) {
 	if n < 5 {
 		t.Errorf("alerts.yml has %d rules", n)
 	}
-	text2, err := os.ReadFile("../../conf/grafana.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var board struct {
-		Panels []struct {
-			Title   string
-			Targets []struct{ Expr, LegendFormat string }
-		}
-	}
-	if err := json.Unmarshal(text2, &board); err != nil || len(board.Panels) == 0 {
-		t.Fatalf("grafana.json: %d panels, %v", len(board.Panels), err)
-	}
-	for _, p := range board.Panels {
-		if len(p.Targets) == 0 {
-			t.Errorf("grafana.json: %s shows nothing", p.Title)
-		}
+	for _, p := range panels(t) {
 		for _, x := range p.Targets {
 			check("grafana.json: "+p.Title, x.Expr)
 			check("grafana.json: "+p.Title, x.LegendFormat)
+		}
+	}
+}
+
+// panel is one of the dashboard.
+type panel struct {
+	Title, Type string
+	Targets     []struct {
+		Expr, LegendFormat string
+		Instant            bool
+	}
+	FieldConfig struct {
+		Defaults struct {
+			Color    struct{ Mode string }
+			Mappings []struct {
+				Options map[int]struct{ Text string }
+			}
+		}
+	}
+}
+
+// panels returns those of the dashboard. Each has one query.
+func panels(t *testing.T) []panel {
+	t.Helper()
+	text, err := os.ReadFile("../../conf/grafana.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var board struct{ Panels []panel }
+	if err := json.Unmarshal(text, &board); err != nil || len(board.Panels) == 0 {
+		t.Fatalf("grafana.json: %d panels, %v", len(board.Panels), err)
+	}
+	for _, p := range board.Panels {
+		if len(p.Targets) != 1 {
+			t.Fatalf("grafana.json: %s has %d queries", p.Title, len(p.Targets))
+		}
+	}
+	return board.Panels
+}
+
+// words returns the values that a panel shows as words.
+func (p panel) words() map[string]int {
+	out := map[string]int{}
+	for _, m := range p.FieldConfig.Defaults.Mappings {
+		for value, x := range m.Options {
+			out[x.Text] = value
+		}
+	}
+	return out
+}
+
+// TestDashboard_Panels: each shows the chosen cluster, and states in clustat's words.
+func TestDashboard_Panels(t *testing.T) {
+	t.Parallel()
+	for _, p := range panels(t) {
+		query := p.Targets[0]
+		if strings.Count(query.Expr, "haobox_") != strings.Count(query.Expr, `{cluster="$cluster"`) {
+			t.Errorf("%s mixes clusters: %s", p.Title, query.Expr)
+		}
+		if p.Type == "stat" && !query.Instant {
+			t.Errorf("%s asks for a range of time, not for now", p.Title)
+		}
+		if len(p.words()) > 0 && p.FieldConfig.Defaults.Color.Mode != "fixed" {
+			t.Errorf("%s leaves its colours to Grafana's thresholds, where all below 80 is green", p.Title)
+		}
+		for s := rgm.Stopped; p.Type == "state-timeline" && s.String() != rgm.State(0).String(); s++ {
+			if p.words()[s.String()] != int(s) {
+				t.Errorf("%s does not show %d as %q", p.Title, s, s)
+			}
 		}
 	}
 }
