@@ -63,6 +63,27 @@ func Delta(old, now *Set) {
 	deltaListeners(old.Tree, now.Tree)
 }
 
+// Inherit lets the resources that need no restart keep their counts when now replaces
+// old. Unlike Delta it marks nothing, so operations on old may be under way.
+func Inherit(old, now *Set) {
+	for _, l := range old.Resources {
+		if r := now.counterpart(l); r != nil && compare(l, r) != 1 {
+			r.users = l.users
+		}
+	}
+}
+
+// Continues reports whether Inherit has led from the resource of old to that of n, in
+// any number of steps. If not, old has to stop before n starts.
+func (n *Node) Continues(old *Node) bool { return n.Resource.users == old.Resource.users }
+
+// DeltaNode is Delta for one resource group, after Inherit. No operation may be under way
+// on old, which may be several configurations behind.
+func DeltaNode(old, now *Node) {
+	deltaNodes([]*Node{old}, []*Node{now})
+	deltaListeners([]*Node{old}, []*Node{now})
+}
+
 // counterpart finds the resource of the new set that has the type and the
 // primary value of l, with the fall-back of a reference.
 func (s *Set) counterpart(l *Resource) *Resource {
@@ -95,6 +116,9 @@ func deltaNodes(old, now []*Node) {
 				if !r.Resource.Reconfig {
 					continue
 				}
+			}
+			if !r.Continues(l) {
+				continue
 			}
 			switch compare(l.Resource, r.Resource) {
 			case 2:

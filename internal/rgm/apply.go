@@ -193,7 +193,7 @@ func (s *state) applyNews(r *record, cmd command) {
 	case cmdPartial:
 		s.set(r, func() { r.Flags |= Partial })
 	case cmdChanged:
-		if r.Task == noTask {
+		if r.Task == noTask && (!s.frozen(r) || s.version < 3) {
 			s.cause = "its configuration changed"
 			s.stop(r, thenEvaluate, Stopping)
 		}

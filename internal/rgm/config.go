@@ -1,14 +1,19 @@
 package rgm
 
-import "github.com/haobox/haobox/internal/restree"
+import (
+	"maps"
+
+	"github.com/haobox/haobox/internal/restree"
+)
 
 // configuration holds the cluster.conf in use, and the one that waits to replace it.
 type configuration struct {
 	current, next      *Config
 	policy, nextPolicy *policy
 	tree               map[string]*restree.Node // the services of current, by name
-	holding            bool                     // next waits until no job runs
-	updating           bool                     // the changed resources are being stopped and started
+	// givers are the services that may still run a resource which they no longer have in
+	// current, by the ID of the resource.
+	givers map[string]*local
 }
 
 // configure takes a new configuration.
@@ -73,18 +78,13 @@ func (c *Core) tellConfig() {
 	if p.Version > c.st.policy.Version || len(c.st.policy.Nodes) == 0 {
 		c.command("config", configMsg(c.stamp(), p))
 	}
-	if me := c.me(); c.join.phase == phaseReady && me != nil && c.conf.next == nil && !c.conf.updating && (me.Config != c.conf.policy.Version || me.Sum != c.conf.policy.Sum) {
-		c.command("have", haveMsg{c.conf.policy.Version, c.conf.policy.Sum}.encode(c.stamp()))
+	if me := c.me(); c.join.phase == phaseReady && me != nil && c.conf.next == nil && (me.Config != p.Version || me.Sum != p.Sum) {
+		c.command("have", haveMsg{p.Version, p.Sum}.encode(c.stamp()))
 	}
 }
 
-// update changes over to a new configuration that the cluster has agreed on:
-// when no job runs, the changed resources are stopped and started.
+// update puts a new configuration into use once the cluster has agreed on it.
 func (c *Core) update() {
-	if c.conf.updating {
-		c.finishUpdate()
-		return
-	}
 	if c.conf.next == nil {
 		return
 	}
@@ -95,61 +95,56 @@ func (c *Core) update() {
 		}
 		return
 	}
-	c.conf.holding = true
-	for _, l := range c.locals {
-		if l.job != nil || c.resultPending(l) {
-			return
-		}
-	}
-	c.conf.holding, c.agenda.all = false, true
 	c.changeOver()
-}
-
-// resultPending reports whether the state has yet to hear how a task ended. Until then a
-// service that has started does not count as started, and would keep its old resources.
-func (c *Core) resultPending(l *local) bool {
-	return l.report == cmdDone && c.wanted(l, c.st.records[l.name]) || l.takeover != nil && l.started
-}
-
-// changeOver puts the next configuration into use.
-func (c *Core) changeOver() {
-	old, now := c.conf.current, c.conf.next
-	c.log(LevelInfo, "", "Stopping changed resources.")
-	restree.Delta(old.Set, now.Set)
-	fresh := map[string]*restree.Node{}
-	for _, n := range now.Set.Tree {
-		fresh[n.ID()] = n
+	if !c.shutdown.left {
+		c.tellConfig()
 	}
+}
+
+// changeOver puts the next configuration into use, and waits for no job. Each service
+// keeps its old tree until it is idle: see catchUp and change.
+func (c *Core) changeOver() {
+	now := c.conf.next
+	c.log(LevelInfo, "", "Stopping changed resources.")
+	restree.Inherit(c.conf.current.Set, now.Set)
 	c.conf.current, c.conf.policy, c.conf.next, c.conf.nextPolicy = now, c.conf.nextPolicy, nil, nil
 	c.setTree(now.Set)
-	c.conf.updating = true
+	c.noteGivers()
+	c.agenda.all = true
 	c.log(LevelInfo, "", "Restarting changed resources.")
 	for _, l := range c.sortedLocals() {
-		c.replaceTree(l, fresh[l.name])
-		delete(fresh, l.name)
+		c.catchUp(l)
+		if r := c.st.records[l.name]; l.mayRun && c.owns(r) && r.Flags&Frozen != 0 {
+			c.log(LevelNotice, l.name, "Service %s is frozen: it gets the new configuration when it is unfrozen", l.name)
+		}
 	}
-	// New ones are stopped once, before anybody starts them.
 	for _, n := range now.Set.Tree {
-		name := n.ID()
-		if fresh[name] == nil {
-			continue
+		if c.locals[n.ID()] == nil {
+			c.initAdded(n)
 		}
-		l := c.local(name)
-		l.node, l.initDone = n, true
-		if n.KeepOnAdd() {
-			c.log(LevelInfo, name, "%s was added to the config, but I am not initializing it.", name)
-			continue
-		}
-		c.log(LevelNotice, name, "Initializing %s", name)
-		c.begin(l, restree.Stop, forInit, noTask, "")
 	}
+	c.log(LevelInfo, "", "Starting changed resources.")
 }
 
-// replaceTree decides how a service gets its new resource tree n, which is nil if the
-// service was removed.
-func (c *Core) replaceTree(l *local, n *restree.Node) {
-	r := c.st.records[l.name]
-	switch {
+// initAdded stops a new service once, before this node starts it. That must not hit a
+// resource that another service still runs.
+func (c *Core) initAdded(n *restree.Node) {
+	l, skip := c.local(n.ID()), n.KeepOnAdd()
+	l.node, l.initDone = n, true
+	n.All(func(x *restree.Node) { skip = skip || c.giver(x) != nil })
+	if skip {
+		c.log(LevelInfo, l.name, "%s was added to the config, but I am not initializing it.", l.name)
+		return
+	}
+	c.log(LevelNotice, l.name, "Initializing %s", l.name)
+	c.begin(l, restree.Stop, forInit, noTask, "")
+}
+
+// catchUp gives an idle service the newest tree, unless it may be running: what has been
+// started is stopped with the tree that has started it.
+func (c *Core) catchUp(l *local) {
+	switch n := c.conf.tree[l.name]; {
+	case l.job != nil:
 	case n == nil:
 		// Gone from the file: the state has it stopped if it is ours.
 		if l.node != nil && l.node.KeepOnDelete() {
@@ -157,20 +152,81 @@ func (c *Core) replaceTree(l *local, n *restree.Node) {
 		}
 	case !l.mayRun:
 		l.node = n
-	case l.node != nil && l.node.Resource.NeedStop || l.node == nil || r == nil || r.State != Started:
-		// All of it has to be stopped with the old tree first.
-		if r != nil && r.State == Started && l.node != nil {
-			l.update = nil
-			c.report(l, cmdChanged, r.Epoch, true, 0)
-		}
+	}
+}
+
+// change begins to take a started and idle service to the tree n.
+func (c *Core) change(l *local, n *restree.Node) {
+	switch {
+	case l.report != 0: // the state has yet to hear something else
+	case !n.Continues(l.node):
+		c.report(l, cmdChanged, l.epoch, true, 0) // all of it has to be stopped
+		c.agenda.touched = append(c.agenda.touched, l)
 	default:
-		l.update = n
+		restree.DeltaNode(l.node, n)
 		n.All(func(x *restree.Node) {
 			if x.Readdressed {
 				c.log(LevelNotice, l.name, "Restarting %s: the addresses of %s have changed", x.ID(), l.name)
 			}
 		})
+		l.update = n
+		c.begin(l, restree.CondStop, forUpdate, noTask, "")
 	}
+}
+
+// noteGivers finds the resources that have left a service which may be running here.
+// Shared ones do not count: they may run in several services.
+func (c *Core) noteGivers() {
+	if c.conf.givers == nil {
+		c.conf.givers = map[string]*local{}
+	}
+	maps.DeleteFunc(c.conf.givers, func(id string, l *local) bool { return !l.holds(id) || has(c.conf.tree[l.name], id) })
+	for _, l := range c.sortedLocals() {
+		for _, top := range []*restree.Node{l.node, l.update} {
+			if top == nil || !l.mayRun {
+				continue
+			}
+			top.All(func(x *restree.Node) {
+				if id := x.ID(); x.Resource.Refs <= 1 && c.conf.givers[id] == nil && !has(c.conf.tree[l.name], id) {
+					c.conf.givers[id] = l
+				}
+			})
+		}
+	}
+}
+
+// giver returns the service that has to stop a resource before another one starts it, or nil.
+func (c *Core) giver(n *restree.Node) *local {
+	if l := c.conf.givers[n.ID()]; l != nil && l.holds(n.ID()) {
+		return l
+	}
+	return nil
+}
+
+// awaitsGiver reports whether an agent must wait for that, and says so once. The limits
+// are those of the giver's agents; a giver that is frozen or failed needs a person.
+func (c *Core) awaitsGiver(r *run) bool {
+	l, giver := r.job.l, c.giver(r.step.Node)
+	if giver == nil || giver == l || r.step.Action != "start" {
+		return false
+	}
+	if !r.awaits {
+		r.awaits = true
+		c.log(LevelNotice, l.name, "Service %s waits until %s has stopped %s; if %[2]s is frozen or failed, unfreeze or disable it",
+			l.name, giver.name, r.step.Node.ID())
+	}
+	return true
+}
+
+// holds reports whether the service may be running a resource here.
+func (l *local) holds(id string) bool { return l.mayRun && (has(l.node, id) || has(l.update, id)) }
+
+// has reports whether a resource is in a tree, which may be nil.
+func has(top *restree.Node, id string) (found bool) {
+	if top != nil {
+		top.All(func(x *restree.Node) { found = found || x.ID() == id })
+	}
+	return found
 }
 
 // updateDone starts the changed resources once their old versions have stopped. If one
@@ -184,27 +240,6 @@ func (c *Core) updateDone(j *job, ok bool) {
 		l.node, l.update = l.update, nil
 		c.begin(l, restree.CondStart, forUpdate, noTask, "")
 	}
-}
-
-// finishUpdate ends the change of configuration once every service has made it.
-func (c *Core) finishUpdate() {
-	for _, l := range c.sortedLocals() {
-		if l.update != nil && l.job == nil {
-			r := c.st.records[l.name]
-			if r == nil || r.Owner != c.self.Node || r.State != Started || r.Task != noTask {
-				// It is stopped meanwhile, or about to be, with the old tree.
-				if !l.mayRun {
-					l.node = l.update
-				}
-				l.update = nil
-			}
-		}
-		if l.update != nil || l.job != nil && (l.job.why == forUpdate || l.job.why == forInit) {
-			return
-		}
-	}
-	c.log(LevelInfo, "", "Starting changed resources.")
-	c.conf.updating, c.agenda.all = false, true
 }
 
 // letGo leaves a guest running that is no longer in the configuration.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
 )
 
 // webWithC is webWithScripts with the script c in the place of b.
@@ -74,13 +73,11 @@ func TestConfig_OldResourceStopsAtTheSecondTry(t *testing.T) {
 func TestConfig_Saved(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, webWithScripts)
-	r.ask(1, Freeze, "web", 0) // so no check follows the change
 	r.slow["1: stop b"] = true
 	r.configure(2, webWithC, 1)
 	r.wantKept(1, "service:web?")
 	r.end("1: stop b")
 	r.wantKept(1, "service:web")
-	r.ask(1, Unfreeze, "web", 0)
 
 	r.configure(3, webWithC+`<service name="db"/>`, 1)
 	r.wait(2 * time.Second)
@@ -91,21 +88,70 @@ func TestConfig_Saved(t *testing.T) {
 	r.wantKept(1, "service:web")
 }
 
-func TestConfig_WaitsForJobs(t *testing.T) {
+// A busy service holds up no other one, and skips the configurations that it has missed.
+func TestConfig_ServiceByService(t *testing.T) {
 	t.Parallel()
-	const db = `<service name="db" domain="d"/>`
-	r := newRig(t, 1, webWithScripts+db)
-	r.slow["1: stop db"], r.slow["1: status a"] = true, true
-	r.ask(1, UserStop, "db", 0)
-	r.configure(2, webWithC+db, 1)
-	r.tell(1, Check{Service: "service:web"})
-	r.want("1: stop db") // and no new job begins
+	db := func(script string) string {
+		return `<service name="db" domain="d"><script name="` + script + `" file="/` + script + `"/></service>`
+	}
+	r := newRig(t, 1, webWithScripts+db("x"))
+	r.slow["1: start x"] = true
+	r.ask(1, Restart, "db", 0)
+	r.did = nil
+	r.configure(2, webWithC+db("y")+`<service name="new"/>`, 1)
+	r.want("1: stop new", "1: stop b", "1: start c", "1: start new")
+	r.configure(3, webWithC+db("z")+`<service name="new"/>`, 1)
+	r.want()
+	r.end("1: start x")
+	r.want("1: stop x", "1: start z")
+}
 
-	for _, started := range []bool{true, false} {
-		p, l := r.proc(1), &local{takeover: &takeover{}, started: started}
-		if p.resultPending(l) != started {
-			t.Errorf("it waits for a takeover that has started (%v): %v", started, !started)
+func TestConfig_Frozen(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		conf string
+		want []string
+	}{
+		{webWithC, []string{"1: stop b", "1: start c"}},
+		{`<service name="web" domain="d" nfslock="1"/>`, []string{"1: stop b", "1: stop a", "1: stop web", "1: start web"}},
+	} {
+		r := newRig(t, 1, webWithScripts)
+		r.ask(1, Freeze, "web", 0)
+		r.configure(2, tc.conf, 1)
+		r.wait(2 * time.Second)
+		r.say(1, func(s stamp) []byte { // sent just before the freeze
+			return doneMsg{service: "service:web", epoch: r.proc(1).local("service:web").epoch}.encode(cmdChanged, s)
+		})
+		r.want()
+		r.wantLog(1, "service:web is frozen: it gets the new configuration when it is unfrozen")
+		r.ask(1, Unfreeze, "web", 0)
+		r.want(tc.want...)
+	}
+}
+
+// A resource that goes to another service starts there when it has stopped in the first.
+func TestConfig_ResourceMoves(t *testing.T) {
+	t.Parallel()
+	const a, b = `<script name="a" file="/a"/>`, `<script name="b" file="/b"/>`
+	for _, tc := range []struct {
+		name, conf string
+		want       []string
+	}{
+		{"to a new service", `<service name="web" domain="d">` + a + `</service><service name="new">` + b + `</service>`,
+			[]string{"1: stop b", "1: start new", "1: start b"}},
+		{"the service is renamed", `<service name="new">` + a + b + `</service>`,
+			[]string{"1: stop b", "1: start new", "1: stop a", "1: stop web", "1: start a", "1: start b"}},
+	} {
+		r := newRig(t, 1, webWithScripts)
+		r.slow["1: stop b"] = true
+		r.configure(2, tc.conf, 1)
+		r.wait(2 * time.Second)
+		r.wantLog(1, "Service service:new waits until service:web has stopped script:")
+		if r.calls["1: start b"].Service == "service:new" {
+			t.Errorf("%s: it starts before it has stopped", tc.name)
 		}
+		r.end("1: stop b")
+		r.want(tc.want...)
 	}
 }
 
@@ -154,31 +200,6 @@ func TestConfig_Guests(t *testing.T) {
 	r.want()
 }
 
-// What may be running is stopped with the tree that has started it.
-func TestConfig_NewTree(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		name   string
-		change func(c *Core, l *local, r *record)
-		want   string
-	}{
-		{"it is started", func(*Core, *local, *record) {}, "update"},
-		{"the service itself has changed", func(_ *Core, l *local, _ *record) { l.node.Resource.NeedStop = true }, "restart"},
-		{"it does not run here", func(_ *Core, l *local, _ *record) { l.mayRun = false }, "new tree"},
-		{"it has failed", func(_ *Core, _ *local, r *record) { r.State = Failed }, ""},
-		{"the state does not have it", func(c *Core, _ *local, r *record) { c.st.drop(r) }, ""},
-		{"it has no old tree", func(_ *Core, l *local, _ *record) { l.node = nil }, ""},
-	} {
-		_, p, l, w := owner(t, web)
-		tc.change(p.Core, l, w)
-		fresh := &restree.Node{}
-		p.replaceTree(l, fresh)
-		if got := words(l.update == fresh, "update", l.report == cmdChanged, "restart", l.node == fresh, "new tree"); got != tc.want {
-			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
-		}
-	}
-}
-
 // words takes pairs of a condition and a word, and returns the words whose conditions hold.
 func words(pairs ...any) string {
 	var out []string
@@ -188,38 +209,4 @@ func words(pairs ...any) string {
 		}
 	}
 	return strings.Join(out, ", ")
-}
-
-// A node has the new configuration only when each service has it, or is about to be stopped.
-func TestConfig_EndOfTheChange(t *testing.T) {
-	t.Parallel()
-	only := func(why purpose) func(*Core, *local, *record) {
-		return func(_ *Core, l *local, _ *record) { l.update, l.job = nil, &job{why: why} }
-	}
-	for _, tc := range []struct {
-		name   string
-		change func(c *Core, l *local, r *record)
-		want   string
-	}{
-		{"the service has yet to change", func(*Core, *local, *record) {}, "waits"},
-		{"it is changing", only(forUpdate), "waits"},
-		{"a new one is being stopped", only(forInit), "waits"},
-		{"another job runs", only(forTask), ""},
-		{"it is being stopped", func(_ *Core, l *local, r *record) { r.Task, l.job = taskStop, &job{} }, "waits"},
-		{"it is to be stopped", func(_ *Core, _ *local, r *record) { r.Task = taskStop }, ""},
-		{"it has failed", func(_ *Core, _ *local, r *record) { r.State = Failed }, ""},
-		{"the state does not have it", func(c *Core, _ *local, r *record) { c.st.drop(r) }, ""},
-		{"it has moved", func(_ *Core, l *local, r *record) { r.Owner, l.mayRun = 2, false }, "new tree"},
-		{"it has moved, and has not changed",
-			func(_ *Core, l *local, r *record) { r.Owner, l.mayRun, l.update = 2, false, nil }, ""},
-	} {
-		_, p, l, w := owner(t, web)
-		old := l.node
-		p.conf.updating, l.update = true, &restree.Node{}
-		tc.change(p.Core, l, w)
-		p.finishUpdate()
-		if got := words(p.conf.updating, "waits", l.node != old, "new tree"); got != tc.want {
-			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
-		}
-	}
 }

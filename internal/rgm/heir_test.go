@@ -315,7 +315,6 @@ func TestHeir_MayInherit(t *testing.T) {
 		"an agent of it runs here":     func(_ *Core, l *local) { l.job = &job{} },
 		"the heir is shutting down":    func(c *Core, _ *local) { c.shutdown.asked = true },
 		"a new configuration waits":    func(c *Core, _ *local) { c.conf.next = c.conf.current },
-		"a new one is being applied":   func(c *Core, _ *local) { c.conf.updating = true },
 		"the services are locked":      func(c *Core, _ *local) { c.st.locked = true },
 		"the heir is on standby":       func(c *Core, _ *local) { c.me().Standby = true },
 		"its domain excludes the heir": func(c *Core, _ *local) { c.st.policy.Services[0].Domain = "only1" },

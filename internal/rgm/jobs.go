@@ -58,6 +58,8 @@ type run struct {
 	job  *job
 	step *restree.Step
 	id   uint64 // 0 while it waits
+	// awaits says that the log has its wait for another service; see awaitsGiver.
+	awaits bool
 	retries
 }
 
@@ -155,7 +157,7 @@ func (c *Core) issue(j *job) {
 	for _, r := range j.runs {
 		switch {
 		case r.id != 0, j.kill:
-		case c.now.Before(r.again) || !c.permitted(j):
+		case c.now.Before(r.again) || !c.permitted(j) || c.awaitsGiver(r):
 			c.jobs.hold(j)
 		default:
 			r.id = c.jobs.newID()
@@ -273,6 +275,7 @@ func (c *Core) jobDone(j *job, res restree.Result) {
 	}
 	if j.kill && j.op != restree.Stop {
 		// Something of it may run.
+		l.update = nil
 		l.started = l.started && j.op == restree.Status
 		return
 	}

@@ -287,9 +287,6 @@ func TestLook_Begins(t *testing.T) {
 		{"as usual", func(*Core, *local, *record) {}, "looks"},
 		{"it has looked", func(_ *Core, l *local, r *record) { l.lookEpoch = r.Epoch }, ""},
 		{"an earlier report is on its way", func(_ *Core, l *local, _ *record) { l.report = cmdDone }, ""},
-		{"a new configuration waits", func(c *Core, _ *local, _ *record) { c.conf.holding = true }, ""},
-		{"a new one is being applied", func(c *Core, _ *local, _ *record) { c.conf.updating = true }, ""},
-		{"the guest is back in the configuration", func(_ *Core, l *local, _ *record) { l.node = nil }, "looks"},
 		{"it has just been removed", func(c *Core, _ *local, _ *record) { clear(c.conf.tree) }, "looks"},
 		{"it is not in the configuration", func(c *Core, l *local, _ *record) { l.node = nil; clear(c.conf.tree) }, "not here"},
 	} {

@@ -36,7 +36,7 @@ type local struct {
 	// failed: a check failed, and the state does not show it yet. failedAt is when.
 	failed   bool
 	failedAt time.Time
-	// update is the node of a new configuration that waits.
+	// update is the tree that replaces node when the changed resources have stopped.
 	update *restree.Node
 	// initDone: it was stopped once, checked is when the last check began.
 	initDone bool

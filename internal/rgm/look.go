@@ -185,14 +185,11 @@ func (s *state) lookGone() {
 
 // lookOn runs the check that this node was asked for.
 func (c *Core) lookOn(l *local, r *record) {
-	if l.lookEpoch == r.Epoch || l.report != 0 || c.conf.holding || c.conf.updating {
+	if l.lookEpoch == r.Epoch || l.report != 0 {
 		return
 	}
 	l.lookEpoch, l.lookSince = r.Epoch, c.now
 	c.agenda.looks = append(c.agenda.looks, l)
-	if l.node == nil {
-		l.node = c.conf.tree[l.name]
-	}
 	if l.node == nil {
 		c.reportLook(l, r.Epoch, false) // not in this node's configuration
 		return

@@ -82,9 +82,9 @@ func (c *Core) History() []Decision {
 // Dump writes what the core knows and does, for a dump file or a bug report.
 func (c *Core) Dump() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "self %d.%d phase %d life %d ring %d current %v quorate %v suspect %v emergency %q lost %v leaving %v left %v updating %v holding %v config %d of %d\n",
+	fmt.Fprintf(&b, "self %d.%d phase %d life %d ring %d current %v quorate %v suspect %v emergency %q lost %v leaving %v left %v config %d of %d\n",
 		c.self.Node, c.self.Instance, c.join.phase, c.join.life, c.engine.view.Ring.Seq, c.current(), c.quorate(), c.doubt.active, c.emergency.why, c.engine.lost, c.shutdown.announced, c.shutdown.left,
-		c.conf.updating, c.conf.holding, c.polVersion(), c.st.policy.Version)
+		c.polVersion(), c.st.policy.Version)
 	for _, n := range c.st.nodes {
 		fmt.Fprintf(&b, "node %d.%d %s life %d member %v joined %v quorate %v leaving %v known %v safe %v gone %d %v config %d\n",
 			n.ID, n.Instance, n.Name, n.Life, n.Member, n.Joined, n.Quorate, n.Leaving, n.Known, n.Safe, n.GoneRing, n.Gone, n.Config)

@@ -133,7 +133,7 @@ func (c *Core) provenOff(id cluster.NodeID) bool {
 
 // mayInherit reports whether the rules of placement let this node start a service now.
 func (c *Core) mayInherit(l *local, r *record) bool {
-	if l.mayRun || l.job != nil || c.shutdown.asked || c.conf.next != nil || c.conf.updating {
+	if l.mayRun || l.job != nil || c.shutdown.asked || c.conf.next != nil {
 		return false
 	}
 	s := c.st

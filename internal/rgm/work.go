@@ -51,13 +51,7 @@ func (a *agenda) dueBy(t time.Time) {
 
 // work runs the jobs of this node's services.
 func (c *Core) work() {
-	held := c.jobs.held
-	c.jobs.held = nil
-	for _, j := range held {
-		if j.held = false; j.l.job == j {
-			c.issue(j)
-		}
-	}
+	c.issueHeld()
 	may := c.mayAct() && c.join.phase == phaseReady
 	if may != c.agenda.allowed {
 		c.agenda.allowed, c.agenda.all = may, true
@@ -80,6 +74,20 @@ func (c *Core) work() {
 		c.agenda.touched = nil
 		for _, l := range touched {
 			c.workOn(l)
+		}
+	}
+	if len(c.conf.givers) > 0 { // one of them may just have let go
+		c.issueHeld()
+	}
+}
+
+// issueHeld gives the jobs that wait another try.
+func (c *Core) issueHeld() {
+	held := c.jobs.held
+	c.jobs.held = nil
+	for _, j := range held {
+		if j.held = false; j.l.job == j {
+			c.issue(j)
 		}
 	}
 }
@@ -109,6 +117,7 @@ func (c *Core) workList() []string {
 // workOn takes the next step that brings a local service in line with the state.
 func (c *Core) workOn(l *local) {
 	r := c.st.records[l.name]
+	c.catchUp(l)
 	if l.report != 0 {
 		c.sendReport(l, r)
 	}
@@ -123,7 +132,7 @@ func (c *Core) workOn(l *local) {
 		c.lookOn(l, r)
 	case !c.owns(r):
 		c.disown(l, r)
-	case c.conf.holding, c.conf.updating && l.update == nil, c.shutdown.keep:
+	case c.shutdown.keep:
 	// No new job may begin.
 	case r.waitsForHeir():
 		c.awaitHeir(l, r)
@@ -171,7 +180,7 @@ func (c *Core) wanted(l *local, r *record) bool {
 		return false
 	}
 	switch l.report {
-	case cmdFail:
+	case cmdFail, cmdChanged:
 		return !c.st.frozen(r)
 	case cmdPartial:
 		return r.Flags&Partial == 0
@@ -193,7 +202,7 @@ func (c *Core) disown(l *local, r *record) {
 		l.started = false // a person looks after it
 		return
 	}
-	if l.mayRun && !l.stuck && !c.conf.updating {
+	if l.mayRun && !l.stuck {
 		c.log(LevelWarning, l.name, "Stopping service %s: it now belongs to another node", l.name)
 		c.begin(l, restree.Stop, forDisowned, noTask, "")
 	}
@@ -219,7 +228,10 @@ func (c *Core) beginTask(l *local, r *record) {
 	l.epoch, l.failed, l.stuck = r.Epoch, false, false
 	switch r.Task {
 	case taskStart:
-		if n := c.conf.tree[l.name]; n != nil {
+		if n := c.conf.tree[l.name]; n != nil && n != l.node {
+			if l.mayRun && l.node != nil {
+				restree.DeltaNode(l.node, n) // what could not be stopped still counts as in use
+			}
 			l.node = n
 		}
 		if silent := c.cannotLook(r); len(silent) > 0 {
@@ -241,7 +253,7 @@ func (c *Core) beginTask(l *local, r *record) {
 
 // monitor applies a new configuration to a started service, and checks it when due.
 func (c *Core) monitor(l *local, r *record) {
-	if !l.mayRun {
+	if !l.mayRun && !r.Removed {
 		// It came by a migration.
 		l.mayRun, l.started = true, true
 		l.epoch = r.Epoch
@@ -252,11 +264,11 @@ func (c *Core) monitor(l *local, r *record) {
 		c.save()
 	}
 	l.epoch = r.Epoch
-	if l.update != nil {
-		c.begin(l, restree.CondStop, forUpdate, noTask, "")
+	if c.st.frozen(r) || l.failed || l.node == nil {
 		return
 	}
-	if c.st.frozen(r) || l.failed || l.node == nil {
+	if n := c.conf.tree[l.name]; n != nil && n != l.node {
+		c.change(l, n)
 		return
 	}
 	if l.due.IsZero() {

@@ -28,7 +28,7 @@ func TestWork_WantedReports(t *testing.T) {
 		want   []command
 	}{
 		{"started", func(*record) {}, []command{cmdFail, cmdPartial, cmdChanged}},
-		{"frozen", func(r *record) { r.Flags = Frozen }, []command{cmdPartial, cmdChanged}},
+		{"frozen", func(r *record) { r.Flags = Frozen }, []command{cmdPartial}},
 		{"partly failed", func(r *record) { r.Flags = Partial }, []command{cmdFail, cmdChanged}},
 		{"busy", func(r *record) { r.Task = taskConvalesce }, []command{cmdDone}},
 		{"not started", func(r *record) { r.State = Error }, nil},
@@ -117,8 +117,6 @@ func TestWork_NoNewJob(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(c *Core){
 		"":                              func(*Core) {},
-		"a new configuration waits":     func(c *Core) { c.conf.holding = true },
-		"a new one is being applied":    func(c *Core) { c.conf.updating = true },
 		"the services are left running": func(c *Core) { c.shutdown.keep = true },
 	} {
 		_, p, l, w := owner(t, web)
@@ -127,11 +125,6 @@ func TestWork_NoNewJob(t *testing.T) {
 		if p.workOn(l); (l.job != nil) != (name == "") {
 			t.Errorf("%q: a stop begins: %v", name, l.job != nil)
 		}
-	}
-	_, p, l, w := owner(t, web)
-	w.Owner, p.conf.updating = 2, true
-	if p.workOn(l); l.job != nil {
-		t.Error("a stop begins while a new configuration is being applied")
 	}
 }
 
