@@ -53,6 +53,7 @@ type machine struct {
 	runs    runs
 	watch   *watching
 	surveys surveys
+	memory  memory
 	metrics *metrics
 	alerts  *daemon.Alerts
 	ready   bool
@@ -118,6 +119,7 @@ func (m *machine) join(e cluster.Engine) error {
 	if !m.o.strict {
 		kept = m.kept()
 	}
+	m.Recall(m.recall())
 	if err := m.Start(kept); err != nil {
 		return err
 	}
@@ -134,6 +136,7 @@ func (m *machine) refresh() {
 	if m.unsaved != nil {
 		m.save(m.unsaved)
 	}
+	m.writeChoices()
 	m.After(refreshEvery, m.refresh)
 }
 
@@ -201,6 +204,8 @@ func (m *machine) Do(a rgm.Action) {
 		}
 	case rgm.Save:
 		m.save(a.Kept)
+	case rgm.Remember:
+		m.remember(a.Choices)
 	case rgm.Survey:
 		m.surveyed(a)
 	case rgm.HardDown:

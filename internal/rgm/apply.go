@@ -19,6 +19,7 @@ func (s *state) apply(from cluster.Member, view cluster.View, b []byte) error {
 	s.behind = slices.ContainsFunc(s.nodes, func(n *node) bool {
 		return n.Member && !view.Has(cluster.Member{Node: n.ID, Instance: n.Instance})
 	})
+	s.recordChoices()
 	if err := s.dispatch(cmd, r, view); err != nil {
 		return fmt.Errorf("message %d of node %d: %w", cmd, from.Node, err)
 	}
@@ -122,6 +123,8 @@ func (s *state) applyConfig(p *policy) {
 			r.Removed = true
 		}
 	}
+	s.forgetRemoved()
+	s.recall(nil) // a service that was left out for a fault may be back
 }
 
 // applyHave: a member has the configuration.

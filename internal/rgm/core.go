@@ -34,6 +34,8 @@ type Core struct {
 	sorted []*local // cache of sortedLocals
 	saved  []Kept   // as of the last Save
 
+	choices choices // as of the last Remember
+
 	engine     engineView    // membership.go
 	sync       replication   // replica.go
 	join       joining       // join.go
@@ -61,6 +63,7 @@ func New(opt Options) *Core {
 		jobs:        jobTable{running: map[uint64]*run{}},
 		succession:  succession{resigning: map[string]bool{}, off: map[cluster.NodeID]MemberOff{}},
 	}
+	c.choices.merge(opt.Choices...)
 	c.rep = cluster.NewReplica(machine{c}, opt.Self)
 	return c
 }

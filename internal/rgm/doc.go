@@ -11,8 +11,8 @@
 // Events are Engine (everything from the group and the watch of package
 // cluster), Config, NodeSafe (from fenced), AgentEnded, Check (a watcher saw
 // something), Client (a request of a person), Shutdown and Tick. Actions are
-// Send, RunAgent, KillAgent, Log, Reply, Changed, Save, HardDown, Leave and
-// Exit; they are to be executed in the order in which they come. Core.Status,
+// Send, RunAgent, KillAgent, Log, Reply, Changed, Save, Remember, HardDown,
+// Leave and Exit; they are to be executed in the order in which they come. Core.Status,
 // Core.Why and Core.Plan are read between steps. Package rgmanager is the daemon
 // around it.
 //
@@ -45,6 +45,7 @@
 //	transition.go     what follows a start, a stop or a migration
 //	recovery.go       what follows a failure
 //	request.go        what clusvcadm asks for
+//	choice.go         keeps what people have decided
 //
 // What this node does (methods of Core):
 //

@@ -237,7 +237,7 @@ func (s *state) follow(r *record) bool {
 	if r.Task != noTask || s.ownerLost(r) {
 		return false
 	}
-	if r.State == Started && s.stopIfUnwanted(r) {
+	if s.keepDisabled(r) || r.State == Started && s.stopIfUnwanted(r) {
 		return true
 	}
 	if r.Removed && r.State != Started && r.State != Failed {

@@ -18,6 +18,8 @@ type Options struct {
 	// Kept are the services that the process before this one left, from the
 	// last Save; nil after a boot. They are checked and adopted if all is well.
 	Kept []Kept
+	// Choices are those of the last Remember on this node.
+	Choices []Choice
 	// SkipInit leaves out stopping every service once at the start (option -N).
 	SkipInit bool
 	// Pause is how long the time between two steps may be before the node

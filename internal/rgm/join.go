@@ -79,7 +79,7 @@ func (c *Core) initAndJoin() {
 		return // refill the window in one pass, not after each agent
 	}
 	busy := false
-	m := joinMsg{life: c.join.life, leaving: c.shutdown.asked, config: c.conf.policy.Version, sum: c.conf.policy.Sum}
+	m := joinMsg{life: c.join.life, leaving: c.shutdown.asked, config: c.conf.policy.Version, sum: c.conf.policy.Sum, choices: c.choices}
 	for _, l := range c.sortedLocals() {
 		if !l.mayRun && len(c.jobs.running) >= initWindow {
 			busy = true
@@ -176,6 +176,11 @@ func (c *Core) initialize(l *local, r *record) {
 // adoptDone takes the result of checking a service that was left running.
 func (c *Core) adoptDone(l *local, ok bool) {
 	l.initDone = true
+	if !ok && l.started && c.choices.get(choiceFrozen, l.name).On {
+		// A person may be working on it. It is checked again when it is unfrozen.
+		ok = true
+		l.node.All((*restree.Node).Recheck)
+	}
 	if ok {
 		// What is optional and failed is repaired by the next check.
 		l.mayRun, l.started, l.check = true, true, true

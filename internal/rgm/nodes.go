@@ -173,6 +173,7 @@ func (s *state) applyJoin(m joinMsg) {
 			s.logNode(o.ID, n.ID, LevelInfo, "State change: %s UP", n.Name)
 		}
 	}
+	s.recall(m.choices)
 	for _, r := range s.ordered() {
 		r.rejoined(n.ID)
 		if r.Owner == n.ID || r.Owner == 0 && !r.Known && r.State != Failed {

@@ -83,6 +83,7 @@ func (s *state) recover(r *record, owner cluster.NodeID) {
 // disable leaves a service that failed, and was stopped, to a person.
 func (s *state) disable(r *record, owner cluster.NodeID, why string, res Result) {
 	r.RestartTimes = nil
+	s.choose(choiceDisabled, r.Name, true)
 	s.set(r, func() { r.State = Disabled })
 	s.log(owner, LevelNotice, r, "Service %s is disabled", r.Name)
 	s.decide(Decision{Service: r.Name, From: Recover, To: Disabled, Why: why})

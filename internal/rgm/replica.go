@@ -114,6 +114,7 @@ func (m machine) Restore(b []byte, replaced bool) {
 		clear(c.asked)
 	}
 	clear(c.sent)
+	c.remember()
 }
 
 func (m machine) Changed(v cluster.View, current bool) {
@@ -188,6 +189,7 @@ func subject(cmd command) string {
 // collect turns what a command left to do into actions.
 func (c *Core) collect() {
 	s := c.st
+	c.remember() // before any reply
 	for _, n := range s.notes {
 		if n.node == 0 || n.node == c.self.Node {
 			c.logNode(n.about, n.level, n.service, n.text)

@@ -108,22 +108,30 @@ func (s *state) assumeIdle(q queued) Result {
 // setStandby takes a node out of service, or back.
 func (s *state) setStandby(id cluster.NodeID, on bool) Result {
 	n := s.node(id)
-	switch {
-	case n == nil:
+	if n == nil {
 		return NoNode
-	case n.Standby == on:
-		return OK
+	}
+	s.choose(choiceStandby, n.Name, on)
+	if s.markStandby(n, on) {
+		s.evaluate(id, true)
+	}
+	return OK
+}
+
+// markStandby reports whether it has changed anything.
+func (s *state) markStandby(n *node, on bool) bool {
+	if n.Standby == on {
+		return false
 	}
 	n.Standby = on
 	if on {
-		s.logNode(0, id, LevelNotice, "Node %s is on standby: its services move away", n.Name)
+		s.logNode(0, n.ID, LevelNotice, "Node %s is on standby: its services move away", n.Name)
 		s.cause = "node " + n.Name + " is on standby"
 	} else {
-		s.logNode(0, id, LevelNotice, "Node %s is no longer on standby", n.Name)
+		s.logNode(0, n.ID, LevelNotice, "Node %s is no longer on standby", n.Name)
 		s.cause = "node " + n.Name + " is no longer on standby"
 	}
-	s.evaluate(id, true)
-	return OK
+	return true
 }
 
 // setDisarmed begins or ends the time in which nothing is done about failures.
@@ -205,6 +213,7 @@ func (s *state) serveFreeze(r *record, q queued) (Result, bool) {
 	default:
 		return Again, true
 	}
+	s.choose(choiceFrozen, r.Name, q.Kind == Freeze)
 	s.set(r, func() {
 		if q.Kind == Freeze {
 			r.Flags |= Frozen
@@ -263,6 +272,7 @@ func (s *state) serveEnable(r *record, q queued) (Result, bool) {
 		s.log(q.From.Node, LevelErr, r, "#43: Service %s has failed; can not start.", r.Name)
 		return Fail, true
 	case r.State == Migrating || r.State.Running() || r.State == Stopping || r.State == Checking:
+		s.choose(choiceDisabled, r.Name, false) // a node that is away may have saved otherwise
 		return Running, true
 	case r.State == Disabled && q.Kind == StartRequest:
 		return Fail, true
@@ -297,6 +307,7 @@ func (s *state) enable(r *record, q queued) (Result, bool) {
 		}
 	}
 	if best == 0 && s.policy.Central && s.pol(r).Exclusive > 0 && s.displace(r) {
+		s.choose(choiceDisabled, r.Name, false)
 		s.set(r, func() { r.State = Stopped })
 		r.wait(q)
 		return 0, false
@@ -307,6 +318,7 @@ func (s *state) enable(r *record, q queued) (Result, bool) {
 		}
 		return NotRunnable, true
 	}
+	s.choose(choiceDisabled, r.Name, false)
 	r.wait(q)
 	s.start(r, best, "enable was asked for", all)
 	return 0, false
@@ -316,6 +328,7 @@ func (s *state) serveStop(r *record, q queued) (Result, bool) {
 	next := thenStopped
 	if q.Kind == Disable {
 		next = thenDisabled
+		s.choose(choiceDisabled, r.Name, true)
 	}
 	switch r.State {
 	case Stopped, Recover, Error:

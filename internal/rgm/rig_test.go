@@ -36,6 +36,7 @@ type rig struct {
 	did                  []string        // since the last want; without checks that succeed
 	log                  []string
 	replies              []Reply
+	choices              map[cluster.NodeID]choices // on the disks
 }
 
 // proc is a process of rgmanager.
@@ -66,7 +67,7 @@ func newRig(t *testing.T, n int, services string) *rig {
 }
 
 func emptyRig(t *testing.T, n int, services string) *rig {
-	r := &rig{t: t, size: n, now: time.Unix(1000, 0),
+	r := &rig{t: t, size: n, now: time.Unix(1000, 0), choices: map[cluster.NodeID]choices{},
 		fails: map[string]bool{}, slow: map[string]bool{}, unknown: map[string]bool{},
 		calls: map[string]RunAgent{}, running: map[string]uint64{}, runs: map[string]bool{}}
 	r.conf = r.confText(1, services)
@@ -127,6 +128,8 @@ func (r *rig) act(p *proc, a Action) []Event {
 		r.log = append(r.log, node+a.Text)
 	case Save:
 		p.kept = a.Kept
+	case Remember:
+		r.choices[p.self.Node] = a.Choices
 	case Changed:
 		p.changed = append(p.changed, a)
 	case Survey:
@@ -328,7 +331,7 @@ func (r *rig) add(p *proc, why cluster.Reason) cluster.Change {
 func (r *rig) newProc(id cluster.NodeID, kept ...Kept) *proc {
 	r.lives++
 	opt := r.opt
-	opt.Self, opt.Kept = cluster.Member{Node: id, Instance: r.lives}, kept
+	opt.Self, opt.Kept, opt.Choices = cluster.Member{Node: id, Instance: r.lives}, kept, r.choices[id]
 	p := &proc{Core: New(opt), kept: kept}
 	r.step(p, parse(r.t, r.conf))
 	return p

@@ -50,6 +50,10 @@ func (s *state) write(words bool) []byte {
 	if w.Version >= 2 {
 		w.I64(s.disarmed)
 	}
+	if w.Version >= choiceVersion {
+		w.choices(s.choices)
+		w.Bool(s.unrecorded)
+	}
 	if !words {
 		return w.Bytes()
 	}
@@ -212,7 +216,13 @@ func restore(b []byte) (*state, error) {
 		s.records[x.Name] = x
 	}
 	if r.Version >= 2 {
-		s.disarmed, s.disarmedBy = r.I64(), r.Text()
+		s.disarmed = r.I64()
+	}
+	if s.unrecorded = true; r.Version >= choiceVersion {
+		s.choices, s.unrecorded, s.chosen = r.choices(), r.Bool(), true
+	}
+	if r.Version >= 2 {
+		s.disarmedBy = r.Text()
 	}
 	for range r.Count(maxHistory, 36) {
 		s.history = append(s.history, r.decision())

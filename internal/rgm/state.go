@@ -143,6 +143,10 @@ type state struct {
 	began      int64  // when the first member came, Unix seconds
 	history    []Decision
 	nextDec    uint64
+	// choices are what people have decided. unrecorded says that older releases have
+	// decided without that table. See choice.go.
+	choices    choices
+	unrecorded bool
 	// version is the one that the members agreed on. silent are the nodes of
 	// releases from before there were versions. See version.go.
 	version uint8
@@ -167,6 +171,8 @@ type state struct {
 	// present command can affect, or nil if it can affect any.
 	settled bool
 	only    *record
+	// chosen says that the choices may have changed since they were saved.
+	chosen bool
 	// redundant says that the present command only repeats what another member has
 	// reported. Every member reports each view and each node that is off.
 	redundant bool

@@ -9,7 +9,7 @@ import (
 
 // start gives a service to a node, as a decision of its own.
 func (s *state) start(r *record, id cluster.NodeID, why string, all []placement.Candidate) {
-	if s.look(r, id) {
+	if s.keepDisabled(r) || s.look(r, id) {
 		return
 	}
 	was := r.State

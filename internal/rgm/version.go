@@ -73,6 +73,7 @@ func (c *Core) namesOf(ids []cluster.NodeID) string {
 func (c *Core) agree() {
 	was := c.st.version
 	c.st.version, c.st.silent = c.sync.agreed.Version, c.sync.agreed.SilentNodes()
+	c.st.unrecorded = c.st.unrecorded || c.st.version < choiceVersion
 	if c.st.version >= was {
 		return
 	}

@@ -181,6 +181,7 @@ type joinMsg struct {
 	running []string // started, checked
 	failed  []string // could not be stopped
 	partial []string // of those that run, without some optional parts
+	choices choices  // that it has saved
 }
 
 func (m joinMsg) encode(s stamp) []byte {
@@ -192,6 +193,9 @@ func (m joinMsg) encode(s stamp) []byte {
 	w.texts(m.running)
 	w.texts(m.failed)
 	w.texts(m.partial)
+	if w.Version >= choiceVersion {
+		w.choices(m.choices)
+	}
 	return w.Bytes()
 }
 
@@ -210,7 +214,10 @@ func (r *reader) texts() (out []string) {
 }
 
 func decodeJoin(r *reader) (m joinMsg, err error) {
-	m = joinMsg{r.U32(), r.Bool(), r.U64(), r.U64(), r.texts(), r.texts(), r.texts()}
+	m = joinMsg{r.U32(), r.Bool(), r.U64(), r.U64(), r.texts(), r.texts(), r.texts(), nil}
+	if r.Version >= choiceVersion {
+		m.choices = r.choices()
+	}
 	return m, r.End()
 }
 

@@ -44,3 +44,6 @@ func FromCluster(s cluster.Status, cfg *clusterconf.Config) *Status {
 func (s *Status) LiveOnly() {
 	s.Nodes = slices.DeleteFunc(s.Nodes, func(n Node) bool { return !n.Online })
 }
+
+// ChoicesFile is where rgmanager saves what is disabled, frozen or on standby. It outlives a boot.
+const ChoicesFile = "/var/lib/haobox/rgmanager.json"

@@ -151,6 +151,8 @@ func (w *world) fault() {
 		w.shortage(h, s)
 	case w.cfg.HandOvers > 0 && w.chance(w.cfg.HandOvers):
 		h.mute()
+	case w.cfg.Blackouts > 0 && w.chance(w.cfg.Blackouts):
+		w.blackout(h, s)
 	default:
 		w.commonFault(h, s)
 	}
@@ -536,7 +538,7 @@ func (w *world) failed(s *service) bool {
 func (w *world) ask(h *host, r rgm.Request) {
 	if p := h.proc; p != nil && !w.sim.Frozen(h.id) {
 		w.line(h.id, true, rgm.LevelInfo, "somebody on %s asks to %s %s", h.name, r.Kind, r.Service)
-		p.Ask(r, func(rgm.Reply) {})
+		p.Ask(r, w.overhear(p, r))
 	}
 }
 
@@ -565,6 +567,7 @@ func (w *world) repair() {
 			clear(h.slow)
 		}
 	}
+	w.sim.After(choicesAfter, w.checkChoices)
 	// People undo what people did.
 	for i := range 4 {
 		w.sim.After(time.Duration(i)*time.Minute+90*time.Second, func() {

@@ -19,6 +19,7 @@ type host struct {
 	domain  []cluster.NodeID // what the engine keeps for the next fence daemon
 	proc    *proc
 	kept    []rgm.Kept
+	choices []rgm.Choice // on its disk
 	parts   map[string]condition
 	late    []func() // what waits while it is frozen
 	paused  bool     // since its rgmanager was last stepped

@@ -44,6 +44,7 @@ func (h *host) startProc(life int) {
 			return !paused
 		}})
 		h.proc, h.paused = p, false
+		p.Recall(h.choices)
 		if p.Start(h.kept) != nil {
 			p.end()
 			return
@@ -153,6 +154,8 @@ func (p *proc) Do(a rgm.Action) {
 		}
 	case rgm.Save:
 		h.kept = a.Kept
+	case rgm.Remember:
+		h.choices = a.Choices
 	case rgm.HardDown:
 		h.off("it went down by itself: " + a.Reason)
 		h.bootLater()

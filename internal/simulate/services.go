@@ -150,6 +150,7 @@ func (w *world) checkStart(p *proc, s *service) {
 		}
 		w.violation("before fencing", "%s is started on %s while it is not known that %s does not run it", s.name, h.name, o.name)
 	}
+	w.checkDisabled(h, s)
 	if !p.quorate {
 		w.violation("without quorum", "%s is started on %s", s.name, h.name)
 	}

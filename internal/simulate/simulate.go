@@ -70,6 +70,9 @@ type Config struct {
 	// HandOvers is how many of a hundred faults are these: fenced and rgmanager of a node
 	// do not hear each other for a while, and fenced may be stopped meanwhile. It needs Fencing.
 	HandOvers int
+	// Blackouts is how many of a hundred faults are these: a person decides something, and
+	// all nodes may lose their power just then.
+	Blackouts int
 	// Releases gives each daemon that starts a random release, as in an update that goes
 	// back and forth: it knows only the protocol versions of that release.
 	Releases bool
@@ -149,6 +152,7 @@ type world struct {
 	disk     *disksim.Cluster // nil without a quorum disk
 	parted   bool
 	healedAt time.Duration
+	choices  []*choice
 	story    *story // nil for a configuration of somebody
 	// skipped is how much of the story's time skipTo has left out. Nothing is
 	// skipped before faultEnd, nor until the cluster has been well for memory.

@@ -54,6 +54,9 @@ func New(w World, opt rgm.Options) *Daemon {
 	return &Daemon{world: w, opt: opt, heard: map[cluster.NodeID]fencing.NodeView{}, asked: map[uint64]func(rgm.Reply){}, agents: agents{all: map[uint64]*agent{}}}
 }
 
+// Recall takes the last Remember on this node, before Start.
+func (d *Daemon) Recall(choices []rgm.Choice) { d.opt.Choices = choices }
+
 // Start joins the group. kept is the last Save of the process before this one, nil
 // after a boot.
 func (d *Daemon) Start(kept []rgm.Kept) error {

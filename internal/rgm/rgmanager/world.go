@@ -36,7 +36,7 @@ type World interface {
 	// Agent makes a resource agent ready to run: the tree of services is as it is
 	// to find it.
 	Agent(a rgm.RunAgent) Agent
-	// Do carries out what only the world can: Log, Changed, Save, Survey and HardDown.
+	// Do carries out what only the world can: Log, Changed, Save, Remember, Survey and HardDown.
 	Do(a rgm.Action)
 	// Stepped says that the daemon's Core may say something new.
 	Stepped()

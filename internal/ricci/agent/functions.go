@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -329,6 +330,7 @@ func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error
 		if err := w.Env.FS.Remove(clusterconf.Target(w.Env.FS, clusterconf.Path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("remove cluster.conf: %w", err)
 		}
+		_ = w.Env.FS.Remove(rgmctl.ChoicesFile) // a new cluster may get the same name; most nodes have no such file
 	}
 	return nil, nil
 }
