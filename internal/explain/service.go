@@ -164,7 +164,9 @@ func outcomes(c *clusterconf.Config, d *restree.Domain, n *restree.Node, s *Serv
 			add(x.ID()+" fails", "it is restarted in place with what is below it; the rest of the service is not touched")
 		}
 	})
-	if alone(s) {
+	if strings.HasSuffix(s.Recovery, "disable") {
+		add("it does not start", "what was started is stopped again, and the service is disabled: you have to enable it")
+	} else if alone(s) {
 		add("it does not start", "what was started is stopped again; there is no other node to try, so it stays stopped until the membership changes")
 	} else {
 		add("it does not start", "what was started is stopped again, and it is tried on the other nodes"+where(s)+"; if none can, it stays stopped until the membership changes")
@@ -173,7 +175,9 @@ func outcomes(c *clusterconf.Config, d *restree.Domain, n *restree.Node, s *Serv
 	add("its node fails", nodeFailure(c, s))
 	add("its node comes back", failback(d, s))
 	add("the cluster loses quorum", "it is stopped")
-	if s.Depends != "" {
+	if s.Depends != "" && strings.EqualFold(value(n, "depend_mode"), "soft") {
+		add(s.Depends+" stops", "it keeps running, but cannot start again before that does")
+	} else if s.Depends != "" {
 		add(s.Depends+" stops", "it is stopped too, and started again after it")
 	}
 	return out

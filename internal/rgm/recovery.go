@@ -94,15 +94,27 @@ func (s *state) disable(r *record, owner cluster.NodeID, why string, res Result)
 // relocateStopped moves on to the next node after a service has stopped on owner.
 func (s *state) relocateStopped(r *record, owner cluster.NodeID, recovering bool) {
 	if recovering && len(r.Tried) > 0 {
-		if s.version >= 2 && s.pol(r).Recovery == recoverDisable && !r.Removed && (r.Origin == 0 || r.Home) {
+		if s.disablesAfterStart(r) && !r.Removed && (r.Origin == 0 || r.Home) {
 			// Not tried elsewhere, but a relocation that was asked for may go
 			// back to where the service ran.
-			s.disable(r, owner, "its start failed, and the recovery policy is disable", Fail)
+			s.disable(r, owner, "its start failed, and the recovery policy is "+s.pol(r).Recovery.String(), Fail)
 			return
 		}
 		s.log(owner, LevelWarning, r, "#71: Relocating failed service %s", r.Name)
 	}
 	s.walk(r)
+}
+
+// disablesAfterStart reports whether the recovery policy disables a service whose start has
+// failed. With restart-disable, a restart after a failed check moves on to another node.
+func (s *state) disablesAfterStart(r *record) bool {
+	switch s.pol(r).Recovery {
+	case recoverDisable:
+		return s.version >= 2
+	case recoverRestartDisable:
+		return s.version >= 3 && (r.Restarts == 0 || r.Home)
+	}
+	return false
 }
 
 // walk starts a service on the next node that is left: the preferred one, then

@@ -339,9 +339,9 @@ func TestRules_Recovery(t *testing.T) {
 			recovers(recoverRestart, 0)(w)
 		}
 	}
-	startFails := func(version uint8) func(*world) {
+	startFails := func(version uint8, policy recovery) func(*world) {
 		return func(w *world) {
-			w.st.version, w.pol().Recovery = version, recoverDisable
+			w.st.version, w.pol().Recovery = version, policy
 			w.ask(Restart, 0)
 			w.done(true, false, true)
 		}
@@ -355,8 +355,12 @@ func TestRules_Recovery(t *testing.T) {
 		{"the owner is on standby", func(w *world) { w.standby(1); recovers(recoverRestart, 0)(w) }, "web starting on 3, tried [1]"},
 		{"the dependency has stopped", func(w *world) { w.checkFails(); w.needsDisabled(); w.done(true) },
 			"web stopped; db disabled | needs service:db"},
-		{"a failed start with disable", startFails(2), "web disabled; = Failure"},
-		{"older releases try another node", startFails(1), "web starting on 3, tried [1]"},
+		{"a failed start with disable", startFails(2, recoverDisable), "web disabled; = Failure"},
+		{"older releases try another node", startFails(1, recoverDisable), "web starting on 3, tried [1]"},
+		{"a failed start with restart-disable", startFails(3, recoverRestartDisable), "web disabled; = Failure"},
+		{"older releases try another node then, too", startFails(2, recoverRestartDisable), "web starting on 3, tried [1]"},
+		{"and so does a restart after a failed check", func(w *world) { recovers(recoverRestartDisable, 0)(w); w.done(false, true) },
+			"web starting on 3, tried [1]"},
 		{"an event comes before the policy", event(true, false, "web"), "web disabled"},
 		{"it may leave the policy out", event(true, true, "other"), "web stopped | an event leaves the default policy out"},
 		{"only with central processing", event(false, true, "web"), "web starting on 1"},
@@ -600,7 +604,8 @@ func TestRules_Dependencies(t *testing.T) {
 	}
 	checkRules(t, []rule{
 		{"a soft one may stop", missing(true, true), "web started on 1; db disabled"},
-		{"only with central processing", missing(false, true), "web stopping on 1; db disabled"},
+		{"also without central processing", missing(false, true), "web started on 1; db disabled"},
+		{"but not with older releases", func(w *world) { w.st.version = 2; missing(false, true)(w) }, "web stopping on 1; db disabled"},
 		{"a hard one may not", missing(true, false), "web stopping on 1; db disabled"},
 		{"a frozen service runs on", func(w *world) { w.web.Flags = Frozen; missing(false, false)(w) },
 			"web started on 1, frozen; db disabled"},
