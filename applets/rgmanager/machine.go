@@ -209,8 +209,27 @@ func (m *machine) Do(a rgm.Action) {
 	case rgm.Survey:
 		m.surveyed(a)
 	case rgm.HardDown:
+		if a.Fence {
+			m.evict(a.Reason)
+		}
 		m.d.Stop(takeDown(m.d.Env, a.Reason, host.Reboot))
 	}
+}
+
+// evict ends this node's engine, so that the others fence it, and waits for that. A node
+// that rebooted at once would be back in the middle of its fencing, and fail a second time.
+func (m *machine) evict(reason string) {
+	admin, can := m.engine.(cluster.Admin)
+	if !can {
+		return
+	}
+	totem := m.Conf().Totem
+	limit := totem.Token + totem.Consensus + fencingLimit
+	m.d.Errorf("waiting to be fenced; this node reboots if that takes more than %v", limit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(m.ctx), limit)
+	defer cancel()
+	_ = admin.Kill(ctx, m.Self().Node, reason) // the engine may end before it answers
+	<-ctx.Done()
 }
 
 // Stepped tells systemd when the daemon works.
@@ -335,6 +354,8 @@ func takeDown(env platform.Env, reason string, reboot func() error) error {
 const (
 	// exitHardDown is ours.
 	exitHardDown = 3
+	// fencingLimit is how long a node waits to be fenced once the others can miss it, ours.
+	fencingLimit = time.Minute
 	// hardDownLimit bounds the program that takes the node down, ours.
 	hardDownLimit = 10 * time.Second
 )

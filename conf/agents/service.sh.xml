@@ -21,8 +21,8 @@
       <content type="boolean" default="1"/>
     </parameter>
     <parameter name="hardrecovery" reconfig="1">
-      <longdesc lang="en">Kept for old configurations; never acted upon.</longdesc>
-      <shortdesc lang="en">Kept for old configurations</shortdesc>
+      <longdesc lang="en">Fence the node if it cannot stop the service, so that another node takes over.</longdesc>
+      <shortdesc lang="en">Fence the node if the stop fails</shortdesc>
       <content type="boolean" default="0"/>
     </parameter>
     <parameter name="exclusive" reconfig="1">

@@ -404,6 +404,9 @@ func (v *validator) groups(c *Config, set *restree.Set) {
 		default:
 			v.add(Warning, n.Elem, "recovery", "unknown recovery policy: it counts as restart", "restart, relocate, disable, restart-disable", r)
 		}
+		if n.HardRecovery() && (len(c.Nodes) < 2 || !slices.ContainsFunc(c.Nodes, func(x Node) bool { return len(x.Methods) > 0 })) {
+			v.warn(n.Elem, "hardrecovery", "hardrecovery has no effect without a fence method and a second node")
+		}
 		if n.Resource.Rule.Type == "service" && len(n.Children) == 0 {
 			v.warn(n.Elem, "", "service %s has no resource: it is up wherever it is", n.Resource.Name())
 		}

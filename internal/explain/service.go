@@ -171,7 +171,11 @@ func outcomes(c *clusterconf.Config, d *restree.Domain, n *restree.Node, s *Serv
 	} else {
 		add("it does not start", "what was started is stopped again, and it is tried on the other nodes"+where(s)+"; if none can, it stays stopped until the membership changes")
 	}
-	add("it does not stop", "it is marked failed and is not started again until you disable it ('clusvcadm -d') or its node is fenced")
+	if n.HardRecovery() && !alone(s) {
+		add("it does not stop", "its node is fenced (hardrecovery), if another node can take over; otherwise it is marked failed")
+	} else {
+		add("it does not stop", "it is marked failed and is not started again until you disable it ('clusvcadm -d') or its node is fenced")
+	}
 	add("its node fails", nodeFailure(c, s))
 	add("its node comes back", failback(d, s))
 	add("the cluster loses quorum", "it is stopped")

@@ -112,6 +112,12 @@ func Autostart(v string) bool {
 	return Atoi(v) != 0
 }
 
+// HardRecovery reports whether the node of a service is to be fenced when its stop fails.
+func (n *Node) HardRecovery() bool {
+	v, _ := n.Value("hardrecovery")
+	return v != "" && Autostart(v) // the same words mean yes
+}
+
 // Exclusive reads that attribute of a service: 0 is not exclusive, and of those that
 // are, the lower number goes first.
 func Exclusive(v string) int {

@@ -176,6 +176,9 @@ func (s *state) applyService(cmd command, m doneMsg) {
 	if text := Line(m.reason); !m.ok && text != "" {
 		r.Reason, s.reason = s.nodeName(r.Owner)+": "+text, ": "+text
 	}
+	if cmd == cmdDone && m.code == codeFence && s.fenceOwner(r) {
+		return
+	}
 	if cmd == cmdDone {
 		s.taskDone(r, m)
 	} else if r.State == Started {

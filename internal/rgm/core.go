@@ -17,6 +17,7 @@ type Core struct {
 	now    time.Time
 	out    []Action // of this step
 	exited bool
+	doom   string // why this node is to be fenced; see hardrecovery.go
 
 	st  *state
 	rep *cluster.Replica
@@ -204,6 +205,10 @@ func (c *Core) me() *node {
 
 // react does everything that follows from what is known now.
 func (c *Core) react() {
+	if c.doom != "" {
+		c.goDown()
+		return
+	}
 	c.doubt.resolve(c.now)
 	c.handleEmergency()
 	if c.sync.refused != nil {

@@ -44,6 +44,7 @@
 //	evaluate.go       when a service starts or moves
 //	transition.go     what follows a start, a stop or a migration
 //	recovery.go       what follows a failure
+//	hardrecovery.go   fences a node that cannot stop a service
 //	request.go        what clusvcadm asks for
 //	choice.go         keeps what people have decided
 //

@@ -196,7 +196,11 @@ type Save struct{ Kept []Kept }
 
 // HardDown makes the node go down at once without stopping anything: it has
 // to be gone and could not stop its services.
-type HardDown struct{ Reason string }
+type HardDown struct {
+	Reason string
+	// Fence says to end the cluster engine first, and to give the others time to fence the node.
+	Fence bool
+}
 
 // Leave leaves the group in order. Exit ends the process; nothing follows it.
 type Leave struct{}

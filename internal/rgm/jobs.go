@@ -318,6 +318,10 @@ func (c *Core) takeResult(j *job, res restree.Result) {
 func (c *Core) taskDone(j *job, ok bool) {
 	l := j.l
 	switch j.task {
+	case taskStop:
+		if !ok && c.wantsFencing(l) {
+			j.exit = codeFence
+		}
 	case taskStart:
 		l.started = ok
 	case taskMigrate:

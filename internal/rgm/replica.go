@@ -63,6 +63,7 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 		}
 	}
 	c.noteHandover(from, b)
+	c.takeDoom()
 	c.collect()
 	c.succession.stale = c.succession.stale || c.succession.watched
 	if r := c.st.only; from == c.self || !c.st.redundant && (r == nil || c.involved(r)) {

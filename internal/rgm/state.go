@@ -171,6 +171,8 @@ type state struct {
 	// present command can affect, or nil if it can affect any.
 	settled bool
 	only    *record
+	// doomed is the service whose owner is to be fenced, or nil.
+	doomed *record
 	// chosen says that the choices may have changed since they were saved.
 	chosen bool
 	// redundant says that the present command only repeats what another member has

@@ -266,7 +266,7 @@ type doneMsg struct {
 	service string
 	epoch   uint64
 	ok      bool
-	// code is the agent's status for a migration.
+	// code is the agent's status for a migration, or codeFence after a stop.
 	code int32
 	// reason is the last error line of the agent that failed.
 	reason string
