@@ -26,6 +26,7 @@ const (
 func (v *validator) contradictions() {
 	c := Decode(v.doc)
 	v.doc.Root.Walk(v.controls)
+	v.doc.Root.Walk(v.idle)
 	v.nodes(c)
 	v.votes(c)
 	v.quorumDisk(c)
