@@ -10,7 +10,7 @@ import (
 // apply changes the state by a command. A message that cannot be read returns an
 // error and changes nothing.
 func (s *state) apply(from cluster.Member, view cluster.View, b []byte) error {
-	s.only, s.redundant = nil, false
+	s.only, s.beat, s.redundant = nil, nil, false
 	cmd, at, r, err := open(b)
 	if err != nil {
 		return err
@@ -54,6 +54,10 @@ func (s *state) dispatch(cmd command, r *reader, view cluster.View) error {
 		return handle(r, decodeRequest, s.applyRequest)
 	case cmdHeir:
 		return handle(r, decodeHeir, s.applyHeir)
+	case cmdBeat:
+		return handle(r, decodeBeat, func(m beatMsg) { s.beat, s.redundant = &m, true })
+	case cmdFarewell:
+		return handle(r, decodeFarewell, s.applyFarewell)
 	case cmdSurvey:
 		return handle(r, decodeSurvey, func(m Survey) { s.surveys = append(s.surveys, m) })
 	case cmdLeaving:

@@ -47,6 +47,7 @@ type Core struct {
 	jobs       jobTable      // jobs.go
 	validation validation    // validate.go
 	succession succession    // takeover.go
+	leases     leases        // lease.go
 	chores     chores        // housekeeping.go
 	shutdown   shutdown      // shutdown.go
 }
@@ -63,6 +64,7 @@ func New(opt Options) *Core {
 		engine:      engineView{since: map[cluster.NodeID]time.Time{}},
 		jobs:        jobTable{running: map[uint64]*run{}},
 		succession:  succession{resigning: map[string]bool{}, off: map[cluster.NodeID]MemberOff{}},
+		leases:      newLeases(),
 	}
 	c.choices.merge(opt.Choices...)
 	c.rep = cluster.NewReplica(machine{c}, opt.Self)
@@ -74,7 +76,9 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	if c.exited {
 		return nil
 	}
-	c.now = now
+	if c.now = now; c.leases.began.IsZero() {
+		c.leases.began = now
+	}
 	c.detectPause(now)
 	c.agenda.note(ev)
 	switch ev.(type) {
@@ -100,6 +104,7 @@ func (c *Core) take(ev Event) {
 			c.safe[ev.Node] = ev
 		}
 	case MemberOff:
+		c.noteProof(ev)
 		if c.succession.off[ev.Node] = ev; ev.Ring == 0 {
 			delete(c.succession.off, ev.Node)
 		}
@@ -140,6 +145,12 @@ func (c *Core) Wake(checks bool) (time.Time, bool) {
 	}
 	if c.succession.stale && c.succession.reviewAt.After(c.now) {
 		next.add(c.succession.reviewAt)
+	}
+	if c.succession.dismissAt.After(c.now) {
+		next.add(c.succession.dismissAt)
+	}
+	if c.leases.beating && c.leases.nextAt.After(c.now) {
+		next.add(c.leases.nextAt)
 	}
 	c.choresDue(&next)
 	for _, q := range c.validation.questions {

@@ -53,6 +53,9 @@ func (c *Core) quorumChanged(ev cluster.Quorum) {
 func (c *Core) beginEmergency(why string) {
 	if !c.emergency.active() {
 		c.emergency.why, c.emergency.since = why, c.now
+		for _, l := range c.locals {
+			l.stuck = l.stuck && !l.excused // a person may have cleaned up since: try the stop again
+		}
 	}
 	c.join.phase = phaseWait
 	clear(c.sent)

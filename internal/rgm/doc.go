@@ -57,9 +57,11 @@
 //	corosync_lost.go  stops everything when corosync is silent or quorum is lost
 //	work.go           picks the next job for each service
 //	jobs.go           runs the agents of a job
+//	lease.go          renews the right of an heir, and dismisses one that is silent
 //	vouch.go          tells an agent whether another node may still use a resource
 //	config.go         changes to a new cluster.conf
 //	shutdown.go       hands its services over and leaves
+//	farewell.go       says what it does not run when it leaves
 //
 // A Core is for one goroutine at a time.
 package rgm

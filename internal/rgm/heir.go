@@ -18,7 +18,7 @@ const heirVersion = 3
 type will struct {
 	// Heir is 0 for none. Until it is 0 again, the service may be running there.
 	Heir cluster.NodeID
-	// Testator is the node that named it, or 0 if that node has joined again since.
+	// Testator is the node that named it, or 0 if that node may have booted since.
 	Testator cluster.NodeID
 	// Revoked asks the heir to resign.
 	Revoked bool
@@ -50,13 +50,14 @@ const (
 	opRevoke                // the owner wants another heir, or none
 	opResign                // the heir does not run the service and will not start it
 	opClaim                 // the heir has begun to start the service
+	opDismiss               // the testator says that the lease of the heir has run out
 	opLast
 )
 
 type heirItem struct {
 	op      heirOp
 	service string
-	heir    cluster.NodeID // of opAppoint
+	heir    cluster.NodeID // of opAppoint and opDismiss
 }
 
 // heirMsg is the body of cmdHeir.
@@ -90,6 +91,8 @@ func (s *state) applyHeir(m heirMsg) {
 		case r == nil || s.version < heirVersion:
 		case x.op <= opRevoke:
 			s.changeWill(r, x)
+		case x.op == opDismiss:
+			s.applyDismissal(r, x.heir)
 		case r.Heir != s.from.Node:
 		case x.op == opResign:
 			r.will = will{}
@@ -192,12 +195,13 @@ func (s *state) isHeir(id cluster.NodeID) bool {
 	return slices.ContainsFunc(s.ordered(), func(r *record) bool { return r.Heir == id })
 }
 
-// rejoined revokes a will that was made by or for an earlier life of a node.
-func (w *will) rejoined(id cluster.NodeID) {
-	if w.Testator == id {
-		w.Testator, w.Revoked = 0, true
+// rejoined revokes a will that was made by or for a node that joins again. The node stays
+// the testator only if it has had power all along.
+func (w *will) rejoined(id cluster.NodeID, stayedOn bool) {
+	w.Revoked = w.Revoked || w.Heir == id || w.Testator == id
+	if w.Testator == id && !stayedOn {
+		w.Testator = 0
 	}
-	w.Revoked = w.Revoked || w.Heir == id
 }
 
 // mayHaveHeir reports whether the next node of a service can be chosen in advance. A

@@ -41,14 +41,16 @@ func TestWill_Rejoined(t *testing.T) {
 	for _, tc := range []struct {
 		before, after will
 		node          cluster.NodeID
+		stayedOn      bool
 	}{
-		{will{2, 1, false}, will{2, 0, true}, 1},
-		{will{2, 1, false}, will{2, 1, true}, 2},
-		{will{2, 1, false}, will{2, 1, false}, 3},
-		{will{2, 1, true}, will{2, 1, true}, 3},
+		{will{2, 1, false}, will{2, 0, true}, 1, false},
+		{will{2, 1, false}, will{2, 1, true}, 1, true},
+		{will{2, 1, false}, will{2, 1, true}, 2, false},
+		{will{2, 1, false}, will{2, 1, false}, 3, false},
+		{will{2, 1, true}, will{2, 1, true}, 3, false},
 	} {
 		w := tc.before
-		if w.rejoined(tc.node); w != tc.after {
+		if w.rejoined(tc.node, tc.stayedOn); w != tc.after {
 			t.Errorf("node %d joins: %+v becomes %+v", tc.node, tc.before, w)
 		}
 	}
@@ -179,6 +181,7 @@ func TestHeir_ExclusiveAmongTakeovers(t *testing.T) {
 	r.say(1, heirMsg{{opAppoint, "service:db", 3}}.encode)
 	r.say(5, aboutWeb(opAppoint, 3))
 	r.wantState(3, "db started on 1, heir 3", "web started on 5, heir 3")
+	r.proc(3).leases.until = map[cluster.NodeID]time.Time{1: r.now.Add(heirLease), 5: r.now.Add(heirLease)}
 	r.logOff(1)
 	r.logOff(5)
 	r.want("3: start db")
@@ -415,7 +418,7 @@ func TestHeir_ClaimOfAnEarlierLife(t *testing.T) {
 
 func TestHeir_HintAfterAWhile(t *testing.T) {
 	t.Parallel()
-	const hint = "3: Service service:web cannot move until its heir n2 answers or is fenced"
+	const hint = "3: Service service:web waits for its heir n2, until that node answers or has been silent for 17s"
 	r := toldToStart(t)
 	r.wait(heirPatience - 1)
 	r.wantLog(0, hint)

@@ -21,6 +21,8 @@ const (
 	forLook                    // does a guest run here, which is another node's or nobody's
 	forWatch                   // a check while this node has no part in decisions
 	forTakeover                // a start as the heir
+	forRetry                   // a stop that has failed before
+	forFarewell                // nothing must run here when this node has left
 )
 
 // job is an operation on the tree of a service, on its way.
@@ -101,7 +103,7 @@ func (c *Core) begin(l *local, op restree.Op, why purpose, t task, target string
 		return
 	}
 	if op == restree.Start || op == restree.Convalesce || op == restree.CondStart || why == forUpdate {
-		l.mayRun = true
+		l.mayRun, l.excused, l.swept = true, false, false
 		c.save()
 	}
 	if why == forAdopt {
@@ -183,7 +185,7 @@ func (c *Core) permitted(j *job) bool {
 		return false
 	}
 	switch j.why {
-	case forInit, forAdopt, forDisowned:
+	case forInit, forAdopt, forDisowned, forRetry, forFarewell:
 		return c.current()
 	case forWatch:
 		return c.sync.agreed.Outside
@@ -267,8 +269,8 @@ func (c *Core) jobDone(j *job, res restree.Result) {
 		return
 	}
 	if j.op == restree.Stop {
-		if ok {
-			l.mayRun, l.started, l.stuck = false, false, false
+		if l.swept = c.shutdown.asked; ok {
+			l.mayRun, l.started, l.stuck, l.excused = false, false, false, false
 		} else {
 			l.stuck, l.started = true, false
 		}
@@ -308,6 +310,11 @@ func (c *Core) takeResult(j *job, res restree.Result) {
 		c.succession.stopped = true
 		if !ok && !c.emergency.active() {
 			c.disownedStuck(l)
+		}
+	case forRetry:
+		if !ok {
+			c.log(LevelErr, l.name, "Service %s still cannot be stopped here: %s; repair that, or this node reboots if it loses quorum",
+				l.name, j.reason)
 		}
 	case forUpdate:
 		c.updateDone(j, ok)

@@ -135,6 +135,7 @@ func (c *Core) settleBeforeJoin(l *local) {
 	mine := r == nil || r.Owner == c.self.Node || r.Owner == 0 && !r.Known
 	switch {
 	case l.stuck:
+		c.stopAgain(l, r)
 	case !l.mayRun:
 		c.initialize(l, r)
 	case !c.join.initialized && l.started && !l.initDone && mine && l.node != nil:

@@ -18,6 +18,12 @@ type local struct {
 	mayRun, started bool
 	// stuck: its stop failed here.
 	stuck bool
+	// excused says that the cluster knows of that failure, and has left it to a person.
+	// retried is the life in which the stop was last tried again.
+	excused bool
+	retried uint32
+	// swept says that a stop has ended since this node was asked to shut down.
+	swept bool
 	// epoch is what the state said when the last task began here.
 	epoch uint64
 	job   *job

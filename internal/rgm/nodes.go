@@ -163,6 +163,7 @@ func (s *state) applyJoin(m joinMsg) {
 	if n == nil || !n.Quorate || n.Joined && m.life <= n.Life {
 		return
 	}
+	again := n.Life > 0 // this very process has joined before
 	n.Joined, n.Known, n.Leaving, n.Safe = true, true, m.leaving, true
 	n.Config, n.Sum, n.Life = m.config, m.sum, m.life
 	s.cause = "node " + n.Name + " joined"
@@ -175,7 +176,7 @@ func (s *state) applyJoin(m joinMsg) {
 	}
 	s.recall(m.choices)
 	for _, r := range s.ordered() {
-		r.rejoined(n.ID)
+		r.rejoined(n.ID, again || r.Testator == n.ID && slices.Contains(m.running, r.Name))
 		if r.Owner == n.ID || r.Owner == 0 && !r.Known && r.State != Failed {
 			s.reconcile(r, n, m)
 		}

@@ -181,7 +181,7 @@ func toldToStart(t *testing.T) *rig {
 func TestProof_OthersWaitForTheHeir(t *testing.T) {
 	t.Parallel()
 	r := toldToStart(t)
-	r.wait(time.Minute)
+	r.wait(heirLease)
 	r.wantState(3, "web starting on 3, heir 2")
 	r.want()
 	r.hear(2)
@@ -299,7 +299,7 @@ func TestProof_MissedAppointment(t *testing.T) {
 func TestProof_PausedHeir(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	r.pause(time.Minute)
+	r.pause(heirLease / 2)
 	r.logOff(1)
 	r.wait(time.Second)
 	r.want()

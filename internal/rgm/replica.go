@@ -62,6 +62,11 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 			c.log(LevelErr, "", "%v", err)
 		}
 	}
+	if c.st.beat != nil {
+		if c.heardBeat(from, *c.st.beat); c.st.redundant {
+			return // a cluster at rest must not look at every service
+		}
+	}
 	c.noteHandover(from, b)
 	c.takeDoom()
 	c.collect()
@@ -155,7 +160,7 @@ func (c *Core) applied(b []byte) {
 		return
 	}
 	switch cmd {
-	case cmdView, cmdConfig, cmdHave, cmdLeaving, cmdRetry:
+	case cmdView, cmdConfig, cmdHave, cmdLeaving, cmdRetry, cmdBeat:
 		delete(c.sent, subject(cmd))
 	case cmdJoin:
 		delete(c.sent, "join")
@@ -184,7 +189,8 @@ func (c *Core) applied(b []byte) {
 
 // subject is the key in Core.sent of a command that is sent one at a time.
 func subject(cmd command) string {
-	return [cmdLast]string{cmdView: "view", cmdConfig: "config", cmdHave: "have", cmdLeaving: "leaving", cmdRetry: "retry"}[cmd]
+	return [cmdLast]string{cmdView: "view", cmdConfig: "config", cmdHave: "have", cmdLeaving: "leaving",
+		cmdRetry: "retry", cmdBeat: "beat"}[cmd]
 }
 
 // collect turns what a command left to do into actions.

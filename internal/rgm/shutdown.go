@@ -34,7 +34,7 @@ func (c *Core) advanceShutdown() {
 			return
 		}
 	}
-	if !c.releaseServices() || busy {
+	if !c.releaseServices() || busy || !c.sayFarewell() {
 		return
 	}
 	c.log(LevelNotice, "", "Disconnecting from CMAN")
@@ -73,6 +73,9 @@ func (c *Core) handOver(me *node) bool {
 	for _, r := range c.st.ordered() {
 		if r.Owner == c.self.Node && !(c.st.frozen(r) && r.Task == noTask) {
 			return false
+		}
+		if r.Testator == c.self.Node && r.Owner != c.self.Node {
+			return false // only this node can dismiss the heir
 		}
 	}
 	return true

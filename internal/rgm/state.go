@@ -160,6 +160,7 @@ type state struct {
 	changes []Changed
 	checks  []check
 	surveys []Survey
+	beat    *beatMsg
 	moves   []Request // that the owners should make when the target agrees
 	cause   string    // of the decisions of the present command
 	reason  string    // of an agent, in the present command: ": text", or ""

@@ -23,10 +23,12 @@ type succession struct {
 	// stale says that the heirs of this node's services need a review, at reviewAt.
 	stale    bool
 	reviewAt time.Time
-	// resigning are the services whose resignation has not come back yet.
+	// resigning are the services whose resignation or dismissal has not come back yet.
 	resigning map[string]bool
 	// stopped says that a service was stopped that may have held up a resignation.
 	stopped bool
+	// dismissAt is when the next lease runs out that holds up a service, or zero.
+	dismissAt time.Time
 	// off are the proofs of fenced.
 	off map[cluster.NodeID]MemberOff
 }
@@ -62,17 +64,23 @@ func (c *Core) succeed() {
 			c.command("wills", m.encode(c.stamp()))
 		}
 	}
-	if !c.agenda.all && !h.stopped && len(h.off) == 0 {
+	c.beat()
+	if !c.agenda.all && !h.stopped && len(h.off) == 0 && (h.dismissAt.IsZero() || c.now.Before(h.dismissAt)) {
 		return
 	}
 	h.stopped = false
+	h.dismissAt = time.Time{} // mayDismiss finds the next one
 	var m heirMsg
 	for _, r := range c.st.ordered() {
-		if r.Heir != c.self.Node || h.resigning[r.Name] {
-			continue
-		}
-		if op, due := c.actAsHeir(c.local(r.Name), r); due {
-			m = append(m, heirItem{op: op, service: r.Name})
+		switch {
+		case h.resigning[r.Name]:
+		case r.Heir == c.self.Node:
+			if op, due := c.actAsHeir(c.local(r.Name), r); due {
+				m = append(m, heirItem{op: op, service: r.Name})
+			}
+		case c.mayDismiss(r):
+			h.resigning[r.Name] = true
+			m = append(m, heirItem{opDismiss, r.Name, r.Heir})
 		}
 	}
 	if len(m) > 0 {
@@ -109,11 +117,11 @@ func (c *Core) actAsHeir(l *local, r *record) (op heirOp, due bool) {
 	switch {
 	case l.takeover != nil:
 	case !r.inheritable():
-		if c.owns(r) || !l.mayRun || r.FailedOn == c.self.Node {
+		if c.owns(r) || !l.mayRun || l.excused || r.FailedOn == c.self.Node {
 			c.succession.resigning[r.Name] = true
 			return opResign, true
 		}
-	case c.provenOff(r.Owner) && c.mayInherit(l, r):
+	case c.provenOff(r.Owner) && c.leased(r.Owner) && c.mayInherit(l, r):
 		c.log(LevelNotice, r.Name, "Taking over service %s from down member %s", r.Name, c.st.nodeName(r.Owner))
 		proof := c.succession.off[r.Owner]
 		l.takeover = &takeover{offAt: proof.At, owner: r.Owner, ring: proof.Ring}
@@ -174,7 +182,7 @@ func (c *Core) heirMsgReturned(r *reader) {
 		case opAppoint, opRevoke:
 			delete(c.sent, "wills")
 			c.succession.stale = true
-		case opResign:
+		case opResign, opDismiss:
 			delete(c.succession.resigning, x.service)
 		case opClaim:
 			clear(c.succession.off) // the ring works again
@@ -245,6 +253,12 @@ func (c *Core) awaitHeir(l *local, r *record) {
 		c.agenda.dueBy(l.heirHintAt)
 	default:
 		l.heirHintAt = time.Time{}
-		c.log(LevelWarning, l.name, "Service %s cannot move until its heir %s answers or is fenced; check rgmanager on that node", l.name, c.st.nodeName(r.Heir))
+		if heir := c.st.nodeName(r.Heir); c.st.node(r.Testator).alive() {
+			c.log(LevelWarning, l.name, "Service %s waits for its heir %s, until that node answers or has been silent for %v",
+				l.name, heir, HeirLimit)
+		} else {
+			c.log(LevelWarning, l.name, "Service %s cannot move until its heir %s answers or is fenced; check rgmanager on that node",
+				l.name, heir)
+		}
 	}
 }

@@ -30,27 +30,29 @@ var (
 type command uint8
 
 const (
-	cmdView    command = iota + 1 // what a member sees of the group
-	cmdJoin                       // a member is ready, and what it runs
-	cmdConfig                     // a newer configuration
-	cmdHave                       // a member has loaded it
-	cmdSafe                       // a node is off
-	cmdAssume                     // a node without rgmanager runs nothing
-	cmdDone                       // a task came to its end
-	cmdFail                       // a status check failed
-	cmdPartial                    // non-critical parts were left stopped
-	cmdChanged                    // a service has to restart for its new configuration
-	cmdRequest                    // of a person
-	cmdLeaving                    // a member wants to go
-	cmdRetry                      // services that could not start are to be tried again
-	cmdPing                       // proves that a member belongs to the cluster
-	cmdLooked                     // whether a guest runs on a member
-	cmdCheck                      // asks a member whether it can run a service; since version 2
-	cmdChecked                    // what it says
-	cmdHeir                       // who may take a service over, and who did; since version 3
-	cmdVouch                      // asks a member whether the resource in checkMsg.reason is stopped; since version 3
-	cmdVouched                    // what it says
-	cmdSurvey                     // asks what the members find on their machines, or answers; since version 3
+	cmdView     command = iota + 1 // what a member sees of the group
+	cmdJoin                        // a member is ready, and what it runs
+	cmdConfig                      // a newer configuration
+	cmdHave                        // a member has loaded it
+	cmdSafe                        // a node is off
+	cmdAssume                      // a node without rgmanager runs nothing
+	cmdDone                        // a task came to its end
+	cmdFail                        // a status check failed
+	cmdPartial                     // non-critical parts were left stopped
+	cmdChanged                     // a service has to restart for its new configuration
+	cmdRequest                     // of a person
+	cmdLeaving                     // a member wants to go
+	cmdRetry                       // services that could not start are to be tried again
+	cmdPing                        // proves that a member belongs to the cluster
+	cmdLooked                      // whether a guest runs on a member
+	cmdCheck                       // asks a member whether it can run a service; since version 2
+	cmdChecked                     // what it says
+	cmdHeir                        // who may take a service over, and who did; since version 3
+	cmdVouch                       // asks a member whether the resource in checkMsg.reason is stopped; since version 3
+	cmdVouched                     // what it says
+	cmdSurvey                      // asks what the members find on their machines, or answers; since version 3
+	cmdBeat                        // renews the leases of heirs; since version 3
+	cmdFarewell                    // the services that a leaving member does not run; since version 3
 	cmdLast
 )
 

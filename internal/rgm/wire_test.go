@@ -31,6 +31,7 @@ func messages(t testing.TB) [][]byte {
 		requestMsg{5, Request{Relocate, "service:web", 2, true, false, 0}}.encode(at(1007)), newWriter(cmdLeaving, at(1008)).Bytes(), newWriter(cmdRetry, at(1009)).Bytes(), pingMsg(at(1010), 3),
 		heirMsg{{opAppoint, "service:web", 2}, {opClaim, "service:web", 0}}.encode(at(1011)),
 		Survey{m, 6, 2, []Finding{{FoundWarning, "a", "b"}}}.encode(at(1012)),
+		beatMsg{5, []echo{{2, 6}}}.encode(at(1013)), farewellMsg{"service:gone"}.encode(at(1014)),
 	}
 }
 
@@ -330,6 +331,8 @@ func wireOf(version uint8) string {
 		fmt.Fprintf(&out, "message %d: %x\n", cmdHeir, heirMsg{{opAppoint, "a", 84}, {opClaim, "b", 0}}.encode(at(85)))
 	}
 	if version >= surveyVersion {
+		fmt.Fprintf(&out, "message %d: %x\n", cmdBeat, beatMsg{91, []echo{{92, 93}, {}}}.encode(at(94)))
+		fmt.Fprintf(&out, "message %d: %x\n", cmdFarewell, farewellMsg{"a", "b"}.encode(at(95)))
 		fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, Survey{one, 88, 89, []Finding{{FoundProblem, "t", "f"}, {}}}.encode(at(90)))
 	}
 	s := newState()

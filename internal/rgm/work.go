@@ -198,14 +198,29 @@ func (c *Core) outdated(j *job, r *record) bool {
 
 // disown stops a service that this node no longer owns.
 func (c *Core) disown(l *local, r *record) {
-	if r != nil && r.State == Failed && r.FailedOn == c.self.Node {
-		l.started = false // a person looks after it
+	failedHere := r != nil && r.FailedOn == c.self.Node
+	if failedHere && (r.State == Failed || l.stuck) {
+		l.started, l.excused, l.retried = false, l.stuck, 0 // a person looks after it
 		return
 	}
-	if l.mayRun && !l.stuck {
+	switch {
+	case l.stuck:
+		c.stopAgain(l, r)
+	case l.mayRun:
 		c.log(LevelWarning, l.name, "Stopping service %s: it now belongs to another node", l.name)
 		c.begin(l, restree.Stop, forDisowned, noTask, "")
 	}
+}
+
+// stopAgain repeats a failed stop once a person has given the service to another node, and
+// again before each join. Only the agents can tell this node that the person has cleaned up.
+func (c *Core) stopAgain(l *local, r *record) {
+	if !l.excused || l.retried == c.join.life || r != nil && (r.FailedOn == c.self.Node || r.Owner == c.self.Node) {
+		return
+	}
+	l.retried = c.join.life
+	c.log(LevelNotice, l.name, "Stopping service %s once more: its last stop here failed", l.name)
+	c.begin(l, restree.Stop, forRetry, noTask, "")
 }
 
 // disownedStuck reboots this node if it cannot stop a service of another node.

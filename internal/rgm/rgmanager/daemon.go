@@ -186,10 +186,10 @@ func (d *Daemon) Reload() {
 }
 
 // Shutdown ends the daemon. Its services go to other nodes; with keep they stay,
-// for the next process on this node. What the process before this one left running
-// it can stop only when it knows the configuration, which it gets late.
+// for the next process on this node. What the process before this one may have left
+// running it can stop only when it knows the configuration, which it gets late.
 func (d *Daemon) Shutdown(keep bool) {
-	if !keep && d.orphans {
+	if !keep && (d.orphans || d.core != nil && d.core.Answerable()) {
 		d.manage()
 	}
 	d.Step(rgm.Shutdown{Keep: keep})
