@@ -191,6 +191,12 @@ func (m *machine) find(ctx context.Context, q fenced.Question) (uint32, error) {
 		err = m.request(ctx, "rgmanager", q.Wait, "GET", path, nil, &out)
 	case fenced.DiskMaster:
 		err = m.request(ctx, "qdiskd", 0, "GET", "/v1/status", nil, &out)
+	case fenced.DiskNext:
+		var disk struct {
+			Next bool `json:"next_in_line"`
+		}
+		err = m.request(ctx, "qdiskd", 0, "GET", "/v1/status", nil, &disk)
+		return bit(disk.Next), err
 	case fenced.HandOver:
 		err = m.request(ctx, "rgmanager", 0, "POST", "/v1/shutdown", map[string]bool{"keep": false}, nil)
 	case fenced.SpareVotes:

@@ -408,6 +408,7 @@ type statusAnswer struct {
 	Master     int                        `json:"master"`
 	State      string                     `json:"state"`
 	Vote       bool                       `json:"vote"`
+	NextInLine bool                       `json:"next_in_line"`
 	Votes      int                        `json:"votes"`
 	Score      int                        `json:"score"`
 	MaxScore   int                        `json:"max_score"`
@@ -434,7 +435,8 @@ func (s *shell) answer() statusAnswer {
 	p, setup := s.Report(), s.Setup()
 	return statusAnswer{Node: setup.Node, Master: p.Master, State: p.State.String(), Vote: s.Core().Voting(), Votes: setup.Votes, Score: p.Score, MaxScore: p.Max,
 		Needed: p.Needed, Visible: p.Visible.IDs(), Quorate: p.Quorate.IDs(), Device: setup.Device, Label: setup.Label, BadCycles: p.Errors,
-		LastRead: p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(), Watchdog: setup.Watchdog.Seconds(), Heuristics: s.Scores().Dump()}
+		LastRead: p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(), Watchdog: setup.Watchdog.Seconds(), Heuristics: s.Scores().Dump(),
+		NextInLine: s.Core().NextInLine()}
 }
 
 // close ends what newShell began. The disk may hang: it is left behind.

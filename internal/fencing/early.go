@@ -127,6 +127,8 @@ type suspect struct {
 	seenOff         bool
 	// proven: it is off, and the others would keep quorum.
 	proven bool
+	// needed: the log has said that they would not.
+	needed bool
 }
 
 func (e *early) suspect(id cluster.NodeID) *suspect {
@@ -192,6 +194,9 @@ func (c *Core) actEarly() {
 		c.lookEarly(s)
 		if s.stalled && quorate {
 			c.conclude(s)
+		} else if s.stalled && !s.needed {
+			s.needed = true
+			c.log(slog.LevelWarn, "the cluster would have no quorum without %s; waiting for the token timeout", c.name(s.node))
 		}
 	}
 }

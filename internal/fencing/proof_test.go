@@ -91,6 +91,7 @@ func TestProof_OthersKeepQuorum(t *testing.T) {
 	r.report(VerbFailed, 3, 1)
 	r.wait(time.Second)
 	r.want()
+	r.wantLog(2, "the cluster would have no quorum without")
 }
 
 func TestProof_DevicesSayOff(t *testing.T) {

@@ -987,6 +987,24 @@ func TestPeers(t *testing.T) {
 	b.wantLog("qdiskd on node 16 reports hung read()")
 }
 
+func TestNextInLine(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(b *bed){
+		"":                     func(*bed) {},
+		"all nodes vote":       func(b *bed) { b.c.cfg.MasterWins = false },
+		"it has the vote":      func(b *bed) { delete(b.beats, 1); b.until(b.c.Voting) },
+		"its disk fails":       func(b *bed) { b.fail = true; b.cycles(1) },
+		"its disk hangs":       func(b *bed) { b.hang = true; b.cycles(3) },
+		"its score is too low": func(b *bed) { b.tell(Score{0, 1}) },
+		"it is stopped":        func(b *bed) { b.hang = true; b.tell(Stop{}) },
+	} {
+		b := follow(t, func(c *Config) { c.MasterWins = true })
+		if change(b); b.c.NextInLine() != (name == "") {
+			t.Errorf("%q: next in line: %v", name, name != "")
+		}
+	}
+}
+
 func TestReload(t *testing.T) {
 	t.Parallel()
 	cfg := config(1)

@@ -147,6 +147,22 @@ func (d *Daemon) Vote(v fencing.Vote) {
 			return
 		}
 		v.Spare = int(n)
+		d.voteWithDisk(v)
+	})
+}
+
+// voteWithDisk hands a report to the core. Of two nodes, only the master of the quorum
+// disk has its votes. The other one gets them if the master is off, so it counts them too.
+func (d *Daemon) voteWithDisk(v fencing.Vote) {
+	conf := d.world.Conf()
+	if n := conf.NodeByID(int(v.Node)); conf.Quorumd == nil || n == nil || n.Votes <= v.Spare {
+		d.Step(v)
+		return
+	}
+	d.world.Ask(DiskNext{}, func(next uint32, err error) {
+		if err == nil && next > 0 {
+			v.Spare += conf.DeviceVotes()
+		}
 		d.Step(v)
 	})
 }

@@ -75,6 +75,9 @@ type (
 	}
 	// DiskMaster asks qdiskd for the master of the quorum disk.
 	DiskMaster struct{}
+	// DiskNext asks qdiskd whether this node is next in line for the votes of the quorum
+	// disk (quorumdisk.Core.NextInLine): 1 if it is.
+	DiskNext struct{}
 	// HandOver asks rgmanager to hand its services over to other nodes and to end.
 	// It answers at once; ErrNotRunning says that it has ended.
 	HandOver struct{}
@@ -98,6 +101,7 @@ const AskLimit = 2 * time.Second
 
 func (Weight) question()     {}
 func (DiskMaster) question() {}
+func (DiskNext) question()   {}
 func (HandOver) question()   {}
 func (Linked) question()     {}
 func (SpareVotes) question() {}
