@@ -126,7 +126,7 @@ soak: ## SEEDS random stories of whole clusters in virtual time, on all processo
 	go test -count=1 -timeout 0 -run 'TestStories$$' -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run TestStories_Disk -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run TestSeeds -v ./internal/quorumdisk/disksim -seeds $(SEEDS)
-	go test -count=1 -timeout 0 -run 'TestEvents|TestHandOvers|TestReleases' -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
+	go test -count=1 -timeout 0 -run 'TestEvents|TestHandOvers|TestReleases|TestTwins' -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run 'TestSeeds$$' -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
 
 clean: ## remove bin and dist

@@ -29,6 +29,7 @@ var eventFaults = []eventFault{
 	{"expired subscription", (*host).diesAsLeaseEnds},
 	{"immediate logon", (*host).diesAndReturns},
 	{"logoff during a move", (*host).diesDuringMove},
+	{"logoff as a lease ends", (*host).diesAsHeirIsDismissed},
 	{"rgmanager dies at a logoff", (*host).diesWithRgmanager},
 }
 
@@ -161,10 +162,23 @@ func (h *host) diesAndReturns() {
 // cluster late, and the host dies. Nothing else happens meanwhile.
 func (h *host) diesDuringMove() {
 	const span = 10 * time.Second // a move, with its validation
-	w := h.w
-	if h.proc == nil {
-		return
+	if h.proc != nil {
+		h.moveUnheard(span)
+		h.w.soon(span, h.dies)
 	}
+}
+
+// diesAsHeirIsDismissed is diesDuringMove with heirs that stay behind for longer than their lease.
+func (h *host) diesAsHeirIsDismissed() {
+	if h.proc != nil {
+		h.moveUnheard(2 * rgm.HeirLimit)
+		h.After(h.w.between(rgm.HeirLimit/2, 3*rgm.HeirLimit/2), h.dies)
+	}
+}
+
+// moveUnheard moves or stops the host's services, while their heirs hear nothing for a time.
+func (h *host) moveUnheard(span time.Duration) {
+	w := h.w
 	for _, s := range h.proc.Core().Status().Services {
 		if s.Owner != h.id {
 			continue
@@ -178,13 +192,13 @@ func (h *host) diesDuringMove() {
 			}
 		}
 		if w.chance(30) {
+			w.service(s.Name).userStop = true
 			w.ask(h, rgm.Request{Kind: rgm.UserStop, Service: s.Name})
 			r.Kind = rgm.Enable
 		}
 		w.ask(h, r)
 	}
 	w.quiet = w.sim.Now() + w.lasts(span)
-	w.soon(span, h.dies)
 }
 
 func (h *host) diesWithRgmanager() {

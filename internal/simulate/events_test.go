@@ -27,13 +27,29 @@ func TestEvents(t *testing.T) {
 		return Run(Config{Conf: conf, Rules: rules, Seed: seed, Fencing: true, Events: 60, Faults: 20 * time.Second, Every: 5 * time.Second, Trace: trace, Together: together(seed)})
 	}
 	_, counts := play(t, 1000, 60, run)
-	want := []string{"early attempts", "takeovers"}
+	want := []string{"early attempts", "takeovers", "dismissals"}
 	for _, f := range eventFaults {
 		want = append(want, f.name)
 	}
 	for _, name := range want {
 		if counts[name] == 0 && *oneSeed < 0 {
 			t.Errorf("%q never happened: the seeds do not test it", name)
+		}
+	}
+}
+
+// TestEvents_DiskMaster: two nodes with a quorum disk need not wait for the token, whichever is logged off.
+func TestEvents_DiskMaster(t *testing.T) {
+	t.Parallel()
+	cfg := Config{Conf: guests(t, 2, `<cman expected_votes="3"/><quorumd label="q"/>`), Rules: restree.Builtin(), Fencing: true, Events: 1}
+	for i := range 2 {
+		w, _ := playPlot(cfg, []act{
+			{do: func(w *world) { w.hosts[0].boot(); w.hosts[1].boot() }},
+			{do: func(w *world) { w.hosts[i].losesPower() }},
+		})
+		lost, kept := w.res.Services[i], w.res.Services[1-i]
+		if len(w.res.wrong()) > 0 || w.res.Counts["takeovers"] != 1 || lost.Longest >= cfg.Conf.Totem.Token/2 || kept.Outages > 0 {
+			t.Errorf("node %d is logged off: %v, %v, %+v", i+1, w.res.wrong(), w.res.Counts, w.res.Services)
 		}
 	}
 }

@@ -448,6 +448,7 @@ func (w *world) person(h *host, s *service) {
 	if r.Kind == rgm.Disable && w.failed(s) {
 		return // the person would have to look after what may still run
 	}
+	s.userStop = s.userStop || r.Kind == rgm.UserStop
 	if r.Kind == rgm.Lock || r.Kind == rgm.Unlock {
 		r.Service, r.Target = "", 0
 	}
@@ -604,7 +605,7 @@ func (w *world) repair() {
 					if x.Flags&rgm.Partial != 0 {
 						w.ask(h, rgm.Request{Kind: rgm.Convalesce, Service: x.Name})
 					}
-					if s := w.service(x.Name); s != nil && s.autostart && (x.State == rgm.Disabled || x.State == rgm.Stopped && i > 0) {
+					if s := w.service(x.Name); s != nil && s.autostart && (x.State == rgm.Disabled || i > 0 && w.leftStopped(s, x)) {
 						w.ask(h, rgm.Request{Kind: rgm.Enable, Service: x.Name, Best: true})
 					}
 				}
@@ -612,4 +613,10 @@ func (w *world) repair() {
 			}
 		})
 	}
+}
+
+// leftStopped reports whether a person or an event script may have stopped a service. Any
+// other must start without help.
+func (w *world) leftStopped(s *service, x rgm.ServiceStatus) bool {
+	return x.State == rgm.Stopped && (s.userStop || w.cfg.Conf.RM.CentralProcessing)
 }

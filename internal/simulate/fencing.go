@@ -254,7 +254,7 @@ func (f *fences) operate() {
 
 // startFenced starts fenced on a host.
 func (h *host) startFenced() {
-	if h.w.fences == nil || h.fenced != nil || !h.power || !h.engine {
+	if h.w.fences == nil || h.fenced != nil || !h.power || !h.engine || h.halted {
 		return
 	}
 	e, err := h.w.sim.Engine(h.id)
@@ -360,6 +360,12 @@ func (d *fdaemon) Ask(q fenced.Question, answer func(uint32, error)) (cancel fun
 		answer(uint32(max(st.Total-st.Needed, 0)), err)
 	case fenced.Busy:
 		answer(uint32(len(d.h.kept)), nil)
+	case fenced.DiskNext:
+		if q := d.h.qdiskd; q != nil && q.core.Core().NextInLine() {
+			answer(1, nil)
+		} else {
+			answer(0, nil)
+		}
 	case fenced.DiskMaster:
 	default:
 		answer(0, nil)

@@ -40,6 +40,7 @@ type host struct {
 	guest               string // of z/VM, "" if it is none
 	watched             bool   // z/VM reports its failures
 	shot                bool   // switched off by fencing, and not on since
+	halted              bool   // it stays off, and its daemons too, until somebody boots it
 	met                 bool   // was a member together with another node since the story began
 	vouched             int    // life of it that a person said was over, wrongly
 }
@@ -57,7 +58,7 @@ func (h *host) powerOn() {
 	if h.power {
 		return
 	}
-	h.shot = false
+	h.shot, h.halted = false, false
 	h.w.line(h.id, true, rgm.LevelInfo, "%s boots", h.name)
 	h.span("off", h.offFrom)
 	h.power, h.offNow, h.offRing = true, false, 0
@@ -139,7 +140,7 @@ func (h *host) bootLater() {
 		return
 	}
 	h.w.sim.After(h.w.between(20*time.Second, 60*time.Second), func() {
-		if h.life == life {
+		if h.life == life && !h.halted {
 			h.boot()
 		}
 	})

@@ -30,7 +30,7 @@ type proc struct {
 // startProc starts rgmanager.
 func (h *host) startProc(life int) {
 	h.run(func() {
-		if h.life != life || h.proc != nil || !h.power || !h.engine || len(h.w.services) == 0 {
+		if h.life != life || h.proc != nil || !h.power || !h.engine || h.halted || len(h.w.services) == 0 {
 			return
 		}
 		e, err := h.w.sim.Engine(h.id)
@@ -149,6 +149,9 @@ func (p *proc) Do(a rgm.Action) {
 		if strings.HasPrefix(a.Text, "Taking over service") {
 			w.count("takeovers")
 		}
+		if strings.Contains(a.Text, "is no longer the heir") {
+			w.count("dismissals")
+		}
 		if w.cfg.Trace && a.Level >= rgm.LevelInfo {
 			w.line(h.id, false, a.Level, "%s", a.Text)
 		}
@@ -157,6 +160,7 @@ func (p *proc) Do(a rgm.Action) {
 	case rgm.Remember:
 		h.choices = a.Choices
 	case rgm.HardDown:
+		w.count("resets")
 		h.off("it went down by itself: " + a.Reason)
 		h.bootLater()
 	}

@@ -30,6 +30,7 @@ type service struct {
 	first     time.Duration
 	stats     ServiceStats
 	keepOnAdd bool // not stopped when rgmanager starts
+	userStop  bool // a person has asked to stop it
 }
 
 // condition of a part of a service on a host.
@@ -194,9 +195,13 @@ func (w *world) judge() {
 			}
 		}
 	}
-	if st == nil {
-		return
+	if st != nil {
+		w.runAgain(st, w.cfg.Settle)
 	}
+}
+
+// runAgain is the rule of liveness: limit after the last fault, every service runs that can.
+func (w *world) runAgain(st *rgm.Status, limit time.Duration) {
 	for _, x := range st.Services {
 		s := w.service(x.Name)
 		if s == nil || !s.autostart {
@@ -209,7 +214,7 @@ func (w *world) judge() {
 			w.violation("runs again", "%s is called started on %s, but does not run there", x.Name, x.OwnerName)
 		case s.depend != "" && w.notRunning(st, s.depend), !w.room(st, s):
 		default:
-			w.violation("runs again", "%s is %s %v after the faults ended", x.Name, x.StateText, w.cfg.Settle)
+			w.violation("runs again", "%s is %s %v after the faults ended", x.Name, x.StateText, limit)
 		}
 	}
 }
