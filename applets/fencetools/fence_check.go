@@ -14,6 +14,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
@@ -132,12 +133,19 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 	if err != nil {
 		return applet.Exitf(checkExitError, "fence_check: %w", err)
 	}
+	tells := func(m clusterconf.Method) bool {
+		return len(m.Devices) == 0 || slices.ContainsFunc(m.Devices, func(d clusterconf.Device) bool { return method.HasStatus(conf, d) })
+	}
 	failed := false
 	for _, n := range conf.Nodes {
 		if err := t.check(ctx, conf); err != nil {
 			return err
 		}
 		for m := range min(len(n.Methods), method.MaxMethods) {
+			if !tells(n.Methods[m]) && slices.ContainsFunc(n.Methods, tells) {
+				t.print("Testing %s method %d: skipped, fence_kdump has no status", n.Name, m+1)
+				continue
+			}
 			ok := t.test(ctx, conf, n.Name, m+1)
 			failed = failed || !ok
 			if ctx.Err() != nil {

@@ -142,6 +142,9 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a wrong password", refused("SMAPI returned 120/0 (BAD_USER_PW)"), `^problem fencing cnode1 and cnode2 cannot be fenced by method 1: SMAPI returned 120/0 \(BAD_USER_PW\) GUEST1 -> correct login and passwd`},
 		{"refused by RACF", refused("SMAPI returned 100/8 (NOT_AUTH_ESM)"), `^problem fencing .* -> have the administrator of RACF`},
 		{"not in the AUTHLIST", refused("SMAPI returned 100/16 (NOT_AUTH_SERVER)"), `^problem fencing .* -> add the user of the fence device to VSMWORK1 AUTHLIST`},
+		{"a method that cannot be checked", plant(func(f *Facts) {
+			f.Fencing = "Testing cnode1 method 1: skipped, fence_kdump has no status\nUnable to perform fence_check: interrupted\n"
+		}), `^unknown fencing 1 of 2 methods of fencing could not be tried: interrupted`},
 		{"a fence device that hangs", plant(func(f *Facts) {
 			f.Fencing = "Testing cnode1 method 1: success\nUnable to perform fence_check: no answer within 1m0s\n"
 		}), `^unknown fencing 1 of 2 methods of fencing could not be tried: no answer within 1m0s`},

@@ -119,14 +119,16 @@ func fenceDevices(f *Facts, r *report) string {
 	var last *fault
 	// How fence agents begin their lines, after the exit status.
 	prefix := regexp.MustCompile(`^exit status \d+: (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} [A-Z]+: )?`)
-	tested, refused := 0, "fence_check ended early"
+	tested, skipped, refused := 0, 0, "fence_check ended early"
 	for line := range strings.Lines(f.Fencing) {
 		line = strings.TrimSpace(line)
 		if rest, is := strings.CutPrefix(line, "Testing "); is {
 			tested++
 			name, rest, _ := strings.Cut(rest, " method ")
 			method, result, _ := strings.Cut(rest, ": ")
-			if last = nil; result != "success" {
+			if last = nil; strings.HasPrefix(result, "skipped") {
+				skipped++
+			} else if result != "success" {
 				last = &fault{nodes: []string{name}, method: method, why: "the agent gave no reason"}
 				faults = append(faults, last)
 			}
@@ -174,7 +176,7 @@ func fenceDevices(f *Facts, r *report) string {
 	if methods == 0 {
 		return "" // config says so
 	}
-	return fmt.Sprintf("%s answered; fence_node NODE, which switches the node off, is the full proof", count(tested, "method"))
+	return fmt.Sprintf("%s answered; fence_node NODE, which switches the node off, is the full proof", count(tested-skipped, "method"))
 }
 
 // devices are the names of a node's fence devices.

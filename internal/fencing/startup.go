@@ -49,9 +49,11 @@ func (c *Core) look(j *job) {
 func (c *Core) looked(j *job, r Result) {
 	name, text, linked := c.name(j.node), "", j.linked
 	j.linked = r.Linked
-	var last Entry
+	var last Entry // that decides: methods that cannot tell may follow it
 	for _, e := range r.Entries {
-		last = e
+		if last.Code != CodeStatusOn && (!r.OK || e.Code == CodeStatusOff) {
+			last = e
+		}
 	}
 	switch {
 	case r.OK:

@@ -66,8 +66,11 @@ func TestAttempt(t *testing.T) {
 		{"it goes on after a device that is not defined", early, texts{"undefined", "a"}, works, "action=off agent=a", true},
 		{"switching on skips what cuts off", on, texts{"fence_scsi", "fence_kdump + a", "b"}, works, "action=on agent=b", true},
 		{"so does the look at a member", earlyLook, texts{"fence_scsi", "fence_kdump", "a"}, off, "action=status agent=a", true},
-		{"a method without a device does not say off", look, texts{"", "a"}, off, "", false},
-		{"nor does a device that is not defined", look, texts{"a", "undefined", "b"}, off, "action=status agent=a", false},
+		{"a method without a device does not say off", look, texts{""}, off, "", false},
+		{"nor does one with a device that is not defined", look, texts{"a + undefined"}, off, "action=status agent=a", false},
+		{"nor fence_kdump", look, texts{"fence_kdump"}, off, "", false},
+		{"methods that cannot tell are skipped", look, texts{"fence_kdump", "", "a", "undefined"}, off, "action=status agent=a", true},
+		{"fence_kdump does not silence its method", look, texts{"fence_kdump + a"}, off, "action=status agent=a", true},
 	} {
 		tc.ask.Name = "CNODE1"
 		run, actions, err := Attempt(epoch, methods(t, tc.methods...), tc.ask, Options{Local: "CNODE2.example.com"})
@@ -85,6 +88,31 @@ func TestAttempt(t *testing.T) {
 		}
 		if _, certain := run.Off(); certain {
 			t.Errorf("%s: the run says off after its end", tc.name)
+		}
+	}
+}
+
+// TestLook: a node that was never seen is off if all devices of one method say so, and no device says on.
+func TestLook(t *testing.T) {
+	t.Parallel()
+	const on, unknown, off = 0, 1, 2
+	for _, tc := range []struct {
+		exits map[string]int
+		want  bool
+	}{
+		{map[string]int{"a": unknown, "c": off}, true},
+		{map[string]int{"a": off, "b": off, "c": unknown}, true},
+		{map[string]int{"a": off, "b": unknown, "c": unknown}, false},
+		{map[string]int{"a": on, "b": unknown, "c": off}, false},
+		{map[string]int{"a": off, "b": off, "c": on}, false},
+	} {
+		look := fencing.Fence{Name: "CNODE1", Look: true}
+		run, actions, _ := Attempt(epoch, methods(t, "a + b", "c"), look, Options{})
+		for s, is := actions[0].(Start); is; s, is = actions[0].(Start) {
+			actions = run.Step(epoch, Ended{ID: s.ID, Exit: tc.exits[s.Agent]})
+		}
+		if got := actions[0].(Done).Answer(look).OK; got != tc.want {
+			t.Errorf("after the exit statuses %v, the node counts as off: %v", tc.exits, got)
 		}
 	}
 }

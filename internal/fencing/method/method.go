@@ -17,7 +17,7 @@
 // it: a method for each server means that any one's word is enough, several
 // devices in one method that every server must confirm.
 //
-// Three things go beyond fenced(8), docs/adr/0009:
+// Four things go beyond fenced(8), docs/adr/0009 and 0059:
 //
 // A method with several devices switches all off before it switches any on: a
 // node with a power supply on each device would otherwise never be without
@@ -33,6 +33,9 @@
 // off, status, on.
 //
 // agent_limit="SECONDS" bounds a run of the agent.
+//
+// A run for the status skips a method that cannot tell, as fencing goes on after
+// a method that fails. The node is off if one method says so and no device says "on".
 //
 // verify and agent_limit are not passed to agents.
 package method
@@ -135,7 +138,7 @@ type Done struct {
 	// Undefined says that there was nothing to run: no such node, or it has no
 	// method or unfence device.
 	Undefined bool
-	// Off says of ModeStatus that all devices are off.
+	// Off says of ModeStatus that all devices of one method are off, and none is on.
 	Off bool
 	// Overflow is how many entries are not in the result: only MaxEntries are.
 	Overflow int
@@ -207,7 +210,8 @@ type Run struct {
 	id     int
 	begun  time.Time
 	failed bool // one unfence device, or the method under way
-	// seen and allOff sum up the answers of ModeStatus.
+	// seen says of ModeStatus that all devices of a method have answered, allOff
+	// that no device was on.
 	seen, allOff bool
 	done         Done
 	over         bool
@@ -317,17 +321,33 @@ func (r *Run) plan(n *clusterconf.Node) {
 		case len(devices) == 0:
 			r.groups = append(r.groups, fault(m, fencing.CodeNoDevice))
 		case r.mode == ModeStatus:
-			var g []op
-			for i, d := range devices {
-				g = append(g, op{method: m, device: i, dev: d, action: "status", check: reportStatus, code: r.fault(d)})
-			}
-			r.groups = append(r.groups, g)
+			r.groups = append(r.groups, r.questions(m, devices))
 		default:
 			if g := r.sequence(m, devices); len(g) > 0 { // with On, a method may have nothing to do
 				r.groups = append(r.groups, g)
 			}
 		}
 	}
+}
+
+// questions are the runs that ask the devices of one method for the status.
+func (r *Run) questions(m int, devices []clusterconf.Device) (g []op) {
+	for i, d := range devices {
+		if HasStatus(r.conf, d) {
+			g = append(g, op{method: m, device: i, dev: d, action: "status", check: reportStatus, code: r.fault(d)})
+		}
+	}
+	if g == nil {
+		return []op{{method: m, dev: devices[0], code: fencing.CodeStatusError}}
+	}
+	return g
+}
+
+// HasStatus reports whether a device can be asked for the status. fence_kdump(8) has no
+// such action: it only waits for a node that writes a dump.
+func HasStatus(conf *clusterconf.Config, d clusterconf.Device) bool {
+	fd := conf.FenceDevice(d.Name)
+	return fd == nil || path.Base(fd.Agent) != "fence_kdump"
 }
 
 // first is the first method of a name: methods are looked up by it. [quirk]
@@ -614,21 +634,23 @@ func (r *Run) judge(now time.Time, o op, code fencing.Code, detail string) []Act
 		}
 	case reportStatus:
 		r.note(e)
-		r.seen = true
 		switch code {
 		case fencing.CodeStatusOn:
 			r.allOff = false
 		case fencing.CodeStatusOff:
 		default:
-			return r.finish(false)
+			return r.fail(now)
 		}
 	}
 	r.next++
 	return r.proceed(now)
 }
 
-// fail ends a method.
+// fail ends a method. The proof that a member is off needs every device (docs/adr/0045).
 func (r *Run) fail(now time.Time) []Action {
+	if r.mode == ModeStatus && r.opt.Early {
+		return r.finish(false)
+	}
 	r.failed = true
 	r.group, r.next = r.group+1, 0
 	return r.proceed(now)
@@ -642,6 +664,7 @@ func (r *Run) proceed(now time.Time) []Action {
 			if r.mode == ModeFence {
 				return r.finish(true)
 			}
+			r.seen = true
 			r.group, r.next = r.group+1, 0
 			continue
 		}
@@ -666,7 +689,7 @@ func (r *Run) proceed(now time.Time) []Action {
 	case ModeUnfence:
 		return r.finish(!r.failed)
 	case ModeStatus:
-		return r.finish(r.seen && !r.failed)
+		return r.finish(r.seen)
 	}
 	return r.finish(false)
 }
@@ -690,9 +713,6 @@ func (r *Run) unusable(now time.Time, o op) []Action {
 		e.Agent = fd.Agent
 	}
 	r.note(e)
-	if r.mode == ModeStatus {
-		return r.finish(false)
-	}
 	return r.fail(now)
 }
 
