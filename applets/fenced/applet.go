@@ -61,6 +61,7 @@ fenced [options]
   -R SECS   wait for a manual override after a failed attempt (3)
   -O PATH   the pipe for it (/var/run/cluster/fenced_override)
   --join    join the fence domain at once, as "fence_tool join" does
+  --after-stop  for systemd: leave the fence domain if no daemon has
   -h        this text
   -V        version
 
@@ -70,7 +71,7 @@ What is given here is not read from cluster.conf.
 // options are the command line.
 type options struct {
 	foreground, debug, quiet, join bool
-	clean, skip                    bool
+	clean, skip, afterStop         bool
 	postJoin, postFail, override   *time.Duration
 	path                           string
 	dirs                           []string
@@ -82,13 +83,16 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	if done, err := o.parse(env.Stdout, args[0], args[1:]); done || err != nil {
 		return err
 	}
+	if o.afterStop && !stopUnfinished(ctx) {
+		return nil
+	}
 	return daemon.Run(ctx, env, daemon.Config{Name: name, Args: args, Foreground: o.foreground, Debug: o.debug, DumpMax: dumpMax, OneProcessor: true},
 		func(ctx context.Context, d *daemon.Daemon) error { return start(ctx, d, o) })
 }
 
 // parse reads the command line; done means that all is said.
 func (o *options) parse(out io.Writer, called string, args []string) (done bool, err error) {
-	list := append(cmdline.Options("Lg:cj:f:DR:O:hVsr:q"), argv.Option{Name: "join"})
+	list := append(cmdline.Options("Lg:cj:f:DR:O:hVsr:q"), argv.Option{Name: "join"}, argv.Option{Name: "after-stop"})
 	settings, words, err := argv.Parse(list, args)
 	if err != nil {
 		return true, cmdline.GetoptFault(called, err)
@@ -113,6 +117,8 @@ func (o *options) parse(out io.Writer, called string, args []string) (done bool,
 			o.quiet = true
 		case "join":
 			o.join = true
+		case "after-stop":
+			o.afterStop, o.foreground = true, true
 		case "O":
 			o.path = s.Value
 		case "g":

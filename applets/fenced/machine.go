@@ -111,7 +111,9 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 	m.serveOld()
 	go m.veto()
 	d.Started()
-	if o.join {
+	if o.afterStop {
+		m.Terminate()
+	} else if o.join {
 		m.Step(fencing.Join{})
 	}
 	return nil

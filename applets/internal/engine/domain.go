@@ -48,6 +48,21 @@ func LoadDomain(ctx context.Context, cfg corosync.Config) (ids []cluster.NodeID,
 	return ids, json.Unmarshal([]byte(text), &ids)
 }
 
+// InDomain reports whether what SaveDomain wrote has this node.
+func InDomain(ctx context.Context, cfg corosync.Config) (bool, error) {
+	ids, err := LoadDomain(ctx, cfg)
+	if len(ids) == 0 {
+		return false, err
+	}
+	c, err := corosync.DialCfg(ctx, cfg)
+	if err != nil {
+		return false, translate(err)
+	}
+	defer c.Close()
+	self, err := c.LocalNode(ctx)
+	return slices.Contains(ids, cluster.NodeID(self)), translate(err)
+}
+
 // Linked returns the nodes that corosync of this node reaches on a link, sorted.
 // Such a node need not be a member: its corosync may have another byte order, and
 // then the two never form a cluster.

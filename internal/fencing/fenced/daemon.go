@@ -26,7 +26,8 @@ type Daemon struct {
 	busy     bool
 	wake     time.Time // when the next Tick comes
 	revision uint64
-	domain   []cluster.NodeID // as it was saved
+	domain   []cluster.NodeID // as it was saved, at first by the daemon before
+	leaving  bool             // the core was told to leave, and has not yet
 	attempts []*attempt
 	checker  int
 	feeds    feeds
@@ -64,6 +65,7 @@ func (d *Daemon) Start(before []cluster.NodeID) error {
 	if _, err = e.Watch(d.event); err != nil {
 		return fmt.Errorf("watch the cluster: %w", err)
 	}
+	d.domain = before
 	d.Step(fencing.Before{Nodes: before})
 	return nil
 }
@@ -172,6 +174,9 @@ func (d *Daemon) voteWithDisk(v fencing.Vote) {
 func (d *Daemon) Step(ev fencing.Event) {
 	if d.over {
 		return
+	}
+	if _, is := ev.(fencing.Leave); is {
+		d.leaving = true
 	}
 	d.queue = append(d.queue, ev)
 	if d.busy || d.core == nil {
@@ -315,6 +320,9 @@ func (d *Daemon) unfence() {
 // end ends the daemon, with its agents.
 func (d *Daemon) end(silently bool) {
 	if !d.over {
+		if d.ending.begun && !d.ending.restart {
+			d.forget()
+		}
 		d.Close()
 		d.world.End(silently || d.ending.busy)
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 )
 
@@ -23,13 +22,13 @@ const (
 	// joinLimit is how long a join that was just sent may take to come back. Our choice:
 	// it takes milliseconds.
 	joinLimit = time.Second
-	// goneEvery is how often it is looked whether rgmanager has ended. Our choice.
+	// goneEvery is how often it is looked whether this node has joined, or rgmanager has ended. Our choice.
 	goneEvery = 100 * time.Millisecond
 )
 
 // ending is how far the daemon's end in order has come.
 type ending struct {
-	begun, leaving bool
+	begun, restart, leaving bool
 	// busy: services may still run here, so the others must not hear a good-bye.
 	busy bool
 	// heard is when rgmanager last answered, and since when this node could leave
@@ -51,13 +50,15 @@ func (d *Daemon) waitFor(text string) {
 // Terminate is SIGTERM. A daemon that is only restarted goes without a word: the
 // others wait some seconds for the next one, and would fence the node if it failed
 // now. Otherwise this node leaves the domain in order, and before that its
-// services go to other nodes: nobody would fence it if it failed with them.
+// services go to other nodes: nobody would fence it if it failed with them. That
+// includes a node whose last daemon went without a word, although this one has not
+// joined yet.
 func (d *Daemon) Terminate() {
 	if d.ending.begun || d.over {
 		return
 	}
 	d.ending.begun = true
-	if d.core.Info().Joined {
+	if in := d.core.Info(); in.Joined || !in.Stale && slices.Contains(d.domain, d.self.ID) {
 		d.endMember()
 		return
 	}
@@ -81,12 +82,34 @@ func (d *Daemon) endMember() {
 	d.world.Ask(Restarting{}, func(n uint32, err error) {
 		if err == nil && n > 0 {
 			d.log(slog.LevelInfo, "restarting; this node stays in the fence domain")
+			d.ending.restart = true
 			d.end(true)
 			return
 		}
-		d.ending.heard = d.world.Now()
-		d.handOver()
+		if !d.core.Info().Joined {
+			d.log(slog.LevelInfo, "stopped during a restart; this node joins the fence domain to leave it in order")
+			d.waitFor("waiting until this node is back in the fence domain, to leave it in order")
+			d.Step(fencing.Join{})
+		}
+		d.awaitJoin(d.world.Now().Add(leaveLimit))
 	})
+}
+
+// awaitJoin goes on once this node is in the fence domain: only a member can leave it.
+func (d *Daemon) awaitJoin(limit time.Time) {
+	switch now := d.world.Now(); {
+	case d.over:
+		return
+	case d.core.Info().Joined:
+	case now.Before(limit):
+		d.world.After(goneEvery, func() { d.awaitJoin(limit) })
+		return
+	default:
+		d.log(slog.LevelError, "this node is not back in the fence domain after %v: the others may fence it", leaveLimit)
+	}
+	d.waitFor("")
+	d.ending.heard = d.world.Now()
+	d.handOver()
 }
 
 // handOver ends rgmanager, however long its services take to stop.
@@ -162,12 +185,22 @@ func (d *Daemon) leave() {
 	d.Step(fencing.Leave{Busy: d.ending.busy})
 }
 
-// left ends a daemon whose node has left the domain, if that is what it waits for.
-// The next one of this node must find only the others in what was saved: lock
-// spaces that are there then are no longer known.
+// left notices that this node has left the domain, and ends a daemon that waits for that.
 func (d *Daemon) left() {
-	if d.ending.leaving && !d.over && !d.core.Info().Joined {
-		d.world.Save(slices.DeleteFunc(slices.Clone(d.domain), func(id cluster.NodeID) bool { return id == d.self.ID }))
+	if !d.leaving || d.over || d.core.Info().Joined {
+		return
+	}
+	d.leaving = false
+	if d.forget(); d.ending.leaving {
 		d.end(false)
+	}
+}
+
+// forget leaves only the other nodes in what was saved. The next daemon of this node
+// then has no stop to finish, and does not know the lock spaces that it finds.
+func (d *Daemon) forget() {
+	if i := slices.Index(d.domain, d.self.ID); i >= 0 {
+		d.domain = slices.Delete(slices.Clone(d.domain), i, i+1)
+		d.world.Save(d.domain)
 	}
 }

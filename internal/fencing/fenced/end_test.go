@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 )
 
@@ -83,9 +82,47 @@ func TestTerminate(t *testing.T) {
 			if got := string(other.Core().Nodes()[0].State); got != tc.state {
 				t.Errorf("the other node calls it %s, want %s", got, tc.state)
 			}
-			if tc.state == "left" && !tc.stranger && !slices.Equal(n.saved, []cluster.NodeID{2}) {
+			stays := strings.Contains(tc.name, "a restart says") || !strings.Contains(tc.story, "ends")
+			if !tc.stranger && slices.Contains(n.saved, 1) != stays {
 				t.Errorf("the next daemon finds the domain %v", n.saved)
 			}
 		})
+	}
+}
+
+// TestTerminate_DuringRestart: the signal reaches the next daemon before it has joined.
+func TestTerminate_DuringRestart(t *testing.T) {
+	t.Parallel()
+	const rejoins = "0s Restarting, 0s (waiting until this), "
+	for _, tc := range []struct {
+		name         string
+		before       func(old *node)
+		restart      uint32
+		story, state string
+	}{
+		{name: "it joins, hands over and leaves", story: rejoins + "0s HandOver, 0s InUse, 0s Busy, 0s ends", state: "left"},
+		{name: "another restart stays silent", restart: 1, story: "0s Restarting, 0s ends silently", state: "victim"},
+		{name: "it does not wait forever", before: func(old *node) { old.sim.Freeze(2) },
+			story: rejoins + "30s ERROR, 30s HandOver, 30s InUse, 30s Busy, 30s ends", state: "member"},
+		{name: "a node that had left does not join", before: func(old *node) { old.Step(fencing.Leave{}) },
+			story: "0s Busy, 0s ends", state: "left"},
+	} {
+		old, other := pair(t, setup{})
+		if tc.before != nil {
+			tc.before(old)
+		}
+		old.sim.Run(time.Second)
+		old.Close()
+		old.sim.Kill(old.engine)
+		n := newNode(t, old.sim, 1, setup{})
+		n.begun, n.answers = n.sim.Now(), map[Question][]answer{HandOver{}: {{err: ErrNotRunning}}, Restarting{}: {{n: tc.restart}}}
+		if err := n.Start(old.saved); err != nil {
+			t.Fatal(err)
+		}
+		n.Terminate()
+		n.sim.Run(40 * time.Second)
+		if got, state := strings.Join(n.story, ", "), string(other.Core().Nodes()[0].State); got != tc.story || state != tc.state {
+			t.Errorf("%s: %s; the other node calls it %s", tc.name, got, state)
+		}
 	}
 }

@@ -118,7 +118,7 @@ func (n *node) states() string {
 
 func (n *node) Changed() {
 	n.shown = n.states()
-	if n.status != n.Ending() {
+	if n.status != n.Ending() && n.Ending() != "" {
 		n.status = n.Ending()
 		n.tell("(" + strings.Join(strings.Fields(n.status)[:3], " ") + ")")
 	}
