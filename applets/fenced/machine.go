@@ -60,6 +60,7 @@ type machine struct {
 	silent   bool               // the engine gets no good-bye
 	keep     chan []cluster.NodeID
 	kept     chan struct{} // closed when all of keep was taken
+	saving   saving
 	// unsubscribe ends the subscriptions to z/VM; nil before the first ones.
 	unsubscribe context.CancelFunc
 	zvmDevices  []*zvmDevice
@@ -100,6 +101,8 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 	if err := m.Start(before); err != nil {
 		return err
 	}
+	m.saving.next = make(chan struct{})
+	m.recall()
 	go m.keepDomain()
 	m.subscribe(d.Conf())
 	d.OnReload(func(c *clusterconf.Config) {
@@ -278,7 +281,9 @@ func (m *machine) End(silently bool) {
 	m.silent = silently
 	m.override(false)
 	close(m.keep)
+	saved := m.saving.last
 	go func() {
+		m.awaitSaved(saved)
 		<-m.kept
 		m.d.Stop(nil)
 	}()
@@ -291,6 +296,8 @@ func (m *machine) Do(a fencing.Action) {
 		m.kill(a)
 	case fencing.Override:
 		m.override(a.Open)
+	case fencing.Decision:
+		m.remember(a)
 	case fencing.StopCheck:
 		if m.Checker() == a.PID { // its number may be another's by now
 			_ = proc.Kill(a.PID, 15)

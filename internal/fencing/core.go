@@ -64,6 +64,7 @@ type Core struct {
 	work     work        // fence.go
 	early    early       // early.go
 	external []external  // manual.go
+	decision Decision    // disarm.go: the one on this node's disk
 	said     logged      // log.go
 }
 
@@ -141,6 +142,8 @@ func (c *Core) take(ev Event) {
 		if c.MayDisarm() == nil {
 			c.send(command{kind: kindDisarm, until: ev.Until, by: ev.By})
 		}
+	case Decision:
+		c.decision = ev
 	case Check:
 		c.work.checkPID = ev.PID
 	case Reconfigured:
@@ -171,6 +174,7 @@ func (c *Core) decide() {
 		}
 		return
 	}
+	c.shareDecision()
 	c.advanceJoin()
 	c.tellExternal()
 	c.advanceChange()

@@ -124,7 +124,7 @@ func (c *Core) awaitRelease(j *job) (base time.Time, over bool) {
 		return base, false
 	}
 	if !j.running && c.disarmed() {
-		c.wake(c.st.disarmed)
+		c.wake(c.st.decision.Until)
 		return base, false
 	}
 	return base, true

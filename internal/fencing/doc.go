@@ -31,7 +31,8 @@
 //	race.go        which side of a split fences first
 //	fence.go       fences a victim, and retries
 //	startup.go     nodes that were never seen
-//	manual.go      fence_ack_manual, fence_node and disarming
+//	manual.go      fence_ack_manual and fence_node
+//	disarm.go      no fencing during maintenance, also after a restart
 //	method/        runs the agents of a node's fence methods
 //
 // # Staleness

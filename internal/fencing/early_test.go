@@ -160,7 +160,7 @@ func TestEarly_ShotIsCanceled(t *testing.T) {
 	r.want()
 
 	r = shotEarly(t)
-	r.core(1).st.disarmed = r.now.Add(time.Hour)
+	r.core(1).st.decision.Until = r.now.Add(time.Hour)
 	r.tell(1, Tick{})
 	r.want("1: cancel off 3")
 }

@@ -59,7 +59,7 @@ func TestChange_LostMessagesAreSentAgain(t *testing.T) {
 	r.still = true
 	r.after(time.Second, "1: fence 3")
 	r.wantQueue(1) // the others must hear at once that it is being fenced
-	r.core(1).st.disarmed = r.now.Add(time.Hour)
+	r.core(1).st.decision.Until = r.now.Add(time.Hour)
 	if r.drop(); !r.core(2).st.victim(3).shot {
 		t.Error("the others do not know that it is being fenced")
 	}

@@ -1,7 +1,6 @@
 package fencing
 
 import (
-	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -51,19 +50,4 @@ func (c *Core) setOverride(open bool) {
 		c.work.override = open
 		c.out = append(c.out, Override{open})
 	}
-}
-
-// disarmed reports whether an administrator has suspended fencing.
-func (c *Core) disarmed() bool { return c.now.Before(c.st.disarmed) }
-
-// MayDisarm says why the event Disarm would come to nothing now; nil if it would
-// not.
-func (c *Core) MayDisarm() error {
-	switch {
-	case !c.ready() || c.mine() == nil:
-		return errors.New("this node is not in the fence domain: see fence_tool ls")
-	case c.st.version < 2:
-		return errors.New("another node has an older release of haobox, which would go on fencing: update it first")
-	}
-	return nil
 }

@@ -27,6 +27,7 @@ type replication struct {
 // sent is what was sent to the group and not yet seen to come back.
 type sent struct {
 	clean, join, leave, stale bool
+	recall                    bool
 	start, complete           uint64
 	race                      bool
 	weight                    uint32
@@ -110,6 +111,7 @@ func (m *machine) Agreed(a cluster.Agreement) {
 		if c.st.version = a.Version; !older {
 			return
 		}
+		c.sent.recall = false
 		if st, err := decodeState(c.st.encode()); err == nil {
 			// What the version does not have is forgotten by all.
 			st.notes, c.st = c.st.notes, st

@@ -53,7 +53,7 @@ func TestReplica_Restore(t *testing.T) {
 		r := fencing3(t)
 		c, other := r.core(1), &state{victims: []victim{{node: 1, reason: ReasonNode}}}
 		if tc.disarmed {
-			other.disarmed = r.now.Add(time.Hour)
+			other.decision.Until = r.now.Add(time.Hour)
 		}
 		revision, transfers := c.Revision(), c.Transfers()
 		c.sync.stateful, r.still = tc.stateful, true

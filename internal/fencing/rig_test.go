@@ -124,6 +124,8 @@ func (r *rig) act(c *Core, a Action) {
 			}
 		}
 		line += "cancel " + what
+	case Decision:
+		return
 	case Kill:
 		line += fmt.Sprint("kill ", a.Node)
 	case Override:

@@ -24,10 +24,7 @@ type state struct {
 	victims     []victim
 	records     []record
 	history     []Op // oldest first
-	// disarmed is until when nobody is fenced; disarmedBy says who wants that, and
-	// why.
-	disarmed   time.Time
-	disarmedBy string
+	decision    Decision
 
 	// notes are what happened, for the log and for the core; not part of the
 	// state.
@@ -252,6 +249,10 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 	switch self := s.member(from.Node); {
 	case c.kind == kindClean:
 		s.clean(from, c.time)
+	case c.kind == kindRecall:
+		if c.at.After(s.decision.At) {
+			s.decision = Decision{c.until, c.by, c.at}
+		}
 	case self != nil && self.instance == from.Instance:
 		s.applyMember(self, from, v, c)
 	case c.kind == kindJoin:
@@ -302,7 +303,7 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 			s.raceVersion++
 		}
 	case kindDisarm:
-		s.disarmed, s.disarmedBy = c.until, c.by
+		s.decision = Decision{c.until, c.by, later(c.time, s.decision.At.Add(1))}
 	case kindRaceAck:
 		if c.change <= s.raceVersion {
 			self.known = max(self.known, c.change)
@@ -345,7 +346,9 @@ func (s *state) applyVictim(from cluster.Member, v cluster.View, c command) {
 
 // forgives: a victim may come back as if it had been restarted. While nobody was
 // fenced nobody has taken over from it either.
-func (s *state) forgives(x *victim, now time.Time) bool { return !x.shot && now.Before(s.disarmed) }
+func (s *state) forgives(x *victim, now time.Time) bool {
+	return !x.shot && now.Before(s.decision.Until)
+}
 
 // clean lets a node go that is back with a new fence daemon. It reports whether
 // the daemon is to be trusted: one that was in the domain when it failed is not.

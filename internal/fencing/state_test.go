@@ -136,7 +136,7 @@ func TestState_Forgives(t *testing.T) {
 	}{{"armed", 0, false, false}, {"disarmed", time.Hour, false, true}, {"over", time.Second, false, false}, {"being fenced", time.Hour, true, false}} {
 		s, v := newState()
 		three, now := v.Members[2], time.Unix(1000, 0)
-		s.disarmed = now.Add(tc.disarmed)
+		s.decision.Until = now.Add(tc.disarmed)
 		v = gone(v, 8, three, cluster.Failed)
 		s.view(v)
 		s.victim(3).shot = tc.shot
@@ -289,7 +289,7 @@ func TestState_Commands(t *testing.T) {
 	one, three, four := cluster.Member{Node: 1, Instance: 10}, cluster.Member{Node: 3, Instance: 31}, cluster.Member{Node: 4, Instance: 40}
 	fails := func(instance uint32, complete bool) func(*state) {
 		return func(s *state) {
-			s.disarmed = time.Unix(1, 0)
+			s.decision.Until = time.Unix(1, 0)
 			s.addVictim(victim{node: 4, instance: instance, complete: complete, reason: ReasonNode})
 		}
 	}

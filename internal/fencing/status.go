@@ -17,7 +17,7 @@ func (c *Core) Info() Info {
 		in.Wait = WaitQuorum
 	}
 	if c.disarmed() {
-		in.DisarmedUntil, in.Disarmed = c.st.disarmed, c.st.disarmedBy
+		in.DisarmedUntil, in.Disarmed = c.st.decision.Until, c.st.decision.By
 	}
 	in.Members = nodes(c.st.domain)
 	for _, v := range c.st.victims {

@@ -47,6 +47,7 @@ const (
 	kindShot                      // a victim is being fenced, and stays one; or no longer is (version 2)
 	kindDisarm                    // nobody is to be fenced for a time (version 2)
 	kindLeaveBusy                 // leave the domain, but services may still run on this node (version 2)
+	kindRecall                    // what an earlier daemon has saved of kindDisarm (version 2)
 )
 
 // command is a message: version uint8 @0, kind uint8 @1, time int64 @2, then
@@ -68,9 +69,9 @@ type command struct {
 	nodes []named
 	// on is that of kindShot.
 	on bool
-	// until and by are those of Disarm.
-	until time.Time
-	by    string
+	// until and by are those of Disarm; with at they are the Decision of kindRecall.
+	until, at time.Time
+	by        string
 	// weight and master are what kindRace tells.
 	weight uint32
 	master cluster.NodeID
@@ -142,6 +143,12 @@ func (e *encoder) op(o Op) {
 	e.Text(o.Detail)
 }
 
+func (e *encoder) decision(x Decision) {
+	e.time(x.Until)
+	e.Text(x.By)
+	e.time(x.At)
+}
+
 // opSize is the least size of an operation.
 const opSize = 4 + 2 + 4 + 3 + 2 + 2 + 16 + 4 + 1 + 2
 
@@ -185,6 +192,8 @@ func (c command) encode() []byte {
 	case kindDisarm:
 		e.time(c.until)
 		e.Text(c.by)
+	case kindRecall:
+		e.decision(Decision{c.until, c.by, c.at})
 	case kindRace:
 		e.U32(c.weight)
 		e.Node(c.master)
@@ -228,6 +237,8 @@ func (d *decoder) body(c *command) {
 		c.node, c.id, c.on = d.Node(), d.U64(), d.Bool()
 	case kindDisarm:
 		c.until, c.by = d.time(), d.Text()
+	case kindRecall:
+		c.until, c.by, c.at = d.time(), d.Text(), d.time()
 	case kindRace:
 		c.weight, c.master = d.U32(), d.Node()
 	default:
@@ -282,8 +293,7 @@ func (s *state) encode() []byte {
 		e.op(o)
 	}
 	if e.Version >= 2 {
-		e.time(s.disarmed)
-		e.Text(s.disarmedBy)
+		e.decision(s.decision)
 	}
 	return e.Bytes()
 }
@@ -307,7 +317,7 @@ func decodeState(b []byte) (*state, error) {
 		s.history = append(s.history, d.op())
 	}
 	if d.Version >= 2 {
-		s.disarmed, s.disarmedBy = d.time(), d.Text()
+		s.decision = Decision{d.time(), d.Text(), d.time()}
 	}
 	if err := d.End(); err != nil {
 		return nil, fmt.Errorf("snapshot of %d bytes: %w", len(b), err)

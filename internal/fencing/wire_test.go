@@ -46,7 +46,7 @@ func drawOp(t *rapid.T) Op {
 func TestCommand_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
-		c := command{version: version, kind: kind(rapid.IntRange(int(kindClean), int(kindLeaveBusy)).Draw(t, "kind")), time: drawTime(t, "time")}
+		c := command{version: version, kind: kind(rapid.IntRange(int(kindClean), int(kindRecall)).Draw(t, "kind")), time: drawTime(t, "time")}
 		switch c.kind {
 		case kindJoin:
 			for range rapid.IntRange(0, 5).Draw(t, "nodes") {
@@ -66,6 +66,8 @@ func TestCommand_RoundTrip(t *testing.T) {
 			c.node, c.id, c.on = drawID(t, "victim"), rapid.Uint64().Draw(t, "id"), rapid.Bool().Draw(t, "on")
 		case kindDisarm:
 			c.until, c.by = drawTime(t, "until"), drawText(t, "by")
+		case kindRecall:
+			c.until, c.by, c.at = drawTime(t, "until"), drawText(t, "by"), drawTime(t, "at")
 		case kindRace:
 			c.weight, c.master = rapid.Uint32().Draw(t, "weight"), drawID(t, "master")
 		}
@@ -103,7 +105,7 @@ func drawState(t *rapid.T) *state {
 	for range few.Draw(t, "history") {
 		s.history = append(s.history, drawOp(t))
 	}
-	s.disarmed, s.disarmedBy = drawTime(t, "disarmed"), drawText(t, "by")
+	s.decision = Decision{drawTime(t, "disarmed"), drawText(t, "by"), drawTime(t, "at")}
 	return s
 }
 
@@ -156,7 +158,7 @@ func TestWire_Refusals(t *testing.T) {
 		{[]byte{version + 1, 1}, ErrVersion},
 		{[]byte{oldest - 1, 1}, ErrVersion},
 		{nil, ErrBadMessage},
-		{command{kind: kindLeaveBusy + 1}.encode(), ErrBadMessage},
+		{command{kind: kindRecall + 1}.encode(), ErrBadMessage},
 	} {
 		if _, err := decodeCommand(tc.message); !errors.Is(err, tc.want) {
 			t.Errorf("the command %x gives %v", tc.message, err)
@@ -169,7 +171,7 @@ func TestWire_Refusals(t *testing.T) {
 
 // FuzzCommand: no message makes the decoder panic or a state machine fall over.
 func FuzzCommand(f *testing.F) {
-	for k := kindClean; k <= kindLeaveBusy; k++ {
+	for k := kindClean; k <= kindRecall; k++ {
 		f.Add(command{kind: k, node: 2, nodes: []named{{2, "CNODE2"}}, op: Op{Name: "CNODE2"}}.encode())
 	}
 	f.Add([]byte{1, byte(kindJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff})
@@ -347,17 +349,17 @@ func wireOf(version uint8) string {
 	var out strings.Builder
 	last := kindStale
 	if version >= 2 {
-		last = kindLeaveBusy
+		last = kindRecall
 	}
 	for k := kindClean; k <= last; k++ {
-		c := command{version: version, kind: k, change: 1<<40 + 8, node: 9, id: 10, ring: 11, how: HowMember, op: op, nodes: []named{{12, "a"}, {13, ""}}, weight: 14, master: 15, on: true, until: at(36), by: "root: why", time: at(16)}
+		c := command{version: version, kind: k, change: 1<<40 + 8, node: 9, id: 10, ring: 11, how: HowMember, op: op, nodes: []named{{12, "a"}, {13, ""}}, weight: 14, master: 15, on: true, until: at(36), at: at(39), by: "root: why", time: at(16)}
 		fmt.Fprintf(&out, "command %d: %x\n", k, c.encode())
 	}
 	s := &state{version: version, change: 17, joining: true, raceVersion: 18,
 		domain:  []member{{node: 19, instance: 20, complete: true, started: 21, ring: 22, weight: 23, disk: 24, known: 25}, {node: 26}},
 		victims: []victim{{node: 27, name: "b", instance: 28, complete: true, reason: ReasonProcess, id: 29, ring: 30, life: 31, settled: true, wins: 5, shot: true}},
 		records: []record{{node: 32, fate: fateOff, off: 33, master: 34, how: HowAgent, time: at(35)}},
-		history: []Op{op, {}}, disarmed: at(37), disarmedBy: "root: why",
+		history: []Op{op, {}}, decision: Decision{at(37), "root: why", at(38)},
 	}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.encode())
 	return out.String()

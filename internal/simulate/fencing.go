@@ -37,6 +37,8 @@ type fences struct {
 	// fencing may have run beside them. left are those that were told to leave.
 	relied, left map[cluster.Member]bool
 	attempts     []*attempt
+	// decisions are what fenced has on the disk of each host.
+	decisions map[cluster.NodeID]fencing.Decision
 	// began is when the last attempt to fence began, lastBad when z/VM or a device
 	// last began to fail.
 	began, lastBad time.Duration
@@ -57,6 +59,8 @@ type fdaemon struct {
 	h      *host
 	engine cluster.Engine
 	dead   bool
+	// restarting: systemd ends it only to start the next one.
+	restarting bool
 	// override: it asks people to vouch for victims.
 	override bool
 	// stopped are the members that it saw leave the group in order.
@@ -152,6 +156,7 @@ func Assumptions(c *clusterconf.Config) (out []string) {
 
 func newFences(w *world) *fences {
 	f := &fences{w: w, lives: map[cluster.Member]int{}, newest: map[cluster.NodeID]uint32{}, member: map[cluster.NodeID]time.Duration{}, relied: map[cluster.Member]bool{}, left: map[cluster.Member]bool{}}
+	f.decisions = map[cluster.NodeID]fencing.Decision{}
 	layout, _ := layoutZVM(w.cfg.Conf, w.story != nil) // Assumptions tells of an error
 	if len(layout.guests) == 0 {
 		return f
@@ -254,7 +259,7 @@ func (f *fences) operate() {
 
 // startFenced starts fenced on a host.
 func (h *host) startFenced() {
-	if h.w.fences == nil || h.fenced != nil || !h.power || !h.engine || h.halted {
+	if h.w.fences == nil || h.fenced != nil || !h.power || !h.engine || h.halted || h.w.sim.Now() < h.stoppedUntil {
 		return
 	}
 	e, err := h.w.sim.Engine(h.id)
@@ -271,6 +276,7 @@ func (h *host) startFenced() {
 	}
 	h.w.fences.lives[d.Self()] = h.life
 	h.w.fences.newest[h.id] = d.Self().Instance
+	d.Step(h.w.fences.decisions[h.id])
 	d.Step(fencing.Join{})
 	if h.watched {
 		d.Vote(fencing.Vote{Verb: fencing.VerbWatch, Node: h.id, Lease: wholeRun})
@@ -366,6 +372,8 @@ func (d *fdaemon) Ask(q fenced.Question, answer func(uint32, error)) (cancel fun
 		} else {
 			answer(0, nil)
 		}
+	case fenced.Restarting:
+		answer(map[bool]uint32{true: 1}[d.restarting], nil)
 	case fenced.DiskMaster:
 	default:
 		answer(0, nil)
@@ -417,6 +425,8 @@ func (d *fdaemon) Do(a fencing.Action) {
 		if !a.Early {
 			d.ended(a)
 		}
+	case fencing.Decision:
+		d.h.w.fences.decisions[d.h.id] = a
 	case fencing.Override:
 		d.override = a.Open
 	case fencing.Kill:

@@ -34,6 +34,7 @@ type host struct {
 	thawedAt            time.Duration
 	engineFrom          time.Duration // when its engine started
 	mutedUntil          time.Duration // its fenced and rgmanager do not hear each other
+	stoppedUntil        time.Duration // nobody starts its fenced
 	shooting            bool
 	fenced              *fdaemon
 	qdiskd              *qdaemon

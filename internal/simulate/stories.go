@@ -37,6 +37,8 @@ type Story struct {
 	Together bool
 	// Services makes rgmanager a part of the story, Disk a quorum disk.
 	Services, Disk bool
+	// Upkeep is a story without faults, in which people restart, stop and disarm.
+	Upkeep bool
 }
 
 // StoryOf returns the story of a seed.
@@ -96,9 +98,12 @@ func (s *story) play() {
 		s.late[h.id] = w.upTo(time.Duration(most) * 30 * time.Second)
 		w.fences.hv.Do(zvmsim.SetGuest{Guest: h.guest, State: zvmsim.On})
 	}
-	if s.Split {
+	switch {
+	case s.Upkeep:
+		s.upkeep()
+	case s.Split:
 		s.split()
-	} else {
+	default:
 		s.faults()
 	}
 	w.finish()

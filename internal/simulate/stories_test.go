@@ -66,3 +66,11 @@ func TestStories_Services(t *testing.T) {
 		return s
 	}, "fenced")
 }
+
+// TestStories_Upkeep: no restart or stop of fenced gets a node fenced, and no power failure arms a cluster or disarms it.
+func TestStories_Upkeep(t *testing.T) {
+	t.Parallel()
+	storiesWith(t, 2000, 30, func(seed uint64) Story {
+		return Story{Seed: seed, Nodes: 2 + int(seed%3), Steps: 6, Upkeep: true}
+	}, "interrupted restarts", "power failures")
+}
