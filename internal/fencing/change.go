@@ -20,6 +20,9 @@ type change struct {
 func (c *Core) advanceChange() {
 	if c.consistent() {
 		c.engine.ring = max(c.engine.ring, c.engine.members.Ring.Seq)
+		if c.engine.quorate() && len(c.st.victims) == 0 {
+			c.engine.gained = false // who fails from now on did not wait for quorum
+		}
 	}
 	mine := c.mine()
 	if mine == nil {
