@@ -85,6 +85,8 @@ func (m *machine) serve() {
 	m.d.HandleFunc("POST /v1/vote", ctl.Take(m.vote))
 	m.d.HandleFunc("POST /v1/external", ctl.Take(m.external))
 	m.d.HandleFunc("POST /v1/disarm", ctl.Take(m.disarm))
+	m.d.HandleFunc("POST /v1/login", ctl.Take(m.wantLogin))
+	m.d.HandleFunc("POST /v1/login-ended", ctl.Take(m.loginEnded))
 	m.d.HandleFunc("POST /v1/ack", ctl.Take(m.ack))
 }
 

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -64,6 +65,9 @@ type machine struct {
 	// unsubscribe ends the subscriptions to z/VM; nil before the first ones.
 	unsubscribe context.CancelFunc
 	zvmDevices  []*zvmDevice
+	// turns are the logins that wait, by their ID. Any goroutine may take one from lastLogin.
+	turns     map[int]chan<- fencing.MayLogin
+	lastLogin atomic.Int64
 }
 
 func start(ctx context.Context, d *daemon.Daemon, o options) error {
@@ -101,7 +105,7 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 	if err := m.Start(before); err != nil {
 		return err
 	}
-	m.saving.next = make(chan struct{})
+	m.saving.next, m.turns = make(chan struct{}), map[int]chan<- fencing.MayLogin{}
 	m.recall()
 	go m.keepDomain()
 	m.subscribe(d.Conf())
@@ -153,10 +157,14 @@ func (m *machine) Checker() int { return daemon.LockHolder(m.d.Env, "fence_check
 // Run runs an agent as a process.
 func (m *machine) Run(agent method.Start, ended func(method.Ended)) (kill func()) {
 	ctx, cancel := context.WithCancel(m.ctx)
+	refused := m.Core().AnyRefused()
 	go func() {
 		defer cancel()
 		e := wiring.FenceRunner{Env: m.agents, Debugf: m.d.Debugf}.Run(ctx, agent)
 		m.d.Loop.Post(func() { ended(e) })
+		if refused && e.Exit == 0 {
+			m.accepted(agent)
+		}
 	}()
 	return cancel
 }
@@ -298,6 +306,8 @@ func (m *machine) Do(a fencing.Action) {
 		m.override(a.Open)
 	case fencing.Decision:
 		m.remember(a)
+	case fencing.MayLogin:
+		m.giveTurn(a)
 	case fencing.StopCheck:
 		if m.Checker() == a.PID { // its number may be another's by now
 			_ = proc.Kill(a.PID, 15)

@@ -101,7 +101,7 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 		m.d.Loop.Post(func() { m.Vote(fencing.Vote{Verb: verb, Node: id, Voter: "z/VM"}) })
 	}
 	works, advised := false, ""
-	l := zvm.Listener{Agent: dev.agent, Env: m.agents, Options: dev.options, Server: server}
+	l := zvm.Listener{Agent: dev.agent, Env: m.agents, Options: dev.options, Server: server, Guard: m.guard}
 	l.Alive = func() {
 		if !works {
 			m.d.Infof("receiving z/VM events from fence device %s", name)

@@ -56,7 +56,7 @@ const (
 
 const checkHelp = `Usage:
 
-fence_check [-d] [-v] [-e] [-f] [-c FILE]
+fence_check [-d] [-v] [-e] [-f] [-r] [-c FILE]
 
 Ask the fence devices of all nodes for their status, from the fence master.
 
@@ -64,6 +64,7 @@ Ask the fence devices of all nodes for their status, from the fence master.
   -v   tell of every check
   -e   show the agents' arguments where something failed
   -f   do not ask whether the cluster and the fence domain are in order
+  -r   send a password again although z/VM has refused it twice
   -c FILE  use this cluster.conf, not the one that the cluster runs with
   -h   this text
   -V   version
@@ -76,11 +77,12 @@ type checkCmd struct {
 	file                          string
 	out                           io.Writer
 	proofs                        []conga.Proof
+	passwords                     wiring.Passwords
 }
 
 func runCheck(ctx context.Context, env platform.Env, args []string) error {
-	t := &checkCmd{env: env, out: env.Stdout}
-	settings, words, err := argv.Parse(cmdline.Options("dvefc:hV"), args[1:])
+	t := &checkCmd{env: env, out: env.Stdout, passwords: wiring.Passwords{Fenced: daemon.Client(env, "fenced")}}
+	settings, words, err := argv.Parse(cmdline.Options("dvefrc:hV"), args[1:])
 	if err != nil || len(words) > 0 {
 		io.WriteString(env.Stderr, checkHelp)
 		return applet.Exit(checkExitError)
@@ -101,6 +103,8 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 			t.shown = true
 		case "f":
 			t.forced = true
+		case "r":
+			t.passwords.Insist = true
 		case "c":
 			t.file = s.Value
 		}
@@ -225,7 +229,7 @@ func (t *checkCmd) test(ctx context.Context, conf *clusterconf.Config, node stri
 	if err != nil {
 		return false
 	}
-	done := wiring.FenceRunner{Env: t.env}.All(ctx, run, actions)
+	done := wiring.FenceRunner{Env: t.env, Passwords: &t.passwords}.All(ctx, run, actions)
 	t.note(conf.Node(node), m-1, done.Result.Entries)
 	if done.Result.OK {
 		t.print("Testing %s method %d: success", node, m)

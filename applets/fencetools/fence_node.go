@@ -101,7 +101,11 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 	if victim != nil && t.tell && t.mode == method.ModeFence {
 		ring = t.ring(ctx, cluster.NodeID(victim.ID))
 	}
-	done := wiring.FenceRunner{Env: env}.All(ctx, run, actions)
+	runner := wiring.FenceRunner{Env: env}
+	if t.mode == method.ModeStatus {
+		runner.Passwords = &wiring.Passwords{Fenced: daemon.Client(env, "fenced")}
+	}
+	done := runner.All(ctx, run, actions)
 	t.entries(run, done)
 	if done.Result.OK && ring != 0 {
 		t.external(ctx, cluster.NodeID(victim.ID), ring)

@@ -65,6 +65,7 @@ type Core struct {
 	early    early       // early.go
 	external []external  // manual.go
 	decision Decision    // disarm.go: the one on this node's disk
+	logins   logins      // login.go
 	said     logged      // log.go
 }
 
@@ -85,6 +86,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 		c.take(ev)
 		c.decide()
 		c.actEarly()
+		c.advanceLogins()
 	}
 	if c.shown() != before {
 		c.revision++
@@ -144,6 +146,10 @@ func (c *Core) take(ev Event) {
 		}
 	case Decision:
 		c.decision = ev
+	case WantLogin:
+		c.logins.waiting = append(c.logins.waiting, ev)
+	case LoginEnded:
+		c.loginEnded(ev)
 	case Check:
 		c.work.checkPID = ev.PID
 	case Reconfigured:

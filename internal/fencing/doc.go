@@ -33,6 +33,7 @@
 //	startup.go     nodes that were never seen
 //	manual.go      fence_ack_manual and fence_node
 //	disarm.go      no fencing during maintenance, also after a restart
+//	login.go       sends a wrong password to a fence device twice at most
 //	method/        runs the agents of a node's fence methods
 //
 // # Staleness

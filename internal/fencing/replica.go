@@ -34,6 +34,7 @@ type sent struct {
 	disk                      cluster.NodeID
 	ack                       uint64
 	acked                     bool
+	logins                    int // commands of login.go
 }
 
 func (c *Core) send(cmd command) {
@@ -60,6 +61,9 @@ func (m *machine) Apply(from cluster.Member, b []byte) {
 	}
 	if from == c.self && cmd.kind == kindRaceAck && cmd.change == 0 {
 		c.early.echoed()
+	}
+	if from == c.self && (cmd.kind == kindTurn || cmd.kind == kindVerdict) {
+		c.sent.logins = max(c.sent.logins-1, 0)
 	}
 	c.revision++
 	wasVictim := c.st.victim(cmd.node) != nil
@@ -111,7 +115,7 @@ func (m *machine) Agreed(a cluster.Agreement) {
 		if c.st.version = a.Version; !older {
 			return
 		}
-		c.sent.recall = false
+		c.sent.recall, c.sent.logins = false, 0
 		if st, err := decodeState(c.st.encode()); err == nil {
 			// What the version does not have is forgotten by all.
 			st.notes, c.st = c.st.notes, st

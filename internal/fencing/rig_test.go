@@ -126,6 +126,8 @@ func (r *rig) act(c *Core, a Action) {
 		line += "cancel " + what
 	case Decision:
 		return
+	case MayLogin:
+		line += fmt.Sprint(map[bool]string{true: "login ", false: "no login "}[a.OK], a.ID)
 	case Kill:
 		line += fmt.Sprint("kill ", a.Node)
 	case Override:

@@ -25,6 +25,9 @@ type state struct {
 	records     []record
 	history     []Op // oldest first
 	decision    Decision
+	// turn is the daemon that may log in at a fence device: see login.go.
+	turn     cluster.Member
+	refusals refusals
 
 	// notes are what happened, for the log and for the core; not part of the
 	// state.
@@ -190,6 +193,9 @@ func (s *state) view(v cluster.View) {
 	var failed []cluster.NodeID
 	gone := false
 	for _, c := range v.Left {
+		if c.Member == s.turn {
+			s.turn = cluster.Member{}
+		}
 		m := s.member(c.Node)
 		inDomain := m != nil && m.instance == c.Instance
 		switch {
@@ -249,6 +255,8 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 	switch self := s.member(from.Node); {
 	case c.kind == kindClean:
 		s.clean(from, c.time)
+	case c.kind == kindTurn, c.kind == kindVerdict:
+		s.applyLogin(from, c)
 	case c.kind == kindRecall:
 		if c.at.After(s.decision.At) {
 			s.decision = Decision{c.until, c.by, c.at}

@@ -48,6 +48,8 @@ const (
 	kindDisarm                    // nobody is to be fenced for a time (version 2)
 	kindLeaveBusy                 // leave the domain, but services may still run on this node (version 2)
 	kindRecall                    // what an earlier daemon has saved of kindDisarm (version 2)
+	kindTurn                      // this daemon wants the turn to log in, or no longer (version 2)
+	kindVerdict                   // a fence device has accepted a password, or refused it (version 2)
 )
 
 // command is a message: version uint8 @0, kind uint8 @1, time int64 @2, then
@@ -57,7 +59,8 @@ type command struct {
 	// version is that of the message; 0 stands for the newest.
 	version uint8
 	kind    kind
-	// change of kindStart and kindComplete; version of kindRace and kindRaceAck.
+	// change of kindStart and kindComplete; version of kindRace and kindRaceAck;
+	// config_version of kindVerdict.
 	change uint64
 	// node and id name a victim; ring is that of kindExternal.
 	node cluster.NodeID
@@ -67,8 +70,9 @@ type command struct {
 	op   Op
 	// nodes are the candidates of kindJoin.
 	nodes []named
-	// on is that of kindShot.
-	on bool
+	// on is that of kindShot and kindTurn. With kindVerdict it says that password was accepted.
+	on       bool
+	password string
 	// until and by are those of Disarm; with at they are the Decision of kindRecall.
 	until, at time.Time
 	by        string
@@ -194,6 +198,12 @@ func (c command) encode() []byte {
 		e.Text(c.by)
 	case kindRecall:
 		e.decision(Decision{c.until, c.by, c.at})
+	case kindTurn:
+		e.Bool(c.on)
+	case kindVerdict:
+		e.Text(c.password)
+		e.U64(c.change)
+		e.Bool(c.on)
 	case kindRace:
 		e.U32(c.weight)
 		e.Node(c.master)
@@ -239,6 +249,10 @@ func (d *decoder) body(c *command) {
 		c.until, c.by = d.time(), d.Text()
 	case kindRecall:
 		c.until, c.by, c.at = d.time(), d.Text(), d.time()
+	case kindTurn:
+		c.on = d.Bool()
+	case kindVerdict:
+		c.password, c.change, c.on = d.Text(), d.U64(), d.Bool()
 	case kindRace:
 		c.weight, c.master = d.U32(), d.Node()
 	default:
@@ -294,6 +308,14 @@ func (s *state) encode() []byte {
 	}
 	if e.Version >= 2 {
 		e.decision(s.decision)
+		e.Node(s.turn.Node)
+		e.U32(s.turn.Instance)
+		e.Count(len(s.refusals))
+		for _, r := range s.refusals {
+			e.Text(r.password)
+			e.U8(r.count)
+			e.U64(r.config)
+		}
 	}
 	return e.Bytes()
 }
@@ -318,6 +340,10 @@ func decodeState(b []byte) (*state, error) {
 	}
 	if d.Version >= 2 {
 		s.decision = Decision{d.time(), d.Text(), d.time()}
+		s.turn = cluster.Member{Node: d.Node(), Instance: d.U32()}
+		for range d.Count(maxPasswords, 11) {
+			s.refusals = append(s.refusals, refusal{d.Text(), d.U8(), d.U64()})
+		}
 	}
 	if err := d.End(); err != nil {
 		return nil, fmt.Errorf("snapshot of %d bytes: %w", len(b), err)

@@ -46,7 +46,8 @@ func drawOp(t *rapid.T) Op {
 func TestCommand_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
-		c := command{version: version, kind: kind(rapid.IntRange(int(kindClean), int(kindRecall)).Draw(t, "kind")), time: drawTime(t, "time")}
+		c := command{version: version, kind: kind(rapid.IntRange(int(kindClean), int(kindVerdict)).Draw(t, "kind")),
+			time: drawTime(t, "time")}
 		switch c.kind {
 		case kindJoin:
 			for range rapid.IntRange(0, 5).Draw(t, "nodes") {
@@ -68,6 +69,10 @@ func TestCommand_RoundTrip(t *testing.T) {
 			c.until, c.by = drawTime(t, "until"), drawText(t, "by")
 		case kindRecall:
 			c.until, c.by, c.at = drawTime(t, "until"), drawText(t, "by"), drawTime(t, "at")
+		case kindTurn:
+			c.on = rapid.Bool().Draw(t, "on")
+		case kindVerdict:
+			c.password, c.change, c.on = drawText(t, "password"), rapid.Uint64().Draw(t, "config"), rapid.Bool().Draw(t, "on")
 		case kindRace:
 			c.weight, c.master = rapid.Uint32().Draw(t, "weight"), drawID(t, "master")
 		}
@@ -104,6 +109,10 @@ func drawState(t *rapid.T) *state {
 	}
 	for range few.Draw(t, "history") {
 		s.history = append(s.history, drawOp(t))
+	}
+	s.turn = cluster.Member{Node: drawID(t, "turn"), Instance: rapid.Uint32().Draw(t, "instance")}
+	for range few.Draw(t, "refusals") {
+		s.refusals = append(s.refusals, refusal{drawText(t, "password"), rapid.Uint8().Draw(t, "count"), rapid.Uint64().Draw(t, "config")})
 	}
 	s.decision = Decision{drawTime(t, "disarmed"), drawText(t, "by"), drawTime(t, "at")}
 	return s
@@ -158,7 +167,7 @@ func TestWire_Refusals(t *testing.T) {
 		{[]byte{version + 1, 1}, ErrVersion},
 		{[]byte{oldest - 1, 1}, ErrVersion},
 		{nil, ErrBadMessage},
-		{command{kind: kindRecall + 1}.encode(), ErrBadMessage},
+		{command{kind: kindVerdict + 1}.encode(), ErrBadMessage},
 	} {
 		if _, err := decodeCommand(tc.message); !errors.Is(err, tc.want) {
 			t.Errorf("the command %x gives %v", tc.message, err)
@@ -171,7 +180,7 @@ func TestWire_Refusals(t *testing.T) {
 
 // FuzzCommand: no message makes the decoder panic or a state machine fall over.
 func FuzzCommand(f *testing.F) {
-	for k := kindClean; k <= kindRecall; k++ {
+	for k := kindClean; k <= kindVerdict; k++ {
 		f.Add(command{kind: k, node: 2, nodes: []named{{2, "CNODE2"}}, op: Op{Name: "CNODE2"}}.encode())
 	}
 	f.Add([]byte{1, byte(kindJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff})
@@ -349,10 +358,12 @@ func wireOf(version uint8) string {
 	var out strings.Builder
 	last := kindStale
 	if version >= 2 {
-		last = kindRecall
+		last = kindVerdict
 	}
 	for k := kindClean; k <= last; k++ {
-		c := command{version: version, kind: k, change: 1<<40 + 8, node: 9, id: 10, ring: 11, how: HowMember, op: op, nodes: []named{{12, "a"}, {13, ""}}, weight: 14, master: 15, on: true, until: at(36), at: at(39), by: "root: why", time: at(16)}
+		c := command{version: version, kind: k, change: 1<<40 + 8, node: 9, id: 10, ring: 11, how: HowMember, op: op,
+			nodes: []named{{12, "a"}, {13, ""}}, weight: 14, master: 15,
+			on: true, until: at(36), at: at(39), password: "U/1", by: "root: why", time: at(16)}
 		fmt.Fprintf(&out, "command %d: %x\n", k, c.encode())
 	}
 	s := &state{version: version, change: 17, joining: true, raceVersion: 18,
@@ -360,6 +371,7 @@ func wireOf(version uint8) string {
 		victims: []victim{{node: 27, name: "b", instance: 28, complete: true, reason: ReasonProcess, id: 29, ring: 30, life: 31, settled: true, wins: 5, shot: true}},
 		records: []record{{node: 32, fate: fateOff, off: 33, master: 34, how: HowAgent, time: at(35)}},
 		history: []Op{op, {}}, decision: Decision{at(37), "root: why", at(38)},
+		turn: cluster.Member{Node: 40, Instance: 41}, refusals: refusals{{"U/1", 2, 42}},
 	}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.encode())
 	return out.String()

@@ -66,7 +66,7 @@ type question struct {
 	ask   func(ctx context.Context, f *doctor.Facts) (answer, error)
 }
 
-// symptoms asks all questions at the same time. None waits for another one.
+// symptoms asks all questions at the same time. Only those that log in at z/VM wait for another one.
 func (t tool) symptoms(ctx context.Context) (*doctor.Facts, error) {
 	hostname, err := t.env.Hostname()
 	if err != nil {
@@ -80,14 +80,17 @@ func (t tool) symptoms(ctx context.Context) (*doctor.Facts, error) {
 	tell := func(checks []string) {
 		fmt.Fprintf(t.env.Stderr, "waiting for an answer about %s\n", strings.Join(checks, ", "))
 	}
+	login := firstLogin{done: make(chan struct{})}
 	f := gather(ctx, base, tell, []question{
 		{"cluster", corosyncLimit, e.cluster}, {"members", nameLimit + memberLimit, e.members}, {"corosync", machineLimit, e.corosync},
 		{"names", nameLimit, e.names}, {"ports", machineLimit, e.ports}, {"firewall", nameLimit, e.firewall},
 		{"clock", nameLimit + memberLimit, e.clock}, {"qeth", machineLimit, e.takeover},
-		{"kernel", machineLimit, e.kernel}, {"zvm", zvmLimit, e.zvm}, {"fencing", fenceLimit, e.fencing},
-		{"directory", zvmLimit, e.directory}, {"agents", machineLimit, e.agents}, {"quorum-disk", diskLimit, e.quorumDisk},
-		{"lvm", diskLimit + machineLimit, e.volumes}, {"ssi", zvmLimit, e.ssi},
-		{"disk-links", diskLimit + zvmLimit, e.diskLinks}, {"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
+		{"kernel", machineLimit, e.kernel}, {"zvm", zvmLimit, e.zvm}, {"fencing", fenceLimit, login.by(e.fencing)},
+		{"directory", fenceLimit + zvmLimit, login.then(zvmLimit, e.directory)},
+		{"agents", machineLimit, e.agents}, {"quorum-disk", diskLimit, e.quorumDisk},
+		{"lvm", diskLimit + machineLimit, e.volumes}, {"ssi", fenceLimit + zvmLimit, login.then(zvmLimit, e.ssi)},
+		{"disk-links", fenceLimit + diskLimit + zvmLimit, login.then(diskLimit+zvmLimit, e.diskLinks)},
+		{"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
 		{"resources", machineLimit, e.resources},
 	})
 	return f, ctx.Err()

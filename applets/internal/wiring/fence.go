@@ -39,6 +39,8 @@ type FenceRunner struct {
 	// Debugf gets the lines that agents print, without secrets; nil throws them
 	// away.
 	Debugf func(format string, args ...any)
+	// Passwords is set for a check, and nil for fencing, which always gets its try.
+	Passwords *Passwords
 }
 
 // Find returns the program of an agent: a path as it is, a name in PATH and
@@ -91,6 +93,12 @@ func (r FenceRunner) Run(ctx context.Context, s method.Start) method.Ended {
 	if err != nil {
 		ev.Failure, ev.Detail = method.CannotExec, fmt.Sprintf("%s: %v", s.Agent, err)
 		return ev
+	}
+	if r.Passwords != nil {
+		if err := r.Passwords.check(ctx, r.Env, s); err != nil {
+			ev.Failure, ev.Detail = method.CannotExec, err.Error()
+			return ev
+		}
 	}
 	out := &output{hide: s.Hide, name: path.Base(s.Agent), debugf: r.Debugf}
 	res, err := r.Env.Runner.Run(ctx, platform.Cmd{Path: file, Args: []string{s.Agent}, Stdin: bytes.NewReader(s.Stdin),

@@ -148,6 +148,9 @@ func (l *Listener) Provable(ctx context.Context) error {
 	if l.alone.Load() {
 		return nil
 	}
+	if l.refused.Load() { // Guard cannot be asked: it needs the ring, which stands still now
+		return ErrWithheld
+	}
 	c, err := l.Agent.Census(ctx, l.Env, l.Options, silentAfter)
 	if err != nil {
 		return err

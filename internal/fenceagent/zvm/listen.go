@@ -36,13 +36,20 @@ const (
 	// refusedPause follows a refusal that only an administrator can end: each one is a
 	// line in z/VM's security log.
 	refusedPause = time.Hour
+	// passwordPause follows a wrong password, which Guard keeps from z/VM.
+	passwordPause = 15 * time.Second
 )
+
+// PasswordAdvice says what to do about a wrong password.
+const PasswordAdvice = `correct the password; if it is right by now, run "fence_check -f -r"`
 
 var (
 	// ErrNoHeartbeat means that events no longer arrive, although the connection is open.
 	ErrNoHeartbeat = errors.New("the subscription no longer delivers events")
 	// ErrMembers means that a fence device cannot prove that a guest is off.
 	ErrMembers = errors.New("the fence device does not name all members of the SSI cluster")
+	// ErrWithheld means that a password was not sent, because z/VM has refused it before.
+	ErrWithheld = errors.New("z/VM has refused this password (BAD_USER_PW or PW_EXPIRED), and may revoke the user if it is sent again")
 )
 
 // Listener follows what one z/VM system reports about its guests. Its functions are
@@ -54,33 +61,37 @@ type Listener struct {
 	// address in them.
 	Options []byte
 	Server  int
+	// Guard calls login, which makes one request with the client, when it is safe to send
+	// the password. It returns the error of login, or ErrWithheld.
+	Guard func(ctx context.Context, c *smapi.Client, login func() error) error
 	// Alive is called whenever the subscription has shown that it works.
 	Alive func()
 	// Event is called for each logoff and each failure condition of any guest.
 	Event func(smapi.GuestEvent)
-	// Broken is called whenever a subscription has ended. err is ErrMembers,
+	// Broken is called whenever a subscription has ended. err is ErrMembers, ErrWithheld,
 	// ErrNoHeartbeat, a fault of the options, or an error of package smapi.
 	Broken func(err error, advice string)
 
-	password smapi.Secret  // the last one that was sent
-	pause    time.Duration // before the next subscription
-	alone    atomic.Bool   // the device has one address, and its system is not in an SSI cluster
+	pause       time.Duration // before the next subscription
+	unreachable bool          // the last one got no connection
+	alone       atomic.Bool   // the device has one address, and its system is not in an SSI cluster
+	refused     atomic.Bool   // z/VM does not take the password
 }
 
-// Listen keeps a subscription until ctx ends. It never sends a password that was
-// refused: RACF revokes a user after a few wrong ones, and fencing would then fail.
+// Listen keeps a subscription until ctx ends.
 func (l *Listener) Listen(ctx context.Context) {
 	for {
 		err := l.subscribe(ctx)
 		if ctx.Err() != nil {
 			return
 		}
+		l.unreachable = errors.Is(err, smapi.ErrConnect)
+		l.refused.Store(WrongPassword(err))
 		l.pause = min(max(2*l.pause, resubscribeFirst), resubscribeMax)
 		switch {
-		case refused(err, smapi.Credentials):
-			l.Broken(err, "correct the password; if it is right by now, restart fenced")
-			l.awaitNewPassword(ctx)
-			continue
+		case WrongPassword(err):
+			l.Broken(err, PasswordAdvice)
+			l.pause = passwordPause
 		case refused(err, smapi.Privilege):
 			l.Broken(err, `add the AUTHLIST lines of "haobox zvm-setup"`)
 			l.pause = refusedPause
@@ -99,10 +110,22 @@ func refused(err error, why smapi.Class) bool {
 	return is && smapi.Classify(r.Function, r.Return, r.Reason) == why
 }
 
-func (l *Listener) awaitNewPassword(ctx context.Context) {
-	for wrong := l.password; l.password == wrong && l.Env.Clock.Sleep(ctx, resubscribeMax) == nil; {
-		_, _, _ = l.client(ctx) // a failure leaves the password as it is
+// WrongPassword reports whether an error says that z/VM refuses the password.
+func WrongPassword(err error) bool {
+	return refused(err, smapi.Credentials) || errors.Is(err, ErrWithheld)
+}
+
+// reach connects without a request. A server that is away must not keep other logins
+// waiting in Guard each time.
+func reach(ctx context.Context, c *smapi.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, c.ConnectLimit)
+	defer cancel()
+	conn, err := c.Dialer.Dial(ctx)
+	if err != nil {
+		return fmt.Errorf("%w: %w", smapi.ErrConnect, err)
 	}
+	conn.Close()
+	return nil
 }
 
 // client reads the options again, because the password in a file or from a script can
@@ -115,19 +138,22 @@ func (l *Listener) client(ctx context.Context) (c *smapi.Client, addresses int, 
 	if l.Server >= len(all) {
 		return nil, 0, fmt.Errorf("%s no longer has address %d", DefaultsFile, l.Server+1)
 	}
-	l.password = all[l.Server].Password
 	return all[l.Server], len(all), nil
 }
 
 // subscribe reports events until ctx ends or the subscription breaks, and returns why.
 func (l *Listener) subscribe(ctx context.Context) error {
 	client, addresses, err := l.client(ctx)
+	if err == nil && l.unreachable {
+		err = reach(ctx, client)
+	}
 	if err != nil {
 		return err
 	}
-	if err := l.checkMembers(ctx, client, addresses); err != nil {
+	if err := l.Guard(ctx, client, func() error { return l.checkMembers(ctx, client, addresses) }); err != nil {
 		return err
 	}
+	l.refused.Store(false)
 	ctx, cancel := context.WithCancelCause(ctx)
 	heard := make(chan struct{}, 1)
 	var heartbeat sync.WaitGroup
@@ -193,7 +219,8 @@ func (l *Listener) heartbeat(ctx context.Context, heard <-chan struct{}) error {
 			if err != nil {
 				return err
 			}
-			if err := client.AddEvent(ctx, smapi.Event{Type: heartbeatType, Data: []byte("haobox")}); err != nil {
+			beat := smapi.Event{Type: heartbeatType, Data: []byte("haobox")}
+			if err := l.Guard(ctx, client, func() error { return client.AddEvent(ctx, beat) }); err != nil {
 				return err
 			}
 			wait, tries = heartbeatLimit, tries+1

@@ -20,6 +20,15 @@ type heard struct {
 	mu    sync.Mutex
 	lines []string
 	beats int
+	// guarded counts the calls of Guard.
+	guarded int
+}
+
+func (h *heard) guard(_ context.Context, _ *smapi.Client, login func() error) error {
+	h.mu.Lock()
+	h.guarded++
+	h.mu.Unlock()
+	return login()
 }
 
 func (h *heard) add(line string) {
@@ -50,7 +59,7 @@ func (b *bench) listen(t *testing.T, options string) *heard {
 	}
 	h := &heard{}
 	for i, address := range addresses {
-		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(options), Server: i}
+		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(options), Server: i, Guard: h.guard}
 		l.Alive = func() { h.mu.Lock(); h.beats++; h.mu.Unlock() }
 		l.Event = func(e smapi.GuestEvent) { h.add(fmt.Sprint(address, " ", e.Guest, " ", e)) }
 		l.Broken = func(err error, advice string) { h.add(fmt.Sprint(err, "; ", advice)) }
@@ -86,8 +95,7 @@ func TestListen(t *testing.T) {
 	})
 }
 
-// TestListen_Password: the password is read for each request, and a refused one is not
-// sent again.
+// TestListen_Password: the password is read for each request.
 func TestListen_Password(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -106,13 +114,24 @@ func TestListen_Password(t *testing.T) {
 		write("")
 		h.expect(t, HeartbeatEvery-4*time.Second, "gave an empty one")
 		write("WRONG")
-		h.expect(t, 2*refusedPause, "correct the password")
+		h.expect(t, 10*time.Second, "correct the password")
 		write(zvmtest.Password)
 		h.expect(t, 2*resubscribeMax)
 		b.sim.Do(zvmsim.LogOff{Guest: "CNODE1"})
 		h.expect(t, 5*time.Second, "CNODE1 logoff")
-		write("WRONG")
-		h.expect(t, time.Minute, "correct the password") // the end of the test must end this wait
+	})
+}
+
+// TestListen_Guard: the subscription and each heartbeat ask the guard. A server that is away does so once.
+func TestListen_Guard(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, zvmtest.Config("CNODE1"))
+		up, away := b.listen(t, manualStdin), b.listen(t, manualStdin+"ipaddr=down\n")
+		away.expect(t, 4*time.Second, "no route", "no route", "no route")
+		if beats := up.expect(t, 0); beats != 1 || up.guarded != 2 || away.guarded != 1 {
+			t.Errorf("%d heartbeats; the guard was asked %d and %d times", beats, up.guarded, away.guarded)
+		}
 	})
 }
 
@@ -181,7 +200,7 @@ func TestListen_Order(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, h := newBench(t, zvmtest.Config("CNODE1")), &heard{}
 		ctx, cancel := context.WithCancel(t.Context())
-		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin)}
+		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin), Guard: h.guard}
 		l.Alive = func() { cancel(); time.Sleep(time.Second); h.add("alive") }
 		l.Listen(ctx)
 		h.add("over")

@@ -1,0 +1,81 @@
+//go:build linux
+
+package fenced
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/applets/internal/wiring"
+	"github.com/haobox/haobox/internal/fenceagent/zvm"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/smapi"
+)
+
+// awaitTurn waits until the core lets a login go or withholds its password, or until ctx ends.
+func (m *machine) awaitTurn(ctx context.Context, want fencing.WantLogin) (fencing.MayLogin, error) {
+	want.ID = int(m.lastLogin.Add(1))
+	answer := make(chan fencing.MayLogin, 1)
+	m.d.Loop.Post(func() {
+		m.turns[want.ID], want.Config = answer, uint64(m.d.Conf().Version)
+		m.Step(want)
+	})
+	select {
+	case turn := <-answer:
+		return turn, nil
+	case <-ctx.Done():
+		m.endTurn(fencing.LoginEnded{Login: fencing.Login{ID: want.ID}})
+		return fencing.MayLogin{}, ctx.Err()
+	}
+}
+
+// giveTurn answers awaitTurn, in the loop.
+func (m *machine) giveTurn(turn fencing.MayLogin) {
+	if answer := m.turns[turn.ID]; answer != nil {
+		answer <- turn
+		delete(m.turns, turn.ID)
+	}
+}
+
+func (m *machine) endTurn(end fencing.LoginEnded) {
+	m.d.Loop.Post(func() {
+		delete(m.turns, end.ID)
+		end.Config = uint64(m.d.Conf().Version)
+		m.Step(end)
+	})
+}
+
+// guard is zvm.Listener.Guard.
+func (m *machine) guard(ctx context.Context, c *smapi.Client, login func() error) error {
+	if c.Password == "" { // over IUCV
+		return login()
+	}
+	l := fencing.Login{Password: wiring.PasswordOf(c)}
+	turn, err := m.awaitTurn(ctx, fencing.WantLogin{Login: l})
+	switch {
+	case err != nil:
+		return err
+	case !turn.OK:
+		return zvm.ErrWithheld
+	}
+	l.ID, err = turn.ID, login()
+	m.endTurn(fencing.LoginEnded{Login: l, Verdict: wiring.VerdictOf(err)})
+	return err
+}
+
+// accepted tells all nodes that an agent has logged in, so that subscriptions go on.
+func (m *machine) accepted(agent method.Start) {
+	if clients := wiring.SMAPIClients(m.ctx, m.agents, agent); len(clients) > 0 {
+		m.endTurn(fencing.LoginEnded{Login: fencing.Login{Password: wiring.PasswordOf(clients[0])}, Verdict: fencing.VerdictAccepted})
+	}
+}
+
+// wantLogin and loginEnded serve the checks of this node.
+func (m *machine) wantLogin(ctx context.Context, in *fencing.WantLogin) (any, error) {
+	return m.awaitTurn(ctx, *in)
+}
+
+func (m *machine) loginEnded(_ context.Context, in *fencing.LoginEnded) (any, error) {
+	m.endTurn(*in)
+	return nil, nil
+}

@@ -1,0 +1,108 @@
+//go:build linux
+
+// This file keeps checks and subscriptions from having the SMAPI user revoked:
+// docs/adr/0059.
+
+package wiring
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/fenceagent/zvm"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/platform"
+)
+
+// turnWait is how long a check waits for fenced to give it a turn. Then it tries the
+// password anyway: checks must work on a broken cluster. Ours.
+const turnWait = 10 * time.Second
+
+// PasswordOf returns fencing.Login.Password for a client. It goes over the network, so it
+// has only 16 bits of a sum: too few to find the password by guessing.
+func PasswordOf(c *smapi.Client) string {
+	sum := sha256.Sum256([]byte(c.Password))
+	return fmt.Sprintf("%s/%x", c.User, sum[:2])
+}
+
+// VerdictOf says what the end of a request means for its password.
+func VerdictOf(err error) fencing.Verdict {
+	switch {
+	case err == nil:
+		return fencing.VerdictAccepted
+	case zvm.WrongPassword(err):
+		return fencing.VerdictRefused
+	}
+	return fencing.VerdictUnknown
+}
+
+// SMAPIClients returns the clients of a run of fence_zvmip. It returns none for other agents,
+// and for options that the agent will refuse.
+func SMAPIClients(ctx context.Context, env platform.Env, s method.Start) []*smapi.Client {
+	if path.Base(s.Agent) != zvm.IP {
+		return nil
+	}
+	clients, _, _ := (&zvm.Agent{Name: zvm.IP, Dial: DialZVM}).Clients(ctx, env, s.Stdin)
+	return clients
+}
+
+// Passwords tries the SMAPI passwords of a check with one login each, before its agents
+// send them for every node to every address.
+type Passwords struct {
+	// Fenced is the fence daemon of this node, which need not run.
+	Fenced *ctl.Client
+	// Insist sends a password however often it was refused.
+	Insist bool
+
+	refused map[string]error // by password
+	tried   map[string]bool  // by password and addresses
+}
+
+// check returns why an agent must not run, or nil.
+func (p *Passwords) check(ctx context.Context, env platform.Env, s method.Start) error {
+	clients := SMAPIClients(ctx, env, s)
+	if len(clients) == 0 {
+		return nil
+	}
+	if p.tried == nil {
+		p.refused, p.tried = map[string]error{}, map[string]bool{}
+	}
+	addresses, _, _ := (&zvm.Agent{Name: zvm.IP, Dial: DialZVM}).Names(env, s.Stdin)
+	password := PasswordOf(clients[0])
+	if where := password + " " + strings.Join(addresses, ","); p.refused[password] == nil && !p.tried[where] {
+		p.tried[where] = true
+		p.refused[password] = p.try(ctx, password, clients)
+	}
+	return p.refused[password]
+}
+
+// try logs in at the first address that answers, and returns a refusal.
+func (p *Passwords) try(ctx context.Context, password string, clients []*smapi.Client) (err error) {
+	want := fencing.WantLogin{Login: fencing.Login{Password: password}, Urge: fencing.UrgeCheck}
+	if p.Insist {
+		want.Urge = fencing.UrgeInsist
+	}
+	wait, cancel := context.WithTimeout(ctx, turnWait)
+	defer cancel()
+	var turn fencing.MayLogin
+	if p.Fenced.Do(wait, "POST", "/v1/login", want, &turn) == nil && !turn.OK {
+		return fmt.Errorf("%w; %s", zvm.ErrWithheld, zvm.PasswordAdvice)
+	}
+	end := fencing.LoginEnded{Login: fencing.Login{ID: turn.ID, Password: password}}
+	for i := 0; i < len(clients) && end.Verdict == fencing.VerdictUnknown; i++ {
+		err = clients[i].CheckAuthentication(ctx)
+		end.Verdict = VerdictOf(err)
+	}
+	_ = p.Fenced.Do(ctx, "POST", "/v1/login-ended", end, nil) // without fenced there is nobody to tell
+	if end.Verdict != fencing.VerdictRefused {
+		return nil
+	}
+	return fmt.Errorf("user %s: %w", clients[0].User, err)
+}
