@@ -357,6 +357,8 @@ func TestJoin_Refusals(t *testing.T) {
 		t.Errorf("join with a bad variable: exit %d, %q", code, errs)
 	}
 	l.fails(1, "join -c sixteen-letters-", 1, "cman_tool: Invalid cluster name. It must be 15 characters or fewer")
+	l.fails(1, "join -c other", 1, "cman_tool: the cluster is called lab in ")
+	l.fails(1, "join -N 2", 1, "cman_tool: node n1 has the id 1 in ")
 	l.fails(1, "join -p 70000", 1, "argument to p (70000) must be between 1 and 65535")
 	for _, c := range []struct{ sh, want string }{
 		{"chmod 0440 /etc/corosync/authkey", "can be read or changed by others (mode 0440)"},

@@ -65,13 +65,20 @@ func (t *tool) join() error {
 	if t.has("X") || t.env.Getenv("CMAN_NOCONFIG") != "" {
 		return t.die("-X cannot work: corosync 3 needs a list of nodes; write %s", t.file())
 	}
-	if c, err := corosync.DialCfg(t.ctx, corosync.Config{Limit: callLimit}); err == nil {
+	c, err := corosync.DialCfg(t.ctx, corosync.Config{Limit: callLimit})
+	switch {
+	case err == nil:
 		c.Close()
-		return t.die("Node is already active")
-	} else if !errors.Is(err, corosync.ErrNotRunning) {
-		return t.cannotOpen(err)
+		if !t.onSample() {
+			return t.die("Node is already active")
+		}
+		err = t.replaceSample(joinPatience)
+	case errors.Is(err, corosync.ErrNotRunning):
+		err = t.configure(joinPatience, false)
+	default:
+		err = t.cannotOpen(err)
 	}
-	if err := t.configure(joinPatience); err != nil {
+	if err != nil {
 		return err
 	}
 	if err := t.start(); err != nil {
@@ -124,14 +131,16 @@ func (t *tool) validate(cfg *clusterconf.Config, opt clusterconf.Options, refusa
 
 // translate makes corosync.conf and prints what there is to say.
 func (t *tool) translate(cfg *clusterconf.Config, local string, crypto corosyncconf.Crypto) ([]byte, error) {
-	o := corosyncconf.Options{Local: local, Crypto: crypto, ClusterName: t.setting("c", "CMAN_CLUSTER_NAME"), KeyFile: t.setting("k", "CMAN_KEYFILE"),
+	o := corosyncconf.Options{Local: local, Crypto: crypto, KeyFile: t.setting("k", "CMAN_KEYFILE"),
 		TwoNode: t.has("2") || t.env.Getenv("CMAN_2NODE") != ""}
+	name, id := t.setting("c", "CMAN_CLUSTER_NAME"), 0
 	var err error
 	for _, n := range []struct {
 		to               *int
 		option, variable string
 		most             int
-	}{{&o.Votes, "v", "CMAN_VOTES", 255}, {&o.Expected, "e", "CMAN_EXPECTEDVOTES", 1 << 16}, {&o.Port, "p", "CMAN_IP_PORT", maxPort}, {&o.NodeID, "N", "CMAN_NODEID", maxNodeID}} {
+	}{{&o.Votes, "v", "CMAN_VOTES", 255}, {&o.Expected, "e", "CMAN_EXPECTEDVOTES", 1 << 16}, {&o.Port, "p", "CMAN_IP_PORT", maxPort},
+		{&id, "N", "CMAN_NODEID", maxNodeID}} {
 		if *n.to, err = t.number(n.option, n.variable); err != nil {
 			return nil, err
 		}
@@ -139,8 +148,14 @@ func (t *tool) translate(cfg *clusterconf.Config, local string, crypto corosyncc
 			return nil, t.die("argument to %s (%d) must be between 1 and %d", n.option, *n.to, n.most)
 		}
 	}
-	if len(o.ClusterName) > maxClusterName {
+	if len(name) > maxClusterName {
 		return nil, t.die("Invalid cluster name. It must be %d characters or fewer", maxClusterName)
+	}
+	if name != "" && name != cfg.Name {
+		return nil, t.die("the cluster is called %s in %s, and no daemon would work in %s: change the name there", cfg.Name, t.file(), name)
+	}
+	if n := cfg.Node(local); id != 0 && n != nil && id != n.ID {
+		return nil, t.die("node %s has the id %d in %s, and no daemon would work with %d: change the id there", local, n.ID, t.file(), id)
 	}
 	if o.TwoNode && o.Expected != 1 {
 		return nil, t.die("expected_votes value (%d) invalid in two node mode", o.Expected)

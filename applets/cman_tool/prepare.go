@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"net/netip"
 	"path"
-	"strings"
 	"sync"
 	"time"
 
@@ -36,27 +35,30 @@ const (
 )
 
 // prepare makes corosync.conf before corosync starts. A corosync that runs
-// without quorum loads the new file.
+// without quorum loads the new file, and the sample cluster is replaced.
 func (t *tool) prepare() error {
 	if _, err := t.env.FS.Stat(preparedPath); err == nil {
 		return nil
 	}
-	if old, err := t.env.FS.ReadFile(corosyncconf.Path); err == nil && !corosyncconf.Ours(old) && forACluster(old) {
+	if old, err := t.env.FS.ReadFile(corosyncconf.Path); err == nil && corosyncconf.Foreign(old) {
 		fmt.Fprintf(t.env.Stderr, "%s: %s was not made from cluster.conf and is left alone; \"cman_tool join\" replaces it\n", t.name, corosyncconf.Path)
 		return nil
 	}
 	c, err := corosync.DialCfg(t.ctx, corosync.Config{Limit: callLimit})
 	if errors.Is(err, corosync.ErrNotRunning) {
-		return t.configure(bootPatience)
+		return t.configure(bootPatience, false)
 	}
 	if err != nil {
 		return t.cannotOpen(err)
 	}
 	defer c.Close()
+	if t.onSample() {
+		return t.replaceSample(bootPatience)
+	}
 	if s, err := t.status(); err != nil || s.Quorate {
 		return err
 	}
-	if err := t.configure(bootPatience); err != nil {
+	if err := t.configure(bootPatience, true); err != nil {
 		return err
 	}
 	if err := c.Reload(t.ctx); err != nil {
@@ -65,20 +67,9 @@ func (t *tool) prepare() error {
 	return nil
 }
 
-// forACluster tells a corosync.conf that somebody uses from the example of a
-// package, whose only node is this machine.
-func forACluster(conf []byte) bool {
-	for line := range strings.Lines(string(conf)) {
-		k, v, _ := strings.Cut(strings.TrimSpace(line), ":")
-		if v = strings.TrimSpace(v); strings.HasPrefix(k, "ring") && strings.HasSuffix(k, "_addr") && v != "localhost" && !strings.HasPrefix(v, "127.") {
-			return true
-		}
-	}
-	return false
-}
-
 // configure finds the cluster's configuration and makes corosync.conf of it.
-func (t *tool) configure(patience time.Duration) error {
+// reload says that a corosync that runs will load the file.
+func (t *tool) configure(patience time.Duration, reload bool) error {
 	cfg, whole, err := t.first()
 	if err != nil {
 		return err
@@ -94,6 +85,11 @@ func (t *tool) configure(patience time.Duration) error {
 	}
 	if cfg.Node(local) == nil {
 		return t.die("node %s is no longer in the cluster's configuration, which has version %d", local, cfg.Version)
+	}
+	if reload {
+		if err := t.checkChange(cfg); err != nil {
+			return err
+		}
 	}
 	conf, err := t.translate(cfg, local, crypto)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"path"
 
 	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
@@ -56,6 +57,9 @@ func (t *tool) reload(s cluster.Status) error {
 	if err := t.validate(cfg, agents, "Not reloading, configuration is not valid", (*clusterconf.Report).Valid); err != nil {
 		return err
 	}
+	if err := t.checkChange(cfg); err != nil {
+		return err
+	}
 	conf, err := t.translate(cfg, local.Name, confload.Crypto(t.env))
 	if err != nil {
 		return err
@@ -87,6 +91,14 @@ func (t *tool) reload(s cluster.Status) error {
 	}
 	if err != nil {
 		return t.die("Error loading configuration in corosync/cman: %v", err)
+	}
+	return nil
+}
+
+// checkChange refuses a configuration that is not that of the cluster which corosync has.
+func (t *tool) checkChange(cfg *clusterconf.Config) error {
+	if err := daemon.CheckChange(t.ctx, t.env, cfg, corosync.Config{Limit: callLimit}); err != nil {
+		return t.die("Not reloading, %v", err)
 	}
 	return nil
 }

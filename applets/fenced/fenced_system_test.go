@@ -46,7 +46,7 @@ const labConf = `<cluster name="lab" config_version="%d">
 func newLab(t *testing.T, bin string) *lab {
 	t.Helper()
 	dir := platformtest.ShortDir(t)
-	l := &lab{corotest.Start(t, corotest.Options{Nodes: 3}), t, bin, dir, "SECRET"}
+	l := &lab{corotest.Start(t, corotest.Options{Nodes: 3, Cluster: "lab"}), t, bin, dir, "SECRET"}
 	l.startZVM()
 	for _, n := range l.Nodes {
 		l.conf(n, 1)

@@ -90,6 +90,10 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 		local = n.Name
 	}
 	if t.node == "" { // parse allows that only for unfencing
+		// The name comes from corosync's id.
+		if err := daemon.CheckChange(ctx, env, conf, corosync.Config{Limit: callLimit}); err != nil {
+			return applet.Exitf(nodeExitFailed, "%s: %w", t.name, err)
+		}
 		t.node = local
 	}
 	run, actions, err := method.New(env.Clock.Now(), t.mode, conf, t.node, method.Options{Local: local, Method: t.method})

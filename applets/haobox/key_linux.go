@@ -1,6 +1,7 @@
 package haobox
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -32,8 +33,12 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 		return cmdline.Fail("haobox key: %v", err)
 	}
 	defer e.Close()
-	conf, err := daemon.RunningConfig(t.env)
-	if err != nil {
+	conf, unreadable := daemon.RunningConfig(t.env) // the first key may come before cluster.conf
+	conf, m, err := daemon.Fit(ctx, t.env, conf, corosync.Config{})
+	if m.Sample {
+		return t.firstKey(key, force)
+	}
+	if err = cmp.Or(err, unreadable, m.Connect()); err != nil {
 		return cmdline.Fail("haobox key: %v", err)
 	}
 	if file, named := corosyncconf.KeyFile(conf, corosyncconf.Options{}); named || !conf.Totem.SecAuth {
@@ -97,7 +102,7 @@ func (t tool) switchKey(ctx context.Context, e cluster.Engine, key []byte, other
 // firstKey makes the key of a cluster that does not run yet.
 func (t tool) firstKey(key []byte, force bool) error {
 	if _, err := t.env.FS.Stat(corosyncconf.KeyPath); !errors.Is(err, fs.ErrNotExist) && !force {
-		return cmdline.Fail("haobox key: there is a key %s, and corosync is not running; --force replaces it", corosyncconf.KeyPath)
+		return cmdline.Fail("haobox key: there is a key %s, and the cluster is not running; --force replaces it", corosyncconf.KeyPath)
 	}
 	err := t.env.FS.MkdirAll("/etc/corosync", 0o755)
 	if err == nil {

@@ -130,7 +130,7 @@ func (b *boot) begin(ctx context.Context) error {
 	if err := awaitReset(ctx, b.d); err != nil {
 		return err
 	}
-	e, err := b.wait(ctx)
+	e, err := b.d.Admit(ctx, b.wait)
 	if err != nil {
 		return err
 	}

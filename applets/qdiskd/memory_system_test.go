@@ -37,7 +37,8 @@ func BenchmarkCycle_Memory(b *testing.B) {
 	if err := quorumdisk.Format(disk, quorumdisk.Header{Label: "bench"}, 1, nil); err != nil {
 		b.Fatal(err)
 	}
-	c := corotest.Start(b, corotest.Options{Nodes: 1, Quorum: []string{"expected_votes: 31", "device {", "model: test", "votes: 15", "timeout: 20000", "sync_timeout: 2000", "}"}})
+	c := corotest.Start(b, corotest.Options{Nodes: 1, Absent: quorumdisk.MaxNodes - 1,
+		Quorum: []string{"expected_votes: 31", "device {", "model: test", "votes: 15", "timeout: 20000", "sync_timeout: 2000", "}"}})
 	n := c.Nodes[0]
 	conf, status := filepath.Join(n.Dir, "cluster.conf"), filepath.Join(n.Dir, "status")
 	var nodes strings.Builder

@@ -25,7 +25,7 @@ import (
 // onCorosync puts the nodes on real daemons in namespaces.
 func (l *lab) onCorosync(o corotest.Options) *corotest.Cluster {
 	l.t.Helper()
-	o.Nodes = len(l.nodes)
+	o.Nodes, o.Cluster = len(l.nodes), "lab"
 	c := corotest.Start(l.t, o)
 	self, err := os.Executable()
 	if err != nil {

@@ -86,7 +86,8 @@ func TestManual(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "httpd/httpd.conf"), fmt.Appendf(nil, httpdConf, dir), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	c := corotest.Start(t, corotest.Options{Nodes: 2, Quorum: []string{"two_node: 1", "wait_for_all: 0"}})
+	c := corotest.Start(t, corotest.Options{Nodes: 2, Cluster: "ZCLUSTER", Prefix: "CNODE",
+		Quorum: []string{"two_node: 1", "wait_for_all: 0"}})
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

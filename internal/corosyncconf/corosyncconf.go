@@ -53,15 +53,14 @@ type Options struct {
 	// MustEncrypt says that corosync refuses plain text.
 	MustEncrypt bool
 	// Overrides of cman_tool join; zero values change nothing.
-	ClusterName string
-	Expected    int
-	Port        int
-	TwoNode     bool
+	Expected int
+	Port     int
+	TwoNode  bool
 	// Addresses stand for names that cannot be looked up now.
 	Addresses map[string]string
-	// Local is the node that Votes and NodeID are for.
-	Local         string
-	Votes, NodeID int
+	// Local is the node that Votes is for.
+	Local string
+	Votes int
 }
 
 // Note is a remark for the administrator.
@@ -155,7 +154,7 @@ var passed = []string{"token_retransmits_before_loss_const", "hold", "merge", "d
 
 func (t *translator) totem() {
 	cman, totem := t.c.Doc.Root.Child("cman"), t.c.Doc.Root.Child("totem")
-	name := cmp.Or(t.o.ClusterName, t.c.Name)
+	name := t.c.Name
 	switch tr := t.c.Cman.Transport; {
 	case tr == "rdma":
 		t.fatal(cman.AttrPos("transport"), "transport rdma does not exist in corosync 3; remove it")
@@ -315,7 +314,7 @@ func (t *translator) nodelist() {
 		for _, n := range t.c.Nodes {
 			id, votes := n.ID, n.Votes
 			if n.Name == t.o.Local {
-				id, votes = cmp.Or(t.o.NodeID, id), cmp.Or(t.o.Votes, votes)
+				votes = cmp.Or(t.o.Votes, votes)
 			}
 			switch {
 			case id <= 0:

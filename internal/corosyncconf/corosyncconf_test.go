@@ -32,7 +32,7 @@ func TestTranslate(t *testing.T) {
 		"qdisk":      {HaveKey: true},
 		"links":      {HaveKey: true},
 		"everything": {HaveKey: true},
-		"overrides":  {HaveKey: true, KeyFile: "/etc/cluster/key", ClusterName: "other", Expected: 5, Port: 6809, Local: "b", Votes: 2, NodeID: 7},
+		"overrides":  {HaveKey: true, KeyFile: "/etc/cluster/key", Expected: 5, Port: 6809, Local: "b", Votes: 2},
 	} {
 		b, err := os.ReadFile(filepath.Join("testdata", name+".conf"))
 		if err != nil {

@@ -78,6 +78,9 @@ type Facts struct {
 
 	// Status is nil where corosync is not running.
 	Status *cluster.Status
+	// Match compares that corosync with cluster.conf. Where none runs, it compares a
+	// corosync.conf that the next start would leave alone.
+	Match corosyncconf.Match
 	// Corosync is the first line of "corosync -v", "" if it is not installed.
 	// CorosyncFault says why corosync cannot work with the options.
 	Corosync, CorosyncFault string

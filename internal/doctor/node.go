@@ -108,6 +108,9 @@ func members(f *Facts, r *report) string {
 
 // clusterState is about corosync's view.
 func clusterState(f *Facts, r *report) string {
+	if otherCluster(f, r) {
+		return ""
+	}
 	s := f.Status
 	if s == nil {
 		return "corosync is not running on this node"

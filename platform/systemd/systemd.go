@@ -46,6 +46,19 @@ func (Manager) Reload(ctx context.Context, unit string) error {
 	return job(ctx, "reload", unit, "replace", (*dbus.Conn).ReloadOrTryRestartUnitContext)
 }
 
+// QueueRestart queues a restart of a unit and of those that need it. It does not wait for the job.
+func (Manager) QueueRestart(ctx context.Context, unit string) error {
+	c, err := connect(ctx)
+	if err != nil {
+		return fmt.Errorf("restart %s: %w", unit, err)
+	}
+	defer c.Close()
+	if _, err := c.RestartUnitContext(ctx, unit, "replace", nil); err != nil {
+		return fmt.Errorf("restart %s: %w", unit, answer(err))
+	}
+	return nil
+}
+
 // jobLook is how often it is looked whether a job is still there: systemd forgets
 // who waits for its end when it starts again in place (systemctl daemon-reexec).
 const jobLook = time.Second

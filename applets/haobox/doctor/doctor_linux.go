@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -191,7 +192,14 @@ type examiner struct{ env platform.Env }
 func (e examiner) cluster(ctx context.Context, f *doctor.Facts) (answer, error) {
 	engine, err := daemon.Observe(ctx, e.env, f.Conf, corosync.Config{Limit: corosyncLimit})
 	switch {
-	case errors.Is(err, cluster.ErrNotRunning), errors.Is(err, daemon.ErrConfig):
+	case errors.Is(err, cluster.ErrNotRunning):
+		text, _ := e.env.FS.ReadFile(corosyncconf.Path) // a missing one is made at the start
+		if f.Conf == nil || !daemon.OnCorosync(e.env) || !corosyncconf.Foreign(text) {
+			return nil, nil
+		}
+		differences := daemon.Compare(ctx, e.env, corosyncconf.IdentityOf(text), f.Conf)
+		return func(f *doctor.Facts) { f.Match.Differences = differences }, nil
+	case errors.Is(err, daemon.ErrConfig):
 		return nil, nil
 	case errors.Is(err, corosync.ErrNotAllowed):
 		return nil, errRoot
@@ -201,7 +209,11 @@ func (e examiner) cluster(ctx context.Context, f *doctor.Facts) (answer, error) 
 	}
 	defer engine.Close()
 	s, err := engine.Status(ctx)
-	return func(f *doctor.Facts) { f.Status = &s }, err
+	if err != nil {
+		return nil, err
+	}
+	_, m, err := daemon.Fit(ctx, e.env, cmp.Or(f.Running, f.Conf), corosync.Config{Limit: corosyncLimit})
+	return func(f *doctor.Facts) { f.Status, f.Match = &s, m }, err
 }
 
 // others are the addresses of the other nodes.

@@ -260,6 +260,9 @@ func (d *Daemon) reload() error {
 	case old != nil && c.Name != old.Name:
 		return fmt.Errorf("%s is of the cluster %s, this is %s", File(d.Env), c.Name, old.Name)
 	}
+	if err := CheckChange(context.Background(), d.Env, c, corosync.Config{}); err != nil {
+		return err
+	}
 	if err := d.take(c, true); err != nil {
 		return err
 	}
@@ -295,12 +298,14 @@ func (d *Daemon) Refresh() {
 	}
 }
 
-// OpenEngine opens the engine and waits up to limit for it to run.
+// OpenEngine opens the engine and waits up to limit for it to run. It refuses one of another cluster.
 func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.Engine, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	e, err := engine.Wait(ctx, d.Env.Clock, func(ctx context.Context) (cluster.Engine, error) {
-		return OpenEngine(ctx, d.Env, d.Conf(), corosync.Config{})
+	e, err := d.Admit(ctx, func(ctx context.Context) (cluster.Engine, error) {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		return engine.Wait(ctx, d.Env.Clock, func(ctx context.Context) (cluster.Engine, error) {
+			return OpenEngine(ctx, d.Env, d.Conf(), corosync.Config{})
+		})
 	})
 	if err == nil && OnCorosync(d.Env) {
 		d.hearOfConfigurations(e)

@@ -48,6 +48,10 @@ func AskStatus(ctx context.Context, env platform.Env, limit time.Duration) (a No
 		return a, nil
 	}
 	defer e.Close()
+	if _, m, err := Fit(ctx, env, conf, corosync.Config{Limit: limit}); err == nil && m.Connect() != nil {
+		a.Engine = m.Connect() // its members and quorum are not those of this cluster
+		return a, nil
+	}
 	s, err := e.Status(ctx)
 	if err != nil {
 		a.Engine = cluster.NewUnavailable(err)

@@ -298,7 +298,7 @@ func (w *Worker) startNode(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 // installed. Any other corosync is left alone: Pacemaker may use it.
 func (w *Worker) stopSample(ctx context.Context) error {
 	text, _ := w.Env.FS.ReadFile(corosyncconf.Path)
-	if corosyncconf.Ours(text) || !bytes.Contains(text, []byte("cluster_name: debian\n")) || !bytes.Contains(text, []byte("ring0_addr: 127.0.0.1\n")) {
+	if corosyncconf.Ours(text) || !corosyncconf.IdentityOf(text).Sample() {
 		return nil
 	}
 	return w.systemctl(ctx, "disable", "--now", corosync)

@@ -39,6 +39,11 @@ type Options struct {
 	// Nodes is how many there are; node N has the id N, the name nN and the
 	// address 10.77.0.N.
 	Nodes int
+	// Cluster is the name of the cluster; "" means corotest. Prefix replaces the n
+	// in the names of the nodes.
+	Cluster, Prefix string
+	// Absent is how many further nodes are only in the configuration.
+	Absent int
 	// TokenMS is the token timeout in ms; 0 means 1000. Smaller values make
 	// members come and go on a loaded machine.
 	TokenMS int
@@ -212,10 +217,11 @@ func (c *Cluster) ip(k *keeper, args ...string) {
 // of corosync refuse plain text.
 func (o Options) conf(n *Node) string {
 	b := &strings.Builder{}
-	fmt.Fprintf(b, "totem {\n  version: 2\n  cluster_name: corotest\n  transport: knet\n  crypto_cipher: aes256\n  crypto_hash: sha256\n"+
-		"  key: %s\n  token: %d\n  token_coefficient: 0\n}\nnodelist {\n", strings.Repeat("corotest", 16), cmp.Or(o.TokenMS, 1000))
-	for i := range max(o.Nodes, 1) {
-		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %d\n    name: n%d\n  }\n", i+1, i+1, i+1)
+	fmt.Fprintf(b, "totem {\n  version: 2\n  cluster_name: %s\n  transport: knet\n  crypto_cipher: aes256\n  crypto_hash: sha256\n"+
+		"  key: %s\n  token: %d\n  token_coefficient: 0\n}\nnodelist {\n",
+		cmp.Or(o.Cluster, "corotest"), strings.Repeat("corotest", 16), cmp.Or(o.TokenMS, 1000))
+	for i := range max(o.Nodes, 1) + o.Absent {
+		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %[1]d\n    name: %s%[1]d\n  }\n", i+1, cmp.Or(o.Prefix, "n"))
 	}
 	b.WriteString("}\nquorum {\n  provider: corosync_votequorum\n")
 	for _, l := range o.Quorum {

@@ -1,0 +1,91 @@
+//go:build linux
+
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// acceptedKey exists when a daemon has found that this corosync fits cluster.conf. It vanishes
+// with corosync, as it should.
+const acceptedKey = "haobox.accepted"
+
+// Accept writes down that the corosync of this node fits cluster.conf.
+func Accept(ctx context.Context, cfg corosync.Config) error {
+	c, err := corosync.DialCMap(ctx, cfg)
+	if err != nil {
+		return translate(err)
+	}
+	defer c.Close()
+	return translate(c.Set(ctx, acceptedKey, corosync.Text("yes")))
+}
+
+// Identity returns which cluster the corosync of this node belongs to, and whether Accept was called.
+func Identity(ctx context.Context, cfg corosync.Config) (id corosyncconf.Identity, accepted bool, err error) {
+	c, err := corosync.DialCMap(ctx, cfg)
+	if err != nil {
+		return id, false, translate(err)
+	}
+	defer c.Close()
+	mark, err := optional(ctx, c, acceptedKey)
+	if err != nil {
+		return id, false, translate(err)
+	}
+	// A reload between two questions mixes two lists of nodes, so two readings must agree.
+	for i := range statusTries + 1 {
+		before := id
+		if id, err = readIdentity(ctx, c); err != nil || i > 0 && reflect.DeepEqual(id, before) {
+			return id, mark != "", translate(err)
+		}
+	}
+	return id, false, errors.New("corosync's list of nodes keeps changing")
+}
+
+// optional returns the value of a key, or "" if there is none.
+func optional(ctx context.Context, c *corosync.CMap, key string) (string, error) {
+	value, err := c.String(ctx, key)
+	if errors.Is(err, corosync.ErrNotExist) {
+		return "", nil
+	}
+	return value, err
+}
+
+// readIdentity reads the keys that cmap_keys(7) describes.
+func readIdentity(ctx context.Context, c *corosync.CMap) (id corosyncconf.Identity, err error) {
+	const list = "nodelist.node."
+	if id.Cluster, err = optional(ctx, c, "totem.cluster_name"); err != nil {
+		return id, err
+	}
+	keys, err := c.Keys(ctx, list)
+	if err != nil {
+		return id, err
+	}
+	index := map[string]int{}
+	for _, k := range keys {
+		entry, key, _ := strings.Cut(strings.TrimPrefix(k, list), ".")
+		if _, has := index[entry]; !has {
+			index[entry] = len(id.Nodes)
+			id.Nodes = append(id.Nodes, corosyncconf.Node{})
+		}
+		value, err := optional(ctx, c, k)
+		if err != nil {
+			return id, err
+		}
+		id.Nodes[index[entry]].Set(key, value)
+	}
+	for i, n := range id.Nodes {
+		status, err := optional(ctx, c, fmt.Sprintf("runtime.members.%d.status", n.ID))
+		if err != nil {
+			return id, err
+		}
+		id.Nodes[i].Member = status == "joined"
+	}
+	return id, nil
+}
