@@ -108,7 +108,8 @@ func load(env platform.Env, file, prefix string) (*xmldoc.Document, error) {
 }
 
 // edit reads the file, changes it, increments its version and writes it. A
-// change that brings a fault is refused; faults that were there stay.
+// change that brings a fault is refused; faults that were there stay. Only a file
+// that was invalid may get a contradiction, for a later edit to repair.
 func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) error {
 	release, err := confload.Lock(c.Context, t.env, t.file(c))
 	if err != nil {
@@ -123,6 +124,7 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 	if err := change(doc); err != nil {
 		return err
 	}
+	note := fitTwoNode(old, doc)
 	clusterconf.Bump(doc)
 	// Read again, so that what is found has its place in the new file.
 	again, err := clusterconf.Parse(doc.Name, doc.Bytes())
@@ -130,16 +132,38 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 		return applet.Exitf(toolExitFailed, "ccs_tool: the changed file cannot be read: %v", err)
 	}
 	fault, open, _ := clusterconf.Brought(old, again)
+	if open != nil && clusterconf.Validate(old, clusterconf.Options{}).Valid() {
+		fault = open
+	}
 	if fault != nil {
 		return applet.Exitf(toolExitFailed, "ccs_tool: nothing was changed, because the file would be invalid: %v", fault)
 	}
 	if err := t.output(c, doc); err != nil {
 		return err
 	}
+	if note != "" {
+		fmt.Fprintln(t.env.Stderr, "ccs_tool: warning: "+note)
+	}
 	if open != nil {
 		fmt.Fprintf(t.env.Stderr, "ccs_tool: warning: the file was changed, but it needs another edit before the cluster can use it: %v\n", open)
 	}
 	return nil
+}
+
+// fitTwoNode removes two_node when an edit leaves another number of nodes, because no command
+// of ccs_tool can. It returns what the user must know about the votes, or "".
+func fitTwoNode(old, doc *xmldoc.Document) string {
+	conf := clusterconf.Decode(doc)
+	switch nodes := len(conf.Nodes); {
+	case nodes == len(clusterconf.Decode(old).Nodes):
+	case conf.Cman.TwoNode && nodes != 2:
+		doc.Root.Child("cman").RemoveAttr("two_node")
+		doc.Root.Child("cman").RemoveAttr("expected_votes")
+		return "two_node and expected_votes were removed, because the cluster no longer has two nodes"
+	case !conf.Cman.TwoNode && nodes == 2 && conf.NodeVotes() == 2 && conf.Quorumd == nil:
+		return `with two nodes, one alone has no quorum; if no third one follows, run "ccs --setcman two_node=1 expected_votes=1"`
+	}
+	return ""
 }
 
 // output writes a document to the file of -o, keeping what was there.
