@@ -82,6 +82,7 @@ var hurts = []hurt{
 	{"address-before-export", "nfsserver.sh(8)", (*hurtView).addressBeforeExport},
 	{"node-address-as-service", "ip(8)", (*hurtView).nodeAddressAsService},
 	{"no-way-out", "rgmanager(8)", (*hurtView).noWayOut},
+	{"non-critical-shared", "https://bugzilla.redhat.com/show_bug.cgi?id=1128877", (*hurtView).nonCriticalShared},
 	{"exclusive-crowd", "rgmanager(8)", (*hurtView).exclusiveCrowd},
 	{"manager-off", "rgmanager(8)", (*hurtView).managerOff},
 	{"name-unknown", "cman(5)", (*hurtView).nameUnknown},
@@ -578,6 +579,17 @@ func (h *hurtView) exclusiveCrowd(say sayFunc) {
 	}
 	if len(alone) > 0 && len(alone) >= len(h.Nodes) && len(h.Nodes) > 1 {
 		say(alone[0].Elem, "exclusive", "%d exclusive services for %d nodes: after a failure one of them has nowhere to run", len(alone), len(h.Nodes))
+	}
+}
+
+func (h *hurtView) nonCriticalShared(say sayFunc) {
+	for _, top := range h.set.Tree {
+		top.All(func(n *restree.Node) {
+			if n.MadeCritical {
+				say(n.Elem, "__independent_subtree", "%s is used more than once, so it stays critical here and its failure takes down %s: "+
+					"define a resource of its own for each use", n.ID(), top.ID())
+			}
+		})
 	}
 }
 

@@ -13,7 +13,9 @@ import (
 func TestKnownToHurt(t *testing.T) {
 	t.Parallel()
 	const (
-		power   = `<fencedevice name="p" agent="fence_apc" ipaddr="a"/>`
+		power  = `<fencedevice name="p" agent="fence_apc" ipaddr="a"/>`
+		shared = `<resources><script name="a" file="/a"/></resources>` +
+			`<service name="s"><script ref="a" __independent_subtree="2"/></service>`
 		twoHead = `<cman two_node="1" expected_votes="1"/>`
 	)
 	node := func(fence string) string { return twoHead + nodesWith(2, fence) }
@@ -66,6 +68,9 @@ func TestKnownToHurt(t *testing.T) {
 		"node-address-as-service": {strings.ReplaceAll(rm(`<service name="s"><ip address="10.0.0.1/24"/></service>`), `name="n1"`, `name="10.0.0.1"`), rm(`<service name="s"><ip address="10.0.0.9/24"/></service>`)},
 		"no-way-out": {rm(`<failoverdomains><failoverdomain name="d" restricted="1"><failoverdomainnode name="n1"/></failoverdomain></failoverdomains><service name="s" domain="d"/>`),
 			rm(`<failoverdomains><failoverdomain name="d"><failoverdomainnode name="n1"/></failoverdomain></failoverdomains><service name="s" domain="d"/>`)},
+		"non-critical-shared": {
+			rm(shared + `<service name="t"><script ref="a" __independent_subtree="2"/></service>`),
+			rm(shared + `<service name="t"><script name="b" file="/a" __independent_subtree="2"/></service>`)},
 		"exclusive-crowd": {rm(`<service name="s" exclusive="1"/><service name="t" exclusive="1"/>`), rm(`<service name="s" exclusive="1"/><service name="t"/>`)},
 		"manager-off":     {strings.Replace(rm(`<service name="s"/>`), "<rm>", `<rm disabled="1">`, 1), rm(`<service name="s"/>`)},
 		"name-unknown":    {strings.ReplaceAll(nodesWith(2, ""), "n2", "typo"), nodesWith(2, "")},

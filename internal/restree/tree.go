@@ -42,6 +42,8 @@ type Node struct {
 	// Independent: a failure below is recovered in place. NonCritical, which
 	// includes it: the service goes on without this subtree.
 	Independent, NonCritical bool
+	// MadeCritical is true if the occurrence asks to be non-critical in vain, because the resource is used elsewhere too.
+	MadeCritical bool
 	// EnforceTimeouts: the agent is ended when its action's timeout is over.
 	EnforceTimeouts bool
 	// MaxFailures status failures within FailureWindow are tolerated; without
@@ -449,7 +451,7 @@ func (s *Set) specials(n *Node) {
 		s.say(KindNote, "Non-critical flag for %s is being cleared due to multiple references.", r.ID())
 		r.nonCritical = false
 		if n.NonCritical {
-			n.NonCritical, n.Independent = false, false
+			n.NonCritical, n.Independent, n.MadeCritical = false, false, true
 		}
 	case n.NonCritical:
 		r.nonCritical = true
