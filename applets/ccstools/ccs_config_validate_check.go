@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"path"
 	"strings"
 	"time"
 
@@ -51,11 +50,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 
 // hasResource looks for the agent of a resource type as rgmanager does.
 func (t *validateCmd) hasResource(agent string) bool {
-	if !path.IsAbs(agent) {
-		agent = path.Join(restree.AgentDir, agent)
-	}
-	_, err := t.env.FS.Stat(agent)
-	return err == nil
+	return confload.HasResource(t.env, restree.AgentDir, agent)
 }
 
 // resolveLimit bounds the look-ups of all names together, ours.

@@ -18,6 +18,8 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -198,6 +200,10 @@ func (t *rgTestCmd) test(args []string, noop bool) error {
 	}
 	set := restree.Load(rules, doc.Root)
 	t.sayAll(set.Messages)
+	has := func(agent string) bool { return confload.HasResource(t.env, t.agents(), agent) }
+	for _, text := range clusterconf.MissingAgents(set, has) {
+		t.progress("rg_test: warning: " + text)
+	}
 	if len(args) > 1 {
 		return t.operate(set, args[1:], noop)
 	}

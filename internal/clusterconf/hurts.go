@@ -614,6 +614,16 @@ func (h *hurtView) nameUnknown(say sayFunc) {
 	}
 }
 
+// MissingAgents returns a sentence for each resource whose agent is missing, as Validate warns of it.
+// has is Options.HasResource.
+func MissingAgents(set *restree.Set, has func(agent string) bool) (out []string) {
+	h := &hurtView{set: set, opt: Options{HasResource: has}}
+	h.noAgent(func(_ *xmldoc.Element, _, format string, args ...any) {
+		out = append(out, fmt.Sprintf(format, args...))
+	})
+	return out
+}
+
 func (h *hurtView) noAgent(say sayFunc) {
 	if h.opt.HasResource == nil {
 		return

@@ -23,3 +23,12 @@ func HasAgent(env platform.Env, agent string) bool {
 		return err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0
 	})
 }
+
+// HasResource reports whether a resource agent is installed: at its absolute path, or else in dir.
+func HasResource(env platform.Env, dir, agent string) bool {
+	if !path.IsAbs(agent) {
+		agent = path.Join(dir, agent)
+	}
+	_, err := env.FS.Stat(agent)
+	return err == nil
+}
