@@ -30,6 +30,11 @@
       <shortdesc lang="en">More options of the server</shortdesc>
       <content type="string"/>
     </parameter>
+    <parameter name="update_source">
+      <longdesc lang="en">Send queries, notifications and transfer requests from the address of the service.</longdesc>
+      <shortdesc lang="en">Send queries, notifications and transfer requests from the address of the service</shortdesc>
+      <content type="boolean"/>
+    </parameter>
     <parameter name="shutdown_wait">
       <longdesc lang="en">Seconds to wait for the end of the service on stop.</longdesc>
       <shortdesc lang="en">Seconds to wait for the end of the service on stop</shortdesc>

@@ -131,7 +131,7 @@ func namedConf(c *Call, file string, ips []netip.Addr, pid string) (string, erro
 		return "", err
 	}
 	if !found {
-		body += fmt.Sprintf("\noptions {\n\tdirectory \"%s\";\n%s};\n", namedDir(c), namedOptions(ips, pid, nil))
+		body += fmt.Sprintf("\noptions {\n\tdirectory \"%s\";\n%s};\n", namedDir(c), namedOptions(ips, pid, nil)+namedSources(c, ips))
 	}
 	return madeFrom(c, file) + body, nil
 }
@@ -160,6 +160,18 @@ func namedOptions(ips []netip.Addr, pid string, ports []string) string {
 	return b.String()
 }
 
+// namedSources are the statements for update_source: named sends from the first address of each family.
+func namedSources(c *Call, ips []netip.Addr) (text string) {
+	for _, suffix := range []string{"", "-v6"} {
+		i := slices.IndexFunc(ips, func(a netip.Addr) bool { return a.Is6() == (suffix != "") })
+		if i >= 0 && c.Bool("update_source") {
+			text += fmt.Sprintf("\tnotify-source%s %v;\n\ttransfer-source%[1]s %[2]v;\n\tquery-source%[1]s address %[2]v;\n",
+				suffix, ips[i].WithZone(""))
+		}
+	}
+	return text
+}
+
 // namedFile rewrites one file. found is true if it, or a file that it includes,
 // has the options.
 func namedFile(c *Call, file string, ips []netip.Addr, pid string, depth int) (text string, found bool, err error) {
@@ -180,7 +192,7 @@ func namedFile(c *Call, file string, ips []netip.Addr, pid string, depth int) (t
 				return "", false, Fail(BadArguments, "read the options in %s: %w", file, err)
 			}
 			b.WriteString(joinTokens(tokens[last : s.open+1]))
-			b.WriteString(rewriteOptions(tokens, s, inner, ips, pid))
+			b.WriteString(rewriteOptions(tokens, s, inner, ips, pid, namedSources(c, ips)))
 			last, found = s.close, true
 		case s.includesOneFile() && depth < 16: // the limit is ours; BIND has none
 			name := s.words[1]
@@ -218,8 +230,8 @@ func readNamed(c *Call, file string) ([]namedToken, []statement, error) {
 }
 
 // rewriteOptions returns the body of the options statement s, whose statements are inner,
-// with the service's addresses and pid file.
-func rewriteOptions(tokens []namedToken, s statement, inner []statement, ips []netip.Addr, pid string) string {
+// with the service's addresses and pid file. The statements of sources replace those of the same names.
+func rewriteOptions(tokens []namedToken, s statement, inner []statement, ips []netip.Addr, pid, sources string) string {
 	var b strings.Builder
 	last := s.open + 1
 	var ports []string
@@ -229,7 +241,7 @@ func rewriteOptions(tokens []namedToken, s statement, inner []statement, ips []n
 			name = o.words[0]
 		}
 		listen := name == "listen-on" || name == "listen-on-v6"
-		if name != "pid-file" && (!listen || len(ips) == 0) {
+		if name != "pid-file" && !strings.Contains(sources, "\t"+name+" ") && (!listen || len(ips) == 0) {
 			continue
 		}
 		if p := strings.TrimPrefix(strings.Join(o.words, " "), name); listen && !slices.Contains(ports, p) {
@@ -239,7 +251,7 @@ func rewriteOptions(tokens []namedToken, s statement, inner []statement, ips []n
 		last = o.to
 	}
 	b.WriteString(joinTokens(tokens[last:s.close]))
-	b.WriteString("\n" + namedOptions(ips, pid, ports))
+	b.WriteString("\n" + namedOptions(ips, pid, ports) + sources)
 	return b.String()
 }
 

@@ -845,7 +845,7 @@ func TestReal_Named(t *testing.T) {
 	sh(t, "chown", "bind", "/run/named")
 	l := &life{
 		resource: resource{t: t, agent: BIND(proc.Kill, netprobe.Client{}),
-			params: []string{"config_file=/tmp/room/bind/named.conf", "named_working_dir=/var/cache/bind"}},
+			params: []string{"config_file=/tmp/room/bind/named.conf", "named_working_dir=/var/cache/bind", "update_source=1"}},
 		pid: "/run/cluster/named/named:T.pid", programs: []string{"named"}, port: 53,
 		breakIt: broken(t, "/tmp/room/bind/named.conf.options", "nonsense;"), option: "named_options",
 	}

@@ -645,6 +645,13 @@ include "/none";
 			diff(t, "configuration", tc.want, got)
 		})
 	}
+	m.file("/etc/named.conf", "options { notify-source 10.9.9.9; notify-source-v6 fd00::9; };")
+	c.Params = append(c.Params, Param{"update_source", "1"})
+	got, err := namedConf(c, "/etc/named.conf", ips, "/run/p")
+	const sources = "\tnotify-source 10.0.0.1;\n\ttransfer-source 10.0.0.1;\n\tquery-source address 10.0.0.1;\n}"
+	if err != nil || !strings.Contains(got, sources) || strings.Contains(got, "10.9.9.9") || !strings.Contains(got, "fd00::9") {
+		t.Errorf("with update_source: %v\n%s", err, got)
+	}
 	for _, bad := range []string{"options {", "options { directory \"x; };", "/* x", "options { }; };", `"\`} {
 		m.file("/etc/named.conf", bad)
 		if got, err := namedConf(c, "/etc/named.conf", ips, "/run/p"); Code(err) != BadArguments {

@@ -98,10 +98,14 @@ var servers = []string{"apache", "mysql", "postgres-8", "named", "samba", "smb",
 // "" for the others.
 func Instead(typ string) string {
 	switch typ {
-	case "oracledb", "orainstance":
+	case "oracledb", "orainstance", "oradg":
 		return "use script with the start script of the database, or ocf with ocf:heartbeat:oracle"
 	case "oralistener":
 		return "use script with the start script of the listener, or ocf with ocf:heartbeat:oralsnr"
+	case "db2":
+		return "use ocf with ocf:heartbeat:db2"
+	case "condor":
+		return "use systemd with condor.service"
 	case "SAPInstance":
 		return "use ocf with ocf:heartbeat:SAPInstance"
 	case "SAPDatabase":

@@ -16,6 +16,7 @@ import (
 // resourceTypes are the names that menus have for agents. Others show as they are called.
 var resourceTypes = []option{
 	{"apache", "Apache"}, {"ASEHAagent", "Sybase ASE"}, {"bind-mount", "Bind Mount"}, {"clusterfs", "GFS/GFS2"}, {"drbd", "DRBD"}, {"fs", "Filesystem"},
+	{"condor", "Condor Instance"}, {"db2", "Db2 Instance"}, {"oradg", "Oracle Data Guard"},
 	{"ip", "IP Address"}, {"lvm", "HA LVM"}, {"mysql", "MySQL"}, {"named", "DNS Server"}, {"netfs", "NFS/CIFS Mount"}, {"nfsclient", "NFS Client"},
 	{"nfsexport", "NFS Export"}, {"nfsserver", "NFS Server"}, {"ocf", "OCF Agent"}, {"openldap", "OpenLDAP"}, {"oracledb", "Oracle Database"},
 	{"orainstance", "Oracle Instance"}, {"oralistener", "Oracle Listener"}, {"postgres-8", "PostgreSQL"}, {"samba", "Samba Server"}, {"SAPDatabase", "SAP Database"},

@@ -133,6 +133,30 @@ var builtinRules = [...]Rule{
 		{Type: "clusterfs", Start: 1, Stop: 3},
 		{Type: "nfsexport", Start: 3, Stop: 1},
 	}, InitOnAdd: true, DestroyOnDelete: true, Short: "A cluster file system", Long: "Mounts a file system that several nodes may use at the same time.", Version: "1.0"},
+	{Type: "condor", Agent: "condor.sh", Params: []Param{
+		{Name: "name", Primary: true, ContentType: "string", Short: "Name of the instance", Long: "Name of the instance."},
+		{Name: "type", ContentType: "string", Short: "schedd, job_server or query_server", Long: "schedd, job_server or query_server."},
+	}, Actions: []Action{
+		{Name: "start"},
+		{Name: "stop"},
+		{Name: "status", Timeout: 10, Interval: 60},
+		{Name: "monitor", Timeout: 10, Interval: 60},
+		{Name: "meta-data", Timeout: 5},
+		{Name: "validate-all", Timeout: 20},
+	}, InitOnAdd: true, DestroyOnDelete: true, Short: "A Condor daemon", Long: "Runs a daemon of the Condor batch system.", Version: "1.0"},
+	{Type: "db2", Agent: "db2.sh", Params: []Param{
+		{Name: "instance", Primary: true, ContentType: "string", Short: "Name of the instance", Long: "Name of the instance."},
+		{Name: "dblist", ContentType: "string", Short: "Names of the databases, separated by blanks", Long: "Names of the databases, separated by blanks."},
+		{Name: "admin", ContentType: "string", Short: "User that administers the instance", Long: "User that administers the instance."},
+		{Name: "dbpartitionnum", ContentType: "string", Short: "Number of the partition", Long: "Number of the partition."},
+	}, Actions: []Action{
+		{Name: "start", Timeout: 120},
+		{Name: "stop", Timeout: 120},
+		{Name: "status", Timeout: 60, Interval: 20},
+		{Name: "monitor", Timeout: 60, Interval: 20},
+		{Name: "meta-data", Timeout: 5},
+		{Name: "validate-all", Timeout: 20},
+	}, InitOnAdd: true, DestroyOnDelete: true, Short: "A Db2 instance", Long: "Runs an instance of IBM Db2.", Version: "1.0"},
 	{Type: "drbd", Agent: "drbd.sh", Params: []Param{
 		{Name: "name", Primary: true, Unique: true, ContentType: "string", Short: "Name of the resource here", Long: "Name of the resource here."},
 		{Name: "resource", Unique: true, Required: true, ContentType: "string", Short: "Name of the resource in DRBD", Long: "Name of the resource in DRBD."},
@@ -238,6 +262,7 @@ var builtinRules = [...]Rule{
 		{Name: "named_sdb", Default: "0", HasDefault: true, ContentType: "boolean", Short: "Run the server with database back ends", Long: "Run the server with database back ends."},
 		{Name: "named_working_dir", Default: "/var/named", HasDefault: true, ContentType: "string", Short: "Working folder", Long: "Working folder."},
 		{Name: "named_options", ContentType: "string", Short: "More options of the server", Long: "More options of the server."},
+		{Name: "update_source", ContentType: "boolean", Short: "Send queries, notifications and transfer requests from the address of the service", Long: "Send queries, notifications and transfer requests from the address of the service."},
 		{Name: "shutdown_wait", Default: "5", HasDefault: true, ContentType: "integer", Short: "Seconds to wait for the end of the service on stop", Long: "Seconds to wait for the end of the service on stop."},
 		{Name: "service_name", Inherit: "service%name", ContentType: "string", Short: "Name of the service that the resource belongs to", Long: "Name of the service that the resource belongs to."},
 	}, Actions: []Action{
@@ -383,6 +408,22 @@ var builtinRules = [...]Rule{
 		{Name: "meta-data", Timeout: 5},
 		{Name: "validate-all", Timeout: 20},
 	}, MaxInstances: 1, InitOnAdd: true, DestroyOnDelete: true, Short: "An Oracle database", Long: "Runs an Oracle instance with its listener.", Version: "1.0"},
+	{Type: "oradg", Agent: "oradg.sh", Params: []Param{
+		{Name: "name", Primary: true, ContentType: "string", Short: "Name of the instance (SID)", Long: "Name of the instance (SID)."},
+		{Name: "user", Required: true, ContentType: "string", Short: "User that runs the database", Long: "User that runs the database."},
+		{Name: "home", Required: true, ContentType: "string", Short: "Home folder of the installation", Long: "Home folder of the installation."},
+		{Name: "listeners", ContentType: "string", Short: "Names of the listeners that belong to the instance, separated by blanks", Long: "Names of the listeners that belong to the instance, separated by blanks."},
+		{Name: "vhost", ContentType: "string", Short: "Host name for the console of the database", Long: "Host name for the console of the database."},
+		{Name: "lockfile", ContentType: "string", Short: "Path of the lock file of the instance", Long: "Path of the lock file of the instance."},
+		{Name: "tns_admin", ContentType: "string", Short: "Folder with tnsnames.ora, listener.ora and sqlnet.ora", Long: "Folder with tnsnames.ora, listener.ora and sqlnet.ora."},
+	}, Actions: []Action{
+		{Name: "start", Timeout: 900},
+		{Name: "stop", Timeout: 90},
+		{Name: "status", Timeout: 900, Interval: 60},
+		{Name: "monitor", Timeout: 900, Interval: 60},
+		{Name: "meta-data", Timeout: 5},
+		{Name: "validate-all", Timeout: 20},
+	}, InitOnAdd: true, DestroyOnDelete: true, Short: "An Oracle instance with Data Guard", Long: "Runs an Oracle instance that Data Guard replicates.", Version: "1.0"},
 	{Type: "orainstance", Agent: "orainstance.sh", Params: []Param{
 		{Name: "name", Primary: true, ContentType: "string", Short: "Name of the instance (SID)", Long: "Name of the instance (SID)."},
 		{Name: "user", Required: true, ContentType: "string", Short: "User that runs the database", Long: "User that runs the database."},

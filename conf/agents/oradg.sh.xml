@@ -1,0 +1,52 @@
+<?xml version="1.0"?>
+<!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">
+<resource-agent name="oradg">
+  <version>1.0</version>
+  <longdesc lang="en">Runs an Oracle instance that Data Guard replicates.</longdesc>
+  <shortdesc lang="en">An Oracle instance with Data Guard</shortdesc>
+  <parameters>
+    <parameter name="name" primary="1">
+      <longdesc lang="en">Name of the instance (SID).</longdesc>
+      <shortdesc lang="en">Name of the instance (SID)</shortdesc>
+      <content type="string"/>
+    </parameter>
+    <parameter name="user" required="1">
+      <longdesc lang="en">User that runs the database.</longdesc>
+      <shortdesc lang="en">User that runs the database</shortdesc>
+      <content type="string"/>
+    </parameter>
+    <parameter name="home" required="1">
+      <longdesc lang="en">Home folder of the installation.</longdesc>
+      <shortdesc lang="en">Home folder of the installation</shortdesc>
+      <content type="string"/>
+    </parameter>
+    <parameter name="listeners">
+      <longdesc lang="en">Names of the listeners that belong to the instance, separated by blanks.</longdesc>
+      <shortdesc lang="en">Names of the listeners that belong to the instance, separated by blanks</shortdesc>
+      <content type="string"/>
+    </parameter>
+    <parameter name="vhost">
+      <longdesc lang="en">Host name for the console of the database.</longdesc>
+      <shortdesc lang="en">Host name for the console of the database</shortdesc>
+      <content type="string"/>
+    </parameter>
+    <parameter name="lockfile">
+      <longdesc lang="en">Path of the lock file of the instance.</longdesc>
+      <shortdesc lang="en">Path of the lock file of the instance</shortdesc>
+      <content type="string"/>
+    </parameter>
+    <parameter name="tns_admin">
+      <longdesc lang="en">Folder with tnsnames.ora, listener.ora and sqlnet.ora.</longdesc>
+      <shortdesc lang="en">Folder with tnsnames.ora, listener.ora and sqlnet.ora</shortdesc>
+      <content type="string"/>
+    </parameter>
+  </parameters>
+  <actions>
+    <action name="start" timeout="900"/>
+    <action name="stop" timeout="90"/>
+    <action name="status" timeout="900" interval="60"/>
+    <action name="monitor" timeout="900" interval="60"/>
+    <action name="meta-data" timeout="5"/>
+    <action name="validate-all" timeout="20"/>
+  </actions>
+</resource-agent>
