@@ -2,6 +2,7 @@ package zvm
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,6 +23,8 @@ type heard struct {
 	beats int
 	// guarded counts the calls of Guard.
 	guarded int
+	// last is the listener of the last address.
+	last *Listener
 }
 
 func (h *heard) guard(_ context.Context, _ *smapi.Client, login func() error) error {
@@ -63,6 +66,7 @@ func (b *bench) listen(t *testing.T, options string) *heard {
 		l.Alive = func() { h.mu.Lock(); h.beats++; h.mu.Unlock() }
 		l.Event = func(e smapi.GuestEvent) { h.add(fmt.Sprint(address, " ", e.Guest, " ", e)) }
 		l.Broken = func(err error, advice string) { h.add(fmt.Sprint(err, "; ", advice)) }
+		h.last = &l
 		go l.Listen(t.Context())
 	}
 	return h
@@ -119,6 +123,18 @@ func TestListen_Password(t *testing.T) {
 		h.expect(t, 2*resubscribeMax)
 		b.sim.Do(zvmsim.LogOff{Guest: "CNODE1"})
 		h.expect(t, 5*time.Second, "CNODE1 logoff")
+	})
+}
+
+// TestListen_ProvableWithholds: a report of a failure does not send a refused password once more.
+func TestListen_ProvableWithholds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newBench(t, zvmtest.Config("CNODE1")).listen(t, manualStdin+"passwd=WRONG\n")
+		h.expect(t, 5*time.Second, "correct the password")
+		if err := h.last.Provable(t.Context()); !errors.Is(err, ErrWithheld) {
+			t.Error(err)
+		}
 	})
 }
 
