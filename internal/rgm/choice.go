@@ -24,19 +24,23 @@ const (
 	choiceDisabled = "disabled"
 	choiceFrozen   = "frozen"
 	choiceStandby  = "standby"
+	choiceDisarmed = "disarmed"
 )
 
-// Choice is the last decision about whether a service is disabled or frozen, or a node is on
-// standby. One that was taken back stays, so that it wins against older copies.
+// Choice is the last decision about whether a service is disabled or frozen, a node is on standby,
+// or the cluster is disarmed. One that was taken back stays, so that it wins against older copies.
 type Choice struct {
-	// Name is that of the service, "type:name", or of the node.
+	// Name is that of the service, "type:name", or of the node. It is "" for the cluster.
 	Name string `json:"name"`
-	// What is "disabled", "frozen" or "standby".
+	// What is "disabled", "frozen", "standby" or "disarmed".
 	What string `json:"what"`
 	On   bool   `json:"on"`
 	// At is the time in Unix seconds, but at least one more than that of the choice before.
 	// So clocks matter only between parts of a cluster that did not know of each other.
 	At int64 `json:"at"`
+	// Until is the end of "disarmed" in Unix seconds. By says who wants that, and why.
+	Until int64  `json:"until,omitempty"`
+	By    string `json:"by,omitempty"`
 }
 
 // Remember saves the choices for Options.Choices of every later process, also after a boot.
@@ -82,12 +86,20 @@ func (w *writer) choices(t choices) {
 		w.Text(c.What)
 		w.Bool(c.On)
 		w.I64(c.At)
+		if c.What == choiceDisarmed {
+			w.I64(c.Until)
+			w.Text(c.By)
+		}
 	}
 }
 
 func (r *reader) choices() (t choices) {
 	for range r.Count(maxChoices, 13) {
-		t.merge(Choice{r.Text(), r.Text(), r.Bool(), r.I64()})
+		c := Choice{Name: r.Text(), What: r.Text(), On: r.Bool(), At: r.I64()}
+		if c.What == choiceDisarmed {
+			c.Until, c.By = r.I64(), r.Text()
+		}
+		t.merge(c)
 	}
 	return t
 }
@@ -95,9 +107,14 @@ func (r *reader) choices() (t choices) {
 // choose records a choice that is made now.
 func (s *state) choose(what, name string, on bool) {
 	s.chosen = true
-	if s.version >= choiceVersion {
-		s.choices.merge(Choice{name, what, on, max(s.now, s.choices.get(what, name).At+1)})
+	if s.version < choiceVersion {
+		return
 	}
+	c := Choice{Name: name, What: what, On: on, At: max(s.now, s.choices.get(what, name).At+1)}
+	if what == choiceDisarmed {
+		c.Until, c.By = s.disarmed, s.disarmedBy
+	}
+	s.choices.merge(c)
 }
 
 // recordChoices fills the table from a state that older releases have worked on. What
@@ -122,6 +139,9 @@ func (s *state) recordChoices() {
 			s.choose(choiceStandby, n.Name, n.Standby)
 		}
 	}
+	if used || s.disarmed != 0 {
+		s.choose(choiceDisarmed, "", s.disarmed != 0)
+	}
 }
 
 // recall merges what a node has saved, and brings nodes and services in line with the
@@ -134,6 +154,10 @@ func (s *state) recall(saved choices) {
 	s.choices.merge(saved...)
 	if s.chosen = true; len(s.choices) == 0 {
 		return
+	}
+	// If its time is over, housekeeping arms the cluster.
+	if c := s.choices.get(choiceDisarmed, ""); c.At != 0 && c.Until != s.disarmed {
+		s.markDisarmed(c.Until, c.By)
 	}
 	for _, n := range s.nodes {
 		if c := s.choices.get(choiceStandby, n.Name); c.At != 0 {

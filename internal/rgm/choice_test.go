@@ -3,16 +3,21 @@ package rgm
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+func chosen(name, what string, on bool, at int64) Choice {
+	return Choice{Name: name, What: what, On: on, At: at}
+}
+
 func TestChoices_Merge(t *testing.T) {
 	t.Parallel()
-	a := choices{{"a", choiceDisabled, true, 5}, {"a", choiceFrozen, false, 5}, {"b", choiceDisabled, false, 7}}
-	b := choices{{"a", choiceDisabled, false, 6}, {"a", choiceFrozen, true, 5}, {"n", choiceStandby, true, 1}}
+	a := choices{chosen("a", choiceDisabled, true, 5), chosen("a", choiceFrozen, false, 5), chosen("b", choiceDisabled, false, 7)}
+	b := choices{chosen("a", choiceDisabled, false, 6), chosen("a", choiceFrozen, true, 5), chosen("n", choiceStandby, true, 1)}
 	want := choices{b[0], b[1], a[2], b[2]}
 	for _, order := range [][]Choice{slices.Concat(a, b), slices.Concat(b, a)} {
 		var got choices
@@ -51,12 +56,34 @@ func TestChoices_OutliveTheCluster(t *testing.T) {
 	}
 }
 
+// Node 3 misses the end of the first time, and starts first after each power failure.
+func TestChoices_Disarmed(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	disarm := func() {
+		r.tell(1, Client{ID: 1, Request: Request{Kind: Disarm, Service: "anna", Until: r.now.Unix() + 30}})
+		r.rebootAll(3, 2, 1)
+		r.wantState(3, "web stopped")
+		if st := r.proc(3).Status(); st.DisarmedUntil != r.now.Unix()+30 || st.Disarmed != "anna" {
+			t.Errorf("disarmed until %d by %q", st.DisarmedUntil, st.Disarmed)
+		}
+	}
+	disarm()
+	r.fail(3)
+	r.ask(1, Arm, "", 0)
+	r.rebootAll(3, 2, 1)
+	r.wantState(3, "web started on 1")
+	disarm()
+	r.wait(32 * time.Second)
+	r.wantState(3, "web started on 1")
+}
+
 // Node 3 alone knows of a decision, and comes back late.
 func TestChoices_ComeLate(t *testing.T) {
 	t.Parallel()
 	for enabled, want := range map[bool]string{false: "web disabled", true: "web started on 1"} {
 		r := emptyRig(t, 3, web)
-		r.choices[3] = choices{{"service:web", choiceDisabled, true, r.now.Unix() - 1}}
+		r.choices[3] = choices{chosen("service:web", choiceDisabled, true, r.now.Unix()-1)}
 		r.boot(1, 2)
 		r.fence(3)
 		r.wantState(1, "web started on 1")
@@ -89,7 +116,7 @@ func TestChoices_Rules(t *testing.T) {
 		w.pol().Autostart = true
 		w.from(2, joinMsg{life: w.st.node(2).Life + 1, config: w.st.policy.Version, sum: w.st.policy.Sum, choices: c}.encode)
 	}
-	disabled := func(on bool, at int64) Choice { return Choice{"service:web", choiceDisabled, on, at} }
+	disabled := func(on bool, at int64) Choice { return chosen("service:web", choiceDisabled, on, at) }
 	checkRules(t, []rule{
 		{"it is enabled again while it stops", func(w *world) {
 			brings(w, disabled(true, 1))
@@ -98,7 +125,7 @@ func TestChoices_Rules(t *testing.T) {
 		}, "web starting on 3"},
 		{"a relocation ends", func(w *world) { w.ask(Relocate, 3); brings(w, disabled(true, 1)); w.done(true) },
 			"web disabled; = Failure"},
-		{"a frozen one runs on", func(w *world) { brings(w, disabled(true, 1), Choice{"service:web", choiceFrozen, true, 1}) },
+		{"a frozen one runs on", func(w *world) { brings(w, disabled(true, 1), chosen("service:web", choiceFrozen, true, 1)) },
 			"web started on 1, frozen"},
 		{"its stop fails, and the node is fenced", func(w *world) { w.ask(Disable, 0); w.done(false); w.lose(w.st.node(1)) },
 			"web disabled, not known"},

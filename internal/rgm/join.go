@@ -177,7 +177,8 @@ func (c *Core) initialize(l *local, r *record) {
 // adoptDone takes the result of checking a service that was left running.
 func (c *Core) adoptDone(l *local, ok bool) {
 	l.initDone = true
-	if !ok && l.started && c.choices.get(choiceFrozen, l.name).On {
+	frozen := c.choices.get(choiceFrozen, l.name).On || c.choices.get(choiceDisarmed, "").Until > unix(c.now)
+	if !ok && l.started && frozen {
 		// A person may be working on it. It is checked again when it is unfrozen.
 		ok = true
 		l.node.All((*restree.Node).Recheck)

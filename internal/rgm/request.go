@@ -136,15 +136,24 @@ func (s *state) markStandby(n *node, on bool) bool {
 
 // setDisarmed begins or ends the time in which nothing is done about failures.
 func (s *state) setDisarmed(until int64, by string) {
+	armed := s.markDisarmed(until, by)
+	s.choose(choiceDisarmed, "", until != 0)
+	if armed {
+		s.evaluate(0, true)
+	}
+}
+
+// markDisarmed reports whether it has ended that time.
+func (s *state) markDisarmed(until int64, by string) (armed bool) {
 	was := s.disarmed
 	switch s.disarmed, s.disarmedBy = until, by; {
 	case until != 0:
 		s.log(0, LevelWarning, nil, "Disarmed until %s: rgmanager does nothing about failures (%s)", time.Unix(until, 0).UTC().Format(time.RFC3339), by)
 	case was != 0:
 		s.log(0, LevelNotice, nil, "Armed: rgmanager looks after the services again")
-		s.cause = "rgmanager is armed again"
-		s.evaluate(0, true)
+		s.cause, armed = "rgmanager is armed again", true
 	}
+	return armed
 }
 
 // wait makes the request wait for the outcome of what it began.

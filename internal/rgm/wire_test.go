@@ -25,7 +25,7 @@ func messages(t testing.TB) [][]byte {
 	return [][]byte{
 		viewMsg{ring: 4, quorate: true, members: []cluster.Member{m, {Node: 2, Instance: 9}}, gone: []cluster.Change{{Member: cluster.Member{Node: 3, Instance: 1}, Reason: cluster.Died}}}.encode(at(1000)),
 		joinMsg{life: 1, config: 1, sum: p.Sum, running: []string{"service:web"}, failed: []string{"service:off"},
-			partial: []string{"service:web"}, choices: choices{{"lnxb", choiceStandby, true, 999}}}.encode(at(1001)),
+			partial: []string{"service:web"}, choices: choices{chosen("lnxb", choiceStandby, true, 999)}}.encode(at(1001)),
 		configMsg(at(1002), p), haveMsg{1, p.Sum}.encode(at(1003)), safeMsg{2, 8, true}.encode(at(1004)), assumeMsg(at(1005), 2),
 		doneMsg{"service:web", 3, true, 150, ""}.encode(cmdDone, at(1006)), doneMsg{"service:web", 3, false, 0, "why"}.encode(cmdFail, at(1006)),
 		requestMsg{5, Request{Relocate, "service:web", 2, true, false, 0}}.encode(at(1007)), newWriter(cmdLeaving, at(1008)).Bytes(), newWriter(cmdRetry, at(1009)).Bytes(), pingMsg(at(1010), 3),
@@ -320,7 +320,7 @@ func wireOf(version uint8) string {
 	for _, b := range [][]byte{
 		viewMsg{ring: 21, quorate: true, members: []cluster.Member{one, {Node: 22}}, gone: []cluster.Change{{Member: one, Reason: cluster.Left}}}.encode(at(23)),
 		joinMsg{life: 24, leaving: true, config: 25, sum: 26, running: []string{"a", ""}, failed: []string{"b"}, partial: []string{"c"},
-			choices: choices{{"d", choiceFrozen, true, 91}}}.encode(at(27)),
+			choices: choices{chosen("d", choiceFrozen, true, 91)}}.encode(at(27)),
 		configMsg(at(-28), p), haveMsg{29, 30}.encode(at(31)), safeMsg{32, 33, true}.encode(at(34)), assumeMsg(at(35), 36),
 		doneMsg{strings.Repeat("x", maxName+1), 37, true, -38, "why"}.encode(cmdDone, at(39)), doneMsg{"service:s", 40, false, 41, ""}.encode(cmdLooked, at(42)),
 		request.encode(at(43)), newWriter(cmdLeaving, at(44)).Bytes(), newWriter(cmdRetry, at(45)).Bytes(), pingMsg(at(46), 47),
@@ -338,7 +338,7 @@ func wireOf(version uint8) string {
 	s := newState()
 	s.version = version
 	s.setPolicy(p)
-	s.choices, s.unrecorded = choices{{"e", choiceStandby, false, 92}}, true
+	s.choices, s.unrecorded = choices{chosen("e", choiceStandby, false, 92)}, true
 	s.locked, s.ring, s.serial, s.began, s.nextDec = true, 48, 49, 50, 51
 	s.nodes = []*node{{ID: 52, Name: "a", Instance: 53, Life: 54, Member: true, Quorate: true, Known: true, GoneRing: 55, Gone: cluster.Died, Config: 56, Sum: 57},
 		{ID: 58, Joined: true, Leaving: true, Safe: true}}
