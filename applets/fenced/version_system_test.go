@@ -92,7 +92,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const future = 3
+	const future = 9
 	join := func() *enginetest.Stranger {
 		t.Helper()
 		engine, err := daemon.OpenEngine(t.Context(), env.Env, conf, corosync.Config{})
@@ -136,7 +136,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	})
 	stranger.Leave()
 	domain(1)
-	want := []string{"ignoring fenced on node 2: another version of fenced: it speaks version 3, this one 1 to 2; install the same haobox version everywhere"}
+	want := []string{"ignoring fenced on node 2: another version of fenced: it speaks version 9, this one 1 to 3; install the same haobox version everywhere"}
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}
@@ -157,7 +157,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	if err := <-start(); err != nil { // the exit status of fenced is 0 whatever ended it
 		t.Errorf("fenced ended with %v\n%s", err, out[1])
 	}
-	want = append(want, "fenced ends: another version of fenced: it is of version 3, this one speaks 1 to 2: install the others' haobox")
+	want = append(want, "fenced ends: another version of fenced: it is of version 9, this one speaks 1 to 3: install the others' haobox")
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}

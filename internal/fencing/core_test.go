@@ -589,12 +589,12 @@ func TestCore_Versions(t *testing.T) {
 	}
 	// A replica's command: 18 bytes before its version, 16 of history, then ours.
 	const begin = 18 + 1 + 16
-	if len(sent) <= begin || sent[begin] != 2 {
-		t.Fatalf("%x is not a command of version 2", sent)
+	if len(sent) <= begin || sent[begin] != 3 {
+		t.Fatalf("%x is not a command of version 3", sent)
 	}
 	sent[begin] = 9
 	s.engine(cluster.Message{From: cluster.Member{Node: 2, Instance: 2}, Payload: sent})
-	if len(s.log) != 1 || !strings.Contains(s.log[0], "speaks version 9, this one 1 to 2") {
+	if len(s.log) != 1 || !strings.Contains(s.log[0], "speaks version 9, this one 1 to 3") {
 		t.Errorf("%q", s.log)
 	}
 	var errs []error

@@ -70,10 +70,10 @@ func TestDecisions(t *testing.T) {
 			l := newLab(t, 3)
 			story(l)
 			l.note()
-			if err := os.MkdirAll("testdata/decisions/2", 0o755); err != nil {
+			if err := os.MkdirAll("testdata/decisions/3", 0o755); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile("testdata/decisions/2/"+name, []byte(l.record.String()), 0o644); err != nil {
+			if err := os.WriteFile("testdata/decisions/3/"+name, []byte(l.record.String()), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -82,8 +82,8 @@ func TestDecisions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(files) < 2*len(recordings) {
-		t.Errorf("%d recordings, want %d: write them with -update", len(files), 2*len(recordings))
+	if len(files) < 3*len(recordings) {
+		t.Errorf("%d recordings, want %d: write them with -update", len(files), 3*len(recordings))
 	}
 	for _, file := range files {
 		t.Run(strings.TrimPrefix(file, "testdata/decisions/"), func(t *testing.T) {

@@ -25,10 +25,16 @@ func (Decision) action() {}
 // acts without it.
 func (c *Core) shareDecision() {
 	switch agreed := c.st.decision; {
+	case c.st.version < 3:
+		// An older release saves nothing, so what is on the disk would go out of date.
+		if !c.decision.At.IsZero() {
+			c.decision = Decision{}
+			c.out = append(c.out, c.decision)
+		}
 	case agreed.At.After(c.decision.At):
 		c.decision = agreed
 		c.out = append(c.out, agreed)
-	case c.decision.At.After(agreed.At) && c.st.version >= 2 && !c.sent.recall:
+	case c.decision.At.After(agreed.At) && !c.sent.recall:
 		c.sent.recall = true
 		if c.now.Before(c.decision.Until) {
 			c.log(slog.LevelWarn, "still disarmed until %s: nobody is fenced (%s)", c.decision.Until.Format(time.RFC3339), c.decision.By)

@@ -133,7 +133,7 @@ func (s *state) applyLogin(from cluster.Member, c command) {
 }
 
 func (c *Core) refusals() refusals {
-	if c.st.version == 1 {
+	if c.st.version < 3 {
 		return c.logins.alone
 	}
 	return c.st.refusals
@@ -156,7 +156,7 @@ func (c *Core) loginEnded(ev LoginEnded) {
 // advanceLogins passes verdicts on and gives turns. A daemon keeps the turn of the cluster
 // while it has logins, and does nothing while a message about them is on its way.
 func (c *Core) advanceLogins() {
-	l, alone := &c.logins, c.st.version == 1
+	l, alone := &c.logins, c.st.version < 3
 	if l.running != 0 && !c.now.Before(l.until) {
 		l.running = 0
 	}

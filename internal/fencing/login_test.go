@@ -72,7 +72,7 @@ func TestLogin_Turn(t *testing.T) {
 // TestLogin_OlderRelease: a node then counts by itself, and sends nothing that the others do not know.
 func TestLogin_OlderRelease(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 2, func(c *Config) { c.Newest = 1 })
+	r := newRig(t, 2, func(c *Config) { c.Newest = 2 })
 	r.still = true
 	r.tell(1, WantLogin{Login: typo(1, 1)})
 	r.tell(1, WantLogin{Login: typo(2, 1)})

@@ -23,7 +23,7 @@ var (
 // everywhere. CONTRIBUTING.md says when there is a new one.
 const (
 	// version is the newest, and that of this release.
-	version = 2
+	version = 3
 	// oldest is the oldest that this release works with.
 	oldest = 1
 )
@@ -47,9 +47,9 @@ const (
 	kindShot                      // a victim is being fenced, and stays one; or no longer is (version 2)
 	kindDisarm                    // nobody is to be fenced for a time (version 2)
 	kindLeaveBusy                 // leave the domain, but services may still run on this node (version 2)
-	kindRecall                    // what an earlier daemon has saved of kindDisarm (version 2)
-	kindTurn                      // this daemon wants the turn to log in, or no longer (version 2)
-	kindVerdict                   // a fence device has accepted a password, or refused it (version 2)
+	kindRecall                    // what an earlier daemon has saved of kindDisarm (version 3)
+	kindTurn                      // this daemon wants the turn to log in, or no longer (version 3)
+	kindVerdict                   // a fence device has accepted a password, or refused it (version 3)
 )
 
 // command is a message: version uint8 @0, kind uint8 @1, time int64 @2, then
@@ -147,12 +147,6 @@ func (e *encoder) op(o Op) {
 	e.Text(o.Detail)
 }
 
-func (e *encoder) decision(x Decision) {
-	e.time(x.Until)
-	e.Text(x.By)
-	e.time(x.At)
-}
-
 // opSize is the least size of an operation.
 const opSize = 4 + 2 + 4 + 3 + 2 + 2 + 16 + 4 + 1 + 2
 
@@ -197,7 +191,9 @@ func (c command) encode() []byte {
 		e.time(c.until)
 		e.Text(c.by)
 	case kindRecall:
-		e.decision(Decision{c.until, c.by, c.at})
+		e.time(c.until)
+		e.Text(c.by)
+		e.time(c.at)
 	case kindTurn:
 		e.Bool(c.on)
 	case kindVerdict:
@@ -307,7 +303,11 @@ func (s *state) encode() []byte {
 		e.op(o)
 	}
 	if e.Version >= 2 {
-		e.decision(s.decision)
+		e.time(s.decision.Until)
+		e.Text(s.decision.By)
+	}
+	if e.Version >= 3 {
+		e.time(s.decision.At)
 		e.Node(s.turn.Node)
 		e.U32(s.turn.Instance)
 		e.Count(len(s.refusals))
@@ -339,7 +339,10 @@ func decodeState(b []byte) (*state, error) {
 		s.history = append(s.history, d.op())
 	}
 	if d.Version >= 2 {
-		s.decision = Decision{d.time(), d.Text(), d.time()}
+		s.decision.Until, s.decision.By = d.time(), d.Text()
+	}
+	if d.Version >= 3 {
+		s.decision.At = d.time()
 		s.turn = cluster.Member{Node: d.Node(), Instance: d.U32()}
 		for range d.Count(maxPasswords, 11) {
 			s.refusals = append(s.refusals, refusal{d.Text(), d.U8(), d.U64()})

@@ -358,6 +358,9 @@ func wireOf(version uint8) string {
 	var out strings.Builder
 	last := kindStale
 	if version >= 2 {
+		last = kindLeaveBusy
+	}
+	if version >= 3 {
 		last = kindVerdict
 	}
 	for k := kindClean; k <= last; k++ {

@@ -20,6 +20,9 @@ func (s *state) apply(from cluster.Member, view cluster.View, b []byte) error {
 		return n.Member && !view.Has(cluster.Member{Node: n.ID, Instance: n.Instance})
 	})
 	s.recordChoices()
+	if n := s.sender(); n != nil && s.version >= leaseVersion {
+		n.Leases = true
+	}
 	if err := s.dispatch(cmd, r, view); err != nil {
 		return fmt.Errorf("message %d of node %d: %w", cmd, from.Node, err)
 	}
@@ -203,7 +206,7 @@ func (s *state) applyNews(r *record, cmd command) {
 	case cmdPartial:
 		s.set(r, func() { r.Flags |= Partial })
 	case cmdChanged:
-		if r.Task == noTask && (!s.frozen(r) || s.version < 3) {
+		if r.Task == noTask && (!s.frozen(r) || s.version < 4) {
 			s.cause = "its configuration changed"
 			s.stop(r, thenEvaluate, Stopping)
 		}

@@ -11,7 +11,7 @@ import (
 
 const (
 	// choiceVersion is the first version of the protocol with choices.
-	choiceVersion = 3
+	choiceVersion = 4
 	// maxChoices bounds what is decoded: each service has two, and some have been removed.
 	maxChoices = 16 * maxServices
 	// forgetAfter is how long the choices about a removed service are kept, in seconds, for

@@ -270,7 +270,7 @@ func (s *state) stopIfUnwanted(r *record) bool {
 		s.cause = "node " + owner.Name + " leaves"
 		s.stop(r, thenEvaluate, Stopping)
 		return true
-	case !s.frozen(r) && !s.dependOK(r) && !(p.DependSoft && (s.policy.Central || s.version >= 3)):
+	case !s.frozen(r) && !s.dependOK(r) && !(p.DependSoft && (s.policy.Central || s.version >= 4)):
 		s.log(r.Owner, LevelWarning, r, "Stopping service %s: Dependency missing", r.Name)
 		s.cause = "needs " + p.Depend + ", which is not started"
 		s.decide(Decision{Service: r.Name, From: r.State, To: Stopping, Why: s.cause})

@@ -6,7 +6,7 @@ import "github.com/haobox/haobox/internal/restree"
 // not fenced. So its last message says which services do not run there.
 
 // farewellVersion is the first version of the protocol with that message.
-const farewellVersion = 3
+const farewellVersion = 4
 
 // farewellMsg is the body of cmdFarewell: the names of services.
 type farewellMsg []string

@@ -12,7 +12,7 @@ import (
 
 const (
 	// fenceVersion is the first version of the protocol in which a node can ask for that.
-	fenceVersion = 3
+	fenceVersion = 4
 	// codeFence is the doneMsg.code that asks. No agent returns it.
 	codeFence = -2
 )

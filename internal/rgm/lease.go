@@ -13,6 +13,9 @@ import (
 // heir. docs/adr/0057 says why that is safe.
 
 const (
+	// leaseVersion is the first version of the protocol with beats. Beside an older release
+	// this node has no lease, so it takes over only when corosync has noticed.
+	leaseVersion = 4
 	// beatEvery is how often heirs and testators send a beat. Ours: a lease is renewed
 	// after two beats at the latest, which leaves 7 s to prove that a node is off.
 	beatEvery = 4 * time.Second
@@ -85,6 +88,10 @@ func decodeBeat(r *reader) (m beatMsg, err error) {
 // its last one has not come back.
 func (c *Core) beat() {
 	e := &c.leases
+	if c.st.version < leaseVersion {
+		e.beating = false
+		return
+	}
 	if c.now.Before(e.nextAt) || c.sent["beat"] || !e.beating && !c.agenda.all {
 		return
 	}
@@ -124,7 +131,7 @@ func (c *Core) heardBeat(from cluster.Member, m beatMsg) {
 func (c *Core) noteProof(p MemberOff) {
 	c.leases.provenAt[p.Node] = c.now
 	named := func(r *record) bool { return r.Heir == c.self.Node && r.Owner == p.Node }
-	if p.Ring != 0 && !c.leased(p.Node) && slices.ContainsFunc(c.st.ordered(), named) {
+	if p.Ring != 0 && c.st.version >= leaseVersion && !c.leased(p.Node) && slices.ContainsFunc(c.st.ordered(), named) {
 		c.log(LevelWarning, "", "%s is off, but has not answered this heir for %v; its services wait for the token timeout",
 			c.st.nodeName(p.Node), heirLease)
 	}
@@ -136,10 +143,16 @@ func (c *Core) leased(owner cluster.NodeID) bool {
 	return c.leases.provenAt[owner].Before(c.leases.until[owner])
 }
 
+// dismissible reports whether the right of a service's heir ends with its lease. That of an older release does not.
+func (s *state) dismissible(r *record) bool {
+	heir := s.node(r.Heir)
+	return heir != nil && heir.Leases
+}
+
 // mayDismiss reports whether this node is the testator of a service that its heir holds up,
 // and the heir's lease has run out. Other wills stay: they cost nothing.
 func (c *Core) mayDismiss(r *record) bool {
-	if r.Testator != c.self.Node || r.Owner == c.self.Node && !r.waitsForHeir() {
+	if r.Testator != c.self.Node || !c.st.dismissible(r) || r.Owner == c.self.Node && !r.waitsForHeir() {
 		return false
 	}
 	last := c.leases.began
@@ -155,7 +168,7 @@ func (c *Core) mayDismiss(r *record) bool {
 
 // applyDismissal ends a will on the word of its testator.
 func (s *state) applyDismissal(r *record, heir cluster.NodeID) {
-	if n := s.sender(); !n.alive() || r.Testator != n.ID || r.Heir != heir {
+	if n := s.sender(); !n.alive() || r.Testator != n.ID || r.Heir != heir || !s.dismissible(r) {
 		return
 	}
 	name := s.nodeName(heir)

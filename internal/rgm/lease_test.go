@@ -1,6 +1,7 @@
 package rgm
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -53,6 +54,27 @@ func TestProof_LateAnswerGivesNoLease(t *testing.T) {
 	r.hear(2)
 	r.logOff(1)
 	r.want()
+}
+
+// An heir of an older release needs no lease. The others use the newest version once it is lost.
+func TestProof_OlderHeirIsNotDismissed(t *testing.T) {
+	t.Parallel()
+	r := emptyRig(t, 3, web)
+	r.opt.Newest = leaseVersion - 1
+	r.boot(2)
+	r.opt.Newest = 0
+	r.boot(1, 3)
+	r.watch()
+	r.wantState(3, "web started on 1, heir 2")
+	r.fail(2)
+	r.ask(3, UserStop, "web", 0)
+	r.ask(3, Enable, "web", 3)
+	r.wait(2 * HeirLimit)
+	if v := r.proc(1).st.version; v != Version || slices.Contains(r.did, "3: start web") {
+		t.Errorf("version %d; they did %q", v, r.did)
+	}
+	r.fence(2)
+	r.wantState(3, "web started on 3")
 }
 
 func TestProof_OnlyTheTestatorDismisses(t *testing.T) {

@@ -176,7 +176,7 @@ func (s *state) applyJoin(m joinMsg) {
 	}
 	s.recall(m.choices)
 	for _, r := range s.ordered() {
-		r.rejoined(n.ID, again || r.Testator == n.ID && slices.Contains(m.running, r.Name))
+		r.rejoined(n.ID, s.version >= leaseVersion && (again || r.Testator == n.ID && slices.Contains(m.running, r.Name)))
 		if r.Owner == n.ID || r.Owner == 0 && !r.Known && r.State != Failed {
 			s.reconcile(r, n, m)
 		}

@@ -112,7 +112,7 @@ func (s *state) disablesAfterStart(r *record) bool {
 	case recoverDisable:
 		return s.version >= 2
 	case recoverRestartDisable:
-		return s.version >= 3 && (r.Restarts == 0 || r.Home)
+		return s.version >= 4 && (r.Restarts == 0 || r.Home)
 	}
 	return false
 }

@@ -74,7 +74,7 @@ func (c *Core) handOver(me *node) bool {
 		if r.Owner == c.self.Node && !(c.st.frozen(r) && r.Task == noTask) {
 			return false
 		}
-		if r.Testator == c.self.Node && r.Owner != c.self.Node {
+		if r.Testator == c.self.Node && r.Owner != c.self.Node && c.st.dismissible(r) {
 			return false // only this node can dismiss the heir
 		}
 	}

@@ -32,7 +32,8 @@ func (s *state) write(words bool) []byte {
 		w.U32(n.Instance)
 		w.U32(n.Life)
 		var bits uint8
-		for i, b := range []bool{n.Member, n.Joined, n.Quorate, n.Leaving, n.Known, n.Safe, n.Standby && w.Version >= 2} {
+		for i, b := range []bool{n.Member, n.Joined, n.Quorate, n.Leaving, n.Known, n.Safe,
+			n.Standby && w.Version >= 2, n.Leases && w.Version >= leaseVersion} {
 			if b {
 				bits |= 1 << i
 			}
@@ -198,7 +199,7 @@ func restore(b []byte) (*state, error) {
 	for range r.Count(maxNodes, 39) {
 		n := &node{ID: r.Node(), Name: r.Text(), Instance: r.U32(), Life: r.U32()}
 		bits := r.U8()
-		for i, b := range []*bool{&n.Member, &n.Joined, &n.Quorate, &n.Leaving, &n.Known, &n.Safe, &n.Standby} {
+		for i, b := range []*bool{&n.Member, &n.Joined, &n.Quorate, &n.Leaving, &n.Known, &n.Safe, &n.Standby, &n.Leases} {
 			*b = bits&(1<<i) != 0
 		}
 		n.GoneRing, n.Gone, n.Config, n.Sum = r.U64(), cluster.Reason(r.U8()), r.U64(), r.U64()

@@ -115,6 +115,8 @@ type node struct {
 	Member, Joined, Quorate, Leaving bool
 	// Standby: a person wants it to run no services.
 	Standby bool
+	// Leases says that its release takes over as an heir only with a lease.
+	Leases bool
 	// Known: what it runs is known, or that it runs nothing. Of a node that
 	// failed it is not: its part of the cluster may go on.
 	Known bool

@@ -253,7 +253,7 @@ func (c *Core) awaitHeir(l *local, r *record) {
 		c.agenda.dueBy(l.heirHintAt)
 	default:
 		l.heirHintAt = time.Time{}
-		if heir := c.st.nodeName(r.Heir); c.st.node(r.Testator).alive() {
+		if heir := c.st.nodeName(r.Heir); c.st.node(r.Testator).alive() && c.st.dismissible(r) {
 			c.log(LevelWarning, l.name, "Service %s waits for its heir %s, until that node answers or has been silent for %v",
 				l.name, heir, HeirLimit)
 		} else {

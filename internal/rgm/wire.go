@@ -14,7 +14,7 @@ import (
 // everywhere. CONTRIBUTING.md says when there is a new one.
 const (
 	// Version is the newest, and that of this release.
-	Version = 3
+	Version = 4
 	// Oldest is the oldest that this release works with.
 	Oldest = 1
 )
@@ -51,8 +51,8 @@ const (
 	cmdVouch                       // asks a member whether the resource in checkMsg.reason is stopped; since version 3
 	cmdVouched                     // what it says
 	cmdSurvey                      // asks what the members find on their machines, or answers; since version 3
-	cmdBeat                        // renews the leases of heirs; since version 3
-	cmdFarewell                    // the services that a leaving member does not run; since version 3
+	cmdBeat                        // renews the leases of heirs; since version 4
+	cmdFarewell                    // the services that a leaving member does not run; since version 4
 	cmdLast
 )
 

@@ -330,9 +330,11 @@ func wireOf(version uint8) string {
 	if version >= heirVersion {
 		fmt.Fprintf(&out, "message %d: %x\n", cmdHeir, heirMsg{{opAppoint, "a", 84}, {opClaim, "b", 0}}.encode(at(85)))
 	}
-	if version >= surveyVersion {
+	if version >= leaseVersion {
 		fmt.Fprintf(&out, "message %d: %x\n", cmdBeat, beatMsg{91, []echo{{92, 93}, {}}}.encode(at(94)))
 		fmt.Fprintf(&out, "message %d: %x\n", cmdFarewell, farewellMsg{"a", "b"}.encode(at(95)))
+	}
+	if version >= surveyVersion {
 		fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, Survey{one, 88, 89, []Finding{{FoundProblem, "t", "f"}, {}}}.encode(at(90)))
 	}
 	s := newState()
@@ -341,7 +343,7 @@ func wireOf(version uint8) string {
 	s.choices, s.unrecorded = choices{chosen("e", choiceStandby, false, 92)}, true
 	s.locked, s.ring, s.serial, s.began, s.nextDec = true, 48, 49, 50, 51
 	s.nodes = []*node{{ID: 52, Name: "a", Instance: 53, Life: 54, Member: true, Quorate: true, Known: true, GoneRing: 55, Gone: cluster.Died, Config: 56, Sum: 57},
-		{ID: 58, Joined: true, Leaving: true, Safe: true}}
+		{ID: 58, Joined: true, Leaving: true, Safe: true, Leases: true}}
 	s.records = map[string]*record{
 		"service:s": {Service: Service{Name: "service:s", State: Started, Owner: 59, LastOwner: 60, Restarts: 61, Transition: 62, Flags: Frozen}, Instance: 63, Epoch: 64,
 			Task: taskLast - 1, Then: thenLast - 1, Target: 65, Origin: 66, Home: true, Tried: []cluster.NodeID{67, 68}, Removed: true, Asker: one, Ask: 69, Kind: Relocate,
