@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -210,13 +211,16 @@ func TestResources(t *testing.T) {
 	act("the configuration changes, and who holds the disk is killed", func(t *testing.T, before int) {
 		reload(2, rm(` force_unmount="1"`, slow("3s")))
 		n2.in("slow", rgm.Started, 1)
-		again(before) // it can change without a restart
+		n1.logged("Node fs:disk - CONDSTART") // each service changes over by itself
+		settled()
+		again(before) // the rest of it was not restarted
 		holder := hold()
 		if a := n2.ask("relocate", "service:data", 2); a.Code != 0 || a.Owner != 2 {
 			t.Errorf("relocate: %+v", a)
 		}
-		if err := holder.Wait(); err == nil {
-			t.Error("the holder was not killed")
+		late := time.AfterFunc(patience, func() { _ = holder.Process.Kill() })
+		if err := holder.Wait(); !late.Stop() || err == nil {
+			t.Fatal("the holder was not killed")
 		}
 		n1.in("data", rgm.Started, 2)
 		if a := n2.ask("relocate", "service:data", 1); a.Code != 0 || a.Owner != 1 {
