@@ -61,11 +61,6 @@ func (l *Level) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Problem is one line of what is not as it should be, with what helps.
-type Problem struct {
-	Level Level  `json:"level"`
-	Text  string `json:"text"`
-}
 
 // Node is a row of the nodes.
 type Node struct {
@@ -106,7 +101,7 @@ type Page struct {
 }
 
 func (p *Page) say(l Level, format string, args ...any) {
-	p.Problems = append(p.Problems, Problem{l, fmt.Sprintf(format, args...)})
+	p.add(Problem{Level: l, Text: fmt.Sprintf(format, args...)})
 }
 
 // Judge makes the page.

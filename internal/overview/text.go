@@ -81,7 +81,7 @@ func (p *Page) Text(v View) string {
 		fmt.Fprintf(&b, "%s: %d of %d nodes online, no quorum\n", p.Cluster, online, len(p.Nodes))
 	}
 	for _, x := range p.Problems {
-		b.WriteString(v.paint(x.Level, [...]string{"  ", "- ", "! "}[x.Level]+x.Text) + "\n")
+		b.WriteString(v.paint(x.Level, [...]string{"  ", "- ", "! "}[x.Level]+strings.TrimSuffix(x.Text+"; "+x.Remedy, "; ")) + "\n")
 	}
 	if len(p.Nodes) > 0 {
 		rows := make([][]string, len(p.Nodes))
