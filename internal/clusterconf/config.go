@@ -245,6 +245,8 @@ type FenceDaemon struct {
 	RetryMax time.Duration
 	// Events lets fenced act on what a hypervisor reports before corosync notices it.
 	Events bool
+	// Prove lets fenced ask the fence devices for the status by itself.
+	Prove bool
 }
 
 // DLM is the element dlm, with gfs_controld for what it leaves out.

@@ -212,7 +212,8 @@ var priorities = []string{"emerg", "alert", "crit", "err", "error", "warn", "war
 
 func (g *grammar) addFencing() {
 	g.add("fence_daemon", &elemDef{attrs: slices.Concat(ints("post_join_delay", "post_fail_delay"), text("override_path"), ints("override_time"),
-		flags("clean_start", "skip_undefined", "fence_events"), []attrDef{choice("fence_race", "none", "services", "lowest", "qdisk")},
+		flags("clean_start", "skip_undefined", "fence_events", "fence_proof"),
+		[]attrDef{choice("fence_race", "none", "services", "lowest", "qdisk")},
 		nats("fence_race_delay", "retry_max"))})
 	g.add("fence_xvmd", &elemDef{attrs: text("debug", "port", "use_uuid", "multicast_address", "auth", "hash", "uri", "key_file", "multicast_interface")})
 	g.add("clusternodes", &elemDef{children: many("clusternode")})

@@ -21,9 +21,11 @@ func TestConfigOf(t *testing.T) {
 		Nodes:   []Node{{ID: 1, Name: "A", Votes: 1}, {ID: 2, Name: "B", Delay: 4 * time.Second, Methods: true, Votes: 1}},
 		TwoNode: true, PostJoinDelay: 20 * time.Second, PostFailDelay: 2 * time.Second, CleanStart: true, SkipUndefined: true,
 		OverrideTime: 5 * time.Second, RetryMax: 90 * time.Second, CheckDelay: 5 * time.Second, Race: RaceServices, RaceDelay: 9 * time.Second,
-		Token: 3 * time.Second, OffTime: 5 * time.Second, Unheard: 3 * time.Second, Unfence: true, Events: true,
+		Token: 3 * time.Second, OffTime: 5 * time.Second, Unheard: 3 * time.Second, Unfence: true, Events: true, Prove: true,
 	}
-	if diff := cmp.Diff(want, ConfigOf(clusterconf.Decode(doc), 2)); diff != "" {
+	conf := clusterconf.Decode(doc)
+	want.Nodes[0].Sum, want.Nodes[1].Sum = SumOf(conf, conf.Node("A")), SumOf(conf, conf.Node("B"))
+	if diff := cmp.Diff(want, ConfigOf(conf, 2)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 	if ConfigOf(clusterconf.Decode(doc), 1).Unfence {
@@ -84,7 +86,7 @@ func TestWords(t *testing.T) {
 	if _, ok := ParseRace("both"); ok {
 		t.Error("both is a policy")
 	}
-	for c, want := range map[Code]string{0: "error unknown", CodeSuccess: "success", CodeConfigDevice: "error config device", CodeStatusError: "status error", 15: "error unknown"} {
+	for c, want := range map[Code]string{0: "error unknown", CodeSuccess: "success", CodeConfigDevice: "error config device", CodeStatusError: "status error", 16: "error unknown"} {
 		if got := c.String(); got != want {
 			t.Errorf("code %d is %q, want %q", c, got, want)
 		}

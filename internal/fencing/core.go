@@ -66,12 +66,14 @@ type Core struct {
 	external []external  // manual.go
 	decision Decision    // disarm.go: the one on this node's disk
 	logins   logins      // login.go
+	proving  proving     // prove.go
 	said     logged      // log.go
 }
 
 // New returns the core of the daemon that is the member self of Group.
 func New(cfg Config, self cluster.Member) *Core {
 	c := &Core{cfg: cfg.withDefaults(), self: self, st: &state{}, engine: engineView{since: map[cluster.NodeID]uint64{}}}
+	c.proving.tries = map[cluster.NodeID]try{}
 	c.replica = cluster.NewReplica((*machine)(c), self)
 	return c
 }
@@ -150,6 +152,12 @@ func (c *Core) take(ev Event) {
 		c.logins.waiting = append(c.logins.waiting, ev)
 	case LoginEnded:
 		c.loginEnded(ev)
+	case Proving:
+		c.beginProof(ev.Node)
+	case Proof:
+		c.tellProof(ev)
+	case Proofs:
+		c.proving.saved, c.sent.oldProofs = slices.Clone(ev), false
 	case Check:
 		c.work.checkPID = ev.PID
 	case Reconfigured:
@@ -184,6 +192,7 @@ func (c *Core) decide() {
 	c.advanceJoin()
 	c.tellExternal()
 	c.advanceChange()
+	c.shareProofs()
 	c.compare()
 	c.setOverride(slices.ContainsFunc(c.work.jobs, func(j *job) bool { return j.attempt > 0 && !j.running && j.done == nil }))
 }

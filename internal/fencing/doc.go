@@ -32,6 +32,7 @@
 //	fence.go       fences a victim, and retries
 //	startup.go     nodes that were never seen
 //	manual.go      fence_ack_manual and fence_node
+//	prove.go       the proof that fencing would work, before it is needed
 //	disarm.go      no fencing during maintenance, also after a restart
 //	login.go       sends a wrong password to a fence device twice at most
 //	method/        runs the agents of a node's fence methods

@@ -35,6 +35,8 @@ type sent struct {
 	ack                       uint64
 	acked                     bool
 	logins                    int // commands of login.go
+	proofs                    int // new ones
+	oldProofs                 bool
 }
 
 func (c *Core) send(cmd command) {
@@ -64,6 +66,9 @@ func (m *machine) Apply(from cluster.Member, b []byte) {
 	}
 	if from == c.self && (cmd.kind == kindTurn || cmd.kind == kindVerdict) {
 		c.sent.logins = max(c.sent.logins-1, 0)
+	}
+	if cmd.kind == kindProof && !cmd.on {
+		c.heardProof(from, cmd.proof)
 	}
 	c.revision++
 	wasVictim := c.st.victim(cmd.node) != nil
@@ -95,6 +100,7 @@ func (m *machine) Restore(b []byte, replaced bool) {
 	c.st, c.sent, c.change.id, c.change.wait = st, sent{}, 0, WaitNone
 	c.revision++
 	c.sync.transfers++
+	clear(c.proving.tries)
 	c.dropJobs()
 	if x := st.victim(c.self.Node); replaced && c.sync.stateful && x != nil && st.forgives(x, c.now) {
 		c.sync.stateful = false
@@ -116,6 +122,7 @@ func (m *machine) Agreed(a cluster.Agreement) {
 			return
 		}
 		c.sent.recall, c.sent.logins = false, 0
+		c.sent.oldProofs, c.sent.proofs = false, 0
 		if st, err := decodeState(c.st.encode()); err == nil {
 			// What the version does not have is forgotten by all.
 			st.notes, c.st = c.st.notes, st

@@ -28,6 +28,7 @@ type state struct {
 	// turn is the daemon that may log in at a fence device: see login.go.
 	turn     cluster.Member
 	refusals refusals
+	proofs   Proofs
 
 	// notes are what happened, for the log and for the core; not part of the
 	// state.
@@ -257,6 +258,8 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 		s.clean(from, c.time)
 	case c.kind == kindTurn, c.kind == kindVerdict:
 		s.applyLogin(from, c)
+	case c.kind == kindProof:
+		s.applyProof(c)
 	case c.kind == kindRecall:
 		if c.at.After(s.decision.At) {
 			s.decision = Decision{c.until, c.by, c.at}

@@ -50,6 +50,8 @@ type Config struct {
 	Unfence bool
 	// Events lets voters speed up a failover.
 	Events bool
+	// Prove lets the daemon prove fencing by itself.
+	Prove bool
 	// Newest makes the core act as a release that knows no later version of the
 	// protocol, for simulations. 0 means that of this release.
 	Newest uint8
@@ -63,6 +65,8 @@ type Node struct {
 	Delay time.Duration
 	// Methods says that there is a method to fence it.
 	Methods bool
+	// Sum is its SumOf.
+	Sum uint64
 	// Votes are what it counts toward quorum.
 	Votes int
 }
@@ -117,13 +121,14 @@ const (
 	CodeStatusOn     Code = 12
 	CodeStatusOff    Code = 13
 	CodeStatusError  Code = 14
+	CodeNotAsked     Code = 15
 )
 
 // String returns the text of log lines.
 func (c Code) String() string {
 	words := [...]string{"", "success", "error from agent", "error from fork", "error from ccs", "error no method", "error no device",
 		"error config agent", "error config args", "error config method", "error config device",
-		"error method number", "status on", "status off", "status error"}
+		"error method number", "status on", "status off", "status error", "not asked"}
 	if c >= 1 && int(c) < len(words) {
 		return words[c]
 	}

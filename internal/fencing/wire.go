@@ -50,6 +50,7 @@ const (
 	kindRecall                    // what an earlier daemon has saved of kindDisarm (version 3)
 	kindTurn                      // this daemon wants the turn to log in, or no longer (version 3)
 	kindVerdict                   // a fence device has accepted a password, or refused it (version 3)
+	kindProof                     // what the devices of a node have answered (version 3)
 )
 
 // command is a message: version uint8 @0, kind uint8 @1, time int64 @2, then
@@ -73,6 +74,8 @@ type command struct {
 	// on is that of kindShot and kindTurn. With kindVerdict it says that password was accepted.
 	on       bool
 	password string
+	// proof is that of kindProof. With on, an earlier daemon has saved it.
+	proof Proof
 	// until and by are those of Disarm; with at they are the Decision of kindRecall.
 	until, at time.Time
 	by        string
@@ -200,6 +203,9 @@ func (c command) encode() []byte {
 		e.Text(c.password)
 		e.U64(c.change)
 		e.Bool(c.on)
+	case kindProof:
+		e.Bool(c.on)
+		e.proof(c.proof)
 	case kindRace:
 		e.U32(c.weight)
 		e.Node(c.master)
@@ -249,6 +255,8 @@ func (d *decoder) body(c *command) {
 		c.on = d.Bool()
 	case kindVerdict:
 		c.password, c.change, c.on = d.Text(), d.U64(), d.Bool()
+	case kindProof:
+		c.on, c.proof = d.Bool(), d.proof()
 	case kindRace:
 		c.weight, c.master = d.U32(), d.Node()
 	default:
@@ -316,6 +324,10 @@ func (s *state) encode() []byte {
 			e.U8(r.count)
 			e.U64(r.config)
 		}
+		e.Count(len(s.proofs))
+		for _, p := range s.proofs {
+			e.proof(p)
+		}
 	}
 	return e.Bytes()
 }
@@ -346,6 +358,9 @@ func decodeState(b []byte) (*state, error) {
 		s.turn = cluster.Member{Node: d.Node(), Instance: d.U32()}
 		for range d.Count(maxPasswords, 11) {
 			s.refusals = append(s.refusals, refusal{d.Text(), d.U8(), d.U64()})
+		}
+		for range d.Count(maxProofs, 35) {
+			s.proofs = append(s.proofs, d.proof())
 		}
 	}
 	if err := d.End(); err != nil {

@@ -42,11 +42,20 @@ func drawOp(t *rapid.T) Op {
 	}
 }
 
+func drawProof(t *rapid.T) Proof {
+	p := Proof{Node: drawID(t, "node"), By: drawID(t, "by"), Sum: rapid.Uint64().Draw(t, "sum"), Time: drawTime(t, "time"),
+		Since: drawTime(t, "since"), Final: rapid.Bool().Draw(t, "final")}
+	for range rapid.IntRange(0, 3).Draw(t, "answers") {
+		p.Answers = append(p.Answers, Answer{drawText(t, "method"), drawText(t, "device"), OutcomeFailed, drawText(t, "detail")})
+	}
+	return p
+}
+
 // TestCommand_RoundTrip: what is encoded comes back, and nothing shorter does.
 func TestCommand_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
-		c := command{version: version, kind: kind(rapid.IntRange(int(kindClean), int(kindVerdict)).Draw(t, "kind")),
+		c := command{version: version, kind: kind(rapid.IntRange(int(kindClean), int(kindProof)).Draw(t, "kind")),
 			time: drawTime(t, "time")}
 		switch c.kind {
 		case kindJoin:
@@ -73,6 +82,8 @@ func TestCommand_RoundTrip(t *testing.T) {
 			c.on = rapid.Bool().Draw(t, "on")
 		case kindVerdict:
 			c.password, c.change, c.on = drawText(t, "password"), rapid.Uint64().Draw(t, "config"), rapid.Bool().Draw(t, "on")
+		case kindProof:
+			c.on, c.proof = rapid.Bool().Draw(t, "on"), drawProof(t)
 		case kindRace:
 			c.weight, c.master = rapid.Uint32().Draw(t, "weight"), drawID(t, "master")
 		}
@@ -113,6 +124,9 @@ func drawState(t *rapid.T) *state {
 	s.turn = cluster.Member{Node: drawID(t, "turn"), Instance: rapid.Uint32().Draw(t, "instance")}
 	for range few.Draw(t, "refusals") {
 		s.refusals = append(s.refusals, refusal{drawText(t, "password"), rapid.Uint8().Draw(t, "count"), rapid.Uint64().Draw(t, "config")})
+	}
+	for range few.Draw(t, "proofs") {
+		s.proofs = append(s.proofs, drawProof(t))
 	}
 	s.decision = Decision{drawTime(t, "disarmed"), drawText(t, "by"), drawTime(t, "at")}
 	return s
@@ -167,7 +181,7 @@ func TestWire_Refusals(t *testing.T) {
 		{[]byte{version + 1, 1}, ErrVersion},
 		{[]byte{oldest - 1, 1}, ErrVersion},
 		{nil, ErrBadMessage},
-		{command{kind: kindVerdict + 1}.encode(), ErrBadMessage},
+		{command{kind: kindProof + 1}.encode(), ErrBadMessage},
 	} {
 		if _, err := decodeCommand(tc.message); !errors.Is(err, tc.want) {
 			t.Errorf("the command %x gives %v", tc.message, err)
@@ -180,7 +194,7 @@ func TestWire_Refusals(t *testing.T) {
 
 // FuzzCommand: no message makes the decoder panic or a state machine fall over.
 func FuzzCommand(f *testing.F) {
-	for k := kindClean; k <= kindVerdict; k++ {
+	for k := kindClean; k <= kindProof; k++ {
 		f.Add(command{kind: k, node: 2, nodes: []named{{2, "CNODE2"}}, op: Op{Name: "CNODE2"}}.encode())
 	}
 	f.Add([]byte{1, byte(kindJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff})
@@ -355,24 +369,26 @@ func wireOf(version uint8) string {
 	at := func(n int64) time.Time { return time.Unix(n, n).UTC() }
 	op := Op{Node: 2, Name: "CNODE2", Master: 1, How: HowAgent, Method: 3, Device: 4, Agent: "fence_zvmip", Code: CodeAgent, OK: true,
 		Start: at(5), End: at(6), Attempts: 7, Reason: ReasonNode, Detail: strings.Repeat("x", maxText+1)}
+	proof := Proof{50, 51, 52, at(53), at(54), true, []Answer{{"m", "d", OutcomeFailed, "why"}}}
 	var out strings.Builder
 	last := kindStale
 	if version >= 2 {
 		last = kindLeaveBusy
 	}
 	if version >= 3 {
-		last = kindVerdict
+		last = kindProof
 	}
 	for k := kindClean; k <= last; k++ {
 		c := command{version: version, kind: k, change: 1<<40 + 8, node: 9, id: 10, ring: 11, how: HowMember, op: op,
 			nodes: []named{{12, "a"}, {13, ""}}, weight: 14, master: 15,
-			on: true, until: at(36), at: at(39), password: "U/1", by: "root: why", time: at(16)}
+			on: true, until: at(36), at: at(39), password: "U/1", proof: proof, by: "root: why", time: at(16)}
 		fmt.Fprintf(&out, "command %d: %x\n", k, c.encode())
 	}
 	s := &state{version: version, change: 17, joining: true, raceVersion: 18,
 		domain:  []member{{node: 19, instance: 20, complete: true, started: 21, ring: 22, weight: 23, disk: 24, known: 25}, {node: 26}},
 		victims: []victim{{node: 27, name: "b", instance: 28, complete: true, reason: ReasonProcess, id: 29, ring: 30, life: 31, settled: true, wins: 5, shot: true}},
 		records: []record{{node: 32, fate: fateOff, off: 33, master: 34, how: HowAgent, time: at(35)}},
+		proofs:  Proofs{proof},
 		history: []Op{op, {}}, decision: Decision{at(37), "root: why", at(38)},
 		turn: cluster.Member{Node: 40, Instance: 41}, refusals: refusals{{"U/1", 2, 42}},
 	}

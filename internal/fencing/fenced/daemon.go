@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 )
@@ -32,11 +33,13 @@ type Daemon struct {
 	checker  int
 	feeds    feeds
 	ending   ending
+	proving  proving
 }
 
 // attempt is an attempt to fence a node.
 type attempt struct {
 	fencing.Fence
+	conf *clusterconf.Config
 	kill func()
 }
 
@@ -204,6 +207,7 @@ func (d *Daemon) Step(ev fencing.Event) {
 	d.tick()
 	d.feed()
 	d.left()
+	d.prove()
 }
 
 // tick has the core called when it wants to be.
@@ -253,17 +257,21 @@ func (d *Daemon) act(a fencing.Action) {
 
 // fence begins an attempt. The configuration is looked at again for each.
 func (d *Daemon) fence(a fencing.Fence) {
-	run, actions, err := method.Attempt(d.world.Now(), d.world.Conf(), a, method.Options{Local: d.self.Name})
+	conf := d.world.Conf()
+	run, actions, err := method.Attempt(d.world.Now(), conf, a, method.Options{Local: d.self.Name})
 	if err != nil {
 		d.log(slog.LevelError, "%v", err)
 		d.Step(fencing.Ended{Run: a.Run})
 		return
 	}
-	at := &attempt{Fence: a}
+	at := &attempt{Fence: a, conf: conf}
 	d.attempts = append(d.attempts, at)
 	program := func(agent method.Start, ended func(method.Ended)) func() {
 		if r, off := run.Off(); off {
 			d.attempted(at, r, false) // services need not wait until the node is on again
+		}
+		if !a.Look {
+			d.proving.calm = d.world.Now().Add(calmTime)
 		}
 		return d.world.Run(agent, ended)
 	}
@@ -301,6 +309,7 @@ func (d *Daemon) attempted(at *attempt, r fencing.Result, canceled bool) {
 	d.world.Do(Attempted{at.Fence, r, canceled})
 	if !canceled {
 		d.Step(fencing.Ended{Run: at.Run, Result: r})
+		d.proveByFencing(at.conf, at.Fence, r)
 	}
 }
 
@@ -331,6 +340,7 @@ func (d *Daemon) end(silently bool) {
 // Close ends all agents. The daemon does nothing from then on.
 func (d *Daemon) Close() {
 	d.over = true
+	d.stopProof()
 	for _, at := range d.attempts {
 		at.kill()
 	}

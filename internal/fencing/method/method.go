@@ -157,6 +157,7 @@ const (
 	CannotExec           // no such program, or it may not be run
 	Killed               // by a signal
 	TimedOut             // by Limit
+	NotAsked             // it cannot tell the status of a node without harm
 )
 
 // Ended is the end of an agent.
@@ -573,6 +574,8 @@ func (r *Run) Step(now time.Time, ev Ended) []Action {
 			code = fencing.CodeStatusOn
 		case ev.Failure == ExitedItself && ev.Exit == 2: // the agents' API, action status
 			code = fencing.CodeStatusOff
+		case ev.Failure == NotAsked:
+			code = fencing.CodeNotAsked
 		default:
 			code = fencing.CodeStatusError
 		}

@@ -1,0 +1,95 @@
+package fenced
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+)
+
+const (
+	// proofLimit bounds an agent without an agent_limit that is asked for a proof. Ours:
+	// the agents of fence-agents give up after 5 s for a login and 20 s for an answer.
+	proofLimit = time.Minute
+	// calmTime is how long no proof begins after an agent began to fence. Ours: it may
+	// still switch the node on, and many devices take one login at a time.
+	calmTime = 10 * time.Second
+)
+
+// Prover is a World in which the daemon proves fencing (docs/adr/0065).
+type Prover interface {
+	// Question is Run for an agent that nobody waits for. It does no harm to the
+	// node, nor to the account at the device: it would rather not run the agent.
+	Question(agent method.Start, ended func(method.Ended)) (kill func())
+}
+
+// proving is the one proof that runs, or the wait for it.
+type proving struct {
+	kill func() // nil if none runs
+	calm time.Time
+	wake time.Time // of the earliest timer, zero for none
+}
+
+// prove begins the next proof if it is due, and ends one that could be in the way of fencing.
+func (d *Daemon) prove() {
+	world, can := d.world.(Prover)
+	if !can || d.over {
+		return
+	}
+	if !d.core.MayProve() || len(d.attempts) > 0 {
+		d.stopProof()
+		return
+	}
+	id, due := d.core.NextProof()
+	if due.Before(d.proving.calm) {
+		due = d.proving.calm
+	}
+	switch now := d.world.Now(); {
+	case id == 0 || d.proving.kill != nil:
+	case !now.Before(due):
+		d.beginProof(world, id)
+	case d.proving.wake.IsZero() || due.Before(d.proving.wake):
+		d.proving.wake = due
+		d.world.After(due.Sub(now), func() {
+			if due.Equal(d.proving.wake) {
+				d.proving.wake = time.Time{}
+				d.Step(fencing.Tick{})
+			}
+		})
+	}
+}
+
+func (d *Daemon) beginProof(world Prover, id cluster.NodeID) {
+	stopped, kill := false, func() {}
+	d.proving.kill = func() { stopped = true; kill() }
+	conf := d.world.Conf()
+	d.Step(fencing.Proving{Node: id})
+	n := conf.NodeByID(int(id))
+	if stopped || n == nil {
+		d.stopProof()
+		return
+	}
+	// Only fencing can be refused.
+	run, actions, _ := method.New(d.world.Now(), method.ModeStatus, conf, n.Name, method.Options{AgentLimit: proofLimit})
+	kill = run.Go(d.world.Now, actions, world.Question, func(done method.Done) {
+		d.proving.kill = nil
+		d.Step(method.ProofOfStatus(conf, n, done.Result.Entries, true))
+	})
+}
+
+func (d *Daemon) stopProof() {
+	if kill := d.proving.kill; kill != nil {
+		d.proving.kill = nil
+		kill()
+	}
+}
+
+// proveByFencing lets the result of a real attempt count.
+func (d *Daemon) proveByFencing(conf *clusterconf.Config, a fencing.Fence, r fencing.Result) {
+	_, can := d.world.(Prover)
+	if n := conf.NodeByID(int(a.Node)); can && n != nil && !a.Look && !a.Early {
+		d.Step(method.ProofOfFencing(conf, n, r))
+	}
+}

@@ -1,0 +1,205 @@
+package fenced
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/clustersim"
+	"github.com/haobox/haobox/internal/fenceagent"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+)
+
+// prover is a node in a world that proves.
+type prover struct {
+	*node
+	// status is what its agent answers to a question, and fences to all else. asked counts the questions.
+	status, fences method.Ended
+	hangs          bool
+	asked          int
+	disk           fencing.Proofs
+}
+
+func (p *prover) Question(_ method.Start, ended func(method.Ended)) (kill func()) {
+	if p.asked++; !p.hangs {
+		p.After(time.Second, func() { ended(p.status) })
+	}
+	return func() { p.did = append(p.did, "killed") }
+}
+
+func (p *prover) Run(s method.Start, ended func(method.Ended)) (kill func()) {
+	return p.node.Run(s, func(method.Ended) { ended(p.fences) })
+}
+
+func (p *prover) Do(a fencing.Action) {
+	if saved, is := a.(fencing.Proofs); is {
+		p.disk = saved
+	}
+}
+
+// bootProver starts a node of a pair that has the proofs of disk.
+func bootProver(t *testing.T, sim *clustersim.Sim, id cluster.NodeID, disk fencing.Proofs, change ...func(*prover)) *prover {
+	p := &prover{node: newNode(t, sim, id, setup{own: oneDevice, other: oneDevice})}
+	for _, f := range change {
+		f(p)
+	}
+	p.Daemon = New(p, nil)
+	if err := p.Start(nil); err != nil {
+		t.Fatal(err)
+	}
+	p.Step(disk)
+	p.Step(fencing.Join{})
+	return p
+}
+
+// provers are a pair, two minutes after its start.
+func provers(t *testing.T, change ...func(*prover)) (first, second *prover) {
+	sim := newSim()
+	first, second = bootProver(t, sim, 1, nil, change...), bootProver(t, sim, 2, nil, change...)
+	sim.Run(2 * time.Minute)
+	return first, second
+}
+
+// knows expects what this node says of both nodes, after some time.
+func (p *prover) knows(t *testing.T, after time.Duration, want string) {
+	t.Helper()
+	p.sim.Run(after)
+	var words []string
+	for _, s := range p.Core().Standings(p.Now()) {
+		word := "none"
+		switch {
+		case s.Proven():
+			word = "proven"
+		case s.Proof == nil:
+		case s.Changed, s.Old, s.Own:
+			word = map[bool]string{s.Changed: "changed", s.Old: "old", s.Own: "own"}[true]
+		case s.Proof.Failure() != nil:
+			word = "failed"
+		default:
+			word = "untold"
+		}
+		words = append(words, word+" by "+cmp.Or(s.By, "nobody"))
+	}
+	if got := strings.Join(words, ", "); got != want {
+		t.Fatalf("%s, want %s", got, want)
+	}
+}
+
+func (p *prover) hasAsked(t *testing.T, want int) {
+	t.Helper()
+	if p.asked != want {
+		t.Fatalf("%d questions, want %d", p.asked, want)
+	}
+}
+
+// check is fence_check on this node.
+func (p *prover) check(id int, code fencing.Code, insist bool) {
+	proof := method.ProofOfStatus(p.conf, p.conf.NodeByID(id), []fencing.Entry{{Code: code}}, true)
+	proof.Final = insist
+	p.Step(proof)
+}
+
+const bothProven = "proven by n2, proven by n1"
+
+func TestProve_When(t *testing.T) {
+	t.Parallel()
+	a, b := provers(t)
+	a.knows(t, 0, bothProven)
+	b.knows(t, 23*time.Hour, bothProven)
+	a.hasAsked(t, 1)
+	a.knows(t, time.Hour, bothProven)
+	a.hasAsked(t, 2)
+
+	for _, p := range []*prover{a, b} {
+		p.conf = configure(t, oneDevice, strings.Replace(oneDevice, `"d"`, `"d" passwd="new"`, 1))
+		p.Reload()
+	}
+	b.knows(t, 0, "proven by n2, changed by n1")
+	b.knows(t, 2*time.Second, bothProven)
+	a.hasAsked(t, 3)
+	b.hasAsked(t, 2) // the change does not touch n1
+
+	a.Step(fencing.LoginEnded{Login: fencing.Login{Password: "p"}, Verdict: fencing.VerdictRefused})
+	b.knows(t, 2*time.Second, bothProven)
+	b.hasAsked(t, 3) // it may be this device's password
+}
+
+func TestProve_Failures(t *testing.T) {
+	t.Parallel()
+	for name, status := range map[string]method.Ended{"an error": {Exit: 1}, "a member is off": {Exit: 2}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, b := provers(t, func(p *prover) { p.status = status })
+			b.knows(t, 0, "failed by n2, failed by n1")
+			since := b.Core().Standings(b.Now())[1].Proof.Since
+			b.knows(t, time.Hour, "failed by n2, failed by n1")
+			a.hasAsked(t, 12) // after 10, 20, 40, 80, 160 and 320 s, then every 10 minutes
+			if got := b.Core().Standings(b.Now())[1].Proof.Since; !got.Equal(since) {
+				t.Errorf("it fails since %v, and then since %v", since, got)
+			}
+			a.status = method.Ended{}
+			b.knows(t, 11*time.Minute, "failed by n2, proven by n1")
+			// The check of a node about itself calls for the other one's word.
+			a.check(1, fencing.CodeStatusOn, false)
+			b.knows(t, 500*time.Millisecond, "own by n1, proven by n1")
+			b.knows(t, time.Second, "failed by n2, proven by n1")
+		})
+	}
+}
+
+// TestProve_ByHand: a person's check counts where the daemon cannot ask, for two days, and outlives all daemons.
+func TestProve_ByHand(t *testing.T) {
+	t.Parallel()
+	unasked := func(p *prover) { p.status = method.Ended{Failure: method.NotAsked} }
+	a, b := provers(t, unasked)
+	a.knows(t, 0, "untold by n2, untold by n1")
+	for _, p := range []*prover{a, b} {
+		p.check(1, fencing.CodeStatusOn, false)
+		p.check(2, fencing.CodeStatusOn, false)
+		p.sim.Run(time.Minute)
+	}
+	a.knows(t, 0, bothProven)
+
+	sim, off := newSim(), func(p *prover) { p.conf.FenceDaemon.Prove = false }
+	a, b = bootProver(t, sim, 1, nil, off), bootProver(t, sim, 2, b.disk, off)
+	a.knows(t, time.Minute, bothProven)
+	a.hasAsked(t, 0)
+	if len(a.disk) != 2 {
+		t.Errorf("the node that had none saves %v", a.disk)
+	}
+	for _, s := range a.Core().Standings(a.Now().Add(fencing.ProofLife + time.Hour)) {
+		if s.Proven() || !s.Old {
+			t.Errorf("after two days: %+v", s)
+		}
+	}
+}
+
+// TestProve_Fencing: a proof gives way to fencing. No status disproves that fencing has lacked authority.
+func TestProve_Fencing(t *testing.T) {
+	t.Parallel()
+	a, b := provers(t, func(p *prover) { p.hangs = true })
+	a.hangs, a.fences = false, method.Ended{Exit: 1, Detail: fenceagent.PrivilegesMissing.String()}
+	if b.Close(); len(b.did) != 1 {
+		t.Errorf("at its end, a daemon with a question did %q", b.did)
+	}
+	a.sim.Crash(2)
+	a.knows(t, 5*time.Minute, "none by nobody, failed by n1")
+	if did := strings.Join(a.did, " "); !strings.HasPrefix(did, "killed reboot reboot") {
+		t.Errorf("did %q", did)
+	}
+	a.hasAsked(t, 1)
+	a.Ack("n2")
+	bootProver(t, a.sim, 2, nil)
+	a.knows(t, 2*time.Minute, "proven by n2, failed by n1")
+	a.hasAsked(t, 2)
+	a.check(2, fencing.CodeStatusOn, true)
+	a.knows(t, time.Second, bothProven)
+
+	a, b = provers(t, func(p *prover) { p.status.Exit = 1 })
+	b.Close()
+	a.sim.Crash(2)
+	a.knows(t, 5*time.Minute, "failed by n2, proven by n1")
+}

@@ -1,0 +1,68 @@
+package method
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/fenceagent"
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+// wrongMachine is the fault of a device that says "off" of a node that runs.
+const wrongMachine = "the device says that the node is off, but it runs: its port names another machine, or the node is not unfenced"
+
+// ProofOfStatus is what the entries of ModeStatus prove, with one answer for each.
+// runs says that the node is known to run.
+func ProofOfStatus(conf *clusterconf.Config, n *clusterconf.Node, entries []fencing.Entry, runs bool) fencing.Proof {
+	return proofOf(conf, n, entries, func(e fencing.Entry, a *fencing.Answer) {
+		switch {
+		case e.Code == fencing.CodeStatusOff && runs:
+			a.Detail = wrongMachine
+		case e.Code == fencing.CodeStatusOn, e.Code == fencing.CodeStatusOff:
+			a.Outcome, a.Detail = fencing.OutcomeWorks, e.Code.String()
+		case e.Code == fencing.CodeNotAsked:
+			a.Outcome = fencing.OutcomeUntold
+		}
+	})
+}
+
+// ProofOfFencing is what the result of ModeFence proves.
+func ProofOfFencing(conf *clusterconf.Config, n *clusterconf.Node, r fencing.Result) fencing.Proof {
+	p := proofOf(conf, n, r.Entries, func(e fencing.Entry, a *fencing.Answer) {
+		switch {
+		case e.Code == fencing.CodeSuccess, r.OK && e.Method == r.Entries[len(r.Entries)-1].Method: // "on" may fail
+			a.Outcome = fencing.OutcomeWorks
+		case strings.Contains(e.Detail, fenceagent.PrivilegesMissing.String()):
+			a.Outcome = fencing.OutcomeDenied
+		}
+	})
+	p.Final = true
+	return p
+}
+
+// proofOf makes a failure of each entry, and lets judge change it.
+func proofOf(conf *clusterconf.Config, n *clusterconf.Node, entries []fencing.Entry,
+	judge func(fencing.Entry, *fencing.Answer)) fencing.Proof {
+	p := fencing.Proof{Node: cluster.NodeID(n.ID), Sum: fencing.SumOf(conf, n)}
+	// How fence agents begin their lines, after the exit status.
+	prefix := regexp.MustCompile(`^exit status \d+: (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} [A-Z]+: )?`)
+	for _, e := range entries {
+		if e.Method >= len(n.Methods) {
+			continue
+		}
+		m := first(n.Methods, n.Methods[e.Method].Name)
+		a := fencing.Answer{Method: m.Name, Outcome: fencing.OutcomeFailed}
+		a.Detail = cmp.Or(prefix.ReplaceAllString(e.Detail, ""), e.Code.String())
+		if e.Device < len(m.Devices) {
+			if a.Device = m.Devices[e.Device].Name; e.Code != fencing.CodeSuccess && !HasStatus(conf, m.Devices[e.Device]) {
+				a.Outcome, a.Detail = fencing.OutcomeUntold, "fence_kdump has no status"
+			}
+		}
+		judge(e, &a)
+		p.Answers = append(p.Answers, a)
+	}
+	return p
+}

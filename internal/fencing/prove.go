@@ -1,0 +1,406 @@
+package fencing
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
+)
+
+// Fencing is proven before it is needed. The node that would fence a member asks that
+// member's devices for its status, and all nodes keep the result. See docs/adr/0065.
+
+const (
+	// proveEvery is how often a proof that worked is repeated, and ProofLife how long it
+	// counts. Ours: daily, and one may be missed.
+	proveEvery = 24 * time.Hour
+	ProofLife  = 2 * proveEvery
+	// The pause after a proof that failed doubles from reproveFirst to reproveMax. Ours.
+	reproveFirst = 10 * time.Second
+	reproveMax   = 10 * time.Minute
+	// maxProofs is how many nodes have a proof, and maxAnswers how long one is: 8 methods of 8 devices.
+	maxProofs  = 256
+	maxAnswers = 64
+)
+
+// Withheld is the Detail of a device that was not asked, because its last failure may have been a wrong password.
+const Withheld = "not asked again after a failure, because wrong passwords may lock the account"
+
+// Outcome is what a device has shown.
+type Outcome uint8
+
+// The outcomes.
+const (
+	// OutcomeUntold is that of an agent that cannot be asked about a node without harm.
+	OutcomeUntold Outcome = iota
+	// OutcomeWorks means that the device answers and knows the node, or has fenced it.
+	OutcomeWorks
+	OutcomeFailed
+	// OutcomeDenied means that a real fencing lacked the authority. No status disproves that.
+	OutcomeDenied
+)
+
+// Answer is what one device has said about a node. Method and Device are names in cluster.conf.
+type Answer struct {
+	Method  string  `json:"method"`
+	Device  string  `json:"device"`
+	Outcome Outcome `json:"outcome"`
+	Detail  string  `json:"detail"`
+}
+
+// Failed reports whether the device would not fence the node.
+func (a Answer) Failed() bool { return a.Outcome >= OutcomeFailed }
+
+// Proof is what the devices of a node have said last. As an event it is a result of
+// this node, and the core fills in By, Time and Since.
+type Proof struct {
+	// By has asked about Node.
+	Node cluster.NodeID `json:"node"`
+	By   cluster.NodeID `json:"by"`
+	// Sum is SumOf the node in the configuration that was used.
+	Sum uint64 `json:"sum"`
+	// Time is when it ended. Since is when the proofs began to fail, or to work.
+	Time  time.Time `json:"time"`
+	Since time.Time `json:"since"`
+	// Final marks a real fencing, or the check of a person who insists.
+	Final bool `json:"final,omitempty"`
+	// Answers end for each method at the first device that does not work.
+	Answers []Answer `json:"answers"`
+}
+
+// Proofs outlive the daemons. As an action, the shell saves them on disk; as an event, they are what was saved.
+type Proofs []Proof
+
+func (Proof) event()   {}
+func (Proofs) event()  {}
+func (Proofs) action() {}
+
+// Works reports whether all devices of some method work.
+func (p Proof) Works() bool {
+	return slices.ContainsFunc(p.Answers, func(a Answer) bool {
+		return !slices.ContainsFunc(p.Answers, func(o Answer) bool { return o.Method == a.Method && o.Outcome != OutcomeWorks })
+	})
+}
+
+// Failure returns the first device that failed, or nil.
+func (p Proof) Failure() *Answer {
+	if i := slices.IndexFunc(p.Answers, Answer.Failed); i >= 0 {
+		return &p.Answers[i]
+	}
+	return nil
+}
+
+// SumOf is the fingerprint of all that cluster.conf says about fencing a node. A secret counts with
+// the 16 bits of Login.Password. What a password script prints does not count.
+func SumOf(c *clusterconf.Config, n *clusterconf.Node) uint64 {
+	text := fmt.Appendf(nil, "%q %q", c.Name, n.Name)
+	for _, m := range n.Methods {
+		text = fmt.Appendf(text, " method %q", m.Name)
+		for _, d := range m.Devices {
+			text = fmt.Appendf(text, " device %q", d.Name)
+			args := d.Args
+			if fd := c.FenceDevice(d.Name); fd != nil {
+				text, args = fmt.Appendf(text, " %q", fd.Agent), slices.Concat(args, fd.Args)
+			}
+			for _, a := range args {
+				if a.Secret() {
+					sum := sha256.Sum256([]byte(a.Value))
+					a.Value = string(sum[:2])
+				}
+				text = fmt.Appendf(text, " %s=%q", a.Name, a.Value)
+			}
+		}
+	}
+	sum := sha256.Sum256(text)
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+func (all Proofs) find(id cluster.NodeID) *Proof {
+	if i := slices.IndexFunc(all, func(p Proof) bool { return p.Node == id }); i >= 0 {
+		return &all[i]
+	}
+	return nil
+}
+
+// put keeps a proof unless a later one of its node is known. It reports whether it did.
+func (all *Proofs) put(p Proof) bool {
+	if !all.lacks(p) {
+		return false
+	}
+	*all = append(slices.DeleteFunc(*all, func(o Proof) bool { return o.Node == p.Node }), p)
+	*all = (*all)[max(0, len(*all)-maxProofs):]
+	return true
+}
+
+func (all Proofs) lacks(p Proof) bool {
+	old := all.find(p.Node)
+	return old == nil || p.Time.After(old.Time)
+}
+
+// applyProof takes a new proof, or with cmd.on one that an earlier daemon has saved.
+func (s *state) applyProof(cmd command) {
+	p, old := cmd.proof, s.proofs.find(cmd.proof.Node)
+	switch {
+	case cmd.on:
+	case s.victim(p.Node) != nil && !p.Final:
+		return // it failed meanwhile, so "off" was no wrong answer
+	case old != nil && old.Sum == p.Sum && !p.Works() && p.Failure() == nil:
+		return // it says nothing
+	case old != nil:
+		if p.Time = later(p.Time, old.Time.Add(1)); old.Sum == p.Sum {
+			p.inherit(*old)
+		}
+	}
+	s.proofs.put(p)
+}
+
+// inherit keeps the failures of the proof before that this one does not disprove.
+func (p *Proof) inherit(old Proof) {
+	p.Answers = slices.Clone(p.Answers)
+	for i, a := range p.Answers {
+		for _, o := range old.Answers {
+			unasked := a.Outcome == OutcomeUntold || a.Detail == Withheld
+			if o.Method == a.Method && o.Device == a.Device && (o.Failed() && unasked || o.Outcome == OutcomeDenied && !p.Final) {
+				p.Answers[i] = o
+			}
+		}
+	}
+	if (p.Failure() == nil) == (old.Failure() == nil) {
+		p.Since = old.Since
+	}
+}
+
+// proving is what this node does about proofs.
+type proving struct {
+	saved Proofs // on its disk
+	tries map[cluster.NodeID]try
+}
+
+// try is the last time that this node asked about another.
+type try struct {
+	cause    cause
+	at       time.Time
+	failures int // in a row; one without a result yet counts
+}
+
+// cause is all that calls for a new proof when it changes.
+type cause struct {
+	sum      uint64
+	instance uint32 // of the node's daemon
+	refusals int
+}
+
+func (c *Core) causeOf(n Node) cause {
+	x := cause{sum: n.Sum, refusals: len(c.st.refusals)}
+	if m := c.st.member(n.ID); m != nil {
+		x.instance = m.instance
+	}
+	return x
+}
+
+// fencer returns the node that would be the master if a member failed, or 0. The only
+// node of a cluster has to stand in for it.
+func (c *Core) fencer(id cluster.NodeID) cluster.NodeID {
+	for _, m := range c.st.domain {
+		if m.complete && (m.node != id || len(c.cfg.Nodes) == 1) {
+			return m.node
+		}
+	}
+	return 0
+}
+
+// MayProve reports whether this node may ask devices now: nobody is to be fenced, or is suspected.
+func (c *Core) MayProve() bool {
+	return c.cfg.Prove && c.MayTellProof() == nil && c.mine() != nil && len(c.st.victims) == 0 && len(c.early.suspects) == 0
+}
+
+// NextProof returns the node that this one is to prove next, and when. The node is 0 if there is none.
+func (c *Core) NextProof() (next cluster.NodeID, due time.Time) {
+	for _, n := range c.cfg.Nodes {
+		if !n.Methods || c.st.member(n.ID) == nil || c.fencer(n.ID) != c.self.Node {
+			continue
+		}
+		t := c.proving.tries[n.ID]
+		at := t.at.Add(proveEvery)
+		switch {
+		case t.cause != c.causeOf(n) || t.at.After(c.now):
+			return n.ID, time.Time{}
+		case t.failures > 0:
+			at = t.at.Add(min(reproveFirst<<min(t.failures-1, 16), reproveMax))
+		}
+		if next == 0 || at.Before(due) {
+			next, due = n.ID, at
+		}
+	}
+	return next, due
+}
+
+// Proving is the event that this node begins to ask about a node. A Proof may follow.
+type Proving struct{ Node cluster.NodeID }
+
+func (Proving) event() {}
+
+func (c *Core) beginProof(id cluster.NodeID) {
+	t := try{c.causeOf(c.configured(id)), c.now, 1}
+	if old := c.proving.tries[id]; old.cause == t.cause {
+		t.failures += old.failures
+	}
+	c.proving.tries[id] = t
+}
+
+// configured returns a node of the configuration, or the zero Node.
+func (c *Core) configured(id cluster.NodeID) Node {
+	if i := slices.IndexFunc(c.cfg.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
+		return c.cfg.Nodes[i]
+	}
+	return Node{}
+}
+
+// MayTellProof says why the event Proof would come to nothing now; nil if it would not.
+func (c *Core) MayTellProof() error {
+	switch {
+	case !c.ready():
+		return errors.New("this node does not know the fence domain: see fence_tool ls")
+	case c.st.version < 3:
+		return errors.New("another node has an older release of haobox: update it")
+	}
+	return nil
+}
+
+// TellingProof reports whether a Proof of this node is on its way to all nodes.
+func (c *Core) TellingProof() bool { return c.sent.proofs > 0 }
+
+func (c *Core) tellProof(p Proof) {
+	if c.MayTellProof() != nil || len(p.Answers) == 0 {
+		return
+	}
+	p.By, p.Time, p.Since, p.Answers = c.self.Node, c.now, c.now, p.Answers[:min(len(p.Answers), maxAnswers)]
+	old := c.st.proofs.find(p.Node)
+	if c.own(p) && p.Failure() == nil && old != nil && old.Sum == p.Sum && old.Failure() == nil {
+		return // it must not take the place of a real one
+	}
+	c.sent.proofs++
+	c.send(command{kind: kindProof, proof: p})
+}
+
+// own reports whether a node has asked about itself, although another one would fence it.
+func (c *Core) own(p Proof) bool { return p.By == p.Node && len(c.cfg.Nodes) > 1 }
+
+// heardProof sees a new proof before the state takes it.
+func (c *Core) heardProof(from cluster.Member, p Proof) {
+	c.sent.proofs = max(c.sent.proofs-bit(from == c.self), 0)
+	if from != c.self || p.Final {
+		// The node that would fence has the last word, and fence_node may have hit another machine.
+		delete(c.proving.tries, p.Node)
+		return
+	}
+	n, failure, t := c.configured(p.Node), p.Failure(), c.proving.tries[p.Node]
+	if t.at, t.failures = c.now, max(t.failures, 1); p.Sum == n.Sum && c.st.victim(p.Node) == nil {
+		t.cause = c.causeOf(n)
+		t.failures *= bit(failure != nil)
+	}
+	c.proving.tries[p.Node] = t
+	old := c.st.proofs.find(p.Node)
+	switch {
+	case old != nil && old.Sum == p.Sum && (old.Failure() == nil) == (failure == nil):
+	case failure != nil:
+		c.log(slog.LevelWarn, "fence device %s does not work for %s: %s", failure.Device, c.name(p.Node), failure.Detail)
+	case p.Works():
+		c.log(slog.LevelInfo, "the fence devices answer for %s", c.name(p.Node))
+	}
+}
+
+// shareProofs saves the proofs that are newer than this node's, and offers those that are newer than the others'.
+func (c *Core) shareProofs() {
+	changed := false
+	for _, p := range c.st.proofs {
+		changed = c.proving.saved.put(p) || changed
+	}
+	if changed {
+		c.out = append(c.out, slices.Clone(c.proving.saved))
+	}
+	if c.sent.oldProofs || c.st.version < 3 {
+		return
+	}
+	c.sent.oldProofs = true
+	for _, p := range c.proving.saved {
+		if c.st.proofs.lacks(p) && c.configured(p.Node).Methods && len(p.Answers) <= maxAnswers {
+			c.send(command{kind: kindProof, on: true, proof: p})
+		}
+	}
+}
+
+// Standing says how far the fencing of a node is proven.
+type Standing struct {
+	Name string `json:"name"`
+	// Methods says that the node has a fence method, Member that it is in the fence domain.
+	Methods bool `json:"methods"`
+	Member  bool `json:"member"`
+	// Waits says why no proof comes by itself now. It is empty if one does.
+	Waits string `json:"waits,omitempty"`
+	// Proof is the last one, or nil, and By the name of the node that has asked.
+	Proof *Proof `json:"proof,omitempty"`
+	By    string `json:"by,omitempty"`
+	// Changed says that cluster.conf has changed since then, Old that it is older than
+	// ProofLife, and Own that the node has only asked about itself.
+	Changed bool `json:"changed,omitempty"`
+	Old     bool `json:"old,omitempty"`
+	Own     bool `json:"own,omitempty"`
+}
+
+// Proven reports whether the node can be fenced, as far as a proof shows it.
+func (s Standing) Proven() bool {
+	return s.Methods && s.Proof != nil && s.Proof.Works() && !s.Changed && !s.Old && !s.Own
+}
+
+// Standings returns those of all nodes of the configuration, at a time.
+func (c *Core) Standings(now time.Time) (all []Standing) {
+	for _, n := range c.cfg.Nodes {
+		s := Standing{Name: n.Name, Methods: n.Methods, Member: c.st.member(n.ID) != nil}
+		switch err := c.MayTellProof(); {
+		case err != nil:
+			s.Waits = err.Error()
+		case !c.cfg.Prove:
+			s.Waits = `cluster.conf has fence_proof="0"`
+		case len(c.st.victims) > 0:
+			s.Waits = "a node is to be fenced first"
+		case c.fencer(n.ID) == 0:
+			s.Waits = "no other node is in the fence domain"
+		}
+		if p := c.st.proofs.find(n.ID); p != nil {
+			s.Proof, s.By, s.Changed, s.Old, s.Own = new(*p), c.name(p.By), p.Sum != n.Sum, now.Sub(p.Time) > ProofLife, c.own(*p)
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+func (e *encoder) proof(p Proof) {
+	e.Node(p.Node)
+	e.Node(p.By)
+	e.U64(p.Sum)
+	e.time(p.Time)
+	e.time(p.Since)
+	e.Bool(p.Final)
+	e.Count(len(p.Answers))
+	for _, a := range p.Answers {
+		e.Text(a.Method)
+		e.Text(a.Device)
+		e.U8(uint8(a.Outcome))
+		e.Text(a.Detail)
+	}
+}
+
+func (d *decoder) proof() Proof {
+	p := Proof{Node: d.Node(), By: d.Node(), Sum: d.U64(), Time: d.time(), Since: d.time(), Final: d.Bool()}
+	for range d.Count(maxAnswers, 7) {
+		p.Answers = append(p.Answers, Answer{d.Text(), d.Text(), Outcome(d.U8()), d.Text()})
+	}
+	return p
+}
