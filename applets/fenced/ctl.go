@@ -75,6 +75,8 @@ func (m *machine) publish() {
 func (m *machine) serve() {
 	m.d.HandleFunc("GET /v1/nodes", m.reply(func() any { return m.Core().Nodes() }))
 	m.d.HandleFunc("GET /v1/domain", m.reply(func() any { return m.Core().Info() }))
+	m.d.HandleFunc("GET /v1/proofs", m.reply(func() any { return m.Core().Standings(m.Now()) }))
+	m.d.HandleFunc("POST /v1/proofs", ctl.Take(m.takeProof))
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)
 	m.d.HandleFunc("GET /v1/events", m.events)
 	m.d.HandleFunc("GET /v1/history", m.historyOf)

@@ -26,7 +26,7 @@ type savedDecision struct {
 	fencing.Decision
 }
 
-// saving orders the writes of decisionFile, which happen outside of the loop. last is
+// saving orders the writes of a file, which happen outside of the loop. last is
 // closed when all that have begun are over, next when one more is.
 type saving struct{ last, next chan struct{} }
 
@@ -48,8 +48,13 @@ func (m *machine) recall() {
 
 // remember saves a decision.
 func (m *machine) remember(x fencing.Decision) {
-	w, saved := m.saving, savedDecision{m.d.Conf().Name, x}
-	m.saving = saving{last: w.next, next: make(chan struct{})}
+	m.write(&m.saving, decisionFile, savedDecision{m.d.Conf().Name, x}, "whether fencing is disarmed")
+}
+
+// write saves a value in a file, after the writes that have begun. what says what it tells.
+func (m *machine) write(order *saving, file string, saved any, what string) {
+	w := *order
+	*order = saving{last: w.next, next: make(chan struct{})}
 	go func() {
 		defer close(w.next)
 		if w.last != nil {
@@ -57,11 +62,11 @@ func (m *machine) remember(x fencing.Decision) {
 		}
 		text, err := json.Marshal(saved)
 		if err == nil {
-			_ = m.d.Env.FS.MkdirAll(path.Dir(decisionFile), 0o755) // the write says what is wrong
-			err = m.d.Env.FS.WriteFile(decisionFile, text, 0o644)
+			_ = m.d.Env.FS.MkdirAll(path.Dir(file), 0o755) // the write says what is wrong
+			err = m.d.Env.FS.WriteFile(file, text, 0o644)
 		}
 		if err != nil {
-			m.d.Warnf("after a restart, this node will not know whether fencing is disarmed: %v", err)
+			m.d.Warnf("after a restart, this node will not know %s: %v", what, err)
 		}
 	}()
 }

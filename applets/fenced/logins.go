@@ -63,10 +63,14 @@ func (m *machine) guard(ctx context.Context, c *smapi.Client, login func() error
 	return err
 }
 
-// accepted tells all nodes that an agent has logged in, so that subscriptions go on.
+// accepted tells all nodes that an agent has logged in, so that subscriptions and proofs go on.
 func (m *machine) accepted(agent method.Start) {
+	password := wiring.AccountOf(agent)
 	if clients := wiring.SMAPIClients(m.ctx, m.agents, agent); len(clients) > 0 {
-		m.endTurn(fencing.LoginEnded{Login: fencing.Login{Password: wiring.PasswordOf(clients[0])}, Verdict: fencing.VerdictAccepted})
+		password = wiring.PasswordOf(clients[0])
+	}
+	if password != "" {
+		m.endTurn(fencing.LoginEnded{Login: fencing.Login{Password: password}, Verdict: fencing.VerdictAccepted})
 	}
 }
 

@@ -62,6 +62,7 @@ type machine struct {
 	keep     chan []cluster.NodeID
 	kept     chan struct{} // closed when all of keep was taken
 	saving   saving
+	proofs   saving // of proofFile
 	// unsubscribe ends the subscriptions to z/VM; nil before the first ones.
 	unsubscribe context.CancelFunc
 	zvmDevices  []*zvmDevice
@@ -106,7 +107,9 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 		return err
 	}
 	m.saving.next, m.turns = make(chan struct{}), map[int]chan<- fencing.MayLogin{}
+	m.proofs.next = make(chan struct{})
 	m.recall()
+	m.recallProofs()
 	go m.keepDomain()
 	m.subscribe(d.Conf())
 	d.OnReload(func(c *clusterconf.Config) {
@@ -306,6 +309,8 @@ func (m *machine) Do(a fencing.Action) {
 		m.override(a.Open)
 	case fencing.Decision:
 		m.remember(a)
+	case fencing.Proofs:
+		m.write(&m.proofs, proofFile, a, "how far fencing is proven")
 	case fencing.MayLogin:
 		m.giveTurn(a)
 	case fencing.StopCheck:

@@ -6,9 +6,7 @@
 package fencetools
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,7 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/platform"
@@ -52,6 +50,8 @@ const (
 	logFile = "/var/log/cluster/fence_check.log"
 	// callLimit bounds each question to the cluster, in all commands of this package.
 	callLimit = 10 * time.Second
+	// checkLimit bounds a whole run of fence_check. Ours: less than the 10 minutes that luci waits for it.
+	checkLimit = 9 * time.Minute
 )
 
 const checkHelp = `Usage:
@@ -76,7 +76,7 @@ type checkCmd struct {
 	noLog, verbose, shown, forced bool
 	file                          string
 	out                           io.Writer
-	proofs                        []conga.Proof
+	unkept                        bool // fenced has not taken a result
 	passwords                     wiring.Passwords
 }
 
@@ -128,6 +128,8 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 		return applet.Exitf(checkExitError, "fence_check: %w", err)
 	}
 	defer release()
+	ctx, cancel := context.WithTimeout(ctx, checkLimit)
+	defer cancel()
 	return t.checkNodes(ctx)
 }
 
@@ -145,22 +147,26 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 		if err := t.check(ctx, conf); err != nil {
 			return err
 		}
+		proof := method.ProofOfStatus(conf, &n, nil, false)
 		for m := range min(len(n.Methods), method.MaxMethods) {
 			if !tells(n.Methods[m]) && slices.ContainsFunc(n.Methods, tells) {
 				t.print("Testing %s method %d: skipped, fence_kdump has no status", n.Name, m+1)
 				continue
 			}
-			ok := t.test(ctx, conf, n.Name, m+1)
+			ok := t.test(ctx, conf, &n, m+1, &proof)
 			failed = failed || !ok
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				return t.unable(checkExitError, fmt.Sprintf("the devices have not all answered within %v", checkLimit))
+			}
 			if ctx.Err() != nil {
 				return t.unable(checkExitError, "interrupted")
 			}
 		}
+		t.keep(ctx, proof)
 		if len(n.Methods) == 0 && t.verbose {
 			t.print("Node %s has no method", n.Name)
 		}
 	}
-	t.keepProofs()
 	if failed {
 		return applet.Exit(checkExitFailed)
 	}
@@ -223,24 +229,28 @@ func (t *checkCmd) check(ctx context.Context, conf *clusterconf.Config) error {
 	return nil
 }
 
-// test asks one method of a node.
-func (t *checkCmd) test(ctx context.Context, conf *clusterconf.Config, node string, m int) bool {
-	run, actions, err := method.New(t.env.Clock.Now(), method.ModeStatus, conf, node, method.Options{Method: m})
+// test asks method m of a node, from 1, and adds the answers to a proof.
+func (t *checkCmd) test(ctx context.Context, conf *clusterconf.Config, n *clusterconf.Node, m int, proof *fencing.Proof) bool {
+	run, actions, err := method.New(t.env.Clock.Now(), method.ModeStatus, conf, n.Name, method.Options{Method: m})
 	if err != nil {
 		return false
 	}
-	done := wiring.FenceRunner{Env: t.env, Passwords: &t.passwords}.All(ctx, run, actions)
-	t.note(conf.Node(node), m-1, done.Result.Entries)
-	if done.Result.OK {
-		t.print("Testing %s method %d: success", node, m)
+	ran := t.runs(ctx, n)
+	entries := wiring.FenceRunner{Env: t.env, Passwords: &t.passwords}.All(ctx, run, actions).Result.Entries
+	p := method.ProofOfStatus(conf, n, entries, ran && t.runs(ctx, n))
+	if proof.Answers = append(proof.Answers, p.Answers...); p.Works() {
+		t.print("Testing %s method %d: success", n.Name, m)
 		return true
 	}
-	t.print("Testing %s method %d: FAILED", node, m)
-	for _, e := range done.Result.Entries {
-		if e.Code == fencing.CodeStatusOn || e.Code == fencing.CodeStatusOff {
+	t.print("Testing %s method %d: FAILED", n.Name, m)
+	for i, e := range entries {
+		if p.Answers[i].Outcome == fencing.OutcomeWorks {
 			continue
 		}
-		t.print("status %s", e.Line(node))
+		t.print("status %s", e.Line(n.Name))
+		if e.Code == fencing.CodeStatusOff {
+			e.Detail = p.Answers[i].Detail
+		}
 		if e.Detail != "" {
 			t.print("agent says: %s", e.Detail)
 		}
@@ -253,25 +263,27 @@ func (t *checkCmd) test(ctx context.Context, conf *clusterconf.Config, node stri
 	return false
 }
 
-// note remembers what the devices of a node's method answered; m counts from 0.
-func (t *checkCmd) note(n *clusterconf.Node, m int, entries []fencing.Entry) {
-	devices := n.Methods[m].Devices
-	for _, e := range entries {
-		if e.Device >= 0 && e.Device < len(devices) {
-			t.proofs = append(t.proofs, conga.Proof{Time: t.env.Clock.Now(), Node: n.Name, Method: n.Methods[m].Name, Device: devices[e.Device].Name,
-				OK: e.Code == fencing.CodeStatusOn || e.Code == fencing.CodeStatusOff, Detail: cmp.Or(e.Detail, e.Code.String())})
-		}
+// runs reports whether fenced has a node as a member.
+func (t *checkCmd) runs(ctx context.Context, n *clusterconf.Node) bool {
+	var in fencing.Info
+	return fencedClient(t.env).Do(ctx, "GET", "/v1/domain", nil, &in) == nil &&
+		slices.ContainsFunc(in.Nodes, func(x fencing.NodeInfo) bool { return x.Name == n.Name && x.Member })
+}
+
+// keep gives fenced the result for a node. A trial with -c proves nothing about the running cluster.
+func (t *checkCmd) keep(ctx context.Context, p fencing.Proof) {
+	if t.file != "" || t.unkept || len(p.Answers) == 0 {
+		return
+	}
+	p.Final = t.passwords.Insist
+	if err := fencedClient(t.env).Do(ctx, "POST", "/v1/proofs", wiring.ProofRequest{Proof: p, Wait: true}, nil); err != nil {
+		t.unkept = true
+		fmt.Fprintf(t.env.Stderr, "fence_check: warning: haobox status and luci will not show this result: %v\n", err)
 	}
 }
 
-// keepProofs saves the result for luci. A trial with -c proves nothing about the
-// running cluster.
-func (t *checkCmd) keepProofs() {
-	if t.file != "" {
-		return
-	}
-	text, _ := json.Marshal(t.proofs) // it has nothing that cannot be encoded
-	if err := cmp.Or(t.env.FS.MkdirAll(path.Dir(conga.ProofFile), 0o755), t.env.FS.WriteFile(conga.ProofFile, text, 0o600)); err != nil {
-		fmt.Fprintf(t.env.Stderr, "fence_check: warning: luci will not show this result: %v\n", err)
-	}
+func fencedClient(env platform.Env) *ctl.Client {
+	c := daemon.Client(env, "fenced")
+	c.Limit = callLimit
+	return c
 }

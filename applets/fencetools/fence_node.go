@@ -114,6 +114,10 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 	if done.Result.OK && ring != 0 {
 		t.external(ctx, cluster.NodeID(victim.ID), ring)
 	}
+	if victim != nil && t.tell && t.mode == method.ModeFence && ctx.Err() == nil {
+		proof := wiring.ProofRequest{Proof: method.ProofOfFencing(conf, victim, done.Result)}
+		_ = fencedClient(env).Do(ctx, "POST", "/v1/proofs", proof, nil) // without fenced, nobody keeps proofs
+	}
 	return t.report(done)
 }
 

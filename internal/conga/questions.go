@@ -3,7 +3,6 @@ package conga
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"time"
 
@@ -112,9 +111,6 @@ func (c *Client) FenceHistory(ctx context.Context) (ops []fencing.Op, err error)
 	return ops, err
 }
 
-// ProofFile holds the Proofs of the last fence_check on a node, as a JSON array.
-const ProofFile = "/var/lib/haobox/fence_check.json"
-
 // Proof says whether a fence device answered for a node. Method and Device are
 // names in cluster.conf; Detail is the answer, or what went wrong.
 type Proof struct {
@@ -126,7 +122,7 @@ type Proof struct {
 	Detail string    `json:"detail"`
 }
 
-// FenceProofs returns the result of the last fence_check that ran on this node.
+// FenceProofs returns what the devices have answered last, with the configuration that runs now.
 func (c *Client) FenceProofs(ctx context.Context) (proofs []Proof, err error) {
 	err = c.askJSON(ctx, &proofs, "fence_proofs")
 	return proofs, err
@@ -139,20 +135,6 @@ func (c *Client) CheckFencing(ctx context.Context) ([]Proof, error) {
 		return nil, err
 	}
 	return c.FenceProofs(ctx)
-}
-
-// NewestProofs keeps the latest proof of each node, method and device.
-func NewestProofs(lists ...[]Proof) (out []Proof) {
-	index := map[[3]string]int{}
-	for _, p := range slices.Concat(lists...) {
-		key := [3]string{p.Node, p.Method, p.Device}
-		if i, seen := index[key]; !seen {
-			index[key], out = len(out), append(out, p)
-		} else if p.Time.After(out[i].Time) {
-			out[i] = p
-		}
-	}
-	return out
 }
 
 // LogLine is a line that a cluster daemon logged.

@@ -223,16 +223,10 @@ func (r *request) methodsCard(node *xmldoc.Element) *card {
 	return c
 }
 
-// proofs returns the newest results of fence_check from all members.
+// proofs returns what the fence devices have answered. All members know the same.
 func (r *request) proofs() []conga.Proof {
-	lists := make([][]conga.Proof, len(r.state.peers))
-	inParallel(len(lists), func(i int) (err error) {
-		if p := r.state.peers[i]; r.state.member(p.Name) {
-			lists[i], err = ask(r, p, (*conga.Client).FenceProofs)
-		}
-		return err // a node that does not answer proves nothing
-	})
-	return conga.NewestProofs(lists...)
+	proofs, _ := ask(r, r.state.speaker, (*conga.Client).FenceProofs) // a node that does not answer proves nothing
+	return proofs
 }
 
 // proofCell is good only if the device has been proven for each of the nodes.
@@ -261,7 +255,7 @@ func (r *request) fencesPage() error {
 		table.add(r.link("fences", nameOf(d)), cell{Text: fenceType(d.Get("agent"))}, cell{Text: list(nodes)}, r.proofCell(proofs, nameOf(d), nodes...), cell{Buttons: r.rowButtons("fence", d)})
 	}
 	return r.show(&page{Title: "Fence Devices", Tab: "fences", Live: true, Cards: []*card{table, r.fenceHistory()},
-		Lead:    "A check asks each device for the status of each node. It switches nothing off.",
+		Lead:    "A check asks each device for the status of each node. It switches nothing off. The cluster also checks by itself.",
 		Buttons: append(r.only(mayRunNodes, button{Label: "Check Now", Post: r.url("fence-check")}), r.addButton("fence")...)})
 }
 

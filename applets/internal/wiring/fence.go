@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/platform"
 )
@@ -32,6 +33,13 @@ const (
 	// maxDetail bounds the line of an agent's output in the history.
 	maxDetail = 200
 )
+
+// ProofRequest is the body of POST /v1/proofs on fenced's control socket.
+type ProofRequest struct {
+	Proof fencing.Proof `json:"proof"`
+	// Wait delays the answer until all nodes have the proof.
+	Wait bool `json:"wait"`
+}
 
 // FenceRunner runs agents.
 type FenceRunner struct {
@@ -88,6 +96,10 @@ func executable(file string) error {
 // arguments, and its output is read to the end whatever it prints. The end of
 // ctx ends it.
 func (r FenceRunner) Run(ctx context.Context, s method.Start) method.Ended {
+	if p := r.Passwords; p != nil && AccountOf(s) != "" {
+		r.Passwords = nil
+		return p.foreign(ctx, s, func() method.Ended { return r.Run(ctx, s) })
+	}
 	ev := method.Ended{ID: s.ID, Exit: -1}
 	file, err := r.Find(s.Agent)
 	if err != nil {

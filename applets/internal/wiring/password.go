@@ -21,9 +21,15 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// turnWait is how long a check waits for fenced to give it a turn. Then it tries the
-// password anyway: checks must work on a broken cluster. Ours.
-const turnWait = 10 * time.Second
+const (
+	// turnWait is how long a check waits for fenced to give it a turn. Then it tries the
+	// password anyway: checks must work on a broken cluster. Ours.
+	turnWait = 10 * time.Second
+	// routineWait is how long fenced's own proof waits for a turn before it fails. Ours: many turns of 15 s.
+	routineWait = 5 * time.Minute
+	// tellLimit bounds the word to fenced about a login. Ours: less than fence_check_delay.
+	tellLimit = 2 * time.Second
+)
 
 // PasswordOf returns fencing.Login.Password for a client. It goes over the network, so it
 // has only 16 bits of a sum: too few to find the password by guessing.
@@ -60,6 +66,8 @@ type Passwords struct {
 	Fenced *ctl.Client
 	// Insist sends a password however often it was refused.
 	Insist bool
+	// Routine is for a check that no person has ordered. It never sends a password without a turn.
+	Routine bool
 
 	refused map[string]error // by password
 	tried   map[string]bool  // by password and addresses
@@ -83,16 +91,39 @@ func (p *Passwords) check(ctx context.Context, env platform.Env, s method.Start)
 	return p.refused[password]
 }
 
-// try logs in at the first address that answers, and returns a refusal.
-func (p *Passwords) try(ctx context.Context, password string, clients []*smapi.Client) (err error) {
+// turn waits for the turn to send a password.
+func (p *Passwords) turn(ctx context.Context, password string) (turn fencing.MayLogin, err error) {
 	want := fencing.WantLogin{Login: fencing.Login{Password: password}, Urge: fencing.UrgeCheck}
-	if p.Insist {
+	limit := turnWait
+	switch {
+	case p.Insist:
 		want.Urge = fencing.UrgeInsist
+	case p.Routine:
+		want.Urge, limit = fencing.UrgeRoutine, routineWait
 	}
-	wait, cancel := context.WithTimeout(ctx, turnWait)
-	defer cancel()
-	var turn fencing.MayLogin
-	if p.Fenced.Do(wait, "POST", "/v1/login", want, &turn) == nil && !turn.OK {
+	fenced := ctl.Client{Dial: p.Fenced.Dial, Limit: limit}
+	switch err := fenced.Do(ctx, "POST", "/v1/login", want, &turn); {
+	case err != nil && p.Routine:
+		return turn, fmt.Errorf("wait for the turn to log in: %w", err)
+	case err != nil:
+		turn.OK = true
+	}
+	return turn, nil
+}
+
+// tell ends a turn, also for a check that is being stopped.
+func (p *Passwords) tell(ctx context.Context, end fencing.LoginEnded) {
+	fenced := ctl.Client{Dial: p.Fenced.Dial, Limit: tellLimit}
+	_ = fenced.Do(context.WithoutCancel(ctx), "POST", "/v1/login-ended", end, nil) // without fenced there is nobody to tell
+}
+
+// try logs in at the first address that answers, and returns a refusal.
+func (p *Passwords) try(ctx context.Context, password string, clients []*smapi.Client) error {
+	turn, err := p.turn(ctx, password)
+	switch {
+	case err != nil:
+		return err
+	case !turn.OK:
 		return fmt.Errorf("%w; %s", zvm.ErrWithheld, zvm.PasswordAdvice)
 	}
 	end := fencing.LoginEnded{Login: fencing.Login{ID: turn.ID, Password: password}}
@@ -100,7 +131,7 @@ func (p *Passwords) try(ctx context.Context, password string, clients []*smapi.C
 		err = clients[i].CheckAuthentication(ctx)
 		end.Verdict = VerdictOf(err)
 	}
-	_ = p.Fenced.Do(ctx, "POST", "/v1/login-ended", end, nil) // without fenced there is nobody to tell
+	p.tell(ctx, end)
 	if end.Verdict != fencing.VerdictRefused {
 		return nil
 	}

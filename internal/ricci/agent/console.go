@@ -114,12 +114,30 @@ func (w *Worker) doctor(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
 	return asJSON(json.RawMessage(out))
 }
 
-func (w *Worker) fenceProofs(context.Context, ricci.Vars) (ricci.Vars, error) {
-	text, err := w.Env.FS.ReadFile(conga.ProofFile)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+func (w *Worker) fenceProofs(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	proofs, err := w.proofs(ctx)
+	if err != nil {
 		return nil, err
 	}
-	return asJSON(json.RawMessage(text))
+	return asJSON(proofs)
+}
+
+// proofs asks fenced for the answers that count.
+func (w *Worker) proofs(ctx context.Context) (proofs []conga.Proof, err error) {
+	var all []fencing.Standing
+	err = w.Node.Daemon("fenced").Do(ctx, "GET", "/v1/proofs", nil, &all)
+	for _, s := range all {
+		if s.Proof == nil || s.Changed {
+			continue
+		}
+		for _, a := range s.Proof.Answers {
+			if a.Failed() || a.Outcome == fencing.OutcomeWorks && !s.Old && !s.Own {
+				proofs = append(proofs, conga.Proof{Time: s.Proof.Time, Node: s.Name, Method: a.Method, Device: a.Device,
+					OK: !a.Failed(), Detail: a.Detail})
+			}
+		}
+	}
+	return proofs, err
 }
 
 // fenceCheck runs fence_check, also if this node is not the fence master. It
@@ -129,9 +147,12 @@ func (w *Worker) fenceCheck(ctx context.Context, _ ricci.Vars) (ricci.Vars, erro
 	if w.Node.Daemon("fenced").Do(ctx, "GET", "/v1/domain", nil, &domain) == nil && len(domain.Victims) > 0 {
 		return nil, errors.New("a node is being fenced, and a check could delay that; the fence history shows what the devices answer")
 	}
-	before, _ := w.Env.FS.ReadFile(conga.ProofFile)
-	err := w.Own(ctx, "fence_check", "-f")
-	if after, _ := w.Env.FS.ReadFile(conga.ProofFile); !slices.Equal(before, after) {
+	before, err := w.proofs(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("check the fence devices: fenced keeps the results: %w", err)
+	}
+	err = w.Own(ctx, "fence_check", "-f")
+	if after, _ := w.proofs(ctx); !slices.Equal(before, after) {
 		return nil, nil
 	}
 	return nil, err

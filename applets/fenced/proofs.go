@@ -1,0 +1,66 @@
+//go:build linux
+
+package fenced
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"net/http"
+	"time"
+
+	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/applets/internal/wiring"
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+)
+
+const (
+	// proofFile keeps the last proof of each node.
+	proofFile = "/var/lib/haobox/fence_proofs.json"
+	// toldEvery is how often a check's request looks whether its proof has reached all nodes. Ours.
+	toldEvery = 10 * time.Millisecond
+)
+
+// Question makes the machine a fenced.Prover.
+func (m *machine) Question(agent method.Start, ended func(method.Ended)) (kill func()) {
+	ctx, cancel := context.WithCancel(m.ctx)
+	runner := wiring.FenceRunner{Env: m.agents, Passwords: &wiring.Passwords{Fenced: daemon.Client(m.d.Env, name), Routine: true}}
+	go func() {
+		defer cancel()
+		e := runner.Question(ctx, agent)
+		m.d.Loop.Post(func() { ended(e) })
+	}()
+	return cancel
+}
+
+// recallProofs tells the core what an earlier daemon has saved.
+func (m *machine) recallProofs() {
+	var saved fencing.Proofs
+	text, err := m.d.Env.FS.ReadFile(proofFile)
+	if err == nil {
+		err = json.Unmarshal(text, &saved)
+	}
+	if err == nil {
+		m.Step(saved)
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		m.d.Warnf("read %s: %v; fencing has to be proven again", proofFile, err)
+	}
+}
+
+// takeProof serves fence_check and fence_node. For a check it answers when all nodes have
+// the proof, or after saveLimit. After fence_node the ring stands still, so nobody waits.
+func (m *machine) takeProof(ctx context.Context, in *wiring.ProofRequest) (any, error) {
+	var refused error
+	if err := m.in(ctx, func() { refused = m.Core().MayTellProof(); m.Step(in.Proof) }); err != nil {
+		return nil, err
+	}
+	for telling, left := in.Wait, saveLimit; telling && left > 0; left -= toldEvery {
+		if err := errors.Join(m.d.Env.Clock.Sleep(ctx, toldEvery), m.in(ctx, func() { telling = m.Core().TellingProof() })); err != nil {
+			return nil, err
+		}
+	}
+	return nil, ctl.Refuse(http.StatusConflict, refused)
+}

@@ -1,0 +1,128 @@
+//go:build linux
+
+// This file asks fence agents for the status where no person has ordered it: docs/adr/0065.
+
+package wiring
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// metadataLimit bounds an agent that is asked for its metadata. Ours: Python needs seconds on a busy machine.
+	metadataLimit = 30 * time.Second
+	// maxProgram is how many bytes of an agent's file are read, and maxMetadata how many of its metadata. Ours.
+	maxProgram  = 16 << 20
+	maxMetadata = 1 << 20
+)
+
+// Question is Run for the action status, but only if the agent is known to understand it: one that
+// ignores the action would switch a healthy node off. With monitor alone, it can fail but not prove.
+func (r FenceRunner) Question(ctx context.Context, s method.Start) method.Ended {
+	file, err := r.Find(s.Agent)
+	if err != nil || method.Ours(s.Agent) {
+		return r.Run(ctx, s)
+	}
+	declared, err := r.actions(ctx, file, s.Agent)
+	why := " does not declare the action status in its metadata, so it is not run"
+	switch {
+	case err != nil:
+		return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: err.Error()}
+	case slices.Contains(declared, "status"):
+		return r.Run(ctx, s)
+	case slices.Contains(declared, "monitor"):
+		s.Stdin = bytes.Replace(s.Stdin, []byte("\naction=status\n"), []byte("\naction=monitor\n"), 1)
+		if ev := r.Run(ctx, s); ev.Exit != 0 {
+			ev.Exit = 1 // 2 does not mean "off" here
+			return ev
+		}
+		why = " reaches the device, but has no action status that would show whether it knows the node"
+	}
+	return method.Ended{ID: s.ID, Exit: -1, Failure: method.NotAsked, Detail: path.Base(s.Agent) + why}
+}
+
+// actions returns those in an agent's metadata. A script may do its one job however it is called, so
+// the agent runs only if its file holds metadata, or uses the library of fence-agents, which prints them.
+func (r FenceRunner) actions(ctx context.Context, file, agent string) (names []string, err error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, nil // the sandbox may hide what haobox-agents.service can run
+	}
+	defer f.Close()
+	text, _ := io.ReadAll(io.LimitReader(f, maxProgram)) // a part can only lack the marks
+	if !bytes.Contains(text, []byte("<resource-agent")) && !bytes.Contains(text, []byte("\nfrom fencing import ")) {
+		return nil, nil
+	}
+	out := platform.Head{Limit: maxMetadata}
+	res, err := r.Env.Runner.Run(ctx, platform.Cmd{Path: file, Args: []string{agent, "-o", "metadata"},
+		Stdin: strings.NewReader("action=metadata\n"), Stdout: &out, Limit: metadataLimit, Grace: grace, Contained: true})
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("ask %s for its metadata: %w", agent, err)
+	case !res.OK():
+		return nil, fmt.Errorf(`%s does not print its metadata: run "%[1]s -o metadata" to see why`, agent)
+	}
+	// Not a parser: in a sandbox, the agent's warnings are mixed in.
+	for _, m := range regexp.MustCompile(`<action\s[^>]*\bname=["']([a-z]+)["']`).FindAllStringSubmatch(out.String(), -1) {
+		names = append(names, m[1])
+	}
+	return names, nil
+}
+
+// AccountOf returns fencing.Login.Password for an agent of others, with 16 bits of a sum as
+// PasswordOf has. It is "" if the agent gets no password.
+func AccountOf(s method.Start) string {
+	sum, has := sha256.New(), false
+	for line := range strings.Lines(string(s.Stdin)) {
+		name, _, _ := strings.Cut(line, "=")
+		secret := clusterconf.Password("fencedevice", name) || strings.Contains(name, "passw") // also a script
+		if has = has || secret; secret || slices.Contains([]string{"ip", "ipaddr", "login", "username"}, name) {
+			io.WriteString(sum, line)
+		}
+	}
+	if !has || method.Ours(s.Agent) {
+		return ""
+	}
+	return fmt.Sprintf("%s/%x", path.Base(s.Agent), sum.Sum(nil)[:2])
+}
+
+// foreign runs an agent of others that gets a password. Such agents have one text for a device that
+// is away and for one that refuses the login, so each failure but a time-out counts as a refusal.
+// That holds back only the routine: a person's check always runs.
+func (p *Passwords) foreign(ctx context.Context, s method.Start, run func() method.Ended) method.Ended {
+	end := fencing.LoginEnded{Login: fencing.Login{Password: AccountOf(s)}}
+	if p.Routine {
+		turn, err := p.turn(ctx, end.Password)
+		if err != nil {
+			return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: err.Error()}
+		}
+		if end.ID = turn.ID; !turn.OK {
+			return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: fencing.Withheld}
+		}
+	}
+	ev := run()
+	switch {
+	case ev.Failure != method.ExitedItself:
+	case ev.Exit == 0, ev.Exit == 2 && bytes.Contains(s.Stdin, []byte("\naction=status\n")):
+		end.Verdict = fencing.VerdictAccepted
+	case !strings.Contains(strings.ToLower(ev.Detail), "timed out"):
+		end.Verdict = fencing.VerdictRefused
+	}
+	p.tell(ctx, end)
+	return ev
+}
