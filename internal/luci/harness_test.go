@@ -58,7 +58,7 @@ func newTLS() *tls.Config {
 type machine struct {
 	*nodetest.Node
 	network *nodetest.Network
-	// zvm is nil in a cluster of one node.
+	// zvm is nil in a cluster without fence devices.
 	zvm *nodetest.ZVM
 }
 
@@ -194,7 +194,7 @@ func install(t *testing.T, conf string, names ...string) (all []machine) {
 		guests = append(guests, fmt.Sprint("G", i+1))
 	}
 	var zvm *nodetest.ZVM
-	if len(guests) > 1 {
+	if len(guests) > 0 {
 		zvm = w.StartZVM("me:fence-hush", guests...)
 		conf = strings.Replace(conf, `ipport="9"`, fmt.Sprintf("ipport=%q", zvm.Port), 1)
 	}
@@ -207,9 +207,15 @@ func install(t *testing.T, conf string, names ...string) (all []machine) {
 // run makes members of the nodes. The first one starts the services, because the guests
 // of the others are logged off.
 func run(all []machine) []machine {
-	for _, m := range all {
+	for i, m := range all {
+		if guest := fmt.Sprint("G", i+1); strings.Contains(m.Read(clusterconf.Path), `"`+guest+`"`) {
+			m.zvm.Logon(guest)
+		}
 		m.Join()
 		m.Run("haobox", "status", "--wait-for", "web=started")
+	}
+	for _, m := range all {
+		m.AwaitProofs()
 	}
 	return all
 }

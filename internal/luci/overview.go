@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/explain"
+	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/restree"
 )
 
@@ -134,6 +135,13 @@ func (s *snapshot) fencingTile(m *explain.Matrix) tile {
 			return tile{"Fencing", "Waiting", c.Name + " is not fenced yet", bad}
 		}
 		fenced += min(1, len(c.Fence))
+	}
+	if n := s.troubled(overview.KindFencingBroken); n > 0 {
+		return tile{"Fencing", "Failed", "for " + count(n, "node"), bad}
+	}
+	open := s.troubled(overview.KindFencingUnproven, overview.KindFencingChanged, overview.KindFencingOld)
+	if open > 0 && fenced == len(m.Columns) {
+		return tile{"Fencing", "Not proven", "for " + count(open, "node"), busy}
 	}
 	return tile{"Fencing", fraction(fenced, len(m.Columns)), "nodes have a fence method", either(fenced == len(m.Columns), bad)}
 }

@@ -114,10 +114,20 @@ func (s *snapshot) summarize(name string) {
 			unfenced = append(unfenced, n.Name)
 		}
 	}
-	if len(unfenced) > 0 && s.conf.Version > 0 {
+	if len(unfenced) > 0 && s.conf.Version > 0 && s.troubled(overview.KindFencingMissing) == 0 { // the daemons may not run
 		s.problem(busy, "There is no fencing for %s, so services cannot fail over from there. Add a fence device, then a fence method on each node's page.", list(unfenced))
 	}
 	slices.SortStableFunc(s.Problems, func(a, b notice) int { return cmp.Compare(b.Level.urgency(), a.Level.urgency()) })
+}
+
+// troubled counts the cluster's problems of some kinds.
+func (s *snapshot) troubled(kinds ...overview.Kind) (n int) {
+	for _, p := range s.status.Problems {
+		if slices.Contains(kinds, p.Kind) {
+			n++
+		}
+	}
+	return n
 }
 
 func (s *snapshot) problem(l level, format string, args ...any) {

@@ -113,14 +113,15 @@ func New(t testing.TB) *Network {
 type ZVM struct {
 	*os.Process
 	// Port is on 127.0.0.1, without TLS.
-	Port string
-	log  string
+	Port    string
+	log     string
+	network *Network
 }
 
 // StartZVM starts a z/VM with guests that are logged off. account is USER:PASSWORD.
 func (w *Network) StartZVM(account string, guests ...string) *ZVM {
 	w.t.Helper()
-	z, ready := &ZVM{log: w.dir + "/logoffs"}, w.dir+"/zvm.ready"
+	z, ready := &ZVM{log: w.dir + "/logoffs", network: w}, w.dir+"/zvm.ready"
 	cmd := &exec.Cmd{Path: w.binary, Env: []string{"HAOBOX_STORY=" + w.dir}, Args: []string{"smapid",
 		"--listen", "tcp:127.0.0.1:0", "--guests", strings.Join(guests, "=off,") + "=off", "--authorize", account,
 		"--ready-file", ready, "--control", w.dir + "/zvm.sock", "--logoff-delay", "0s", "--logon-delay", "0s",
@@ -135,6 +136,13 @@ func (w *Network) StartZVM(account string, guests ...string) *ZVM {
 		return z.Port != ""
 	})
 	return z
+}
+
+// Logon has a guest run. A member whose guest is logged off fails the proof of fencing.
+func (z *ZVM) Logon(guest string) {
+	w := z.network
+	w.t.Helper()
+	check(w.t, (&exec.Cmd{Path: w.binary, Args: []string{"smapid", "ctl", "--control", w.dir + "/zvm.sock", "guest", guest, "on"}}).Run())
 }
 
 // Logoffs returns the guests that were logged off, in their order.
@@ -257,6 +265,15 @@ func (n *Node) Join() {
 	cmd := n.Command(n.t.Context(), "systemctl", "start", "haobox-cluster.target")
 	cmd.Path = n.network.dir + "/bin/systemctl"
 	check(n.t, cmd.Run())
+}
+
+// AwaitProofs waits until this node knows of no proof of fencing that is under way.
+func (n *Node) AwaitProofs() {
+	n.t.Helper()
+	Eventually(n.t, func() string { return "the proofs of fencing on " + n.Name }, func() bool {
+		page, _ := n.Command(n.t.Context(), "haobox", "status").Output() // It fails for any problem.
+		return !strings.Contains(string(page), "a proof is under way")
+	})
 }
 
 // Read returns a file of the node, or "" if there is none.

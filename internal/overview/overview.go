@@ -26,6 +26,8 @@ type Facts struct {
 	Nodes   []fencing.NodeView
 	History []fencing.Op
 	Fenced  error
+	// Proofs is fenced's word on the fencing of each node. It is empty if fenced does not say.
+	Proofs []fencing.Standing
 	// Rivals is what the nodes found that starts resources outside the cluster.
 	Rivals []rgm.Finding
 }
@@ -60,7 +62,6 @@ func (l *Level) UnmarshalText(text []byte) error {
 	}
 	return nil
 }
-
 
 // Node is a row of the nodes.
 type Node struct {
@@ -128,6 +129,7 @@ func Judge(f Facts) *Page {
 		p.services(st)
 	}
 	p.fencing(f)
+	p.proofs(f)
 	p.rivals(f.Rivals)
 	slices.SortStableFunc(p.Problems, func(a, b Problem) int { return cmp.Compare(b.Level, a.Level) })
 	for _, x := range p.Problems {

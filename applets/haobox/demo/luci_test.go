@@ -180,6 +180,13 @@ func (v visit) repair() {
 	doc.Root.SetAttr("config_version", "2")
 	doc.Root.Child("fencedevices").Child("fencedevice").SetAttr("login", "CMANAGER")
 	v.check(n.Run(v.ctx, conga.SetConfig(doc, 1), conga.Activate(2)))
+	// ARCHIVE2 comes back with the old z/VM user, so it could not fence ARCHIVE1. luci would send it the file, too.
+	v.until("ARCHIVE2 is back", func() bool {
+		conn, err := net.Dial("tcp", fmt.Sprintf("%s32:%d", v.network, ricci.Port))
+		return err == nil && conn.Close() == nil &&
+			slices.ContainsFunc(n.status.Load().Nodes, func(x overview.Node) bool { return x.Name == "ARCHIVE2" && x.Fencing == "member" })
+	})
+	v.check(v.node(32).Run(v.ctx, conga.SetConfig(doc, 1), conga.Activate(2)))
 	v.until("ARCHIVE has recovered", func() bool { return n.good() && n.status.Load().RunningVersion == 2 })
 }
 
@@ -195,8 +202,9 @@ func (v visit) create() {
 		return p.Done
 	})
 	v.until("both nodes are members of the fence domain", func() bool {
-		nodes := one.status.Load().Nodes
-		return one.good() && len(nodes) == 2 && !slices.ContainsFunc(nodes, func(n overview.Node) bool { return n.Fencing != "member" })
+		s := one.status.Load()
+		other := slices.ContainsFunc(s.Problems, func(p overview.Problem) bool { return p.Kind != overview.KindFencingMissing })
+		return !other && len(s.Nodes) == 2 && !slices.ContainsFunc(s.Nodes, func(n overview.Node) bool { return n.Fencing != "member" })
 	})
 	if got, err := two.Key(v.ctx); !slices.Equal(got, key) {
 		v.Errorf("CNODE2 has another key: %v", err)

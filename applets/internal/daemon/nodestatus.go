@@ -109,5 +109,8 @@ func Facts(ctx context.Context, env platform.Env, limit time.Duration) (f overvi
 	if f.Fenced == nil {
 		f.Fenced = fenced.Do(ctx, "GET", "/v1/history", nil, &f.History)
 	}
+	if f.Fenced == nil {
+		_ = fenced.Do(ctx, "GET", "/v1/proofs", nil, &f.Proofs) // an older fenced has none, and nothing is proven then
+	}
 	return f, err
 }
