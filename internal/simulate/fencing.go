@@ -335,6 +335,16 @@ func (d *fdaemon) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 	return d.h.program(a, ended)
 }
 
+// Question runs an agent for a proof. It must only ask, and not beside this daemon's fencing.
+func (d *fdaemon) Question(a method.Start, ended func(method.Ended)) (kill func()) {
+	w := d.h.w
+	w.count("proofs")
+	if input(a.Agent, string(a.Stdin)).Action != fenceagent.Status || len(d.Core().Info().Victims) > 0 {
+		w.violation("harmless proof", "the proof of %s by %s is no question, or is in the way of fencing", a.Victim, d.h.name)
+	}
+	return d.h.program(a, ended)
+}
+
 // Ask asks rgmanager of the same host. What qdiskd says comes by Publish.
 func (d *fdaemon) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()) {
 	p := d.h.proc

@@ -45,7 +45,7 @@ func storiesWith(t *testing.T, many, few uint64, of func(uint64) Story, what ...
 // TestStories runs the stories of many seeds.
 func TestStories(t *testing.T) {
 	t.Parallel()
-	storiesWith(t, 20_000, 400, StoryOf, "pauses", "looks", "fenced", "overrides", "races")
+	storiesWith(t, 20_000, 400, StoryOf, "pauses", "looks", "proofs", "fenced", "overrides", "races")
 }
 
 // TestStories_Disk runs stories with a quorum disk beside fenced, some with services
