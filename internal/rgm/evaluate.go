@@ -61,7 +61,7 @@ func (s *state) considerWith(r *record, l *load) {
 	}
 	if !s.canDepend(r) {
 		s.log(s.lowest(), LevelDebug, r, "Skipping RG %s: Dependency missing", r.Name)
-		s.decide(Decision{Service: r.Name, From: Stopped, To: Stopped, Why: "needs " + p.Depend + ", which is not started"})
+		s.decide(Decision{Service: r.Name, From: Stopped, To: Stopped, Why: s.whyNeeds(r)})
 		return
 	}
 	if !s.awaitConfig(r) {
@@ -272,7 +272,7 @@ func (s *state) stopIfUnwanted(r *record) bool {
 		return true
 	case !s.frozen(r) && !s.dependOK(r) && !(p.DependSoft && (s.policy.Central || s.version >= 4)):
 		s.log(r.Owner, LevelWarning, r, "Stopping service %s: Dependency missing", r.Name)
-		s.cause = "needs " + p.Depend + ", which is not started"
+		s.cause = s.whyNeeds(r)
 		s.decide(Decision{Service: r.Name, From: r.State, To: Stopping, Why: s.cause})
 		s.stop(r, thenEvaluate, Stopping)
 		return true

@@ -22,13 +22,14 @@ type joining struct {
 	life        uint32    // counts the attempts to join
 	initialized bool      // every service was stopped or adopted once
 	readyAt     time.Time // when phaseReady began
+	elders      []node    // the other working members then
 }
 
 // advanceJoin takes this node through the phases of joining as far as it can go now.
 func (c *Core) advanceJoin() {
 	if me := c.me(); me != nil && me.Joined && me.Life == c.join.life && c.join.phase == phaseJoining {
 		c.join.phase = phaseReady
-		c.join.readyAt = c.now
+		c.join.readyAt, c.join.elders = c.now, c.st.others(c.self.Node)
 	} else if c.join.phase == phaseReady && (me == nil || !me.Joined) {
 		c.join.phase = phaseWait
 	}

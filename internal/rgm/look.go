@@ -150,7 +150,7 @@ func (s *state) looked(r *record) {
 	case !r.Known && len(s.unknownNodes()) > 0:
 		s.exhausted(r, FencePending, "it is not known whether it runs on "+s.names(s.unknownNodes()), nil)
 	case !s.canDepend(r):
-		s.exhausted(r, Depend, "needs "+s.pol(r).Depend+", which is not started", nil)
+		s.exhausted(r, Depend, s.whyNeeds(r), nil)
 	case s.usable(n) && s.may(r, target) == placement.Fits:
 		s.startOn(r, target, "no other member runs it")
 	default:

@@ -101,7 +101,7 @@ func (s *state) nodeDown(n *node) {
 			s.answer(r, Fail)
 		}
 		if r.Owner == n.ID && s.ownerLost(r) {
-			s.decide(Decision{Service: r.Name, From: r.State, To: r.State, Node: 0, Why: "waits until " + n.Name + " is known to be off"})
+			s.decide(Decision{Service: r.Name, From: r.State, To: r.State, Node: 0, Why: whyOwnerGone(n.Name)})
 		}
 	}
 	s.evaluate(n.ID, false)

@@ -57,7 +57,7 @@ func (s *state) recover(r *record, owner cluster.NodeID) {
 	case !s.canDepend(r):
 		s.log(owner, LevelInfo, r, "Dependency for %s missing during recovery; marking as stopped", r.Name)
 		s.set(r, func() { r.State = Stopped })
-		s.decide(Decision{Service: r.Name, From: Recover, To: Stopped, Why: "needs " + p.Depend + ", which is not started"})
+		s.decide(Decision{Service: r.Name, From: Recover, To: Stopped, Why: s.whyNeeds(r)})
 		s.answer(r, Depend)
 	case policy == recoverRelocate:
 		r.RestartTimes = nil
@@ -120,7 +120,6 @@ func (s *state) disablesAfterStart(r *record) bool {
 // walk starts a service on the next node that is left: the preferred one, then
 // the best. When none is left a relocation goes back to where it began.
 func (s *state) walk(r *record) {
-	p := s.pol(r)
 	r.Then = thenRelocate
 	switch {
 	case r.Removed:
@@ -130,7 +129,7 @@ func (s *state) walk(r *record) {
 		s.exhausted(r, Again, "services are locked", nil)
 		return
 	case !s.canDepend(r):
-		s.exhausted(r, Depend, "needs "+p.Depend+", which is not started", nil)
+		s.exhausted(r, Depend, s.whyNeeds(r), nil)
 		return
 	}
 	if r.Origin != 0 && !slices.Contains(r.Tried, r.Origin) && !r.Home {

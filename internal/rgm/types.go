@@ -248,6 +248,8 @@ type Status struct {
 	Current bool
 	Quorate bool
 	Locked  bool
+	// Eldest says that this node has been a working member for longer than all others. Only Report sets it.
+	Eldest bool
 	// DisarmedUntil is in Unix seconds, 0 for armed; Disarmed says who wanted
 	// it, and why.
 	DisarmedUntil int64
@@ -270,6 +272,10 @@ type NodeStatus struct {
 	Leaving       bool
 	Standby       bool
 	ConfigVersion int
+	// Joining says that its rgmanager runs, but is not a working member. Strands says which
+	// service would stay down after its loss, "" for none. Only Report sets them.
+	Joining bool
+	Strands string
 }
 
 // ServiceStatus is a service in a Status.
@@ -291,6 +297,8 @@ type ServiceStatus struct {
 	Reason string `json:"reason,omitempty"`
 	// Heir is the node that starts it as soon as its owner is proven off; "" for none.
 	Heir string `json:"heir,omitempty"`
+	// Wait is what it waits for. Only Report sets it.
+	Wait Wait `json:"wait,omitzero"`
 }
 
 // Kept is a service that a process of rgmanager may have left running on this node,
