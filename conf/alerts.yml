@@ -118,3 +118,21 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.cluster }}: the quorum disk or a heuristic fails on {{ $labels.instance }}"}
+      # docs/problems.md has the kinds. Those that are left out here have a rule above.
+      - alert: NeedsAttention
+        expr: |
+          group by (cluster, kind, object) (
+            haobox_problem_since_seconds{level="bad",kind!~"no-quorum|disarmed|node-unfenced|service-failed|service-down|wait-.*"}
+            unless on (job, instance) haobox_quorate == 0)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $labels.kind }} {{ $labels.object }}"
+          description: "haobox status has the details and the remedy."
+      - alert: NoFailover
+        expr: max by (cluster) (min by (cluster, node) (haobox_can_lose)) == 0 and on (cluster) max by (cluster) (haobox_members) > 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}: for an hour, the loss of any node would have needed a person"
+          description: "haobox status says why."

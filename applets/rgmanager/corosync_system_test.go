@@ -217,7 +217,7 @@ func TestCorosync(t *testing.T) {
 		c.Nodes[1].WaitMembers(2)
 		n2.members(2)
 		// Nobody touches its service: unknown is not off.
-		n2.in("web", rgm.Started, 1)
+		n2.in("web", rgm.Recover, 1)
 		if a := n2.ask("relocate", "service:web", 2); a.Code != -13 {
 			t.Errorf("relocate from a node that is not known to be off: %+v", a)
 		}
@@ -263,7 +263,7 @@ func TestCorosync(t *testing.T) {
 		n1.kill(syscall.SIGKILL)
 		os.Remove(filepath.Join(n1.root, daemon.KeptFile)) // gone with the machine
 		n2.members(2)
-		n2.in("web", rgm.Started, 1)
+		n2.in("web", rgm.Recover, 1)
 		off()
 		n3.in("web", rgm.Started, 2)
 		if j := l.journal("web")[starts:]; !slices.Contains(j, "start n2") {
@@ -289,7 +289,7 @@ func TestCorosync(t *testing.T) {
 			return nil
 		})
 		n2.members(2)
-		n2.in("web", rgm.Started, 1) // which n2 cannot know
+		n2.in("web", rgm.Recover, 1) // n2 cannot know that it has stopped
 		off()
 		n3.in("web", rgm.Started, 2)
 		if a := n1.ask("enable", "service:web", 0); a.Code != -9 {

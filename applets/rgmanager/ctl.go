@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -94,13 +95,15 @@ func (m *machine) managing(ctx context.Context, f func() error) error {
 }
 
 // status is everything that clustat shows.
-func (m *machine) status(r *http.Request) (any, error) {
+func (m *machine) status(r *http.Request) (any, error) { return m.report(r.Context()) }
+
+func (m *machine) report(ctx context.Context) (*rgmctl.Status, error) {
 	var st rgm.Status
 	var e cluster.Engine
-	if err := m.managing(r.Context(), func() error { st, e = m.Core().Status(), m.engine; return nil }); err != nil {
+	if err := m.managing(ctx, func() error { st, e = m.Core().Report(), m.engine; return nil }); err != nil {
 		return nil, err
 	}
-	limit, cancel := context.WithTimeout(r.Context(), engineAnswer)
+	limit, cancel := context.WithTimeout(ctx, engineAnswer)
 	defer cancel()
 	es, err := e.Status(limit)
 	if err != nil {
@@ -108,7 +111,7 @@ func (m *machine) status(r *http.Request) (any, error) {
 	}
 	conf := m.d.Conf()
 	out := rgmctl.FromCluster(es, conf)
-	out.GroupMember, out.Locked, out.ConfigVersion = true, st.Locked, st.ConfigVersion
+	out.GroupMember, out.Locked, out.ConfigVersion, out.Eldest = true, st.Locked, st.ConfigVersion, st.Eldest
 	if st.DisarmedUntil != 0 {
 		out.DisarmedUntil, out.Disarmed = time.Unix(st.DisarmedUntil, 0).UTC(), st.Disarmed
 	}
@@ -116,6 +119,7 @@ func (m *machine) status(r *http.Request) (any, error) {
 		for i := range out.Nodes {
 			if out.Nodes[i].ID == uint32(n.ID) && !out.Nodes[i].QDisk {
 				out.Nodes[i].RGManager, out.Nodes[i].Standby = n.RGManager, n.Standby
+				out.Nodes[i].Joining, out.Nodes[i].Strands = n.Joining, n.Strands
 				out.Nodes[i].Worker = n.RGManager && conf.RM.CentralProcessing
 			}
 		}
@@ -128,6 +132,7 @@ func (m *machine) status(r *http.Request) (any, error) {
 			}
 		}
 	}
+	out.Services = slices.Grow(out.Services, len(st.Services))
 	for _, g := range st.Services {
 		out.Services = append(out.Services, service(g))
 	}
@@ -137,6 +142,7 @@ func (m *machine) status(r *http.Request) (any, error) {
 func service(g rgm.ServiceStatus) rgmctl.Service {
 	x := rgmctl.Service{Name: g.Name, State: g.State, StateName: g.State.String(), Flags: g.Flags,
 		Owner: uint32(g.Owner), LastOwner: uint32(g.LastOwner), OwnerName: g.OwnerName, LastOwnerName: g.LastOwnerName, Restarts: g.Restarts, Reason: g.Reason, Heir: g.Heir}
+	x.Wait = g.Wait
 	if g.Transition != 0 {
 		x.Transition = time.Unix(g.Transition, 0).UTC()
 	}
@@ -254,7 +260,7 @@ func (m *machine) why(r *http.Request) (any, error) {
 	var out rgmctl.Why
 	asked := r.URL.Query().Get("service")
 	err := m.managing(r.Context(), func() error {
-		name, st := m.Core().FullName(asked), m.Core().Status()
+		name, st := m.Core().FullName(asked), m.Core().Report()
 		for _, g := range st.Services {
 			if g.Name == name {
 				out.Service, out.Decisions = service(g), decisions(m.Core().Why(name), st.Nodes)

@@ -31,6 +31,7 @@ func (m *machine) listen() {
 					m.metrics.safe(m.Now(), n.ID, !off)
 				}
 				m.Fenced(n)
+				m.health.poke()
 			})
 			return nil
 		})

@@ -56,6 +56,7 @@ type machine struct {
 	memory  memory
 	metrics *metrics
 	alerts  *daemon.Alerts
+	health  *health
 	ready   bool
 	unsaved []rgm.Kept // what could not be written for the next process
 
@@ -63,7 +64,7 @@ type machine struct {
 }
 
 func newMachine(d *daemon.Daemon, o options) *machine {
-	m := &machine{d: d, o: o, metrics: newMetrics(), surveys: surveys{asked: map[uint64]chan rgm.Survey{}}}
+	m := &machine{d: d, o: o, metrics: newMetrics(), health: newHealth(), surveys: surveys{asked: map[uint64]chan rgm.Survey{}}}
 	m.Daemon = rgmanager.New(m, rgm.Options{SkipInit: o.skipInit, Debug: true})
 	return m
 }
@@ -125,6 +126,7 @@ func (m *machine) join(e cluster.Engine) error {
 	}
 	m.d.OnReload(func(*clusterconf.Config) { m.Reload() })
 	go m.listen()
+	go m.watchHealth()
 	m.refresh()
 	return nil
 }
@@ -195,8 +197,11 @@ const (
 func (m *machine) Do(a rgm.Action) {
 	switch a := a.(type) {
 	case rgm.Log:
-		m.log(a)
+		if m.log(a); a.Level >= rgm.LevelInfo { // such as a join, a lock or the loss of quorum
+			m.health.poke()
+		}
 	case rgm.Changed:
+		m.health.poke()
 		m.metrics.changed(m.Now(), a)
 		m.watch.changed(a)
 		if m.ready && m.alerts.Wanted() { // until it is ready, it only learns what the others know

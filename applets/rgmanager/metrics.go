@@ -233,11 +233,12 @@ func (h *histogram) write(p *ctl.Metrics, labels ...string) {
 // serveMetrics answers GET /v1/metrics.
 func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	var page *ctl.Metrics
-	err := m.in(r.Context(), func() error { page = m.metrics.page(m.Core().Status(), m.Core().Differed()); return nil })
+	err := m.in(r.Context(), func() error { page = m.metrics.page(m.Core().Report(), m.Core().Differed()); return nil })
 	if err != nil {
 		ctl.Fail(w, http.StatusServiceUnavailable, err)
 		return
 	}
+	healthMetrics(page, m.health.latest(r.Context()))
 	complete(page, m.d.Conf(), func(name string) error {
 		c := daemon.Client(m.d.Env, name)
 		c.Limit = daemonLimit

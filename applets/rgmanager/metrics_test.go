@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/ragent"
 	"github.com/haobox/haobox/internal/rgm"
 )
@@ -50,12 +51,18 @@ func page() (string, *metrics) {
 	m.engine(at(10000), cluster.Membership{Ring: cluster.RingID{Seq: 12}, Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2, 3}})
 	m.safe(at(12500), 2, false)
 	m.safe(at(12500), 3, true) // it left in order: nobody was fenced
-	return m.page(rgm.Status{Self: 1, ConfigVersion: 7,
+	p := m.page(rgm.Status{Self: 1, ConfigVersion: 7,
 		Nodes: []rgm.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", Waiting: true}},
 		Services: []rgm.ServiceStatus{
 			{Name: "service:web", State: rgm.Started, Owner: 1, OwnerName: "n1"},
 			{Name: "vm:two", State: rgm.Disabled, Flags: rgm.Frozen, OwnerName: "none", Reason: `n2: [vm] no "disk"`},
-		}}, 2).String(), m
+		}}, 2)
+	disarmed := overview.Problem{Level: overview.Bad, Kind: overview.KindDisarmed, Since: at(0)}
+	frozen := overview.Problem{Level: overview.Busy, Kind: overview.KindServiceFrozen, Object: "vm:two", Since: at(0)}
+	healthMetrics(p, &overview.Page{Level: overview.Bad,
+		Problems: []overview.Problem{disarmed, disarmed, frozen},
+		Nodes:    []overview.Node{{Name: "n1", State: "online", CannotLose: "it is the only member"}, {Name: "n2", State: "offline"}}})
+	return p.String(), m
 }
 
 // TestMetrics compares the page with a golden file and checks it against the

@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/version"
@@ -45,6 +46,8 @@ const (
 	// callLimit bounds each question. Our choice: a picture that takes longer is of
 	// no use.
 	callLimit = 10 * time.Second
+	// problemsLimit bounds each question for the problems. Ours: it holds up the picture.
+	problemsLimit = 2 * time.Second
 )
 
 const clustatUsage = `usage: clustat <options>
@@ -206,7 +209,19 @@ func (t *clustatCmd) render(st *rgmctl.Status) (out string, code int) {
 	case t.xml:
 		return st.XML(t.view), code
 	}
-	return st.Text(t.view), code
+	return st.Text(t.view) + t.problems(st), code
+}
+
+// problems are the lines of "haobox status". Only a person gets them: scripts parse the rest.
+func (t *clustatCmd) problems(st *rgmctl.Status) string {
+	if t.view.Width == 0 || t.fast || t.view.Member != "" || t.view.Service != "" || !st.GroupMember {
+		return ""
+	}
+	f, _ := daemon.Facts(t.ctx, t.env, problemsLimit) // the page has what is missing
+	if text := overview.Judge(f).ProblemsText(overview.View{Now: f.Now}); text != "" {
+		return "\n" + text
+	}
+	return ""
 }
 
 // status asks rgmanager, and without one the engine.

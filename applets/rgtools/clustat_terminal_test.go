@@ -204,7 +204,10 @@ func TestTerminal(t *testing.T) {
 	more(12) // more than fit
 	s.until(t, "a picture that is too high", has("more lines)"))
 	more(0)
-	s.until(t, "a picture that fits again", func(p string) bool { return !strings.Contains(p, "more") })
+	s.until(t, "a picture that fits again", func(p string) bool {
+		return strings.Contains(p, "service:off") && !strings.Contains(p, "service:more")
+	})
+	s.until(t, "the problems", has("! CNODE3 is offline"))
 
 	s.check(t, false)
 	resize(120, 30)

@@ -38,6 +38,9 @@ type Event struct {
 	Kind    clusterconf.EventKind `json:"event"`
 	Node    string                `json:"node,omitempty"`
 	Service string                `json:"service,omitempty"`
+	// Problem and Object are the kind and the object of a problem that began or ended.
+	Problem string `json:"problem,omitempty"`
+	Object  string `json:"object,omitempty"`
 	// Text is a sentence for people. Chat servers show the field of this name.
 	Text string `json:"text"`
 }
@@ -46,7 +49,8 @@ type Event struct {
 func (e Event) Environ() []string {
 	const p = "HAOBOX_ALERT_"
 	return []string{p + "ID=" + e.ID, p + "TIME=" + e.Time.Format(time.RFC3339Nano), p + "CLUSTER=" + e.Cluster,
-		p + "EVENT=" + string(e.Kind), p + "NODE=" + e.Node, p + "SERVICE=" + e.Service, p + "TEXT=" + e.Text}
+		p + "EVENT=" + string(e.Kind), p + "NODE=" + e.Node, p + "SERVICE=" + e.Service, p + "TEXT=" + e.Text,
+		p + "PROBLEM=" + e.Problem, p + "OBJECT=" + e.Object}
 }
 
 // Delivery is an event on its way to one receiver.

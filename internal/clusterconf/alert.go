@@ -44,10 +44,12 @@ const (
 	ServiceFailed     EventKind = "service-failed"
 	ClusterDisarmed   EventKind = "cluster-disarmed"
 	ClusterArmed      EventKind = "cluster-armed"
+	ProblemBegan      EventKind = "problem-began"
+	ProblemEnded      EventKind = "problem-ended"
 )
 
 var eventKinds = []EventKind{NodeJoined, NodeLeft, NodeLost, FenceSucceeded, FenceFailed, QuorumLost, QuorumRegained,
-	ServiceStarted, ServiceStopped, ServiceRecovering, ServiceFailed, ClusterDisarmed, ClusterArmed}
+	ServiceStarted, ServiceStopped, ServiceRecovering, ServiceFailed, ClusterDisarmed, ClusterArmed, ProblemBegan, ProblemEnded}
 
 // Alerts returns the alerts in the order of the file.
 func (c *Config) Alerts() (all []Alert) {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
 )
 
@@ -184,37 +186,27 @@ func (w *watcher) poll(ctx context.Context) (*Status, error) {
 
 // limited makes a Status of the document that every ricci has.
 func limited(c *modcluster.Cluster) *Status {
-	s := &Status{Page: overview.Page{Cluster: c.Name, Quorate: c.Quorate}, Limited: true, Votes: c.Votes, Quorum: c.Quorum,
-		ConfigVersion: c.Version, ConfigSum: strconv.Itoa(c.Version)}
-	bad := func(text string) overview.Level {
-		s.Level, s.Problems = overview.Bad, append(s.Problems, overview.Problem{Level: overview.Bad, Text: text})
-		return overview.Bad
-	}
-	if !c.Quorate {
-		bad("this part of the cluster has no quorum")
-	}
-	for _, n := range c.Nodes {
-		row := overview.Node{Name: n.Name, State: "online", Fencing: "unknown"}
-		if !n.Member {
-			row.State, row.Level = "offline", bad(n.Name+" is offline")
-		}
-		s.Nodes, s.Member, s.Expected = append(s.Nodes, row), s.Member || n.Member, s.Expected+n.Votes
+	s := &Status{Limited: true, Votes: c.Votes, Quorum: c.Quorum, ConfigVersion: c.Version, ConfigSum: strconv.Itoa(c.Version)}
+	st := &rgmctl.Status{Cluster: c.Name, Quorate: c.Quorate}
+	for i, n := range c.Nodes {
+		st.Nodes = append(st.Nodes, rgmctl.Node{ID: uint32(i + 1), Name: n.Name, Online: n.Member})
+		s.Member, s.Expected = s.Member || n.Member, s.Expected+n.Votes
 	}
 	s.Expected = max(s.Expected, s.Votes) // a quorum disk is not listed
 	for _, g := range c.Services {
-		row := overview.Service{Name: short(g.Name), State: "started", Node: g.Node}
+		x := rgmctl.Service{Name: g.Name, State: rgm.Stopped}
 		if g.VM {
-			row.Name = "vm:" + strings.TrimPrefix(g.Name, "vm:")
+			x.Name = "vm:" + strings.TrimPrefix(g.Name, "vm:")
 		}
-		switch {
+		switch n := st.Node(g.Node); {
 		case g.Failed:
-			row.State, row.Node, row.Level = "failed", "", bad(row.Name+" failed")
-		case !g.Running: // the document does not say whether somebody wanted that
-			row.State, row.Node, row.Level = "stopped", "", overview.Busy
-			s.Level = max(s.Level, overview.Busy)
+			x.State = rgm.Failed
+		case g.Running && n != nil:
+			x.State, x.Owner = rgm.Started, n.ID
 		}
-		s.Services = append(s.Services, row)
+		st.Services = append(st.Services, x)
 	}
+	s.Page = *overview.Sketch(st)
 	return s
 }
 

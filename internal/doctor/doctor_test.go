@@ -114,8 +114,10 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a cluster with a newer version", plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 5, State: confsync.Quorate} }), `^problem members the cluster uses a newer .* version 4: cnode2 has version 5 -> cman_tool join`},
 		{"another file with the same version", plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 4, Sum: []byte("other")} }), `^problem members cnode2 has another cluster.conf.* -> set config_version to 5`},
 		{"a node that does not answer", plant(func(f *Facts) { f.Members = nil }), `^unknown members cnode2 did not say .* -> .*UDP port 5404`},
-		{"no quorum", plant(func(f *Facts) { f.Status.Quorate, f.Status.Nodes[1].State = false, cluster.NodeDead }), `^problem cluster this node has no quorum.* -> start the cluster on cnode2$`},
-		{"a node that is away", plant(func(f *Facts) { f.Status.Nodes[1].State = cluster.NodeDead }), `^warning cluster cnode2 is not in the cluster -> `},
+		{"no quorum", plant(func(f *Facts) { f.Status.Quorate, f.Status.Nodes[1].State = false, cluster.NodeDead }),
+			`^problem cluster .* has no quorum.* -> .*haobox-cluster.target" on cnode2$`},
+		{"a node that is away", plant(func(f *Facts) { f.Status.Nodes[1].State = cluster.NodeDead }),
+			`^warning cluster cnode2 is offline -> `},
 		{"no corosync", plant(func(f *Facts) { f.Corosync = "" }), `^problem corosync corosync is not installed -> install`},
 		{"an old corosync", plant(func(f *Facts) { f.CorosyncFault = "this is version '2.4'; haobox needs corosync 3" }), `^problem corosync .*needs corosync 3`},
 		{"no secret key", plant(func(f *Facts) { f.Options.HaveKey = false }), `^warning corosync there is no secret key /etc/corosync/authkey.* -> .*haobox key$`},
@@ -185,7 +187,9 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a missing watchdog", plant(func(f *Facts) { f.Watchdog = nil }), `^problem watchdog .*qdiskd does not start -> modprobe .* safe$`},
 		{"an unused watchdog", plant(func(f *Facts) { f.Watchdog.Idle, f.Conf.Quorumd.Watchdog = true, "" }),
 			`^warning watchdog .* -> add watchdog="/dev/watchdog"`},
-		{"a watchdog that waits for a restart", plant(func(f *Facts) { f.Watchdog.Idle, f.Status.DeviceName = true, "QDISK" }),
+		{"a watchdog that waits for a restart", plant(func(f *Facts) {
+			f.Watchdog.Idle, f.Status.DeviceName, f.Status.DeviceVotes = true, "QDISK", 1
+		}),
 			`^warning watchdog .* -> systemctl restart haobox-qdiskd$`},
 		{"nowayout", plant(func(f *Facts) { f.Watchdog.NoWayOut = true }), `^problem watchdog .*options diag288_wdt nowayout=0`},
 		{"a timeout that is too short", plant(func(f *Facts) { f.Watchdog.Min = time.Minute }), `^warning watchdog .*from 60 to 3600 s`},

@@ -9,12 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
 	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/rgmctl"
 )
 
 // config is about cluster.conf on this node.
@@ -115,17 +116,12 @@ func clusterState(f *Facts, r *report) string {
 	if s == nil {
 		return "corosync is not running on this node"
 	}
-	var missing []string
-	for _, n := range s.Nodes {
-		if n.State != cluster.NodeMember {
-			missing = append(missing, n.Name)
+	for _, x := range overview.Sketch(rgmctl.FromCluster(*s, nil)).Problems {
+		verdict := Warning // the cluster works without that node
+		if x.Kind == overview.KindNoQuorum {
+			verdict = Problem
 		}
-	}
-	if !s.Quorate {
-		r.add(Problem, fmt.Sprintf("this node has no quorum (%d of %d votes that are needed), so no service runs here", s.Total, s.Needed),
-			strings.TrimSuffix("start the cluster on "+list(missing), " on "))
-	} else if len(missing) > 0 {
-		r.add(Warning, fmt.Sprintf("%s %s not in the cluster", list(missing), verb(missing, "is", "are")), "look there; haobox status says more")
+		r.add(verdict, x.Text, x.Remedy)
 	}
 	return fmt.Sprintf("quorate, %s", count(len(s.Members()), "member"))
 }

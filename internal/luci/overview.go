@@ -88,26 +88,7 @@ func (r *request) managePage() error {
 	return r.show(p)
 }
 
-// spareNodes is how many members may fail, those with the most votes first, before the
-// quorum is lost or no node is left to run services.
-func (s *snapshot) spareNodes() (n int) {
-	var votes []int
-	for _, node := range s.conf.Nodes {
-		if s.active(node.Name) {
-			votes = append(votes, node.Votes)
-		}
-	}
-	slices.Sort(votes)
-	left := s.status.Votes
-	for i, v := range slices.Backward(votes) {
-		if left -= v; i > 0 && left >= s.status.Quorum {
-			n++
-		}
-	}
-	return n
-}
-
-func (s *snapshot) tiles(m *explain.Matrix) []tile {
+func (s *snapshot) tiles() []tile {
 	if s.speaker == nil {
 		return nil
 	}
@@ -115,35 +96,33 @@ func (s *snapshot) tiles(m *explain.Matrix) []tile {
 	if d := s.status.Disk; d != nil {
 		quorum.Note += map[bool]string{true: ", with the quorum disk", false: ", quorum disk offline"}[d.Online]
 	}
-	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "Cannot lose another node", either(s.Joined == len(s.Nodes), bad)}
-	if spare := s.spareNodes(); !s.status.Quorate {
-		nodes.Note = "Too few for a quorum"
-	} else if spare > 0 {
-		nodes.Note = "Can lose " + count(spare, "more node")
-	}
+	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "", either(s.Joined == len(s.Nodes), bad)}
+	nodes.Note = strings.Join(s.status.Losses(), " ")
 	services := tile{"Services running", fraction(s.Running, s.Services), fmt.Sprint("Configuration version ", s.conf.Version), either(s.Running == s.Services, busy)}
 	if !s.status.Complete {
 		services.Value, services.Level = "Unknown", unknown
 	}
-	return []tile{quorum, nodes, services, s.fencingTile(m)}
+	return []tile{quorum, nodes, services, s.fencingTile()}
 }
 
-func (s *snapshot) fencingTile(m *explain.Matrix) tile {
-	fenced := 0
-	for _, c := range m.Columns {
-		if s.unfenced(c.Name) {
-			return tile{"Fencing", "Waiting", c.Name + " is not fenced yet", bad}
+func (s *snapshot) fencingTile() tile {
+	proven := 0
+	for _, n := range s.conf.Nodes {
+		if s.unfenced(n.Name) {
+			return tile{"Fencing", "Waiting", n.Name + " is not fenced yet", bad}
 		}
-		fenced += min(1, len(c.Fence))
+		if s.node(n.Name).Proven {
+			proven++
+		}
 	}
 	if n := s.troubled(overview.KindFencingBroken); n > 0 {
 		return tile{"Fencing", "Failed", "for " + count(n, "node"), bad}
 	}
-	open := s.troubled(overview.KindFencingUnproven, overview.KindFencingChanged, overview.KindFencingOld)
-	if open > 0 && fenced == len(m.Columns) {
-		return tile{"Fencing", "Not proven", "for " + count(open, "node"), busy}
+	level := either(proven == len(s.Nodes), busy)
+	if s.troubled(overview.KindFencingMissing) > 0 {
+		level = bad
 	}
-	return tile{"Fencing", fraction(fenced, len(m.Columns)), "nodes have a fence method", either(fenced == len(m.Columns), bad)}
+	return tile{"Fencing", fraction(proven, len(s.Nodes)), "nodes have proven fencing", level}
 }
 
 // The matrix has a column for each node and a row for each service group. Each Href
@@ -244,7 +223,7 @@ func (r *request) overviewPage() error {
 	for _, row := range paginate(r, p, r.rowsToShow(m, moves)) {
 		rows = append(rows, r.matrixRow(m, row, moves[row.Name]))
 	}
-	p.Data = map[string]any{"Tiles": r.state.tiles(m), "Problems": r.state.Worst(8), "Plan": plan, "Columns": columns, "Rows": rows, "Timeline": r.url("timeline")}
+	p.Data = map[string]any{"Tiles": r.state.tiles(), "Problems": r.state.Worst(8), "Plan": plan, "Columns": columns, "Rows": rows, "Timeline": r.url("timeline")}
 	return r.show(p)
 }
 
@@ -310,11 +289,11 @@ func (s *snapshot) doubts(event string) (out []notice) {
 	if n == nil || verb != "kill" && verb != "leave" {
 		return nil
 	}
-	if left := s.status.Votes - n.Votes; left < s.status.Quorum {
-		out = append(out, notice{bad, fmt.Sprintf("That leaves %s, and the quorum needs %d. Without a quorum all services stop, whatever this plan says.", count(left, "vote"), s.status.Quorum)})
+	if why := s.node(name).CannotLose; verb == "kill" && why != "" {
+		out = append(out, notice{bad, "Whatever this plan says, the cluster cannot lose " + name + ": " + why + "."})
 	}
-	if verb == "kill" && !canBeFenced(n) {
-		out = append(out, notice{bad, name + " has no fence method. Nothing moves until a person confirms that it is off."})
+	if left := s.status.Votes - n.Votes; verb == "leave" && left < s.status.Quorum {
+		out = append(out, notice{bad, fmt.Sprintf("That leaves %s, and the quorum needs %d. Without a quorum all services stop, whatever this plan says.", count(left, "vote"), s.status.Quorum)})
 	}
 	return out
 }

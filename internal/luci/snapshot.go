@@ -91,7 +91,11 @@ func (s *snapshot) summarize(name string) {
 		s.Level, s.Status = bad, "Not Quorate"
 	}
 	for _, p := range s.status.Problems {
-		s.problem(levelOf(p.Level), "%s", p.Text)
+		since := ""
+		if !p.Since.IsZero() {
+			since = p.Since.Local().Format(" (since 15:04 MST on 2 January)")
+		}
+		s.problem(levelOf(p.Level), "%s%s", p.Line(), since)
 	}
 	s.services = make(map[string]overview.Service, len(s.status.Services))
 	for _, v := range s.status.Services {
@@ -229,15 +233,15 @@ func (s *snapshot) serviceState(name string) cell {
 	switch {
 	case !known:
 		return cell{Level: unknown, Text: "Unknown"}
-	case v.State == "started" && !s.member(v.Node):
+	case v.Node != "" && !s.member(v.Node):
 		c.Text = "Last seen on " + v.Node
 	case v.State == "started":
 		c.Text = "Running on " + v.Node
 	case v.State == "disabled" && c.Level != bad:
 		c.Level = idle
 	}
-	if c.Level == bad && v.Reason != "" {
-		c.Note = clusterconf.WithoutPasswords(v.Reason)
+	if why := v.Why(); why != "" {
+		c.Note = clusterconf.WithoutPasswords(why)
 	}
 	return c
 }

@@ -1,6 +1,6 @@
-// Package overview builds the page of "haobox status" from the answers of one
-// node's daemons: problems first, then nodes and services. A missing answer is
-// unknown and never counts as healthy.
+// Package overview is the one judge of a cluster's health (docs/adr/0063). From the answers
+// of one node's daemons it builds the page that "haobox status", clustat, luci, the metrics
+// and the alerts show. A missing answer is unknown and never counts as healthy.
 package overview
 
 import (
@@ -17,6 +17,13 @@ import (
 
 // Facts are what the daemons of this node answered.
 type Facts struct {
+	// Now is when they were asked, and Memory what rgmanager remembers of problems.
+	Now    time.Time
+	Memory Memory
+	// Disk is qdiskd's answer, nil without one.
+	Disk *Disk
+	// sketch says that there is nothing but Status: see Sketch.
+	sketch bool
 	// Status is rgmanager's answer, or without one the engine's; nil if neither
 	// does. RGManager and Engine are the errors.
 	Status            *rgmctl.Status
@@ -74,6 +81,10 @@ type Node struct {
 	State    string `json:"state"`
 	Fencing  string `json:"fencing"`
 	Services *int   `json:"services"`
+	// Proven says that its fencing was seen to work.
+	Proven bool `json:"fencing_proven"`
+	// CannotLose says why the cluster would not survive the loss of this member.
+	CannotLose string `json:"cannot_lose,omitempty"`
 }
 
 // Service is a row of the services.
@@ -86,6 +97,9 @@ type Service struct {
 	Since time.Time `json:"since"`
 	// Reason is why it failed last.
 	Reason string `json:"reason,omitempty"`
+	// Waits says what it waits for, and Remedy what ends that.
+	Waits  string `json:"waits,omitempty"`
+	Remedy string `json:"remedy,omitempty"`
 }
 
 // Page is the page. Its level is that of the worst that is on it.
@@ -97,40 +111,57 @@ type Page struct {
 	// begun does not know them yet.
 	Complete bool      `json:"complete"`
 	Problems []Problem `json:"problems"`
+	// CanLose are the members whose sudden loss the cluster survives now, one at a time.
+	CanLose  []string  `json:"can_lose"`
 	Nodes    []Node    `json:"nodes"`
 	Services []Service `json:"services"`
 }
 
-func (p *Page) say(l Level, format string, args ...any) {
-	p.add(Problem{Level: l, Text: fmt.Sprintf(format, args...)})
-}
-
 // Judge makes the page.
 func Judge(f Facts) *Page {
-	p := &Page{Problems: []Problem{}, Nodes: []Node{}, Services: []Service{}}
-	st := f.Status
-	if st == nil {
-		p.say(Bad, "%v", f.Engine)
-	} else {
-		p.Cluster, p.Quorate, p.Complete = st.Cluster, st.Quorate, f.RGManager == nil && st.ConfigVersion != 0
-		if !st.Quorate {
-			p.say(Bad, "this part of the cluster has no quorum: no service runs in it and no node is fenced from it")
-		}
-		if f.RGManager != nil {
-			p.say(Bad, "what the services do is unknown: %v", f.RGManager)
-		}
-		if !st.DisarmedUntil.IsZero() {
-			p.say(Bad, "disarmed until %s: no service is monitored (%s); \"haobox arm\" ends that", clock(st.DisarmedUntil), st.Disarmed)
-		}
-		if st.Locked {
-			p.say(Busy, "services are locked, none is started; \"clusvcadm -u\" unlocks them")
-		}
-		p.nodes(f)
-		p.services(st)
-	}
+	p := f.begin()
 	p.fencing(f)
 	p.proofs(f)
 	p.rivals(f.Rivals)
+	return p.finish(f)
+}
+
+// Sketch judges a status that does not come from this release's daemons, such as corosync's
+// members or the document of an older ricci. It says nothing about daemons and fencing.
+func Sketch(st *rgmctl.Status) *Page {
+	f := Facts{Status: st, sketch: true}
+	return f.begin().finish(f)
+}
+
+// begin makes a page with the quorum and the nodes.
+func (f Facts) begin() *Page {
+	p := &Page{Problems: []Problem{}, CanLose: []string{}, Nodes: []Node{}, Services: []Service{}}
+	st := f.Status
+	if st == nil {
+		p.say(Bad, KindEngineDown, "", fmt.Sprint(f.Engine), `"haobox doctor" tells more`)
+		return p
+	}
+	p.Cluster, p.Quorate, p.Complete = st.Cluster, st.Quorate, f.RGManager == nil && st.ConfigVersion != 0
+	if !st.Quorate {
+		p.say(Bad, KindNoQuorum, "", "this part of the cluster has no quorum: it starts no service and fences no node", f.quorumRemedy())
+	}
+	if f.RGManager != nil {
+		p.say(Bad, KindRGManagerDown, f.localName(), "what the services do is unknown: "+f.RGManager.Error(), "rgmanager.log tells more")
+	}
+	if st.Locked {
+		p.say(Busy, KindLocked, "", "services are locked, so none starts", `"clusvcadm -u" unlocks them`)
+	}
+	p.nodes(f)
+	return p
+}
+
+// finish adds the services, which come after what holds them up. It dates and sorts the problems.
+func (p *Page) finish(f Facts) *Page {
+	if f.Status != nil {
+		p.services(f)
+		p.losses(f)
+	}
+	f.Memory.date(p.Problems)
 	slices.SortStableFunc(p.Problems, func(a, b Problem) int { return cmp.Compare(b.Level, a.Level) })
 	for _, x := range p.Problems {
 		p.Level = max(p.Level, x.Level)
@@ -138,39 +169,100 @@ func Judge(f Facts) *Page {
 	return p
 }
 
-func (p *Page) fencing(f Facts) {
-	switch in := f.Domain; {
-	case f.Fenced != nil:
-		p.say(Bad, "no node is fenced from here: %v", f.Fenced)
-	case in.Stale:
-		p.say(Bad, "this node was cut off from the cluster; restart the node")
-	case !in.Joined:
-		p.say(Bad, "this node is not in the fence domain; join it with \"fence_tool join\"")
+func (p *Page) say(level Level, kind Kind, object, text, remedy string) {
+	p.add(Problem{Level: level, Kind: kind, Object: object, Text: text, Remedy: remedy})
+}
+
+// Remedies that several problems have.
+func startCluster(node string) string {
+	return `run "systemctl start haobox-cluster.target" on ` + node
+}
+
+func startDaemon(name, node string) string {
+	return `run "systemctl start haobox-` + name + `" on ` + node
+}
+
+func confirmOff(node string) string {
+	return `if it is off, say so with "fence_ack_manual ` + node + `"`
+}
+func joinHint(node string) string { return "rgmanager.log on " + node + " says what it is doing" }
+
+func (f Facts) quorumRemedy() string {
+	var missing []string
+	for _, n := range f.Status.Nodes {
+		if !n.Online && !n.QDisk {
+			missing = append(missing, n.Name)
+		}
 	}
-	if !f.Domain.DisarmedUntil.IsZero() && f.Fenced == nil {
-		p.say(Bad, "disarmed until %s: no node is fenced (%s); \"haobox arm\" ends that", clock(f.Domain.DisarmedUntil), f.Domain.Disarmed)
+	if len(missing) == 0 {
+		return `"cman_tool status" shows the votes`
+	}
+	return "check the network, or " + startCluster(strings.Join(missing, ", "))
+}
+
+// localName is the name of this node, or "".
+func (f Facts) localName() string {
+	if f.Status == nil || f.Status.Local == 0 {
+		return ""
+	}
+	return f.Status.NodeName(f.Status.Local)
+}
+
+// fenceState is the fence domain's word on a node.
+func (f Facts) fenceState(node string) fencing.NodeState {
+	if i := slices.IndexFunc(f.Nodes, func(v fencing.NodeView) bool { return v.Name == node }); i >= 0 && f.Fenced == nil {
+		return f.Nodes[i].State
+	}
+	return fencing.StateUnknown
+}
+
+func (p *Page) fencing(f Facts) {
+	switch in, self := f.Domain, f.localName(); {
+	case f.Fenced != nil:
+		p.say(Bad, KindFencedDown, self, "no node is fenced from here: "+f.Fenced.Error(), "fenced.log tells more")
+	case in.Stale:
+		p.say(Bad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
+	case !in.Joined && p.Quorate: // a join waits for quorum
+		p.say(Bad, KindFencedDown, self, "this node is not in the fence domain", `join it with "fence_tool join"`)
+	}
+	disarmed := f.Fenced == nil && !f.Domain.DisarmedUntil.IsZero()
+	if disarmed {
+		p.disarmed(f.Domain.DisarmedUntil, "no node is fenced", f.Domain.Disarmed)
+	}
+	if st := f.Status; st != nil && !st.DisarmedUntil.IsZero() {
+		p.disarmed(st.DisarmedUntil, "no service is monitored", st.Disarmed)
 	}
 	for _, n := range f.Nodes {
 		if n.State != fencing.StateVictim || f.Fenced != nil {
 			continue
 		}
-		text := fmt.Sprintf("%s is being fenced", n.Name)
-		level := Busy
-		if i := slices.IndexFunc(f.History, func(o fencing.Op) bool { return o.Node == n.ID }); i >= 0 {
-			last := f.History[i]
-			for _, o := range f.History {
-				if o.Node == n.ID && o.End.After(last.End) {
-					last = o
-				}
-			}
-			if !last.OK {
-				level = Bad
-				text = fmt.Sprintf("%s could not be fenced: %s (attempts: %d); if it is off, say so with \"fence_ack_manual %s\"",
-					n.Name, detail(last), max(last.Attempts, 1), n.Name)
-			}
+		switch last, tried := f.lastAttempt(n); {
+		case !p.Quorate:
+			p.say(Busy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off, and fencing waits for quorum", "")
+		case disarmed:
+			p.say(Bad, KindNodeUnfenced, n.Name, n.Name+" is not fenced while the cluster is disarmed", `"haobox arm" ends that`)
+		case tried && !last.OK:
+			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
+				n.Name, cmp.Or(last.Detail, last.Code.String()), max(last.Attempts, 1))
+			p.say(Bad, KindNodeUnfenced, n.Name, text, confirmOff(n.Name))
+		default:
+			p.say(Busy, KindNodeUnfenced, n.Name, n.Name+" is being fenced", "")
 		}
-		p.say(level, "%s", text)
 	}
+}
+
+func (p *Page) disarmed(until time.Time, effect, by string) {
+	p.say(Bad, KindDisarmed, "", fmt.Sprintf("disarmed until %s: %s (%s)", clock(until), effect, by), `"haobox arm" ends that`)
+}
+
+// lastAttempt returns the newest attempt to fence a node.
+func (f Facts) lastAttempt(n fencing.NodeView) (last fencing.Op, tried bool) {
+	for _, o := range f.History {
+		if o.Node == n.ID && (!tried || o.End.After(last.End)) {
+			last, tried = o, true
+		}
+	}
+	return last, tried
 }
 
 func (p *Page) rivals(all []rgm.Finding) {
@@ -179,100 +271,71 @@ func (p *Page) rivals(all []rgm.Finding) {
 		if x.Verdict == rgm.FoundUnknown {
 			level = Busy // a node that really hangs is soon reported as offline
 		}
-		p.say(level, "%s", strings.TrimSuffix(x.Text+"; "+x.Fix, "; "))
+		p.say(level, KindRival, "", x.Text, x.Fix)
 	}
 }
 
 // clock is a time as people read it.
 func clock(t time.Time) string { return t.Format("15:04:05 MST on 2 January") }
 
-// detail is why an attempt failed.
-func detail(o fencing.Op) string {
-	if o.Detail != "" {
-		return o.Detail
-	}
-	return o.Code.String()
-}
-
 func (p *Page) nodes(f Facts) {
-	st := f.Status
+	st, running := f.Status, map[uint32]int{}
+	for _, g := range st.Services {
+		if g.State.Running() || g.State == rgm.Stopping {
+			running[g.Owner]++
+		}
+	}
 	for _, n := range st.Nodes {
 		if n.QDisk {
-			if !n.Online {
-				p.say(Bad, "the quorum device %s does not vote on this node; \"haobox qdisk show %s\" tells more", n.Name, n.Name)
+			if !n.Online || f.Disk != nil && !f.Disk.works() {
+				p.say(Bad, KindDiskNotVoting, f.localName(), "the quorum device "+n.Name+" does not vote on "+f.localName(),
+					`"haobox qdisk show `+n.Name+`" tells more`)
 			}
 			continue
 		}
-		row := Node{Name: n.Name, Local: n.Local, State: "online", Fencing: string(fencing.StateUnknown)}
-		if i := slices.IndexFunc(f.Nodes, func(v fencing.NodeView) bool { return uint32(v.ID) == n.ID }); i >= 0 && f.Fenced == nil {
-			row.Fencing = string(f.Nodes[i].State)
+		row := Node{Name: n.Name, Local: n.Local, State: "offline", Fencing: string(f.fenceState(n.Name)), Level: p.node(f, n)}
+		if n.Online {
+			row.State = "online"
 		}
 		if f.RGManager == nil {
-			count := 0
-			for _, g := range st.Services {
-				if g.Owner == n.ID && (g.State == rgm.Started || g.State == rgm.Starting || g.State == rgm.Stopping) {
-					count++
-				}
-			}
-			row.Services = &count
-		}
-		switch {
-		case !n.Online:
-			row.State, row.Level = "offline", Bad
-			p.say(Bad, "%s is offline", n.Name)
-		case n.Estranged:
-			row.Level = Bad
-			p.say(Bad, "%s is a member and not in cluster.conf", n.Name)
-		case f.RGManager == nil && !n.RGManager:
-			row.Level = Bad
-			p.say(Bad, "%s runs no services: rgmanager is not running there", n.Name)
-		case n.Standby:
-			row.Level = Busy
-			p.say(Busy, "%s is on standby and gets no services; \"haobox standby --off %s\" ends that", n.Name, n.Name)
+			row.Services = new(running[n.ID])
 		}
 		p.Nodes = append(p.Nodes, row)
 	}
 	slices.SortStableFunc(p.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-func (p *Page) services(st *rgmctl.Status) {
-	for _, g := range st.Services {
-		row := Service{Name: strings.TrimPrefix(g.Name, "service:"), State: g.StateName, Flags: g.Flags.Names(), Since: g.Transition, Reason: g.Reason}
-		if row.State == "" {
-			row.State = g.State.String()
-		}
-		if g.Owner != 0 {
-			row.Node = st.NodeName(g.Owner)
-		}
-		owner := slices.IndexFunc(st.Nodes, func(n rgmctl.Node) bool { return n.ID == g.Owner && !n.QDisk })
-		switch g.State {
-		case rgm.Started, rgm.Starting, rgm.Stopping, rgm.Migrating:
-			row.Reason = "" // it is over
-			if owner >= 0 && !st.Nodes[owner].Online {
-				row.Level, row.Reason = Bad, "starts elsewhere once "+row.Node+" is known to be off"
-			} else if g.State != rgm.Started {
-				row.Level = Busy
-			}
-		case rgm.Failed:
-			row.Level = Bad
-			p.say(Bad, "%s failed, and may be half stopped on %s; once all of it has stopped: \"clusvcadm -d %s\"", row.Name, st.NodeName(g.LastOwner), row.Name)
-		case rgm.Stopped, rgm.Recover, rgm.Error, rgm.Checking:
-			row.Level = Bad
-			p.say(Bad, "%s is %s; \"haobox why %s\" tells why", row.Name, row.State, row.Name)
-		default: // disabled: as somebody wanted it
-			row.Level, row.Reason = Busy, ""
-		}
-		if g.Flags&rgm.Frozen != 0 {
-			row.Level = max(row.Level, Busy)
-			p.say(Busy, "%s is frozen: nobody checks, starts or stops it; \"clusvcadm -U %s\" ends that", row.Name, row.Name)
-		}
-		if g.Flags&rgm.Partial != 0 {
-			row.Level = Bad
-			p.say(Bad, "%s runs without some of its resources; \"clusvcadm -c %s\" starts them again", row.Name, row.Name)
-		}
-		p.Services = append(p.Services, row)
+// node adds the problems of a node, and returns the level of its row.
+func (p *Page) node(f Facts, n rgmctl.Node) (worst Level) {
+	say := func(level Level, kind Kind, text, remedy string) {
+		worst = max(worst, level)
+		p.say(level, kind, n.Name, text, remedy)
 	}
-	slices.SortStableFunc(p.Services, func(a, b Service) int {
-		return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(a.Name, b.Name))
-	})
+	switch {
+	case !n.Online:
+		say(Bad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
+		return worst
+	case slices.ContainsFunc(f.Nodes, func(v fencing.NodeView) bool { return v.Name == n.Name && v.OffAt != 0 }):
+		say(Bad, KindNodeOffline, n.Name+" is off, and corosync has yet to notice", "once it is up, "+startCluster(n.Name))
+		return worst
+	case n.Estranged:
+		say(Bad, KindNodeEstranged, n.Name+" is a member and not in cluster.conf", "stop the cluster there, or add it to cluster.conf")
+		return worst
+	case !p.Quorate: // its daemons wait for quorum
+		return Bad
+	case f.RGManager != nil || f.sketch || n.RGManager:
+	case n.Joining:
+		say(Bad, KindRGManagerDown, n.Name+" gets no services: its rgmanager has not joined yet", joinHint(n.Name))
+	default:
+		say(Bad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there", startDaemon("rgmanager", n.Name))
+	}
+	// Only a member of the domain knows who else is one. A victim has a problem of its own.
+	state := f.fenceState(n.Name)
+	if f.fenceState(f.localName()) == fencing.StateMember && state != fencing.StateMember && state != fencing.StateVictim {
+		say(Bad, KindFencedDown, n.Name+" is not in the fence domain", startDaemon("fenced", n.Name)+`, or "fence_tool join" if it runs`)
+	}
+	if n.Standby {
+		say(Busy, KindNodeStandby, n.Name+" is on standby and gets no services", `"haobox standby --off `+n.Name+`" ends that`)
+	}
+	return worst
 }

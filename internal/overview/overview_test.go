@@ -19,9 +19,18 @@ var now = time.Unix(1797900000, 0).UTC()
 
 // well is a cluster that needs nobody.
 func well() Facts {
+	proof := &fencing.Proof{Answers: []fencing.Answer{{Outcome: fencing.OutcomeWorks}}}
 	return Facts{
-		Status: &rgmctl.Status{Cluster: "ZHACLUSTER", Quorate: true, GroupMember: true, Local: 1, ConfigVersion: 1,
-			Nodes: []rgmctl.Node{{ID: 1, Name: "CNODE1", Online: true, Local: true, RGManager: true}, {ID: 2, Name: "CNODE2", Online: true, RGManager: true}},
+		Now: now,
+		Proofs: []fencing.Standing{
+			{Name: "CNODE1", Methods: true, Member: true, Proof: proof},
+			{Name: "CNODE2", Methods: true, Member: true, Proof: proof},
+		},
+		Status: &rgmctl.Status{Cluster: "ZHACLUSTER", Quorate: true, GroupMember: true, Local: 1, ConfigVersion: 1, Quorum: 1,
+			Nodes: []rgmctl.Node{
+				{ID: 1, Name: "CNODE1", Online: true, Local: true, RGManager: true, Votes: 1},
+				{ID: 2, Name: "CNODE2", Online: true, RGManager: true, Votes: 1},
+			},
 			Services: []rgmctl.Service{
 				{Name: "service:web", State: rgm.Started, Owner: 1, Transition: now.Add(-3 * time.Hour), Reason: "CNODE2: [apache] old"},
 				{Name: "service:db", State: rgm.Started, Owner: 2, Transition: now.Add(-50 * time.Hour)},
@@ -37,6 +46,8 @@ func TestJudge(t *testing.T) {
 	victim := func(f *Facts) {
 		f.Status.Nodes[1].Online, f.Status.Nodes[1].RGManager = false, false
 		f.Nodes[1].State = fencing.StateVictim
+		db := &f.Status.Services[1]
+		db.State, db.Wait = rgm.Recover, rgm.Wait{For: rgm.ForOwner, On: "CNODE2", Text: "waits until CNODE2 is known to be off"}
 	}
 	var got strings.Builder
 	for _, tc := range []struct {
@@ -50,7 +61,10 @@ func TestJudge(t *testing.T) {
 			victim(f)
 			f.History = []fencing.Op{{Node: 2, OK: true, End: now.Add(-time.Hour)}, {Node: 2, Agent: "fence_zvmip", Attempts: 4, End: now, Detail: "SMAPI refused the password"}}
 		}, Bad},
-		{"no quorum", func(f *Facts) { f.Status.Quorate = false }, Bad},
+		{"no quorum, and a release that still says started", func(f *Facts) {
+			f.Status.Nodes[1].Online, f.Nodes[1].State = false, fencing.StateVictim
+			f.Status.Quorate, f.Status.Nodes[0].RGManager = false, false
+		}, Bad},
 		{"a service failed", func(f *Facts) {
 			g := &f.Status.Services[1]
 			g.State, g.Owner, g.LastOwner, g.Reason = rgm.Failed, 0, 2, "CNODE2: [fs] /dev/dasdc1 is in use"
@@ -90,6 +104,11 @@ func TestJudge(t *testing.T) {
 		}
 		if (p.Level == Good) != (len(p.Problems) == 0) {
 			t.Errorf("%s: level %d with %d problems", tc.name, p.Level, len(p.Problems))
+		}
+		for _, x := range p.Problems {
+			if x.Kind == "" || x.Level == Bad && x.Remedy == "" {
+				t.Errorf("%s: a problem has no kind or no remedy: %+v", tc.name, x)
+			}
 		}
 		fmt.Fprintf(&got, "== %s\n%s\n", tc.name, p.Text(View{Now: now}))
 	}

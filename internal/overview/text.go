@@ -63,6 +63,40 @@ func (v View) ago(t time.Time) string {
 	return fmt.Sprintf("%d days", int(d.Hours()/24))
 }
 
+// Line is the problem with its remedy.
+func (x Problem) Line() string { return strings.TrimSuffix(x.Text+"; "+x.Remedy, "; ") }
+
+// ProblemsText prints the problems, one in a line.
+func (p *Page) ProblemsText(v View) string {
+	var b strings.Builder
+	for _, x := range p.Problems {
+		line := [...]string{"  ", "- ", "! "}[x.Level] + x.Line()
+		if ago := v.ago(x.Since); ago != "-" {
+			line += " (for " + ago + ")"
+		}
+		b.WriteString(v.paint(x.Level, line) + "\n")
+	}
+	return b.String()
+}
+
+// Losses says in sentences which members the cluster can lose, and why not the others.
+func (p *Page) Losses() (lines []string) {
+	if len(p.CanLose) > 0 {
+		lines = append(lines, "Can lose "+strings.Join(p.CanLose, " or ")+".")
+	}
+	var reasons []string
+	nodes := map[string][]string{}
+	for _, n := range p.Nodes {
+		if nodes[n.CannotLose] = append(nodes[n.CannotLose], n.Name); n.CannotLose != "" && len(nodes[n.CannotLose]) == 1 {
+			reasons = append(reasons, n.CannotLose)
+		}
+	}
+	for _, why := range reasons {
+		lines = append(lines, "Cannot lose "+strings.Join(nodes[why], " or ")+": "+why+".")
+	}
+	return lines
+}
+
 // Text prints the page.
 func (p *Page) Text(v View) string {
 	var b strings.Builder
@@ -80,9 +114,7 @@ func (p *Page) Text(v View) string {
 	default:
 		fmt.Fprintf(&b, "%s: %d of %d nodes online, no quorum\n", p.Cluster, online, len(p.Nodes))
 	}
-	for _, x := range p.Problems {
-		b.WriteString(v.paint(x.Level, [...]string{"  ", "- ", "! "}[x.Level]+strings.TrimSuffix(x.Text+"; "+x.Remedy, "; ")) + "\n")
-	}
+	b.WriteString(p.ProblemsText(v))
 	if len(p.Nodes) > 0 {
 		rows := make([][]string, len(p.Nodes))
 		for i, n := range p.Nodes {
@@ -97,6 +129,7 @@ func (p *Page) Text(v View) string {
 			rows[i] = []string{name, n.State, n.Fencing, services}
 		}
 		v.table(&b, []string{"NODE", "STATE", "FENCE DOMAIN", "SERVICES"}, rows, func(i int) Level { return p.Nodes[i].Level })
+		b.WriteString("\n" + strings.Join(append(p.Losses(), ""), "\n"))
 	}
 	if len(p.Services) > 0 {
 		rows := make([][]string, len(p.Services))
@@ -105,7 +138,7 @@ func (p *Page) Text(v View) string {
 			if node == "" {
 				node = "-"
 			}
-			rows[i] = []string{g.Name, strings.Join(append([]string{g.State}, g.Flags...), ", "), node, v.ago(g.Since), g.Reason}
+			rows[i] = []string{g.Name, strings.Join(append([]string{g.State}, g.Flags...), ", "), node, v.ago(g.Since), g.Why()}
 		}
 		v.table(&b, []string{"SERVICE", "STATE", "NODE", "SINCE", "WHY"}, rows, func(i int) Level { return p.Services[i].Level })
 	}
@@ -133,7 +166,9 @@ func (p *Page) Reached(want string) (reached, known bool) {
 	}
 	for _, g := range p.Services {
 		if g.Name == strings.TrimPrefix(name, "service:") {
-			return g.State == state, slices.ContainsFunc(states, func(s rgm.State) bool { return s.String() == state })
+			// While its rgmanager is away, nobody sees whether a started service still runs.
+			doubtful := g.State == rgm.Started.String() && g.Waits != ""
+			return g.State == state && !doubtful, slices.ContainsFunc(states, func(s rgm.State) bool { return s.String() == state })
 		}
 	}
 	return false, false

@@ -166,6 +166,9 @@ func (s *Status) long(b *strings.Builder, v View) {
 		if g.Reason != "" {
 			fmt.Fprintf(b, "  Last Failure    : %s\n", g.Reason)
 		}
+		if g.Wait.Text != "" {
+			fmt.Fprintf(b, "  Waiting         : %s\n", g.Wait.Text)
+		}
 		b.WriteByte('\n')
 	}
 }
@@ -220,6 +223,9 @@ func (s *Status) XML(v View) string {
 			t, reason := transition(g.Transition), ""
 			if g.Reason != "" {
 				reason = fmt.Sprintf(` reason="%s"`, attr(g.Reason))
+			}
+			if g.Wait.For != "" {
+				reason += fmt.Sprintf(` waits_for="%s" waits_on="%s"`, attr(string(g.Wait.For)), attr(g.Wait.On))
 			}
 			line(`    <group name="%s" state="%d" state_str="%s" flags="%d" flags_str="%s" owner="%s" last_owner="%s" restarts="%d" last_transition="%d" last_transition_str="%s"%s/>`,
 				attr(g.Name), g.State, g.State.String(), g.Flags, strings.Join(g.Flags.Names(), " "),

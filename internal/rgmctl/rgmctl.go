@@ -24,6 +24,10 @@ type Status struct {
 	Generation uint64 `json:"generation"`
 	Quorate    bool   `json:"quorate"`
 	Local      uint32 `json:"local"`
+	// Quorum is how many votes are needed, 0 if unknown.
+	Quorum int `json:"quorum,omitempty"`
+	// Eldest says that this node sends the alerts about problems. It stays within rgmanager.
+	Eldest bool `json:"-"`
 	// GroupMember: rgmanager runs on this node.
 	GroupMember bool `json:"groupMember"`
 	// Locked: no service is started (clusvcadm -l).
@@ -55,6 +59,12 @@ type Node struct {
 	Worker bool `json:"worker,omitempty"`
 	// QDisk: it is the quorum disk.
 	QDisk bool `json:"qdisk,omitempty"`
+	// Votes are those that it has while it is online.
+	Votes int `json:"votes,omitempty"`
+	// Joining says that its rgmanager runs, but is not a working member.
+	Joining bool `json:"joining,omitempty"`
+	// Strands says which service would stay down after its loss, "" for none.
+	Strands string `json:"strands,omitempty"`
 }
 
 // Service is a resource group.
@@ -74,6 +84,8 @@ type Service struct {
 	Reason string `json:"reason,omitempty"`
 	// Heir is the node that starts it as soon as its owner is proven off; "" for none.
 	Heir string `json:"heir,omitempty"`
+	// Wait is what it waits for.
+	Wait rgm.Wait `json:"wait,omitzero"`
 }
 
 // Rivals is one node's part of the answer to GET /v1/rivals: what starts resources there

@@ -52,6 +52,9 @@ func (w *Why) Text(zone *time.Location) string {
 		fmt.Fprintf(&b, ", after %d restarts in a row", w.Service.Restarts)
 	}
 	b.WriteString(".\n")
+	if w.Service.Wait.Text != "" {
+		fmt.Fprintf(&b, "Now: %s.\n", w.Service.Wait.Text)
+	}
 	if w.Service.Heir != "" {
 		fmt.Fprintf(&b, "Its heir is %s, which takes over as soon as the owner is proven off.\n", w.Service.Heir)
 	}

@@ -121,7 +121,7 @@ func TestDoctor(t *testing.T) {
 				}
 				return nil
 			})
-		}, []string{"^unknown fencing not asked, because fenced is fencing a node now", "^warning cluster n2 is not in the cluster"}, 0},
+		}, []string{"^unknown fencing not asked, because fenced is fencing a node now", "^warning cluster n2 is offline"}, 0},
 		{"corosync is gone, and another program has its port", func() {
 			must(exec.Command(bin, "smapid", "ctl", "--control", zvm+"/ctl", "member", "ZVM1", "up"))
 			n1.Kill()

@@ -7,6 +7,7 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -94,11 +95,32 @@ func StatusView(ctx context.Context, env platform.Env, limit time.Duration) (*mo
 
 // Facts asks the daemons of this node, and where rgmanager does not answer, the
 // cluster engine. limit bounds each question.
-func Facts(ctx context.Context, env platform.Env, limit time.Duration) (f overview.Facts, err error) {
+func Facts(ctx context.Context, env platform.Env, limit time.Duration) (overview.Facts, error) {
+	f, err := FactsWith(ctx, env, limit, func() (NodeStatus, error) { return AskStatus(ctx, env, limit) })
+	if f.RGManager == nil { // otherwise nobody keeps the file up to date
+		f.Memory = Problems(env)
+	}
+	return f, err
+}
+
+// askDisk returns what qdiskd says, or nil if there is no quorum device or no answer.
+func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *rgmctl.Status) *overview.Disk {
+	qdiskd, disk := Client(env, "qdiskd"), new(overview.Disk)
+	qdiskd.Limit = limit
+	if st == nil || !slices.ContainsFunc(st.Nodes, func(n rgmctl.Node) bool { return n.QDisk }) ||
+		qdiskd.Do(ctx, "GET", "/v1/status", nil, disk) != nil {
+		return nil
+	}
+	return disk
+}
+
+// FactsWith is Facts for rgmanager, which has its own status and memory.
+func FactsWith(ctx context.Context, env platform.Env, limit time.Duration, ask func() (NodeStatus, error)) (f overview.Facts, err error) {
 	// The members come first. If one has just left, fenced must not be older than they are:
 	// a member of its domain that is offline looks like a failed node.
-	a, err := AskStatus(ctx, env, limit)
+	a, err := ask()
 	f.Status, f.RGManager, f.Engine = a.Status, a.RGManager, a.Engine
+	f.Now, f.Disk = env.Clock.Now(), askDisk(ctx, env, limit, a.Status)
 	fenced := Client(env, "fenced")
 	fenced.Limit = limit
 	f.Fenced = fenced.Do(ctx, "GET", "/v1/domain", nil, &f.Domain)

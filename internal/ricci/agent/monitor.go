@@ -170,7 +170,7 @@ func (w *Worker) look(ctx context.Context) (*conga.Status, *clusterconf.Config) 
 		conf, s.RunningVersion = m.running.conf, m.running.conf.Version
 	}
 	if conf == nil {
-		s.Level, s.Problems = overview.Bad, []overview.Problem{{Level: overview.Bad, Text: ricci.NoConfig + " that can be read"}}
+		s.Page = *overview.Judge(overview.Facts{Engine: errors.New(ricci.NoConfig + " that can be read")})
 		return s, nil
 	}
 	view := modcluster.View(modcluster.Facts{Conf: conf, Status: facts.Status})

@@ -1,0 +1,142 @@
+//go:build linux
+
+package rgmanager
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/rgmctl"
+)
+
+// How often the cluster is judged, all ours.
+const (
+	// settlePause comes after a change. It keeps the judge out of a failover, and takes many changes at once.
+	settlePause = time.Second
+	// At rest, the pause is overview.Patience. Both are taken once more for each servicesPerPause
+	// services: 10,000 of them hold up the loop for about 30 ms.
+	servicesPerPause = 2500
+)
+
+// health runs the judge of package overview beside the loop (docs/adr/0063).
+type health struct {
+	changed chan struct{}      // has an element if something has happened since the last page
+	wanted  chan chan struct{} // takes a channel to close after the next page, while the judge rests
+	page    atomic.Pointer[overview.Page]
+}
+
+func newHealth() *health {
+	return &health{changed: make(chan struct{}, 1), wanted: make(chan chan struct{})}
+}
+
+// poke asks for a new page, and does not wait.
+func (h *health) poke() {
+	select {
+	case h.changed <- struct{}{}:
+	default:
+	}
+}
+
+// latest returns a new page if there is one within daemonLimit, or else the last one. It is nil before the first.
+func (h *health) latest(ctx context.Context) *overview.Page {
+	ctx, cancel := context.WithTimeout(ctx, daemonLimit)
+	defer cancel()
+	done := make(chan struct{})
+	select {
+	case h.wanted <- done:
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	default: // it is at work
+	}
+	return h.page.Load()
+}
+
+// watchHealth judges the cluster until the daemon ends.
+func (m *machine) watchHealth() {
+	h, clock, memory := m.health, m.d.Env.Clock, daemon.Problems(m.d.Env)
+	for done := make(chan struct{}); m.ctx.Err() == nil; {
+		var services int
+		memory, services = m.judge(memory)
+		close(done)
+		done = make(chan struct{})
+		times := time.Duration(1 + services/servicesPerPause)
+		beat, stop := clock.After(times * overview.Patience)
+		select {
+		case <-h.changed:
+			_ = clock.Sleep(m.ctx, times*settlePause)
+		case done = <-h.wanted:
+		case <-beat:
+		case <-m.ctx.Done():
+		}
+		stop()
+	}
+}
+
+// judge makes a page, sends its alerts and saves what must be remembered.
+func (m *machine) judge(memory overview.Memory) (next overview.Memory, services int) {
+	select {
+	case <-m.health.changed: // this page will have it
+	default:
+	}
+	f, _ := daemon.FactsWith(m.ctx, m.d.Env, engineAnswer, m.ownStatus)
+	if m.ctx.Err() != nil {
+		return memory, 0
+	}
+	p := overview.Judge(f)
+	next, events := memory.Step(f, p)
+	services, p.Services = len(p.Services), nil // the metrics do not need them
+	m.health.page.Store(p)
+	m.alerts.Report(events)
+	if !slices.Equal(next, memory) {
+		text, _ := json.Marshal(next) // strings and times of day
+		if err := m.d.Env.FS.WriteFile(daemon.ProblemsFile, text, 0o600); err != nil {
+			m.d.Debugf("save since when there are problems: %v", err)
+		}
+	}
+	return next, services
+}
+
+// ownStatus is daemon.AskStatus without the socket. Thousands of services would cost more to encode than to judge.
+func (m *machine) ownStatus() (a daemon.NodeStatus, _ error) {
+	if a.Status, a.RGManager = m.report(m.ctx); a.RGManager == nil {
+		return a, nil
+	}
+	ctx, cancel := context.WithTimeout(m.ctx, engineAnswer)
+	defer cancel()
+	members, err := m.engine.Status(ctx)
+	if a.Engine = err; err == nil {
+		a.Status = rgmctl.FromCluster(members, m.d.Conf())
+	}
+	return a, nil
+}
+
+// healthMetrics adds what the judge says. p may be nil.
+func healthMetrics(page *ctl.Metrics, p *overview.Page) {
+	if p == nil {
+		return
+	}
+	page.Family("haobox_health", "The worst problem: 0 none, 1 passes by itself or is intended, 2 needs a person.").Sample(int(p.Level))
+	page.Family("haobox_problem_since_seconds", "When a problem began, in Unix seconds. haobox status has its remedy.")
+	seen := map[[2]string]bool{}
+	for _, x := range p.Problems {
+		if id := [2]string{string(x.Kind), x.Object}; !seen[id] {
+			seen[id] = true
+			level, _ := x.Level.MarshalText()
+			page.Sample(x.Since.Unix(), "kind", id[0], "object", id[1], "level", string(level))
+		}
+	}
+	page.Family("haobox_can_lose", "Whether the cluster would survive the sudden loss of a member now. haobox status says why not.")
+	for _, n := range p.Nodes {
+		if n.State == "online" {
+			page.Sample(n.CannotLose == "", "node", n.Name)
+		}
+	}
+}
