@@ -235,6 +235,11 @@ func (c *Core) waitForAgent(r *record) Wait {
 // strands says which service would stay down if a node failed now and was fenced, or returns "".
 // It places the services as evaluate would.
 func (s *state) strands(lost *node, now load) string {
+	for _, n := range s.nodes {
+		if n != lost && n.alive() && n.Leaving {
+			return n.Name + " is shutting down" // and its votes may go with it
+		}
+	}
 	if now.running[lost.ID] == 0 {
 		return ""
 	}

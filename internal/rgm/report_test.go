@@ -114,6 +114,16 @@ func TestReport_Strands(t *testing.T) {
 	}
 }
 
+func TestReport_MemberShutsDown(t *testing.T) {
+	t.Parallel()
+	core := newRig(t, 3, web).proc(2)
+	core.st.node(3).Leaving = true
+	nodes := core.Report().Nodes
+	if nodes[1].Strands != "n3 is shutting down" || nodes[2].Strands != "" {
+		t.Errorf("n2 strands %q and n3 %q, want that only n3 may be lost", nodes[1].Strands, nodes[2].Strands)
+	}
+}
+
 func TestReport_Eldest(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
