@@ -48,26 +48,18 @@ func (n Node) String() string { return cmp.Or(n.Name, strings.Join(n.Links, "/")
 
 // IdentityOf reads the identity from a corosync.conf(5).
 func IdentityOf(conf []byte) (id Identity) {
-	var open []string // sections
-	for line := range strings.Lines(string(conf)) {
-		line = strings.TrimSpace(line)
-		key, value, _ := strings.Cut(line, ":")
-		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
-		section, opens := strings.CutSuffix(line, "{")
-		switch in := strings.Join(open, "."); {
-		case strings.HasPrefix(line, "#"):
-		case opens:
-			if open = append(open, strings.TrimSpace(section)); strings.Join(open, ".") == "nodelist.node" {
-				id.Nodes = append(id.Nodes, Node{})
-			}
-		case line == "}" && len(open) > 0:
-			open = open[:len(open)-1]
-		case in == "totem" && key == "cluster_name":
+	walk(conf, func(section string) {
+		if section == "nodelist.node" {
+			id.Nodes = append(id.Nodes, Node{})
+		}
+	}, func(section, key, value string) {
+		switch {
+		case section == "totem" && key == "cluster_name":
 			id.Cluster = value
-		case in == "nodelist.node":
+		case section == "nodelist.node":
 			id.Nodes[len(id.Nodes)-1].Set(key, value)
 		}
-	}
+	})
 	return id
 }
 
