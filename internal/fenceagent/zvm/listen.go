@@ -43,6 +43,9 @@ const (
 // PasswordAdvice says what to do about a wrong password.
 const PasswordAdvice = `correct the password; if it is right by now, run "fence_check -f -r"`
 
+// RetryAdvice is the advice for a fault that may pass by itself.
+const RetryAdvice = "trying again"
+
 var (
 	// ErrNoHeartbeat means that events no longer arrive, although the connection is open.
 	ErrNoHeartbeat = errors.New("the subscription no longer delivers events")
@@ -92,14 +95,14 @@ func (l *Listener) Listen(ctx context.Context) {
 		case WrongPassword(err):
 			l.Broken(err, PasswordAdvice)
 			l.pause = passwordPause
-		case refused(err, smapi.Privilege):
+		case Forbidden(err):
 			l.Broken(err, `add the AUTHLIST lines of "haobox zvm-setup"`)
 			l.pause = refusedPause
 		case errors.Is(err, ErrMembers):
 			l.Broken(err, "name them all in ipaddr, separated by commas")
 			l.pause = refusedPause
 		default:
-			l.Broken(err, "trying again")
+			l.Broken(err, RetryAdvice)
 		}
 		_ = l.Env.Clock.Sleep(ctx, l.pause) // subscribe notices the end
 	}
@@ -180,22 +183,15 @@ func (l *Listener) subscribe(ctx context.Context) error {
 // can fence a guest that runs, but not one that was forced off after an event
 // (docs/adr/0025).
 func (l *Listener) checkMembers(ctx context.Context, client *smapi.Client, addresses int) error {
-	resp, err := client.Do(ctx, smapi.Request{Function: smapi.SSIQuery, Target: "ALL"})
-	switch r := (result{smapi.SSIQuery, resp.Return, resp.Reason}); {
-	case err != nil:
+	ssi, alone, err := querySSI(ctx, client)
+	if err != nil {
 		return err
-	case r.alone():
-		l.alone.Store(addresses == 1)
-		return nil
-	case r.ret != 0:
-		return &smapi.ResultError{Function: r.function, Return: r.ret, Reason: r.reason}
 	}
-	l.alone.Store(false)
-	ssi, err := smapi.DecodeSSI(resp.Data)
-	if err == nil && len(ssi.Hosts()) > addresses {
+	l.alone.Store(alone && addresses == 1)
+	if len(ssi.Hosts()) > addresses {
 		return fmt.Errorf("%w (%s)", ErrMembers, smapi.SystemNames(ssi.Members))
 	}
-	return err
+	return nil
 }
 
 // heartbeat sends an event whenever the subscription is silent. Any event counts as

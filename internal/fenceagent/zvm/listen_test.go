@@ -247,6 +247,26 @@ func TestListen_SSI(t *testing.T) {
 	})
 }
 
+// TestMembers: the first member that answers speaks for all, and a wrong password goes to one of them.
+func TestMembers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := zvmtest.Config("CNODE1")
+		s := &cfg.Systems[0]
+		s.Members = append(s.Members, s.Members[0])
+		s.Members[1].Name = "ZVM2"
+		b, h := newBench(t, cfg), &heard{}
+		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin + "ipaddr=down,ZVM1,ZVM2\n"), Guard: h.guard}
+		if ssi, err := l.Members(t.Context()); err != nil || len(ssi.Members) != 2 || h.guarded != 1 || l.Server != 1 {
+			t.Errorf("%v, %v after %d logins, from address %d", ssi, err, h.guarded, l.Server)
+		}
+		l.Options = append(l.Options, "passwd=WRONG\n"...)
+		if _, err := l.Members(t.Context()); !WrongPassword(err) || h.guarded != 2 {
+			t.Errorf("%v after %d logins", err, h.guarded)
+		}
+	})
+}
+
 // TestAgent_SkipWaitOn: the reboot ends while the guest logs on, and that goes on.
 func TestAgent_SkipWaitOn(t *testing.T) {
 	t.Parallel()
