@@ -422,6 +422,7 @@ type statusAnswer struct {
 	LastWrite  float64                    `json:"last_write_seconds"`
 	Watchdog   float64                    `json:"watchdog_seconds"`
 	Heuristics []quorumdisk.HeuristicDump `json:"heuristics"`
+	Pending    []string                   `json:"pending,omitempty"`
 }
 
 func (s *shell) serveStatus(w http.ResponseWriter, r *http.Request) {
@@ -436,7 +437,7 @@ func (s *shell) answer() statusAnswer {
 	return statusAnswer{Node: setup.Node, Master: p.Master, State: p.State.String(), Vote: s.Core().Voting(), Votes: setup.Votes, Score: p.Score, MaxScore: p.Max,
 		Needed: p.Needed, Visible: p.Visible.IDs(), Quorate: p.Quorate.IDs(), Device: setup.Device, Label: setup.Label, BadCycles: p.Errors,
 		LastRead: p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(), Watchdog: setup.Watchdog.Seconds(), Heuristics: s.Scores().Dump(),
-		NextInLine: s.Core().NextInLine()}
+		NextInLine: s.Core().NextInLine(), Pending: setup.Pending(s.d.Conf())}
 }
 
 // close ends what newShell began. The disk may hang: it is left behind.

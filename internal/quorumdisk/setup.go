@@ -198,6 +198,14 @@ func (s Setup) Reloaded(conf *clusterconf.Config) (next Setup, logs []Log, remov
 	return next, logs, false
 }
 
+// Pending returns the attributes of conf that count only after a restart of qdiskd.
+func (s Setup) Pending(conf *clusterconf.Config) []string {
+	if conf == nil || conf.Quorumd == nil {
+		return nil
+	}
+	return s.needRestart(conf.Quorumd, s.MasterWins)
+}
+
 // needRestart returns the changed attributes that a running qdiskd cannot take over.
 func (s Setup) needRestart(q *clusterconf.Quorumd, masterWins bool) (late []string) {
 	for _, c := range []struct {
