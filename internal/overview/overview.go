@@ -37,6 +37,8 @@ type Facts struct {
 	Proofs []fencing.Standing
 	// Rivals is what the nodes found that starts resources outside the cluster.
 	Rivals []rgm.Finding
+	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
+	Reports []Report
 }
 
 // Level says how urgently something needs attention.
@@ -123,6 +125,7 @@ func Judge(f Facts) *Page {
 	p.fencing(f)
 	p.proofs(f)
 	p.rivals(f.Rivals)
+	p.reports(f)
 	return p.finish(f)
 }
 
