@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/selfcheck"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"
@@ -66,6 +67,7 @@ type machine struct {
 	// unsubscribe ends the subscriptions to z/VM; nil before the first ones.
 	unsubscribe context.CancelFunc
 	zvmDevices  []*zvmDevice
+	zvm         atomic.Pointer[zvmState]
 	// turns are the logins that wait, by their ID. Any goroutine may take one from lastLogin.
 	turns     map[int]chan<- fencing.MayLogin
 	lastLogin atomic.Int64
@@ -112,6 +114,7 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 	m.recallProofs()
 	go m.keepDomain()
 	m.subscribe(d.Conf())
+	d.ReportOnNode(m.engine, func() []selfcheck.Device { return m.zvm.Load().devices() })
 	d.OnReload(func(c *clusterconf.Config) {
 		m.Reload()
 		m.subscribe(c)

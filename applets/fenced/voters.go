@@ -34,6 +34,8 @@ type zvmDevice struct {
 	nodes     map[string]cluster.NodeID // by guest
 	// listener is that of any of the addresses.
 	listener atomic.Pointer[zvm.Listener]
+	state    *zvmState
+	changed  chan struct{} // a subscription has begun or ended
 }
 
 // subscribe follows the events of all z/VM fence devices of a configuration, in
@@ -43,15 +45,24 @@ func (m *machine) subscribe(conf *clusterconf.Config) {
 		m.unsubscribe()
 		m.zvmDevices = nil
 	}
-	// The embedded engine has no token, so nothing is gained there.
-	if !conf.FenceDaemon.Events || !daemon.OnCorosync(m.d.Env) {
-		return
-	}
+	// The embedded engine has no token, so events gain nothing there.
+	events := conf.FenceDaemon.Events && daemon.OnCorosync(m.d.Env)
+	state := newZVMState()
+	m.zvm.Store(state)
 	ctx, cancel := context.WithCancel(m.ctx)
 	m.unsubscribe = cancel
-	m.zvmDevices = m.findZVMDevices(conf)
+	m.zvmDevices = m.findZVMDevices(conf, func(device string, err error) {
+		if events {
+			m.noEvents(device, err, "check it with fence_check")
+			state.subscribed(device, "", err, "")
+		}
+	})
 	for _, dev := range m.zvmDevices {
-		for i := range dev.addresses {
+		dev.state, dev.changed = state, make(chan struct{}, 1)
+		if len(dev.addresses) > 1 {
+			go m.watchMembers(ctx, dev)
+		}
+		for i := 0; events && i < len(dev.addresses); i++ {
 			go m.follow(ctx, dev, i)
 		}
 	}
@@ -59,7 +70,7 @@ func (m *machine) subscribe(conf *clusterconf.Config) {
 
 // findZVMDevices reads the options of the devices as their agents do. A node can give
 // a device other addresses.
-func (m *machine) findZVMDevices(conf *clusterconf.Config) (all []*zvmDevice) {
+func (m *machine) findZVMDevices(conf *clusterconf.Config, invalid func(device string, err error)) (all []*zvmDevice) {
 	for _, n := range conf.Nodes {
 		for _, d := range devicesOf(n) {
 			fd := conf.FenceDevice(d.Name)
@@ -69,7 +80,7 @@ func (m *machine) findZVMDevices(conf *clusterconf.Config) (all []*zvmDevice) {
 			agent, options := &zvm.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}, clusterconf.FenceArgs(d, *fd, n.Name)
 			addresses, guests, err := agent.Names(m.agents, options)
 			if err != nil {
-				m.noEvents(fd.Name, err, "check it with fence_check")
+				invalid(fd.Name, err)
 				continue
 			}
 			i := slices.IndexFunc(all, func(o *zvmDevice) bool { return o.name == fd.Name && slices.Equal(o.addresses, addresses) })
@@ -105,6 +116,8 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 	l.Alive = func() {
 		if !works {
 			m.d.Infof("receiving z/VM events from fence device %s", name)
+			dev.state.subscribed(dev.name, dev.addresses[server], nil, "")
+			dev.askMembers()
 		}
 		works, advised = true, ""
 		for _, id := range dev.nodes {
@@ -114,7 +127,9 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 	l.Broken = func(err error, advice string) {
 		if advice != advised {
 			m.noEvents(name, err, advice)
+			dev.askMembers()
 		}
+		dev.state.subscribed(dev.name, dev.addresses[server], err, advice)
 		works, advised = false, advice
 	}
 	l.Event = func(e smapi.GuestEvent) {

@@ -180,8 +180,16 @@ func (a *Alerts) close() {
 }
 
 // SendAlert makes one attempt to deliver an event, within the alert's timeout. Its errors
-// name the host of a webhook, but not the rest of the URL.
+// name the host of a webhook, but not the rest of the URL. The result goes into the node's report.
 func SendAlert(ctx context.Context, env platform.Env, to clusterconf.Alert, e alert.Event) error {
+	err := sendAlert(ctx, env, to, e)
+	if ctx.Err() == nil {
+		noteAttempt(env.FS, to, err)
+	}
+	return err
+}
+
+func sendAlert(ctx context.Context, env platform.Env, to clusterconf.Alert, e alert.Event) error {
 	body, err := json.Marshal(e)
 	if err != nil {
 		return err

@@ -21,7 +21,6 @@ import (
 	"github.com/haobox/haobox/internal/alert"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -54,7 +53,8 @@ func TestSendAlert_Webhook(t *testing.T) {
 		"did not answer within 300ms": {URL: login + "/hang", CA: ca, Timeout: 300 * time.Millisecond},
 		"not valid":                   {URL: "http://[SECRET", Timeout: time.Minute},
 	} {
-		if got := fmt.Sprint(SendAlert(t.Context(), platform.Env{}, to, alert.Event{})); !strings.Contains(got, want) || strings.Contains(got, "SECRET") {
+		got := fmt.Sprint(SendAlert(t.Context(), platformtest.NewEnv(t).Env, to, alert.Event{}))
+		if !strings.Contains(got, want) || strings.Contains(got, "SECRET") {
 			t.Errorf("got %q, want %q and no secret", got, want)
 		}
 	}

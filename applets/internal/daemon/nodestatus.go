@@ -133,6 +133,7 @@ func FactsWith(ctx context.Context, env platform.Env, limit time.Duration, ask f
 	}
 	if f.Fenced == nil {
 		_ = fenced.Do(ctx, "GET", "/v1/proofs", nil, &f.Proofs) // an older fenced has none, and nothing is proven then
+		f.Reports = AskReports(ctx, env, limit)
 	}
 	return f, err
 }

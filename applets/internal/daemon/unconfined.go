@@ -92,6 +92,8 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 		}
 		ctl.Reply(w, runUnconfined(r.Context(), env.Runner, q))
 	})
+	program()
+	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) { ctl.Reply(w, Replaced(env)) })
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
 	return ctl.Serve(ctx, transport.OwnerOnly(l), mux)
 }

@@ -1,0 +1,104 @@
+//go:build linux
+
+package daemon
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
+)
+
+// program is the file that this process was started from. A daemon asks at its start, before anybody renames the file.
+var program = sync.OnceValue(func() string {
+	file, _ := os.Executable() // without /proc there are no processes to look at
+	return file
+})
+
+// firstUser is the lowest user id of a person (UID_MIN of login.defs(5)).
+const firstUser = 1000
+
+// Replaced returns our daemons on this node whose program was removed, renamed or replaced.
+// It sees only the processes that the caller may trace: root without a sandbox sees all.
+func Replaced(env platform.Env) []string {
+	return replaced(host.NewFS(""), program(), env.Getenv(host.RootVariable))
+}
+
+// replaced looks at the processes that have this root: several nodes can share a machine.
+func replaced(files platform.FS, program, root string) (daemons []string) {
+	all, _ := files.ReadDir("/proc")
+	ours, _ := files.Readlink("/proc/self/ns/pid")
+	for _, p := range all {
+		dir := "/proc/" + p.Name()
+		exe, _ := files.Readlink(dir + "/exe") // not a process, or one that has ended
+		// The kernel adds " (deleted)", and people add ".old" or "~".
+		if end, is := strings.CutPrefix(exe, program); !is || strings.IndexAny(end, " .~") != 0 {
+			continue
+		}
+		// Containers have programs of their own, and what people start says nothing about the node.
+		space, _ := files.Readlink(dir + "/ns/pid")
+		info, err := files.Stat(dir)
+		if err != nil || space != ours {
+			continue
+		}
+		if st, is := info.Sys().(*syscall.Stat_t); !is || st.Uid >= firstUser && int(st.Uid) != os.Geteuid() {
+			continue
+		}
+		environ, _ := files.ReadFile(dir + "/environ")
+		_, theirs, _ := strings.Cut("\x00"+string(environ), "\x00"+host.RootVariable+"=")
+		if theirs, _, _ = strings.Cut(theirs, "\x00"); theirs != root {
+			continue
+		}
+		args, _ := files.ReadFile(dir + "/cmdline")
+		if name := daemonName(strings.Split(string(args), "\x00")); name != "" {
+			daemons = append(daemons, name)
+		}
+	}
+	slices.Sort(daemons)
+	return slices.Compact(daemons)
+}
+
+// daemonName returns the daemon that a command line starts, or "".
+func daemonName(args []string) string {
+	command := path.Base(args[0])
+	if command == "haobox" && len(args) > 1 {
+		command = args[1]
+	}
+	switch command {
+	case name:
+		return "haobox agents"
+	case "ricci":
+		if slices.Contains(args, "--worker") {
+			return "ricci --worker"
+		}
+		return command
+	case "fenced", "rgmanager", "qdiskd", "modclusterd", "luci":
+		return command
+	}
+	return ""
+}
+
+// askReplaced is Replaced for a daemon. If that has a sandbox, "haobox agents" looks for it.
+func askReplaced(ctx context.Context, env platform.Env) []string {
+	if env.Getenv(variable) == "" {
+		return Replaced(env)
+	}
+	var daemons []string
+	err := Client(env, name).Do(ctx, "GET", "/v1/replaced", nil, &daemons)
+	if err == nil {
+		return daemons
+	}
+	if refusal, is := errors.AsType[*ctl.Error](err); is && refusal.Status == http.StatusNotFound { // it is of an older release
+		daemons = []string{"haobox agents"}
+	}
+	return append(daemons, Replaced(env)...)
+}
