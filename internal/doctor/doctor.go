@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/qeth"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
@@ -85,6 +86,11 @@ type Facts struct {
 	// CorosyncFault says why corosync cannot work with the options.
 	Corosync, CorosyncFault string
 	Options                 corosyncconf.Options
+
+	// Reports are what the nodes say about themselves, and Replaced the daemons of this
+	// machine whose program was replaced.
+	Reports  []overview.Report
+	Replaced []string
 
 	// Names are the addresses of the nodes' names, Reverse the names of those
 	// addresses, Local the addresses of this machine. Names that nobody answered
@@ -180,6 +186,7 @@ var rows = []struct {
 	{"members", members},
 	{"cluster", clusterState},
 	{"corosync", corosync},
+	{"daemons", daemons},
 	{"names", names},
 	{"ports", ports},
 	{"firewall", firewall},

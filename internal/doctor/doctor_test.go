@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/qeth"
 	"github.com/haobox/haobox/internal/rgm"
 )
@@ -50,7 +51,7 @@ func healthy(t *testing.T) *Facts {
 	return &Facts{
 		Silent: map[string]string{}, Host: "cnode1", Arch: "s390x", File: clusterconf.Path, Mode: 0o600, Conf: parse(t, conf), Running: parse(t, conf),
 		Members: map[string]confsync.Message{"cnode2": {Version: 4, State: confsync.Quorate, Sum: []byte("same")}}, Sum: []byte("same"), RunningSum: []byte("same"),
-		Status: &cluster.Status{Quorate: true, Total: 3, Needed: 2, Nodes: []cluster.NodeStatus{
+		Status: &cluster.Status{Local: 1, Quorate: true, Total: 3, Needed: 2, Nodes: []cluster.NodeStatus{
 			{Node: cluster.Node{ID: 1, Name: "cnode1"}, State: cluster.NodeMember}, {Node: cluster.Node{ID: 2, Name: "cnode2"}, State: cluster.NodeMember}}},
 		Corosync: "Corosync Cluster Engine, version '3.1.9'", Options: corosyncconf.Options{HaveKey: true},
 		Names: map[string][]netip.Addr{"cnode1": {one}, "cnode2": {two}}, Reverse: map[netip.Addr][]string{one: {"cnode1."}, two: {"cnode2.example.com."}}, Local: []netip.Addr{one},
@@ -62,6 +63,7 @@ func healthy(t *testing.T) *Facts {
 		Volumes: []Volume{{Resource: "lvm:data", Guard: "its system ID"}},
 		Disks:   []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{},
 		SSI:      []SSI{{Device: "ZVM", Summary: "all joined"}},
+		Reports:  []overview.Report{{ID: 1, Node: "cnode1"}, {ID: 2, Node: "cnode2"}},
 		Watchdog: &Watchdog{Min: 15 * time.Second, Max: time.Hour},
 		SELinux:  "enforcing", Label: "system_u:object_r:bin_t:s0", Program: "/usr/sbin/haobox",
 	}
@@ -108,11 +110,16 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a reference to nothing", another(`<service name="web">`, `<service name="web"><ip ref="1.2.3.4"/>`), `^problem config line 10: reference to ip .* -> correct`},
 		{"a token too short for the quorum disk", another(`<rm>`, `<totem token="5000"/><rm>`), `^warning config line 7: the quorum disk is too slow for the token`},
 		{"passwords for everybody", plant(func(f *Facts) { f.Mode = 0o644 }), `^warning config all users .* -> chmod o-r /etc/cluster/cluster.conf safe$`},
-		{"a newer file that is not used", func(t *testing.T, f *Facts) { f.Conf = parse(t, strings.Replace(conf, `"4"`, `"5"`, 1)) }, `^warning config the cluster uses version 4.* -> cman_tool version -r$`},
-		{"an edit without a new version", func(t *testing.T, f *Facts) { f.Conf = parse(t, conf+"<!-- -->") }, `^warning config .*was changed, but still has version 4.* -> set config_version to 5`},
-		{"another version on a node", plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 3} }), `^problem members not all nodes .*: this one has version 4, cnode2 has version 3 -> copy`},
+		{"a newer file that is not used", func(t *testing.T, f *Facts) { f.Conf = parse(t, strings.Replace(conf, `"4"`, `"5"`, 1)) },
+			`^warning config the cluster uses version 4.* -> run "cman_tool version -r"`},
+		{"an edit without a new version", func(t *testing.T, f *Facts) { f.Conf = parse(t, conf+"<!-- -->") },
+			`^warning config .*was changed and still has version 4.* -> set config_version to 5`},
+		{"another version on a node", plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 3} }),
+			`^problem members not all nodes .*: this node has version 4, cnode2 has version 3 -> set`},
 		{"a cluster with a newer version", plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 5, State: confsync.Quorate} }), `^problem members the cluster uses a newer .* version 4: cnode2 has version 5 -> cman_tool join`},
-		{"another file with the same version", plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 4, Sum: []byte("other")} }), `^problem members cnode2 has another cluster.conf.* -> set config_version to 5`},
+		{"another file with the same version",
+			plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 4, Sum: []byte("other")} }),
+			`^problem members cluster.conf on cnode2 differs.* -> set config_version to 5`},
 		{"a node that does not answer", plant(func(f *Facts) { f.Members = nil }), `^unknown members cnode2 did not say .* -> .*UDP port 5404`},
 		{"no quorum", plant(func(f *Facts) { f.Status.Quorate, f.Status.Nodes[1].State = false, cluster.NodeDead }),
 			`^problem cluster .* has no quorum.* -> .*haobox-cluster.target" on cnode2$`},
@@ -120,7 +127,8 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			`^warning cluster cnode2 is offline -> `},
 		{"no corosync", plant(func(f *Facts) { f.Corosync = "" }), `^problem corosync corosync is not installed -> install`},
 		{"an old corosync", plant(func(f *Facts) { f.CorosyncFault = "this is version '2.4'; haobox needs corosync 3" }), `^problem corosync .*needs corosync 3`},
-		{"no secret key", plant(func(f *Facts) { f.Options.HaveKey = false }), `^warning corosync there is no secret key /etc/corosync/authkey.* -> .*haobox key$`},
+		{"no secret key", plant(func(f *Facts) { f.Options.HaveKey = false }),
+			`^warning corosync there is no secret key /etc/corosync/authkey.* -> .*haobox key"$`},
 		{"a strange host name", plant(func(f *Facts) {
 			f.Host, f.Local, f.Names["cnode1"] = "localhost", nil, []netip.Addr{netip.MustParseAddr("10.0.0.9")}
 		}), `^problem names this machine is not a node.*localhost`},
@@ -187,10 +195,13 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a missing watchdog", plant(func(f *Facts) { f.Watchdog = nil }), `^problem watchdog .*qdiskd does not start -> modprobe .* safe$`},
 		{"an unused watchdog", plant(func(f *Facts) { f.Watchdog.Idle, f.Conf.Quorumd.Watchdog = true, "" }),
 			`^warning watchdog .* -> add watchdog="/dev/watchdog"`},
-		{"a watchdog that waits for a restart", plant(func(f *Facts) {
-			f.Watchdog.Idle, f.Status.DeviceName, f.Status.DeviceVotes = true, "QDISK", 1
-		}),
-			`^warning watchdog .* -> systemctl restart haobox-qdiskd$`},
+		{"an old daemon", plant(func(f *Facts) { f.Replaced = []string{"ricci"} }),
+			`^warning daemons .* still runs as ricci -> .*haobox-restart`},
+		{"what another node reports", plant(func(f *Facts) {
+			for i, r := range f.Reports { // config checks the file of this node
+				f.Reports[i].Problems = []overview.Problem{{Kind: overview.KindConfigNotInForce, Object: r.Node, Text: r.Node}}
+			}
+		}), `^warning daemons cnode2 -> $`},
 		{"nowayout", plant(func(f *Facts) { f.Watchdog.NoWayOut = true }), `^problem watchdog .*options diag288_wdt nowayout=0`},
 		{"a timeout that is too short", plant(func(f *Facts) { f.Watchdog.Min = time.Minute }), `^warning watchdog .*from 60 to 3600 s`},
 		{"a timeout that is too long", plant(func(f *Facts) { f.Conf.Quorumd.WatchdogTimeout = 2 * time.Hour }),

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 	"regexp"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/selfcheck"
 )
 
 // set are the services of cluster.conf, empty without one.
@@ -280,8 +280,9 @@ func (f *Facts) helpers() (out []helper) {
 		return nil
 	}
 	for _, a := range f.Conf.Alerts() {
-		if file := cmp.Or(a.Program, a.CA); file != "" {
-			out = append(out, helper{file, Warning, fmt.Sprintf("alert %s cannot be sent from this node: there is no %s", a.Name, file), "install it on every node, then run haobox test-alert"})
+		if file := selfcheck.AlertFile(a); file != "" {
+			x := selfcheck.AlertsMissing(here, []clusterconf.Alert{a})[0]
+			out = append(out, helper{file, Warning, x.Text, x.Remedy})
 		}
 	}
 	gfs2 := slices.ContainsFunc(f.set().Resources, func(r *restree.Resource) bool {

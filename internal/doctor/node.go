@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -16,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/selfcheck"
 )
 
 // config is about cluster.conf on this node.
@@ -45,18 +45,8 @@ func config(f *Facts, r *report) string {
 	if e, attr := f.Conf.Password(); e != nil && f.Mode.Perm()&0o004 != 0 {
 		r.safe(Warning, fmt.Sprintf("all users of this machine can read the passwords in %s (line %d)", f.File, e.AttrPos(attr).Line), "chmod o-r "+quote(f.File))
 	}
-	if run := f.Running; run != nil && f.Status != nil {
-		const activate = "cman_tool version -r"
-		switch {
-		case f.Conf.Version > run.Version:
-			r.add(Warning, fmt.Sprintf("the cluster uses version %d of cluster.conf; %s has version %d", run.Version, f.File, f.Conf.Version), activate)
-		case f.Conf.Version < run.Version:
-			r.add(Warning, fmt.Sprintf("the cluster uses version %d of cluster.conf; %s is older, version %d", run.Version, f.File, f.Conf.Version),
-				"cp "+clusterconf.RunningPath+" "+quote(f.File))
-		case !bytes.Equal(run.Doc.Bytes(), f.Conf.Doc.Bytes()):
-			r.add(Warning, fmt.Sprintf("%s was changed, but still has version %d, which the cluster uses: the change will not be loaded", f.File, run.Version),
-				fmt.Sprintf("set config_version to %d, then %s", run.Version+1, activate))
-		}
+	if f.Running != nil && f.Status != nil {
+		r.problems(Warning, selfcheck.File{Name: f.File, Conf: f.Conf}.Check(here, f.Running))
 	}
 	return fmt.Sprintf("cluster %s, version %d, %s", f.Conf.Name, f.Conf.Version, count(len(f.Conf.Nodes), "node"))
 }
@@ -71,7 +61,8 @@ func members(f *Facts, r *report) string {
 		mine, sum = f.Running, f.RunningSum
 	}
 	self, _ := f.local()
-	var silent, same, newer, versions, texts []string
+	var silent, same, newer []string
+	configs := []overview.Report{{Node: here, Version: mine.Version, Sum: string(sum)}}
 	for _, n := range f.Conf.Nodes {
 		m, heard := f.Members[n.Name]
 		switch {
@@ -80,26 +71,15 @@ func members(f *Facts, r *report) string {
 			silent = append(silent, n.Name)
 		case m.Version > mine.Version && m.State == confsync.Quorate:
 			newer = append(newer, fmt.Sprintf("%s has version %d", n.Name, m.Version))
-		case m.Version != mine.Version:
-			versions = append(versions, fmt.Sprintf("%s has version %d", n.Name, m.Version))
-		case m.Sum != nil && !bytes.Equal(m.Sum, sum):
-			texts = append(texts, n.Name)
 		default:
-			same = append(same, n.Name)
+			same, configs = append(same, n.Name), append(configs, overview.Report{Node: n.Name, Version: m.Version, Sum: string(m.Sum)})
 		}
 	}
 	if len(newer) > 0 {
 		r.add(Problem, fmt.Sprintf("the cluster uses a newer cluster.conf than this node, which has version %d: %s", mine.Version, list(newer)),
 			"cman_tool join takes it over; if this node is a member: copy it here, then cman_tool version -r")
 	}
-	if len(versions) > 0 {
-		r.add(Problem, fmt.Sprintf("not all nodes have the same cluster.conf: this one has version %d, %s", mine.Version, list(versions)),
-			"copy the right one to all nodes, then cman_tool version -r")
-	}
-	if len(texts) > 0 {
-		r.add(Problem, fmt.Sprintf("%s %s another cluster.conf than this node, although all say version %d", list(texts), verb(texts, "has", "have"), mine.Version),
-			fmt.Sprintf("set config_version to %d in the right one, copy it to all nodes, then cman_tool version -r", mine.Version+1))
-	}
+	r.problems(Problem, overview.CompareConfigs(configs))
 	if len(silent) > 0 {
 		r.add(Unknown, fmt.Sprintf("%s did not say which cluster.conf %s: the cluster does not run there, has another key, or a firewall is in between", list(silent), verb(silent, "it has", "they have")),
 			fmt.Sprintf("if it runs there: open UDP port %d", confPort(f.Conf)))
@@ -147,7 +127,7 @@ func corosync(f *Facts, r *report) string {
 	}
 	if !f.Options.HaveKey {
 		key, _ := corosyncconf.KeyFile(f.Conf, f.Options)
-		r.add(Warning, "there is no secret key "+key+": others on the network can read and forge what the nodes send", "make one for all nodes: haobox key")
+		r.problems(Warning, selfcheck.NoKey(f.Conf, key))
 	}
 	return version + ", and it can use cluster.conf"
 }

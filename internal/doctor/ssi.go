@@ -1,5 +1,7 @@
 package doctor
 
+import "github.com/haobox/haobox/internal/selfcheck"
+
 // SSI is what a z/VM fence device says about its SSI cluster.
 type SSI struct {
 	// Device is the name of the fence device.
@@ -32,7 +34,7 @@ func ssi(f *Facts, r *report) string {
 		case s.Unnamed:
 			r.add(Warning, device+" works only while the members without an address stay down: "+s.Summary, fix)
 		case s.Away:
-			r.add(Warning, device+" works, but a member is away: "+s.Summary, "bring the member back when its maintenance is done")
+			r.problems(Warning, selfcheck.MemberDown(s.Device, s.Summary))
 		}
 	}
 	if len(f.SSI) == 0 {

@@ -49,8 +49,6 @@ func watchdog(f *Facts, r *report) string {
 			fmt.Sprintf("add watchdog=%q to quorumd, and restart qdiskd on one node after the other", path))
 	case q.Watchdog == "":
 		return "there is " + path + "; cluster.conf does not name it"
-	case w.Idle && f.Status != nil && f.Status.DeviceName != "":
-		r.add(Warning, "qdiskd is running, but has not armed "+path, "systemctl restart haobox-qdiskd")
 	case q.WatchdogTimeout < w.Min || w.Max > 0 && q.WatchdogTimeout > w.Max:
 		r.add(Warning, fmt.Sprintf("%s takes timeouts from %.0f to %.0f s, so qdiskd uses the nearest one instead of %.0f s",
 			path, w.Min.Seconds(), w.Max.Seconds(), q.WatchdogTimeout.Seconds()), "set watchdog_timeout of quorumd to one of these")

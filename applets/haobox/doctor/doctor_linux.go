@@ -92,7 +92,7 @@ func (t tool) symptoms(ctx context.Context) (*doctor.Facts, error) {
 		{"lvm", diskLimit + machineLimit, e.volumes}, {"ssi", fenceLimit + zvmLimit, login.then(zvmLimit, e.ssi)},
 		{"disk-links", fenceLimit + diskLimit + zvmLimit, login.then(diskLimit+zvmLimit, e.diskLinks)},
 		{"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
-		{"resources", machineLimit, e.resources},
+		{"resources", machineLimit, e.resources}, {"daemons", machineLimit, e.daemons},
 	})
 	return f, ctx.Err()
 }

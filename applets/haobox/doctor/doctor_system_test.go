@@ -98,8 +98,10 @@ func TestDoctor(t *testing.T) {
 		exit  int
 	}{
 		{"a wrong password in a file with the old version", func() { write(n1, 1, "WRONG") },
-			[]string{"^problem fencing n1 and n2 cannot be fenced by method 1: .*BAD_USER_PW", "^problem members n2 has another cluster.conf", "^ok cluster "}, 1},
-		{"a newer file", func() { write(n1, 2, "SECRET") }, []string{"^problem members .* this one has version 2, n2 has version 1|^problem members .*newer", "^ok fencing "}, 1},
+			[]string{"^problem fencing n1 and n2 cannot be fenced by method 1: .*BAD_USER_PW",
+				"^problem members cluster.conf on n2 differs", "^ok cluster "}, 1},
+		{"a newer file", func() { write(n1, 2, "SECRET") },
+			[]string{"^problem members .* this node has version 2, n2 has version 1|^problem members .*newer", "^ok fencing "}, 1},
 		{"corosync hangs", func() { write(n1, 1, "SECRET"); n1.Freeze() }, []string{"^unknown cluster ", "^ok fencing ", "^ok members "}, 0},
 		{"a node is being fenced", func() {
 			n1.Thaw()

@@ -1,0 +1,43 @@
+package doctor
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/selfcheck"
+)
+
+// here is the name of this node in the texts of package selfcheck.
+const here = "this node"
+
+// problems adds what the checks of "haobox status" have found.
+func (r *report) problems(v Verdict, all []overview.Problem) {
+	for _, x := range all {
+		r.add(v, x.Text, x.Remedy)
+	}
+}
+
+// daemons is about what the nodes report on themselves (docs/adr/0064). It leaves out what other
+// checks find for themselves: those also work before the cluster runs.
+func daemons(f *Facts, r *report) string {
+	r.problems(Warning, selfcheck.Replaced(here, f.Replaced))
+	self := ""
+	if i := slices.IndexFunc(f.Reports, func(x overview.Report) bool { return f.Status != nil && x.ID == f.Status.Local }); i >= 0 {
+		self = f.Reports[i].Node
+	}
+	r.problems(Warning, slices.DeleteFunc(overview.Reported(f.Reports), func(x overview.Problem) bool {
+		switch x.Kind {
+		case overview.KindConfigNotInForce, overview.KindAlertMissing, overview.KindProgramReplaced:
+			return x.Object == self
+		case overview.KindNoSecretKey:
+			return !f.Options.HaveKey
+		case overview.KindSSIMemberAway:
+			return slices.ContainsFunc(f.SSI, func(s SSI) bool { return s.Away })
+		}
+		return false
+	}))
+	if len(f.Reports) == 0 {
+		return ""
+	}
+	return "the reports of " + count(len(f.Reports), "node") + " show nothing else"
+}
