@@ -253,6 +253,11 @@ func TestReloaded(t *testing.T) {
 		if diff := cmp.Diff(tc.logs, logs); diff != "" {
 			t.Errorf("%s: (-want +got):\n%s", tc.name, diff)
 		}
+		pending := got.Pending(conf(tc.after))
+		if said := fmt.Sprint(logs); strings.Contains(said, "after a restart") != (pending != nil) && !removed ||
+			!strings.Contains(said, strings.Join(pending, ", ")) && !removed || got.Pending(nil) != nil {
+			t.Errorf("%s: pending %q", tc.name, pending)
+		}
 		if removed != (tc.change == nil) {
 			t.Errorf("%s: removed %v", tc.name, removed)
 		}
