@@ -178,6 +178,7 @@ func TestConfigurations_AreXML(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
 		"cluster.conf": conf(storyServices+manyServices(3), "none", shortToken),
+		"with a disk":  conf(storyServices, "", totem{disk: "/dev/loop0"}),
 		"cib":          cib("<group id=\"web\">" + ipPrimitive("a", address(0), 10) + nginxPrimitive + "</group>"),
 	} {
 		var any struct {

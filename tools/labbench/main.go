@@ -17,6 +17,8 @@
 //	crash    the node of the service is cut off and all its processes killed;
 //	         with corosync's default consensus timeout, and again with cman's
 //	logoff   z/VM logs that node off; with a token of 1 s, and again with 10 s
+//	disk     that logoff in the manual's cluster, which has a quorum disk; of the
+//	         disk's master, and of the other node
 //	panic    as crash, but z/VM reports a failure condition; with both tokens
 //	cpu      processor time of 100 and of 1,000 addresses, checked every 10 s
 //	memory   resident memory of rgmanager with 100 services

@@ -27,7 +27,7 @@ const (
 
 var (
 	peerNames = []string{haobox, pacemaker, keepalived}
-	caseNames = []string{"kill", "move", "address", "crash", "logoff", "panic", "cpu", "memory"}
+	caseNames = []string{"kill", "move", "address", "crash", "logoff", "disk", "panic", "cpu", "memory"}
 )
 
 // peer is one of those that are compared.
@@ -67,12 +67,15 @@ func conf(services, race string, t totem) string {
 	if race != "" {
 		race = ` fence_race="` + race + `"`
 	}
-	nodes := ""
+	votes, nodes := `<cman two_node="1" expected_votes="1"/>`, ""
+	if t.disk != "" {
+		votes = `<cman expected_votes="3"/><quorumd device="` + t.disk + `"/>`
+	}
 	for i := 1; i <= 2; i++ {
 		nodes += fmt.Sprintf("    <clusternode name=\"n%d\" nodeid=\"%d\"><fence><method name=\"zvm\"><device name=\"zvm\" port=\"N%d\"/></method></fence></clusternode>\n", i, i, i)
 	}
 	return fmt.Sprintf(`<cluster name="lab" config_version="1">
-  <cman two_node="1" expected_votes="1"/>
+  %s
   <totem token="%d" consensus="%d"/>
   <logging to_syslog="no"/>
   <clusternodes>
@@ -84,7 +87,7 @@ func conf(services, race string, t totem) string {
   <rm>
 %s  </rm>
 </cluster>
-`, t.token, t.consensus, nodes, stageAddress, zvmPort, race, services)
+`, votes, t.token, t.consensus, nodes, stageAddress, zvmPort, race, services)
 }
 
 // nginxScript is an init script for nginx. Debian's own sleeps for a second in
@@ -138,6 +141,9 @@ func (l *lab) startHaobox(ctx context.Context, services, race string, count int)
 		if err := os.WriteFile(filepath.Join(n.Dir, scriptPath), []byte(nginxScript), 0o755); err != nil {
 			return err
 		}
+		if l.totem.disk != "" {
+			n.program(l.Haobox, "qdiskd", "--no-reboot") // not this machine
+		}
 		n.program(l.Haobox, "fenced", "--join")
 		n.program(l.Haobox, "rgmanager")
 	}
@@ -172,6 +178,11 @@ func (l *lab) haoboxStarted(ctx context.Context, count int) error {
 func (l *lab) haobox(ctx context.Context) error {
 	if err := l.losses(ctx, func(race string) error { return l.startHaobox(ctx, storyServices, race, 2) }); err != nil {
 		return err
+	}
+	if l.has("disk") {
+		if err := errors.Join(l.diskLoss(ctx, "disk-master"), l.diskLoss(ctx, "disk-other")); err != nil {
+			return err
+		}
 	}
 	if l.story() {
 		if err := l.startHaobox(ctx, storyServices, "none", 2); err != nil {
@@ -232,11 +243,12 @@ func (l *lab) losses(ctx context.Context, start func(race string) error) error {
 	}{
 		{"logoff-1s", "", shortToken},
 		{"logoff-10s", "", longToken},
+		{"disk", "", manualToken}, // without the disk; for haobox see diskLoss
 		{"panic-1s", "", shortToken},
 		{"panic-10s", "", longToken},
 		{"crash-cman", "none", cmanConsensus},
 	} {
-		if !l.has(caseOf(c.name)) {
+		if !l.has(caseOf(c.name)) || c.name == "disk" && l.peer == haobox {
 			continue
 		}
 		l.totem = c.totem

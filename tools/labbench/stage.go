@@ -74,14 +74,20 @@ func pause(ctx context.Context, d time.Duration) {
 }
 
 // totem holds corosync's timeouts, in milliseconds. All peers get the same.
-type totem struct{ token, consensus int }
+type totem struct {
+	token, consensus int
+	// disk is the device of a quorum disk, or "". Only haobox gets one.
+	disk string
+}
 
 var (
 	// corosync's own default for consensus is 1.2 times the token. The long token is cman's default.
-	shortToken = totem{1000, 1200}
-	longToken  = totem{10000, 12000}
+	shortToken = totem{token: 1000, consensus: 1200}
+	longToken  = totem{token: 10000, consensus: 12000}
 	// cmanConsensus is what cman and haobox make of <totem token="1000"/> on two nodes.
-	cmanConsensus = totem{1000, 200}
+	cmanConsensus = totem{token: 1000, consensus: 200}
+	// manualToken is what they make of the manual's cluster, which sets no timeout.
+	manualToken = totem{token: 10000, consensus: 2000}
 )
 
 // lab is the stage: it has the bridge, the client, the simulated z/VM and the
@@ -179,6 +185,8 @@ func (l *lab) newNode(id int) (*node, error) {
 			n.Binds = append(n.Binds, sandbox.Bind{From: filepath.Join(n.Dir, from), At: at})
 		}
 	}
+	// This comes first: if the machine lacks the folder, an overlay hides all mounts in /etc.
+	n.Binds = append(n.Binds, sandbox.Bind{From: filepath.Join(n.Dir, "etc/cluster"), At: "/etc/cluster"})
 	bind("run", "/run")
 	bind("log", "/var/log")
 	bind("shm", "/dev/shm")
@@ -186,7 +194,6 @@ func (l *lab) newNode(id int) (*node, error) {
 	bind("corosync", "/var/lib/corosync")
 	bind("etc/corosync", "/etc/corosync")
 	bind("etc/nginx", "/etc/nginx")
-	n.Binds = append(n.Binds, sandbox.Bind{From: filepath.Join(n.Dir, "etc/cluster"), At: "/etc/cluster"})
 	if _, err := os.Lstat(agentPath); err == nil {
 		n.Binds = append(n.Binds, sandbox.Bind{From: l.Haobox, At: agentPath})
 	}
@@ -219,7 +226,11 @@ func corosyncConf(t totem) string {
 	for i := 1; i <= 2; i++ {
 		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %d\n    name: n%d\n  }\n", i, i, i)
 	}
-	b.WriteString("}\nquorum {\n  provider: corosync_votequorum\n  two_node: 1\n  wait_for_all: 1\n}\n" +
+	votes := "  two_node: 1\n  wait_for_all: 1\n"
+	if t.disk != "" { // as "haobox corosync-conf" has it
+		votes = "  expected_votes: 3\n  device {\n    model: haobox-qdiskd\n    votes: 1\n    timeout: 10000\n    sync_timeout: 3000\n  }\n"
+	}
+	b.WriteString("}\nquorum {\n  provider: corosync_votequorum\n" + votes + "}\n" +
 		"logging {\n  to_stderr: no\n  to_syslog: no\n  to_logfile: yes\n  logfile: /var/log/corosync/corosync.log\n  timestamp: hires\n}\n")
 	return b.String()
 }
@@ -465,7 +476,7 @@ func (l *lab) crash(ctx context.Context, name, url string) (from, ring time.Time
 		return from, ring, nil, err
 	}
 	from = time.Now()
-	how := caseOf(name)
+	how := strings.Replace(caseOf(name), "disk", "logoff", 1)
 	if how != "logoff" { // there z/VM takes the power
 		n.off()
 	}

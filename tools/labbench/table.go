@@ -57,6 +57,8 @@ func rows() []row {
 		{what: "guest logged off, token 10 s", ours: one("logoff-10s"), peer: pacemaker, theirs: "logoff-10s", atLeast: 20, unit: "s", digits: 3},
 		{what: "guest logged off, token 1 s", ours: one("logoff-1s"), peer: pacemaker, theirs: "logoff-1s", atLeast: 5, unit: "s", digits: 3},
 		{what: "guest logged off, token 10 s", ours: one("logoff-10s"), peer: keepalived, theirs: "crash", atLeast: 1, unit: "s", digits: 3},
+		{what: "disk's master logged off", ours: one("disk-master"), peer: pacemaker, theirs: "disk", atLeast: 40, unit: "s", digits: 3},
+		{what: "other node logged off", ours: one("disk-other"), peer: pacemaker, theirs: "disk", atLeast: 40, unit: "s", digits: 3},
 		{what: "guest panicked, token 10 s", ours: one("panic-10s"), peer: pacemaker, theirs: "panic-10s", atLeast: 20, unit: "s", digits: 3},
 		{what: "guest panicked, token 1 s", ours: one("panic-1s"), peer: pacemaker, theirs: "panic-1s", atLeast: 5, unit: "s", digits: 3},
 		{what: "guest panicked, token 10 s", ours: one("panic-10s"), peer: keepalived, theirs: "crash", atLeast: 1, unit: "s", digits: 3},
