@@ -196,6 +196,9 @@ func (s *sink) dial() *socket {
 			return c
 		}
 	}
+	if _, err := os.Stat(s.devLog); err != nil {
+		return nil // a machine without a log would pay for two sockets with each line
+	}
 	if c := dial("unixgram", s.devLog); c != nil {
 		return c
 	}

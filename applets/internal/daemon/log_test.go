@@ -186,6 +186,33 @@ func TestLog_Repeats(t *testing.T) {
 	}
 }
 
+// Each kind has a window of its own, which also ends when the clock is set back.
+func TestLog_RepeatWindows(t *testing.T) {
+	t.Parallel()
+	var r repeats
+	at := func(seconds int64) time.Time { return time.Unix(1000+seconds, 0) }
+	for second, kind := range []string{"first", "second", "third"} {
+		for i := range maxOfKind + 1 {
+			r.add(line{at: at(int64(second)), level: platform.LevelErr, text: fmt.Sprint(kind, " ", i)})
+		}
+	}
+	for _, tc := range []struct {
+		second int64
+		want   string
+	}{{9, ""}, {10, "first"}, {11, "second"}, {1, "third"}} {
+		held, got := r.held(), ""
+		for _, l := range r.due(at(tc.second)) {
+			got += strings.TrimSuffix(l.text[strings.Index(l.text, "[")+1:], " 50]")
+		}
+		if got != tc.want || !held {
+			t.Errorf("second %d: %q is summed up, want %q; something was held: %v", tc.second, got, tc.want, held)
+		}
+	}
+	if r.held() {
+		t.Error("something is held in the end")
+	}
+}
+
 // TestLog_RepeatsAreSaidInTheEnd: also when no other line comes.
 func TestLog_RepeatsAreSaidInTheEnd(t *testing.T) {
 	t.Parallel()

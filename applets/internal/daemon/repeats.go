@@ -42,6 +42,10 @@ type repeats struct {
 	last  line // the newest one that was written
 	again run  // how often it came again
 	kinds map[string]*run
+	// Both spare a look at all kinds for each line: no kind is older than oldest,
+	// and holding says whether one has lines to be said.
+	oldest  time.Time
+	holding bool
 }
 
 // run counts lines since a time.
@@ -82,7 +86,7 @@ func (r *repeats) add(l line) (out []line) {
 		return append(out, l)
 	}
 	k.held++
-	k.last = l
+	k.last, r.holding = l, true
 	return out
 }
 
@@ -92,10 +96,16 @@ func (r *repeats) due(now time.Time) (out []line) {
 	if r.again.held > 0 && over(&r.again) {
 		out = r.again.summary("")
 	}
+	if now.Sub(r.oldest) < repeatWindow && !now.Before(r.last.at) {
+		return out
+	}
+	r.oldest, r.holding = now, false
 	for key, k := range r.kinds {
 		if over(k) {
 			out = append(out, k.summary(" in similar words")...)
 			delete(r.kinds, key)
+		} else if r.holding = r.holding || k.held > 0; k.since.Before(r.oldest) {
+			r.oldest = k.since
 		}
 	}
 	return out
@@ -103,7 +113,7 @@ func (r *repeats) due(now time.Time) (out []line) {
 
 // flush returns all that is still to be said.
 func (r *repeats) flush() (out []line) {
-	out = r.again.summary("")
+	out, r.holding = r.again.summary(""), false
 	for _, k := range r.kinds {
 		out = append(out, k.summary(" in similar words")...)
 	}
@@ -111,14 +121,7 @@ func (r *repeats) flush() (out []line) {
 }
 
 // held reports whether there is something to be said later.
-func (r *repeats) held() bool {
-	for _, k := range r.kinds {
-		if k.held > 0 {
-			return true
-		}
-	}
-	return r.again.held > 0
-}
+func (r *repeats) held() bool { return r.holding || r.again.held > 0 }
 
 // summary is the line about those that were counted, in the form of rsyslog,
 // which scripts know.
