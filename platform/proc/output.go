@@ -16,6 +16,9 @@ import (
 // the disk is full.
 const drain = "exec tee /dev/null <&3 3<&- &"
 
+// outletBuffer is how many bytes are read from a program at a time. Ours: most print a line or nothing.
+const outletBuffer = 4096
+
 // outlet is a pipe from a program to a writer of this process.
 type outlet struct {
 	r, w *os.File
@@ -40,7 +43,7 @@ func connect(c *exec.Cmd) (list outlets, err error) {
 			return nil, err
 		}
 		go func(to io.Writer) {
-			_, err := io.Copy(to, o.r)
+			_, err := io.CopyBuffer(to, struct{ io.Reader }{o.r}, make([]byte, outletBuffer)) // a File would bring its own
 			o.open <- errors.Is(err, os.ErrDeadlineExceeded)
 		}(*to)
 		*to, list = o.w, append(list, o)
