@@ -64,6 +64,8 @@ type Call struct {
 	Params []Param
 	// Log gets the agent's messages; nil means those of the dialect.
 	Log func(level slog.Level, text string)
+	// Census is shared by the calls of a daemon. It may be nil.
+	Census *Census
 
 	rule *restree.Rule
 	// doubt is there while an action runs.

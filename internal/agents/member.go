@@ -84,16 +84,16 @@ func (c *Call) group(dir string) string { return platform.Cgroup(c.read(dir + "c
 
 // members lists the processes in the control group of the resource.
 func (c *Call) members() []int {
-	return c.pids(func(pid int) bool {
-		group := c.group(procFile(pid, ""))
-		mine := groupInstance(group) == c.groupName()
-		if group == "" {
-			// The environment counts only on a machine without such groups: every user
-			// can start processes with any.
-			mine, _ = c.belongs(pid)
+	all := c.Census.take(c)
+	mine := slices.Clone(all.named[c.groupName()])
+	for _, pid := range all.ungrouped {
+		// The environment counts only on a machine without such groups: every user
+		// can start processes with any.
+		if is, _ := c.belongs(pid); is {
+			mine = append(mine, pid)
 		}
-		return mine && !c.foreign(pid) && Alive(c, pid) && !c.vital(pid)
-	})
+	}
+	return slices.DeleteFunc(mine, func(pid int) bool { return c.foreign(pid) || !Alive(c, pid) || c.vital(pid) })
 }
 
 // end stops what a program of somebody else has started. fault is why that program
@@ -102,6 +102,7 @@ func (c *Call) members() []int {
 // start the resource at once. For that the environment is not a proof, only the control
 // group.
 func (c *Call) end(ctx context.Context, kill Kill, fault error, run func(context.Context, *Call, string) error) error {
+	defer c.Census.expect()()
 	patience := afterStop
 	if fault == nil {
 		if fault = run(ctx, c, "stop"); fault != nil && Code(fault) != NotInstalled { // what it runs itself

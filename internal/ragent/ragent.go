@@ -216,7 +216,8 @@ type Runner struct {
 	// agents.
 	Log func(j Job, level slog.Level, text string)
 
-	ours sync.Map // file name to the time.Time when it was last found missing, or ours
+	ours   sync.Map // file name to the time.Time when it was last found missing, or ours
+	census agents.Census
 }
 
 func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
@@ -353,7 +354,7 @@ func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Others = j.Others
+	c.Others, c.Census = j.Others, &r.census
 	if !j.Enforced {
 		c.Timeout = j.Timeout
 	}

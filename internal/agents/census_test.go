@@ -1,0 +1,73 @@
+package agents
+
+import (
+	"io/fs"
+	"slices"
+	"testing"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// listedFS calls then each time that a folder was listed.
+type listedFS struct {
+	platform.FS
+	then func()
+}
+
+func (f listedFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	defer f.then()
+	return f.FS.ReadDir(name)
+}
+
+// censusCall is a call for script:web on a machine where that resource has the process 100.
+func censusCall(m machine, s *Census) *Call {
+	m.file(procFile(100, "cgroup"), "0::/x/"+platform.GroupPrefix+"script:web\n")
+	return &Call{Env: m.env.Env, Type: "script", Name: "web", Census: s, doubt: &doubt{}}
+}
+
+// A look that has begun may have missed what a stop has left since.
+func TestCensus_NoLookFromBefore(t *testing.T) {
+	t.Parallel()
+	m, s := newMachine(t), &Census{}
+	first, second := censusCall(m, s), censusCall(m, s)
+	first.Env.FS = listedFS{first.Env.FS, func() {
+		if s.next != nil {
+			t.Fatal("others can join a look that has begun")
+		}
+		m.file(procFile(101, "cgroup"), m.read(procFile(100, "cgroup")))
+		if got := s.take(second).named["script:web"]; !slices.Equal(got, []int{100, 101}) {
+			t.Errorf("the second call finds %v", got)
+		}
+	}}
+	s.take(first)
+}
+
+func TestCensus_SharesNoDoubt(t *testing.T) {
+	t.Parallel()
+	for _, doubtful := range []bool{false, true} {
+		m, s, r := newMachine(t), &Census{}, &round{done: make(chan struct{})}
+		leader, follower, looked := censusCall(m, s), censusCall(m, s), false
+		if doubtful {
+			_ = leader.doubt.note(platform.Silent(fs.ErrClosed))
+		}
+		follower.Env.FS = listedFS{follower.Env.FS, func() { looked = true }}
+		s.lead(leader, r)
+		s.next = r // as if the follower had come in time
+		if got := s.take(follower).named["script:web"]; !slices.Equal(got, []int{100}) || looked != doubtful {
+			t.Errorf("leader in doubt: %v; the follower finds %v, by a look of its own: %v", doubtful, got, looked)
+		}
+	}
+}
+
+func TestCensus_WaitsOnlyForOtherStops(t *testing.T) {
+	t.Parallel()
+	m, s := newMachine(t), &Census{}
+	c := censusCall(m, s)
+	defer s.expect()()
+	done := s.expect()
+	s.take(c)
+	done()
+	if s.take(c); m.env.Clock.Slept != censusWait {
+		t.Errorf("two stops and then one have waited for %v", m.env.Clock.Slept)
+	}
+}
