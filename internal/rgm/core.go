@@ -34,6 +34,9 @@ type Core struct {
 	locals map[string]*local
 	sorted []*local // cache of sortedLocals
 	saved  []Kept   // as of the last Save
+	// unsaved says that this step may need a Save, before out[saveAt].
+	unsaved bool
+	saveAt  int
 
 	choices choices // as of the last Remember
 
@@ -80,16 +83,27 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 		c.leases.began = now
 	}
 	c.detectPause(now)
-	c.agenda.note(ev)
-	switch ev.(type) {
-	case Engine, AgentEnded, Shutdown:
-		c.shutdown.newsAt = now
+	if several, ok := ev.(AgentsEnded); ok {
+		for i := 0; i < len(several) && !c.exited; i++ {
+			c.step(several[i])
+		}
+	} else {
+		c.step(ev)
 	}
-	c.take(ev)
-	c.react()
+	c.insertSave()
 	out := c.out
 	c.out = nil
 	return out
+}
+
+func (c *Core) step(ev Event) {
+	c.agenda.note(ev)
+	switch ev.(type) {
+	case Engine, AgentEnded, Shutdown:
+		c.shutdown.newsAt = c.now
+	}
+	c.take(ev)
+	c.react()
 }
 
 // take hands an event to the part that it concerns.

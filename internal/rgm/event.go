@@ -99,6 +99,10 @@ type AgentEnded struct {
 	Reason string
 }
 
+// AgentsEnded are several ends in their order. They have the effect of one step each,
+// but share one Save.
+type AgentsEnded []AgentEnded
+
 // Check asks for a status check at once: a watcher saw that something of a
 // service changed. Resource is "type:name", "" for all of the service.
 type Check struct{ Service, Resource string }
@@ -116,16 +120,17 @@ type Shutdown struct{ Keep bool }
 // Tick is time that passed.
 type Tick struct{}
 
-func (Engine) rgmEvent()     {}
-func (Config) rgmEvent()     {}
-func (NodeSafe) rgmEvent()   {}
-func (MemberOff) rgmEvent()  {}
-func (Watched) rgmEvent()    {}
-func (AgentEnded) rgmEvent() {}
-func (Check) rgmEvent()      {}
-func (Client) rgmEvent()     {}
-func (Shutdown) rgmEvent()   {}
-func (Tick) rgmEvent()       {}
+func (Engine) rgmEvent()      {}
+func (Config) rgmEvent()      {}
+func (NodeSafe) rgmEvent()    {}
+func (MemberOff) rgmEvent()   {}
+func (Watched) rgmEvent()     {}
+func (AgentEnded) rgmEvent()  {}
+func (AgentsEnded) rgmEvent() {}
+func (Check) rgmEvent()       {}
+func (Client) rgmEvent()      {}
+func (Shutdown) rgmEvent()    {}
+func (Tick) rgmEvent()        {}
 
 // Action is something that a Core wants to be done.
 type Action interface{ rgmAction() }
@@ -190,7 +195,7 @@ type Reply struct {
 type Changed struct{ Old, New Service }
 
 // Save records the services that may be running here for the next process. It must be
-// done before the actions that follow. A file that does not survive a boot is
+// done before the actions that follow. A step has at most one. A file that does not survive a boot is
 // the place.
 type Save struct{ Kept []Kept }
 

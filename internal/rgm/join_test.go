@@ -108,7 +108,9 @@ func TestJoin_Settle(t *testing.T) {
 			f(p.Core, l, w)
 		}
 		p.save()
+		p.insertSave()
 		p.settleBeforeJoin(l)
+		p.insertSave()
 		got := ""
 		if l.job != nil {
 			got = map[restree.Op]string{restree.Status: "status", restree.Stop: "stop"}[l.job.op]

@@ -93,8 +93,20 @@ func (l *local) reported(cmd command, epoch uint64) {
 	}
 }
 
-// save records which services may be running here, if that has changed.
+// save records which services may be running here, before the actions that follow.
 func (c *Core) save() {
+	if !c.unsaved {
+		c.unsaved, c.saveAt = true, len(c.out)
+	}
+}
+
+// insertSave makes one Save for all calls of save in a step, in the place of the first:
+// what is to be begun is in it, and what has ended is so already.
+func (c *Core) insertSave() {
+	if !c.unsaved {
+		return
+	}
+	c.unsaved = false
 	var kept []Kept
 	for _, l := range c.sortedLocals() {
 		if l.mayRun {
@@ -104,7 +116,7 @@ func (c *Core) save() {
 	}
 	if !slices.Equal(kept, c.saved) {
 		c.saved = kept
-		c.do(Save{Kept: slices.Clone(kept)})
+		c.out = slices.Insert(c.out, c.saveAt, Action(Save{Kept: slices.Clone(kept)}))
 	}
 }
 

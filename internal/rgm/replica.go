@@ -33,10 +33,8 @@ func (c *Core) tellQuorum() {
 		return
 	}
 	if !c.sync.informed {
-		c.sync.informed = len(c.st.records) > 0 && len(c.st.unknownNodes()) == 0
-		for _, r := range c.st.records {
-			c.sync.informed = c.sync.informed || r.Known
-		}
+		c.sync.informed = len(c.st.records) > 0 && len(c.st.unknownNodes()) == 0 ||
+			slices.ContainsFunc(c.st.ordered(), func(r *record) bool { return r.Known })
 		if !c.sync.informed {
 			return
 		}
@@ -71,7 +69,10 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 	c.takeDoom()
 	c.collect()
 	c.succession.stale = c.succession.stale || c.succession.watched
-	if r := c.st.only; from == c.self || !c.st.redundant && (r == nil || c.involved(r)) {
+	switch r := c.st.only; {
+	case from == c.self && c.atRest(r):
+		c.agenda.touched = append(c.agenda.touched, c.local(r.Name))
+	case from == c.self || !c.st.redundant && (r == nil || c.involved(r)):
 		c.agenda.all = true
 	}
 	if from == c.self {

@@ -34,6 +34,12 @@ func (c *Core) involved(r *record) bool {
 	return r.assigned(c.self.Node) || r.Heir == c.self.Node || c.locals[r.Name].active()
 }
 
+// atRest reports whether a service runs here and needs nothing but its checks. A report
+// that leaves it so gives no other service anything to do. r may be nil.
+func (c *Core) atRest(r *record) bool {
+	return c.owns(r) && r.State == Started && r.Task == noTask && r.Heir == 0
+}
+
 // assigned reports whether a node owns the service or has to look for it.
 func (r *record) assigned(id cluster.NodeID) bool {
 	return r.Owner == id || slices.Contains(r.Look, id)

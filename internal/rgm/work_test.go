@@ -232,6 +232,7 @@ func TestWork_GuestArrives(t *testing.T) {
 			l.node, w.Flags = nil, 0
 		}
 		p.monitor(l, w)
+		p.insertSave()
 		if want := (Kept{Name: l.name, Started: true, Epoch: w.Epoch}); !slices.Equal(p.saved, []Kept{want}) {
 			t.Errorf("the next process finds %+v", p.saved)
 		}

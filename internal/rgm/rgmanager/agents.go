@@ -15,11 +15,17 @@ const (
 	maxChecks  = 32
 )
 
+// gatherLimit is how long the result of an action waits for others while further actions
+// wait for their turn. Each step that ends a start writes the list of all services. Our
+// choice: some 20 short scripts end in this time.
+const gatherLimit = 50 * time.Millisecond
+
 // agents are those that run or wait for their turn.
 type agents struct {
 	all             map[uint64]*agent
 	waiting         []*agent
 	actions, checks int
+	ended           rgm.AgentsEnded // that the core does not know of yet
 }
 
 type agent struct {
@@ -78,12 +84,30 @@ func (d *Daemon) begin() {
 	p.waiting = kept
 }
 
+// ended takes the result of an agent. If the next action takes its place at once, the core
+// gets it together with others. To the core, the agent has only run a little longer.
 func (d *Daemon) ended(a *agent, how rgm.AgentEnded) {
-	n, _ := d.agents.room(a)
+	p := &d.agents
+	n, limit := p.room(a)
 	*n--
-	delete(d.agents.all, a.ID)
+	delete(p.all, a.ID)
 	how.ID = a.ID
-	d.Step(how)
+	if !a.check() && !d.over && !d.paused() {
+		d.begin()
+	}
+	if *n < limit {
+		d.tellEnded()
+		d.Step(how)
+	} else if p.ended = append(p.ended, how); len(p.ended) == 1 {
+		d.world.After(gatherLimit, d.tellEnded)
+	}
+}
+
+func (d *Daemon) tellEnded() {
+	if ended := d.agents.ended; len(ended) > 0 {
+		d.agents.ended = nil
+		d.Step(ended)
+	}
 }
 
 // kill ends an agent; its end is reported as ever.
@@ -105,7 +129,12 @@ func (d *Daemon) kill(id uint64) {
 // paused after the core asked for it: this node may have been cut off from the
 // cluster since. Any goroutine may ask, at the last moment.
 func (d *Daemon) Paused(a rgm.RunAgent) bool {
-	return !free(a) && d.world.Now().Sub(d.base.Add(time.Duration(d.stepped.Load()))) > d.opt.Pause
+	return !free(a) && d.paused()
+}
+
+// paused reports whether the core will notice a pause in its next step.
+func (d *Daemon) paused() bool {
+	return d.world.Now().Sub(d.base.Add(time.Duration(d.stepped.Load()))) > d.opt.Pause
 }
 
 // Again puts an agent back that was not begun for a pause: it begins when the core

@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -60,6 +61,45 @@ func TestAgents_Limits(t *testing.T) {
 	m.did = nil
 	m.ends["start"](rgm.AgentEnded{})
 	m.want("start")
+}
+
+// While actions wait for their turn, the core gets results together, and loses none.
+func TestAgents_Gather(t *testing.T) {
+	t.Parallel()
+	m := working(t)
+	var ends []func(rgm.AgentEnded)
+	for id := range uint64(maxActions + 3) {
+		m.agents.add(rgm.RunAgent{ID: 1000 + id, Call: restree.Call{Action: "start"}}, func(ended func(rgm.AgentEnded)) func() {
+			ends = append(ends, ended)
+			return nil
+		})
+	}
+	m.begin()
+	m.busy = true // what the core would be told waits
+	want := func(when string, events ...rgm.Event) {
+		t.Helper()
+		got := slices.DeleteFunc(m.queue, func(ev rgm.Event) bool { return ev == rgm.Tick{} })
+		if m.queue = nil; fmt.Sprint(got) != fmt.Sprint(events) {
+			t.Errorf("%s, the core is told %v, want %v", when, got, events)
+		}
+	}
+	ends[0](rgm.AgentEnded{})
+	ends[1](rgm.AgentEnded{Exit: 1})
+	want("at first")
+	m.sim.Run(gatherLimit + time.Millisecond)
+	want("after the limit", rgm.AgentsEnded{{ID: 1000}, {ID: 1001, Exit: 1}})
+	ends[2](rgm.AgentEnded{})
+	ends[3](rgm.AgentEnded{})
+	want("when none waits", rgm.AgentsEnded{{ID: 1002}}, rgm.AgentEnded{ID: 1003})
+	m.run(2000, "start")
+	m.late = m.opt.Pause + 1
+	ends[4](rgm.AgentEnded{})
+	want("after a pause", rgm.AgentEnded{ID: 1004})
+	m.want()
+	if m.sim.Run(time.Second); len(ends) != maxActions+3 {
+		t.Errorf("%d actions have begun", len(ends))
+	}
+	want("later")
 }
 
 func TestAgents_Kill(t *testing.T) {

@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -211,35 +212,25 @@ func (d *Daemon) Step(ev rgm.Event) {
 		d.stepped.Store(int64(now.Sub(d.base)))
 		d.execute(d.core.Step(now, d.queue[i]))
 	}
+	// Only the engine changes the state, and weighing looks at every service.
+	news := slices.ContainsFunc(d.queue, func(ev rgm.Event) bool { _, is := ev.(rgm.Engine); return is })
 	clear(d.queue)
 	d.queue, d.busy = d.queue[:0], false
 	if !d.over {
-		d.begin()
-		d.weigh()
+		if d.begin(); news {
+			d.weigh()
+		}
 		d.world.Stepped()
 	}
 }
 
-// execute carries out actions in their order. Only the last Save of a step is
-// written, in the place of the first: what is to be begun is in it, and what has
-// ended is so already.
+// execute carries out actions in their order.
 func (d *Daemon) execute(actions []rgm.Action) {
-	var save rgm.Action
-	for _, a := range actions {
-		if _, is := a.(rgm.Save); is {
-			save = a
-		}
-	}
 	for _, a := range actions {
 		if d.over {
 			return
 		}
-		if _, is := a.(rgm.Save); !is {
-			d.perform(a)
-		} else if save != nil {
-			d.world.Do(save)
-			save = nil
-		}
+		d.perform(a)
 	}
 }
 

@@ -238,11 +238,11 @@ func TestDaemon_Reload(t *testing.T) {
 	m.want("save 1", "stop", "save 0", "exit 0")
 }
 
-// The list for the next process is written once in a step, before the first action that it concerns.
+// Actions are carried out in their order, and none after a reboot.
 func TestDaemon_OrderOfActions(t *testing.T) {
 	t.Parallel()
 	m := working(t)
-	m.execute([]rgm.Action{rgm.Save{}, rgm.Save{Kept: make([]rgm.Kept, 2)}, rgm.HardDown{}, rgm.HardDown{}})
+	m.execute([]rgm.Action{rgm.Save{Kept: make([]rgm.Kept, 2)}, rgm.HardDown{}, rgm.HardDown{}})
 	m.want("save 2", "reboot")
 	timers := m.timers
 	m.Shutdown(false)
