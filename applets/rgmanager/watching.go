@@ -32,6 +32,13 @@ var again = []time.Duration{500 * time.Millisecond, 5 * time.Second}
 // servers go into the background in their own time.
 var scans = []time.Duration{0, time.Second, 5 * time.Second}
 
+// After a scan, the next one waits scanRest times as long as it took, and at most
+// maxScanRest. Our choice: in a wave of starts, scans must leave the processor to those.
+const (
+	scanRest    = 9
+	maxScanRest = time.Second
+)
+
 // watching turns what happens on the machine into checks. It belongs to the
 // loop.
 type watching struct {
@@ -45,7 +52,11 @@ type watching struct {
 	planned  map[time.Duration]bool
 	// processes are those that are watched, by key.
 	processes map[string][]watch.Target
-	scanning  bool
+	// scanning says that a scan or the rest after it is under way, and rescan that another is wanted.
+	scanning, rescan bool
+	// tops are the services of indexed, by ID.
+	tops    map[string]*restree.Node
+	indexed *restree.Set
 }
 
 func newWatching(m *machine) (*watching, error) {
@@ -116,11 +127,15 @@ func (x *watching) follow(service string) {
 	if x.m.Set() == nil {
 		return
 	}
-	nodes := map[string]*restree.Node{}
-	for _, top := range x.m.Set().Tree {
-		if top.ID() == service {
-			top.All(func(n *restree.Node) { nodes[service+"\n"+n.ID()] = n })
+	if x.indexed != x.m.Set() {
+		x.indexed, x.tops = x.m.Set(), map[string]*restree.Node{}
+		for _, top := range x.indexed.Tree {
+			x.tops[top.ID()] = top
 		}
+	}
+	nodes := map[string]*restree.Node{}
+	if top := x.tops[service]; top != nil {
+		top.All(func(n *restree.Node) { nodes[service+"\n"+n.ID()] = n })
 	}
 	old := x.services[service]
 	for key := range old {
@@ -200,15 +215,19 @@ func (x *watching) scanAfter(d time.Duration) {
 }
 
 func (x *watching) scan() {
-	if x.scanning || len(x.services) == 0 {
+	if x.rescan = x.scanning; x.scanning || len(x.services) == 0 {
 		return
 	}
 	x.scanning = true
-	root := x.m.d.Env.Getenv(host.RootVariable)
+	root, began := x.m.d.Env.Getenv(host.RootVariable), x.m.Now()
 	go func() {
 		all, err := watch.Processes("/proc", root)
 		x.m.d.Loop.Post(func() {
-			x.scanning = false
+			x.m.After(min(scanRest*x.m.Now().Sub(began), maxScanRest), func() {
+				if x.scanning = false; x.rescan {
+					x.scan()
+				}
+			})
 			if err != nil {
 				x.m.d.Debugf("look for the processes of services: %v", err)
 				return
