@@ -48,14 +48,19 @@ func (m *machine) Agent(a rgm.RunAgent) rgmanager.Agent {
 	}
 	return func(ended func(rgm.AgentEnded)) (kill func()) {
 		ctx, cancel := context.WithCancel(m.runs.ctx)
+		done := func() {}
+		if j.Action != "status" { // checks come in bursts, also at rest
+			done = m.d.Busy()
+		}
 		m.runs.all.Go(func() {
 			defer cancel()
 			if m.Paused(a) {
-				m.d.Loop.Post(func() { m.Again(a.ID) })
+				m.d.Loop.Post(func() { done(); m.Again(a.ID) })
 				return
 			}
 			res := m.runs.runner.Run(ctx, j)
 			m.d.Loop.Post(func() {
+				done()
 				m.metrics.agent(j.Type, j.Action, res)
 				ended(rgm.AgentEnded{Exit: res.Exit, Unknown: res.Unknown, Reason: res.Reason})
 				if j.Action == "start" && res.Exit == 0 {

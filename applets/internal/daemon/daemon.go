@@ -81,7 +81,7 @@ type Config struct {
 	// OneProcessor has one thread at a time run Go code, unless GOMAXPROCS is
 	// set. A daemon that is mostly at rest costs less so: with more, each
 	// wake-up wakes a second thread that finds nothing to do. System calls and
-	// children run beside each other anyway. Not with Signals.
+	// children run beside each other anyway; see also Busy. Not with Signals.
 	OneProcessor bool
 	// EndLimit replaces the constant, for tests.
 	EndLimit time.Duration
@@ -103,6 +103,7 @@ type Daemon struct {
 	notes   syslog.Queue[string]
 	status  atomic.Value // the newest, a string
 	stop    context.CancelFunc
+	busy    int // see Busy; it belongs to the loop
 
 	mu       sync.Mutex
 	conf     *clusterconf.Config
@@ -137,7 +138,7 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 		}
 		return applet.Exit(code)
 	}
-	if cfg.OneProcessor && cfg.Signals == nil && env.Getenv("GOMAXPROCS") == "" {
+	if cfg.OneProcessor = cfg.OneProcessor && cfg.Signals == nil && env.Getenv("GOMAXPROCS") == ""; cfg.OneProcessor {
 		runtime.GOMAXPROCS(1)
 	}
 	if cfg.Signals == nil {
