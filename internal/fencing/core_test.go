@@ -40,6 +40,7 @@ func (s *solo) feed(events ...fencing.Event) {
 				s.log = append(s.log, a.Text)
 			case fencing.Send:
 				events = append(events, fencing.Cluster{Event: cluster.Message{Group: fencing.Group, From: s.self, Payload: a.Payload}})
+			case fencing.Witnessed:
 			default:
 				s.acts = append(s.acts, a)
 			}

@@ -35,6 +35,7 @@
 //	prove.go       the proof that fencing would work, before it is needed
 //	disarm.go      no fencing during maintenance, also after a restart
 //	login.go       sends a wrong password to a fence device twice at most
+//	witness.go     what happens to nodes, for "haobox why"
 //	method/        runs the agents of a node's fence methods
 //
 // # Staleness

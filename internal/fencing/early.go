@@ -57,6 +57,8 @@ type Vote struct {
 	Node cluster.NodeID
 	// Voter is a name for the log.
 	Voter string
+	// Event is what the voter has seen, for the history: "logoff". "" stands for the verb.
+	Event string
 	// Spare is how many votes the cluster can lose and keep quorum.
 	Spare int
 	// Lease takes the place of WatchLease if it is not 0.
@@ -156,6 +158,7 @@ func (c *Core) vote(v Vote) {
 		}
 		return
 	}
+	c.witnessVote(v)
 	if v.Node == c.self.Node || c.st.member(v.Node) == nil || !c.mayActEarly() {
 		return
 	}
@@ -217,6 +220,7 @@ func (c *Core) dropSuspects() {
 		}
 		if !over {
 			c.log(slog.LevelWarn, "ignoring the report of %s: %s still answers in the cluster", s.voter, c.name(s.node))
+			c.witnessEarly(SawRefutation, s.node, s.voter, "")
 		}
 		c.cancelEarly(&s.shot)
 		c.cancelEarly(&s.look)
@@ -314,6 +318,7 @@ func (c *Core) conclude(s *suspect) {
 		c.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", c.name(s.node))
 	case s.offAt.IsZero() && !s.wasShot && c.cfg.PostFailDelay == 0 && c.shootsEarly():
 		c.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", c.name(s.node))
+		c.witnessEarly(SawSwitchOff, s.node, c.name(c.self.Node), "")
 		s.wasShot, s.shot = true, c.runEarly(s, false)
 		c.early.leftOff = append(c.early.leftOff, s.node)
 	}

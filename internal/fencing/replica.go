@@ -73,7 +73,9 @@ func (m *machine) Apply(from cluster.Member, b []byte) {
 	c.revision++
 	wasVictim := c.st.victim(cmd.node) != nil
 	c.logReceived(from, cmd, len(b))
+	noted := len(c.st.notes)
 	c.st.apply(from, c.replica.View(), cmd)
+	c.witnessCommand(c.st.notes[noted:], cmd.time)
 	if j := c.job(cmd.node); j != nil && cmd.kind == kindShot {
 		j.asked = false
 	}
@@ -150,7 +152,9 @@ func (m *machine) Changed(v cluster.View, current bool) {
 	c := (*Core)(m)
 	c.sync.usable = current
 	c.revision++
+	noted := len(c.st.notes)
 	c.st.view(v)
+	c.witnessView(c.st.notes[noted:], v)
 }
 
 func (m *machine) Dropped(b []byte) {

@@ -33,6 +33,7 @@ type rig struct {
 	runs  map[string]int // the last run of each such line
 	log   []string       // as in "1: fencing node n3"
 	debug []string
+	seen  []Witnessed
 	open  map[*Core]bool // the FIFO of fence_ack_manual
 	// nojoin says that new daemons do not join the domain.
 	nojoin bool
@@ -125,6 +126,9 @@ func (r *rig) act(c *Core, a Action) {
 		}
 		line += "cancel " + what
 	case Decision:
+		return
+	case Witnessed:
+		r.seen = append(r.seen, a)
 		return
 	case MayLogin:
 		line += fmt.Sprint(map[bool]string{true: "login ", false: "no login "}[a.OK], a.ID)

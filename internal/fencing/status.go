@@ -118,7 +118,15 @@ func (c *Core) Revision() uint64 { return c.revision }
 
 // History returns the last HistorySize operations of the domain, oldest first.
 // The slice is the caller's.
-func (c *Core) History() []Op { return slices.Clone(c.st.history) }
+func (c *Core) History() []Op {
+	ops := slices.Clone(c.st.history)
+	for i := range ops {
+		if ops[i].Name == "" { // fenced by hand: the state has no names of configured nodes
+			ops[i].Name = c.name(ops[i].Node)
+		}
+	}
+	return ops
+}
 
 // known are the ids of all nodes of the configuration and of the state, sorted.
 func (c *Core) known() []cluster.NodeID {
