@@ -1,0 +1,112 @@
+package history
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// The first byte of a message. Others are those of later releases, and are ignored.
+const (
+	// msgHave is followed by the sums of the sender's events, eight bytes each.
+	msgHave = 'h'
+	// msgEvents is followed by lines.
+	msgEvents = 'e'
+	// msgAgain begins a round.
+	msgAgain = 'a'
+)
+
+// perMessage is how many events go into one message. Ours: about 50 KiB, so that the
+// messages of other groups get through in between.
+const perMessage = 128
+
+// Group is the group in which the daemons of one name exchange their history. It is not the
+// one in which they decide, so that nothing there waits for a disk.
+func Group(daemon string) string { return "haobox:history:" + daemon }
+
+// Exchange gives all members of a group all events. Whenever one joins, each says what it
+// has. An event that somebody lacks is then sent once, by the first member that has it.
+type Exchange struct {
+	Self cluster.Member
+	Log  *Log
+
+	members []cluster.Member
+	have    map[cluster.Member]map[uint64]bool // nil between two rounds
+}
+
+// Tell returns the message that gives events to all members at once.
+func Tell(events ...Event) []byte { return append([]byte{msgEvents}, encode(events...)...) }
+
+// Again returns the message that begins a round, for a member whose file was read late.
+func Again() []byte { return []byte{msgAgain} }
+
+// Step takes an event of the group, and returns the messages to send.
+func (x *Exchange) Step(ev cluster.Event) [][]byte {
+	switch ev := ev.(type) {
+	case cluster.View:
+		if x.members = ev.Members; len(ev.Joined) > 0 {
+			return x.begin()
+		}
+		return x.finish()
+	case cluster.Message:
+		if len(ev.Payload) > 0 && len(ev.Payload) <= MaxFile {
+			return x.message(ev.From, ev.Payload[0], ev.Payload[1:])
+		}
+	}
+	return nil
+}
+
+func (x *Exchange) message(from cluster.Member, kind byte, body []byte) [][]byte {
+	switch {
+	case kind == msgAgain:
+		return x.begin()
+	case kind == msgEvents && from != x.Self:
+		decode(body, func(e Event, _ int) { x.Log.Add(e) })
+	case kind == msgHave && x.have != nil:
+		sums := map[uint64]bool{}
+		for ; len(body) >= 8; body = body[8:] {
+			sums[binary.BigEndian.Uint64(body)] = true
+		}
+		x.have[from] = sums
+		return x.finish()
+	}
+	return nil
+}
+
+func (x *Exchange) begin() [][]byte {
+	if x.have = nil; len(x.members) < 2 {
+		return nil
+	}
+	x.have = map[cluster.Member]map[uint64]bool{}
+	var sums []uint64
+	for _, list := range x.Log.subjects {
+		for i := range list {
+			sums = append(sums, list[i].sum)
+		}
+	}
+	slices.Sort(sums)
+	message := []byte{msgHave}
+	for _, sum := range sums {
+		message = binary.BigEndian.AppendUint64(message, sum)
+	}
+	return [][]byte{message}
+}
+
+// finish sends this member's part, once all have said what they have.
+func (x *Exchange) finish() (send [][]byte) {
+	self := slices.Index(x.members, x.Self)
+	if self < 0 || slices.ContainsFunc(x.members, func(m cluster.Member) bool { return x.have[m] == nil }) {
+		return nil
+	}
+	events := x.Log.where(func(e *entry) bool {
+		has := func(m cluster.Member) bool { return x.have[m][e.sum] }
+		lacks := func(m cluster.Member) bool { return m != x.Self && !has(m) }
+		return !slices.ContainsFunc(x.members[:self], has) && slices.ContainsFunc(x.members, lacks)
+	})
+	x.have = nil
+	for part := range slices.Chunk(events, perMessage) {
+		send = append(send, Tell(part...))
+	}
+	return send
+}

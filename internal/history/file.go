@@ -1,0 +1,73 @@
+package history
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"net/url"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// An event is one line, on disk and in messages: the CRC-32 of its JSON in eight hexadecimal
+// digits, a space, and the JSON. So damage costs the lines that it touches, and no others.
+const (
+	sumSize = 9
+	// maxLine bounds a line, in bytes. Ours: a decision about 32 nodes has 4 KiB.
+	maxLine = 32 << 10
+)
+
+// File is where a daemon keeps its history. Each cluster has its own, so that a node takes
+// none along to another cluster.
+func File(daemon, cluster string) string {
+	return "/var/lib/haobox/" + daemon + "-" + url.PathEscape(cluster) + ".history"
+}
+
+// ReadFile returns up to MaxFile bytes of a file. With an error, it returns those before it.
+func ReadFile(files platform.FS, name string) ([]byte, error) {
+	f, err := files.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, MaxFile))
+}
+
+func sumOf(text []byte) []byte { return fmt.Appendf(nil, "%08x ", crc32.ChecksumIEEE(text)) }
+
+// encode returns the lines of events. It leaves out what decode would refuse.
+func encode(events ...Event) (lines []byte) {
+	for _, e := range events {
+		if text, err := json.Marshal(e); err == nil && sumSize+len(text) < maxLine && e.whole() {
+			lines = append(append(append(lines, sumOf(text)...), text...), '\n')
+		}
+	}
+	return lines
+}
+
+// decode calls take with each good line's event and size, and counts the other lines.
+func decode(lines []byte, take func(e Event, size int)) (damaged int) {
+	for line := range bytes.Lines(lines) {
+		var e Event
+		text, ended := bytes.CutSuffix(line[min(sumSize, len(line)):], []byte("\n"))
+		if !ended || len(line) > maxLine || !bytes.HasPrefix(line, sumOf(text)) || json.Unmarshal(text, &e) != nil || !e.whole() {
+			damaged++
+			continue
+		}
+		take(e, len(line))
+	}
+	return damaged
+}
+
+// whole reports whether an event has what readers of its kind rely on.
+func (e *Event) whole() bool {
+	switch e.Kind {
+	case Fenced, FenceFailed:
+		return e.Op != nil
+	case Decided:
+		return e.Decision != nil
+	}
+	return e.Kind != ""
+}

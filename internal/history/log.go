@@ -1,0 +1,174 @@
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"time"
+)
+
+// Bounds of a log, all ours.
+const (
+	// maxSize is the most bytes of all events, as they are written. An answer of a control
+	// socket has room for them.
+	maxSize = 3 << 20
+	// MaxFile is the most bytes of a file. It is appended to until then, and then replaced.
+	MaxFile = 2 * maxSize
+	// perSubject is how many events of one kind are kept of one node or service.
+	perSubject = 200
+	// skew is how far the times of two witnesses of one event may differ.
+	skew = time.Minute
+)
+
+// Log holds events within bounds. Each subject has its own share, so one that has many
+// events loses only its own. The zero value is an empty log without a file.
+type Log struct {
+	subjects map[subject][]entry // oldest first
+	size     int
+	// unsaved are the lines to append to the file, which has stored bytes. stored is 0 if the
+	// file has to be replaced. dirty says that it lacks something.
+	unsaved []byte
+	stored  int
+	dirty   bool
+}
+
+// subject is a kind of events of one service, or else of one node.
+type subject struct {
+	kind Kind
+	name string
+}
+
+type entry struct {
+	Event
+	size int
+	// sum tells this record from other events, and from other records of the same one.
+	sum uint64
+}
+
+// Add keeps the events that the log lacks, or has in a form that says less.
+func (l *Log) Add(events ...Event) {
+	for _, e := range events {
+		line := encode(e)
+		if line == nil || !l.insert(e, len(line)) {
+			continue
+		}
+		l.dirty = true
+		if l.unsaved = append(l.unsaved, line...); l.stored == 0 || l.stored+len(l.unsaved) > MaxFile {
+			l.stored, l.unsaved = 0, nil
+		}
+	}
+	l.trim()
+}
+
+// Load takes the content of the log's file, and returns how many of its lines are damaged.
+func (l *Log) Load(text []byte) (damaged int) {
+	damaged = decode(text, func(e Event, size int) { l.insert(e, size) })
+	if damaged == 0 && !l.dirty && len(text) < MaxFile {
+		l.stored = len(text)
+	}
+	l.trim()
+	return damaged
+}
+
+// Unsaved returns what to write to the file, nil for nothing. whole says that it replaces
+// the file; otherwise it is appended. It counts as written unless WriteFailed follows.
+func (l *Log) Unsaved() (text []byte, whole bool) {
+	if !l.dirty {
+		return nil, false
+	}
+	text, whole = l.unsaved, l.stored == 0
+	if whole {
+		text = encode(l.Events(Query{})...)
+	}
+	l.unsaved, l.stored, l.dirty = nil, l.stored+len(text), false
+	return text, whole
+}
+
+// WriteFailed says that the file is in an unknown state.
+func (l *Log) WriteFailed() { l.unsaved, l.stored, l.dirty = nil, 0, true }
+
+// insert reports whether the log has changed.
+func (l *Log) insert(e Event, size int) bool {
+	s := subject{e.Kind, cmp.Or(e.Service, e.Node)}
+	list := l.subjects[s]
+	if i := slices.IndexFunc(list, func(o entry) bool { return o.ID == e.ID && o.Time.Sub(e.Time).Abs() < skew }); i >= 0 {
+		if e.worth() <= list[i].worth() {
+			return false
+		}
+		l.size -= list[i].size
+		list = slices.Delete(list, i, i+1)
+	}
+	at, _ := slices.BinarySearchFunc(list, e, func(o entry, e Event) int { return compare(o.Event, e) })
+	if len(list) == perSubject {
+		if at == 0 {
+			return false
+		}
+		l.size -= list[0].size
+		list, at = slices.Delete(list, 0, 1), at-1
+	}
+	h := fnv.New64a()
+	fmt.Fprintln(h, s.kind, s.name, e.ID, e.worth())
+	if l.subjects == nil {
+		l.subjects = map[subject][]entry{}
+	}
+	l.subjects[s], l.size = slices.Insert(list, at, entry{e, size, h.Sum64()}), l.size+size
+	return true
+}
+
+// trim takes the oldest events of the largest subjects away if the log is too large. It
+// makes a tenth of room, so that this is seldom.
+func (l *Log) trim() {
+	if l.size <= maxSize {
+		return
+	}
+	type candidate struct {
+		subject
+		*entry
+		newer int // bytes of the same subject
+	}
+	var all []candidate
+	for s, list := range l.subjects {
+		newer := 0
+		for i := len(list) - 1; i >= 0; i-- {
+			all, newer = append(all, candidate{s, &list[i], newer}), newer+list[i].size
+		}
+	}
+	slices.SortFunc(all, func(a, b candidate) int { return cmp.Or(cmp.Compare(b.newer, a.newer), compare(a.Event, b.Event)) })
+	drop := map[subject]int{}
+	for ; l.size > maxSize/10*9; all = all[1:] {
+		l.size -= all[0].size
+		drop[all[0].subject]++
+	}
+	for s, n := range drop {
+		if l.subjects[s] = slices.Clone(l.subjects[s][n:]); len(l.subjects[s]) == 0 {
+			delete(l.subjects, s)
+		}
+	}
+}
+
+// Query selects events. An empty field selects all.
+type Query struct {
+	Kind          Kind
+	Node, Service string
+}
+
+// Events returns the events that q selects, oldest first.
+func (l *Log) Events(q Query) []Event {
+	return l.where(func(e *entry) bool {
+		return cmp.Or(q.Kind, e.Kind) == e.Kind && cmp.Or(q.Node, e.Node) == e.Node && cmp.Or(q.Service, e.Service) == e.Service
+	})
+}
+
+func (l *Log) where(wanted func(*entry) bool) []Event {
+	events := []Event{}
+	for _, list := range l.subjects {
+		for i := range list {
+			if wanted(&list[i]) {
+				events = append(events, list[i].Event)
+			}
+		}
+	}
+	slices.SortFunc(events, compare)
+	return events
+}

@@ -1,0 +1,304 @@
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+// LastHeard is a kind that only a Line has.
+const LastHeard Kind = "last-heard"
+
+// namedServices is how many services the text of a line names. Ours.
+const namedServices = 10
+
+// Story is the answer of "haobox why NODE".
+type Story struct {
+	Node string `json:"node"`
+	// State is what fenced says of the node now. It never comes from the history.
+	State fencing.NodeState `json:"state"`
+	// Notes say what could not be asked.
+	Notes []string `json:"notes,omitempty"`
+	Lines []Line   `json:"events"`
+}
+
+// Line is one step of a story. Its other fields are for scripts, and say what Text says.
+type Line struct {
+	Time time.Time `json:"time"`
+	Kind Kind      `json:"kind"`
+	Text string    `json:"text"`
+	// By is as in Event, and How as in fence_history(8).
+	By     string `json:"by,omitempty"`
+	How    string `json:"how,omitempty"`
+	Method string `json:"method,omitempty"`
+	Device string `json:"device,omitempty"`
+	Agent  string `json:"agent,omitempty"`
+	Detail string `json:"detail,omitempty"`
+	// Seconds is how long a fencing took or failed, or how long the node was away.
+	Seconds float64 `json:"seconds,omitempty"`
+	// Failed counts the failed attempts to fence the node since it went.
+	Failed   int      `json:"failed_attempts,omitempty"`
+	To       string   `json:"to,omitempty"`
+	Services []string `json:"services,omitempty"`
+}
+
+// teller turns the events of a node into lines.
+type teller struct {
+	lines []Line
+	// joined is when the node last joined, gone when it went after that, and reported when a
+	// voter said so. Each is zero if that has not happened.
+	joined, gone, reported time.Time
+	failed                 int
+	// onlyDaemon says that nothing went but the node's fenced.
+	onlyDaemon bool
+}
+
+// Narrate returns the story of a node, oldest first. events are all of fenced, and the moves
+// from that node.
+func Narrate(node string, events []Event) []Line {
+	events = slices.SortedStableFunc(slices.Values(events), compare)
+	t := teller{lines: []Line{}}
+	for i, e := range events {
+		if e.Node != node {
+			continue
+		}
+		l := Line{Time: e.Time, Kind: e.Kind, By: e.By, Detail: e.Detail}
+		switch e.Kind {
+		case Fenced:
+			t.fenced(e)
+		case FenceFailed:
+			t.fenceFailed(e)
+		case Moved:
+			t.moved(e)
+		case Lost:
+			t.lost(e, l, witnessFenced(events, i))
+		case Joined:
+			if !joinsAgain(e, events[i+1:]) {
+				t.back(l)
+			}
+		default:
+			t.other(l)
+		}
+	}
+	slices.SortStableFunc(t.lines, func(a, b Line) int { return a.Time.Compare(b.Time) })
+	return t.lines
+}
+
+func (t *teller) say(l Line, format string, args ...any) {
+	l.Text = fmt.Sprintf(format, args...)
+	t.lines = append(t.lines, l)
+}
+
+func (t *teller) other(l Line) {
+	switch l.Kind {
+	case Reported:
+		if l.Time.Sub(t.reported) > skew {
+			t.reported = l.Time
+		}
+		t.say(l, "%s reported: %s", l.By, l.Detail)
+	case Refuted:
+		t.reported = time.Time{}
+		t.say(l, "it still answered, so the report of %s was ignored", l.By)
+	case SwitchedOff:
+		t.say(l, "%s began to switch it off, without waiting for the token timeout", l.By)
+	case Left:
+		t.gone, t.onlyDaemon = l.Time, false
+		t.say(l, "left in order, so it was not fenced%s", remark(l.Detail))
+	case DaemonEnded:
+		t.gone, t.onlyDaemon = l.Time, true
+		t.say(l, "its fenced ended without leaving, as in a restart or a crash")
+	}
+}
+
+func (t *teller) lost(e Event, l Line, witnessFenced bool) {
+	if witnessFenced {
+		t.say(l, "%s lost contact with it, and was fenced itself", e.By)
+		return
+	}
+	t.gone, t.onlyDaemon = e.Time, false
+	if heard := e.Heard; !heard.IsZero() {
+		// A voter reports what has happened already, so its line comes after this one.
+		if before := t.reported.Add(-time.Millisecond); before.Before(heard) && heard.Sub(before) < skew {
+			heard = before
+		}
+		t.gone = slices.MaxFunc([]time.Time{heard, t.joined}, time.Time.Compare)
+		t.say(Line{Time: t.gone, Kind: LastHeard}, "last heard at about this time")
+	}
+	t.say(l, "token lost: %s no longer heard it", e.By)
+}
+
+// witnessFenced reports whether a loss was seen from the losing side of a split: its witness
+// was fenced in that life, and the node that it missed was not.
+func witnessFenced(events []Event, loss int) (fenced bool) {
+	node, witness := events[loss].Node, events[loss].By
+	for i, e := range events {
+		switch {
+		case e.Kind != Fenced && e.Kind != Joined:
+		case e.Node == node && i > loss:
+			return false
+		case e.Node == witness && e.Kind == Joined && i > loss:
+			return fenced
+		case e.Node == witness:
+			fenced = e.Kind == Fenced
+		}
+	}
+	return fenced
+}
+
+// joinsAgain reports whether the same daemon joins once more without having gone. One that starts
+// before its node has found the others begins a domain of its own.
+func joinsAgain(join Event, later []Event) bool {
+	i := slices.IndexFunc(later, func(e Event) bool {
+		return e.Node == join.Node && slices.Contains([]Kind{Joined, Left, Lost, DaemonEnded}, e.Kind)
+	})
+	return i >= 0 && later[i].Kind == Joined && later[i].Instance == join.Instance && later[i].Time.Sub(join.Time) < skew
+}
+
+func (t *teller) back(l Line) {
+	away := l.Time.Sub(t.gone)
+	switch {
+	case !t.gone.IsZero() && t.onlyDaemon:
+		l.Seconds = away.Seconds()
+		t.say(l, "its fenced is back after %s", length(away))
+	case !t.gone.IsZero():
+		l.Seconds = away.Seconds()
+		t.say(l, "back in the cluster after %s", length(away))
+	case !t.joined.IsZero():
+		t.say(l, "joined the cluster again; no node saw it go, as when all fail at once")
+	default:
+		t.say(l, "joined the cluster")
+	}
+	*t = teller{lines: t.lines, joined: l.Time}
+}
+
+// opLine is the line of an operation, and its device in words.
+func opLine(e Event) (l Line, device string) {
+	op := e.Op
+	l = Line{Time: op.End.UTC(), Kind: e.Kind, By: e.By, How: op.How.String(), Agent: op.Agent, Detail: op.Detail,
+		Seconds: op.End.Sub(op.Start).Seconds()}
+	if op.Agent == "" {
+		return l, ""
+	}
+	l.Method, l.Device = cmp.Or(e.Method, fmt.Sprint("#", op.Method+1)), cmp.Or(e.Device, fmt.Sprint("#", op.Device+1))
+	return l, fmt.Sprintf(" with method %s, device %s (%s)", l.Method, l.Device, op.Agent)
+}
+
+// fenceFailed makes one line of the failures in a row, with the last one's reason.
+func (t *teller) fenceFailed(e Event) {
+	l, device := opLine(e)
+	l.Time, t.onlyDaemon = e.Time, false
+	t.failed += e.Op.Attempts
+	if last := len(t.lines) - 1; last >= 0 && t.lines[last].Kind == FenceFailed {
+		l.Time, t.lines = t.lines[last].Time, t.lines[:last]
+	}
+	took := e.Op.End.Sub(l.Time)
+	l.Failed, l.Seconds = t.failed, took.Seconds()
+	t.say(l, "%s could not fence it%s, %s in %s: %s", e.By, device, attempts(t.failed), length(took),
+		cmp.Or(e.Op.Detail, e.Op.Code.String()))
+}
+
+func (t *teller) fenced(e Event) {
+	op := e.Op
+	l, device := opLine(e)
+	l.Failed = t.failed
+	notes := ""
+	if op.Reason == fencing.ReasonStartup {
+		notes += "; it had not been seen since the cluster started"
+	}
+	switch {
+	case op.How == fencing.HowMember: // its join follows
+		return
+	case op.How == fencing.HowOverride:
+		t.say(l, "fenced by hand: an administrator on %s confirmed that it is off (fence_ack_manual)%s", e.By, notes)
+	case op.How == fencing.HowExternal:
+		t.say(l, "fenced by hand, with fence_node%s", notes)
+	case op.Code == fencing.CodeStatusOff && op.Reason == fencing.ReasonStartup:
+		t.say(l, "%s found it off%s%s", e.By, device, notes)
+	default:
+		if op.Method > 0 {
+			notes += "; the methods before that one failed"
+		}
+		if t.failed > 0 {
+			notes += "; " + attempts(t.failed) + " had failed"
+		}
+		t.say(l, "fenced by %s in %s%s%s%s", e.By, length(op.End.Sub(op.Start)), device, notes, remark(op.Detail))
+	}
+	t.gone, t.onlyDaemon = cmp.Or(t.gone, l.Time), false
+}
+
+// moved adds a service to the line of its new node, unless something else has happened since.
+func (t *teller) moved(e Event) {
+	at := len(t.lines)
+	for i := at - 1; i >= 0 && t.lines[i].Kind == Moved; i-- {
+		if t.lines[i].To == e.To {
+			at = i
+		}
+	}
+	if at == len(t.lines) {
+		t.lines = append(t.lines, Line{Time: e.Time, Kind: Moved, To: e.To, Detail: e.Detail})
+	}
+	l := &t.lines[at]
+	l.Services = append(l.Services, e.Service)
+	names := slices.Clone(l.Services[:min(len(l.Services), namedServices)])
+	for i := range names {
+		names[i] = strings.TrimPrefix(names[i], "service:")
+	}
+	l.Text = strings.Join(names, ", ")
+	if more := len(l.Services) - len(names); more > 0 {
+		l.Text += fmt.Sprint(" and ", more, " more")
+	}
+	verb := " moved to "
+	if e.To == e.Node {
+		verb = " started again on "
+	}
+	l.Text += verb + e.To + remark(l.Detail)
+}
+
+func remark(detail string) string {
+	if detail == "" {
+		return ""
+	}
+	return "; " + detail
+}
+
+func attempts(n int) string {
+	if n == 1 {
+		return "1 attempt"
+	}
+	return fmt.Sprint(n, " attempts")
+}
+
+func length(d time.Duration) string {
+	if d < time.Minute {
+		return fmt.Sprintf("%.1f s", max(d, 0).Seconds())
+	}
+	return d.Round(time.Second).String()
+}
+
+// Text is the output of "haobox why NODE". zone is where times are shown.
+func (s *Story) Text(zone *time.Location) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, cmp.Or(map[fencing.NodeState]string{
+		fencing.StateMember: "%s is a member of the cluster.\n",
+		fencing.StateVictim: "%s is waiting to be fenced.\n",
+		fencing.StateOff:    "%s was fenced or found off, and is not back.\n",
+		fencing.StateLeft:   "%s has left the cluster in order.\n",
+	}[s.State], "The present state of %s is not known.\n"), s.Node)
+	for _, note := range s.Notes {
+		b.WriteString(note + "\n")
+	}
+	if len(s.Lines) == 0 {
+		b.WriteString("\nNothing about it is in the history.\n")
+	}
+	for i, l := range s.Lines {
+		if i == 0 || s.Lines[i-1].Kind == Joined {
+			b.WriteByte('\n')
+		}
+		fmt.Fprintf(&b, "%s  %s\n", l.Time.In(zone).Format(time.DateTime), l.Text)
+	}
+	return b.String()
+}
