@@ -55,6 +55,7 @@ type machine struct {
 	o        options
 	engine   cluster.Engine
 	alerts   alerts
+	past     past
 	attempts attempts
 	pipe     *proc.FIFO
 	watchers map[*watcher]bool
@@ -76,6 +77,7 @@ type machine struct {
 func start(ctx context.Context, d *daemon.Daemon, o options) error {
 	m := &machine{d: d, agents: daemon.Unconfined(d), ctx: ctx, o: o, attempts: attempts{}, watchers: map[*watcher]bool{}, keep: make(chan []cluster.NodeID, 1), kept: make(chan struct{})}
 	d.Infof("fenced %s started", cmdline.SuiteVersion)
+	m.past.History = d.OpenHistory()
 	found := o.uncontrolled(d.Env.FS)
 	var err error
 	if m.engine, err = d.OpenEngine(ctx, engineLimit); err != nil {
@@ -104,6 +106,7 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 		return found
 	}
 	m.startAlerts(slices.Contains(before, m.engine.Local().ID))
+	m.past.Share(m.engine)
 	m.Daemon = fenced.New(m, o.over)
 	if err := m.Start(before); err != nil {
 		return err
@@ -314,6 +317,8 @@ func (m *machine) Do(a fencing.Action) {
 		m.remember(a)
 	case fencing.Proofs:
 		m.write(&m.proofs, proofFile, a, "how far fencing is proven")
+	case fencing.Witnessed:
+		m.witnessed(a)
 	case fencing.MayLogin:
 		m.giveTurn(a)
 	case fencing.StopCheck:
@@ -328,8 +333,9 @@ func (m *machine) Do(a fencing.Action) {
 	}
 }
 
-// Changed tells systemd, the alerts and the readers of streams.
+// Changed tells systemd, the alerts, the history and the readers of streams.
 func (m *machine) Changed() {
+	m.recordOps()
 	m.publish()
 	in := m.Core().Info()
 	m.alerts.Report(m.alerts.domain.Step(in, m.Core().History()))

@@ -108,8 +108,8 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 	if len(dev.addresses) > 1 {
 		name += " at " + dev.addresses[server]
 	}
-	vote := func(verb fencing.Verb, id cluster.NodeID) {
-		m.d.Loop.Post(func() { m.Vote(fencing.Vote{Verb: verb, Node: id, Voter: "z/VM"}) })
+	vote := func(verb fencing.Verb, id cluster.NodeID, event string) {
+		m.d.Loop.Post(func() { m.Vote(fencing.Vote{Verb: verb, Node: id, Voter: "z/VM", Event: event}) })
 	}
 	works, advised := false, ""
 	l := zvm.Listener{Agent: dev.agent, Env: m.agents, Options: dev.options, Server: server, Guard: m.guard}
@@ -121,7 +121,7 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 		}
 		works, advised = true, ""
 		for _, id := range dev.nodes {
-			vote(fencing.VerbWatch, id)
+			vote(fencing.VerbWatch, id, "")
 		}
 	}
 	l.Broken = func(err error, advice string) {
@@ -135,9 +135,9 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 	l.Event = func(e smapi.GuestEvent) {
 		switch id, ours := dev.nodes[e.Guest]; {
 		case ours && e.Kind == smapi.GuestLogoff:
-			vote(fencing.VerbOff, id)
+			vote(fencing.VerbOff, id, "logoff of guest "+e.Guest)
 		case ours && m.provable(ctx, dev, id, "z/VM"):
-			vote(fencing.VerbFailed, id)
+			vote(fencing.VerbFailed, id, "guest "+e.Guest+" cannot run on, as after a kernel panic")
 		}
 	}
 	dev.listener.Store(&l)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
 	"github.com/haobox/haobox/internal/rgmctl"
@@ -258,36 +259,40 @@ func (m *machine) reply(ctx context.Context, req rgm.Request) (any, error) {
 // why is the history of a service.
 func (m *machine) why(r *http.Request) (any, error) {
 	var out rgmctl.Why
+	var live []history.Event
 	asked := r.URL.Query().Get("service")
 	err := m.managing(r.Context(), func() error {
-		name, st := m.Core().FullName(asked), m.Core().Report()
-		for _, g := range st.Services {
+		name := m.Core().FullName(asked)
+		for _, g := range m.Core().Report().Services {
 			if g.Name == name {
-				out.Service, out.Decisions = service(g), decisions(m.Core().Why(name), st.Nodes)
+				out.Service, live = service(g), m.events(m.Core().Why(name))
 				return nil
 			}
 		}
-		return fmt.Errorf("there is no service %s", name)
+		return ctl.Refuse(http.StatusNotFound, fmt.Errorf("there is no service %s", name))
 	})
-	return &out, ctl.Refuse(http.StatusNotFound, err)
+	if err == nil {
+		out.Decisions, err = m.withPast(r.Context(), out.Service.Name, live)
+	}
+	return &out, err
 }
 
-func decisions(all []rgm.Decision, nodes []rgm.NodeStatus) (out []rgmctl.Decision) {
-	names := map[cluster.NodeID]string{}
-	for _, n := range nodes {
-		names[n.ID] = n.Name
-	}
+func (m *machine) decisions(all []rgm.Decision) (out []rgmctl.Decision) {
 	for _, d := range all {
 		if d.To == 0 { // nothing was decided yet
 			d.To = d.From
 		}
 		x := rgmctl.Decision{Serial: d.Serial, Service: d.Service, Time: time.Unix(d.At, 0).UTC(), Cause: d.Cause, Why: d.Why,
-			From: d.From.String(), To: d.To.String(), Node: names[d.Node]}
+			From: d.From.String(), To: d.To.String()}
+		if d.Node != 0 {
+			x.Node = m.nodeName(d.Node)
+		}
 		if d.Heard != 0 {
 			x.Time = time.UnixMilli(d.Heard).UTC()
 		}
 		for _, c := range d.Candidates {
-			x.Candidates = append(x.Candidates, rgmctl.Candidate{Node: names[c.Node], Score: c.Score, Running: c.Running, Verdict: d.Verdict(c)})
+			x.Candidates = append(x.Candidates,
+				rgmctl.Candidate{Node: m.nodeName(c.Node), Score: c.Score, Running: c.Running, Verdict: d.Verdict(c)})
 		}
 		out = append(out, x)
 	}
@@ -302,7 +307,7 @@ func (m *machine) plan(ctx context.Context, in *rgmctl.PlanRequest) (any, error)
 		if err != nil {
 			return err
 		}
-		out = rgmctl.Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result, Decisions: decisions(p.Decisions, m.Core().Status().Nodes)}
+		out = rgmctl.Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result, Decisions: m.decisions(p.Decisions)}
 		for _, g := range p.Before {
 			out.Before = append(out.Before, service(g))
 		}

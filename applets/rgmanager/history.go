@@ -3,9 +3,13 @@
 package rgmanager
 
 import (
+	"context"
 	"net/http"
 
+	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/history"
+	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 )
 
@@ -13,16 +17,47 @@ import (
 // answer. Our choice.
 const shownDecisions = 500
 
+// past is the history for people. The core never gets any of it back.
+type past struct {
+	*daemon.History
+	mark  rgm.Mark
+	moves history.Moves
+}
+
+// record hands the decisions and moves of a step to the history, which writes them later.
+func (m *machine) record() {
+	var news []rgm.Decision
+	if news, m.past.mark = m.Core().Since(m.past.mark); len(news) > 0 || m.past.moves.Done() {
+		events := m.events(news)
+		m.past.Record(append(events, m.past.moves.Take(m.Now(), events, m.Conf())...)...)
+	}
+}
+
+// events returns decisions in the form of the history.
+func (m *machine) events(all []rgm.Decision) []history.Event {
+	events := make([]history.Event, len(all))
+	for i, d := range m.decisions(all) {
+		events[i] = history.OfDecision(d, all[i].At)
+	}
+	return events
+}
+
+// withPast adds the decisions that only the history has to those of the core. service is ""
+// for all.
+func (m *machine) withPast(ctx context.Context, service string, live []history.Event) ([]rgmctl.Decision, error) {
+	kept, err := m.past.Events(ctx, history.Query{Kind: history.Decided, Service: service})
+	return history.Decisions(kept, live), err
+}
+
 // history answers GET /v1/history: the latest decisions about all services, oldest
 // first.
 func (m *machine) history(r *http.Request) (any, error) {
-	out := []rgmctl.Decision{}
-	err := m.managing(r.Context(), func() error {
-		all := m.Core().History()
-		out = append(out, decisions(all[max(0, len(all)-shownDecisions):], m.Core().Status().Nodes)...)
-		return nil
-	})
-	return &out, err
+	var live []history.Event
+	if err := m.managing(r.Context(), func() error { live = m.events(m.Core().History()); return nil }); err != nil {
+		return nil, err
+	}
+	all, err := m.withPast(r.Context(), "", live)
+	return all[max(0, len(all)-shownDecisions):], err
 }
 
 // changes answers GET /v1/changes: an empty object at once, and another whenever the

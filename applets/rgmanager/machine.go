@@ -54,6 +54,7 @@ type machine struct {
 	watch   *watching
 	surveys surveys
 	memory  memory
+	past    past
 	metrics *metrics
 	alerts  *daemon.Alerts
 	health  *health
@@ -72,6 +73,7 @@ func newMachine(d *daemon.Daemon, o options) *machine {
 // start runs in the loop.
 func (m *machine) start(ctx context.Context) error {
 	m.ctx = ctx
+	m.past.History = m.d.OpenHistory()
 	// Newest first: watcher, agents, group and engine end in this order.
 	m.d.OnStop(func() {
 		m.Leave()
@@ -120,6 +122,7 @@ func (m *machine) join(e cluster.Engine) error {
 	if !m.o.strict {
 		kept = m.kept()
 	}
+	m.past.Share(e)
 	m.Recall(m.recall())
 	if err := m.Start(kept); err != nil {
 		return err
@@ -204,6 +207,7 @@ func (m *machine) Do(a rgm.Action) {
 		m.health.poke()
 		m.metrics.changed(m.Now(), a)
 		m.watch.changed(a)
+		m.past.moves.Step(a, m.Core().Away)
 		if m.ready && m.alerts.Wanted() { // until it is ready, it only learns what the others know
 			m.alerts.Report(alert.OfService(a, m.Core().Status))
 		}
@@ -237,8 +241,9 @@ func (m *machine) evict(reason string) {
 	<-ctx.Done()
 }
 
-// Stepped tells systemd when the daemon works.
+// Stepped keeps the history, and tells systemd when the daemon works.
 func (m *machine) Stepped() {
+	m.record()
 	if !m.ready && m.Core().Ready() {
 		m.ready = true
 		m.d.Ready("member of the cluster, services are managed")
@@ -246,7 +251,10 @@ func (m *machine) Stepped() {
 }
 
 // End ends the process.
-func (m *machine) End(code int) { m.d.Stop(applet.Exit(code)) }
+func (m *machine) End(code int) {
+	m.record() // no Stepped follows the last step
+	m.d.Stop(applet.Exit(code))
+}
 
 // terminate is SIGTERM: the services go to other nodes; when systemd only restarts
 // the daemon they stay.

@@ -1,6 +1,7 @@
 package rgm
 
 import (
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -102,4 +103,35 @@ func (h *heard) of(d Decision) int64 {
 		return 0
 	}
 	return ms
+}
+
+// Mark is a place in the history of decisions. The zero value is its beginning.
+type Mark struct {
+	st     *state
+	serial uint64
+}
+
+// Since returns the decisions after a mark, and the mark behind them. If the state was
+// taken over from others meanwhile, it returns all.
+func (c *Core) Since(m Mark) ([]Decision, Mark) {
+	all := c.st.kept()
+	if m.st == c.st {
+		all = all[len(all)-int(min(c.st.nextDec-m.serial, uint64(len(all)))):]
+	}
+	return c.withHeard(all), Mark{c.st, c.st.nextDec}
+}
+
+// withHeard returns a copy of decisions that has their field Heard.
+func (c *Core) withHeard(all []Decision) []Decision {
+	out := slices.Clone(all)
+	for i, d := range out {
+		out[i].Heard = c.heard.of(d)
+	}
+	return out
+}
+
+// Away reports whether a node's rgmanager has gone or is leaving.
+func (c *Core) Away(id cluster.NodeID) bool {
+	n := c.st.node(id)
+	return !n.alive() || n.Leaving
 }

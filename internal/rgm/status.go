@@ -71,13 +71,7 @@ func (c *Core) Why(service string) []Decision {
 }
 
 // History returns all decisions that are still known, oldest first.
-func (c *Core) History() []Decision {
-	out := slices.Clone(c.st.kept())
-	for i, d := range out {
-		out[i].Heard = c.heard.of(d)
-	}
-	return out
-}
+func (c *Core) History() []Decision { return c.withHeard(c.st.kept()) }
 
 // Dump writes what the core knows and does, for a dump file or a bug report.
 func (c *Core) Dump() string {

@@ -1,0 +1,41 @@
+//go:build linux
+
+package fenced
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/history"
+)
+
+// past is the history for people. The core never gets any of it back.
+type past struct {
+	*daemon.History
+	ops map[fencing.Op]bool // those of the domain that it has got
+}
+
+// witnessed keeps what has happened to a node.
+func (m *machine) witnessed(w fencing.Witnessed) {
+	var silence time.Duration // the embedded engine has no token
+	if totem := m.d.Conf().Totem; daemon.OnCorosync(m.d.Env) {
+		silence = totem.Token + totem.Consensus
+	}
+	m.past.Tell(history.OfWitness(w, m.Now(), silence))
+}
+
+// recordOps keeps the operations of the domain that are new.
+func (m *machine) recordOps() {
+	ops := m.Core().History()
+	known := make(map[fencing.Op]bool, len(ops))
+	var news []history.Event
+	for _, op := range ops {
+		if known[op] = true; !m.past.ops[op] {
+			news = append(news, history.OfOp(op, m.d.Conf()))
+		}
+	}
+	if m.past.ops = known; len(news) > 0 {
+		m.past.Record(news...)
+	}
+}
