@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -51,7 +53,7 @@ func runHistory(ctx context.Context, env platform.Env, args []string) error {
 			if c.Args().Present() {
 				return applet.Exitf(historyExitUsage, "fence_history: unexpected argument '%s'; see 'fence_history --help'", c.Args().First())
 			}
-			conf, _ := daemon.RunningConfig(env) // only for names
+			conf, _ := daemon.RunningConfig(env) // only for names, also that of the cluster
 			return showHistory(c, env, conf)
 		},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
@@ -108,20 +110,27 @@ func showHistory(c *cli.Context, env platform.Env, conf *clusterconf.Config) err
 		}
 		return table.Flush()
 	}
-	if !c.Bool("follow") {
-		var all []fencing.Op
-		if err := client.Do(c.Context, "GET", "/v1/history", nil, &all); err != nil {
-			return applet.Exitf(historyExitFailed, "fence_history: ask fenced: %w", err)
-		}
-		if !c.Bool("json") {
-			io.WriteString(table, historyHeader)
-		}
-		return show(all...)
+	events, err := history.Source{Daemon: "fenced", Client: client, Files: env.FS, Conf: conf}.Fencing(c.Context)
+	switch {
+	case err != nil && (events == nil || c.Bool("follow")):
+		return applet.Exitf(historyExitFailed, "fence_history: ask fenced: %w", err)
+	case err != nil:
+		fmt.Fprintf(env.Stderr, "fence_history: other nodes may know more than this one has saved: %v\n", err)
 	}
-	err := client.Lines(c.Context, "/v1/history?follow=1", func(b []byte) error {
+	if !c.Bool("json") && !c.Bool("follow") {
+		io.WriteString(table, historyHeader)
+	}
+	past := history.Ops(events)
+	if err := show(past...); err != nil || !c.Bool("follow") {
+		return err
+	}
+	err = client.Lines(c.Context, "/v1/history?follow=1", func(b []byte) error {
 		var op fencing.Op
 		if err := json.Unmarshal(b, &op); err != nil {
 			return fmt.Errorf("read fenced's answer: %w", err)
+		}
+		if slices.ContainsFunc(past, func(o fencing.Op) bool { return o.Node == op.Node && o.End.Equal(op.End) }) {
+			return nil
 		}
 		return show(op)
 	})

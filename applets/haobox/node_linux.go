@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/quorumdisk"
@@ -19,6 +20,9 @@ func rgmanagerClient(env platform.Env) (*ctl.Client, error) {
 
 // fencedClient talks to fenced of this node.
 func fencedClient(env platform.Env) (*ctl.Client, error) { return daemon.Client(env, "fenced"), nil }
+
+// nodeConf is this node's cluster.conf, or nil.
+func nodeConf(env platform.Env) *clusterconf.Config { return daemon.StatusConf(env) }
 
 func (t tool) runAgents(ctx context.Context) error { return daemon.ServeUnconfined(ctx, t.env) }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/quorumdisk"
@@ -29,6 +30,8 @@ func rgmanagerClient(platform.Env) (*ctl.Client, error) {
 func fencedClient(platform.Env) (*ctl.Client, error) {
 	return nil, errors.New("fenced runs on Linux only")
 }
+
+func nodeConf(platform.Env) *clusterconf.Config { return nil }
 
 func (t tool) runAgents(context.Context) error { return errors.New("fenced runs on Linux only") }
 

@@ -1,40 +1,103 @@
 package haobox
 
 import (
+	"errors"
+	"fmt"
+	"net/http"
 	"net/url"
+	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/xmldoc"
 )
 
-// why is "haobox why SERVICE": the decisions that brought it where it is.
+// why is "haobox why": the decisions about a service, or the story of a node.
 func (t tool) why() *cli.Command {
 	return &cli.Command{
 		Name:      "why",
-		Usage:     "say why a service is where it is",
-		ArgsUsage: "SERVICE",
-		Description: "Asks rgmanager of this node for the decisions about a service, each with what it was based on. All nodes\n" +
-			"have the same history.",
+		Usage:     "say why a service is where it is, or what happened to a node",
+		ArgsUsage: "SERVICE | NODE",
+		Description: "For a service: the decisions about it, each with what it was based on. For a node: when it was last heard, how\n" +
+			"it was missed, who fenced it and how, what moved, and when it was back. node:NAME always means the node.\n" +
+			"Every node keeps this history on disk, and answers even while the cluster is stopped.",
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print JSON"}},
 		Action: func(c *cli.Context) error {
-			if c.NArg() != 1 || c.Args().First() == "" {
-				return applet.Exitf(cmdline.ExitUsage, "haobox why: the name of one service is needed")
+			name, isNode := strings.CutPrefix(c.Args().First(), "node:")
+			if c.NArg() != 1 || name == "" {
+				return applet.Exitf(cmdline.ExitUsage, "haobox why: the name of one service or node is needed")
 			}
-			var out rgmctl.Why
-			path := "/v1/why?service=" + url.QueryEscape(c.Args().First())
-			if err := t.callRgmanager(c, "ask rgmanager", "GET", path, nil, &out); err != nil {
-				return err
+			conf := sync.OnceValue(func() *clusterconf.Config { return nodeConf(t.env) })
+			if isNode {
+				return t.whyNode(c, conf(), name, cmdline.Fail("haobox why: '%s' is not a node of the cluster; clustat lists them", name))
 			}
-			if c.Bool("json") {
-				return cmdline.PrintJSON(t.env.Stdout, out)
+			if !strings.HasPrefix(name, "service:") && configuredNode(conf(), name) != "" {
+				if !configuredService(conf(), name) {
+					return t.whyNode(c, conf(), name, nil)
+				}
+				fmt.Fprintf(t.env.Stderr, "haobox why: '%s' is also a node; \"haobox why node:%[1]s\" tells its story\n", name)
 			}
-			return cmdline.Print(t.env.Stdout, out.Text(cmdline.Zone(t.env)))
+			return t.whyService(c, conf, name)
 		},
 	}
+}
+
+// configuredService reports whether conf has a service or virtual machine of this name.
+func configuredService(conf *clusterconf.Config, name string) bool {
+	rm := conf.Doc.Root.Child("rm")
+	return rm != nil && slices.ContainsFunc(rm.Elements(), func(e *xmldoc.Element) bool {
+		return e.Get("name") == name || e.Name+":"+e.Get("name") == name
+	})
+}
+
+// whyService asks rgmanager. If that does not know the service now, the history may.
+func (t tool) whyService(c *cli.Context, conf func() *clusterconf.Config, name string) error {
+	client, err := rgmanagerClient(t.env)
+	if err != nil {
+		return cmdline.Fail("haobox why: %v", err)
+	}
+	var out rgmctl.Why
+	silent := client.Do(c.Context, "GET", "/v1/why?service="+url.QueryEscape(name), nil, &out)
+	if silent == nil {
+		return t.printWhy(c, &out)
+	}
+	_, past, err := t.histories(conf())
+	if err != nil {
+		return err
+	}
+	decided := func(service string) []rgmctl.Decision {
+		events, _ := past.Events(c.Context, history.Query{Kind: history.Decided, Service: service}) // the error is silent
+		return history.Decisions(events, nil)
+	}
+	out.Service.Name = clusterconf.FullName(name, func(service string) bool { return len(decided(service)) > 0 })
+	if out.Decisions, out.Error = decided(out.Service.Name), silent.Error(); len(out.Decisions) > 0 {
+		return t.printWhy(c, &out)
+	}
+	var refused *ctl.Error
+	unknown := conf() != nil && !configuredService(conf(), name)
+	if errors.As(silent, &refused) {
+		unknown = refused.Status == http.StatusNotFound
+	}
+	if unknown {
+		return t.whyNode(c, conf(), name, cmdline.Fail("haobox why: there is no service or node '%s'; clustat lists them", name))
+	}
+	return cmdline.Fail("haobox why: ask rgmanager: %v", silent)
+}
+
+func (t tool) printWhy(c *cli.Context, answer interface{ Text(*time.Location) string }) error {
+	if c.Bool("json") {
+		return cmdline.PrintJSON(t.env.Stdout, answer)
+	}
+	return cmdline.Print(t.env.Stdout, answer.Text(cmdline.Zone(t.env)))
 }
 
 // plan is "haobox plan EVENT": what would happen, without doing it.

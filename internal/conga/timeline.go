@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
@@ -135,6 +136,30 @@ func gone(at time.Time, n overview.Node, conf *clusterconf.Config) Event {
 func lost(at time.Time, node string, conf *clusterconf.Config) Event {
 	return Event{Time: at, Node: node, Kind: Lost, Level: overview.Bad, Text: "Token lost: " + node + " stopped answering",
 		Why: fmt.Sprintf("it crashed, hangs or is cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
+}
+
+// WithPast adds the comings and goings in fenced's history that this node did not observe,
+// because it was away or nobody was watching.
+func WithPast(observed []Event, past []history.Event, conf *clusterconf.Config) []Event {
+	const near = time.Minute // ours: fenced joins and leaves some time apart from corosync
+	var events []Event
+	for _, p := range past {
+		e := Event{Time: p.Time, Node: p.Node, Kind: Joined, Text: p.Node + " joined the cluster", Why: "it entered the fence domain"}
+		switch p.Kind {
+		case history.Joined:
+		case history.Left:
+			e = gone(p.Time, overview.Node{Name: p.Node, Fencing: string(fencing.StateLeft)}, conf)
+		case history.Lost:
+			e = lost(p.Time, p.Node, conf)
+		default:
+			continue
+		}
+		same := func(o Event) bool { return o.Kind == e.Kind && o.Node == e.Node && o.Time.Sub(e.Time).Abs() < near }
+		if !slices.ContainsFunc(observed, same) {
+			events = append(events, e)
+		}
+	}
+	return append(events, observed...)
 }
 
 // Timeline merges what a node observed with the histories of fenced and

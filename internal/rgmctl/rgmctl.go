@@ -192,6 +192,8 @@ type Weight struct {
 type Why struct {
 	Service   Service    `json:"service"`
 	Decisions []Decision `json:"decisions"`
+	// Error says why rgmanager does not give the state of the service. Service then has only its name.
+	Error string `json:"error,omitempty"`
 }
 
 // Decision is one decision about a service, with its inputs.

@@ -42,7 +42,11 @@ func (g *Service) where() string {
 // Text is the output of "haobox why". zone is where times are shown.
 func (w *Why) Text(zone *time.Location) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s is %s", w.Service.Name, w.Service.where())
+	if w.Error != "" {
+		fmt.Fprintf(&b, "The present state of %s is not known: %s", w.Service.Name, w.Error)
+	} else {
+		fmt.Fprintf(&b, "%s is %s", w.Service.Name, w.Service.where())
+	}
 	if !w.Service.Transition.IsZero() {
 		fmt.Fprintf(&b, " since %s", w.Service.Transition.In(zone).Format(time.DateTime))
 	}

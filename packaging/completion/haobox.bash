@@ -47,7 +47,8 @@ _haobox_configured() {
 # _haobox_kind APPLET COMMAND PREVIOUS: what the word after PREVIOUS names.
 _haobox_kind() {
 	case $1:$2:$3 in
-	clusvcadm:*:-[dercMRsZU] | clustat:*:-s | haobox:why:*) echo service ;;
+	clusvcadm:*:-[dercMRsZU] | clustat:*:-s) echo service ;;
+	haobox:why:*) echo service node ;;
 	clusvcadm:*:-[mn] | haobox:idle:* | haobox:standby:* | fence_node:* | fence_ack_manual:*) echo node ;;
 	clustat:*:-m | cman_tool:*:-n | fence_history:*:--node | ccs_tool:delnode:delnode | ccs_sync:*:[!-]*) echo node ;;
 	ccs:*:-h | ccs:*:--host | ccs:*:--rmnode | ccs:*:--addalt | ccs:*:--rmalt | ccs:*:--lsfenceinst) echo node ;;
@@ -76,7 +77,7 @@ _haobox() {
 	*)
 		kind=$(_haobox_kind "$name" "$command" "${COMP_WORDS[COMP_CWORD - 1]}")
 		if [ -n "$kind" ]; then
-			words=$(_haobox_configured "$kind")
+			words=$(for word in $kind; do _haobox_configured "$word"; done)
 		elif [ "$COMP_CWORD" = "$first" ]; then
 			words=$(_haobox_commands "$name")
 			if [ "$name" = haobox ]; then words+=$'\n'$(haobox --list); fi

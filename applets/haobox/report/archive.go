@@ -26,9 +26,9 @@ type Source struct {
 // fence devices: haobox(8).
 const doctorLimit = 80 * time.Second
 
-// Sources lists what to collect for a cluster with these services. Logs and
+// Sources lists what to collect for a cluster with these nodes and services. Logs and
 // configuration files are added separately, because their names vary.
-func Sources(services []string) []Source {
+func Sources(subjects []string) []Source {
 	ours := func(name string, command ...string) Source { return Source{Name: name, Command: command, Ours: true} }
 	program := func(name string, command ...string) Source { return Source{Name: name, Command: command} }
 	ask := func(name, daemon, path string) Source { return Source{Name: name, Daemon: daemon, Ask: path} }
@@ -53,7 +53,7 @@ func Sources(services []string) []Source {
 		file("machine/sysinfo", "/proc/sysinfo"), file("config/corosync.conf", "/etc/corosync/corosync.conf"), file("config/dlm.conf", "/etc/dlm/dlm.conf"),
 		file("config/smapi.conf", "/etc/haobox/smapi.conf"),
 	}
-	for _, s := range services {
+	for _, s := range subjects {
 		out = append(out, ours("history/"+strings.Map(fileRune, s)+".txt", "haobox", "why", s))
 	}
 	return out

@@ -43,8 +43,8 @@ const (
 type knownConf struct {
 	redactor *clusterconf.Redactor
 	files    map[string]string // configurations without secrets, or what is wrong with them
-	services []string
-	others   []string // nodes
+	subjects []string          // of "haobox why": services and nodes
+	others   []string          // nodes
 }
 
 // writeReport gathers everything and packs it.
@@ -225,8 +225,11 @@ func (t tool) below(dir string) (out []string, err error) {
 // members are the other nodes, and the services.
 func (t tool) members(ctx context.Context, k *knownConf, doc *xmldoc.Document, host string) {
 	conf := clusterconf.Decode(doc)
+	for _, n := range conf.Nodes {
+		k.subjects = append(k.subjects, "node:"+n.Name)
+	}
 	for _, top := range conf.Set(confload.Rules(ctx, t.env, doc, nil)).Tree {
-		k.services = append(k.services, top.ID())
+		k.subjects = append(k.subjects, top.ID())
 	}
 	local := cmp.Or(t.env.Getenv(daemon.NodeVariable), conf.LocalNode(host))
 	for _, n := range conf.Nodes {
@@ -262,7 +265,7 @@ func (t tool) pack(ctx context.Context, tar Tar, folder, host string, now time.T
 			return err
 		}
 	}
-	sources := Sources(k.services)
+	sources := Sources(k.subjects)
 	logs, _ := t.env.FS.ReadDir(clusterLogs)
 	for _, e := range logs {
 		if e.Type().IsRegular() {

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgmctl"
@@ -82,12 +83,16 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 	if s.conf == nil {
 		return nil, errors.New(ricci.NoConfig)
 	}
-	var ops []fencing.Op
 	var decisions []rgmctl.Decision
 	// In this order: no start is shown without the fencing before it.
-	err := cmp.Or(w.Node.Daemon("rgmanager").Do(ctx, "GET", "/v1/history", nil, &decisions),
-		w.Node.Daemon("fenced").Do(ctx, "GET", "/v1/history", nil, &ops))
-	events := conga.Timeline(s.events, ops, decisions, s.conf)
+	silent := w.Node.Daemon("rgmanager").Do(ctx, "GET", "/v1/history", nil, &decisions)
+	if silent != nil {
+		saved, _ := w.history("rgmanager", s.conf).Events(ctx, history.Query{Kind: history.Decided}) // the error is silent
+		decisions = history.Decisions(saved[max(0, len(saved)-conga.MaxEvents):], nil)
+	}
+	past, err := w.history("fenced", s.conf).Fencing(ctx)
+	err = cmp.Or(silent, err)
+	events := conga.Timeline(conga.WithPast(s.events, past, s.conf), history.Ops(past), decisions, s.conf)
 	if err != nil && len(events) == 0 {
 		return nil, err
 	}
@@ -103,7 +108,15 @@ func (w *Worker) plan(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 }
 
 func (w *Worker) fenceHistory(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
-	return w.relay(ctx, "fenced", "GET", "/v1/history", nil)
+	past, err := w.history("fenced", w.monitor.current().conf).Fencing(ctx)
+	if past == nil {
+		return nil, err
+	}
+	return asJSON(history.Ops(past))
+}
+
+func (w *Worker) history(daemon string, conf *clusterconf.Config) history.Source {
+	return history.Source{Daemon: daemon, Client: w.Node.Daemon(daemon), Files: w.Env.FS, Conf: conf}
 }
 
 func (w *Worker) doctor(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {

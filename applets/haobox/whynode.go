@@ -1,0 +1,82 @@
+package haobox
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/history"
+)
+
+// histories returns those of fenced and of rgmanager. conf may be nil.
+func (t tool) histories(conf *clusterconf.Config) (fenced, rgmanager history.Source, err error) {
+	fenced = history.Source{Daemon: "fenced", Files: t.env.FS, Conf: conf}
+	rgmanager = history.Source{Daemon: "rgmanager", Files: t.env.FS, Conf: conf}
+	if fenced.Client, err = fencedClient(t.env); err == nil {
+		rgmanager.Client, err = rgmanagerClient(t.env)
+	}
+	if err != nil {
+		return fenced, rgmanager, cmdline.Fail("haobox why: %v", err)
+	}
+	fenced.Client.Limit, rgmanager.Client.Limit = daemonLimit, daemonLimit
+	return fenced, rgmanager, nil
+}
+
+// configuredNode returns the name that a node has in conf, or "". Case and domain may be
+// left out. conf may be nil.
+func configuredNode(conf *clusterconf.Config, name string) string {
+	if conf == nil {
+		return ""
+	}
+	if conf.Node(name) != nil {
+		return name
+	}
+	for _, n := range conf.Nodes {
+		if short, _, _ := strings.Cut(n.Name, "."); strings.EqualFold(n.Name, name) || strings.EqualFold(short, name) {
+			return n.Name
+		}
+	}
+	return ""
+}
+
+// whyNode tells the story of a node. One that has left the configuration has to be in the
+// history; otherwise the result is unknown.
+func (t tool) whyNode(c *cli.Context, conf *clusterconf.Config, name string, unknown error) error {
+	fenced, rgmanager, err := t.histories(conf)
+	if err != nil {
+		return err
+	}
+	story := history.Story{Node: configuredNode(conf, name), State: fencing.StateUnknown}
+	configured := story.Node != ""
+	if !configured {
+		story.Node, story.Notes = name, []string{"It is not in cluster.conf."}
+	}
+	events, err := fenced.Fencing(c.Context)
+	var nodes []fencing.NodeView
+	if err == nil {
+		err = fenced.Client.Do(c.Context, "GET", "/v1/nodes", nil, &nodes)
+	}
+	switch {
+	case err != nil && events == nil && (configured || conf == nil):
+		return cmdline.Fail("haobox why: ask fenced: %v", err)
+	case err != nil:
+		story.Notes = append(story.Notes, fmt.Sprintf("Other nodes may know more than this one has saved: %v", err))
+	}
+	for _, n := range nodes {
+		if n.Name == story.Node {
+			story.State = n.State
+		}
+	}
+	moves, err := rgmanager.Events(c.Context, history.Query{Kind: history.Moved, Node: story.Node})
+	if err != nil && nodes != nil {
+		story.Notes = append(story.Notes, fmt.Sprintf("Moves of services may be missing: %v", err))
+	}
+	if story.Lines = history.Narrate(story.Node, append(events, moves...)); len(story.Lines) == 0 && !configured {
+		return unknown
+	}
+	return t.printWhy(c, &story)
+}
