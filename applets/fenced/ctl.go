@@ -133,7 +133,7 @@ func (m *machine) disarm(ctx context.Context, in *rgmctl.Disarm) (any, error) {
 		return nil, ctl.Refuse(http.StatusBadRequest, err)
 	}
 	var refused error
-	var saved chan struct{}
+	var saved *write
 	err := m.in(ctx, func() {
 		if refused = m.Core().MayDisarm(); refused != nil {
 			return
@@ -142,14 +142,16 @@ func (m *machine) disarm(ctx context.Context, in *rgmctl.Disarm) (any, error) {
 		if in.Seconds > 0 {
 			ev.Until = m.Now().Add(time.Duration(in.Seconds) * time.Second)
 		}
-		saved = m.saving.next
+		if m.Core().SavesDecisions() {
+			saved = m.saving.next
+		}
 		m.Step(ev)
 	})
 	if err != nil {
 		return nil, err
 	}
-	m.awaitSaved(saved)
-	return nil, ctl.Refuse(http.StatusConflict, refused)
+	unsaved := rgmctl.Unsaved(decisionFile, m.awaitSaved(saved, rgmctl.SaveLimit))
+	return rgmctl.Answer{Unsaved: unsaved}, ctl.Refuse(http.StatusConflict, refused)
 }
 
 type ackRequest = struct {

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/rgmctl"
 )
 
 const (
 	// decisionFile keeps the last "haobox disarm" or "haobox arm".
 	decisionFile = "/var/lib/haobox/fenced.json"
-	// saveLimit is how long a command, or the end of the daemon, waits for that file.
+	// saveLimit is how long the end of the daemon waits for that file.
 	// Our choice: a disk that hangs must not use up the 5 s that a restart may take.
 	saveLimit = 2 * time.Second
 )
@@ -26,9 +27,17 @@ type savedDecision struct {
 	fencing.Decision
 }
 
-// saving orders the writes of a file, which happen outside of the loop. last is
-// closed when all that have begun are over, next when one more is.
-type saving struct{ last, next chan struct{} }
+// saving orders the writes of a file, which happen outside of the loop. last is the
+// newest that has begun, or nil, and next the one after it.
+type saving struct{ last, next *write }
+
+// write is one write of such a file. err is its result once done is closed.
+type write struct {
+	done chan struct{}
+	err  error
+}
+
+func newWrite() *write { return &write{done: make(chan struct{})} }
 
 // recall tells the core what an earlier daemon has saved.
 func (m *machine) recall() {
@@ -54,32 +63,34 @@ func (m *machine) remember(x fencing.Decision) {
 // write saves a value in a file, after the writes that have begun. what says what it tells.
 func (m *machine) write(order *saving, file string, saved any, what string) {
 	w := *order
-	*order = saving{last: w.next, next: make(chan struct{})}
+	*order = saving{last: w.next, next: newWrite()}
 	go func() {
-		defer close(w.next)
+		defer close(w.next.done)
 		if w.last != nil {
-			<-w.last
+			<-w.last.done
 		}
 		text, err := json.Marshal(saved)
 		if err == nil {
 			_ = m.d.Env.FS.MkdirAll(path.Dir(file), 0o755) // the write says what is wrong
 			err = m.d.Env.FS.WriteFile(file, text, 0o644)
 		}
-		if err != nil {
+		if w.next.err = err; err != nil {
 			m.d.Warnf("after a restart, this node will not know %s: %v", what, err)
 		}
 	}()
 }
 
-// awaitSaved waits for a channel of saving, but not in the loop.
-func (m *machine) awaitSaved(done <-chan struct{}) {
-	if done == nil {
-		return
+// awaitSaved waits for a write, but not in the loop, and returns its result. w may be nil.
+func (m *machine) awaitSaved(w *write, limit time.Duration) error {
+	if w == nil {
+		return nil
 	}
-	limit, stop := m.d.Env.Clock.After(saveLimit)
+	late, stop := m.d.Env.Clock.After(limit)
 	defer stop()
 	select {
-	case <-done:
-	case <-limit:
+	case <-w.done:
+		return w.err
+	case <-late:
+		return rgmctl.ErrSlowDisk
 	}
 }

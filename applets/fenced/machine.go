@@ -111,8 +111,8 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 	if err := m.Start(before); err != nil {
 		return err
 	}
-	m.saving.next, m.turns = make(chan struct{}), map[int]chan<- fencing.MayLogin{}
-	m.proofs.next = make(chan struct{})
+	m.saving.next, m.turns = newWrite(), map[int]chan<- fencing.MayLogin{}
+	m.proofs.next = newWrite()
 	m.recall()
 	m.recallProofs()
 	go m.keepDomain()
@@ -300,7 +300,7 @@ func (m *machine) End(silently bool) {
 	close(m.keep)
 	saved := m.saving.last
 	go func() {
-		m.awaitSaved(saved)
+		_ = m.awaitSaved(saved, saveLimit) // the log has it
 		<-m.kept
 		m.d.Stop(nil)
 	}()

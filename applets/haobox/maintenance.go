@@ -77,9 +77,19 @@ func (t tool) putOnStandby(c *cli.Context) error {
 		return cmdline.Fail("haobox standby: %s: %s%s", n.Name, a.Text, olderRelease(a))
 	}
 	if !on {
-		return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s may run services again.\n", n.Name))
+		err = cmdline.Print(t.env.Stdout, fmt.Sprintf("%s may run services again.\n", n.Name))
+	} else {
+		err = t.awaitStandby(c, n, plan)
 	}
-	return t.awaitStandby(c, n, plan)
+	return cmdline.FailAll([]error{err, unsaved(c, a)})
+}
+
+// unsaved returns the error for a decision that is in force, but not on disk; nil if it is.
+func unsaved(c *cli.Context, a rgmctl.Answer) error {
+	if a.Unsaved == "" {
+		return nil
+	}
+	return cmdline.Fail("haobox %s: %s", c.Command.Name, a.Unsaved)
 }
 
 // awaitStandby waits for the planned moves and reports the services that remain on n.
@@ -168,11 +178,9 @@ func (t tool) disarm() *cli.Command {
 			if err != nil {
 				return applet.Exitf(cmdline.ExitUsage, "haobox disarm: %v", err)
 			}
-			if err := t.setDisarmed(c, in); err != nil {
-				return err
-			}
 			until := t.env.Clock.Now().Add(length).Format("2006-01-02 15:04:05 MST")
-			return cmdline.Print(t.env.Stdout, fmt.Sprintf("Disarmed until %s: no node is fenced, and no service is monitored. \"haobox arm\" ends it.\n", until))
+			return t.setDisarmed(c, in,
+				fmt.Sprintf("Disarmed until %s: no node is fenced, and no service is monitored. \"haobox arm\" ends it.\n", until))
 		},
 	}
 }
@@ -186,20 +194,17 @@ func (t tool) arm() *cli.Command {
 			if c.NArg() > 0 {
 				return applet.Exitf(cmdline.ExitUsage, "haobox arm: '%s' is an unexpected argument", c.Args().First())
 			}
-			if err := t.setDisarmed(c, rgmctl.Disarm{By: t.who()}); err != nil {
-				return err
-			}
-			return cmdline.Print(t.env.Stdout, "Armed: failed nodes are fenced, and services monitored.\n")
+			return t.setDisarmed(c, rgmctl.Disarm{By: t.who()}, "Armed: failed nodes are fenced, and services monitored.\n")
 		},
 	}
 }
 
 // setDisarmed tells fenced and rgmanager. Fencing is armed before services are
 // recovered and disarmed after that, so that no service waits for a node that nobody
-// fences.
-func (t tool) setDisarmed(c *cli.Context, in rgmctl.Disarm) error {
+// fences. It prints done if both have taken it, even if they could not save it.
+func (t tool) setDisarmed(c *cli.Context, in rgmctl.Disarm, done string) error {
+	var a, ofFenced rgmctl.Answer
 	rgmanager := func(in rgmctl.Disarm) error {
-		var a rgmctl.Answer
 		if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/disarm", in, &a); err != nil {
 			return err
 		}
@@ -211,7 +216,7 @@ func (t tool) setDisarmed(c *cli.Context, in rgmctl.Disarm) error {
 	fenced := func() error {
 		client, err := fencedClient(t.env)
 		if err == nil {
-			err = client.Do(c.Context, "POST", "/v1/disarm", in, nil)
+			err = client.Do(c.Context, "POST", "/v1/disarm", in, &ofFenced)
 		}
 		if err != nil {
 			return cmdline.Fail("haobox %s: tell fenced: %v", c.Command.Name, err)
@@ -219,13 +224,13 @@ func (t tool) setDisarmed(c *cli.Context, in rgmctl.Disarm) error {
 		return nil
 	}
 	if in.Seconds == 0 {
-		return cmdline.FailAll([]error{fenced(), rgmanager(in)})
-	}
-	if err := rgmanager(in); err != nil {
+		if err := cmdline.FailAll([]error{fenced(), rgmanager(in)}); err != nil {
+			return err
+		}
+	} else if err := rgmanager(in); err != nil {
 		return err
-	}
-	if err := fenced(); err != nil {
+	} else if err := fenced(); err != nil {
 		return cmdline.FailAll([]error{err, rgmanager(rgmctl.Disarm{})})
 	}
-	return nil
+	return cmdline.FailAll([]error{cmdline.Print(t.env.Stdout, done), unsaved(c, a), unsaved(c, ofFenced)})
 }

@@ -3,13 +3,16 @@
 package rgmanager
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/rgm/rgmanager"
 	"github.com/haobox/haobox/internal/rgmctl"
 )
 
@@ -29,7 +32,8 @@ type memory struct {
 	wanted  *savedChoices // nil if the file has the newest
 	writing *savedChoices // nil unless a write is under way
 	written chan error
-	failing bool // the log has said so
+	failed  error        // of the last write; the log has said so
+	saved   []rgm.Choice // what the file has
 }
 
 // recall reads the choices that were saved on this node.
@@ -45,6 +49,7 @@ func (m *machine) recall() []rgm.Choice {
 	if err != nil || saved.Cluster != m.Conf().Name {
 		return nil
 	}
+	m.memory.saved = saved.Choices
 	return saved.Choices
 }
 
@@ -57,11 +62,7 @@ func (m *machine) remember(all []rgm.Choice) {
 // writeChoices writes what the file lacks, unless an earlier write still hangs.
 func (m *machine) writeChoices() {
 	x, files := &m.memory, m.d.Env.FS
-	select {
-	case err := <-x.written:
-		m.choicesWritten(err)
-	default:
-	}
+	m.collectWrite()
 	if x.wanted == nil || x.writing != nil {
 		return
 	}
@@ -72,7 +73,7 @@ func (m *machine) writeChoices() {
 		_ = files.MkdirAll(path.Dir(rgmctl.ChoicesFile), 0o755) // the write reports it
 		written <- files.WriteFile(rgmctl.ChoicesFile, append(text, '\n'), 0o644)
 	}()
-	if x.failing {
+	if x.failed != nil {
 		return // the next refresh looks at the result
 	}
 	late, stop := m.d.Env.Clock.After(rememberLimit)
@@ -84,13 +85,66 @@ func (m *machine) writeChoices() {
 	}
 }
 
+// collectWrite takes the result of a write that nobody has waited for.
+func (m *machine) collectWrite() {
+	select {
+	case err := <-m.memory.written:
+		m.choicesWritten(err)
+	default:
+	}
+}
+
 func (m *machine) choicesWritten(err error) {
 	x := &m.memory
 	if err == nil && x.wanted == x.writing {
 		x.wanted = nil
 	}
-	if err != nil && !x.failing {
+	if err == nil {
+		x.saved = x.writing.Choices
+	}
+	if err != nil && x.failed == nil {
 		m.d.Errorf("save what is disabled, frozen or on standby: %v; trying again", err)
 	}
-	x.writing, x.failing = nil, err != nil
+	x.writing, x.failed = nil, err
+}
+
+// lacks reports whether the file would bring back other choices about a service, a node or,
+// for "", the cluster.
+func (x *memory) lacks(name string) bool {
+	inForce := func(all []rgm.Choice) (on []rgm.Choice) {
+		for _, c := range all {
+			if c.At = 0; c.Name == name && c.On {
+				on = append(on, c)
+			}
+		}
+		return on
+	}
+	return x.wanted != nil && !slices.Equal(inForce(x.wanted.Choices), inForce(x.saved))
+}
+
+// awaitSaved waits, outside of the loop, until the choices about a subject are on disk. It returns
+// what rgmctl.Answer says if they are not.
+func (m *machine) awaitSaved(ctx context.Context, name string) string {
+	const lookEvery = 100 * time.Millisecond // ours
+	x := &m.memory
+	for waited := time.Duration(0); waited < rgmctl.SaveLimit; waited += lookEvery {
+		var lacks, failed bool
+		err := m.in(ctx, func() error {
+			if m.collectWrite(); waited == 0 && x.failed != nil {
+				m.writeChoices() // the disk may have been repaired
+			}
+			lacks, failed = x.lacks(name), x.failed != nil && x.writing == nil
+			return x.failed
+		})
+		switch {
+		case ctx.Err() != nil, errors.Is(err, context.Canceled):
+			return rgmctl.Unsaved(rgmctl.ChoicesFile, rgmanager.ErrEnded)
+		case !lacks:
+			return ""
+		case failed:
+			return rgmctl.Unsaved(rgmctl.ChoicesFile, err)
+		}
+		_ = m.d.Env.Clock.Sleep(ctx, lookEvery) // the next turn sees the end of ctx
+	}
+	return rgmctl.Unsaved(rgmctl.ChoicesFile, rgmctl.ErrSlowDisk)
 }

@@ -167,7 +167,14 @@ func (m *machine) request(ctx context.Context, in *rgmctl.Request) (any, error) 
 	}
 	a, err := m.ask(ctx, rgm.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain,
 		Force: in.Force})
-	return rgmctl.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason}, err
+	out := rgmctl.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason}
+	if err == nil && slices.Contains([]rgm.Kind{rgm.Enable, rgm.Disable, rgm.Freeze, rgm.Unfreeze}, kind) {
+		var name string
+		if err = m.in(ctx, func() error { name = m.Core().FullName(in.Service); return nil }); err == nil {
+			out.Unsaved = m.awaitSaved(ctx, name)
+		}
+	}
+	return out, err
 }
 
 // ask gives the core a request and waits for its answer, as long as the client
@@ -235,7 +242,7 @@ func (m *machine) standby(ctx context.Context, in *rgmctl.Standby) (any, error) 
 	if in.On {
 		req.Kind = rgm.NodeStandby
 	}
-	return m.reply(ctx, req)
+	return m.choose(ctx, req, m.nodeName(req.Target))
 }
 
 // disarm begins or ends the time in which nothing is done about failures.
@@ -247,11 +254,20 @@ func (m *machine) disarm(ctx context.Context, in *rgmctl.Disarm) (any, error) {
 	if in.Seconds > 0 {
 		req = rgm.Request{Kind: rgm.Disarm, Service: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
 	}
-	return m.reply(ctx, req)
+	return m.choose(ctx, req, "")
+}
+
+// choose is reply for a decision about a subject that has to be saved.
+func (m *machine) choose(ctx context.Context, req rgm.Request, subject string) (any, error) {
+	a, err := m.reply(ctx, req)
+	if err == nil {
+		a.Unsaved = m.awaitSaved(ctx, subject)
+	}
+	return a, err
 }
 
 // reply answers with what a request came to.
-func (m *machine) reply(ctx context.Context, req rgm.Request) (any, error) {
+func (m *machine) reply(ctx context.Context, req rgm.Request) (rgmctl.Answer, error) {
 	a, err := m.ask(ctx, req)
 	return rgmctl.Answer{Code: a.Result, Text: a.Result.String()}, err
 }

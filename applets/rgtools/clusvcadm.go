@@ -7,6 +7,7 @@
 package rgtools
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -203,7 +204,12 @@ func (t *clusvcadmCmd) request() error {
 		}
 		return t.why(err)
 	}
-	return t.report(&st, a, target)
+	err = t.report(&st, a, target)
+	if a.Unsaved != "" {
+		fmt.Fprintln(t.env.Stderr, "clusvcadm:", a.Unsaved)
+		return cmp.Or(err, applet.Exit(clusvcadmExitError))
+	}
+	return err
 }
 
 // report prints rgmanager's answer and turns it into an exit status.

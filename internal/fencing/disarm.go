@@ -43,6 +43,9 @@ func (c *Core) shareDecision() {
 	}
 }
 
+// SavesDecisions reports whether a Disarm leads to the action Decision. Beside an older release it does not.
+func (c *Core) SavesDecisions() bool { return c.st.version >= 3 }
+
 // disarmed reports whether an administrator has suspended fencing.
 func (c *Core) disarmed() bool { return c.now.Before(c.st.decision.Until) }
 

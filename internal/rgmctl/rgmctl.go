@@ -120,6 +120,24 @@ type Answer struct {
 	Text string `json:"text"`
 	// Reason is why it failed, as in Service.
 	Reason string `json:"reason,omitempty"`
+	// Unsaved says why a decision that is in force is not on this node's disk, and what follows from that.
+	Unsaved string `json:"unsaved,omitempty"`
+}
+
+// SaveLimit is how long an answer waits for a decision to reach the disk. Ours: a busy disk
+// needs a few seconds, and clients wait for 30.
+const SaveLimit = 10 * time.Second
+
+// ErrSlowDisk is the reason of Unsaved when SaveLimit has passed.
+var ErrSlowDisk = fmt.Errorf("the write has not ended in %v", SaveLimit)
+
+// Unsaved returns the text of Answer.Unsaved, or "" if err is nil.
+func Unsaved(file string, err error) string {
+	if err == nil {
+		return ""
+	}
+	return fmt.Sprintf("the decision is not saved in %s, so a restart of the cluster may undo it: %v; "+
+		"repair the disk and repeat the command", file, err)
 }
 
 // Lock is the body of POST /v1/lock, and the answer: whether services are
