@@ -31,6 +31,8 @@ BENCHFLAGS            ?=
 # make lab: the cases that CI runs; tools/lab/cases has them all.
 LAB                   ?= update-by-node boot-after-new-configuration tutorial first-start-2s \
 	relocate-during-failover event-panic orderly-shutdown restart-fenced
+# Options of tools/nemesis: make nemesis NEMESIS='-n 2q,5 -m 60'.
+NEMESIS               ?= -n 2,2q,3,4,5 -r 100
 # make vmlab: cases of tools/vmlab/cases; all of them without a name.
 VMLAB                 ?=
 # Options of tools/labbench: make lab-bench LABFLAGS='-rounds 1 -only haobox,pacemaker -cases kill,move'.
@@ -134,7 +136,7 @@ clean: ## remove bin and dist
 
 # The targets below need root and Debian packages. They run in tools/cleanroom, which has them.
 IN_CLEANROOM := test-system test-long test-tools test-race test-kernel test-guest test-browser test-gfs2 test-ocf \
-	check lab lab-all vmlab mainframe mainframe-packages bench lab-bench
+	check lab lab-all nemesis vmlab mainframe mainframe-packages bench lab-bench
 .PHONY: $(IN_CLEANROOM)
 
 ifndef HAOBOX_CLEANROOM
@@ -158,6 +160,7 @@ test-long: tools ## as root: what takes too long for CI; run it before you finis
 	go test -count=1 -timeout 0 ./internal/cluster/clustersim ./internal/ksys/phasim -seeds 400
 	bash -c '. tools/lab/agents.sh && tools/lab/lab base' # beforehand: it would use up the time limit of a case
 	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
+	$(MAKE) nemesis
 	tools/vmlab/run
 	$(MAKE) test-kernel KERNEL_TESTS=./... KERNEL_SKIP=
 	$(MAKE) test-gfs2
@@ -214,6 +217,9 @@ lab: tools ## as root: boot clusters of real machines and let some things happen
 
 lab-all: tools ## as root: all cases of docs/faults.md three times, and all pairs of faults; takes hours
 	tools/lab/run -j 2 -n 3 -o bin/lab
+
+nemesis: tools ## as root: random faults on booted clusters, round after round; NEMESIS has its options
+	bin/tools/nemesis $(NEMESIS)
 
 vmlab: ## as root: cases on virtual machines with kernels of their own: LVM, NFS, watchdogs; VMLAB names some
 	tools/vmlab/run $(VMLAB)

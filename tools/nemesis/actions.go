@@ -1,0 +1,239 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A trait of an action tells the planner and the judgement what to expect of it.
+type trait int
+
+const (
+	// stalls: the ring stands still. The cluster knows of it only after the token's time.
+	stalls trait = 1 << iota
+	// late: the ring goes on, but the other nodes know of it no sooner.
+	late
+	// hidden: the judge cannot know of it, or it goes on making new faults. The oracle is not asked in such a round.
+	hidden
+	// lasts: it is about a service, and an operator has to take it back.
+	lasts
+	// checked: only the next status check of a service finds it.
+	checked
+	needsDisk
+	// optional: it is drawn only if an option names it.
+	optional
+)
+
+// An action is a fault or an operator's command.
+type action struct {
+	name string
+	// takes has a letter for the kind of each argument.
+	takes string
+	// weight says how often it is drawn, compared with the others.
+	weight int
+	traits trait
+	strike func(r *round, s step)
+}
+
+func (a *action) is(t trait) bool { return a.traits&t != 0 }
+
+func find(name string) *action {
+	if i := slices.IndexFunc(actions, func(a *action) bool { return a.name == name }); i >= 0 {
+		return actions[i]
+	}
+	return nil
+}
+
+var actions = slices.Concat(machineActions, daemonActions, operatorActions, serviceActions, configActions)
+
+var machineActions = []*action{
+	{"logoff", "N", 3, stalls, func(r *round, s step) { r.logoff(s.node()) }},
+	{"bounce", "N", 2, stalls, func(r *round, s step) {
+		r.logoff(s.node())
+		r.busy.Go(func() {
+			if r.zvm("wait", guest(s.node()), "OFF") == nil {
+				r.zvm("logon", guest(s.node()))
+			}
+		})
+	}},
+	{"panic", "N", 3, stalls, func(r *round, s step) {
+		r.hang(s.node())
+		r.panicked[s.node()] = true
+		r.zvm("panic", guest(s.node()))
+	}},
+	{"rumour", "N", 1, 0, func(r *round, s step) {
+		if r.has(stalls) { // ADR 45 accepts the loss of a node then
+			r.doom(s.node())
+		}
+		r.zvm("panic", guest(s.node()))
+	}},
+	{"hang", "N", 1, stalls, func(r *round, s step) { r.hang(s.node()) }},
+	{"pause", "N", 1, stalls, func(r *round, s step) {
+		r.lab.do("freeze", s.node())
+		r.sleep(700 * time.Millisecond)
+		if !r.doomed[s.node()] {
+			r.lab.do("thaw", s.node())
+		}
+	}},
+	{"cable", "N", 1, stalls, func(r *round, s step) {
+		if r.doom(s.node()); r.shape.count == 2 {
+			r.doom(r.shape.nodes()...)
+		}
+		r.cut("cut", s.node())
+	}},
+	{"link", "NP", 1, stalls | hidden, func(r *round, s step) { r.disturb("cut", s.node(), s.arg(aPeer)) }},
+	{"lossy", "N", 1, stalls | hidden, func(r *round, s step) { r.disturb("loss", s.node(), "10") }},
+	{"reset", "N", 1, stalls, func(r *round, s step) {
+		r.doom(s.node())
+		r.lab.do("reset", s.node())
+		r.doom(s.node()) // a boot makes the watcher forget
+	}},
+	{"poweroff", "N", 1, 0, func(r *round, s step) {
+		r.away = append(r.away, s.node())
+		r.busy.Go(func() { r.lab.do("shutdown", s.node()) })
+	}},
+	{"reboot", "N", 1, late, func(r *round, s step) {
+		r.lab.write(s.node()+"/expendable", "")
+		r.on(s.node(), "systemctl reboot --no-block")
+	}},
+	{"fence", "NP", 1, stalls, func(r *round, s step) {
+		r.doom(s.node())
+		r.start(s.arg(aPeer), "fence_node "+s.node())
+	}},
+	{"smapi-away", "", 1, hidden, func(r *round, _ step) { r.zvm("member", "ZVM1", "noservice") }},
+	{"smapi-slow", "", 1, 0, func(r *round, _ step) { r.lab.write("slow-logoff", "5") }},
+	{"refused", "", 2, 0, func(r *round, _ step) {
+		r.zvm("fault", "do=auth")
+		r.busy.Go(func() { // or nobody would log in for half a minute
+			if out, _ := r.lab.exec(r.console(), commandLimit, "fence_check -f"); !strings.Contains(out, "BAD_USER_PW") {
+				r.unseen.Store(true)
+			}
+		})
+		r.undo = append(r.undo, loginAgain)
+	}},
+}
+
+// loginAgain is what an operator types when a password that was refused is right again.
+const loginAgain = "fence_check -f -r"
+
+var daemonActions = []*action{
+	{"kill-corosync", "N", 1, stalls, func(r *round, s step) {
+		r.doom(s.node())
+		r.signal(s.node(), "KILL", "corosync")
+	}},
+	{"kill-fenced", "N", 1, 0, kill},
+	{"kill-rgmanager", "N", 1, 0, kill},
+	{"kill-agents", "N", 1, 0, kill},
+	{"kill-qdiskd", "N", 1, needsDisk | late, kill},
+	{"stall-fenced", "N", 1, hidden, stall},
+	{"stall-rgmanager", "N", 1, hidden, stall},
+	{"stall-qdiskd", "N", 1, needsDisk | stalls | hidden, func(r *round, s step) {
+		r.doom(s.node())
+		stall(r, s)
+	}},
+	{"restart", "N", 1, 0, func(r *round, s step) { r.start(s.node(), "systemctl restart haobox-fenced haobox-rgmanager") }},
+	{"restart-qdiskd", "N", 1, needsDisk, func(r *round, s step) { r.start(s.node(), "systemctl restart haobox-qdiskd") }},
+	{"restart-corosync", "N", 1, 0, func(r *round, s step) { r.start(s.node(), "systemctl restart corosync") }},
+	{"leave", "N", 1, 0, func(r *round, s step) {
+		r.away = append(r.away, s.node())
+		r.start(s.node(), "systemctl stop haobox-cluster.target")
+	}},
+}
+
+// unit is the one that an action such as kill-fenced is about.
+func (s step) unit() string { return "haobox" + s.name[strings.Index(s.name, "-"):] }
+
+func kill(r *round, s step) { r.signal(s.node(), "KILL", s.unit()) }
+
+func stall(r *round, s step) {
+	r.signal(s.node(), "STOP", s.unit())
+	r.stalled = append(r.stalled, s)
+}
+
+var operatorActions = []*action{
+	{"standby", "N", 1, 0, typed("haobox standby --wait 20s $1", "haobox standby --off $1")},
+	{"disarm", "", 1, 0, typed("haobox disarm --for 10m --reason nemesis", "haobox arm")},
+	{"lock", "", 1, 0, typed("clusvcadm -l", "clusvcadm -u")},
+	{"move", "ST", 2, 0, typed("clusvcadm -r $1 -m $2", "")},
+	{"disable", "S", 1, lasts, typed("clusvcadm -d $1", "clusvcadm -e $1 -F")},
+	{"rerun", "S", 1, 0, typed("clusvcadm -R $1", "")},
+	{"freeze", "S", 1, lasts, typed("clusvcadm -Z $1", "clusvcadm -U $1")},
+	// The planner adds this one, see oracle.go.
+	{"lose", "RH", 0, 0, nil},
+}
+
+// typed is an action of the operator: a command now, and maybe one that takes it back after the repair. $1 and $2 are its arguments.
+func typed(command, undo string) func(*round, step) {
+	return func(r *round, s step) {
+		command, undo := command, undo
+		for i, arg := range s.args {
+			place := fmt.Sprint("$", i+1)
+			command, undo = strings.ReplaceAll(command, place, arg), strings.ReplaceAll(undo, place, arg)
+		}
+		if r.operator(command); undo != "" {
+			r.undo = append(r.undo, undo)
+		}
+	}
+}
+
+var serviceActions = []*action{
+	{"crash", "S", 2, checked, func(r *round, s step) {
+		r.on(r.lab.clients()[s.service()], "kill -9 $(cat /run/"+s.service()+".pid)")
+	}},
+	{"slow-start", "S", 1, 0, func(r *round, s step) { r.misbehave(s, ".start", "sleep 5", "") }},
+	{"slow-stop", "S", 1, 0, func(r *round, s step) { r.misbehave(s, ".stop", "sleep 5", "") }},
+	{"bad-start", "ST", 1, hidden, func(r *round, s step) { r.misbehave(s, ".start."+s.arg(aTarget), "exit 1", " -m "+s.arg(aTarget)) }},
+	{"bad-stop", "S", 3, hidden | lasts, func(r *round, s step) {
+		owner := r.owners[slices.Index(r.shape.services(), s.service())]
+		// A node that cannot stop a service is fenced for hardrecovery. It reboots if it loses quorum or has to leave.
+		if s.service() == hardService || r.has(stalls|late) || len(r.named(aNode)) > 0 {
+			r.doom(owner)
+		}
+		r.mayFail[s.service()] = true
+		r.misbehave(s, ".stop."+owner, "exit 1", "")
+	}},
+}
+
+// misbehave gives an order to the script of a service (tools/lab/server), and moves the service.
+func (r *round) misbehave(s step, when, order, where string) {
+	r.lab.write("shared/ctl/"+s.service()+when, order)
+	r.operator("clusvcadm -r " + s.service() + where)
+}
+
+func guest(node string) string { return strings.ToUpper(node) }
+
+// doom accepts that these nodes lose their power.
+func (r *round) doom(nodes ...string) {
+	for _, n := range nodes {
+		r.doomed[n] = true
+		r.lab.write(n+"/expendable", "")
+	}
+}
+
+func (r *round) logoff(node string) {
+	r.doom(node)
+	r.zvm("logoff", guest(node))
+}
+
+func (r *round) hang(node string) {
+	r.doom(node)
+	r.lab.do("freeze", node)
+}
+
+func (r *round) cut(command ...string) {
+	r.lab.do(command...)
+	r.mustHeal = true
+}
+
+// disturb loses some frames. Any node may be fenced for that, and none has to be: the watcher must not count one as failed.
+func (r *round) disturb(command, node, arg string) {
+	r.doom(r.shape.nodes()...)
+	r.cut(command, node, arg)
+	r.lab.remove(node + "/failed")
+}
+
+func (r *round) signal(node, signal, unit string) {
+	r.on(node, "systemctl kill --kill-whom=main -s "+signal+" "+unit)
+}

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// hardService has hardrecovery="1".
+const hardService = "s2"
+
+// A conf is the text of a cluster.conf, in the layout of "lab conf".
+type conf string
+
+func (c conf) replace(pattern, with string) conf {
+	return conf(regexp.MustCompile(pattern).ReplaceAllString(string(c), with))
+}
+
+func (c conf) number(attribute string) int {
+	m := regexp.MustCompile(` ` + attribute + `="(\d+)"`).FindStringSubmatch(string(c))
+	if m == nil {
+		return 0
+	}
+	n, _ := strconv.Atoi(m[1])
+	return n
+}
+
+func (c conf) set(attribute string, n int) conf {
+	return c.replace(` `+attribute+`="\d+"`, fmt.Sprintf(` %s="%d"`, attribute, n))
+}
+
+func serviceElement(name string) string { return `(?s) *<service name="(` + name + `)".*?</service>\n` }
+
+func (c conf) without(service string) conf { return c.replace(serviceElement(service), "") }
+
+// with adds the service after the last one that the cluster began with. It has the place in the lab of that number.
+func (c conf) with(k int, network string) conf {
+	name := fmt.Sprint("s", k)
+	return c.without(name).replace(`  </rm>`, fmt.Sprintf(`    <service name="%[1]s" recovery="relocate">
+      <ip address="%[2]s.%[3]d/24"/>
+      <script name="%[1]s" file="/lab/svc/%[1]s"/>
+    </service>
+$0`, name, network, 99+k))
+}
+
+var addressOfIP = regexp.MustCompile(`<ip address="([0-9.]+)`)
+
+// addresses has those of each service.
+func (c conf) addresses() map[string][]string {
+	all := map[string][]string{}
+	for _, s := range regexp.MustCompile(serviceElement(`s\d`)).FindAllStringSubmatch(string(c), -1) {
+		for _, m := range addressOfIP.FindAllStringSubmatch(s[0], -1) {
+			all[s[1]] = append(all[s[1]], m[1])
+		}
+	}
+	return all
+}
+
+func (c conf) services() []string { return slices.Sorted(maps.Keys(c.addresses())) }
+
+// Each of these changes lasts until the cluster is well with it. The operator then goes back to the first file.
+var configActions = []*action{
+	{"configure", "", 1, 0, func(r *round, _ step) { r.configure(r.conf) }},
+	{"add-service", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.with(r.shape.count+1, r.lab.network)) }},
+	{"remove-service", "S", 1, 0, func(r *round, s step) { r.configure(r.conf.without(s.service())) }},
+	{"change-service", "S", 1, 0, func(r *round, s step) { r.configure(r.conf.secondAddress(s.service(), r.lab.network)) }},
+	{"totem", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.set("token", r.conf.number("token")+1000)) }},
+	{"fence-values", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.fenceValues()) }},
+	{"typo", "", 1, 0, func(r *round, _ step) {
+		r.configure(r.conf.replace(`passwd="SECRET"`, `passwd="SECERT"`))
+		r.typo = true
+	}},
+	{"change", "C", 4, optional | hidden, (*round).tempt},
+}
+
+func (c conf) secondAddress(service, network string) conf {
+	ip := fmt.Sprintf(`<ip address="%s.15%s/24"/>`, network, service[1:])
+	return c.replace(`(?:`+regexp.QuoteMeta(ip)+`)?(<script name="`+service+`")`, ip+"$1")
+}
+
+func (c conf) fenceValues() conf {
+	if !strings.Contains(string(c), "<fence_daemon") {
+		c = c.replace(`  <clusternodes>`, "  <fence_daemon/>\n$0")
+	}
+	return c.replace(`<fence_daemon( post_fail_delay="1")?`, `<fence_daemon post_fail_delay="1"`).
+		replace(`<fencedevice( power_timeout="50")? `, `<fencedevice power_timeout="50" `)
+}
+
+// badChanges must be refused, or do no harm.
+var badChanges = []string{"port", "member", "address", "name", "same-version"}
+
+// spoil makes one of badChanges.
+func (c conf) spoil(change string, cluster shape, network string) conf {
+	last := fmt.Sprint("n", cluster.count)
+	switch change {
+	case "port":
+		return c.replace(`<cman( port="5415")? `, `<cman port="5415" `)
+	case "member":
+		return c.replace(` *<(clusternode|failoverdomainnode) name="`+last+`".*\n`, "")
+	case "address": // n9 is in the lab's /etc/hosts, and no machine has its address
+		return c.replace(`node name="`+last+`"`, `node name="n9"`)
+	case "name":
+		return c.replace(`<cluster name="lab"`, `<cluster name="other"`)
+	}
+	return c.with(cluster.count+1, network)
+}
+
+const activate = "cman_tool version -r -S"
+
+// spread copies a file to the nodes that can take it, and says whether all did.
+func (r *round) spread(c conf) bool {
+	r.lab.write("shared/cluster.conf", string(c))
+	all := true
+	for _, n := range r.shape.nodes() {
+		all = r.on(n, "install -m 640 /lab/cluster.conf /etc/cluster/.new && mv /etc/cluster/.new /etc/cluster/cluster.conf") == nil && all
+	}
+	return all
+}
+
+// configure gives a file the next version, copies it and activates it. If that fails anywhere, the operator does it again after the repair.
+// If it does not, all nodes must come to use the file without any help.
+func (r *round) configure(c conf) {
+	r.version++
+	r.conf = c.set("config_version", r.version)
+	copied, version := r.spread(r.conf), r.version
+	r.busy.Go(func() {
+		if _, err := r.lab.exec(r.console(), commandLimit, activate); err == nil && copied {
+			r.activated.Store(version, true)
+		}
+	})
+}
+
+// tempt tries a change that would break the cluster. If haobox refuses it, the operator puts the old file back. If not, the round is
+// judged with the new one.
+func (r *round) tempt(s step) {
+	c := r.conf.spoil(s.arg(aChange), r.shape, r.lab.network)
+	if s.arg(aChange) != "same-version" {
+		r.version++
+		c = c.set("config_version", r.version)
+	}
+	copied := r.spread(c)
+	if _, err := r.lab.exec(r.console(), commandLimit, activate); err == nil {
+		r.conf = c
+	} else {
+		copied = r.spread(r.conf) && copied
+	}
+	if !copied {
+		r.activated.Delete(r.conf.number("config_version"))
+	}
+}

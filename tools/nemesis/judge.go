@@ -1,0 +1,219 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file judges texts that others have collected. It runs nothing.
+
+// readClients reads the log of "labtool client", and gives the node that answers for each service that does.
+func readClients(log string) map[string]string {
+	all := map[string]string{}
+	for line := range strings.Lines(log) {
+		if f := strings.Fields(line); len(f) == 6 && f[1] == "up" {
+			all[f[2]] = f[4]
+		} else if len(f) == 4 && f[1] == "down" {
+			delete(all, f[2])
+		}
+	}
+	return all
+}
+
+// readParts reads the watcher's log, and gives the node that has it for each address and each server of a service.
+func readParts(log string) map[string]string {
+	all := map[string]string{}
+	for line := range strings.Lines(log) {
+		if f := strings.Fields(line); len(f) == 6 && (f[1] == "ip" || f[1] == "server") {
+			all[strings.TrimSuffix(f[2], ":")] = f[5]
+		}
+	}
+	maps.DeleteFunc(all, func(_, node string) bool { return node == "-" })
+	return all
+}
+
+// served wants an answer from each service of the file, its server and its addresses on that node, and no others anywhere.
+func served(c conf, owners, parts map[string]string) error {
+	want := map[string]string{}
+	for s, all := range c.addresses() {
+		for _, part := range append(all, s) {
+			want[part] = owners[s]
+		}
+	}
+	for _, s := range c.services() {
+		if owners[s] == "" {
+			return fmt.Errorf("%s does not answer", s)
+		}
+	}
+	if !maps.Equal(parts, want) {
+		return fmt.Errorf("servers and addresses are at %v, and belong at %v", parts, want)
+	}
+	return nil
+}
+
+// A status is what rgmanager says on its socket.
+type status struct {
+	Quorate       bool
+	ConfigVersion int
+	Nodes         []struct {
+		Name   string
+		Online bool
+	}
+	Services []struct{ Name, StateName, Heir string }
+}
+
+func (s status) misses(node string) bool {
+	for _, n := range s.Nodes {
+		if n.Name == node {
+			return !n.Online
+		}
+	}
+	return false
+}
+
+// settled wants the configuration in force, and each service started; with heirs, it must have one.
+func (s status) settled(c conf, heirs bool) error {
+	if want := c.number("config_version"); s.ConfigVersion != want {
+		return fmt.Errorf("rgmanager has the configuration %d, not %d", s.ConfigVersion, want)
+	}
+	for _, g := range s.Services {
+		if g.StateName != "started" {
+			return fmt.Errorf("%s is %s", g.Name, g.StateName)
+		}
+		if heirs && g.Heir == "" {
+			return fmt.Errorf("%s has no heir", g.Name)
+		}
+	}
+	return nil
+}
+
+var (
+	onlineRow  = regexp.MustCompile(`Online.*rgmanager`)
+	serviceRow = regexp.MustCompile(`(?m)^ service:(\S+) +(\S+) +(.*?) *$`)
+	noVictims  = regexp.MustCompile(`(?ms)^victim count +0$.*^wait state +none$`)
+)
+
+// toolsAgree compares what "clustat; fence_tool ls" printed with what the clients see.
+func toolsAgree(text string, count int, owners map[string]string) error {
+	if len(onlineRow.FindAllString(text, -1)) != count {
+		return errors.New("clustat does not show rgmanager on all nodes")
+	}
+	shown := map[string]string{}
+	for _, m := range serviceRow.FindAllStringSubmatch(text, -1) {
+		if shown[m[1]] = m[2]; m[3] != "started" {
+			return fmt.Errorf("clustat shows %s as %s", m[1], m[3])
+		}
+	}
+	if !maps.Equal(shown, owners) {
+		return fmt.Errorf("clustat shows %v, and clients see %v", shown, owners)
+	}
+	if !noVictims.MatchString(text) || !regexp.MustCompile(fmt.Sprintf(`(?m)^member count +%d$`, count)).MatchString(text) {
+		return errors.New("the fence domain is not complete")
+	}
+	return nil
+}
+
+// A page is what "haobox status --json" prints.
+type page struct {
+	Level    string
+	Problems []struct{ Kind, Text string }
+	Services []struct{ Name, State string }
+	CanLose  []string `json:"can_lose"`
+}
+
+var errNoOracle = errors.New(`"haobox status --json" has no field can_lose; for such a build, say -oracle=false`)
+
+// readPage decodes a page. For the oracle it must have can_lose, even if that is empty.
+func readPage(text string, oracle bool) (p page, err error) {
+	var fields map[string]json.RawMessage
+	if err := errors.Join(json.Unmarshal([]byte(text), &fields), json.Unmarshal([]byte(text), &p)); err != nil {
+		return p, fmt.Errorf(`"haobox status --json" printed %.100q`, text)
+	}
+	if _, ok := fields["can_lose"]; oracle && !ok {
+		return p, errNoOracle
+	}
+	return p, nil
+}
+
+// good says why a page is not good.
+func (p page) good() error {
+	switch {
+	case p.Level == "good":
+		return nil
+	case len(p.Problems) > 0:
+		return fmt.Errorf("haobox status is %s: %s", p.Level, p.Problems[0].Text)
+	}
+	return fmt.Errorf("haobox status is %s", p.Level)
+}
+
+// in lists the services that are in a state.
+func (p page) in(state string) (all []string) {
+	for _, s := range p.Services {
+		if s.State == state {
+			all = append(all, s.Name)
+		}
+	}
+	return all
+}
+
+// conceals says whether the page is good although a service does not answer. One that is disabled need not, nor one that the node
+// has not heard of.
+func (p page) conceals(service string) bool {
+	return p.good() == nil && slices.ContainsFunc(p.Services, func(s struct{ Name, State string }) bool {
+		return s.Name == service && s.State != "disabled"
+	})
+}
+
+// victim is the node of that rank among those that can be lost, or empty.
+func (p page) victim(rank int, keep string) string {
+	all := slices.DeleteFunc(slices.Clone(p.CanLose), func(n string) bool { return n == keep })
+	if len(all) == 0 {
+		return ""
+	}
+	return all[(rank-1)%len(all)]
+}
+
+// silence has the time since which each service has not answered.
+type silence map[string]time.Time
+
+// longerThan takes note of the services that do not answer now, and lists those that have not for longer than the limit.
+func (q silence) longerThan(limit time.Duration, now time.Time, services []string, owners map[string]string) (long []string) {
+	maps.DeleteFunc(q, func(s string, _ time.Time) bool { return owners[s] != "" || !slices.Contains(services, s) })
+	for _, s := range services {
+		if since, known := q[s]; known && now.Sub(since) > limit {
+			long = append(long, s)
+		} else if !known && owners[s] == "" {
+			q[s] = now
+		}
+	}
+	return long
+}
+
+var wasWell = regexp.MustCompile(`VIOLATION (n\d) was well`)
+
+// blameless judges what the watcher and z/VM logged during a round.
+func blameless(watch, power string, doomed map[string]bool, bystanders []string) error {
+	for line := range strings.Lines(watch) {
+		// The watcher forgets at a boot that a node has failed; it may still be fenced for that.
+		if m := wasWell.FindStringSubmatch(line); strings.Contains(line, "VIOLATION") && (m == nil || !doomed[m[1]]) {
+			return errors.New(strings.TrimSpace(line))
+		}
+	}
+	for line := range strings.Lines(power) {
+		if f := strings.Fields(strings.ToLower(line)); len(f) == 3 && f[2] == "logoff" && !doomed[f[1]] {
+			return fmt.Errorf("%s lost its power without a reason", f[1])
+		}
+	}
+	for _, s := range bystanders {
+		if strings.Contains(watch, " server "+s+":") {
+			return fmt.Errorf("%s had nothing to do with it and was interrupted", s)
+		}
+	}
+	return nil
+}

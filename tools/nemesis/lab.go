@@ -1,0 +1,208 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// Limits of single commands, before LAB_SLACK. Those of the operator wait for services; the lab's own have limits themselves.
+const (
+	askLimit     = 2 * time.Second // rgmanager answers on its socket
+	toolLimit    = 20 * time.Second
+	commandLimit = 100 * time.Second
+	labLimit     = 5 * time.Minute
+)
+
+// A lab is one of tools/lab/lab. That script costs 50 ms of processor time for each call, so whatever is asked again and again
+// is read from the lab's folder, or run without it.
+type lab struct {
+	ctx               context.Context
+	script, name, dir string
+	build, network    string
+	slack             time.Duration // a factor
+	commands          io.Writer     // gets each command that changes something or fails, with its output
+}
+
+// run runs a program. At the limit it ends it, with its children.
+func (l *lab) run(ctx context.Context, limit time.Duration, env []string, argv ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit*l.slack)
+	defer cancel()
+	var out, complaint bytes.Buffer
+	c := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	c.Env = append(append(os.Environ(), "LAB_NAME="+l.name, "LAB_BUILD="+l.build), env...)
+	c.Stdout, c.Stderr, c.WaitDelay = &out, &complaint, time.Second
+	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }
+	if err := c.Run(); err != nil {
+		return out.String(), fmt.Errorf("%w: %s", cmp.Or(ctx.Err(), err), strings.Join(strings.Fields(complaint.String()), " "))
+	}
+	return out.String(), nil
+}
+
+func (l *lab) log(what, out string, err error) {
+	fmt.Fprintf(l.commands, "%s %s: %v\n%s", time.Now().Format("15:04:05.000"), what, cmp.Or[any](err, "done"), out)
+}
+
+// do calls the script. A fault cannot always be made, as on a node that is off; the judgement does not depend on it.
+func (l *lab) do(args ...string) {
+	out, err := l.run(l.ctx, labLimit, nil, append([]string{l.script}, args...)...)
+	l.log("lab "+strings.Join(args, " "), out, err)
+}
+
+func (l *lab) zvm(args ...string) error {
+	argv := append([]string{l.build + "/usr/sbin/smapid", "ctl", "--control", l.dir + "/zvm.sock"}, args...)
+	_, err := l.run(l.ctx, commandLimit, nil, argv...)
+	l.log("z/VM "+strings.Join(args, " "), "", err)
+	return err
+}
+
+// ask runs a line of shell in a machine, as "lab exec" does.
+func (l *lab) ask(node string, limit time.Duration, line string) (string, error) {
+	state, leader := l.state(node)
+	if state != "on" {
+		return "", fmt.Errorf("%s is %s", node, state)
+	}
+	// The shell joins the group itself. If Go began it there, a machine that freezes just then would stop this program.
+	const enter = `{ [ -d "$1" ] || mkdir -p "$1"; } && echo $$ >"$1/cgroup.procs" && exec nsenter -t "$2" -m -u -i -n -p -C -w sh -c "$3"`
+	return l.run(l.ctx, limit, nil, "sh", "-c", enter, "sh", l.group(node)+"/entered", leader, line)
+}
+
+// exec is ask, with a line in the log.
+func (l *lab) exec(node string, limit time.Duration, line string) (string, error) {
+	out, err := l.ask(node, limit, line)
+	l.log(node+": "+line, out, err)
+	return out, err
+}
+
+func (l *lab) group(node string) string { return filepath.Join(cgroups, l.name, node) }
+
+// state is that of "lab status", with the machine's systemd if it has one.
+func (l *lab) state(node string) (state, leader string) {
+	if leader = l.recorded(node + "/leader.pid"); leader == "" {
+		if l.recorded(node+"/nspawn.pid") == "" {
+			return "off", ""
+		}
+		_, _ = l.run(l.ctx, toolLimit, nil, l.script, "status", node) // finds and records it, once for each boot
+		if leader = l.recorded(node + "/leader.pid"); leader == "" {
+			return "booting", ""
+		}
+	}
+	if events, _ := os.ReadFile(l.group(node) + "/cgroup.events"); bytes.Contains(events, []byte("frozen 1")) {
+		return "frozen", leader
+	}
+	return "on", leader
+}
+
+// recorded gives the process of a record, if it still runs. The record has its number and its start time, field 22 of stat.
+func (l *lab) recorded(file string) string {
+	pid, began, _ := strings.Cut(strings.TrimSpace(l.read(file)), " ")
+	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
+	if f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); pid == "" || len(f) < 20 || f[19] != began || f[0] == "Z" {
+		return ""
+	}
+	return pid
+}
+
+// status asks a node's rgmanager from outside, which needs no process.
+func (l *lab) status(node string) (s status, err error) {
+	state, leader := l.state(node)
+	if state != "on" {
+		return s, fmt.Errorf("it is %s", state)
+	}
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", "/proc/"+leader+"/root/run/haobox/rgmanager.sock")
+	}
+	client := http.Client{Timeout: askLimit * l.slack, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+	answer, err := client.Get("http://rgmanager/v1/status")
+	if err != nil {
+		return s, err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return s, fmt.Errorf("rgmanager answers %s", answer.Status)
+	}
+	return s, json.NewDecoder(answer.Body).Decode(&s)
+}
+
+// read gives a file of the lab's folder; one that is not there is empty.
+func (l *lab) read(file string) string {
+	text, _ := os.ReadFile(filepath.Join(l.dir, file))
+	return string(text)
+}
+
+func (l *lab) write(file, line string) {
+	if err := os.WriteFile(filepath.Join(l.dir, file), []byte(line+"\n"), 0o644); err != nil {
+		l.log("write "+file, "", err)
+	}
+}
+
+func (l *lab) remove(pattern string) {
+	files, _ := filepath.Glob(filepath.Join(l.dir, pattern))
+	for _, file := range files {
+		_ = os.Remove(file)
+	}
+}
+
+func (l *lab) clients() map[string]string { return readClients(l.read("client.log")) }
+
+// up boots a cluster that has a secret key, and gives its configuration. The clients also ask for the service of add-service.
+func (l *lab) up(cluster shape) (conf, error) {
+	env := []string{"QDISK=", "TOKEN=" + cmp.Or(os.Getenv("TOKEN"), "4000")}
+	if cluster.qdisk { // qdiskd refuses a shorter token
+		env = []string{"QDISK=1", "TOKEN=" + cmp.Or(os.Getenv("TOKEN"), "10000")}
+	}
+	count := fmt.Sprint(cluster.count)
+	text, err := l.run(l.ctx, toolLimit, append(env, "SERVICES="), l.script, "conf", count)
+	if err != nil {
+		return "", err
+	}
+	c := conf(text).replace(`<service name="`+hardService+`"`, `$0 hardrecovery="1"`)
+	key := make([]byte, 256)
+	rand.Read(key)
+	for _, n := range cluster.nodes() {
+		etc := filepath.Join(l.dir, n, "upper/etc/corosync")
+		if err := cmp.Or(os.MkdirAll(etc, 0o755), os.WriteFile(etc+"/authkey", key, 0o400)); err != nil {
+			return "", err
+		}
+	}
+	l.write("first.conf", string(c))
+	_, err = l.run(l.ctx, labLimit, []string{fmt.Sprint("SERVICES=", cluster.count+1)}, l.script, "up", count, l.dir+"/first.conf")
+	return c, err
+}
+
+// down also works after an interrupt.
+func (l *lab) down() {
+	out, err := l.run(context.WithoutCancel(l.ctx), labLimit, nil, l.script, "down")
+	l.log("lab down", out, err)
+}
+
+// save keeps the lab's logs, the journals since a time, and what the nodes say now.
+func (l *lab) save(folder string, nodes []string, since time.Time) {
+	files := map[string]string{}
+	for _, name := range []string{"watch.log", "client.log", "power.log", "zvm.log"} {
+		files[name] = l.read(name)
+	}
+	for _, n := range nodes {
+		files[n+".journal"], _ = l.run(l.ctx, toolLimit, nil, "journalctl", "-D", filepath.Join(l.dir, n, "upper/var/log/journal"),
+			"--no-pager", "-o", "short-precise", "--since", fmt.Sprint("@", since.Unix()))
+		files[n+".status"], _ = l.ask(n, toolLimit, "exec 2>&1; haobox status; haobox status --json; fence_tool ls; systemctl list-jobs")
+	}
+	for name, text := range files {
+		if err := cmp.Or(os.MkdirAll(folder, 0o755), os.WriteFile(filepath.Join(folder, name), []byte(text), 0o644)); err != nil {
+			l.log("save "+name, "", err)
+		}
+	}
+}

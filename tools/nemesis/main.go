@@ -1,0 +1,331 @@
+// nemesis lets random faults and operators' commands happen to booted clusters, round after round, and judges each round.
+// docs/faults.md says what it does and what it expects. Run it as root from the top of a checkout, after "make tools".
+package main
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const cgroups = "/sys/fs/cgroup"
+
+type options struct {
+	seed, rounds, jobs int
+	minutes            float64
+	shapes             []shape
+	keep, out          string
+	only, with         []string
+	oracle             bool
+	// limit is the time for a cluster to become well, with LAB_SLACK.
+	limit time.Duration
+	// replay has the rounds of the command line.
+	replay []plan
+}
+
+func parseOptions(args []string) (o options, err error) {
+	f := flag.NewFlagSet("nemesis", flag.ExitOnError)
+	list := func(to *[]string) func(string) error {
+		return func(text string) error { *to = strings.Split(text, ","); return nil }
+	}
+	shapes := []string{"3"}
+	f.IntVar(&o.seed, "s", 1, "the `seed` of the first lab; the next lab has the next one")
+	f.Func("n", "the `clusters`, such as 2,2q,3: so many nodes, q for a quorum disk; the labs take them in turn (default 3)", list(&shapes))
+	f.IntVar(&o.jobs, "j", 0, "so many `labs` run side by side (default: one for each cluster)")
+	f.IntVar(&o.rounds, "r", 100000, "end after so many `rounds` of all labs together")
+	f.Float64Var(&o.minutes, "m", 30, "begin no round after so many `minutes`")
+	f.StringVar(&o.keep, "k", "", "leave this `node` alone, so that its daemons grow old, and note their size after each round")
+	f.StringVar(&o.out, "o", "bin/nemesis", "the `folder` for logs and journals; a file \"end\" there ends the run")
+	f.Func("only", "draw only these `actions`", list(&o.only))
+	f.Func("with", "also draw these optional `actions`", list(&o.with))
+	f.BoolVar(&o.oracle, "oracle", true, "crash nodes of which haobox status says that they can be lost")
+	f.DurationVar(&o.limit, "limit", 2*time.Minute, "the `time` in which a cluster must be well again, before LAB_SLACK")
+	f.Usage = func() {
+		fmt.Fprintln(f.Output(), "usage: nemesis [OPTION...] [ROUND...]\nA ROUND is a line of the log, which is played again.",
+			`TOKEN, JOIN and EVENTS are those of "lab conf".`)
+		f.PrintDefaults()
+		fmt.Fprint(f.Output(), "actions:")
+		for _, a := range actions {
+			fmt.Fprint(f.Output(), " ", a.name)
+		}
+		fmt.Fprintln(f.Output())
+	}
+	_ = f.Parse(args)
+	for _, text := range shapes {
+		s, err := parseShape(text)
+		if err != nil {
+			return o, err
+		}
+		if o.keep != "" && !slices.Contains(s.nodes(), o.keep) {
+			return o, fmt.Errorf("cannot keep %s: the cluster %s has no such node", o.keep, s)
+		}
+		o.shapes = append(o.shapes, s)
+	}
+	for _, line := range f.Args() {
+		p, err := parsePlan(line, o.shapes[0])
+		if err != nil {
+			return o, fmt.Errorf("cannot play %q: %w", line, err)
+		}
+		o.replay = append(o.replay, p)
+	}
+	if o.replay != nil {
+		o.rounds = len(o.replay)
+	}
+	o.jobs = cmp.Or(o.jobs, len(o.shapes))
+	o.limit *= slack()
+	return o, nil
+}
+
+func slack() time.Duration {
+	n, _ := strconv.Atoi(os.Getenv("LAB_SLACK"))
+	return time.Duration(max(n, 1))
+}
+
+func main() {
+	o, err := parseOptions(os.Args[1:])
+	if err == nil {
+		err = cgroupsV2()
+	}
+	var stops int
+	if err == nil {
+		stops, err = run(o)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "nemesis:", err)
+		os.Exit(2)
+	}
+	os.Exit(min(stops, 1))
+}
+
+// cgroupsV2 begins this program again with control groups of version 2, if the computer shows others.
+func cgroupsV2() error {
+	if _, err := os.Stat(cgroups + "/cgroup.controllers"); err == nil {
+		return nil
+	}
+	unshare, err := exec.LookPath("unshare")
+	if err != nil {
+		return err
+	}
+	argv := []string{unshare, "-m", "--propagation", "private", "sh", "-c", `mount -t cgroup2 cgroup2 "$0" && exec "$@"`, cgroups}
+	return syscall.Exec(unshare, append(argv, os.Args...), os.Environ())
+}
+
+// A campaign is the work of all labs.
+type campaign struct {
+	options
+	end time.Time
+	// booting lets the labs come up one by one: a boot needs more of the processors than a round does.
+	booting sync.Mutex
+	mu      sync.Mutex // guards the rest, and standard output
+	begun   int
+	tally   tally
+}
+
+func run(o options) (stops int, err error) {
+	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer cancel()
+	model := lab{ctx: ctx, name: "nemesis", network: cmp.Or(os.Getenv("LAB_NET"), "10.77.0"), slack: slack(), build: os.Getenv("LAB_BUILD")}
+	if model.script, err = filepath.Abs("tools/lab/lab"); err != nil {
+		return 0, err
+	}
+	if model.build == "" {
+		if model.build, err = model.run(ctx, time.Hour, nil, "sh", "-c", `"$0" base >/dev/null && "$0" build .`, model.script); err != nil {
+			return 0, fmt.Errorf("cannot build the checkout in this folder: %w", err)
+		}
+		model.build = strings.TrimSpace(model.build)
+	}
+	if err := os.MkdirAll(o.out, 0o755); err != nil {
+		return 0, err
+	}
+	_ = os.Remove(filepath.Join(o.out, "end"))
+	end := time.Now().Add(time.Duration(o.minutes * float64(time.Minute)))
+	c := &campaign{options: o, end: end, tally: tally{actions: map[string]int{}}}
+	errs := make([]error, o.jobs)
+	var labs sync.WaitGroup
+	for i := range o.jobs {
+		l := model
+		l.name = fmt.Sprintf("nemesis%dx%d", time.Now().UnixMicro()%100000, i) // control groups are of the whole computer
+		labs.Go(func() {
+			if errs[i] = c.work(&l, o.seed+i, o.shapes[i%len(o.shapes)]); errs[i] != nil {
+				c.say("seed %d ends: %v", o.seed+i, errs[i])
+			}
+		})
+	}
+	labs.Wait()
+	fmt.Print(c.tally)
+	return c.tally.stops, cmp.Or(errs...)
+}
+
+func (c *campaign) say(format string, args ...any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	fmt.Println(time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
+}
+
+// next gives a lab its next round, if there is one.
+func (c *campaign) next(drawn plan) (plan, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, err := os.Stat(filepath.Join(c.out, "end")); err == nil || c.begun >= c.rounds || time.Now().After(c.end) {
+		return drawn, false
+	}
+	if c.begun++; c.replay != nil {
+		return c.replay[c.begun-1], true
+	}
+	return drawn, true
+}
+
+// work plays rounds in one lab. After a stop it boots the lab again. An error means that it cannot go on.
+func (c *campaign) work(l *lab, seed int, kind shape) error {
+	draw, err := newPlanner(kind, c.options)
+	if err != nil {
+		return err
+	}
+	prefix := filepath.Join(c.out, fmt.Sprint(seed))
+	commands, err := os.Create(prefix + ".commands")
+	if err != nil {
+		return err
+	}
+	defer commands.Close()
+	dir, err := l.run(l.ctx, toolLimit, nil, l.script, "dir")
+	if err != nil {
+		return err
+	}
+	l.dir, l.commands = strings.TrimSpace(dir), commands
+	defer l.down()
+	var up *cluster
+	var last *round
+	for number := 1; l.ctx.Err() == nil; number++ {
+		p, ok := c.next(draw.plan(seed, number))
+		if !ok {
+			break
+		}
+		if up == nil || p.shape != last.shape {
+			if up, err = c.boot(l, p.shape, prefix+".boot"); err != nil {
+				return err
+			}
+		}
+		last = up.newRound(p)
+		if !c.play(last, fmt.Sprint(seed, ".", number)) {
+			up = nil
+		} else if c.keep != "" {
+			last.measure(prefix+".resources", fmt.Sprint("round ", number), sizes)
+		}
+	}
+	if up != nil && c.keep != "" {
+		last.measure(prefix+".resources", "end", goroutines)
+	}
+	return l.ctx.Err()
+}
+
+func (c *campaign) boot(l *lab, kind shape, folder string) (*cluster, error) {
+	c.booting.Lock()
+	defer c.booting.Unlock()
+	l.down()
+	began := time.Now()
+	first, err := l.up(kind)
+	up := &cluster{options: c.options, lab: l, first: first, conf: first, version: 1}
+	up.activated.Store(1, true)
+	if r := up.newRound(plan{shape: kind}); err == nil {
+		err = r.until(c.limit, r.well)
+	}
+	if err = cmp.Or(err, blameless(l.read("watch.log"), "", nil, nil)); err != nil {
+		l.save(folder, kind.nodes(), began)
+		return nil, fmt.Errorf("before the first fault in the cluster %s: %w", kind, err)
+	}
+	return up, nil
+}
+
+// play plays a round, reports it, and says whether it was right. A round that was interrupted does not count.
+func (c *campaign) play(r *round, name string) bool {
+	began := time.Now()
+	fmt.Fprintf(r.lab.commands, "%s round %s %q\n", began.Format(time.TimeOnly), name, r.plan)
+	err := r.play()
+	if r.lab.ctx.Err() != nil {
+		return false
+	}
+	took := time.Since(began)
+	result := fmt.Sprintf("right in %.0f s", took.Seconds())
+	if err != nil {
+		result = fmt.Sprint("STOP: ", err)
+	}
+	if r.lost != "" {
+		result += ", " + r.lost + " was lost"
+	}
+	load, _ := os.ReadFile("/proc/loadavg")
+	c.say("round %s %q: %s", name, r.plan, strings.Join(append([]string{result, fmt.Sprintf("load %.4s", load)}, r.notes...), ", "))
+	if err != nil || r.notes != nil {
+		r.lab.save(filepath.Join(c.out, name), r.shape.nodes(), began.Add(-10*time.Second))
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tally.add(r.plan, took, r.lost != "", err != nil)
+	return err == nil
+}
+
+// What measure runs on the node that is kept. A Go program that gets SIGQUIT lists its goroutines.
+const (
+	sizes = `for u in corosync haobox-fenced haobox-rgmanager haobox-qdiskd haobox-agents; do
+		p=$(systemctl show -P MainPID $u); [ $p = 0 ] ||
+		echo $u age $(ps -o etimes= -p $p) fds $(ls /proc/$p/fd | wc -l) $(grep -E '^(VmRSS|RssAnon|Threads)' /proc/$p/status)
+	done`
+	goroutines = `for u in haobox-agents haobox-fenced haobox-rgmanager; do
+		systemctl kill --kill-whom=main -s QUIT $u; sleep 2
+		echo $u goroutines $(journalctl -u $u --since '-10 s' | grep -c ': goroutine [0-9]')
+	done`
+)
+
+func (r *round) measure(file, when, script string) {
+	text, _ := r.lab.ask(r.keep, toolLimit, script)
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		r.lab.log("measure", "", err)
+		return
+	}
+	defer f.Close()
+	for line := range strings.Lines(text) {
+		fmt.Fprint(f, when, " ", line)
+	}
+}
+
+// A tally counts what was played.
+type tally struct {
+	rounds, stops, lost int
+	took                time.Duration
+	actions             map[string]int
+}
+
+func (t *tally) add(p plan, took time.Duration, lost, stop bool) {
+	t.rounds++
+	t.took += took
+	for _, s := range p.steps {
+		t.actions[s.name]++
+	}
+	if lost {
+		t.lost++
+	}
+	if stop {
+		t.stops++
+	}
+}
+
+func (t tally) String() string {
+	var counts []string
+	for _, name := range slices.Sorted(maps.Keys(t.actions)) {
+		counts = append(counts, fmt.Sprint(name, " ", t.actions[name]))
+	}
+	return fmt.Sprintf("actions: %s\nnemesis: %d rounds, %d stops, %d nodes lost on the judge's word, %.0f s a round\n",
+		strings.Join(counts, ", "), t.rounds, t.stops, t.lost, t.took.Seconds()/float64(max(t.rounds, 1)))
+}

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// An operator does after the repair what the manual asks of a person, and no more.
+type operator struct {
+	*round
+	// helped is when nodes were last revived, tried when commands were last typed.
+	helped, tried time.Time
+	// scene is what the lab has looked like since changed.
+	scene   string
+	changed time.Time
+}
+
+// attend does what is due, and says what is not yet well.
+func (o *operator) attend() error {
+	idle := o.busy.Load() == 0
+	if idle {
+		for _, n := range o.away {
+			o.revive(n)
+		}
+		o.away = nil
+	}
+	if time.Since(o.helped) > patience*o.lab.slack || idle && o.atRest() {
+		o.helped = time.Now()
+		for _, n := range o.shape.nodes() {
+			if o.revive(n) {
+				o.notes = append(o.notes, "the operator revives "+n)
+			}
+		}
+	}
+	if !idle {
+		return errors.New("a command does not end")
+	}
+	if time.Since(o.tried) > again {
+		o.cleanUp()
+		o.undo = slices.DeleteFunc(o.undo, func(line string) bool { return o.on(o.console(), line) == nil })
+		o.activateAgain()
+		o.tried = time.Now()
+	}
+	if len(o.undo) > 0 {
+		return fmt.Errorf("%q fails", o.undo[0])
+	}
+	return o.well()
+}
+
+// atRest says whether waiting can bring nothing more: nothing has changed for a while, all that run have noticed who does not, and
+// they have no quorum, or have fenced all and run everything. With work left, they get all of the operator's patience.
+func (o *operator) atRest() bool {
+	var scene, quorate string
+	var running []status
+	var absent []string
+	for _, n := range o.shape.nodes() {
+		state, leader := o.lab.state(n)
+		s, err := o.lab.status(n)
+		if scene += fmt.Sprintln(state, leader, s); err != nil {
+			absent = append(absent, n)
+			continue
+		}
+		if running = append(running, s); s.Quorate {
+			quorate = n
+		}
+	}
+	if scene != o.scene {
+		o.scene, o.changed = scene, time.Now()
+	}
+	unaware := func(s status) bool { return slices.ContainsFunc(absent, func(n string) bool { return !s.misses(n) }) }
+	if absent == nil || time.Since(o.changed) < rest || slices.ContainsFunc(running, unaware) {
+		return false
+	}
+	o.changed = time.Now()
+	if quorate == "" {
+		return true
+	}
+	owners := o.lab.clients()
+	text, _ := o.lab.ask(quorate, toolLimit, "fence_tool ls")
+	return noVictims.MatchString(text) && !slices.ContainsFunc(o.conf.services(), func(s string) bool { return owners[s] == "" })
+}
+
+// revive helps a node that has not come back, and says whether it had to.
+func (o *operator) revive(node string) bool {
+	switch state, _ := o.lab.state(node); state {
+	case "off":
+		o.zvm("guest", guest(node), "off")
+		o.zvm("logon", guest(node))
+	case "frozen":
+		o.lab.do("reset", node)
+		o.doom(node)
+	case "on":
+		units := "corosync haobox-fenced haobox-rgmanager"
+		if o.shape.qdisk {
+			units += " haobox-qdiskd"
+		}
+		states, _ := o.lab.ask(node, toolLimit, "systemctl is-active "+units)
+		if !strings.Contains(states, "inactive") && !strings.Contains(states, "failed") {
+			return false
+		}
+		o.on(node, "systemctl start --no-block haobox-cluster.target")
+	default:
+		return false
+	}
+	return true
+}
+
+// cleanUp frees a service whose stop was made to fail, as haobox status says: stop what is left by hand, disable it, enable it.
+// Any other failed service is a stop.
+func (o *operator) cleanUp() {
+	s, _ := o.lab.status(o.console())
+	for _, g := range s.Services {
+		name := strings.TrimPrefix(g.Name, "service:")
+		if g.StateName != "failed" || !o.mayFail[name] {
+			continue
+		}
+		line := "/lab/svc/" + name + " stop"
+		for _, address := range o.conf.addresses()[name] {
+			line += "; ip address del " + address + "/24 dev eth0"
+		}
+		if name == "s1" {
+			line += "; umount /srv/data"
+		}
+		for _, n := range o.shape.nodes() {
+			o.on(n, line)
+		}
+		if o.on(o.console(), "clusvcadm -d "+name) == nil {
+			o.undo = append(o.undo, "clusvcadm -e "+name+" -F")
+		}
+	}
+}
+
+// activateAgain repeats a change of the configuration that did not reach all nodes, once they are all there.
+func (o *operator) activateAgain() {
+	if _, done := o.activated.Load(o.conf.number("config_version")); done {
+		return
+	}
+	for _, n := range o.shape.nodes() {
+		if state, _ := o.lab.state(n); state != "on" {
+			return
+		}
+	}
+	o.configure(o.conf)
+}

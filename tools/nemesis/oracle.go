@@ -1,0 +1,147 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+)
+
+// The judge of haobox status is an oracle: the nemesis takes it at its word.
+
+const (
+	// grace is the time for a node to learn what corosync or a check has found, before LAB_SLACK.
+	grace = 3 * time.Second
+	// checkInterval is the time between two status checks of a script, from conf/agents/script.sh.xml.
+	checkInterval = 30 * time.Second
+)
+
+type oracleState struct {
+	// struck is the time of the last fault.
+	struck time.Time
+	// unseen: the command that was to show a fault to the cluster has not got that far.
+	unseen atomic.Bool
+	// lost is the node that was crashed on the judge's word.
+	lost    string
+	silence silence
+	// probed is when the pages were last compared with the silence.
+	probed time.Time
+}
+
+func (r *round) page(node string) (page, error) {
+	text, err := r.lab.ask(node, toolLimit, "haobox status --json")
+	if err != nil && text == "" { // its exit status is also 1 for a bad page
+		return page{}, fmt.Errorf("haobox status does not answer: %w", err)
+	}
+	p, err := readPage(text, r.oracle)
+	if errors.Is(err, errNoOracle) {
+		return p, final{err}
+	}
+	return p, err
+}
+
+// noticeLimit is how long a silent node may go unnoticed: the token, and the consensus timeout, which is 2 s longer.
+func (r *round) noticeLimit() time.Duration {
+	return 2*time.Duration(r.conf.number("token"))*time.Millisecond + 2*time.Second + grace*r.lab.slack
+}
+
+// honest wants no node to say "good" while a service has not answered for longer than the cluster needs to notice that.
+func (r *round) honest() error {
+	limit := r.noticeLimit()
+	if r.has(checked) {
+		limit += checkInterval
+	}
+	long := r.silence.longerThan(limit, time.Now(), r.conf.services(), r.lab.clients())
+	if long == nil || time.Since(r.probed) < 2*again {
+		return nil
+	}
+	defer func() { r.probed = time.Now() }()
+	for _, n := range r.shape.nodes() {
+		// Twice: the service may have come back just now, or the node may have just woken up.
+		var concealed string
+		if r.twice(func() error {
+			p, err := r.page(n)
+			owners := r.lab.clients()
+			i := slices.IndexFunc(long, func(s string) bool { return p.conceals(s) && owners[s] == "" })
+			if err != nil || i < 0 {
+				return errors.New("it does not lie")
+			}
+			concealed = long[i]
+			return nil
+		}) == nil && r.lab.clients()[concealed] == "" {
+			return final{fmt.Errorf("haobox status is good on %s, and %s has not answered for %s", n, concealed, limit)}
+		}
+	}
+	return nil
+}
+
+// knowable says why the judge of a node cannot yet know of all faults of the round.
+func (r *round) knowable(node string, missed map[string]bool) error {
+	if r.busy.Load() > 0 {
+		return errors.New("a command still runs")
+	}
+	s, _ := r.lab.status(node)
+	for _, x := range r.steps {
+		missed[x.node()] = missed[x.node()] || s.misses(x.node())
+		if x.is(stalls|late) && !missed[x.node()] && time.Since(r.struck) < r.noticeLimit() {
+			return fmt.Errorf("%s is not yet missed", x.node())
+		}
+	}
+	return nil
+}
+
+// lose asks the judge for the time of the step, while the round's faults last. If it names a node, that one crashes and stays off.
+// All services that were started must then run on the others, with no repair and no operator.
+func (r *round) lose(s step) error {
+	console, missed := r.console(), map[string]bool{}
+	// A command that waits for the repair would be a new fault afterwards, so the judge is not asked then.
+	if err := r.until(r.noticeLimit()+again, func() error { return r.knowable(console, missed) }); err != nil || r.unseen.Load() {
+		return onlyFinal(err)
+	}
+	rank, _ := strconv.Atoi(s.arg(aRank))
+	var p page
+	if err := r.until(s.pause, func() (err error) {
+		r.sleep(again - look)
+		if p, err = r.page(console); err == nil && p.victim(rank, r.keep) == "" {
+			return errors.New("no node can be lost")
+		}
+		return err
+	}); err != nil {
+		return onlyFinal(err)
+	}
+	r.lost = p.victim(rank, r.keep)
+	r.zvm("fault", "function=Image_Activate,target="+guest(r.lost)+",do=not-executed")
+	if r.away = append(r.away, r.lost); s.arg(aCrash) == "hang" {
+		r.hang(r.lost)
+	} else {
+		r.logoff(r.lost)
+	}
+	started := slices.DeleteFunc(p.in("started"), func(s string) bool { return !slices.Contains(r.conf.services(), s) })
+	if err := r.until(r.limit, func() error { return r.twice(func() error { return r.survived(started) }) }); err != nil {
+		return fmt.Errorf("%s said that %s can be lost, but then %w", console, r.lost, err)
+	}
+	return nil
+}
+
+func onlyFinal(err error) error {
+	if errors.As(err, new(final)) {
+		return err
+	}
+	return nil
+}
+
+// survived wants each of the services to answer from a node that has noticed the loss and has quorum.
+func (r *round) survived(services []string) error {
+	owners := r.lab.clients()
+	for _, name := range services {
+		if owners[name] == "" || owners[name] == r.lost {
+			return fmt.Errorf("%s does not answer", name)
+		}
+		if s, err := r.lab.status(owners[name]); err != nil || !s.Quorate || !s.misses(r.lost) {
+			return fmt.Errorf("%s, which runs %s, has no quorum without it", owners[name], name)
+		}
+	}
+	return nil
+}

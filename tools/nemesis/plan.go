@@ -1,0 +1,264 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A shape is a kind of cluster: "3" has three nodes, "2q" two and a quorum disk.
+type shape struct {
+	count int
+	qdisk bool
+}
+
+func parseShape(text string) (shape, error) {
+	digits, qdisk := strings.CutSuffix(text, "q")
+	n, err := strconv.Atoi(digits)
+	if err != nil || n < 2 || n > 8 { // the lab has nine services, and one is kept for add-service
+		return shape{}, fmt.Errorf("%q is not a cluster: write 2 to 8, and a q after it for a quorum disk", text)
+	}
+	return shape{n, qdisk}, nil
+}
+
+func (s shape) String() string {
+	if s.qdisk {
+		return fmt.Sprint(s.count, "q")
+	}
+	return fmt.Sprint(s.count)
+}
+
+func (s shape) nodes() []string    { return names("n", s.count) }
+func (s shape) services() []string { return names("s", s.count) }
+
+func names(letter string, count int) (all []string) {
+	for k := range count {
+		all = append(all, fmt.Sprint(letter, k+1))
+	}
+	return all
+}
+
+// A step is an action with its arguments, and the time until the next one or the repair.
+type step struct {
+	*action
+	args  []string
+	pause time.Duration
+}
+
+// arg is the argument of a kind, or empty.
+func (s step) arg(kind byte) string {
+	if i := strings.IndexByte(s.takes, kind); i >= 0 {
+		return s.args[i]
+	}
+	return ""
+}
+
+func (s step) node() string    { return s.arg(aNode) }
+func (s step) service() string { return s.arg(aService) }
+
+// A plan is a round. Its line has all that is needed to play it again: "3 on n1,n1,n3: logoff n1 +0.7 move s2 n3 +4".
+type plan struct {
+	shape shape
+	// owners are the nodes of s1, s2, ... when the round begins. Without them the services stay where they are.
+	owners []string
+	steps  []step
+}
+
+func (p plan) String() string {
+	line := p.shape.String()
+	if p.owners != nil {
+		line += " on " + strings.Join(p.owners, ",")
+	}
+	line += ":"
+	for _, s := range p.steps {
+		line += fmt.Sprintf(" %s +%g", strings.Join(append([]string{s.name}, s.args...), " "), float64(s.pause.Milliseconds())/1000)
+	}
+	return line
+}
+
+var (
+	headOfLine = regexp.MustCompile(`^(\w+)(?: on (\S+))?: (.*)$`)
+	stepOfLine = regexp.MustCompile(`^\s*([^+]+) \+([0-9.]+)`)
+)
+
+// parsePlan reads a line. One without a head is for the given cluster.
+func parsePlan(line string, cluster shape) (plan, error) {
+	p, rest := plan{shape: cluster}, strings.TrimSpace(line)
+	if m := headOfLine.FindStringSubmatch(rest); m != nil {
+		var err error
+		if p.shape, err = parseShape(m[1]); err != nil {
+			return p, err
+		}
+		if rest = m[3]; m[2] != "" {
+			p.owners = strings.Split(m[2], ",")
+		}
+	}
+	stranger := func(n string) bool { return !slices.Contains(p.shape.nodes(), n) }
+	if p.owners != nil && (len(p.owners) != p.shape.count || slices.ContainsFunc(p.owners, stranger)) {
+		return p, errors.New(`name one node for each service after "on"`)
+	}
+	for rest != "" || p.steps == nil {
+		m := stepOfLine.FindStringSubmatch(rest)
+		if m == nil {
+			return p, fmt.Errorf(`%q is not a step: write one like "logoff n1 +4"`, rest)
+		}
+		s, err := parseStep(strings.Fields(m[1]), m[2], p.shape)
+		if err != nil {
+			return p, err
+		}
+		p.steps, rest = append(p.steps, s), rest[len(m[0]):]
+	}
+	return p, nil
+}
+
+func parseStep(words []string, seconds string, cluster shape) (s step, err error) {
+	if s.action, s.args = find(words[0]), words[1:]; s.action == nil {
+		return s, fmt.Errorf("there is no action %s; nemesis -h lists them", words[0])
+	}
+	if len(s.args) != len(s.takes) {
+		return s, fmt.Errorf("%s takes %d arguments, not %d", s.name, len(s.takes), len(s.args))
+	}
+	for i, arg := range s.args {
+		if all := choices(s.takes[i], cluster); !slices.Contains(all, arg) {
+			return s, fmt.Errorf("%s cannot take %s: write one of %s", s.name, arg, strings.Join(all, ", "))
+		}
+	}
+	s.pause, err = time.ParseDuration(seconds + "s")
+	return s, err
+}
+
+// The kinds of arguments.
+const (
+	aNode    = 'N' // something happens to this node
+	aPeer    = 'P' // another node, which has a part in it
+	aTarget  = 'T' // where a service is to go
+	aService = 'S'
+	aChange  = 'C' // one of badChanges
+	aRank    = 'R' // which of the nodes that the judge names, counted round and round
+	aCrash   = 'H' // how that node is lost
+)
+
+func choices(kind byte, cluster shape) []string {
+	switch kind {
+	case aService:
+		return cluster.services()
+	case aChange:
+		return badChanges
+	case aRank:
+		return names("", cluster.count)
+	case aCrash:
+		return []string{"logoff", "hang"}
+	}
+	return cluster.nodes()
+}
+
+// A planner draws rounds.
+type planner struct {
+	shape shape
+	// keep is a node to which nothing happens, or empty.
+	keep string
+	// bag has each action as often as its weight says.
+	bag    []*action
+	oracle bool
+}
+
+// How often a round has a second action, and how often the oracle is asked where that is fair, in percent.
+const secondAction, askOracle = 65, 40
+
+// newPlanner takes the actions of only, or else all but the optional ones, and those of with.
+func newPlanner(cluster shape, o options) (planner, error) {
+	p := planner{shape: cluster, keep: o.keep, oracle: o.oracle}
+	for _, name := range slices.Concat(o.only, o.with) {
+		if find(name) == nil {
+			return p, fmt.Errorf("there is no action %s; nemesis -h lists them", name)
+		}
+	}
+	for _, a := range actions {
+		chosen := slices.Contains(o.only, a.name) || slices.Contains(o.with, a.name) || o.only == nil && !a.is(optional)
+		// Of two nodes, a link has the one that is kept at one end.
+		if chosen && (cluster.qdisk || !a.is(needsDisk)) && (a.name != "link" || o.keep == "" || cluster.count > 2) {
+			p.bag = append(p.bag, slices.Repeat([]*action{a}, a.weight)...)
+		}
+	}
+	if len(p.bag) == 0 {
+		return p, fmt.Errorf("none of these actions can be drawn for the cluster %s", cluster)
+	}
+	return p, nil
+}
+
+// plan draws a round. The same seed and number always give the same one.
+func (p planner) plan(seed, number int) plan {
+	random := rand.New(rand.NewPCG(uint64(seed), uint64(number)))
+	draw := func() step { return p.step(p.bag[random.IntN(len(p.bag))], random) }
+	steps := []step{draw()}
+	if second := draw(); random.IntN(100) < secondAction && !senseless(steps[0], second) && !senseless(second, steps[0]) {
+		steps[0].pause = time.Duration(random.IntN(20)) * 100 * time.Millisecond
+		steps = append(steps, second)
+	}
+	steps[len(steps)-1].pause = time.Duration(random.IntN(9)) * time.Second
+	round := plan{shape: p.shape, steps: steps}
+	if lose := p.step(find("lose"), random); random.IntN(100) < askOracle && p.oracle && !round.has(hidden) {
+		// The oracle is asked early, and for as long as the faults would have lasted.
+		lose.pause, steps[len(steps)-1].pause = steps[len(steps)-1].pause, 0
+		round.steps = append(round.steps, lose)
+	}
+	return round
+}
+
+func (p planner) step(a *action, random *rand.Rand) step {
+	s := step{action: a, args: make([]string, len(a.takes))}
+	for i, kind := range []byte(a.takes) {
+		all := slices.DeleteFunc(slices.Clone(choices(kind, p.shape)), func(x string) bool {
+			return kind == aPeer && x == s.node() || x == p.keep && (kind == aNode || a.name == "link")
+		})
+		s.args[i] = all[random.IntN(len(all))]
+	}
+	return s
+}
+
+// senseless says whether two steps could not be judged together.
+func senseless(a, b step) bool {
+	if change := a.arg(aChange); change == "member" || change == "address" {
+		return b.node() != "" || b.name == "bad-stop" // it is right to remove a node that has gone, and it does not come back
+	}
+	// The operator could not take b back without its service.
+	return a.name == "remove-service" && b.is(lasts) && a.service() == b.service()
+}
+
+func (p plan) has(t trait) bool {
+	return slices.ContainsFunc(p.steps, func(s step) bool { return s.is(t) })
+}
+
+// named lists the arguments of these kinds.
+func (p plan) named(kinds ...byte) (all []string) {
+	for _, s := range p.steps {
+		for _, kind := range kinds {
+			if arg := s.arg(kind); arg != "" {
+				all = append(all, arg)
+			}
+		}
+	}
+	return all
+}
+
+// touched says whether something happens to a node, or it has a part in that.
+func (p plan) touched(node string) bool { return slices.Contains(p.named(aNode, aPeer), node) }
+
+// bystanders are the services that must not be interrupted: those that a single action has nothing to do with, on nodes that
+// must keep their power.
+func (p plan) bystanders(doomed func(node string) bool) (all []string) {
+	if len(p.steps) > 1 {
+		return nil
+	}
+	for i, s := range p.shape.services() {
+		if s != p.steps[0].service() && !p.touched(p.owners[i]) && !doomed(p.owners[i]) {
+			all = append(all, s)
+		}
+	}
+	return all
+}

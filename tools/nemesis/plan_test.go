@@ -1,0 +1,131 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func drawn(t *testing.T, cluster shape, o options) (plans []plan) {
+	t.Helper()
+	p, err := newPlanner(cluster, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for number := range 1500 {
+		plans = append(plans, p.plan(7, number))
+	}
+	return plans
+}
+
+func mustParse(t *testing.T, line string) plan {
+	t.Helper()
+	p, err := parsePlan(line, shape{count: 3})
+	if err != nil {
+		t.Fatalf("%q: %v", line, err)
+	}
+	return p
+}
+
+func TestPlan_LineIsTheRound(t *testing.T) {
+	t.Parallel()
+	o := options{oracle: true, with: []string{"change"}}
+	again := drawn(t, shape{5, true}, o)
+	for i, p := range drawn(t, shape{5, true}, o) {
+		if p.String() != again[i].String() {
+			t.Fatalf("round %d is %q, and then %q", i, p, again[i])
+		}
+		p.owners = []string{"n2", "n2", "n5", "n1", "n4"}
+		read := mustParse(t, p.String())
+		same := func(a, b step) bool {
+			return a.action == b.action && a.pause == b.pause && slices.Equal(a.args, b.args)
+		}
+		if read.shape != p.shape || !slices.Equal(read.owners, p.owners) || !slices.EqualFunc(read.steps, p.steps, same) {
+			t.Fatalf("%q is read as %q", p, read)
+		}
+	}
+}
+
+func TestPlan_Actions(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name    string
+		cluster shape
+		options options
+		drawn   func(a *action) bool
+	}{
+		{"everything", shape{3, true}, options{oracle: true, with: []string{"change"}}, func(*action) bool { return true }},
+		{"no disk, no oracle", shape{3, false}, options{}, func(a *action) bool { return !a.is(needsDisk|optional) && a.name != "lose" }},
+		{"only one", shape{2, false}, options{only: []string{"hang"}}, func(a *action) bool { return a.name == "hang" }},
+	} {
+		count := tally{actions: map[string]int{}}
+		for _, p := range drawn(t, c.cluster, c.options) {
+			count.add(p, 0, false, false)
+		}
+		for _, a := range actions {
+			if got := count.actions[a.name] > 0; got != c.drawn(a) {
+				t.Errorf("%s: %s was drawn %d times", c.name, a.name, count.actions[a.name])
+			}
+		}
+	}
+	for _, only := range []string{"hung", "kill-qdiskd"} {
+		if _, err := newPlanner(shape{count: 3}, options{only: []string{only}}); err == nil {
+			t.Errorf("-only %s is accepted", only)
+		}
+	}
+}
+
+func TestPlan_IsFair(t *testing.T) {
+	t.Parallel()
+	for _, cluster := range []shape{{2, true}, {3, false}} {
+		for _, p := range drawn(t, cluster, options{oracle: true, keep: "n1", with: []string{"change"}}) {
+			for i, s := range p.steps {
+				switch {
+				case s.node() == "n1" || s.name == "link" && s.arg(aPeer) == "n1":
+					t.Errorf("%q harms the node that is kept", p)
+				case s.node() != "" && s.node() == s.arg(aPeer):
+					t.Errorf("%q has a node as its own peer", p)
+				case s.name == "lose" && (p.has(hidden) || i != len(p.steps)-1):
+					t.Errorf("%q asks the judge about a fault that it cannot know", p)
+				case slices.ContainsFunc(p.steps, func(other step) bool { return senseless(s, other) }):
+					t.Errorf("%q cannot be judged", p)
+				}
+			}
+		}
+	}
+}
+
+func TestPlan_BadLines(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"":                       "not a step",
+		"logoff n1":              "not a step",
+		"logoff n1 +1 hang n2":   "not a step",
+		"explode n1 +1":          "no action",
+		"logoff +1":              "takes 1",
+		"logoff n4 +1":           "one of n1, n2, n3",
+		"logoff n1 +1.2.3":       "duration",
+		"1: lock +1":             "not a cluster",
+		"3 on n1,n2: lock +1":    "one node for each",
+		"3 on n1,n2,n4: lock +1": "one node for each",
+	} {
+		_, err := parsePlan(line, shape{count: 3})
+		wantError(t, line, err, want)
+	}
+}
+
+func TestPlan_Bystanders(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ steps, doomed, want string }{
+		{"lock +1", "", "s1 s2 s3"},
+		{"restart n1 +1", "", "s3"},
+		{"move s1 n3 +1", "", "s2 s3"},
+		{"bad-stop s2 +1", "n1", "s3"},
+		{"lock +1 disarm +1", "", ""},
+	} {
+		got := mustParse(t, "3 on n1,n1,n3: "+c.steps).bystanders(func(n string) bool { return n == c.doomed })
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%s: %v, want %s", c.steps, got, c.want)
+		}
+	}
+}

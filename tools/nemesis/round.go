@@ -1,0 +1,312 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// look is the time between two looks at the lab. They start no process until the logs and the sockets say that all is well.
+	look = 250 * time.Millisecond
+	// again is the time before a command is repeated, and before a good state is looked at once more:
+	// a fault may not have been noticed yet.
+	again = time.Second
+	// patience is how long the operator waits for a cluster that still has work to do, before LAB_SLACK.
+	// It is longer than a fencing and a boot.
+	patience = 30 * time.Second
+	// rest is how long the operator waits when the cluster has nothing left to do. systemd restarts qdiskd after 5 s.
+	rest = 6 * time.Second
+	// moveLimit is for the move of one service in a cluster that is well, before LAB_SLACK.
+	moveLimit = 40 * time.Second
+)
+
+// A cluster is a lab that is up.
+type cluster struct {
+	options
+	lab *lab
+	// first is the configuration with which each round begins, conf the one that the operator wants now.
+	first, conf conf
+	// version is the highest that any file has had. activated has those that reached all nodes and were accepted.
+	version   int
+	activated sync.Map
+}
+
+// jobs counts what runs in the background.
+type jobs struct{ atomic.Int32 }
+
+// Go runs f in the background. It ends at the limit of its command, or with the lab.
+func (j *jobs) Go(f func()) {
+	j.Add(1)
+	go func() {
+		defer j.Add(-1)
+		f()
+	}()
+}
+
+// A round is a plan while it is played.
+type round struct {
+	*cluster
+	plan
+	busy jobs
+	// doomed nodes may lose their power; panicked ones do not go on at the repair; away are those that the operator took out.
+	doomed, panicked map[string]bool
+	away             []string
+	stalled          []step
+	mustHeal, typo   bool
+	// mayFail are the services whose stop was made to fail; undo has the commands that the operator has still to type.
+	mayFail map[string]bool
+	undo    []string
+	notes   []string
+	// moved is the length of the watcher's log before the last move.
+	moved int
+	oracleState
+}
+
+func (c *cluster) newRound(p plan) *round {
+	return &round{cluster: c, plan: p, doomed: map[string]bool{}, panicked: map[string]bool{}, mayFail: map[string]bool{},
+		oracleState: oracleState{silence: silence{}}}
+}
+
+func (r *round) zvm(args ...string) error { return r.lab.zvm(args...) }
+
+// on runs a short command; start begins a long one.
+func (r *round) on(node, line string) error {
+	_, err := r.lab.exec(node, toolLimit, line)
+	return err
+}
+
+func (r *round) start(node, line string) { r.busy.Go(func() { r.lab.exec(node, commandLimit, line) }) }
+func (r *round) operator(line string)    { r.start(r.console(), line) }
+
+// console is a node where the operator can type.
+func (r *round) console() string {
+	for _, n := range append([]string{r.keep}, r.shape.nodes()...) {
+		if n != "" && !r.touched(n) {
+			return n
+		}
+	}
+	return "n1"
+}
+
+// sleep says false after an interrupt.
+func (r *round) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-r.lab.ctx.Done():
+		return false
+	}
+}
+
+// A final error ends a wait at once.
+type final struct{ error }
+
+func (f final) Unwrap() error { return f.error }
+
+// until waits for a condition, and otherwise gives its last complaint. Meanwhile haobox status must not lie.
+func (r *round) until(limit time.Duration, condition func() error) error {
+	for end := time.Now().Add(limit); ; {
+		err := r.honest()
+		if err == nil {
+			err = condition()
+		}
+		if err == nil || errors.As(err, new(final)) || time.Now().After(end) || !r.sleep(look) {
+			return err
+		}
+	}
+}
+
+// twice wants a condition to hold now, and a moment later.
+func (r *round) twice(condition func() error) error {
+	if err := condition(); err != nil {
+		return err
+	}
+	r.sleep(again)
+	return condition()
+}
+
+// play gives the reason of a stop, or nil.
+func (r *round) play() error {
+	if err := r.arrange(); err != nil {
+		return fmt.Errorf("beforehand %w", err)
+	}
+	r.lab.remove("n?/expendable")
+	watch, power := len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
+	err := r.strike()
+	if err == nil {
+		r.repair()
+		err = r.recover()
+	}
+	if err == nil {
+		err = r.moveOne()
+	}
+	logoffs := r.lab.read("power.log")[power:]
+	for _, n := range r.shape.nodes() {
+		if times := strings.Count(logoffs, guest(n)+" logoff"); times > 1 {
+			r.notes = append(r.notes, fmt.Sprintf("%s was logged off %d times", n, times))
+		}
+	}
+	seen := r.lab.read("watch.log")[watch:]
+	if r.moved > 0 { // the last move interrupts a service on purpose
+		err = cmp.Or(blameless(seen[:r.moved-watch], "", r.doomed, r.bystanders(func(n string) bool { return r.doomed[n] })), err)
+	}
+	return cmp.Or(blameless(seen, logoffs, r.doomed, nil), err)
+}
+
+// arrange puts the services where the plan has them, or notes in the plan where they are.
+func (r *round) arrange() error {
+	now := r.lab.clients()
+	if r.owners == nil {
+		for _, s := range r.shape.services() {
+			r.owners = append(r.owners, now[s])
+		}
+		if slices.Contains(r.owners, "") {
+			return errors.New("a service does not answer")
+		}
+		return nil
+	}
+	for i, s := range r.shape.services() {
+		if now[s] != r.owners[i] {
+			if err := r.move(s, r.owners[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return r.until(r.limit, r.well)
+}
+
+func (r *round) strike() error {
+	for _, s := range r.steps {
+		if s.strike == nil {
+			if err := r.lose(s); err != nil {
+				return err
+			}
+			continue
+		}
+		s.strike(r, s)
+		r.struck = time.Now()
+		r.sleep(s.pause)
+	}
+	return nil
+}
+
+// repair ends all faults.
+func (r *round) repair() {
+	if r.mustHeal {
+		r.lab.do("heal")
+	}
+	r.lab.remove("slow-logoff")
+	r.lab.remove("shared/ctl/*")
+	r.zvm("member", "ZVM1", "up")
+	r.zvm("unfault")
+	for _, n := range r.shape.nodes() {
+		if state, _ := r.lab.state(n); state == "frozen" && !r.panicked[n] {
+			r.lab.do("thaw", n)
+		}
+	}
+	for _, s := range r.stalled {
+		r.signal(s.node(), "CONT", s.unit())
+	}
+}
+
+// recover waits until the cluster is well with the round's configuration, and then with the first one.
+func (r *round) recover() error {
+	if r.typo { // z/VM's password will not change, so this file cannot be well
+		r.configure(r.conf.replace(`passwd="SECERT"`, `passwd="SECRET"`))
+		r.undo = append(r.undo, loginAgain)
+	}
+	op := operator{round: r, helped: time.Now()}
+	if err := r.until(r.limit, op.attend); err != nil || r.conf.set("config_version", 1) == r.first {
+		return err
+	}
+	r.configure(r.first)
+	if err := r.until(r.limit, op.attend); err != nil {
+		return fmt.Errorf("back at the first configuration, %w", err)
+	}
+	return nil
+}
+
+// quiet is the part of well that starts no process.
+func (r *round) quiet() error {
+	if err := served(r.conf, r.lab.clients(), readParts(r.lab.read("watch.log"))); err != nil {
+		return err
+	}
+	for _, n := range r.shape.nodes() {
+		s, err := r.lab.status(n)
+		if err == nil {
+			err = s.settled(r.conf, !strings.Contains(string(r.conf), `fence_events="0"`))
+		}
+		if err != nil {
+			return fmt.Errorf("on %s: %w", n, err)
+		}
+	}
+	return nil
+}
+
+// well says what is not as it should be.
+func (r *round) well() error {
+	return r.twice(func() error {
+		if err := r.quiet(); err != nil {
+			return err
+		}
+		for _, n := range r.shape.nodes() {
+			if err := r.toolsWell(n); err != nil {
+				r.sleep(again)
+				return fmt.Errorf("on %s: %w", n, err)
+			}
+		}
+		return nil
+	})
+}
+
+func (r *round) toolsWell(node string) error {
+	p, err := r.page(node)
+	if err = cmp.Or(err, p.good()); err != nil {
+		return err
+	}
+	text, err := r.lab.ask(node, toolLimit, "clustat && fence_tool ls && corosync-cmapctl -g runtime.config.totem.token")
+	if err != nil {
+		return fmt.Errorf("the tools do not answer: %w", err)
+	}
+	if token := r.conf.number("token"); !strings.HasSuffix(text, fmt.Sprintln(" =", token)) {
+		return fmt.Errorf("corosync does not use the token of %d ms", token)
+	}
+	return toolsAgree(text, r.shape.count, r.lab.clients())
+}
+
+// moveOne moves a service, which the round's line chooses.
+func (r *round) moveOne() error {
+	r.moved = len(r.lab.read("watch.log"))
+	sum := int(crc32.ChecksumIEEE([]byte(r.plan.String())) >> 1)
+	s := r.shape.services()[sum%r.shape.count]
+	owner := r.lab.clients()[s]
+	others := slices.DeleteFunc(r.shape.nodes(), func(n string) bool { return n == owner })
+	if err := r.move(s, others[sum/r.shape.count%len(others)]); err != nil {
+		return fmt.Errorf("afterwards %w", err)
+	}
+	return nil
+}
+
+// move also waits for the watcher and for the new heir, so that each round begins alike.
+func (r *round) move(service, node string) error {
+	_, err := r.lab.exec(node, moveLimit, "clusvcadm -r "+service+" -m "+node)
+	if err == nil {
+		err = r.until(moveLimit*r.lab.slack, func() error {
+			if owner := r.lab.clients()[service]; owner != node {
+				return fmt.Errorf("clients find it on %q", owner)
+			}
+			return r.quiet()
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("%s cannot be moved to %s: %w", service, node, err)
+	}
+	return nil
+}
