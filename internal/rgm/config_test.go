@@ -186,6 +186,27 @@ func TestConfig_BackDuringItsStop(t *testing.T) {
 	r.wantState(1, "web started on 1")
 }
 
+// A service that is added again counts its tasks from the beginning. No node may take one of them for a task that it has done.
+func TestConfig_RemovedAndAddedAgain(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.fail(1)
+	r.fence(1)
+	r.wait(2 * time.Second)
+	r.boot(1)
+	r.wait(2 * time.Second)
+	r.wantState(2, "web started on 2")
+	r.configure(2, "", 1, 2, 3) // the stop on node 2 is the third task
+	r.wait(2 * time.Second)
+	r.wantState(2)
+	r.configure(3, web, 1, 2, 3)
+	r.wait(2 * time.Second)
+	r.wantState(2, "web started on 1")
+	r.ask(1, Relocate, "web", 2) // and so is the start there
+	r.wait(2 * time.Second)
+	r.wantState(2, "web started on 2")
+}
+
 func TestConfig_Guests(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, "")

@@ -81,6 +81,11 @@ func (c *Core) sortedLocals() []*local {
 	return c.sorted
 }
 
+// forgetTasks makes this node take every task for a new one, even if it has done one with the same epoch.
+func (l *local) forgetTasks() {
+	l.report, l.failed, l.epoch, l.lookEpoch, l.handover = 0, false, 0, 0, handover{}
+}
+
 // reported notes that a report has come back or was dropped. It is sent again if
 // the state still waits for it.
 func (l *local) reported(cmd command, epoch uint64) {

@@ -210,6 +210,9 @@ func (c *Core) collect() {
 		}
 	}
 	for _, x := range s.changes {
+		if l := c.locals[x.Old.Name]; l != nil && x.New.Name == "" {
+			l.forgetTasks() // if the service is added again, its epochs begin at 0
+		}
 		c.do(x)
 	}
 	for _, m := range s.surveys {
