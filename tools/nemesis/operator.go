@@ -59,7 +59,7 @@ func (o *operator) atRest() bool {
 	for _, n := range o.shape.nodes() {
 		state, leader := o.lab.state(n)
 		s, err := o.lab.status(n)
-		if scene += fmt.Sprintln(state, leader, s); err != nil {
+		if scene += fmt.Sprintln(state, leader, s, err); err != nil {
 			absent = append(absent, n)
 			continue
 		}
