@@ -214,7 +214,10 @@ func (r *round) doom(nodes ...string) {
 
 func (r *round) logoff(node string) {
 	r.doom(node)
-	r.zvm("logoff", guest(node))
+	// z/VM takes its time. Until then the cluster looks well, and must not be judged.
+	if r.zvm("logoff", guest(node)) == nil {
+		r.busy.Go(func() { r.zvm("wait", guest(node), "OFF") })
+	}
 }
 
 func (r *round) hang(node string) {
