@@ -187,6 +187,9 @@ var serviceActions = []*action{
 	{"bad-start", "ST", 1, hidden, func(r *round, s step) { r.misbehave(s, ".start."+s.arg(aTarget), "exit 1", " -m "+s.arg(aTarget)) }},
 	{"bad-stop", "S", 3, hidden | lasts, func(r *round, s step) {
 		owner := r.owners[slices.Index(r.shape.services(), s.service())]
+		if owner == r.keep {
+			return
+		}
 		// A node that cannot stop a service is fenced for hardrecovery. It reboots if it loses quorum or has to leave.
 		if s.service() == hardService || r.has(stalls|late) || len(r.named(aNode)) > 0 {
 			r.doom(owner)
