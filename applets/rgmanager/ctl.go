@@ -31,6 +31,7 @@ func (m *machine) routes() {
 	m.d.HandleFunc("POST /v1/request", ctl.Take(m.request))
 	m.d.HandleFunc("POST /v1/lock", ctl.Take(m.lock))
 	m.d.HandleFunc("POST /v1/idle", ctl.Take(m.idle))
+	m.d.HandleFunc("GET /v1/changeover", ctl.Answer(m.changeover))
 	m.d.HandleFunc("GET /v1/self", ctl.Answer(m.self))
 	m.d.HandleFunc("POST /v1/vouch", ctl.Take(m.vouch))
 	m.d.HandleFunc("POST /v1/standby", ctl.Take(m.standby))
@@ -93,6 +94,20 @@ func (m *machine) managing(ctx context.Context, f func() error) error {
 		}
 		return f()
 	})
+}
+
+// changeover is how far this node is with a new configuration.
+func (m *machine) changeover(r *http.Request) (any, error) {
+	var c rgmctl.Changeover
+	err := m.d.Loop.Do(r.Context(), func() {
+		if m.Core() != nil {
+			c.Version, c.Services = m.Core().Changeover()
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
 // status is everything that clustat shows.

@@ -106,6 +106,32 @@ func TestConfig_ServiceByService(t *testing.T) {
 	r.want("1: stop x", "1: start z")
 }
 
+// Only a service whose resources differ holds up the end of a change.
+func TestConfig_Changeover(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, webWithScripts)
+	want := func(version int, services string) {
+		t.Helper()
+		if v, got := r.proc(1).Changeover(); v != version || strings.Join(got, " ") != services {
+			t.Errorf("version %d and %q, want %d and %q", v, got, version, services)
+		}
+	}
+	r.slow["1: start b"] = true
+	r.ask(1, Restart, "web", 0)
+	r.configure(2, webWithScripts, 1)
+	want(2, "")
+	r.slow["1: start c"] = true
+	r.configure(3, webWithC, 1)
+	want(3, "service:web")
+	r.end("1: start b")
+	want(3, "service:web")
+	r.end("1: start c")
+	want(3, "")
+	r.ask(1, Freeze, "web", 0)
+	r.configure(4, webWithScripts, 1)
+	want(4, "")
+}
+
 func TestConfig_Frozen(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

@@ -88,6 +88,14 @@ type Service struct {
 	Wait rgm.Wait `json:"wait,omitzero"`
 }
 
+// Changeover is the answer to GET /v1/changeover.
+type Changeover struct {
+	// Version is that of this node's configuration, or 0 while rgmanager is not a working member.
+	Version int `json:"version"`
+	// Services have yet to change over to it on this node.
+	Services []string `json:"services,omitempty"`
+}
+
 // Rivals is one node's part of the answer to GET /v1/rivals: what starts resources there
 // outside the cluster.
 type Rivals struct {
