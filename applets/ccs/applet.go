@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/confcheck"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/argv"
@@ -222,7 +223,13 @@ func (t *tool) onConfig(c *ccs.Command, args, words []string) error {
 }
 
 // commit saves the result of a command, prints its message and distributes the file if asked.
-func (t *tool) commit(c *ccs.Command, p *place, old, now *xmldoc.Document, said string) error {
+func (t *tool) commit(c *ccs.Command, p *place, old, now *xmldoc.Document, said string) (err error) {
+	var hosts []string
+	if t.has("sync") {
+		if hosts, err = t.approve(now); err != nil {
+			return err
+		}
+	}
 	if c != nil {
 		if old != nil && old != now {
 			if err := t.backup(old); err != nil {
@@ -240,7 +247,7 @@ func (t *tool) commit(c *ccs.Command, p *place, old, now *xmldoc.Document, said 
 	}
 	if t.has("sync") {
 		p.close() // ricci of this node may be about to replace the file
-		return t.sync(now)
+		return t.sync(now, hosts)
 	}
 	return nil
 }
@@ -277,6 +284,9 @@ func (t *tool) open(c *ccs.Command) (*place, error) {
 	}
 	p.read = func() (*xmldoc.Document, error) { return t.readFile(file, replaces) }
 	p.write = func(_, now *xmldoc.Document) error {
+		if err := confcheck.BeforeWrite(t.ctx, t.env, file, now); err != nil {
+			return fail("ccs: %v", err)
+		}
 		if err := clusterconf.Write(t.env.FS, file, now.Bytes()); err != nil {
 			return fail("ccs: write the configuration: %v", err)
 		}

@@ -3,10 +3,12 @@ package ccs
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/xmldoc"
 )
@@ -109,33 +111,61 @@ func (t *tool) report(errs []error) (failed int) {
 	return failed
 }
 
-// sync sends a configuration to all its nodes, and with --activate has the running
-// cluster use it.
-func (t *tool) sync(doc *xmldoc.Document) error {
+// approve asks all nodes about a configuration before any of them gets it. It returns those that answer.
+func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 	all := nodes(doc)
-	errs := t.ricci(doc).Each(t.ctx, all, func(s *riccihost.Session) error { return s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true)) })
-	failed := t.report(errs)
+	v := t.ricci(doc).Check(t.ctx, all, doc)
+	silent := t.report(v.Silent)
+	switch {
+	case v.Refusal != nil:
+		return nil, fail("ccs: nothing was changed, because %v", v.Refusal)
+	case silent > 0 && t.has("activate") && !t.has("ignore"):
+		return nil, fail("ccs: nothing was changed, because %d of %d nodes do not answer: -i goes on without them", silent, len(all))
+	}
+	for _, line := range v.Notes {
+		t.say("%s", line)
+	}
+	return v.Reached(all), nil
+}
+
+// sync sends a configuration to hosts, and with --activate has the running cluster use it.
+func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
+	conf := clusterconf.Decode(doc)
+	errs := t.ricci(doc).Each(t.ctx, hosts, func(s *riccihost.Session) error { return s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true)) })
+	failed := t.report(errs) + len(conf.Nodes) - len(hosts)
 	if !t.has("activate") {
 		return applet.Exit(min(failed, exitFailed))
 	}
 	if failed > 0 && !t.has("ignore") {
-		return fail("ccs: version %d was not activated, because %d of %d nodes do not have it: -i activates it anyway", clusterconf.Decode(doc).Version, failed, len(all))
+		return fail("ccs: version %d was not activated, because %d of %d nodes do not have it: -i activates it anyway",
+			conf.Version, failed, len(conf.Nodes))
 	}
-	// One node tells all members.
-	for i, host := range all {
+	var stopped []error
+	for i, host := range hosts {
 		if errs[i] != nil {
+			stopped = append(stopped, nil)
 			continue
 		}
-		errs := t.ricci(doc).Each(t.ctx, []string{host}, func(s *riccihost.Session) error {
-			_, err := s.Call("set_cluster_version", ricci.Int("version", clusterconf.Decode(doc).Version))
+		everywhere := false
+		err := t.ricci(doc).Each(t.ctx, []string{host}, func(s *riccihost.Session) error {
+			vars, err := s.Call("set_cluster_version", ricci.Int("version", conf.Version))
+			everywhere, _ = vars.Bool(conga.Everywhere)
 			return err
-		})
-		t.report(errs)
-		if errs[0] == nil {
-			return applet.Exit(min(failed, exitFailed))
+		})[0]
+		if err != nil && !strings.Contains(err.Error(), "is not running on this node") {
+			return fail("ccs: %v", err)
+		}
+		if err != nil {
+			stopped = append(stopped, err)
+		} else if everywhere {
+			break
 		}
 	}
-	return fail("ccs: no node activated the new version")
+	if len(stopped) == len(hosts) {
+		t.report(stopped)
+		return fail("ccs: no node activated the new version")
+	}
+	return applet.Exit(min(failed, exitFailed))
 }
 
 // check compares the configuration of all nodes with doc.
@@ -155,6 +185,13 @@ func (t *tool) check(doc *xmldoc.Document) error {
 	})
 	if t.report(errs) > 0 {
 		return applet.Exit(exitFailed)
+	}
+	v := t.ricci(doc).Check(t.ctx, nodes(doc), doc)
+	if v.Refusal != nil {
+		return fail("ccs: all nodes have the same file, but %v", v.Refusal)
+	}
+	if v.Inactive != nil {
+		t.say("the file is not in force on %s: --sync --activate does that", strings.Join(v.Inactive, ", "))
 	}
 	return t.print("All nodes in sync.\n")
 }

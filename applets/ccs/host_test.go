@@ -71,6 +71,11 @@ func TestHosts(t *testing.T) {
 	expect("", 0, "", "-h", a, "--sync", "--activate")
 	uses(5)
 
+	// What the running cluster cannot take is written nowhere.
+	expect("node "+b+" is removed, but it is a member", 1, "", "-h", a, "-i", "--rmnode", b, "--sync", "--activate")
+	expect("the port changes from 5405 to 5415", 1, "", "-h", a, "--setcman", "two_node=1", "expected_votes=1", "port=5415")
+	expect("All nodes in sync.\n", 0, "", "-h", a, "--checkconf")
+
 	// Of two people who change the same version, one does it again.
 	var results sync.Map
 	var both sync.WaitGroup
@@ -124,11 +129,12 @@ func TestHosts(t *testing.T) {
 	// A file that cannot be read is not one that is missing.
 	second.Write(clusterconf.Path, "<cluster")
 	expect("ricci on "+b+": cluster: get_cluster.conf: ", 1, "", "-h", b, "--createcluster", "ZCLUSTER")
-	expect("", 0, "", "-h", b, "-i", "--createcluster", "ZCLUSTER")
+	expect("has version 1, older than the running one, 5", 1, "", "-h", b, "-i", "--createcluster", "ZCLUSTER")
+	expect("", 0, "", "-f", "/c.conf", "-h", b, "--setconf")
 
 	// A node that does not answer keeps the new version from being activated.
 	second.StopListener()
-	expect("was not activated, because 1 of 2 nodes do not have it: -i activates it anyway", 1, "", "-h", a, "--sync", "--activate")
+	expect("nothing was changed, because 1 of 2 nodes do not answer: -i goes on without them", 1, "", "-h", a, "--sync", "--activate")
 	uses(5)
 	expect("Unable to connect to "+b+", make sure the ricci server is started", 1, "", "-h", a, "-i", "--sync", "--activate")
 	uses(12)

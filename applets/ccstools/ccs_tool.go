@@ -14,6 +14,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/applets/internal/confcheck"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/version"
@@ -172,6 +173,9 @@ func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 	if out == "-" {
 		_, err := t.env.Stdout.Write(doc.Bytes())
 		return err
+	}
+	if err := confcheck.BeforeWrite(c.Context, t.env, out, doc); err != nil {
+		return applet.Exitf(toolExitFailed, "ccs_tool: %v", err)
 	}
 	target := clusterconf.Target(t.env.FS, out)
 	info, err := t.env.FS.Stat(target)

@@ -93,6 +93,8 @@ func Run(ctx context.Context, env platform.Env, args []string) error {
 		return t.wait(0)
 	case "version":
 		return t.version()
+	case "step":
+		return t.serveStep()
 	case "services":
 		return t.services()
 	case "debug":

@@ -3,7 +3,9 @@
 package cmantool
 
 import (
-	"errors"
+	"bytes"
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -26,6 +28,8 @@ type lab struct {
 	*corotest.Cluster
 	t   *testing.T
 	bin string
+	// logs is the folder of the log in cluster.conf; "" is that of each node.
+	logs string
 }
 
 const clusterConf = `<cluster name="lab" config_version="%d">
@@ -43,7 +47,7 @@ func newLab(t *testing.T, o corotest.Options) *lab {
 	t.Helper()
 	corotest.Need(t)
 	o.Nodes, o.Idle = 2, true
-	l := &lab{corotest.Start(t, o), t, cmdtest.Build(t)}
+	l := &lab{corotest.Start(t, o), t, cmdtest.Build(t), ""}
 	key := strings.Repeat("k", 256)
 	for _, n := range l.Nodes {
 		l.write(n, 1, 1000)
@@ -74,7 +78,7 @@ func newLab(t *testing.T, o corotest.Options) *lab {
 // write writes a cluster.conf with a version and a token.
 func (l *lab) write(n *corotest.Node, version, token int) {
 	l.t.Helper()
-	text := fmt.Sprintf(clusterConf, version, token, n.Dir)
+	text := fmt.Sprintf(clusterConf, version, token, cmp.Or(l.logs, n.Dir))
 	if err := os.WriteFile(filepath.Join(n.Dir, "cluster.conf"), []byte(text), 0o600); err != nil {
 		l.t.Fatal(err)
 	}
@@ -189,10 +193,10 @@ func TestCluster(t *testing.T) {
 	}
 	l.fails(1, "version -r", 1, "ccs_sync failed.")
 	// Nobody listens on node 2, so it is done there by hand.
-	if _, errs, code := l.run(1, "version -r -S"); code != 0 || errs != "cman_tool: no daemon on node n2 could be told of the new configuration: run \"cman_tool version -r -S\" there\n" {
+	if _, errs, code := l.run(1, "version -r -S"); code != 1 || !strings.Contains(errs, `on n2: run "cman_tool version -r -S" there`) {
 		t.Errorf("without daemons: exit %d, %q", code, errs)
 	}
-	l.run(2, "version -r -S")
+	l.ok(2, "version -r -S")
 	l.Eventually("the new version", func() error {
 		for id := 1; id <= 2; id++ {
 			if out := l.ok(id, "version"); out != "6.2.0 config 2\n" {
@@ -210,6 +214,7 @@ func TestCluster(t *testing.T) {
 		t.Errorf("the same version: exit %d, %q", code, errs)
 	}
 	stop := l.listen(2)
+	l.logs = l.Nodes[0].Dir // the files must be equal
 	for _, n := range l.Nodes {
 		l.write(n, 3, 2000)
 	}
@@ -231,12 +236,15 @@ func TestCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.write(l.Nodes[0], 4, 2000)
-	if _, errs, code := l.run(1, "version -r -S"); code != 0 || !strings.HasPrefix(errs, "cman_tool: node n2 did not take the new configuration: ") || !strings.Contains(errs, "cluster.conf:1:") {
-		t.Errorf("a bad file on the other node: exit %d, %q", code, errs)
+	l.fails(1, "version -r -S", 1, "Not reloading, node n2 (check): "+l.Nodes[1].Dir+"/cluster.conf:1:")
+	l.write(l.Nodes[1], 4, 2500)
+	l.fails(1, "version -r -S", 1, "has version 4 too, but other content")
+	if out := l.ok(1, "version"); out != "6.2.0 config 3\n" {
+		t.Errorf("after a refusal by the other node: %q", out)
 	}
-	stop()
 	l.write(l.Nodes[1], 4, 2000)
-	l.run(2, "version -r -S")
+	l.ok(1, "version -r -S")
+	stop()
 
 	l.ok(1, "kill -n n2")
 	l.Nodes[0].WaitMembers(1)
@@ -272,12 +280,15 @@ func (l *lab) listen(id int) (stop func()) {
 		if err != nil {
 			return err
 		}
-		over, err := confload.Listen(e, func(int) error {
-			_, errs, code := l.runWith(id, "version -r -S", confload.LocalVariable+"=1")
-			if code != 0 {
-				return errors.New(strings.TrimSpace(errs))
+		over, err := confload.Listen(e, func(o confload.Order) (a confload.Answer) {
+			n := l.Nodes[id-1]
+			cmd := n.Command(l.bin, "cman_tool", "version", "step")
+			in, _ := json.Marshal(o)
+			cmd.Stdin, cmd.Env = bytes.NewReader(in), append(os.Environ(), "COROSYNC_CLUSTER_CONFIG_FILE="+n.Dir+"/cluster.conf")
+			if out, err := cmd.Output(); err != nil || json.Unmarshal(out, &a) != nil {
+				a.Error = fmt.Sprint(err, string(out))
 			}
-			return nil
+			return a
 		})
 		stop = func() { over(); e.Close() }
 		return err

@@ -71,6 +71,8 @@ func (t *tool) parseWords(words []string) error {
 			t.command = w
 		case w == "remove" && t.command == "leave":
 			t.remove = true
+		case w == "step" && t.command == "version":
+			t.command = w
 		case w == "force" && t.command == "leave":
 			t.force = true
 		default:

@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/platform/corosync"
@@ -74,6 +76,9 @@ func (t *tool) configure(patience time.Duration, reload bool) error {
 	if err != nil {
 		return err
 	}
+	if last := t.stillRunning(cfg); last != nil {
+		cfg, whole = last, false
+	}
 	local, err := t.local(cfg)
 	if err != nil {
 		return err
@@ -87,8 +92,8 @@ func (t *tool) configure(patience time.Duration, reload bool) error {
 		return t.die("node %s is no longer in the cluster's configuration, which has version %d", local, cfg.Version)
 	}
 	if reload {
-		if err := t.checkChange(cfg); err != nil {
-			return err
+		if err := daemon.CheckIdentity(t.ctx, t.env, cfg, corosync.Config{Limit: callLimit}); err != nil {
+			return t.die("Not reloading, %v", err)
 		}
 	}
 	conf, err := t.translate(cfg, local, crypto)
@@ -122,6 +127,33 @@ func (t *tool) first() (cfg *clusterconf.Config, whole bool, err error) {
 	}
 	fmt.Fprintf(t.env.Stderr, "%v; going on with version %d, which this node used last\n", err, cfg.Version)
 	return cfg, false, nil
+}
+
+// stillRunning returns the configuration that this node used last, if the file was edited since and
+// the cluster runs without that edit. With another port, key or name, the file would not find the cluster.
+func (t *tool) stillRunning(file *clusterconf.Config) *clusterconf.Config {
+	last, err := t.load(lastPath, "last configuration")
+	if err != nil || file.Version < last.Version || confchange.Same(file.Doc, last.Doc) {
+		return nil
+	}
+	local, err := t.local(last)
+	if err != nil {
+		return nil
+	}
+	k := confload.Known{Keys: confload.Keys(t.env, last), Own: confsync.Message{Node: local}}
+	p, err := confload.OpenPeers(0, func() confload.Known { return k }, nil)
+	if err != nil {
+		return nil // agree reports it
+	}
+	defer p.Close()
+	for _, m := range p.Survey(t.ctx, t.env.Clock, joinPatience, t.addresses(last, local)) {
+		if m.State == confsync.Quorate && (m.Version < file.Version || m.Version == last.Version) {
+			fmt.Fprintf(t.env.Stderr, "%s: %s, version %d, was never activated; joining the cluster with the configuration that it runs\n",
+				t.name, t.file(), file.Version)
+			return last
+		}
+	}
+	return nil
 }
 
 // agree asks the other nodes which configuration the cluster uses. A newer one

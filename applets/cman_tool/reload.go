@@ -3,21 +3,21 @@
 package cmantool
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
 
 	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
+	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/explain"
 	"github.com/haobox/haobox/internal/restree"
-	"github.com/haobox/haobox/platform/corosync"
 )
 
 // version shows the running version of the configuration, or with -r loads a
@@ -37,7 +37,7 @@ func (t *tool) version() error {
 	return t.reload(s)
 }
 
-// reload is "version -r": it activates a newer cluster.conf on all members.
+// reload is "version -r": it activates a newer cluster.conf on all members, or on none.
 func (t *tool) reload(s cluster.Status) error {
 	local, _ := s.Node(s.Local)
 	if t.env.Getenv(confload.LocalVariable) == confload.LocalKey {
@@ -50,63 +50,72 @@ func (t *tool) reload(s cluster.Status) error {
 	if cfg.Version <= 0 {
 		return t.die("Unable to retrive the new config version")
 	}
-	if cfg.Version <= int(s.ConfigVersion) {
-		return t.die("Not reloading, config version older or equal the running config")
+	if cfg.Version < int(s.ConfigVersion) {
+		return t.refuse(fmt.Errorf("%s: the file %s", confchange.NotNewer, confchange.Raise(cfg.Version, int(s.ConfigVersion))))
 	}
-	agents := clusterconf.Options{OCF: confload.OCF(t.ctx, t.env)}
-	if err := t.validate(cfg, agents, "Not reloading, configuration is not valid", (*clusterconf.Report).Valid); err != nil {
-		return err
-	}
-	if err := t.checkChange(cfg); err != nil {
-		return err
-	}
-	conf, err := t.translate(cfg, local.Name, confload.Crypto(t.env))
+	plan, err := t.check(cfg, "Not reloading, configuration is not valid")
 	if err != nil {
 		return err
 	}
-	t.announce(cfg)
+	if err := plan.Err(); err != nil {
+		return t.refuse(err)
+	}
+	a := &activation{tool: t, cfg: cfg, plan: plan, before: s}
+	if len(plan.Differences) == 0 && len(a.behind(s)) == 0 {
+		a.plan.Steps = []confchange.Step{confchange.Settle} // an earlier command may have given up waiting
+		return cmp.Or(a.run(), t.die("Not reloading, %s", confchange.NotNewer))
+	}
+	if _, err := t.translate(cfg, local.Name, confload.Crypto(t.env)); err != nil {
+		return err
+	}
+	t.announce(cfg, plan)
 	if !t.has("S") {
-		// In this process, because it may have to ask for passwords.
-		if err := (riccihost.Sync{Local: func(*clusterconf.Config) string { return local.Name }}).Run(t.ctx, t.env); err != nil {
+		if err := t.send(cfg, s); err != nil {
+			return err
+		}
+	}
+	return a.run()
+}
+
+// refuse is the error for a file that the cluster does not take.
+func (t *tool) refuse(why error) error {
+	return t.die("Not reloading, %v. Correct %s on each node that has it, or copy %s over it: a cluster that starts again would use it",
+		why, t.file(), clusterconf.RunningPath)
+}
+
+// send is ccs_sync, in this process because it may have to ask for passwords. Only the members must get the file.
+func (t *tool) send(cfg *clusterconf.Config, s cluster.Status) error {
+	var members, others riccihost.Sync
+	for _, n := range cfg.Nodes {
+		switch x, _ := s.Node(cluster.NodeID(n.ID)); {
+		case x.State != cluster.NodeMember:
+			others.Hosts = append(others.Hosts, n.Name)
+		case x.ID != s.Local:
+			members.Hosts = append(members.Hosts, n.Name)
+		}
+	}
+	if members.Hosts != nil {
+		members.All = true
+		if err := members.Run(t.ctx, t.env); err != nil {
 			fmt.Fprintln(t.env.Stderr, err)
 			return t.die("ccs_sync failed.\nIf you have distributed the config file yourself, try re-running with -S")
 		}
 	}
-	if err := t.install(conf); err != nil {
-		return err
-	}
-	if err := t.keepRunning(cfg); err != nil {
-		return err
-	}
-	if t.env.Getenv(confload.LocalVariable) != "" {
-		return nil // the one who gave the order reloads all of corosync
-	}
-	if err := t.spread(s, cfg.Version); err != nil {
-		return err
-	}
-	c, err := corosync.DialCfg(t.ctx, corosync.Config{Limit: callLimit})
-	if err == nil {
-		defer c.Close()
-		err = c.Reload(t.ctx)
-	}
-	if err != nil {
-		return t.die("Error loading configuration in corosync/cman: %v", err)
-	}
-	return nil
-}
-
-// checkChange refuses a configuration that is not that of the cluster which corosync has.
-func (t *tool) checkChange(cfg *clusterconf.Config) error {
-	if err := daemon.CheckChange(t.ctx, t.env, cfg, corosync.Config{Limit: callLimit}); err != nil {
-		return t.die("Not reloading, %v", err)
+	if others.Hosts != nil {
+		if err := others.Run(t.ctx, t.env); err != nil {
+			fmt.Fprintln(t.env.Stderr, err)
+		}
 	}
 	return nil
 }
 
 // announce says what the new configuration interrupts, before any node has it.
-func (t *tool) announce(cfg *clusterconf.Config) {
+func (t *tool) announce(cfg *clusterconf.Config, plan confchange.Plan) {
+	for _, line := range plan.Notes() {
+		fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, line)
+	}
 	running, err := t.load(clusterconf.RunningPath, "running configuration")
-	if err != nil || t.env.Getenv(confload.LocalVariable) != "" {
+	if err != nil {
 		return
 	}
 	for _, line := range explain.Interrupted(running.Set(restree.Builtin()), cfg.Set(restree.Builtin())) {
@@ -120,37 +129,16 @@ func (t *tool) rekey(local string) error {
 	if err != nil {
 		return err
 	}
+	return t.writeCorosync(cfg, local)
+}
+
+// writeCorosync writes the corosync.conf of a running node.
+func (t *tool) writeCorosync(cfg *clusterconf.Config, local string) error {
 	conf, err := t.translate(cfg, local, confload.Crypto(t.env))
 	if err != nil {
 		return err
 	}
 	return t.install(conf)
-}
-
-// spread has the other members prepare the new version, before all of corosync
-// loads it, and names those where that did not happen.
-func (t *tool) spread(s cluster.Status, version int) error {
-	e, err := t.open()
-	if err != nil {
-		return err
-	}
-	defer e.Close()
-	answers, err := confload.Spread(t.ctx, e, version)
-	if err != nil {
-		return t.die("Error loading configuration in corosync/cman: %v", err)
-	}
-	for _, n := range s.Nodes {
-		if n.ID == s.Local || n.State != cluster.NodeMember {
-			continue
-		}
-		switch err, told := answers[n.ID]; {
-		case !told:
-			fmt.Fprintf(t.env.Stderr, "%s: no daemon on node %s could be told of the new configuration: run \"cman_tool version -r -S\" there\n", t.name, n.Name)
-		case err != nil:
-			fmt.Fprintf(t.env.Stderr, "%s: node %s did not take the new configuration: %v\n", t.name, n.Name, err)
-		}
-	}
-	return nil
 }
 
 // keepRunning writes what the daemons call the running configuration, and keeps

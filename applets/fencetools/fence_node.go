@@ -91,7 +91,7 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 	}
 	if t.node == "" { // parse allows that only for unfencing
 		// The name comes from corosync's id.
-		if err := daemon.CheckChange(ctx, env, conf, corosync.Config{Limit: callLimit}); err != nil {
+		if err := daemon.CheckIdentity(ctx, env, conf, corosync.Config{Limit: callLimit}); err != nil {
 			return applet.Exitf(nodeExitFailed, "%s: %w", t.name, err)
 		}
 		t.node = local

@@ -95,6 +95,9 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 	cfg := daemon.Config{Name: name, LogName: "QDISKD", Args: args, Foreground: o.foreground, Debug: o.debug}
 	err := daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
 		if d.Conf().Quorumd == nil {
+			d.TakeNext() // a disk that is being added
+		}
+		if d.Conf().Quorumd == nil {
 			return applet.Exitf(exitFailed, "%s: there is no quorumd in cluster.conf", name)
 		}
 		d.Started()

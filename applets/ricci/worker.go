@@ -14,9 +14,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/applets/internal/confcheck"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/overview"
@@ -193,6 +195,11 @@ func (m machine) modclusterd(ctx context.Context) (*xmldoc.Element, error) {
 		return nil, err
 	}
 	return ricci.NewConn(conn).Receive(ricci.MaxMessage)
+}
+
+// Change returns what the running cluster makes of a file.
+func (m machine) Change(ctx context.Context, doc *xmldoc.Document) (confchange.Plan, error) {
+	return confcheck.Plan(ctx, m.env, doc)
 }
 
 func (m machine) hold(ctx context.Context) (func(), error) {

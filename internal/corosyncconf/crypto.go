@@ -22,8 +22,8 @@ type Crypto struct{ Cipher, Hash string }
 // none is plain text. corosync's next releases refuse it.
 const none = "none"
 
-// plain reports whether nothing is encrypted or authenticated.
-func (c Crypto) plain() bool { return c.Cipher == none && c.Hash == none }
+// Plain reports whether nothing is encrypted or authenticated.
+func (c Crypto) Plain() bool { return c.Cipher == none && c.Hash == none }
 
 // defaultCrypto is what a new cluster uses. The hash depends on the byte order:
 // corosync forms no membership between nodes of different byte order, although
@@ -85,7 +85,7 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 	use := cmp.Or(t.o.Crypto, defaultCrypto())
 	off := !t.c.Totem.SecAuth
 	// The others do so, and this corosync cannot.
-	alone := use.plain() && !off && t.o.MustEncrypt
+	alone := use.Plain() && !off && t.o.MustEncrypt
 	switch {
 	case off && !t.o.MustEncrypt:
 		t.note(totem.AttrPos("secauth"), "secauth is off: the nodes send plain text, which the next releases of corosync refuse; remove secauth")
@@ -96,16 +96,16 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 		t.fatal(totem.Pos(), "there is no key %s: make one with corosync-keygen and copy it to all nodes, or remove keyfile", file)
 	case alone:
 		t.note(t.c.Doc.Root.Pos(), "this corosync refuses plain text and does not understand nodes of this cluster that still send it; run \"haobox key\" on one of them")
-	case !t.o.HaveKey && use.plain():
+	case !t.o.HaveKey && use.Plain():
 		t.note(t.c.Doc.Root.Pos(), "the nodes of this cluster send plain text, which the next releases of corosync refuse; run \"haobox key\" on one of them")
 	}
-	if use.plain() && (t.o.HaveKey && !off || t.o.MustEncrypt) {
+	if use.Plain() && (t.o.HaveKey && !off || t.o.MustEncrypt) {
 		use = defaultCrypto()
 	}
 	t.key("crypto_cipher", use.Cipher)
 	t.key("crypto_hash", use.Hash)
 	switch {
-	case use.plain():
+	case use.Plain():
 	case t.o.HaveKey:
 		if file != KeyPath {
 			t.key("keyfile", file)

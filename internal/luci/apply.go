@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/explain"
 	"github.com/haobox/haobox/internal/xmldoc"
@@ -110,7 +111,7 @@ type proposal struct {
 }
 
 func (p *proposal) blocked() bool {
-	return slices.ContainsFunc(p.findings, func(n notice) bool { return n.Level == bad })
+	return firstBad(p.findings) != nil
 }
 
 func versionOf(doc *xmldoc.Document) int {
@@ -169,7 +170,8 @@ func (r *request) reviewPage() error {
 	next := r.proposal(base, changes)
 	p.Lead = fmt.Sprintf("Nothing has changed yet. Apply sends version %d to all nodes and activates it.", versionOf(next.doc))
 	p.Buttons = []button{{Label: "Discard All", Post: r.url("discard")}}
-	if next.blocked() {
+	classes := r.classes(next.doc)
+	if next.blocked() || firstBad(classes) != nil {
 		p.Lead = "These changes cannot be applied. Correct or discard what the checks have found."
 	} else {
 		p.Buttons = append(p.Buttons, button{Label: "Apply", Style: "primary", Post: r.url("apply", "reviewed", r.s.seal("review", next.digest))})
@@ -190,6 +192,9 @@ func (r *request) reviewPage() error {
 	}
 	p.Cards = []*card{{Title: "Checks", Notices: next.findings, Half: true}, {Title: "What Will Happen", Notices: r.effects(base, next.doc), Half: true},
 		steps, {Title: "Difference in cluster.conf", Lines: difference(base, next.doc)}, commands}
+	if len(classes) > 0 {
+		p.Cards = slices.Insert(p.Cards, 2, &card{Title: "In the Running Cluster", Notices: classes})
+	}
 	return r.show(p)
 }
 
@@ -206,9 +211,6 @@ func (r *request) effects(base, doc *xmldoc.Document) (out []notice) {
 			out = append(out, notice{good, "The new service group " + nameOf(e) + " starts automatically."})
 		}
 	}
-	if needsRestart(base, doc) {
-		out = append(out, notice{busy, restartNotice})
-	}
 	if running := r.state.status.RunningVersion; running > 0 && running != versionOf(base) {
 		out = append(out, notice{busy, fmt.Sprintf("The cluster runs with version %d. This also activates the changes up to version %d; see Configure, History.", running, versionOf(base))})
 	}
@@ -220,18 +222,39 @@ func (r *request) effects(base, doc *xmldoc.Document) (out []notice) {
 	return out
 }
 
-const restartNotice = "Changes to the quorum disk or the network may need a restart of the cluster: let all nodes leave, then join."
-
-func needsRestart(base, doc *xmldoc.Document) bool {
-	settings := func(doc *xmldoc.Document) (out []string) {
-		for _, e := range descendants(doc.Root) {
-			if slices.Contains([]string{"quorumd", "cman", "totem", "altname"}, e.Name) && len(e.Attrs) > 0 {
-				out = append(out, nameOf(e)+values(e))
+// classes asks all nodes that answer what the running cluster makes of doc. A refusal is a bad notice.
+func (r *request) classes(doc *xmldoc.Document) (out []notice) {
+	peers := slices.DeleteFunc(slices.Clone(r.state.peers), func(p *peer) bool { return p.reachable() != nil })
+	plans := make([]confchange.Plan, len(peers))
+	errs := inParallel(len(peers), func(i int) (err error) {
+		plans[i], err = ask(r, peers[i], func(c *conga.Client, ctx context.Context) (confchange.Plan, error) { return c.Check(ctx, doc) })
+		return err
+	})
+	for i, plan := range plans {
+		if errs[i] != nil {
+			out = append(out, notice{unknown, fmt.Sprintf("Node %s could not check the change. %s", peers[i].Name, sentence(errs[i]))})
+		}
+		for _, d := range plan.Differences {
+			n := notice{good, sentence(fmt.Errorf("%s: %v", capital(string(d.Class)), d))}
+			if d.Class == confchange.Refused {
+				n.Level = bad
+			} else if d.Note != "" {
+				n.Level = busy
+			}
+			if !slices.Contains(out, n) {
+				out = append(out, n)
 			}
 		}
-		return out
 	}
-	return !slices.Equal(settings(base), settings(doc))
+	return out
+}
+
+// firstBad returns the first bad notice as an error, or nil.
+func firstBad(all []notice) error {
+	if i := slices.IndexFunc(all, func(n notice) bool { return n.Level == bad }); i >= 0 {
+		return errors.New(strings.TrimSuffix(all[i].Text, "."))
+	}
+	return nil
 }
 
 // withConfig calls f with the newest cluster.conf and the node that has it. Nobody else
@@ -260,9 +283,6 @@ func (r *request) apply() error {
 		if err := r.publish(source, base, next.doc, titles(changes)); err != nil {
 			return err
 		}
-		if needsRestart(base, next.doc) {
-			r.tell(busy, restartNotice)
-		}
 		r.s.warn("forget applied changes", r.dropPending(changes))
 		return nil
 	})
@@ -273,9 +293,12 @@ func (r *request) apply() error {
 	return r.redirect(r.url(""))
 }
 
-// publish replaces base by doc. The source goes first, and refuses if somebody else was
-// faster. After that the change counts, and the user is told which nodes lack it.
+// publish replaces base by doc, unless a node refuses it. The source goes first, and refuses if
+// somebody else was faster. After that the change counts, and the user is told which nodes lack it.
 func (r *request) publish(source *peer, base, doc *xmldoc.Document, title string) error {
+	if err := firstBad(r.classes(doc)); err != nil {
+		return err
+	}
 	if err := source.client.Run(r.Context(), conga.SetConfig(doc, versionOf(base))); err != nil {
 		return err
 	}
@@ -299,7 +322,7 @@ func (r *request) spread(doc *xmldoc.Document, names []string) {
 	r.s.warn("note the nodes that missed a version", r.c.store(func(rec *record) { rec.Owed = owed }))
 	if err := r.c.activate(r.Context(), n); err != nil {
 		r.did += "; not activated"
-		r.tell(bad, "Version %d is saved, but the cluster has not activated it. %s", n, sentence(err))
+		r.tell(bad, "Version %d is saved, but it is not in force on all members. %s", n, sentence(err))
 		return
 	}
 	r.tell(good, "Version %d is applied.", n)
@@ -319,12 +342,12 @@ func send(ctx context.Context, p *peer, doc *xmldoc.Document) error {
 	return p.client.Run(ctx, conga.SetConfig(doc, 0))
 }
 
-// activate asks each member that has the version to use it.
+// activate asks each member that has the version to use it, until one does it for all.
 func (c *cluster) activate(ctx context.Context, version int) error {
 	state := c.snapshot()
 	for _, p := range state.peers {
 		if p.status != nil && state.member(p.Name) && state.owed[p.Name] == 0 {
-			if err := p.client.Run(ctx, conga.Activate(version)); err != nil {
+			if everywhere, err := p.client.ActivateOn(ctx, version); err != nil || everywhere {
 				return err
 			}
 		}
@@ -359,6 +382,9 @@ func (r *request) syncNodes() error {
 		r.did = fmt.Sprintf("Send version %d to all nodes", versionOf(doc))
 		if r.FormValue("version") != strconv.Itoa(versionOf(doc)) {
 			return errors.New("the configuration has changed since you opened the page; look at it again")
+		}
+		if err := firstBad(r.classes(doc)); err != nil {
+			return err
 		}
 		r.spread(doc, nodeNames(doc))
 		return nil

@@ -188,7 +188,7 @@ func (r *request) qdiskDialog(root *xmldoc.Element) *dialog {
 	score := settings("Score and Timing", root, "quorumd", expert("interval votes tko tko_up upgrade_wait=2 master_wait master_wins cman_label status_file max_error_cycles=0 scheduler=rr priority reboot=1 use_uptime=1 stop_cman=0 paranoid=0 io_timeout=0 allow_kill=1",
 		field{Attr: "min_score", Label: "Minimum Total Score", Kind: number, Help: "To remove a heuristic, clear its program."})...)
 	dog := settings("Watchdog", root, "quorumd",
-		field{Attr: "watchdog", Label: "Watchdog Device", Help: "Usually /dev/watchdog. Each node needs it, and a restart of qdiskd."},
+		field{Attr: "watchdog", Label: "Watchdog Device", Help: "Usually /dev/watchdog. Each node needs it."},
 		field{Attr: "watchdog_timeout", Label: "Watchdog Timeout (seconds)", Kind: number, Help: "The default depends on the token."})
 	rows := r.heuristicRows(element(root, "quorumd"))
 	d := newDialog("Quorum Disk Configuration", func(e *editor) string {

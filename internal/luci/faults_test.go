@@ -77,6 +77,16 @@ func TestNodeDown_CatchesUpAfterRestartOfLuci(t *testing.T) {
 	c.as(root).click("c").awaits("Healthy", "1 change not applied")
 }
 
+// TestReview_Classes: the review shows what the running cluster makes of a change, and offers no Apply for one that it refuses.
+func TestReview_Classes(t *testing.T) {
+	c := newConsole(t)
+	n := c.manage(sample("c", "n1"), "n1")[0]
+	b := c.as(root).editWeb(restarts, "3").click("Submit", "Review and Apply").sees("Live: <rm> changes")
+	b.click("Configure").fill("port", "5415").click("Review and Apply")
+	b.sees("Refused: the port changes from 5405 to 5415", "cannot be applied")
+	n.has(t, "!5415")
+}
+
 func TestNoNodeAnswers(t *testing.T) {
 	c := newConsole(t)
 	n := c.manage(sample("c", "n1"), "n1")[0]

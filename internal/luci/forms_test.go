@@ -59,7 +59,7 @@ func TestManual(t *testing.T) {
 	}
 	b.sees("3 ZHA-WEB", "1 ZHA-GFS", "2 172.17.16.3/24", "Not applied yet")
 	b.click("Configure", "QDisk").fill("Use a Quorum Disk", "on", "By Device Label", "QDISK", "Path to Program", "ping -c1 gw").click("Review and Apply")
-	b.sees("--addheuristic program='ping -c1 gw'", `+ <quorumd label="QDISK">`, "restart of the cluster")
+	b.sees("--addheuristic program='ping -c1 gw'", `+ <quorumd label="QDISK">`)
 	n1.has(t, "!WEB")
 	b.apply()
 

@@ -3,17 +3,16 @@
 package confload
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/confchange"
 )
 
-// TestSpread: every node that listens does it once told, says so, and those
-// that do not listen are missing.
-func TestSpread(t *testing.T) {
+// TestMembers: one daemon of each node that listens carries out an order, and answers.
+func TestMembers(t *testing.T) {
 	t.Parallel()
 	cfg := engine.LocalConfig{Dir: t.TempDir()}
 	for id := range cluster.NodeID(4) {
@@ -31,55 +30,57 @@ func TestSpread(t *testing.T) {
 		return e
 	}
 	done := make(chan string, 10)
-	listen := func(id cluster.NodeID, result error) {
+	listen := func(id cluster.NodeID, fault string) (stop func()) {
 		t.Helper()
-		stop, err := Listen(open(id), func(v int) error {
-			done <- fmt.Sprintf("node %d version %d", id, v)
-			return result
+		stop, err := Listen(open(id), func(o Order) Answer {
+			done <- fmt.Sprintf("node %d version %d", id, o.Version)
+			return Answer{Error: fault}
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(stop)
+		return stop
 	}
-	e := open(1)
-	if got, err := Spread(t.Context(), e, 6); err != nil || len(got) != 0 {
-		t.Errorf("nobody listens: %v, %v", got, err)
-	}
-	listen(1, nil) // the own node needs no order
-	listen(2, nil)
-	listen(2, errors.New("another daemon was faster"))
-	listen(3, errors.New("bad file"))
+	listen(1, "") // the own node needs no order
+	listen(2, "")
+	listen(2, "")
+	stop := listen(3, "bad file")
 	open(4)
-	got, err := Spread(t.Context(), e, 7)
+	m, err := Call(t.Context(), open(1))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s := fmt.Sprint(got); s != "map[2:<nil> 3:bad file]" {
+	defer m.Close()
+	if m.Listens(1) || !m.Listens(2) || !m.Listens(3) || m.Listens(4) {
+		t.Errorf("these listen: %v", m.daemons)
+	}
+	order := Order{Step: confchange.Check, Version: 7, Limit: Limit}
+	if s := fmt.Sprint(m.Ask(t.Context(), order, []cluster.NodeID{2, 3})); s != "map[2:{} 3:{bad file}]" {
 		t.Errorf("answers %s", s)
 	}
-	seen := map[string]int{}
-	for range 3 {
-		seen[<-done]++
+	if seen := []string{<-done, <-done}; seen[0] == seen[1] || len(done) > 0 {
+		t.Errorf("done: %q and %d more", seen, len(done))
 	}
-	if s := fmt.Sprint(seen); s != "map[node 2 version 7:2 node 3 version 7:1]" || len(done) > 0 {
-		t.Errorf("done: %s and %d more", s, len(done))
+	stop()
+	if s := fmt.Sprint(m.Ask(t.Context(), order, []cluster.NodeID{3})); s != "map[3:{its daemon has left the cluster}]" {
+		t.Errorf("after a daemon has ended: %s", s)
 	}
 }
 
 // FuzzDecode: what others send into the group.
 func FuzzDecode(f *testing.F) {
-	f.Add(message{Version: 3}.bytes())
-	f.Add(message{Version: 3, Answer: true, Error: "bad file"}.bytes())
-	f.Add([]byte(`{"format":2,"version":3}`))
-	f.Add([]byte(`{"format":1,"version":-3}`))
+	f.Add(message{Round: 3, To: []cluster.Member{{Node: 2}}, Order: Order{Step: confchange.Check, Sum: []byte("sum")}}.bytes())
+	f.Add(message{Round: 3, Answer: &Answer{Error: "bad file"}}.bytes())
+	f.Add([]byte(`{"format":2,"round":3}`))
+	f.Add([]byte(`{"format":1,"round":-3}`))
 	f.Add([]byte("garbage"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, ok := decode(b)
 		if !ok {
 			return
 		}
-		if again, ok := decode(m.bytes()); !ok || again != m {
+		if again, ok := decode(m.bytes()); !ok || again.Round != m.Round || again.Order.Step != m.Order.Step {
 			t.Errorf("%q: %+v, again %+v", b, m, again)
 		}
 	})

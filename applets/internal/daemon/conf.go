@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -183,7 +184,7 @@ func (d *Daemon) firstConfig() error {
 		} else if file.Version > running.Version {
 			d.Log.Warnf("going on with the running configuration, version %d: run \"cman_tool version -r\" to activate %s, version %d", running.Version, File(d.Env), file.Version)
 		} else if file.Version < running.Version || !bytes.Equal(file.Doc.Bytes(), running.Doc.Bytes()) {
-			d.Log.Warnf("going on with the running configuration: %s %s", File(d.Env), notNewer(file.Version, running.Version))
+			d.Log.Warnf("going on with the running configuration: %s %s", File(d.Env), confchange.Raise(file.Version, running.Version))
 		}
 		return d.take(running, false)
 	case d.cfg.NoConfig && errors.Is(err, fs.ErrNotExist):
@@ -198,15 +199,6 @@ func (d *Daemon) firstConfig() error {
 		return nil
 	}
 	return err
-}
-
-// notNewer says what is to be done about a file that differs from the running
-// configuration but has no higher version.
-func notNewer(file, running int) string {
-	if file == running {
-		return fmt.Sprintf("was changed but still has version %d, which is the running one: raise its config_version to %d and reload", file, running+1)
-	}
-	return fmt.Sprintf("has version %d, older than the running one, %d: raise its config_version to %d and reload", file, running, running+1)
 }
 
 // take makes c the running configuration.
@@ -234,8 +226,8 @@ func (d *Daemon) take(c *clusterconf.Config, write bool) error {
 	return nil
 }
 
-// Reload reads the configuration file. A file that is bad or has no higher
-// version changes nothing: the log and the error say so. An unchanged file is
+// Reload reads the configuration file. A file that is bad, or that one node
+// cannot take by itself, changes nothing: the log and the error say so. An unchanged file is
 // not an error.
 func (d *Daemon) Reload() error {
 	err := d.reload()
@@ -251,16 +243,11 @@ func (d *Daemon) reload() error {
 		return err
 	}
 	old := d.Conf()
-	switch {
-	case old != nil && bytes.Equal(old.Doc.Bytes(), c.Doc.Bytes()):
+	if old != nil && confchange.Same(old.Doc, c.Doc) {
 		d.Log.Infof("the configuration is unchanged, version %d", c.Version)
 		return nil
-	case old != nil && c.Version <= old.Version:
-		return fmt.Errorf("%s %s", File(d.Env), notNewer(c.Version, old.Version))
-	case old != nil && c.Name != old.Name:
-		return fmt.Errorf("%s is of the cluster %s, this is %s", File(d.Env), c.Name, old.Name)
 	}
-	if err := CheckChange(context.Background(), d.Env, c, corosync.Config{}); err != nil {
+	if err := d.checkReload(old, c); err != nil {
 		return err
 	}
 	if err := d.take(c, true); err != nil {
@@ -317,12 +304,12 @@ func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.E
 	return e, err
 }
 
-// hearOfConfigurations lets "cman_tool version -r" of another member prepare
-// this node: corosync.conf and the running configuration, which Refresh sees.
+// hearOfConfigurations lets "cman_tool version -r" of another member take this
+// node through its steps. They need the quorum disk and systemd, so they run outside the sandbox.
 // Without it the command names this node, and nothing else is lost.
 func (d *Daemon) hearOfConfigurations(e cluster.Engine) {
 	ctx, cancel := context.WithCancel(context.Background())
-	stop, err := confload.Listen(e, confload.Command(ctx, d.Env))
+	stop, err := confload.Listen(e, confload.Command(ctx, Unconfined(d)))
 	if err != nil {
 		cancel()
 		d.Log.Warnf("cannot receive new configurations from other members: %v", err)

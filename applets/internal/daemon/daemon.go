@@ -202,6 +202,7 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 	d.HandleFunc("POST /v1/reload", ctl.Answer(func(*http.Request) (any, error) {
 		return nil, ctl.Refuse(http.StatusConflict, d.Reload())
 	}))
+	d.HandleFunc("POST "+RefreshPath, ctl.Answer(d.serveRefresh))
 	serve, endServe := context.WithCancel(context.WithoutCancel(ctx))
 	served := make(chan error, 1)
 	go func() { served <- ctl.Serve(serve, transport.OwnerOnly(l), d.mux) }()

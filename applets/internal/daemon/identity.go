@@ -96,8 +96,8 @@ func Fit(ctx context.Context, env platform.Env, conf *clusterconf.Config, config
 	return conf, m, nil
 }
 
-// CheckChange returns why conf must not become the running configuration of this node, or nil.
-func CheckChange(ctx context.Context, env platform.Env, conf *clusterconf.Config, config corosync.Config) error {
+// CheckIdentity returns an error if conf would take a member of corosync for another machine.
+func CheckIdentity(ctx context.Context, env platform.Env, conf *clusterconf.Config, config corosync.Config) error {
 	m, err := Match(ctx, env, conf, config)
 	if err != nil {
 		return err

@@ -112,7 +112,7 @@ func runUnconfined(ctx context.Context, runner platform.Runner, q request) (a an
 }
 
 // Unconfined is the surroundings of a daemon, whose programs run outside of its sandbox, if
-// it has one. A daemon calls it once.
+// it has one.
 func Unconfined(d *Daemon) platform.Env {
 	env := d.Env
 	if env.Getenv(variable) != "" {

@@ -26,10 +26,12 @@ type Sync struct {
 	Local func(*clusterconf.Config) string
 	// Strict refuses a file with warnings, not only one with faults.
 	Strict, Verbose bool
+	// All sends nothing unless all hosts answer.
+	All bool
 }
 
-// Run sends the file to all nodes at the same time. The errors are joined, a line for
-// each node that does not have it now.
+// Run sends the file to all nodes at the same time, unless the running cluster refuses it. The
+// errors are joined, a line for each node that does not have it now.
 func (o Sync) Run(ctx context.Context, env platform.Env) error {
 	own := clusterconf.File(env.Getenv)
 	if o.File == "" {
@@ -63,11 +65,19 @@ func (o Sync) Run(ctx context.Context, env platform.Env) error {
 		o.Certs = NodeCerts
 	}
 	c := &Client{Env: env, Dir: o.Certs, Port: o.Port}
-	return errors.Join(c.Each(ctx, o.Hosts, func(s *Session) error {
+	v := c.Check(ctx, o.Hosts, doc)
+	silent := errors.Join(v.Silent...)
+	switch {
+	case v.Refusal != nil:
+		return fmt.Errorf("nothing was sent, because %w", v.Refusal)
+	case silent != nil && o.All:
+		return silent
+	}
+	return errors.Join(append(v.Silent, c.Each(ctx, v.Reached(o.Hosts), func(s *Session) error {
 		err := s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true))
 		if err == nil && o.Verbose {
 			fmt.Fprintf(env.Stdout, "Sent version %s to %s\n", doc.Root.Get("config_version"), s.Host)
 		}
 		return err
-	})...)
+	})...)...)
 }

@@ -400,7 +400,7 @@ func TestAccess_EachFunction(t *testing.T) {
 		"log":     "get",
 		"storage": "enable_clustered_lvm disable_clustered_lvm",
 		"reboot":  "reboot_now",
-		"haobox": "status timeline why plan doctor fence_history fence_proofs fence_check fence_agents fence_agent " +
+		"haobox": "status timeline why plan check_conf doctor fence_history fence_proofs fence_check fence_agents fence_agent " +
 			"resource_agents freeze_service standby get_key set_key",
 	}
 	for _, f := range functions() {

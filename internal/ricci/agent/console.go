@@ -16,6 +16,7 @@ import (
 
 	"github.com/haobox/haobox/internal/ccs"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/ctl"
@@ -25,6 +26,7 @@ import (
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/xmldoc"
 )
 
 // Node is what the module conga.Module needs of the machine.
@@ -33,6 +35,8 @@ type Node interface {
 	Name(conf *clusterconf.Config) string
 	// Facts asks the daemons for what "haobox status" shows.
 	Facts(ctx context.Context) overview.Facts
+	// Change returns what the cluster that runs on this node makes of a cluster.conf.
+	Change(ctx context.Context, doc *xmldoc.Document) (confchange.Plan, error)
 	// Daemon returns a client of "rgmanager" or "fenced".
 	Daemon(name string) *ctl.Client
 	// Output runs an applet of this program. It returns the standard output even if
@@ -48,6 +52,7 @@ func consoleFunctions() []function {
 		{m, "timeline", reads, shortLimit, (*Worker).timeline},
 		{m, "why", reads, shortLimit, (*Worker).why},
 		{m, "plan", reads, shortLimit, (*Worker).plan},
+		{m, conga.CheckConf, reads, shortLimit, (*Worker).checkConf},
 		{m, "doctor", reads, shortLimit, (*Worker).doctor},
 		{m, "fence_history", reads, shortLimit, (*Worker).fenceHistory},
 		{m, "fence_proofs", reads, shortLimit, (*Worker).fenceProofs},
@@ -105,6 +110,18 @@ func (w *Worker) why(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 
 func (w *Worker) plan(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	return w.relay(ctx, "rgmanager", "POST", "/v1/plan", rgmctl.PlanRequest{Event: in.String("event")})
+}
+
+func (w *Worker) checkConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	doc, err := confOf(in)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := w.Node.Change(ctx, doc)
+	if err != nil {
+		return nil, err
+	}
+	return asJSON(plan)
 }
 
 func (w *Worker) fenceHistory(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {

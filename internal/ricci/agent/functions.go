@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
@@ -52,7 +54,7 @@ func functions() []function {
 	return append([]function{
 		{"cluster", "get_cluster.conf", reads, shortLimit, (*Worker).getConf},
 		{"cluster", "set_cluster.conf", repeats, 5 * time.Minute, (*Worker).setConf},
-		{"cluster", "set_cluster_version", repeats, 5 * time.Minute, (*Worker).setVersion},
+		{"cluster", "set_cluster_version", repeats, serviceLimit, (*Worker).setVersion},
 		{"cluster", "status", reads, shortLimit, (*Worker).clusterStatus},
 		{"cluster", "start_node", repeats, serviceLimit, (*Worker).startNode},
 		{"cluster", "stop_node", repeats, serviceLimit, (*Worker).stopNode},
@@ -170,7 +172,8 @@ func (w *Worker) getConf(context.Context, ricci.Vars) (ricci.Vars, error) {
 	return ricci.Vars{ricci.XML("cluster.conf", conf.Doc.Root)}, nil
 }
 
-func (w *Worker) setConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+// confOf returns the cluster.conf of a request.
+func confOf(in ricci.Vars) (*xmldoc.Document, error) {
 	e := in.XML("cluster.conf")
 	if e == nil {
 		return nil, missingError("cluster.conf")
@@ -178,11 +181,19 @@ func (w *Worker) setConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 	if e.Name != "cluster" {
 		return nil, errors.New("invalid cluster.conf: no cluster tag")
 	}
-	if err := w.replace(ctx, xmldoc.New("", e.Clone()), in); err != nil {
+	return xmldoc.New("", e.Clone()), nil
+}
+
+func (w *Worker) setConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	doc, err := confOf(in)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.replace(ctx, doc, in); err != nil {
 		return nil, err
 	}
 	if propagate, _ := in.Bool("propagate"); propagate {
-		return nil, w.activate(ctx)
+		return nil, w.activate(ctx, doc)
 	}
 	return nil, nil
 }
@@ -206,6 +217,12 @@ func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Var
 	text := doc.Bytes()
 	if err := w.Check(ctx, "cluster.conf", text); err != nil {
 		return fmt.Errorf("invalid cluster.conf: %w", err)
+	}
+	if w.Node != nil {
+		plan, err := w.Node.Change(ctx, doc)
+		if err = cmp.Or(err, plan.Err()); err != nil {
+			return fmt.Errorf("the running cluster cannot take this cluster.conf: %w", err)
+		}
 	}
 	file := clusterconf.Target(w.Env.FS, clusterconf.Path)
 	if err := w.Env.FS.MkdirAll("/etc/cluster", 0o750); err != nil {
@@ -238,32 +255,30 @@ func (w *Worker) setVersion(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 	if conf.Version != n {
 		return nil, fmt.Errorf("this node has version %d of cluster.conf, not %d", conf.Version, n)
 	}
-	// luci asks each node, and the first one does it for all.
-	if w.runs(n) {
-		return nil, nil
-	}
-	if err = w.activate(ctx); err != nil && w.runs(n) {
-		err = nil
-	}
-	return nil, err
+	return ricci.Vars{ricci.Bool(conga.Everywhere, !w.Embedded)}, w.activate(ctx, conf.Doc)
 }
 
-// activate has the cluster use this node's cluster.conf.
-func (w *Worker) activate(ctx context.Context) error {
-	if !w.Embedded {
-		return w.Own(ctx, "cman_tool", "version", "-r", "-S")
+// activate has the cluster use doc, which is this node's cluster.conf. It succeeds if that is so already.
+func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document) error {
+	if w.Embedded {
+		reload := func(daemon string) error { return w.Node.Daemon(daemon).Do(ctx, "POST", "/v1/reload", nil, nil) }
+		return cmp.Or(reload("fenced"), reload("rgmanager"))
 	}
-	return cmp.Or(w.Node.Daemon("fenced").Do(ctx, "POST", "/v1/reload", nil, nil), w.Node.Daemon("rgmanager").Do(ctx, "POST", "/v1/reload", nil, nil))
+	err := w.Own(ctx, "cman_tool", "version", "-r", "-S")
+	if err != nil && strings.HasSuffix(err.Error(), confchange.NotNewer) && w.runs(doc) {
+		return nil
+	}
+	return err
 }
 
-// runs reports whether the daemons of this node use that version of cluster.conf.
-func (w *Worker) runs(version int) bool {
+// runs reports whether doc is the running configuration of this node.
+func (w *Worker) runs(doc *xmldoc.Document) bool {
 	text, err := w.Env.FS.ReadFile(clusterconf.RunningPath)
 	if err != nil {
 		return false
 	}
-	doc, err := clusterconf.Parse(clusterconf.RunningPath, text)
-	return err == nil && clusterconf.Decode(doc).Version == version
+	running, err := clusterconf.Parse(clusterconf.RunningPath, text)
+	return err == nil && confchange.Same(running, doc)
 }
 
 func (w *Worker) clusterStatus(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {

@@ -1,0 +1,16 @@
+//go:build !linux
+
+package confcheck
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// Plan returns an empty plan: a cluster runs only on Linux.
+func Plan(context.Context, platform.Env, *xmldoc.Document) (confchange.Plan, error) {
+	return confchange.Plan{}, nil
+}

@@ -1,0 +1,147 @@
+//go:build linux
+
+// This file looks at the live cluster for package confchange; see docs/adr/0062.
+
+package daemon
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/applets/internal/engine"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+const (
+	// NextPath holds the file that this node has checked, while an activation is under way.
+	NextPath = RunDir + "/cluster.conf.next"
+	// RefreshPath makes a daemon look for a new running configuration. The answer is its version.
+	RefreshPath = "/v1/refresh"
+
+	// liveLimit bounds each question about the live cluster. Our choice: luci waits 10 s for all.
+	liveLimit = 8 * time.Second
+	// dlmPath exists while dlm_controld runs.
+	dlmPath = "/run/dlm_controld/dlm_controld.pid"
+)
+
+// Live returns what confchange.Compare needs to know about the cluster. It has no members if
+// none runs on this node.
+func Live(ctx context.Context, env platform.Env, old, next *clusterconf.Config) (live confchange.Cluster, err error) {
+	config := corosync.Config{Limit: liveLimit}
+	s, err := engine.Ask(ctx, liveLimit, func(ctx context.Context) (cluster.Engine, error) { return Observe(ctx, env, old, config) })
+	if errors.Is(err, cluster.ErrNotRunning) {
+		return live, nil
+	}
+	if err != nil {
+		return live, fmt.Errorf("ask for the members of the cluster: %w", err)
+	}
+	m, err := Match(ctx, env, next, config)
+	if err != nil {
+		return live, err
+	}
+	_, noDLM := env.FS.Stat(dlmPath)
+	live = confchange.Cluster{Quorate: s.Quorate, Needed: s.Needed, Disk: s.DeviceVotes > 0, Corosync: m.Differences,
+		KeyChanges: keyChanges(env, old, next), DLM: noDLM == nil, Alone: !OnCorosync(env), Systemd: systemd.Running()}
+	for _, n := range s.Nodes {
+		if n.State == cluster.NodeMember {
+			live.Members = append(live.Members, int(n.ID))
+		}
+	}
+	if slices.ContainsFunc(old.Nodes, func(n clusterconf.Node) bool { return next.Node(n.Name) == nil }) {
+		live.Unfenced, err = unfenced(ctx, env, live.Members)
+	}
+	return live, err
+}
+
+// keyChanges reports whether corosync would encrypt in another way with next.
+func keyChanges(env platform.Env, old, next *clusterconf.Config) bool {
+	key := func(conf *clusterconf.Config) []byte {
+		name, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+		text, _ := env.FS.ReadFile(name) // without one, the cluster's name is the key
+		return text
+	}
+	if confload.Crypto(env).Plain() {
+		return next.Totem.SecAuth && key(next) != nil
+	}
+	return !next.Totem.SecAuth || !bytes.Equal(key(old), key(next))
+}
+
+// unfenced returns the victims of fenced, and the absent nodes that still own a service.
+func unfenced(ctx context.Context, env platform.Env, members []int) (ids []int, err error) {
+	var domain fencing.Info
+	var status rgmctl.Status
+	_, noDomain := Ask(ctx, env, "fenced", "GET", "/v1/domain", &domain)
+	_, noStatus := Ask(ctx, env, "rgmanager", "GET", "/v1/status", &status)
+	for _, id := range domain.Victims {
+		ids = append(ids, int(id))
+	}
+	for _, s := range status.Services {
+		if s.State.Running() && !slices.Contains(members, int(s.Owner)) {
+			ids = append(ids, int(s.Owner))
+		}
+	}
+	if err := errors.Join(noDomain, noStatus); err != nil {
+		return nil, fmt.Errorf("find out whether all nodes that have failed are fenced: %w", err)
+	}
+	return ids, nil
+}
+
+// Ask calls a daemon of this node. It is not an error if that does not run.
+func Ask(ctx context.Context, env platform.Env, name, method, path string, out any) (runs bool, err error) {
+	c := Client(env, name)
+	c.Limit = liveLimit
+	err = c.Do(ctx, method, path, nil, out)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
+		return false, nil
+	}
+	return true, err
+}
+
+// checkReload returns why this daemon must not take next by itself, or nil.
+func (d *Daemon) checkReload(old, next *clusterconf.Config) error {
+	if old == nil {
+		return CheckIdentity(context.Background(), d.Env, next, corosync.Config{})
+	}
+	live, err := Live(context.Background(), d.Env, old, next)
+	if err != nil {
+		return err
+	}
+	live.Alone = true
+	if err := confchange.Compare(old, next, live).Err(); err != nil {
+		return fmt.Errorf("%s is refused: %w", File(d.Env), err)
+	}
+	return nil
+}
+
+// serveRefresh answers when the loop has heard of the configuration.
+func (d *Daemon) serveRefresh(r *http.Request) (any, error) {
+	d.Refresh()
+	conf := d.Conf()
+	if conf == nil {
+		return 0, nil
+	}
+	return conf.Version, d.Loop.Do(r.Context(), func() {})
+}
+
+// TakeNext gives this daemon the file of an activation that is under way, before the others get it.
+func (d *Daemon) TakeNext() {
+	if next, err := ReadConfig(d.Env, NextPath, Running); err == nil && next.Version > d.Conf().Version {
+		_ = d.take(next, false) // writes nothing, so it cannot fail
+	}
+}
