@@ -65,7 +65,11 @@ func TestHosts(t *testing.T) {
 
 	// A cluster that runs uses a new version only when it is activated.
 	expect("Started "+a, 0, "", "-h", a, "--startall")
-	first.Run("haobox", "status", "--wait-for", "good")
+	nodetest.Eventually(t, func() string { return "the daemons of both nodes" }, func() bool {
+		page, _ := first.Command(t.Context(), "haobox", "status").Output() // It fails, because there is no fencing.
+		return strings.Contains(string(page), "2 of 2 nodes online") && strings.Count(string(page), "\n! ") == 2 &&
+			strings.Count(string(page), "\n! there is no fencing") == 2
+	})
 	expect("", 0, "", "-h", a, "--incversion", "--sync")
 	uses(4)
 	expect("", 0, "", "-h", a, "--sync", "--activate")
