@@ -64,11 +64,11 @@ func TestWorker_OwnView(t *testing.T) {
 	if do("start_service", ricci.String("servicename", "db")); !n.Runs("db") {
 		t.Error("db was not started")
 	}
-	// rgmanager would stop the services, too, but would not disable them.
 	do("stop_node", ricci.Bool("cluster_shutdown", true))
-	for _, service := range []string{"web", "db"} {
-		if log := n.Read("/rgmanager.err"); n.Runs(service) || !strings.Contains(log, "service:"+service+" is disabled") {
-			t.Errorf("%s was not disabled:\n%s", service, log)
-		}
+	if log := n.Read("/rgmanager.err"); n.Runs("web") || n.Runs("db") || !strings.Contains(log, "Resource Groups Locked") {
+		t.Errorf("the services were not locked and stopped:\n%s", log)
 	}
+	// A stop of the cluster is no decision about its services.
+	do("start_node")
+	n.Run("haobox", "status", "--wait-for", "web=started")
 }

@@ -321,17 +321,10 @@ func (w *Worker) stopSample(ctx context.Context) error {
 
 func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	if all, _ := in.Bool("cluster_shutdown"); all {
-		status, err := w.View(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("stop the services of the cluster: %w", err)
-		}
-		for _, s := range status.ChildrenNamed("service") {
-			if s.Get("running") == "true" {
-				if err := w.Own(ctx, "clusvcadm", "-d", s.Get("name")); err != nil {
-					return nil, err
-				}
-			}
-		}
+		// The lock keeps services from moving to the nodes that stop last, and ends with the cluster.
+		// The original disables them, which here would outlast the next start (docs/adr/0058).
+		// It fails if this node is already without quorum or rgmanager, and nothing moves here then.
+		_ = w.Own(ctx, "clusvcadm", "-l")
 	}
 	if err := w.systemctl(ctx, "stop", target); err != nil {
 		return nil, err
