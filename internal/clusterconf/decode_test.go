@@ -46,9 +46,10 @@ func TestDecode_Defaults(t *testing.T) {
 		Totem: Totem{Token: 10 * time.Second, Join: 60 * time.Millisecond, Consensus: 2 * time.Second, RRPMode: "none", SecAuth: true},
 		Quorumd: &Quorumd{Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 2, MasterWait: 3, Votes: 1, VotesAuto: true, Label: "q",
 			Scheduler: "rr", Priority: 1, Reboot: true, AllowKill: true, UseUptime: true, MasterWins: true, WatchdogTimeout: 15 * time.Second},
-		FenceDaemon: FenceDaemon{PostJoinDelay: 6 * time.Second, OverrideTime: 3 * time.Second, OverridePath: DefaultOverridePath, CheckDelay: 5 * time.Second, Race: "none", Events: true, Prove: true},
-		DLM:         DLM{Protocol: "detect", EnableFencing: true, EnablePlock: true, PlockOwnership: true},
-		RM:          RM{StatusPollInterval: 10 * time.Second},
+		FenceDaemon: FenceDaemon{PostJoinDelay: 6 * time.Second, OverrideTime: 3 * time.Second, OverridePath: DefaultOverridePath,
+			CheckDelay: 5 * time.Second, Race: "none", Events: true, Prove: true},
+		DLM: DLM{Protocol: "detect", EnableFencing: true, EnablePlock: true, PlockOwnership: true},
+		RM:  RM{StatusPollInterval: 10 * time.Second},
 	}
 	if diff := cmp.Diff(want, c, cmpopts.IgnoreUnexported(Config{})); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)

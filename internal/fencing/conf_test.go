@@ -86,7 +86,8 @@ func TestWords(t *testing.T) {
 	if _, ok := ParseRace("both"); ok {
 		t.Error("both is a policy")
 	}
-	for c, want := range map[Code]string{0: "error unknown", CodeSuccess: "success", CodeConfigDevice: "error config device", CodeStatusError: "status error", 16: "error unknown"} {
+	for c, want := range map[Code]string{0: "error unknown", CodeSuccess: "success", CodeConfigDevice: "error config device",
+		CodeStatusError: "status error", 16: "error unknown"} {
 		if got := c.String(); got != want {
 			t.Errorf("code %d is %q, want %q", c, got, want)
 		}

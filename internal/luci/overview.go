@@ -223,7 +223,8 @@ func (r *request) overviewPage() error {
 	for _, row := range paginate(r, p, r.rowsToShow(m, moves)) {
 		rows = append(rows, r.matrixRow(m, row, moves[row.Name]))
 	}
-	p.Data = map[string]any{"Tiles": r.state.tiles(), "Problems": r.state.Worst(8), "Plan": plan, "Columns": columns, "Rows": rows, "Timeline": r.url("timeline")}
+	p.Data = map[string]any{"Tiles": r.state.tiles(), "Problems": r.state.Worst(8), "Plan": plan,
+		"Columns": columns, "Rows": rows, "Timeline": r.url("timeline")}
 	return r.show(p)
 }
 
@@ -293,7 +294,8 @@ func (s *snapshot) doubts(event string) (out []notice) {
 		out = append(out, notice{bad, "Whatever this plan says, the cluster cannot lose " + name + ": " + why + "."})
 	}
 	if left := s.status.Votes - n.Votes; verb == "leave" && left < s.status.Quorum {
-		out = append(out, notice{bad, fmt.Sprintf("That leaves %s, and the quorum needs %d. Without a quorum all services stop, whatever this plan says.", count(left, "vote"), s.status.Quorum)})
+		const format = "That leaves %s, and the quorum needs %d. Without a quorum all services stop, whatever this plan says."
+		out = append(out, notice{bad, fmt.Sprintf(format, count(left, "vote"), s.status.Quorum)})
 	}
 	return out
 }

@@ -62,7 +62,8 @@ func TestLosses(t *testing.T) {
 	}{
 		{"two_node", func(*Facts) {}, 2, both},
 		{"without two_node", func(f *Facts) { f.Status.Quorum = 2 }, 0, "only 1 of the 2 votes"},
-		{"one has more votes", func(f *Facts) { f.Status.Quorum, f.Status.Nodes[0].Votes = 2, 2 }, 1, "Can lose CNODE2. Cannot lose CNODE1:"},
+		{"one has more votes", func(f *Facts) { f.Status.Quorum, f.Status.Nodes[0].Votes = 2, 2 },
+			1, "Can lose CNODE2. Cannot lose CNODE1:"},
 		{"a disk that votes", disk(&Disk{Vote: true, Visible: []uint32{1, 2}}), 2, both},
 		{"a disk that would vote", disk(&Disk{NextInLine: true, Visible: []uint32{2}}), 2, both},
 		{"a disk that the other lacks", disk(&Disk{Vote: true, Visible: []uint32{1}}), 1, "Cannot lose CNODE1: " + noDisk},
@@ -103,7 +104,8 @@ func TestWaits(t *testing.T) {
 		kind   Kind
 		remedy string
 	}{
-		{rgm.ForOwner, "CNODE2", func(f *Facts) { f.Nodes[1].State = fencing.StateVictim }, Bad, KindWaitFencing, "fence_ack_manual CNODE2"},
+		{rgm.ForOwner, "CNODE2", func(f *Facts) { f.Nodes[1].State = fencing.StateVictim },
+			Bad, KindWaitFencing, "fence_ack_manual CNODE2"},
 		{rgm.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, Bad, KindWaitNode, `cluster.target" on CNODE2`},
 		{rgm.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode, "fence_node CNODE2"},
 		{rgm.ForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode, "haobox idle CNODE2"},
