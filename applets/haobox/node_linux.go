@@ -30,7 +30,7 @@ func (t tool) runAgents(ctx context.Context) error { return daemon.ServeUnconfin
 func (t tool) facts(ctx context.Context, rivals bool) (overview.Facts, error) {
 	f, err := daemon.Facts(ctx, t.env, daemonLimit)
 	if err == nil && rivals && f.RGManager == nil {
-		f.Rivals = daemon.AskRivals(ctx, t.env, true)
+		f.Rivals, f.Surveyed = daemon.AskRivals(ctx, t.env, true), true
 	}
 	return f, err
 }

@@ -127,7 +127,8 @@ func (m *machine) join(e cluster.Engine) error {
 	if err := m.Start(kept); err != nil {
 		return err
 	}
-	m.d.OnReload(func(*clusterconf.Config) { m.Reload() })
+	m.d.OnReload(func(*clusterconf.Config) { m.Reload(); m.lookAgain() })
+	m.lookAgain()
 	go m.listen()
 	go m.watchHealth()
 	m.refresh()

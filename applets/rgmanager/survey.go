@@ -21,6 +21,10 @@ const (
 	answersLimit = 4 * time.Second
 	// lookLimit bounds the look at this machine. Our choice: that of an agent's question to systemd.
 	lookLimit = 10 * time.Second
+	// lookEvery is the pause after a look, and lookSoon that after one that has found something.
+	// Our choice: a look asks systemd about every unit, and a passing finding must not cause an alert.
+	lookEvery = time.Minute
+	lookSoon  = 10 * time.Second
 )
 
 // surveys are the questions for rivals (package rivals) that are under way. They belong to the loop.
@@ -29,7 +33,9 @@ type surveys struct {
 	asked map[uint64]chan rgm.Survey // this node's questions
 	// waiting are the questions that the next look answers. One look runs at a time.
 	waiting []rgm.Survey
-	looking bool
+	// due asks for a look without a question, and stopTimer cancels the next such look. It may be nil.
+	due, looking bool
+	stopTimer    func()
 }
 
 // rivals asks all nodes, and returns what each one has found.
@@ -55,7 +61,8 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 	defer m.d.Loop.Post(func() { delete(m.surveys.asked, id) })
 	for _, n := range nodes {
 		text := fmt.Sprintf("%s did not say within %v whether anything starts resources outside the cluster", m.nodeName(n), answersLimit)
-		out = append(out, rgmctl.Rivals{Local: n == m.Self().Node, Findings: []rgm.Finding{{Verdict: rgm.FoundUnknown, Text: text}}})
+		silent := rgm.Finding{Verdict: rgm.FoundUnknown, Text: text, Node: m.nodeName(n)}
+		out = append(out, rgmctl.Rivals{Local: n == m.Self().Node, Findings: []rgm.Finding{silent}})
 	}
 	over, stop := m.d.Env.Clock.After(answersLimit)
 	defer stop()
@@ -63,7 +70,10 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 		select {
 		case a := <-answers:
 			if i := slices.Index(nodes, a.From); i >= 0 {
-				out[i].Findings, left = a.Findings, left-1
+				out[i].Findings, left = slices.Clone(a.Findings), left-1
+				for k := range a.Findings {
+					out[i].Findings[k].Node = m.nodeName(a.From)
+				}
 			}
 		case <-over:
 			return out, nil
@@ -87,13 +97,22 @@ func (m *machine) surveyed(s rgm.Survey) {
 	}
 }
 
-// look examines this machine for the questions that wait.
+// lookAgain examines this machine without a question, so that luci, the metrics and the alerts know of rivals.
+func (m *machine) lookAgain() {
+	m.surveys.due = true
+	m.look()
+}
+
+// look examines this machine for the questions that wait, and for the node's report.
 func (m *machine) look() {
-	if m.surveys.looking || len(m.surveys.waiting) == 0 {
+	if m.surveys.looking || len(m.surveys.waiting) == 0 && !m.surveys.due {
 		return
 	}
 	questions := m.surveys.waiting
-	m.surveys.waiting, m.surveys.looking = nil, true
+	m.surveys.waiting, m.surveys.due, m.surveys.looking = nil, false, true
+	if m.surveys.stopTimer != nil {
+		m.surveys.stopTimer()
+	}
 	var claims []rivals.Claim
 	if m.Set() != nil {
 		claims = rivals.Claims(m.Set(), m.Name())
@@ -102,13 +121,23 @@ func (m *machine) look() {
 	go func() {
 		ctx, cancel := context.WithTimeout(m.ctx, lookLimit)
 		defer cancel()
-		found := node.Look(ctx, claims)
+		var found []rgm.Finding
+		if len(claims) > 0 {
+			found = node.Look(ctx, claims)
+		}
+		if err := daemon.NoteRivals(m.d.Env.FS, found); err != nil {
+			m.d.Debugf("note what starts resources outside the cluster: %v", err)
+		}
 		m.d.Loop.Post(func() {
 			for _, q := range questions {
 				q.From, q.Findings = m.Self().Node, found
 				m.Step(q)
 			}
-			m.surveys.looking = false
+			pause := lookEvery
+			if len(found) > 0 {
+				pause = lookSoon
+			}
+			m.surveys.looking, m.surveys.stopTimer = false, m.d.Loop.After(pause, m.lookAgain)
 			m.look()
 		})
 	}()

@@ -29,6 +29,8 @@ func daemons(f *Facts, r *report) string {
 		switch x.Kind {
 		case overview.KindConfigNotInForce, overview.KindAlertMissing, overview.KindProgramReplaced:
 			return x.Object == self
+		case overview.KindRival:
+			return true
 		case overview.KindNoSecretKey:
 			return !f.Options.HaveKey
 		case overview.KindSSIMemberAway:

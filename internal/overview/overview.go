@@ -36,7 +36,9 @@ type Facts struct {
 	// Proofs is fenced's word on the fencing of each node. It is empty if fenced does not say.
 	Proofs []fencing.Standing
 	// Rivals is what the nodes found that starts resources outside the cluster.
-	Rivals []rgm.Finding
+	// Surveyed says that they were asked just now, so that their older reports on it do not count.
+	Rivals   []rgm.Finding
+	Surveyed bool
 	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
 	Reports []Report
 }
@@ -274,7 +276,7 @@ func (p *Page) rivals(all []rgm.Finding) {
 		if x.Verdict == rgm.FoundUnknown {
 			level = Busy // a node that really hangs is soon reported as offline
 		}
-		p.say(level, KindRival, "", x.Text, x.Fix)
+		p.say(level, KindRival, x.Node, x.Text, x.Fix)
 	}
 }
 

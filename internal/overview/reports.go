@@ -70,7 +70,9 @@ func (p *Page) reports(f Facts) {
 		return
 	}
 	for _, x := range slices.Concat(CompareConfigs(f.Reports), Reported(f.Reports)) {
-		p.add(x)
+		if x.Kind != KindRival || !f.Surveyed {
+			p.add(x)
+		}
 	}
 	for _, n := range f.Status.Nodes {
 		if n.Online && !n.QDisk && !slices.ContainsFunc(f.Reports, func(r Report) bool { return uint32(r.ID) == n.ID }) {

@@ -34,6 +34,10 @@ func TestReports(t *testing.T) {
 		{"a problem of two", func(_ *Facts, r []Report) {
 			r[0].Problems, r[1].Problems = []Problem{{Level: Busy, Kind: "new"}}, []Problem{{Level: Bad, Kind: "new", Text: "worse"}}
 		}, `2 new : worse`},
+		{"a rival", func(_ *Facts, r []Report) { r[1].Problems = []Problem{{Level: Bad, Kind: KindRival, Object: "b"}} }, `2 rival b: `},
+		{"a rival that a survey no longer finds", func(f *Facts, r []Report) {
+			f.Surveyed, r[1].Problems = true, []Problem{{Level: Bad, Kind: KindRival, Object: "b"}}
+		}, ``},
 		{"the link of one node", func(_ *Facts, r []Report) {
 			r[0].Links, r[1].Links, r[2].Links = dead(true, "c"), dead(false, "c"), dead(false, "a", "b")
 		}, `2 link-down link 1: link 1 of corosync is down on c,.*`},

@@ -33,6 +33,8 @@ type Finding struct {
 	Text    string  `json:"text"`
 	// Fix says what to do, or is "".
 	Fix string `json:"fix,omitempty"`
+	// Node is the name of the node. It is not in the message: the node that has asked fills it in.
+	Node string `json:"node,omitempty"`
 }
 
 // Survey is a question to all members, or an answer. As an Event it is sent. It then
@@ -101,7 +103,7 @@ func (m Survey) encode(s stamp) []byte {
 func decodeSurvey(r *reader) (m Survey, err error) {
 	m = Survey{Asker: r.member(), ID: r.U64(), From: r.Node()}
 	for range r.Count(maxFindings, 6) {
-		m.Findings = append(m.Findings, Finding{Verdict(r.Text()), r.Text(), r.Text()})
+		m.Findings = append(m.Findings, Finding{Verdict: Verdict(r.Text()), Text: r.Text(), Fix: r.Text()})
 	}
 	return m, r.End()
 }

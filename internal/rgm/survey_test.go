@@ -17,7 +17,7 @@ func TestSurvey(t *testing.T) {
 	before := r.proc(3).st.snapshot()
 	question := Survey{Asker: r.proc(1).self, ID: 7}
 	own, other := question, question
-	own.From, other.From, other.Findings = 1, 2, []Finding{{FoundProblem, "it runs", "stop it"}}
+	own.From, other.From, other.Findings = 1, 2, []Finding{{Verdict: FoundProblem, Text: "it runs", Fix: "stop it"}}
 	r.tell(1, question)
 	r.tell(1, own)
 	r.tell(2, other)

@@ -30,7 +30,7 @@ func messages(t testing.TB) [][]byte {
 		doneMsg{"service:web", 3, true, 150, ""}.encode(cmdDone, at(1006)), doneMsg{"service:web", 3, false, 0, "why"}.encode(cmdFail, at(1006)),
 		requestMsg{5, Request{Relocate, "service:web", 2, true, false, 0}}.encode(at(1007)), newWriter(cmdLeaving, at(1008)).Bytes(), newWriter(cmdRetry, at(1009)).Bytes(), pingMsg(at(1010), 3),
 		heirMsg{{opAppoint, "service:web", 2}, {opClaim, "service:web", 0}}.encode(at(1011)),
-		Survey{m, 6, 2, []Finding{{FoundWarning, "a", "b"}}}.encode(at(1012)),
+		Survey{m, 6, 2, []Finding{{Verdict: FoundWarning, Text: "a", Fix: "b"}}}.encode(at(1012)),
 		beatMsg{5, []echo{{2, 6}}}.encode(at(1013)), farewellMsg{"service:gone"}.encode(at(1014)),
 	}
 }
@@ -335,7 +335,8 @@ func wireOf(version uint8) string {
 		fmt.Fprintf(&out, "message %d: %x\n", cmdFarewell, farewellMsg{"a", "b"}.encode(at(95)))
 	}
 	if version >= surveyVersion {
-		fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, Survey{one, 88, 89, []Finding{{FoundProblem, "t", "f"}, {}}}.encode(at(90)))
+		found := []Finding{{Verdict: FoundProblem, Text: "t", Fix: "f"}, {}}
+		fmt.Fprintf(&out, "message %d: %x\n", cmdSurvey, Survey{one, 88, 89, found}.encode(at(90)))
 	}
 	s := newState()
 	s.version = version

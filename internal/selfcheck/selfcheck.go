@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/smapi"
 )
 
@@ -143,6 +144,15 @@ func AlertsFailed(node string, all []Failure) []overview.Problem {
 		texts = append(texts, fmt.Sprintf("the last attempt of %s to send alert %s failed: %s", node, f.Name, f.Error))
 	}
 	return each(overview.KindAlertUndelivered, node, texts, `repair the receiver, then run "haobox test-alert" on `+node)
+}
+
+// Rivals takes what starts resources outside the cluster. The remedy is that of the first.
+func Rivals(node string, all []rgm.Finding) []overview.Problem {
+	texts, remedy := []string(nil), ""
+	for _, x := range all {
+		texts, remedy = append(texts, x.Text), cmp.Or(remedy, x.Fix)
+	}
+	return each(overview.KindRival, node, texts, remedy)
 }
 
 func each(kind overview.Kind, node string, texts []string, remedy string) []overview.Problem {

@@ -111,7 +111,8 @@ func (in *inspector) inspect(ctx context.Context, conf *clusterconf.Config) over
 		return selfcheck.Replaced(node, askReplaced(ctx, in.env)), nil
 	})
 	r := overview.Report{Node: node, Version: conf.Version, Sum: in.sum}
-	r.Problems = slices.Concat(in.file, old, in.checkDisk(ctx), in.checkAlerts(), selfcheck.Devices(node, in.devices()))
+	r.Problems = slices.Concat(in.file, old, in.checkDisk(ctx), in.checkAlerts(), selfcheck.Devices(node, in.devices()),
+		selfcheck.Rivals(node, notedRivals(files)))
 	if OnCorosync(in.env) {
 		seen := [...]any{conf, stampOf(files, corosyncconf.Path)}
 		found := in.corosync.problems(now, seen, func() ([]overview.Problem, error) { return in.checkCorosync(ctx) })

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io/fs"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/ctl"
@@ -30,6 +31,29 @@ func Rivals(env platform.Env, name string) rivals.Node {
 		}
 		return kept, err
 	}}
+}
+
+// rivalsFile has what rgmanager's last look has found on this node, for the node's report. It is missing if that was nothing.
+const rivalsFile = RunDir + "/rgmanager.rivals"
+
+// NoteRivals puts the result of a look into the node's report. What could not be found out is left out.
+func NoteRivals(files platform.FS, found []rgm.Finding) error {
+	found = slices.DeleteFunc(slices.Clone(found), func(x rgm.Finding) bool { return x.Verdict == rgm.FoundUnknown })
+	switch {
+	case slices.Equal(found, notedRivals(files)):
+		return nil
+	case len(found) == 0:
+		return files.Remove(rivalsFile)
+	}
+	text, _ := json.Marshal(found) // only strings
+	return files.WriteFile(rivalsFile, text, 0o600)
+}
+
+func notedRivals(files platform.FS) (found []rgm.Finding) {
+	if text, err := files.ReadFile(rivalsFile); err != nil || json.Unmarshal(text, &found) != nil {
+		return nil
+	}
+	return found
 }
 
 // rivalsLimit bounds the question to rgmanager, which waits 4 s for the other nodes. Our choice.
