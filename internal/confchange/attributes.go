@@ -65,7 +65,7 @@ var rules = []rule{
 
 	{"fencedevices", all, atOnce},
 	{"fence_daemon", "post_join_delay post_fail_delay override_time clean_start fence_events", atOnce},
-	{"fence_daemon", "fence_race fence_race_delay retry_max", atOnce},
+	{"fence_daemon", "fence_proof fence_race fence_race_delay retry_max", atOnce},
 	{"fence_daemon", "override_path", atStart},
 	{"fence_daemon", "skip_undefined", never},
 
