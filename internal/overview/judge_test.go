@@ -54,6 +54,11 @@ func TestLosses(t *testing.T) {
 			f.Status.Nodes = append(f.Status.Nodes, rgmctl.Node{Name: "disk", QDisk: true, Online: true, Votes: 1})
 		}
 	}
+	away := func(l Level) func(*Facts) {
+		return func(f *Facts) {
+			f.Reports = []Report{{Problems: []Problem{{Level: l, Kind: KindSSIMemberAway, Object: "z"}}}}
+		}
+	}
 	for _, tc := range []struct {
 		name   string
 		change func(*Facts)
@@ -83,6 +88,8 @@ func TestLosses(t *testing.T) {
 		{"a logoff", func(f *Facts) { f.Nodes[1].OffAt = 1 }, 0, "CNODE2 has just failed"},
 		{"no proof", func(f *Facts) { f.Proofs[1].Proof = nil }, 1, "Cannot lose CNODE2: fencing is not proven."},
 		{"a changed device", func(f *Facts) { f.Proofs[0].Changed = true }, 1, "Cannot lose CNODE1: fencing is not proven."},
+		{"an SSI member is shut down", away(Busy), 2, both},
+		{"an SSI member has crashed", away(Bad), 0, "fence device z may fail"},
 		{"a service is tied", func(f *Facts) { f.Status.Nodes[0].Strands = "web is frozen" }, 1, "Cannot lose CNODE1: web is frozen."},
 	} {
 		f := well()

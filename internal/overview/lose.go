@@ -51,6 +51,11 @@ func (p *Page) cannotLoseAny(f Facts) string {
 	case st.Locked:
 		return "services are locked"
 	}
+	for _, x := range p.Problems {
+		if x.Kind == KindSSIMemberAway && x.Level == Bad { // the last proof does not know of that yet
+			return "fence device " + x.Object + " may fail without a member of its SSI cluster"
+		}
+	}
 	for _, n := range f.Nodes {
 		if n.State == fencing.StateVictim {
 			return n.Name + " is not fenced yet"
