@@ -110,7 +110,7 @@ func (t tool) waitFor(c *cli.Context) error {
 			return applet.Exitf(cmdline.ExitUsage, "haobox status: '%s' is not a state of this cluster, its nodes or its services; --help lists them", want)
 		case !t.env.Clock.Now().Before(end):
 			why := ""
-			if len(p.Problems) > 0 {
+			if p.Level != overview.Good && len(p.Problems) > 0 { // advice is not the reason
 				why = ": " + p.Problems[0].Text
 			}
 			return cmdline.Fail("haobox status: the cluster is not %s after %v%s", want, limit, why)
