@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/nodetest"
 )
 
@@ -78,7 +79,10 @@ func TestActions(t *testing.T) {
 
 	// A service that cannot be stopped has failed. A start needs a second look.
 	nodes[1].Jam("web")
-	b.click("web", "Restart", "Restart").awaits("Failed while restarting web", "Start on n1", "script:web")
+	b.click("web", "Restart", "Restart")
+	// The task can end while luci still has "stopping" from a node, and that offers a start as well.
+	c.settle("c", func(s *conga.Status) bool { return len(s.Services) == 1 && s.Services[0].State == "failed" })
+	b.awaits("Failed while restarting web", "Start on n1", "script:web")
 	b.click("Start on n1").sees("can destroy data")
 	if nodes[0].Runs("web") {
 		t.Error("the failed service was started on a second node")

@@ -97,7 +97,7 @@ func TestNoNodeAnswers(t *testing.T) {
 	if first := textOf(tags(b.doc, "h2")[0]); first != "c" {
 		t.Errorf("the first cluster is %s, not the worst", first)
 	}
-	b.open("/?q=OTHER").sees("Healthy", "!No node answers")
+	b.open("/?q=OTHER").awaits("Healthy", "!No node answers")
 	b.click("c").sees("Status unknown", "!Running").crawl()
 	b.editWeb(restarts, "3").click("Submit", "Review and Apply", "Apply").sees("cannot contact any node", "Your changes are kept")
 }
