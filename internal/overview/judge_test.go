@@ -101,6 +101,19 @@ func TestLosses(t *testing.T) {
 	}
 }
 
+// A quorum disk without votes is a fault, unless this node is just adding it.
+func TestDisk_BeingAdded(t *testing.T) {
+	t.Parallel()
+	for node, want := range map[string]Level{"CNODE1": Busy, "CNODE2": Bad} {
+		f := well()
+		f.Status.Nodes = append(f.Status.Nodes, rgmctl.Node{Name: "disk", QDisk: true})
+		f.Reports = []Report{{Problems: []Problem{{Level: Busy, Kind: KindConfigActivating, Object: node}}}}
+		if p := Judge(f); p.Level != want {
+			t.Errorf("while %s activates a file:\n%s", node, p.Text(View{Now: now}))
+		}
+	}
+}
+
 func TestWaits(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

@@ -292,7 +292,8 @@ func (p *Page) nodes(f Facts) {
 	}
 	for _, n := range st.Nodes {
 		if n.QDisk {
-			if !n.Online || f.Disk != nil && !f.Disk.works() {
+			// A disk that is being added gets its votes in the last step.
+			if (!n.Online || f.Disk != nil && !f.Disk.works()) && (n.Votes > 0 || !f.activating()) {
 				p.say(Bad, KindDiskNotVoting, f.localName(), "the quorum device "+n.Name+" does not vote on "+f.localName(),
 					`"haobox qdisk show `+n.Name+`" tells more`)
 			}

@@ -14,6 +14,7 @@ import (
 // The kinds of problems that come from the nodes' reports (docs/adr/0064).
 const (
 	KindConfigNotInForce Kind = "config-not-in-force"
+	KindConfigActivating Kind = "config-activating"
 	KindConfigsDiffer    Kind = "configs-differ"
 	KindCorosyncDiffers  Kind = "corosync-differs"
 	KindQdiskdNotInForce Kind = "qdiskd-not-in-force"
@@ -81,6 +82,12 @@ func (p *Page) reports(f Facts) {
 				Remedy: fmt.Sprintf("if that lasts, update %s and run \"systemctl restart haobox-fenced\" there", n.Name)})
 		}
 	}
+}
+
+// activating reports whether this node is in the middle of a change of the configuration.
+func (f Facts) activating() bool {
+	own := func(x Problem) bool { return x.Kind == KindConfigActivating && x.Object == f.localName() }
+	return slices.ContainsFunc(f.Reports, func(r Report) bool { return slices.ContainsFunc(r.Problems, own) })
 }
 
 // Reported returns the problems that the nodes have found. One that several nodes share comes once.

@@ -53,6 +53,13 @@ func (f File) Check(node string, running *clusterconf.Config) []overview.Problem
 		fmt.Sprintf("the cluster uses version %d of cluster.conf, but %s on %s %s", running.Version, f.Name, node, state), remedy)
 }
 
+// Activating takes the place of File.Check while the node is taken through the steps of a change.
+// A new quorum disk needs up to two token timeouts for those.
+func Activating(node string) []overview.Problem {
+	return []overview.Problem{{Level: overview.Busy, Kind: overview.KindConfigActivating, Object: node,
+		Text: "a new cluster.conf is being activated on " + node}}
+}
+
 // Corosync takes the points in which the running corosync differs from the running cluster.conf.
 func Corosync(node string, differences []string) []overview.Problem {
 	if len(differences) == 0 {

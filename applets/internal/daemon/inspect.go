@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/selfcheck"
@@ -34,6 +35,9 @@ const (
 	// found something. Our choice: at rest they cost less than the daemon's other timers.
 	costlyEvery = time.Minute
 	costlyAgain = 10 * time.Second
+	// activationLimit is how long NextPath shows an activation: a command that is killed leaves
+	// that file behind. Our choice: twice what a step may take.
+	activationLimit = 5 * time.Minute
 )
 
 // stamp tells versions of a file apart. It is zero for a file that is missing.
@@ -101,18 +105,14 @@ func (in *inspector) inspect(ctx context.Context, conf *clusterconf.Config) over
 	if changed {
 		in.conf, in.sum = conf, selfcheck.Sum(conf)
 	}
-	if s := stampOf(files, File(in.env)); changed || s != in.fileStamp {
-		in.fileStamp = s
-		in.file = in.checkFile()
-	}
 	old := in.programs.problems(now, stampOf(host.NewFS(""), program()), func() ([]overview.Problem, error) {
 		ctx, cancel := context.WithTimeout(ctx, inspectLimit)
 		defer cancel()
 		return selfcheck.Replaced(node, askReplaced(ctx, in.env)), nil
 	})
 	r := overview.Report{Node: node, Version: conf.Version, Sum: in.sum}
-	r.Problems = slices.Concat(in.file, old, in.checkDisk(ctx), in.checkAlerts(), selfcheck.Devices(node, in.devices()),
-		selfcheck.Rivals(node, notedRivals(files)))
+	r.Problems = slices.Concat(in.watchFile(now, changed), old, in.checkDisk(ctx), in.checkAlerts(),
+		selfcheck.Devices(node, in.devices()), selfcheck.Rivals(node, notedRivals(files)))
 	if OnCorosync(in.env) {
 		seen := [...]any{conf, stampOf(files, corosyncconf.Path)}
 		found := in.corosync.problems(now, seen, func() ([]overview.Problem, error) { return in.checkCorosync(ctx) })
@@ -121,6 +121,18 @@ func (in *inspector) inspect(ctx context.Context, conf *clusterconf.Config) over
 		r.Links = slices.Clone(in.dead)
 	}
 	return r
+}
+
+// watchFile returns the problems of cluster.conf. changed says that the running configuration is a new one.
+func (in *inspector) watchFile(now time.Time, changed bool) []overview.Problem {
+	if s := stampOf(in.env.FS, File(in.env)); changed || s != in.fileStamp {
+		in.fileStamp = s
+		in.file = in.checkFile()
+	}
+	if len(in.file) > 0 && now.Sub(time.Unix(0, stampOf(in.env.FS, NextPath).modified)).Abs() < activationLimit {
+		return selfcheck.Activating(in.node.Name)
+	}
+	return in.file
 }
 
 func (in *inspector) checkFile() []overview.Problem {
@@ -132,6 +144,9 @@ func (in *inspector) checkFile() []overview.Problem {
 	}
 	if !bytes.Equal(text, in.conf.Doc.Bytes()) {
 		f.Conf, _ = ReadConfig(in.env, f.Name, Valid) // the reason stays here: it may quote a secret
+		if f.Conf != nil && confchange.Same(f.Conf.Doc, in.conf.Doc) {
+			return nil // the tools take other comments and layout with the same version
+		}
 	}
 	return f.Check(in.node.Name, in.conf)
 }

@@ -56,6 +56,36 @@ func TestReports(t *testing.T) {
 	})
 }
 
+// TestWatchFile: neither a comment nor the steps of an activation are a fault.
+func TestWatchFile(t *testing.T) {
+	t.Parallel()
+	env := newEnv(t, 1, "")
+	conf, err := ReadConfig(env.Env, File(env.Env), Valid)
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := inspector{env: env.Env, conf: conf}
+	finds := func(after time.Duration, want overview.Kind) {
+		t.Helper()
+		var got overview.Kind
+		for _, x := range in.watchFile(time.Now().Add(after), true) {
+			got += x.Kind
+		}
+		if got != want {
+			t.Errorf("found %q, want %q", got, want)
+		}
+	}
+	write(t, env, 1, "<!-- a comment -->")
+	finds(0, "")
+	write(t, env, 2, "")
+	finds(0, overview.KindConfigNotInForce)
+	if err := store(env.FS, NextPath, []byte("staged"), true); err != nil {
+		t.Fatal(err)
+	}
+	finds(0, overview.KindConfigActivating)
+	finds(2*activationLimit, overview.KindConfigNotInForce)
+}
+
 // TestReplaced has a /proc of files; the lab case update-leaves-old-daemons has the kernel's.
 func TestReplaced(t *testing.T) {
 	t.Parallel()
