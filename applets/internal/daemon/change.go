@@ -91,15 +91,20 @@ func unfenced(ctx context.Context, env platform.Env, members []int) (ids []int, 
 	for _, id := range domain.Victims {
 		ids = append(ids, int(id))
 	}
-	for _, s := range status.Services {
-		if s.State.Running() && !slices.Contains(members, int(s.Owner)) {
-			ids = append(ids, int(s.Owner))
-		}
-	}
 	if err := errors.Join(noDomain, noStatus); err != nil {
 		return nil, fmt.Errorf("find out whether all nodes that have failed are fenced: %w", err)
 	}
-	return ids, nil
+	return append(ids, absentOwners(status.Services, members)...), nil
+}
+
+// absentOwners does not ask for the state: a service whose owner is gone is shown as recovering (docs/adr/0063).
+func absentOwners(services []rgmctl.Service, members []int) (ids []int) {
+	for _, s := range services {
+		if s.Owner != 0 && !slices.Contains(members, int(s.Owner)) {
+			ids = append(ids, int(s.Owner))
+		}
+	}
+	return ids
 }
 
 // Ask calls a daemon of this node. It is not an error if that does not run.
