@@ -82,8 +82,11 @@ func TestFirstCluster(t *testing.T) {
 	c.Nodes[0].WaitMembers(2)
 	for id := 1; id <= 2; id++ {
 		sh(id, "sed -i 's/config_version=\"1\"/config_version=\"2\"/' /etc/cluster/cluster.conf")
-		sh(id, blocks[2])
 	}
+	if got := sh(1, "! {\n"+blocks[2]+"}"); !strings.Contains(got, "no daemon could be told on cnode2") {
+		t.Errorf("the first node does not name the second:\n%s", got)
+	}
+	sh(2, blocks[2])
 	if got := sh(1, "cman_tool version; cman_tool nodes -F id,type"); !strings.HasPrefix(got, "6.2.0 config 2\n1 M \n2 M \n") {
 		t.Errorf("after the new configuration:\n%s", got)
 	}
