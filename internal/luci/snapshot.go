@@ -95,7 +95,11 @@ func (s *snapshot) summarize(name string) {
 		if !p.Since.IsZero() {
 			since = p.Since.Local().Format(" (since 15:04 MST on 2 January)")
 		}
-		s.problem(levelOf(p.Level), "%s%s", p.Line(), since)
+		l := levelOf(p.Level)
+		if l == good {
+			l = idle // advice must not look like something that works
+		}
+		s.problem(l, "%s%s", p.Line(), since)
 	}
 	s.services = make(map[string]overview.Service, len(s.status.Services))
 	for _, v := range s.status.Services {
