@@ -111,6 +111,7 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 	vote := func(verb fencing.Verb, id cluster.NodeID, event string) {
 		m.d.Loop.Post(func() { m.Vote(fencing.Vote{Verb: verb, Node: id, Voter: "z/VM", Event: event}) })
 	}
+	proveAgain := func() { m.d.Loop.Post(func() { m.Step(fencing.ProveAgain{}) }) }
 	works, advised := false, ""
 	l := zvm.Listener{Agent: dev.agent, Env: m.agents, Options: dev.options, Server: server, Guard: m.guard}
 	l.Alive = func() {
@@ -118,6 +119,9 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 			m.d.Infof("receiving z/VM events from fence device %s", name)
 			dev.state.subscribed(dev.name, dev.addresses[server], nil, "")
 			dev.askMembers()
+		}
+		if advised != "" {
+			proveAgain()
 		}
 		works, advised = true, ""
 		for _, id := range dev.nodes {
@@ -128,6 +132,9 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 		if advice != advised {
 			m.noEvents(name, err, advice)
 			dev.askMembers()
+		}
+		if works {
+			proveAgain()
 		}
 		dev.state.subscribed(dev.name, dev.addresses[server], err, advice)
 		works, advised = false, advice

@@ -154,6 +154,8 @@ func (c *Core) take(ev Event) {
 		c.loginEnded(ev)
 	case Proving:
 		c.beginProof(ev.Node)
+	case ProveAgain:
+		clear(c.proving.tries)
 	case Proof:
 		c.tellProof(ev)
 	case Proofs:

@@ -246,6 +246,11 @@ type Proving struct{ Node cluster.NodeID }
 
 func (Proving) event() {}
 
+// ProveAgain is the event that a fence device was lost or is back, so that its proofs may no longer be true.
+type ProveAgain struct{}
+
+func (ProveAgain) event() {}
+
 func (c *Core) beginProof(id cluster.NodeID) {
 	t := try{c.causeOf(c.configured(id)), c.now, 1}
 	if old := c.proving.tries[id]; old.cause == t.cause {

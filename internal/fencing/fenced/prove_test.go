@@ -125,6 +125,10 @@ func TestProve_When(t *testing.T) {
 	a.Step(fencing.LoginEnded{Login: fencing.Login{Password: "p"}, Verdict: fencing.VerdictRefused})
 	b.knows(t, 2*time.Second, bothProven)
 	b.hasAsked(t, 3) // it may be this device's password
+
+	b.status = method.Ended{Exit: 1}
+	b.Step(fencing.ProveAgain{})
+	a.knows(t, 2*time.Second, "failed by n2, proven by n1")
 }
 
 func TestProve_Failures(t *testing.T) {
