@@ -214,7 +214,7 @@ func (t *clustatCmd) render(st *rgmctl.Status) (out string, code int) {
 
 // problems are the lines of "haobox status". Only a person gets them: scripts parse the rest.
 func (t *clustatCmd) problems(st *rgmctl.Status) string {
-	if t.view.Width == 0 || t.fast || t.view.Member != "" || t.view.Service != "" || !st.GroupMember {
+	if !cmdline.IsTerminal(t.env.Stdout) || t.fast || t.view.Member != "" || t.view.Service != "" || !st.GroupMember {
 		return ""
 	}
 	f, _ := daemon.Facts(t.ctx, t.env, problemsLimit) // the page has what is missing

@@ -256,4 +256,12 @@ func TestTerminal(t *testing.T) {
 	if p := s.String(); p != "the end" {
 		t.Errorf("-Q printed %q", p)
 	}
+
+	// A console has no size.
+	if err := pty.Setsize(master, &pty.Winsize{}); err != nil {
+		t.Fatal(err)
+	}
+	s.resize(pty.Winsize{Cols: 200, Rows: 50})
+	start()
+	s.until(t, "the problems on a console", has("! CNODE3 is offline"))
 }

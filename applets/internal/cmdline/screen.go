@@ -36,6 +36,16 @@ func ScreenSize(w io.Writer) (columns, lines int) {
 	return int(s.Col), int(s.Row)
 }
 
+// IsTerminal reports whether w is a terminal. One without a size counts too, such as a serial line or a guest's console.
+func IsTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	_, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	return err == nil
+}
+
 // fit cuts a text to a terminal, so that nothing wraps or scrolls: it leaves
 // the last line to the cursor and says how many lines are missing.
 func fit(text string, columns, lines int) string {
