@@ -112,7 +112,7 @@ func (c *Core) wait(r *record, l *load) Wait {
 	case !c.hasQuorum():
 		return Wait{ForQuorum, "", "waits for quorum"}
 	case r.Owner != 0 && (c.away(r.Owner) || s.ownerLost(r)):
-		return c.waitForNode(ForOwner, r.Owner)
+		return c.waitForOwner(r)
 	case r.waitsForHeir():
 		return c.waitForHeir(r)
 	case r.Task == noTask && r.Owner == 0:
@@ -124,6 +124,18 @@ func (c *Core) wait(r *record, l *load) Wait {
 		}
 	}
 	return c.waitForAgent(r)
+}
+
+// waitForOwner also names the heir. Only that node knows of its takeover until the cluster has noticed.
+func (c *Core) waitForOwner(r *record) Wait {
+	w := c.waitForNode(ForOwner, r.Owner)
+	switch _, off := c.succession.off[r.Owner]; {
+	case c.takingOver(r.Name) && c.locals[r.Name].started:
+		w.Text += "; its heir " + c.st.nodeName(c.self.Node) + " runs it already"
+	case off && r.Heir != 0 && r.Heir != c.self.Node:
+		w.Text += "; its heir " + c.st.nodeName(r.Heir) + " may run it already"
+	}
+	return w
 }
 
 func (c *Core) waitForNode(why Obstacle, id cluster.NodeID) Wait {

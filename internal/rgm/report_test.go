@@ -13,6 +13,7 @@ import (
 func TestReport_Waits(t *testing.T) {
 	t.Parallel()
 	const only1 = `<service name="web" domain="only1"/>`
+	const early = "recovering n1 [owner n1] waits until the cluster has noticed that n1 is off; its heir n2 "
 	slowStart := func(r *rig) {
 		r.slow["1: start web"] = true
 		r.ask(1, Restart, "web", 0)
@@ -28,6 +29,8 @@ func TestReport_Waits(t *testing.T) {
 		{"its node fails", web, func(r *rig) { r.fail(1) }, 2, "recovering n1 [owner n1] waits until n1 is known to be off"},
 		{"and is fenced", web, func(r *rig) { r.fail(1); r.fence(1) }, 3, "started n2 [ ]"},
 		{"its node is off before the token", web, func(r *rig) { r.logOff(1) }, 3, "recovering n1 [owner n1] waits until the cluster has"},
+		{"its heir has taken over", web, func(r *rig) { r.watch(); r.logOff(1) }, 2, early + "runs it already"},
+		{"which the others cannot know", web, func(r *rig) { r.watch(); r.logOff(1) }, 3, early + "may run it already"},
 		{"its rgmanager dies", web, func(r *rig) { r.quit(1, cluster.Died) }, 2, "started n1 [owner n1] waits until rgmanager on n1"},
 		{"its node loses quorum", web, func(r *rig) { r.fail(2, 3) }, 1, "stopped  [quorum ]"},
 		{"and is slow to stop it", web, func(r *rig) { r.slow["1: stop web"] = true; r.fail(2, 3) }, 1, "stopping n1 [quorum ]"},
