@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/haobox/haobox/internal/rgm"
 )
 
 // Plan is the answer to POST /v1/plan: what would happen, and nothing done.
@@ -47,7 +49,9 @@ func (w *Why) Text(zone *time.Location) string {
 	} else {
 		fmt.Fprintf(&b, "%s is %s", w.Service.Name, w.Service.where())
 	}
-	if !w.Service.Transition.IsZero() {
+	// What a lack of quorum or a lost owner does to a service is no transition: the time is that of the state before.
+	before := w.Service.Wait.For == rgm.ForQuorum && w.Service.State != rgm.Started || w.Service.State == rgm.Recover && w.Service.Owner != 0
+	if !w.Service.Transition.IsZero() && !before {
 		fmt.Fprintf(&b, " since %s", w.Service.Transition.In(zone).Format(time.DateTime))
 	}
 	if w.Service.Restarts == 1 {

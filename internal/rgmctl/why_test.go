@@ -41,6 +41,11 @@ func TestWhy_Text(t *testing.T) {
 	if got := w.Text(time.UTC); !strings.Contains(got, ".\nIts heir is CNODE1, ") {
 		t.Errorf("with an heir: %s", got)
 	}
+	w = Why{Service: Service{Name: "service:x", State: rgm.Stopped, Transition: time.Unix(1270000001, 0)}}
+	w.Service.Wait.For = rgm.ForQuorum
+	if got := w.Text(time.UTC); !strings.HasPrefix(got, "service:x is stopped.\n") {
+		t.Errorf("without quorum: %s", got)
+	}
 	w = Why{Service: Service{Name: "service:x", State: rgm.Stopped}}
 	if diff := cmp.Diff("service:x is stopped.\n\nNo decision about it is left in the history.\n", w.Text(time.UTC)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
