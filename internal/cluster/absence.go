@@ -54,7 +54,7 @@ func (u *Unavailable) Unwrap() error { return u.Err }
 func (u *Unavailable) Error() string {
 	switch u.Why {
 	case NotRunning:
-		return `the cluster engine is not running on this node; start it with "cman_tool join"`
+		return `the cluster engine is not running on this node; run "systemctl start haobox-cluster.target"`
 	case Denied:
 		return "the cluster engine refuses this user; run the command as root, or name the user in uidgid of its configuration"
 	case Silent:
