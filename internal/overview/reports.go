@@ -76,7 +76,9 @@ func (p *Page) reports(f Facts) {
 		}
 	}
 	for _, n := range f.Status.Nodes {
-		if n.Online && !n.QDisk && !slices.ContainsFunc(f.Reports, func(r Report) bool { return uint32(r.ID) == n.ID }) {
+		reported := slices.ContainsFunc(f.Reports, func(r Report) bool { return uint32(r.ID) == n.ID })
+		explained := slices.ContainsFunc(p.Problems, func(x Problem) bool { return x.Kind == KindFencedDown && x.Object == n.Name })
+		if n.Online && !n.QDisk && !reported && !explained {
 			p.add(Problem{Level: Busy, Kind: KindNoReport, Object: n.Name,
 				Text:   n.Name + " has not reported on itself: its fenced is starting, is not running, or is of an older release",
 				Remedy: fmt.Sprintf("if that lasts, update %s and run \"systemctl restart haobox-fenced\" there", n.Name)})

@@ -64,3 +64,12 @@ func TestReports(t *testing.T) {
 		}
 	}
 }
+
+func TestReports_StoppedFencedIsOneProblem(t *testing.T) {
+	t.Parallel()
+	p := Page{Problems: []Problem{{Kind: KindFencedDown, Object: "a"}}}
+	p.reports(Facts{Status: &rgmctl.Status{Nodes: []rgmctl.Node{{ID: 1, Name: "a", Online: true}}}, Reports: []Report{}})
+	if len(p.Problems) != 1 {
+		t.Errorf("got %v", p.Problems)
+	}
+}
