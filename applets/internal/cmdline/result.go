@@ -28,7 +28,15 @@ func UsageError(c *cli.Context, err error, _ bool) error {
 	if c.Command != nil && c.Command.HelpName != "" {
 		help = c.Command.HelpName
 	}
-	return applet.Exitf(ExitUsage, "%s: %v; see '%s --help'", c.App.Name, err, help)
+	text := err.Error()
+	if c.Command != nil {
+		for _, f := range c.Command.Flags {
+			if d, ok := f.(*cli.DurationFlag); ok { // the package flag gives no reason
+				text = strings.Replace(text, " -"+d.Name+": parse error", " -"+d.Name+": write a time as 90s, 30m or 48h", 1)
+			}
+		}
+	}
+	return applet.Exitf(ExitUsage, "%s: %s; see '%s --help'", c.App.Name, text, help)
 }
 
 // Run runs app with the streams of env. It leaves errors and the version to the caller.
