@@ -117,10 +117,14 @@ func showHistory(c *cli.Context, env platform.Env, conf *clusterconf.Config) err
 	case err != nil:
 		fmt.Fprintf(env.Stderr, "fence_history: other nodes may know more than this one has saved: %v\n", err)
 	}
+	past, node := history.Ops(events), c.String("node")
+	if node != "" && conf != nil && !slices.ContainsFunc(past, func(op fencing.Op) bool { return strings.EqualFold(node, op.Name) }) &&
+		!slices.ContainsFunc(conf.Nodes, func(n clusterconf.Node) bool { return strings.EqualFold(node, n.Name) }) {
+		fmt.Fprintf(env.Stderr, "fence_history: neither cluster.conf nor the history has a node '%s'\n", node)
+	}
 	if !c.Bool("json") && !c.Bool("follow") {
 		io.WriteString(table, historyHeader)
 	}
-	past := history.Ops(events)
 	if err := show(past...); err != nil || !c.Bool("follow") {
 		return err
 	}
