@@ -89,6 +89,9 @@ func (t *tool) configure(patience time.Duration, reload bool) error {
 		return t.die("%v", err)
 	}
 	if cfg.Node(local) == nil {
+		if !reload {
+			t.forgetCluster()
+		}
 		return t.die("node %s is no longer in the cluster's configuration, which has version %d", local, cfg.Version)
 	}
 	if reload {
@@ -109,6 +112,20 @@ func (t *tool) configure(patience time.Duration, reload bool) error {
 		}
 	}
 	return t.keepRunning(cfg)
+}
+
+// forgetCluster removes the copies with which a node that was removed would start its old cluster:
+// systemd may start corosync although this command fails. Two such nodes could fence a real one.
+func (t *tool) forgetCluster() {
+	files := []string{clusterconf.RunningPath, lastPath}
+	if old, err := t.env.FS.ReadFile(corosyncconf.Path); err == nil && corosyncconf.Ours(old) {
+		files = append(files, corosyncconf.Path)
+	}
+	for _, file := range files {
+		if err := t.env.FS.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			fmt.Fprintf(t.env.Stderr, "%s: %v; remove that file by hand\n", t.name, err)
+		}
+	}
 }
 
 // first is the configuration to begin with. At a boot that is the last one that
