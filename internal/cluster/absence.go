@@ -54,7 +54,8 @@ func (u *Unavailable) Unwrap() error { return u.Err }
 func (u *Unavailable) Error() string {
 	switch u.Why {
 	case NotRunning:
-		return `the cluster engine is not running on this node; run "systemctl start haobox-cluster.target"`
+		return `the cluster engine is not running on this node; ` +
+			`run "systemctl start haobox-cluster.target", or "cman_tool join" for corosync alone`
 	case Denied:
 		return "the cluster engine refuses this user; run the command as root, or name the user in uidgid of its configuration"
 	case Silent:
