@@ -40,6 +40,13 @@ type Fresh interface {
 	Fresh() bool
 }
 
+// Committed is implemented by machines that may have done something to the other part of a
+// split that cannot be taken back. Such a state counts before one that was quorate later, so this
+// is only for parts that can have quorum at the same time.
+type Committed interface {
+	Committed(against View) bool
+}
+
 // Replica keeps a Machine the same on all members of a group. It is a core:
 // events go in, messages to send come out, and nothing else happens.
 //
@@ -254,6 +261,9 @@ func (r *Replica) hello() hello {
 		if seq < r.view.Ring.Seq {
 			h.quorate = seq
 		}
+	}
+	if c, is := r.m.(Committed); is && c.Committed(r.view) {
+		h.quorate |= 1 << 63 // to every release, this looks like a very late ring
 	}
 	return h
 }

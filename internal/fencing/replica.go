@@ -171,6 +171,15 @@ func (m *machine) Dropped(b []byte) {
 // Fresh says that nothing would be lost with this state: see cluster.Replica.
 func (m *machine) Fresh() bool { return !m.sync.stateful }
 
+// Committed says that this side of a two-node cluster has begun to fence a node of the view. That node may
+// lose its power at any moment. If its state counted, it would end this node first, and nobody would be left.
+func (m *machine) Committed(against cluster.View) bool {
+	return m.cfg.TwoNode && slices.ContainsFunc(against.Members, func(x cluster.Member) bool {
+		v := m.st.victim(x.Node)
+		return v != nil && v.shot && x.Node != m.self.Node
+	})
+}
+
 // compare makes the members compare their states now and then. The lowest one asks.
 func (c *Core) compare() {
 	v := c.replica.View()
