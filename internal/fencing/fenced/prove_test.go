@@ -168,7 +168,8 @@ func TestProve_ByHand(t *testing.T) {
 	a.knows(t, 0, bothProven)
 
 	sim, off := newSim(), func(p *prover) { p.conf.FenceDaemon.Prove = false }
-	a, b = bootProver(t, sim, 1, nil, off), bootProver(t, sim, 2, b.disk, off)
+	a = bootProver(t, sim, 1, nil, off)
+	bootProver(t, sim, 2, b.disk, off)
 	a.knows(t, time.Minute, bothProven)
 	a.hasAsked(t, 0)
 	if len(a.disk) != 2 {
