@@ -160,6 +160,8 @@ func Compare(old, next *clusterconf.Config, live Cluster) Plan {
 	case c.Err() != nil, Same(old.Doc, next.Doc):
 	case next.Version <= old.Version:
 		c.Refuse(NotNewer, "the file "+Raise(next.Version, old.Version))
+	case !live.Quorate && len(live.Unfenced) > 0:
+		c.Refuse("this part of the cluster has lost quorum, and the other part may go on without the change", regainQuorum)
 	default:
 		c.add(Live, fmt.Sprintf("version %d replaces version %d", next.Version, old.Version), "")
 		c.attributes()

@@ -65,6 +65,8 @@ func Live(ctx context.Context, env platform.Env, old, next *clusterconf.Config) 
 	}
 	if slices.ContainsFunc(old.Nodes, func(n clusterconf.Node) bool { return next.Node(n.Name) == nil }) {
 		live.Unfenced, err = unfenced(ctx, env, live.Members)
+	} else if !s.Quorate {
+		live.Unfenced, _ = unfenced(ctx, env, live.Members) // daemons that wait for their first quorum do not answer
 	}
 	return live, err
 }
@@ -83,6 +85,7 @@ func keyChanges(env platform.Env, old, next *clusterconf.Config) bool {
 }
 
 // unfenced returns the victims of fenced, and the absent nodes that still own a service.
+// With an error, it returns those that it has found.
 func unfenced(ctx context.Context, env platform.Env, members []int) (ids []int, err error) {
 	var domain fencing.Info
 	var status rgmctl.Status
@@ -91,10 +94,10 @@ func unfenced(ctx context.Context, env platform.Env, members []int) (ids []int, 
 	for _, id := range domain.Victims {
 		ids = append(ids, int(id))
 	}
-	if err := errors.Join(noDomain, noStatus); err != nil {
-		return nil, fmt.Errorf("find out whether all nodes that have failed are fenced: %w", err)
+	if err = errors.Join(noDomain, noStatus); err != nil {
+		err = fmt.Errorf("find out whether all nodes that have failed are fenced: %w", err)
 	}
-	return append(ids, absentOwners(status.Services, members)...), nil
+	return append(ids, absentOwners(status.Services, members)...), err
 }
 
 // absentOwners does not ask for the state: a service whose owner is gone is shown as recovering (docs/adr/0063).
