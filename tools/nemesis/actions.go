@@ -69,7 +69,11 @@ var machineActions = []*action{
 		}
 		r.zvm("panic", guest(s.node()))
 	}},
-	{"hang", "N", 1, stalls, func(r *round, s step) { r.hang(s.node()) }},
+	{"hang", "N", 1, stalls, func(r *round, s step) {
+		if r.hang(s.node()); r.shape.count == 2 { // if it wakes up in time, it may win the fence race
+			r.doom(r.shape.nodes()...)
+		}
+	}},
 	{"pause", "N", 1, stalls, func(r *round, s step) {
 		r.lab.do("freeze", s.node())
 		r.sleep(700 * time.Millisecond)

@@ -127,9 +127,9 @@ func (o *operator) cleanUp() {
 		for _, n := range o.shape.nodes() {
 			o.on(n, line)
 		}
-		if o.on(o.console(), "clusvcadm -d "+name) == nil {
-			o.undo = append(o.undo, "clusvcadm -e "+name+" -F")
-		}
+		// It may disable the service and still end with a warning, as when the last owner's rgmanager is away.
+		_ = o.on(o.console(), "clusvcadm -d "+name)
+		o.undo = append(o.undo, "clusvcadm -e "+name+" -F")
 	}
 }
 
