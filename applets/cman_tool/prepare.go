@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/netip"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
@@ -157,20 +159,31 @@ func (t *tool) stillRunning(file *clusterconf.Config) *clusterconf.Config {
 	if err != nil {
 		return nil
 	}
-	k := confload.Known{Keys: confload.Keys(t.env, last), Own: confsync.Message{Node: local}}
-	p, err := confload.OpenPeers(0, func() confload.Known { return k }, nil)
-	if err != nil {
-		return nil // agree reports it
-	}
-	defer p.Close()
-	for _, m := range p.Survey(t.ctx, t.env.Clock, joinPatience, t.addresses(last, local)) {
-		if m.State == confsync.Quorate && (m.Version < file.Version || m.Version == last.Version) {
+	for _, m := range t.quorateNodes(last, local) {
+		if m.Version < file.Version || m.Version == last.Version {
 			fmt.Fprintf(t.env.Stderr, "%s: %s, version %d, was never activated; joining the cluster with the configuration that it runs\n",
 				t.name, t.file(), file.Version)
 			return last
 		}
 	}
 	return nil
+}
+
+// quorateNodes returns the answers of the other nodes of cfg that have quorum, sorted by name. It works without corosync.
+func (t *tool) quorateNodes(cfg *clusterconf.Config, local string) (out []confsync.Message) {
+	k := confload.Known{Keys: confload.Keys(t.env, cfg), Own: confsync.Message{Node: local}}
+	p, err := confload.OpenPeers(0, func() confload.Known { return k }, nil)
+	if err != nil {
+		return nil // like nodes that do not answer
+	}
+	defer p.Close()
+	answers := p.Survey(t.ctx, t.env.Clock, joinPatience, t.addresses(cfg, local))
+	for _, name := range slices.Sorted(maps.Keys(answers)) {
+		if answers[name].State == confsync.Quorate {
+			out = append(out, answers[name])
+		}
+	}
+	return out
 }
 
 // agree asks the other nodes which configuration the cluster uses. A newer one

@@ -65,6 +65,9 @@ func (t *tool) reload(s cluster.Status) error {
 		a.plan.Steps = []confchange.Step{confchange.Settle} // an earlier command may have given up waiting
 		return cmp.Or(a.run(), t.die("Not reloading, %s", confchange.NotNewer))
 	}
+	if err := t.outside(s, local.Name); err != nil {
+		return t.refuse(err)
+	}
 	if _, err := t.translate(cfg, local.Name, confload.Crypto(t.env)); err != nil {
 		return err
 	}
@@ -75,6 +78,21 @@ func (t *tool) reload(s cluster.Status) error {
 		}
 	}
 	return a.run()
+}
+
+// outside is an error if this node has not joined a cluster that runs: it would take the file alone.
+func (t *tool) outside(s cluster.Status, local string) error {
+	running, err := t.load(clusterconf.RunningPath, "running configuration")
+	if s.Quorate || err != nil {
+		return nil
+	}
+	for _, m := range t.quorateNodes(running, local) {
+		// With a quorum disk, a member can have quorum while this node has none.
+		if n, _ := s.Node(cluster.NodeID(running.Node(m.Node).ID)); n.State != cluster.NodeMember {
+			return fmt.Errorf("the cluster has quorum without this node: activate the file on %s, or wait until this node has joined", m.Node)
+		}
+	}
+	return nil
 }
 
 // refuse is the error for a file that the cluster does not take.

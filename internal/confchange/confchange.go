@@ -109,6 +109,8 @@ type Cluster struct {
 	// Members are node ids. Unfenced are those of nodes that are gone, but not known to be off.
 	Members, Unfenced []int
 	Quorate           bool
+	// CutOff is true if this node has lost quorum because others have failed.
+	CutOff bool
 	// Needed is how many votes make quorum now.
 	Needed int
 	// Disk is true while qdiskd is alive on this node.
@@ -160,7 +162,7 @@ func Compare(old, next *clusterconf.Config, live Cluster) Plan {
 	case c.Err() != nil, Same(old.Doc, next.Doc):
 	case next.Version <= old.Version:
 		c.Refuse(NotNewer, "the file "+Raise(next.Version, old.Version))
-	case !live.Quorate && len(live.Unfenced) > 0:
+	case live.CutOff:
 		c.Refuse("this part of the cluster has lost quorum, and the other part may go on without the change", regainQuorum)
 	default:
 		c.add(Live, fmt.Sprintf("version %d replaces version %d", next.Version, old.Version), "")

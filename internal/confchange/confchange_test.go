@@ -87,7 +87,7 @@ func TestCompare(t *testing.T) {
 		{"a minority raises its votes", "", three, "", `a 1 votes="5",b 2,c 3`, minority, Refused, "would give quorum"},
 		{"a minority changes a service", "", three, `<rm><service name="s"/></rm>`, three, minority, Live, ""},
 		{"a part that was cut off changes a service", "", three, `<rm><service name="s"/></rm>`, three,
-			func(c *Cluster) { minority(c); c.Unfenced = []int{2, 3} }, Refused, "has lost quorum"},
+			func(c *Cluster) { minority(c); c.CutOff = true }, Refused, "has lost quorum"},
 		{"a third node", pair, two, "", three, nil, Live, "can no longer lose a node"},
 		{"two more nodes", pair, two, "", four, nil, Refused, "2 of 4 votes, and quorum would be 3"},
 		{"expected_votes stays behind", `<cman expected_votes="3"/>`, three, `<cman expected_votes="3"/>`, four,

@@ -65,9 +65,8 @@ func Live(ctx context.Context, env platform.Env, old, next *clusterconf.Config) 
 	}
 	if slices.ContainsFunc(old.Nodes, func(n clusterconf.Node) bool { return next.Node(n.Name) == nil }) {
 		live.Unfenced, err = unfenced(ctx, env, live.Members)
-	} else if !s.Quorate {
-		live.Unfenced, _ = unfenced(ctx, env, live.Members) // daemons that wait for their first quorum do not answer
 	}
+	live.CutOff = !s.Quorate && hasLostMembers(ctx, env)
 	return live, err
 }
 
@@ -84,8 +83,15 @@ func keyChanges(env platform.Env, old, next *clusterconf.Config) bool {
 	return !next.Totem.SecAuth || !bytes.Equal(key(old), key(next))
 }
 
+// hasLostMembers reports whether this node has worked in the fence domain, and nodes have failed since.
+// A node that waits for its first quorum has victims too, or its fenced does not answer.
+func hasLostMembers(ctx context.Context, env platform.Env) bool {
+	var domain fencing.Info
+	_, err := Ask(ctx, env, "fenced", "GET", "/v1/domain", &domain)
+	return err == nil && domain.Complete && len(domain.Victims) > 0
+}
+
 // unfenced returns the victims of fenced, and the absent nodes that still own a service.
-// With an error, it returns those that it has found.
 func unfenced(ctx context.Context, env platform.Env, members []int) (ids []int, err error) {
 	var domain fencing.Info
 	var status rgmctl.Status
@@ -94,10 +100,10 @@ func unfenced(ctx context.Context, env platform.Env, members []int) (ids []int, 
 	for _, id := range domain.Victims {
 		ids = append(ids, int(id))
 	}
-	if err = errors.Join(noDomain, noStatus); err != nil {
-		err = fmt.Errorf("find out whether all nodes that have failed are fenced: %w", err)
+	if err := errors.Join(noDomain, noStatus); err != nil {
+		return nil, fmt.Errorf("find out whether all nodes that have failed are fenced: %w", err)
 	}
-	return append(ids, absentOwners(status.Services, members)...), err
+	return append(ids, absentOwners(status.Services, members)...), nil
 }
 
 // absentOwners does not ask for the state: a service whose owner is gone is shown as recovering (docs/adr/0063).
