@@ -72,7 +72,10 @@ func (c *costly) problems(now time.Time, seen any, check func() ([]overview.Prob
 		pause = costlyAgain
 	}
 	if seen != c.seen {
-		c.seen, c.changed, c.last = seen, now, time.Time{}
+		if c.seen != nil { // the start of the daemon is no change that others follow
+			c.changed = now
+		}
+		c.seen, c.last = seen, time.Time{}
 	}
 	if now.Sub(c.last) >= min(now.Sub(c.changed)/4, pause) {
 		if found, err := check(); err == nil {

@@ -127,7 +127,9 @@ func TestCostly(t *testing.T) {
 		}
 		return runs
 	}
-	pass(time.Hour, 1)
+	if first := pass(time.Minute, 1); first != 1 {
+		t.Errorf("%d runs in the first minute", first)
+	}
 	if rest, change := pass(time.Hour, 1), pass(3*lookEvery, 2); rest != 60 || change != 3 {
 		t.Errorf("%d runs in an hour at rest, and %d in three looks after a change", rest, change)
 	}
