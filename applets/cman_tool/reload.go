@@ -89,7 +89,8 @@ func (t *tool) outside(s cluster.Status, local string) error {
 	for _, m := range t.quorateNodes(running, local) {
 		// With a quorum disk, a member can have quorum while this node has none.
 		if n, _ := s.Node(cluster.NodeID(running.Node(m.Node).ID)); n.State != cluster.NodeMember {
-			return fmt.Errorf("the cluster has quorum without this node: activate the file on %s, or wait until this node has joined", m.Node)
+			return fmt.Errorf("the cluster has quorum without this node: activate the file on %s, or wait until this node has joined",
+				m.Node)
 		}
 	}
 	return nil

@@ -289,7 +289,8 @@ func (t *clustatCmd) members() (*rgmctl.Status, error) {
 			text, hint = "No such file or directory", "no daemon is using the embedded engine; start fenced, rgmanager or qdiskd to make this node a member"
 		case errors.Is(err, cluster.ErrNotRunning), errors.Is(err, corosync.ErrNotRunning):
 			text = "No such file or directory"
-			hint = `corosync is not running on this node; run "systemctl start haobox-cluster.target", or "cman_tool join" for corosync alone`
+			hint = `corosync is not running on this node; ` +
+				`run "systemctl start haobox-cluster.target", or "cman_tool join" for corosync alone`
 		case errors.Is(err, cluster.ErrDenied), errors.Is(err, corosync.ErrNotAllowed), errors.Is(err, os.ErrPermission):
 			text, hint = "Permission denied", "only root may ask rgmanager and the cluster engine"
 		case errors.Is(err, cluster.ErrSilent), errors.Is(err, context.DeadlineExceeded):
