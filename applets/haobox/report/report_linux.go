@@ -13,6 +13,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -80,10 +81,13 @@ func (t tool) writeReport(ctx context.Context, to string) (err error) {
 		out = f
 	}
 	r, w := io.Pipe()
-	go func() { w.CloseWithError(t.pack(ctx, Tar{W: w}, folder, host, now, k)) }()
+	var packing sync.WaitGroup
+	packing.Go(func() { w.CloseWithError(t.pack(ctx, Tar{W: w}, folder, host, now, k)) })
 	var fault strings.Builder
 	res, err := t.env.Runner.Run(ctx, platform.Cmd{Path: "gzip", Args: []string{"gzip", "-c"}, Stdin: r, Stdout: out, Stderr: &fault})
 	r.Close()
+	cancel()
+	packing.Wait() // if gzip has failed, programs may still be gathering
 	switch {
 	case err != nil:
 		return cmdline.Fail("haobox report: pack the archive: %v", err)
@@ -274,9 +278,13 @@ func (t tool) pack(ctx context.Context, tar Tar, folder, host string, now time.T
 	}
 	results := make([]chan gathered, len(sources))
 	slots := make(chan struct{}, atOnce)
+	var gathering sync.WaitGroup
+	defer gathering.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	for i, s := range sources {
 		results[i] = make(chan gathered, 1) // nobody waits for a reader that is gone
-		go func() {
+		gathering.Go(func() {
 			select {
 			case slots <- struct{}{}:
 			case <-ctx.Done():
@@ -286,7 +294,7 @@ func (t tool) pack(ctx context.Context, tar Tar, folder, host string, now time.T
 			defer func() { <-slots }()
 			text, err := t.gatherSource(ctx, s)
 			results[i] <- gathered{k.redactor.Text(text), err}
-		}()
+		})
 	}
 	for i, s := range sources {
 		g := <-results[i]
