@@ -124,6 +124,10 @@ type Request struct {
 	// BatchReport tells how it goes; otherwise when it is done.
 	Batch *Batch
 	Async bool
+	// Cluster is the name of the cluster that the client means. The original's clients leave it empty.
+	Cluster string
+	// User is the person for whom the client acts, such as a user of luci. It is the client's word, and only logged.
+	User string
 }
 
 // Run is the request to run one function of a module, and to answer with its
@@ -137,6 +141,12 @@ func (r *Request) Element() *xmldoc.Element {
 	e := xmldoc.NewElement("ricci", "version", Version, "function", r.Function)
 	if r.Password != "" {
 		e.SetAttr("password", r.Password)
+	}
+	if r.Cluster != "" {
+		e.SetAttr("haobox_cluster", r.Cluster)
+	}
+	if r.User != "" {
+		e.SetAttr("haobox_user", r.User)
 	}
 	if r.BatchID != 0 {
 		e.SetAttr("batch_id", strconv.Itoa(r.BatchID))
@@ -153,7 +163,8 @@ func (r *Request) Element() *xmldoc.Element {
 // ParseRequest reads a request, whose element is named "ricci". It does not
 // know which functions there are.
 func ParseRequest(e *xmldoc.Element) (*Request, Code) {
-	r := &Request{Function: e.Get("function"), Password: e.Get("password"), Async: e.Get("async") == "true"}
+	r := &Request{Function: e.Get("function"), Password: e.Get("password"), Async: e.Get("async") == "true",
+		Cluster: e.Get("haobox_cluster"), User: e.Get("haobox_user")}
 	switch {
 	case e.Get("version") != Version:
 		return r, VersionMissing
