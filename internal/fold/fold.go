@@ -1,0 +1,116 @@
+// Package fold bounds what a log takes from somebody who can cause any number of
+// entries. The first ones pass. The others are counted, and one entry stands for them.
+//
+//	if f.Pass(address, line, now) { write(line) }
+//	for _, h := range f.Due(now) { write(h.N, h.Last) } // now and then
+package fold
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+	"unicode"
+)
+
+// Folder lets Burst entries of a key pass at once, and then one per Every. A count takes
+// the place of an entry. It is safe for concurrent use.
+type Folder[T any] struct {
+	Burst int
+	Every time.Duration
+	// Keys bounds the keys that are told apart; all further ones share one allowance.
+	// Zero means no bound, for keys that a stranger cannot choose.
+	Keys int
+
+	mu sync.Mutex
+	by map[string]*account[T]
+}
+
+// Held stands for N entries that did not pass.
+type Held[T any] struct {
+	N    int
+	Last T
+}
+
+type account[T any] struct {
+	// paid is when the key has its whole Burst again.
+	paid time.Time
+	held Held[T]
+}
+
+// take uses one entry of the allowance, if there is one.
+func (f *Folder[T]) take(a *account[T], now time.Time) bool {
+	debt := max(0, a.paid.Sub(now)) + f.Every
+	if debt > time.Duration(f.Burst)*f.Every {
+		return false
+	}
+	a.paid = now.Add(debt)
+	return true
+}
+
+// Pass reports whether an entry is to be written now. If not, Due returns it later.
+func (f *Folder[T]) Pass(key string, entry T, now time.Time) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.by == nil {
+		f.by = map[string]*account[T]{}
+	}
+	if f.by[key] == nil {
+		maps.DeleteFunc(f.by, func(_ string, a *account[T]) bool { return a.held.N == 0 && !a.paid.After(now) })
+		if f.Keys > 0 && len(f.by) >= f.Keys {
+			key = ""
+		}
+	}
+	a := f.by[key]
+	if a == nil {
+		a = &account[T]{}
+		f.by[key] = a
+	}
+	if a.held.N == 0 && f.take(a, now) {
+		return true
+	}
+	a.held = Held[T]{a.held.N + 1, entry}
+	return false
+}
+
+// Due returns the counts that are to be written now, and reports whether others wait.
+func (f *Folder[T]) Due(now time.Time) (due []Held[T], more bool) {
+	return f.release(func(a *account[T]) bool { return f.take(a, now) })
+}
+
+// Flush returns all counts. Call it when the log ends, or when somebody wants to read it.
+func (f *Folder[T]) Flush() []Held[T] {
+	all, _ := f.release(func(*account[T]) bool { return true })
+	return all
+}
+
+func (f *Folder[T]) release(may func(*account[T]) bool) (due []Held[T], more bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, key := range slices.Sorted(maps.Keys(f.by)) {
+		if a := f.by[key]; a.held.N > 0 && may(a) {
+			due, a.held = append(due, a.held), Held[T]{}
+		} else {
+			more = more || a.held.N > 0
+		}
+	}
+	return due, more
+}
+
+// Short makes somebody else's text fit for a log: one line of printable characters,
+// with at most limit bytes. If it cuts the text, it adds three dots.
+func Short(text string, limit int) string {
+	var out []byte
+	for _, r := range text {
+		if unicode.IsSpace(r) {
+			r = ' '
+		} else if !unicode.IsPrint(r) {
+			r = '?'
+		}
+		if len(out)+len(string(r)) > limit {
+			return string(out) + "..."
+		}
+		out = append(out, string(r)...)
+	}
+	return string(out)
+}

@@ -1,0 +1,61 @@
+package fold
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// TestFolder floods a log for a day. Nothing is lost from the count, and the log stays small.
+func TestFolder(t *testing.T) {
+	t.Parallel()
+	const burst, keys, seconds, perDay = 5, 3, 24 * 3600, 24
+	for name, c := range map[string]struct {
+		key  func(i int) string
+		most int
+	}{
+		"one key":             {func(int) string { return "a" }, burst + perDay + 1},
+		"a new key each time": {func(i int) string { return fmt.Sprint(i) }, (keys + 1) * (burst + perDay + 1)},
+	} {
+		f, now := Folder[int]{Burst: burst, Every: time.Hour, Keys: keys}, time.Unix(1e9, 0)
+		written, counted := 0, 0
+		write := func(all []Held[int]) {
+			for _, h := range all {
+				written, counted = written+1, counted+h.N
+			}
+		}
+		for i := range seconds / 10 {
+			if now = now.Add(10 * time.Second); f.Pass(c.key(i), i, now) {
+				write([]Held[int]{{1, i}})
+			}
+			due, _ := f.Due(now)
+			write(due)
+		}
+		if write(f.Flush()); written < perDay || written > c.most || counted != seconds/10 || len(f.by) > keys+1 {
+			t.Errorf("%s: %d lines count %d entries, with %d keys in memory", name, written, counted, len(f.by))
+		}
+	}
+}
+
+func TestFolder_KeepsKeysApart(t *testing.T) {
+	t.Parallel()
+	f, now := Folder[string]{Burst: 1, Every: time.Minute}, time.Unix(1e9, 0)
+	got := fmt.Sprint(f.Pass("a", "1", now), f.Pass("a", "2", now), f.Pass("a", "3", now), f.Pass("b", "4", now))
+	if got != "true false false true" {
+		t.Errorf("passed: %s", got)
+	}
+	for wait, want := range []string{"[] true", "[{2 3}] false", "[] false"} {
+		if got := fmt.Sprint(f.Due(now.Add(time.Duration(wait) * time.Minute))); got != want {
+			t.Errorf("after %d minutes: %s, want %s", wait, got, want)
+		}
+	}
+}
+
+func TestShort(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{"a\nb\x1b\u202e": "a b??", "123456": "123456", "12345ä": "12345...", "\xff": "\ufffd"} {
+		if got := Short(text, 6); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
