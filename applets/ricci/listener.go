@@ -55,8 +55,10 @@ func listen(ctx context.Context, env platform.Env, args []string, o options) err
 	if err != nil {
 		return applet.Exitf(1, "%s: %w", name, err)
 	}
+	folded, end := agent.Fold(log{env.Log.With(platform.AppletKey, name), env, o.foreground}, env.Clock)
+	defer end()
 	server := &agent.Listener{
-		Clock: env.Clock, Log: log{env.Log.With(platform.AppletKey, name), env, o.foreground}, TLS: config,
+		Clock: env.Clock, Log: folded, TLS: config,
 		Clients: &agent.Clients{FS: env.FS}, Announce: o.announce,
 		Worker: (&transport.Dialer{Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(workerSocket)}, Clock: env.Clock}).Dial,
 	}

@@ -116,7 +116,7 @@ func gaveUp(ctx context.Context) error {
 
 func (l *link) do(ctx context.Context, limit time.Duration, r *ricci.Request) (a *ricci.Answer, err error) {
 	err = l.within(ctx, limit, func() error {
-		a, err = l.conn.Do(r)
+		a, err = l.conn.Do(signed(ctx, *r))
 		return err
 	})
 	if errors.Is(err, ricci.AuthenticationRequired) {

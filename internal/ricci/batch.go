@@ -34,6 +34,8 @@ type Batch struct {
 	ID      int
 	Status  Status
 	Modules []Module
+	// Client says who gave it, for the log. The server sets it; only haobox has it.
+	Client string
 }
 
 // Module is a step of a batch.
@@ -143,6 +145,9 @@ func (b *Batch) Element() *xmldoc.Element {
 		e.SetAttr("batch_id", strconv.Itoa(b.ID))
 		e.SetAttr("status", strconv.Itoa(int(b.Status)))
 	}
+	if b.Client != "" {
+		e.SetAttr("haobox_client", b.Client)
+	}
 	for i := range b.Modules {
 		m := &b.Modules[i]
 		me := xmldoc.NewElement("module", "name", m.Name)
@@ -188,7 +193,7 @@ func orElse(s, other string) string {
 
 // ParseBatch reads a batch. What it does not know is left out.
 func ParseBatch(e *xmldoc.Element) *Batch {
-	b := &Batch{ID: number(e.Get("batch_id"), 0), Status: Status(number(e.Get("status"), int(Scheduled)))}
+	b := &Batch{ID: number(e.Get("batch_id"), 0), Status: Status(number(e.Get("status"), int(Scheduled))), Client: e.Get("haobox_client")}
 	for _, me := range e.ChildrenNamed("module") {
 		m := Module{Name: me.Get("name"), Status: Status(number(me.Get("status"), int(Scheduled)))}
 		for _, c := range me.Elements() {

@@ -140,6 +140,7 @@ func (s *Session) Close() {
 
 func (s *Session) do(r *ricci.Request) (*ricci.Answer, error) {
 	s.debug(">", r.Element())
+	r.User = s.localUser()
 	a, err := s.c.Do(r)
 	if a != nil {
 		s.debug("<", a.Element())

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -245,6 +244,7 @@ func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 	case r.Function == ricci.Authenticate, r.Function == ricci.Join:
 		a = s.authenticate(ctx, r)
 	case r.Function == ricci.Unauthenticate:
+		s.record(r)
 		if err := s.l.Clients.Remove(s.certs[0].Raw); err != nil {
 			s.l.Log.Warnf("%v: %v", s.from, err)
 			a.Code = ricci.InternalError
@@ -263,19 +263,7 @@ func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 
 // forward has the worker do it.
 func (s *session) forward(ctx context.Context, r *ricci.Request) *ricci.Answer {
-	if r.Batch != nil {
-		var what []string
-		for _, m := range r.Batch.Modules {
-			for _, c := range m.Requests {
-				if f := find(m.Name, c.Function); f != nil && f.kind != reads {
-					what = append(what, m.Name+"/"+c.Function)
-				}
-			}
-		}
-		if len(what) > 0 {
-			s.l.Log.Infof("%v: %s", s.from, strings.Join(what, ", "))
-		}
-	}
+	s.record(r)
 	w, _, done, err := s.worker(ctx)
 	if err == nil {
 		defer done()
@@ -317,7 +305,7 @@ func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Ans
 			return &ricci.Answer{Code: ricci.InternalError}
 		}
 		s.trust(true)
-		s.l.Log.Infof("%v: authenticated; its certificate %s is trusted from now on", s.from, Fingerprint(s.certs[0].Raw))
+		s.l.Log.Infof("%v: authenticated; its certificate %s is trusted from now on; %s", s.from, Fingerprint(s.certs[0].Raw), s.names(r))
 		return &ricci.Answer{}
 	case errors.As(err, &code) && code == ricci.AuthenticationFailed:
 		s.wrong++

@@ -277,7 +277,8 @@ func TestListener_TrustedClients(t *testing.T) {
 		d.ask(c, "a question", batch.Element(), ricci.OK, true)
 		batch.Batch.Modules = append(batch.Batch.Modules, changeTo("2").Batch.Modules[0], ricci.Task("cluster", "nothing"))
 		d.ask(c, "a change", batch.Element(), ricci.OK, true)
-		if got := d.log.String(); got != "192.0.2.1: cluster/set_cluster.conf\n" {
+		if got := d.log.String(); strings.Count(got, "\n") != 3 || strings.Count(got, "192.0.2.1: cluster/get_cluster.conf; cert") != 2 ||
+			!strings.Contains(got, `192.0.2.1: cluster/set_cluster.conf cluster.conf="c" config_version="2"`) {
 			t.Errorf("the log has %q", got)
 		}
 

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/fold"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/xmldoc"
@@ -125,7 +126,7 @@ func (w *Worker) Load(ctx context.Context) error {
 			close(j.done)
 			continue
 		}
-		w.Log.Infof("batch %d goes on", b.ID)
+		w.Log.Infof("batch %d goes on; %s", b.ID, b.Client)
 		go w.run(ctx, j)
 	}
 	return nil
@@ -335,6 +336,10 @@ func (w *Worker) run(ctx context.Context, j *job) {
 		for _, c := range m.Requests {
 			f := find(m.Name, c.Function)
 			var a ricci.Response
+			what := object(c.Vars)
+			if f != nil && f.kind != reads {
+				w.Log.Infof("batch %d: %s: %s%s: begins; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
+			}
 			switch {
 			case m.Status == ricci.Running && f != nil && f.kind == once:
 				a = failure(c, errors.New("ricci ended while this ran, and does not know the result"))
@@ -353,12 +358,12 @@ func (w *Worker) run(ctx context.Context, j *job) {
 			}
 			answers = append(answers, a)
 			if err := a.Err(); err != nil {
-				w.Log.Warnf("batch %d: %s: %v", j.batch.ID, m.Name, err)
+				w.Log.Warnf("batch %d: %s; %s", j.batch.ID, fold.Short(m.Name+": "+err.Error(), maxObject), j.batch.Client)
 				status, failed = ricci.Failed, true
 				break
 			}
 			if f.kind != reads {
-				w.Log.Infof("batch %d: %s: %s: done", j.batch.ID, m.Name, c.Function)
+				w.Log.Infof("batch %d: %s: %s%s: done; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
 			}
 		}
 		if !isModule(m.Name) && len(m.Requests) > 0 {
