@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/doctor"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fold"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
@@ -143,10 +144,35 @@ type LogLine struct {
 	Program, Text string
 }
 
-// Log returns what the cluster daemons logged within age, oldest first. Older nodes
-// give whole seconds.
-func (c *Client) Log(ctx context.Context, age time.Duration) (lines []LogLine, err error) {
-	vars, err := c.ask(ctx, "log", "get", ricci.Int("age", int(age.Seconds())), ricci.Strings("tags", "cluster"))
+// Log is what the cluster daemons of a node have logged.
+type Log struct {
+	// Lines are in the order of time.
+	Lines []LogLine
+	// LeftOut says which lines are missing, in one clause for each reason.
+	LeftOut []string
+}
+
+// LogWords and LogLeftOut are haobox's own variables of ricci's log/get: the words that
+// each line must have, and Log.LeftOut.
+const (
+	LogWords   = "haobox_words"
+	LogLeftOut = "haobox_left_out"
+)
+
+// Log returns the lines within age that have each of the words. Older nodes ignore the
+// words, and give whole seconds.
+func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log Log, err error) {
+	const olderLimit, maxClauses, maxClause = 2000, 32, 300 // lines of an older node; clauses; bytes
+	vars, err := c.ask(ctx, "log", "get", ricci.Int("age", int(age.Seconds())), ricci.Strings("tags", "cluster"),
+		ricci.String(LogWords, fold.Short(words, maxClause)))
+	for _, text := range vars.Strings(LogLeftOut) {
+		if len(log.LeftOut) < maxClauses {
+			log.LeftOut = append(log.LeftOut, fold.Short(text, maxClause))
+		}
+	}
+	if len(vars.Elements("log_entries")) == olderLimit && log.LeftOut == nil {
+		log.LeftOut = []string{"older lines may be left out"}
+	}
 	now := c.Clock.Now()
 	for _, e := range vars.Elements("log_entries") {
 		at, err := time.Parse(time.RFC3339Nano, e.Get("haobox_time"))
@@ -154,9 +180,9 @@ func (c *Client) Log(ctx context.Context, age time.Duration) (lines []LogLine, e
 			seconds, _ := strconv.Atoi(e.Get("age"))
 			at = now.Add(-time.Duration(seconds) * time.Second).Truncate(time.Second)
 		}
-		lines = append(lines, LogLine{at, e.Get("domain"), e.Get("msg")})
+		log.Lines = append(log.Lines, LogLine{at, e.Get("domain"), e.Get("msg")})
 	}
-	return lines, err
+	return log, err
 }
 
 // Doctor runs "haobox doctor" on the node.

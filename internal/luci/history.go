@@ -81,21 +81,24 @@ func (r *request) logsPage() error {
 	if err := r.c.examining.take(r.Context()); err != nil {
 		return err
 	}
-	logs := make([][]conga.LogLine, len(peers))
+	logs := make([]conga.Log, len(peers))
 	errs := inParallel(len(peers), func(i int) (err error) {
-		logs[i], err = ask(r, peers[i], func(c *conga.Client, ctx context.Context) ([]conga.LogLine, error) {
-			return c.Log(ctx, must(time.ParseDuration(age)))
+		logs[i], err = ask(r, peers[i], func(c *conga.Client, ctx context.Context) (conga.Log, error) {
+			return c.Log(ctx, must(time.ParseDuration(age)), words)
 		})
 		return err
 	})
 	r.c.examining.release()
 	var rows []*logRow
 	bySecond, hide := map[int64]*logRow{}, r.withoutSecrets()
-	for i, lines := range logs {
+	for i, log := range logs {
 		if errs[i] != nil {
 			p.Notices = append(p.Notices, notice{unknown, sentence(errs[i])})
 		}
-		for _, l := range slices.Backward(lines) {
+		for _, text := range log.LeftOut {
+			p.Notices = append(p.Notices, notice{busy, "Node " + peers[i].Name + ": " + hide(text) + "."})
+		}
+		for _, l := range slices.Backward(log.Lines) {
 			if l.Text = hide(l.Text); !matches(words, l.Program, l.Text) {
 				continue
 			}

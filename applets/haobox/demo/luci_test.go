@@ -139,7 +139,8 @@ func (v visit) crash() {
 	if why, err := n.Why(v.ctx, "database"); err != nil || len(why.Decisions) == 0 {
 		v.Errorf("why: %+v, %v", why, err)
 	}
-	lines, err := n.Log(v.ctx, time.Hour)
+	log, err := n.Log(v.ctx, time.Hour, "")
+	lines := log.Lines
 	if !slices.ContainsFunc(lines, func(l conga.LogLine) bool { return l.Program == "fenced" && l.Text == "fence SHOP2 success" }) {
 		v.Errorf("the log: %v, %v", lines, err)
 	}

@@ -53,6 +53,15 @@ func Sources(subjects []string) []Source {
 		file("machine/sysinfo", "/proc/sysinfo"), file("config/corosync.conf", "/etc/corosync/corosync.conf"), file("config/dlm.conf", "/etc/dlm/dlm.conf"),
 		file("config/smapi.conf", "/etc/haobox/smapi.conf"),
 	}
+	// Each also has a file of its own, so that no unit pushes out the lines of another. The
+	// servers of all services log in the unit of rgmanager.
+	for _, unit := range []string{"corosync", "haobox-fenced", "haobox-qdiskd", "haobox-rgmanager", "haobox-ricci", "haobox-ricci-worker"} {
+		own := program("log/journal-"+unit+".txt", "journalctl", "--no-pager", "-o", "short-precise", "-n", "5000", "-u", unit)
+		if unit == "haobox-rgmanager" {
+			own.Command = append(own.Command, "-t", "rgmanager", "_UID=0")
+		}
+		out = append(out, own)
+	}
 	for _, s := range subjects {
 		out = append(out, ours("history/"+strings.Map(fileRune, s)+".txt", "haobox", "why", s))
 	}
@@ -78,6 +87,7 @@ type Entry struct {
 func Index(host string, at time.Time, entries []Entry, others []string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "haobox report of %s, %s\n\nPasswords and other secrets are replaced by ***. Host names, addresses and names of services are not.\n", host, at.Format(time.RFC3339))
+	b.WriteString("log/journal.txt has the last 50,000 lines of all units, and log/journal-UNIT.txt the last 5,000 of one.\n")
 	if len(others) > 0 {
 		b.WriteString("\nThe history of services and of fencing is that of the whole cluster, and status/doctor.txt compares the nodes. For the\nlogs of the others:\n\n")
 		for _, n := range others {
