@@ -242,7 +242,14 @@ func TestAccess(t *testing.T) {
 				form = "username=nobody&password=" + userPassword
 			}
 			b := browsers[name]
-			status := b.send(method, address, form).StatusCode
+			res := b.send(method, address, form)
+			status, kind := res.StatusCode, res.Header.Get("Content-Type")
+			if method == "GET" && !strings.Contains(address, ".") && !strings.HasPrefix(kind, "text/html") && kind != "text/event-stream" {
+				t.Errorf("%s is a download that the audit log misses: end its address like the name of a file", row.request)
+			}
+			if before != nil && !c.namedFirst() {
+				t.Errorf("%s does not call record before it acts", row.request)
+			}
 			if method == "GET" && status != http.StatusOK || slices.Contains([]int{401, 403, 404}, status) {
 				t.Errorf("%s as %s: status %d: %s", row.request, name, status, textOf(b.doc))
 			}

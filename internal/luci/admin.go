@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strings"
 
 	release "github.com/haobox/haobox/internal/version"
 )
@@ -53,6 +52,9 @@ func (r *request) addUserPage() error {
 			return "", fmt.Errorf("the user %s already exists", name)
 		}
 		r.did = "Add user " + name
+		if err := r.record(); err != nil {
+			return "", err
+		}
 		return userURL(name), r.s.updateUser(name, true, func(u *user) error { return u.takePassword(s.get("password")) })
 	})
 }
@@ -112,7 +114,7 @@ func (r *request) userPage() error {
 					delete(u.Clusters, s.Title)
 				}
 			}
-			return u.takePassword(account.get("password"))
+			return cmp.Or(u.takePassword(account.get("password")), r.record()) // the user is saved after this
 		})
 	})
 }
@@ -126,6 +128,9 @@ func (r *request) deleteUser() error {
 		return r.confirm(&page{Title: "Delete user " + name + "?", Form: &form{Intro: "The user is logged out and loses all pending changes. A system account stays.", Button: "Delete", Back: "/admin"}}, "")
 	}
 	r.did = "Delete user " + name
+	if err := r.record(); err != nil {
+		return err
+	}
 	r.s.usersMu.Lock()
 	err := r.s.Env.FS.Remove(r.s.file("users", name))
 	r.s.usersMu.Unlock()
@@ -140,37 +145,6 @@ func (r *request) deleteUser() error {
 	return r.redirect("/admin")
 }
 
-func (r *request) auditPage() error {
-	entries, err := r.s.searchAudit(r.FormValue("q"), 50*pageSize)
-	if err != nil {
-		return fmt.Errorf("read the audit log: %w", err)
-	}
-	table := &card{Head: []string{"Time", "User", "Cluster", "Action", "Result"}}
-	p := &page{Title: "Audit Log", Sub: adminTabs("/audit"), Search: "Search the audit log", Cards: []*card{table}, Buttons: []button{{Label: "Download", Href: "/admin/audit.jsonl"}}}
-	for _, e := range paginate(r, p, entries) {
-		result, action := cell{Level: good, Text: "Done"}, cell{Text: e.Action}
-		if e.Error != "" {
-			result = cell{Level: bad, Text: "Failed", Note: e.Error}
-		}
-		if head, commands, ok := strings.Cut(e.Action, ": ccs "); ok {
-			action = cell{Text: head, Note: "ccs " + commands}
-		}
-		table.add(cell{Text: timestamp(e.Time)}, cell{Text: e.User, Note: e.From}, cell{Text: e.Cluster}, action, result)
-	}
-	return r.show(p)
-}
-
-func (r *request) auditDownload() error {
-	text, err := r.s.Env.FS.ReadFile(r.s.auditFile())
-	if err != nil {
-		return fmt.Errorf("read the audit log: %w", err)
-	}
-	r.w.Header().Set("Content-Type", "application/jsonl")
-	r.w.Header().Set("Content-Disposition", "attachment")
-	_, _ = r.w.Write(text) // the browser may be gone
-	return nil
-}
-
 func (r *request) preferencesPage() error {
 	s := &section{Fields: []field{
 		{Name: "theme", Label: "Appearance", Kind: radio, Value: r.user.Theme, Options: []option{{"", "Follow the system"}, {"light", "Light"}, {"dark", "Dark"}}},
@@ -180,8 +154,13 @@ func (r *request) preferencesPage() error {
 		s.Fields = append(s.Fields, field{Name: "current", Label: "Current Password", Kind: secret}, field{Name: "password", Label: "New Password", Kind: secret, Help: "You will have to log in again."})
 	}
 	return r.serveForm(&page{Title: "Preferences", Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/"}}, func() (string, error) {
-		if s.get("password").on() {
+		if r.did = "Change own preferences"; s.get("password").on() {
 			r.did = "Change own password"
+		}
+		if err := r.record(); err != nil {
+			return "", err
+		}
+		if s.get("password").on() {
 			if _, err := r.checkPassword(r.user.Name, s.get("current").Value); err != nil {
 				return "", err
 			}

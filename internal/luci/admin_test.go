@@ -96,6 +96,7 @@ func TestAdmin_Audit(t *testing.T) {
 	}
 	b.sees(`"action":"Log in"`)
 	check(t, c.Env.FS.Remove(c.auditFile()))
-	b.open("/admin/audit").sees("Read the audit log").open("/admin/audit.jsonl").sees("Read the audit log")
+	check(t, c.Env.FS.MkdirAll(c.auditFile(), 0o700))
+	b.open("/admin/audit").sees("Read the audit log").open("/admin/audit.jsonl").sees("cannot write its audit log")
 	b.open("/about").sees("Release", "Apache-2.0", "man luci", "All times are shown")
 }

@@ -1,6 +1,7 @@
 package luci
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -69,6 +70,9 @@ func (r *request) queue(c change) error {
 		return errors.New("you have too many pending changes; apply or discard them first")
 	}
 	c.ID, r.did = rand.Text(), "Prepare: "+c.Title
+	if err := r.record(); err != nil {
+		return err
+	}
 	return r.c.store(func(rec *record) { rec.Pending[r.user.Name] = append(rec.Pending[r.user.Name], c) })
 }
 
@@ -96,6 +100,9 @@ func (r *request) discard() error {
 		return r.confirm(&page{Title: "Discard " + count(len(gone), "change") + "?", Tab: "review", Form: &form{Intro: titles(gone) + ".", Button: "Discard All", Back: r.url("review")}}, "")
 	}
 	r.did = "Discard: " + titles(gone)
+	if err := r.record(); err != nil {
+		return err
+	}
 	if err := r.dropPending(gone); err != nil {
 		return err
 	}
@@ -280,6 +287,9 @@ func (r *request) apply() error {
 			return errors.New("the configuration has changed since you opened the review; look at it again")
 		}
 		r.did = fmt.Sprintf("Apply version %d: %s", versionOf(next.doc), strings.Join(script(source.Host, changes), "; "))
+		if err := r.record(restored(base, next.doc, changes)...); err != nil {
+			return err
+		}
 		if err := r.publish(source, base, next.doc, titles(changes)); err != nil {
 			return err
 		}
@@ -291,6 +301,16 @@ func (r *request) apply() error {
 		return r.redirect(r.url("review"))
 	}
 	return r.redirect(r.url(""))
+}
+
+// restored returns the changed lines if an old version comes back, which no command describes.
+func restored(base, doc *xmldoc.Document, changes []change) (lines []string) {
+	if slices.ContainsFunc(changes, func(c change) bool { return c.Restore != "" }) {
+		for _, l := range difference(base, doc) {
+			lines = append(lines, l.Mark+strings.TrimSpace(l.Text))
+		}
+	}
+	return lines
 }
 
 // publish replaces base by doc, unless a node refuses it. The source goes first, and refuses if
@@ -364,15 +384,16 @@ func (c *cluster) catchUp() {
 		if p == nil || p.status == nil {
 			continue
 		}
-		_, doc, err := c.version(n)
-		if err == nil && p.status.ConfigVersion <= n && send(c.life, p, doc) != nil {
+		v, doc, err := c.version(n)
+		ctx := conga.WithUser(c.life, v.User)
+		if err == nil && p.status.ConfigVersion <= n && send(ctx, p, doc) != nil {
 			continue
 		}
 		c.s.warn("note that a node has caught up", c.store(func(r *record) { delete(r.Owed, name) }))
 		if err == nil && n >= state.conf.Version { // conf is older if only this node has answered so far
-			err = c.activate(c.life, n)
+			err = c.activate(ctx, n)
 		}
-		c.s.audit(auditEntry{Cluster: c.name, Action: fmt.Sprintf("Bring node %s up to version %d", name, n)}, err)
+		c.s.audit(auditEntry{User: v.User, Cluster: c.name, Action: fmt.Sprintf("Bring node %s up to version %d", name, n)}, err)
 	}
 }
 
@@ -383,7 +404,7 @@ func (r *request) syncNodes() error {
 		if r.FormValue("version") != strconv.Itoa(versionOf(doc)) {
 			return errors.New("the configuration has changed since you opened the page; look at it again")
 		}
-		if err := firstBad(r.classes(doc)); err != nil {
+		if err := cmp.Or(r.record(), firstBad(r.classes(doc))); err != nil {
 			return err
 		}
 		r.spread(doc, nodeNames(doc))

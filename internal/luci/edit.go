@@ -181,6 +181,7 @@ func (r *request) editElement(edit func(*editor, *xmldoc.Element) string) error 
 		return errNotFound
 	}
 	if err := r.propose(doc, func(e *editor) string { return edit(e, at) }); err != nil {
+		r.failure = err
 		r.tell(bad, "%s", sentence(err))
 	}
 	return r.redirect(back)

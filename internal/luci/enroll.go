@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/ricci"
@@ -155,9 +156,14 @@ func (s *Server) Import(ctx context.Context, nodes []Node, password string) (nam
 	for _, n := range nodes {
 		all = append(all, &candidate{Node: n, password: password})
 	}
-	defer func() {
-		s.audit(auditEntry{From: "command line", Cluster: name, Action: "Add Existing Cluster: " + describeNodes(all)}, err)
-	}()
+	err = s.command("Add Existing Cluster: "+describeNodes(all), func() (string, error) {
+		name, err = s.importAll(conga.WithUser(ctx, "command line"), nodes, all)
+		return name, err
+	})
+	return name, err
+}
+
+func (s *Server) importAll(ctx context.Context, nodes []Node, all []*candidate) (name string, err error) {
 	s.scan()
 	if err := s.greet(ctx, all); err != nil {
 		return "", err
@@ -180,7 +186,25 @@ func describeNodes(all []*candidate) string {
 	for _, n := range all {
 		out = append(out, n.Name+" at "+n.address())
 	}
-	return list(out)
+	return strings.Join(out, ", ")
+}
+
+// enrolDetails are the certificates and the choices of a form with nodes, for the audit log.
+func (r *request) enrolDetails(f *form, all []*candidate) (details []string) {
+	for _, n := range all {
+		details = append(details, n.Name+" has the certificate "+n.Fingerprint)
+	}
+	for _, s := range f.Sections {
+		for _, x := range s.Fields {
+			if !s.Row && x.Kind != secret && x.on() {
+				details = append(details, x.Name+"="+x.Value)
+			}
+		}
+	}
+	if r.c == nil && !r.may(mayAdminister) {
+		details = append(details, r.user.Name+" gets every permission for the cluster")
+	}
+	return details
 }
 
 // nodeRows are the rows of figure 8 of the manual, with the original's field names.
@@ -259,6 +283,9 @@ func (r *request) enroll(p *page, known []Node, done func([]*candidate) (next st
 	all, err := candidates(rows, head.get("allSameCheckBox").on())
 	if err == nil {
 		r.did = "Read the certificates of " + describeNodes(all)
+		err = r.record()
+	}
+	if err == nil {
 		err = r.s.greet(r.Context(), all)
 	}
 	if err == nil {
@@ -266,6 +293,9 @@ func (r *request) enroll(p *page, known []Node, done func([]*candidate) (next st
 			return r.show(p)
 		}
 		r.did = p.Title + ": " + describeNodes(all)
+		err = r.record(r.enrolDetails(p.Form, all)...)
+	}
+	if err == nil {
 		err = r.s.authenticate(r.Context(), all, r.c)
 	}
 	var next string
@@ -432,6 +462,9 @@ func (r *request) publishNodes(source *peer, base *xmldoc.Document, e *editor) e
 	if e.ccs("setversion", strconv.Itoa(r.c.nextVersion(base))); e.err != nil {
 		return e.err
 	}
+	if err := r.record(script(source.Host, []change{{Commands: e.commands}})...); err != nil {
+		return err
+	}
 	return r.publish(source, base, e.doc, r.did)
 }
 
@@ -455,7 +488,10 @@ func (r *request) deleteNodes() error {
 		return r.confirm(&page{Title: "Delete " + list(names) + "?", Tab: "nodes", Form: &form{Button: "Delete", Back: r.url("nodes"),
 			Intro: "The nodes are removed from cluster.conf and from its failover domains, and lose their own copy of the file."}}, "")
 	}
-	r.did = "Delete nodes " + list(names)
+	r.did = "Delete nodes " + strings.Join(names, ", ")
+	if err := r.record(); err != nil {
+		return err
+	}
 	err = r.withConfig(func(source *peer, base *xmldoc.Document) error {
 		e := &editor{doc: base.Clone()}
 		for _, name := range names {
@@ -481,6 +517,9 @@ func (r *request) deleteCluster(names []string) error {
 			Intro: "All nodes lose their cluster.conf, and luci deletes its history. This cannot be undone."}}, r.c.name)
 	}
 	r.did = "Delete the cluster"
+	if err := r.record("its nodes are " + strings.Join(names, ", ")); err != nil {
+		return err
+	}
 	if err := r.purge(names); err != nil {
 		return err
 	}
@@ -509,6 +548,9 @@ func (r *request) removeCluster() error {
 			Intro: "The cluster keeps running. luci forgets its nodes, its history, and everybody's permissions and pending changes for it."}}, "")
 	}
 	r.did = "Remove the cluster from luci"
+	if err := r.record(); err != nil {
+		return err
+	}
 	return r.forget()
 }
 

@@ -299,6 +299,9 @@ func (r *request) checkFencing() error {
 	if r.state.speaker == nil {
 		return errNoNode
 	}
+	if err := r.record(); err != nil {
+		return err
+	}
 	if _, err := r.state.speaker.client.CheckFencing(r.Context()); err != nil {
 		return err
 	}

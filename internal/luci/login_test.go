@@ -21,7 +21,8 @@ import (
 
 // audited returns the audit log, as "USER: ACTION", with a "!" after what has failed.
 func (c *console) audited() (all []string) {
-	entries, _ := c.searchAudit("", 100)
+	var entries []auditEntry
+	check(c.t, c.searchAudit(c.t.Context(), "", func(e auditEntry) bool { entries = append(entries, e); return true }))
 	for _, e := range slices.Backward(entries) {
 		all = append(all, e.User+": "+e.Action+strings.Repeat("!", min(1, len(e.Error))))
 	}
@@ -62,7 +63,7 @@ func TestLogin_Answers(t *testing.T) {
 		t.Error("the browser keeps its cookie after the logout")
 	}
 	want := slices.Concat([]string{": Log in as ann!", ": Log in as an unknown user!"},
-		slices.Repeat([]string{"ann: Log in"}, guessBurst), []string{"ann: Post to /admin/add!", "ann: Log out"})
+		slices.Repeat([]string{"ann: Log in"}, guessBurst), []string{"ann: Post to /admin/add name=eve!", "ann: Log out"})
 	if diff := cmp.Diff(want, c.audited()); diff != "" {
 		t.Errorf("the audit log (-want +got):\n%s", diff)
 	}
@@ -298,7 +299,7 @@ func TestPreferences_NeedTheCurrentPassword(t *testing.T) {
 	b.sees("Wrong user name or password").open("/").sees("Homebase")
 	b.gets("303 /", "POST", "/preferences", "theme=dark&expert=1")
 	u, log := must(c.user("ann")), c.audited()
-	if u.Theme != "dark" || !u.Expert || log[len(log)-1] != "ann: Change own password!" {
+	if u.Theme != "dark" || !u.Expert || log[len(log)-2] != "ann: Change own password!" {
 		t.Errorf("ann is %+v, and the audit log has %q", u, log)
 	}
 }
@@ -324,7 +325,7 @@ func TestServe_ActionsOutliveTheBrowser(t *testing.T) {
 	for method, want := range map[string]error{"GET": context.Canceled, "POST": nil} {
 		r := &request{s: c.Server, Request: must(http.NewRequestWithContext(gone, method, "/", http.NoBody))}
 		r.AddCookie(b.client.Jar.Cookies(b.at)[0])
-		if err := r.dispatch(route{"/", loggedIn, func(r *request) error { return r.Context().Err() }}); !errors.Is(err, want) {
+		if err := r.dispatch(route{"/a", loggedIn, func(r *request) error { return r.Context().Err() }}); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", method, err, want)
 		}
 	}

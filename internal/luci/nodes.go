@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/xmldoc"
@@ -61,7 +62,10 @@ func (r *request) nodeAction() error {
 		}
 		return r.confirm(p, word)
 	}
-	r.did = v.label + ": " + list(names)
+	r.did = v.label + ": " + strings.Join(names, ", ")
+	if err := r.record(); err != nil {
+		return err
+	}
 	if err := errors.Join(inParallel(len(names), func(i int) error { return r.startNodeTask(v, names[i]) })...); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@
 //
 //	server.go                  every address, with the permission that it needs
 //	login.go user.go admin.go  who may do what
+//	audit.go auditfile.go      who did what
 //	cluster.go task.go         what luci knows of a cluster, and what it waits for
 //	enroll.go                  the only way for a node to become known
 //	form.go change.go apply.go from a form to ccs commands to a new cluster.conf
@@ -29,6 +30,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -59,7 +61,9 @@ type Server struct {
 	// workers are the goroutines of all clusters.
 	workers sync.WaitGroup
 
-	usersMu, auditMu sync.Mutex
+	auditLog *auditLog
+
+	usersMu sync.Mutex
 	// enrolling is held while clusters or nodes are added or removed.
 	enrolling sync.Mutex
 
@@ -104,7 +108,7 @@ func must[T any](v T, err error) T {
 func New(o Options) *Server {
 	key := sha256.Sum256([]byte(rand.Text()))
 	return &Server{
-		Options: o, hashing: make(slots, maxHashing),
+		Options: o, hashing: make(slots, maxHashing), auditLog: newAuditLog(),
 		cipher:    must(cipher.NewGCMWithRandomNonce(must(aes.NewCipher(key[:])))),
 		templates: must(template.ParseFS(embedded, "templates/*.html")),
 		clusters:  map[string]*cluster{}, logins: map[[sha256.Size]byte]*login{},
@@ -117,6 +121,7 @@ func (s *Server) now() time.Time { return s.Env.Clock.Now() }
 // Serve watches the clusters and answers browsers on l, a TLS listener, until ctx
 // ends; then it returns nil. Call it once, and not after Import.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	defer s.countRefusals(true)
 	defer s.workers.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -125,6 +130,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	s.workers.Go(func() {
 		for s.Env.Clock.Sleep(ctx, scanInterval) == nil {
 			s.scan()
+			s.countRefusals(false)
 		}
 	})
 	web := &http.Server{
@@ -247,6 +253,8 @@ type request struct {
 	// did is the action for the audit log, and failure why it did not work.
 	did     string
 	failure error
+	// recorded is the last line that record has written.
+	recorded auditEntry
 }
 
 // refusal is an error that can be a constant.
@@ -273,13 +281,7 @@ func (r *request) handle(to route) {
 		r.failure = err
 		r.showError(err)
 	}
-	if r.did != "" {
-		e := auditEntry{From: r.RemoteAddr, Cluster: r.PathValue("cluster"), Action: r.did}
-		if r.user != nil {
-			e.User = r.user.Name
-		}
-		r.s.audit(e, r.failure)
-	}
+	r.conclude()
 }
 
 func (r *request) dispatch(to route) error {
@@ -293,17 +295,18 @@ func (r *request) dispatch(to route) error {
 		return r.askLogin()
 	}
 	if err := r.authorize(to.needs); err != nil {
-		if r.posted() {
-			r.did = "Post to " + r.URL.Path
-		}
-		return err
+		return r.refuse(to, err)
 	}
 	if r.posted() {
 		ctx, cancel := context.WithTimeout(r.s.life, actionLimit)
 		defer cancel()
 		r.Request = r.WithContext(ctx)
 	}
+	r.Request = r.WithContext(conga.WithUser(r.Context(), r.user.Name))
 	if err := r.resume(); err != nil {
+		return err
+	}
+	if err := r.admit(to); err != nil {
 		return err
 	}
 	return to.serve(r)

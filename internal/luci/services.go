@@ -3,6 +3,7 @@ package luci
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -81,6 +82,9 @@ func (r *request) serviceAction() error {
 		return err
 	}
 	verb, node := r.FormValue("do"), r.FormValue("node")
+	if node != "" && r.state.conf.Node(node) == nil {
+		return fmt.Errorf("the cluster has no node %.80q", node)
+	}
 	var steps []conga.Step
 	for _, name := range names {
 		step, err := serviceStep(verb, name, node)
@@ -94,12 +98,15 @@ func (r *request) serviceAction() error {
 			steps = append(steps, step)
 		}
 	}
-	title := strings.TrimSuffix(capital(verb)+" "+list(names)+" → "+node, " → ")
+	title := strings.TrimSuffix(capital(verb)+" "+strings.Join(names, ", ")+" → "+node, " → ")
 	if warning := r.serviceWarning(verb, names); warning != "" && !r.confirmed("") {
 		return r.confirm(&page{Title: title + "?", Tab: "services", Form: &form{Intro: warning, Button: capital(verb), Back: r.back("services")}}, "")
 	}
 	if len(steps) > 0 {
 		r.did = title
+		if err := r.record(); err != nil {
+			return err
+		}
 		if err := r.c.start(r.Context(), r.user.Name, title, r.state.speaker, steps...); err != nil {
 			return err
 		}

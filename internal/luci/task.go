@@ -111,6 +111,9 @@ func (r *request) dismissTask() error {
 		if t.User != r.user.Name && !r.may(mayRunNodes) {
 			return errForbidden
 		}
+		if err := r.record(); err != nil {
+			return err
+		}
 		if err := r.c.dropTask(t.ID); err != nil {
 			return err
 		}

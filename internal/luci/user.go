@@ -158,12 +158,13 @@ func (s *Server) updateUser(name string, create bool, change func(*user) error) 
 // SetPassword gives a user a password that luci keeps, and adds the user if needed.
 // With admin the user becomes an administrator; without, the permissions stay.
 func (s *Server) SetPassword(name, password string, admin bool) error {
-	err := s.updateUser(name, true, func(u *user) error {
+	change := func(u *user) error {
 		if admin && !u.may(mayAdminister, "") {
 			u.Global = append(u.Global, mayAdminister)
 		}
 		return u.setPassword(password)
+	}
+	return s.command(fmt.Sprintf("Set the password of %s (make administrator: %t)", name, admin), func() (string, error) {
+		return "", s.updateUser(name, true, change)
 	})
-	s.audit(auditEntry{From: "command line", Action: fmt.Sprintf("Set the password of %s (make administrator: %t)", name, admin)}, err)
-	return err
 }

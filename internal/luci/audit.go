@@ -1,0 +1,316 @@
+package luci
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"net"
+	"net/http"
+	"path"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/fold"
+)
+
+// This file decides what goes into the audit log; auditfile.go keeps it. See docs/adr/0072.
+
+// auditEntry is a line of the audit log.
+type auditEntry struct {
+	Time time.Time `json:"time"`
+	// ID joins the lines of one action, and Step says which one this is. A line without
+	// them stands alone.
+	ID      string `json:"id,omitempty"`
+	Step    string `json:"step,omitempty"`
+	User    string `json:"user,omitempty"`
+	From    string `json:"from,omitempty"`
+	Cluster string `json:"cluster,omitempty"`
+	Action  string `json:"action,omitempty"`
+	Detail  string `json:"detail,omitempty"`
+	// Error is empty if the action worked.
+	Error string `json:"error,omitempty"`
+	// Count is the number of entries that were folded into this one, the last of them.
+	Count int `json:"count,omitempty"`
+}
+
+const (
+	// beginStep and actStep are written before the action, endStep after it.
+	beginStep = "begin"
+	actStep   = "act"
+	endStep   = "end"
+	// idleStep ends a request that has only shown a form or a question.
+	idleStep = "no action"
+)
+
+func (e auditEntry) running() bool { return e.Step == beginStep || e.Step == actStep }
+
+// Limits of the audit log, all ours.
+const (
+	// maxQuoted bounds each text that anybody can choose, and maxOutcome the error of an
+	// action. Both are in bytes.
+	maxQuoted  = 160
+	maxOutcome = 2000
+	// A user may write dailyBudget bytes at once, and as many per day: about 1,500 actions.
+	// An administrator has adminBudgets times as much.
+	dailyBudget  = 1 << 20
+	adminBudgets = 8
+	// overdraft lets a request that was admitted name its action.
+	overdraft = time.Hour
+	// Of the refusals of a user or an address, refusalBurst are written at once, and then
+	// one per interval. maxStrangers addresses are told apart.
+	refusalBurst     = 30
+	userInterval     = time.Minute
+	strangerInterval = 10 * time.Minute
+	maxStrangers     = 8
+)
+
+// auditLog is the state of the audit log.
+type auditLog struct {
+	// file is held while the files change.
+	file             sync.Mutex
+	users, strangers *fold.Folder[auditEntry]
+
+	mu sync.Mutex
+	// paid says when each user has the whole budget again.
+	paid map[string]time.Time
+}
+
+func newAuditLog() *auditLog {
+	return &auditLog{paid: map[string]time.Time{},
+		users:     &fold.Folder[auditEntry]{Burst: refusalBurst, Every: userInterval},
+		strangers: &fold.Folder[auditEntry]{Burst: refusalBurst, Every: strangerInterval, Keys: maxStrangers}}
+}
+
+// spend takes bytes from the user's budget, and returns how long the user is then over it.
+func (r *request) spend(bytes int) time.Duration {
+	const day = 24 * time.Hour
+	cost := day / dailyBudget * time.Duration(bytes)
+	if r.user.may(mayAdminister, "") {
+		cost /= adminBudgets
+	}
+	l, now := r.s.auditLog, r.s.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	debt := max(0, l.paid[r.user.Name].Sub(now)) + cost
+	l.paid[r.user.Name] = now.Add(debt)
+	return debt - day
+}
+
+// write is writeAudit at the user's expense.
+func (r *request) write(e auditEntry) error {
+	n, err := r.s.writeAudit(e)
+	r.spend(n)
+	return err
+}
+
+// entry is a line about this request.
+func (r *request) entry(step, action string) auditEntry {
+	e := auditEntry{ID: r.recorded.ID, Step: step, From: r.RemoteAddr, Action: action}
+	e.Cluster = fold.Short(r.PathValue("cluster"), maxQuoted)
+	if r.user != nil {
+		e.User = r.user.Name
+	}
+	return e
+}
+
+// recordsFirst reports whether dispatch writes a request to the audit log before it
+// serves it: each POST, and each address that ends like the name of a file.
+func (r *request) recordsFirst(to route) bool { return r.posted() || path.Ext(to.pattern) != "" }
+
+// describe names a request by its address and by the fields that choose what it acts on.
+// Any other field may be a secret.
+func (r *request) describe() string {
+	text := "Download " + r.URL.Path
+	if r.posted() {
+		text = "Post to " + r.URL.Path
+	}
+	for _, name := range []string{"do", "name", "node", "user", "at", "version", "fingerprint"} {
+		if values := r.Form[name]; len(values) > 0 {
+			text += " " + name + "=" + strings.Join(values, ",")
+		}
+	}
+	return quoted(text, maxQuoted)
+}
+
+// quoted is a text of somebody else, short and without passwords.
+func quoted(text string, limit int) string {
+	return fold.Short(clusterconf.WithoutPasswords(text[:min(len(text), 2*limit)]), limit)
+}
+
+// record writes r.did to the disk before it is done. If it fails, nothing may be done.
+// A handler calls it when it knows what it is about to do. Without that call, the log
+// has what dispatch has written before the action, and r.did after it.
+func (r *request) record(details ...string) error {
+	e, allowed := r.entry(actStep, cmp.Or(r.did, r.describe())), overdraft
+	if e.Detail = strings.Join(details, "; "); e.ID == "" {
+		e.ID, e.Step, allowed = newAuditID(), beginStep, 0
+	}
+	if over := r.spend(0); over > allowed {
+		r.did = ""
+		return fmt.Errorf("nothing was done: you have used up your share of the audit log; wait %v, or ask somebody else",
+			over.Truncate(time.Second)+time.Second)
+	}
+	if err := r.write(e); err != nil {
+		r.did = ""
+		return unrecorded(err)
+	}
+	r.recorded = e
+	return nil
+}
+
+func newAuditID() string { return rand.Text()[:12] }
+
+func unrecorded(err error) error {
+	return fmt.Errorf("nothing was done, because luci cannot write its audit log: %w; "+
+		"make room on that disk, or use clusvcadm, fence_node and ccs on a node", err)
+}
+
+// conclude writes how the request has ended.
+func (r *request) conclude() {
+	e := r.entry(endStep, r.did)
+	if r.failure != nil {
+		e.Error = quoted(r.failure.Error(), maxOutcome)
+		if r.did == "" || e.ID == "" {
+			e.Error = quoted(e.Error, maxQuoted)
+		}
+	}
+	switch {
+	case e.ID != "":
+		if r.did == "" && r.failure == nil && r.posted() && strings.HasPrefix(r.w.Header().Get("Content-Type"), "text/html") {
+			e.Step = idleStep
+		}
+		if r.did == r.recorded.Action && len(r.did) > maxQuoted {
+			e.Action = "" // once is enough
+		}
+		r.s.warn("write the audit log", r.write(e))
+	case r.did == "":
+	case r.user != nil && r.failure == nil && r.spend(0) <= 0: // a login or a logout, which is never refused
+		e.Step = ""
+		r.s.warn("write the audit log", r.write(e))
+	default:
+		e.Step, e.Action, e.Cluster = "", quoted(e.Action, maxQuoted), fold.Short(e.Cluster, maxQuoted/4)
+		folder, key := r.s.auditLog.users, e.User
+		if r.user == nil {
+			folder = r.s.auditLog.strangers
+			key, _, _ = net.SplitHostPort(e.From)
+		}
+		if folder.Pass(key, e, r.s.now()) {
+			r.s.audit(e, nil)
+		}
+	}
+}
+
+// admit writes a request to the audit log before it is served, if it needs that.
+func (r *request) admit(to route) error {
+	if !r.recordsFirst(to) {
+		return nil
+	}
+	err := error(errNotFound)
+	if to.pattern != "/" {
+		err = r.record()
+	}
+	return r.refuse(to, err)
+}
+
+// refuse returns err, and notes it if the request would have been recorded.
+func (r *request) refuse(to route, err error) error {
+	if err != nil && r.recordsFirst(to) {
+		r.did = r.describe()
+	}
+	return err
+}
+
+// countRefusals writes the counts of the refusals that were folded: those that are due, or all.
+func (s *Server) countRefusals(all bool) {
+	for _, folder := range []*fold.Folder[auditEntry]{s.auditLog.users, s.auditLog.strangers} {
+		due, _ := folder.Due(s.now())
+		if all {
+			due = append(due, folder.Flush()...)
+		}
+		for _, h := range due {
+			h.Last.Count = h.N
+			s.audit(h.Last, nil)
+		}
+	}
+}
+
+// audit writes what has happened, and can no longer be refused.
+func (s *Server) audit(e auditEntry, result error) {
+	if result != nil {
+		e.Error = quoted(result.Error(), maxOutcome)
+	}
+	_, err := s.writeAudit(e)
+	s.warn("write the audit log", err)
+}
+
+// command writes an action of the command line, does it, and writes the outcome.
+func (s *Server) command(action string, do func() (cluster string, err error)) error {
+	e := auditEntry{ID: newAuditID(), Step: beginStep, From: "command line", Action: action}
+	_, err := s.writeAudit(e)
+	if err != nil {
+		return unrecorded(err)
+	}
+	e.Cluster, err = do()
+	e.Step = endStep
+	s.audit(e, err)
+	return err
+}
+
+// maxShown bounds a text on the page, in bytes, and with that the page's memory.
+const maxShown = 64 << 10
+
+func (e auditEntry) row() []cell {
+	result, action := cell{Level: good, Text: "Done"}, cell{Text: e.Action, Note: e.Detail}
+	if e.Error != "" {
+		result = cell{Level: bad, Text: "Failed", Note: e.Error}
+	} else if e.running() {
+		result = cell{Level: unknown, Text: "No result", Note: "It is still running, or luci has ended meanwhile."}
+	}
+	if head, commands, ok := strings.Cut(e.Action, ": ccs "); ok {
+		action = cell{Text: head, Note: strings.TrimSuffix("ccs "+commands+"; "+e.Detail, "; ")}
+	}
+	if e.Count > 1 {
+		action.Note = fmt.Sprintf("The last of %d requests that were only counted.", e.Count)
+	}
+	if len(action.Text)+len(action.Note) > maxShown {
+		action = cell{Text: fold.Short(action.Text, maxShown), Note: fold.Short(action.Note, maxShown) + " The download has all of it."}
+	}
+	return []cell{{Text: timestamp(e.Time)}, {Text: e.User, Note: e.From}, {Text: e.Cluster}, action, result}
+}
+
+func (r *request) auditPage() error {
+	r.s.countRefusals(true)
+	table := &card{Head: []string{"Time", "User", "Cluster", "Action", "Result"}}
+	p := &page{Title: "Audit Log", Sub: adminTabs("/audit"), Search: "Search the audit log", Cards: []*card{table},
+		Buttons: []button{{Label: "Download", Href: "/admin/audit.jsonl"}}}
+	from, _ := strconv.Atoi(r.FormValue("from"))
+	from, found := max(0, from), 0
+	err := r.s.searchAudit(r.Context(), r.FormValue("q"), func(e auditEntry) (more bool) {
+		if found++; found > from && len(table.Rows) < pageSize {
+			table.add(e.row()...)
+		}
+		return found-from <= pageSize
+	})
+	if err != nil {
+		return fmt.Errorf("read the audit log: %w", err)
+	}
+	if _, to := r.window(p, found); to < found { // nobody has counted the rest
+		p.Range = fmt.Sprintf("%d to %d", from+1, to)
+	}
+	return r.show(p)
+}
+
+func (r *request) auditDownload() error {
+	r.s.countRefusals(true)
+	r.w.Header().Set("Content-Type", "application/jsonl")
+	r.w.Header().Set("Content-Disposition", "attachment")
+	if err := r.s.copyAudit(r.w); err != nil {
+		r.failure = fmt.Errorf("the download is incomplete: %w", err)
+		r.conclude()
+		panic(http.ErrAbortHandler) // a part must not look like the whole
+	}
+	return nil
+}

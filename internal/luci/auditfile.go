@@ -1,0 +1,237 @@
+package luci
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// Limits of the files of the audit log, all ours.
+const (
+	// maxAuditFile is the size in bytes at which the audit log gets the date in its name
+	// and a new one begins. It also bounds one entry.
+	maxAuditFile = 8 << 20
+	// keepAudit is how long such a file stays: a yearly review finds the whole year. Only
+	// age deletes one, so no entry pushes out another.
+	keepAudit = 400 * 24 * time.Hour
+	// journalPart is how many bytes of an entry go into one line of the journal, which
+	// takes 48 KiB (LineMax of journald.conf(5)).
+	journalPart = 16 << 10
+
+	auditName  = "audit.jsonl"
+	auditStamp = ".20060102-150405.000"
+)
+
+func (s *Server) auditFile() string { return path.Join(s.Dir, auditName) }
+
+// writeAudit sends an entry to the system's log, and appends it to the file. It returns
+// the bytes that the file has grown by.
+func (s *Server) writeAudit(e auditEntry) (int, error) {
+	e.Time = s.now()
+	var line bytes.Buffer
+	encoder := json.NewEncoder(&line)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(e); err != nil {
+		return 0, err
+	}
+	if line.Len() > maxAuditFile {
+		return 0, fmt.Errorf("the entry has more than %d MiB", maxAuditFile>>20)
+	}
+	s.toJournal(e, strings.TrimSpace(line.String()))
+	return s.appendAudit(line.Bytes(), e.running() || e.Step == "" && e.Error == "")
+}
+
+// toJournal logs a line with fields to search by. A long one comes in parts.
+func (s *Server) toJournal(e auditEntry, line string) {
+	log := s.Env.Log.With(platform.FieldsKey, true)
+	for field := range slices.Chunk([]string{"id", e.ID, "step", e.Step, "user", e.User, "from", e.From, "cluster", e.Cluster,
+		"action", quoted(e.Action, maxOutcome), "error", e.Error}, 2) {
+		if field[1] != "" {
+			log = log.With("luci_"+field[0], field[1])
+		}
+	}
+	for head := "audit: "; line != ""; head = "audit, continued: " {
+		n := min(len(line), journalPart)
+		for n < len(line) && !utf8.RuneStart(line[n]) {
+			n--
+		}
+		log.Info(head + line[:n])
+		line = line[n:]
+	}
+}
+
+func (s *Server) appendAudit(line []byte, sync bool) (n int, err error) {
+	s.auditLog.file.Lock()
+	defer s.auditLog.file.Unlock()
+	name := s.auditFile()
+	if info, err := s.Env.FS.Stat(name); err == nil && info.Size() > maxAuditFile {
+		s.warn("begin a new audit log", s.rotateAudit())
+	}
+	f, err := s.Env.FS.OpenFile(name, os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = cmp.Or(err, f.Close()) }()
+	info, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	last := []byte{'\n'}
+	if at, can := f.(io.ReaderAt); can && info.Size() > 0 {
+		_, _ = at.ReadAt(last, info.Size()-1)
+	}
+	if last[0] != '\n' { // a full disk or a crash has left half a line
+		line = append([]byte{'\n'}, line...)
+	}
+	if n, err = f.Write(line); err == nil && sync {
+		err = f.Sync()
+	}
+	if err == nil && info.Size() == 0 {
+		err = s.syncFolder()
+	}
+	return n, err
+}
+
+// syncFolder makes the name of a new file last.
+func (s *Server) syncFolder() error {
+	dir, err := s.Env.FS.Open(s.Dir)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(dir.Sync(), dir.Close())
+}
+
+// rotateAudit gives the file a name of its own, and deletes those that are too old.
+func (s *Server) rotateAudit() error {
+	old, err := s.oldAudits()
+	if err != nil {
+		return err
+	}
+	at := s.now().UTC()
+	for slices.Contains(old, s.auditFile()+at.Format(auditStamp)) {
+		at = at.Add(time.Millisecond)
+	}
+	for _, name := range old {
+		if ended, _ := time.Parse(auditName+auditStamp, path.Base(name)); at.Sub(ended) > keepAudit {
+			err = errors.Join(err, s.Env.FS.Remove(name))
+			s.Env.Log.Info("deleting " + name + ", which is too old")
+		}
+	}
+	return errors.Join(err, s.Env.FS.Rename(s.auditFile(), s.auditFile()+at.Format(auditStamp)))
+}
+
+// oldAudits returns the files that rotateAudit has named, oldest first.
+func (s *Server) oldAudits() (names []string, err error) {
+	files, err := s.Env.FS.ReadDir(s.Dir)
+	for _, f := range files {
+		if _, err := time.Parse(auditName+auditStamp, f.Name()); err == nil {
+			names = append(names, path.Join(s.Dir, f.Name()))
+		}
+	}
+	return names, err
+}
+
+// eachAudit passes the files of the audit log to read, one after the other, until that
+// returns an error. io.EOF only ends it.
+func (s *Server) eachAudit(newestFirst bool, read func(io.Reader) error) error {
+	s.auditLog.file.Lock() // a rotation between these two would hide a file
+	names, listErr := s.oldAudits()
+	current, err := s.Env.FS.Open(s.auditFile())
+	s.auditLog.file.Unlock()
+	if err == nil {
+		defer current.Close()
+		names = append(names, s.auditFile())
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if newestFirst {
+		slices.Reverse(names)
+	}
+	one := func(name string) (err error) {
+		f := current
+		if name != s.auditFile() {
+			if f, err = s.Env.FS.Open(name); err != nil {
+				return err
+			}
+			defer f.Close()
+		}
+		info, err := f.Stat()
+		if err != nil {
+			return err
+		}
+		return read(io.LimitReader(f, info.Size()))
+	}
+	for _, name := range names {
+		if err := one(name); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return err
+		}
+	}
+	return listErr
+}
+
+// copyAudit writes all files, oldest first.
+func (s *Server) copyAudit(to io.Writer) error {
+	return s.eachAudit(false, func(f io.Reader) error {
+		_, err := io.Copy(to, f)
+		return err
+	})
+}
+
+// searchAudit calls found with each action that contains the words, newest first, until
+// that returns false. It joins the lines of an action, and holds one file in memory.
+func (s *Server) searchAudit(ctx context.Context, words string, found func(auditEntry) (more bool)) error {
+	later := joiner{}
+	return s.eachAudit(true, func(f io.Reader) error {
+		text, err := io.ReadAll(f)
+		for len(text) > 0 && err == nil {
+			start := bytes.LastIndexByte(text, '\n')
+			var line auditEntry
+			if json.Unmarshal(text[start+1:], &line) == nil {
+				if e, whole := later.add(line); whole && e.has(words) && !found(e) {
+					return io.EOF
+				}
+			}
+			text, err = text[:max(0, start)], ctx.Err()
+		}
+		return err
+	})
+}
+
+func (e auditEntry) has(words string) bool {
+	return matches(words, timestamp(e.Time), e.ID, e.User, e.From, e.Cluster, e.Action, e.Detail, e.Error)
+}
+
+// joiner makes one entry of the lines of an action. It gets them from the last to the first,
+// so it holds only the actions that ran at one time.
+type joiner map[string]auditEntry
+
+// add takes a line, and returns the action when that is its first one.
+func (j joiner) add(e auditEntry) (_ auditEntry, whole bool) {
+	first := e.Step == beginStep || e.Step == ""
+	if l, has := j[e.ID]; has {
+		e.Step, e.Error = l.Step, l.Error
+		e.Cluster, e.Action = cmp.Or(l.Cluster, e.Cluster), cmp.Or(l.Action, e.Action)
+		e.Detail = strings.Trim(e.Detail+"; "+l.Detail, "; ")
+	}
+	if !first {
+		j[e.ID] = e
+		return e, false
+	}
+	delete(j, e.ID)
+	return e, e.Step != idleStep
+}
