@@ -107,6 +107,7 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 	}
 	m.startAlerts(slices.Contains(before, m.engine.Local().ID))
 	m.past.Share(m.engine)
+	m.hearMembers()
 	m.Daemon = fenced.New(m, o.over)
 	if err := m.Start(before); err != nil {
 		return err

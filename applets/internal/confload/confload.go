@@ -2,8 +2,8 @@
 
 // Package confload takes the members of the cluster through the steps of a new
 // cluster.conf: the daemons of haobox listen
-// on every node, and "cman_tool version -r" on one of them speaks. Files are not
-// sent: that is what ccs_sync is for.
+// on every node, and "cman_tool version -r" on one of them speaks. It also has
+// the members' channel, on which they send each other what must stay secret: see Tell.
 package confload
 
 import (
@@ -266,7 +266,7 @@ func (m *Members) exchange(ctx context.Context, order message, heard func(cluste
 			case cluster.Lost:
 				return ev.Err
 			case cluster.View:
-				m.see(ev, sent)
+				m.view = see(m.view, ev, sent)
 			case cluster.Message:
 				switch got, ok := decode(ev.Payload); {
 				case !ok || got.Asker != order.Asker || got.Round != order.Round:
@@ -281,13 +281,12 @@ func (m *Members) exchange(ctx context.Context, order message, heard func(cluste
 	return nil
 }
 
-// see takes a view. Who joins after an order was sent has not got it.
-func (m *Members) see(v cluster.View, sent bool) {
+// see returns the members after a view. Who joins after an order was sent has not got it.
+func see(before []cluster.Member, v cluster.View, sent bool) []cluster.Member {
 	if sent {
-		m.view = slices.DeleteFunc(m.view, func(x cluster.Member) bool { return !slices.Contains(v.Members, x) })
-	} else {
-		m.view = slices.Clone(v.Members)
+		return slices.DeleteFunc(before, func(x cluster.Member) bool { return !v.Has(x) })
 	}
+	return slices.Clone(v.Members)
 }
 
 // join joins a group and delivers its events to a channel until ctx ends.

@@ -4,12 +4,8 @@ package confload
 
 import (
 	"context"
-	"crypto/aes"
-	"crypto/cipher"
 	"crypto/ecdh"
-	"crypto/hkdf"
 	"crypto/rand"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -30,6 +26,8 @@ const (
 	LocalKey = "key"
 	// stagedKey is where a key waits until all members have it.
 	stagedKey = corosyncconf.KeyPath + ".new"
+	// keyInfo is for HKDF.
+	keyInfo = "haobox key"
 )
 
 // step is what a message of KeyGroup asks for; an answer repeats it.
@@ -63,27 +61,6 @@ func decodeKey(b []byte) (m keyMessage, ok bool) {
 		return keyMessage{}, false
 	}
 	return m, true
-}
-
-// shared makes the cipher of two members.
-func shared(own *ecdh.PrivateKey, public []byte) (cipher.AEAD, error) {
-	other, err := ecdh.X25519().NewPublicKey(public)
-	if err != nil {
-		return nil, err
-	}
-	secret, err := own.ECDH(other)
-	if err != nil {
-		return nil, err
-	}
-	key, err := hkdf.Key(sha256.New, secret, nil, "haobox key", sha256.Size)
-	if err != nil {
-		return nil, err
-	}
-	b, err := aes.NewCipher(key)
-	if err != nil {
-		return nil, err
-	}
-	return cipher.NewGCMWithRandomNonce(b)
 }
 
 // ListenForKeys lets "haobox key" of another member change the key of this node,
@@ -129,7 +106,7 @@ func open(own *ecdh.PrivateKey, m keyMessage, node cluster.NodeID) ([]byte, erro
 	if own == nil {
 		return nil, errors.New("the key exchange was not started")
 	}
-	a, err := shared(own, m.Public)
+	a, err := shared(own, m.Public, nil, keyInfo)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +140,7 @@ func HandKey(ctx context.Context, e cluster.Engine, key []byte, nodes []cluster.
 	}
 	m := keyMessage{Step: stepStage, Public: own.PublicKey().Bytes(), Sealed: map[cluster.NodeID][]byte{}}
 	for _, n := range nodes {
-		a, err := shared(own, hellos[n.ID].Public)
+		a, err := shared(own, hellos[n.ID].Public, nil, keyInfo)
 		if err != nil {
 			return fmt.Errorf("node %s: %w", n.Name, err)
 		}

@@ -1,0 +1,22 @@
+//go:build linux
+
+package fenced
+
+import "github.com/haobox/haobox/applets/internal/confload"
+
+// topics are the requests that other members can make with confload.Tell. A handler
+// runs outside the daemon's loop, and inside its sandbox.
+func (m *machine) topics() map[string]confload.Handler {
+	all := map[string]confload.Handler{}
+	return all
+}
+
+// hearMembers serves the members' channel until the daemon ends.
+func (m *machine) hearMembers() {
+	stop, err := confload.Serve(m.d.Env, m.engine, m.Conf, m.topics())
+	if err != nil {
+		m.d.Warnf("other members cannot send files and requests to this node: %v", err)
+		return
+	}
+	m.d.OnStop(stop)
+}

@@ -1,0 +1,393 @@
+//go:build linux
+
+// This file is the members' channel; see docs/adr/0069.
+
+package confload
+
+import (
+	"cmp"
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/ecdh"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/platform"
+)
+
+// ChannelGroup is the group of the members' channel.
+const ChannelGroup = "haobox:channel"
+
+const (
+	// MaxPayload is the largest request or reply in bytes. It is that of a cluster.conf.
+	MaxPayload = 8 << 20
+	// maxEnvelope has room for a payload in base64, and is far below cluster.MaxMessage.
+	maxEnvelope = MaxPayload/3*4 + 1<<20
+	// maxOpen is how many exchanges may wait for their request. Our choice: one for each node of the largest cluster, twice.
+	maxOpen = 32
+)
+
+// Why a node has no reply.
+var (
+	ErrNotMember = cluster.ErrNotMember
+	ErrNoAnswer  = errors.New("no answer: fenced must run there, of this release of haobox")
+	// ErrOtherSecret means that the two nodes could not prove themselves to each other.
+	ErrOtherSecret = errors.New("it has another key than this node, or without a key other passwords in its running cluster.conf")
+)
+
+// Reply is what a node has answered. Err does not name the node.
+type Reply struct {
+	Node string
+	Data []byte
+	Err  error
+}
+
+// Handler answers a request of the member from. ctx ends after Limit. The text of its error goes to that member.
+type Handler func(ctx context.Context, from string, payload []byte) ([]byte, error)
+
+// kind is the place of an envelope in an exchange.
+type kind int
+
+const (
+	kindHello   kind = iota + 1 // the asker's public key
+	kindWelcome                 // a public key that serves for one request
+	kindRequest
+	kindReply // without Body: the request could not be opened
+)
+
+// envelope is a message of ChannelGroup. Whoever has corosync's key, which may be public, can read and forge it.
+type envelope struct {
+	Format int  `json:"format"`
+	Kind   kind `json:"kind"`
+	// Asker is the public key of who asks. It names the exchange.
+	Asker  []byte `json:"asker"`
+	Public []byte `json:"public,omitempty"`
+	// Keys has the key of a request's Body, sealed for each node.
+	Keys map[cluster.NodeID][]byte `json:"keys,omitempty"`
+	Body []byte                    `json:"body,omitempty"`
+}
+
+func (m envelope) bytes() []byte {
+	m.Format = format
+	b, _ := json.Marshal(m) // cannot fail: numbers and bytes
+	return b
+}
+
+func decodeEnvelope(b []byte) (m envelope, ok bool) {
+	const keySize = 32 // of X25519
+	if len(b) > maxEnvelope || json.Unmarshal(b, &m) != nil || m.Format != format || len(m.Asker) != keySize {
+		return envelope{}, false
+	}
+	return m, true
+}
+
+// A body is a head, a zero byte and a payload. The head is the topic of a request, or the error of a reply.
+func pack(head string, payload []byte) []byte {
+	return append(append([]byte(strings.ReplaceAll(head, "\x00", " ")), 0), payload...)
+}
+
+func unpack(body []byte) (head string, payload []byte) {
+	if i := slices.Index(body, 0); i >= 0 {
+		return string(body[:i]), body[i+1:]
+	}
+	return string(body), nil
+}
+
+func gcm(key []byte) (cipher.AEAD, error) {
+	b, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCMWithRandomNonce(b)
+}
+
+// shared makes the cipher of two members from their X25519 keys. salt and info are those of HKDF.
+func shared(own *ecdh.PrivateKey, public, salt []byte, info string) (cipher.AEAD, error) {
+	other, err := ecdh.X25519().NewPublicKey(public)
+	if err != nil {
+		return nil, err
+	}
+	secret, err := own.ECDH(other)
+	if err != nil {
+		return nil, err
+	}
+	key, err := hkdf.Key(sha256.New, secret, salt, info, sha256.Size)
+	if err != nil {
+		return nil, err
+	}
+	return gcm(key)
+}
+
+// binding ties a cipher to a cluster, two of its nodes and one exchange.
+func binding(conf *clusterconf.Config, from, to cluster.NodeID, asker, public []byte) string {
+	return fmt.Sprintf("haobox channel %q %d %d %x %x", conf.Name, from, to, asker, public)
+}
+
+// The additional data of the two directions keep a request from passing for a reply.
+const asRequest, asReply = "request", "reply"
+
+// Serve answers the requests of other nodes, one at a time, until stop is called or the
+// engine is gone. conf returns the running configuration. fenced does it.
+func Serve(env platform.Env, e cluster.Engine, conf func() *clusterconf.Config, topics map[string]Handler) (stop func(), err error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	s := &server{env: env, conf: conf, topics: topics}
+	leave, err := serve(e, ChannelGroup, func(ev cluster.Message) job {
+		m, ok := decodeEnvelope(ev.Payload)
+		switch {
+		case ok && m.Kind == kindHello:
+			return func(g cluster.Group) { s.welcome(g, m) }
+		case ok && m.Kind == kindRequest:
+			return func(g cluster.Group) { s.reply(ctx, g, ev.From.Node, m) }
+		}
+		return nil
+	})
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	return func() { cancel(); leave() }, nil
+}
+
+// server is the side that answers. Only the goroutine of the jobs uses it.
+type server struct {
+	env    platform.Env
+	conf   func() *clusterconf.Config
+	topics map[string]Handler
+	open   []exchange // the oldest first
+}
+
+// exchange waits for its request.
+type exchange struct {
+	asker []byte
+	own   *ecdh.PrivateKey
+}
+
+func (s *server) welcome(g cluster.Group, hello envelope) {
+	own, err := ecdh.X25519().GenerateKey(rand.Reader)
+	if err != nil {
+		return
+	}
+	s.open = append(s.open[max(0, len(s.open)-maxOpen+1):], exchange{hello.Asker, own})
+	_ = g.Send(envelope{Kind: kindWelcome, Asker: hello.Asker, Public: own.PublicKey().Bytes()}.bytes()) // fails with the engine only
+}
+
+func (s *server) reply(ctx context.Context, g cluster.Group, from cluster.NodeID, m envelope) {
+	i := slices.IndexFunc(s.open, func(x exchange) bool { return slices.Equal(x.asker, m.Asker) })
+	if i < 0 {
+		return
+	}
+	own, self := s.open[i].own, g.Self().Node
+	s.open = slices.Delete(s.open, i, i+1) // so a request that is played again finds no key
+	if m.Keys[self] == nil {
+		return
+	}
+	answer := envelope{Kind: kindReply, Asker: m.Asker}
+	conf := s.conf()
+	if a, body, err := unseal(secret(s.env, conf), conf, own, from, self, m); err == nil {
+		data, err := s.handle(ctx, conf, from, body)
+		fault := ""
+		if err != nil {
+			data, fault = nil, cmp.Or(err.Error(), "it has failed")
+		}
+		answer.Body = a.Seal(nil, nil, pack(fault, data), []byte(asReply))
+	}
+	_ = g.Send(answer.bytes()) // fails with the engine only
+}
+
+// unseal opens a request, and returns the cipher for its reply.
+func unseal(salt []byte, conf *clusterconf.Config, own *ecdh.PrivateKey, from, self cluster.NodeID,
+	m envelope) (cipher.AEAD, []byte, error) {
+	if salt == nil {
+		return nil, nil, ErrNoSecret
+	}
+	a, err := shared(own, m.Asker, salt, binding(conf, from, self, m.Asker, own.PublicKey().Bytes()))
+	if err != nil {
+		return nil, nil, err
+	}
+	key, err := a.Open(nil, nil, m.Keys[self], []byte(asRequest))
+	if err != nil {
+		return nil, nil, err
+	}
+	all, err := gcm(key)
+	if err != nil {
+		return nil, nil, err
+	}
+	body, err := all.Open(nil, nil, m.Body, nil)
+	return a, body, err
+}
+
+func (s *server) handle(ctx context.Context, conf *clusterconf.Config, from cluster.NodeID, body []byte) ([]byte, error) {
+	topic, payload := unpack(body)
+	i := slices.IndexFunc(conf.Nodes, func(n clusterconf.Node) bool { return cluster.NodeID(n.ID) == from })
+	switch {
+	case i < 0:
+		return nil, fmt.Errorf("its running cluster.conf has no node %d", from)
+	case s.topics[topic] == nil:
+		return nil, fmt.Errorf("its release of haobox does not know the request %q: update it", topic)
+	}
+	ctx, cancel := context.WithTimeout(ctx, Limit)
+	defer cancel()
+	data, err := s.topics[topic](ctx, conf.Nodes[i].Name, payload)
+	if len(data) > MaxPayload {
+		return nil, fmt.Errorf("its reply has %d bytes, more than %d", len(data), MaxPayload)
+	}
+	return data, err
+}
+
+// Tell sends a request to fenced on every other node of conf, the running configuration, and
+// returns a reply for each, in the order of conf. Who lacks the cluster's secret can neither
+// read, forge nor repeat a request or a reply. A node whose reply is lost may have acted.
+//
+// A process is in a group once for each engine that it has opened. So calls with one engine
+// must follow each other, and fenced needs another engine than the one it serves with. An
+// observer of the embedded engine joins no group.
+func Tell(ctx context.Context, env platform.Env, e cluster.Engine, conf *clusterconf.Config, topic string,
+	payload []byte) ([]Reply, error) {
+	return TellSome(ctx, env, e, conf, topic, payload, func(string) bool { return true })
+}
+
+// TellSome is Tell for the nodes whose name is wanted.
+func TellSome(ctx context.Context, env platform.Env, e cluster.Engine, conf *clusterconf.Config, topic string, payload []byte,
+	wanted func(node string) bool) ([]Reply, error) {
+	t := &teller{conf: conf, salt: secret(env, conf), replies: map[cluster.NodeID]*Reply{}}
+	switch {
+	case t.salt == nil:
+		return nil, ErrNoSecret
+	case len(payload) > MaxPayload:
+		return nil, fmt.Errorf("tell the other members: %d bytes are more than %d", len(payload), MaxPayload)
+	}
+	status, err := e.Status(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("tell the other members: %w", err)
+	}
+	replies := make([]Reply, 0, len(conf.Nodes)) // it never moves
+	for _, n := range conf.Nodes {
+		id := cluster.NodeID(n.ID)
+		if id == status.Local || !wanted(n.Name) {
+			continue
+		}
+		replies = append(replies, Reply{Node: n.Name, Err: ErrNotMember})
+		if r := &replies[len(replies)-1]; slices.Contains(status.Members(), id) {
+			r.Err, t.replies[id] = ErrNoAnswer, r
+		}
+	}
+	if len(t.replies) > 0 {
+		if err := t.tell(ctx, e, pack(topic, payload)); err != nil {
+			return nil, fmt.Errorf("tell the other members: %w", err)
+		}
+	}
+	return replies, nil
+}
+
+// teller is the side that asks, for one exchange.
+type teller struct {
+	conf    *clusterconf.Config
+	salt    []byte
+	replies map[cluster.NodeID]*Reply // of the members that are asked
+
+	group  cluster.Group
+	events <-chan cluster.Event
+	view   []cluster.Member
+}
+
+func (t *teller) tell(ctx context.Context, e cluster.Engine, body []byte) error {
+	own, err := ecdh.X25519().GenerateKey(rand.Reader)
+	if err != nil {
+		return err
+	}
+	key := make([]byte, sha256.Size)
+	rand.Read(key) // never fails
+	all, err := gcm(key)
+	if err != nil {
+		return err
+	}
+	life, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if t.group, t.events, err = join(life, e, ChannelGroup); err != nil {
+		return err
+	}
+	defer t.leave(life)
+	asker := own.PublicKey().Bytes()
+	request := envelope{Kind: kindRequest, Asker: asker, Keys: map[cluster.NodeID][]byte{}, Body: all.Seal(nil, nil, body, nil)}
+	ciphers := map[cluster.Member]cipher.AEAD{}
+	unheard := func(x cluster.Member) bool { return t.replies[x.Node] != nil && request.Keys[x.Node] == nil }
+	err = t.round(ctx, envelope{Kind: kindHello, Asker: asker}, unheard, func(from cluster.Member, m envelope) {
+		if a, err := shared(own, m.Public, t.salt, binding(t.conf, t.group.Self().Node, from.Node, asker, m.Public)); err == nil {
+			ciphers[from], request.Keys[from.Node] = a, a.Seal(nil, nil, key, []byte(asRequest))
+		}
+	})
+	if err != nil || len(ciphers) == 0 {
+		return err
+	}
+	return t.round(ctx, request, func(x cluster.Member) bool { return ciphers[x] != nil }, func(from cluster.Member, m envelope) {
+		r := t.replies[from.Node]
+		body, err := ciphers[from].Open(nil, nil, m.Body, []byte(asReply))
+		delete(ciphers, from)
+		switch fault, data := unpack(body); {
+		case err != nil:
+			r.Err = ErrOtherSecret
+		case fault != "":
+			r.Err = errors.New(fault)
+		default:
+			r.Data, r.Err = data, nil
+		}
+	})
+}
+
+// round sends an envelope, and passes the answers of members that owe one to heard, until
+// none of them is left in the group or their time is over.
+func (t *teller) round(ctx context.Context, sent envelope, owes func(cluster.Member) bool, heard func(cluster.Member, envelope)) error {
+	patience, cancel := context.WithTimeout(ctx, Limit+answerMargin)
+	defer cancel()
+	if err := t.group.Send(sent.bytes()); err != nil {
+		return err
+	}
+	// Once the envelope has come back, all who are in the view have it.
+	for back := false; !back || slices.ContainsFunc(t.view, owes); {
+		select {
+		case <-patience.Done():
+			return ctx.Err()
+		case ev := <-t.events:
+			switch ev := ev.(type) {
+			case cluster.Lost:
+				return ev.Err
+			case cluster.View:
+				t.view = see(t.view, ev, back)
+			case cluster.Message:
+				switch m, ok := decodeEnvelope(ev.Payload); {
+				case !ok || !slices.Equal(m.Asker, sent.Asker):
+				case ev.From == t.group.Self():
+					back = back || m.Kind == sent.Kind
+				case m.Kind == sent.Kind+1 && owes(ev.From):
+					heard(ev.From, m)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// leave waits until the group is left, so that the next exchange can join it.
+func (t *teller) leave(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, answerMargin)
+	defer cancel()
+	for gone := t.group.Leave() != nil; !gone; {
+		select {
+		case <-ctx.Done():
+			return
+		case ev := <-t.events:
+			v, isView := ev.(cluster.View)
+			_, lost := ev.(cluster.Lost)
+			gone = lost || isView && !v.Has(t.group.Self()) && !v.Transitional
+		}
+	}
+}

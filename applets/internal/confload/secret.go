@@ -1,0 +1,44 @@
+package confload
+
+import (
+	"errors"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/confsync"
+	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/platform"
+)
+
+// ErrNoSecret means that members have nothing to prove themselves with.
+var ErrNoSecret = errors.New(`the cluster has neither a secret key nor a password in cluster.conf: make a key with "haobox key"`)
+
+// SecretKey returns corosync's key, or nil if this node has none that is secret. A key is
+// no secret if other users can read it, or if it is made from the cluster's name.
+func SecretKey(env platform.Env, conf *clusterconf.Config) []byte {
+	name, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	if info, err := env.FS.Stat(name); err != nil || corosyncconf.CheckKey(name, info) != nil {
+		return nil
+	}
+	key, err := env.FS.ReadFile(name)
+	if err != nil || string(key) == corosyncconf.PublicKey(conf.Name) {
+		return nil
+	}
+	return key
+}
+
+// HasSecret reports whether the cluster of conf has a secret, which Tell needs.
+func HasSecret(env platform.Env, conf *clusterconf.Config) bool { return secret(env, conf) != nil }
+
+// secret is made from corosync's key, or else from all passwords of conf. It is nil if there are none.
+func secret(env platform.Env, conf *clusterconf.Config) (all []byte) {
+	if key := SecretKey(env, conf); key != nil {
+		return confsync.NewKeys(key, true, conf).Files[0][:]
+	}
+	keys := confsync.NewKeys([]byte(corosyncconf.PublicKey(conf.Name)), false, conf)
+	for _, k := range keys.Files {
+		if k != keys.Packet {
+			all = append(all, k[:]...)
+		}
+	}
+	return all
+}
