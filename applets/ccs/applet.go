@@ -49,6 +49,7 @@ var general = [...]struct {
 	{argv.Option{Name: "ignore", Short: "i"}, "", "write the configuration even if it has errors"},
 	{argv.Option{Name: "backup", Short: "b"}, "", "keep the old one in ~/.ccs/backup"},
 	{argv.Option{Name: "password", Short: "p", Arity: argv.Required}, " PASSWORD", "that of the user ricci, which others can read here then"},
+	{riccihost.FingerprintOption, " [HOST=]SHA256", "accept this certificate of a node, and ask about none"},
 	{argv.Option{Name: "usealt"}, "", "try a node's alternate name if it does not answer"},
 	{argv.Option{Name: "debug", Short: "d"}, "", "print what is sent to ricci, and its answers"},
 	{argv.Option{Name: "noenable"}, "", "with --start and --startall: not at each boot"},
@@ -83,6 +84,9 @@ type tool struct {
 	env    platform.Env
 	set    map[string]string
 	client *riccihost.Client // made when it is needed
+	// source is the session that the configuration was read with; nil for a file.
+	source       *riccihost.Session
+	fingerprints riccihost.Fingerprints
 }
 
 func (t *tool) has(option string) bool { _, ok := t.set[option]; return ok }
@@ -90,7 +94,7 @@ func (t *tool) has(option string) bool { _, ok := t.set[option]; return ok }
 func fail(format string, args ...any) error { return applet.Exitf(exitFailed, format, args...) }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	t := &tool{ctx: ctx, env: env, set: map[string]string{}}
+	t := &tool{ctx: ctx, env: env, set: map[string]string{}, fingerprints: riccihost.Fingerprints{}}
 	command, words, err := t.parse(args[1:])
 	switch {
 	case err != nil:
@@ -126,6 +130,10 @@ func (t *tool) parse(args []string) (command *ccs.Command, words []string, err e
 	for _, s := range settings {
 		c := ccs.Find(s.Name)
 		switch {
+		case s.Name == riccihost.FingerprintOption.Name:
+			if err := t.fingerprints.Add(s.Value); err != nil {
+				return nil, nil, err
+			}
 		case c == nil:
 			t.set[s.Name] = s.Value
 		case command != nil:
@@ -178,7 +186,7 @@ func (t *tool) do(c *ccs.Command, args []string) error {
 		case "lsfenceopts":
 			return t.options(t.fenceAgents(words), words)
 		case "start", "stop":
-			return t.startStop(c.Name, []string{t.host()}, false)
+			return t.startStop(c.Name, nil)
 		}
 	}
 	return t.onConfig(c, args, words)
@@ -206,7 +214,7 @@ func (t *tool) onConfig(c *ccs.Command, args, words []string) error {
 	case c.Name == "checkconf":
 		return t.check(old)
 	case c.Name == "startall", c.Name == "stopall":
-		return t.startStop(strings.TrimSuffix(c.Name, "all"), nodes(old), true)
+		return t.startStop(strings.TrimSuffix(c.Name, "all"), old)
 	case !c.Edits():
 		text, err := c.Show(old, args)
 		if err != nil {

@@ -1,6 +1,7 @@
 package ccs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -21,13 +22,19 @@ func (t *tool) host() string {
 	return "localhost"
 }
 
-// ricci makes the client of this call. conf says how else its nodes can be reached; it
-// may be nil.
+// ricci makes the client of this call. conf says which cluster is meant, and how else its nodes
+// can be reached. With nil it is the host of -h, whichever cluster that belongs to.
 func (t *tool) ricci(conf *xmldoc.Document) *riccihost.Client {
 	c := t.client
 	if c == nil {
-		c = &riccihost.Client{Env: t.env, Password: t.set["password"], Debug: t.has("debug")}
+		c = &riccihost.Client{Env: t.env, Password: t.set["password"], Debug: t.has("debug"), Fingerprints: t.fingerprints}
 		t.client = c
+	}
+	if c.Cluster = ""; conf != nil {
+		c.Cluster = cmp.Or(conf.Root.Get("name"), "a cluster without a name")
+		if t.source != nil {
+			c.Follow(t.ctx, t.source, nodes(conf))
+		}
 	}
 	if t.has("usealt") && conf != nil {
 		all := clusterconf.Decode(conf)
@@ -55,6 +62,7 @@ func (t *tool) openHost(replaces bool) (*place, error) {
 	if err != nil {
 		return nil, err
 	}
+	t.source = s
 	return &place{
 		name: "the cluster.conf of " + s.Host, close: s.Close,
 		read: func() (*xmldoc.Document, error) {
@@ -68,7 +76,7 @@ func (t *tool) openHost(replaces bool) (*place, error) {
 			return doc, nil
 		},
 		write: func(old, now *xmldoc.Document) error {
-			var more []ricci.Var
+			more := t.changeCluster()
 			if old != nil {
 				more = append(more, ricci.Int(ricci.Replaces, clusterconf.Decode(old).Version))
 			}
@@ -80,6 +88,14 @@ func (t *tool) openHost(replaces bool) (*place, error) {
 	}, nil
 }
 
+// changeCluster lets the host of -h take the file of another cluster, with -i. The nodes of --sync never do.
+func (t *tool) changeCluster() []ricci.Var {
+	if t.has("ignore") {
+		return []ricci.Var{ricci.Bool(ricci.ChangeCluster, true)}
+	}
+	return nil
+}
+
 // send is --setconf.
 func (t *tool) send(_, now *xmldoc.Document) error {
 	s, err := t.session()
@@ -87,7 +103,7 @@ func (t *tool) send(_, now *xmldoc.Document) error {
 		return err
 	}
 	defer s.Close()
-	if err := s.SetConfig(now); err != nil {
+	if err := s.SetConfig(now, t.changeCluster()...); err != nil {
 		return fail("ccs: %v", err)
 	}
 	return nil
@@ -196,14 +212,18 @@ func (t *tool) check(doc *xmldoc.Document) error {
 	return t.print("All nodes in sync.\n")
 }
 
-// startStop starts or stops the cluster on hosts, all at the same time: they wait for
-// each other.
-func (t *tool) startStop(what string, hosts []string, all bool) error {
+// startStop starts or stops the cluster on the nodes of conf, all at the same time: they wait
+// for each other. With nil it is the host of -h alone.
+func (t *tool) startStop(what string, conf *xmldoc.Document) error {
+	hosts, all := []string{t.host()}, conf != nil
+	if all {
+		hosts = nodes(conf)
+	}
 	done, function, vars := "Started", "start_node", []ricci.Var{ricci.Bool("cluster_startup", all), ricci.Bool("enable_services", !t.has("noenable"))}
 	if what == "stop" {
 		done, function, vars = "Stopped", "stop_node", []ricci.Var{ricci.Bool("cluster_shutdown", all), ricci.Bool("disable_services", !t.has("nodisable"))}
 	}
-	errs := t.ricci(nil).Each(t.ctx, hosts, func(s *riccihost.Session) error {
+	errs := t.ricci(conf).Each(t.ctx, hosts, func(s *riccihost.Session) error {
 		_, err := s.Call(function, vars...)
 		return err
 	})

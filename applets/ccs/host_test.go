@@ -45,7 +45,7 @@ func TestHosts(t *testing.T) {
 			t.Errorf("ccs %s: status %d, want %d and %q\n%s", strings.Join(args, " "), code, status, want, got)
 		}
 	}
-	expect("authenticate to ricci on "+a+": wrong password", 1, "wrong\n", "-h", a, "--lsnodes")
+	expect("authenticate to ricci on "+a+": wrong password", 1, "yes\nwrong\n", "-h", a, "--lsnodes")
 	expect("the cluster.conf of "+a+" does not exist; --createcluster makes a new one", 1, secret+"\n", "-h", a, "--lsnodes")
 	// From here on the certificate is enough.
 	expect("", 0, "", "-h", a, "--createcluster", "ZCLUSTER")
@@ -59,7 +59,8 @@ func TestHosts(t *testing.T) {
 	}
 
 	// The second node wants the password once, and gets the file.
-	expect("has no configuration", 1, "", "-h", a, "-p", secret, "--checkconf")
+	expect("has no configuration", 1, "", "-h", a, "-p", secret, "--checkconf",
+		"--fingerprint", strings.TrimSpace(second.Run("ricci", "--fingerprint")))
 	expect("", 0, "", "-h", a, "--sync")
 	expect("All nodes in sync.\n", 0, "", "-h", a, "--checkconf")
 

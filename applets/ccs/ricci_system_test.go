@@ -44,7 +44,7 @@ func TestCluster(t *testing.T) {
 	sh("config 4", "cman_tool version")
 	sh("", "ccs -f /etc/cluster/cluster.conf --incversion --sync; cman_tool version -r")
 	sh("config 5", "cman_tool version")
-	sh("Sent version 5 to n1", "echo secret-7F | ccs_sync -v n1")
+	sh("Sent version 5 to n1", "ccs_sync -v n1")
 	sh("Stopped n1", "ccs -h n1 --stopall")
 	sh("inactive", "systemctl is-active corosync || true")
 }

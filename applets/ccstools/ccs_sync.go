@@ -12,7 +12,6 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/clusterconf"
@@ -30,29 +29,26 @@ const syncHelp = `Usage:
 
 ccs_sync [options] [host ...]
 
-Send a cluster.conf to hosts, through their ricci. Without hosts, to all nodes
-that it names. The running cluster uses it after "cman_tool version -r -S".
+Send a cluster.conf to hosts, or to all nodes that it names. Running members need
+neither ricci nor a password. The cluster uses it after "cman_tool version -r".
 
   -f FILE   the file (/etc/cluster/cluster.conf)
   -i        add one to its config_version before
   -w        send nothing if the file has warnings
   -c DIR    the folder of cacert.pem and privkey.pem (/var/lib/ricci/certs)
   -p PORT   ricci's port (11111)
+  --fingerprint [HOST=]SHA256  accept this certificate of a ricci, and ask about none
   -v        say which nodes have it
   -h        this text
   -V        version
 `
 
 func runSync(ctx context.Context, env platform.Env, args []string) error {
-	settings, hosts, err := argv.Parse(cmdline.Options("f:iwc:p:vhV"), args[1:])
+	settings, hosts, err := argv.Parse(append(cmdline.Options("f:iwc:p:vhV"), riccihost.FingerprintOption), args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
 	}
-	o, increment := riccihost.Sync{Hosts: hosts}, false
-	o.Local = func(c *clusterconf.Config) string {
-		local, _ := daemon.LocalName(env, c) // a machine that is none of the nodes has none
-		return local
-	}
+	o, increment := riccihost.Sync{Hosts: hosts, Fingerprints: riccihost.Fingerprints{}}, false
 	for _, s := range settings {
 		if done, err := cmdline.Said(env.Stdout, args[0], syncHelp, s); done {
 			return err
@@ -72,6 +68,10 @@ func runSync(ctx context.Context, env platform.Env, args []string) error {
 				return applet.Exitf(1, "%s: -p is %q: it must be a port, 1 to 65535", args[0], s.Value)
 			}
 			o.Port = int(n)
+		case "fingerprint":
+			if err := o.Fingerprints.Add(s.Value); err != nil {
+				return applet.Exitf(1, "%s: %w", args[0], err)
+			}
 		case "v":
 			o.Verbose = true
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/engine"
+	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
@@ -66,6 +67,7 @@ type tool struct {
 	format        []string // -F
 	set           map[string]string
 	numbers       map[string]int
+	fingerprints  riccihost.Fingerprints
 
 	found sync.Map // of names: addresses
 }

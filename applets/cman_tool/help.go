@@ -49,6 +49,7 @@ var help = []struct{ command, text string }{
 	{"version", `  version          show the version of the running configuration
     -r               attached value ignored: load the new cluster.conf
     -S               do not run ccs_sync before
+    --fingerprint [HOST=]SHA256  for ccs_sync: accept this certificate of a ricci
     -D MODE          attached: fail, warn or none on a bad cluster.conf
 `},
 	{"wait", `  wait             wait until the node is a member

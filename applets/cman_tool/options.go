@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/cman"
 	"github.com/haobox/haobox/internal/version"
@@ -23,11 +24,12 @@ var commands = []string{"join", "prepare", "leave", "kill", "expected", "votes",
 
 // parse reads the command line. done means that all is said.
 func (t *tool) parse(args []string) (done bool, err error) {
-	settings, words, err := argv.Parse(cmdline.Options(options), args)
+	settings, words, err := argv.Parse(append(cmdline.Options(options), riccihost.FingerprintOption), args)
 	if err != nil {
 		return true, cmdline.GetoptFault(t.name, err)
 	}
 	help := false
+	t.fingerprints = riccihost.Fingerprints{}
 	for _, s := range settings {
 		switch s.Name {
 		case "V":
@@ -35,6 +37,10 @@ func (t *tool) parse(args []string) (done bool, err error) {
 			return true, nil
 		case "help":
 			help = true
+		case "fingerprint":
+			if err := t.fingerprints.Add(s.Value); err != nil {
+				return true, t.die("%v", err)
+			}
 		case "n":
 			t.names = append(t.names, s.Value)
 		case "F":

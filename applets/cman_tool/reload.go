@@ -102,9 +102,9 @@ func (t *tool) refuse(why error) error {
 		why, t.file(), clusterconf.RunningPath)
 }
 
-// send is ccs_sync, in this process because it may have to ask for passwords. Only the members must get the file.
+// send is ccs_sync, in this process because it may have to ask questions. Only the members must get the file.
 func (t *tool) send(cfg *clusterconf.Config, s cluster.Status) error {
-	var members, others riccihost.Sync
+	members, others := riccihost.Sync{Fingerprints: t.fingerprints}, riccihost.Sync{Fingerprints: t.fingerprints}
 	for _, n := range cfg.Nodes {
 		switch x, _ := s.Node(cluster.NodeID(n.ID)); {
 		case x.State != cluster.NodeMember:

@@ -2,12 +2,18 @@
 
 package fenced
 
-import "github.com/haobox/haobox/applets/internal/confload"
+import (
+	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/applets/internal/riccihost"
+)
 
 // topics are the requests that other members can make with confload.Tell. A handler
 // runs outside the daemon's loop, and inside its sandbox.
 func (m *machine) topics() map[string]confload.Handler {
 	all := map[string]confload.Handler{}
+	all[riccihost.CheckTopic] = riccihost.ConfHandler(m.agents, riccihost.CheckTopic, m.d.Infof)
+	all[riccihost.SetTopic] = riccihost.ConfHandler(m.agents, riccihost.SetTopic, m.d.Infof)
+	all[riccihost.FingerprintTopic] = riccihost.FingerprintHandler(m.d.Env)
 	return all
 }
 

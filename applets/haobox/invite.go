@@ -57,7 +57,8 @@ func (t tool) invite() *cli.Command {
 			}
 			node := c.Args().First()
 			if conf.Node(node) == nil {
-				return cmdline.Fail("haobox invite: node %s is not in cluster %s: add it with \"ccs_tool addnode\" and activate that with \"cman_tool version -r -S\"", node, conf.Name)
+				return cmdline.Fail("haobox invite: node %s is not in cluster %s: add it with \"ccs_tool addnode\" "+
+					"and activate that with \"cman_tool version -r\"", node, conf.Name)
 			}
 			host, err := t.env.Hostname()
 			if err != nil {

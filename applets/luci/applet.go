@@ -48,6 +48,7 @@ luci [options] --add-cluster [NODE=]HOST[:PORT] ...
   --set-password USER  add a user, or change the password; asks for it
   --admin              with --set-password: make the user an administrator
   --add-cluster        add the cluster of these nodes; asks for ricci's password
+  --fingerprint [NODE=]SHA256  with --add-cluster: accept only these certificates
   --check-password     check a system password for luci; systemd runs this
   -h, --help           this text
   -V                   version
@@ -61,6 +62,7 @@ func (o options) has(name string) bool { _, ok := o[name]; return ok }
 func run(ctx context.Context, env platform.Env, args []string) error {
 	settings, words, err := argv.Parse(append(cmdline.Options("hV"), []argv.Option{
 		{Name: "listen", Arity: argv.Required}, {Name: "state", Arity: argv.Required}, {Name: "idle", Arity: argv.Required},
+		riccihost.FingerprintOption,
 		{Name: "set-password", Arity: argv.Required}, {Name: "admin"}, {Name: "add-cluster"}, {Name: "check-password"}}...), args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
@@ -70,11 +72,16 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		if done, err := cmdline.Said(env.Stdout, args[0], help, s); done {
 			return err
 		}
+		if s.Name == "fingerprint" && o.has(s.Name) {
+			s.Value = o[s.Name] + "," + s.Value
+		}
 		o[s.Name] = s.Value
 	}
 	switch {
 	case o.has("admin") && !o.has("set-password"):
 		err = errors.New("--admin goes with --set-password")
+	case o.has("fingerprint") && !o.has("add-cluster"):
+		err = errors.New("--fingerprint goes with --add-cluster")
 	case o.has("add-cluster") && (len(words) == 0 || o.has("set-password")):
 		err = errors.New("--add-cluster needs the nodes of the cluster, and no other command")
 	case !o.has("add-cluster") && len(words) > 0:
@@ -116,12 +123,12 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 		}
 		return server.SetPassword(o["set-password"], password, o.has("admin"))
 	case o.has("add-cluster"):
-		return addCluster(ctx, env, server, words)
+		return addCluster(ctx, env, server, o, words)
 	}
 	return serve(ctx, env, server, o["listen"])
 }
 
-func addCluster(ctx context.Context, env platform.Env, server *luci.Server, words []string) error {
+func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o options, words []string) error {
 	var nodes []luci.Node
 	for _, word := range words {
 		name, at, named := strings.Cut(word, "=")
@@ -136,7 +143,11 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, word
 		n.Name = cmp.Or(name, n.Host)
 		nodes = append(nodes, n)
 	}
-	password, err := new(riccihost.Questions).Ask(ctx, env, "Password of the user ricci")
+	questions := new(riccihost.Questions)
+	if err := pin(ctx, env, server, o, questions, nodes); err != nil {
+		return fmt.Errorf("add the cluster: %w", err)
+	}
+	password, err := questions.Ask(ctx, env, "Password of the user ricci")
 	if err != nil {
 		return fmt.Errorf("read the password: %w", err)
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/argv"
-	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/ricci/agent"
 	"github.com/haobox/haobox/platform"
 )
@@ -33,6 +32,7 @@ const help = `Usage:
 
 ricci [options]
 ricci --worker [options]
+ricci --fingerprint
 ricci --list-clients | --revoke FINGERPRINT
 
   -p PORT   listen at this port (11111)
@@ -43,6 +43,8 @@ ricci --list-clients | --revoke FINGERPRINT
   -d        the same
   -F, -s, -x  ignored: options of the original
   --worker  be the part that runs as root
+  --fingerprint  print the SHA-256 of this node's certificate, which clients ask about
+  --for-member TOPIC  check or write the cluster.conf of a member; fenced runs this
   --list-clients  print the certificates of the clients that are trusted
   --revoke FINGERPRINT  no longer trust those whose fingerprint begins so
   -h        this text
@@ -51,16 +53,17 @@ ricci --list-clients | --revoke FINGERPRINT
 
 // options are the command line.
 type options struct {
-	port                                 uint32
+	port                                 uint32 // 0 without -p
 	user, address                        string
 	announce, foreground, worker, listed bool
 	revoke                               string
 }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	o := options{port: ricci.Port, user: agent.User}
+	o := options{user: agent.User}
 	list := append(cmdline.Options("cdfFhp:u:sxV"), argv.Option{Name: "worker"}, argv.Option{Name: "list-clients"},
 		argv.Option{Name: "revoke", Arity: argv.Required}, argv.Option{Name: "listen", Arity: argv.Required})
+	list = append(list, argv.Option{Name: "fingerprint"}, argv.Option{Name: "for-member", Arity: argv.Required})
 	settings, words, err := argv.Parse(list, args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
@@ -87,6 +90,10 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			o.address = s.Value
 		case "u":
 			o.user = s.Value
+		case "fingerprint":
+			return failed(args[0], fingerprint(env))
+		case "for-member":
+			return failed(args[0], forMember(ctx, env, s.Value))
 		case "worker":
 			o.worker = true
 		case "list-clients":

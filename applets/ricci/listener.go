@@ -93,7 +93,7 @@ func open(ctx context.Context, env platform.Env, o options) (*transport.Listener
 	if err != nil {
 		return nil, nil, err
 	}
-	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.TCP, Host: o.address, Port: o.port}, nil)
+	l, err := openPort(ctx, o)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -47,6 +47,7 @@ func work(ctx context.Context, env platform.Env, args []string, o options) error
 		m := machine{env}
 		w := &agent.Worker{Env: env, Log: d, Dir: agent.QueueDir, Own: m.own, Hello: m.hello, Status: m.status, View: m.view, Hold: m.hold, Check: m.check,
 			Node: m, Embedded: !daemon.OnCorosync(env)}
+		w.Key = func(conf *clusterconf.Config) []byte { return confload.SecretKey(env, conf) }
 		ctx, stop := context.WithCancel(ctx)
 		if err := w.Load(ctx); err != nil {
 			stop()

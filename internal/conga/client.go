@@ -10,6 +10,7 @@
 package conga
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -76,7 +77,7 @@ type Client struct {
 	// Fingerprint is the SHA-256 of the node's certificate, in hexadecimal. Only
 	// Greet works without it.
 	Fingerprint string
-	// Cluster, if set, refuses a node that names another cluster in its greeting.
+	// Cluster is named in each request, and a node of another one refuses. If it is "", requests name the node's own.
 	Cluster string
 	// Dial opens a connection, as net.Dialer.DialContext does.
 	Dial  func(ctx context.Context, network, address string) (net.Conn, error)
@@ -92,6 +93,7 @@ type link struct {
 	conn        *ricci.Conn
 	hello       ricci.Hello
 	fingerprint string
+	cluster     string // for its requests
 }
 
 // within runs f, and breaks the connection if that takes too long.
@@ -115,12 +117,16 @@ func gaveUp(ctx context.Context) error {
 }
 
 func (l *link) do(ctx context.Context, limit time.Duration, r *ricci.Request) (a *ricci.Answer, err error) {
+	named := *r
+	named.Cluster = l.cluster
 	err = l.within(ctx, limit, func() error {
-		a, err = l.conn.Do(signed(ctx, *r))
+		a, err = l.conn.Do(signed(ctx, named))
 		return err
 	})
 	if errors.Is(err, ricci.AuthenticationRequired) {
 		err = ErrNotTrusted
+	} else if errors.Is(err, ricci.OtherCluster) {
+		err = ErrOtherCluster
 	}
 	return a, err
 }
@@ -150,7 +156,7 @@ func (c *Client) open(ctx context.Context, pinned bool) (*link, error) {
 		if err != nil {
 			return err
 		}
-		l.hello = a.Hello
+		l.hello, l.cluster = a.Hello, cmp.Or(c.Cluster, a.Cluster)
 		return c.sameCluster(a.Cluster)
 	})
 	if err != nil {

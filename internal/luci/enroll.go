@@ -149,8 +149,8 @@ func (s *Server) importNodes(ctx context.Context, all []*candidate) (*cluster, *
 }
 
 // Import adds an existing cluster to the state folder and returns its name. password is
-// that of the user ricci on all nodes. Import trusts the certificates that the nodes
-// show, and fills in their Fingerprint.
+// that of the user ricci on all nodes. A node with a Fingerprint must show that
+// certificate. For the others, Import trusts the one that they show, and fills it in.
 func (s *Server) Import(ctx context.Context, nodes []Node, password string) (name string, err error) {
 	var all []*candidate
 	for _, n := range nodes {
@@ -256,7 +256,7 @@ func (r *request) trusted(p *page, all []*candidate) bool {
 	seen := true
 	table := &card{Title: "Are These Your Nodes?", Head: []string{"Node", "SHA-256 Fingerprint"},
 		Help:  "No password has been sent yet. Compare each fingerprint with the output of this command on the node.",
-		Lines: []line{{Text: "grep -v CERTIFICATE /var/lib/ricci/certs/cacert.pem | base64 -d | sha256sum"}}}
+		Lines: []line{{Text: "ricci --fingerprint"}}}
 	p.Form.Hidden = url.Values{}
 	for _, n := range all {
 		pin := n.address() + " " + n.Fingerprint

@@ -48,6 +48,9 @@ const Replaces = "replaces"
 // version for the same cluster. Who sends a file to all nodes may have been away.
 const KeepNewer = "keep_newer"
 
+// ChangeCluster is a third one, a boolean: a person wants this node to take the file of another cluster.
+const ChangeCluster = "change_cluster"
+
 // Code is the result of a request: the "success" attribute of an answer.
 type Code int
 
@@ -65,6 +68,9 @@ const (
 	BatchUnknown           Code = 12 // also a batch whose end was reported before
 	ModuleMissing          Code = 13
 	ModuleFailure          Code = 14
+	// OtherCluster and OtherOrigin are haobox's own: see Request.
+	OtherCluster Code = 20
+	OtherOrigin  Code = 21
 )
 
 // Error is the text of a code other than OK.
@@ -86,6 +92,10 @@ func (c Code) Error() string {
 		return "it does not know this batch, or has reported its end already"
 	case ModuleFailure:
 		return "a module failed"
+	case OtherCluster:
+		return "it belongs to another cluster"
+	case OtherOrigin:
+		return "its cluster does not have the node that the cluster.conf was read from"
 	}
 	return "it answers with the unknown code " + strconv.Itoa(int(c))
 }
@@ -124,6 +134,10 @@ type Request struct {
 	// BatchReport tells how it goes; otherwise when it is done.
 	Batch *Batch
 	Async bool
+	// Proof is for Prove. The listener adds the Binding of the connection for the worker.
+	Proof, Binding string
+	// Origin is the node whose cluster.conf has led the client here. A node whose cluster does not have it refuses.
+	Origin string
 	// Cluster is the name of the cluster that the client means. The original's clients leave it empty.
 	Cluster string
 	// User is the person for whom the client acts, such as a user of luci. It is the client's word, and only logged.
@@ -142,6 +156,7 @@ func (r *Request) Element() *xmldoc.Element {
 	if r.Password != "" {
 		e.SetAttr("password", r.Password)
 	}
+	setAttrs(e, "haobox_proof", r.Proof, "haobox_binding", r.Binding, "haobox_origin", r.Origin)
 	if r.Cluster != "" {
 		e.SetAttr("haobox_cluster", r.Cluster)
 	}
@@ -160,10 +175,20 @@ func (r *Request) Element() *xmldoc.Element {
 	return e
 }
 
+// setAttrs takes names and values in turn, and sets those that have a value.
+func setAttrs(e *xmldoc.Element, pairs ...string) {
+	for i := 0; i < len(pairs); i += 2 {
+		if pairs[i+1] != "" {
+			e.SetAttr(pairs[i], pairs[i+1])
+		}
+	}
+}
+
 // ParseRequest reads a request, whose element is named "ricci". It does not
 // know which functions there are.
 func ParseRequest(e *xmldoc.Element) (*Request, Code) {
 	r := &Request{Function: e.Get("function"), Password: e.Get("password"), Async: e.Get("async") == "true",
+		Proof: e.Get("haobox_proof"), Binding: e.Get("haobox_binding"), Origin: e.Get("haobox_origin"),
 		Cluster: e.Get("haobox_cluster"), User: e.Get("haobox_user")}
 	switch {
 	case e.Get("version") != Version:
@@ -196,12 +221,15 @@ type Answer struct {
 	// ListModules.
 	Batch   *Batch
 	Modules []string
+	// Proof and Node, the name in cluster.conf, are the answer to Prove.
+	Proof, Node string
 }
 
 // Element is the answer's document.
 func (a *Answer) Element() *xmldoc.Element {
 	e := a.Hello.Element()
 	e.SetAttr("success", strconv.Itoa(int(a.Code)))
+	setAttrs(e, "haobox_proof", a.Proof, "haobox_node", a.Node)
 	for _, m := range a.Modules {
 		e.Append(xmldoc.NewElement("module", "name", m))
 	}
@@ -231,7 +259,7 @@ func ParseAnswer(e *xmldoc.Element) (*Answer, error) {
 		Authenticated: e.Get("authenticated") == "true",
 		Hostname:      e.Get("hostname"), Cluster: e.Get("clustername"), Alias: e.Get("clusteralias"),
 		OS: e.Get("os"), RealOS: e.Get("haobox_os"), XenHost: e.Get("xen_host") == "true",
-	}}
+	}, Proof: e.Get("haobox_proof"), Node: e.Get("haobox_node")}
 	if s, has := e.Attr("success"); has {
 		n, err := strconv.ParseInt(s, 10, 16)
 		if err != nil {

@@ -13,14 +13,17 @@ import (
 var ErrNoSecret = errors.New(`the cluster has neither a secret key nor a password in cluster.conf: make a key with "haobox key"`)
 
 // SecretKey returns corosync's key, or nil if this node has none that is secret. A key is
-// no secret if other users can read it, or if it is made from the cluster's name.
+// no secret if other users can read it, or if it is made from the cluster's name. conf may be nil.
 func SecretKey(env platform.Env, conf *clusterconf.Config) []byte {
-	name, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	name := corosyncconf.KeyPath
+	if conf != nil {
+		name, _ = corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	}
 	if info, err := env.FS.Stat(name); err != nil || corosyncconf.CheckKey(name, info) != nil {
 		return nil
 	}
 	key, err := env.FS.ReadFile(name)
-	if err != nil || string(key) == corosyncconf.PublicKey(conf.Name) {
+	if err != nil || conf != nil && string(key) == corosyncconf.PublicKey(conf.Name) {
 		return nil
 	}
 	return key

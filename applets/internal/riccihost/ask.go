@@ -17,7 +17,7 @@ import (
 // errNoAnswer: the input ended, or the line was empty.
 var errNoAnswer = errors.New("nothing was typed")
 
-// Questions asks for secrets on standard input, one at a time. Safe for concurrent
+// Questions asks on standard input, one at a time. Safe for concurrent
 // use.
 type Questions struct {
 	mu sync.Mutex
@@ -26,13 +26,31 @@ type Questions struct {
 
 // Ask prints what is wanted and returns the next line. A terminal does not show it.
 func (q *Questions) Ask(ctx context.Context, env platform.Env, what string) (string, error) {
+	return q.line(ctx, env, true, what+": ")
+}
+
+// OnTerminal reports whether standard input is a terminal.
+func OnTerminal(env platform.Env) bool {
+	f, ok := env.Stdin.(*os.File)
+	if ok {
+		var restore func()
+		if restore, ok = proc.HideInput(f); ok {
+			restore()
+		}
+	}
+	return ok
+}
+
+func (q *Questions) line(ctx context.Context, env platform.Env, secret bool, question string) (string, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	fmt.Fprintf(env.Stderr, "%s: ", what)
-	if f, ok := env.Stdin.(*os.File); ok {
+	fmt.Fprint(env.Stderr, question)
+	if f, ok := env.Stdin.(*os.File); ok && secret {
 		if restore, ok := proc.HideInput(f); ok {
 			defer func() { restore(); fmt.Fprintln(env.Stderr) }()
 		}
+	} else if !secret && !OnTerminal(env) {
+		defer fmt.Fprintln(env.Stderr) // nobody presses Enter
 	}
 	if q.in == nil {
 		q.in = bufio.NewReader(io.LimitReader(env.Stdin, 64<<10))

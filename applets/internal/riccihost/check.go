@@ -39,15 +39,15 @@ type Verdict struct {
 }
 
 // Check asks all hosts at the same time.
-func (c *Client) Check(ctx context.Context, hosts []string, doc *xmldoc.Document) (v Verdict) {
-	plans := make([]confchange.Plan, len(hosts))
-	v.Silent = c.Each(ctx, hosts, func(s *Session) error {
-		p, err := s.Check(doc)
-		c.mu.Lock() // a host may be in the list twice
-		defer c.mu.Unlock()
-		plans[slices.Index(hosts, s.Host)] = p
-		return err
+func (c *Client) Check(ctx context.Context, hosts []string, doc *xmldoc.Document) Verdict {
+	plans, silent := inParallel(hosts, func(host string) (confchange.Plan, error) {
+		return c.plan(ctx, host, func(s *Session) (confchange.Plan, error) { return s.Check(doc) })
 	})
+	return verdict(hosts, plans, silent)
+}
+
+func verdict(hosts []string, plans []confchange.Plan, silent []error) Verdict {
+	v := Verdict{Silent: silent}
 	var refusals, said []string
 	for i, p := range plans {
 		if err := p.Err(); err != nil && !slices.Contains(said, err.Error()) {

@@ -1,17 +1,16 @@
 // Package riccihost asks ricci on the nodes of a cluster, for ccs, ccs_sync and
 // cman_tool.
 //
-// A client shows a certificate of its own. A node that does not know it wants the
-// password of its user ricci, once. What the node shows is kept at the first contact,
-// and a node that later shows something else gets no password and no configuration.
+// Nothing secret goes to a node before it has proved who it is: by the cluster's key, or by
+// a certificate that somebody has checked. The key also lets the client in. Without it, a
+// node that does not know the client's certificate wants the password of its user ricci, once.
 package riccihost
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/hex"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -19,11 +18,11 @@ import (
 	"net"
 	"path"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -54,6 +53,10 @@ type Client struct {
 	Alternate func(host string) []string
 	// Debug prints what is sent and received, without passwords.
 	Debug bool
+	// Fingerprints are accepted at a first contact. If there are any, nobody is asked about others.
+	Fingerprints Fingerprints
+	// Cluster is the one that the next sessions are meant for. "" is whichever the host belongs to.
+	Cluster string
 
 	// dial is nil except in tests, whose clock cannot wait for a real network.
 	dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -62,6 +65,14 @@ type Client struct {
 	pair *tls.Certificate
 	// questions has a lock of its own: other nodes go on while a person types.
 	questions Questions
+	// person keeps the questions about one node together, for answers that come from a pipe.
+	person sync.Mutex
+
+	keyRead sync.Once
+	key     []byte
+	// source and origin, its name in cluster.conf, are set by Follow.
+	source *Session
+	origin string
 }
 
 // Session is a connection to a node that knows this client.
@@ -72,6 +83,12 @@ type Session struct {
 	conn net.Conn
 	c    *ricci.Conn
 	stop func() bool
+	// node is its name in known_hosts, and print the fingerprint of its certificate.
+	node, print string
+	// cluster is named in each request.
+	cluster string
+	// ours says that the host is this machine, or has the key of its cluster.
+	ours bool
 }
 
 // Open connects to a node.
@@ -88,6 +105,54 @@ func (c *Client) Open(ctx context.Context, host string) (*Session, error) {
 }
 
 func (c *Client) open(ctx context.Context, host, address string) (*Session, error) {
+	s, err := c.connect(ctx, host, address)
+	if err != nil {
+		return nil, err
+	}
+	err = s.recognize()
+	if errors.Is(err, errUnknown) || err == nil && !s.Hello.Authenticated && c.Password == "" {
+		c.person.Lock()
+		defer c.person.Unlock()
+	}
+	if errors.Is(err, errUnknown) {
+		s.Close() // ricci does not wait while somebody looks the fingerprint up
+		if err = s.meet(ctx); err == nil {
+			if s, err = c.connect(ctx, host, address); err != nil {
+				return nil, err
+			}
+			err = s.recognize()
+		}
+	}
+	if err == nil && !s.Hello.Authenticated {
+		err = s.authenticate(ctx)
+	}
+	if err != nil {
+		s.Close()
+		return nil, fmt.Errorf("authenticate to ricci on %s: %w", host, err)
+	}
+	// The node would refuse as well, but only after it has seen the file. And the original would not.
+	if s.cluster = cmp.Or(s.cluster, s.Hello.Cluster); s.Hello.Cluster != "" && s.Hello.Cluster != s.cluster {
+		s.Close()
+		return nil, fmt.Errorf("%s belongs to cluster %.40q, not to %.40q, and is left alone", host, s.Hello.Cluster, s.cluster)
+	}
+	return s, nil
+}
+
+func (s *Session) authenticate(ctx context.Context) error {
+	password, err := s.ask(ctx, s.Host)
+	if err != nil {
+		return err
+	}
+	_ = s.conn.SetDeadline(time.Now().Add(authLimit))
+	a, err := s.do(&ricci.Request{Function: ricci.Authenticate, Password: password})
+	if err == nil {
+		s.Hello = a.Hello
+	}
+	return err
+}
+
+// connect reads the greeting of whoever answers. It proves nothing, whatever it says.
+func (c *Client) connect(ctx context.Context, host, address string) (*Session, error) {
 	port := c.Port
 	if port == 0 {
 		port = ricci.Port
@@ -108,27 +173,18 @@ func (c *Client) open(ctx context.Context, host, address string) (*Session, erro
 		//lint:ignore ST1005 the words of the original
 		return nil, fmt.Errorf("Unable to connect to %s, make sure the ricci server is started: %w", host, err)
 	}
-	// A node has one certificate for all its addresses, so another address is not a first contact.
-	node := net.JoinHostPort(host, strconv.Itoa(port))
 	conn := tls.Client(plain, &tls.Config{Certificates: []tls.Certificate{*pair}, MinVersion: tls.VersionTLS12,
-		// Nodes have made their certificates themselves: known takes the place of
-		// the check that this turns off.
-		InsecureSkipVerify: true, VerifyConnection: func(state tls.ConnectionState) error { return c.known(node, state.PeerCertificates[0]) }})
+		InsecureSkipVerify: true}) // nodes have made their certificates themselves: recognize takes the place of this check
 	s := &Session{Host: host, Client: c, conn: conn, c: ricci.NewConn(conn), stop: context.AfterFunc(ctx, func() { conn.Close() })}
 	_ = conn.SetDeadline(time.Now().Add(dialLimit))
 	a, err := s.c.Hello()
-	if err == nil && !a.Authenticated {
-		var password string
-		if password, err = c.ask(ctx, host); err == nil {
-			_ = conn.SetDeadline(time.Now().Add(authLimit))
-			a, err = s.do(&ricci.Request{Function: ricci.Authenticate, Password: password})
-		}
-	}
 	if err != nil {
 		s.Close()
 		return nil, fmt.Errorf("authenticate to ricci on %s: %w", host, err)
 	}
-	s.Hello = a.Hello
+	// A node has one certificate for all its addresses, so another address is not a first contact.
+	s.node, s.print = net.JoinHostPort(host, strconv.Itoa(port)), fingerprint(conn.ConnectionState().PeerCertificates[0].Raw)
+	s.Hello, s.cluster = a.Hello, c.Cluster
 	return s, nil
 }
 
@@ -139,6 +195,11 @@ func (s *Session) Close() {
 }
 
 func (s *Session) do(r *ricci.Request) (*ricci.Answer, error) {
+	if r.Function == ricci.ProcessBatch {
+		if r.Cluster = s.cluster; s.source != nil && s.source.print != s.print {
+			r.Origin = s.origin
+		}
+	}
 	s.debug(">", r.Element())
 	r.User = s.localUser()
 	a, err := s.c.Do(r)
@@ -196,20 +257,31 @@ func (s *Session) SetConfig(doc *xmldoc.Document, more ...ricci.Var) error {
 // Each does something on all hosts at the same time. The errors are in the order of
 // the hosts, nil for those where it worked.
 func (c *Client) Each(ctx context.Context, hosts []string, f func(s *Session) error) []error {
-	errs := make([]error, len(hosts))
+	_, errs := inParallel(hosts, func(host string) (confchange.Plan, error) {
+		return c.plan(ctx, host, func(s *Session) (confchange.Plan, error) { return confchange.Plan{}, f(s) })
+	})
+	return errs
+}
+
+// inParallel calls f for all hosts at the same time.
+func inParallel(hosts []string, f func(host string) (confchange.Plan, error)) ([]confchange.Plan, []error) {
+	plans, errs := make([]confchange.Plan, len(hosts)), make([]error, len(hosts))
 	var all sync.WaitGroup
 	for i, host := range hosts {
-		all.Go(func() {
-			s, err := c.Open(ctx, host)
-			if err == nil {
-				defer s.Close()
-				err = f(s)
-			}
-			errs[i] = err
-		})
+		all.Go(func() { plans[i], errs[i] = f(host) })
 	}
 	all.Wait()
-	return errs
+	return plans, errs
+}
+
+// plan calls f with a session of its own.
+func (c *Client) plan(ctx context.Context, host string, f func(*Session) (confchange.Plan, error)) (confchange.Plan, error) {
+	s, err := c.Open(ctx, host)
+	if err != nil {
+		return confchange.Plan{}, err
+	}
+	defer s.Close()
+	return f(s)
 }
 
 // home is ~/.ccs.
@@ -272,36 +344,6 @@ func Certificate(fsys platform.FS, dir string) (pair tls.Certificate, err error)
 		return pair, err
 	}
 	return tls.X509KeyPair(cert, key)
-}
-
-// known compares a node's certificate with that of the first contact, and keeps it
-// if this is the first.
-func (c *Client) known(address string, cert *x509.Certificate) error {
-	sum := sha256.Sum256(cert.Raw)
-	print := hex.EncodeToString(sum[:])
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	dir, err := c.home()
-	if err != nil {
-		return err
-	}
-	file := path.Join(dir, "known_hosts")
-	text, err := c.Env.FS.ReadFile(file)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	for line := range strings.Lines(string(text)) {
-		if f := strings.Fields(line); len(f) == 2 && f[0] == address {
-			if f[1] == print {
-				return nil
-			}
-			return fmt.Errorf("this is not the node that was there before: its certificate has changed; if it was reinstalled, remove the line of %s from %s", address, file)
-		}
-	}
-	if len(text) > 0 && text[len(text)-1] != '\n' { // after an edit by hand
-		text = append(text, '\n')
-	}
-	return c.Env.FS.WriteFile(file, append(text, address+" "+print+"\n"...), 0o600)
 }
 
 // ask returns the password of a node's user ricci.

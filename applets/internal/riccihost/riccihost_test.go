@@ -3,7 +3,6 @@ package riccihost
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -41,7 +40,7 @@ func TestClient_Asks(t *testing.T) {
 	case got := <-password:
 		t.Fatalf("the password is %q without a question", got)
 	}
-	if err := c.known("n2:11111", &x509.Certificate{Raw: []byte("n2")}); err != nil { // waits forever if it waits for the person
+	if err := c.known("n2:11111", "B", true); err != nil { // waits forever if it waits for the person
 		t.Error(err)
 	}
 	if _, err := io.WriteString(person, "secret\n"); err != nil {
@@ -71,7 +70,7 @@ func TestClient_Known(t *testing.T) {
 		{"/root/.ccs/known_hosts", "n1:11111", "B", false}, // no folder can be made there
 	} {
 		env.Vars["HOME"] = tc.home
-		err := (&Client{Env: env.Env}).known(tc.address, &x509.Certificate{Raw: []byte(tc.certificate)})
+		err := (&Client{Env: env.Env}).known(tc.address, tc.certificate, true)
 		if (err == nil) != tc.accepted {
 			t.Errorf("%+v: %v", tc, err)
 		}
@@ -84,18 +83,18 @@ func TestClient_KnownAfterEdit(t *testing.T) {
 	env := platformtest.NewEnv(t)
 	env.Vars["HOME"] = "/root"
 	const file = "/root/.ccs/known_hosts"
-	c, cert := &Client{Env: env.Env}, &x509.Certificate{Raw: []byte("A")}
+	c, cert := &Client{Env: env.Env}, "A"
 	if err := errors.Join(env.FS.MkdirAll("/root/.ccs", 0o700), env.FS.WriteFile(file, []byte("\nn1:11111 0123"), 0o600),
-		c.known("n2:11111", cert)); err != nil {
+		c.known("n2:11111", cert, true)); err != nil {
 		t.Fatal(err)
 	}
-	if c.known("n1:11111", cert) == nil {
+	if c.known("n1:11111", cert, true) == nil {
 		t.Error("a last line without a line feed is lost")
 	}
 	if err := errors.Join(env.FS.Remove(file), os.Symlink("known_hosts", env.FS.Path(file))); err != nil {
 		t.Fatal(err)
 	}
-	if c.known("n1:11111", cert) == nil {
+	if c.known("n1:11111", cert, true) == nil {
 		t.Error("a file that cannot be read counts as empty")
 	}
 }
@@ -123,6 +122,7 @@ func TestClient_Limits(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				near, far := net.Pipe()
 				c := &Client{Env: env.Env, Password: "secret"}
+				c.Fingerprints = Fingerprints{"": {fingerprint(config.Certificates[0].Certificate[0])}}
 				c.dial = func(context.Context, string, string) (net.Conn, error) { return near, nil }
 				start, ended := time.Now(), make(chan error, 1)
 				request := func(s *Session) error { _, err := s.Config(); return err }

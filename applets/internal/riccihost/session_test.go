@@ -52,9 +52,9 @@ func TestClient_Open(t *testing.T) {
 		wantError(t, err, "the certificate of this client")
 	}
 	wantError(t, open(&Client{Port: 1}, "", node.Host), "Unable to connect")
-	wantError(t, open(&Client{}, "", node.Host), "no password was given")
-	err := errors.Join(open(&Client{}, nodetest.Password+"\n", node.Host, impostor.Host), open(&Client{}, "", dead, dead, node.Host))
-	if err != nil || env.Stderr.String() != strings.Repeat(node.Host+" password: ", 2) {
+	wantError(t, open(&Client{}, "yes\n", node.Host), "no password was given")
+	err := errors.Join(open(&Client{}, nodetest.Password+"\n", node.Host, impostor.Host), open(&Client{}, "yes\n", dead, dead, node.Host))
+	if err != nil || strings.Count(env.Stderr.String(), node.Host+" password: ") != 2 {
 		t.Fatalf("%v after %q", err, env.Stderr)
 	}
 
@@ -88,7 +88,7 @@ func TestSession(t *testing.T) {
 			}
 		})
 	})
-	c := &Client{Env: env.Env, Password: nodetest.Password, Debug: true}
+	c := &Client{Env: env.WithStdin("yes\n"), Password: nodetest.Password, Debug: true}
 	ctx := t.Context()
 	s, err := c.Open(ctx, node.Host)
 	if err != nil {

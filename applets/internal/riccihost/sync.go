@@ -1,3 +1,5 @@
+//go:build linux
+
 package riccihost
 
 import (
@@ -6,13 +8,12 @@ import (
 	"fmt"
 	"path"
 
+	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/platform"
 )
-
-// NodeCerts is where ricci has the certificate of this node.
-const NodeCerts = "/var/lib/ricci/certs"
 
 // Sync sends a cluster.conf to other nodes, as ccs_sync(8).
 type Sync struct {
@@ -22,8 +23,8 @@ type Sync struct {
 	Certs string
 	Port  int
 	Hosts []string // none means all nodes of the file but this one
-	// Local finds the name of this node.
-	Local func(*clusterconf.Config) string
+	// Fingerprints are those of Client.
+	Fingerprints Fingerprints
 	// Strict refuses a file with warnings, not only one with faults.
 	Strict, Verbose bool
 	// All sends nothing unless all hosts answer.
@@ -53,7 +54,7 @@ func (o Sync) Run(ctx context.Context, env platform.Env) error {
 	if len(o.Hosts) == 0 {
 		conf, local := clusterconf.Decode(doc), ""
 		if o.File == own {
-			local = o.Local(conf) // it has the file
+			local, _ = daemon.LocalName(env, conf) // it has the file; a machine that is none of the nodes has no name
 		}
 		for _, n := range conf.Nodes {
 			if n.Name != local {
@@ -64,8 +65,9 @@ func (o Sync) Run(ctx context.Context, env platform.Env) error {
 	if _, err := env.FS.Stat(path.Join(NodeCerts, certFile)); o.Certs == "" && err == nil {
 		o.Certs = NodeCerts
 	}
-	c := &Client{Env: env, Dir: o.Certs, Port: o.Port}
-	v := c.Check(ctx, o.Hosts, doc)
+	c := &Client{Env: env, Dir: o.Certs, Port: o.Port, Fingerprints: o.Fingerprints, Cluster: doc.Root.Get("name")}
+	plans, errs := c.deliver(ctx, o.Hosts, CheckTopic, text, func(s *Session) (confchange.Plan, error) { return s.Check(doc) })
+	v := verdict(o.Hosts, plans, errs)
 	silent := errors.Join(v.Silent...)
 	switch {
 	case v.Refusal != nil:
@@ -73,11 +75,14 @@ func (o Sync) Run(ctx context.Context, env platform.Env) error {
 	case silent != nil && o.All:
 		return silent
 	}
-	return errors.Join(append(v.Silent, c.Each(ctx, v.Reached(o.Hosts), func(s *Session) error {
-		err := s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true))
-		if err == nil && o.Verbose {
-			fmt.Fprintf(env.Stdout, "Sent version %s to %s\n", doc.Root.Get("config_version"), s.Host)
+	reached := v.Reached(o.Hosts)
+	_, errs = c.deliver(ctx, reached, SetTopic, text, func(s *Session) (confchange.Plan, error) {
+		return confchange.Plan{}, s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true))
+	})
+	for i, host := range reached {
+		if errs[i] == nil && o.Verbose {
+			fmt.Fprintf(env.Stdout, "Sent version %s to %s\n", doc.Root.Get("config_version"), host)
 		}
-		return err
-	})...)...)
+	}
+	return errors.Join(append(v.Silent, errs...)...)
 }

@@ -218,6 +218,9 @@ func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Var
 	if err := w.Check(ctx, "cluster.conf", text); err != nil {
 		return fmt.Errorf("invalid cluster.conf: %w", err)
 	}
+	if err := w.sameCluster(ctx, doc, in); err != nil {
+		return err
+	}
 	if w.Node != nil {
 		plan, err := w.Node.Change(ctx, doc)
 		if err = cmp.Or(err, plan.Err()); err != nil {

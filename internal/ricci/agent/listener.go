@@ -142,6 +142,7 @@ type session struct {
 	certs []*x509.Certificate // of the client, its own first
 	known bool                // set by trust
 	wrong int
+	proof *ricci.Request // of the cluster's key; nil before the client has tried
 }
 
 // trust sets whether the client is known, which enter wants to know of all.
@@ -234,8 +235,8 @@ func (s *session) worker(ctx context.Context) (*ricci.Conn, ricci.Hello, func(),
 }
 
 func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
-	if s.known { // unless it was revoked meanwhile
-		s.trust(s.l.Clients.Known(s.certs, s.l.Clock.Now()))
+	if s.known { // unless it was revoked meanwhile, or the key has changed
+		s.trust(s.l.Clients.Known(s.certs, s.l.Clock.Now()) || s.proven(ctx) != nil)
 	}
 	r, code := ricci.ParseRequest(e)
 	a := &ricci.Answer{Code: code}
@@ -243,6 +244,8 @@ func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 	case code == ricci.VersionMissing, code == ricci.FunctionMissing:
 	case r.Function == ricci.Authenticate, r.Function == ricci.Join:
 		a = s.authenticate(ctx, r)
+	case r.Function == ricci.Prove:
+		a = s.prove(ctx, r)
 	case r.Function == ricci.Unauthenticate:
 		s.record(r)
 		if err := s.l.Clients.Remove(s.certs[0].Raw); err != nil {

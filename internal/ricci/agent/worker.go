@@ -23,6 +23,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/fold"
 	"github.com/haobox/haobox/internal/modcluster"
@@ -67,6 +68,8 @@ type Worker struct {
 	Hold func(ctx context.Context) (release func(), err error)
 	// Check says what makes a cluster.conf unusable, or nil.
 	Check func(ctx context.Context, name string, text []byte) error
+	// Key returns the cluster's key if it is secret, or nil. conf is nil without a readable cluster.conf.
+	Key func(conf *clusterconf.Config) []byte
 	// Node is for the functions of conga.Module. Without it the worker has none.
 	Node Node
 	// Embedded says that the node runs on the embedded engine, where each node
@@ -170,6 +173,9 @@ func (w *Worker) Serve(ctx context.Context, conn net.Conn) error {
 			return err
 		}
 		r, code := ricci.ParseRequest(e)
+		if code == ricci.OK {
+			code = w.admit(ctx, hello.Cluster, r)
+		}
 		a := &ricci.Answer{Code: code}
 		if code == ricci.OK {
 			a = w.answer(ctx, r)
@@ -195,6 +201,8 @@ func (w *Worker) answer(ctx context.Context, r *ricci.Request) *ricci.Answer {
 		return &ricci.Answer{}
 	case ricci.Join:
 		return w.join(ctx, r.Password)
+	case ricci.Prove:
+		return w.prove(r)
 	case ricci.ListModules:
 		return &ricci.Answer{Modules: modules()}
 	case ricci.ProcessBatch:

@@ -1,0 +1,12 @@
+//go:build !linux
+
+package riccihost
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// memberFingerprint knows of no member: a cluster runs only on Linux.
+func memberFingerprint(context.Context, platform.Env, string) (string, bool) { return "", false }

@@ -1,0 +1,42 @@
+//go:build linux
+
+package luci
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+
+	"github.com/haobox/haobox/applets/internal/riccihost"
+	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/luci"
+	"github.com/haobox/haobox/platform"
+)
+
+// pin fills in each node's Fingerprint before the password is read: by --fingerprint, or by asking on a terminal.
+// Scripts send nothing but the password, so they can only be warned (docs/adr/0069).
+func pin(ctx context.Context, env platform.Env, server *luci.Server, o options, q *riccihost.Questions, nodes []luci.Node) error {
+	given := riccihost.Fingerprints{}
+	if o.has("fingerprint") {
+		if err := given.Add(o["fingerprint"]); err != nil {
+			return err
+		}
+	} else if !riccihost.OnTerminal(env) {
+		fmt.Fprintln(env.Stderr, "luci: warning: the password goes to whoever answers at these addresses; give --fingerprint for each node")
+		return nil
+	}
+	for i, n := range nodes {
+		c := &conga.Client{Address: net.JoinHostPort(n.Host, strconv.Itoa(n.Port)), Certificate: server.Certificate,
+			Dial: server.Dial, Clock: env.Clock}
+		_, print, err := c.Greet(ctx)
+		if err == nil {
+			err = q.Confirm(ctx, env, given, n.Name, print)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", n.Name, err)
+		}
+		nodes[i].Fingerprint = print
+	}
+	return nil
+}

@@ -1,0 +1,58 @@
+//go:build linux
+
+package ricci
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/riccihost"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/ricci/agent"
+	"github.com/haobox/haobox/platform"
+)
+
+// forMember is --for-member: it checks or writes the cluster.conf on standard input.
+func forMember(ctx context.Context, env platform.Env, topic string) error {
+	text, err := io.ReadAll(io.LimitReader(env.Stdin, ricci.MaxMessage))
+	if err != nil {
+		return fmt.Errorf("read cluster.conf from standard input: %w", err)
+	}
+	m := machine{env}
+	var o riccihost.Outcome
+	doc, err := clusterconf.Parse("cluster.conf", text)
+	switch {
+	case err != nil:
+	case topic == riccihost.CheckTopic:
+		o.Plan, err = m.Change(ctx, doc)
+	case topic == riccihost.SetTopic:
+		err = (&agent.Worker{Env: env, Hold: m.hold, Check: m.check, Node: m}).Take(ctx, doc)
+	default:
+		return fmt.Errorf("--for-member is %q: it must be %s or %s", topic, riccihost.CheckTopic, riccihost.SetTopic)
+	}
+	if err != nil {
+		o.Error = err.Error()
+	}
+	return json.NewEncoder(env.Stdout).Encode(o)
+}
+
+// fingerprint is --fingerprint.
+func fingerprint(env platform.Env) error {
+	print, err := riccihost.OwnFingerprint(env.FS)
+	if err == nil {
+		_, err = fmt.Fprintln(env.Stdout, print)
+	}
+	return err
+}
+
+// failed gives an error the command's name and status; nil stays nil.
+func failed(called string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return applet.Exitf(1, "%s: %w", called, err)
+}

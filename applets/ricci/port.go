@@ -1,0 +1,120 @@
+//go:build linux
+
+package ricci
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/coreos/go-systemd/v22/activation"
+
+	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+// openPort returns the sockets of haobox-ricci.socket, or opens one.
+func openPort(ctx context.Context, o options) (*transport.Listener, error) {
+	held, err := activation.Listeners()
+	if err != nil {
+		return nil, fmt.Errorf("take the sockets of haobox-ricci.socket: %w", err)
+	}
+	return useSockets(ctx, o, slices.DeleteFunc(held, func(l net.Listener) bool { return portOf(l) == 0 }))
+}
+
+// portOf is 0 for anything but TCP.
+func portOf(l net.Listener) uint32 {
+	if l != nil {
+		if a, is := l.Addr().(*net.TCPAddr); is {
+			return uint32(a.Port)
+		}
+	}
+	return 0
+}
+
+// useSockets serves the sockets that systemd holds. They stay open whatever -p and --listen say,
+// so that nobody else takes the port, but a client at another port or address is sent away.
+func useSockets(ctx context.Context, o options, held []net.Listener) (*transport.Listener, error) {
+	at := transport.Endpoint{Scheme: transport.TCP, Host: o.address, Port: cmp.Or(o.port, ricci.Port)}
+	if len(held) == 0 {
+		return transport.Listen(ctx, at, nil)
+	}
+	var only []net.IP
+	if o.address != "" {
+		var err error
+		if only, err = net.DefaultResolver.LookupIP(ctx, "ip", o.address); err != nil {
+			return nil, fmt.Errorf("--listen: %w", err)
+		}
+	}
+	at.Port = cmp.Or(o.port, portOf(held[0]))
+	if !slices.ContainsFunc(held, func(l net.Listener) bool { return portOf(l) == at.Port }) {
+		own, err := transport.Listen(ctx, at, nil)
+		if err != nil {
+			return nil, err
+		}
+		held = append(held, own)
+	}
+	s := &sockets{Listener: held[0], all: held, next: make(chan accepted), closed: make(chan struct{})}
+	for _, l := range held {
+		go s.accept(l, func(local *net.TCPAddr) bool {
+			return (o.port == 0 || uint32(local.Port) == o.port) &&
+				(only == nil || slices.ContainsFunc(only, func(ip net.IP) bool { return ip.IsUnspecified() || ip.Equal(local.IP) }))
+		})
+	}
+	return &transport.Listener{Listener: s, Endpoint: at}, nil
+}
+
+// sockets makes one listener of several.
+type sockets struct {
+	net.Listener // the first, for Addr
+	all          []net.Listener
+	next         chan accepted
+	closed       chan struct{}
+	closing      sync.Once
+}
+
+type accepted struct {
+	conn net.Conn
+	err  error
+}
+
+// accept ends with Close.
+func (s *sockets) accept(l net.Listener, wanted func(local *net.TCPAddr) bool) {
+	for {
+		conn, err := l.Accept()
+		if err == nil && !wanted(conn.LocalAddr().(*net.TCPAddr)) {
+			conn.Close()
+			continue
+		}
+		select {
+		case s.next <- accepted{conn, err}:
+		case <-s.closed:
+			if err == nil {
+				conn.Close()
+			}
+			return
+		}
+	}
+}
+
+func (s *sockets) Accept() (net.Conn, error) {
+	select {
+	case a := <-s.next:
+		return a.conn, a.err
+	case <-s.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (s *sockets) Close() (err error) {
+	s.closing.Do(func() {
+		close(s.closed)
+		for _, l := range s.all {
+			err = cmp.Or(l.Close(), err)
+		}
+	})
+	return err
+}
