@@ -251,6 +251,15 @@ func TestRicci(t *testing.T) {
 		t.Errorf("after the stop: %q", out)
 	}
 
+	// The socket keeps the port while ricci is stopped, and starts it.
+	run("systemctl", "stop", "haobox-ricci.service")
+	if out := run("ss", "-Hltnp", "sport = 11111"); !strings.Contains(out, `"systemd"`) {
+		t.Errorf("without ricci, its port is held by %q", out)
+	}
+	if _, err := dial(t, m, identity...).Hello(); err != nil {
+		t.Errorf("the first client after a stop: %v", err)
+	}
+
 	// What the listener may do, and what the log does not have.
 	pid := run("systemctl", "show", "-P", "MainPID", "haobox-ricci")
 	caps := regexp.MustCompile(`(?m)^Cap(Prm|Eff|Bnd):\t0+$`).FindAllString(run("cat", "/proc/"+pid+"/status"), -1)
