@@ -48,11 +48,7 @@ func (l listing) properties(e *xmldoc.Element, but ...string) {
 		if slices.Contains(but, a.Name) {
 			continue
 		}
-		value := a.Value
-		if clusterconf.Secret(e.Name, a.Name) {
-			value = "***"
-		}
-		b.WriteString(" " + a.Name + "=" + value)
+		b.WriteString(" " + a.Name + "=" + l.Redactor().Value(e.Name, a.Name, a.Value))
 	}
 	fmt.Fprintf(l.out, "  Properties: %s\n", b.String())
 }

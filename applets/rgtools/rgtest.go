@@ -76,9 +76,10 @@ func badUsage(env platform.Env) error {
 
 // rgTestCmd is one call.
 type rgTestCmd struct {
-	ctx context.Context
-	env platform.Env
-	dir string // the agent directory, "" if none is named
+	hide clusterconf.Redactor // knows the files that were read
+	ctx  context.Context
+	env  platform.Env
+	dir  string // the agent directory, "" if none is named
 	// b collects standard output until an agent is run.
 	b *bytes.Buffer
 }
@@ -183,6 +184,7 @@ func (t *rgTestCmd) parse(args []string, i int) *xmldoc.Document {
 	if err == nil {
 		var doc *xmldoc.Document
 		if doc, err = xmldoc.Parse(args[i], text); err == nil {
+			t.hide.LearnConfig(doc, &clusterconf.Elsewhere{})
 			return doc
 		}
 	}
@@ -210,11 +212,11 @@ func (t *rgTestCmd) test(args []string, noop bool) error {
 	t.progress(fmt.Sprintf("Loaded %d resource rules", len(rules)))
 	if len(set.Resources) > 0 {
 		t.b.WriteString("=== Resources List ===\n")
-		showRgTest(t.b, restree.PrintResources, set.Resources)
+		showRgTest(t, restree.PrintResources, set.Resources)
 	}
 	if len(set.Tree) > 0 {
 		t.b.WriteString("=== Resource Tree ===\n")
-		showRgTest(t.b, restree.PrintTree, set.Tree)
+		showRgTest(t, restree.PrintTree, set.Tree)
 	}
 	if len(set.Domains) > 0 {
 		t.b.WriteString("=== Failover Domains ===\n")

@@ -17,7 +17,7 @@ func (c *Command) Show(doc *xmldoc.Document, args []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p, root := printer{}, doc.Root
+	p, root := printer{hide: clusterconf.RedactorOf(doc)}, doc.Root
 	switch c.Name {
 	case "getconf":
 		return strings.TrimSuffix(string(doc.Bytes()), "\n") + "\n", nil
@@ -25,11 +25,11 @@ func (c *Command) Show(doc *xmldoc.Document, args []string) (string, error) {
 		return root.Get("config_version") + "\n", nil
 	case "lsnodes":
 		for _, n := range below(root.Child("clusternodes")) {
-			p.line(0, n.Get("name"), append(first(n, "nodeid", "", "votes", "1"), p.names("altname", n)...))
+			p.line(0, n.Get("name"), append(p.first(n, "nodeid", "", "votes", "1"), p.names("altname", n)...))
 		}
 	case "lsfencedev":
 		for _, d := range below(root.Child("fencedevices")) {
-			p.line(0, d.Get("name"), first(d, "name"))
+			p.line(0, d.Get("name"), p.first(d, "name"))
 		}
 	case "lsfenceinst":
 		known := len(words) == 0
@@ -44,9 +44,9 @@ func (c *Command) Show(doc *xmldoc.Document, args []string) (string, error) {
 		}
 	case "lsfailoverdomain":
 		for _, d := range below(root.Child("rm").Child("failoverdomains")) {
-			p.line(0, d.Get("name"), first(d, "restricted", "0", "ordered", "0", "nofailback", "0"))
+			p.line(0, d.Get("name"), p.first(d, "restricted", "0", "ordered", "0", "nofailback", "0"))
 			for _, n := range d.Elements() {
-				p.line(1, n.Get("name"), first(n))
+				p.line(1, n.Get("name"), p.first(n))
 			}
 		}
 	case "lsservices":
@@ -69,7 +69,10 @@ func (c *Command) Show(doc *xmldoc.Document, args []string) (string, error) {
 }
 
 // printer writes lines of the form "NAME: a=b, c=d".
-type printer struct{ strings.Builder }
+type printer struct {
+	strings.Builder
+	hide *clusterconf.Redactor
+}
 
 func (p *printer) line(depth int, name string, attrs []string) {
 	p.WriteString(strings.Repeat("  ", depth) + name)
@@ -85,13 +88,8 @@ func (p *printer) line(depth int, name string, attrs []string) {
 // first are the attributes of e: those that are named first, with the value that
 // follows them if they are missing, unless that is "". The name is already at the
 // start of the line.
-func first(e *xmldoc.Element, names ...string) (out []string) {
-	show := func(name, value string) {
-		if clusterconf.Secret(e.Name, name) {
-			value = "***"
-		}
-		out = append(out, name+"="+value)
-	}
+func (p *printer) first(e *xmldoc.Element, names ...string) (out []string) {
+	show := func(name, value string) { out = append(out, name+"="+p.hide.Value(e.Name, name, value)) }
 	for i := 0; i+1 < len(names); i += 2 {
 		if v, ok := e.Attr(names[i]); ok {
 			show(names[i], v)
@@ -116,7 +114,7 @@ func (p *printer) names(elem string, e *xmldoc.Element) (out []string) {
 
 // tree prints an element with everything below it. A name comes first.
 func (p *printer) tree(depth int, title string, e *xmldoc.Element) {
-	attrs := first(e)
+	attrs := p.first(e)
 	if name, ok := e.Attr("name"); ok {
 		attrs = append([]string{"name=" + name}, attrs...)
 	}
@@ -131,7 +129,7 @@ func (p *printer) fencing(node *xmldoc.Element) {
 	use := func(title string, e *xmldoc.Element) {
 		p.WriteString("  " + title + "\n")
 		for _, d := range e.ChildrenNamed("device") {
-			p.line(2, d.Get("name"), first(d))
+			p.line(2, d.Get("name"), p.first(d))
 		}
 	}
 	for _, m := range below(node.Child("fence")) {
@@ -153,7 +151,7 @@ func (p *printer) misc(root *xmldoc.Element) {
 			}
 		}
 		for _, e := range parent.ChildrenNamed(m[0]) {
-			p.line(0, m[1], first(e))
+			p.line(0, m[1], p.first(e))
 			for _, d := range e.ChildrenNamed("logging_daemon") {
 				p.tree(1, d.Name, d)
 			}

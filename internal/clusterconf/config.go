@@ -60,6 +60,8 @@ type Config struct {
 	nodeByName   map[string]*Node
 	nodeByID     map[int]*Node
 	deviceByName map[string]*FenceDevice
+
+	redactor func() *Redactor
 }
 
 // Node is a clusternode.
@@ -114,12 +116,7 @@ type Arg struct{ Name, Value string }
 func (a Arg) Secret() bool { return Secret("fencedevice", a.Name) }
 
 // String returns name=value, without the value of a secret.
-func (a Arg) String() string {
-	if a.Secret() {
-		return a.Name + "=***"
-	}
-	return a.Name + "=" + a.Value
-}
+func (a Arg) String() string { return a.Name + "=" + Shown("fencedevice", a.Name, a.Value) }
 
 // LogValue is String, for slog.
 func (a Arg) LogValue() slog.Value { return slog.StringValue(a.String()) }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/restree"
@@ -104,6 +105,7 @@ func Decode(doc *xmldoc.Document) *Config {
 	root := doc.Root
 	top := reader{root}
 	c := &Config{Name: top.Get("name"), Version: top.num("config_version", 0), Doc: doc}
+	c.redactor = sync.OnceValue(func() *Redactor { return RedactorOf(doc) })
 	decodeNodes(c, root)
 	for _, e := range root.Child("fencedevices").ChildrenNamed("fencedevice") {
 		c.FenceDevices = append(c.FenceDevices, FenceDevice{Name: e.Get("name"), Agent: e.Get("agent"), Args: args(e), Elem: e})

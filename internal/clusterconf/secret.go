@@ -1,8 +1,6 @@
 package clusterconf
 
 import (
-	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/xmldoc"
@@ -28,7 +26,7 @@ func Password(element, attr string) bool {
 // has count as secret.
 func Secret(element, attr string) bool {
 	if element != "fencedevice" && element != "device" {
-		return Password(element, attr)
+		return Password(element, attr) || element == "header" && attr == "value" || element != "totem" && secretName(attr)
 	}
 	a := strings.ReplaceAll(strings.ToLower(attr), "-", "_")
 	if harmlessEnd(a) || strings.HasPrefix(a, "pcmk_") {
@@ -40,32 +38,6 @@ func Secret(element, attr string) bool {
 		}
 	}
 	return true
-}
-
-const quotedValue = `"[^"]*"|'[^']*'|`
-
-// settings finds name=value, and --name value, in a text.
-var settings = regexp.MustCompile(`[A-Za-z][\w-]*=(?:` + quotedValue + `[^\s,;"']+)|` +
-	`--[A-Za-z][\w-]* +(?:` + quotedValue + `[^\s,;"'-][^\s,;"']*)`)
-
-// WithoutPasswords returns a text that may have a command line or the options of a
-// mount in it, without the passwords there.
-func WithoutPasswords(text string) string {
-	if !strings.Contains(text, "=") && !strings.Contains(text, "--") {
-		return text
-	}
-	return settings.ReplaceAllStringFunc(text, func(s string) string {
-		end := strings.IndexAny(s, "= ")
-		name := strings.TrimLeft(s[:end], "-")
-		secret := Password("", name) || slices.Contains([]string{"pass", "pwd", "pw"}, strings.ToLower(name))
-		switch {
-		case s[end] == ' ' && (!secret || strings.HasPrefix(name, "no-")): // what follows may not be its value
-			return s[:end] + WithoutPasswords(s[end:])
-		case !secret:
-			return s
-		}
-		return s[:end+1] + "***"
-	})
 }
 
 // harmlessEnd is the end of names of parameters that say where a secret is, or how

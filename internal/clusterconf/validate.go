@@ -185,10 +185,7 @@ type validator struct {
 func (v *validator) add(class Class, e *xmldoc.Element, attr, text, allowed string, found ...string) {
 	i := Issue{Class: class, Text: oneLine(text), Allowed: allowed, elem: e, attr: attr}
 	if len(found) > 0 {
-		i.Found, i.HasFound = clip(found[0]), true
-		if Secret(e.Name, attr) {
-			i.Found = "***"
-		}
+		i.Found, i.HasFound = clip(Shown(e.Name, attr, found[0])), true
 	}
 	v.issues = append(v.issues, i)
 }

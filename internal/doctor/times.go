@@ -59,7 +59,8 @@ func Times(c *clusterconf.Config) []Time {
 				from(e, "watchdog_timeout", "token + consensus + 3 x interval, at least 15 s"))
 		}
 		for _, h := range q.Heuristics {
-			add("heuristic fails: "+h.Program, h.Interval*time.Duration(h.TKO), fmt.Sprintf("line %d: its interval x tko", h.Elem.Pos().Line))
+			add("heuristic fails: "+c.Redactor().Text(h.Program), h.Interval*time.Duration(h.TKO),
+				fmt.Sprintf("line %d: its interval x tko", h.Elem.Pos().Line))
 		}
 	}
 	d := c.FenceDaemon

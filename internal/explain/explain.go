@@ -302,7 +302,8 @@ func disk(c *clusterconf.Config) *Disk {
 	}
 	for _, h := range q.Heuristics {
 		d.MaxScore += h.Score
-		d.Heuristics = append(d.Heuristics, fmt.Sprintf("%s: every %s, down after %s in a row, score %d", h.Program, span(h.Interval), plural(h.TKO, "failure"), h.Score))
+		d.Heuristics = append(d.Heuristics, fmt.Sprintf("%s: every %s, down after %s in a row, score %d", c.Redactor().Text(h.Program),
+			span(h.Interval), plural(h.TKO, "failure"), h.Score))
 	}
 	d.MaxScore = max(d.MaxScore, 1)
 	if d.MinScore == 0 {

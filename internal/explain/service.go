@@ -83,7 +83,7 @@ func what(n *restree.Node) string {
 	var parts []string
 	add := func(format, name string) {
 		if v, ok := n.Value(name); ok && v != "" {
-			parts = append(parts, fmt.Sprintf(format, v))
+			parts = append(parts, fmt.Sprintf(format, clusterconf.Shown("", name, v)))
 		}
 	}
 	switch n.Resource.Rule.Type {

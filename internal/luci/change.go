@@ -71,7 +71,10 @@ func (c command) overwrites(doc *xmldoc.Document) (notes []string) {
 		if err != nil {
 			break
 		}
-		if now := shown(e.Name, was.Name, e.Get(was.Name)); now != was.Value {
+		if shown(e.Name, was.Name, e.Get(was.Name)) == was.Value {
+			continue
+		}
+		if now := clusterconf.RedactorOf(doc).Value(e.Name, was.Name, e.Get(was.Name)); now != was.Value {
 			notes = append(notes, fmt.Sprintf("Somebody else has changed %s of %s from %q to %q. Your change replaces that value.", was.Name, describe(e), was.Value, now))
 		}
 	}

@@ -3,6 +3,7 @@ package luci
 import (
 	"slices"
 
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
@@ -15,11 +16,11 @@ type line struct {
 
 // listing prints one tag per line, without secrets and without comments: people write
 // passwords there, too.
-func listing(e *xmldoc.Element, indent string) []line {
+func listing(hide *clusterconf.Redactor, e *xmldoc.Element, indent string) []line {
 	tag := line{Text: indent + "<" + e.Name}
 	tag.real = tag.Text
 	for _, a := range e.Attrs {
-		tag.Text += " " + a.Name + `="` + xmldoc.Escape(shown(e.Name, a.Name, a.Value)) + `"`
+		tag.Text += " " + a.Name + `="` + xmldoc.Escape(hide.Value(e.Name, a.Name, a.Value)) + `"`
 		tag.real += "\x00" + a.Name + "=" + a.Value
 	}
 	if len(e.Elements()) == 0 {
@@ -28,7 +29,7 @@ func listing(e *xmldoc.Element, indent string) []line {
 	tag.Text += ">"
 	lines := []line{tag}
 	for _, c := range e.Elements() {
-		lines = append(lines, listing(c, indent+"  ")...)
+		lines = append(lines, listing(hide, c, indent+"  ")...)
 	}
 	end := indent + "</" + e.Name + ">"
 	return append(lines, line{Text: end, real: end + nameOf(e)})
@@ -75,7 +76,8 @@ func merge(a, b []line) (all []line) {
 // difference returns the changed lines with a few around them.
 func difference(old, now *xmldoc.Document) (lines []line) {
 	const around, gap = 2, "…"
-	all := merge(listing(old.Root, ""), listing(now.Root, ""))
+	hide := clusterconf.RedactorOf(old, now)
+	all := merge(listing(hide, old.Root, ""), listing(hide, now.Root, ""))
 	for i, l := range all {
 		if slices.ContainsFunc(all[max(0, i-around):min(len(all), i+around+1)], func(l line) bool { return l.Mark != "" }) {
 			lines = append(lines, l)

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/ccs"
-	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
@@ -38,7 +38,7 @@ func zvmFields(agent string, instance bool) []field {
 	return []field{
 		{Attr: "ipaddr", Label: "SNA Virtual Machine Host IP Name/Address", Required: true},
 		{Attr: "login", Label: "SNA Authorized User Name", Required: true, Help: "As in VSMWORK1 AUTHLIST."},
-		{Attr: "passwd", Label: "SNA Authorized User Password"},
+		{Attr: "passwd", Label: "SNA Authorized User Password", Help: "Or " + secrets.Prefix + "NAME, which keeps it out of cluster.conf."},
 	}
 }
 
@@ -207,7 +207,8 @@ func (r *request) methodsCard(node *xmldoc.Element) *card {
 		Buttons: r.only(mayConfigure, r.dialogButton("Add Fence Method", "method", node), r.dialogButton("Add Unfencing", "instance", node))}
 	instances := func(parent *xmldoc.Element) (out []branch) {
 		for _, d := range parent.Elements() {
-			out = append(out, branch{Kind: "Device", Name: nameOf(d), Note: values(d), Buttons: r.branchButtons(d, r.dialogButton("Edit", "instance", d))})
+			out = append(out, branch{Kind: "Device", Name: nameOf(d), Note: r.values(d),
+				Buttons: r.branchButtons(d, r.dialogButton("Edit", "instance", d))})
 		}
 		return out
 	}
@@ -237,7 +238,7 @@ func (r *request) proofCell(proofs []conga.Proof, device string, nodes ...string
 			continue
 		}
 		if !p.OK {
-			return cell{Level: bad, Text: "Failed " + r.ago(p.Time), Note: p.Node + ": " + clusterconf.WithoutPasswords(p.Detail)}
+			return cell{Level: bad, Text: "Failed " + r.ago(p.Time), Note: p.Node + ": " + r.hide(p.Detail)}
 		}
 		c, open = cell{Level: good, Text: "Worked " + r.ago(p.Time)}, slices.DeleteFunc(open, func(n string) bool { return n == p.Node })
 	}
@@ -255,8 +256,9 @@ func (r *request) fencesPage() error {
 		table.add(r.link("fences", nameOf(d)), cell{Text: fenceType(d.Get("agent"))}, cell{Text: list(nodes)}, r.proofCell(proofs, nameOf(d), nodes...), cell{Buttons: r.rowButtons("fence", d)})
 	}
 	return r.show(&page{Title: "Fence Devices", Tab: "fences", Live: true, Cards: []*card{table, r.fenceHistory()},
-		Lead:    "A check asks each device for the status of each node. It switches nothing off. The cluster also checks by itself.",
-		Buttons: append(r.only(mayRunNodes, button{Label: "Check Now", Post: r.url("fence-check")}), r.addButton("fence")...)})
+		Lead: "A check asks each device for the status of each node. It switches nothing off. The cluster also checks by itself.",
+		Buttons: slices.Concat(r.only(mayRunNodes, button{Label: "Check Now", Post: r.url("fence-check")}),
+			r.addButton("fence"))})
 }
 
 func (r *request) fenceHistory() *card {
@@ -268,7 +270,8 @@ func (r *request) fenceHistory() *card {
 	for _, op := range slices.Backward(ops) {
 		result, by := cell{Level: good, Text: "Fenced"}, fmt.Sprint("node ", op.Master)
 		if !op.OK {
-			result = cell{Level: bad, Text: "Failed, " + count(max(op.Attempts, 1), "attempt"), Note: clusterconf.WithoutPasswords(cmp.Or(op.Detail, op.Code.String()))}
+			result = cell{Level: bad, Text: "Failed, " + count(max(op.Attempts, 1), "attempt"),
+				Note: r.hide(cmp.Or(op.Detail, op.Code.String()))}
 		}
 		if n := r.state.conf.NodeByID(int(op.Master)); n != nil {
 			by = n.Name
@@ -288,10 +291,12 @@ func (r *request) fencePage() error {
 	table, proofs := &card{Title: "Nodes Using", Head: []string{"Node", "Method", "Values", "Last Proof"}}, r.proofs()
 	for _, n := range element(doc.Root, "clusternodes").Elements() {
 		for _, use := range instancesOf(n, name) {
-			table.add(r.link("nodes", nameOf(n)), cell{Text: cmp.Or(nameOf(use.Parent), "Unfencing")}, cell{Text: values(use)}, r.proofCell(proofs, name, nameOf(n)))
+			table.add(r.link("nodes", nameOf(n)), cell{Text: cmp.Or(nameOf(use.Parent), "Unfencing")}, cell{Text: r.values(use)},
+				r.proofCell(proofs, name, nameOf(n)))
 		}
 	}
-	return r.show(&page{Title: deviceLabel(device), Lead: values(device), Tab: "fences", Buttons: r.rowButtons("fence", device), Cards: []*card{table}})
+	return r.show(&page{Title: deviceLabel(device), Lead: r.values(device), Tab: "fences", Buttons: r.rowButtons("fence", device),
+		Cards: []*card{table}})
 }
 
 func (r *request) checkFencing() error {

@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
@@ -91,13 +92,8 @@ func (f *field) attribute() string {
 	return cmp.Or(f.Value, "0")
 }
 
-// shown is an attribute's value without secrets.
-func shown(element, attr, value string) string {
-	if value != "" && clusterconf.Secret(element, attr) {
-		return masked
-	}
-	return clusterconf.WithoutPasswords(value)
-}
+// shown is an attribute's value for somebody who may configure.
+func shown(element, attr, value string) string { return clusterconf.Shown(element, attr, value) }
 
 // section is a group of fields. With Row they stand side by side.
 type section struct {
@@ -120,7 +116,9 @@ func bind(title, prefix string, e *xmldoc.Element, fields ...field) *section {
 		f.Name, f.Value = prefix+f.Attr, shown(e.Name, f.Attr, e.Get(f.Attr))
 		f.Label = cmp.Or(f.Label, f.Attr)
 		f.Advanced = f.Advanced && f.Value == ""
-		switch {
+		switch name, named := secrets.Named(f.Value); {
+		case named:
+			f.Kind, f.Options, f.Help = secret, nil, "This is the named secret "+name+". To change it, use Set a Secret."
 		case f.Value == masked || clusterconf.Password(e.Name, f.Attr):
 			f.Kind, f.Options = secret, nil
 		case f.Kind == checkbox:
@@ -177,6 +175,9 @@ func (r *request) read(f *form) bool {
 	for _, s := range f.Sections {
 		for i := range s.Fields {
 			x := &s.Fields[i]
+			if x.Attr != "" && x.Attr != "name" && x.Kind == "" && x.Options == nil && !x.Fixed && r.state != nil {
+				x.Value = r.hide(x.Value) // a password of the cluster may stand in it; unchanged fields are never written
+			}
 			x.Was = x.Value
 			if !r.posted() || x.Fixed {
 				continue
@@ -257,7 +258,7 @@ func (r *request) typed() []*card {
 	c := &card{Title: "What You Typed", Head: []string{"Field", "Value"}}
 	for _, name := range slices.Sorted(maps.Keys(r.PostForm)) {
 		if value := r.PostForm.Get(name); value != "" && r.PostForm.Has("was."+name) && value != r.PostForm.Get("was."+name) {
-			if r.PostForm.Get("was."+name) == masked {
+			if r.PostForm.Get("was."+name) == masked || strings.HasPrefix(r.PostForm.Get("was."+name), secrets.Prefix) {
 				value = masked
 			}
 			c.add(cell{Text: name}, cell{Text: shown("", name, value)})

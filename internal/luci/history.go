@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/doctor"
 )
@@ -37,6 +36,9 @@ func (r *request) timelinePage() error {
 		p.Notices = []notice{{unknown, sentence(err)}}
 		return r.show(p)
 	}
+	for i, e := range events {
+		events[i].Text, events[i].Why = r.hide(e.Text), r.hide(e.Why)
+	}
 	events = slices.DeleteFunc(events, func(e conga.Event) bool { return !matches(r.FormValue("q"), e.Node, e.Service, e.Text) })
 	from, to := r.window(p, len(events))
 	var marks []mark
@@ -45,7 +47,7 @@ func (r *request) timelinePage() error {
 	for i, e := range events[len(events)-to : len(events)-from] {
 		at := e.Time.Local()
 		m := mark{ID: fmt.Sprint("e", i), Time: at.Format("15:04:05.0"), Day: at.Format("2 Jan"), Lane: cmp.Or(e.Node, clusterLane), Level: levelOf(e.Level),
-			Kind: strings.ReplaceAll(string(e.Kind), "-", " "), Service: e.Service, Text: clusterconf.WithoutPasswords(e.Text), Why: clusterconf.WithoutPasswords(e.Why)}
+			Kind: strings.ReplaceAll(string(e.Kind), "-", " "), Service: e.Service, Text: e.Text, Why: e.Why}
 		if gap := at.Sub(last.began); i == 0 || e.Kind != last.kind || gap > time.Second {
 			last = &moment{Time: at.Format(time.TimeOnly), After: m.Day, Marks: map[string][]mark{}, kind: e.Kind, began: at}
 			if moments = append(moments, last); gap < time.Minute {
@@ -90,7 +92,7 @@ func (r *request) logsPage() error {
 	})
 	r.c.examining.release()
 	var rows []*logRow
-	bySecond, hide := map[int64]*logRow{}, r.withoutSecrets()
+	bySecond, hide := map[int64]*logRow{}, r.hide
 	for i, log := range logs {
 		if errs[i] != nil {
 			p.Notices = append(p.Notices, notice{unknown, sentence(errs[i])})
@@ -113,13 +115,6 @@ func (r *request) logsPage() error {
 	slices.SortFunc(rows, func(a, b *logRow) int { return b.Time.Compare(a.Time) })
 	p.Data = map[string]any{"Nodes": peers, "Rows": paginate(r, p, rows)}
 	return r.show(p)
-}
-
-// withoutSecrets hides the passwords of cluster.conf in what agents have printed.
-func (r *request) withoutSecrets() func(string) string {
-	redactor := clusterconf.NewRedactor()
-	redactor.LearnConfig(r.state.conf.Doc, &clusterconf.Elsewhere{})
-	return redactor.Text
 }
 
 // doctorLimit bounds the checks on a node. They include the fence devices.
@@ -160,7 +155,7 @@ func (r *request) doctorPage() error {
 		if !known {
 			verdict = cell{Level: unknown, Text: "Unknown"}
 		}
-		table.add(verdict, cell{Text: f.Check}, cell{Text: clusterconf.WithoutPasswords(f.Text), Note: f.Fix}, cell{Text: list(nodes[f])})
+		table.add(verdict, cell{Text: f.Check}, cell{Text: r.hide(f.Text), Note: r.hide(f.Fix)}, cell{Text: list(nodes[f])})
 	}
 	slices.SortStableFunc(table.Rows, func(a, b []cell) int { return cmp.Compare(b[0].Level.urgency(), a[0].Level.urgency()) })
 	return r.show(p)

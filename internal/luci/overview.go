@@ -323,7 +323,7 @@ func (r *request) planCard(title, event string) (*card, map[string]conga.Move) {
 		if moves[m.Service] = m; m.To == "" {
 			to = cell{Level: bad, Text: "Nowhere", Note: m.State}
 		}
-		c.add(cell{Text: m.Service}, cell{Text: m.From}, to, cell{Text: m.Why})
+		c.add(cell{Text: m.Service}, cell{Text: m.From}, to, cell{Text: r.hide(m.Why)})
 	}
 	if len(c.Rows) > most {
 		slices.SortStableFunc(c.Rows, func(a, b []cell) int { return cmp.Compare(b[2].Level.urgency(), a[2].Level.urgency()) })

@@ -351,13 +351,16 @@ func (r *request) ago(t time.Time) string {
 }
 
 // values lists the attributes of an element, without its name and without secrets.
-func values(e *xmldoc.Element) string {
+func (r *request) values(e *xmldoc.Element) string {
 	var out []string
 	key, _ := identity(e)
 	for _, a := range e.Attrs {
 		if a.Name != key {
-			out = append(out, a.Name+"="+shown(e.Name, a.Name, a.Value))
+			out = append(out, a.Name+"="+r.state.conf.Redactor().Value(e.Name, a.Name, a.Value))
 		}
 	}
 	return strings.Join(out, ", ")
 }
+
+// hide takes the cluster's secrets out of a text from its nodes. A search must come after it.
+func (r *request) hide(text string) string { return r.state.conf.Redactor().Text(text) }

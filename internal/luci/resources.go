@@ -241,7 +241,8 @@ func (r *request) resourcesPage() error {
 	table, users := &card{Head: []string{"Name", "Type", "In Use By", ""}}, usage(root)
 	p := &page{Title: "Resources", Lead: "Service groups can use these global resources, and have their own as well.", Tab: "resources", Search: "Find a resource", Buttons: r.addButton("resource"), Cards: []*card{table}}
 	for _, e := range r.found(p, element(root, "rm", "resources").Elements()) {
-		table.add(cell{Text: nameOf(e), Note: values(e)}, cell{Text: resourceType(e.Name)}, cell{Text: list(users[describe(e)])}, cell{Buttons: r.rowButtons("resource", e)})
+		table.add(cell{Text: nameOf(e), Note: r.values(e)}, cell{Text: resourceType(e.Name)}, cell{Text: list(users[describe(e)])},
+			cell{Buttons: r.rowButtons("resource", e)})
 	}
 	return r.show(p)
 }

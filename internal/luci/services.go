@@ -141,7 +141,8 @@ func (r *request) servicePage() error {
 		return errNotFound
 	}
 	state := r.draftState(name)
-	p := &page{Title: name, Lead: values(e), Badge: notice{state.Level, state.Text}, Tab: "services", Live: true, Buttons: r.rowButtons("service", e)}
+	p := &page{Title: name, Lead: r.values(e), Badge: notice{state.Level, state.Text}, Tab: "services", Live: true,
+		Buttons: r.rowButtons("service", e)}
 	if state.Note != "" {
 		p.Notices = []notice{{state.Level, state.Note}}
 	}
@@ -197,7 +198,7 @@ func (r *request) whyCard(name string) *card {
 		return c
 	}
 	for text := range strings.Lines(why.Text(time.Local)) {
-		c.Lines = append(c.Lines, line{Text: clusterconf.WithoutPasswords(strings.TrimRight(text, "\n"))})
+		c.Lines = append(c.Lines, line{Text: r.hide(strings.TrimRight(text, "\n"))})
 	}
 	return c
 }
@@ -231,7 +232,8 @@ func numberStarts(n *restree.Node, order map[*xmldoc.Element]int) {
 
 func (r *request) branches(parent *xmldoc.Element, order map[*xmldoc.Element]int) (out []branch) {
 	for _, e := range parent.Elements() {
-		b := branch{Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: values(e), Below: r.branches(e, order), Buttons: r.branchButtons(e)}
+		b := branch{Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.values(e), Below: r.branches(e, order),
+			Buttons: r.branchButtons(e)}
 		if e.Name != "action" {
 			b.Buttons = r.branchButtons(e, r.dialogButton("Add Child Resource", "child", e), r.dialogButton("Edit", "resource", e))
 		}

@@ -139,7 +139,7 @@ func (s *snapshot) troubled(kinds ...overview.Kind) (n int) {
 }
 
 func (s *snapshot) problem(l level, format string, args ...any) {
-	s.Problems = append(s.Problems, notice{l, clusterconf.WithoutPasswords(fmt.Sprintf(format, args...))})
+	s.Problems = append(s.Problems, notice{l, s.conf.Redactor().Text(fmt.Sprintf(format, args...))})
 	if l.urgency() > s.Level.urgency() {
 		s.Level = l
 	}
@@ -245,7 +245,7 @@ func (s *snapshot) serviceState(name string) cell {
 		c.Level = idle
 	}
 	if why := v.Why(); why != "" {
-		c.Note = clusterconf.WithoutPasswords(why)
+		c.Note = s.conf.Redactor().Text(why)
 	}
 	return c
 }

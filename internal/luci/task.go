@@ -66,7 +66,7 @@ func (c *cluster) follow(t task) {
 				c.s.warn("forget a task", c.dropTask(t.ID))
 				return
 			}
-			t.Error = sentence(p.Err)
+			t.Error = c.snapshot().conf.Redactor().Text(sentence(p.Err))
 		} else if step == t.Step {
 			continue
 		}

@@ -114,7 +114,8 @@ func (r *request) versionPage() error {
 			p.Cards = append(p.Cards, &card{Title: fmt.Sprint("Changes Since Version ", all[i-1]), Lines: difference(old, doc)})
 		}
 	}
-	p.Cards = append(p.Cards, &card{Title: "cluster.conf", Help: "Without passwords and comments.", Lines: listing(doc.Root, "")})
+	lines := listing(clusterconf.RedactorOf(doc, r.state.conf.Doc), doc.Root, "")
+	p.Cards = append(p.Cards, &card{Title: "cluster.conf", Help: "Without passwords and comments.", Lines: lines})
 	return r.show(p)
 }
 

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/haobox/haobox/internal/clusterconf"
 )
 
 // Heuristic is a program or built-in check that contributes to the score
@@ -32,6 +34,7 @@ type Heuristics struct {
 
 type heuristic struct {
 	Heuristic
+	shown         string // Program without passwords
 	up            bool
 	misses        int
 	running, late bool
@@ -64,7 +67,7 @@ func (ScoreOf) heuristicAction()      {}
 func NewHeuristics(all []Heuristic, interval time.Duration, tko int) *Heuristics {
 	h := &Heuristics{Limit: max(interval*time.Duration(tko-1), time.Second)}
 	for _, x := range all {
-		h.all = append(h.all, heuristic{Heuristic: x})
+		h.all = append(h.all, heuristic{Heuristic: x, shown: clusterconf.WithoutPasswords(x.Program)})
 	}
 	return h
 }
@@ -86,7 +89,7 @@ type HeuristicDump struct {
 func (h *Heuristics) Dump() []HeuristicDump {
 	out := []HeuristicDump{}
 	for _, x := range h.all {
-		out = append(out, HeuristicDump{x.Program, x.Score, x.up, x.misses, x.TKO, x.running})
+		out = append(out, HeuristicDump{x.shown, x.Score, x.up, x.misses, x.TKO, x.running})
 	}
 	return out
 }
@@ -103,7 +106,8 @@ func (h *Heuristics) Tick(now time.Duration) []HeuristicAction {
 				level = Debug // nothing new
 			}
 			x.late, x.hangs, x.up, x.misses = true, true, false, x.TKO
-			out = append(out, Log{level, fmt.Sprintf("Heuristic: '%s' DOWN - Exceeded timeout of %d seconds", x.Program, int(h.Limit/time.Second))}, EndHeuristic{i})
+			out = append(out, Log{level, fmt.Sprintf("Heuristic: '%s' DOWN - Exceeded timeout of %d seconds", x.shown,
+				int(h.Limit/time.Second))}, EndHeuristic{i})
 		case !x.running && now >= x.next:
 			x.running, x.late, x.began, x.next = true, false, now, now+x.Interval
 			out = append(out, RunHeuristic{i})
@@ -126,16 +130,16 @@ func (h *Heuristics) Ended(i int, ok bool, why string) []HeuristicAction {
 	switch {
 	case ok:
 		if !x.up {
-			out = append(out, Log{Notice, fmt.Sprintf("Heuristic: '%s' UP", x.Program)})
+			out = append(out, Log{Notice, fmt.Sprintf("Heuristic: '%s' UP", x.shown)})
 		}
 		x.up, x.misses = true, 0
 	case x.up:
-		out = append(out, Log{Debug, fmt.Sprintf("Heuristic: '%s': %s", x.Program, why)})
+		out = append(out, Log{Debug, fmt.Sprintf("Heuristic: '%s': %s", x.shown, why)})
 		if x.misses++; x.misses >= x.TKO {
 			x.up = false
-			out = append(out, Log{Notice, fmt.Sprintf("Heuristic: '%s' DOWN (%d/%d)", x.Program, x.misses, x.TKO)})
+			out = append(out, Log{Notice, fmt.Sprintf("Heuristic: '%s' DOWN (%d/%d)", x.shown, x.misses, x.TKO)})
 		} else {
-			out = append(out, Log{Debug, fmt.Sprintf("Heuristic: '%s' missed (%d/%d)", x.Program, x.misses, x.TKO)})
+			out = append(out, Log{Debug, fmt.Sprintf("Heuristic: '%s' missed (%d/%d)", x.shown, x.misses, x.TKO)})
 		}
 	}
 	return h.score(out)
@@ -150,7 +154,7 @@ func (h *Heuristics) Unknown(i int, why string) []HeuristicAction {
 		return h.Ended(i, false, why)
 	}
 	x.running, x.next = false, x.began
-	return []HeuristicAction{Log{Debug, fmt.Sprintf("Heuristic: '%s': %s", x.Program, why)}}
+	return []HeuristicAction{Log{Debug, fmt.Sprintf("Heuristic: '%s': %s", x.shown, why)}}
 }
 
 // score appends the score if it is another one.

@@ -98,13 +98,11 @@ func (j Job) reason() string {
 
 // hide returns a text without the values of secret parameters, which agents print.
 func (j Job) hide(text string) string {
-	text = clusterconf.WithoutPasswords(text)
+	var r clusterconf.Redactor
 	for _, p := range j.Params {
-		if p.Value != "" && clusterconf.Password("", p.Name) {
-			text = strings.ReplaceAll(text, p.Value, "***")
-		}
+		r.LearnValue("", p.Name, p.Value)
 	}
-	return text
+	return r.Text(text)
 }
 
 // FromCall turns a step of an operation on a resource tree into a job. dir is
