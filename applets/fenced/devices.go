@@ -64,6 +64,7 @@ func (s *zvmState) devices() (out []selfcheck.Device) {
 // sends heartbeats, and whenever one begins or ends. Without an answer, the last one stands.
 func (m *machine) watchMembers(ctx context.Context, dev *zvmDevice) {
 	l := zvm.Listener{Agent: dev.agent, Env: m.agents, Options: dev.options, Guard: m.guard}
+	m.secrets.await(ctx)
 	for ctx.Err() == nil {
 		if ssi, err := l.Members(ctx); err == nil {
 			dev.state.mu.Lock()

@@ -65,6 +65,7 @@ func (m *machine) guard(ctx context.Context, c *smapi.Client, login func() error
 
 // accepted tells all nodes that an agent has logged in, so that subscriptions and proofs go on.
 func (m *machine) accepted(agent method.Start) {
+	agent, _ = wiring.Resolve(m.agents.FS, agent) // it has just worked
 	password := wiring.AccountOf(agent)
 	if clients := wiring.SMAPIClients(m.ctx, m.agents, agent); len(clients) > 0 {
 		password = wiring.PasswordOf(clients[0])

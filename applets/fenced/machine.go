@@ -72,12 +72,14 @@ type machine struct {
 	// turns are the logins that wait, by their ID. Any goroutine may take one from lastLogin.
 	turns     map[int]chan<- fencing.MayLogin
 	lastLogin atomic.Int64
+	secrets   *sharing
 }
 
 func start(ctx context.Context, d *daemon.Daemon, o options) error {
 	m := &machine{d: d, agents: daemon.Unconfined(d), ctx: ctx, o: o, attempts: attempts{}, watchers: map[*watcher]bool{}, keep: make(chan []cluster.NodeID, 1), kept: make(chan struct{})}
 	d.Infof("fenced %s started", cmdline.SuiteVersion)
 	m.past.History = d.OpenHistory()
+	m.secrets = newSharing()
 	found := o.uncontrolled(d.Env.FS)
 	var err error
 	if m.engine, err = d.OpenEngine(ctx, engineLimit); err != nil {
@@ -117,6 +119,7 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 	m.recall()
 	m.recallProofs()
 	go m.keepDomain()
+	m.shareSecrets()
 	m.subscribe(d.Conf())
 	d.ReportOnNode(m.engine, func() []selfcheck.Device { return m.zvm.Load().devices() })
 	d.OnReload(func(c *clusterconf.Config) {
@@ -147,6 +150,7 @@ func (m *machine) Engine() cluster.Engine {
 	return cluster.Via{Engine: m.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		m.d.Loop.Post(func() {
 			m.alerts.Report(m.alerts.members.Step(ev))
+			m.secrets.see(ev)
 			deliver(ev)
 		})
 	}}
@@ -170,6 +174,7 @@ func (m *machine) Run(agent method.Start, ended func(method.Ended)) (kill func()
 	refused := m.Core().AnyRefused()
 	go func() {
 		defer cancel()
+		m.secrets.await(ctx)
 		e := wiring.FenceRunner{Env: m.agents, Debugf: m.d.Debugf}.Run(ctx, agent)
 		m.d.Loop.Post(func() { ended(e) })
 		if refused && e.Exit == 0 {

@@ -30,6 +30,7 @@ func (m *machine) Question(agent method.Start, ended func(method.Ended)) (kill f
 	runner := wiring.FenceRunner{Env: m.agents, Passwords: &wiring.Passwords{Fenced: daemon.Client(m.d.Env, name), Routine: true}}
 	go func() {
 		defer cancel()
+		m.secrets.await(ctx)
 		e := runner.Question(ctx, agent)
 		m.d.Loop.Post(func() { ended(e) })
 	}()

@@ -14,6 +14,7 @@ func (m *machine) topics() map[string]confload.Handler {
 	all[riccihost.CheckTopic] = riccihost.ConfHandler(m.agents, riccihost.CheckTopic, m.d.Infof)
 	all[riccihost.SetTopic] = riccihost.ConfHandler(m.agents, riccihost.SetTopic, m.d.Infof)
 	all[riccihost.FingerprintTopic] = riccihost.FingerprintHandler(m.d.Env)
+	all[secretsTopic] = m.takeSecrets
 	return all
 }
 

@@ -148,6 +148,7 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 		}
 	}
 	dev.listener.Store(&l)
+	m.secrets.await(ctx)
 	l.Listen(ctx)
 }
 

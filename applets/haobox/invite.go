@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -24,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/ricci/agent"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
@@ -209,6 +211,11 @@ func (t tool) settle(ctx context.Context, vars ricci.Vars) error {
 		if err := write(name, key, 0o755, 0o400); err != nil {
 			return err
 		}
+	}
+	var named secrets.All
+	_ = json.Unmarshal([]byte(vars.String("secrets")), &named) // an older release has none
+	if _, err := secrets.Merge(t.env.FS, named, nil); err != nil {
+		return err
 	}
 	return write(file, doc.Bytes(), 0o750, 0o640)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -21,7 +22,8 @@ func TestSettle(t *testing.T) {
 	}
 	env := platformtest.NewEnv(t) // of cnode2
 	settle := func(node string) error {
-		return tool{env: env.Env}.settle(t.Context(), ricci.Vars{ricci.String("node", node), ricci.XML("cluster.conf", doc.Root)})
+		return tool{env: env.Env}.settle(t.Context(), ricci.Vars{ricci.String("node", node), ricci.XML("cluster.conf", doc.Root),
+			ricci.String("secrets", `{"zvm":{"value":"hush","time":1}}`)})
 	}
 	if err := settle("cnode3"); err == nil || !strings.Contains(err.Error(), "node cnode3 was invited, and this machine, cnode2, is not that node") {
 		t.Errorf("the wrong machine: %v", err)
@@ -31,6 +33,9 @@ func TestSettle(t *testing.T) {
 	}
 	if err := settle("cnode2"); err != nil {
 		t.Error(err)
+	}
+	if value, err := secrets.Read(env.FS, "zvm"); value != "hush" {
+		t.Errorf("the secret is %q: %v", value, err)
 	}
 	if _, err := env.FS.Stat(clusterconf.Path); err != nil {
 		t.Error(err)

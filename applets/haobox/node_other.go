@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+func (tool) secret() *cli.Command    { return linuxOnly("secret") }
 func (tool) storage() *cli.Command   { return linuxOnly("storage") }
 func (tool) testAlert() *cli.Command { return linuxOnly("test-alert") }
 

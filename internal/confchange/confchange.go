@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
@@ -121,6 +122,10 @@ type Cluster struct {
 	KeyChanges bool
 	// DLM is true while dlm_controld runs on this node.
 	DLM bool
+	// Missing are the secrets that the new file names and this node lacks. NoKey is true if it names any,
+	// and this node has no secret key.
+	Missing []string
+	NoKey   bool
 	// Alone is true if one node takes the file by itself, without steps and without corosync.
 	Alone bool
 	// Systemd is true if units can be started on this node.
@@ -171,6 +176,7 @@ func Compare(old, next *clusterconf.Config, live Cluster) Plan {
 		c.network()
 		c.disk()
 		c.votes()
+		c.secrets()
 	}
 	return c.Plan
 }
@@ -187,6 +193,16 @@ func (c *comparison) add(class Class, what, note string) {
 }
 
 func (c *comparison) member(id int) bool { return slices.Contains(c.live.Members, id) }
+
+// secrets refuses a file whose named secrets could not be used, or not be shared (docs/adr/0071).
+func (c *comparison) secrets() {
+	for _, name := range c.live.Missing {
+		c.Refuse("the secret "+name+" is missing on this node", secrets.Remedy(name)+" first")
+	}
+	if c.live.NoKey {
+		c.Refuse("the file names secrets, but the nodes have no key to prove themselves to each other", `run "haobox key" first`)
+	}
+}
 
 // nodes compares the lists of nodes.
 func (c *comparison) nodes() {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
@@ -99,6 +100,9 @@ type Keys struct {
 	// key is not secret, there is one for each password in the file instead: who
 	// asks must know one of them, and learns no other password otherwise.
 	Files []Key
+	// closed says that the file's passwords have become named secrets, and that no key has taken
+	// their place. Anybody could make Files then, so the file is neither given nor taken.
+	closed bool
 }
 
 // NewKeys makes the keys of a node. secret says that corosync's key is one.
@@ -111,7 +115,7 @@ func NewKeys(corosync []byte, secret bool, conf *clusterconf.Config) Keys {
 		var look func(e *xmldoc.Element)
 		look = func(e *xmldoc.Element) {
 			for _, a := range e.Attrs {
-				if clusterconf.Password(e.Name, a.Name) && a.Value != "" {
+				if _, named := secrets.Named(a.Value); !named && clusterconf.Password(e.Name, a.Name) && a.Value != "" {
 					passwords[a.Value] = true
 				}
 			}
@@ -130,6 +134,7 @@ func NewKeys(corosync []byte, secret bool, conf *clusterconf.Config) Keys {
 	}
 	if len(k.Files) == 0 {
 		k.Files = []Key{k.Packet}
+		k.closed = !secret && len(conf.NamedSecrets()) > 0
 	}
 	return k
 }
@@ -191,7 +196,7 @@ func (k Keys) Reply(q, own Message, file []byte) Message {
 	if q.Proof == nil {
 		own.Sum = k.Sum(file)
 	}
-	if q.Proof == nil || q.Offset > len(file) || len(file) > MaxFile {
+	if q.Proof == nil || k.closed || q.Offset > len(file) || len(file) > MaxFile {
 		return own
 	}
 	for _, f := range k.Files {
@@ -207,7 +212,7 @@ func (k Keys) Reply(q, own Message, file []byte) Message {
 // Part decrypts what an answer has of the file.
 func (k Keys) Part(m Message, i int) (part []byte, ok bool) {
 	part, err := k.Files[i].aead().Open(nil, nil, m.Data, nil)
-	return part, err == nil && m.Offset+len(part) <= m.Size
+	return part, err == nil && !k.closed && m.Offset+len(part) <= m.Size
 }
 
 // Choose returns the answer whose configuration this node should adopt, if any. A

@@ -23,6 +23,7 @@ func conf(t testing.TB, devices string) *clusterconf.Config {
 func TestKeys_File(t *testing.T) {
 	t.Parallel()
 	const one, two, none = `<fencedevice name="a" agent="x" passwd="one"/>`, `<fencedevice name="b" agent="x" passwd="two"/>`, ``
+	const named = `<fencedevice name="a" agent="x" passwd="secret:zvm"/>`
 	file := bytes.Repeat([]byte("<x/>\n"), 500)
 	for _, tc := range []struct {
 		name          string
@@ -38,6 +39,10 @@ func TestKeys_File(t *testing.T) {
 		{"public key, another password", false, one, two, false, false},
 		{"public key, asked by a stranger", false, none, one, false, false},
 		{"public key, nothing to hide", false, none, none, false, true},
+		{"secret key, named secret", true, named, named, false, true},
+		{"public key, a stranger guesses the name of a secret", false, named, named + one, false, false},
+		{"public key, a stranger asks for a file with a named secret", false, none, named, false, false},
+		{"public key, a stranger offers a file to a node with a named secret", false, named, none, false, false},
 	} {
 		key := []byte("key")
 		b := NewKeys(key, tc.secret, conf(t, tc.answers))

@@ -27,7 +27,7 @@ func daemons(f *Facts, r *report) string {
 	}
 	r.problems(Warning, slices.DeleteFunc(overview.Reported(f.Reports), func(x overview.Problem) bool {
 		switch x.Kind {
-		case overview.KindConfigNotInForce, overview.KindAlertMissing, overview.KindProgramReplaced:
+		case overview.KindConfigNotInForce, overview.KindAlertMissing, overview.KindSecretMissing, overview.KindProgramReplaced:
 			return x.Object == self
 		case overview.KindRival:
 			return true

@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/selfcheck"
 )
 
@@ -284,6 +285,10 @@ func (f *Facts) helpers() (out []helper) {
 			x := selfcheck.AlertsMissing(here, []clusterconf.Alert{a})[0]
 			out = append(out, helper{file, Warning, x.Text, x.Remedy})
 		}
+	}
+	for _, name := range f.Conf.NamedSecrets() {
+		x := selfcheck.SecretsMissing(here, []string{name})[0]
+		out = append(out, helper{secrets.Dir + "/" + name, Problem, x.Text, x.Remedy})
 	}
 	gfs2 := slices.ContainsFunc(f.set().Resources, func(r *restree.Resource) bool {
 		return r.Value("fstype") == "gfs2" && !strings.Contains(r.Value("options"), "lock_nolock")

@@ -18,6 +18,7 @@ import (
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/xmldoc"
 )
 
@@ -306,11 +307,18 @@ func base(agent string) string { return agent[strings.LastIndex(agent, "/")+1:] 
 func (x *exporter) hide(device string, params []clusterconf.Arg) []clusterconf.Arg {
 	out := slices.Clone(params)
 	for i, a := range out {
-		if !a.Secret() || a.Value == "" {
+		if a.Value == "" || !a.Secret() && clusterconf.Shown("fencedevice", a.Name, a.Value) == a.Value {
 			continue
 		}
+		name, named := secrets.Named(a.Value)
+		if fd := x.conf.FenceDevice(device); named && fd != nil && method.Ours(fd.Agent) {
+			continue // the agent reads it
+		}
+		if named {
+			addOnce(&x.notes, fmt.Sprintf("%s is the content of %s/%s.", variable(device, a.Name), secrets.Dir, name))
+		}
 		list := &x.shown
-		if !x.secrets {
+		if !x.secrets || named {
 			list = &x.hidden
 			out[i].Value = variable(device, a.Name)
 			if x.shell {

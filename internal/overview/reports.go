@@ -20,6 +20,7 @@ const (
 	KindQdiskdNotInForce Kind = "qdiskd-not-in-force"
 	KindAlertMissing     Kind = "alert-not-installed"
 	KindAlertUndelivered Kind = "alert-not-delivered"
+	KindSecretMissing    Kind = "secret-missing"
 	KindProgramReplaced  Kind = "program-replaced"
 	KindLinkDown         Kind = "link-down"
 	KindEventsOff        Kind = "events-off"

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/smapi"
 )
 
@@ -139,6 +140,17 @@ func AlertsMissing(node string, alerts []clusterconf.Alert) []overview.Problem {
 		texts = append(texts, fmt.Sprintf("alert %s cannot be sent from %s: there is no %s", a.Name, node, AlertFile(a)))
 	}
 	return each(overview.KindAlertMissing, node, texts, `install it on every node, then run "haobox test-alert"`)
+}
+
+// SecretsMissing takes the secrets that cluster.conf names and the node lacks. The remedy is that of the first.
+func SecretsMissing(node string, names []string) []overview.Problem {
+	if len(names) == 0 {
+		return nil
+	}
+	return problem(overview.KindSecretMissing, node,
+		fmt.Sprintf("the secret %s is missing on %s, so the fence devices and alerts that name it fail there",
+			strings.Join(names, ", "), node),
+		secrets.Remedy(names[0]))
 }
 
 // Failure is the error of the last attempt to use an alert or a fence device, with what helps.

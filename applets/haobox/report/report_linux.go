@@ -135,6 +135,17 @@ func (t tool) learn(ctx context.Context, host string) (*knownConf, error) {
 		}
 		secrets.Files = append(secrets.Files, found...)
 	}
+	named, err := t.below(clusterDir + "/secrets")
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range named {
+		text, err := t.secret(file)
+		if err := unread(file, err); err != nil {
+			return nil, err
+		}
+		k.redactor.Learn(strings.TrimSpace(text))
+	}
 	for i, file := range files {
 		text, err := clusterconf.Read(t.env.FS, file)
 		if err := unread(file, err); err != nil {

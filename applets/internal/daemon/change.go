@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/systemd"
@@ -58,6 +59,8 @@ func Live(ctx context.Context, env platform.Env, old, next *clusterconf.Config) 
 	_, noDLM := env.FS.Stat(dlmPath)
 	live = confchange.Cluster{Quorate: s.Quorate, Needed: s.Needed, Disk: s.DeviceVotes > 0, Corosync: m.Differences,
 		KeyChanges: keyChanges(env, old, next), DLM: noDLM == nil, Alone: !OnCorosync(env), Systemd: systemd.Running()}
+	named := next.NamedSecrets()
+	live.Missing, live.NoKey = secrets.Missing(env.FS, named), named != nil && confload.SecretKey(env, next) == nil
 	for _, n := range s.Nodes {
 		if n.State == cluster.NodeMember {
 			live.Members = append(live.Members, int(n.ID))

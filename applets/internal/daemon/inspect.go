@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/selfcheck"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -94,6 +95,7 @@ type inspector struct {
 
 	conf               *clusterconf.Config
 	sum                string
+	secrets            []string
 	fileStamp          stamp
 	file               []overview.Problem
 	corosync, programs costly
@@ -106,7 +108,7 @@ func (in *inspector) inspect(ctx context.Context, conf *clusterconf.Config) over
 	files, now, node := in.env.FS, in.env.Clock.Now(), in.node.Name
 	changed := conf != in.conf
 	if changed {
-		in.conf, in.sum = conf, selfcheck.Sum(conf)
+		in.conf, in.sum, in.secrets = conf, selfcheck.Sum(conf), conf.NamedSecrets()
 	}
 	old := in.programs.problems(now, stampOf(host.NewFS(""), program()), func() ([]overview.Problem, error) {
 		ctx, cancel := context.WithTimeout(ctx, inspectLimit)
@@ -115,6 +117,7 @@ func (in *inspector) inspect(ctx context.Context, conf *clusterconf.Config) over
 	})
 	r := overview.Report{Node: node, Version: conf.Version, Sum: in.sum}
 	r.Problems = slices.Concat(in.watchFile(now, changed), old, in.checkDisk(ctx), in.checkAlerts(),
+		selfcheck.SecretsMissing(node, secrets.Missing(files, in.secrets)),
 		selfcheck.Devices(node, in.devices()), selfcheck.Rivals(node, notedRivals(files)))
 	if OnCorosync(in.env) {
 		seen := [...]any{conf, stampOf(files, corosyncconf.Path)}

@@ -13,12 +13,15 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -92,10 +95,33 @@ func executable(file string) error {
 	return nil
 }
 
+// Resolve puts the values of named secrets into the input of an agent, so that any agent can have them.
+func Resolve(files platform.FS, s method.Start) (method.Start, error) {
+	var in []byte
+	hide := slices.Clone(s.Hide)
+	for line := range strings.Lines(string(s.Stdin)) {
+		attr, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
+		if name, named := secrets.Named(value); named && clusterconf.Secret("fencedevice", attr) {
+			value, err := secrets.Read(files, name)
+			if err != nil {
+				return s, err
+			}
+			line, hide = attr+"="+value+"\n", append(hide, value)
+		}
+		in = append(in, line...)
+	}
+	s.Stdin, s.Hide = in, hide
+	return s, nil
+}
+
 // Run runs an agent to its end: argv holds only its name, standard input its
 // arguments, and its output is read to the end whatever it prints. The end of
 // ctx ends it.
 func (r FenceRunner) Run(ctx context.Context, s method.Start) method.Ended {
+	s, err := Resolve(r.Env.FS, s)
+	if err != nil {
+		return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: err.Error()}
+	}
 	if p := r.Passwords; p != nil && AccountOf(s) != "" {
 		r.Passwords = nil
 		return p.foreign(ctx, s, func() method.Ended { return r.Run(ctx, s) })
@@ -190,11 +216,13 @@ func (o *output) Write(p []byte) (int, error) {
 
 func (o *output) flush() {
 	text := string(o.line)
+	var redactor clusterconf.Redactor
 	longest := 0
 	for _, h := range o.hide {
-		text = strings.ReplaceAll(text, h, "***")
+		redactor.Learn(h)
 		longest = max(longest, len(h))
 	}
+	text = redactor.Text(text)
 	if o.long { // a secret may have been cut in two
 		text = text[:max(0, len(text)-longest)]
 	}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/fenceagent"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/smapi"
 	"github.com/haobox/haobox/platform"
 )
@@ -350,12 +351,17 @@ func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
 		}
 		first, _, _ := strings.Cut(string(text), "\n")
 		password = strings.TrimRight(first, "\r")
+	default:
+		var err error
+		if password, err = secrets.Resolve(env.FS, password); err != nil {
+			return usagef("Failed: %v", err)
+		}
 	}
 	switch {
 	case password == "" && script == "" && file == "":
 		return usagef("Failed: You have to enter password or password script")
 	case password == "":
-		return usagef("Failed: You have to set login password: the password script or file gave an empty one")
+		return usagef("Failed: You have to set login password; the password script or file gave an empty one")
 	case len(password) > smapi.MaxPasswordLength:
 		return usagef("Failed: the password is longer than the %d bytes that SMAPI takes", smapi.MaxPasswordLength)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -89,6 +90,12 @@ func (w *Worker) join(_ context.Context, secret string) *ricci.Answer {
 		} else if errors.Is(err, fs.ErrNotExist) {
 			err = nil // a cluster without a key of its own
 		}
+	}
+	if err == nil {
+		var all secrets.All
+		all, err = secrets.Load(w.Env.FS)
+		text, _ := json.Marshal(all) // strings and numbers
+		vars = append(vars, ricci.String("secrets", string(text)))
 	}
 	if err == nil {
 		err = w.Env.FS.Remove(name) // and not before: who got nothing may try again

@@ -1,0 +1,232 @@
+//go:build linux
+
+// This file keeps the named secrets the same on all members: docs/adr/0071.
+
+package fenced
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/secrets"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+const (
+	secretsTopic = "secrets"
+	// freshLimit is how long agents wait after a start for the members' secrets. Ours: an exchange takes milliseconds.
+	freshLimit = 5 * time.Second
+	// The pause after an exchange that has failed doubles from shareFirst. It is given up beyond shareMax. Ours.
+	shareFirst = time.Second
+	shareMax   = 2 * time.Minute
+)
+
+// sharing is the state of the exchange of secrets. Any goroutine may use it.
+type sharing struct {
+	// files is held while the folder is changed, and telling during an exchange.
+	files, telling sync.Mutex
+	due            chan struct{}
+	// fresh is closed when the first exchange is over.
+	fresh chan struct{}
+}
+
+func newSharing() *sharing { return &sharing{due: make(chan struct{}, 1), fresh: make(chan struct{})} }
+
+// soon orders an exchange, and does not wait.
+func (s *sharing) soon() {
+	select {
+	case s.due <- struct{}{}:
+	default:
+	}
+}
+
+// see orders an exchange when a fenced has come, from a start or from the other side of a split.
+func (s *sharing) see(ev cluster.Event) {
+	if v, is := ev.(cluster.View); is && len(v.Joined) > 0 {
+		s.soon()
+	}
+}
+
+// await keeps a node that was down from sending an old password, or from failing for lack of a new one.
+func (s *sharing) await(ctx context.Context) {
+	select {
+	case <-s.fresh:
+	case <-ctx.Done():
+	}
+}
+
+// shareSecrets starts the exchanges. Without secrets there are none, and at rest there is no timer.
+func (m *machine) shareSecrets() {
+	fresh := sync.OnceFunc(func() { close(m.secrets.fresh) })
+	if len(m.d.Conf().NamedSecrets()) == 0 {
+		fresh()
+	} else {
+		m.After(freshLimit, fresh)
+	}
+	m.d.HandleFunc("POST /v1/secrets", ctl.Take(m.changeSecret))
+	m.d.OnReload(func(*clusterconf.Config) { m.secrets.soon() })
+	m.secrets.soon()
+	go func() {
+		for m.awaitDue(nil) {
+			for pause := shareFirst; ; pause *= 2 {
+				err := m.shareOnce()
+				if fresh(); err == nil || m.ctx.Err() != nil {
+					break
+				}
+				if pause > shareMax {
+					m.d.Warnf(`the nodes may have different secrets, which "haobox secret list" shows and repairs: %v`, err)
+					break
+				}
+				again, stop := m.d.Env.Clock.After(pause)
+				m.awaitDue(again)
+				stop()
+			}
+		}
+	}()
+}
+
+// awaitDue returns false when the daemon ends.
+func (m *machine) awaitDue(again <-chan time.Time) bool {
+	select {
+	case <-m.secrets.due:
+	case <-again:
+	case <-m.ctx.Done():
+	}
+	return m.ctx.Err() == nil
+}
+
+func (m *machine) shareOnce() error {
+	own, err := secrets.Load(m.d.Env.FS)
+	if err != nil || len(own) == 0 && len(m.d.Conf().NamedSecrets()) == 0 {
+		return err
+	}
+	s, err := m.exchange(m.ctx)
+	if faults := s.Faults(); err == nil && faults != nil {
+		err = errors.New(strings.Join(faults, "; "))
+	}
+	return err
+}
+
+// exchange gives the members what this node has, and takes what they have.
+func (m *machine) exchange(ctx context.Context) (s secrets.Survey, err error) {
+	m.secrets.telling.Lock()
+	defer m.secrets.telling.Unlock()
+	conf := m.Conf()
+	e, err := daemon.OpenEngine(ctx, m.d.Env, conf, corosync.Config{}) // the daemon's own is in the group already
+	if err != nil {
+		return s, err
+	}
+	defer e.Close()
+	own, err := m.mergeSecrets(nil)
+	if err != nil {
+		return s, err
+	}
+	// The second round passes on what one member had and another lacks.
+	for range 2 {
+		sent, _ := json.Marshal(own) // strings and numbers
+		replies, err := confload.Tell(ctx, m.d.Env, e, conf, secretsTopic, sent)
+		if err != nil {
+			return s, err
+		}
+		before, theirs := own, make([]secrets.All, len(replies))
+		for i, r := range replies {
+			if r.Err == nil && json.Unmarshal(r.Data, &theirs[i]) != nil {
+				replies[i].Err = errSecretsFormat
+			} else if own, err = m.mergeSecrets(theirs[i]); err != nil {
+				return s, err
+			}
+		}
+		s = secrets.Survey{Used: conf.NamedSecrets(), Holders: []secrets.Holder{secrets.Compare(e.Local().Name, own, own)}}
+		for i, r := range replies {
+			h := secrets.Compare(r.Node, own, theirs[i])
+			if h.Down = errors.Is(r.Err, confload.ErrNotMember); r.Err != nil && !h.Down {
+				h.Error = r.Err.Error()
+			}
+			s.Holders = append(s.Holders, h)
+		}
+		if maps.Equal(before, own) {
+			break
+		}
+	}
+	return s, nil
+}
+
+// errSecretsFormat stands for the decoder's error, which may quote a value.
+var errSecretsFormat = errors.New("the list of secrets cannot be read: update haobox on all nodes")
+
+// mergeSecrets takes what is newer, and returns all that this node has then.
+func (m *machine) mergeSecrets(theirs secrets.All) (secrets.All, error) {
+	m.secrets.files.Lock()
+	defer m.secrets.files.Unlock()
+	changed, err := secrets.Merge(m.d.Env.FS, theirs, m.d.Conf().NamedSecrets())
+	for _, name := range changed {
+		m.secretChanged(name, "by another node")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return secrets.Load(m.d.Env.FS)
+}
+
+// secretChanged has the fence devices tried again, because their proofs were of the old value.
+func (m *machine) secretChanged(name, how string) {
+	m.d.Infof("the secret %s was set or removed %s", name, how)
+	m.d.Loop.Post(func() {
+		if conf := m.d.Conf(); slices.Contains(conf.NamedSecrets(), name) {
+			m.subscribe(conf)
+			m.Step(fencing.ProveAgain{})
+		}
+	})
+}
+
+// takeSecrets is the other side of exchange.
+func (m *machine) takeSecrets(_ context.Context, _ string, payload []byte) ([]byte, error) {
+	var theirs secrets.All
+	if json.Unmarshal(payload, &theirs) != nil {
+		return nil, errSecretsFormat
+	}
+	own, err := m.mergeSecrets(theirs)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(own)
+}
+
+// changeSecret serves "haobox secret" and ricci. Without a change, it only says who has what.
+func (m *machine) changeSecret(ctx context.Context, c *secrets.Change) (any, error) {
+	s, err := m.exchange(ctx) // first, so that the change is newer than all that the members have
+	if err != nil {
+		return nil, ctl.Refuse(http.StatusConflict, err)
+	}
+	if *c == (secrets.Change{}) {
+		return s, nil
+	}
+	m.secrets.files.Lock()
+	err = secrets.Apply(m.d.Env.FS, m.Now(), *c, daemon.UsedSecrets(m.d.Env))
+	m.secrets.files.Unlock()
+	if err != nil {
+		return nil, ctl.Refuse(http.StatusConflict, err)
+	}
+	m.secretChanged(c.Name, "on this node")
+	if s, err = m.exchange(ctx); err != nil || s.Faults() != nil {
+		m.secrets.soon()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("only this node has the change so far: %w", err)
+	}
+	return s, nil
+}

@@ -1,0 +1,46 @@
+//go:build linux
+
+package daemon
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/secrets"
+	"github.com/haobox/haobox/platform"
+)
+
+// secretLimit bounds fenced's answer about secrets. Ours: it may wait for a silent member in several exchanges.
+const secretLimit = 5 * time.Minute
+
+// UsedSecrets returns the secrets that this node's cluster.conf names, or its running configuration.
+func UsedSecrets(env platform.Env) (names []string) {
+	for _, file := range []string{File(env), clusterconf.RunningPath} {
+		text, _ := clusterconf.Read(env.FS, file) // a file that cannot be used names none
+		if doc, err := clusterconf.Parse(file, text); err == nil {
+			names = append(names, clusterconf.Decode(doc).NamedSecrets()...)
+		}
+	}
+	return names
+}
+
+// ChangeSecret has fenced make a change on all members; the zero change only asks. Without
+// fenced it acts on this node, and alone is true.
+func ChangeSecret(ctx context.Context, env platform.Env, c secrets.Change) (s secrets.Survey, alone bool, err error) {
+	fenced := Client(env, "fenced")
+	fenced.Limit = secretLimit
+	if err := fenced.Do(ctx, "POST", "/v1/secrets", c, &s); !errors.As(err, new(notRunning)) {
+		return s, false, err
+	}
+	s.Used = UsedSecrets(env)
+	if c != (secrets.Change{}) {
+		if err := secrets.Apply(env.FS, env.Clock.Now(), c, s.Used); err != nil {
+			return s, true, err
+		}
+	}
+	own, err := secrets.Load(env.FS)
+	s.Holders = []secrets.Holder{secrets.Compare("THIS NODE", own, own)}
+	return s, true, err
+}
