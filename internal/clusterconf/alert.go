@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/haobox/haobox/internal/xmldoc"
 )
@@ -19,6 +20,10 @@ type Alert struct {
 	Name string
 	// A valid alert has either Program, an absolute path, or URL, which is a secret.
 	Program, URL string
+	// Key signs what a webhook gets, and Headers are sent with it. Like URL, their values
+	// are secrets, or name one.
+	Key     string
+	Headers []Arg
 	// CA is a file of certificates to trust for URL; "" means those of the system.
 	CA string
 	// Events are patterns (path.Match) for the kinds of events; none means all.
@@ -54,7 +59,12 @@ var eventKinds = []EventKind{NodeJoined, NodeLeft, NodeLost, FenceSucceeded, Fen
 // Alerts returns the alerts in the order of the file.
 func (c *Config) Alerts() (all []Alert) {
 	for _, e := range c.Doc.Root.Child("logging").ChildrenNamed("alert") {
+		var headers []Arg
+		for _, h := range e.ChildrenNamed("header") {
+			headers = append(headers, Arg{h.Get("name"), h.Get("value")})
+		}
 		all = append(all, Alert{Elem: e, Name: e.Get("name"), Program: e.Get("program"), URL: e.Get("url"), CA: e.Get("ssl_ca"),
+			Key: e.Get("secret"), Headers: headers,
 			Events:  strings.Fields(strings.ReplaceAll(e.Get("events"), ",", " ")),
 			Timeout: time.Duration(max(reader{e}.num("timeout", defaultAlertTimeout), 1)) * time.Second})
 	}
@@ -89,13 +99,30 @@ func (v *validator) alerts(c *Config) {
 			v.err(a.Elem, "", "an alert needs either program or url")
 		case a.Program != "" && !path.IsAbs(a.Program):
 			v.err(a.Elem, "program", "the program of an alert needs an absolute path")
-		case a.URL != "" && a.Webhook() == nil:
+		case a.Program != "" && (a.Key != "" || a.Headers != nil):
+			v.err(a.Elem, "", "only an alert with a url can have a secret and headers")
+		case a.URL != "" && a.Webhook() == nil && !isReference(a.URL):
 			v.err(a.Elem, "url", "the url of an alert must begin with http://HOST or https://HOST")
+		}
+		for _, h := range a.Elem.ChildrenNamed("header") {
+			v.header(h)
 		}
 		for _, pattern := range a.Events {
 			if !slices.ContainsFunc(eventKinds, Alert{Events: []string{pattern}}.Wants) {
 				v.err(a.Elem, "events", "no event matches %q; the events are %v", clip(pattern), eventKinds)
 			}
 		}
+	}
+}
+
+func (v *validator) header(h *xmldoc.Element) {
+	ours := []string{"host", "content-length", "transfer-encoding", "connection", "webhook-id", "webhook-timestamp", "webhook-signature"}
+	switch name := strings.ToLower(h.Get("name")); {
+	case strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-_.") != "":
+		v.err(h, "name", "the name of a header has only letters, digits and hyphens")
+	case slices.Contains(ours, name):
+		v.err(h, "name", "the header %s is set by the sender", name)
+	case h.Get("value") == "" || strings.ContainsFunc(h.Get("value"), unicode.IsControl):
+		v.err(h, "", "a header needs a value of one line")
 	}
 }

@@ -199,7 +199,9 @@ func (g *grammar) addCore() {
 		{name: "syslog_priority", typ: oneOf, values: priorities}, {name: "logfile", typ: nonEmpty},
 		{name: "logfile_priority", typ: oneOf, values: priorities}, choice("debug", "on", "off")}
 	g.add("logging", &elemDef{attrs: logging, children: many("logging_daemon", "alert")})
-	g.add("alert", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("program", "url", "ssl_ca", "events"), []attrDef{{name: "timeout", typ: ranged, max: 3600}})})
+	g.add("alert", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("program", "url", "secret", "ssl_ca", "events"),
+		[]attrDef{{name: "timeout", typ: ranged, max: 3600}}), children: many("header")})
+	g.add("header", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("value"))})
 	g.add("logging_daemon", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("subsys"), logging)})
 	g.add("clvmd", &elemDef{attrs: []attrDef{choice("interface", "cman", "corosync", "openais")}})
 }

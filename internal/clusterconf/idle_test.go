@@ -26,7 +26,8 @@ const everything = `<cluster name="c" config_version="1">
 <quorumd label="q"><heuristic program="true"/></quorumd>
 <fence_daemon/><fence_xvmd/><group/><clvmd/><gfs_controld/><uidgid/>
 <dlm><lockspace name="l"><master name="a"/></lockspace></dlm>
-<logging><logging_daemon name="corosync" to_syslog="no"/><alert name="a" url="https://example.org/"/></logging>
+<logging><logging_daemon name="corosync" to_syslog="no"/>
+<alert name="a" url="https://example.org/"><header name="h" value="v"/></alert></logging>
 <clusternodes>
 <clusternode name="a" nodeid="1"><altname name="a2"/><fence><method name="m"><device name="d"/></method></fence></clusternode>
 <clusternode name="b" nodeid="2"><altname name="b2"/></clusternode>

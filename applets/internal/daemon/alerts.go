@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/alert"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -84,7 +85,7 @@ func (a *Alerts) Report(events []alert.Event) {
 // StampEvent gives an event its id, its time and the name of the cluster.
 func StampEvent(env platform.Env, conf *clusterconf.Config, e alert.Event) alert.Event {
 	e.ID, e.Time, e.Cluster = rand.Text(), env.Clock.Now().UTC().Truncate(time.Millisecond), conf.Name
-	e.Text = conf.Name + ": " + clusterconf.WithoutPasswords(e.Text)
+	e.Text = conf.Name + ": " + conf.Redactor().Text(e.Text)
 	return e
 }
 
@@ -196,7 +197,7 @@ func sendAlert(ctx context.Context, env platform.Env, to clusterconf.Alert, e al
 	}
 	body = append(body, '\n')
 	if to.Program == "" {
-		return callWebhook(ctx, to, body)
+		return callWebhook(ctx, env, to, e.ID, body)
 	}
 	out := &platform.Tail{Limit: maxAlertAnswer}
 	res, err := env.Runner.Run(ctx, platform.Cmd{Path: to.Program, Stdin: bytes.NewReader(body), Stdout: out, Stderr: out, Limit: to.Timeout, Contained: true,
@@ -212,9 +213,32 @@ func sendAlert(ctx context.Context, env platform.Env, to clusterconf.Alert, e al
 	return fmt.Errorf("%s ended with status %d: %.200s", to.Program, res.ExitCode, cmp.Or(said, "no output"))
 }
 
-func callWebhook(ctx context.Context, to clusterconf.Alert, body []byte) error {
+// addHeaders adds those of the alert, and the signature.
+func addHeaders(h http.Header, env platform.Env, to clusterconf.Alert, id string, body []byte) error {
+	for _, x := range to.Headers {
+		value, err := secrets.Resolve(env.FS, x.Value)
+		if err != nil {
+			return err
+		}
+		h.Set(x.Name, value)
+	}
+	keys, err := secrets.Resolve(env.FS, to.Key)
+	if err != nil || keys == "" {
+		return err
+	}
+	signature, err := alert.Sign(keys, id, env.Clock.Now(), body)
+	for name, value := range signature {
+		h.Set(name, value)
+	}
+	return err
+}
+
+func callWebhook(ctx context.Context, env platform.Env, to clusterconf.Alert, id string, body []byte) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, to.Timeout)
 	defer cancel()
+	if to.URL, err = secrets.Resolve(env.FS, to.URL); err != nil {
+		return err
+	}
 	u := to.Webhook()
 	req, err := http.NewRequestWithContext(ctx, "POST", to.URL, bytes.NewReader(body))
 	if u == nil || err != nil {
@@ -224,6 +248,9 @@ func callWebhook(ctx context.Context, to clusterconf.Alert, body []byte) error {
 	req.Header.Set("User-Agent", "haobox")
 	if password, _ := u.User.Password(); u.User != nil {
 		req.SetBasicAuth(u.User.Username(), password)
+	}
+	if err := addHeaders(req.Header, env, to, id, body); err != nil {
+		return err
 	}
 	status, err := roundTrip(req, to.CA)
 	switch {
