@@ -258,7 +258,7 @@ func (r *request) fencesPage() error {
 	return r.show(&page{Title: "Fence Devices", Tab: "fences", Live: true, Cards: []*card{table, r.fenceHistory()},
 		Lead: "A check asks each device for the status of each node. It switches nothing off. The cluster also checks by itself.",
 		Buttons: slices.Concat(r.only(mayRunNodes, button{Label: "Check Now", Post: r.url("fence-check")}),
-			r.addButton("fence"))})
+			r.only(mayConfigure, button{Label: "Set a Secret", Href: r.url("secret")}), r.addButton("fence"))})
 }
 
 func (r *request) fenceHistory() *card {

@@ -210,6 +210,7 @@ func routes() []route {
 
 		{c + "configure/{name}", mayConfigure, (*request).configurePage},
 		{c + "edit/{name}", mayConfigure, (*request).editPage},
+		{c + "secret", mayConfigure, (*request).secretPage},
 		{"POST " + c + "delete", mayConfigure, (*request).deleteElement},
 		{"POST " + c + "move", mayConfigure, (*request).moveElement},
 		{"POST " + c + "versions/{name}", mayConfigure, (*request).restoreVersion},

@@ -62,6 +62,7 @@ func consoleFunctions() []function {
 		{m, "resource_agents", reads, shortLimit, (*Worker).resourceAgents},
 		{m, "freeze_service", repeats, shortLimit, (*Worker).freezeService},
 		{m, "standby", repeats, serviceLimit, (*Worker).standby},
+		{m, "set_secret", repeats, shortLimit, (*Worker).setSecret},
 		{m, "get_key", reads, shortLimit, (*Worker).getKey},
 		{m, "set_key", repeats, shortLimit, (*Worker).setKey},
 	}

@@ -1,0 +1,30 @@
+package luci
+
+import (
+	"github.com/haobox/haobox/internal/secrets"
+)
+
+// secretPage sets a named secret. luci keeps no copy, and no node hands one out to it.
+func (r *request) secretPage() error {
+	s := &section{Fields: []field{
+		{Name: "name", Label: "Name", Required: true, Help: "In use: " + list(r.state.conf.NamedSecrets()) + "."},
+		{Name: "value", Label: "Value", Kind: secret, Required: true},
+	}}
+	p := &page{Title: "Set a Secret", Tab: "fences", Form: &form{Sections: []*section{s}, Button: "Set", Back: r.url("fences")},
+		Lead: "This takes effect at once, on all nodes. To use it, type " + secrets.Prefix + "NAME as the password of a fence device."}
+	return r.serveForm(p, func() (string, error) {
+		name := s.get("name").Value
+		if err := secrets.CheckName(name); err != nil {
+			return "", err
+		}
+		if r.state.speaker == nil {
+			return "", errNoNode
+		}
+		r.did = "Set the secret " + name
+		if err := r.state.speaker.client.SetSecret(r.Context(), name, s.get("value").Value); err != nil {
+			return "", err
+		}
+		r.tell(good, "The secret %s is set. Nodes that are down get it when they join.", name)
+		return r.url("fences"), nil
+	})
+}
