@@ -191,6 +191,11 @@ func (s *setup) readme() string {
 	} else if s.iucv != "" {
 		next("Run linux.sh on every node.")
 	}
+	if len(s.users) > 0 {
+		name := append(s.conf.NamedSecrets(), "zvm")[0]
+		next("On one node, run haobox secret set %s, and type the password of the user id that fences. cluster.conf\n"+
+			"   only names it: passwd=\"secret:%s\".", name, name)
+	}
 	next("On every node, haobox doctor says what is still missing.")
 	for _, u := range s.users {
 		if u == fencer {
