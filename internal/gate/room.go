@@ -1,0 +1,290 @@
+// Package gate keeps strangers from taking a server away from its users. A Room limits
+// connections, Guesses limits passwords, and Proxies finds the client behind a reverse
+// proxy. Nothing here reads a clock. The design is in docs/adr/0073.
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+)
+
+// A stage says how far a connection has come. Each stage has places of its own, so a
+// flood pushes out only those who have come no further than the flood itself.
+type stage int
+
+const (
+	silent stage = iota
+	talking
+	heavy
+	known
+	stages
+)
+
+// A stranger that reads or writes more than this moves on to the next stage. The numbers
+// are bytes and ours. A greeting of TLS has 2 KiB, and a browser's request 1 KiB.
+const (
+	silentRead     = 4 << 10
+	talkingRead    = 8 << 10
+	talkingWritten = 128 << 10
+)
+
+// fewestPlaces are left for a stage when descriptors are short.
+const fewestPlaces = 32
+
+// Places are the numbers of connections in a Room. Zero stands for the default. The
+// defaults together stay below 4,096, the kernel's default for the hard limit of descriptors.
+type Places struct {
+	// Silent is for strangers who have not been answered yet. The default is 2,048.
+	Silent int
+	// Talking is for strangers who have been answered. The default is 512.
+	Talking int
+	// Heavy is for strangers who have sent over 8 KiB or got over 128 KiB. The default is 32.
+	Heavy int
+	// Known is for those who have proved who they are. The default is 1,024.
+	Known int
+}
+
+// Room bounds the connections of a server. It refuses nobody: when a stage is full, it
+// closes the oldest connection of the largest crowd there. A crowd is a network of
+// strangers, or one known user. The zero value is ready, and safe for concurrent use.
+type Room struct {
+	Places Places
+	// Shared reports whether an address speaks for many clients, as a proxy does. Its
+	// connections are no crowd. Shared may be nil.
+	Shared func(netip.Addr) bool
+
+	mu    sync.Mutex
+	lines [stages]line
+}
+
+// line has the connections of a stage, the oldest first.
+type line struct {
+	conns  []*Conn
+	crowds map[string]*int
+	// short replaces the number of places until the line is empty. It is 0 if descriptors suffice.
+	short int
+}
+
+// Conn is a connection that has a place in a Room until it is closed.
+type Conn struct {
+	net.Conn
+	room *Room
+	life context.Context
+	end  context.CancelFunc
+
+	// Room.mu guards the rest.
+	stage stage
+	crowd string
+	// size is that of the crowd, or nil without a place.
+	size          *int
+	read, written int
+}
+
+// Address returns the IP address in a text of the form HOST:PORT or HOST, or the zero value.
+func Address(remote string) netip.Addr {
+	a, err := netip.ParseAddr(remote)
+	if err != nil {
+		at, _ := netip.ParseAddrPort(remote)
+		a = at.Addr()
+	}
+	return a.Unmap().WithZone("")
+}
+
+// network is who counts as one: an IPv4 address, or the /64 that an IPv6 host has.
+func network(a netip.Addr) string {
+	p, _ := a.Prefix(min(64, a.BitLen()))
+	return p.String()
+}
+
+// Admit gives a new connection a place as a stranger. Put TLS on top of the result. A
+// connection that comes from a Listener has its place already.
+func (r *Room) Admit(raw net.Conn) *Conn {
+	if c, ok := raw.(*Conn); ok {
+		return c
+	}
+	c, remote := &Conn{Conn: raw, room: r}, raw.RemoteAddr().String()
+	c.life, c.end = context.WithCancel(context.Background())
+	crowd := network(Address(remote))
+	if r.Shared != nil && r.Shared(Address(remote)) {
+		crowd = remote
+	}
+	r.change(func() []*Conn { return r.place(c, silent, crowd) })
+	return c
+}
+
+// change closes the connections that have lost their places in f.
+func (r *Room) change(f func() []*Conn) {
+	r.mu.Lock()
+	out := f()
+	r.mu.Unlock()
+	for _, c := range out {
+		c.Close()
+	}
+}
+
+// place puts c at the end of a line, and returns those who make room.
+func (r *Room) place(c *Conn, s stage, crowd string) []*Conn {
+	r.remove(c)
+	l := &r.lines[s]
+	if l.crowds == nil {
+		l.crowds = map[string]*int{}
+	}
+	if l.crowds[crowd] == nil {
+		l.crowds[crowd] = new(int)
+	}
+	c.stage, c.crowd, c.size = s, crowd, l.crowds[crowd]
+	*c.size++
+	l.conns = append(l.conns, c)
+	return r.trim(s)
+}
+
+func (r *Room) trim(s stage) (out []*Conn) {
+	l, p := &r.lines[s], r.Places
+	places := [stages]int{cmp.Or(p.Silent, 2048), cmp.Or(p.Talking, 512), cmp.Or(p.Heavy, 32), cmp.Or(p.Known, 1024)}[s]
+	for len(l.conns) > min(places, cmp.Or(l.short, places)) {
+		among := l.conns
+		if s != known {
+			// The younger half stays. A flood that takes a new address for each connection
+			// would otherwise make a crowd of a browser's six.
+			among = among[:len(among)/2]
+		}
+		c := slices.MaxFunc(among, func(a, b *Conn) int { return *a.size - *b.size })
+		r.remove(c)
+		out = append(out, c)
+	}
+	return out
+}
+
+func (r *Room) remove(c *Conn) {
+	if c.size == nil {
+		return
+	}
+	l := &r.lines[c.stage]
+	i := slices.Index(l.conns, c)
+	if l.conns = slices.Delete(l.conns, i, i+1); len(l.conns) == 0 {
+		l.short = 0
+	}
+	if *c.size--; *c.size == 0 {
+		delete(l.crowds, c.crowd)
+	}
+	c.size = nil
+}
+
+// Len returns the number of connections that have a place.
+func (r *Room) Len() (n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, l := range r.lines {
+		n += len(l.conns)
+	}
+	return n
+}
+
+// Listener returns a listener that admits each connection of l. When l fails, as it does
+// without descriptors, the fullest stage loses half of its places until it is empty.
+func (r *Room) Listener(l net.Listener) net.Listener { return listener{l, r} }
+
+type listener struct {
+	net.Listener
+	room *Room
+}
+
+func (l listener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err == nil {
+		return l.room.Admit(c), nil
+	}
+	if !errors.Is(err, net.ErrClosed) {
+		l.room.change(l.room.shrink)
+	}
+	return nil, err
+}
+
+// shrink halves the longest line, which is that of the flood.
+func (r *Room) shrink() []*Conn {
+	longest := silent
+	for s := range stages {
+		if len(r.lines[s].conns) > len(r.lines[longest].conns) {
+			longest = s
+		}
+	}
+	l := &r.lines[longest]
+	l.short = max(fewestPlaces, len(l.conns)/2)
+	return r.trim(longest)
+}
+
+// Known says that the peer has proved to be owner. No stranger can take its place from
+// then on. Call it for each request: an owner's connection that was not used for the
+// longest time gives way first.
+func (c *Conn) Known(owner string) {
+	c.update(func() []*Conn {
+		c.read, c.written = 0, 0
+		return c.room.place(c, known, owner)
+	})
+}
+
+// Stranger says that the connection now serves somebody at this address who has proved nothing.
+func (c *Conn) Stranger(from netip.Addr) {
+	c.update(func() []*Conn {
+		if c.stage == heavy {
+			return c.room.place(c, heavy, network(from))
+		}
+		return c.room.place(c, talking, network(from))
+	})
+}
+
+// update calls f unless the connection has lost its place.
+func (c *Conn) update(f func() []*Conn) {
+	c.room.change(func() []*Conn {
+		if c.size == nil {
+			return nil
+		}
+		return f()
+	})
+}
+
+func (c *Conn) count(read, written int) {
+	c.update(func() []*Conn {
+		if c.stage >= heavy {
+			return nil
+		}
+		c.read, c.written = c.read+read, c.written+written
+		switch {
+		case c.read > talkingRead || c.written > talkingWritten:
+			return c.room.place(c, heavy, c.crowd)
+		case c.stage == silent && (c.read > silentRead || c.written > 0):
+			return c.room.place(c, talking, c.crowd)
+		}
+		return nil
+	})
+}
+
+// Read reads from the connection.
+func (c *Conn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.count(n, 0)
+	return n, err
+}
+
+// Write writes to the connection.
+func (c *Conn) Write(p []byte) (int, error) {
+	c.count(0, len(p))
+	return c.Conn.Write(p)
+}
+
+// Context returns a context that ends when the connection is closed on this side.
+func (c *Conn) Context() context.Context { return c.life }
+
+// Close closes the connection and frees its place.
+func (c *Conn) Close() error {
+	c.room.mu.Lock()
+	c.room.remove(c)
+	c.room.mu.Unlock()
+	c.end()
+	return c.Conn.Close()
+}
