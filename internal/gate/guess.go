@@ -1,0 +1,149 @@
+package gate
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"net/netip"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+)
+
+// Each limit allows a burst of wrong passwords, and then one for each interval. NIST SP
+// 800-63B, section 5.2.2, allows 100 in a row: that is more than the strangers and two
+// groups of known clients get together.
+const (
+	// NetworkBurst and NetworkInterval limit the strangers of one network, for all accounts.
+	NetworkBurst    = 5
+	NetworkInterval = 20 * time.Second
+	// AccountBurst and AccountInterval limit all strangers together, for one account. Each
+	// group of known clients has the same again.
+	AccountBurst    = 30
+	AccountInterval = 15 * time.Minute
+	// ClientBurst limits one known client, with AccountInterval.
+	ClientBurst = 10
+	// RelayBurst and RelayInterval limit one user of a client. They leave half of the
+	// client's budget to its other users.
+	RelayBurst    = ClientBurst / 2
+	RelayInterval = 2 * AccountInterval
+)
+
+// Attempt says who wants a password checked.
+type Attempt struct {
+	// Account is the name as it was typed. It need not exist.
+	Account string
+	From    netip.Addr
+	// Client names a browser or certificate that has proved that it knew the password
+	// once. It is empty for a stranger.
+	Client string
+	// Group names the clients that share a limit, so that collecting many gains little.
+	Group string
+}
+
+// Guesses limits wrong passwords. The zero value is ready, and safe for concurrent use.
+type Guesses struct {
+	mu sync.Mutex
+	// began is the time of the first guess. Times count from it, so setting the clock changes nothing.
+	began                                       time.Time
+	networks, accounts, clients, groups, relays ledger
+}
+
+// ledger says until when each name pays for its guesses. It has a cell for each hash of a
+// name, and takes 512 KiB. So it never grows, and never forgets one name for another. Names
+// that share a cell share a limit.
+type ledger []time.Duration
+
+// charge is what a guess costs in one ledger.
+type charge struct {
+	paid     *time.Duration
+	burst    time.Duration
+	interval time.Duration
+}
+
+func (l *ledger) charge(name string, burst int, interval time.Duration) charge {
+	if *l == nil {
+		*l = make(ledger, 1<<16)
+	}
+	sum := sha256.Sum256([]byte(name))
+	return charge{&(*l)[binary.BigEndian.Uint16(sum[:])], time.Duration(burst) * interval, interval}
+}
+
+// Guess is a password that may be checked. It counts as wrong from the start, so guessing
+// in parallel gains nothing.
+type Guess struct {
+	// Known says that a known client pays for the guess from its own budget.
+	Known   bool
+	of      *Guesses
+	charges []charge
+}
+
+// Begin returns nil if the password must not be checked. A known client has a budget that
+// strangers cannot touch. When that is used up, it counts as a stranger.
+func (g *Guesses) Begin(a Attempt, now time.Time) *Guess {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	account := fold(a.Account)
+	if a.Client != "" {
+		if guess := g.pay(now, g.clients.charge(a.Client, ClientBurst, AccountInterval),
+			g.groups.charge(account+" "+a.Group, AccountBurst, AccountInterval)); guess != nil {
+			guess.Known = true
+			return guess
+		}
+	}
+	return g.pay(now, g.networks.charge(network(a.From), NetworkBurst, NetworkInterval),
+		g.accounts.charge(account, AccountBurst, AccountInterval))
+}
+
+// Relay is Begin for a password that a user has passed on to another server.
+func (g *Guesses) Relay(user, server string, now time.Time) *Guess {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.pay(now, g.relays.charge(user+" "+server, RelayBurst, RelayInterval))
+}
+
+// pay takes all charges or none.
+func (g *Guesses) pay(now time.Time, charges ...charge) *Guess {
+	if g.began.IsZero() {
+		g.began = now
+	}
+	at := max(0, now.Sub(g.began))
+	for _, c := range charges {
+		if *c.paid-at+c.interval > c.burst {
+			return nil
+		}
+	}
+	for _, c := range charges {
+		*c.paid = max(*c.paid, at) + c.interval
+	}
+	return &Guess{of: g, charges: charges}
+}
+
+// Refund takes the guess back, because it was right or was not checked. Earlier ones still
+// count: otherwise each login of the real user would give the guesser a new burst.
+func (g *Guess) Refund() {
+	g.of.mu.Lock()
+	defer g.of.mu.Unlock()
+	for _, c := range g.charges {
+		*c.paid -= c.interval
+	}
+	g.charges = nil
+}
+
+// fold gives one name to all spellings that PAM, SSSD, winbind or LDAP may take for one
+// account: in any case, with spaces, with a domain, or cut off by a zero byte. LDAP also
+// maps other letters to those of ASCII (RFC 4518), so all names with such letters are one.
+func fold(name string) string {
+	name, _, _ = strings.Cut(name, "\x00")
+	if strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) {
+		return ""
+	}
+	name, _, _ = strings.Cut(name, "@")
+	name = name[strings.LastIndexAny(name, `\/+`)+1:]
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsLetter(r) && !unicode.IsDigit(r) {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, name)
+}
