@@ -33,6 +33,7 @@ const help = `Usage:
 ricci [options]
 ricci --worker [options]
 ricci --fingerprint
+ricci --unlock FINGERPRINT
 ricci --list-clients | --revoke FINGERPRINT
 
   -p PORT   listen at this port (11111)
@@ -42,6 +43,7 @@ ricci --list-clients | --revoke FINGERPRINT
   -f        stay in the foreground, log to standard error
   -d        the same
   -F, -s, -x  ignored: options of the original
+  --unlock FINGERPRINT  let this new client try the password while strangers guess it
   --worker  be the part that runs as root
   --fingerprint  print the SHA-256 of this node's certificate, which clients ask about
   --for-member TOPIC  check or write the cluster.conf of a member; fenced runs this
@@ -53,6 +55,7 @@ ricci --list-clients | --revoke FINGERPRINT
 
 // options are the command line.
 type options struct {
+	unlock                               *string
 	port                                 uint32 // 0 without -p
 	user, address                        string
 	announce, foreground, worker, listed bool
@@ -64,6 +67,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	list := append(cmdline.Options("cdfFhp:u:sxV"), argv.Option{Name: "worker"}, argv.Option{Name: "list-clients"},
 		argv.Option{Name: "revoke", Arity: argv.Required}, argv.Option{Name: "listen", Arity: argv.Required})
 	list = append(list, argv.Option{Name: "fingerprint"}, argv.Option{Name: "for-member", Arity: argv.Required})
+	list = append(list, argv.Option{Name: "unlock", Arity: argv.Required})
 	settings, words, err := argv.Parse(list, args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
@@ -88,6 +92,8 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			o.port = uint32(n)
 		case "listen":
 			o.address = s.Value
+		case "unlock":
+			o.unlock = &s.Value
 		case "u":
 			o.user = s.Value
 		case "fingerprint":
@@ -107,6 +113,8 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		err = clients(env)
 	case o.revoke != "":
 		err = revoke(env, o.revoke)
+	case o.unlock != nil:
+		err = agent.Unlock(env.FS, *o.unlock)
 	case o.worker:
 		return work(ctx, env, args, o)
 	default:

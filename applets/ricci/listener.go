@@ -68,10 +68,12 @@ func listen(ctx context.Context, env platform.Env, args []string, o options) err
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
 	ready()
 	defer context.AfterFunc(ctx, func() { l.Close() })()
+	server.Room.Places.Known = agent.MaxClients
+	door := server.Room.Listener(l)
 	var all sync.WaitGroup
 	defer all.Wait()
 	for {
-		conn, err := l.Accept()
+		conn, err := door.Accept()
 		switch {
 		case ctx.Err() != nil:
 			return nil

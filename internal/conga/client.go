@@ -43,8 +43,7 @@ const (
 	askLimit = 70 * time.Second
 	runLimit = 31 * time.Minute
 	// maxCalls questions run at a time, and as many other requests: somebody who only
-	// looks cannot hold up an operator. ricci grants an address 8 connections; Watch
-	// takes one more.
+	// looks cannot hold up an operator. Watch takes one more connection.
 	maxCalls = 3
 	// maxNodes bounds the nodes that a hostile one can claim. Pages grow with nodes
 	// times services.

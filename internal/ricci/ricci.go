@@ -73,6 +73,9 @@ const (
 	OtherOrigin  Code = 21
 )
 
+// TooManyGuesses is a Code of haobox: the password was not checked.
+const TooManyGuesses Code = 29
+
 // Error is the text of a code other than OK.
 func (c Code) Error() string {
 	switch c {
@@ -86,6 +89,8 @@ func (c Code) Error() string {
 		return "it has an internal error: see its log"
 	case AuthenticationFailed:
 		return "wrong password"
+	case TooManyGuesses:
+		return `too many wrong passwords, so this one was not checked: try again later, or see --unlock in ricci(8)`
 	case BatchMissing, ModuleMissing:
 		return "the request has nothing to do in it"
 	case BatchUnknown:

@@ -232,33 +232,6 @@ func TestWorker_Password(t *testing.T) {
 	}
 }
 
-// TestGuard follows an address that guesses, and one that does not.
-func TestGuard(t *testing.T) {
-	t.Parallel()
-	var g guard
-	now := platformtest.Epoch
-	bad, good := netip.MustParseAddr("2001:db8::1"), netip.MustParseAddr("192.0.2.1")
-	guesses := 0
-	for end := now.Add(time.Hour); now.Before(end); now = now.Add(time.Second) {
-		for range 8 { // at the same time, from neighbours
-			bad = bad.Next()
-			if _, ok := g.begin(bad, now); ok {
-				guesses++
-			}
-		}
-	}
-	if guesses > 200 {
-		t.Errorf("%d guesses in an hour", guesses)
-	}
-	if wait, ok := g.begin(good, now); !ok || wait != 0 {
-		t.Errorf("another address waits %v, %v", wait, ok)
-	}
-	g.right(bad)
-	if wait, ok := g.begin(bad, now); !ok || wait != 0 {
-		t.Errorf("after the right password: %v, %v", wait, ok)
-	}
-}
-
 // peer is a connection from an address.
 type peer struct {
 	net.Conn
@@ -269,7 +242,7 @@ func (p peer) RemoteAddr() net.Addr {
 	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(p.from), 1234))
 }
 
-// TestListener is for what the network may do: hold connections open, speak old
+// TestListener is for what the network may do: speak old
 // TLS, send much before it is known, and reboot the machine.
 func TestListener(t *testing.T) {
 	t.Parallel()
@@ -298,32 +271,12 @@ func testListener(t *testing.T) {
 		}
 		return c
 	}
-	// A host that changes its address has the places of one, and strangers make room.
-	neighbour := netip.MustParseAddr("2001:db8::1")
-	var strangers []*ricci.Conn
-	for range maxClients + 1 {
-		strangers = append(strangers, hello(neighbour.String(), false))
-		neighbour = neighbour.Next()
-	}
-	if _, err := strangers[maxClients-maxOfNetwork].Receive(ricci.MaxFirst); err == nil {
-		t.Error("a stranger too many has its place")
-	}
-	last := strangers[maxClients]
-	if _, err := last.Do(&ricci.Request{Function: ricci.ListModules}); !errors.Is(err, ricci.AuthenticationRequired) {
-		t.Errorf("the last stranger: %v", err)
-	}
 	// Who is known keeps its place, until it is revoked.
 	der := identity.Certificates[0].Certificate[0]
 	if err := l.Clients.Add(der); err != nil {
 		t.Fatal(err)
 	}
 	trusted := hello("192.0.2.66", true)
-	for range maxOfNetwork - 1 {
-		hello("192.0.2.66", true)
-	}
-	if text, err := io.ReadAll(dial("192.0.2.66")); string(text) != "overload - come back later" {
-		t.Errorf("one connection too many: %q, %v", text, err)
-	}
 	if _, err := trusted.Do(&ricci.Request{Function: ricci.ListModules}); !errors.Is(err, ricci.InternalError) {
 		t.Errorf("a client that is known, without a worker: %v", err)
 	}

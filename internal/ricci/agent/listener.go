@@ -8,10 +8,10 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/gate"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -24,10 +24,8 @@ const (
 	sendLimit      = 120 * time.Second
 	// The fourth wrong password ends the connection.
 	maxWrong = 4
-	// maxClients are served at a time, and maxOfNetwork of one network, so that
-	// nobody keeps the others out. Our choice: the original took eleven in all.
-	maxClients   = 64
-	maxOfNetwork = 8
+	// MaxClients is the number of connections for trusted clients in a Room. Our choice: the original took eleven in all.
+	MaxClients = 256
 )
 
 // Listener talks to clients and has the worker do what those want whom it knows.
@@ -43,24 +41,22 @@ type Listener struct {
 	Worker func(ctx context.Context) (net.Conn, error)
 	// Announce tells everybody which node of which cluster this is.
 	Announce bool
+	// Room says which client gives way when there are too many.
+	Room gate.Room
 
-	guesses guard
-	mu      sync.Mutex
-	serving []*session // in the order in which they came
+	guesses gate.Guesses
+	seeing  sync.Mutex // held while seenFile changes
 }
 
 // Serve talks to one client, and closes the connection.
 func (l *Listener) Serve(ctx context.Context, raw net.Conn) {
+	place := l.Room.Admit(raw)
+	raw = place
 	defer raw.Close()
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	s := &session{l: l, from: address(raw), end: end}
-	if !l.enter(s) {
-		l.deadline(raw, sendLimit)
-		_, _ = io.WriteString(raw, "overload - come back later")
-		return
-	}
-	defer l.leave(s)
+	defer context.AfterFunc(place.Context(), end)()
+	s := &session{l: l, from: gate.Address(raw.RemoteAddr().String()), place: place}
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
 	defer stop()
 
@@ -86,57 +82,12 @@ func (l *Listener) deadline(c net.Conn, limit time.Duration) {
 	_ = c.SetDeadline(l.Clock.Now().Add(limit))
 }
 
-// address is the peer's, the zero value if it has none.
-func address(c net.Conn) netip.Addr {
-	a, _ := netip.ParseAddrPort(c.RemoteAddr().String())
-	return a.Addr().Unmap().WithZone("")
-}
-
-// enter finds a place for a client. If there is none, the first one that is not known
-// has to go: who holds connections open does not keep luci and ccs out.
-func (l *Listener) enter(s *session) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var near, crowd []*session
-	for _, o := range l.serving {
-		if network(o.from) == network(s.from) {
-			near = append(near, o)
-		}
-	}
-	switch {
-	case len(near) >= maxOfNetwork:
-		crowd = near
-	case len(l.serving) >= maxClients:
-		crowd = l.serving
-	}
-	if crowd != nil {
-		i := slices.IndexFunc(crowd, func(o *session) bool { return !o.known })
-		if i < 0 {
-			return false
-		}
-		crowd[i].end()
-		l.remove(crowd[i])
-	}
-	l.serving = append(l.serving, s)
-	return true
-}
-
-func (l *Listener) leave(s *session) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.remove(s)
-}
-
-// remove is called with mu held.
-func (l *Listener) remove(s *session) {
-	l.serving = slices.DeleteFunc(l.serving, func(o *session) bool { return o == s })
-}
-
 // session is the conversation with one client.
 type session struct {
 	l     *Listener
 	from  netip.Addr
-	end   context.CancelFunc
+	place *gate.Conn
+	noted sync.Once // in seenFile
 	conn  *tls.Conn
 	c     *ricci.Conn
 	certs []*x509.Certificate // of the client, its own first
@@ -145,11 +96,10 @@ type session struct {
 	proof *ricci.Request // of the cluster's key; nil before the client has tried
 }
 
-// trust sets whether the client is known, which enter wants to know of all.
+// trust sets whether the client is known, which decides on its place.
 func (s *session) trust(known bool) {
-	s.l.mu.Lock()
-	defer s.l.mu.Unlock()
 	s.known = known
+	s.takePlace()
 }
 
 func (s *session) send(e *xmldoc.Element) error {
@@ -281,13 +231,17 @@ func (s *session) forward(ctx context.Context, r *ricci.Request) *ricci.Answer {
 }
 
 // authenticate checks a password, and trusts the client's certificate from then on.
-// The secret of an invitation is good for one answer alone.
+// The secret of an invitation is good for one answer alone. It has 128 random bits, so it
+// needs no limit, and strangers cannot keep an invited node out.
 func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Answer {
-	wait, ok := s.l.guesses.begin(s.from, s.l.Clock.Now())
-	if !ok || s.l.Clock.Sleep(ctx, wait) != nil {
-		s.l.Log.Warnf("%v: too many wrong passwords; nothing was checked", s.from)
-		s.wrong++
-		return &ricci.Answer{Code: ricci.AuthenticationFailed}
+	var guess *gate.Guess
+	if r.Function != ricci.Join {
+		if guess = s.beginGuess(); guess == nil {
+			s.l.Log.Warnf("%v: too many wrong passwords; nothing was checked", s.from)
+			s.wrong++
+			_ = s.l.Clock.Sleep(ctx, wrongPause)
+			return &ricci.Answer{Code: ricci.TooManyGuesses}
+		}
 	}
 	w, _, done, err := s.worker(ctx)
 	var a *ricci.Answer
@@ -298,11 +252,10 @@ func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Ans
 	var code ricci.Code
 	switch {
 	case err == nil && r.Function == ricci.Join:
-		s.l.guesses.right(s.from)
 		s.l.Log.Infof("%v: has an invitation", s.from)
 		return a
 	case err == nil:
-		s.l.guesses.right(s.from)
+		guess.Refund()
 		if err := s.l.Clients.Add(s.certs[0].Raw); err != nil {
 			s.l.Log.Warnf("%v: the password is right, but %v", s.from, err)
 			return &ricci.Answer{Code: ricci.InternalError}
@@ -318,77 +271,4 @@ func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Ans
 	}
 	s.l.Log.Warnf("%v: the password could not be checked: %v", s.from, err)
 	return &ricci.Answer{Code: ricci.InternalError}
-}
-
-// Guesses of passwords, all ours. luci waits four seconds for an answer.
-const (
-	// wrongPause is before the answer to a wrong password.
-	wrongPause = time.Second
-	// After each wrong password an address waits twice as long for the next, from
-	// a second up to slowest. Who would wait for longer than patience is refused.
-	slowest  = 32 * time.Second
-	patience = 3 * time.Second
-	// forgetAfter without a guess an address is as good as new.
-	forgetAfter = 10 * time.Minute
-	// maxGuessers bounds the memory for them.
-	maxGuessers = 10000
-)
-
-// guard slows down who guesses. The zero value is ready.
-type guard struct {
-	mu sync.Mutex
-	by map[netip.Prefix]guesser
-}
-
-type guesser struct {
-	guesses int
-	next    time.Time
-}
-
-// network is who counts as one: an IPv6 host has a whole /64.
-func network(a netip.Addr) netip.Prefix {
-	bits := a.BitLen()
-	if a.Is6() {
-		bits = 64
-	}
-	p, _ := a.Prefix(bits)
-	return p
-}
-
-// begin counts a guess as a wrong one until right is called, and says how long it
-// has to wait. ok is false if it may not be made.
-func (g *guard) begin(from netip.Addr, now time.Time) (wait time.Duration, ok bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.by == nil {
-		g.by = map[netip.Prefix]guesser{}
-	}
-	if len(g.by) >= maxGuessers {
-		for p, e := range g.by {
-			if now.Sub(e.next) > 0 {
-				delete(g.by, p)
-			}
-		}
-	}
-	p := network(from)
-	e, has := g.by[p]
-	if !has && len(g.by) >= maxGuessers {
-		return 0, false
-	}
-	if now.Sub(e.next) > forgetAfter {
-		e = guesser{next: now}
-	}
-	if wait = max(0, e.next.Sub(now)); wait > patience {
-		return wait, false
-	}
-	e.next = now.Add(wait + min(slowest, time.Second<<min(e.guesses, 10)))
-	e.guesses++
-	g.by[p] = e
-	return wait, true
-}
-
-func (g *guard) right(from netip.Addr) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	delete(g.by, network(from))
 }

@@ -10,7 +10,6 @@ import (
 	"io"
 	"io/fs"
 	"net"
-	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -111,7 +110,7 @@ func TestGuesses_EndTheConnection(t *testing.T) {
 			d.ask(c, "a guess", guess, ricci.AuthenticationFailed, false)
 			took = append(took, time.Since(began)/time.Second)
 		}
-		if diff := cmp.Diff([]time.Duration{1, 1, 2, 4}, took); diff != "" {
+		if diff := cmp.Diff([]time.Duration{1, 1, 1, 1}, took); diff != "" {
 			t.Errorf("seconds until each answer (-want +got):\n%s", diff)
 		}
 		if log := d.log.String(); log != strings.Repeat("192.0.2.1: wrong password\n", 4) {
@@ -123,9 +122,13 @@ func TestGuesses_EndTheConnection(t *testing.T) {
 
 		// A new connection gains nothing: now not even the right password is checked.
 		c, _ = d.greet(stranger)
+		for range 2 {
+			d.ask(c, "a guess", login("e"), ricci.AuthenticationFailed, false)
+		}
+		c, _ = d.greet(stranger)
 		before := d.state()
 		for range 4 {
-			d.ask(c, "too soon", login(rightPassword), ricci.AuthenticationFailed, false)
+			d.ask(c, "too soon", login(rightPassword), ricci.TooManyGuesses, false)
 		}
 		if got := lastWords(c); got != "bye" || !cmp.Equal(before, d.state()) {
 			t.Errorf("guesses that came too soon were checked, or ended with %q", got)
@@ -168,51 +171,6 @@ func TestPasswords_Odd(t *testing.T) {
 	})
 }
 
-func TestGuard_Waits(t *testing.T) {
-	t.Parallel()
-	var g guard
-	from, now := netip.MustParseAddr("192.0.2.1"), platformtest.Epoch
-	// guess makes a guess as soon as it may, and returns the pause that it causes.
-	guess := func() time.Duration {
-		if wait, ok := g.begin(from, now); !ok {
-			t.Fatalf("a guess is refused with a wait of %v", wait)
-		}
-		pause := g.by[network(from)].next.Sub(now)
-		now = now.Add(pause)
-		return pause / time.Second
-	}
-	got := []time.Duration{guess(), guess(), guess(), guess(), guess(), guess(), guess()}
-	now = now.Add(forgetAfter)
-	got = append(got, guess())
-	now = now.Add(forgetAfter + 1)
-	if diff := cmp.Diff([]time.Duration{1, 2, 4, 8, 16, 32, 32, 32, 1}, append(got, guess())); diff != "" {
-		t.Errorf("pauses in seconds (-want +got):\n%s", diff)
-	}
-}
-
-// TestGuard_Full shows that a crowd of addresses neither uses up the memory nor guesses freely.
-func TestGuard_Full(t *testing.T) {
-	t.Parallel()
-	var g guard
-	first, now := netip.MustParseAddr("10.0.0.0"), platformtest.Epoch
-	from := first
-	for range maxGuessers {
-		if _, ok := g.begin(from, now); !ok {
-			t.Fatalf("%v is refused", from)
-		}
-		from = from.Next()
-	}
-	if _, ok := g.begin(from, now); ok {
-		t.Error("one address too many may guess")
-	}
-	if wait, ok := g.begin(first, now); !ok || wait != time.Second {
-		t.Errorf("an address that is known waits %v, %t", wait, ok)
-	}
-	if _, ok := g.begin(from, now.Add(2*time.Second)); !ok || len(g.by) != 2 {
-		t.Errorf("later, a new address may guess: %t; %d addresses are kept", ok, len(g.by))
-	}
-}
-
 // TestListener_SendsAway has what ricci says to clients that do not follow the protocol.
 func TestListener_SendsAway(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
@@ -241,27 +199,8 @@ func TestListener_SendsAway(t *testing.T) {
 				t.Errorf("%s: heard %q after %v, want %q after %v", tc.name, got, time.Since(began), tc.hears, tc.after)
 			}
 		}
-		if synctest.Wait(); len(d.serving) > 0 {
-			t.Errorf("%d of them keep their places", len(d.serving))
-		}
-	})
-}
-
-func TestListener_Full(t *testing.T) {
-	atDoor(t, func(t *testing.T, d *door) {
-		first, _ := d.greetFrom("192.0.2.0", stranger)
-		for i := range maxClients - 1 {
-			d.greetFrom(fmt.Sprint("192.0.2.", i+1), luci)
-		}
-		d.ask(first, "the stranger, while there is room", requests[0].message, ricci.AuthenticationRequired, false)
-		if _, hello := d.greetFrom("192.0.2.100", luci); hello == nil {
-			t.Error("a stranger keeps luci out")
-		}
-		if got := lastWords(first); got != "" {
-			t.Errorf("the stranger has kept its place until %q", got)
-		}
-		if text, err := io.ReadAll(d.dial("192.0.2.101")); string(text) != "overload - come back later" {
-			t.Errorf("one client too many: %q, %v", text, err)
+		if synctest.Wait(); d.Room.Len() > 0 {
+			t.Errorf("%d of them keep their places", d.Room.Len())
 		}
 	})
 }
@@ -322,10 +261,10 @@ func TestListener_LetsGoOfTheWorker(t *testing.T) {
 			allClosed("a broken worker")
 		}
 
-		d.Announce = true
+		d.Announce, d.Room.Places.Talking = true, 1
 		go d.greet(stranger)
 		synctest.Wait()
-		d.serving[1].end()
+		go d.greet(tls.Certificate{})
 		allClosed("a stranger has lost its place")
 	})
 }
