@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/argv"
+	"github.com/haobox/haobox/internal/gate"
 	"github.com/haobox/haobox/internal/luci"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/platform"
@@ -40,11 +41,14 @@ const help = `Usage:
 
 luci [options]
 luci [options] --set-password USER [--admin]
+luci [options] --unlock USER
 luci [options] --add-cluster [NODE=]HOST[:PORT] ...
 
   --listen ADDRESS     serve HTTPS at this [HOST]:PORT (:8084)
   --state DIR          keep users, clusters and certificates here (/var/lib/luci)
   --idle TIME          end a login that is not used for this long (15m)
+  --trusted-proxy CIDR,...  believe the X-Forwarded headers of these reverse proxies
+  --unlock USER        print a link for a new browser while strangers guess the password
   --set-password USER  add a user, or change the password; asks for it
   --admin              with --set-password: make the user an administrator
   --add-cluster        add the cluster of these nodes; asks for ricci's password
@@ -63,6 +67,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	settings, words, err := argv.Parse(append(cmdline.Options("hV"), []argv.Option{
 		{Name: "listen", Arity: argv.Required}, {Name: "state", Arity: argv.Required}, {Name: "idle", Arity: argv.Required},
 		riccihost.FingerprintOption,
+		{Name: "trusted-proxy", Arity: argv.Required}, {Name: "unlock", Arity: argv.Required},
 		{Name: "set-password", Arity: argv.Required}, {Name: "admin"}, {Name: "add-cluster"}, {Name: "check-password"}}...), args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
@@ -102,6 +107,10 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 	if err != nil || idle <= 0 {
 		return fmt.Errorf("--idle is %q; give a time such as 15m or 8h", o["idle"])
 	}
+	proxies, err := gate.ParseProxies(o["trusted-proxy"])
+	if err != nil {
+		return fmt.Errorf("--trusted-proxy: %w", err)
+	}
 	dir, err := filepath.Abs(o["state"])
 	if err == nil {
 		err = enterState(env.FS, dir)
@@ -114,7 +123,8 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 		return fmt.Errorf("read the certificate for ricci in %s/certs: %w", dir, err)
 	}
 	env.Log = env.Log.With(platform.AppletKey, "luci")
-	server := luci.New(luci.Options{Env: env, Dir: dir, Certificate: &identity, Dial: new(net.Dialer).DialContext, Idle: idle, SystemPassword: system{env}.password})
+	server := luci.New(luci.Options{Env: env, Dir: dir, Certificate: &identity, Proxies: proxies,
+		Dial: new(net.Dialer).DialContext, Idle: idle, SystemPassword: system{env}.password})
 	switch {
 	case o.has("set-password"):
 		password, err := new(riccihost.Questions).Ask(ctx, env, "New password of "+o["set-password"])
@@ -122,10 +132,21 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 			return fmt.Errorf("read the password: %w", err)
 		}
 		return server.SetPassword(o["set-password"], password, o.has("admin"))
+	case o.has("unlock"):
+		return unlock(env, server, o["unlock"])
 	case o.has("add-cluster"):
 		return addCluster(ctx, env, server, o, words)
 	}
 	return serve(ctx, env, server, o["listen"])
+}
+
+func unlock(env platform.Env, server *luci.Server, user string) error {
+	link, err := server.Unlock(user)
+	if err == nil {
+		fmt.Fprintf(env.Stdout, "Within %.0f minutes, %s can open this path at luci's address and log in:\n%s\n",
+			luci.UnlockLife.Minutes(), user, link)
+	}
+	return err
 }
 
 func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o options, words []string) error {
@@ -183,5 +204,5 @@ func serve(ctx context.Context, env platform.Env, server *luci.Server, address s
 	}
 	fmt.Fprintf(env.Stdout, "luci is at https://%s/\nIts certificate has the SHA-256 fingerprint %x\n", net.JoinHostPort(host, port), sha256.Sum256(pair.Leaf.Raw))
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
-	return server.Serve(ctx, tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}))
+	return server.Serve(ctx, l, &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12})
 }

@@ -55,6 +55,7 @@ const (
 // The first person of each row really sends the form, in this order.
 var access = []struct{ request, who, form string }{
 	{"GET /login", everybody, ""},
+	{"GET /unlock?user=view&token=UNLOCK", everybody, ""},
 	{"GET /", users, ""},
 	{"GET /cluster/", users, ""},
 	{"GET /events", users, ""},
@@ -244,7 +245,7 @@ func TestAccess(t *testing.T) {
 				form = "username=nobody&password=" + userPassword
 			}
 			b := browsers[name]
-			res := b.send(method, address, form)
+			res := b.send(method, strings.Replace(address, "UNLOCK", c.browserToken("view", unlocked, UnlockLife), 1), form)
 			status, kind := res.StatusCode, res.Header.Get("Content-Type")
 			if method == "GET" && !strings.Contains(address, ".") && !strings.HasPrefix(kind, "text/html") && kind != "text/event-stream" {
 				t.Errorf("%s is a download that the audit log misses: end its address like the name of a file", row.request)

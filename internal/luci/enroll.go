@@ -62,14 +62,14 @@ func (s *Server) greet(ctx context.Context, all []*candidate) error {
 	return err
 }
 
-// authenticate sends the passwords. own is the cluster that the nodes are for, or nil
+// authenticate sends the passwords that a user has typed. own is the cluster that the nodes are for, or nil
 // for a new one.
-func (s *Server) authenticate(ctx context.Context, all []*candidate, own *cluster) error {
+func (s *Server) authenticate(ctx context.Context, user string, all []*candidate, own *cluster) error {
 	return forEach(all, func(n *candidate) error {
 		if s.taken(n.Node, own) {
 			return errors.New("luci already knows this machine as a node of a cluster")
 		}
-		hello, err := s.client(n.Node, "").Authenticate(ctx, n.password)
+		hello, err := s.passOn(ctx, user, s.client(n.Node, ""), n)
 		n.cluster = hello.Cluster
 		return err
 	})
@@ -168,7 +168,7 @@ func (s *Server) importAll(ctx context.Context, nodes []Node, all []*candidate) 
 	if err := s.greet(ctx, all); err != nil {
 		return "", err
 	}
-	if err := s.authenticate(ctx, all, nil); err != nil {
+	if err := s.authenticate(ctx, "", all, nil); err != nil {
 		return "", err
 	}
 	c, _, err := s.importNodes(ctx, all)
@@ -296,7 +296,7 @@ func (r *request) enroll(p *page, known []Node, done func([]*candidate) (next st
 		err = r.record(r.enrolDetails(p.Form, all)...)
 	}
 	if err == nil {
-		err = r.s.authenticate(r.Context(), all, r.c)
+		err = r.s.authenticate(r.Context(), r.user.Name, all, r.c)
 	}
 	var next string
 	if err == nil {

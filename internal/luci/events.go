@@ -67,6 +67,7 @@ func (r *request) events() error {
 		changes = &c.changes
 	}
 	r.w.Header().Set("Content-Type", "text/event-stream")
+	r.w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back
 	out := http.NewResponseController(r.w)
 	_ = out.SetReadDeadline(time.Time{})
 	for seen := r.FormValue("since"); r.identify() && (name == "" || r.user.may(mayView, name)); seen = "" {

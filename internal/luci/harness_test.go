@@ -143,13 +143,13 @@ func newConsole(t *testing.T) *console {
 }
 
 func (c *console) start(o Options) {
-	l := must(tls.Listen("tcp", "127.0.0.1:0", newTLS()))
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	ctx, cancel := context.WithCancel(c.t.Context())
 	done := make(chan error)
 	c.Server, c.url = New(o), "https://"+l.Addr().String()
 	c.stop = func() { cancel(); check(c.t, <-done) }
 	accepting := make(chan struct{})
-	go func() { done <- c.Serve(ctx, announcing{l, sync.OnceFunc(func() { close(accepting) })}) }()
+	go func() { done <- c.Serve(ctx, announcing{l, sync.OnceFunc(func() { close(accepting) })}, newTLS()) }()
 	<-accepting // tests also call the server directly
 }
 

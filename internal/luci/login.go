@@ -7,7 +7,6 @@ import (
 	"errors"
 	"maps"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strings"
 	"time"
@@ -21,9 +20,6 @@ const (
 	loginLimit = 12 * time.Hour
 	// wrongPause delays the answer to a wrong password.
 	wrongPause = time.Second
-	// A network may try guessBurst wrong passwords at once, then one per guessInterval.
-	guessBurst    = 5
-	guessInterval = 20 * time.Second
 )
 
 // login is a browser that has shown a password. Server.mu guards used and notices.
@@ -97,41 +93,15 @@ func (r *request) logout() error {
 	return r.redirect("/login")
 }
 
-// network is what limits are counted by: an IPv4 address, or the /64 of an IPv6 one.
-func network(remote string) netip.Prefix {
-	at, _ := netip.ParseAddrPort(remote)
-	addr := at.Addr().Unmap()
-	prefix, _ := addr.Prefix(min(64, addr.BitLen()))
-	return prefix
-}
-
-// chargeGuess counts a guess before it is checked, so guessing in parallel gains
-// nothing. A negative cost gives one back.
-func (s *Server) chargeGuess(remote string, cost time.Duration) (allowed bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now, from := s.now(), network(remote)
-	maps.DeleteFunc(s.guesses, func(_ netip.Prefix, paid time.Time) bool { return paid.Before(now) })
-	debt := max(0, s.guesses[from].Sub(now)) + cost
-	if debt > guessBurst*guessInterval {
-		return false
-	}
-	s.guesses[from] = now.Add(debt)
-	return true
-}
-
 const (
 	errWrongPassword = refusal("wrong user name or password")
-	errGuessing      = refusal("too many wrong passwords from your address; wait half a minute")
 	errNoSystemCheck = refusal("luci could not check the password with the system; its log says why")
 )
 
 // checkPassword limits guesses, and does the work of a check for unknown users, too.
 func (r *request) checkPassword(name, password string) (*user, error) {
-	if !r.s.chargeGuess(r.RemoteAddr, guessInterval) {
-		return nil, errGuessing
-	}
-	if err := r.s.hashing.take(r.Context()); err != nil {
+	guess, done, err := r.beginGuess(name)
+	if err != nil {
 		return nil, err
 	}
 	u, err := r.s.user(name)
@@ -142,7 +112,7 @@ func (r *request) checkPassword(name, password string) (*user, error) {
 	} else {
 		right = u.hasPassword(password) && err == nil
 	}
-	r.s.hashing.release()
+	done()
 	if broken != nil {
 		r.s.warn("check the system password of "+name, broken)
 		return nil, errNoSystemCheck
@@ -151,7 +121,7 @@ func (r *request) checkPassword(name, password string) (*user, error) {
 		_ = r.s.Env.Clock.Sleep(r.Context(), wrongPause)
 		return nil, errWrongPassword
 	}
-	r.s.chargeGuess(r.RemoteAddr, -guessInterval)
+	guess.Refund()
 	return u, nil
 }
 
@@ -205,6 +175,7 @@ func (r *request) loginPage() error {
 	}
 	r.did = "Log in"
 	r.beginLogin(u)
+	r.rememberBrowser(v.Name)
 	if v.Resume == "" {
 		return r.redirect(v.Next)
 	}

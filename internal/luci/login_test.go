@@ -7,16 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/gate"
 )
 
 // audited returns the audit log, as "USER: ACTION", with a "!" after what has failed.
@@ -53,17 +52,17 @@ func TestLogin_Answers(t *testing.T) {
 	b.gets("401", "POST", "/login", credentials("ann", "wrong"))
 	// The system would take this password, but nobody has added the user.
 	b.gets("401", "POST", "/login", credentials("bob", userPassword))
-	for range guessBurst { // Right passwords do not count as guesses.
+	for range gate.NetworkBurst { // Right passwords do not count as guesses.
 		b.gets("303 /about", "POST", "/login?next=/about", credentials("ann", userPassword))
 	}
 	b.gets("403", "GET", "/admin", "").gets("403", "POST", "/admin/add", "name=eve").sees("Not Allowed")
 	b.gets("404", "GET", "/cluster/c/", "").sees("Not Found")
 	b.gets("409", "POST", "/preferences", "theme="+strings.Repeat("x", maxBody)).sees("Cannot read the form")
-	if b.gets("303 /login", "POST", "/logout", ""); len(b.client.Jar.Cookies(b.at)) > 0 {
+	if b.gets("303 /login", "POST", "/logout", ""); len(b.client.Jar.Cookies(b.at)) != 1 { // that of a known browser
 		t.Error("the browser keeps its cookie after the logout")
 	}
 	want := slices.Concat([]string{": Log in as ann!", ": Log in as an unknown user!"},
-		slices.Repeat([]string{"ann: Log in"}, guessBurst), []string{"ann: Post to /admin/add name=eve!", "ann: Log out"})
+		slices.Repeat([]string{"ann: Log in"}, gate.NetworkBurst), []string{"ann: Post to /admin/add name=eve!", "ann: Log out"})
 	if diff := cmp.Diff(want, c.audited()); diff != "" {
 		t.Errorf("the audit log (-want +got):\n%s", diff)
 	}
@@ -72,31 +71,15 @@ func TestLogin_Answers(t *testing.T) {
 func TestLogin_Guesses(t *testing.T) {
 	c := newConsole(t)
 	b := c.browser()
-	for range guessBurst {
+	for range gate.NetworkBurst {
 		b.gets("401", "POST", "/login", credentials(root, "wrong"))
 	}
 	b.gets("429", "POST", "/login", credentials(root, userPassword))
-	if n := len(c.audited()); n != guessBurst {
+	if n := len(c.audited()); n != gate.NetworkBurst {
 		t.Errorf("the audit log has %d lines: anybody can fill the disk", n)
 	}
-	if n := c.clock.pauses.Load(); n != guessBurst {
+	if n := c.clock.pauses.Load(); n != gate.NetworkBurst {
 		t.Errorf("%d wrong passwords were answered after a pause", n)
-	}
-
-	// An IPv6 host has a whole network, and an IPv4 one a single address.
-	for range guessBurst {
-		c.chargeGuess("[2001:db8::1]:1", guessInterval)
-	}
-	for from, want := range map[string]bool{
-		"[2001:db8::2]:2": false, "[2001:db8:0:1::1]:1": true, "[::ffff:127.0.0.1]:1": false, "127.0.0.2:1": true,
-	} {
-		if got := c.chargeGuess(from, guessInterval); got != want {
-			t.Errorf("%s may guess: %t", from, got)
-		}
-	}
-	c.clock.ahead.Add(int64(time.Hour))
-	if c.chargeGuess("127.0.0.3:1", guessInterval); len(c.guesses) != 1 {
-		t.Errorf("old guesses are kept: %v", c.guesses)
 	}
 }
 
@@ -200,55 +183,6 @@ func TestCheckName(t *testing.T) {
 		if err := checkName("user", name); (err == nil) != want {
 			t.Errorf("%.20q: %v", name, err)
 		}
-	}
-}
-
-// visitor is a connection that only knows where it comes from.
-type visitor struct {
-	net.Conn
-	from   netip.Addr
-	closed bool
-}
-
-func (v *visitor) RemoteAddr() net.Addr {
-	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(v.from, 1))
-}
-func (v *visitor) Close() error { v.closed = true; return nil }
-
-func TestCountConnection(t *testing.T) {
-	t.Parallel()
-	s := New(Options{})
-	var all []*visitor
-	admits := func(host int) bool {
-		v := &visitor{from: netip.AddrFrom4([4]byte{192, 0, 2, byte(host)})}
-		if s.countConnection(v, http.StateNew); v.closed {
-			s.countConnection(v, http.StateClosed)
-		} else {
-			all = append(all, v)
-		}
-		return !v.closed
-	}
-	for i := range maxConnections {
-		if !admits(i / maxOfNetwork) {
-			t.Fatalf("connection %d is refused", i+1)
-		}
-		if i != maxOfNetwork-1 {
-			continue
-		}
-		for range 2 { // a refusal must not make room for the next one
-			if admits(0) {
-				t.Fatal("a network gets too many connections")
-			}
-		}
-	}
-	if admits(100) {
-		t.Error("luci takes too many connections")
-	}
-	for _, v := range all {
-		s.countConnection(v, http.StateClosed)
-	}
-	if s.connected != 0 || len(s.connections) != 0 {
-		t.Errorf("after all have gone, luci counts %d and %v", s.connected, s.connections)
 	}
 }
 

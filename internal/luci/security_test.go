@@ -4,17 +4,15 @@ package luci
 
 import (
 	"crypto/sha256"
-	"crypto/tls"
 	_ "embed"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/nodetest"
+	"github.com/haobox/haobox/internal/gate"
 )
 
 func TestNodesOfAnotherCluster(t *testing.T) {
@@ -56,11 +54,11 @@ func TestChangedCertificate(t *testing.T) {
 func TestWrongPasswords(t *testing.T) {
 	c := newConsole(t)
 	b := c.browser().open("/admin/audit").login("typo-hus", userPassword).sees("Wrong user name or password")
-	for range guessBurst - 1 {
+	for range gate.NetworkBurst - 1 {
 		b.login(root, "wrong-hush").sees("Wrong user name or password")
 	}
 	b.login(root, userPassword).sees("Too many wrong passwords")
-	c.clock.ahead.Add(int64(guessInterval))
+	c.clock.ahead.Add(int64(gate.NetworkInterval))
 	b.login(root, userPassword).sees("Log in as root Failed", "Log in as an unknown user", "!typo")
 }
 
@@ -113,28 +111,6 @@ func TestOtherSites(t *testing.T) {
 			t.Errorf("localPath(%q) = %q", to, got)
 		}
 	}
-}
-
-func TestConnectionLimit(t *testing.T) {
-	c := newConsole(t)
-	at := strings.TrimPrefix(c.url, "https://")
-	connects := func() bool {
-		conn, err := tls.Dial("tcp", at, &tls.Config{InsecureSkipVerify: true})
-		return err == nil && conn.Close() == nil
-	}
-	var held []net.Conn
-	for connects() { // again if the machine is so slow that luci drops the silent ones
-		if len(held) > 3*maxOfNetwork {
-			t.Fatal("luci serves any number of connections")
-		}
-		for range maxOfNetwork {
-			held = append(held, must(net.Dial("tcp", at)))
-		}
-	}
-	for _, conn := range held {
-		conn.Close()
-	}
-	nodetest.Eventually(t, func() string { return "a free connection" }, connects)
 }
 
 func TestAssets(t *testing.T) {

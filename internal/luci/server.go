@@ -6,6 +6,7 @@
 //	server.go                  every address, with the permission that it needs
 //	login.go user.go admin.go  who may do what
 //	audit.go auditfile.go      who did what
+//	gate.go browsers.go        limits for strangers, and reverse proxies
 //	cluster.go task.go         what luci knows of a cluster, and what it waits for
 //	enroll.go                  the only way for a node to become known
 //	form.go change.go apply.go from a form to ccs commands to a new cluster.conf
@@ -26,11 +27,11 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/gate"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -43,6 +44,8 @@ type Options struct {
 	Certificate *tls.Certificate
 	// Dial connects to a node.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Proxies are the peers whose X-Forwarded headers count.
+	Proxies gate.Proxies
 	// Idle ends a login that is not used for this long.
 	Idle time.Duration
 	// SystemPassword checks the password of a system account. An error means that it
@@ -63,6 +66,12 @@ type Server struct {
 
 	auditLog *auditLog
 
+	room    gate.Room
+	guesses gate.Guesses
+	// hashingKnown is hashing for known browsers, which strangers cannot fill.
+	hashingKnown slots
+	browserKey   func() (string, error)
+
 	usersMu sync.Mutex
 	// enrolling is held while clusters or nodes are added or removed.
 	enrolling sync.Mutex
@@ -72,22 +81,14 @@ type Server struct {
 	life     context.Context
 	clusters map[string]*cluster
 	logins   map[[sha256.Size]byte]*login
-	// guesses says until when a network pays for its wrong passwords.
-	guesses     map[netip.Prefix]time.Time
-	connections map[netip.Prefix]int
-	connected   int
 }
 
 // Limits of the web server, all ours.
 const (
-	maxConnections = 1024
-	// maxOfNetwork leaves room for twenty browsers behind one proxy.
-	maxOfNetwork = 128
-	maxHeader    = 32 << 10
-	maxBody      = 256 << 10
-	maxHashing   = 2
-	headerLimit  = 10 * time.Second
-	readLimit    = 30 * time.Second
+	maxHeader   = 32 << 10
+	maxBody     = 256 << 10
+	headerLimit = 10 * time.Second
+	readLimit   = 30 * time.Second
 	// writeLimit bounds sending a page or an event.
 	writeLimit = time.Minute
 	// actionLimit bounds a posted action. It goes on if the browser leaves.
@@ -107,20 +108,21 @@ func must[T any](v T, err error) T {
 // New returns a server that does nothing until one of its methods is called.
 func New(o Options) *Server {
 	key := sha256.Sum256([]byte(rand.Text()))
-	return &Server{
-		Options: o, hashing: make(slots, maxHashing), auditLog: newAuditLog(),
+	s := &Server{
+		Options: o, hashing: make(slots, strangersHashing), hashingKnown: make(slots, knownHashing), auditLog: newAuditLog(),
 		cipher:    must(cipher.NewGCMWithRandomNonce(must(aes.NewCipher(key[:])))),
 		templates: must(template.ParseFS(embedded, "templates/*.html")),
 		clusters:  map[string]*cluster{}, logins: map[[sha256.Size]byte]*login{},
-		guesses: map[netip.Prefix]time.Time{}, connections: map[netip.Prefix]int{},
 	}
+	s.room.Shared, s.browserKey = o.Proxies.Has, sync.OnceValues(s.loadBrowserKey)
+	return s
 }
 
 func (s *Server) now() time.Time { return s.Env.Clock.Now() }
 
-// Serve watches the clusters and answers browsers on l, a TLS listener, until ctx
+// Serve watches the clusters and answers browsers on l, with TLS, until ctx
 // ends; then it returns nil. Call it once, and not after Import.
-func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+func (s *Server) Serve(ctx context.Context, l net.Listener, config *tls.Config) error {
 	defer s.countRefusals(true)
 	defer s.workers.Wait()
 	ctx, stop := context.WithCancel(ctx)
@@ -133,36 +135,19 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 			s.countRefusals(false)
 		}
 	})
+	_, err := s.browserKey()
+	s.warn("keep the key for known browsers", err)
 	web := &http.Server{
-		Handler: s.handler(), ConnState: s.countConnection, MaxHeaderBytes: maxHeader,
+		Handler: s.admit(s.handler()), ConnContext: withPlace, Protocols: onlyHTTP1(), MaxHeaderBytes: maxHeader,
 		ReadHeaderTimeout: headerLimit, ReadTimeout: readLimit, WriteTimeout: actionLimit + writeLimit,
 		// Every browser that does not know the certificate causes a line.
 		ErrorLog: slog.NewLogLogger(s.Env.Log.Handler(), slog.LevelDebug),
 	}
 	context.AfterFunc(ctx, func() { web.Close() })
-	if err := web.Serve(l); ctx.Err() == nil {
+	if err := web.Serve(tls.NewListener(s.room.Listener(l), config)); ctx.Err() == nil {
 		return err
 	}
 	return nil
-}
-
-// countConnection closes a new connection that is one too many.
-func (s *Server) countConnection(c net.Conn, state http.ConnState) {
-	from := network(c.RemoteAddr().String())
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch state {
-	case http.StateNew:
-		s.connected++
-		if s.connections[from]++; s.connections[from] > maxOfNetwork || s.connected > maxConnections {
-			c.Close()
-		}
-	case http.StateClosed:
-		s.connected--
-		if s.connections[from]--; s.connections[from] == 0 {
-			delete(s.connections, from)
-		}
-	}
 }
 
 // route is an address. Without a method in its pattern it shows a form and takes it.
@@ -176,6 +161,7 @@ func routes() []route {
 	const c = "/cluster/{cluster}/"
 	return []route{
 		{"/login", public, (*request).loginPage},
+		{"GET /unlock", public, (*request).unlockPage},
 		{"POST /logout", public, (*request).logout},
 		{"/", loggedIn, func(*request) error { return errNotFound }},
 		{"GET /{$}", loggedIn, (*request).homePage},

@@ -1,0 +1,120 @@
+package luci
+
+import (
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A browser that has logged in gets a token for that account: OWASP's "device cookie". It
+// gives no access, only a budget of guesses that strangers cannot use up. Its form is
+// ID.END.KIND.SIGNATURE, where KIND is unlocked, or stands for the password of that time.
+const (
+	// browserLife stays below the 400 days that browsers keep a cookie (RFC 6265bis).
+	browserLife = 365 * 24 * time.Hour
+	// UnlockLife is how long a link of Unlock works.
+	UnlockLife = time.Hour
+	unlocked   = "unlocked"
+
+	errOldLink = refusal(`this link is wrong or too old; ask root for a new one from "luci --unlock"`)
+)
+
+// loadBrowserKey returns the key that signs tokens, and makes it if needed. If the disk
+// fails, the key that comes with the error still serves this process.
+func (s *Server) loadBrowserKey() (key string, err error) {
+	if err = s.load("keys", "browsers", &key); err == nil && key != "" {
+		return key, nil
+	}
+	key = rand.Text()
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		err = s.save("keys", "browsers", key)
+	}
+	return key, err
+}
+
+func (s *Server) sign(name, text string) string {
+	key, _ := s.browserKey() // Serve has logged the error
+	mac := hmac.New(sha256.New, []byte(key))
+	fmt.Fprintf(mac, "%q %s", spelling(name), text)
+	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:16])
+}
+
+// spelling is the name that a token is for.
+func spelling(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
+
+// browserCookie differs by account, because people share browsers.
+func browserCookie(name string) string {
+	sum := sha256.Sum256([]byte(spelling(name)))
+	return fmt.Sprintf("__Host-browser-%x", sum[:4])
+}
+
+func (s *Server) passwordKind(name string) string {
+	salt := ""
+	if u, err := s.user(name); err == nil {
+		salt = u.Salt
+	}
+	return s.sign(name, "salt "+salt)
+}
+
+func (s *Server) browserToken(name, kind string, life time.Duration) string {
+	text := fmt.Sprint(rand.Text(), ".", s.now().Add(life).Unix(), ".", kind)
+	return text + "." + s.sign(name, text)
+}
+
+// knownBrowser returns the Client and Group of a gate.Attempt, or nothing for a bad token.
+// Browsers from before a new password are a group of their own: one may be a thief's.
+func (s *Server) knownBrowser(name, token string) (client, group string) {
+	part := strings.SplitN(token, ".", 4)
+	if len(part) != 4 || !hmac.Equal([]byte(part[3]), []byte(s.sign(name, strings.Join(part[:3], ".")))) {
+		return "", ""
+	}
+	switch end, _ := strconv.ParseInt(part[1], 10, 64); {
+	case s.now().Unix() > end:
+		return "", ""
+	case part[2] == unlocked:
+		return part[0], unlocked + part[0]
+	case part[2] == s.passwordKind(name):
+		return part[0], part[2]
+	}
+	return part[0], "former"
+}
+
+func (r *request) setBrowserCookie(name, token string) {
+	http.SetCookie(r.w, &http.Cookie{Name: browserCookie(name), Value: token, MaxAge: int(browserLife.Seconds()),
+		Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
+}
+
+// rememberBrowser follows a login with the right password for name.
+func (r *request) rememberBrowser(name string) {
+	r.setBrowserCookie(name, r.s.browserToken(name, r.s.passwordKind(name), browserLife))
+}
+
+// Unlock returns the path of a link that makes a new browser a known one for a user, for
+// UnlockLife. The user still needs the password. The server need not be this process.
+func (s *Server) Unlock(name string) (link string, err error) {
+	if _, err = s.browserKey(); err != nil {
+		err = fmt.Errorf("use the key for known browsers: %w", err)
+	}
+	s.audit(auditEntry{From: "command line", Action: "Let a new browser try the password of " + name}, err)
+	return "/unlock?" + url.Values{"user": {name}, "token": {s.browserToken(name, unlocked, UnlockLife)}}.Encode(), err
+}
+
+// unlockPage takes no other kind of token, or a link could replace a good one with one that is used up.
+func (r *request) unlockPage() error {
+	name, token := r.FormValue("user"), r.FormValue("token")
+	if _, group := r.s.knownBrowser(name, token); !strings.HasPrefix(group, unlocked) {
+		r.status = http.StatusForbidden
+		return r.showLogin(loginView{Next: "/", Error: sentence(errOldLink)})
+	}
+	r.setBrowserCookie(name, token)
+	return r.showLogin(loginView{Name: name, Next: "/"})
+}
