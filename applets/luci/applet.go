@@ -45,6 +45,7 @@ luci [options] --unlock USER
 luci [options] --add-cluster [NODE=]HOST[:PORT] ...
 
   --listen ADDRESS     serve HTTPS at this [HOST]:PORT (:8084)
+  --cert-names NAMES   more names for luci's own certificate, with commas
   --state DIR          keep users, clusters and certificates here (/var/lib/luci)
   --idle TIME          end a login that is not used for this long (15m)
   --trusted-proxy CIDR,...  believe the X-Forwarded headers of these reverse proxies
@@ -68,6 +69,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		{Name: "listen", Arity: argv.Required}, {Name: "state", Arity: argv.Required}, {Name: "idle", Arity: argv.Required},
 		riccihost.FingerprintOption,
 		{Name: "trusted-proxy", Arity: argv.Required}, {Name: "unlock", Arity: argv.Required},
+		{Name: "cert-names", Arity: argv.Required},
 		{Name: "set-password", Arity: argv.Required}, {Name: "admin"}, {Name: "add-cluster"}, {Name: "check-password"}}...), args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
@@ -137,7 +139,7 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 	case o.has("add-cluster"):
 		return addCluster(ctx, env, server, o, words)
 	}
-	return serve(ctx, env, server, o["listen"])
+	return serve(ctx, env, server, o["listen"], o["cert-names"])
 }
 
 func unlock(env platform.Env, server *luci.Server, user string) error {
@@ -183,7 +185,7 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o op
 	return nil
 }
 
-func serve(ctx context.Context, env platform.Env, server *luci.Server, address string) error {
+func serve(ctx context.Context, env platform.Env, server *luci.Server, address, names string) error {
 	if env.Getenv("GOGC") == "" {
 		debug.SetGCPercent(40) // with the default, 1,000 clusters take 300 MiB
 	}
@@ -195,14 +197,19 @@ func serve(ctx context.Context, env platform.Env, server *luci.Server, address s
 	host, _, _ := net.SplitHostPort(address)
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	file := server.Dir + "/certs/host.pem"
-	pair, err := hostCertificate(env, file, host)
+	cert, err := newHostCertificate(env, file, host, names)
 	if err != nil {
-		return fmt.Errorf("use the certificate %s: %w; remove the file to get a new one", file, err)
+		return err
 	}
+	if err := cert.refresh(ctx, true); err != nil {
+		return fmt.Errorf("use the certificate %s: %w; %s", file, err, certificateAdvice)
+	}
+	pair := cert.pair
+	defer cert.keep(ctx)()
 	if host == "" {
 		host, _ = env.Hostname()
 	}
 	fmt.Fprintf(env.Stdout, "luci is at https://%s/\nIts certificate has the SHA-256 fingerprint %x\n", net.JoinHostPort(host, port), sha256.Sum256(pair.Leaf.Raw))
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
-	return server.Serve(ctx, l, &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12})
+	return server.Serve(ctx, l, &tls.Config{GetCertificate: cert.get, MinVersion: tls.VersionTLS12})
 }

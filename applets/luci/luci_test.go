@@ -15,37 +15,6 @@ import (
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-func TestHostCertificate(t *testing.T) {
-	t.Parallel()
-	env := platformtest.NewEnv(t)
-	serial := func() string {
-		pair, err := hostCertificate(env.Env, "/host.pem", "console.example")
-		if err == nil {
-			err = pair.Leaf.VerifyHostname("console.example")
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		return pair.Leaf.SerialNumber.String()
-	}
-	first := serial()
-	if env.Clock.Advance(certificateLife / 2); serial() != first {
-		t.Error("a young certificate was replaced")
-	}
-	env.Clock.Advance(certificateLife / 4)
-	second := serial()
-	if second == first {
-		t.Error("an old certificate was not renewed")
-	}
-	text, _ := env.FS.ReadFile("/host.pem")
-	if err := env.FS.WriteFile("/host.pem", text[len(selfMade):], 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if env.Clock.Advance(certificateLife); serial() != second {
-		t.Error("the administrator's certificate was replaced")
-	}
-}
-
 // withPAM returns a machine that takes each password that begins with "right", and an empty one.
 func withPAM(t *testing.T) *platformtest.Env {
 	env := platformtest.NewEnv(t)

@@ -58,3 +58,13 @@ func stream(f *os.File, fd int) *os.File {
 	unix.CloseOnExec(own)
 	return os.NewFile(uintptr(own), f.Name())
 }
+
+// Reloads makes SIGHUP a request to read files again: it arrives on the channel,
+// and no longer ends ctx, which comes from Context.
+func Reloads(ctx context.Context) <-chan os.Signal {
+	_ = ctx.Done() // It starts to catch signals now, and not after the next line.
+	signal.Ignore(syscall.SIGHUP)
+	c := make(chan os.Signal, 1)
+	signal.Notify(c, syscall.SIGHUP)
+	return c
+}

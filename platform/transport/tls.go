@@ -221,7 +221,7 @@ func certificateNames(cert *x509.Certificate) string {
 // ServerTLS says which certificate a listener shows.
 type ServerTLS struct {
 	// CertFile and KeyFile are PEM files; without them a certificate is made
-	// that is its own authority and lives as long as the process.
+	// that signs only itself and lives as long as the process.
 	CertFile, KeyFile string
 	// Names are the host names and addresses of a certificate that is made.
 	// None means those of this machine: localhost, the loopback addresses,
@@ -274,7 +274,8 @@ func machineNames(host string) []string {
 	return names
 }
 
-// selfSigned makes a key and a certificate for the names.
+// selfSigned makes a key and a certificate for the names. It is not an authority:
+// whoever trusts it must not thereby trust what its key signs.
 func selfSigned(names []string, from, to time.Time) (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -294,9 +295,9 @@ func selfSigned(names []string, from, to time.Time) (tls.Certificate, error) {
 		SerialNumber: serial,
 		Subject:      pkix.Name{CommonName: names[0], Organization: []string{"haobox"}},
 		NotBefore:    from, NotAfter: to,
-		KeyUsage:              x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
+		KeyUsage:              x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-		BasicConstraintsValid: true, IsCA: true,
+		BasicConstraintsValid: true,
 	}
 	for _, n := range names {
 		if ip := net.ParseIP(n); ip != nil {

@@ -1,0 +1,254 @@
+//go:build linux
+
+package luci
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+const (
+	// certificateLife stays below the 825 days that Apple's systems accept.
+	certificateLife = 824 * 24 * time.Hour
+	// renewInterval is between two looks at the age and the names of the certificate.
+	renewInterval = 24 * time.Hour
+	// fullNameLimit is how long luci waits for the name service to tell this machine's full name.
+	fullNameLimit = 2 * time.Second
+	// selfMade begins a host.pem that luci may replace.
+	selfMade = "# Made by luci"
+)
+
+// hostCertificate is what luci shows to browsers. Its file is read for each new connection, so a new one
+// counts at once. It is safe for concurrent use.
+type hostCertificate struct {
+	env  platform.Env
+	file string
+	// given are the names from the command line.
+	given []string
+	// fullName and addresses ask the machine.
+	fullName  func(ctx context.Context, host string) (string, error)
+	addresses func() []netip.Addr
+
+	mu sync.Mutex
+	// pair is in use, and text is its file. refused is the last complaint, so that strangers cannot repeat it.
+	pair    *tls.Certificate
+	text    []byte
+	refused string
+}
+
+// certifiable reports whether a certificate can have this name or address.
+func certifiable(name string) bool {
+	if a, err := netip.ParseAddr(name); err == nil {
+		return !a.IsUnspecified() && a.Zone() == ""
+	}
+	return len(name) <= 253 && regexp.MustCompile(`^[\w-]{1,63}(\.[\w-]{1,63})*$`).MatchString(name)
+}
+
+// newHostCertificate takes the host of --listen and the value of --cert-names.
+func newHostCertificate(env platform.Env, file, listen, names string) (*hostCertificate, error) {
+	h := &hostCertificate{env: env, file: file, fullName: net.DefaultResolver.LookupCNAME, addresses: host.Local}
+	for name := range strings.FieldsSeq(strings.ReplaceAll(names, ",", " ")) {
+		if h.given = append(h.given, name); !certifiable(name) {
+			return nil, fmt.Errorf("--cert-names has %q; give host names or addresses, with commas between them", name)
+		}
+	}
+	if listen, _, _ = strings.Cut(listen, "%"); certifiable(listen) {
+		h.given = append(h.given, listen)
+	}
+	return h, nil
+}
+
+// get is tls.Config.GetCertificate. Call it only after a refresh that has worked.
+func (h *hostCertificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.complain(h.load())
+	return h.pair, nil
+}
+
+// keep runs follow in the background, for SIGHUP, until stop is called.
+func (h *hostCertificate) keep(ctx context.Context) (stop func()) {
+	reload := host.Reloads(ctx)
+	ctx, stop = context.WithCancel(ctx)
+	go h.follow(ctx, reload)
+	return stop
+}
+
+// follow refreshes the certificate at each signal and once a day, until ctx ends.
+func (h *hostCertificate) follow(ctx context.Context, reload <-chan os.Signal) {
+	for {
+		due, stop := h.env.Clock.After(renewInterval)
+		asked := false
+		select {
+		case <-due:
+		case <-reload:
+			asked = true
+		case <-ctx.Done():
+		}
+		if stop(); ctx.Err() != nil {
+			return
+		}
+		_ = h.refresh(ctx, asked) // It has complained.
+	}
+}
+
+// refresh reads the file, and writes it if it is missing, or is luci's own and out of date. A new address
+// counts only if somebody asked: those of services come and go, and each new certificate makes browsers warn.
+func (h *hostCertificate) refresh(ctx context.Context, asked bool) error {
+	chosen, found := h.names(ctx)
+	all := slices.Concat(chosen, found)
+	for _, a := range h.addresses() {
+		if !a.IsLinkLocalUnicast() {
+			all = append(all, a.String())
+		}
+	}
+	if asked {
+		found = all
+	}
+	head := selfMade + ", which renews it, for " + strings.Join(chosen, " ") + "\n"
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.refused = ""
+	err := h.load()
+	_, noEntry := h.env.FS.Lstat(h.file) // a link that leads nowhere is the administrator's
+	if errors.Is(noEntry, fs.ErrNotExist) || err == nil && h.outdated(head, found) {
+		if err = h.make(head, all); err == nil {
+			err = h.load()
+		}
+	}
+	h.complain(err)
+	return err
+}
+
+// names returns the names that somebody has chosen, and those that luci has found. The name service may be
+// away, so a name that is not found is no reason for a new certificate.
+func (h *hostCertificate) names(ctx context.Context) (chosen, found []string) {
+	found = []string{"localhost", "127.0.0.1", "::1"}
+	name, _ := h.env.Hostname()
+	if !certifiable(name) {
+		return h.given, found
+	}
+	full := name
+	if !strings.Contains(name, ".") {
+		ctx, cancel := context.WithTimeout(ctx, fullNameLimit)
+		defer cancel()
+		full, _ = h.fullName(ctx, name)
+		full = strings.TrimSuffix(full, ".")
+	}
+	// The name service does not get to put another machine's name into the certificate.
+	if short, _, _ := strings.Cut(full, "."); certifiable(full) && (full == name || strings.EqualFold(short, name)) {
+		found = append(found, full, short)
+	}
+	return append([]string{name}, h.given...), found
+}
+
+// outdated reports whether the certificate is luci's own, and lacks a name or is not in the first two thirds of its life.
+func (h *hostCertificate) outdated(head string, names []string) bool {
+	leaf, now := h.pair.Leaf, h.env.Clock.Now()
+	if !bytes.HasPrefix(h.text, []byte(selfMade)) || !bytes.Equal(leaf.RawIssuer, leaf.RawSubject) {
+		return false
+	}
+	return leaf.IsCA || !bytes.HasPrefix(h.text, []byte(head)) ||
+		now.Before(leaf.NotBefore) || leaf.NotAfter.Sub(now) <= certificateLife/3 ||
+		slices.ContainsFunc(names, func(name string) bool { return leaf.VerifyHostname(name) != nil })
+}
+
+func (h *hostCertificate) make(head string, names []string) error {
+	now := h.env.Clock.Now()
+	server := transport.ServerTLS{NotBefore: now.Add(-time.Hour), NotAfter: now.Add(certificateLife)}
+	for _, name := range names {
+		if name = strings.ToLower(name); !slices.Contains(server.Names, name) {
+			server.Names = append(server.Names, name)
+		}
+	}
+	config, cert, err := server.Config(transport.Endpoint{})
+	if err != nil {
+		return err
+	}
+	key, err := x509.MarshalPKCS8PrivateKey(config.Certificates[0].PrivateKey)
+	if err != nil {
+		return err
+	}
+	key = pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
+	return h.env.FS.WriteFile(h.file, slices.Concat([]byte(head), cert, key), 0o600)
+}
+
+// load puts the file into use, unless it is broken. The caller holds h.mu.
+func (h *hostCertificate) load() error {
+	text, err := h.env.FS.ReadFile(h.file)
+	if err != nil || h.pair != nil && bytes.Equal(text, h.text) {
+		return err
+	}
+	pair, err := parsePair(text)
+	if err != nil {
+		return err
+	}
+	if h.pair != nil {
+		if end := pair.Leaf.NotAfter; h.env.Clock.Now().After(end) && end.Before(h.pair.Leaf.NotAfter) {
+			return fmt.Errorf("it expired on %s", end.Format(time.DateOnly))
+		}
+		if !pair.Leaf.Equal(h.pair.Leaf) {
+			h.say(slog.LevelInfo, "luci has a new certificate, with the SHA-256 fingerprint %x", sha256.Sum256(pair.Leaf.Raw))
+		}
+	}
+	if pair.Leaf.IsCA && !bytes.HasPrefix(text, []byte(selfMade)) {
+		h.say(slog.LevelWarn, "the certificate %s is an authority, so its key can sign for other servers; use one with CA:FALSE", h.file)
+	}
+	h.pair, h.text = &pair, text
+	return nil
+}
+
+// parsePair is stricter than tls.X509KeyPair, which ignores the end of a chain that is cut off or damaged.
+func parsePair(text []byte) (pair tls.Certificate, err error) {
+	blocks := 0
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		blocks++
+	}
+	if begun := bytes.Count(append([]byte("\n"), text...), []byte("\n-----B")); begun > blocks {
+		return pair, errors.New("it is cut off or damaged")
+	}
+	if pair, err = tls.X509KeyPair(text, text); err == nil {
+		_, err = x509.ParseCertificates(slices.Concat(pair.Certificate...))
+	}
+	return pair, err
+}
+
+// complain says once that the old certificate stays in use. It ignores nil. The caller holds h.mu.
+func (h *hostCertificate) complain(err error) {
+	last := h.refused
+	if h.refused = fmt.Sprint(err); err != nil && h.pair != nil && h.refused != last {
+		h.say(slog.LevelWarn, "cannot use the certificate %s: %v; luci keeps the old one; %s", h.file, err, certificateAdvice)
+	}
+}
+
+const certificateAdvice = "put certificate, chain and key into a file that luci can read, or remove it to get a new one"
+
+// say logs a line, and also shows it to somebody who has started luci by hand.
+func (h *hostCertificate) say(level slog.Level, format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	h.env.Log.Log(context.Background(), level, text)
+	if h.env.Getenv("JOURNAL_STREAM") == "" {
+		fmt.Fprintln(h.env.Stderr, text)
+	}
+}

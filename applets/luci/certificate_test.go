@@ -1,0 +1,188 @@
+//go:build linux
+
+package luci
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"fmt"
+	"net/netip"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// issued is a certificate with its key, both also in PEM form.
+type issued struct {
+	tls.Certificate
+	cert, key string
+}
+
+// issue makes a certificate for a name. Without a signer it signs itself.
+func issue(name string, authority bool, end time.Time, signer *tls.Certificate) issued {
+	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}, NotBefore: end.AddDate(-20, 0, 0), NotAfter: end,
+		BasicConstraintsValid: true, IsCA: authority}
+	if signer == nil {
+		signer = &tls.Certificate{Leaf: c, PrivateKey: key}
+	}
+	der := must(x509.CreateCertificate(rand.Reader, c, signer.Leaf, &key.PublicKey, signer.PrivateKey))
+	out := issued{cert: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
+		key: string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}))}
+	out.Certificate = must(tls.X509KeyPair([]byte(out.cert), []byte(out.key)))
+	return out
+}
+
+// site is a machine whose names a test can change.
+type site struct {
+	*hostCertificate
+	env                 *platformtest.Env
+	name, full, address string
+}
+
+func newSite(t *testing.T) *site {
+	t.Parallel()
+	s := &site{env: platformtest.NewEnv(t), name: "box", full: "box.example.com.", address: "192.0.2.1"}
+	s.env.Env.Hostname = func() (string, error) { return s.name, nil }
+	s.hostCertificate = must(newHostCertificate(s.env.Env, "/host.pem", "console.example", "Alias.example, 198.51.100.1"))
+	s.fullName = func(context.Context, string) (string, error) { return s.full, nil }
+	s.addresses = func() []netip.Addr {
+		return []netip.Addr{netip.MustParseAddr(s.address), netip.MustParseAddr("fe80::1")}
+	}
+	check(t, s.refresh(t.Context(), true))
+	return s
+}
+
+func (s *site) shown() *x509.Certificate { return must(s.get(nil)).Leaf }
+
+func (s *site) write(t *testing.T, text string) {
+	check(t, os.WriteFile(s.env.Root+s.file, []byte(text), 0o600))
+}
+
+// TestCertificate_SignsNothing: who has luci's key can pose as luci, and as nobody else.
+func TestCertificate_SignsNothing(t *testing.T) {
+	s := newSite(t)
+	leaf := s.shown()
+	const want = "[box alias.example console.example localhost box.example.com] [198.51.100.1 127.0.0.1 ::1 192.0.2.1]"
+	if got := fmt.Sprint(leaf.DNSNames, leaf.IPAddresses); got != want {
+		t.Errorf("the names are %s, want %s", got, want)
+	}
+	o := x509.VerifyOptions{Roots: x509.NewCertPool(), CurrentTime: s.env.Clock.Now()}
+	o.Roots.AddCert(leaf)
+	_, err := leaf.Verify(o)
+	check(t, err)
+	if _, err := issue("bank.example", false, leaf.NotAfter, s.pair).Leaf.Verify(o); err == nil {
+		t.Error("a certificate that luci's key has signed is trusted")
+	}
+	o.KeyUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageCodeSigning}
+	if _, err := leaf.Verify(o); err == nil {
+		t.Error("the certificate is good for more than a server")
+	}
+}
+
+// TestCertificate_Renewal has steps that build on each other.
+func TestCertificate_Renewal(t *testing.T) {
+	s := newSite(t)
+	later := s.env.Clock.Now().AddDate(9, 0, 0)
+	old := issue("box", true, later, nil)
+	signed := issue("box", false, later, new(issue("authority", true, later, nil).Certificate))
+	for _, step := range []struct {
+		what           string
+		do             func()
+		asked, renewed bool
+	}{
+		{"nothing", func() {}, true, false},
+		{"half of its life", func() { s.env.Clock.Advance(certificateLife / 2) }, true, false},
+		{"three quarters", func() { s.env.Clock.Advance(certificateLife / 4) }, false, true},
+		{"no name service", func() { s.full = "" }, true, false},
+		{"a name service that lies", func() { s.full = "bank.example." }, true, false},
+		{"a new domain", func() { s.full = "box.example.org." }, false, true},
+		{"a new host name", func() { s.name = "new.example.org" }, false, true},
+		{"a new address", func() { s.address = "192.0.2.2" }, false, false},
+		{"a reload after that", func() {}, true, true},
+		{"a name less", func() { s.given = s.given[1:] }, true, true},
+		{"no file", func() { check(t, s.env.FS.Remove(s.file)) }, true, true},
+		{"an older luci's CA", func() { s.write(t, "# Made by luci, and renewed when it starts.\n"+old.cert+old.key) }, false, true},
+		{"the administrator's", func() { s.write(t, old.cert+old.key) }, true, false},
+		{"the administrator's below luci's first line", func() { s.write(t, selfMade+"\n"+signed.cert+signed.key) }, true, false},
+		{"its end", func() { s.env.Clock.Advance(10 * certificateLife) }, true, false},
+	} {
+		step.do()
+		before := s.shown()
+		check(t, s.refresh(t.Context(), step.asked))
+		if renewed := !s.shown().Equal(before); renewed != step.renewed {
+			t.Errorf("%s: renewed is %t", step.what, renewed)
+		}
+	}
+	if n := strings.Count(s.env.Log.String(), "is an authority"); n != 1 {
+		t.Errorf("%d warnings about an authority in\n%s", n, s.env.Log)
+	}
+}
+
+func TestCertificate_RenewedWhileLuciRuns(t *testing.T) {
+	s := newSite(t)
+	first := s.shown()
+	go s.follow(t.Context(), nil)
+	platformtest.Eventually(t, "a new certificate", func() error {
+		if s.shown().Equal(first) {
+			s.env.Clock.Advance(certificateLife)
+			return os.ErrNotExist
+		}
+		return nil
+	})
+}
+
+func TestCertificate_Replaced(t *testing.T) {
+	s := newSite(t)
+	first, now := s.shown(), s.env.Clock.Now()
+	authority := issue("authority", true, now.AddDate(1, 0, 0), nil)
+	own, expired := issue("box", false, now.AddDate(0, 1, 0), &authority.Certificate), issue("box", false, now.Add(-time.Hour), nil)
+	for _, tc := range []struct{ text, why string }{
+		{"", "failed to find any PEM data"},
+		{own.cert + authority.cert, `ending in "PRIVATE KEY"`},
+		{own.key + own.cert + authority.cert[:200], "cut off"},
+		{own.cert + authority.key, "does not match"},
+		{own.key + own.cert + strings.ReplaceAll(own.key, "PRIVATE KEY", "CERTIFICATE"), "x509: "},
+		{expired.cert + expired.key, "it expired on"},
+	} {
+		s.write(t, tc.text)
+		if !s.shown().Equal(first) || !s.shown().Equal(first) || strings.Count(s.env.Stderr.String(), tc.why) != 1 {
+			t.Errorf("want the old certificate, and %q once in\n%s", tc.why, s.env.Stderr)
+		}
+		if s.refresh(t.Context(), true) == nil || string(must(s.env.FS.ReadFile(s.file))) != tc.text {
+			t.Errorf("%s: a reload takes the file, or replaces it", tc.why)
+		}
+	}
+	check(t, s.env.FS.Remove(s.file))
+	check(t, s.env.FS.Symlink("live.pem", s.file))
+	if s.refresh(t.Context(), true) == nil {
+		t.Error("a link that leads nowhere was replaced")
+	}
+	s.write(t, own.cert+authority.cert+own.key)
+	if got := must(s.get(nil)); !got.Leaf.Equal(own.Leaf) || len(got.Certificate) != 2 {
+		t.Errorf("luci shows %v in a chain of %d", got.Leaf.Subject, len(got.Certificate))
+	}
+}
