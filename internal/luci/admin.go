@@ -73,6 +73,10 @@ func (r *request) grant(s *section, has []permission) []permission {
 		if !f.changed() {
 			continue
 		}
+		if f.Attr == servicesAttr {
+			has = r.grantServices(f, has)
+			continue
+		}
 		if has = slices.DeleteFunc(has, func(p permission) bool { return p == permission(f.Attr) }); f.on() {
 			has = append(has, permission(f.Attr))
 		}
@@ -101,7 +105,8 @@ func (r *request) userPage() error {
 		p.Search = "Find a cluster"
 	}
 	for _, name := range paginate(r, p, slices.DeleteFunc(names, func(name string) bool { return !matches(r.FormValue("q"), name) })) {
-		p.Form.Sections = append(p.Form.Sections, permissionSection(name, name+".", clusterPermissions, u.Clusters[name]))
+		boxes := permissionSection(name, name+".", clusterPermissions, u.Clusters[name])
+		p.Form.Sections = append(p.Form.Sections, r.s.withServices(boxes, u.Clusters[name]))
 	}
 	return r.serveForm(p, func() (string, error) {
 		r.did = fmt.Sprintf("Change user %s; role=%s; new password: %t", u.Name, account.get("role").Value, account.get("password").on())

@@ -251,6 +251,7 @@ func checkSize(doc *xmldoc.Document) error {
 func (c *cluster) adopt(doc *xmldoc.Document, key string, v version) {
 	doc.Name = "cluster.conf"
 	conf := clusterconf.Decode(doc)
+	c.endServiceGrants(doc)
 	c.s.warn("keep a version of "+c.name, c.keep(conf, v))
 	c.update(func() { c.conf, c.confKey = conf, key })
 }

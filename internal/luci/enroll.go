@@ -123,6 +123,10 @@ func (s *Server) register(name string, all []*candidate) (*cluster, error) {
 	if slices.Contains(s.stored("clusters"), name) {
 		return nil, fmt.Errorf("luci already manages a cluster named %s", name)
 	}
+	// Somebody may have removed the file of an earlier cluster by hand.
+	if err := s.endGrants(name, "an earlier cluster had this name", func(permission) bool { return true }); err != nil {
+		return nil, err
+	}
 	rec := record{Name: name}
 	rec.connect(all)
 	if err := s.save("clusters", name, rec); err != nil {

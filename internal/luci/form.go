@@ -64,6 +64,8 @@ type field struct {
 	Value, Was string
 	// Sealed carries a typed password when the form is shown again.
 	Sealed, Error string
+	// check, if set, returns what is wrong with a changed value.
+	check func(*field) string
 }
 
 func (f *field) changed() bool { return f.Value != f.Was }
@@ -235,6 +237,8 @@ func (f *field) fault() string {
 		return "Choose one from the list."
 	case f.Kind != secret && strings.Contains(f.Value, masked):
 		return "Type the password again in place of " + masked + "."
+	case f.check != nil:
+		return f.check(f)
 	}
 	return ""
 }

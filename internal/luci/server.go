@@ -204,7 +204,7 @@ func routes() []route {
 		{"POST " + c + "discard", mayConfigure, (*request).discard},
 		{"POST " + c + "apply", mayConfigure, (*request).apply},
 		{"POST " + c + "sync", mayConfigure, (*request).syncNodes},
-		{"POST " + c + "service-action", mayRunServices, (*request).serviceAction},
+		{"POST " + c + "service-action", mayRunSome, (*request).serviceAction},
 		{"POST " + c + "node-action", mayRunNodes, (*request).nodeAction},
 		{"POST " + c + "fence-check", mayRunNodes, (*request).checkFencing},
 		{c + "add-nodes", mayChangeNodes, (*request).addNodesPage},

@@ -37,10 +37,13 @@ func autostarts(e *xmldoc.Element) bool { return isTrue(cmp.Or(e.Get("autostart"
 
 // serviceButtons act on one service group, or with "" on the ticked ones.
 func (r *request) serviceButtons(name, node string, verbs ...string) (out []button) {
+	if !r.mayRun(name) && (name != "" || !r.may(mayRunSome)) {
+		return nil
+	}
 	for _, verb := range verbs {
 		out = append(out, button{Label: capital(verb), Post: r.url("service-action", "do", verb, "name", name, "node", node, "back", r.URL.EscapedPath())})
 	}
-	return r.only(mayRunServices, out...)
+	return out
 }
 
 func serviceStep(verb, name, node string) (step conga.Step, err error) {
@@ -48,6 +51,9 @@ func serviceStep(verb, name, node string) (step conga.Step, err error) {
 	case "start", "relocate":
 		return conga.StartService(name, node), nil
 	case "migrate":
+		if !strings.HasPrefix(name, "vm:") { // ricci would take it for the virtual machine of that name
+			return step, fmt.Errorf("cannot migrate %s: it is not a virtual machine; relocate it", name)
+		}
 		return conga.MigrateService(name, node), nil
 	case "restart":
 		return conga.RestartService(name), nil
@@ -87,7 +93,11 @@ func (r *request) serviceAction() error {
 	}
 	var steps []conga.Step
 	for _, name := range names {
-		step, err := serviceStep(verb, name, node)
+		if !r.mayRun(name) {
+			r.did = fmt.Sprintf("Act on %s: %.20s", name, verb)
+			return errForbidden
+		}
+		step, err := serviceStep(verb, exactName(r.state.conf.Doc, name), node)
 		if err != nil {
 			return err
 		}
@@ -127,8 +137,11 @@ func (r *request) servicesPage() error {
 	p := &page{Title: "Service Groups", Tab: "services", Live: true, Search: "Find a service group", Cards: []*card{table},
 		Buttons: append(r.only(mayConfigure, button{Label: "New Virtual Machine", Href: r.url("edit/service", "type", "vm")}), r.addButton("service")...)}
 	for _, e := range r.found(p, serviceGroups(r.draft())) {
-		name := serviceName(e)
-		table.add(cell{Tick: name}, r.link("services", name), r.draftState(name), cell{Text: r.ago(r.state.services[name].Since)},
+		name, box := serviceName(e), cell{}
+		if r.mayRun(name) {
+			box.Tick = name
+		}
+		table.add(box, r.link("services", name), r.draftState(name), cell{Text: r.ago(r.state.services[name].Since)},
 			yesNo(autostarts(e)), cell{Text: cmp.Or(e.Get("domain"), "None")}, cell{Buttons: r.rowButtons("service", e)})
 	}
 	return r.show(p)

@@ -91,7 +91,8 @@ func (u *user) may(p permission, cluster string) bool {
 		return true
 	}
 	has := append(rolePermissions(u.Role), u.Clusters[cluster]...)
-	return slices.Contains(has, p) || p == mayView && len(has) > 0
+	return slices.Contains(has, p) || p == mayView && len(has) > 0 ||
+		p == mayRunSome && slices.ContainsFunc(has, permission.runsServices)
 }
 
 // minPassword is in characters (NIST SP 800-63B, revision 3).

@@ -1,0 +1,139 @@
+package luci
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/xmldoc"
+)
+
+// mayRunSome is what the route for service groups needs; serviceAction then checks each name. Nobody is
+// given it: it follows from mayRunServices, and from any mayRun.
+const mayRunSome permission = "some_service_cmd"
+
+// mayRun is mayRunServices for one service group, named as serviceName does. It stands among the
+// permissions for its cluster, so it includes mayView and ends with the cluster.
+func mayRun(service string) permission { return mayRunServices + permission(":"+service) }
+
+func (p permission) runsServices() bool { return strings.HasPrefix(string(p), string(mayRunServices)) }
+
+// service is the service group that a permission names, if any.
+func (p permission) service() (name string, ok bool) {
+	return strings.CutPrefix(string(p), string(mayRun("")))
+}
+
+func (r *request) mayRun(service string) bool { return r.may(mayRunServices) || r.may(mayRun(service)) }
+
+// exactName is a name that rgmanager cannot take for another. Where the service "web" is missing or
+// invalid, it takes "web" for "vm:web".
+func exactName(doc *xmldoc.Document, name string) string {
+	if findService(doc, "vm:"+name) != nil {
+		return "service:" + name
+	}
+	return name
+}
+
+// grantable returns the service groups that can be given singly. A colon in a name would be read as
+// the end of a type, and so name another group.
+func grantable(doc *xmldoc.Document) map[string]bool {
+	names := map[string]bool{}
+	for _, e := range serviceGroups(doc) {
+		if !strings.Contains(nameOf(e), ":") {
+			names[serviceName(e)] = true
+		}
+	}
+	return names
+}
+
+// servicesAttr marks the field that withServices adds.
+const servicesAttr = "services"
+
+// serviceList reads that field.
+func serviceList(text string) (names []string) {
+	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
+		names = append(names, strings.TrimPrefix(word, "service:"))
+	}
+	return names
+}
+
+// withServices adds the field for single service groups to the permissions for a cluster.
+func (s *Server) withServices(to *section, has []permission) *section {
+	var names []string
+	for _, p := range has {
+		if name, ok := p.service(); ok {
+			names = append(names, name)
+		}
+	}
+	to.Fields = append(to.Fields, field{Name: to.Title + "." + servicesAttr, Attr: servicesAttr, Value: strings.Join(names, ", "),
+		Label: "Run Only These Service Groups",
+		Help:  "Names with commas between them, such as web, vm:guest. The user sees the whole cluster.",
+		check: func(f *field) string {
+			var known map[string]bool
+			if c := s.cluster(to.Title); c != nil {
+				known = grantable(c.snapshot().conf.Doc)
+			}
+			for _, name := range serviceList(f.Value) {
+				if !known[name] && !slices.Contains(serviceList(f.Was), name) {
+					return fmt.Sprintf("The cluster has no service group %q.", name)
+				}
+			}
+			return ""
+		}})
+	return to
+}
+
+// grantServices is grant for that field. Names that the administrator has not touched stay as they are now.
+func (r *request) grantServices(f field, has []permission) []permission {
+	was, now := serviceList(f.Was), serviceList(f.Value)
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(was, now)))) {
+		on := slices.Contains(now, name)
+		if on == slices.Contains(was, name) {
+			continue
+		}
+		if has = slices.DeleteFunc(has, func(p permission) bool { return p == mayRun(name) }); on {
+			has = append(has, mayRun(name))
+		}
+		r.did += fmt.Sprintf("; %s.%s=%t", f.Name, name, on)
+	}
+	return has
+}
+
+// endServiceGrants takes away the permissions for service groups that doc removes, before luci uses doc. It
+// does the same for those that doc adds: such a permission is left over from an earlier group of that name.
+func (c *cluster) endServiceGrants(doc *xmldoc.Document) {
+	c.mu.Lock()
+	old := c.conf.Doc
+	c.mu.Unlock()
+	before, after := grantable(old), grantable(doc)
+	if maps.Equal(before, after) {
+		return
+	}
+	err := c.s.endGrants(c.name, "the service group was removed", func(p permission) bool {
+		name, ok := p.service()
+		return ok && !(before[name] && after[name])
+	})
+	c.s.warn("end permissions for service groups of "+c.name, err)
+}
+
+// endGrants takes some permissions for a cluster from everybody, and says so in the audit log.
+func (s *Server) endGrants(cluster, why string, ends func(permission) bool) (err error) {
+	for _, name := range s.stored("users") {
+		u, damaged := s.user(name)
+		if damaged != nil || !slices.ContainsFunc(u.Clusters[cluster], ends) {
+			continue // a damaged file permits nothing
+		}
+		ended := slices.DeleteFunc(u.Clusters[cluster], func(p permission) bool { return !ends(p) })
+		failed := s.updateUser(name, false, func(u *user) error {
+			if u.Clusters[cluster] = slices.DeleteFunc(u.Clusters[cluster], ends); len(u.Clusters[cluster]) == 0 {
+				delete(u.Clusters, cluster)
+			}
+			return nil
+		})
+		s.audit(auditEntry{Cluster: cluster, Action: fmt.Sprintf("Take %v from user %s: %s", ended, name, why)}, failed)
+		err = errors.Join(err, failed)
+	}
+	return err
+}

@@ -1,0 +1,114 @@
+//go:build linux
+
+package luci
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+)
+
+const onlyThese = "c > Run Only These Service Groups"
+
+// TestServiceGrants_OnlyTheNamedOnes: ann may run "web", and tries each way to reach another group.
+func TestServiceGrants_OnlyTheNamedOnes(t *testing.T) {
+	c := newConsole(t)
+	const more = `<service name="db" autostart="0"/><service name="Web" autostart="0"/><vm name="web" autostart="0"/></rm>`
+	n1 := c.manage(strings.Replace(sample("c", "n1", "n2"), "</rm>", more, 1), "n1")[0]
+	ann, admin := c.as("ann"), c.as(root).open(userURL("ann"))
+	admin.fill(onlyThese, "web, WEB").click("Submit").sees(`The cluster has no service group "WEB"`)
+	admin.fill(onlyThese, "service:web").click("Submit")
+
+	before := c.state(n1)
+	for _, verb := range []string{"start", "relocate", "migrate", "restart", "disable", "freeze", "unfreeze"} {
+		action := "/cluster/c/service-action?confirmed=1&node=n1&do=" + verb
+		for names, want := range map[string]string{
+			"name=db": "403", "name=Web": "403", "name=vm:web": "403", "name=web&name=db": "403", "name=vm:web&name=web": "403",
+			"name=service:db": "409", "name=DB": "409", "name=web,db": "409", "name=web+db": "409", "name=": "409",
+		} {
+			ann.gets(want, "POST", action, "confirmed=1&"+names)
+		}
+		ann.gets("403", "POST", action+"&name=db", "confirmed=1&name=web")
+	}
+	ann.gets("409", "POST", "/cluster/c/service-action", "do=migrate&name=web&node=n1").sees("not a virtual machine")
+	ann.gets("403", "POST", "/cluster/c/node-action", "do=standby&name=n1&confirmed=1")
+	ann.gets("403", "POST", "/cluster/c/edit/service", "name=new")
+	if diff := cmp.Diff(before, c.state(n1)); diff != "" {
+		t.Fatalf("a refused request had an effect (-before +after):\n%s", diff)
+	}
+	if !slices.Contains(c.audited(), "ann: Act on vm:web: migrate!") {
+		t.Errorf("the audit log lacks a refusal: %q", c.audited())
+	}
+
+	for page, want := range map[string]bool{"services": true, "services/web": true, "?if=disable&service=web": true,
+		"services/db": false, "services/vm:web": false, "?if=enable&service=db": false} {
+		got := false
+		for _, b := range tags(ann.open("/cluster/c/"+page).doc, "button") {
+			got = got || strings.Contains(attr(b, "formaction"), "service-action")
+		}
+		if got != want {
+			t.Errorf("%s has buttons: %t", page, got)
+		}
+	}
+	for _, box := range tags(ann.open("/cluster/c/services").doc, "input") {
+		if attr(box, "name") == "name" && attr(box, "value") != "web" {
+			t.Errorf("%s can be ticked", attr(box, "value"))
+		}
+	}
+	ann.fill("Select web", "on").click("Disable", "Disable")
+	c.finished()
+	if name := exactName(c.cluster("c").snapshot().conf.Doc, "web"); n1.Runs("web") || name != "service:web" {
+		t.Errorf("web runs, or rgmanager could take %q for the virtual machine", name)
+	}
+}
+
+// TestServiceGrants_End: a later service group or cluster of the same name inherits nothing.
+func TestServiceGrants_End(t *testing.T) {
+	c := newConsole(t)
+	k := must(c.register("c", nil))
+	configure := func(groups string) {
+		k.adopt(must(clusterconf.Parse("", []byte(`<cluster name="c" config_version="1"><rm>`+groups+`</rm></cluster>`))), "", version{})
+	}
+	has := func(when string, want ...permission) {
+		t.Helper()
+		if got := must(c.user("ann")).Clusters["c"]; !slices.Equal(got, want) {
+			t.Errorf("%s, ann has %v, want %v", when, got, want)
+		}
+	}
+	const a, b, guest = `<service name="a"/>`, `<service name="b"/>`, `<vm name="a"/>`
+	configure(a + b + guest + `<service name="vm:odd"/>`)
+	c.as("ann")
+	first, second := c.as(root).open(userURL("ann")), c.as(root)
+	first.fill(onlyThese, "vm:odd").click("Submit").sees("has no service group")
+	first.fill(onlyThese, "a vm:a").click("Submit")
+	second.open(userURL("ann"))
+	configure(b + guest)
+	has("after a removal", mayRun("vm:a"))
+	configure(a + b + guest)
+	second.fill(onlyThese, "a, vm:a, b").click("Submit")
+	has("after a form from before the removal", mayRun("vm:a"), mayRun("b"))
+	first.open(userURL("ann")).fill(onlyThese, "b").click("Submit")
+	has("after a name was taken out", mayRun("b"))
+
+	c.as("ann", mayRun("b"), mayRun("left"), mayRunNodes)
+	configure(b + `<service name="left"/>`)
+	has("after a new group took a name that was left over", mayRun("b"), mayRunNodes)
+
+	c.stop()
+	c.start(c.Options)
+	k = c.cluster("c")
+	configure(a)
+	has("after a removal while luci was down", mayRunNodes)
+
+	check(t, c.Env.FS.Remove(c.file("clusters", "c")))
+	must(c.register("c", nil))
+	has("with a new cluster of the same name")
+	if !holds(strings.Join(c.audited(), "\n"), []string{"c.services.vm:a=true", "c.services.vm:a=false",
+		"Take [service_cmd:a] from user ann: the service group was removed", "Take [node_cmd] from user ann: an earlier cluster"}) {
+		t.Errorf("the audit log has %q", c.audited())
+	}
+}
