@@ -43,6 +43,7 @@ luci [options]
 luci [options] --set-password USER [--admin]
 luci [options] --unlock USER
 luci [options] --add-cluster [NODE=]HOST[:PORT] ...
+luci [--state DIR] --backup FILE | --restore FILE
 
   --listen ADDRESS     serve HTTPS at this [HOST]:PORT (:8084)
   --cert-names NAMES   more names for luci's own certificate, with commas
@@ -54,6 +55,8 @@ luci [options] --add-cluster [NODE=]HOST[:PORT] ...
   --admin              with --set-password: make the user an administrator
   --add-cluster        add the cluster of these nodes; asks for ricci's password
   --fingerprint [NODE=]SHA256  with --add-cluster: accept only these certificates
+  --backup FILE        write all that luci keeps to this file; - is standard output
+  --restore FILE       replace it by this backup; - is standard input
   --check-password     check a system password for luci; systemd runs this
   -h, --help           this text
   -V                   version
@@ -69,7 +72,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		{Name: "listen", Arity: argv.Required}, {Name: "state", Arity: argv.Required}, {Name: "idle", Arity: argv.Required},
 		riccihost.FingerprintOption,
 		{Name: "trusted-proxy", Arity: argv.Required}, {Name: "unlock", Arity: argv.Required},
-		{Name: "cert-names", Arity: argv.Required},
+		{Name: "cert-names", Arity: argv.Required}, {Name: "backup", Arity: argv.Required}, {Name: "restore", Arity: argv.Required},
 		{Name: "set-password", Arity: argv.Required}, {Name: "admin"}, {Name: "add-cluster"}, {Name: "check-password"}}...), args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
@@ -85,6 +88,8 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		o[s.Name] = s.Value
 	}
 	switch {
+	case o.has("backup") || o.has("restore"):
+		err = moveState(env, o, settings, words)
 	case o.has("admin") && !o.has("set-password"):
 		err = errors.New("--admin goes with --set-password")
 	case o.has("fingerprint") && !o.has("add-cluster"):
@@ -114,12 +119,14 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 		return fmt.Errorf("--trusted-proxy: %w", err)
 	}
 	dir, err := filepath.Abs(o["state"])
-	if err == nil {
-		err = enterState(env.FS, dir)
-	}
 	if err != nil {
-		return fmt.Errorf("open the state folder: %w; run as root, or choose a folder with --state", err)
+		return err
 	}
+	release, err := useState(env, dir)
+	if err != nil {
+		return err
+	}
+	defer release()
 	identity, err := riccihost.Certificate(env.FS, dir+"/certs")
 	if err != nil {
 		return fmt.Errorf("read the certificate for ricci in %s/certs: %w", dir, err)

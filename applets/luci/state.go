@@ -3,10 +3,14 @@
 package luci
 
 import (
+	"cmp"
+	"fmt"
 	"os"
 	"os/user"
 	"strconv"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -21,11 +25,27 @@ func enterState(fsys platform.FS, dir string) error {
 		return err
 	}
 	if os.Geteuid() == 0 {
-		if err := becomeOwner(fsys.Path(dir)); err != nil {
-			return err
-		}
+		return becomeOwner(fsys.Path(dir))
 	}
-	return fsys.MkdirAll(dir+"/certs", 0o700)
+	return nil
+}
+
+// useState enters the state folder, and keeps a restore out of it until release is called.
+func useState(env platform.Env, dir string) (release func(), err error) {
+	if err = enterState(env.FS, dir); err == nil {
+		err = syscall.Access(env.FS.Path(dir), unix.W_OK)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open the state folder %s: %w; run as root, or choose a folder with --state", dir, err)
+	}
+	if release, err = lockState(env, dir, syscall.LOCK_SH); err != nil {
+		return nil, fmt.Errorf("open the state folder %s: %w", dir, err)
+	}
+	if err := env.FS.MkdirAll(dir+"/certs", 0o700); err != nil {
+		release()
+		return nil, err
+	}
+	return release, nil
 }
 
 func becomeOwner(dir string) error {
@@ -43,4 +63,20 @@ func becomeOwner(dir string) error {
 		return err
 	}
 	return proc.Become(int(owner.Uid), int(owner.Gid))
+}
+
+// as lets root call f with the rights of a user, and then takes back those that it had.
+func as(uid, gid int, f func() error) error {
+	if os.Getuid() != 0 || uid == os.Geteuid() {
+		return f()
+	}
+	take := func(uid, gid int) error {
+		return cmp.Or(syscall.Seteuid(0), syscall.Setgroups(nil), syscall.Setegid(gid), syscall.Seteuid(uid))
+	}
+	oldUser, oldGroup := os.Geteuid(), os.Getegid()
+	err := take(uid, gid)
+	if err == nil {
+		err = f()
+	}
+	return cmp.Or(err, take(oldUser, oldGroup))
 }
