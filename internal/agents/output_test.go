@@ -21,6 +21,8 @@ func TestScript_LastLine(t *testing.T) {
 		{"the last line", "echo starting; echo no licence >&2; exit 3", RGManager, "<err> " + failed + ": no licence"},
 		{"after more lines than the log takes", "yes | head -n 1001; echo no licence; exit 3", RGManager,
 			"<err> " + failed + ": no licence"},
+		{"without a password", "echo cannot mount with password=hush >&2; exit 3", RGManager,
+			"<err> " + failed + ": cannot mount with password=***"},
 		{"for Pacemaker", "echo no licence; exit 3", OCF, "\nocf-exit-reason:" + failed + ": no licence"},
 	} {
 		env := platformtest.NewEnv(t)
