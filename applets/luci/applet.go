@@ -42,6 +42,7 @@ const help = `Usage:
 luci [options]
 luci [options] --set-password USER [--admin]
 luci [options] --unlock USER
+luci [options] --grant|--revoke USER|group:NAME|oidc-group:NAME PERMISSION ...
 luci [options] --add-cluster [NODE=]HOST[:PORT] ...
 luci [--state DIR] --backup FILE | --restore FILE
 
@@ -53,6 +54,17 @@ luci [--state DIR] --backup FILE | --restore FILE
   --unlock USER        print a link for a new browser while strangers guess the password
   --set-password USER  add a user, or change the password; asks for it
   --admin              with --set-password: make the user an administrator
+  --grant WHO          give permissions: admin, a role, or CLUSTER.PERMISSION
+  --revoke WHO         take permissions away
+  --setup-pam          let PAM check system accounts, also those of LDAP and SSSD
+  --oidc-issuer URL    offer a login with this provider of OpenID Connect
+  --oidc-client-id ID  luci's name at the provider
+  --oidc-secret-file FILE  the file with luci's secret at the provider
+  --oidc-redirect-url URL  https://HOST[:PORT]/login/oidc/callback
+  --oidc-ca FILE       trust only these authorities for the provider
+  --oidc-scopes LIST   ask for these scopes beside openid (profile)
+  --oidc-name-claim NAME    the claim with a user's name (preferred_username)
+  --oidc-groups-claim NAME  the claim with a user's groups (groups)
   --add-cluster        add the cluster of these nodes; asks for ricci's password
   --fingerprint [NODE=]SHA256  with --add-cluster: accept only these certificates
   --backup FILE        write all that luci keeps to this file; - is standard output
@@ -68,7 +80,7 @@ type options map[string]string
 func (o options) has(name string) bool { _, ok := o[name]; return ok }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	settings, words, err := argv.Parse(append(cmdline.Options("hV"), []argv.Option{
+	settings, words, err := argv.Parse(append(append(cmdline.Options("hV"), loginOptions...), []argv.Option{
 		{Name: "listen", Arity: argv.Required}, {Name: "state", Arity: argv.Required}, {Name: "idle", Arity: argv.Required},
 		riccihost.FingerprintOption,
 		{Name: "trusted-proxy", Arity: argv.Required}, {Name: "unlock", Arity: argv.Required},
@@ -96,8 +108,15 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		err = errors.New("--fingerprint goes with --add-cluster")
 	case o.has("add-cluster") && (len(words) == 0 || o.has("set-password")):
 		err = errors.New("--add-cluster needs the nodes of the cluster, and no other command")
+	case o.has("grant") || o.has("revoke"):
+		err = errors.New("--grant and --revoke need permissions, and no other command")
+		if len(words) > 0 && o.has("grant") != o.has("revoke") && !o.has("set-password") && !o.has("add-cluster") {
+			err = work(ctx, env, o, words)
+		}
 	case !o.has("add-cluster") && len(words) > 0:
 		err = fmt.Errorf("unexpected argument %q; see luci --help", words[0])
+	case o.has("setup-pam"):
+		err = setupPAM(ctx, env)
 	case o.has("check-password"):
 		err = answerPasswordCheck(ctx, env)
 	default:
@@ -134,7 +153,13 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 	env.Log = env.Log.With(platform.AppletKey, "luci")
 	server := luci.New(luci.Options{Env: env, Dir: dir, Certificate: &identity, Proxies: proxies,
 		Dial: new(net.Dialer).DialContext, Idle: idle, SystemPassword: system{env}.password})
+	server.SystemAccount = system{env}.account
+	if server.OIDC, err = o.provider(env); err != nil {
+		return err
+	}
 	switch {
+	case o.has("grant") || o.has("revoke"):
+		return server.Grant(o["grant"]+o["revoke"], words, o.has("grant"))
 	case o.has("set-password"):
 		password, err := new(riccihost.Questions).Ask(ctx, env, "New password of "+o["set-password"])
 		if err != nil {

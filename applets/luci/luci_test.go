@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/luci"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -41,9 +42,9 @@ func TestPassword(t *testing.T) {
 	env := withPAM(t)
 	env.Env.FS = host.NewFS(platformtest.ShortDir(t))
 	s := system{env.Env}
-	right, err := s.ask(question{"ann", "right"})
-	if right || !strings.Contains(fmt.Sprint(err), "start haobox-luci-password.socket") {
-		t.Errorf("without the socket: %t, %v", right, err)
+	a, err := s.ask(question{aboutPassword, "ann", "right"})
+	if a.Open || !strings.Contains(fmt.Sprint(err), "start haobox-luci-password.socket") {
+		t.Errorf("without the socket: %v, %v", a, err)
 	}
 	if err := env.FS.MkdirAll("/run", 0o755); err != nil {
 		t.Fatal(err)
@@ -62,7 +63,7 @@ func TestPassword(t *testing.T) {
 		}
 	}()
 	longest := "right" + strings.Repeat("<", maxPassword-len("right"))
-	for q, want := range map[question]string{
+	for pair, want := range map[[2]string]string{
 		{"ann", "right"}:                     "true",
 		{"ann", longest}:                     "true",
 		{"ann", "wrong"}:                     "false",
@@ -75,9 +76,10 @@ func TestPassword(t *testing.T) {
 		{"slow", "right"}:                    "false, unknown",
 		{"broken", "right"}:                  "false, unknown",
 	} {
+		q, open := question{aboutPassword, pair[0], pair[1]}, func(a luci.Account, err error) (bool, error) { return a.Open, err }
 		for way, try := range map[string]func() (bool, error){
-			"on the socket": func() (bool, error) { return s.ask(q) },
-			"as root":       func() (bool, error) { return s.check(t.Context(), q) },
+			"on the socket": func() (bool, error) { return open(s.ask(q)) },
+			"as root":       func() (bool, error) { return open(s.check(t.Context(), q)) },
 			"as this user":  func() (bool, error) { return s.password(t.Context(), q.User, q.Password) },
 		} {
 			right, err := try()

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/luci"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -25,62 +26,91 @@ const (
 	maxQuestion = 8 << 10
 )
 
-// question is sent on passwordSocket as JSON. The answer is true or false.
-type question struct{ User, Password string }
+// question is sent on passwordSocket as JSON. The answer is a luci.Account. About a password it has only Open.
+type question struct{ About, User, Password string }
 
-// system checks the passwords of system accounts.
+// What a question is about.
+const (
+	aboutPassword = "password"
+	aboutAccount  = "account"
+	aboutRules    = "account and rules"
+)
+
+// system knows the system's accounts.
 type system struct{ env platform.Env }
 
 func (s system) password(ctx context.Context, user, password string) (bool, error) {
-	q := question{user, password}
+	a, err := s.answer(ctx, question{aboutPassword, user, password})
+	return a.Open, err
+}
+
+func (s system) account(ctx context.Context, user string, rules bool) (luci.Account, error) {
+	if rules {
+		return s.answer(ctx, question{About: aboutRules, User: user})
+	}
+	return s.answer(ctx, question{About: aboutAccount, User: user})
+}
+
+func (s system) answer(ctx context.Context, q question) (luci.Account, error) {
 	if os.Geteuid() == 0 {
 		return s.check(ctx, q)
 	}
 	return s.ask(q)
 }
 
-// ask has the process behind passwordSocket check a password.
-func (s system) ask(q question) (right bool, err error) {
+// ask has the process behind passwordSocket answer a question.
+func (s system) ask(q question) (a luci.Account, err error) {
 	if !q.valid() {
-		return false, nil
+		return a, nil
 	}
 	conn, err := net.DialTimeout("unix", s.env.FS.Path(passwordSocket), passwordLimit)
 	if err != nil {
-		return false, fmt.Errorf("%w; start haobox-luci-password.socket, or use luci --set-password", err)
+		return a, fmt.Errorf("%w; start haobox-luci-password.socket, or use luci --set-password", err)
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(s.env.Clock.Now().Add(passwordLimit))
 	if err = json.NewEncoder(conn).Encode(q); err == nil {
-		err = json.NewDecoder(conn).Decode(&right)
+		err = json.NewDecoder(conn).Decode(&a)
 	}
 	if err != nil {
-		return false, fmt.Errorf("ask haobox-luci-password@.service: %w; see its log", err)
+		return luci.Account{}, fmt.Errorf("ask haobox-luci-password@.service: %w; see its log", err)
 	}
-	return right, nil
+	return a, nil
 }
 
 func (q question) valid() bool {
-	return q.User != "" && q.Password != "" && len(q.Password) <= maxPassword && !strings.ContainsRune(q.User+q.Password, 0)
+	return q.User != "" && q.User[0] != '-' && (q.Password != "") == (q.About == aboutPassword) &&
+		len(q.Password) <= maxPassword && !strings.ContainsRune(q.User+q.Password, 0)
 }
 
-// check asks PAM's helper whether the password is right and the account has not expired.
-func (s system) check(ctx context.Context, q question) (bool, error) {
-	const helper = "unix_chkpwd"
-	if !q.valid() {
-		return false, nil
+// check answers a question. It needs root.
+func (s system) check(ctx context.Context, q question) (a luci.Account, err error) {
+	switch {
+	case !q.valid():
+	case q.About == aboutPassword:
+		a.Open, err = s.checkPassword(ctx, q.User, q.Password)
+	default:
+		return s.lookUp(ctx, q.User, q.About == aboutRules)
 	}
-	for _, mode := range []string{"nonull", "chkexpiry"} {
-		res, err := s.env.Runner.Run(ctx, platform.Cmd{Path: helper, Args: []string{helper, q.User, mode}, Stdin: strings.NewReader(q.Password + "\x00"), Limit: passwordLimit})
-		switch {
-		case err != nil:
-			return false, fmt.Errorf("run %s, which belongs to PAM: %w", helper, err)
-		case res.TimedOut:
-			return false, fmt.Errorf("%s did not answer within %v", helper, passwordLimit)
-		case !res.OK():
-			return false, nil
+	return a, err
+}
+
+// checkPassword reports whether the password is right and the account may log in. Where PAM has the service luci,
+// only that decides: /etc/shadow in its place would skip the site's rules.
+func (s system) checkPassword(ctx context.Context, user, password string) (right bool, err error) {
+	if !s.hasService(pamService) {
+		if right, err = s.chkpwd(ctx, user, "nonull", password); !right {
+			return false, err
 		}
+		return s.mayLogIn(ctx, user, true)
 	}
-	return true, nil
+	if right, err = s.pam(ctx, pamService, user, password); !right || !s.hasService(pamAccountService) {
+		return right, err
+	}
+	if right, err = s.mayLogIn(ctx, user, true); !right && err == nil { // The login would end at its first check.
+		err = fmt.Errorf("PAM lets %s use the service %s, but not %s; allow both", user, pamService, pamAccountService)
+	}
+	return right, err
 }
 
 // answerPasswordCheck is --check-password.
@@ -89,9 +119,9 @@ func answerPasswordCheck(ctx context.Context, env platform.Env) error {
 	if err := json.NewDecoder(io.LimitReader(env.Stdin, maxQuestion)).Decode(&q); err != nil {
 		return fmt.Errorf("read the question: %w", err)
 	}
-	right, err := system{env}.check(ctx, q)
+	a, err := system{env}.check(ctx, q)
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(env.Stdout).Encode(right)
+	return json.NewEncoder(env.Stdout).Encode(a)
 }

@@ -34,11 +34,10 @@ var people = []user{
 	{Name: "creator", Global: []permission{"create_cluster"}},
 	{Name: "importer", Global: []permission{"import_cluster"}},
 	{Name: "admin", Global: []permission{"managers"}},
-	{Name: "root"},
 }
 
 const (
-	admins    = "admin root"
+	admins    = "admin" // root cannot log in beside it
 	owners    = "owner " + admins
 	editors   = "config " + owners
 	viewers   = "view services nodes members remove viewer operator " + editors
@@ -56,6 +55,8 @@ const (
 var access = []struct{ request, who, form string }{
 	{"GET /login", everybody, ""},
 	{"GET /unlock?user=view&token=UNLOCK", everybody, ""},
+	{"GET /login/oidc", everybody, ""},
+	{"GET /login/oidc/callback", everybody, ""},
 	{"GET /", users, ""},
 	{"GET /cluster/", users, ""},
 	{"GET /events", users, ""},
@@ -66,6 +67,8 @@ var access = []struct{ request, who, form string }{
 	{"GET /import", "importer " + admins, ""},
 	{"GET /admin", admins, ""},
 	{"GET /admin/add", admins, ""},
+	{"GET /admin/add-group", admins, ""},
+	{"GET /admin/logins", admins, ""},
 	{"GET /admin/users/view", admins, ""},
 	{"GET /admin/audit", admins, ""},
 	{"GET /admin/audit.jsonl", admins, ""},
@@ -116,6 +119,8 @@ var access = []struct{ request, who, form string }{
 	{"POST /import", "importer " + admins, enrolForm},
 	{"POST /preferences", users, "theme=dark"},
 	{"POST /admin/add", admins, "name=new"},
+	{"POST /admin/add-group", admins, "name=new"},
+	{"POST /admin/logins/end?user=new", admins, "-"}, // see TestLogins_Page
 	{"POST /admin/users/new", admins, "role=owner"},
 	{"POST /admin/users/new/delete", admins, "confirmed=1"},
 	// TestWrongPasswords and TestLoginsEnd show what these two do.
@@ -190,8 +195,8 @@ func TestAccess(t *testing.T) {
 	}
 
 	// Everybody has the same change pending, like somebody who has lost a permission.
-	b := browsers[root].editWeb(restarts, "3").click("Submit", "Review and Apply")
-	pending := c.cluster("c").pending(root)
+	b := browsers["admin"].editWeb(restarts, "3").click("Submit", "Review and Apply")
+	pending := c.cluster("c").pending("admin")
 	check(t, c.cluster("c").store(func(r *record) {
 		for _, p := range people {
 			r.Pending[p.Name] = slices.Clone(pending)

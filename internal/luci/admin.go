@@ -12,27 +12,46 @@ import (
 )
 
 func adminTabs(current string) []button {
-	return tabs("/admin", current, []option{{"", "Users and Permissions"}, {"/audit", "Audit Log"}})
+	return tabs("/admin", current, []option{{"", "Users and Permissions"}, {"/logins", "Logins"}, {"/audit", "Audit Log"}})
 }
 
 func userURL(name string) string { return "/admin/users/" + url.PathEscape(name) }
 
 func (r *request) usersPage() error {
-	table := &card{Head: []string{"User", "Role", "Own Permissions For", "Password"}}
+	table := &card{Head: []string{"User or Group", "Role", "Own Permissions For", "Login"}}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(r.s.stored("users"), root)))) {
 		u, err := r.s.user(name)
-		role, password := cell{Text: capital(cmp.Or(u.Role, "none"))}, "Kept by luci"
+		role := cell{Text: capital(cmp.Or(u.Role, "none"))}
 		if err != nil {
 			role = cell{Level: bad, Text: "Damaged", Note: err.Error()}
 		} else if u.may(mayAdminister, "") {
 			role.Text = "Luci Administrator"
 		}
-		if u.Hash == nil {
-			password = "System account"
-		}
-		table.add(cell{Text: name, Href: userURL(name)}, role, cell{Text: list(slices.Sorted(maps.Keys(u.Clusters)))}, cell{Text: password})
+		table.add(cell{Text: name, Href: userURL(name)}, role, cell{Text: list(slices.Sorted(maps.Keys(u.Clusters)))}, r.s.wayIn(u))
 	}
-	return r.show(&page{Title: "Users and Permissions", Sub: adminTabs(""), Cards: []*card{table}, Buttons: []button{{Label: "Add a User", Style: "primary", Href: "/admin/add"}}})
+	return r.show(&page{Title: "Users and Permissions", Sub: adminTabs(""), Cards: []*card{table},
+		Buttons: []button{{Label: "Add a User", Style: "primary", Href: "/admin/add"}, {Label: "Add a Group", Href: "/admin/add-group"}}})
+}
+
+// wayIn says how a user logs in.
+func (s *Server) wayIn(u *user) cell {
+	kind, _, _ := strings.Cut(u.Name, ":")
+	way := cell{Text: bySystem}
+	switch {
+	case u.Locked:
+		return cell{Level: bad, Text: "Locked"}
+	case u.Name == root && s.hasAdministrator():
+		return cell{Text: "None", Note: "luci has another administrator."}
+	case isGroup(u.Name):
+		way.Text = labelOf(groupKinds, kind+":")
+	case u.Subject != "":
+		way = cell{Text: byOIDC, Note: u.Subject}
+	case u.Hash != nil:
+		way.Text = byLuci
+	case u.Member:
+		way.Note = "Came in through a group"
+	}
+	return way
 }
 
 // takePassword sets the password if one was typed.
@@ -50,6 +69,9 @@ func (r *request) addUserPage() error {
 		name := s.get("name").Value
 		if _, err := r.s.user(name); err == nil {
 			return "", fmt.Errorf("the user %s already exists", name)
+		}
+		if !takesPassword(name) {
+			return "", errors.New("this name is kept for a group, or for a user of OpenID Connect; choose another one")
 		}
 		r.did = "Add user " + name
 		if err := r.record(); err != nil {
@@ -77,9 +99,7 @@ func (r *request) grant(s *section, has []permission) []permission {
 			has = r.grantServices(f, has)
 			continue
 		}
-		if has = slices.DeleteFunc(has, func(p permission) bool { return p == permission(f.Attr) }); f.on() {
-			has = append(has, permission(f.Attr))
-		}
+		has = with(has, permission(f.Attr), f.on())
 		r.did += fmt.Sprintf("; %s=%t", f.Name, f.on())
 	}
 	return has
@@ -95,8 +115,17 @@ func (r *request) userPage() error {
 	account := &section{Title: "Account", Fields: []field{{Name: "role", Label: "Role for All Clusters", Options: roles, Value: u.Role},
 		{Name: "password", Label: "New Password", Kind: secret, Help: "luci keeps it, and no longer asks the system. This ends the user's logins."}}}
 	p := &page{Title: "User " + u.Name, Sub: adminTabs(""), Form: &form{Sections: []*section{global, account}, Button: "Submit", Back: "/admin"}}
-	if u.Name == root || u.Name == r.user.Name { // nobody locks themselves out
-		global.Fields[0].Value, global.Fields[0].Fixed = "1", true
+	if !takesPassword(u.Name) {
+		account.Fields = account.Fields[:1]
+	}
+	if isGroup(u.Name) {
+		p.Title = "Members of " + u.Name
+	} else if u.Name != root && u.Name != r.user.Name {
+		account.Fields = append(account.Fields, field{Name: "locked", Label: "Locked", Kind: checkbox, Value: tick(u.Locked),
+			Help: "The user is logged out and cannot log in, also not through a group."})
+	}
+	if u.Name == root || r.user.administersBy(u.Name) { // nobody locks themselves out
+		global.Fields[0].Value, global.Fields[0].Fixed = tick(u.may(mayAdminister, "")), true
 	} else {
 		p.Buttons = []button{{Label: "Delete", Style: "danger", Post: userURL(u.Name) + "/delete"}}
 	}
@@ -110,7 +139,15 @@ func (r *request) userPage() error {
 	}
 	return r.serveForm(p, func() (string, error) {
 		r.did = fmt.Sprintf("Change user %s; role=%s; new password: %t", u.Name, account.get("role").Value, account.get("password").on())
+		lock := account.get("locked")
+		if lock.changed() {
+			r.did += fmt.Sprintf("; locked=%t", lock.on())
+			defer r.s.openLogins() // It ends those of a locked user, so they do not come back with an unlock.
+		}
 		return "/admin", r.s.updateUser(u.Name, false, func(u *user) error {
+			if lock.changed() {
+				u.Locked = lock.on()
+			}
 			if u.Global = r.grant(global, u.Global); account.get("role").changed() {
 				u.Role = account.get("role").Value
 			}
@@ -126,11 +163,16 @@ func (r *request) userPage() error {
 
 func (r *request) deleteUser() error {
 	name := r.PathValue("name")
-	if name == root || name == r.user.Name {
-		return errors.New("you cannot delete root or yourself")
+	if name == root || r.user.administersBy(name) {
+		return errors.New("you cannot delete root, yourself, or a group that makes you an administrator")
+	}
+	title, intro := "Delete user "+name+"?", "The user is logged out and loses all pending changes. A system account stays. "+
+		"A member of a group with permissions can log in again; lock the user to prevent that."
+	if isGroup(name) {
+		title, intro = "Delete "+name+"?", "Its members lose its permissions at once."
 	}
 	if !r.confirmed("") {
-		return r.confirm(&page{Title: "Delete user " + name + "?", Form: &form{Intro: "The user is logged out and loses all pending changes. A system account stays.", Button: "Delete", Back: "/admin"}}, "")
+		return r.confirm(&page{Title: title, Form: &form{Intro: intro, Button: "Delete", Back: "/admin"}}, "")
 	}
 	r.did = "Delete user " + name
 	if err := r.record(); err != nil {

@@ -107,6 +107,8 @@ type clock struct {
 	ahead atomic.Int64
 	// pauses counts the waits after a wrong password.
 	pauses atomic.Int64
+	// rechecks ends a wait between two checks of the logins. Nothing else does.
+	rechecks chan struct{}
 }
 
 func (c *clock) Now() time.Time { return c.began.Add(time.Duration(c.ahead.Load())) }
@@ -114,6 +116,13 @@ func (c *clock) Sleep(ctx context.Context, d time.Duration) error {
 	if d == wrongPause {
 		c.pauses.Add(1)
 		return nil
+	}
+	if d == recheckInterval {
+		select {
+		case <-c.rechecks:
+		case <-ctx.Done():
+		}
+		return ctx.Err()
 	}
 	return c.SystemClock.Sleep(ctx, d/10)
 }
@@ -125,14 +134,17 @@ type console struct {
 	clock *clock
 	url   string
 	stop  func()
+	// accounts are those of the system.
+	accounts accounts
 }
 
 func newConsole(t *testing.T) *console {
 	t.Parallel()
 	env, c := platformtest.NewEnv(t), &console{t: t, clock: &clock{began: time.Now().Add(time.Hour)}}
-	env.Env.Clock = c.clock
+	env.Env.Clock, c.clock.rechecks = c.clock, make(chan struct{})
 	c.start(Options{Dial: new(net.Dialer).DialContext, Env: env.Env, Dir: "/", Idle: DefaultIdle, Certificate: &newTLS().Certificates[0],
-		SystemPassword: func(_ context.Context, _, password string) (bool, error) { return password == userPassword, nil }})
+		SystemPassword: func(_ context.Context, _, password string) (bool, error) { return password == userPassword, nil },
+		SystemAccount:  c.accounts.get})
 	t.Cleanup(func() {
 		c.stop()
 		if text, _ := env.FS.ReadFile(c.auditFile()); strings.Contains(string(text)+env.Log.String(), hush) {

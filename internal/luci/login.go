@@ -1,6 +1,7 @@
 package luci
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -22,17 +23,20 @@ const (
 	wrongPause = time.Second
 )
 
-// login is a browser that has shown a password. Server.mu guards used and notices.
+// login is a browser that has shown who it is. Server.mu guards used, doubted and notices.
 type login struct {
+	*origin
+	// id names the login on the page Logins. It opens nothing.
+	id, from    string
 	user, salt  string
 	began, used time.Time
+	// doubted is since when luci gets no answer about the account.
+	doubted time.Time
 	// notices wait for the next page.
 	notices []notice
 }
 
-func (s *Server) expired(l *login) bool {
-	return s.now().Sub(l.used) > s.Idle || s.now().Sub(l.began) > loginLimit
-}
+func (s *Server) expired(l *login) bool { return s.now().After(s.end(l)) }
 
 // loginKey is a hash, so the time that a lookup takes says nothing about cookies.
 func (r *request) loginKey() (key [sha256.Size]byte) {
@@ -59,8 +63,8 @@ func (r *request) identify() bool {
 	if !valid {
 		return false
 	}
-	u, err := r.s.user(l.user)
-	if err != nil || u.Salt != l.salt {
+	u := r.s.owner(l)
+	if u == nil {
 		return false
 	}
 	r.user, r.login = u, l
@@ -73,7 +77,7 @@ func (r *request) setCookie(value string, maxAge int) {
 
 func (r *request) beginLogin(u *user) {
 	token, now := rand.Text(), r.s.now()
-	r.user, r.login = u, &login{user: u.Name, salt: u.Salt, began: now, used: now}
+	r.user, r.login = u, &login{origin: u.origin, id: rand.Text(), from: r.RemoteAddr, user: u.Name, salt: u.Salt, began: now, used: now}
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
 	delete(r.s.logins, r.loginKey())
@@ -104,14 +108,7 @@ func (r *request) checkPassword(name, password string) (*user, error) {
 	if err != nil {
 		return nil, err
 	}
-	u, err := r.s.user(name)
-	var right bool
-	var broken error
-	if err == nil && u.Hash == nil {
-		right, broken = r.s.SystemPassword(r.Context(), name, password)
-	} else {
-		right = u.hasPassword(password) && err == nil
-	}
+	u, right, broken := r.s.verify(r.Context(), name, password)
 	done()
 	if broken != nil {
 		r.s.warn("check the system password of "+name, broken)
@@ -126,7 +123,7 @@ func (r *request) checkPassword(name, password string) (*user, error) {
 }
 
 // loginView is the login page. Resume is a sealed form that was sent too late.
-type loginView struct{ Name, Next, Resume, Error string }
+type loginView struct{ Name, Next, Resume, Error, OIDC string }
 
 // askLogin answers a request without a valid login. A form travels with the login
 // page, so nothing typed is lost.
@@ -138,7 +135,7 @@ func (r *request) askLogin() error {
 		return nil
 	case r.posted():
 		r.status = http.StatusUnauthorized
-		return r.showLogin(loginView{Next: next, Resume: r.s.seal("form "+next, r.PostForm.Encode())})
+		return r.showLogin(loginView{Next: next, Resume: cmp.Or(r.PostForm.Get("resume"), r.s.seal("form "+next, r.PostForm.Encode()))})
 	case next == "/":
 		return r.redirect("/login")
 	}
@@ -146,6 +143,12 @@ func (r *request) askLogin() error {
 }
 
 func (r *request) showLogin(v loginView) error {
+	if v.OIDC = r.s.oidcLink(v.Next); v.Resume != "" {
+		v.OIDC = r.s.oidcLink("") // in another tab
+	}
+	if v.Name == root && r.s.hasAdministrator() {
+		v.Error = sentence(errRoot)
+	}
 	return r.show(&page{Title: "Login", template: "login", Data: v})
 }
 

@@ -99,7 +99,7 @@ func TestLogin_DamagedUsers(t *testing.T) {
 		u := must(c.user(name))
 		u.Hash = hashPassword(userPassword, u.Salt)
 		check(t, c.save("users", name, map[string]any{"salt": u.Salt, "scrypt": u.Hash, "role": 7}))
-		b.open("/").sees("Username").login(name, userPassword).sees("Wrong user name")
+		b.open("/").sees("Username").login(name, userPassword).isOut()
 		if c.SetPassword(name, userPassword, false) == nil {
 			t.Errorf("the damaged file of %s was replaced", name)
 		}

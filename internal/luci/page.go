@@ -296,7 +296,7 @@ func (r *request) found(p *page, all []*xmldoc.Element) (out []*xmldoc.Element) 
 func sentence(err error) string {
 	text := strings.TrimSuffix(clusterconf.WithoutPasswords(err.Error()), ".") + "."
 	word, _, _ := strings.Cut(text, " ")
-	if word == "luci" || word == "ricci" || strings.Trim(word, "abcdefghijklmnopqrstuvwxyz") != "" {
+	if word == "luci" || word == "ricci" || word == root || strings.Trim(word, "abcdefghijklmnopqrstuvwxyz") != "" {
 		return text
 	}
 	return capital(text)

@@ -7,6 +7,7 @@
 //	login.go user.go admin.go  who may do what
 //	audit.go auditfile.go      who did what
 //	gate.go browsers.go        limits for strangers, and reverse proxies
+//	account.go group.go oidc.go  who a user is, and for how long
 //	cluster.go task.go         what luci knows of a cluster, and what it waits for
 //	enroll.go                  the only way for a node to become known
 //	form.go change.go apply.go from a form to ccs commands to a new cluster.conf
@@ -51,6 +52,11 @@ type Options struct {
 	// SystemPassword checks the password of a system account. An error means that it
 	// could not find out.
 	SystemPassword func(ctx context.Context, user, password string) (bool, error)
+	// SystemAccount describes a system account. With rules it also asks whether the account may log in now.
+	// That can reset PAM's count of wrong passwords, so it is never done for a stranger.
+	SystemAccount func(ctx context.Context, user string, rules bool) (Account, error)
+	// OIDC is nil without a provider of OpenID Connect.
+	OIDC *OIDC
 }
 
 // Server is the console. It is safe for concurrent use.
@@ -59,6 +65,7 @@ type Server struct {
 	templates *template.Template
 	cipher    cipher.AEAD
 	hashing   slots
+	relying   relyingParty
 	// changes fires when any cluster changes.
 	changes signal
 	// workers are the goroutines of all clusters.
@@ -110,6 +117,7 @@ func New(o Options) *Server {
 	key := sha256.Sum256([]byte(rand.Text()))
 	s := &Server{
 		Options: o, hashing: make(slots, strangersHashing), hashingKnown: make(slots, knownHashing), auditLog: newAuditLog(),
+		relying:   relyingParty{exchanges: make(slots, maxExchanges), spent: map[string]time.Time{}},
 		cipher:    must(cipher.NewGCMWithRandomNonce(must(aes.NewCipher(key[:])))),
 		templates: must(template.ParseFS(embedded, "templates/*.html")),
 		clusters:  map[string]*cluster{}, logins: map[[sha256.Size]byte]*login{},
@@ -129,6 +137,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, config *tls.Config) 
 	defer stop()
 	s.life = ctx
 	s.scan()
+	s.workers.Go(func() { s.watchLogins(ctx) })
 	s.workers.Go(func() {
 		for s.Env.Clock.Sleep(ctx, scanInterval) == nil {
 			s.scan()
@@ -162,6 +171,8 @@ func routes() []route {
 	return []route{
 		{"/login", public, (*request).loginPage},
 		{"GET /unlock", public, (*request).unlockPage},
+		{"GET " + oidcPath, public, (*request).beginOIDC},
+		{"GET " + CallbackPath, public, (*request).finishOIDC},
 		{"POST /logout", public, (*request).logout},
 		{"/", loggedIn, func(*request) error { return errNotFound }},
 		{"GET /{$}", loggedIn, (*request).homePage},
@@ -173,6 +184,9 @@ func routes() []route {
 		{"/import", mayImport, (*request).importPage},
 		{"GET /admin", mayAdminister, (*request).usersPage},
 		{"/admin/add", mayAdminister, (*request).addUserPage},
+		{"/admin/add-group", mayAdminister, (*request).addGroupPage},
+		{"GET /admin/logins", mayAdminister, (*request).loginsPage},
+		{"POST /admin/logins/end", mayAdminister, (*request).endLoginsAction},
 		{"/admin/users/{name}", mayAdminister, (*request).userPage},
 		{"POST /admin/users/{name}/delete", mayAdminister, (*request).deleteUser},
 		{"GET /admin/audit", mayAdminister, (*request).auditPage},

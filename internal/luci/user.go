@@ -68,7 +68,7 @@ func rolePermissions(role string) []permission {
 	return nil
 }
 
-// root is always an administrator, and needs no file.
+// root is an administrator that needs no file. It can log in until there is another one.
 const root = "root"
 
 // user is a file in the folder users. It is read for each request, so changes count at
@@ -84,9 +84,22 @@ type user struct {
 	Clusters map[string][]permission `json:"clusters,omitempty"`
 	Expert   bool                    `json:"expert,omitempty"`
 	Theme    string                  `json:"theme,omitempty"`
+	// A Locked user cannot log in.
+	Locked bool `json:"locked,omitempty"`
+	// A Member was not added by an administrator, but has logged in through a group. It needs a permission to log in.
+	Member bool `json:"member,omitempty"`
+	// Subject is the issuer and the subject of OpenID Connect, with a space between them.
+	Subject string `json:"subject,omitempty"`
+
+	// origin and groups belong to one login. admit sets them.
+	origin *origin
+	groups []*user
 }
 
 func (u *user) may(p permission, cluster string) bool {
+	if slices.ContainsFunc(u.groups, func(g *user) bool { return g.may(p, cluster) }) {
+		return true
+	}
 	if p == loggedIn || u.Name == root || slices.Contains(u.Global, mayAdminister) || slices.Contains(u.Global, p) {
 		return true
 	}
@@ -104,10 +117,13 @@ func hashPassword(password, salt string) []byte {
 }
 
 func (u *user) setPassword(password string) error {
+	if !takesPassword(u.Name) {
+		return fmt.Errorf("%s cannot have a password: it names a group, or a user of OpenID Connect", u.Name)
+	}
 	if len([]rune(password)) < minPassword {
 		return fmt.Errorf("the password is too short: use at least %d characters", minPassword)
 	}
-	u.Salt = rand.Text()
+	u.Salt, u.Member = rand.Text(), false
 	u.Hash = hashPassword(password, u.Salt)
 	return nil
 }
@@ -138,7 +154,7 @@ func (s *Server) user(name string) (*user, error) {
 
 // updateUser changes a user. With create, the user need not exist yet.
 func (s *Server) updateUser(name string, create bool, change func(*user) error) error {
-	if err := checkName("user", name); err != nil {
+	if err := checkEntry(name); err != nil {
 		return err
 	}
 	s.usersMu.Lock()
@@ -157,11 +173,14 @@ func (s *Server) updateUser(name string, create bool, change func(*user) error) 
 }
 
 // SetPassword gives a user a password that luci keeps, and adds the user if needed.
-// With admin the user becomes an administrator; without, the permissions stay.
+// With admin the user becomes an administrator and is unlocked; without, the permissions stay.
 func (s *Server) SetPassword(name, password string, admin bool) error {
 	change := func(u *user) error {
-		if admin && !u.may(mayAdminister, "") {
-			u.Global = append(u.Global, mayAdminister)
+		if name == root && s.hasAdministrator() {
+			return errRoot
+		}
+		if admin {
+			u.Global, u.Locked = with(u.Global, mayAdminister, true), false
 		}
 		return u.setPassword(password)
 	}

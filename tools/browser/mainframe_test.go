@@ -18,7 +18,7 @@ func TestMainframe(t *testing.T) {
 	u.fill("User to Add", "clusteradm")
 	u.click("Submit")
 	u.tick("Luci Administrator")
-	u.click("Submit", "Logout")
+	u.click("Submit") // This ends root's login.
 
 	u.logIn("clusteradm", "ADMINPW")
 	u.click("Manage Clusters", "Add")

@@ -1,0 +1,97 @@
+//go:build linux
+
+package luci
+
+import (
+	"context"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+// TestAccount tells an account that is gone from one about which nothing can be found out.
+func TestAccount(t *testing.T) {
+	t.Parallel()
+	env := withPAM(t)
+	env.Runner.Programs["id"] = platformtest.Program{Stdout: "web\x00domain admins\x00web\x00"}
+	env.Runner.Programs["getent"] = platformtest.Program{Do: func(_ context.Context, cmd platform.Cmd) (res platform.Result, err error) {
+		switch user := cmd.Args[2]; {
+		case user == "gone":
+			res.ExitCode = notFound
+		case user == "odd":
+			res.ExitCode = 1
+		case user == "killed":
+			res = platform.Result{ExitCode: -1, Signal: 9}
+		case user == "empty" && cmd.Args[1] == "shadow":
+			_, err = io.WriteString(cmd.Stdout, "empty::1:\n")
+		default:
+			_, err = io.WriteString(cmd.Stdout, strings.ToLower(user)+":x:1:\n")
+		}
+		return res, err
+	}}
+	for user, want := range map[string]string{
+		"ann": "true [domain admins web] known", "ANN": "false [] known", "gone": "false [] known", "empty": "false [] known",
+		"expired": "false [] known", "-s": "false [] known",
+		"odd": "false [] unknown", "killed": "false [] unknown", "slow": "false [] unknown",
+	} {
+		a, err := system{env.Env}.check(t.Context(), question{About: aboutRules, User: user})
+		if got := fmt.Sprint(a.Open, a.Groups, map[bool]string{true: " known", false: " unknown"}[err == nil]); got != want {
+			t.Errorf("%s: got %s (%v), want %s", user, got, err, want)
+		}
+	}
+}
+
+// TestSetupPAM also shows that /etc/shadow does not decide in PAM's place.
+func TestSetupPAM(t *testing.T) {
+	t.Parallel()
+	env := withPAM(t)
+	if err := env.FS.MkdirAll(pamDir+"password-auth", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := setupPAM(t.Context(), env.Env); !strings.Contains(fmt.Sprint(err), "install saslauthd") {
+		t.Errorf("without saslauthd: %v", err)
+	}
+	env.Runner.Programs["saslauthd"] = platformtest.Program{}
+	for range 2 {
+		if err := setupPAM(t.Context(), env.Env); err != nil {
+			t.Fatal(err)
+		}
+	}
+	text, _ := env.FS.ReadFile(pamDir + pamService)
+	if strings.Count(string(text), "password-auth") != 2 || strings.Count(env.Stdout.String(), "Kept") != 2 {
+		t.Errorf("it has said %q, and written:\n%s", env.Stdout, text)
+	}
+	if right, err := (system{env.Env}).checkPassword(t.Context(), "ann", "right"); right || err == nil {
+		t.Errorf("with a saslauthd that ends at once: %t, %v", right, err)
+	}
+}
+
+func TestProvider_Options(t *testing.T) {
+	t.Parallel()
+	env, server := platformtest.NewEnv(t), httptest.NewTLSServer(http.NotFoundHandler())
+	defer server.Close()
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	for name, text := range map[string][]byte{"/ca": ca, "/secret": []byte("hush\n")} {
+		if err := env.FS.WriteFile(name, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p, err := options{"oidc-issuer": server.URL, "oidc-client-id": "luci", "oidc-redirect-url": "https://luci.example/login/oidc/callback",
+		"oidc-ca": "/ca", "oidc-secret-file": "/secret", "oidc-scopes": "openid,groups offline_access"}.provider(env.Env)
+	if err != nil || p.Secret != "hush" || !slices.Equal(p.Scopes, []string{"groups", "offline_access"}) {
+		t.Fatalf("got %+v, %v", p, err)
+	}
+	res, err := (&http.Client{Transport: p.Transport}).Get(server.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	res.Body.Close()
+}

@@ -1,0 +1,82 @@
+//go:build linux
+
+package luci
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/argv"
+	"github.com/haobox/haobox/internal/luci"
+	"github.com/haobox/haobox/platform"
+)
+
+// loginOptions are the options about who may log in.
+var loginOptions = []argv.Option{
+	{Name: "setup-pam"}, {Name: "grant", Arity: argv.Required}, {Name: "revoke", Arity: argv.Required},
+	{Name: "oidc-issuer", Arity: argv.Required}, {Name: "oidc-client-id", Arity: argv.Required},
+	{Name: "oidc-secret-file", Arity: argv.Required}, {Name: "oidc-ca", Arity: argv.Required},
+	{Name: "oidc-redirect-url", Arity: argv.Required}, {Name: "oidc-scopes", Arity: argv.Required},
+	{Name: "oidc-name-claim", Arity: argv.Required}, {Name: "oidc-groups-claim", Arity: argv.Required},
+}
+
+// provider reads the options of OpenID Connect. It returns nil if there are none, and does not contact the provider.
+func (o options) provider(env platform.Env) (*luci.OIDC, error) {
+	if !slices.ContainsFunc(loginOptions, func(x argv.Option) bool { return strings.HasPrefix(x.Name, "oidc-") && o.has(x.Name) }) {
+		return nil, nil
+	}
+	if o["oidc-issuer"] == "" || o["oidc-client-id"] == "" || o["oidc-redirect-url"] == "" {
+		return nil, errors.New("OpenID Connect needs --oidc-issuer, --oidc-client-id and --oidc-redirect-url")
+	}
+	if u, err := url.Parse(o["oidc-issuer"]); err != nil || u.Scheme != "https" || u.Host == "" {
+		return nil, fmt.Errorf("--oidc-issuer is %q; give the provider's URL, with https://", o["oidc-issuer"])
+	}
+	back := o["oidc-redirect-url"]
+	if u, err := url.Parse(back); err != nil || u.Host == "" || back != "https://"+u.Host+luci.CallbackPath {
+		return nil, fmt.Errorf("--oidc-redirect-url is %q; give https://HOST[:PORT]%s, as browsers reach luci", back, luci.CallbackPath)
+	}
+	secret, err := o.file(env, "oidc-secret-file")
+	if err != nil {
+		return nil, err
+	}
+	authorities, err := o.file(env, "oidc-ca")
+	if err != nil {
+		return nil, err
+	}
+	way := http.DefaultTransport.(*http.Transport).Clone()
+	if o.has("oidc-ca") {
+		way.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		if !way.TLSClientConfig.RootCAs.AppendCertsFromPEM(authorities) {
+			return nil, fmt.Errorf("--oidc-ca: %s has no certificate in PEM format", o["oidc-ca"])
+		}
+	}
+	scopes := strings.Fields(strings.ReplaceAll(cmp.Or(o["oidc-scopes"], "profile"), ",", " "))
+	return &luci.OIDC{
+		Issuer: o["oidc-issuer"], ClientID: o["oidc-client-id"], Secret: strings.TrimSpace(string(secret)),
+		RedirectURL: back, Scopes: slices.DeleteFunc(scopes, func(s string) bool { return s == "openid" }), Transport: way,
+		NameClaim: cmp.Or(o["oidc-name-claim"], "preferred_username"), GroupsClaim: cmp.Or(o["oidc-groups-claim"], "groups"),
+	}, nil
+}
+
+// file reads the file that an option names, if the option is given.
+func (o options) file(env platform.Env, option string) (text []byte, err error) {
+	if !o.has(option) {
+		return nil, nil
+	}
+	name, err := filepath.Abs(o[option])
+	if err == nil {
+		text, err = env.FS.ReadFile(name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--%s: %w; the user luci must be able to read it", option, err)
+	}
+	return text, nil
+}

@@ -1,0 +1,118 @@
+//go:build linux
+
+package luci
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	pamDir = "/etc/pam.d/"
+	// pamService checks a password and the account, as in the original.
+	pamService = "luci"
+	// pamAccountService checks only the account, with the rules of pamService.
+	pamAccountService = "luci-account"
+	// maxSASLField is the longest name or password that saslauthd reads, in bytes.
+	maxSASLField = 256
+	// saslPoll is the time between two looks for saslauthd's socket.
+	saslPoll = 5 * time.Millisecond
+)
+
+// hasService reports whether PAM has a service. One that cannot be looked at may be there.
+func (s system) hasService(name string) bool {
+	_, err := s.env.FS.Lstat(pamDir + name)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// pam runs the stacks auth and account of a service. A static program cannot load PAM's modules,
+// so it starts a saslauthd of its own, in a folder that only root can enter.
+func (s system) pam(ctx context.Context, service, user, password string) (bool, error) {
+	if len(user) > maxSASLField || len(password) > maxSASLField {
+		return false, nil
+	}
+	dir, err := os.MkdirTemp("", "luci")
+	if err != nil {
+		return false, fmt.Errorf("make a folder for saslauthd: %w", err)
+	}
+	defer os.RemoveAll(dir)
+	ctx, stop := context.WithTimeout(ctx, passwordLimit)
+	defer stop()
+	// With -d it stays in the foreground.
+	p, err := s.env.Runner.Start(ctx, platform.Cmd{Path: "saslauthd", Args: []string{"saslauthd", "-a", "pam", "-m", dir, "-n", "1", "-d"}})
+	if err != nil {
+		return false, fmt.Errorf("%w; %s", err, installSASL)
+	}
+	ended := make(chan struct{})
+	go func() { _, _ = p.Wait(); stop(); close(ended) }()
+	defer func() { stop(); <-ended }()
+	conn, err := net.Dial("unix", dir+"/mux")
+	for ; err != nil; conn, err = net.Dial("unix", dir+"/mux") {
+		if s.env.Clock.Sleep(ctx, saslPoll) != nil {
+			return false, fmt.Errorf("saslauthd has ended, or did not start within %v; see its log", passwordLimit)
+		}
+	}
+	defer conn.Close()
+	context.AfterFunc(ctx, func() { conn.Close() })
+	right, err := askSASL(conn, user, password, service, "")
+	if err != nil {
+		return false, fmt.Errorf("saslauthd has ended, or PAM did not answer within %v: %w", passwordLimit, err)
+	}
+	return right, nil
+}
+
+const installSASL = "install saslauthd: the package is cyrus-sasl on RHEL, cyrus-sasl-saslauthd on SLES, sasl2-bin on Debian"
+
+// askSASL sends name, password, service and realm. Each text, also the answer, has its length in two bytes before it.
+func askSASL(conn io.ReadWriter, fields ...string) (bool, error) {
+	var request []byte
+	for _, f := range fields {
+		request = append(binary.BigEndian.AppendUint16(request, uint16(len(f))), f...)
+	}
+	if _, err := conn.Write(request); err != nil {
+		return false, err
+	}
+	var answer [4]byte
+	_, err := io.ReadFull(conn, answer[:])
+	return err == nil && string(answer[2:]) == "OK", err
+}
+
+// setupPAM is --setup-pam. No package brings these files, because each distribution has other names for its common stacks.
+func setupPAM(ctx context.Context, env platform.Env) error {
+	s := system{env}
+	if _, err := env.Runner.Run(ctx, platform.Cmd{Path: "saslauthd", Args: []string{"saslauthd", "-v"}, Limit: passwordLimit}); err != nil {
+		return fmt.Errorf("%w; %s", err, installSASL)
+	}
+	auth, account := "common-auth", "common-account"
+	if s.hasService("password-auth") { // RHEL
+		auth, account = "password-auth", "password-auth"
+	} else if !s.hasService(auth) {
+		return fmt.Errorf("%s has neither password-auth nor common-auth; write the files by hand, as luci(8) says", pamDir)
+	}
+	for _, file := range [][]string{
+		{pamAccountService, "# luci(8) asks this whether a user may stay logged in. It checks no password: use it for nothing else.",
+			"auth    required pam_permit.so", "account include  " + pamService},
+		// With include, a "sufficient" in the common stack would skip the rules that a site adds below.
+		{pamService, "# Logins to luci(8).", "auth    substack " + auth, "account substack " + account},
+	} {
+		name, did := pamDir+file[0], "Kept"
+		if !s.hasService(file[0]) {
+			if err := env.FS.WriteFile(name, []byte("#%PAM-1.0\n"+strings.Join(file[1:], "\n")+"\n"), 0o644); err != nil {
+				return fmt.Errorf("%w; run this as root", err)
+			}
+			did = "Wrote"
+		}
+		fmt.Fprintln(env.Stdout, did, name)
+	}
+	return nil
+}

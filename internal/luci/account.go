@@ -1,0 +1,274 @@
+package luci
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Account is what the system or the provider of OpenID Connect says about a person.
+type Account struct {
+	// Open is false if the account is missing, or may not log in.
+	Open bool
+	// Groups are the names of its groups, sorted.
+	Groups []string
+	// Stamp changes with the password, and when somebody else gets the name. It is not a secret.
+	Stamp string
+}
+
+// The ways to log in, as the page Logins names them.
+const (
+	byLuci   = "Kept by luci"
+	bySystem = "System account"
+	byOIDC   = "OpenID Connect"
+)
+
+// origin is who has vouched for a login, and what they said.
+type origin struct {
+	by, groupKind string
+	account       Account
+	// renew asks the provider again. Without it, the provider's word is good until the time in until.
+	renew func(context.Context) (Account, error)
+	until time.Time
+}
+
+// The limits of logins for which others vouch, all ours.
+const (
+	// recheckInterval and heartbeat together stay below a minute.
+	recheckInterval = 30 * time.Second
+	// recheckLimit ends a round of questions before the next one begins.
+	recheckLimit = 25 * time.Second
+	// maxRechecks leaves half of the connections of haobox-luci-password.socket to logins.
+	maxRechecks = 4
+	// doubtLimit ends a login about which luci can find out nothing. A directory may fail
+	// together with a cluster, when people need luci most.
+	doubtLimit = 15 * time.Minute
+)
+
+const (
+	errLocked       = refusal("the user is locked in luci")
+	errNoPermission = refusal("neither the user nor any of the user's groups has a permission in luci")
+	errRoot         = refusal("root cannot log in, because luci has an administrator; luci(8) says how to add one on the command line")
+)
+
+// hasAdministrator reports whether root is no longer needed. What cannot be read may be an administrator's record.
+func (s *Server) hasAdministrator() bool {
+	if _, err := s.Env.FS.ReadDir(path.Join(s.Dir, "users")); err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	return slices.ContainsFunc(s.stored("users"), func(name string) bool {
+		u, err := s.user(name)
+		return name != root && (err != nil || u.may(mayAdminister, ""))
+	})
+}
+
+// admit gives a user the groups of an origin, and says why the user may not be logged in.
+func (s *Server) admit(u *user, o *origin) error {
+	u.origin, u.groups = o, s.groupsOf(o)
+	switch {
+	case u.Locked:
+		return errLocked
+	case u.Name == root && s.hasAdministrator():
+		return errRoot
+	case u.Member && !u.hasPermission():
+		return errNoPermission
+	}
+	return nil
+}
+
+// addMember writes the record of a group's member at the first login. It holds the preferences, and a lock.
+func (s *Server) addMember(u *user) error {
+	if !u.Member || u.Salt != "" {
+		return nil
+	}
+	s.usersMu.Lock()
+	defer s.usersMu.Unlock()
+	switch other, err := s.user(u.Name); {
+	case errors.Is(err, fs.ErrNotExist):
+		u.Salt = rand.Text()
+		return s.save("users", u.Name, u)
+	case err == nil && other.Member && other.Subject == u.Subject: // two first logins at once
+		u.Salt = other.Salt
+		return nil
+	}
+	return fmt.Errorf("somebody has just added the user %s; log in again", u.Name)
+}
+
+// verify finds out whether a name and a password may log in. An error means that it could not.
+// The system sees a password only if it would open luci, so luci is not a place to try those of other accounts.
+func (s *Server) verify(ctx context.Context, name, password string) (u *user, right bool, broken error) {
+	u, err := s.user(name)
+	ofSystem := func(entry string) bool { return strings.HasPrefix(entry, systemGroup) }
+	if errors.Is(err, fs.ErrNotExist) && slices.ContainsFunc(s.stored("users"), ofSystem) {
+		u.Member, err = true, checkName("user", name)
+	}
+	if err == nil && takesPassword(name) {
+		err = s.admit(u, &origin{by: byLuci})
+	} else {
+		err = errWrongPassword
+	}
+	if u.Hash == nil && (err == nil || errors.Is(err, errNoPermission)) {
+		account, err := s.SystemAccount(ctx, name, false)
+		if err != nil {
+			return u, false, err
+		}
+		if account.Open && s.admit(u, &origin{by: bySystem, groupKind: systemGroup, account: account}) == nil {
+			if right, err = s.SystemPassword(ctx, name, password); right && err == nil {
+				err = s.addMember(u)
+			}
+			return u, right, err
+		}
+	}
+	return u, u.hasPassword(password) && err == nil, nil // Without a hash it is wrong, but takes as long.
+}
+
+// owner returns the user of a login. If the user may no longer be logged in, it ends the login and returns nil.
+func (s *Server) owner(l *login) *user {
+	u, err := s.user(l.user)
+	if err != nil || u.Salt != l.salt {
+		return nil
+	}
+	if err := s.admit(u, l.origin); err != nil {
+		s.endLogin(l, err)
+		return nil
+	}
+	return u
+}
+
+// endLogins ends the logins that match, and returns their number.
+func (s *Server) endLogins(match func(*login) bool) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := len(s.logins)
+	maps.DeleteFunc(s.logins, func(_ [sha256.Size]byte, l *login) bool { return match(l) })
+	return before - len(s.logins)
+}
+
+func (s *Server) endLogin(l *login, why error) {
+	if s.endLogins(func(other *login) bool { return other == l }) > 0 {
+		s.audit(auditEntry{User: l.user, From: l.from, Action: "Logged out by luci: " + why.Error()}, nil)
+	}
+}
+
+// openLogins returns the logins that are valid.
+func (s *Server) openLogins() []*login {
+	s.endLogins(s.expired)
+	s.mu.Lock()
+	all := slices.Collect(maps.Values(s.logins))
+	s.mu.Unlock()
+	return slices.DeleteFunc(all, func(l *login) bool { return s.owner(l) == nil })
+}
+
+func (s *Server) watchLogins(ctx context.Context) {
+	for s.Env.Clock.Sleep(ctx, recheckInterval) == nil {
+		s.workers.Go(func() { s.recheck(ctx) })
+	}
+}
+
+// recheck asks whoever has vouched for a login whether that is still true.
+// It asks the system once for all logins of an account.
+func (s *Server) recheck(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, recheckLimit)
+	defer cancel()
+	var round sync.WaitGroup
+	defer round.Wait()
+	accounts, asking := map[string]func() (Account, error){}, make(slots, maxRechecks)
+	for _, l := range s.openLogins() {
+		if l.renew != nil {
+			round.Go(func() { s.judge(l, func() (Account, error) { return l.renew(ctx) }) })
+		}
+		if l.by != bySystem {
+			continue
+		}
+		if accounts[l.user] == nil {
+			accounts[l.user] = sync.OnceValues(func() (Account, error) {
+				if err := asking.take(ctx); err != nil {
+					return Account{}, err
+				}
+				defer asking.release()
+				return s.SystemAccount(ctx, l.user, true)
+			})
+		}
+		ask := accounts[l.user]
+		round.Go(func() { s.judge(l, ask) })
+	}
+}
+
+// judge ends a login whose account has changed. No answer is neither good nor bad, until doubtLimit.
+func (s *Server) judge(l *login, ask func() (Account, error)) {
+	now, err := ask()
+	s.mu.Lock()
+	first := err != nil && l.doubted.IsZero()
+	if first {
+		l.doubted = s.now()
+	} else if err == nil {
+		l.doubted = time.Time{}
+	}
+	doubted := l.doubted
+	s.mu.Unlock()
+	switch {
+	case first:
+		s.warn(fmt.Sprintf("find out whether %s may stay logged in, which is assumed for %v", l.user, doubtLimit), err)
+	case err != nil && s.now().Sub(doubted) >= doubtLimit:
+		s.endLogin(l, fmt.Errorf("the account could not be checked for %v", doubtLimit))
+	case err != nil:
+	case !now.Open:
+		s.endLogin(l, errors.New("the account can no longer log in"))
+	case now.Stamp != l.account.Stamp:
+		s.endLogin(l, errors.New("the account was locked, or has a new password"))
+	case !slices.Equal(now.Groups, l.account.Groups):
+		s.endLogin(l, errors.New("the groups of the account have changed"))
+	}
+}
+
+// end is when a login ends unless it is used again. The caller holds Server.mu.
+func (s *Server) end(l *login) time.Time {
+	ends := []time.Time{l.used.Add(s.Idle), l.began.Add(loginLimit)}
+	if !l.until.IsZero() {
+		ends = append(ends, l.until)
+	}
+	return slices.MinFunc(ends, time.Time.Compare)
+}
+
+func (r *request) loginsPage() error {
+	all := slices.DeleteFunc(r.s.openLogins(), func(l *login) bool { return !matches(r.FormValue("q"), l.user, l.from) })
+	slices.SortFunc(all, func(a, b *login) int { return b.began.Compare(a.began) })
+	table := &card{Head: []string{"User", "Since", "By", "From", "Until, If Not Used", ""}}
+	p := &page{Title: "Logins", Sub: adminTabs("/logins"), Search: "Find a login", Cards: []*card{table}}
+	for _, l := range paginate(r, p, all) {
+		who, by := cell{Text: l.user, Href: userURL(l.user)}, cell{Text: l.by}
+		if l == r.login {
+			who.Note = "This browser"
+		}
+		r.s.mu.Lock()
+		end, doubted := r.s.end(l), l.doubted
+		r.s.mu.Unlock()
+		if !doubted.IsZero() {
+			by.Note = "No answer about the account since " + timestamp(doubted)
+		}
+		table.add(who, cell{Text: timestamp(l.began)}, by, cell{Text: l.from}, cell{Text: timestamp(end)}, cell{Buttons: []button{
+			{Label: "End", Of: l.user + " from " + l.from, Post: address("/admin/logins/end", "user", l.user, "login", l.id)},
+			{Label: "End All", Of: l.user, Style: "danger", Post: address("/admin/logins/end", "user", l.user)}}})
+	}
+	return r.show(p)
+}
+
+// endLoginsAction ends one login of a user, or all of them.
+func (r *request) endLoginsAction() error {
+	name, id := r.FormValue("user"), r.FormValue("login")
+	if r.did = "End all logins of " + name; id != "" {
+		r.did = "End a login of " + name
+	}
+	n := r.s.endLogins(func(l *login) bool { return l.user == name && (id == "" || l.id == id) })
+	r.tell(good, "Ended %s.", count(n, "login"))
+	return r.redirect("/admin/logins")
+}

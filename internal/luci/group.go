@@ -1,0 +1,139 @@
+package luci
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// A group has the same record as a user, and the same pages. The beginning of a name says
+// what it names. No system account has a colon in its name.
+const (
+	systemGroup = "group:"
+	oidcGroup   = "oidc-group:"
+	oidcUser    = "oidc:"
+)
+
+var groupKinds = []option{{systemGroup, "Group of the system"}, {oidcGroup, "Group of OpenID Connect"}}
+
+func isGroup(name string) bool {
+	return strings.HasPrefix(name, systemGroup) || strings.HasPrefix(name, oidcGroup)
+}
+
+// takesPassword reports whether a name can be used with a password.
+func takesPassword(name string) bool { return !isGroup(name) && !strings.HasPrefix(name, oidcUser) }
+
+// checkEntry is checkName for a user or a group. Others choose the names of groups: "domain admins", "/it/linux".
+func checkEntry(name string) error {
+	if !isGroup(name) {
+		return checkName("user", name)
+	}
+	_, group, _ := strings.Cut(name, ":")
+	if group == "" || len(url.PathEscape(name)) > 200 || strings.ContainsFunc(group, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return fmt.Errorf("%q cannot be the name of a group: it is empty, too long, or has a control character in it", group)
+	}
+	return nil
+}
+
+// groupsOf reads the records of the groups that an origin names. A damaged one gives nothing.
+func (s *Server) groupsOf(o *origin) (groups []*user) {
+	if len(o.account.Groups) == 0 {
+		return nil
+	}
+	for _, name := range s.stored("users") {
+		if group, ok := strings.CutPrefix(name, o.groupKind); ok && slices.Contains(o.account.Groups, group) {
+			if g, err := s.user(name); err == nil {
+				groups = append(groups, g)
+			}
+		}
+	}
+	return groups
+}
+
+// hasPermission reports whether the user may do anything, by an own permission or by a group's.
+func (u *user) hasPermission() bool {
+	for cluster := range u.Clusters {
+		if u.may(mayView, cluster) {
+			return true
+		}
+	}
+	return len(u.Global) > 0 || u.Role != "" || slices.ContainsFunc(u.groups, (*user).hasPermission)
+}
+
+// administersBy reports whether a record is the user's own, or a group that makes the user an administrator.
+func (u *user) administersBy(name string) bool {
+	return u.Name == name || slices.ContainsFunc(u.groups, func(g *user) bool { return g.Name == name && g.may(mayAdminister, "") })
+}
+
+func (r *request) addGroupPage() error {
+	s := &section{Fields: []field{
+		{Name: "name", Label: "Group to Add", Required: true, Help: "Its members can log in once it has a permission."},
+		{Name: "kind", Label: "Kind", Kind: radio, Options: groupKinds, Value: systemGroup}}}
+	p := &page{Title: "Add a Group", Sub: adminTabs(""), Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/admin"}}
+	return r.serveForm(p, func() (string, error) {
+		if labelOf(groupKinds, s.get("kind").Value) == "" {
+			return "", errors.New("choose the kind of the group")
+		}
+		name := s.get("kind").Value + s.get("name").Value
+		r.did = "Add " + name
+		return userURL(name), r.s.updateUser(name, true, func(*user) error { return nil })
+	})
+}
+
+// Grant gives permissions to a user or a group, or with give false takes them away. A word is
+// admin, create_cluster, import_cluster, a role, or CLUSTER.PERMISSION. Only a group is added if needed.
+func (s *Server) Grant(name string, words []string, give bool) error {
+	err := s.updateUser(name, give && isGroup(name), func(u *user) error {
+		for _, word := range words {
+			if err := s.grantWord(u, word, give); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("luci has no user or group %s; the name of a group begins with %s or %s", name, systemGroup, oidcGroup)
+	}
+	action := map[bool]string{true: "Grant to", false: "Revoke from"}[give]
+	s.audit(auditEntry{From: "command line", Action: fmt.Sprintf("%s %s: %s", action, name, strings.Join(words, " "))}, err)
+	return err
+}
+
+func (s *Server) grantWord(u *user, word string, give bool) error {
+	if word == "admin" {
+		word = string(mayAdminister)
+	}
+	dot := strings.LastIndexByte(word, '.')
+	cluster, p := word[:max(dot, 0)], word[dot+1:]
+	switch {
+	case labelOf(globalPermissions, word) != "":
+		u.Global = with(u.Global, permission(word), give)
+	case rolePermissions(word) != nil && give:
+		u.Role = word
+	case rolePermissions(word) != nil && u.Role != word:
+		return fmt.Errorf("%s does not have the role %s", u.Name, word)
+	case rolePermissions(word) != nil:
+		u.Role = ""
+	case dot < 0 || labelOf(clusterPermissions, p) == "":
+		return fmt.Errorf("%q is not a permission; luci(8) lists them", word)
+	case !slices.Contains(s.stored("clusters"), cluster):
+		return fmt.Errorf("luci has no cluster %q; add it first", cluster)
+	default:
+		if u.Clusters[cluster] = with(u.Clusters[cluster], permission(p), give); len(u.Clusters[cluster]) == 0 {
+			delete(u.Clusters, cluster)
+		}
+	}
+	return nil
+}
+
+// with returns a set of permissions with p, or without.
+func with(has []permission, p permission, on bool) []permission {
+	if has = slices.DeleteFunc(has, func(other permission) bool { return other == p }); on {
+		return append(has, p)
+	}
+	return has
+}

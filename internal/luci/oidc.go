@@ -1,0 +1,396 @@
+package luci
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+)
+
+// OIDC describes a provider of OpenID Connect, and how luci is registered there.
+type OIDC struct {
+	// Issuer is the provider's URL, exactly as its tokens have it.
+	Issuer string
+	// ClientID and Secret are what luci shows to the provider. A public client has no Secret.
+	ClientID, Secret string
+	// RedirectURL is CallbackPath as browsers reach it.
+	RedirectURL string
+	// Scopes are asked for beside "openid".
+	Scopes []string
+	// NameClaim and GroupsClaim name claims. A dot leads into an object.
+	NameClaim, GroupsClaim string
+	// Transport reaches the provider.
+	Transport http.RoundTripper
+}
+
+const (
+	oidcPath = "/login/oidc"
+	// CallbackPath is where the provider sends the browser back to.
+	CallbackPath = oidcPath + "/callback"
+	flowCookie   = cookieName + "-oidc"
+)
+
+// The limits of OpenID Connect, all ours.
+const (
+	// flowLimit is the time that a person has at the provider.
+	flowLimit = 10 * time.Minute
+	// providerLimit bounds a request to the provider, and maxProviderAnswer its answer, in bytes.
+	providerLimit     = 10 * time.Second
+	maxProviderAnswer = 1 << 20
+	// providerPause is the time between two searches for a provider that is down, and between two warnings.
+	providerPause = 10 * time.Second
+	// maxExchanges bounds the requests to the provider that strangers can cause at a time.
+	maxExchanges = 4
+	// maxNext keeps the cookie below the 4,096 bytes that browsers store (RFC 6265).
+	maxNext = 400
+)
+
+// relyingParty is luci's side of OpenID Connect.
+type relyingParty struct {
+	exchanges slots
+	// finding is held during the discovery, and guards the three fields below it.
+	finding sync.Mutex
+	found   *provider
+	missed  error
+	tried   time.Time
+
+	mu     sync.Mutex
+	warned time.Time
+	// spent has the nonces of recent logins, with their times.
+	spent map[string]time.Time
+}
+
+// provider is what the discovery has found.
+type provider struct {
+	*oidc.Provider
+	options  *OIDC
+	client   *http.Client
+	config   *oauth2.Config
+	verifier *oidc.IDTokenVerifier
+}
+
+// guarded is a transport that uses only HTTPS, and takes only small answers.
+type guarded struct{ http.RoundTripper }
+
+func (g guarded) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.URL.Scheme != "https" {
+		return nil, errors.New("luci talks to a provider only by HTTPS")
+	}
+	res, err := g.RoundTripper.RoundTrip(req)
+	if err == nil {
+		res.Body = http.MaxBytesReader(nil, res.Body, maxProviderAnswer)
+	}
+	return res, err
+}
+
+// provider asks at the first need, so a provider that is down does not keep luci from starting.
+func (s *Server) provider() (*provider, error) {
+	rp, o := &s.relying, s.OIDC
+	rp.finding.Lock()
+	defer rp.finding.Unlock()
+	if rp.found != nil || rp.missed != nil && s.now().Sub(rp.tried) < providerPause {
+		return rp.found, rp.missed
+	}
+	client := &http.Client{Transport: guarded{o.Transport}, Timeout: providerLimit,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	found, err := oidc.NewProvider(oidc.ClientContext(s.life, client), o.Issuer)
+	if err == nil && !strings.HasPrefix(found.Endpoint().AuthURL, "https://") {
+		err = errors.New("its page for logins does not use HTTPS")
+	}
+	if rp.missed, rp.tried = err, s.now(); err == nil {
+		rp.found = &provider{found, o, client, &oauth2.Config{ClientID: o.ClientID, ClientSecret: o.Secret, Endpoint: found.Endpoint(),
+			RedirectURL: o.RedirectURL, Scopes: append([]string{oidc.ScopeOpenID}, o.Scopes...)},
+			found.Verifier(&oidc.Config{ClientID: o.ClientID, Now: s.now})}
+	}
+	return rp.found, err
+}
+
+// flow is a login that has begun. The browser carries it in a sealed cookie, so luci keeps nothing for strangers.
+type flow struct {
+	State, Nonce, Verifier, Next string
+	Began                        time.Time
+}
+
+// setFlow sets a cookie that is not strict, because the browser comes back from another site.
+func (r *request) setFlow(value string, maxAge int) {
+	http.SetCookie(r.w, &http.Cookie{Name: flowCookie, Value: value, MaxAge: maxAge, Path: "/",
+		Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode})
+}
+
+// oidcLink begins a login. It has the host of the way back, which must get the cookie.
+// It is a link, because the policy of the pages lets no form lead to another site.
+func (s *Server) oidcLink(next string) string {
+	if s.OIDC == nil {
+		return ""
+	}
+	return address(strings.TrimSuffix(s.OIDC.RedirectURL, CallbackPath)+oidcPath, "next", next)
+}
+
+const (
+	errNoOIDC   = refusal("luci is not set up for OpenID Connect")
+	errNoFlow   = refusal("this login did not begin in this browser, or took too long; try again")
+	errProvider = refusal("the login with OpenID Connect did not work; luci's log says why")
+)
+
+func (r *request) beginOIDC() error {
+	if r.s.OIDC == nil {
+		return r.showLogin(loginView{Error: sentence(errNoOIDC)})
+	}
+	f := flow{rand.Text(), rand.Text(), oauth2.GenerateVerifier(), localPath(r.FormValue("next")), r.s.now()}
+	if len(f.Next) > maxNext {
+		f.Next = "/"
+	}
+	p, err := r.s.provider()
+	if err != nil {
+		return r.refuseOIDC(f, err)
+	}
+	r.setFlow(r.s.seal("oidc", string(must(json.Marshal(f)))), int(flowLimit.Seconds()))
+	return r.redirect(p.config.AuthCodeURL(f.State, oidc.Nonce(f.Nonce), oauth2.S256ChallengeOption(f.Verifier)))
+}
+
+// refuseOIDC shows the login page. Strangers get here at will, so few of them reach the log, and none the audit log.
+func (r *request) refuseOIDC(f flow, why error) error {
+	told := errProvider
+	if errors.As(why, &told); told != errNoFlow {
+		rp := &r.s.relying
+		rp.mu.Lock()
+		if r.s.now().Sub(rp.warned) >= providerPause {
+			rp.warned = r.s.now()
+			r.s.Env.Log.Warn(fmt.Sprintf("log in from %s with %s: %.500q", r.RemoteAddr, r.s.OIDC.Issuer, why))
+		}
+		rp.mu.Unlock()
+	}
+	r.status = http.StatusUnauthorized
+	return r.showLogin(loginView{Next: localPath(f.Next), Error: sentence(told)})
+}
+
+func (r *request) finishOIDC() error {
+	if r.s.OIDC == nil {
+		return r.beginOIDC()
+	}
+	var f flow
+	if c, err := r.Cookie(flowCookie); err == nil {
+		text, _ := r.s.unseal("oidc", c.Value)
+		_ = json.Unmarshal([]byte(text), &f) // or it has no state
+	}
+	if f.State == "" || subtle.ConstantTimeCompare([]byte(f.State), []byte(r.FormValue("state"))) != 1 ||
+		r.s.now().Sub(f.Began) > flowLimit {
+		return r.refuseOIDC(f, errNoFlow)
+	}
+	r.setFlow("", -1)
+	u, err := r.redeem(f)
+	if err != nil {
+		return r.refuseOIDC(f, err)
+	}
+	r.did = "Log in with OpenID Connect as " + u.Subject
+	r.beginLogin(u)
+	// After a redirect the browser would still be coming from the provider, and keep the strict cookie back.
+	r.w.Header().Set("Refresh", "0; url="+must(url.Parse(f.Next)).String())
+	return r.show(&page{Title: "Welcome", Buttons: []button{{Label: "Continue", Style: "primary", Href: f.Next}}})
+}
+
+// redeem turns the provider's answer into a user who may log in.
+func (r *request) redeem(f flow) (*user, error) {
+	s := r.s
+	if r.Form.Has("error") {
+		return nil, fmt.Errorf("the provider says %s %s", r.FormValue("error"), r.FormValue("error_description"))
+	}
+	if r.Form.Has("iss") && r.FormValue("iss") != s.OIDC.Issuer { // RFC 9207
+		return nil, errors.New("the answer is from another provider")
+	}
+	p, err := s.provider()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(oidc.ClientContext(r.Context(), p.client), recheckLimit)
+	defer cancel()
+	if err := s.relying.exchanges.take(ctx); err != nil {
+		return nil, fmt.Errorf("wait for other logins: %w", err)
+	}
+	defer s.relying.exchanges.release()
+	token, err := p.config.Exchange(ctx, r.FormValue("code"), oauth2.VerifierOption(f.Verifier))
+	if err != nil {
+		return nil, fmt.Errorf("get a token: %w", withoutBody(err))
+	}
+	id, err := p.idToken(ctx, token)
+	if err != nil {
+		return nil, err
+	}
+	if id == nil || id.Nonce != f.Nonce {
+		return nil, errors.New("the provider has sent no ID token for this login")
+	}
+	name, account, err := p.describe(ctx, id.Subject, id, token)
+	if err != nil {
+		return nil, err
+	}
+	o := &origin{by: byOIDC, groupKind: oidcGroup, account: account, until: id.Expiry}
+	if token.RefreshToken != "" {
+		o.until, o.renew = time.Time{}, p.renewal(id.Subject, token.RefreshToken)
+	}
+	u, err := s.subjectsUser(s.OIDC.Issuer+" "+id.Subject, cmp.Or(name, id.Subject))
+	if err != nil {
+		return nil, err
+	}
+	if err := s.admit(u, o); err != nil {
+		return nil, fmt.Errorf("%s with the groups %v: %w", u.Name, account.Groups, err)
+	}
+	if !s.spend(f.Nonce) {
+		return nil, errNoFlow
+	}
+	return u, s.addMember(u)
+}
+
+// withoutBody shortens a refusal of the provider, which may repeat what luci has sent.
+func withoutBody(err error) error {
+	if no, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
+		return fmt.Errorf("the provider says %s %s", no.Response.Status, no.ErrorCode)
+	}
+	return err
+}
+
+// spend reports whether a nonce is used for the first time. A provider should take a code only once, but need not be relied on.
+func (s *Server) spend(nonce string) bool {
+	rp := &s.relying
+	rp.mu.Lock()
+	defer rp.mu.Unlock()
+	maps.DeleteFunc(rp.spent, func(_ string, at time.Time) bool { return s.now().Sub(at) > flowLimit })
+	_, again := rp.spent[nonce]
+	rp.spent[nonce] = s.now()
+	return !again
+}
+
+// idToken checks the ID token that came with a token. It returns nil if there is none.
+func (p *provider) idToken(ctx context.Context, token *oauth2.Token) (*oidc.IDToken, error) {
+	raw, _ := token.Extra("id_token").(string)
+	if raw == "" {
+		return nil, nil
+	}
+	id, err := p.verifier.Verify(ctx, raw)
+	if err != nil {
+		return nil, fmt.Errorf("check the ID token: %w", err)
+	}
+	var c struct{ Azp string }
+	if id.Claims(&c) != nil || id.Subject == "" || c.Azp != p.options.ClientID && (c.Azp != "" || len(id.Audience) > 1) {
+		return nil, errors.New("the ID token names nobody, or was made for another client")
+	}
+	return id, nil
+}
+
+// describe reads a person's name and groups from the ID token, if there is one, or else from the provider's user info.
+func (p *provider) describe(ctx context.Context, subject string, id *oidc.IDToken, token *oauth2.Token) (string, Account, error) {
+	all := claims{}
+	if id != nil {
+		_ = id.Claims(&all) // Verify has read them.
+	}
+	if all.get(p.options.GroupsClaim) == nil && p.UserInfoEndpoint() != "" {
+		info, err := p.UserInfo(ctx, oauth2.StaticTokenSource(token))
+		if err == nil {
+			err = info.Claims(&all)
+		}
+		if err != nil {
+			return "", Account{}, fmt.Errorf("get the user info: %.200s", err.Error())
+		}
+		if info.Subject != subject {
+			return "", Account{}, errors.New("the user info is about somebody else")
+		}
+	}
+	groups := all.get(p.options.GroupsClaim)
+	if p.options.GroupsClaim == "email" && all["email_verified"] != true {
+		groups = nil
+	}
+	slices.Sort(groups)
+	return cmp.Or(all.get(p.options.NameClaim)...), Account{Open: true, Groups: slices.Compact(groups)}, nil
+}
+
+type claims map[string]any
+
+// get returns a claim that is a text or a list of texts.
+func (c claims) get(name string) (texts []string) {
+	switch value := c[name].(type) {
+	case string:
+		return []string{value}
+	case []any:
+		texts = []string{}
+		for _, v := range value {
+			if text, ok := v.(string); ok {
+				texts = append(texts, text)
+			}
+		}
+	case nil:
+		first, rest, _ := strings.Cut(name, ".")
+		if inner, ok := c[first].(map[string]any); ok {
+			return claims(inner).get(rest)
+		}
+	}
+	return texts
+}
+
+// renewal returns a function that asks with a refresh token whether the provider still vouches for a person.
+func (p *provider) renewal(subject, refresh string) func(context.Context) (Account, error) {
+	var mu sync.Mutex // A refresh token may be good only once.
+	return func(ctx context.Context) (Account, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		ctx = oidc.ClientContext(ctx, p.client)
+		token, err := p.config.TokenSource(ctx, &oauth2.Token{RefreshToken: refresh}).Token()
+		if no, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refuses(no) {
+			return Account{}, nil
+		} else if err != nil {
+			return Account{}, fmt.Errorf("refresh the token: %w", withoutBody(err))
+		}
+		refresh = cmp.Or(token.RefreshToken, refresh)
+		id, err := p.idToken(ctx, token)
+		if err != nil || id != nil && id.Subject != subject {
+			return Account{}, err
+		}
+		_, account, err := p.describe(ctx, subject, id, token)
+		return account, err
+	}
+}
+
+// refuses tells the provider's "no" (RFC 6749, section 5.2) from its trouble.
+func refuses(no *oauth2.RetrieveError) bool {
+	if no.ErrorCode == "temporarily_unavailable" || no.ErrorCode == "server_error" {
+		return false
+	}
+	return no.ErrorCode == "invalid_grant" ||
+		slices.Contains([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden}, no.Response.StatusCode)
+}
+
+// subjectsUser returns the user with this issuer and subject, or a new one. The name is only a label.
+// It is chosen once, and is never that of another user.
+func (s *Server) subjectsUser(subject, name string) (*user, error) {
+	taken := s.stored("users")
+	for _, other := range taken {
+		if !strings.HasPrefix(other, oidcUser) {
+			continue
+		}
+		if u, err := s.user(other); err != nil || u.Subject == subject { // A damaged record may hold this person's lock.
+			return u, err
+		}
+	}
+	name = oidcUser + strings.Map(func(r rune) rune {
+		if checkName("user", "x"+string(r)) != nil {
+			return '_'
+		}
+		return r
+	}, fmt.Sprintf("%.64s", name))
+	if slices.Contains(taken, name) {
+		name += fmt.Sprintf("-%.8x", sha256.Sum256([]byte(subject)))
+	}
+	return &user{Name: name, Subject: subject, Member: true}, nil
+}
