@@ -170,7 +170,8 @@ type FS interface {
 	ReadFile(name string) ([]byte, error)
 	// WriteFile replaces name atomically: a reader sees the old or the new
 	// content, also after a power cut (write, fsync, rename, fsync of the
-	// folder). The mode is exactly perm, whatever the umask.
+	// folder). The mode is perm, whatever the umask, less the bits that
+	// the file which it replaces did not have.
 	WriteFile(name string, data []byte, perm fs.FileMode) error
 	Stat(name string) (fs.FileInfo, error)
 	Lstat(name string) (fs.FileInfo, error)

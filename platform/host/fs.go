@@ -58,8 +58,19 @@ func (r rooted) ReadFile(name string) ([]byte, error) { return os.ReadFile(r.Pat
 
 func (r rooted) WriteFile(name string, data []byte, perm fs.FileMode) error {
 	p := r.Path(name)
-	err := renameio.WriteFile(p, data, perm, renameio.WithStaticPermissions(perm), renameio.WithTempDir(filepath.Dir(p)))
+	if old, err := os.Lstat(p); err == nil && old.Mode().IsRegular() {
+		perm &= old.Mode()
+	}
+	// renameio.WriteFile would keep the old mode, whatever its options say.
+	f, err := renameio.NewPendingFile(p, renameio.WithStaticPermissions(perm), renameio.WithTempDir(filepath.Dir(p)))
 	if err != nil {
+		return err
+	}
+	defer f.Cleanup()
+	if _, err := f.Write(data); err != nil {
+		return err
+	}
+	if err := f.CloseAtomicallyReplace(); err != nil {
 		return err
 	}
 	// renameio syncs the file; the rename itself is safe only once the
