@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/fold"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -160,6 +161,13 @@ func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	if conf, err := w.conf(); err == nil {
 		q.redactor.LearnConfig(conf.Doc, &clusterconf.Elsewhere{})
 	}
+	named, err := secrets.Load(w.Env.FS)
+	if err != nil {
+		return nil, fmt.Errorf("find out which secrets to hide: %w", err)
+	}
+	for _, e := range named {
+		q.redactor.Learn(e.Value)
+	}
 	sources := sourcesOf(tags)
 	found, errs := make([]excerpt, len(sources)), make([]error, len(sources))
 	var all sync.WaitGroup
@@ -185,6 +193,7 @@ func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	slices.SortStableFunc(lines, func(a, b logLine) int { return a.at.Compare(b.at) })
 	var entries []*xmldoc.Element
 	for _, l := range lines {
+		l.text = q.redactor.Text(l.text) // luci does not know the named secrets
 		entries = append(entries, l.element(now, tags))
 	}
 	return ricci.Vars{ricci.Elements("log_entries", entries...), ricci.Strings(conga.LogLeftOut, leftOut...)}, nil

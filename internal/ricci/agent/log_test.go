@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -131,8 +132,11 @@ func TestLog_SearchTellsNoPassword(t *testing.T) {
 	conf := `<cluster name="c"><fencedevices><fencedevice name="d" passwd="open-sesame"/></fencedevices></cluster>`
 	check(t, n.env.FS.WriteFile(clusterconf.Path, []byte(conf), 0o600))
 	n.write("0", "haobox-fenced.service", "fenced", "the agent says open-sesame")
-	for words, want := range map[string]int{"agent": 1, "open-s": 0} {
-		if got, _ := n.get(words, "cluster"); len(got) != want {
+	_, err := secrets.Merge(n.env.FS, secrets.All{"zvm": {Time: 1, Value: "abra-cadabra"}}, nil)
+	check(t, err)
+	n.write("0", "haobox-fenced.service", "fenced", "the agent says abra-cadabra")
+	for words, want := range map[string]int{"agent": 2, "open-s": 0, "abra-c": 0} {
+		if got, _ := n.get(words, "cluster"); len(got) != want || strings.Contains(fmt.Sprint(got), "cadabra") {
 			t.Errorf("%s: %q", words, got)
 		}
 	}
