@@ -268,6 +268,9 @@ func (r *request) endLoginsAction() error {
 	if r.did = "End all logins of " + name; id != "" {
 		r.did = "End a login of " + name
 	}
+	if err := r.record(); err != nil {
+		return err
+	}
 	n := r.s.endLogins(func(l *login) bool { return l.user == name && (id == "" || l.id == id) })
 	r.tell(good, "Ended %s.", count(n, "login"))
 	return r.redirect("/admin/logins")

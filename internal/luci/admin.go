@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 
 	release "github.com/haobox/haobox/internal/version"
 )

@@ -259,6 +259,11 @@ func (s *Server) command(action string, do func() (cluster string, err error)) e
 	return err
 }
 
+// Record is command for an action that concerns no single cluster. It does nothing if it cannot write the audit log.
+func (s *Server) Record(action string, do func() error) error {
+	return s.command(action, func() (string, error) { return "", do() })
+}
+
 // maxShown bounds a text on the page, in bytes, and with that the page's memory.
 const maxShown = 64 << 10
 

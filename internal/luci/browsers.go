@@ -101,10 +101,12 @@ func (r *request) rememberBrowser(name string) {
 // Unlock returns the path of a link that makes a new browser a known one for a user, for
 // UnlockLife. The user still needs the password. The server need not be this process.
 func (s *Server) Unlock(name string) (link string, err error) {
-	if _, err = s.browserKey(); err != nil {
-		err = fmt.Errorf("use the key for known browsers: %w", err)
-	}
-	s.audit(auditEntry{From: "command line", Action: "Let a new browser try the password of " + name}, err)
+	err = s.Record("Let a new browser try the password of "+name, func() error {
+		if _, err := s.browserKey(); err != nil {
+			return fmt.Errorf("use the key for known browsers: %w", err)
+		}
+		return nil
+	})
 	return "/unlock?" + url.Values{"user": {name}, "token": {s.browserToken(name, unlocked, UnlockLife)}}.Encode(), err
 }
 

@@ -29,9 +29,9 @@ func onlyHTTP1() *http.Protocols {
 	return p
 }
 
-// admit comes before all other handlers, and before the body is read. It sets RemoteAddr
+// place comes before all other handlers, and before the body is read. It sets RemoteAddr
 // and Host to what the client has used, and tells the Room whom the connection serves.
-func (s *Server) admit(next http.Handler) http.Handler {
+func (s *Server) place(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r := &request{Request: req.WithContext(req.Context()), s: s}
 		scheme := r.behindProxy()

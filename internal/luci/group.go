@@ -80,6 +80,9 @@ func (r *request) addGroupPage() error {
 		}
 		name := s.get("kind").Value + s.get("name").Value
 		r.did = "Add " + name
+		if err := r.record(); err != nil {
+			return "", err
+		}
 		return userURL(name), r.s.updateUser(name, true, func(*user) error { return nil })
 	})
 }
@@ -87,6 +90,11 @@ func (r *request) addGroupPage() error {
 // Grant gives permissions to a user or a group, or with give false takes them away. A word is
 // admin, create_cluster, import_cluster, a role, or CLUSTER.PERMISSION. Only a group is added if needed.
 func (s *Server) Grant(name string, words []string, give bool) error {
+	action := map[bool]string{true: "Grant to", false: "Revoke from"}[give]
+	return s.Record(fmt.Sprintf("%s %s: %s", action, name, strings.Join(words, " ")), func() error { return s.grant(name, words, give) })
+}
+
+func (s *Server) grant(name string, words []string, give bool) error {
 	err := s.updateUser(name, give && isGroup(name), func(u *user) error {
 		for _, word := range words {
 			if err := s.grantWord(u, word, give); err != nil {
@@ -98,8 +106,6 @@ func (s *Server) Grant(name string, words []string, give bool) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("luci has no user or group %s; the name of a group begins with %s or %s", name, systemGroup, oidcGroup)
 	}
-	action := map[bool]string{true: "Grant to", false: "Revoke from"}[give]
-	s.audit(auditEntry{From: "command line", Action: fmt.Sprintf("%s %s: %s", action, name, strings.Join(words, " "))}, err)
 	return err
 }
 
@@ -108,7 +114,11 @@ func (s *Server) grantWord(u *user, word string, give bool) error {
 		word = string(mayAdminister)
 	}
 	dot := strings.LastIndexByte(word, '.')
+	if i := strings.Index(word, "."+string(mayRun(""))); i >= 0 {
+		dot = i // The name of a service group may have dots.
+	}
 	cluster, p := word[:max(dot, 0)], word[dot+1:]
+	service, single := permission(p).service()
 	switch {
 	case labelOf(globalPermissions, word) != "":
 		u.Global = with(u.Global, permission(word), give)
@@ -118,16 +128,23 @@ func (s *Server) grantWord(u *user, word string, give bool) error {
 		return fmt.Errorf("%s does not have the role %s", u.Name, word)
 	case rolePermissions(word) != nil:
 		u.Role = ""
-	case dot < 0 || labelOf(clusterPermissions, p) == "":
+	case dot < 0 || labelOf(clusterPermissions, p) == "" && !single:
 		return fmt.Errorf("%q is not a permission; luci(8) lists them", word)
 	case !slices.Contains(s.stored("clusters"), cluster):
 		return fmt.Errorf("luci has no cluster %q; add it first", cluster)
+	case single && give && !s.hasService(cluster, service):
+		return fmt.Errorf("the cluster %s has no service group %q", cluster, service)
 	default:
 		if u.Clusters[cluster] = with(u.Clusters[cluster], permission(p), give); len(u.Clusters[cluster]) == 0 {
 			delete(u.Clusters, cluster)
 		}
 	}
 	return nil
+}
+
+// hasService reports whether the last known cluster.conf of a cluster has a service group that can be given singly.
+func (s *Server) hasService(name, service string) bool {
+	return grantable((&cluster{s: s, name: name}).lastKnown())[service]
 }
 
 // with returns a set of permissions with p, or without.

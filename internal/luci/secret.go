@@ -21,6 +21,9 @@ func (r *request) secretPage() error {
 			return "", errNoNode
 		}
 		r.did = "Set the secret " + name
+		if err := r.record(); err != nil {
+			return "", err
+		}
 		if err := r.state.speaker.client.SetSecret(r.Context(), name, s.get("value").Value); err != nil {
 			return "", err
 		}

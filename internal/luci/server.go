@@ -147,7 +147,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, config *tls.Config) 
 	_, err := s.browserKey()
 	s.warn("keep the key for known browsers", err)
 	web := &http.Server{
-		Handler: s.admit(s.handler()), ConnContext: withPlace, Protocols: onlyHTTP1(), MaxHeaderBytes: maxHeader,
+		Handler: s.place(s.handler()), ConnContext: withPlace, Protocols: onlyHTTP1(), MaxHeaderBytes: maxHeader,
 		ReadHeaderTimeout: headerLimit, ReadTimeout: readLimit, WriteTimeout: actionLimit + writeLimit,
 		// Every browser that does not know the certificate causes a line.
 		ErrorLog: slog.NewLogLogger(s.Env.Log.Handler(), slog.LevelDebug),

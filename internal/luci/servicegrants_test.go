@@ -94,6 +94,11 @@ func TestServiceGrants_End(t *testing.T) {
 	first.open(userURL("ann")).fill(onlyThese, "b").click("Submit")
 	has("after a name was taken out", mayRun("b"))
 
+	if c.Grant("ann", []string{"c.service_cmd:gone"}, true) == nil || c.Grant("ann", []string{"c.service_cmd:vm:a"}, true) != nil {
+		t.Error("the command line does not tell a service group from a name that the cluster lacks")
+	}
+	has("after the command line", mayRun("b"), mayRun("vm:a"))
+
 	c.as("ann", mayRun("b"), mayRun("left"), mayRunNodes)
 	configure(b + `<service name="left"/>`)
 	has("after a new group took a name that was left over", mayRun("b"), mayRunNodes)
