@@ -221,6 +221,9 @@ func serve(ctx context.Context, env platform.Env, server *luci.Server, address, 
 	if env.Getenv("GOGC") == "" {
 		debug.SetGCPercent(40) // with the default, 1,000 clusters take 300 MiB
 	}
+	if env.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(240 << 20) // garbage must not take luci beyond 300 MiB (docs/adr/0074)
+	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return fmt.Errorf("%w; choose another [HOST]:PORT with --listen", err)

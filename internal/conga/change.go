@@ -23,13 +23,15 @@ func CheckRequest(doc *xmldoc.Document) *ricci.Request {
 
 // PlanOf reads the answer to CheckRequest. The plan is empty if no cluster runs on the node, or
 // if its release cannot tell.
-func PlanOf(b *ricci.Batch) (p confchange.Plan, err error) {
+func PlanOf(b *ricci.Batch) (confchange.Plan, error) { return budgets[CheckConf].plan(b) }
+
+func (most budget) plan(b *ricci.Batch) (p confchange.Plan, err error) {
 	vars, err := results(b)
 	if errors.Is(err, ErrUnsupported) {
 		return p, nil
 	}
 	if err == nil {
-		err = decode(vars, &p)
+		err = most.decode(vars, &p)
 	}
 	return p, err
 }
@@ -40,7 +42,7 @@ func (c *Client) Check(ctx context.Context, doc *xmldoc.Document) (confchange.Pl
 	if err != nil {
 		return confchange.Plan{}, err
 	}
-	return PlanOf(a.Batch)
+	return c.budget(CheckConf).plan(a.Batch)
 }
 
 // ActivateOn runs Activate, and reports whether that has done it for all members.

@@ -15,7 +15,6 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -48,9 +47,6 @@ const (
 	// maxNodes bounds the nodes that a hostile one can claim. Pages grow with nodes
 	// times services.
 	maxNodes = 256
-	// maxValues bounds the values in a JSON answer, and with that the memory that a
-	// hostile node can make us use. The status of 1,000 services has about 6,000.
-	maxValues = 200_000
 )
 
 // Error is a reason why a node cannot be used. Compare with errors.Is.
@@ -81,6 +77,8 @@ type Client struct {
 	// Dial opens a connection, as net.Dialer.DialContext does.
 	Dial  func(ctx context.Context, network, address string) (net.Conn, error)
 	Clock platform.Clock
+	// Allowance, if set, is shared with the clients of the cluster's other nodes.
+	Allowance *Allowance
 
 	once             sync.Once
 	questions, calls chan struct{}
@@ -88,19 +86,19 @@ type Client struct {
 
 // link is an open connection that has been greeted.
 type link struct {
-	raw         net.Conn
+	raw         *meter
 	conn        *ricci.Conn
 	hello       ricci.Hello
 	fingerprint string
 	cluster     string // for its requests
 }
 
-// within runs f, and breaks the connection if that takes too long.
-func (l *link) within(ctx context.Context, limit time.Duration, f func() error) error {
+// within runs f, which may read size bytes, and breaks the connection if that takes too long.
+func (l *link) within(ctx context.Context, limit time.Duration, size int, f func() error) error {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	defer context.AfterFunc(limited, func() { l.raw.Close() })()
-	err := f()
+	err := l.raw.during(limited, size, f)
 	if err != nil && limited.Err() != nil {
 		return gaveUp(limited)
 	}
@@ -118,10 +116,13 @@ func gaveUp(ctx context.Context) error {
 func (l *link) do(ctx context.Context, limit time.Duration, r *ricci.Request) (a *ricci.Answer, err error) {
 	named := *r
 	named.Cluster = l.cluster
-	err = l.within(ctx, limit, func() error {
+	err = l.within(ctx, limit, maxAnswer, func() error {
 		a, err = l.conn.Do(signed(ctx, named))
 		return err
 	})
+	if a != nil && a.Batch != nil {
+		cutReasons(a.Batch)
+	}
 	if errors.Is(err, ricci.AuthenticationRequired) {
 		err = ErrNotTrusted
 	} else if errors.Is(err, ricci.OtherCluster) {
@@ -140,8 +141,11 @@ func (c *Client) open(ctx context.Context, pinned bool) (*link, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	l := &link{raw: raw}
-	l.conn = ricci.NewConn(tls.Client(raw, &tls.Config{Certificates: []tls.Certificate{*c.Certificate}, MinVersion: tls.VersionTLS12,
+	l := &link{raw: &meter{Conn: raw}}
+	if c.Allowance != nil {
+		l.raw.turns = c.Allowance.large
+	}
+	l.conn = ricci.NewConn(tls.Client(l.raw, &tls.Config{Certificates: []tls.Certificate{*c.Certificate}, MinVersion: tls.VersionTLS12,
 		InsecureSkipVerify: true, // nodes sign their own certificates: the fingerprint decides
 		VerifyConnection: func(s tls.ConnectionState) error {
 			sum := sha256.Sum256(s.PeerCertificates[0].Raw)
@@ -150,7 +154,7 @@ func (c *Client) open(ctx context.Context, pinned bool) (*link, error) {
 			}
 			return nil
 		}}))
-	err = l.within(ctx, greetLimit, func() error {
+	err = l.within(ctx, greetLimit, maxGreeting, func() error {
 		a, err := l.conn.Hello()
 		if err != nil {
 			return err
@@ -175,7 +179,7 @@ func (c *Client) sameCluster(name string) error {
 // plausible checks what a node says about its cluster.
 func (c *Client) plausible(name string, nodes int) error {
 	if nodes > maxNodes {
-		return fmt.Errorf("it reports %d nodes; the limit is %d", nodes, maxNodes)
+		return fmt.Errorf("%w: it reports %d nodes, and the limit is %d", ricci.ErrLimit, nodes, maxNodes)
 	}
 	return c.sameCluster(name)
 }
@@ -288,7 +292,7 @@ func (c *Client) askJSON(ctx context.Context, out any, function string, in ...ri
 	if err != nil {
 		return err
 	}
-	return c.fault(decode(vars, out))
+	return c.fault(c.budget(function).decode(vars, out))
 }
 
 // failure is a function that failed, in the node's own words.
@@ -320,13 +324,4 @@ func results(b *ricci.Batch) (ricci.Vars, error) {
 	return nil, err
 }
 
-func decode(vars ricci.Vars, out any) error {
-	text := vars.String(Result)
-	if strings.Count(text, ",") > maxValues {
-		return ricci.ErrLimit
-	}
-	if err := json.Unmarshal([]byte(text), out); err != nil {
-		return fmt.Errorf("read the answer: %w", err)
-	}
-	return nil
-}
+func decode(vars ricci.Vars, out any) error { return plainBudget.decode(vars, out) }

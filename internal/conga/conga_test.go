@@ -89,7 +89,7 @@ func TestClient_SendsNoPasswordToStrangers(t *testing.T) {
 func TestClient_HostileNode(t *testing.T) {
 	t.Parallel()
 	for want, text := range map[string]string{
-		"too large":        `{"services":[` + strings.Repeat("0,", maxValues+1) + `0]}`,
+		"too large":        `{"services":[` + strings.Repeat("0,", 20_000) + `0]}`,
 		"257 nodes":        `{"nodes":[` + strings.Repeat("{},", maxNodes) + `{}]}`,
 		"cannot unmarshal": `{"level":7}`,
 		"another cluster":  `{"cluster":"y"}`,

@@ -165,6 +165,9 @@ func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log 
 	const olderLimit, maxClauses, maxClause = 2000, 32, 300 // lines of an older node; clauses; bytes
 	vars, err := c.ask(ctx, "log", "get", ricci.Int("age", int(age.Seconds())), ricci.Strings("tags", "cluster"),
 		ricci.String(LogWords, fold.Short(words, maxClause)))
+	if err := c.budget("log").fit(vars.Elements("log_entries")); err != nil {
+		return log, c.fault(err)
+	}
 	for _, text := range vars.Strings(LogLeftOut) {
 		if len(log.LeftOut) < maxClauses {
 			log.LeftOut = append(log.LeftOut, fold.Short(text, maxClause))
@@ -217,7 +220,11 @@ func (c *Client) Rules(ctx context.Context) (restree.Rules, error) {
 	}
 	rules := restree.Builtin()
 	for program, text := range metadata {
-		if r, _, err := restree.ParseRule(program, []byte(text)); err == nil {
+		if len(text) > maxMetadata || len(rules) >= maxRules {
+			continue // its resources are edited like those of an unknown type
+		}
+		r, _, err := restree.ParseRule(program, []byte(text))
+		if err == nil && len(r.Params)+len(r.Actions)+len(r.Children) <= maxRuleEntries {
 			rules.Add(r)
 		}
 	}

@@ -110,7 +110,7 @@ func (c *Client) Watch(ctx context.Context, each func(*Status)) error {
 		return c.fault(err)
 	}
 	defer l.raw.Close()
-	w := watcher{link: l}
+	w := watcher{link: l, client: c}
 	next, pause := w.news, watchPause
 	for first := true; ; first = false {
 		s, err := next(ctx)
@@ -136,8 +136,9 @@ func (c *Client) Watch(ctx context.Context, each func(*Status)) error {
 // watcher has two ways to get the next status. Both return nil if nothing changed.
 type watcher struct {
 	*link
-	tag  string
-	last *modcluster.Cluster
+	client *Client
+	tag    string
+	last   *modcluster.Cluster
 }
 
 func (w *watcher) call(ctx context.Context, r *ricci.Request) (ricci.Vars, error) {
@@ -154,10 +155,10 @@ func (w *watcher) news(ctx context.Context) (*Status, error) {
 		return nil, err
 	}
 	var s Status
-	if err := decode(vars, &s); err != nil {
+	if err := w.client.budget("status").decode(vars, &s); err != nil {
 		return nil, err
 	}
-	w.tag = vars.String("tag")
+	w.tag = cut(vars.String("tag"))
 	return &s, nil
 }
 
@@ -169,6 +170,11 @@ func (w *watcher) poll(ctx context.Context) (*Status, error) {
 	e := vars.XML("status")
 	if e == nil {
 		return nil, errors.New("its answer has no status")
+	}
+	b := w.client.budget("status")
+	b.one /= 2 // the document is kept beside the status
+	if err := cmp.Or(b.fit(append(e.Elements(), e)), w.client.plausible("", len(e.ChildrenNamed("node")))); err != nil {
+		return nil, err
 	}
 	c := modcluster.Parse(e)
 	for i := range c.Nodes { // time that passes is not news

@@ -30,7 +30,7 @@ type Row struct {
 	Name, Domain, Recovery string
 	Autostart              bool
 	Addresses              []string
-	// Cells has one element for each column.
+	// Cells has one element for each column. Rows of one domain share it.
 	Cells []Cell
 }
 
@@ -64,10 +64,15 @@ func matrix(c *clusterconf.Config, set *restree.Set) *Matrix {
 	for _, n := range c.Nodes {
 		m.Columns = append(m.Columns, Column{Name: n.Name, ID: n.ID, Votes: n.Votes, Fence: fencePath(c, n)})
 	}
+	places := map[*restree.Domain][]Cell{}
 	for _, n := range set.Tree {
 		s := settings(n)
+		d := set.Domain(s.Domain)
+		if places[d] == nil {
+			places[d] = cells(c, d)
+		}
 		m.Rows = append(m.Rows, Row{Name: strings.TrimPrefix(s.ID, "service:"), Domain: s.Domain, Recovery: s.Recovery,
-			Autostart: s.Autostart, Addresses: s.Addresses, Cells: cells(c, set.Domain(s.Domain))})
+			Autostart: s.Autostart, Addresses: s.Addresses, Cells: places[d]})
 	}
 	return m
 }

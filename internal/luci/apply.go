@@ -54,6 +54,9 @@ func (r *request) propose(draft *xmldoc.Document, edit func(*editor) (title stri
 		return nil
 	}
 	doc, err := clusterconf.Parse(draft.Name, e.doc.Bytes())
+	if err == nil {
+		err = checkSize(doc)
+	}
 	if err != nil {
 		return err
 	}

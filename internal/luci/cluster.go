@@ -63,8 +63,16 @@ type cluster struct {
 	changes signal
 	// writing is held while luci reads or replaces the nodes' cluster.conf.
 	writing slots
-	// examining is held for doctor and logs, so that viewers leave connections for others.
-	examining slots
+	// gathering is held for doctor and logs, which keep the answers of all nodes.
+	gathering slots
+	// The rest bounds the cluster's memory, see bounds.go.
+	viewing, posting desk
+	allowance        *conga.Allowance
+
+	// The matrix has its own lock: all pages need mu for their side bar.
+	matrixMu sync.Mutex
+	matrix   *explain.Matrix
+	matrixOf *clusterconf.Config
 
 	mu     sync.Mutex
 	record record
@@ -73,10 +81,11 @@ type cluster struct {
 	// Nobody changes a document that is here.
 	conf    *clusterconf.Config
 	confKey string
+	refused refusedConf
+	// extraPlaces is that of conf.
+	extraPlaces int
 	// view is made again after each change.
 	view      *snapshot
-	matrix    *explain.Matrix
-	matrixOf  *clusterconf.Config
 	rules     restree.Rules
 	rulesRead time.Time
 }
@@ -121,10 +130,12 @@ func (s *Server) scan() {
 // open reads a cluster's file and watches its nodes. If the file is damaged, the
 // cluster shows up without nodes, so that somebody notices.
 func (s *Server) open(name string) *cluster {
-	c := &cluster{s: s, name: name, writing: make(slots, 1), examining: make(slots, 1),
+	c := &cluster{s: s, name: name, writing: make(slots, 1), gathering: make(slots, 1),
+		viewing: newDesk(), posting: newDesk(), allowance: conga.NewAllowance(),
 		record: record{Name: name, Pending: map[string][]change{}, Owed: map[string]int{}}}
 	s.warn("open cluster "+name, s.load("clusters", name, &c.record))
 	c.conf = clusterconf.Decode(c.lastKnown())
+	c.extraPlaces = extraPlaces(c.conf.Doc)
 	if s.life != nil {
 		c.life, c.stop = context.WithCancel(s.life)
 		c.update(func() {
@@ -165,6 +176,7 @@ func (c *cluster) store(change func(*record)) (err error) {
 
 // watchNodes makes the peers those of the record. The caller holds c.mu.
 func (c *cluster) watchNodes() {
+	c.allowance.Share(len(c.record.Nodes))
 	c.peers = slices.DeleteFunc(c.peers, func(p *peer) bool {
 		gone := !slices.Contains(c.record.Nodes, p.Node)
 		if gone {
@@ -176,6 +188,7 @@ func (c *cluster) watchNodes() {
 		if !slices.ContainsFunc(c.peers, func(p *peer) bool { return p.Node == n }) {
 			ctx, stop := context.WithCancel(c.life)
 			p := &peer{Node: n, client: c.s.client(n, c.name), stop: stop}
+			p.client.Allowance = c.allowance
 			c.peers = append(c.peers, p)
 			c.s.workers.Go(func() { c.watch(ctx, p) })
 		}
@@ -198,13 +211,15 @@ func (c *cluster) watch(ctx context.Context, p *peer) {
 func (c *cluster) tend() {
 	for c.writing.take(c.life) == nil {
 		_, change := c.changes.peek()
-		state := c.snapshot()
-		if p := state.source(); p != nil && configKey(p.status) != state.confKey {
-			_, _, err := c.fetch(c.life)
-			c.s.warn("read the cluster.conf of "+c.name, err)
+		state, rest := c.snapshot(), time.Duration(0)
+		if p := state.source(); p != nil && configKey(p.status) != state.confKey && state.refusal() == nil {
+			rest = c.refresh(p)
 		}
 		c.catchUp()
 		c.writing.release()
+		if rest > 0 {
+			c.s.await(c.life, nil, rest)
+		}
 		c.s.await(c.life, change, tendInterval)
 		if c.life.Err() != nil {
 			return
@@ -238,22 +253,13 @@ func (c *cluster) fetch(ctx context.Context) (*peer, *xmldoc.Document, error) {
 	return p, doc, nil
 }
 
-// checkSize keeps a hostile node from slowing down the pages that list all clusters.
-func checkSize(doc *xmldoc.Document) error {
-	const maxNodes = 384 // corosync's limit
-	if n := len(nodeNames(doc)); n > maxNodes {
-		return fmt.Errorf("cluster.conf lists %d nodes; a cluster has at most %d", n, maxNodes)
-	}
-	return nil
-}
-
 // adopt makes doc the configuration that pages show, and adds it to the history.
 func (c *cluster) adopt(doc *xmldoc.Document, key string, v version) {
 	doc.Name = "cluster.conf"
 	conf := clusterconf.Decode(doc)
 	c.endServiceGrants(doc)
 	c.s.warn("keep a version of "+c.name, c.keep(conf, v))
-	c.update(func() { c.conf, c.confKey = conf, key })
+	c.update(func() { c.conf, c.confKey, c.refused, c.extraPlaces = conf, key, refusedConf{}, extraPlaces(doc) })
 }
 
 // rules returns the resource types of the cluster's nodes, or else luci's own.

@@ -238,7 +238,7 @@ func (r *request) proofCell(proofs []conga.Proof, device string, nodes ...string
 			continue
 		}
 		if !p.OK {
-			return cell{Level: bad, Text: "Failed " + r.ago(p.Time), Note: p.Node + ": " + r.hide(p.Detail)}
+			return cell{Level: bad, Text: "Failed " + r.ago(p.Time), Note: r.counted(p.Node + ": " + r.hide(p.Detail))}
 		}
 		c, open = cell{Level: good, Text: "Worked " + r.ago(p.Time)}, slices.DeleteFunc(open, func(n string) bool { return n == p.Node })
 	}

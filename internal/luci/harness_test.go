@@ -140,6 +140,11 @@ type console struct {
 
 func newConsole(t *testing.T) *console {
 	t.Parallel()
+	return loneConsole(t)
+}
+
+// loneConsole is for a test that measures the process, and so runs alone.
+func loneConsole(t *testing.T) *console {
 	env, c := platformtest.NewEnv(t), &console{t: t, clock: &clock{began: time.Now().Add(time.Hour)}}
 	env.Env.Clock, c.clock.rechecks = c.clock, make(chan struct{})
 	c.start(Options{Dial: new(net.Dialer).DialContext, Env: env.Env, Dir: "/", Idle: DefaultIdle, Certificate: &newTLS().Certificates[0],

@@ -70,6 +70,9 @@ func (r *request) timelinePage() error {
 type logRow struct {
 	Time  time.Time
 	Nodes [][]conga.LogLine
+	// lines and their columns become Nodes only for the rows that are shown: each has a cell for each node.
+	lines   []conga.LogLine
+	columns []int
 }
 
 func (r *request) logsPage() error {
@@ -80,9 +83,6 @@ func (r *request) logsPage() error {
 	}
 	p := &page{Title: "Logs", Lead: "All nodes side by side, newest first.", Tab: "logs", Sub: tabs("?age=", age, ages), Search: "Search the logs", template: "logs"}
 	peers := r.state.peers
-	if err := r.c.examining.take(r.Context()); err != nil {
-		return err
-	}
 	logs := make([]conga.Log, len(peers))
 	errs := inParallel(len(peers), func(i int) (err error) {
 		logs[i], err = ask(r, peers[i], func(c *conga.Client, ctx context.Context) (conga.Log, error) {
@@ -90,7 +90,6 @@ func (r *request) logsPage() error {
 		})
 		return err
 	})
-	r.c.examining.release()
 	var rows []*logRow
 	bySecond, hide := map[int64]*logRow{}, r.hide
 	for i, log := range logs {
@@ -106,14 +105,21 @@ func (r *request) logsPage() error {
 			}
 			row := bySecond[l.Time.Unix()]
 			if row == nil {
-				row = &logRow{l.Time.Local(), make([][]conga.LogLine, len(peers))}
+				row = &logRow{Time: l.Time.Local()}
 				bySecond[l.Time.Unix()], rows = row, append(rows, row)
 			}
-			row.Nodes[i] = append(row.Nodes[i], l)
+			row.lines, row.columns = append(row.lines, l), append(row.columns, i)
 		}
 	}
 	slices.SortFunc(rows, func(a, b *logRow) int { return b.Time.Compare(a.Time) })
-	p.Data = map[string]any{"Nodes": peers, "Rows": paginate(r, p, rows)}
+	rows = paginate(r, p, rows)
+	for _, row := range rows {
+		row.Nodes = make([][]conga.LogLine, len(peers))
+		for i, column := range row.columns {
+			row.Nodes[column] = append(row.Nodes[column], row.lines[i])
+		}
+	}
+	p.Data = map[string]any{"Nodes": peers, "Rows": rows}
 	return r.show(p)
 }
 
@@ -121,9 +127,6 @@ func (r *request) logsPage() error {
 const doctorLimit = time.Minute
 
 func (r *request) doctorPage() error {
-	if err := r.c.examining.take(r.Context()); err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), doctorLimit)
 	defer cancel()
 	peers := r.state.peers
@@ -134,7 +137,6 @@ func (r *request) doctorPage() error {
 		}
 		return err
 	})
-	r.c.examining.release()
 	table := &card{Head: []string{"Result", "Check", "Finding", "Nodes"}}
 	p := &page{Title: "Doctor", Lead: `What "haobox doctor" finds on each node, the worst first.`, Tab: "doctor", Cards: []*card{table}, Buttons: []button{{Label: "Check Again", Href: r.url("doctor")}}}
 	var distinct []doctor.Finding

@@ -165,8 +165,11 @@ func (r *request) matrixRow(m *explain.Matrix, row explain.Row, move conga.Move)
 		verb, out.Href = "enable", r.whatIf("enable", row.Name, "")
 	}
 	for i, place := range row.Cells {
+		if r.spentAll() {
+			break
+		}
 		node := m.Columns[i].Name
-		c := matrixCell{Class: "free", Choice: ordinal(place.Choice), Label: row.Name + " on " + node + ": " + place.String()}
+		c := matrixCell{Class: "free", Choice: ordinal(place.Choice), Label: r.counted(row.Name + " on " + node + ": " + place.String())}
 		switch {
 		case node == move.To:
 			c.Class, c.Text = "arrives", "Would start"
@@ -191,8 +194,8 @@ func (r *request) matrixRow(m *explain.Matrix, row explain.Row, move conga.Move)
 
 // matrix is made once for each configuration, when somebody first looks.
 func (r *request) matrix() *explain.Matrix {
-	r.c.mu.Lock()
-	defer r.c.mu.Unlock()
+	r.c.matrixMu.Lock()
+	defer r.c.matrixMu.Unlock()
 	if r.c.matrixOf != r.state.conf {
 		r.c.matrix, r.c.matrixOf = explain.NewMatrix(r.state.conf.Doc, restree.Builtin()), r.state.conf
 	}

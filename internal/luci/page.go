@@ -100,7 +100,12 @@ type card struct {
 	Half bool
 }
 
-func (c *card) add(cells ...cell) { c.Rows = append(c.Rows, cells) }
+// add adds a row. show refuses a table that has more than maxTableRows.
+func (c *card) add(cells ...cell) {
+	if len(c.Rows) <= maxTableRows {
+		c.Rows = append(c.Rows, cells)
+	}
+}
 
 // branch is an entry of a tree: a resource, a fence method or a fence instance.
 type branch struct {
@@ -192,8 +197,11 @@ func tabs(prefix, current string, all []option) (out []button) {
 }
 
 func (r *request) show(p *page) error {
+	if r.overflows(p) {
+		return errPageTooLarge
+	}
 	f := r.frame(p)
-	var out bytes.Buffer
+	var out pageBuffer
 	if p.template != "" {
 		if err := r.s.templates.ExecuteTemplate(&out, p.template, p.Data); err != nil {
 			return err
@@ -206,7 +214,8 @@ func (r *request) show(p *page) error {
 	}
 	r.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	r.w.WriteHeader(r.status)
-	_, _ = out.WriteTo(r.w) // the browser may be gone
+	_ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit)) // it holds a place at the desk
+	_, _ = out.WriteTo(r.w)                                                         // the browser may be gone
 	return nil
 }
 
@@ -235,7 +244,7 @@ func clusterURL(name string) string { return "/cluster/" + url.PathEscape(name) 
 
 // url is an address in the request's cluster.
 func (r *request) url(path string, query ...string) string {
-	return address(clusterURL(r.c.name)+path, query...)
+	return r.counted(address(clusterURL(r.c.name)+path, query...))
 }
 
 // link is a cell that leads to an entry of a tab.

@@ -9,6 +9,7 @@
 //	gate.go browsers.go        limits for strangers, and reverse proxies
 //	account.go group.go oidc.go  who a user is, and for how long
 //	cluster.go task.go         what luci knows of a cluster, and what it waits for
+//	bounds.go                  how much memory a cluster may take
 //	enroll.go                  the only way for a node to become known
 //	form.go change.go apply.go from a form to ccs commands to a new cluster.conf
 //	fencing.go services.go configure.go nodes.go   the tabs and their forms
@@ -29,6 +30,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/haobox/haobox/internal/conga"
@@ -232,6 +234,7 @@ func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
 	serveAssets(mux)
 	for _, to := range routes() {
+		to = inTurn(to)
 		mux.HandleFunc(to.pattern, func(w http.ResponseWriter, req *http.Request) {
 			(&request{Request: req, w: w, s: s, status: http.StatusOK, nonce: rand.Text()}).handle(to)
 		})
@@ -251,6 +254,8 @@ type request struct {
 	// c is the cluster of the address, and state what luci knew of it at the start.
 	c     *cluster
 	state *snapshot
+	// spent counts the bytes of the page's links.
+	spent atomic.Int64
 	// did is the action for the audit log, and failure why it did not work.
 	did     string
 	failure error

@@ -211,7 +211,7 @@ func (r *request) whyCard(name string) *card {
 		return c
 	}
 	for text := range strings.Lines(why.Text(time.Local)) {
-		c.Lines = append(c.Lines, line{Text: r.hide(strings.TrimRight(text, "\n"))})
+		c.Lines = append(c.Lines, line{Text: r.counted(r.hide(strings.TrimRight(text, "\n")))})
 	}
 	return c
 }
@@ -245,6 +245,9 @@ func numberStarts(n *restree.Node, order map[*xmldoc.Element]int) {
 
 func (r *request) branches(parent *xmldoc.Element, order map[*xmldoc.Element]int) (out []branch) {
 	for _, e := range parent.Elements() {
+		if r.spentAll() {
+			break
+		}
 		b := branch{Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.values(e), Below: r.branches(e, order),
 			Buttons: r.branchButtons(e)}
 		if e.Name != "action" {

@@ -20,6 +20,7 @@ type snapshot struct {
 	count   int
 	conf    *clusterconf.Config
 	confKey string
+	refused refusedConf
 	peers   []*peer
 	// speaker is the node with the best view, nil if none answers. status is that view,
 	// or an empty one.
@@ -69,9 +70,10 @@ func (c *cluster) snapshot() *snapshot {
 	}
 	s := &snapshot{conf: c.conf, confKey: c.confKey, status: &conga.Status{}, owed: maps.Clone(c.record.Owed), tasks: slices.Clone(c.record.Tasks)}
 	s.count, _ = c.changes.peek()
+	s.refused = c.refused
 	var all []*conga.Status
 	for _, p := range c.peers {
-		s.peers, all = append(s.peers, new(*p)), append(all, p.status)
+		s.peers, all = append(s.peers, p.slim()), append(all, p.status)
 	}
 	if best := conga.Best(all); best != nil {
 		s.speaker, s.status = s.peers[slices.Index(all, best)], best
@@ -90,7 +92,13 @@ func (s *snapshot) summarize(name string) {
 	case !s.status.Quorate:
 		s.Level, s.Status = bad, "Not Quorate"
 	}
-	for _, p := range s.status.Problems {
+	for _, n := range s.refusal() {
+		s.problem(n.Level, "%s", n.Text)
+	}
+	for i, p := range s.status.Problems {
+		if i >= maxProblems {
+			p.Text, p.Remedy = "…", ""
+		}
 		since := ""
 		if !p.Since.IsZero() {
 			since = p.Since.Local().Format(" (since 15:04 MST on 2 January)")
@@ -113,7 +121,7 @@ func (s *snapshot) summarize(name string) {
 	var unfenced []string
 	for _, n := range s.conf.Nodes {
 		state := s.nodeState(n.Name)
-		s.Nodes, s.words = append(s.Nodes, notice{state.Level, n.Name + ": " + state.Text}), append(s.words, n.Name)
+		s.Nodes, s.words = append(s.Nodes, notice{state.Level, fmt.Sprintf("%.64s: %s", n.Name, state.Text)}), append(s.words, n.Name)
 		if s.member(n.Name) {
 			s.Joined++
 		}
@@ -156,7 +164,7 @@ func (s *snapshot) judgeContact(name string) {
 		s.problem(busy, "Node %s has missed version %d of the configuration. luci sends it as soon as the node takes it.", name, s.owed[name])
 	case p.err != nil:
 		s.problem(busy, "luci cannot reach node %s. The node's page says why.", name)
-	case p.status == nil || s.confKey == "":
+	case p.status == nil || s.confKey == "" || s.refusal() != nil:
 	case p.status.ConfigVersion != s.conf.Version:
 		s.drift = true
 		s.problem(busy, "Node %s has version %d of the configuration, not %d.", name, p.status.ConfigVersion, s.conf.Version)

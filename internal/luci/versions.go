@@ -47,6 +47,9 @@ func (c *cluster) version(n int) (v version, doc *xmldoc.Document, err error) {
 	if err = c.s.load(c.versionsFolder(), strconv.Itoa(n), &v); err == nil {
 		doc, err = clusterconf.Parse("cluster.conf", []byte(v.Text))
 	}
+	if err == nil {
+		err = checkSize(doc) // an older luci may have kept it
+	}
 	return v, doc, err
 }
 
@@ -71,7 +74,7 @@ func (c *cluster) keep(conf *clusterconf.Config, v version) error {
 		return nil
 	}
 	v.Time, v.Text = c.s.now(), string(conf.Doc.Bytes())
-	return errors.Join(c.s.save(c.versionsFolder(), strconv.Itoa(conf.Version), v), c.prune(maxVersions))
+	return errors.Join(c.s.save(c.versionsFolder(), strconv.Itoa(conf.Version), v), c.prune(c.fitting()))
 }
 
 // prune removes all but the newest versions.
@@ -94,8 +97,9 @@ func (r *request) versionsPage() error {
 		link.Text = "Version " + link.Text
 		table.add(link, cell{Text: timestamp(v.Time)}, cell{Text: v.User}, cell{Text: cmp.Or(v.Title, "Made outside this luci")})
 	}
-	return r.show(&page{Title: "History", Lead: fmt.Sprintf("luci keeps the last %d versions of cluster.conf.", maxVersions),
-		Tab: r.configureTab(), Sub: r.configureTabs("versions"), Cards: []*card{table}})
+	return r.show(&page{Title: "History", Lead: fmt.Sprintf("luci keeps up to %d versions of cluster.conf.", maxVersions),
+		Notices: r.state.refusal(),
+		Tab:     r.configureTab(), Sub: r.configureTabs("versions"), Cards: []*card{table}})
 }
 
 func (r *request) versionPage() error {

@@ -22,6 +22,8 @@ const (
 	MaxDepth    = 64
 	MaxElements = 20000
 	MaxAttrs    = 256
+	// maxMarks counts the characters that each make the parser allocate: <, = and line ends.
+	maxMarks = 10 * MaxElements
 )
 
 // ErrLimit is a document that goes beyond one of the limits.
@@ -99,6 +101,7 @@ type message struct {
 	r     *bufio.Reader
 	text  []byte
 	limit int
+	marks int
 }
 
 func (m *message) ReadByte() (byte, error) {
@@ -106,6 +109,11 @@ func (m *message) ReadByte() (byte, error) {
 		return 0, fmt.Errorf("%w: more than %d bytes", ErrLimit, m.limit)
 	}
 	b, err := m.r.ReadByte()
+	if b == '<' || b == '=' || b == '\n' {
+		if m.marks++; m.marks > maxMarks {
+			return 0, fmt.Errorf("%w: more than %d tags, attributes and lines", ErrLimit, maxMarks)
+		}
+	}
 	if err == nil {
 		m.text = append(m.text, b)
 	}
