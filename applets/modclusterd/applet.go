@@ -3,29 +3,29 @@
 // Package modclusterd is modclusterd(8): it knows the state of the whole cluster,
 // also on a node that does not take part at the moment, because these daemons tell
 // each other what each node sees. internal/modcluster makes the document; here are
-// the sockets.
+// the sockets. The design is in docs/adr/0074.
 package modclusterd
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"log/slog"
 	"net"
-	"net/netip"
-	"slices"
-	"sync"
-	"time"
+	"os"
+	"os/signal"
+	"os/user"
+	"strconv"
+	"syscall"
+
+	sd "github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/modcluster"
-	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -41,22 +41,14 @@ const help = `Usage:
 modclusterd [options]
 
   -f        stay in the foreground, log to standard error
-  -d        write debug lines to the log file
+  -d        log each connection that fails
   -c VER    ignored: the generation of the cluster suite
   -v LEVEL  ignored: how much is logged
   -h        this text
   -V        version
 `
 
-// askLimit bounds each question to a daemon of this node, sendLimit a message to
-// another one. Our choice: both are below the 8 s after which a node counts as silent.
-const (
-	askLimit  = 2 * time.Second
-	sendLimit = 4 * time.Second
-)
-
 func run(ctx context.Context, env platform.Env, args []string) error {
-	cfg := daemon.Config{Name: "modclusterd", Args: args, NoConfig: true, OneProcessor: true}
 	settings, words, err := argv.Parse(cmdline.Options("c:dfhv:V"), args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
@@ -64,237 +56,86 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	if len(words) > 0 {
 		return applet.Exitf(1, "%s: unknown option %s", args[0], words[0])
 	}
+	m := newMonitor(env)
 	for _, s := range settings {
 		if done, err := cmdline.Said(env.Stdout, args[0], help, s); done {
 			return err
 		}
-		cfg.Foreground = cfg.Foreground || s.Name == "f"
-		cfg.Debug = cfg.Debug || s.Name == "d"
+		m.foreground = m.foreground || s.Name == "f"
+		m.debug = m.debug || s.Name == "d"
 	}
-	return daemon.Run(ctx, env, cfg, start)
-}
-
-// monitor is the daemon.
-type monitor struct {
-	d   *daemon.Daemon
-	env platform.Env
-	all sync.WaitGroup
-
-	mu    sync.Mutex
-	nodes map[string][]netip.Addr
-	heard map[string]heard
-	conns int
-}
-
-// heard is the last word of another node.
-type heard struct {
-	view *modcluster.Cluster
-	at   time.Time
-}
-
-func start(ctx context.Context, d *daemon.Daemon) error {
-	m := &monitor{d: d, env: d.Env, nodes: map[string][]netip.Addr{}, heard: map[string]heard{}}
-	if err := m.env.FS.MkdirAll("/var/run", 0o755); err != nil {
-		return err
+	detached, ready := proc.Detached()
+	if !m.foreground && !detached && env.Getenv("NOTIFY_SOCKET") == "" {
+		code, err := proc.Detach(args)
+		if err != nil {
+			return applet.Exitf(1, "modclusterd: %w", err)
+		}
+		return applet.Exit(code)
 	}
-	local, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(modcluster.Socket)}, nil)
+	local, err := localListener(ctx, env)
 	if err != nil {
-		return fmt.Errorf("open the socket for clients: %w", err)
+		return applet.Exitf(1, "modclusterd: open the socket for clients: %w; start haobox-modclusterd.service", err)
 	}
-	peers, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.TCP, Port: modcluster.Port}, nil)
-	if err != nil {
-		local.Close()
-		return fmt.Errorf("open the port for the other nodes: %w", err)
+	defer local.Close()
+	if err := leaveRoot(); err != nil {
+		return applet.Exitf(1, "modclusterd: become the user %s: %w; \"systemd-sysusers haobox.conf\" makes that user", modcluster.User, err)
 	}
-	ctx, stop := context.WithCancel(ctx)
-	m.all.Go(func() { m.accept(ctx, local, m.client) })
-	m.all.Go(func() { m.accept(ctx, peers, m.peer) })
-	m.all.Go(func() { m.tell(ctx) })
-	d.OnStop(func() { stop(); local.Close(); peers.Close(); m.all.Wait() })
-	d.Ready("watching the cluster")
+	signal.Ignore(syscall.SIGHUP) // there is nothing to read again
+	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
+	ready()
+	m.run(ctx, local)
 	return nil
 }
 
-func (m *monitor) accept(ctx context.Context, l net.Listener, serve func(context.Context, net.Conn)) {
-	for {
-		conn, err := l.Accept()
-		if ctx.Err() != nil {
-			return
-		}
-		if err != nil {
-			_ = m.env.Clock.Sleep(ctx, time.Second)
-			continue
-		}
-		m.mu.Lock()
-		m.conns++
-		full := m.conns > 2*modcluster.MaxNodes
-		m.mu.Unlock()
-		m.all.Go(func() {
-			defer func() { m.mu.Lock(); m.conns--; m.mu.Unlock() }()
-			defer conn.Close()
-			defer context.AfterFunc(ctx, func() { conn.Close() })()
-			if !full {
-				serve(ctx, conn)
-			}
-		})
+// localListener returns the socket that systemd has opened, see sd_listen_fds(3), or else opens it.
+func localListener(ctx context.Context, env platform.Env) (net.Listener, error) {
+	if env.Getenv("LISTEN_PID") == strconv.Itoa(os.Getpid()) {
+		f := os.NewFile(3, modcluster.Socket)
+		defer f.Close()
+		return net.FileListener(f)
 	}
+	if err := env.FS.MkdirAll("/var/run", 0o755); err != nil {
+		return nil, err
+	}
+	return transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(modcluster.Socket)}, nil)
 }
 
-// view is what this node sees.
-func (m *monitor) view(ctx context.Context) *modcluster.Cluster {
-	own, err := daemon.StatusView(ctx, m.env, askLimit)
-	if err != nil {
-		m.d.Debugf("cannot ask for the state of the cluster: %v", err)
-		return &modcluster.Cluster{}
-	}
-	return own
-}
-
-// client answers "GET" with the document, and anything else by ending the
-// connection.
-func (m *monitor) client(ctx context.Context, conn net.Conn) {
-	for {
-		_ = conn.SetDeadline(m.env.Clock.Now().Add(time.Minute))
-		var word [3]byte
-		for word[0] = '\n'; word[0] == '\n'; { // of the last GET
-			if _, err := io.ReadFull(conn, word[:1]); err != nil {
-				return
-			}
-		}
-		if _, err := io.ReadFull(conn, word[1:]); err != nil || string(word[:]) != "GET" {
-			return
-		}
-		own := m.view(ctx)
-		others := map[string]*modcluster.Cluster{}
-		m.mu.Lock()
-		for name, h := range m.heard {
-			if m.env.Clock.Now().Sub(h.at) < modcluster.Stale {
-				others[name] = h.view
-			}
-		}
-		m.mu.Unlock()
-		if _, err := conn.Write(xmldoc.New("", modcluster.Merge(own, others).Element()).Bytes()); err != nil {
-			return
-		}
-	}
-}
-
-// peer hears another node. Only the addresses of nodes may speak.
-func (m *monitor) peer(_ context.Context, conn net.Conn) {
-	from, err := netip.ParseAddrPort(conn.RemoteAddr().String())
-	name := ""
-	m.mu.Lock()
-	for n, addrs := range m.nodes {
-		if slices.Contains(addrs, from.Addr().Unmap()) {
-			name = n
-		}
-	}
-	m.mu.Unlock()
-	if err != nil || name == "" {
-		m.d.Debugf("%v is not a node of this cluster: ended the connection", conn.RemoteAddr())
-		return
-	}
-	c := ricci.NewConn(conn)
-	for {
-		_ = conn.SetDeadline(m.env.Clock.Now().Add(2 * modcluster.Stale))
-		e, err := c.Receive(modcluster.MaxMessage)
-		var view *modcluster.Cluster
-		if err == nil {
-			view, err = modcluster.ParseMessage(e)
-		}
-		if err != nil {
-			if !errors.Is(err, io.EOF) {
-				m.d.Debugf("node %s: %v", name, err)
-			}
-			return
-		}
-		m.mu.Lock()
-		m.heard[name] = heard{view, m.env.Clock.Now()}
-		m.mu.Unlock()
-	}
-}
-
-// link is the way to another node. One message is under way at a time.
-type link struct {
-	conn net.Conn
-	busy bool
-}
-
-// tell tells the other nodes what this one sees. None waits for another.
-func (m *monitor) tell(ctx context.Context) {
-	links := map[string]*link{}
-	done := make(chan *link, modcluster.MaxNodes)
-	defer func() {
-		for _, l := range links {
-			if l.busy {
-				<-done
-			}
-		}
-		for _, l := range links {
-			if l.conn != nil {
-				l.conn.Close()
-			}
-		}
-	}()
-	for ctx.Err() == nil {
-		for more := true; more; {
-			select {
-			case l := <-done:
-				l.busy = false
-			default:
-				more = false
-			}
-		}
-		view := m.view(ctx)
-		local := ""
-		if conf := daemon.StatusConf(m.env); conf != nil {
-			local, _ = daemon.LocalName(m.env, conf)
-		}
-		text := view.Message()
-		for _, n := range view.Nodes[:min(len(view.Nodes), modcluster.MaxNodes)] {
-			l := links[n.Name]
-			if l == nil {
-				l = &link{}
-				links[n.Name] = l
-			}
-			if n.Name != local && !l.busy {
-				l.busy = true
-				go func() {
-					l.conn = m.send(ctx, n.Name, l.conn, text)
-					done <- l
-				}()
-			}
-		}
-		_ = m.env.Clock.Sleep(ctx, modcluster.Every)
-	}
-}
-
-// send sends text to a node, over conn if there is one, and returns the connection
-// for the next time, nil after a failure.
-func (m *monitor) send(ctx context.Context, node string, conn net.Conn, text []byte) net.Conn {
-	ctx, cancel := context.WithTimeout(ctx, sendLimit)
-	defer cancel()
-	if conn == nil {
-		addrs, _ := host.Addresses(ctx, m.env.Runner, node)
-		for i := range addrs {
-			addrs[i] = addrs[i].Unmap()
-		}
-		if len(addrs) == 0 {
-			return nil // it keeps the addresses that it had
-		}
-		m.mu.Lock()
-		m.nodes[node] = addrs
-		m.mu.Unlock()
-		var err error
-		d := transport.Dialer{Endpoint: transport.Endpoint{Scheme: transport.TCP, Host: node, Port: modcluster.Port}, Clock: m.env.Clock}
-		if conn, err = d.Dial(ctx); err != nil {
-			return nil
-		}
-	}
-	_ = conn.SetDeadline(m.env.Clock.Now().Add(sendLimit))
-	if _, err := conn.Write(text); err != nil {
-		conn.Close()
+// leaveRoot is for a start by hand.
+func leaveRoot() error {
+	if os.Geteuid() != 0 {
 		return nil
 	}
-	return conn
+	u, err := user.Lookup(modcluster.User)
+	if err != nil {
+		return err
+	}
+	uid, _ := strconv.Atoi(u.Uid)
+	gid, _ := strconv.Atoi(u.Gid)
+	if uid == 0 {
+		return errors.New("it has the number of root")
+	}
+	return proc.Become(uid, gid)
+}
+
+func (m *monitor) log(level slog.Level, text string) {
+	m.env.Log.With(platform.AppletKey, "modclusterd").Log(context.Background(), level, text)
+	if m.foreground {
+		fmt.Fprintln(m.env.Stderr, text)
+	}
+}
+
+// failed logs what is normal while a node is down, and what strangers can cause.
+func (m *monitor) failed(peer any, err error) {
+	if m.debug {
+		m.log(slog.LevelInfo, fmt.Sprintf("%v: %v", peer, err))
+	}
+}
+
+// say tells the log and "systemctl status" what the daemon does, if that has changed.
+func (m *monitor) say(level slog.Level, text string) {
+	if text != m.said {
+		m.said = text
+		m.log(level, text)
+		_, _ = sd.SdNotify(false, "STATUS="+text)
+	}
 }

@@ -25,7 +25,6 @@ func TestModclusterd(t *testing.T) {
 	const conf = `<cluster name="pair" config_version="3"><clusternodes><clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/></clusternodes></cluster>`
 	m := systemdtest.Start(t, systemdtest.Options{
 		Files: map[string]string{"/etc/hosts": "127.0.0.1 localhost\n10.77.0.1 n1\n10.77.0.2 n2\n", "/etc/cluster/cluster.conf": conf, "/n2/etc/cluster/cluster.conf": conf,
-			"/etc/sysconfig/modclusterd": "HAOBOX_NODE=n1\n",
 			// What a client does, and what comes back.
 			"/ask": "import socket, sys\ns = socket.socket(socket.AF_UNIX)\ns.connect(sys.argv[1])\ns.sendall(sys.argv[2].encode())\nprint(s.recv(65536).decode())\n",
 		},
@@ -40,11 +39,21 @@ func TestModclusterd(t *testing.T) {
 		}
 		return strings.TrimSpace(string(out))
 	}
-	run("haobox install --no-copy --force; systemctl daemon-reload; systemctl start haobox-modclusterd")
+	run(`haobox install --no-copy --force; systemd-sysusers haobox.conf; systemctl daemon-reload
+		mkdir -p /etc/corosync /n2/etc/corosync; chmod 755 /n2
+		(umask 077; head -c 256 /dev/urandom | tee /etc/corosync/authkey >/n2/etc/corosync/authkey)
+		systemctl set-environment HAOBOX_NODE=n1; systemctl start haobox-modclusterd`)
 	run(`mkdir -p /n2/proc; cp /proc/uptime /n2/proc/uptime
 		ip netns add n2; ip link add v1 type veth peer name eth0 netns n2; ip link set v1 master br0 up
 		ip -n n2 addr add 10.77.0.2/24 dev eth0; ip -n n2 link set eth0 up; ip -n n2 link set lo up
-		systemd-run --unit=second -E HAOBOX_ROOT=/n2 -E HAOBOX_NODE=n2 ip netns exec n2 modclusterd -f`)
+		second="systemd-run -p Type=notify -E HAOBOX_ROOT=/n2 -E HAOBOX_NODE=n2"
+		$second ricci --worker
+		$second --unit=second ip netns exec n2 modclusterd -f`)
+	for _, unit := range []string{"haobox-modclusterd", "second"} {
+		if user := run("stat -c %U /proc/$(systemctl show -p MainPID --value " + unit + ")"); user != "modclusterd" {
+			t.Errorf("%s runs as %s", unit, user)
+		}
+	}
 	node := func(socket, name string) string {
 		for line := range strings.Lines(run("python3 /ask " + socket + " GET")) {
 			if strings.Contains(line, `<node name="`+name+`"`) {

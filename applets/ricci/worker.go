@@ -74,6 +74,7 @@ func work(ctx context.Context, env platform.Env, args []string, o options) error
 			}
 		})
 		d.OnStop(func() { stop(); l.Close(); all.Wait() })
+		m.briefModclusterd(ctx, d)
 		d.Ready("working for ricci")
 		return nil
 	})

@@ -214,6 +214,9 @@ func ports(f *Facts, r *report) string {
 // FirewallService is the service of firewalld that the package brings.
 const FirewallService = "haobox"
 
+// ModclusterdPort is needed only where modclusterd runs. It has a service of its own.
+const ModclusterdPort = "16851/tcp"
+
 // dlmPort is that of the distributed lock manager (dlm_controld(8)).
 const dlmPort = "21064/tcp"
 
@@ -236,6 +239,9 @@ func (f *Facts) Ports() (out []string) {
 func firewall(f *Facts, r *report) string {
 	for _, z := range f.Closed {
 		command := "firewall-cmd --zone=" + z.Name + " --add-service=" + FirewallService
+		if slices.Contains(z.Ports, ModclusterdPort) {
+			command += " --add-service=haobox-modclusterd"
+		}
 		r.all = append(r.all, Finding{Verdict: Problem, Check: r.check, Safe: true, Open: &z,
 			Text: fmt.Sprintf("the firewall keeps other nodes away: zone %s does not let in %s", z.Name, list(z.Ports)),
 			Fix:  command + " && " + command + " --permanent"})

@@ -230,21 +230,21 @@ func Parse(e *xmldoc.Element) *Cluster {
 	return c
 }
 
-// Message is what a node tells the others: one line.
-func (c *Cluster) Message() []byte {
-	e := xmldoc.NewElement("clumond", "type", "clusterupdate")
+// Message is what the node with the name from tells the others: one line.
+func (c *Cluster) Message(from string) []byte {
+	e := xmldoc.NewElement("clumond", "type", "clusterupdate", "from", from)
 	e.Append(c.Element())
 	_, text, _ := bytes.Cut(xmldoc.New("", e).Bytes(), []byte("\n")) // without the declaration
 	return append(bytes.ReplaceAll(text, []byte("\n"), nil), '\n')
 }
 
 // ParseMessage reads a Message.
-func ParseMessage(e *xmldoc.Element) (*Cluster, error) {
+func ParseMessage(e *xmldoc.Element) (from string, view *Cluster, err error) {
 	c := e.Child("cluster")
 	if e.Name != "clumond" || e.Get("type") != "clusterupdate" || c == nil {
-		return nil, errors.New("it is not a clusterupdate")
+		return "", nil, errors.New("it is not a clusterupdate")
 	}
-	return Parse(c), nil
+	return e.Get("from"), Parse(c), nil
 }
 
 // Uptime reads /proc/uptime, see proc(5).

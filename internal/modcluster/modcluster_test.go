@@ -73,17 +73,17 @@ func TestMerge_OutsideOfTheCluster(t *testing.T) {
 func TestMessage(t *testing.T) {
 	t.Parallel()
 	want := view(t, "CNODE1", time.Minute, status())
-	text := want.Message()
-	if bytes.IndexByte(text, '\n') != len(text)-1 || !bytes.HasPrefix(text, []byte(`<clumond type="clusterupdate">`)) {
+	text := want.Message("CNODE1")
+	if bytes.IndexByte(text, '\n') != len(text)-1 || !bytes.HasPrefix(text, []byte(`<clumond type="clusterupdate" from="CNODE1">`)) {
 		t.Errorf("the message is %q", text)
 	}
 	doc, err := xmldoc.Parse("", text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := ParseMessage(doc.Root)
-	if err != nil {
-		t.Fatal(err)
+	from, got, err := ParseMessage(doc.Root)
+	if err != nil || from != "CNODE1" {
+		t.Fatal(from, err)
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)

@@ -27,6 +27,7 @@ import (
 	"github.com/haobox/haobox/internal/doctor"
 	zvmfence "github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/smapi"
 	"github.com/haobox/haobox/internal/xmldoc"
@@ -356,6 +357,10 @@ func (e examiner) firewall(ctx context.Context, f *doctor.Facts) (answer, error)
 			own = append(own, a.Unmap())
 		}
 	}
+	ports := f.Ports()
+	if _, err := e.env.FS.Stat(modcluster.Socket); err == nil {
+		ports = append(ports, doctor.ModclusterdPort)
+	}
 	closed, known := []doctor.Zone{}, map[string]bool{}
 	interfaces, err := host.Interfaces(own)
 	for _, i := range interfaces {
@@ -366,7 +371,7 @@ func (e examiner) firewall(ctx context.Context, f *doctor.Facts) (answer, error)
 		if err != nil {
 			return nil, err
 		}
-		missing := slices.DeleteFunc(f.Ports(), func(p string) bool { return firewalld.Covers(open, p) })
+		missing := slices.DeleteFunc(slices.Clone(ports), func(p string) bool { return firewalld.Covers(open, p) })
 		if len(missing) > 0 && !known[zone] {
 			closed = append(closed, doctor.Zone{Name: zone, Ports: missing})
 		}

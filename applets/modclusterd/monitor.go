@@ -1,0 +1,154 @@
+//go:build linux
+
+package modclusterd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/modcluster"
+	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+// These limits are ours.
+const (
+	// briefingLimit bounds a question to ricci's worker, and sendLimit a message to another
+	// node. Both are below the 8 s after which a node counts as silent.
+	briefingLimit = 7 * time.Second
+	sendLimit     = 4 * time.Second
+	// clientLimit ends the connection of a client on this node that says nothing.
+	clientLimit = time.Minute
+	// acceptPause is between two attempts to accept a connection when that fails.
+	acceptPause = 100 * time.Millisecond
+)
+
+// monitor is the daemon.
+type monitor struct {
+	env               platform.Env
+	foreground, debug bool
+	// Tests replace port and resolve.
+	port    uint16
+	resolve func(ctx context.Context, name string) []netip.Addr
+	// said belongs to the goroutine of run.
+	said string
+
+	mu    sync.Mutex
+	heard map[string]heard
+}
+
+// heard is the last word of another node.
+type heard struct {
+	view *modcluster.Cluster
+	at   time.Time
+}
+
+func newMonitor(env platform.Env) *monitor {
+	resolve := func(ctx context.Context, name string) []netip.Addr {
+		all, _ := host.Addresses(ctx, env.Runner, name) // the callers try again
+		for i := range all {
+			all[i] = all[i].Unmap()
+		}
+		return all
+	}
+	return &monitor{env: env, port: modcluster.Port, resolve: resolve, heard: map[string]heard{}}
+}
+
+// run answers clients and talks to the other nodes until ctx ends.
+func (m *monitor) run(ctx context.Context, local net.Listener) {
+	var all sync.WaitGroup
+	defer all.Wait()
+	all.Go(func() { m.accept(ctx, local, m.client) })
+	var c *circle
+	for ctx.Err() == nil {
+		b, err := m.briefing(ctx)
+		if err != nil {
+			c.close()
+			c = nil
+			m.say(slog.LevelWarn, fmt.Sprintf("cannot learn the state of this node: %v; is haobox-ricci-worker.service running?", err))
+		} else {
+			c = m.follow(ctx, c, b)
+		}
+		_ = m.env.Clock.Sleep(ctx, modcluster.Every)
+	}
+	c.close()
+}
+
+// accept serves the connections of l until ctx ends. It then closes them, and l.
+func (m *monitor) accept(ctx context.Context, l net.Listener, serve func(context.Context, net.Conn)) {
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer l.Close() // waits for the Close below, so the port is free afterwards
+	context.AfterFunc(ctx, func() { l.Close() })
+	for ctx.Err() == nil {
+		conn, err := l.Accept()
+		if err != nil {
+			_ = m.env.Clock.Sleep(ctx, acceptPause)
+			continue
+		}
+		all.Go(func() {
+			defer conn.Close()
+			defer context.AfterFunc(ctx, func() { conn.Close() })()
+			serve(ctx, conn)
+		})
+	}
+}
+
+// briefing asks ricci's worker what this node sees.
+func (m *monitor) briefing(ctx context.Context) (b *modcluster.Briefing, err error) {
+	at := transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(modcluster.BriefingSocket)}
+	conn, err := (&transport.Dialer{Endpoint: at, Clock: m.env.Clock}).Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(m.env.Clock.Now().Add(briefingLimit))
+	b = new(modcluster.Briefing)
+	return b, json.NewDecoder(conn).Decode(b)
+}
+
+// others returns what the nodes see that are not silent.
+func (m *monitor) others() map[string]*modcluster.Cluster {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := map[string]*modcluster.Cluster{}
+	for name, h := range m.heard {
+		if m.env.Clock.Now().Sub(h.at) < modcluster.Stale {
+			all[name] = h.view
+		}
+	}
+	return all
+}
+
+// client answers "GET" with the document. It ends the connection after anything else, and
+// if the state of this node is unknown.
+func (m *monitor) client(ctx context.Context, conn net.Conn) {
+	for {
+		_ = conn.SetDeadline(m.env.Clock.Now().Add(clientLimit))
+		var word [3]byte
+		for word[0] = '\n'; word[0] == '\n'; { // of the last GET
+			if _, err := io.ReadFull(conn, word[:1]); err != nil {
+				return
+			}
+		}
+		if _, err := io.ReadFull(conn, word[1:]); err != nil || string(word[:]) != "GET" {
+			return
+		}
+		b, err := m.briefing(ctx)
+		if err != nil {
+			return
+		}
+		if _, err := conn.Write(xmldoc.New("", modcluster.Merge(&b.View, m.others()).Element()).Bytes()); err != nil {
+			return
+		}
+	}
+}

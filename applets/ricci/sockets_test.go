@@ -1,0 +1,96 @@
+//go:build linux
+
+package ricci
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/modcluster"
+	"github.com/haobox/haobox/internal/nodetest"
+	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/ricci/agent"
+	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+const loneConf = `<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/></clusternodes></cluster>`
+
+// TestWorker_Briefing: modclusterd gets a secret that follows the key, and never the key.
+func TestWorker_Briefing(t *testing.T) {
+	t.Parallel()
+	n := nodetest.New(t).Add("n1", loneConf)
+	ask := func() (b modcluster.Briefing) {
+		platformtest.Eventually(t, "a briefing", func() error {
+			conn, err := net.Dial("unix", n.Root+modcluster.BriefingSocket)
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			return json.NewDecoder(conn).Decode(&b)
+		})
+		return b
+	}
+	if b := ask(); b.Seed != nil || b.Local != "n1" || b.View.Name != "c" {
+		t.Errorf("without a key: %+v", b)
+	}
+	platformtest.Private(t, n.Root+modcluster.BriefingSocket)
+	platformtest.Private(t, n.Root+workerSocket)
+	n.Write(corosyncconf.KeyPath, corosyncconf.PublicKey("c"))
+	if ask().Seed != nil {
+		t.Error("the public key counts as a secret")
+	}
+	n.Write(corosyncconf.KeyPath, strings.Repeat("a", 256))
+	first := ask().Seed
+	n.Write(corosyncconf.KeyPath, strings.Repeat("b", 256))
+	if first == nil || bytes.Contains(first, []byte("aaaa")) || bytes.Equal(first, ask().Seed) {
+		t.Errorf("the secret is %q", first)
+	}
+}
+
+// FuzzWorkerSockets sends anything to both sockets of a worker. It has no programs to run.
+func FuzzWorkerSockets(f *testing.F) {
+	f.Add(xmldoc.New("", ricci.Run("cluster", "get_cluster.conf").Element()).Bytes())
+	f.Add(xmldoc.New("", ricci.Run("log", "get", ricci.Int("age", 1)).Element()).Bytes())
+	f.Add([]byte(`<ricci version="1.0" function="batch_report" batch_id="-1"/><ricci`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		env := platformtest.NewEnv(t)
+		env.Env.Clock, env.Env.FS = platform.SystemClock{}, host.NewFS(platformtest.ShortDir(t))
+		env.Vars["HAOBOX_ENGINE"] = "local:" + env.Root
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		m := machine{env.Env}
+		w := &agent.Worker{Env: env.Env, Log: log{Logger: env.Env.Log}, Dir: agent.QueueDir, Own: m.own, Hello: m.hello, Status: m.status,
+			View: m.view, Hold: m.hold, Check: m.check, Node: m, Embedded: true}
+		if err := errors.Join(env.FS.MkdirAll(daemon.RunDir, 0o755), w.Load(ctx)); err != nil {
+			t.Fatal(err)
+		}
+		l, err := workerListener(ctx, env.Env, strconv.Itoa(os.Geteuid()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		for _, serve := range []func(context.Context, net.Conn){m.brief, func(ctx context.Context, c net.Conn) { _ = w.Serve(ctx, c) }} {
+			go func() {
+				if conn, err := l.Accept(); err == nil {
+					serve(ctx, conn)
+					conn.Close()
+				}
+			}()
+			if len(platformtest.Feed(t, platformtest.Dial(t, "unix", l.Addr().String()), data)) == 0 {
+				t.Error("it says nothing")
+			}
+		}
+	})
+}
