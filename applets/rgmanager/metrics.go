@@ -232,19 +232,23 @@ func (h *histogram) write(p *ctl.Metrics, labels ...string) {
 
 // serveMetrics answers GET /v1/metrics.
 func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
+	page, err := m.metricsPage(r.Context())
+	replyMetrics(w, page, err)
+}
+
+func (m *machine) metricsPage(ctx context.Context) (*ctl.Metrics, error) {
 	var page *ctl.Metrics
-	err := m.in(r.Context(), func() error { page = m.metrics.page(m.Core().Report(), m.Core().Differed()); return nil })
+	err := m.in(ctx, func() error { page = m.metrics.page(m.Core().Report(), m.Core().Differed()); return nil })
 	if err != nil {
-		ctl.Fail(w, http.StatusServiceUnavailable, err)
-		return
+		return nil, err
 	}
-	healthMetrics(page, m.health.latest(r.Context()))
+	healthMetrics(page, m.health.latest(ctx))
 	complete(page, m.d.Conf(), func(name string) error {
 		c := daemon.Client(m.d.Env, name)
 		c.Limit = daemonLimit
-		return c.Do(r.Context(), "GET", "/v1/metrics", nil, page)
+		return c.Do(ctx, "GET", "/v1/metrics", nil, page)
 	})
-	page.Reply(w)
+	return page, nil
 }
 
 // complete has fetch add the pages of the other daemons of this node, and names the cluster in every
@@ -267,12 +271,8 @@ func complete(page *ctl.Metrics, conf *clusterconf.Config, fetch func(name strin
 	page.LabelAll("cluster", conf.Name)
 }
 
-// Limits of the TCP address for metrics, where anybody may be a client; ours.
-const (
-	metricsLimit   = 10 * time.Second // for an answer to be read
-	daemonLimit    = 2 * time.Second  // for the page of another daemon
-	metricsClients = 4                // answers at a time
-)
+// daemonLimit bounds the wait for the page of another daemon. Our choice.
+const daemonLimit = 2 * time.Second
 
 // metricsAddress is the address to listen on: without a host it is for this
 // machine alone.
@@ -292,13 +292,8 @@ func (m *machine) listenMetrics() error {
 		return fmt.Errorf("open the address for metrics: %w", err)
 	}
 	m.d.Infof("metrics: http://%s/v1/metrics", l.Addr())
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/metrics", atMost(func() int { return metricsClients }, func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(metricsLimit)) // TCP has it
-		m.serveMetrics(w, r)
-	}))
 	go func() {
-		if err := ctl.Serve(m.ctx, l, mux); err != nil && !errors.Is(err, context.Canceled) {
+		if err := serveMetricsPort(m.ctx, l, m.metricsPage); err != nil {
 			m.d.Errorf("metrics: %v", err)
 		}
 	}()

@@ -36,8 +36,8 @@ const (
 	headerLimit = 10 * time.Second
 	closeLimit  = 2 * time.Second
 	// idleLimit is between two requests of a connection, and maxConns how many
-	// connections there may be: a client that opens more, or a stranger at a port
-	// for metrics, must not take the descriptors that services need.
+	// connections there may be: a client that opens more
+	// must not take the descriptors that services need.
 	idleLimit = time.Minute
 	maxConns  = 128
 )

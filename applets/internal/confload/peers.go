@@ -25,6 +25,8 @@ const (
 	askEvery = 200 * time.Millisecond
 	// fetchLimit bounds the transfer of one file.
 	fetchLimit = 10 * time.Second
+	// strangerPause bounds how often packets of strangers make a daemon look for a new key. It is below askEvery.
+	strangerPause = 100 * time.Millisecond
 	// corosyncPort is the one of cman(5) and corosync.conf(5).
 	corosyncPort = 5405
 )
@@ -69,7 +71,7 @@ type Peers struct {
 }
 
 // OpenPeers answers questions on port until Close. known is called for each
-// packet; heard, which may be nil, gets the questions.
+// packet of a node; heard, which may be nil, gets the questions.
 func OpenPeers(port int, known func() Known, heard func(confsync.Message)) (*Peers, error) {
 	conn, err := net.ListenUDP("udp", &net.UDPAddr{Port: port})
 	if err != nil {
@@ -88,6 +90,8 @@ func (p *Peers) Close() {
 
 func (p *Peers) receive() {
 	b := make([]byte, confsync.PacketSize+1)
+	var k Known
+	var looked time.Time
 	for {
 		n, from, err := p.conn.ReadFromUDPAddrPort(b)
 		if errors.Is(err, net.ErrClosed) {
@@ -96,7 +100,12 @@ func (p *Peers) receive() {
 		if err != nil {
 			continue // an ICMP error of an earlier packet
 		}
-		k := p.known()
+		if time.Since(looked) < strangerPause {
+			if _, ok := k.Keys.Open(b[:n]); !ok {
+				continue
+			}
+		}
+		k, looked = p.known(), time.Now()
 		m, ok := k.Keys.Open(b[:n])
 		switch {
 		case !ok:

@@ -11,12 +11,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/internal/gate"
 	"github.com/haobox/haobox/internal/smapi"
 	"github.com/haobox/haobox/internal/smapi/zvmsim"
 )
 
-// maxConns is how many connections an endpoint serves at a time; more are
-// closed at once. Our choice: agents of a large cluster come nowhere near.
+// maxConns is how many connections of each kind an endpoint serves at a time; see
+// gate.Room for who gives way. Our choice: agents of a large cluster come nowhere near.
 const maxConns = 512
 
 // reopenPause is the time between attempts to open a listener again, ours.
@@ -281,7 +282,7 @@ func (e *endpoint) accept(ctx context.Context, l net.Listener, opened TLSFault, 
 		l.Close()
 	})
 	defer endWatch()
-	slots := make(chan struct{}, maxConns)
+	room := &gate.Room{Places: gate.Places{Silent: maxConns, Talking: maxConns, Heavy: maxConns}}
 	for {
 		conn, err := l.Accept()
 		if err != nil {
@@ -292,21 +293,14 @@ func (e *endpoint) accept(ctx context.Context, l net.Listener, opened TLSFault, 
 			}
 			return
 		}
-		select {
-		case slots <- struct{}{}:
-		default:
-			conn.Close()
-			continue
-		}
 		session, ok := e.admit(ctx, conn)
 		if !ok {
-			<-slots
 			continue
 		}
+		place := room.Admit(conn)
 		wg.Go(func() {
-			defer func() { <-slots }()
 			// Why a connection was no use, the audit and the client know.
-			_ = session.Serve(ctx, resettable{conn, e.d.cfg.Network})
+			_ = session.Serve(ctx, resettable{place, conn, e.d.cfg.Network})
 		})
 	}
 }
@@ -373,11 +367,12 @@ func remoteName(conn net.Conn) string {
 // resettable gives a connection the method that zvmsim asks for.
 type resettable struct {
 	net.Conn
+	raw     net.Conn
 	network Network
 }
 
 // Reset prepares an end without an orderly close.
 func (r resettable) Reset() error {
-	r.network.Reset(r.Conn)
+	r.network.Reset(r.raw)
 	return nil
 }

@@ -1,0 +1,91 @@
+//go:build linux
+
+package rgmanager
+
+import (
+	"context"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/gate"
+)
+
+// These limits are for the TCP address of the metrics, where anybody may be a client. They are ours.
+const (
+	// metricsLimit bounds reading a request and writing its answer.
+	metricsLimit = 10 * time.Second
+	// metricsIdle outlasts Prometheus's default interval of a minute.
+	metricsIdle = 90 * time.Second
+	// metricsPause is between two pages. It bounds the work for rgmanager, fenced and qdiskd.
+	metricsPause = 100 * time.Millisecond
+	// metricsHeader bounds a request's header in bytes.
+	metricsHeader = 8 << 10
+)
+
+// metricsPlaces leave the descriptors to the services, even with a limit of 1,024.
+var metricsPlaces = gate.Places{Silent: 256, Talking: 128, Heavy: 16}
+
+// sharedPage makes one page for all clients that wait.
+type sharedPage struct {
+	draw func(context.Context) (*ctl.Metrics, error)
+	// turn guards the rest.
+	turn         chan struct{}
+	began, ended time.Time
+	page         *ctl.Metrics
+	err          error
+}
+
+// get returns a page that was begun after the call. life is that of the server.
+func (s *sharedPage) get(life, ctx context.Context) (*ctl.Metrics, error) {
+	asked := time.Now()
+	select {
+	case s.turn <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	defer func() { <-s.turn }()
+	if s.began.Before(asked) {
+		time.Sleep(time.Until(s.ended.Add(metricsPause)))
+		ctx, cancel := context.WithTimeout(life, metricsLimit)
+		defer cancel()
+		s.began = time.Now()
+		s.page, s.err = s.draw(ctx)
+		s.ended = time.Now()
+	}
+	return s.page, s.err
+}
+
+// serveMetricsPort answers GET /v1/metrics on l until ctx ends.
+func serveMetricsPort(ctx context.Context, l net.Listener, page func(context.Context) (*ctl.Metrics, error)) error {
+	type connKey struct{}
+	room, shared := &gate.Room{Places: metricsPlaces}, &sharedPage{draw: page, turn: make(chan struct{}, 1)}
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /v1/metrics", func(w http.ResponseWriter, r *http.Request) {
+		conn := r.Context().Value(connKey{}).(*gate.Conn)
+		conn.Stranger(gate.Address(r.RemoteAddr)) // silent ones can no longer push it out
+		page, err := shared.get(ctx, conn.Context())
+		replyMetrics(w, page, err)
+	})
+	s := &http.Server{
+		Handler: mux, ReadTimeout: metricsLimit, WriteTimeout: 2 * metricsLimit, IdleTimeout: metricsIdle, MaxHeaderBytes: metricsHeader,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+		ErrorLog:    log.New(io.Discard, "", 0), // strangers write no lines
+	}
+	defer context.AfterFunc(ctx, func() { s.Close() })()
+	if err := s.Serve(room.Listener(l)); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+func replyMetrics(w http.ResponseWriter, page *ctl.Metrics, err error) {
+	if err != nil {
+		ctl.Fail(w, http.StatusServiceUnavailable, err)
+		return
+	}
+	page.Reply(w)
+}
