@@ -51,6 +51,11 @@ func serve(t *testing.T, env *platformtest.Env) {
 	}
 }
 
+// FuzzUnconfinedSocket sends anything to "haobox agents". Its runner has no programs.
+func FuzzUnconfinedSocket(f *testing.F) {
+	fuzzSocket(f, name, serve, "/v1/ready", "POST /v1/run HTTP/1.0\r\nContent-Length: 25\r\n\r\n"+`{"path":"x","args":["x"]}`)
+}
+
 // TestRunner runs programs through a real helper, and without one.
 func TestRunner(t *testing.T) {
 	t.Parallel()

@@ -1,0 +1,21 @@
+//go:build linux
+
+package luci
+
+import (
+	"strings"
+	"testing"
+)
+
+// FuzzPasswordSocket sends anything to the process that systemd starts for a connection.
+func FuzzPasswordSocket(f *testing.F) {
+	f.Add(`{"User":"ann","Password":"wrong"}`)
+	f.Add(`{"User":"a\u0000","Password":""}[`)
+	f.Fuzz(func(t *testing.T, data string) {
+		env := withPAM(t)
+		_ = run(t.Context(), env.WithStdin(data), []string{"luci", "--check-password"})
+		if strings.Contains(env.Stdout.String(), "true") && !strings.Contains(data, "right") && !strings.Contains(data, `\u`) {
+			t.Errorf("the answer is %s", env.Stdout)
+		}
+	})
+}

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// listeners has a row for each place that opens a port or a socket (docs/adr/0074). strangers is a
+// test with platformtest.Strangers, or one that shows that they cannot open the socket.
+var listeners = []struct{ file, what, fuzz, strangers string }{
+	{"applets/luci/applet.go", "luci's port", "FuzzConsole", "TestConnectionLimit"},
+	{"packaging/haobox-luci-password.socket", "luci's password socket", "FuzzPasswordSocket", "TestListeners_SocketUnits"},
+	{"applets/ricci/listener.go", "ricci's port", "FuzzListener", "TestListener_Full"},
+	{"applets/ricci/worker.go", "ricci's worker", "FuzzWorkerSockets", "TestWorker_Briefing"},
+	{"applets/ricci/briefing.go", "the worker's socket for modclusterd", "FuzzWorkerSockets", "TestWorker_Briefing"},
+	{"applets/modclusterd/circle.go", "modclusterd's port", "FuzzPeerPort", "TestPeerPort_Strangers"},
+	{"applets/modclusterd/applet.go", "clumond.sock, from systemd", "FuzzClientSocket", "TestListeners_SocketUnits"},
+	{"applets/modclusterd/applet.go", "clumond.sock, opened by hand", "FuzzClientSocket", "FuzzClientSocket"},
+	{"packaging/haobox-modclusterd.socket", "clumond.sock", "FuzzClientSocket", "TestListeners_SocketUnits"},
+	{"applets/rgmanager/metrics.go", "the port for metrics", "FuzzMetricsPort", "TestMetricsPort_Strangers"},
+	{"applets/internal/daemon/daemon.go", "control sockets", "FuzzControlSocket", "FuzzControlSocket"},
+	{"applets/internal/daemon/unconfined.go", "haobox agents", "FuzzUnconfinedSocket", "FuzzUnconfinedSocket"},
+	{"applets/internal/confload/peers.go", "the UDP port for cluster.conf", "FuzzPeersPort", "TestPeers_Strangers"},
+	{"applets/fenced/oldsock.go", "fenced's abstract sockets", "FuzzOldSockets", "TestOwnerOnly_Strangers"},
+	{"applets/smapid/network.go", "smapid's endpoints", "FuzzEndpoints", "TestEndpoint_Strangers"},
+	{"applets/smapid/applet.go", "smapid's control socket", "FuzzEndpoints", "TestTransport_Unix"},
+	{"platform/localbus/hub.go", "the embedded engine's hub", "FuzzHub", "FuzzHub"},
+}
+
+// noListeners are the files and folders that need no row, and why.
+var noListeners = map[string]string{
+	"platform/transport":           "it opens what its callers ask for",
+	"platform/iucv":                "the same",
+	"platform/netif/neighbours.go": "it reads ARP and NDP for a moment, and accepts nothing; FuzzDecodeARP and FuzzDecodeNDP",
+	"applets/haobox/demo":          "a demo on loopback",
+	"internal/cmdtest":             "only tests use it",
+	"internal/nodetest":            "only tests use it",
+}
+
+var (
+	listening = regexp.MustCompile(`(?m)\b(net|tls|transport|iucv|vsock|activation|unix|syscall)\.` +
+		`(Listen\w*|FileListener|FilePacketConn)\(|` +
+		`\bnet\.ListenConfig\b|\.ListenAndServe\w*\(|^Listen\w+=`)
+	testFunc = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)\(`)
+)
+
+// TestListeners fails for a new port or socket until it has its two tests.
+func TestListeners(t *testing.T) {
+	t.Parallel()
+	found, listed, tests := map[string]int{}, map[string]int{}, map[string]bool{}
+	read := func(file string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() || !strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, ".socket") {
+			return err
+		}
+		text, err := os.ReadFile(file)
+		if strings.HasSuffix(file, "_test.go") {
+			for _, m := range testFunc.FindAllSubmatch(text, -1) {
+				tests[string(m[1])] = true
+			}
+		} else if strings.Contains(string(text), "Listen") && noListeners[file]+noListeners[filepath.Dir(file)] == "" {
+			for range listening.FindAll(text, -1) {
+				found[file]++
+			}
+		}
+		return err
+	}
+	for _, top := range []string{"applets", "internal", "platform", "packaging", "listeners_test.go"} {
+		if err := filepath.WalkDir(top, read); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, l := range listeners {
+		if listed[l.file]++; !strings.HasPrefix(l.fuzz, "Fuzz") || !tests[l.fuzz] || !tests[l.strangers] {
+			t.Errorf("%s: %s or %s does not exist", l.what, l.fuzz, l.strangers)
+		}
+	}
+	if diff := cmp.Diff(listed, found); diff != "" {
+		t.Errorf("give each listener a fuzz test, a test with strangers, and a row (-rows +code):\n%s", diff)
+	}
+}
+
+// TestListeners_SocketUnits: only its owner can open a unix socket that systemd makes for us.
+func TestListeners_SocketUnits(t *testing.T) {
+	t.Parallel()
+	units, err := filepath.Glob("packaging/*.socket")
+	if err != nil || len(units) == 0 {
+		t.Fatalf("no socket units: %v", err)
+	}
+	for _, unit := range units {
+		text, err := os.ReadFile(unit)
+		if err != nil || strings.Contains(string(text), "\nListenStream=/") && !strings.Contains(string(text), "\nSocketMode=0600\n") {
+			t.Errorf("%s lacks SocketMode=0600: %v", unit, err)
+		}
+	}
+}
