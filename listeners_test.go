@@ -14,9 +14,10 @@ import (
 // listeners has a row for each place that opens a port or a socket (docs/adr/0074). strangers is a
 // test with platformtest.Strangers, or one that shows that they cannot open the socket.
 var listeners = []struct{ file, what, fuzz, strangers string }{
-	{"applets/luci/applet.go", "luci's port", "FuzzConsole", "TestConnectionLimit"},
+	{"applets/luci/applet.go", "luci's port", "FuzzConsole", "TestStrangers_5000"},
 	{"packaging/haobox-luci-password.socket", "luci's password socket", "FuzzPasswordSocket", "TestListeners_SocketUnits"},
-	{"applets/ricci/listener.go", "ricci's port", "FuzzListener", "TestListener_Full"},
+	{"applets/ricci/listener.go", "ricci's port", "FuzzListener", "TestStrangers_5000"},
+	{"packaging/haobox-ricci.socket", "ricci's port", "FuzzListener", "TestStrangers_5000"},
 	{"applets/ricci/worker.go", "ricci's worker", "FuzzWorkerSockets", "TestWorker_Briefing"},
 	{"applets/ricci/briefing.go", "the worker's socket for modclusterd", "FuzzWorkerSockets", "TestWorker_Briefing"},
 	{"applets/modclusterd/circle.go", "modclusterd's port", "FuzzPeerPort", "TestPeerPort_Strangers"},

@@ -338,7 +338,9 @@ func TestProxy_Headers(t *testing.T) {
 		if got := post(proxyAddress, userPassword, xff, "192.0.2.3"); got != http.StatusOK {
 			t.Errorf("another client of the proxy gets status %d", got)
 		}
-		if log := fmt.Sprint(must(l.searchAudit("", 100))); !holds(log, []string{stranger, "192.0.2.2", "192.0.2.3", "!203.0.113"}) {
+		var log string
+		check(t, l.searchAudit(t.Context(), "", func(e auditEntry) bool { log += fmt.Sprintln(e); return true }))
+		if !holds(log, []string{stranger, "192.0.2.2", "192.0.2.3", "!203.0.113"}) {
 			t.Errorf("the audit log has %s", log)
 		}
 	})
