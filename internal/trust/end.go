@@ -1,0 +1,143 @@
+package trust
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/xmldoc"
+)
+
+// End is a revocation. Nodes keep it and pass it on, so one that was down learns of it.
+// Of two with the same ID, the later one counts.
+type End struct {
+	// ID is that of a Trust, or one that OfNode has made.
+	ID string `json:"id"`
+	// Cluster is "" for an end that stays on its node.
+	Cluster string `json:"cluster,omitempty"`
+	// At is when it was decided. Who gives the password after that is trusted again.
+	At time.Time `json:"at"`
+	// Until is when it takes effect; zero means at once.
+	Until time.Time `json:"until,omitzero"`
+	// Node is set if all trust in that machine ends, except the one with the ID Keep.
+	Node      string   `json:"node,omitempty"`
+	Addresses []string `json:"addresses,omitempty"`
+	Keep      string   `json:"keep,omitempty"`
+}
+
+// OfNode returns the end of all trust in a node that has these addresses. The caller sets At.
+func OfNode(node string, addresses []string, keep string) End {
+	return End{ID: ID([]byte("node " + node)), Node: node, Addresses: addresses, Keep: keep}
+}
+
+// Concerns reports whether the end is about t.
+func (e End) Concerns(t Trust) bool {
+	switch {
+	case t.Kind == Key, t.Kind != Authority && t.Kind != Signed && t.Since.After(e.At):
+		return false
+	case e.Node == "":
+		return e.ID == t.ID
+	case t.Kind == Invitation:
+		return t.Machine == e.Node
+	case t.Kind == Authority, t.ID == e.Keep, t.Since.After(e.At):
+		return false
+	}
+	return SameMachine(t.Machine, e.Node) || slices.ContainsFunc(t.From, func(a string) bool { return slices.Contains(e.Addresses, a) })
+}
+
+// Limit returns t with the term that the end leaves it, and whether it still counts.
+func (e End) Limit(t Trust, now time.Time) (_ Trust, counts bool) {
+	if e.Concerns(t) {
+		if e.Until.IsZero() {
+			return t, false
+		}
+		if t.Until.IsZero() || e.Until.Before(t.Until) {
+			t.Until, t.Renews = e.Until, false
+		}
+	}
+	return t, t.Until.IsZero() || now.Before(t.Until)
+}
+
+// After returns now, or a later time if that is needed to follow all these trusts and
+// ends. So a decision counts although the clocks of nodes differ.
+func After(now time.Time, trusts []Trust, ends []End) time.Time {
+	for _, t := range trusts {
+		if t.Kind != Key && t.Kind != Authority && t.Since.After(now) {
+			now = t.Since
+		}
+	}
+	for _, e := range ends {
+		if !e.At.Before(now) {
+			now = e.At.Add(time.Nanosecond)
+		}
+	}
+	return now
+}
+
+// SameMachine reports whether two names are equal, or one is the other without its domain.
+func SameMachine(a, b string) bool {
+	if len(a) > len(b) {
+		a, b = b, a
+	}
+	first, _, _ := strings.Cut(b, ".")
+	_, notAddress := netip.ParseAddr(b)
+	return a != "" && (strings.EqualFold(a, b) || notAddress != nil && strings.EqualFold(a, first))
+}
+
+// Records are what a node knows, and what members send each other.
+type Records struct {
+	Trusts []Trust `json:"trusts,omitempty"`
+	Ends   []End   `json:"ends,omitempty"`
+}
+
+// Topic is the request of the members' channel that takes and returns Records.
+const Topic = "trust"
+
+// Missed is a node that could not be asked or told.
+type Missed struct {
+	Node string `json:"node"`
+	Why  string `json:"why"`
+}
+
+// Report is the result of a list, a revocation or a wipe.
+type Report struct {
+	// Records has the trusts that were listed or ended, and the ends that were made.
+	Records
+	Missed []Missed `json:"missed,omitempty"`
+	// Done says what else was done, and Left what a person still has to do.
+	Done []string `json:"done,omitempty"`
+	Left []string `json:"left,omitempty"`
+	// Change names the passwords that a removed node has known, without their values.
+	Change []string `json:"change,omitempty"`
+}
+
+// Passwords names the places of a configuration that hold a secret, or say where one is.
+func Passwords(doc *xmldoc.Document) (places []string) {
+	doc.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range e.Attrs {
+			base := strings.TrimSuffix(strings.TrimSuffix(a.Name, "_file"), "_script")
+			hidden := clusterconf.Secret(e.Name, a.Name) || clusterconf.Password(e.Name, base) ||
+				clusterconf.WithoutPasswords(a.Value) != a.Value
+			if hidden && a.Value != "" {
+				places = append(places, strings.TrimSpace(e.Name+" "+e.Get("name"))+": "+a.Name)
+			}
+		}
+	})
+	return union(places)
+}
+
+// Hint says what to do after a change that takes nodes out of a configuration; "" if it takes none.
+func Hint(old, now *xmldoc.Document) string {
+	command, next := "", clusterconf.Decode(now)
+	for _, n := range clusterconf.Decode(old).Nodes {
+		if next.Node(n.Name) == nil {
+			command += " --node " + n.Name
+		}
+	}
+	if command == "" {
+		return ""
+	}
+	return `a removed node keeps the cluster's secrets; when the change is active, run "haobox trust revoke` + command + `" on a member`
+}
