@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/explain"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -392,6 +393,9 @@ func (t *tool) change(c *ccs.Command, old *xmldoc.Document, args []string) (now 
 func (t *tool) changes(old, now *xmldoc.Document) {
 	for _, line := range explain.Change(old, now, restree.Builtin()) {
 		t.say("%s", line)
+	}
+	if hint := trust.Hint(old, now); hint != "" {
+		t.say("%s", hint)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/confcheck"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/internal/version"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -144,6 +145,9 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 	}
 	if note != "" {
 		fmt.Fprintln(t.env.Stderr, "ccs_tool: warning: "+note)
+	}
+	if hint := trust.Hint(old, doc); hint != "" {
+		fmt.Fprintln(t.env.Stderr, "ccs_tool: "+hint)
 	}
 	if open != nil {
 		fmt.Fprintf(t.env.Stderr, "ccs_tool: warning: the file was changed, but it needs another edit before the cluster can use it: %v\n", open)

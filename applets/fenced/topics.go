@@ -5,6 +5,7 @@ package fenced
 import (
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/riccihost"
+	"github.com/haobox/haobox/internal/trust"
 )
 
 // topics are the requests that other members can make with confload.Tell. A handler
@@ -15,6 +16,7 @@ func (m *machine) topics() map[string]confload.Handler {
 	all[riccihost.SetTopic] = riccihost.ConfHandler(m.agents, riccihost.SetTopic, m.d.Infof)
 	all[riccihost.FingerprintTopic] = riccihost.FingerprintHandler(m.d.Env)
 	all[secretsTopic] = m.takeSecrets
+	all[trust.Topic] = m.exchangeTrust
 	return all
 }
 
@@ -26,4 +28,5 @@ func (m *machine) hearMembers() {
 		return
 	}
 	m.d.OnStop(stop)
+	m.passOnRevocations()
 }

@@ -51,7 +51,8 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 		Commands: []*cli.Command{
 			t.agents(), t.arm(), t.corosyncConf(), demo.Command(env, all), t.disarm(), doctor.Command(env), t.explain(), t.export(), t.idle(), install.Command(env, all), t.invite(), t.join(), t.key(),
 			t.migrate(), t.plan(), t.qdisk(), report.Command(env), t.secret(),
-			simulate.Command(env), t.standby(), t.status(), t.storage(), t.testAlert(), install.Uninstall(env, all), t.vote(), t.why(), t.zvmSetup(),
+			simulate.Command(env), t.standby(), t.status(), t.storage(), t.testAlert(), t.trust(),
+			install.Uninstall(env, all), t.vote(), t.why(), t.zvmSetup(),
 		},
 		Action:               t.root,
 		Reader:               env.Stdin,

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"net/netip"
 	"path"
 	"strings"
@@ -46,9 +47,10 @@ func (t tool) invite() *cli.Command {
 	return &cli.Command{
 		Name:        "invite",
 		Usage:       "let a new node join this cluster once, without a password",
-		UsageText:   "haobox invite [--valid DURATION] NODE",
+		UsageText:   "haobox invite [--valid DURATION] [--from ADDRESS|any] NODE",
 		Description: "NODE is in cluster.conf already. The command to type there goes to standard error, the token that it asks for to standard output.",
-		Flags:       []cli.Flag{&cli.DurationFlag{Name: "valid", Usage: "for how long", Value: inviteFor}},
+		Flags: []cli.Flag{&cli.DurationFlag{Name: "valid", Usage: "for how long", Value: inviteFor},
+			&cli.StringFlag{Name: "from", Usage: "the address from which NODE comes if it is behind NAT, or any"}},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
 				return cmdline.UsageError(c, errors.New("invite takes the name of one node"), true)
@@ -67,7 +69,11 @@ func (t tool) invite() *cli.Command {
 				return cmdline.Fail("haobox invite: ask for the host name: %v", err)
 			}
 			host = cmp.Or(conf.LocalNode(host), host)
-			i, err := agent.Invite(t.env, node, c.Duration("valid"))
+			guest, err := t.guest(c.Context, conf.Node(node), c.String("from"))
+			if err != nil {
+				return cmdline.Fail("haobox invite: %v", err)
+			}
+			i, err := agent.Invite(t.env, conf, guest, c.Duration("valid"))
 			if err != nil {
 				return cmdline.Fail("haobox invite: %v", err)
 			}
@@ -75,6 +81,38 @@ func (t tool) invite() *cli.Command {
 			return cmdline.Print(t.env.Stdout, i.String()+"\n")
 		},
 	}
+}
+
+// guest says who may use an invitation. from is the option, which replaces the node's own addresses.
+func (t tool) guest(ctx context.Context, node *clusterconf.Node, from string) (agent.Guest, error) {
+	g, names := agent.Guest{Node: node.Name, By: cmp.Or(t.env.Getenv("SUDO_USER"), riccihost.Account())}, namesOf(node)
+	if from == "any" {
+		return g, nil
+	} else if from != "" {
+		names = []string{from}
+	}
+	if g.From = t.addressesOf(ctx, names...); len(g.From) == 0 {
+		return g, fmt.Errorf("found no address of %s: add it to /etc/hosts, or give --from", names[0])
+	}
+	return g, nil
+}
+
+func namesOf(n *clusterconf.Node) []string {
+	if n.AltName != nil {
+		return []string{n.Name, n.AltName.Name}
+	}
+	return []string{n.Name}
+}
+
+// addressesOf returns the addresses of those names that have some, in the form that ricci notes.
+func (t tool) addressesOf(ctx context.Context, names ...string) (all []string) {
+	for _, name := range names {
+		found, _ := host.Addresses(ctx, t.env.Runner, name)
+		for _, a := range found {
+			all = append(all, a.Unmap().WithZone("").String())
+		}
+	}
+	return all
 }
 
 func (t tool) clusterConf(file string) (*clusterconf.Config, error) {
@@ -113,7 +151,14 @@ func (t tool) join() *cli.Command {
 				return applet.Exitf(cmdline.ExitUsage, "haobox join: %v", err)
 			}
 			e := transport.Endpoint{Scheme: transport.TCP, Host: c.Args().First(), Port: uint32(c.Uint("port"))}
-			vars, err := t.fetch(c.Context, e, i)
+			vars, err := t.fetch(c.Context, e, i, netip.Addr{})
+			for _, own := range vars.Strings("from") { // the route to HOST may begin at another address than the node's
+				if a, bad := netip.ParseAddr(own); bad == nil && err != nil {
+					if again, fault := t.fetch(c.Context, e, i, a); fault == nil {
+						vars, err = again, nil
+					}
+				}
+			}
 			if err == nil {
 				err = t.settle(c.Context, vars)
 			}
@@ -137,11 +182,16 @@ func (t tool) join() *cli.Command {
 	}
 }
 
-// fetch shows the invitation to the host that gave it.
-func (t tool) fetch(ctx context.Context, e transport.Endpoint, i ricci.Invitation) (ricci.Vars, error) {
+// fetch shows the invitation to the host that gave it, from a given address unless that is zero.
+// After a refusal, the variable "from" has the addresses from which the host expects it.
+func (t tool) fetch(ctx context.Context, e transport.Endpoint, i ricci.Invitation, from netip.Addr) (ricci.Vars, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinLimit)
 	defer cancel()
-	raw, err := (&transport.Dialer{Endpoint: e, Clock: t.env.Clock}).Dial(ctx)
+	var d net.Dialer
+	if from.IsValid() {
+		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
+	}
+	raw, err := d.DialContext(ctx, "tcp", net.JoinHostPort(e.Host, fmt.Sprint(e.Port)))
 	if err != nil {
 		return nil, fmt.Errorf("connect to ricci: %w", err)
 	}
@@ -169,13 +219,14 @@ func (t tool) fetch(ctx context.Context, e transport.Endpoint, i ricci.Invitatio
 	}
 	a, err := c.Do(&ricci.Request{Function: ricci.Join, Password: i.Secret})
 	if errors.Is(err, ricci.AuthenticationFailed) {
-		return nil, fmt.Errorf("%s does not take this token: it was used, or is too old; invite again", e.Host)
+		return nil, fmt.Errorf("%s does not take this token: it was used, or is too old or revoked, or cluster.conf has changed; "+
+			"invite again", e.Host)
 	} else if err != nil {
 		return nil, fmt.Errorf("ricci on %s: %w", e.Host, err)
 	}
 	r, err := a.Batch.Response()
 	if err != nil {
-		return nil, fmt.Errorf("ricci on %s: %w", e.Host, err)
+		return cmp.Or(r, new(ricci.Response)).Vars, fmt.Errorf("ricci on %s: %w", e.Host, err)
 	}
 	return r.Vars, nil
 }

@@ -55,7 +55,7 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 		case n.ID == s.Local:
 		case n.State == cluster.NodeMember:
 			others = append(others, n.Node)
-		default:
+		case conf.Node(n.Name) != nil: // corosync remembers nodes that were removed
 			down = append(down, n.Name)
 		}
 	}

@@ -20,6 +20,8 @@ func (tool) secret() *cli.Command    { return linuxOnly("secret") }
 func (tool) storage() *cli.Command   { return linuxOnly("storage") }
 func (tool) testAlert() *cli.Command { return linuxOnly("test-alert") }
 
+func (tool) trust() *cli.Command { return linuxOnly("trust") }
+
 func linuxOnly(name string) *cli.Command {
 	return &cli.Command{Name: name, Hidden: true, Action: func(*cli.Context) error { return cmdline.Fail("haobox %s runs on Linux only", name) }}
 }

@@ -146,7 +146,7 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 		return err
 	}
 	defer release()
-	identity, err := riccihost.Certificate(env.FS, dir+"/certs")
+	identity, err := riccihost.Certificate(env.FS, dir+"/certs", "luci")
 	if err != nil {
 		return fmt.Errorf("read the certificate for ricci in %s/certs: %w", dir, err)
 	}

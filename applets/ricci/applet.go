@@ -7,15 +7,18 @@
 package ricci
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/ricci/agent"
+	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -48,7 +51,7 @@ ricci --list-clients | --revoke FINGERPRINT
   --fingerprint  print the SHA-256 of this node's certificate, which clients ask about
   --for-member TOPIC  check or write the cluster.conf of a member; fenced runs this
   --list-clients  print the certificates of the clients that are trusted
-  --revoke FINGERPRINT  no longer trust those whose fingerprint begins so
+  --revoke FINGERPRINT  on this node, no longer trust the one that begins so
   -h        this text
   -V        version
 `
@@ -126,30 +129,39 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	return nil
 }
 
-func clients(env platform.Env) error {
-	all, err := (&agent.Clients{FS: env.FS}).List()
+// trusted returns the clients and authorities of this node.
+func trusted(env platform.Env) ([]trust.Trust, error) {
+	all, err := (&agent.Clients{FS: env.FS}).List(nil, env.Clock.Now())
 	if err != nil {
-		return fmt.Errorf("list the trusted clients: %w", err)
+		return nil, fmt.Errorf("list the trusted clients: %w", err)
 	}
-	for _, c := range all {
-		fmt.Fprintf(env.Stdout, "%s %s %s\n", c.Fingerprint, c.Since.Format(time.DateOnly), strconv.Quote(c.Name))
-	}
-	return nil
+	return all, nil
 }
 
-// minRevoke is how much of a fingerprint says which one is meant.
-const minRevoke = 8
+func clients(env platform.Env) error {
+	all, err := trusted(env)
+	for _, t := range all {
+		from := cmp.Or(strings.Join(t.From, ","), "an unknown address")
+		fmt.Fprintf(env.Stdout, "%s %s %q from %s, by %s, term: %s\n", t.ID, t.Since.Format(time.DateOnly), t.Who(), from, t.By, t.Term())
+	}
+	return err
+}
 
 func revoke(env platform.Env, fingerprint string) error {
-	if len(fingerprint) < minRevoke {
-		return fmt.Errorf("--revoke %q: give at least the first %d characters of the fingerprint", fingerprint, minRevoke)
-	}
-	n, err := (&agent.Clients{FS: env.FS}).Revoke(fingerprint)
+	all, err := trusted(env)
 	if err != nil {
-		return fmt.Errorf("remove a certificate: %w", err)
+		return err
 	}
-	if n == 0 {
+	var ids []string
+	for _, t := range all {
+		ids = append(ids, t.ID)
+	}
+	id, err := agent.Select(ids, fingerprint)
+	if err != nil {
+		return fmt.Errorf("--revoke: %w", err)
+	}
+	if id == "" {
 		return fmt.Errorf("no trusted client has the fingerprint %s...: --list-clients shows them", fingerprint)
 	}
-	return nil
+	return (&agent.Clients{FS: env.FS}).Take(nil, env.Clock.Now(), trust.End{ID: id})
 }

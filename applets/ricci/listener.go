@@ -62,6 +62,9 @@ func listen(ctx context.Context, env platform.Env, args []string, o options) err
 		Clients: &agent.Clients{FS: env.FS}, Announce: o.announce,
 		Worker: (&transport.Dialer{Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(workerSocket)}, Clock: env.Clock}).Dial,
 	}
+	if err := server.Clients.Start(env.Clock.Now()); err != nil {
+		server.Log.Warnf("clients of earlier releases stay trusted without an end: %v", err)
+	}
 	if o.foreground {
 		fmt.Fprintf(env.Stderr, "listening at port %d\n", l.Endpoint.Port)
 	}
@@ -105,7 +108,7 @@ func open(ctx context.Context, env platform.Env, o options) (*transport.Listener
 	}
 	var pair tls.Certificate
 	if err == nil {
-		if pair, err = riccihost.Certificate(env.FS, agent.CertDir); err != nil {
+		if pair, err = riccihost.Certificate(env.FS, agent.CertDir, name); err != nil {
 			err = fmt.Errorf("the certificate of this node in %s: %w", agent.CertDir, err)
 		}
 	}

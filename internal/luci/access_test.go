@@ -95,6 +95,7 @@ var access = []struct{ request, who, form string }{
 	{"GET c/review", editors, ""},
 	{"GET c/add-nodes", "members " + owners, ""},
 	{"GET c/connect", "members " + owners, ""},
+	{"GET c/trust", "members " + owners, ""},
 
 	// The task is that of "view". Somebody else's takes the permission for nodes.
 	{"POST c/dismiss", "view nodes operator " + owners, "task=failed"},
@@ -112,6 +113,7 @@ var access = []struct{ request, who, form string }{
 	{"POST c/fence-check", "nodes operator " + owners, ""},
 	{"POST c/add-nodes", "members " + owners, enrolForm},
 	{"POST c/connect", "members " + owners, enrolForm},
+	{"POST c/revoke", "members " + owners, "id=VISITOR&confirmed=1"},
 	{"POST c/delete-nodes", "members " + owners, "name=n2&confirmed=1"},
 	{"POST c/remove", "remove " + owners, "confirmed=1"},
 
@@ -204,7 +206,8 @@ func TestAccess(t *testing.T) {
 		r.Tasks = []task{{ID: "failed", User: "view", Steps: []string{"trying"}, Error: "It broke."}}
 	}))
 	button := b.find(b.doc, "Apply", "button")
-	gaps := strings.NewReplacer("SPARE", spare.Host, "PIN", url.QueryEscape(spare.contact().address()+" "+spare.reinstall(t)),
+	gaps := strings.NewReplacer("VISITOR", c.visitor(n1), "SPARE", spare.Host,
+		"PIN", url.QueryEscape(spare.contact().address()+" "+spare.reinstall(t)),
 		"REVIEWED", must(url.Parse(attr(button, "formaction")+attr(b.formOf(button), "action"))).Query().Get("reviewed"))
 
 	// Whoever is not in a row is refused, learns nothing, and changes nothing.

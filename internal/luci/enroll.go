@@ -490,7 +490,8 @@ func (r *request) deleteNodes() error {
 	}
 	if !r.confirmed("") {
 		return r.confirm(&page{Title: "Delete " + list(names) + "?", Tab: "nodes", Form: &form{Button: "Delete", Back: r.url("nodes"),
-			Intro: "The nodes are removed from cluster.conf and from its failover domains, and lose their own copy of the file."}}, "")
+			Intro: "The nodes are removed from cluster.conf and from its failover domains. They lose their copies of the " +
+				"cluster's secrets and all trust, and the cluster gets a new key."}}, "")
 	}
 	r.did = "Delete nodes " + strings.Join(names, ", ")
 	if err := r.record(); err != nil {
@@ -530,17 +531,9 @@ func (r *request) deleteCluster(names []string) error {
 	return r.forget()
 }
 
-// purge removes cluster.conf from nodes, and the nodes from luci.
+// purge ends all trust in nodes, and removes them from luci.
 func (r *request) purge(names []string) error {
-	for _, name := range names {
-		err := error(errNotConnected)
-		if p := r.state.peer(name); p != nil {
-			err = p.client.Run(r.Context(), conga.DeleteNode())
-		}
-		if err != nil {
-			r.tell(busy, "Node %s still has its cluster.conf; remove that by hand. %s", name, sentence(err))
-		}
-	}
+	r.dismiss(names)
 	return r.c.store(func(rec *record) {
 		rec.Nodes = slices.DeleteFunc(rec.Nodes, func(n Node) bool { return slices.Contains(names, n.Name) })
 	})
@@ -549,12 +542,14 @@ func (r *request) purge(names []string) error {
 func (r *request) removeCluster() error {
 	if !r.confirmed("") {
 		return r.confirm(&page{Title: "Remove " + r.c.name + " from luci?", Form: &form{Button: "Remove", Back: "/cluster/",
-			Intro: "The cluster keeps running. luci forgets its nodes, its history, and everybody's permissions and pending changes for it."}}, "")
+			Intro: "The cluster keeps running, and no longer trusts luci. luci forgets its nodes, its history, and " +
+				"everybody's permissions and pending changes for it."}}, "")
 	}
 	r.did = "Remove the cluster from luci"
 	if err := r.record(); err != nil {
 		return err
 	}
+	r.giveUp()
 	return r.forget()
 }
 

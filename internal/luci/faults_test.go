@@ -204,7 +204,7 @@ func TestAddAndDeleteNodes(t *testing.T) {
 	b.fill("Select n2", "on").click("Delete").sees("must be stopped")
 	b.click("Nodes").fill("Select n1", "on", "Select n2", "on").click("Leave Cluster", "Leave Cluster").awaits("!leaving")
 	c.settle("c", func(s *conga.Status) bool { return !s.Member })
-	b.fill("Select n2", "on").click("Delete", "Delete")
+	b.fill("Select n2", "on").click("Delete", "Delete").sees("Change the passwords", "fencedevice zvm: passwd", "!still has secrets")
 	n1.has(t, "!n2", "!two_node")
 	n2.has(t, "!cluster")
 	b.fill("Select n1", "on").click("Delete").fill("Type c to confirm", "c").click("Delete").sees("no longer manages c")

@@ -182,6 +182,7 @@ func (r *request) frame(p *page) *frame {
 	}
 	f.Tabs = tabs(r.url(""), p.Tab, []option{{"", "Overview"}, {"timeline", "Timeline"}, {"nodes", "Nodes"}, {"fences", "Fence Devices"},
 		{"failovers", "Failover Domains"}, {"resources", "Resources"}, {"services", "Service Groups"}, {r.configureTab(), "Configure"}, {"logs", "Logs"}, {"doctor", "Doctor"}})
+	f.Tabs = append(f.Tabs, r.only(mayChangeNodes, tabs(r.url(""), p.Tab, []option{{"trust", "Trust"}})...)...)
 	return f
 }
 

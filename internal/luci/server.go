@@ -226,6 +226,8 @@ func routes() []route {
 		{c + "add-nodes", mayChangeNodes, (*request).addNodesPage},
 		{c + "connect", mayChangeNodes, (*request).connectPage},
 		{"POST " + c + "delete-nodes", mayChangeNodes, (*request).deleteNodes},
+		{"GET " + c + "trust", mayChangeNodes, (*request).trustPage},
+		{"POST " + c + "revoke", mayChangeNodes, (*request).revokeTrust},
 		{"POST " + c + "remove", mayRemove, (*request).removeCluster},
 	}
 }

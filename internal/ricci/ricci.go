@@ -147,6 +147,8 @@ type Request struct {
 	Cluster string
 	// User is the person for whom the client acts, such as a user of luci. It is the client's word, and only logged.
 	User string
+	// From is the client's address. The listener sets it for the worker, whatever the client has sent.
+	From string
 }
 
 // Run is the request to run one function of a module, and to answer with its
@@ -167,6 +169,9 @@ func (r *Request) Element() *xmldoc.Element {
 	}
 	if r.User != "" {
 		e.SetAttr("haobox_user", r.User)
+	}
+	if r.From != "" {
+		e.SetAttr("haobox_from", r.From)
 	}
 	if r.BatchID != 0 {
 		e.SetAttr("batch_id", strconv.Itoa(r.BatchID))
@@ -194,7 +199,7 @@ func setAttrs(e *xmldoc.Element, pairs ...string) {
 func ParseRequest(e *xmldoc.Element) (*Request, Code) {
 	r := &Request{Function: e.Get("function"), Password: e.Get("password"), Async: e.Get("async") == "true",
 		Proof: e.Get("haobox_proof"), Binding: e.Get("haobox_binding"), Origin: e.Get("haobox_origin"),
-		Cluster: e.Get("haobox_cluster"), User: e.Get("haobox_user")}
+		Cluster: e.Get("haobox_cluster"), User: e.Get("haobox_user"), From: e.Get("haobox_from")}
 	switch {
 	case e.Get("version") != Version:
 		return r, VersionMissing

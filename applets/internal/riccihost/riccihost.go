@@ -24,9 +24,9 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/internal/xmldoc"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/transport"
 )
 
 const (
@@ -219,8 +219,24 @@ func (s *Session) debug(way string, e *xmldoc.Element) {
 
 // Call calls a function of ricci's module cluster.
 func (s *Session) Call(function string, vars ...ricci.Var) (ricci.Vars, error) {
+	return s.call("cluster", function, vars...)
+}
+
+// ID returns the ID under which the node trusts this client.
+func (s *Session) ID() string { return trust.ID(s.pair.Certificate[0]) }
+
+// CallLast calls a function of any module, and if that works, gives up the node's trust.
+func (s *Session) CallLast(module, function string, vars ...ricci.Var) (ricci.Vars, error) {
+	out, err := s.call(module, function, vars...)
+	if err == nil {
+		_, err = s.do(&ricci.Request{Function: ricci.Unauthenticate})
+	}
+	return out, err
+}
+
+func (s *Session) call(module, function string, vars ...ricci.Var) (ricci.Vars, error) {
 	_ = s.conn.SetDeadline(time.Now().Add(callLimit))
-	a, err := s.do(ricci.Run("cluster", function, vars...))
+	a, err := s.do(ricci.Run(module, function, vars...))
 	if err != nil {
 		return nil, fmt.Errorf("ask ricci on %s for %s: %w", s.Host, function, err)
 	}
@@ -308,7 +324,7 @@ func (c *Client) identity() (*tls.Certificate, error) {
 			return nil, err
 		}
 	}
-	pair, err := Certificate(c.Env.FS, dir)
+	pair, err := Certificate(c.Env.FS, dir, "ccs")
 	if err == nil {
 		c.pair = &pair
 	}
@@ -318,23 +334,23 @@ func (c *Client) identity() (*tls.Certificate, error) {
 const certFile, keyFile = "cacert.pem", "privkey.pem"
 
 // Certificate reads cacert.pem and privkey.pem of a folder, and makes them if they
-// are missing. The names are those of the original.
-func Certificate(fsys platform.FS, dir string) (pair tls.Certificate, err error) {
+// are missing, in the name of a program. The files are those of the original.
+func Certificate(fsys platform.FS, dir, program string) (pair tls.Certificate, err error) {
 	certFile, keyFile := path.Join(dir, certFile), path.Join(dir, keyFile)
 	cert, err := fsys.ReadFile(certFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		config, text, err := transport.ServerTLS{}.Config(transport.Endpoint{})
+		pair, text, err := newCertificate(program)
 		if err != nil {
 			return pair, err
 		}
-		key, err := x509.MarshalPKCS8PrivateKey(config.Certificates[0].PrivateKey)
+		key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
 		if err == nil {
 			err = fsys.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600)
 		}
 		if err == nil {
 			err = fsys.WriteFile(certFile, text, 0o644)
 		}
-		return config.Certificates[0], err
+		return pair, err
 	}
 	if err != nil {
 		return pair, err

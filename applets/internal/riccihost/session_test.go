@@ -156,12 +156,12 @@ func TestCertificate(t *testing.T) {
 		if err := env.FS.MkdirAll("/d/"+tc.folder, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		first, err := Certificate(env.FS, "/d")
+		first, err := Certificate(env.FS, "/d", "ccs")
 		if tc.want != "" {
 			wantError(t, err, tc.want)
 			continue
 		}
-		second, err2 := Certificate(env.FS, "/d")
+		second, err2 := Certificate(env.FS, "/d", "ccs")
 		key, err3 := env.FS.Stat("/d/" + keyFile)
 		if err := errors.Join(err, err2, err3, env.FS.Remove("/d/"+keyFile)); err != nil {
 			t.Fatal(err)
@@ -169,7 +169,7 @@ func TestCertificate(t *testing.T) {
 		if fmt.Sprint(first.Certificate) != fmt.Sprint(second.Certificate) || key.Mode() != 0o600 {
 			t.Errorf("the certificate has changed, or its key has the mode %v", key.Mode())
 		}
-		if _, err := Certificate(env.FS, "/d"); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := Certificate(env.FS, "/d", "ccs"); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("without its key: %v", err)
 		}
 	}

@@ -226,7 +226,7 @@ func newDoor(t *testing.T) *door {
 		}}}
 	for name, text := range map[string][]byte{
 		CertDir + "/cacert.pem": asPEM(nodeCert), CertDir + "/auth_CAs.pem": asPEM(ourCA),
-		clusterconf.Path: []byte(`<cluster name="c" config_version="1"/>`), corosyncconf.KeyPath: []byte(clusterKey),
+		clusterconf.Path: []byte(confWith(1, "n2")), corosyncconf.KeyPath: []byte(clusterKey),
 	} {
 		check(t, errors.Join(env.FS.MkdirAll(path.Dir(name), 0o700), env.FS.WriteFile(name, text, 0o600)))
 	}
@@ -239,12 +239,13 @@ func newDoor(t *testing.T) *door {
 			d.served.Go(func() { _ = d.worker.Serve(t.Context(), theirs) })
 			return ours, nil
 		}}
-	check(t, errors.Join(d.Clients.Add(luci.Leaf.Raw), d.Clients.Add(formerLuci.Leaf.Raw), d.Clients.Remove(formerLuci.Leaf.Raw)))
+	check(t, errors.Join(d.Clients.Add(luci.Leaf.Raw, desk, time.Now()), d.Clients.Add(formerLuci.Leaf.Raw, desk, time.Now()),
+		d.Clients.Remove(formerLuci.Leaf.Raw)))
 	t.Cleanup(d.served.Wait)
 	return d
 }
 
-func (d *door) invite() string { return must(Invite(d.env.Env, "n2", time.Hour)).Secret }
+func (d *door) invite() string { return must(inviteN2(d.env.Env)).Secret }
 
 // greet connects, and returns the greeting or nil.
 func (d *door) greet(cert tls.Certificate) (*ricci.Conn, *ricci.Answer) {
@@ -401,7 +402,7 @@ func TestAccess_EachFunction(t *testing.T) {
 		"storage": "enable_clustered_lvm disable_clustered_lvm",
 		"reboot":  "reboot_now",
 		"haobox": "status timeline why plan check_conf doctor fence_history fence_proofs fence_check fence_agents fence_agent " +
-			"resource_agents freeze_service standby get_key set_key",
+			"resource_agents freeze_service standby get_key set_key list_trust end_trust revoke wipe",
 	}
 	for _, f := range functions() {
 		if !slices.Contains(strings.Fields(documented[f.module]), f.name) {

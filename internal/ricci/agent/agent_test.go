@@ -50,22 +50,22 @@ func TestWorker_Join(t *testing.T) {
 	if err := errors.Join(env.FS.MkdirAll(CertDir, 0o700), env.FS.WriteFile(CertDir+"/cacert.pem", cert, 0o600), env.FS.MkdirAll("/etc/cluster", 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	i, err := Invite(env.Env, "n2", time.Hour)
+	i, err := inviteN2(env.Env)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.join(t.Context(), i.Secret).Batch.Response(); err == nil {
+	if _, err := w.join(t.Context(), i.Secret, "").Batch.Response(); err == nil {
 		t.Error("joined a node without a cluster.conf")
 	}
-	if err := env.FS.WriteFile(clusterconf.Path, []byte(`<cluster name="c" config_version="1"/>`), 0o600); err != nil {
+	if err := env.FS.WriteFile(clusterconf.Path, []byte(confWith(2, "n2")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if a := w.join(t.Context(), i.Secret); a.Code != ricci.OK {
+	if a := w.join(t.Context(), i.Secret, ""); a.Code != ricci.OK {
 		t.Errorf("the second attempt: code %d", a.Code)
 	} else if r, err := a.Batch.Response(); err != nil || r.Vars.String("node") != "n2" {
 		t.Errorf("the second attempt: %+v, %v", r, err)
 	}
-	if a := w.join(t.Context(), i.Secret); a.Code != ricci.AuthenticationFailed {
+	if a := w.join(t.Context(), i.Secret, ""); a.Code != ricci.AuthenticationFailed {
 		t.Errorf("a second node: code %d", a.Code)
 	}
 }
@@ -273,14 +273,14 @@ func testListener(t *testing.T) {
 	}
 	// Who is known keeps its place, until it is revoked.
 	der := identity.Certificates[0].Certificate[0]
-	if err := l.Clients.Add(der); err != nil {
+	if err := l.Clients.Add(der, desk, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	trusted := hello("192.0.2.66", true)
 	if _, err := trusted.Do(&ricci.Request{Function: ricci.ListModules}); !errors.Is(err, ricci.InternalError) {
 		t.Errorf("a client that is known, without a worker: %v", err)
 	}
-	if _, err := l.Clients.Revoke(Fingerprint(der)); err != nil {
+	if err := l.Clients.Remove(der); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := trusted.Do(&ricci.Request{Function: ricci.ListModules}); !errors.Is(err, ricci.AuthenticationRequired) {

@@ -78,7 +78,7 @@ func functions() []function {
 		{"storage", "enable_clustered_lvm", repeats, shortLimit, lvmlockd(true)},
 		{"storage", "disable_clustered_lvm", repeats, shortLimit, lvmlockd(false)},
 		{"reboot", "reboot_now", reboots, rebootLimit, nil},
-	}, consoleFunctions()...)
+	}, append(consoleFunctions(), trustFunctions()...)...)
 }
 
 func find(module, name string) *function {
@@ -240,9 +240,11 @@ func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Var
 			return fmt.Errorf("keep the old cluster.conf: %w", err)
 		}
 	}
+	before := confWritten(w.Env.FS)
 	if err := clusterconf.Write(w.Env.FS, clusterconf.Path, text); err != nil {
 		return fmt.Errorf("write cluster.conf: %w", err)
 	}
+	w.followConf(clusterconf.Decode(doc), before)
 	return nil
 }
 

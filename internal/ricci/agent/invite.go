@@ -1,21 +1,24 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
+	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/secrets"
+	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -23,19 +26,83 @@ import (
 // reads it cannot join.
 const inviteDir = QueueDir + "/invitations"
 
+// Guest is a node that is invited.
+type Guest struct {
+	Node string `json:"node"`
+	// By is the user who invites it.
+	By string `json:"by"`
+	// From are the addresses from which it may come. Without any, it may come from anywhere.
+	From []string `json:"from,omitempty"`
+}
+
 // invitation is such a file.
 type invitation struct {
-	Node  string    `json:"node"`
+	Guest
+	Since time.Time `json:"since"`
 	Until time.Time `json:"until"`
+	// Version is the last version of the cluster.conf of Cluster that is known to have the node.
+	Cluster string `json:"cluster"`
+	Version int    `json:"version"`
+	// Written is the time of that file.
+	Written time.Time `json:"written"`
 }
 
-func inviteFile(secret string) string {
-	sum := sha256.Sum256([]byte(secret))
-	return inviteDir + "/" + hex.EncodeToString(sum[:])
+// fits reports whether the node has been in cluster.conf ever since. It may have been
+// out in a version that was skipped, or before an old file was put back.
+func (i invitation) fits(conf *clusterconf.Config, written time.Time) bool {
+	same := conf.Version == i.Version && written.Equal(i.Written)
+	return conf.Name == i.Cluster && conf.Node(i.Node) != nil && (same || conf.Version == i.Version+1)
 }
 
-// Invite makes an invitation for a node, valid for a time.
-func Invite(env platform.Env, node string, valid time.Duration) (ricci.Invitation, error) {
+// confWritten returns the time of cluster.conf, or zero.
+func confWritten(files platform.FS) time.Time {
+	if info, err := files.Stat(clusterconf.Path); err == nil {
+		return info.ModTime()
+	}
+	return time.Time{}
+}
+
+func (i invitation) trust(id string) trust.Trust {
+	return trust.Trust{ID: id, Kind: trust.Invitation, Name: "node " + i.Node, Machine: i.Node, From: i.From, By: "invitation of " + i.By,
+		Since: i.Since, Until: i.Until}
+}
+
+func inviteFile(secret string) string { return inviteDir + "/" + trust.ID([]byte(secret)) }
+
+// readInvitations returns those that can be read, by their ID.
+func readInvitations(files platform.FS) (map[string]invitation, error) {
+	list, err := files.ReadDir(inviteDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	all := map[string]invitation{}
+	for _, f := range list {
+		var i invitation
+		if trust.IsID(f.Name()) && load(files, inviteDir+"/"+f.Name(), &i) == nil {
+			all[f.Name()] = i
+		}
+	}
+	return all, err
+}
+
+// followConf takes the invitations along to a new cluster.conf, or removes them. before is
+// the time of the old file. If that fails, they end with the next version.
+func (w *Worker) followConf(conf *clusterconf.Config, before time.Time) {
+	w.mu.Lock() // an invitation that is used meanwhile must not come back
+	defer w.mu.Unlock()
+	all, _ := readInvitations(w.Env.FS)
+	for id, i := range all {
+		if !i.fits(conf, before) {
+			_ = w.Env.FS.Remove(inviteDir + "/" + id)
+			continue
+		}
+		i.Version, i.Written = conf.Version, confWritten(w.Env.FS)
+		_ = save(w.Env.FS, inviteDir+"/"+id, i, 0o600)
+	}
+}
+
+// Invite makes an invitation for a node of conf, valid for a time.
+func Invite(env platform.Env, conf *clusterconf.Config, guest Guest, valid time.Duration) (ricci.Invitation, error) {
 	var none ricci.Invitation
 	text, err := env.FS.ReadFile(CertDir + "/cacert.pem")
 	block, _ := pem.Decode(text)
@@ -47,18 +114,15 @@ func Invite(env platform.Env, node string, valid time.Duration) (ricci.Invitatio
 		return none, fmt.Errorf("%s/cacert.pem is not a certificate", CertDir)
 	}
 	i := ricci.NewInvitation(block.Bytes, rand.Text())
-	file, err := json.Marshal(invitation{Node: node, Until: env.Clock.Now().Add(valid)})
-	if err == nil {
-		err = env.FS.MkdirAll(inviteDir, 0o700)
-	}
-	if err == nil {
-		err = env.FS.WriteFile(inviteFile(i.Secret), file, 0o600)
+	now := env.Clock.Now()
+	if err = cmp.Or(env.FS.MkdirAll(path.Dir(QueueDir), 0o755), env.FS.MkdirAll(inviteDir, 0o700)); err == nil {
+		err = save(env.FS, inviteFile(i.Secret), invitation{guest, now, now.Add(valid), conf.Name, conf.Version, confWritten(env.FS)}, 0o600)
 	}
 	return i, err
 }
 
 // join answers the secret of an invitation with what a node needs to join, once.
-func (w *Worker) join(_ context.Context, secret string) *ricci.Answer {
+func (w *Worker) join(_ context.Context, secret, from string) *ricci.Answer {
 	w.mu.Lock() // of two that come at a time, one gets it
 	defer w.mu.Unlock()
 	name := inviteFile(secret)
@@ -74,12 +138,20 @@ func (w *Worker) join(_ context.Context, secret string) *ricci.Answer {
 		w.Log.Warnf("cannot read an invitation: %v", err)
 		return &ricci.Answer{Code: ricci.InternalError}
 	}
-	if !w.Env.Clock.Now().Before(i.Until) {
-		w.Log.Warnf("the invitation of node %s came too late", i.Node)
+	conf, err := w.conf()
+	_, counts := w.clients().limit(i.trust(path.Base(name)), w.Env.Clock.Now())
+	if !counts || err == nil && !i.fits(conf, confWritten(w.Env.FS)) {
+		w.Log.Warnf("the invitation of node %s is too old, was revoked, or is not for this cluster.conf", i.Node)
 		_ = w.Env.FS.Remove(name)
 		return &ricci.Answer{Code: ricci.AuthenticationFailed}
 	}
-	conf, err := w.conf()
+	if len(i.From) > 0 && !slices.Contains(i.From, from) {
+		w.Log.Warnf("the invitation of node %s came from %s, which is not that node", i.Node, from)
+		r := failure(ricci.Call{Function: ricci.Join}, fmt.Errorf("this token is for node %s, but it came from %s: "+
+			"go to the right machine, or behind NAT invite again with --from %[2]s", i.Node, from))
+		r.Vars = append(r.Vars, ricci.Strings("from", i.From...))
+		return joinAnswer(r)
+	}
 	var vars ricci.Vars
 	if err == nil {
 		vars = append(vars, ricci.String("node", i.Node), ricci.XML("cluster.conf", conf.Doc.Root))
@@ -107,5 +179,9 @@ func (w *Worker) join(_ context.Context, secret string) *ricci.Answer {
 		w.Log.Warnf("node %s has an invitation, but got nothing: %v", i.Node, err)
 		r = failure(ricci.Call{Function: ricci.Join}, err)
 	}
+	return joinAnswer(r)
+}
+
+func joinAnswer(r ricci.Response) *ricci.Answer {
 	return &ricci.Answer{Batch: &ricci.Batch{ID: 1, Modules: []ricci.Module{{Name: "cluster", Responses: []ricci.Response{r}}}}}
 }

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/haobox/haobox/internal/gate"
@@ -92,6 +93,7 @@ type session struct {
 	c     *ricci.Conn
 	certs []*x509.Certificate // of the client, its own first
 	known bool                // set by trust
+	held  atomic.Bool         // the certificate is why it is known
 	wrong int
 	proof *ricci.Request // of the cluster's key; nil before the client has tried
 }
@@ -114,7 +116,9 @@ func (s *session) serve(ctx context.Context) string {
 	if len(s.certs) == 0 {
 		return "Clients_SSL_certificate_required"
 	}
-	s.trust(s.l.Clients.Known(s.certs, s.l.Clock.Now()))
+	s.trust(s.stillTrusted())
+	ctx, stop := s.untilRevoked(ctx)
+	defer stop()
 	hello := s.hello(ctx)
 	if s.send(hello.Element()) != nil {
 		return ""
@@ -186,9 +190,10 @@ func (s *session) worker(ctx context.Context) (*ricci.Conn, ricci.Hello, func(),
 
 func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 	if s.known { // unless it was revoked meanwhile, or the key has changed
-		s.trust(s.l.Clients.Known(s.certs, s.l.Clock.Now()) || s.proven(ctx) != nil)
+		s.trust(s.stillTrusted() || s.proven(ctx) != nil)
 	}
 	r, code := ricci.ParseRequest(e)
+	r.From = s.from.String()
 	a := &ricci.Answer{Code: code}
 	switch {
 	case code == ricci.VersionMissing, code == ricci.FunctionMissing:
@@ -198,6 +203,7 @@ func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 		a = s.prove(ctx, r)
 	case r.Function == ricci.Unauthenticate:
 		s.record(r)
+		s.held.Store(false)
 		if err := s.l.Clients.Remove(s.certs[0].Raw); err != nil {
 			s.l.Log.Warnf("%v: %v", s.from, err)
 			a.Code = ricci.InternalError
@@ -208,7 +214,7 @@ func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 		a.Code = ricci.AuthenticationRequired
 	case code != ricci.OK:
 	default:
-		return s.forward(ctx, r)
+		return s.unlessRevoked(s.forward(ctx, r))
 	}
 	a.Hello = s.hello(ctx)
 	return a
@@ -256,11 +262,11 @@ func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Ans
 		return a
 	case err == nil:
 		guess.Refund()
-		if err := s.l.Clients.Add(s.certs[0].Raw); err != nil {
+		if err := s.l.Clients.Add(s.certs[0].Raw, s.from, s.l.Clock.Now()); err != nil {
 			s.l.Log.Warnf("%v: the password is right, but %v", s.from, err)
 			return &ricci.Answer{Code: ricci.InternalError}
 		}
-		s.trust(true)
+		s.trust(s.stillTrusted())
 		s.l.Log.Infof("%v: authenticated; its certificate %s is trusted from now on; %s", s.from, Fingerprint(s.certs[0].Raw), s.names(r))
 		return &ricci.Answer{}
 	case errors.As(err, &code) && code == ricci.AuthenticationFailed:

@@ -152,7 +152,7 @@ func TestGuesses_RightOnesAreFree(t *testing.T) {
 				t.Errorf("the log lacks %q", line)
 			}
 		}
-		if all := must(d.Clients.List()); len(all) != 1 || all[0].Name != "luci" {
+		if all := must(d.Clients.files()); len(all) != 1 || !slices.Equal(all[0].der, luci.Leaf.Raw) {
 			t.Errorf("trusted are %+v, want luci once", all)
 		}
 	})
@@ -313,27 +313,27 @@ func TestClients_Files(t *testing.T) {
 	t.Parallel()
 	env := platformtest.NewEnv(t)
 	c := &Clients{FS: env.FS}
-	if all, err := c.List(); all != nil || err != nil {
+	if all, err := c.files(); all != nil || err != nil {
 		t.Errorf("a new node trusts %v, %v", all, err)
 	}
 	huge := issue("huge", nil, func(c *x509.Certificate, _ *crypto.Signer) { c.SubjectKeyId = make([]byte, maxCertFile) })
-	if c.Add(huge.Leaf.Raw) == nil {
+	if c.Add(huge.Leaf.Raw, desk, time.Now()) == nil {
 		t.Error("a certificate was stored that is too large to be read")
 	}
 	dir := env.FS.Path(CertDir + "/clients/")
-	check(t, errors.Join(c.Add(luci.Leaf.Raw), c.Add(formerLuci.Leaf.Raw),
+	check(t, errors.Join(c.Add(luci.Leaf.Raw, desk, time.Now()), c.Add(formerLuci.Leaf.Raw, desk, time.Now()),
 		os.WriteFile(dir+"/0huge", asPEM(huge), 0o600), os.WriteFile(dir+"/0junk", []byte("junk"), 0o600),
 		os.WriteFile(dir+"/../linked", asPEM(stranger), 0o600), os.Symlink("../linked", dir+"/0link"),
 		os.WriteFile(dir+"/copy", asPEM(luci), 0o600)))
 	trusts := func(cert tls.Certificate) bool { return c.Known([]*x509.Certificate{cert.Leaf}, time.Now()) }
 	if !trusts(luci) || trusts(huge) || trusts(stranger) {
-		t.Errorf("trusted are %+v", must(c.List()))
+		t.Errorf("trusted are %+v", must(c.files()))
 	}
-	if _, err := (&Clients{FS: faulty{env.FS, "remove", "client_cert"}}).Revoke(""); err == nil {
-		t.Error("a certificate is left, but Revoke reports success")
+	if err := (&Clients{FS: faulty{env.FS, "remove", "client_cert"}}).Remove(luci.Leaf.Raw); err == nil {
+		t.Error("a certificate is left, but Remove reports success")
 	}
-	if n, err := c.Revoke(Fingerprint(luci.Leaf.Raw)[:8]); n != 2 || err != nil || trusts(luci) || !trusts(formerLuci) {
-		t.Errorf("revoked %d, %v; trusted are %+v", n, err, must(c.List()))
+	if err := c.Remove(luci.Leaf.Raw); err != nil || trusts(luci) || !trusts(formerLuci) {
+		t.Errorf("removed with %v; trusted are %+v", err, must(c.files()))
 	}
 }
 
@@ -342,7 +342,7 @@ func TestInvite_Faults(t *testing.T) {
 		invite := func(disk platform.FS) string {
 			env := d.env.Env
 			env.FS = disk
-			_, err := Invite(env, "n2", time.Hour)
+			_, err := inviteN2(env)
 			return fmt.Sprint(err)
 		}
 		got := []string{invite(faulty{d.env.FS, "mkdir", inviteDir}), invite(faulty{d.env.FS, "read", "cacert"})}
@@ -366,7 +366,7 @@ func TestJoin_Faults(t *testing.T) {
 			{d.env.FS, "read", inviteDir}, {d.env.FS, "read", corosyncconf.KeyPath}, {d.env.FS, "remove", inviteDir},
 		} {
 			d.worker.Env.FS = disk
-			a := d.worker.join(t.Context(), secret)
+			a := d.worker.join(t.Context(), secret, "")
 			_, err := a.Batch.Response()
 			if err == nil || a.Code == ricci.AuthenticationFailed || strings.Contains(render(a), "config_version") {
 				t.Errorf("cannot %s %s, but the node got %s", disk.call, disk.name, render(a))
@@ -374,13 +374,13 @@ func TestJoin_Faults(t *testing.T) {
 		}
 		d.worker.Env.FS = d.env.FS
 		check(t, d.env.FS.Remove(corosyncconf.KeyPath))
-		if r, err := d.worker.join(t.Context(), secret).Batch.Response(); err != nil || r.Vars.XML("cluster.conf") == nil {
+		if r, err := d.worker.join(t.Context(), secret, "").Batch.Response(); err != nil || r.Vars.XML("cluster.conf") == nil {
 			t.Errorf("a cluster without a key: %v", err)
 		}
 
 		secret = d.invite()
 		time.Sleep(time.Hour)
-		d.worker.join(t.Context(), secret)
+		d.worker.join(t.Context(), secret, "")
 		if left := must(d.env.FS.ReadDir(inviteDir)); len(left) > 0 {
 			t.Errorf("an expired invitation is kept: %v", left)
 		}

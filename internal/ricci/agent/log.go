@@ -40,16 +40,16 @@ const (
 type source struct {
 	// program is the tag, "" for all that are not the cluster's. unit is "" for any.
 	program, unit string
-	trust         trust
+	proof         proof
 }
 
-// trust says why a line is taken to be from its source.
-type trust uint8
+// proof says why a line is taken to be from its source.
+type proof uint8
 
 const (
 	// byRoot is a line of root, in the unit or in none: journald finds no unit for a process
 	// that has ended, such as an agent. The unit alone would let in the servers of services.
-	byRoot trust = iota
+	byRoot proof = iota
 	// byUnit is for a daemon that is not root's, and starts no programs.
 	byUnit
 	byKernel
@@ -82,9 +82,9 @@ func tagged(tag string) []source {
 // matches select the source's lines in the journal. For byRoot, has checks the rest.
 func (s source) matches() []string {
 	switch {
-	case s.trust == byKernel:
+	case s.proof == byKernel:
 		return []string{"_TRANSPORT=kernel"}
-	case s.trust == byUnit:
+	case s.proof == byUnit:
 		return []string{"SYSLOG_IDENTIFIER=" + s.program, "_SYSTEMD_UNIT=" + s.unit}
 	case s.program == "":
 		return []string{"_UID=0"}

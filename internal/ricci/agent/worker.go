@@ -200,7 +200,7 @@ func (w *Worker) answer(ctx context.Context, r *ricci.Request) *ricci.Answer {
 		}
 		return &ricci.Answer{}
 	case ricci.Join:
-		return w.join(ctx, r.Password)
+		return w.join(ctx, r.Password, r.From)
 	case ricci.Prove:
 		return w.prove(r)
 	case ricci.ListModules:
