@@ -12,8 +12,11 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/engine"
+	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/corosync/corotest"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // TestKey: a running cluster without a key, and one that sends plain text,
@@ -70,13 +73,30 @@ func TestKey(t *testing.T) {
 			}
 			first := generation()
 			var changes atomic.Int32
+			var forged atomic.Bool
+			env := platformtest.NewEnv(t).Env
+			secret := func() []byte {
+				text, _ := os.ReadFile(l.Nodes[1].Dir + "/cluster.conf")
+				doc, err := clusterconf.Parse("", text)
+				key, none := sh(2, "cat "+corosyncconf.KeyPath, "")
+				if err == nil && none == nil {
+					err = errors.Join(env.FS.MkdirAll("/etc/corosync", 0o755), env.FS.WriteFile(corosyncconf.KeyPath, []byte(key), 0o400))
+				}
+				if err != nil {
+					t.Error(err)
+				}
+				if err != nil || forged.Load() {
+					return []byte("a secret that the sender lacks")
+				}
+				return confload.Secret(env, clusterconf.Decode(doc))
+			}
 			// What fenced does on the other node.
 			err = l.Nodes[1].In(func() error {
 				e, err := engine.OpenCorosync(t.Context(), corosync.Config{})
 				if err != nil {
 					return err
 				}
-				stop, err := confload.ListenForKeys(e, func(key []byte) error {
+				stop, err := confload.ListenForKeys(e, secret, func(key []byte) error {
 					_, err := sh(2, "umask 377; cat >/etc/corosync/authkey.new", string(key))
 					return err
 				}, func() error {
@@ -89,6 +109,11 @@ func TestKey(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			forged.Store(true)
+			if out, err := sh(1, l.bin+" haobox key", ""); err == nil || !strings.Contains(out, "does not have the sender's secret") {
+				t.Fatalf("a member without the cluster's secret has set a key: %v, %s", err, out)
+			}
+			forged.Store(false)
 			for range 2 { // the second time, one secret key follows another
 				if out, err := sh(1, l.bin+" haobox key", ""); err != nil || !strings.Contains(out, "2 nodes use a new key now\n") {
 					t.Fatalf("haobox key: %v, %s", err, out)

@@ -192,7 +192,7 @@ func (s *server) reply(ctx context.Context, g cluster.Group, from cluster.NodeID
 	}
 	answer := envelope{Kind: kindReply, Asker: m.Asker}
 	conf := s.conf()
-	if a, body, err := unseal(secret(s.env, conf), conf, own, from, self, m); err == nil {
+	if a, body, err := unseal(Secret(s.env, conf), conf, own, from, self, m); err == nil {
 		data, err := s.handle(ctx, conf, from, body)
 		fault := ""
 		if err != nil {
@@ -258,7 +258,7 @@ func Tell(ctx context.Context, env platform.Env, e cluster.Engine, conf *cluster
 // TellSome is Tell for the nodes whose name is wanted.
 func TellSome(ctx context.Context, env platform.Env, e cluster.Engine, conf *clusterconf.Config, topic string, payload []byte,
 	wanted func(node string) bool) ([]Reply, error) {
-	t := &teller{conf: conf, salt: secret(env, conf), replies: map[cluster.NodeID]*Reply{}}
+	t := &teller{conf: conf, salt: Secret(env, conf), replies: map[cluster.NodeID]*Reply{}}
 	switch {
 	case t.salt == nil:
 		return nil, ErrNoSecret

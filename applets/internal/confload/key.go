@@ -17,7 +17,7 @@ import (
 
 // KeyGroup is where members get a new key for corosync. What corosync sends may
 // be plain text or encrypted with a public key, so the key is encrypted for each
-// member (X25519): who only listens does not learn it.
+// member (X25519, mixed with the cluster's Secret): who lacks that neither learns a key nor sets one.
 const KeyGroup = "haobox:key"
 
 const (
@@ -66,7 +66,9 @@ func decodeKey(b []byte) (m keyMessage, ok bool) {
 // ListenForKeys lets "haobox key" of another member change the key of this node,
 // until stop is called or the engine is gone. changing is called on all members,
 // also on that of "haobox key", just before the key changes. fenced does it.
-func ListenForKeys(e cluster.Engine, stage func(key []byte) error, use func() error, changing func()) (stop func(), err error) {
+// secret returns this node's Secret.
+func ListenForKeys(e cluster.Engine, secret func() []byte, stage func(key []byte) error, use func() error,
+	changing func()) (stop func(), err error) {
 	var own *ecdh.PrivateKey
 	return serve(e, KeyGroup, func(ev cluster.Message) job {
 		m, ok := decodeKey(ev.Payload)
@@ -86,7 +88,7 @@ func ListenForKeys(e cluster.Engine, stage func(key []byte) error, use func() er
 				}
 			case stepStage:
 				var key []byte
-				if key, err = open(own, m, g.Self().Node); err == nil {
+				if key, err = open(own, secret(), m, g.Self().Node); err == nil {
 					err = stage(key)
 				}
 			case stepUse:
@@ -102,20 +104,24 @@ func ListenForKeys(e cluster.Engine, stage func(key []byte) error, use func() er
 	})
 }
 
-func open(own *ecdh.PrivateKey, m keyMessage, node cluster.NodeID) ([]byte, error) {
+func open(own *ecdh.PrivateKey, secret []byte, m keyMessage, node cluster.NodeID) ([]byte, error) {
 	if own == nil {
 		return nil, errors.New("the key exchange was not started")
 	}
-	a, err := shared(own, m.Public, nil, keyInfo)
+	a, err := shared(own, m.Public, secret, keyInfo)
 	if err != nil {
 		return nil, err
 	}
-	return a.Open(nil, nil, m.Sealed[node], nil)
+	key, err := a.Open(nil, nil, m.Sealed[node], nil)
+	if err != nil {
+		return nil, errors.New("it does not have the sender's secret: make the key file, its mode and the release of haobox the same on both")
+	}
+	return key, nil
 }
 
 // HandKey gives a key to nodes, all of which must take it, and has them put it
-// into place. After an error before that, nothing has changed.
-func HandKey(ctx context.Context, e cluster.Engine, key []byte, nodes []cluster.Node) error {
+// into place. After an error before that, nothing has changed. secret is this node's Secret.
+func HandKey(ctx context.Context, e cluster.Engine, secret, key []byte, nodes []cluster.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, Limit)
 	defer cancel()
 	g, events, err := join(ctx, e, KeyGroup)
@@ -140,7 +146,7 @@ func HandKey(ctx context.Context, e cluster.Engine, key []byte, nodes []cluster.
 	}
 	m := keyMessage{Step: stepStage, Public: own.PublicKey().Bytes(), Sealed: map[cluster.NodeID][]byte{}}
 	for _, n := range nodes {
-		a, err := shared(own, hellos[n.ID].Public, nil, keyInfo)
+		a, err := shared(own, hellos[n.ID].Public, secret, keyInfo)
 		if err != nil {
 			return fmt.Errorf("node %s: %w", n.Name, err)
 		}

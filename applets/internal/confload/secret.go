@@ -30,10 +30,10 @@ func SecretKey(env platform.Env, conf *clusterconf.Config) []byte {
 }
 
 // HasSecret reports whether the cluster of conf has a secret, which Tell needs.
-func HasSecret(env platform.Env, conf *clusterconf.Config) bool { return secret(env, conf) != nil }
+func HasSecret(env platform.Env, conf *clusterconf.Config) bool { return Secret(env, conf) != nil }
 
-// secret is made from corosync's key, or else from all passwords of conf. It is nil if there are none.
-func secret(env platform.Env, conf *clusterconf.Config) (all []byte) {
+// Secret is made from corosync's key, or else from all passwords of conf. It is nil if there are none.
+func Secret(env platform.Env, conf *clusterconf.Config) (all []byte) {
 	if key := SecretKey(env, conf); key != nil {
 		return confsync.NewKeys(key, true, conf).Files[0][:]
 	}

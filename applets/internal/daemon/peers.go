@@ -71,7 +71,8 @@ func (d *Daemon) answerStarters(e cluster.Engine) {
 func (d *Daemon) hearOfKeys(e cluster.Engine) {
 	const settled = time.Minute // after that, the change is over
 	ctx, cancel := context.WithCancel(context.Background())
-	stop, err := confload.ListenForKeys(e, confload.StageKey(d.Env), confload.UseKey(ctx, d.Env), func() {
+	secret := func() []byte { return confload.Secret(d.Env, d.Conf()) }
+	stop, err := confload.ListenForKeys(e, secret, confload.StageKey(d.Env), confload.UseKey(ctx, d.Env), func() {
 		conf := d.Conf()
 		patient := *conf
 		if least := 2*(conf.Totem.Token+conf.Totem.Consensus) + 10*time.Second; conf.FenceDaemon.PostFailDelay >= 0 && conf.FenceDaemon.PostFailDelay < least {
