@@ -149,7 +149,8 @@ func (s *Session) prove() (bool, error) {
 		return false, nil
 	}
 	s.Hello = a.Hello
-	return a.Node == s.Host || a.Node == "", nil // a node without cluster.conf has no name yet
+	// A node without cluster.conf has no name yet. Nor has one that was removed, or cannot find itself there.
+	return a.Node == s.Host || a.Node == "" && (a.Cluster == "" || a.Cluster == s.cluster), nil
 }
 
 // clusterKey returns the secret key of this machine's cluster, or nil.

@@ -130,6 +130,10 @@ func TestKey(t *testing.T) {
 	_, err = (&Client{Env: env.Env}).open(t.Context(), "n2", name)
 	wantError(t, err, "was not accepted")
 
+	node.Write(clusterconf.Path, confOf("c", "2", "another-name"))
+	_, err = (&Client{Env: env.Env}).open(t.Context(), "n2", name)
+	wantError(t, err, "was not accepted")
+
 	node.Write(corosyncconf.KeyPath, strings.Repeat("x", 256))
 	if _, err := s.Config(); !errors.Is(err, ricci.AuthenticationRequired) {
 		t.Errorf("after a change of the key: %v", err)

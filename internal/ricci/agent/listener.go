@@ -214,7 +214,7 @@ func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 		a.Code = ricci.AuthenticationRequired
 	case code != ricci.OK:
 	default:
-		return s.unlessRevoked(s.forward(ctx, r))
+		return s.unlessRevoked(ctx, r, s.forward(ctx, r))
 	}
 	a.Hello = s.hello(ctx)
 	return a

@@ -2,6 +2,8 @@ package agent
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -36,11 +38,18 @@ func (s *session) untilRevoked(ctx context.Context) (_ context.Context, stop fun
 	return ctx, func() { end(); idle.Wait() }
 }
 
-// unlessRevoked withholds an answer from a client whose trust has ended while it waited.
-func (s *session) unlessRevoked(a *ricci.Answer) *ricci.Answer {
-	if !s.held.Load() || s.stillTrusted() {
+// unlessRevoked withholds an answer from a client whose trust has ended while it waited. A client
+// of the cluster's key may have changed or wiped that key itself, so it is only denied secrets.
+func (s *session) unlessRevoked(ctx context.Context, r *ricci.Request, a *ricci.Answer) *ricci.Answer {
+	if byKey := !s.held.Load(); byKey && !fetchesSecrets(r) || s.stillTrusted() || s.proven(ctx) != nil {
 		return a
 	}
 	s.trust(false)
 	return &ricci.Answer{Code: ricci.AuthenticationRequired}
+}
+
+func fetchesSecrets(r *ricci.Request) bool {
+	return r.Batch != nil && slices.ContainsFunc(r.Batch.Modules, func(m ricci.Module) bool {
+		return slices.ContainsFunc(m.Requests, func(c ricci.Call) bool { return strings.HasPrefix(c.Function, "get_") })
+	})
 }

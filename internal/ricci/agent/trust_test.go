@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"math/big"
+	"net"
 	"net/netip"
 	"os"
 	"path"
@@ -126,6 +127,27 @@ func TestRevoke_EndsOpenConnections(t *testing.T) {
 		}
 		time.Sleep(10 * revokeLimit)
 	})
+}
+
+// TestRevoke_KeyChangesDuringABatch: who has proved the old key does not get the new one.
+func TestRevoke_KeyChangesDuringABatch(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		s := &session{l: d.Listener, certs: []*x509.Certificate{stranger.Leaf}, place: d.Room.Admit(closedPipe()),
+			proof: &ricci.Request{Function: ricci.Prove, Binding: "b", Proof: ricci.ClientProof([]byte("old"), "b")}}
+		defer s.place.Close()
+		for key, want := range map[string]ricci.Code{"old": ricci.OK, "new": ricci.AuthenticationRequired} {
+			d.worker.Key = func(*clusterconf.Config) []byte { return []byte(key) }
+			if a := s.unlessRevoked(t.Context(), ricci.Run("haobox", "get_key"), &ricci.Answer{}); a.Code != want {
+				t.Errorf("with the %s key on the node, the answer has code %d, want %d", key, a.Code, want)
+			}
+		}
+	})
+}
+
+func closedPipe() net.Conn {
+	near, far := net.Pipe()
+	far.Close()
+	return near
 }
 
 // twin returns a certificate with the same content and another valid signature.
