@@ -168,7 +168,7 @@ func (t tool) changeKey(ctx context.Context, r *trust.Report) {
 		err = errors.New("only corosync can change it while it runs")
 	}
 	if err != nil {
-		r.Left = append(r.Left, fmt.Sprintf("the cluster keeps its key (%s); mend that, then run \"haobox key\"",
+		r.Left = append(r.Left, fmt.Sprintf("the cluster keeps its key (%s), and who has it is root on all nodes; mend that, then run \"haobox key\"",
 			strings.TrimPrefix(err.Error(), "haobox key: ")))
 		return
 	}

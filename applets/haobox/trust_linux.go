@@ -270,6 +270,8 @@ func (t tool) revokeTrust(c *cli.Context) (r trust.Report, err error) {
 		switch {
 		case err != nil:
 			return r, err
+		case after > 0 && !slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id }):
+			return r, fmt.Errorf("no node that answers still trusts %s, and --after could bring that trust back: leave it out", start)
 		case !slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind == trust.Key }):
 			ends = append(ends, trust.End{ID: id})
 		case after > 0:
