@@ -74,7 +74,9 @@ func (d *auditor) call(name string, to route, method, address, form string) *htt
 	w, req := httptest.NewRecorder(), httptest.NewRequest(method, address, strings.NewReader(form))
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	if name != "" {
-		(&request{Request: req, w: w, s: d.Server}).beginLogin(must(d.user(name)))
+		u := must(d.user(name))
+		u.origin = &origin{by: byLuci}
+		(&request{Request: req, w: w, s: d.Server}).beginLogin(u)
 		req.AddCookie(w.Result().Cookies()[0])
 		w = httptest.NewRecorder()
 	}

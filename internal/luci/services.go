@@ -248,9 +248,10 @@ func (r *request) branches(parent *xmldoc.Element, order map[*xmldoc.Element]int
 		if r.spentAll() {
 			break
 		}
-		b := branch{Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.values(e), Below: r.branches(e, order),
-			Buttons: r.branchButtons(e)}
-		if e.Name != "action" {
+		b := branch{Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.values(e), Below: r.branches(e, order)}
+		if e.Name == "action" {
+			b.Buttons = r.branchButtons(e)
+		} else {
 			b.Buttons = r.branchButtons(e, r.dialogButton("Add Child Resource", "child", e), r.dialogButton("Edit", "resource", e))
 		}
 		if e.Get("ref") != "" {

@@ -74,6 +74,9 @@ func (r *request) revokeTrust() error {
 			Form: &form{Button: "Revoke", Back: r.url("trust"), Intro: intro}}, "")
 	}
 	r.did = fmt.Sprintf("Revoke %s: %s", id, what)
+	if err := r.record(); err != nil {
+		return err
+	}
 	if err := r.revoke(t.Nodes, []string{id}, nil); err != nil {
 		return err
 	}
