@@ -16,7 +16,9 @@ import (
 var listeners = []struct{ file, what, fuzz, strangers string }{
 	{"applets/luci/applet.go", "luci's port", "FuzzConsole", "TestStrangers_5000"},
 	{"packaging/haobox-luci-password.socket", "luci's password socket", "FuzzPasswordSocket", "TestListeners_SocketUnits"},
-	{"applets/ricci/listener.go", "ricci's port", "FuzzListener", "TestStrangers_5000"},
+	{"applets/ricci/port.go", "ricci's port, from systemd", "FuzzListener", "TestStrangers_5000"},
+	{"applets/ricci/port.go", "ricci's port, opened by itself", "FuzzListener", "TestStrangers_5000"},
+	{"applets/ricci/port.go", "ricci's port, as -p or --listen name it", "FuzzListener", "TestStrangers_5000"},
 	{"packaging/haobox-ricci.socket", "ricci's port", "FuzzListener", "TestStrangers_5000"},
 	{"applets/ricci/worker.go", "ricci's worker", "FuzzWorkerSockets", "TestWorker_Briefing"},
 	{"applets/ricci/briefing.go", "the worker's socket for modclusterd", "FuzzWorkerSockets", "TestWorker_Briefing"},
