@@ -114,6 +114,9 @@ type refusedConf struct{ key, text string }
 
 // refusal has a notice while the newest cluster.conf is too large.
 func (s *snapshot) refusal() []notice {
+	if s.refused.text == "" {
+		return nil
+	}
 	if p := s.source(); p != nil && configKey(p.status) == s.refused.key {
 		return []notice{{bad, s.refused.text}}
 	}
