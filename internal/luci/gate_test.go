@@ -59,6 +59,7 @@ func plainOptions(t testing.TB) Options {
 	env := platformtest.NewEnv(t).Env
 	env.Clock = platform.SystemClock{}
 	return Options{Env: env, Dir: "/", Idle: DefaultIdle, Proxies: must(gate.ParseProxies(proxyAddress)),
+		SystemAccount:  func(context.Context, string, bool) (Account, error) { return Account{Open: true}, nil },
 		SystemPassword: func(_ context.Context, _, password string) (bool, error) { return password == userPassword, nil }}
 }
 

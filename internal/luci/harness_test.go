@@ -273,7 +273,12 @@ func (c *console) settle(name string, want func(*conga.Status) bool) {
 		return fmt.Sprintf("the nodes of %s in %s", name, must(json.Marshal(all)))
 	}, func() bool {
 		k := c.cluster(name)
-		return k != nil && k.snapshot().confKey != "" && !slices.ContainsFunc(k.snapshot().peers, func(p *peer) bool { return p.status == nil || !want(p.status) })
+		if k == nil {
+			return false
+		}
+		k.mu.Lock() // The peers of a snapshot have no lists.
+		defer k.mu.Unlock()
+		return k.confKey != "" && !slices.ContainsFunc(k.peers, func(p *peer) bool { return p.status == nil || !want(p.status) })
 	})
 }
 
