@@ -147,7 +147,11 @@ func TestAudit_FullDisk(t *testing.T) {
 	if err := d.SetPassword("ann", "12345678", true); err == nil || slices.Contains(d.stored("users"), "ann") {
 		t.Errorf("the command line: %v", err)
 	}
-	login := func(r *request) error { r.did = "Log in"; r.beginLogin(&user{Name: root, origin: &origin{}}); return nil }
+	login := func(r *request) error {
+		r.did = "Log in"
+		r.beginLogin(&user{Name: root, origin: &origin{}})
+		return nil
+	}
 	d.call("", route{"/login", public, login}, "POST", "/", "")
 	if log := d.env.Log.String(); !holds(log, []string{"luci_user=root", `luci_action="Log in"`, `luci_error="nothing was done`}) {
 		t.Errorf("the journal has: %s", log)
