@@ -101,6 +101,9 @@ func (r *request) rememberBrowser(name string) {
 // Unlock returns the path of a link that makes a new browser a known one for a user, for
 // UnlockLife. The user still needs the password. The server need not be this process.
 func (s *Server) Unlock(name string) (link string, err error) {
+	if err := checkName("user", name); err != nil {
+		return "", err
+	}
 	err = s.Record("Let a new browser try the password of "+name, func() error {
 		if _, err := s.browserKey(); err != nil {
 			return fmt.Errorf("use the key for known browsers: %w", err)

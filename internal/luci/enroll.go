@@ -67,7 +67,7 @@ func (s *Server) greet(ctx context.Context, all []*candidate) error {
 func (s *Server) authenticate(ctx context.Context, user string, all []*candidate, own *cluster) error {
 	return forEach(all, func(n *candidate) error {
 		if s.taken(n.Node, own) {
-			return errors.New("luci already knows this machine as a node of a cluster")
+			return errors.New("luci already knows this machine as a node of a cluster; to add a missing node, choose Connect on its page")
 		}
 		hello, err := s.passOn(ctx, user, s.client(n.Node, ""), n)
 		n.cluster = hello.Cluster

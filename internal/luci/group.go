@@ -101,34 +101,55 @@ func (s *Server) grant(name string, words []string, give bool) error {
 				return err
 			}
 		}
+		if i := slices.IndexFunc(words, u.holds); !give && i >= 0 {
+			return fmt.Errorf("nothing was revoked, because %s would keep %s as root, or through a role or another permission; revoke that too",
+				name, words[i])
+		}
 		return nil
 	})
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) && isGroup(name) {
+		err = fmt.Errorf("luci has no group %s; the page Admin lists them", name)
+	} else if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("luci has no user or group %s; the name of a group begins with %s or %s", name, systemGroup, oidcGroup)
 	}
 	return err
 }
 
-func (s *Server) grantWord(u *user, word string, give bool) error {
+// readWord splits a word of Grant. cluster is "" for a role, and for a permission that is not given per cluster.
+func readWord(word string) (cluster, p string) {
 	if word == "admin" {
-		word = string(mayAdminister)
+		return "", string(mayAdminister)
 	}
 	dot := strings.LastIndexByte(word, '.')
 	if i := strings.Index(word, "."+string(mayRun(""))); i >= 0 {
 		dot = i // The name of a service group may have dots.
 	}
-	cluster, p := word[:max(dot, 0)], word[dot+1:]
+	if dot <= 0 {
+		return "", word
+	}
+	return word[:dot], word[dot+1:]
+}
+
+// holds reports whether a user has the permission that a word of Grant names, in whatever way.
+func (u *user) holds(word string) bool {
+	cluster, p := readWord(word)
+	_, single := permission(p).service()
+	return rolePermissions(word) == nil && (u.may(permission(p), cluster) || single && u.may(mayRunServices, cluster))
+}
+
+func (s *Server) grantWord(u *user, word string, give bool) error {
+	cluster, p := readWord(word)
 	service, single := permission(p).service()
 	switch {
-	case labelOf(globalPermissions, word) != "":
-		u.Global = with(u.Global, permission(word), give)
+	case cluster == "" && labelOf(globalPermissions, p) != "":
+		u.Global = with(u.Global, permission(p), give)
 	case rolePermissions(word) != nil && give:
 		u.Role = word
 	case rolePermissions(word) != nil && u.Role != word:
 		return fmt.Errorf("%s does not have the role %s", u.Name, word)
 	case rolePermissions(word) != nil:
 		u.Role = ""
-	case dot < 0 || labelOf(clusterPermissions, p) == "" && !single:
+	case cluster == "" || labelOf(clusterPermissions, p) == "" && !single:
 		return fmt.Errorf("%q is not a permission; luci(8) lists them", word)
 	case !slices.Contains(s.stored("clusters"), cluster):
 		return fmt.Errorf("luci has no cluster %q; add it first", cluster)

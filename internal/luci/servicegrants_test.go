@@ -97,6 +97,9 @@ func TestServiceGrants_End(t *testing.T) {
 	if c.Grant("ann", []string{"c.service_cmd:gone"}, true) == nil || c.Grant("ann", []string{"c.service_cmd:vm:a"}, true) != nil {
 		t.Error("the command line does not tell a service group from a name that the cluster lacks")
 	}
+	if c.Grant("ann", []string{"c.view"}, false) == nil || c.Grant(root, []string{"admin"}, false) == nil {
+		t.Error("a permission that stays counts as revoked")
+	}
 	has("after the command line", mayRun("b"), mayRun("vm:a"))
 
 	c.as("ann", mayRun("b"), mayRun("left"), mayRunNodes)
