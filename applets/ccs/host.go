@@ -136,7 +136,7 @@ func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 	case v.Refusal != nil:
 		return nil, fail("ccs: nothing was changed, because %v", v.Refusal)
 	case silent > 0 && t.has("activate") && !t.has("ignore"):
-		return nil, fail("ccs: nothing was changed, because %d of %d nodes do not answer: -i goes on without them", silent, len(all))
+		return nil, fail("ccs: nothing was changed, because %d of %d nodes could not be asked: mend that, or -i goes on without them", silent, len(all))
 	}
 	for _, line := range v.Notes {
 		t.say("%s", line)

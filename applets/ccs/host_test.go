@@ -139,7 +139,7 @@ func TestHosts(t *testing.T) {
 
 	// A node that does not answer keeps the new version from being activated.
 	second.StopListener()
-	expect("nothing was changed, because 1 of 2 nodes do not answer: -i goes on without them", 1, "", "-h", a, "--sync", "--activate")
+	expect("nothing was changed, because 1 of 2 nodes could not be asked: mend that, or -i goes on without them", 1, "", "-h", a, "--sync", "--activate")
 	uses(5)
 	expect("Unable to connect to "+b+", make sure the ricci server is started", 1, "", "-h", a, "-i", "--sync", "--activate")
 	uses(12)

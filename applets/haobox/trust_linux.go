@@ -254,6 +254,8 @@ func (t tool) revokeTrust(c *cli.Context) (r trust.Report, err error) {
 	switch {
 	case len(nodes) == 0 && c.NArg() == 0:
 		return r, misuse("give an ID of \"haobox trust list\", or --node")
+	case slices.Contains(nodes, ""):
+		return r, misuse("--node needs the name of a node")
 	case after < 0, after > 0 && len(nodes) > 0:
 		return r, misuse("--after takes a time that is not negative, and does not go with --node")
 	case len(nodes) > 0:
@@ -270,8 +272,6 @@ func (t tool) revokeTrust(c *cli.Context) (r trust.Report, err error) {
 		switch {
 		case err != nil:
 			return r, err
-		case after > 0 && !slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id }):
-			return r, fmt.Errorf("no node that answers still trusts %s, and --after could bring that trust back: leave it out", start)
 		case !slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind == trust.Key }):
 			ends = append(ends, trust.End{ID: id})
 		case after > 0:

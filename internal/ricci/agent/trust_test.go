@@ -289,6 +289,9 @@ func TestWipe(t *testing.T) {
 			t.Error("the key is left, but the wipe reports success")
 		}
 		r := must(Wipe(d.env.Env, "c", "", stop))
+		if again := must(Wipe(d.env.Env, "c", "", stop)); again.Left != nil {
+			t.Errorf("a second wipe leaves to do: %q", again.Left)
+		}
 		want := []string{"etc/cluster/script", "programs", "root/.ccs/backup/other-1.conf", "root/.ccs/cacert.pem", "shared/pw",
 			CertDir[1:] + "/auth_CAs.pem", CertDir[1:] + "/cacert.pem"}
 		if diff := cmp.Diff(want, slices.Sorted(maps.Keys(d.state()))); diff != "" {

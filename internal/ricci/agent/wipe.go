@@ -116,7 +116,7 @@ func Wipe(env platform.Env, cluster, keep string, stop func() error) (r trust.Re
 	}
 	if len(c.confs) == 0 { // nothing says that the rest is this cluster's
 		for _, name := range c.others {
-			if strings.HasPrefix(name, "/etc/") {
+			if _, gone := env.FS.Lstat(name); gone == nil && strings.HasPrefix(name, "/etc/") {
 				r.Left = append(r.Left, fmt.Sprintf("remove %s if it belongs to cluster %s", name, cluster))
 			}
 		}
