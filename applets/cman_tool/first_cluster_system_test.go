@@ -83,10 +83,11 @@ func TestFirstCluster(t *testing.T) {
 	for id := 1; id <= 2; id++ {
 		sh(id, "sed -i 's/config_version=\"1\"/config_version=\"2\"/' /etc/cluster/cluster.conf")
 	}
-	if got := sh(1, "! {\n"+blocks[2]+"}"); !strings.Contains(got, "no daemon could be told on cnode2") {
+	activate := strings.TrimSpace(blocks[2]) + " -S\n" // no daemon is running
+	if got := sh(1, "! {\n"+activate+"}"); !strings.Contains(got, "no daemon could be told on cnode2") {
 		t.Errorf("the first node does not name the second:\n%s", got)
 	}
-	sh(2, blocks[2])
+	sh(2, activate)
 	if got := sh(1, "cman_tool version; cman_tool nodes -F id,type"); !strings.HasPrefix(got, "6.2.0 config 2\n1 M \n2 M \n") {
 		t.Errorf("after the new configuration:\n%s", got)
 	}
