@@ -153,7 +153,7 @@ func clusterPages() []string {
 
 // TestHostileNode_Memory counts all that a page allocates, garbage too.
 func TestHostileNode_Memory(t *testing.T) {
-	const most = 150 << 20 // half of the limit
+	const most = 200 << 20 // two thirds of the limit
 	c, conf := loneConsole(t), new(atomic.Pointer[xmldoc.Document])
 	doc, results := multiplying()
 	check(t, checkSize(doc))

@@ -273,7 +273,9 @@ func TestStrangers_5000(t *testing.T) {
 			}
 			ann.open("/").sees("Homebase")
 		}
-		if n := l.room.Len(); n < 2048+512 || n > 2048+512+32+12 {
+		const hers = 2 + 3*10 // her login and her stream; in each round a slow one, and a page that may take two
+		synctest.Wait()
+		if n := l.room.Len(); n < 2048+512 || n > 2048+512+32+hers {
 			t.Errorf("luci has %d connections", n)
 		}
 		if stream.SetDeadline(time.Time{}) != nil {

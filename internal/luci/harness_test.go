@@ -143,6 +143,8 @@ func newConsole(t *testing.T) *console {
 	return loneConsole(t)
 }
 
+func init() { hashCost = 2 }
+
 // loneConsole is for a test that measures the process, and so runs alone.
 func loneConsole(t *testing.T) *console {
 	env, c := platformtest.NewEnv(t), &console{t: t, clock: &clock{began: time.Now().Add(time.Hour)}}

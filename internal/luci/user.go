@@ -111,9 +111,12 @@ func (u *user) may(p permission, cluster string) bool {
 // minPassword is in characters (NIST SP 800-63B, revision 3).
 const minPassword = 8
 
+// hashCost is scrypt's N. Only tests change it: a hash takes seconds under the race detector.
+var hashCost = 1 << 14
+
 // hashPassword takes 16 MiB. The parameters are from OWASP's password storage guide.
 func hashPassword(password, salt string) []byte {
-	return must(scrypt.Key([]byte(password), []byte(salt), 1<<14, 8, 5, 32))
+	return must(scrypt.Key([]byte(password), []byte(salt), hashCost, 8, 5, 32))
 }
 
 func (u *user) setPassword(password string) error {

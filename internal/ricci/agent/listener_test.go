@@ -207,6 +207,7 @@ func TestListener_SendsAway(t *testing.T) {
 
 func TestListener_TrustedClients(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
+		d.Clients.FS = faulty{d.env.FS, "remove", "client_cert"}
 		c, _ := d.greet(luci)
 		d.ask(c, "a long message", message("version", "1.0", "function", "list_modules", "x", strings.Repeat("x", ricci.MaxFirst)),
 			ricci.OK, true)
@@ -227,7 +228,6 @@ func TestListener_TrustedClients(t *testing.T) {
 		}}
 		d.ask(c, "a slow change", ricci.Run("cluster", "stop_node").Element(), ricci.OK, true)
 
-		d.Clients.FS = faulty{d.env.FS, "remove", "client_cert"}
 		d.ask(c, "trust that cannot be removed", (&ricci.Request{Function: ricci.Unauthenticate}).Element(), ricci.InternalError, true)
 	})
 }
