@@ -35,10 +35,11 @@ const proxyAddress = "198.51.100.1"
 type pipes struct {
 	conns chan net.Conn
 	ctx   context.Context
+	end   context.CancelFunc
 }
 
 func (p pipes) Addr() net.Addr { return nil }
-func (p pipes) Close() error   { return nil }
+func (p pipes) Close() error   { p.end(); return nil }
 func (p pipes) Accept() (net.Conn, error) {
 	select {
 	case c := <-p.conns:
@@ -79,7 +80,8 @@ func (l *lobby) open(o Options) {
 	ctx, cancel := context.WithCancel(l.t.Context())
 	config, done := newTLS(), make(chan error, 1)
 	config.SessionTicketsDisabled, config.NextProtos = true, nil
-	l.Server, l.door = New(o), pipes{make(chan net.Conn), ctx}
+	open, end := context.WithCancel(context.Background()) // as a real listener, it ends only by Close
+	l.Server, l.door = New(o), pipes{make(chan net.Conn), open, end}
 	l.stop = func() { cancel(); check(l.t, <-done) }
 	go func() { done <- l.Serve(ctx, l.door, config) }()
 	synctest.Wait()
