@@ -169,7 +169,8 @@ func TestCertificate_Replaced(t *testing.T) {
 		{expired.cert + expired.key, "it expired on"},
 	} {
 		s.write(t, tc.text)
-		if !s.shown().Equal(first) || !s.shown().Equal(first) || strings.Count(s.env.Stderr.String(), tc.why) != 1 {
+		s.shown() // The second look must not log again.
+		if !s.shown().Equal(first) || strings.Count(s.env.Stderr.String(), tc.why) != 1 {
 			t.Errorf("want the old certificate, and %q once in\n%s", tc.why, s.env.Stderr)
 		}
 		if s.refresh(t.Context(), true) == nil || string(must(s.env.FS.ReadFile(s.file))) != tc.text {
