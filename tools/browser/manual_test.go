@@ -169,7 +169,7 @@ func (u *user) addQuorumDisk() {
 	u.see(bothMembers)
 	u.click("CNODE2")
 	u.see("qdiskd Running")
-	u.click("Doctor", "Overview")
+	u.click("Doctor", "Trust", "Fence Devices", "Set a Secret", "Overview")
 	u.see("3 votes, 2 needed, with the quorum disk")
 }
 
@@ -272,6 +272,8 @@ func (u *user) addViewer() {
 	u.see("Not Allowed")
 	u.open(u.luci + "/nothing")
 	u.see("Not Found")
+	u.open(u.luci + "/unlock?user=guest&token=old")
+	u.see("too old")
 }
 
 // checkCoverage fails if luci has a page that axe-core has not seen.
