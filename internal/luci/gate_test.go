@@ -72,7 +72,7 @@ func inLobby(t *testing.T, test func(*testing.T, *lobby)) {
 		check(t, l.updateUser("ann", true, func(*user) error { return nil }))
 		test(t, l)
 		l.stop()
-		time.Sleep(time.Minute) // TLS waits for the peer to read its farewell
+		time.Sleep(time.Minute) // the handlers of closed connections run into their limits
 	})
 }
 
@@ -88,7 +88,7 @@ func (l *lobby) open(o Options) {
 }
 
 func (l *lobby) dial(from string) net.Conn {
-	ours, theirs := net.Pipe()
+	ours, theirs := platformtest.Pipe()
 	l.door.conns <- visitor{theirs, netip.AddrPortFrom(netip.MustParseAddr(from), 1)}
 	return ours
 }

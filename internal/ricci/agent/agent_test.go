@@ -257,7 +257,7 @@ func testListener(t *testing.T) {
 	var served sync.WaitGroup
 	t.Cleanup(served.Wait) // it logs until its end
 	dial := func(from string) net.Conn {
-		ours, theirs := net.Pipe()
+		ours, theirs := platformtest.Pipe()
 		served.Go(func() { l.Serve(t.Context(), peer{theirs, from}) })
 		t.Cleanup(func() { ours.Close() })
 		return ours
