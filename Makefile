@@ -13,7 +13,7 @@ DIST := linux/amd64 linux/s390x linux/ppc64le aix/ppc64
 export GOFLAGS := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
 export CGO_ENABLED ?= 0
 
-BUILD = go build -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/version.version=$(VERSION)"
+BUILD = go build -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/util/version.version=$(VERSION)"
 GATE := bin/tools/testgate
 # Packages that are tested at a time. Tests with real daemons wait most of their time.
 AT_A_TIME             ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))

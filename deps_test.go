@@ -19,7 +19,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/testskip"
 )
 

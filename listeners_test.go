@@ -42,7 +42,7 @@ var noListeners = map[string]string{
 	"platform/iucv":                "the same",
 	"platform/netif/neighbours.go": "it reads ARP and NDP for a moment, and accepts nothing; FuzzDecodeARP and FuzzDecodeNDP",
 	"applets/haobox/demo":          "a demo on loopback",
-	"internal/cmdtest":             "only tests use it",
+	"internal/util/cmdtest":             "only tests use it",
 	"internal/nodetest":            "only tests use it",
 }
 

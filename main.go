@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"github.com/haobox/haobox/applets"
-	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/host"
 )
 
@@ -18,5 +18,5 @@ func main() { os.Exit(run()) }
 func run() int {
 	env := host.Env()
 	defer host.End(env)
-	return applet.Status(applets.Main(host.Context(), env, os.Args), env.Stderr)
+	return exit.Status(applets.Main(host.Context(), env, os.Args), env.Stderr)
 }

@@ -5,8 +5,8 @@ package main
 import (
 	"testing"
 
-	"github.com/haobox/haobox/internal/cmdtest"
-	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // TestSystemScripts runs the scripts that need a kernel feature or somebody else's program.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/applets"
-	"github.com/haobox/haobox/internal/cmdtest"
-	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 func TestMain(m *testing.M) { cmdtest.Main(m, names(), run) }

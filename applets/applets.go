@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/haobox"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -41,7 +42,7 @@ func Find(name string) (*applet.Applet, bool) {
 // argv[1]. The name it was called by is what the applet gets as args[0].
 func Main(ctx context.Context, env platform.Env, argv []string) error {
 	if len(argv) == 0 {
-		return applet.Exitf(ExitNotFound, "haobox: called without a name; call it as haobox or as an applet")
+		return exit.Errorf(ExitNotFound, "haobox: called without a name; call it as haobox or as an applet")
 	}
 	name := base(argv[0])
 	a, ok := Find(name)
@@ -56,7 +57,7 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 		a, ok = Find(haobox.Name)
 	}
 	if !ok {
-		return applet.Exitf(ExitNotFound, "%s: no applet of this name; 'haobox --list' prints those in this binary", name)
+		return exit.Errorf(ExitNotFound, "%s: no applet of this name; 'haobox --list' prints those in this binary", name)
 	}
 	return a.Run(ctx, env, append([]string{name}, argv[1:]...))
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/haobox/haobox/applets/smapid"
 	"github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/ksys"
-	"github.com/haobox/haobox/internal/version"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -64,7 +65,7 @@ func zvmAgent(name, summary, kind string) *applet.Applet {
 		Name: name, Section: 8, Class: applet.Agent, Summary: summary,
 		Run: func(ctx context.Context, env platform.Env, args []string) error {
 			agent := zvm.Agent{Name: kind, Version: version.String(), Dial: wiring.DialZVM}
-			return applet.Exit(agent.Run(ctx, env, args))
+			return exit.With(agent.Run(ctx, env, args))
 		},
 	}
 }
@@ -74,7 +75,7 @@ func zvmAgent(name, summary, kind string) *applet.Applet {
 func ksysProgram(name string) (summary string, program ksystools.Program) {
 	script := func(summary string, run func(*ksys.Script, context.Context) int) (string, ksystools.Program) {
 		return summary, func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
-			return applet.Exit(ksys.Main(ctx, env, m, args, name, summary, run))
+			return exit.With(ksys.Main(ctx, env, m, args, name, summary, run))
 		}
 	}
 	switch name {
@@ -88,7 +89,7 @@ func ksysProgram(name string) (summary string, program ksystools.Program) {
 		return script("stop the KSYS daemon on a node that loses the resource group", (*ksys.Script).Stop)
 	case "ksys":
 		return "resource agent for the KSYS daemon under rgmanager", func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
-			return applet.Exit(ksys.Agent(ctx, env, m, args))
+			return exit.With(ksys.Agent(ctx, env, m, args))
 		}
 	case "ksysstatus":
 		return ksystools.StatusSummary, ksystools.RunStatus

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/applets/rgtools"
 	"github.com/haobox/haobox/applets/ricci"
 	"github.com/haobox/haobox/internal/agents"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -58,7 +59,7 @@ func resourceAgents() []applet.Entry {
 				Run: func(ctx context.Context, env platform.Env, args []string) error {
 					m, done := wiring.AgentMachine(false)
 					defer done()
-					return applet.Exit(k.New(m).Main(ctx, env, args))
+					return exit.With(k.New(m).Main(ctx, env, args))
 				},
 			},
 			Aliases: []string{k.Type},

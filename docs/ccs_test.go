@@ -10,8 +10,8 @@ import (
 
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/explain"
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // TestCCS runs the commands of docs/ccs.md: each prints what the page shows, and

@@ -12,7 +12,7 @@ import (
 
 	"github.com/haobox/haobox/applets"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // TestCommands checks the table of commands.md against the one of the binary; go

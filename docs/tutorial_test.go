@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/applets"
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/host"
 )
 
@@ -62,7 +63,7 @@ func onNobody(t *testing.T, root string, args ...string) (out string, status int
 		return ""
 	}
 	err := applets.Main(t.Context(), env, args)
-	status = applet.Status(err, &all)
+	status = exit.Status(err, &all)
 	return all.String(), status
 }
 

@@ -5,9 +5,6 @@ package applet
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"slices"
 
 	"github.com/haobox/haobox/platform"
@@ -48,7 +45,7 @@ type Applet struct {
 	Summary string
 	// Run does the work. args[0] is the name it was called by, without a
 	// path; the rest are its arguments. The result is nil for exit status 0,
-	// an *ExitError for a status of the applet's own contract, and any other
+	// an *exit.Error for a status of the applet's own contract, and any other
 	// error for status 1 with the error's text as one line on standard error.
 	//
 	// The argument --help alone succeeds and prints on standard output, among
@@ -74,51 +71,4 @@ type Entry struct {
 // Answers reports whether name is the applet's name or one of its aliases.
 func (e Entry) Answers(name string) bool {
 	return e.Name == name || slices.Contains(e.Aliases, name)
-}
-
-// ExitError carries an exit status that is part of a contract. With Err set,
-// main prints it as one line on standard error; without, the applet has said
-// what there is to say.
-type ExitError struct {
-	Code int
-	Err  error
-}
-
-// Exit returns an *ExitError with the status code and no text; nil for 0.
-func Exit(code int) error {
-	if code == 0 {
-		return nil
-	}
-	return &ExitError{Code: code}
-}
-
-// Exitf returns an *ExitError with the status code and a formatted text.
-func Exitf(code int, format string, args ...any) error {
-	return &ExitError{Code: code, Err: fmt.Errorf(format, args...)}
-}
-
-func (e *ExitError) Error() string {
-	if e.Err == nil {
-		return fmt.Sprintf("exit status %d", e.Code)
-	}
-	return e.Err.Error()
-}
-
-func (e *ExitError) Unwrap() error { return e.Err }
-
-// Status is the exit status of a process whose Run gave err. What is still to
-// be said of it goes to stderr as one line.
-func Status(err error, stderr io.Writer) int {
-	var exit *ExitError
-	switch {
-	case err == nil:
-		return 0
-	case errors.As(err, &exit):
-		if exit.Err != nil {
-			fmt.Fprintln(stderr, exit.Err)
-		}
-		return exit.Code
-	}
-	fmt.Fprintln(stderr, err)
-	return 1
 }

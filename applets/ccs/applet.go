@@ -17,13 +17,14 @@ import (
 	"github.com/haobox/haobox/applets/internal/confcheck"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/ccs"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/explain"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/trust"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -39,25 +40,25 @@ const exitFailed = 1
 
 // general are the options that say where and how. What follows the name is its help.
 var general = [...]struct {
-	argv.Option
+	getopt.Option
 	value, help string
 }{
-	{argv.Option{Name: "help"}, "", "print this text"},
-	{argv.Option{Name: "file", Short: "f", Arity: argv.Required}, " FILE", "work on this cluster.conf"},
-	{argv.Option{Name: "host", Short: "h", Arity: argv.Required}, " HOST", "work on that of a node, through its ricci (localhost)"},
-	{argv.Option{Name: "sync"}, "", "send it to all its nodes afterwards"},
-	{argv.Option{Name: "activate"}, "", "with --sync: let the running cluster use it"},
-	{argv.Option{Name: "ignore", Short: "i"}, "", "write the configuration even if it has errors"},
-	{argv.Option{Name: "backup", Short: "b"}, "", "keep the old one in ~/.ccs/backup"},
-	{argv.Option{Name: "password", Short: "p", Arity: argv.Required}, " PASSWORD", "that of the user ricci, which others can read here then"},
+	{getopt.Option{Name: "help"}, "", "print this text"},
+	{getopt.Option{Name: "file", Short: "f", Arity: getopt.Required}, " FILE", "work on this cluster.conf"},
+	{getopt.Option{Name: "host", Short: "h", Arity: getopt.Required}, " HOST", "work on that of a node, through its ricci (localhost)"},
+	{getopt.Option{Name: "sync"}, "", "send it to all its nodes afterwards"},
+	{getopt.Option{Name: "activate"}, "", "with --sync: let the running cluster use it"},
+	{getopt.Option{Name: "ignore", Short: "i"}, "", "write the configuration even if it has errors"},
+	{getopt.Option{Name: "backup", Short: "b"}, "", "keep the old one in ~/.ccs/backup"},
+	{getopt.Option{Name: "password", Short: "p", Arity: getopt.Required}, " PASSWORD", "that of the user ricci, which others can read here then"},
 	{riccihost.FingerprintOption, " [HOST=]SHA256", "accept this certificate of a node, and ask about none"},
-	{argv.Option{Name: "usealt"}, "", "try a node's alternate name if it does not answer"},
-	{argv.Option{Name: "debug", Short: "d"}, "", "print what is sent to ricci, and its answers"},
-	{argv.Option{Name: "noenable"}, "", "with --start and --startall: not at each boot"},
-	{argv.Option{Name: "nodisable"}, "", "with --stop and --stopall: again at the next boot"},
-	{argv.Option{Name: "nodeid", Arity: argv.Required}, " ID", "with --addnode; otherwise the lowest free one"},
-	{argv.Option{Name: "votes", Arity: argv.Required}, " VOTES", "with --addnode; otherwise 1"},
-	{argv.Option{Name: "nounfence"}, "", "with --addfenceinst: add no unfencing for fence_scsi and fence_mpath"},
+	{getopt.Option{Name: "usealt"}, "", "try a node's alternate name if it does not answer"},
+	{getopt.Option{Name: "debug", Short: "d"}, "", "print what is sent to ricci, and its answers"},
+	{getopt.Option{Name: "noenable"}, "", "with --start and --startall: not at each boot"},
+	{getopt.Option{Name: "nodisable"}, "", "with --stop and --stopall: again at the next boot"},
+	{getopt.Option{Name: "nodeid", Arity: getopt.Required}, " ID", "with --addnode; otherwise the lowest free one"},
+	{getopt.Option{Name: "votes", Arity: getopt.Required}, " VOTES", "with --addnode; otherwise 1"},
+	{getopt.Option{Name: "nounfence"}, "", "with --addfenceinst: add no unfencing for fence_scsi and fence_mpath"},
 }
 
 func help(w io.Writer) error {
@@ -92,7 +93,7 @@ type tool struct {
 
 func (t *tool) has(option string) bool { _, ok := t.set[option]; return ok }
 
-func fail(format string, args ...any) error { return applet.Exitf(exitFailed, format, args...) }
+func fail(format string, args ...any) error { return exit.Errorf(exitFailed, format, args...) }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
 	t := &tool{ctx: ctx, env: env, set: map[string]string{}, fingerprints: riccihost.Fingerprints{}}
@@ -117,14 +118,14 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 
 // parse reads the command line: general options, one command, and its words.
 func (t *tool) parse(args []string) (command *ccs.Command, words []string, err error) {
-	var options []argv.Option
+	var options []getopt.Option
 	for _, o := range general {
 		options = append(options, o.Option)
 	}
 	for _, c := range ccs.Commands() {
-		options = append(options, argv.Option{Name: c.Name, Arity: argv.Optional})
+		options = append(options, getopt.Option{Name: c.Name, Arity: getopt.Optional})
 	}
-	settings, words, err := argv.Parse(options, args)
+	settings, words, err := getopt.Parse(options, args)
 	if err != nil {
 		return nil, nil, err
 	}

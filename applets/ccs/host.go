@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // host is that of -h.
@@ -150,7 +150,7 @@ func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 	errs := t.ricci(doc).Each(t.ctx, hosts, func(s *riccihost.Session) error { return s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true)) })
 	failed := t.report(errs) + len(conf.Nodes) - len(hosts)
 	if !t.has("activate") {
-		return applet.Exit(min(failed, exitFailed))
+		return exit.With(min(failed, exitFailed))
 	}
 	if failed > 0 && !t.has("ignore") {
 		return fail("ccs: version %d was not activated, because %d of %d nodes do not have it: -i activates it anyway",
@@ -181,7 +181,7 @@ func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 		t.report(stopped)
 		return fail("ccs: no node activated the new version")
 	}
-	return applet.Exit(min(failed, exitFailed))
+	return exit.With(min(failed, exitFailed))
 }
 
 // check compares the configuration of all nodes with doc.
@@ -200,7 +200,7 @@ func (t *tool) check(doc *xmldoc.Document) error {
 		return nil
 	})
 	if t.report(errs) > 0 {
-		return applet.Exit(exitFailed)
+		return exit.With(exitFailed)
 	}
 	v := t.ricci(doc).Check(t.ctx, nodes(doc), doc)
 	if v.Refusal != nil {
@@ -232,5 +232,5 @@ func (t *tool) startStop(what string, conf *xmldoc.Document) error {
 			fmt.Fprintf(t.env.Stdout, "%s %s\n", done, h)
 		}
 	}
-	return applet.Exit(min(t.report(errs), exitFailed))
+	return exit.With(min(t.report(errs), exitFailed))
 }

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/nodetest"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -36,7 +36,7 @@ func TestHosts(t *testing.T) {
 		var out platformtest.Buffer
 		e := env.WithStdin(stdin)
 		e.Stdout, e.Stderr = &out, &out
-		status := applet.Status(Applet.Run(t.Context(), e, append([]string{"ccs"}, args...)), &out)
+		status := exit.Status(Applet.Run(t.Context(), e, append([]string{"ccs"}, args...)), &out)
 		return out.String(), status
 	}
 	expect := func(want string, status int, stdin string, args ...string) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/cmdtest"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 	"github.com/haobox/haobox/platform/systemd/systemdtest"
 )

@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -46,11 +47,11 @@ func dump(env platform.Env, running bool) error {
 	}
 	doc, err := load(env, file, dumpName+": read the configuration")
 	if err != nil {
-		return applet.Exitf(dumpExitError, "%v", err)
+		return exit.Errorf(dumpExitError, "%v", err)
 	}
 	host, _ := env.Hostname() // without a name there is no nodename to add
 	if _, err := env.Stdout.Write(clusterconf.Dump(clusterconf.Loaded(doc, host))); err != nil {
-		return applet.Exitf(dumpExitError, "%s: write the output: %v", dumpName, err)
+		return exit.Errorf(dumpExitError, "%s: write the output: %v", dumpName, err)
 	}
 	return nil
 }

@@ -14,8 +14,9 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/version"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/version"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -68,7 +69,7 @@ func runValidate(ctx context.Context, env platform.Env, args []string) error {
 // runApp runs ccs_config_validate or ccs_config_dump: it reads the options as getopt
 // does and answers -V. prefix begins the message about a bad option.
 func runApp(ctx context.Context, env platform.Env, args []string, prefix string, app *cli.App) error {
-	badOption := func(err error) error { return applet.Exitf(validateExitError, "%s %v", prefix, err) }
+	badOption := func(err error) error { return exit.Errorf(validateExitError, "%s %v", prefix, err) }
 	canonical, err := cmdline.Canonical(app.Flags, args[1:])
 	if err != nil {
 		return badOption(err)
@@ -96,7 +97,7 @@ func (t *validateCmd) action(c *cli.Context) error {
 		return err
 	}
 	if l := c.String("loader"); c.IsSet("loader") && l != loader {
-		return applet.Exitf(validateExitError, "Unable to get the configuration: the loader '%s' is not known, there is %s", l, loader)
+		return exit.Errorf(validateExitError, "Unable to get the configuration: the loader '%s' is not known, there is %s", l, loader)
 	}
 	doc, err := t.load(c)
 	if err != nil {
@@ -120,7 +121,7 @@ func exclusive(c *cli.Context, names ...string) error {
 		switch {
 		case !c.IsSet(n):
 		case given != "":
-			return applet.Exitf(validateExitError, "Error: invalid options. -%s can not be set together with -%s", given, n)
+			return exit.Errorf(validateExitError, "Error: invalid options. -%s can not be set together with -%s", given, n)
 		default:
 			given = n
 		}
@@ -142,11 +143,11 @@ func (t *validateCmd) load(c *cli.Context) (*xmldoc.Document, error) {
 	t.say(c, "Reading "+file)
 	text, err := clusterconf.Read(t.env.FS, file)
 	if err != nil {
-		return nil, applet.Exitf(validateExitError, "Unable to get the configuration: %v", err)
+		return nil, exit.Errorf(validateExitError, "Unable to get the configuration: %v", err)
 	}
 	doc, err := xmldoc.Parse(file, text) // the validator names a wrong root element
 	if err != nil {
-		return nil, applet.Exitf(validateExitNotWellFormed, "%v", err)
+		return nil, exit.Errorf(validateExitNotWellFormed, "%v", err)
 	}
 	return doc, nil
 }
@@ -164,14 +165,14 @@ func (t *validateCmd) newer(c *cli.Context, doc *xmldoc.Document) error {
 	}
 	running, err := strconv.Atoi(c.String("newer-than"))
 	if err != nil {
-		return applet.Exitf(validateExitError, "Error: invalid options. -R needs a number, not '%s'", c.String("newer-than"))
+		return exit.Errorf(validateExitError, "Error: invalid options. -R needs a number, not '%s'", c.String("newer-than"))
 	}
 	offered, err := strconv.Atoi(doc.Root.Get("config_version"))
 	if err != nil {
-		return applet.Exitf(validateExitNoVersion, "Error: Unable to determine new config version!")
+		return exit.Errorf(validateExitNoVersion, "Error: Unable to determine new config version!")
 	}
 	if offered <= running {
-		return applet.Exitf(validateExitOldVersion, "Error: Configuration version is older than running config!")
+		return exit.Errorf(validateExitOldVersion, "Error: Configuration version is older than running config!")
 	}
 	return nil
 }
@@ -186,18 +187,18 @@ func (t *validateCmd) temporary(c *cli.Context, doc *xmldoc.Document) error {
 		return nil
 	}
 	if _, err := t.env.FS.Lstat(tmp); err == nil && !c.Bool("overwrite") {
-		return applet.Exitf(validateExitError, "Selected temporary file %s already exists\nUse -o to force overwrite (dangerous)", tmp)
+		return exit.Errorf(validateExitError, "Selected temporary file %s already exists\nUse -o to force overwrite (dangerous)", tmp)
 	}
 	host, _ := t.env.Hostname()
 	if err := t.env.FS.WriteFile(tmp, clusterconf.Dump(clusterconf.Loaded(doc, host)), 0o600); err != nil {
-		return applet.Exitf(validateExitError, "write the temporary file %s: %v", tmp, err)
+		return exit.Errorf(validateExitError, "write the temporary file %s: %v", tmp, err)
 	}
 	if c.Bool("keep") {
 		t.say(c, "The loaded configuration is in "+tmp)
 		return nil
 	}
 	if err := t.env.FS.Remove(tmp); err != nil {
-		return applet.Exitf(validateExitError, "remove the temporary file %s: %v", tmp, err)
+		return exit.Errorf(validateExitError, "remove the temporary file %s: %v", tmp, err)
 	}
 	return nil
 }

@@ -11,11 +11,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/restree"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // validate prints every finding and the verdict.
@@ -40,7 +40,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 	}
 	if !report.Valid() {
 		fmt.Fprintln(t.env.Stdout, "Configuration fails to validate")
-		return applet.Exit(validateExitInvalid)
+		return exit.With(validateExitInvalid)
 	}
 	if !c.Bool("quiet") {
 		fmt.Fprintln(t.env.Stdout, "Configuration validates")

@@ -13,8 +13,9 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -44,7 +45,7 @@ neither ricci nor a password. The cluster uses it after "cman_tool version -r".
 `
 
 func runSync(ctx context.Context, env platform.Env, args []string) error {
-	settings, hosts, err := argv.Parse(append(cmdline.Options("f:iwc:p:vhV"), riccihost.FingerprintOption), args[1:])
+	settings, hosts, err := getopt.Parse(append(cmdline.Options("f:iwc:p:vhV"), riccihost.FingerprintOption), args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
 	}
@@ -65,12 +66,12 @@ func runSync(ctx context.Context, env platform.Env, args []string) error {
 		case "p":
 			n, err := strconv.ParseUint(s.Value, 10, 16)
 			if err != nil || n == 0 {
-				return applet.Exitf(1, "%s: -p is %q: it must be a port, 1 to 65535", args[0], s.Value)
+				return exit.Errorf(1, "%s: -p is %q: it must be a port, 1 to 65535", args[0], s.Value)
 			}
 			o.Port = int(n)
 		case "fingerprint":
 			if err := o.Fingerprints.Add(s.Value); err != nil {
-				return applet.Exitf(1, "%s: %w", args[0], err)
+				return exit.Errorf(1, "%s: %w", args[0], err)
 			}
 		case "v":
 			o.Verbose = true
@@ -78,11 +79,11 @@ func runSync(ctx context.Context, env platform.Env, args []string) error {
 	}
 	if increment {
 		if err := bump(ctx, env, cmp.Or(o.File, clusterconf.File(env.Getenv))); err != nil {
-			return applet.Exitf(1, "%s: %w", args[0], err)
+			return exit.Errorf(1, "%s: %w", args[0], err)
 		}
 	}
 	if err := o.Run(ctx, env); err != nil {
-		return applet.Exitf(1, "%s: %w", args[0], err)
+		return exit.Errorf(1, "%s: %w", args[0], err)
 	}
 	return nil
 }

@@ -18,8 +18,9 @@ import (
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/trust"
-	"github.com/haobox/haobox/internal/version"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/version"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -64,11 +65,11 @@ func runTool(ctx context.Context, env platform.Env, args []string) error {
 		command := words[global]
 		c := app.Command(command)
 		if c == nil {
-			return applet.Exitf(toolExitFailed, "Unknown command, %s.\nTry 'ccs_tool help' for help.", command)
+			return exit.Errorf(toolExitFailed, "Unknown command, %s.\nTry 'ccs_tool help' for help.", command)
 		}
 		rest, err := cmdline.Canonical(c.Flags, words[global+1:])
 		if err != nil {
-			return applet.Exitf(toolExitFailed, "ccs_tool %s: %v", command, err)
+			return exit.Errorf(toolExitFailed, "ccs_tool %s: %v", command, err)
 		}
 		line = append(append(line, command), rest...)
 	}
@@ -76,7 +77,7 @@ func runTool(ctx context.Context, env platform.Env, args []string) error {
 }
 
 func usageError(c *cli.Context, err error, _ bool) error {
-	return applet.Exitf(toolExitFailed, "%s: %v", c.App.Name, err)
+	return exit.Errorf(toolExitFailed, "%s: %v", c.App.Name, err)
 }
 
 type toolCmd struct{ env platform.Env }
@@ -115,7 +116,7 @@ func load(env platform.Env, file, prefix string) (*xmldoc.Document, error) {
 func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) error {
 	release, err := confload.Lock(c.Context, t.env, t.file(c))
 	if err != nil {
-		return applet.Exitf(toolExitFailed, "ccs_tool: %v", err)
+		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
 	}
 	defer release()
 	doc, err := t.input(c)
@@ -131,14 +132,14 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 	// Read again, so that what is found has its place in the new file.
 	again, err := clusterconf.Parse(doc.Name, doc.Bytes())
 	if err != nil {
-		return applet.Exitf(toolExitFailed, "ccs_tool: the changed file cannot be read: %v", err)
+		return exit.Errorf(toolExitFailed, "ccs_tool: the changed file cannot be read: %v", err)
 	}
 	fault, open, _ := clusterconf.Brought(old, again)
 	if open != nil && clusterconf.Validate(old, clusterconf.Options{}).Valid() {
 		fault = open
 	}
 	if fault != nil {
-		return applet.Exitf(toolExitFailed, "ccs_tool: nothing was changed, because the file would be invalid: %v", fault)
+		return exit.Errorf(toolExitFailed, "ccs_tool: nothing was changed, because the file would be invalid: %v", fault)
 	}
 	if err := t.output(c, doc); err != nil {
 		return err
@@ -179,20 +180,20 @@ func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 		return err
 	}
 	if err := confcheck.BeforeWrite(c.Context, t.env, out, doc); err != nil {
-		return applet.Exitf(toolExitFailed, "ccs_tool: %v", err)
+		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
 	}
 	target := clusterconf.Target(t.env.FS, out)
 	info, err := t.env.FS.Stat(target)
 	if err == nil && !info.Mode().IsRegular() {
-		return applet.Exitf(toolExitFailed, "ccs_tool: write the configuration: %s is not a file; use -o - for standard output", out)
+		return exit.Errorf(toolExitFailed, "ccs_tool: write the configuration: %s is not a file; use -o - for standard output", out)
 	}
 	if old, err := t.env.FS.ReadFile(target); err == nil {
 		if err := t.env.FS.WriteFile(out+".old", old, info.Mode().Perm()); err != nil {
-			return applet.Exitf(toolExitFailed, "ccs_tool: keep the previous file: %v", err)
+			return exit.Errorf(toolExitFailed, "ccs_tool: keep the previous file: %v", err)
 		}
 	}
 	if err := clusterconf.Write(t.env.FS, out, doc.Bytes()); err != nil {
-		return applet.Exitf(toolExitFailed, "ccs_tool: write the configuration: %v", err)
+		return exit.Errorf(toolExitFailed, "ccs_tool: write the configuration: %v", err)
 	}
 	return nil
 }
@@ -200,7 +201,7 @@ func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 // query answers an XPath of the installed configuration.
 func (t *toolCmd) query(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return applet.Exitf(toolExitFailed, "usage: ccs_tool query [-n] XPATH")
+		return exit.Errorf(toolExitFailed, "usage: ccs_tool query [-n] XPATH")
 	}
 	doc, err := load(t.env, clusterconf.File(t.env.Getenv), "Unable to connect to ccs")
 	if err != nil {
@@ -212,7 +213,7 @@ func (t *toolCmd) query(c *cli.Context) error {
 	}
 	value, err := ask(doc, c.Args().First())
 	if err != nil {
-		return applet.Exitf(toolExitQueryFailed, "Query failed: %v", strings.ReplaceAll(err.Error(), "\n", " "))
+		return exit.Errorf(toolExitQueryFailed, "Query failed: %v", strings.ReplaceAll(err.Error(), "\n", " "))
 	}
 	fmt.Fprintln(t.env.Stdout, value)
 	return nil

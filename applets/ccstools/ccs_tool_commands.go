@@ -7,9 +7,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 func inFlag() cli.Flag {
@@ -70,7 +70,7 @@ func (t *toolCmd) commands() []*cli.Command {
 }
 
 func toolUsage(c *cli.Context) error {
-	return applet.Exitf(toolExitFailed, "usage: ccs_tool %s [options] %s", c.Command.Name, c.Command.ArgsUsage)
+	return exit.Errorf(toolExitFailed, "usage: ccs_tool %s [options] %s", c.Command.Name, c.Command.ArgsUsage)
 }
 
 func (t *toolCmd) addNode(c *cli.Context) error {
@@ -152,16 +152,16 @@ func (t *toolCmd) create(c *cli.Context) error {
 	}
 	file := t.file(c)
 	if _, err := t.env.FS.Lstat(file); err == nil {
-		return applet.Exitf(toolExitFailed, "%s already exists", file)
+		return exit.Errorf(toolExitFailed, "%s already exists", file)
 	}
 	nodes, err := strconv.Atoi(cmp.Or(c.String("nodes"), "0"))
 	if err != nil || nodes < 0 || nodes > 255 {
-		return applet.Exitf(toolExitFailed, "ccs_tool create: -n needs a number of nodes from 0 to 255, not '%s'", c.String("nodes"))
+		return exit.Errorf(toolExitFailed, "ccs_tool create: -n needs a number of nodes from 0 to 255, not '%s'", c.String("nodes"))
 	}
 	doc := clusterconf.Create(file, c.Args().First(), nodes, c.Bool("two-node"), c.String("fence"))
 	for _, i := range clusterconf.Validate(doc, clusterconf.Options{}).Issues {
 		if i.Class == clusterconf.Schema {
-			return applet.Exitf(toolExitFailed, "ccs_tool create: %s: %s", i.Path, i.Text)
+			return exit.Errorf(toolExitFailed, "ccs_tool create: %s: %s", i.Path, i.Text)
 		}
 	}
 	return t.output(c, doc)
@@ -170,7 +170,7 @@ func (t *toolCmd) create(c *cli.Context) error {
 func (t *toolCmd) addNodeIDs(c *cli.Context) error {
 	start, err := strconv.Atoi(cmp.Or(c.String("start"), "1"))
 	if err != nil || start < 1 {
-		return applet.Exitf(toolExitFailed, "ccs_tool addnodeids: -n needs a number from 1, not '%s'", c.String("start"))
+		return exit.Errorf(toolExitFailed, "ccs_tool addnodeids: -n needs a number from 1, not '%s'", c.String("start"))
 	}
 	return t.edit(c, func(doc *xmldoc.Document) error {
 		clusterconf.AddNodeIDs(doc, start, func(node string, id int) {

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -118,7 +118,7 @@ func (t *tool) wait(grace time.Duration) error {
 			if t.ctx.Err() != nil {
 				return t.ctx.Err()
 			}
-			return applet.Exitf(exitTimeout, "%s: Timed-out waiting for cluster", t.name)
+			return exit.Errorf(exitTimeout, "%s: Timed-out waiting for cluster", t.name)
 		}
 	}
 }
@@ -179,7 +179,7 @@ func (t *tool) services() error {
 		return t.die("Unable to invoke group_tool")
 	}
 	if !res.OK() {
-		return applet.Exit(max(res.ExitCode, exitError))
+		return exit.With(max(res.ExitCode, exitError))
 	}
 	return nil
 }

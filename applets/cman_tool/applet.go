@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -119,7 +120,7 @@ func (t *tool) has(option string) bool { _, set := t.set[option]; return set }
 
 // die is an error of cman_tool: its name and a text.
 func (t *tool) die(format string, args ...any) error {
-	return applet.Exitf(exitError, "%s: %s", t.name, fmt.Sprintf(format, args...))
+	return exit.Errorf(exitError, "%s: %s", t.name, fmt.Sprintf(format, args...))
 }
 
 // connect opens the engine. On the embedded one it only looks on, so that nothing

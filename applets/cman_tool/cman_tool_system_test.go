@@ -17,8 +17,8 @@ import (
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/cmdtest"
-	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )

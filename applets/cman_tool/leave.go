@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -52,7 +52,7 @@ func (t *tool) leave() error {
 		}
 		if t.env.Clock.Sleep(ctx, pollEvery) != nil {
 			stay()
-			return applet.Exitf(exitTimeout, "%s: Timed-out waiting for cluster", t.name)
+			return exit.Errorf(exitTimeout, "%s: Timed-out waiting for cluster", t.name)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func (t *tool) gone(ctx context.Context, pid int) error {
 			return nil
 		}
 		if t.env.Clock.Sleep(ctx, pollEvery/10) != nil {
-			return applet.Exitf(exitTimeout, "%s: Timed-out waiting for cluster", t.name)
+			return exit.Errorf(exitTimeout, "%s: Timed-out waiting for cluster", t.name)
 		}
 	}
 }

@@ -11,9 +11,9 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/cman"
-	"github.com/haobox/haobox/internal/version"
+	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/version"
 )
 
 // options is the getopt string of the original.
@@ -24,7 +24,7 @@ var commands = []string{"join", "prepare", "leave", "kill", "expected", "votes",
 
 // parse reads the command line. done means that all is said.
 func (t *tool) parse(args []string) (done bool, err error) {
-	settings, words, err := argv.Parse(append(cmdline.Options(options), riccihost.FingerprintOption), args)
+	settings, words, err := getopt.Parse(append(cmdline.Options(options), riccihost.FingerprintOption), args)
 	if err != nil {
 		return true, cmdline.GetoptFault(t.name, err)
 	}

@@ -21,9 +21,10 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -92,13 +93,13 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 
 // parse reads the command line; done means that all is said.
 func (o *options) parse(out io.Writer, called string, args []string) (done bool, err error) {
-	list := append(cmdline.Options("Lg:cj:f:DR:O:hVsr:q"), argv.Option{Name: "join"}, argv.Option{Name: "after-stop"})
-	settings, words, err := argv.Parse(list, args)
+	list := append(cmdline.Options("Lg:cj:f:DR:O:hVsr:q"), getopt.Option{Name: "join"}, getopt.Option{Name: "after-stop"})
+	settings, words, err := getopt.Parse(list, args)
 	if err != nil {
 		return true, cmdline.GetoptFault(called, err)
 	}
 	if len(words) > 0 {
-		return true, applet.Exitf(1, "%s: unknown option %s", called, words[0])
+		return true, exit.Errorf(1, "%s: unknown option %s", called, words[0])
 	}
 	for _, s := range settings {
 		if done, err := cmdline.Said(out, called, help, s); done {
@@ -123,7 +124,7 @@ func (o *options) parse(out io.Writer, called string, args []string) (done bool,
 			o.path = s.Value
 		case "g":
 			if s.Value != "0" {
-				return true, applet.Exitf(1, "%s: -g %s: there is no cluster2 to be compatible with; only 0 works", called, s.Value)
+				return true, exit.Errorf(1, "%s: -g %s: there is no cluster2 to be compatible with; only 0 works", called, s.Value)
 			}
 		case "r":
 			o.noDirs = true
@@ -133,7 +134,7 @@ func (o *options) parse(out io.Writer, called string, args []string) (done bool,
 		case "j", "f", "R":
 			to := map[string]**time.Duration{"j": &o.postJoin, "f": &o.postFail, "R": &o.override}[s.Name]
 			if *to, err = seconds(s.Name, s.Value); err != nil {
-				return true, applet.Exitf(1, "%s: %w", called, err)
+				return true, exit.Errorf(1, "%s: %w", called, err)
 			}
 		}
 	}

@@ -12,10 +12,10 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // maxQueue is how many objects may wait for one reader of a stream; a reader
@@ -76,20 +76,20 @@ func (m *machine) serve() {
 	m.d.HandleFunc("GET /v1/nodes", m.reply(func() any { return m.Core().Nodes() }))
 	m.d.HandleFunc("GET /v1/domain", m.reply(func() any { return m.Core().Info() }))
 	m.d.HandleFunc("GET /v1/proofs", m.reply(func() any { return m.Core().Standings(m.Now()) }))
-	m.d.HandleFunc("POST /v1/proofs", ctl.Take(m.takeProof))
+	m.d.HandleFunc("POST /v1/proofs", unixhttp.Take(m.takeProof))
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)
 	m.d.HandleFunc("GET /v1/events", m.events)
 	m.d.HandleFunc("GET /v1/history", m.historyOf)
-	m.d.HandleFunc("POST /v1/join", ctl.Answer(func(r *http.Request) (any, error) {
+	m.d.HandleFunc("POST /v1/join", unixhttp.Answer(func(r *http.Request) (any, error) {
 		return nil, m.in(r.Context(), func() { m.Step(fencing.Join{}) })
 	}))
 	m.d.HandleFunc("POST /v1/leave", m.leave)
-	m.d.HandleFunc("POST /v1/vote", ctl.Take(m.vote))
-	m.d.HandleFunc("POST /v1/external", ctl.Take(m.external))
-	m.d.HandleFunc("POST /v1/disarm", ctl.Take(m.disarm))
-	m.d.HandleFunc("POST /v1/login", ctl.Take(m.wantLogin))
-	m.d.HandleFunc("POST /v1/login-ended", ctl.Take(m.loginEnded))
-	m.d.HandleFunc("POST /v1/ack", ctl.Take(m.ack))
+	m.d.HandleFunc("POST /v1/vote", unixhttp.Take(m.vote))
+	m.d.HandleFunc("POST /v1/external", unixhttp.Take(m.external))
+	m.d.HandleFunc("POST /v1/disarm", unixhttp.Take(m.disarm))
+	m.d.HandleFunc("POST /v1/login", unixhttp.Take(m.wantLogin))
+	m.d.HandleFunc("POST /v1/login-ended", unixhttp.Take(m.loginEnded))
+	m.d.HandleFunc("POST /v1/ack", unixhttp.Take(m.ack))
 }
 
 // in runs f in the loop. After an error, f may or may not run.
@@ -102,7 +102,7 @@ func (m *machine) in(ctx context.Context, f func()) error {
 
 // reply answers with what f returns in the loop.
 func (m *machine) reply(f func() any) http.HandlerFunc {
-	return ctl.Answer(func(r *http.Request) (any, error) {
+	return unixhttp.Answer(func(r *http.Request) (any, error) {
 		var v any
 		return &v, m.in(r.Context(), func() { v = f() })
 	})
@@ -111,11 +111,11 @@ func (m *machine) reply(f func() any) http.HandlerFunc {
 // leave does not fail when fenced is ending: this very request may have ended it.
 func (m *machine) leave(w http.ResponseWriter, r *http.Request) {
 	if m.busy(r.Context()) {
-		ctl.Fail(w, http.StatusConflict, errors.New("rgmanager runs services on this node"))
+		unixhttp.Fail(w, http.StatusConflict, errors.New("rgmanager runs services on this node"))
 		return
 	}
 	if m.in(r.Context(), func() { m.Step(fencing.Leave{}) }) == nil {
-		ctl.Reply(w, nil)
+		unixhttp.Reply(w, nil)
 	}
 }
 
@@ -130,7 +130,7 @@ func (m *machine) external(ctx context.Context, in *externalRequest) (any, error
 
 func (m *machine) disarm(ctx context.Context, in *rgmctl.Disarm) (any, error) {
 	if err := in.Check(); err != nil {
-		return nil, ctl.Refuse(http.StatusBadRequest, err)
+		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
 	var refused error
 	var saved *write
@@ -151,7 +151,7 @@ func (m *machine) disarm(ctx context.Context, in *rgmctl.Disarm) (any, error) {
 		return nil, err
 	}
 	unsaved := rgmctl.Unsaved(decisionFile, m.awaitSaved(saved, rgmctl.SaveLimit))
-	return rgmctl.Answer{Unsaved: unsaved}, ctl.Refuse(http.StatusConflict, refused)
+	return rgmctl.Answer{Unsaved: unsaved}, unixhttp.Refuse(http.StatusConflict, refused)
 }
 
 type ackRequest = struct {
@@ -163,7 +163,7 @@ func (m *machine) ack(ctx context.Context, in *ackRequest) (any, error) {
 	if err := m.in(ctx, func() { known = m.Ack(in.Name) }); err != nil || known {
 		return nil, err
 	}
-	return nil, ctl.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is not to be fenced", in.Name))
+	return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is not to be fenced", in.Name))
 }
 
 // events is the stream of the nodes' states: first all, then those that change.
@@ -180,7 +180,7 @@ func (m *machine) historyOf(w http.ResponseWriter, r *http.Request) {
 	}
 	var all []fencing.Op
 	if m.d.Loop.Do(r.Context(), func() { all = m.Core().History() }) == nil {
-		ctl.Reply(w, append([]fencing.Op{}, all...))
+		unixhttp.Reply(w, append([]fencing.Op{}, all...))
 	}
 }
 
@@ -203,7 +203,7 @@ func (m *machine) stream(w http.ResponseWriter, r *http.Request, wa *watcher) {
 		return
 	}
 	defer m.d.Loop.Post(func() { delete(m.watchers, wa) })
-	write := ctl.Stream(w)
+	write := unixhttp.Stream(w)
 	for {
 		select {
 		case <-r.Context().Done():

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -24,7 +24,7 @@ func TestServe_Ending(t *testing.T) {
 	ask := func() {
 		for _, path := range []string{"/v1/join", "/v1/ack", "/v1/external", "/v1/disarm"} {
 			err := daemon.Client(env, name).Do(t.Context(), "POST", path, struct{}{}, nil)
-			if e, is := errors.AsType[*ctl.Error](err); !is || e.Status != http.StatusServiceUnavailable {
+			if e, is := errors.AsType[*unixhttp.Error](err); !is || e.Status != http.StatusServiceUnavailable {
 				t.Errorf("%s: got %v, want the status 503", path, err)
 			}
 		}

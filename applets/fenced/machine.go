@@ -21,11 +21,11 @@ import (
 	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/selfcheck"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"
@@ -251,7 +251,7 @@ func (m *machine) request(ctx context.Context, name string, wait time.Duration, 
 	c := daemon.Client(m.d.Env, name)
 	c.Limit = fenced.AskLimit + wait
 	err := c.Do(ctx, verb, path, in, out)
-	var refused *ctl.Error
+	var refused *unixhttp.Error
 	switch {
 	case err == nil, errors.As(err, &refused):
 		return err

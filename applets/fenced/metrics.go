@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // attempts counts what this daemon did to fence each node.
@@ -36,14 +36,14 @@ func (all attempts) add(a fenced.Attempted) {
 
 // serveMetrics answers GET /v1/metrics.
 func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	var page *ctl.Metrics
+	var page *unixhttp.Metrics
 	if m.d.Loop.Do(r.Context(), func() { page = metrics(m.Core().Info(), m.attempts) }) == nil {
 		page.Reply(w)
 	}
 }
 
-func metrics(in fencing.Info, tried attempts) *ctl.Metrics {
-	p := new(ctl.Metrics)
+func metrics(in fencing.Info, tried attempts) *unixhttp.Metrics {
+	p := new(unixhttp.Metrics)
 	p.Family("haobox_fence_joined", "Whether this node is a full member of the fence domain.").Sample(in.Complete)
 	p.Family("haobox_fence_members", "Members of the fence domain.").Sample(len(in.Members))
 	p.Family("haobox_fence_disarmed", "Whether fencing is switched off for maintenance.").Sample(!in.DisarmedUntil.IsZero())

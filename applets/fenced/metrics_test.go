@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
-	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // TestMetrics compares the page with a golden file. The tests of rgmanager check its format.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/wiring"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 const (
@@ -63,5 +63,5 @@ func (m *machine) takeProof(ctx context.Context, in *wiring.ProofRequest) (any, 
 			return nil, err
 		}
 	}
-	return nil, ctl.Refuse(http.StatusConflict, refused)
+	return nil, unixhttp.Refuse(http.StatusConflict, refused)
 }

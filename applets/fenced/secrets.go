@@ -20,9 +20,9 @@ import (
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/secrets"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -77,7 +77,7 @@ func (m *machine) shareSecrets() {
 	} else {
 		m.After(freshLimit, fresh)
 	}
-	m.d.HandleFunc("POST /v1/secrets", ctl.Take(m.changeSecret))
+	m.d.HandleFunc("POST /v1/secrets", unixhttp.Take(m.changeSecret))
 	m.d.OnReload(func(*clusterconf.Config) { m.secrets.soon() })
 	m.secrets.soon()
 	go func() {
@@ -210,7 +210,7 @@ func (m *machine) takeSecrets(_ context.Context, _ string, payload []byte) ([]by
 func (m *machine) changeSecret(ctx context.Context, c *secrets.Change) (any, error) {
 	s, err := m.exchange(ctx) // first, so that the change is newer than all that the members have
 	if err != nil {
-		return nil, ctl.Refuse(http.StatusConflict, err)
+		return nil, unixhttp.Refuse(http.StatusConflict, err)
 	}
 	if *c == (secrets.Change{}) {
 		return s, nil
@@ -219,7 +219,7 @@ func (m *machine) changeSecret(ctx context.Context, c *secrets.Change) (any, err
 	err = secrets.Apply(m.d.Env.FS, m.Now(), *c, daemon.UsedSecrets(m.d.Env))
 	m.secrets.files.Unlock()
 	if err != nil {
-		return nil, ctl.Refuse(http.StatusConflict, err)
+		return nil, unixhttp.Refuse(http.StatusConflict, err)
 	}
 	m.secretChanged(c.Name, "on this node")
 	if s, err = m.exchange(ctx); err != nil || s.Faults() != nil {

@@ -16,8 +16,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster/enginetest"
-	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"

@@ -17,11 +17,11 @@ import (
 	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // zvmDevice is a fence device of z/VM with one list of SMAPI servers, and the nodes
@@ -159,16 +159,16 @@ func (m *machine) noEvents(device string, err error, advice string) {
 // vote serves an external voter, such as "haobox vote".
 func (m *machine) vote(ctx context.Context, in *fencing.VoteRequest) (any, error) {
 	if err := in.Check(); err != nil {
-		return nil, ctl.Refuse(http.StatusBadRequest, err)
+		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
 	conf := m.d.Conf()
 	if !conf.FenceDaemon.Events {
-		return nil, ctl.Refuse(http.StatusConflict, errors.New(`cluster.conf has fence_events="0": remove it to use voters`))
+		return nil, unixhttp.Refuse(http.StatusConflict, errors.New(`cluster.conf has fence_events="0": remove it to use voters`))
 	}
 	v := fencing.Vote{Verb: in.Verb, Node: m.engine.Local().ID, Voter: in.Voter}
 	if in.Name != "" {
 		if v.Node = nodeOf(conf, in.Name); v.Node == 0 {
-			return nil, ctl.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
+			return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
 		}
 	}
 	var devices []*zvmDevice

@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -63,7 +64,7 @@ func runAck(ctx context.Context, env platform.Env, args []string) error {
 	}
 	if len(words) != 1 || words[0] == "" || strings.HasPrefix(words[0], "-") {
 		io.WriteString(env.Stdout, ackUsage)
-		return applet.Exit(ackExitError)
+		return exit.With(ackExitError)
 	}
 	node := words[0]
 	pipe := clusterconf.DefaultOverridePath
@@ -81,7 +82,7 @@ func runAck(ctx context.Context, env platform.Env, args []string) error {
 	answer, _ := bufio.NewReader(env.Stdin).ReadString('\n')
 	if strings.TrimSuffix(answer, "\n") != "absolutely" {
 		fmt.Fprintln(env.Stdout, "Aborted.")
-		return applet.Exit(ackExitError)
+		return exit.With(ackExitError)
 	}
 	return acknowledge(ctx, env, pipe, node)
 }
@@ -91,14 +92,14 @@ func acknowledge(ctx context.Context, env platform.Env, pipe, node string) error
 	for {
 		done, err := writeAck(env, pipe, node)
 		if err != nil {
-			return applet.Exitf(ackExitError, "fence_ack_manual: %w", err)
+			return exit.Errorf(ackExitError, "fence_ack_manual: %w", err)
 		}
 		if done {
 			fmt.Fprintln(env.Stdout, "Done")
 			return nil
 		}
 		if env.Clock.Sleep(ctx, ackPause) != nil {
-			return applet.Exitf(ackExitError, "fence_ack_manual: interrupted: fenced did not ask for %s, and was told nothing", node)
+			return exit.Errorf(ackExitError, "fence_ack_manual: interrupted: fenced did not ask for %s, and was told nothing", node)
 		}
 	}
 }

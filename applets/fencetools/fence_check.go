@@ -19,12 +19,13 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/wiring"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"
@@ -82,10 +83,10 @@ type checkCmd struct {
 
 func runCheck(ctx context.Context, env platform.Env, args []string) error {
 	t := &checkCmd{env: env, out: env.Stdout, passwords: wiring.Passwords{Fenced: daemon.Client(env, "fenced")}}
-	settings, words, err := argv.Parse(cmdline.Options("dvefrc:hV"), args[1:])
+	settings, words, err := getopt.Parse(cmdline.Options("dvefrc:hV"), args[1:])
 	if err != nil || len(words) > 0 {
 		io.WriteString(env.Stderr, checkHelp)
-		return applet.Exit(checkExitError)
+		return exit.With(checkExitError)
 	}
 	for _, s := range settings {
 		switch s.Name {
@@ -113,7 +114,7 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 		_ = env.FS.MkdirAll(path.Dir(logFile), 0o755)
 		f, err := env.FS.OpenFile(logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
 		if err != nil {
-			return applet.Exitf(checkExitError, "fence_check: open the log: %w", err)
+			return exit.Errorf(checkExitError, "fence_check: open the log: %w", err)
 		}
 		defer f.Close()
 		t.out = io.MultiWriter(env.Stdout, f)
@@ -123,9 +124,9 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 	switch {
 	case errors.Is(err, proc.ErrLocked):
 		t.print("Another process (%d) is holding the lock", pid)
-		return applet.Exit(checkExitLocked)
+		return exit.With(checkExitLocked)
 	case err != nil:
-		return applet.Exitf(checkExitError, "fence_check: %w", err)
+		return exit.Errorf(checkExitError, "fence_check: %w", err)
 	}
 	defer release()
 	ctx, cancel := context.WithTimeout(ctx, checkLimit)
@@ -137,7 +138,7 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 func (t *checkCmd) checkNodes(ctx context.Context) error {
 	conf, err := t.config()
 	if err != nil {
-		return applet.Exitf(checkExitError, "fence_check: %w", err)
+		return exit.Errorf(checkExitError, "fence_check: %w", err)
 	}
 	tells := func(m clusterconf.Method) bool {
 		return len(m.Devices) == 0 || slices.ContainsFunc(m.Devices, func(d clusterconf.Device) bool { return method.HasStatus(conf, d) })
@@ -168,7 +169,7 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 		}
 	}
 	if failed {
-		return applet.Exit(checkExitFailed)
+		return exit.With(checkExitFailed)
 	}
 	return nil
 }
@@ -186,7 +187,7 @@ func (t *checkCmd) print(format string, args ...any) { fmt.Fprintf(t.out, format
 // unable is a check that failed.
 func (t *checkCmd) unable(code int, reason string) error {
 	t.print("Unable to perform fence_check: %s", reason)
-	return applet.Exit(code)
+	return exit.With(code)
 }
 
 // check looks whether the cluster is in order and this node is to do it.
@@ -282,7 +283,7 @@ func (t *checkCmd) keep(ctx context.Context, p fencing.Proof) {
 	}
 }
 
-func fencedClient(env platform.Env) *ctl.Client {
+func fencedClient(env platform.Env) *unixhttp.Client {
 	c := daemon.Client(env, "fenced")
 	c.Limit = callLimit
 	return c

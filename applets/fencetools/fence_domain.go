@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -69,7 +70,7 @@ func runDomain(ctx context.Context, env platform.Env, args []string) error {
 		err = waitDomain(ctx, env, r)
 	}
 	if err != nil {
-		return applet.Exitf(domainExitFailed, "fence_domain: %w", err)
+		return exit.Errorf(domainExitFailed, "fence_domain: %w", err)
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/history"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -51,13 +52,13 @@ func runHistory(ctx context.Context, env platform.Env, args []string) error {
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return applet.Exitf(historyExitUsage, "fence_history: unexpected argument '%s'; see 'fence_history --help'", c.Args().First())
+				return exit.Errorf(historyExitUsage, "fence_history: unexpected argument '%s'; see 'fence_history --help'", c.Args().First())
 			}
 			conf, _ := daemon.RunningConfig(env) // only for names, also that of the cluster
 			return showHistory(c, env, conf)
 		},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			return applet.Exitf(historyExitUsage, "fence_history: %v; see 'fence_history --help'", err)
+			return exit.Errorf(historyExitUsage, "fence_history: %v; see 'fence_history --help'", err)
 		},
 	}
 	return cmdline.Run(ctx, env, app, args)
@@ -113,7 +114,7 @@ func showHistory(c *cli.Context, env platform.Env, conf *clusterconf.Config) err
 	events, err := history.Source{Daemon: "fenced", Client: client, Files: env.FS, Conf: conf}.Fencing(c.Context)
 	switch {
 	case err != nil && (events == nil || c.Bool("follow")):
-		return applet.Exitf(historyExitFailed, "fence_history: ask fenced: %w", err)
+		return exit.Errorf(historyExitFailed, "fence_history: ask fenced: %w", err)
 	case err != nil:
 		fmt.Fprintf(env.Stderr, "fence_history: other nodes may know more than this one has saved: %v\n", err)
 	}
@@ -142,9 +143,9 @@ func showHistory(c *cli.Context, env platform.Env, conf *clusterconf.Config) err
 	case c.Context.Err() != nil:
 		return nil // interrupted, as it should be
 	case err != nil:
-		return applet.Exitf(historyExitFailed, "fence_history: ask fenced: %w", err)
+		return exit.Errorf(historyExitFailed, "fence_history: ask fenced: %w", err)
 	}
-	return applet.Exitf(historyExitFailed, "fence_history: fenced ended")
+	return exit.Errorf(historyExitFailed, "fence_history: fenced ended")
 }
 
 const historyHeader = "END\tNODE\tRESULT\tHOW\tBY\tTOOK\tTRIES\tDEVICE\tAGENT\tREASON\n"

@@ -17,10 +17,11 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/wiring"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -78,7 +79,7 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 	}
 	conf, err := daemon.RunningConfig(env)
 	if err != nil {
-		return applet.Exitf(nodeExitFailed, "%s: %w", t.name, err)
+		return exit.Errorf(nodeExitFailed, "%s: %w", t.name, err)
 	}
 	e, err := t.connect(ctx)
 	if err != nil {
@@ -92,13 +93,13 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 	if t.node == "" { // parse allows that only for unfencing
 		// The name comes from corosync's id.
 		if err := daemon.CheckIdentity(ctx, env, conf, corosync.Config{Limit: callLimit}); err != nil {
-			return applet.Exitf(nodeExitFailed, "%s: %w", t.name, err)
+			return exit.Errorf(nodeExitFailed, "%s: %w", t.name, err)
 		}
 		t.node = local
 	}
 	run, actions, err := method.New(env.Clock.Now(), t.mode, conf, t.node, method.Options{Local: local, Method: t.method})
 	if err != nil {
-		return applet.Exitf(nodeExitFailed, "%s: %w", t.name, err)
+		return exit.Errorf(nodeExitFailed, "%s: %w", t.name, err)
 	}
 	victim := conf.Node(run.Victim())
 	ring := uint64(0)
@@ -122,7 +123,7 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 }
 
 func (t *nodeCmd) parse(args []string) (done bool, err error) {
-	settings, words, err := argv.Parse(cmdline.Options("UvSm:e:hV"), args)
+	settings, words, err := getopt.Parse(cmdline.Options("UvSm:e:hV"), args)
 	if err != nil {
 		return true, cmdline.GetoptFault(t.name, err)
 	}
@@ -142,7 +143,7 @@ func (t *nodeCmd) parse(args []string) (done bool, err error) {
 		case "m":
 			n, err := strconv.Atoi(s.Value)
 			if err != nil || n < 1 {
-				return true, applet.Exitf(nodeExitFailed, "%s: -m is %q: it must be the number of a method, from 1", t.name, s.Value)
+				return true, exit.Errorf(nodeExitFailed, "%s: -m is %q: it must be the number of a method, from 1", t.name, s.Value)
 			}
 			t.method = n
 		}
@@ -154,13 +155,13 @@ func (t *nodeCmd) parse(args []string) (done bool, err error) {
 func (t *nodeCmd) parseNode(words []string) error {
 	switch {
 	case len(words) > 1:
-		return applet.Exitf(nodeExitFailed, "%s: unknown option %s", t.name, words[1])
+		return exit.Errorf(nodeExitFailed, "%s: unknown option %s", t.name, words[1])
 	case t.method > 0 && t.mode != method.ModeStatus:
-		return applet.Exitf(nodeExitFailed, "%s: -m goes with -S only", t.name)
+		return exit.Errorf(nodeExitFailed, "%s: -m goes with -S only", t.name)
 	case len(words) == 1:
 		t.node = words[0]
 	case t.mode != method.ModeUnfence:
-		return applet.Exitf(nodeExitFailed, "%s: no node name specified", t.name)
+		return exit.Errorf(nodeExitFailed, "%s: no node name specified", t.name)
 	}
 	return nil
 }
@@ -174,7 +175,7 @@ func (t *nodeCmd) connect(ctx context.Context) (cluster.Engine, error) {
 			return e, nil
 		}
 		if !errors.Is(err, cluster.ErrNotRunning) || try == connectTries || t.env.Clock.Sleep(ctx, connectPause) != nil {
-			return nil, applet.Exitf(nodeExitFailed, "%s: cannot connect to cman", t.name)
+			return nil, exit.Errorf(nodeExitFailed, "%s: cannot connect to cman", t.name)
 		}
 	}
 }
@@ -250,5 +251,5 @@ func (t *nodeCmd) report(done method.Done) error {
 	if logged {
 		t.env.Log.With(platform.AppletKey, "fence_node").Error(line)
 	}
-	return applet.Exit(code)
+	return exit.With(code)
 }

@@ -19,10 +19,11 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -90,7 +91,7 @@ func runTool(ctx context.Context, env platform.Env, args []string) error {
 }
 
 func (t *toolCmd) parse(args []string) (done bool, err error) {
-	settings, words, err := argv.Parse(cmdline.Options("nt:q:m:w:hV"), args)
+	settings, words, err := getopt.Parse(cmdline.Options("nt:q:m:w:hV"), args)
 	if err != nil {
 		return true, cmdline.GetoptFault(t.name, err)
 	}
@@ -122,7 +123,7 @@ func (t *toolCmd) parse(args []string) (done bool, err error) {
 
 // die is an error of fence_tool: its name and a text.
 func (t *toolCmd) die(format string, args ...any) error {
-	return applet.Exitf(toolExitError, "%s: %s", t.name, fmt.Sprintf(format, args...))
+	return exit.Errorf(toolExitError, "%s: %s", t.name, fmt.Sprintf(format, args...))
 }
 
 // cannot is an error about somebody who does not answer: the line of the
@@ -155,7 +156,7 @@ func (t *toolCmd) until(seconds int, waiting string, look func() bool) bool {
 	}
 }
 
-func (t *toolCmd) fenced() *ctl.Client { return daemon.Client(t.env, "fenced") }
+func (t *toolCmd) fenced() *unixhttp.Client { return daemon.Client(t.env, "fenced") }
 
 func (t *toolCmd) domain() (in fencing.Info, err error) {
 	err = t.fenced().Do(t.ctx, "GET", "/v1/domain", nil, &in)
@@ -267,7 +268,7 @@ func (t *toolCmd) leave() error {
 		return t.die("cannot leave due to active systems")
 	}
 	err := t.fenced().Do(t.ctx, "POST", "/v1/leave", nil, nil)
-	var refused *ctl.Error
+	var refused *unixhttp.Error
 	switch {
 	case errors.As(err, &refused):
 		t.say("%v", refused)

@@ -3,8 +3,8 @@ package haobox
 import (
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // agents is "haobox agents": it runs programs for the daemons that systemd confines.
@@ -14,7 +14,7 @@ func (t tool) agents() *cli.Command {
 		Usage: "run fence agents and heuristics for fenced and qdiskd; haobox-agents.service calls this",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return applet.Exitf(cmdline.ExitUsage, "haobox agents: '%s' is an unexpected argument: it takes programs from fenced and qdiskd alone", c.Args().First())
+				return exit.Errorf(cmdline.ExitUsage, "haobox agents: '%s' is an unexpected argument: it takes programs from fenced and qdiskd alone", c.Args().First())
 			}
 			if err := t.runAgents(c.Context); err != nil {
 				return cmdline.Fail("haobox agents: %v", err)

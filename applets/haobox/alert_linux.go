@@ -7,11 +7,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/alert"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // testAlert is "haobox test-alert".
@@ -22,7 +22,7 @@ func (t tool) testAlert() *cli.Command {
 		ArgsUsage: "[NAME]",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
-				return applet.Exitf(cmdline.ExitUsage, "haobox test-alert: name one alert, or none for all")
+				return exit.Errorf(cmdline.ExitUsage, "haobox test-alert: name one alert, or none for all")
 			}
 			file, name := daemon.File(t.env), c.Args().First()
 			conf, err := daemon.ReadConfig(t.env, file, daemon.Valid)

@@ -5,11 +5,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/explain"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // explain is "haobox explain FILE": what a cluster.conf does.
@@ -28,7 +28,7 @@ func (t tool) explain() *cli.Command {
 			case 1:
 				file = c.Args().First()
 			default:
-				return applet.Exitf(cmdline.ExitUsage, "haobox explain: one file at a time, not %d", c.NArg())
+				return exit.Errorf(cmdline.ExitUsage, "haobox explain: one file at a time, not %d", c.NArg())
 			}
 			write, ok := map[string]func(*explain.Page) error{
 				"text": func(p *explain.Page) error { return p.Text(t.env.Stdout) },
@@ -36,7 +36,7 @@ func (t tool) explain() *cli.Command {
 				"svg":  func(p *explain.Page) error { return p.SVG(t.env.Stdout) },
 			}[c.String("format")]
 			if !ok {
-				return applet.Exitf(cmdline.ExitUsage, "haobox explain: unknown format '%s'; there are text, json and svg", c.String("format"))
+				return exit.Errorf(cmdline.ExitUsage, "haobox explain: unknown format '%s'; there are text, json and svg", c.String("format"))
 			}
 			doc, err := t.readConf("haobox explain", file)
 			if err != nil {

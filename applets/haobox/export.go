@@ -7,10 +7,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fenceexport"
+	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // export writes the fencing of a cluster.conf for others.
@@ -25,10 +25,10 @@ func (t tool) export() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.String("to") == "" {
-				return applet.Exitf(cmdline.ExitUsage, "haobox export: --to is missing: %w", fenceexport.ErrFormat)
+				return exit.Errorf(cmdline.ExitUsage, "haobox export: --to is missing: %w", fenceexport.ErrFormat)
 			}
 			if c.NArg() > 1 {
-				return applet.Exitf(cmdline.ExitUsage, "haobox export: unexpected argument '%s'; see 'haobox export --help'", c.Args().Get(1))
+				return exit.Errorf(cmdline.ExitUsage, "haobox export: unexpected argument '%s'; see 'haobox export --help'", c.Args().Get(1))
 			}
 			conf, err := t.clusterConf(cmp.Or(c.Args().First(), clusterconf.File(t.env.Getenv)))
 			if err != nil {
@@ -37,7 +37,7 @@ func (t tool) export() *cli.Command {
 			text, err := fenceexport.Export(conf, c.String("to"), c.Bool("secrets"))
 			switch {
 			case errors.Is(err, fenceexport.ErrFormat):
-				return applet.Exitf(cmdline.ExitUsage, "haobox export: %w", err)
+				return exit.Errorf(cmdline.ExitUsage, "haobox export: %w", err)
 			case err != nil:
 				return cmdline.Fail("haobox export: %v", err)
 			}

@@ -18,8 +18,9 @@ import (
 	"github.com/haobox/haobox/applets/haobox/simulate"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/version"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/version"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -82,7 +83,7 @@ func (t tool) root(c *cli.Context) error {
 	case c.Bool("list"), c.Bool("list-full"):
 		return cmdline.Print(t.env.Stdout, t.listing(c.Bool("list-full")))
 	case c.Args().Present():
-		return applet.Exitf(cmdline.ExitUsage, "haobox: no command and no applet is called '%s'; 'haobox --list' prints the applets, 'haobox --help' the commands", c.Args().First())
+		return exit.Errorf(cmdline.ExitUsage, "haobox: no command and no applet is called '%s'; 'haobox --list' prints the applets, 'haobox --help' the commands", c.Args().First())
 	}
 	return cli.ShowAppHelp(c)
 }

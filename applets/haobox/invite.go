@@ -18,7 +18,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/clusterconf"
@@ -27,7 +26,8 @@ import (
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/ricci/agent"
 	"github.com/haobox/haobox/internal/secrets"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/transport"
@@ -148,7 +148,7 @@ func (t tool) join() *cli.Command {
 			}
 			i, err := ricci.ParseInvitation(token)
 			if err != nil {
-				return applet.Exitf(cmdline.ExitUsage, "haobox join: %v", err)
+				return exit.Errorf(cmdline.ExitUsage, "haobox join: %v", err)
 			}
 			e := transport.Endpoint{Scheme: transport.TCP, Host: c.Args().First(), Port: uint32(c.Uint("port"))}
 			vars, err := t.fetch(c.Context, e, i, netip.Addr{})

@@ -9,10 +9,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // defaultMove is how long "standby" waits for the services to move. Our choice: a large
@@ -43,7 +43,7 @@ func (t tool) rgmanagerStatus(c *cli.Context) (st rgmctl.Status, err error) {
 // namedNode asks rgmanager for the node that is the command's only argument.
 func (t tool) namedNode(c *cli.Context) (*rgmctl.Node, error) {
 	if c.NArg() != 1 {
-		return nil, applet.Exitf(cmdline.ExitUsage, "haobox %s: the name of one node is needed", c.Command.Name)
+		return nil, exit.Errorf(cmdline.ExitUsage, "haobox %s: the name of one node is needed", c.Command.Name)
 	}
 	st, err := t.rgmanagerStatus(c)
 	if err != nil {
@@ -176,7 +176,7 @@ func (t tool) disarm() *cli.Command {
 				err = errors.New("--for needs a second at least")
 			}
 			if err != nil {
-				return applet.Exitf(cmdline.ExitUsage, "haobox disarm: %v", err)
+				return exit.Errorf(cmdline.ExitUsage, "haobox disarm: %v", err)
 			}
 			until := t.env.Clock.Now().Add(length).Format("2006-01-02 15:04:05 MST")
 			return t.setDisarmed(c, in,
@@ -192,7 +192,7 @@ func (t tool) arm() *cli.Command {
 		Usage: "end \"disarm\": fence and recover again",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return applet.Exitf(cmdline.ExitUsage, "haobox arm: '%s' is an unexpected argument", c.Args().First())
+				return exit.Errorf(cmdline.ExitUsage, "haobox arm: '%s' is an unexpected argument", c.Args().First())
 			}
 			return t.setDisarmed(c, rgmctl.Disarm{By: t.who()}, "Armed: failed nodes are fenced, and services monitored.\n")
 		},

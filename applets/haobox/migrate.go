@@ -9,10 +9,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/internal/migrate"
+	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // exitPerson is the status of "migrate" when something is left for you to fix.
@@ -33,11 +33,11 @@ func (t tool) migrate() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
-				return applet.Exitf(cmdline.ExitUsage, "haobox migrate: one file is needed, not %d", c.NArg())
+				return exit.Errorf(cmdline.ExitUsage, "haobox migrate: one file is needed, not %d", c.NArg())
 			}
 			file, to := c.Args().First(), c.String("o")
 			if c.IsSet("o") && to == "" {
-				return applet.Exitf(cmdline.ExitUsage, "haobox migrate: -o needs the name of a file")
+				return exit.Errorf(cmdline.ExitUsage, "haobox migrate: -o needs the name of a file")
 			}
 			doc, err := t.readConf("haobox migrate", file)
 			if err != nil {
@@ -74,7 +74,7 @@ func (t tool) migrate() *cli.Command {
 				fmt.Fprintf(t.env.Stderr, "the corrected file is %s; what it does, and what is dangerous: haobox explain %s\n", to, to)
 			}
 			if !r.Done() {
-				return applet.Exit(exitPerson)
+				return exit.With(exitPerson)
 			}
 			return nil
 		},

@@ -10,9 +10,9 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -26,11 +26,11 @@ func linuxOnly(name string) *cli.Command {
 	return &cli.Command{Name: name, Hidden: true, Action: func(*cli.Context) error { return cmdline.Fail("haobox %s runs on Linux only", name) }}
 }
 
-func rgmanagerClient(platform.Env) (*ctl.Client, error) {
+func rgmanagerClient(platform.Env) (*unixhttp.Client, error) {
 	return nil, errors.New("rgmanager runs on Linux only")
 }
 
-func fencedClient(platform.Env) (*ctl.Client, error) {
+func fencedClient(platform.Env) (*unixhttp.Client, error) {
 	return nil, errors.New("fenced runs on Linux only")
 }
 

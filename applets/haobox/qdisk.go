@@ -8,9 +8,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // watchPause is the pause of "qdisk show --watch": qdiskd's default interval.
@@ -35,7 +35,7 @@ func (t tool) qdisk() *cli.Command {
 		}},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return applet.Exitf(cmdline.ExitUsage, "haobox qdisk: there is no '%s', only show; see 'haobox qdisk --help'", c.Args().First())
+				return exit.Errorf(cmdline.ExitUsage, "haobox qdisk: there is no '%s', only show; see 'haobox qdisk --help'", c.Args().First())
 			}
 			return cli.ShowSubcommandHelp(c)
 		},
@@ -53,7 +53,7 @@ type diskDump struct {
 
 func (t tool) qdiskShow(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return applet.Exitf(cmdline.ExitUsage, "haobox qdisk show: one device at a time, not %d", c.NArg())
+		return exit.Errorf(cmdline.ExitUsage, "haobox qdisk show: one device at a time, not %d", c.NArg())
 	}
 	path := c.Args().First()
 	d, done, err := openQuorumDisk(t.env.FS.Path(path))

@@ -5,9 +5,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // Times of "haobox status", all ours. daemonLimit bounds each question to a daemon.
@@ -38,15 +38,15 @@ func (t tool) status() *cli.Command {
 func (t tool) showStatus(c *cli.Context) error {
 	switch {
 	case c.Args().Present():
-		return applet.Exitf(cmdline.ExitUsage, "haobox status: '%s' is an unexpected argument; clustat -s shows one service, haobox why explains it", c.Args().First())
+		return exit.Errorf(cmdline.ExitUsage, "haobox status: '%s' is an unexpected argument; clustat -s shows one service, haobox why explains it", c.Args().First())
 	case c.IsSet("wait-for") && (c.Bool("watch") || c.Bool("json")):
-		return applet.Exitf(cmdline.ExitUsage, "haobox status: --wait-for prints nothing: leave out --watch and --json")
+		return exit.Errorf(cmdline.ExitUsage, "haobox status: --wait-for prints nothing: leave out --watch and --json")
 	case c.IsSet("wait-for"):
 		return t.waitFor(c)
 	case c.IsSet("timeout"):
-		return applet.Exitf(cmdline.ExitUsage, "haobox status: --timeout is for --wait-for")
+		return exit.Errorf(cmdline.ExitUsage, "haobox status: --timeout is for --wait-for")
 	case c.Bool("watch") && c.Bool("json"):
-		return applet.Exitf(cmdline.ExitUsage, "haobox status: --watch is for people, --json for programs: use one of them")
+		return exit.Errorf(cmdline.ExitUsage, "haobox status: --watch is for people, --json for programs: use one of them")
 	}
 	return t.printStatus(c)
 }
@@ -87,7 +87,7 @@ func (t tool) printStatus(c *cli.Context) error {
 		err = cmdline.Print(t.env.Stdout, p.Text(view))
 	}
 	if err == nil && p.Level == overview.Bad {
-		err = applet.Exit(cmdline.ExitFailed)
+		err = exit.With(cmdline.ExitFailed)
 	}
 	return err
 }
@@ -107,7 +107,7 @@ func (t tool) waitFor(c *cli.Context) error {
 		case reached:
 			return nil
 		case !known && p.Complete:
-			return applet.Exitf(cmdline.ExitUsage, "haobox status: '%s' is not a state of this cluster, its nodes or its services; --help lists them", want)
+			return exit.Errorf(cmdline.ExitUsage, "haobox status: '%s' is not a state of this cluster, its nodes or its services; --help lists them", want)
 		case !t.env.Clock.Now().Before(end):
 			why := ""
 			if p.Level != overview.Good && len(p.Problems) > 0 { // advice is not the reason

@@ -13,13 +13,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fenceexport"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -41,7 +41,7 @@ func (t tool) storage() *cli.Command {
 	step := func(name, usage string, do func(context.Context, *clusterconf.Config) error) *cli.Command {
 		return &cli.Command{Name: name, Usage: usage, OnUsageError: cmdline.UsageError, Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return applet.Exitf(cmdline.ExitUsage, "haobox storage %s: unexpected argument '%s'", name, c.Args().First())
+				return exit.Errorf(cmdline.ExitUsage, "haobox storage %s: unexpected argument '%s'", name, c.Args().First())
 			}
 			conf, err := daemon.RunningConfig(t.env)
 			if err == nil {
@@ -64,7 +64,7 @@ func (t tool) storage() *cli.Command {
 			step("activate", "activate the shared logical volumes that no lvm resource manages", t.activateShared),
 		},
 		Action: func(*cli.Context) error {
-			return applet.Exitf(cmdline.ExitUsage, "haobox storage: name one of the steps that 'haobox storage --help' lists")
+			return exit.Errorf(cmdline.ExitUsage, "haobox storage: name one of the steps that 'haobox storage --help' lists")
 		},
 	}
 }

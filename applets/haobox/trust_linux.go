@@ -13,13 +13,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ricci/agent"
 	"github.com/haobox/haobox/internal/trust"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -57,7 +57,7 @@ func (t tool) trust() *cli.Command {
 		Subcommands: all, HideHelpCommand: true,
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return applet.Exitf(cmdline.ExitUsage, "haobox trust: there is no '%s'; see 'haobox trust --help'", c.Args().First())
+				return exit.Errorf(cmdline.ExitUsage, "haobox trust: there is no '%s'; see 'haobox trust --help'", c.Args().First())
 			}
 			return cli.ShowSubcommandHelp(c)
 		}}
@@ -77,7 +77,7 @@ func (t tool) trustAction(least, most int, do func(*cli.Context) (trust.Report, 
 			r, err = do(c)
 		}
 		if errors.As(err, new(misuse)) {
-			return applet.Exitf(cmdline.ExitUsage, "%s: %v; see '%[1]s --help'", name, err)
+			return exit.Errorf(cmdline.ExitUsage, "%s: %v; see '%[1]s --help'", name, err)
 		} else if err != nil {
 			return cmdline.Fail("%s: %v", name, err)
 		}
@@ -100,7 +100,7 @@ func (t tool) trustAction(least, most int, do func(*cli.Context) (trust.Report, 
 		case len(r.Missed) > 0 && !listing:
 			return cmdline.Fail("%s: a node learns of revocations when it joins the cluster; until then, repeat this command there", name)
 		case len(r.Left) > 0:
-			return applet.Exit(1)
+			return exit.With(1)
 		}
 		return nil
 	}

@@ -10,10 +10,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // vote is "haobox vote": it passes on what a hypervisor or a monitor knows about nodes.
@@ -33,7 +33,7 @@ func (t tool) vote() *cli.Command {
 func (t tool) castVote(c *cli.Context) error {
 	q := fencing.VoteRequest{Verb: fencing.Verb(c.Args().Get(0)), Name: c.Args().Get(1), Voter: "haobox vote"}
 	if c.NArg() > 2 || c.Bool("virsh") == c.Args().Present() {
-		return applet.Exitf(cmdline.ExitUsage, "haobox vote: use one of: watch, failed NODE, off NODE, --virsh")
+		return exit.Errorf(cmdline.ExitUsage, "haobox vote: use one of: watch, failed NODE, off NODE, --virsh")
 	}
 	client, err := fencedClient(t.env)
 	if err != nil {
@@ -43,7 +43,7 @@ func (t tool) castVote(c *cli.Context) error {
 		return t.followVirsh(c.Context, client)
 	}
 	if err := q.Check(); err != nil {
-		return applet.Exitf(cmdline.ExitUsage, "haobox vote: %v", err)
+		return exit.Errorf(cmdline.ExitUsage, "haobox vote: %v", err)
 	}
 	if err := client.Do(c.Context, "POST", "/v1/vote", q, nil); err != nil {
 		return cmdline.Fail("haobox vote: tell fenced: %v", err)
@@ -52,11 +52,11 @@ func (t tool) castVote(c *cli.Context) error {
 }
 
 // followVirsh votes for as long as virsh reports. It outlives a restart of fenced.
-func (t tool) followVirsh(ctx context.Context, client *ctl.Client) error {
+func (t tool) followVirsh(ctx context.Context, client *unixhttp.Client) error {
 	tell := func(q fencing.VoteRequest) {
 		q.Voter = "libvirt"
 		err := client.Do(ctx, "POST", "/v1/vote", q, nil)
-		if e, is := errors.AsType[*ctl.Error](err); is && e.Status == http.StatusNotFound && q.Name != "" {
+		if e, is := errors.AsType[*unixhttp.Error](err); is && e.Status == http.StatusNotFound && q.Name != "" {
 			return // the host has other guests, too
 		}
 		if err != nil {

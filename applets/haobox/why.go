@@ -12,13 +12,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/internal/rgmctl"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // why is "haobox why": the decisions about a service, or the story of a node.
@@ -34,7 +34,7 @@ func (t tool) why() *cli.Command {
 		Action: func(c *cli.Context) error {
 			name, isNode := strings.CutPrefix(c.Args().First(), "node:")
 			if c.NArg() != 1 || name == "" {
-				return applet.Exitf(cmdline.ExitUsage, "haobox why: the name of one service or node is needed")
+				return exit.Errorf(cmdline.ExitUsage, "haobox why: the name of one service or node is needed")
 			}
 			conf := sync.OnceValue(func() *clusterconf.Config { return nodeConf(t.env) })
 			if isNode {
@@ -82,7 +82,7 @@ func (t tool) whyService(c *cli.Context, conf func() *clusterconf.Config, name s
 	if out.Decisions, out.Error = decided(out.Service.Name), silent.Error(); len(out.Decisions) > 0 {
 		return t.printWhy(c, &out)
 	}
-	var refused *ctl.Error
+	var refused *unixhttp.Error
 	unknown := conf() != nil && !configuredService(conf(), name)
 	if errors.As(silent, &refused) {
 		unknown = refused.Status == http.StatusNotFound
@@ -112,7 +112,7 @@ func (t tool) plan() *cli.Command {
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print JSON"}},
 		Action: func(c *cli.Context) error {
 			if c.NArg() == 0 {
-				return applet.Exitf(cmdline.ExitUsage, "haobox plan: an event is needed, like 'kill CNODE1'")
+				return exit.Errorf(cmdline.ExitUsage, "haobox plan: an event is needed, like 'kill CNODE1'")
 			}
 			var out rgmctl.Plan
 			in := rgmctl.PlanRequest{Event: strings.Join(c.Args().Slice(), " ")}

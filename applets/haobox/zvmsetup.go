@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/zvmsetup"
 )
 
@@ -41,7 +41,7 @@ func (t tool) zvmSetup() *cli.Command {
 			files, err := zvmsetup.Files(clusterconf.Decode(doc), c.String("for"))
 			switch {
 			case errors.Is(err, zvmsetup.ErrManager):
-				return applet.Exitf(cmdline.ExitUsage, "haobox zvm-setup: --for %w", err)
+				return exit.Errorf(cmdline.ExitUsage, "haobox zvm-setup: --for %w", err)
 			case err != nil:
 				return cmdline.Fail("haobox zvm-setup: %s: %v", file, err)
 			case c.IsSet("o"):
@@ -59,7 +59,7 @@ func (t tool) zvmSetup() *cli.Command {
 // writeSetup makes a folder for root alone: somebody writes passwords into the files.
 func (t tool) writeSetup(dir string, files []zvmsetup.File) error {
 	if dir == "" {
-		return applet.Exitf(cmdline.ExitUsage, "haobox zvm-setup: -o needs the name of a folder")
+		return exit.Errorf(cmdline.ExitUsage, "haobox zvm-setup: -o needs the name of a folder")
 	}
 	if _, err := t.env.FS.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return cmdline.Fail("haobox zvm-setup: %s already exists: name a new folder", dir)

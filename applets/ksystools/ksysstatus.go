@@ -9,8 +9,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -32,7 +32,7 @@ func RunStatus(ctx context.Context, env platform.Env, m ksys.Machine, args []str
 		},
 		Action: func(c *cli.Context) error { return showStatus(c, env, m) },
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			return applet.Exitf(ksys.ExitUsage, "%s: %v; see %s --help", statusName, err, statusName)
+			return exit.Errorf(ksys.ExitUsage, "%s: %v; see %s --help", statusName, err, statusName)
 		},
 		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
 		HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
@@ -44,9 +44,9 @@ func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 	timeout, watch := c.Int("timeout"), c.Int("watch")
 	switch {
 	case c.NArg() > 0:
-		return applet.Exitf(ksys.ExitUsage, "%s: argument %q: there are none; see %s --help", statusName, c.Args().First(), statusName)
+		return exit.Errorf(ksys.ExitUsage, "%s: argument %q: there are none; see %s --help", statusName, c.Args().First(), statusName)
 	case timeout < 1 || timeout > 3600 || watch < 0 || watch > 86400:
-		return applet.Exitf(ksys.ExitUsage, "%s: --timeout is 1 to 3600 seconds, --watch up to 86400", statusName)
+		return exit.Errorf(ksys.ExitUsage, "%s: --timeout is 1 to 3600 seconds, --watch up to 86400", statusName)
 	}
 	g := &gatherer{Script: ksys.NewScript(env, m, statusName), local: c.Bool("local"), limit: time.Duration(timeout) * time.Second}
 	for {
@@ -60,10 +60,10 @@ func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 		}
 		code := report.ExitCode()
 		if !installed && !c.Bool("local") {
-			return applet.Exitf(ksys.ExitNoCluster, "%s: PowerHA SystemMirror is not installed: no clmgr, clcmd and clRGinfo; --local asks this node alone", statusName)
+			return exit.Errorf(ksys.ExitNoCluster, "%s: PowerHA SystemMirror is not installed: no clmgr, clcmd and clRGinfo; --local asks this node alone", statusName)
 		}
 		if watch == 0 || env.Clock.Sleep(c.Context, time.Duration(watch)*time.Second) != nil {
-			return applet.Exit(code)
+			return exit.With(code)
 		}
 	}
 }

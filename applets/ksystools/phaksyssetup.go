@@ -15,9 +15,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/internal/ksys/setup"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -35,7 +35,7 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 	do := func(kind string) cli.ActionFunc {
 		return func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return applet.Exitf(setup.ExitUsage, "%s: argument %q: there are create (without a word), plan, remove, fix-type and verify; see --help", setupName, c.Args().First())
+				return exit.Errorf(setup.ExitUsage, "%s: argument %q: there are create (without a word), plan, remove, fix-type and verify; see --help", setupName, c.Args().First())
 			}
 			if kind == "" && c.Bool("fix-scope") {
 				return perform(c, env, m, "fix-type")
@@ -44,7 +44,7 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 		}
 	}
 	usage := func(_ *cli.Context, err error, _ bool) error {
-		return applet.Exitf(setup.ExitUsage, "%s: %v; see %s --help", setupName, err, setupName)
+		return exit.Errorf(setup.ExitUsage, "%s: %v; see %s --help", setupName, err, setupName)
 	}
 	flags := []cli.Flag{
 		&cli.StringFlag{Name: "type", Usage: "`ha` or standard, dr or linked"},
@@ -143,11 +143,11 @@ func setupOptions(c *cli.Context) (setup.Options, error) {
 func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) error {
 	o, err := setupOptions(c)
 	if err != nil {
-		return applet.Exitf(setup.ExitUsage, "%s: %v", setupName, err)
+		return exit.Errorf(setup.ExitUsage, "%s: %v", setupName, err)
 	}
 	cfg, err := ksys.ReadConfig(env, m)
 	if err != nil {
-		return applet.Exitf(setup.ExitUsage, "%s: %v", setupName, err)
+		return exit.Errorf(setup.ExitUsage, "%s: %v", setupName, err)
 	}
 	commands := ksys.Commands{Runner: env.Runner, Dirs: cfg.Path}
 	have := func(cmd string) bool {
@@ -183,11 +183,11 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 	if !o.DryRun && kind != "verify" {
 		store, err := m.OpenStore(env.FS.Path(cfg.StateDir))
 		if err != nil {
-			return applet.Exitf(ksys.ExitStateDir, "%s: %v", setupName, err)
+			return exit.Errorf(ksys.ExitStateDir, "%s: %v", setupName, err)
 		}
 		release, err := store.Lock(lockFile, fmt.Sprintf("pid=%d\n", m.PID))
 		if err != nil {
-			return applet.Exitf(setup.ExitLocked, "%s: another run is at work: %v", setupName, err)
+			return exit.Errorf(setup.ExitLocked, "%s: another run is at work: %v", setupName, err)
 		}
 		defer release()
 	}
@@ -219,5 +219,5 @@ func sequence(c *cli.Context, env platform.Env, h *setup.Host, o setup.Options, 
 			return err
 		}
 	}
-	return applet.Exit(code)
+	return exit.With(code)
 }

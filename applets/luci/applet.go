@@ -23,10 +23,11 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/argv"
-	"github.com/haobox/haobox/internal/gate"
 	"github.com/haobox/haobox/internal/luci"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/gate"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -80,12 +81,12 @@ type options map[string]string
 func (o options) has(name string) bool { _, ok := o[name]; return ok }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	settings, words, err := argv.Parse(append(append(cmdline.Options("hV"), loginOptions...), []argv.Option{
-		{Name: "listen", Arity: argv.Required}, {Name: "state", Arity: argv.Required}, {Name: "idle", Arity: argv.Required},
+	settings, words, err := getopt.Parse(append(append(cmdline.Options("hV"), loginOptions...), []getopt.Option{
+		{Name: "listen", Arity: getopt.Required}, {Name: "state", Arity: getopt.Required}, {Name: "idle", Arity: getopt.Required},
 		riccihost.FingerprintOption,
-		{Name: "trusted-proxy", Arity: argv.Required}, {Name: "unlock", Arity: argv.Required},
-		{Name: "cert-names", Arity: argv.Required}, {Name: "backup", Arity: argv.Required}, {Name: "restore", Arity: argv.Required},
-		{Name: "set-password", Arity: argv.Required}, {Name: "admin"}, {Name: "add-cluster"}, {Name: "check-password"}}...), args[1:])
+		{Name: "trusted-proxy", Arity: getopt.Required}, {Name: "unlock", Arity: getopt.Required},
+		{Name: "cert-names", Arity: getopt.Required}, {Name: "backup", Arity: getopt.Required}, {Name: "restore", Arity: getopt.Required},
+		{Name: "set-password", Arity: getopt.Required}, {Name: "admin"}, {Name: "add-cluster"}, {Name: "check-password"}}...), args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
 	}
@@ -123,7 +124,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		err = work(ctx, env, o, words)
 	}
 	if err != nil {
-		return applet.Exitf(1, "luci: %w", err)
+		return exit.Errorf(1, "luci: %w", err)
 	}
 	return nil
 }

@@ -23,8 +23,8 @@ import (
 	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
 
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/luci"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -255,12 +255,12 @@ func backup(env platform.Env, dir, file string) error {
 }
 
 // moveState is --backup and --restore.
-func moveState(env platform.Env, o options, given []argv.Setting, words []string) error {
+func moveState(env platform.Env, o options, given []getopt.Setting, words []string) error {
 	name, do, attempt := "backup", backup, "back up %s to %s: %w"
 	if !o.has(name) {
 		name, do, attempt = "restore", restore, "restore %s from %s: %w"
 	}
-	others := slices.ContainsFunc(given, func(s argv.Setting) bool { return s.Name != name && s.Name != "state" })
+	others := slices.ContainsFunc(given, func(s getopt.Setting) bool { return s.Name != name && s.Name != "state" })
 	if o[name] == "" || len(words) > 0 || others {
 		return fmt.Errorf("--%s takes one file, and no other option than --state", name)
 	}

@@ -14,23 +14,23 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/luci"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
 // loginOptions are the options about who may log in.
-var loginOptions = []argv.Option{
-	{Name: "setup-pam"}, {Name: "grant", Arity: argv.Required}, {Name: "revoke", Arity: argv.Required},
-	{Name: "oidc-issuer", Arity: argv.Required}, {Name: "oidc-client-id", Arity: argv.Required},
-	{Name: "oidc-secret-file", Arity: argv.Required}, {Name: "oidc-ca", Arity: argv.Required},
-	{Name: "oidc-redirect-url", Arity: argv.Required}, {Name: "oidc-scopes", Arity: argv.Required},
-	{Name: "oidc-name-claim", Arity: argv.Required}, {Name: "oidc-groups-claim", Arity: argv.Required},
+var loginOptions = []getopt.Option{
+	{Name: "setup-pam"}, {Name: "grant", Arity: getopt.Required}, {Name: "revoke", Arity: getopt.Required},
+	{Name: "oidc-issuer", Arity: getopt.Required}, {Name: "oidc-client-id", Arity: getopt.Required},
+	{Name: "oidc-secret-file", Arity: getopt.Required}, {Name: "oidc-ca", Arity: getopt.Required},
+	{Name: "oidc-redirect-url", Arity: getopt.Required}, {Name: "oidc-scopes", Arity: getopt.Required},
+	{Name: "oidc-name-claim", Arity: getopt.Required}, {Name: "oidc-groups-claim", Arity: getopt.Required},
 }
 
 // provider reads the options of OpenID Connect. It returns nil if there are none, and does not contact the provider.
 func (o options) provider(env platform.Env) (*luci.OIDC, error) {
-	if !slices.ContainsFunc(loginOptions, func(x argv.Option) bool { return strings.HasPrefix(x.Name, "oidc-") && o.has(x.Name) }) {
+	if !slices.ContainsFunc(loginOptions, func(x getopt.Option) bool { return strings.HasPrefix(x.Name, "oidc-") && o.has(x.Name) }) {
 		return nil, nil
 	}
 	if o["oidc-issuer"] == "" || o["oidc-client-id"] == "" || o["oidc-redirect-url"] == "" {

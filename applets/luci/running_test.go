@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/haobox/haobox/internal/cmdtest"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 

@@ -16,7 +16,8 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/quorumdisk"
-	"github.com/haobox/haobox/internal/version"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 )
@@ -60,7 +61,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	c := command{env: env, request: parse(args[0], args[1:])}
 	io.WriteString(env.Stderr, c.complaints())
 	if _, err := fmt.Fprintf(env.Stdout, "mkqdisk v%s\n\n", strings.TrimPrefix(version.String(), "v")); err != nil {
-		return applet.Exitf(exitFailed, "%s: write the output: %v", name, err)
+		return exit.Errorf(exitFailed, "%s: write the output: %v", name, err)
 	}
 	switch {
 	case c.help:
@@ -73,10 +74,10 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		return c.show()
 	case !c.hasDevice && !c.hasLabel:
 		fmt.Fprintln(env.Stdout, usage)
-		return applet.Exit(exitUsage)
+		return exit.With(exitUsage)
 	case !c.hasDevice || !c.hasLabel:
 		fmt.Fprintln(env.Stdout, "Both a device and a label are required")
-		return applet.Exit(exitUsage)
+		return exit.With(exitUsage)
 	}
 	return c.create(ctx)
 }
@@ -90,7 +91,7 @@ func (c command) logf(level slog.Level, format string, args ...any) {
 
 // failed is a failure with its reason, which the original does not give.
 func failed(format string, args ...any) error {
-	return applet.Exitf(exitFailed, name+": "+format, args...)
+	return exit.Errorf(exitFailed, name+": "+format, args...)
 }
 
 // show lists disks.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 	"github.com/haobox/haobox/platform/host"
@@ -36,7 +36,7 @@ func callWhile(t *testing.T, meanwhile func(), stdin string, args ...string) (co
 	env := platformtest.NewEnv(t)
 	env.Env.FS, env.Env.Clock = host.NewFS(""), still{meanwhile: meanwhile}
 	err := Applet.Run(t.Context(), env.WithStdin(stdin), append([]string{"mkqdisk"}, args...))
-	code = applet.Status(err, env.Stderr)
+	code = exit.Status(err, env.Stderr)
 	return code, env.Stdout.String(), env.Stderr.String()
 }
 
@@ -245,7 +245,7 @@ func TestCreate_UnknownUse(t *testing.T) {
 		if force {
 			args = append(args, "--force")
 		}
-		code := applet.Status(Applet.Run(t.Context(), env.Env, args), env.Stderr)
+		code := exit.Status(Applet.Run(t.Context(), env.Env, args), env.Stderr)
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -263,7 +263,7 @@ const ownVariable = "MKQDISK_OWN"
 func TestMain(m *testing.M) {
 	if os.Getenv(ownVariable) != "" {
 		env := platform.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv, Hostname: os.Hostname, Clock: platform.SystemClock{}, FS: host.NewFS("")}
-		os.Exit(applet.Status(Applet.Run(context.Background(), env, os.Args), os.Stderr))
+		os.Exit(exit.Status(Applet.Run(context.Background(), env, os.Args), os.Stderr))
 	}
 	os.Exit(m.Run())
 }

@@ -22,8 +22,9 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/modcluster"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/transport"
@@ -49,12 +50,12 @@ modclusterd [options]
 `
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	settings, words, err := argv.Parse(cmdline.Options("c:dfhv:V"), args[1:])
+	settings, words, err := getopt.Parse(cmdline.Options("c:dfhv:V"), args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
 	}
 	if len(words) > 0 {
-		return applet.Exitf(1, "%s: unknown option %s", args[0], words[0])
+		return exit.Errorf(1, "%s: unknown option %s", args[0], words[0])
 	}
 	m := newMonitor(env)
 	for _, s := range settings {
@@ -68,17 +69,17 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	if !m.foreground && !detached && env.Getenv("NOTIFY_SOCKET") == "" {
 		code, err := proc.Detach(args)
 		if err != nil {
-			return applet.Exitf(1, "modclusterd: %w", err)
+			return exit.Errorf(1, "modclusterd: %w", err)
 		}
-		return applet.Exit(code)
+		return exit.With(code)
 	}
 	local, err := localListener(ctx, env)
 	if err != nil {
-		return applet.Exitf(1, "modclusterd: open the socket for clients: %w; start haobox-modclusterd.service", err)
+		return exit.Errorf(1, "modclusterd: open the socket for clients: %w; start haobox-modclusterd.service", err)
 	}
 	defer local.Close()
 	if err := leaveRoot(); err != nil {
-		return applet.Exitf(1, "modclusterd: become the user %s: %w; \"systemd-sysusers haobox.conf\" makes that user", modcluster.User, err)
+		return exit.Errorf(1, "modclusterd: become the user %s: %w; \"systemd-sysusers haobox.conf\" makes that user", modcluster.User, err)
 	}
 	signal.Ignore(syscall.SIGHUP) // there is nothing to read again
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)

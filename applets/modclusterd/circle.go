@@ -13,9 +13,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/haobox/haobox/internal/gate"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/platform/transport"
 )
 

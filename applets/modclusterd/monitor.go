@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/modcluster"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/transport"

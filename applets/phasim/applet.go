@@ -20,9 +20,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/internal/ksys/phasim"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -46,10 +46,10 @@ const (
 func Run(ctx context.Context, env platform.Env, machine ksys.Machine, program func(name string) Program, args []string) error {
 	t := &tool{env: env, machine: machine, program: program}
 	if slices.Contains(phasim.Names(), args[0]) {
-		return applet.Exit(phasim.Command(ctx, env, t.machine.OpenStore, args))
+		return exit.With(phasim.Command(ctx, env, t.machine.OpenStore, args))
 	}
 	usage := func(_ *cli.Context, err error, _ bool) error {
-		return applet.Exitf(exitUsage, "%s: %v; see %s --help", name, err, name)
+		return exit.Errorf(exitUsage, "%s: %v; see %s --help", name, err, name)
 	}
 	sub := func(word, args, what string, do func(c *cli.Context) error, flags ...cli.Flag) *cli.Command {
 		return &cli.Command{Name: word, ArgsUsage: args, Usage: what, Action: do, Flags: flags, OnUsageError: usage, HideHelpCommand: true}
@@ -79,7 +79,7 @@ func Run(ctx context.Context, env platform.Env, machine ksys.Machine, program fu
 		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError: usage, HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
 		Action: func(c *cli.Context) error {
-			return applet.Exitf(exitUsage, "%s: command %q: unknown; see %s --help", name, c.Args().First(), name)
+			return exit.Errorf(exitUsage, "%s: command %q: unknown; see %s --help", name, c.Args().First(), name)
 		},
 	}
 	return app.RunContext(ctx, args)
@@ -96,7 +96,7 @@ type tool struct {
 func (t *tool) open(c *cli.Context, speed float64) (*phasim.Dir, error) {
 	dir := cmp.Or(c.String("dir"), t.env.Getenv(phasim.EnvDir))
 	if dir == "" {
-		return nil, applet.Exitf(exitUsage, "%s: which simulation? give --dir or PHASIM_DIR", name)
+		return nil, exit.Errorf(exitUsage, "%s: which simulation? give --dir or PHASIM_DIR", name)
 	}
 	abs, err := filepath.Abs(dir)
 	if err != nil {
@@ -116,7 +116,7 @@ func (t *tool) with(c *cli.Context, f func(*phasim.Dir, *phasim.World) error) er
 
 func (t *tool) init(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return applet.Exitf(exitUsage, "%s init: one folder is needed", name)
+		return exit.Errorf(exitUsage, "%s init: one folder is needed", name)
 	}
 	dir, err := filepath.Abs(c.Args().First())
 	if err != nil {
@@ -161,7 +161,7 @@ func (t *tool) run(c *cli.Context) error {
 	default:
 		var err error
 		if sc, err = phasim.FindScenario(s); err != nil {
-			return applet.Exitf(exitUsage, "%s run: %v", name, err)
+			return exit.Errorf(exitUsage, "%s run: %v", name, err)
 		}
 	}
 	d, err := t.open(c, c.Float64("speed"))
@@ -172,7 +172,7 @@ func (t *tool) run(c *cli.Context) error {
 	if sc.Name == "" {
 		if seconds, err = strconv.Atoi(c.String("until")); err != nil {
 			if _, err := holds(&phasim.World{}, c.String("until")); err != nil {
-				return applet.Exitf(exitUsage, "%s run: --until: %v", name, err)
+				return exit.Errorf(exitUsage, "%s run: --until: %v", name, err)
 			}
 			const day = 86400
 			seconds = day
@@ -204,7 +204,7 @@ func (t *tool) show(c *cli.Context) error {
 
 func (t *tool) exec(c *cli.Context) error {
 	if c.NArg() < 2 {
-		return applet.Exitf(exitUsage, "%s exec: a node and a command are needed", name)
+		return exit.Errorf(exitUsage, "%s exec: a node and a command are needed", name)
 	}
 	d, err := t.open(c, c.Float64("speed"))
 	if err != nil {
@@ -226,13 +226,13 @@ func (t *tool) exec(c *cli.Context) error {
 	child := exec.CommandContext(c.Context, cmd, argv[1:]...)
 	child.Env, child.Stdin, child.Stdout, child.Stderr = d.NodeEnv(node), t.env.Stdin, t.env.Stdout, t.env.Stderr
 	err = child.Run()
-	var exit *exec.ExitError
+	var ended *exec.ExitError
 	switch {
-	case errors.As(err, &exit):
-		if ws, ok := exit.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
-			return applet.Exit(signalBase + int(ws.Signal()))
+	case errors.As(err, &ended):
+		if ws, ok := ended.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
+			return exit.With(signalBase + int(ws.Signal()))
 		}
-		return applet.Exit(exit.ExitCode())
+		return exit.With(ended.ExitCode())
 	case err != nil:
 		return fmt.Errorf("%s exec: %w", name, err)
 	}
@@ -242,7 +242,7 @@ func (t *tool) exec(c *cli.Context) error {
 func (t *tool) step(c *cli.Context) error {
 	s, err := strconv.ParseFloat(c.Args().First(), 64)
 	if err != nil || s < 0 || s > 1e7 {
-		return applet.Exitf(exitUsage, "%s step: %q is not a number of seconds", name, c.Args().First())
+		return exit.Errorf(exitUsage, "%s step: %q is not a number of seconds", name, c.Args().First())
 	}
 	return t.with(c, func(_ *phasim.Dir, w *phasim.World) error { w.AdvanceTo(w.Now + int64(s*1000)); return nil })
 }
@@ -251,11 +251,11 @@ func (t *tool) inject(c *cli.Context) error {
 	return t.with(c, func(d *phasim.Dir, w *phasim.World) error {
 		i, err := w.ParseInjection(c.Args().First(), c.Args().Tail(), seconds(c.Float64("after")), seconds(c.Float64("for")))
 		if err != nil {
-			return applet.Exitf(exitUsage, "%s: %v", name, err)
+			return exit.Errorf(exitUsage, "%s: %v", name, err)
 		}
 		if strings.HasPrefix(i.What, "flag ") {
 			if i.Node == "*" {
-				return applet.Exitf(exitUsage, "%s: inject %s: name one node", name, i.What)
+				return exit.Errorf(exitUsage, "%s: inject %s: name one node", name, i.What)
 			}
 			return attack(t.env, d, w, i)
 		}
@@ -271,10 +271,10 @@ func (t *tool) assert(c *cli.Context) error {
 		for _, e := range c.Args().Slice() {
 			ok, err := holds(w, e)
 			if err != nil {
-				return applet.Exitf(exitUsage, "%s assert: %v", name, err)
+				return exit.Errorf(exitUsage, "%s assert: %v", name, err)
 			}
 			if !ok {
-				return applet.Exitf(exitFailed, "%s assert: %s does not hold", name, e)
+				return exit.Errorf(exitFailed, "%s assert: %s does not hold", name, e)
 			}
 		}
 		return nil

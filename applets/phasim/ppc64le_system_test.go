@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/testskip"
 )

@@ -19,9 +19,9 @@ import (
 	"github.com/creack/pty"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/internal/ksys/phasim"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/testskip"
 )
 

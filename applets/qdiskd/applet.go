@@ -23,9 +23,10 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/wiring"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 	"github.com/haobox/haobox/platform/corosync"
@@ -54,10 +55,10 @@ type options struct {
 }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	canonical, err := argv.Canonical([]argv.Option{{Name: "foreground", Short: "f"}, {Name: "debug", Short: "d"}, {Name: "quiet", Short: "Q"}, {Name: "help", Short: "h"},
-		{Name: "watchdog", Short: "w", Arity: argv.Required}, {Name: "no-reboot"}}, args[1:])
+	canonical, err := getopt.Canonical([]getopt.Option{{Name: "foreground", Short: "f"}, {Name: "debug", Short: "d"}, {Name: "quiet", Short: "Q"}, {Name: "help", Short: "h"},
+		{Name: "watchdog", Short: "w", Arity: getopt.Required}, {Name: "no-reboot"}}, args[1:])
 	if err != nil {
-		return applet.Exitf(exitFailed, "%s: %w", name, err)
+		return exit.Errorf(exitFailed, "%s: %w", name, err)
 	}
 	app := &cli.App{
 		Name: name, Usage: summary, UsageText: name + " [options]",
@@ -70,14 +71,14 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return applet.Exitf(exitFailed, "%s: unexpected argument '%s'; this is the daemon; 'haobox qdisk show' prints a disk",
+				return exit.Errorf(exitFailed, "%s: unexpected argument '%s'; this is the daemon; 'haobox qdisk show' prints a disk",
 					name, c.Args().First())
 			}
 			o := options{foreground: c.Bool("foreground"), debug: c.Bool("debug"), noReboot: c.Bool("no-reboot"), watchdog: c.String("watchdog")}
 			return serve(ctx, env, args, o)
 		},
 		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
-		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return applet.Exitf(exitFailed, "%s: %w", name, err) },
+		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return exit.Errorf(exitFailed, "%s: %w", name, err) },
 		HideVersion:  true, HideHelpCommand: true, EnableBashCompletion: true,
 	}
 	return app.RunContext(ctx, append([]string{name}, canonical...))
@@ -98,16 +99,16 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 			d.TakeNext() // a disk that is being added
 		}
 		if d.Conf().Quorumd == nil {
-			return applet.Exitf(exitFailed, "%s: there is no quorumd in cluster.conf", name)
+			return exit.Errorf(exitFailed, "%s: there is no quorumd in cluster.conf", name)
 		}
 		d.Started()
 		b := &boot{d: d, options: o, toggle: toggle}
 		go b.run(ctx)
 		return nil
 	})
-	var exit *applet.ExitError
-	if err != nil && (!errors.As(err, &exit) || exit.Code == 1) {
-		return applet.Exitf(exitFailed, "%w", err)
+	var ended *exit.Error
+	if err != nil && (!errors.As(err, &ended) || ended.Code == 1) {
+		return exit.Errorf(exitFailed, "%w", err)
 	}
 	return err
 }
@@ -125,7 +126,7 @@ type boot struct {
 func (b *boot) run(ctx context.Context) {
 	if err := b.begin(ctx); err != nil && ctx.Err() == nil {
 		b.d.Errorf("%v", err)
-		b.d.Stop(applet.Exitf(exitFailed, "%s: %w", name, err))
+		b.d.Stop(exit.Errorf(exitFailed, "%s: %w", name, err))
 	}
 }
 
@@ -173,13 +174,13 @@ func (b *boot) begin(ctx context.Context) error {
 			if m.watchdog, err = arm(b.d, path, &setup, openWatchdog); err != nil {
 				e.Close()
 				b.d.Errorf("%v", err)
-				b.d.Stop(applet.Exitf(exitFailed, "%s: %w", name, err))
+				b.d.Stop(exit.Errorf(exitFailed, "%s: %w", name, err))
 				return
 			}
 		}
 		s, err := newShell(ctx, b.d, e, setup, disk, m)
 		if err != nil {
-			b.d.Stop(applet.Exitf(exitFailed, "%s: %w", name, err))
+			b.d.Stop(exit.Errorf(exitFailed, "%s: %w", name, err))
 			return
 		}
 		s.debug = b.debug

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // serveMetrics answers GET /v1/metrics.
@@ -22,8 +22,8 @@ func (s *shell) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func metrics(a statusAnswer, interval time.Duration) *ctl.Metrics {
-	p := new(ctl.Metrics)
+func metrics(a statusAnswer, interval time.Duration) *unixhttp.Metrics {
+	p := new(unixhttp.Metrics)
 	p.Family("haobox_qdisk_voting", "Whether the quorum disk gives this node its votes.").Sample(a.Vote)
 	p.Family("haobox_qdisk_master", "Whether this node is the master of the quorum disk.").Sample(a.Master == a.Node)
 	p.Family("haobox_qdisk_nodes", "Nodes whose heartbeat this node sees on the disk.").Sample(len(a.Visible))

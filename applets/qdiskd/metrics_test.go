@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // TestMetrics compares the page with a golden file. The tests of rgmanager check its format.

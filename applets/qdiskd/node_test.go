@@ -14,11 +14,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -107,7 +107,7 @@ func (n *node) master() *node {
 // exitStatus waits for the end.
 func (n *node) exitStatus() int {
 	<-n.ended
-	if exit, is := errors.AsType[*applet.ExitError](n.err); is {
+	if exit, is := errors.AsType[*exit.Error](n.err); is {
 		return exit.Code
 	}
 	return 0

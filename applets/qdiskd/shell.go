@@ -12,12 +12,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/qdiskd"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // endLimit bounds what is done on the way out.
@@ -89,7 +89,7 @@ func newShell(ctx context.Context, d *daemon.Daemon, e cluster.Engine, setup quo
 	d.HandleFunc("POST /v1/debug", func(w http.ResponseWriter, r *http.Request) {
 		on := false
 		if d.Loop.Do(r.Context(), func() { s.debug = !s.debug; on = s.debug }) == nil {
-			ctl.Reply(w, map[string]bool{"debug": on})
+			unixhttp.Reply(w, map[string]bool{"debug": on})
 		}
 	})
 	s.harden()
@@ -348,7 +348,7 @@ func (s *shell) End(status int, reason string) {
 		s.d.Stop(nil)
 		return
 	}
-	s.d.Stop(applet.Exitf(status, "%s: %s", name, reason))
+	s.d.Stop(exit.Errorf(status, "%s: %s", name, reason))
 }
 
 // publish shows a report.
@@ -428,7 +428,7 @@ type statusAnswer struct {
 func (s *shell) serveStatus(w http.ResponseWriter, r *http.Request) {
 	var a statusAnswer
 	if s.d.Loop.Do(r.Context(), func() { a = s.answer() }) == nil {
-		ctl.Reply(w, a)
+		unixhttp.Reply(w, a)
 	}
 }
 

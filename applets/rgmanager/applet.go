@@ -18,7 +18,8 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/argv"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -59,13 +60,13 @@ type options struct {
 	metrics                                         string
 }
 
-func flags() []argv.Option {
-	out := []argv.Option{
-		{Name: "C", Short: "C", Arity: argv.Optional}, {Name: "strict-exit"},
-		{Name: "metrics", Arity: argv.Required}, {Name: "help", Short: "h"},
+func flags() []getopt.Option {
+	out := []getopt.Option{
+		{Name: "C", Short: "C", Arity: getopt.Optional}, {Name: "strict-exit"},
+		{Name: "metrics", Arity: getopt.Required}, {Name: "help", Short: "h"},
 	}
 	for _, c := range "fdwNq" {
-		out = append(out, argv.Option{Name: string(c), Short: string(c)})
+		out = append(out, getopt.Option{Name: string(c), Short: string(c)})
 	}
 	return out
 }
@@ -82,7 +83,7 @@ func Run(ctx context.Context, env platform.Env, args []string) error {
 // run is Run with the daemon's surroundings, which tests change.
 func run(ctx context.Context, env platform.Env, args []string, o options, cfg daemon.Config) error {
 	if conf, err := daemon.RunningConfig(env); err == nil && conf.RM.Disabled {
-		return applet.Exitf(exitDisabled, "rgmanager disabled in configuration; not starting")
+		return exit.Errorf(exitDisabled, "rgmanager disabled in configuration; not starting")
 	}
 	cfg.Name, cfg.Args, cfg.Foreground, cfg.Debug = Name, args, o.foreground, o.debug
 	cfg.LineMax, cfg.OneProcessor = 4096, true
@@ -95,10 +96,10 @@ func run(ctx context.Context, env platform.Env, args []string, o options, cfg da
 }
 
 func parse(env platform.Env, args []string) (o options, done bool, err error) {
-	settings, _, err := argv.Parse(flags(), args[1:])
+	settings, _, err := getopt.Parse(flags(), args[1:])
 	if err != nil {
 		fmt.Fprintf(env.Stderr, "%s: %v; -h prints the options\n", path.Base(args[0]), err)
-		return o, true, applet.Exit(exitUsage)
+		return o, true, exit.With(exitUsage)
 	}
 	o.debug = env.Getenv("RGMANAGER_DEBUG") != ""
 	for _, s := range settings {
@@ -120,7 +121,7 @@ func parse(env platform.Env, args []string) (o options, done bool, err error) {
 			o.metrics = s.Value
 		case "C":
 			if s.Value != "0" && s.Value != "1" {
-				return o, true, applet.Exitf(exitArgument, "Unknown argument for -C: argument must be 1 or 0")
+				return o, true, exit.Errorf(exitArgument, "Unknown argument for -C: argument must be 1 or 0")
 			}
 		}
 	}

@@ -14,11 +14,11 @@ import (
 	"unicode"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // engineAnswer bounds a question to the engine for a status. Our choice: clustat
@@ -27,20 +27,20 @@ const engineAnswer = 5 * time.Second
 
 // routes are the requests of the control socket.
 func (m *machine) routes() {
-	m.d.HandleFunc("GET /v1/status", atMost(func() int { return m.d.Conf().RM.StatusMax }, ctl.Answer(m.status)))
-	m.d.HandleFunc("POST /v1/request", ctl.Take(m.request))
-	m.d.HandleFunc("POST /v1/lock", ctl.Take(m.lock))
-	m.d.HandleFunc("POST /v1/idle", ctl.Take(m.idle))
-	m.d.HandleFunc("GET /v1/changeover", ctl.Answer(m.changeover))
-	m.d.HandleFunc("GET /v1/self", ctl.Answer(m.self))
-	m.d.HandleFunc("POST /v1/vouch", ctl.Take(m.vouch))
-	m.d.HandleFunc("POST /v1/standby", ctl.Take(m.standby))
-	m.d.HandleFunc("POST /v1/disarm", ctl.Take(m.disarm))
-	m.d.HandleFunc("POST /v1/plan", ctl.Take(m.plan))
-	m.d.HandleFunc("POST /v1/shutdown", ctl.Take(m.shutdown))
-	m.d.HandleFunc("GET /v1/why", ctl.Answer(m.why))
-	m.d.HandleFunc("GET /v1/history", ctl.Answer(m.history))
-	m.d.HandleFunc("GET /v1/rivals", ctl.Answer(m.rivals))
+	m.d.HandleFunc("GET /v1/status", atMost(func() int { return m.d.Conf().RM.StatusMax }, unixhttp.Answer(m.status)))
+	m.d.HandleFunc("POST /v1/request", unixhttp.Take(m.request))
+	m.d.HandleFunc("POST /v1/lock", unixhttp.Take(m.lock))
+	m.d.HandleFunc("POST /v1/idle", unixhttp.Take(m.idle))
+	m.d.HandleFunc("GET /v1/changeover", unixhttp.Answer(m.changeover))
+	m.d.HandleFunc("GET /v1/self", unixhttp.Answer(m.self))
+	m.d.HandleFunc("POST /v1/vouch", unixhttp.Take(m.vouch))
+	m.d.HandleFunc("POST /v1/standby", unixhttp.Take(m.standby))
+	m.d.HandleFunc("POST /v1/disarm", unixhttp.Take(m.disarm))
+	m.d.HandleFunc("POST /v1/plan", unixhttp.Take(m.plan))
+	m.d.HandleFunc("POST /v1/shutdown", unixhttp.Take(m.shutdown))
+	m.d.HandleFunc("GET /v1/why", unixhttp.Answer(m.why))
+	m.d.HandleFunc("GET /v1/history", unixhttp.Answer(m.history))
+	m.d.HandleFunc("GET /v1/rivals", unixhttp.Answer(m.rivals))
 	m.d.HandleFunc("GET /v1/weight", m.weight)
 	m.d.HandleFunc("GET /v1/changes", m.changes)
 	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)
@@ -52,7 +52,7 @@ type shutdownRequest = struct {
 
 func (m *machine) shutdown(ctx context.Context, in *shutdownRequest) (any, error) {
 	err := m.in(ctx, func() error { m.Shutdown(in.Keep); return nil })
-	return nil, ctl.Refuse(http.StatusBadRequest, err)
+	return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 }
 
 // atMost lets so many clients at a time get an answer of h, 0 for any number, and
@@ -63,7 +63,7 @@ func atMost(limit func() int, h http.HandlerFunc) http.HandlerFunc {
 		n := now.Add(1)
 		defer now.Add(-1)
 		if most := limit(); most > 0 && n > int64(most) {
-			ctl.Fail(w, http.StatusServiceUnavailable, errors.New(rgm.Again.String()))
+			unixhttp.Fail(w, http.StatusServiceUnavailable, errors.New(rgm.Again.String()))
 			return
 		}
 		h(w, r)
@@ -175,10 +175,10 @@ func (m *machine) request(ctx context.Context, in *rgmctl.Request) (any, error) 
 		"freeze": rgm.Freeze, "unfreeze": rgm.Unfreeze, "convalesce": rgm.Convalesce,
 	}[in.Action]
 	if !known {
-		return nil, ctl.Refuse(http.StatusBadRequest, fmt.Errorf("no such action: %q", in.Action))
+		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("no such action: %q", in.Action))
 	}
 	if in.Service == "" || len(in.Service) > maxName {
-		return nil, ctl.Refuse(http.StatusBadRequest, fmt.Errorf("a service's name has 1 to %d bytes", maxName))
+		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("a service's name has 1 to %d bytes", maxName))
 	}
 	a, err := m.ask(ctx, rgm.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain,
 		Force: in.Force})
@@ -227,7 +227,7 @@ func (m *machine) lock(ctx context.Context, in *rgmctl.Lock) (any, error) {
 // idle takes a person's word about a node.
 func (m *machine) idle(ctx context.Context, in *rgmctl.Idle) (any, error) {
 	if len(in.By) > maxName || strings.ContainsFunc(in.By, unicode.IsControl) {
-		return nil, ctl.Refuse(http.StatusBadRequest, fmt.Errorf("the user name must be at most %d printable characters", maxName))
+		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
 	return m.reply(ctx, rgm.Request{Kind: rgm.AssumeIdleRequest, Service: in.By, Target: cluster.NodeID(in.Node)})
 }
@@ -263,7 +263,7 @@ func (m *machine) standby(ctx context.Context, in *rgmctl.Standby) (any, error) 
 // disarm begins or ends the time in which nothing is done about failures.
 func (m *machine) disarm(ctx context.Context, in *rgmctl.Disarm) (any, error) {
 	if err := in.Check(); err != nil {
-		return nil, ctl.Refuse(http.StatusBadRequest, err)
+		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
 	req := rgm.Request{Kind: rgm.Arm}
 	if in.Seconds > 0 {
@@ -300,7 +300,7 @@ func (m *machine) why(r *http.Request) (any, error) {
 				return nil
 			}
 		}
-		return ctl.Refuse(http.StatusNotFound, fmt.Errorf("there is no service %s", name))
+		return unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("there is no service %s", name))
 	})
 	if err == nil {
 		out.Decisions, err = m.withPast(r.Context(), out.Service.Name, live)
@@ -347,5 +347,5 @@ func (m *machine) plan(ctx context.Context, in *rgmctl.PlanRequest) (any, error)
 		}
 		return nil
 	})
-	return &out, ctl.Refuse(http.StatusBadRequest, err)
+	return &out, unixhttp.Refuse(http.StatusBadRequest, err)
 }

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -38,7 +38,7 @@ func guard(ctx context.Context, env platform.Env, args []string, o options) erro
 	p, err := env.Runner.Start(ctx, platform.Cmd{Path: "/proc/self/exe", Args: words,
 		Env: append(env.Environ(), guardedVariable+"=1"), Stdout: env.Stdout, Stderr: env.Stderr})
 	if err != nil {
-		return applet.Exitf(1, "rgmanager: start the daemon: %w", err)
+		return exit.Errorf(1, "rgmanager: start the daemon: %w", err)
 	}
 	done := make(chan struct{})
 	go func() {
@@ -57,9 +57,9 @@ func guard(ctx context.Context, env platform.Env, args []string, o options) erro
 	close(done)
 	switch {
 	case err != nil:
-		return applet.Exitf(1, "rgmanager: wait for the daemon: %w", err)
+		return exit.Errorf(1, "rgmanager: wait for the daemon: %w", err)
 	case res.Signal == 0:
-		return applet.Exit(res.ExitCode)
+		return exit.With(res.ExitCode)
 	}
 	if res.Signal == int(syscall.SIGKILL) {
 		_ = env.Clock.Sleep(ctx, killallWait)

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // How often the cluster is judged, all ours.
@@ -119,7 +119,7 @@ func (m *machine) ownStatus() (a daemon.NodeStatus, _ error) {
 }
 
 // healthMetrics adds what the judge says. p may be nil.
-func healthMetrics(page *ctl.Metrics, p *overview.Page) {
+func healthMetrics(page *unixhttp.Metrics, p *overview.Page) {
 	if p == nil {
 		return
 	}

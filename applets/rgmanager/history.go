@@ -7,10 +7,10 @@ import (
 	"net/http"
 
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // shownDecisions keeps the history of a cluster of 32 nodes within the size of an
@@ -63,7 +63,7 @@ func (m *machine) history(r *http.Request) (any, error) {
 // changes answers GET /v1/changes: an empty object at once, and another whenever the
 // status may have changed. A slow reader gets one for many changes.
 func (m *machine) changes(w http.ResponseWriter, r *http.Request) {
-	write := ctl.Stream(w)
+	write := unixhttp.Stream(w)
 	for {
 		var next chan struct{}
 		if m.d.Loop.Do(r.Context(), func() {

@@ -18,11 +18,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 		os.Exit(native[typ].Main(context.Background(), host.Env(), os.Args))
 	}
 	if os.Getenv(daemonVariable) == "1" {
-		os.Exit(applet.Status(Run(context.Background(), host.Env(), os.Args), os.Stderr))
+		os.Exit(exit.Status(Run(context.Background(), host.Env(), os.Args), os.Stderr))
 	}
 	// Tests here wait for daemons more than they compute.
 	flag.Parse()
@@ -264,7 +264,7 @@ func (m *labNode) end() error {
 	return nil
 }
 
-func (m *labNode) client() *ctl.Client {
+func (m *labNode) client() *unixhttp.Client {
 	env := platformtest.NewEnv(m.l.t)
 	env.FS = host.NewFS(m.root)
 	c := daemon.Client(env.Env, Name)

@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/alert"
 	"github.com/haobox/haobox/internal/cluster"
@@ -23,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -254,7 +254,7 @@ func (m *machine) Stepped() {
 // End ends the process.
 func (m *machine) End(code int) {
 	m.record() // no Stepped follows the last step
-	m.d.Stop(applet.Exit(code))
+	m.d.Stop(exit.With(code))
 }
 
 // terminate is SIGTERM: the services go to other nodes; when systemd only restarts
@@ -360,9 +360,9 @@ func takeDown(env platform.Env, reason string, reboot func() error) error {
 		_, err = env.Runner.Run(context.Background(), platform.Cmd{Path: how, Args: []string{how, reason}, Limit: hardDownLimit})
 	}
 	if err != nil {
-		return applet.Exitf(exitHardDown, "rgmanager: %s; take this node down: %w", reason, err)
+		return exit.Errorf(exitHardDown, "rgmanager: %s; take this node down: %w", reason, err)
 	}
-	return applet.Exitf(exitHardDown, "rgmanager: %s", reason)
+	return exit.Errorf(exitHardDown, "rgmanager: %s", reason)
 }
 
 const (

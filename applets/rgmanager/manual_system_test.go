@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
 

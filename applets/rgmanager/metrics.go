@@ -16,11 +16,11 @@ import (
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/ragent"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/version"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/util/version"
 )
 
 // buckets are the upper bounds of histograms in seconds. Our choice: from a check in
@@ -149,8 +149,8 @@ func (m *metrics) changed(now time.Time, a rgm.Changed) {
 	}
 }
 
-func (m *metrics) page(st rgm.Status, repairs int) *ctl.Metrics {
-	p := new(ctl.Metrics)
+func (m *metrics) page(st rgm.Status, repairs int) *unixhttp.Metrics {
+	p := new(unixhttp.Metrics)
 	p.Family("haobox_build_info", "The version.").Sample(1, "version", version.String())
 	p.Family("haobox_quorate", "Whether this node's part of the cluster has quorum.").Sample(m.quorate)
 	p.Family("haobox_members", "Members of the cluster.").Sample(m.members)
@@ -221,7 +221,7 @@ func keys[V any](m map[[2]string]V) [][2]string {
 	return out
 }
 
-func (h *histogram) write(p *ctl.Metrics, labels ...string) {
+func (h *histogram) write(p *unixhttp.Metrics, labels ...string) {
 	for i, le := range buckets {
 		p.Part("_bucket", h.counts[i], append(labels, "le", fmt.Sprint(le))...)
 	}
@@ -236,8 +236,8 @@ func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	replyMetrics(w, page, err)
 }
 
-func (m *machine) metricsPage(ctx context.Context) (*ctl.Metrics, error) {
-	var page *ctl.Metrics
+func (m *machine) metricsPage(ctx context.Context) (*unixhttp.Metrics, error) {
+	var page *unixhttp.Metrics
 	err := m.in(ctx, func() error { page = m.metrics.page(m.Core().Report(), m.Core().Differed()); return nil })
 	if err != nil {
 		return nil, err
@@ -253,14 +253,14 @@ func (m *machine) metricsPage(ctx context.Context) (*ctl.Metrics, error) {
 
 // complete has fetch add the pages of the other daemons of this node, and names the cluster in every
 // sample. Those daemons have no TCP address of their own, where strangers could delay fencing or a heartbeat.
-func complete(page *ctl.Metrics, conf *clusterconf.Config, fetch func(name string) error) {
+func complete(page *unixhttp.Metrics, conf *clusterconf.Config, fetch func(name string) error) {
 	names := []string{"fenced"}
 	if conf.Quorumd != nil {
 		names = append(names, "qdiskd")
 	}
 	up := make([]bool, len(names))
 	for i, name := range names {
-		var refused *ctl.Error // by an older release, which has no metrics
+		var refused *unixhttp.Error // by an older release, which has no metrics
 		err := fetch(name)
 		up[i] = err == nil || errors.As(err, &refused)
 	}

@@ -15,11 +15,11 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/ragent"
 	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/util/goldentest"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // page are the metrics of a node that has seen everything that is counted.
@@ -166,7 +166,7 @@ func parseMetrics(text string) (families map[string]*family, faults []string) {
 func TestMetrics_Used(t *testing.T) {
 	t.Parallel()
 	text, _ := page()
-	var whole ctl.Metrics
+	var whole unixhttp.Metrics
 	whole.WriteString(text)
 	complete(&whole, &clusterconf.Config{Name: `a "b"`, Quorumd: &clusterconf.Quorumd{}}, func(name string) error {
 		golden, err := os.ReadFile("../" + name + "/testdata/metrics.golden")

@@ -10,8 +10,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/haobox/haobox/internal/ctl"
-	"github.com/haobox/haobox/internal/gate"
+	"github.com/haobox/haobox/internal/util/gate"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // These limits are for the TCP address of the metrics, where anybody may be a client. They are ours.
@@ -31,16 +31,16 @@ var metricsPlaces = gate.Places{Silent: 256, Talking: 128, Heavy: 16}
 
 // sharedPage makes one page for all clients that wait.
 type sharedPage struct {
-	draw func(context.Context) (*ctl.Metrics, error)
+	draw func(context.Context) (*unixhttp.Metrics, error)
 	// turn guards the rest.
 	turn         chan struct{}
 	began, ended time.Time
-	page         *ctl.Metrics
+	page         *unixhttp.Metrics
 	err          error
 }
 
 // get returns a page that was begun after the call. life is that of the server.
-func (s *sharedPage) get(life, ctx context.Context) (*ctl.Metrics, error) {
+func (s *sharedPage) get(life, ctx context.Context) (*unixhttp.Metrics, error) {
 	asked := time.Now()
 	select {
 	case s.turn <- struct{}{}:
@@ -60,7 +60,7 @@ func (s *sharedPage) get(life, ctx context.Context) (*ctl.Metrics, error) {
 }
 
 // serveMetricsPort answers GET /v1/metrics on l until ctx ends.
-func serveMetricsPort(ctx context.Context, l net.Listener, page func(context.Context) (*ctl.Metrics, error)) error {
+func serveMetricsPort(ctx context.Context, l net.Listener, page func(context.Context) (*unixhttp.Metrics, error)) error {
 	type connKey struct{}
 	room, shared := &gate.Room{Places: metricsPlaces}, &sharedPage{draw: page, turn: make(chan struct{}, 1)}
 	mux := http.NewServeMux()
@@ -82,9 +82,9 @@ func serveMetricsPort(ctx context.Context, l net.Listener, page func(context.Con
 	return nil
 }
 
-func replyMetrics(w http.ResponseWriter, page *ctl.Metrics, err error) {
+func replyMetrics(w http.ResponseWriter, page *unixhttp.Metrics, err error) {
 	if err != nil {
-		ctl.Fail(w, http.StatusServiceUnavailable, err)
+		unixhttp.Fail(w, http.StatusServiceUnavailable, err)
 		return
 	}
 	page.Reply(w)

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -23,14 +23,14 @@ func metricsPort(t *testing.T) (address string, scrape func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go serveMetricsPort(t.Context(), l, func(context.Context) (*ctl.Metrics, error) {
-		page := new(ctl.Metrics)
+	go serveMetricsPort(t.Context(), l, func(context.Context) (*unixhttp.Metrics, error) {
+		page := new(unixhttp.Metrics)
 		page.Family("up", "It is.").Sample(1)
 		return page, nil
 	})
 	return l.Addr().String(), func() {
-		var page ctl.Metrics
-		c := ctl.Client{Dial: func(context.Context) (net.Conn, error) { return net.Dial("tcp", l.Addr().String()) }}
+		var page unixhttp.Metrics
+		c := unixhttp.Client{Dial: func(context.Context) (net.Conn, error) { return net.Dial("tcp", l.Addr().String()) }}
 		if err := c.Do(t.Context(), http.MethodGet, "/v1/metrics", nil, &page); err != nil || !strings.Contains(page.String(), "up 1") {
 			t.Errorf("Prometheus gets %q, %v", page.String(), err)
 		}
@@ -52,7 +52,7 @@ func TestSharedPage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var drawn atomic.Int64
-		s := &sharedPage{turn: make(chan struct{}, 1), draw: func(context.Context) (*ctl.Metrics, error) { drawn.Add(1); return nil, nil }}
+		s := &sharedPage{turn: make(chan struct{}, 1), draw: func(context.Context) (*unixhttp.Metrics, error) { drawn.Add(1); return nil, nil }}
 		var all sync.WaitGroup
 		for range 1000 {
 			all.Go(func() { _, _ = s.get(t.Context(), t.Context()) })

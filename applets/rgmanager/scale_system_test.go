@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // maxWeightWait bounds "wait" of a question for the weight, ours: whoever asks
@@ -24,7 +24,7 @@ const maxWeightWait = time.Minute
 func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 	not, wait, err := weightWait(r.URL.Query())
 	if err != nil {
-		ctl.Fail(w, http.StatusBadRequest, err)
+		unixhttp.Fail(w, http.StatusBadRequest, err)
 		return
 	}
 	if wait == 0 {
@@ -37,11 +37,11 @@ func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 	c, cancel := make(chan answer, 1), func() {}
 	err = m.in(r.Context(), func() error { cancel = m.Weigh(not, func(n int, err error) { c <- answer{n, err} }); return nil })
 	if errors.Is(err, rgmanager.ErrStarting) {
-		ctl.Reply(w, rgmctl.Weight{})
+		unixhttp.Reply(w, rgmctl.Weight{})
 		return
 	}
 	if err != nil {
-		ctl.Fail(w, http.StatusServiceUnavailable, err)
+		unixhttp.Fail(w, http.StatusServiceUnavailable, err)
 		return
 	}
 	over, stop := m.d.Env.Clock.After(wait)
@@ -52,13 +52,13 @@ func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 	select {
 	case a := <-c:
 		if a.err != nil {
-			ctl.Fail(w, http.StatusServiceUnavailable, a.err)
+			unixhttp.Fail(w, http.StatusServiceUnavailable, a.err)
 			return
 		}
-		ctl.Reply(w, rgmctl.Weight{Weight: a.n})
+		unixhttp.Reply(w, rgmctl.Weight{Weight: a.n})
 	case <-over:
 		m.d.Loop.Post(cancel)
-		ctl.Reply(w, rgmctl.Weight{Weight: not})
+		unixhttp.Reply(w, rgmctl.Weight{Weight: not})
 	case <-r.Context().Done():
 		m.d.Loop.Post(cancel)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -57,7 +58,7 @@ func runFindHostname(ctx context.Context, env platform.Env, args []string, r res
 	// Exactly these two words, as ever: the option, then what to look for.
 	if len(args) != 3 || args[1] != "-i" && args[1] != "-n" {
 		fmt.Fprintf(env.Stderr, "Usage: %s [-i ip_addr] [-n ip_name]\n", args[0])
-		return applet.Exit(findHostnameExitUsage)
+		return exit.With(findHostnameExitUsage)
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupLimit)
 	defer cancel()
@@ -65,17 +66,17 @@ func runFindHostname(ctx context.Context, env platform.Env, args []string, r res
 	if args[1] == "-i" {
 		a, err := netip.ParseAddr(args[2])
 		if err != nil {
-			return applet.Exit(findHostnameExitNotFound)
+			return exit.With(findHostnameExitNotFound)
 		}
 		names, err := r.LookupAddr(ctx, a.String())
 		if err != nil || len(names) == 0 {
-			return applet.Exit(findHostnameExitNotFound)
+			return exit.With(findHostnameExitNotFound)
 		}
 		name = names[0]
 	} else {
 		var err error
 		if name, err = r.LookupCNAME(ctx, args[2]); err != nil || name == "" {
-			return applet.Exit(findHostnameExitNotFound)
+			return exit.With(findHostnameExitNotFound)
 		}
 	}
 	fmt.Fprintln(env.Stdout, strings.TrimSuffix(name, "."))

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -53,7 +53,7 @@ func TestFindHostname(t *testing.T) {
 	} {
 		env := platformtest.NewEnv(t)
 		err := runFindHostname(t.Context(), env.Env, append([]string{"clufindhostname"}, strings.Fields(tc.args)...), names{})
-		exit := applet.Status(err, env.Stderr)
+		exit := exit.Status(err, env.Stderr)
 		if exit != tc.exit || env.Stdout.String() != tc.out || env.Stderr.String() != tc.err {
 			t.Errorf("%q: exit %d, %q, %q; want %d, %q, %q", tc.args, exit, env.Stdout, env.Stderr, tc.exit, tc.out, tc.err)
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -41,8 +41,8 @@ const handLimit = 50 * time.Millisecond
 // line must not decide over an agent.
 func RunClulog(ctx context.Context, env platform.Env, args []string) error {
 	level, name := platform.LevelInfo, ""
-	options := append(cmdline.Options("m:h"), argv.Option{Name: "s", Short: "sl", Arity: argv.Required})
-	settings, words, err := argv.Parse(options, args[1:])
+	options := append(cmdline.Options("m:h"), getopt.Option{Name: "s", Short: "sl", Arity: getopt.Required})
+	settings, words, err := getopt.Parse(options, args[1:])
 	if err != nil {
 		return clulogUsage(env.Stderr, args[0])
 	}

@@ -19,15 +19,16 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/engine"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
-	"github.com/haobox/haobox/internal/version"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/util/version"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -96,7 +97,7 @@ func runClustat(ctx context.Context, env platform.Env, args []string, limit time
 }
 
 func (t *clustatCmd) parse(args []string) (done bool, err error) {
-	settings, _, err := argv.Parse(append(cmdline.Options("i:m:s:IlQvxfh?"), argv.Option{Name: "json"}), args[1:])
+	settings, _, err := getopt.Parse(append(cmdline.Options("i:m:s:IlQvxfh?"), getopt.Option{Name: "json"}), args[1:])
 	if err != nil {
 		fmt.Fprintf(t.env.Stderr, "%s: %v\n", args[0], err)
 		io.WriteString(t.env.Stdout, clustatUsage)
@@ -118,7 +119,7 @@ func (t *clustatCmd) parse(args []string) (done bool, err error) {
 			t.every = time.Duration(min(max(n, 1), 1<<31-1)) * time.Second
 		case "x":
 			if t.every > 0 {
-				return true, applet.Exitf(clustatExitError, "Error: Options '-i' and '-x' are mutually exclusive")
+				return true, exit.Errorf(clustatExitError, "Error: Options '-i' and '-x' are mutually exclusive")
 			}
 			t.xml = true
 		case "json":
@@ -152,7 +153,7 @@ func (t *clustatCmd) once(st *rgmctl.Status, w io.Writer) error {
 		return nil
 	case t.quorum:
 		if !st.Quorate {
-			return applet.Exit(clustatExitError)
+			return exit.With(clustatExitError)
 		}
 		return nil
 	}
@@ -161,21 +162,21 @@ func (t *clustatCmd) once(st *rgmctl.Status, w io.Writer) error {
 		fmt.Fprintln(t.env.Stderr, st.Error)
 	}
 	if _, err := io.WriteString(w, out); err != nil {
-		return applet.Exitf(clustatExitError, "clustat: write the output: %v", err)
+		return exit.Errorf(clustatExitError, "clustat: write the output: %v", err)
 	}
 	if code != clustatExitUnknown {
-		return applet.Exit(code)
+		return exit.With(code)
 	}
 	// The original says nothing.
 	switch {
 	case t.view.Member != "":
-		return applet.Exitf(code, "clustat: there is no node %s in the cluster", t.view.Member)
+		return exit.Errorf(code, "clustat: there is no node %s in the cluster", t.view.Member)
 	case st.Error != "":
-		return applet.Exit(code)
+		return exit.With(code)
 	case !st.GroupMember:
-		return applet.Exitf(code, "clustat: the state of %s is not known: rgmanager is not running on this node", t.view.Service)
+		return exit.Errorf(code, "clustat: the state of %s is not known: rgmanager is not running on this node", t.view.Service)
 	}
-	return applet.Exitf(code, "clustat: there is no %s", t.view.Service)
+	return exit.Errorf(code, "clustat: there is no %s", t.view.Service)
 }
 
 func (t *clustatCmd) render(st *rgmctl.Status) (out string, code int) {
@@ -244,7 +245,7 @@ func (t *clustatCmd) status() (*rgmctl.Status, error) {
 		return &st, nil
 	}
 	fault := ""
-	var refused *ctl.Error
+	var refused *unixhttp.Error
 	switch {
 	case t.ctx.Err() != nil:
 	case errors.As(err, &refused):
@@ -296,12 +297,12 @@ func (t *clustatCmd) members() (*rgmctl.Status, error) {
 		case errors.Is(err, cluster.ErrSilent), errors.Is(err, context.DeadlineExceeded):
 			text, hint = "Connection timed out", fmt.Sprintf("corosync did not answer within %v", t.limit)
 		}
-		return nil, applet.Exitf(clustatExitError, "Could not connect to CMAN: %s\nclustat: %s", text, hint)
+		return nil, exit.Errorf(clustatExitError, "Could not connect to CMAN: %s\nclustat: %s", text, hint)
 	}
 	defer e.Close()
 	s, err := e.Status(ctx)
 	if err != nil {
-		return nil, applet.Exitf(clustatExitError, "Could not connect to CMAN: %v", err)
+		return nil, exit.Errorf(clustatExitError, "Could not connect to CMAN: %v", err)
 	}
 	var cfg *clusterconf.Config
 	if !t.fast {

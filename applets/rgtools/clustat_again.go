@@ -3,8 +3,8 @@
 package rgtools
 
 import (
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // again is -i.
@@ -28,7 +28,7 @@ func (t *clustatCmd) again() error {
 		}
 	})
 	if err != nil {
-		return applet.Exitf(clustatExitError, "clustat: %v", err)
+		return exit.Errorf(clustatExitError, "clustat: %v", err)
 	}
 	return once
 }

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/cmdtest"
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
+	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 		if d, err := time.ParseDuration(os.Getenv(toolVariable + "_LIMIT")); err == nil {
 			limit = d
 		}
-		os.Exit(applet.Status(runClustat(host.Context(), host.Env(), os.Args, limit), os.Stderr))
+		os.Exit(exit.Status(runClustat(host.Context(), host.Env(), os.Args, limit), os.Stderr))
 	}
 	os.Exit(m.Run())
 }
@@ -136,7 +136,7 @@ func TestOutputs(t *testing.T) {
 			limit = 2 * time.Second // also for finding that there is no corosync
 		}
 		err := runClustat(t.Context(), env.Env, append([]string{"clustat"}, strings.Fields(tc.args)...), limit)
-		fmt.Fprintf(&got, "$ clustat %s  # exit status %d%s\n%s", tc.args, applet.Status(err, env.Stderr), tc.state, env.Stdout)
+		fmt.Fprintf(&got, "$ clustat %s  # exit status %d%s\n%s", tc.args, exit.Status(err, env.Stderr), tc.state, env.Stdout)
 		if said := env.Stderr.String(); said != "" {
 			fmt.Fprintf(&got, "(standard error) %s", said)
 		}

@@ -17,11 +17,12 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/argv"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
-	"github.com/haobox/haobox/internal/version"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -83,8 +84,8 @@ func RunClusvcadm(ctx context.Context, env platform.Env, args []string) error {
 // wins, -l, -S, -u and -v act where they stand.
 func (t *clusvcadmCmd) parse(args []string) (done bool, err error) {
 	options := append(cmdline.Options("e:d:s:R:Z:U:c:r:M:lSuFqvh?"),
-		argv.Option{Name: "n", Short: "mn", Arity: argv.Required}, argv.Option{Name: "force"})
-	settings, _, err := argv.Parse(options, args[1:])
+		getopt.Option{Name: "n", Short: "mn", Arity: getopt.Required}, getopt.Option{Name: "force"})
+	settings, _, err := getopt.Parse(options, args[1:])
 	if err != nil {
 		fmt.Fprintf(t.env.Stderr, "%s: %v\n", args[0], err)
 		return true, t.usage(clusvcadmExitError)
@@ -118,7 +119,7 @@ func (t *clusvcadmCmd) parse(args []string) (done bool, err error) {
 			}
 		}
 		if t.byDomain && t.member != "" {
-			return true, applet.Exitf(clusvcadmExitError, "Cannot use '-F' with '-n' or '-m'")
+			return true, exit.Errorf(clusvcadmExitError, "Cannot use '-F' with '-n' or '-m'")
 		}
 	}
 	if t.service == "" {
@@ -135,11 +136,11 @@ func (t *clusvcadmCmd) parse(args []string) (done bool, err error) {
 
 func (t *clusvcadmCmd) usage(code int) error {
 	io.WriteString(t.env.Stdout, clusvcadmUsage)
-	return applet.Exit(code)
+	return exit.With(code)
 }
 
 // client calls rgmanager.
-func (t *clusvcadmCmd) client(limit time.Duration) *ctl.Client {
+func (t *clusvcadmCmd) client(limit time.Duration) *unixhttp.Client {
 	c := daemon.Client(t.env, "rgmanager")
 	c.Limit = limit
 	return c
@@ -170,17 +171,17 @@ func (t *clusvcadmCmd) locking() error {
 
 // why puts a cause that the original did not tell on standard error.
 func (t *clusvcadmCmd) why(err error) error {
-	return applet.Exitf(clusvcadmExitError, "clusvcadm: %v", err)
+	return exit.Errorf(clusvcadmExitError, "clusvcadm: %v", err)
 }
 
 // request is everything that has a service.
 func (t *clusvcadmCmd) request() error {
 	if t.force && t.do.action != "relocate" && t.do.action != "restart" {
-		return applet.Exitf(clusvcadmExitError, "clusvcadm: --force works only with -r and -R")
+		return exit.Errorf(clusvcadmExitError, "clusvcadm: --force works only with -r and -R")
 	}
 	if t.do.action == "migrate" && t.member == "" {
 		fmt.Fprintln(t.out, "Migration requires a target cluster member")
-		return applet.Exit(clusvcadmExitError)
+		return exit.With(clusvcadmExitError)
 	}
 	var st rgmctl.Status
 	if err := t.client(statusLimit).Do(t.ctx, "GET", "/v1/status", nil, &st); err != nil {
@@ -198,7 +199,7 @@ func (t *clusvcadmCmd) request() error {
 	var a rgmctl.Answer
 	in := rgmctl.Request{Service: t.service, Action: t.do.action, Target: target, ByDomain: t.byDomain, Force: t.force}
 	if err := t.client(requestLimit).Do(t.ctx, "POST", "/v1/request", in, &a); err != nil {
-		var refused *ctl.Error
+		var refused *unixhttp.Error
 		if !errors.As(err, &refused) {
 			fmt.Fprintln(t.env.Stderr, "Error receiving reply!")
 		}
@@ -207,7 +208,7 @@ func (t *clusvcadmCmd) request() error {
 	err = t.report(&st, a, target)
 	if a.Unsaved != "" {
 		fmt.Fprintln(t.env.Stderr, "clusvcadm:", a.Unsaved)
-		return cmp.Or(err, applet.Exit(clusvcadmExitError))
+		return cmp.Or(err, exit.With(clusvcadmExitError))
 	}
 	return err
 }
@@ -225,7 +226,7 @@ func (t *clusvcadmCmd) report(st *rgmctl.Status, a rgmctl.Answer, target uint32)
 	case a.Code == rgm.Running:
 		return nil
 	case a.Code != rgm.OK:
-		return applet.Exit(a.Code.ExitCode())
+		return exit.With(a.Code.ExitCode())
 	}
 	if t.do.action == "enable" || t.do.action == "relocate" {
 		warning := ""
@@ -248,19 +249,19 @@ func (t *clusvcadmCmd) target(st *rgmctl.Status) (uint32, error) {
 		switch close := st.Closest(t.member); len(close) {
 		case 0:
 			fmt.Fprintf(t.out, "No matches for '%s' found\n", t.member)
-			return 0, applet.Exit(clusvcadmExitError)
+			return 0, exit.With(clusvcadmExitError)
 		case 1:
 			fmt.Fprintf(t.out, "Closest match: '%s'\n", close[0])
 			t.member = close[0]
 			n = st.Node(close[0])
 		default:
 			fmt.Fprintf(t.out, "More than one possible match for '%s' found\n", t.member)
-			return 0, applet.Exit(clusvcadmExitError)
+			return 0, exit.With(clusvcadmExitError)
 		}
 	}
 	if t.do.action == "migrate" && !n.Online {
 		fmt.Fprintf(t.out, "'%s' is offline\n", t.member)
-		return 0, applet.Exit(clusvcadmExitError)
+		return 0, exit.With(clusvcadmExitError)
 	}
 	return n.ID, nil
 }

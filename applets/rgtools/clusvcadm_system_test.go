@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/haobox/haobox/internal/cmdtest"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 )
 
 // virsh is a fake of libvirt's for the node %[2]s. A file in the folder %[1]s says where a guest runs.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -42,7 +42,7 @@ func (tc request) check(t *testing.T, n *cmdtest.Node) {
 	t.Helper()
 	env := envOf(t, n)
 	err := RunClusvcadm(t.Context(), env.Env, append([]string{"clusvcadm"}, strings.Fields(tc.args)...))
-	exit := applet.Status(err, env.Stderr)
+	exit := exit.Status(err, env.Stderr)
 	if exit != tc.exit || env.Stdout.String() != tc.out || env.Stderr.String() != tc.err {
 		t.Errorf("clusvcadm %s: exit %d, want %d\n%s%s", tc.args, exit, tc.exit,
 			cmp.Diff(tc.out, env.Stdout.String()), cmp.Diff(tc.err, env.Stderr.String()))
@@ -136,7 +136,7 @@ func TestReport(t *testing.T) {
 	}{{0, "Success\n", 0}, {-1, "Failure\n", 255}, {-19, "Warning; see system logs\n", 237}, {-99, "Unknown\n", 157}} {
 		env := platformtest.NewEnv(t)
 		cmd := &clusvcadmCmd{env: env.Env, out: env.Stdout, do: verb{action: "convalesce"}}
-		exit := applet.Status(cmd.report(&rgmctl.Status{}, rgmctl.Answer{Code: tc.code}, 0), env.Stderr)
+		exit := exit.Status(cmd.report(&rgmctl.Status{}, rgmctl.Answer{Code: tc.code}, 0), env.Stderr)
 		if exit != tc.exit || env.Stdout.String() != tc.out || env.Stderr.String() != "" {
 			t.Errorf("code %d: exit status %d, %q, %q; want %d, %q", tc.code, exit, env.Stdout, env.Stderr, tc.exit, tc.out)
 		}
@@ -151,7 +151,7 @@ func TestNoDaemon(t *testing.T) {
 	} {
 		env := platformtest.NewEnv(t)
 		err := RunClusvcadm(t.Context(), env.Env, append([]string{"clusvcadm"}, strings.Fields(args)...))
-		var status *applet.ExitError
+		var status *exit.Error
 		if !errors.As(err, &status) || status.Code != 1 || env.Stdout.String() != out {
 			t.Errorf("clusvcadm %s: %v, %q", args, err, env.Stdout)
 		}

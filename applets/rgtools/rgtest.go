@@ -21,7 +21,8 @@ import (
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/restree"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -71,7 +72,7 @@ func RunRGTest(ctx context.Context, env platform.Env, args []string) error {
 
 func badUsage(env platform.Env) error {
 	fmt.Fprint(env.Stdout, rgTestUsage)
-	return applet.Exit(rgTestExitUsage)
+	return exit.With(rgTestExitUsage)
 }
 
 // rgTestCmd is one call.

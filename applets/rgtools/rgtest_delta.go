@@ -3,8 +3,8 @@ package rgtools
 import (
 	"fmt"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // delta shows what replacing one configuration by another would do.
@@ -12,13 +12,13 @@ func (t *rgTestCmd) delta(args []string) error {
 	rules := t.rules()
 	doc := t.parse(args, 0)
 	if doc == nil {
-		return applet.Exit(rgTestExitUsage)
+		return exit.With(rgTestExitUsage)
 	}
 	old := restree.Load(rules, doc.Root)
 	t.sayAll(old.Messages)
 	rules2 := t.rules()
 	if doc = t.parse(args, 1); doc == nil {
-		return applet.Exit(rgTestExitUsage)
+		return exit.With(rgTestExitUsage)
 	}
 	now := restree.LoadDelta(rules, rules2, doc.Root)
 	t.sayAll(now.Messages)

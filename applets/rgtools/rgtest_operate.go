@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -60,9 +60,9 @@ func (t *rgTestCmd) operate(set *restree.Set, args []string, noop bool) error {
 	}
 	fmt.Fprintf(t.b, op.fail, name)
 	if op.op == restree.Status {
-		return applet.Exit(int(res))
+		return exit.With(int(res))
 	}
-	return applet.Exit(rgTestExitFailed)
+	return exit.With(rgTestExitFailed)
 }
 
 // shell runs agents, or with noop prints what would be run.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/conf"
-	"github.com/haobox/haobox/internal/cmdtest"
-	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
@@ -117,7 +117,7 @@ func TestOutput(t *testing.T) {
 				}
 			}
 			err := RunRGTest(t.Context(), env.Env, append([]string{"rg_test"}, strings.Fields(tc.args)...))
-			if exit := applet.Status(err, env.Stderr); exit != tc.exit {
+			if exit := exit.Status(err, env.Stderr); exit != tc.exit {
 				t.Errorf("exit status %d, want %d", exit, tc.exit)
 			}
 			var got strings.Builder

@@ -16,9 +16,10 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/ricci/agent"
 	"github.com/haobox/haobox/internal/trust"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -67,16 +68,16 @@ type options struct {
 
 func run(ctx context.Context, env platform.Env, args []string) error {
 	o := options{user: agent.User}
-	list := append(cmdline.Options("cdfFhp:u:sxV"), argv.Option{Name: "worker"}, argv.Option{Name: "list-clients"},
-		argv.Option{Name: "revoke", Arity: argv.Required}, argv.Option{Name: "listen", Arity: argv.Required})
-	list = append(list, argv.Option{Name: "fingerprint"}, argv.Option{Name: "for-member", Arity: argv.Required})
-	list = append(list, argv.Option{Name: "unlock", Arity: argv.Required})
-	settings, words, err := argv.Parse(list, args[1:])
+	list := append(cmdline.Options("cdfFhp:u:sxV"), getopt.Option{Name: "worker"}, getopt.Option{Name: "list-clients"},
+		getopt.Option{Name: "revoke", Arity: getopt.Required}, getopt.Option{Name: "listen", Arity: getopt.Required})
+	list = append(list, getopt.Option{Name: "fingerprint"}, getopt.Option{Name: "for-member", Arity: getopt.Required})
+	list = append(list, getopt.Option{Name: "unlock", Arity: getopt.Required})
+	settings, words, err := getopt.Parse(list, args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
 	}
 	if len(words) > 0 {
-		return applet.Exitf(1, "%s: unknown option %s", args[0], words[0])
+		return exit.Errorf(1, "%s: unknown option %s", args[0], words[0])
 	}
 	for _, s := range settings {
 		if done, err := cmdline.Said(env.Stdout, args[0], help, s); done {
@@ -90,7 +91,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		case "p":
 			n, err := strconv.ParseUint(s.Value, 10, 16)
 			if err != nil || n == 0 {
-				return applet.Exitf(1, "%s: -p is %q: it must be a port, 1 to 65535", args[0], s.Value)
+				return exit.Errorf(1, "%s: -p is %q: it must be a port, 1 to 65535", args[0], s.Value)
 			}
 			o.port = uint32(n)
 		case "listen":
@@ -124,7 +125,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		return listen(ctx, env, args, o)
 	}
 	if err != nil {
-		return applet.Exitf(1, "%s: %w", args[0], err)
+		return exit.Errorf(1, "%s: %w", args[0], err)
 	}
 	return nil
 }

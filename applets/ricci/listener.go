@@ -16,9 +16,9 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/ricci/agent"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/transport"
@@ -47,13 +47,13 @@ func listen(ctx context.Context, env platform.Env, args []string, o options) err
 	if !o.foreground && !detached && env.Getenv("NOTIFY_SOCKET") == "" {
 		code, err := proc.Detach(args)
 		if err != nil {
-			return applet.Exitf(1, "%s: %w", name, err)
+			return exit.Errorf(1, "%s: %w", name, err)
 		}
-		return applet.Exit(code)
+		return exit.With(code)
 	}
 	l, config, err := open(ctx, env, o)
 	if err != nil {
-		return applet.Exitf(1, "%s: %w", name, err)
+		return exit.Errorf(1, "%s: %w", name, err)
 	}
 	folded, end := agent.Fold(log{env.Log.With(platform.AppletKey, name), env, o.foreground}, env.Clock)
 	defer end()

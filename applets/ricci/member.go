@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/ricci/agent"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -54,5 +54,5 @@ func failed(called string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return applet.Exitf(1, "%s: %w", called, err)
+	return exit.Errorf(1, "%s: %w", called, err)
 }

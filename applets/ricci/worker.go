@@ -19,12 +19,12 @@ import (
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/confchange"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/ricci/agent"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -140,7 +140,7 @@ func (m machine) Facts(ctx context.Context) overview.Facts {
 }
 
 // Daemon returns a client of a daemon of this node.
-func (m machine) Daemon(name string) *ctl.Client {
+func (m machine) Daemon(name string) *unixhttp.Client {
 	c := daemon.Client(m.env, name)
 	c.Limit = statusLimit
 	return c

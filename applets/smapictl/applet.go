@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/iucv"
 	"github.com/haobox/haobox/platform/transport"
@@ -58,7 +59,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	app := t.app()
 	args, err := cmdline.Arrange(app.Flags, app.Commands, args)
 	if err != nil {
-		return applet.Exitf(exitUsage, "smapictl: %v; see 'smapictl --help'", err)
+		return exit.Errorf(exitUsage, "smapictl: %v; see 'smapictl --help'", err)
 	}
 	return app.RunContext(ctx, args)
 }
@@ -66,7 +67,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 // app builds the command line.
 func (t *tool) app() *cli.App {
 	usage := func(c *cli.Context, err error, _ bool) error {
-		return applet.Exitf(exitUsage, "smapictl: %v; see 'smapictl --help'", err)
+		return exit.Errorf(exitUsage, "smapictl: %v; see 'smapictl --help'", err)
 	}
 	app := &cli.App{
 		Name:      name,
@@ -115,9 +116,9 @@ func helpFlag() cli.Flag {
 
 func (t *tool) noCommand(c *cli.Context) error {
 	if c.Args().Present() {
-		return applet.Exitf(exitUsage, "smapictl: no command is called '%s'; see 'smapictl --help'", c.Args().First())
+		return exit.Errorf(exitUsage, "smapictl: no command is called '%s'; see 'smapictl --help'", c.Args().First())
 	}
-	return applet.Exitf(exitUsage, "smapictl: the command is missing; see 'smapictl --help'")
+	return exit.Errorf(exitUsage, "smapictl: the command is missing; see 'smapictl --help'")
 }
 
 // newClient builds the client from the options. Every error is a usage error.
@@ -125,15 +126,15 @@ func (t *tool) newClient(c *cli.Context) (*smapi.Client, error) {
 	text := t.value(c, "connect", connectVariable)
 	endpoint, err := transport.Parse(text, transport.Defaults{Port: smapi.Port, Program: smapi.Program})
 	if err != nil {
-		return nil, applet.Exitf(exitUsage, "smapictl: --connect: %v", err)
+		return nil, exit.Errorf(exitUsage, "smapictl: --connect: %v", err)
 	}
 	limit, err := parseLimit(c.String("timeout"))
 	if err != nil {
-		return nil, applet.Exitf(exitUsage, "smapictl: --timeout: %v", err)
+		return nil, exit.Errorf(exitUsage, "smapictl: --timeout: %v", err)
 	}
 	password, err := t.password(c)
 	if err != nil {
-		return nil, applet.Exitf(exitUsage, "smapictl: %v", err)
+		return nil, exit.Errorf(exitUsage, "smapictl: %v", err)
 	}
 	dialer := &transport.Dialer{
 		Endpoint: endpoint, Clock: t.env.Clock,
@@ -153,7 +154,7 @@ func (t *tool) newClient(c *cli.Context) (*smapi.Client, error) {
 	t.out = printer{w: t.env.Stdout, json: c.Bool("json")}
 	if file := c.String("trace"); file != "" {
 		if t.log, err = openTrace(t.env, file); err != nil {
-			return nil, applet.Exitf(exitUsage, "smapictl: --trace: %v", err)
+			return nil, exit.Errorf(exitUsage, "smapictl: --trace: %v", err)
 		}
 		client.Trace = t.log.message
 	}

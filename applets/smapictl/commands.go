@@ -9,8 +9,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // commands are the subcommands, sorted by name.
@@ -46,9 +46,9 @@ func (t *tool) command(name, operands, usage string, do cli.ActionFunc, flags ..
 		Action: func(c *cli.Context) error {
 			switch {
 			case operands == "" && c.Args().Present():
-				return applet.Exitf(exitUsage, "smapictl: %s takes no operand, got '%s'", name, c.Args().First())
+				return exit.Errorf(exitUsage, "smapictl: %s takes no operand, got '%s'", name, c.Args().First())
 			case operands == "GUEST ..." && !c.Args().Present():
-				return applet.Exitf(exitUsage, "smapictl: %s needs a guest", name)
+				return exit.Errorf(exitUsage, "smapictl: %s needs a guest", name)
 			}
 			var err error
 			if t.client, err = t.newClient(c); err != nil {
@@ -73,9 +73,9 @@ func (t *tool) each(c *cli.Context, f func(guest string) error) error {
 		if errors.As(err, &fault) {
 			err = t.refuse(guest, fault)
 		}
-		var exit *applet.ExitError
+		var ended *exit.Error
 		switch {
-		case errors.As(err, &exit) && exit.Code == exitRefused:
+		case errors.As(err, &ended) && ended.Code == exitRefused:
 			refused = err
 		case err != nil:
 			return err
@@ -121,12 +121,12 @@ func (t *tool) deactivate(c *cli.Context) error {
 	when := c.String("force-time")
 	if c.Bool("now") {
 		if c.IsSet("force-time") {
-			return applet.Exitf(exitUsage, "smapictl: give --now or --force-time, not both")
+			return exit.Errorf(exitUsage, "smapictl: give --now or --force-time, not both")
 		}
 		when = smapi.Immediate
 	}
 	if _, err := smapi.ParseForceTime(when); err != nil {
-		return applet.Exitf(exitUsage, "smapictl: --force-time: %v", err)
+		return exit.Errorf(exitUsage, "smapictl: --force-time: %v", err)
 	}
 	return t.each(c, func(guest string) error {
 		res, err := t.client.ImageDeactivate(c.Context, guest, when)
@@ -268,7 +268,7 @@ func (t *tool) console(c *cli.Context) error {
 func (t *tool) links(c *cli.Context) error {
 	device := c.String("device")
 	if device == "" {
-		return applet.Exitf(exitUsage, "smapictl: links needs --device, the address of the disk at the first guest")
+		return exit.Errorf(exitUsage, "smapictl: links needs --device, the address of the disk at the first guest")
 	}
 	guests := c.Args().Slice()
 	links, err := t.client.DiskLinks(c.Context, guests[0], device)
@@ -279,7 +279,7 @@ func (t *tool) links(c *cli.Context) error {
 		t.out.print(fmt.Sprintf("%-8s  %-8s  %-4s  %s", l.System, l.User, l.Device, l.Mode), l)
 	}
 	if missing := smapi.WithoutLink(links, guests); len(missing) > 0 {
-		return applet.Exitf(exitRefused, "smapictl: %s: not using disk %s of %s", strings.Join(missing, ", "), device, strings.ToUpper(guests[0]))
+		return exit.Errorf(exitRefused, "smapictl: %s: not using disk %s of %s", strings.Join(missing, ", "), device, strings.ToUpper(guests[0]))
 	}
 	return nil
 }
@@ -306,7 +306,7 @@ var errEnough = errors.New("enough events")
 
 func (t *tool) events(c *cli.Context) error {
 	if c.Int("count") < 0 {
-		return applet.Exitf(exitUsage, "smapictl: --count: %d is not a number of events", c.Int("count"))
+		return exit.Errorf(exitUsage, "smapictl: --count: %d is not a number of events", c.Int("count"))
 	}
 	seen := 0
 	err := t.client.Subscribe(c.Context, c.String("key"), func(e smapi.Event) error {

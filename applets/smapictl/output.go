@@ -12,8 +12,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -113,26 +113,26 @@ func (t *tool) refuseResult(r result) error {
 	} else {
 		fmt.Fprintf(t.env.Stderr, "smapictl: %s\n", printable(r.text()))
 	}
-	return applet.Exit(exitRefused)
+	return exit.With(exitRefused)
 }
 
 // finish turns the error of a command into an exit status.
 func (t *tool) finish(err error) error {
 	var fault *smapi.ResultError
-	var exit *applet.ExitError
+	var ended *exit.Error
 	switch {
-	case errors.As(err, &exit):
+	case errors.As(err, &ended):
 		return err
 	case errors.As(err, &fault):
 		return t.refuse("", fault)
 	case errors.Is(err, smapi.ErrRequest):
-		return applet.Exitf(exitUsage, "smapictl: %v", err)
+		return exit.Errorf(exitUsage, "smapictl: %v", err)
 	case errors.Is(err, smapi.ErrTimeout):
-		return applet.Exitf(exitTransport, "smapictl: %s: %v; --timeout sets the limit", t.server, err)
+		return exit.Errorf(exitTransport, "smapictl: %s: %v; --timeout sets the limit", t.server, err)
 	case err != nil:
-		return applet.Exitf(exitTransport, "smapictl: %s: %v", t.server, err)
+		return exit.Errorf(exitTransport, "smapictl: %s: %v", t.server, err)
 	case t.out.err != nil:
-		return applet.Exitf(exitTransport, "smapictl: write the output: %v", t.out.err)
+		return exit.Errorf(exitTransport, "smapictl: write the output: %v", t.out.err)
 	}
 	return nil
 }

@@ -15,10 +15,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/smapi"
 	"github.com/haobox/haobox/internal/smapi/zvmsim"
 	"github.com/haobox/haobox/internal/smapi/zvmsim/zvmtest"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/transport"
@@ -112,11 +112,11 @@ func (b *bench) runContext(ctx context.Context, args ...string) (code int, stdou
 	var out, errs platformtest.Buffer
 	env.Stdout, env.Stderr = &out, &errs
 	err := Applet.Run(ctx, env, append([]string{name}, args...))
-	var exit *applet.ExitError
-	if err != nil && !errors.As(err, &exit) {
+	var ended *exit.Error
+	if err != nil && !errors.As(err, &ended) {
 		b.t.Fatalf("error %v has no exit status", err)
 	}
-	code = applet.Status(err, &errs)
+	code = exit.Status(err, &errs)
 	return code, out.String(), errs.String()
 }
 
@@ -475,8 +475,8 @@ func TestOutput_FullDisk(t *testing.T) {
 	out := &platformtest.Buffer{Err: errors.New("no space left on device")}
 	env.Stdout = out
 	err := Applet.Run(t.Context(), env, []string{name, "status"})
-	var exit *applet.ExitError
-	if !errors.As(err, &exit) || exit.Code == 0 || !strings.Contains(err.Error(), "no space left") {
+	var ended *exit.Error
+	if !errors.As(err, &ended) || ended.Code == 0 || !strings.Contains(err.Error(), "no space left") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -17,7 +17,8 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/smapi/zvmsim/simd"
-	"github.com/haobox/haobox/internal/version"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -45,7 +46,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	if len(args) > 1 && args[1] == control.Name {
 		rest, err := cmdline.Arrange(control.Flags, control.Subcommands, args[1:])
 		if err != nil {
-			return applet.Exitf(exitUsage, "smapid ctl: %v; see 'smapid ctl --help'", err)
+			return exit.Errorf(exitUsage, "smapid ctl: %v; see 'smapid ctl --help'", err)
 		}
 		args = append(args[:1:1], rest...)
 	}
@@ -59,7 +60,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		Flags: append(daemonFlags(&f), &cli.BoolFlag{Name: "quiet", Usage: "do not print the operator's log", Destination: &quiet}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return applet.Exitf(exitUsage, "smapid: unexpected argument '%s'; see 'smapid --help'", c.Args().First())
+				return exit.Errorf(exitUsage, "smapid: unexpected argument '%s'; see 'smapid --help'", c.Args().First())
 			}
 			takeDurations(c, &f)
 			return serve(c.Context, env, f, quiet)
@@ -80,7 +81,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 
 // usageError turns a fault that urfave/cli found into one line.
 func usageError(_ *cli.Context, err error, _ bool) error {
-	return applet.Exitf(exitUsage, "smapid: %v; see 'smapid --help'", err)
+	return exit.Errorf(exitUsage, "smapid: %v; see 'smapid --help'", err)
 }
 
 // daemonFlags are the options of the service.
@@ -140,7 +141,7 @@ func serve(ctx context.Context, env platform.Env, f simd.Flags, quiet bool) erro
 	f.Control = cmp.Or(f.Control, env.Getenv(controlVariable))
 	setup, err := f.Setup(env.FS.ReadFile)
 	if err != nil {
-		return applet.Exitf(exitUsage, "smapid: %w", err)
+		return exit.Errorf(exitUsage, "smapid: %w", err)
 	}
 	cfg := simd.Config{
 		Setup: setup, Network: network{}, Runner: env.Runner, FS: env.FS, Clock: env.Clock, Environ: os.Environ(),
@@ -152,13 +153,13 @@ func serve(ctx context.Context, env platform.Env, f simd.Flags, quiet bool) erro
 	}
 	if setup.Control != "" {
 		if cfg.Control, err = controlListener(ctx, env.FS.Path(setup.Control)); err != nil {
-			return applet.Exitf(exitFailed, "smapid: open the control socket: %w", err)
+			return exit.Errorf(exitFailed, "smapid: open the control socket: %w", err)
 		}
 		defer cfg.Control.Close()
 	}
 	defer notify("STOPPING=1")
 	if err := simd.Run(ctx, cfg); err != nil {
-		return applet.Exitf(exitFailed, "smapid: %w", err)
+		return exit.Errorf(exitFailed, "smapid: %w", err)
 	}
 	return nil
 }

@@ -16,10 +16,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/smapi/zvmsim"
 	"github.com/haobox/haobox/internal/smapi/zvmsim/simd"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -45,7 +45,7 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Flags: flags, OnUsageError: usageError, HideHelpCommand: true,
 			Action: func(c *cli.Context) error {
 				if n := c.NArg(); n < least || n > most {
-					return applet.Exitf(exitUsage, "smapid ctl %s: %d arguments; it is 'smapid ctl %s %s'", name, n, name, args)
+					return exit.Errorf(exitUsage, "smapid ctl %s: %d arguments; it is 'smapid ctl %s %s'", name, n, name, args)
 				}
 				return t.failed(name, f(c))
 			}}
@@ -64,7 +64,7 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return applet.Exitf(exitUsage, "smapid ctl: no command is called '%s'; see 'smapid ctl --help'", c.Args().First())
+				return exit.Errorf(exitUsage, "smapid ctl: no command is called '%s'; see 'smapid ctl --help'", c.Args().First())
 			}
 			return cli.ShowSubcommandHelp(c)
 		},
@@ -111,21 +111,21 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 
 // failed gives an error its exit status.
 func (t *control) failed(name string, err error) error {
-	var exit *applet.ExitError
-	if err == nil || errors.As(err, &exit) {
+	var ended *exit.Error
+	if err == nil || errors.As(err, &ended) {
 		return err
 	}
-	return applet.Exitf(exitFailed, "smapid ctl %s: %w", name, err)
+	return exit.Errorf(exitFailed, "smapid ctl %s: %w", name, err)
 }
 
 // call makes a request on the control socket.
 func (t *control) call(method, target string, in, out any) error {
 	path := cmp.Or(t.path, t.env.Getenv(controlVariable))
 	if path == "" {
-		return applet.Exitf(exitUsage, "smapid ctl: no control socket; give --control PATH as to the simulator, or set %s", controlVariable)
+		return exit.Errorf(exitUsage, "smapid ctl: no control socket; give --control PATH as to the simulator, or set %s", controlVariable)
 	}
 	real := t.env.FS.Path(path)
-	client := &ctl.Client{Dial: func(ctx context.Context) (net.Conn, error) {
+	client := &unixhttp.Client{Dial: func(ctx context.Context) (net.Conn, error) {
 		for end := t.env.Clock.Now().Add(t.patience); ; {
 			conn, err := new(net.Dialer).DialContext(ctx, "unix", real)
 			switch {
@@ -135,7 +135,7 @@ func (t *control) call(method, target string, in, out any) error {
 				return nil, fmt.Errorf("%w: is the simulator running with --control %s?", err, path)
 			}
 		}
-	}, Limit: t.patience + ctl.DefaultLimit}
+	}, Limit: t.patience + unixhttp.DefaultLimit}
 	return client.Do(t.ctx, method, target, in, out)
 }
 
@@ -282,11 +282,11 @@ func (t *control) clock(c *cli.Context) error {
 	case c.NArg() == 2 && what == "rate":
 		rate, err := strconv.ParseFloat(arg, 64)
 		if err != nil || rate == 0 {
-			return applet.Exitf(exitUsage, "smapid ctl clock: rate '%s' is not a number above 0", arg)
+			return exit.Errorf(exitUsage, "smapid ctl clock: rate '%s' is not a number above 0", arg)
 		}
 		in.Rate = rate
 	default:
-		return applet.Exitf(exitUsage, "smapid ctl clock: it is 'clock', 'clock advance TIME' or 'clock rate FACTOR'")
+		return exit.Errorf(exitUsage, "smapid ctl clock: it is 'clock', 'clock advance TIME' or 'clock rate FACTOR'")
 	}
 	var out simd.ClockReply
 	return t.show("POST", "/v1/clock", in, &out, func(w io.Writer) {

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/transport"
 )

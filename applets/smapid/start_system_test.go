@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/cmdtest"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 )
 
 // TestAgent_StartsFaster runs our fence_zvmip and the Python one in turn. It compares

@@ -19,7 +19,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/haobox/haobox/internal/cmdtest"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/netif"
 	"github.com/haobox/haobox/platform/platformtest"

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/cmdtest"
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -149,7 +149,7 @@ func (m *lvmMachine) install(t *testing.T, asks *cmdtest.Node) Machine {
 	}
 	dial := func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "unix", socket) }
 	return Machine{
-		Manager: func(platform.Env) *ctl.Client { return &ctl.Client{Dial: dial} },
+		Manager: func(platform.Env) *unixhttp.Client { return &unixhttp.Client{Dial: dial} },
 		Here:    func(_ context.Context, _ platform.Env, name string) bool { return name == "cnode2" },
 	}
 }

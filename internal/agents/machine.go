@@ -3,7 +3,7 @@ package agents
 import (
 	"context"
 
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -33,7 +33,7 @@ type Machine struct {
 	Names Reverse
 	Units Units
 	// Manager returns a client of this node's rgmanager.
-	Manager func(env platform.Env) *ctl.Client
+	Manager func(env platform.Env) *unixhttp.Client
 	// Here reports whether a host name has an address of this machine.
 	Here func(ctx context.Context, env platform.Env, name string) bool
 }

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/cmdtest"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 	netprobe "github.com/haobox/haobox/platform/probe"

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -85,7 +85,7 @@ func (m Machine) vouch(ctx context.Context, c *Call, node string) (proof string,
 	_ = c.Await(ctx, vouchWait, func() error {
 		a = rgmctl.Answer{}
 		err = client.Do(ctx, "POST", "/v1/vouch", rgmctl.Vouch{Node: node, Resource: c.Instance()}, &a)
-		switch refusal := new(ctl.Error); {
+		switch refusal := new(unixhttp.Error); {
 		case errors.As(err, &refusal), errors.Is(err, context.DeadlineExceeded):
 			return err // rgmanager is starting, or the other node has gone meanwhile
 		case err == nil && (a.Code == rgm.Again || a.Code == rgm.FencePending):

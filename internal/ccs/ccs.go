@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Command is an option that does something. The other options say where, and how.

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // defaultAlertTimeout is how many seconds one attempt to deliver an alert may take. Ours.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/restree"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/goldentest"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 const rngFile = "../../conf/cluster.rng"

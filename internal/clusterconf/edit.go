@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"github.com/haobox/haobox/internal/restree"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // EditError is a change that cannot be made. Its text says why, in the words

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // idleAttrs are the attributes that old files may have, and that do nothing. Those that

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/secrets"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // takesNamed reports whether an attribute can name a secret in place of its value (docs/adr/0071).

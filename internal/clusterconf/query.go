@@ -9,7 +9,7 @@ import (
 
 	"github.com/antchfx/xpath"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // The outcomes of a query other than a value.

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/haobox/haobox/internal/secrets"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Redactor is the one rule for hiding secrets (docs/adr/0071). It knows those of

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/restree"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // RelaxNG writes the grammar of cluster.conf for these resource types in the

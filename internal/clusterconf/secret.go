@@ -3,7 +3,7 @@ package clusterconf
 import (
 	"strings"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Password reports whether an attribute, of an element of that name, surely holds

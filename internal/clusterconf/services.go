@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/restree"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // apart are the elements below <cluster> whose faults leave membership, quorum

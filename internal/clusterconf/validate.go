@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"github.com/haobox/haobox/internal/restree"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Class is the severity of a finding.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // effect says when an attribute takes effect.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 const (

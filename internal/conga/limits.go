@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // These limits bound the memory that a node can make a console use. They are in bytes,

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 func TestBudget_Decode(t *testing.T) {

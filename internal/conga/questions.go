@@ -10,11 +10,11 @@ import (
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/doctor"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/fold"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/fold"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Current reports whether the node has Module. Older ones answer most questions

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 

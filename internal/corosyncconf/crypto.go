@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Crypto holds the settings that protect traffic between nodes. All nodes of a

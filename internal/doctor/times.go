@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Time is a time that the cluster goes by.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Sizes are in SVG user units, which a browser shows as pixels.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/argv"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -39,7 +39,7 @@ func usagef(format string, args ...any) error {
 
 // FromArgs reads the command line, without the agent's name.
 func FromArgs(options []Option, args []string) (*Values, error) {
-	settings, operands, err := argv.Parse(spec(options), args)
+	settings, operands, err := getopt.Parse(spec(options), args)
 	if err != nil {
 		return nil, usagef("Parse error: %v", err)
 	}

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/argv"
+	"github.com/haobox/haobox/internal/util/getopt"
 )
 
 // Kind is the type of an option's value, as in the metadata's content element.
@@ -95,18 +95,18 @@ func find(options []Option, key string) *Option {
 }
 
 // spec is the options as getopt_long sees them.
-func spec(options []Option) []argv.Option {
-	out := make([]argv.Option, 0, len(options))
+func spec(options []Option) []getopt.Option {
+	out := make([]getopt.Option, 0, len(options))
 	for _, o := range options {
 		if o.Long == "" && o.Short == "" {
 			continue
 		}
-		a := argv.Option{Name: o.Long, Long: o.OtherLong, Short: o.Short}
+		a := getopt.Option{Name: o.Long, Long: o.OtherLong, Short: o.Short}
 		if o.Long == "" {
 			a.Name, a.Hidden = o.Name, true
 		}
 		if o.takesValue() {
-			a.Arity = argv.Required
+			a.Arity = getopt.Required
 		}
 		out = append(out, a)
 	}

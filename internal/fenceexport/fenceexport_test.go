@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 func sample(t *testing.T) *clusterconf.Config {

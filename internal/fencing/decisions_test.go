@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/enginetest"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // recordings are stories whose messages are kept. Those of version 1 were recorded

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/rapidtest"
 )
 

@@ -9,8 +9,8 @@ import (
 	"net/url"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -26,7 +26,7 @@ func ParseQuery(v url.Values) Query {
 type Source struct {
 	// Daemon is "fenced" or "rgmanager", and Client talks to it.
 	Daemon string
-	Client *ctl.Client
+	Client *unixhttp.Client
 	Files  platform.FS
 	// Conf names the cluster. If it is nil, no file is read.
 	Conf *clusterconf.Config
@@ -62,7 +62,7 @@ func (s Source) Events(ctx context.Context, q Query) ([]Event, error) {
 // operations that it has in memory.
 func (s Source) Fencing(ctx context.Context) ([]Event, error) {
 	events, err := s.Events(ctx, Query{})
-	var refused *ctl.Error
+	var refused *unixhttp.Error
 	var ops []fencing.Op
 	if !errors.As(err, &refused) || refused.Status != http.StatusNotFound || s.Client.Do(ctx, "GET", "/v1/history", nil, &ops) != nil {
 		return events, err

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/haobox/haobox/internal/version"
+	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	release "github.com/haobox/haobox/internal/version"
+	release "github.com/haobox/haobox/internal/util/version"
 )
 
 func adminTabs(current string) []button {

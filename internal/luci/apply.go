@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/explain"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/fold"
+	"github.com/haobox/haobox/internal/util/fold"
 )
 
 // This file decides what goes into the audit log; auditfile.go keeps it. See docs/adr/0072.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // This file bounds the memory that one cluster can take: the size of its cluster.conf, of

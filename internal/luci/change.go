@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/ccs"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/restree"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // command is a call of ccs(8). Forms edit cluster.conf by such calls only, so a form

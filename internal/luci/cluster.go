@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/explain"
 	"github.com/haobox/haobox/internal/restree"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Node says where the ricci of a node is.

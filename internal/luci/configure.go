@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // configureTab is where the tab Configure leads. Who may not edit can read the file.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // line is a line of cluster.conf as pages show it. Mark is "+", "-" or "".

@@ -3,7 +3,7 @@ package luci
 import (
 	"slices"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 func (r *request) domainsPage() error {

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // dialog is a form that edits cluster.conf.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // candidate is a node that somebody wants luci to talk to. It takes the node's password

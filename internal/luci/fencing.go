@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/ccs"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/secrets"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // fenceTypes are the agents that have a name in the manual or in the original.

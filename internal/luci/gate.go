@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/gate"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/util/gate"
 )
 
 // placeKey is the key of the *gate.Conn in the context of a request.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/gate"
+	"github.com/haobox/haobox/internal/util/gate"
 )
 
 // audited returns the audit log, as "USER: ACTION", with a "!" after what has failed.

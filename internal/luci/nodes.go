@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // nodeVerb is something that can be done to a node.

@@ -17,8 +17,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/gate"
 	"github.com/haobox/haobox/internal/nodetest"
+	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/testskip"
 	"github.com/haobox/haobox/platform/transport"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/ccs"
 	"github.com/haobox/haobox/internal/restree"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // resourceTypes are the names that menus have for agents. Others show as they are called.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/gate"
+	"github.com/haobox/haobox/internal/util/gate"
 )
 
 func TestNodesOfAnotherCluster(t *testing.T) {

@@ -34,7 +34,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/gate"
+	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // mayRunSome is what the route for service groups needs; serviceAction then checks each name. Nobody is

@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgmctl"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 func serviceGroups(doc *xmldoc.Document) []*xmldoc.Element {

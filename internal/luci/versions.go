@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // version is a cluster.conf that luci has written or seen. User is empty for the latter.

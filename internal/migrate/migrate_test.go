@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // machine is a new node: it has httpd as a unit, and no scripts.

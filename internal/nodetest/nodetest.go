@@ -27,9 +27,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/localbus"
 	"github.com/haobox/haobox/platform/platformtest"
 )

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // now is when the pages of the tests are looked at.

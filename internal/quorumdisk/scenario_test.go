@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/disksim"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // TestScenarios plays the files of testdata/scenarios: what happens to a small

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Builtin returns the rules of the resource types that haobox knows by

@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/haobox/haobox/conf"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/rapidtest"

@@ -1,6 +1,6 @@
 package restree
 
-import "github.com/haobox/haobox/internal/xmldoc"
+import "github.com/haobox/haobox/internal/util/xmldoc"
 
 // Attr is an attribute of a resource.
 type Attr struct {

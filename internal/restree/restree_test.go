@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/conf"
-	"github.com/haobox/haobox/internal/goldentest"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/goldentest"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 func cluster(t testing.TB, rm string) *xmldoc.Element {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // The causes for which metadata gives no rule.

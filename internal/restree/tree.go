@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // State is the condition of a node of the tree.

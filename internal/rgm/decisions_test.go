@@ -11,8 +11,8 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/enginetest"
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // released is the newest version that a release has: what is decided by it must

@@ -12,10 +12,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster/clustersim"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // TestScenarios plays the files of testdata/scenarios: what happens to a small

@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/rgm/placement"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // messages are one of each kind.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 func example() *Status {

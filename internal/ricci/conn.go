@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Limits for what a peer sends. Our choice: the original had none, and a large

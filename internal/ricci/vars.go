@@ -3,7 +3,7 @@ package ricci
 import (
 	"strconv"
 
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Var is an argument or a result of a function. The functions below make one.

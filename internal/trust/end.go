@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // End is a revocation. Nodes keep it and pass it on, so one that was down learns of it.

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/smapi"
 	"github.com/haobox/haobox/internal/smapi/zvmsim"
 	"github.com/haobox/haobox/internal/smapi/zvmsim/zvmtest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 func files(t *testing.T, conf, manager string) (map[string]string, string, error) {

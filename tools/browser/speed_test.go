@@ -25,7 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/transport"
 )
 

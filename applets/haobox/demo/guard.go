@@ -7,8 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -33,7 +33,7 @@ func (t tool) demoGuard() *cli.Command {
 // A process between fork and exec still holds the other end of that pipe.
 func (t tool) guard(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, storyFile)); err != nil {
-		return applet.Exitf(cmdline.ExitUsage, "haobox demo guard: only a story starts it: %v", err)
+		return exit.Errorf(cmdline.ExitUsage, "haobox demo guard: only a story starts it: %v", err)
 	}
 	if _, err := io.Copy(io.Discard, t.env.Stdin); err != nil {
 		return cmdline.Fail("haobox demo guard: %v", err)

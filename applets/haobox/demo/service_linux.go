@@ -23,7 +23,8 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/sandbox"
@@ -133,7 +134,7 @@ func (t tool) inNamespaces(ctx context.Context, self string, o serviceOptions, s
 	case res.TimedOut:
 		return fmt.Errorf("it took longer than %v", serviceLimit)
 	case !res.OK():
-		return applet.Exit(cmdline.ExitFailed) // it said why
+		return exit.With(cmdline.ExitFailed) // it said why
 	}
 	return nil
 }
@@ -163,7 +164,7 @@ func (t tool) demoParts() []*cli.Command {
 	part := func(name string, args int, run func(ctx context.Context, arg func(int) string) error) *cli.Command {
 		return &cli.Command{Name: name, Hidden: true, Usage: "a process of demo service", Action: func(c *cli.Context) error {
 			if c.NArg() < args {
-				return applet.Exitf(cmdline.ExitUsage, "haobox demo %s: only 'haobox demo service' starts it", name)
+				return exit.Errorf(cmdline.ExitUsage, "haobox demo %s: only 'haobox demo service' starts it", name)
 			}
 			return run(c.Context, c.Args().Get)
 		}}
@@ -197,11 +198,11 @@ func (t tool) demoParts() []*cli.Command {
 func (t tool) stage(ctx context.Context, dir string, o serviceOptions) error {
 	outer, _ := os.Readlink("/proc/self") // its number outside
 	if err := sandbox.Stage(dir, netip.MustParsePrefix(stageAddress)); err != nil {
-		return applet.Exitf(exitNoStage, "%v", err)
+		return exit.Errorf(exitNoStage, "%v", err)
 	}
 	if o.playground {
 		if err := devices(dir); err != nil {
-			return applet.Exitf(exitNoStage, "%v", err)
+			return exit.Errorf(exitNoStage, "%v", err)
 		}
 		o.corosync = corosyncInstalled()
 	}
@@ -297,7 +298,7 @@ type member struct {
 	engine                   string // "" is that of the scene
 	proc                     platform.Process
 	ended                    chan struct{}
-	rgmanager, fenced        ctl.Client
+	rgmanager, fenced        unixhttp.Client
 }
 
 // members: the first is the hub of the embedded engine, and never frozen.

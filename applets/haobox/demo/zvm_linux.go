@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/smapi/zvmsim/simd"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -26,7 +26,7 @@ type zvm struct {
 	port   string
 	proc   platform.Process
 	ended  chan platform.Result
-	client ctl.Client
+	client unixhttp.Client
 }
 
 // startZVM starts smapid with guests, which listens on a port of the address at,

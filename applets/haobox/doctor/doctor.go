@@ -11,10 +11,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/doctor"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -95,7 +95,7 @@ func (t tool) examine(c *cli.Context) error {
 		return err
 	}
 	if doctor.Worst(all) == doctor.Problem {
-		return applet.Exit(cmdline.ExitFailed)
+		return exit.With(cmdline.ExitFailed)
 	}
 	return nil
 }

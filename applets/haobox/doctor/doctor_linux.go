@@ -30,7 +30,7 @@ import (
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/smapi"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 	"github.com/haobox/haobox/platform/corosync"

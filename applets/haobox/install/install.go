@@ -19,6 +19,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/packaging"
 	"github.com/haobox/haobox/platform"
 )
@@ -160,7 +161,7 @@ func (p *placement) configurationFolder() error {
 func place(c *cli.Context, env platform.Env, all []applet.Entry) (*placement, []string, error) {
 	prefix := path.Clean(c.String("prefix"))
 	if !path.IsAbs(prefix) {
-		return nil, nil, applet.Exitf(cmdline.ExitUsage, "haobox %s: --prefix '%s' is not an absolute path", c.Command.Name, c.String("prefix"))
+		return nil, nil, exit.Errorf(cmdline.ExitUsage, "haobox %s: --prefix '%s' is not an absolute path", c.Command.Name, c.String("prefix"))
 	}
 	root, err := filepath.Abs(c.String("root"))
 	if err != nil {
@@ -174,7 +175,7 @@ func place(c *cli.Context, env platform.Env, all []applet.Entry) (*placement, []
 	for _, name := range c.Args().Slice() {
 		i := slices.IndexFunc(all, func(e applet.Entry) bool { return e.Answers(name) })
 		if i < 0 {
-			return nil, nil, applet.Exitf(cmdline.ExitUsage, "haobox %s: no applet is called '%s'; 'haobox --list' prints them", c.Command.Name, name)
+			return nil, nil, exit.Errorf(cmdline.ExitUsage, "haobox %s: no applet is called '%s'; 'haobox --list' prints them", c.Command.Name, name)
 		}
 		entries = append(entries, all[i])
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -31,7 +31,7 @@ func Command(env platform.Env) *cli.Command {
 			case c.Args().Present():
 				return cmdline.UsageError(c, errors.New("report takes no arguments"), true)
 			case c.IsSet("o") && c.String("o") == "":
-				return applet.Exitf(cmdline.ExitUsage, "haobox report: -o needs the name of a file")
+				return exit.Errorf(cmdline.ExitUsage, "haobox report: -o needs the name of a file")
 			}
 			return t.writeReport(c.Context, c.String("o"))
 		},

@@ -19,12 +19,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/simulate"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -108,15 +108,15 @@ func checkOptions(c *cli.Context) error {
 	one := c.IsSet("seed")
 	switch {
 	case c.NArg() > 1:
-		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: one file at a time, not %d", c.NArg())
+		return exit.Errorf(cmdline.ExitUsage, "haobox simulate: one file at a time, not %d", c.NArg())
 	case !one && (c.Bool("trace") || c.IsSet("svg")):
-		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: --trace and --svg show one run; say which with --seed")
+		return exit.Errorf(cmdline.ExitUsage, "haobox simulate: --trace and --svg show one run; say which with --seed")
 	case c.Bool("json") && c.Bool("trace"):
-		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: --trace is for people and --json for programs: one of them at a time")
+		return exit.Errorf(cmdline.ExitUsage, "haobox simulate: --trace is for people and --json for programs: one of them at a time")
 	case c.Uint64("seeds") == 0 || !(c.Float64("hours") > 0) || c.Duration("every") < time.Second:
-		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: --seeds and --hours must be more than 0, and --every at least 1s")
+		return exit.Errorf(cmdline.ExitUsage, "haobox simulate: --seeds and --hours must be more than 0, and --every at least 1s")
 	case c.Float64("hours") > maxHours:
-		return applet.Exitf(cmdline.ExitUsage, "haobox simulate: --hours must be at most %d: more runs (--seeds) see more than one long one", maxHours)
+		return exit.Errorf(cmdline.ExitUsage, "haobox simulate: --hours must be at most %d: more runs (--seeds) see more than one long one", maxHours)
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func verdict(r *simulate.Report) error {
 		return cmdline.Fail("haobox simulate: seed %d: the simulation itself failed %s; please report the file and the seed", f.Seed, f.Text)
 	}
 	if n := len(r.Violations); n > 0 {
-		return applet.Exitf(exitViolated, "haobox simulate: %d times something happened that must not; please report the file and a seed", n)
+		return exit.Errorf(exitViolated, "haobox simulate: %d times something happened that must not; please report the file and a seed", n)
 	}
 	return nil
 }

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/simulate"
+	"github.com/haobox/haobox/internal/util/exit"
 )
 
 // TestSimulate_Verdict: a broken rule and a simulation that fails itself are told
@@ -35,14 +35,14 @@ func TestSimulate_Verdict(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			err := verdict(&tc.r)
-			var exit *applet.ExitError
+			var ended *exit.Error
 			switch {
 			case tc.code == 0:
 				if err != nil {
 					t.Error(err)
 				}
-			case !errors.As(err, &exit) || exit.Code != tc.code || err.Error() != tc.text:
-				t.Errorf("%v (%+v), want %d %q", err, exit, tc.code, tc.text)
+			case !errors.As(err, &ended) || ended.Code != tc.code || err.Error() != tc.text:
+				t.Errorf("%v (%+v), want %d %q", err, ended, tc.code, tc.text)
 			}
 		})
 	}

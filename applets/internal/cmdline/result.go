@@ -11,7 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -36,7 +36,7 @@ func UsageError(c *cli.Context, err error, _ bool) error {
 			}
 		}
 	}
-	return applet.Exitf(ExitUsage, "%s: %s; see '%s --help'", c.App.Name, text, help)
+	return exit.Errorf(ExitUsage, "%s: %s; see '%s --help'", c.App.Name, text, help)
 }
 
 // Run runs app with the streams of env. It leaves errors and the version to the caller.
@@ -48,12 +48,12 @@ func Run(ctx context.Context, env platform.Env, app *cli.App, args []string) err
 }
 
 // Fail returns an error that ends the command with ExitFailed.
-func Fail(format string, args ...any) error { return applet.Exitf(ExitFailed, format, args...) }
+func Fail(format string, args ...any) error { return exit.Errorf(ExitFailed, format, args...) }
 
 // FailAll joins errors into one with ExitFailed. It returns nil if all are nil.
 func FailAll(errs []error) error {
 	if err := errors.Join(errs...); err != nil {
-		return &applet.ExitError{Code: ExitFailed, Err: err}
+		return &exit.Error{Code: ExitFailed, Err: err}
 	}
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/argv"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/getopt"
 )
 
 // Arrange sorts a command line: options of the whole command first, then the
@@ -20,22 +20,22 @@ func Arrange(flags []cli.Flag, commands []*cli.Command, args []string) ([]string
 	if slices.Contains(args, "--generate-bash-completion") {
 		return args, nil
 	}
-	common := slices.DeleteFunc(optionsOf(flags), func(o argv.Option) bool { return o.Name == "help" })
-	all := append(slices.Clone(common), argv.Option{Name: "help", Short: "h"})
+	common := slices.DeleteFunc(optionsOf(flags), func(o getopt.Option) bool { return o.Name == "help" })
+	all := append(slices.Clone(common), getopt.Option{Name: "help", Short: "h"})
 	for _, c := range commands {
 		for _, o := range optionsOf(c.Flags) {
-			if !slices.ContainsFunc(all, func(x argv.Option) bool { return x.Name == o.Name }) {
+			if !slices.ContainsFunc(all, func(x getopt.Option) bool { return x.Name == o.Name }) {
 				all = append(all, o)
 			}
 		}
 	}
-	settings, operands, err := argv.Parse(all, args[1:])
+	settings, operands, err := getopt.Parse(all, args[1:])
 	if err != nil {
 		return nil, err
 	}
 	out, own := args[:1:1], []string(nil)
 	for _, s := range settings {
-		if slices.ContainsFunc(common, func(o argv.Option) bool { return o.Name == s.Name }) || len(operands) == 0 {
+		if slices.ContainsFunc(common, func(o getopt.Option) bool { return o.Name == s.Name }) || len(operands) == 0 {
 			out = append(out, s.Flag())
 		} else {
 			own = append(own, s.Flag())
@@ -62,7 +62,7 @@ func OptionsFirst(commands []*cli.Command, args []string) ([]string, error) {
 	rest, err := Canonical(flags, args[n:])
 	if err != nil {
 		name := strings.Join(args[:n], " ")
-		return nil, applet.Exitf(ExitUsage, "%s: %v; see '%s --help'", name, err, name)
+		return nil, exit.Errorf(ExitUsage, "%s: %v; see '%s --help'", name, err, name)
 	}
 	if slices.Contains(rest[:slices.Index(rest, "--")], "--help") {
 		rest = []string{"--help"} // the library would take an operand for a topic
@@ -70,18 +70,18 @@ func OptionsFirst(commands []*cli.Command, args []string) ([]string, error) {
 	return slices.Concat(args[:n], rest), nil
 }
 
-// Canonical is argv.Canonical for a command with these flags and -h.
+// Canonical is getopt.Canonical for a command with these flags and -h.
 func Canonical(flags []cli.Flag, args []string) ([]string, error) {
-	return argv.Canonical(append([]argv.Option{{Name: "help", Short: "h"}}, optionsOf(flags)...), args)
+	return getopt.Canonical(append([]getopt.Option{{Name: "help", Short: "h"}}, optionsOf(flags)...), args)
 }
 
-// optionsOf describes flags for package argv.
-func optionsOf(flags []cli.Flag) []argv.Option {
-	out := make([]argv.Option, 0, len(flags))
+// optionsOf describes flags for package getopt.
+func optionsOf(flags []cli.Flag) []getopt.Option {
+	out := make([]getopt.Option, 0, len(flags))
 	for _, f := range flags {
-		o := argv.Option{Name: f.Names()[0], Arity: argv.Required}
+		o := getopt.Option{Name: f.Names()[0], Arity: getopt.Required}
 		if _, ok := f.(*cli.BoolFlag); ok {
-			o.Arity = argv.None
+			o.Arity = getopt.None
 		}
 		for i, n := range f.Names() {
 			if i > 0 || len(n) == 1 {

@@ -6,7 +6,7 @@ import (
 	"context"
 
 	"github.com/haobox/haobox/internal/confchange"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/confchange"
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"
@@ -66,8 +66,8 @@ func LockHolder(env platform.Env, name string) int {
 
 // Client talks to a daemon of this node. When it is not running, the error of
 // a call says how to start it, and is fs.ErrNotExist or syscall.ECONNREFUSED.
-func Client(env platform.Env, name string) *ctl.Client {
-	return &ctl.Client{Dial: func(ctx context.Context) (net.Conn, error) {
+func Client(env platform.Env, name string) *unixhttp.Client {
+	return &unixhttp.Client{Dial: func(ctx context.Context) (net.Conn, error) {
 		socket := env.FS.Path(SocketPath(name))
 		c, err := new(net.Dialer).DialContext(ctx, "unix", socket)
 		for _, why := range []error{fs.ErrNotExist, syscall.ECONNREFUSED} {

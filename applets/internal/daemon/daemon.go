@@ -45,9 +45,9 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/syslog"
@@ -134,9 +134,9 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 	if !cfg.Foreground && !underSystemd && !detached && cfg.Signals == nil {
 		code, err := proc.Detach(cfg.Args)
 		if err != nil {
-			return applet.Exitf(1, "%s: %w", cfg.Name, err)
+			return exit.Errorf(1, "%s: %w", cfg.Name, err)
 		}
-		return applet.Exit(code)
+		return exit.With(code)
 	}
 	if cfg.OneProcessor = cfg.OneProcessor && cfg.Signals == nil && env.Getenv("GOMAXPROCS") == ""; cfg.OneProcessor {
 		runtime.GOMAXPROCS(1)
@@ -149,11 +149,11 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 	d.notes.Write = func(state string) { _, _ = sd.SdNotify(false, state) }
 	d.notes.Lost = func(int) string { return "" }
 	if err := d.run(ctx, start); err != nil {
-		var exit *applet.ExitError
-		if errors.As(err, &exit) {
+		var ended *exit.Error
+		if errors.As(err, &ended) {
 			return err
 		}
-		return applet.Exitf(1, "%s: %w", cfg.Name, err)
+		return exit.Errorf(1, "%s: %w", cfg.Name, err)
 	}
 	return nil
 }
@@ -198,14 +198,14 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Write(d.Log.Dump())
 	})
-	d.HandleFunc("POST "+LogPath, ctl.Take(d.Log.serve))
-	d.HandleFunc("POST /v1/reload", ctl.Answer(func(*http.Request) (any, error) {
-		return nil, ctl.Refuse(http.StatusConflict, d.Reload())
+	d.HandleFunc("POST "+LogPath, unixhttp.Take(d.Log.serve))
+	d.HandleFunc("POST /v1/reload", unixhttp.Answer(func(*http.Request) (any, error) {
+		return nil, unixhttp.Refuse(http.StatusConflict, d.Reload())
 	}))
-	d.HandleFunc("POST "+RefreshPath, ctl.Answer(d.serveRefresh))
+	d.HandleFunc("POST "+RefreshPath, unixhttp.Answer(d.serveRefresh))
 	serve, endServe := context.WithCancel(context.WithoutCancel(ctx))
 	served := make(chan error, 1)
-	go func() { served <- ctl.Serve(serve, transport.OwnerOnly(l), d.mux) }()
+	go func() { served <- unixhttp.Serve(serve, transport.OwnerOnly(l), d.mux) }()
 	defer func() {
 		endServe()
 		<-served

@@ -20,9 +20,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -111,7 +111,7 @@ func TestRun_LifeOfADaemon(t *testing.T) {
 		d.HandleFunc("GET /v1/x", func(w http.ResponseWriter, r *http.Request) {
 			n := 0
 			if d.Loop.Do(r.Context(), func() { n = d.Conf().Version }) == nil {
-				ctl.Reply(w, n)
+				unixhttp.Reply(w, n)
 			}
 		})
 		d.OnReload(func(c *clusterconf.Config) { reloaded <- c.Version })
@@ -264,8 +264,8 @@ func TestRun_Refusals(t *testing.T) {
 			}
 			_, ended := launch(t, env, Config{}, func(context.Context, *Daemon) error { return tc.start })
 			err := <-ended
-			var exit *applet.ExitError
-			if !errors.As(err, &exit) || exit.Code != 1 || !strings.Contains(err.Error(), tc.want) {
+			var status *exit.Error
+			if !errors.As(err, &status) || status.Code != 1 || !strings.Contains(err.Error(), tc.want) {
 				t.Errorf("Run gave %v, want exit status 1 and %q", err, tc.want)
 			}
 		})
@@ -451,7 +451,7 @@ func TestClient_Lines(t *testing.T) {
 	env := newEnv(t, 1, "")
 	signals, ended := launch(t, env, Config{}, func(_ context.Context, d *Daemon) error {
 		d.HandleFunc("GET /v1/events", func(w http.ResponseWriter, r *http.Request) {
-			write := ctl.Stream(w)
+			write := unixhttp.Stream(w)
 			for i := 0; write(i) == nil && i < 2; i++ {
 			}
 			<-r.Context().Done()

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/history"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -51,7 +51,7 @@ func (d *Daemon) OpenHistory() *History {
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &History{d: d, file: history.File(d.cfg.Name, d.Conf().Name), loop: StartLoop(ctx, d.Env.Clock)}
 	h.loop.Post(h.load)
-	d.HandleFunc("GET "+history.Path, ctl.Answer(func(r *http.Request) (any, error) {
+	d.HandleFunc("GET "+history.Path, unixhttp.Answer(func(r *http.Request) (any, error) {
 		return h.Events(r.Context(), history.ParseQuery(r.URL.Query()))
 	}))
 	d.OnStop(func() { h.flush(); cancel() })

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/haobox/haobox/internal/cmdtest"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -97,7 +97,7 @@ func askReplaced(ctx context.Context, env platform.Env) []string {
 	if err == nil {
 		return daemons
 	}
-	if refusal, is := errors.AsType[*ctl.Error](err); is && refusal.Status == http.StatusNotFound { // it is of an older release
+	if refusal, is := errors.AsType[*unixhttp.Error](err); is && refusal.Status == http.StatusNotFound { // it is of an older release
 		daemons = []string{"haobox agents"}
 	}
 	return append(daemons, Replaced(env)...)

@@ -17,9 +17,9 @@ import (
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/selfcheck"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -60,7 +60,7 @@ func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Devic
 	r.loop.Post(r.look)
 	d.OnReload(func(*clusterconf.Config) { r.loop.Post(r.look) })
 	d.OnStop(func() { cancel(); go r.inspector.links.Close() })
-	d.HandleFunc("GET /v1/reports", ctl.Answer(func(*http.Request) (any, error) {
+	d.HandleFunc("GET /v1/reports", unixhttp.Answer(func(*http.Request) (any, error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return r.board.Reports(), nil

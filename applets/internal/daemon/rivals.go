@@ -11,10 +11,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/rivals"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -66,7 +66,7 @@ func AskRivals(ctx context.Context, env platform.Env, local bool) (out []rgm.Fin
 	rgmanager.Limit = rivalsLimit
 	var all []rgmctl.Rivals
 	err := rgmanager.Do(ctx, "GET", "/v1/rivals", nil, &all)
-	refusal, _ := errors.AsType[*ctl.Error](err)
+	refusal, _ := errors.AsType[*unixhttp.Error](err)
 	if errors.As(err, new(notRunning)) || refusal != nil && refusal.Status == http.StatusNotFound {
 		return nil
 	}

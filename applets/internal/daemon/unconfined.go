@@ -28,7 +28,7 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/transport"
@@ -83,19 +83,19 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 		return fmt.Errorf("open the control socket: %w", err)
 	}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/ready", func(w http.ResponseWriter, _ *http.Request) { ctl.Reply(w, nil) })
+	mux.HandleFunc("GET /v1/ready", func(w http.ResponseWriter, _ *http.Request) { unixhttp.Reply(w, nil) })
 	mux.HandleFunc("POST /v1/run", func(w http.ResponseWriter, r *http.Request) {
 		var q request
 		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
-			ctl.Fail(w, http.StatusBadRequest, fmt.Errorf("read the request's JSON: %w", err))
+			unixhttp.Fail(w, http.StatusBadRequest, fmt.Errorf("read the request's JSON: %w", err))
 			return
 		}
-		ctl.Reply(w, runUnconfined(r.Context(), env.Runner, q))
+		unixhttp.Reply(w, runUnconfined(r.Context(), env.Runner, q))
 	})
 	program()
-	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) { ctl.Reply(w, Replaced(env)) })
+	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) { unixhttp.Reply(w, Replaced(env)) })
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
-	return ctl.Serve(ctx, transport.OwnerOnly(l), mux)
+	return unixhttp.Serve(ctx, transport.OwnerOnly(l), mux)
 }
 
 func runUnconfined(ctx context.Context, runner platform.Runner, q request) (a answer) {
@@ -164,7 +164,7 @@ func (r *runner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, er
 	}
 	var a answer
 	err := c.Do(ctx, "POST", "/v1/run", q, &a)
-	var refused *ctl.Error
+	var refused *unixhttp.Error
 	switch {
 	case ctx.Err() != nil:
 		return platform.Result{ExitCode: -1, TimedOut: true}, nil

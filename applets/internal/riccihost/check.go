@@ -10,7 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Check returns what the cluster that runs on the node makes of a file. It changes nothing.

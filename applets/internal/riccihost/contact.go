@@ -17,9 +17,9 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/internal/argv"
 	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -51,7 +51,7 @@ func OwnFingerprint(fsys platform.FS) (string, error) {
 }
 
 // FingerprintOption is --fingerprint.
-var FingerprintOption = argv.Option{Name: "fingerprint", Arity: argv.Required}
+var FingerprintOption = getopt.Option{Name: "fingerprint", Arity: getopt.Required}
 
 // Fingerprints are the values of --fingerprint by host. Those under "" are good for any host.
 type Fingerprints map[string][]string

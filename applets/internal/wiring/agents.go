@@ -14,7 +14,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/agents"
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 	"github.com/haobox/haobox/platform/host"
@@ -33,7 +33,7 @@ func AgentMachine(watch bool) (m agents.Machine, done func()) {
 		Kill: proc.Kill, Hold: proc.Hold, Reboot: host.Reboot, PID: os.Getpid(), Parent: os.Getppid(), Root: os.Geteuid() == 0,
 		Held: blockdev.Held, FileOn: func(file string) string { return blockdev.FileOn(file).String() },
 		Net: l.open, Probe: probe.Client{}, Names: net.DefaultResolver, Units: units.Manager{},
-		Manager: func(env platform.Env) *ctl.Client { return daemon.Client(env, "rgmanager") }, Here: here,
+		Manager: func(env platform.Env) *unixhttp.Client { return daemon.Client(env, "rgmanager") }, Here: here,
 	}, l.close
 }
 

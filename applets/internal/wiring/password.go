@@ -13,11 +13,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -63,7 +63,7 @@ func SMAPIClients(ctx context.Context, env platform.Env, s method.Start) []*smap
 // send them for every node to every address.
 type Passwords struct {
 	// Fenced is the fence daemon of this node, which need not run.
-	Fenced *ctl.Client
+	Fenced *unixhttp.Client
 	// Insist sends a password however often it was refused.
 	Insist bool
 	// Routine is for a check that no person has ordered. It never sends a password without a turn.
@@ -101,7 +101,7 @@ func (p *Passwords) turn(ctx context.Context, password string) (turn fencing.May
 	case p.Routine:
 		want.Urge, limit = fencing.UrgeRoutine, routineWait
 	}
-	fenced := ctl.Client{Dial: p.Fenced.Dial, Limit: limit}
+	fenced := unixhttp.Client{Dial: p.Fenced.Dial, Limit: limit}
 	switch err := fenced.Do(ctx, "POST", "/v1/login", want, &turn); {
 	case err != nil && p.Routine:
 		return turn, fmt.Errorf("wait for the turn to log in: %w", err)
@@ -113,7 +113,7 @@ func (p *Passwords) turn(ctx context.Context, password string) (turn fencing.May
 
 // tell ends a turn, also for a check that is being stopped.
 func (p *Passwords) tell(ctx context.Context, end fencing.LoginEnded) {
-	fenced := ctl.Client{Dial: p.Fenced.Dial, Limit: tellLimit}
+	fenced := unixhttp.Client{Dial: p.Fenced.Dial, Limit: tellLimit}
 	_ = fenced.Do(context.WithoutCancel(ctx), "POST", "/v1/login-ended", end, nil) // without fenced there is nobody to tell
 }
 

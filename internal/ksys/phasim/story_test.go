@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/goldentest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // The story is the same at every run and has the rows of the paper's tables

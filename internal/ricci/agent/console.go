@@ -19,14 +19,14 @@ import (
 	"github.com/haobox/haobox/internal/confchange"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/corosyncconf"
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Node is what the module conga.Module needs of the machine.
@@ -38,7 +38,7 @@ type Node interface {
 	// Change returns what the cluster that runs on this node makes of a cluster.conf.
 	Change(ctx context.Context, doc *xmldoc.Document) (confchange.Plan, error)
 	// Daemon returns a client of "rgmanager" or "fenced".
-	Daemon(name string) *ctl.Client
+	Daemon(name string) *unixhttp.Client
 	// Output runs an applet of this program. It returns the standard output even if
 	// the applet fails.
 	Output(ctx context.Context, args ...string) (string, error)

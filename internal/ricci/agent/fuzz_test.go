@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // FuzzListener lets a stranger send anything to ricci's port, inside TLS and instead of it.

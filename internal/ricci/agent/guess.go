@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/gate"
+	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/haobox/haobox/internal/gate"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/util/gate"
 )
 
 func TestGuesses_FromManyAddresses(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/version"
+	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/fold"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/xmldoc"
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 

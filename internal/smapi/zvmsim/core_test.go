@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/goldentest"
 	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // figure21 is when the manual's figure 21 shows CNODE1 being forced, less the

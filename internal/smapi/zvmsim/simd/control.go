@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/smapi/zvmsim"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // The JSON of the control socket. Durations are text as in "1.5s".
@@ -156,7 +156,7 @@ func (d *Daemon) serveControl(ctx context.Context) {
 	if d.cfg.Control == nil {
 		return
 	}
-	if err := ctl.Serve(ctx, d.cfg.Control, d.handler()); err != nil {
+	if err := unixhttp.Serve(ctx, d.cfg.Control, d.handler()); err != nil {
 		d.warn("control socket: %v", err)
 	}
 }
@@ -168,10 +168,10 @@ func (d *Daemon) handler() http.Handler {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			v, err := f(r)
 			if err != nil {
-				ctl.Fail(w, statusOf(err), err)
+				unixhttp.Fail(w, statusOf(err), err)
 				return
 			}
-			ctl.Reply(w, v)
+			unixhttp.Reply(w, v)
 		})
 	}
 	do("GET /v1/status", func(*http.Request) (any, error) { return d.status(), nil })
@@ -205,7 +205,7 @@ func (d *Daemon) handler() http.Handler {
 func withBody[T any](f func(*http.Request, T) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		var in T
-		if err := ctl.Read(r, &in); err != nil {
+		if err := unixhttp.Read(r, &in); err != nil {
 			return nil, err
 		}
 		return f(r, in)

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/haobox/haobox/internal/gate"
 	"github.com/haobox/haobox/internal/smapi"
 	"github.com/haobox/haobox/internal/smapi/zvmsim"
+	"github.com/haobox/haobox/internal/util/gate"
 )
 
 // maxConns is how many connections of each kind an endpoint serves at a time; see

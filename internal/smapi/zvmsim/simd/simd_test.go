@@ -19,9 +19,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/ctl"
 	"github.com/haobox/haobox/internal/smapi"
 	"github.com/haobox/haobox/internal/smapi/zvmsim"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -196,7 +196,7 @@ func (r *rig) client(text string) *smapi.Client {
 // error.
 func (r *rig) ctl(method, path, body string) string {
 	r.t.Helper()
-	c := ctl.Client{Dial: func(ctx context.Context) (net.Conn, error) { return r.net.dial(ctx, "control") }, Limit: 2 * time.Minute}
+	c := unixhttp.Client{Dial: func(ctx context.Context) (net.Conn, error) { return r.net.dial(ctx, "control") }, Limit: 2 * time.Minute}
 	var in, out any
 	if body != "" {
 		in = json.RawMessage(body)

@@ -1,10 +1,10 @@
-// Package argv reads command lines the way the old commands did, with
+// Package getopt reads command lines the way the old commands did, with
 // getopt_long(3) of the GNU C library: short flags may be clustered (-vvq),
 // values attached or separate (-oCNODE, -o CNODE, --plug=X, --plug X), long
 // names shortened to a unique prefix, options may follow operands, and "--"
 // ends the options. urfave/cli parses flags as Go does; Canonical turns an old
 // command line into one that it understands.
-package argv
+package getopt
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package ctl_test
+package unixhttp_test
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 func TestClientAndServer(t *testing.T) {
@@ -22,20 +22,20 @@ func TestClientAndServer(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/double", func(w http.ResponseWriter, r *http.Request) {
 		var in struct{ N int }
-		if err := ctl.Read(r, &in); err != nil {
-			ctl.Fail(w, http.StatusBadRequest, err)
+		if err := unixhttp.Read(r, &in); err != nil {
+			unixhttp.Fail(w, http.StatusBadRequest, err)
 			return
 		}
-		ctl.Reply(w, map[string]int{"n": 2 * in.N})
+		unixhttp.Reply(w, map[string]int{"n": 2 * in.N})
 	})
-	mux.HandleFunc("GET /v1/nothing", func(w http.ResponseWriter, r *http.Request) { ctl.Reply(w, nil) })
+	mux.HandleFunc("GET /v1/nothing", func(w http.ResponseWriter, r *http.Request) { unixhttp.Reply(w, nil) })
 	mux.HandleFunc("GET /v1/wrong", func(w http.ResponseWriter, r *http.Request) {
-		ctl.Fail(w, http.StatusNotFound, errors.New("there is no such thing"))
+		unixhttp.Fail(w, http.StatusNotFound, errors.New("there is no such thing"))
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- ctl.Serve(ctx, l, mux) }()
-	c := &ctl.Client{Dial: func(ctx context.Context) (net.Conn, error) {
+	go func() { done <- unixhttp.Serve(ctx, l, mux) }()
+	c := &unixhttp.Client{Dial: func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", path)
 	}}
 
@@ -59,7 +59,7 @@ func TestClientAndServer(t *testing.T) {
 		{"POST", "/v1/double", "text", 400, "cannot unmarshal string"},
 	} {
 		err := c.Do(t.Context(), tc.method, tc.path, tc.in, nil)
-		var e *ctl.Error
+		var e *unixhttp.Error
 		if !errors.As(err, &e) || e.Status != tc.status || !strings.Contains(e.Text, tc.text) {
 			t.Errorf("%s %s: %v, want %d %s", tc.method, tc.path, err, tc.status, tc.text)
 		}

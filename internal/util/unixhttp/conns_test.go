@@ -1,4 +1,4 @@
-package ctl_test
+package unixhttp_test
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/ctl"
+	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // TestServe_IdleConnections: clients that open connections and send nothing do
@@ -19,8 +19,8 @@ func TestServe_IdleConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/x", func(w http.ResponseWriter, _ *http.Request) { ctl.Reply(w, nil) })
-	go func() { _ = ctl.Serve(t.Context(), l, mux) }()
+	mux.HandleFunc("GET /v1/x", func(w http.ResponseWriter, _ *http.Request) { unixhttp.Reply(w, nil) })
+	go func() { _ = unixhttp.Serve(t.Context(), l, mux) }()
 	const many = 400
 	conns := make([]net.Conn, many)
 	for i := range conns {
@@ -29,7 +29,7 @@ func TestServe_IdleConnections(t *testing.T) {
 		}
 		defer conns[i].Close()
 	}
-	c := &ctl.Client{Dial: func(ctx context.Context) (net.Conn, error) {
+	c := &unixhttp.Client{Dial: func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", l.Addr().String())
 	}}
 	if err := c.Do(t.Context(), "GET", "/v1/x", nil, nil); err != nil {

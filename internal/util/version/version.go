@@ -3,7 +3,7 @@ package version
 
 import "runtime/debug"
 
-// version is set by the linker: -X .../internal/version.version=v1.2.3. A source
+// version is set by the linker: -X .../internal/util/version.version=v1.2.3. A source
 // archive has no other way to tell it.
 var version string
 

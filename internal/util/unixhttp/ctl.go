@@ -1,11 +1,11 @@
-// Package ctl is how our commands talk to our daemons: HTTP with JSON over a
+// Package unixhttp is how our commands talk to our daemons: HTTP with JSON over a
 // unix socket that only root and the daemon's own user may open, so that
 // "curl --unix-socket" works as well. Paths carry a version, "/v1/guests".
 //
 // A handler is made by Answer or Take, or calls Reply and Fail. An error is the object
 // {"error": "text"} with a status of 400 or above. Client reads both. The
 // socket itself, with its access rights, is the business of the applet.
-package ctl
+package unixhttp
 
 import (
 	"bufio"
