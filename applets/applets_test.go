@@ -12,7 +12,7 @@ import (
 
 	"github.com/haobox/haobox/applets"
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -249,13 +249,13 @@ func TestPageFlags(t *testing.T) {
 // metadata. Those of <service> and <vm> are in cluster.conf(5).
 func TestPageParameters(t *testing.T) {
 	t.Parallel()
-	service, ok := restree.BuiltinRule("service.sh")
+	service, ok := resource.BuiltinRule("service.sh")
 	if !ok {
 		t.Fatal("no rule of service.sh")
 	}
 	checked := 0
 	for _, e := range applets.All() {
-		rule, ok := restree.BuiltinRule(e.Name)
+		rule, ok := resource.BuiltinRule(e.Name)
 		if !ok {
 			continue
 		}

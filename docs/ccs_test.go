@@ -8,9 +8,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/explain"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
@@ -50,11 +50,11 @@ func TestCCS(t *testing.T) {
 	tutorials := strings.Join(between(t, tutorial(t), `<cluster name="ZCLUSTER" config_version="1">`, "</cluster>"), "\n")
 	pages := map[string]*explain.Page{}
 	for name, text := range map[string]string{"ccs": string(file), "tutorial": tutorials} {
-		doc, err := clusterconf.Parse(name, []byte(text))
+		doc, err := config.Parse(name, []byte(text))
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := explain.New(doc, restree.Builtin())
+		p := explain.New(doc, resource.Builtin())
 		p.Version, p.Findings = 0, nil // with lines
 		pages[name] = p
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/applets"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
@@ -62,7 +62,7 @@ func TestServices_Example(t *testing.T) {
 	if !found || !closed {
 		t.Fatal("docs/services.md has no <service>")
 	}
-	doc, err := clusterconf.Parse("docs/services.md", []byte(`<cluster name="c" config_version="1">
+	doc, err := config.Parse("docs/services.md", []byte(`<cluster name="c" config_version="1">
 <cman two_node="1" expected_votes="1"/>
 <clusternodes><clusternode name="a" nodeid="1"><fence><method name="1"><device name="f" port="N"/></method></fence></clusternode>
 <clusternode name="b" nodeid="2"><fence><method name="1"><device name="f" port="M"/></method></fence></clusternode></clusternodes>
@@ -71,7 +71,7 @@ func TestServices_Example(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, i := range clusterconf.Validate(doc, clusterconf.Options{}).Issues {
+	for _, i := range config.Validate(doc, config.Options{}).Issues {
 		t.Errorf("%v", i)
 	}
 }

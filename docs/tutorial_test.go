@@ -10,7 +10,7 @@ import (
 
 	"github.com/haobox/haobox/applets"
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -83,7 +83,7 @@ func TestTutorial_Configuration(t *testing.T) {
 		t.Fatal(err)
 	}
 	conf := strings.Join(between(t, lines, `<cluster name="ZCLUSTER" config_version="1">`, "</cluster>"), "\n")
-	if err := os.WriteFile(filepath.Join(root, clusterconf.Path), []byte(conf), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(root, config.Path), []byte(conf), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	out, status := onNobody(t, root, "ccs_config_validate")
@@ -96,7 +96,7 @@ func TestTutorial_Configuration(t *testing.T) {
 		t.Errorf("haobox explain: status %d: %s", status, out)
 	}
 	want := strings.Join(between(t, lines, "Starting ZHA_WEBSERVICE...", "Start of ZHA_WEBSERVICE complete"), "\n")
-	out, status = onNobody(t, root, "rg_test", "noop", clusterconf.Path, "start", "service", "ZHA_WEBSERVICE")
+	out, status = onNobody(t, root, "rg_test", "noop", config.Path, "start", "service", "ZHA_WEBSERVICE")
 	if status != 0 || !strings.Contains(out, want) {
 		t.Errorf("rg_test noop: status %d, want\n%s\ngot\n%s", status, want, out)
 	}

@@ -1,5 +1,5 @@
-// Package ccs is ccs(8): it shows and changes a cluster.conf, every part of it.
-// What each option does is in internal/ccs.
+// Package edit is ccs(8): it shows and changes a cluster.conf, every part of it.
+// What each option does is in internal/config/edit.
 package ccs
 
 import (
@@ -17,10 +17,10 @@ import (
 	"github.com/haobox/haobox/applets/internal/confcheck"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/ccs"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/explain"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -73,7 +73,7 @@ func help(w io.Writer) error {
 		line(head, o.help)
 	}
 	b.WriteString("\nCommands, one at a time:\n")
-	for _, c := range ccs.Commands() {
+	for _, c := range edit.Commands() {
 		line(strings.TrimSpace("--"+c.Name+" "+c.Args), c.Help)
 	}
 	_, err := io.WriteString(w, b.String())
@@ -109,7 +109,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		return fail("ccs: --sync needs no '%s'", words[0])
 	}
 	err = t.do(command, words)
-	var refused clusterconf.EditError
+	var refused config.EditError
 	if errors.As(err, &refused) {
 		return fail("ccs: %v", err)
 	}
@@ -117,12 +117,12 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 }
 
 // parse reads the command line: general options, one command, and its words.
-func (t *tool) parse(args []string) (command *ccs.Command, words []string, err error) {
+func (t *tool) parse(args []string) (command *edit.Command, words []string, err error) {
 	var options []getopt.Option
 	for _, o := range general {
 		options = append(options, o.Option)
 	}
-	for _, c := range ccs.Commands() {
+	for _, c := range edit.Commands() {
 		options = append(options, getopt.Option{Name: c.Name, Arity: getopt.Optional})
 	}
 	settings, words, err := getopt.Parse(options, args)
@@ -130,7 +130,7 @@ func (t *tool) parse(args []string) (command *ccs.Command, words []string, err e
 		return nil, nil, err
 	}
 	for _, s := range settings {
-		c := ccs.Find(s.Name)
+		c := edit.Find(s.Name)
 		switch {
 		case s.Name == riccihost.FingerprintOption.Name:
 			if err := t.fingerprints.Add(s.Value); err != nil {
@@ -161,7 +161,7 @@ func (t *tool) parse(args []string) (command *ccs.Command, words []string, err e
 }
 
 // checkOptions refuses options that do not go with the command, which may be nil.
-func (t *tool) checkOptions(command *ccs.Command) error {
+func (t *tool) checkOptions(command *edit.Command) error {
 	for _, only := range [][2]string{{"nodeid", "addnode"}, {"votes", "addnode"}, {"nounfence", "addfenceinst"}, {"noenable", "start"}, {"nodisable", "stop"}} {
 		if t.has(only[0]) && (command == nil || strings.TrimSuffix(command.Name, "all") != only[1]) {
 			return fmt.Errorf("--%s is for --%s", only[0], only[1])
@@ -173,7 +173,7 @@ func (t *tool) checkOptions(command *ccs.Command) error {
 	return nil
 }
 
-func (t *tool) do(c *ccs.Command, args []string) error {
+func (t *tool) do(c *edit.Command, args []string) error {
 	var words []string
 	if c != nil {
 		var err error
@@ -182,9 +182,9 @@ func (t *tool) do(c *ccs.Command, args []string) error {
 		}
 		switch c.Name {
 		case "getschema":
-			return t.print(string(clusterconf.RelaxNG(restree.Builtin())))
+			return t.print(string(config.RelaxNG(resource.Builtin())))
 		case "lsserviceopts", "lsresourceopts":
-			return t.options(ccs.Resources(restree.Builtin()), words)
+			return t.options(edit.Resources(resource.Builtin()), words)
 		case "lsfenceopts":
 			return t.options(t.fenceAgents(words), words)
 		case "start", "stop":
@@ -195,7 +195,7 @@ func (t *tool) do(c *ccs.Command, args []string) error {
 }
 
 // onConfig runs a command that needs a configuration. c is nil for a bare --sync.
-func (t *tool) onConfig(c *ccs.Command, args, words []string) error {
+func (t *tool) onConfig(c *edit.Command, args, words []string) error {
 	p, err := t.open(c)
 	if err != nil {
 		return err
@@ -233,7 +233,7 @@ func (t *tool) onConfig(c *ccs.Command, args, words []string) error {
 }
 
 // commit saves the result of a command, prints its message and distributes the file if asked.
-func (t *tool) commit(c *ccs.Command, p *place, old, now *xmldoc.Document, said string) (err error) {
+func (t *tool) commit(c *edit.Command, p *place, old, now *xmldoc.Document, said string) (err error) {
 	var hosts []string
 	if t.has("sync") {
 		if hosts, err = t.approve(now); err != nil {
@@ -273,7 +273,7 @@ type place struct {
 }
 
 // open goes to the configuration of -f or -h. Who changes that of -f has it alone.
-func (t *tool) open(c *ccs.Command) (*place, error) {
+func (t *tool) open(c *edit.Command) (*place, error) {
 	file := t.set["file"]
 	sends := c != nil && c.Name == "setconf"
 	if sends && (file == "" || !t.has("host")) {
@@ -297,7 +297,7 @@ func (t *tool) open(c *ccs.Command) (*place, error) {
 		if err := confcheck.BeforeWrite(t.ctx, t.env, file, now); err != nil {
 			return fail("ccs: %v", err)
 		}
-		if err := clusterconf.Write(t.env.FS, file, now.Bytes()); err != nil {
+		if err := config.Write(t.env.FS, file, now.Bytes()); err != nil {
 			return fail("ccs: write the configuration: %v", err)
 		}
 		return nil
@@ -313,14 +313,14 @@ func (t *tool) open(c *ccs.Command) (*place, error) {
 
 // readFile returns nil for a missing file, and for a broken one that is being replaced.
 func (t *tool) readFile(file string, replaces bool) (*xmldoc.Document, error) {
-	text, err := clusterconf.Read(t.env.FS, file)
+	text, err := config.Read(t.env.FS, file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fail("ccs: read the configuration: %v", err)
 	}
-	doc, err := clusterconf.Parse(file, text)
+	doc, err := config.Parse(file, text)
 	if err != nil && replaces {
 		return nil, nil
 	}
@@ -338,8 +338,8 @@ func (t *tool) print(text string) error {
 }
 
 // options prints a list of agents, or the parameters of one.
-func (t *tool) options(agents []ccs.Agent, words []string) error {
-	text, err := ccs.Options(agents, words)
+func (t *tool) options(agents []edit.Agent, words []string) error {
+	text, err := edit.Options(agents, words)
 	if err != nil {
 		return err
 	}
@@ -351,8 +351,8 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 	if old != nil && !t.has("ignore") {
 		return nil, fail("ccs: %s already exists: -i replaces it", place)
 	}
-	doc := clusterconf.Create(place, name, 0, false, "")
-	if i := slices.IndexFunc(clusterconf.Validate(doc, clusterconf.Options{}).Issues, func(i clusterconf.Issue) bool { return i.Class == clusterconf.Schema }); i >= 0 {
+	doc := config.Create(place, name, 0, false, "")
+	if i := slices.IndexFunc(config.Validate(doc, config.Options{}).Issues, func(i config.Issue) bool { return i.Class == config.Schema }); i >= 0 {
 		return nil, fail("ccs: no cluster can be called '%s': a name has 1 to 15 characters", name)
 	}
 	if old != nil {
@@ -362,16 +362,16 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 }
 
 // change is an edit, and what there is to say of it before it is written.
-func (t *tool) change(c *ccs.Command, old *xmldoc.Document, args []string) (now *xmldoc.Document, said string, err error) {
+func (t *tool) change(c *edit.Command, old *xmldoc.Document, args []string) (now *xmldoc.Document, said string, err error) {
 	now = old.Clone()
 	if said, err = c.Edit(now, args); err != nil {
 		return nil, "", err
 	}
 	// Read again, so that what is found has its place in the new file.
-	if now, err = clusterconf.Parse(old.Name, now.Bytes()); err != nil {
+	if now, err = config.Parse(old.Name, now.Bytes()); err != nil {
 		return nil, "", fail("ccs: the changed configuration cannot be read: %v", err)
 	}
-	fault, open, warnings := clusterconf.Brought(old, now)
+	fault, open, warnings := config.Brought(old, now)
 	switch {
 	case fault != nil && !t.has("ignore"):
 		return nil, "", fail("Validation Failure, unable to modify configuration file (use -i to ignore this error): %v", fault)
@@ -392,7 +392,7 @@ func (t *tool) change(c *ccs.Command, old *xmldoc.Document, args []string) (now 
 
 // changes says what a running cluster loses by a new configuration.
 func (t *tool) changes(old, now *xmldoc.Document) {
-	for _, line := range explain.Change(old, now, restree.Builtin()) {
+	for _, line := range explain.Change(old, now, resource.Builtin()) {
 		t.say("%s", line)
 	}
 	if hint := trust.Hint(old, now); hint != "" {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -37,7 +37,7 @@ func (t *tool) ricci(conf *xmldoc.Document) *riccihost.Client {
 		}
 	}
 	if t.has("usealt") && conf != nil {
-		all := clusterconf.Decode(conf)
+		all := config.Decode(conf)
 		c.Alternate = func(host string) (out []string) {
 			if n := all.Node(host); n != nil && n.AltName != nil {
 				out = append(out, n.AltName.Name)
@@ -78,7 +78,7 @@ func (t *tool) openHost(replaces bool) (*place, error) {
 		write: func(old, now *xmldoc.Document) error {
 			more := t.changeCluster()
 			if old != nil {
-				more = append(more, ricci.Int(ricci.Replaces, clusterconf.Decode(old).Version))
+				more = append(more, ricci.Int(ricci.Replaces, config.Decode(old).Version))
 			}
 			if err := s.SetConfig(now, more...); err != nil {
 				return fail("ccs: %v", err)
@@ -110,7 +110,7 @@ func (t *tool) send(_, now *xmldoc.Document) error {
 }
 
 func nodes(doc *xmldoc.Document) (out []string) {
-	for _, n := range clusterconf.Decode(doc).Nodes {
+	for _, n := range config.Decode(doc).Nodes {
 		out = append(out, n.Name)
 	}
 	return out
@@ -146,7 +146,7 @@ func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 
 // sync sends a configuration to hosts, and with --activate has the running cluster use it.
 func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
-	conf := clusterconf.Decode(doc)
+	conf := config.Decode(doc)
 	errs := t.ricci(doc).Each(t.ctx, hosts, func(s *riccihost.Session) error { return s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true)) })
 	failed := t.report(errs) + len(conf.Nodes) - len(hosts)
 	if !t.has("activate") {
@@ -186,7 +186,7 @@ func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 
 // check compares the configuration of all nodes with doc.
 func (t *tool) check(doc *xmldoc.Document) error {
-	want := string(clusterconf.Dump(doc))
+	want := string(config.Dump(doc))
 	errs := t.ricci(doc).Each(t.ctx, nodes(doc), func(s *riccihost.Session) error {
 		other, err := s.Config()
 		switch {
@@ -194,7 +194,7 @@ func (t *tool) check(doc *xmldoc.Document) error {
 			return err
 		case other == nil:
 			return fmt.Errorf("%s has no configuration", s.Host)
-		case string(clusterconf.Dump(other)) != want:
+		case string(config.Dump(other)) != want:
 			return fmt.Errorf("%s has another configuration: its version is %s, that of %s is %s", s.Host, other.Root.Get("config_version"), doc.Name, doc.Root.Get("config_version"))
 		}
 		return nil

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/nodetest"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -24,7 +24,7 @@ func TestHosts(t *testing.T) {
 	// uses checks which version the daemons of the first node have activated.
 	uses := func(version int) {
 		t.Helper()
-		if conf := first.Read(clusterconf.RunningPath); !strings.Contains(conf, fmt.Sprintf(`config_version="%d"`, version)) {
+		if conf := first.Read(config.RunningPath); !strings.Contains(conf, fmt.Sprintf(`config_version="%d"`, version)) {
 			t.Errorf("want version %d in use, not\n%s", version, conf)
 		}
 	}
@@ -54,7 +54,7 @@ func TestHosts(t *testing.T) {
 	expect("Node "+b+" added.\n", 0, "", "-h", a, "--addnode", b)
 	expect("", 0, "", "-h", a, "--setcman", "two_node=1", "expected_votes=1")
 	expect(a+": nodeid=1, votes=1\n"+b+": nodeid=2, votes=1\n", 0, "", "-h", a, "--lsnodes")
-	if second.Read(clusterconf.Path) != "" {
+	if second.Read(config.Path) != "" {
 		t.Error("an edit on one node has changed another one")
 	}
 
@@ -132,7 +132,7 @@ func TestHosts(t *testing.T) {
 	}
 
 	// A file that cannot be read is not one that is missing.
-	second.Write(clusterconf.Path, "<cluster")
+	second.Write(config.Path, "<cluster")
 	expect("ricci on "+b+": cluster: get_cluster.conf: ", 1, "", "-h", b, "--createcluster", "ZCLUSTER")
 	expect("has version 1, older than the running one, 5", 1, "", "-h", b, "-i", "--createcluster", "ZCLUSTER")
 	expect("", 0, "", "-f", "/c.conf", "-h", b, "--setconf")

@@ -9,7 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -41,16 +41,16 @@ func runDump(ctx context.Context, env platform.Env, args []string) error {
 }
 
 func dump(env platform.Env, running bool) error {
-	file := clusterconf.File(env.Getenv)
+	file := config.File(env.Getenv)
 	if running {
-		file = clusterconf.RunningPath
+		file = config.RunningPath
 	}
 	doc, err := load(env, file, dumpName+": read the configuration")
 	if err != nil {
 		return exit.Errorf(dumpExitError, "%v", err)
 	}
 	host, _ := env.Hostname() // without a name there is no nodename to add
-	if _, err := env.Stdout.Write(clusterconf.Dump(clusterconf.Loaded(doc, host))); err != nil {
+	if _, err := env.Stdout.Write(config.Dump(config.Loaded(doc, host))); err != nil {
 		return exit.Errorf(dumpExitError, "%s: write the output: %v", dumpName, err)
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -131,17 +131,17 @@ func exclusive(c *cli.Context, names ...string) error {
 
 // load reads the file that the options name.
 func (t *validateCmd) load(c *cli.Context) (*xmldoc.Document, error) {
-	file := clusterconf.File(t.env.Getenv)
+	file := config.File(t.env.Getenv)
 	switch {
 	case c.IsSet("file"):
 		file = c.String("file")
 	case c.IsSet("load-file"):
 		file = c.String("load-file")
 	case c.Bool("running"):
-		file = clusterconf.RunningPath
+		file = config.RunningPath
 	}
 	t.say(c, "Reading "+file)
-	text, err := clusterconf.Read(t.env.FS, file)
+	text, err := config.Read(t.env.FS, file)
 	if err != nil {
 		return nil, exit.Errorf(validateExitError, "Unable to get the configuration: %v", err)
 	}
@@ -190,7 +190,7 @@ func (t *validateCmd) temporary(c *cli.Context, doc *xmldoc.Document) error {
 		return exit.Errorf(validateExitError, "Selected temporary file %s already exists\nUse -o to force overwrite (dangerous)", tmp)
 	}
 	host, _ := t.env.Hostname()
-	if err := t.env.FS.WriteFile(tmp, clusterconf.Dump(clusterconf.Loaded(doc, host)), 0o600); err != nil {
+	if err := t.env.FS.WriteFile(tmp, config.Dump(config.Loaded(doc, host)), 0o600); err != nil {
 		return exit.Errorf(validateExitError, "write the temporary file %s: %v", tmp, err)
 	}
 	if c.Bool("keep") {

@@ -12,26 +12,26 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // validate prints every finding and the verdict.
 func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
-	rules := restree.Builtin()
+	rules := resource.Builtin()
 	if !c.Bool("no-update") {
 		rules = confload.Rules(c.Context, t.env, doc, func(unknown []string) {
-			t.say(c, "Asking the agents in "+restree.AgentDir+" for "+strings.Join(unknown, ", "))
+			t.say(c, "Asking the agents in "+resource.AgentDir+" for "+strings.Join(unknown, ", "))
 		})
 	}
-	report := clusterconf.Validate(doc, clusterconf.Options{
+	report := config.Validate(doc, config.Options{
 		Rules: rules, HasAgent: func(agent string) bool { return confload.HasAgent(t.env, agent) },
 		HasResource: t.hasResource, OCF: confload.OCF(c.Context, t.env), Resolve: t.resolver(c.Context, doc),
 	})
 	for _, i := range report.Issues {
-		if i.Class != clusterconf.Warning || !c.Bool("quiet") {
+		if i.Class != config.Warning || !c.Bool("quiet") {
 			fmt.Fprintln(t.env.Stderr, i)
 		}
 	}
@@ -50,7 +50,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 
 // hasResource looks for the agent of a resource type as rgmanager does.
 func (t *validateCmd) hasResource(agent string) bool {
-	return confload.HasResource(t.env, restree.AgentDir, agent)
+	return confload.HasResource(t.env, resource.AgentDir, agent)
 }
 
 // resolveLimit bounds the look-ups of all names together, ours.
@@ -60,7 +60,7 @@ const resolveLimit = 3 * time.Second
 // need not know the names. A name server that does not answer proves nothing.
 func (t *validateCmd) resolver(ctx context.Context, doc *xmldoc.Document) func(string) ([]netip.Addr, error) {
 	host, err := t.env.Hostname()
-	if err != nil || clusterconf.Decode(doc).LocalNode(host) == "" {
+	if err != nil || config.Decode(doc).LocalNode(host) == "" {
 		return nil
 	}
 	end := t.env.Clock.Now().Add(resolveLimit)
@@ -81,7 +81,7 @@ func (t *validateCmd) readable(doc *xmldoc.Document) {
 	if err != nil || info.Mode().Perm()&0o004 == 0 {
 		return
 	}
-	if e, attr := clusterconf.Decode(doc).Password(); e != nil {
+	if e, attr := config.Decode(doc).Password(); e != nil {
 		fmt.Fprintf(t.env.Stderr, "%v: %s/@%s: warning: all users can read the passwords in this file: chmod o-r %s\n", e.AttrPos(attr), e.Path(), attr, doc.Name)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -78,7 +78,7 @@ func runSync(ctx context.Context, env platform.Env, args []string) error {
 		}
 	}
 	if increment {
-		if err := bump(ctx, env, cmp.Or(o.File, clusterconf.File(env.Getenv))); err != nil {
+		if err := bump(ctx, env, cmp.Or(o.File, config.File(env.Getenv))); err != nil {
 			return exit.Errorf(1, "%s: %w", args[0], err)
 		}
 	}
@@ -95,14 +95,14 @@ func bump(ctx context.Context, env platform.Env, file string) error {
 		return err
 	}
 	defer release()
-	text, err := clusterconf.Read(env.FS, file)
+	text, err := config.Read(env.FS, file)
 	if err != nil {
 		return err
 	}
-	doc, err := clusterconf.Parse(file, text)
+	doc, err := config.Parse(file, text)
 	if err != nil {
 		return err
 	}
-	clusterconf.Bump(doc)
-	return clusterconf.Write(env.FS, file, doc.Bytes())
+	config.Bump(doc)
+	return config.Write(env.FS, file, doc.Bytes())
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confcheck"
 	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
@@ -93,7 +93,7 @@ func (t *toolCmd) root(c *cli.Context) error {
 
 // file returns the file of -c, or else the installed configuration.
 func (t *toolCmd) file(c *cli.Context) string {
-	return cmp.Or(c.String("config"), clusterconf.File(t.env.Getenv))
+	return cmp.Or(c.String("config"), config.File(t.env.Getenv))
 }
 
 // input reads the file of -c.
@@ -103,11 +103,11 @@ func (t *toolCmd) input(c *cli.Context) (*xmldoc.Document, error) {
 
 // load reads and parses a file. If it cannot be read, the error begins with prefix.
 func load(env platform.Env, file, prefix string) (*xmldoc.Document, error) {
-	text, err := clusterconf.Read(env.FS, file)
+	text, err := config.Read(env.FS, file)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", prefix, err)
 	}
-	return clusterconf.Parse(file, text)
+	return config.Parse(file, text)
 }
 
 // edit reads the file, changes it, increments its version and writes it. A
@@ -128,14 +128,14 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 		return err
 	}
 	note := fitTwoNode(old, doc)
-	clusterconf.Bump(doc)
+	config.Bump(doc)
 	// Read again, so that what is found has its place in the new file.
-	again, err := clusterconf.Parse(doc.Name, doc.Bytes())
+	again, err := config.Parse(doc.Name, doc.Bytes())
 	if err != nil {
 		return exit.Errorf(toolExitFailed, "ccs_tool: the changed file cannot be read: %v", err)
 	}
-	fault, open, _ := clusterconf.Brought(old, again)
-	if open != nil && clusterconf.Validate(old, clusterconf.Options{}).Valid() {
+	fault, open, _ := config.Brought(old, again)
+	if open != nil && config.Validate(old, config.Options{}).Valid() {
 		fault = open
 	}
 	if fault != nil {
@@ -159,9 +159,9 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 // fitTwoNode removes two_node when an edit leaves another number of nodes, because no command
 // of ccs_tool can. It returns what the user must know about the votes, or "".
 func fitTwoNode(old, doc *xmldoc.Document) string {
-	conf := clusterconf.Decode(doc)
+	conf := config.Decode(doc)
 	switch nodes := len(conf.Nodes); {
-	case nodes == len(clusterconf.Decode(old).Nodes):
+	case nodes == len(config.Decode(old).Nodes):
 	case conf.Cman.TwoNode && nodes != 2:
 		doc.Root.Child("cman").RemoveAttr("two_node")
 		doc.Root.Child("cman").RemoveAttr("expected_votes")
@@ -182,7 +182,7 @@ func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 	if err := confcheck.BeforeWrite(c.Context, t.env, out, doc); err != nil {
 		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
 	}
-	target := clusterconf.Target(t.env.FS, out)
+	target := config.Target(t.env.FS, out)
 	info, err := t.env.FS.Stat(target)
 	if err == nil && !info.Mode().IsRegular() {
 		return exit.Errorf(toolExitFailed, "ccs_tool: write the configuration: %s is not a file; use -o - for standard output", out)
@@ -192,7 +192,7 @@ func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 			return exit.Errorf(toolExitFailed, "ccs_tool: keep the previous file: %v", err)
 		}
 	}
-	if err := clusterconf.Write(t.env.FS, out, doc.Bytes()); err != nil {
+	if err := config.Write(t.env.FS, out, doc.Bytes()); err != nil {
 		return exit.Errorf(toolExitFailed, "ccs_tool: write the configuration: %v", err)
 	}
 	return nil
@@ -203,13 +203,13 @@ func (t *toolCmd) query(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return exit.Errorf(toolExitFailed, "usage: ccs_tool query [-n] XPATH")
 	}
-	doc, err := load(t.env, clusterconf.File(t.env.Getenv), "Unable to connect to ccs")
+	doc, err := load(t.env, config.File(t.env.Getenv), "Unable to connect to ccs")
 	if err != nil {
 		return err
 	}
-	ask := clusterconf.Query
+	ask := config.Query
 	if c.Bool("lite") {
-		ask = clusterconf.QueryLite
+		ask = config.QueryLite
 	}
 	value, err := ask(doc, c.Args().First())
 	if err != nil {

@@ -7,13 +7,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 func inFlag() cli.Flag {
-	return &cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "read `FILE` instead of " + clusterconf.Path}
+	return &cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "read `FILE` instead of " + config.Path}
 }
 
 func editFlags(more ...cli.Flag) []cli.Flag {
@@ -60,7 +60,7 @@ func (t *toolCmd) commands() []*cli.Command {
 		{Name: "addnodeids", Usage: "give an id to every node without one", Action: t.addNodeIDs,
 			Flags: editFlags(str("start", "n", "count from `START` (1)"), str("multicast", "m", "also set the multicast `ADDRESS`"), boolean("verbose", "v", "print the ids"))},
 	}
-	for _, k := range clusterconf.Kinds() {
+	for _, k := range config.Kinds() {
 		list = append(list, &cli.Command{Name: "del" + k.Word, Usage: "delete a " + k.What, ArgsUsage: "NAME", Action: t.remove(k), Flags: editFlags()})
 	}
 	for _, c := range list {
@@ -77,12 +77,12 @@ func (t *toolCmd) addNode(c *cli.Context) error {
 	if !c.Args().Present() {
 		return toolUsage(c)
 	}
-	more, err := clusterconf.ParseArgs(c.Args().Tail())
+	more, err := config.ParseArgs(c.Args().Tail())
 	if err != nil {
 		return err
 	}
 	return t.edit(c, func(doc *xmldoc.Document) error {
-		return clusterconf.AddNode(doc, clusterconf.NewNode{Name: c.Args().First(), ID: c.String("nodeid"), Votes: c.String("votes"),
+		return config.AddNode(doc, config.NewNode{Name: c.Args().First(), ID: c.String("nodeid"), Votes: c.String("votes"),
 			AltName: c.String("altname"), Fence: c.String("fence"), FenceArgs: more})
 	})
 }
@@ -95,21 +95,21 @@ func (t *toolCmd) addPlain(word string, attrs ...string) cli.ActionFunc {
 			return toolUsage(c)
 		}
 		words := c.Args().Slice()
-		var args []clusterconf.Arg
+		var args []config.Arg
 		for i, a := range attrs {
-			args = append(args, clusterconf.Arg{Name: a, Value: words[1+i]})
+			args = append(args, config.Arg{Name: a, Value: words[1+i]})
 		}
 		for _, opt := range []string{"domain", "autostart", "exclusive", "recovery"} {
 			if c.IsSet(opt) {
-				args = append(args, clusterconf.Arg{Name: opt, Value: c.String(opt)})
+				args = append(args, config.Arg{Name: opt, Value: c.String(opt)})
 			}
 		}
-		more, err := clusterconf.ParseArgs(words[1+len(attrs):])
+		more, err := config.ParseArgs(words[1+len(attrs):])
 		if err != nil {
 			return err
 		}
 		return t.edit(c, func(doc *xmldoc.Document) error {
-			_, err := clusterconf.KindOf(word).Add(doc, words[0], append(args, more...))
+			_, err := config.KindOf(word).Add(doc, words[0], append(args, more...))
 			return err
 		})
 	}
@@ -120,24 +120,24 @@ func (t *toolCmd) addDomain(c *cli.Context) error {
 		return toolUsage(c)
 	}
 	return t.edit(c, func(doc *xmldoc.Document) error {
-		var flags []clusterconf.Arg
+		var flags []config.Arg
 		for _, f := range []string{"ordered", "restricted", "nofailback"} {
 			if c.Bool(f) {
-				flags = append(flags, clusterconf.Arg{Name: f, Value: "1"})
+				flags = append(flags, config.Arg{Name: f, Value: "1"})
 			}
 		}
-		e, err := clusterconf.KindOf("fdomain").Add(doc, c.Args().First(), flags)
+		e, err := config.KindOf("fdomain").Add(doc, c.Args().First(), flags)
 		if err != nil {
 			return err
 		}
 		for _, word := range c.Args().Tail() {
-			clusterconf.AddDomainNode(e, word)
+			config.AddDomainNode(e, word)
 		}
 		return nil
 	})
 }
 
-func (t *toolCmd) remove(k clusterconf.Kind) cli.ActionFunc {
+func (t *toolCmd) remove(k config.Kind) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		if c.NArg() != 1 {
 			return toolUsage(c)
@@ -158,9 +158,9 @@ func (t *toolCmd) create(c *cli.Context) error {
 	if err != nil || nodes < 0 || nodes > 255 {
 		return exit.Errorf(toolExitFailed, "ccs_tool create: -n needs a number of nodes from 0 to 255, not '%s'", c.String("nodes"))
 	}
-	doc := clusterconf.Create(file, c.Args().First(), nodes, c.Bool("two-node"), c.String("fence"))
-	for _, i := range clusterconf.Validate(doc, clusterconf.Options{}).Issues {
-		if i.Class == clusterconf.Schema {
+	doc := config.Create(file, c.Args().First(), nodes, c.Bool("two-node"), c.String("fence"))
+	for _, i := range config.Validate(doc, config.Options{}).Issues {
+		if i.Class == config.Schema {
 			return exit.Errorf(toolExitFailed, "ccs_tool create: %s: %s", i.Path, i.Text)
 		}
 	}
@@ -173,12 +173,12 @@ func (t *toolCmd) addNodeIDs(c *cli.Context) error {
 		return exit.Errorf(toolExitFailed, "ccs_tool addnodeids: -n needs a number from 1, not '%s'", c.String("start"))
 	}
 	return t.edit(c, func(doc *xmldoc.Document) error {
-		clusterconf.AddNodeIDs(doc, start, func(node string, id int) {
+		config.AddNodeIDs(doc, start, func(node string, id int) {
 			if c.Bool("verbose") {
 				fmt.Fprintf(t.env.Stdout, "Node %s now has id %d\n", node, id)
 			}
 		})
-		if !clusterconf.SetMulticast(doc, c.String("multicast")) {
+		if !config.SetMulticast(doc, c.String("multicast")) {
 			fmt.Fprintln(t.env.Stderr, "WARNING: this configuration has no multicast address: it follows from the name of the cluster.")
 			fmt.Fprintln(t.env.Stderr, "WARNING: use -m to set one if another cluster of that name is on the network.")
 		}

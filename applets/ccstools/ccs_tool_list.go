@@ -8,14 +8,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // listing is one call of an ls command.
 type listing struct {
-	*clusterconf.Config
+	*config.Config
 	out     io.Writer
 	verbose bool
 }
@@ -26,7 +26,7 @@ func (t *toolCmd) list(name, usage string, show func(listing)) *cli.Command {
 		Action: func(c *cli.Context) error {
 			doc, err := t.input(c)
 			if err == nil {
-				show(listing{clusterconf.Decode(doc), t.env.Stdout, c.Bool("verbose")})
+				show(listing{config.Decode(doc), t.env.Stdout, c.Bool("verbose")})
 			}
 			return err
 		}}
@@ -85,15 +85,15 @@ func lsFence(l listing) {
 func lsService(l listing) {
 	l.header()
 	fmt.Fprintln(l.out, "Name                             Autostart Exclusive Recovery")
-	for _, e := range clusterconf.KindOf("service").List(l.Doc) {
+	for _, e := range config.KindOf("service").List(l.Doc) {
 		autostart, recovery := 0, "restart"
-		if restree.Autostart(e.Get("autostart")) {
+		if resource.Autostart(e.Get("autostart")) {
 			autostart = 1
 		}
 		if v, ok := e.Attr("recovery"); ok {
 			recovery = v
 		}
-		fmt.Fprintf(l.out, "%-32s       %3d       %3d %s\n", e.Get("name"), autostart, restree.Exclusive(e.Get("exclusive")), recovery)
+		fmt.Fprintf(l.out, "%-32s       %3d       %3d %s\n", e.Get("name"), autostart, resource.Exclusive(e.Get("exclusive")), recovery)
 		l.properties(e, "name", "autostart", "exclusive", "recovery")
 	}
 }
@@ -103,8 +103,8 @@ func lsResource(word, first, second, attr string) func(listing) {
 	return func(l listing) {
 		l.header()
 		fmt.Fprintf(l.out, "%-32s %s\n", first, second)
-		for _, e := range clusterconf.KindOf(word).List(l.Doc) {
-			fmt.Fprintf(l.out, "%-32s %s\n", clusterconf.KindOf(word).Name(e), e.Get(attr))
+		for _, e := range config.KindOf(word).List(l.Doc) {
+			fmt.Fprintf(l.out, "%-32s %s\n", config.KindOf(word).Name(e), e.Get(attr))
 			l.properties(e, "name", "address", attr)
 		}
 	}
@@ -113,7 +113,7 @@ func lsResource(word, first, second, attr string) func(listing) {
 func lsDomains(l listing) {
 	l.header()
 	fmt.Fprintln(l.out, "Name                             Ordered Restricted Nofailback Nodes")
-	for _, e := range clusterconf.KindOf("fdomain").List(l.Doc) {
+	for _, e := range config.KindOf("fdomain").List(l.Doc) {
 		var nodes []string
 		for _, n := range e.ChildrenNamed("failoverdomainnode") {
 			s := n.Get("name")
@@ -122,7 +122,7 @@ func lsDomains(l listing) {
 			}
 			nodes = append(nodes, s)
 		}
-		fmt.Fprintf(l.out, "%-32s     %3d        %3d        %3d %s\n", e.Get("name"), restree.Atoi(e.Get("ordered")),
-			restree.Atoi(e.Get("restricted")), restree.Atoi(e.Get("nofailback")), strings.Join(nodes, " "))
+		fmt.Fprintf(l.out, "%-32s     %3d        %3d        %3d %s\n", e.Get("name"), resource.Atoi(e.Get("ordered")),
+			resource.Atoi(e.Get("restricted")), resource.Atoi(e.Get("nofailback")), strings.Join(nodes, " "))
 	}
 }

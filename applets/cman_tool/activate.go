@@ -16,8 +16,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -32,7 +32,7 @@ const (
 // activation is one "cman_tool version -r".
 type activation struct {
 	*tool
-	cfg  *clusterconf.Config
+	cfg  *config.Config
 	plan confchange.Plan
 	// before is the cluster at the beginning.
 	before cluster.Status

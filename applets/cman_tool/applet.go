@@ -20,8 +20,8 @@ import (
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -194,7 +194,7 @@ func (t *tool) show() error {
 	if t.command == "nodes" {
 		out = cman.NodesText(s, cman.NodesOptions{Addresses: t.has("a"), Names: t.names, Format: t.format, Zone: cmdline.Zone(t.env)})
 	} else {
-		cfg, _ := t.load(clusterconf.RunningPath, "running configuration") // status also works without it
+		cfg, _ := t.load(config.RunningPath, "running configuration") // status also works without it
 		out = cman.StatusText(s, cfg)
 	}
 	if _, err := io.WriteString(t.env.Stdout, out); err != nil {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/engine"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/corosync"
@@ -226,7 +226,7 @@ func TestCluster(t *testing.T) {
 			}
 			return nil
 		})
-		for _, f := range []string{clusterconf.RunningPath, "/etc/corosync/corosync.conf"} {
+		for _, f := range []string{config.RunningPath, "/etc/corosync/corosync.conf"} {
 			if text, err := n.Command("cat", f).Output(); err != nil || !strings.Contains(string(text), "2000") {
 				t.Errorf("%s of node %d: %v\n%s", f, id+1, err, text)
 			}

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/systemd"
@@ -90,24 +90,24 @@ func (t *tool) join() error {
 	return nil
 }
 
-func (t *tool) file() string { return clusterconf.File(t.env.Getenv) }
+func (t *tool) file() string { return config.File(t.env.Getenv) }
 
 // load reads a cluster.conf; what names it in the error.
-func (t *tool) load(file, what string) (*clusterconf.Config, error) {
+func (t *tool) load(file, what string) (*config.Config, error) {
 	b, err := t.env.FS.ReadFile(file)
 	if err != nil {
 		return nil, t.die("read the %s: %v", what, err)
 	}
-	doc, err := clusterconf.Parse(file, b)
+	doc, err := config.Parse(file, b)
 	if err != nil {
 		return nil, t.die("%v", err)
 	}
-	return clusterconf.Decode(doc), nil
+	return config.Decode(doc), nil
 }
 
 // validate prints all that is wrong with the file. By -D it stops there (fail,
 // the default), goes on (warn) or does not look (none).
-func (t *tool) validate(cfg *clusterconf.Config, opt clusterconf.Options, refusal string, good func(*clusterconf.Report) bool) error {
+func (t *tool) validate(cfg *config.Config, opt config.Options, refusal string, good func(*config.Report) bool) error {
 	mode := "f"
 	if t.has("D") {
 		mode = cmp.Or(t.set["D"], "none")[:1]
@@ -116,7 +116,7 @@ func (t *tool) validate(cfg *clusterconf.Config, opt clusterconf.Options, refusa
 		return nil
 	}
 	opt.Rules = confload.Rules(t.ctx, t.env, cfg.Doc, nil)
-	report := clusterconf.Validate(cfg.Doc, opt)
+	report := config.Validate(cfg.Doc, opt)
 	if report.Valid() {
 		return nil // what is legal but dangerous is for ccs_config_validate to say
 	}
@@ -130,7 +130,7 @@ func (t *tool) validate(cfg *clusterconf.Config, opt clusterconf.Options, refusa
 }
 
 // translate makes corosync.conf and prints what there is to say.
-func (t *tool) translate(cfg *clusterconf.Config, local string, crypto corosyncconf.Crypto) ([]byte, error) {
+func (t *tool) translate(cfg *config.Config, local string, crypto corosyncconf.Crypto) ([]byte, error) {
 	o := corosyncconf.Options{Local: local, Crypto: crypto, KeyFile: t.setting("k", "CMAN_KEYFILE"),
 		TwoNode: t.has("2") || t.env.Getenv("CMAN_2NODE") != ""}
 	name, id := t.setting("c", "CMAN_CLUSTER_NAME"), 0

@@ -12,8 +12,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/engine"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -77,7 +77,7 @@ func TestKey(t *testing.T) {
 			env := platformtest.NewEnv(t).Env
 			secret := func() []byte {
 				text, _ := os.ReadFile(l.Nodes[1].Dir + "/cluster.conf")
-				doc, err := clusterconf.Parse("", text)
+				doc, err := config.Parse("", text)
 				key, none := sh(2, "cat "+corosyncconf.KeyPath, "")
 				if err == nil && none == nil {
 					err = errors.Join(env.FS.MkdirAll("/etc/corosync", 0o755), env.FS.WriteFile(corosyncconf.KeyPath, []byte(key), 0o400))
@@ -88,7 +88,7 @@ func TestKey(t *testing.T) {
 				if err != nil || forged.Load() {
 					return []byte("a secret that the sender lacks")
 				}
-				return confload.Secret(env, clusterconf.Decode(doc))
+				return confload.Secret(env, config.Decode(doc))
 			}
 			// What fenced does on the other node.
 			err = l.Nodes[1].In(func() error {

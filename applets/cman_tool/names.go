@@ -9,15 +9,15 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/host"
 )
 
 // local finds this node in the configuration, and checks that its name stands
 // for an address of this machine.
-func (t *tool) local(cfg *clusterconf.Config) (string, error) {
+func (t *tool) local(cfg *config.Config) (string, error) {
 	hostname, err := t.env.Hostname()
 	if err != nil {
 		return "", t.die("ask for the host name: %v", err)
@@ -79,7 +79,7 @@ func (t *tool) known(name string) addresses {
 // know now, and keeps those of all. corosync does not start when one is missing. It
 // could do without that node, but not safely: two nodes that do not hear each other
 // make all form a new membership every two seconds.
-func (t *tool) resolve(cfg *clusterconf.Config) (map[string]string, error) {
+func (t *tool) resolve(cfg *config.Config) (map[string]string, error) {
 	var names []string
 	of := map[string]string{}
 	for _, n := range cfg.Nodes {

@@ -16,10 +16,10 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/confsync"
-	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -119,7 +119,7 @@ func (t *tool) configure(patience time.Duration, reload bool) error {
 // forgetCluster removes the copies with which a node that was removed would start its old cluster:
 // systemd may start corosync although this command fails. Two such nodes could fence a real one.
 func (t *tool) forgetCluster() {
-	files := []string{clusterconf.RunningPath, lastPath}
+	files := []string{config.RunningPath, lastPath}
 	if old, err := t.env.FS.ReadFile(corosyncconf.Path); err == nil && corosyncconf.Ours(old) {
 		files = append(files, corosyncconf.Path)
 	}
@@ -132,10 +132,10 @@ func (t *tool) forgetCluster() {
 
 // first is the configuration to begin with. At a boot that is the last one that
 // worked if the file is broken; whole says that it is the file.
-func (t *tool) first() (cfg *clusterconf.Config, whole bool, err error) {
+func (t *tool) first() (cfg *config.Config, whole bool, err error) {
 	cfg, err = t.load(t.file(), "configuration")
 	if err == nil {
-		err = t.validate(cfg, clusterconf.Options{}, "Not joining, configuration is not valid", (*clusterconf.Report).Joinable)
+		err = t.validate(cfg, config.Options{}, "Not joining, configuration is not valid", (*config.Report).Joinable)
 	}
 	if err == nil || t.command != "prepare" {
 		return cfg, true, err
@@ -150,7 +150,7 @@ func (t *tool) first() (cfg *clusterconf.Config, whole bool, err error) {
 
 // stillRunning returns the configuration that this node used last, if the file was edited since and
 // the cluster runs without that edit. With another port, key or name, the file would not find the cluster.
-func (t *tool) stillRunning(file *clusterconf.Config) *clusterconf.Config {
+func (t *tool) stillRunning(file *config.Config) *config.Config {
 	last, err := t.load(lastPath, "last configuration")
 	if err != nil || file.Version < last.Version || confchange.Same(file.Doc, last.Doc) {
 		return nil
@@ -170,7 +170,7 @@ func (t *tool) stillRunning(file *clusterconf.Config) *clusterconf.Config {
 }
 
 // quorateNodes returns the answers of the other nodes of cfg that have quorum, sorted by name. It works without corosync.
-func (t *tool) quorateNodes(cfg *clusterconf.Config, local string) (out []confsync.Message) {
+func (t *tool) quorateNodes(cfg *config.Config, local string) (out []confsync.Message) {
 	k := confload.Known{Keys: confload.Keys(t.env, cfg), Own: confsync.Message{Node: local}}
 	p, err := confload.OpenPeers(0, func() confload.Known { return k }, nil)
 	if err != nil {
@@ -188,13 +188,13 @@ func (t *tool) quorateNodes(cfg *clusterconf.Config, local string) (out []confsy
 
 // agree asks the other nodes which configuration the cluster uses. A newer one
 // replaces the file, unless that is broken: somebody may be editing it.
-func (t *tool) agree(cfg *clusterconf.Config, local string, patience time.Duration, whole bool, crypto *corosyncconf.Crypto) (*clusterconf.Config, error) {
+func (t *tool) agree(cfg *config.Config, local string, patience time.Duration, whole bool, crypto *corosyncconf.Crypto) (*config.Config, error) {
 	nodes := t.addresses(cfg, local)
 	if len(nodes) == 0 {
 		return cfg, nil
 	}
 	var mu sync.Mutex
-	know := func(cfg *clusterconf.Config) confload.Known {
+	know := func(cfg *config.Config) confload.Known {
 		return confload.Known{Keys: confload.Keys(t.env, cfg), Own: confload.Self(t.env, local, cfg), File: cfg.Doc.Bytes()}
 	}
 	k := know(cfg)
@@ -208,11 +208,11 @@ func (t *tool) agree(cfg *clusterconf.Config, local string, patience time.Durati
 	}
 	defer p.Close()
 	err = p.Agree(t.ctx, t.env.Clock, patience, nodes, func(file []byte, from confsync.Message) error {
-		doc, err := clusterconf.Parse("cluster.conf of "+from.Node, file)
+		doc, err := config.Parse("cluster.conf of "+from.Node, file)
 		if err != nil {
 			return err
 		}
-		next := clusterconf.Decode(doc)
+		next := config.Decode(doc)
 		if next.Name != cfg.Name || next.Version != from.Version {
 			return fmt.Errorf("it belongs to cluster %s, version %d", next.Name, next.Version)
 		}
@@ -252,7 +252,7 @@ func (t *tool) replace(file []byte) error {
 }
 
 // addresses looks up the other nodes. One that has none cannot be asked.
-func (t *tool) addresses(cfg *clusterconf.Config, local string) map[string]netip.AddrPort {
+func (t *tool) addresses(cfg *config.Config, local string) map[string]netip.AddrPort {
 	out := map[string]netip.AddrPort{}
 	var mu sync.Mutex
 	var all sync.WaitGroup

@@ -12,12 +12,12 @@ import (
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
-	"github.com/haobox/haobox/internal/confchange"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/explain"
-	"github.com/haobox/haobox/internal/restree"
 )
 
 // version shows the running version of the configuration, or with -r loads a
@@ -82,7 +82,7 @@ func (t *tool) reload(s cluster.Status) error {
 
 // outside is an error if this node has not joined a cluster that runs: it would take the file alone.
 func (t *tool) outside(s cluster.Status, local string) error {
-	running, err := t.load(clusterconf.RunningPath, "running configuration")
+	running, err := t.load(config.RunningPath, "running configuration")
 	if s.Quorate || err != nil {
 		return nil
 	}
@@ -99,11 +99,11 @@ func (t *tool) outside(s cluster.Status, local string) error {
 // refuse is the error for a file that the cluster does not take.
 func (t *tool) refuse(why error) error {
 	return t.die("Not reloading, %v. Correct %s on each node that has it, or copy %s over it: a cluster that starts again would use it",
-		why, t.file(), clusterconf.RunningPath)
+		why, t.file(), config.RunningPath)
 }
 
 // send is ccs_sync, in this process because it may have to ask questions. Only the members must get the file.
-func (t *tool) send(cfg *clusterconf.Config, s cluster.Status) error {
+func (t *tool) send(cfg *config.Config, s cluster.Status) error {
 	members, others := riccihost.Sync{Fingerprints: t.fingerprints}, riccihost.Sync{Fingerprints: t.fingerprints}
 	for _, n := range cfg.Nodes {
 		switch x, _ := s.Node(cluster.NodeID(n.ID)); {
@@ -129,22 +129,22 @@ func (t *tool) send(cfg *clusterconf.Config, s cluster.Status) error {
 }
 
 // announce says what the new configuration interrupts, before any node has it.
-func (t *tool) announce(cfg *clusterconf.Config, plan confchange.Plan) {
+func (t *tool) announce(cfg *config.Config, plan confchange.Plan) {
 	for _, line := range plan.Notes() {
 		fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, line)
 	}
-	running, err := t.load(clusterconf.RunningPath, "running configuration")
+	running, err := t.load(config.RunningPath, "running configuration")
 	if err != nil {
 		return
 	}
-	for _, line := range explain.Interrupted(running.Set(restree.Builtin()), cfg.Set(restree.Builtin())) {
+	for _, line := range explain.Interrupted(running.Set(resource.Builtin()), cfg.Set(resource.Builtin())) {
 		fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, line)
 	}
 }
 
 // rekey writes corosync.conf again, for the key that is there now.
 func (t *tool) rekey(local string) error {
-	cfg, err := t.load(clusterconf.RunningPath, "running configuration")
+	cfg, err := t.load(config.RunningPath, "running configuration")
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (t *tool) rekey(local string) error {
 }
 
 // writeCorosync writes the corosync.conf of a running node.
-func (t *tool) writeCorosync(cfg *clusterconf.Config, local string) error {
+func (t *tool) writeCorosync(cfg *config.Config, local string) error {
 	conf, err := t.translate(cfg, local, confload.Crypto(t.env))
 	if err != nil {
 		return err
@@ -162,8 +162,8 @@ func (t *tool) writeCorosync(cfg *clusterconf.Config, local string) error {
 
 // keepRunning writes what the daemons call the running configuration, and keeps
 // it for the next boot.
-func (t *tool) keepRunning(cfg *clusterconf.Config) error {
-	for _, name := range []string{clusterconf.RunningPath, lastPath} {
+func (t *tool) keepRunning(cfg *config.Config) error {
+	for _, name := range []string{config.RunningPath, lastPath} {
 		if err := t.write(name, cfg.Doc.Bytes(), 0o600); err != nil {
 			return t.die("keep the running configuration: %v", err)
 		}

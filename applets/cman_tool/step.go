@@ -20,9 +20,9 @@ import (
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -66,8 +66,8 @@ func (t *tool) step(o confload.Order) (a confload.Answer) {
 }
 
 // sum identifies a file, and tells nothing about its passwords.
-func (t *tool) sum(cfg *clusterconf.Config) []byte {
-	return confload.Keys(t.env, cfg).Sum(clusterconf.Dump(cfg.Doc))
+func (t *tool) sum(cfg *config.Config) []byte {
+	return confload.Keys(t.env, cfg).Sum(config.Dump(cfg.Doc))
 }
 
 // checkOwn checks that this node has the file of the order, and can take it.
@@ -91,8 +91,8 @@ func (t *tool) checkOwn(o confload.Order) error {
 }
 
 // check returns what the running cluster makes of a file. invalid is the error for one with faults.
-func (t *tool) check(cfg *clusterconf.Config, invalid string) (p confchange.Plan, err error) {
-	if err := t.validate(cfg, clusterconf.Options{OCF: confload.OCF(t.ctx, t.env)}, invalid, (*clusterconf.Report).Valid); err != nil {
+func (t *tool) check(cfg *config.Config, invalid string) (p confchange.Plan, err error) {
+	if err := t.validate(cfg, config.Options{OCF: confload.OCF(t.ctx, t.env)}, invalid, (*config.Report).Valid); err != nil {
 		return p, err
 	}
 	if p, err = confcheck.Plan(t.ctx, t.env, cfg.Doc); err == nil && p.Steps == nil {
@@ -107,7 +107,7 @@ func (t *tool) check(cfg *clusterconf.Config, invalid string) (p confchange.Plan
 }
 
 // stage keeps a file that has passed for the later steps: somebody may go on editing cluster.conf.
-func (t *tool) stage(cfg *clusterconf.Config) error {
+func (t *tool) stage(cfg *config.Config) error {
 	return t.write(daemon.NextPath, cfg.Doc.Bytes(), 0o600)
 }
 
@@ -118,7 +118,7 @@ func (t *tool) advance(o confload.Order) error {
 		return err
 	}
 	local, _ := s.Node(s.Local)
-	running, _ := t.load(clusterconf.RunningPath, "running configuration") // nil if no daemon has run yet
+	running, _ := t.load(config.RunningPath, "running configuration") // nil if no daemon has run yet
 	cfg, err := t.load(daemon.NextPath, "checked configuration")
 	if err != nil || cfg.Version != o.Version || o.Step == confchange.Settle {
 		cfg = running
@@ -143,7 +143,7 @@ func (t *tool) advance(o confload.Order) error {
 }
 
 // undo goes back to the running configuration. Both files may be nil.
-func (t *tool) undo(local string, running, next *clusterconf.Config) (err error) {
+func (t *tool) undo(local string, running, next *config.Config) (err error) {
 	if err := t.env.FS.Remove(daemon.NextPath); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -160,7 +160,7 @@ func (t *tool) undo(local string, running, next *clusterconf.Config) (err error)
 }
 
 // take makes next the running configuration. old may be nil.
-func (t *tool) take(old, next *clusterconf.Config) error {
+func (t *tool) take(old, next *config.Config) error {
 	if err := t.keepRunning(next); err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ type diskStatus struct {
 }
 
 // diskStep starts qdiskd, waits until it works with those of the other members, or does both after a stop.
-func (t *tool) diskStep(step confchange.Step, cfg *clusterconf.Config, s cluster.Status) (err error) {
+func (t *tool) diskStep(step confchange.Step, cfg *config.Config, s cluster.Status) (err error) {
 	if step == confchange.RestartDisk {
 		err = systemd.Manager{}.Stop(t.ctx, diskUnit)
 	}
@@ -203,7 +203,7 @@ func (t *tool) diskStep(step confchange.Step, cfg *clusterconf.Config, s cluster
 }
 
 // diskMissing says why the disk cannot give its votes yet, or returns "".
-func (t *tool) diskMissing(cfg *clusterconf.Config, s cluster.Status) string {
+func (t *tool) diskMissing(cfg *config.Config, s cluster.Status) string {
 	var d diskStatus
 	if runs, err := daemon.Ask(t.ctx, t.env, "qdiskd", "GET", "/v1/status", &d); err != nil || !runs {
 		return "qdiskd does not answer"
@@ -220,7 +220,7 @@ func (t *tool) diskMissing(cfg *clusterconf.Config, s cluster.Status) string {
 }
 
 // unsettled says what does not use the file yet, or returns "".
-func (t *tool) unsettled(cfg *clusterconf.Config) string {
+func (t *tool) unsettled(cfg *config.Config) string {
 	for _, name := range []string{"fenced", "qdiskd", "rgmanager"} {
 		version := 0
 		switch runs, err := daemon.Ask(t.ctx, t.env, name, "POST", daemon.RefreshPath, &version); {

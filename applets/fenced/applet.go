@@ -21,7 +21,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -173,7 +173,7 @@ func (o *options) over(c fencing.Config) fencing.Config {
 	return c
 }
 
-func (o *options) overridePath(c *clusterconf.Config) string {
+func (o *options) overridePath(c *config.Config) string {
 	if o.path != "" {
 		return o.path
 	}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
@@ -47,11 +47,11 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 	conf := func(race string) {
 		t.Helper()
 		version++
-		if err := env.FS.WriteFile(clusterconf.Path, fmt.Appendf(nil, feedsConf, version, race), 0o600); err != nil {
+		if err := env.FS.WriteFile(config.Path, fmt.Appendf(nil, feedsConf, version, race), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := env.FS.MkdirAll(filepath.Dir(clusterconf.Path), 0o755); err != nil {
+	if err := env.FS.MkdirAll(filepath.Dir(config.Path), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	// The daemons that answer are a cluster of their own, which the changes here do not reach.

@@ -20,7 +20,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/method"
@@ -122,7 +122,7 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 	m.shareSecrets()
 	m.subscribe(d.Conf())
 	d.ReportOnNode(m.engine, func() []selfcheck.Device { return m.zvm.Load().devices() })
-	d.OnReload(func(c *clusterconf.Config) {
+	d.OnReload(func(c *config.Config) {
 		m.Reload()
 		m.subscribe(c)
 	})
@@ -157,7 +157,7 @@ func (m *machine) Engine() cluster.Engine {
 }
 
 // Conf is the configuration that runs now.
-func (m *machine) Conf() *clusterconf.Config {
+func (m *machine) Conf() *config.Config {
 	m.d.Refresh()
 	return m.d.Conf()
 }

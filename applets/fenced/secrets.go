@@ -19,9 +19,9 @@ import (
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -78,7 +78,7 @@ func (m *machine) shareSecrets() {
 		m.After(freshLimit, fresh)
 	}
 	m.d.HandleFunc("POST /v1/secrets", unixhttp.Take(m.changeSecret))
-	m.d.OnReload(func(*clusterconf.Config) { m.secrets.soon() })
+	m.d.OnReload(func(*config.Config) { m.secrets.soon() })
 	m.secrets.soon()
 	go func() {
 		for m.awaitDue(nil) {

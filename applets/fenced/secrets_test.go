@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/nodetest"
-	"github.com/haobox/haobox/internal/secrets"
 )
 
 // TestNamedSecrets follows a password that is not in cluster.conf through the life of two nodes.
@@ -86,7 +86,7 @@ func TestNamedSecrets(t *testing.T) {
 	says(n1, "", "fence_node -vv n2", false, `the secret pin is missing on this node; run "haobox secret set pin"`)
 	awaits(n1, "haobox status", "the secret pin is missing on n2")
 	awaits(n1, "haobox doctor", "the secret pin is missing on this node")
-	says(n1, "", "ccs -f "+clusterconf.Path+" --setversion 2", false, "the secret pin is missing")
+	says(n1, "", "ccs -f "+config.Path+" --setversion 2", false, "the secret pin is missing")
 
 	says(n2, "old-hush\n", "haobox secret set pin", true, "pin is set on n2, n1")
 	says(n1, "", "fence_node -vv -S n2", false, "refused ***")

@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
@@ -40,7 +40,7 @@ type zvmDevice struct {
 
 // subscribe follows the events of all z/VM fence devices of a configuration, in
 // place of those of the one before.
-func (m *machine) subscribe(conf *clusterconf.Config) {
+func (m *machine) subscribe(conf *config.Config) {
 	if m.unsubscribe != nil {
 		m.unsubscribe()
 		m.zvmDevices = nil
@@ -70,14 +70,14 @@ func (m *machine) subscribe(conf *clusterconf.Config) {
 
 // findZVMDevices reads the options of the devices as their agents do. A node can give
 // a device other addresses.
-func (m *machine) findZVMDevices(conf *clusterconf.Config, invalid func(device string, err error)) (all []*zvmDevice) {
+func (m *machine) findZVMDevices(conf *config.Config, invalid func(device string, err error)) (all []*zvmDevice) {
 	for _, n := range conf.Nodes {
 		for _, d := range devicesOf(n) {
 			fd := conf.FenceDevice(d.Name)
 			if fd == nil || !method.Ours(fd.Agent) {
 				continue
 			}
-			agent, options := &zvm.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}, clusterconf.FenceArgs(d, *fd, n.Name)
+			agent, options := &zvm.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}, config.FenceArgs(d, *fd, n.Name)
 			addresses, guests, err := agent.Names(m.agents, options)
 			if err != nil {
 				invalid(fd.Name, err)
@@ -95,7 +95,7 @@ func (m *machine) findZVMDevices(conf *clusterconf.Config, invalid func(device s
 	return all
 }
 
-func devicesOf(n clusterconf.Node) (all []clusterconf.Device) {
+func devicesOf(n config.Node) (all []config.Device) {
 	for _, m := range n.Methods {
 		all = append(all, m.Devices...)
 	}
@@ -199,11 +199,11 @@ func (m *machine) provable(ctx context.Context, dev *zvmDevice, id cluster.NodeI
 }
 
 // nodeOf finds a node by its name or by what its fence device calls it; 0 if there is none.
-func nodeOf(conf *clusterconf.Config, name string) cluster.NodeID {
+func nodeOf(conf *config.Config, name string) cluster.NodeID {
 	if n := method.Find(conf, name); n != nil {
 		return cluster.NodeID(n.ID)
 	}
-	names := func(a clusterconf.Arg) bool {
+	names := func(a config.Arg) bool {
 		return slices.Contains([]string{"port", "plug", "domain", "target"}, a.Name) && strings.EqualFold(a.Value, name)
 	}
 	for _, n := range conf.Nodes {

@@ -21,7 +21,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -67,10 +67,10 @@ func runAck(ctx context.Context, env platform.Env, args []string) error {
 		return exit.With(ackExitError)
 	}
 	node := words[0]
-	pipe := clusterconf.DefaultOverridePath
+	pipe := config.DefaultOverridePath
 	if conf, err := daemon.RunningConfig(env); err == nil {
 		pipe = cmp.Or(conf.FenceDaemon.OverridePath, pipe)
-		if !slices.ContainsFunc(conf.Nodes, func(n clusterconf.Node) bool { return strings.EqualFold(n.Name, node) }) {
+		if !slices.ContainsFunc(conf.Nodes, func(n config.Node) bool { return strings.EqualFold(n.Name, node) }) {
 			fmt.Fprintf(env.Stderr, "fence_ack_manual: warning: no clusternode of %s has the name %s: fenced will ignore it\n", conf.Name, node)
 		}
 	}

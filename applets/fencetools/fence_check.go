@@ -20,7 +20,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -140,8 +140,8 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 	if err != nil {
 		return exit.Errorf(checkExitError, "fence_check: %w", err)
 	}
-	tells := func(m clusterconf.Method) bool {
-		return len(m.Devices) == 0 || slices.ContainsFunc(m.Devices, func(d clusterconf.Device) bool { return method.HasStatus(conf, d) })
+	tells := func(m config.Method) bool {
+		return len(m.Devices) == 0 || slices.ContainsFunc(m.Devices, func(d config.Device) bool { return method.HasStatus(conf, d) })
 	}
 	failed := false
 	for _, n := range conf.Nodes {
@@ -175,7 +175,7 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 }
 
 // config is the configuration of -c, or the running one.
-func (t *checkCmd) config() (*clusterconf.Config, error) {
+func (t *checkCmd) config() (*config.Config, error) {
 	if t.file != "" {
 		return daemon.ReadConfig(t.env, t.file, daemon.Running)
 	}
@@ -191,7 +191,7 @@ func (t *checkCmd) unable(code int, reason string) error {
 }
 
 // check looks whether the cluster is in order and this node is to do it.
-func (t *checkCmd) check(ctx context.Context, conf *clusterconf.Config) error {
+func (t *checkCmd) check(ctx context.Context, conf *config.Config) error {
 	if t.forced {
 		return nil
 	}
@@ -231,7 +231,7 @@ func (t *checkCmd) check(ctx context.Context, conf *clusterconf.Config) error {
 }
 
 // test asks method m of a node, from 1, and adds the answers to a proof.
-func (t *checkCmd) test(ctx context.Context, conf *clusterconf.Config, n *clusterconf.Node, m int, proof *fencing.Proof) bool {
+func (t *checkCmd) test(ctx context.Context, conf *config.Config, n *config.Node, m int, proof *fencing.Proof) bool {
 	run, actions, err := method.New(t.env.Clock.Now(), method.ModeStatus, conf, n.Name, method.Options{Method: m})
 	if err != nil {
 		return false
@@ -265,7 +265,7 @@ func (t *checkCmd) test(ctx context.Context, conf *clusterconf.Config, n *cluste
 }
 
 // runs reports whether fenced has a node as a member.
-func (t *checkCmd) runs(ctx context.Context, n *clusterconf.Node) bool {
+func (t *checkCmd) runs(ctx context.Context, n *config.Node) bool {
 	var in fencing.Info
 	return fencedClient(t.env).Do(ctx, "GET", "/v1/domain", nil, &in) == nil &&
 		slices.ContainsFunc(in.Nodes, func(x fencing.NodeInfo) bool { return x.Name == n.Name && x.Member })

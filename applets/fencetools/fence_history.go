@@ -20,7 +20,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -83,7 +83,7 @@ type object struct {
 	Detail   string    `json:"detail,omitempty"`
 }
 
-func objectOf(op fencing.Op, conf *clusterconf.Config) object {
+func objectOf(op fencing.Op, conf *config.Config) object {
 	by := fmt.Sprintf("node %d", op.Master)
 	if conf != nil {
 		if n := conf.NodeByID(int(op.Master)); n != nil {
@@ -98,7 +98,7 @@ func objectOf(op fencing.Op, conf *clusterconf.Config) object {
 		Result: result, Method: op.Method, Device: op.Device, Agent: op.Agent, Attempts: op.Attempts, Start: op.Start, End: op.End, Detail: op.Detail}
 }
 
-func showHistory(c *cli.Context, env platform.Env, conf *clusterconf.Config) error {
+func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 	client := daemon.Client(env, "fenced")
 	table := tabwriter.NewWriter(env.Stdout, 0, 8, 2, ' ', 0) // JSON has no tabs and passes through
 	show := func(ops ...fencing.Op) error {
@@ -120,7 +120,7 @@ func showHistory(c *cli.Context, env platform.Env, conf *clusterconf.Config) err
 	}
 	past, node := history.Ops(events), c.String("node")
 	if node != "" && conf != nil && !slices.ContainsFunc(past, func(op fencing.Op) bool { return strings.EqualFold(node, op.Name) }) &&
-		!slices.ContainsFunc(conf.Nodes, func(n clusterconf.Node) bool { return strings.EqualFold(node, n.Name) }) {
+		!slices.ContainsFunc(conf.Nodes, func(n config.Node) bool { return strings.EqualFold(node, n.Name) }) {
 		fmt.Fprintf(env.Stderr, "fence_history: neither cluster.conf nor the history has a node '%s'\n", node)
 	}
 	if !c.Bool("json") && !c.Bool("follow") {

@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/alert"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -33,7 +33,7 @@ func (t tool) testAlert() *cli.Command {
 			if len(all) == 0 {
 				return cmdline.Fail("haobox test-alert: %s has no alerts; see 'alert' in cluster.conf(5)", file)
 			}
-			if all = slices.DeleteFunc(all, func(a clusterconf.Alert) bool { return name != "" && a.Name != name }); len(all) == 0 {
+			if all = slices.DeleteFunc(all, func(a config.Alert) bool { return name != "" && a.Name != name }); len(all) == 0 {
 				return cmdline.Fail("haobox test-alert: %s has no alert '%s'", file, name)
 			}
 			host, _ := t.env.Hostname()

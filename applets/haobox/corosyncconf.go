@@ -11,8 +11,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
 // corosyncConf is "haobox corosync-conf": the corosync.conf that cman_tool join
@@ -24,7 +24,7 @@ func (t tool) corosyncConf() *cli.Command {
 		UsageText: "haobox corosync-conf [--check] [--config FILE]",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "check", Usage: "print nothing; fail if " + corosyncconf.Path + " differs or cannot work"},
-			&cli.StringFlag{Name: "config", Usage: "the `FILE` to read instead of " + clusterconf.Path},
+			&cli.StringFlag{Name: "config", Usage: "the `FILE` to read instead of " + config.Path},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
@@ -40,12 +40,12 @@ func (t tool) runCorosyncConf(ctx context.Context, check bool, file string) erro
 	if check || file == "" { // else it is for another machine
 		o.Crypto = confload.Crypto(t.env)
 	}
-	file = cmp.Or(file, clusterconf.File(t.env.Getenv))
+	file = cmp.Or(file, config.File(t.env.Getenv))
 	doc, err := t.readConf("haobox", file)
 	if err != nil {
 		return err
 	}
-	cfg := clusterconf.Decode(doc)
+	cfg := config.Decode(doc)
 	faults := []error{confload.ForCorosync(ctx, t.env, cfg, &o)}
 	conf, notes := corosyncconf.Translate(cfg, o)
 	for _, n := range notes {

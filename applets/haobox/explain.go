@@ -6,9 +6,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/explain"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -19,10 +19,10 @@ func (t tool) explain() *cli.Command {
 		Usage:     "say what a cluster.conf does",
 		ArgsUsage: "[FILE]",
 		Description: "Nodes and votes, the arithmetic of quorum, who fences whom and how, each service in start order, and what\n" +
-			"happens on each kind of failure. The default is " + clusterconf.Path + ". Passwords are left out.",
+			"happens on each kind of failure. The default is " + config.Path + ". Passwords are left out.",
 		Flags: []cli.Flag{&cli.StringFlag{Name: "format", Value: "text", Usage: "`FORMAT` of the page: text, json or svg (a picture)"}},
 		Action: func(c *cli.Context) error {
-			file := clusterconf.File(t.env.Getenv)
+			file := config.File(t.env.Getenv)
 			switch c.NArg() {
 			case 0:
 			case 1:
@@ -42,7 +42,7 @@ func (t tool) explain() *cli.Command {
 			if err != nil {
 				return err
 			}
-			if err := write(explain.New(doc, restree.Builtin())); err != nil {
+			if err := write(explain.New(doc, resource.Builtin())); err != nil {
 				return fmt.Errorf("haobox explain: write the page: %w", err)
 			}
 			return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fenceexport"
 	"github.com/haobox/haobox/internal/util/exit"
 )
@@ -30,7 +30,7 @@ func (t tool) export() *cli.Command {
 			if c.NArg() > 1 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox export: unexpected argument '%s'; see 'haobox export --help'", c.Args().Get(1))
 			}
-			conf, err := t.clusterConf(cmp.Or(c.Args().First(), clusterconf.File(t.env.Getenv)))
+			conf, err := t.clusterConf(cmp.Or(c.Args().First(), config.File(t.env.Getenv)))
 			if err != nil {
 				return cmdline.Fail("haobox export: %v", err)
 			}

@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/haobox/report"
 	"github.com/haobox/haobox/applets/haobox/simulate"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -103,11 +103,11 @@ func (t tool) listing(full bool) string {
 
 // readConf parses a cluster.conf. who begins the message if the file cannot be read.
 func (t tool) readConf(who, file string) (*xmldoc.Document, error) {
-	text, err := clusterconf.Read(t.env.FS, file)
+	text, err := config.Read(t.env.FS, file)
 	if err != nil {
 		return nil, cmdline.Fail("%s: read the configuration: %v", who, err)
 	}
-	return clusterconf.Parse(file, text)
+	return config.Parse(file, text)
 }
 
 // callRgmanager sends a request to this node's rgmanager. doing describes it in an error.

@@ -20,12 +20,12 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/ricci/agent"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -55,7 +55,7 @@ func (t tool) invite() *cli.Command {
 			if c.NArg() != 1 {
 				return cmdline.UsageError(c, errors.New("invite takes the name of one node"), true)
 			}
-			conf, err := t.clusterConf(clusterconf.File(t.env.Getenv))
+			conf, err := t.clusterConf(config.File(t.env.Getenv))
 			if err != nil {
 				return cmdline.Fail("haobox invite: %v", err)
 			}
@@ -84,7 +84,7 @@ func (t tool) invite() *cli.Command {
 }
 
 // guest says who may use an invitation. from is the option, which replaces the node's own addresses.
-func (t tool) guest(ctx context.Context, node *clusterconf.Node, from string) (agent.Guest, error) {
+func (t tool) guest(ctx context.Context, node *config.Node, from string) (agent.Guest, error) {
 	g, names := agent.Guest{Node: node.Name, By: cmp.Or(t.env.Getenv("SUDO_USER"), riccihost.Account())}, namesOf(node)
 	if from == "any" {
 		return g, nil
@@ -97,7 +97,7 @@ func (t tool) guest(ctx context.Context, node *clusterconf.Node, from string) (a
 	return g, nil
 }
 
-func namesOf(n *clusterconf.Node) []string {
+func namesOf(n *config.Node) []string {
 	if n.AltName != nil {
 		return []string{n.Name, n.AltName.Name}
 	}
@@ -115,16 +115,16 @@ func (t tool) addressesOf(ctx context.Context, names ...string) (all []string) {
 	return all
 }
 
-func (t tool) clusterConf(file string) (*clusterconf.Config, error) {
-	text, err := clusterconf.Read(t.env.FS, file)
+func (t tool) clusterConf(file string) (*config.Config, error) {
+	text, err := config.Read(t.env.FS, file)
 	if err != nil {
 		return nil, err
 	}
-	doc, err := clusterconf.Parse(file, text)
+	doc, err := config.Parse(file, text)
 	if err != nil {
 		return nil, err
 	}
-	return clusterconf.Decode(doc), nil
+	return config.Decode(doc), nil
 }
 
 // join is "haobox join": this node gets what it needs from the one that invited it.
@@ -238,12 +238,12 @@ func (t tool) settle(ctx context.Context, vars ricci.Vars) error {
 	if e == nil || err != nil {
 		return errors.New("the answer has no cluster.conf: update haobox there")
 	}
-	doc := xmldoc.New(clusterconf.Path, e.Clone())
-	conf := clusterconf.Decode(doc)
+	doc := xmldoc.New(config.Path, e.Clone())
+	conf := config.Decode(doc)
 	if err := t.isNode(ctx, conf, vars.String("node")); err != nil {
 		return err
 	}
-	file := clusterconf.File(t.env.Getenv)
+	file := config.File(t.env.Getenv)
 	switch old, err := t.clusterConf(file); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
@@ -273,7 +273,7 @@ func (t tool) settle(ctx context.Context, vars ricci.Vars) error {
 
 // isNode refuses a machine that is not the node that was invited. cman_tool finds its
 // node in the same way.
-func (t tool) isNode(ctx context.Context, conf *clusterconf.Config, invited string) error {
+func (t tool) isNode(ctx context.Context, conf *config.Config, invited string) error {
 	hostname, err := t.env.Hostname()
 	if err != nil {
 		return fmt.Errorf("ask for the host name: %w", err)

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -28,7 +28,7 @@ func TestSettle(t *testing.T) {
 	if err := settle("cnode3"); err == nil || !strings.Contains(err.Error(), "node cnode3 was invited, and this machine, cnode2, is not that node") {
 		t.Errorf("the wrong machine: %v", err)
 	}
-	if _, err := env.FS.Stat(clusterconf.Path); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := env.FS.Stat(config.Path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("cluster.conf on the wrong machine: %v", err)
 	}
 	if err := settle("cnode2"); err != nil {
@@ -37,7 +37,7 @@ func TestSettle(t *testing.T) {
 	if value, err := secrets.Read(env.FS, "zvm"); value != "hush" {
 		t.Errorf("the secret is %q: %v", value, err)
 	}
-	if _, err := env.FS.Stat(clusterconf.Path); err != nil {
+	if _, err := env.FS.Stat(config.Path); err != nil {
 		t.Error(err)
 	}
 }

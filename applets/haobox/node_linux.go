@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -24,7 +24,7 @@ func fencedClient(env platform.Env) (*unixhttp.Client, error) {
 }
 
 // nodeConf is this node's cluster.conf, or nil.
-func nodeConf(env platform.Env) *clusterconf.Config { return daemon.StatusConf(env) }
+func nodeConf(env platform.Env) *config.Config { return daemon.StatusConf(env) }
 
 func (t tool) runAgents(ctx context.Context) error { return daemon.ServeUnconfined(ctx, t.env) }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -34,7 +34,7 @@ func fencedClient(platform.Env) (*unixhttp.Client, error) {
 	return nil, errors.New("fenced runs on Linux only")
 }
 
-func nodeConf(platform.Env) *clusterconf.Config { return nil }
+func nodeConf(platform.Env) *config.Config { return nil }
 
 func (t tool) runAgents(context.Context) error { return errors.New("fenced runs on Linux only") }
 

@@ -13,12 +13,12 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/ricci/agent"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/platform"
 )
@@ -101,7 +101,7 @@ func (t tool) dismissNodes(ctx context.Context, o removal) (r trust.Report, err 
 }
 
 // isRemoved refuses a machine that is still a node, also under another of its names.
-func (t tool) isRemoved(ctx context.Context, file *clusterconf.Config, node string, addresses []string) error {
+func (t tool) isRemoved(ctx context.Context, file *config.Config, node string, addresses []string) error {
 	nodes := file.Nodes
 	if running, err := t.runningCluster(); err == nil {
 		nodes = slices.Concat(nodes, running.Nodes)

@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/secrets"
+	"github.com/haobox/haobox/internal/config/secrets"
 )
 
 // secret is "haobox secret".

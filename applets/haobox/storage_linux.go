@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fenceexport"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -38,7 +38,7 @@ const (
 
 // storage is "haobox storage": the steps of the units for shared storage (docs/adr/0042).
 func (t tool) storage() *cli.Command {
-	step := func(name, usage string, do func(context.Context, *clusterconf.Config) error) *cli.Command {
+	step := func(name, usage string, do func(context.Context, *config.Config) error) *cli.Command {
 		return &cli.Command{Name: name, Usage: usage, OnUsageError: cmdline.UsageError, Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox storage %s: unexpected argument '%s'", name, c.Args().First())
@@ -85,7 +85,7 @@ func (t tool) rewrite(file string, change func(old string) (string, error)) erro
 	return t.env.FS.WriteFile(file, []byte(text), 0o644)
 }
 
-func (t tool) writeDLMConf(_ context.Context, conf *clusterconf.Config) error {
+func (t tool) writeDLMConf(_ context.Context, conf *config.Config) error {
 	agent := "/usr/sbin/fence_domain"
 	if self, err := os.Executable(); err == nil && path.Base(path.Dir(self)) == "sbin" { // below any prefix
 		agent = path.Join(path.Dir(self), "fence_domain")
@@ -107,7 +107,7 @@ func (t tool) writeDLMConf(_ context.Context, conf *clusterconf.Config) error {
 
 // waitForDomain takes the place of dlm_controld's own startup fencing: a node that nobody
 // has heard from may still be writing. Only a stop of the unit limits the wait.
-func (t tool) waitForDomain(ctx context.Context, _ *clusterconf.Config) error {
+func (t tool) waitForDomain(ctx context.Context, _ *config.Config) error {
 	for said := false; ; said = true {
 		var in fencing.Info
 		if err := daemon.Client(t.env, "fenced").Do(ctx, "GET", "/v1/domain", nil, &in); err != nil {
@@ -125,7 +125,7 @@ func (t tool) waitForDomain(ctx context.Context, _ *clusterconf.Config) error {
 	}
 }
 
-func (t tool) writeLVMConf(context.Context, *clusterconf.Config) error {
+func (t tool) writeLVMConf(context.Context, *config.Config) error {
 	return t.rewrite(lvmConf, func(old string) (string, error) {
 		if setting := regexp.MustCompile(`(?m)^([^#\n]*\buse_lvmlockd\s*=\s*)\d+`); setting.MatchString(old) {
 			return setting.ReplaceAllString(old, "${1}1"), nil
@@ -136,7 +136,7 @@ func (t tool) writeLVMConf(context.Context, *clusterconf.Config) error {
 
 // activateShared leaves out the volumes of lvm resources: a shared lock on this node would
 // keep their service from getting its exclusive one elsewhere.
-func (t tool) activateShared(ctx context.Context, conf *clusterconf.Config) error {
+func (t tool) activateShared(ctx context.Context, conf *config.Config) error {
 	which := "vg_lock_type=dlm"
 	for _, r := range conf.Set(confload.Rules(ctx, t.env, conf.Doc, nil)).Resources {
 		switch {

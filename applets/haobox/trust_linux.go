@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/ricci/agent"
 	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -148,14 +148,14 @@ type survey struct {
 	trust.Report
 	clients *agent.Clients
 	// conf is nil on a machine without a cluster.
-	conf  *clusterconf.Config
+	conf  *config.Config
 	local string
 }
 
 // surveyTrust gives this node's revocations to the other members, and collects the records of all.
 func (t tool) surveyTrust(ctx context.Context) (*survey, error) {
 	s := &survey{clients: &agent.Clients{FS: t.env.FS}}
-	conf, err := t.clusterConf(clusterconf.File(t.env.Getenv))
+	conf, err := t.clusterConf(config.File(t.env.Getenv))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -192,7 +192,7 @@ func (t tool) surveyTrust(ctx context.Context) (*survey, error) {
 }
 
 // tellTrust returns the replies of the other members. The error is that of a node without a reply.
-func (t tool) tellTrust(ctx context.Context, file *clusterconf.Config, request []byte) ([]confload.Reply, error) {
+func (t tool) tellTrust(ctx context.Context, file *config.Config, request []byte) ([]confload.Reply, error) {
 	conf, err := t.runningCluster()
 	if err != nil || len(file.Nodes) < 2 {
 		return nil, err
@@ -210,7 +210,7 @@ func (t tool) tellTrust(ctx context.Context, file *clusterconf.Config, request [
 }
 
 // runningCluster returns the configuration of the cluster that runs on this node.
-func (t tool) runningCluster() (*clusterconf.Config, error) {
+func (t tool) runningCluster() (*config.Config, error) {
 	if !t.daemonRuns("fenced") {
 		return nil, errors.New("the cluster is not running on this node")
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -36,7 +36,7 @@ func (t tool) why() *cli.Command {
 			if c.NArg() != 1 || name == "" {
 				return exit.Errorf(cmdline.ExitUsage, "haobox why: the name of one service or node is needed")
 			}
-			conf := sync.OnceValue(func() *clusterconf.Config { return nodeConf(t.env) })
+			conf := sync.OnceValue(func() *config.Config { return nodeConf(t.env) })
 			if isNode {
 				return t.whyNode(c, conf(), name, cmdline.Fail("haobox why: '%s' is not a node of the cluster; clustat lists them", name))
 			}
@@ -52,7 +52,7 @@ func (t tool) why() *cli.Command {
 }
 
 // configuredService reports whether conf has a service or virtual machine of this name.
-func configuredService(conf *clusterconf.Config, name string) bool {
+func configuredService(conf *config.Config, name string) bool {
 	rm := conf.Doc.Root.Child("rm")
 	return rm != nil && slices.ContainsFunc(rm.Elements(), func(e *xmldoc.Element) bool {
 		return e.Get("name") == name || e.Name+":"+e.Get("name") == name
@@ -60,7 +60,7 @@ func configuredService(conf *clusterconf.Config, name string) bool {
 }
 
 // whyService asks rgmanager. If that does not know the service now, the history may.
-func (t tool) whyService(c *cli.Context, conf func() *clusterconf.Config, name string) error {
+func (t tool) whyService(c *cli.Context, conf func() *config.Config, name string) error {
 	client, err := rgmanagerClient(t.env)
 	if err != nil {
 		return cmdline.Fail("haobox why: %v", err)
@@ -78,7 +78,7 @@ func (t tool) whyService(c *cli.Context, conf func() *clusterconf.Config, name s
 		events, _ := past.Events(c.Context, history.Query{Kind: history.Decided, Service: service}) // the error is silent
 		return history.Decisions(events, nil)
 	}
-	out.Service.Name = clusterconf.FullName(name, func(service string) bool { return len(decided(service)) > 0 })
+	out.Service.Name = config.FullName(name, func(service string) bool { return len(decided(service)) > 0 })
 	if out.Decisions, out.Error = decided(out.Service.Name), silent.Error(); len(out.Decisions) > 0 {
 		return t.printWhy(c, &out)
 	}

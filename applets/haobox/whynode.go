@@ -7,13 +7,13 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/history"
 )
 
 // histories returns those of fenced and of rgmanager. conf may be nil.
-func (t tool) histories(conf *clusterconf.Config) (fenced, rgmanager history.Source, err error) {
+func (t tool) histories(conf *config.Config) (fenced, rgmanager history.Source, err error) {
 	fenced = history.Source{Daemon: "fenced", Files: t.env.FS, Conf: conf}
 	rgmanager = history.Source{Daemon: "rgmanager", Files: t.env.FS, Conf: conf}
 	if fenced.Client, err = fencedClient(t.env); err == nil {
@@ -28,7 +28,7 @@ func (t tool) histories(conf *clusterconf.Config) (fenced, rgmanager history.Sou
 
 // configuredNode returns the name that a node has in conf, or "". Case and domain may be
 // left out. conf may be nil.
-func configuredNode(conf *clusterconf.Config, name string) string {
+func configuredNode(conf *config.Config, name string) string {
 	if conf == nil {
 		return ""
 	}
@@ -45,7 +45,7 @@ func configuredNode(conf *clusterconf.Config, name string) string {
 
 // whyNode tells the story of a node. One that has left the configuration has to be in the
 // history; otherwise the result is unknown.
-func (t tool) whyNode(c *cli.Context, conf *clusterconf.Config, name string, unknown error) error {
+func (t tool) whyNode(c *cli.Context, conf *config.Config, name string, unknown error) error {
 	fenced, rgmanager, err := t.histories(conf)
 	if err != nil {
 		return err

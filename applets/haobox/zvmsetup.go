@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/zvmsetup"
 )
@@ -25,7 +25,7 @@ func (t tool) zvmSetup() *cli.Command {
 		Description: "Directory entries, PROFILE EXEC, the virtual switch, who may fence, the shared disks, and a README with the steps.\n" +
 			"It only writes files, which you then apply to z/VM. Passwords are left out.",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "conf", Usage: "the `FILE` to read instead of " + clusterconf.Path},
+			&cli.StringFlag{Name: "conf", Usage: "the `FILE` to read instead of " + config.Path},
 			&cli.StringFlag{Name: "for", Value: zvmsetup.DirMaint, Usage: "the directory `MANAGER`: " + strings.Join(zvmsetup.Managers(), " or ")},
 			&cli.StringFlag{Name: "o", Usage: "write the files into a new `FOLDER`, and print nothing"},
 		},
@@ -33,12 +33,12 @@ func (t tool) zvmSetup() *cli.Command {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errors.New("zvm-setup takes no arguments; --conf names the file"), true)
 			}
-			file := cmp.Or(c.String("conf"), clusterconf.File(t.env.Getenv))
+			file := cmp.Or(c.String("conf"), config.File(t.env.Getenv))
 			doc, err := t.readConf("haobox zvm-setup", file)
 			if err != nil {
 				return err
 			}
-			files, err := zvmsetup.Files(clusterconf.Decode(doc), c.String("for"))
+			files, err := zvmsetup.Files(config.Decode(doc), c.String("for"))
 			switch {
 			case errors.Is(err, zvmsetup.ErrManager):
 				return exit.Errorf(cmdline.ExitUsage, "haobox zvm-setup: --for %w", err)

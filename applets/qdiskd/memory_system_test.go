@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/blockdev"
@@ -50,7 +50,7 @@ func BenchmarkCycle_Memory(b *testing.B) {
 		b.Fatal(err)
 	}
 	cmd := n.Command(binary, "qdiskd", "-f", "--no-reboot")
-	cmd.Env = append(os.Environ(), clusterconf.PathVariable+"="+conf)
+	cmd.Env = append(os.Environ(), config.PathVariable+"="+conf)
 	var log bytes.Buffer
 	cmd.Stderr = &log
 	if err := cmd.Start(); err != nil {

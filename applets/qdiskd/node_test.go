@@ -16,7 +16,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/host"
@@ -266,8 +266,8 @@ func TestEverySecond(t *testing.T) {
 	conf := `<cluster name="c" config_version="2"><quorumd label="q" status_file="/status"/>
 		<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes></cluster>`
 	files := n.env.Env.FS
-	err := files.MkdirAll(path.Dir(clusterconf.RunningPath), 0o755)
-	if err = errors.Join(err, files.WriteFile(clusterconf.RunningPath, []byte(conf), 0o600)); err != nil {
+	err := files.MkdirAll(path.Dir(config.RunningPath), 0o755)
+	if err = errors.Join(err, files.WriteFile(config.RunningPath, []byte(conf), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	n.until("the status file is written", func() bool { _, err := files.Stat("/status"); return err == nil })

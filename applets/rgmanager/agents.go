@@ -9,8 +9,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/agents"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/ragent"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
 )
@@ -41,7 +41,7 @@ type runs struct {
 // Agent makes the job now: the tree is the core's, and must not be read while it
 // steps.
 func (m *machine) Agent(a rgm.RunAgent) rgmanager.Agent {
-	j := ragent.FromCall(a.Call, restree.AgentDir)
+	j := ragent.FromCall(a.Call, resource.AgentDir)
 	j.Silent, j.Absent = j.Silent || a.Silent, a.Absent
 	if a.Off != "" {
 		j.Environ = append(j.Environ, agents.OffVariable+"="+a.Off)

@@ -165,7 +165,7 @@ func service(g rgm.ServiceStatus) rgmctl.Service {
 	return x
 }
 
-// maxName bounds the name in a request: restree.RGNameMax with room.
+// maxName bounds the name in a request: resource.RGNameMax with room.
 const maxName = 256
 
 func (m *machine) request(ctx context.Context, in *rgmctl.Request) (any, error) {

@@ -24,19 +24,19 @@ const (
 	servicesPerPause = 2500
 )
 
-// health runs the judge of package overview beside the loop (docs/adr/0063).
-type health struct {
+// healthWatch runs the judge of package overview beside the loop (docs/adr/0063).
+type healthWatch struct {
 	changed chan struct{}      // has an element if something has happened since the last page
 	wanted  chan chan struct{} // takes a channel to close after the next page, while the judge rests
 	page    atomic.Pointer[overview.Page]
 }
 
-func newHealth() *health {
-	return &health{changed: make(chan struct{}, 1), wanted: make(chan chan struct{})}
+func newHealth() *healthWatch {
+	return &healthWatch{changed: make(chan struct{}, 1), wanted: make(chan chan struct{})}
 }
 
 // poke asks for a new page, and does not wait.
-func (h *health) poke() {
+func (h *healthWatch) poke() {
 	select {
 	case h.changed <- struct{}{}:
 	default:
@@ -44,7 +44,7 @@ func (h *health) poke() {
 }
 
 // latest returns a new page if there is one within daemonLimit, or else the last one. It is nil before the first.
-func (h *health) latest(ctx context.Context) *overview.Page {
+func (h *healthWatch) latest(ctx context.Context) *overview.Page {
 	ctx, cancel := context.WithTimeout(ctx, daemonLimit)
 	defer cancel()
 	done := make(chan struct{})

@@ -17,9 +17,9 @@ import (
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/alert"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/ragent"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -49,7 +49,7 @@ type machine struct {
 	ctx context.Context
 
 	engine  cluster.Engine
-	rules   restree.Rules
+	rules   resource.Rules
 	runs    runs
 	watch   *watching
 	surveys surveys
@@ -57,7 +57,7 @@ type machine struct {
 	past    past
 	metrics *metrics
 	alerts  *daemon.Alerts
-	health  *health
+	health  *healthWatch
 	ready   bool
 	unsaved []rgm.Kept // what could not be written for the next process
 
@@ -84,7 +84,7 @@ func (m *machine) start(ctx context.Context) error {
 	native, closeAgents := nativeAgents()
 	m.runs.ctx, m.runs.end = context.WithCancel(context.WithoutCancel(ctx))
 	m.d.OnStop(m.endAgents)
-	m.runs.runner = ragent.Runner{Env: m.d.Env, Dir: restree.AgentDir, Native: native,
+	m.runs.runner = ragent.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: native,
 		Remember: agentsEvery, Log: m.agentLine}
 	var err error
 	if m.watch, err = newWatching(m); err != nil {
@@ -127,7 +127,7 @@ func (m *machine) join(e cluster.Engine) error {
 	if err := m.Start(kept); err != nil {
 		return err
 	}
-	m.d.OnReload(func(*clusterconf.Config) { m.Reload(); m.lookAgain() })
+	m.d.OnReload(func(*config.Config) { m.Reload(); m.lookAgain() })
 	m.lookAgain()
 	go m.listen()
 	go m.watchHealth()
@@ -148,9 +148,9 @@ func (m *machine) refresh() {
 
 // loadRules asks the agents of the machine for their metadata; ours are known
 // without.
-func (m *machine) loadRules() restree.Rules {
-	rules, err := restree.LoadRules(m.ctx, m.d.Env.FS, m.d.Env.Runner, restree.AgentDir, func(x restree.Message) {
-		if x.Kind == restree.KindError || x.Kind == restree.KindWarning {
+func (m *machine) loadRules() resource.Rules {
+	rules, err := resource.LoadRules(m.ctx, m.d.Env.FS, m.d.Env.Runner, resource.AgentDir, func(x resource.Message) {
+		if x.Kind == resource.KindError || x.Kind == resource.KindWarning {
 			m.d.Errorf("%s", x.Text)
 		}
 	})
@@ -180,10 +180,10 @@ func (m *machine) Engine() cluster.Engine {
 }
 
 // Conf is the configuration that runs now.
-func (m *machine) Conf() *clusterconf.Config { return m.d.Conf() }
+func (m *machine) Conf() *config.Config { return m.d.Conf() }
 
 // Services loads the services with the rules of the agents that are installed.
-func (m *machine) Services(c *clusterconf.Config) (*restree.Set, []clusterconf.LeftOut) {
+func (m *machine) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
 	if rm := c.Doc.Root.Child("rm"); rm != nil && len(rm.Elements()) >= manyServices && m.d.Env.Getenv("GOGC") == "" {
 		debug.SetGCPercent(manyServicesGC)
 	}

@@ -15,9 +15,9 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/ragent"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/version"
@@ -113,7 +113,7 @@ func (m *metrics) agent(typ, action string, r ragent.Result) {
 	}
 	h.add(r.Elapsed)
 	switch {
-	case r.BrokenOff, action == restree.CheckParallel:
+	case r.BrokenOff, action == resource.CheckParallel:
 	case r.Unknown:
 		m.unknown[key]++
 	case r.Exit != 0:
@@ -253,7 +253,7 @@ func (m *machine) metricsPage(ctx context.Context) (*unixhttp.Metrics, error) {
 
 // complete has fetch add the pages of the other daemons of this node, and names the cluster in every
 // sample. Those daemons have no TCP address of their own, where strangers could delay fencing or a heartbeat.
-func complete(page *unixhttp.Metrics, conf *clusterconf.Config, fetch func(name string) error) {
+func complete(page *unixhttp.Metrics, conf *config.Config, fetch func(name string) error) {
 	names := []string{"fenced"}
 	if conf.Quorumd != nil {
 		names = append(names, "qdiskd")

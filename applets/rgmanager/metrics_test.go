@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/ragent"
 	"github.com/haobox/haobox/internal/rgm"
@@ -168,7 +168,7 @@ func TestMetrics_Used(t *testing.T) {
 	text, _ := page()
 	var whole unixhttp.Metrics
 	whole.WriteString(text)
-	complete(&whole, &clusterconf.Config{Name: `a "b"`, Quorumd: &clusterconf.Quorumd{}}, func(name string) error {
+	complete(&whole, &config.Config{Name: `a "b"`, Quorumd: &config.Quorumd{}}, func(name string) error {
 		golden, err := os.ReadFile("../" + name + "/testdata/metrics.golden")
 		whole.Write(golden)
 		return err

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/ragent"
 	"github.com/haobox/haobox/internal/rgm"
@@ -84,7 +84,7 @@ func (n *scraped) scrape(name string, version int, fault func(*scraped)) map[str
 	}
 	page := n.counts.page(n.status, 0)
 	healthMetrics(page, &n.health)
-	complete(page, &clusterconf.Config{Name: name, Quorumd: &clusterconf.Quorumd{}}, func(daemon string) error {
+	complete(page, &config.Config{Name: name, Quorumd: &config.Quorumd{}}, func(daemon string) error {
 		if page.WriteString(n.daemons[daemon]); n.daemons[daemon] == "" {
 			return errors.New("no answer")
 		}

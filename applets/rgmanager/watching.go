@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/agents"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/systemd"
@@ -45,7 +45,7 @@ type watching struct {
 	m *machine
 	w *watch.Watcher
 	// services are those that run here: their nodes by key.
-	services map[string]map[string]*restree.Node
+	services map[string]map[string]*resource.Node
 	byKey    map[string]string // key to service
 	checked  map[string]time.Time
 	delayed  map[string]bool
@@ -55,8 +55,8 @@ type watching struct {
 	// scanning says that a scan or the rest after it is under way, and rescan that another is wanted.
 	scanning, rescan bool
 	// tops are the services of indexed, by ID.
-	tops    map[string]*restree.Node
-	indexed *restree.Set
+	tops    map[string]*resource.Node
+	indexed *resource.Set
 }
 
 func newWatching(m *machine) (*watching, error) {
@@ -68,7 +68,7 @@ func newWatching(m *machine) (*watching, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &watching{m: m, w: w, services: map[string]map[string]*restree.Node{}, byKey: map[string]string{},
+	x := &watching{m: m, w: w, services: map[string]map[string]*resource.Node{}, byKey: map[string]string{},
 		checked: map[string]time.Time{}, delayed: map[string]bool{}, planned: map[time.Duration]bool{}, processes: map[string][]watch.Target{}}
 	go func() {
 		for {
@@ -128,14 +128,14 @@ func (x *watching) follow(service string) {
 		return
 	}
 	if x.indexed != x.m.Set() {
-		x.indexed, x.tops = x.m.Set(), map[string]*restree.Node{}
+		x.indexed, x.tops = x.m.Set(), map[string]*resource.Node{}
 		for _, top := range x.indexed.Tree {
 			x.tops[top.ID()] = top
 		}
 	}
-	nodes := map[string]*restree.Node{}
+	nodes := map[string]*resource.Node{}
 	if top := x.tops[service]; top != nil {
-		top.All(func(n *restree.Node) { nodes[service+"\n"+n.ID()] = n })
+		top.All(func(n *resource.Node) { nodes[service+"\n"+n.ID()] = n })
 	}
 	old := x.services[service]
 	for key := range old {
@@ -181,7 +181,7 @@ func (x *watching) set(key string, t []watch.Target) {
 }
 
 // target is what there is to watch for a resource besides its processes.
-func target(n *restree.Node) (watch.Target, bool) {
+func target(n *resource.Node) (watch.Target, bool) {
 	value := func(name string) string { v, _ := n.Value(name); return v }
 	switch n.Resource.Rule.Type {
 	case "ip":

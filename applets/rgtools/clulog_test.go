@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -49,7 +49,7 @@ func TestClulog(t *testing.T) {
 			if tc.conf != "" {
 				file := "etc/cluster/cluster.conf"
 				if tc.named != "" {
-					file, env.Vars[clusterconf.PathVariable] = tc.named, "/"+tc.named
+					file, env.Vars[config.PathVariable] = tc.named, "/"+tc.named
 				}
 				if err := os.WriteFile(filepath.Join(env.Root, file), []byte(tc.conf), 0o644); err != nil {
 					t.Fatal(err)

@@ -20,7 +20,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
@@ -304,12 +304,12 @@ func (t *clustatCmd) members() (*rgmctl.Status, error) {
 	if err != nil {
 		return nil, exit.Errorf(clustatExitError, "Could not connect to CMAN: %v", err)
 	}
-	var cfg *clusterconf.Config
+	var cfg *config.Config
 	if !t.fast {
-		config := clusterconf.File(t.env.Getenv)
-		if text, err := t.env.FS.ReadFile(config); err == nil {
-			if doc, err := xmldoc.Parse(config, text); err == nil {
-				cfg = clusterconf.Decode(doc)
+		settings := config.File(t.env.Getenv)
+		if text, err := t.env.FS.ReadFile(settings); err == nil {
+			if doc, err := xmldoc.Parse(settings, text); err == nil {
+				cfg = config.Decode(doc)
 			}
 		}
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -77,7 +77,7 @@ func badUsage(env platform.Env) error {
 
 // rgTestCmd is one call.
 type rgTestCmd struct {
-	hide clusterconf.Redactor // knows the files that were read
+	hide config.Redactor // knows the files that were read
 	ctx  context.Context
 	env  platform.Env
 	dir  string // the agent directory, "" if none is named
@@ -127,7 +127,7 @@ func (t *rgTestCmd) mode(args []string) error {
 		t.progress("Running in rules mode.")
 		rules := t.rules()
 		t.progress(fmt.Sprintf("Loaded %d resource rules", len(rules)))
-		restree.PrintRules(t.b, rules)
+		resource.PrintRules(t.b, rules)
 		return nil
 	case "test", "noop":
 		t.progress("Running in test mode.")
@@ -142,12 +142,12 @@ func (t *rgTestCmd) mode(args []string) error {
 func (t *rgTestCmd) progress(text string) { fmt.Fprintln(t.env.Stderr, text) }
 
 // agents is the agent directory.
-func (t *rgTestCmd) agents() string { return cmp.Or(t.dir, restree.AgentDir) }
+func (t *rgTestCmd) agents() string { return cmp.Or(t.dir, resource.AgentDir) }
 
 // rules runs the agents. A missing folder means no rules, as ever, if it is
 // named; without a name the rules are those that rgmanager works with.
-func (t *rgTestCmd) rules() restree.Rules {
-	rules, err := restree.LoadRules(t.ctx, t.env.FS, t.env.Runner, t.agents(), t.say)
+func (t *rgTestCmd) rules() resource.Rules {
+	rules, err := resource.LoadRules(t.ctx, t.env.FS, t.env.Runner, t.agents(), t.say)
 	if err != nil && (t.dir != "" || !errors.Is(err, fs.ErrNotExist)) {
 		t.progress("rg_test: " + err.Error())
 	}
@@ -157,8 +157,8 @@ func (t *rgTestCmd) rules() restree.Rules {
 	return rules
 }
 
-func (t *rgTestCmd) say(m restree.Message) {
-	if m.Kind == restree.KindStderr {
+func (t *rgTestCmd) say(m resource.Message) {
+	if m.Kind == resource.KindStderr {
 		t.progress(m.String())
 		return
 	}
@@ -168,7 +168,7 @@ func (t *rgTestCmd) say(m restree.Message) {
 	}
 }
 
-func (t *rgTestCmd) sayAll(list []restree.Message) {
+func (t *rgTestCmd) sayAll(list []resource.Message) {
 	for _, m := range list {
 		t.say(m)
 	}
@@ -185,7 +185,7 @@ func (t *rgTestCmd) parse(args []string, i int) *xmldoc.Document {
 	if err == nil {
 		var doc *xmldoc.Document
 		if doc, err = xmldoc.Parse(args[i], text); err == nil {
-			t.hide.LearnConfig(doc, &clusterconf.Elsewhere{})
+			t.hide.LearnConfig(doc, &config.Elsewhere{})
 			return doc
 		}
 	}
@@ -201,10 +201,10 @@ func (t *rgTestCmd) test(args []string, noop bool) error {
 	if doc == nil {
 		return nil
 	}
-	set := restree.Load(rules, doc.Root)
+	set := resource.Load(rules, doc.Root)
 	t.sayAll(set.Messages)
 	has := func(agent string) bool { return confload.HasResource(t.env, t.agents(), agent) }
-	for _, text := range clusterconf.MissingAgents(set, has) {
+	for _, text := range config.MissingAgents(set, has) {
 		t.progress("rg_test: warning: " + text)
 	}
 	if len(args) > 1 {
@@ -213,17 +213,17 @@ func (t *rgTestCmd) test(args []string, noop bool) error {
 	t.progress(fmt.Sprintf("Loaded %d resource rules", len(rules)))
 	if len(set.Resources) > 0 {
 		t.b.WriteString("=== Resources List ===\n")
-		showRgTest(t, restree.PrintResources, set.Resources)
+		showRgTest(t, resource.PrintResources, set.Resources)
 	}
 	if len(set.Tree) > 0 {
 		t.b.WriteString("=== Resource Tree ===\n")
-		showRgTest(t, restree.PrintTree, set.Tree)
+		showRgTest(t, resource.PrintTree, set.Tree)
 	}
 	if len(set.Domains) > 0 {
 		t.b.WriteString("=== Failover Domains ===\n")
-		restree.PrintDomains(t.b, set.Domains)
+		resource.PrintDomains(t.b, set.Domains)
 	}
 	t.b.WriteString("=== Event Triggers ===\n")
-	restree.PrintEvents(t.b, set.Events)
+	resource.PrintEvents(t.b, set.Events)
 	return nil
 }

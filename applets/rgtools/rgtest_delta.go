@@ -3,7 +3,7 @@ package rgtools
 import (
 	"fmt"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -14,23 +14,23 @@ func (t *rgTestCmd) delta(args []string) error {
 	if doc == nil {
 		return exit.With(rgTestExitUsage)
 	}
-	old := restree.Load(rules, doc.Root)
+	old := resource.Load(rules, doc.Root)
 	t.sayAll(old.Messages)
 	rules2 := t.rules()
 	if doc = t.parse(args, 1); doc == nil {
 		return exit.With(rgTestExitUsage)
 	}
-	now := restree.LoadDelta(rules, rules2, doc.Root)
+	now := resource.LoadDelta(rules, rules2, doc.Root)
 	t.sayAll(now.Messages)
-	restree.Delta(old, now)
+	resource.Delta(old, now)
 	t.b.WriteString("=== Old Resource List ===\n")
-	showRgTest(t, restree.PrintResources, old.Resources)
+	showRgTest(t, resource.PrintResources, old.Resources)
 	t.b.WriteString("=== New Resource List ===\n")
-	showRgTest(t, restree.PrintResources, now.Resources)
+	showRgTest(t, resource.PrintResources, now.Resources)
 	t.b.WriteString("=== Old Resource Tree ===\n")
-	showRgTest(t, restree.PrintTree, old.Tree)
+	showRgTest(t, resource.PrintTree, old.Tree)
 	t.b.WriteString("=== New Resource Tree ===\n")
-	showRgTest(t, restree.PrintTree, now.Tree)
+	showRgTest(t, resource.PrintTree, now.Tree)
 	sh := t.shell(true)
 	t.b.WriteString("=== Operations (down-phase) ===\n")
 	for _, n := range old.Tree {
@@ -41,18 +41,18 @@ func (t *rgTestCmd) delta(args []string) error {
 				continue
 			}
 		}
-		restree.OperateNode(restree.CondStop, n, sh)
+		resource.OperateNode(resource.CondStop, n, sh)
 	}
 	t.b.WriteString("=== Operations (up-phase) ===\n")
 	for _, n := range now.Tree {
 		switch {
 		case !n.Resource.NeedStart || n.Resource.Reconfig:
-			restree.OperateNode(restree.CondStart, n, sh)
+			resource.OperateNode(resource.CondStart, n, sh)
 		case n.KeepOnAdd():
 			fmt.Fprintf(t.b, "[init] [noop] %s was added, but I am not initializing it\n", n.ID())
 		default:
 			t.b.WriteString("[init] ")
-			restree.OperateNode(restree.Stop, n, sh)
+			resource.OperateNode(resource.Stop, n, sh)
 		}
 	}
 	return nil

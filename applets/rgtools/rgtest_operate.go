@@ -6,33 +6,33 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
 // operation is a word of "test FILE OP TYPE NAME".
 type operation struct {
-	op                restree.Op
+	op                resource.Op
 	begin, done, fail string // %s is the name
 }
 
 func operations(op string) (operation, bool) {
 	switch op {
 	case "start":
-		return operation{restree.Start, "Starting %s...\n", "Start of %s complete\n", "Failed to start %s\n"}, true
+		return operation{resource.Start, "Starting %s...\n", "Start of %s complete\n", "Failed to start %s\n"}, true
 	case "stop":
-		return operation{restree.Stop, "Stopping %s...\n", "Stop of %s complete\n", "Failed to stop %s\n"}, true
+		return operation{resource.Stop, "Stopping %s...\n", "Stop of %s complete\n", "Failed to stop %s\n"}, true
 	case "status":
-		return operation{restree.Status, "Checking status of %s...\n", "Status of %s is good\n", "Status check of %s failed\n"}, true
+		return operation{resource.Status, "Checking status of %s...\n", "Status of %s is good\n", "Status check of %s failed\n"}, true
 	case "migrate":
-		return operation{restree.Migrate, "", "Migration of %s complete\n", "Failed to migrate %s\n"}, true
+		return operation{resource.Migrate, "", "Migration of %s complete\n", "Failed to migrate %s\n"}, true
 	}
 	return operation{}, false
 }
 
 // operate runs OP TYPE NAME [NODE]. Words that are no operation do nothing.
-func (t *rgTestCmd) operate(set *restree.Set, args []string, noop bool) error {
+func (t *rgTestCmd) operate(set *resource.Set, args []string, noop bool) error {
 	op, known := operations(args[0])
 	if !known || len(args) < 3 {
 		return nil
@@ -44,7 +44,7 @@ func (t *rgTestCmd) operate(set *restree.Set, args []string, noop bool) error {
 		return nil
 	}
 	sh := t.shell(noop)
-	if op.op == restree.Migrate {
+	if op.op == resource.Migrate {
 		if len(args) < 4 || set.TopLevel(target.Rule.Type, target.Name()) == nil {
 			return nil
 		}
@@ -59,18 +59,18 @@ func (t *rgTestCmd) operate(set *restree.Set, args []string, noop bool) error {
 		return nil
 	}
 	fmt.Fprintf(t.b, op.fail, name)
-	if op.op == restree.Status {
+	if op.op == resource.Status {
 		return exit.With(int(res))
 	}
 	return exit.With(rgTestExitFailed)
 }
 
 // shell runs agents, or with noop prints what would be run.
-func (t *rgTestCmd) shell(noop bool) restree.Shell {
-	return restree.Shell{
+func (t *rgTestCmd) shell(noop bool) resource.Shell {
+	return resource.Shell{
 		Now:  t.env.Clock.Now,
-		Note: func(_ restree.Kind, text string) { fmt.Fprintln(t.b, text) },
-		Run: func(c restree.Call) int {
+		Note: func(_ resource.Kind, text string) { fmt.Fprintln(t.b, text) },
+		Run: func(c resource.Call) int {
 			if noop {
 				fmt.Fprintf(t.b, "[%s] %s\n", c.Action, c.Node.ID())
 				return 0
@@ -84,7 +84,7 @@ func (t *rgTestCmd) shell(noop bool) restree.Shell {
 // agent runs an agent with its output on ours. Without enforced timeouts it
 // may take as long as it wants: whoever tests an agent can interrupt it. One
 // of ours that is not installed is this program.
-func (t *rgTestCmd) agent(c restree.Call) int {
+func (t *rgTestCmd) agent(c resource.Call) int {
 	program := strings.TrimSuffix(t.agents(), "/") + "/" + c.Node.Resource.Rule.Agent
 	cmd := platform.Cmd{
 		Path: t.env.FS.Path(program), Args: []string{program, c.Action},

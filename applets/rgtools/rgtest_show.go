@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // showRgTest prints resources without their passwords: what rg_test says is sent to
@@ -15,7 +15,7 @@ func showRgTest[T any](t *rgTestCmd, write func(io.Writer, T), what T) {
 	write(&b, what)
 	for line := range strings.Lines(b.String()) {
 		name, value, _ := strings.Cut(line, " = ")
-		if name = strings.TrimSpace(name); value != "" && clusterconf.Secret("", name) {
+		if name = strings.TrimSpace(name); value != "" && config.Secret("", name) {
 			line = strings.Replace(line, value, "***\n", 1)
 		}
 		t.b.WriteString(t.hide.Text(line))

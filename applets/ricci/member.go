@@ -9,7 +9,7 @@ import (
 	"io"
 
 	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/ricci/agent"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -24,7 +24,7 @@ func forMember(ctx context.Context, env platform.Env, topic string) error {
 	}
 	m := machine{env}
 	var o riccihost.Outcome
-	doc, err := clusterconf.Parse("cluster.conf", text)
+	doc, err := config.Parse("cluster.conf", text)
 	switch {
 	case err != nil:
 	case topic == riccihost.CheckTopic:

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/nodetest"
 	"github.com/haobox/haobox/internal/ricci"

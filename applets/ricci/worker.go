@@ -17,8 +17,8 @@ import (
 	"github.com/haobox/haobox/applets/internal/confcheck"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/ricci"
@@ -47,7 +47,7 @@ func work(ctx context.Context, env platform.Env, args []string, o options) error
 		m := machine{env}
 		w := &agent.Worker{Env: env, Log: d, Dir: agent.QueueDir, Own: m.own, Hello: m.hello, Status: m.status, View: m.view, Hold: m.hold, Check: m.check,
 			Node: m, Embedded: !daemon.OnCorosync(env)}
-		w.Key = func(conf *clusterconf.Config) []byte { return confload.SecretKey(env, conf) }
+		w.Key = func(conf *config.Config) []byte { return confload.SecretKey(env, conf) }
 		ctx, stop := context.WithCancel(ctx)
 		if err := w.Load(ctx); err != nil {
 			stop()
@@ -127,7 +127,7 @@ func (m machine) Output(ctx context.Context, args ...string) (string, error) {
 }
 
 // Name returns this node's name in conf, or "".
-func (m machine) Name(conf *clusterconf.Config) string {
+func (m machine) Name(conf *config.Config) string {
 	name, _ := daemon.LocalName(m.env, conf)
 	return name
 }
@@ -205,22 +205,22 @@ func (m machine) Change(ctx context.Context, doc *xmldoc.Document) (confchange.P
 }
 
 func (m machine) hold(ctx context.Context) (func(), error) {
-	return confload.Lock(ctx, m.env, clusterconf.Path)
+	return confload.Lock(ctx, m.env, config.Path)
 }
 
 // check says what would keep a node with this cluster.conf out of the cluster.
 func (m machine) check(ctx context.Context, name string, text []byte) error {
-	doc, err := clusterconf.Parse(name, text)
+	doc, err := config.Parse(name, text)
 	if err != nil {
 		return err
 	}
-	switch conf := clusterconf.Decode(doc); {
+	switch conf := config.Decode(doc); {
 	case conf.Name == "":
 		return errors.New("the cluster has no name")
 	case conf.Version < 1:
 		return errors.New("config_version is not a number above 0")
 	}
-	report := clusterconf.Validate(doc, clusterconf.Options{Rules: confload.Rules(ctx, m.env, doc, nil)})
+	report := config.Validate(doc, config.Options{Rules: confload.Rules(ctx, m.env, doc, nil)})
 	if stops := report.Stops(); stops != nil {
 		return errors.New(stops.String())
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -56,7 +56,7 @@ type Agent struct {
 	// means never.
 	InProcess func(c *Call) bool
 	// Parallel reports whether the resource may start and stop at the same time as
-	// its siblings; see restree.CheckParallel. nil means never.
+	// its siblings; see resource.CheckParallel. nil means never.
 	Parallel func(c *Call) bool
 }
 
@@ -74,8 +74,8 @@ type Named struct {
 func (a *Agent) Program() string { return a.Type + ".sh" }
 
 // Rule is the agent's metadata. It is not to be changed.
-func (a *Agent) Rule() (*restree.Rule, error) {
-	if rule, ok := restree.BuiltinRule(a.Program()); ok {
+func (a *Agent) Rule() (*resource.Rule, error) {
+	if rule, ok := resource.BuiltinRule(a.Program()); ok {
 		return rule, nil
 	}
 	return nil, fmt.Errorf("agent %s has no metadata in this binary", a.Type)
@@ -130,7 +130,7 @@ func (a *Agent) action(word string) Action {
 		return a.Status
 	case "validate-all":
 		return a.validateAll
-	case restree.CheckParallel:
+	case resource.CheckParallel:
 		return a.checkParallel
 	case "restart":
 		return a.restart

@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
@@ -55,7 +55,7 @@ func TestAgents_Metadata(t *testing.T) {
 			if !bytes.Contains(own, []byte(`tag="rgmanager"`)) || bytes.Contains(ocf, []byte(`tag="rgmanager"`)) {
 				t.Error("the special part is rgmanager's alone")
 			}
-			if _, _, err := restree.ParseRule(a.Program(), ocf); err != nil {
+			if _, _, err := resource.ParseRule(a.Program(), ocf); err != nil {
 				t.Errorf("metadata for Pacemaker: %v", err)
 			}
 		})

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -67,7 +67,7 @@ type Call struct {
 	// Census is shared by the calls of a daemon. It may be nil.
 	Census *Census
 
-	rule *restree.Rule
+	rule *resource.Rule
 	// doubt is there while an action runs.
 	doubt *doubt
 }

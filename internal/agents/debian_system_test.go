@@ -47,7 +47,7 @@ func TestDebian_Postgres(t *testing.T) {
 	sql := func(text string) string {
 		return strings.TrimSpace(sh(t, "psql", "-XAtq", "-h", webIP4, "-U", "postgres", "-c", text))
 	}
-	db := resource{t: t, agent: Postgres(proc.Kill, netprobe.Client{})}
+	db := realResource{t: t, agent: Postgres(proc.Kill, netprobe.Client{})}
 	db.want(OK, "start")
 	sql("create table t as select generate_series(1, 1000)")
 
@@ -69,7 +69,7 @@ func TestDebian_Postgres(t *testing.T) {
 	put(t, conf+"/conf.d/hold.conf", "hot_standby = off\n"+
 		"restore_command = 'touch waits; until test -e /tmp/room/go; do sleep 0.05; done; false'\n")
 	put(t, data+"/recovery.signal", "")
-	impatient := resource{t: t, agent: db.agent, params: []string{"startup_wait=2"}}
+	impatient := realResource{t: t, agent: db.agent, params: []string{"startup_wait=2"}}
 	impatient.want(Generic, "start")
 	impatient.says("does not answer after")
 	done := make(chan int)
@@ -97,7 +97,7 @@ func TestDebian_MySQL(t *testing.T) {
 	scratch(t, "/var/lib/mysql")
 	// The server listens while it runs this file, but does not answer.
 	put(t, "/tmp/room/init.sql", "create database d;\ndo sleep(1);\ncreate table d.t as select 42;\n")
-	db := resource{t: t, agent: MySQL(proc.Kill, netprobe.Client{}), params: []string{"mysqld_options=--init-file=/tmp/room/init.sql"}}
+	db := realResource{t: t, agent: MySQL(proc.Kill, netprobe.Client{}), params: []string{"mysqld_options=--init-file=/tmp/room/init.sql"}}
 	db.want(OK, "start")
 	if _, err := os.Stat("/var/lib/mysql/d/t.frm"); err != nil {
 		t.Errorf("start has returned before the server was through: %v", err)
@@ -116,14 +116,14 @@ func TestDebian_ApacheAndNamed(t *testing.T) {
 	room(t)
 	scratch(t, "/var/cache/bind")
 	put(t, "/var/www/html/index.html", "hello\n")
-	web := resource{t: t, agent: Apache(proc.Kill, netprobe.Client{})}
+	web := realResource{t: t, agent: Apache(proc.Kill, netprobe.Client{})}
 	web.want(OK, "start")
 	if got := sh(t, "curl", "-sS", "--noproxy", "*", "http://"+webIP4); got != "hello\n" {
 		t.Errorf("the page is %q", got)
 	}
 	web.want(OK, "stop")
 
-	dns := resource{t: t, agent: BIND(proc.Kill, netprobe.Client{})}
+	dns := realResource{t: t, agent: BIND(proc.Kill, netprobe.Client{})}
 	dns.want(OK, "start")
 	client := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", webIP4+":53")
@@ -149,7 +149,7 @@ func TestDebian_ApacheWithoutPlainHTTP(t *testing.T) {
 			"SSLCertificateFile /etc/ssl/certs/ssl-cert-snakeoil.pem\nSSLCertificateKeyFile /etc/ssl/private/ssl-cert-snakeoil.key\n"
 		proxy = "LoadModule remoteip_module /usr/lib/apache2/modules/mod_remoteip.so\nRemoteIPProxyProtocol on\n"
 	)
-	web := resource{t: t, agent: Apache(proc.Kill, netprobe.Client{})}
+	web := realResource{t: t, agent: Apache(proc.Kill, netprobe.Client{})}
 	put(t, "/etc/apache2/ports.conf", "Listen 80\n")
 	for _, conf := range []string{tls, proxy, tls + proxy} {
 		put(t, "/etc/apache2/conf-enabled/port.conf", conf)
@@ -170,7 +170,7 @@ func TestDebian_NamedWithSecrets(t *testing.T) {
 	room(t)
 	scratch(t, "/etc/bind", "/var/cache/bind")
 	sh(t, "chmod", "640", "/etc/bind/named.conf")
-	dns := resource{t: t, agent: BIND(proc.Kill, netprobe.Client{})}
+	dns := realResource{t: t, agent: BIND(proc.Kill, netprobe.Client{})}
 	dns.want(OK, "start")
 	if got := sh(t, "stat", "-c", "%a %U %G", cacheRoot+"/named/named:T/named.conf"); got != "640 root bind\n" {
 		t.Errorf("the generated file has the mode and owners %q", got)

@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -72,7 +72,7 @@ func (c *Call) logf(level slog.Level, format string, args ...any) {
 		}
 	}
 	// One line each, whatever a program printed, and no password of its options.
-	text := clusterconf.WithoutPasswords(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "))
+	text := config.WithoutPasswords(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "))
 	if c.Log != nil {
 		c.Log(level, text)
 		return

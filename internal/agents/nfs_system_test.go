@@ -20,9 +20,9 @@ import (
 
 // lockSurvives holds a lock of version 4.2 while the server stops, and starts under another
 // host name without the node's own state: what a move looks like to a client.
-func lockSurvives(t *testing.T, server *resource) {
+func lockSurvives(t *testing.T, server *realResource) {
 	t.Helper()
-	client := resource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{
+	client := realResource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{
 		"path=/srv/state/export", "target=192.0.2.0/24", "options=rw,no_root_squash,fsid=1,insecure"}}
 	client.want(OK, "start")
 	sh(t, "mount", "-t", "nfs", "-o", "vers=4.2,hard,timeo=10", webIP4+":/srv/state/export", "/tmp/room/mnt")
@@ -65,7 +65,7 @@ func TestReal_NFSClientList(t *testing.T) {
 	private(t, "/usr/share/cluster")
 	sh(t, "install", "-m", "755", os.Getenv("HAOBOX_TEST_BINARY"), "/usr/share/cluster/nfsserver.sh")
 	sh(t, "chmod", "700", "/srv/state")
-	server := resource{t: t, agent: NFSServer(here()), params: []string{"path=/srv/state", "statdport=4711"}}
+	server := realResource{t: t, agent: NFSServer(here()), params: []string{"path=/srv/state", "statdport=4711"}}
 	server.run(false, 0, "start") // it fails after the start of rpc.statd if the kernel has no nfsd
 	statd := systemDaemons(call(), statDaemon)
 	if len(statd) != 1 {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -36,11 +36,11 @@ func OCFAgent(kill Kill) *Agent {
 }
 
 // ocfAgent is the agent that the resource names.
-func ocfAgent(c *Call) (restree.OCFAgent, error) {
-	a, ok := restree.ParseOCFAgent(c.Param("agent"))
+func ocfAgent(c *Call) (resource.OCFAgent, error) {
+	a, ok := resource.ParseOCFAgent(c.Param("agent"))
 	if !ok {
 		return a, c.misconfigured("parameter agent of %s is %q; it must be PROVIDER:TYPE, the name of a file %s/resource.d/PROVIDER/TYPE",
-			c.Instance(), c.Param("agent"), restree.OCFRoot)
+			c.Instance(), c.Param("agent"), resource.OCFRoot)
 	}
 	return a, nil
 }
@@ -96,7 +96,7 @@ func runOCF(ctx context.Context, c *Call, word string) error {
 	}
 	for _, p := range c.Params {
 		if c.rule == nil || c.rule.Param(p.Name) == nil {
-			env = append(env, "OCF_RESKEY_"+strings.TrimPrefix(p.Name, restree.OCFPrefix)+"="+p.Value)
+			env = append(env, "OCF_RESKEY_"+strings.TrimPrefix(p.Name, resource.OCFPrefix)+"="+p.Value)
 		}
 	}
 	o, err := c.Stream(ctx, file, word, env, func(line string) { c.ocfLine(word, line) })

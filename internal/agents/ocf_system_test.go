@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -16,7 +16,7 @@ import (
 func TestReal_OCF(t *testing.T) {
 	testskip.IfForeign(t, "needs resource-agents")
 	env, state := realEnv(t), filepath.Join(t.TempDir(), "state")
-	address := restree.OCFAgent{Provider: "heartbeat", Type: "IPaddr2"}
+	address := resource.OCFAgent{Provider: "heartbeat", Type: "IPaddr2"}
 	if r := address.Rule(t.Context(), env.Env.FS, env.Env.Runner); r == nil || r.Param("ip") == nil || !r.Param("ip").Required {
 		t.Errorf("the metadata of IPaddr2 does not ask for an address: %+v", r)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// checkParallel is the action restree.CheckParallel.
+// checkParallel is the action resource.CheckParallel.
 func (a *Agent) checkParallel(_ context.Context, c *Call) error {
 	if a.Parallel == nil || !a.Parallel(c) {
 		return Quiet(Unimplemented)

@@ -158,8 +158,8 @@ func room(t *testing.T) {
 `)
 }
 
-// resource is an agent with its parameters.
-type resource struct {
+// realResource is an agent with its parameters.
+type realResource struct {
 	t      *testing.T
 	agent  *Agent
 	params []string // "name=value"
@@ -168,7 +168,7 @@ type resource struct {
 }
 
 // run runs an action in a dialect and returns its status.
-func (r *resource) run(ocf bool, depth int, words ...string) int {
+func (r *realResource) run(ocf bool, depth int, words ...string) int {
 	r.t.Helper()
 	vars := map[string]string{"OCF_RESOURCE_INSTANCE": r.agent.Type + ":T", "OCF_RESKEY_name": "T", "OCF_CHECK_LEVEL": strconv.Itoa(depth)}
 	name := r.agent.Program()
@@ -207,7 +207,7 @@ func (r *resource) run(ocf bool, depth int, words ...string) int {
 }
 
 // want runs rgmanager's action and demands its status.
-func (r *resource) want(code int, words ...string) {
+func (r *realResource) want(code int, words ...string) {
 	r.t.Helper()
 	if got := r.run(false, 0, words...); got != code {
 		r.t.Fatalf("%s %v: status %d, want %d\n%s", r.agent.Program(), words, got, code, r.out)
@@ -215,7 +215,7 @@ func (r *resource) want(code int, words ...string) {
 }
 
 // wantOCF runs Pacemaker's action.
-func (r *resource) wantOCF(code int, words ...string) {
+func (r *realResource) wantOCF(code int, words ...string) {
 	r.t.Helper()
 	if got := r.run(true, 0, words...); got != code {
 		r.t.Fatalf("ocf:haobox:%s %v: status %d, want %d\n%s", r.agent.Type, words, got, code, r.out)
@@ -223,7 +223,7 @@ func (r *resource) wantOCF(code int, words ...string) {
 }
 
 // says demands a text in what the last action printed.
-func (r *resource) says(text string) {
+func (r *realResource) says(text string) {
 	r.t.Helper()
 	if !strings.Contains(r.out, text) {
 		r.t.Errorf("%s does not say %q:\n%s", r.agent.Program(), text, r.out)
@@ -308,7 +308,7 @@ func reachable(address string, port int) bool {
 
 // life is what every server's agent must get right.
 type life struct {
-	resource
+	realResource
 	pid      string // pid file
 	programs []string
 	port     int
@@ -524,8 +524,8 @@ func apacheLife(t *testing.T) *life {
 	// A copy of Debian's own configuration, because it is broken on the way.
 	sh(t, "cp", "-a", "/etc/apache2", "/tmp/room/apache2")
 	return &life{
-		resource: resource{t: t, agent: Apache(proc.Kill, netprobe.Client{}), params: []string{"server_root=/tmp/room/apache2", "config_file=apache2.conf", "shutdown_wait=5"}},
-		pid:      "/run/cluster/apache/apache:T.pid", programs: []string{"apache2"}, port: 80,
+		realResource: realResource{t: t, agent: Apache(proc.Kill, netprobe.Client{}), params: []string{"server_root=/tmp/room/apache2", "config_file=apache2.conf", "shutdown_wait=5"}},
+		pid:          "/run/cluster/apache/apache:T.pid", programs: []string{"apache2"}, port: 80,
 		breakIt: broken(t, "/tmp/room/apache2/apache2.conf", "Nonsense On"), option: "httpd_options",
 	}
 }
@@ -630,7 +630,7 @@ func TestReal_ApacheDetails(t *testing.T) {
 		t.Errorf("a server with a slow client has status %d at depth 10\n%s", got, l.out)
 	}
 	done := make(chan int, 1)
-	second := l.resource
+	second := l.realResource
 	go func() { done <- second.run(false, 0, "stop") }()
 	until(t, "the server has closed its port", func() bool { return !reachable(webIP4, 80) })
 	if _, err := fmt.Fprintf(conn, "\r\n"); err != nil {
@@ -687,7 +687,7 @@ func TestReal_Nginx(t *testing.T) {
 	}
 	private(t, "/run", "/var/log/nginx", "/var/lib/nginx")
 	room(t)
-	web := resource{t: t, agent: Script(proc.Kill), params: []string{"name=nginx", "file=/etc/init.d/nginx"}}
+	web := realResource{t: t, agent: Script(proc.Kill), params: []string{"name=nginx", "file=/etc/init.d/nginx"}}
 	web.want(Generic, "status") // the script's 3; for rgmanager a failure like any other
 	web.wantOCF(NotRunning, "monitor")
 	web.want(OK, "stop")
@@ -726,8 +726,8 @@ func TestReal_Samba(t *testing.T) {
 	}
 	put(t, "/tmp/room/smb.conf", "[global]\n\tworkgroup = T\n\tinterfaces = lo\n\tlog file = /var/log/samba/%m\n\n[share]\n\tpath = /tmp\n")
 	l := &life{
-		resource: resource{t: t, agent: Samba(proc.Kill, netprobe.Client{}), params: []string{"config_file=/tmp/room/smb.conf"}},
-		pid:      "/run/cluster/samba/samba:T/smbd.pid", fellow: "/run/cluster/samba/samba:T/nmbd.pid", programs: []string{"smbd", "nmbd"}, port: 445,
+		realResource: realResource{t: t, agent: Samba(proc.Kill, netprobe.Client{}), params: []string{"config_file=/tmp/room/smb.conf"}},
+		pid:          "/run/cluster/samba/samba:T/smbd.pid", fellow: "/run/cluster/samba/samba:T/nmbd.pid", programs: []string{"smbd", "nmbd"}, port: 445,
 		breakIt: broken(t, "/tmp/room/smb.conf", "[broken"), option: "smbd_options",
 	}
 	l.test()
@@ -761,8 +761,8 @@ func TestReal_MySQL(t *testing.T) {
 	sh(t, "mysql_install_db", "--user=mysql", "--datadir=/var/lib/mysql")
 	put(t, "/tmp/room/my.cnf", "[mysqld]\ndatadir=/var/lib/mysql\nsocket=/run/mysqld/mysqld.sock\n[mysqld_safe]\nlog-error=/var/lib/mysql/err.log\n")
 	l := &life{
-		resource: resource{t: t, agent: MySQL(proc.Kill, netprobe.Client{}), params: []string{"config_file=/tmp/room/my.cnf", "startup_wait=30"}},
-		pid:      "/run/cluster/mysql/mysql:T.pid", programs: []string{"mariadbd"}, port: 3306, restarted: true,
+		realResource: realResource{t: t, agent: MySQL(proc.Kill, netprobe.Client{}), params: []string{"config_file=/tmp/room/my.cnf", "startup_wait=30"}},
+		pid:          "/run/cluster/mysql/mysql:T.pid", programs: []string{"mariadbd"}, port: 3306, restarted: true,
 		breakIt: broken(t, "/tmp/room/my.cnf", "[mysqld]\nnonsense_variable=1"), option: "mysqld_options",
 	}
 	l.test()
@@ -805,7 +805,7 @@ func TestReal_Postgres(t *testing.T) {
 	}
 	sh(t, "runuser", "-u", "postgres", "--", programs[len(programs)-1], "-D", data)
 	l := &life{
-		resource: resource{t: t, agent: Postgres(proc.Kill, netprobe.Client{}),
+		realResource: realResource{t: t, agent: Postgres(proc.Kill, netprobe.Client{}),
 			params: []string{"config_file=" + data + "/postgresql.conf", "postmaster_options=-D " + data, "shutdown_wait=2"}},
 		pid: "/run/cluster/postgres-8/postgres-8:T.pid", programs: []string{"postgres"}, port: 5432,
 		breakIt: broken(t, data+"/postgresql.conf", "nonsense = 1"), option: "postmaster_options",
@@ -844,7 +844,7 @@ func TestReal_Named(t *testing.T) {
 	private(t, "/run/named")
 	sh(t, "chown", "bind", "/run/named")
 	l := &life{
-		resource: resource{t: t, agent: BIND(proc.Kill, netprobe.Client{}),
+		realResource: realResource{t: t, agent: BIND(proc.Kill, netprobe.Client{}),
 			params: []string{"config_file=/tmp/room/bind/named.conf", "named_working_dir=/var/cache/bind", "update_source=1"}},
 		pid: "/run/cluster/named/named:T.pid", programs: []string{"named"}, port: 53,
 		breakIt: broken(t, "/tmp/room/bind/named.conf.options", "nonsense;"), option: "named_options",
@@ -895,7 +895,7 @@ func TestReal_NFSClient(t *testing.T) {
 		{"a long path", "192.0.2.77", "/tmp/room/a long path with blanks, so that the table wraps", "rw"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := resource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{"target=" + tc.target, "path=" + tc.path, "fsid=42", "options=" + tc.options, "use_cache=1"}}
+			r := realResource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{"target=" + tc.target, "path=" + tc.path, "fsid=42", "options=" + tc.options, "use_cache=1"}}
 			r.want(NotRunning, "status")
 			r.says("nfsclient:T is missing!")
 			r.want(OK, "stop")
@@ -928,12 +928,12 @@ func TestReal_NFSClient(t *testing.T) {
 		{"a line end", "target=a\nb", "control character"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := resource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{"target=192.0.2.77", "path=/tmp/room", tc.param}}
+			r := realResource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{"target=192.0.2.77", "path=/tmp/room", tc.param}}
 			r.want(BadArguments, "start")
 			r.says(tc.says)
 		})
 	}
-	r := resource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{"target=no.such.host.invalid;touch /tmp/room/evil", "path=/tmp/room"}}
+	r := realResource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{"target=no.such.host.invalid;touch /tmp/room/evil", "path=/tmp/room"}}
 	r.want(Generic, "start")
 	r.says("did not export")
 	r.params = append(r.params, "target=192.0.2.77", "allow_recover=no")
@@ -977,8 +977,8 @@ func TestReal_NFSServer(t *testing.T) {
 		return
 	}
 	nfsRoom(t)
-	server := resource{t: t, agent: NFSServer(here()), params: []string{"path=/srv/state"}}
-	export := resource{t: t, agent: NFSExport(here()), params: []string{"path=/srv/state"}}
+	server := realResource{t: t, agent: NFSServer(here()), params: []string{"path=/srv/state"}}
+	export := realResource{t: t, agent: NFSExport(here()), params: []string{"path=/srv/state"}}
 	export.want(Generic, "status")
 	server.want(NotRunning, "status")
 	server.want(OK, "stop")
@@ -1007,7 +1007,7 @@ func TestReal_NFSServer(t *testing.T) {
 func netFS(t *testing.T) {
 	t.Helper()
 	put(t, "/srv/state/export/hello", "hello")
-	client := resource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{"path=/srv/state/export", "target=127.0.0.1", "options=rw,no_root_squash,fsid=1,insecure"}}
+	client := realResource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{"path=/srv/state/export", "target=127.0.0.1", "options=rw,no_root_squash,fsid=1,insecure"}}
 	client.want(OK, "start")
 	for _, v := range []struct {
 		params []string
@@ -1017,7 +1017,7 @@ func netFS(t *testing.T) {
 		// A server without former clients has no grace period, so level 20 can write at once.
 		{[]string{"fstype=nfs4"}, []int{0, 20}},
 	} {
-		mounted := resource{t: t, agent: NetFS(here()), params: append(v.params,
+		mounted := realResource{t: t, agent: NetFS(here()), params: append(v.params,
 			"name=T", "host=127.0.0.1", "export=/srv/state/export", "mountpoint=/tmp/room/mnt", "force_unmount=1")}
 		status := func(want int) {
 			t.Helper()
@@ -1088,7 +1088,7 @@ func TestReal_VM(t *testing.T) {
 <os><type arch='s390x' machine='s390-ccw-virtio'>hvm</type><kernel>/tmp/room/kernel</kernel></os>
 <devices><emulator>/usr/bin/qemu-system-s390x</emulator></devices></domain>
 `)
-	r := resource{t: t, agent: VM(true), params: []string{"name=g1", "path=/none:/tmp/room/guests", "RGMANAGER_meta_timeout=15"}}
+	r := realResource{t: t, agent: VM(true), params: []string{"name=g1", "path=/none:/tmp/room/guests", "RGMANAGER_meta_timeout=15"}}
 	qemu := func() []int { return running("qemu-system-s390x") }
 	r.want(NotRunning, "status")
 	r.want(OK, "stop")
@@ -1188,7 +1188,7 @@ func TestReal_VMTestDriver(t *testing.T) {
 	defer func() { in.Close(); _ = hold.Wait() }()
 	fmt.Fprintln(in, "list")
 	until(t, "virsh is connected", func() bool { return strings.Contains(said.String(), "running") })
-	r := resource{t: t, agent: VM(true), params: []string{"name=test", "hypervisor_uri=test+unix:///default"}}
+	r := realResource{t: t, agent: VM(true), params: []string{"name=test", "hypervisor_uri=test+unix:///default"}}
 	until(t, "the driver's guest is there", func() bool { return r.run(false, 0, "status") == OK })
 	r.want(OK, "stop")
 	r.want(NotRunning, "status")

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -31,7 +31,7 @@ func isMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
 // clusterFile is the cluster.conf that the node runs with: that of rgmanager
 // may be older than the file, and its addresses are the ones that are up.
-func clusterFile(c *Call) string { return clusterconf.RunningFile(c.Env.Getenv, c.exists) }
+func clusterFile(c *Call) string { return config.RunningFile(c.Env.Getenv, c.exists) }
 
 func readCluster(c *Call) (*xmldoc.Document, error) {
 	file := clusterFile(c)

@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
@@ -481,7 +481,7 @@ func TestServiceAddresses(t *testing.T) {
 	if _, err := serviceAddresses(c, "web"); err == nil {
 		t.Error("no cluster.conf, no error")
 	}
-	m.file(clusterconf.Path, `<cluster><rm><resources><ip address="10.0.0.1/24"/><service name="no"/></resources>
+	m.file(config.Path, `<cluster><rm><resources><ip address="10.0.0.1/24"/><service name="no"/></resources>
 <service name="web"><fs name="f"><ip ref="10.0.0.1/24"><ip address="2001:db8::1"/></ip></fs><ip address="10.0.0.2"/></service>
 <service name="bad"><ip address="10.0.0.1
 Include /etc/shadow"/></service></rm></cluster>`)
@@ -497,8 +497,8 @@ Include /etc/shadow"/></service></rm></cluster>`)
 		t.Errorf("a line end in an address: %v", err)
 	}
 	// As the tools: another file by the variable, and what runs before any file.
-	m.env.Vars[clusterconf.PathVariable] = "/other.conf"
-	for _, file := range []string{"/other.conf", clusterconf.RunningPath} {
+	m.env.Vars[config.PathVariable] = "/other.conf"
+	for _, file := range []string{"/other.conf", config.RunningPath} {
 		address := netip.MustParseAddr("10.0.1." + strconv.Itoa(len(file)))
 		m.file(file, `<cluster><rm><service name="web"><ip address="`+address.String()+`"/></service></rm></cluster>`)
 		if got, err := serviceAddresses(c, "web"); err != nil || !slices.Equal(got, []netip.Addr{address}) {

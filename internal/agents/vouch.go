@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -58,7 +58,7 @@ func (m Machine) node(ctx context.Context, c *Call) (string, error) {
 	if err != nil || confErr != nil {
 		return host, err
 	}
-	conf := clusterconf.Decode(doc)
+	conf := config.Decode(doc)
 	if name := conf.LocalNode(host); name != "" {
 		return name, nil
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/rgm"
 )
@@ -40,7 +40,7 @@ func (g *group) view(ids ...cluster.NodeID) { g.members = ids; g.step(viewOf(ids
 
 // add has node 2 report an event.
 func (g *group) add(id, to string) error {
-	payload, err := g.boxes[2].Add(Event{ID: id}, clusterconf.Alert{Name: to, Program: "/bin/mail"})
+	payload, err := g.boxes[2].Add(Event{ID: id}, config.Alert{Name: to, Program: "/bin/mail"})
 	g.step(cluster.Message{From: g.boxes[2].Self, Payload: payload})
 	return err
 }

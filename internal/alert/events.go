@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/rgm"
 )
@@ -50,7 +50,7 @@ func (m *Members) view(v cluster.View) (out []Event) {
 	for _, gone := range v.Left {
 		if gone.Reason == cluster.Failed && !paused && m.lowest(v.Has) {
 			name := m.Name(gone.Node)
-			out = append(out, Event{Kind: clusterconf.NodeLost, Node: name, Text: m.Name(m.Self) + " lost contact with " + name})
+			out = append(out, Event{Kind: config.NodeLost, Node: name, Text: m.Name(m.Self) + " lost contact with " + name})
 		}
 	}
 	m.group = v.Members
@@ -63,14 +63,14 @@ func (m *Members) quorum(quorate bool) []Event {
 	switch {
 	case quorate && m.reported:
 		m.reported = false
-		return []Event{{Kind: clusterconf.QuorumRegained, Node: self, Text: self + " has quorum again"}}
+		return []Event{{Kind: config.QuorumRegained, Node: self, Text: self + " has quorum again"}}
 	case was && !quorate && m.lowest(func(x cluster.Member) bool { return slices.Contains(m.nodes, x.Node) }):
 		m.reported = true
 		var names []string
 		for _, id := range m.nodes {
 			names = append(names, m.Name(id))
 		}
-		return []Event{{Kind: clusterconf.QuorumLost, Node: self, Text: strings.Join(names, ", ") + " lost quorum and cannot run services"}}
+		return []Event{{Kind: config.QuorumLost, Node: self, Text: strings.Join(names, ", ") + " lost quorum and cannot run services"}}
 	}
 	return nil
 }
@@ -101,10 +101,10 @@ func (d *Domain) Step(in fencing.Info, history []fencing.Op) []Event {
 	switch name := d.Self.Name; {
 	case in.Complete && !d.Member:
 		d.Member = true
-		news = append(news, Event{Kind: clusterconf.NodeJoined, Node: name, Text: name + " joined the cluster"})
+		news = append(news, Event{Kind: config.NodeJoined, Node: name, Text: name + " joined the cluster"})
 	case d.joined && !in.Joined && d.Member && !in.Stale:
 		d.Member = false
-		news = append(news, Event{Kind: clusterconf.NodeLeft, Node: name, Text: name + " left the cluster cleanly"})
+		news = append(news, Event{Kind: config.NodeLeft, Node: name, Text: name + " left the cluster cleanly"})
 	}
 	d.joined = in.Joined
 	return news
@@ -116,9 +116,9 @@ func (d *Domain) arming(in fencing.Info) []Event {
 	case was.Equal(d.disarmed) || in.Master != d.Self.ID:
 		return nil
 	case d.disarmed.IsZero():
-		return []Event{{Kind: clusterconf.ClusterArmed, Text: "fencing and recovery are on again"}}
+		return []Event{{Kind: config.ClusterArmed, Text: "fencing and recovery are on again"}}
 	}
-	return []Event{{Kind: clusterconf.ClusterDisarmed, Text: fmt.Sprintf("no fencing and no recovery until %s (%s)", d.disarmed.UTC().Format(time.RFC3339), in.Disarmed)}}
+	return []Event{{Kind: config.ClusterDisarmed, Text: fmt.Sprintf("no fencing and no recovery until %s (%s)", d.disarmed.UTC().Format(time.RFC3339), in.Disarmed)}}
 }
 
 // fencing looks at the newest operation of each node. fenced tries forever, so only the
@@ -146,10 +146,10 @@ func (d *Domain) fencing(in fencing.Info, history []fencing.Op) (out []Event) {
 }
 
 func (d *Domain) ofOp(op fencing.Op) Event {
-	e := Event{Kind: clusterconf.FenceSucceeded, Node: op.Name}
+	e := Event{Kind: config.FenceSucceeded, Node: op.Name}
 	switch {
 	case !op.OK:
-		e.Kind = clusterconf.FenceFailed
+		e.Kind = config.FenceFailed
 		e.Text = fmt.Sprintf("%s cannot fence %s, whose services must wait: %s", d.Self.Name, op.Name, cmp.Or(op.Detail, op.Code.String()))
 	case op.How == fencing.HowOverride:
 		e.Text = "an administrator confirmed that " + op.Name + " is off"
@@ -186,7 +186,7 @@ func OfService(c rgm.Changed, status func() rgm.Status) []Event {
 	}
 	e.Text = fmt.Sprintf(format, e.Service, cmp.Or(e.Node, "its node"))
 	for _, s := range st.Services {
-		if s.Name == e.Service && s.Reason != "" && kind != clusterconf.ServiceStarted {
+		if s.Name == e.Service && s.Reason != "" && kind != config.ServiceStarted {
 			e.Text += ": " + s.Reason
 		}
 	}
@@ -194,18 +194,18 @@ func OfService(c rgm.Changed, status func() rgm.Status) []Event {
 }
 
 // serviceEvent returns the kind of a change, or "", and a text for service and node.
-func serviceEvent(c rgm.Changed) (kind clusterconf.EventKind, format string) {
+func serviceEvent(c rgm.Changed) (kind config.EventKind, format string) {
 	down := func(s rgm.State) bool { return s == rgm.Stopped || s == rgm.Disabled }
 	switch was, is := c.Old.State, c.New.State; {
 	case c.Old.Name == "" || was == is:
 	case is == rgm.Started:
-		return clusterconf.ServiceStarted, "%s started on %s"
+		return config.ServiceStarted, "%s started on %s"
 	case is == rgm.Error:
-		return clusterconf.ServiceRecovering, "%s failed on %s and is being recovered"
+		return config.ServiceRecovering, "%s failed on %s and is being recovered"
 	case is == rgm.Failed:
-		return clusterconf.ServiceFailed, "%s could not be stopped on %s and needs an administrator"
+		return config.ServiceFailed, "%s could not be stopped on %s and needs an administrator"
 	case down(is) && !down(was):
-		return clusterconf.ServiceStopped, "%s is no longer running on %s"
+		return config.ServiceStopped, "%s is no longer running on %s"
 	}
 	return "", ""
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // Limits of an outbox, all ours.
@@ -32,12 +32,12 @@ const (
 // Event is what a receiver gets, as JSON.
 type Event struct {
 	// ID is the same in every attempt to deliver this event.
-	ID      string                `json:"id"`
-	Time    time.Time             `json:"time"`
-	Cluster string                `json:"cluster"`
-	Kind    clusterconf.EventKind `json:"event"`
-	Node    string                `json:"node,omitempty"`
-	Service string                `json:"service,omitempty"`
+	ID      string           `json:"id"`
+	Time    time.Time        `json:"time"`
+	Cluster string           `json:"cluster"`
+	Kind    config.EventKind `json:"event"`
+	Node    string           `json:"node,omitempty"`
+	Service string           `json:"service,omitempty"`
 	// Problem and Object are the kind and the object of a problem that began or ended.
 	Problem string `json:"problem,omitempty"`
 	Object  string `json:"object,omitempty"`
@@ -113,7 +113,7 @@ type Outbox struct {
 
 // Add returns the message that puts an event into all outboxes. It fails if too many
 // events are waiting for that receiver.
-func (o *Outbox) Add(e Event, to clusterconf.Alert) ([]byte, error) {
+func (o *Outbox) Add(e Event, to config.Alert) ([]byte, error) {
 	waiting := 0
 	for _, x := range o.entries {
 		if x.To == to.Name {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // ProtocolVersion is what cman 3 printed as its version; scripts compare it.
@@ -23,7 +23,7 @@ const noTime = "                   "
 // StatusText is "cman_tool status". What cman knew and corosync 3 does not
 // have (active subsystems, bound ports, multicast addresses) keeps its line.
 // cfg may be nil.
-func StatusText(s cluster.Status, cfg *clusterconf.Config) string {
+func StatusText(s cluster.Status, cfg *config.Config) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	local, _ := s.Node(s.Local)
@@ -34,7 +34,7 @@ func StatusText(s cluster.Status, cfg *clusterconf.Config) string {
 	line("Version: %s", ProtocolVersion)
 	line("Config Version: %d", s.ConfigVersion)
 	line("Cluster Name: %s", s.Cluster)
-	line("Cluster Id: %d", clusterconf.RunningID(s.Cluster, cfg))
+	line("Cluster Id: %d", config.RunningID(s.Cluster, cfg))
 	line("Cluster Member: %s", member)
 	line("Cluster Generation: %d", uint32(s.Ring.Seq))
 	line("Membership state: %s", state)

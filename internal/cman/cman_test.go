@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
@@ -43,7 +43,7 @@ func TestStatusText(t *testing.T) {
 	golden(t, "status_nothing", cman.StatusText(cluster.Status{}, nil))
 
 	for name, want := range map[string]bool{s.Cluster: true, "another": false} {
-		cfg := &clusterconf.Config{Name: name, Cman: clusterconf.Cman{ClusterID: 77}}
+		cfg := &config.Config{Name: name, Cman: config.Cman{ClusterID: 77}}
 		if got := cman.StatusText(s, cfg); strings.Contains(got, "Cluster Id: 77\n") != want {
 			t.Errorf("with cluster_id 77 in the file of cluster %s:\n%s", name, got)
 		}

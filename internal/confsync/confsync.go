@@ -18,9 +18,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
-	"github.com/haobox/haobox/internal/secrets"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -106,7 +106,7 @@ type Keys struct {
 }
 
 // NewKeys makes the keys of a node. secret says that corosync's key is one.
-func NewKeys(corosync []byte, secret bool, conf *clusterconf.Config) Keys {
+func NewKeys(corosync []byte, secret bool, conf *config.Config) Keys {
 	mac := hmac.New(sha256.New, corosync)
 	mac.Write([]byte("haobox configuration"))
 	k := Keys{Packet: Key(mac.Sum(nil))}
@@ -115,7 +115,7 @@ func NewKeys(corosync []byte, secret bool, conf *clusterconf.Config) Keys {
 		var look func(e *xmldoc.Element)
 		look = func(e *xmldoc.Element) {
 			for _, a := range e.Attrs {
-				if _, named := secrets.Named(a.Value); !named && clusterconf.Password(e.Name, a.Name) && a.Value != "" {
+				if _, named := secrets.Named(a.Value); !named && config.Password(e.Name, a.Name) && a.Value != "" {
 					passwords[a.Value] = true
 				}
 			}

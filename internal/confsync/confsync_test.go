@@ -5,17 +5,17 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
-func conf(t testing.TB, devices string) *clusterconf.Config {
+func conf(t testing.TB, devices string) *config.Config {
 	t.Helper()
-	doc, err := clusterconf.Parse("cluster.conf", []byte(`<cluster name="c" config_version="2"><fencedevices>`+devices+`</fencedevices></cluster>`))
+	doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="2"><fencedevices>`+devices+`</fencedevices></cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return clusterconf.Decode(doc)
+	return config.Decode(doc)
 }
 
 // TestKeys_File: a file arrives in parts, and only where the asking node knows

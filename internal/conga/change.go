@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgmctl"
@@ -131,7 +131,7 @@ func TestClient_AbandonedQuestions(t *testing.T) {
 
 func TestTimeline_KeepsTheCause(t *testing.T) {
 	t.Parallel()
-	conf := clusterconf.Decode(NewConfig("z", []string{"a", "b"}))
+	conf := config.Decode(NewConfig("z", []string{"a", "b"}))
 	moves := slices.Repeat([]rgmctl.Decision{{Time: time.Unix(2, 0), Service: "s"}}, 1000)
 	if all := Timeline([]Event{lost(time.Unix(1, 0), "b", conf)}, nil, moves, conf); len(all) > MaxEvents || all[0].Kind != Lost {
 		t.Errorf("%d events, the first is %+v", len(all), all[0])
@@ -150,7 +150,7 @@ func TestBest(t *testing.T) {
 
 func TestTimeline_Order(t *testing.T) {
 	t.Parallel()
-	conf := clusterconf.Decode(NewConfig("z", []string{"a", "b"}))
+	conf := config.Decode(NewConfig("z", []string{"a", "b"}))
 	at := time.UnixMilli
 	op := func(start, end int64, ok bool) fencing.Op {
 		return fencing.Op{Name: "b", Master: 1, How: fencing.HowAgent, Reason: fencing.ReasonNode, Start: at(start), End: at(end), OK: ok}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/rgmctl"
 )
 
@@ -14,7 +14,7 @@ func TestTimeline_JoinBeforeFailback(t *testing.T) {
 	at := time.Date(2026, 1, 1, 12, 0, 0, int(254*time.Millisecond), time.UTC)
 	joined := Event{Time: at.Add(70 * time.Millisecond), Node: "b", Kind: Joined, Text: "b joined the cluster"}
 	failback := rgmctl.Decision{Time: at, Service: "service:db", Node: "b", From: "started", To: "stopping", Cause: "node b can run it"}
-	events := Timeline([]Event{joined}, nil, []rgmctl.Decision{failback}, &clusterconf.Config{})
+	events := Timeline([]Event{joined}, nil, []rgmctl.Decision{failback}, &config.Config{})
 	if len(events) != 2 || events[0].Kind != Joined {
 		t.Errorf("the join is not first: %+v", events)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/history"
 )
@@ -15,7 +15,7 @@ import (
 // TestWithPast: last night is on the timeline, and what this node has seen itself is there once.
 func TestWithPast(t *testing.T) {
 	t.Parallel()
-	conf := clusterconf.Decode(NewConfig("z", []string{"a", "b"}))
+	conf := config.Decode(NewConfig("z", []string{"a", "b"}))
 	b := func(second int64, kind history.Kind) history.Event {
 		return history.Event{Time: time.Unix(second, 0), Kind: kind, Node: "b"}
 	}

@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/internal/ccs"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/doctor"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/fold"
@@ -46,7 +46,7 @@ func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
 	if err := c.plausible(e.Get("name"), nodes); err != nil {
 		return nil, c.fault(err)
 	}
-	return clusterconf.Parse("cluster.conf", xmldoc.New("", e.Clone()).Bytes()) // for line numbers
+	return config.Parse("cluster.conf", xmldoc.New("", e.Clone()).Bytes()) // for line numbers
 }
 
 // Timeline returns the latest events, oldest first.
@@ -213,17 +213,17 @@ func (c *Client) Daemons(ctx context.Context) (all []Daemon, err error) {
 }
 
 // Rules returns our resource types, and those that are installed on the node.
-func (c *Client) Rules(ctx context.Context) (restree.Rules, error) {
+func (c *Client) Rules(ctx context.Context) (resource.Rules, error) {
 	var metadata map[string]string // by the name of the program
 	if err := c.askJSON(ctx, &metadata, "resource_agents"); err != nil && !errors.Is(err, ErrUnsupported) {
 		return nil, err
 	}
-	rules := restree.Builtin()
+	rules := resource.Builtin()
 	for program, text := range metadata {
 		if len(text) > maxMetadata || len(rules) >= maxRules {
 			continue // its resources are edited like those of an unknown type
 		}
-		r, _, err := restree.ParseRule(program, []byte(text))
+		r, _, err := resource.ParseRule(program, []byte(text))
 		if err == nil && len(r.Params)+len(r.Actions)+len(r.Children) <= maxRuleEntries {
 			rules.Add(r)
 		}
@@ -238,8 +238,8 @@ func (c *Client) FenceAgentNames(ctx context.Context) (names []string, err error
 }
 
 // FenceAgent returns the parameters of an installed fence agent.
-func (c *Client) FenceAgent(ctx context.Context, name string) (*ccs.Agent, error) {
-	var a ccs.Agent
+func (c *Client) FenceAgent(ctx context.Context, name string) (*edit.Agent, error) {
+	var a edit.Agent
 	if err := c.askJSON(ctx, &a, "fence_agent", ricci.String("agent", name)); err != nil {
 		return nil, err
 	}

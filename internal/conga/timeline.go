@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/internal/overview"
@@ -74,7 +74,7 @@ func endOfSecond(t time.Time) time.Time { return t.Add(time.Second - time.Millis
 // Observe appends what happened between two statuses of one node and is in no
 // daemon's history: changes of membership and quorum, and starts and stops that
 // have finished. was is nil at first.
-func Observe(events []Event, at time.Time, was, is *Status, conf *clusterconf.Config) []Event {
+func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config) []Event {
 	if was == nil {
 		was = &Status{}
 	} else if is.Member {
@@ -99,7 +99,7 @@ func Observe(events []Event, at time.Time, was, is *Status, conf *clusterconf.Co
 	return newest(events)
 }
 
-func membership(at time.Time, was, is *Status, conf *clusterconf.Config) (events []Event) {
+func membership(at time.Time, was, is *Status, conf *config.Config) (events []Event) {
 	votes := fmt.Sprintf("votes present: %d, needed for quorum: %d", is.Votes, is.Quorum)
 	for _, n := range is.Nodes {
 		before := slices.ContainsFunc(was.Nodes, func(o overview.Node) bool { return o.Name == n.Name && o.State == "online" })
@@ -120,7 +120,7 @@ func membership(at time.Time, was, is *Status, conf *clusterconf.Config) (events
 	return events
 }
 
-func gone(at time.Time, n overview.Node, conf *clusterconf.Config) Event {
+func gone(at time.Time, n overview.Node, conf *config.Config) Event {
 	e := Event{Time: at, Node: n.Name, Kind: Left, Level: overview.Busy, Text: n.Name + " left the cluster"}
 	switch fencing.NodeState(n.Fencing) {
 	case fencing.StateLeft:
@@ -133,14 +133,14 @@ func gone(at time.Time, n overview.Node, conf *clusterconf.Config) Event {
 	return e
 }
 
-func lost(at time.Time, node string, conf *clusterconf.Config) Event {
+func lost(at time.Time, node string, conf *config.Config) Event {
 	return Event{Time: at, Node: node, Kind: Lost, Level: overview.Bad, Text: "Token lost: " + node + " stopped answering",
 		Why: fmt.Sprintf("it crashed, hangs or is cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
 }
 
 // WithPast adds the comings and goings in fenced's history that this node did not observe,
 // because it was away or nobody was watching.
-func WithPast(observed []Event, past []history.Event, conf *clusterconf.Config) []Event {
+func WithPast(observed []Event, past []history.Event, conf *config.Config) []Event {
 	const near = time.Minute // ours: fenced joins and leaves some time apart from corosync
 	var events []Event
 	for _, p := range past {
@@ -164,7 +164,7 @@ func WithPast(observed []Event, past []history.Event, conf *clusterconf.Config) 
 
 // Timeline merges what a node observed with the histories of fenced and
 // rgmanager, which are the same on all members.
-func Timeline(observed []Event, ops []fencing.Op, decisions []rgmctl.Decision, conf *clusterconf.Config) []Event {
+func Timeline(observed []Event, ops []fencing.Op, decisions []rgmctl.Decision, conf *config.Config) []Event {
 	events := slices.DeleteFunc(slices.Clone(observed), func(e Event) bool { return e.Service != "" })
 	fenced := map[string]time.Time{} // when each node was last dealt with
 	for _, op := range ops {
@@ -274,7 +274,7 @@ func explained(events []Event) []Event {
 
 // withLoss makes sure that a loss precedes the fencing of a failed node. ricci
 // may have noticed it after fenced did, or may not have been running.
-func withLoss(events []Event, op fencing.Op, after time.Time, conf *clusterconf.Config) []Event {
+func withLoss(events []Event, op fencing.Op, after time.Time, conf *config.Config) []Event {
 	for i, e := range events {
 		if e.Kind == Lost && e.Node == op.Name && e.Time.After(after) && e.Time.Before(op.End.Add(lag)) {
 			if e.Time.After(op.Start) {
@@ -289,7 +289,7 @@ func withLoss(events []Event, op fencing.Op, after time.Time, conf *clusterconf.
 	return append(events, lost(op.Start, op.Name, conf))
 }
 
-func fenceEvents(op fencing.Op, conf *clusterconf.Config) []Event {
+func fenceEvents(op fencing.Op, conf *config.Config) []Event {
 	master := fmt.Sprint("node ", op.Master)
 	if n := conf.NodeByID(int(op.Master)); n != nil {
 		master = n.Name

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/confsync"
-	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/qeth"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 )
 
@@ -64,13 +64,13 @@ type Facts struct {
 	// can be read; Fault then says why, "" if there is no file.
 	File  string
 	Mode  fs.FileMode
-	Conf  *clusterconf.Config
+	Conf  *config.Config
 	Fault string
-	Rules restree.Rules
+	Rules resource.Rules
 	// OCF has the metadata of the OCF agents that Conf names and this machine has.
-	OCF map[restree.OCFAgent]*restree.Rule
+	OCF map[resource.OCFAgent]*resource.Rule
 	// Running is the configuration that the daemons of this node use, if they do.
-	Running *clusterconf.Config
+	Running *config.Config
 
 	// Members are the answers of other nodes by name. Sum and RunningSum are the
 	// checksums of Conf and Running.
@@ -182,7 +182,7 @@ var rows = []struct {
 	name string
 	look func(f *Facts, r *report) string
 }{
-	{"config", config},
+	{"config", checkConfig},
 	{"members", members},
 	{"cluster", clusterState},
 	{"corosync", corosync},
@@ -199,7 +199,7 @@ var rows = []struct {
 	{"directory", directory},
 	{"agents", agents},
 	{"lvm", volumes},
-	{"resources", resources},
+	{"resources", checkResources},
 	{"quorum-disk", quorumDisk},
 	{"disk-links", diskLinks},
 	{"watchdog", watchdog},

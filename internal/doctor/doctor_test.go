@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/confsync"
-	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/qeth"
 	"github.com/haobox/haobox/internal/rgm"
@@ -36,20 +36,20 @@ const conf = `<cluster name="Z" config_version="4">
 </cluster>
 `
 
-func parse(t *testing.T, text string) *clusterconf.Config {
+func parse(t *testing.T, text string) *config.Config {
 	t.Helper()
-	doc, err := clusterconf.Parse(clusterconf.Path, []byte(text))
+	doc, err := config.Parse(config.Path, []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return clusterconf.Decode(doc)
+	return config.Decode(doc)
 }
 
 // healthy is a node of a cluster on z/VM with which nothing is wrong.
 func healthy(t *testing.T) *Facts {
 	one, two := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 	return &Facts{
-		Silent: map[string]string{}, Host: "cnode1", Arch: "s390x", File: clusterconf.Path, Mode: 0o600, Conf: parse(t, conf), Running: parse(t, conf),
+		Silent: map[string]string{}, Host: "cnode1", Arch: "s390x", File: config.Path, Mode: 0o600, Conf: parse(t, conf), Running: parse(t, conf),
 		Members: map[string]confsync.Message{"cnode2": {Version: 4, State: confsync.Quorate, Sum: []byte("same")}}, Sum: []byte("same"), RunningSum: []byte("same"),
 		Status: &cluster.Status{Local: 1, Quorate: true, Total: 3, Needed: 2, Nodes: []cluster.NodeStatus{
 			{Node: cluster.Node{ID: 1, Name: "cnode1"}, State: cluster.NodeMember}, {Node: cluster.Node{ID: 2, Name: "cnode2"}, State: cluster.NodeMember}}},

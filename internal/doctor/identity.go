@@ -3,7 +3,7 @@ package doctor
 import (
 	"fmt"
 
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
 // otherCluster reports where corosync and cluster.conf disagree. It returns true if corosync's

@@ -3,7 +3,7 @@ package doctor
 import (
 	"strings"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // Volume is what the agent says of an lvm resource on this machine.
@@ -15,7 +15,7 @@ type Volume struct {
 }
 
 // LVM returns the resources that Facts.Volumes must describe.
-func (f *Facts) LVM() (out []*restree.Resource) {
+func (f *Facts) LVM() (out []*resource.Resource) {
 	for _, res := range f.set().Resources {
 		if res.Rule.Type == "lvm" {
 			out = append(out, res)

@@ -8,27 +8,27 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
-	"github.com/haobox/haobox/internal/secrets"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/selfcheck"
 )
 
 // set are the services of cluster.conf, empty without one.
-func (f *Facts) set() *restree.Set {
+func (f *Facts) set() *resource.Set {
 	if f.Conf == nil {
-		return &restree.Set{}
+		return &resource.Set{}
 	}
 	rules := f.Rules
 	if rules == nil {
-		rules = restree.Builtin()
+		rules = resource.Builtin()
 	}
 	return f.Conf.Set(rules.Clone())
 }
 
 // uses reports whether a fence device has that agent.
 func (f *Facts) uses(agent string) bool {
-	return f.Conf != nil && slices.ContainsFunc(f.Conf.FenceDevices, func(d clusterconf.FenceDevice) bool { return path.Base(d.Agent) == agent })
+	return f.Conf != nil && slices.ContainsFunc(f.Conf.FenceDevices, func(d config.FenceDevice) bool { return path.Base(d.Agent) == agent })
 }
 
 // kernel is about the modules that cluster.conf needs. The kernel loads them itself
@@ -227,19 +227,19 @@ func directory(f *Facts, r *report) string {
 
 // Need is a file without which a resource cannot start.
 type Need struct {
-	Resource *restree.Resource
+	Resource *resource.Resource
 	File     string
 	// Fix says what to do where it is missing.
 	Fix string
 }
 
 // Needs are the agents and scripts that services need on every node.
-func Needs(set *restree.Set) (out []Need) {
+func Needs(set *resource.Set) (out []Need) {
 	for _, res := range set.Resources {
 		file, fix := "", "install it on every node that may run the service"
 		switch res.Rule.Type {
 		case "ocf":
-			if a, ok := restree.ParseOCFAgent(res.Value("agent")); ok {
+			if a, ok := resource.ParseOCFAgent(res.Value("agent")); ok {
 				file, fix = a.File(), "install the package with it (resource-agents)"
 			}
 		case "script":
@@ -247,8 +247,8 @@ func Needs(set *restree.Set) (out []Need) {
 				continue
 			}
 		default:
-			if use := clusterconf.Instead(res.Rule.Type); use != "" {
-				file, fix = path.Join(restree.AgentDir, res.Rule.Agent), use
+			if use := config.Instead(res.Rule.Type); use != "" {
+				file, fix = path.Join(resource.AgentDir, res.Rule.Agent), use
 			}
 		}
 		if file != "" {
@@ -282,7 +282,7 @@ func (f *Facts) helpers() (out []helper) {
 	}
 	for _, a := range f.Conf.Alerts() {
 		if file := selfcheck.AlertFile(a); file != "" {
-			x := selfcheck.AlertsMissing(here, []clusterconf.Alert{a})[0]
+			x := selfcheck.AlertsMissing(here, []config.Alert{a})[0]
 			out = append(out, helper{file, Warning, x.Text, x.Remedy})
 		}
 	}
@@ -290,7 +290,7 @@ func (f *Facts) helpers() (out []helper) {
 		x := selfcheck.SecretsMissing(here, []string{name})[0]
 		out = append(out, helper{secrets.Dir + "/" + name, Problem, x.Text, x.Remedy})
 	}
-	gfs2 := slices.ContainsFunc(f.set().Resources, func(r *restree.Resource) bool {
+	gfs2 := slices.ContainsFunc(f.set().Resources, func(r *resource.Resource) bool {
 		return r.Value("fstype") == "gfs2" && !strings.Contains(r.Value("options"), "lock_nolock")
 	})
 	clvmd := f.Conf.Doc.Root.Child("clvmd") != nil

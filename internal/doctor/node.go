@@ -8,18 +8,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
 	"github.com/haobox/haobox/internal/cman"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/confsync"
-	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/overview"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/selfcheck"
 )
 
-// config is about cluster.conf on this node.
-func config(f *Facts, r *report) string {
+// checkConfig is about cluster.conf on this node.
+func checkConfig(f *Facts, r *report) string {
 	switch {
 	case f.Conf == nil && f.Fault == "":
 		r.add(Warning, "there is no "+f.File+": only this machine was checked", "copy it from another node, or begin one with ccs_tool create NAME")
@@ -28,13 +28,13 @@ func config(f *Facts, r *report) string {
 		r.add(Problem, f.Fault, "correct the file; ccs_config_validate checks it")
 		return ""
 	}
-	ocf := func(a restree.OCFAgent) *restree.Rule { return f.OCF[a] }
-	result := clusterconf.Validate(f.Conf.Doc, clusterconf.Options{Rules: f.Rules, OCF: ocf})
+	ocf := func(a resource.OCFAgent) *resource.Rule { return f.OCF[a] }
+	result := config.Validate(f.Conf.Doc, config.Options{Rules: f.Rules, OCF: ocf})
 	stops := result.Stops()
 	for _, i := range result.Issues {
 		text := fmt.Sprintf("line %d: %s", i.Pos.Line, i.Message())
 		switch {
-		case i.Class == clusterconf.Warning:
+		case i.Class == config.Warning:
 			r.add(Warning, text, "")
 		case stops != nil && i.Pos == stops.Pos && i.Text == stops.Text:
 			r.add(Problem, text+": with this no node joins the cluster", "correct "+f.File)
@@ -228,7 +228,7 @@ func (f *Facts) Ports() (out []string) {
 	for _, p := range append([]int{confPort(f.Conf)}, corosyncconf.Ports(f.Conf)...) {
 		out = append(out, fmt.Sprintf("%d/udp", p))
 	}
-	shared := func(r *restree.Resource) bool { return r.Value("fstype") == "gfs2" || r.Value("fstype") == "ocfs2" }
+	shared := func(r *resource.Resource) bool { return r.Value("fstype") == "gfs2" || r.Value("fstype") == "ocfs2" }
 	if f.Conf.Doc.Root.Child("clvmd") != nil || slices.ContainsFunc(f.set().Resources, shared) {
 		out = append(out, dlmPort)
 	}
@@ -279,9 +279,9 @@ func clock(f *Facts, r *report) string {
 }
 
 // confPort is the port for questions about the configuration: one below corosync's.
-func confPort(c *clusterconf.Config) int { return corosyncconf.Ports(c)[0] - 1 }
+func confPort(c *config.Config) int { return corosyncconf.Ports(c)[0] - 1 }
 
-func nodeNames(c *clusterconf.Config) (out []string) {
+func nodeNames(c *config.Config) (out []string) {
 	for _, n := range c.Nodes {
 		out = append(out, n.Name)
 	}
@@ -289,7 +289,7 @@ func nodeNames(c *clusterconf.Config) (out []string) {
 }
 
 // AllNames are the names of all nodes on all links.
-func AllNames(c *clusterconf.Config) (out []string) {
+func AllNames(c *config.Config) (out []string) {
 	for _, n := range c.Nodes {
 		out = append(out, n.Name)
 		for _, e := range n.Elem.ChildrenNamed("altname") {

@@ -1,9 +1,9 @@
 package doctor
 
-import "github.com/haobox/haobox/internal/restree"
+import "github.com/haobox/haobox/internal/config/resource"
 
 // Addresses lists the ip resources of cluster.conf.
-func (f *Facts) Addresses() (out []*restree.Resource) {
+func (f *Facts) Addresses() (out []*resource.Resource) {
 	for _, res := range f.set().Resources {
 		if res.Rule.Type == "ip" {
 			out = append(out, res)

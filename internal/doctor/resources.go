@@ -5,8 +5,8 @@ import "github.com/haobox/haobox/internal/rivals"
 // Claims returns what only the cluster may start on a node.
 func (f *Facts) Claims(node string) []rivals.Claim { return rivals.Claims(f.set(), node) }
 
-// resources is about units and lines in fstab that compete with the cluster.
-func resources(f *Facts, r *report) string {
+// checkResources is about units and lines in fstab that compete with the cluster.
+func checkResources(f *Facts, r *report) string {
 	for _, x := range f.Rivals {
 		r.add(Verdict(x.Verdict), x.Text, x.Fix)
 	}

@@ -7,8 +7,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -25,7 +25,7 @@ type Time struct {
 
 // Times are all times that follow from a cluster.conf, in the order in which they
 // matter when a node fails.
-func Times(c *clusterconf.Config) []Time {
+func Times(c *config.Config) []Time {
 	var out []Time
 	add := func(what string, d time.Duration, from string) { out = append(out, Time{what, d.Seconds(), from}) }
 	// from is the attribute, or why there is a value without it.

@@ -5,16 +5,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Change lists, one per line, what a running cluster would lose with the changed
 // document: fencing, spare nodes, and interrupted services.
-func Change(old, now *xmldoc.Document, rules restree.Rules) (out []string) {
+func Change(old, now *xmldoc.Document, rules resource.Rules) (out []string) {
 	say := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
-	was, is := clusterconf.Decode(old), clusterconf.Decode(now)
+	was, is := config.Decode(old), config.Decode(now)
 	if is.Version <= was.Version {
 		say("version %d is not higher than %d: a running cluster does not take it over", is.Version, was.Version)
 	}
@@ -30,14 +30,14 @@ func Change(old, now *xmldoc.Document, rules restree.Rules) (out []string) {
 }
 
 // fenced reports whether a node has a fence device that exists.
-func fenced(c *clusterconf.Config, n clusterconf.Node) bool {
-	return slices.ContainsFunc(n.Methods, func(m clusterconf.Method) bool {
-		return slices.ContainsFunc(m.Devices, func(d clusterconf.Device) bool { return c.FenceDevice(d.Name) != nil })
+func fenced(c *config.Config, n config.Node) bool {
+	return slices.ContainsFunc(n.Methods, func(m config.Method) bool {
+		return slices.ContainsFunc(m.Devices, func(d config.Device) bool { return c.FenceDevice(d.Name) != nil })
 	})
 }
 
 // spare is how many nodes may fail while the quorum disk works.
-func spare(c *clusterconf.Config) (most int) {
+func spare(c *config.Config) (most int) {
 	for _, x := range quorum(c).Cases {
 		if x.Quorate && x.Disk == (c.Quorumd != nil) {
 			most = x.Down
@@ -48,10 +48,10 @@ func spare(c *clusterconf.Config) (most int) {
 
 // Interrupted says which running services are stopped, or parts of them restarted. It
 // leaves its marks on both sets.
-func Interrupted(old, now *restree.Set) (out []string) {
-	restree.Delta(old, now)
+func Interrupted(old, now *resource.Set) (out []string) {
+	resource.Delta(old, now)
 	for _, n := range old.Tree {
-		stops := calls(restree.CondStop, "stop", n)
+		stops := calls(resource.CondStop, "stop", n)
 		after := now.TopLevel(n.Resource.Rule.Type, n.Resource.Name())
 		switch {
 		case after == nil && n.KeepOnDelete():
@@ -59,7 +59,7 @@ func Interrupted(old, now *restree.Set) (out []string) {
 		case after == nil:
 			out = append(out, fmt.Sprintf("this stops %s if it runs", n.ID()))
 		case len(stops) > 0:
-			starts := calls(restree.CondStart, "start", after)
+			starts := calls(resource.CondStart, "start", after)
 			again := slices.DeleteFunc(slices.Clone(stops), func(id string) bool { return !slices.Contains(starts, id) })
 			gone := slices.DeleteFunc(stops, func(id string) bool { return slices.Contains(starts, id) })
 			if len(gone) > 0 {
@@ -74,7 +74,7 @@ func Interrupted(old, now *restree.Set) (out []string) {
 }
 
 // calls are the resources whose agents an operation calls with an action.
-func calls(op restree.Op, action string, n *restree.Node) (ids []string) {
+func calls(op resource.Op, action string, n *resource.Node) (ids []string) {
 	for _, c := range dryRun(op, n) {
 		if c.Action == action && c.Node.Resource.Rule.Type != "service" {
 			ids = append(ids, c.Node.ID())

@@ -3,11 +3,11 @@
 // how, what each service consists of, and what happens on each kind of
 // failure. The same page is text, JSON or a picture (SVG).
 //
-//	page := explain.New(doc, restree.Builtin())
+//	page := explain.New(doc, resource.Builtin())
 //	page.Text(os.Stdout)
 //
 // It describes; it does not judge. What is wrong with a file is found by
-// package clusterconf, and the page repeats it at the end. Secrets are left out.
+// package config, and the page repeats it at the end. Secrets are left out.
 package explain
 
 import (
@@ -17,8 +17,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -161,8 +161,8 @@ type Outcome struct {
 }
 
 // New explains a document with these resource types.
-func New(doc *xmldoc.Document, rules restree.Rules) *Page {
-	c := clusterconf.Decode(doc)
+func New(doc *xmldoc.Document, rules resource.Rules) *Page {
+	c := config.Decode(doc)
 	set := c.Set(rules.Clone())
 	p := &Page{Cluster: c.Name, Version: c.Version, ClusterID: c.Cman.ClusterID, Multicast: c.Cman.Multicast,
 		Domains: []Domain{}, Services: []Service{}, Devices: []Device{}, Nodes: []Node{}, Findings: []string{}}
@@ -183,7 +183,7 @@ func New(doc *xmldoc.Document, rules restree.Rules) *Page {
 	for _, n := range set.Tree {
 		p.Services = append(p.Services, service(c, set, n))
 	}
-	for _, i := range clusterconf.Validate(doc, clusterconf.Options{Rules: rules}).Issues {
+	for _, i := range config.Validate(doc, config.Options{Rules: rules}).Issues {
 		p.Findings = append(p.Findings, i.String())
 	}
 	return p
@@ -213,7 +213,7 @@ func plural(n int, one string) string {
 	return strconv.Itoa(n) + " " + one + "s"
 }
 
-func node(c *clusterconf.Config, n clusterconf.Node) Node {
+func node(c *config.Config, n config.Node) Node {
 	out := Node{Name: n.Name, ID: n.ID, Votes: n.Votes, Methods: []Method{}, Unfence: uses(c, n.Unfence)}
 	if n.AltName != nil {
 		out.AltName = n.AltName.Name
@@ -224,7 +224,7 @@ func node(c *clusterconf.Config, n clusterconf.Node) Node {
 	return out
 }
 
-func uses(c *clusterconf.Config, list []clusterconf.Device) []Use {
+func uses(c *config.Config, list []config.Device) []Use {
 	out := []Use{}
 	for _, d := range list {
 		u := Use{Device: d.Name, Agent: "none", Args: shown(d.Args)}
@@ -237,7 +237,7 @@ func uses(c *clusterconf.Config, list []clusterconf.Device) []Use {
 }
 
 // shown are arguments without secrets and without the agent.
-func shown(args []clusterconf.Arg) []string {
+func shown(args []config.Arg) []string {
 	out := []string{}
 	for _, a := range args {
 		if a.Name != "agent" {
@@ -247,11 +247,11 @@ func shown(args []clusterconf.Arg) []string {
 	return out
 }
 
-func device(c *clusterconf.Config, fd clusterconf.FenceDevice) Device {
+func device(c *config.Config, fd config.FenceDevice) Device {
 	d := Device{Name: fd.Name, Agent: fd.Agent, Args: shown(fd.Args), Fences: []string{}}
 	for _, n := range c.Nodes {
 		for _, m := range n.Methods {
-			if slices.ContainsFunc(m.Devices, func(u clusterconf.Device) bool { return u.Name == fd.Name }) && !slices.Contains(d.Fences, n.Name) {
+			if slices.ContainsFunc(m.Devices, func(u config.Device) bool { return u.Name == fd.Name }) && !slices.Contains(d.Fences, n.Name) {
 				d.Fences = append(d.Fences, n.Name)
 			}
 		}
@@ -261,7 +261,7 @@ func device(c *clusterconf.Config, fd clusterconf.FenceDevice) Device {
 
 // quorum works out the votes with the nodes of most votes failing first: the
 // worst case.
-func quorum(c *clusterconf.Config) Quorum {
+func quorum(c *config.Config) Quorum {
 	q := Quorum{Expected: c.ExpectedVotes(), ExpectedWhy: "the votes of all nodes", NodeVotes: c.NodeVotes(), DiskVotes: c.DeviceVotes(),
 		Quorum: c.Quorum(c.NodeVotes() + c.DeviceVotes()), TwoNode: c.Cman.TwoNode && len(c.Nodes) <= 2, Cases: []Case{}}
 	if c.Cman.ExpectedVotes > 0 {
@@ -290,7 +290,7 @@ func quorum(c *clusterconf.Config) Quorum {
 	return q
 }
 
-func disk(c *clusterconf.Config) *Disk {
+func disk(c *config.Config) *Disk {
 	q := c.Quorumd
 	if q == nil {
 		return nil
@@ -313,15 +313,15 @@ func disk(c *clusterconf.Config) *Disk {
 }
 
 // ranked are the members of a domain, best first: by priority if it is ordered.
-func ranked(d restree.Domain) []restree.DomainNode {
+func ranked(d resource.Domain) []resource.DomainNode {
 	nodes := slices.Clone(d.Nodes)
 	if d.Ordered {
-		slices.SortStableFunc(nodes, func(a, b restree.DomainNode) int { return cmp.Compare(a.Priority, b.Priority) })
+		slices.SortStableFunc(nodes, func(a, b resource.DomainNode) int { return cmp.Compare(a.Priority, b.Priority) })
 	}
 	return nodes
 }
 
-func domain(d restree.Domain) Domain {
+func domain(d resource.Domain) Domain {
 	out := Domain{Name: d.Name, Ordered: d.Ordered, Restricted: d.Restricted, NoFailback: d.NoFailback, Nodes: []string{}}
 	for _, n := range ranked(d) {
 		s := n.Name

@@ -11,19 +11,19 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 func page(t testing.TB, name string, text []byte) *Page {
 	t.Helper()
-	doc, err := clusterconf.Parse(name, text)
+	doc, err := config.Parse(name, text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(doc, restree.Builtin())
+	return New(doc, resource.Builtin())
 }
 
 func render(t testing.TB, p *Page, format func(*Page, *bytes.Buffer) error) string {
@@ -114,13 +114,13 @@ func TestFormats_EveryCorpusFile(t *testing.T) {
 	if len(files) < 60 {
 		t.Fatalf("%d files", len(files))
 	}
-	rules := restree.Builtin()
+	rules := resource.Builtin()
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		doc, err := clusterconf.Parse("f", text)
+		doc, err := config.Parse("f", text)
 		if err != nil || doc.Root.Name != "cluster" {
 			continue
 		}
@@ -173,7 +173,7 @@ func TestMatrix(t *testing.T) {
 	t.Parallel()
 	const members = `<failoverdomainnode name="gone" priority="1"/><failoverdomainnode name="a" priority="50"/>` +
 		`<failoverdomainnode name="b" priority="7"/><failoverdomainnode name="c" priority="50"/></failoverdomain>`
-	doc, err := clusterconf.Parse("f", []byte(`<cluster name="z" config_version="1"><clusternodes>
+	doc, err := config.Parse("f", []byte(`<cluster name="z" config_version="1"><clusternodes>
 <clusternode name="a" nodeid="1" votes="2"><fence><method name="1"><device name="vm"/></method><method name="2"><device name="p"/><device name="vm"/></method></fence></clusternode>
 <clusternode name="b" nodeid="2"><fence><method name="1"><device name="vm"/><device name="missing"/></method></fence></clusternode>
 <clusternode name="c" nodeid="3"/><clusternode name="d" nodeid="4"/></clusternodes>
@@ -183,7 +183,7 @@ func TestMatrix(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := NewMatrix(doc, restree.Builtin())
+	m := NewMatrix(doc, resource.Builtin())
 	got := []string{fmt.Sprint(m.Columns)}
 	for _, r := range m.Rows {
 		got = append(got, fmt.Sprintf("%s %q", r.Name, r.Cells))

@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -54,17 +54,17 @@ func (c Cell) String() string {
 }
 
 // NewMatrix returns the matrix of a document. It is cheaper than New.
-func NewMatrix(doc *xmldoc.Document, rules restree.Rules) *Matrix {
-	c := clusterconf.Decode(doc)
+func NewMatrix(doc *xmldoc.Document, rules resource.Rules) *Matrix {
+	c := config.Decode(doc)
 	return matrix(c, c.Set(rules.Clone()))
 }
 
-func matrix(c *clusterconf.Config, set *restree.Set) *Matrix {
+func matrix(c *config.Config, set *resource.Set) *Matrix {
 	m := &Matrix{}
 	for _, n := range c.Nodes {
 		m.Columns = append(m.Columns, Column{Name: n.Name, ID: n.ID, Votes: n.Votes, Fence: fencePath(c, n)})
 	}
-	places := map[*restree.Domain][]Cell{}
+	places := map[*resource.Domain][]Cell{}
 	for _, n := range set.Tree {
 		s := settings(n)
 		d := set.Domain(s.Domain)
@@ -78,7 +78,7 @@ func matrix(c *clusterconf.Config, set *restree.Set) *Matrix {
 }
 
 // fencePath leaves out methods that cannot succeed because a device is missing.
-func fencePath(c *clusterconf.Config, n clusterconf.Node) (methods []string) {
+func fencePath(c *config.Config, n config.Node) (methods []string) {
 	for _, m := range n.Methods {
 		var names []string
 		for _, d := range m.Devices {
@@ -93,7 +93,7 @@ func fencePath(c *clusterconf.Config, n clusterconf.Node) (methods []string) {
 	return methods
 }
 
-func cells(c *clusterconf.Config, d *restree.Domain) []Cell {
+func cells(c *config.Config, d *resource.Domain) []Cell {
 	choice := map[string]int{}
 	if d != nil {
 		rank, priority := 0, 0

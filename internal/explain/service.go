@@ -6,19 +6,19 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // settings is the part of a Service that its own elements say.
-func settings(n *restree.Node) Service {
+func settings(n *resource.Node) Service {
 	s := Service{ID: n.ID(), Domain: value(n, "domain"), RunsOn: []string{}, Recovery: strings.ToLower(value(n, "recovery")), Depends: value(n, "depend"),
-		Exclusive: restree.Exclusive(value(n, "exclusive")) > 0, Addresses: []string{}, StopOrder: []string{}}
-	s.Autostart = restree.Autostart(value(n, "autostart"))
+		Exclusive: resource.Exclusive(value(n, "exclusive")) > 0, Addresses: []string{}, StopOrder: []string{}}
+	s.Autostart = resource.Autostart(value(n, "autostart"))
 	if !slices.Contains([]string{"relocate", "disable", "restart-disable"}, s.Recovery) {
 		s.Recovery = "restart"
 	}
-	n.All(func(x *restree.Node) {
+	n.All(func(x *resource.Node) {
 		if x.Resource.Rule.Type == "ip" {
 			s.Addresses = append(s.Addresses, x.Resource.Name())
 		}
@@ -26,7 +26,7 @@ func settings(n *restree.Node) Service {
 	return s
 }
 
-func service(c *clusterconf.Config, set *restree.Set, n *restree.Node) Service {
+func service(c *config.Config, set *resource.Set, n *resource.Node) Service {
 	s := settings(n)
 	d := set.Domain(s.Domain)
 	if d == nil {
@@ -42,7 +42,7 @@ func service(c *clusterconf.Config, set *restree.Set, n *restree.Node) Service {
 		s.Elsewhere = !d.Restricted && len(s.RunsOn) < len(c.Nodes)
 	}
 	s.Tree = tree(n)
-	for _, call := range dryRun(restree.Stop, n) {
+	for _, call := range dryRun(resource.Stop, n) {
 		s.StopOrder = append(s.StopOrder, call.Node.ID())
 	}
 	s.Failures = outcomes(c, d, n, &s)
@@ -50,8 +50,8 @@ func service(c *clusterconf.Config, set *restree.Set, n *restree.Node) Service {
 }
 
 // dryRun returns the calls of agents that an operation makes if all succeed.
-func dryRun(op restree.Op, n *restree.Node) (all []restree.Call) {
-	restree.OperateNode(op, n, restree.Shell{Run: func(c restree.Call) int {
+func dryRun(op resource.Op, n *resource.Node) (all []resource.Call) {
+	resource.OperateNode(op, n, resource.Shell{Run: func(c resource.Call) int {
 		all = append(all, c)
 		return 0
 	}})
@@ -59,17 +59,17 @@ func dryRun(op restree.Op, n *restree.Node) (all []restree.Call) {
 }
 
 // tree describes a resource and what is below it, in start order.
-func tree(top *restree.Node) Resource {
+func tree(top *resource.Node) Resource {
 	// The order is what a start would do; it is asked of the tree itself.
-	order := map[*restree.Node]int{}
-	for i, call := range dryRun(restree.Start, top) {
+	order := map[*resource.Node]int{}
+	for i, call := range dryRun(resource.Start, top) {
 		order[call.Node] = i + 1
 	}
-	var describe func(n *restree.Node) Resource
-	describe = func(n *restree.Node) Resource {
+	var describe func(n *resource.Node) Resource
+	describe = func(n *resource.Node) Resource {
 		r := Resource{ID: n.ID(), What: what(n), Checks: checks(n), Mark: mark(n), Shared: n.Resource.Refs > 1}
 		children := slices.Clone(n.Children)
-		slices.SortStableFunc(children, func(a, b *restree.Node) int { return order[a] - order[b] })
+		slices.SortStableFunc(children, func(a, b *resource.Node) int { return order[a] - order[b] })
 		for _, c := range children {
 			r.Children = append(r.Children, describe(c))
 		}
@@ -79,11 +79,11 @@ func tree(top *restree.Node) Resource {
 }
 
 // what says in a few words what a resource is about.
-func what(n *restree.Node) string {
+func what(n *resource.Node) string {
 	var parts []string
 	add := func(format, name string) {
 		if v, ok := n.Value(name); ok && v != "" {
-			parts = append(parts, fmt.Sprintf(format, clusterconf.Shown("", name, v)))
+			parts = append(parts, fmt.Sprintf(format, config.Shown("", name, v)))
 		}
 	}
 	switch n.Resource.Rule.Type {
@@ -121,7 +121,7 @@ func what(n *restree.Node) string {
 }
 
 // checks are the status checks that are ever run, by depth.
-func checks(n *restree.Node) []string {
+func checks(n *resource.Node) []string {
 	var out []string
 	for _, a := range n.Actions {
 		if a.Name == "status" && a.Interval > 0 {
@@ -135,7 +135,7 @@ func checks(n *restree.Node) []string {
 	return out
 }
 
-func mark(n *restree.Node) string {
+func mark(n *resource.Node) string {
 	limit := ""
 	if n.MaxRestarts > 0 {
 		limit = fmt.Sprintf(", at most %s in %s", plural(n.MaxRestarts, "restart"), span(n.RestartWindow))
@@ -150,11 +150,11 @@ func mark(n *restree.Node) string {
 }
 
 // outcomes say what happens on each kind of failure.
-func outcomes(c *clusterconf.Config, d *restree.Domain, n *restree.Node, s *Service) []Outcome {
+func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service) []Outcome {
 	var out []Outcome
 	add := func(when, then string) { out = append(out, Outcome{when, then}) }
 	add("a resource fails its check", resourceFailure(n, s))
-	n.All(func(x *restree.Node) {
+	n.All(func(x *resource.Node) {
 		switch {
 		case x.NonCritical && x.MaxRestarts == 0:
 			add(x.ID()+" fails", "it is stopped with what is below it and stays so; the service goes on and is marked partial, until 'clusvcadm -c' or a restart")
@@ -198,9 +198,9 @@ func where(s *Service) string {
 // alone reports whether one node at most may run the service.
 func alone(s *Service) bool { return len(s.RunsOn) < 2 && !s.Elsewhere }
 
-func resourceFailure(n *restree.Node, s *Service) string {
-	times := restree.Atoi(value(n, "max_restarts"))
-	window := restree.ParseTime(value(n, "restart_expire_time"))
+func resourceFailure(n *resource.Node, s *Service) string {
+	times := resource.Atoi(value(n, "max_restarts"))
+	window := resource.ParseTime(value(n, "restart_expire_time"))
 	limit := ""
 	if times > 0 {
 		limit = "; after " + plural(times, "restart")
@@ -228,12 +228,12 @@ func resourceFailure(n *restree.Node, s *Service) string {
 	return "the service is stopped and started on the same node" + limit + last
 }
 
-func value(n *restree.Node, name string) string {
+func value(n *resource.Node, name string) string {
 	v, _ := n.Value(name)
 	return v
 }
 
-func nodeFailure(c *clusterconf.Config, s *Service) string {
+func nodeFailure(c *config.Config, s *Service) string {
 	noticed := "noticed after " + span(c.Totem.Token+c.Totem.Consensus)
 	if alone(s) {
 		return noticed + "; there is no other node for it, so it waits for this one"
@@ -241,7 +241,7 @@ func nodeFailure(c *clusterconf.Config, s *Service) string {
 	return noticed + ", fenced, and only then started on another node" + where(s)
 }
 
-func failback(d *restree.Domain, s *Service) string {
+func failback(d *resource.Domain, s *Service) string {
 	switch {
 	case d == nil:
 		return "the service stays where it is"

@@ -16,9 +16,9 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -39,7 +39,7 @@ func Formats() []string { return []string{"pacemaker", "pcs", "crm", "dlm"} }
 // Export returns the configuration in a format. Without secrets, passwords are
 // variables of the shell ($ZVM_PASSWD), or words in capitals where no shell
 // reads the text.
-func Export(c *clusterconf.Config, format string, secrets bool) (string, error) {
+func Export(c *config.Config, format string, secrets bool) (string, error) {
 	x := exporter{conf: c, secrets: secrets}
 	if err := x.names(); err != nil {
 		return "", err
@@ -76,11 +76,11 @@ func Export(c *clusterconf.Config, format string, secrets bool) (string, error) 
 }
 
 type exporter struct {
-	conf    *clusterconf.Config
+	conf    *config.Config
 	secrets bool
 	shell   bool
 	// all are the resources; levels, by node, have their names.
-	all    []*resource
+	all    []*stonith
 	levels []level
 	notes  []string
 	hidden []string // fence devices whose password is not in the text
@@ -88,11 +88,11 @@ type exporter struct {
 	b      strings.Builder
 }
 
-// resource is a stonith resource.
-type resource struct {
+// stonith is a stonith resource.
+type stonith struct {
 	// device is the fence device that it was made of.
 	device, name, agent string
-	params              []clusterconf.Arg
+	params              []config.Arg
 	key                 string
 	hosts               []host
 	// unfences says that the device lets nodes in (meta provides=unfencing):
@@ -131,7 +131,7 @@ func (x *exporter) names() error {
 
 // whole reports whether all devices of a method are there. Without one of them
 // the others are no proof that the node is off: all of a method must succeed.
-func (x *exporter) whole(node string, m clusterconf.Method) bool {
+func (x *exporter) whole(node string, m config.Method) bool {
 	for _, d := range m.Devices {
 		if fd := x.conf.FenceDevice(d.Name); fd == nil || fd.Agent == "" {
 			x.note("node %s, method %s is left out: the fence device %s is not there or has no agent", node, m.Name, d.Name)
@@ -203,7 +203,7 @@ func (x *exporter) unfencing() {
 }
 
 // action is what is configured; the last one counts.
-func action(d clusterconf.Device, fd clusterconf.FenceDevice) string {
+func action(d config.Device, fd config.FenceDevice) string {
 	out := ""
 	for _, a := range slices.Concat(d.Args, fd.Args) {
 		if a.Name == "action" || a.Name == "option" {
@@ -214,20 +214,20 @@ func action(d clusterconf.Device, fd clusterconf.FenceDevice) string {
 }
 
 // switchesOn reports whether a device of a whole method switches its node on.
-func (x *exporter) switchesOn(d clusterconf.Device) bool {
+func (x *exporter) switchesOn(d config.Device) bool {
 	a := action(d, *x.conf.FenceDevice(d.Name))
 	return a == "on" || a == "enable"
 }
 
 // again reports whether a method switches a device on again.
-func (x *exporter) again(m clusterconf.Method, device string) bool {
-	return slices.ContainsFunc(m.Devices, func(d clusterconf.Device) bool { return d.Name == device && x.switchesOn(d) })
+func (x *exporter) again(m config.Method, device string) bool {
+	return slices.ContainsFunc(m.Devices, func(d config.Device) bool { return d.Name == device && x.switchesOn(d) })
 }
 
 // resource finds or makes the resource for a node's device.
-func (x *exporter) resource(n clusterconf.Node, d clusterconf.Device, fd clusterconf.FenceDevice, again bool) *resource {
+func (x *exporter) resource(n config.Node, d config.Device, fd config.FenceDevice, again bool) *stonith {
 	plug := ""
-	var params []clusterconf.Arg
+	var params []config.Arg
 	seen := map[string]int{}
 	set := func(name, value string) {
 		if i, ok := seen[name]; ok {
@@ -235,7 +235,7 @@ func (x *exporter) resource(n clusterconf.Node, d clusterconf.Device, fd cluster
 			return
 		}
 		seen[name] = len(params)
-		params = append(params, clusterconf.Arg{Name: name, Value: value})
+		params = append(params, config.Arg{Name: name, Value: value})
 	}
 	for _, a := range slices.Concat(d.Args, fd.Args) {
 		switch a.Name {
@@ -261,7 +261,7 @@ func (x *exporter) resource(n clusterconf.Node, d clusterconf.Device, fd cluster
 	for _, p := range params {
 		key += "\x00" + p.Name + "=" + p.Value
 	}
-	r := &resource{}
+	r := &stonith{}
 	count := 0
 	for _, o := range x.all {
 		if o.key == key {
@@ -272,7 +272,7 @@ func (x *exporter) resource(n clusterconf.Node, d clusterconf.Device, fd cluster
 		}
 	}
 	if r.key == "" {
-		r = &resource{device: d.Name, name: d.Name, agent: base(fd.Agent), key: key, params: x.hide(d.Name, params)}
+		r = &stonith{device: d.Name, name: d.Name, agent: base(fd.Agent), key: key, params: x.hide(d.Name, params)}
 		if count > 0 {
 			r.name += "-" + strconv.Itoa(count+1)
 		}
@@ -282,7 +282,7 @@ func (x *exporter) resource(n clusterconf.Node, d clusterconf.Device, fd cluster
 	if o := r.host(h.node); o == nil || o.plug != plug {
 		if o != nil {
 			// Another plug of the same device: a resource of its own.
-			r2 := &resource{device: d.Name, name: r.name + "-" + n.Name + "-" + strconv.Itoa(len(x.all)+1), agent: r.agent, key: key + "\x00" + plug, params: r.params, hosts: []host{h}}
+			r2 := &stonith{device: d.Name, name: r.name + "-" + n.Name + "-" + strconv.Itoa(len(x.all)+1), agent: r.agent, key: key + "\x00" + plug, params: r.params, hosts: []host{h}}
 			x.all = append(x.all, r2)
 			return r2
 		}
@@ -292,7 +292,7 @@ func (x *exporter) resource(n clusterconf.Node, d clusterconf.Device, fd cluster
 }
 
 // host is the entry of a node, or nil.
-func (r *resource) host(node string) *host {
+func (r *stonith) host(node string) *host {
 	for i := range r.hosts {
 		if r.hosts[i].node == node {
 			return &r.hosts[i]
@@ -304,10 +304,10 @@ func (r *resource) host(node string) *host {
 func base(agent string) string { return agent[strings.LastIndex(agent, "/")+1:] }
 
 // hide replaces secrets.
-func (x *exporter) hide(device string, params []clusterconf.Arg) []clusterconf.Arg {
+func (x *exporter) hide(device string, params []config.Arg) []config.Arg {
 	out := slices.Clone(params)
 	for i, a := range out {
-		if a.Value == "" || !a.Secret() && clusterconf.Shown("fencedevice", a.Name, a.Value) == a.Value {
+		if a.Value == "" || !a.Secret() && config.Shown("fencedevice", a.Name, a.Value) == a.Value {
 			continue
 		}
 		name, named := secrets.Named(a.Value)
@@ -355,7 +355,7 @@ func quote(name, value string) string {
 
 // all are the parameters, with those that say which nodes the resource fences,
 // and when.
-func (r *resource) all() []clusterconf.Arg {
+func (r *stonith) all() []config.Arg {
 	var names, pairs, delays []string
 	plugs := true
 	for _, h := range r.hosts {
@@ -366,13 +366,13 @@ func (r *resource) all() []clusterconf.Arg {
 		pairs = append(pairs, h.node+":"+h.plug)
 		plugs = plugs && h.plug != ""
 	}
-	hosts := clusterconf.Arg{Name: "pcmk_host_list", Value: strings.Join(names, " ")}
+	hosts := config.Arg{Name: "pcmk_host_list", Value: strings.Join(names, " ")}
 	if plugs {
-		hosts = clusterconf.Arg{Name: "pcmk_host_map", Value: strings.Join(pairs, ";")}
+		hosts = config.Arg{Name: "pcmk_host_map", Value: strings.Join(pairs, ";")}
 	}
 	out := append(slices.Clone(r.params), hosts)
 	if len(delays) > 0 {
-		out = append(out, clusterconf.Arg{Name: "pcmk_delay_base", Value: strings.Join(delays, ";")})
+		out = append(out, config.Arg{Name: "pcmk_delay_base", Value: strings.Join(delays, ";")})
 	}
 	return out
 }
@@ -628,7 +628,7 @@ func (x *exporter) dlm() {
 type dlmLine struct{ device, agent, args, own string }
 
 // dlmMethod are the lines of a method, none if not all of it can be written.
-func (x *exporter) dlmMethod(n clusterconf.Node, m clusterconf.Method) (out []dlmLine) {
+func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
 	if !x.whole(n.Name, m) {
 		return nil
 	}
@@ -647,12 +647,12 @@ func (x *exporter) dlmMethod(n clusterconf.Node, m clusterconf.Method) (out []dl
 		if a := action(d, fd); len(off) > 1 && (a == "reboot" || a == "cycle" || a == "" && !method.CutsOffForGood(fd.Agent)) {
 			// Reboots at the same time need not take the power away.
 			d.Args, fd.Args = without(d.Args, "action", "option"), without(fd.Args, "action", "option")
-			d.Args = append(d.Args, clusterconf.Arg{Name: "action", Value: "off"})
+			d.Args = append(d.Args, config.Arg{Name: "action", Value: "off"})
 		}
 		// The fence device's are the last that agents get from fenced, and count;
 		// those of the connection are from dlm_controld.
-		own := slices.DeleteFunc(slices.Clone(d.Args), func(a clusterconf.Arg) bool {
-			return slices.ContainsFunc(fd.Args, func(b clusterconf.Arg) bool { return a.Name == b.Name })
+		own := slices.DeleteFunc(slices.Clone(d.Args), func(a config.Arg) bool {
+			return slices.ContainsFunc(fd.Args, func(b config.Arg) bool { return a.Name == b.Name })
 		})
 		args, ok := x.dlmWords(fd.Args, d.Name)
 		node, ok2 := x.dlmWords(own, d.Name)
@@ -665,12 +665,12 @@ func (x *exporter) dlmMethod(n clusterconf.Node, m clusterconf.Method) (out []dl
 	return out
 }
 
-func without(args []clusterconf.Arg, names ...string) []clusterconf.Arg {
-	return slices.DeleteFunc(slices.Clone(args), func(a clusterconf.Arg) bool { return slices.Contains(names, a.Name) })
+func without(args []config.Arg, names ...string) []config.Arg {
+	return slices.DeleteFunc(slices.Clone(args), func(a config.Arg) bool { return slices.Contains(names, a.Name) })
 }
 
 // dlmWords are arguments as dlm.conf has them; false if it cannot.
-func (x *exporter) dlmWords(args []clusterconf.Arg, device string) (string, bool) {
+func (x *exporter) dlmWords(args []config.Arg, device string) (string, bool) {
 	out := ""
 	for _, a := range x.hide(device, args) {
 		switch a.Name {

@@ -7,22 +7,22 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
-func sample(t *testing.T) *clusterconf.Config {
+func sample(t *testing.T) *config.Config {
 	t.Helper()
 	file := filepath.Join("testdata", "cluster.conf")
 	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	doc, err := clusterconf.Parse(file, b)
+	doc, err := config.Parse(file, b)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return clusterconf.Decode(doc)
+	return config.Decode(doc)
 }
 
 func TestExport(t *testing.T) {
@@ -60,13 +60,13 @@ func TestExport_UnknownFormat(t *testing.T) {
 func TestExport_StatusIsNoFencing(t *testing.T) {
 	t.Parallel()
 	for _, attr := range []string{`action="status"`, `option="monitor"`, `action="list"`} {
-		doc, err := clusterconf.Parse("c", []byte(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n" nodeid="1"><fence>
+		doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n" nodeid="1"><fence>
 			<method name="m"><device name="apc" port="1" `+attr+`/></method></fence></clusternode></clusternodes>
 			<fencedevices><fencedevice name="apc" agent="fence_apc"/></fencedevices></cluster>`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := Export(clusterconf.Decode(doc), "dlm", false)
+		got, err := Export(config.Decode(doc), "dlm", false)
 		if err != nil || strings.Contains(got, "\nconnect apc") || !strings.Contains(got, "method m is left out") {
 			t.Errorf("%s: %v\n%s", attr, err, got)
 		}
@@ -79,12 +79,12 @@ func TestExport_Nothing(t *testing.T) {
 		"no method": `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/></clusternodes></cluster>`,
 		"no agent":  `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"><fence><method name="m"><device name="d"/></method></fence></clusternode></clusternodes><fencedevices><fencedevice name="d"/></fencedevices></cluster>`,
 	} {
-		doc, err := clusterconf.Parse("x.conf", []byte(text))
+		doc, err := config.Parse("x.conf", []byte(text))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, format := range []string{"pcs", "crm", "pacemaker"} {
-			if got, err := Export(clusterconf.Decode(doc), format, true); !errors.Is(err, ErrNothing) || got != "" {
+			if got, err := Export(config.Decode(doc), format, true); !errors.Is(err, ErrNothing) || got != "" {
 				t.Errorf("%s as %s: %q, %v", name, format, got, err)
 			}
 		}
@@ -145,11 +145,11 @@ func TestExport_Unusual(t *testing.T) {
 	} {
 		text := `<cluster name="c&#10;id" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"><fence>` + tc.methods +
 			`</fence></clusternode></clusternodes><fencedevices>` + devices + `</fencedevices></cluster>`
-		doc, err := clusterconf.Parse("x.conf", []byte(text))
+		doc, err := config.Parse("x.conf", []byte(text))
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := Export(clusterconf.Decode(doc), tc.format, true)
+		got, err := Export(config.Decode(doc), tc.format, true)
 		if err != nil {
 			t.Errorf("%s: %v", tc.name, err)
 		}
@@ -172,12 +172,12 @@ func TestExport_Names(t *testing.T) {
 	for _, names := range [][3]string{{"n1;reboot", "A", "fa"}, {"n1", "A$(reboot)", "fa"}, {"n1", "A", "fa&#10;reboot"}, {"n 1", "A", "fa"}} {
 		text := `<cluster name="c" config_version="1"><clusternodes><clusternode name="` + names[0] + `" nodeid="1"><fence><method name="m"><device name="` + names[1] +
 			`"/></method></fence></clusternode></clusternodes><fencedevices><fencedevice name="` + names[1] + `" agent="` + names[2] + `"/></fencedevices></cluster>`
-		doc, err := clusterconf.Parse("x.conf", []byte(text))
+		doc, err := config.Parse("x.conf", []byte(text))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, format := range Formats() {
-			if got, err := Export(clusterconf.Decode(doc), format, true); !errors.Is(err, ErrName) || got != "" {
+			if got, err := Export(config.Decode(doc), format, true); !errors.Is(err, ErrName) || got != "" {
 				t.Errorf("%q to %s: %v\n%s", names, format, err, got)
 			}
 		}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // DLMHeader is the first line of the text of DLMWithFenced.
@@ -13,7 +13,7 @@ const DLMHeader = "# Generated from cluster.conf by haobox-dlm.service. Remove t
 
 // DLMWithFenced returns a dlm.conf(5) that leaves all fencing to fenced. agent is the path
 // of fence_domain. Options that cluster.conf does not set keep dlm_controld's defaults.
-func DLMWithFenced(c *clusterconf.Config, agent string) string {
+func DLMWithFenced(c *config.Config, agent string) string {
 	var b strings.Builder
 	// fenced knows which absent nodes left cleanly; dlm_controld would wait for them forever.
 	fmt.Fprintf(&b, "%senable_startup_fencing=0\n", DLMHeader)

@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // ConfigOf returns the configuration of the fence daemon of the node self. What
 // the command line says is the caller's to put over it.
-func ConfigOf(c *clusterconf.Config, self cluster.NodeID) Config {
+func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 	fd := c.FenceDaemon
 	out := Config{
 		TwoNode: c.Cman.TwoNode, PostJoinDelay: fd.PostJoinDelay, PostFailDelay: fd.PostFailDelay,

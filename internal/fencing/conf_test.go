@@ -6,12 +6,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 func TestConfigOf(t *testing.T) {
 	t.Parallel()
-	doc, err := clusterconf.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><totem token="3000"/>
+	doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><totem token="3000"/>
 <fence_daemon post_join_delay="20" post_fail_delay="2" override_time="5" retry_max="90" fence_race_delay="9" skip_undefined="1" clean_start="1"/>
 <clusternodes><clusternode name="B" nodeid="2"><fence delay="4"><method name="m"/></fence><unfence><device name="d"/></unfence></clusternode><clusternode name="A" nodeid="1"/></clusternodes></cluster>`))
 	if err != nil {
@@ -23,12 +23,12 @@ func TestConfigOf(t *testing.T) {
 		OverrideTime: 5 * time.Second, RetryMax: 90 * time.Second, CheckDelay: 5 * time.Second, Race: RaceServices, RaceDelay: 9 * time.Second,
 		Token: 3 * time.Second, OffTime: 5 * time.Second, Unheard: 3 * time.Second, Unfence: true, Events: true, Prove: true,
 	}
-	conf := clusterconf.Decode(doc)
+	conf := config.Decode(doc)
 	want.Nodes[0].Sum, want.Nodes[1].Sum = SumOf(conf, conf.Node("A")), SumOf(conf, conf.Node("B"))
 	if diff := cmp.Diff(want, ConfigOf(conf, 2)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
-	if ConfigOf(clusterconf.Decode(doc), 1).Unfence {
+	if ConfigOf(config.Decode(doc), 1).Unfence {
 		t.Error("node 1 has no unfence devices")
 	}
 }
@@ -42,11 +42,11 @@ func TestConfigOf_QuorumDisk(t *testing.T) {
 		`<quorumd label="q" interval="2"/>`:      2 * time.Second,
 		`<quorumd label="q" interval="999999"/>`: 10 * time.Second,
 	} {
-		doc, err := clusterconf.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1">`+disk+`</cluster>`))
+		doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1">`+disk+`</cluster>`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := ConfigOf(clusterconf.Decode(doc), 1).Unheard; got != want {
+		if got := ConfigOf(config.Decode(doc), 1).Unheard; got != want {
 			t.Errorf("%s: %v, want %v", disk, got, want)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // Fencing is proven before it is needed. The node that would fence a member asks that
@@ -98,7 +98,7 @@ func (p Proof) Failure() *Answer {
 
 // SumOf is the fingerprint of all that cluster.conf says about fencing a node. A secret counts with
 // the 16 bits of Login.Password. What a password script prints does not count.
-func SumOf(c *clusterconf.Config, n *clusterconf.Node) uint64 {
+func SumOf(c *config.Config, n *config.Node) uint64 {
 	text := fmt.Appendf(nil, "%q %q", c.Name, n.Name)
 	for _, m := range n.Methods {
 		text = fmt.Appendf(text, " method %q", m.Name)

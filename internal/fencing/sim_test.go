@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/clustersim"
 	"github.com/haobox/haobox/internal/cluster/enginetest"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/method"
@@ -24,7 +24,7 @@ type lab struct {
 	t       *testing.T
 	sim     *clustersim.Sim
 	cfg     fencing.Config
-	conf    *clusterconf.Config
+	conf    *config.Config
 	nodes   map[cluster.NodeID]*node
 	level   slog.Level
 	attempt func(by, victim cluster.NodeID) (off bool, took time.Duration)
@@ -78,11 +78,11 @@ func newLabToken(t *testing.T, n int, token time.Duration) *lab {
 		l.cfg.Nodes = append(l.cfg.Nodes, fencing.Node{ID: cluster.NodeID(i), Name: name, Methods: true, Votes: 1})
 		text += fmt.Sprintf("<clusternode name='%s' nodeid='%d'><fence><method name='1'><device name='zvm' port='%d'/></method></fence></clusternode>", name, i, i)
 	}
-	doc, err := clusterconf.Parse("cluster.conf", []byte(text+"</clusternodes><fencedevices><fencedevice name='zvm' agent='fence_zvmip'/></fencedevices></cluster>"))
+	doc, err := config.Parse("cluster.conf", []byte(text+"</clusternodes><fencedevices><fencedevice name='zvm' agent='fence_zvmip'/></fencedevices></cluster>"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.conf = clusterconf.Decode(doc)
+	l.conf = config.Decode(doc)
 	l.cfg.TwoNode, l.cfg.Events = n == 2, true
 	l.cfg.PostJoinDelay = 6 * time.Second
 	l.cfg.Token = token
@@ -132,7 +132,7 @@ func (l *lab) daemon(id cluster.NodeID) {
 }
 
 func (n *node) Now() time.Time                   { return epoch.Add(n.lab.sim.Now()) }
-func (n *node) Conf() *clusterconf.Config        { return n.lab.conf }
+func (n *node) Conf() *config.Config             { return n.lab.conf }
 func (n *node) Checker() int                     { return 0 }
 func (n *node) Save(domain []cluster.NodeID)     { n.lab.domain[n.id] = domain }
 func (n *node) Changed()                         {}

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
@@ -105,7 +105,7 @@ func (e *Event) worth() int64 {
 }
 
 // nodeName is the name of a node, also of one that has left the configuration.
-func nodeName(conf *clusterconf.Config, id cluster.NodeID) string {
+func nodeName(conf *config.Config, id cluster.NodeID) string {
 	if n := conf.NodeByID(int(id)); n != nil {
 		return n.Name
 	}
@@ -123,7 +123,7 @@ func OfWitness(w fencing.Witnessed, now time.Time, silence time.Duration) Event 
 }
 
 // OfOp returns the event for an operation of the fence domain.
-func OfOp(op fencing.Op, conf *clusterconf.Config) Event {
+func OfOp(op fencing.Op, conf *config.Config) Event {
 	e := Event{Time: op.Start.UTC(), Kind: FenceFailed, ID: fmt.Sprint(op.Start.UnixNano(), "/", op.Master), Node: op.Name, Op: &op}
 	if op.OK {
 		e.Kind = Fenced
@@ -220,7 +220,7 @@ func (m *Moves) Done() bool { return len(m.done) > 0 }
 
 // Take returns the moves that have ended since the last call. decided are the events of the
 // decisions since then, which may say how a service was started.
-func (m *Moves) Take(now time.Time, decided []Event, conf *clusterconf.Config) (events []Event) {
+func (m *Moves) Take(now time.Time, decided []Event, conf *config.Config) (events []Event) {
 	for _, x := range m.done {
 		e := Event{Time: time.Unix(x.Transition, 0).UTC(), Kind: Moved, ID: fmt.Sprint(x.Transition, "/", x.Owner),
 			Node: nodeName(conf, x.from), Service: x.Name, To: nodeName(conf, x.Owner)}

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
@@ -22,12 +22,12 @@ const sample = `<cluster name="z" config_version="1"><clusternodes><clusternode 
 <method name="power"><device name="zvm" port="B"/></method></fence></clusternode><clusternode name="c" nodeid="3"/></clusternodes>
 <fencedevices><fencedevice name="k" agent="fence_kdump"/><fencedevice name="zvm" agent="fence_zvmip"/></fencedevices></cluster>`
 
-var conf = func() *clusterconf.Config {
-	doc, err := clusterconf.Parse("cluster.conf", []byte(sample))
+var conf = func() *config.Config {
+	doc, err := config.Parse("cluster.conf", []byte(sample))
 	if err != nil {
 		panic(err)
 	}
-	return clusterconf.Decode(doc)
+	return config.Decode(doc)
 }()
 
 // at is a time in seconds after 03:00.

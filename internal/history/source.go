@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
@@ -29,7 +29,7 @@ type Source struct {
 	Client *unixhttp.Client
 	Files  platform.FS
 	// Conf names the cluster. If it is nil, no file is read.
-	Conf *clusterconf.Config
+	Conf *config.Config
 }
 
 // Events returns the events that q selects, oldest first. An error says why the daemon did
@@ -69,7 +69,7 @@ func (s Source) Fencing(ctx context.Context) ([]Event, error) {
 	}
 	conf := s.Conf
 	if conf == nil {
-		conf = &clusterconf.Config{}
+		conf = &config.Config{}
 	}
 	events = []Event{}
 	for _, op := range ops {

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/explain"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -53,7 +53,7 @@ func (r *request) propose(draft *xmldoc.Document, edit func(*editor) (title stri
 		r.tell(idle, "Nothing was changed.")
 		return nil
 	}
-	doc, err := clusterconf.Parse(draft.Name, e.doc.Bytes())
+	doc, err := config.Parse(draft.Name, e.doc.Bytes())
 	if err == nil {
 		err = checkSize(doc)
 	}
@@ -61,7 +61,7 @@ func (r *request) propose(draft *xmldoc.Document, edit func(*editor) (title stri
 		return err
 	}
 	for _, issue := range newIssues(draft, doc, r.rules()) {
-		if issue.Class == clusterconf.Schema {
+		if issue.Class == config.Schema {
 			return errors.New(issue.Message())
 		}
 	}
@@ -147,13 +147,13 @@ func (r *request) proposal(base *xmldoc.Document, changes []change) *proposal {
 		findings = append(findings, notice{bad, "This would change the list of nodes. Add and delete nodes on the Nodes tab."})
 	}
 	for _, issue := range newIssues(base, doc, r.rules()) {
-		n := notice{bad, clusterconf.WithoutPasswords(issue.Message())}
-		if issue.Class == clusterconf.Warning {
+		n := notice{bad, config.WithoutPasswords(issue.Message())}
+		if issue.Class == config.Warning {
 			n.Level = busy
 		}
 		findings = append(findings, n)
 	}
-	sum := sha256.Sum256(append(clusterconf.Dump(base), clusterconf.Dump(doc)...))
+	sum := sha256.Sum256(append(config.Dump(base), config.Dump(doc)...))
 	return &proposal{doc, findings, string(sum[:])}
 }
 

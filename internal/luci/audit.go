@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/fold"
 )
 
@@ -137,7 +137,7 @@ func (r *request) describe() string {
 
 // quoted is a text of somebody else, short and without passwords.
 func quoted(text string, limit int) string {
-	return fold.Short(clusterconf.WithoutPasswords(text[:min(len(text), 2*limit)]), limit)
+	return fold.Short(config.WithoutPasswords(text[:min(len(text), 2*limit)]), limit)
 }
 
 // record writes r.did to the disk before it is done. If it fails, nothing may be done.

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/ricci/agent"
@@ -41,7 +41,7 @@ func confOf(version, nodes int, rm string) *xmldoc.Document {
 	const format = `<cluster name="c" config_version="%d"><clusternodes>%s</clusternodes>` +
 		`<fencedevices><fencedevice name="d" agent="fence_x"/></fencedevices><rm>%s</rm></cluster>`
 	node := `<clusternode name="n#"><fence><method name="m"><device name="d"/></method></fence></clusternode>`
-	return must(clusterconf.Parse("cluster.conf", fmt.Appendf(nil, format, version, times(nodes, node), rm)))
+	return must(config.Parse("cluster.conf", fmt.Appendf(nil, format, version, times(nodes, node), rm)))
 }
 
 func TestCheckSize(t *testing.T) {

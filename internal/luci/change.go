@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/ccs"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -20,7 +20,7 @@ type command struct {
 	Name string   `json:"name"`
 	Args []string `json:"args"`
 	// Was has the values that the user saw of the attributes that expset changes.
-	Was []clusterconf.Arg `json:"was,omitempty"`
+	Was []config.Arg `json:"was,omitempty"`
 }
 
 // String is the command for a shell, without secrets.
@@ -53,7 +53,7 @@ func shellWord(w string) string {
 // run edits the document. The version stays unless the command sets it: many commands
 // make one new version.
 func (c command) run(doc *xmldoc.Document) error {
-	tool := ccs.Find(c.Name)
+	tool := edit.Find(c.Name)
 	if tool == nil {
 		return fmt.Errorf("this release of ccs has no --%s", c.Name)
 	}
@@ -67,14 +67,14 @@ func (c command) run(doc *xmldoc.Document) error {
 // overwrites names the values that somebody else has changed since the user saw them.
 func (c command) overwrites(doc *xmldoc.Document) (notes []string) {
 	for _, was := range c.Was {
-		e, err := clusterconf.Find(doc, c.Args[0])
+		e, err := config.Find(doc, c.Args[0])
 		if err != nil {
 			break
 		}
 		if shown(e.Name, was.Name, e.Get(was.Name)) == was.Value {
 			continue
 		}
-		if now := clusterconf.RedactorOf(doc).Value(e.Name, was.Name, e.Get(was.Name)); now != was.Value {
+		if now := config.RedactorOf(doc).Value(e.Name, was.Name, e.Get(was.Name)); now != was.Value {
 			notes = append(notes, fmt.Sprintf("Somebody else has changed %s of %s from %q to %q. Your change replaces that value.", was.Name, describe(e), was.Value, now))
 		}
 	}
@@ -93,7 +93,7 @@ type change struct {
 // replay returns a copy of the document with the change in it.
 func (c change) replay(base *xmldoc.Document) (doc *xmldoc.Document, notes []string, err error) {
 	if c.Restore != "" {
-		if doc, err = clusterconf.Parse(base.Name, []byte(c.Restore)); err == nil {
+		if doc, err = config.Parse(base.Name, []byte(c.Restore)); err == nil {
 			doc.Root.SetAttr("config_version", base.Root.Get("config_version"))
 		}
 		return doc, nil, err
@@ -159,7 +159,7 @@ func (e *editor) update(sections ...*section) {
 			}
 			c.Args = append(c.Args, f.Attr+"="+f.attribute())
 			if f.Kind != checkbox {
-				c.Was = append(c.Was, clusterconf.Arg{Name: f.Attr, Value: f.Was})
+				c.Was = append(c.Was, config.Arg{Name: f.Attr, Value: f.Was})
 			}
 		}
 		if len(c.Args) > 1 {
@@ -170,7 +170,7 @@ func (e *editor) update(sections ...*section) {
 
 // balanceVotes sets two_node and expected_votes to fit the nodes and the quorum disk.
 func (e *editor) balanceVotes() {
-	conf, twoNode, expected := clusterconf.Decode(e.doc), "", ""
+	conf, twoNode, expected := config.Decode(e.doc), "", ""
 	switch {
 	case conf.Quorumd != nil:
 		expected = strconv.Itoa(conf.NodeVotes() + conf.DeviceVotes())
@@ -251,16 +251,16 @@ func placeOf(e *xmldoc.Element) string {
 }
 
 // newIssues returns what the validator finds in doc and did not find in base.
-func newIssues(base, doc *xmldoc.Document, rules restree.Rules) (issues []clusterconf.Issue) {
-	key := func(i clusterconf.Issue) string {
+func newIssues(base, doc *xmldoc.Document, rules resource.Rules) (issues []config.Issue) {
+	key := func(i config.Issue) string {
 		text, _, _ := strings.Cut(i.Text, " line ") // edits move lines
 		return text + i.Found
 	}
 	known := map[string]int{}
-	for _, i := range clusterconf.Validate(base, clusterconf.Options{Rules: rules}).Issues {
+	for _, i := range config.Validate(base, config.Options{Rules: rules}).Issues {
 		known[key(i)]++
 	}
-	for _, i := range clusterconf.Validate(doc, clusterconf.Options{Rules: rules}).Issues {
+	for _, i := range config.Validate(doc, config.Options{Rules: rules}).Issues {
 		if known[key(i)]--; known[key(i)] < 0 {
 			issues = append(issues, i)
 		}

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/explain"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -72,21 +72,21 @@ type cluster struct {
 	// The matrix has its own lock: all pages need mu for their side bar.
 	matrixMu sync.Mutex
 	matrix   *explain.Matrix
-	matrixOf *clusterconf.Config
+	matrixOf *config.Config
 
 	mu     sync.Mutex
 	record record
 	peers  []*peer
 	// conf is the newest cluster.conf, and confKey the configKey it was fetched for.
 	// Nobody changes a document that is here.
-	conf    *clusterconf.Config
+	conf    *config.Config
 	confKey string
 	refused refusedConf
 	// extraPlaces is that of conf.
 	extraPlaces int
 	// view is made again after each change.
 	view      *snapshot
-	rules     restree.Rules
+	rules     resource.Rules
 	rulesRead time.Time
 }
 
@@ -134,7 +134,7 @@ func (s *Server) open(name string) *cluster {
 		viewing: newDesk(), posting: newDesk(), allowance: conga.NewAllowance(),
 		record: record{Name: name, Pending: map[string][]change{}, Owed: map[string]int{}}}
 	s.warn("open cluster "+name, s.load("clusters", name, &c.record))
-	c.conf = clusterconf.Decode(c.lastKnown())
+	c.conf = config.Decode(c.lastKnown())
 	c.extraPlaces = extraPlaces(c.conf.Doc)
 	if s.life != nil {
 		c.life, c.stop = context.WithCancel(s.life)
@@ -256,14 +256,14 @@ func (c *cluster) fetch(ctx context.Context) (*peer, *xmldoc.Document, error) {
 // adopt makes doc the configuration that pages show, and adds it to the history.
 func (c *cluster) adopt(doc *xmldoc.Document, key string, v version) {
 	doc.Name = "cluster.conf"
-	conf := clusterconf.Decode(doc)
+	conf := config.Decode(doc)
 	c.endServiceGrants(doc)
 	c.s.warn("keep a version of "+c.name, c.keep(conf, v))
 	c.update(func() { c.conf, c.confKey, c.refused, c.extraPlaces = conf, key, refusedConf{}, extraPlaces(doc) })
 }
 
 // rules returns the resource types of the cluster's nodes, or else luci's own.
-func (r *request) rules() restree.Rules {
+func (r *request) rules() resource.Rules {
 	c := r.c
 	c.mu.Lock()
 	rules, fresh := c.rules, r.s.now().Sub(c.rulesRead) < rulesLife
@@ -278,7 +278,7 @@ func (r *request) rules() restree.Rules {
 		return now
 	}
 	if rules == nil {
-		return restree.Builtin()
+		return resource.Builtin()
 	}
 	return rules
 }

@@ -3,7 +3,7 @@ package luci
 import (
 	"slices"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -16,7 +16,7 @@ type line struct {
 
 // listing prints one tag per line, without secrets and without comments: people write
 // passwords there, too.
-func listing(hide *clusterconf.Redactor, e *xmldoc.Element, indent string) []line {
+func listing(hide *config.Redactor, e *xmldoc.Element, indent string) []line {
 	tag := line{Text: indent + "<" + e.Name}
 	tag.real = tag.Text
 	for _, a := range e.Attrs {
@@ -76,7 +76,7 @@ func merge(a, b []line) (all []line) {
 // difference returns the changed lines with a few around them.
 func difference(old, now *xmldoc.Document) (lines []line) {
 	const around, gap = 2, "…"
-	hide := clusterconf.RedactorOf(old, now)
+	hide := config.RedactorOf(old, now)
 	all := merge(listing(hide, old.Root, ""), listing(hide, now.Root, ""))
 	for i, l := range all {
 		if slices.ContainsFunc(all[max(0, i-around):min(len(all), i+around+1)], func(l line) bool { return l.Mark != "" }) {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -85,7 +85,7 @@ func dialogKinds() []dialogKind {
 // valid: others could ask for a password, one guess at a time.
 func (r *request) target(doc *xmldoc.Document) (*xmldoc.Element, error) {
 	at := cmp.Or(r.URL.Query().Get("at"), "/cluster")
-	if e, err := clusterconf.Find(doc, at); err == nil && placeOf(e) == at {
+	if e, err := config.Find(doc, at); err == nil && placeOf(e) == at {
 		return e, nil
 	}
 	return nil, errors.New("this is no longer in the configuration; somebody may have removed it")

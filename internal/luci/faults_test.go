@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/nodetest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -44,7 +44,7 @@ func TestTwoEditors(t *testing.T) {
 	n.has(t, `max_restarts="5"`)
 
 	// An edit by hand counts, even without a new version.
-	n.Write(clusterconf.Path, strings.Replace(n.file(), `"me"`, `"hand"`, 1))
+	n.Write(config.Path, strings.Replace(n.file(), `"me"`, `"hand"`, 1))
 	ann.click("Apply").sees("look at it again").apply()
 	n.has(t, `max_restarts="4"`, `login="hand"`)
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/ccs"
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -60,7 +60,7 @@ func withRest(fields []field, e *xmldoc.Element, except ...string) []field {
 }
 
 // paramField makes a field from an agent's metadata.
-func paramField(p ccs.Param) field {
+func paramField(p edit.Param) field {
 	f := field{Attr: p.Name, Help: p.Short, Default: p.Default, Advanced: true}
 	switch {
 	case len(p.Options) > 0:
@@ -75,7 +75,7 @@ func paramField(p ccs.Param) field {
 var yesOrNo = []option{{"", "Default"}, {"1", "Yes"}, {"0", "No"}}
 
 // belongs reports whether a parameter is for an instance, or else for its device.
-func belongs(p ccs.Param, instance bool) bool {
+func belongs(p edit.Param, instance bool) bool {
 	if p.Deprecated || slices.Contains([]string{"help", "version", "name", "agent"}, p.Name) {
 		return false
 	}
@@ -92,9 +92,9 @@ func (r *request) fenceFields(agent string, e *xmldoc.Element) []field {
 		}
 		fields[i].Required = f.Required && e.Parent == nil // an old one may get it from elsewhere
 	}
-	meta, err := ask(r, r.state.speaker, func(c *conga.Client, ctx context.Context) (*ccs.Agent, error) { return c.FenceAgent(ctx, agent) })
+	meta, err := ask(r, r.state.speaker, func(c *conga.Client, ctx context.Context) (*edit.Agent, error) { return c.FenceAgent(ctx, agent) })
 	if err != nil { // an older node: offer what nearly all agents have
-		meta = &ccs.Agent{Params: []ccs.Param{{Name: "ipaddr"}, {Name: "ipport"}, {Name: "login"}, {Name: "passwd"}, {Name: "passwd_script"}, {Name: "port"}, {Name: "action"}, {Name: "delay"}}}
+		meta = &edit.Agent{Params: []edit.Param{{Name: "ipaddr"}, {Name: "ipport"}, {Name: "login"}, {Name: "passwd"}, {Name: "passwd_script"}, {Name: "port"}, {Name: "action"}, {Name: "delay"}}}
 	}
 	known := len(fields) > 0
 	for _, p := range meta.Params {

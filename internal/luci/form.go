@@ -11,8 +11,8 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/secrets"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -95,7 +95,7 @@ func (f *field) attribute() string {
 }
 
 // shown is an attribute's value for somebody who may configure.
-func shown(element, attr, value string) string { return clusterconf.Shown(element, attr, value) }
+func shown(element, attr, value string) string { return config.Shown(element, attr, value) }
 
 // section is a group of fields. With Row they stand side by side.
 type section struct {
@@ -121,7 +121,7 @@ func bind(title, prefix string, e *xmldoc.Element, fields ...field) *section {
 		switch name, named := secrets.Named(f.Value); {
 		case named:
 			f.Kind, f.Options, f.Help = secret, nil, "This is the named secret "+name+". To change it, use Set a Secret."
-		case f.Value == masked || clusterconf.Password(e.Name, f.Attr):
+		case f.Value == masked || config.Password(e.Name, f.Attr):
 			f.Kind, f.Options = secret, nil
 		case f.Kind == checkbox:
 			f.Value = tick(isTrue(cmp.Or(f.Value, f.Default)))

@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/platform/rapidtest"
 )
 
@@ -76,7 +76,7 @@ func TestManual(t *testing.T) {
 <resources><apache name="ZHA-WEB"/><clusterfs name="ZHA-GFS" mountpoint="/var/www/html" device="/dev/ha" fstype="gfs2" fsid="37908"/><ip address="172.17.16.3/24"/></resources>
 <service name="WEB" domain="ZHA_FAILOVER" recovery="relocate"><apache ref="ZHA-WEB"/><clusterfs ref="ZHA-GFS"/><ip ref="172.17.16.3/24"/></service>
 </rm></cluster>`
-	dump := func(text string) string { return string(clusterconf.Dump(must(clusterconf.Parse("", []byte(text))))) }
+	dump := func(text string) string { return string(config.Dump(must(config.Parse("", []byte(text))))) }
 	for _, n := range nodes {
 		if diff := cmp.Diff(dump(want), dump(n.file())); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", n.Name, diff)
@@ -138,7 +138,7 @@ func TestForms(t *testing.T) {
 
 func TestForms_EachParameterHasOneField(t *testing.T) {
 	t.Parallel()
-	for _, rule := range restree.Builtin() {
+	for _, rule := range resource.Builtin() {
 		s := section{Fields: ruleFields(rule)}
 		for _, p := range rule.Params {
 			if f := s.get(p.Name); f.Attr == "" || f.Advanced && f.Required || len(s.Fields) != len(rule.Params) {

@@ -24,7 +24,7 @@ import (
 
 	"golang.org/x/net/html"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/nodetest"
 	"github.com/haobox/haobox/internal/ricci"
@@ -64,14 +64,14 @@ type machine struct {
 
 func (m machine) contact() Node { return Node{Name: m.Name, Host: m.Host, Port: ricci.Port} }
 
-func (m machine) file() string { return m.Read(clusterconf.Path) }
+func (m machine) file() string { return m.Read(config.Path) }
 
 // uses waits until the daemons of the node have activated a version of cluster.conf.
 func (m machine) uses(t *testing.T, version int) {
 	t.Helper()
 	want := fmt.Sprintf(`config_version="%d"`, version)
 	nodetest.Eventually(t, func() string { return want + " in use on " + m.Name }, func() bool {
-		return strings.Contains(m.Read(clusterconf.RunningPath), want)
+		return strings.Contains(m.Read(config.RunningPath), want)
 	})
 }
 
@@ -227,7 +227,7 @@ func install(t *testing.T, conf string, names ...string) (all []machine) {
 // of the others are logged off.
 func run(all []machine) []machine {
 	for i, m := range all {
-		if guest := fmt.Sprint("G", i+1); strings.Contains(m.Read(clusterconf.Path), `"`+guest+`"`) {
+		if guest := fmt.Sprint("G", i+1); strings.Contains(m.Read(config.Path), `"`+guest+`"`) {
 			m.zvm.Logon(guest)
 		}
 		m.Join()

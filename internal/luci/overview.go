@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/explain"
 	"github.com/haobox/haobox/internal/overview"
-	"github.com/haobox/haobox/internal/restree"
 )
 
 // visible returns the clusters that the user may see, the worst first.
@@ -197,7 +197,7 @@ func (r *request) matrix() *explain.Matrix {
 	r.c.matrixMu.Lock()
 	defer r.c.matrixMu.Unlock()
 	if r.c.matrixOf != r.state.conf {
-		r.c.matrix, r.c.matrixOf = explain.NewMatrix(r.state.conf.Doc, restree.Builtin()), r.state.conf
+		r.c.matrix, r.c.matrixOf = explain.NewMatrix(r.state.conf.Doc, resource.Builtin()), r.state.conf
 	}
 	return r.c.matrix
 }

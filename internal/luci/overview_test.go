@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/overview"
 )
@@ -27,8 +27,8 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 			s.status.Services[0] = overview.Service{Name: "web", State: "recovering", Node: "c", Waits: "waits", Remedy: "do X"}
 		}, []string{"!Can lose", "c is not fenced yet", "Last seen on c", "waits; do X", "Services running 0 of 1", "That leaves 1 vote"}},
 	} {
-		doc := must(clusterconf.Parse("", []byte(sample("c", "a", "b", "c"))))
-		s := &snapshot{conf: clusterconf.Decode(doc), speaker: &peer{}, status: &conga.Status{Votes: 3, Quorum: 2, Page: overview.Page{
+		doc := must(config.Parse("", []byte(sample("c", "a", "b", "c"))))
+		s := &snapshot{conf: config.Decode(doc), speaker: &peer{}, status: &conga.Status{Votes: 3, Quorum: 2, Page: overview.Page{
 			Quorate: true, Complete: true, Services: []overview.Service{{Name: "web", State: "started", Node: "c"}},
 			Nodes: []overview.Node{{Name: "a", State: "online"}, {Name: "b", State: "online"}, {Name: "c", State: "online"}}}}}
 		tt.change(s)

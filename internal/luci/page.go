@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -226,7 +226,7 @@ func (r *request) tell(l level, format string, args ...any) {
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
 	if len(r.login.notices) < maxNotices {
-		r.login.notices = append(r.login.notices, notice{l, clusterconf.WithoutPasswords(fmt.Sprintf(format, args...))})
+		r.login.notices = append(r.login.notices, notice{l, config.WithoutPasswords(fmt.Sprintf(format, args...))})
 	}
 }
 
@@ -304,7 +304,7 @@ func (r *request) found(p *page, all []*xmldoc.Element) (out []*xmldoc.Element) 
 
 // sentence turns an error into a sentence. A first word that may be a name keeps its case.
 func sentence(err error) string {
-	text := strings.TrimSuffix(clusterconf.WithoutPasswords(err.Error()), ".") + "."
+	text := strings.TrimSuffix(config.WithoutPasswords(err.Error()), ".") + "."
 	word, _, _ := strings.Cut(text, " ")
 	if word == "luci" || word == "ricci" || word == root || strings.Trim(word, "abcdefghijklmnopqrstuvwxyz") != "" {
 		return text

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/ccs"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -68,8 +68,8 @@ var subtreeFields = []field{
 }
 
 // ruleFields makes the fields of a resource type from its metadata.
-func ruleFields(rule *restree.Rule) (fields []field) {
-	required := func(p *restree.Param) bool { return p.Primary || p.Required && !p.HasDefault && p.Inherit == "" }
+func ruleFields(rule *resource.Rule) (fields []field) {
+	required := func(p *resource.Param) bool { return p.Primary || p.Required && !p.HasDefault && p.Inherit == "" }
 	for _, f := range knownParams {
 		if p := rule.Param(f.Attr); p != nil && p.Inherit == "" {
 			f.Default, f.Required = p.Default, required(p)
@@ -78,7 +78,7 @@ func ruleFields(rule *restree.Rule) (fields []field) {
 	}
 	for _, p := range rule.Params {
 		if !slices.ContainsFunc(fields, func(f field) bool { return f.Attr == p.Name }) {
-			f := paramField(ccs.Param{Name: p.Name, Short: p.Short, Type: p.ContentType, Default: p.Default})
+			f := paramField(edit.Param{Name: p.Name, Short: p.Short, Type: p.ContentType, Default: p.Default})
 			f.Required, f.Advanced = required(&p), !required(&p)
 			fields = append(fields, f)
 		}
@@ -87,11 +87,11 @@ func ruleFields(rule *restree.Rule) (fields []field) {
 }
 
 // resourceSection has the parameters of a resource. rule is nil for an unknown type.
-func resourceSection(rule *restree.Rule, e *xmldoc.Element) *section {
+func resourceSection(rule *resource.Rule, e *xmldoc.Element) *section {
 	if e.Get("ref") != "" {
 		return bind(resourceType(e.Name), "", e, field{Attr: "ref", Label: "Global Resource", Fixed: true, Help: "Its settings are on the Resources tab."})
 	}
-	rule = cmp.Or(rule, &restree.Rule{})
+	rule = cmp.Or(rule, &resource.Rule{})
 	fields := slices.DeleteFunc(withRest(ruleFields(rule), e), func(f field) bool { return strings.HasPrefix(f.Attr, "__") })
 	if rule.OpenParams {
 		fields = append(fields, field{Name: "other.name", Label: "Another Parameter: Name"}, field{Name: "other.value", Label: "Another Parameter: Value"})
@@ -126,7 +126,7 @@ func asAttributes(typed *section) *section {
 }
 
 // primary is the field that names a resource.
-func primary(rule *restree.Rule, s *section) *field {
+func primary(rule *resource.Rule, s *section) *field {
 	if s.get("ref").on() || rule == nil || len(rule.Params) == 0 {
 		return s.get("ref")
 	}
@@ -144,7 +144,7 @@ func freeFSID(root *xmldoc.Element, name string) string {
 }
 
 // resourceMenu lists global resources as "TYPE:NAME", then the types.
-func resourceMenu(global []*xmldoc.Element, rules restree.Rules) (menu []option) {
+func resourceMenu(global []*xmldoc.Element, rules resource.Rules) (menu []option) {
 	for _, e := range global {
 		menu = append(menu, option{e.Name + ":" + nameOf(e), nameOf(e) + " (" + resourceType(e.Name) + ")"})
 	}

@@ -1,7 +1,7 @@
 package luci
 
 import (
-	"github.com/haobox/haobox/internal/secrets"
+	"github.com/haobox/haobox/internal/config/secrets"
 )
 
 // secretPage sets a named secret. luci keeps no copy, and no node hands one out to it.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -86,7 +86,7 @@ func TestNobodySeesPasswords(t *testing.T) {
 		t.Errorf("the form has destroyed a password:\n%s", text)
 	}
 
-	const file = " " + clusterconf.Path
+	const file = " " + config.Path
 	for _, command := range []string{"haobox explain", "haobox explain --format=json", "haobox export --to pcs", "haobox doctor --times",
 		"haobox migrate" + file, "ccs_config_validate", "ccs_tool lsnode -v", "ccs_tool lsfence -v", "rg_test test" + file,
 		"ccs --lsquorum --lsservices --lsfencedev --lsfenceinst --lsmisc -f" + file} {

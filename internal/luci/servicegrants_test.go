@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 const onlyThese = "c > Run Only These Service Groups"
@@ -71,7 +71,7 @@ func TestServiceGrants_End(t *testing.T) {
 	c := newConsole(t)
 	k := must(c.register("c", nil))
 	configure := func(groups string) {
-		k.adopt(must(clusterconf.Parse("", []byte(`<cluster name="c" config_version="1"><rm>`+groups+`</rm></cluster>`))), "", version{})
+		k.adopt(must(config.Parse("", []byte(`<cluster name="c" config_version="1"><rm>`+groups+`</rm></cluster>`))), "", version{})
 	}
 	has := func(when string, want ...permission) {
 		t.Helper()

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -219,7 +219,7 @@ func (r *request) whyCard(name string) *card {
 // treeCard is the editor for the resources of a service group.
 func (r *request) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *card {
 	order := map[*xmldoc.Element]int{}
-	if top := clusterconf.Decode(doc).Set(r.rules().Clone()).TopLevel("service", nameOf(service)); top != nil {
+	if top := config.Decode(doc).Set(r.rules().Clone()).TopLevel("service", nameOf(service)); top != nil {
 		numberStarts(top, order)
 	}
 	c := &card{Title: "Resources", Tree: r.branches(service, order), Buttons: r.only(mayConfigure, r.dialogButton("Add Resource", "child", service)),
@@ -231,12 +231,12 @@ func (r *request) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *card 
 }
 
 // numberStarts counts as rgmanager starts: types with a start level first, by level.
-func numberStarts(n *restree.Node, order map[*xmldoc.Element]int) {
+func numberStarts(n *resource.Node, order map[*xmldoc.Element]int) {
 	order[n.Elem] = len(order)
-	for level := 1; level <= restree.MaxLevel+1; level++ {
+	for level := 1; level <= resource.MaxLevel+1; level++ {
 		for _, child := range n.Children {
-			declared := cmp.Or(n.Resource.Rule.Child(child.Elem.Name), &restree.Child{})
-			if cmp.Or(declared.Start, restree.MaxLevel+1) == level {
+			declared := cmp.Or(n.Resource.Rule.Child(child.Elem.Name), &resource.Child{})
+			if cmp.Or(declared.Start, resource.MaxLevel+1) == level {
 				numberStarts(child, order)
 			}
 		}
@@ -264,7 +264,7 @@ func (r *request) branches(parent *xmldoc.Element, order map[*xmldoc.Element]int
 
 // serviceSection is figure 26 of the manual.
 func (r *request) serviceSection(root, e *xmldoc.Element) *section {
-	s := &section{Fields: withRest(ruleFields(cmp.Or(r.rules().Find(e.Name), restree.Builtin().Find(e.Name))), e)}
+	s := &section{Fields: withRest(ruleFields(cmp.Or(r.rules().Find(e.Name), resource.Builtin().Find(e.Name))), e)}
 	*s.get("name") = nameField("Service Name", e)
 	domain := s.get("domain")
 	domain.Options = []option{{"", "None"}}

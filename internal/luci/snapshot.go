@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/overview"
@@ -18,7 +18,7 @@ import (
 type snapshot struct {
 	summary
 	count   int
-	conf    *clusterconf.Config
+	conf    *config.Config
 	confKey string
 	refused refusedConf
 	peers   []*peer
@@ -219,8 +219,8 @@ func (s *snapshot) unfenced(name string) bool {
 	return s.node(name).Fencing == string(fencing.StateVictim)
 }
 
-func canBeFenced(n *clusterconf.Node) bool {
-	return slices.ContainsFunc(n.Methods, func(m clusterconf.Method) bool { return len(m.Devices) > 0 })
+func canBeFenced(n *config.Node) bool {
+	return slices.ContainsFunc(n.Methods, func(m config.Method) bool { return len(m.Devices) > 0 })
 }
 
 // nodeState uses the words of the original.

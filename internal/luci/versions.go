@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -45,7 +45,7 @@ func (c *cluster) nextVersion(base *xmldoc.Document) int {
 
 func (c *cluster) version(n int) (v version, doc *xmldoc.Document, err error) {
 	if err = c.s.load(c.versionsFolder(), strconv.Itoa(n), &v); err == nil {
-		doc, err = clusterconf.Parse("cluster.conf", []byte(v.Text))
+		doc, err = config.Parse("cluster.conf", []byte(v.Text))
 	}
 	if err == nil {
 		err = checkSize(doc) // an older luci may have kept it
@@ -69,8 +69,8 @@ func (c *cluster) lastKnown() *xmldoc.Document {
 }
 
 // keep adds a version to the history, unless it is there.
-func (c *cluster) keep(conf *clusterconf.Config, v version) error {
-	if _, old, err := c.version(conf.Version); c.life.Err() != nil || err == nil && bytes.Equal(clusterconf.Dump(old), clusterconf.Dump(conf.Doc)) {
+func (c *cluster) keep(conf *config.Config, v version) error {
+	if _, old, err := c.version(conf.Version); c.life.Err() != nil || err == nil && bytes.Equal(config.Dump(old), config.Dump(conf.Doc)) {
 		return nil
 	}
 	v.Time, v.Text = c.s.now(), string(conf.Doc.Bytes())
@@ -118,7 +118,7 @@ func (r *request) versionPage() error {
 			p.Cards = append(p.Cards, &card{Title: fmt.Sprint("Changes Since Version ", all[i-1]), Lines: difference(old, doc)})
 		}
 	}
-	lines := listing(clusterconf.RedactorOf(doc, r.state.conf.Doc), doc.Root, "")
+	lines := listing(config.RedactorOf(doc, r.state.conf.Doc), doc.Root, "")
 	p.Cards = append(p.Cards, &card{Title: "cluster.conf", Help: "Without passwords and comments.", Lines: lines})
 	return r.show(p)
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -14,7 +14,7 @@ const gfs2Page = "/usr/share/doc/haobox/gfs2.md"
 
 // gfs2 says what GFS2 needs now, or replaces it with XFS on a volume group that moves with
 // its service.
-func (g *migration) gfs2(c *clusterconf.Config) {
+func (g *migration) gfs2(c *config.Config) {
 	set := c.Set(g.m.Rules.Clone())
 	for _, r := range set.Resources {
 		switch {
@@ -32,7 +32,7 @@ func (g *migration) gfs2(c *clusterconf.Config) {
 var mapperName = regexp.MustCompile(`^/dev/mapper/((?:[^-/]|--)+)-[^-]`)
 
 // volumeGroup returns the volume group that a resource uses, or "".
-func volumeGroup(r *restree.Resource) string {
+func volumeGroup(r *resource.Resource) string {
 	device := r.Value("device")
 	if m := mapperName.FindStringSubmatch(device); m != nil && !strings.Contains(device, "-part") {
 		return strings.ReplaceAll(m[1], "--", "-")
@@ -43,12 +43,12 @@ func volumeGroup(r *restree.Resource) string {
 	return r.Value("vg_name")
 }
 
-func (g *migration) toXFS(set *restree.Set, r *restree.Resource) {
+func (g *migration) toXFS(set *resource.Set, r *resource.Resource) {
 	group := volumeGroup(r)
 	var services, uses []*xmldoc.Element
 	managed := false
 	for _, top := range set.Tree {
-		top.All(func(n *restree.Node) {
+		top.All(func(n *resource.Node) {
 			if n.Resource == r {
 				uses = append(uses, n.Elem)
 			}

@@ -6,7 +6,7 @@
 //	fmt.Print(migrate.Text(r.Rows))
 //	os.WriteFile("new.conf", r.Doc.Bytes(), 0o640)
 //
-// The rules are in rules.go; what is wrong with a file, package clusterconf knows.
+// The rules are in rules.go; what is wrong with a file, package config knows.
 package migrate
 
 import (
@@ -16,9 +16,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -54,8 +54,8 @@ type Row struct {
 
 // Machine describes the machine that will run the services.
 type Machine struct {
-	// Rules are the resource types; nil means those of restree.Builtin.
-	Rules restree.Rules
+	// Rules are the resource types; nil means those of resource.Builtin.
+	Rules resource.Rules
 	// HasAgent reports whether a fence agent can be started, HasFile whether a file
 	// exists, HasUnit whether systemd has a unit.
 	HasAgent, HasFile, HasUnit func(name string) bool
@@ -87,14 +87,14 @@ type migration struct {
 // New examines a document without changing it.
 func New(doc *xmldoc.Document, m Machine) *Result {
 	if m.Rules == nil {
-		m.Rules = restree.Builtin()
+		m.Rules = resource.Builtin()
 	}
 	g := &migration{doc: doc.Clone(), m: m, missing: map[string]bool{}}
 	for _, rule := range rules {
-		rule(g, clusterconf.Decode(g.doc)) // each sees what the one before it corrected
+		rule(g, config.Decode(g.doc)) // each sees what the one before it corrected
 	}
 	if slices.ContainsFunc(g.rows, func(r Row) bool { return r.Corrected != "" }) {
-		g.doc.Root.SetAttr("config_version", strconv.Itoa(clusterconf.Decode(g.doc).Version+1))
+		g.doc.Root.SetAttr("config_version", strconv.Itoa(config.Decode(g.doc).Version+1))
 	}
 	g.faults()
 	slices.SortStableFunc(g.rows, func(a, b Row) int {
@@ -110,10 +110,10 @@ func (g *migration) say(v Verdict, e *xmldoc.Element, what, text, corrected, fix
 
 // faults reports what is wrong with the corrected file, and then what works.
 func (g *migration) faults() {
-	c := clusterconf.Decode(g.doc)
-	report := clusterconf.Validate(g.doc, clusterconf.Options{Rules: g.m.Rules})
+	c := config.Decode(g.doc)
+	report := config.Validate(g.doc, config.Options{Rules: g.m.Rules})
 	for _, i := range report.Issues {
-		if i.Class != clusterconf.Warning {
+		if i.Class != config.Warning {
 			g.rows = append(g.rows, Row{Verdict: Wrong, Line: i.Pos.Line, What: strings.TrimPrefix(i.Path, "/cluster/"), Text: i.Message()})
 		}
 	}
@@ -131,7 +131,7 @@ func (g *migration) faults() {
 	set, _ := c.Services(g.m.Rules)
 	for _, top := range set.Tree {
 		whole, parts := true, []string{}
-		top.All(func(n *restree.Node) {
+		top.All(func(n *resource.Node) {
 			whole = whole && !g.missing[n.ID()]
 			if n != top && !slices.Contains(parts, n.Resource.Rule.Type) {
 				parts = append(parts, n.Resource.Rule.Type)
@@ -144,7 +144,7 @@ func (g *migration) faults() {
 }
 
 // works reports members, votes and fencing.
-func (g *migration) works(c *clusterconf.Config) {
+func (g *migration) works(c *config.Config) {
 	votes := fmt.Sprintf("%s; quorum is %d of %s", count(len(c.Nodes), "node"), c.Quorum(0), count(c.NodeVotes()+c.DeviceVotes(), "vote"))
 	g.say(Works, g.doc.Root.Child("clusternodes"), "clusternodes", votes, "", "")
 	if q := c.Quorumd; q != nil {
@@ -153,8 +153,8 @@ func (g *migration) works(c *clusterconf.Config) {
 	for _, d := range c.FenceDevices {
 		var nodes []string
 		for _, n := range c.Nodes {
-			if slices.ContainsFunc(n.Methods, func(m clusterconf.Method) bool {
-				return slices.ContainsFunc(m.Devices, func(u clusterconf.Device) bool { return u.Name == d.Name })
+			if slices.ContainsFunc(n.Methods, func(m config.Method) bool {
+				return slices.ContainsFunc(m.Devices, func(u config.Device) bool { return u.Name == d.Name })
 			}) {
 				nodes = append(nodes, n.Name)
 			}

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // machine is a new node: it has httpd as a unit, and no scripts.
 func machine() Machine {
 	return Machine{
-		Rules:    restree.Builtin(),
+		Rules:    resource.Builtin(),
 		HasAgent: func(agent string) bool { return agent != "fence_wti" },
 		HasFile:  func(string) bool { return false },
 		HasUnit:  func(unit string) bool { return unit == "httpd.service" },
@@ -28,7 +28,7 @@ func TestNew(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	doc, err := clusterconf.Parse("cluster.conf", text)
+	doc, err := config.Parse("cluster.conf", text)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,12 +56,12 @@ func TestNew_Corpus(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		doc, err := clusterconf.Parse(file, text)
+		doc, err := config.Parse(file, text)
 		if err != nil {
 			continue
 		}
 		r := New(doc, m)
-		again, err := clusterconf.Parse(file, r.Doc.Bytes())
+		again, err := config.Parse(file, r.Doc.Bytes())
 		if err != nil {
 			t.Errorf("the corrected file cannot be read: %v", err)
 			continue
@@ -69,7 +69,7 @@ func TestNew_Corpus(t *testing.T) {
 		if had, has := strings.Count(string(text), "<!--"), strings.Count(string(r.Doc.Bytes()), "<!--"); had != has {
 			t.Errorf("%s: %d comments became %d", file, had, has)
 		}
-		if report := clusterconf.Validate(again, clusterconf.Options{Rules: m.Rules}); r.Done() && !report.Valid() {
+		if report := config.Validate(again, config.Options{Rules: m.Rules}); r.Done() && !report.Valid() {
 			t.Errorf("nothing is left to do, but the corrected file has faults: %v", report.Issues)
 		}
 		for _, row := range New(again, m).Rows {
@@ -87,7 +87,7 @@ func TestNew_WithoutGFS2(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	doc, err := clusterconf.Parse("cluster.conf", text)
+	doc, err := config.Parse("cluster.conf", text)
 	if err != nil {
 		t.Fatal(err)
 	}

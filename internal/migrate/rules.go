@@ -8,15 +8,15 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/doctor"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
 // rules are what differs from RHEL 6, in the order in which they correct.
-var rules = []func(*migration, *clusterconf.Config){
+var rules = []func(*migration, *config.Config){
 	(*migration).nodeIDs, (*migration).votes, (*migration).diskLog, (*migration).nothingReads, (*migration).encryption,
 	(*migration).firstStart, (*migration).fencing, (*migration).locking, (*migration).events, (*migration).resources, (*migration).gfs2,
 }
@@ -45,7 +45,7 @@ var gone = []struct{ path, attrs, why string }{
 const knet = "corosync 3 sends to each node by itself (knet)"
 
 // nothingReads takes out what is gone.
-func (g *migration) nothingReads(*clusterconf.Config) {
+func (g *migration) nothingReads(*config.Config) {
 	for _, x := range gone {
 		for _, e := range below(g.doc.Root, x.path) {
 			what := path.Base(cmp.Or(x.path, "cluster"))
@@ -92,8 +92,8 @@ func comments(e *xmldoc.Element) bool {
 }
 
 // nodeIDs numbers nodes: RHEL 4 did without.
-func (g *migration) nodeIDs(*clusterconf.Config) {
-	clusterconf.AddNodeIDs(g.doc, 1, func(name string, id int) {
+func (g *migration) nodeIDs(*config.Config) {
+	config.AddNodeIDs(g.doc, 1, func(name string, id int) {
 		for _, e := range below(g.doc.Root, "clusternodes/clusternode") {
 			if e.Get("name") == name {
 				g.say(Changed, e, "clusternode "+name, "every node needs a nodeid", fmt.Sprintf("nodeid=%q", strconv.Itoa(id)), "")
@@ -103,7 +103,7 @@ func (g *migration) nodeIDs(*clusterconf.Config) {
 }
 
 // votes repairs a two_node that contradicts the rest.
-func (g *migration) votes(c *clusterconf.Config) {
+func (g *migration) votes(c *config.Config) {
 	cman := g.doc.Root.Child("cman")
 	if !c.Cman.TwoNode {
 		return
@@ -124,7 +124,7 @@ func (g *migration) votes(c *clusterconf.Config) {
 }
 
 // diskLog moves what qdiskd logs to where all daemons have it.
-func (g *migration) diskLog(*clusterconf.Config) {
+func (g *migration) diskLog(*config.Config) {
 	for _, q := range below(g.doc.Root, "quorumd") {
 		level, facility := q.Get("log_level"), q.Get("log_facility")
 		if !q.RemoveAttr("log_level") && !q.RemoveAttr("log_facility") {
@@ -155,7 +155,7 @@ func (g *migration) diskLog(*clusterconf.Config) {
 }
 
 // encryption is about what protects the cluster's packets.
-func (g *migration) encryption(c *clusterconf.Config) {
+func (g *migration) encryption(c *config.Config) {
 	totem := g.doc.Root.Child("totem")
 	if !c.Totem.SecAuth {
 		g.say(Changed, totem, "totem", "secauth is off: the next releases of corosync refuse plain text", "secauth removed: packets are encrypted", "")
@@ -170,7 +170,7 @@ func (g *migration) encryption(c *clusterconf.Config) {
 }
 
 // firstStart is about nodes that were never seen.
-func (g *migration) firstStart(c *clusterconf.Config) {
+func (g *migration) firstStart(c *config.Config) {
 	if c.Cman.TwoNode {
 		g.say(Changed, g.doc.Root.Child("cman"), "cman", "two_node: at the first start each node waits for the other; cman started one alone, which then fenced the other", "",
 			"to start one alone, after a look at the other: cman_tool expected -e 1")
@@ -181,7 +181,7 @@ func (g *migration) firstStart(c *clusterconf.Config) {
 }
 
 // fencing is about agents and methods.
-func (g *migration) fencing(c *clusterconf.Config) {
+func (g *migration) fencing(c *config.Config) {
 	for _, d := range c.FenceDevices {
 		what := "fencedevice " + d.Name
 		switch agent := path.Base(d.Agent); {
@@ -191,7 +191,7 @@ func (g *migration) fencing(c *clusterconf.Config) {
 		case d.Agent != "" && !g.m.HasAgent(d.Agent):
 			g.missing["fencedevice:"+d.Name] = true
 			g.say(Missing, d.Elem, what, "there is no agent "+d.Agent+" on this machine", "", "install the package with it (fence-agents)")
-		case agent == "fence_zvmip" && !slices.ContainsFunc(d.Args, func(a clusterconf.Arg) bool { return strings.Contains(a.Name, "ssl") }):
+		case agent == "fence_zvmip" && !slices.ContainsFunc(d.Args, func(a config.Arg) bool { return strings.Contains(a.Name, "ssl") }):
 			d.Elem.SetAttr("disable_ssl", "1")
 			g.say(Changed, d.Elem, what, "fence_zvmip uses TLS; that of RHEL 6 had none", `disable_ssl="1"`, "remove it when z/VM's SMAPI server has TLS: until then the password crosses the network in clear")
 		}
@@ -206,7 +206,7 @@ func (g *migration) fencing(c *clusterconf.Config) {
 }
 
 // locking is about the lock manager and what needs it.
-func (g *migration) locking(*clusterconf.Config) {
+func (g *migration) locking(*config.Config) {
 	if e := g.doc.Root.Child("dlm"); e != nil {
 		g.say(Changed, e, "dlm", "dlm_controld reads /etc/dlm/dlm.conf, which haobox-dlm.service generates from this file", "", "systemctl enable haobox-dlm")
 	}
@@ -216,7 +216,7 @@ func (g *migration) locking(*clusterconf.Config) {
 }
 
 // events are programs for the central master.
-func (g *migration) events(c *clusterconf.Config) {
+func (g *migration) events(c *config.Config) {
 	for _, e := range below(g.doc.Root, "rm/events/event") {
 		if c.RM.CentralProcessing {
 			g.say(Wrong, e, "event "+e.Get("name"), "S/Lang scripts are not run", "", "write orders instead, as: start SERVICE on NODE")
@@ -225,7 +225,7 @@ func (g *migration) events(c *clusterconf.Config) {
 }
 
 // resources is about agents, and the scripts that systemd replaced.
-func (g *migration) resources(c *clusterconf.Config) {
+func (g *migration) resources(c *config.Config) {
 	for _, r := range c.Set(g.m.Rules.Clone()).Resources {
 		switch {
 		case r.Rule.Type == "vm" && r.Elem.Get("use_virsh") == "0":
@@ -252,10 +252,10 @@ func (g *migration) resources(c *clusterconf.Config) {
 	}
 }
 
-func id(r *restree.Resource) string { return r.Rule.Type + ":" + r.Name() }
+func id(r *resource.Resource) string { return r.Rule.Type + ":" + r.Name() }
 
 // toUnit makes a resource of type systemd of a script, wherever it is used.
-func (g *migration) toUnit(r *restree.Resource, unit string) {
+func (g *migration) toUnit(r *resource.Resource, unit string) {
 	var refs func(e *xmldoc.Element)
 	refs = func(e *xmldoc.Element) {
 		if e.Name == "script" && e.Get("ref") == r.Name() {

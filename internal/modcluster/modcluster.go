@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -70,7 +70,7 @@ type Service struct {
 // Facts holds a node's local information.
 type Facts struct {
 	// Conf is nil where there is no cluster.conf.
-	Conf *clusterconf.Config
+	Conf *config.Config
 	// Status is rgmanager's answer, or the engine's; nil if neither answers.
 	Status *rgmctl.Status
 	// Local is this node's name in the configuration, Uptime that of the machine.
@@ -122,7 +122,7 @@ func View(f Facts) *Cluster {
 }
 
 func service(now time.Time, st *rgmctl.Status, e *xmldoc.Element) Service {
-	s := Service{Name: e.Get("name"), VM: e.Name == "vm", Autostart: restree.Autostart(e.Get("autostart"))}
+	s := Service{Name: e.Get("name"), VM: e.Name == "vm", Autostart: resource.Autostart(e.Get("autostart"))}
 	x := st.Service(e.Name + ":" + s.Name)
 	if x == nil {
 		return s

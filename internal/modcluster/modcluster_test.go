@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -21,11 +21,11 @@ const file = `<cluster name="ZCLUSTER" config_version="12">
 
 func view(t *testing.T, local string, uptime time.Duration, st *rgmctl.Status) *Cluster {
 	t.Helper()
-	doc, err := clusterconf.Parse("cluster.conf", []byte(file))
+	doc, err := config.Parse("cluster.conf", []byte(file))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return View(Facts{Conf: clusterconf.Decode(doc), Status: st, Local: local, Uptime: uptime, Now: time.Unix(1000, 0)})
+	return View(Facts{Conf: config.Decode(doc), Status: st, Local: local, Uptime: uptime, Now: time.Unix(1000, 0)})
 }
 
 func status() *rgmctl.Status {

@@ -26,7 +26,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -187,7 +187,7 @@ func (w *Network) Add(name, conf string) *Node {
 	check(w.t, errors.Join(os.Symlink(w.dir+"/script", root+"/etc/init.d/web"), os.Symlink(w.dir+"/script", root+"/etc/init.d/db"),
 		os.Symlink(w.binary, root+"/usr/sbin/fence_zvmip")))
 	if conf != "" {
-		n.Write(clusterconf.Path, conf)
+		n.Write(config.Path, conf)
 	}
 	w.t.Cleanup(func() {
 		if w.t.Failed() {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/alert"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // Patience is how long a problem must need a person before an alert says so, and how long
@@ -88,10 +88,10 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []alert.Event) {
 
 // tell returns the alert that x has begun, or that the remembered problem has ended.
 func (r *Remembered) tell(began bool, x Problem) alert.Event {
-	e := alert.Event{Kind: clusterconf.ProblemEnded, Problem: string(r.Kind), Object: r.Object, Text: "no longer true: " + r.Told}
+	e := alert.Event{Kind: config.ProblemEnded, Problem: string(r.Kind), Object: r.Object, Text: "no longer true: " + r.Told}
 	r.Told, r.Differs = "", time.Time{}
 	if began {
-		r.Told, e.Kind, e.Text = x.Text, clusterconf.ProblemBegan, x.Line()
+		r.Told, e.Kind, e.Text = x.Text, config.ProblemBegan, x.Line()
 	}
 	return e
 }

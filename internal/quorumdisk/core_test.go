@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"pgregory.net/rapid"
+
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/platform/rapidtest"
-	"pgregory.net/rapid"
 )
 
 var errIO = errors.New("input/output error")
@@ -39,7 +40,7 @@ type bed struct {
 	timer      time.Duration
 }
 
-func config(node int) Config {
+func testConfig(node int) Config {
 	return Config{Node: node, Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 2, MasterWait: 3, Reboot: true, AllowKill: true,
 		VoteTimeout: 10 * time.Second, Incarnation: 77}
 }
@@ -242,7 +243,7 @@ func (b *bed) master() {
 // follow brings up a node 2 whose master is node 1, in one ring.
 func follow(t *testing.T, f func(*Config)) *bed {
 	t.Helper()
-	cfg := config(2)
+	cfg := testConfig(2)
 	if f != nil {
 		f(&cfg)
 	}
@@ -258,7 +259,7 @@ func follow(t *testing.T, f func(*Config)) *bed {
 
 func TestStart_Initializes(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.tell(Start{})
 	if s := b.own(); s.State != StateInitializing || s.Updater != 1 || s.Node != 1 || s.Incarnation != 77 {
 		t.Errorf("first heartbeat: %+v", s)
@@ -281,7 +282,7 @@ func TestStart_Initializes(t *testing.T) {
 // vote only when the block says Master.
 func TestElection_Alone(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.run()
 	var got []string
 	for range 8 {
@@ -316,7 +317,7 @@ func TestElection_NeedsEveryAck(t *testing.T) {
 		{"another node accepted", func(s *Status, seq uint16) { s.Message, s.Argument, s.Sequence = MessageAck, 3, seq }, StateRunning},
 		{"refused", func(s *Status, seq uint16) { s.Message, s.Argument, s.Sequence = MessageNack, 1, seq }, StateRunning},
 	} {
-		b := newBed(t, config(1))
+		b := newBed(t, testConfig(1))
 		b.other(2, StateRunning, nil)
 		b.other(3, StateRunning, nil)
 		b.run()
@@ -341,7 +342,7 @@ func TestElection_NeedsEveryAck(t *testing.T) {
 // may be another candidate.
 func TestElection_WaitsForNodesThatStart(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.run()
 	b.cycles(3)
 	if b.own().Message != MessageBid {
@@ -365,7 +366,7 @@ func TestElection_WaitsForNodesThatStart(t *testing.T) {
 // nothing but the wait for its votes.
 func TestElection_StaleDisk(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(3))
+	b := newBed(t, testConfig(3))
 	b.tell(Members{Ring: cluster.RingID{Node: 3, Seq: 8}, Nodes: MaskOf(3)})
 	b.other(1, StateMaster, func(s *Status) { s.MasterMask = MaskOf(1, 2, 3) })
 	b.other(2, StateRunning, nil)
@@ -383,7 +384,7 @@ func TestElection_StaleDisk(t *testing.T) {
 func TestAck_TheLowestBidBelow(t *testing.T) {
 	t.Parallel()
 	bid := func(s *Status) { s.Message, s.Sequence = MessageBid, 9 }
-	b := newBed(t, config(3))
+	b := newBed(t, testConfig(3))
 	b.other(1, StateRunning, nil)
 	b.other(4, StateRunning, bid)
 	b.run()
@@ -406,7 +407,7 @@ func TestAck_TheLowestBidBelow(t *testing.T) {
 // TestAck_DropsOwnBid for a lower one.
 func TestAck_DropsOwnBid(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(2))
+	b := newBed(t, testConfig(2))
 	b.run()
 	b.cycles(3)
 	if b.own().Message != MessageBid {
@@ -424,7 +425,7 @@ func TestAck_DropsOwnBid(t *testing.T) {
 func TestAck_OfAStrangerTakesTheVoteBack(t *testing.T) {
 	t.Parallel()
 	for _, stranger := range []bool{false, true} {
-		cfg := config(3)
+		cfg := testConfig(3)
 		b := newBed(t, cfg)
 		b.other(2, StateMaster, func(s *Status) { s.MasterMask = MaskOf(2, 3) })
 		b.other(1, StateRunning, nil)
@@ -462,7 +463,7 @@ func TestEvict_OnTheMissAfterTKO(t *testing.T) {
 	for _, tc := range []struct {
 		kill, member, want bool
 	}{{true, true, true}, {false, true, false}, {true, false, false}} {
-		cfg := config(1)
+		cfg := testConfig(1)
 		cfg.AllowKill = tc.kill
 		b := newBed(t, cfg)
 		if !tc.member {
@@ -532,7 +533,7 @@ func TestOwnBlock(t *testing.T) {
 		{"evicted", 2, StateEvicted, true, false},
 		{"something else", 2, StateRunning, false, true},
 	} {
-		b := newBed(t, config(1))
+		b := newBed(t, testConfig(1))
 		b.master()
 		b.disk.Node(1).Status = Status{Updater: tc.updater, Node: 1, State: tc.state}
 		b.cycles(1)
@@ -547,7 +548,7 @@ func TestOwnBlock(t *testing.T) {
 
 func TestScore_AtStart(t *testing.T) {
 	t.Parallel()
-	cfg := config(1)
+	cfg := testConfig(1)
 	cfg.StopCman, cfg.MinScore = true, 3
 	b := newBed(t, cfg)
 	b.tell(Score{1, 2})
@@ -613,7 +614,7 @@ func TestVote_Hold(t *testing.T) {
 		{"silent here", MaskOf(1, 2), false, false},
 		{"left in order", MaskOf(2), true, false},
 	} {
-		b := newBed(t, config(2))
+		b := newBed(t, testConfig(2))
 		b.tell(Members{Ring: cluster.RingID{Node: 2, Seq: 8}, Nodes: tc.ring})
 		b.other(1, StateMaster, func(s *Status) { s.MasterMask = MaskOf(1) })
 		b.run()
@@ -645,7 +646,7 @@ func TestVote_Hold(t *testing.T) {
 func TestDisk_Hangs(t *testing.T) {
 	t.Parallel()
 	for _, timeout := range []bool{false, true} {
-		cfg := config(1)
+		cfg := testConfig(1)
 		cfg.IOTimeout = timeout
 		b := newBed(t, cfg)
 		b.master()
@@ -685,7 +686,7 @@ func TestDisk_Hangs(t *testing.T) {
 
 func TestDisk_Errors(t *testing.T) {
 	t.Parallel()
-	cfg := config(1)
+	cfg := testConfig(1)
 	cfg.MaxErrorCycles = 3
 	b := newBed(t, cfg)
 	b.master()
@@ -741,7 +742,7 @@ func TestDisk_FaultsAreLoggedOnce(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			b := newBed(t, config(1))
+			b := newBed(t, testConfig(1))
 			b.master()
 			b.log = nil
 			for i := range tc.n {
@@ -766,7 +767,7 @@ func TestDisk_FaultsAreLoggedOnce(t *testing.T) {
 // call that hangs.
 func TestDisk_SlowIsLoggedOnce(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.master()
 	b.log, b.all = nil, nil
 	const cycles = 100 // of 3.5 s: 2.5 s and an interval
@@ -810,7 +811,7 @@ func TestDisk_SlowIsLoggedOnce(t *testing.T) {
 // start, and nodes outside of the cluster, are not meant.
 func TestMaster_NamesMembersWithoutTheDaemon(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.tell(Members{Ring: cluster.RingID{Node: 1, Seq: 8}, Nodes: MaskOf(1, 2)})
 	b.master()
 	b.other(4, StateInitializing, nil)
@@ -834,7 +835,7 @@ func TestMaster_NamesMembersWithoutTheDaemon(t *testing.T) {
 // else anything; a sector that cannot be read costs this node its vote.
 func TestDisk_TornBlock(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.master()
 	b.disk.Node(9).Err = ErrDataCRC
 	b.cycles(6)
@@ -857,7 +858,7 @@ func TestDisk_TornBlock(t *testing.T) {
 
 func TestConflict(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(2))
+	b := newBed(t, testConfig(2))
 	b.master()
 	b.other(1, StateMaster, nil)
 	b.cycles(3)
@@ -865,7 +866,7 @@ func TestConflict(t *testing.T) {
 	if b.own().State != StateRunning || b.voted.Cast {
 		t.Errorf("the higher one: %+v %+v", b.own(), b.voted)
 	}
-	b = newBed(t, config(2))
+	b = newBed(t, testConfig(2))
 	b.master()
 	b.other(3, StateMaster, nil)
 	b.cycles(4)
@@ -878,7 +879,7 @@ func TestConflict(t *testing.T) {
 func TestClock_AnyWay(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(rt *rapid.T) {
-		b := newBed(t, config(1))
+		b := newBed(t, testConfig(1))
 		b.tell(Start{})
 		last := b.own().Timestamp
 		for i, jump := range rapid.SliceOfN(rapid.Int64Range(-3, 3), 1, 40).Draw(rt, "jumps") {
@@ -894,7 +895,7 @@ func TestClock_AnyWay(t *testing.T) {
 
 func TestStop(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.master()
 	b.all = nil
 	b.tell(Stop{})
@@ -905,7 +906,7 @@ func TestStop(t *testing.T) {
 	}
 	b.tell(Stop{}) // nothing happens after the end
 
-	b = newBed(t, config(1))
+	b = newBed(t, testConfig(1))
 	b.tell(Start{})
 	b.cycles(1)
 	b.tell(Stop{})
@@ -915,7 +916,7 @@ func TestStop(t *testing.T) {
 	}
 
 	// A disk that hangs does not keep it.
-	b = newBed(t, config(1))
+	b = newBed(t, testConfig(1))
 	b.master()
 	b.hang = true
 	b.cycles(1)
@@ -934,7 +935,7 @@ func TestStop_EveryMoment(t *testing.T) {
 		for _, fault := range []string{"", "hangs", "fails"} {
 			for before := range 16 {
 				for after := range 3 {
-					cfg := config(1)
+					cfg := testConfig(1)
 					cfg.MasterWins = wins
 					b := newBed(t, cfg)
 					if before == 15 { // a master has to wait for its successor
@@ -1007,11 +1008,11 @@ func TestNextInLine(t *testing.T) {
 
 func TestReload(t *testing.T) {
 	t.Parallel()
-	cfg := config(1)
+	cfg := testConfig(1)
 	cfg.MasterWins, cfg.Reboot = true, false
 	b := newBed(t, cfg)
 	b.master()
-	n := config(1)
+	n := testConfig(1)
 	n.Interval, n.TKO, n.IOTimeout, n.Reboot, n.MaxErrorCycles = time.Minute, 50, true, true, 7
 	b.tell(Reload{n})
 	b.wantLog("Vote count changed! Disabling master-wins")
@@ -1021,7 +1022,7 @@ func TestReload(t *testing.T) {
 	}
 	// Reboots can be switched off. Votes that were given last as long as they did.
 	for _, wins := range []bool{false, true} {
-		cfg := config(1)
+		cfg := testConfig(1)
 		cfg.MasterWins = wins
 		b := newBed(t, cfg)
 		cfg.Reboot = false
@@ -1045,7 +1046,7 @@ func TestReport_StatusFile(t *testing.T) {
 	if diff := cmp.Diff(want, b.report.Status(ctime)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	b = newBed(t, config(2))
+	b = newBed(t, testConfig(2))
 	b.tell(Start{})
 	want = "Time Stamp: Sun Nov 22 05:50:27 2026\nNode ID: 2\nScore: 1/1 (Minimum required = 1)\nCurrent state: Initializing\nInitializing Set: { }\nVisible Set: { 2 }\n\n"
 	if diff := cmp.Diff(want, b.report.Status(ctime)); diff != "" {
@@ -1090,7 +1091,7 @@ func TestConfig_Validate(t *testing.T) {
 			c.Node, c.TKO, c.TKOUp, c.UpgradeWait, c.MasterWait, c.VoteTimeout = 16, 1, 1, 0, 1, c.Interval
 		}, ""},
 	} {
-		c := config(1)
+		c := testConfig(1)
 		tc.change(&c)
 		if err := c.Validate(); (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%q: %v", tc.want, err)
@@ -1101,7 +1102,7 @@ func TestConfig_Validate(t *testing.T) {
 // TestLoud: what nobody asked for changes nothing and breaks nothing.
 func TestLoud(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	for _, ev := range []Event{Timer{}, Read{}, Wrote{Node: 1}, Read{Blocks: &Blocks{}}} {
 		if got := b.c.Step(b.now, ev); len(got) != 0 {
 			t.Errorf("%T before the start: %v", ev, got)
@@ -1130,7 +1131,7 @@ func TestLoud(t *testing.T) {
 // TestDisk_SlowWrite: a heartbeat is as old as the begin of its write.
 func TestDisk_SlowWrite(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.master()
 	b.hangInWrite()
 	began := b.now.Mono
@@ -1150,7 +1151,7 @@ func TestDisk_SlowWrite(t *testing.T) {
 // before the cluster takes the device for dead.
 func TestVote_KeptForAWhile(t *testing.T) {
 	t.Parallel()
-	cfg := config(3)
+	cfg := testConfig(3)
 	b := newBed(t, cfg)
 	b.other(2, StateMaster, func(s *Status) { s.MasterMask = MaskOf(2, 3) })
 	b.other(1, StateRunning, nil) // never bids
@@ -1171,7 +1172,7 @@ func TestVote_KeptForAWhile(t *testing.T) {
 // others may act on its silence, however long the cluster would believe it.
 func TestVote_EndsWithTheDisk(t *testing.T) {
 	t.Parallel()
-	cfg := config(1)
+	cfg := testConfig(1)
 	cfg.VoteTimeout, cfg.Reboot = time.Minute, false
 	b := newBed(t, cfg)
 	b.master()

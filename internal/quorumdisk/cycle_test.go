@@ -11,7 +11,7 @@ import (
 // this node, so it does not reboot for a silent or slow disk.
 func TestStart_WaitsForTheDisk(t *testing.T) {
 	t.Parallel()
-	cfg := config(1)
+	cfg := testConfig(1)
 	cfg.IOTimeout, cfg.Paranoid = true, true
 	b := newBed(t, cfg)
 	b.fail = true
@@ -29,7 +29,7 @@ func TestStart_WaitsForTheDisk(t *testing.T) {
 // The cluster waits for a device that was registered, so the answer does not wait for the disk.
 func TestStart_AnswersAtOnce(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.tell(Start{})
 	b.cycles(3)
 	b.did()
@@ -53,7 +53,7 @@ func TestScore_Needed(t *testing.T) {
 		{1, 1, false, StateRunning, false},
 		{3, 4, false, StateNone, false},
 	} {
-		cfg := config(1)
+		cfg := testConfig(1)
 		cfg.MinScore, cfg.StopCman = tc.minScore, tc.stopCman
 		b := newBed(t, cfg)
 		b.tell(Score{tc.score, 4})
@@ -135,7 +135,7 @@ func TestCycle_Notice(t *testing.T) {
 	t.Parallel()
 	for _, id := range []int{1, MaxNodes} {
 		for unwritable, want := range map[int]string{0: "Alive, vote true", id: "Alive"} {
-			b := newBed(t, config(2))
+			b := newBed(t, testConfig(2))
 			b.master()
 			b.other(id, StateRunning, nil)
 			b.cycles(4)
@@ -211,7 +211,7 @@ func TestCycle_WriteHangs(t *testing.T) {
 // flipped between two values would look dead to a node that reads half as often.
 func TestClock_Heartbeat(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.tell(Start{})
 	var got []uint64
 	for _, wall := range []int64{100, 105, 105, 105, 107, 50} {
@@ -227,7 +227,7 @@ func TestClock_Heartbeat(t *testing.T) {
 // A block has the mean time of the writes before it, and the time of the last but one.
 func TestTimes_OnTheDisk(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.now.Mono, b.hang = time.Hour, true
 	b.tell(Start{})
 	for _, tc := range []struct{ took, mean, before uint32 }{{100, 100, 0}, {300, 200, 100}, {800, 400, 300}} {
@@ -243,7 +243,7 @@ func TestTimes_OnTheDisk(t *testing.T) {
 // of the last good calls.
 func TestReport_WhatWasSeen(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(2))
+	b := newBed(t, testConfig(2))
 	b.other(3, StateRunning, nil)
 	b.other(4, StateInitializing, nil)
 	delete(b.beats, 4)
@@ -302,18 +302,18 @@ func TestStop_HungDisk(t *testing.T) {
 
 func TestStop_Early(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.tell(Stop{})
 	b.wantDid("Exit")
 
-	b = newBed(t, config(1))
+	b = newBed(t, testConfig(1))
 	b.tell(Start{})
 	b.did()
 	b.tell(Stop{})
 	b.wantDid("write None, Alive, Exit")
 
 	// A bid is taken back.
-	b = newBed(t, config(1))
+	b = newBed(t, testConfig(1))
 	b.run()
 	b.until(func() bool { return b.own().Message == MessageBid })
 	if b.tell(Stop{}); b.own().Message != MessageNone {
@@ -324,7 +324,7 @@ func TestStop_Early(t *testing.T) {
 // A device that is registered while the last block is written does not undo the stop.
 func TestStop_WhileItRegisters(t *testing.T) {
 	t.Parallel()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.tell(Start{})
 	b.cycles(3)
 	b.hang = true
@@ -343,7 +343,7 @@ func TestStop_WhileItRegisters(t *testing.T) {
 // leaving returns a master that was told to stop, and waits for node 2 to take over.
 func leaving(t *testing.T) *bed {
 	t.Helper()
-	b := newBed(t, config(1))
+	b := newBed(t, testConfig(1))
 	b.master()
 	b.other(2, StateRunning, nil)
 	b.cycles(4)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // Heuristic is a program or built-in check that contributes to the score
@@ -67,7 +67,7 @@ func (ScoreOf) heuristicAction()      {}
 func NewHeuristics(all []Heuristic, interval time.Duration, tko int) *Heuristics {
 	h := &Heuristics{Limit: max(interval*time.Duration(tko-1), time.Second)}
 	for _, x := range all {
-		h.all = append(h.all, heuristic{Heuristic: x, shown: clusterconf.WithoutPasswords(x.Program)})
+		h.all = append(h.all, heuristic{Heuristic: x, shown: config.WithoutPasswords(x.Program)})
 	}
 	return h
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 func TestHeuristics(t *testing.T) {
@@ -169,11 +169,11 @@ func TestPrepare(t *testing.T) {
 		{"an election as long as the token", two + `<quorumd label="q" tko="5"/>`, 1, "too slow for the token", "at least 11000ms", 0},
 		{"a long name", two + `<quorumd label="q" cman_label="` + strings.Repeat("x", 255) + `"/>`, 1, "255 bytes: at most 254", "", 0},
 	} {
-		doc, err := clusterconf.Parse("c", []byte(`<cluster name="c" config_version="1">`+tc.text+`</cluster>`))
+		doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1">`+tc.text+`</cluster>`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, logs, err := Prepare(clusterconf.Decode(doc), tc.node)
+		s, logs, err := Prepare(config.Decode(doc), tc.node)
 		if (err == nil) != (tc.err == "") || err != nil && !strings.Contains(err.Error(), tc.err) {
 			t.Errorf("%s: %v, want %q", tc.name, err, tc.err)
 		}
@@ -194,12 +194,12 @@ func TestPrepare(t *testing.T) {
 func TestReloaded(t *testing.T) {
 	t.Parallel()
 	const nodes = `<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes>`
-	conf := func(text string) *clusterconf.Config {
-		doc, err := clusterconf.Parse("c", []byte(`<cluster name="c" config_version="1">`+text+`</cluster>`))
+	conf := func(text string) *config.Config {
+		doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1">`+text+`</cluster>`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		return clusterconf.Decode(doc)
+		return config.Decode(doc)
 	}
 	for _, tc := range []struct {
 		name, before, after string

@@ -12,7 +12,7 @@ import (
 // voter returns node 2 a moment after a good cycle, at second 100. It has the votes of the
 // disk, and node 1 is its master.
 func voter() *Core {
-	c := New(config(2))
+	c := New(testConfig(2))
 	ring := cluster.RingID{Node: 1, Seq: 4}
 	c.now.Mono, c.phase, c.own.State = 100*time.Second, phaseRun, StateRunning
 	c.ring, c.members, c.haveRing = ring, MaskOf(1, 2, 3), true
@@ -164,7 +164,7 @@ func TestRules_Peer(t *testing.T) {
 		{"not while it leaves", none, exiting, peer{seen: 3, changes: 1}, newsNone, "0, seen 3", false},
 		{"it is up", initializing, initializing, peer{life: 7, seen: 3}, newsNone, "2, life 7, seen 3", true},
 	} {
-		p, cfg := tc.p, config(2)
+		p, cfg := tc.p, testConfig(2)
 		p.state, p.block = tc.state, Status{State: tc.block, Updater: 3, Incarnation: 7}
 		what := p.step(3, &cfg)
 		got := strings.NewReplacer(", life 0", "", ", evicted 0", "", ", seen 0", "").Replace(

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // minToken is the shortest token that was configured with which the original
@@ -52,7 +52,7 @@ const maxName = 254
 // Prepare makes a Setup of a cluster.conf for a node, with the lines that the
 // original wrote about it. Incarnation is left to the caller. The error is the
 // reason not to start.
-func Prepare(conf *clusterconf.Config, node int) (Setup, []Log, error) {
+func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 	q := conf.Quorumd
 	if q == nil {
 		return Setup{}, nil, fmt.Errorf("there is no quorumd in cluster.conf")
@@ -107,7 +107,7 @@ func Prepare(conf *clusterconf.Config, node int) (Setup, []Log, error) {
 type logFunc func(l slog.Level, format string, args ...any)
 
 // checkAutoVotes checks that the votes of the disk follow from those of the nodes.
-func checkAutoVotes(conf *clusterconf.Config, logf logFunc) error {
+func checkAutoVotes(conf *config.Config, logf logFunc) error {
 	for _, n := range conf.Nodes {
 		if n.Votes != 1 {
 			logf(Error, "%s's vote count is %d", n.Name, n.Votes)
@@ -123,7 +123,7 @@ func checkAutoVotes(conf *clusterconf.Config, logf logFunc) error {
 }
 
 // checkTimes checks that the disk can elect a new master within the token timeout.
-func checkTimes(conf *clusterconf.Config, logf logFunc) error {
+func checkTimes(conf *config.Config, logf logFunc) error {
 	q := conf.Quorumd
 	if q.TKO < 4 {
 		logf(Warning, "Quorum disk TKO (%d) is too low!", q.TKO)
@@ -143,7 +143,7 @@ func checkTimes(conf *clusterconf.Config, logf logFunc) error {
 	return nil
 }
 
-func logMasterWins(conf *clusterconf.Config, logf logFunc) {
+func logMasterWins(conf *config.Config, logf logFunc) {
 	q := conf.Quorumd
 	switch {
 	case q.MasterWins && !q.MasterWinsSet:
@@ -158,7 +158,7 @@ func logMasterWins(conf *clusterconf.Config, logf logFunc) {
 // Reloaded returns the Setup after a change of cluster.conf. Only settings that can
 // change at run time (qdisk(5)) are updated. removed reports that the file no
 // longer has a quorum disk, so qdiskd must exit.
-func (s Setup) Reloaded(conf *clusterconf.Config) (next Setup, logs []Log, removed bool) {
+func (s Setup) Reloaded(conf *config.Config) (next Setup, logs []Log, removed bool) {
 	logf := func(l slog.Level, format string, args ...any) {
 		logs = append(logs, Log{l, fmt.Sprintf(format, args...)})
 	}
@@ -199,7 +199,7 @@ func (s Setup) Reloaded(conf *clusterconf.Config) (next Setup, logs []Log, remov
 }
 
 // Pending returns the attributes of conf that count only after a restart of qdiskd.
-func (s Setup) Pending(conf *clusterconf.Config) []string {
+func (s Setup) Pending(conf *config.Config) []string {
 	if conf == nil || conf.Quorumd == nil {
 		return nil
 	}
@@ -207,7 +207,7 @@ func (s Setup) Pending(conf *clusterconf.Config) []string {
 }
 
 // needRestart returns the changed attributes that a running qdiskd cannot take over.
-func (s Setup) needRestart(q *clusterconf.Quorumd, masterWins bool) (late []string) {
+func (s Setup) needRestart(q *config.Quorumd, masterWins bool) (late []string) {
 	for _, c := range []struct {
 		name    string
 		changed bool
@@ -226,7 +226,7 @@ func (s Setup) needRestart(q *clusterconf.Quorumd, masterWins bool) (late []stri
 	return late
 }
 
-func heuristicsOf(q *clusterconf.Quorumd) (all []Heuristic) {
+func heuristicsOf(q *config.Quorumd) (all []Heuristic) {
 	for _, h := range q.Heuristics {
 		all = append(all, Heuristic{Program: h.Program, Score: h.Score, Interval: h.Interval, TKO: h.TKO})
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -58,7 +58,7 @@ func (c Config) Validate() error {
 	fault(c.TKO < 1, "tko %d: it must be 1 or more", c.TKO)
 	fault(c.TKOUp < 1 || c.UpgradeWait < 0 || c.MasterWait < 1, "tko_up %d, upgrade_wait %d, master_wait %d: too small", c.TKOUp, c.UpgradeWait, c.MasterWait)
 	fault(c.VoteTimeout < c.limit(), "the votes of the disk last %v, but a node is evicted after %v: set quorum_dev_poll to more than interval x tko", c.VoteTimeout, c.limit())
-	least := clusterconf.MinWatchdog(c.Interval, c.TKO)
+	least := config.MinWatchdog(c.Interval, c.TKO)
 	fault(c.Watchdog != 0 && c.Watchdog < least, "watchdog timeout %v: it must be at least %v", c.Watchdog, least)
 	return errors.Join(errs...)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 func withWatchdog(c *Config) { c.Watchdog = 15 * time.Second }
@@ -107,13 +107,13 @@ func TestWatchdog_Log(t *testing.T) {
 // The default timeout outlasts a new membership, and diag288 takes it. A change needs a restart.
 func TestWatchdog_Setup(t *testing.T) {
 	t.Parallel()
-	conf := func(totem, quorumd, node string) *clusterconf.Config {
-		doc, err := clusterconf.Parse("c", []byte(`<cluster name="c" config_version="1"><totem `+totem+`/><quorumd label="q" `+quorumd+`/>
+	conf := func(totem, quorumd, node string) *config.Config {
+		doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1"><totem `+totem+`/><quorumd label="q" `+quorumd+`/>
 			<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/>`+node+`</clusternodes></cluster>`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		return clusterconf.Decode(doc)
+		return config.Decode(doc)
 	}
 	const dog = `watchdog="/dev/watchdog" `
 	for _, tc := range []struct {

@@ -4,10 +4,10 @@
 // run ends within a limit, its output becomes lines of the log, and its result
 // is one exit status:
 //
-//	r := ragent.Runner{Env: env, Dir: restree.AgentDir, Native: registry, Log: log}
-//	shell.Run = func(c restree.Call) int { return r.Run(ctx, ragent.FromCall(c, r.Dir)).Exit }
+//	r := ragent.Runner{Env: env, Dir: resource.AgentDir, Native: registry, Log: log}
+//	shell.Run = func(c resource.Call) int { return r.Run(ctx, ragent.FromCall(c, r.Dir)).Exit }
 //
-// It does not decide what is run when; that is package restree.
+// It does not decide what is run when; that is package resource.
 package ragent
 
 import (
@@ -22,8 +22,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/agents"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -98,7 +98,7 @@ func (j Job) reason() string {
 
 // hide returns a text without the values of secret parameters, which agents print.
 func (j Job) hide(text string) string {
-	var r clusterconf.Redactor
+	var r config.Redactor
 	for _, p := range j.Params {
 		r.LearnValue("", p.Name, p.Value)
 	}
@@ -107,13 +107,13 @@ func (j Job) hide(text string) string {
 
 // FromCall turns a step of an operation on a resource tree into a job. dir is
 // the agent directory.
-func FromCall(c restree.Call, dir string) Job {
+func FromCall(c resource.Call, dir string) Job {
 	n := c.Node
 	j := Job{
 		Type: n.Resource.Rule.Type, Name: n.Resource.Name(), Program: n.Resource.Rule.Agent,
 		Action: c.Action, Depth: c.Depth, Target: c.Target, Environ: n.Environ(dir, c.Action, c.Depth),
 		Others: n.Others(), Timeout: c.Timeout, Enforced: c.Enforced,
-		Silent: c.Action == "status" && n.State != restree.Started,
+		Silent: c.Action == "status" && n.State != resource.Started,
 	}
 	top := n
 	for top.Parent != nil {
@@ -143,7 +143,7 @@ func (j Job) Limit() time.Duration {
 // looks reports whether the job changes nothing.
 func (j Job) looks() bool {
 	switch j.Action {
-	case "status", "monitor", "validate-all", "verify-all", "meta-data", restree.CheckParallel:
+	case "status", "monitor", "validate-all", "verify-all", "meta-data", resource.CheckParallel:
 		return true
 	}
 	return false
@@ -151,7 +151,7 @@ func (j Job) looks() bool {
 
 // nodeVariables say where the files of a node are: / and /run of several nodes
 // on one machine, and cluster.conf.
-var nodeVariables = [...]string{"HAOBOX_ROOT", "HAOBOX_RUN", clusterconf.PathVariable}
+var nodeVariables = [...]string{"HAOBOX_ROOT", "HAOBOX_RUN", config.PathVariable}
 
 // Result is the outcome of one run of an agent.
 type Result struct {
@@ -200,7 +200,7 @@ type Runner struct {
 	// Env is the machine. Env.Runner must start programs in process groups of
 	// their own.
 	Env platform.Env
-	// Dir is the agent directory, restree.AgentDir.
+	// Dir is the agent directory, resource.AgentDir.
 	Dir string
 	// Native holds our own agents by type.
 	Native map[string]*agents.Agent
@@ -268,7 +268,7 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 	ours := r.Native[j.Type]
 	switch {
 	case ours != nil && !r.precedes(file):
-	case j.Action == restree.CheckParallel:
+	case j.Action == resource.CheckParallel:
 		return Result{Exit: agents.Unimplemented} // only our agents know this action
 	case r.exists(file):
 		return r.child(ctx, j, platform.Cmd{Path: r.Env.FS.Path(file), Args: r.words(file, j), Env: j.Environ}, false)
@@ -281,7 +281,7 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 		r.log(j, slog.LevelError, "%s of %s:%s: %v", j.Action, j.Type, j.Name, err)
 		return Result{Exit: agents.Generic}
 	}
-	if j.Action == restree.CheckParallel || ours.InProcess != nil && ours.InProcess(c) {
+	if j.Action == resource.CheckParallel || ours.InProcess != nil && ours.InProcess(c) {
 		return r.inside(ctx, ours, c, j)
 	}
 	env := append(append([]string{}, j.Environ...), agents.LogVariable+"=parent")

@@ -18,8 +18,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/haobox/haobox/internal/agents"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -348,7 +348,7 @@ func TestRun_NativeChild(t *testing.T) {
 	b.Self = cmdtest.Build(t)
 	var started recorder
 	b.Env.Runner = &started
-	b.env.Vars["HAOBOX_ROOT"], b.env.Vars[clusterconf.PathVariable] = b.env.Root, "/other.conf" // of the same node
+	b.env.Vars["HAOBOX_ROOT"], b.env.Vars[config.PathVariable] = b.env.Root, "/other.conf" // of the same node
 	got := b.Run(t.Context(), Job{Type: "fs", Name: "x", Program: "fs.sh", Action: "start", Environ: []string{"OCF_RESKEY_name=x"}})
 	if got.Exit != 2 || got.InProcess {
 		t.Errorf("got %+v", got)
@@ -356,7 +356,7 @@ func TestRun_NativeChild(t *testing.T) {
 	if !started.cmd.Contained {
 		t.Error("what the agent starts can escape")
 	}
-	if want := clusterconf.PathVariable + "=/other.conf"; !slices.Contains(started.cmd.Env, want) {
+	if want := config.PathVariable + "=/other.conf"; !slices.Contains(started.cmd.Env, want) {
 		t.Errorf("no %s in the environment %q", want, started.cmd.Env)
 	}
 	want := `ERROR [fs] no parameter "mountpoint" for fs:x: where it is mounted
@@ -467,7 +467,7 @@ func TestLoadRules_BadAgents(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			b := newBench(t, tc.script)
-			rules, err := restree.LoadRules(t.Context(), b.Env.FS, proc.Runner{}, "/agents", nil)
+			rules, err := resource.LoadRules(t.Context(), b.Env.FS, proc.Runner{}, "/agents", nil)
 			if err != nil || len(rules) != 0 {
 				t.Errorf("%d rules, %v", len(rules), err)
 			}
@@ -528,7 +528,7 @@ func TestRun_BrokenOff(t *testing.T) {
 }
 
 // TestLoadRules_HangingAgent: an agent that never prints its metadata is ended
-// with its children (here by the caller, else after restree.MetadataLimit),
+// with its children (here by the caller, else after resource.MetadataLimit),
 // and the others are still asked.
 func TestLoadRules_HangingAgent(t *testing.T) {
 	t.Parallel()
@@ -551,7 +551,7 @@ func TestLoadRules_HangingAgent(t *testing.T) {
 		}
 		cancel()
 	}()
-	rules, err := restree.LoadRules(ctx, b.Env.FS, proc.Runner{}, "/agents", nil)
+	rules, err := resource.LoadRules(ctx, b.Env.FS, proc.Runner{}, "/agents", nil)
 	if err != nil || len(rules) != 1 || rules[0].Type != "good" {
 		t.Errorf("rules %v, %v", rules, err)
 	}
@@ -565,9 +565,9 @@ func TestFromCall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	set := restree.Load(restree.Builtin(), doc.Root)
+	set := resource.Load(resource.Builtin(), doc.Root)
 	var jobs []Job
-	set.Operate(restree.Start, nil, restree.Shell{Now: time.Now, Run: func(c restree.Call) int {
+	set.Operate(resource.Start, nil, resource.Shell{Now: time.Now, Run: func(c resource.Call) int {
 		jobs = append(jobs, FromCall(c, "/usr/share/cluster"))
 		return 0
 	}})
@@ -625,7 +625,7 @@ func TestRun_HangInOtherSessions(t *testing.T) {
 // An administrator's agent may return 0 for any word, so it is not asked.
 func TestRun_ForeignAgentIsNeverParallel(t *testing.T) {
 	t.Parallel()
-	if res := newBench(t, "exit 0").Run(t.Context(), bad(restree.CheckParallel)); res.Exit != agents.Unimplemented {
+	if res := newBench(t, "exit 0").Run(t.Context(), bad(resource.CheckParallel)); res.Exit != agents.Unimplemented {
 		t.Errorf("exit status %d, want %d", res.Exit, agents.Unimplemented)
 	}
 }

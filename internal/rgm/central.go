@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // trigger is an <event> of central processing: what to do when something
@@ -34,7 +34,7 @@ type order struct {
 
 // newTriggers reads the events of a configuration in the order of their
 // priorities. What is not in the language is left out.
-func newTriggers(set *restree.Set, p *policy) []trigger {
+func newTriggers(set *resource.Set, p *policy) []trigger {
 	var out []trigger
 	for prio := 1; prio <= 100; prio++ {
 		for i := range set.Events {
@@ -49,10 +49,10 @@ func newTriggers(set *restree.Set, p *policy) []trigger {
 }
 
 // triggerFaults says which events are not in the language.
-func triggerFaults(set *restree.Set, p *policy) (out []string) {
+func triggerFaults(set *resource.Set, p *policy) (out []string) {
 	for i := range set.Events {
 		e := &set.Events[i]
-		if e.File == restree.DefaultEventScript {
+		if e.File == resource.DefaultEventScript {
 			continue // the built-in one is the default policy
 		}
 		if e.File != "" {
@@ -64,7 +64,7 @@ func triggerFaults(set *restree.Set, p *policy) (out []string) {
 	return out
 }
 
-func parseTrigger(e *restree.Event, p *policy) (trigger, error) {
+func parseTrigger(e *resource.Event, p *policy) (trigger, error) {
 	t := trigger{Name: e.Name, Class: uint8(e.Class), NodeID: e.NodeID, NodeState: e.NodeState,
 		Service: e.Service, ServiceState: e.ServiceState, ServiceOwner: e.ServiceOwner}
 	for _, line := range strings.FieldsFunc(e.Script, func(r rune) bool { return r == '\n' || r == ';' }) {
@@ -175,9 +175,9 @@ func (r *reader) triggers() (out []trigger) {
 }
 
 const (
-	classAny     = uint8(restree.AnyEvent)
-	classNode    = uint8(restree.NodeEvent)
-	classService = uint8(restree.ServiceEvent)
+	classAny     = uint8(resource.AnyEvent)
+	classNode    = uint8(resource.NodeEvent)
+	classService = uint8(resource.ServiceEvent)
 )
 
 // fire runs the orders of the events that fit; true says that the default

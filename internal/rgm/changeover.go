@@ -3,7 +3,7 @@ package rgm
 import (
 	"slices"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // Changeover returns the version of the configuration that the cluster knows this node to have, and
@@ -26,7 +26,7 @@ func (c *Core) Changeover() (version int, services []string) {
 }
 
 // sameTree reports whether two trees, which may be nil, have the same resources with the same parameters.
-func sameTree(a, b *restree.Node) bool {
+func sameTree(a, b *resource.Node) bool {
 	if a == nil || b == nil || a == b {
 		return a == b
 	}

@@ -3,14 +3,14 @@ package rgm
 import (
 	"maps"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // configuration holds the cluster.conf in use, and the one that waits to replace it.
 type configuration struct {
 	current, next      *Config
 	policy, nextPolicy *policy
-	tree               map[string]*restree.Node // the services of current, by name
+	tree               map[string]*resource.Node // the services of current, by name
 	// givers are the services that may still run a resource which they no longer have in
 	// current, by the ID of the resource.
 	givers map[string]*local
@@ -59,8 +59,8 @@ func (c *Core) warnDomains(p *policy) {
 	}
 }
 
-func (c *Core) setTree(set *restree.Set) {
-	c.conf.tree = make(map[string]*restree.Node, len(set.Tree))
+func (c *Core) setTree(set *resource.Set) {
+	c.conf.tree = make(map[string]*resource.Node, len(set.Tree))
 	for _, n := range set.Tree {
 		c.conf.tree[n.ID()] = n
 	}
@@ -106,7 +106,7 @@ func (c *Core) update() {
 func (c *Core) changeOver() {
 	now := c.conf.next
 	c.log(LevelInfo, "", "Stopping changed resources.")
-	restree.Inherit(c.conf.current.Set, now.Set)
+	resource.Inherit(c.conf.current.Set, now.Set)
 	c.conf.current, c.conf.policy, c.conf.next, c.conf.nextPolicy = now, c.conf.nextPolicy, nil, nil
 	c.setTree(now.Set)
 	c.noteGivers()
@@ -128,16 +128,16 @@ func (c *Core) changeOver() {
 
 // initAdded stops a new service once, before this node starts it. That must not hit a
 // resource that another service still runs.
-func (c *Core) initAdded(n *restree.Node) {
+func (c *Core) initAdded(n *resource.Node) {
 	l, skip := c.local(n.ID()), n.KeepOnAdd()
 	l.node, l.initDone = n, true
-	n.All(func(x *restree.Node) { skip = skip || c.giver(x) != nil })
+	n.All(func(x *resource.Node) { skip = skip || c.giver(x) != nil })
 	if skip {
 		c.log(LevelInfo, l.name, "%s was added to the config, but I am not initializing it.", l.name)
 		return
 	}
 	c.log(LevelNotice, l.name, "Initializing %s", l.name)
-	c.begin(l, restree.Stop, forInit, noTask, "")
+	c.begin(l, resource.Stop, forInit, noTask, "")
 }
 
 // catchUp gives an idle service the newest tree, unless it may be running: what has been
@@ -156,21 +156,21 @@ func (c *Core) catchUp(l *local) {
 }
 
 // change begins to take a started and idle service to the tree n.
-func (c *Core) change(l *local, n *restree.Node) {
+func (c *Core) change(l *local, n *resource.Node) {
 	switch {
 	case l.report != 0: // the state has yet to hear something else
 	case !n.Continues(l.node):
 		c.report(l, cmdChanged, l.epoch, true, 0) // all of it has to be stopped
 		c.agenda.touched = append(c.agenda.touched, l)
 	default:
-		restree.DeltaNode(l.node, n)
-		n.All(func(x *restree.Node) {
+		resource.DeltaNode(l.node, n)
+		n.All(func(x *resource.Node) {
 			if x.Readdressed {
 				c.log(LevelNotice, l.name, "Restarting %s: the addresses of %s have changed", x.ID(), l.name)
 			}
 		})
 		l.update = n
-		c.begin(l, restree.CondStop, forUpdate, noTask, "")
+		c.begin(l, resource.CondStop, forUpdate, noTask, "")
 	}
 }
 
@@ -182,11 +182,11 @@ func (c *Core) noteGivers() {
 	}
 	maps.DeleteFunc(c.conf.givers, func(id string, l *local) bool { return !l.holds(id) || has(c.conf.tree[l.name], id) })
 	for _, l := range c.sortedLocals() {
-		for _, top := range []*restree.Node{l.node, l.update} {
+		for _, top := range []*resource.Node{l.node, l.update} {
 			if top == nil || !l.mayRun {
 				continue
 			}
-			top.All(func(x *restree.Node) {
+			top.All(func(x *resource.Node) {
 				if id := x.ID(); x.Resource.Refs <= 1 && c.conf.givers[id] == nil && !has(c.conf.tree[l.name], id) {
 					c.conf.givers[id] = l
 				}
@@ -196,7 +196,7 @@ func (c *Core) noteGivers() {
 }
 
 // giver returns the service that has to stop a resource before another one starts it, or nil.
-func (c *Core) giver(n *restree.Node) *local {
+func (c *Core) giver(n *resource.Node) *local {
 	if l := c.conf.givers[n.ID()]; l != nil && l.holds(n.ID()) {
 		return l
 	}
@@ -222,9 +222,9 @@ func (c *Core) awaitsGiver(r *run) bool {
 func (l *local) holds(id string) bool { return l.mayRun && (has(l.node, id) || has(l.update, id)) }
 
 // has reports whether a resource is in a tree, which may be nil.
-func has(top *restree.Node, id string) (found bool) {
+func has(top *resource.Node, id string) (found bool) {
 	if top != nil {
-		top.All(func(x *restree.Node) { found = found || x.ID() == id })
+		top.All(func(x *resource.Node) { found = found || x.ID() == id })
 	}
 	return found
 }
@@ -236,9 +236,9 @@ func (c *Core) updateDone(j *job, ok bool) {
 	case !ok:
 		l.update = nil
 		c.failure(l, j.reason)
-	case j.op == restree.CondStop:
+	case j.op == resource.CondStop:
 		l.node, l.update = l.update, nil
-		c.begin(l, restree.CondStart, forUpdate, noTask, "")
+		c.begin(l, resource.CondStart, forUpdate, noTask, "")
 	}
 }
 

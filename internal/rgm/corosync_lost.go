@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // When corosync ends or stays silent, or when quorum is lost, other nodes may take
@@ -125,7 +125,7 @@ func (c *Core) claimMigrated() {
 // if the stop has failed.
 func (c *Core) stopUnclean(l *local) bool {
 	l.report, l.failed = 0, false
-	if l.job != nil && l.job.op != restree.Stop {
+	if l.job != nil && l.job.op != resource.Stop {
 		c.abandon(l.job)
 	}
 	if l.job != nil {
@@ -137,7 +137,7 @@ func (c *Core) stopUnclean(l *local) bool {
 	}
 	if !l.stuck {
 		c.log(LevelWarning, l.name, "#69: Unclean stop of %s", l.name)
-		c.begin(l, restree.Stop, forDisowned, noTask, "")
+		c.begin(l, resource.Stop, forDisowned, noTask, "")
 	}
 	return !l.stuck
 }

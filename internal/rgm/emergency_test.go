@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 const guest = `<vm name="guest" domain="d"/>`
@@ -223,7 +223,7 @@ func TestPause_Twice(t *testing.T) {
 
 func TestPause_Limits(t *testing.T) {
 	t.Parallel()
-	if got := PauseFor(&clusterconf.Config{Quorumd: &clusterconf.Quorumd{}}); got != DefaultPause {
+	if got := PauseFor(&config.Config{Quorumd: &config.Quorumd{}}); got != DefaultPause {
 		t.Errorf("without any times the limit is %v", got)
 	}
 	for _, awake := range []bool{false, true} {

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -59,8 +59,8 @@ type Engine struct{ Event cluster.Event }
 // Config is a configuration that was read and found good: the first one, or a
 // newer one. The set must be a new one for each event; the core owns it.
 type Config struct {
-	Config *clusterconf.Config
-	Set    *restree.Set
+	Config *config.Config
+	Set    *resource.Set
 }
 
 // NodeSafe says that fenced knows a node to be off, as of a ring.
@@ -143,7 +143,7 @@ type RunAgent struct {
 	// ID is new for each run.
 	ID      uint64
 	Service string
-	Call    restree.Call
+	Call    resource.Call
 	// Absent are the folders whose files the service mounts before this call, and has
 	// not mounted here. A validate-all that may have missed them ends with Unknown.
 	Absent []string

@@ -1,6 +1,6 @@
 package rgm
 
-import "github.com/haobox/haobox/internal/restree"
+import "github.com/haobox/haobox/internal/config/resource"
 
 // A node without quorum cannot hand its services over, and a node that leaves in order is
 // not fenced. So its last message says which services do not run there.
@@ -39,7 +39,7 @@ func (c *Core) sayFarewell() bool {
 		}
 		sure := c.join.initialized && !l.node.KeepOnAdd()
 		if !sure && !l.swept && l.job == nil && !c.shutdown.alone {
-			c.begin(l, restree.Stop, forFarewell, noTask, "")
+			c.begin(l, resource.Stop, forFarewell, noTask, "")
 		}
 		if sure || l.swept && !l.stuck {
 			m = append(m, r.Name)

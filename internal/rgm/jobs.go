@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // purpose is why a job is done.
@@ -28,10 +28,10 @@ const (
 // job is an operation on the tree of a service, on its way.
 type job struct {
 	l    *local
-	op   restree.Op
+	op   resource.Op
 	why  purpose
 	task task
-	o    *restree.Operation
+	o    *resource.Operation
 	// runs are the agent calls that must end before the job can go on.
 	runs []*run
 	// spent are the retries of a run that gave up. The next runs inherit them, so that
@@ -58,7 +58,7 @@ func (j *job) repeating() bool {
 // run is one agent call of a job.
 type run struct {
 	job  *job
-	step *restree.Step
+	step *resource.Step
 	id   uint64 // 0 while it waits
 	// awaits says that the log has its wait for another service; see awaitsGiver.
 	awaits bool
@@ -94,7 +94,7 @@ func (t *jobTable) hold(j *job) {
 }
 
 // begin starts a job on a service that has none.
-func (c *Core) begin(l *local, op restree.Op, why purpose, t task, target string) {
+func (c *Core) begin(l *local, op resource.Op, why purpose, t task, target string) {
 	j := &job{l: l, op: op, why: why, task: t, epoch: l.epoch}
 	l.job = j
 	if l.node == nil {
@@ -102,39 +102,39 @@ func (c *Core) begin(l *local, op restree.Op, why purpose, t task, target string
 		c.jobDone(j, 0)
 		return
 	}
-	if op == restree.Start || op == restree.Convalesce || op == restree.CondStart || why == forUpdate {
+	if op == resource.Start || op == resource.Convalesce || op == resource.CondStart || why == forUpdate {
 		l.mayRun, l.excused, l.swept = true, false, false
 		c.save()
 	}
 	if why == forAdopt {
-		l.node.All((*restree.Node).Recheck)
+		l.node.All((*resource.Node).Recheck)
 	}
-	if op == restree.Stop {
+	if op == resource.Stop {
 		if l.started { // the next process must not adopt what is half stopped
 			l.started = false
 			c.save()
 		}
 		// All of it: no part is left out of the next start.
-		l.node.All(func(n *restree.Node) { n.Quiesce, n.NeedStart = false, false })
+		l.node.All(func(n *resource.Node) { n.Quiesce, n.NeedStart = false, false })
 	}
-	sh := restree.Shell{Now: func() time.Time { return c.now }, Target: target, Note: func(kind restree.Kind, text string) {
-		if kind == restree.KindWarning {
+	sh := resource.Shell{Now: func() time.Time { return c.now }, Target: target, Note: func(kind resource.Kind, text string) {
+		if kind == resource.KindWarning {
 			c.log(LevelWarning, l.name, "%s", text)
 		} else {
 			c.log(LevelDebug, l.name, "%s", text)
 		}
 	}}
-	if op == restree.Status && c.conf.current.Config.RM.StatusChildMax > 0 {
+	if op == resource.Status && c.conf.current.Config.RM.StatusChildMax > 0 {
 		sh.NoStatus = func() bool { return c.statusRunning() >= c.conf.current.Config.RM.StatusChildMax }
 	}
-	j.o = restree.BeginNode(op, l.node, sh)
+	j.o = resource.BeginNode(op, l.node, sh)
 	c.advance(j)
 }
 
 func (c *Core) statusRunning() int {
 	n := 0
 	for _, r := range c.jobs.running {
-		if r.job.op == restree.Status {
+		if r.job.op == resource.Status {
 			n++
 		}
 	}
@@ -165,7 +165,7 @@ func (c *Core) issue(j *job) {
 			r.id = c.jobs.newID()
 			c.jobs.running[r.id] = r
 			call := r.step.Call
-			silent := j.why == forInit || call.Action == restree.CheckParallel || call.Action == "status" && call.Node.State != restree.Started
+			silent := j.why == forInit || call.Action == resource.CheckParallel || call.Action == "status" && call.Node.State != resource.Started
 			a := RunAgent{ID: r.id, Service: j.l.name, Call: call, Silent: silent}
 			if t := j.l.takeover; t != nil {
 				a.Off = c.st.nodeName(t.owner)
@@ -179,7 +179,7 @@ func (c *Core) issue(j *job) {
 // current state or without quorum, only the stops of an emergency may.
 func (c *Core) permitted(j *job) bool {
 	if c.emergency.active() {
-		return j.op == restree.Stop
+		return j.op == resource.Stop
 	}
 	if c.doubt.active {
 		return false
@@ -201,7 +201,7 @@ func (c *Core) agentEnded(ev AgentEnded) {
 		return
 	}
 	delete(c.jobs.running, ev.ID)
-	j, question := r.job, r.step.Action == restree.CheckParallel
+	j, question := r.job, r.step.Action == resource.CheckParallel
 	r.id, j.exit = 0, ev.Exit
 	if ev.Exit != 0 && !ev.Unknown && !question {
 		j.reason = Line(ev.Reason)
@@ -244,15 +244,15 @@ func (c *Core) abandon(j *job) {
 func (c *Core) closeIfIdle(j *job) {
 	if !j.running() {
 		j.o.Close()
-		c.jobDone(j, restree.Failure)
+		c.jobDone(j, resource.Failure)
 	}
 }
 
 // jobDone is the end of a job.
-func (c *Core) jobDone(j *job, res restree.Result) {
+func (c *Core) jobDone(j *job, res resource.Result) {
 	l := j.l
 	l.job, l.due = nil, time.Time{}
-	if j.op == restree.Status && l.node != nil {
+	if j.op == resource.Status && l.node != nil {
 		c.scheduleCheck(l)
 	}
 	c.agenda.touched = append(c.agenda.touched, l)
@@ -263,30 +263,30 @@ func (c *Core) jobDone(j *job, res restree.Result) {
 			c.save()
 		}
 	}()
-	ok := res&restree.Failure == 0
+	ok := res&resource.Failure == 0
 	if j.why == forLook {
 		c.reportLook(l, l.lookEpoch, ok && !j.kill)
 		return
 	}
-	if j.op == restree.Stop {
+	if j.op == resource.Stop {
 		if l.swept = c.shutdown.asked; ok {
 			l.mayRun, l.started, l.stuck, l.excused = false, false, false, false
 		} else {
 			l.stuck, l.started = true, false
 		}
 	}
-	if j.kill && j.op != restree.Stop {
+	if j.kill && j.op != resource.Stop {
 		// Something of it may run.
 		l.update = nil
-		l.started = l.started && j.op == restree.Status
+		l.started = l.started && j.op == resource.Status
 		return
 	}
 	c.takeResult(j, res)
 }
 
 // takeResult acts on the result of a job that ran to its end.
-func (c *Core) takeResult(j *job, res restree.Result) {
-	l, ok := j.l, res&restree.Failure == 0
+func (c *Core) takeResult(j *job, res resource.Result) {
+	l, ok := j.l, res&resource.Failure == 0
 	switch j.why {
 	case forTask:
 		c.taskDone(j, ok)
@@ -334,7 +334,7 @@ func (c *Core) taskDone(j *job, ok bool) {
 	case taskMigrate:
 		if ok {
 			l.mayRun, l.started = false, false
-			l.node.State = restree.Stopped
+			l.node.State = resource.Stopped
 		}
 	case taskConvalesce:
 		if ok {
@@ -350,27 +350,27 @@ func (c *Core) taskDone(j *job, ok bool) {
 }
 
 // statusDone reports a failed check, or begins to repair the failed parts.
-func (c *Core) statusDone(j *job, res restree.Result) {
+func (c *Core) statusDone(j *job, res resource.Result) {
 	switch l := j.l; {
-	case res&restree.Failure != 0:
+	case res&resource.Failure != 0:
 		c.failure(l, j.reason)
-	case res&restree.Recoverable != 0:
+	case res&resource.Recoverable != 0:
 		c.log(LevelWarning, l.name, "Some independent resources in %s failed; Attempting inline recovery", l.name)
-		l.partial = res & restree.Partial
-		c.begin(l, restree.CondStop, forRepair, noTask, "")
+		l.partial = res & resource.Partial
+		c.begin(l, resource.CondStop, forRepair, noTask, "")
 	}
 }
 
 // repairDone takes an inline recovery from its stop to its start, and to its end.
-func (c *Core) repairDone(j *job, res restree.Result) {
-	l, ok := j.l, res&restree.Failure == 0
-	l.partial |= res & restree.Partial
+func (c *Core) repairDone(j *job, res resource.Result) {
+	l, ok := j.l, res&resource.Failure == 0
+	l.partial |= res & resource.Partial
 	switch {
-	case j.op == restree.CondStop && !ok:
+	case j.op == resource.CondStop && !ok:
 		c.log(LevelWarning, l.name, "Inline recovery of %s failed", l.name)
 		c.failure(l, j.reason)
-	case j.op == restree.CondStop:
-		c.begin(l, restree.CondStart, forRepair, noTask, "")
+	case j.op == resource.CondStop:
+		c.begin(l, resource.CondStart, forRepair, noTask, "")
 	default:
 		// Whether it came up is seen by the next check.
 		c.log(LevelNotice, l.name, "Inline recovery of %s complete", l.name)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // The file systems x and y start and stop side by side.
@@ -59,7 +59,7 @@ func TestJobs_Migration(t *testing.T) {
 		r := withGuest(t)
 		r.fails["1: migrate guest"], r.fails["2: status guest"] = fails, false
 		r.tell(1, Client{ID: 1, Request: Request{Kind: Migrate, Service: "vm:guest", Target: 2}})
-		if p := r.proc(1); (len(p.kept) > 0) != fails || (p.local("vm:guest").node.State == restree.Started) != fails {
+		if p := r.proc(1); (len(p.kept) > 0) != fails || (p.local("vm:guest").node.State == resource.Started) != fails {
 			t.Errorf("it fails: %v; node 1 takes %+v to be running", fails, p.kept)
 		}
 	}
@@ -172,11 +172,11 @@ func TestJobs_NoAnswerMeansOneByOne(t *testing.T) {
 func TestJobs_Abandoned(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		op              restree.Op
+		op              resource.Op
 		started, really bool
-	}{{restree.Status, true, true}, {restree.Status, false, false}, {restree.CondStop, true, false}} {
+	}{{resource.Status, true, true}, {resource.Status, false, false}, {resource.CondStop, true, false}} {
 		_, p, l, _ := owner(t, webWithScripts)
-		l.node.All(func(n *restree.Node) { n.NeedStop = true; n.Recheck() })
+		l.node.All(func(n *resource.Node) { n.NeedStop = true; n.Recheck() })
 		l.started, p.doubt.active = tc.started, true // so its agent waits
 		p.begin(l, tc.op, forRepair, noTask, "")
 		j := l.job
@@ -225,14 +225,14 @@ func TestUnknown_Limits(t *testing.T) {
 		{"start", forTask, false, RepeatStart, failure},
 		{"stop", forTask, true, RepeatStop, failure},
 		{"recover", forStatus, true, RepeatStart, failure},
-		{"status", forAdopt, true, RepeatStart, restree.ExitUnknown},
+		{"status", forAdopt, true, RepeatStart, resource.ExitUnknown},
 		{"status", forAdopt, false, RepeatStop, failure},
 		{"status", forLook, false, forever, failure},
 	} {
 		_, p, l, _ := owner(t, web)
 		l.mayRun = tc.mayRun
-		call := restree.Call{Node: l.node, Action: tc.action}
-		x := &run{job: &job{l: l, why: tc.why}, step: &restree.Step{Call: call, Exit: failure}}
+		call := resource.Call{Node: l.node, Action: tc.action}
+		x := &run{job: &job{l: l, why: tc.why}, step: &resource.Step{Call: call, Exit: failure}}
 		began := p.now
 		for past, want := range []bool{true, true, tc.limit == forever} {
 			p.now = began.Add([]time.Duration{0, tc.limit - 1, tc.limit}[past])
@@ -249,8 +249,10 @@ func TestUnknown_Limits(t *testing.T) {
 func TestUnknown_Alarms(t *testing.T) {
 	t.Parallel()
 	r, p, l, _ := owner(t, webWithScripts)
-	call := func(i int, action string) restree.Call { return restree.Call{Node: l.node.Children[i], Action: action} }
-	a, b, stop := call(0, "status"), call(1, "status"), &run{job: &job{l: l}, step: &restree.Step{Call: call(0, "stop")}}
+	call := func(i int, action string) resource.Call {
+		return resource.Call{Node: l.node.Children[i], Action: action}
+	}
+	a, b, stop := call(0, "status"), call(1, "status"), &run{job: &job{l: l}, step: &resource.Step{Call: call(0, "stop")}}
 	for i, d := range []time.Duration{0, AlarmAfter - 1, 1} {
 		r.pause(d)
 		p.now = r.now

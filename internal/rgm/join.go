@@ -3,7 +3,7 @@ package rgm
 import (
 	"time"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // phase is how far this node is on its way to being a working member.
@@ -59,7 +59,7 @@ func (c *Core) beginInit() {
 		}
 	}
 	for _, l := range c.sortedLocals() {
-		if j := l.job; j != nil && j.op != restree.Stop {
+		if j := l.job; j != nil && j.op != resource.Stop {
 			c.abandon(j) // it belongs to the last life
 		}
 		l.takeover = nil
@@ -117,7 +117,7 @@ func (c *Core) declare(l *local, m *joinMsg) {
 		m.running = append(m.running, name)
 		if l.node != nil {
 			partial := false
-			l.node.All(func(n *restree.Node) { partial = partial || n.State == restree.Disabled })
+			l.node.All(func(n *resource.Node) { partial = partial || n.State == resource.Disabled })
 			if partial {
 				m.partial = append(m.partial, name)
 			}
@@ -140,11 +140,11 @@ func (c *Core) settleBeforeJoin(l *local) {
 	case !l.mayRun:
 		c.initialize(l, r)
 	case !c.join.initialized && l.started && !l.initDone && mine && l.node != nil:
-		c.begin(l, restree.Status, forAdopt, noTask, "")
+		c.begin(l, resource.Status, forAdopt, noTask, "")
 	case !l.started || !mine:
 		// It was being started or stopped when this process or its part of the
 		// cluster ended, or others have it.
-		c.begin(l, restree.Stop, forDisowned, noTask, "")
+		c.begin(l, resource.Stop, forDisowned, noTask, "")
 	}
 }
 
@@ -162,15 +162,15 @@ func (c *Core) initialize(l *local, r *record) {
 			l.mayRun, l.started = true, true
 			c.save()
 		}
-		c.begin(l, restree.Status, forAdopt, noTask, "")
+		c.begin(l, resource.Status, forAdopt, noTask, "")
 	case guest && l.sick:
 		// Something of it may run anyway.
 		l.sick = false
-		c.begin(l, restree.Stop, forInit, noTask, "")
+		c.begin(l, resource.Stop, forInit, noTask, "")
 	case !c.join.initialized && !l.initDone:
 		l.initDone = true
 		if l.node != nil && !c.opt.SkipInit && !guest {
-			c.begin(l, restree.Stop, forInit, noTask, "")
+			c.begin(l, resource.Stop, forInit, noTask, "")
 		}
 	}
 }
@@ -182,7 +182,7 @@ func (c *Core) adoptDone(l *local, ok bool) {
 	if !ok && l.started && frozen {
 		// A person may be working on it. It is checked again when it is unfrozen.
 		ok = true
-		l.node.All((*restree.Node).Recheck)
+		l.node.All((*resource.Node).Recheck)
 	}
 	if ok {
 		// What is optional and failed is repaired by the next check.

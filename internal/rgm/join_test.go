@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 func TestJoin_Phases(t *testing.T) {
@@ -113,7 +113,7 @@ func TestJoin_Settle(t *testing.T) {
 		p.insertSave()
 		got := ""
 		if l.job != nil {
-			got = map[restree.Op]string{restree.Status: "status", restree.Stop: "stop"}[l.job.op]
+			got = map[resource.Op]string{resource.Status: "status", resource.Stop: "stop"}[l.job.op]
 		}
 		if len(p.saved) > 0 {
 			got += ", kept"
@@ -150,7 +150,7 @@ func TestJoin_AdoptsSharedResources(t *testing.T) {
 		<service name="db"><script ref="s"/></service><service name="web"><script ref="s"/></service>`)
 	p := r.newProc(1)
 	l := p.local("service:web")
-	l.node.Children[0].State = restree.Started
+	l.node.Children[0].State = resource.Started
 	if p.adoptDone(l, true); p.local("service:db").node.Children[0].Others() != 1 {
 		t.Error("the other service does not know of it")
 	}
@@ -166,7 +166,7 @@ func TestJoin_Declare(t *testing.T) {
 	}{
 		{"it runs", func(*Core, *local, *record) {}, "1 running, 0 partial, 0 failed, reboot false"},
 		{"without a tree", func(_ *Core, l *local, _ *record) { l.node = nil }, "1 running, 0 partial, 0 failed, reboot false"},
-		{"in part", func(_ *Core, l *local, _ *record) { l.node.Children[0].State = restree.Disabled },
+		{"in part", func(_ *Core, l *local, _ *record) { l.node.Children[0].State = resource.Disabled },
 			"1 running, 1 partial, 0 failed, reboot false"},
 		{"it is stuck, and runs elsewhere", func(_ *Core, l *local, r *record) { stuck(l, r) }, "0 running, 0 partial, 1 failed, reboot true"},
 		{"nobody knows where it runs", func(_ *Core, l *local, r *record) { stuck(l, r); r.Known = false },

@@ -6,14 +6,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // local is a service on this node.
 type local struct {
 	name string
 	// node is its place in the tree: the one it was started from.
-	node *restree.Node
+	node *resource.Node
 	// mayRun: parts of the service may be running here. started: all parts are.
 	mayRun, started bool
 	// stuck: its stop failed here.
@@ -43,7 +43,7 @@ type local struct {
 	failed   bool
 	failedAt time.Time
 	// update is the tree that replaces node when the changed resources have stopped.
-	update *restree.Node
+	update *resource.Node
 	// initDone: it was stopped once, checked is when the last check began.
 	initDone bool
 	// looked is the life in which a guest was looked for; sick says that its check
@@ -55,7 +55,7 @@ type local struct {
 	lookSince time.Time
 	check     bool
 	due       time.Time // of the next check; zero if it has to be found out
-	partial   restree.Result
+	partial   resource.Result
 	// unchecked is the resource whose check finds nothing out, "" for none;
 	// alarmed: somebody was told that this takes long.
 	unchecked      string

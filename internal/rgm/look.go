@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
@@ -194,7 +194,7 @@ func (c *Core) lookOn(l *local, r *record) {
 		c.reportLook(l, r.Epoch, false) // not in this node's configuration
 		return
 	}
-	c.begin(l, restree.StatusInquiry, forLook, noTask, "")
+	c.begin(l, resource.StatusInquiry, forLook, noTask, "")
 }
 
 func (c *Core) reportLook(l *local, epoch uint64, found bool) {

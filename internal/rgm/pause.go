@@ -3,7 +3,7 @@ package rgm
 import (
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // Times of a Core.
@@ -24,7 +24,7 @@ const (
 // the token in a cluster at rest, the consensus time when another node is just
 // joining or leaving, and a cycle of the quorum disk, whose votes may count for
 // others then. Ours; between 100 ms and DefaultPause.
-func PauseFor(c *clusterconf.Config) time.Duration {
+func PauseFor(c *config.Config) time.Duration {
 	limit := 2 * DefaultPause
 	for _, t := range []time.Duration{c.Totem.Token, c.Totem.Consensus} {
 		if t > 0 {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // TestPauseFor: a pause is one long before others may have acted.
@@ -34,11 +34,11 @@ func TestPauseFor(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			doc, err := clusterconf.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1">`+tc.conf+`</cluster>`))
+			doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1">`+tc.conf+`</cluster>`))
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := PauseFor(clusterconf.Decode(doc))
+			got := PauseFor(config.Decode(doc))
 			if got != tc.want {
 				t.Errorf("pause %v, want %v", got, tc.want)
 			}

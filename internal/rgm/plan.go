@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // ErrPlan: an event that cannot be planned.
@@ -160,7 +160,7 @@ func (p *Plan) compare(before, after Status) {
 }
 
 func (s *state) full(name string) string {
-	return clusterconf.FullName(name, func(n string) bool { return s.records[n] != nil })
+	return config.FullName(name, func(n string) bool { return s.records[n] != nil })
 }
 
 // FullName is the name of a service or virtual machine with its type.

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
@@ -85,11 +85,11 @@ func (p *policy) domain(name string) *placement.Domain {
 }
 
 // newPolicy reads a configuration.
-func newPolicy(cfg *clusterconf.Config, set *restree.Set) *policy {
+func newPolicy(cfg *config.Config, set *resource.Set) *policy {
 	p := &policy{Version: uint64(max(cfg.Version, 0)), Central: cfg.RM.CentralProcessing}
 	if cfg.Doc != nil {
 		h := fnv.New64a()
-		h.Write(clusterconf.Dump(cfg.Doc))
+		h.Write(config.Dump(cfg.Doc))
 		p.Sum = h.Sum64()
 	}
 	for _, n := range cfg.Nodes {
@@ -109,10 +109,10 @@ func newPolicy(cfg *clusterconf.Config, set *restree.Set) *policy {
 	for _, n := range set.Tree {
 		get := func(name string) string { v, _ := n.Value(name); return v }
 		s := svcPolicy{
-			Name: n.ID(), Autostart: restree.Autostart(get("autostart")), Recovery: parseRecovery(get("recovery")),
+			Name: n.ID(), Autostart: resource.Autostart(get("autostart")), Recovery: parseRecovery(get("recovery")),
 			Depend: get("depend"), DependSoft: strings.EqualFold(get("depend_mode"), "soft"),
-			MaxRestarts: max(restree.Atoi(get("max_restarts")), 0), RestartExpire: restree.ParseTime(get("restart_expire_time")),
-			Priority: restree.Atoi(get("priority")), Exclusive: restree.Exclusive(get("exclusive")), Domain: get("domain"),
+			MaxRestarts: max(resource.Atoi(get("max_restarts")), 0), RestartExpire: resource.ParseTime(get("restart_expire_time")),
+			Priority: resource.Atoi(get("priority")), Exclusive: resource.Exclusive(get("exclusive")), Domain: get("domain"),
 			Migratory: !n.Below() && n.Resource.Rule.HasAction("migrate"),
 		}
 		if s.Depend != "" && !strings.Contains(s.Depend, ":") {

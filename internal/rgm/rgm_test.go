@@ -6,19 +6,19 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // parse reads a configuration for tests.
 func parse(t testing.TB, text string) Config {
 	t.Helper()
-	doc, err := clusterconf.Parse("cluster.conf", []byte(text))
+	doc, err := config.Parse("cluster.conf", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := clusterconf.Decode(doc)
-	return Config{Config: cfg, Set: cfg.Set(restree.Builtin())}
+	cfg := config.Decode(doc)
+	return Config{Config: cfg, Set: cfg.Set(resource.Builtin())}
 }
 
 const oneNode = `<cluster name="c" config_version="1"><clusternodes><clusternode name="lnxa" nodeid="1"/></clusternodes>

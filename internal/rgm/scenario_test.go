@@ -10,9 +10,9 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/clustersim"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
 	"github.com/haobox/haobox/internal/util/goldentest"
@@ -60,7 +60,7 @@ type play struct {
 	out     strings.Builder
 	names   []string
 	sim     *clustersim.Sim
-	conf    *clusterconf.Config
+	conf    *config.Config
 	head    string
 	procs   map[string]*actor
 	kept    map[string][]rgm.Kept
@@ -124,11 +124,11 @@ func (p *play) run(text string) {
 }
 
 func (p *play) parse(attrs, rm string) {
-	doc, err := clusterconf.Parse("cluster.conf", []byte(fmt.Sprintf(p.head, p.version)+"<rm "+attrs+">"+rm+"</rm></cluster>"))
+	doc, err := config.Parse("cluster.conf", []byte(fmt.Sprintf(p.head, p.version)+"<rm "+attrs+">"+rm+"</rm></cluster>"))
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	p.conf = clusterconf.Decode(doc)
+	p.conf = config.Decode(doc)
 }
 
 func (p *play) do(w []string) {
@@ -413,10 +413,10 @@ func (a *actor) Engine() cluster.Engine {
 	}}
 }
 
-func (a *actor) Conf() *clusterconf.Config { return a.p.conf }
+func (a *actor) Conf() *config.Config { return a.p.conf }
 
-func (a *actor) Services(c *clusterconf.Config) (*restree.Set, []clusterconf.LeftOut) {
-	return c.Set(restree.Builtin()), nil
+func (a *actor) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
+	return c.Set(resource.Builtin()), nil
 }
 
 func (a *actor) Stepped() { a.up = a.up || a.Core().Ready() }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 const (
@@ -126,7 +126,7 @@ func (c *Core) actAsHeir(l *local, r *record) (op heirOp, due bool) {
 		proof := c.succession.off[r.Owner]
 		l.takeover = &takeover{offAt: proof.At, owner: r.Owner, ring: proof.Ring}
 		l.node, l.stuck = c.conf.tree[r.Name], false
-		c.begin(l, restree.Start, forTakeover, noTask, "")
+		c.begin(l, resource.Start, forTakeover, noTask, "")
 		return opClaim, true
 	}
 	return 0, false
@@ -226,7 +226,7 @@ func (c *Core) finishTakeover(l *local, r *record) {
 		l.epoch = r.Epoch
 		c.report(l, cmdDone, r.Epoch, false, 0)
 	case l.mayRun:
-		c.begin(l, restree.Stop, forDisowned, noTask, "")
+		c.begin(l, resource.Stop, forDisowned, noTask, "")
 		return
 	case c.engine.view.Ring.Seq <= t.ring:
 		return

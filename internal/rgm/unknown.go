@@ -3,7 +3,7 @@ package rgm
 import (
 	"time"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // A run of an agent has three results: good, bad, and nothing found out
@@ -32,7 +32,7 @@ const (
 const shortReason = "this node is short of something, or a program that knows does not answer"
 
 // what names the work of a step: "stop ip:10.0.0.1 of service:web".
-func what(l *local, call *restree.Call) string {
+func what(l *local, call *resource.Call) string {
 	verb, id := call.Action, call.Node.ID()
 	if verb == "status" {
 		verb = "check"
@@ -51,7 +51,7 @@ func (c *Core) repeat(r *run) bool {
 	check := call.Action == "status"
 	if check && j.why == forStatus {
 		c.unchecked(l, call)
-		r.step.Exit = restree.ExitUnknown
+		r.step.Exit = resource.ExitUnknown
 		return false
 	}
 	if r.unknown == 0 {
@@ -67,7 +67,7 @@ func (c *Core) repeat(r *run) bool {
 		if check && l.mayRun {
 			// It was well when the last process looked. The next checks go on.
 			c.log(LevelAlert, l.name, "Could not %s for %v; it counts as running", what(l, call), limit)
-			r.step.Exit = restree.ExitUnknown
+			r.step.Exit = resource.ExitUnknown
 		} else {
 			c.log(LevelAlert, l.name, "Could not %s for %v; this counts as a failure", what(l, call), limit)
 		}
@@ -85,7 +85,7 @@ func (c *Core) repeat(r *run) bool {
 }
 
 // unchecked notes that a check of a started service found nothing out.
-func (c *Core) unchecked(l *local, call *restree.Call) {
+func (c *Core) unchecked(l *local, call *resource.Call) {
 	past := c.now.Sub(l.uncheckedSince)
 	switch {
 	case l.unchecked == "":

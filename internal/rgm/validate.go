@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm/placement"
 )
 
@@ -251,10 +251,10 @@ func (c *Core) expireValidations() {
 // validations are the calls of validate-all for a service, in the order of a start. Where
 // it does not run its file systems are not mounted. The calls end there behind the first
 // resource that may bring files to places that nobody can name.
-func validations(n *restree.Node, runs bool) (out []RunAgent) {
+func validations(n *resource.Node, runs bool) (out []RunAgent) {
 	over := false
 	var absent []string
-	restree.OperateNode(restree.Validate, n, restree.Shell{Run: func(call restree.Call) int {
+	resource.OperateNode(resource.Validate, n, resource.Shell{Run: func(call resource.Call) int {
 		if over {
 			return 0
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // Nodes are updated one by one, so several releases decide together. They use the
@@ -202,7 +202,7 @@ func (c *Core) watch() {
 	c.agenda.touched, c.agenda.all = nil, true // nobody else works
 	for _, l := range c.sortedLocals() {
 		if l.started && l.job == nil && l.node != nil && !c.now.Before(l.due) {
-			c.begin(l, restree.Status, forWatch, noTask, "")
+			c.begin(l, resource.Status, forWatch, noTask, "")
 		}
 	}
 }

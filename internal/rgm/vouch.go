@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // An agent may find another node's mark on shared storage, such as a tag of LVM. Before it
@@ -93,21 +93,21 @@ func (c *Core) starting(resource string) *local {
 
 // inspect runs the check of the resource that another member asks about.
 func (c *Core) inspect(m check) {
-	var resource *restree.Node
+	var res *resource.Node
 	if n := c.conf.tree[m.service]; n != nil && !c.local(m.service).mayRun {
-		n.All(func(x *restree.Node) {
+		n.All(func(x *resource.Node) {
 			if x.ID() == m.reason {
-				resource = x
+				res = x
 			}
 		})
 	}
-	if resource == nil {
+	if res == nil {
 		c.testify(m, false, "parts of "+m.service+" may be running there")
 		return
 	}
 	id := c.jobs.newID()
 	c.inspections[id] = m
-	c.do(RunAgent{ID: id, Service: m.service, Call: restree.Call{Node: resource, Action: "status"}, Silent: true})
+	c.do(RunAgent{ID: id, Service: m.service, Call: resource.Call{Node: res, Action: "status"}, Silent: true})
 }
 
 // notRunning is the status of an agent whose resource is cleanly stopped: OCF resource

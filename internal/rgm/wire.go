@@ -56,7 +56,7 @@ const (
 	cmdLast
 )
 
-// Limits of what is decoded. A service's name is at most restree.RGNameMax
+// Limits of what is decoded. A service's name is at most resource.RGNameMax
 // long in a configuration; longer ones are cut nowhere, only refused here.
 const (
 	maxName     = 4096

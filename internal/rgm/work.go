@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // agenda says which services need attention, so that most steps look at few of them.
@@ -199,7 +199,7 @@ func (c *Core) outdated(j *job, r *record) bool {
 	if c.owns(r) {
 		return j.why == forStatus && r.Task != noTask
 	}
-	return j.why == forTask && j.op != restree.Stop
+	return j.why == forTask && j.op != resource.Stop
 }
 
 // disown stops a service that this node no longer owns.
@@ -214,7 +214,7 @@ func (c *Core) disown(l *local, r *record) {
 		c.stopAgain(l, r)
 	case l.mayRun:
 		c.log(LevelWarning, l.name, "Stopping service %s: it now belongs to another node", l.name)
-		c.begin(l, restree.Stop, forDisowned, noTask, "")
+		c.begin(l, resource.Stop, forDisowned, noTask, "")
 	}
 }
 
@@ -226,7 +226,7 @@ func (c *Core) stopAgain(l *local, r *record) {
 	}
 	l.retried = c.join.life
 	c.log(LevelNotice, l.name, "Stopping service %s once more: its last stop here failed", l.name)
-	c.begin(l, restree.Stop, forRetry, noTask, "")
+	c.begin(l, resource.Stop, forRetry, noTask, "")
 }
 
 // disownedStuck reboots this node if it cannot stop a service of another node.
@@ -251,24 +251,24 @@ func (c *Core) beginTask(l *local, r *record) {
 	case taskStart:
 		if n := c.conf.tree[l.name]; n != nil && n != l.node {
 			if l.mayRun && l.node != nil {
-				restree.DeltaNode(l.node, n) // what could not be stopped still counts as in use
+				resource.DeltaNode(l.node, n) // what could not be stopped still counts as in use
 			}
 			l.node = n
 		}
 		if silent := c.cannotLook(r); len(silent) > 0 {
 			c.log(LevelNotice, l.name, "Could not check whether %s runs on %s: rgmanager is not running there", l.name, c.st.names(silent))
 		}
-		c.begin(l, restree.Start, forTask, r.Task, "")
+		c.begin(l, resource.Start, forTask, r.Task, "")
 	case taskStop:
 		if r.Then == thenRemove && l.node != nil && l.node.KeepOnDelete() {
 			c.letGo(l)
 		}
-		c.begin(l, restree.Stop, forTask, r.Task, "")
+		c.begin(l, resource.Stop, forTask, r.Task, "")
 	case taskMigrate:
-		c.begin(l, restree.Migrate, forTask, r.Task, c.st.nodeName(r.Target))
+		c.begin(l, resource.Migrate, forTask, r.Task, c.st.nodeName(r.Target))
 	case taskConvalesce:
 		c.log(LevelInfo, l.name, "Repairing %s", l.name)
-		c.begin(l, restree.Convalesce, forTask, r.Task, "")
+		c.begin(l, resource.Convalesce, forTask, r.Task, "")
 	}
 }
 
@@ -279,7 +279,7 @@ func (c *Core) monitor(l *local, r *record) {
 		l.mayRun, l.started = true, true
 		l.epoch = r.Epoch
 		if l.node != nil {
-			l.node.State = restree.Started
+			l.node.State = resource.Started
 			l.node.Adopt()
 		}
 		c.save()
@@ -301,7 +301,7 @@ func (c *Core) monitor(l *local, r *record) {
 	}
 	if l.check || !c.now.Before(l.due) {
 		l.check = false
-		c.begin(l, restree.Status, forStatus, noTask, "")
+		c.begin(l, resource.Status, forStatus, noTask, "")
 		return
 	}
 	c.agenda.dueBy(l.due)
@@ -327,7 +327,7 @@ func (c *Core) check(ev Check) {
 	if l == nil || !l.started || l.node == nil {
 		return
 	}
-	l.node.All(func(n *restree.Node) {
+	l.node.All(func(n *resource.Node) {
 		if ev.Resource == "" || n.ID() == ev.Resource {
 			n.Recheck()
 			l.check = true

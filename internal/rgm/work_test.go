@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 const webWithScripts = `<service name="web" domain="d"><script name="a" file="/a"/><script name="b" file="/b"/></service>`
@@ -60,11 +60,11 @@ func TestWork_OutdatedJobs(t *testing.T) {
 		{job{why: forStatus}, started, false},
 		{job{why: forStatus}, &busy, true},
 		{job{why: forRepair}, &busy, false},
-		{job{why: forTask, op: restree.Start}, &busy, false},
-		{job{why: forTask, op: restree.Start}, &gone, true},
-		{job{why: forTask, op: restree.Start}, nil, true},
-		{job{why: forTask, op: restree.Stop}, &gone, false},
-		{job{why: forLook, op: restree.StatusInquiry}, &gone, false},
+		{job{why: forTask, op: resource.Start}, &busy, false},
+		{job{why: forTask, op: resource.Start}, &gone, true},
+		{job{why: forTask, op: resource.Start}, nil, true},
+		{job{why: forTask, op: resource.Stop}, &gone, false},
+		{job{why: forLook, op: resource.StatusInquiry}, &gone, false},
 	} {
 		if p.outdated(&tc.j, tc.r) != tc.want {
 			t.Errorf("case %d: the job is outdated: %v", i, !tc.want)
@@ -172,7 +172,7 @@ func TestWork_Permitted(t *testing.T) {
 		_, p, _, _ := owner(t, web)
 		tc.change(p.Core)
 		for _, why := range all {
-			if got := p.permitted(&job{why: why, op: restree.Start}); got != slices.Contains(tc.want, why) {
+			if got := p.permitted(&job{why: why, op: resource.Start}); got != slices.Contains(tc.want, why) {
 				t.Errorf("%s: a job of purpose %d may go on: %v", tc.name, why, got)
 			}
 		}
@@ -236,7 +236,7 @@ func TestWork_GuestArrives(t *testing.T) {
 		if want := (Kept{Name: l.name, Started: true, Epoch: w.Epoch}); !slices.Equal(p.saved, []Kept{want}) {
 			t.Errorf("the next process finds %+v", p.saved)
 		}
-		if configured && l.node.State != restree.Started {
+		if configured && l.node.State != resource.Started {
 			t.Errorf("its resource is %v", l.node.State)
 		}
 		l.started = false

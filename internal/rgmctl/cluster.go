@@ -4,18 +4,18 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 )
 
 // FromCluster is the part of a Status that does not need rgmanager: the nodes
 // of the configuration merged with those of the engine. Without a
 // configuration all nodes count as configured.
-func FromCluster(s cluster.Status, cfg *clusterconf.Config) *Status {
+func FromCluster(s cluster.Status, cfg *config.Config) *Status {
 	out := &Status{Cluster: s.Cluster, Generation: s.Ring.Seq, Quorate: s.Quorate, Quorum: s.Needed, Local: uint32(s.Local)}
 	if out.Cluster == "" && cfg != nil {
 		out.Cluster = cfg.Name
 	}
-	out.ID = clusterconf.RunningID(out.Cluster, cfg)
+	out.ID = config.RunningID(out.Cluster, cfg)
 	for _, n := range s.Nodes {
 		x := Node{ID: uint32(n.ID), Name: n.Name, Online: n.State == cluster.NodeMember, Local: n.ID == s.Local, Votes: n.Votes}
 		if cfg != nil {

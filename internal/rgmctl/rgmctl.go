@@ -12,7 +12,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/rgm"
 )
 
@@ -251,7 +251,7 @@ type Candidate struct {
 
 // FullName is the name of a service or virtual machine with its type.
 func (s *Status) FullName(name string) string {
-	return clusterconf.FullName(name, func(n string) bool { return s.Service(n) != nil })
+	return config.FullName(name, func(n string) bool { return s.Service(n) != nil })
 }
 
 // NodeName is the name of a node: "none" for 0, "unknown" for one that is not

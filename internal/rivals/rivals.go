@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/agents"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/platform"
 )
@@ -58,15 +58,15 @@ func postgresUnit(config string) string {
 }
 
 // Claims lists those of all services that may run on a node.
-func Claims(set *restree.Set, node string) (out []Claim) {
+func Claims(set *resource.Set, node string) (out []Claim) {
 	index := map[string]int{}
 	for _, top := range set.Tree {
 		name, _ := top.Value("domain")
-		isNode := func(n restree.DomainNode) bool { return strings.EqualFold(n.Name, node) }
+		isNode := func(n resource.DomainNode) bool { return strings.EqualFold(n.Name, node) }
 		if d := set.Domain(name); node != "" && d != nil && d.Restricted && !slices.ContainsFunc(d.Nodes, isNode) {
 			continue
 		}
-		top.All(func(n *restree.Node) {
+		top.All(func(n *resource.Node) {
 			c := claim(n)
 			if c.Units == nil && c.Point == "" {
 				return
@@ -81,7 +81,7 @@ func Claims(set *restree.Set, node string) (out []Claim) {
 	return out
 }
 
-func claim(n *restree.Node) Claim {
+func claim(n *resource.Node) Claim {
 	value := func(name string) string { v, _ := n.Value(name); return v }
 	c := Claim{Resource: n.ID(), Units: serverUnits[n.Resource.Rule.Type]}
 	switch n.Resource.Rule.Type {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -117,7 +117,7 @@ func TestLook(t *testing.T) {
 			if err := env.FS.Symlink("../../sdb", "/dev/disk/by-label/db"); err != nil {
 				t.Fatal(err)
 			}
-			doc, err := clusterconf.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><clusternodes>
+			doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><clusternodes>
 				<clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/></clusternodes><rm><failoverdomains>
 				<failoverdomain name="only2" restricted="1"><failoverdomainnode name="n2"/></failoverdomain></failoverdomains>
 				<service name="s" domain="`+tc.domain+`">`+tc.resource+`</service></rm></cluster>`))
@@ -132,7 +132,7 @@ func TestLook(t *testing.T) {
 				return nil, nil
 			}}
 			var lines []string
-			for _, f := range node.Look(t.Context(), Claims(clusterconf.Decode(doc).Set(restree.Builtin().Clone()), "n1")) {
+			for _, f := range node.Look(t.Context(), Claims(config.Decode(doc).Set(resource.Builtin().Clone()), "n1")) {
 				lines = append(lines, string(f.Verdict)+" "+f.Text+" -> "+f.Fix)
 			}
 			if got := strings.Join(lines, "\n"); !regexp.MustCompile("^" + tc.want + "$").MatchString(got) {

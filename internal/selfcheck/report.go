@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -45,14 +45,14 @@ func (a *Ages) Date(now time.Time, r *overview.Report) {
 // Sum identifies the meaning of a configuration: comments, layout and the order of attributes do
 // not count. It has only 16 bits of the secrets, which is too little to guess one (docs/adr/0059).
 // Two releases can disagree on a sum if they disagree on what is secret.
-func Sum(conf *clusterconf.Config) string {
+func Sum(conf *config.Config) string {
 	open, secret := sha256.New(), sha256.New()
 	var add func(e *xmldoc.Element)
 	add = func(e *xmldoc.Element) {
 		fmt.Fprintf(open, "<%s", e.Name)
 		for _, a := range slices.SortedFunc(slices.Values(e.Attrs), func(a, b xmldoc.Attr) int { return strings.Compare(a.Name, b.Name) }) {
-			shown := clusterconf.WithoutPasswords(a.Value)
-			if clusterconf.Secret(e.Name, a.Name) {
+			shown := config.WithoutPasswords(a.Value)
+			if config.Secret(e.Name, a.Name) {
 				shown = ""
 			}
 			fmt.Fprintf(open, " %s=%q", a.Name, shown)

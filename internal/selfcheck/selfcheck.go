@@ -11,10 +11,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/smapi"
 )
 
@@ -26,14 +26,14 @@ func problem(kind overview.Kind, object, text, remedy string) []overview.Problem
 type File struct {
 	Name string
 	// Conf is nil if the file is missing or invalid.
-	Conf    *clusterconf.Config
+	Conf    *config.Config
 	Missing bool
 }
 
 // Check compares the file with the configuration that the node runs with.
-func (f File) Check(node string, running *clusterconf.Config) []overview.Problem {
+func (f File) Check(node string, running *config.Config) []overview.Problem {
 	const activate = `run "cman_tool version -r" there`
-	restore := fmt.Sprintf("run \"cp %s %s\" there", clusterconf.RunningPath, f.Name)
+	restore := fmt.Sprintf("run \"cp %s %s\" there", config.RunningPath, f.Name)
 	var state, remedy string
 	switch {
 	case f.Missing:
@@ -81,7 +81,7 @@ func few(texts []string) string {
 
 // NoKey is the problem of a cluster without a secret key. Its level is Good: cman's clusters had
 // no key either, and a cluster survives all failures without one.
-func NoKey(conf *clusterconf.Config, file string) []overview.Problem {
+func NoKey(conf *config.Config, file string) []overview.Problem {
 	remedy := `make one for all nodes with "haobox key"`
 	if !conf.Totem.SecAuth {
 		remedy = "remove secauth from cluster.conf, then " + remedy
@@ -108,7 +108,7 @@ type Qdiskd struct {
 
 // Check compares the status with the quorumd of cluster.conf. On the embedded engine, qdiskd
 // ignores the watchdog on purpose.
-func (s Qdiskd) Check(node string, q *clusterconf.Quorumd, embedded bool) []overview.Problem {
+func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []overview.Problem {
 	const noVote = "the quorum disk does not vote on %s: qdiskd %s"
 	text, remedy := "", `run "systemctl restart haobox-qdiskd" there while all nodes are online`
 	// Where the master wins, it alone casts the votes.
@@ -131,10 +131,10 @@ func (s Qdiskd) Check(node string, q *clusterconf.Quorumd, embedded bool) []over
 }
 
 // AlertFile returns the file without which a node cannot send an alert, or "".
-func AlertFile(a clusterconf.Alert) string { return cmp.Or(a.Program, a.CA) }
+func AlertFile(a config.Alert) string { return cmp.Or(a.Program, a.CA) }
 
 // AlertsMissing takes the alerts whose AlertFile the node does not have.
-func AlertsMissing(node string, alerts []clusterconf.Alert) []overview.Problem {
+func AlertsMissing(node string, alerts []config.Alert) []overview.Problem {
 	var texts []string
 	for _, a := range alerts {
 		texts = append(texts, fmt.Sprintf("alert %s cannot be sent from %s: there is no %s", a.Name, node, AlertFile(a)))

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/smapi"
 )
@@ -20,25 +20,25 @@ const conf = `<cluster name="c" config_version="4"><clusternodes><clusternode na
 <fencedevices><fencedevice name="z" agent="fence_zvmip" passwd="ONE"/></fencedevices></cluster>`
 
 // edited is conf with pairs of old and new texts.
-func edited(t *testing.T, pairs ...string) *clusterconf.Config {
+func edited(t *testing.T, pairs ...string) *config.Config {
 	t.Helper()
-	doc, err := clusterconf.Parse(clusterconf.Path, []byte(strings.NewReplacer(pairs...).Replace(conf)))
+	doc, err := config.Parse(config.Path, []byte(strings.NewReplacer(pairs...).Replace(conf)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return clusterconf.Decode(doc)
+	return config.Decode(doc)
 }
 
 func TestChecks(t *testing.T) {
 	t.Parallel()
 	file := func(f File) []overview.Problem { return f.Check("a", edited(t)) }
-	disk := func(s Qdiskd, q clusterconf.Quorumd) []overview.Problem { return s.Check("a", &q, false) }
+	disk := func(s Qdiskd, q config.Quorumd) []overview.Problem { return s.Check("a", &q, false) }
 	zvm := func(mode, second string, broken ...Failure) []overview.Problem {
 		ssi := smapi.SSI{Mode: mode, Members: []smapi.SSIMember{{System: "A", State: "Joined"}, {System: "B", State: second}}}
 		return Devices("a", []Device{{Name: "z", SSI: ssi, Broken: broken}})
 	}
 	second, refused := Qdiskd{Node: 2, Master: 1, State: "Running"}, Failure{"z", "refused", "correct it"}
-	plain, watched := clusterconf.Quorumd{}, clusterconf.Quorumd{Watchdog: "/dev/w"}
+	plain, watched := config.Quorumd{}, config.Quorumd{Watchdog: "/dev/w"}
 	for _, tc := range []struct {
 		name string
 		got  []overview.Problem
@@ -53,8 +53,8 @@ func TestChecks(t *testing.T) {
 		{"a disk that votes", disk(Qdiskd{Vote: true}, plain), ``},
 		{"no qdiskd", disk(Qdiskd{Silent: "is not running"}, plain), `bad qdiskd-not-in-force a: .*qdiskd is not running -> .*start.*`},
 		{"no vote", disk(second, plain), `.*does not vote on a: qdiskd is in state Running.*`},
-		{"only the master votes", disk(second, clusterconf.Quorumd{MasterWins: true}), ``},
-		{"no master", disk(Qdiskd{Node: 2, State: "Running"}, clusterconf.Quorumd{MasterWins: true}), `.*does not vote.*`},
+		{"only the master votes", disk(second, config.Quorumd{MasterWins: true}), ``},
+		{"no master", disk(Qdiskd{Node: 2, State: "Running"}, config.Quorumd{MasterWins: true}), `.*does not vote.*`},
 		{"a watchdog", disk(Qdiskd{Vote: true, Watchdog: 15}, watched), ``},
 		{"an idle watchdog", disk(Qdiskd{Vote: true}, watched), `.*has not armed the watchdog /dev/w -> .*restart.*`},
 		{"a watchdog on the embedded engine", Qdiskd{Vote: true}.Check("a", &watched, true), ``},

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
 )
 
@@ -19,17 +19,17 @@ const changeLimit = rgm.RetryAfter + time.Minute
 // That service holds up no other one, and a frozen one is not touched.
 func TestChanges(t *testing.T) {
 	t.Parallel()
-	rules := restree.Builtin()
+	rules := resource.Builtin()
 	play(t, 3000, 60, func(seed uint64, trace bool) *Result {
 		w := newWorld(Config{Rules: rules, Seed: seed, Trace: trace, Settle: DefaultSettle}, 2)
 		w.cfg.Conf = changed(t, w, 1)
-		w.cfg.Updates = []*clusterconf.Config{changed(t, w, 2), changed(t, w, 3)}
+		w.cfg.Updates = []*config.Config{changed(t, w, 2), changed(t, w, 3)}
 		return w.tell(playChange)
 	})
 }
 
 // changed returns a version of a cluster.conf in which some services and scripts differ.
-func changed(t *testing.T, w *world, version int) *clusterconf.Config {
+func changed(t *testing.T, w *world, version int) *config.Config {
 	text := fmt.Sprintf(`<cluster name="c" config_version="%d"><totem token="3000"/><clusternodes>`, version)
 	for id := 1; id <= 3; id++ {
 		text += fmt.Sprintf(`<clusternode name="n%d" nodeid="%[1]d"/>`, id)

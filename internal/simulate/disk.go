@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/disksim"
@@ -37,7 +37,7 @@ type qdaemon struct {
 
 // diskSetups is what qdiskd of each node would run with, or why the quorum disk
 // of a configuration is left out. Both are empty if there is none.
-func diskSetups(c *clusterconf.Config) (all []quorumdisk.Setup, why string) {
+func diskSetups(c *config.Config) (all []quorumdisk.Setup, why string) {
 	switch {
 	case c.Quorumd == nil:
 		return nil, ""
@@ -57,7 +57,7 @@ func diskSetups(c *clusterconf.Config) (all []quorumdisk.Setup, why string) {
 }
 
 // diskAssumptions says how the quorum disk of a configuration is simulated.
-func diskAssumptions(c *clusterconf.Config) []string {
+func diskAssumptions(c *config.Config) []string {
 	setups, why := diskSetups(c)
 	switch {
 	case why != "":

@@ -5,20 +5,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // TestEvents runs seeds in which z/VM reports failures and heirs take services over.
 // Every kind of fault has to occur.
 func TestEvents(t *testing.T) {
 	t.Parallel()
-	var all []*clusterconf.Config
+	var all []*config.Config
 	for _, text := range confs() {
 		all = append(all, decode(t, withFences(strings.Replace(text, " CENTRAL", "", 1), 0)))
 	}
 	withQuorumDisk := decode(t, withDisk(withFences(confs()[1], 0), 0))
-	rules := restree.Builtin()
+	rules := resource.Builtin()
 	run := func(seed uint64, trace bool) *Result {
 		conf := all[seed%uint64(len(all))]
 		if seed%100 == 99 {
@@ -41,7 +41,7 @@ func TestEvents(t *testing.T) {
 // TestEvents_DiskMaster: two nodes with a quorum disk need not wait for the token, whichever is logged off.
 func TestEvents_DiskMaster(t *testing.T) {
 	t.Parallel()
-	cfg := Config{Conf: guests(t, 2, `<cman expected_votes="3"/><quorumd label="q"/>`), Rules: restree.Builtin(), Fencing: true, Events: 1}
+	cfg := Config{Conf: guests(t, 2, `<cman expected_votes="3"/><quorumd label="q"/>`), Rules: resource.Builtin(), Fencing: true, Events: 1}
 	for i := range 2 {
 		w, _ := playPlot(cfg, []act{
 			{do: func(w *world) { w.hosts[0].boot(); w.hosts[1].boot() }},
@@ -68,11 +68,11 @@ func TestReleases(t *testing.T) {
 
 // playFenced plays clusters with z/VM and its events, and expects some things to happen.
 func playFenced(t *testing.T, base Config, want ...string) {
-	var all []*clusterconf.Config
+	var all []*config.Config
 	for _, text := range confs() {
 		all = append(all, decode(t, withFences(strings.Replace(text, " CENTRAL", "", 1), 0)))
 	}
-	base.Rules, base.Fencing, base.Events, base.Faults, base.Every = restree.Builtin(), true, 25, time.Minute, 6*time.Second
+	base.Rules, base.Fencing, base.Events, base.Faults, base.Every = resource.Builtin(), true, 25, time.Minute, 6*time.Second
 	_, counts := play(t, 300, 30, func(seed uint64, trace bool) *Result {
 		cfg := base
 		cfg.Conf, cfg.Seed, cfg.Trace, cfg.Together = all[seed%uint64(len(all))], seed, trace, together(seed)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fenceagent"
 	"github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/fencing"
@@ -84,12 +84,12 @@ type known struct {
 
 // zvmDevice returns the agent of a device and what it reads. simulated says that it is
 // one of ours for z/VM, and that cluster.conf names the systems and the guest.
-func zvmDevice(c *clusterconf.Config, d clusterconf.Device) (agent string, in vmsim.Input, simulated bool) {
+func zvmDevice(c *config.Config, d config.Device) (agent string, in vmsim.Input, simulated bool) {
 	fd := c.FenceDevice(d.Name)
 	if fd == nil {
 		return "", in, false
 	}
-	in = input(fd.Agent, string(clusterconf.FenceArgs(d, *fd, "")))
+	in = input(fd.Agent, string(config.FenceArgs(d, *fd, "")))
 	return fd.Agent, in, isZVM(fd.Agent) && in.Complete()
 }
 
@@ -110,7 +110,7 @@ func input(agent, stdin string) vmsim.Input {
 
 // Assumptions says in one line each how nodes are fenced in a simulation of a
 // configuration, and what of it is not simulated.
-func Assumptions(c *clusterconf.Config) (out []string) {
+func Assumptions(c *config.Config) (out []string) {
 	var real, systems, assumed, none []string
 	layout, err := layoutZVM(c, false)
 	if err != nil {
@@ -328,7 +328,7 @@ func (d *fdaemon) Engine() cluster.Engine {
 }
 
 // Conf is the configuration that is simulated.
-func (d *fdaemon) Conf() *clusterconf.Config { return d.h.w.cfg.Conf }
+func (d *fdaemon) Conf() *config.Config { return d.h.w.cfg.Conf }
 
 // Run runs an agent.
 func (d *fdaemon) Run(a method.Start, ended func(method.Ended)) (kill func()) {

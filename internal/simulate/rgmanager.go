@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
 )
@@ -111,10 +111,10 @@ func (p *proc) Engine() cluster.Engine {
 }
 
 // Conf is the newest configuration.
-func (p *proc) Conf() *clusterconf.Config { return p.h.w.conf() }
+func (p *proc) Conf() *config.Config { return p.h.w.conf() }
 
 // Services loads the services, also those with a fault.
-func (p *proc) Services(c *clusterconf.Config) (*restree.Set, []clusterconf.LeftOut) {
+func (p *proc) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
 	return c.Set(p.h.w.cfg.Rules), nil
 }
 
@@ -218,7 +218,7 @@ func (p *proc) agent(a rgm.RunAgent, end func(d time.Duration, how func() int, u
 		if now < h.startBad[a.Service] {
 			exit = 1
 		}
-	case restree.CheckParallel:
+	case resource.CheckParallel:
 		d = time.Millisecond
 	case "validate-all":
 		if now < h.startBad[a.Service] {

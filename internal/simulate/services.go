@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
 )
 
@@ -16,7 +16,7 @@ type service struct {
 	name      string
 	parts     []string // resources with a start action
 	checked   []string // those of them with a status action
-	domain    *restree.Domain
+	domain    *resource.Domain
 	autostart bool
 	depend    string
 	exclusive int // 0 for not
@@ -48,7 +48,7 @@ const (
 const staleLag = 20 * time.Millisecond
 
 // learn takes the services of a configuration over.
-func (w *world) learn(c *clusterconf.Config) {
+func (w *world) learn(c *config.Config) {
 	set := c.Set(w.cfg.Rules)
 	for _, n := range set.Tree {
 		s := w.service(n.ID())
@@ -58,7 +58,7 @@ func (w *world) learn(c *clusterconf.Config) {
 			w.services = append(w.services, s)
 		}
 		s.parts, s.checked, s.keepOnAdd = nil, nil, n.KeepOnAdd()
-		n.All(func(x *restree.Node) {
+		n.All(func(x *resource.Node) {
 			if x.Resource.Rule.HasAction("start") && !slices.Contains(s.parts, x.ID()) {
 				s.parts = append(s.parts, x.ID())
 				if x.Resource.Rule.HasAction("status") {
@@ -71,12 +71,12 @@ func (w *world) learn(c *clusterconf.Config) {
 			s.domain = set.Domain(v)
 		}
 		auto, _ := n.Value("autostart")
-		s.autostart = restree.Autostart(auto)
+		s.autostart = resource.Autostart(auto)
 		if s.depend, _ = n.Value("depend"); s.depend != "" && !strings.Contains(s.depend, ":") {
 			s.depend = "service:" + s.depend
 		}
 		x, _ := n.Value("exclusive")
-		s.exclusive = restree.Exclusive(x)
+		s.exclusive = resource.Exclusive(x)
 		s.policy, _ = n.Value("recovery")
 	}
 }
@@ -84,7 +84,7 @@ func (w *world) learn(c *clusterconf.Config) {
 // allows: the failover domain does not keep it from a node.
 func (s *service) allows(id cluster.NodeID) bool {
 	return s.domain == nil || !s.domain.Restricted ||
-		slices.ContainsFunc(s.domain.Nodes, func(n restree.DomainNode) bool { return cluster.NodeID(n.ID) == id })
+		slices.ContainsFunc(s.domain.Nodes, func(n resource.DomainNode) bool { return cluster.NodeID(n.ID) == id })
 }
 
 func (w *world) service(name string) *service {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // TestShortages: nodes run short of processes, or those who know are silent. As
@@ -16,7 +16,7 @@ import (
 // restarted; together with all other faults the usual rules hold.
 func TestShortages(t *testing.T) {
 	t.Parallel()
-	all, rules := scenes(t), restree.Builtin()
+	all, rules := scenes(t), resource.Builtin()
 	var judged atomic.Int64
 	sum, _ := play(t, 600, 100, func(seed uint64, _ bool) *Result {
 		s := all[seed/2%uint64(len(all))]

@@ -29,20 +29,20 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/clustersim"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/quorumdisk/disksim"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 )
 
 // Config describes a run.
 type Config struct {
-	Conf *clusterconf.Config
+	Conf *config.Config
 	// Rules of the resource types; they are not changed.
-	Rules restree.Rules
+	Rules resource.Rules
 	// Updates are later versions of the configuration, which some runs switch
 	// to one after the other.
-	Updates []*clusterconf.Config
+	Updates []*config.Config
 	Seed    uint64
 	// Faults is how long faults happen; afterwards everything is repaired and
 	// the services have Settle (0 means DefaultSettle) to be well again.
@@ -318,7 +318,7 @@ func (w *world) violation(rule, format string, args ...any) {
 }
 
 // conf is the newest configuration.
-func (w *world) conf() *clusterconf.Config {
+func (w *world) conf() *config.Config {
 	if w.version > 0 {
 		return w.cfg.Updates[w.version-1]
 	}

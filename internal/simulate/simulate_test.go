@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
 )
 
@@ -111,13 +111,13 @@ func confs() []string {
 }
 
 type scene struct {
-	conf    *clusterconf.Config
-	updates []*clusterconf.Config
+	conf    *config.Config
+	updates []*config.Config
 }
 
 func scenes(t testing.TB) []scene {
 	var out []scene
-	read := func(text string) *clusterconf.Config { return decode(t, text) }
+	read := func(text string) *config.Config { return decode(t, text) }
 	all := confs()
 	all = append(all, all[2])
 	for i, text := range all {
@@ -138,7 +138,7 @@ func scenes(t testing.TB) []scene {
 // those alone that found something before there was that.
 func together(seed uint64) bool { return seed%5 >= 3 }
 
-func runSeed(all []scene, rules restree.Rules, seed uint64, trace bool) *Result {
+func runSeed(all []scene, rules resource.Rules, seed uint64, trace bool) *Result {
 	s := all[seed%uint64(len(all))]
 	return Run(Config{Conf: s.conf, Updates: s.updates, Rules: rules, Seed: seed, Faults: 50 * time.Second, Every: 4 * time.Second, Trace: trace, Together: together(seed)})
 }
@@ -147,7 +147,7 @@ func runSeed(all []scene, rules restree.Rules, seed uint64, trace bool) *Result 
 // seed; -rgm.seed shows its timeline.
 func TestSeeds(t *testing.T) {
 	t.Parallel()
-	all, rules := scenes(t), restree.Builtin()
+	all, rules := scenes(t), resource.Builtin()
 	// Those that found something, once each: the last two with several pauses at a time.
 	for i, seed := range []uint64{54486, 64106, 112927, 120090, 123332, 143952, 524998, 1813} {
 		if together(seed) != (i >= 6) {
@@ -168,7 +168,7 @@ func TestRecover(t *testing.T) {
 <clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes><rm>
 <service name="nfs"><nfsserver name="s" path="/srv"><nfsclient name="c" target="*" path="/srv"/></nfsserver></service></rm></cluster>`)
 	for seed := range uint64(20) {
-		r := Run(Config{Conf: conf, Rules: restree.Builtin(), Seed: seed, Faults: time.Hour, Every: time.Minute})
+		r := Run(Config{Conf: conf, Rules: resource.Builtin(), Seed: seed, Faults: time.Hour, Every: time.Minute})
 		if wrong := r.wrong(); len(wrong) > 0 {
 			t.Errorf("seed %d:\n%s", seed, strings.Join(wrong, "\n"))
 		}
@@ -198,7 +198,7 @@ func withFences(text string, kind uint64) string {
 // the network splits while they do.
 func TestSeeds_Together(t *testing.T) {
 	t.Parallel()
-	all, rules := scenes(t), restree.Builtin()
+	all, rules := scenes(t), resource.Builtin()
 	paused, split, seeds := 0, 0, uint64(200)
 	if testing.Short() {
 		seeds = 80
@@ -236,19 +236,19 @@ func (r *Result) wrong() []string {
 	return r.Violations
 }
 
-func decode(t testing.TB, text string) *clusterconf.Config {
-	doc, err := clusterconf.Parse("cluster.conf", []byte(text))
+func decode(t testing.TB, text string) *config.Config {
+	doc, err := config.Parse("cluster.conf", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return clusterconf.Decode(doc)
+	return config.Decode(doc)
 }
 
 // TestFencing runs seeds with the code of fenced, its methods and the z/VM
 // agents below rgmanager.
 func TestFencing(t *testing.T) {
 	t.Parallel()
-	rules := restree.Builtin()
+	rules := resource.Builtin()
 	run := func(seed uint64, trace bool) *Result {
 		conf := decode(t, withFences(strings.Replace(confs()[seed%3], " CENTRAL", "", 1), seed/3))
 		return Run(Config{Conf: conf, Rules: rules, Seed: seed, Fencing: true, Calm: seed%2 == 0, Faults: 3 * time.Minute, Every: 8 * time.Second, Trace: trace, Together: together(seed)})
@@ -281,7 +281,7 @@ func withDisk(text string, kind uint64) string {
 // qdiskd on every node, and faults of the disk, its ways and clocks.
 func TestDisk(t *testing.T) {
 	t.Parallel()
-	rules := restree.Builtin()
+	rules := resource.Builtin()
 	sum, _ := play(t, 60, 6, func(seed uint64, trace bool) *Result {
 		text := withFences(strings.Replace(confs()[seed%3], " CENTRAL", "", 1), seed/3)
 		if strings.Contains(text, "two_node") {
@@ -307,7 +307,7 @@ func TestDisk_Lulls(t *testing.T) {
 	t.Parallel()
 	run := func(trace bool) *Result {
 		conf := decode(t, withDisk(withFences(confs()[0], 0), 0))
-		return Run(Config{Conf: conf, Rules: restree.Builtin(), Seed: 1, Fencing: true, Calm: true, Faults: 6 * time.Hour, Every: time.Hour, Trace: trace})
+		return Run(Config{Conf: conf, Rules: resource.Builtin(), Seed: 1, Fencing: true, Calm: true, Faults: 6 * time.Hour, Every: time.Hour, Trace: trace})
 	}
 	r, again := run(true), run(false)
 	if len(r.Violations) > 0 || r.Length < 6*time.Hour {
@@ -377,7 +377,7 @@ func TestDisk_LeftOut(t *testing.T) {
 			if !strings.Contains(text, "the quorum disk and its votes are left out: ") || !strings.Contains(text, tc.want) {
 				t.Errorf("%q\nis said; %q is the reason", text, tc.want)
 			}
-			if r := Run(Config{Conf: conf, Rules: restree.Builtin(), Faults: time.Minute}); r.Disk != nil {
+			if r := Run(Config{Conf: conf, Rules: resource.Builtin(), Faults: time.Minute}); r.Disk != nil {
 				t.Errorf("it is played: %+v", r.Disk)
 			}
 		})
@@ -403,16 +403,16 @@ func TestRunsAgain(t *testing.T) {
 			conf := decode(t, `<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><clusternodes><clusternode name="a" nodeid="1"/>
 <clusternode name="b" nodeid="2"/></clusternodes><rm `+tc.attrs+`>`+tc.rm+`</rm></cluster>`)
 			for seed := range uint64(3) {
-				if r := Run(Config{Conf: conf, Rules: restree.Builtin(), Seed: seed, Faults: 10 * time.Minute, Every: time.Minute, Calm: true}); len(r.Violations) > 0 || r.Failure != "" {
+				if r := Run(Config{Conf: conf, Rules: resource.Builtin(), Seed: seed, Faults: 10 * time.Minute, Every: time.Minute, Calm: true}); len(r.Violations) > 0 || r.Failure != "" {
 					t.Errorf("seed %d: %v %s", seed, r.Violations, r.Failure)
 				}
 			}
 		})
 	}
 	// Where there is room, it is found.
-	w := &world{cfg: Config{Conf: &clusterconf.Config{}}, hosts: []*host{{id: 1}, {id: 2}},
+	w := &world{cfg: Config{Conf: &config.Config{}}, hosts: []*host{{id: 1}, {id: 2}},
 		services: []*service{{name: "plain"}, {name: "strong", exclusive: 1}, {name: "weak", exclusive: 2},
-			{name: "bound", domain: &restree.Domain{Restricted: true, Nodes: []restree.DomainNode{{ID: 2}}}}}}
+			{name: "bound", domain: &resource.Domain{Restricted: true, Nodes: []resource.DomainNode{{ID: 2}}}}}}
 	for _, tc := range []struct {
 		name    string
 		central bool

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -20,7 +20,7 @@ const (
 // services below an element.
 func longestMemory(e *xmldoc.Element) (d time.Duration) {
 	for _, name := range []string{"restart_expire_time", "__restart_expire_time", "__failure_expire_time"} {
-		d = max(d, time.Duration(restree.ParseTime(e.Get(name)))*time.Second)
+		d = max(d, time.Duration(resource.ParseTime(e.Get(name)))*time.Second)
 	}
 	for _, child := range e.Elements() {
 		d = max(d, longestMemory(child))

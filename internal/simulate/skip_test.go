@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
 )
 
@@ -25,7 +25,7 @@ func TestSkip(t *testing.T) {
 			w.ask(w.hosts[0], rgm.Request{Kind: rgm.UserStop, Service: "web"})
 		}, DefaultSettle, 2 * DefaultSettle, false},
 	} {
-		w := newWorld(Config{Conf: decode(t, withFences(confs()[1], 0)), Rules: restree.Builtin(), Fencing: true, Settle: DefaultSettle}, 0)
+		w := newWorld(Config{Conf: decode(t, withFences(confs()[1], 0)), Rules: resource.Builtin(), Fencing: true, Settle: DefaultSettle}, 0)
 		w.build()
 		for _, h := range w.hosts {
 			h.boot()

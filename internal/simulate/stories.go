@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/disksim"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/smapi/zvmsim"
 )
@@ -78,7 +78,7 @@ type story struct {
 
 // Tell runs a story. It does not panic: see Result.Failure.
 func (x Story) Tell(trace bool) *Result {
-	w := newWorld(Config{Rules: restree.Builtin(), Seed: x.Seed, Fencing: true, Together: x.Together, Trace: trace}, 1)
+	w := newWorld(Config{Rules: resource.Builtin(), Seed: x.Seed, Fencing: true, Together: x.Together, Trace: trace}, 1)
 	w.story = &story{Story: x, w: w, token: time.Second, late: map[cluster.NodeID]time.Duration{}, trouble: map[cluster.NodeID]int{}}
 	return w.tell(func(w *world) { w.story.play() })
 }
@@ -86,11 +86,11 @@ func (x Story) Tell(trace bool) *Result {
 func (s *story) play() {
 	w := s.w
 	text := s.clusterConf()
-	doc, err := clusterconf.Parse("cluster.conf", []byte(text))
+	doc, err := config.Parse("cluster.conf", []byte(text))
 	if err != nil {
 		panic(err)
 	}
-	w.cfg.Conf = clusterconf.Decode(doc)
+	w.cfg.Conf = config.Decode(doc)
 	w.note("%+v\n%s", s.Story, text)
 	w.build()
 	most := w.rng.IntN(3)

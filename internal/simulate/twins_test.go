@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // guests returns a cluster of z/VM guests with a service for each. Every service ranks all
 // nodes, so that chance has no part in where it runs. more is the rest of the cluster.
-func guests(t *testing.T, n int, more string) *clusterconf.Config {
+func guests(t *testing.T, n int, more string) *config.Config {
 	var nodes, domains, services string
 	for k := range n {
 		nodes += fmt.Sprintf(`<clusternode name="n%d" nodeid="%[1]d"><fence><method name="1">
@@ -32,9 +32,9 @@ func guests(t *testing.T, n int, more string) *clusterconf.Config {
 func TestTwins(t *testing.T) {
 	t.Parallel()
 	const token = `<totem token="3000"/>`
-	all := []*clusterconf.Config{guests(t, 2, token+`<cman two_node="1" expected_votes="1"/>`),
+	all := []*config.Config{guests(t, 2, token+`<cman two_node="1" expected_votes="1"/>`),
 		guests(t, 3, token), guests(t, 4, token), guests(t, 5, "")}
-	rules := restree.Builtin()
+	rules := resource.Builtin()
 	sum, counts := play(t, 1000, 32, func(seed uint64, trace bool) *Result {
 		return Twins(Config{Conf: all[seed%uint64(len(all))], Rules: rules, Seed: seed, Trace: trace})
 	})

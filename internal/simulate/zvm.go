@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/simulate/vmsim"
 )
 
@@ -20,7 +20,7 @@ type zvmLayout struct {
 }
 
 // zvmInputs are what the z/VM agents of a node read.
-func zvmInputs(c *clusterconf.Config, n clusterconf.Node) (all []vmsim.Input) {
+func zvmInputs(c *config.Config, n config.Node) (all []vmsim.Input) {
 	for _, m := range n.Methods {
 		for _, d := range m.Devices {
 			if _, in, simulated := zvmDevice(c, d); simulated {
@@ -33,7 +33,7 @@ func zvmInputs(c *clusterconf.Config, n clusterconf.Node) (all []vmsim.Input) {
 
 // layoutZVM finds the layout. With spread, the guests run on different members. After an
 // error the layout is empty, and the z/VM devices count as any other.
-func layoutZVM(c *clusterconf.Config, spread bool) (zvmLayout, error) {
+func layoutZVM(c *config.Config, spread bool) (zvmLayout, error) {
 	l := zvmLayout{guests: map[int]string{}}
 	for _, n := range c.Nodes {
 		var addresses []string

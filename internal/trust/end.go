@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -118,8 +118,8 @@ func Passwords(doc *xmldoc.Document) (places []string) {
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
 			base := strings.TrimSuffix(strings.TrimSuffix(a.Name, "_file"), "_script")
-			hidden := clusterconf.Secret(e.Name, a.Name) || clusterconf.Password(e.Name, base) ||
-				clusterconf.WithoutPasswords(a.Value) != a.Value
+			hidden := config.Secret(e.Name, a.Name) || config.Password(e.Name, base) ||
+				config.WithoutPasswords(a.Value) != a.Value
 			if hidden && a.Value != "" {
 				places = append(places, strings.TrimSpace(e.Name+" "+e.Get("name"))+": "+a.Name)
 			}
@@ -130,8 +130,8 @@ func Passwords(doc *xmldoc.Document) (places []string) {
 
 // Hint says what to do after a change that takes nodes out of a configuration; "" if it takes none.
 func Hint(old, now *xmldoc.Document) string {
-	command, next := "", clusterconf.Decode(now)
-	for _, n := range clusterconf.Decode(old).Nodes {
+	command, next := "", config.Decode(now)
+	for _, n := range config.Decode(old).Nodes {
 		if next.Node(n.Name) == nil {
 			command += " --node " + n.Name
 		}

@@ -15,8 +15,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // The directory managers.
@@ -63,7 +63,7 @@ var (
 
 // setup is what a configuration means to z/VM.
 type setup struct {
-	conf     *clusterconf.Config
+	conf     *config.Config
 	dirMaint bool
 	nodes    []node
 	shared   []disk // of owner, for all nodes
@@ -76,7 +76,7 @@ type setup struct {
 type node struct{ name, guest string }
 
 // Files are the files for a cluster, in the order in which they are needed.
-func Files(c *clusterconf.Config, directoryManager string) ([]File, error) {
+func Files(c *config.Config, directoryManager string) ([]File, error) {
 	if !slices.Contains(Managers(), directoryManager) {
 		return nil, fmt.Errorf("'%s' is unknown: %w", directoryManager, ErrManager)
 	}
@@ -90,7 +90,7 @@ func Files(c *clusterconf.Config, directoryManager string) ([]File, error) {
 		}
 	}
 	s.authority()
-	if slices.ContainsFunc(c.Set(restree.Builtin()).Resources, func(r *restree.Resource) bool {
+	if slices.ContainsFunc(c.Set(resource.Builtin()).Resources, func(r *resource.Resource) bool {
 		return slices.Contains([]string{"fs", "clusterfs", "lvm"}, r.Rule.Type)
 	}) {
 		s.shared = append(s.shared, dataDisk)
@@ -118,7 +118,7 @@ func Files(c *clusterconf.Config, directoryManager string) ([]File, error) {
 }
 
 // node finds the guest that a node is, and who fences it.
-func (s *setup) node(n clusterconf.Node) error {
+func (s *setup) node(n config.Node) error {
 	short, _, _ := strings.Cut(n.Name, ".")
 	guest := ""
 	for _, m := range n.Methods {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/smapi"
 	"github.com/haobox/haobox/internal/smapi/zvmsim"
 	"github.com/haobox/haobox/internal/smapi/zvmsim/zvmtest"
@@ -15,11 +15,11 @@ import (
 
 func files(t *testing.T, conf, manager string) (map[string]string, string, error) {
 	t.Helper()
-	doc, err := clusterconf.Parse("cluster.conf", []byte(conf))
+	doc, err := config.Parse("cluster.conf", []byte(conf))
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, err := Files(clusterconf.Decode(doc), manager)
+	list, err := Files(config.Decode(doc), manager)
 	all, text := map[string]string{}, ""
 	for _, f := range list {
 		all[f.Name] = f.Text

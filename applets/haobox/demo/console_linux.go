@@ -16,7 +16,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/sandbox"
@@ -104,7 +104,7 @@ func (t tool) ricciPrograms(self string, relocated bool) []sandbox.Program {
 		return nil
 	}
 	if relocated {
-		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, clusterconf.PathVariable+"=") })
+		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, config.PathVariable+"=") })
 		env = append(env, "HAOBOX_ROOT="+own, "HAOBOX_RUN="+own+"/r")
 	}
 	return []sandbox.Program{

@@ -19,8 +19,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/localbus"
 	"github.com/haobox/haobox/platform/sandbox"
@@ -133,7 +133,7 @@ func (p *playground) prepare(ctx context.Context, shown []*showcase) error {
 	for _, m := range p.nodes {
 		errs = append(errs, put(m.dir+"/etc/init.d/demo", pretender(m, "demo"), 0o755), put(m.dir+"/usr/sbin/mount.gfs2", mountGFS2, 0o755),
 			put(m.dir+"/etc/httpd/conf/httpd.conf", apacheConf("/etc/httpd", "/var/www/html"), 0o644))
-		for _, dir := range []string{"/etc/cluster", "/var/lib/haobox", "/var/lib/ricci", "/var/www/html", restree.AgentDir} {
+		for _, dir := range []string{"/etc/cluster", "/var/lib/haobox", "/var/lib/ricci", "/var/www/html", resource.AgentDir} {
 			errs = append(errs, os.MkdirAll(m.dir+dir, 0o755))
 		}
 	}
@@ -192,7 +192,7 @@ func (p *playground) disks(ctx context.Context) error {
 	if err := cmp.Or(copyDevice(p.device, p.dir+sharedDisk), put(file, "", 0o600), os.Truncate(file, 16<<20)); err != nil {
 		return err
 	}
-	if _, err := os.Stat(clusterconf.Path); err == nil {
+	if _, err := os.Stat(config.Path); err == nil {
 		p.without("the quorum disk: this machine's own cluster would see it")
 		return nil
 	}
@@ -228,8 +228,8 @@ func (t tool) machine(ctx context.Context, dir, address string) error {
 		}
 		binds = append(binds, sandbox.Bind{From: own + "/r", At: "/run"}, sandbox.Bind{From: dir + "/hosts", At: "/etc/hosts"},
 			sandbox.Bind{From: dir + "/dev", At: "/dev"}, sandbox.Bind{From: own + "/shm", At: "/dev/shm"})
-		if _, err := os.Stat(restree.AgentDir); err == nil { // the machine's agents would slow down each start
-			binds = append(binds, sandbox.Bind{From: own + restree.AgentDir, At: restree.AgentDir})
+		if _, err := os.Stat(resource.AgentDir); err == nil { // the machine's agents would slow down each start
+			binds = append(binds, sandbox.Bind{From: own + resource.AgentDir, At: resource.AgentDir})
 		}
 		if err := sandbox.Node(limited, at, binds); err != nil {
 			return err

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/ccs"
+	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/ricci"
@@ -160,7 +160,7 @@ func (v visit) maintenance() {
 	}
 	agent, err := n.FenceAgent(v.ctx, "fence_zvmip")
 	v.check(err)
-	if !slices.ContainsFunc(agent.Params, func(p ccs.Param) bool { return p.Name == "ipport" && p.Default == "44444" }) {
+	if !slices.ContainsFunc(agent.Params, func(p edit.Param) bool { return p.Name == "ipport" && p.Default == "44444" }) {
 		v.Errorf("the agent: %+v", agent)
 	}
 	if _, err := n.FenceAgent(v.ctx, "/usr/sbin/fence_zvmip"); err == nil {

@@ -22,7 +22,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
@@ -378,7 +378,7 @@ func (x *scene) environ(m *member) []string {
 		return out
 	}
 	if x.private {
-		return append(out, clusterconf.PathVariable+"="+m.conf())
+		return append(out, config.PathVariable+"="+m.conf())
 	}
 	return append(out, "HAOBOX_ROOT="+m.dir, "HAOBOX_RUN="+m.dir+"/r")
 }

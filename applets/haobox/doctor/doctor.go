@@ -12,7 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/doctor"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
@@ -32,7 +32,7 @@ func Command(env platform.Env) *cli.Command {
 		Name:      "doctor",
 		Usage:     "say what is missing or wrong on this node, and what to do about it",
 		UsageText: "haobox doctor [--fix] [--json]\nhaobox doctor --times [--json]",
-		Description: "Checks this machine and " + clusterconf.Path + ", before the node joins or at any time. It changes nothing without --fix.\n" +
+		Description: "Checks this machine and " + config.Path + ", before the node joins or at any time. It changes nothing without --fix.\n" +
 			"The exit status is 1 if there is a problem, which keeps the cluster or a service from working. Warnings and what could not\n" +
 			"be found out leave it at 0.",
 		Flags: []cli.Flag{
@@ -55,16 +55,16 @@ func Command(env platform.Env) *cli.Command {
 }
 
 func (t tool) times(c *cli.Context) error {
-	file := clusterconf.File(t.env.Getenv)
-	text, err := clusterconf.Read(t.env.FS, file)
+	file := config.File(t.env.Getenv)
+	text, err := config.Read(t.env.FS, file)
 	if err != nil {
 		return cmdline.Fail("haobox doctor: read the configuration: %v", err)
 	}
-	doc, err := clusterconf.Parse(file, text)
+	doc, err := config.Parse(file, text)
 	if err != nil {
 		return cmdline.Fail("%v", err)
 	}
-	times := doctor.Times(clusterconf.Decode(doc))
+	times := doctor.Times(config.Decode(doc))
 	if c.Bool("json") {
 		return cmdline.PrintJSON(t.env.Stdout, times)
 	}

@@ -22,13 +22,13 @@ import (
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/doctor"
 	zvmfence "github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/modcluster"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/smapi"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -169,22 +169,22 @@ func (t tool) readConfig(ctx context.Context, f *doctor.Facts) {
 		f.Fault = err.Error()
 		return
 	}
-	doc, err := clusterconf.Parse(f.File, text)
+	doc, err := config.Parse(f.File, text)
 	if err != nil {
 		f.Fault = err.Error()
 		return
 	}
-	f.Conf, f.Rules = clusterconf.Decode(doc), confload.Rules(ctx, t.env, doc, nil)
-	f.OCF = map[restree.OCFAgent]*restree.Rule{}
+	f.Conf, f.Rules = config.Decode(doc), confload.Rules(ctx, t.env, doc, nil)
+	f.OCF = map[resource.OCFAgent]*resource.Rule{}
 	doc.Root.Walk(func(e *xmldoc.Element) {
-		if a, ok := restree.ParseOCFAgent(e.Get("agent")); ok && e.Name == "ocf" && f.OCF[a] == nil {
+		if a, ok := resource.ParseOCFAgent(e.Get("agent")); ok && e.Name == "ocf" && f.OCF[a] == nil {
 			f.OCF[a] = a.Rule(ctx, t.env.FS, t.env.Runner)
 		}
 	})
 	if info, err := t.env.FS.Stat(f.File); err == nil {
 		f.Mode = info.Mode()
 	}
-	f.Running, _ = daemon.ReadConfig(t.env, clusterconf.RunningPath, daemon.Running)
+	f.Running, _ = daemon.ReadConfig(t.env, config.RunningPath, daemon.Running)
 }
 
 // examiner has the questions.
@@ -449,7 +449,7 @@ func (e examiner) zvm(ctx context.Context, f *doctor.Facts) (answer, error) {
 // fencing has fence_check ask all devices: as a process of its own, because fenced
 // ends it when it has to fence.
 func (e examiner) fencing(ctx context.Context, f *doctor.Facts) (answer, error) {
-	if f.Conf == nil || !slices.ContainsFunc(f.Conf.Nodes, func(n clusterconf.Node) bool { return len(n.Methods) > 0 }) {
+	if f.Conf == nil || !slices.ContainsFunc(f.Conf.Nodes, func(n config.Node) bool { return len(n.Methods) > 0 }) {
 		return nil, nil
 	}
 	if os.Geteuid() != 0 {
@@ -478,7 +478,7 @@ func (e examiner) fencing(ctx context.Context, f *doctor.Facts) (answer, error) 
 
 // smapi returns a client for the first z/VM fence device, with the guests of all
 // nodes by name, or nil.
-func (e examiner) smapi(ctx context.Context, conf *clusterconf.Config) (client *smapi.Client, guests map[string]string, err error) {
+func (e examiner) smapi(ctx context.Context, conf *config.Config) (client *smapi.Client, guests map[string]string, err error) {
 	guests = map[string]string{}
 	if conf == nil {
 		return nil, nil, nil
@@ -490,7 +490,7 @@ func (e examiner) smapi(ctx context.Context, conf *clusterconf.Config) (client *
 				if guests[n.Name] != "" || fd == nil || !strings.HasPrefix(path.Base(fd.Agent), "fence_zvm") {
 					continue
 				}
-				clients, plugs, err := (&zvmfence.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}).Clients(ctx, e.env, clusterconf.FenceArgs(d, *fd, n.Name))
+				clients, plugs, err := (&zvmfence.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}).Clients(ctx, e.env, config.FenceArgs(d, *fd, n.Name))
 				if err != nil {
 					return nil, nil, err
 				}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/doctor"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -21,12 +21,12 @@ func TestTakeover(t *testing.T) {
 		os.WriteFile(dir+"/invert4", []byte("0\n"), 0o644), os.WriteFile(dir+"/add4", nil, 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	doc, err := clusterconf.Parse("c", []byte(`<cluster name="c" config_version="1"><rm><service name="s">
+	doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1"><rm><service name="s">
 		<ip address="192.0.2.9/24" prefer_interface="lo"/></service></rm></cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &doctor.Facts{Conf: clusterconf.Decode(doc)}
+	f := &doctor.Facts{Conf: config.Decode(doc)}
 	set, err := examiner{env.Env}.takeover(t.Context(), f)
 	if err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/wiring"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/doctor"
 	zvmfence "github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/smapi"
@@ -32,7 +32,7 @@ func (e examiner) ssi(ctx context.Context, f *doctor.Facts) (answer, error) {
 				if fd == nil || !strings.HasPrefix(path.Base(fd.Agent), "fence_zvm") {
 					continue
 				}
-				agent, options := &zvmfence.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}, clusterconf.FenceArgs(d, *fd, n.Name)
+				agent, options := &zvmfence.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}, config.FenceArgs(d, *fd, n.Name)
 				addresses, _, _ := agent.Names(e.env, options)
 				key := d.Name + " " + strings.Join(addresses, ",")
 				if slices.Contains(asked, key) {

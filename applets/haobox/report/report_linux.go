@@ -20,7 +20,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -42,7 +42,7 @@ const (
 
 // knownConf is what a report has to know before it begins.
 type knownConf struct {
-	redactor *clusterconf.Redactor
+	redactor *config.Redactor
 	files    map[string]string // configurations without secrets, or what is wrong with them
 	subjects []string          // of "haobox why": services and nodes
 	others   []string          // nodes
@@ -116,7 +116,7 @@ func unread(file string, err error) error {
 
 // learn reads the configurations, and all secrets that are where they belong.
 func (t tool) learn(ctx context.Context, host string) (*knownConf, error) {
-	k := &knownConf{redactor: clusterconf.NewRedactor(), files: map[string]string{}}
+	k := &knownConf{redactor: config.NewRedactor(), files: map[string]string{}}
 	main := daemon.File(t.env)
 	files, err := t.configFiles(main)
 	if err != nil {
@@ -126,7 +126,7 @@ func (t tool) learn(ctx context.Context, host string) (*knownConf, error) {
 	if err != nil {
 		return nil, err
 	}
-	var secrets clusterconf.Elsewhere
+	var secrets config.Elsewhere
 	// The others are where systemd has secrets for services (systemd-creds(1)).
 	for _, dir := range append([]string{"/etc/haobox", "/etc/credstore"}, units...) {
 		found, err := t.below(dir)
@@ -147,14 +147,14 @@ func (t tool) learn(ctx context.Context, host string) (*knownConf, error) {
 		k.redactor.Learn(strings.TrimSpace(text))
 	}
 	for i, file := range files {
-		text, err := clusterconf.Read(t.env.FS, file)
+		text, err := config.Read(t.env.FS, file)
 		if err := unread(file, err); err != nil {
 			return nil, err
 		}
 		if err != nil {
 			continue
 		}
-		doc, err := clusterconf.Parse(file, text)
+		doc, err := config.Parse(file, text)
 		if err != nil {
 			k.redactor.LearnBroken(string(text), &secrets)
 			if i < 2 {
@@ -164,7 +164,7 @@ func (t tool) learn(ctx context.Context, host string) (*knownConf, error) {
 		}
 		k.redactor.LearnConfig(doc, &secrets)
 		if i < 2 {
-			k.files[file] = clusterconf.WithoutSecrets(doc)
+			k.files[file] = config.WithoutSecrets(doc)
 		}
 		if file == main {
 			t.members(ctx, k, doc, host)
@@ -178,7 +178,7 @@ func (t tool) learn(ctx context.Context, host string) (*knownConf, error) {
 
 // configFiles lists main, the running configuration, and then all older versions.
 func (t tool) configFiles(main string) ([]string, error) {
-	files := []string{main, clusterconf.RunningPath}
+	files := []string{main, config.RunningPath}
 	// Older versions have passwords that logs still know.
 	olds, err := t.below(clusterDir)
 	if err != nil {
@@ -197,7 +197,7 @@ func (t tool) configFiles(main string) ([]string, error) {
 }
 
 // learnSecrets reads the secrets that password scripts and files hold.
-func (t tool) learnSecrets(ctx context.Context, k *knownConf, secrets clusterconf.Elsewhere) error {
+func (t tool) learnSecrets(ctx context.Context, k *knownConf, secrets config.Elsewhere) error {
 	for _, script := range secrets.Scripts {
 		out := platform.Tail{Limit: maxGathered}
 		_, _ = t.env.Runner.Run(ctx, platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Limit: scriptLimit})
@@ -239,7 +239,7 @@ func (t tool) below(dir string) (out []string, err error) {
 
 // members are the other nodes, and the services.
 func (t tool) members(ctx context.Context, k *knownConf, doc *xmldoc.Document, host string) {
-	conf := clusterconf.Decode(doc)
+	conf := config.Decode(doc)
 	for _, n := range conf.Nodes {
 		k.subjects = append(k.subjects, "node:"+n.Name)
 	}

@@ -21,8 +21,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/simulate"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
@@ -47,7 +47,7 @@ func Command(env platform.Env) *cli.Command {
 		Usage:     "run the services of a cluster.conf through random failures in virtual time",
 		ArgsUsage: "[FILE]",
 		Description: "The code of rgmanager, fenced and qdiskd decides, and that of the z/VM agents fences; nodes, z/VM, other fence\n" +
-			"devices, the quorum disk and resource agents are simulated, and nothing is touched. The default is " + clusterconf.Path + ".\n" +
+			"devices, the quorum disk and resource agents are simulated, and nothing is touched. The default is " + config.Path + ".\n" +
 			"The status is 3 if something happened that must never happen.",
 		Flags: []cli.Flag{
 			&cli.Uint64Flag{Name: "seeds", Value: 20, Usage: "`NUMBER` of runs"},
@@ -136,26 +136,26 @@ func verdict(r *simulate.Report) error {
 
 // simulated reads the configuration.
 func (t tool) simulated(c *cli.Context) (simulate.Config, error) {
-	file := clusterconf.File(t.env.Getenv)
+	file := config.File(t.env.Getenv)
 	if c.NArg() == 1 {
 		file = c.Args().First()
 	}
-	text, err := clusterconf.Read(t.env.FS, file)
+	text, err := config.Read(t.env.FS, file)
 	if err != nil {
 		return simulate.Config{}, cmdline.Fail("haobox simulate: read the configuration: %v", err)
 	}
-	doc, err := clusterconf.Parse(file, text)
+	doc, err := config.Parse(file, text)
 	if err != nil {
 		return simulate.Config{}, cmdline.Fail("%v", err)
 	}
-	conf := clusterconf.Decode(doc)
-	cfg := simulate.Config{Conf: conf, Rules: restree.Builtin(), Faults: time.Duration(c.Float64("hours") * float64(time.Hour)),
+	conf := config.Decode(doc)
+	cfg := simulate.Config{Conf: conf, Rules: resource.Builtin(), Faults: time.Duration(c.Float64("hours") * float64(time.Hour)),
 		Every: c.Duration("every"), Calm: !c.Bool("people"), Trace: c.IsSet("seed"), Together: true, Fencing: true, Events: 10}
 	if err := cfg.Check(); err != nil {
 		return cfg, cmdline.Fail("haobox simulate: %s: %v", file, err)
 	}
-	report := clusterconf.Validate(doc, clusterconf.Options{Rules: cfg.Rules})
-	if i := slices.IndexFunc(report.Issues, func(i clusterconf.Issue) bool { return i.Class != clusterconf.Warning }); i >= 0 {
+	report := config.Validate(doc, config.Options{Rules: cfg.Rules})
+	if i := slices.IndexFunc(report.Issues, func(i config.Issue) bool { return i.Class != config.Warning }); i >= 0 {
 		fmt.Fprintf(t.env.Stderr, "haobox simulate: the daemons would refuse this file: %v (ccs_config_validate prints all faults)\n", report.Issues[i])
 	}
 	return cfg, nil
@@ -209,7 +209,7 @@ func simulateAll(ctx context.Context, bar *bar, seeds simulate.Seeds) (*simulate
 	return report, last
 }
 
-func draw(file string, conf *clusterconf.Config, r *simulate.Result) error {
+func draw(file string, conf *config.Config, r *simulate.Result) error {
 	names := map[cluster.NodeID]string{}
 	for _, n := range conf.Nodes {
 		names[cluster.NodeID(n.ID)] = n.Name

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/simulate"
 	"github.com/haobox/haobox/internal/util/exit"
 )
@@ -53,13 +53,13 @@ func TestSimulate_Verdict(t *testing.T) {
 // played to its end.
 func TestSimulate_Interrupted(t *testing.T) {
 	t.Parallel()
-	doc, err := clusterconf.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><clusternodes>
+	doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><clusternodes>
 <clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes>
 <rm><service name="web"><script name="s" file="/s"/></service></rm></cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	seeds := simulate.Seeds{Config: simulate.Config{Conf: clusterconf.Decode(doc), Rules: restree.Builtin(), Every: time.Hour, Faults: time.Hour}}
+	seeds := simulate.Seeds{Config: simulate.Config{Conf: config.Decode(doc), Rules: resource.Builtin(), Every: time.Hour, Faults: time.Hour}}
 	for _, tc := range []struct {
 		name   string
 		count  uint64

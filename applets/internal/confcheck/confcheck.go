@@ -8,14 +8,14 @@ import (
 	"os"
 	"path"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
 
 // BeforeWrite returns why doc must not be written to a file, or nil. Only this node's cluster.conf is checked.
 func BeforeWrite(ctx context.Context, env platform.Env, file string, doc *xmldoc.Document) error {
-	if own := clusterconf.File(env.Getenv); path.Clean(file) != own && !sameFile(env.FS, file, own) {
+	if own := config.File(env.Getenv); path.Clean(file) != own && !sameFile(env.FS, file, own) {
 		return nil
 	}
 	p, err := Plan(ctx, env, doc)

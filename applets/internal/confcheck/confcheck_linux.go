@@ -15,9 +15,9 @@ import (
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/wiring"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
@@ -30,7 +30,7 @@ const testLimit = 20 * time.Second
 
 // Plan returns what the cluster that runs on this node makes of a file. It is empty if none runs.
 func Plan(ctx context.Context, env platform.Env, doc *xmldoc.Document) (p confchange.Plan, err error) {
-	old, err := daemon.ReadConfig(env, clusterconf.RunningPath, daemon.Running)
+	old, err := daemon.ReadConfig(env, config.RunningPath, daemon.Running)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	} else if err != nil {
@@ -40,7 +40,7 @@ func Plan(ctx context.Context, env platform.Env, doc *xmldoc.Document) (p confch
 	if m, err := daemon.Match(ctx, env, old, corosync.Config{}); err != nil || m.Connect() != nil {
 		return p, err
 	}
-	next := clusterconf.Decode(doc)
+	next := config.Decode(doc)
 	live, err := daemon.Live(ctx, env, old, next)
 	if err != nil || len(live.Members) == 0 {
 		return p, err
@@ -59,11 +59,11 @@ func Plan(ctx context.Context, env platform.Env, doc *xmldoc.Document) (p confch
 type machine struct {
 	ctx       context.Context
 	env       platform.Env
-	old, next *clusterconf.Config
+	old, next *config.Config
 	plan      *confchange.Plan
 }
 
-func names(n *clusterconf.Node) (out []string) {
+func names(n *config.Node) (out []string) {
 	if n == nil {
 		return nil
 	}

@@ -5,7 +5,7 @@ package confcheck
 import (
 	"context"
 
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )

@@ -20,7 +20,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -128,7 +128,7 @@ func shared(own *ecdh.PrivateKey, public, salt []byte, info string) (cipher.AEAD
 }
 
 // binding ties a cipher to a cluster, two of its nodes and one exchange.
-func binding(conf *clusterconf.Config, from, to cluster.NodeID, asker, public []byte) string {
+func binding(conf *config.Config, from, to cluster.NodeID, asker, public []byte) string {
 	return fmt.Sprintf("haobox channel %q %d %d %x %x", conf.Name, from, to, asker, public)
 }
 
@@ -137,7 +137,7 @@ const asRequest, asReply = "request", "reply"
 
 // Serve answers the requests of other nodes, one at a time, until stop is called or the
 // engine is gone. conf returns the running configuration. fenced does it.
-func Serve(env platform.Env, e cluster.Engine, conf func() *clusterconf.Config, topics map[string]Handler) (stop func(), err error) {
+func Serve(env platform.Env, e cluster.Engine, conf func() *config.Config, topics map[string]Handler) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &server{env: env, conf: conf, topics: topics}
 	leave, err := serve(e, ChannelGroup, func(ev cluster.Message) job {
@@ -160,7 +160,7 @@ func Serve(env platform.Env, e cluster.Engine, conf func() *clusterconf.Config, 
 // server is the side that answers. Only the goroutine of the jobs uses it.
 type server struct {
 	env    platform.Env
-	conf   func() *clusterconf.Config
+	conf   func() *config.Config
 	topics map[string]Handler
 	open   []exchange // the oldest first
 }
@@ -204,7 +204,7 @@ func (s *server) reply(ctx context.Context, g cluster.Group, from cluster.NodeID
 }
 
 // unseal opens a request, and returns the cipher for its reply.
-func unseal(salt []byte, conf *clusterconf.Config, own *ecdh.PrivateKey, from, self cluster.NodeID,
+func unseal(salt []byte, conf *config.Config, own *ecdh.PrivateKey, from, self cluster.NodeID,
 	m envelope) (cipher.AEAD, []byte, error) {
 	if salt == nil {
 		return nil, nil, ErrNoSecret
@@ -225,9 +225,9 @@ func unseal(salt []byte, conf *clusterconf.Config, own *ecdh.PrivateKey, from, s
 	return a, body, err
 }
 
-func (s *server) handle(ctx context.Context, conf *clusterconf.Config, from cluster.NodeID, body []byte) ([]byte, error) {
+func (s *server) handle(ctx context.Context, conf *config.Config, from cluster.NodeID, body []byte) ([]byte, error) {
 	topic, payload := unpack(body)
-	i := slices.IndexFunc(conf.Nodes, func(n clusterconf.Node) bool { return cluster.NodeID(n.ID) == from })
+	i := slices.IndexFunc(conf.Nodes, func(n config.Node) bool { return cluster.NodeID(n.ID) == from })
 	switch {
 	case i < 0:
 		return nil, fmt.Errorf("its running cluster.conf has no node %d", from)
@@ -250,13 +250,13 @@ func (s *server) handle(ctx context.Context, conf *clusterconf.Config, from clus
 // A process is in a group once for each engine that it has opened. So calls with one engine
 // must follow each other, and fenced needs another engine than the one it serves with. An
 // observer of the embedded engine joins no group.
-func Tell(ctx context.Context, env platform.Env, e cluster.Engine, conf *clusterconf.Config, topic string,
+func Tell(ctx context.Context, env platform.Env, e cluster.Engine, conf *config.Config, topic string,
 	payload []byte) ([]Reply, error) {
 	return TellSome(ctx, env, e, conf, topic, payload, func(string) bool { return true })
 }
 
 // TellSome is Tell for the nodes whose name is wanted.
-func TellSome(ctx context.Context, env platform.Env, e cluster.Engine, conf *clusterconf.Config, topic string, payload []byte,
+func TellSome(ctx context.Context, env platform.Env, e cluster.Engine, conf *config.Config, topic string, payload []byte,
 	wanted func(node string) bool) ([]Reply, error) {
 	t := &teller{conf: conf, salt: Secret(env, conf), replies: map[cluster.NodeID]*Reply{}}
 	switch {
@@ -290,7 +290,7 @@ func TellSome(ctx context.Context, env platform.Env, e cluster.Engine, conf *clu
 
 // teller is the side that asks, for one exchange.
 type teller struct {
-	conf    *clusterconf.Config
+	conf    *config.Config
 	salt    []byte
 	replies map[cluster.NodeID]*Reply // of the members that are asked
 

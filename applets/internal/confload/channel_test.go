@@ -15,8 +15,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -35,18 +35,18 @@ func keyed(t *testing.T, key string, mode fs.FileMode) platform.Env {
 }
 
 // fiveNodes is the cluster c, with a fence device if there is a password.
-func fiveNodes(t *testing.T, password string) *clusterconf.Config {
+func fiveNodes(t *testing.T, password string) *config.Config {
 	t.Helper()
 	text := `<cluster name="c" config_version="1"><clusternodes>`
 	for id := 1; id <= 5; id++ {
 		text += fmt.Sprintf(`<clusternode name="n%d" nodeid="%d"/>`, id, id)
 	}
 	text += `</clusternodes><fencedevices><fencedevice name="d" passwd="` + password + `"/></fencedevices></cluster>`
-	doc, err := clusterconf.Parse("cluster.conf", []byte(text))
+	doc, err := config.Parse("cluster.conf", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return clusterconf.Decode(doc)
+	return config.Decode(doc)
 }
 
 // bus is an embedded engine on which fenced of n2 serves the topic "echo".
@@ -56,7 +56,7 @@ type bus struct {
 	calls atomic.Int64
 }
 
-func newBus(t *testing.T, env platform.Env, conf *clusterconf.Config) *bus {
+func newBus(t *testing.T, env platform.Env, conf *config.Config) *bus {
 	b := &bus{t: t, cfg: engine.LocalConfig{Dir: platformtest.ShortDir(t)}}
 	for _, n := range conf.Nodes {
 		b.cfg.Nodes = append(b.cfg.Nodes, engine.LocalNode{Node: cluster.Node{ID: cluster.NodeID(n.ID), Name: n.Name}})
@@ -78,9 +78,9 @@ func (b *bus) open(id cluster.NodeID) cluster.Engine {
 }
 
 // serve returns when the node is in the group.
-func (b *bus) serve(id cluster.NodeID, env platform.Env, conf *clusterconf.Config) {
+func (b *bus) serve(id cluster.NodeID, env platform.Env, conf *config.Config) {
 	b.t.Helper()
-	stop, err := Serve(env, b.open(id), func() *clusterconf.Config { return conf }, map[string]Handler{
+	stop, err := Serve(env, b.open(id), func() *config.Config { return conf }, map[string]Handler{
 		"echo": func(_ context.Context, from string, payload []byte) ([]byte, error) {
 			b.calls.Add(1)
 			return append([]byte(from+" said "), payload...), nil

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config/confchange"
 )
 
 // TestMembers: one daemon of each node that listens carries out an order, and answers.

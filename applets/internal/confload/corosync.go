@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -19,7 +19,7 @@ const versionLimit = 10 * time.Second
 
 // ForCorosync adds to o what this machine says about encryption: the key, and
 // what its corosync takes.
-func ForCorosync(ctx context.Context, env platform.Env, cfg *clusterconf.Config, o *corosyncconf.Options) error {
+func ForCorosync(ctx context.Context, env platform.Env, cfg *config.Config, o *corosyncconf.Options) error {
 	key, _ := corosyncconf.KeyFile(cfg, *o)
 	switch info, err := env.FS.Stat(key); {
 	case err == nil:

@@ -10,7 +10,7 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -27,7 +27,7 @@ const (
 // Lock waits for exclusive access to the file and keeps it until release is called.
 // A missing file needs no lock. It keeps waiting as long as others replace the file.
 func Lock(ctx context.Context, env platform.Env, name string) (release func(), err error) {
-	name = clusterconf.Target(env.FS, name)
+	name = config.Target(env.FS, name)
 	path := env.FS.Path(name)
 	began := env.Clock.Now()
 	changed := began

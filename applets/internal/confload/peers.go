@@ -14,9 +14,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/confsync"
-	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -33,7 +33,7 @@ const (
 
 // Port is the UDP port for configurations: the one below corosync's, which cman
 // used as well, so that firewalls for clusters have it open.
-func Port(cfg *clusterconf.Config) int {
+func Port(cfg *config.Config) int {
 	if cfg.Cman.Port > 1 {
 		return cfg.Cman.Port - 1
 	}
@@ -41,7 +41,7 @@ func Port(cfg *clusterconf.Config) int {
 }
 
 // Keys makes the keys of this node for a configuration.
-func Keys(env platform.Env, cfg *clusterconf.Config) confsync.Keys {
+func Keys(env platform.Env, cfg *config.Config) confsync.Keys {
 	name, _ := corosyncconf.KeyFile(cfg, corosyncconf.Options{})
 	if key, err := env.FS.ReadFile(name); err == nil {
 		return confsync.NewKeys(key, true, cfg)
@@ -50,7 +50,7 @@ func Keys(env platform.Env, cfg *clusterconf.Config) confsync.Keys {
 }
 
 // Self describes this node before its corosync is running.
-func Self(env platform.Env, name string, cfg *clusterconf.Config) confsync.Message {
+func Self(env platform.Env, name string, cfg *config.Config) confsync.Message {
 	return confsync.Message{Node: name, Version: cfg.Version, Crypto: Crypto(env), BigEndian: binary.NativeEndian.Uint16([]byte{0, 1}) == 1}
 }
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/platform"
 )
@@ -95,10 +95,10 @@ func TestAgree(t *testing.T) {
 func known(t *testing.T, name string, version int) Known {
 	t.Helper()
 	text := fmt.Sprintf(`<cluster name="c" config_version="%d">%s</cluster>`, version, strings.Repeat("<!-- long -->", 100))
-	doc, err := clusterconf.Parse("cluster.conf", []byte(text))
+	doc, err := config.Parse("cluster.conf", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := clusterconf.Decode(doc)
+	cfg := config.Decode(doc)
 	return Known{Keys: confsync.NewKeys([]byte("key"), true, cfg), Own: confsync.Message{Node: name, Version: version}, File: []byte(text)}
 }

@@ -3,9 +3,9 @@ package confload
 import (
 	"errors"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/confsync"
-	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -14,7 +14,7 @@ var ErrNoSecret = errors.New(`the cluster has neither a secret key nor a passwor
 
 // SecretKey returns corosync's key, or nil if this node has none that is secret. A key is
 // no secret if other users can read it, or if it is made from the cluster's name. conf may be nil.
-func SecretKey(env platform.Env, conf *clusterconf.Config) []byte {
+func SecretKey(env platform.Env, conf *config.Config) []byte {
 	name := corosyncconf.KeyPath
 	if conf != nil {
 		name, _ = corosyncconf.KeyFile(conf, corosyncconf.Options{})
@@ -30,10 +30,10 @@ func SecretKey(env platform.Env, conf *clusterconf.Config) []byte {
 }
 
 // HasSecret reports whether the cluster of conf has a secret, which Tell needs.
-func HasSecret(env platform.Env, conf *clusterconf.Config) bool { return Secret(env, conf) != nil }
+func HasSecret(env platform.Env, conf *config.Config) bool { return Secret(env, conf) != nil }
 
 // Secret is made from corosync's key, or else from all passwords of conf. It is nil if there are none.
-func Secret(env platform.Env, conf *clusterconf.Config) (all []byte) {
+func Secret(env platform.Env, conf *config.Config) (all []byte) {
 	if key := SecretKey(env, conf); key != nil {
 		return confsync.NewKeys(key, true, conf).Files[0][:]
 	}

@@ -17,8 +17,8 @@ import (
 
 	"github.com/haobox/haobox/internal/alert"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/secrets"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -57,7 +57,7 @@ func (d *Daemon) Alerts(e cluster.Engine, env platform.Env) *Alerts {
 	a.ctx, a.end = context.WithCancel(context.Background())
 	a.loop = StartLoop(a.ctx, env.Clock)
 	a.loop.Post(a.join)
-	d.OnReload(func(*clusterconf.Config) { a.loop.Post(a.join) })
+	d.OnReload(func(*config.Config) { a.loop.Post(a.join) })
 	d.OnStop(a.close)
 	return a
 }
@@ -83,13 +83,13 @@ func (a *Alerts) Report(events []alert.Event) {
 }
 
 // StampEvent gives an event its id, its time and the name of the cluster.
-func StampEvent(env platform.Env, conf *clusterconf.Config, e alert.Event) alert.Event {
+func StampEvent(env platform.Env, conf *config.Config, e alert.Event) alert.Event {
 	e.ID, e.Time, e.Cluster = rand.Text(), env.Clock.Now().UTC().Truncate(time.Millisecond), conf.Name
 	e.Text = conf.Name + ": " + conf.Redactor().Text(e.Text)
 	return e
 }
 
-func (a *Alerts) add(e alert.Event, to clusterconf.Alert) error {
+func (a *Alerts) add(e alert.Event, to config.Alert) error {
 	if a.join(); a.group == nil {
 		return cluster.ErrNotJoined
 	}
@@ -182,7 +182,7 @@ func (a *Alerts) close() {
 
 // SendAlert makes one attempt to deliver an event, within the alert's timeout. Its errors
 // name the host of a webhook, but not the rest of the URL. The result goes into the node's report.
-func SendAlert(ctx context.Context, env platform.Env, to clusterconf.Alert, e alert.Event) error {
+func SendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.Event) error {
 	err := sendAlert(ctx, env, to, e)
 	if ctx.Err() == nil {
 		noteAttempt(env.FS, to, err)
@@ -190,7 +190,7 @@ func SendAlert(ctx context.Context, env platform.Env, to clusterconf.Alert, e al
 	return err
 }
 
-func sendAlert(ctx context.Context, env platform.Env, to clusterconf.Alert, e alert.Event) error {
+func sendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.Event) error {
 	body, err := json.Marshal(e)
 	if err != nil {
 		return err
@@ -209,12 +209,12 @@ func sendAlert(ctx context.Context, env platform.Env, to clusterconf.Alert, e al
 		return fmt.Errorf("%s did not end within %v", to.Program, to.Timeout)
 	}
 	said := strings.TrimSpace(string(out.Bytes()))
-	said = clusterconf.WithoutPasswords(said[strings.LastIndexByte(said, '\n')+1:])
+	said = config.WithoutPasswords(said[strings.LastIndexByte(said, '\n')+1:])
 	return fmt.Errorf("%s ended with status %d: %.200s", to.Program, res.ExitCode, cmp.Or(said, "no output"))
 }
 
 // addHeaders adds those of the alert, and the signature.
-func addHeaders(h http.Header, env platform.Env, to clusterconf.Alert, id string, body []byte) error {
+func addHeaders(h http.Header, env platform.Env, to config.Alert, id string, body []byte) error {
 	for _, x := range to.Headers {
 		value, err := secrets.Resolve(env.FS, x.Value)
 		if err != nil {
@@ -233,7 +233,7 @@ func addHeaders(h http.Header, env platform.Env, to clusterconf.Alert, id string
 	return err
 }
 
-func callWebhook(ctx context.Context, env platform.Env, to clusterconf.Alert, id string, body []byte) (err error) {
+func callWebhook(ctx context.Context, env platform.Env, to config.Alert, id string, body []byte) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, to.Timeout)
 	defer cancel()
 	if to.URL, err = secrets.Resolve(env.FS, to.URL); err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/alert"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -46,7 +46,7 @@ func TestSendAlert_Webhook(t *testing.T) {
 		t.Fatal(err)
 	}
 	login := strings.Replace(s.URL, "//", "//me:SECRET@", 1) + "/SECRET"
-	for want, to := range map[string]clusterconf.Alert{
+	for want, to := range map[string]config.Alert{
 		"<nil>":                       {URL: login, CA: ca, Timeout: time.Minute},
 		"certificate":                 {URL: login, Timeout: time.Minute},
 		"answered 401 Unauthorized":   {URL: s.URL + "/SECRET", CA: ca, Timeout: time.Minute},
@@ -85,11 +85,11 @@ func TestAlerts(t *testing.T) {
 	defer e.Close()
 	env := newEnv(t, 1, fmt.Sprintf(`<alert name="a" url="%s/hang" timeout="3600"/><alert name="b" url="%[1]s" events="node-*"/>`, s.URL))
 	signals, ended := launch(t, env, Config{EndLimit: time.Hour}, func(_ context.Context, d *Daemon) error {
-		d.Alerts(e, d.Env).Report([]alert.Event{{Kind: clusterconf.NodeLost, Text: "lost"}, {Kind: clusterconf.FenceFailed}, {Kind: clusterconf.NodeJoined}})
+		d.Alerts(e, d.Env).Report([]alert.Event{{Kind: config.NodeLost, Text: "lost"}, {Kind: config.FenceFailed}, {Kind: config.NodeJoined}})
 		return nil
 	})
 	first, again, last := <-got, <-got, <-got
-	if first != again || first.Text != "ZCLUSTER: lost" || last.Kind != clusterconf.NodeJoined || last.ID == first.ID {
+	if first != again || first.Text != "ZCLUSTER: lost" || last.Kind != config.NodeJoined || last.ID == first.ID {
 		t.Errorf("the webhook got\n%v\n%v\n%v", first, again, last)
 	}
 	signals <- syscall.SIGTERM

@@ -18,12 +18,12 @@ import (
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/rgmctl"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/systemd"
@@ -43,16 +43,16 @@ const (
 
 // Live returns what confchange.Compare needs to know about the cluster. It has no members if
 // none runs on this node.
-func Live(ctx context.Context, env platform.Env, old, next *clusterconf.Config) (live confchange.Cluster, err error) {
-	config := corosync.Config{Limit: liveLimit}
-	s, err := engine.Ask(ctx, liveLimit, func(ctx context.Context) (cluster.Engine, error) { return Observe(ctx, env, old, config) })
+func Live(ctx context.Context, env platform.Env, old, next *config.Config) (live confchange.Cluster, err error) {
+	cfg := corosync.Config{Limit: liveLimit}
+	s, err := engine.Ask(ctx, liveLimit, func(ctx context.Context) (cluster.Engine, error) { return Observe(ctx, env, old, cfg) })
 	if errors.Is(err, cluster.ErrNotRunning) {
 		return live, nil
 	}
 	if err != nil {
 		return live, fmt.Errorf("ask for the members of the cluster: %w", err)
 	}
-	m, err := Match(ctx, env, next, config)
+	m, err := Match(ctx, env, next, cfg)
 	if err != nil {
 		return live, err
 	}
@@ -66,7 +66,7 @@ func Live(ctx context.Context, env platform.Env, old, next *clusterconf.Config) 
 			live.Members = append(live.Members, int(n.ID))
 		}
 	}
-	if slices.ContainsFunc(old.Nodes, func(n clusterconf.Node) bool { return next.Node(n.Name) == nil }) {
+	if slices.ContainsFunc(old.Nodes, func(n config.Node) bool { return next.Node(n.Name) == nil }) {
 		live.Unfenced, err = unfenced(ctx, env, live.Members)
 	}
 	live.CutOff = !s.Quorate && hasLostMembers(ctx, env)
@@ -74,8 +74,8 @@ func Live(ctx context.Context, env platform.Env, old, next *clusterconf.Config) 
 }
 
 // keyChanges reports whether corosync would encrypt in another way with next.
-func keyChanges(env platform.Env, old, next *clusterconf.Config) bool {
-	key := func(conf *clusterconf.Config) []byte {
+func keyChanges(env platform.Env, old, next *config.Config) bool {
+	key := func(conf *config.Config) []byte {
 		name, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 		text, _ := env.FS.ReadFile(name) // without one, the cluster's name is the key
 		return text
@@ -131,7 +131,7 @@ func Ask(ctx context.Context, env platform.Env, name, method, path string, out a
 }
 
 // checkReload returns why this daemon must not take next by itself, or nil.
-func (d *Daemon) checkReload(old, next *clusterconf.Config) error {
+func (d *Daemon) checkReload(old, next *config.Config) error {
 	if old == nil {
 		return CheckIdentity(context.Background(), d.Env, next, corosync.Config{})
 	}

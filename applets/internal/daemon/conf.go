@@ -18,8 +18,8 @@ import (
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -95,7 +95,7 @@ func (e notRunning) Error() string {
 func (e notRunning) Unwrap() error { return e.why }
 
 // File is the configuration file of this machine.
-func File(env platform.Env) string { return clusterconf.File(env.Getenv) }
+func File(env platform.Env) string { return config.File(env.Getenv) }
 
 // Trust is which faults of a configuration file are let through.
 type Trust uint8
@@ -112,7 +112,7 @@ const (
 )
 
 // ReadConfig reads a configuration file.
-func ReadConfig(env platform.Env, file string, trust Trust) (*clusterconf.Config, error) {
+func ReadConfig(env platform.Env, file string, trust Trust) (*config.Config, error) {
 	b, err := env.FS.ReadFile(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && trust != Running:
@@ -120,28 +120,28 @@ func ReadConfig(env platform.Env, file string, trust Trust) (*clusterconf.Config
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	doc, err := clusterconf.Parse(file, b)
+	doc, err := config.Parse(file, b)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	if trust == Running {
-		return clusterconf.Decode(doc), nil
+		return config.Decode(doc), nil
 	}
-	report := clusterconf.Validate(doc, clusterconf.Options{Rules: confload.Rules(context.Background(), env, doc, nil)})
+	report := config.Validate(doc, config.Options{Rules: confload.Rules(context.Background(), env, doc, nil)})
 	fault := report.Stops()
-	if i := slices.IndexFunc(report.Issues, func(i clusterconf.Issue) bool { return i.Class != clusterconf.Warning }); fault == nil && trust == Valid && i >= 0 {
+	if i := slices.IndexFunc(report.Issues, func(i config.Issue) bool { return i.Class != config.Warning }); fault == nil && trust == Valid && i >= 0 {
 		fault = &report.Issues[i]
 	}
 	if fault != nil {
 		return nil, fmt.Errorf("%w: %v (ccs_config_validate prints all faults)", ErrConfig, fault)
 	}
-	return clusterconf.Decode(doc), nil
+	return config.Decode(doc), nil
 }
 
 // RunningConfig is the configuration that this node runs with, for tools: the
 // one that daemons keep, or, where none runs, that of the file.
-func RunningConfig(env platform.Env) (*clusterconf.Config, error) {
-	c, err := ReadConfig(env, clusterconf.RunningPath, Running)
+func RunningConfig(env platform.Env) (*config.Config, error) {
+	c, err := ReadConfig(env, config.RunningPath, Running)
 	if errors.Is(err, fs.ErrNotExist) {
 		return ReadConfig(env, File(env), Running)
 	}
@@ -156,14 +156,14 @@ type fileID struct {
 
 // Conf is the running configuration: nil only with Config.NoConfig. It is
 // read-only.
-func (d *Daemon) Conf() *clusterconf.Config {
+func (d *Daemon) Conf() *config.Config {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.conf
 }
 
 // OnReload is called in the loop with each new configuration.
-func (d *Daemon) OnReload(f func(*clusterconf.Config)) {
+func (d *Daemon) OnReload(f func(*config.Config)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.onReload = append(d.onReload, f)
@@ -173,7 +173,7 @@ func (d *Daemon) OnReload(f func(*clusterconf.Config)) {
 // the file's if nothing runs. On corosync, a newer file is for "cman_tool version
 // -r" to activate, on all nodes; the embedded engine has no such command.
 func (d *Daemon) firstConfig() error {
-	running, runErr := ReadConfig(d.Env, clusterconf.RunningPath, Running)
+	running, runErr := ReadConfig(d.Env, config.RunningPath, Running)
 	file, err := ReadConfig(d.Env, File(d.Env), Valid)
 	switch {
 	case err == nil && (runErr != nil || file.Version > running.Version && !OnCorosync(d.Env)):
@@ -202,17 +202,17 @@ func (d *Daemon) firstConfig() error {
 }
 
 // take makes c the running configuration.
-func (d *Daemon) take(c *clusterconf.Config, write bool) error {
+func (d *Daemon) take(c *config.Config, write bool) error {
 	if write {
-		if err := d.Env.FS.MkdirAll(path.Dir(clusterconf.RunningPath), 0o755); err != nil {
+		if err := d.Env.FS.MkdirAll(path.Dir(config.RunningPath), 0o755); err != nil {
 			return err
 		}
-		if err := d.Env.FS.WriteFile(clusterconf.RunningPath, c.Doc.Bytes(), 0o600); err != nil {
+		if err := d.Env.FS.WriteFile(config.RunningPath, c.Doc.Bytes(), 0o600); err != nil {
 			return fmt.Errorf("keep the running configuration: %w", err)
 		}
 	}
 	var id fileID
-	if info, err := d.Env.FS.Stat(clusterconf.RunningPath); err == nil {
+	if info, err := d.Env.FS.Stat(config.RunningPath); err == nil {
 		id = fileID{info.Size(), info.ModTime()}
 	}
 	d.mu.Lock()
@@ -261,7 +261,7 @@ func (d *Daemon) reload() error {
 // wrote. It costs one stat(2) if there is none; call it before decisions that
 // depend on the configuration.
 func (d *Daemon) Refresh() {
-	info, err := d.Env.FS.Stat(clusterconf.RunningPath)
+	info, err := d.Env.FS.Stat(config.RunningPath)
 	d.mu.Lock()
 	same := err != nil || d.seen == fileID{info.Size(), info.ModTime()}
 	old := d.conf
@@ -269,7 +269,7 @@ func (d *Daemon) Refresh() {
 	if same {
 		return
 	}
-	c, err := ReadConfig(d.Env, clusterconf.RunningPath, Running)
+	c, err := ReadConfig(d.Env, config.RunningPath, Running)
 	// Whatever is in it, it is not read again until it changes: several times a
 	// second that would be most of a daemon's work.
 	d.mu.Lock()
@@ -326,16 +326,16 @@ func OnCorosync(env platform.Env) bool {
 
 // OpenEngine opens the engine that EngineVariable names, once. conf may be nil
 // for corosync. Without a running engine the error is cluster.ErrNotRunning.
-func OpenEngine(ctx context.Context, env platform.Env, conf *clusterconf.Config, config corosync.Config) (cluster.Engine, error) {
+func OpenEngine(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config) (cluster.Engine, error) {
 	return open(ctx, env, conf, config, false)
 }
 
 // Observe opens the engine without joining it. It fails if no engine is running.
-func Observe(ctx context.Context, env platform.Env, conf *clusterconf.Config, config corosync.Config) (cluster.Engine, error) {
+func Observe(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config) (cluster.Engine, error) {
 	return open(ctx, env, conf, config, true)
 }
 
-func open(ctx context.Context, env platform.Env, conf *clusterconf.Config, config corosync.Config, observe bool) (cluster.Engine, error) {
+func open(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config, observe bool) (cluster.Engine, error) {
 	which := env.Getenv(EngineVariable)
 	dir, local := strings.CutPrefix(which, "local:")
 	switch {
@@ -361,7 +361,7 @@ func open(ctx context.Context, env platform.Env, conf *clusterconf.Config, confi
 }
 
 // LocalName is the name in cluster.conf of this node, without asking an engine.
-func LocalName(env platform.Env, conf *clusterconf.Config) (string, error) {
+func LocalName(env platform.Env, conf *config.Config) (string, error) {
 	name := env.Getenv(NodeVariable)
 	if name == "" {
 		host, err := env.Hostname()

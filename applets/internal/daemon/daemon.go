@@ -15,7 +15,7 @@
 //		d.HandleFunc("GET /v1/nodes", func(w http.ResponseWriter, r *http.Request) {
 //			d.Loop.Do(r.Context(), func() { ... })
 //		})
-//		d.OnReload(func(c *clusterconf.Config) { ... })
+//		d.OnReload(func(c *config.Config) { ... })
 //		d.OnSignal(func(sig os.Signal) { d.Stop(nil) })
 //		d.Ready("member of the fence domain")
 //		return nil
@@ -45,7 +45,7 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
@@ -106,9 +106,9 @@ type Daemon struct {
 	busy    int // see Busy; it belongs to the loop
 
 	mu       sync.Mutex
-	conf     *clusterconf.Config
+	conf     *config.Config
 	seen     fileID
-	onReload []func(*clusterconf.Config)
+	onReload []func(*config.Config)
 	onSignal func(os.Signal)
 	onStop   []func()
 	err      error

@@ -20,7 +20,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
@@ -49,7 +49,7 @@ func write(t *testing.T, env *platformtest.Env, version int, logging string) {
 	if err := env.FS.MkdirAll("/etc/cluster", 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := env.FS.WriteFile(clusterconf.Path, fmt.Appendf(nil, sample, version, logging), 0o600); err != nil {
+	if err := env.FS.WriteFile(config.Path, fmt.Appendf(nil, sample, version, logging), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -114,7 +114,7 @@ func TestRun_LifeOfADaemon(t *testing.T) {
 				unixhttp.Reply(w, n)
 			}
 		})
-		d.OnReload(func(c *clusterconf.Config) { reloaded <- c.Version })
+		d.OnReload(func(c *config.Config) { reloaded <- c.Version })
 		d.OnStop(func() { steps = append(steps, "first") })
 		d.OnStop(func() { steps = append(steps, "second") })
 		d.OnSignal(func(os.Signal) { d.Stop(nil) })
@@ -153,7 +153,7 @@ func TestRun_LifeOfADaemon(t *testing.T) {
 	if n := <-reloaded; n != 2 || version() != 2 {
 		t.Errorf("reloaded %d, now %d", n, version())
 	}
-	running, err := env.FS.ReadFile(clusterconf.RunningPath)
+	running, err := env.FS.ReadFile(config.RunningPath)
 	if err != nil || !strings.Contains(string(running), `config_version="2"`) {
 		t.Errorf("the running configuration: %v\n%s", err, running)
 	}
@@ -254,11 +254,11 @@ func TestRun_Refusals(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			env := newEnv(t, 1, "")
-			if err := env.FS.Remove(clusterconf.Path); err != nil {
+			if err := env.FS.Remove(config.Path); err != nil {
 				t.Fatal(err)
 			}
 			if tc.conf != "" {
-				if err := env.FS.WriteFile(clusterconf.Path, []byte(tc.conf), 0o600); err != nil {
+				if err := env.FS.WriteFile(config.Path, []byte(tc.conf), 0o600); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -295,7 +295,7 @@ func TestDaemon_RunningConfigurationAtStart(t *testing.T) {
 			t.Parallel()
 			env := newEnv(t, tc.file, "")
 			if tc.file == 0 {
-				if err := env.FS.Remove(clusterconf.Path); err != nil {
+				if err := env.FS.Remove(config.Path); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -303,7 +303,7 @@ func TestDaemon_RunningConfigurationAtStart(t *testing.T) {
 				if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
 					t.Fatal(err)
 				}
-				if err := env.FS.WriteFile(clusterconf.RunningPath, fmt.Appendf(nil, sample, tc.running, tc.logging), 0o600); err != nil {
+				if err := env.FS.WriteFile(config.RunningPath, fmt.Appendf(nil, sample, tc.running, tc.logging), 0o600); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -330,12 +330,12 @@ func TestDaemon_RefreshTakesWhatAnotherDaemonWrote(t *testing.T) {
 	_, ended := launch(t, env, Config{}, func(_ context.Context, d *Daemon) error {
 		for _, version := range []int{1, 3, 2} {
 			text := fmt.Appendf(nil, sample, version, strings.Repeat(" ", version))
-			if err := env.FS.WriteFile(clusterconf.RunningPath, text, 0o600); err != nil {
+			if err := env.FS.WriteFile(config.RunningPath, text, 0o600); err != nil {
 				return err
 			}
 			d.Refresh()
 			got = append(got, d.Conf().Version)
-			info, err := env.FS.Stat(clusterconf.RunningPath)
+			info, err := env.FS.Stat(config.RunningPath)
 			if err != nil {
 				return err
 			}
@@ -421,7 +421,7 @@ func TestLog_Levels(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			env := newEnv(t, 1, tc.logging)
-			conf, err := ReadConfig(env.Env, clusterconf.Path, Running)
+			conf, err := ReadConfig(env.Env, config.Path, Running)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -492,7 +492,7 @@ func TestRun_HangupBeforeReady(t *testing.T) {
 	reloaded := make(chan struct{}, 1)
 	var daemon *Daemon
 	signals, _ := launch(t, env, Config{}, func(_ context.Context, d *Daemon) error {
-		d.OnReload(func(*clusterconf.Config) { reloaded <- struct{}{} })
+		d.OnReload(func(*config.Config) { reloaded <- struct{}{} })
 		daemon = d
 		return nil
 	})

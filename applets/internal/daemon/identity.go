@@ -15,8 +15,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
@@ -36,7 +36,7 @@ const (
 )
 
 // Compare returns the differences between a corosync and cluster.conf, with this machine's name service.
-func Compare(ctx context.Context, env platform.Env, id corosyncconf.Identity, conf *clusterconf.Config) []corosyncconf.Difference {
+func Compare(ctx context.Context, env platform.Env, id corosyncconf.Identity, conf *config.Config) []corosyncconf.Difference {
 	return corosyncconf.Compare(id, conf, func(names []string) map[string][]netip.Addr {
 		ctx, cancel := context.WithTimeout(ctx, resolveLimit)
 		defer cancel()
@@ -58,7 +58,7 @@ func Compare(ctx context.Context, env platform.Env, id corosyncconf.Identity, co
 
 // Match compares the corosync that runs on this node with conf, which may be nil. Where none
 // runs, and on the embedded engine, nothing differs.
-func Match(ctx context.Context, env platform.Env, conf *clusterconf.Config, config corosync.Config) (m corosyncconf.Match, err error) {
+func Match(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config) (m corosyncconf.Match, err error) {
 	if !OnCorosync(env) {
 		return m, nil
 	}
@@ -82,8 +82,8 @@ func Match(ctx context.Context, env platform.Env, conf *clusterconf.Config, conf
 // Fit is Match for the configuration that a daemon would work with, and returns that one too.
 // It is conf, unless corosync was never accepted and fits the file instead: then somebody has
 // corrected the file after a refusal.
-func Fit(ctx context.Context, env platform.Env, conf *clusterconf.Config, config corosync.Config,
-) (*clusterconf.Config, corosyncconf.Match, error) {
+func Fit(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
+) (*config.Config, corosyncconf.Match, error) {
 	m, err := Match(ctx, env, conf, config)
 	if err != nil || m.Accepted || m.Sample || len(m.Differences) == 0 {
 		return conf, m, err
@@ -97,7 +97,7 @@ func Fit(ctx context.Context, env platform.Env, conf *clusterconf.Config, config
 }
 
 // CheckIdentity returns an error if conf would take a member of corosync for another machine.
-func CheckIdentity(ctx context.Context, env platform.Env, conf *clusterconf.Config, config corosync.Config) error {
+func CheckIdentity(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config) error {
 	m, err := Match(ctx, env, conf, config)
 	if err != nil {
 		return err

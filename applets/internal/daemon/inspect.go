@@ -18,11 +18,11 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/overview"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/selfcheck"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -93,7 +93,7 @@ type inspector struct {
 	devices func() []selfcheck.Device
 	links   engine.Links
 
-	conf               *clusterconf.Config
+	conf               *config.Config
 	sum                string
 	secrets            []string
 	fileStamp          stamp
@@ -104,7 +104,7 @@ type inspector struct {
 }
 
 // inspect returns the report on a node that runs with conf, without its times.
-func (in *inspector) inspect(ctx context.Context, conf *clusterconf.Config) overview.Report {
+func (in *inspector) inspect(ctx context.Context, conf *config.Config) overview.Report {
 	files, now, node := in.env.FS, in.env.Clock.Now(), in.node.Name
 	changed := conf != in.conf
 	if changed {
@@ -173,7 +173,7 @@ func (in *inspector) checkDisk(ctx context.Context) []overview.Problem {
 }
 
 func (in *inspector) checkAlerts() []overview.Problem {
-	var missing []clusterconf.Alert
+	var missing []config.Alert
 	var failed []selfcheck.Failure
 	for _, a := range in.conf.Alerts() {
 		if file := selfcheck.AlertFile(a); file != "" && stampOf(host.NewFS(""), file) == (stamp{}) { // it is never relocated
@@ -187,12 +187,12 @@ func (in *inspector) checkAlerts() []overview.Problem {
 
 // failurePath has the error of this node's last attempt to send an alert, if that failed. An alert
 // with another receiver has another file. Only root can list them, because a URL is a secret.
-func failurePath(a clusterconf.Alert) string {
+func failurePath(a config.Alert) string {
 	return fmt.Sprintf("%s/alerts/%x", RunDir, sha256.Sum256(fmt.Appendf(nil, "%q", []string{a.Name, a.Program, a.URL, a.CA})))
 }
 
 // noteAttempt writes down how an attempt ended. It serves only the report, so its own errors do not count.
-func noteAttempt(files platform.FS, to clusterconf.Alert, err error) {
+func noteAttempt(files platform.FS, to config.Alert, err error) {
 	file := failurePath(to)
 	if err == nil {
 		_ = files.Remove(file)

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/syslog"
 )
@@ -43,7 +43,7 @@ type Log struct {
 	lineMax, dumpMax int
 
 	mu          sync.Mutex // guards the fields below; held for no write that can wait
-	how         clusterconf.Logging
+	how         config.Logging
 	sys         slog.Handler
 	repeats     repeats
 	waits       bool   // a goroutine will say what was counted
@@ -73,8 +73,8 @@ func NewLog(env platform.Env, cfg Config) *Log {
 }
 
 // Configure takes over what a configuration says; nil is the default.
-func (l *Log) Configure(c *clusterconf.Config) {
-	how := clusterconf.Logging{ToSyslog: true, ToLogfile: true, Facility: "local4", SyslogPriority: "info", LogfilePriority: "info"}
+func (l *Log) Configure(c *config.Config) {
+	how := config.Logging{ToSyslog: true, ToLogfile: true, Facility: "local4", SyslogPriority: "info", LogfilePriority: "info"}
 	if c != nil {
 		how = c.Logging(l.logName)
 	}

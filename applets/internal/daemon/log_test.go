@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -245,7 +245,7 @@ func TestLog_SyslogLevels(t *testing.T) {
 		{"alert", "ERROR+8 ERROR+12"},
 	} {
 		env := newEnv(t, 1, `<logging_daemon name="fenced" syslog_priority="`+tc.priority+`"/>`)
-		conf, err := ReadConfig(env.Env, clusterconf.Path, Running)
+		conf, err := ReadConfig(env.Env, config.Path, Running)
 		if err != nil {
 			t.Fatal(err)
 		}

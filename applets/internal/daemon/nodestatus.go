@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgmctl"
@@ -63,16 +63,16 @@ func AskStatus(ctx context.Context, env platform.Env, limit time.Duration) (a No
 }
 
 // StatusConf is this node's cluster.conf, nil if it has none that can be read.
-func StatusConf(env platform.Env) *clusterconf.Config {
-	text, err := clusterconf.Read(env.FS, clusterconf.File(env.Getenv))
+func StatusConf(env platform.Env) *config.Config {
+	text, err := config.Read(env.FS, config.File(env.Getenv))
 	if err != nil {
 		return nil
 	}
-	doc, err := clusterconf.Parse(clusterconf.Path, text)
+	doc, err := config.Parse(config.Path, text)
 	if err != nil {
 		return nil
 	}
-	return clusterconf.Decode(doc)
+	return config.Decode(doc)
 }
 
 // StatusView returns this node's view of the cluster.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/confsync"
-	"github.com/haobox/haobox/internal/corosyncconf"
 )
 
 // answerStarters tells nodes that start which configuration this one runs with.
@@ -97,7 +97,7 @@ func (d *Daemon) hearOfKeys(e cluster.Engine) {
 // known returns a function that says what this node runs with. It makes keys
 // only when a file changed: they cost time on purpose.
 func (d *Daemon) known(name string, state *atomic.Int64) func() confload.Known {
-	var conf *clusterconf.Config
+	var conf *config.Config
 	var key fileID
 	var k confload.Known
 	return func() confload.Known {

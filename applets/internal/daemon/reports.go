@@ -16,7 +16,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/selfcheck"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -58,7 +58,7 @@ func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Devic
 	r := &reporter{d: d, engine: e, ctx: ctx, loop: StartLoop(ctx, d.Env.Clock), stopTimer: func() {}}
 	r.inspector = inspector{env: d.Env, node: e.Local(), devices: devices, links: engine.NewLinks(corosync.Config{Limit: inspectLimit})}
 	r.loop.Post(r.look)
-	d.OnReload(func(*clusterconf.Config) { r.loop.Post(r.look) })
+	d.OnReload(func(*config.Config) { r.loop.Post(r.look) })
 	d.OnStop(func() { cancel(); go r.inspector.links.Close() })
 	d.HandleFunc("GET /v1/reports", unixhttp.Answer(func(*http.Request) (any, error) {
 		r.mu.Lock()

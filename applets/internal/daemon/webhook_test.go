@@ -15,8 +15,8 @@ import (
 	webhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
 	"github.com/haobox/haobox/internal/alert"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/secrets"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -46,14 +46,14 @@ func TestSendAlert_Signed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	doc, err := clusterconf.Parse("", []byte(`<cluster><logging><alert name="a" url="secret:url" secret="secret:key">
+	doc, err := config.Parse("", []byte(`<cluster><logging><alert name="a" url="secret:url" secret="secret:key">
 <header name="Authorization" value="secret:auth"/><header name="X-Team" value="ops"/></alert></logging></cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	send := func(want string) {
 		t.Helper()
-		got := fmt.Sprint(SendAlert(t.Context(), env, clusterconf.Decode(doc).Alerts()[0], alert.Event{ID: "one", Text: "n1 is fenced"}))
+		got := fmt.Sprint(SendAlert(t.Context(), env, config.Decode(doc).Alerts()[0], alert.Event{ID: "one", Text: "n1 is fenced"}))
 		if !strings.Contains(got, want) || strings.Contains(got, "hush") {
 			t.Fatalf("got %q, want %q", got, want)
 		}

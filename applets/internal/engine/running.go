@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform/corosync"
 )
 

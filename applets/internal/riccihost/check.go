@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )

@@ -17,7 +17,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -156,10 +156,10 @@ func (s *Session) prove() (bool, error) {
 // clusterKey returns the secret key of this machine's cluster, or nil.
 func (c *Client) clusterKey() []byte {
 	c.keyRead.Do(func() {
-		var conf *clusterconf.Config
-		if text, err := clusterconf.Read(c.Env.FS, clusterconf.File(c.Env.Getenv)); err == nil {
-			if doc, err := clusterconf.Parse("", text); err == nil {
-				conf = clusterconf.Decode(doc)
+		var conf *config.Config
+		if text, err := config.Read(c.Env.FS, config.File(c.Env.Getenv)); err == nil {
+			if doc, err := config.Parse("", text); err == nil {
+				conf = config.Decode(doc)
 			}
 		}
 		c.key = confload.SecretKey(c.Env, conf)

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/nodetest"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -130,7 +130,7 @@ func TestKey(t *testing.T) {
 	_, err = (&Client{Env: env.Env}).open(t.Context(), "n2", name)
 	wantError(t, err, "was not accepted")
 
-	node.Write(clusterconf.Path, confOf("c", "2", "another-name"))
+	node.Write(config.Path, confOf("c", "2", "another-name"))
 	_, err = (&Client{Env: env.Env}).open(t.Context(), "n2", name)
 	wantError(t, err, "was not accepted")
 
@@ -152,7 +152,7 @@ func TestOtherCluster(t *testing.T) {
 	s, err := c.Open(t.Context(), p1)
 	must(t, err)
 	defer s.Close()
-	doc, err := clusterconf.Parse("", []byte(confOf("test", "41", t1, p1)))
+	doc, err := config.Parse("", []byte(confOf("test", "41", t1, p1)))
 	must(t, err)
 	s.cluster = "test" // a client that does not look at the greeting
 	for _, function := range []string{"get_cluster.conf", "stop_node", "start_node", "set_cluster_version"} {
@@ -174,11 +174,11 @@ func TestOtherCluster(t *testing.T) {
 	for _, args := range [][]string{{"--sync", "-i"}, {"--checkconf"}, {"--stopall"}} {
 		ccs(`belongs to cluster "prod", not to "test"`, append(args, "-h", t1)...)
 	}
-	test.Write(clusterconf.Path, confOf("prod", "41", p1))
+	test.Write(config.Path, confOf("prod", "41", p1))
 	for _, command := range []string{"--sync", "--stopall"} {
 		ccs(ricci.OtherOrigin.Error(), "-h", t1, command)
 	}
-	if now := prod.Read(clusterconf.Path); now != before {
+	if now := prod.Read(config.Path); now != before {
 		t.Errorf("prod has\n%s", now)
 	}
 	must(t, s.SetConfig(doc, ricci.Bool(ricci.ChangeCluster, true)))
@@ -196,17 +196,17 @@ func TestMembers(t *testing.T) {
 		out, err := first.Command(t.Context(), args...).CombinedOutput()
 		return string(out), err
 	}
-	first.Write(clusterconf.Path, confOf("c", "2", a, b))
+	first.Write(config.Path, confOf("c", "2", a, b))
 	var said string
 	nodetest.Eventually(t, func() string { return "fenced of both nodes: " + said }, func() bool {
 		var err error
 		said, err = run("ccs_sync")
 		return err == nil
 	})
-	if got := second.Read(clusterconf.Path); !strings.Contains(got, `config_version="2"`) || said != "" {
+	if got := second.Read(config.Path); !strings.Contains(got, `config_version="2"`) || said != "" {
 		t.Errorf("ccs_sync says %q, and the other node has\n%s", said, got)
 	}
-	second.Write(clusterconf.Path, confOf("c", "3", a, b))
+	second.Write(config.Path, confOf("c", "3", a, b))
 	if out, err := run("ccs_sync"); err == nil || !strings.Contains(out, "has a newer cluster.conf") {
 		t.Errorf("an older file: %v, %s", err, out)
 	}

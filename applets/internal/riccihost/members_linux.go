@@ -15,8 +15,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -71,7 +71,7 @@ func FingerprintHandler(env platform.Env) confload.Handler {
 }
 
 // tell asks those hosts that are other members of the cluster that runs here. conf is its running configuration.
-func tell(ctx context.Context, env platform.Env, conf *clusterconf.Config, hosts []string, topic string, payload []byte) []confload.Reply {
+func tell(ctx context.Context, env platform.Env, conf *config.Config, hosts []string, topic string, payload []byte) []confload.Reply {
 	// On the embedded engine, joining would make a member of a node that is stopped.
 	e, err := daemon.Observe(ctx, env, conf, corosync.Config{})
 	if err != nil {
@@ -95,7 +95,7 @@ func tell(ctx context.Context, env platform.Env, conf *clusterconf.Config, hosts
 }
 
 // localName returns this node's name, or "". The engine knows it also where the host has another one.
-func localName(ctx context.Context, env platform.Env, conf *clusterconf.Config) string {
+func localName(ctx context.Context, env platform.Env, conf *config.Config) string {
 	if name, err := daemon.LocalName(env, conf); err == nil {
 		return name
 	}
@@ -112,7 +112,7 @@ func localName(ctx context.Context, env platform.Env, conf *clusterconf.Config) 
 
 // memberFingerprint asks a running member for the fingerprint of its ricci.
 func memberFingerprint(ctx context.Context, env platform.Env, host string) (print string, said bool) {
-	conf, err := daemon.ReadConfig(env, clusterconf.RunningPath, daemon.Running) // only root can
+	conf, err := daemon.ReadConfig(env, config.RunningPath, daemon.Running) // only root can
 	if err != nil || conf.Node(host) == nil {
 		return "", false
 	}
@@ -127,7 +127,7 @@ func memberFingerprint(ctx context.Context, env platform.Env, host string) (prin
 func (c *Client) deliver(ctx context.Context, hosts []string, topic string, file []byte,
 	viaRicci func(*Session) (confchange.Plan, error)) ([]confchange.Plan, []error) {
 	replies := map[string]confload.Reply{}
-	if conf, err := daemon.ReadConfig(c.Env, clusterconf.RunningPath, daemon.Running); err == nil && len(hosts) > 0 {
+	if conf, err := daemon.ReadConfig(c.Env, config.RunningPath, daemon.Running); err == nil && len(hosts) > 0 {
 		for _, r := range tell(ctx, c.Env, conf, hosts, topic, file) {
 			replies[r.Node] = r
 		}

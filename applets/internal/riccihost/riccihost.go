@@ -21,8 +21,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -211,9 +211,9 @@ func (s *Session) do(r *ricci.Request) (*ricci.Answer, error) {
 
 func (s *Session) debug(way string, e *xmldoc.Element) {
 	if s.Debug {
-		doc, r := xmldoc.New("", e), clusterconf.NewRedactor()
-		r.LearnConfig(doc, &clusterconf.Elsewhere{})
-		fmt.Fprintf(s.Env.Stderr, "%s %s %s", s.Host, way, r.Text(clusterconf.WithoutSecrets(doc)))
+		doc, r := xmldoc.New("", e), config.NewRedactor()
+		r.LearnConfig(doc, &config.Elsewhere{})
+		fmt.Fprintf(s.Env.Stderr, "%s %s %s", s.Host, way, r.Text(config.WithoutSecrets(doc)))
 	}
 }
 
@@ -261,7 +261,7 @@ func (s *Session) Config() (*xmldoc.Document, error) {
 		return nil, fmt.Errorf("ricci on %s sends no cluster.conf", s.Host)
 	}
 	// Read as a file, so that what is found in it has a place.
-	return clusterconf.Parse(s.Host+":"+clusterconf.Path, xmldoc.New("", e.Clone()).Bytes())
+	return config.Parse(s.Host+":"+config.Path, xmldoc.New("", e.Clone()).Bytes())
 }
 
 // SetConfig writes the cluster.conf of the node.

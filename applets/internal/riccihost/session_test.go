@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/nodetest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -97,7 +97,7 @@ func TestSession(t *testing.T) {
 	if doc, err := s.Config(); doc != nil || err != nil {
 		t.Fatalf("without a cluster.conf: %v, %v", doc, err)
 	}
-	doc, err := clusterconf.Parse("", []byte(`<cluster name="c" config_version="7"><clusternodes><clusternode name="n1" nodeid="1"/>
+	doc, err := config.Parse("", []byte(`<cluster name="c" config_version="7"><clusternodes><clusternode name="n1" nodeid="1"/>
 </clusternodes>
 <fencedevices><fencedevice name="d" agent="a" passwd="fence-hush" ipaddr="fence-hush"/></fencedevices></cluster>`))
 	if err == nil {
@@ -118,7 +118,7 @@ func TestSession(t *testing.T) {
 	lies.Store(true)
 	_, err = s.Config()
 	wantError(t, err, "sends no cluster.conf")
-	node.Write(clusterconf.Path, "<broken")
+	node.Write(config.Path, "<broken")
 	_, err = s.Config()
 	wantError(t, err, "ricci on "+node.Host)
 	s.Close()

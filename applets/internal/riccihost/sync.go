@@ -9,8 +9,8 @@ import (
 	"path"
 
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/platform"
 )
@@ -34,25 +34,25 @@ type Sync struct {
 // Run sends the file to all nodes at the same time, unless the running cluster refuses it. The
 // errors are joined, a line for each node that does not have it now.
 func (o Sync) Run(ctx context.Context, env platform.Env) error {
-	own := clusterconf.File(env.Getenv)
+	own := config.File(env.Getenv)
 	if o.File == "" {
 		o.File = own
 	}
-	text, err := clusterconf.Read(env.FS, o.File)
+	text, err := config.Read(env.FS, o.File)
 	if err != nil {
 		return fmt.Errorf("read the configuration: %w", err)
 	}
-	doc, err := clusterconf.Parse(o.File, text)
+	doc, err := config.Parse(o.File, text)
 	if err != nil {
 		return err
 	}
-	for _, i := range clusterconf.Validate(doc, clusterconf.Options{}).Issues {
-		if i.Class != clusterconf.Warning || o.Strict {
+	for _, i := range config.Validate(doc, config.Options{}).Issues {
+		if i.Class != config.Warning || o.Strict {
 			return fmt.Errorf("nothing was sent: %v", i)
 		}
 	}
 	if len(o.Hosts) == 0 {
-		conf, local := clusterconf.Decode(doc), ""
+		conf, local := config.Decode(doc), ""
 		if o.File == own {
 			local, _ = daemon.LocalName(env, conf) // it has the file; a machine that is none of the nodes has no name
 		}

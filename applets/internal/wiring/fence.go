@@ -18,10 +18,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -101,7 +101,7 @@ func Resolve(files platform.FS, s method.Start) (method.Start, error) {
 	hide := slices.Clone(s.Hide)
 	for line := range strings.Lines(string(s.Stdin)) {
 		attr, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
-		if name, named := secrets.Named(value); named && clusterconf.Secret("fencedevice", attr) {
+		if name, named := secrets.Named(value); named && config.Secret("fencedevice", attr) {
 			value, err := secrets.Read(files, name)
 			if err != nil {
 				return s, err
@@ -216,7 +216,7 @@ func (o *output) Write(p []byte) (int, error) {
 
 func (o *output) flush() {
 	text := string(o.line)
-	var redactor clusterconf.Redactor
+	var redactor config.Redactor
 	longest := 0
 	for _, h := range o.hide {
 		redactor.Learn(h)

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/platform"
@@ -90,7 +90,7 @@ func AccountOf(s method.Start) string {
 	sum, has := sha256.New(), false
 	for line := range strings.Lines(string(s.Stdin)) {
 		name, _, _ := strings.Cut(line, "=")
-		secret := clusterconf.Password("fencedevice", name) || strings.Contains(name, "passw") // also a script
+		secret := config.Password("fencedevice", name) || strings.Contains(name, "passw") // also a script
 		if has = has || secret; secret || slices.Contains([]string{"ip", "ipaddr", "login", "username"}, name) {
 			io.WriteString(sum, line)
 		}

@@ -18,8 +18,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fenceagent"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/smapi"
 	"github.com/haobox/haobox/platform"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 )
@@ -39,7 +39,7 @@ type Daemon struct {
 // attempt is an attempt to fence a node.
 type attempt struct {
 	fencing.Fence
-	conf *clusterconf.Config
+	conf *config.Config
 	kill func()
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 )
 
@@ -155,7 +155,7 @@ func (deaf) Watch(func(cluster.Event)) (func(), error) { return nil, errors.ErrU
 func TestStart_Fails(t *testing.T) {
 	t.Parallel()
 	for want, spoil := range map[string]func(n *node){
-		"is not in the configuration": func(n *node) { n.conf = &clusterconf.Config{} },
+		"is not in the configuration": func(n *node) { n.conf = &config.Config{} },
 		"join the group":              func(n *node) { _ = n.engine.Close() },
 		"watch the cluster":           func(n *node) { n.engine = deaf{n.engine} },
 	} {

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 )
@@ -87,7 +87,7 @@ func (d *Daemon) stopProof() {
 }
 
 // proveByFencing lets the result of a real attempt count.
-func (d *Daemon) proveByFencing(conf *clusterconf.Config, a fencing.Fence, r fencing.Result) {
+func (d *Daemon) proveByFencing(conf *config.Config, a fencing.Fence, r fencing.Result) {
 	_, can := d.world.(Prover)
 	if n := conf.NodeByID(int(a.Node)); can && n != nil && !a.Look && !a.Early {
 		d.Step(method.ProofOfFencing(conf, n, r))

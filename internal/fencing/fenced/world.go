@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 )
@@ -32,7 +32,7 @@ type World interface {
 	// Engine is the cluster engine of this node.
 	Engine() cluster.Engine
 	// Conf is the newest configuration.
-	Conf() *clusterconf.Config
+	Conf() *config.Config
 	// Run is a method.Program: it runs a fence agent.
 	Run(agent method.Start, ended func(method.Ended)) (kill func())
 	// Ask asks something on this node. The answer may come before Ask returns.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/clustersim"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 )
@@ -22,7 +22,7 @@ import (
 type node struct {
 	*Daemon
 	sim    *clustersim.Sim
-	conf   *clusterconf.Config
+	conf   *config.Config
 	engine cluster.Engine
 	// answers are given in turn; the last one stays. Without one, the answer is 0.
 	answers map[Question][]answer
@@ -59,7 +59,7 @@ func (n *node) tell(what string) {
 func (n *node) Now() time.Time                   { return time.Unix(1000, 0).Add(n.sim.Now()) }
 func (n *node) After(d time.Duration, do func()) { n.sim.After(d, do) }
 func (n *node) Engine() cluster.Engine           { return n.engine }
-func (n *node) Conf() *clusterconf.Config        { return n.conf }
+func (n *node) Conf() *config.Config             { return n.conf }
 func (n *node) Save(domain []cluster.NodeID)     { n.saved = domain }
 
 func (n *node) Checker() int { return n.checker }
@@ -159,14 +159,14 @@ type setup struct {
 	exits      map[string]string
 }
 
-func configure(t *testing.T, own, other string) *clusterconf.Config {
-	doc, err := clusterconf.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><fence_daemon clean_start="1"/>
+func configure(t *testing.T, own, other string) *config.Config {
+	doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><fence_daemon clean_start="1"/>
 <clusternodes><clusternode name="n1" nodeid="1">`+own+`</clusternode><clusternode name="n2" nodeid="2">`+other+`</clusternode>
 </clusternodes><fencedevices><fencedevice name="d" agent="a"/></fencedevices></cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return clusterconf.Decode(doc)
+	return config.Decode(doc)
 }
 
 // newSim has machines whose names are not those of cluster.conf.

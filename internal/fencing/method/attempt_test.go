@@ -9,13 +9,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 )
 
 // methods is a configuration whose node has a method for each text. A text is the attributes of
 // devices, separated by " + ", each after the name of its agent.
-func methods(t *testing.T, texts ...string) *clusterconf.Config {
+func methods(t *testing.T, texts ...string) *config.Config {
 	var node, devices strings.Builder
 	for m, text := range texts {
 		fmt.Fprintf(&node, `<method name="m%d">`, m)
@@ -133,7 +133,7 @@ func TestNew_UnknownNode(t *testing.T) {
 // TestRun_Input: an agent gets no more than fenced(8) allows, and no name that it would take for two arguments.
 func TestRun_Input(t *testing.T) {
 	t.Parallel()
-	room := clusterconf.MaxFenceArgs - len("x=\nnodename=CNODE1\nagent=a\n")
+	room := config.MaxFenceArgs - len("x=\nnodename=CNODE1\nagent=a\n")
 	for _, tc := range []struct {
 		node   string
 		length int
@@ -141,7 +141,7 @@ func TestRun_Input(t *testing.T) {
 	}{{"CNODE1", room, true}, {"CNODE1", room + 1, false}, {"CNODE1\naction=status", 1, false}} {
 		doc := methods(t, fmt.Sprintf("a x=%q", strings.Repeat("x", tc.length))).Doc
 		doc.Root.Child("clusternodes").Child("clusternode").SetAttr("name", tc.node)
-		_, actions, _ := Fence(epoch, clusterconf.Decode(doc), tc.node, Options{})
+		_, actions, _ := Fence(epoch, config.Decode(doc), tc.node, Options{})
 		if _, runs := actions[0].(Start); runs != tc.runs {
 			t.Errorf("node %q, %d bytes: the agent runs: %v", tc.node, tc.length, runs)
 		}

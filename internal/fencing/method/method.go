@@ -51,7 +51,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 )
 
@@ -179,7 +179,7 @@ type Args struct {
 // op is a run of an agent.
 type op struct {
 	method, device int // as in log lines
-	dev            clusterconf.Device
+	dev            config.Device
 	// action overrides that of the configuration; "" leaves it alone.
 	action string
 	// check says what an exit status means.
@@ -200,7 +200,7 @@ const (
 // Run is one attempt. It is a core: it has no clock and starts nothing. Not safe
 // for concurrent use.
 type Run struct {
-	conf   *clusterconf.Config
+	conf   *config.Config
 	opt    Options
 	mode   Mode
 	victim string
@@ -222,7 +222,7 @@ type Run struct {
 // Find returns the node of a configuration that a name means: exactly, up to
 // its first dot, or by the short name of the node's second ring, whatever its
 // case (fenced(8)). It is nil if there is none.
-func Find(conf *clusterconf.Config, name string) *clusterconf.Node {
+func Find(conf *config.Config, name string) *config.Node {
 	short, _, _ := strings.Cut(name, ".")
 	for _, want := range []string{name, short} {
 		if n := conf.Node(want); n != nil {
@@ -241,7 +241,7 @@ func Find(conf *clusterconf.Config, name string) *clusterconf.Node {
 
 // New begins a run at a time. victim is the node's name, or what Find makes of
 // it. The error is ErrSelf.
-func New(now time.Time, mode Mode, conf *clusterconf.Config, victim string, opt Options) (*Run, []Action, error) {
+func New(now time.Time, mode Mode, conf *config.Config, victim string, opt Options) (*Run, []Action, error) {
 	if opt.AgentLimit <= 0 {
 		opt.AgentLimit = DefaultAgentLimit
 	}
@@ -258,12 +258,12 @@ func New(now time.Time, mode Mode, conf *clusterconf.Config, victim string, opt 
 }
 
 // Fence is New with ModeFence.
-func Fence(now time.Time, conf *clusterconf.Config, victim string, opt Options) (*Run, []Action, error) {
+func Fence(now time.Time, conf *config.Config, victim string, opt Options) (*Run, []Action, error) {
 	return New(now, ModeFence, conf, victim, opt)
 }
 
 // Attempt is New for what a fence daemon asks for. Done.Answer is its result.
-func Attempt(now time.Time, conf *clusterconf.Config, a fencing.Fence, opt Options) (*Run, []Action, error) {
+func Attempt(now time.Time, conf *config.Config, a fencing.Fence, opt Options) (*Run, []Action, error) {
 	opt.Early, opt.On, opt.SkipWaitOn = a.Early, a.On, true
 	if a.Look {
 		return New(now, ModeStatus, conf, a.Name, opt)
@@ -285,7 +285,7 @@ func (r *Run) Victim() string { return r.victim }
 func (r *Run) Args() []Args { return r.args }
 
 // plan makes the list of what to run.
-func (r *Run) plan(n *clusterconf.Node) {
+func (r *Run) plan(n *config.Node) {
 	fault := func(m int, code fencing.Code) []op { return []op{{method: m, code: code}} }
 	switch {
 	case r.mode == ModeUnfence && n != nil:
@@ -332,7 +332,7 @@ func (r *Run) plan(n *clusterconf.Node) {
 }
 
 // questions are the runs that ask the devices of one method for the status.
-func (r *Run) questions(m int, devices []clusterconf.Device) (g []op) {
+func (r *Run) questions(m int, devices []config.Device) (g []op) {
 	for i, d := range devices {
 		if HasStatus(r.conf, d) {
 			g = append(g, op{method: m, device: i, dev: d, action: "status", check: reportStatus, code: r.fault(d)})
@@ -346,24 +346,24 @@ func (r *Run) questions(m int, devices []clusterconf.Device) (g []op) {
 
 // HasStatus reports whether a device can be asked for the status. fence_kdump(8) has no
 // such action: it only waits for a node that writes a dump.
-func HasStatus(conf *clusterconf.Config, d clusterconf.Device) bool {
+func HasStatus(conf *config.Config, d config.Device) bool {
 	fd := conf.FenceDevice(d.Name)
 	return fd == nil || path.Base(fd.Agent) != "fence_kdump"
 }
 
 // first is the first method of a name: methods are looked up by it. [quirk]
-func first(methods []clusterconf.Method, name string) clusterconf.Method {
+func first(methods []config.Method, name string) config.Method {
 	for _, m := range methods {
 		if m.Name == name {
 			return m
 		}
 	}
-	return clusterconf.Method{}
+	return config.Method{}
 }
 
 // sequence is the runs of one method: all that switch off, then all that switch
 // on.
-func (r *Run) sequence(m int, devices []clusterconf.Device) []op {
+func (r *Run) sequence(m int, devices []config.Device) []op {
 	several := 0
 	for _, d := range devices {
 		if !TurnsOn(r.action(d)) {
@@ -411,7 +411,7 @@ func (r *Run) sequence(m int, devices []clusterconf.Device) []op {
 
 // cutsOff reports whether a device fences a node without taking its power. fence_kdump
 // keeps its place in a run that switches off: it protects the dump.
-func (r *Run) cutsOff(d clusterconf.Device) bool {
+func (r *Run) cutsOff(d config.Device) bool {
 	fd := r.conf.FenceDevice(d.Name)
 	return fd != nil && CutsOffForGood(fd.Agent) && (r.mode != ModeFence || r.opt.On || path.Base(fd.Agent) != "fence_kdump")
 }
@@ -440,7 +440,7 @@ func OnlyAsks(action string) bool {
 
 // reboots reports whether a device means to switch off and on. A node that was
 // cut off for good must not be let in again.
-func (r *Run) reboots(d clusterconf.Device) bool {
+func (r *Run) reboots(d config.Device) bool {
 	switch r.action(d) {
 	case "reboot", "cycle":
 		return true
@@ -474,9 +474,9 @@ func Ours(agent string) bool {
 }
 
 // action is the configured action in effect: agents take the last of several.
-func (r *Run) action(d clusterconf.Device) string {
+func (r *Run) action(d config.Device) string {
 	last := ""
-	take := func(args []clusterconf.Arg) {
+	take := func(args []config.Arg) {
 		for _, a := range args {
 			if a.Name == "action" || a.Name == "option" {
 				last = strings.ToLower(strings.TrimSpace(a.Value))
@@ -491,8 +491,8 @@ func (r *Run) action(d clusterconf.Device) string {
 }
 
 // attr is an attribute of ours: of the device, else of the fence device.
-func (r *Run) attr(d clusterconf.Device, name string) string {
-	lists := [][]clusterconf.Arg{d.Args}
+func (r *Run) attr(d config.Device, name string) string {
+	lists := [][]config.Arg{d.Args}
 	if fd := r.conf.FenceDevice(d.Name); fd != nil {
 		lists = append(lists, fd.Args)
 	}
@@ -507,12 +507,12 @@ func (r *Run) attr(d clusterconf.Device, name string) string {
 }
 
 // fault is why a device cannot be used, or 0.
-func (r *Run) fault(d clusterconf.Device) fencing.Code {
+func (r *Run) fault(d config.Device) fencing.Code {
 	fd := r.conf.FenceDevice(d.Name)
 	switch {
 	case fd == nil, fd.Agent == "":
 		return fencing.CodeConfigAgent
-	case len(text(d, *fd, r.victim, "")) > clusterconf.MaxFenceArgs,
+	case len(text(d, *fd, r.victim, "")) > config.MaxFenceArgs,
 		broken(r.victim), slices.ContainsFunc(d.Args, brokenArg), slices.ContainsFunc(fd.Args, brokenArg):
 		return fencing.CodeConfigArgs
 	}
@@ -522,15 +522,15 @@ func (r *Run) fault(d clusterconf.Device) fencing.Code {
 // broken says that an agent would take a part of s for another argument.
 func broken(s string) bool { return strings.ContainsAny(s, "\r\n") }
 
-func brokenArg(a clusterconf.Arg) bool { return broken(a.Value) }
+func brokenArg(a config.Arg) bool { return broken(a.Value) }
 
-// text is what the agent reads: clusterconf.FenceArgs without what is ours. An
+// text is what the agent reads: config.FenceArgs without what is ours. An
 // action given here takes the place of the configured ones, in the device's and
 // in the fence device's attributes: agents take the last, and a status that
 // reboots the node would be a nasty surprise.
-func text(d clusterconf.Device, fd clusterconf.FenceDevice, victim, action string) []byte {
+func text(d config.Device, fd config.FenceDevice, victim, action string) []byte {
 	d.Args, fd.Args = passed(d.Args, action), passed(fd.Args, action)
-	out := clusterconf.FenceArgs(d, fd, victim)
+	out := config.FenceArgs(d, fd, victim)
 	if action == "" {
 		return out
 	}
@@ -540,7 +540,7 @@ func text(d clusterconf.Device, fd clusterconf.FenceDevice, victim, action strin
 	return append(append(bytes.Clone(out[:end]), "action="+action+"\n"...), out[end:]...)
 }
 
-func passed(args []clusterconf.Arg, action string) (out []clusterconf.Arg) {
+func passed(args []config.Arg, action string) (out []config.Arg) {
 	for _, a := range args {
 		switch {
 		case a.Name == "verify", a.Name == "agent_limit":
@@ -719,7 +719,7 @@ func (r *Run) unusable(now time.Time, o op) []Action {
 	return r.fail(now)
 }
 
-func (r *Run) limit(d clusterconf.Device) time.Duration {
+func (r *Run) limit(d config.Device) time.Duration {
 	if n, err := strconv.Atoi(r.attr(d, "agent_limit")); err == nil && n > 0 {
 		return min(time.Duration(n)*time.Second, maxAgentLimit)
 	}
@@ -748,10 +748,10 @@ const minHidden = 4
 
 // hide lists the secrets among arguments, the longest first: one may be the
 // beginning of another.
-func hide(lists ...[]clusterconf.Arg) (out []string) {
+func hide(lists ...[]config.Arg) (out []string) {
 	for _, l := range lists {
 		for _, a := range l {
-			if a.Value != "" && (clusterconf.Password("fencedevice", a.Name) || a.Secret() && len(a.Value) >= minHidden) {
+			if a.Value != "" && (config.Password("fencedevice", a.Name) || a.Secret() && len(a.Value) >= minHidden) {
 				out = append(out, a.Value)
 			}
 		}
@@ -761,11 +761,11 @@ func hide(lists ...[]clusterconf.Arg) (out []string) {
 }
 
 // shown is text with newlines as blanks and without secrets.
-func shown(d clusterconf.Device, fd clusterconf.FenceDevice, victim, action string) string {
-	redact := func(args []clusterconf.Arg) (out []clusterconf.Arg) {
+func shown(d config.Device, fd config.FenceDevice, victim, action string) string {
+	redact := func(args []config.Arg) (out []config.Arg) {
 		for _, a := range args {
 			_, v, _ := strings.Cut(a.String(), "=")
-			out = append(out, clusterconf.Arg{Name: a.Name, Value: v})
+			out = append(out, config.Arg{Name: a.Name, Value: v})
 		}
 		return out
 	}

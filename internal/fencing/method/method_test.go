@@ -10,28 +10,28 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/platform/rapidtest"
 )
 
 // conf is a configuration with a node CNODE1 of these children, and devices d1,
 // d2 ... of the given lines.
-func conf(t interface{ Fatal(...any) }, node, devices string) *clusterconf.Config {
+func conf(t interface{ Fatal(...any) }, node, devices string) *config.Config {
 	text := `<cluster name="Z" config_version="1"><clusternodes><clusternode name="CNODE1" nodeid="1"><altname name="alt1.example.com"/>` + node +
 		`</clusternode><clusternode name="CNODE2.example.com" nodeid="2"/></clusternodes><fencedevices>` + devices + `</fencedevices></cluster>`
-	doc, err := clusterconf.Parse("cluster.conf", []byte(text))
+	doc, err := config.Parse("cluster.conf", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return clusterconf.Decode(doc)
+	return config.Decode(doc)
 }
 
 var epoch = time.Unix(1388500000, 0)
 
 // play runs a run to its end: each agent ends as the answers say, by the text
 // "AGENT ACTION" of what it was asked; each takes a second.
-func play(t interface{ Fatal(...any) }, c *clusterconf.Config, mode Mode, opt Options, answer func(s Start) Ended) (asked []string, done Done, run *Run) {
+func play(t interface{ Fatal(...any) }, c *config.Config, mode Mode, opt Options, answer func(s Start) Ended) (asked []string, done Done, run *Run) {
 	now := epoch
 	run, actions, err := New(now, mode, c, "CNODE1", opt)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fenceagent"
 	"github.com/haobox/haobox/internal/fencing"
 )
@@ -16,7 +16,7 @@ const wrongMachine = "the device says that the node is off, but it runs: its por
 
 // ProofOfStatus is what the entries of ModeStatus prove, with one answer for each.
 // runs says that the node is known to run.
-func ProofOfStatus(conf *clusterconf.Config, n *clusterconf.Node, entries []fencing.Entry, runs bool) fencing.Proof {
+func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.Entry, runs bool) fencing.Proof {
 	return proofOf(conf, n, entries, func(e fencing.Entry, a *fencing.Answer) {
 		switch {
 		case e.Code == fencing.CodeStatusOff && runs:
@@ -30,7 +30,7 @@ func ProofOfStatus(conf *clusterconf.Config, n *clusterconf.Node, entries []fenc
 }
 
 // ProofOfFencing is what the result of ModeFence proves.
-func ProofOfFencing(conf *clusterconf.Config, n *clusterconf.Node, r fencing.Result) fencing.Proof {
+func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) fencing.Proof {
 	p := proofOf(conf, n, r.Entries, func(e fencing.Entry, a *fencing.Answer) {
 		switch {
 		case e.Code == fencing.CodeSuccess, r.OK && e.Method == r.Entries[len(r.Entries)-1].Method: // "on" may fail
@@ -44,7 +44,7 @@ func ProofOfFencing(conf *clusterconf.Config, n *clusterconf.Node, r fencing.Res
 }
 
 // proofOf makes a failure of each entry, and lets judge change it.
-func proofOf(conf *clusterconf.Config, n *clusterconf.Node, entries []fencing.Entry,
+func proofOf(conf *config.Config, n *config.Node, entries []fencing.Entry,
 	judge func(fencing.Entry, *fencing.Answer)) fencing.Proof {
 	p := fencing.Proof{Node: cluster.NodeID(n.ID), Sum: fencing.SumOf(conf, n)}
 	// How fence agents begin their lines, after the exit status.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
@@ -110,7 +110,7 @@ func (d *Daemon) Lost(err error) {
 }
 
 // Reload takes over what can change while the daemon runs.
-func (d *Daemon) Reload(conf *clusterconf.Config) {
+func (d *Daemon) Reload(conf *config.Config) {
 	next, logs, removed := d.setup.Reloaded(conf)
 	for _, l := range logs {
 		d.world.Log(l.Level, l.Text)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
@@ -74,7 +74,7 @@ func TestEnd(t *testing.T) {
 		left      bool
 	}{
 		{"it is stopped", func(w *world) { w.d.Step(quorumdisk.Stop{}) }, "Unregister; end 0", "end: stopped", true},
-		{"the disk is removed from cluster.conf", func(w *world) { w.d.Reload(&clusterconf.Config{}) },
+		{"the disk is removed from cluster.conf", func(w *world) { w.d.Reload(&config.Config{}) },
 			"Unregister; end 0", "Quorum device removed from the configuration", true},
 		{"it fails while it stops", func(w *world) { w.d.Step(quorumdisk.Stop{}); overwrite(w, quorumdisk.StateRunning) },
 			"Unregister; end 255", "end: node 3 wrote state 5", false},
@@ -239,7 +239,7 @@ func TestMembership(t *testing.T) {
 func TestReload(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, nil).master()
-	w.d.Reload(&clusterconf.Config{Quorumd: &clusterconf.Quorumd{Label: "q", IOTimeout: true, StatusFile: "-"}})
+	w.d.Reload(&config.Config{Quorumd: &config.Quorumd{Label: "q", IOTimeout: true, StatusFile: "-"}})
 	w.diskHangs = true
 	w.run(4 * time.Second)
 	if got := w.story("Reboot", "end"); got != "Reboot" || w.d.Setup().StatusFile != "-" {

@@ -3,7 +3,7 @@ package rgmanager
 import (
 	"time"
 
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
 )
 
@@ -43,7 +43,7 @@ func (a *agent) check() bool {
 // free agents may run in doubt: they start nothing.
 func free(a rgm.RunAgent) bool {
 	// CheckParallel is part of a stop, and must not queue behind checks that hang.
-	return (&agent{RunAgent: a}).check() || a.Call.Action == "stop" || a.Call.Action == restree.CheckParallel
+	return (&agent{RunAgent: a}).check() || a.Call.Action == "stop" || a.Call.Action == resource.CheckParallel
 }
 
 // add takes an agent, which waits until the end of the step at least: what the

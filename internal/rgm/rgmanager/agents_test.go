@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
 )
 
@@ -22,7 +22,7 @@ func TestAgents_WaitForLeave(t *testing.T) {
 	}
 	began := ""
 	for i, action := range []string{"start", "stop", "migrate", "promote"} {
-		d.agents.add(rgm.RunAgent{ID: uint64(i), Call: restree.Call{Action: action}}, func(func(rgm.AgentEnded)) func() {
+		d.agents.add(rgm.RunAgent{ID: uint64(i), Call: resource.Call{Action: action}}, func(func(rgm.AgentEnded)) func() {
 			began += action + " "
 			return func() {}
 		})
@@ -35,7 +35,7 @@ func TestAgents_WaitForLeave(t *testing.T) {
 
 // run asks for an agent as the core does.
 func (m *machine) run(id uint64, action string) rgm.RunAgent {
-	a := rgm.RunAgent{ID: id, Call: restree.Call{Node: m.Set().Tree[0], Action: action}}
+	a := rgm.RunAgent{ID: id, Call: resource.Call{Node: m.Set().Tree[0], Action: action}}
 	m.slow = true
 	m.perform(a)
 	return a
@@ -69,7 +69,7 @@ func TestAgents_Gather(t *testing.T) {
 	m := working(t)
 	var ends []func(rgm.AgentEnded)
 	for id := range uint64(maxActions + 3) {
-		m.agents.add(rgm.RunAgent{ID: 1000 + id, Call: restree.Call{Action: "start"}}, func(ended func(rgm.AgentEnded)) func() {
+		m.agents.add(rgm.RunAgent{ID: 1000 + id, Call: resource.Call{Action: "start"}}, func(ended func(rgm.AgentEnded)) func() {
 			ends = append(ends, ended)
 			return nil
 		})
@@ -133,8 +133,8 @@ func TestAgents_Paused(t *testing.T) {
 		t.Error("the limit itself is a pause")
 	}
 	m.late++
-	for action, want := range map[string]bool{"start": true, "stop": false, "status": false, restree.CheckParallel: false} {
-		if m.Paused(rgm.RunAgent{Call: restree.Call{Action: action}}) != want {
+	for action, want := range map[string]bool{"start": true, "stop": false, "status": false, resource.CheckParallel: false} {
+		if m.Paused(rgm.RunAgent{Call: resource.Call{Action: action}}) != want {
 			t.Errorf("%s waits: %v", action, !want)
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 )
 
@@ -31,8 +31,8 @@ type Daemon struct {
 	busy    bool
 	base    time.Time
 	stepped atomic.Int64 // when the core was last stepped, since base
-	set     *restree.Set
-	told    clusterconf.RM // what the log has of it
+	set     *resource.Set
+	told    config.RM // what the log has of it
 	// managing: services may be managed, since this node is in the fence domain.
 	managing bool
 	orphans  bool // the process before this one left services running
@@ -98,7 +98,7 @@ func (d *Daemon) Self() cluster.Member { return d.opt.Self }
 func (d *Daemon) Name() string { return d.self.Name }
 
 // Set are the services as the core was last told; nil for none yet.
-func (d *Daemon) Set() *restree.Set { return d.set }
+func (d *Daemon) Set() *resource.Set { return d.set }
 
 // event takes an event of the engine.
 func (d *Daemon) event(ev cluster.Event) {
@@ -178,7 +178,7 @@ func (d *Daemon) Reload() {
 		d.log(rgm.LevelErr, l.ID, "%s is left out, repair the configuration: %v", l.ID, l.Why)
 	}
 	for _, m := range set.Messages {
-		if m.Kind == restree.KindError || m.Kind == restree.KindWarning || m.Kind == restree.KindStderr {
+		if m.Kind == resource.KindError || m.Kind == resource.KindWarning || m.Kind == resource.KindStderr {
 			d.log(rgm.LevelErr, "", "%s", m.Text)
 		}
 	}

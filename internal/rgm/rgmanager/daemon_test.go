@@ -9,9 +9,9 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/clustersim"
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgm"
 )
 
@@ -21,8 +21,8 @@ type machine struct {
 	t      *testing.T
 	sim    *clustersim.Sim
 	engine cluster.Engine
-	conf   *clusterconf.Config
-	left   []clusterconf.LeftOut
+	conf   *config.Config
+	left   []config.LeftOut
 	slow   bool
 	late   time.Duration                   // that has passed beside the simulation
 	ends   map[string]func(rgm.AgentEnded) // of the slow agents
@@ -44,7 +44,7 @@ func newMachines(t *testing.T, n int, fence, rm string) (all []*machine) {
 		cfg.Nodes = append(cfg.Nodes, clustersim.NodeConfig{ID: cluster.NodeID(id), Name: fmt.Sprint("engine", id)})
 		nodes += fmt.Sprintf(`<clusternode name="n%d" nodeid="%[1]d">%s</clusternode>`, id, fence)
 	}
-	doc, err := clusterconf.Parse("cluster.conf",
+	doc, err := config.Parse("cluster.conf",
 		[]byte(`<cluster name="c" config_version="1"><clusternodes>`+nodes+`</clusternodes>`+rm+`</cluster>`))
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func newMachines(t *testing.T, n int, fence, rm string) (all []*machine) {
 	sim := clustersim.New(cfg)
 	for _, x := range cfg.Nodes {
 		sim.Start(x.ID)
-		m := &machine{t: t, sim: sim, conf: clusterconf.Decode(doc), ends: map[string]func(rgm.AgentEnded){}}
+		m := &machine{t: t, sim: sim, conf: config.Decode(doc), ends: map[string]func(rgm.AgentEnded){}}
 		if m.engine, err = sim.Engine(x.ID); err != nil {
 			t.Fatal(err)
 		}
@@ -96,12 +96,12 @@ func (m *machine) wantLog(n int, text string) {
 func (m *machine) Now() time.Time                   { return time.Unix(1000, 0).Add(m.sim.Now() + m.late) }
 func (m *machine) After(d time.Duration, do func()) { m.timers++; m.sim.After(d, do) }
 func (m *machine) Engine() cluster.Engine           { return m.engine }
-func (m *machine) Conf() *clusterconf.Config        { return m.conf }
+func (m *machine) Conf() *config.Config             { return m.conf }
 func (m *machine) Stepped()                         { m.steps++ }
 func (m *machine) End(code int)                     { m.did = append(m.did, fmt.Sprint("exit ", code)) }
 
-func (m *machine) Services(c *clusterconf.Config) (*restree.Set, []clusterconf.LeftOut) {
-	return c.Set(restree.Builtin()), m.left
+func (m *machine) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
+	return c.Set(resource.Builtin()), m.left
 }
 
 func (m *machine) Agent(a rgm.RunAgent) Agent {
@@ -221,13 +221,13 @@ func TestDaemon_Proof(t *testing.T) {
 func TestDaemon_Reload(t *testing.T) {
 	t.Parallel()
 	m := newMachines(t, 1, "", `<rm status_poll_interval="7" status_child_max="3"><service name="web"><ip/></service></rm>`)[0]
-	m.left = []clusterconf.LeftOut{{ID: "service:db"}}
+	m.left = []config.LeftOut{{ID: "service:db"}}
 	m.start()
 	m.wantLog(1, "service:db is left out")
 	m.wantLog(1, "Status Polling Interval set to 7\n")
 	m.wantLog(1, "Status Child Max set to 3\n")
 	m.Reload()
-	m.conf.RM = clusterconf.RM{}
+	m.conf.RM = config.RM{}
 	m.Reload()
 	m.wantLog(2, "Status ")
 

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/restree"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
 )
 
@@ -31,8 +31,8 @@ type World interface {
 	Engine() cluster.Engine
 	// Conf is the newest configuration. Services loads its services, again each
 	// time, and says which are left out for a fault.
-	Conf() *clusterconf.Config
-	Services(c *clusterconf.Config) (*restree.Set, []clusterconf.LeftOut)
+	Conf() *config.Config
+	Services(c *config.Config) (*resource.Set, []config.LeftOut)
 	// Agent makes a resource agent ready to run: the tree of services is as it is
 	// to find it.
 	Agent(a rgm.RunAgent) Agent

@@ -27,8 +27,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -226,7 +226,7 @@ func newDoor(t *testing.T) *door {
 		}}}
 	for name, text := range map[string][]byte{
 		CertDir + "/cacert.pem": asPEM(nodeCert), CertDir + "/auth_CAs.pem": asPEM(ourCA),
-		clusterconf.Path: []byte(confWith(1, "n2")), corosyncconf.KeyPath: []byte(clusterKey),
+		config.Path: []byte(confWith(1, "n2")), corosyncconf.KeyPath: []byte(clusterKey),
 	} {
 		check(t, errors.Join(env.FS.MkdirAll(path.Dir(name), 0o700), env.FS.WriteFile(name, text, 0o600)))
 	}
@@ -368,8 +368,8 @@ func (d *door) visit(cert tls.Certificate, is standing, password, invitation sec
 			t.Errorf("%s: want %s in %s", r.name, r.tells, got)
 		}
 	}
-	if after := d.state(); trusted && !strings.Contains(after[clusterconf.Path[1:]], `config_version="3"`) {
-		t.Errorf("the changes were not made: %s", after[clusterconf.Path[1:]])
+	if after := d.state(); trusted && !strings.Contains(after[config.Path[1:]], `config_version="3"`) {
+		t.Errorf("the changes were not made: %s", after[config.Path[1:]])
 	} else if diff := cmp.Diff(before, after); !trusted && diff != "" {
 		t.Errorf("refused requests had an effect (-before +after):\n%s", diff)
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -57,7 +57,7 @@ func TestWorker_Join(t *testing.T) {
 	if _, err := w.join(t.Context(), i.Secret, "").Batch.Response(); err == nil {
 		t.Error("joined a node without a cluster.conf")
 	}
-	if err := env.FS.WriteFile(clusterconf.Path, []byte(confWith(2, "n2")), 0o600); err != nil {
+	if err := env.FS.WriteFile(config.Path, []byte(confWith(2, "n2")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if a := w.join(t.Context(), i.Secret, ""); a.Code != ricci.OK {
@@ -76,7 +76,7 @@ func TestWorker_SetConf(t *testing.T) {
 	t.Parallel()
 	env := platformtest.NewEnv(t)
 	const old = `<cluster name="c" config_version="1"/>`
-	if err := errors.Join(env.FS.MkdirAll("/etc/cluster", 0o755), env.FS.WriteFile(clusterconf.Path, []byte(old), 0o600)); err != nil {
+	if err := errors.Join(env.FS.MkdirAll("/etc/cluster", 0o755), env.FS.WriteFile(config.Path, []byte(old), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	w := newWorker(t, env)
@@ -93,10 +93,10 @@ func TestWorker_SetConf(t *testing.T) {
 	if err := set(); err != nil {
 		t.Fatal(err)
 	}
-	if text, err := env.FS.ReadFile(clusterconf.Path + ".old"); string(text) != old {
+	if text, err := env.FS.ReadFile(config.Path + ".old"); string(text) != old {
 		t.Errorf("the old file: %s, %v", text, err)
 	}
-	for _, file := range []string{clusterconf.Path, clusterconf.Path + ".old"} {
+	for _, file := range []string{config.Path, config.Path + ".old"} {
 		if info, err := env.FS.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 			t.Errorf("%s: %v, %v", file, info, err)
 		}

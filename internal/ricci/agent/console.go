@@ -14,15 +14,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/ccs"
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/history"
 	"github.com/haobox/haobox/internal/overview"
-	"github.com/haobox/haobox/internal/restree"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -32,7 +32,7 @@ import (
 // Node is what the module conga.Module needs of the machine.
 type Node interface {
 	// Name returns this node's name in a configuration, or "".
-	Name(conf *clusterconf.Config) string
+	Name(conf *config.Config) string
 	// Facts asks the daemons for what "haobox status" shows.
 	Facts(ctx context.Context) overview.Facts
 	// Change returns what the cluster that runs on this node makes of a cluster.conf.
@@ -133,7 +133,7 @@ func (w *Worker) fenceHistory(ctx context.Context, _ ricci.Vars) (ricci.Vars, er
 	return asJSON(history.Ops(past))
 }
 
-func (w *Worker) history(daemon string, conf *clusterconf.Config) history.Source {
+func (w *Worker) history(daemon string, conf *config.Config) history.Source {
 	return history.Source{Daemon: daemon, Client: w.Node.Daemon(daemon), Files: w.Env.FS, Conf: conf}
 }
 
@@ -190,15 +190,15 @@ func (w *Worker) fenceCheck(ctx context.Context, _ ricci.Vars) (ricci.Vars, erro
 }
 
 func (w *Worker) fenceAgents(context.Context, ricci.Vars) (ricci.Vars, error) {
-	return asJSON(slices.Sorted(maps.Keys(ccs.InstalledFenceAgents(w.Env))))
+	return asJSON(slices.Sorted(maps.Keys(edit.InstalledFenceAgents(w.Env))))
 }
 
 func (w *Worker) fenceAgent(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	file, installed := ccs.InstalledFenceAgents(w.Env)[in.String("agent")]
+	file, installed := edit.InstalledFenceAgents(w.Env)[in.String("agent")]
 	if !installed {
 		return nil, fmt.Errorf("the fence agent %.80q is not installed on this node", in.String("agent"))
 	}
-	a, err := ccs.AskFenceAgent(ctx, w.Env, file)
+	a, err := edit.AskFenceAgent(ctx, w.Env, file)
 	if err != nil {
 		return nil, err
 	}
@@ -207,11 +207,11 @@ func (w *Worker) fenceAgent(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 
 // resourceAgents returns the metadata of the agents that are not part of haobox.
 func (w *Worker) resourceAgents(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
-	rules, err := restree.LoadRules(ctx, w.Env.FS, w.Env.Runner, restree.AgentDir, nil)
+	rules, err := resource.LoadRules(ctx, w.Env.FS, w.Env.Runner, resource.AgentDir, nil)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	ours, metadata := restree.Builtin(), map[string]string{}
+	ours, metadata := resource.Builtin(), map[string]string{}
 	for _, r := range rules {
 		if ours.Find(r.Type) == nil {
 			metadata[r.Agent] = string(r.Metadata())

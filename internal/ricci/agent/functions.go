@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/confchange"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -150,18 +150,18 @@ func name(in ricci.Vars, arg string) (string, error) {
 	return s, nil
 }
 
-func (w *Worker) conf() (*clusterconf.Config, error) {
-	text, err := clusterconf.Read(w.Env.FS, clusterconf.Path)
+func (w *Worker) conf() (*config.Config, error) {
+	text, err := config.Read(w.Env.FS, config.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, errors.New(ricci.NoConfig)
 	} else if err != nil {
 		return nil, err
 	}
-	doc, err := clusterconf.Parse(clusterconf.Path, text)
+	doc, err := config.Parse(config.Path, text)
 	if err != nil {
 		return nil, err
 	}
-	return clusterconf.Decode(doc), nil
+	return config.Decode(doc), nil
 }
 
 func (w *Worker) getConf(context.Context, ricci.Vars) (ricci.Vars, error) {
@@ -209,7 +209,7 @@ func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Var
 		if n, has := in.Int(ricci.Replaces); has && conf.Version != n {
 			return fmt.Errorf("somebody else has changed cluster.conf: it has version %d, and no longer %d; do it again", conf.Version, n)
 		}
-		now := clusterconf.Decode(doc)
+		now := config.Decode(doc)
 		if keep, _ := in.Bool(ricci.KeepNewer); keep && conf.Name == now.Name && conf.Version > now.Version {
 			return fmt.Errorf("this node has a newer cluster.conf, with version %d, and keeps it: \"ccs --setconf\" replaces it by version %d", conf.Version, now.Version)
 		}
@@ -227,7 +227,7 @@ func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Var
 			return fmt.Errorf("the running cluster cannot take this cluster.conf: %w", err)
 		}
 	}
-	file := clusterconf.Target(w.Env.FS, clusterconf.Path)
+	file := config.Target(w.Env.FS, config.Path)
 	if err := w.Env.FS.MkdirAll("/etc/cluster", 0o750); err != nil {
 		return err
 	}
@@ -241,10 +241,10 @@ func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Var
 		}
 	}
 	before := confWritten(w.Env.FS)
-	if err := clusterconf.Write(w.Env.FS, clusterconf.Path, text); err != nil {
+	if err := config.Write(w.Env.FS, config.Path, text); err != nil {
 		return fmt.Errorf("write cluster.conf: %w", err)
 	}
-	w.followConf(clusterconf.Decode(doc), before)
+	w.followConf(config.Decode(doc), before)
 	return nil
 }
 
@@ -278,11 +278,11 @@ func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document) error {
 
 // runs reports whether doc is the running configuration of this node.
 func (w *Worker) runs(doc *xmldoc.Document) bool {
-	text, err := w.Env.FS.ReadFile(clusterconf.RunningPath)
+	text, err := w.Env.FS.ReadFile(config.RunningPath)
 	if err != nil {
 		return false
 	}
-	running, err := clusterconf.Parse(clusterconf.RunningPath, text)
+	running, err := config.Parse(config.RunningPath, text)
 	return err == nil && confchange.Same(running, doc)
 }
 
@@ -340,7 +340,7 @@ func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error
 		}
 	}
 	if purge, _ := in.Bool("purge_conf"); purge {
-		if err := w.Env.FS.Remove(clusterconf.Target(w.Env.FS, clusterconf.Path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := w.Env.FS.Remove(config.Target(w.Env.FS, config.Path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("remove cluster.conf: %w", err)
 		}
 		_ = w.Env.FS.Remove(rgmctl.ChoicesFile) // a new cluster may get the same name; most nodes have no such file

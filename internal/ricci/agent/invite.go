@@ -14,10 +14,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/platform"
 )
@@ -49,14 +49,14 @@ type invitation struct {
 
 // fits reports whether the node has been in cluster.conf ever since. It may have been
 // out in a version that was skipped, or before an old file was put back.
-func (i invitation) fits(conf *clusterconf.Config, written time.Time) bool {
+func (i invitation) fits(conf *config.Config, written time.Time) bool {
 	same := conf.Version == i.Version && written.Equal(i.Written)
 	return conf.Name == i.Cluster && conf.Node(i.Node) != nil && (same || conf.Version == i.Version+1)
 }
 
 // confWritten returns the time of cluster.conf, or zero.
 func confWritten(files platform.FS) time.Time {
-	if info, err := files.Stat(clusterconf.Path); err == nil {
+	if info, err := files.Stat(config.Path); err == nil {
 		return info.ModTime()
 	}
 	return time.Time{}
@@ -87,7 +87,7 @@ func readInvitations(files platform.FS) (map[string]invitation, error) {
 
 // followConf takes the invitations along to a new cluster.conf, or removes them. before is
 // the time of the old file. If that fails, they end with the next version.
-func (w *Worker) followConf(conf *clusterconf.Config, before time.Time) {
+func (w *Worker) followConf(conf *config.Config, before time.Time) {
 	w.mu.Lock() // an invitation that is used meanwhile must not come back
 	defer w.mu.Unlock()
 	all, _ := readInvitations(w.Env.FS)
@@ -102,7 +102,7 @@ func (w *Worker) followConf(conf *clusterconf.Config, before time.Time) {
 }
 
 // Invite makes an invitation for a node of conf, valid for a time.
-func Invite(env platform.Env, conf *clusterconf.Config, guest Guest, valid time.Duration) (ricci.Invitation, error) {
+func Invite(env platform.Env, conf *config.Config, guest Guest, valid time.Duration) (ricci.Invitation, error) {
 	var none ricci.Invitation
 	text, err := env.FS.ReadFile(CertDir + "/cacert.pem")
 	block, _ := pem.Decode(text)

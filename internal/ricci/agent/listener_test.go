@@ -19,7 +19,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"

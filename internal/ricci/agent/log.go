@@ -14,10 +14,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -112,7 +112,7 @@ type logLine struct {
 type search struct {
 	since, now time.Time
 	words      []string // in lower case
-	redactor   *clusterconf.Redactor
+	redactor   *config.Redactor
 }
 
 // finds reports whether a line has all words. A password is not among its words, or the
@@ -156,10 +156,10 @@ func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 		return nil, missingError("tags")
 	}
 	now := w.Env.Clock.Now()
-	q := &search{since: now.Add(-time.Duration(age) * time.Second), now: now, redactor: clusterconf.NewRedactor(),
+	q := &search{since: now.Add(-time.Duration(age) * time.Second), now: now, redactor: config.NewRedactor(),
 		words: strings.Fields(strings.ToLower(in.String(conga.LogWords)))}
 	if conf, err := w.conf(); err == nil {
-		q.redactor.LearnConfig(conf.Doc, &clusterconf.Elsewhere{})
+		q.redactor.LearnConfig(conf.Doc, &config.Elsewhere{})
 	}
 	named, err := secrets.Load(w.Env.FS)
 	if err != nil {

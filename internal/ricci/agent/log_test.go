@@ -13,10 +13,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/secrets"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -130,7 +130,7 @@ func TestLog_FilesFillTheGaps(t *testing.T) {
 func TestLog_SearchTellsNoPassword(t *testing.T) {
 	n := newLogs(t)
 	conf := `<cluster name="c"><fencedevices><fencedevice name="d" passwd="open-sesame"/></fencedevices></cluster>`
-	check(t, n.env.FS.WriteFile(clusterconf.Path, []byte(conf), 0o600))
+	check(t, n.env.FS.WriteFile(config.Path, []byte(conf), 0o600))
 	n.write("0", "haobox-fenced.service", "fenced", "the agent says open-sesame")
 	_, err := secrets.Merge(n.env.FS, secrets.All{"zvm": {Time: 1, Value: "abra-cadabra"}}, nil)
 	check(t, err)

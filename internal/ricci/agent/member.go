@@ -7,7 +7,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -63,20 +63,20 @@ func (w *Worker) prove(r *ricci.Request) *ricci.Answer {
 
 // belongsTo returns the configuration of this node's cluster, or nil if it has none. The running
 // copy outlives a cluster, so it counts only in place of a broken file, or while fenced runs.
-func (w *Worker) belongsTo(ctx context.Context) *clusterconf.Config {
+func (w *Worker) belongsTo(ctx context.Context) *config.Config {
 	conf, broken := w.conf()
 	if broken == nil {
 		return conf
 	}
-	text, err := w.Env.FS.ReadFile(clusterconf.RunningPath)
+	text, err := w.Env.FS.ReadFile(config.RunningPath)
 	if err != nil || broken.Error() == ricci.NoConfig && (w.Node == nil || w.Node.Facts(ctx).Fenced != nil) {
 		return nil
 	}
-	doc, err := clusterconf.Parse(clusterconf.RunningPath, text)
+	doc, err := config.Parse(config.RunningPath, text)
 	if err != nil {
 		return nil
 	}
-	return clusterconf.Decode(doc)
+	return config.Decode(doc)
 }
 
 // admit refuses a request that is meant for another cluster. greeted is the cluster in this node's greeting.

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/overview"
@@ -50,7 +50,7 @@ type monitor struct {
 type sample struct {
 	status    *conga.Status
 	json, tag string
-	conf      *clusterconf.Config // the one in use, or nil
+	conf      *config.Config // the one in use, or nil
 	events    []conga.Event
 	began     time.Time
 	replaced  chan struct{}
@@ -59,7 +59,7 @@ type sample struct {
 // confCache parses a configuration only when it has changed.
 type confCache struct {
 	sum  string
-	conf *clusterconf.Config // nil if there is none that can be read
+	conf *config.Config // nil if there is none that can be read
 }
 
 func checksum(text []byte) string {
@@ -68,13 +68,13 @@ func checksum(text []byte) string {
 }
 
 func (c *confCache) read(fsys platform.FS, name string) {
-	text, err := clusterconf.Read(fsys, name)
+	text, err := config.Read(fsys, name)
 	if err != nil {
 		*c = confCache{}
 	} else if sum := checksum(text); sum != c.sum {
 		*c = confCache{sum: sum}
-		if doc, err := clusterconf.Parse(name, text); err == nil {
-			c.conf = clusterconf.Decode(doc)
+		if doc, err := config.Parse(name, text); err == nil {
+			c.conf = config.Decode(doc)
 		}
 	}
 }
@@ -151,10 +151,10 @@ func (w *Worker) takeSample(ctx context.Context) {
 }
 
 // look asks the daemons. It also returns the configuration that they use.
-func (w *Worker) look(ctx context.Context) (*conga.Status, *clusterconf.Config) {
+func (w *Worker) look(ctx context.Context) (*conga.Status, *config.Config) {
 	m := &w.monitor
-	m.file.read(w.Env.FS, clusterconf.Path)
-	m.running.read(w.Env.FS, clusterconf.RunningPath)
+	m.file.read(w.Env.FS, config.Path)
+	m.running.read(w.Env.FS, config.RunningPath)
 	s := &conga.Status{Release: version.String(), Booted: m.booted, ConfigSum: m.file.sum, Events: m.news.Load()}
 	conf := m.file.conf
 	facts := w.Node.Facts(ctx)

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/secrets"
 )
 
 // setSecret has fenced give a named secret to all members. No function returns one to a client.

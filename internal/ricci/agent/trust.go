@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/corosyncconf"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/trust"
 )
@@ -35,7 +35,7 @@ func (c *Clients) ids(prefix string) (ids []string, err error) {
 }
 
 // List returns all that this node trusts. conf is its cluster.conf, or nil.
-func (c *Clients) List(conf *clusterconf.Config, now time.Time) (all []trust.Trust, err error) {
+func (c *Clients) List(conf *config.Config, now time.Time) (all []trust.Trust, err error) {
 	add := func(t trust.Trust, counts bool) {
 		if counts && !slices.ContainsFunc(all, func(o trust.Trust) bool { return o.ID == t.ID }) {
 			all = append(all, t)
@@ -67,7 +67,7 @@ func (c *Clients) List(conf *clusterconf.Config, now time.Time) (all []trust.Tru
 }
 
 // key describes the secret of the members.
-func (c *Clients) key(conf *clusterconf.Config) trust.Trust {
+func (c *Clients) key(conf *config.Config) trust.Trust {
 	file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 	key, _ := c.FS.ReadFile(file)
 	t := trust.Trust{ID: trust.ID(append([]byte("haobox trust "), key...)), Kind: trust.Key, Name: "the members", By: file}
@@ -80,7 +80,7 @@ func (c *Clients) key(conf *clusterconf.Config) trust.Trust {
 }
 
 // Records returns what this node trusts, and the ends that it passes on in the cluster of conf, which may be nil.
-func (c *Clients) Records(conf *clusterconf.Config, now time.Time) (r trust.Records, err error) {
+func (c *Clients) Records(conf *config.Config, now time.Time) (r trust.Records, err error) {
 	if r.Trusts, err = c.List(conf, now); err != nil || conf == nil {
 		return r, err
 	}
@@ -101,7 +101,7 @@ func (c *Clients) Ends(cluster string) (all []trust.End, err error) {
 }
 
 // Take carries out ends and keeps them, unless it has later ones. An end without a time is decided now.
-func (c *Clients) Take(conf *clusterconf.Config, now time.Time, ends ...trust.End) error {
+func (c *Clients) Take(conf *config.Config, now time.Time, ends ...trust.End) error {
 	var faults []error
 	for _, e := range ends {
 		if err := c.take(conf, now, e); err != nil {
@@ -111,7 +111,7 @@ func (c *Clients) Take(conf *clusterconf.Config, now time.Time, ends ...trust.En
 	return cmp.Or(faults...)
 }
 
-func (c *Clients) take(conf *clusterconf.Config, now time.Time, e trust.End) error {
+func (c *Clients) take(conf *config.Config, now time.Time, e trust.End) error {
 	if !trust.IsID(e.ID) {
 		return errors.New("this is not an ID")
 	}
@@ -157,7 +157,7 @@ func (c *Clients) take(conf *clusterconf.Config, now time.Time, e trust.End) err
 }
 
 // Exchange takes the ends that another member has sent, and returns this node's Records as JSON.
-func (c *Clients) Exchange(conf *clusterconf.Config, now time.Time, request []byte) ([]byte, error) {
+func (c *Clients) Exchange(conf *config.Config, now time.Time, request []byte) ([]byte, error) {
 	var in trust.Records
 	if err := json.Unmarshal(request, &in); err != nil {
 		return nil, fmt.Errorf("read the revocations: %w", err)

@@ -22,8 +22,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/platform"
@@ -41,7 +41,7 @@ func confWith(version int, nodes ...string) string {
 }
 
 func inviteN2(env platform.Env, from ...string) (ricci.Invitation, error) {
-	conf := clusterconf.Decode(must(clusterconf.Parse("", []byte(confWith(1, "n2")))))
+	conf := config.Decode(must(config.Parse("", []byte(confWith(1, "n2")))))
 	return Invite(env, conf, Guest{Node: "n2", By: "ann", From: from}, time.Hour)
 }
 
@@ -136,7 +136,7 @@ func TestRevoke_KeyChangesDuringABatch(t *testing.T) {
 			proof: &ricci.Request{Function: ricci.Prove, Binding: "b", Proof: ricci.ClientProof([]byte("old"), "b")}}
 		defer s.place.Close()
 		for key, want := range map[string]ricci.Code{"old": ricci.OK, "new": ricci.AuthenticationRequired} {
-			d.worker.Key = func(*clusterconf.Config) []byte { return []byte(key) }
+			d.worker.Key = func(*config.Config) []byte { return []byte(key) }
 			if a := s.unlessRevoked(t.Context(), ricci.Run("haobox", "get_key"), &ricci.Answer{}); a.Code != want {
 				t.Errorf("with the %s key on the node, the answer has code %d, want %d", key, a.Code, want)
 			}
@@ -211,11 +211,11 @@ func TestRevoke_ComesLate(t *testing.T) {
 
 func TestInvitation_EndsWithItsNode(t *testing.T) {
 	byHand := func(version int, nodes ...string) func(*door) {
-		return func(d *door) { d.write(clusterconf.Path, confWith(version, nodes...)) }
+		return func(d *door) { d.write(config.Path, confWith(version, nodes...)) }
 	}
 	byRicci := func(version int, nodes ...string) func(*door) {
 		return func(d *door) {
-			check(d.t, d.worker.replace(d.t.Context(), must(clusterconf.Parse("", []byte(confWith(version, nodes...)))), nil))
+			check(d.t, d.worker.replace(d.t.Context(), must(config.Parse("", []byte(confWith(version, nodes...)))), nil))
 		}
 	}
 	revoked := func(d *door) {

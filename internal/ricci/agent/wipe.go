@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/clusterconf"
-	"github.com/haobox/haobox/internal/corosyncconf"
-	"github.com/haobox/haobox/internal/secrets"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/platform"
 )
@@ -38,16 +38,16 @@ func filesBelow(files platform.FS, dir string) (all []string, err error) {
 }
 
 // confOfFile returns the configuration in a file, or nil.
-func confOfFile(files platform.FS, name string) *clusterconf.Config {
+func confOfFile(files platform.FS, name string) *config.Config {
 	if info, err := files.Stat(name); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	text, _ := clusterconf.Read(files, name)
-	doc, err := clusterconf.Parse(name, text)
+	text, _ := config.Read(files, name)
+	doc, err := config.Parse(name, text)
 	if err != nil || doc.Root.Name != "cluster" {
 		return nil
 	}
-	return clusterconf.Decode(doc)
+	return config.Decode(doc)
 }
 
 // copies are the files that a wipe removes.
@@ -64,7 +64,7 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 	for _, home := range homes {
 		dirs = append(dirs, home+"/.ccs/backup")
 	}
-	target := clusterconf.Target(env.FS, clusterconf.Path)
+	target := config.Target(env.FS, config.Path)
 	all := []string{target, target + ".old"}
 	for _, dir := range dirs {
 		more, err := filesBelow(env.FS, dir)
@@ -77,8 +77,8 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 		dir, base := path.Split(name)
 		switch conf := confOfFile(env.FS, name); {
 		case conf != nil && conf.Name == cluster:
-			var elsewhere clusterconf.Elsewhere
-			clusterconf.NewRedactor().LearnConfig(conf.Doc, &elsewhere)
+			var elsewhere config.Elsewhere
+			config.NewRedactor().LearnConfig(conf.Doc, &elsewhere)
 			key, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 			c.confs, c.named = append(c.confs, name), append(append(c.named, key), elsewhere.Files...)
 		case conf != nil: // of another cluster
@@ -100,7 +100,7 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 // the one with the ID keep. It calls stop before it removes anything. The report has the
 // certificates with which this machine was a client. A machine of another cluster is refused.
 func Wipe(env platform.Env, cluster, keep string, stop func() error) (r trust.Report, err error) {
-	if conf := confOfFile(env.FS, clusterconf.Path); conf != nil && conf.Name != cluster {
+	if conf := confOfFile(env.FS, config.Path); conf != nil && conf.Name != cluster {
 		return r, fmt.Errorf("this machine belongs to cluster %s, not to %.40q", conf.Name, cluster)
 	}
 	homes := slices.Compact([]string{"/root", cmp.Or(env.Getenv("HOME"), "/root")})

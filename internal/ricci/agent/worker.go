@@ -23,7 +23,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/clusterconf"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/ricci"
@@ -69,7 +69,7 @@ type Worker struct {
 	// Check says what makes a cluster.conf unusable, or nil.
 	Check func(ctx context.Context, name string, text []byte) error
 	// Key returns the cluster's key if it is secret, or nil. conf is nil without a readable cluster.conf.
-	Key func(conf *clusterconf.Config) []byte
+	Key func(conf *config.Config) []byte
 	// Node is for the functions of conga.Module. Without it the worker has none.
 	Node Node
 	// Embedded says that the node runs on the embedded engine, where each node

@@ -16,9 +16,9 @@ type Machine interface {
 	After(d time.Duration, do func())
 }
 
-// agent is a process of fence_zvmip on a machine: the core of the agent, asking
+// agentProcess is a process of fence_zvmip on a machine: the core of the agent, asking
 // the simulated z/VM. It goes on when the daemon that started it is killed.
-type agent struct {
+type agentProcess struct {
 	m       Machine
 	hv      *Hypervisor
 	core    *zvm.Core
@@ -33,7 +33,7 @@ type agent struct {
 // is called when it has ended, on the machine, if that still runs. The function
 // that is returned kills it.
 func (h *Hypervisor) StartAgent(m Machine, in Input, done func(zvm.Outcome)) (kill func()) {
-	a := &agent{m: m, hv: h, members: in.Members, open: map[int]func(){}, done: done, core: zvm.NewCore(zvm.Plan{
+	a := &agentProcess{m: m, hv: h, members: in.Members, open: map[int]func(){}, done: done, core: zvm.NewCore(zvm.Plan{
 		// What fence_zvmip has for defaults.
 		Action: in.Action, Guest: in.Port, Members: in.Members, SkipWaitOn: in.SkipWaitOn, ForceTime: smapi.Immediate, MissingAsOff: true,
 		LookLimit: 10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second, PollInterval: time.Second, OnAttempts: 1,
@@ -44,7 +44,7 @@ func (h *Hypervisor) StartAgent(m Machine, in Input, done func(zvm.Outcome)) (ki
 	return a.end
 }
 
-func (a *agent) end() {
+func (a *agentProcess) end() {
 	if a.over {
 		return
 	}
@@ -57,7 +57,7 @@ func (a *agent) end() {
 	}
 }
 
-func (a *agent) step(answer *zvm.Answer) {
+func (a *agentProcess) step(answer *zvm.Answer) {
 	if a.over {
 		return
 	}
@@ -82,7 +82,7 @@ func (a *agent) step(answer *zvm.Answer) {
 	})
 }
 
-func (a *agent) call(c zvm.Call) {
+func (a *agentProcess) call(c zvm.Call) {
 	req := smapi.Request{Function: c.Function, Target: c.Target}
 	switch c.Function {
 	case smapi.ImageDeactivate:

@@ -50,8 +50,8 @@ type Cluster struct {
 // Guest is a guest and the address of the member that it runs on.
 type Guest struct{ Name, Address string }
 
-// config describes clusters to package zvmsim. The members are called ZVM1, ZVM2 and so on.
-func config(clusters []Cluster, delays zvmsim.Delays) (cfg zvmsim.Config, members, addresses []string) {
+// zvmConfig describes clusters to package zvmsim. The members are called ZVM1, ZVM2 and so on.
+func zvmConfig(clusters []Cluster, delays zvmsim.Delays) (cfg zvmsim.Config, members, addresses []string) {
 	for i, c := range clusters {
 		s := zvmsim.System{Name: fmt.Sprint("SSI", i+1), Delays: delays}
 		for _, a := range c.Addresses {
@@ -69,14 +69,14 @@ func config(clusters []Cluster, delays zvmsim.Delays) (cfg zvmsim.Config, member
 
 // Check returns why New would fail, or nil.
 func Check(clusters []Cluster) error {
-	cfg, _, _ := config(clusters, zvmsim.Delays{})
+	cfg, _, _ := zvmConfig(clusters, zvmsim.Delays{})
 	return cfg.Validate()
 }
 
 // New returns z/VM clusters with all guests off. No two guests may have the same name.
 // epoch is the time of day at which sim begins; changed is told of what happens to guests.
 func New(sim *clustersim.Sim, epoch time.Time, seed uint64, clusters []Cluster, delays zvmsim.Delays, changed func(zvmsim.Changed)) (*Hypervisor, error) {
-	cfg, members, addresses := config(clusters, delays)
+	cfg, members, addresses := zvmConfig(clusters, delays)
 	cfg.Seed = seed
 	core, _, err := zvmsim.New(cfg)
 	if err != nil {

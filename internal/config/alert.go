@@ -1,0 +1,128 @@
+package config
+
+import (
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// defaultAlertTimeout is how many seconds one attempt to deliver an alert may take. Ours.
+const defaultAlertTimeout = 30
+
+// Alert is an element alert below logging: a program or a webhook that is told of events.
+type Alert struct {
+	Elem *xmldoc.Element
+	Name string
+	// A valid alert has either Program, an absolute path, or URL, which is a secret.
+	Program, URL string
+	// Key signs what a webhook gets, and Headers are sent with it. Like URL, their values
+	// are secrets, or name one.
+	Key     string
+	Headers []Arg
+	// CA is a file of certificates to trust for URL; "" means those of the system.
+	CA string
+	// Events are patterns (path.Match) for the kinds of events; none means all.
+	Events  []string
+	Timeout time.Duration
+}
+
+// EventKind is a kind of event that alerts report. docs/monitoring.md explains each.
+type EventKind string
+
+// The kinds of events.
+const (
+	NodeJoined        EventKind = "node-joined"
+	NodeLeft          EventKind = "node-left"
+	NodeLost          EventKind = "node-lost"
+	FenceSucceeded    EventKind = "fence-succeeded"
+	FenceFailed       EventKind = "fence-failed"
+	QuorumLost        EventKind = "quorum-lost"
+	QuorumRegained    EventKind = "quorum-regained"
+	ServiceStarted    EventKind = "service-started"
+	ServiceStopped    EventKind = "service-stopped"
+	ServiceRecovering EventKind = "service-recovering"
+	ServiceFailed     EventKind = "service-failed"
+	ClusterDisarmed   EventKind = "cluster-disarmed"
+	ClusterArmed      EventKind = "cluster-armed"
+	ProblemBegan      EventKind = "problem-began"
+	ProblemEnded      EventKind = "problem-ended"
+)
+
+var eventKinds = []EventKind{NodeJoined, NodeLeft, NodeLost, FenceSucceeded, FenceFailed, QuorumLost, QuorumRegained,
+	ServiceStarted, ServiceStopped, ServiceRecovering, ServiceFailed, ClusterDisarmed, ClusterArmed, ProblemBegan, ProblemEnded}
+
+// Alerts returns the alerts in the order of the file.
+func (c *Config) Alerts() (all []Alert) {
+	for _, e := range c.Doc.Root.Child("logging").ChildrenNamed("alert") {
+		var headers []Arg
+		for _, h := range e.ChildrenNamed("header") {
+			headers = append(headers, Arg{h.Get("name"), h.Get("value")})
+		}
+		all = append(all, Alert{Elem: e, Name: e.Get("name"), Program: e.Get("program"), URL: e.Get("url"), CA: e.Get("ssl_ca"),
+			Key: e.Get("secret"), Headers: headers,
+			Events:  strings.Fields(strings.ReplaceAll(e.Get("events"), ",", " ")),
+			Timeout: time.Duration(max(reader{e}.num("timeout", defaultAlertTimeout), 1)) * time.Second})
+	}
+	return all
+}
+
+// Wants reports whether the alert is for events of this kind.
+func (a Alert) Wants(kind EventKind) bool {
+	return len(a.Events) == 0 || slices.ContainsFunc(a.Events, func(pattern string) bool {
+		is, _ := path.Match(pattern, string(kind)) // a bad pattern matches nothing
+		return is
+	})
+}
+
+// Webhook returns the parsed URL, or nil if it is not an HTTP or HTTPS address.
+func (a Alert) Webhook() *url.URL {
+	u, err := url.Parse(a.URL)
+	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil
+	}
+	return u
+}
+
+func (v *validator) alerts(c *Config) {
+	all := c.Alerts()
+	twice(all, func(a Alert) string { return a.Name }, func(a, first Alert) {
+		v.err(a.Elem, "name", "there is already an alert %s, in line %d", a.Name, first.Elem.Pos().Line)
+	})
+	for _, a := range all {
+		switch {
+		case (a.Program == "") == (a.URL == ""):
+			v.err(a.Elem, "", "an alert needs either program or url")
+		case a.Program != "" && !path.IsAbs(a.Program):
+			v.err(a.Elem, "program", "the program of an alert needs an absolute path")
+		case a.Program != "" && (a.Key != "" || a.Headers != nil):
+			v.err(a.Elem, "", "only an alert with a url can have a secret and headers")
+		case a.URL != "" && a.Webhook() == nil && !isReference(a.URL):
+			v.err(a.Elem, "url", "the url of an alert must begin with http://HOST or https://HOST")
+		}
+		for _, h := range a.Elem.ChildrenNamed("header") {
+			v.header(h)
+		}
+		for _, pattern := range a.Events {
+			if !slices.ContainsFunc(eventKinds, Alert{Events: []string{pattern}}.Wants) {
+				v.err(a.Elem, "events", "no event matches %q; the events are %v", clip(pattern), eventKinds)
+			}
+		}
+	}
+}
+
+func (v *validator) header(h *xmldoc.Element) {
+	ours := []string{"host", "content-length", "transfer-encoding", "connection", "webhook-id", "webhook-timestamp", "webhook-signature"}
+	switch name := strings.ToLower(h.Get("name")); {
+	case strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-_.") != "":
+		v.err(h, "name", "the name of a header has only letters, digits and hyphens")
+	case slices.Contains(ours, name):
+		v.err(h, "name", "the header %s is set by the sender", name)
+	case h.Get("value") == "" || strings.ContainsFunc(h.Get("value"), unicode.IsControl):
+		v.err(h, "", "a header needs a value of one line")
+	}
+}

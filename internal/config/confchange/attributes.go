@@ -1,0 +1,130 @@
+package confchange
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// effect says when an attribute takes effect.
+type effect uint8
+
+const (
+	atOnce    effect = iota
+	never            // nothing of a running cluster reads it
+	atStart          // corosync or fenced reads it once
+	atDLM            // dlm_controld reads it once, and all nodes must agree
+	byMeaning        // the comparison of nodes, network, disk or votes judges it, with its default
+)
+
+// all stands for every attribute of an element, and for everything inside it.
+const all = "*"
+
+// rule classes attributes of the element at a path below <cluster>.
+type rule struct {
+	path, attrs string
+	effect      effect
+}
+
+// rules cover the grammar; TestGrammar keeps them complete.
+var rules = []rule{
+	{"", "name", atStart},
+	{"", "config_version", byMeaning},
+
+	{"cman", "two_node expected_votes port keyfile", byMeaning},
+	{"cman", "quorum_dev_poll", atOnce},
+	{"cman", "transport broadcast cluster_id hash_cluster_id shutdown_timeout ccsd_poll nodename disallowed upgrading " +
+		"disable_openais debug_mask", never},
+	{"cman/multicast", all, never},
+	{"cman/altmulticast", all, never},
+
+	{"totem", "token join consensus fail_recv_const window_size max_messages seqno_unchanged_const miss_count_const " +
+		"token_retransmits_before_loss_const hold send_join merge downcheck", atOnce},
+	{"totem", "netmtu", atStart},
+	{"totem", "rrp_mode secauth keyfile", byMeaning},
+	{"totem", "version nodeid threads token_retransmit heartbeat_failures_allowed max_network_delay vsftype clear_node_high_bit " +
+		"rrp_problem_count_threshold rrp_problem_count_timeout rrp_problem_count_mcast_threshold rrp_token_expired_timeout " +
+		"rrp_autorecovery_check_timeout", never},
+	{"totem/interface", all, never},
+
+	{"quorumd", "status_file scheduler priority stop_cman io_timeout paranoid allow_kill max_error_cycles", atOnce},
+	{"quorumd", "votes label device interval tko tko_up upgrade_wait master_wait master_wins min_score cman_label reboot " +
+		"watchdog watchdog_timeout", byMeaning},
+	{"quorumd", "use_uptime", never},
+	{"quorumd/heuristic", "program score interval tko", byMeaning},
+
+	{"clusternodes/clusternode", "name nodeid votes", byMeaning},
+	{"clusternodes/clusternode", "weight", never},
+	{"clusternodes/clusternode/altname", "name port", byMeaning},
+	{"clusternodes/clusternode/altname", "mcast ttl", never},
+	{"clusternodes/clusternode/fence", all, atOnce},
+	{"clusternodes/clusternode/unfence", all, atOnce},
+
+	{"fencedevices", all, atOnce},
+	{"fence_daemon", "post_join_delay post_fail_delay override_time clean_start fence_events", atOnce},
+	{"fence_daemon", "fence_proof fence_race fence_race_delay retry_max", atOnce},
+	{"fence_daemon", "override_path", atStart},
+	{"fence_daemon", "skip_undefined", never},
+
+	{"dlm", all, atDLM},
+	{"gfs_controld", all, atDLM},
+
+	{"rm", all, atOnce},
+	{"logging", all, atOnce},
+	{"uidgid", all, atOnce},
+	{"fence_xvmd", all, never},
+	{"group", all, never},
+	{"clvmd", all, never},
+}
+
+// values returns what a file has for an attribute, or for all, in each element at the path.
+func (r rule) values(doc *xmldoc.Document, attr string) (out []string) {
+	found := []*xmldoc.Element{doc.Root}
+	for _, name := range strings.FieldsFunc(r.path, func(c rune) bool { return c == '/' }) {
+		var below []*xmldoc.Element
+		for _, e := range found {
+			below = append(below, e.ChildrenNamed(name)...)
+		}
+		found = below
+	}
+	for _, e := range found {
+		switch {
+		case attr == all && len(e.Attrs)+len(e.Elements()) > 0:
+			out = append(out, string(config.Dump(&xmldoc.Document{Root: e})))
+		case e.Has(attr):
+			out = append(out, e.Get(attr))
+		}
+	}
+	return out
+}
+
+// attributes classes the differences that need no knowledge of their meaning.
+func (c *comparison) attributes() {
+	for _, r := range rules {
+		for attr := range strings.FieldsSeq(r.attrs) {
+			if r.effect == byMeaning || slices.Equal(r.values(c.old.Doc, attr), r.values(c.next.Doc, attr)) {
+				continue
+			}
+			what := "<" + cmp.Or(r.path[strings.LastIndex(r.path, "/")+1:], "cluster") + "> changes"
+			if attr != all {
+				what = attr + " of " + what
+			}
+			switch {
+			case r.effect == atStart:
+				c.Refuse(what, stopAll)
+			case r.effect == atDLM && c.live.DLM:
+				c.Refuse(what+" while dlm_controld runs", "unmount GFS2 and stop dlm.service on all nodes first")
+			case r.effect == never:
+				c.add(Live, what+", which has no effect", "")
+			default:
+				c.add(Live, what, "")
+			}
+		}
+	}
+	if c.old.RM.Disabled && !c.next.RM.Disabled {
+		c.add(Live, "rgmanager is no longer disabled", `run "systemctl start haobox-rgmanager" on each node`)
+	}
+}

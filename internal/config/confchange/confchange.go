@@ -1,0 +1,298 @@
+// Package confchange decides what a new cluster.conf means for a running cluster. Compare classes
+// each difference, and lists the steps that activate the file. All tools and daemons ask it; see
+// docs/adr/0062.
+package confchange
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Class says whether a running cluster can take a difference.
+type Class string
+
+// The classes of differences.
+const (
+	// Live takes effect when the file is activated.
+	Live Class = "live"
+	// Steps needs more than a reload, and the activation does that in order.
+	Steps Class = "needs steps"
+	// Refused needs something from a person first.
+	Refused Class = "refused"
+)
+
+// Difference is one thing that a new file changes. Its texts contain no secrets.
+type Difference struct {
+	Class Class  `json:"class"`
+	What  string `json:"what"`
+	// Note names the steps, the remedy, or a consequence. It is "" if there is nothing to add.
+	Note string `json:"note,omitempty"`
+}
+
+func (d Difference) String() string {
+	if d.Note == "" {
+		return d.What
+	}
+	return d.What + ": " + d.Note
+}
+
+// Step is a part of an activation. All members finish one before the next begins.
+type Step string
+
+// The steps of an activation. Up to Write, they can be undone.
+const (
+	// Check compares the member's own file with what it runs.
+	Check Step = "check"
+	// StartDisk starts qdiskd before corosync counts on its votes.
+	StartDisk Step = "start qdiskd"
+	// AwaitDisk waits until the members see each other on the disk, and it has a master.
+	AwaitDisk Step = "wait for the quorum disk"
+	// Write writes corosync.conf.
+	Write Step = "write corosync.conf"
+	// Undo takes back StartDisk and Write.
+	Undo Step = "undo"
+	// Take makes the file the running configuration of the daemons.
+	Take Step = "hand the file to the daemons"
+	// Reload makes corosync load its file. One member does it for all.
+	Reload Step = "reload corosync"
+	// RestartDisk restarts qdiskd, on one member after the other.
+	RestartDisk Step = "restart qdiskd"
+	// Settle waits until the daemons and the services use the file.
+	Settle Step = "wait for the daemons"
+)
+
+// Plan is the result of Compare. It has no differences if the file is the running one.
+type Plan struct {
+	Differences []Difference `json:"differences,omitempty"`
+	// Steps follow Check. They must not be done if Err is not nil.
+	Steps []Step `json:"steps,omitempty"`
+}
+
+// Err returns all refusals in one line, or nil.
+func (p Plan) Err() error {
+	var texts []string
+	for _, d := range p.Differences {
+		if d.Class == Refused {
+			texts = append(texts, d.String())
+		}
+	}
+	if texts == nil {
+		return nil
+	}
+	return errors.New(strings.Join(texts, "; "))
+}
+
+// Notes returns what a person should know about the differences that are not refused.
+func (p Plan) Notes() (lines []string) {
+	for _, d := range p.Differences {
+		if d.Class != Refused && d.Note != "" {
+			lines = append(lines, d.String())
+		}
+	}
+	return lines
+}
+
+// Refuse adds a refusal.
+func (p *Plan) Refuse(what, remedy string) {
+	p.Differences = append(p.Differences, Difference{Refused, what, remedy})
+}
+
+// Cluster is the live cluster, as one node sees it.
+type Cluster struct {
+	// Members are node ids. Unfenced are those of nodes that are gone, but not known to be off.
+	Members, Unfenced []int
+	Quorate           bool
+	// CutOff is true if this node has lost quorum because others have failed.
+	CutOff bool
+	// Needed is how many votes make quorum now.
+	Needed int
+	// Disk is true while qdiskd is alive on this node.
+	Disk bool
+	// Corosync are the differences between corosync and the new file.
+	Corosync []corosyncconf.Difference
+	// KeyChanges is true if the new file makes this node encrypt with another key, or with none.
+	KeyChanges bool
+	// DLM is true while dlm_controld runs on this node.
+	DLM bool
+	// Missing are the secrets that the new file names and this node lacks. NoKey is true if it names any,
+	// and this node has no secret key.
+	Missing []string
+	NoKey   bool
+	// Alone is true if one node takes the file by itself, without steps and without corosync.
+	Alone bool
+	// Systemd is true if units can be started on this node.
+	Systemd bool
+}
+
+const (
+	// NotNewer begins the refusal of a version that is not higher. The words are cman's.
+	NotNewer = "config version older or equal the running config"
+
+	stopAll = `stop the cluster on all nodes, change the file, and start it again; see "Changing a running cluster" in cluster.conf(5)`
+	twice   = "remove it in one change, and add it in the next"
+)
+
+// Same reports whether two files differ in nothing but comments and layout.
+func Same(a, b *xmldoc.Document) bool { return bytes.Equal(config.Dump(a), config.Dump(b)) }
+
+// Raise says what to do about a file that differs from the running one but has no higher version.
+func Raise(file, running int) string {
+	if file == running {
+		return fmt.Sprintf("was changed but still has version %d, which is the running one: raise its config_version to %d and reload",
+			file, running+1)
+	}
+	return fmt.Sprintf("has version %d, older than the running one, %d: raise its config_version to %d and reload",
+		file, running, running+1)
+}
+
+// Compare returns what it takes to get from the running configuration old to next.
+func Compare(old, next *config.Config, live Cluster) Plan {
+	c := &comparison{old: old, next: next, live: live}
+	c.Steps = []Step{Write, Take, Reload, Settle}
+	for _, d := range live.Corosync {
+		// Another name is found below, with a better remedy.
+		if d.Grave && old.Name == next.Name {
+			c.Refuse(d.Text, "a member keeps its name and its id; stop the cluster on that node first")
+		}
+	}
+	switch {
+	case c.Err() != nil, Same(old.Doc, next.Doc):
+	case next.Version <= old.Version:
+		c.Refuse(NotNewer, "the file "+Raise(next.Version, old.Version))
+	case live.CutOff:
+		c.Refuse("this part of the cluster has lost quorum, and the other part may go on without the change", regainQuorum)
+	default:
+		c.add(Live, fmt.Sprintf("version %d replaces version %d", next.Version, old.Version), "")
+		c.attributes()
+		c.nodes()
+		c.network()
+		c.disk()
+		c.votes()
+		c.secrets()
+	}
+	return c.Plan
+}
+
+// comparison is one call of Compare.
+type comparison struct {
+	Plan
+	old, next *config.Config
+	live      Cluster
+}
+
+func (c *comparison) add(class Class, what, note string) {
+	c.Differences = append(c.Differences, Difference{class, what, note})
+}
+
+func (c *comparison) member(id int) bool { return slices.Contains(c.live.Members, id) }
+
+// secrets refuses a file whose named secrets could not be used, or not be shared (docs/adr/0071).
+func (c *comparison) secrets() {
+	for _, name := range c.live.Missing {
+		c.Refuse("the secret "+name+" is missing on this node", secrets.Remedy(name)+" first")
+	}
+	if c.live.NoKey {
+		c.Refuse("the file names secrets, but the nodes have no key to prove themselves to each other", `run "haobox key" first`)
+	}
+}
+
+// nodes compares the lists of nodes.
+func (c *comparison) nodes() {
+	for _, was := range c.old.Nodes {
+		switch now := c.next.Node(was.Name); {
+		case now == nil || now.ID != was.ID:
+			c.removed(was, now)
+		case !c.member(was.ID):
+			c.add(Live, "node "+was.Name+" is not a member",
+				fmt.Sprintf("it takes version %d from the members when it starts", c.next.Version))
+		case len(was.Methods) > 0 && len(now.Methods) == 0:
+			c.add(Live, "node "+was.Name+" loses its last fence method", "if it fails, its services stay down until a person steps in")
+		}
+	}
+	for _, n := range c.next.Nodes {
+		if c.old.Node(n.Name) == nil && c.old.NodeByID(n.ID) == nil {
+			c.add(Live, "node "+n.Name+" is added", "its votes are missing until it joins")
+		}
+	}
+}
+
+// removed judges a node that leaves the file, or gets another name or id. now may be nil.
+func (c *comparison) removed(was config.Node, now *config.Node) {
+	what, other := "node "+was.Name+" is removed", c.next.NodeByID(was.ID)
+	if now != nil {
+		what = fmt.Sprintf("node %s gets the id %d", was.Name, now.ID)
+	} else if other != nil {
+		what = fmt.Sprintf("node %s is replaced by %s", was.Name, other.Name)
+	}
+	switch {
+	case c.member(was.ID):
+		c.Refuse(what+", but it is a member", `run "systemctl disable --now haobox-cluster.target" there first, which moves its services`)
+	case slices.Contains(c.live.Unfenced, was.ID):
+		c.Refuse(what+", but it has not been fenced", `wait for that, or switch it off and run "fence_ack_manual `+was.Name+`"`)
+	case !c.live.Quorate:
+		c.Refuse(what+", but it may run in a part of the cluster that has quorum", regainQuorum)
+	case now != nil || other != nil: // corosync refuses a reload that gives an id another address
+		c.Refuse(what, twice)
+	default:
+		c.add(Live, what, "")
+	}
+}
+
+// rings returns the further names of a node.
+func rings(n *config.Node) (names []string) {
+	for _, e := range n.Elem.ChildrenNamed("altname") {
+		names = append(names, e.Get("name"))
+	}
+	return names
+}
+
+// network compares links, ports and keys. corosync adds and removes links, but changes none.
+func (c *comparison) network() {
+	was, now := corosyncconf.Ports(c.old), corosyncconf.Ports(c.next)
+	if was[0] != now[0] {
+		c.Refuse(fmt.Sprintf("the port changes from %d to %d", was[0], now[0]), stopAll)
+	}
+	for ring := 1; ring < max(len(was), len(now)); ring++ {
+		switch what := fmt.Sprintf("ring %d (altname)", ring); {
+		case ring >= len(was):
+			c.add(Live, what+" is added", "")
+		case ring >= len(now):
+			c.add(Live, what+" is removed", "")
+		case was[ring] != now[ring] || c.readdressed(ring):
+			c.Refuse(what+" gets another address or port", twice)
+		}
+	}
+	active := func(conf *config.Config, links int) bool { return links > 1 && conf.Totem.RRPMode == "active" }
+	if len(now) > 1 && active(c.old, len(was)) != active(c.next, len(now)) {
+		c.Refuse("rrp_mode changes", stopAll)
+	}
+	oldKey, _ := corosyncconf.KeyFile(c.old, corosyncconf.Options{})
+	newKey, _ := corosyncconf.KeyFile(c.next, corosyncconf.Options{})
+	switch {
+	case oldKey == newKey && c.old.Totem.SecAuth == c.next.Totem.SecAuth:
+	case c.live.KeyChanges:
+		c.Refuse("keyfile or secauth changes how the nodes encrypt", `"haobox key" changes the key of a running cluster; or `+stopAll)
+	default:
+		c.add(Live, "keyfile or secauth changes, and the key in use stays", "")
+	}
+}
+
+// readdressed reports whether a node has another name on a ring.
+func (c *comparison) readdressed(ring int) bool {
+	return slices.ContainsFunc(c.old.Nodes, func(was config.Node) bool {
+		now := c.next.Node(was.Name)
+		if now == nil {
+			return false
+		}
+		a, b := rings(&was), rings(now)
+		return ring <= min(len(a), len(b)) && a[ring-1] != b[ring-1]
+	})
+}

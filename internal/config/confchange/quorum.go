@@ -1,0 +1,158 @@
+package confchange
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/quorumdisk"
+)
+
+const regainQuorum = `start the other nodes, or make sure that they are off and run "cman_tool expected -e 1"`
+
+// disk compares the quorum disks, with the values that follow from the token and the nodes.
+func (c *comparison) disk() {
+	was, now := c.old.Quorumd, c.next.Quorumd
+	if now != nil {
+		if _, _, err := quorumdisk.Prepare(c.next, 1); err != nil {
+			c.Refuse("qdiskd would not start", err.Error())
+			return
+		}
+	}
+	switch {
+	case was == nil && now == nil:
+	case was == nil:
+		// The daemons come last: with two_node, fenced must keep its rule for a fence race.
+		c.Steps = []Step{StartDisk, AwaitDisk, Write, Reload, Take, Settle}
+		c.steps("the quorum disk is added", "qdiskd starts on all members, and the votes change when it has a master", c.live.Systemd)
+	case now == nil:
+		c.steps("the quorum disk is removed", "the votes change, and qdiskd ends on all members", true)
+	case was.Label != now.Label || now.Label == "" && was.Device != now.Device:
+		c.Refuse("the quorum disk is replaced by another one", twice)
+	case timing(was) != timing(now):
+		c.Refuse(fmt.Sprintf("the timing of the quorum disk changes from %s to %s", timing(was), timing(now)),
+			"all nodes must count alike, and the defaults follow the token; write the old values into <quorumd>, or "+twice)
+	case needsRestart(was, now):
+		c.restartDisk()
+	case was.Reboot != now.Reboot:
+		c.add(Live, "reboot of <quorumd> is switched off", "")
+	}
+}
+
+func timing(q *config.Quorumd) string {
+	return fmt.Sprintf("interval=%.0f tko=%d tko_up=%d upgrade_wait=%d master_wait=%d",
+		q.Interval.Seconds(), q.TKO, q.TKOUp, q.UpgradeWait, q.MasterWait)
+}
+
+// MasterWinsEnds reports whether a running qdiskd leaves the mode master-wins by itself (qdisk(5)). Both may be nil.
+func MasterWinsEnds(was, now *config.Quorumd) bool {
+	return was != nil && now != nil && was.MasterWins && !was.MasterWinsSet && was.Votes != now.Votes
+}
+
+// needsRestart reports whether a running qdiskd would keep an old value (qdisk(5)).
+func needsRestart(was, now *config.Quorumd) bool {
+	sameHeuristic := func(a, b config.Heuristic) bool { a.Elem = b.Elem; return a == b }
+	return !slices.EqualFunc(was.Heuristics, now.Heuristics, sameHeuristic) || was.MinScore != now.MinScore ||
+		was.MasterWins != now.MasterWins && !MasterWinsEnds(was, now) || now.Reboot && !was.Reboot ||
+		was.Elem.Get("cman_label") != now.Elem.Get("cman_label") ||
+		was.Watchdog != now.Watchdog || now.Watchdog != "" && was.WatchdogTimeout != now.WatchdogTimeout
+}
+
+func (c *comparison) restartDisk() {
+	const what = "settings of the quorum disk change that qdiskd reads at its start"
+	if c.live.Quorate && c.memberVotes(c.next) < c.next.Quorum(0) {
+		c.Refuse(what+", and the members have no quorum without it", "start the other nodes first")
+		return
+	}
+	c.Steps = append(c.Steps, RestartDisk)
+	c.steps(what, "qdiskd restarts on one member after the other", c.live.Systemd)
+}
+
+// steps adds a difference that needs steps, or refuses it if nobody would do them.
+func (c *comparison) steps(what, how string, possible bool) {
+	switch {
+	case c.live.Alone:
+		c.Refuse(what+", which one node cannot do by itself", `on corosync, run "cman_tool version -r"; or `+stopAll)
+	case !possible:
+		c.Refuse(what+", and no systemd runs here to start qdiskd", stopAll)
+	default:
+		c.add(Steps, what, how)
+	}
+}
+
+// memberVotes is the sum of the votes that a file gives the members.
+func (c *comparison) memberVotes(conf *config.Config) (sum int) {
+	for _, id := range c.live.Members {
+		sum += votesOf(conf, id)
+	}
+	return sum
+}
+
+func votesOf(conf *config.Config, id int) int {
+	if n := conf.NodeByID(id); n != nil {
+		return n.Votes
+	}
+	return 0
+}
+
+// diskVotes is what the disk of a file gives each of so many members. With master-wins, only one gets it.
+func (c *comparison) diskVotes(conf *config.Config, members int) int {
+	if q := conf.Quorumd; q == nil || q.MasterWins && members > 1 || c.old.Quorumd != nil && !c.live.Disk {
+		return 0
+	}
+	return conf.DeviceVotes()
+}
+
+// canLoseNode reports whether the members keep quorum without any one of them.
+func (c *comparison) canLoseNode(conf *config.Config) bool {
+	left := len(c.live.Members) - 1
+	return left > 0 && !slices.ContainsFunc(c.live.Members, func(id int) bool {
+		return c.memberVotes(conf)-votesOf(conf, id)+c.diskVotes(conf, left) < conf.Quorum(0)
+	})
+}
+
+func totalVotes(conf *config.Config) int { return conf.NodeVotes() + conf.DeviceVotes() }
+
+// surplus is above 0 if two parts of the cluster can both have quorum. two_node leaves that to the fence race.
+func surplus(conf *config.Config) int {
+	if conf.Cman.TwoNode {
+		return 0
+	}
+	return max(0, totalVotes(conf)-2*conf.Quorum(0)+1)
+}
+
+// votes judges quorum during and after the change.
+func (c *comparison) votes() {
+	if c.Err() != nil {
+		return // the numbers would be those of a cluster that never exists
+	}
+	old, next := c.old, c.next
+	changed := totalVotes(old) != totalVotes(next) || old.ExpectedVotes() != next.ExpectedVotes() || old.Cman.TwoNode != next.Cman.TwoNode
+	// The members learn each other's votes one by one, and corosync lowers the quorum last.
+	disk := c.diskVotes(next, len(c.live.Members))
+	least, after := disk, disk+c.memberVotes(next)
+	for _, id := range c.live.Members {
+		least += min(votesOf(old, id), votesOf(next, id))
+		changed = changed || votesOf(old, id) != votesOf(next, id)
+	}
+	needed := next.Quorum(after)
+	what := fmt.Sprintf("the members would have %d of %d votes, and quorum would be %d", after, totalVotes(next), needed)
+	switch {
+	case surplus(next) > surplus(old):
+		c.Refuse(fmt.Sprintf("two parts of the cluster could both have quorum, with %d of %d votes", next.Quorum(0), totalVotes(next)),
+			fmt.Sprintf("set expected_votes of <cman> to %d", totalVotes(next)))
+	case !changed && (c.live.Alone || !c.live.Quorate):
+	case !c.live.Quorate && after >= needed:
+		c.Refuse("the new votes would give quorum to nodes that have none, while others may have it", regainQuorum)
+	case c.live.Quorate && after < needed:
+		// Also without new votes: a reload ends what "cman_tool expected" has set.
+		c.Refuse(what, "start the missing nodes first, add one node at a time, or correct expected_votes and two_node")
+	case !changed:
+	case c.live.Quorate && !next.Cman.TwoNode && least < max(needed, c.live.Needed):
+		c.Refuse("the members could lose quorum for a moment while the votes change", "start the missing nodes, or take smaller steps")
+	case c.canLoseNode(old) && !c.canLoseNode(next):
+		c.add(Live, what, "the cluster can no longer lose a node")
+	default:
+		c.add(Live, what, "")
+	}
+}

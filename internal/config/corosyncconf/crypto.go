@@ -1,0 +1,119 @@
+package corosyncconf
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"crypto/sha512"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Crypto holds the settings that protect traffic between nodes. All nodes of a
+// cluster must use the same values, so a node keeps what its cluster has.
+type Crypto struct{ Cipher, Hash string }
+
+// none is plain text. corosync's next releases refuse it.
+const none = "none"
+
+// Plain reports whether nothing is encrypted or authenticated.
+func (c Crypto) Plain() bool { return c.Cipher == none && c.Hash == none }
+
+// defaultCrypto is what a new cluster uses. The hash depends on the byte order:
+// corosync forms no membership between nodes of different byte order, although
+// knet connects them. With another hash the links stay down, and both nodes see
+// what is true: the other one is not there.
+func defaultCrypto() Crypto {
+	if binary.NativeEndian.Uint16([]byte{0, 1}) == 1 {
+		return Crypto{"aes256", "sha384"}
+	}
+	return Crypto{"aes256", "sha256"}
+}
+
+// CryptoOf reads the values of a corosync.conf that Translate made. Of any other
+// text it returns the zero value.
+func CryptoOf(conf []byte) (c Crypto) {
+	if !Ours(conf) {
+		return c
+	}
+	for s := bufio.NewScanner(bytes.NewReader(conf)); s.Scan(); {
+		k, v, _ := strings.Cut(strings.TrimSpace(s.Text()), ": ")
+		switch k {
+		case "crypto_cipher":
+			c.Cipher = v
+		case "crypto_hash":
+			c.Hash = v
+		}
+	}
+	return c
+}
+
+// PublicKey returns the key of a cluster without a key file. As in cman, it is
+// derived from the cluster's name: it keeps clusters apart but is not secret.
+func PublicKey(cluster string) string {
+	a, b := sha512.Sum512([]byte("haobox 1 "+cluster)), sha512.Sum512([]byte("haobox 2 "+cluster))
+	return hex.EncodeToString(a[:]) + hex.EncodeToString(b[:])
+}
+
+// KeyFile is the key that the translation uses, and whether the file names it.
+func KeyFile(c *config.Config, o Options) (name string, named bool) {
+	name = cmp.Or(o.KeyFile, c.Doc.Root.Child("totem").Get("keyfile"), c.Cman.KeyFile)
+	return cmp.Or(name, KeyPath), name != ""
+}
+
+// CheckKey checks a key file's size, and that only its owner can read it.
+func CheckKey(name string, info fs.FileInfo) error {
+	switch {
+	case !info.Mode().IsRegular():
+		return fmt.Errorf("key %s is not a regular file", name)
+	case info.Mode().Perm()&0o077 != 0:
+		return fmt.Errorf("key %s can be read or changed by others (mode %04o); run chmod 0400 %s", name, info.Mode().Perm(), name)
+	case info.Size() < minKey || info.Size() > maxKey:
+		return fmt.Errorf("key %s has %d bytes, corosync takes %d to %d; make one with corosync-keygen", name, info.Size(), minKey, maxKey)
+	}
+	return nil
+}
+
+func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
+	file, named := KeyFile(t.c, t.o)
+	use := cmp.Or(t.o.Crypto, defaultCrypto())
+	off := !t.c.Totem.SecAuth
+	// The others do so, and this corosync cannot.
+	alone := use.Plain() && !off && t.o.MustEncrypt
+	switch {
+	case off && !t.o.MustEncrypt:
+		t.note(totem.AttrPos("secauth"), "secauth is off: the nodes send plain text, which the next releases of corosync refuse; remove secauth")
+		use = Crypto{none, none}
+	case off:
+		t.note(totem.AttrPos("secauth"), "secauth is ignored: this corosync refuses plain text")
+	case !t.o.HaveKey && named:
+		t.fatal(totem.Pos(), "there is no key %s: make one with corosync-keygen and copy it to all nodes, or remove keyfile", file)
+	case alone:
+		t.note(t.c.Doc.Root.Pos(), "this corosync refuses plain text and does not understand nodes of this cluster that still send it; run \"haobox key\" on one of them")
+	case !t.o.HaveKey && use.Plain():
+		t.note(t.c.Doc.Root.Pos(), "the nodes of this cluster send plain text, which the next releases of corosync refuse; run \"haobox key\" on one of them")
+	}
+	if use.Plain() && (t.o.HaveKey && !off || t.o.MustEncrypt) {
+		use = defaultCrypto()
+	}
+	t.key("crypto_cipher", use.Cipher)
+	t.key("crypto_hash", use.Hash)
+	switch {
+	case use.Plain():
+	case t.o.HaveKey:
+		if file != KeyPath {
+			t.key("keyfile", file)
+		}
+	default:
+		if !off && !alone {
+			t.note(t.c.Doc.Root.Pos(), "there is no key %s: what the nodes send is encrypted with a key made from the cluster's name, which is not secret; \"haobox key\" makes one for all nodes", file)
+		}
+		t.key("key", PublicKey(cluster))
+	}
+}

@@ -1,0 +1,115 @@
+package corosyncconf
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+)
+
+// Running holds the values of a running corosync, by the keys of cmap_keys(7).
+type Running map[string]string
+
+// RunningKeys are the beginnings of the keys that Running needs.
+var RunningKeys = []string{"totem.", "quorum.", "nodelist.node.", "runtime.config.totem.token", "runtime.config.totem.consensus"}
+
+// Secret reports whether the nodes use a key that outsiders cannot know.
+func (r Running) Secret() bool {
+	authenticated := cmp.Or(r["totem.crypto_hash"], none) != none || r["totem.crypto_hash"] == "" && r["totem.secauth"] == "on"
+	return authenticated && r["totem.key"] != PublicKey(r["totem.cluster_name"])
+}
+
+// KeyFile returns the file that corosync has its key from, or "".
+func (r Running) KeyFile() string {
+	if !r.Secret() || r["totem.key"] != "" && r["totem.keyfile"] == "" {
+		return ""
+	}
+	return cmp.Or(r["totem.keyfile"], KeyPath)
+}
+
+// Links returns the numbers of corosync's links.
+func (r Running) Links() (out []int) {
+	for link := range maxLinks {
+		if r[fmt.Sprintf("nodelist.node.0.ring%d_addr", link)] != "" {
+			out = append(out, link)
+		}
+	}
+	return out
+}
+
+// Differences returns the times, votes and links that are not as cluster.conf asks. Compare has the names and addresses.
+func (r Running) Differences(c *config.Config) (out []string) {
+	differ := func(what, have, want string) {
+		if have != want {
+			out = append(out, fmt.Sprintf("%s is %s instead of %s", what, have, want))
+		}
+	}
+	want := settings(c)
+	for _, key := range []string{"two_node", "expected_votes", "device.votes", "last_man_standing", "auto_tie_breaker"} {
+		want["quorum."+key] = cmp.Or(want["quorum."+key], "0")
+	}
+	for _, key := range slices.Sorted(maps.Keys(want)) {
+		switch have := r[key]; {
+		case key == "totem.token" || key == "totem.consensus": // corosync computes these
+			differ(key, cmp.Or(r["runtime.config."+key], have), want[key])
+		case strings.HasPrefix(key, "totem.crypto_") || strings.HasPrefix(key, "totem.key") || key == "totem.cluster_name":
+		case have != "":
+			differ(key, have, want[key])
+		case key == "quorum.expected_votes" && want[key] == strconv.Itoa(c.NodeVotes()+c.DeviceVotes()): // corosync's default
+		case strings.HasPrefix(key, "quorum.") && want[key] != "0":
+			differ(key, "unset", want[key])
+		}
+	}
+	for link, port := range Ports(c) {
+		if !slices.Contains(r.Links(), link) {
+			out = append(out, fmt.Sprintf("link %d is missing", link))
+			continue
+		}
+		key := fmt.Sprintf("totem.interface.%d.mcastport", link)
+		differ(key, cmp.Or(r[key], strconv.Itoa(defaultPort+link)), strconv.Itoa(port))
+	}
+	for _, key := range slices.Sorted(maps.Keys(r)) {
+		entry, is := strings.CutSuffix(key, ".nodeid")
+		id, _ := strconv.Atoi(r[key]) // no node has the id 0
+		if n := c.NodeByID(id); is && n != nil && strings.HasPrefix(key, "nodelist.") {
+			differ("quorum_votes of "+n.Name, cmp.Or(r[entry+".quorum_votes"], "1"), strconv.Itoa(n.Votes))
+		}
+	}
+	return out
+}
+
+// settings returns what Translate writes into the sections totem, quorum and quorum.device.
+func settings(c *config.Config) map[string]string {
+	text, _ := Translate(c, Options{HaveKey: true})
+	out := map[string]string{}
+	walk(text, func(string) {}, func(section, key, value string) {
+		if section == "totem" || strings.HasPrefix(section, "quorum") {
+			out[section+"."+key] = value
+		}
+	})
+	return out
+}
+
+// walk reads a corosync.conf(5). It calls begin for each section and set for each value.
+// Sections have their whole path: "nodelist.node".
+func walk(conf []byte, begin func(section string), set func(section, key, value string)) {
+	var open []string
+	for line := range strings.Lines(string(conf)) {
+		line = strings.TrimSpace(line)
+		key, value, _ := strings.Cut(line, ":")
+		switch section, opens := strings.CutSuffix(line, "{"); {
+		case strings.HasPrefix(line, "#"):
+		case opens:
+			open = append(open, strings.TrimSpace(section))
+			begin(strings.Join(open, "."))
+		case line == "}" && len(open) > 0:
+			open = open[:len(open)-1]
+		default:
+			set(strings.Join(open, "."), strings.TrimSpace(key), strings.TrimSpace(value))
+		}
+	}
+}

@@ -1,0 +1,386 @@
+package config
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// The defaults of cman(5), qdisk(5), fenced(8), dlm_controld(8) and
+// rgmanager(8). A time of a file is milliseconds where the name
+// has no other unit.
+const (
+	defaultVotes         = 1
+	defaultPort          = 5405
+	defaultQuorumDevPoll = 10000 * time.Millisecond
+	defaultToken         = 10000 * time.Millisecond
+	defaultJoin          = 60 * time.Millisecond
+	// consensus of up to two nodes is a fifth of the token within limits, of
+	// more the token and two seconds.
+	minConsensus   = 200 * time.Millisecond
+	maxConsensus   = 2000 * time.Millisecond
+	extraConsensus = 2000 * time.Millisecond
+
+	defaultQuorumdInterval = 1 // second
+	defaultUpgradeWait     = 2
+	minTKOUp               = 2
+	// diag288Timeout is the shortest timeout that the watchdog of IBM Z takes (the kernel's diag288_wdt).
+	diag288Timeout = 15 * time.Second
+	// maxHeuristics is how many heuristics qdiskd reads.
+	maxHeuristics = 10
+
+	defaultPostJoinDelay = 6 * time.Second
+	defaultPostFailDelay = 0 * time.Second
+	defaultOverrideTime  = 3 * time.Second
+	defaultCheckDelay    = 5 * time.Second
+	// DefaultOverridePath is the FIFO of fence_ack_manual(8).
+	DefaultOverridePath = "/var/run/cluster/fenced_override"
+
+	defaultStatusPoll    = 10 * time.Second
+	minStatusMax         = 3
+	defaultTransport     = "udp"
+	broadcastTransport   = "udpb"
+	broadcastAddress     = "255.255.255.255"
+	defaultDLMProtocol   = "detect"
+	defaultSchedulerName = "rr"
+)
+
+// reader takes values from an element that may be nil. Numbers are read as
+// atoi(3) does.
+type reader struct{ *xmldoc.Element }
+
+func (r reader) str(name, def string) string {
+	if r.Has(name) {
+		return r.Get(name)
+	}
+	return def
+}
+
+func (r reader) num(name string, def int) int {
+	if r.Has(name) {
+		return resource.Atoi(r.Get(name))
+	}
+	return def
+}
+
+func (r reader) flag(name string, def bool) bool {
+	if r.Has(name) {
+		return resource.Atoi(r.Get(name)) != 0
+	}
+	return def
+}
+
+// word is a flag that is written as yes or on.
+func (r reader) word(name string) bool {
+	v := r.Get(name)
+	return v == "yes" || v == "on" || v == "1"
+}
+
+func (r reader) ms(name string, def time.Duration) time.Duration {
+	if r.Has(name) {
+		return time.Duration(max(r.num(name, 0), 0)) * time.Millisecond
+	}
+	return def
+}
+
+// sec reads seconds; a negative number is ignored, as fenced does.
+func (r reader) sec(name string, def time.Duration) time.Duration {
+	if n := r.num(name, -1); n >= 0 {
+		return time.Duration(n) * time.Second
+	}
+	return def
+}
+
+// Decode reads the values of a file and applies every default. It never fails:
+// what is not there or makes no sense has its default or is 0, as with the old
+// daemons. Validate says what is wrong.
+func Decode(doc *xmldoc.Document) *Config {
+	root := doc.Root
+	top := reader{root}
+	c := &Config{Name: top.Get("name"), Version: top.num("config_version", 0), Doc: doc}
+	c.redactor = sync.OnceValue(func() *Redactor { return RedactorOf(doc) })
+	decodeNodes(c, root)
+	for _, e := range root.Child("fencedevices").ChildrenNamed("fencedevice") {
+		c.FenceDevices = append(c.FenceDevices, FenceDevice{Name: e.Get("name"), Agent: e.Get("agent"), Args: args(e), Elem: e})
+	}
+	c.nodeByName = index(c.Nodes, func(n *Node) string { return n.Name })
+	c.nodeByID = index(c.Nodes, func(n *Node) int { return n.ID })
+	c.deviceByName = index(c.FenceDevices, func(d *FenceDevice) string { return d.Name })
+	decodeCman(c, root)
+	decodeTotem(c, root)
+	decodeQuorumd(c, root)
+	fd := reader{root.Child("fence_daemon")}
+	c.FenceDaemon = FenceDaemon{
+		PostJoinDelay: fd.sec("post_join_delay", defaultPostJoinDelay), PostFailDelay: fd.sec("post_fail_delay", defaultPostFailDelay),
+		OverrideTime: fd.sec("override_time", defaultOverrideTime), OverridePath: fd.str("override_path", DefaultOverridePath),
+		CleanStart: fd.flag("clean_start", false), SkipUndefined: fd.flag("skip_undefined", false),
+		CheckDelay: fd.sec("fence_check_delay", defaultCheckDelay), Events: fd.flag("fence_events", true),
+		Prove: fd.flag("fence_proof", true),
+		Race:  fd.str("fence_race", defaultRace(c)), RaceDelay: fd.sec("fence_race_delay", 0), RetryMax: fd.sec("retry_max", 0),
+	}
+	decodeDLM(c, root)
+	decodeRM(c, root)
+	return c
+}
+
+// defaultRace is on where both halves of a split are quorate.
+func defaultRace(c *Config) string {
+	if c.Cman.TwoNode && len(c.Nodes) == 2 {
+		return "services"
+	}
+	return "none"
+}
+
+func decodeNodes(c *Config, root *xmldoc.Element) {
+	for _, e := range root.Child("clusternodes").ChildrenNamed("clusternode") {
+		r, fence := reader{e}, reader{e.Child("fence")}
+		n := Node{Name: r.Get("name"), ID: r.num("nodeid", 0), Votes: r.num("votes", defaultVotes),
+			FenceDelay: fence.sec("delay", 0), Unfence: decodeDevices(e.Child("unfence")), Elem: e}
+		if a := e.Child("altname"); a != nil {
+			n.AltName = &AltName{Name: a.Get("name"), Elem: a}
+		}
+		for _, m := range fence.ChildrenNamed("method") {
+			n.Methods = append(n.Methods, Method{Name: m.Get("name"), Devices: decodeDevices(m), Elem: m})
+		}
+		c.Nodes = append(c.Nodes, n)
+	}
+}
+
+func decodeDevices(outer *xmldoc.Element) []Device {
+	var out []Device
+	for _, e := range outer.ChildrenNamed("device") {
+		out = append(out, Device{Name: e.Get("name"), Args: args(e), Elem: e})
+	}
+	return out
+}
+
+// args are all attributes but the name.
+func args(e *xmldoc.Element) []Arg {
+	var out []Arg
+	for _, a := range e.Attrs {
+		if a.Name != "name" {
+			out = append(out, Arg{a.Name, a.Value})
+		}
+	}
+	return out
+}
+
+func decodeCman(c *Config, root *xmldoc.Element) {
+	e := root.Child("cman")
+	r := reader{e}
+	id := ClusterID(c.Name)
+	if r.word("hash_cluster_id") {
+		id = HashClusterID(c.Name)
+	}
+	id = r.num("cluster_id", id)
+	c.Cman = Cman{
+		TwoNode: r.flag("two_node", false), ExpectedVotes: max(r.num("expected_votes", 0), 0),
+		QuorumDevPoll: r.ms("quorum_dev_poll", defaultQuorumDevPoll), Port: r.num("port", defaultPort), ClusterID: id,
+		Transport: r.str("transport", defaultTransport), KeyFile: r.Get("keyfile"),
+		Multicast: reader{e.Child("multicast")}.str("addr", MulticastAddress(id)),
+	}
+	if r.word("broadcast") || c.Cman.Transport == broadcastTransport {
+		c.Cman.Transport, c.Cman.Multicast = broadcastTransport, broadcastAddress
+	}
+}
+
+func decodeTotem(c *Config, root *xmldoc.Element) {
+	r := reader{root.Child("totem")}
+	t := Totem{Token: r.ms("token", defaultToken), TokenSet: r.Has("token"), Join: r.ms("join", defaultJoin), RRPMode: r.str("rrp_mode", "none")}
+	t.SecAuth = r.str("secauth", "on") == "on" || r.str("secauth", "on") == "1"
+	if !r.Has("rrp_mode") && slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.AltName != nil }) {
+		t.RRPMode = "passive"
+	}
+	t.Consensus = t.Token + extraConsensus
+	if len(c.Nodes) <= 2 {
+		t.Consensus = min(max(t.Token/5, minConsensus), maxConsensus)
+	}
+	t.Consensus = r.ms("consensus", t.Consensus)
+	c.Totem = t
+}
+
+func decodeQuorumd(c *Config, root *xmldoc.Element) {
+	e := root.Child("quorumd")
+	if e == nil {
+		return
+	}
+	r := reader{e}
+	q := &Quorumd{Elem: e, Interval: time.Duration(max(r.num("interval", defaultQuorumdInterval), 1)) * time.Second}
+	seconds := int(q.Interval / time.Second)
+	q.TKO = max(r.num("tko", (int(c.Totem.Token/time.Second)-seconds)/2), 1)
+	q.TKOUp = max(r.num("tko_up", q.TKO/3), minTKOUp)
+	q.UpgradeWait = max(r.num("upgrade_wait", defaultUpgradeWait), 1)
+	q.MasterWait = max(r.num("master_wait", q.TKO/2), q.TKOUp+1)
+	q.VotesAuto = !r.Has("votes")
+	q.Votes = max(r.num("votes", len(c.Nodes)-1), 0)
+	q.MinScore = max(r.num("min_score", 0), 0)
+	q.Device, q.Label = r.Get("device"), r.Get("label")
+	q.CmanLabel, q.StatusFile = r.str("cman_label", q.Device), r.Get("status_file")
+	q.Scheduler, q.Priority = schedulerName(r.Get("scheduler")), r.num("priority", 1)
+	q.Reboot, q.StopCman, q.IOTimeout = r.flag("reboot", true), r.flag("stop_cman", false), r.flag("io_timeout", false)
+	q.Paranoid, q.AllowKill, q.UseUptime = r.flag("paranoid", false), r.flag("allow_kill", true), r.flag("use_uptime", true)
+	q.MaxErrorCycles = max(r.num("max_error_cycles", 0), 0)
+	if !root.Child("cman").Has("quorum_dev_poll") {
+		// A device that is silent must not be given up before its node, which the
+		// original left to the one who raised the token.
+		c.Cman.QuorumDevPoll = max(c.Cman.QuorumDevPoll, c.Totem.Token)
+	}
+	q.Watchdog, q.WatchdogTimeout = r.Get("watchdog"), time.Duration(r.num("watchdog_timeout", 0))*time.Second
+	if q.WatchdogTimeout <= 0 {
+		least := max(diag288Timeout, ringRecovery(c.Totem, q), MinWatchdog(q.Interval, q.TKO))
+		q.WatchdogTimeout = (least + time.Second - 1).Truncate(time.Second)
+	}
+	q.MasterWinsSet = r.Has("master_wins")
+	decodeHeuristics(q, e, seconds)
+	// Automatic with the one vote that two nodes need, whether it is written out or
+	// not.
+	q.MasterWins = r.flag("master_wins", q.Votes == 1) && len(q.Heuristics) == 0 && len(c.Nodes) == 2
+	c.Quorumd = q
+}
+
+// schedulerName reads the first letter, in any case.
+func schedulerName(s string) string {
+	switch {
+	case strings.HasPrefix(s, "f"), strings.HasPrefix(s, "F"):
+		return "fifo"
+	case strings.HasPrefix(s, "o"), strings.HasPrefix(s, "O"):
+		return "other"
+	}
+	return defaultSchedulerName
+}
+
+func decodeHeuristics(q *Quorumd, e *xmldoc.Element, seconds int) {
+	// The daemon's own patience decides how often and how often in vain a
+	// program is run (qdisk(5)).
+	patience := seconds * (q.TKO - 1)
+	interval := 5
+	for i, limit := range [...]int{4, 22, 39, 50} {
+		if patience <= limit {
+			interval = i + 1
+			break
+		}
+	}
+	for _, h := range e.ChildrenNamed("heuristic") {
+		if len(q.Heuristics) == maxHeuristics {
+			return
+		}
+		r := reader{h}
+		every := r.num("interval", interval)
+		if every <= 0 {
+			every = 2
+		}
+		q.Heuristics = append(q.Heuristics, Heuristic{Program: r.Get("program"), Score: max(r.num("score", 1), 1),
+			Interval: time.Duration(every) * time.Second, TKO: max(r.num("tko", patience/every), 1), Elem: h})
+	}
+}
+
+func decodeDLM(c *Config, root *xmldoc.Element) {
+	r, g := reader{root.Child("dlm")}, reader{root.Child("gfs_controld")}
+	// dlm_controld takes the plock values from gfs_controld if it has none.
+	plock := func(name string) bool { return r.flag(name, g.flag(name, true)) }
+	c.DLM = DLM{
+		Protocol: protocolName(r.str("protocol", defaultDLMProtocol)), LogDebug: r.flag("log_debug", false),
+		EnableFencing: r.flag("enable_fencing", true), EnablePlock: plock("enable_plock"), PlockOwnership: plock("plock_ownership"),
+	}
+}
+
+func protocolName(s string) string {
+	switch s {
+	case "0":
+		return "tcp"
+	case "1":
+		return "sctp"
+	case "2":
+		return "detect"
+	}
+	return s
+}
+
+func decodeRM(c *Config, root *xmldoc.Element) {
+	r := reader{root.Child("rm")}
+	c.RM = RM{
+		StatusPollInterval: defaultStatusPoll, StatusChildMax: max(r.num("status_child_max", 0), 0),
+		CentralProcessing: r.flag("central_processing", false), Disabled: r.num("disabled", 0) == 1,
+	}
+	if n := r.num("status_poll_interval", 0); n >= 1 {
+		c.RM.StatusPollInterval, c.RM.StatusPollSet = time.Duration(n)*time.Second, true
+	}
+	if n := r.num("statusmax", 0); n != 0 {
+		c.RM.StatusMax = max(n, minStatusMax)
+	}
+}
+
+// Logging holds the log settings of one daemon.
+type Logging struct {
+	ToSyslog, ToLogfile bool
+	Facility            string
+	SyslogPriority      string
+	Logfile             string
+	LogfilePriority     string
+	Debug               bool
+}
+
+// Logging returns how the daemon of this name logs: its own defaults, what
+// <logging> says, and what its <logging_daemon> says, the later the stronger.
+// The names are corosync (with a subsystem), fenced, dlm_controld, gfs_controld,
+// QDISKD and rgmanager.
+func (c *Config) Logging(daemon string) Logging {
+	l := Logging{ToSyslog: true, ToLogfile: true, Facility: "local4", SyslogPriority: "info", LogfilePriority: "info",
+		Logfile: "/var/log/cluster/" + strings.ToLower(daemon) + ".log"}
+	if rm := c.Doc.Root.Child("rm"); rm != nil && daemon == "rgmanager" {
+		// What rgmanager read before there was <logging>.
+		level := rm.Get("log_level")
+		l.apply(func(name string) string {
+			return map[string]string{"syslog_facility": rm.Get("log_facility"), "syslog_priority": level, "logfile_priority": level}[name]
+		})
+	}
+	outer := c.Doc.Root.Child("logging")
+	l.apply(outer.Get)
+	for _, e := range outer.ChildrenNamed("logging_daemon") {
+		if e.Get("name") == daemon && !e.Has("subsys") {
+			l.apply(e.Get)
+		}
+	}
+	if l.Debug {
+		l.LogfilePriority = "debug"
+	}
+	return l
+}
+
+// apply takes over the attributes that are there. Unknown facilities and
+// priorities are ignored; a priority gets its name of syslog(3).
+func (l *Logging) apply(attr func(name string) string) {
+	flag := func(name, yes, no string, v *bool) {
+		if x := attr(name); x == yes || x == no {
+			*v = x == yes
+		}
+	}
+	flag("to_syslog", "yes", "no", &l.ToSyslog)
+	flag("to_logfile", "yes", "no", &l.ToLogfile)
+	flag("debug", "on", "off", &l.Debug)
+	if x := attr("syslog_facility"); slices.Contains(facilities, x) {
+		l.Facility = x
+	}
+	priority := func(name string, v *string) {
+		if p, ok := platform.ParseLevel(attr(name)); ok {
+			*v = platform.LevelName(p)
+		}
+	}
+	priority("syslog_priority", &l.SyslogPriority)
+	priority("logfile_priority", &l.LogfilePriority)
+	l.Logfile = cmp.Or(attr("logfile"), l.Logfile)
+}
+
+// Bump adds one to config_version and returns the new number.
+func Bump(doc *xmldoc.Document) int {
+	n := resource.Atoi(doc.Root.Get("config_version")) + 1
+	doc.Root.SetAttr("config_version", strconv.Itoa(n))
+	return n
+}

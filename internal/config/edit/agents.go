@@ -1,0 +1,48 @@
+package edit
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// metadataLimit bounds a fence agent that is asked for its options, ours: Python
+// needs a second to start on a busy machine.
+const metadataLimit = 10 * time.Second
+
+// notAgents are commands that are named like fence agents.
+var notAgents = [...]string{"fence_ack_manual", "fence_check", "fence_domain", "fence_history", "fence_node", "fence_tool", "fence_virtd", "fence_kdump_send"}
+
+// InstalledFenceAgents returns the files of the fence agents that fenced would
+// find, by name.
+func InstalledFenceAgents(env platform.Env) map[string]string {
+	files := map[string]string{}
+	for _, dir := range append(strings.Split(env.Getenv("PATH"), ":"), "/usr/sbin", "/sbin") {
+		list, _ := env.FS.ReadDir(dir) // PATH may name folders that do not exist
+		for _, f := range list {
+			if n := f.Name(); strings.HasPrefix(n, "fence_") && !slices.Contains(notAgents[:], n) && files[n] == "" {
+				files[n] = path.Join(dir, n)
+			}
+		}
+	}
+	return files
+}
+
+// AskFenceAgent runs a fence agent for its metadata.
+func AskFenceAgent(ctx context.Context, env platform.Env, file string) (Agent, error) {
+	var text bytes.Buffer
+	res, err := env.Runner.Run(ctx, platform.Cmd{Path: env.FS.Path(file), Args: []string{file, "-o", "metadata"}, Stdout: &text, Limit: metadataLimit})
+	if err == nil && !res.OK() {
+		err = fmt.Errorf("exit status %d", res.ExitCode)
+	}
+	if err != nil {
+		return Agent{}, fmt.Errorf("ask %s for its metadata: %w", file, err)
+	}
+	return FenceAgent(path.Base(file), text.Bytes())
+}

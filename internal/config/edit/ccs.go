@@ -1,0 +1,336 @@
+// Package edit knows the options of ccs(8): what each does to a cluster.conf, and
+// how the lists that it prints look. The command is in applets/ccs.
+//
+// Sources: the manual page, help text and published output of the original, and
+// what pcs 0.9 and others read of its output.
+package edit
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Command is an option that does something. The other options say where, and how.
+type Command struct {
+	Name string
+	// Args is what follows it; name=value stands for any number of attributes.
+	Args, Help string
+
+	does action
+	// path leads from <cluster> to the element, a word per step:
+	//
+	//	clusternodes            the child of this name, made if something is added
+	//	!quorumd                the child of this name; it must be there
+	//	clusternode:name:1      the child whose attribute name is word 1
+	//	altname=name:2          a child; its attribute name becomes word 2
+	//	multicast=addr:1?       word 1 may be missing
+	//	$1                      the child that is named word 1
+	path string
+	// flags are words that become attributes with the value 1, or 0 if they are missing.
+	flags string
+	// said is printed when it was done; $1 is word 1.
+	said string
+	// more is what the path cannot say. It runs last.
+	more func(*editor) error
+	// NoUnfence keeps addfenceinst from adding the unfencing that some agents need.
+	NoUnfence bool
+	// Ignore lets rmfencedev remove a device that is used.
+	Ignore bool
+}
+
+// action is what is done to the element that a path leads to.
+type action uint8
+
+const (
+	// show changes nothing.
+	show action = iota
+	// add makes it. What is found by an attribute must not be there yet.
+	add
+	// set replaces all its attributes. Without any it goes, unless it has content.
+	set
+	// replace is set, but without attributes it goes with its content.
+	replace
+	// remove removes all that match.
+	remove
+	// pick removes the one that has the given attributes.
+	pick
+	// custom leaves everything to more.
+	custom
+)
+
+// Find returns the command with the name, or nil.
+func Find(name string) *Command {
+	for _, c := range Commands() {
+		if c.Name == name {
+			return &c
+		}
+	}
+	return nil
+}
+
+// Edits reports whether the command changes the configuration.
+func (c *Command) Edits() bool { return c.does != show }
+
+func refuse(format string, args ...any) error {
+	return config.EditError(fmt.Sprintf(format, args...))
+}
+
+// Words splits what follows a command into plain words and attributes.
+func (c *Command) Words(all []string) (words []string, attrs []config.Arg, err error) {
+	n := 0
+	for n < len(all) && !isAttribute(all[n]) {
+		n++
+	}
+	if attrs, err = config.ParseArgs(all[n:]); err != nil {
+		return nil, nil, err
+	}
+	least, most := c.arity()
+	if n < least || n > most || len(attrs) > 0 && !strings.Contains(c.Args, "=") {
+		return nil, nil, refuse("usage: ccs [-f FILE | -h HOST] --%s", strings.TrimSpace(c.Name+" "+c.Args))
+	}
+	return all[:n], attrs, nil
+}
+
+// isAttribute tells name=value from a place such as a[@b="c"].
+func isAttribute(word string) bool {
+	name, _, ok := strings.Cut(word, "=")
+	return ok && !strings.ContainsAny(name, "/[")
+}
+
+// arity is how many plain words follow a command: Args says so.
+func (c *Command) arity() (least, most int) {
+	option := false // inside of [--nodeid ID]
+	for f := range strings.FieldsSeq(c.Args) {
+		option = option || strings.HasPrefix(f, "[--")
+		if !option && !strings.Contains(f, "=") && f != "...]" {
+			most++
+			if f[0] != '[' {
+				least++
+			}
+		}
+		option = option && !strings.HasSuffix(f, "]")
+	}
+	return least, most
+}
+
+// editor is one change.
+type editor struct {
+	c     *Command
+	doc   *xmldoc.Document
+	words []string
+	attrs []config.Arg
+	// e is the element that was added or set, nil if there is none.
+	e *xmldoc.Element
+}
+
+// Edit does what the command says to a document, and increments its version. What it
+// prints is returned. The error is a config.EditError.
+func (c *Command) Edit(doc *xmldoc.Document, args []string) (said string, err error) {
+	words, attrs, err := c.Words(args)
+	if err != nil {
+		return "", err
+	}
+	x := &editor{c: c, doc: doc, words: words, attrs: attrs}
+	if c.does != custom {
+		if err := x.walk(); err != nil {
+			return "", err
+		}
+	}
+	if c.more != nil {
+		if err := c.more(x); err != nil {
+			return "", err
+		}
+	}
+	if c.Name != "setversion" {
+		config.Bump(doc)
+	}
+	said = c.said
+	for i, w := range words {
+		said = strings.ReplaceAll(said, "$"+strconv.Itoa(i+1), w)
+	}
+	return said, nil
+}
+
+// word is a number of a path, such as "2" or "3?", as a word of the command line.
+func (x *editor) word(number string) string {
+	n, _ := strconv.Atoi(strings.TrimSuffix(number, "?"))
+	if n > len(x.words) {
+		return ""
+	}
+	return x.words[n-1]
+}
+
+// step is a word of a path with the words of the command line in it.
+type step struct {
+	elem       string
+	must       bool
+	key, value string       // the attribute that finds it, if any
+	gets       []config.Arg // attributes that it gets
+}
+
+func (x *editor) step(text string) (s step) {
+	text, s.must = strings.CutPrefix(text, "!")
+	parts := strings.Split(text, "=")
+	for _, more := range parts[1:] {
+		attr, n, _ := strings.Cut(more, ":")
+		if value := x.word(n); value != "" {
+			s.gets = append(s.gets, config.Arg{Name: attr, Value: value})
+		}
+	}
+	key := strings.Split(parts[0], ":")
+	if s.elem = key[0]; s.elem[0] == '$' {
+		s.elem = x.word(s.elem[1:])
+	}
+	if len(key) == 3 {
+		s.key, s.value = key[1], x.word(key[2])
+	}
+	return s
+}
+
+// found are the children of e that a step means.
+func (s step) found(e *xmldoc.Element) (out []*xmldoc.Element) {
+	for _, c := range e.ChildrenNamed(s.elem) {
+		if s.key == "" || c.Get(s.key) == s.value {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// String is the step in a message.
+func (s step) String() string {
+	what := map[string]string{"clusternode": "node", "failoverdomainnode": "node", "fencedevice": "fence device", "failoverdomain": "failover domain",
+		"quorumd": "quorum disk", "altname": "alternate name", "logging_daemon": "logging of a daemon"}[s.elem]
+	if what == "" {
+		what = s.elem
+	}
+	return strings.TrimSpace(what + " " + s.value)
+}
+
+// walk goes to the element and does what is to be done.
+func (x *editor) walk() error {
+	var steps []step
+	for text := range strings.FieldsSeq(x.c.path) {
+		steps = append(steps, x.step(text))
+	}
+	last := steps[len(steps)-1]
+	var attrs []config.Arg
+	if last.key != "" {
+		attrs = []config.Arg{{Name: last.key, Value: last.value}}
+	}
+	attrs = append(append(attrs, last.gets...), x.attrs...)
+	for f := range strings.FieldsSeq(x.c.flags) {
+		value := "0"
+		if slices.Contains(x.words[1:], f) {
+			value = "1"
+		}
+		attrs = append(attrs, config.Arg{Name: f, Value: value})
+	}
+	parent, in := x.doc.Root, "in "+x.doc.Name
+	removes := x.c.does == remove || x.c.does == pick
+	for _, s := range steps[:len(steps)-1] {
+		found := s.found(parent)
+		switch {
+		case len(found) > 0:
+			parent = found[0]
+		case s.key != "" || s.must:
+			return refuse("%s does not exist %s", s, in)
+		case removes:
+			return refuse("%s does not exist %s", last, in)
+		case len(attrs) == 0:
+			return nil // nothing to set, and nothing there
+		default:
+			parent = put(parent, s.elem)
+		}
+		if s.key != "" {
+			in = fmt.Sprintf("in %s %s", s, in)
+		}
+	}
+	switch found := last.found(parent); {
+	case removes:
+		return x.remove(parent, last, found, in)
+	case x.c.does == add:
+		return x.add(parent, last, found, attrs, in)
+	case len(found) == 0 && len(attrs) == 0:
+		return nil
+	case len(found) == 0:
+		x.e = put(parent, last.elem)
+	default:
+		x.e = found[0]
+		if len(attrs) == 0 && (x.c.does == replace || len(x.e.Elements()) == 0) {
+			parent.Remove(x.e)
+			return nil
+		}
+		for _, a := range slices.Clone(x.e.Attrs) {
+			if !slices.ContainsFunc(attrs, func(b config.Arg) bool { return b.Name == a.Name }) {
+				x.e.RemoveAttr(a.Name)
+			}
+		}
+	}
+	return give(x.e, attrs)
+}
+
+// add adds a child, unless there is one with its key, or just the same.
+func (x *editor) add(parent *xmldoc.Element, s step, found []*xmldoc.Element, attrs []config.Arg, in string) error {
+	for _, e := range found {
+		if s.key != "" {
+			return refuse("%s already exists %s", s, in)
+		}
+		if has(e, attrs) && len(e.Attrs) == len(attrs) {
+			return refuse("%s with these options already exists %s", s, in)
+		}
+	}
+	x.e = put(parent, s.elem)
+	return give(x.e, attrs)
+}
+
+func (x *editor) remove(parent *xmldoc.Element, s step, found []*xmldoc.Element, in string) error {
+	found = slices.DeleteFunc(found, func(e *xmldoc.Element) bool { return !has(e, x.attrs) })
+	switch {
+	case x.c.does == pick && len(x.attrs) == 0:
+		return refuse("say which %s: --%s needs options such as name=value", s, x.c.Name)
+	case len(found) == 0 && x.c.does == pick:
+		return refuse("%s with these options does not exist %s", s, in)
+	case len(found) == 0:
+		return refuse("%s does not exist %s", s, in)
+	case len(found) > 1 && x.c.does == pick:
+		return refuse("%d times there is %s with these options %s: say more of them", len(found), s, in)
+	}
+	for _, e := range found {
+		parent.Remove(e)
+	}
+	return nil
+}
+
+// put adds an element. In the whole configuration the nodes, their fence devices and
+// the services come last.
+func put(parent *xmldoc.Element, name string) *xmldoc.Element {
+	if parent.Parent != nil || name == "clusternodes" || name == "fencedevices" || name == "rm" {
+		return parent.Append(xmldoc.NewElement(name))
+	}
+	return parent.Prepend(xmldoc.NewElement(name))
+}
+
+// give sets attributes, each once.
+func give(e *xmldoc.Element, attrs []config.Arg) error {
+	for i, a := range attrs {
+		if slices.ContainsFunc(attrs[:i], func(b config.Arg) bool { return b.Name == a.Name }) {
+			return refuse("%s is given twice", a.Name)
+		}
+		e.SetAttr(a.Name, a.Value)
+	}
+	return nil
+}
+
+// has reports whether e has all these attributes.
+func has(e *xmldoc.Element, attrs []config.Arg) bool {
+	return !slices.ContainsFunc(attrs, func(a config.Arg) bool {
+		v, ok := e.Attr(a.Name)
+		return !ok || v != a.Value
+	})
+}

@@ -1,0 +1,338 @@
+package edit
+
+import (
+	"errors"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+const attributes = "[name=value ...]"
+
+// Commands are all of them, as the help text lists them.
+func Commands() []Command {
+	const (
+		node    = "clusternodes clusternode:name:"
+		method  = node + "2 fence method:name:1"
+		devices = node + "2 !fence method:name:3 device"
+		domain  = "rm failoverdomains failoverdomain:name:1"
+	)
+	return []Command{
+		{Name: "createcluster", Args: "NAME", Help: "make a new configuration; with -i also over an old one"},
+		{Name: "getconf", Help: "print the configuration"},
+		{Name: "setconf", Help: "send the file of -f to the host of -h"},
+		{Name: "checkconf", Help: "say whether all nodes have the same configuration"},
+		{Name: "getschema", Help: "print the RELAX NG grammar of cluster.conf"},
+		{Name: "getversion", Help: "print the config_version"},
+		{Name: "setversion", Args: "VERSION", Help: "set the config_version", does: custom, more: setVersion},
+		{Name: "incversion", Help: "add one to the config_version", does: custom},
+		{Name: "startall", Help: "start the cluster on all nodes"},
+		{Name: "stopall", Help: "stop the cluster, with all services, on all nodes"},
+		{Name: "start", Help: "start the cluster on the host of -h"},
+		{Name: "stop", Help: "stop it there; its services move"},
+
+		{Name: "lsnodes", Help: "list the nodes"},
+		{Name: "addnode", Args: "NODE [--nodeid ID] [--votes VOTES] " + attributes, Help: "add a node", does: add, path: node + "1", said: "Node $1 added.", more: giveID},
+		{Name: "rmnode", Args: "NODE", Help: "remove a node, also from its failover domains", does: remove, path: node + "1", more: leaveDomains},
+		{Name: "addalt", Args: "NODE ALTNAME " + attributes, Help: "set a node's name on the second ring", does: set, path: node + "1 altname=name:2"},
+		{Name: "rmalt", Args: "NODE", Help: "remove it", does: remove, path: node + "1 altname"},
+
+		{Name: "lsfenceopts", Args: "[AGENT]", Help: "list the installed fence agents, or the options of one"},
+		{Name: "lsfencedev", Help: "list the fence devices"},
+		{Name: "lsfenceinst", Args: "[NODE]", Help: "list how the nodes are fenced"},
+		{Name: "addfencedev", Args: "DEVICE agent=AGENT " + attributes, Help: "add a fence device", does: add, path: "fencedevices fencedevice:name:1"},
+		{Name: "rmfencedev", Args: "DEVICE", Help: "remove it", does: remove, path: "fencedevices fencedevice:name:1", more: unused},
+		{Name: "addmethod", Args: "METHOD NODE", Help: "add a method to fence a node", does: add, path: method, said: "Method $1 added to $2."},
+		{Name: "rmmethod", Args: "METHOD NODE", Help: "remove it", does: remove, path: method},
+		{Name: "addfenceinst", Args: "DEVICE NODE METHOD " + attributes, Help: "use a fence device in a method", does: add, path: devices + "=name:1", more: unfence},
+		{Name: "rmfenceinst", Args: "DEVICE NODE METHOD", Help: "stop using it there", does: remove, path: devices + ":name:1"},
+		{Name: "addunfenceinst", Args: "DEVICE NODE " + attributes, Help: "let a device unfence a node", does: add, path: node + "2 unfence device=name:1"},
+		{Name: "rmunfenceinst", Args: "DEVICE NODE", Help: "stop that", does: remove, path: node + "2 unfence device:name:1"},
+
+		{Name: "lsfailoverdomain", Help: "list the failover domains"},
+		{Name: "addfailoverdomain", Args: "DOMAIN [restricted] [ordered] [nofailback]", Help: "add a failover domain", does: add, path: domain, flags: "restricted ordered nofailback"},
+		{Name: "rmfailoverdomain", Args: "DOMAIN", Help: "remove it", does: remove, path: domain},
+		{Name: "addfailoverdomainnode", Args: "DOMAIN NODE [PRIORITY]", Help: "add a node to it", does: add, path: domain + " failoverdomainnode:name:2=priority:3?"},
+		{Name: "rmfailoverdomainnode", Args: "DOMAIN NODE", Help: "remove a node from it", does: remove, path: domain + " failoverdomainnode:name:2"},
+
+		{Name: "lsserviceopts", Args: "[TYPE]", Help: "list the resource types, or the options of one"},
+		{Name: "lsresourceopts", Args: "[TYPE]", Help: "the same"},
+		{Name: "lsservices", Help: "list the services and the shared resources"},
+		{Name: "addresource", Args: "TYPE " + attributes, Help: "add a shared resource", does: add, path: "rm resources $1"},
+		{Name: "rmresource", Args: "TYPE " + attributes, Help: "remove the one with these options", does: pick, path: "rm resources $1"},
+		{Name: "addservice", Args: "SERVICE " + attributes, Help: "add a service", does: add, path: "rm service:name:1"},
+		{Name: "rmservice", Args: "SERVICE", Help: "remove it", does: remove, path: "rm service:name:1"},
+		{Name: "addsubservice", Args: "SERVICE PLACE " + attributes, Help: "add a resource to a service; PLACE is TYPE, or TYPE[N]:TYPE for one below the N-th, from 0", does: custom, more: subservice},
+		{Name: "rmsubservice", Args: "SERVICE PLACE", Help: "remove it, with all below it", does: custom, more: subservice},
+		{Name: "addvm", Args: "VM " + attributes, Help: "add a virtual machine", does: add, path: "rm vm:name:1"},
+		{Name: "rmvm", Args: "VM", Help: "remove it", does: remove, path: "rm vm:name:1"},
+		{Name: "addaction", Args: "RESOURCE ACTION " + attributes, Help: "set interval, depth or timeout of a resource's action", does: custom, more: resourceAction},
+		{Name: "rmaction", Args: "RESOURCE ACTION " + attributes, Help: "remove that", does: custom, more: resourceAction},
+
+		{Name: "lsquorum", Help: "show the quorum disk"},
+		{Name: "setquorumd", Args: attributes, Help: "set its options; without any there is no quorum disk", does: replace, path: "quorumd"},
+		{Name: "addquorumd", Args: attributes, Help: "the same", does: replace, path: "quorumd"},
+		{Name: "addheuristic", Args: attributes, Help: "add a heuristic", does: add, path: "!quorumd heuristic"},
+		{Name: "rmheuristic", Args: attributes, Help: "remove the one with these options", does: pick, path: "!quorumd heuristic"},
+
+		{Name: "lsmisc", Help: "show everything else"},
+		{Name: "settotem", Args: attributes, Help: "set the options of corosync's protocol", does: set, path: "totem"},
+		{Name: "setuidgid", Args: "uid=USER gid=GROUP", Help: "let a user use corosync", does: add, path: "uidgid"},
+		{Name: "rmuidgid", Args: "uid=USER gid=GROUP", Help: "no longer", does: pick, path: "uidgid"},
+		{Name: "setdlm", Args: attributes, Help: "set the options of the lock manager", does: set, path: "dlm"},
+		{Name: "setrm", Args: attributes, Help: "set the options of rgmanager", does: set, path: "rm"},
+		{Name: "setcman", Args: attributes, Help: "set the options of the cluster manager", does: set, path: "cman"},
+		{Name: "setmulticast", Args: "[ADDRESS] " + attributes, Help: "set the multicast address", does: set, path: "cman multicast=addr:1?"},
+		{Name: "setaltmulticast", Args: "[ADDRESS] " + attributes, Help: "set that of the second ring", does: set, path: "cman altmulticast=addr:1?"},
+		{Name: "setfencedaemon", Args: attributes, Help: "set the options of fenced", does: set, path: "fence_daemon"},
+		{Name: "setlogging", Args: attributes, Help: "set the options of all logs", does: set, path: "logging"},
+		{Name: "addlogging", Args: "name=DAEMON " + attributes, Help: "set those of one daemon's log", does: add, path: "logging logging_daemon"},
+		{Name: "rmlogging", Args: "name=DAEMON " + attributes, Help: "remove that", does: pick, path: "logging logging_daemon"},
+		{Name: "addalert", Args: "name=NAME " + attributes, Help: "send events to a program or a webhook", does: add, path: "logging alert"},
+		{Name: "rmalert", Args: "name=NAME " + attributes, Help: "stop sending them", does: pick, path: "logging alert"},
+
+		{Name: "exp", Args: "ELEMENT [PLACE] " + attributes, Help: "add any element, at the XPath PLACE", does: custom, more: expert},
+		{Name: "exprm", Args: "PLACE", Help: "remove any element", does: custom, more: expert},
+		{Name: "expset", Args: "PLACE " + attributes, Help: "change some options of any element; name= removes one", does: custom, more: expertSet},
+		{Name: "expmove", Args: "PLACE up|down", Help: "swap any element with the one before or after it", does: custom, more: expertMove},
+	}
+}
+
+func setVersion(x *editor) error {
+	if n, err := strconv.Atoi(x.words[0]); err != nil || n < 1 {
+		return refuse("'%s' is not a version: it must be a number from 1", x.words[0])
+	}
+	x.doc.Root.SetAttr("config_version", x.words[0])
+	return nil
+}
+
+// giveID gives a new node the lowest free id.
+func giveID(x *editor) error {
+	if x.e.Get("nodeid") != "" {
+		return nil
+	}
+	var used []int
+	for _, n := range x.e.Parent.ChildrenNamed("clusternode") {
+		used = append(used, resource.Atoi(n.Get("nodeid")))
+	}
+	id := 1
+	for slices.Contains(used, id) {
+		id++
+	}
+	x.e.SetAttr("nodeid", strconv.Itoa(id))
+	return nil
+}
+
+// leaveDomains removes a node from the failover domains.
+func leaveDomains(x *editor) error {
+	for _, d := range below(x.doc.Root.Child("rm").Child("failoverdomains")) {
+		for _, n := range d.ChildrenNamed("failoverdomainnode") {
+			if n.Get("name") == x.words[0] {
+				d.Remove(n)
+			}
+		}
+	}
+	return nil
+}
+
+// unused refuses to remove a fence device that fences a node.
+func unused(x *editor) error {
+	for _, n := range below(x.doc.Root.Child("clusternodes")) {
+		for _, way := range n.Elements() { // fence, with methods, and unfence
+			for _, m := range append(way.Elements(), way) {
+				for _, d := range m.ChildrenNamed("device") {
+					if d.Get("name") == x.words[0] && !x.c.Ignore {
+						return refuse("node %s uses the fence device %s: stop that with --rmfenceinst or --rmunfenceinst first, or use -i", n.Get("name"), x.words[0])
+					}
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// below are the children of an element that may be missing.
+func below(e *xmldoc.Element) []*xmldoc.Element {
+	if e == nil {
+		return nil
+	}
+	return e.Elements()
+}
+
+// unfence lets a device unfence the node as well, if it is one that cuts nodes off
+// from their disks.
+func unfence(x *editor) error {
+	node, name := x.e.Parent.Parent.Parent, x.words[0]
+	cuts := slices.ContainsFunc(below(x.doc.Root.Child("fencedevices")), func(d *xmldoc.Element) bool {
+		a := path.Base(d.Get("agent"))
+		return d.Get("name") == name && (a == "fence_scsi" || a == "fence_mpath")
+	})
+	if x.c.NoUnfence || !cuts || slices.ContainsFunc(below(node.Child("unfence")), func(d *xmldoc.Element) bool { return d.Get("name") == name }) {
+		return nil
+	}
+	u := node.Child("unfence")
+	if u == nil {
+		u = node.Append(xmldoc.NewElement("unfence"))
+	}
+	u = u.Append(xmldoc.NewElement("device"))
+	for _, a := range x.e.Attrs {
+		u.SetAttr(a.Name, a.Value)
+	}
+	u.SetAttr("action", "on")
+	return nil
+}
+
+// subservice adds a resource to a service, or removes one.
+func subservice(x *editor) error {
+	i := slices.IndexFunc(below(x.doc.Root.Child("rm")), func(s *xmldoc.Element) bool {
+		return (s.Name == "service" || s.Name == "vm") && s.Get("name") == x.words[0]
+	})
+	if i < 0 {
+		return refuse("service %s does not exist in %s", x.words[0], x.doc.Name)
+	}
+	e := x.doc.Root.Child("rm").Elements()[i]
+	// The first releases joined the types by slashes.
+	steps := strings.Split(strings.ReplaceAll(x.words[1], "/", ":"), ":")
+	for i, text := range steps {
+		typ, number, numbered := strings.Cut(text, "[")
+		if x.c.Name == "addsubservice" && i == len(steps)-1 {
+			if numbered || typ == "" {
+				return refuse("'%s' must end with the type of the new resource: it becomes the last one of its type", x.words[1])
+			}
+			return give(e.Append(xmldoc.NewElement(typ)), x.attrs)
+		}
+		n, err := 0, error(nil)
+		if numbered {
+			n, err = strconv.Atoi(strings.TrimSuffix(number, "]"))
+		}
+		list := e.ChildrenNamed(typ)
+		if err != nil || n < 0 || n >= len(list) {
+			return refuse("service %s has no %s there in %s: it has %d of type %s, counted from 0", x.words[0], text, x.doc.Name, len(list), typ)
+		}
+		e = list[n]
+	}
+	e.Parent.Remove(e)
+	return nil
+}
+
+// resourceAction adds or removes an <action> of a resource, given by its name or as
+// type:name.
+func resourceAction(x *editor) error {
+	rules := resource.Builtin()
+	var found []*xmldoc.Element
+	var look func(e *xmldoc.Element)
+	look = func(e *xmldoc.Element) {
+		for _, c := range e.Elements() {
+			attr := "name"
+			if r := rules.Find(c.Name); r != nil && len(r.Params) > 0 {
+				attr = r.Params[0].Name
+			}
+			if name, ok := c.Attr(attr); ok && c.Name != "action" && c.Name != "failoverdomains" && (name == x.words[0] || c.Name+":"+name == x.words[0]) {
+				found = append(found, c)
+			}
+			if c.Name != "failoverdomains" {
+				look(c)
+			}
+		}
+	}
+	if rm := x.doc.Root.Child("rm"); rm != nil {
+		look(rm)
+	}
+	switch len(found) {
+	case 0:
+		return refuse("resource %s does not exist in %s", x.words[0], x.doc.Name)
+	case 1:
+	default:
+		return refuse("%d resources are called %s in %s: put the type in front, as in %s:%s, or use --exp and --exprm", len(found), x.words[0], x.doc.Name, found[0].Name, x.words[0])
+	}
+	e, s := found[0], step{elem: "action"}
+	attrs := append([]config.Arg{{Name: "name", Value: x.words[1]}}, x.attrs...)
+	if x.c.Name == "addaction" {
+		return x.add(e, s, s.found(e), attrs, "in "+x.words[0])
+	}
+	x.attrs = attrs
+	return x.remove(e, s, s.found(e), "in "+x.words[0])
+}
+
+// expert adds or removes any element.
+func expert(x *editor) error {
+	place := x.words[len(x.words)-1]
+	if x.c.Name == "exp" && len(x.words) == 1 {
+		place = "/cluster"
+	}
+	e, err := config.Find(x.doc, place)
+	switch {
+	case err != nil:
+		return x.nothingAt(place, err)
+	case x.c.Name == "exp":
+		return give(e.Append(xmldoc.NewElement(x.words[0])), x.attrs)
+	case e.Parent == nil:
+		return refuse("%s is the whole configuration", place)
+	}
+	e.Parent.Remove(e)
+	return nil
+}
+
+func (x *editor) nothingAt(place string, err error) error {
+	return refuse("%s: nothing is at %s: %v; a place is written as /cluster/clusternodes/clusternode[2]", x.doc.Name, place, err)
+}
+
+// findOrMake returns the element at a place. It makes missing elements at the end of
+// the place if they are given by name alone, as in /cluster/cman/multicast.
+func findOrMake(doc *xmldoc.Document, place string) (*xmldoc.Element, error) {
+	e, err := config.Find(doc, place)
+	above, name := path.Split(place)
+	if !errors.Is(err, config.ErrNoData) || strings.HasSuffix(name, "]") || name == "" {
+		return e, err
+	}
+	if e, err = findOrMake(doc, strings.TrimSuffix(above, "/")); err != nil {
+		return nil, err
+	}
+	return put(e, name), nil
+}
+
+// expertSet changes the given attributes and keeps all others.
+func expertSet(x *editor) error {
+	e, err := findOrMake(x.doc, x.words[0])
+	if err != nil {
+		return x.nothingAt(x.words[0], err)
+	}
+	if err := give(e, x.attrs); err != nil {
+		return err
+	}
+	for _, a := range x.attrs {
+		if a.Value == "" {
+			e.RemoveAttr(a.Name)
+		}
+	}
+	return nil
+}
+
+// expertMove swaps an element with its neighbour. Comments stay where they are.
+func expertMove(x *editor) error {
+	place, way := x.words[0], x.words[1]
+	e, err := config.Find(x.doc, place)
+	if err != nil {
+		return x.nothingAt(place, err)
+	}
+	siblings := below(e.Parent)
+	step := map[string]int{"up": -1, "down": 1}[way]
+	to := slices.Index(siblings, e) + step
+	if step == 0 || to < 0 || to >= len(siblings) {
+		return refuse("cannot move %s %s: there is no element to swap it with", place, way)
+	}
+	for i, n := range e.Parent.Nodes {
+		switch n.Element {
+		case e:
+			e.Parent.Nodes[i].Element = siblings[to]
+		case siblings[to]:
+			e.Parent.Nodes[i].Element = e
+		}
+	}
+	return nil
+}

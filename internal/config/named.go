@@ -1,0 +1,49 @@
+package config
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// takesNamed reports whether an attribute can name a secret in place of its value (docs/adr/0071).
+func takesNamed(element, attr string) bool {
+	return slices.Contains([]string{"fencedevice", "device", "alert", "header"}, element) && Secret(element, attr)
+}
+
+// NamedSecrets returns the names of the secrets that the configuration uses, sorted. c may be nil.
+func (c *Config) NamedSecrets() (names []string) {
+	if c == nil {
+		return nil
+	}
+	for _, part := range []string{"clusternodes", "fencedevices", "logging"} {
+		for _, top := range c.Doc.Root.ChildrenNamed(part) {
+			top.Walk(func(e *xmldoc.Element) {
+				for _, a := range e.Attrs {
+					if name, named := secrets.Named(a.Value); named && takesNamed(e.Name, a.Name) {
+						names = append(names, name)
+					}
+				}
+			})
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// namedSecrets warns of a value that looks like the name of a secret, and is used as it stands.
+func (v *validator) namedSecrets(c *Config) {
+	c.Doc.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range e.Attrs {
+			switch _, named := secrets.Named(a.Value); {
+			case !strings.HasPrefix(a.Value, secrets.Prefix):
+			case !takesNamed(e.Name, a.Name):
+				v.warn(e, a.Name, "this value is used as it stands: only passwords and keys of fence devices and alerts can name a secret")
+			case !named:
+				v.warn(e, a.Name, "this value is used as it stands, because %v", secrets.ErrName)
+			}
+		}
+	})
+}

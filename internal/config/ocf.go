@@ -1,0 +1,63 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// ocfGeneral are the parameters that the shell library of OCF agents reads for all of them.
+var ocfGeneral = []string{"trace_ra", "trace_file", "trace_dir"}
+
+// ocfParameters checks the attributes of <ocf> against the metadata of the agents.
+func (v *validator) ocfParameters(set *resource.Set) {
+	if v.opt.OCF == nil {
+		return
+	}
+	asked := map[resource.OCFAgent]*resource.Rule{}
+	for _, r := range resourcesOf(set, "ocf") {
+		a, ok := resource.ParseOCFAgent(r.Value("agent"))
+		if !ok {
+			v.add(Contradiction, r.Elem, "agent", "not the name of an OCF agent", "PROVIDER:TYPE", r.Value("agent"))
+			continue
+		}
+		if _, known := asked[a]; !known {
+			asked[a] = v.opt.OCF(a)
+		}
+		if asked[a] != nil {
+			v.ocfResource(r, asked[a])
+		}
+	}
+}
+
+// ocfResource checks one resource against the metadata of its agent.
+func (v *validator) ocfResource(r *resource.Resource, agent *resource.Rule) {
+	// attribute is how a parameter of the agent is written.
+	attribute := func(name string) string {
+		if r.Rule.Param(name) != nil || name == "ref" || strings.HasPrefix(name, resource.OCFPrefix) {
+			return resource.OCFPrefix + name
+		}
+		return name
+	}
+	var allowed []string
+	for _, p := range agent.Params {
+		allowed = append(allowed, attribute(p.Name))
+		if p.Required && p.Default == "" && r.Attr(attribute(p.Name)) == nil && r.Attr(resource.OCFPrefix+p.Name) == nil {
+			v.err(r.Elem, "", "%s needs the attribute %s", r.Value("agent"), attribute(p.Name))
+		}
+	}
+	for _, a := range r.Attrs {
+		name, forced := strings.CutPrefix(a.Name, resource.OCFPrefix)
+		general := slices.Contains(ocfGeneral, name) || strings.HasPrefix(name, "CRM_meta_")
+		if general || r.Rule.Param(a.Name) != nil || agent.Param(name) != nil {
+			continue
+		}
+		class := Contradiction
+		if forced {
+			class = Warning // some agents read more than they declare
+		}
+		v.add(class, r.Elem, a.Name, fmt.Sprintf("%s has no parameter %s", r.Value("agent"), name), strings.Join(allowed, ", "))
+	}
+}

@@ -1,0 +1,396 @@
+package config
+
+import (
+	"encoding/json"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Redactor is the one rule for hiding secrets (docs/adr/0071). It knows those of
+// configurations by their values, wherever they stand, and others by the words around
+// them. In doubt it takes out too much. The zero value knows no value. Text and Value may be
+// called at the same time once all is learned.
+//
+// Never give it text that a stranger chooses and then sees: what it hides there was a right guess.
+type Redactor struct {
+	known []known // sorted
+}
+
+// known is a secret with its lower-case form.
+type known struct {
+	lower string
+	// word: it is short, and counts only where it stands alone.
+	word bool
+}
+
+// pattern finds a secret, the second group, by what stands before it.
+type pattern struct {
+	re *regexp.Regexp
+	// hints are in lower case. One of them is in every line with such a secret, before it.
+	hints []string
+	// named says that the first group ends with the name of the value.
+	named bool
+}
+
+const (
+	hidden = "***"
+	// shortSecret is up to which length a secret is looked for as a whole word, and
+	// what only may be one is not looked for at all: "1" or "yes".
+	shortSecret = 5
+)
+
+// secretNames are the names of values that are secrets.
+const secretNames = `[\w.-]*(?:passw|passphrase|passcode|secret|community|api[_-]?key|access[_-]?key|token|credential)[\w.-]*|pass|pwd|pw`
+
+// nameHints are parts of all secretNames.
+var nameHints = []string{"pass", "pw", "secret", "community", "key", "token", "credential"}
+
+// patterns are made when they are needed: most runs of the program show no secret.
+var patterns = sync.OnceValue(func() []pattern {
+	const (
+		quoted = `"(?:[^"\\]|\\.)*"|'[^']*'|\\"(?:[^"\\]|\\[^"])*\\"|`
+		// A quote within a word, or one that is never closed, belongs to the secret.
+		value = `(` + quoted + `(?:[^\s,;"']|["']\w)+)`
+		word  = `(` + quoted + `(?:[^\s"']|["']\w)+)`
+	)
+	find := func(re string, hints ...string) pattern { return pattern{re: regexp.MustCompile(re), hints: hints} }
+	// option finds the value of an option of programs, by the beginnings of their names.
+	option := func(letters, programs string) pattern {
+		return find(`(\s-(?:`+letters+`)\s*)`+word, strings.Fields(programs)...)
+	}
+	return []pattern{
+		{regexp.MustCompile(`(?i)((?:^|[\s"'])--?(?:` + secretNames + `)(?:=|\s+))` + word), nameHints, true},
+		{regexp.MustCompile(`(?i)((?:\b|_)(?:` + secretNames + `)\\?["']?\s*[:=]\s*)` + value), nameHints, true},
+		find(`(://[^\s/:@]*:)([^\s/]+)@`, "://"),
+		find(`(https?://)([^\s/:@]+):?@`, "http"),
+		find(`(?i)([?&](?:key|sig|signature|auth|code)=)([^\s&"']+)`, "http"),
+		find(`(?i)(https://[^\s/]*(?:hooks\.[^\s/]+|[^\s"']*?/(?:web)?hook\w*)/)([^\s"']+)`, "http"), // whoever knows it can post there
+		find(`(?i)(authorization:\s*(?:(?:basic|bearer|token|\w*key)\s+)?|\bcookie:\s*)([^\s"']+)`, "authorization", "cookie"),
+		find(`^(\s*key:\s*)(\S+)`, "key:"), // corosync.conf(5)
+		option(`[pP]`, "fence_ mysql mariadb ipmitool sshpass smapictl mongo isql sqlcmd hdbsql mosquitto_ check_"),
+		option(`[uU]|-(?:proxy-)?user[=\s]|-oauth2-bearer`, "curl smbclient rpcclient"),
+		option(`a`, "redis-cli valkey-cli check_http"),
+		option(`w`, "ldapsearch ldapwhoami ldapcompare ldapmodify"),
+		option(`[cAX]`, "snmpget snmpwalk snmpset snmpstatus snmpbulk snmptrap"),
+		find(`([\s"'][\w$#]+/)("[^"]*"|[^\s"'@/]+)(?:[\s"'@]|$)`, "sqlplus", "rman ", "dgmgrl"),
+		find(`(?i)(\suser\s+\S+\s+using\s+)`+word, "db2"),
+		find(`(\b(?:echo|printf)\s+)([^|;]*[^|;\s])\s*\|(?:[^|]|$)`, "echo ", "printf "),
+		find(`(?i)(passw\w*[_-]script\W+(?:[\w/]*/)?(?:echo|printf)\s+)([^"]*[^"\s])`, "passw"),
+	}
+})
+
+var wholeName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?:^|[_-])(?:` + secretNames + `)$`) })
+
+// secretName reports whether a value with this name is taken for a secret, as it is in a text.
+func secretName(name string) bool {
+	name = strings.ToLower(name)
+	return firstHint(name, nameHints) >= 0 && !harmlessEnd(name) && wholeName().MatchString(name)
+}
+
+// firstHint returns the place of the earliest hint, or -1.
+func firstHint(lower string, hints []string) int {
+	first := -1
+	for _, h := range hints {
+		if i := strings.Index(lower, h); i >= 0 && (first < 0 || i < first) {
+			first = i
+		}
+	}
+	return first
+}
+
+// each calls found with the place of each secret in a line, without its quotes.
+func (p pattern) each(line, lower string, found func(from, to int)) {
+	at := firstHint(lower, p.hints)
+	if at < 0 {
+		return
+	}
+	if p.named || p.re.String()[0] == '^' { // the hint is within what they match
+		at = 0
+	}
+	for {
+		m := p.re.FindStringSubmatchIndex(line[at:])
+		if m == nil {
+			return
+		}
+		begin, from, to := at+m[2], at+m[4], at+m[5]
+		if quotes := len(line[from:to]) - len(strings.TrimLeft(line[from:to], `\"'`)); quotes > 0 {
+			from, to = from+quotes, max(from+quotes, from+len(strings.TrimRight(line[from:to], `\"'`)))
+		}
+		switch at = to; {
+		case p.named && isReference(line[from:to]):
+		case p.named && innocent(lower[:begin], lower[begin:from], line[from:to]):
+			at = from // there may be a secret within it
+		case from < to:
+			found(from, to)
+		}
+	}
+}
+
+// innocent reports whether what follows a name like that of a secret is known to be none.
+func innocent(before, name, value string) bool {
+	if name == secrets.Prefix && isReference(name+value) && strings.HasSuffix(strings.TrimRight(before, `\"'`), "=") {
+		return true
+	}
+	name = strings.Trim(name, ":='\"\\ \t")
+	return harmlessEnd(strings.ReplaceAll(name, "-", "_")) || strings.HasPrefix(name, "--no-") ||
+		strings.Contains(name, "token") && isTime(value) || name == "token" && strings.HasSuffix(before, " for the ") ||
+		name == "credentials" && strings.HasPrefix(value, "/") // mount.cifs(8)
+}
+
+// isReference reports whether a value only names a secret.
+func isReference(value string) bool {
+	_, named := secrets.Named(value)
+	return named
+}
+
+// NewRedactor returns a Redactor that knows no secret yet.
+func NewRedactor() *Redactor { return &Redactor{} }
+
+// WithoutPasswords is Redactor.Text for who has no configuration at hand.
+func WithoutPasswords(text string) string { return NewRedactor().Text(text) }
+
+// Shown is Redactor.Value for who has no configuration at hand.
+func Shown(element, attr, value string) string { return NewRedactor().Value(element, attr, value) }
+
+// Redactor returns one that knows the secrets of this configuration. Teach it no others.
+func (c *Config) Redactor() *Redactor {
+	if c == nil || c.redactor == nil {
+		return NewRedactor()
+	}
+	return c.redactor()
+}
+
+// RedactorOf returns a Redactor that knows the secrets of documents.
+func RedactorOf(docs ...*xmldoc.Document) *Redactor {
+	r := NewRedactor()
+	for _, doc := range docs {
+		r.LearnConfig(doc, &Elsewhere{})
+	}
+	return r
+}
+
+// Value returns the value of an attribute without secrets. The name of a secret is none.
+func (r *Redactor) Value(element, attr, value string) string {
+	switch {
+	case value == "", isReference(value):
+		return value
+	case Secret(element, attr):
+		return hidden
+	case strings.HasSuffix(attr, "_script"): // it may only echo the password
+		if text, ok := strings.CutPrefix(r.Text(attr+"="+value), attr+"="); ok {
+			return text
+		}
+	}
+	return r.Text(value)
+}
+
+// Elsewhere are the places that a configuration names for further secrets: files, and
+// commands for the shell that print them.
+type Elsewhere struct{ Files, Scripts []string }
+
+// LearnConfig learns the secrets of a document, and adds to where the others are.
+func (r *Redactor) LearnConfig(doc *xmldoc.Document, to *Elsewhere) {
+	doc.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range e.Attrs {
+			name := strings.ToLower(a.Name)
+			if base, ok := strings.CutSuffix(name, "_file"); ok && Password("", base) {
+				to.Files = append(to.Files, a.Value)
+			}
+			if base, ok := strings.CutSuffix(name, "_script"); ok && Password("", base) {
+				to.Scripts = append(to.Scripts, a.Value)
+			}
+			r.LearnValue(e.Name, a.Name, a.Value)
+			if _, rest, ok := strings.Cut(a.Value, "credentials="); ok { // mount.cifs(8)
+				file, _, _ := strings.Cut(rest, ",")
+				to.Files = append(to.Files, file)
+			}
+		}
+	})
+}
+
+// LearnValue learns the secrets in the value of an attribute.
+func (r *Redactor) LearnValue(element, attr, value string) {
+	switch {
+	case isReference(value):
+		return
+	case Secret(element, attr):
+		r.learn(value, Password(element, attr))
+	case strings.HasSuffix(attr, "_script"):
+		value = attr + "=" + value
+	}
+	r.LearnText(value)
+}
+
+// Learn learns a secret.
+func (r *Redactor) Learn(secret string) { r.learn(secret, true) }
+
+// openTag matches a tag with attributes, without its end.
+var openTag = regexp.MustCompile(`<[\w-]+\s[^<>]*`)
+
+// LearnBroken is LearnConfig for a text that cannot be read as a whole: it reads the
+// tags one by one.
+func (r *Redactor) LearnBroken(text string, to *Elsewhere) {
+	r.LearnText(text)
+	for _, tag := range openTag.FindAllString(text, -1) {
+		if doc, err := xmldoc.Parse("", []byte(strings.TrimRight(tag, "/ \t\r\n")+"/>")); err == nil {
+			r.LearnConfig(doc, to)
+		}
+	}
+}
+
+// LearnText learns the secrets in a text that has other things as well, as far as
+// the words around them tell them.
+func (r *Redactor) LearnText(text string) {
+	lower := lowerASCII(text)
+	for _, p := range patterns() {
+		p.each(text, lower, func(from, to int) {
+			secret := text[from:to]
+			r.learn(secret, p.named)
+			if i := strings.IndexAny(secret, ":%"); i >= 0 { // USER:PASSWORD
+				r.learn(secret[i+1:], false)
+			}
+		})
+	}
+}
+
+// LearnFile learns a file with secrets: each line is one, or a setting name=value.
+func (r *Redactor) LearnFile(text string) {
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		name, value, ok := strings.Cut(line, "=")
+		if ok && !Secret("fencedevice", strings.TrimSpace(name)) {
+			continue
+		}
+		r.learn(line, true)
+		r.learn(strings.TrimSpace(value), true)
+	}
+}
+
+// learn adds a secret in all forms in which programs write it.
+func (r *Redactor) learn(secret string, sure bool) {
+	if secret == "" || secret == hidden || isReference(secret) || !sure && len(secret) <= shortSecret {
+		return
+	}
+	quoted, _ := json.Marshal(secret) // a string always marshals
+	for _, form := range []string{secret, xmldoc.Escape(secret), string(quoted[1 : len(quoted)-1]), url.QueryEscape(secret), url.PathEscape(secret)} {
+		k := known{lowerASCII(form), len(secret) <= shortSecret}
+		if i, has := slices.BinarySearchFunc(r.known, k, func(a, b known) int { return strings.Compare(a.lower, b.lower) }); !has {
+			r.known = slices.Insert(r.known, i, k)
+		}
+	}
+}
+
+// Text returns a text without the secrets in it.
+func (r *Redactor) Text(text string) string {
+	var b strings.Builder
+	b.Grow(len(text))
+	inKey := false
+	for line := range strings.Lines(text) {
+		begins, ends := strings.Contains(line, "-----BEGIN "), strings.Contains(line, "-----END ")
+		if begins && strings.Contains(line, "PRIVATE KEY") {
+			inKey = true
+			b.WriteString(hidden + "\n")
+		}
+		if !inKey {
+			b.WriteString(r.line(line))
+		}
+		inKey = inKey && !ends
+	}
+	return b.String()
+}
+
+// line marks all secrets before it hides one: a known one may be the word by which another is found.
+func (r *Redactor) line(line string) string {
+	lower := lowerASCII(line)
+	var marked []bool
+	mark := func(from, to int) {
+		if marked == nil {
+			marked = make([]bool, len(line))
+		}
+		for i := from; i < to; i++ {
+			marked[i] = true
+		}
+	}
+	for _, k := range r.known {
+		k.each(lower, mark)
+	}
+	for _, p := range patterns() {
+		p.each(line, lower, mark)
+	}
+	if marked == nil {
+		return line
+	}
+	var b strings.Builder
+	for i, secret := range marked {
+		if !secret {
+			b.WriteByte(line[i])
+		} else if i == 0 || !marked[i-1] {
+			b.WriteString(hidden)
+		}
+	}
+	return b.String()
+}
+
+// isTime reports whether the token of corosync stands there, and no secret.
+func isTime(value string) bool {
+	value = strings.Trim(value, `"'\`)
+	return len(strings.TrimLeft(value, "0123456789")) <= len("ms") && value != strings.TrimLeft(value, "0123456789")
+}
+
+// each calls found with each place of the secret, in any case of its letters: z/VM writes them large.
+func (k known) each(lower string, found func(from, to int)) {
+	for to := 0; ; {
+		i := strings.Index(lower[to:], k.lower)
+		if i < 0 {
+			return
+		}
+		from := to + i
+		to = from + len(k.lower)
+		if !k.word || (from == 0 || !isWord(lower[from-1])) && (to == len(lower) || !isWord(lower[to])) {
+			found(from, to)
+		}
+	}
+}
+
+func isWord(c byte) bool { return c >= 'a' && c <= 'z' || c >= '0' && c <= '9' }
+
+// lowerASCII keeps the length of a text, so that places in it are those of the text.
+func lowerASCII(s string) string {
+	b := []byte(s)
+	for i, c := range b {
+		if c >= 'A' && c <= 'Z' {
+			b[i] = c + 'a' - 'A'
+		}
+	}
+	return string(b)
+}
+
+// WithoutSecrets returns a document as text without the values of secret attributes
+// and without comments: people write passwords there, too.
+func WithoutSecrets(doc *xmldoc.Document) string {
+	doc = doc.Clone()
+	doc.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range slices.Clone(e.Attrs) {
+			if shown := Shown(e.Name, a.Name, a.Value); shown != a.Value {
+				e.SetAttr(a.Name, shown)
+			}
+		}
+	})
+	text := string(doc.Bytes())
+	var b strings.Builder
+	for {
+		before, rest, found := strings.Cut(text, "<!--")
+		b.WriteString(before)
+		if !found {
+			return b.String()
+		}
+		b.WriteString("<!-- " + hidden + " -->")
+		_, text, _ = strings.Cut(rest, "-->")
+	}
+}

@@ -1,0 +1,158 @@
+package resource
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Builtin returns the rules of the resource types that haobox knows by
+// itself, without running an agent. Each call returns a new set.
+func Builtin() Rules {
+	rules := Rules{}
+	rules.Complete()
+	return rules
+}
+
+// Complete adds the rules of Builtin of which there is none of the type yet.
+func (r *Rules) Complete() {
+	for i := range builtinRules {
+		if r.Find(builtinRules[i].Type) == nil {
+			r.Add(builtinRules[i].clone())
+		}
+	}
+}
+
+// BuiltinRule returns the rule of one agent by the name of its program
+// ("ip.sh"). It is not to be changed. The table is compiled in (rules.go), so
+// that an agent does not read XML at each status check.
+func BuiltinRule(program string) (*Rule, bool) {
+	for i := range builtinRules {
+		if builtinRules[i].Agent == program {
+			return &builtinRules[i], true
+		}
+	}
+	return nil, false
+}
+
+// Metadata returns the rule as the metadata of an rgmanager agent. ParseRule
+// reads it back.
+func (r *Rule) Metadata() []byte { return r.emit(false) }
+
+// OCF returns the rule as the metadata of an OCF agent for Pacemaker: times
+// have units, there are the actions that OCF requires instead of rgmanager's
+// own, and what only rgmanager reads is left out.
+func (r *Rule) OCF() []byte { return r.emit(true) }
+
+// ocfTimeout stands for an action without a limit, which Pacemaker does not
+// have: 20 minutes, longer than the start of any agent here but SAPDatabase.
+const ocfTimeout = 1200
+
+// ocfLeast is the shortest timeout that we advise Pacemaker to use, in seconds: its own
+// default. Shorter ones are hints of rgmanager, and pcs would make hard limits of them.
+const ocfLeast = 20
+
+func (r *Rule) emit(ocf bool) []byte {
+	var b bytes.Buffer
+	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	version := cmp.Or(r.Version, "1.0")
+	line(`<?xml version="1.0"?>`)
+	line(`<!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">`)
+	line(`<resource-agent name="%s"%s>`, esc(r.Type), attrIf(ocf, "version", version))
+	line("  <version>%s</version>", esc(version))
+	line("  <longdesc lang=\"en\">%s</longdesc>", esc(r.Long))
+	line("  <shortdesc lang=\"en\">%s</shortdesc>", esc(r.Short))
+	line("  <parameters>")
+	for i := range r.Params {
+		r.Params[i].emit(line, ocf)
+	}
+	line("  </parameters>")
+	line("  <actions>")
+	actions := slices.Clone(r.Actions)
+	for i := range slices.Backward(actions) {
+		// Pacemaker tells operations apart by name and interval. The deepest check keeps
+		// its own, because it does the work of the others.
+		a := &actions[i]
+		for ocf && a.Interval != 0 && slices.ContainsFunc(actions[i+1:], func(b Action) bool { return b.Name == a.Name && b.Interval == a.Interval }) {
+			a.Interval++
+		}
+	}
+	for _, a := range actions {
+		a.emit(line, ocf)
+	}
+	line("  </actions>")
+	if !ocf {
+		r.emitSpecial(line)
+	}
+	line("</resource-agent>")
+	return b.Bytes()
+}
+
+func esc(s string) string { return xmldoc.Escape(s) }
+
+// attrIf returns an XML attribute with a blank in front, or "" if it is not wanted.
+func attrIf(wanted bool, name string, value any) string {
+	if !wanted {
+		return ""
+	}
+	return " " + name + `="` + esc(fmt.Sprint(value)) + `"`
+}
+
+func (p *Param) emit(line func(string, ...any), ocf bool) {
+	attrs := attrIf(p.Primary, "primary", 1) + attrIf(p.Unique, "unique", 1) + attrIf(p.Required, "required", 1) +
+		attrIf(p.Reconfig, "reconfig", 1) + attrIf(p.Inherit != "", "inherit", p.Inherit)
+	if ocf {
+		// Pacemaker has no primary parameter: the name of a resource is its own.
+		attrs = fmt.Sprintf(` unique="%d" required="%d"`, btoi(p.Unique), btoi(p.Required))
+	}
+	line(`    <parameter name="%s"%s>`, esc(p.Name), attrs)
+	line("      <longdesc lang=\"en\">%s</longdesc>", esc(p.Long))
+	line("      <shortdesc lang=\"en\">%s</shortdesc>", esc(p.Short))
+	line(`      <content type="%s"%s/>`, esc(cmp.Or(p.ContentType, "string")), attrIf(p.HasDefault, "default", p.Default))
+	line("    </parameter>")
+}
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func (a Action) emit(line func(string, ...any), ocf bool) {
+	if ocf && a.Name == "migrate" {
+		// Pacemaker has two words for it, and migrates only if it finds both.
+		for _, a.Name = range []string{"migrate_to", "migrate_from"} {
+			a.emit(line, ocf)
+		}
+		return
+	}
+	unit := ""
+	if ocf {
+		unit = "s"
+		if a.Name == "status" || a.Name == "reconfig" || a.Name == "recover" || a.Name == "verify-all" {
+			return // rgmanager's words; monitor stands for status
+		}
+		a.Timeout = max(cmp.Or(a.Timeout, ocfTimeout), ocfLeast)
+	}
+	line(`    <action name="%s"%s timeout="%d%s"%s/>`, esc(a.Name), attrIf(a.Depth != 0, "depth", a.Depth),
+		a.Timeout, unit, attrIf(a.Interval != 0, "interval", strconv.Itoa(a.Interval)+unit))
+}
+
+func (r *Rule) emitSpecial(line func(string, ...any)) {
+	line(`  <special tag="rgmanager">`)
+	attrs := attrIf(r.MaxInstances > 0, "maxinstances", r.MaxInstances) + attrIf(!r.InitOnAdd, "init_on_add", 0) +
+		attrIf(!r.DestroyOnDelete, "destroy_on_delete", 0) + attrIf(r.OpenParams, "any", 1)
+	if attrs != "" {
+		line("    <attributes%s/>", attrs)
+	}
+	for _, c := range r.Children {
+		attrs := attrIf(c.Forbid, "forbid", 1) + attrIf(c.Start > 0, "start", c.Start) + attrIf(c.Stop > 0, "stop", c.Stop)
+		line(`    <child type="%s"%s/>`, esc(c.Type), attrs)
+	}
+	line("  </special>")
+}

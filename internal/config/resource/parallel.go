@@ -1,0 +1,97 @@
+package resource
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Siblings start in the order of cluster.conf and stop in reverse. Configurations
+// rely on that, so resources run side by side only where the order cannot matter
+// (docs/adr/0037). This file decides what the configuration shows; the agents are
+// asked about what only the machine knows, such as symbolic links.
+
+// CheckParallel is the action that asks an agent whether its resource may start and
+// stop at the same time as its siblings. It changes nothing. Status 0 means yes; any
+// other result means no and is not a failure.
+const CheckParallel = "check-parallel"
+
+// checkParallelLimit bounds CheckParallel, which reads a few directory entries. Our choice.
+const checkParallelLimit = 2 * time.Second
+
+// sameType applies op to siblings of one type and level, side by side where it can.
+func (w *walk) sameType(nodes []*Node, op Op) Result {
+	if w.runAll == nil || w.inside == 0 || op != Start && op != Stop || len(nodes) < 2 {
+		return w.list(nodes, op)
+	}
+	action := "start"
+	if op == Stop {
+		action, nodes = "stop", slices.Clone(nodes)
+		slices.Reverse(nodes)
+	}
+	var res Result
+	for len(nodes) > 0 && (op == Stop || res&Failure == 0) {
+		batch := nextBatch(nodes, action)
+		nodes = nodes[len(batch):]
+		ran := len(batch) > 1 && w.runBatch(batch, action)
+		// Every agent that has run must be accounted for, even after a failure.
+		res |= w.each(batch, op, false, op == Start && !ran)
+		w.exits = nil
+	}
+	return res
+}
+
+// runBatch runs an action on all nodes at once if their agents agree, and reports
+// whether it did. The walk then finds the results in w.exits.
+func (w *walk) runBatch(batch []*Node, action string) bool {
+	calls := make([]Call, len(batch))
+	for i, n := range batch {
+		calls[i] = Call{Node: n, Action: CheckParallel, Timeout: checkParallelLimit, Enforced: true}
+	}
+	if slices.ContainsFunc(w.runAll(calls), func(s Step) bool { return s.Exit != 0 }) {
+		return false
+	}
+	for i, n := range batch {
+		calls[i] = w.call(n, findAction(n.Actions, action, 0), action, 0)
+	}
+	w.exits = map[*Node]int{}
+	for _, s := range w.runAll(calls) {
+		w.exits[s.Node] = s.Exit
+	}
+	return true
+}
+
+// nextBatch returns the longest prefix of nodes that are independent of each other.
+// It has at least one node.
+func nextBatch(nodes []*Node, action string) []*Node {
+	for i, n := range nodes {
+		if !n.mayJoinBatch(action) || slices.ContainsFunc(nodes[:i], func(o *Node) bool { return n.needs(o) || o.needs(n) }) {
+			return nodes[:max(i, 1)]
+		}
+	}
+	return nodes
+}
+
+// mayJoinBatch reports whether the configuration shows all that n depends on. That is
+// not so for a script or a server, nor for a resource with children.
+func (n *Node) mayJoinBatch(action string) bool {
+	switch n.Resource.Rule.Type {
+	case "fs", "clusterfs", "netfs", "ip":
+		return !n.Below() && n.State != Disabled && n.hasAction(action)
+	}
+	return false
+}
+
+// needs reports whether n uses a path at or below the mount point of o.
+func (n *Node) needs(o *Node) bool {
+	point, mounts := o.Value("mountpoint")
+	if !mounts {
+		return n.Resource == o.Resource
+	}
+	prefix := strings.TrimSuffix(path.Clean(point), "/") + "/"
+	return slices.ContainsFunc([]string{"mountpoint", "device"}, func(attr string) bool {
+		v, _ := n.Value(attr)
+		return strings.HasPrefix(path.Clean(v)+"/", prefix)
+	})
+}

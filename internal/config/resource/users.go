@@ -1,0 +1,29 @@
+package resource
+
+// use records whether one occurrence counts as a user of its resource. State cannot tell:
+// Failed also follows a failed start, and a stop that failed only further down.
+type use struct{ counted bool }
+
+// Others returns how many other occurrences of n's resource are started on this node.
+func (n *Node) Others() int {
+	if n.use != nil && n.use.counted {
+		return *n.Resource.users - 1
+	}
+	return *n.Resource.users
+}
+
+// count makes n a user of its resource, or ends that. Repeating it changes nothing.
+func (n *Node) count(user bool) {
+	*n.Resource.users = n.Others()
+	if user {
+		*n.Resource.users++
+	}
+	n.ownUse().counted = user
+}
+
+func (n *Node) ownUse() *use {
+	if n.use == nil {
+		n.use = &use{}
+	}
+	return n.use
+}

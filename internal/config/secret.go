@@ -1,0 +1,88 @@
+package config
+
+import (
+	"strings"
+
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Password reports whether an attribute, of an element of that name, surely holds
+// a secret.
+func Password(element, attr string) bool {
+	a := strings.ToLower(attr)
+	if element == "totem" || harmlessEnd(a) { // token is a time there
+		return false
+	}
+	for _, word := range []string{"passw", "passphrase", "secret", "community", "apikey", "api_key"} {
+		if strings.Contains(a, word) {
+			return true
+		}
+	}
+	return a == "token" || element == "alert" && a == "url" // whoever knows a webhook can post to it
+}
+
+// Secret reports whether the value of an attribute must not be shown or logged.
+// Each fence agent has parameters of its own: those that none of the known agents
+// has count as secret.
+func Secret(element, attr string) bool {
+	if element != "fencedevice" && element != "device" {
+		return Password(element, attr) || element == "header" && attr == "value" || element != "totem" && secretName(attr)
+	}
+	a := strings.ReplaceAll(strings.ToLower(attr), "-", "_")
+	if harmlessEnd(a) || strings.HasPrefix(a, "pcmk_") {
+		return false
+	}
+	for word := range strings.FieldsSeq(harmless) {
+		if word == a {
+			return false
+		}
+	}
+	return true
+}
+
+// harmlessEnd is the end of names of parameters that say where a secret is, or how
+// to get it, not what it is.
+func harmlessEnd(attr string) bool {
+	for _, end := range []string{"_path", "_file", "_script", "_timeout", "_version"} {
+		if strings.HasSuffix(attr, end) {
+			return true
+		}
+	}
+	return false
+}
+
+// harmless are the parameters that fence agents declare in their metadata and that
+// hold no secret: those of fence-agents 4.12, of ours, and of the agents of RHEL 6
+// that are no more. What may be a command or an address with a password in it is
+// not among them.
+const harmless = `
+action address agent agent_limit api_type apitimeout apiversion aptpl auth auth_url authuser baremetalsolution blade
+boot_option boto3_debug cacert channel channel_address cipher cloud cmd_prompt command_prompt compute_domain
+connect_retries console crn crosscableip cserver debug delay device devices disable_http_filter disable_ssl domain
+earlyexit email endpoint_type errortimeout esh family filter force force_time graceful hash host_os hostname
+inet4_only inet6_only insecure instance instance_filtering interface ip ip_family ipaddr ipport key key_value
+kubeconfig lanplus limit load_on_activate logfile login lpan managed members method missing_as_off mode modulename msi
+multicast_address name namespace network_fencing no_shared_storage node node_name nodename nodename_as_plug notls
+openrc option ping_count ping_good_count ping_interval ping_maxfail ping_targets plug plug_separator plugzonemap port
+port_as_ip power_wait privlvl project project_domain project_domain_name project_name proxyhost proxyport pserver
+pve_node pve_node_auto quiet ram_role random_sleep_range read_retries readonly record_only redfish_uri region
+region_name resourcegroup retrans retries retry_on retrysleep ribcl rpower secure separator serial_address
+serial_device serial_params serial_port serviceaccount session_url skip_wait_on smapiserver snmp_auth_prot snmp_priv_prot
+snmp_sec_level speed ssh ssh_options ssi_unreachable ssl ssl_ca ssl_insecure ssl_secure stackdriver_logging
+stonith_status_sleep suborg subscriptionid sudo suppress_errors switch systems_uri target tenant_name tenantid timeout
+tls1.0 tlscacert tlscert type uri use_cookies use_sudo use_uuid user user_domain user_domain_name userid username uuid
+verbose verbose_level verify verify_plug version vmtype vmware_datacenter vmware_type warntimeout zone zvm_sys zvmsys
+`
+
+// Password returns the first fence device with a password, and the attribute that
+// has it, or nil.
+func (c *Config) Password() (e *xmldoc.Element, attr string) {
+	for _, fd := range c.FenceDevices {
+		for _, a := range fd.Args {
+			if Password(fd.Elem.Name, a.Name) {
+				return fd.Elem, a.Name
+			}
+		}
+	}
+	return nil, ""
+}

@@ -1,0 +1,117 @@
+package config
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// apart are the elements below <cluster> whose faults leave membership, quorum
+// and fencing alone.
+var apart = []string{"rm", "logging", "dlm", "gfs_controld", "group", "clvmd", "uidgid", "fence_xvmd"}
+
+// Stops returns the first finding that must keep daemons from starting, or nil.
+// Such findings affect membership, quorum or fencing. An error in a service affects
+// only that service; see Config.Services.
+func (r *Report) Stops() *Issue { return r.stops }
+
+// stops finds it.
+func (v *validator) stops() *Issue {
+	for _, i := range v.issues {
+		if i.Class != Warning && !slices.Contains(apart, i.below().Name) {
+			i.place(xmldoc.Paths{})
+			return &i
+		}
+	}
+	return nil
+}
+
+// Joinable reports whether a node may join the cluster with this file.
+func (r *Report) Joinable() bool { return r.Stops() == nil }
+
+// below returns the child of the document's root that has the issue, or the root.
+func (i *Issue) below() *xmldoc.Element {
+	e := i.elem
+	for e.Parent != nil && e.Parent.Parent != nil {
+		e = e.Parent
+	}
+	return e
+}
+
+// LeftOut is a service or a virtual machine that does not run because of a
+// fault in the file.
+type LeftOut struct {
+	ID  string // "service:web"
+	Why Issue
+}
+
+// Services loads the resources as Set does, but without the services and
+// virtual machines that have a fault: a service without one of its parts is
+// worse than none, and the others must not suffer.
+func (c *Config) Services(rules resource.Rules) (*resource.Set, []LeftOut) {
+	if len(check(c.Doc, Options{Rules: rules}).faulty()) == 0 {
+		return c.Set(rules.Clone()), nil
+	}
+	var out []LeftOut
+	for doc := c.Doc.Clone(); ; {
+		cut := check(doc, Options{Rules: rules}).faulty()
+		if len(cut) == 0 {
+			return resource.Load(rules.Clone(), doc.Root), out
+		}
+		// Shared resources first: one that cannot be loaded takes the following
+		// ones with it, and services that use those are not at fault.
+		shared := func(f fault) bool { return f.elem.Parent.Name == "resources" }
+		if slices.ContainsFunc(cut, shared) {
+			cut = slices.DeleteFunc(cut, func(f fault) bool { return !shared(f) })
+		}
+		for _, f := range cut {
+			if !shared(f) {
+				f.why.place(xmldoc.Paths{})
+				out = append(out, LeftOut{f.elem.Name + ":" + f.elem.Get("name"), f.why})
+			}
+			f.elem.Parent.Remove(f.elem)
+		}
+	}
+}
+
+// fault is an element to leave out: a service, a virtual machine or a shared
+// resource.
+type fault struct {
+	elem *xmldoc.Element
+	why  Issue
+}
+
+// faulty returns the elements that the faults below <rm> take out, each once.
+// Unknown attributes are ignored, as the original does.
+func (v *validator) faulty() (out []fault) {
+	for _, i := range v.issues {
+		if i.Class == Warning || i.ignored {
+			continue
+		}
+		e := i.elem
+		for e.Parent != nil && e.Parent.Name != "rm" && e.Parent.Name != "resources" {
+			e = e.Parent
+		}
+		if e.Parent == nil || e.Parent.Name == "rm" && v.opt.Rules.Find(e.Name) == nil {
+			continue // not of a service: failover domains, events
+		}
+		if !slices.ContainsFunc(out, func(f fault) bool { return f.elem == e }) {
+			out = append(out, fault{e, i})
+		}
+	}
+	return out
+}
+
+// FullName puts the type in front of the name of a service or virtual machine that
+// lacks it. A service comes first, also where there is neither.
+func FullName(name string, has func(fullName string) bool) string {
+	switch {
+	case name == "" || strings.Contains(name, ":"):
+		return name
+	case !has("service:"+name) && has("vm:"+name):
+		return "vm:" + name
+	}
+	return "service:" + name
+}

@@ -1,0 +1,377 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Class is the severity of a finding.
+type Class uint8
+
+const (
+	// Schema is a breach of the grammar: what "xmllint --relaxng" finds too.
+	// The daemons ignore what they do not know.
+	Schema Class = iota
+	// Contradiction is allowed by the grammar, but cannot be what anybody
+	// wants: a daemon would refuse the file or leave a part of it out.
+	Contradiction
+	// Warning is legal but dangerous.
+	Warning
+)
+
+// String returns "schema", "error" or "warning".
+func (c Class) String() string { return [...]string{"schema", "error", "warning"}[c%3] }
+
+// Issue is one finding.
+type Issue struct {
+	Class Class
+	Pos   xmldoc.Pos
+	// Path is the XPath of the element, with "/@name" for an attribute.
+	Path string
+	// Text says what is wrong. For Schema it begins as libxml2 words it.
+	Text string
+	// Found is the value in question if HasFound is set; secrets are not in
+	// it. Allowed is what may stand there, "" if there is nothing to say.
+	Found, Allowed string
+	HasFound       bool
+	// Rule names the set-up that is known to hurt, "" for every other finding.
+	Rule string
+
+	elem *xmldoc.Element
+	attr string
+	// ignored: the service runs anyway, without what is said here.
+	ignored bool
+}
+
+// place writes the text and where the issue is. It is done last, for those that
+// are kept.
+func (i *Issue) place(paths xmldoc.Paths) {
+	i.Path, i.Pos = paths.Of(i.elem), i.elem.Pos()
+	if i.attr != "" {
+		i.Path += "/@" + clip(i.attr)
+		i.Pos = i.elem.AttrPos(i.attr)
+	}
+}
+
+// String returns the issue as one line: "file:line:column: path: text".
+func (i Issue) String() string {
+	class := i.Class.String()
+	if i.Class == Schema {
+		class = "Relax-NG validity error "
+	}
+	return fmt.Sprintf("%v: %s: %s: %s", i.Pos, i.Path, class, i.Message())
+}
+
+// Message describes the problem without its position.
+func (i Issue) Message() string {
+	switch {
+	case i.HasFound && i.Allowed != "":
+		return fmt.Sprintf("%s (found %q; allowed: %s)", i.Text, i.Found, i.Allowed)
+	case i.HasFound:
+		return fmt.Sprintf("%s (found %q)", i.Text, i.Found)
+	case i.Allowed != "":
+		return fmt.Sprintf("%s (allowed: %s)", i.Text, i.Allowed)
+	}
+	return i.Text
+}
+
+// Report is everything that Validate found, in the order of the file.
+type Report struct {
+	Issues []Issue
+
+	stops *Issue
+}
+
+// Valid reports whether there are no breaches of the grammar and no
+// contradictions.
+func (r *Report) Valid() bool {
+	return !slices.ContainsFunc(r.Issues, func(i Issue) bool { return i.Class != Warning })
+}
+
+// Options give Validate information from outside the file. The zero value is fine.
+type Options struct {
+	// Rules are the resource types; nil means those of resource.Builtin.
+	Rules resource.Rules
+	// HasAgent reports whether a fence agent can be started; nil means that
+	// nobody looks.
+	HasAgent func(agent string) bool
+	// HasResource reports whether the agent of a resource type is in the
+	// machine's agent directory ("oracledb.sh"), or at an absolute path; nil means
+	// that nobody looks.
+	HasResource func(agent string) bool
+	// OCF returns the metadata of an OCF agent, or nil if this machine has none;
+	// nil means that nobody looks.
+	OCF func(resource.OCFAgent) *resource.Rule
+	// Resolve finds the addresses of a node's name; nil means that nobody looks.
+	Resolve func(name string) ([]netip.Addr, error)
+}
+
+var errRoot = errors.New("not a cluster.conf")
+
+// Parse reads a cluster.conf. The error is a *xmldoc.SyntaxError with one line of
+// text, also for a file of something else.
+func Parse(name string, text []byte) (*xmldoc.Document, error) {
+	doc, err := xmldoc.Parse(name, text)
+	if err == nil && doc.Root.Name != "cluster" {
+		return nil, &xmldoc.SyntaxError{Pos: doc.Root.Pos(), Path: "/", Err: errRoot,
+			Text: fmt.Sprintf("the root element is <%s>, not <cluster>", clip(doc.Root.Name))}
+	}
+	return doc, err
+}
+
+// MaxIssues limits the findings that are kept, so that a file full of errors cannot
+// exhaust memory.
+const MaxIssues = 1000
+
+// Validate checks a document against the grammar and then its parts against
+// each other. It reads the whole file and stops at nothing.
+func Validate(doc *xmldoc.Document, opt Options) *Report {
+	v := check(doc, opt)
+	return &Report{v.keep(), v.stops()}
+}
+
+// check finds all issues, in the order of the file.
+func check(doc *xmldoc.Document, opt Options) *validator {
+	if opt.Rules == nil {
+		opt.Rules = resource.Builtin()
+	}
+	v := &validator{g: newGrammar(opt.Rules), opt: opt, doc: doc}
+	if doc.Root.Name != "cluster" {
+		v.add(Schema, doc.Root, "", "Expecting element cluster, got "+doc.Root.Name, "cluster", doc.Root.Name)
+	} else {
+		v.element(doc.Root, v.g.defs["cluster"])
+		v.references()
+		v.contradictions()
+	}
+	slices.SortStableFunc(v.issues, func(a, b Issue) int { return cmp.Compare(a.elem.Offset(), b.elem.Offset()) })
+	return v
+}
+
+// keep returns the issues that are shown, with their places.
+func (v *validator) keep() []Issue {
+	list := v.issues
+	left := len(list) - MaxIssues
+	if left > 0 {
+		class := Warning
+		for _, i := range list[MaxIssues:] {
+			class = min(class, i.Class)
+		}
+		list = append(list[:MaxIssues:MaxIssues], Issue{Class: class, elem: v.doc.Root, Text: fmt.Sprintf("%d more faults are not shown", left)})
+	}
+	paths := xmldoc.Paths{}
+	for i := range list {
+		list[i].place(paths)
+	}
+	return list
+}
+
+type validator struct {
+	g      *grammar
+	opt    Options
+	doc    *xmldoc.Document
+	issues []Issue
+}
+
+// add records a finding about e, or about its attribute attr. found is a value
+// that is in question, if any.
+func (v *validator) add(class Class, e *xmldoc.Element, attr, text, allowed string, found ...string) {
+	i := Issue{Class: class, Text: oneLine(text), Allowed: allowed, elem: e, attr: attr}
+	if len(found) > 0 {
+		i.Found, i.HasFound = clip(Shown(e.Name, attr, found[0])), true
+	}
+	v.issues = append(v.issues, i)
+}
+
+// oneLine is a text with names of the file in it, which may be of any length and
+// hold line breaks, as it can be printed after "file:line:column: ".
+func oneLine(text string) string {
+	const longest = 600 // two names of 255 bytes and a sentence
+	if len(text) <= longest && !strings.ContainsFunc(text, unicode.IsControl) {
+		return text
+	}
+	text = strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, text)
+	return shorten(text, longest)
+}
+
+// clip keeps a value short: nobody wants a page of it in a fault.
+func clip(s string) string { return shorten(s, 80) }
+
+// shorten cuts s after longest characters.
+func shorten(s string, longest int) string {
+	if r := []rune(s[:min(len(s), 4*longest+4)]); len(r) > longest {
+		return string(r[:longest]) + "..."
+	}
+	return s
+}
+
+// ignored says that the last issue takes out nothing.
+func (v *validator) ignored() { v.issues[len(v.issues)-1].ignored = true }
+
+func (v *validator) err(e *xmldoc.Element, attr, format string, args ...any) {
+	v.add(Contradiction, e, attr, fmt.Sprintf(format, args...), "")
+}
+
+func (v *validator) warn(e *xmldoc.Element, attr, format string, args ...any) {
+	v.add(Warning, e, attr, fmt.Sprintf(format, args...), "")
+}
+
+// element checks one element against its definition, and what is below it.
+func (v *validator) element(e *xmldoc.Element, d *elemDef) {
+	isRef := d.use && e.Has("ref")
+	for _, a := range e.Attrs {
+		def := d.attr(a.Name)
+		switch {
+		case def != nil:
+			if !def.accepts(a.Value) {
+				v.add(Schema, e, a.Name, fmt.Sprintf("Element %s failed to validate attribute %s", e.Name, a.Name), def.allowed(), a.Value)
+			}
+		case d.open || isRef && a.Name == "ref":
+		default:
+			v.add(Schema, e, a.Name, fmt.Sprintf("Invalid attribute %s for element %s%s", a.Name, e.Name, remark(e.Name, a.Name)),
+				attrNames(d), a.Value)
+			v.ignored()
+		}
+	}
+	for _, a := range d.attrs {
+		if a.required && !isRef && !e.Has(a.name) {
+			allowed := a.allowed()
+			if d.use {
+				allowed += ", or a ref to a shared resource"
+			}
+			v.add(Schema, e, "", fmt.Sprintf("Element %s needs the attribute %s", e.Name, a.name), allowed)
+		}
+	}
+	v.children(e, d)
+}
+
+// remark explains attributes that daemons read although the grammar does not
+// have them, and those of older versions.
+func remark(elem, attr string) string {
+	switch elem + "/" + attr {
+	case "quorumd/log_level", "quorumd/log_facility":
+		return " (deprecated: use logging_daemon name=\"QDISKD\")"
+	case "fence_daemon/fence_check_delay", "cman/max_queued", "cman/startup_config_timeout":
+		return " (the daemon reads it, but it is not part of the schema)"
+	}
+	return ""
+}
+
+func attrNames(d *elemDef) string {
+	names := make([]string, len(d.attrs))
+	for i, a := range d.attrs {
+		names[i] = a.name
+	}
+	return cmp.Or(strings.Join(names, ", "), "no attribute")
+}
+
+func (v *validator) children(e *xmldoc.Element, d *elemDef) {
+	var seen []string
+	for _, n := range e.Nodes {
+		if n.Kind == xmldoc.KindText && !d.text && strings.TrimSpace(n.Text) != "" {
+			v.add(Schema, e, "", fmt.Sprintf("Did not expect text in element %s content", e.Name), "elements only", strings.Join(strings.Fields(n.Text), " "))
+		}
+		c := n.Element
+		if c == nil {
+			continue
+		}
+		def, many := v.child(d, c.Name)
+		switch {
+		case def == nil:
+			v.add(Schema, c, "", fmt.Sprintf("Did not expect element %s there", c.Name), v.childNames(d))
+			continue
+		case !many && slices.Contains(seen, c.Name):
+			v.add(Schema, c, "", fmt.Sprintf("Extra element %s in interleave", c.Name), "one "+c.Name)
+		}
+		if !many {
+			seen = append(seen, c.Name)
+		}
+		v.element(c, def)
+	}
+	for _, c := range d.children {
+		if name := v.g.defs[c.def].name; c.required && !slices.Contains(seen, name) {
+			v.add(Schema, e, "", fmt.Sprintf("Element %s needs an element %s", e.Name, name), "one "+name)
+		}
+	}
+}
+
+func (v *validator) child(d *elemDef, name string) (def *elemDef, many bool) {
+	for _, c := range d.children {
+		if x := v.g.defs[c.def]; x.name == name {
+			return x, c.many
+		}
+	}
+	return nil, false
+}
+
+func (v *validator) childNames(d *elemDef) string {
+	names := make([]string, len(d.children))
+	for i, c := range d.children {
+		names[i] = v.g.defs[c.def].name
+	}
+	return cmp.Or(strings.Join(names, ", "), "no element")
+}
+
+// references checks IDs: the names of fence devices.
+func (v *validator) references() {
+	ids := map[string]*xmldoc.Element{}
+	for _, e := range descend(v.doc.Root, "fencedevices", "fencedevice") {
+		name, ok := e.Attr("name")
+		if !ok {
+			continue
+		}
+		if first := ids[name]; first != nil {
+			v.add(Schema, e, "name", "ID "+clip(name)+" already defined", fmt.Sprintf("a name other than that of line %d", first.Pos().Line), name)
+			continue
+		}
+		ids[name] = e
+	}
+	for _, n := range descend(v.doc.Root, "clusternodes", "clusternode") {
+		for _, d := range append(descend(n, "fence", "method", "device"), descend(n, "unfence", "device")...) {
+			if name, ok := d.Attr("name"); ok && ids[name] == nil {
+				v.add(Schema, d, "name", fmt.Sprintf("IDREF attribute name references an unknown ID %q", clip(name)), "the name of a fencedevice", name)
+			}
+		}
+	}
+}
+
+// descend returns all elements at a path below e.
+func descend(e *xmldoc.Element, path ...string) (out []*xmldoc.Element) {
+	if len(path) == 0 {
+		return []*xmldoc.Element{e}
+	}
+	for _, c := range e.ChildrenNamed(path[0]) {
+		out = append(out, descend(c, path[1:]...)...)
+	}
+	return out
+}
+
+// UnknownTypes returns the names of elements that stand where a resource
+// stands but are no resource type of these rules, each once. The grammar has
+// no place for them; an installed agent may know them.
+func UnknownTypes(doc *xmldoc.Document, rules resource.Rules) []string {
+	var out []string
+	for _, top := range doc.Root.Child("rm").Elements() {
+		if top.Name != "resources" && rules.Find(top.Name) == nil {
+			continue
+		}
+		top.Walk(func(e *xmldoc.Element) {
+			if e != top && e.Name != "action" && rules.Find(e.Name) == nil && !slices.Contains(out, e.Name) {
+				out = append(out, e.Name)
+			}
+		})
+	}
+	return out
+}
