@@ -29,7 +29,7 @@ var listeners = []struct{ file, what, fuzz, strangers string }{
 	{"applets/rgmanager/metrics.go", "the port for metrics", "FuzzMetricsPort", "TestMetricsPort_Strangers"},
 	{"applets/internal/daemon/daemon.go", "control sockets", "FuzzControlSocket", "FuzzControlSocket"},
 	{"applets/internal/daemon/unconfined.go", "haobox agents", "FuzzUnconfinedSocket", "FuzzUnconfinedSocket"},
-	{"applets/internal/confload/peers.go", "the UDP port for cluster.conf", "FuzzPeersPort", "TestPeers_Strangers"},
+	{"internal/cluster/rollout/peers.go", "the UDP port for cluster.conf", "FuzzPeersPort", "TestPeers_Strangers"},
 	{"applets/fenced/oldsock.go", "fenced's abstract sockets", "FuzzOldSockets", "TestOwnerOnly_Strangers"},
 	{"applets/smapid/network.go", "smapid's endpoints", "FuzzEndpoints", "TestEndpoint_Strangers"},
 	{"applets/smapid/applet.go", "smapid's control socket", "FuzzEndpoints", "TestTransport_Unix"},

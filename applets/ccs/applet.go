@@ -15,13 +15,13 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/confcheck"
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/riccihost"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/explain"
-	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -286,7 +286,7 @@ func (t *tool) open(c *edit.Command) (*place, error) {
 	}
 	p := &place{name: file, close: func() {}}
 	if c != nil && (c.Edits() || c.Name == "createcluster") {
-		release, err := confload.Lock(t.ctx, t.env, file)
+		release, err := rollout.Lock(t.ctx, t.env, file)
 		if err != nil {
 			return nil, fail("ccs: %v", err)
 		}

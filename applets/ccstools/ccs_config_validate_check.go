@@ -11,7 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -22,13 +22,13 @@ import (
 func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 	rules := resource.Builtin()
 	if !c.Bool("no-update") {
-		rules = confload.Rules(c.Context, t.env, doc, func(unknown []string) {
+		rules = rollout.Rules(c.Context, t.env, doc, func(unknown []string) {
 			t.say(c, "Asking the agents in "+resource.AgentDir+" for "+strings.Join(unknown, ", "))
 		})
 	}
 	report := config.Validate(doc, config.Options{
-		Rules: rules, HasAgent: func(agent string) bool { return confload.HasAgent(t.env, agent) },
-		HasResource: t.hasResource, OCF: confload.OCF(c.Context, t.env), Resolve: t.resolver(c.Context, doc),
+		Rules: rules, HasAgent: func(agent string) bool { return rollout.HasAgent(t.env, agent) },
+		HasResource: t.hasResource, OCF: rollout.OCF(c.Context, t.env), Resolve: t.resolver(c.Context, doc),
 	})
 	for _, i := range report.Issues {
 		if i.Class != config.Warning || !c.Bool("quiet") {
@@ -50,7 +50,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 
 // hasResource looks for the agent of a resource type as rgmanager does.
 func (t *validateCmd) hasResource(agent string) bool {
-	return confload.HasResource(t.env, resource.AgentDir, agent)
+	return rollout.HasResource(t.env, resource.AgentDir, agent)
 }
 
 // resolveLimit bounds the look-ups of all names together, ours.

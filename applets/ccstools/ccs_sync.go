@@ -11,8 +11,8 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/riccihost"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -90,7 +90,7 @@ func runSync(ctx context.Context, env platform.Env, args []string) error {
 
 // bump adds one to the version of a file.
 func bump(ctx context.Context, env platform.Env, file string) error {
-	release, err := confload.Lock(ctx, env, file)
+	release, err := rollout.Lock(ctx, env, file)
 	if err != nil {
 		return err
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/confcheck"
-	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -114,7 +114,7 @@ func load(env platform.Env, file, prefix string) (*xmldoc.Document, error) {
 // change that brings a fault is refused; faults that were there stay. Only a file
 // that was invalid may get a contradiction, for a later edit to repair.
 func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) error {
-	release, err := confload.Lock(c.Context, t.env, t.file(c))
+	release, err := rollout.Lock(c.Context, t.env, t.file(c))
 	if err != nil {
 		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
 	}

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform/corosync"
@@ -37,8 +37,8 @@ type activation struct {
 	// before is the cluster at the beginning.
 	before cluster.Status
 
-	order   confload.Order
-	members *confload.Members
+	order   rollout.Order
+	members *rollout.Members
 	// nodes are the members that take orders, this one included.
 	nodes []cluster.NodeID
 }
@@ -50,7 +50,7 @@ func (a *activation) run() error {
 		return err
 	}
 	defer e.Close()
-	if a.members, err = confload.Call(a.ctx, e); err != nil {
+	if a.members, err = rollout.Call(a.ctx, e); err != nil {
 		return a.die("Not reloading, %v", err)
 	}
 	defer a.members.Close()
@@ -66,7 +66,7 @@ func (a *activation) run() error {
 		return a.refuse(fmt.Errorf("the change needs steps on all members, and no daemon answers on %s: start haobox-fenced there",
 			strings.Join(silent, ", ")))
 	}
-	a.order = confload.Order{Version: a.cfg.Version, Limit: stepLimit + 2*a.cfg.Totem.Token,
+	a.order = rollout.Order{Version: a.cfg.Version, Limit: stepLimit + 2*a.cfg.Totem.Token,
 		Unchecked: a.has("D") && !strings.HasPrefix(a.set["D"], "f")}
 	steps := a.plan.Steps
 	// Up to Write nothing is in force, so a failure can be undone.
@@ -120,7 +120,7 @@ func (a *activation) commit(steps []confchange.Step) (err error) {
 func (a *activation) do(step confchange.Step, nodes ...cluster.NodeID) error {
 	o, local := a.order, a.before.Local
 	o.Step = step
-	var own confload.Answer
+	var own rollout.Answer
 	var working sync.WaitGroup
 	if slices.Contains(nodes, local) {
 		working.Go(func() { own = a.step(o) })

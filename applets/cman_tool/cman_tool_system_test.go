@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/applets/internal/engine"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/goldentest"
@@ -280,7 +280,7 @@ func (l *lab) listen(id int) (stop func()) {
 		if err != nil {
 			return err
 		}
-		over, err := confload.Listen(e, func(o confload.Order) (a confload.Answer) {
+		over, err := rollout.Listen(e, func(o rollout.Order) (a rollout.Answer) {
 			n := l.Nodes[id-1]
 			cmd := n.Command(l.bin, "cman_tool", "version", "step")
 			in, _ := json.Marshal(o)

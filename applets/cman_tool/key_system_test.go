@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/applets/internal/engine"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform/corosync"
@@ -88,7 +88,7 @@ func TestKey(t *testing.T) {
 				if err != nil || forged.Load() {
 					return []byte("a secret that the sender lacks")
 				}
-				return confload.Secret(env, config.Decode(doc))
+				return rollout.Secret(env, config.Decode(doc))
 			}
 			// What fenced does on the other node.
 			err = l.Nodes[1].In(func() error {
@@ -96,7 +96,7 @@ func TestKey(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				stop, err := confload.ListenForKeys(e, secret, func(key []byte) error {
+				stop, err := rollout.ListenForKeys(e, secret, func(key []byte) error {
 					_, err := sh(2, "umask 377; cat >/etc/corosync/authkey.new", string(key))
 					return err
 				}, func() error {

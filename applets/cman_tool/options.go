@@ -11,7 +11,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/cman"
+	"github.com/haobox/haobox/internal/cluster/cman"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/version"
 )

@@ -14,12 +14,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/confsync"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -86,7 +86,7 @@ func (t *tool) configure(patience time.Duration, reload bool) error {
 		return err
 	}
 	// What the cluster uses wins over what is written here.
-	crypto := confload.Crypto(t.env)
+	crypto := rollout.Crypto(t.env)
 	if cfg, err = t.agree(cfg, local, patience, whole, &crypto); err != nil {
 		return t.die("%v", err)
 	}
@@ -171,8 +171,8 @@ func (t *tool) stillRunning(file *config.Config) *config.Config {
 
 // quorateNodes returns the answers of the other nodes of cfg that have quorum, sorted by name. It works without corosync.
 func (t *tool) quorateNodes(cfg *config.Config, local string) (out []confsync.Message) {
-	k := confload.Known{Keys: confload.Keys(t.env, cfg), Own: confsync.Message{Node: local}}
-	p, err := confload.OpenPeers(0, func() confload.Known { return k }, nil)
+	k := rollout.Known{Keys: rollout.Keys(t.env, cfg), Own: confsync.Message{Node: local}}
+	p, err := rollout.OpenPeers(0, func() rollout.Known { return k }, nil)
 	if err != nil {
 		return nil // like nodes that do not answer
 	}
@@ -194,14 +194,14 @@ func (t *tool) agree(cfg *config.Config, local string, patience time.Duration, w
 		return cfg, nil
 	}
 	var mu sync.Mutex
-	know := func(cfg *config.Config) confload.Known {
-		return confload.Known{Keys: confload.Keys(t.env, cfg), Own: confload.Self(t.env, local, cfg), File: cfg.Doc.Bytes()}
+	know := func(cfg *config.Config) rollout.Known {
+		return rollout.Known{Keys: rollout.Keys(t.env, cfg), Own: rollout.Self(t.env, local, cfg), File: cfg.Doc.Bytes()}
 	}
 	k := know(cfg)
-	known := func() confload.Known { mu.Lock(); defer mu.Unlock(); return k }
-	p, err := confload.OpenPeers(confload.Port(cfg), known, nil)
+	known := func() rollout.Known { mu.Lock(); defer mu.Unlock(); return k }
+	p, err := rollout.OpenPeers(rollout.Port(cfg), known, nil)
 	if err != nil { // a daemon answers already
-		p, err = confload.OpenPeers(0, known, nil)
+		p, err = rollout.OpenPeers(0, known, nil)
 	}
 	if err != nil {
 		return nil, err
@@ -264,7 +264,7 @@ func (t *tool) addresses(cfg *config.Config, local string) map[string]netip.Addr
 			if found := t.lookup(n.Name); len(found) > 0 {
 				mu.Lock()
 				defer mu.Unlock()
-				out[n.Name] = netip.AddrPortFrom(found[0].Unmap(), uint16(confload.Port(cfg)))
+				out[n.Name] = netip.AddrPortFrom(found[0].Unmap(), uint16(rollout.Port(cfg)))
 			}
 		})
 	}

@@ -9,10 +9,10 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cman"
+	"github.com/haobox/haobox/internal/cluster/cman"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -40,7 +40,7 @@ func (t *tool) version() error {
 // reload is "version -r": it activates a newer cluster.conf on all members, or on none.
 func (t *tool) reload(s cluster.Status) error {
 	local, _ := s.Node(s.Local)
-	if t.env.Getenv(confload.LocalVariable) == confload.LocalKey {
+	if t.env.Getenv(rollout.LocalVariable) == rollout.LocalKey {
 		return t.rekey(local.Name)
 	}
 	cfg, err := t.load(t.file(), "configuration")
@@ -68,7 +68,7 @@ func (t *tool) reload(s cluster.Status) error {
 	if err := t.outside(s, local.Name); err != nil {
 		return t.refuse(err)
 	}
-	if _, err := t.translate(cfg, local.Name, confload.Crypto(t.env)); err != nil {
+	if _, err := t.translate(cfg, local.Name, rollout.Crypto(t.env)); err != nil {
 		return err
 	}
 	t.announce(cfg, plan)
@@ -153,7 +153,7 @@ func (t *tool) rekey(local string) error {
 
 // writeCorosync writes the corosync.conf of a running node.
 func (t *tool) writeCorosync(cfg *config.Config, local string) error {
-	conf, err := t.translate(cfg, local, confload.Crypto(t.env))
+	conf, err := t.translate(cfg, local, rollout.Crypto(t.env))
 	if err != nil {
 		return err
 	}

@@ -17,9 +17,9 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/applets/internal/confcheck"
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -37,7 +37,7 @@ const (
 
 // serveStep is "version step": a daemon passes on the order of another member.
 func (t *tool) serveStep() error {
-	var o confload.Order
+	var o rollout.Order
 	if err := json.NewDecoder(t.env.Stdin).Decode(&o); err != nil {
 		return t.die("read the order: %v", err)
 	}
@@ -48,7 +48,7 @@ func (t *tool) serveStep() error {
 }
 
 // step carries out an order on this node, and prints nothing.
-func (t *tool) step(o confload.Order) (a confload.Answer) {
+func (t *tool) step(o rollout.Order) (a rollout.Answer) {
 	ctx, cancel := context.WithTimeout(t.ctx, o.Limit)
 	defer cancel()
 	quiet := &tool{ctx: ctx, env: t.env, name: t.name, set: t.set}
@@ -67,11 +67,11 @@ func (t *tool) step(o confload.Order) (a confload.Answer) {
 
 // sum identifies a file, and tells nothing about its passwords.
 func (t *tool) sum(cfg *config.Config) []byte {
-	return confload.Keys(t.env, cfg).Sum(config.Dump(cfg.Doc))
+	return rollout.Keys(t.env, cfg).Sum(config.Dump(cfg.Doc))
 }
 
 // checkOwn checks that this node has the file of the order, and can take it.
-func (t *tool) checkOwn(o confload.Order) error {
+func (t *tool) checkOwn(o rollout.Order) error {
 	const remedy = `copy the file there, or leave out -S`
 	cfg, err := t.load(t.file(), "configuration")
 	switch {
@@ -92,7 +92,7 @@ func (t *tool) checkOwn(o confload.Order) error {
 
 // check returns what the running cluster makes of a file. invalid is the error for one with faults.
 func (t *tool) check(cfg *config.Config, invalid string) (p confchange.Plan, err error) {
-	if err := t.validate(cfg, config.Options{OCF: confload.OCF(t.ctx, t.env)}, invalid, (*config.Report).Valid); err != nil {
+	if err := t.validate(cfg, config.Options{OCF: rollout.OCF(t.ctx, t.env)}, invalid, (*config.Report).Valid); err != nil {
 		return p, err
 	}
 	if p, err = confcheck.Plan(t.ctx, t.env, cfg.Doc); err == nil && p.Steps == nil {
@@ -112,7 +112,7 @@ func (t *tool) stage(cfg *config.Config) error {
 }
 
 // advance does a step after the check.
-func (t *tool) advance(o confload.Order) error {
+func (t *tool) advance(o rollout.Order) error {
 	s, err := t.status()
 	if err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/engine"
+	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/systemd"

@@ -16,9 +16,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing"
@@ -138,7 +138,7 @@ func (m *machine) exchange(ctx context.Context) (s secrets.Survey, err error) {
 	// The second round passes on what one member had and another lacks.
 	for range 2 {
 		sent, _ := json.Marshal(own) // strings and numbers
-		replies, err := confload.Tell(ctx, m.d.Env, e, conf, secretsTopic, sent)
+		replies, err := rollout.Tell(ctx, m.d.Env, e, conf, secretsTopic, sent)
 		if err != nil {
 			return s, err
 		}
@@ -153,7 +153,7 @@ func (m *machine) exchange(ctx context.Context) (s secrets.Survey, err error) {
 		s = secrets.Survey{Used: conf.NamedSecrets(), Holders: []secrets.Holder{secrets.Compare(e.Local().Name, own, own)}}
 		for i, r := range replies {
 			h := secrets.Compare(r.Node, own, theirs[i])
-			if h.Down = errors.Is(r.Err, confload.ErrNotMember); r.Err != nil && !h.Down {
+			if h.Down = errors.Is(r.Err, rollout.ErrNotMember); r.Err != nil && !h.Down {
 				h.Error = r.Err.Error()
 			}
 			s.Holders = append(s.Holders, h)

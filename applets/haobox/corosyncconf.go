@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
@@ -38,7 +38,7 @@ func (t tool) corosyncConf() *cli.Command {
 func (t tool) runCorosyncConf(ctx context.Context, check bool, file string) error {
 	var o corosyncconf.Options
 	if check || file == "" { // else it is for another machine
-		o.Crypto = confload.Crypto(t.env)
+		o.Crypto = rollout.Crypto(t.env)
 	}
 	file = cmp.Or(file, config.File(t.env.Getenv))
 	doc, err := t.readConf("haobox", file)
@@ -46,7 +46,7 @@ func (t tool) runCorosyncConf(ctx context.Context, check bool, file string) erro
 		return err
 	}
 	cfg := config.Decode(doc)
-	faults := []error{confload.ForCorosync(ctx, t.env, cfg, &o)}
+	faults := []error{rollout.ForCorosync(ctx, t.env, cfg, &o)}
 	conf, notes := corosyncconf.Translate(cfg, o)
 	for _, n := range notes {
 		if n.Fatal {

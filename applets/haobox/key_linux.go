@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -62,7 +62,7 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 	if len(down) > 0 && !force {
 		return cmdline.Fail("haobox key: %s cannot get the key now: start it first, or use --force and copy %s there before it starts", strings.Join(down, ", "), corosyncconf.KeyPath)
 	}
-	if err := t.switchKey(ctx, e, confload.Secret(t.env, conf), key, others); err != nil {
+	if err := t.switchKey(ctx, e, rollout.Secret(t.env, conf), key, others); err != nil {
 		return err
 	}
 	text := "this node uses a new key now\n"
@@ -77,15 +77,15 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 
 // switchKey gives the key to this node and the others, and makes corosync load it.
 func (t tool) switchKey(ctx context.Context, e cluster.Engine, secret, key []byte, others []cluster.Node) error {
-	if err := confload.StageKey(t.env)(key); err != nil {
+	if err := rollout.StageKey(t.env)(key); err != nil {
 		return cmdline.Fail("haobox key: %v", err)
 	}
 	if len(others) > 0 {
-		if err := confload.HandKey(ctx, e, secret, key, others); err != nil {
+		if err := rollout.HandKey(ctx, e, secret, key, others); err != nil {
 			return cmdline.Fail("haobox key: the cluster keeps its key: %v", err)
 		}
 	}
-	if err := confload.UseKey(ctx, t.env)(); err != nil {
+	if err := rollout.UseKey(ctx, t.env)(); err != nil {
 		return cmdline.Fail("haobox key: %v", err)
 	}
 	c, err := corosync.DialCfg(ctx, corosync.Config{})

@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/migrate"
 	"github.com/haobox/haobox/internal/util/exit"
 )
@@ -44,8 +44,8 @@ func (t tool) migrate() *cli.Command {
 				return err
 			}
 			r := migrate.New(doc, migrate.Machine{
-				Rules:       confload.Rules(c.Context, t.env, doc, nil),
-				HasAgent:    func(agent string) bool { return confload.HasAgent(t.env, agent) },
+				Rules:       rollout.Rules(c.Context, t.env, doc, nil),
+				HasAgent:    func(agent string) bool { return rollout.HasAgent(t.env, agent) },
 				WithoutGFS2: c.Bool("without-gfs2"),
 				HasFile:     t.exists,
 				HasUnit: func(unit string) bool {

@@ -14,8 +14,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fenceexport"
 	"github.com/haobox/haobox/internal/fencing"
@@ -138,7 +138,7 @@ func (t tool) writeLVMConf(context.Context, *config.Config) error {
 // keep their service from getting its exclusive one elsewhere.
 func (t tool) activateShared(ctx context.Context, conf *config.Config) error {
 	which := "vg_lock_type=dlm"
-	for _, r := range conf.Set(confload.Rules(ctx, t.env, conf.Doc, nil)).Resources {
+	for _, r := range conf.Set(rollout.Rules(ctx, t.env, conf.Doc, nil)).Resources {
 		switch {
 		case r.Rule.Type != "lvm":
 		case r.Value("lv_name") == "":

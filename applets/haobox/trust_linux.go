@@ -14,11 +14,11 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/ricci/agent"
-	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -178,7 +178,7 @@ func (t tool) surveyTrust(ctx context.Context) (*survey, error) {
 	for _, n := range conf.Nodes {
 		var theirs trust.Records
 		why := silent
-		if i := slices.IndexFunc(replies, func(r confload.Reply) bool { return r.Node == n.Name }); i >= 0 {
+		if i := slices.IndexFunc(replies, func(r rollout.Reply) bool { return r.Node == n.Name }); i >= 0 {
 			if why = replies[i].Err; why == nil {
 				why = json.Unmarshal(replies[i].Data, &theirs)
 			}
@@ -192,7 +192,7 @@ func (t tool) surveyTrust(ctx context.Context) (*survey, error) {
 }
 
 // tellTrust returns the replies of the other members. The error is that of a node without a reply.
-func (t tool) tellTrust(ctx context.Context, file *config.Config, request []byte) ([]confload.Reply, error) {
+func (t tool) tellTrust(ctx context.Context, file *config.Config, request []byte) ([]rollout.Reply, error) {
 	conf, err := t.runningCluster()
 	if err != nil || len(file.Nodes) < 2 {
 		return nil, err
@@ -202,7 +202,7 @@ func (t tool) tellTrust(ctx context.Context, file *config.Config, request []byte
 		return nil, err
 	}
 	defer e.Close()
-	replies, err := confload.Tell(ctx, t.env, e, conf, trust.Topic, request)
+	replies, err := rollout.Tell(ctx, t.env, e, conf, trust.Topic, request)
 	if err == nil {
 		err = errors.New("it is not in the running configuration")
 	}

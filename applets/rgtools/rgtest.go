@@ -18,7 +18,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -203,7 +203,7 @@ func (t *rgTestCmd) test(args []string, noop bool) error {
 	}
 	set := resource.Load(rules, doc.Root)
 	t.sayAll(set.Messages)
-	has := func(agent string) bool { return confload.HasResource(t.env, t.agents(), agent) }
+	has := func(agent string) bool { return rollout.HasResource(t.env, t.agents(), agent) }
 	for _, text := range config.MissingAgents(set, has) {
 		t.progress("rg_test: warning: " + text)
 	}

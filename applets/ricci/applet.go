@@ -16,8 +16,8 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/ricci/agent"
-	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"

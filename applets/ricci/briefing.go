@@ -9,8 +9,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -56,7 +56,7 @@ func (m machine) brief(ctx context.Context, conn net.Conn) {
 	b := modcluster.Briefing{View: *view}
 	if conf := daemon.StatusConf(m.env); conf != nil {
 		b.Local = m.Name(conf)
-		if key := confload.SecretKey(m.env, conf); key != nil {
+		if key := rollout.SecretKey(m.env, conf); key != nil {
 			b.Seed, _ = modcluster.Seed(key, conf.Name) // modclusterd says so if there is none
 		}
 	}

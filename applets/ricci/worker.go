@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/confcheck"
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/modcluster"
@@ -47,7 +47,7 @@ func work(ctx context.Context, env platform.Env, args []string, o options) error
 		m := machine{env}
 		w := &agent.Worker{Env: env, Log: d, Dir: agent.QueueDir, Own: m.own, Hello: m.hello, Status: m.status, View: m.view, Hold: m.hold, Check: m.check,
 			Node: m, Embedded: !daemon.OnCorosync(env)}
-		w.Key = func(conf *config.Config) []byte { return confload.SecretKey(env, conf) }
+		w.Key = func(conf *config.Config) []byte { return rollout.SecretKey(env, conf) }
 		ctx, stop := context.WithCancel(ctx)
 		if err := w.Load(ctx); err != nil {
 			stop()
@@ -205,7 +205,7 @@ func (m machine) Change(ctx context.Context, doc *xmldoc.Document) (confchange.P
 }
 
 func (m machine) hold(ctx context.Context) (func(), error) {
-	return confload.Lock(ctx, m.env, config.Path)
+	return rollout.Lock(ctx, m.env, config.Path)
 }
 
 // check says what would keep a node with this cluster.conf out of the cluster.
@@ -220,7 +220,7 @@ func (m machine) check(ctx context.Context, name string, text []byte) error {
 	case conf.Version < 1:
 		return errors.New("config_version is not a number above 0")
 	}
-	report := config.Validate(doc, config.Options{Rules: confload.Rules(ctx, m.env, doc, nil)})
+	report := config.Validate(doc, config.Options{Rules: rollout.Rules(ctx, m.env, doc, nil)})
 	if stops := report.Stops(); stops != nil {
 		return errors.New(stops.String())
 	}

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/trust"
 )
 
 // ID returns the ID under which nodes trust this client.

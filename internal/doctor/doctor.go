@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/qeth"
 	"github.com/haobox/haobox/internal/rgm"

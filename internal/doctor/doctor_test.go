@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/qeth"
 	"github.com/haobox/haobox/internal/rgm"

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/cman"
+	"github.com/haobox/haobox/internal/cluster/cman"
+	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/selfcheck"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/wire"
+	"github.com/haobox/haobox/internal/cluster/wire"
 )
 
 // Errors of messages.

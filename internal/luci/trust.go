@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/trust"
 )
 
 // trusts asks all nodes whom they trust. The notices name those that did not say.

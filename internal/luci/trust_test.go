@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/nodetest"
 	"github.com/haobox/haobox/internal/ricci/agent"
-	"github.com/haobox/haobox/internal/trust"
 )
 
 // visitor returns a client with a certificate of its own that has given the password to nodes.

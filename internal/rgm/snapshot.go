@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/wire"
 	"github.com/haobox/haobox/internal/rgm/placement"
-	"github.com/haobox/haobox/internal/wire"
 )
 
 // snapshot writes the state. Equal states give equal bytes.

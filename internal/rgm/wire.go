@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/wire"
+	"github.com/haobox/haobox/internal/cluster/wire"
 )
 
 // Versions of the messages and of what is decided on them. The members of a group

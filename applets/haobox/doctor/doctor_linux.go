@@ -18,10 +18,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -174,7 +174,7 @@ func (t tool) readConfig(ctx context.Context, f *doctor.Facts) {
 		f.Fault = err.Error()
 		return
 	}
-	f.Conf, f.Rules = config.Decode(doc), confload.Rules(ctx, t.env, doc, nil)
+	f.Conf, f.Rules = config.Decode(doc), rollout.Rules(ctx, t.env, doc, nil)
 	f.OCF = map[resource.OCFAgent]*resource.Rule{}
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		if a, ok := resource.ParseOCFAgent(e.Get("agent")); ok && e.Name == "ocf" && f.OCF[a] == nil {
@@ -244,22 +244,22 @@ func (e examiner) members(ctx context.Context, f *doctor.Facts) (answer, error) 
 	if os.Geteuid() != 0 { // the key of the cluster is root's
 		return nil, errRoot
 	}
-	keys := confload.Keys(e.env, f.Conf)
-	self := confload.Self(e.env, f.Host, f.Conf)
+	keys := rollout.Keys(e.env, f.Conf)
+	self := rollout.Self(e.env, f.Host, f.Conf)
 	self.Version = 0
-	p, err := confload.OpenPeers(0, func() confload.Known { return confload.Known{Keys: keys, Own: self} }, nil)
+	p, err := rollout.OpenPeers(0, func() rollout.Known { return rollout.Known{Keys: keys, Own: self} }, nil)
 	if err != nil {
 		return nil, err
 	}
 	defer p.Close()
 	nodes := map[string]netip.AddrPort{}
 	for name, a := range e.others(ctx, f) {
-		nodes[name] = netip.AddrPortFrom(a, uint16(confload.Port(f.Conf)))
+		nodes[name] = netip.AddrPortFrom(a, uint16(rollout.Port(f.Conf)))
 	}
 	heard := p.Survey(ctx, e.env.Clock, memberLimit, nodes)
 	sum, running := keys.Sum(f.Conf.Doc.Bytes()), []byte(nil)
 	if f.Running != nil {
-		running = confload.Keys(e.env, f.Running).Sum(f.Running.Doc.Bytes())
+		running = rollout.Keys(e.env, f.Running).Sum(f.Running.Doc.Bytes())
 	}
 	return func(f *doctor.Facts) { f.Members, f.Sum, f.RunningSum = heard, sum, running }, nil
 }
@@ -274,9 +274,9 @@ func (e examiner) corosync(ctx context.Context, f *doctor.Facts) (answer, error)
 		return nil, err
 	}
 	version, _, _ := strings.Cut(out.String(), "\n")
-	o, fault := corosyncconf.Options{Crypto: confload.Crypto(e.env)}, ""
+	o, fault := corosyncconf.Options{Crypto: rollout.Crypto(e.env)}, ""
 	if f.Conf != nil {
-		if err := confload.ForCorosync(ctx, e.env, f.Conf, &o); err != nil {
+		if err := rollout.ForCorosync(ctx, e.env, f.Conf, &o); err != nil {
 			fault = err.Error()
 		}
 	}

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -243,7 +243,7 @@ func (t tool) members(ctx context.Context, k *knownConf, doc *xmldoc.Document, h
 	for _, n := range conf.Nodes {
 		k.subjects = append(k.subjects, "node:"+n.Name)
 	}
-	for _, top := range conf.Set(confload.Rules(ctx, t.env, doc, nil)).Tree {
+	for _, top := range conf.Set(rollout.Rules(ctx, t.env, doc, nil)).Tree {
 		k.subjects = append(k.subjects, top.ID())
 	}
 	local := cmp.Or(t.env.Getenv(daemon.NodeVariable), conf.LocalNode(host))

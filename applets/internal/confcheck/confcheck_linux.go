@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/applets/internal/wiring"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -112,8 +112,8 @@ func (m machine) disk() {
 // corosync asks corosync whether it would start with the file.
 func (m machine) corosync() {
 	const what = "corosync cannot run with this file"
-	o := corosyncconf.Options{Crypto: confload.Crypto(m.env)}
-	if err := confload.ForCorosync(m.ctx, m.env, m.next, &o); err != nil {
+	o := corosyncconf.Options{Crypto: rollout.Crypto(m.env)}
+	if err := rollout.ForCorosync(m.ctx, m.env, m.next, &o); err != nil {
 		m.plan.Refuse(what, err.Error())
 	}
 	text, notes := corosyncconf.Translate(m.next, o)

@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/alert"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform/platformtest"
 )

@@ -15,9 +15,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -60,7 +60,7 @@ func Live(ctx context.Context, env platform.Env, old, next *config.Config) (live
 	live = confchange.Cluster{Quorate: s.Quorate, Needed: s.Needed, Disk: s.DeviceVotes > 0, Corosync: m.Differences,
 		KeyChanges: keyChanges(env, old, next), DLM: noDLM == nil, Alone: !OnCorosync(env), Systemd: systemd.Running()}
 	named := next.NamedSecrets()
-	live.Missing, live.NoKey = secrets.Missing(env.FS, named), named != nil && confload.SecretKey(env, next) == nil
+	live.Missing, live.NoKey = secrets.Missing(env.FS, named), named != nil && rollout.SecretKey(env, next) == nil
 	for _, n := range s.Nodes {
 		if n.State == cluster.NodeMember {
 			live.Members = append(live.Members, int(n.ID))
@@ -80,7 +80,7 @@ func keyChanges(env platform.Env, old, next *config.Config) bool {
 		text, _ := env.FS.ReadFile(name) // without one, the cluster's name is the key
 		return text
 	}
-	if confload.Crypto(env).Plain() {
+	if rollout.Crypto(env).Plain() {
 		return next.Totem.SecAuth && key(next) != nil
 	}
 	return !next.Totem.SecAuth || !bytes.Equal(key(old), key(next))

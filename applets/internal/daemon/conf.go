@@ -15,9 +15,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/confload"
-	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -127,7 +127,7 @@ func ReadConfig(env platform.Env, file string, trust Trust) (*config.Config, err
 	if trust == Running {
 		return config.Decode(doc), nil
 	}
-	report := config.Validate(doc, config.Options{Rules: confload.Rules(context.Background(), env, doc, nil)})
+	report := config.Validate(doc, config.Options{Rules: rollout.Rules(context.Background(), env, doc, nil)})
 	fault := report.Stops()
 	if i := slices.IndexFunc(report.Issues, func(i config.Issue) bool { return i.Class != config.Warning }); fault == nil && trust == Valid && i >= 0 {
 		fault = &report.Issues[i]
@@ -309,7 +309,7 @@ func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.E
 // Without it the command names this node, and nothing else is lost.
 func (d *Daemon) hearOfConfigurations(e cluster.Engine) {
 	ctx, cancel := context.WithCancel(context.Background())
-	stop, err := confload.Listen(e, confload.Command(ctx, Unconfined(d)))
+	stop, err := rollout.Listen(e, rollout.Command(ctx, Unconfined(d)))
 	if err != nil {
 		cancel()
 		d.Log.Warnf("cannot receive new configurations from other members: %v", err)

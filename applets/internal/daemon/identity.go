@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"

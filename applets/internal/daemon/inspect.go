@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"

@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/confsync"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/confsync"
 )
 
 // answerStarters tells nodes that start which configuration this one runs with.
@@ -37,7 +37,7 @@ func (d *Daemon) answerStarters(e cluster.Engine) {
 	ctx, cancel := context.WithCancel(context.Background())
 	newer := make(chan struct{}, 1)
 	known := d.known(e.Local().Name, state)
-	p, err := confload.OpenPeers(confload.Port(conf), known, func(q confsync.Message) {
+	p, err := rollout.OpenPeers(rollout.Port(conf), known, func(q confsync.Message) {
 		if own := known().Own; own.State == confsync.Waiting && q.Version > own.Version {
 			select {
 			case newer <- struct{}{}:
@@ -56,7 +56,7 @@ func (d *Daemon) answerStarters(e cluster.Engine) {
 			case <-ctx.Done():
 				return
 			case <-newer:
-				if err := confload.Prepare(ctx, d.Env); err != nil {
+				if err := rollout.Prepare(ctx, d.Env); err != nil {
 					d.Log.Warnf("a node that starts has a newer cluster.conf, which this one could not take: %v", err)
 				}
 			}
@@ -71,8 +71,8 @@ func (d *Daemon) answerStarters(e cluster.Engine) {
 func (d *Daemon) hearOfKeys(e cluster.Engine) {
 	const settled = time.Minute // after that, the change is over
 	ctx, cancel := context.WithCancel(context.Background())
-	secret := func() []byte { return confload.Secret(d.Env, d.Conf()) }
-	stop, err := confload.ListenForKeys(e, secret, confload.StageKey(d.Env), confload.UseKey(ctx, d.Env), func() {
+	secret := func() []byte { return rollout.Secret(d.Env, d.Conf()) }
+	stop, err := rollout.ListenForKeys(e, secret, rollout.StageKey(d.Env), rollout.UseKey(ctx, d.Env), func() {
 		conf := d.Conf()
 		patient := *conf
 		if least := 2*(conf.Totem.Token+conf.Totem.Consensus) + 10*time.Second; conf.FenceDaemon.PostFailDelay >= 0 && conf.FenceDaemon.PostFailDelay < least {
@@ -96,11 +96,11 @@ func (d *Daemon) hearOfKeys(e cluster.Engine) {
 
 // known returns a function that says what this node runs with. It makes keys
 // only when a file changed: they cost time on purpose.
-func (d *Daemon) known(name string, state *atomic.Int64) func() confload.Known {
+func (d *Daemon) known(name string, state *atomic.Int64) func() rollout.Known {
 	var conf *config.Config
 	var key fileID
-	var k confload.Known
-	return func() confload.Known {
+	var k rollout.Known
+	return func() rollout.Known {
 		d.Refresh()
 		var id fileID
 		now := d.Conf()
@@ -110,7 +110,7 @@ func (d *Daemon) known(name string, state *atomic.Int64) func() confload.Known {
 		}
 		if now != conf || id != key {
 			conf, key = now, id
-			k = confload.Known{Keys: confload.Keys(d.Env, now), File: now.Doc.Bytes(), Own: confload.Self(d.Env, name, now)}
+			k = rollout.Known{Keys: rollout.Keys(d.Env, now), File: now.Doc.Bytes(), Own: rollout.Self(d.Env, name, now)}
 		}
 		k.Own.State = confsync.State(state.Load())
 		return k

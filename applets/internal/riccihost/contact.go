@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/applets/internal/confload"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -162,7 +162,7 @@ func (c *Client) clusterKey() []byte {
 				conf = config.Decode(doc)
 			}
 		}
-		c.key = confload.SecretKey(c.Env, conf)
+		c.key = rollout.SecretKey(c.Env, conf)
 	})
 	return c.key
 }

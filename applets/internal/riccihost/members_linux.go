@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/applets/internal/confload"
 	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform"
@@ -37,7 +37,7 @@ type Outcome struct {
 }
 
 // ConfHandler answers CheckTopic or SetTopic. The checks look at disks and run agents, so env must not be confined.
-func ConfHandler(env platform.Env, topic string, infof func(format string, args ...any)) confload.Handler {
+func ConfHandler(env platform.Env, topic string, infof func(format string, args ...any)) rollout.Handler {
 	return func(ctx context.Context, from string, file []byte) ([]byte, error) {
 		if topic == SetTopic {
 			infof("node %s sends a cluster.conf", from)
@@ -49,7 +49,7 @@ func ConfHandler(env platform.Env, topic string, infof func(format string, args 
 func forMember(ctx context.Context, env platform.Env, topic string, file []byte) ([]byte, error) {
 	var out strings.Builder
 	res, err := env.Runner.Run(ctx, platform.Cmd{Path: "/proc/self/exe", Args: []string{"ricci", "--for-member", topic},
-		Env: env.Environ(), Stdin: bytes.NewReader(file), Stdout: &out, Stderr: &out, Limit: confload.Limit})
+		Env: env.Environ(), Stdin: bytes.NewReader(file), Stdout: &out, Stderr: &out, Limit: rollout.Limit})
 	last := strings.TrimSpace(out.String())
 	last = last[strings.LastIndex(last, "\n")+1:]
 	if err != nil || !res.OK() {
@@ -60,7 +60,7 @@ func forMember(ctx context.Context, env platform.Env, topic string, file []byte)
 }
 
 // FingerprintHandler answers FingerprintTopic.
-func FingerprintHandler(env platform.Env) confload.Handler {
+func FingerprintHandler(env platform.Env) rollout.Handler {
 	return func(context.Context, string, []byte) ([]byte, error) {
 		print, err := OwnFingerprint(env.FS)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -71,7 +71,7 @@ func FingerprintHandler(env platform.Env) confload.Handler {
 }
 
 // tell asks those hosts that are other members of the cluster that runs here. conf is its running configuration.
-func tell(ctx context.Context, env platform.Env, conf *config.Config, hosts []string, topic string, payload []byte) []confload.Reply {
+func tell(ctx context.Context, env platform.Env, conf *config.Config, hosts []string, topic string, payload []byte) []rollout.Reply {
 	// On the embedded engine, joining would make a member of a node that is stopped.
 	e, err := daemon.Observe(ctx, env, conf, corosync.Config{})
 	if err != nil {
@@ -81,14 +81,14 @@ func tell(ctx context.Context, env platform.Env, conf *config.Config, hosts []st
 	if e.Close(); err != nil || !slices.Contains(s.Members(), s.Local) {
 		return nil
 	}
-	var replies []confload.Reply
+	var replies []rollout.Reply
 	if e, err = daemon.OpenEngine(ctx, env, conf, corosync.Config{}); err == nil {
 		defer e.Close()
-		replies, err = confload.TellSome(ctx, env, e, conf, topic, payload, func(node string) bool { return slices.Contains(hosts, node) })
+		replies, err = rollout.TellSome(ctx, env, e, conf, topic, payload, func(node string) bool { return slices.Contains(hosts, node) })
 	}
 	if err != nil {
 		for _, host := range hosts {
-			replies = append(replies, confload.Reply{Node: host, Err: err})
+			replies = append(replies, rollout.Reply{Node: host, Err: err})
 		}
 	}
 	return replies
@@ -126,14 +126,14 @@ func memberFingerprint(ctx context.Context, env platform.Env, host string) (prin
 // running member, and otherwise through its ricci with viaRicci. The results are in the order of the hosts.
 func (c *Client) deliver(ctx context.Context, hosts []string, topic string, file []byte,
 	viaRicci func(*Session) (confchange.Plan, error)) ([]confchange.Plan, []error) {
-	replies := map[string]confload.Reply{}
+	replies := map[string]rollout.Reply{}
 	if conf, err := daemon.ReadConfig(c.Env, config.RunningPath, daemon.Running); err == nil && len(hosts) > 0 {
 		for _, r := range tell(ctx, c.Env, conf, hosts, topic, file) {
 			replies[r.Node] = r
 		}
 		if local := localName(ctx, c.Env, conf); slices.Contains(hosts, local) {
 			data, err := forMember(ctx, c.Env, topic, file)
-			replies[local] = confload.Reply{Data: data, Err: err}
+			replies[local] = rollout.Reply{Data: data, Err: err}
 		}
 	}
 	return inParallel(hosts, func(host string) (confchange.Plan, error) {
@@ -148,7 +148,7 @@ func (c *Client) deliver(ctx context.Context, hosts []string, topic string, file
 			return o.Plan, nil
 		}
 		p, err := c.plan(ctx, host, viaRicci)
-		if err != nil && asked && !errors.Is(r.Err, confload.ErrNotMember) {
+		if err != nil && asked && !errors.Is(r.Err, rollout.ErrNotMember) {
 			err = fmt.Errorf("%w; and without ricci: %w", err, r.Err)
 		}
 		return p, err

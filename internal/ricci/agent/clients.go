@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/trust"
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/platform"
 )
 

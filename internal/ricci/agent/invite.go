@@ -14,11 +14,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/platform"
 )
 

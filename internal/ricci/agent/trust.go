@@ -13,11 +13,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/trust"
 )
 
 // ids returns the IDs of the files whose names begin with prefix.

@@ -22,10 +22,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/trust"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -1,13 +1,13 @@
 //go:build linux
 
-package confload
+package rollout
 
 import (
 	"fmt"
 	"testing"
 
-	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/config/confchange"
 )
 

@@ -1,4 +1,4 @@
-package confload
+package rollout
 
 import (
 	"path"

@@ -1,6 +1,6 @@
 //go:build linux
 
-package confload
+package rollout
 
 import (
 	"fmt"
@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -1,11 +1,11 @@
-package confload
+package rollout
 
 import (
 	"errors"
 
+	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -1,6 +1,6 @@
 //go:build linux
 
-package confload
+package rollout
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/haobox/haobox/internal/confsync"
+	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )

@@ -1,6 +1,6 @@
 //go:build linux
 
-package confload
+package rollout
 
 import (
 	"context"

@@ -1,6 +1,6 @@
 //go:build linux
 
-package confload
+package rollout
 
 import (
 	"bytes"
@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/haobox/haobox/applets/internal/engine"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"

@@ -2,7 +2,7 @@
 
 // This file is the members' channel; see docs/adr/0069.
 
-package confload
+package rollout
 
 import (
 	"cmp"

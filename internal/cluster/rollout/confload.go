@@ -1,10 +1,10 @@
 //go:build linux
 
-// Package confload takes the members of the cluster through the steps of a new
+// Package rollout takes the members of the cluster through the steps of a new
 // cluster.conf: the daemons of haobox listen
 // on every node, and "cman_tool version -r" on one of them speaks. It also has
 // the members' channel, on which they send each other what must stay secret: see Tell.
-package confload
+package rollout
 
 import (
 	"bytes"

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/wire"
+	"github.com/haobox/haobox/internal/cluster/wire"
 	"github.com/haobox/haobox/platform/rapidtest"
 )
 

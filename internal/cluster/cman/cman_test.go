@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cman"
+	"github.com/haobox/haobox/internal/cluster/cman"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )

@@ -1,7 +1,7 @@
 // This file lets one command at a time edit a cluster.conf, so that two
 // people lose nothing.
 
-package confload
+package rollout
 
 import (
 	"context"

@@ -1,6 +1,6 @@
 //go:build linux
 
-package confload
+package rollout
 
 import (
 	"cmp"
@@ -14,9 +14,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/confsync"
 	"github.com/haobox/haobox/platform"
 )
 
