@@ -17,13 +17,13 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/applets/internal/confcheck"
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/systemd"
@@ -233,7 +233,7 @@ func (t *tool) unsettled(cfg *config.Config) string {
 			return "qdiskd has not ended"
 		}
 	}
-	var c rgmctl.Changeover
+	var c api.Changeover
 	switch runs, err := daemon.Ask(t.ctx, t.env, "rgmanager", "GET", "/v1/changeover", &c); {
 	case !runs:
 	case err != nil:

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/alert"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon/alert"
 )
 
 // alerts reports what happens to nodes, to quorum and in the fence domain.

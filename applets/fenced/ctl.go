@@ -10,11 +10,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -128,7 +128,7 @@ func (m *machine) external(ctx context.Context, in *externalRequest) (any, error
 	return nil, m.in(ctx, func() { m.Step(fencing.External{Node: in.Node, Ring: in.Ring}) })
 }
 
-func (m *machine) disarm(ctx context.Context, in *rgmctl.Disarm) (any, error) {
+func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 	if err := in.Check(); err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
@@ -150,8 +150,8 @@ func (m *machine) disarm(ctx context.Context, in *rgmctl.Disarm) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	unsaved := rgmctl.Unsaved(decisionFile, m.awaitSaved(saved, rgmctl.SaveLimit))
-	return rgmctl.Answer{Unsaved: unsaved}, unixhttp.Refuse(http.StatusConflict, refused)
+	unsaved := api.Unsaved(decisionFile, m.awaitSaved(saved, api.SaveLimit))
+	return api.Answer{Unsaved: unsaved}, unixhttp.Refuse(http.StatusConflict, refused)
 }
 
 type ackRequest = struct {

@@ -9,7 +9,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"

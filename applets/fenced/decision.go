@@ -9,8 +9,8 @@ import (
 	"path"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgmctl"
 )
 
 const (
@@ -91,6 +91,6 @@ func (m *machine) awaitSaved(w *write, limit time.Duration) error {
 	case <-w.done:
 		return w.err
 	case <-late:
-		return rgmctl.ErrSlowDisk
+		return api.ErrSlowDisk
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/fenceagent/zvm"
-	"github.com/haobox/haobox/internal/selfcheck"
 	"github.com/haobox/haobox/internal/smapi"
 )
 

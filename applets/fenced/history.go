@@ -5,9 +5,9 @@ package fenced
 import (
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/history"
 )
 
 // past is the history for people. The core never gets any of it back.

@@ -5,7 +5,7 @@ package fenced
 import (
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform/corosync"
 )
 

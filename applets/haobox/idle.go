@@ -10,8 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 )
 
 // idle is "haobox idle NODE": a person vouches that a member of the cluster
@@ -47,8 +47,8 @@ func (t tool) vouchIdle(c *cli.Context) error {
 			return err
 		}
 	}
-	var a rgmctl.Answer
-	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/idle", rgmctl.Idle{Node: n.ID, By: t.who()}, &a); err != nil {
+	var a api.Answer
+	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/idle", api.Idle{Node: n.ID, By: t.who()}, &a); err != nil {
 		return err
 	}
 	switch a.Code {

@@ -10,8 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -35,13 +35,13 @@ func (t tool) standby() *cli.Command {
 	}
 }
 
-func (t tool) rgmanagerStatus(c *cli.Context) (st rgmctl.Status, err error) {
+func (t tool) rgmanagerStatus(c *cli.Context) (st api.Status, err error) {
 	err = t.callRgmanager(c, "ask rgmanager", "GET", "/v1/status", nil, &st)
 	return st, err
 }
 
 // namedNode asks rgmanager for the node that is the command's only argument.
-func (t tool) namedNode(c *cli.Context) (*rgmctl.Node, error) {
+func (t tool) namedNode(c *cli.Context) (*api.Node, error) {
 	if c.NArg() != 1 {
 		return nil, exit.Errorf(cmdline.ExitUsage, "haobox %s: the name of one node is needed", c.Command.Name)
 	}
@@ -63,14 +63,14 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	}
 	on := !c.Bool("off")
 	// Those that the plan leaves there are not waited for.
-	var plan rgmctl.Plan
+	var plan api.Plan
 	if on && n.RGManager {
-		if err := t.callRgmanager(c, "ask rgmanager what would move", "POST", "/v1/plan", rgmctl.PlanRequest{Event: "standby " + n.Name}, &plan); err != nil {
+		if err := t.callRgmanager(c, "ask rgmanager what would move", "POST", "/v1/plan", api.PlanRequest{Event: "standby " + n.Name}, &plan); err != nil {
 			return err
 		}
 	}
-	var a rgmctl.Answer
-	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/standby", rgmctl.Standby{Node: n.ID, On: on}, &a); err != nil {
+	var a api.Answer
+	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/standby", api.Standby{Node: n.ID, On: on}, &a); err != nil {
 		return err
 	}
 	if a.Code != rgm.OK {
@@ -85,7 +85,7 @@ func (t tool) putOnStandby(c *cli.Context) error {
 }
 
 // unsaved returns the error for a decision that is in force, but not on disk; nil if it is.
-func unsaved(c *cli.Context, a rgmctl.Answer) error {
+func unsaved(c *cli.Context, a api.Answer) error {
 	if a.Unsaved == "" {
 		return nil
 	}
@@ -93,10 +93,10 @@ func unsaved(c *cli.Context, a rgmctl.Answer) error {
 }
 
 // awaitStandby waits for the planned moves and reports the services that remain on n.
-func (t tool) awaitStandby(c *cli.Context, n *rgmctl.Node, plan rgmctl.Plan) error {
-	runs := func(g rgmctl.Service) bool { return g.State == rgm.Started && g.Owner != n.ID }
-	moving := func(g rgmctl.Service) bool {
-		return slices.ContainsFunc(plan.After, func(x rgmctl.Service) bool { return x.Name == g.Name }) && !runs(g) && g.State != rgm.Failed && g.State != rgm.Disabled
+func (t tool) awaitStandby(c *cli.Context, n *api.Node, plan api.Plan) error {
+	runs := func(g api.Service) bool { return g.State == rgm.Started && g.Owner != n.ID }
+	moving := func(g api.Service) bool {
+		return slices.ContainsFunc(plan.After, func(x api.Service) bool { return x.Name == g.Name }) && !runs(g) && g.State != rgm.Failed && g.State != rgm.Disabled
 	}
 	if err := t.waitUntilMoved(c, moving); err != nil {
 		return err
@@ -125,7 +125,7 @@ func (t tool) awaitStandby(c *cli.Context, n *rgmctl.Node, plan rgmctl.Plan) err
 }
 
 // olderRelease explains the answer to what older members do not know.
-func olderRelease(a rgmctl.Answer) string {
+func olderRelease(a api.Answer) string {
 	if a.Code == rgm.Invalid {
 		return " (another node has an older release of haobox: update it first)"
 	}
@@ -136,7 +136,7 @@ func olderRelease(a rgmctl.Answer) string {
 const movedEvery = 500 * time.Millisecond
 
 // waitUntilMoved waits until no service is moving, or --wait runs out.
-func (t tool) waitUntilMoved(c *cli.Context, moving func(rgmctl.Service) bool) error {
+func (t tool) waitUntilMoved(c *cli.Context, moving func(api.Service) bool) error {
 	end := t.env.Clock.Now().Add(c.Duration("wait"))
 	for {
 		if st, err := t.rgmanagerStatus(c); err != nil || !slices.ContainsFunc(st.Services, moving) || !t.env.Clock.Now().Before(end) {
@@ -164,7 +164,7 @@ func (t tool) disarm() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			length := c.Duration("for")
-			in := rgmctl.Disarm{Seconds: int(length / time.Second), By: t.who()}
+			in := api.Disarm{Seconds: int(length / time.Second), By: t.who()}
 			if c.String("reason") != "" {
 				in.By += ": " + c.String("reason")
 			}
@@ -194,7 +194,7 @@ func (t tool) arm() *cli.Command {
 			if c.NArg() > 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox arm: '%s' is an unexpected argument", c.Args().First())
 			}
-			return t.setDisarmed(c, rgmctl.Disarm{By: t.who()}, "Armed: failed nodes are fenced, and services monitored.\n")
+			return t.setDisarmed(c, api.Disarm{By: t.who()}, "Armed: failed nodes are fenced, and services monitored.\n")
 		},
 	}
 }
@@ -202,9 +202,9 @@ func (t tool) arm() *cli.Command {
 // setDisarmed tells fenced and rgmanager. Fencing is armed before services are
 // recovered and disarmed after that, so that no service waits for a node that nobody
 // fences. It prints done if both have taken it, even if they could not save it.
-func (t tool) setDisarmed(c *cli.Context, in rgmctl.Disarm, done string) error {
-	var a, ofFenced rgmctl.Answer
-	rgmanager := func(in rgmctl.Disarm) error {
+func (t tool) setDisarmed(c *cli.Context, in api.Disarm, done string) error {
+	var a, ofFenced api.Answer
+	rgmanager := func(in api.Disarm) error {
 		if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/disarm", in, &a); err != nil {
 			return err
 		}
@@ -230,7 +230,7 @@ func (t tool) setDisarmed(c *cli.Context, in rgmctl.Disarm, done string) error {
 	} else if err := rgmanager(in); err != nil {
 		return err
 	} else if err := fenced(); err != nil {
-		return cmdline.FailAll([]error{err, rgmanager(rgmctl.Disarm{})})
+		return cmdline.FailAll([]error{err, rgmanager(api.Disarm{})})
 	}
 	return cmdline.FailAll([]error{cmdline.Print(t.env.Stdout, done), unsaved(c, a), unsaved(c, ofFenced)})
 }

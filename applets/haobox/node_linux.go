@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
@@ -29,7 +29,7 @@ func nodeConf(env platform.Env) *config.Config { return daemon.StatusConf(env) }
 func (t tool) runAgents(ctx context.Context) error { return daemon.ServeUnconfined(ctx, t.env) }
 
 // facts asks the daemons of this node. With rivals, rgmanager asks all nodes, which takes longer.
-func (t tool) facts(ctx context.Context, rivals bool) (overview.Facts, error) {
+func (t tool) facts(ctx context.Context, rivals bool) (health.Facts, error) {
 	f, err := daemon.Facts(ctx, t.env, daemonLimit)
 	if err == nil && rivals && f.RGManager == nil {
 		f.Rivals, f.Surveyed = daemon.AskRivals(ctx, t.env, true), true

@@ -10,7 +10,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
@@ -38,8 +38,8 @@ func nodeConf(platform.Env) *config.Config { return nil }
 
 func (t tool) runAgents(context.Context) error { return errors.New("fenced runs on Linux only") }
 
-func (t tool) facts(context.Context, bool) (overview.Facts, error) {
-	return overview.Facts{}, errors.New("the cluster's daemons run on Linux only")
+func (t tool) facts(context.Context, bool) (health.Facts, error) {
+	return health.Facts{}, errors.New("the cluster's daemons run on Linux only")
 }
 
 func openQuorumDisk(string) (quorumdisk.Disk, func(), error) {

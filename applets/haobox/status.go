@@ -6,7 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -54,14 +54,14 @@ func (t tool) showStatus(c *cli.Context) error {
 // printStatus prints the page once, or keeps it up to date with --watch.
 func (t tool) printStatus(c *cli.Context) error {
 	columns, _ := cmdline.ScreenSize(t.env.Stdout)
-	view := overview.View{Colour: columns > 0 && t.env.Getenv("NO_COLOR") == ""}
-	page := func() (*overview.Page, error) {
+	view := health.View{Colour: columns > 0 && t.env.Getenv("NO_COLOR") == ""}
+	page := func() (*health.Page, error) {
 		f, err := t.facts(c.Context, true)
 		if err != nil {
 			return nil, cmdline.Fail("haobox status: %v", err)
 		}
 		view.Now = t.env.Clock.Now()
-		return overview.Judge(f), nil
+		return health.Judge(f), nil
 	}
 	if c.Bool("watch") {
 		var fault error
@@ -86,7 +86,7 @@ func (t tool) printStatus(c *cli.Context) error {
 	} else {
 		err = cmdline.Print(t.env.Stdout, p.Text(view))
 	}
-	if err == nil && p.Level == overview.Bad {
+	if err == nil && p.Level == health.Bad {
 		err = exit.With(cmdline.ExitFailed)
 	}
 	return err
@@ -101,7 +101,7 @@ func (t tool) waitFor(c *cli.Context) error {
 		if err != nil {
 			return cmdline.Fail("haobox status: %v", err)
 		}
-		p := overview.Judge(f)
+		p := health.Judge(f)
 		reached, known := p.Reached(want)
 		switch {
 		case reached:
@@ -110,7 +110,7 @@ func (t tool) waitFor(c *cli.Context) error {
 			return exit.Errorf(cmdline.ExitUsage, "haobox status: '%s' is not a state of this cluster, its nodes or its services; --help lists them", want)
 		case !t.env.Clock.Now().Before(end):
 			why := ""
-			if p.Level != overview.Good && len(p.Problems) > 0 { // advice is not the reason
+			if p.Level != health.Good && len(p.Problems) > 0 { // advice is not the reason
 				why = ": " + p.Problems[0].Text
 			}
 			return cmdline.Fail("haobox status: the cluster is not %s after %v%s", want, limit, why)

@@ -13,9 +13,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/history"
-	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -65,7 +65,7 @@ func (t tool) whyService(c *cli.Context, conf func() *config.Config, name string
 	if err != nil {
 		return cmdline.Fail("haobox why: %v", err)
 	}
-	var out rgmctl.Why
+	var out api.Why
 	silent := client.Do(c.Context, "GET", "/v1/why?service="+url.QueryEscape(name), nil, &out)
 	if silent == nil {
 		return t.printWhy(c, &out)
@@ -74,7 +74,7 @@ func (t tool) whyService(c *cli.Context, conf func() *config.Config, name string
 	if err != nil {
 		return err
 	}
-	decided := func(service string) []rgmctl.Decision {
+	decided := func(service string) []api.Decision {
 		events, _ := past.Events(c.Context, history.Query{Kind: history.Decided, Service: service}) // the error is silent
 		return history.Decisions(events, nil)
 	}
@@ -114,8 +114,8 @@ func (t tool) plan() *cli.Command {
 			if c.NArg() == 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox plan: an event is needed, like 'kill CNODE1'")
 			}
-			var out rgmctl.Plan
-			in := rgmctl.PlanRequest{Event: strings.Join(c.Args().Slice(), " ")}
+			var out api.Plan
+			in := api.PlanRequest{Event: strings.Join(c.Args().Slice(), " ")}
 			if err := t.callRgmanager(c, "ask rgmanager", "POST", "/v1/plan", in, &out); err != nil {
 				return err
 			}

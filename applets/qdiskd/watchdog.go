@@ -10,7 +10,7 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"

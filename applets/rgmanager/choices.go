@@ -11,23 +11,23 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
-	"github.com/haobox/haobox/internal/rgmctl"
 )
 
 // rememberLimit is how long the daemon waits for the disk; then the write goes on by
 // itself. Our choice: a disk that hangs must not hold up a failover.
 const rememberLimit = time.Second
 
-// savedChoices is the content of rgmctl.ChoicesFile.
+// savedChoices is the content of api.ChoicesFile.
 type savedChoices struct {
 	// Cluster keeps a node from taking them along to another cluster.
 	Cluster string       `json:"cluster"`
 	Choices []rgm.Choice `json:"choices"`
 }
 
-// memory is the state of writing rgmctl.ChoicesFile.
+// memory is the state of writing api.ChoicesFile.
 type memory struct {
 	wanted  *savedChoices // nil if the file has the newest
 	writing *savedChoices // nil unless a write is under way
@@ -39,12 +39,12 @@ type memory struct {
 // recall reads the choices that were saved on this node.
 func (m *machine) recall() []rgm.Choice {
 	var saved savedChoices
-	text, err := m.d.Env.FS.ReadFile(rgmctl.ChoicesFile)
+	text, err := m.d.Env.FS.ReadFile(api.ChoicesFile)
 	if err == nil {
 		err = json.Unmarshal(text, &saved)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		m.d.Errorf("read %s: %v; only the other nodes know what is disabled, frozen or on standby", rgmctl.ChoicesFile, err)
+		m.d.Errorf("read %s: %v; only the other nodes know what is disabled, frozen or on standby", api.ChoicesFile, err)
 	}
 	if err != nil || saved.Cluster != m.Conf().Name {
 		return nil
@@ -69,9 +69,9 @@ func (m *machine) writeChoices() {
 	saved, written := x.wanted, make(chan error, 1)
 	x.writing, x.written = saved, written
 	go func() {
-		text, _ := json.MarshalIndent(saved, "", "\t")          // texts and numbers cannot fail
-		_ = files.MkdirAll(path.Dir(rgmctl.ChoicesFile), 0o755) // the write reports it
-		written <- files.WriteFile(rgmctl.ChoicesFile, append(text, '\n'), 0o644)
+		text, _ := json.MarshalIndent(saved, "", "\t")       // texts and numbers cannot fail
+		_ = files.MkdirAll(path.Dir(api.ChoicesFile), 0o755) // the write reports it
+		written <- files.WriteFile(api.ChoicesFile, append(text, '\n'), 0o644)
 	}()
 	if x.failed != nil {
 		return // the next refresh looks at the result
@@ -123,11 +123,11 @@ func (x *memory) lacks(name string) bool {
 }
 
 // awaitSaved waits, outside of the loop, until the choices about a subject are on disk. It returns
-// what rgmctl.Answer says if they are not.
+// what api.Answer says if they are not.
 func (m *machine) awaitSaved(ctx context.Context, name string) string {
 	const lookEvery = 100 * time.Millisecond // ours
 	x := &m.memory
-	for waited := time.Duration(0); waited < rgmctl.SaveLimit; waited += lookEvery {
+	for waited := time.Duration(0); waited < api.SaveLimit; waited += lookEvery {
 		var lacks, failed bool
 		err := m.in(ctx, func() error {
 			if m.collectWrite(); waited == 0 && x.failed != nil {
@@ -138,13 +138,13 @@ func (m *machine) awaitSaved(ctx context.Context, name string) string {
 		})
 		switch {
 		case ctx.Err() != nil, errors.Is(err, context.Canceled):
-			return rgmctl.Unsaved(rgmctl.ChoicesFile, rgmanager.ErrEnded)
+			return api.Unsaved(api.ChoicesFile, rgmanager.ErrEnded)
 		case !lacks:
 			return ""
 		case failed:
-			return rgmctl.Unsaved(rgmctl.ChoicesFile, err)
+			return api.Unsaved(api.ChoicesFile, err)
 		}
 		_ = m.d.Env.Clock.Sleep(ctx, lookEvery) // the next turn sees the end of ctx
 	}
-	return rgmctl.Unsaved(rgmctl.ChoicesFile, rgmctl.ErrSlowDisk)
+	return api.Unsaved(api.ChoicesFile, api.ErrSlowDisk)
 }

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 )
 
 // TestChoices: a disable outlives the daemon, and counts only in its cluster.
@@ -21,7 +21,7 @@ func TestChoices(t *testing.T) {
 	m.run()
 	m.in("web", rgm.Started, 1)
 	m.ask("disable", "service:web", 0)
-	file := filepath.Join(m.root, rgmctl.ChoicesFile)
+	file := filepath.Join(m.root, api.ChoicesFile)
 	var text []byte
 	l.eventually("it is saved", func() (err error) { // a slow disk is not waited for
 		text, err = os.ReadFile(file)

@@ -13,11 +13,11 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/history"
+	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -98,7 +98,7 @@ func (m *machine) managing(ctx context.Context, f func() error) error {
 
 // changeover is how far this node is with a new configuration.
 func (m *machine) changeover(r *http.Request) (any, error) {
-	var c rgmctl.Changeover
+	var c api.Changeover
 	err := m.d.Loop.Do(r.Context(), func() {
 		if m.Core() != nil {
 			c.Version, c.Services = m.Core().Changeover()
@@ -113,7 +113,7 @@ func (m *machine) changeover(r *http.Request) (any, error) {
 // status is everything that clustat shows.
 func (m *machine) status(r *http.Request) (any, error) { return m.report(r.Context()) }
 
-func (m *machine) report(ctx context.Context) (*rgmctl.Status, error) {
+func (m *machine) report(ctx context.Context) (*api.Status, error) {
 	var st rgm.Status
 	var e cluster.Engine
 	if err := m.managing(ctx, func() error { st, e = m.Core().Report(), m.engine; return nil }); err != nil {
@@ -126,7 +126,7 @@ func (m *machine) report(ctx context.Context) (*rgmctl.Status, error) {
 		return nil, fmt.Errorf("ask the cluster engine: %w", err)
 	}
 	conf := m.d.Conf()
-	out := rgmctl.FromCluster(es, conf)
+	out := api.FromCluster(es, conf)
 	out.GroupMember, out.Locked, out.ConfigVersion, out.Eldest = true, st.Locked, st.ConfigVersion, st.Eldest
 	if st.DisarmedUntil != 0 {
 		out.DisarmedUntil, out.Disarmed = time.Unix(st.DisarmedUntil, 0).UTC(), st.Disarmed
@@ -155,8 +155,8 @@ func (m *machine) report(ctx context.Context) (*rgmctl.Status, error) {
 	return out, nil
 }
 
-func service(g rgm.ServiceStatus) rgmctl.Service {
-	x := rgmctl.Service{Name: g.Name, State: g.State, StateName: g.State.String(), Flags: g.Flags,
+func service(g rgm.ServiceStatus) api.Service {
+	x := api.Service{Name: g.Name, State: g.State, StateName: g.State.String(), Flags: g.Flags,
 		Owner: uint32(g.Owner), LastOwner: uint32(g.LastOwner), OwnerName: g.OwnerName, LastOwnerName: g.LastOwnerName, Restarts: g.Restarts, Reason: g.Reason, Heir: g.Heir}
 	x.Wait = g.Wait
 	if g.Transition != 0 {
@@ -168,7 +168,7 @@ func service(g rgm.ServiceStatus) rgmctl.Service {
 // maxName bounds the name in a request: resource.RGNameMax with room.
 const maxName = 256
 
-func (m *machine) request(ctx context.Context, in *rgmctl.Request) (any, error) {
+func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 	kind, known := map[string]rgm.Kind{
 		"enable": rgm.Enable, "disable": rgm.Disable, "stop": rgm.UserStop,
 		"restart": rgm.Restart, "relocate": rgm.Relocate, "migrate": rgm.Migrate,
@@ -182,7 +182,7 @@ func (m *machine) request(ctx context.Context, in *rgmctl.Request) (any, error) 
 	}
 	a, err := m.ask(ctx, rgm.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain,
 		Force: in.Force})
-	out := rgmctl.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason}
+	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason}
 	if err == nil && slices.Contains([]rgm.Kind{rgm.Enable, rgm.Disable, rgm.Freeze, rgm.Unfreeze}, kind) {
 		var name string
 		if err = m.in(ctx, func() error { name = m.Core().FullName(in.Service); return nil }); err == nil {
@@ -209,7 +209,7 @@ func (m *machine) ask(ctx context.Context, req rgm.Request) (rgm.Reply, error) {
 	}
 }
 
-func (m *machine) lock(ctx context.Context, in *rgmctl.Lock) (any, error) {
+func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {
 	req := rgm.Request{Kind: rgm.QueryLock}
 	if in.Lock != nil {
 		req.Kind = rgm.Unlock
@@ -221,11 +221,11 @@ func (m *machine) lock(ctx context.Context, in *rgmctl.Lock) (any, error) {
 	if err == nil && a.Result < 0 {
 		err = errors.New(a.Result.String())
 	}
-	return rgmctl.Lock{Locked: req.Kind == rgm.Lock || req.Kind == rgm.QueryLock && a.Result == rgm.Yes}, err
+	return api.Lock{Locked: req.Kind == rgm.Lock || req.Kind == rgm.QueryLock && a.Result == rgm.Yes}, err
 }
 
 // idle takes a person's word about a node.
-func (m *machine) idle(ctx context.Context, in *rgmctl.Idle) (any, error) {
+func (m *machine) idle(ctx context.Context, in *api.Idle) (any, error) {
 	if len(in.By) > maxName || strings.ContainsFunc(in.By, unicode.IsControl) {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
@@ -238,21 +238,21 @@ func (m *machine) self(r *http.Request) (any, error) {
 	if err := m.in(r.Context(), func() error { name <- m.Name(); return nil }); err != nil {
 		return nil, err
 	}
-	return rgmctl.Self{Name: <-name}, nil
+	return api.Self{Name: <-name}, nil
 }
 
 // vouch tells an agent whether it may take a resource from another node.
-func (m *machine) vouch(ctx context.Context, in *rgmctl.Vouch) (any, error) {
+func (m *machine) vouch(ctx context.Context, in *api.Vouch) (any, error) {
 	req := rgm.Request{Kind: rgm.Vouch, Service: in.Resource}
 	if n := m.d.Conf().Node(in.Node); n != nil {
 		req.Target = cluster.NodeID(n.ID)
 	}
 	a, err := m.ask(ctx, req)
-	return rgmctl.Answer{Code: a.Result, Text: a.Result.String(), Reason: a.Reason}, err
+	return api.Answer{Code: a.Result, Text: a.Result.String(), Reason: a.Reason}, err
 }
 
 // standby takes a node out of service, or back.
-func (m *machine) standby(ctx context.Context, in *rgmctl.Standby) (any, error) {
+func (m *machine) standby(ctx context.Context, in *api.Standby) (any, error) {
 	req := rgm.Request{Kind: rgm.NodeActive, Target: cluster.NodeID(in.Node)}
 	if in.On {
 		req.Kind = rgm.NodeStandby
@@ -261,7 +261,7 @@ func (m *machine) standby(ctx context.Context, in *rgmctl.Standby) (any, error) 
 }
 
 // disarm begins or ends the time in which nothing is done about failures.
-func (m *machine) disarm(ctx context.Context, in *rgmctl.Disarm) (any, error) {
+func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 	if err := in.Check(); err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
@@ -282,14 +282,14 @@ func (m *machine) choose(ctx context.Context, req rgm.Request, subject string) (
 }
 
 // reply answers with what a request came to.
-func (m *machine) reply(ctx context.Context, req rgm.Request) (rgmctl.Answer, error) {
+func (m *machine) reply(ctx context.Context, req rgm.Request) (api.Answer, error) {
 	a, err := m.ask(ctx, req)
-	return rgmctl.Answer{Code: a.Result, Text: a.Result.String()}, err
+	return api.Answer{Code: a.Result, Text: a.Result.String()}, err
 }
 
 // why is the history of a service.
 func (m *machine) why(r *http.Request) (any, error) {
-	var out rgmctl.Why
+	var out api.Why
 	var live []history.Event
 	asked := r.URL.Query().Get("service")
 	err := m.managing(r.Context(), func() error {
@@ -308,12 +308,12 @@ func (m *machine) why(r *http.Request) (any, error) {
 	return &out, err
 }
 
-func (m *machine) decisions(all []rgm.Decision) (out []rgmctl.Decision) {
+func (m *machine) decisions(all []rgm.Decision) (out []api.Decision) {
 	for _, d := range all {
 		if d.To == 0 { // nothing was decided yet
 			d.To = d.From
 		}
-		x := rgmctl.Decision{Serial: d.Serial, Service: d.Service, Time: time.Unix(d.At, 0).UTC(), Cause: d.Cause, Why: d.Why,
+		x := api.Decision{Serial: d.Serial, Service: d.Service, Time: time.Unix(d.At, 0).UTC(), Cause: d.Cause, Why: d.Why,
 			From: d.From.String(), To: d.To.String()}
 		if d.Node != 0 {
 			x.Node = m.nodeName(d.Node)
@@ -323,7 +323,7 @@ func (m *machine) decisions(all []rgm.Decision) (out []rgmctl.Decision) {
 		}
 		for _, c := range d.Candidates {
 			x.Candidates = append(x.Candidates,
-				rgmctl.Candidate{Node: m.nodeName(c.Node), Score: c.Score, Running: c.Running, Verdict: d.Verdict(c)})
+				api.Candidate{Node: m.nodeName(c.Node), Score: c.Score, Running: c.Running, Verdict: d.Verdict(c)})
 		}
 		out = append(out, x)
 	}
@@ -331,14 +331,14 @@ func (m *machine) decisions(all []rgm.Decision) (out []rgmctl.Decision) {
 }
 
 // plan is what would happen after an event.
-func (m *machine) plan(ctx context.Context, in *rgmctl.PlanRequest) (any, error) {
-	var out rgmctl.Plan
+func (m *machine) plan(ctx context.Context, in *api.PlanRequest) (any, error) {
+	var out api.Plan
 	err := m.managing(ctx, func() error {
 		p, err := m.Core().Plan(in.Event, m.d.Env.Clock.Now())
 		if err != nil {
 			return err
 		}
-		out = rgmctl.Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result, Decisions: m.decisions(p.Decisions)}
+		out = api.Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result, Decisions: m.decisions(p.Decisions)}
 		for _, g := range p.Before {
 			out.Before = append(out.Before, service(g))
 		}

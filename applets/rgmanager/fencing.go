@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 )
 

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/overview"
-	"github.com/haobox/haobox/internal/rgmctl"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -19,16 +19,16 @@ import (
 const (
 	// settlePause comes after a change. It keeps the judge out of a failover, and takes many changes at once.
 	settlePause = time.Second
-	// At rest, the pause is overview.Patience. Both are taken once more for each servicesPerPause
+	// At rest, the pause is health.Patience. Both are taken once more for each servicesPerPause
 	// services: 10,000 of them hold up the loop for about 30 ms.
 	servicesPerPause = 2500
 )
 
-// healthWatch runs the judge of package overview beside the loop (docs/adr/0063).
+// healthWatch runs the judge of package health beside the loop (docs/adr/0063).
 type healthWatch struct {
 	changed chan struct{}      // has an element if something has happened since the last page
 	wanted  chan chan struct{} // takes a channel to close after the next page, while the judge rests
-	page    atomic.Pointer[overview.Page]
+	page    atomic.Pointer[health.Page]
 }
 
 func newHealth() *healthWatch {
@@ -44,7 +44,7 @@ func (h *healthWatch) poke() {
 }
 
 // latest returns a new page if there is one within daemonLimit, or else the last one. It is nil before the first.
-func (h *healthWatch) latest(ctx context.Context) *overview.Page {
+func (h *healthWatch) latest(ctx context.Context) *health.Page {
 	ctx, cancel := context.WithTimeout(ctx, daemonLimit)
 	defer cancel()
 	done := make(chan struct{})
@@ -68,7 +68,7 @@ func (m *machine) watchHealth() {
 		close(done)
 		done = make(chan struct{})
 		times := time.Duration(1 + services/servicesPerPause)
-		beat, stop := clock.After(times * overview.Patience)
+		beat, stop := clock.After(times * health.Patience)
 		select {
 		case <-h.changed:
 			_ = clock.Sleep(m.ctx, times*settlePause)
@@ -81,7 +81,7 @@ func (m *machine) watchHealth() {
 }
 
 // judge makes a page, sends its alerts and saves what must be remembered.
-func (m *machine) judge(memory overview.Memory) (next overview.Memory, services int) {
+func (m *machine) judge(memory health.Memory) (next health.Memory, services int) {
 	select {
 	case <-m.health.changed: // this page will have it
 	default:
@@ -90,7 +90,7 @@ func (m *machine) judge(memory overview.Memory) (next overview.Memory, services 
 	if m.ctx.Err() != nil {
 		return memory, 0
 	}
-	p := overview.Judge(f)
+	p := health.Judge(f)
 	next, events := memory.Step(f, p)
 	services, p.Services = len(p.Services), nil // the metrics do not need them
 	m.health.page.Store(p)
@@ -113,13 +113,13 @@ func (m *machine) ownStatus() (a daemon.NodeStatus, _ error) {
 	defer cancel()
 	members, err := m.engine.Status(ctx)
 	if a.Engine = err; err == nil {
-		a.Status = rgmctl.FromCluster(members, m.d.Conf())
+		a.Status = api.FromCluster(members, m.d.Conf())
 	}
 	return a, nil
 }
 
 // healthMetrics adds what the judge says. p may be nil.
-func healthMetrics(page *unixhttp.Metrics, p *overview.Page) {
+func healthMetrics(page *unixhttp.Metrics, p *health.Page) {
 	if p == nil {
 		return
 	}

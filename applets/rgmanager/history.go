@@ -6,10 +6,10 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/history"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -44,7 +44,7 @@ func (m *machine) events(all []rgm.Decision) []history.Event {
 
 // withPast adds the decisions that only the history has to those of the core. service is ""
 // for all.
-func (m *machine) withPast(ctx context.Context, service string, live []history.Event) ([]rgmctl.Decision, error) {
+func (m *machine) withPast(ctx context.Context, service string, live []history.Event) ([]api.Decision, error) {
 	kept, err := m.past.Events(ctx, history.Query{Kind: history.Decided, Service: service})
 	return history.Decisions(kept, live), err
 }

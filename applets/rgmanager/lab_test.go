@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform/host"
@@ -272,16 +272,16 @@ func (m *labNode) client() *unixhttp.Client {
 	return c
 }
 
-func (m *labNode) status() (st rgmctl.Status, err error) {
+func (m *labNode) status() (st api.Status, err error) {
 	err = m.client().Do(m.l.t.Context(), "GET", "/v1/status", nil, &st)
 	return st, err
 }
 
 // ask makes a request and returns its code.
-func (m *labNode) ask(action, service string, target uint32) rgmctl.Answer {
+func (m *labNode) ask(action, service string, target uint32) api.Answer {
 	m.l.t.Helper()
-	var a rgmctl.Answer
-	if err := m.client().Do(m.l.t.Context(), "POST", "/v1/request", rgmctl.Request{Service: service, Action: action, Target: target}, &a); err != nil {
+	var a api.Answer
+	if err := m.client().Do(m.l.t.Context(), "POST", "/v1/request", api.Request{Service: service, Action: action, Target: target}, &a); err != nil {
 		m.l.t.Fatalf("%s: %s %s: %v", m.name, action, service, err)
 	}
 	return a

@@ -18,8 +18,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -116,7 +116,7 @@ func TestLife(t *testing.T) {
 
 	// fenced asks what the services here are worth, and when that changes.
 	client := m.client()
-	weight := func(query string) (out rgmctl.Weight, err error) {
+	weight := func(query string) (out api.Weight, err error) {
 		err = client.Do(t.Context(), "GET", "/v1/weight"+query, nil, &out)
 		return out, err
 	}
@@ -130,7 +130,7 @@ func TestLife(t *testing.T) {
 			t.Errorf("weight%s: %+v", query, w)
 		}
 	}
-	other := make(chan rgmctl.Weight, 1)
+	other := make(chan api.Weight, 1)
 	go func() {
 		// Again and again, as fenced does: the machine may be slow.
 		for {
@@ -184,12 +184,12 @@ func TestLife(t *testing.T) {
 		t.Errorf("metrics:\n%s", page)
 	}
 
-	var plan rgmctl.Plan
-	if err := m.client().Do(t.Context(), "POST", "/v1/plan", rgmctl.PlanRequest{Event: "disable web"}, &plan); err != nil ||
+	var plan api.Plan
+	if err := m.client().Do(t.Context(), "POST", "/v1/plan", api.PlanRequest{Event: "disable web"}, &plan); err != nil ||
 		len(plan.After) != 1 || plan.After[0].State != rgm.Disabled {
 		t.Errorf("plan: %+v, %v", plan, err)
 	}
-	var why rgmctl.Why
+	var why api.Why
 	if err := m.client().Do(t.Context(), "GET", "/v1/why?service=web", nil, &why); err != nil || why.Service.Owner != 1 {
 		t.Errorf("why: %+v, %v", why, err)
 	}
@@ -273,7 +273,7 @@ func TestReload(t *testing.T) {
 	for _, m := range l.nodes {
 		m.members(2)
 	}
-	state := func(m *labNode, name string) *rgmctl.Service {
+	state := func(m *labNode, name string) *api.Service {
 		st, err := m.status()
 		if err != nil {
 			t.Fatal(err)

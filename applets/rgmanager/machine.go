@@ -14,11 +14,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
-	"github.com/haobox/haobox/internal/alert"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/ragent"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"

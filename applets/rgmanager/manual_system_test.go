@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
@@ -129,7 +129,7 @@ func TestManual(t *testing.T) {
 		t.Helper()
 		c.Eventually(fmt.Sprintf("the service runs on node %d", owner), func() error {
 			return clients(int(owner)-1, func(get func(string, any) error) error {
-				var st rgmctl.Status
+				var st api.Status
 				if err := get("/v1/status", &st); err != nil {
 					return err
 				}
@@ -229,7 +229,7 @@ func TestManual(t *testing.T) {
 			at += n + 1
 		}
 	}
-	var why rgmctl.Why
+	var why api.Why
 	if err := clients(1, func(get func(string, any) error) error { return get("/v1/why?service=ZHA_WEBSERVICE", &why) }); err != nil {
 		t.Error(err)
 	}

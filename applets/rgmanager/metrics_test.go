@@ -15,7 +15,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/ragent"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/util/goldentest"
@@ -57,11 +57,11 @@ func page() (string, *metrics) {
 			{Name: "service:web", State: rgm.Started, Owner: 1, OwnerName: "n1"},
 			{Name: "vm:two", State: rgm.Disabled, Flags: rgm.Frozen, OwnerName: "none", Reason: `n2: [vm] no "disk"`},
 		}}, 2)
-	disarmed := overview.Problem{Level: overview.Bad, Kind: overview.KindDisarmed, Since: at(0)}
-	frozen := overview.Problem{Level: overview.Busy, Kind: overview.KindServiceFrozen, Object: "vm:two", Since: at(0)}
-	healthMetrics(p, &overview.Page{Level: overview.Bad,
-		Problems: []overview.Problem{disarmed, disarmed, frozen},
-		Nodes:    []overview.Node{{Name: "n1", State: "online", CannotLose: "it is the only member"}, {Name: "n2", State: "offline"}}})
+	disarmed := health.Problem{Level: health.Bad, Kind: health.KindDisarmed, Since: at(0)}
+	frozen := health.Problem{Level: health.Busy, Kind: health.KindServiceFrozen, Object: "vm:two", Since: at(0)}
+	healthMetrics(p, &health.Page{Level: health.Bad,
+		Problems: []health.Problem{disarmed, disarmed, frozen},
+		Nodes:    []health.Node{{Name: "n1", State: "online", CannotLose: "it is the only member"}, {Name: "n2", State: "offline"}}})
 	return p.String(), m
 }
 

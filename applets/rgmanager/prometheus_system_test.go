@@ -20,7 +20,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/ragent"
 	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/platform/testskip"
@@ -34,7 +34,7 @@ type scraped struct {
 	minute   int
 	counts   *metrics // lasts; the other fields are healthy again every minute
 	status   rgm.Status
-	health   overview.Page
+	health   health.Page
 	daemons  map[string]string // the pages of those that answer
 	silent   bool
 	unlisted bool // Prometheus does not ask it
@@ -60,7 +60,7 @@ func (n *scraped) change(from, to rgm.State) {
 func (n *scraped) scrape(name string, version int, fault func(*scraped)) map[string]string {
 	n.status = rgm.Status{Self: n.id, ConfigVersion: version, Nodes: []rgm.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
 		Services: []rgm.ServiceStatus{{Name: "service:web", State: rgm.Started, Owner: 1, OwnerName: "n1"}}}
-	n.health = overview.Page{Nodes: []overview.Node{{Name: "n1", State: "online"}, {Name: "n2", State: "online"}}}
+	n.health = health.Page{Nodes: []health.Node{{Name: "n1", State: "online"}, {Name: "n2", State: "online"}}}
 	n.daemons = map[string]string{}
 	for _, daemon := range []string{"fenced", "qdiskd"} {
 		n.daemons[daemon] = read(n.t, "../"+daemon+"/testdata/metrics.golden")
@@ -152,9 +152,9 @@ func stories() []story {
 		return story{name: name, begin: 2, end: 5, fault: only(1, func(n *scraped) { n.set("qdiskd", series, value) }),
 			firing: map[int]string{3: "", 4: "QuorumDiskTrouble cluster=b instance=b1", 5: ""}}
 	}
-	problem := func(level overview.Level, kind overview.Kind) func(*scraped) {
+	problem := func(level health.Level, kind health.Kind) func(*scraped) {
 		return func(n *scraped) {
-			n.health.Level, n.health.Problems = level, []overview.Problem{{Level: level, Kind: kind, Object: "web", Since: time.Unix(1, 0)}}
+			n.health.Level, n.health.Problems = level, []health.Problem{{Level: level, Kind: kind, Object: "web", Since: time.Unix(1, 0)}}
 		}
 	}
 	const web, start = " cluster=b service=service:web", " cluster=b type=ip action=start"
@@ -162,11 +162,11 @@ func stories() []story {
 	return []story{
 		{name: "all is well", fault: func(*scraped) {}, firing: map[int]string{0: "", 65: ""}, shows: map[string]string{"Quorum": "quorate",
 			"Members": "2", "Services started": "1", waiting: "none", "Fencing": "armed", "Service lock": "unlocked", states: "started"}},
-		{name: "a problem needs a person", begin: 2, end: 5, fault: problem(overview.Bad, overview.KindServicePartial),
+		{name: "a problem needs a person", begin: 2, end: 5, fault: problem(health.Bad, health.KindServicePartial),
 			firing: map[int]string{3: "", 4: "NeedsAttention cluster=b kind=service-partial object=web", 5: ""}},
-		{name: "another rule has it", begin: 2, fault: problem(overview.Bad, overview.KindWaitPlace), firing: map[int]string{5: ""},
+		{name: "another rule has it", begin: 2, fault: problem(health.Bad, health.KindWaitPlace), firing: map[int]string{5: ""},
 			shows: map[string]string{"Health": "needs attention", "Problems": "", "Nodes that can be lost": "2"}},
-		{name: "somebody wants it", begin: 2, fault: problem(overview.Busy, overview.KindServiceFrozen), firing: map[int]string{5: ""}},
+		{name: "somebody wants it", begin: 2, fault: problem(health.Busy, health.KindServiceFrozen), firing: map[int]string{5: ""}},
 		{name: "no node can be lost",
 			fault:  only(1, func(n *scraped) { n.health.Nodes[0].CannotLose, n.health.Nodes[1].CannotLose = "X", "X" }),
 			firing: map[int]string{59: "", 60: "NoFailover cluster=b"}, shows: map[string]string{"Nodes that can be lost": "none"}},

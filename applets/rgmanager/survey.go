@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/rivals"
 )
 
@@ -40,7 +40,7 @@ type surveys struct {
 
 // rivals asks all nodes, and returns what each one has found.
 func (m *machine) rivals(r *http.Request) (any, error) {
-	out := []rgmctl.Rivals{}
+	out := []api.Rivals{}
 	var nodes []cluster.NodeID
 	var answers chan rgm.Survey
 	var id uint64
@@ -62,7 +62,7 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 	for _, n := range nodes {
 		text := fmt.Sprintf("%s did not say within %v whether anything starts resources outside the cluster", m.nodeName(n), answersLimit)
 		silent := rgm.Finding{Verdict: rgm.FoundUnknown, Text: text, Node: m.nodeName(n)}
-		out = append(out, rgmctl.Rivals{Local: n == m.Self().Node, Findings: []rgm.Finding{silent}})
+		out = append(out, api.Rivals{Local: n == m.Self().Node, Findings: []rgm.Finding{silent}})
 	}
 	over, stop := m.d.Env.Clock.After(answersLimit)
 	defer stop()

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/rgm/rgmanager"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -37,7 +37,7 @@ func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 	c, cancel := make(chan answer, 1), func() {}
 	err = m.in(r.Context(), func() error { cancel = m.Weigh(not, func(n int, err error) { c <- answer{n, err} }); return nil })
 	if errors.Is(err, rgmanager.ErrStarting) {
-		unixhttp.Reply(w, rgmctl.Weight{})
+		unixhttp.Reply(w, api.Weight{})
 		return
 	}
 	if err != nil {
@@ -55,10 +55,10 @@ func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 			unixhttp.Fail(w, http.StatusServiceUnavailable, a.err)
 			return
 		}
-		unixhttp.Reply(w, rgmctl.Weight{Weight: a.n})
+		unixhttp.Reply(w, api.Weight{Weight: a.n})
 	case <-over:
 		m.d.Loop.Post(cancel)
-		unixhttp.Reply(w, rgmctl.Weight{Weight: not})
+		unixhttp.Reply(w, api.Weight{Weight: not})
 	case <-r.Context().Done():
 		m.d.Loop.Post(cancel)
 	}

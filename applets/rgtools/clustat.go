@@ -17,13 +17,13 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -70,7 +70,7 @@ type clustatCmd struct {
 	ctx                          context.Context
 	limit                        time.Duration // callLimit
 	env                          platform.Env
-	view                         rgmctl.View
+	view                         api.View
 	every                        time.Duration
 	xml, json, fast, quorum, own bool
 }
@@ -146,7 +146,7 @@ func (t *clustatCmd) parse(args []string) (done bool, err error) {
 }
 
 // once prints the status; the exit status is part of the contract.
-func (t *clustatCmd) once(st *rgmctl.Status, w io.Writer) error {
+func (t *clustatCmd) once(st *api.Status, w io.Writer) error {
 	switch {
 	case t.own:
 		fmt.Fprintf(w, "0x%08x\n", st.Local)
@@ -179,7 +179,7 @@ func (t *clustatCmd) once(st *rgmctl.Status, w io.Writer) error {
 	return exit.Errorf(code, "clustat: there is no %s", t.view.Service)
 }
 
-func (t *clustatCmd) render(st *rgmctl.Status) (out string, code int) {
+func (t *clustatCmd) render(st *api.Status) (out string, code int) {
 	t.view.Now = t.env.Clock.Now()
 	t.view.Width, _ = cmdline.ScreenSize(t.env.Stdout)
 	t.view.Service = st.FullName(t.view.Service)
@@ -214,22 +214,22 @@ func (t *clustatCmd) render(st *rgmctl.Status) (out string, code int) {
 }
 
 // problems are the lines of "haobox status". Only a person gets them: scripts parse the rest.
-func (t *clustatCmd) problems(st *rgmctl.Status) string {
+func (t *clustatCmd) problems(st *api.Status) string {
 	if !cmdline.IsTerminal(t.env.Stdout) || t.fast || t.view.Member != "" || t.view.Service != "" || !st.GroupMember {
 		return ""
 	}
 	f, _ := daemon.Facts(t.ctx, t.env, problemsLimit) // the page has what is missing
-	if text := overview.Judge(f).ProblemsText(overview.View{Now: f.Now}); text != "" {
+	if text := health.Judge(f).ProblemsText(health.View{Now: f.Now}); text != "" {
 		return "\n" + text
 	}
 	return ""
 }
 
 // status asks rgmanager, and without one the engine.
-func (t *clustatCmd) status() (*rgmctl.Status, error) {
+func (t *clustatCmd) status() (*api.Status, error) {
 	c := daemon.Client(t.env, "rgmanager")
 	c.Limit = t.limit
-	var st rgmctl.Status
+	var st api.Status
 	err := c.Do(t.ctx, "GET", "/v1/status", nil, &st)
 	if err == nil {
 		// The original knew the flags from the answer about services: without
@@ -279,7 +279,7 @@ func (t *clustatCmd) engine(ctx context.Context) (cluster.Engine, error) {
 }
 
 // members is the cluster without its services.
-func (t *clustatCmd) members() (*rgmctl.Status, error) {
+func (t *clustatCmd) members() (*api.Status, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, t.limit)
 	defer cancel()
 	e, err := t.engine(ctx)
@@ -313,7 +313,7 @@ func (t *clustatCmd) members() (*rgmctl.Status, error) {
 			}
 		}
 	}
-	out := rgmctl.FromCluster(s, cfg)
+	out := api.FromCluster(s, cfg)
 	if t.fast {
 		out.LiveOnly()
 	}

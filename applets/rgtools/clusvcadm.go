@@ -16,9 +16,9 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -148,7 +148,7 @@ func (t *clusvcadmCmd) client(limit time.Duration) *unixhttp.Client {
 
 // locking is -l, -u and -S.
 func (t *clusvcadmCmd) locking() error {
-	in, fault := rgmctl.Lock{}, "Query operation failed"
+	in, fault := api.Lock{}, "Query operation failed"
 	lock := t.lock == "l"
 	switch t.lock {
 	case "l":
@@ -156,7 +156,7 @@ func (t *clusvcadmCmd) locking() error {
 	case "u":
 		in.Lock, fault = &lock, "Unlock operation failed"
 	}
-	var out rgmctl.Lock
+	var out api.Lock
 	if err := t.client(statusLimit).Do(t.ctx, "POST", "/v1/lock", in, &out); err != nil {
 		fmt.Fprintln(t.out, fault)
 		return t.why(err)
@@ -183,7 +183,7 @@ func (t *clusvcadmCmd) request() error {
 		fmt.Fprintln(t.out, "Migration requires a target cluster member")
 		return exit.With(clusvcadmExitError)
 	}
-	var st rgmctl.Status
+	var st api.Status
 	if err := t.client(statusLimit).Do(t.ctx, "GET", "/v1/status", nil, &st); err != nil {
 		t.service = st.FullName(t.service)
 		t.announce()
@@ -196,8 +196,8 @@ func (t *clusvcadmCmd) request() error {
 		return err
 	}
 	t.announce()
-	var a rgmctl.Answer
-	in := rgmctl.Request{Service: t.service, Action: t.do.action, Target: target, ByDomain: t.byDomain, Force: t.force}
+	var a api.Answer
+	in := api.Request{Service: t.service, Action: t.do.action, Target: target, ByDomain: t.byDomain, Force: t.force}
 	if err := t.client(requestLimit).Do(t.ctx, "POST", "/v1/request", in, &a); err != nil {
 		var refused *unixhttp.Error
 		if !errors.As(err, &refused) {
@@ -214,7 +214,7 @@ func (t *clusvcadmCmd) request() error {
 }
 
 // report prints rgmanager's answer and turns it into an exit status.
-func (t *clusvcadmCmd) report(st *rgmctl.Status, a rgmctl.Answer, target uint32) error {
+func (t *clusvcadmCmd) report(st *api.Status, a api.Answer, target uint32) error {
 	fmt.Fprintln(t.out, a.Code)
 	if a.Code == rgm.Again && st.Locked {
 		a.Reason = "clusvcadm: services are locked; clusvcadm -u unlocks them"
@@ -239,7 +239,7 @@ func (t *clusvcadmCmd) report(st *rgmctl.Status, a rgmctl.Answer, target uint32)
 }
 
 // target finds the node of -m: by name, else by the longest common beginning.
-func (t *clusvcadmCmd) target(st *rgmctl.Status) (uint32, error) {
+func (t *clusvcadmCmd) target(st *api.Status) (uint32, error) {
 	if t.member == "" {
 		return 0, nil
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -136,7 +136,7 @@ func TestReport(t *testing.T) {
 	}{{0, "Success\n", 0}, {-1, "Failure\n", 255}, {-19, "Warning; see system logs\n", 237}, {-99, "Unknown\n", 157}} {
 		env := platformtest.NewEnv(t)
 		cmd := &clusvcadmCmd{env: env.Env, out: env.Stdout, do: verb{action: "convalesce"}}
-		exit := exit.Status(cmd.report(&rgmctl.Status{}, rgmctl.Answer{Code: tc.code}, 0), env.Stderr)
+		exit := exit.Status(cmd.report(&api.Status{}, api.Answer{Code: tc.code}, 0), env.Stderr)
 		if exit != tc.exit || env.Stdout.String() != tc.out || env.Stderr.String() != "" {
 			t.Errorf("code %d: exit status %d, %q, %q; want %d, %q", tc.code, exit, env.Stdout, env.Stderr, tc.exit, tc.out)
 		}

@@ -9,8 +9,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/platform/transport"
 )

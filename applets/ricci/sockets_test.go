@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/nodetest"
 	"github.com/haobox/haobox/internal/ricci"

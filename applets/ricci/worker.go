@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/confcheck"
-	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/modcluster"
-	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/ricci/agent"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -133,7 +133,7 @@ func (m machine) Name(conf *config.Config) string {
 }
 
 // Facts asks the daemons of this node.
-func (m machine) Facts(ctx context.Context) overview.Facts {
+func (m machine) Facts(ctx context.Context) health.Facts {
 	f, err := daemon.Facts(ctx, m.env, statusLimit)
 	f.Engine = cmp.Or(err, f.Engine)
 	return f

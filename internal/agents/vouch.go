@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
@@ -41,7 +41,7 @@ func (m Machine) node(ctx context.Context, c *Call) (string, error) {
 	if c.byPacemaker() {
 		return c.Env.Getenv(onNodeVariable), nil
 	}
-	var self rgmctl.Self
+	var self api.Self
 	switch err := m.Manager(c.Env).Do(ctx, "GET", "/v1/self", nil, &self); {
 	case err == nil:
 		return self.Name, nil
@@ -81,10 +81,10 @@ func (m Machine) vouch(ctx context.Context, c *Call, node string) (proof string,
 	}
 	client := m.Manager(c.Env)
 	client.Limit = vouchLimit
-	var a rgmctl.Answer
+	var a api.Answer
 	_ = c.Await(ctx, vouchWait, func() error {
-		a = rgmctl.Answer{}
-		err = client.Do(ctx, "POST", "/v1/vouch", rgmctl.Vouch{Node: node, Resource: c.Instance()}, &a)
+		a = api.Answer{}
+		err = client.Do(ctx, "POST", "/v1/vouch", api.Vouch{Node: node, Resource: c.Instance()}, &a)
 		switch refusal := new(unixhttp.Error); {
 		case errors.As(err, &refusal), errors.Is(err, context.DeadlineExceeded):
 			return err // rgmanager is starting, or the other node has gone meanwhile

@@ -13,10 +13,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/overview"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
@@ -132,7 +132,7 @@ func TestClient_AbandonedQuestions(t *testing.T) {
 func TestTimeline_KeepsTheCause(t *testing.T) {
 	t.Parallel()
 	conf := config.Decode(NewConfig("z", []string{"a", "b"}))
-	moves := slices.Repeat([]rgmctl.Decision{{Time: time.Unix(2, 0), Service: "s"}}, 1000)
+	moves := slices.Repeat([]api.Decision{{Time: time.Unix(2, 0), Service: "s"}}, 1000)
 	if all := Timeline([]Event{lost(time.Unix(1, 0), "b", conf)}, nil, moves, conf); len(all) > MaxEvents || all[0].Kind != Lost {
 		t.Errorf("%d events, the first is %+v", len(all), all[0])
 	}
@@ -141,7 +141,7 @@ func TestTimeline_KeepsTheCause(t *testing.T) {
 func TestBest(t *testing.T) {
 	t.Parallel()
 	status := func(node string, quorate bool, ring uint64) *Status {
-		return &Status{Node: node, Member: ring > 0, Ring: ring, Page: overview.Page{Quorate: quorate}}
+		return &Status{Node: node, Member: ring > 0, Ring: ring, Page: health.Page{Quorate: quorate}}
 	}
 	if got := Best([]*Status{nil, status("stopped", false, 0), status("frozen", true, 4), status("survivor", true, 8), status("cut off", false, 12)}); got.Node != "survivor" {
 		t.Errorf("believed %q", got.Node)
@@ -168,7 +168,7 @@ func TestTimeline_Order(t *testing.T) {
 		"two crashes":        {nil, []fencing.Op{op(1, 2, true), op(9001, 9002, true)}, 3, "lost 1, fencing 1, fenced 2, started 3, lost 9001, fencing 9001, fenced 9002"},
 	} {
 		var got []string
-		for _, e := range Timeline(tc.seen, tc.ops, []rgmctl.Decision{{Time: at(tc.started), From: "starting", To: "started"}}, conf) {
+		for _, e := range Timeline(tc.seen, tc.ops, []api.Decision{{Time: at(tc.started), From: "starting", To: "started"}}, conf) {
 			got = append(got, fmt.Sprint(e.Kind, " ", e.Time.UnixMilli()))
 		}
 		if diff := cmp.Diff(tc.want, strings.Join(got, ", ")); diff != "" {

@@ -8,8 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/history"
 )
 
 // TestWithPast: last night is on the timeline, and what this node has seen itself is there once.

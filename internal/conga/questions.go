@@ -6,12 +6,12 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/doctor"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -56,8 +56,8 @@ func (c *Client) Timeline(ctx context.Context) (events []Event, err error) {
 }
 
 // Why returns the decisions that brought a service where it is.
-func (c *Client) Why(ctx context.Context, service string) (*rgmctl.Why, error) {
-	var why rgmctl.Why
+func (c *Client) Why(ctx context.Context, service string) (*api.Why, error) {
+	var why api.Why
 	if err := c.askJSON(ctx, &why, "why", ricci.String("servicename", service)); err != nil {
 		return nil, err
 	}
@@ -79,11 +79,11 @@ type Move struct{ Service, From, To, State, Why string }
 // Plan asks rgmanager about an event in the words of "haobox plan", such as
 // "kill CNODE1". Nothing is done.
 func (c *Client) Plan(ctx context.Context, event string) (*Plan, error) {
-	var p rgmctl.Plan
+	var p api.Plan
 	if err := c.askJSON(ctx, &p, "plan", ricci.String("event", event)); err != nil {
 		return nil, err
 	}
-	owner := func(g rgmctl.Service) string {
+	owner := func(g api.Service) string {
 		if g.Owner == 0 {
 			return ""
 		}

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/modcluster"
-	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
 )
 
@@ -31,7 +31,7 @@ const (
 // Status is the cluster as one node sees it.
 type Status struct {
 	// Page is what "haobox status" shows there. It lists no nodes unless Member.
-	overview.Page
+	health.Page
 	// Node is the node that answered, Release its haobox, and Booted when its
 	// machine started. Each is zero if unknown.
 	Node    string    `json:"node"`
@@ -193,14 +193,14 @@ func (w *watcher) poll(ctx context.Context) (*Status, error) {
 // limited makes a Status of the document that every ricci has.
 func limited(c *modcluster.Cluster) *Status {
 	s := &Status{Limited: true, Votes: c.Votes, Quorum: c.Quorum, ConfigVersion: c.Version, ConfigSum: strconv.Itoa(c.Version)}
-	st := &rgmctl.Status{Cluster: c.Name, Quorate: c.Quorate}
+	st := &api.Status{Cluster: c.Name, Quorate: c.Quorate}
 	for i, n := range c.Nodes {
-		st.Nodes = append(st.Nodes, rgmctl.Node{ID: uint32(i + 1), Name: n.Name, Online: n.Member})
+		st.Nodes = append(st.Nodes, api.Node{ID: uint32(i + 1), Name: n.Name, Online: n.Member})
 		s.Member, s.Expected = s.Member || n.Member, s.Expected+n.Votes
 	}
 	s.Expected = max(s.Expected, s.Votes) // a quorum disk is not listed
 	for _, g := range c.Services {
-		x := rgmctl.Service{Name: g.Name, State: rgm.Stopped}
+		x := api.Service{Name: g.Name, State: rgm.Stopped}
 		if g.VM {
 			x.Name = "vm:" + strings.TrimPrefix(g.Name, "vm:")
 		}
@@ -212,7 +212,7 @@ func limited(c *modcluster.Cluster) *Status {
 		}
 		st.Services = append(st.Services, x)
 	}
-	s.Page = *overview.Sketch(st)
+	s.Page = *health.Sketch(st)
 	return s
 }
 

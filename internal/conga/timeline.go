@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/history"
-	"github.com/haobox/haobox/internal/overview"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 )
 
 // MaxEvents is the length of a timeline.
@@ -42,13 +42,13 @@ const (
 
 // Event is a mark on the timeline. Node and Service are "" if it concerns none.
 type Event struct {
-	Time    time.Time      `json:"time"`
-	Node    string         `json:"node,omitempty"`
-	Service string         `json:"service,omitempty"`
-	Kind    Kind           `json:"kind"`
-	Level   overview.Level `json:"level"`
-	Text    string         `json:"text"`
-	Why     string         `json:"why"`
+	Time    time.Time    `json:"time"`
+	Node    string       `json:"node,omitempty"`
+	Service string       `json:"service,omitempty"`
+	Kind    Kind         `json:"kind"`
+	Level   health.Level `json:"level"`
+	Text    string       `json:"text"`
+	Why     string       `json:"why"`
 }
 
 // newest keeps MaxEvents. A fifth of them is reserved for nodes: the moves of many
@@ -80,7 +80,7 @@ func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config)
 	} else if is.Member {
 		events = append(events, membership(at, was, is, conf)...)
 	}
-	before := make(map[string]overview.Service, len(was.Services))
+	before := make(map[string]health.Service, len(was.Services))
 	for _, s := range was.Services {
 		before[s.Name] = s
 	}
@@ -90,7 +90,7 @@ func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config)
 			s.State == old.State && s.Node == old.Node && s.Since.Equal(old.Since) {
 			continue
 		}
-		e := serviceEvent(rgmctl.Decision{Time: at, Service: s.Name, Node: s.Node, To: s.State})
+		e := serviceEvent(api.Decision{Time: at, Service: s.Name, Node: s.Node, To: s.State})
 		if old.Name == "" && endOfSecond(s.Since).Before(at) {
 			e.Time = endOfSecond(s.Since)
 		}
@@ -102,7 +102,7 @@ func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config)
 func membership(at time.Time, was, is *Status, conf *config.Config) (events []Event) {
 	votes := fmt.Sprintf("votes present: %d, needed for quorum: %d", is.Votes, is.Quorum)
 	for _, n := range is.Nodes {
-		before := slices.ContainsFunc(was.Nodes, func(o overview.Node) bool { return o.Name == n.Name && o.State == "online" })
+		before := slices.ContainsFunc(was.Nodes, func(o health.Node) bool { return o.Name == n.Name && o.State == "online" })
 		switch now := n.State == "online"; {
 		case now == before, !was.Member && !n.Local: // the others were there first
 		case now:
@@ -113,15 +113,15 @@ func membership(at time.Time, was, is *Status, conf *config.Config) (events []Ev
 	}
 	switch {
 	case was.Quorate && !is.Quorate:
-		events = append(events, Event{Time: at, Node: is.Node, Kind: Quorum, Level: overview.Bad, Text: "Quorum lost", Why: votes})
+		events = append(events, Event{Time: at, Node: is.Node, Kind: Quorum, Level: health.Bad, Text: "Quorum lost", Why: votes})
 	case was.Member && !was.Quorate && is.Quorate:
 		events = append(events, Event{Time: at, Node: is.Node, Kind: Quorum, Text: "Quorum gained", Why: votes})
 	}
 	return events
 }
 
-func gone(at time.Time, n overview.Node, conf *config.Config) Event {
-	e := Event{Time: at, Node: n.Name, Kind: Left, Level: overview.Busy, Text: n.Name + " left the cluster"}
+func gone(at time.Time, n health.Node, conf *config.Config) Event {
+	e := Event{Time: at, Node: n.Name, Kind: Left, Level: health.Busy, Text: n.Name + " left the cluster"}
 	switch fencing.NodeState(n.Fencing) {
 	case fencing.StateLeft:
 		e.Why = "it shut down cleanly, so it is not fenced"
@@ -134,7 +134,7 @@ func gone(at time.Time, n overview.Node, conf *config.Config) Event {
 }
 
 func lost(at time.Time, node string, conf *config.Config) Event {
-	return Event{Time: at, Node: node, Kind: Lost, Level: overview.Bad, Text: "Token lost: " + node + " stopped answering",
+	return Event{Time: at, Node: node, Kind: Lost, Level: health.Bad, Text: "Token lost: " + node + " stopped answering",
 		Why: fmt.Sprintf("it crashed, hangs or is cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
 }
 
@@ -148,7 +148,7 @@ func WithPast(observed []Event, past []history.Event, conf *config.Config) []Eve
 		switch p.Kind {
 		case history.Joined:
 		case history.Left:
-			e = gone(p.Time, overview.Node{Name: p.Node, Fencing: string(fencing.StateLeft)}, conf)
+			e = gone(p.Time, health.Node{Name: p.Node, Fencing: string(fencing.StateLeft)}, conf)
 		case history.Lost:
 			e = lost(p.Time, p.Node, conf)
 		default:
@@ -164,7 +164,7 @@ func WithPast(observed []Event, past []history.Event, conf *config.Config) []Eve
 
 // Timeline merges what a node observed with the histories of fenced and
 // rgmanager, which are the same on all members.
-func Timeline(observed []Event, ops []fencing.Op, decisions []rgmctl.Decision, conf *config.Config) []Event {
+func Timeline(observed []Event, ops []fencing.Op, decisions []api.Decision, conf *config.Config) []Event {
 	events := slices.DeleteFunc(slices.Clone(observed), func(e Event) bool { return e.Service != "" })
 	fenced := map[string]time.Time{} // when each node was last dealt with
 	for _, op := range ops {
@@ -184,9 +184,9 @@ func Timeline(observed []Event, ops []fencing.Op, decisions []rgmctl.Decision, c
 
 // decided turns decisions into events, in the lane of the node that has the
 // service. nodes are the events of the nodes.
-func decided(decisions []rgmctl.Decision, nodes []Event) (events []Event) {
+func decided(decisions []api.Decision, nodes []Event) (events []Event) {
 	var last time.Time
-	owner, previous := map[string]string{}, map[string]rgmctl.Decision{}
+	owner, previous := map[string]string{}, map[string]api.Decision{}
 	for i, d := range decisions {
 		if passing(d, decisions[i+1:]) {
 			continue
@@ -223,9 +223,9 @@ func decided(decisions []rgmctl.Decision, nodes []Event) (events []Event) {
 
 // passing reports whether a service was stopped only for a moment: between the
 // fencing and the next start, or while the nodes of a cluster start.
-func passing(d rgmctl.Decision, later []rgmctl.Decision) bool {
+func passing(d api.Decision, later []api.Decision) bool {
 	return d.To == rgm.Stopped.String() && (d.From == d.To || d.Cause == d.Why) &&
-		slices.ContainsFunc(later, func(l rgmctl.Decision) bool { return l.Service == d.Service && l.Time.Sub(d.Time) < lag })
+		slices.ContainsFunc(later, func(l api.Decision) bool { return l.Service == d.Service && l.Time.Sub(d.Time) < lag })
 }
 
 // plausibleTime keeps a decision after the one before it, after the loss that it waits
@@ -297,7 +297,7 @@ func fenceEvents(op fencing.Op, conf *config.Config) []Event {
 	end := Event{Time: op.End, Node: op.Name, Kind: Fenced, Text: op.Name + " was fenced"}
 	switch {
 	case !op.OK:
-		end.Kind, end.Level, end.Text = FenceFailed, overview.Bad, op.Name+" could not be fenced"
+		end.Kind, end.Level, end.Text = FenceFailed, health.Bad, op.Name+" could not be fenced"
 		end.Why = fmt.Sprintf("%s (attempts: %d)", cmp.Or(op.Detail, op.Code.String()), max(op.Attempts, 1))
 	case op.How == fencing.HowAgent:
 		end.Why = fmt.Sprintf("%s confirmed it after %.1f s, so its services can start elsewhere", op.Agent, op.End.Sub(op.Start).Seconds())
@@ -314,13 +314,13 @@ func fenceEvents(op fencing.Op, conf *config.Config) []Event {
 		end.Why = cmp.Or(op.Detail, op.How.String())
 		return []Event{end}
 	}
-	return []Event{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: overview.Busy, Text: master + " began to fence " + op.Name,
+	return []Event{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: health.Busy, Text: master + " began to fence " + op.Name,
 		Why: op.Reason.String() + "; its services must not start elsewhere until it is known to be off"}, end}
 }
 
-func serviceEvent(d rgmctl.Decision) Event {
+func serviceEvent(d api.Decision) Event {
 	name := short(d.Service)
-	e := Event{Time: d.Time, Node: d.Node, Service: name, Kind: Kind(d.To), Level: overview.Busy, Text: name + " " + d.To}
+	e := Event{Time: d.Time, Node: d.Node, Service: name, Kind: Kind(d.To), Level: health.Busy, Text: name + " " + d.To}
 	switch d.To {
 	case d.From:
 		e.Kind, e.Text = Waiting, name+" stays where it is"
@@ -329,9 +329,9 @@ func serviceEvent(d rgmctl.Decision) Event {
 		}
 		return e
 	case rgm.Started.String():
-		e.Level = overview.Good
+		e.Level = health.Good
 	case rgm.Failed.String(), rgm.Error.String(), rgm.Recover.String():
-		e.Level = overview.Bad
+		e.Level = health.Bad
 	}
 	if d.Node != "" {
 		e.Text += " on " + d.Node
@@ -340,7 +340,7 @@ func serviceEvent(d rgmctl.Decision) Event {
 }
 
 // reason is a decision in one line: its cause, the rule, and the first candidates.
-func reason(d rgmctl.Decision) string {
+func reason(d api.Decision) string {
 	const most = 4
 	text := strings.Join(slices.Compact([]string{d.Cause, d.Why}), ": ")
 	var verdicts []string

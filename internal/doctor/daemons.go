@@ -3,15 +3,15 @@ package doctor
 import (
 	"slices"
 
-	"github.com/haobox/haobox/internal/overview"
-	"github.com/haobox/haobox/internal/selfcheck"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
 )
 
 // here is the name of this node in the texts of package selfcheck.
 const here = "this node"
 
 // problems adds what the checks of "haobox status" have found.
-func (r *report) problems(v Verdict, all []overview.Problem) {
+func (r *report) problems(v Verdict, all []health.Problem) {
 	for _, x := range all {
 		r.add(v, x.Text, x.Remedy)
 	}
@@ -22,18 +22,18 @@ func (r *report) problems(v Verdict, all []overview.Problem) {
 func daemons(f *Facts, r *report) string {
 	r.problems(Warning, selfcheck.Replaced(here, f.Replaced))
 	self := ""
-	if i := slices.IndexFunc(f.Reports, func(x overview.Report) bool { return f.Status != nil && x.ID == f.Status.Local }); i >= 0 {
+	if i := slices.IndexFunc(f.Reports, func(x health.Report) bool { return f.Status != nil && x.ID == f.Status.Local }); i >= 0 {
 		self = f.Reports[i].Node
 	}
-	r.problems(Warning, slices.DeleteFunc(overview.Reported(f.Reports), func(x overview.Problem) bool {
+	r.problems(Warning, slices.DeleteFunc(health.Reported(f.Reports), func(x health.Problem) bool {
 		switch x.Kind {
-		case overview.KindConfigNotInForce, overview.KindAlertMissing, overview.KindSecretMissing, overview.KindProgramReplaced:
+		case health.KindConfigNotInForce, health.KindAlertMissing, health.KindSecretMissing, health.KindProgramReplaced:
 			return x.Object == self
-		case overview.KindRival:
+		case health.KindRival:
 			return true
-		case overview.KindNoSecretKey:
+		case health.KindNoSecretKey:
 			return !f.Options.HaveKey
-		case overview.KindSSIMemberAway:
+		case health.KindSSIMemberAway:
 			return slices.ContainsFunc(f.SSI, func(s SSI) bool { return s.Away })
 		}
 		return false

@@ -18,7 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/qeth"
 	"github.com/haobox/haobox/internal/rgm"
 )
@@ -89,7 +89,7 @@ type Facts struct {
 
 	// Reports are what the nodes say about themselves, and Replaced the daemons of this
 	// machine whose program was replaced.
-	Reports  []overview.Report
+	Reports  []health.Report
 	Replaced []string
 
 	// Names are the addresses of the nodes' names, Reverse the names of those

@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/qeth"
 	"github.com/haobox/haobox/internal/rgm"
 )
@@ -63,7 +63,7 @@ func healthy(t *testing.T) *Facts {
 		Volumes: []Volume{{Resource: "lvm:data", Guard: "its system ID"}},
 		Disks:   []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{},
 		SSI:      []SSI{{Device: "ZVM", Summary: "all joined"}},
-		Reports:  []overview.Report{{ID: 1, Node: "cnode1"}, {ID: 2, Node: "cnode2"}},
+		Reports:  []health.Report{{ID: 1, Node: "cnode1"}, {ID: 2, Node: "cnode2"}},
 		Watchdog: &Watchdog{Min: 15 * time.Second, Max: time.Hour},
 		SELinux:  "enforcing", Label: "system_u:object_r:bin_t:s0", Program: "/usr/sbin/haobox",
 	}
@@ -199,7 +199,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			`^warning daemons .* still runs as ricci -> .*haobox-restart`},
 		{"what another node reports", plant(func(f *Facts) {
 			for i, r := range f.Reports { // config checks the file of this node
-				f.Reports[i].Problems = []overview.Problem{{Kind: overview.KindConfigNotInForce, Object: r.Node, Text: r.Node}}
+				f.Reports[i].Problems = []health.Problem{{Kind: health.KindConfigNotInForce, Object: r.Node, Text: r.Node}}
 			}
 		}), `^warning daemons cnode2 -> $`},
 		{"nowayout", plant(func(f *Facts) { f.Watchdog.NoWayOut = true }), `^problem watchdog .*options diag288_wdt nowayout=0`},

@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/selfcheck"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
 )
 
 // set are the services of cluster.conf, empty without one.

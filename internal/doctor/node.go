@@ -8,14 +8,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/cman"
 	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/overview"
-	"github.com/haobox/haobox/internal/rgmctl"
-	"github.com/haobox/haobox/internal/selfcheck"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
 )
 
 // checkConfig is about cluster.conf on this node.
@@ -62,7 +62,7 @@ func members(f *Facts, r *report) string {
 	}
 	self, _ := f.local()
 	var silent, same, newer []string
-	configs := []overview.Report{{Node: here, Version: mine.Version, Sum: string(sum)}}
+	configs := []health.Report{{Node: here, Version: mine.Version, Sum: string(sum)}}
 	for _, n := range f.Conf.Nodes {
 		m, heard := f.Members[n.Name]
 		switch {
@@ -72,14 +72,14 @@ func members(f *Facts, r *report) string {
 		case m.Version > mine.Version && m.State == confsync.Quorate:
 			newer = append(newer, fmt.Sprintf("%s has version %d", n.Name, m.Version))
 		default:
-			same, configs = append(same, n.Name), append(configs, overview.Report{Node: n.Name, Version: m.Version, Sum: string(m.Sum)})
+			same, configs = append(same, n.Name), append(configs, health.Report{Node: n.Name, Version: m.Version, Sum: string(m.Sum)})
 		}
 	}
 	if len(newer) > 0 {
 		r.add(Problem, fmt.Sprintf("the cluster uses a newer cluster.conf than this node, which has version %d: %s", mine.Version, list(newer)),
 			"cman_tool join takes it over; if this node is a member: copy it here, then cman_tool version -r")
 	}
-	r.problems(Problem, overview.CompareConfigs(configs))
+	r.problems(Problem, health.CompareConfigs(configs))
 	if len(silent) > 0 {
 		r.add(Unknown, fmt.Sprintf("%s did not say which cluster.conf %s: the cluster does not run there, has another key, or a firewall is in between", list(silent), verb(silent, "it has", "they have")),
 			fmt.Sprintf("if it runs there: open UDP port %d", confPort(f.Conf)))
@@ -96,9 +96,9 @@ func clusterState(f *Facts, r *report) string {
 	if s == nil {
 		return "corosync is not running on this node"
 	}
-	for _, x := range overview.Sketch(rgmctl.FromCluster(*s, nil)).Problems {
+	for _, x := range health.Sketch(api.FromCluster(*s, nil)).Problems {
 		verdict := Warning // the cluster works without that node
-		if x.Kind == overview.KindNoQuorum {
+		if x.Kind == health.KindNoQuorum {
 			verdict = Problem
 		}
 		r.add(verdict, x.Text, x.Remedy)

@@ -1,6 +1,6 @@
 package doctor
 
-import "github.com/haobox/haobox/internal/selfcheck"
+import "github.com/haobox/haobox/internal/daemon/selfcheck"
 
 // SSI is what a z/VM fence device says about its SSI cluster.
 type SSI struct {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/explain"
-	"github.com/haobox/haobox/internal/overview"
 )
 
 // visible returns the clusters that the user may see, the worst first.
@@ -115,11 +115,11 @@ func (s *snapshot) fencingTile() tile {
 			proven++
 		}
 	}
-	if n := s.troubled(overview.KindFencingBroken); n > 0 {
+	if n := s.troubled(health.KindFencingBroken); n > 0 {
 		return tile{"Fencing", "Failed", "for " + count(n, "node"), bad}
 	}
 	level := either(proven == len(s.Nodes), busy)
-	if s.troubled(overview.KindFencingMissing) > 0 {
+	if s.troubled(health.KindFencingMissing) > 0 {
 		level = bad
 	}
 	return tile{"Fencing", fraction(proven, len(s.Nodes)), "nodes have proven fencing", level}

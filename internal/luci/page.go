@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -56,11 +56,11 @@ const (
 	idle    level = "idle"
 )
 
-func levelOf(l overview.Level) level {
+func levelOf(l health.Level) level {
 	switch l {
-	case overview.Good:
+	case health.Good:
 		return good
-	case overview.Busy:
+	case health.Busy:
 		return busy
 	}
 	return bad

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -205,7 +205,7 @@ func (r *request) controlCard(name string) *card {
 
 func (r *request) whyCard(name string) *card {
 	c := &card{Title: "Why"}
-	why, err := ask(r, r.state.speaker, func(c *conga.Client, ctx context.Context) (*rgmctl.Why, error) { return c.Why(ctx, name) })
+	why, err := ask(r, r.state.speaker, func(c *conga.Client, ctx context.Context) (*api.Why, error) { return c.Why(ctx, name) })
 	if err != nil {
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c

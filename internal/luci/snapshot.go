@@ -10,8 +10,8 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/overview"
 )
 
 // snapshot is what luci knows of a cluster at one moment. It never changes.
@@ -26,7 +26,7 @@ type snapshot struct {
 	// or an empty one.
 	speaker  *peer
 	status   *conga.Status
-	services map[string]overview.Service
+	services map[string]health.Service
 	owed     map[string]int
 	tasks    []task
 	// drift: the nodes do not all have, and use, the same cluster.conf.
@@ -109,7 +109,7 @@ func (s *snapshot) summarize(name string) {
 		}
 		s.problem(l, "%s%s", p.Line(), since)
 	}
-	s.services = make(map[string]overview.Service, len(s.status.Services))
+	s.services = make(map[string]health.Service, len(s.status.Services))
 	for _, v := range s.status.Services {
 		if s.services[v.Name] = v; v.State == "started" && s.member(v.Node) {
 			s.Running++
@@ -130,14 +130,14 @@ func (s *snapshot) summarize(name string) {
 			unfenced = append(unfenced, n.Name)
 		}
 	}
-	if len(unfenced) > 0 && s.conf.Version > 0 && s.troubled(overview.KindFencingMissing) == 0 { // the daemons may not run
+	if len(unfenced) > 0 && s.conf.Version > 0 && s.troubled(health.KindFencingMissing) == 0 { // the daemons may not run
 		s.problem(busy, "There is no fencing for %s, so services cannot fail over from there. Add a fence device, then a fence method on each node's page.", list(unfenced))
 	}
 	slices.SortStableFunc(s.Problems, func(a, b notice) int { return cmp.Compare(b.Level.urgency(), a.Level.urgency()) })
 }
 
 // troubled counts the cluster's problems of some kinds.
-func (s *snapshot) troubled(kinds ...overview.Kind) (n int) {
+func (s *snapshot) troubled(kinds ...health.Kind) (n int) {
 	for _, p := range s.status.Problems {
 		if slices.Contains(kinds, p.Kind) {
 			n++
@@ -198,13 +198,13 @@ func (s *snapshot) source() *peer {
 	return best
 }
 
-func (s *snapshot) node(name string) overview.Node {
+func (s *snapshot) node(name string) health.Node {
 	for _, n := range s.status.Nodes {
 		if n.Name == name {
 			return n
 		}
 	}
-	return overview.Node{}
+	return health.Node{}
 }
 
 func (s *snapshot) member(name string) bool { return s.node(name).State == "online" }

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -72,7 +72,7 @@ type Facts struct {
 	// Conf is nil where there is no cluster.conf.
 	Conf *config.Config
 	// Status is rgmanager's answer, or the engine's; nil if neither answers.
-	Status *rgmctl.Status
+	Status *api.Status
 	// Local is this node's name in the configuration, Uptime that of the machine.
 	Local  string
 	Uptime time.Duration
@@ -90,7 +90,7 @@ func View(f Facts) *Cluster {
 	}
 	st := f.Status
 	if st == nil {
-		st = &rgmctl.Status{}
+		st = &api.Status{}
 	}
 	c.Quorate = st.Quorate
 	for _, n := range f.Conf.Nodes {
@@ -121,7 +121,7 @@ func View(f Facts) *Cluster {
 	return c
 }
 
-func service(now time.Time, st *rgmctl.Status, e *xmldoc.Element) Service {
+func service(now time.Time, st *api.Status, e *xmldoc.Element) Service {
 	s := Service{Name: e.Get("name"), VM: e.Name == "vm", Autostart: resource.Autostart(e.Get("autostart"))}
 	x := st.Service(e.Name + ":" + s.Name)
 	if x == nil {

@@ -7,9 +7,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -19,7 +19,7 @@ const file = `<cluster name="ZCLUSTER" config_version="12">
 <rm><service name="ZHA_WEBSERVICE"/><vm name="guest" autostart="0"/></rm>
 </cluster>`
 
-func view(t *testing.T, local string, uptime time.Duration, st *rgmctl.Status) *Cluster {
+func view(t *testing.T, local string, uptime time.Duration, st *api.Status) *Cluster {
 	t.Helper()
 	doc, err := config.Parse("cluster.conf", []byte(file))
 	if err != nil {
@@ -28,9 +28,9 @@ func view(t *testing.T, local string, uptime time.Duration, st *rgmctl.Status) *
 	return View(Facts{Conf: config.Decode(doc), Status: st, Local: local, Uptime: uptime, Now: time.Unix(1000, 0)})
 }
 
-func status() *rgmctl.Status {
-	return &rgmctl.Status{Quorate: true, Nodes: []rgmctl.Node{{ID: 1, Name: "CNODE1", Online: true}, {ID: 2, Name: "CNODE2", Online: true}},
-		Services: []rgmctl.Service{{Name: "service:ZHA_WEBSERVICE", State: rgm.Started, Owner: 1, Transition: time.Unix(917, 0)}, {Name: "vm:guest", State: rgm.Failed}}}
+func status() *api.Status {
+	return &api.Status{Quorate: true, Nodes: []api.Node{{ID: 1, Name: "CNODE1", Online: true}, {ID: 2, Name: "CNODE2", Online: true}},
+		Services: []api.Service{{Name: "service:ZHA_WEBSERVICE", State: rgm.Started, Owner: 1, Transition: time.Unix(917, 0)}, {Name: "vm:guest", State: rgm.Failed}}}
 }
 
 // TestMerge_Manual makes the document of the original's clusters of two from what

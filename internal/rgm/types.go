@@ -240,7 +240,7 @@ func (r Result) ExitCode() int {
 }
 
 // Status is what clustat and others show, as of the last step. Its JSON form is
-// rgmctl.Status.
+// api.Status.
 type Status struct {
 	Self cluster.NodeID
 	// Current says that the state is that of the cluster; if not, the services

@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/transport"

@@ -20,7 +20,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/overview"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform"
@@ -104,11 +104,11 @@ func (v visit) node(host int) *watched {
 
 func (n *watched) runs(service, on string) func() bool {
 	return func() bool {
-		return slices.ContainsFunc(n.status.Load().Services, func(s overview.Service) bool { return s.Name == service && s.State == "started" && s.Node == on })
+		return slices.ContainsFunc(n.status.Load().Services, func(s health.Service) bool { return s.Name == service && s.State == "started" && s.Node == on })
 	}
 }
 
-func (n *watched) good() bool { return n.status.Load().Level == overview.Good }
+func (n *watched) good() bool { return n.status.Load().Level == health.Good }
 
 func (v visit) crash() {
 	n := v.node(11)
@@ -148,7 +148,7 @@ func (v visit) crash() {
 
 func (v visit) maintenance() {
 	n := v.node(21)
-	if s := n.status.Load(); s.Level != overview.Busy || !slices.Equal(s.Standby, []string{"BILLING2"}) || s.Votes != 2 || s.Node != "BILLING1" {
+	if s := n.status.Load(); s.Level != health.Busy || !slices.Equal(s.Standby, []string{"BILLING2"}) || s.Votes != 2 || s.Node != "BILLING1" {
 		v.Errorf("the status: %+v", s)
 	}
 	v.check(n.Run(v.ctx, conga.Standby("BILLING2", false), conga.FreezeService("reports", false)))
@@ -185,7 +185,7 @@ func (v visit) repair() {
 	v.until("ARCHIVE2 is back", func() bool {
 		conn, err := net.Dial("tcp", fmt.Sprintf("%s32:%d", v.network, ricci.Port))
 		return err == nil && conn.Close() == nil &&
-			slices.ContainsFunc(n.status.Load().Nodes, func(x overview.Node) bool { return x.Name == "ARCHIVE2" && x.Fencing == "member" })
+			slices.ContainsFunc(n.status.Load().Nodes, func(x health.Node) bool { return x.Name == "ARCHIVE2" && x.Fencing == "member" })
 	})
 	v.check(v.node(32).Run(v.ctx, conga.SetConfig(doc, 1), conga.Activate(2)))
 	v.until("ARCHIVE has recovered", func() bool { return n.good() && n.status.Load().RunningVersion == 2 })
@@ -204,8 +204,8 @@ func (v visit) create() {
 	})
 	v.until("both nodes are members of the fence domain", func() bool {
 		s := one.status.Load()
-		other := slices.ContainsFunc(s.Problems, func(p overview.Problem) bool { return p.Kind != overview.KindFencingMissing })
-		return !other && len(s.Nodes) == 2 && !slices.ContainsFunc(s.Nodes, func(n overview.Node) bool { return n.Fencing != "member" })
+		other := slices.ContainsFunc(s.Problems, func(p health.Problem) bool { return p.Kind != health.KindFencingMissing })
+		return !other && len(s.Nodes) == 2 && !slices.ContainsFunc(s.Nodes, func(n health.Node) bool { return n.Fencing != "member" })
 	})
 	if got, err := two.Key(v.ctx); !slices.Equal(got, key) {
 		v.Errorf("CNODE2 has another key: %v", err)

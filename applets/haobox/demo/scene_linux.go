@@ -16,9 +16,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/smapi/zvmsim/simd"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -449,11 +449,11 @@ func (x *scene) epilogue(ctx context.Context) error {
 }
 
 // status is what rgmanager of a node says of the service.
-func (x *scene) status(ctx context.Context, m *member) (st rgmctl.Status, service rgmctl.Service, ok bool) {
+func (x *scene) status(ctx context.Context, m *member) (st api.Status, service api.Service, ok bool) {
 	if m.rgmanager.Do(ctx, "GET", "/v1/status", nil, &st) != nil {
 		return st, service, false
 	}
-	i := slices.IndexFunc(st.Services, func(s rgmctl.Service) bool { return s.Name == demoService })
+	i := slices.IndexFunc(st.Services, func(s api.Service) bool { return s.Name == demoService })
 	if i < 0 {
 		return st, service, false
 	}
@@ -465,7 +465,7 @@ func (x *scene) watch(ctx context.Context, m *member) {
 	last := sight{} // 0 is not a state
 	for x.env.Clock.Sleep(ctx, lookEvery) == nil {
 		st, s, ok := x.status(ctx, m)
-		now := sight{at: x.env.Clock.Now(), state: s.State, owner: st.NodeName(s.Owner), lost: slices.ContainsFunc(st.Nodes, func(n rgmctl.Node) bool {
+		now := sight{at: x.env.Clock.Now(), state: s.State, owner: st.NodeName(s.Owner), lost: slices.ContainsFunc(st.Nodes, func(n api.Node) bool {
 			return n.Name == x.nodes[1].name && (!n.Online || !n.RGManager)
 		})}
 		if !ok || now.same(last) {
@@ -522,7 +522,7 @@ func (x *scene) online(ctx context.Context) error {
 	return x.eventually(ctx, "rgmanager runs on all nodes", func() bool {
 		for _, m := range x.nodes {
 			st, _, ok := x.status(ctx, m)
-			if !ok || len(st.Nodes) != len(x.nodes) || slices.ContainsFunc(st.Nodes, func(n rgmctl.Node) bool { return !n.RGManager }) {
+			if !ok || len(st.Nodes) != len(x.nodes) || slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return !n.RGManager }) {
 				return false
 			}
 		}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgmctl"
 )
 
 // showcase is a cluster that the playground starts with. It runs on the embedded
@@ -99,7 +99,7 @@ func (s *showcase) conf(x *scene) string {
 
 // settled reports whether each service runs on the node that it prefers.
 func (s *showcase) settled(ctx context.Context) bool {
-	var st rgmctl.Status
+	var st api.Status
 	if s.nodes[0].rgmanager.Do(ctx, "GET", "/v1/status", nil, &st) != nil {
 		return false
 	}

@@ -3,7 +3,7 @@ package doctor
 import (
 	"context"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/doctor"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/doctor"
 )
 

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"path"
 
-	"github.com/haobox/haobox/applets/internal/daemon"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/platform"
 )

@@ -14,16 +14,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/history"
-	"github.com/haobox/haobox/internal/overview"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -34,7 +34,7 @@ type Node interface {
 	// Name returns this node's name in a configuration, or "".
 	Name(conf *config.Config) string
 	// Facts asks the daemons for what "haobox status" shows.
-	Facts(ctx context.Context) overview.Facts
+	Facts(ctx context.Context) health.Facts
 	// Change returns what the cluster that runs on this node makes of a cluster.conf.
 	Change(ctx context.Context, doc *xmldoc.Document) (confchange.Plan, error)
 	// Daemon returns a client of "rgmanager" or "fenced".
@@ -89,7 +89,7 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 	if s.conf == nil {
 		return nil, errors.New(ricci.NoConfig)
 	}
-	var decisions []rgmctl.Decision
+	var decisions []api.Decision
 	// In this order: no start is shown without the fencing before it.
 	silent := w.Node.Daemon("rgmanager").Do(ctx, "GET", "/v1/history", nil, &decisions)
 	if silent != nil {
@@ -110,7 +110,7 @@ func (w *Worker) why(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 }
 
 func (w *Worker) plan(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-	return w.relay(ctx, "rgmanager", "POST", "/v1/plan", rgmctl.PlanRequest{Event: in.String("event")})
+	return w.relay(ctx, "rgmanager", "POST", "/v1/plan", api.PlanRequest{Event: in.String("event")})
 }
 
 func (w *Worker) checkConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -343,7 +343,7 @@ func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error
 		if err := w.Env.FS.Remove(config.Target(w.Env.FS, config.Path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("remove cluster.conf: %w", err)
 		}
-		_ = w.Env.FS.Remove(rgmctl.ChoicesFile) // a new cluster may get the same name; most nodes have no such file
+		_ = w.Env.FS.Remove(api.ChoicesFile) // a new cluster may get the same name; most nodes have no such file
 	}
 	return nil, nil
 }

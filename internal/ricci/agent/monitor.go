@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/modcluster"
-	"github.com/haobox/haobox/internal/overview"
-	"github.com/haobox/haobox/internal/rgmctl"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
@@ -163,18 +163,18 @@ func (w *Worker) look(ctx context.Context) (*conga.Status, *config.Config) {
 	}
 	// The embedded engine also answers a node that has left.
 	if st := facts.Status; w.Embedded && st != nil &&
-		!slices.ContainsFunc(st.Nodes, func(n rgmctl.Node) bool { return n.ID == st.Local && n.Online }) {
+		!slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.ID == st.Local && n.Online }) {
 		facts.Status, facts.Engine = nil, errors.New("this node is not a member of the cluster")
 	}
 	if facts.Status != nil && m.running.conf != nil {
 		conf, s.RunningVersion = m.running.conf, m.running.conf.Version
 	}
 	if conf == nil {
-		s.Page = *overview.Judge(overview.Facts{Engine: errors.New(ricci.NoConfig + " that can be read")})
+		s.Page = *health.Judge(health.Facts{Engine: errors.New(ricci.NoConfig + " that can be read")})
 		return s, nil
 	}
 	view := modcluster.View(modcluster.Facts{Conf: conf, Status: facts.Status})
-	s.Page = *overview.Judge(facts)
+	s.Page = *health.Judge(facts)
 	s.Cluster, s.Node = conf.Name, w.Node.Name(conf)
 	s.Votes, s.Quorum, s.Expected = view.Votes, view.Quorum, conf.NodeVotes()+conf.DeviceVotes()
 	if facts.Status == nil {

@@ -1,0 +1,253 @@
+package api
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/rgm"
+)
+
+const (
+	// DefaultWidth is the width of clustat's text when standard output is not
+	// a terminal.
+	DefaultWidth = 80
+	// maxName is the widest column of names.
+	maxName = 64
+	// stateWidth is the column of the state.
+	stateWidth = 14
+	// xmlVersion is the version attribute that scripts of rgmanager 3 find.
+	xmlVersion = "4.1.1"
+)
+
+// View says what clustat shows.
+type View struct {
+	// Width is that of the terminal in columns; 0 means DefaultWidth.
+	Width int
+	// Member and Service restrict the output to one; Service is a full name.
+	Member, Service string
+	Long            bool
+	// Now and Zone are those of the first line and of the times.
+	Now  time.Time
+	Zone *time.Location
+}
+
+// time formats t as ctime(3) does, without the line end.
+func (v *View) time(t time.Time) string { return t.In(cmp.Or(v.Zone, time.Local)).Format(time.ANSIC) }
+
+// pad cuts or fills s to width bytes, as printf(3) does; fmt counts characters.
+func pad(s string, width int) string { return (s + strings.Repeat(" ", width))[:width] }
+
+// Text is clustat's plain and long output.
+func (s *Status) Text(v View) string {
+	if v.Width <= 0 {
+		v.Width = DefaultWidth
+	}
+	var b strings.Builder
+	if v.Member != "" {
+		s.members(&b, v)
+		return b.String()
+	}
+	if v.Service == "" {
+		fmt.Fprintf(&b, "Cluster Status for %s @ %s\n", s.Cluster, v.time(v.Now))
+		quorate := "Inquorate"
+		if s.Quorate {
+			quorate = "Quorate"
+		}
+		fmt.Fprintf(&b, "Member Status: %s\n", quorate)
+		if !s.DisarmedUntil.IsZero() {
+			fmt.Fprintf(&b, "Disarmed until %s (%s)\n", v.time(s.DisarmedUntil), s.Disarmed)
+		}
+		b.WriteByte('\n')
+		s.members(&b, v)
+		b.WriteByte('\n')
+	}
+	if len(s.Services) == 0 {
+		return b.String()
+	}
+	if v.Long {
+		s.long(&b, v)
+	} else {
+		s.table(&b, v)
+	}
+	return b.String()
+}
+
+// members is the table of nodes.
+func (s *Status) members(b *strings.Builder, v View) {
+	w := min(max(v.Width/2, 1), maxName)
+	fmt.Fprintf(b, " %s%-4.4s %s\n", pad("Member Name", w), "ID", "Status")
+	fmt.Fprintf(b, " %s%-4.4s %s\n", pad("------ ----", w), "----", "------")
+	for _, n := range s.sortedNodes(v.Member) {
+		fmt.Fprintf(b, " %s %4d %s\n", pad(n.Name, w), n.ID, n.words())
+	}
+}
+
+func (s *Status) sortedNodes(only string) []Node {
+	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n Node) bool { return n.Estranged && !n.Online || only != "" && n.Name != only })
+	slices.SortStableFunc(nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+	return nodes
+}
+
+func (n *Node) words() string {
+	out := "Offline"
+	if n.Online {
+		out = "Online"
+	}
+	for _, f := range []struct {
+		set  bool
+		word string
+	}{
+		{n.Local, "Local"}, {n.Estranged, "Estranged"},
+		{n.RGManager && !n.Master && !n.Worker, "rgmanager"},
+		{n.RGManager && n.Master, "RG-Master"}, {n.RGManager && n.Worker && !n.Master, "RG-Worker"},
+		{n.QDisk, "Quorum Disk"}, {n.Standby, "Standby"},
+	} {
+		if f.set {
+			out += ", " + f.word
+		}
+	}
+	return out
+}
+
+func (s *Status) table(b *strings.Builder, v View) {
+	a := min(max((v.Width-20)/2, 3), maxName)
+	row := func(name, owner, state string) {
+		fmt.Fprintf(b, " %s %s %s\n", pad(name, a), pad(owner, a), pad(state, stateWidth))
+	}
+	row("Service Name", "Owner (Last)", "State")
+	row("------- ----", "----- ------", "-----")
+	for _, g := range s.sortedServices(v.Service) {
+		owner := s.NodeName(g.Owner)
+		switch g.State {
+		case rgm.Stopped, rgm.Disabled, rgm.Error, rgm.Failed:
+			last := s.NodeName(g.LastOwner)
+			owner = "(" + last[:min(len(last), a-2)] + ")"
+		}
+		row(g.Name, owner, g.stateField())
+	}
+}
+
+// stateField is the state with the letters of its flags.
+func (g *Service) stateField() string {
+	letters := g.Flags.Letters()
+	state := g.State.String()
+	if letters == "" {
+		return state
+	}
+	w := stateWidth - (2 + len(letters))
+	return pad(state, w) + "[" + letters + "]"
+}
+
+func (s *Status) sortedServices(only string) []Service {
+	var out []Service
+	for _, g := range s.Services {
+		if only == "" || g.Name == only {
+			out = append(out, g)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b Service) int { return cmp.Compare(a.Name, b.Name) })
+	return out
+}
+
+func (s *Status) long(b *strings.Builder, v View) {
+	b.WriteString("Service Information\n------- -----------\n\n")
+	for _, g := range s.sortedServices(v.Service) {
+		names := cmp.Or(strings.Join(g.Flags.Names(), ", "), "none")
+		fmt.Fprintf(b, "Service Name      : %s\n", g.Name)
+		fmt.Fprintf(b, "  Current State   : %s (%d)\n", g.State.String(), g.State)
+		fmt.Fprintf(b, "  Flags           : %s (%d)\n", names, g.Flags)
+		fmt.Fprintf(b, "  Owner           : %s\n", s.NodeName(g.Owner))
+		fmt.Fprintf(b, "  Last Owner      : %s\n", s.NodeName(g.LastOwner))
+		fmt.Fprintf(b, "  Last Transition : %s\n", v.time(transition(g.Transition)))
+		if g.Reason != "" {
+			fmt.Fprintf(b, "  Last Failure    : %s\n", g.Reason)
+		}
+		if g.Wait.Text != "" {
+			fmt.Fprintf(b, "  Waiting         : %s\n", g.Wait.Text)
+		}
+		b.WriteByte('\n')
+	}
+}
+
+// transition is the time of a record; one that was never touched has 0.
+func transition(t time.Time) time.Time {
+	if t.IsZero() {
+		return time.Unix(0, 0)
+	}
+	return t
+}
+
+// attr escapes an attribute's value.
+func attr(s string) string {
+	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;",
+		"\n", "&#10;", "\t", "&#9;", "\r", "&#13;").Replace(s) // which would be blanks to whoever reads it
+}
+
+func bit(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// XML is the output of clustat -x.
+func (s *Status) XML(v View) string {
+	var b strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	line(`<?xml version="1.0"?>`)
+	line(`<clustat version="%s">`, xmlVersion)
+	if v.Member == "" && v.Service == "" {
+		line(`  <cluster name="%s" id="%d" generation="%d"/>`, attr(s.Cluster), s.ID, s.Generation)
+		// An inquorate cluster has a line end here, in the original too.
+		after := ""
+		if !s.Quorate {
+			after = "\n"
+		}
+		line(`  <quorum quorate="%d"%s groupmember="%d"/>`, bit(s.Quorate), after, bit(s.GroupMember))
+	}
+	if v.Service == "" {
+		line(`  <nodes>`)
+		for _, n := range s.sortedNodes(v.Member) {
+			line(`    <node name="%s" state="%d" local="%d" estranged="%d" rgmanager="%d" rgmanager_master="%d" qdisk="%d" nodeid="0x%08x"/>`,
+				attr(n.Name), bit(n.Online), bit(n.Local), bit(n.Estranged), bit(n.RGManager), bit(n.Master), bit(n.QDisk), n.ID)
+		}
+		line(`  </nodes>`)
+	}
+	if v.Member == "" && len(s.Services) > 0 {
+		line(`  <groups>`)
+		for _, g := range s.sortedServices(v.Service) {
+			t, reason := transition(g.Transition), ""
+			if g.Reason != "" {
+				reason = fmt.Sprintf(` reason="%s"`, attr(g.Reason))
+			}
+			if g.Wait.For != "" {
+				reason += fmt.Sprintf(` waits_for="%s" waits_on="%s"`, attr(string(g.Wait.For)), attr(g.Wait.On))
+			}
+			line(`    <group name="%s" state="%d" state_str="%s" flags="%d" flags_str="%s" owner="%s" last_owner="%s" restarts="%d" last_transition="%d" last_transition_str="%s"%s/>`,
+				attr(g.Name), g.State, g.State.String(), g.Flags, strings.Join(g.Flags.Names(), " "),
+				attr(s.NodeName(g.Owner)), attr(s.NodeName(g.LastOwner)), g.Restarts, t.Unix(), v.time(t), reason)
+		}
+		line(`  </groups>`)
+	}
+	line(`</clustat>`)
+	return b.String()
+}
+
+// JSON is the output of clustat --json: Status, with names beside the ids,
+// restricted as the text is.
+func (s *Status) JSON(v View) (string, error) {
+	out := *s
+	out.Nodes = s.sortedNodes(v.Member)
+	out.Services = s.sortedServices(v.Service)
+	for i := range out.Services {
+		g := &out.Services[i]
+		g.StateName = g.State.String()
+		g.OwnerName, g.LastOwnerName = s.NodeName(g.Owner), s.NodeName(g.LastOwner)
+	}
+	b, err := json.MarshalIndent(out, "", "  ")
+	return string(b) + "\n", err
+}

@@ -1,0 +1,285 @@
+//go:build linux
+
+package daemon
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/daemon/alert"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+// Limits of alerts, all ours.
+const (
+	// alertEndLimit is how long a daemon that ends waits for alerts under way. It is well
+	// below the time that the others wait for a fenced that restarts.
+	alertEndLimit = time.Second
+	// alertJoinPause is the time between attempts to join the group.
+	alertJoinPause = 5 * time.Second
+	// maxAlertAnswer bounds a webhook's header and what is kept of a program's output, in bytes.
+	maxAlertAnswer = 64 << 10
+)
+
+// Alerts delivers the events of a daemon. It has a loop of its own, so the daemon never
+// waits for it. Until an alert is configured, it joins no group.
+type Alerts struct {
+	d      *Daemon
+	env    platform.Env // for programs
+	engine cluster.Engine
+	loop   *Loop
+	ctx    context.Context
+	end    context.CancelFunc
+
+	// These belong to the loop.
+	group     cluster.Group
+	outbox    alert.Outbox
+	stopTimer func()
+}
+
+// Alerts starts the alerts of a daemon. Programs run in env. Call it after the engine's
+// Close was given to OnStop, so that the alerts end first.
+func (d *Daemon) Alerts(e cluster.Engine, env platform.Env) *Alerts {
+	a := &Alerts{d: d, env: env, engine: e, stopTimer: func() {}}
+	a.ctx, a.end = context.WithCancel(context.Background())
+	a.loop = StartLoop(a.ctx, env.Clock)
+	a.loop.Post(a.join)
+	d.OnReload(func(*config.Config) { a.loop.Post(a.join) })
+	d.OnStop(a.close)
+	return a
+}
+
+// Wanted reports whether any alert is configured.
+func (a *Alerts) Wanted() bool { return len(a.d.Conf().Alerts()) > 0 }
+
+// Report sends events to the alerts that want them. It does not wait.
+func (a *Alerts) Report(events []alert.Event) {
+	for _, e := range events {
+		conf := a.d.Conf()
+		e = StampEvent(a.env, conf, e)
+		for _, to := range conf.Alerts() {
+			if to.Wants(e.Kind) {
+				a.loop.Post(func() {
+					if err := a.add(e, to); err != nil {
+						a.d.Errorf("alert %s: dropping %q: %v", to.Name, e.Text, err)
+					}
+				})
+			}
+		}
+	}
+}
+
+// StampEvent gives an event its id, its time and the name of the cluster.
+func StampEvent(env platform.Env, conf *config.Config, e alert.Event) alert.Event {
+	e.ID, e.Time, e.Cluster = rand.Text(), env.Clock.Now().UTC().Truncate(time.Millisecond), conf.Name
+	e.Text = conf.Name + ": " + conf.Redactor().Text(e.Text)
+	return e
+}
+
+func (a *Alerts) add(e alert.Event, to config.Alert) error {
+	if a.join(); a.group == nil {
+		return cluster.ErrNotJoined
+	}
+	payload, err := a.outbox.Add(e, to)
+	if err != nil {
+		return err
+	}
+	return a.group.Send(payload)
+}
+
+func (a *Alerts) join() {
+	if a.group != nil || !a.Wanted() {
+		return
+	}
+	g, err := a.engine.Join("haobox:alerts:"+a.d.cfg.Name, func(ev cluster.Event) { a.loop.Post(func() { a.step(ev) }) })
+	if err != nil {
+		a.d.Warnf("cannot send alerts: %v; trying again", err)
+		a.after(alertJoinPause, a.join)
+		return
+	}
+	a.group, a.outbox = g, alert.Outbox{Self: g.Self()}
+}
+
+// after sets the only timer.
+func (a *Alerts) after(d time.Duration, f func()) {
+	a.stopTimer()
+	a.stopTimer = a.loop.After(d, f)
+}
+
+func (a *Alerts) step(ev cluster.Event) {
+	if _, lost := ev.(cluster.Lost); lost { // the other members have the events
+		a.group, a.outbox = nil, alert.Outbox{Leaving: a.outbox.Leaving}
+		a.after(alertJoinPause, a.join)
+	}
+	a.outbox.Step(a.env.Clock.Now(), ev)
+	a.deliver()
+}
+
+// deliver begins the attempts that are due.
+func (a *Alerts) deliver() {
+	now := a.env.Clock.Now()
+	due, next := a.outbox.Due(now)
+	for _, d := range due {
+		go a.attempt(a.group, d)
+	}
+	if !next.IsZero() {
+		a.after(next.Sub(now), a.deliver)
+	}
+	if a.outbox.Leaving && a.outbox.Settled() {
+		a.end()
+	}
+}
+
+func (a *Alerts) attempt(g cluster.Group, d alert.Delivery) {
+	var err error // an alert that was removed from cluster.conf gets nothing more
+	if d.Failures == 0 {
+		err = errors.New("this node's cluster.conf does not have it") // or not yet
+	}
+	for _, to := range a.d.Conf().Alerts() {
+		if to.Name == d.To {
+			err = SendAlert(a.ctx, a.env, to, d.Event)
+			break
+		}
+	}
+	if a.ctx.Err() != nil {
+		return
+	}
+	payload, again := d.Result(err == nil)
+	switch {
+	case again:
+		a.d.Warnf("alert %s: %v; trying again", d.To, err)
+	case err != nil:
+		a.d.Errorf("alert %s: giving up on %q after %d attempts: %v", d.To, d.Event.Text, d.Attempts, err)
+	}
+	_ = g.Send(payload) // if the group is gone, another member takes over
+}
+
+func (a *Alerts) close() {
+	defer a.end()
+	a.loop.Post(func() {
+		a.outbox.Leaving = true
+		a.deliver()
+	})
+	limit, cancel := context.WithTimeout(a.ctx, alertEndLimit)
+	defer cancel()
+	if <-limit.Done(); a.ctx.Err() == nil {
+		a.d.Warnf("ending with alerts that are not delivered yet; another node sends them, if one is left")
+	}
+}
+
+// SendAlert makes one attempt to deliver an event, within the alert's timeout. Its errors
+// name the host of a webhook, but not the rest of the URL. The result goes into the node's report.
+func SendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.Event) error {
+	err := sendAlert(ctx, env, to, e)
+	if ctx.Err() == nil {
+		noteAttempt(env.FS, to, err)
+	}
+	return err
+}
+
+func sendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.Event) error {
+	body, err := json.Marshal(e)
+	if err != nil {
+		return err
+	}
+	body = append(body, '\n')
+	if to.Program == "" {
+		return callWebhook(ctx, env, to, e.ID, body)
+	}
+	out := &platform.Tail{Limit: maxAlertAnswer}
+	res, err := env.Runner.Run(ctx, platform.Cmd{Path: to.Program, Stdin: bytes.NewReader(body), Stdout: out, Stderr: out, Limit: to.Timeout, Contained: true,
+		Env: append(e.Environ(), "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root")})
+	switch {
+	case err != nil || res.OK():
+		return err
+	case res.TimedOut:
+		return fmt.Errorf("%s did not end within %v", to.Program, to.Timeout)
+	}
+	said := strings.TrimSpace(string(out.Bytes()))
+	said = config.WithoutPasswords(said[strings.LastIndexByte(said, '\n')+1:])
+	return fmt.Errorf("%s ended with status %d: %.200s", to.Program, res.ExitCode, cmp.Or(said, "no output"))
+}
+
+// addHeaders adds those of the alert, and the signature.
+func addHeaders(h http.Header, env platform.Env, to config.Alert, id string, body []byte) error {
+	for _, x := range to.Headers {
+		value, err := secrets.Resolve(env.FS, x.Value)
+		if err != nil {
+			return err
+		}
+		h.Set(x.Name, value)
+	}
+	keys, err := secrets.Resolve(env.FS, to.Key)
+	if err != nil || keys == "" {
+		return err
+	}
+	signature, err := alert.Sign(keys, id, env.Clock.Now(), body)
+	for name, value := range signature {
+		h.Set(name, value)
+	}
+	return err
+}
+
+func callWebhook(ctx context.Context, env platform.Env, to config.Alert, id string, body []byte) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, to.Timeout)
+	defer cancel()
+	if to.URL, err = secrets.Resolve(env.FS, to.URL); err != nil {
+		return err
+	}
+	u := to.Webhook()
+	req, err := http.NewRequestWithContext(ctx, "POST", to.URL, bytes.NewReader(body))
+	if u == nil || err != nil {
+		return errors.New("its url is not valid")
+	}
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("User-Agent", "haobox")
+	if password, _ := u.User.Password(); u.User != nil {
+		req.SetBasicAuth(u.User.Username(), password)
+	}
+	if err := addHeaders(req.Header, env, to, id, body); err != nil {
+		return err
+	}
+	status, err := roundTrip(req, to.CA)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return fmt.Errorf("%s did not answer within %v", u.Host, to.Timeout)
+	case err != nil:
+		return fmt.Errorf("call the webhook at %s: %w", u.Host, err)
+	case status/100 != 2:
+		return fmt.Errorf("%s answered %d %s", u.Host, status, http.StatusText(status))
+	}
+	return nil
+}
+
+// roundTrip sends one request on a connection of its own. It uses no proxy and follows no redirect.
+func roundTrip(req *http.Request, ca string) (status int, err error) {
+	scheme, port := "tcp:", "80"
+	if req.URL.Scheme == "https" {
+		scheme, port = "tls:", "443"
+	}
+	dialer, err := transport.NewDialer(scheme+net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), port)), transport.Defaults{}, transport.ClientTLS{CAFile: ca})
+	if err != nil {
+		return 0, err
+	}
+	dial := func(context.Context, string, string) (net.Conn, error) { return dialer.Dial(req.Context()) }
+	way := &http.Transport{DialContext: dial, DialTLSContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: maxAlertAnswer}
+	resp, err := way.RoundTrip(req)
+	if err != nil {
+		return 0, err
+	}
+	resp.Body.Close()
+	return resp.StatusCode, nil
+}

@@ -1,0 +1,99 @@
+//go:build linux
+
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/alert"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+func hang(_ http.ResponseWriter, r *http.Request) {
+	io.Copy(io.Discard, r.Body)
+	<-r.Context().Done()
+	panic(http.ErrAbortHandler) // the client may still be reading, and must not get "200 OK"
+}
+
+func TestSendAlert_Webhook(t *testing.T) {
+	t.Parallel()
+	mux := http.NewServeMux()
+	mux.HandleFunc("/SECRET/hang", hang)
+	mux.HandleFunc("POST /SECRET", func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password != "SECRET" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	})
+	s := httptest.NewTLSServer(mux)
+	defer s.Close()
+	ca := t.TempDir() + "/ca.pem"
+	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	login := strings.Replace(s.URL, "//", "//me:SECRET@", 1) + "/SECRET"
+	for want, to := range map[string]config.Alert{
+		"<nil>":                       {URL: login, CA: ca, Timeout: time.Minute},
+		"certificate":                 {URL: login, Timeout: time.Minute},
+		"answered 401 Unauthorized":   {URL: s.URL + "/SECRET", CA: ca, Timeout: time.Minute},
+		"did not answer within 300ms": {URL: login + "/hang", CA: ca, Timeout: 300 * time.Millisecond},
+		"not valid":                   {URL: "http://[SECRET", Timeout: time.Minute},
+	} {
+		got := fmt.Sprint(SendAlert(t.Context(), platformtest.NewEnv(t).Env, to, alert.Event{}))
+		if !strings.Contains(got, want) || strings.Contains(got, "SECRET") {
+			t.Errorf("got %q, want %q and no secret", got, want)
+		}
+	}
+}
+
+// TestAlerts: a webhook that fails once gets the event again, and one that hangs holds up
+// neither the other one nor the end of the daemon.
+func TestAlerts(t *testing.T) {
+	t.Parallel()
+	got := make(chan alert.Event, 10)
+	var calls atomic.Int32
+	mux := http.NewServeMux()
+	mux.HandleFunc("/hang", hang)
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		var e alert.Event
+		if json.NewDecoder(r.Body).Decode(&e) != nil || calls.Add(1) == 1 {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+		got <- e
+	})
+	s := httptest.NewServer(mux)
+	t.Cleanup(s.Close)
+	e, err := engine.OpenLocal(t.Context(), engine.LocalConfig{Dir: platformtest.ShortDir(t), Cluster: "ZCLUSTER", Node: 1, Token: time.Minute,
+		Nodes: []engine.LocalNode{{Node: cluster.Node{ID: 1, Name: "CNODE1"}, Votes: 1}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer e.Close()
+	env := newEnv(t, 1, fmt.Sprintf(`<alert name="a" url="%s/hang" timeout="3600"/><alert name="b" url="%[1]s" events="node-*"/>`, s.URL))
+	signals, ended := launch(t, env, Config{EndLimit: time.Hour}, func(_ context.Context, d *Daemon) error {
+		d.Alerts(e, d.Env).Report([]alert.Event{{Kind: config.NodeLost, Text: "lost"}, {Kind: config.FenceFailed}, {Kind: config.NodeJoined}})
+		return nil
+	})
+	first, again, last := <-got, <-got, <-got
+	if first != again || first.Text != "ZCLUSTER: lost" || last.Kind != config.NodeJoined || last.ID == first.ID {
+		t.Errorf("the webhook got\n%v\n%v\n%v", first, again, last)
+	}
+	signals <- syscall.SIGTERM
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+}

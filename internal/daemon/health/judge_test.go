@@ -1,0 +1,231 @@
+package health
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/rgm"
+)
+
+// TestKinds_AreExplained compares the constants of this package with the table in docs/problems.md.
+func TestKinds_AreExplained(t *testing.T) {
+	t.Parallel()
+	find := func(files, pattern string) (kinds []string) {
+		names, _ := filepath.Glob(files)
+		for _, name := range names {
+			text, err := os.ReadFile(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(text, -1) {
+				kinds = append(kinds, string(m[1]))
+			}
+		}
+		return slices.Sorted(slices.Values(kinds))
+	}
+	kinds := find("*.go", `\w +Kind += "([a-z0-9-]+)"`)
+	if diff := cmp.Diff(kinds, find("../../../docs/problems.md", "(?m)^\\| `([a-z][a-z0-9-]+)` \\|")); diff != "" || len(kinds) == 0 {
+		t.Errorf("kinds without a row (-), and rows without a kind (+):\n%s", diff)
+	}
+	for _, kind := range find("../../../docs/problems.md", "(?m)^\\| `([a-z0-9-]+)` \\| [a-z ]+ \\| event \\|") {
+		if !Kind(kind).hasEvent() {
+			t.Errorf("%s is said to have an event of its own", kind)
+		}
+	}
+}
+
+func TestLosses(t *testing.T) {
+	t.Parallel()
+	const both, noDisk = "Can lose CNODE1 or CNODE2.", "the others need the quorum disk"
+	disk := func(d *Disk) func(*Facts) {
+		return func(f *Facts) {
+			f.Status.Quorum, f.Disk = 2, d
+			f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true, Online: true, Votes: 1})
+		}
+	}
+	away := func(l Level) func(*Facts) {
+		return func(f *Facts) {
+			f.Reports = []Report{{Problems: []Problem{{Level: l, Kind: KindSSIMemberAway, Object: "z"}}}}
+		}
+	}
+	for _, tc := range []struct {
+		name   string
+		change func(*Facts)
+		can    int
+		want   string
+	}{
+		{"two_node", func(*Facts) {}, 2, both},
+		{"without two_node", func(f *Facts) { f.Status.Quorum = 2 }, 0, "only 1 of the 2 votes"},
+		{"one has more votes", func(f *Facts) { f.Status.Quorum, f.Status.Nodes[0].Votes = 2, 2 },
+			1, "Can lose CNODE2. Cannot lose CNODE1:"},
+		{"a disk that votes", disk(&Disk{Vote: true, Visible: []uint32{1, 2}}), 2, both},
+		{"a disk that would vote", disk(&Disk{NextInLine: true, Visible: []uint32{2}}), 2, both},
+		{"a disk that the other lacks", disk(&Disk{Vote: true, Visible: []uint32{1}}), 1, "Cannot lose CNODE1: " + noDisk},
+		{"a disk that does not vote", disk(&Disk{Visible: []uint32{1, 2}}), 0, noDisk},
+		{"a silent qdiskd", disk(nil), 0, noDisk},
+		{"alone", func(f *Facts) { f.Status.Nodes[1].Online = false }, 0, "Cannot lose CNODE1: it is the only member."},
+		{"no quorum", func(f *Facts) { f.Status.Quorate = false }, 0, "no quorum"},
+		{"an older rgmanager", func(f *Facts) { f.Status.Quorum = 0 }, 0, "does not say"},
+		{"rgmanager is disarmed", func(f *Facts) { f.Status.DisarmedUntil = now }, 0, "disarmed"},
+		{"fenced is disarmed", func(f *Facts) { f.Domain.DisarmedUntil = now }, 0, "disarmed"},
+		{"locked", func(f *Facts) { f.Status.Locked = true }, 0, "locked"},
+		{"no fenced here", func(f *Facts) { f.Fenced = errors.New("no") }, 0, "fenced is not working"},
+		{"no fenced there", func(f *Facts) { f.Nodes[1].State = fencing.StateLeft }, 0, "CNODE2 is not in the fence domain"},
+		{"no rgmanager there", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, 0, "rgmanager is not working on CNODE2"},
+		{"a victim", func(f *Facts) { f.Nodes = append(f.Nodes, fencing.NodeView{Name: "C", State: fencing.StateVictim}) },
+			0, "C is not fenced"},
+		{"a logoff", func(f *Facts) { f.Nodes[1].OffAt = 1 }, 0, "CNODE2 has just failed"},
+		{"no proof", func(f *Facts) { f.Proofs[1].Proof = nil }, 1, "Cannot lose CNODE2: fencing is not proven."},
+		{"a changed device", func(f *Facts) { f.Proofs[0].Changed = true }, 1, "Cannot lose CNODE1: fencing is not proven."},
+		{"an SSI member is shut down", away(Busy), 2, both},
+		{"an SSI member has crashed", away(Bad), 0, "fence device z may fail"},
+		{"a service is tied", func(f *Facts) { f.Status.Nodes[0].Strands = "web is frozen" }, 1, "Cannot lose CNODE1: web is frozen."},
+	} {
+		f := well()
+		tc.change(&f)
+		p := Judge(f)
+		if got := strings.Join(p.Losses(), " "); len(p.CanLose) != tc.can || !strings.Contains(got, tc.want) {
+			t.Errorf("%s: got %q and %q, want %d nodes and %q", tc.name, p.CanLose, got, tc.can, tc.want)
+		}
+	}
+}
+
+// A quorum disk without votes is a fault, unless this node is just adding it.
+func TestDisk_BeingAdded(t *testing.T) {
+	t.Parallel()
+	for node, want := range map[string]Level{"CNODE1": Busy, "CNODE2": Bad} {
+		f := well()
+		f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true})
+		f.Reports = []Report{{Problems: []Problem{{Level: Busy, Kind: KindConfigActivating, Object: node}}}}
+		if p := Judge(f); p.Level != want {
+			t.Errorf("while %s activates a file:\n%s", node, p.Text(View{Now: now}))
+		}
+	}
+}
+
+func TestWaits(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		why    rgm.Obstacle
+		on     string
+		change func(*Facts)
+		level  Level
+		kind   Kind
+		remedy string
+	}{
+		{rgm.ForOwner, "CNODE2", func(f *Facts) { f.Nodes[1].State = fencing.StateVictim },
+			Bad, KindWaitFencing, "fence_ack_manual CNODE2"},
+		{rgm.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, Bad, KindWaitNode, `cluster.target" on CNODE2`},
+		{rgm.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode, "fence_node CNODE2"},
+		{rgm.ForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode, "haobox idle CNODE2"},
+		{rgm.ForLease, "CNODE2", nil, Busy, KindWaitHeir, ""},
+		{rgm.ForUnlock, "", nil, Bad, KindWaitPerson, "clusvcadm -u"},
+		{rgm.ForArming, "", nil, Bad, KindWaitPerson, "haobox arm"},
+		{rgm.ForThaw, "", nil, Bad, KindServiceDown, "clusvcadm -U web"},
+		{rgm.ForDependency, "service:db", nil, Busy, KindWaitDependency, "haobox why db"},
+		{rgm.ForDependency, "service:db", func(f *Facts) { f.Status.Services[1].State = rgm.Disabled },
+			Bad, KindWaitDependency, "clusvcadm -e db"},
+		{rgm.ForStandby, "CNODE2", nil, Bad, KindWaitPlace, "haobox standby --off CNODE2"},
+		{rgm.ForExclusive, "CNODE2", nil, Bad, KindWaitPlace, "make room on CNODE2"},
+		{rgm.ForDomain, "CNODE2", nil, Bad, KindWaitPlace, "failover domain"},
+		{rgm.ForConfig, "CNODE2", nil, Bad, KindWaitPlace, "cman_tool version -r"},
+		{rgm.ForRetry, "", nil, Bad, KindWaitRetry, "clusvcadm -e web"},
+		{rgm.ForCheck, "CNODE1", nil, Bad, KindUnchecked, "memory of CNODE1"},
+		{rgm.ForAgent, "CNODE1", nil, Busy, KindChanging, ""},
+		{rgm.ForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, Busy, KindServiceSlow, "rgmanager.log on CNODE1"},
+		{rgm.ForGiver, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, Bad, KindServiceSlow, "clusvcadm -U db"},
+	} {
+		f := well()
+		f.Status.Services[0] = api.Service{Name: "service:web", State: rgm.Starting, Transition: now,
+			Wait: rgm.Wait{For: tc.why, On: tc.on, Text: "waits"}}
+		if tc.change != nil {
+			tc.change(&f)
+		}
+		p := Judge(f)
+		i := slices.IndexFunc(p.Problems, func(x Problem) bool { return x.Text == "web waits" })
+		row := p.Services[slices.IndexFunc(p.Services, func(g Service) bool { return g.Name == "web" })]
+		if i < 0 || p.Problems[i].Level != tc.level || p.Problems[i].Kind != tc.kind || row.Level != tc.level ||
+			!strings.Contains(row.Why(), tc.remedy) {
+			t.Errorf("%s: want %s with %q, got\n%s", tc.why, tc.kind, tc.remedy, p.Text(View{Now: now}))
+		}
+	}
+}
+
+// Many services that wait for one node are one problem, and none of them counts as started.
+func TestWaits_Shared(t *testing.T) {
+	t.Parallel()
+	f := well()
+	for i := range f.Status.Services {
+		f.Status.Services[i].Wait = rgm.Wait{For: rgm.ForOwner, On: "CNODE2", Text: "waits"}
+	}
+	p := Judge(f)
+	if reached, _ := p.Reached("db=started"); reached || len(p.Problems) != 1 || p.Problems[0].Text != "web waits (and 1 more)" {
+		t.Errorf("db=started is %t on this page:\n%s", reached, p.Text(View{Now: now}))
+	}
+}
+
+// TestMemory gives each letter one page, Patience after the last.
+func TestMemory(t *testing.T) {
+	t.Parallel()
+	partial := func(f *Facts) { f.Status.Services[0].Flags = rgm.Partial }
+	pages := map[rune]func(*Facts){
+		'.': func(*Facts) {},
+		'p': partial,
+		'y': func(f *Facts) { partial(f); f.Status.Eldest = false },
+		'q': func(f *Facts) { partial(f); f.Status.Quorate = false },
+		'r': func(f *Facts) { f.Status.Services, f.Status.ConfigVersion = nil, 0 },
+		'o': func(f *Facts) { f.Status.Services[0].State = rgm.Failed },
+		's': func(f *Facts) { f.Status.Nodes[1].Standby = true },
+		'd': func(f *Facts) {
+			f.Status.Eldest, f.Status.Nodes = false, append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true})
+		},
+	}
+	const began, ended = "problem-began service-partial web", "problem-ended service-partial web"
+	for _, tc := range []struct {
+		name, story, want string
+		since             int // the page from which the last one dates its problem
+	}{
+		{"it begins and ends", "pppp...", "1 " + began + ", 5 " + ended, 0},
+		{"it passes at once", "p.p.p", "", 4},
+		{"it comes and goes", "pp.p.p", "1 " + began, 5},
+		{"another node speaks", "yyyy", "", 0},
+		{"and then leaves", "yyypp..", "6 " + ended, 0},
+		{"there is no quorum", "qqqp", "", 0},
+		{"rgmanager restarts", ".pprrrp", "2 " + began, 1},
+		{"an event has told it", "ooo..", "", 0},
+		{"somebody wants it", "sss", "", 0},
+		{"only this node sees it", "ddd", "1 problem-began disk-not-voting CNODE1", 0},
+	} {
+		var m Memory
+		var p *Page
+		var got []string
+		for i, letter := range tc.story {
+			f := well()
+			f.Now, f.Status.Eldest = now.Add(time.Duration(i)*Patience), true
+			pages[letter](&f)
+			p = Judge(f)
+			next, events := m.Step(f, p)
+			for _, e := range events {
+				got = append(got, fmt.Sprint(i, " ", e.Kind, " ", e.Problem, " ", e.Object))
+			}
+			m = next
+		}
+		if strings.Join(got, ", ") != tc.want {
+			t.Errorf("%s: the alerts are %q, want %q", tc.name, got, tc.want)
+		}
+		if len(m) != len(p.Problems) || len(m) > 0 && !p.Problems[0].Since.Equal(now.Add(time.Duration(tc.since)*Patience)) {
+			t.Errorf("%s: the memory is %v, and the problems are %v", tc.name, m, p.Problems)
+		}
+	}
+}

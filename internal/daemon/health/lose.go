@@ -1,0 +1,103 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+// Disk is the part of qdiskd's answer to GET /v1/status that the judge needs.
+type Disk struct {
+	// Vote says that the disk votes on this node. NextInLine says that it would without the master.
+	Vote       bool `json:"vote"`
+	NextInLine bool `json:"next_in_line"`
+	// Visible are the ids of the nodes whose heartbeats are on the disk.
+	Visible []uint32 `json:"visible"`
+}
+
+// works reports whether this node can count on the disk. d may be nil.
+func (d *Disk) works() bool { return d != nil && (d.Vote || d.NextInLine) }
+
+// losses says of each member whether the cluster would survive its sudden loss: with quorum,
+// and with all its services running again without a person.
+func (p *Page) losses(f Facts) {
+	all := p.cannotLoseAny(f)
+	for i := range p.Nodes {
+		row := &p.Nodes[i]
+		if row.Proven = !f.sketch && f.proven(row.Name); row.State != "online" {
+			continue
+		}
+		if row.CannotLose = cmp.Or(all, f.cannotLose(f.Status.Node(row.Name))); row.CannotLose == "" {
+			p.CanLose = append(p.CanLose, row.Name)
+		}
+	}
+}
+
+// cannotLoseAny returns a reason that holds for all nodes, or "".
+func (p *Page) cannotLoseAny(f Facts) string {
+	st := f.Status
+	switch {
+	case !st.Quorate:
+		return "there is no quorum"
+	case !p.Complete || st.Quorum == 0:
+		return "rgmanager does not say what would happen"
+	case f.Fenced != nil || f.Domain.Stale || !f.Domain.Joined:
+		return "fenced is not working on this node"
+	case !st.DisarmedUntil.IsZero() || !f.Domain.DisarmedUntil.IsZero():
+		return "the cluster is disarmed"
+	case st.Locked:
+		return "services are locked"
+	}
+	for _, x := range p.Problems {
+		if x.Kind == KindSSIMemberAway && x.Level == Bad { // the last proof does not know of that yet
+			return "fence device " + x.Object + " may fail without a member of its SSI cluster"
+		}
+	}
+	for _, n := range f.Nodes {
+		if n.State == fencing.StateVictim {
+			return n.Name + " is not fenced yet"
+		}
+		if n.OffAt != 0 {
+			return n.Name + " has just failed"
+		}
+	}
+	for _, n := range st.Nodes {
+		switch {
+		case n.QDisk || !n.Online:
+		case !n.RGManager:
+			return "rgmanager is not working on " + n.Name
+		case f.fenceState(n.Name) != fencing.StateMember:
+			return n.Name + " is not in the fence domain"
+		}
+	}
+	return ""
+}
+
+// cannotLose returns a reason that concerns one member, or "".
+func (f Facts) cannotLose(lost *api.Node) string {
+	votes, disk, others, reach := 0, 0, 0, f.Disk.works()
+	for _, n := range f.Status.Nodes {
+		switch {
+		case !n.Online || n.Name == lost.Name:
+		case n.QDisk:
+			disk = n.Votes
+		default:
+			votes, others = votes+n.Votes, others+1
+			reach = reach && (n.Local || slices.Contains(f.Disk.Visible, n.ID))
+		}
+	}
+	switch needed := f.Status.Quorum; {
+	case others == 0:
+		return "it is the only member"
+	case votes+disk < needed:
+		return fmt.Sprintf("the others have only %d of the %d votes for quorum", votes+disk, needed)
+	case votes < needed && !reach:
+		return "the others need the quorum disk, and it does not work on every node"
+	case !f.proven(lost.Name):
+		return "fencing is not proven"
+	}
+	return lost.Strands
+}

@@ -1,0 +1,97 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/alert"
+)
+
+// Patience is how long a problem must need a person before an alert says so, and how long
+// it must be over before another says that. Ours: longer than the restart of a daemon takes.
+const Patience = 15 * time.Second
+
+// Remembered is a problem with its past.
+type Remembered struct {
+	Kind   Kind      `json:"kind"`
+	Object string    `json:"object,omitempty"`
+	Since  time.Time `json:"since,omitzero"` // zero once it is over
+	// Told is the text of the alert that it began, "" if none was due or its end was told too.
+	Told string `json:"told,omitempty"`
+	// Differs is since when Told no longer fits the problem; it is zero if it does.
+	Differs time.Time `json:"differs,omitzero"`
+}
+
+type identity struct {
+	kind   Kind
+	object string
+}
+
+// Memory is what a node remembers between two pages. It is a core: it has no clock and does no I/O.
+type Memory []Remembered
+
+// date gives the problems that do not know their beginning the time at which they were first seen.
+func (m Memory) date(all []Problem) {
+	since := make(map[identity]time.Time, len(m))
+	for _, r := range m {
+		since[identity{r.Kind, r.Object}] = r.Since
+	}
+	for i, x := range all {
+		if x.Since.IsZero() {
+			all[i].Since = since[identity{x.Kind, x.Object}]
+		}
+	}
+}
+
+// Step takes the page that Judge made of f, and dates its problems. It returns the new memory,
+// and the alerts that this node sends. All nodes keep the same books and the eldest speaks,
+// so the next one can tell the end of a problem without repeating its beginning.
+func (m Memory) Step(f Facts, p *Page) (next Memory, events []alert.Event) {
+	present := map[identity]Problem{}
+	known := map[identity]bool{}
+	next = slices.Clone(m)
+	for _, r := range m {
+		known[identity{r.Kind, r.Object}] = true
+	}
+	for _, x := range slices.Backward(p.Problems) { // of two with one identity, the worse counts
+		id := identity{x.Kind, x.Object}
+		if present[id] = x; !known[id] {
+			known[id], next = true, append(next, Remembered{Kind: x.Kind, Object: x.Object})
+		}
+	}
+	// Without quorum another part may speak. Without an answer of a daemon, a problem may only be out of sight.
+	speaks, sees := p.Quorate && p.Complete, f.Fenced == nil
+	for i := range next {
+		r := &next[i]
+		x, there := present[identity{r.Kind, r.Object}]
+		if !there && p.Complete {
+			r.Since = time.Time{}
+		} else if there && r.Since.IsZero() {
+			r.Since = f.Now
+		}
+		switch due := there && x.Level == Bad && !x.Kind.hasEvent(); {
+		case due == (r.Told != "") || !speaks || !due && !sees:
+			r.Differs = time.Time{}
+		case r.Differs.IsZero():
+			r.Differs = f.Now
+		case f.Now.Sub(r.Differs).Abs() >= Patience:
+			if e := r.tell(due, x); f.Status.Eldest || r.Kind.private() {
+				events = append(events, e)
+			}
+		}
+	}
+	next = slices.DeleteFunc(next, func(r Remembered) bool { return r.Since.IsZero() && r.Told == "" })
+	next.date(p.Problems)
+	return next, events
+}
+
+// tell returns the alert that x has begun, or that the remembered problem has ended.
+func (r *Remembered) tell(began bool, x Problem) alert.Event {
+	e := alert.Event{Kind: config.ProblemEnded, Problem: string(r.Kind), Object: r.Object, Text: "no longer true: " + r.Told}
+	r.Told, r.Differs = "", time.Time{}
+	if began {
+		r.Told, e.Kind, e.Text = x.Text, config.ProblemBegan, x.Line()
+	}
+	return e
+}

@@ -1,0 +1,347 @@
+// Package health is the one judge of a cluster's health (docs/adr/0063). From the answers
+// of one node's daemons it builds the page that "haobox status", clustat, luci, the metrics
+// and the alerts show. A missing answer is unknown and never counts as healthy.
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/rgm"
+)
+
+// Facts are what the daemons of this node answered.
+type Facts struct {
+	// Now is when they were asked, and Memory what rgmanager remembers of problems.
+	Now    time.Time
+	Memory Memory
+	// Disk is qdiskd's answer, nil without one.
+	Disk *Disk
+	// sketch says that there is nothing but Status: see Sketch.
+	sketch bool
+	// Status is rgmanager's answer, or without one the engine's; nil if neither
+	// does. RGManager and Engine are the errors.
+	Status            *api.Status
+	RGManager, Engine error
+	// Domain, Nodes and History are fenced's answers; Fenced is its error.
+	Domain  fencing.Info
+	Nodes   []fencing.NodeView
+	History []fencing.Op
+	Fenced  error
+	// Proofs is fenced's word on the fencing of each node. It is empty if fenced does not say.
+	Proofs []fencing.Standing
+	// Rivals is what the nodes found that starts resources outside the cluster.
+	// Surveyed says that they were asked just now, so that their older reports on it do not count.
+	Rivals   []rgm.Finding
+	Surveyed bool
+	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
+	Reports []Report
+}
+
+// Level says how urgently something needs attention.
+type Level int
+
+// Levels of a page, of a problem and of a row.
+const (
+	// Good is as it should be.
+	Good Level = iota
+	// Busy passes by itself, or is as somebody wanted it.
+	Busy
+	// Bad wants a person.
+	Bad
+)
+
+// MarshalText gives "good", "busy" or "bad".
+func (l Level) MarshalText() ([]byte, error) {
+	return []byte([...]string{"good", "busy", "bad"}[l]), nil
+}
+
+// UnmarshalText is the reverse. A level that it does not know is Bad.
+func (l *Level) UnmarshalText(text []byte) error {
+	switch string(text) {
+	case "good":
+		*l = Good
+	case "busy":
+		*l = Busy
+	default:
+		*l = Bad
+	}
+	return nil
+}
+
+// Node is a row of the nodes.
+type Node struct {
+	Name  string `json:"name"`
+	Local bool   `json:"local,omitempty"`
+	Level Level  `json:"level"`
+	// State is "online" or "offline"; Fencing is the fence domain's word on the
+	// node, "unknown" if fenced does not say. Services is null if rgmanager does
+	// not say.
+	State    string `json:"state"`
+	Fencing  string `json:"fencing"`
+	Services *int   `json:"services"`
+	// Proven says that its fencing was seen to work.
+	Proven bool `json:"fencing_proven"`
+	// CannotLose says why the cluster would not survive the loss of this member.
+	CannotLose string `json:"cannot_lose,omitempty"`
+}
+
+// Service is a row of the services.
+type Service struct {
+	Name  string    `json:"name"`
+	Level Level     `json:"level"`
+	State string    `json:"state"`
+	Flags []string  `json:"flags,omitempty"`
+	Node  string    `json:"node,omitempty"`
+	Since time.Time `json:"since"`
+	// Reason is why it failed last.
+	Reason string `json:"reason,omitempty"`
+	// Waits says what it waits for, and Remedy what ends that.
+	Waits  string `json:"waits,omitempty"`
+	Remedy string `json:"remedy,omitempty"`
+}
+
+// Page is the page. Its level is that of the worst that is on it.
+type Page struct {
+	Cluster string `json:"cluster"`
+	Level   Level  `json:"level"`
+	Quorate bool   `json:"quorate"`
+	// Complete: rgmanager said which nodes and services there are. One that has just
+	// begun does not know them yet.
+	Complete bool      `json:"complete"`
+	Problems []Problem `json:"problems"`
+	// CanLose are the members whose sudden loss the cluster survives now, one at a time.
+	CanLose  []string  `json:"can_lose"`
+	Nodes    []Node    `json:"nodes"`
+	Services []Service `json:"services"`
+}
+
+// Judge makes the page.
+func Judge(f Facts) *Page {
+	p := f.begin()
+	p.fencing(f)
+	p.proofs(f)
+	p.rivals(f.Rivals)
+	p.reports(f)
+	return p.finish(f)
+}
+
+// Sketch judges a status that does not come from this release's daemons, such as corosync's
+// members or the document of an older ricci. It says nothing about daemons and fencing.
+func Sketch(st *api.Status) *Page {
+	f := Facts{Status: st, sketch: true}
+	return f.begin().finish(f)
+}
+
+// begin makes a page with the quorum and the nodes.
+func (f Facts) begin() *Page {
+	p := &Page{Problems: []Problem{}, CanLose: []string{}, Nodes: []Node{}, Services: []Service{}}
+	st := f.Status
+	if st == nil {
+		p.say(Bad, KindEngineDown, "", fmt.Sprint(f.Engine), `"haobox doctor" tells more`)
+		return p
+	}
+	p.Cluster, p.Quorate, p.Complete = st.Cluster, st.Quorate, f.RGManager == nil && st.ConfigVersion != 0
+	if !st.Quorate {
+		p.say(Bad, KindNoQuorum, "", "this part of the cluster has no quorum: it starts no service and fences no node", f.quorumRemedy())
+	}
+	if f.RGManager != nil {
+		p.say(Bad, KindRGManagerDown, f.localName(), "what the services do is unknown: "+f.RGManager.Error(), "rgmanager.log tells more")
+	}
+	if st.Locked {
+		p.say(Busy, KindLocked, "", "services are locked, so none starts", `"clusvcadm -u" unlocks them`)
+	}
+	p.nodes(f)
+	return p
+}
+
+// finish adds the services, which come after what holds them up. It dates and sorts the problems.
+func (p *Page) finish(f Facts) *Page {
+	if f.Status != nil {
+		p.services(f)
+		p.losses(f)
+	}
+	f.Memory.date(p.Problems)
+	slices.SortStableFunc(p.Problems, func(a, b Problem) int { return cmp.Compare(b.Level, a.Level) })
+	for _, x := range p.Problems {
+		p.Level = max(p.Level, x.Level)
+	}
+	return p
+}
+
+func (p *Page) say(level Level, kind Kind, object, text, remedy string) {
+	p.add(Problem{Level: level, Kind: kind, Object: object, Text: text, Remedy: remedy})
+}
+
+// Remedies that several problems have.
+func startCluster(node string) string {
+	return `run "systemctl start haobox-cluster.target" on ` + node
+}
+
+func startDaemon(name, node string) string {
+	return `run "systemctl start haobox-` + name + `" on ` + node
+}
+
+func confirmOff(node string) string {
+	return `if it is off, say so with "fence_ack_manual ` + node + `"`
+}
+func joinHint(node string) string { return "rgmanager.log on " + node + " says what it is doing" }
+
+func (f Facts) quorumRemedy() string {
+	var missing []string
+	for _, n := range f.Status.Nodes {
+		if !n.Online && !n.QDisk {
+			missing = append(missing, n.Name)
+		}
+	}
+	if len(missing) == 0 {
+		return `"cman_tool status" shows the votes`
+	}
+	return "check the network, or " + startCluster(strings.Join(missing, ", "))
+}
+
+// localName is the name of this node, or "".
+func (f Facts) localName() string {
+	if f.Status == nil || f.Status.Local == 0 {
+		return ""
+	}
+	return f.Status.NodeName(f.Status.Local)
+}
+
+// fenceState is the fence domain's word on a node.
+func (f Facts) fenceState(node string) fencing.NodeState {
+	if i := slices.IndexFunc(f.Nodes, func(v fencing.NodeView) bool { return v.Name == node }); i >= 0 && f.Fenced == nil {
+		return f.Nodes[i].State
+	}
+	return fencing.StateUnknown
+}
+
+func (p *Page) fencing(f Facts) {
+	switch in, self := f.Domain, f.localName(); {
+	case f.Fenced != nil:
+		p.say(Bad, KindFencedDown, self, "no node is fenced from here: "+f.Fenced.Error(), "fenced.log tells more")
+	case in.Stale:
+		p.say(Bad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
+	case !in.Joined && p.Quorate: // a join waits for quorum
+		p.say(Bad, KindFencedDown, self, "this node is not in the fence domain", `join it with "fence_tool join"`)
+	}
+	disarmed := f.Fenced == nil && !f.Domain.DisarmedUntil.IsZero()
+	if disarmed {
+		p.disarmed(f.Domain.DisarmedUntil, "no node is fenced", f.Domain.Disarmed)
+	}
+	if st := f.Status; st != nil && !st.DisarmedUntil.IsZero() {
+		p.disarmed(st.DisarmedUntil, "no service is monitored", st.Disarmed)
+	}
+	for _, n := range f.Nodes {
+		if n.State != fencing.StateVictim || f.Fenced != nil {
+			continue
+		}
+		switch last, tried := f.lastAttempt(n); {
+		case !p.Quorate:
+			p.say(Busy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off, and fencing waits for quorum", "")
+		case disarmed:
+			p.say(Bad, KindNodeUnfenced, n.Name, n.Name+" is not fenced while the cluster is disarmed", `"haobox arm" ends that`)
+		case tried && !last.OK:
+			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
+				n.Name, cmp.Or(last.Detail, last.Code.String()), max(last.Attempts, 1))
+			p.say(Bad, KindNodeUnfenced, n.Name, text, confirmOff(n.Name))
+		default:
+			p.say(Busy, KindNodeUnfenced, n.Name, n.Name+" is being fenced", "")
+		}
+	}
+}
+
+func (p *Page) disarmed(until time.Time, effect, by string) {
+	p.say(Bad, KindDisarmed, "", fmt.Sprintf("disarmed until %s: %s (%s)", clock(until), effect, by), `"haobox arm" ends that`)
+}
+
+// lastAttempt returns the newest attempt to fence a node.
+func (f Facts) lastAttempt(n fencing.NodeView) (last fencing.Op, tried bool) {
+	for _, o := range f.History {
+		if o.Node == n.ID && (!tried || o.End.After(last.End)) {
+			last, tried = o, true
+		}
+	}
+	return last, tried
+}
+
+func (p *Page) rivals(all []rgm.Finding) {
+	for _, x := range all {
+		level := Bad
+		if x.Verdict == rgm.FoundUnknown {
+			level = Busy // a node that really hangs is soon reported as offline
+		}
+		p.say(level, KindRival, x.Node, x.Text, x.Fix)
+	}
+}
+
+// clock is a time as people read it.
+func clock(t time.Time) string { return t.Format("15:04:05 MST on 2 January") }
+
+func (p *Page) nodes(f Facts) {
+	st, running := f.Status, map[uint32]int{}
+	for _, g := range st.Services {
+		if g.State.Running() || g.State == rgm.Stopping {
+			running[g.Owner]++
+		}
+	}
+	for _, n := range st.Nodes {
+		if n.QDisk {
+			// A disk that is being added gets its votes in the last step.
+			if (!n.Online || f.Disk != nil && !f.Disk.works()) && (n.Votes > 0 || !f.activating()) {
+				p.say(Bad, KindDiskNotVoting, f.localName(), "the quorum device "+n.Name+" does not vote on "+f.localName(),
+					`"haobox qdisk show `+n.Name+`" tells more`)
+			}
+			continue
+		}
+		row := Node{Name: n.Name, Local: n.Local, State: "offline", Fencing: string(f.fenceState(n.Name)), Level: p.node(f, n)}
+		if n.Online {
+			row.State = "online"
+		}
+		if f.RGManager == nil {
+			row.Services = new(running[n.ID])
+		}
+		p.Nodes = append(p.Nodes, row)
+	}
+	slices.SortStableFunc(p.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+// node adds the problems of a node, and returns the level of its row.
+func (p *Page) node(f Facts, n api.Node) (worst Level) {
+	say := func(level Level, kind Kind, text, remedy string) {
+		worst = max(worst, level)
+		p.say(level, kind, n.Name, text, remedy)
+	}
+	switch {
+	case !n.Online:
+		say(Bad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
+		return worst
+	case slices.ContainsFunc(f.Nodes, func(v fencing.NodeView) bool { return v.Name == n.Name && v.OffAt != 0 }):
+		say(Bad, KindNodeOffline, n.Name+" is off, and corosync has yet to notice", "once it is up, "+startCluster(n.Name))
+		return worst
+	case n.Estranged:
+		say(Bad, KindNodeEstranged, n.Name+" is a member and not in cluster.conf", "stop the cluster there, or add it to cluster.conf")
+		return worst
+	case !p.Quorate: // its daemons wait for quorum
+		return Bad
+	case f.RGManager != nil || f.sketch || n.RGManager:
+	case n.Joining:
+		say(Bad, KindRGManagerDown, n.Name+" gets no services: its rgmanager has not joined yet", joinHint(n.Name))
+	default:
+		say(Bad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there", startDaemon("rgmanager", n.Name))
+	}
+	// Only a member of the domain knows who else is one. A victim has a problem of its own.
+	state := f.fenceState(n.Name)
+	if f.fenceState(f.localName()) == fencing.StateMember && state != fencing.StateMember && state != fencing.StateVictim {
+		say(Bad, KindFencedDown, n.Name+" is not in the fence domain", startDaemon("fenced", n.Name)+`, or "fence_tool join" if it runs`)
+	}
+	if n.Standby {
+		say(Busy, KindNodeStandby, n.Name+" is on standby and gets no services", `"haobox standby --off `+n.Name+`" ends that`)
+	}
+	return worst
+}

@@ -1,0 +1,93 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+// The kinds of problems with the proof of fencing (docs/adr/0065). Their object is a node.
+const (
+	KindFencingMissing  Kind = "fencing-missing"
+	KindFencingUnproven Kind = "fencing-unproven"
+	KindFencingBroken   Kind = "fencing-broken"
+	KindFencingChanged  Kind = "fencing-changed"
+	KindFencingOld      Kind = "fencing-proof-old"
+)
+
+// proven reports whether the others could fence a node, as far as a proof shows it.
+func (f Facts) proven(node string) bool {
+	return slices.ContainsFunc(f.Proofs, func(s fencing.Standing) bool { return s.Name == node && s.Proven() })
+}
+
+// proofs adds at most one problem for each node. Only a missing method and a failure concern a node that is away.
+func (p *Page) proofs(f Facts) {
+	for _, s := range f.Proofs {
+		x := Problem{Level: Bad, Object: s.Name}
+		switch {
+		case !s.Methods && len(f.Proofs) > 1: // nobody would fence the only node
+			x.Kind, x.Text = KindFencingMissing, "there is no fencing for "+s.Name+": if it fails, its services wait for a person"
+			x.Remedy = `add a fence device and a method to cluster.conf; "man fenced" tells how`
+		case !s.Methods:
+			continue
+		case s.Proof != nil && !s.Changed && s.Proof.Failure() != nil:
+			if slices.Contains(f.Domain.Victims, s.Proof.Node) {
+				continue // that it cannot be fenced is a problem already
+			}
+			x = broken(s)
+		case s.Member && !s.Proven():
+			x = unproven(s)
+		default:
+			continue
+		}
+		p.add(x)
+	}
+}
+
+func broken(s fencing.Standing) Problem {
+	a, what := s.Proof.Failure(), s.Name+" cannot be fenced"
+	if s.Proof.Works() {
+		what += " by method " + a.Method
+	}
+	why, remedy := a.Detail, `mend the device or its entry in cluster.conf; "fence_check -f" asks it again`
+	switch {
+	case a.Outcome == fencing.OutcomeDenied:
+		remedy = `let the device's user switch the node off, then run "fence_check -f -r"`
+	case strings.Contains(why, "BAD_USER_PW") || strings.Contains(why, "PW_EXPIRED"):
+		why = "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED), so it is no longer sent"
+		remedy = `correct the password; if it is right by now, run "fence_check -f -r"`
+	}
+	return Problem{Level: Bad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since, Remedy: remedy,
+		Text: fmt.Sprintf("%s: device %s, asked by %s: %s", what, cmp.Or(a.Device, "none"), s.By, why)}
+}
+
+// unproven is Busy while a proof is under way, or if somebody chose an agent or a setting that gives none.
+func unproven(s fencing.Standing) Problem {
+	x := Problem{Level: Busy, Kind: KindFencingUnproven, Object: s.Name, Text: "the fencing of " + s.Name}
+	why, byHand := cmp.Or(s.Waits, "a proof is under way"), s.Waits != ""
+	switch {
+	case s.Proof == nil, s.Own:
+		x.Text += " was never proven by another node"
+	case s.Changed:
+		x.Kind, x.Text = KindFencingChanged, x.Text+" has changed since its proof"
+		why = cmp.Or(s.Waits, "the next one comes as soon as the nodes use the same cluster.conf")
+	case !s.Proof.Works():
+		i := slices.IndexFunc(s.Proof.Answers, func(a fencing.Answer) bool { return a.Outcome == fencing.OutcomeUntold })
+		if x.Text += " cannot be proven without harm"; i >= 0 {
+			x.Text += ": " + s.Proof.Answers[i].Detail
+		}
+		x.Remedy = fmt.Sprintf(`use an agent that has a status, or try it with "fence_node %s", which switches the node off`, s.Name)
+		return x
+	default:
+		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(fencing.ProofLife)
+		x.Text += " was last proven at " + clock(s.Proof.Time.Local())
+		why, byHand = cmp.Or(s.Waits, "no automatic proof has worked since"), true
+	}
+	if x.Text += ": " + why; byHand {
+		x.Remedy = `run "fence_check -f" on another node`
+	}
+	return x
+}

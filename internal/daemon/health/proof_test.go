@@ -1,0 +1,72 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+func TestProofs(t *testing.T) {
+	t.Parallel()
+	answer := func(method string, o fencing.Outcome, detail string) fencing.Answer {
+		return fencing.Answer{Method: method, Device: "d", Outcome: o, Detail: detail}
+	}
+	works, fails := answer("1", fencing.OutcomeWorks, ""), answer("2", fencing.OutcomeFailed, "no guest")
+	untold := answer("0", fencing.OutcomeUntold, "it has no status")
+	type standing = fencing.Standing
+	with := func(s standing, answers ...fencing.Answer) standing {
+		if s.Methods, s.By = true, "b"; answers != nil {
+			s.Proof = &fencing.Proof{Node: 1, Time: now, Since: now, Answers: answers}
+		}
+		return s
+	}
+	member := standing{Member: true}
+	for _, tc := range []struct {
+		name          string
+		standing      standing
+		alone, victim bool
+		proven        bool
+		// want is the level, the kind, and then a part of the text and the remedy.
+		want, part string
+	}{
+		{name: "proven", standing: with(member, works), proven: true},
+		{name: "behind fence_kdump", standing: with(member, untold, works), proven: true},
+		{name: "no method", want: "2 fencing-missing"},
+		{name: "the only node needs none", alone: true},
+		{name: "away", standing: with(standing{})},
+		{name: "first proof", standing: with(member), want: "1 fencing-unproven", part: "under way|."},
+		{name: "switched off", standing: with(standing{Member: true, Waits: "why"}), want: "1 fencing-unproven",
+			part: `why|run "fence_check -f"`},
+		{name: "by itself", standing: with(standing{Member: true, Own: true}, works), want: "1 fencing-unproven"},
+		{name: "cannot tell", standing: with(member, untold), want: "1 fencing-unproven", part: "it has no status|use"},
+		{name: "changed", standing: with(standing{Member: true, Changed: true}, fails), want: "1 fencing-changed"},
+		{name: "old", standing: with(standing{Member: true, Old: true}, works), want: "1 fencing-proof-old"},
+		{name: "failed", standing: with(member, fails), want: "2 fencing-broken",
+			part: "a cannot be fenced: device d, asked by b: no guest"},
+		{name: "a victim", standing: with(standing{}, fails), victim: true},
+		{name: "one method", standing: with(member, works, fails), proven: true, want: "2 fencing-broken", part: "by method 2"},
+		{name: "password", standing: with(member, answer("1", fencing.OutcomeFailed, "BAD_USER_PW")), want: "2 fencing-broken",
+			part: "|correct the password"},
+		{name: "authority", standing: with(member, answer("1", fencing.OutcomeDenied, "no")), want: "2 fencing-broken", part: "-f -r"},
+	} {
+		tc.standing.Name = "a"
+		f, p := Facts{Proofs: []standing{tc.standing}}, &Page{}
+		if !tc.alone {
+			f.Proofs = append(f.Proofs, with(standing{Name: "b"}, works))
+		}
+		if tc.victim {
+			f.Domain.Victims = []cluster.NodeID{1}
+		}
+		p.proofs(f)
+		got, text := "", ""
+		for _, x := range p.Problems {
+			got, text = got+fmt.Sprint(int(x.Level), " ", x.Kind), x.Text+"|"+x.Remedy+"."
+		}
+		if got != tc.want || !strings.Contains(text, tc.part) || f.proven("a") != tc.proven {
+			t.Errorf("%s: %q, %q, proven: %v", tc.name, got, text, f.proven("a"))
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package health
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// TestReports: what three nodes say about themselves becomes one line for each fault.
+func TestReports(t *testing.T) {
+	t.Parallel()
+	dead := func(lasting bool, peers ...string) (all []DeadLink) {
+		for _, peer := range peers {
+			all = append(all, DeadLink{Link: 1, Peer: peer, Age: Age{Lasting: lasting}})
+		}
+		return all
+	}
+	for _, tc := range []struct {
+		name   string
+		change func(f *Facts, r []Report)
+		want   string
+	}{
+		{"all is well", func(*Facts, []Report) {}, ``},
+		{"an older release", func(f *Facts, r []Report) { f.Reports = r[:2] }, `1 no-report c: .*`},
+		{"an offline node", func(f *Facts, r []Report) { f.Reports, f.Status.Nodes[2].Online = r[:2], false }, ``},
+		{"no fenced", func(f *Facts, _ []Report) { f.Reports = nil }, ``},
+		{"another version", func(_ *Facts, r []Report) { r[1].Version = 5 }, `2 configs-differ : .*a has version 4, b has version 5.*`},
+		{"a change under way", func(_ *Facts, r []Report) { r[1].Version, r[1].Config.Lasting = 5, false }, `1 configs-differ .*`},
+		{"another content", func(_ *Facts, r []Report) { r[2].Sum = "other" },
+			`2 configs-differ : cluster.conf on c differs from that on a.*`},
+		{"a problem of two", func(_ *Facts, r []Report) {
+			r[0].Problems, r[1].Problems = []Problem{{Level: Busy, Kind: "new"}}, []Problem{{Level: Bad, Kind: "new", Text: "worse"}}
+		}, `2 new : worse`},
+		{"a rival", func(_ *Facts, r []Report) { r[1].Problems = []Problem{{Level: Bad, Kind: KindRival, Object: "b"}} }, `2 rival b: `},
+		{"a rival that a survey no longer finds", func(f *Facts, r []Report) {
+			f.Surveyed, r[1].Problems = true, []Problem{{Level: Bad, Kind: KindRival, Object: "b"}}
+		}, ``},
+		{"the link of one node", func(_ *Facts, r []Report) {
+			r[0].Links, r[1].Links, r[2].Links = dead(true, "c"), dead(false, "c"), dead(false, "a", "b")
+		}, `2 link-down link 1: link 1 of corosync is down on c,.*`},
+		{"the link of a pair", func(_ *Facts, r []Report) { r[0].Links, r[1].Links = dead(false, "b"), dead(false, "a") },
+			`1 link-down .* down between a and b,.*`},
+		{"the whole network", func(_ *Facts, r []Report) { r[0].Links, r[1].Links = dead(true, "b", "c"), dead(true, "c") },
+			`2 link-down .* between a and b, a and c, b and c,.*`},
+	} {
+		f := Facts{Status: &api.Status{}, Reports: []Report{{ID: 1, Node: "a"}, {ID: 2, Node: "b"}, {ID: 3, Node: "c"}}}
+		for i := range f.Reports {
+			r := &f.Reports[i]
+			r.Version, r.Sum, r.Config.Lasting = 4, "same", true
+			f.Status.Nodes = append(f.Status.Nodes, api.Node{ID: uint32(r.ID), Name: r.Node, Online: true})
+		}
+		tc.change(&f, f.Reports)
+		var p Page
+		p.reports(f)
+		var lines []string
+		for _, x := range p.Problems {
+			lines = append(lines, fmt.Sprintf("%d %s %s: %s", x.Level, x.Kind, x.Object, x.Text))
+		}
+		if got := strings.Join(lines, "\n"); !regexp.MustCompile("^" + tc.want + "$").MatchString(got) {
+			t.Errorf("%s:\n got %s\nwant %s", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestReports_StoppedFencedIsOneProblem(t *testing.T) {
+	t.Parallel()
+	p := Page{Problems: []Problem{{Kind: KindFencedDown, Object: "a"}}}
+	p.reports(Facts{Status: &api.Status{Nodes: []api.Node{{ID: 1, Name: "a", Online: true}}}, Reports: []Report{}})
+	if len(p.Problems) != 1 {
+		t.Errorf("got %v", p.Problems)
+	}
+}

@@ -1,0 +1,217 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/rgm"
+)
+
+// A start or stop is worth a line of its own after slowAfter, and needs a person after
+// stuckAfter. Ours: databases and file system checks take minutes.
+const (
+	slowAfter  = 30 * time.Second
+	stuckAfter = 10 * time.Minute
+)
+
+func shortName(service string) string { return strings.TrimPrefix(service, "service:") }
+
+// Why joins what a service waits for, why it failed last, and the remedy.
+func (g Service) Why() string {
+	return strings.Join(slices.DeleteFunc([]string{g.Waits, g.Reason, g.Remedy}, func(s string) bool { return s == "" }), "; ")
+}
+
+// serviceJudge judges the services. Thousands of them may wait for one thing, which is then one problem.
+type serviceJudge struct {
+	*Page
+	f        Facts
+	disabled map[string]bool
+	shared   []sharedWait
+}
+
+type sharedWait struct {
+	Problem
+	services int
+}
+
+func (p *Page) services(f Facts) {
+	j := serviceJudge{Page: p, f: f, disabled: map[string]bool{}}
+	for _, g := range f.Status.Services {
+		if g.State == rgm.Disabled {
+			j.disabled[g.Name] = true
+		}
+	}
+	p.Services = slices.Grow(p.Services, len(f.Status.Services))
+	for _, g := range f.Status.Services {
+		p.Services = append(p.Services, j.row(g))
+	}
+	for _, w := range j.shared {
+		if w.services > 1 {
+			w.Text += fmt.Sprintf(" (and %d more)", w.services-1)
+		}
+		p.add(w.Problem)
+	}
+	slices.SortFunc(p.Services, func(a, b Service) int {
+		return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(a.Name, b.Name))
+	})
+}
+
+func (j *serviceJudge) row(g api.Service) Service {
+	st, name := j.f.Status, shortName(g.Name)
+	row := Service{Name: name, Flags: g.Flags.Names(), Since: g.Transition, Waits: g.Wait.Text, Reason: g.Reason}
+	report := func(level Level, kind Kind, since time.Time, text, remedy string) {
+		row.Level = max(row.Level, level)
+		j.add(Problem{Level: level, Kind: kind, Object: name, Since: since, Text: name + " " + text, Remedy: remedy})
+	}
+	if g.Owner != 0 {
+		row.Node = st.NodeName(g.Owner)
+		if n := st.Node(row.Node); g.Wait.For == "" && (!st.Quorate || n == nil || !n.Online) {
+			g.State = rgm.Recover // an older release still calls it started
+		}
+	}
+	switch row.State = g.State.String(); g.State {
+	case rgm.Started, rgm.Starting, rgm.Stopping, rgm.Migrating, rgm.Disabled:
+		row.Reason = "" // it is over
+	}
+	if g.State == rgm.Recover && g.Owner != 0 || g.Wait.For == rgm.ForQuorum && g.State != rgm.Started {
+		row.Since = time.Time{} // the last transition was that into the state before
+	}
+	switch {
+	case g.Wait.For != "":
+		j.waits(g, &row)
+	case g.State == rgm.Started:
+	case g.State == rgm.Failed:
+		text := strings.TrimSuffix("failed, and may be half stopped on "+st.NodeName(g.LastOwner), " on none")
+		report(Bad, KindServiceFailed, g.Transition, text,
+			fmt.Sprintf(`once all of it has stopped: "clusvcadm -d %s", then "clusvcadm -e %[1]s"`, name))
+	case g.State == rgm.Stopped && j.f.sketch:
+		report(Busy, KindServiceDown, g.Transition, "is stopped", "")
+	case g.State == rgm.Stopped:
+		report(Bad, KindServiceDown, g.Transition, "is stopped",
+			fmt.Sprintf(`"haobox why %s" tells why, and "clusvcadm -e %[1]s" starts it`, name))
+	case g.State == rgm.Recover || g.State == rgm.Error || g.State == rgm.Checking:
+		report(Bad, KindServiceDown, row.Since, "is "+row.State, `"haobox why `+name+`" tells why`)
+	default: // disabled, as somebody wanted it
+		row.Level = Busy
+	}
+	if g.Flags&rgm.Frozen != 0 {
+		report(Busy, KindServiceFrozen, time.Time{}, "is frozen: nobody checks, starts or stops it", `"clusvcadm -U `+name+`" ends that`)
+	}
+	if g.Flags&rgm.Partial != 0 {
+		report(Bad, KindServicePartial, time.Time{}, "runs without some of its resources", `"clusvcadm -c `+name+`" starts them again`)
+	}
+	return row
+}
+
+// waits adds the problem of a service that waits.
+func (j *serviceJudge) waits(g api.Service, row *Service) {
+	x := j.ofWait(g)
+	row.Level, row.Remedy = x.Level, x.Remedy
+	x.Text = row.Name + ": " + g.Wait.Text
+	if strings.HasPrefix(g.Wait.Text, "waits") {
+		x.Text = row.Name + " " + g.Wait.Text
+	}
+	switch x.Kind {
+	case KindNoQuorum: // the page has it
+	case KindWaitFencing, KindWaitNode, KindWaitHeir, KindWaitPerson, KindChanging:
+		i := slices.IndexFunc(j.shared, func(w sharedWait) bool { return w.Kind == x.Kind && w.Object == x.Object })
+		if i < 0 {
+			i, j.shared = len(j.shared), append(j.shared, sharedWait{Problem: x})
+		}
+		j.shared[i].services++
+	default:
+		x.Object = row.Name
+		j.add(x)
+	}
+}
+
+// ofWait returns the problem without its text.
+func (j *serviceJudge) ofWait(g api.Service) Problem {
+	name, on := shortName(g.Name), shortName(g.Wait.On)
+	bad := func(kind Kind, remedy string) Problem { return Problem{Level: Bad, Kind: kind, Remedy: remedy} }
+	switch g.Wait.For {
+	case rgm.ForQuorum:
+		return bad(KindNoQuorum, "")
+	case rgm.ForOwner, rgm.ForNode:
+		return j.ofAbsent(g.Wait)
+	case rgm.ForLease:
+		return Problem{Level: Busy, Kind: KindWaitHeir, Object: on}
+	case rgm.ForArming:
+		return bad(KindWaitPerson, `"haobox arm" does that`)
+	case rgm.ForUnlock:
+		return bad(KindWaitPerson, `"clusvcadm -u" does that`)
+	case rgm.ForThaw:
+		return bad(KindServiceDown, `"clusvcadm -U `+name+`" does that`)
+	case rgm.ForDependency:
+		if !j.disabled[g.Wait.On] { // that one has a problem of its own, or is on its way
+			return Problem{Level: Busy, Kind: KindWaitDependency, Remedy: `"haobox why ` + on + `" tells why`}
+		}
+		return bad(KindWaitDependency, `"clusvcadm -e `+on+`" starts both`)
+	case rgm.ForStandby:
+		return bad(KindWaitPlace, `"haobox standby --off `+on+`" gives it a node`)
+	case rgm.ForExclusive:
+		return bad(KindWaitPlace, `make room on `+on+`: "clusvcadm -r" moves a service, "clusvcadm -d" disables it`)
+	case rgm.ForDomain:
+		if on == "" {
+			return bad(KindWaitPlace, "add a node to its failover domain")
+		}
+		return bad(KindWaitPlace, startCluster(on)+", or add a node to its failover domain")
+	case rgm.ForConfig:
+		if on == "" {
+			return Problem{Level: Busy, Kind: KindChanging}
+		}
+		return bad(KindWaitPlace, `"cman_tool version -r" gives `+on+" the configuration")
+	case rgm.ForRetry:
+		return bad(KindWaitRetry, `repair the cause, then "clusvcadm -e `+name+`" tries at once`)
+	case rgm.ForCheck:
+		return bad(KindUnchecked, "look at the processes, descriptors and memory of "+on)
+	}
+	return j.ofWork(g)
+}
+
+// ofAbsent judges the wait for a node whose rgmanager is not a working member.
+func (j *serviceJudge) ofAbsent(w rgm.Wait) Problem {
+	x := Problem{Level: Bad, Kind: KindWaitNode, Object: w.On}
+	switch n := j.f.Status.Node(w.On); {
+	case j.f.fenceState(w.On) == fencing.StateVictim:
+		x.Kind, x.Remedy = KindWaitFencing, confirmOff(w.On)
+	case n == nil || !n.Online:
+		x.Remedy = startCluster(w.On) + "; " + confirmOff(w.On)
+	case n.RGManager: // it was proven off a moment ago
+		x.Kind = KindWaitFencing
+	case n.Joining:
+		x.Remedy = joinHint(w.On)
+	case w.For == rgm.ForNode:
+		x.Remedy = startDaemon("rgmanager", w.On) + `; if no service runs there, say so with "haobox idle ` + w.On + `"`
+	default:
+		x.Remedy = startDaemon("rgmanager", w.On) + `, or fence it with "fence_node ` + w.On + `"`
+	}
+	return x
+}
+
+// ofWork judges a service whose agents are at work.
+func (j *serviceJudge) ofWork(g api.Service) Problem {
+	x := Problem{Level: Busy, Kind: KindChanging}
+	if g.State == rgm.Error {
+		x.Level, x.Kind, x.Since = Bad, KindServiceDown, g.Transition
+		x.Remedy = `"haobox why ` + shortName(g.Name) + `" tells what failed`
+	}
+	// In these states, the last transition was not the beginning of the work.
+	untimed := g.State == rgm.Started || g.State == rgm.Stopped || g.State == rgm.Disabled || g.Transition.IsZero()
+	if took := j.f.Now.Sub(g.Transition); took >= slowAfter && !untimed {
+		x.Kind, x.Since = KindServiceSlow, g.Transition
+		x.Remedy = "rgmanager.log on " + g.Wait.On + " has the agent; if it hangs, end its process"
+		if took >= stuckAfter {
+			x.Level = Bad
+		}
+	}
+	if giver := shortName(g.Wait.On); g.Wait.For == rgm.ForGiver {
+		x.Remedy = fmt.Sprintf(`if %s is frozen or failed: "clusvcadm -U %[1]s" or "clusvcadm -d %[1]s"`, giver)
+	}
+	return x
+}

@@ -1,0 +1,175 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/haobox/haobox/internal/rgm"
+)
+
+// View holds the options for printing a page.
+type View struct {
+	Now time.Time
+	// Colour: with the colours of ECMA-48, which repeat what the words say.
+	Colour bool
+}
+
+// paint colours a text by its level.
+func (v View) paint(l Level, text string) string {
+	if !v.Colour || l == Good {
+		return text
+	}
+	return [...]string{"", "\x1b[33m", "\x1b[1;31m"}[l] + text + "\x1b[0m"
+}
+
+// table writes rows below a heading, columns as wide as they need. The last one
+// is not filled up.
+func (v View) table(b *strings.Builder, heading []string, rows [][]string, level func(row int) Level) {
+	width := make([]int, len(heading))
+	for _, row := range append([][]string{heading}, rows...) {
+		for i, cell := range row {
+			width[i] = max(width[i], utf8.RuneCountInString(cell))
+		}
+	}
+	line := func(row []string) string {
+		var l strings.Builder
+		for i, cell := range row {
+			l.WriteString(cell + strings.Repeat(" ", width[i]-utf8.RuneCountInString(cell)+2))
+		}
+		return strings.TrimRight(l.String(), " ")
+	}
+	b.WriteString("\n" + line(heading) + "\n")
+	for i, row := range rows {
+		b.WriteString(v.paint(level(i), line(row)) + "\n")
+	}
+}
+
+// ago is how long ago t was, in its largest unit.
+func (v View) ago(t time.Time) string {
+	d := v.Now.Sub(t)
+	switch {
+	case t.IsZero() || t.Unix() <= 0:
+		return "-"
+	case d < time.Minute:
+		return fmt.Sprintf("%d s", max(int(d.Seconds()), 0))
+	case d < time.Hour:
+		return fmt.Sprintf("%d min", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", int(d.Hours()))
+	}
+	return fmt.Sprintf("%d days", int(d.Hours()/24))
+}
+
+// Line is the problem with its remedy.
+func (x Problem) Line() string { return strings.TrimSuffix(x.Text+"; "+x.Remedy, "; ") }
+
+// ProblemsText prints the problems, one in a line.
+func (p *Page) ProblemsText(v View) string {
+	var b strings.Builder
+	for _, x := range p.Problems {
+		line := [...]string{"  ", "- ", "! "}[x.Level] + x.Line()
+		if ago := v.ago(x.Since); ago != "-" {
+			line += " (for " + ago + ")"
+		}
+		b.WriteString(v.paint(x.Level, line) + "\n")
+	}
+	return b.String()
+}
+
+// Losses says in sentences which members the cluster can lose, and why not the others.
+func (p *Page) Losses() (lines []string) {
+	if len(p.CanLose) > 0 {
+		lines = append(lines, "Can lose "+strings.Join(p.CanLose, " or ")+".")
+	}
+	var reasons []string
+	nodes := map[string][]string{}
+	for _, n := range p.Nodes {
+		if nodes[n.CannotLose] = append(nodes[n.CannotLose], n.Name); n.CannotLose != "" && len(nodes[n.CannotLose]) == 1 {
+			reasons = append(reasons, n.CannotLose)
+		}
+	}
+	for _, why := range reasons {
+		lines = append(lines, "Cannot lose "+strings.Join(nodes[why], " or ")+": "+why+".")
+	}
+	return lines
+}
+
+// Text prints the page.
+func (p *Page) Text(v View) string {
+	var b strings.Builder
+	online := 0
+	for _, n := range p.Nodes {
+		if n.State == "online" {
+			online++
+		}
+	}
+	switch {
+	case p.Cluster == "":
+		b.WriteString("The state of the cluster is unknown.\n")
+	case p.Quorate:
+		fmt.Fprintf(&b, "%s: %d of %d nodes online, quorate\n", p.Cluster, online, len(p.Nodes))
+	default:
+		fmt.Fprintf(&b, "%s: %d of %d nodes online, no quorum\n", p.Cluster, online, len(p.Nodes))
+	}
+	b.WriteString(p.ProblemsText(v))
+	if len(p.Nodes) > 0 {
+		rows := make([][]string, len(p.Nodes))
+		for i, n := range p.Nodes {
+			name := n.Name
+			if n.Local {
+				name += " (here)"
+			}
+			services := "unknown"
+			if n.Services != nil {
+				services = fmt.Sprint(*n.Services)
+			}
+			rows[i] = []string{name, n.State, n.Fencing, services}
+		}
+		v.table(&b, []string{"NODE", "STATE", "FENCE DOMAIN", "SERVICES"}, rows, func(i int) Level { return p.Nodes[i].Level })
+		b.WriteString("\n" + strings.Join(append(p.Losses(), ""), "\n"))
+	}
+	if len(p.Services) > 0 {
+		rows := make([][]string, len(p.Services))
+		for i, g := range p.Services {
+			node := g.Node
+			if node == "" {
+				node = "-"
+			}
+			rows[i] = []string{g.Name, strings.Join(append([]string{g.State}, g.Flags...), ", "), node, v.ago(g.Since), g.Why()}
+		}
+		v.table(&b, []string{"SERVICE", "STATE", "NODE", "SINCE", "WHY"}, rows, func(i int) Level { return p.Services[i].Level })
+	}
+	return b.String()
+}
+
+// states are those that a service can be waited for in.
+var states = []rgm.State{rgm.Stopped, rgm.Starting, rgm.Started, rgm.Stopping, rgm.Failed, rgm.Recover, rgm.Disabled, rgm.Migrating}
+
+// Reached reports whether the page shows what somebody waits for: "good", "quorate",
+// NODE=online, or SERVICE=started with any state of a node or a service. known is
+// false if there is no such node, service or state.
+func (p *Page) Reached(want string) (reached, known bool) {
+	switch want {
+	case "good":
+		return p.Level == Good, true
+	case "quorate":
+		return p.Quorate, true
+	}
+	name, state, _ := strings.Cut(want, "=")
+	for _, n := range p.Nodes {
+		if strings.EqualFold(n.Name, name) {
+			return n.State == state, state == "online" || state == "offline"
+		}
+	}
+	for _, g := range p.Services {
+		if g.Name == strings.TrimPrefix(name, "service:") {
+			// While its rgmanager is away, nobody sees whether a started service still runs.
+			doubtful := g.State == rgm.Started.String() && g.Waits != ""
+			return g.State == state && !doubtful, slices.ContainsFunc(states, func(s rgm.State) bool { return s.String() == state })
+		}
+	}
+	return false, false
+}

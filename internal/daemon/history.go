@@ -1,0 +1,220 @@
+//go:build linux
+
+package daemon
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"os"
+	"path"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/daemon/history"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
+)
+
+// Times of the history, all ours.
+const (
+	// historyBatch is how long events are collected for one write.
+	historyBatch = 200 * time.Millisecond
+	// historyRetry is the pause after a write that failed.
+	historyRetry = 30 * time.Second
+	// historyLimit is how long questions wait for the file to be read, and how long the end
+	// of the daemon waits for it to be written.
+	historyLimit = time.Second
+)
+
+// History keeps a daemon's events on disk, and exchanges them with the other nodes. It has a
+// loop of its own, which does not wait for the disk either. Safe for concurrent use.
+type History struct {
+	d    *Daemon
+	file string
+	loop *Loop
+
+	// These belong to the loop.
+	log      history.Log
+	exchange history.Exchange
+	group    cluster.Group
+	loaded   bool
+	due      bool          // a write is planned
+	writing  chan struct{} // nil unless a write is under way; closed at its end
+	failing  bool          // the log has said so
+}
+
+// OpenHistory begins to read the daemon's history, and answers history.Path. Call it before
+// OnStop, so that nothing else at the end waits for the last write.
+func (d *Daemon) OpenHistory() *History {
+	ctx, cancel := context.WithCancel(context.Background())
+	h := &History{d: d, file: history.File(d.cfg.Name, d.Conf().Name), loop: StartLoop(ctx, d.Env.Clock)}
+	h.loop.Post(h.load)
+	d.HandleFunc("GET "+history.Path, unixhttp.Answer(func(r *http.Request) (any, error) {
+		return h.Events(r.Context(), history.ParseQuery(r.URL.Query()))
+	}))
+	d.OnStop(func() { h.flush(); cancel() })
+	return h
+}
+
+// Share joins the group in which the nodes tell each other what they have missed.
+func (h *History) Share(e cluster.Engine) {
+	joined := make(chan cluster.Group, 1)
+	h.loop.Post(func() { // the group's first view may come before Join returns
+		if h.group = <-joined; h.group != nil {
+			h.exchange = history.Exchange{Self: h.group.Self(), Log: &h.log}
+		}
+	})
+	g, err := e.Join(history.Group(h.d.cfg.Name), func(ev cluster.Event) {
+		h.loop.Post(func() {
+			if h.group != nil {
+				h.send(h.exchange.Step(ev)...)
+				h.plan(historyBatch)
+			}
+		})
+	})
+	if err != nil {
+		g = nil
+		h.d.Warnf("this node will not learn what happened while it was away: %v", err)
+	}
+	joined <- g
+}
+
+// Record keeps events that all nodes see alike. It does not wait.
+func (h *History) Record(events ...history.Event) {
+	h.loop.Post(func() {
+		h.log.Add(events...)
+		h.plan(historyBatch)
+	})
+}
+
+// Tell is Record for an event that other nodes may not have seen.
+func (h *History) Tell(e history.Event) {
+	h.Record(e)
+	h.loop.Post(func() { h.send(history.Tell(e)) })
+}
+
+// Events returns the events that q selects, oldest first. It must not be called in the
+// daemon's loop.
+func (h *History) Events(ctx context.Context, q history.Query) ([]history.Event, error) {
+	events := make(chan []history.Event, 1)
+	if err := h.loop.Do(ctx, func() { events <- h.log.Events(q) }); err != nil {
+		return nil, err
+	}
+	return <-events, nil
+}
+
+func (h *History) send(messages ...[]byte) {
+	for _, m := range messages {
+		if h.group != nil {
+			_ = h.group.Send(m) // the next join makes up for it
+		}
+	}
+}
+
+// load reads the file. If that takes too long, the loop goes on with what happens from now on.
+func (h *History) load() {
+	read := make(chan []byte, 1)
+	go func() {
+		text, err := history.ReadFile(h.d.Env.FS, h.file)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			h.d.Warnf("read the history: %v; the other nodes fill in what they have", err)
+		}
+		read <- text
+	}()
+	take := func(text []byte) {
+		if damaged := h.log.Load(text); damaged > 0 {
+			h.d.Warnf("read %s: damaged lines are left out (%d); the other nodes fill in what they have", h.file, damaged)
+		}
+		h.loaded = true
+	}
+	late, stop := h.d.Env.Clock.After(historyLimit)
+	defer stop()
+	select {
+	case text := <-read:
+		take(text)
+	case <-late:
+		h.d.Warnf("read %s: no answer in %v; the history is incomplete until the disk answers", h.file, historyLimit)
+		go func() {
+			text := <-read
+			h.loop.Post(func() {
+				take(text)
+				h.send(history.Again())
+				h.write()
+			})
+		}()
+	}
+}
+
+// plan has write called after a pause.
+func (h *History) plan(pause time.Duration) {
+	if !h.due {
+		h.due = true
+		h.loop.After(pause, func() { h.due = false; h.write() })
+	}
+}
+
+// write begins to write what the file lacks, unless the disk has not answered yet.
+func (h *History) write() {
+	if !h.loaded || h.writing != nil {
+		return
+	}
+	text, whole := h.log.Unsaved()
+	if text == nil {
+		return
+	}
+	h.writing = make(chan struct{})
+	go func() {
+		err := store(h.d.Env.FS, h.file, text, whole)
+		h.loop.Post(func() { h.written(err, whole) })
+	}()
+}
+
+func (h *History) written(err error, whole bool) {
+	close(h.writing)
+	h.writing = nil
+	pause := historyBatch
+	if err != nil {
+		h.log.WriteFailed()
+	}
+	failing := err != nil && whole // after an append, a new file may still work
+	if failing {
+		pause = historyRetry
+	}
+	if failing && !h.failing {
+		h.d.Warnf("save the history: %v; trying again every %v", err, historyRetry)
+	}
+	h.failing = failing
+	h.plan(pause)
+}
+
+// store replaces a file, or appends to it, so that the text outlives a power loss.
+func store(files platform.FS, name string, text []byte, whole bool) error {
+	if whole {
+		_ = files.MkdirAll(path.Dir(name), 0o755) // the write says what is wrong
+		return files.WriteFile(name, text, 0o600)
+	}
+	f, err := files.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// flush waits for the write that is under way and for one more, within historyLimit.
+func (h *History) flush() {
+	ctx, cancel := context.WithTimeout(context.Background(), historyLimit)
+	defer cancel()
+	for range 2 {
+		var writing chan struct{}
+		if h.loop.Do(ctx, func() { h.write(); writing = h.writing }) != nil || writing == nil {
+			return
+		}
+		select {
+		case <-writing:
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,81 @@
+//go:build linux
+
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/daemon/history"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+// badDisk is a file system on which the history hangs until works is closed, and is full
+// for one write.
+type badDisk struct {
+	platform.FS
+	works  chan struct{}
+	writes atomic.Int32
+}
+
+var historyFile = history.File("fenced", "ZCLUSTER")
+
+func (b *badDisk) Open(name string) (platform.File, error) {
+	if name == historyFile {
+		<-b.works
+	}
+	return b.FS.Open(name)
+}
+
+func (b *badDisk) WriteFile(name string, data []byte, perm fs.FileMode) error {
+	if name == historyFile && b.writes.Add(1) == 1 {
+		return syscall.ENOSPC
+	}
+	return b.FS.WriteFile(name, data, perm)
+}
+
+// TestHistory_BadDisk: the history answers while its disk hangs or is full, and loses nothing.
+func TestHistory_BadDisk(t *testing.T) {
+	t.Parallel()
+	env := newEnv(t, 1, "")
+	joined := func(second int64) history.Event {
+		return history.Event{Time: time.Unix(second, 0).UTC(), Kind: history.Joined, ID: fmt.Sprint(second), Node: "CNODE1"}
+	}
+	var before history.Log
+	before.Add(joined(1))
+	text, _ := before.Unsaved()
+	if err := store(env.FS, historyFile, text, true); err != nil {
+		t.Fatal(err)
+	}
+	disk := &badDisk{FS: env.FS, works: make(chan struct{})}
+	env.Env.FS = disk
+	var h *History
+	signals, ended := launch(t, env, Config{}, func(_ context.Context, d *Daemon) error {
+		h = d.OpenHistory()
+		h.Record(joined(2))
+		return nil
+	})
+	if got, err := h.Events(t.Context(), history.Query{}); !slices.Equal(got, []history.Event{joined(2)}) {
+		t.Errorf("while the disk hangs: %v, %v", got, err)
+	}
+	close(disk.works)
+	platformtest.Eventually(t, "both events are saved", func() error {
+		h.flush() // in place of the next try
+		var saved history.Log
+		text, _ := history.ReadFile(disk, historyFile)
+		saved.Load(text)
+		if got := saved.Events(history.Query{}); !slices.Equal(got, []history.Event{joined(1), joined(2)}) {
+			return fmt.Errorf("the file has %v", got)
+		}
+		return nil
+	})
+	signals <- syscall.SIGTERM
+	<-ended
+}

@@ -1,0 +1,249 @@
+//go:build linux
+
+// This file gathers the facts for a node's report on itself. Package selfcheck judges them.
+
+package daemon
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/host"
+)
+
+const (
+	// inspectLimit bounds each question of a look to another daemon. Our choice.
+	inspectLimit = 3 * time.Second
+	// costlyEvery is the longest pause of a costly check, and costlyAgain that of one that has
+	// found something. Our choice: at rest they cost less than the daemon's other timers.
+	costlyEvery = time.Minute
+	costlyAgain = 10 * time.Second
+	// activationLimit is how long NextPath shows an activation: a command that is killed leaves
+	// that file behind. Our choice: twice what a step may take.
+	activationLimit = 5 * time.Minute
+)
+
+// stamp tells versions of a file apart. It is zero for a file that is missing.
+type stamp struct {
+	inode          uint64
+	size, modified int64
+}
+
+func stampOf(files platform.FS, name string) (s stamp) {
+	info, err := files.Stat(name)
+	if err != nil {
+		return s
+	}
+	if st, is := info.Sys().(*syscall.Stat_t); is {
+		s.inode = st.Ino // a package keeps size and time
+	}
+	s.size, s.modified = info.Size(), info.ModTime().UnixNano()
+	return s
+}
+
+// costly is a check that runs when what it depends on has changed, and then less and less often.
+type costly struct {
+	seen          any
+	changed, last time.Time
+	found         []health.Problem
+}
+
+// problems returns what check has found. If that fails, its last answer stands until the next look.
+func (c *costly) problems(now time.Time, seen any, check func() ([]health.Problem, error)) []health.Problem {
+	pause := costlyEvery
+	if slices.ContainsFunc(c.found, func(x health.Problem) bool { return x.Level != health.Good }) {
+		pause = costlyAgain
+	}
+	if seen != c.seen {
+		if c.seen != nil { // the start of the daemon is no change that others follow
+			c.changed = now
+		}
+		c.seen, c.last = seen, time.Time{}
+	}
+	if now.Sub(c.last) >= min(now.Sub(c.changed)/4, pause) {
+		if found, err := check(); err == nil {
+			c.found, c.last = found, now
+		}
+	}
+	return c.found
+}
+
+// inspector looks at a node. It remembers enough to make a look at rest cheap.
+type inspector struct {
+	env     platform.Env
+	node    cluster.Node
+	devices func() []selfcheck.Device
+	links   engine.Links
+
+	conf               *config.Config
+	sum                string
+	secrets            []string
+	fileStamp          stamp
+	file               []health.Problem
+	corosync, programs costly
+	rings              []int
+	dead               []health.DeadLink
+}
+
+// inspect returns the report on a node that runs with conf, without its times.
+func (in *inspector) inspect(ctx context.Context, conf *config.Config) health.Report {
+	files, now, node := in.env.FS, in.env.Clock.Now(), in.node.Name
+	changed := conf != in.conf
+	if changed {
+		in.conf, in.sum, in.secrets = conf, selfcheck.Sum(conf), conf.NamedSecrets()
+	}
+	old := in.programs.problems(now, stampOf(host.NewFS(""), program()), func() ([]health.Problem, error) {
+		ctx, cancel := context.WithTimeout(ctx, inspectLimit)
+		defer cancel()
+		return selfcheck.Replaced(node, askReplaced(ctx, in.env)), nil
+	})
+	r := health.Report{Node: node, Version: conf.Version, Sum: in.sum}
+	r.Problems = slices.Concat(in.watchFile(now, changed), old, in.checkDisk(ctx), in.checkAlerts(),
+		selfcheck.SecretsMissing(node, secrets.Missing(files, in.secrets)),
+		selfcheck.Devices(node, in.devices()), selfcheck.Rivals(node, notedRivals(files)))
+	if OnCorosync(in.env) {
+		seen := [...]any{conf, stampOf(files, corosyncconf.Path)}
+		found := in.corosync.problems(now, seen, func() ([]health.Problem, error) { return in.checkCorosync(ctx) })
+		r.Problems = append(r.Problems, found...)
+		in.checkLinks(ctx)
+		r.Links = slices.Clone(in.dead)
+	}
+	return r
+}
+
+// watchFile returns the problems of cluster.conf. changed says that the running configuration is a new one.
+func (in *inspector) watchFile(now time.Time, changed bool) []health.Problem {
+	if s := stampOf(in.env.FS, File(in.env)); changed || s != in.fileStamp {
+		in.fileStamp = s
+		in.file = in.checkFile()
+	}
+	if len(in.file) > 0 && now.Sub(time.Unix(0, stampOf(in.env.FS, NextPath).modified)).Abs() < activationLimit {
+		return selfcheck.Activating(in.node.Name)
+	}
+	return in.file
+}
+
+func (in *inspector) checkFile() []health.Problem {
+	f := selfcheck.File{Name: File(in.env), Conf: in.conf}
+	text, err := in.env.FS.ReadFile(f.Name)
+	f.Missing = errors.Is(err, fs.ErrNotExist)
+	if err != nil && !f.Missing {
+		in.fileStamp = stamp{} // the next look tries again
+	}
+	if !bytes.Equal(text, in.conf.Doc.Bytes()) {
+		f.Conf, _ = ReadConfig(in.env, f.Name, Valid) // the reason stays here: it may quote a secret
+		if f.Conf != nil && confchange.Same(f.Conf.Doc, in.conf.Doc) {
+			return nil // the tools take other comments and layout with the same version
+		}
+	}
+	return f.Check(in.node.Name, in.conf)
+}
+
+func (in *inspector) checkDisk(ctx context.Context) []health.Problem {
+	if in.conf.Quorumd == nil {
+		return nil
+	}
+	var s selfcheck.Qdiskd
+	qdiskd := Client(in.env, "qdiskd")
+	qdiskd.Limit = inspectLimit
+	if err := qdiskd.Do(ctx, "GET", "/v1/status", nil, &s); errors.As(err, new(notRunning)) {
+		s.Silent = "is not running"
+	} else if err != nil {
+		s.Silent = "is starting, or does not answer"
+	}
+	return s.Check(in.node.Name, in.conf.Quorumd, !OnCorosync(in.env))
+}
+
+func (in *inspector) checkAlerts() []health.Problem {
+	var missing []config.Alert
+	var failed []selfcheck.Failure
+	for _, a := range in.conf.Alerts() {
+		if file := selfcheck.AlertFile(a); file != "" && stampOf(host.NewFS(""), file) == (stamp{}) { // it is never relocated
+			missing = append(missing, a)
+		} else if why, err := in.env.FS.ReadFile(failurePath(a)); err == nil {
+			failed = append(failed, selfcheck.Failure{Name: a.Name, Error: string(why)})
+		}
+	}
+	return append(selfcheck.AlertsMissing(in.node.Name, missing), selfcheck.AlertsFailed(in.node.Name, failed)...)
+}
+
+// failurePath has the error of this node's last attempt to send an alert, if that failed. An alert
+// with another receiver has another file. Only root can list them, because a URL is a secret.
+func failurePath(a config.Alert) string {
+	return fmt.Sprintf("%s/alerts/%x", RunDir, sha256.Sum256(fmt.Appendf(nil, "%q", []string{a.Name, a.Program, a.URL, a.CA})))
+}
+
+// noteAttempt writes down how an attempt ended. It serves only the report, so its own errors do not count.
+func noteAttempt(files platform.FS, to config.Alert, err error) {
+	file := failurePath(to)
+	if err == nil {
+		_ = files.Remove(file)
+	} else if _, missing := files.Stat(RunDir); missing == nil && files.MkdirAll(path.Dir(file), 0o700) == nil {
+		_ = files.WriteFile(file, []byte(err.Error()), 0o600)
+	}
+}
+
+func (in *inspector) checkCorosync(ctx context.Context) ([]health.Problem, error) {
+	config := corosync.Config{Limit: inspectLimit}
+	m, err := Match(ctx, in.env, in.conf, config)
+	if err != nil {
+		return nil, err
+	}
+	running, err := engine.Running(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	in.rings = running.Links()
+	var differences []string
+	for _, d := range m.Differences {
+		differences = append(differences, d.Text)
+	}
+	if key := running.KeyFile(); key != "" && stampOf(in.env.FS, key) == (stamp{}) {
+		differences = append(differences, "its key "+key+" is gone, so copy that from another node before the next start")
+	}
+	found := selfcheck.Corosync(in.node.Name, append(differences, running.Differences(in.conf)...))
+	if !running.Secret() {
+		key, _ := corosyncconf.KeyFile(in.conf, corosyncconf.Options{})
+		found = append(found, selfcheck.NoKey(in.conf, key)...)
+	}
+	return found, nil
+}
+
+// checkLinks finds the dead links. If corosync does not answer, the last answer stands.
+func (in *inspector) checkLinks(ctx context.Context) {
+	var dead []health.DeadLink
+	for _, peer := range in.conf.Nodes {
+		if len(in.rings) < 2 || peer.ID == int(in.node.ID) {
+			continue
+		}
+		down, err := in.links.Down(ctx, peer.ID, in.rings)
+		if err != nil {
+			return
+		}
+		if len(down) == len(in.rings) { // the node is offline, which is another problem
+			continue
+		}
+		for _, link := range down {
+			dead = append(dead, health.DeadLink{Link: link, Peer: peer.Name})
+		}
+	}
+	in.dead = dead
+}

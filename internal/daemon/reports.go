@@ -1,0 +1,141 @@
+//go:build linux
+
+// This file has a node report on itself to the others; see docs/adr/0064.
+
+package daemon
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+const (
+	reportGroup = "haobox:reports"
+	// lookEvery is the pause between two looks at rest, and lookAgain that while something is
+	// wrong, so that a repair shows soon. Our choice.
+	lookEvery = 3 * time.Second
+	lookAgain = time.Second
+)
+
+// reporter looks at this node, and holds the reports of all nodes. It has a loop of its own, so
+// the daemon never waits for it. Questions wait for neither loop.
+type reporter struct {
+	d      *Daemon
+	engine cluster.Engine
+	loop   *Loop
+	ctx    context.Context
+
+	// These belong to the loop.
+	inspector inspector
+	ages      selfcheck.Ages
+	stopTimer func()
+
+	mu    sync.Mutex
+	group cluster.Group
+	board selfcheck.Board
+	own   []byte // the newest report
+}
+
+// ReportOnNode starts the reports of this node, and serves those of all nodes. devices returns
+// what the daemon knows of z/VM; any goroutine may call it.
+func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Device) {
+	ctx, cancel := context.WithCancel(context.Background())
+	r := &reporter{d: d, engine: e, ctx: ctx, loop: StartLoop(ctx, d.Env.Clock), stopTimer: func() {}}
+	r.inspector = inspector{env: d.Env, node: e.Local(), devices: devices, links: engine.NewLinks(corosync.Config{Limit: inspectLimit})}
+	r.loop.Post(r.look)
+	d.OnReload(func(*config.Config) { r.loop.Post(r.look) })
+	d.OnStop(func() { cancel(); go r.inspector.links.Close() })
+	d.HandleFunc("GET /v1/reports", unixhttp.Answer(func(*http.Request) (any, error) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return r.board.Reports(), nil
+	}))
+}
+
+// look makes a report, and sends it if it differs from the last one.
+func (r *reporter) look() {
+	r.stopTimer()
+	joined := r.join()
+	report := r.inspector.inspect(r.ctx, r.d.Conf())
+	r.ages.Date(r.d.Env.Clock.Now(), &report)
+	text, _ := json.Marshal(report) // strings, numbers and times of day
+	r.mu.Lock()
+	if joined || !bytes.Equal(text, r.own) {
+		r.own = text
+		r.send()
+	}
+	r.mu.Unlock()
+	pause := lookEvery
+	if len(report.Links) > 0 || slices.ContainsFunc(report.Problems, func(x health.Problem) bool { return x.Level != health.Good }) {
+		pause = lookAgain
+		r.d.Loop.Post(r.d.Refresh) // the repair may be a new configuration
+	}
+	r.stopTimer = r.loop.After(pause, r.look)
+}
+
+// join returns true if it has joined the group just now.
+func (r *reporter) join() bool {
+	r.mu.Lock()
+	member := r.group != nil
+	r.mu.Unlock()
+	if member {
+		return false
+	}
+	g, err := r.engine.Join(reportGroup, r.step)
+	if err != nil {
+		r.d.Debugf("cannot report on this node: %v; trying again", err)
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.group = g
+	return true
+}
+
+func (r *reporter) step(ev cluster.Event) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.board.Step(ev) {
+		r.send()
+	}
+	if _, lost := ev.(cluster.Lost); lost {
+		r.group = nil
+	}
+}
+
+// send needs the lock.
+func (r *reporter) send() {
+	if r.group != nil && r.own != nil && r.group.Send(r.own) != nil {
+		r.own = nil // the next look tries again
+	}
+}
+
+// AskReports returns the reports that fenced of this node has. It returns nil if fenced is not
+// running, and an empty list if it does not answer or is too old to have any.
+func AskReports(ctx context.Context, env platform.Env, limit time.Duration) (all []health.Report) {
+	fenced := Client(env, "fenced")
+	fenced.Limit = limit
+	err := fenced.Do(ctx, "GET", "/v1/reports", nil, &all)
+	if errors.As(err, new(notRunning)) {
+		return nil
+	}
+	if err != nil {
+		return []health.Report{}
+	}
+	return all
+}

@@ -1,0 +1,83 @@
+//go:build linux
+
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/rivals"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+// Rivals returns this machine for package rivals. It needs no daemon: KeptFile says what the cluster runs here.
+func Rivals(env platform.Env, name string) rivals.Node {
+	return rivals.Node{Name: name, Env: env, Units: systemd.Manager{}, Running: func() (kept []rgm.Kept, err error) {
+		text, err := env.FS.ReadFile(KeptFile)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil, nil
+		}
+		if err == nil {
+			err = json.Unmarshal(text, &kept)
+		}
+		return kept, err
+	}}
+}
+
+// rivalsFile has what rgmanager's last look has found on this node, for the node's report. It is missing if that was nothing.
+const rivalsFile = RunDir + "/rgmanager.rivals"
+
+// NoteRivals puts the result of a look into the node's report. What could not be found out is left out.
+func NoteRivals(files platform.FS, found []rgm.Finding) error {
+	found = slices.DeleteFunc(slices.Clone(found), func(x rgm.Finding) bool { return x.Verdict == rgm.FoundUnknown })
+	switch {
+	case slices.Equal(found, notedRivals(files)):
+		return nil
+	case len(found) == 0:
+		return files.Remove(rivalsFile)
+	}
+	text, _ := json.Marshal(found) // only strings
+	return files.WriteFile(rivalsFile, text, 0o600)
+}
+
+func notedRivals(files platform.FS) (found []rgm.Finding) {
+	if text, err := files.ReadFile(rivalsFile); err != nil || json.Unmarshal(text, &found) != nil {
+		return nil
+	}
+	return found
+}
+
+// rivalsLimit bounds the question to rgmanager, which waits 4 s for the other nodes. Our choice.
+const rivalsLimit = 6 * time.Second
+
+// AskRivals returns what the rgmanagers of the other nodes find, and with local also that of
+// this node. It returns nothing if rgmanager is not running, or is too old to know the question.
+func AskRivals(ctx context.Context, env platform.Env, local bool) (out []rgm.Finding) {
+	rgmanager := Client(env, "rgmanager")
+	rgmanager.Limit = rivalsLimit
+	var all []api.Rivals
+	err := rgmanager.Do(ctx, "GET", "/v1/rivals", nil, &all)
+	refusal, _ := errors.AsType[*unixhttp.Error](err)
+	if errors.As(err, new(notRunning)) || refusal != nil && refusal.Status == http.StatusNotFound {
+		return nil
+	}
+	if err != nil {
+		text := "cannot ask the nodes what starts resources outside the cluster: " + err.Error()
+		return []rgm.Finding{{Verdict: rgm.FoundUnknown, Text: text}}
+	}
+	for _, node := range all {
+		if local || !node.Local {
+			out = append(out, node.Findings...)
+		}
+	}
+	return out
+}

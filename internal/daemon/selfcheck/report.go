@@ -1,0 +1,110 @@
+package selfcheck
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Grace is how long a new fault counts as busy, because an orderly start or change passes through
+// most of them. Our choice: the steps of a change are a few seconds apart.
+const Grace = 10 * time.Second
+
+// Ages remembers since when a node has seen what is in its report. The zero value is ready.
+type Ages struct{ since map[string]time.Time }
+
+// Date fills in the times of a report, and lowers the level of its new problems.
+func (a *Ages) Date(now time.Time, r *health.Report) {
+	next := map[string]time.Time{}
+	age := func(what ...any) health.Age {
+		key := fmt.Sprintln(what...)
+		next[key] = cmp.Or(a.since[key], now)
+		return health.Age{Since: next[key].UTC().Truncate(time.Second), Lasting: now.Sub(next[key]) >= Grace}
+	}
+	r.Config = age("config", r.Sum)
+	for i, x := range r.Problems {
+		seen := age("problem", x.Kind, x.Object)
+		r.Problems[i].Since, r.Problems[i].Level = seen.Since, min(x.Level, seen.Level())
+	}
+	for i, l := range r.Links {
+		r.Links[i].Age = age("link", l.Link, l.Peer)
+	}
+	a.since = next
+}
+
+// Sum identifies the meaning of a configuration: comments, layout and the order of attributes do
+// not count. It has only 16 bits of the secrets, which is too little to guess one (docs/adr/0059).
+// Two releases can disagree on a sum if they disagree on what is secret.
+func Sum(conf *config.Config) string {
+	open, secret := sha256.New(), sha256.New()
+	var add func(e *xmldoc.Element)
+	add = func(e *xmldoc.Element) {
+		fmt.Fprintf(open, "<%s", e.Name)
+		for _, a := range slices.SortedFunc(slices.Values(e.Attrs), func(a, b xmldoc.Attr) int { return strings.Compare(a.Name, b.Name) }) {
+			shown := config.WithoutPasswords(a.Value)
+			if config.Secret(e.Name, a.Name) {
+				shown = ""
+			}
+			fmt.Fprintf(open, " %s=%q", a.Name, shown)
+			if shown != a.Value {
+				fmt.Fprintf(secret, "%q", a.Value)
+			}
+		}
+		for _, child := range e.Elements() {
+			add(child)
+		}
+		fmt.Fprint(open, ">")
+	}
+	add(conf.Doc.Root)
+	return fmt.Sprintf("%x%x", open.Sum(nil)[:8], secret.Sum(nil)[:2])
+}
+
+// maxReport bounds a report, in bytes. Our choice: one with every problem has a tenth of that.
+const maxReport = 64 << 10
+
+// Board holds the newest report of each member of the group. The zero value is ready.
+type Board struct {
+	reports map[cluster.Member]health.Report
+}
+
+// Step takes an event of the group. It returns true if a member has come that needs this node's report.
+func (b *Board) Step(ev cluster.Event) (send bool) {
+	switch ev := ev.(type) {
+	case cluster.View:
+		maps.DeleteFunc(b.reports, func(m cluster.Member, _ health.Report) bool { return !ev.Has(m) })
+		return len(ev.Joined) > 0
+	case cluster.Message:
+		var r health.Report
+		delete(b.reports, ev.From) // the old one is no longer true, even if the new one cannot be read
+		if len(ev.Payload) > maxReport || json.Unmarshal(ev.Payload, &r) != nil {
+			return false
+		}
+		if b.reports == nil {
+			b.reports = map[cluster.Member]health.Report{}
+		}
+		r.ID = ev.From.Node
+		b.reports[ev.From] = r
+	case cluster.Lost:
+		b.reports = nil
+	}
+	return false
+}
+
+// Reports returns the reports by node id. The result is never nil.
+func (b *Board) Reports() []health.Report {
+	out := []health.Report{}
+	for _, m := range slices.SortedFunc(maps.Keys(b.reports), cluster.Member.Compare) {
+		out = append(out, b.reports[m])
+	}
+	return out
+}

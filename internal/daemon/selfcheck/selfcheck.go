@@ -1,0 +1,242 @@
+// Package selfcheck judges what a node can find out about itself, and makes the node's report
+// of it (docs/adr/0064). fenced calls it again and again, and "haobox doctor" once. It has no
+// clock and does no I/O.
+//
+// Each check takes the name of the node for its text, and returns no problem or one.
+package selfcheck
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/smapi"
+)
+
+func problem(kind health.Kind, object, text, remedy string) []health.Problem {
+	return []health.Problem{{Level: health.Bad, Kind: kind, Object: object, Text: text, Remedy: remedy}}
+}
+
+// File is cluster.conf on the disk of a node.
+type File struct {
+	Name string
+	// Conf is nil if the file is missing or invalid.
+	Conf    *config.Config
+	Missing bool
+}
+
+// Check compares the file with the configuration that the node runs with.
+func (f File) Check(node string, running *config.Config) []health.Problem {
+	const activate = `run "cman_tool version -r" there`
+	restore := fmt.Sprintf("run \"cp %s %s\" there", config.RunningPath, f.Name)
+	var state, remedy string
+	switch {
+	case f.Missing:
+		state, remedy = "is missing, so that node does not join after a boot", restore
+	case f.Conf == nil:
+		state, remedy = "is not valid", `correct it; "ccs_config_validate" there prints the faults`
+	case f.Conf.Version > running.Version:
+		state, remedy = fmt.Sprintf("has version %d, which is not active", f.Conf.Version), activate
+	case f.Conf.Version < running.Version:
+		state, remedy = fmt.Sprintf("is older, version %d", f.Conf.Version), restore
+	case !bytes.Equal(f.Conf.Doc.Bytes(), running.Doc.Bytes()):
+		state = fmt.Sprintf("was changed and still has version %d, so the change is not active", running.Version)
+		remedy = fmt.Sprintf("set config_version to %d, then %s", running.Version+1, activate)
+	default:
+		return nil
+	}
+	return problem(health.KindConfigNotInForce, node,
+		fmt.Sprintf("the cluster uses version %d of cluster.conf, but %s on %s %s", running.Version, f.Name, node, state), remedy)
+}
+
+// Activating takes the place of File.Check while the node is taken through the steps of a change.
+// A new quorum disk needs up to two token timeouts for those.
+func Activating(node string) []health.Problem {
+	return []health.Problem{{Level: health.Busy, Kind: health.KindConfigActivating, Object: node,
+		Text: "a new cluster.conf is being activated on " + node}}
+}
+
+// Corosync takes the points in which the running corosync differs from the running cluster.conf.
+func Corosync(node string, differences []string) []health.Problem {
+	if len(differences) == 0 {
+		return nil
+	}
+	return problem(health.KindCorosyncDiffers, node, "corosync on "+node+" does not run as cluster.conf says: "+few(differences),
+		`raise config_version in cluster.conf and run "cman_tool version -r"; what remains needs a restart of corosync`)
+}
+
+// few joins the first texts.
+func few(texts []string) string {
+	const most = 4
+	if len(texts) <= most {
+		return strings.Join(texts, "; ")
+	}
+	return fmt.Sprintf("%s; and %d more", strings.Join(texts[:most], "; "), len(texts)-most)
+}
+
+// NoKey is the problem of a cluster without a secret key. Its level is Good: cman's clusters had
+// no key either, and a cluster survives all failures without one.
+func NoKey(conf *config.Config, file string) []health.Problem {
+	remedy := `make one for all nodes with "haobox key"`
+	if !conf.Totem.SecAuth {
+		remedy = "remove secauth from cluster.conf, then " + remedy
+	}
+	return []health.Problem{{Level: health.Good, Kind: health.KindNoSecretKey, Remedy: remedy,
+		Text: "there is no secret key " + file + " in use: others on the network can read and forge what the nodes send"}}
+}
+
+// Qdiskd is the part of qdiskd's status that says whether the quorum disk works on a node.
+type Qdiskd struct {
+	// Silent says why there is no status: "is not running", for instance.
+	Silent string `json:"-"`
+	Node   int    `json:"node"`
+	Master int    `json:"master"`
+	State  string `json:"state"`
+	Vote   bool   `json:"vote"`
+	Score  int    `json:"score"`
+	Needed int    `json:"needed_score"`
+	// Watchdog is the timeout in seconds, or 0 if no watchdog is armed.
+	Watchdog float64 `json:"watchdog_seconds"`
+	// Pending are the attributes of quorumd that wait for a restart of qdiskd.
+	Pending []string `json:"pending"`
+}
+
+// Check compares the status with the quorumd of cluster.conf. On the embedded engine, qdiskd
+// ignores the watchdog on purpose.
+func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []health.Problem {
+	const noVote = "the quorum disk does not vote on %s: qdiskd %s"
+	text, remedy := "", `run "systemctl restart haobox-qdiskd" there while all nodes are online`
+	// Where the master wins, it alone casts the votes.
+	follows := q.MasterWins && s.State == "Running" && s.Master != 0 && s.Master != s.Node
+	switch {
+	case s.Silent != "":
+		text = fmt.Sprintf(noVote, node, s.Silent)
+		remedy = `run "systemctl start haobox-qdiskd" there; if that fails, "haobox doctor" checks the disk and the watchdog`
+	case !s.Vote && !follows:
+		text = fmt.Sprintf(noVote, node, fmt.Sprintf("is in state %s, with a score of %d (%d needed)", s.State, s.Score, s.Needed))
+		remedy = `"journalctl -u haobox-qdiskd" there tells why`
+	case q.Watchdog != "" && s.Watchdog == 0 && !embedded:
+		text = fmt.Sprintf("qdiskd on %s has not armed the watchdog %s", node, q.Watchdog)
+	case len(s.Pending) > 0:
+		text = fmt.Sprintf("qdiskd on %s still runs with the old %s of the quorum disk", node, strings.Join(s.Pending, ", "))
+	default:
+		return nil
+	}
+	return problem(health.KindQdiskdNotInForce, node, text, remedy)
+}
+
+// AlertFile returns the file without which a node cannot send an alert, or "".
+func AlertFile(a config.Alert) string { return cmp.Or(a.Program, a.CA) }
+
+// AlertsMissing takes the alerts whose AlertFile the node does not have.
+func AlertsMissing(node string, alerts []config.Alert) []health.Problem {
+	var texts []string
+	for _, a := range alerts {
+		texts = append(texts, fmt.Sprintf("alert %s cannot be sent from %s: there is no %s", a.Name, node, AlertFile(a)))
+	}
+	return each(health.KindAlertMissing, node, texts, `install it on every node, then run "haobox test-alert"`)
+}
+
+// SecretsMissing takes the secrets that cluster.conf names and the node lacks. The remedy is that of the first.
+func SecretsMissing(node string, names []string) []health.Problem {
+	if len(names) == 0 {
+		return nil
+	}
+	return problem(health.KindSecretMissing, node,
+		fmt.Sprintf("the secret %s is missing on %s, so the fence devices and alerts that name it fail there",
+			strings.Join(names, ", "), node),
+		secrets.Remedy(names[0]))
+}
+
+// Failure is the error of the last attempt to use an alert or a fence device, with what helps.
+type Failure struct{ Name, Error, Advice string }
+
+// AlertsFailed takes the alerts that the node's last attempt did not reach.
+func AlertsFailed(node string, all []Failure) []health.Problem {
+	var texts []string
+	for _, f := range all {
+		texts = append(texts, fmt.Sprintf("the last attempt of %s to send alert %s failed: %s", node, f.Name, f.Error))
+	}
+	return each(health.KindAlertUndelivered, node, texts, `repair the receiver, then run "haobox test-alert" on `+node)
+}
+
+// Rivals takes what starts resources outside the cluster. The remedy is that of the first.
+func Rivals(node string, all []rgm.Finding) []health.Problem {
+	texts, remedy := []string(nil), ""
+	for _, x := range all {
+		texts, remedy = append(texts, x.Text), cmp.Or(remedy, x.Fix)
+	}
+	return each(health.KindRival, node, texts, remedy)
+}
+
+func each(kind health.Kind, node string, texts []string, remedy string) []health.Problem {
+	if len(texts) == 0 {
+		return nil
+	}
+	return problem(kind, node, few(texts), remedy)
+}
+
+// Replaced takes the daemons whose program was replaced after their start.
+func Replaced(node string, daemons []string) []health.Problem {
+	if len(daemons) == 0 {
+		return nil
+	}
+	return problem(health.KindProgramReplaced, node,
+		fmt.Sprintf("haobox was replaced on %s, but the old program still runs as %s", node, strings.Join(daemons, ", ")),
+		`run "systemctl start haobox-restart" there, on one node at a time; the services keep running`)
+}
+
+// Device is what a node knows of a z/VM fence device.
+type Device struct {
+	Name string
+	// Broken are the subscriptions to events that do not work, one for each such address.
+	Broken []Failure
+	// SSI has no members if the system stands alone, or has not said.
+	SSI smapi.SSI
+}
+
+// Devices returns the problems of events and of SSI members; it may return several.
+func Devices(node string, all []Device) (out []health.Problem) {
+	var texts []string
+	advice := ""
+	for _, d := range all {
+		out = append(out, SSI(d.Name, d.SSI)...)
+		// A member that is shut down has no guests, and so no events.
+		if len(d.Broken) > len(d.SSI.Members)-len(d.SSI.Hosts()) {
+			for _, f := range d.Broken {
+				texts, advice = append(texts, "fence device "+f.Name+": "+f.Error), cmp.Or(advice, f.Advice)
+			}
+		}
+	}
+	if len(texts) == 0 {
+		return out
+	}
+	text := node + " gets no z/VM events, so failover waits for the token timeout: " + few(texts)
+	remedy := cmp.Or(advice, `test the device with "fence_check"`) + `; "systemctl restart haobox-fenced" there subscribes again at once`
+	return append(out, problem(health.KindEventsOff, node, text, remedy)...)
+}
+
+// SSI returns the problem of a fence device whose SSI cluster lacks a member (docs/adr/0060).
+func SSI(device string, ssi smapi.SSI) []health.Problem {
+	switch {
+	case len(ssi.Away()) == 0:
+		return nil
+	case len(ssi.Hosts()) < len(ssi.Members):
+		return MemberDown(device, ssi.Summary())
+	}
+	return problem(health.KindSSIMemberAway, device,
+		"fence device "+device+" may fail, because a member is neither joined nor down: "+ssi.Summary(),
+		`if the member has failed, reset its LPAR and then enter "SET SSI MEMBER name DOWN" on z/VM`)
+}
+
+// MemberDown is the problem of a fence device that does without a member that is shut down.
+func MemberDown(device, summary string) []health.Problem {
+	return []health.Problem{{Level: health.Busy, Kind: health.KindSSIMemberAway, Object: device,
+		Text:   "fence device " + device + " works, but a member is away: " + summary,
+		Remedy: "bring the member back when its maintenance is done"}}
+}

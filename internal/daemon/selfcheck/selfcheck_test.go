@@ -1,0 +1,160 @@
+package selfcheck
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/smapi"
+)
+
+const conf = `<cluster name="c" config_version="4"><clusternodes><clusternode name="a" nodeid="1"/></clusternodes>
+<fencedevices><fencedevice name="z" agent="fence_zvmip" passwd="ONE"/></fencedevices></cluster>`
+
+// edited is conf with pairs of old and new texts.
+func edited(t *testing.T, pairs ...string) *config.Config {
+	t.Helper()
+	doc, err := config.Parse(config.Path, []byte(strings.NewReplacer(pairs...).Replace(conf)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return config.Decode(doc)
+}
+
+func TestChecks(t *testing.T) {
+	t.Parallel()
+	file := func(f File) []health.Problem { return f.Check("a", edited(t)) }
+	disk := func(s Qdiskd, q config.Quorumd) []health.Problem { return s.Check("a", &q, false) }
+	zvm := func(mode, second string, broken ...Failure) []health.Problem {
+		ssi := smapi.SSI{Mode: mode, Members: []smapi.SSIMember{{System: "A", State: "Joined"}, {System: "B", State: second}}}
+		return Devices("a", []Device{{Name: "z", SSI: ssi, Broken: broken}})
+	}
+	second, refused := Qdiskd{Node: 2, Master: 1, State: "Running"}, Failure{"z", "refused", "correct it"}
+	plain, watched := config.Quorumd{}, config.Quorumd{Watchdog: "/dev/w"}
+	for _, tc := range []struct {
+		name string
+		got  []health.Problem
+		want string
+	}{
+		{"the running file", file(File{Conf: edited(t)}), ``},
+		{"no file", file(File{Missing: true}), `bad config-not-in-force a: .* is missing.* -> run "cp .*`},
+		{"a broken file", file(File{}), `bad config-not-in-force a: .* is not valid -> correct.*`},
+		{"a newer file", file(File{Conf: edited(t, `"4"`, `"5"`)}), `.* has version 5, .* -> run "cman_tool version -r" there`},
+		{"an older file", file(File{Conf: edited(t, `"4"`, `"3"`)}), `.* is older, version 3 -> run "cp .*`},
+		{"an edited file", file(File{Conf: edited(t, "ONE", "TWO")}), `.* still has version 4.* -> set config_version to 5.*`},
+		{"a disk that votes", disk(Qdiskd{Vote: true}, plain), ``},
+		{"no qdiskd", disk(Qdiskd{Silent: "is not running"}, plain), `bad qdiskd-not-in-force a: .*qdiskd is not running -> .*start.*`},
+		{"no vote", disk(second, plain), `.*does not vote on a: qdiskd is in state Running.*`},
+		{"only the master votes", disk(second, config.Quorumd{MasterWins: true}), ``},
+		{"no master", disk(Qdiskd{Node: 2, State: "Running"}, config.Quorumd{MasterWins: true}), `.*does not vote.*`},
+		{"a watchdog", disk(Qdiskd{Vote: true, Watchdog: 15}, watched), ``},
+		{"an idle watchdog", disk(Qdiskd{Vote: true}, watched), `.*has not armed the watchdog /dev/w -> .*restart.*`},
+		{"a watchdog on the embedded engine", Qdiskd{Vote: true}.Check("a", &watched, true), ``},
+		{"old times", disk(Qdiskd{Vote: true, Pending: []string{"tko"}}, plain), `.*the old tko of.*`},
+		{"many differences", Corosync("a", strings.Fields("1 2 3 4 5 6")), `bad corosync-differs a: .*: 1; 2; 3; 4; and 2 more -> .*`},
+		{"no key", NoKey(edited(t), "/k"), `good no-secret-key : .*`},
+		{"all members", zvm("Stable", "Joined"), ``},
+		{"events off", zvm("Stable", "Joined", refused), `bad events-off a: .*z: refused -> correct it; .*`},
+		{"a member in maintenance has no events", zvm("Stable", "Down", refused), `busy ssi-member-away z: .*B Down.*`},
+		{"the other member has none either", zvm("Stable", "Down", refused, refused), `busy ssi-member-away .*\nbad events-off .*`},
+		{"a member has crashed", zvm("Safe", "Unknown"), `bad ssi-member-away z: .*B Unknown.* -> .*SET SSI.*`},
+	} {
+		var lines []string
+		for _, x := range tc.got {
+			level, _ := x.Level.MarshalText()
+			lines = append(lines, fmt.Sprintf("%s %s %s: %s -> %s", level, x.Kind, x.Object, x.Text, x.Remedy))
+		}
+		if got := strings.Join(lines, "\n"); !regexp.MustCompile("^" + tc.want + "$").MatchString(got) {
+			t.Errorf("%s:\n got %s\nwant %s", tc.name, got, tc.want)
+		}
+	}
+}
+
+// TestAges: a fault is busy at first, and one that comes back begins again.
+func TestAges(t *testing.T) {
+	t.Parallel()
+	var a Ages
+	begin := time.Unix(1797900000, 0).UTC()
+	for _, step := range []struct {
+		at, since time.Duration
+		level     health.Level
+	}{{0, 0, health.Busy}, {Grace - time.Second, 0, health.Busy}, {Grace, 0, health.Bad}, {time.Minute, 0, health.Good},
+		{time.Hour, time.Hour, health.Busy}} {
+		var r health.Report
+		if step.level != health.Good {
+			r.Problems, r.Links = Replaced("a", []string{"luci"}), []health.DeadLink{{Link: 1, Peer: "b"}}
+		}
+		a.Date(begin.Add(step.at), &r)
+		for _, x := range r.Problems {
+			if x.Level != step.level || r.Links[0].Level() != step.level || !x.Since.Equal(begin.Add(step.since)) {
+				t.Errorf("at %v: %+v", step.at, r)
+			}
+		}
+	}
+}
+
+func TestSum(t *testing.T) {
+	t.Parallel()
+	own := Sum(edited(t))
+	if got := Sum(edited(t, "\n", "<!-- x -->", `name="a" nodeid="1"`, `nodeid='1'  name="a"`)); got != own {
+		t.Errorf("the layout changes the sum: %s, %s", own, got)
+	}
+	if got := Sum(edited(t, `name="a"`, `name="b"`)); got == own {
+		t.Error("another node gives the same sum")
+	}
+	if got := Sum(edited(t, "ONE", "TWO")); got == own || got[:len(got)-4] != own[:len(own)-4] {
+		t.Errorf("a password must change the last 16 bits and no others: %s, %s", own, got)
+	}
+}
+
+// TestBoard: a report lasts until its sender leaves or sends another one.
+func TestBoard(t *testing.T) {
+	t.Parallel()
+	var b Board
+	one, two := cluster.Member{Node: 1}, cluster.Member{Node: 2}
+	says := func(m cluster.Member, text string) cluster.Event {
+		return cluster.Message{From: m, Payload: []byte(text)}
+	}
+	for i, step := range []struct {
+		ev   cluster.Event
+		send bool
+		want string
+	}{
+		{cluster.View{Members: []cluster.Member{one, two}, Joined: []cluster.Change{{Member: two}}}, true, ""},
+		{says(two, `{"id":7,"node":"b","later":true}`), false, "2b"},
+		{says(one, `{"node":"a"}`), false, "1a2b"},
+		{says(one, `{`), false, "2b"},
+		{says(one, `{"node":"`+strings.Repeat("a", maxReport)+`"}`), false, "2b"},
+		{says(one, `{"node":"a"}`), false, "1a2b"},
+		{cluster.View{Members: []cluster.Member{one}}, false, "1a"},
+		{cluster.Lost{}, false, ""},
+	} {
+		send, got := b.Step(step.ev), ""
+		for _, r := range b.Reports() {
+			got += fmt.Sprint(r.ID, r.Node)
+		}
+		if diff := cmp.Diff([]any{step.send, step.want}, []any{send, got}); diff != "" {
+			t.Errorf("step %d (-want +got)\n%s", i, diff)
+		}
+	}
+}
+
+// FuzzBoard: whatever a member sends can be judged and passed on.
+func FuzzBoard(f *testing.F) {
+	f.Add([]byte(`{"node":"a","problems":[{"level":"new","kind":"x"}],"links":[{"link":-1,"peer":"a"}]}`))
+	f.Fuzz(func(t *testing.T, payload []byte) {
+		var b Board
+		b.Step(cluster.Message{Payload: payload})
+		if _, err := json.Marshal(append(health.Reported(b.Reports()), health.CompareConfigs(b.Reports())...)); err != nil {
+			t.Error(err)
+		}
+	})
+}
