@@ -38,7 +38,7 @@ var targets = []struct {
 }
 
 // A rule forbids packages to others. Names are relative to the module for our
-// own packages ("internal/smapi"); "x/..." is x and everything below it.
+// own packages ("internal/hypervisor/zvm/smapi"); "x/..." is x and everything below it.
 type rule struct {
 	from, except []string
 	// target is "" for all or "os".

@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/applets/rgtools"
 	"github.com/haobox/haobox/applets/smapictl"
 	"github.com/haobox/haobox/applets/smapid"
-	"github.com/haobox/haobox/internal/fenceagent/zvm"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"

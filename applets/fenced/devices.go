@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
-	"github.com/haobox/haobox/internal/fenceagent/zvm"
-	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
 // zvmState is what this node knows of the z/VM fence devices of one configuration, for its

@@ -6,10 +6,10 @@ import (
 	"context"
 
 	"github.com/haobox/haobox/applets/internal/wiring"
-	"github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
 // awaitTurn waits until the core lets a login go or withholds its password, or until ctx ends.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/setup"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/zvmsetup"
 )
 
 // zvmSetup is "haobox zvm-setup": what z/VM needs for the cluster.
@@ -26,7 +26,7 @@ func (t tool) zvmSetup() *cli.Command {
 			"It only writes files, which you then apply to z/VM. Passwords are left out.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "conf", Usage: "the `FILE` to read instead of " + config.Path},
-			&cli.StringFlag{Name: "for", Value: zvmsetup.DirMaint, Usage: "the directory `MANAGER`: " + strings.Join(zvmsetup.Managers(), " or ")},
+			&cli.StringFlag{Name: "for", Value: setup.DirMaint, Usage: "the directory `MANAGER`: " + strings.Join(setup.Managers(), " or ")},
 			&cli.StringFlag{Name: "o", Usage: "write the files into a new `FOLDER`, and print nothing"},
 		},
 		Action: func(c *cli.Context) error {
@@ -38,9 +38,9 @@ func (t tool) zvmSetup() *cli.Command {
 			if err != nil {
 				return err
 			}
-			files, err := zvmsetup.Files(config.Decode(doc), c.String("for"))
+			files, err := setup.Files(config.Decode(doc), c.String("for"))
 			switch {
-			case errors.Is(err, zvmsetup.ErrManager):
+			case errors.Is(err, setup.ErrManager):
 				return exit.Errorf(cmdline.ExitUsage, "haobox zvm-setup: --for %w", err)
 			case err != nil:
 				return cmdline.Fail("haobox zvm-setup: %s: %v", file, err)
@@ -57,7 +57,7 @@ func (t tool) zvmSetup() *cli.Command {
 }
 
 // writeSetup makes a folder for root alone: somebody writes passwords into the files.
-func (t tool) writeSetup(dir string, files []zvmsetup.File) error {
+func (t tool) writeSetup(dir string, files []setup.File) error {
 	if dir == "" {
 		return exit.Errorf(cmdline.ExitUsage, "haobox zvm-setup: -o needs the name of a folder")
 	}

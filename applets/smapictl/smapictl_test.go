@@ -15,9 +15,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/smapi"
-	"github.com/haobox/haobox/internal/smapi/zvmsim"
-	"github.com/haobox/haobox/internal/smapi/zvmsim/zvmtest"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"

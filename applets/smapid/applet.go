@@ -1,5 +1,5 @@
 // Package smapid is the simulated z/VM as a service. The systems are in
-// internal/smapi/zvmsim, the service in its package simd. This package has
+// internal/sim/zvmsim, the service in its package smapid. This package has
 // the options, the network and the control socket.
 package smapid
 
@@ -16,7 +16,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/smapi/zvmsim/simd"
+	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
@@ -50,7 +50,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		}
 		args = append(args[:1:1], rest...)
 	}
-	var f simd.Flags
+	var f smapid.Flags
 	var quiet bool
 	app := &cli.App{
 		Name:  "smapid",
@@ -85,7 +85,7 @@ func usageError(_ *cli.Context, err error, _ bool) error {
 }
 
 // daemonFlags are the options of the service.
-func daemonFlags(f *simd.Flags) []cli.Flag {
+func daemonFlags(f *smapid.Flags) []cli.Flag {
 	text := func(to *string, name, usage string) cli.Flag {
 		return &cli.StringFlag{Name: name, Usage: usage, Destination: to}
 	}
@@ -125,7 +125,7 @@ func daemonFlags(f *simd.Flags) []cli.Flag {
 }
 
 // takeDurations copies the durations that were given.
-func takeDurations(c *cli.Context, f *simd.Flags) {
+func takeDurations(c *cli.Context, f *smapid.Flags) {
 	take := func(name string) *time.Duration {
 		if !c.IsSet(name) {
 			return nil
@@ -137,13 +137,13 @@ func takeDurations(c *cli.Context, f *simd.Flags) {
 	f.HookLimit = c.Duration("hook-limit")
 }
 
-func serve(ctx context.Context, env platform.Env, f simd.Flags, quiet bool) error {
+func serve(ctx context.Context, env platform.Env, f smapid.Flags, quiet bool) error {
 	f.Control = cmp.Or(f.Control, env.Getenv(controlVariable))
 	setup, err := f.Setup(env.FS.ReadFile)
 	if err != nil {
 		return exit.Errorf(exitUsage, "smapid: %w", err)
 	}
-	cfg := simd.Config{
+	cfg := smapid.Config{
 		Setup: setup, Network: network{}, Runner: env.Runner, FS: env.FS, Clock: env.Clock, Environ: os.Environ(),
 		Out: env.Stdout, Err: env.Stderr, Log: env.Stdout, Version: version.String(),
 		Ready: func() { notify("READY=1") },
@@ -158,7 +158,7 @@ func serve(ctx context.Context, env platform.Env, f simd.Flags, quiet bool) erro
 		defer cfg.Control.Close()
 	}
 	defer notify("STOPPING=1")
-	if err := simd.Run(ctx, cfg); err != nil {
+	if err := smapid.Run(ctx, cfg); err != nil {
 		return exit.Errorf(exitFailed, "smapid: %w", err)
 	}
 	return nil

@@ -16,8 +16,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/smapi/zvmsim"
-	"github.com/haobox/haobox/internal/smapi/zvmsim/simd"
+	"github.com/haobox/haobox/internal/sim/smapid"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
@@ -81,7 +81,7 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 			command("wait", "NAME STATE", "wait until a guest is OFF, STARTING, ON or STOPPING", 2, 2, t.wait, system,
 				&cli.DurationFlag{Name: "limit", Value: time.Minute, Usage: "give up after `TIME`"}),
 			command("member", "NAME STATE", "make a member "+strings.Join(zvmsim.MemberStates(), ", "), 2, 2, func(c *cli.Context) error {
-				return t.call("POST", "/v1/members/"+url.PathEscape(c.Args().First()), simd.MemberRequest{State: c.Args().Get(1)}, nil)
+				return t.call("POST", "/v1/members/"+url.PathEscape(c.Args().First()), smapid.MemberRequest{State: c.Args().Get(1)}, nil)
 			}),
 			command("authority", "MEMBER", "replace the AUTHLIST and NAMELIST of a member", 1, 1, t.authority,
 				&cli.StringFlag{Name: "authlist", Usage: "by the AUTHLIST in `FILE`; without it, the member has none"},
@@ -92,14 +92,14 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 			}),
 			command("fault", "FAULT", "add a fault, and print its number", 1, 1, func(c *cli.Context) error {
 				var out zvmsim.FaultStatus
-				return t.show("POST", "/v1/faults", simd.FaultRequest{Fault: c.Args().First()}, &out, func(w io.Writer) { fmt.Fprintln(w, out.ID) })
+				return t.show("POST", "/v1/faults", smapid.FaultRequest{Fault: c.Args().First()}, &out, func(w io.Writer) { fmt.Fprintln(w, out.ID) })
 			}),
 			command("unfault", "[NUMBER]", "remove a fault, or all", 0, 1, func(c *cli.Context) error {
 				return t.call("DELETE", strings.TrimSuffix("/v1/faults/"+url.PathEscape(c.Args().First()), "/"), nil, nil)
 			}),
 			command("verbs", "", "list what a fault can do", 0, 0, func(*cli.Context) error { return t.verbs() }),
-			command("tls", "FAULT [ENDPOINT]", "give the TLS of an endpoint, or of all, a fault: "+strings.Join(simd.TLSFaults(), ", "), 1, 2, func(c *cli.Context) error {
-				return t.call("POST", "/v1/tls", simd.TLSRequest{Fault: c.Args().First(), Endpoint: c.Args().Get(1)}, nil)
+			command("tls", "FAULT [ENDPOINT]", "give the TLS of an endpoint, or of all, a fault: "+strings.Join(smapid.TLSFaults(), ", "), 1, 2, func(c *cli.Context) error {
+				return t.call("POST", "/v1/tls", smapid.TLSRequest{Fault: c.Args().First(), Endpoint: c.Args().Get(1)}, nil)
 			}),
 			command("clock", "[advance TIME | rate FACTOR]", "show the clock, move it forward, or change its speed", 0, 2, t.clock),
 			command("log", "", "show the operator's log", 0, 0, t.log,
@@ -159,7 +159,7 @@ func (t *control) get(path string, out any, text func(w io.Writer)) error {
 }
 
 func (t *control) status(*cli.Context) error {
-	var s simd.StatusReply
+	var s smapid.StatusReply
 	return t.get("/v1/status", &s, func(w io.Writer) {
 		fmt.Fprintf(w, "time %s, rate %v, up %s\n\n", s.Time.Format("2006-01-02 15:04:05.000"), s.Rate, s.Up)
 		fmt.Fprintln(w, "MEMBER\tSYSTEM\tSTATE\tUSERS\tWORKERS\tAUTHLIST")
@@ -214,7 +214,7 @@ func (t *control) guest(c *cli.Context, do, member string) error {
 	if do == "" {
 		return t.get(path+"?system="+url.QueryEscape(c.String("system")), &g, text)
 	}
-	return t.show("POST", path, simd.GuestRequest{Do: do, System: c.String("system"), Member: member}, &g, text)
+	return t.show("POST", path, smapid.GuestRequest{Do: do, System: c.String("system"), Member: member}, &g, text)
 }
 
 // wait waits for the state of a guest.
@@ -239,7 +239,7 @@ func (t *control) wait(c *cli.Context) error {
 
 // authority sends the files of a member.
 func (t *control) authority(c *cli.Context) error {
-	var in simd.AuthorityRequest
+	var in smapid.AuthorityRequest
 	if name := c.String("authlist"); name != "" {
 		text, err := t.env.FS.ReadFile(name)
 		if err != nil {
@@ -274,7 +274,7 @@ func (t *control) verbs() error {
 
 // clock shows and changes the clock.
 func (t *control) clock(c *cli.Context) error {
-	var in simd.ClockRequest
+	var in smapid.ClockRequest
 	switch what, arg := c.Args().First(), c.Args().Get(1); {
 	case c.NArg() == 0:
 	case c.NArg() == 2 && what == "advance":
@@ -288,7 +288,7 @@ func (t *control) clock(c *cli.Context) error {
 	default:
 		return exit.Errorf(exitUsage, "smapid ctl clock: it is 'clock', 'clock advance TIME' or 'clock rate FACTOR'")
 	}
-	var out simd.ClockReply
+	var out smapid.ClockReply
 	return t.show("POST", "/v1/clock", in, &out, func(w io.Writer) {
 		fmt.Fprintf(w, "%s, rate %v\n", out.Time.Format("2006-01-02 15:04:05.000"), out.Rate)
 	})
@@ -296,7 +296,7 @@ func (t *control) clock(c *cli.Context) error {
 
 // log prints the operator's log.
 func (t *control) log(c *cli.Context) error {
-	var s simd.StatusReply
+	var s smapid.StatusReply
 	if err := t.call("GET", "/v1/status", nil, &s); err != nil {
 		return err
 	}
@@ -305,7 +305,7 @@ func (t *control) log(c *cli.Context) error {
 		if c.Bool("follow") {
 			q.Set("wait", waitStep.String())
 		}
-		var out simd.LogReply
+		var out smapid.LogReply
 		if err := t.call("GET", "/v1/log?"+q.Encode(), nil, &out); err != nil {
 			return err
 		}

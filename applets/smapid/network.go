@@ -6,8 +6,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/haobox/haobox/internal/smapi"
-	"github.com/haobox/haobox/internal/smapi/zvmsim/simd"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -15,7 +15,7 @@ import (
 type network struct{}
 
 // Listen opens an endpoint, with what is to be wrong with its TLS.
-func (network) Listen(ctx context.Context, endpoint string, cert simd.Certificate, fault simd.TLSFault) (net.Listener, string, []byte, error) {
+func (network) Listen(ctx context.Context, endpoint string, cert smapid.Certificate, fault smapid.TLSFault) (net.Listener, string, []byte, error) {
 	e, err := transport.ParseListen(endpoint, transport.Defaults{Port: smapi.Port, Program: smapi.Program})
 	if err != nil {
 		return nil, "", nil, err
@@ -26,15 +26,15 @@ func (network) Listen(ctx context.Context, endpoint string, cert simd.Certificat
 		s := transport.ServerTLS{CertFile: cert.CertFile, KeyFile: cert.KeyFile, Names: cert.Names}
 		now := time.Now()
 		switch fault {
-		case simd.TLSExpired:
+		case smapid.TLSExpired:
 			s.CertFile, s.KeyFile = "", ""
 			s.NotBefore, s.NotAfter = now.AddDate(-1, 0, 0), now.AddDate(0, 0, -1)
-		case simd.TLSWrongHost:
+		case smapid.TLSWrongHost:
 			s.CertFile, s.KeyFile = "", ""
 			s.Names = []string{"elsewhere.invalid"}
-		case simd.TLSUnknownCA:
+		case smapid.TLSUnknownCA:
 			s.CertFile, s.KeyFile = "", ""
-		case simd.TLSOld:
+		case smapid.TLSOld:
 			s.MaxVersion = tls.VersionTLS11
 		}
 		if config, certificate, err = s.Config(e); err != nil {
@@ -42,7 +42,7 @@ func (network) Listen(ctx context.Context, endpoint string, cert simd.Certificat
 		}
 	}
 	open := e
-	if fault == simd.TLSPlain {
+	if fault == smapid.TLSPlain {
 		open.Scheme = transport.TCP
 	}
 	l, err := transport.Listen(ctx, open, config)

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform/testskip"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/transport"

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/smapi/zvmsim"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
 // wholeRun is the lease of a simulated subscription: its heartbeats are not played,

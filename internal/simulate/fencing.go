@@ -10,15 +10,15 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/fenceagent"
-	"github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/agent"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/quorumdisk/disksim"
 	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/simulate/vmsim"
-	"github.com/haobox/haobox/internal/smapi/zvmsim"
 )
 
 // fences is the real way of fencing: fenced on every host, the methods of the
@@ -339,7 +339,7 @@ func (d *fdaemon) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 func (d *fdaemon) Question(a method.Start, ended func(method.Ended)) (kill func()) {
 	w := d.h.w
 	w.count("proofs")
-	if input(a.Agent, string(a.Stdin)).Action != fenceagent.Status || len(d.Core().Info().Victims) > 0 {
+	if input(a.Agent, string(a.Stdin)).Action != agent.Status || len(d.Core().Info().Victims) > 0 {
 		w.violation("harmless proof", "the proof of %s by %s is no question, or is in the way of fencing", a.Victim, d.h.name)
 	}
 	return d.h.program(a, ended)
@@ -583,7 +583,7 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 			switch {
 			case o.Err != nil:
 				e.Exit, e.Detail = 1, o.Err.Error()
-			case in.Action == fenceagent.Status && !o.On:
+			case in.Action == agent.Status && !o.On:
 				e.Exit = 2
 			}
 			over(e)
@@ -598,11 +598,11 @@ func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
 		switch {
 		case w.sim.Now() < w.fenceBad:
 			e.Exit, e.Detail = 1, "the device does not answer"
-		case in.Action == fenceagent.Status:
+		case in.Action == agent.Status:
 			if !victim.power {
 				e.Exit = 2
 			}
-		case in.Action == fenceagent.On:
+		case in.Action == agent.On:
 			victim.boot()
 		default:
 			w.fences.down(victim, "switched off by "+a.Agent)

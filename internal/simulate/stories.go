@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/disksim"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/smapi/zvmsim"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
 // Story is a short story of a random cluster of z/VM guests: many faults in a row,

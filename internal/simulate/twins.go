@@ -8,7 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/smapi/zvmsim"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
 // The faults of Run depend on what the cluster does, and all of them are mended before

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/smapi/zvmsim"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
 // upkeep is the story of a healthy cluster that people work on. Nobody is fenced for

@@ -19,7 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/smapi/zvmsim/simd"
+	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/sandbox"
@@ -173,7 +173,7 @@ func (x *scene) reboots(ctx, living context.Context) {
 		// on boots in the end, to be played with.
 		_ = x.eventually(ctx, m.name+" is logged on", func() bool {
 			lines, err := x.z.log(ctx)
-			on := slices.ContainsFunc(lines, func(l simd.LogLine) bool {
+			on := slices.ContainsFunc(lines, func(l smapid.LogLine) bool {
 				return l.Time.After(off) && strings.Contains(l.Line, "LOGON") && strings.Contains(l.Line, m.name)
 			})
 			var in fencing.Info

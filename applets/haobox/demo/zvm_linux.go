@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/smapi/zvmsim/simd"
+	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
@@ -76,8 +76,8 @@ func (t tool) startZVM(ctx context.Context, self, dir, at, guests string, logoff
 }
 
 // log is the operator's log so far.
-func (z *zvm) log(ctx context.Context) ([]simd.LogLine, error) {
-	var reply simd.LogReply
+func (z *zvm) log(ctx context.Context) ([]smapid.LogLine, error) {
+	var reply smapid.LogReply
 	if err := z.client.Do(ctx, "GET", "/v1/log", nil, &reply); err != nil {
 		return nil, fmt.Errorf("read the operator's log from smapid: %w", err)
 	}

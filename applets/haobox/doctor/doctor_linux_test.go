@@ -14,8 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/doctor"
-	"github.com/haobox/haobox/internal/smapi"
-	"github.com/haobox/haobox/internal/smapi/zvmsim/zvmtest"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/doctor"
-	zvmfence "github.com/haobox/haobox/internal/fenceagent/zvm"
-	"github.com/haobox/haobox/internal/smapi"
+	zvmfence "github.com/haobox/haobox/internal/hypervisor/zvm"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
 // connectLimit is how long one of several SSI members gets to accept a connection. Ours:

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/fenceagent/zvm"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )

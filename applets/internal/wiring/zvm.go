@@ -3,8 +3,8 @@
 package wiring
 
 import (
-	"github.com/haobox/haobox/internal/fenceagent/zvm"
-	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform/transport"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/smapi"
 )
 
 func problem(kind health.Kind, object, text, remedy string) []health.Problem {

@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
 const conf = `<cluster name="c" config_version="4"><clusternodes><clusternode name="a" nodeid="1"/></clusternodes>

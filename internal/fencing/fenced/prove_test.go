@@ -8,8 +8,8 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/clustersim"
-	"github.com/haobox/haobox/internal/fenceagent"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/agent"
 	"github.com/haobox/haobox/internal/fencing/method"
 )
 
@@ -186,7 +186,7 @@ func TestProve_ByHand(t *testing.T) {
 func TestProve_Fencing(t *testing.T) {
 	t.Parallel()
 	a, b := provers(t, func(p *prover) { p.hangs = true })
-	a.hangs, a.fences = false, method.Ended{Exit: 1, Detail: fenceagent.PrivilegesMissing.String()}
+	a.hangs, a.fences = false, method.Ended{Exit: 1, Detail: agent.PrivilegesMissing.String()}
 	if b.Close(); len(b.did) != 1 {
 		t.Errorf("at its end, a daemon with a question did %q", b.did)
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/fenceagent"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/agent"
 )
 
 // wrongMachine is the fault of a device that says "off" of a node that runs.
@@ -35,7 +35,7 @@ func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) fenci
 		switch {
 		case e.Code == fencing.CodeSuccess, r.OK && e.Method == r.Entries[len(r.Entries)-1].Method: // "on" may fail
 			a.Outcome = fencing.OutcomeWorks
-		case strings.Contains(e.Detail, fenceagent.PrivilegesMissing.String()):
+		case strings.Contains(e.Detail, agent.PrivilegesMissing.String()):
 			a.Outcome = fencing.OutcomeDenied
 		}
 	})

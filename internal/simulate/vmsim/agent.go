@@ -4,10 +4,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/fenceagent"
-	"github.com/haobox/haobox/internal/fenceagent/zvm"
+	"github.com/haobox/haobox/internal/fencing/agent"
 	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/internal/smapi"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
 // Machine is where agents run. After has do called in d, if the machine still
@@ -145,7 +145,7 @@ func (in Input) Complete() bool { return in.Port != "" && len(in.Members) > 0 }
 
 // ReadInput reads it.
 func ReadInput(stdin string) Input {
-	in := Input{Action: fenceagent.Reboot}
+	in := Input{Action: agent.Reboot}
 	for line := range strings.Lines(stdin) {
 		key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
 		switch key {

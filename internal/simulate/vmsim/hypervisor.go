@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/clustersim"
-	"github.com/haobox/haobox/internal/smapi"
-	"github.com/haobox/haobox/internal/smapi/zvmsim"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
 // Hypervisor is the simulated z/VM on which machines are guests.

@@ -1,0 +1,807 @@
+package zvm
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+)
+
+// Pacing of the calls. SMAPI gives no event when a guest goes off, so the
+// core asks: at first quickly, because most guests are gone within a fraction
+// of a second, then less and less often up to Plan.PollInterval. A pause is an
+// eighth longer than the one before it, so that it is about an eighth of the
+// time waited so far: that is how much later than z/VM the agent knows.
+const (
+	firstPause  = 20 * time.Millisecond
+	pauseGrowth = 8
+	// resendAfter is when a Deactivate or Activate that was accepted, but
+	// shows no effect, is sent once more. Both are idempotent.
+	resendAfter = 5 * time.Second
+	// cyclePause is the longest pause while a Recycle is to be proven: the
+	// guest may be off for a moment only.
+	cyclePause = 200 * time.Millisecond
+	// lastLook is the shortest time that a member gets for its first answer.
+	lastLook = time.Second
+	// silentAfter is when SSI_Query is asked about a member whose first call is still under
+	// way. A system that is down does not refuse a connection, so that call lasts to its limit.
+	silentAfter = time.Second
+	// consoleLimit is how long fencing waits for the console output.
+	consoleLimit = 2 * time.Second
+)
+
+// Verify selects how to check that a guest exists if it was never seen running.
+// z/VM answers "not active" for a misspelt name as well.
+type Verify int
+
+const (
+	// VerifyAuto: off and reboot need a proof; status only warns without one.
+	VerifyAuto Verify = iota
+	// VerifyAlways: status needs a proof as well, and so does that no other
+	// member of an SSI cluster can run the guest.
+	VerifyAlways
+	// VerifyNever does not ask. An answer that the guest does not exist counts
+	// anyway.
+	VerifyNever
+)
+
+// Plan describes the operation on one guest.
+type Plan struct {
+	// Action is one of agent.On, Off, Reboot and Status.
+	Action string
+	Guest  string
+	// Members name the z/VM systems in messages; calls use their index. More
+	// than one are the members of an SSI cluster: the guest may run on any.
+	Members []string
+	// Cycle reboots by Image_Recycle.
+	Cycle bool
+	// Console saves the guest's console output before it is forced off.
+	Console bool
+	// ForceTime is the force_time of Image_Deactivate; "IMMED" forces.
+	ForceTime string
+	Verify    Verify
+	// MissingAsOff takes a guest that does not exist for off.
+	MissingAsOff bool
+	Unreachable  Unreachable
+	// LookLimit is how long the first answer of a member may take, with
+	// repeated calls; a call whose own limit is longer may take more.
+	LookLimit time.Duration
+	// CallLimit bounds one call.
+	CallLimit time.Duration
+	// PowerTimeout bounds the time from the first answer until the guest is
+	// off, and again until it is on.
+	PowerTimeout time.Duration
+	// PowerWait is a pause after each accepted Deactivate and Activate.
+	PowerWait time.Duration
+	// PollInterval is the longest pause between two status calls.
+	PollInterval time.Duration
+	// OnAttempts is how often the way to "on" is tried, at least 1.
+	OnAttempts int
+	// SkipWaitOn ends a reboot when Image_Activate is accepted.
+	SkipWaitOn bool
+}
+
+// Call is a request for the shell to send. Its result always comes back as an
+// Answer with the same ID.
+type Call struct {
+	ID       int
+	Member   int
+	Function string
+	Target   string
+	// Param is the force_time of Image_Deactivate.
+	Param string
+	// Limit bounds the call; it ends before the core's own deadline does.
+	Limit time.Duration
+}
+
+// Answer is the result of a Call.
+type Answer struct {
+	ID             int
+	Return, Reason int
+	// Names is the content of a name array, or date and time of
+	// Image_Query_Activate_Time.
+	Names []string
+	// SSI is the output of SSI_Query.
+	SSI smapi.SSI
+	// Err is set if there is no return code: no connection, lost, garbled.
+	Err error
+}
+
+// Actions are what the shell does after a Step.
+type Actions struct {
+	Calls []Call
+	// Wake is when to call Step again without an answer; zero for never.
+	Wake time.Time
+	// Warnings and Notices are for the log, one line each.
+	Warnings []string
+	Notices  []string
+	// Done ends the operation; no call is outstanding that matters.
+	Done *Outcome
+}
+
+// Outcome is the end of an operation.
+type Outcome struct {
+	// Err is nil if the action succeeded.
+	Err *agent.FaultError
+	// On is the guest's state as it was last seen.
+	On bool
+	// Already says that nothing had to be done.
+	Already bool
+}
+
+// view is what a member says of the guest.
+type view int
+
+const (
+	unknown view = iota
+	on
+	goingOff // logoff or force pending: still on
+	off
+)
+
+// member is the state of one z/VM system.
+type member struct {
+	view view
+	// asked is when the call was sent that gave the view.
+	asked time.Time
+	// busy is the call in flight, sent its time.
+	busy Call
+	sent time.Time
+	// next is when it may be called again; pause grows from call to call.
+	next  time.Time
+	pause time.Duration
+	// fault is why the last call gave no view; hopeless says that repeating
+	// will not help.
+	fault    *agent.FaultError
+	hopeless bool
+	// heard says that it has answered at least once.
+	heard bool
+	// missing says that it does not know the guest (200/4).
+	missing bool
+	// changed is when it last accepted a Deactivate, Recycle or Activate.
+	changed time.Time
+	// forced says that it accepted a Deactivate or Recycle, or that a logoff
+	// was pending there: the guest went off, it did not move away.
+	forced bool
+	// seenOn says that the guest was seen on here.
+	seenOn bool
+	// stamp is the activation time before a Recycle; stamped says that it was
+	// asked for, compared that it was asked for again since the last status.
+	// recycled says that a Recycle was accepted, cycled that it is proven: the
+	// guest was off in between and may be on again. noCycle says that it is to
+	// be forced off and on instead.
+	stamp    string
+	stamped  bool
+	compared bool
+	recycled bool
+	cycled   bool
+	noCycle  bool
+	// console says that the console output was asked for.
+	console bool
+	// excused is an unreachable member that need not answer.
+	excused bool
+}
+
+// stage is how far the operation has come.
+type stage int
+
+const (
+	stageOff stage = iota // get every member to off, or look
+	stageVerify
+	stageOn
+)
+
+// Core decides how one guest is fenced. It is driven by Step and has no
+// clock, no randomness and no connection. Not safe for concurrent use.
+//
+// Its promise: Done without an error for off and reboot means that every
+// member said "not active" after the last sign of the guest being on, or
+// that the plan excused the member, or that a Recycle is proven. The guest was
+// forced off, or exists and can be logged on nowhere else.
+type Core struct {
+	plan    Plan
+	members []member
+	stage   stage
+	ids     int
+	// deadline ends the stage.
+	deadline time.Time
+	begun    time.Time
+	// seenOn says that the guest was seen on; lastOn is when last.
+	seenOn bool
+	lastOn time.Time
+	// allOff is since when all members say off; zero if one does not.
+	allOff time.Time
+	// home is the member to activate on; started says that the guest may be on
+	// because of that.
+	home     int
+	started  bool
+	attempts int
+	// onSince is when the first attempt began.
+	onSince time.Time
+	// query is the call in flight that is about no member, ID 0 for none.
+	query Call
+	// ssiEarly and ssiAsked say that SSI_Query was asked about silent members:
+	// when the others had said "off", and when the silent ones were given up.
+	ssiEarly bool
+	ssiAsked bool
+	// ssi is the answer that did not excuse them. unheard says that one was excused
+	// although it may be running.
+	ssi      smapi.SSI
+	unheard  bool
+	doubts   doubts
+	warnings []string
+	notices  []string
+	done     *Outcome
+}
+
+// NewCore returns the core for a plan. Its first Step starts the work.
+func NewCore(p Plan) *Core {
+	p.PollInterval = max(p.PollInterval, firstPause)
+	c := &Core{plan: p, members: make([]member, len(p.Members)), attempts: max(p.OnAttempts, 1)}
+	if p.Action == agent.On {
+		c.stage = stageOn
+	}
+	return c
+}
+
+// Step takes the answer to an earlier call, or nil if the time has come, and
+// returns what to do next. After Done it returns nothing.
+func (c *Core) Step(now time.Time, a *Answer) Actions {
+	if c.done != nil {
+		return Actions{}
+	}
+	if c.begun.IsZero() {
+		c.begun = now
+		if c.stage == stageOn {
+			c.onSince = now
+		}
+		c.deadline = now.Add(c.plan.LookLimit + c.plan.CallLimit)
+		if c.plan.Action != agent.Status {
+			c.deadline = now.Add(c.plan.LookLimit + c.plan.PowerTimeout)
+		}
+	}
+	if a != nil {
+		c.answer(now, a)
+	}
+	var acts Actions
+	if c.done == nil {
+		acts = c.advance(now)
+	}
+	acts.Warnings, c.warnings = c.warnings, nil
+	acts.Notices, c.notices = c.notices, nil
+	acts.Done = c.done
+	return acts
+}
+
+// finish ends the operation.
+func (c *Core) finish(o Outcome) { c.done = &o }
+
+// fail ends the operation with a fault.
+func (c *Core) fail(f *agent.FaultError) { c.finish(Outcome{Err: f, On: c.anyOn()}) }
+
+func (c *Core) warnf(format string, args ...any) {
+	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
+}
+
+func (c *Core) anyOn() bool {
+	return slices.ContainsFunc(c.members, func(m member) bool { return m.view == on || m.view == goingOff })
+}
+
+// where starts a message about member i: with nothing if there is only one.
+func where(members []string, i int) string {
+	if len(members) == 1 {
+		return ""
+	}
+	return "member " + members[i] + ": "
+}
+
+func (c *Core) name(i int) string { return where(c.plan.Members, i) }
+
+// answer takes in the answer to a call.
+func (c *Core) answer(now time.Time, a *Answer) {
+	if c.query.ID == a.ID && a.ID != 0 {
+		q := c.query
+		c.query = Call{}
+		if c.stage == stageVerify {
+			c.answerDoubt(now, q, a)
+		} else {
+			c.answerSSI(now, a)
+		}
+		return
+	}
+	for i := range c.members {
+		if m := &c.members[i]; m.busy.ID == a.ID && a.ID != 0 {
+			call := m.busy
+			m.busy = Call{}
+			c.answerMember(now, i, call, a)
+			return
+		}
+	}
+}
+
+// answerMember takes in the answer of one member.
+func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
+	m := &c.members[i]
+	if call.Function == smapi.ImageConsoleGet {
+		m.next = now // whatever became of it
+		if a.Err == nil && a.Return == 0 {
+			c.notices = append(c.notices, "the console output of guest "+c.plan.Guest+" is in the reader of the SMAPI user")
+		}
+		return
+	}
+	longest := c.plan.PollInterval
+	if m.recycled {
+		longest = min(longest, cyclePause)
+	}
+	m.next, m.pause = now.Add(m.pause), min(m.pause+m.pause/pauseGrowth, longest)
+	if a.Err != nil {
+		m.fault = transportFault(c.plan.Members[i], a.Err)
+		m.hopeless = permanent(a.Err)
+		if !m.hopeless && call.Function != smapi.ImageStatusQuery {
+			// What was asked for may have been done anyway: look first.
+			m.view = unknown
+			c.started = c.started || call.Function == smapi.ImageActivate && !errors.Is(a.Err, smapi.ErrConnect)
+		}
+		return
+	}
+	if !m.heard && c.plan.Action != agent.Status && !slices.ContainsFunc(c.members, func(m member) bool { return m.heard }) {
+		// The time for the change begins with the first word from z/VM.
+		c.deadline = earlier(c.deadline, now.Add(c.plan.PowerTimeout))
+	}
+	if !m.heard {
+		c.allOff = time.Time{} // it takes part from now on
+	}
+	m.heard = true
+	res := result{call.Function, a.Return, a.Reason}
+	switch call.Function {
+	case smapi.ImageStatusQuery:
+		c.answerStatus(now, i, res, a.Names)
+	case smapi.ImageQueryActivateTime:
+		c.answerStamp(now, i, res, a.Names)
+	default:
+		c.answerChange(now, i, call.Function, res)
+	}
+}
+
+// earlier returns the first of two times.
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// answerStatus takes in the answer to Image_Status_Query.
+func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
+	m := &c.members[i]
+	m.fault, m.missing, m.compared = nil, false, false
+	switch {
+	case res.is(0, 12) && contains(names, c.plan.Guest):
+		m.view = unknown // it contradicts itself: ask again
+		m.fault = res.fault(c.name(i))
+		return
+	case res.is(0, 12), res.is(200, 12):
+		m.view, m.asked = off, m.sent
+		return
+	case res.is(200, 4):
+		m.view, m.asked, m.missing = off, m.sent, true
+		return
+	case res.is(0, 0):
+		m.view = on
+		if m.changed.IsZero() {
+			m.next = now // what is next is not a poll
+		}
+	case res.is(200, 16):
+		m.view, m.forced = goingOff, true
+	default:
+		m.view = unknown
+		c.refused(i, res)
+		return
+	}
+	if m.excused && !c.started {
+		c.fail(&agent.FaultError{Fault: agent.StatusUnknown,
+			Detail: c.name(i) + "answers late that guest " + c.plan.Guest + " is logged on there; try again"})
+	}
+	m.seenOn, m.asked = true, m.sent
+	c.seenOn, c.home, c.allOff = true, i, time.Time{}
+	if m.sent.After(c.lastOn) {
+		c.lastOn = m.sent
+	}
+}
+
+// contains reports whether a name array has the guest.
+func contains(names []string, guest string) bool {
+	return slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(strings.TrimSpace(n), guest) })
+}
+
+// refused takes in a return code that gives no view.
+func (c *Core) refused(i int, res result) {
+	m := &c.members[i]
+	m.fault = res.fault(c.name(i))
+	m.hopeless = res.permanent()
+}
+
+// answerChange takes in the answer to Deactivate, Recycle or Activate. None
+// of them is a proof: what counts is the next status.
+func (c *Core) answerChange(now time.Time, i int, function string, res result) {
+	m := &c.members[i]
+	m.fault, m.view = nil, unknown
+	accepted := res.ret == 0 || res.is(200, 16)
+	if function == smapi.ImageActivate {
+		accepted = res.ret == 0 || res.is(200, 8)
+	}
+	switch {
+	case accepted:
+		if function == smapi.ImageActivate {
+			c.answerActivate(now, i, res)
+		} else {
+			m.forced = true
+		}
+		m.changed, m.pause, m.next = now, firstPause, now.Add(c.plan.PowerWait)
+		m.recycled = m.recycled || function == smapi.ImageRecycle
+	case res.is(200, 12), res.is(200, 4) && function != smapi.ImageActivate:
+		// Not active, says the system that was asked to log it off.
+	case res.is(200, 4) && c.plan.Action == agent.Reboot && !c.seenOn && !c.plan.MissingAsOff:
+		c.failMissing()
+	case function == smapi.ImageRecycle && res.permanent():
+		m.noCycle = true
+		c.warnf("%s; forcing the guest off and on instead", res.fault(c.name(i)).Detail)
+	default:
+		c.refused(i, res)
+		m.hopeless = m.hopeless || res.is(200, 4)
+	}
+}
+
+// answerStamp takes in an activation time: the one before a Recycle, or the
+// one after, which proves it if it differs.
+func (c *Core) answerStamp(now time.Time, i int, res result, names []string) {
+	m := &c.members[i]
+	stamp := ""
+	if res.ret == 0 {
+		stamp = strings.Join(names, " ")
+	}
+	switch {
+	case !m.recycled:
+		m.stamp, m.stamped, m.next = stamp, true, now // the Recycle is next
+	case stamp != "" && m.stamp != "" && stamp != m.stamp:
+		m.view, m.asked, m.cycled = off, now, true
+	case res.ret == 0:
+		m.compared, m.next = true, now // the same activation as before
+	default:
+		m.view = unknown
+	}
+}
+
+// advance decides what to send and when to wake, or ends the operation.
+func (c *Core) advance(now time.Time) Actions {
+	var acts Actions
+	for {
+		before := c.stage
+		switch c.stage {
+		case stageOff:
+			c.advanceOff(now, &acts)
+		case stageVerify:
+			c.advanceVerify(now, &acts)
+		case stageOn:
+			c.advanceOn(now, &acts)
+		}
+		if c.done != nil || c.stage == before {
+			break
+		}
+	}
+	if c.done != nil {
+		return Actions{Calls: acts.Calls}
+	}
+	acts.Wake = c.wake(now)
+	return acts
+}
+
+// wake is the earliest time at which something is due without an answer.
+func (c *Core) wake(now time.Time) time.Time {
+	at := c.deadline
+	for i := range c.members {
+		m := &c.members[i]
+		if m.busy.ID == 0 && !m.hopeless && !c.settled(i) && m.next.After(now) && m.next.Before(at) {
+			at = m.next
+		}
+		for _, look := range []time.Time{c.begun.Add(c.plan.LookLimit), m.sent.Add(silentAfter)} {
+			if !m.heard && look.After(now) && look.Before(at) {
+				at = look
+			}
+		}
+	}
+	return at
+}
+
+// call sends a function to a member.
+func (c *Core) call(now time.Time, i int, acts *Actions, function, param string) {
+	m := &c.members[i]
+	if m.pause == 0 {
+		m.pause = min(firstPause, c.plan.PollInterval)
+	}
+	m.busy, m.sent = c.newCall(now, i, function, c.plan.Guest, param), now
+	if !m.heard && c.plan.CallLimit <= c.plan.LookLimit {
+		// The last call ends with the limit for the first answer, or soon after.
+		// Where the caller has the limits, one call may take longer than that.
+		m.busy.Limit = min(m.busy.Limit, max(c.begun.Add(c.plan.LookLimit).Sub(now), lastLook))
+	}
+	acts.Calls = append(acts.Calls, m.busy)
+}
+
+func (c *Core) newCall(now time.Time, i int, function, target, param string) Call {
+	c.ids++
+	limit := c.plan.CallLimit
+	if function == smapi.ImageConsoleGet {
+		limit = min(limit, consoleLimit)
+	}
+	return Call{
+		ID: c.ids, Member: i, Function: function, Target: target, Param: param,
+		Limit: max(min(limit, c.deadline.Sub(now)), time.Millisecond),
+	}
+}
+
+// saidOff reports whether a member's last word is "off", and was asked for
+// after the last sign of life. A guest may move between the members of an SSI
+// cluster, so an older "off" proves nothing.
+func (c *Core) saidOff(i int) bool {
+	m := &c.members[i]
+	return m.view == off && (!c.seenOn || m.asked.After(c.lastOn))
+}
+
+// settled reports whether nothing more is to be found out about a member. Of
+// several members, each has to say "off" once more after all have said it: a
+// guest that moves between two questions is seen on neither side.
+func (c *Core) settled(i int) bool {
+	m := &c.members[i]
+	switch {
+	case m.excused, m.cycled:
+		return true
+	case c.stage == stageOn:
+		return false
+	}
+	return c.saidOff(i) && (len(c.members) == 1 || !c.allOff.IsZero() && !m.asked.Before(c.allOff))
+}
+
+// secondRound begins when all members have said "off" for the first time.
+func (c *Core) secondRound(now time.Time) {
+	if len(c.members) == 1 || !c.allOff.IsZero() {
+		return
+	}
+	for i := range c.members {
+		if m := &c.members[i]; !c.saidOff(i) && !m.excused && !m.cycled && !c.lost(now, i) {
+			return
+		}
+	}
+	c.allOff = now
+	for i := range c.members {
+		c.members[i].next = now
+	}
+}
+
+// lost reports whether a member has stopped answering for good: a refusal that
+// stays, or silence for LookLimit since the start.
+func (c *Core) lost(now time.Time, i int) bool {
+	m := &c.members[i]
+	return m.hopeless || !m.heard && (m.fault != nil || c.forcedOff()) && !now.Before(c.begun.Add(c.plan.LookLimit))
+}
+
+// forcedOff reports whether the guest is gone from the member that forced it off. Silent members
+// do not matter then: an SSI cluster has a guest on one member at a time. A guest that was
+// given time to shut down may have been moved in that time.
+func (c *Core) forcedOff() bool {
+	h := &c.members[c.home]
+	return c.plan.Unreachable == UnreachableDown && (h.cycled || h.forced && c.saidOff(c.home) && c.plan.ForceTime == smapi.Immediate)
+}
+
+// advanceOff drives every member to "off", or only looks for status.
+func (c *Core) advanceOff(now time.Time, acts *Actions) {
+	if c.ssiAsked && c.query.ID != 0 && !now.Before(c.deadline) {
+		c.answer(now, &Answer{ID: c.query.ID, Err: smapi.ErrTimeout})
+	}
+	c.secondRound(now)
+	open, lost := 0, 0
+	for i := range c.members {
+		m := &c.members[i]
+		switch {
+		case c.settled(i):
+		case c.lost(now, i), !now.Before(c.deadline):
+			lost++
+		default:
+			open++
+			if m.busy.ID == 0 && !m.next.After(now) && !c.early(i) {
+				c.drive(now, i, acts)
+			}
+		}
+	}
+	if c.plan.Unreachable == UnreachableDown && !c.ssiEarly && c.onlySilent(now) {
+		c.ssiEarly = true
+		c.askSSI(now, acts)
+	}
+	switch {
+	case c.plan.Action == agent.Status && c.anyOn():
+		c.finish(Outcome{On: true})
+	case open > 0:
+	case lost == 0:
+		c.query = Call{} // SSI_Query about a member that has answered since; its answer is no longer wanted
+		c.startVerify(now)
+	case c.excuse(now, acts):
+	default:
+		c.fail(c.offFault())
+	}
+}
+
+// early reports whether it is too early to ask a member again that said off
+// before the guest was seen on elsewhere: first the others have to be off.
+func (c *Core) early(i int) bool {
+	return c.members[i].view == off && c.anyOn()
+}
+
+// drive sends the next call to a member that is not known to be off.
+func (c *Core) drive(now time.Time, i int, acts *Actions) {
+	m := &c.members[i]
+	since := now.Sub(m.changed)
+	if m.recycled && !m.noCycle && since >= c.plan.PowerTimeout/2 {
+		// Accepted, but not proven in half of the time.
+		m.noCycle, m.changed = true, time.Time{}
+		c.warnf("%sImage_Recycle of guest %s cannot be proven; forcing it off and on instead", c.name(i), c.plan.Guest)
+	}
+	function, param := smapi.ImageStatusQuery, ""
+	switch cycle := c.plan.Cycle && c.plan.Action == agent.Reboot && !m.noCycle; {
+	case c.plan.Action == agent.Status || m.view != on:
+	case cycle && !m.stamped, cycle && m.recycled && m.stamp != "" && !m.compared:
+		function = smapi.ImageQueryActivateTime
+	case cycle && !m.recycled:
+		function = smapi.ImageRecycle
+	case cycle:
+	case m.changed.IsZero(), since >= resendAfter && c.plan.ForceTime == smapi.Immediate:
+		function, param = smapi.ImageDeactivate, c.plan.ForceTime
+	}
+	if c.plan.Console && !m.console && m.view == on && (function == smapi.ImageDeactivate || function == smapi.ImageRecycle) {
+		m.console, function, param = true, smapi.ImageConsoleGet, ""
+	}
+	c.call(now, i, acts, function, param)
+}
+
+// excuse decides on members that do not answer while the others say off. It
+// returns true if the operation goes on.
+func (c *Core) excuse(now time.Time, acts *Actions) bool {
+	if !c.onlySilent(now) {
+		return false // or all had said "off", and one did not say it again
+	}
+	switch c.plan.Unreachable {
+	case UnreachableIgnored:
+		for i := range c.members {
+			if m := &c.members[i]; !m.cycled && !c.saidOff(i) && !m.excused {
+				c.warnf("%sdoes not answer and is ignored, as ssi_unreachable=ignore says; a guest %s running there is not noticed", c.name(i), c.plan.Guest)
+				m.excused = true
+			}
+		}
+		c.deadline = now.Add(c.plan.CallLimit) // for the second round of the others
+		c.advanceOff(now, acts)
+		return true
+	case UnreachableDown:
+		if !c.ssiAsked {
+			c.ssiAsked = true
+			c.deadline = now.Add(c.plan.CallLimit) // one more call, off or not
+			c.askSSI(now, acts)
+		}
+		return c.query.ID != 0
+	}
+	return false
+}
+
+// onlySilent reports whether some members are silent, and all others say
+// "off".
+func (c *Core) onlySilent(now time.Time) bool {
+	silent, off := 0, 0
+	for i := range c.members {
+		m := &c.members[i]
+		switch {
+		case m.excused:
+		case m.cycled, c.saidOff(i):
+			off++
+		case !m.silent():
+			return false
+		case m.fault != nil || m.busy.ID == 0 || now.Sub(m.sent) >= silentAfter:
+			silent++
+		default:
+			return false // the first call has just begun
+		}
+	}
+	return silent > 0 && off > 0
+}
+
+// askSSI asks a member that answers which ones are down.
+func (c *Core) askSSI(now time.Time, acts *Actions) {
+	first := slices.IndexFunc(c.members, func(m member) bool { return m.view == off || m.cycled })
+	c.query = c.newCall(now, first, smapi.SSIQuery, "ALL", "")
+	acts.Calls = append(acts.Calls, c.query)
+}
+
+// silent reports whether a member gives no answer, and the guest was never
+// seen on there. One that refuses is not silent.
+func (m *member) silent() bool {
+	return !m.seenOn && !m.hopeless && (!m.heard || m.fault != nil)
+}
+
+// answerSSI excuses the silent members if z/VM says that they are down. When they have had
+// their time, it also excuses them if the guest was forced off on another member.
+func (c *Core) answerSSI(now time.Time, a *Answer) {
+	var silent []int
+	for i := range c.members {
+		if c.members[i].silent() && !c.saidOff(i) {
+			silent = append(silent, i)
+		}
+	}
+	why := "SSI_Query says that it is down"
+	switch {
+	case len(silent) == 0:
+		return
+	case restIsDown(a.SSI, len(c.members)-len(silent), len(silent)):
+	case !c.ssiAsked:
+		return // they may still answer
+	case c.forcedOff() && !(result{smapi.SSIQuery, a.Return, a.Reason}).alone():
+		why, c.unheard = "guest "+c.plan.Guest+" was forced off on "+c.plan.Members[c.home], true
+	default:
+		c.ssi = a.SSI
+		return
+	}
+	for _, i := range silent {
+		c.warnf("%sdoes not answer; %s", c.name(i), why)
+		c.members[i].excused = true
+	}
+	// The others are asked again: the guest may have moved to them before its member went down.
+	c.allOff, c.deadline = time.Time{}, now.Add(c.plan.CallLimit)
+}
+
+// offFault says why off is not proven: the guest is on, or the worst member
+// is not known.
+func (c *Core) offFault() *agent.FaultError {
+	var fault *agent.FaultError
+	for i := range c.members {
+		m := &c.members[i]
+		if m.hopeless && m.fault != nil {
+			return m.fault
+		}
+		if c.settled(i) {
+			continue
+		}
+		switch {
+		case m.fault != nil:
+			fault = m.fault
+		case fault == nil && c.seenOn:
+			fault = &agent.FaultError{Fault: agent.WaitingOff,
+				Detail: fmt.Sprintf("%sguest %s is still logged on after %v", c.name(c.home), c.plan.Guest, c.plan.PowerTimeout)}
+		case fault == nil:
+			fault = &agent.FaultError{Fault: agent.TimedOut,
+				Detail: fmt.Sprintf("%sno answer on guest %s", c.name(i), c.plan.Guest)}
+		}
+	}
+	if fault == nil {
+		fault = &agent.FaultError{Fault: agent.StatusUnknown, Detail: "no member says whether guest " + c.plan.Guest + " is on"}
+	}
+	if c.anyOn() {
+		return &agent.FaultError{Fault: agent.WaitingOff, Detail: fault.Detail}
+	}
+	return &agent.FaultError{Fault: fault.Fault, Detail: fault.Detail + notDown(c.ssi)}
+}
+
+// startOn begins the way to on, or begins it again.
+func (c *Core) startOn(now time.Time) {
+	c.stage = stageOn
+	c.deadline = now.Add(c.plan.PowerTimeout)
+	if c.onSince.IsZero() {
+		c.onSince = now
+	}
+	for i := range c.members {
+		m := &c.members[i]
+		m.fault, m.hopeless, m.changed, m.pause, m.next = nil, false, time.Time{}, firstPause, now
+		if m.cycled {
+			m.view, m.cycled = unknown, false // it logs on by itself: look first
+		}
+	}
+}

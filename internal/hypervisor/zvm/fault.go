@@ -1,0 +1,77 @@
+package zvm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+)
+
+// result is a return and reason code of a function.
+type result struct {
+	function    string
+	ret, reason int
+}
+
+func (r result) is(ret, reason int) bool { return r.ret == ret && r.reason == reason }
+
+// alone reports whether an answer to SSI_Query says that the system is not in an SSI cluster.
+// A z/VM that does not know the function has no such clusters.
+func (r result) alone() bool { return r.is(4, 3008) || r.is(900, 12) }
+
+// permanent reports whether the same request will be refused again, so that
+// asking on until the deadline is a waste of the caller's time.
+func (r result) permanent() bool {
+	switch smapi.Classify(r.function, r.ret, r.reason) {
+	case smapi.Permanent, smapi.Credentials, smapi.Privilege:
+		return true
+	}
+	return false
+}
+
+// fault is what a caller of the agent is told about the codes.
+func (r result) fault(where string) *agent.FaultError {
+	name, meaning := smapi.Describe(r.function, r.ret, r.reason)
+	f := agent.StatusUnknown
+	switch class := smapi.Classify(r.function, r.ret, r.reason); {
+	case class == smapi.Credentials:
+		f = agent.LoginDenied
+	case class == smapi.Privilege:
+		f = agent.PrivilegesMissing
+	case r.function == smapi.ImageActivate:
+		f = agent.WaitingOn
+	case r.function == smapi.ImageDeactivate || r.function == smapi.ImageRecycle:
+		f = agent.WaitingOff
+	}
+	return &agent.FaultError{Fault: f,
+		Detail: fmt.Sprintf("%sSMAPI %s returned %d/%d (%s: %s)", where, r.function, r.ret, r.reason, name, meaning)}
+}
+
+// hopeless is implemented by errors of a transport that stay: no such address
+// family in this kernel, a certificate that is not trusted.
+type hopeless interface{ Permanent() bool }
+
+// permanent reports whether an error of the transport stays.
+func permanent(err error) bool {
+	var h hopeless
+	return errors.As(err, &h) && h.Permanent() || errors.Is(err, smapi.ErrRequest)
+}
+
+// transportFault is what a caller of the agent is told about an exchange
+// with the server at address that gave no answer.
+func transportFault(address string, err error) *agent.FaultError {
+	f, hint := agent.LoginDenied, ""
+	if errors.Is(err, smapi.ErrTimeout) {
+		hint = "; login_timeout and shell_timeout set the limits"
+	}
+	switch {
+	case errors.Is(err, smapi.ErrConnect):
+	case errors.Is(err, smapi.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
+		f = agent.TimedOut
+	case errors.Is(err, smapi.ErrLost), errors.Is(err, smapi.ErrProtocol):
+		f = agent.ConnectionLost
+	}
+	return &agent.FaultError{Fault: f, Detail: address + ": " + err.Error() + hint}
+}

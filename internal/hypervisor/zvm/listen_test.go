@@ -1,0 +1,284 @@
+package zvm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
+)
+
+// heard is what the listeners of a test have reported.
+type heard struct {
+	mu    sync.Mutex
+	lines []string
+	beats int
+	// guarded counts the calls of Guard.
+	guarded int
+	// last is the listener of the last address.
+	last *Listener
+}
+
+func (h *heard) guard(_ context.Context, _ *smapi.Client, login func() error) error {
+	h.mu.Lock()
+	h.guarded++
+	h.mu.Unlock()
+	return login()
+}
+
+func (h *heard) add(line string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.lines = append(h.lines, line)
+}
+
+// expect lets time pass, and compares the new reports. Of errors, a part is enough.
+func (h *heard) expect(t *testing.T, wait time.Duration, want ...string) (beats int) {
+	t.Helper()
+	time.Sleep(wait)
+	synctest.Wait()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !slices.EqualFunc(h.lines, want, strings.Contains) {
+		t.Fatalf("reported %q, want %q", h.lines, want)
+	}
+	beats, h.lines, h.beats = h.beats, nil, 0
+	return beats
+}
+
+// listen follows every address of the options until the test ends.
+func (b *bench) listen(t *testing.T, options string) *heard {
+	addresses, _, err := b.agent.Names(b.env.Env, []byte(options))
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := &heard{}
+	for i, address := range addresses {
+		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(options), Server: i, Guard: h.guard}
+		l.Alive = func() { h.mu.Lock(); h.beats++; h.mu.Unlock() }
+		l.Event = func(e smapi.GuestEvent) { h.add(fmt.Sprint(address, " ", e.Guest, " ", e)) }
+		l.Broken = func(err error, advice string) { h.add(fmt.Sprint(err, "; ", advice)) }
+		h.last = &l
+		go l.Listen(t.Context())
+	}
+	return h
+}
+
+func (b *bench) fault(t *testing.T, text string) {
+	f, err := zvmsim.ParseFault(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.sim.Do(zvmsim.AddFault{Fault: f})
+}
+
+// TestListen: failures and logoffs are reported, a quiet subscription lasts, and one
+// that loses its events is replaced.
+func TestListen(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, zvmtest.Config("CNODE1", "CNODE2"))
+		h := b.listen(t, manualStdin)
+		if beats := h.expect(t, 10*HeartbeatEvery); beats != 10 {
+			t.Fatalf("%d heartbeats, want 10", beats)
+		}
+		b.sim.Do(zvmsim.Panic{Guest: "CNODE1"})
+		h.expect(t, time.Second, "CNODE1 "+smapi.GuestEvent{Kind: smapi.GuestFailure}.String())
+		b.fault(t, "function=Event_Stream_Add,count=3,do=not-executed")
+		h.expect(t, 2*HeartbeatEvery, ErrNoHeartbeat.Error()+"; trying again")
+		b.sim.Do(zvmsim.LogOff{Guest: "CNODE2"})
+		h.expect(t, 5*time.Second, "CNODE2 logoff")
+	})
+}
+
+// TestListen_Password: the password is read for each request.
+func TestListen_Password(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, zvmtest.Config("CNODE1"))
+		write := func(password smapi.Secret) {
+			if err := b.env.FS.WriteFile("/password", []byte(password), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		h := b.listen(t, manualStdin+"password_file=/password\n")
+		h.expect(t, time.Second/2, "cannot read password_file")
+		write(zvmtest.Password)
+		if h.expect(t, 5*time.Second) == 0 {
+			t.Fatal("no subscription once the file is there")
+		}
+		write("")
+		h.expect(t, HeartbeatEvery-4*time.Second, "gave an empty one")
+		write("WRONG")
+		h.expect(t, 10*time.Second, "correct the password")
+		write(zvmtest.Password)
+		h.expect(t, 2*resubscribeMax)
+		b.sim.Do(zvmsim.LogOff{Guest: "CNODE1"})
+		h.expect(t, 5*time.Second, "CNODE1 logoff")
+	})
+}
+
+// TestListen_ProvableWithholds: a report of a failure does not send a refused password once more.
+func TestListen_ProvableWithholds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newBench(t, zvmtest.Config("CNODE1")).listen(t, manualStdin+"passwd=WRONG\n")
+		h.expect(t, 5*time.Second, "correct the password")
+		if err := h.last.Provable(t.Context()); !errors.Is(err, ErrWithheld) {
+			t.Error(err)
+		}
+	})
+}
+
+// TestListen_Guard: the subscription and each heartbeat ask the guard. A server that is away does so once.
+func TestListen_Guard(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, zvmtest.Config("CNODE1"))
+		up, away := b.listen(t, manualStdin), b.listen(t, manualStdin+"ipaddr=down\n")
+		away.expect(t, 4*time.Second, "no route", "no route", "no route")
+		if beats := up.expect(t, 0); beats != 1 || up.guarded != 2 || away.guarded != 1 {
+			t.Errorf("%d heartbeats; the guard was asked %d and %d times", beats, up.guarded, away.guarded)
+		}
+	})
+}
+
+// TestListen_Trouble: only a refusal that needs an administrator is followed by a long pause.
+func TestListen_Trouble(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		ssiQuery string
+		reports  []string
+		alive    bool // after a minute
+	}{
+		{"code,rc=100,rs=16", []string{"add the AUTHLIST lines"}, false},
+		{"code,rc=900,rs=99", []string{"; trying again"}, true},
+		{"drop", []string{smapi.SSIQuery}, true},
+		{"code,rc=900,rs=12", nil, true}, // a z/VM without SSI clusters
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, zvmtest.Config("CNODE1"))
+			b.fault(t, "function=SSI_Query,count=1,do="+tc.ssiQuery)
+			h := b.listen(t, manualStdin)
+			beats := h.expect(t, time.Minute, tc.reports...)
+			if (beats > 0) != tc.alive || h.expect(t, refusedPause) == 0 {
+				t.Errorf("%s: %d heartbeats in a minute, or none in an hour", tc.ssiQuery, beats)
+			}
+		})
+	}
+}
+
+// TestListen_Kinds: a logon, a relocation or news of something else than a guest must not get a node fenced.
+func TestListen_Kinds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, zvmtest.Config("CNODE1"))
+		h := b.listen(t, manualStdin)
+		h.expect(t, time.Second)
+		clients, _, err := b.agent.Clients(t.Context(), b.env.Env, []byte(manualStdin))
+		if err == nil {
+			err = clients[0].AddEvent(t.Context(), smapi.EncodeGuestEvents(
+				smapi.GuestEvent{Kind: smapi.GuestLogon, Guest: "A"},
+				smapi.GuestEvent{Kind: smapi.GuestLeaves, Guest: "B", System: "ZVM2"},
+				smapi.GuestEvent{Class: 1, Kind: smapi.GuestFailure, Guest: "C", Extra: []byte{0}},
+				smapi.GuestEvent{Class: 2, Kind: smapi.GuestLogoff, Guest: "D"}))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		h.expect(t, time.Second, "C cannot run on")
+	})
+}
+
+// TestListen_AddressIsGone: the defaults can lose an address while its listener runs.
+func TestListen_AddressIsGone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, h := newBench(t, zvmtest.Config("CNODE1")), &heard{}
+		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin), Server: 1}
+		l.Broken = func(err error, _ string) { h.add(err.Error()) }
+		go l.Listen(t.Context())
+		h.expect(t, 0, "no longer has address 2")
+	})
+}
+
+// TestListen_Order: Alive is not called after its subscription has ended.
+func TestListen_Order(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, h := newBench(t, zvmtest.Config("CNODE1")), &heard{}
+		ctx, cancel := context.WithCancel(t.Context())
+		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin), Guard: h.guard}
+		l.Alive = func() { cancel(); time.Sleep(time.Second); h.add("alive") }
+		l.Listen(ctx)
+		h.add("over")
+		h.expect(t, time.Minute, "alive", "over")
+	})
+}
+
+// TestListen_SSI: each member reports its own guests. A device that does not name them
+// all cannot prove a logoff, and gets no events.
+func TestListen_SSI(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := zvmtest.Config("CNODE1")
+		s := &cfg.Systems[0]
+		s.Members = append(s.Members, s.Members[0])
+		s.Members[1].Name = "ZVM2"
+		b := newBench(t, cfg)
+		partial, whole := b.listen(t, manualStdin), b.listen(t, manualStdin+"ipaddr=ZVM1,ZVM2\n")
+		partial.expect(t, time.Second, ErrMembers.Error())
+		b.sim.Do(zvmsim.Relocate{Guest: "CNODE1", Member: "ZVM2"})
+		time.Sleep(time.Minute)
+		whole.mu.Lock()
+		whole.lines = nil // the member that it left may call that a logoff
+		whole.mu.Unlock()
+		b.sim.Do(zvmsim.LogOff{Guest: "CNODE1"})
+		whole.expect(t, 5*time.Second, "ZVM2 CNODE1 logoff")
+		partial.expect(t, 0)
+	})
+}
+
+// TestMembers: the first member that answers speaks for all, and a wrong password goes to one of them.
+func TestMembers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := zvmtest.Config("CNODE1")
+		s := &cfg.Systems[0]
+		s.Members = append(s.Members, s.Members[0])
+		s.Members[1].Name = "ZVM2"
+		b, h := newBench(t, cfg), &heard{}
+		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin + "ipaddr=down,ZVM1,ZVM2\n"), Guard: h.guard}
+		if ssi, err := l.Members(t.Context()); err != nil || len(ssi.Members) != 2 || h.guarded != 1 || l.Server != 1 {
+			t.Errorf("%v, %v after %d logins, from address %d", ssi, err, h.guarded, l.Server)
+		}
+		l.Options = append(l.Options, "passwd=WRONG\n"...)
+		if _, err := l.Members(t.Context()); !WrongPassword(err) || h.guarded != 2 {
+			t.Errorf("%v after %d logins", err, h.guarded)
+		}
+	})
+}
+
+// TestAgent_SkipWaitOn: the reboot ends while the guest logs on, and that goes on.
+func TestAgent_SkipWaitOn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, zvmtest.Config("CNODE1"))
+		status := b.stdin(manualStdin + "skip_wait_on=1\n")
+		if state := b.sim.State("CNODE1"); status != 0 || state != zvmsim.Starting || !strings.Contains(b.env.Stdout.String(), "Rebooted") {
+			t.Errorf("exit status %d, and the guest is %v", status, state)
+		}
+		time.Sleep(time.Minute)
+		if state := b.sim.State("CNODE1"); state != zvmsim.On {
+			t.Errorf("later the guest is %v", state)
+		}
+	})
+}

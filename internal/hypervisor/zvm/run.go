@@ -1,0 +1,203 @@
+package zvm
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/platform"
+)
+
+// device is the z/VM systems that an agent was pointed at.
+type device struct {
+	// names are the addresses as given, for messages.
+	names   []string
+	clients []*smapi.Client
+	// self is the target of functions that are about no guest.
+	self  string
+	clock platform.Clock
+	log   *logger
+	// unreachable is the option ssi_unreachable.
+	unreachable Unreachable
+}
+
+// interrupted is why an operation ends when the agent is told to stop.
+const interrupted = "interrupted by a signal before the result was known"
+
+// fence runs the core for one plan against the device: it sends the calls
+// that the core asks for, each in a goroutine, and feeds back the answers. It
+// returns when the core is done or ctx is, and no goroutine is left then.
+func (d *device) fence(ctx context.Context, p Plan) Outcome {
+	ctx, cancel := context.WithCancel(ctx)
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	defer cancel()
+	answers := make(chan Answer)
+	core := NewCore(p)
+	var answer *Answer
+	for {
+		acts := core.Step(d.clock.Now(), answer)
+		for _, w := range acts.Warnings {
+			d.log.warn(w)
+		}
+		for _, n := range acts.Notices {
+			d.log.notice(n)
+		}
+		if acts.Done != nil {
+			return *acts.Done
+		}
+		for _, call := range acts.Calls {
+			calls.Go(func() {
+				select {
+				case answers <- d.send(ctx, call):
+				case <-ctx.Done():
+				}
+			})
+		}
+		wake, stop := d.clock.After(acts.Wake.Sub(d.clock.Now()))
+		select {
+		case a := <-answers:
+			answer = &a
+		case <-wake:
+			answer = nil
+		case <-ctx.Done():
+			stop()
+			return Outcome{Err: &agent.FaultError{Fault: agent.GenericError, Detail: interrupted}}
+		}
+		stop()
+	}
+}
+
+// send makes one call and reports what became of it.
+func (d *device) send(ctx context.Context, call Call) Answer {
+	ctx, cancel := context.WithTimeout(ctx, call.Limit)
+	defer cancel()
+	req := smapi.Request{Function: call.Function, Target: call.Target}
+	switch call.Function {
+	case smapi.ImageDeactivate:
+		req.Params = smapi.AppendString(nil, call.Param)
+	case smapi.ImageNameQueryDM:
+		req.Target = d.self
+	case smapi.ImageQueryActivateTime:
+		req.Params = []byte{smapi.DateYYYYMMDD} // any would do: they are only compared
+	}
+	return d.do(ctx, call.ID, call.Member, req)
+}
+
+// do sends a request to a member and reads from the answer what the core
+// needs. An answer that reports success but cannot be read does not count.
+func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answer {
+	started := d.clock.Now()
+	resp, err := d.clients[member].Do(ctx, req)
+	a := Answer{ID: id, Return: resp.Return, Reason: resp.Reason, Err: err}
+	if err == nil && resp.Return == 0 {
+		switch req.Function {
+		case smapi.ImageStatusQuery, smapi.ImageNameQueryDM:
+			a.Names, err = smapi.DecodeNameArray(resp.Data)
+		case smapi.ImageQueryActivateTime:
+			var t smapi.ActivateTime
+			if t, err = smapi.DecodeActivateTime(resp.Data); err == nil {
+				a.Names = []string{t.Date, t.Time}
+			}
+		case smapi.SSIQuery:
+			a.SSI, err = smapi.DecodeSSI(resp.Data)
+		}
+		if err != nil {
+			a.Err = &smapi.TransportError{Function: req.Function, Target: req.Target, Kind: smapi.ErrProtocol, Err: err}
+		}
+	}
+	d.log.exchange(d.names[member], req, a, d.clock.Now().Sub(started))
+	return a
+}
+
+// monitor asks every member whether the credentials are good.
+func (d *device) monitor(ctx context.Context) error {
+	c, err := d.census(ctx, d.login)
+	if err != nil {
+		return err
+	}
+	return d.report(c, true)
+}
+
+// login asks one member whether the credentials are good.
+func (d *device) login(ctx context.Context, i int) (Answer, error) {
+	a := d.do(ctx, 0, i, smapi.Request{Function: smapi.CheckAuthentication})
+	if r := (result{smapi.CheckAuthentication, a.Return, a.Reason}); a.Err == nil && (r.is(900, 12) || a.Return == 24) {
+		// A server that does not know it, or not without a user id.
+		a = d.do(ctx, 0, i, smapi.Request{Function: smapi.QueryAPIFunctionalLevel, Target: d.self})
+	}
+	switch {
+	case a.Err != nil:
+		return a, transportFault(d.names[i], a.Err)
+	case a.Return != 0:
+		return a, result{smapi.CheckAuthentication, a.Return, a.Reason}.fault(where(d.names, i))
+	}
+	return a, nil
+}
+
+// listBusy is how often list asks again after a while when the directory
+// manager is busy (592), and the pause in between.
+const (
+	listBusyTries = 10
+	listBusyPause = time.Second
+)
+
+// list returns all guests of the directory and those that are active, each with
+// on, off or unknown. A member that does not answer fully is an error unless it is
+// excused: a list with holes looks like guests that do not exist.
+func (d *device) list(ctx context.Context, states bool) (map[string]string, error) {
+	active := map[string]bool{}
+	c, err := d.census(ctx, func(ctx context.Context, i int) (a Answer, err error) {
+		for _, req := range []smapi.Request{
+			{Function: smapi.ImageStatusQuery, Target: "*"},
+			{Function: smapi.ImageNameQueryDM, Target: d.self},
+		} {
+			if a, err = d.patient(ctx, i, req); err != nil {
+				break
+			}
+			for _, n := range a.Names {
+				n = strings.ToUpper(strings.TrimSpace(n))
+				active[n] = active[n] || req.Target == "*"
+			}
+		}
+		return a, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	guests := map[string]string{}
+	for n, on := range active {
+		switch {
+		case on:
+			guests[n] = "on"
+		case c.Gap != nil:
+			guests[n] = "unknown"
+		default:
+			guests[n] = "off"
+		}
+	}
+	return guests, d.report(c, states)
+}
+
+// patient makes a list call, again while the answer is that the work goes on.
+func (d *device) patient(ctx context.Context, i int, req smapi.Request) (Answer, error) {
+	for try := 1; ; try++ {
+		a := d.do(ctx, 0, i, req)
+		r := result{req.Function, a.Return, a.Reason}
+		switch {
+		case a.Err != nil:
+			return a, transportFault(d.names[i], a.Err)
+		case a.Return == 0:
+			return a, nil
+		case smapi.Classify(r.function, r.ret, r.reason) == smapi.Started && try < listBusyTries:
+			if err := d.clock.Sleep(ctx, listBusyPause); err != nil {
+				return a, &agent.FaultError{Fault: agent.GenericError, Detail: interrupted}
+			}
+		default:
+			return a, r.fault(where(d.names, i))
+		}
+	}
+}

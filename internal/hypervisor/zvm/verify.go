@@ -1,0 +1,249 @@
+package zvm
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+)
+
+// doubts are the two reasons why a guest can run although every member that
+// was asked calls it off: it runs on a member that was not asked, or its name
+// is misspelt and the right one runs on. z/VM answers "not active" in both
+// cases. There is none about a guest that was seen on and forced off.
+type doubts struct {
+	// places and existence are the next questions; nil when there is none.
+	places, existence []question
+	// tries is how often the first question was asked without an answer.
+	tries int
+	// systems are the members of the addresses' SSI clusters that can run a guest.
+	// alone is how many addresses belong to a system without a cluster.
+	systems []smapi.SSIMember
+	alone   int
+	// assumed says what is only assumed; "" if nothing is. Image_Activate can
+	// prove it or take it back.
+	assumed string
+	// active is when Image_Activate first said that the guest is active
+	// already, with no earlier one of ours that can have caused it.
+	active time.Time
+}
+
+// question is a call that can remove a doubt.
+type question struct {
+	function, target string
+	member           int
+}
+
+// doubtTries is how often a question about the places is asked that gets no
+// answer, and doubtPause the pause in between.
+const (
+	doubtTries = 3
+	doubtPause = 500 * time.Millisecond
+)
+
+// startVerify lists what has to be asked about a guest that every member
+// calls off.
+func (c *Core) startVerify(now time.Time) {
+	c.stage, c.deadline = stageVerify, now.Add(c.plan.CallLimit)
+	d := &c.doubts
+	*d = doubts{}
+	first := -1
+	for i := range c.members {
+		if m := &c.members[i]; !m.excused {
+			d.places = append(d.places, question{smapi.SSIQuery, "ALL", i})
+			if first < 0 {
+				first = i
+			}
+		}
+	}
+	if h := &c.members[c.home]; c.seenOn && (h.forced || h.cycled) {
+		d.places = nil
+	}
+	if c.seenOn || c.plan.MissingAsOff {
+		return
+	}
+	if slices.ContainsFunc(c.members, func(m member) bool { return m.missing }) {
+		c.failMissing()
+		return
+	}
+	if c.plan.Verify == VerifyNever {
+		return
+	}
+	if c.plan.Action != agent.Status {
+		// It does nothing to a guest that is off. One that was logged on this
+		// moment goes off and on, and the next attempt finds it.
+		d.existence = append(d.existence, question{smapi.ImageRecycle, c.plan.Guest, first})
+	}
+	// The list comes before the entry, which holds the guest's password.
+	d.existence = append(d.existence, question{smapi.ImageNameQueryDM, "", first}, question{smapi.ImageQueryDM, c.plan.Guest, first})
+}
+
+// failMissing ends the operation because there is no such guest.
+func (c *Core) failMissing() {
+	c.fail(&agent.FaultError{Fault: agent.StatusUnknown,
+		Detail: "z/VM has no guest " + c.plan.Guest + ": refusing to report it as fenced; correct its name (port or plug) in the fence device"})
+}
+
+// advanceVerify asks the next question, or goes on when there is none.
+func (c *Core) advanceVerify(now time.Time, acts *Actions) {
+	d := &c.doubts
+	if c.query.ID != 0 {
+		if now.Before(c.deadline) {
+			return
+		}
+		q := c.query
+		c.query = Call{}
+		c.answerDoubt(now, q, &Answer{ID: q.ID, Err: smapi.ErrTimeout})
+		if c.done != nil || c.stage != stageVerify {
+			return
+		}
+	}
+	next := d.places
+	if len(next) == 0 {
+		next = d.existence
+	}
+	switch {
+	case len(next) == 0:
+		c.verified(now)
+	case d.tries > 0 && now.Before(c.deadline):
+		// a pause before the same question
+	default:
+		c.deadline = now.Add(c.plan.CallLimit)
+		c.query = c.newCall(now, next[0].member, next[0].function, next[0].target, "")
+		acts.Calls = append(acts.Calls, c.query)
+	}
+}
+
+// verified goes on with a guest that is off, as far as can be known.
+func (c *Core) verified(now time.Time) {
+	switch c.plan.Action {
+	case agent.Status:
+		c.finish(Outcome{})
+	case agent.Reboot:
+		c.startOn(now)
+	default:
+		c.finish(Outcome{Already: !c.seenOn})
+	}
+}
+
+// answerDoubt takes in the answer to a question.
+func (c *Core) answerDoubt(now time.Time, q Call, a *Answer) {
+	res := result{q.Function, a.Return, a.Reason}
+	if a.Err != nil {
+		res.ret = -1
+	}
+	if q.Function == smapi.SSIQuery {
+		c.answerPlaces(now, q, a, res)
+		return
+	}
+	d := &c.doubts
+	d.existence = d.existence[1:]
+	listed := contains(a.Names, c.plan.Guest)
+	switch q.Function {
+	case smapi.ImageRecycle:
+		switch {
+		case a.Err != nil:
+			// If it was logged on this moment, it may be on its way back.
+			c.fail(transportFault(c.plan.Members[q.Member], a.Err))
+		case res.is(200, 12):
+			d.existence = nil
+		case res.is(200, 4):
+			c.failMissing()
+		case res.ret == 0, res.is(200, 16), res.is(200, 8):
+			c.fail(&agent.FaultError{Fault: agent.WaitingOff, Detail: "guest " + c.plan.Guest +
+				" was logged on while it was being fenced, and is on its way off and on again; fence it once more"})
+		}
+	case smapi.ImageNameQueryDM:
+		switch {
+		case res.is(0, 0) && listed:
+			d.existence = nil
+		case res.is(0, 0) && len(a.Names) > 0:
+			c.failMissing()
+		}
+	case smapi.ImageQueryDM:
+		switch {
+		case res.ret == 0:
+		case res.is(400, 4), res.is(200, 4):
+			c.failMissing()
+		default:
+			c.unproven()
+		}
+	}
+}
+
+// unproven decides what to make of a guest that is off, if it exists.
+func (c *Core) unproven() {
+	const hint = "check the name, and let the SMAPI user call Image_Recycle or Image_Name_Query_DM (VSMWORK1 AUTHLIST)"
+	text := fmt.Sprintf("guest %s is not active, and z/VM does not say whether it exists", c.plan.Guest)
+	switch {
+	case c.plan.Action == agent.Status && c.plan.Verify != VerifyAlways:
+		c.warnf("%s; a misspelt name looks the same", text)
+	case c.plan.Action == agent.Reboot:
+		c.doubts.assumed = text + ": " + hint
+	default:
+		c.fail(&agent.FaultError{Fault: agent.StatusUnknown, Detail: text + ": " + hint + "; missing_as_off=1 accepts it as off"})
+	}
+}
+
+// answerPlaces takes in the answer of one member to SSI_Query.
+func (c *Core) answerPlaces(now time.Time, q Call, a *Answer, res result) {
+	d := &c.doubts
+	down := 0 // addresses that were excused by SSI_Query, which has to say so again
+	for _, m := range c.members {
+		if m.excused && c.plan.Unreachable == UnreachableDown {
+			down++
+		}
+	}
+	switch {
+	case res.alone():
+		d.alone++
+	case res.ret == 0 && len(a.SSI.Members) > 0:
+		for _, m := range c.plan.Unreachable.hosts(a.SSI) {
+			if !slices.ContainsFunc(d.systems, func(have smapi.SSIMember) bool { return have.System == m.System }) {
+				d.systems = append(d.systems, m)
+			}
+		}
+	case smapi.Classify(res.function, res.ret, res.reason) == smapi.Privilege && down == 0:
+		text := "the SMAPI user may not call SSI_Query, which says whether the z/VM system belongs to an SSI cluster: a guest that runs on a member not named in ip looks as if it were off"
+		switch {
+		case c.plan.Action == agent.Reboot:
+			d.assumed = text
+		case c.plan.Verify == VerifyAlways:
+			c.fail(&agent.FaultError{Fault: agent.PrivilegesMissing, Detail: text + "; verify_plug=1 needs it (VSMWORK1 AUTHLIST)"})
+			return
+		default:
+			c.warnf("%s", text)
+		}
+		d.places = nil
+		return
+	default:
+		if d.tries++; d.tries < doubtTries {
+			c.deadline = now.Add(doubtPause)
+			return
+		}
+		fault := res.fault(c.name(q.Member))
+		if a.Err != nil {
+			fault = transportFault(c.plan.Members[q.Member], a.Err)
+		}
+		fault.Detail = fmt.Sprintf("guest %s is not active here, and it is not known whether other z/VM systems can run it: %s", c.plan.Guest, fault.Detail)
+		c.fail(fault)
+		return
+	}
+	d.tries = 0
+	d.places = d.places[1:]
+	if d.alone == 0 && len(d.systems) == len(c.members) {
+		d.places = nil // all members are of one cluster
+	}
+	if d.alone+len(d.systems) <= len(c.members)-down {
+		return
+	}
+	advice := "name the addresses of all members in ip, separated by commas"
+	if down > 0 {
+		advice = "a member that does not answer is no longer down, or ip names a system outside the cluster"
+	}
+	c.fail(&agent.FaultError{Fault: agent.StatusUnknown, Detail: fmt.Sprintf(
+		"guest %s is not active here, but it can run on another member of the SSI cluster (%s): %s",
+		c.plan.Guest, smapi.SystemNames(d.systems), advice)})
+}

@@ -1,0 +1,284 @@
+package smapid
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/parser"
+	"github.com/goccy/go-yaml/token"
+)
+
+// reader reads one YAML file. It collects the faults, so that a person sees all
+// of them at once.
+type reader struct {
+	name string
+	// readFile reads a file that this one names.
+	readFile func(name string) ([]byte, error)
+	errs     []error
+	anchors  map[string]ast.Node
+}
+
+// A setter reads the node at a path and stores what it finds.
+type setter func(n ast.Node, path string)
+
+// field is one key of a mapping.
+type field struct {
+	key string
+	set setter
+}
+
+// parse returns the root of text, nil if it is empty.
+func (r *reader) parse(text []byte) ast.Node {
+	if len(text) > maxFile {
+		r.errs = append(r.errs, fmt.Errorf("%s: %w: it has %d bytes, more than %d", r.name, ErrConfigFile, len(text), maxFile))
+		return nil
+	}
+	file, err := parser.ParseBytes(text, 0)
+	if err != nil {
+		// Syntax errors of the parser know their place; its package of errors,
+		// which would print it, brings reflection along.
+		var at interface {
+			GetToken() *token.Token
+			GetMessage() string
+		}
+		if errors.As(err, &at) && at.GetToken() != nil && at.GetToken().Position != nil {
+			r.errs = append(r.errs, fmt.Errorf("%s:%d: %w: %s", r.name, at.GetToken().Position.Line, ErrConfigFile, at.GetMessage()))
+		} else {
+			r.errs = append(r.errs, fmt.Errorf("%s: %w: %w", r.name, ErrConfigFile, err))
+		}
+		return nil
+	}
+	switch {
+	case len(file.Docs) > 1:
+		r.bad(file.Docs[1].Body, "", "there is a second document; only one is read")
+		return nil
+	case len(file.Docs) == 0:
+		return nil
+	}
+	return file.Docs[0].Body
+}
+
+// bad notes a fault at n.
+func (r *reader) bad(n ast.Node, path, format string, args ...any) {
+	line := 0
+	if n != nil {
+		if t := n.GetToken(); t != nil && t.Position != nil {
+			line = t.Position.Line
+		}
+	}
+	if path != "" {
+		path += ": "
+	}
+	r.errs = append(r.errs, fmt.Errorf("%s:%d: %w: %s%s", r.name, line, ErrConfigFile, path, fmt.Sprintf(format, args...)))
+}
+
+// plain follows anchors, aliases and tags to the value itself; nil is null.
+func (r *reader) plain(n ast.Node, path string) ast.Node {
+	// An alias may stand for another one; a chain longer than this is a loop.
+	for range 10 {
+		switch v := n.(type) {
+		case *ast.AnchorNode:
+			if v.Name != nil {
+				if r.anchors == nil {
+					r.anchors = map[string]ast.Node{}
+				}
+				r.anchors[v.Name.String()] = v.Value
+			}
+			n = v.Value
+		case *ast.AliasNode:
+			target, ok := r.anchors[v.Value.String()]
+			if !ok {
+				r.bad(n, path, "nothing above is called &%s", v.Value.String())
+				return nil
+			}
+			n = target
+		case *ast.TagNode:
+			n = v.Value
+		case *ast.NullNode:
+			return nil
+		default:
+			return n
+		}
+	}
+	r.bad(n, path, "it stands for itself")
+	return nil
+}
+
+// mapping reads the keys of n.
+func (r *reader) mapping(n ast.Node, path string, fields []field) {
+	v := r.plain(n, path)
+	if v == nil {
+		return
+	}
+	pairs, ok := pairsOf(v)
+	if !ok {
+		r.bad(n, path, "it is %s, not keys with values", kind(v))
+		return
+	}
+	known := make([]string, len(fields))
+	for i, f := range fields {
+		known[i] = f.key
+	}
+	for _, p := range pairs {
+		key := scalarText(p.Key)
+		if i := slices.Index(known, key); i >= 0 {
+			fields[i].set(p.Value, strings.TrimPrefix(path+"."+key, "."))
+		} else {
+			r.bad(p.Key, path, "unknown key %q; known are %s", key, strings.Join(known, ", "))
+		}
+	}
+}
+
+// keys is mapping as a setter.
+func (r *reader) keys(fields []field) setter {
+	return func(n ast.Node, path string) { r.mapping(n, path, fields) }
+}
+
+// pairsOf returns the keys and values of n; ok is false if it is not a mapping.
+func pairsOf(n ast.Node) (pairs []*ast.MappingValueNode, ok bool) {
+	switch n := n.(type) {
+	case *ast.MappingNode:
+		return n.Values, true
+	case *ast.MappingValueNode:
+		return []*ast.MappingValueNode{n}, true
+	}
+	return nil, false
+}
+
+// isMapping reports whether n has keys.
+func (r *reader) isMapping(n ast.Node, path string) bool {
+	_, ok := pairsOf(r.plain(n, path))
+	return ok
+}
+
+// list reads every item with each; a single value is a list of one.
+func (r *reader) list(each setter) setter {
+	return func(n ast.Node, path string) {
+		switch v := r.plain(n, path).(type) {
+		case nil:
+		case *ast.SequenceNode:
+			for i, item := range v.Values {
+				each(item, fmt.Sprintf("%s[%d]", path, i))
+			}
+		default:
+			each(n, path)
+		}
+	}
+}
+
+// kind names what a node is, without its text, which can be a password.
+func kind(n ast.Node) string {
+	switch n.(type) {
+	case nil:
+		return "empty"
+	case *ast.MappingNode, *ast.MappingValueNode:
+		return "a mapping"
+	case *ast.SequenceNode:
+		return "a list"
+	}
+	return "a single value"
+}
+
+// scalarText is the text of a scalar as it was written, so that a name such as
+// 0012 stays one.
+func scalarText(n ast.Node) string {
+	switch v := n.(type) {
+	case nil:
+		return ""
+	case *ast.StringNode:
+		return v.Value
+	case *ast.LiteralNode:
+		if v.Value == nil {
+			return ""
+		}
+		return v.Value.Value
+	}
+	if t := n.GetToken(); t != nil {
+		return t.Value
+	}
+	return ""
+}
+
+// textNode is a scalar that does not come from a file.
+func textNode(text string) ast.Node {
+	return ast.String(token.New(text, text, &token.Position{}))
+}
+
+// scalar passes the text of a single value to take, and notes its error.
+func (r *reader) scalar(take func(text string) error) setter {
+	return func(n ast.Node, path string) {
+		switch v := r.plain(n, path); v.(type) {
+		case nil, *ast.MappingNode, *ast.MappingValueNode, *ast.SequenceNode:
+			r.bad(n, path, "it is %s, not a single value", kind(v))
+		default:
+			if err := take(scalarText(v)); err != nil {
+				r.bad(n, path, "%v", err)
+			}
+		}
+	}
+}
+
+// value converts a single value and stores it if it is valid.
+func value[T any](r *reader, to *T, convert func(string) (T, error)) setter {
+	return r.scalar(func(text string) error {
+		v, err := convert(text)
+		if err == nil {
+			*to = v
+		}
+		return err
+	})
+}
+
+func (r *reader) str(to *string) setter {
+	return value(r, to, func(s string) (string, error) { return s, nil })
+}
+
+func (r *reader) boolean(to *bool) setter {
+	return value(r, to, func(s string) (bool, error) {
+		switch strings.ToLower(s) {
+		case "true", "yes", "on":
+			return true, nil
+		case "false", "no", "off":
+			return false, nil
+		}
+		return false, fmt.Errorf("%q is not true or false", s)
+	})
+}
+
+func (r *reader) integer(to *int, least, most int) setter {
+	return value(r, to, func(s string) (int, error) {
+		v, err := strconv.Atoi(s)
+		if err != nil || v < least || v > most {
+			return 0, fmt.Errorf("%q is not a number from %d to %d", s, least, most)
+		}
+		return v, nil
+	})
+}
+
+func (r *reader) duration(to *time.Duration) setter {
+	return value(r, to, func(s string) (time.Duration, error) {
+		v, err := time.ParseDuration(s)
+		if err != nil || v < 0 {
+			return 0, fmt.Errorf("%q is not a duration such as 1.5s or 300ms", s)
+		}
+		return v, nil
+	})
+}
+
+func (r *reader) strings(to *[]string) setter {
+	return r.list(r.scalar(func(s string) error {
+		*to = append(*to, s)
+		return nil
+	}))
+}
+
+// ErrConfigFile is the cause of every error about a configuration file.
+var ErrConfigFile = errors.New("bad configuration")
+
+// maxFile bounds a configuration file in bytes: our choice.
+const maxFile = 1 << 20
