@@ -239,8 +239,8 @@ mainframe-packages: build tools
 bench: build dist tools ## as root: ours and the commands it replaces, in turn: medians and ratios, no judgement
 	tools/setup libcfg-dev libcmap-dev libcpg-dev libquorum-dev libvotequorum-dev
 	bin/tools/bench $(BENCHFLAGS)
-	go test -run '^$$' -bench 'NodeLoss|Snapshot|Check' ./internal/rgm
-	go test -tags system -run '^$$' -bench 'IP_1000Checks|ThousandServices' -benchtime 20x ./internal/agents ./internal/config | grep '^Benchmark'
+	go test -run '^$$' -bench 'NodeLoss|Snapshot|Check' ./internal/services/executor
+	go test -tags system -run '^$$' -bench 'IP_1000Checks|ThousandServices' -benchtime 20x ./internal/services/agents ./internal/config | grep '^Benchmark'
 	go test -tags system -run '^$$' -bench Cycle ./applets/qdiskd # a cycle of 16 nodes on a loop device, and the memory of the daemon
 
 lab-bench: build tools ## as root: ours, Pacemaker and keepalived on the same nodes, in turn: outages, processor time, memory

@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager"
 	"github.com/haobox/haobox/applets/rgtools"
 	"github.com/haobox/haobox/applets/ricci"
-	"github.com/haobox/haobox/internal/agents"
+	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -73,7 +73,7 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/standby", api.Standby{Node: n.ID, On: on}, &a); err != nil {
 		return err
 	}
-	if a.Code != rgm.OK {
+	if a.Code != executor.OK {
 		return cmdline.Fail("haobox standby: %s: %s%s", n.Name, a.Text, olderRelease(a))
 	}
 	if !on {
@@ -94,9 +94,9 @@ func unsaved(c *cli.Context, a api.Answer) error {
 
 // awaitStandby waits for the planned moves and reports the services that remain on n.
 func (t tool) awaitStandby(c *cli.Context, n *api.Node, plan api.Plan) error {
-	runs := func(g api.Service) bool { return g.State == rgm.Started && g.Owner != n.ID }
+	runs := func(g api.Service) bool { return g.State == executor.Started && g.Owner != n.ID }
 	moving := func(g api.Service) bool {
-		return slices.ContainsFunc(plan.After, func(x api.Service) bool { return x.Name == g.Name }) && !runs(g) && g.State != rgm.Failed && g.State != rgm.Disabled
+		return slices.ContainsFunc(plan.After, func(x api.Service) bool { return x.Name == g.Name }) && !runs(g) && g.State != executor.Failed && g.State != executor.Disabled
 	}
 	if err := t.waitUntilMoved(c, moving); err != nil {
 		return err
@@ -126,7 +126,7 @@ func (t tool) awaitStandby(c *cli.Context, n *api.Node, plan api.Plan) error {
 
 // olderRelease explains the answer to what older members do not know.
 func olderRelease(a api.Answer) string {
-	if a.Code == rgm.Invalid {
+	if a.Code == executor.Invalid {
 		return " (another node has an older release of haobox: update it first)"
 	}
 	return ""
@@ -208,7 +208,7 @@ func (t tool) setDisarmed(c *cli.Context, in api.Disarm, done string) error {
 		if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/disarm", in, &a); err != nil {
 			return err
 		}
-		if a.Code != rgm.OK {
+		if a.Code != executor.OK {
 			return cmdline.Fail("haobox %s: rgmanager: %s%s", c.Command.Name, a.Text, olderRelease(a))
 		}
 		return nil

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/wiring"
-	"github.com/haobox/haobox/internal/agents"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/ragent"
-	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgm/rgmanager"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/rgmanager"
+	"github.com/haobox/haobox/internal/services/runner"
 )
 
 // agentsEvery is how long after it was put into the agent directory an agent of
@@ -32,7 +32,7 @@ func nativeAgents() (byType map[string]*agents.Agent, done func()) {
 
 // runs are the resource agents that run.
 type runs struct {
-	runner ragent.Runner
+	runner runner.Runner
 	ctx    context.Context
 	end    context.CancelFunc
 	all    sync.WaitGroup
@@ -40,13 +40,13 @@ type runs struct {
 
 // Agent makes the job now: the tree is the core's, and must not be read while it
 // steps.
-func (m *machine) Agent(a rgm.RunAgent) rgmanager.Agent {
-	j := ragent.FromCall(a.Call, resource.AgentDir)
+func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
+	j := runner.FromCall(a.Call, resource.AgentDir)
 	j.Silent, j.Absent = j.Silent || a.Silent, a.Absent
 	if a.Off != "" {
 		j.Environ = append(j.Environ, agents.OffVariable+"="+a.Off)
 	}
-	return func(ended func(rgm.AgentEnded)) (kill func()) {
+	return func(ended func(executor.AgentEnded)) (kill func()) {
 		ctx, cancel := context.WithCancel(m.runs.ctx)
 		done := func() {}
 		if j.Action != "status" { // checks come in bursts, also at rest
@@ -62,7 +62,7 @@ func (m *machine) Agent(a rgm.RunAgent) rgmanager.Agent {
 			m.d.Loop.Post(func() {
 				done()
 				m.metrics.agent(j.Type, j.Action, res)
-				ended(rgm.AgentEnded{Exit: res.Exit, Unknown: res.Unknown, Reason: res.Reason})
+				ended(executor.AgentEnded{Exit: res.Exit, Unknown: res.Unknown, Reason: res.Reason})
 				if j.Action == "start" && res.Exit == 0 {
 					m.watch.began(a.Service)
 				}
@@ -87,5 +87,5 @@ func (m *machine) endAgents() {
 }
 
 // closeLimit is how long the end of agents is waited for at the end of the
-// daemon: somewhat more than package ragent waits after its SIGKILL.
+// daemon: somewhat more than package runner waits after its SIGKILL.
 const closeLimit = 3 * time.Second

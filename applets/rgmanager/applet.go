@@ -2,7 +2,7 @@
 
 // Package rgmanager is the daemon rgmanager: it runs the services of
 // cluster.conf, each on one node, and moves them when something fails. The daemon
-// itself is internal/rgm/rgmanager; this is the machine around it: agents, the
+// itself is internal/services/rgmanager; this is the machine around it: agents, the
 // engine, the results of fenced, the control socket, logs and metrics.
 //
 // Everything that touches the core runs in the daemon's loop. At the end,

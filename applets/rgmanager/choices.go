@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgm/rgmanager"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/rgmanager"
 )
 
 // rememberLimit is how long the daemon waits for the disk; then the write goes on by
@@ -23,8 +23,8 @@ const rememberLimit = time.Second
 // savedChoices is the content of api.ChoicesFile.
 type savedChoices struct {
 	// Cluster keeps a node from taking them along to another cluster.
-	Cluster string       `json:"cluster"`
-	Choices []rgm.Choice `json:"choices"`
+	Cluster string            `json:"cluster"`
+	Choices []executor.Choice `json:"choices"`
 }
 
 // memory is the state of writing api.ChoicesFile.
@@ -32,12 +32,12 @@ type memory struct {
 	wanted  *savedChoices // nil if the file has the newest
 	writing *savedChoices // nil unless a write is under way
 	written chan error
-	failed  error        // of the last write; the log has said so
-	saved   []rgm.Choice // what the file has
+	failed  error             // of the last write; the log has said so
+	saved   []executor.Choice // what the file has
 }
 
 // recall reads the choices that were saved on this node.
-func (m *machine) recall() []rgm.Choice {
+func (m *machine) recall() []executor.Choice {
 	var saved savedChoices
 	text, err := m.d.Env.FS.ReadFile(api.ChoicesFile)
 	if err == nil {
@@ -54,7 +54,7 @@ func (m *machine) recall() []rgm.Choice {
 }
 
 // remember saves the choices.
-func (m *machine) remember(all []rgm.Choice) {
+func (m *machine) remember(all []executor.Choice) {
 	m.memory.wanted = &savedChoices{m.Conf().Name, all}
 	m.writeChoices()
 }
@@ -111,7 +111,7 @@ func (m *machine) choicesWritten(err error) {
 // lacks reports whether the file would bring back other choices about a service, a node or,
 // for "", the cluster.
 func (x *memory) lacks(name string) bool {
-	inForce := func(all []rgm.Choice) (on []rgm.Choice) {
+	inForce := func(all []executor.Choice) (on []executor.Choice) {
 		for _, c := range all {
 			if c.At = 0; c.Name == name && c.On {
 				on = append(on, c)

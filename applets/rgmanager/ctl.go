@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon/history"
-	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgm/rgmanager"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -63,7 +63,7 @@ func atMost(limit func() int, h http.HandlerFunc) http.HandlerFunc {
 		n := now.Add(1)
 		defer now.Add(-1)
 		if most := limit(); most > 0 && n > int64(most) {
-			unixhttp.Fail(w, http.StatusServiceUnavailable, errors.New(rgm.Again.String()))
+			unixhttp.Fail(w, http.StatusServiceUnavailable, errors.New(executor.Again.String()))
 			return
 		}
 		h(w, r)
@@ -114,7 +114,7 @@ func (m *machine) changeover(r *http.Request) (any, error) {
 func (m *machine) status(r *http.Request) (any, error) { return m.report(r.Context()) }
 
 func (m *machine) report(ctx context.Context) (*api.Status, error) {
-	var st rgm.Status
+	var st executor.Status
 	var e cluster.Engine
 	if err := m.managing(ctx, func() error { st, e = m.Core().Report(), m.engine; return nil }); err != nil {
 		return nil, err
@@ -155,7 +155,7 @@ func (m *machine) report(ctx context.Context) (*api.Status, error) {
 	return out, nil
 }
 
-func service(g rgm.ServiceStatus) api.Service {
+func service(g executor.ServiceStatus) api.Service {
 	x := api.Service{Name: g.Name, State: g.State, StateName: g.State.String(), Flags: g.Flags,
 		Owner: uint32(g.Owner), LastOwner: uint32(g.LastOwner), OwnerName: g.OwnerName, LastOwnerName: g.LastOwnerName, Restarts: g.Restarts, Reason: g.Reason, Heir: g.Heir}
 	x.Wait = g.Wait
@@ -169,10 +169,10 @@ func service(g rgm.ServiceStatus) api.Service {
 const maxName = 256
 
 func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
-	kind, known := map[string]rgm.Kind{
-		"enable": rgm.Enable, "disable": rgm.Disable, "stop": rgm.UserStop,
-		"restart": rgm.Restart, "relocate": rgm.Relocate, "migrate": rgm.Migrate,
-		"freeze": rgm.Freeze, "unfreeze": rgm.Unfreeze, "convalesce": rgm.Convalesce,
+	kind, known := map[string]executor.Kind{
+		"enable": executor.Enable, "disable": executor.Disable, "stop": executor.UserStop,
+		"restart": executor.Restart, "relocate": executor.Relocate, "migrate": executor.Migrate,
+		"freeze": executor.Freeze, "unfreeze": executor.Unfreeze, "convalesce": executor.Convalesce,
 	}[in.Action]
 	if !known {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("no such action: %q", in.Action))
@@ -180,10 +180,10 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 	if in.Service == "" || len(in.Service) > maxName {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("a service's name has 1 to %d bytes", maxName))
 	}
-	a, err := m.ask(ctx, rgm.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain,
+	a, err := m.ask(ctx, executor.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain,
 		Force: in.Force})
 	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason}
-	if err == nil && slices.Contains([]rgm.Kind{rgm.Enable, rgm.Disable, rgm.Freeze, rgm.Unfreeze}, kind) {
+	if err == nil && slices.Contains([]executor.Kind{executor.Enable, executor.Disable, executor.Freeze, executor.Unfreeze}, kind) {
 		var name string
 		if err = m.in(ctx, func() error { name = m.Core().FullName(in.Service); return nil }); err == nil {
 			out.Unsaved = m.awaitSaved(ctx, name)
@@ -194,34 +194,34 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 
 // ask gives the core a request and waits for its answer, as long as the client
 // does.
-func (m *machine) ask(ctx context.Context, req rgm.Request) (rgm.Reply, error) {
-	c := make(chan rgm.Reply, 1)
+func (m *machine) ask(ctx context.Context, req executor.Request) (executor.Reply, error) {
+	c := make(chan executor.Reply, 1)
 	var cancel func()
-	if err := m.managing(ctx, func() error { cancel = m.Ask(req, func(a rgm.Reply) { c <- a }); return nil }); err != nil {
-		return rgm.Reply{}, err
+	if err := m.managing(ctx, func() error { cancel = m.Ask(req, func(a executor.Reply) { c <- a }); return nil }); err != nil {
+		return executor.Reply{}, err
 	}
 	select {
 	case a := <-c:
 		return a, nil
 	case <-ctx.Done():
 		m.d.Loop.Post(cancel)
-		return rgm.Reply{}, ctx.Err()
+		return executor.Reply{}, ctx.Err()
 	}
 }
 
 func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {
-	req := rgm.Request{Kind: rgm.QueryLock}
+	req := executor.Request{Kind: executor.QueryLock}
 	if in.Lock != nil {
-		req.Kind = rgm.Unlock
+		req.Kind = executor.Unlock
 		if *in.Lock {
-			req.Kind = rgm.Lock
+			req.Kind = executor.Lock
 		}
 	}
 	a, err := m.ask(ctx, req)
 	if err == nil && a.Result < 0 {
 		err = errors.New(a.Result.String())
 	}
-	return api.Lock{Locked: req.Kind == rgm.Lock || req.Kind == rgm.QueryLock && a.Result == rgm.Yes}, err
+	return api.Lock{Locked: req.Kind == executor.Lock || req.Kind == executor.QueryLock && a.Result == executor.Yes}, err
 }
 
 // idle takes a person's word about a node.
@@ -229,7 +229,7 @@ func (m *machine) idle(ctx context.Context, in *api.Idle) (any, error) {
 	if len(in.By) > maxName || strings.ContainsFunc(in.By, unicode.IsControl) {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
-	return m.reply(ctx, rgm.Request{Kind: rgm.AssumeIdleRequest, Service: in.By, Target: cluster.NodeID(in.Node)})
+	return m.reply(ctx, executor.Request{Kind: executor.AssumeIdleRequest, Service: in.By, Target: cluster.NodeID(in.Node)})
 }
 
 // self tells an agent the name of its node.
@@ -243,7 +243,7 @@ func (m *machine) self(r *http.Request) (any, error) {
 
 // vouch tells an agent whether it may take a resource from another node.
 func (m *machine) vouch(ctx context.Context, in *api.Vouch) (any, error) {
-	req := rgm.Request{Kind: rgm.Vouch, Service: in.Resource}
+	req := executor.Request{Kind: executor.Vouch, Service: in.Resource}
 	if n := m.d.Conf().Node(in.Node); n != nil {
 		req.Target = cluster.NodeID(n.ID)
 	}
@@ -253,9 +253,9 @@ func (m *machine) vouch(ctx context.Context, in *api.Vouch) (any, error) {
 
 // standby takes a node out of service, or back.
 func (m *machine) standby(ctx context.Context, in *api.Standby) (any, error) {
-	req := rgm.Request{Kind: rgm.NodeActive, Target: cluster.NodeID(in.Node)}
+	req := executor.Request{Kind: executor.NodeActive, Target: cluster.NodeID(in.Node)}
 	if in.On {
-		req.Kind = rgm.NodeStandby
+		req.Kind = executor.NodeStandby
 	}
 	return m.choose(ctx, req, m.nodeName(req.Target))
 }
@@ -265,15 +265,15 @@ func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 	if err := in.Check(); err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
-	req := rgm.Request{Kind: rgm.Arm}
+	req := executor.Request{Kind: executor.Arm}
 	if in.Seconds > 0 {
-		req = rgm.Request{Kind: rgm.Disarm, Service: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
+		req = executor.Request{Kind: executor.Disarm, Service: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
 	}
 	return m.choose(ctx, req, "")
 }
 
 // choose is reply for a decision about a subject that has to be saved.
-func (m *machine) choose(ctx context.Context, req rgm.Request, subject string) (any, error) {
+func (m *machine) choose(ctx context.Context, req executor.Request, subject string) (any, error) {
 	a, err := m.reply(ctx, req)
 	if err == nil {
 		a.Unsaved = m.awaitSaved(ctx, subject)
@@ -282,7 +282,7 @@ func (m *machine) choose(ctx context.Context, req rgm.Request, subject string) (
 }
 
 // reply answers with what a request came to.
-func (m *machine) reply(ctx context.Context, req rgm.Request) (api.Answer, error) {
+func (m *machine) reply(ctx context.Context, req executor.Request) (api.Answer, error) {
 	a, err := m.ask(ctx, req)
 	return api.Answer{Code: a.Result, Text: a.Result.String()}, err
 }
@@ -308,7 +308,7 @@ func (m *machine) why(r *http.Request) (any, error) {
 	return &out, err
 }
 
-func (m *machine) decisions(all []rgm.Decision) (out []api.Decision) {
+func (m *machine) decisions(all []executor.Decision) (out []api.Decision) {
 	for _, d := range all {
 		if d.To == 0 { // nothing was decided yet
 			d.To = d.From

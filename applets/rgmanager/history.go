@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/history"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -20,13 +20,13 @@ const shownDecisions = 500
 // past is the history for people. The core never gets any of it back.
 type past struct {
 	*daemon.History
-	mark  rgm.Mark
+	mark  executor.Mark
 	moves history.Moves
 }
 
 // record hands the decisions and moves of a step to the history, which writes them later.
 func (m *machine) record() {
-	var news []rgm.Decision
+	var news []executor.Decision
 	if news, m.past.mark = m.Core().Since(m.past.mark); len(news) > 0 || m.past.moves.Done() {
 		events := m.events(news)
 		m.past.Record(append(events, m.past.moves.Take(m.Now(), events, m.Conf())...)...)
@@ -34,7 +34,7 @@ func (m *machine) record() {
 }
 
 // events returns decisions in the form of the history.
-func (m *machine) events(all []rgm.Decision) []history.Event {
+func (m *machine) events(all []executor.Decision) []history.Event {
 	events := make([]history.Event, len(all))
 	for i, d := range m.decisions(all) {
 		events[i] = history.OfDecision(d, all[i].At)

@@ -19,9 +19,9 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/alert"
-	"github.com/haobox/haobox/internal/ragent"
-	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgm/rgmanager"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/rgmanager"
+	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
@@ -59,14 +59,14 @@ type machine struct {
 	alerts  *daemon.Alerts
 	health  *healthWatch
 	ready   bool
-	unsaved []rgm.Kept // what could not be written for the next process
+	unsaved []executor.Kept // what could not be written for the next process
 
 	nextChange chan struct{} // nil while nobody waits for one
 }
 
 func newMachine(d *daemon.Daemon, o options) *machine {
-	m := &machine{d: d, o: o, metrics: newMetrics(), health: newHealth(), surveys: surveys{asked: map[uint64]chan rgm.Survey{}}}
-	m.Daemon = rgmanager.New(m, rgm.Options{SkipInit: o.skipInit, Debug: true})
+	m := &machine{d: d, o: o, metrics: newMetrics(), health: newHealth(), surveys: surveys{asked: map[uint64]chan executor.Survey{}}}
+	m.Daemon = rgmanager.New(m, executor.Options{SkipInit: o.skipInit, Debug: true})
 	return m
 }
 
@@ -84,7 +84,7 @@ func (m *machine) start(ctx context.Context) error {
 	native, closeAgents := nativeAgents()
 	m.runs.ctx, m.runs.end = context.WithCancel(context.WithoutCancel(ctx))
 	m.d.OnStop(m.endAgents)
-	m.runs.runner = ragent.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: native,
+	m.runs.runner = runner.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: native,
 		Remember: agentsEvery, Log: m.agentLine}
 	var err error
 	if m.watch, err = newWatching(m); err != nil {
@@ -118,7 +118,7 @@ func (m *machine) start(ctx context.Context) error {
 // join has the daemon join the cluster.
 func (m *machine) join(e cluster.Engine) error {
 	m.engine, m.alerts = e, m.d.Alerts(e, m.d.Env)
-	var kept []rgm.Kept
+	var kept []executor.Kept
 	if !m.o.strict {
 		kept = m.kept()
 	}
@@ -198,13 +198,13 @@ const (
 )
 
 // Do carries out what only a machine can.
-func (m *machine) Do(a rgm.Action) {
+func (m *machine) Do(a executor.Action) {
 	switch a := a.(type) {
-	case rgm.Log:
-		if m.log(a); a.Level >= rgm.LevelInfo { // such as a join, a lock or the loss of quorum
+	case executor.Log:
+		if m.log(a); a.Level >= executor.LevelInfo { // such as a join, a lock or the loss of quorum
 			m.health.poke()
 		}
-	case rgm.Changed:
+	case executor.Changed:
 		m.health.poke()
 		m.metrics.changed(m.Now(), a)
 		m.watch.changed(a)
@@ -212,13 +212,13 @@ func (m *machine) Do(a rgm.Action) {
 		if m.ready && m.alerts.Wanted() { // until it is ready, it only learns what the others know
 			m.alerts.Report(alert.OfService(a, m.Core().Status))
 		}
-	case rgm.Save:
+	case executor.Save:
 		m.save(a.Kept)
-	case rgm.Remember:
+	case executor.Remember:
 		m.remember(a.Choices)
-	case rgm.Survey:
+	case executor.Survey:
 		m.surveyed(a)
-	case rgm.HardDown:
+	case executor.HardDown:
 		if a.Fence {
 			m.evict(a.Reason)
 		}
@@ -271,7 +271,7 @@ func (m *machine) terminate() {
 }
 
 // log writes a line of the core. The journal gets what it is about as fields.
-func (m *machine) log(a rgm.Log) {
+func (m *machine) log(a executor.Log) {
 	name := m.Name()
 	if a.Node != m.Self().Node {
 		name = m.nodeName(a.Node)
@@ -292,7 +292,7 @@ func (m *machine) nodeName(id cluster.NodeID) string {
 }
 
 // agentLine writes a line about the run of an agent. Any goroutine.
-func (m *machine) agentLine(j ragent.Job, level slog.Level, text string) {
+func (m *machine) agentLine(j runner.Job, level slog.Level, text string) {
 	m.line(level, j.Service, j.Type+":"+j.Name, text)
 }
 
@@ -302,7 +302,7 @@ func (m *machine) line(level slog.Level, service, resource, text string) {
 }
 
 // kept reads what the process before this one had in its hands.
-func (m *machine) kept() []rgm.Kept {
+func (m *machine) kept() []executor.Kept {
 	f, err := m.d.Env.FS.Open(daemon.KeptFile)
 	if err != nil {
 		return nil
@@ -313,7 +313,7 @@ func (m *machine) kept() []rgm.Kept {
 		m.d.Errorf("read %s: it has more than %d bytes; every service is stopped and started", daemon.KeptFile, maxKept)
 		return nil
 	}
-	var kept []rgm.Kept
+	var kept []executor.Kept
 	if err := json.NewDecoder(f).Decode(&kept); err != nil {
 		m.d.Errorf("read %s: %v; every service is stopped and started", daemon.KeptFile, err)
 		return nil
@@ -321,9 +321,9 @@ func (m *machine) kept() []rgm.Kept {
 	return kept
 }
 
-func (m *machine) save(kept []rgm.Kept) {
+func (m *machine) save(kept []executor.Kept) {
 	if kept == nil {
-		kept = []rgm.Kept{}
+		kept = []executor.Kept{}
 	}
 	text, err := json.Marshal(kept)
 	if err == nil {

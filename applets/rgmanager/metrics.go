@@ -17,8 +17,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/ragent"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/version"
 )
@@ -104,7 +104,7 @@ func (m *metrics) safe(now time.Time, id cluster.NodeID, left bool) {
 // seen: a watcher saw something of a service.
 func (m *metrics) seen(now time.Time, service string) { m.seenAt[service] = now }
 
-func (m *metrics) agent(typ, action string, r ragent.Result) {
+func (m *metrics) agent(typ, action string, r runner.Result) {
 	key := [2]string{typ, action}
 	h := m.agents[key]
 	if h == nil {
@@ -122,7 +122,7 @@ func (m *metrics) agent(typ, action string, r ragent.Result) {
 }
 
 // changed counts a transition and what it says of times.
-func (m *metrics) changed(now time.Time, a rgm.Changed) {
+func (m *metrics) changed(now time.Time, a executor.Changed) {
 	name := a.New.Name
 	if name == "" {
 		delete(m.since, a.Old.Name)
@@ -132,24 +132,24 @@ func (m *metrics) changed(now time.Time, a rgm.Changed) {
 		return
 	}
 	m.transitions[[2]string{name, a.New.State.String()}]++
-	m.transitions[[2]string{name, rgm.Recover.String()}] += 0 // or increase() would miss the first recovery
+	m.transitions[[2]string{name, executor.Recover.String()}] += 0 // or increase() would miss the first recovery
 	at, known := m.since[name]
 	m.since[name] = now
 	switch {
-	case a.New.State == rgm.Error:
+	case a.New.State == executor.Error:
 		if seen, ok := m.seenAt[name]; ok && now.Sub(seen) < seenFor {
 			m.phase("detect", now.Sub(seen))
 		}
 		delete(m.seenAt, name)
 	case !known:
-	case a.Old.State == rgm.Starting && a.New.State == rgm.Started:
+	case a.Old.State == executor.Starting && a.New.State == executor.Started:
 		m.phase("start", now.Sub(at))
-	case a.Old.State == rgm.Stopping || a.Old.State == rgm.Error:
+	case a.Old.State == executor.Stopping || a.Old.State == executor.Error:
 		m.phase("stop", now.Sub(at))
 	}
 }
 
-func (m *metrics) page(st rgm.Status, repairs int) *unixhttp.Metrics {
+func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	p := new(unixhttp.Metrics)
 	p.Family("haobox_build_info", "The version.").Sample(1, "version", version.String())
 	p.Family("haobox_quorate", "Whether this node's part of the cluster has quorum.").Sample(m.quorate)
@@ -174,15 +174,15 @@ func (m *metrics) page(st rgm.Status, repairs int) *unixhttp.Metrics {
 	}
 	p.Family("haobox_service_started", "Whether a service is started somewhere.")
 	for _, g := range st.Services {
-		p.Sample(g.State == rgm.Started, "service", g.Name)
+		p.Sample(g.State == executor.Started, "service", g.Name)
 	}
 	p.Family("haobox_service_local", "Whether a service is started on this node.")
 	for _, g := range st.Services {
-		p.Sample(g.State == rgm.Started && g.Owner == st.Self, "service", g.Name)
+		p.Sample(g.State == executor.Started && g.Owner == st.Self, "service", g.Name)
 	}
 	p.Family("haobox_service_frozen", "Whether a service is frozen.")
 	for _, g := range st.Services {
-		p.Sample(g.Flags&rgm.Frozen != 0, "service", g.Name)
+		p.Sample(g.Flags&executor.Frozen != 0, "service", g.Name)
 	}
 	p.Family("haobox_service_restarts", "Restarts of a service in a row.")
 	for _, g := range st.Services {

@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/ragent"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
@@ -28,34 +28,34 @@ func page() (string, *metrics) {
 	at := func(ms int) time.Time { return time.Unix(1270000000, 0).Add(time.Duration(ms) * time.Millisecond) }
 	m.engine(at(0), cluster.Membership{Ring: cluster.RingID{Seq: 8}, Members: []cluster.NodeID{1, 2, 3}, Joined: []cluster.NodeID{1, 2, 3}})
 	m.engine(at(0), cluster.Quorum{Quorate: true})
-	record := func(state rgm.State, owner cluster.NodeID) rgm.Service {
-		return rgm.Service{Name: "service:web", State: state, Owner: owner}
+	record := func(state executor.State, owner cluster.NodeID) executor.Service {
+		return executor.Service{Name: "service:web", State: state, Owner: owner}
 	}
 	life := []struct {
 		ms    int
-		state rgm.State
-	}{{0, rgm.Stopped}, {10, rgm.Starting}, {60, rgm.Started}, {5000, rgm.Error}, {5400, rgm.Recover}, {5410, rgm.Starting}, {5500, rgm.Started}, {9000, rgm.Stopping}, {9700, rgm.Stopped}}
-	old := rgm.Service{}
+		state executor.State
+	}{{0, executor.Stopped}, {10, executor.Starting}, {60, executor.Started}, {5000, executor.Error}, {5400, executor.Recover}, {5410, executor.Starting}, {5500, executor.Started}, {9000, executor.Stopping}, {9700, executor.Stopped}}
+	old := executor.Service{}
 	for _, s := range life {
-		if s.state == rgm.Error {
+		if s.state == executor.Error {
 			m.seen(at(s.ms-2), "service:web")
 		}
 		now := record(s.state, 1)
-		m.changed(at(s.ms), rgm.Changed{Old: old, New: now})
+		m.changed(at(s.ms), executor.Changed{Old: old, New: now})
 		old = now
 	}
-	m.agent("apache", "start", ragent.Result{Elapsed: 80 * time.Millisecond})
-	m.agent("apache", "status", ragent.Result{Elapsed: 2 * time.Millisecond})
-	m.agent("apache", "status", ragent.Result{Elapsed: 3 * time.Millisecond, Exit: 7})
-	m.agent("we\"ird\\", "stop", ragent.Result{Elapsed: 20 * time.Minute, Exit: 1, TimedOut: true})
+	m.agent("apache", "start", runner.Result{Elapsed: 80 * time.Millisecond})
+	m.agent("apache", "status", runner.Result{Elapsed: 2 * time.Millisecond})
+	m.agent("apache", "status", runner.Result{Elapsed: 3 * time.Millisecond, Exit: 7})
+	m.agent("we\"ird\\", "stop", runner.Result{Elapsed: 20 * time.Minute, Exit: 1, TimedOut: true})
 	m.engine(at(10000), cluster.Membership{Ring: cluster.RingID{Seq: 12}, Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2, 3}})
 	m.safe(at(12500), 2, false)
 	m.safe(at(12500), 3, true) // it left in order: nobody was fenced
-	p := m.page(rgm.Status{Self: 1, ConfigVersion: 7,
-		Nodes: []rgm.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", Waiting: true}},
-		Services: []rgm.ServiceStatus{
-			{Name: "service:web", State: rgm.Started, Owner: 1, OwnerName: "n1"},
-			{Name: "vm:two", State: rgm.Disabled, Flags: rgm.Frozen, OwnerName: "none", Reason: `n2: [vm] no "disk"`},
+	p := m.page(executor.Status{Self: 1, ConfigVersion: 7,
+		Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", Waiting: true}},
+		Services: []executor.ServiceStatus{
+			{Name: "service:web", State: executor.Started, Owner: 1, OwnerName: "n1"},
+			{Name: "vm:two", State: executor.Disabled, Flags: executor.Frozen, OwnerName: "none", Reason: `n2: [vm] no "disk"`},
 		}}, 2)
 	disarmed := health.Problem{Level: health.Bad, Kind: health.KindDisarmed, Since: at(0)}
 	frozen := health.Problem{Level: health.Busy, Kind: health.KindServiceFrozen, Object: "vm:two", Since: at(0)}
@@ -311,7 +311,7 @@ func TestDashboard_Panels(t *testing.T) {
 		if len(p.words()) > 0 && p.FieldConfig.Defaults.Color.Mode != "fixed" {
 			t.Errorf("%s leaves its colours to Grafana's thresholds, where all below 80 is green", p.Title)
 		}
-		for s := rgm.Stopped; p.Type == "state-timeline" && s.String() != rgm.State(0).String(); s++ {
+		for s := executor.Stopped; p.Type == "state-timeline" && s.String() != executor.State(0).String(); s++ {
 			if p.words()[s.String()] != int(s) {
 				t.Errorf("%s does not show %d as %q", p.Title, s, s)
 			}

@@ -21,8 +21,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/ragent"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -33,7 +33,7 @@ type scraped struct {
 	id       cluster.NodeID
 	minute   int
 	counts   *metrics // lasts; the other fields are healthy again every minute
-	status   rgm.Status
+	status   executor.Status
 	health   health.Page
 	daemons  map[string]string // the pages of those that answer
 	silent   bool
@@ -49,17 +49,17 @@ func (n *scraped) set(daemon, series string, value int) {
 	n.daemons[daemon] = line.ReplaceAllString(n.daemons[daemon], fmt.Sprint(series, " ", value))
 }
 
-func (n *scraped) web() *rgm.ServiceStatus { return &n.status.Services[0] }
+func (n *scraped) web() *executor.ServiceStatus { return &n.status.Services[0] }
 
-func (n *scraped) change(from, to rgm.State) {
+func (n *scraped) change(from, to executor.State) {
 	name := n.web().Name
-	n.counts.changed(time.Time{}, rgm.Changed{Old: rgm.Service{Name: name, State: from}, New: rgm.Service{Name: name, State: to}})
+	n.counts.changed(time.Time{}, executor.Changed{Old: executor.Service{Name: name, State: from}, New: executor.Service{Name: name, State: to}})
 }
 
 // scrape returns the series of one minute with their values.
 func (n *scraped) scrape(name string, version int, fault func(*scraped)) map[string]string {
-	n.status = rgm.Status{Self: n.id, ConfigVersion: version, Nodes: []rgm.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
-		Services: []rgm.ServiceStatus{{Name: "service:web", State: rgm.Started, Owner: 1, OwnerName: "n1"}}}
+	n.status = executor.Status{Self: n.id, ConfigVersion: version, Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
+		Services: []executor.ServiceStatus{{Name: "service:web", State: executor.Started, Owner: 1, OwnerName: "n1"}}}
 	n.health = health.Page{Nodes: []health.Node{{Name: "n1", State: "online"}, {Name: "n2", State: "online"}}}
 	n.daemons = map[string]string{}
 	for _, daemon := range []string{"fenced", "qdiskd"} {
@@ -71,7 +71,7 @@ func (n *scraped) scrape(name string, version int, fault func(*scraped)) map[str
 	n.counts.engine(time.Time{}, cluster.Membership{Members: []cluster.NodeID{1, 2}})
 	n.counts.engine(time.Time{}, cluster.Quorum{Quorate: true})
 	if n.minute == 0 {
-		n.change(rgm.Starting, rgm.Started)
+		n.change(executor.Starting, executor.Started)
 	}
 	fault(n)
 
@@ -132,16 +132,16 @@ func only(id cluster.NodeID, fault func(*scraped)) func(*scraped) {
 
 func stories() []story {
 	silent := func(n *scraped) { n.silent = true }
-	state := func(s rgm.State) func(*scraped) { return func(n *scraped) { n.web().State = s } }
+	state := func(s executor.State) func(*scraped) { return func(n *scraped) { n.web().State = s } }
 	inquorate := func(n *scraped) { n.counts.engine(time.Time{}, cluster.Quorum{}) }
-	recovered := func(n *scraped) { n.change(rgm.Error, rgm.Recover) }
+	recovered := func(n *scraped) { n.change(executor.Error, executor.Recover) }
 	fenced := func(took time.Duration) func(*scraped) {
 		return func(n *scraped) {
 			n.counts.engine(time.Time{}, cluster.Membership{Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2}})
 			n.counts.safe(time.Time{}.Add(took), 2, false)
 		}
 	}
-	ran := func(action string, times int, r ragent.Result) func(*scraped) {
+	ran := func(action string, times int, r runner.Result) func(*scraped) {
 		return only(1, func(n *scraped) {
 			for range times {
 				n.counts.agent("ip", action, r)
@@ -182,16 +182,16 @@ func stories() []story {
 		{name: "a node never answers", fault: only(2, silent), firing: map[int]string{4: "", 5: "NodeDown instance=b2"}},
 		{name: "the job is gone", begin: 2, both: true, fault: func(n *scraped) { n.unlisted = true },
 			firing: map[int]string{6: "", 7: "NothingScraped"}},
-		{name: "a service stops", begin: 2, end: 5, fault: state(rgm.Stopped),
+		{name: "a service stops", begin: 2, end: 5, fault: state(executor.Stopped),
 			firing: map[int]string{3: "", 4: "ServiceDown" + web, 5: ""}},
-		{name: "it is disabled", begin: 2, fault: state(rgm.Disabled), firing: map[int]string{5: ""},
+		{name: "it is disabled", begin: 2, fault: state(executor.Disabled), firing: map[int]string{5: ""},
 			shows: map[string]string{states: "disabled", "Services started": "0"}},
-		{name: "it fails", begin: 2, fault: state(rgm.Failed), firing: map[int]string{1: "", 2: "ServiceFailed" + web},
+		{name: "it fails", begin: 2, fault: state(executor.Failed), firing: map[int]string{1: "", 2: "ServiceFailed" + web},
 			shows: map[string]string{states: "failed"}},
 		{name: "it runs twice", begin: 2, end: 4, fault: func(n *scraped) { n.web().Owner = n.id },
 			firing: map[int]string{2: "", 3: "ServiceOnTwoNodes" + web, 4: ""}},
 		{name: "only a node without quorum says started", begin: 2,
-			fault:  func(n *scraped) { only(1, inquorate)(n); only(2, state(rgm.Stopped))(n) },
+			fault:  func(n *scraped) { only(1, inquorate)(n); only(2, state(executor.Stopped))(n) },
 			firing: map[int]string{2: "", 4: "NoQuorum cluster=b instance=b1, ServiceDown" + web},
 			shows:  map[string]string{"Quorum": "some nodes lack it", states: "stopped", "Services started": "0"}},
 		{name: "no node has quorum", begin: 2, fault: inquorate,
@@ -207,14 +207,14 @@ func stories() []story {
 			shows: map[string]string{"Recoveries per hour": "", "Services by node": ""}},
 		{name: "the first start fails, and a later one", begin: 2, fault: func(n *scraped) {
 			if n.minute == 2 || n.minute == 20 {
-				ran("start", 1, ragent.Result{Exit: 1})(n)
+				ran("start", 1, runner.Result{Exit: 1})(n)
 			}
 		}, firing: map[int]string{1: "", 2: "AgentFails" + start, 19: "", 20: "AgentFails" + start}},
-		{name: "checks fail", begin: 2, fault: ran("status", 1, ragent.Result{Exit: 1}), firing: map[int]string{2: "", 4: ""},
+		{name: "checks fail", begin: 2, fault: ran("status", 1, runner.Result{Exit: 1}), firing: map[int]string{2: "", 4: ""},
 			shows: map[string]string{"Failures of agents since rgmanager started": "3", "Run time of agents (90 %)": ""}},
-		{name: "checks cannot run", begin: 2, fault: ran("status", 6, ragent.Result{Unknown: true}),
+		{name: "checks cannot run", begin: 2, fault: ran("status", 6, runner.Result{Unknown: true}),
 			firing: map[int]string{1: "", 3: "NodeShort cluster=b instance=b1"}},
-		{name: "one check cannot run", begin: 2, end: 3, fault: ran("status", 1, ragent.Result{Unknown: true}),
+		{name: "one check cannot run", begin: 2, end: 3, fault: ran("status", 1, runner.Result{Unknown: true}),
 			firing: map[int]string{4: ""}},
 		{name: "the first fencing is slow", begin: 2, end: 3, fault: fenced(time.Minute),
 			firing: map[int]string{1: "", 2: "FencingSlow cluster=b"}},

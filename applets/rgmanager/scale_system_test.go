@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
@@ -127,7 +127,7 @@ func (l *bigLab) awaitServices(m *labNode, members int) {
 			}
 		}
 		for _, s := range st.Services {
-			if s.State == rgm.Started && working[s.Owner] {
+			if s.State == executor.Started && working[s.Owner] {
 				started++
 			}
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rivals"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/rivals"
 )
 
 const (
@@ -29,10 +29,10 @@ const (
 
 // surveys are the questions for rivals (package rivals) that are under way. They belong to the loop.
 type surveys struct {
-	last  uint64                     // the ID of this node's last question
-	asked map[uint64]chan rgm.Survey // this node's questions
+	last  uint64                          // the ID of this node's last question
+	asked map[uint64]chan executor.Survey // this node's questions
 	// waiting are the questions that the next look answers. One look runs at a time.
-	waiting []rgm.Survey
+	waiting []executor.Survey
 	// due asks for a look without a question, and stopTimer cancels the next such look. It may be nil.
 	due, looking bool
 	stopTimer    func()
@@ -42,7 +42,7 @@ type surveys struct {
 func (m *machine) rivals(r *http.Request) (any, error) {
 	out := []api.Rivals{}
 	var nodes []cluster.NodeID
-	var answers chan rgm.Survey
+	var answers chan executor.Survey
 	var id uint64
 	err := m.managing(r.Context(), func() error {
 		if m.Set() == nil || len(rivals.Claims(m.Set(), "")) == 0 {
@@ -50,9 +50,9 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 		}
 		nodes = m.Core().Surveyed()
 		m.surveys.last++
-		id, answers = m.surveys.last, make(chan rgm.Survey, len(m.d.Conf().Nodes)+len(nodes))
+		id, answers = m.surveys.last, make(chan executor.Survey, len(m.d.Conf().Nodes)+len(nodes))
 		m.surveys.asked[id] = answers
-		m.Step(rgm.Survey{Asker: m.Self(), ID: id})
+		m.Step(executor.Survey{Asker: m.Self(), ID: id})
 		return nil
 	})
 	if err != nil {
@@ -61,8 +61,8 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 	defer m.d.Loop.Post(func() { delete(m.surveys.asked, id) })
 	for _, n := range nodes {
 		text := fmt.Sprintf("%s did not say within %v whether anything starts resources outside the cluster", m.nodeName(n), answersLimit)
-		silent := rgm.Finding{Verdict: rgm.FoundUnknown, Text: text, Node: m.nodeName(n)}
-		out = append(out, api.Rivals{Local: n == m.Self().Node, Findings: []rgm.Finding{silent}})
+		silent := executor.Finding{Verdict: executor.FoundUnknown, Text: text, Node: m.nodeName(n)}
+		out = append(out, api.Rivals{Local: n == m.Self().Node, Findings: []executor.Finding{silent}})
 	}
 	over, stop := m.d.Env.Clock.After(answersLimit)
 	defer stop()
@@ -85,7 +85,7 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 }
 
 // surveyed takes a question to this node, or an answer to one of its own.
-func (m *machine) surveyed(s rgm.Survey) {
+func (m *machine) surveyed(s executor.Survey) {
 	if s.From == 0 {
 		m.surveys.waiting = append(m.surveys.waiting, s)
 		m.look()
@@ -121,7 +121,7 @@ func (m *machine) look() {
 	go func() {
 		ctx, cancel := context.WithTimeout(m.ctx, lookLimit)
 		defer cancel()
-		var found []rgm.Finding
+		var found []executor.Finding
 		if len(claims) > 0 {
 			found = node.Look(ctx, claims)
 		}

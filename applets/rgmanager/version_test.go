@@ -13,7 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/enginetest"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -38,7 +38,7 @@ func TestAnotherVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	n1.members(1)
-	n1.in("web", rgm.Started, 1)
+	n1.in("web", executor.Started, 1)
 
 	env := platformtest.NewEnv(t)
 	env.Env.FS = host.NewFS(n2.root)
@@ -59,8 +59,8 @@ func TestAnotherVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer engine.Close()
-	future := byte(rgm.Version + 1)
-	stranger := enginetest.NewStranger(t, engine, rgm.Group, []byte{'R', 'S', future, 1, 2, 3})
+	future := byte(executor.Version + 1)
+	stranger := enginetest.NewStranger(t, engine, executor.Group, []byte{'R', 'S', future, 1, 2, 3})
 	group := func(n int) {
 		t.Helper()
 		l.eventually(fmt.Sprintf("the group has %d members", n), func() error {
@@ -87,7 +87,7 @@ func TestAnotherVersion(t *testing.T) {
 	if a := n1.ask("unfreeze", "service:web", 0); a.Code != 0 {
 		t.Errorf("unfreeze: %+v", a)
 	}
-	n1.in("web", rgm.Started, 1)
+	n1.in("web", executor.Started, 1)
 	want := []string{"rgmanager of n2 is ignored: another version of rgmanager: it speaks version 5, this one 1 to 4; install the same haobox on all nodes"}
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
@@ -118,7 +118,7 @@ func TestAnotherVersion(t *testing.T) {
 	// When the future is gone this version finds what it had left running.
 	stranger.Leave()
 	n1.run()
-	n1.in("web", rgm.Started, 1)
+	n1.in("web", executor.Started, 1)
 	if diff := cmp.Diff(before, l.journal("web")); diff != "" {
 		t.Errorf("the service (-want +got)\n%s", diff)
 	}

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/agents"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/systemd"
 	"github.com/haobox/haobox/platform/watch"
@@ -90,10 +90,10 @@ func newWatching(m *machine) (*watching, error) {
 func (x *watching) close() { x.w.Close() }
 
 // changed follows the services of this node.
-func (x *watching) changed(a rgm.Changed) {
+func (x *watching) changed(a executor.Changed) {
 	name := cmp.Or(a.New.Name, a.Old.Name)
 	switch {
-	case a.New.State != rgm.Started || a.New.Owner != x.m.Self().Node:
+	case a.New.State != executor.Started || a.New.Owner != x.m.Self().Node:
 		x.forget(name)
 	case len(x.services[name]) == 0:
 		x.follow(name)
@@ -169,7 +169,7 @@ func (x *watching) follow(service string) {
 // check asks for a check of a resource, if it is still watched.
 func (x *watching) check(key string) {
 	if service, resource, _ := strings.Cut(key, "\n"); x.byKey[key] == service {
-		x.m.Step(rgm.Check{Service: service, Resource: resource})
+		x.m.Step(executor.Check{Service: service, Resource: resource})
 	}
 }
 
@@ -279,7 +279,7 @@ func (x *watching) fired(key string) {
 	_, resource, _ := strings.Cut(key, "\n")
 	x.m.metrics.seen(now, service)
 	x.m.line(slog.LevelDebug, service, resource, fmt.Sprintf("something happened to %s of %s; checking it", resource, service))
-	x.m.Step(rgm.Check{Service: service, Resource: resource})
+	x.m.Step(executor.Check{Service: service, Resource: resource})
 	for _, after := range again {
 		x.m.d.Loop.After(after, func() { x.check(key) })
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/rgm/rgmanager"
+	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 

@@ -23,7 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -195,7 +195,7 @@ func (t *clustatCmd) render(st *api.Status) (out string, code int) {
 		if g := st.Service(t.view.Service); g != nil {
 			code = int(g.State)
 			switch g.State {
-			case rgm.Starting, rgm.Started, rgm.Stopping:
+			case executor.Starting, executor.Started, executor.Stopping:
 				code = 0
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/rgm/rgmanager"
+	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/goldentest"

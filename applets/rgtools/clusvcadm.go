@@ -18,7 +18,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -216,16 +216,16 @@ func (t *clusvcadmCmd) request() error {
 // report prints rgmanager's answer and turns it into an exit status.
 func (t *clusvcadmCmd) report(st *api.Status, a api.Answer, target uint32) error {
 	fmt.Fprintln(t.out, a.Code)
-	if a.Code == rgm.Again && st.Locked {
+	if a.Code == executor.Again && st.Locked {
 		a.Reason = "clusvcadm: services are locked; clusvcadm -u unlocks them"
 	}
 	if a.Reason != "" {
 		fmt.Fprintln(t.env.Stderr, a.Reason) // scripts read the other lines
 	}
 	switch {
-	case a.Code == rgm.Running:
+	case a.Code == executor.Running:
 		return nil
-	case a.Code != rgm.OK:
+	case a.Code != executor.OK:
 		return exit.With(a.Code.ExitCode())
 	}
 	if t.do.action == "enable" || t.do.action == "relocate" {

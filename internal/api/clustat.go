@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 const (
@@ -123,7 +123,7 @@ func (s *Status) table(b *strings.Builder, v View) {
 	for _, g := range s.sortedServices(v.Service) {
 		owner := s.NodeName(g.Owner)
 		switch g.State {
-		case rgm.Stopped, rgm.Disabled, rgm.Error, rgm.Failed:
+		case executor.Stopped, executor.Disabled, executor.Error, executor.Failed:
 			last := s.NodeName(g.LastOwner)
 			owner = "(" + last[:min(len(last), a-2)] + ")"
 		}

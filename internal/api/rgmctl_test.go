@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
@@ -23,13 +23,13 @@ func example() *Status {
 			{ID: 4, Name: "ghost", Estranged: true},
 		},
 		Services: []Service{
-			{Name: "service:web", State: rgm.Started, Owner: 1, Transition: at},
-			{Name: "service:db", State: rgm.Disabled, LastOwner: 2, Transition: at},
-			{Name: "service:iced", State: rgm.Started, Owner: 1, Flags: rgm.Frozen, Transition: at},
-			{Name: "service:both", State: rgm.Stopped, Flags: rgm.Frozen | rgm.Partial},
-			{Name: "service:again", State: rgm.Recover, LastOwner: 1, Restarts: 2, Transition: at},
-			{Name: "service:lost", State: rgm.Failed, LastOwner: 9, Transition: at, Reason: `lnxb: [fs] <no> "device"`},
-			{Name: "vm:a-guest-whose-name-is-longer-than-its-column", State: rgm.Migrating, Owner: 1, Transition: at},
+			{Name: "service:web", State: executor.Started, Owner: 1, Transition: at},
+			{Name: "service:db", State: executor.Disabled, LastOwner: 2, Transition: at},
+			{Name: "service:iced", State: executor.Started, Owner: 1, Flags: executor.Frozen, Transition: at},
+			{Name: "service:both", State: executor.Stopped, Flags: executor.Frozen | executor.Partial},
+			{Name: "service:again", State: executor.Recover, LastOwner: 1, Restarts: 2, Transition: at},
+			{Name: "service:lost", State: executor.Failed, LastOwner: 9, Transition: at, Reason: `lnxb: [fs] <no> "device"`},
+			{Name: "vm:a-guest-whose-name-is-longer-than-its-column", State: executor.Migrating, Owner: 1, Transition: at},
 		},
 	}
 }
@@ -89,7 +89,7 @@ func TestClustat_Columns(t *testing.T) {
 	t.Parallel()
 	s := &Status{Cluster: "c", Quorate: true,
 		Nodes:    []Node{{ID: 1, Name: "lnxa", Online: true, Local: true, RGManager: true}, {ID: 2, Name: "lnxb"}},
-		Services: []Service{{Name: "service:web", State: rgm.Started, Owner: 1}}}
+		Services: []Service{{Name: "service:web", State: executor.Started, Owner: 1}}}
 	want := "Cluster Status for c @ Wed Mar 31 01:46:40 2010\n" +
 		"Member Status: Quorate\n" +
 		"\n" +
@@ -110,7 +110,7 @@ func TestClustat_Columns(t *testing.T) {
 func TestClustat_XMLNames(t *testing.T) {
 	t.Parallel()
 	const odd = "service:a \"<&'>\n\t\ré"
-	text := (&Status{Nodes: []Node{{ID: 1, Name: odd}}, Services: []Service{{Name: odd, State: rgm.Started, Owner: 1}}}).XML(View{})
+	text := (&Status{Nodes: []Node{{ID: 1, Name: odd}}, Services: []Service{{Name: odd, State: executor.Started, Owner: 1}}}).XML(View{})
 	var got struct {
 		Nodes []struct {
 			Name string `xml:"name,attr"`

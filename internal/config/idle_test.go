@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/agents"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -17,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/fenceexport"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 

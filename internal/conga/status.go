@@ -12,8 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/modcluster"
-	"github.com/haobox/haobox/internal/rgm"
 	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // Times of Watch, all ours.
@@ -200,15 +200,15 @@ func limited(c *modcluster.Cluster) *Status {
 	}
 	s.Expected = max(s.Expected, s.Votes) // a quorum disk is not listed
 	for _, g := range c.Services {
-		x := api.Service{Name: g.Name, State: rgm.Stopped}
+		x := api.Service{Name: g.Name, State: executor.Stopped}
 		if g.VM {
 			x.Name = "vm:" + strings.TrimPrefix(g.Name, "vm:")
 		}
 		switch n := st.Node(g.Node); {
 		case g.Failed:
-			x.State = rgm.Failed
+			x.State = executor.Failed
 		case g.Running && n != nil:
-			x.State, x.Owner = rgm.Started, n.ID
+			x.State, x.Owner = executor.Started, n.ID
 		}
 		st.Services = append(st.Services, x)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // MaxEvents is the length of a timeline.
@@ -86,7 +86,7 @@ func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config)
 	}
 	for _, s := range is.Services {
 		old := before[s.Name]
-		if s.State != rgm.Started.String() && s.State != rgm.Disabled.String() || s.Since.IsZero() ||
+		if s.State != executor.Started.String() && s.State != executor.Disabled.String() || s.Since.IsZero() ||
 			s.State == old.State && s.Node == old.Node && s.Since.Equal(old.Since) {
 			continue
 		}
@@ -194,12 +194,12 @@ func decided(decisions []api.Decision, nodes []Event) (events []Event) {
 		before, target := previous[d.Service], d.Node
 		previous[d.Service] = d
 		switch d.To {
-		case rgm.Stopping.String(): // its node is where the service goes
+		case executor.Stopping.String(): // its node is where the service goes
 			d.Node = owner[d.Service]
-		case rgm.Starting.String(), rgm.Started.String():
+		case executor.Starting.String(), executor.Started.String():
 			d.Node = cmp.Or(d.Node, owner[d.Service])
 			owner[d.Service] = d.Node
-			if before.To == rgm.Stopping.String() && before.Node == d.Node { // the second half of a move
+			if before.To == executor.Stopping.String() && before.Node == d.Node { // the second half of a move
 				d.Cause, d.Why, d.Candidates = before.Cause, before.Why, nil
 			}
 		default:
@@ -224,7 +224,7 @@ func decided(decisions []api.Decision, nodes []Event) (events []Event) {
 // passing reports whether a service was stopped only for a moment: between the
 // fencing and the next start, or while the nodes of a cluster start.
 func passing(d api.Decision, later []api.Decision) bool {
-	return d.To == rgm.Stopped.String() && (d.From == d.To || d.Cause == d.Why) &&
+	return d.To == executor.Stopped.String() && (d.From == d.To || d.Cause == d.Why) &&
 		slices.ContainsFunc(later, func(l api.Decision) bool { return l.Service == d.Service && l.Time.Sub(d.Time) < lag })
 }
 
@@ -261,7 +261,7 @@ func explained(events []Event) []Event {
 				continue
 			}
 			e.Why, e.Node = before.Why, cmp.Or(e.Node, before.Node)
-			if before.Kind == Kind(rgm.Starting.String()) && e.Time.Sub(before.Time) < lag {
+			if before.Kind == Kind(executor.Starting.String()) && e.Time.Sub(before.Time) < lag {
 				before.Kind = ""
 			}
 		}
@@ -328,9 +328,9 @@ func serviceEvent(d api.Decision) Event {
 			e.Text = name + " stays " + d.To
 		}
 		return e
-	case rgm.Started.String():
+	case executor.Started.String():
 		e.Level = health.Good
-	case rgm.Failed.String(), rgm.Error.String(), rgm.Recover.String():
+	case executor.Failed.String(), executor.Error.String(), executor.Recover.String():
 		e.Level = health.Bad
 	}
 	if d.Node != "" {

@@ -10,7 +10,7 @@ import (
 )
 
 // KeptFile is rgmanager's list of the services that may be running on this node, for its
-// next process: a JSON array of rgm.Kept. It must not survive a boot.
+// next process: a JSON array of executor.Kept. It must not survive a boot.
 const KeptFile = RunDir + "/rgmanager.services"
 
 // AnyKept reports whether KeptFile lists a service, or cannot be examined. It needs no

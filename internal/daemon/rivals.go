@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rivals"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
@@ -21,7 +21,7 @@ import (
 
 // Rivals returns this machine for package rivals. It needs no daemon: KeptFile says what the cluster runs here.
 func Rivals(env platform.Env, name string) rivals.Node {
-	return rivals.Node{Name: name, Env: env, Units: systemd.Manager{}, Running: func() (kept []rgm.Kept, err error) {
+	return rivals.Node{Name: name, Env: env, Units: systemd.Manager{}, Running: func() (kept []executor.Kept, err error) {
 		text, err := env.FS.ReadFile(KeptFile)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, nil
@@ -37,8 +37,8 @@ func Rivals(env platform.Env, name string) rivals.Node {
 const rivalsFile = RunDir + "/rgmanager.rivals"
 
 // NoteRivals puts the result of a look into the node's report. What could not be found out is left out.
-func NoteRivals(files platform.FS, found []rgm.Finding) error {
-	found = slices.DeleteFunc(slices.Clone(found), func(x rgm.Finding) bool { return x.Verdict == rgm.FoundUnknown })
+func NoteRivals(files platform.FS, found []executor.Finding) error {
+	found = slices.DeleteFunc(slices.Clone(found), func(x executor.Finding) bool { return x.Verdict == executor.FoundUnknown })
 	switch {
 	case slices.Equal(found, notedRivals(files)):
 		return nil
@@ -49,7 +49,7 @@ func NoteRivals(files platform.FS, found []rgm.Finding) error {
 	return files.WriteFile(rivalsFile, text, 0o600)
 }
 
-func notedRivals(files platform.FS) (found []rgm.Finding) {
+func notedRivals(files platform.FS) (found []executor.Finding) {
 	if text, err := files.ReadFile(rivalsFile); err != nil || json.Unmarshal(text, &found) != nil {
 		return nil
 	}
@@ -61,7 +61,7 @@ const rivalsLimit = 6 * time.Second
 
 // AskRivals returns what the rgmanagers of the other nodes find, and with local also that of
 // this node. It returns nothing if rgmanager is not running, or is too old to know the question.
-func AskRivals(ctx context.Context, env platform.Env, local bool) (out []rgm.Finding) {
+func AskRivals(ctx context.Context, env platform.Env, local bool) (out []executor.Finding) {
 	rgmanager := Client(env, "rgmanager")
 	rgmanager.Limit = rivalsLimit
 	var all []api.Rivals
@@ -72,7 +72,7 @@ func AskRivals(ctx context.Context, env platform.Env, local bool) (out []rgm.Fin
 	}
 	if err != nil {
 		text := "cannot ask the nodes what starts resources outside the cluster: " + err.Error()
-		return []rgm.Finding{{Verdict: rgm.FoundUnknown, Text: text}}
+		return []executor.Finding{{Verdict: executor.FoundUnknown, Text: text}}
 	}
 	for _, node := range all {
 		if local || !node.Local {

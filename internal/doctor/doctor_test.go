@@ -14,8 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/qeth"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/agents/qeth"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 const conf = `<cluster name="Z" config_version="4">
@@ -181,7 +181,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a volume group that nothing guards", plant(func(f *Facts) { f.Volumes[0].Fault = "HA LVM:  LVM has no system ID; set one" }),
 			`^problem lvm lvm:data: LVM has no system ID -> set one$`},
 		{"a unit that is enabled", plant(func(f *Facts) {
-			f.Rivals = []rgm.Finding{{Verdict: rgm.FoundWarning, Text: "a is enabled", Fix: "disable it"}}
+			f.Rivals = []executor.Finding{{Verdict: executor.FoundWarning, Text: "a is enabled", Fix: "disable it"}}
 		}),
 			`^warning resources a is enabled -> disable it$`},
 		{"no quorum disk", plant(func(f *Facts) { f.Disks = nil }), `^problem quorum-disk there is no quorum disk with the label QDISK.* -> link the minidisk`},

@@ -1,6 +1,6 @@
 package doctor
 
-import "github.com/haobox/haobox/internal/rivals"
+import "github.com/haobox/haobox/internal/services/rivals"
 
 // Claims returns what only the cluster may start on a node.
 func (f *Facts) Claims(node string) []rivals.Claim { return rivals.Claims(f.set(), node) }

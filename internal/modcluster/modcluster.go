@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -128,9 +128,9 @@ func service(now time.Time, st *api.Status, e *xmldoc.Element) Service {
 		return s
 	}
 	switch x.State {
-	case rgm.Started, rgm.Starting, rgm.Checking, rgm.Migrating:
+	case executor.Started, executor.Starting, executor.Checking, executor.Migrating:
 		s.Running, s.Node = true, st.NodeName(x.Owner)
-	case rgm.Failed:
+	case executor.Failed:
 		s.Failed = true
 	}
 	if !x.Transition.IsZero() {

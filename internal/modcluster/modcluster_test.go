@@ -9,7 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -30,7 +30,7 @@ func view(t *testing.T, local string, uptime time.Duration, st *api.Status) *Clu
 
 func status() *api.Status {
 	return &api.Status{Quorate: true, Nodes: []api.Node{{ID: 1, Name: "CNODE1", Online: true}, {ID: 2, Name: "CNODE2", Online: true}},
-		Services: []api.Service{{Name: "service:ZHA_WEBSERVICE", State: rgm.Started, Owner: 1, Transition: time.Unix(917, 0)}, {Name: "vm:guest", State: rgm.Failed}}}
+		Services: []api.Service{{Name: "service:ZHA_WEBSERVICE", State: executor.Started, Owner: 1, Transition: time.Unix(917, 0)}, {Name: "vm:guest", State: executor.Failed}}}
 }
 
 // TestMerge_Manual makes the document of the original's clusters of two from what

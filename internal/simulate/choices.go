@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // This file has the rule that what a person decided outlives every daemon. It binds the
@@ -21,7 +21,7 @@ const (
 
 // subject is what a request decides: a service is disabled or frozen, or a node is on standby.
 type subject struct {
-	kind    rgm.Kind
+	kind    executor.Kind
 	service string
 	node    *host
 }
@@ -36,15 +36,15 @@ type choice struct {
 }
 
 // choice returns what a request is about, or nil, and whether it is for that or against it.
-func (w *world) choice(r rgm.Request) (c *choice, pro bool) {
+func (w *world) choice(r executor.Request) (c *choice, pro bool) {
 	var s subject
 	switch r.Kind {
-	case rgm.Disable, rgm.Enable, rgm.Relocate, rgm.Restart: // the last two enable a stopped service
-		s = subject{kind: rgm.Disable, service: r.Service}
-	case rgm.Freeze, rgm.Unfreeze:
-		s = subject{kind: rgm.Freeze, service: r.Service}
-	case rgm.NodeStandby, rgm.NodeActive:
-		s = subject{kind: rgm.NodeStandby, node: w.host(r.Target)}
+	case executor.Disable, executor.Enable, executor.Relocate, executor.Restart: // the last two enable a stopped service
+		s = subject{kind: executor.Disable, service: r.Service}
+	case executor.Freeze, executor.Unfreeze:
+		s = subject{kind: executor.Freeze, service: r.Service}
+	case executor.NodeStandby, executor.NodeActive:
+		s = subject{kind: executor.NodeStandby, node: w.host(r.Target)}
 	default:
 		return nil, false
 	}
@@ -56,22 +56,22 @@ func (w *world) choice(r rgm.Request) (c *choice, pro bool) {
 }
 
 // overhear notes a request, and returns what takes its answer.
-func (w *world) overhear(p *proc, r rgm.Request) func(rgm.Reply) {
+func (w *world) overhear(p *proc, r executor.Request) func(executor.Reply) {
 	c, pro := w.choice(r)
 	if c == nil || w.cfg.Releases || w.cfg.Conf.Doc.Root.Child("rm").Child("events") != nil {
-		return func(rgm.Reply) {} // older releases forget, and events decide, too
+		return func(executor.Reply) {} // older releases forget, and events decide, too
 	}
 	if !pro {
 		c.confirmed, c.contrary, c.contraryAt = nil, append(c.contrary, p), w.sim.Now()
-		return func(rgm.Reply) {
+		return func(executor.Reply) {
 			i := slices.Index(c.contrary, p)
 			c.contrary, c.contraryAt = slices.Delete(c.contrary, i, i+1), w.sim.Now()
 		}
 	}
 	asked := w.sim.Now()
-	return func(a rgm.Reply) {
+	return func(a executor.Reply) {
 		open := slices.ContainsFunc(c.contrary, func(p *proc) bool { return !p.dead })
-		if a.Result == rgm.OK && !open && asked > c.contraryAt+choiceGap {
+		if a.Result == executor.OK && !open && asked > c.contraryAt+choiceGap {
 			c.confirmed = p.h
 		}
 	}
@@ -80,7 +80,7 @@ func (w *world) overhear(p *proc, r rgm.Request) func(rgm.Reply) {
 // checkDisabled holds a start against the decisions.
 func (w *world) checkDisabled(h *host, s *service) {
 	for _, c := range w.choices {
-		if c.confirmed == h && c.subject == (subject{kind: rgm.Disable, service: s.name}) {
+		if c.confirmed == h && c.subject == (subject{kind: executor.Disable, service: s.name}) {
 			w.violation("decided", "%s starts %s, which a person has disabled there", h.name, s.name)
 		}
 	}
@@ -103,18 +103,18 @@ func (w *world) checkChoices() {
 }
 
 // forgotten describes the decision if a status does not show it.
-func (c *choice) forgotten(st rgm.Status) string {
+func (c *choice) forgotten(st executor.Status) string {
 	for _, n := range st.Nodes {
 		if c.node != nil && n.ID == c.node.id && !n.Standby {
 			return n.Name + " is on standby"
 		}
 	}
 	for _, x := range st.Services {
-		switch frozen := x.Flags&rgm.Frozen != 0; {
+		switch frozen := x.Flags&executor.Frozen != 0; {
 		case x.Name != c.service || frozen:
-		case c.kind == rgm.Freeze:
+		case c.kind == executor.Freeze:
 			return x.Name + " is frozen"
-		case (x.State == rgm.Started || x.State == rgm.Stopped) && st.DisarmedUntil == 0:
+		case (x.State == executor.Started || x.State == executor.Stopped) && st.DisarmedUntil == 0:
 			return x.Name + " is disabled"
 		}
 	}
@@ -124,8 +124,8 @@ func (c *choice) forgotten(st rgm.Status) string {
 // blackout lets a person decide something, and then takes the power from all nodes.
 // They come back in any order, and some have missed the decision.
 func (w *world) blackout(h *host, s *service) {
-	kinds := []rgm.Kind{rgm.Disable, rgm.Disable, rgm.Enable, rgm.Freeze, rgm.Unfreeze, rgm.NodeStandby, rgm.NodeActive}
-	if r := (rgm.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name, Target: w.anyHost().id}); !w.failed(s) {
+	kinds := []executor.Kind{executor.Disable, executor.Disable, executor.Enable, executor.Freeze, executor.Unfreeze, executor.NodeStandby, executor.NodeActive}
+	if r := (executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name, Target: w.anyHost().id}); !w.failed(s) {
 		w.ask(h, r)
 	}
 	if w.chance(30) {

@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/disksim"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 const (
@@ -82,7 +82,7 @@ func (w *world) addDisk(setups []quorumdisk.Setup) {
 	silent := q.Interval * time.Duration(q.TKO)
 	rng := rand.New(rand.NewPCG(w.cfg.Seed, 0x6469736b))
 	w.disk = &disksim.Cluster{Sim: w.sim, Disk: disksim.NewDisk(w.sim, rng), Rand: rng, Span: diskSpan * silent, Slowest: silent * diskSlow / 2,
-		Trace:   func(format string, args ...any) { w.line(0, true, rgm.LevelInfo, format, args...) },
+		Trace:   func(format string, args ...any) { w.line(0, true, executor.LevelInfo, format, args...) },
 		Violate: func(format string, args ...any) { w.violation("quorum disk", format, args...) },
 		Mended:  func() bool { return w.calm }}
 	for i, n := range w.cfg.Conf.Nodes {
@@ -121,7 +121,7 @@ func (h diskHost) LeaveCluster() {
 	if !h.power || !h.engine || h.w.sim.Frozen(h.id) {
 		return
 	}
-	h.w.line(h.id, true, rgm.LevelInfo, "%s leaves the cluster", h.name)
+	h.w.line(h.id, true, executor.LevelInfo, "%s leaves the cluster", h.name)
 	h.engine = false
 	h.w.sim.Stop(h.id)
 	h.engineEnded()

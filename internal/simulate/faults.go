@@ -6,7 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // ring is what a host's engine says.
@@ -70,14 +70,14 @@ func (w *world) shoot(by, h *host) {
 		case !ok || !r.quorate || slices.Contains(r.members, h.id):
 			return // it came back, or the one that shoots is gone itself
 		case w.sim.Now() < w.fenceBad:
-			w.line(by.id, true, rgm.LevelInfo, "fencing of %s fails", h.name)
+			w.line(by.id, true, executor.LevelInfo, "fencing of %s fails", h.name)
 			return
 		}
 		was := h.power
 		h.off("fenced by " + by.name)
 		h.offNow, h.offRing = true, r.seq
 		w.idle(h)
-		w.line(by.id, true, rgm.LevelInfo, "%s is fenced", h.name)
+		w.line(by.id, true, executor.LevelInfo, "%s is fenced", h.name)
 		w.tellSafe(h)
 		if was {
 			h.bootLater()
@@ -107,7 +107,7 @@ func (w *world) tellSafe(h *host) {
 		w.sim.After(w.upTo(20*time.Millisecond), func() {
 			o.run(func() {
 				if h.life == life && o.proc == p {
-					p.Step(rgm.NodeSafe{Node: h.id, Ring: seq})
+					p.Step(executor.NodeSafe{Node: h.id, Ring: seq})
 				}
 			})
 		})
@@ -194,7 +194,9 @@ func (w *world) commonFault(h *host, s *service) {
 }
 
 // note writes a line about a fault of the host.
-func (h *host) note(format string, args ...any) { h.w.line(h.id, true, rgm.LevelInfo, format, args...) }
+func (h *host) note(format string, args ...any) {
+	h.w.line(h.id, true, executor.LevelInfo, format, args...)
+}
 
 func (h *host) crash() {
 	if h.power {
@@ -224,7 +226,7 @@ func (w *world) breakPart(s *service) {
 		w.sim.After(w.upTo(10*time.Second), func() {
 			h.run(func() {
 				if !p.dead {
-					p.Step(rgm.Check{Service: s.name})
+					p.Step(executor.Check{Service: s.name})
 				}
 			})
 		})
@@ -241,7 +243,7 @@ func (h *host) spoil(until map[string]time.Duration, s *service, d time.Duration
 }
 
 func (w *world) spoilFencing() {
-	w.line(0, true, rgm.LevelInfo, "fencing fails for a while")
+	w.line(0, true, executor.LevelInfo, "fencing fails for a while")
 	if w.fences != nil {
 		w.fences.fail(w.upTo(2 * time.Minute))
 		return
@@ -272,7 +274,7 @@ func (h *host) endDaemon(n int) {
 	default:
 		keep := w.chance(50)
 		h.note("rgmanager of %s is restarted, services kept: %v", h.name, keep)
-		p.Step(rgm.Shutdown{Keep: keep})
+		p.Step(executor.Shutdown{Keep: keep})
 	}
 }
 
@@ -308,7 +310,7 @@ func (w *world) release() uint8 {
 		return 0
 	}
 	w.count("older releases")
-	return uint8(rgm.Oldest + w.rng.IntN(rgm.Version-rgm.Oldest))
+	return uint8(executor.Oldest + w.rng.IntN(executor.Version-executor.Oldest))
 }
 
 // shortage leaves a node without descriptors, processes or memory for a while, or
@@ -323,7 +325,7 @@ func (w *world) shortage(h *host, s *service) {
 		key, what = s.name+"/"+part, "nobody knows about "+part+" on "+h.name
 	}
 	d := w.between(100*time.Millisecond, 50*time.Second)
-	w.line(h.id, true, rgm.LevelInfo, "%s for %v", what, d.Round(time.Millisecond))
+	w.line(h.id, true, executor.LevelInfo, "%s for %v", what, d.Round(time.Millisecond))
 	h.short[key] = w.sim.Now() + w.lasts(d)
 	p := h.proc
 	if p == nil {
@@ -332,7 +334,7 @@ func (w *world) shortage(h *host, s *service) {
 	h.run(func() {
 		for _, s := range w.services {
 			if !p.dead {
-				p.Step(rgm.Check{Service: s.name})
+				p.Step(executor.Check{Service: s.name})
 			}
 		}
 	})
@@ -369,7 +371,7 @@ func (w *world) pauseSome() {
 				d = w.between(200*time.Millisecond, last)
 			}
 			if h.power && !w.sim.Frozen(h.id) {
-				w.line(h.id, true, rgm.LevelInfo, "%s is frozen, at the same time as others", h.name)
+				w.line(h.id, true, executor.LevelInfo, "%s is frozen, at the same time as others", h.name)
 				h.freeze()
 				h.thawIn(d)
 			}
@@ -393,11 +395,11 @@ func (w *world) split() {
 		part = append(part, w.hosts[i].id)
 	}
 	slices.Sort(part)
-	w.line(0, true, rgm.LevelInfo, "the network splits: %v on one side", part)
+	w.line(0, true, executor.LevelInfo, "the network splits: %v on one side", part)
 	w.parted = true
 	w.sim.Partition(part)
 	w.sim.After(w.lasts(w.between(time.Second, 40*time.Second)), func() {
-		w.line(0, true, rgm.LevelInfo, "the network is whole again")
+		w.line(0, true, executor.LevelInfo, "the network is whole again")
 		w.parted, w.healedAt = false, w.sim.Now()
 		w.sim.Heal()
 	})
@@ -417,7 +419,7 @@ func (w *world) update() {
 	conf := w.cfg.Updates[w.version]
 	w.version++
 	w.learn(conf)
-	w.line(0, true, rgm.LevelInfo, "configuration %d", conf.Version)
+	w.line(0, true, executor.LevelInfo, "configuration %d", conf.Version)
 	for _, h := range w.hosts {
 		p := h.proc
 		w.sim.After(w.upTo(3*time.Second), func() {
@@ -440,16 +442,16 @@ func (w *world) person(h *host, s *service) {
 		w.maintain(h)
 		return
 	}
-	kinds := []rgm.Kind{rgm.Relocate, rgm.Restart, rgm.Disable, rgm.Enable, rgm.UserStop, rgm.Freeze, rgm.Unfreeze, rgm.Lock, rgm.Unlock, rgm.Migrate, rgm.Convalesce}
-	r := rgm.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name}
+	kinds := []executor.Kind{executor.Relocate, executor.Restart, executor.Disable, executor.Enable, executor.UserStop, executor.Freeze, executor.Unfreeze, executor.Lock, executor.Unlock, executor.Migrate, executor.Convalesce}
+	r := executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name}
 	if w.chance(50) {
 		r.Target = w.anyHost().id
 	}
-	if r.Kind == rgm.Disable && w.failed(s) {
+	if r.Kind == executor.Disable && w.failed(s) {
 		return // the person would have to look after what may still run
 	}
-	s.userStop = s.userStop || r.Kind == rgm.UserStop
-	if r.Kind == rgm.Lock || r.Kind == rgm.Unlock {
+	s.userStop = s.userStop || r.Kind == executor.UserStop
+	if r.Kind == executor.Lock || r.Kind == executor.Unlock {
 		r.Service, r.Target = "", 0
 	}
 	w.ask(h, r)
@@ -457,13 +459,13 @@ func (w *world) person(h *host, s *service) {
 
 // maintain: somebody puts a node on standby, or disarms the cluster.
 func (w *world) maintain(h *host) {
-	kinds := []rgm.Kind{rgm.NodeStandby, rgm.NodeStandby, rgm.NodeActive, rgm.Disarm, rgm.Arm}
-	r := rgm.Request{Kind: kinds[w.rng.IntN(len(kinds))], Target: w.anyHost().id}
-	if r.Kind == rgm.Disarm {
+	kinds := []executor.Kind{executor.NodeStandby, executor.NodeStandby, executor.NodeActive, executor.Disarm, executor.Arm}
+	r := executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Target: w.anyHost().id}
+	if r.Kind == executor.Disarm {
 		r.Until = w.now().Add(w.lasts(time.Duration(1+w.rng.IntN(300)) * time.Second)).Unix()
 	}
 	w.ask(h, r)
-	if d := h.fenced; d.runs() && (r.Kind == rgm.Disarm || r.Kind == rgm.Arm) {
+	if d := h.fenced; d.runs() && (r.Kind == executor.Disarm || r.Kind == executor.Arm) {
 		ev := fencing.Disarm{}
 		if r.Until != 0 {
 			ev.Until = time.Unix(r.Until, 0)
@@ -487,15 +489,15 @@ func (w *world) byHand(s *service) {
 		}
 	}
 	st := h.proc.Core().Status()
-	if slices.ContainsFunc(st.Nodes, func(n rgm.NodeStatus) bool { return n.Leaving }) {
+	if slices.ContainsFunc(st.Nodes, func(n executor.NodeStatus) bool { return n.Leaving }) {
 		return // nobody would find it there
 	}
 	for _, x := range st.Services {
-		if x.Name == s.name && (x.State != rgm.Started || x.Owner != h.id || x.Flags&rgm.Frozen != 0) {
+		if x.Name == s.name && (x.State != executor.Started || x.Owner != h.id || x.Flags&executor.Frozen != 0) {
 			return // or nobody would look after it
 		}
 	}
-	w.line(0, true, rgm.LevelInfo, "somebody moves %s from %s to %s by hand", s.name, h.name, to.name)
+	w.line(0, true, executor.LevelInfo, "somebody moves %s from %s to %s by hand", s.name, h.name, to.name)
 	h.migrated(s, to.name)
 	w.quiet = w.sim.Now() + w.lasts(20*time.Second)
 	p := h.proc
@@ -505,10 +507,10 @@ func (w *world) byHand(s *service) {
 			if p.dead {
 				return
 			}
-			p.Step(rgm.Check{Service: s.name})
+			p.Step(executor.Check{Service: s.name})
 			// Checks of what is well are left out, but this may have been broken off.
-			if h.parts[s.name+"/"+s.parts[0]] == down && slices.ContainsFunc(p.Core().Status().Services, func(x rgm.ServiceStatus) bool {
-				return x.Name == s.name && x.State == rgm.Started && x.Owner == h.id
+			if h.parts[s.name+"/"+s.parts[0]] == down && slices.ContainsFunc(p.Core().Status().Services, func(x executor.ServiceStatus) bool {
+				return x.Name == s.name && x.State == executor.Started && x.Owner == h.id
 			}) {
 				w.sim.After(missedAgain, check)
 			}
@@ -528,7 +530,7 @@ func (w *world) failed(s *service) bool {
 			continue
 		}
 		for _, x := range h.proc.Core().Status().Services {
-			if x.Name == s.name && (x.State == rgm.Failed || x.State == rgm.Error || x.State == rgm.Stopping) {
+			if x.Name == s.name && (x.State == executor.Failed || x.State == executor.Error || x.State == executor.Stopping) {
 				return true
 			}
 		}
@@ -536,9 +538,9 @@ func (w *world) failed(s *service) bool {
 	return false
 }
 
-func (w *world) ask(h *host, r rgm.Request) {
+func (w *world) ask(h *host, r executor.Request) {
 	if p := h.proc; p != nil && !w.sim.Frozen(h.id) {
-		w.line(h.id, true, rgm.LevelInfo, "somebody on %s asks to %s %s", h.name, r.Kind, r.Service)
+		w.line(h.id, true, executor.LevelInfo, "somebody on %s asks to %s %s", h.name, r.Kind, r.Service)
 		p.Ask(r, w.overhear(p, r))
 	}
 }
@@ -546,7 +548,7 @@ func (w *world) ask(h *host, r rgm.Request) {
 // repair ends all faults.
 func (w *world) repair() {
 	w.calm = true
-	w.line(0, true, rgm.LevelInfo, "all faults end")
+	w.line(0, true, executor.LevelInfo, "all faults end")
 	w.parted, w.healedAt = false, w.sim.Now()
 	w.sim.Heal()
 	w.fenceBad = 0
@@ -588,25 +590,25 @@ func (w *world) repair() {
 				}
 				st := h.proc.Core().Status()
 				if st.DisarmedUntil != 0 && i == 2 { // the last round repairs what shows then
-					w.ask(h, rgm.Request{Kind: rgm.Arm})
+					w.ask(h, executor.Request{Kind: executor.Arm})
 				}
 				if st.Locked {
-					w.ask(h, rgm.Request{Kind: rgm.Unlock})
+					w.ask(h, executor.Request{Kind: executor.Unlock})
 				}
 				for _, n := range st.Nodes {
 					if n.Standby {
-						w.ask(h, rgm.Request{Kind: rgm.NodeActive, Target: n.ID})
+						w.ask(h, executor.Request{Kind: executor.NodeActive, Target: n.ID})
 					}
 				}
 				for _, x := range st.Services {
-					if x.Flags&rgm.Frozen != 0 {
-						w.ask(h, rgm.Request{Kind: rgm.Unfreeze, Service: x.Name})
+					if x.Flags&executor.Frozen != 0 {
+						w.ask(h, executor.Request{Kind: executor.Unfreeze, Service: x.Name})
 					}
-					if x.Flags&rgm.Partial != 0 {
-						w.ask(h, rgm.Request{Kind: rgm.Convalesce, Service: x.Name})
+					if x.Flags&executor.Partial != 0 {
+						w.ask(h, executor.Request{Kind: executor.Convalesce, Service: x.Name})
 					}
-					if s := w.service(x.Name); s != nil && s.autostart && (x.State == rgm.Disabled || i > 0 && w.leftStopped(s, x)) {
-						w.ask(h, rgm.Request{Kind: rgm.Enable, Service: x.Name, Best: true})
+					if s := w.service(x.Name); s != nil && s.autostart && (x.State == executor.Disabled || i > 0 && w.leftStopped(s, x)) {
+						w.ask(h, executor.Request{Kind: executor.Enable, Service: x.Name, Best: true})
 					}
 				}
 				break
@@ -617,6 +619,6 @@ func (w *world) repair() {
 
 // leftStopped reports whether a person or an event script may have stopped a service. Any
 // other must start without help.
-func (w *world) leftStopped(s *service, x rgm.ServiceStatus) bool {
-	return x.State == rgm.Stopped && (s.userStop || w.cfg.Conf.RM.CentralProcessing)
+func (w *world) leftStopped(s *service, x executor.ServiceStatus) bool {
+	return x.State == executor.Stopped && (s.userStop || w.cfg.Conf.RM.CentralProcessing)
 }

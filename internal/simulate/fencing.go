@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/quorumdisk/disksim"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/simulate/vmsim"
 )
@@ -402,7 +402,7 @@ func (d *fdaemon) Log(level slog.Level, text string) {
 	if c := d.Core(); c != nil && c.Differed() > 0 {
 		d.h.w.violation("one state", "%s: %s", d.h.name, text)
 	}
-	if level >= rgm.LevelInfo || d.h.w.story != nil {
+	if level >= executor.LevelInfo || d.h.w.story != nil {
 		d.h.w.line(d.h.id, false, level, "fenced: %s", text)
 	}
 }
@@ -449,7 +449,7 @@ func (d *fdaemon) begin(a fencing.Fence) {
 	h, w := d.h, d.h.w
 	at := &attempt{Fence: a, d: d, victim: w.host(a.Node), begun: w.sim.Now()}
 	w.fences.attempts = append(w.fences.attempts, at)
-	w.line(h.id, true, rgm.LevelInfo, "%s begins to fence %s", h.name, at.victim.name)
+	w.line(h.id, true, executor.LevelInfo, "%s begins to fence %s", h.name, at.victim.name)
 	if k := d.known[a.Node]; k.Instance != 0 && d.stopped[cluster.Member{Node: a.Node, Instance: k.Instance}] {
 		w.violation("fencing who left", "%s fences %s, whose fenced was stopped in order", h.name, at.victim.name)
 	}
@@ -684,7 +684,7 @@ func (d *fdaemon) tell() {
 			return // it ended by what it heard
 		}
 		if !d.h.proc.Heard(n) && (n.State == fencing.StateOff || n.State == fencing.StateLeft) {
-			d.h.w.line(d.h.id, true, rgm.LevelInfo, "rgmanager hears that %s is %s as of ring %d", n.Name, n.State, n.Ring)
+			d.h.w.line(d.h.id, true, executor.LevelInfo, "rgmanager hears that %s is %s as of ring %d", n.Name, n.State, n.Ring)
 		}
 		d.h.proc.Fenced(n)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
-	"github.com/haobox/haobox/internal/rgm/rgmanager"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/rgmanager"
 )
 
 // proc is a process of rgmanager, and the world that it lives in.
@@ -38,7 +38,7 @@ func (h *host) startProc(life int) {
 			return
 		}
 		p := &proc{h: h, engine: e, told: map[cluster.NodeID]uint64{}}
-		p.Daemon = rgmanager.New(p, rgm.Options{Newest: h.w.release(), Awake: func() bool {
+		p.Daemon = rgmanager.New(p, executor.Options{Newest: h.w.release(), Awake: func() bool {
 			paused := h.paused
 			h.paused = false
 			return !paused
@@ -55,7 +55,7 @@ func (h *host) startProc(life int) {
 		h.After(time.Millisecond, h.fenced.tell)
 		for _, o := range h.w.hosts {
 			if o.offNow {
-				p.Step(rgm.NodeSafe{Node: o.id, Ring: o.offRing})
+				p.Step(executor.NodeSafe{Node: o.id, Ring: o.offRing})
 			}
 		}
 	})
@@ -132,17 +132,17 @@ func (p *proc) Stepped() {
 	if at, any := p.Core().Wake(sick); any {
 		p.After(max(at.Sub(p.Now()), 10*time.Millisecond), func() {
 			if p.wake == n {
-				p.Step(rgm.Tick{})
+				p.Step(executor.Tick{})
 			}
 		})
 	}
 }
 
 // Do does what the daemon wants of the world.
-func (p *proc) Do(a rgm.Action) {
+func (p *proc) Do(a executor.Action) {
 	h, w := p.h, p.h.w
 	switch a := a.(type) {
-	case rgm.Log:
+	case executor.Log:
 		if c := p.Core(); c != nil && c.Differed() > 0 {
 			w.violation("one state", "%s: %s", h.name, a.Text)
 		}
@@ -152,14 +152,14 @@ func (p *proc) Do(a rgm.Action) {
 		if strings.Contains(a.Text, "is no longer the heir") {
 			w.count("dismissals")
 		}
-		if w.cfg.Trace && a.Level >= rgm.LevelInfo {
+		if w.cfg.Trace && a.Level >= executor.LevelInfo {
 			w.line(h.id, false, a.Level, "%s", a.Text)
 		}
-	case rgm.Save:
+	case executor.Save:
 		h.kept = a.Kept
-	case rgm.Remember:
+	case executor.Remember:
 		h.choices = a.Choices
-	case rgm.HardDown:
+	case executor.HardDown:
 		w.count("resets")
 		h.off("it went down by itself: " + a.Reason)
 		h.bootLater()
@@ -175,8 +175,8 @@ func (p *proc) End(int) {
 }
 
 // Agent is a resource agent.
-func (p *proc) Agent(a rgm.RunAgent) rgmanager.Agent {
-	return func(ended func(rgm.AgentEnded)) (kill func()) {
+func (p *proc) Agent(a executor.RunAgent) rgmanager.Agent {
+	return func(ended func(executor.AgentEnded)) (kill func()) {
 		over := false
 		p.runs++
 		end := func(d time.Duration, how func() int, unknown bool) {
@@ -184,7 +184,7 @@ func (p *proc) Agent(a rgm.RunAgent) rgmanager.Agent {
 				if !over {
 					over = true
 					p.runs--
-					ended(rgm.AgentEnded{Exit: how(), Unknown: unknown})
+					ended(executor.AgentEnded{Exit: how(), Unknown: unknown})
 				}
 			})
 		}
@@ -195,7 +195,7 @@ func (p *proc) Agent(a rgm.RunAgent) rgmanager.Agent {
 
 // agent runs a resource agent: end is called once, with how long it takes and what
 // it returns then.
-func (p *proc) agent(a rgm.RunAgent, end func(d time.Duration, how func() int, unknown bool)) {
+func (p *proc) agent(a executor.RunAgent, end func(d time.Duration, how func() int, unknown bool)) {
 	h, w := p.h, p.h.w
 	s := w.service(a.Service)
 	key := a.Service + "/" + a.Call.Node.ID()

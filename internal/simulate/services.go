@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // service is what the world knows of one.
@@ -178,7 +178,7 @@ func (w *world) judge() {
 			w.violation("quorum disk", "%v after the faults ended %s", w.cfg.Settle, why)
 		}
 	}
-	var st *rgm.Status
+	var st *executor.Status
 	for _, h := range w.hosts {
 		switch {
 		case !h.power || h.proc == nil || !h.proc.Core().Ready():
@@ -201,16 +201,16 @@ func (w *world) judge() {
 }
 
 // runAgain is the rule of liveness: limit after the last fault, every service runs that can.
-func (w *world) runAgain(st *rgm.Status, limit time.Duration) {
+func (w *world) runAgain(st *executor.Status, limit time.Duration) {
 	for _, x := range st.Services {
 		s := w.service(x.Name)
 		if s == nil || !s.autostart {
 			continue
 		}
 		switch {
-		case x.State == rgm.Failed:
-		case x.State == rgm.Started && s.node == x.Owner:
-		case x.State == rgm.Started:
+		case x.State == executor.Failed:
+		case x.State == executor.Started && s.node == x.Owner:
+		case x.State == executor.Started:
 			w.violation("runs again", "%s is called started on %s, but does not run there", x.Name, x.OwnerName)
 		case s.depend != "" && w.notRunning(st, s.depend), !w.room(st, s):
 		default:
@@ -222,11 +222,11 @@ func (w *world) runAgain(st *rgm.Status, limit time.Duration) {
 // room: some node may run a service that does not run. Exclusive ones take a node
 // for themselves; with central processing they also get that of a weaker one,
 // which has a larger number.
-func (w *world) room(st *rgm.Status, s *service) bool {
+func (w *world) room(st *executor.Status, s *service) bool {
 	return slices.ContainsFunc(w.hosts, func(h *host) bool {
-		return s.allows(h.id) && !slices.ContainsFunc(st.Services, func(x rgm.ServiceStatus) bool {
+		return s.allows(h.id) && !slices.ContainsFunc(st.Services, func(x executor.ServiceStatus) bool {
 			o := w.service(x.Name)
-			if o == nil || o == s || x.State != rgm.Started || x.Owner != h.id {
+			if o == nil || o == s || x.State != executor.Started || x.Owner != h.id {
 				return false
 			}
 			weaker := w.cfg.Conf.RM.CentralProcessing && o.exclusive > s.exclusive
@@ -235,10 +235,10 @@ func (w *world) room(st *rgm.Status, s *service) bool {
 	})
 }
 
-func (w *world) notRunning(st *rgm.Status, name string) bool {
+func (w *world) notRunning(st *executor.Status, name string) bool {
 	for _, x := range st.Services {
 		if x.Name == name {
-			return x.State != rgm.Started
+			return x.State != executor.Started
 		}
 	}
 	return false

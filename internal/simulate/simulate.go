@@ -32,7 +32,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/quorumdisk/disksim"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // Config describes a run.
@@ -169,7 +169,7 @@ func (w *world) crashed(why any, stack []byte) {
 	w.res.Failure = fmt.Sprintf("%v into the story: %s", at, text)
 	w.line(0, true, slog.LevelError, "the story cannot go on: %s", text)
 	for line := range strings.Lines(string(stack)) {
-		w.line(0, true, rgm.LevelDebug, "%s", strings.TrimSuffix(line, "\n"))
+		w.line(0, true, executor.LevelDebug, "%s", strings.TrimSuffix(line, "\n"))
 	}
 	w.res.Length = w.elapsed()
 }
@@ -326,7 +326,7 @@ func (w *world) conf() *config.Config {
 }
 
 // pause is Options.Pause.
-func (w *world) pause() time.Duration { return rgm.PauseFor(w.cfg.Conf) }
+func (w *world) pause() time.Duration { return executor.PauseFor(w.cfg.Conf) }
 
 // finish closes the books.
 func (w *world) finish() {
@@ -364,7 +364,7 @@ func (r *Result) String() string {
 func (w *world) dump() {
 	for _, h := range w.hosts {
 		if h.proc != nil {
-			w.line(h.id, true, rgm.LevelDebug, "%s", h.proc.Core().Dump())
+			w.line(h.id, true, executor.LevelDebug, "%s", h.proc.Core().Dump())
 		}
 	}
 }

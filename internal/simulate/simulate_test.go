@@ -18,7 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 var (
@@ -425,9 +425,9 @@ func TestRunsAgain(t *testing.T) {
 		{"bound", false, [2]string{"", "plain"}, true}, {"bound", false, [2]string{"", "strong"}, false},
 	} {
 		w.cfg.Conf.RM.CentralProcessing = tc.central
-		st := &rgm.Status{}
+		st := &executor.Status{}
 		for i, name := range tc.runs {
-			st.Services = append(st.Services, rgm.ServiceStatus{Name: name, State: rgm.Started, Owner: cluster.NodeID(i + 1)})
+			st.Services = append(st.Services, executor.ServiceStatus{Name: name, State: executor.Started, Owner: cluster.NodeID(i + 1)})
 		}
 		if got := w.room(st, w.service(tc.name)); got != tc.want {
 			t.Errorf("room for %s, central %v, beside %q: %v", tc.name, tc.central, tc.runs, got)

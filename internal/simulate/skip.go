@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -53,7 +53,7 @@ func (w *world) skipTo(at time.Duration, then func()) {
 		case now-unwell <= w.memory+wait:
 			w.sim.After(wait, look)
 		default:
-			w.line(0, true, rgm.LevelInfo, "nothing happens for %v", left.Round(time.Second))
+			w.line(0, true, executor.LevelInfo, "nothing happens for %v", left.Round(time.Second))
 			w.skipped += left
 			then()
 		}
@@ -96,7 +96,7 @@ func (h *host) well() bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(h.proc.Core().Status().Services, func(s rgm.ServiceStatus) bool {
-		return s.State != rgm.Started && s.State != rgm.Failed && s.State != rgm.Disabled
+	return !slices.ContainsFunc(h.proc.Core().Status().Services, func(s executor.ServiceStatus) bool {
+		return s.State != executor.Started && s.State != executor.Failed && s.State != executor.Disabled
 	})
 }

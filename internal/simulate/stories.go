@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/disksim"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
@@ -110,7 +110,9 @@ func (s *story) play() {
 }
 
 // note writes a line of the simulation's doing.
-func (w *world) note(format string, args ...any) { w.line(0, true, rgm.LevelInfo, format, args...) }
+func (w *world) note(format string, args ...any) {
+	w.line(0, true, executor.LevelInfo, format, args...)
+}
 
 // boots is how long a node takes until its cluster is started.
 func (s *story) boots(h *host) time.Duration {
@@ -317,8 +319,8 @@ func (s *story) services() string {
 		}
 		for _, x := range h.proc.Core().Status().Services {
 			switch {
-			case x.State == rgm.Failed:
-			case x.State != rgm.Started:
+			case x.State == executor.Failed:
+			case x.State != executor.Started:
 				return x.Name + " is " + x.StateText
 			case s.w.service(x.Name).node != x.Owner:
 				return x.Name + " does not run on " + x.OwnerName

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
@@ -16,7 +16,7 @@ import (
 // away. The acts of a plot are fixed beforehand, and their effects last.
 
 // RecoveryLimit is how long the services have after each act of a plot. Ours: fenced's
-// longest pause between two attempts (30 s), rgm.RetryAfter (60 s), and the time to boot.
+// longest pause between two attempts (30 s), executor.RetryAfter (60 s), and the time to boot.
 const RecoveryLimit = 2 * time.Minute
 
 // act is a fault, or something that an operator does.
@@ -68,7 +68,7 @@ func playPlot(cfg Config, acts []act) (w *world, places [][]cluster.NodeID) {
 		w.build()
 		for i, a := range acts {
 			w.faults++
-			w.line(0, true, rgm.LevelInfo, "act %d: %s", i, a.text)
+			w.line(0, true, executor.LevelInfo, "act %d: %s", i, a.text)
 			a.do(w)
 			w.run(w.elapsed() + RecoveryLimit)
 			w.judgeAct()
@@ -169,7 +169,7 @@ func (p *plot) stopFails(service int) {
 		}
 		h.stopBad[s.name] = wholeRun
 		for range 2 {
-			w.ask(h, rgm.Request{Kind: rgm.Disable, Service: s.name})
+			w.ask(h, executor.Request{Kind: executor.Disable, Service: s.name})
 			w.run(w.elapsed() + 10*time.Second)
 		}
 		clear(h.stopBad)
@@ -177,7 +177,7 @@ func (p *plot) stopFails(service int) {
 			h.set(s.name+"/"+part, down)
 		}
 		s.settle(h)
-		w.ask(h, rgm.Request{Kind: rgm.Enable, Service: s.name, Target: w.hosts[to].id})
+		w.ask(h, executor.Request{Kind: executor.Enable, Service: s.name, Target: w.hosts[to].id})
 	})
 	if p.IntN(3) == 0 {
 		p.powerFails(service)
@@ -209,7 +209,7 @@ func (p *plot) anything(service int) {
 	default:
 		to := p.IntN(p.nodes)
 		onOwner(fmt.Sprint("is asked to move it to the node at ", to), func(h *host, w *world) {
-			w.ask(h, rgm.Request{Kind: rgm.Relocate, Service: w.services[service].name, Target: w.hosts[to].id})
+			w.ask(h, executor.Request{Kind: executor.Relocate, Service: w.services[service].name, Target: w.hosts[to].id})
 		})
 		p.acts[len(p.acts)-1].moves = true
 	}

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -130,7 +130,7 @@ func (x *scene) crashWeb(ctx context.Context) error {
 	}
 	var err error
 	row.detected, err = x.noticed(ctx, "rgmanager sees that the web server is gone", row.start, func(s sight) bool {
-		return s.state != rgm.Started || s.owner != n2.name
+		return s.state != executor.Started || s.owner != n2.name
 	})
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -103,7 +103,7 @@ type scene struct {
 // sight is what rgmanager of CNODE2 shows from a time on.
 type sight struct {
 	at    time.Time
-	state rgm.State
+	state executor.State
 	owner string
 	// lost: CNODE1 is not a member, or has no rgmanager.
 	lost bool
@@ -497,7 +497,7 @@ func (x *scene) noticed(ctx context.Context, what string, from time.Time, is fun
 func (x *scene) runsOn(ctx context.Context, m *member, since time.Time) (lost int, back time.Time, err error) {
 	if err := x.eventually(ctx, "ZHA_WEBSERVICE is started on "+m.name, func() bool {
 		st, s, ok := x.status(ctx, x.nodes[0])
-		return ok && s.State == rgm.Started && st.NodeName(s.Owner) == m.name
+		return ok && s.State == executor.Started && st.NodeName(s.Owner) == m.name
 	}); err != nil {
 		return 0, time.Time{}, err
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // showcase is a cluster that the playground starts with. It runs on the embedded
@@ -104,7 +104,7 @@ func (s *showcase) settled(ctx context.Context) bool {
 		return false
 	}
 	for i, name := range s.services {
-		if g := st.Service("service:" + name); g == nil || g.State != rgm.Started || int(g.Owner) != i%s.size+1 {
+		if g := st.Service("service:" + name); g == nil || g.State != executor.Started || int(g.Owner) != i%s.size+1 {
 			return false
 		}
 	}

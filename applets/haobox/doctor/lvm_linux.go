@@ -5,8 +5,8 @@ import (
 	"os"
 
 	"github.com/haobox/haobox/applets/internal/wiring"
-	"github.com/haobox/haobox/internal/agents"
 	"github.com/haobox/haobox/internal/doctor"
+	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
 )
 

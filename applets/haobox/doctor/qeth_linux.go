@@ -3,9 +3,9 @@ package doctor
 import (
 	"context"
 
-	"github.com/haobox/haobox/internal/agents"
 	"github.com/haobox/haobox/internal/doctor"
-	"github.com/haobox/haobox/internal/qeth"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/qeth"
 	"github.com/haobox/haobox/platform/netif"
 )
 

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/haobox/haobox/internal/agents"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"

@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 func viewOf(ids ...cluster.NodeID) (v cluster.View) {
@@ -226,25 +226,25 @@ func TestDomain(t *testing.T) {
 
 func TestOfService(t *testing.T) {
 	t.Parallel()
-	web := func(s rgm.State, owner cluster.NodeID) rgm.Service {
-		return rgm.Service{Name: "web", State: s, Owner: owner}
+	web := func(s executor.State, owner cluster.NodeID) executor.Service {
+		return executor.Service{Name: "web", State: s, Owner: owner}
 	}
 	for _, tc := range []struct {
 		name    string
-		was, is rgm.Service
+		was, is executor.Service
 		want    string
 	}{
-		{"a start", web(rgm.Starting, 3), web(rgm.Started, 3), "3 service-started: web started on n3"},
-		{"a failed check", web(rgm.Started, 3), web(rgm.Error, 3), "3 service-recovering: web failed on n3 and is being recovered: why"},
-		{"a failed stop", web(rgm.Stopping, 3), web(rgm.Failed, 0), "3 service-failed: web could not be stopped on n3 and needs an administrator: why"},
-		{"a dead owner", web(rgm.Started, 1), web(rgm.Stopped, 0), "2 service-stopped: web is no longer running on n1: why"},
-		{"no autostart", web(rgm.Stopped, 0), web(rgm.Disabled, 0), ""},
-		{"state from the others", rgm.Service{}, web(rgm.Started, 3), ""},
+		{"a start", web(executor.Starting, 3), web(executor.Started, 3), "3 service-started: web started on n3"},
+		{"a failed check", web(executor.Started, 3), web(executor.Error, 3), "3 service-recovering: web failed on n3 and is being recovered: why"},
+		{"a failed stop", web(executor.Stopping, 3), web(executor.Failed, 0), "3 service-failed: web could not be stopped on n3 and needs an administrator: why"},
+		{"a dead owner", web(executor.Started, 1), web(executor.Stopped, 0), "2 service-stopped: web is no longer running on n1: why"},
+		{"no autostart", web(executor.Stopped, 0), web(executor.Disabled, 0), ""},
+		{"state from the others", executor.Service{}, web(executor.Started, 3), ""},
 	} {
 		reports(t, tc.name, tc.want, func(id cluster.NodeID) []Event {
-			return OfService(rgm.Changed{Old: tc.was, New: tc.is}, func() rgm.Status {
-				return rgm.Status{Self: id, Services: []rgm.ServiceStatus{{Name: "web", Reason: "why"}},
-					Nodes: []rgm.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", RGManager: true}, {ID: 3, Name: "n3", RGManager: true}}}
+			return OfService(executor.Changed{Old: tc.was, New: tc.is}, func() executor.Status {
+				return executor.Status{Self: id, Services: []executor.ServiceStatus{{Name: "web", Reason: "why"}},
+					Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", RGManager: true}, {ID: 3, Name: "n3", RGManager: true}}}
 			})
 		})
 	}

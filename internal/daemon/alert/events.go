@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // Members finds lost nodes and lost quorum. In each part of a cluster, the lowest node that
@@ -164,7 +164,7 @@ func (d *Domain) ofOp(op fencing.Op) Event {
 // OfService returns the event for a change of a service, if there is one and this node
 // reports it. The owner does; if the owner is gone, the lowest node that runs rgmanager.
 // status is called only when it is needed.
-func OfService(c rgm.Changed, status func() rgm.Status) []Event {
+func OfService(c executor.Changed, status func() executor.Status) []Event {
 	kind, format := serviceEvent(c)
 	if kind == "" {
 		return nil
@@ -194,15 +194,15 @@ func OfService(c rgm.Changed, status func() rgm.Status) []Event {
 }
 
 // serviceEvent returns the kind of a change, or "", and a text for service and node.
-func serviceEvent(c rgm.Changed) (kind config.EventKind, format string) {
-	down := func(s rgm.State) bool { return s == rgm.Stopped || s == rgm.Disabled }
+func serviceEvent(c executor.Changed) (kind config.EventKind, format string) {
+	down := func(s executor.State) bool { return s == executor.Stopped || s == executor.Disabled }
 	switch was, is := c.Old.State, c.New.State; {
 	case c.Old.Name == "" || was == is:
-	case is == rgm.Started:
+	case is == executor.Started:
 		return config.ServiceStarted, "%s started on %s"
-	case is == rgm.Error:
+	case is == executor.Error:
 		return config.ServiceRecovering, "%s failed on %s and is being recovered"
-	case is == rgm.Failed:
+	case is == executor.Failed:
 		return config.ServiceFailed, "%s could not be stopped on %s and needs an administrator"
 	case down(is) && !down(was):
 		return config.ServiceStopped, "%s is no longer running on %s"

@@ -15,7 +15,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // TestKinds_AreExplained compares the constants of this package with the table in docs/problems.md.
@@ -117,38 +117,38 @@ func TestDisk_BeingAdded(t *testing.T) {
 func TestWaits(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		why    rgm.Obstacle
+		why    executor.Obstacle
 		on     string
 		change func(*Facts)
 		level  Level
 		kind   Kind
 		remedy string
 	}{
-		{rgm.ForOwner, "CNODE2", func(f *Facts) { f.Nodes[1].State = fencing.StateVictim },
+		{executor.ForOwner, "CNODE2", func(f *Facts) { f.Nodes[1].State = fencing.StateVictim },
 			Bad, KindWaitFencing, "fence_ack_manual CNODE2"},
-		{rgm.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, Bad, KindWaitNode, `cluster.target" on CNODE2`},
-		{rgm.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode, "fence_node CNODE2"},
-		{rgm.ForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode, "haobox idle CNODE2"},
-		{rgm.ForLease, "CNODE2", nil, Busy, KindWaitHeir, ""},
-		{rgm.ForUnlock, "", nil, Bad, KindWaitPerson, "clusvcadm -u"},
-		{rgm.ForArming, "", nil, Bad, KindWaitPerson, "haobox arm"},
-		{rgm.ForThaw, "", nil, Bad, KindServiceDown, "clusvcadm -U web"},
-		{rgm.ForDependency, "service:db", nil, Busy, KindWaitDependency, "haobox why db"},
-		{rgm.ForDependency, "service:db", func(f *Facts) { f.Status.Services[1].State = rgm.Disabled },
+		{executor.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, Bad, KindWaitNode, `cluster.target" on CNODE2`},
+		{executor.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode, "fence_node CNODE2"},
+		{executor.ForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode, "haobox idle CNODE2"},
+		{executor.ForLease, "CNODE2", nil, Busy, KindWaitHeir, ""},
+		{executor.ForUnlock, "", nil, Bad, KindWaitPerson, "clusvcadm -u"},
+		{executor.ForArming, "", nil, Bad, KindWaitPerson, "haobox arm"},
+		{executor.ForThaw, "", nil, Bad, KindServiceDown, "clusvcadm -U web"},
+		{executor.ForDependency, "service:db", nil, Busy, KindWaitDependency, "haobox why db"},
+		{executor.ForDependency, "service:db", func(f *Facts) { f.Status.Services[1].State = executor.Disabled },
 			Bad, KindWaitDependency, "clusvcadm -e db"},
-		{rgm.ForStandby, "CNODE2", nil, Bad, KindWaitPlace, "haobox standby --off CNODE2"},
-		{rgm.ForExclusive, "CNODE2", nil, Bad, KindWaitPlace, "make room on CNODE2"},
-		{rgm.ForDomain, "CNODE2", nil, Bad, KindWaitPlace, "failover domain"},
-		{rgm.ForConfig, "CNODE2", nil, Bad, KindWaitPlace, "cman_tool version -r"},
-		{rgm.ForRetry, "", nil, Bad, KindWaitRetry, "clusvcadm -e web"},
-		{rgm.ForCheck, "CNODE1", nil, Bad, KindUnchecked, "memory of CNODE1"},
-		{rgm.ForAgent, "CNODE1", nil, Busy, KindChanging, ""},
-		{rgm.ForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, Busy, KindServiceSlow, "rgmanager.log on CNODE1"},
-		{rgm.ForGiver, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, Bad, KindServiceSlow, "clusvcadm -U db"},
+		{executor.ForStandby, "CNODE2", nil, Bad, KindWaitPlace, "haobox standby --off CNODE2"},
+		{executor.ForExclusive, "CNODE2", nil, Bad, KindWaitPlace, "make room on CNODE2"},
+		{executor.ForDomain, "CNODE2", nil, Bad, KindWaitPlace, "failover domain"},
+		{executor.ForConfig, "CNODE2", nil, Bad, KindWaitPlace, "cman_tool version -r"},
+		{executor.ForRetry, "", nil, Bad, KindWaitRetry, "clusvcadm -e web"},
+		{executor.ForCheck, "CNODE1", nil, Bad, KindUnchecked, "memory of CNODE1"},
+		{executor.ForAgent, "CNODE1", nil, Busy, KindChanging, ""},
+		{executor.ForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, Busy, KindServiceSlow, "rgmanager.log on CNODE1"},
+		{executor.ForGiver, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, Bad, KindServiceSlow, "clusvcadm -U db"},
 	} {
 		f := well()
-		f.Status.Services[0] = api.Service{Name: "service:web", State: rgm.Starting, Transition: now,
-			Wait: rgm.Wait{For: tc.why, On: tc.on, Text: "waits"}}
+		f.Status.Services[0] = api.Service{Name: "service:web", State: executor.Starting, Transition: now,
+			Wait: executor.Wait{For: tc.why, On: tc.on, Text: "waits"}}
 		if tc.change != nil {
 			tc.change(&f)
 		}
@@ -167,7 +167,7 @@ func TestWaits_Shared(t *testing.T) {
 	t.Parallel()
 	f := well()
 	for i := range f.Status.Services {
-		f.Status.Services[i].Wait = rgm.Wait{For: rgm.ForOwner, On: "CNODE2", Text: "waits"}
+		f.Status.Services[i].Wait = executor.Wait{For: executor.ForOwner, On: "CNODE2", Text: "waits"}
 	}
 	p := Judge(f)
 	if reached, _ := p.Reached("db=started"); reached || len(p.Problems) != 1 || p.Problems[0].Text != "web waits (and 1 more)" {
@@ -178,14 +178,14 @@ func TestWaits_Shared(t *testing.T) {
 // TestMemory gives each letter one page, Patience after the last.
 func TestMemory(t *testing.T) {
 	t.Parallel()
-	partial := func(f *Facts) { f.Status.Services[0].Flags = rgm.Partial }
+	partial := func(f *Facts) { f.Status.Services[0].Flags = executor.Partial }
 	pages := map[rune]func(*Facts){
 		'.': func(*Facts) {},
 		'p': partial,
 		'y': func(f *Facts) { partial(f); f.Status.Eldest = false },
 		'q': func(f *Facts) { partial(f); f.Status.Quorate = false },
 		'r': func(f *Facts) { f.Status.Services, f.Status.ConfigVersion = nil, 0 },
-		'o': func(f *Facts) { f.Status.Services[0].State = rgm.Failed },
+		'o': func(f *Facts) { f.Status.Services[0].State = executor.Failed },
 		's': func(f *Facts) { f.Status.Nodes[1].Standby = true },
 		'd': func(f *Facts) {
 			f.Status.Eldest, f.Status.Nodes = false, append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true})

@@ -12,7 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // Facts are what the daemons of this node answered.
@@ -37,7 +37,7 @@ type Facts struct {
 	Proofs []fencing.Standing
 	// Rivals is what the nodes found that starts resources outside the cluster.
 	// Surveyed says that they were asked just now, so that their older reports on it do not count.
-	Rivals   []rgm.Finding
+	Rivals   []executor.Finding
 	Surveyed bool
 	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
 	Reports []Report
@@ -270,10 +270,10 @@ func (f Facts) lastAttempt(n fencing.NodeView) (last fencing.Op, tried bool) {
 	return last, tried
 }
 
-func (p *Page) rivals(all []rgm.Finding) {
+func (p *Page) rivals(all []executor.Finding) {
 	for _, x := range all {
 		level := Bad
-		if x.Verdict == rgm.FoundUnknown {
+		if x.Verdict == executor.FoundUnknown {
 			level = Busy // a node that really hangs is soon reported as offline
 		}
 		p.say(level, KindRival, x.Node, x.Text, x.Fix)
@@ -286,7 +286,7 @@ func clock(t time.Time) string { return t.Format("15:04:05 MST on 2 January") }
 func (p *Page) nodes(f Facts) {
 	st, running := f.Status, map[uint32]int{}
 	for _, g := range st.Services {
-		if g.State.Running() || g.State == rgm.Stopping {
+		if g.State.Running() || g.State == executor.Stopping {
 			running[g.Owner]++
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
@@ -32,8 +32,8 @@ func well() Facts {
 				{ID: 2, Name: "CNODE2", Online: true, RGManager: true, Votes: 1},
 			},
 			Services: []api.Service{
-				{Name: "service:web", State: rgm.Started, Owner: 1, Transition: now.Add(-3 * time.Hour), Reason: "CNODE2: [apache] old"},
-				{Name: "service:db", State: rgm.Started, Owner: 2, Transition: now.Add(-50 * time.Hour)},
+				{Name: "service:web", State: executor.Started, Owner: 1, Transition: now.Add(-3 * time.Hour), Reason: "CNODE2: [apache] old"},
+				{Name: "service:db", State: executor.Started, Owner: 2, Transition: now.Add(-50 * time.Hour)},
 			}},
 		Domain: fencing.Info{Joined: true},
 		Nodes:  []fencing.NodeView{{ID: 1, Name: "CNODE1", State: fencing.StateMember}, {ID: 2, Name: "CNODE2", State: fencing.StateMember}},
@@ -47,7 +47,7 @@ func TestJudge(t *testing.T) {
 		f.Status.Nodes[1].Online, f.Status.Nodes[1].RGManager = false, false
 		f.Nodes[1].State = fencing.StateVictim
 		db := &f.Status.Services[1]
-		db.State, db.Wait = rgm.Recover, rgm.Wait{For: rgm.ForOwner, On: "CNODE2", Text: "waits until CNODE2 is known to be off"}
+		db.State, db.Wait = executor.Recover, executor.Wait{For: executor.ForOwner, On: "CNODE2", Text: "waits until CNODE2 is known to be off"}
 	}
 	var got strings.Builder
 	for _, tc := range []struct {
@@ -67,14 +67,14 @@ func TestJudge(t *testing.T) {
 		}, Bad},
 		{"a service failed", func(f *Facts) {
 			g := &f.Status.Services[1]
-			g.State, g.Owner, g.LastOwner, g.Reason = rgm.Failed, 0, 2, "CNODE2: [fs] /dev/dasdc1 is in use"
+			g.State, g.Owner, g.LastOwner, g.Reason = executor.Failed, 0, 2, "CNODE2: [fs] /dev/dasdc1 is in use"
 		}, Bad},
-		{"a service runs nowhere", func(f *Facts) { f.Status.Services[0].State, f.Status.Services[0].Owner = rgm.Stopped, 0 }, Bad},
+		{"a service runs nowhere", func(f *Facts) { f.Status.Services[0].State, f.Status.Services[0].Owner = executor.Stopped, 0 }, Bad},
 		{"disabled and frozen", func(f *Facts) {
-			f.Status.Services[0].State, f.Status.Services[0].Owner = rgm.Disabled, 0
-			f.Status.Services[1].Flags = rgm.Frozen
+			f.Status.Services[0].State, f.Status.Services[0].Owner = executor.Disabled, 0
+			f.Status.Services[1].Flags = executor.Frozen
 		}, Busy},
-		{"without a resource", func(f *Facts) { f.Status.Services[0].Flags = rgm.Partial }, Bad},
+		{"without a resource", func(f *Facts) { f.Status.Services[0].Flags = executor.Partial }, Bad},
 		{"locked", func(f *Facts) { f.Status.Locked = true }, Busy},
 		{"on standby", func(f *Facts) { f.Status.Nodes[1].Standby = true }, Busy},
 		{"disarmed", func(f *Facts) {

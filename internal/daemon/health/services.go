@@ -9,7 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // A start or stop is worth a line of its own after slowAfter, and needs a person after
@@ -42,7 +42,7 @@ type sharedWait struct {
 func (p *Page) services(f Facts) {
 	j := serviceJudge{Page: p, f: f, disabled: map[string]bool{}}
 	for _, g := range f.Status.Services {
-		if g.State == rgm.Disabled {
+		if g.State == executor.Disabled {
 			j.disabled[g.Name] = true
 		}
 	}
@@ -71,38 +71,38 @@ func (j *serviceJudge) row(g api.Service) Service {
 	if g.Owner != 0 {
 		row.Node = st.NodeName(g.Owner)
 		if n := st.Node(row.Node); g.Wait.For == "" && (!st.Quorate || n == nil || !n.Online) {
-			g.State = rgm.Recover // an older release still calls it started
+			g.State = executor.Recover // an older release still calls it started
 		}
 	}
 	switch row.State = g.State.String(); g.State {
-	case rgm.Started, rgm.Starting, rgm.Stopping, rgm.Migrating, rgm.Disabled:
+	case executor.Started, executor.Starting, executor.Stopping, executor.Migrating, executor.Disabled:
 		row.Reason = "" // it is over
 	}
-	if g.State == rgm.Recover && g.Owner != 0 || g.Wait.For == rgm.ForQuorum && g.State != rgm.Started {
+	if g.State == executor.Recover && g.Owner != 0 || g.Wait.For == executor.ForQuorum && g.State != executor.Started {
 		row.Since = time.Time{} // the last transition was that into the state before
 	}
 	switch {
 	case g.Wait.For != "":
 		j.waits(g, &row)
-	case g.State == rgm.Started:
-	case g.State == rgm.Failed:
+	case g.State == executor.Started:
+	case g.State == executor.Failed:
 		text := strings.TrimSuffix("failed, and may be half stopped on "+st.NodeName(g.LastOwner), " on none")
 		report(Bad, KindServiceFailed, g.Transition, text,
 			fmt.Sprintf(`once all of it has stopped: "clusvcadm -d %s", then "clusvcadm -e %[1]s"`, name))
-	case g.State == rgm.Stopped && j.f.sketch:
+	case g.State == executor.Stopped && j.f.sketch:
 		report(Busy, KindServiceDown, g.Transition, "is stopped", "")
-	case g.State == rgm.Stopped:
+	case g.State == executor.Stopped:
 		report(Bad, KindServiceDown, g.Transition, "is stopped",
 			fmt.Sprintf(`"haobox why %s" tells why, and "clusvcadm -e %[1]s" starts it`, name))
-	case g.State == rgm.Recover || g.State == rgm.Error || g.State == rgm.Checking:
+	case g.State == executor.Recover || g.State == executor.Error || g.State == executor.Checking:
 		report(Bad, KindServiceDown, row.Since, "is "+row.State, `"haobox why `+name+`" tells why`)
 	default: // disabled, as somebody wanted it
 		row.Level = Busy
 	}
-	if g.Flags&rgm.Frozen != 0 {
+	if g.Flags&executor.Frozen != 0 {
 		report(Busy, KindServiceFrozen, time.Time{}, "is frozen: nobody checks, starts or stops it", `"clusvcadm -U `+name+`" ends that`)
 	}
-	if g.Flags&rgm.Partial != 0 {
+	if g.Flags&executor.Partial != 0 {
 		report(Bad, KindServicePartial, time.Time{}, "runs without some of its resources", `"clusvcadm -c `+name+`" starts them again`)
 	}
 	return row
@@ -135,47 +135,47 @@ func (j *serviceJudge) ofWait(g api.Service) Problem {
 	name, on := shortName(g.Name), shortName(g.Wait.On)
 	bad := func(kind Kind, remedy string) Problem { return Problem{Level: Bad, Kind: kind, Remedy: remedy} }
 	switch g.Wait.For {
-	case rgm.ForQuorum:
+	case executor.ForQuorum:
 		return bad(KindNoQuorum, "")
-	case rgm.ForOwner, rgm.ForNode:
+	case executor.ForOwner, executor.ForNode:
 		return j.ofAbsent(g.Wait)
-	case rgm.ForLease:
+	case executor.ForLease:
 		return Problem{Level: Busy, Kind: KindWaitHeir, Object: on}
-	case rgm.ForArming:
+	case executor.ForArming:
 		return bad(KindWaitPerson, `"haobox arm" does that`)
-	case rgm.ForUnlock:
+	case executor.ForUnlock:
 		return bad(KindWaitPerson, `"clusvcadm -u" does that`)
-	case rgm.ForThaw:
+	case executor.ForThaw:
 		return bad(KindServiceDown, `"clusvcadm -U `+name+`" does that`)
-	case rgm.ForDependency:
+	case executor.ForDependency:
 		if !j.disabled[g.Wait.On] { // that one has a problem of its own, or is on its way
 			return Problem{Level: Busy, Kind: KindWaitDependency, Remedy: `"haobox why ` + on + `" tells why`}
 		}
 		return bad(KindWaitDependency, `"clusvcadm -e `+on+`" starts both`)
-	case rgm.ForStandby:
+	case executor.ForStandby:
 		return bad(KindWaitPlace, `"haobox standby --off `+on+`" gives it a node`)
-	case rgm.ForExclusive:
+	case executor.ForExclusive:
 		return bad(KindWaitPlace, `make room on `+on+`: "clusvcadm -r" moves a service, "clusvcadm -d" disables it`)
-	case rgm.ForDomain:
+	case executor.ForDomain:
 		if on == "" {
 			return bad(KindWaitPlace, "add a node to its failover domain")
 		}
 		return bad(KindWaitPlace, startCluster(on)+", or add a node to its failover domain")
-	case rgm.ForConfig:
+	case executor.ForConfig:
 		if on == "" {
 			return Problem{Level: Busy, Kind: KindChanging}
 		}
 		return bad(KindWaitPlace, `"cman_tool version -r" gives `+on+" the configuration")
-	case rgm.ForRetry:
+	case executor.ForRetry:
 		return bad(KindWaitRetry, `repair the cause, then "clusvcadm -e `+name+`" tries at once`)
-	case rgm.ForCheck:
+	case executor.ForCheck:
 		return bad(KindUnchecked, "look at the processes, descriptors and memory of "+on)
 	}
 	return j.ofWork(g)
 }
 
 // ofAbsent judges the wait for a node whose rgmanager is not a working member.
-func (j *serviceJudge) ofAbsent(w rgm.Wait) Problem {
+func (j *serviceJudge) ofAbsent(w executor.Wait) Problem {
 	x := Problem{Level: Bad, Kind: KindWaitNode, Object: w.On}
 	switch n := j.f.Status.Node(w.On); {
 	case j.f.fenceState(w.On) == fencing.StateVictim:
@@ -186,7 +186,7 @@ func (j *serviceJudge) ofAbsent(w rgm.Wait) Problem {
 		x.Kind = KindWaitFencing
 	case n.Joining:
 		x.Remedy = joinHint(w.On)
-	case w.For == rgm.ForNode:
+	case w.For == executor.ForNode:
 		x.Remedy = startDaemon("rgmanager", w.On) + `; if no service runs there, say so with "haobox idle ` + w.On + `"`
 	default:
 		x.Remedy = startDaemon("rgmanager", w.On) + `, or fence it with "fence_node ` + w.On + `"`
@@ -197,12 +197,12 @@ func (j *serviceJudge) ofAbsent(w rgm.Wait) Problem {
 // ofWork judges a service whose agents are at work.
 func (j *serviceJudge) ofWork(g api.Service) Problem {
 	x := Problem{Level: Busy, Kind: KindChanging}
-	if g.State == rgm.Error {
+	if g.State == executor.Error {
 		x.Level, x.Kind, x.Since = Bad, KindServiceDown, g.Transition
 		x.Remedy = `"haobox why ` + shortName(g.Name) + `" tells what failed`
 	}
 	// In these states, the last transition was not the beginning of the work.
-	untimed := g.State == rgm.Started || g.State == rgm.Stopped || g.State == rgm.Disabled || g.Transition.IsZero()
+	untimed := g.State == executor.Started || g.State == executor.Stopped || g.State == executor.Disabled || g.Transition.IsZero()
 	if took := j.f.Now.Sub(g.Transition); took >= slowAfter && !untimed {
 		x.Kind, x.Since = KindServiceSlow, g.Transition
 		x.Remedy = "rgmanager.log on " + g.Wait.On + " has the agent; if it hangs, end its process"
@@ -210,7 +210,7 @@ func (j *serviceJudge) ofWork(g api.Service) Problem {
 			x.Level = Bad
 		}
 	}
-	if giver := shortName(g.Wait.On); g.Wait.For == rgm.ForGiver {
+	if giver := shortName(g.Wait.On); g.Wait.For == executor.ForGiver {
 		x.Remedy = fmt.Sprintf(`if %s is frozen or failed: "clusvcadm -U %[1]s" or "clusvcadm -d %[1]s"`, giver)
 	}
 	return x

@@ -21,7 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 // Kind says what an event is. Kinds of later releases are kept, and not shown.
@@ -189,28 +189,28 @@ type Moves struct {
 }
 
 type move struct {
-	rgm.Service
+	executor.Service
 	from cluster.NodeID
 }
 
 // Step takes a change of a service. away reports whether a node has failed or is leaving.
-func (m *Moves) Step(c rgm.Changed, away func(cluster.NodeID) bool) {
+func (m *Moves) Step(c executor.Changed, away func(cluster.NodeID) bool) {
 	name := c.New.Name
 	if c.Old.State == c.New.State && c.Old.Owner == c.New.Owner {
 		return
 	}
 	// Only an heir starts a service that was not stopped. Its claim may come before the owner is missed.
-	inherited := c.Old.State == rgm.Started && c.New.State == rgm.Starting && c.Old.Owner != c.New.Owner
+	inherited := c.Old.State == executor.Started && c.New.State == executor.Starting && c.Old.Owner != c.New.Owner
 	if m.from[name] == 0 && c.Old.Owner != 0 && (inherited || away(c.Old.Owner)) {
 		if m.from == nil {
 			m.from = map[string]cluster.NodeID{}
 		}
 		m.from[name] = c.Old.Owner
 	}
-	if from := m.from[name]; from != 0 && c.New.State == rgm.Started {
+	if from := m.from[name]; from != 0 && c.New.State == executor.Started {
 		m.done = append(m.done, move{c.New, from})
 	}
-	if c.New.State == rgm.Started || c.New.State == rgm.Disabled {
+	if c.New.State == executor.Started || c.New.State == executor.Disabled {
 		delete(m.from, name)
 	}
 }
@@ -227,7 +227,7 @@ func (m *Moves) Take(now time.Time, decided []Event, conf *config.Config) (event
 		if now.Sub(e.Time).Abs() < 2*time.Second { // Transition was cut to a second
 			e.Time = now.UTC()
 		}
-		started := func(d Event) bool { return d.Service == x.Name && d.Decision.To == rgm.Started.String() }
+		started := func(d Event) bool { return d.Service == x.Name && d.Decision.To == executor.Started.String() }
 		if i := slices.IndexFunc(decided, started); i >= 0 {
 			e.Detail = decided[i].Decision.Why
 		}

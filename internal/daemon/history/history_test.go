@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 const sample = `<cluster name="z" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/>
@@ -220,19 +220,21 @@ func TestDecisions(t *testing.T) {
 func TestMoves(t *testing.T) {
 	t.Parallel()
 	var m Moves
-	walk := func(name string, steps ...rgm.Service) {
+	walk := func(name string, steps ...executor.Service) {
 		for i := 1; i < len(steps); i++ {
 			steps[i].Name, steps[i].Transition = name, at(9).Unix()
-			m.Step(rgm.Changed{Old: steps[i-1], New: steps[i]}, func(id cluster.NodeID) bool { return id == 2 })
+			m.Step(executor.Changed{Old: steps[i-1], New: steps[i]}, func(id cluster.NodeID) bool { return id == 2 })
 		}
 	}
-	in := func(s rgm.State, owner cluster.NodeID) rgm.Service { return rgm.Service{State: s, Owner: owner} }
-	walk("lost", in(rgm.Started, 2), in(rgm.Stopped, 0), in(rgm.Starting, 3), in(rgm.Starting, 1), in(rgm.Started, 1))
-	walk("lost", in(rgm.Started, 1), in(rgm.Stopping, 1), in(rgm.Started, 3))
-	walk("disabled", in(rgm.Started, 2), in(rgm.Disabled, 0), in(rgm.Started, 1))
-	walk("claimed", in(rgm.Started, 3), in(rgm.Starting, 1), in(rgm.Started, 1))
+	in := func(s executor.State, owner cluster.NodeID) executor.Service {
+		return executor.Service{State: s, Owner: owner}
+	}
+	walk("lost", in(executor.Started, 2), in(executor.Stopped, 0), in(executor.Starting, 3), in(executor.Starting, 1), in(executor.Started, 1))
+	walk("lost", in(executor.Started, 1), in(executor.Stopping, 1), in(executor.Started, 3))
+	walk("disabled", in(executor.Started, 2), in(executor.Disabled, 0), in(executor.Started, 1))
+	walk("claimed", in(executor.Started, 3), in(executor.Starting, 1), in(executor.Started, 1))
 	heir := decided("lost", 9, "as heir")
-	heir.Decision.To = rgm.Started.String()
+	heir.Decision.To = executor.Started.String()
 	want := []Event{{Time: at(9), Kind: Moved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "b", Service: "lost", To: "a", Detail: "as heir"},
 		{Time: at(9), Kind: Moved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "c", Service: "claimed", To: "a"}}
 	if diff := cmp.Diff(want, m.Take(at(100), []Event{heir}, conf)); diff != "" || m.Done() {

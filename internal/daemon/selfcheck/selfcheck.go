@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
-	"github.com/haobox/haobox/internal/rgm"
+	"github.com/haobox/haobox/internal/services/executor"
 )
 
 func problem(kind health.Kind, object, text, remedy string) []health.Problem {
@@ -166,7 +166,7 @@ func AlertsFailed(node string, all []Failure) []health.Problem {
 }
 
 // Rivals takes what starts resources outside the cluster. The remedy is that of the first.
-func Rivals(node string, all []rgm.Finding) []health.Problem {
+func Rivals(node string, all []executor.Finding) []health.Problem {
 	texts, remedy := []string(nil), ""
 	for _, x := range all {
 		texts, remedy = append(texts, x.Text), cmp.Or(remedy, x.Fix)

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/fencing/fenced"
-	"github.com/haobox/haobox/internal/rgm/rgmanager"
+	"github.com/haobox/haobox/internal/services/rgmanager"
 )
 
 // Weigh is fenced's question to rgmanager of the same machine: what are the

@@ -1,0 +1,500 @@
+package agents
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
+)
+
+// Dialect identifies the caller, which determines the meaning of action names, exit
+// statuses and messages.
+type Dialect uint8
+
+const (
+	// RGManager runs NAME.sh.
+	RGManager Dialect = iota
+	// OCF is Pacemaker.
+	OCF
+	// InProcess is our rgmanager without a program in between.
+	InProcess
+)
+
+// code chooses the exit status where the two managers expect different ones.
+func (d Dialect) code(rgmanager, ocf int) int {
+	if d == OCF {
+		return ocf
+	}
+	return rgmanager
+}
+
+// Param is a parameter of a resource.
+type Param struct{ Name, Value string }
+
+// Call is one action on one resource. It belongs to one goroutine.
+type Call struct {
+	// Env is the machine. Env.Getenv is not for parameters.
+	Env     platform.Env
+	Dialect Dialect
+	// Type and Name of the resource. Name is the value of the primary
+	// parameter, or Pacemaker's name of the resource.
+	Type, Name string
+	Action     string
+	// Args are the words after the action ("migrate NODE").
+	Args []string
+	// Depth is the check level: 0, 10 or 20.
+	Depth int
+	// Timeout is how long the manager waits, or 0 if it does not say.
+	Timeout time.Duration
+	// Others is the number of other started instances on this node.
+	Others int
+	// Params that have a value, in the order of the metadata.
+	Params []Param
+	// Log gets the agent's messages; nil means those of the dialect.
+	Log func(level slog.Level, text string)
+	// Census is shared by the calls of a daemon. It may be nil.
+	Census *Census
+
+	rule *resource.Rule
+	// doubt is there while an action runs.
+	doubt *doubt
+}
+
+// Instance is "type:name", the form of rgmanager's logs and file names.
+func (c *Call) Instance() string { return c.Type + ":" + c.Name }
+
+// Param returns a parameter's value or default, "" without either.
+func (c *Call) Param(name string) string {
+	for i := range c.Params {
+		if c.Params[i].Name == name {
+			return c.Params[i].Value
+		}
+	}
+	if c.rule != nil {
+		if p := c.rule.Param(name); p != nil {
+			return p.Default
+		}
+	}
+	return ""
+}
+
+// misconfigured returns the error for a parameter that is wrong on every node.
+func (c *Call) misconfigured(format string, args ...any) error {
+	return Fail(c.Dialect.code(BadArguments, NotConfigured), format, args...)
+}
+
+// alphanumeric reports whether s holds only ASCII letters, digits and characters of extra.
+func alphanumeric(s, extra string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool {
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune(extra, r)
+	})
+}
+
+// Bool reads a switch: yes, true, on and numbers but 0 are true, in any case
+// (rgmanager's agents take "yes" and 1; the fs family later also on and true).
+func (c *Call) Bool(name string) bool { return Yes(c.Param(name)) }
+
+// Yes is the truth of a switch's value.
+func Yes(v string) bool {
+	switch v = strings.ToLower(strings.TrimSpace(v)); v {
+	case "yes", "y", "true", "on":
+		return true
+	}
+	n, err := strconv.Atoi(v)
+	return err == nil && n != 0
+}
+
+// No is the truth of a switch that is on unless it is surely switched off: no,
+// false, off and 0, in any case.
+func No(v string) bool {
+	switch v = strings.ToLower(strings.TrimSpace(v)); v {
+	case "no", "n", "false", "off":
+		return true
+	}
+	n, err := strconv.Atoi(v)
+	return err == nil && n == 0
+}
+
+// Seconds reads a number of seconds, or returns def if none is given.
+func (c *Call) Seconds(name string, def time.Duration) (time.Duration, error) {
+	v := strings.TrimSpace(c.Param(name))
+	if v == "" {
+		return def, nil
+	}
+	n, err := strconv.Atoi(strings.TrimSuffix(v, "s"))
+	if err != nil || n < 0 || n > maxSeconds {
+		return 0, Fail(BadArguments, "parameter %s of %s is %q; it must be a number of seconds from 0 to %d", name, c.Instance(), v, maxSeconds)
+	}
+	return time.Duration(n) * time.Second, nil
+}
+
+// maxSeconds is the longest time a parameter may ask for: a day. Our choice.
+const maxSeconds = 86400
+
+// missing says which required parameter has no value.
+func (c *Call) missing() error {
+	if c.rule == nil {
+		return nil
+	}
+	for i := range c.rule.Params {
+		p := &c.rule.Params[i]
+		if p.Required && c.Param(p.Name) == "" {
+			return c.misconfigured("no parameter %q for %s: %s", p.Name, c.Instance(), strings.ToLower(p.Short))
+		}
+	}
+	return nil
+}
+
+// self is this program, for the parts of an action that run in a process of their own.
+const self = "/proc/self/exe"
+
+// checking reports whether the action is a status check.
+func (c *Call) checking() bool { return c.Action == "status" || c.Action == "monitor" }
+
+// Probe reports whether Pacemaker only asks whether the resource runs here
+// (a monitor without an interval), as it does on every node before it starts
+// anything.
+func (c *Call) Probe() bool {
+	if c.Dialect != OCF || c.Action != "monitor" {
+		return false
+	}
+	i := c.Env.Getenv("OCF_RESKEY_CRM_meta_interval")
+	return i == "" || i == "0"
+}
+
+// Limits of programs that agents start.
+const (
+	// QueryLimit is for programs that only look: lvs, findfs, exportfs -v. Our choice.
+	QueryLimit = 30 * time.Second
+	// ActionLimit is for programs that change something, if the manager gives
+	// no time: the start timeout of fs, the longest of the common agents.
+	ActionLimit = 900 * time.Second
+	// LongLimit is for programs that somebody else wrote and that say nothing
+	// about their time. Our choice: runner.ActionLimit.
+	LongLimit = 2 * time.Hour
+	// outputSize is how much output of a program is kept, in bytes. Our choice.
+	outputSize = 1 << 20
+)
+
+// Path is the environment that programs of an agent get: rgmanager's agents
+// set it themselves, because they get none.
+const Path = "/bin:/sbin:/usr/bin:/usr/sbin"
+
+// Output holds a program's result and output.
+type Output struct {
+	platform.Result
+	// Text is standard output and standard error as they came, without the
+	// last line end; Stdout is standard output alone.
+	Text, Stdout string
+}
+
+// Lines are the lines of the text that are not blank.
+func (o Output) Lines() []string {
+	var out []string
+	for l := range strings.Lines(o.Text) {
+		if l = strings.TrimRight(l, " \t\r\n"); l != "" {
+			out = append(out, l)
+		}
+	}
+	return out
+}
+
+// All returns the whole text in one line.
+func (o Output) All() string { return strings.Join(o.Lines(), "; ") }
+
+// Last is the last line of the text: usually the reason of a failure.
+func (o Output) Last() string {
+	if l := o.Lines(); len(l) > 0 {
+		return l[len(l)-1]
+	}
+	return o.Ended()
+}
+
+// Why describes how the program ended, with its last line of output, if any.
+func (o Output) Why() string {
+	if last := o.Last(); last != o.Ended() {
+		return o.Ended() + ": " + last
+	}
+	return o.Ended()
+}
+
+// Ended says in words how the program ended.
+func (o Output) Ended() string {
+	switch {
+	case o.TimedOut:
+		return fmt.Sprintf("did not end within %v", o.Elapsed.Round(time.Second))
+	case o.Signal != 0:
+		return fmt.Sprintf("ended by signal %d", o.Signal)
+	}
+	return fmt.Sprintf("exit status %d", o.ExitCode)
+}
+
+// Exec runs a program of the machine with the words as they are: there is no
+// shell in between. name is a path or is looked up in Path. The environment is
+// PATH, LC_ALL=C and HOME=/. The error is nil whenever the program was
+// started; NotInstalled if there is none.
+func (c *Call) Exec(ctx context.Context, limit time.Duration, name string, args ...string) (Output, error) {
+	return c.Run(ctx, platform.Cmd{Limit: limit, Path: name, Args: append([]string{name}, args...)})
+}
+
+// environ is the environment of the programs that agents run.
+func environ() []string { return []string{"PATH=" + Path, "LC_ALL=C", "HOME=/"} }
+
+// Run is Exec for a command with other surroundings: Cmd.Env nil means that of
+// Exec. Cmd.Args must be set; Run sets the output writers.
+func (c *Call) Run(ctx context.Context, cmd platform.Cmd) (Output, error) {
+	path, err := c.Find(cmd.Path)
+	if err != nil {
+		return Output{}, err
+	}
+	cmd.Path = path
+	if cmd.Env == nil {
+		cmd.Env = environ()
+	}
+	// The instance is how rgmanager finds the processes that are left.
+	if instance := instanceVariable + c.Instance(); !slices.Contains(cmd.Env, instance) {
+		cmd.Env = append(slices.Clip(cmd.Env), instance)
+	}
+	cmd.Limit = cmp.Or(cmd.Limit, ActionLimit)
+	both, out := platform.Head{Limit: outputSize}, platform.Head{Limit: outputSize}
+	cmd.Stdout, cmd.Stderr = io.MultiWriter(&out, &both), &both
+	res, err := c.guard(ctx, cmd)
+	o := Output{Result: res, Text: strings.TrimRight(both.String(), "\n"), Stdout: out.String()}
+	if !res.OK() {
+		c.questioned(cmd, res, reason(cmd.Args[0], o.Text))
+	}
+	return o, notRun(err)
+}
+
+// notRun gives the error of a program that could not be run its code.
+func notRun(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, fs.ErrNotExist):
+		return &Error{Code: NotInstalled, Err: err}
+	}
+	return &Error{Code: Generic, Err: err}
+}
+
+// Stream runs "file word", a script or agent of somebody else, and passes each line
+// of output to line. Output.Text is the line that tells best why it failed.
+func (c *Call) Stream(ctx context.Context, file, word string, env []string, line func(string)) (Output, error) {
+	path, err := c.Find(file)
+	if err != nil {
+		return Output{}, err
+	}
+	short, why := "", lastWord{}
+	note := func(l string) {
+		if Shortage(l) {
+			short = l
+		}
+		why.note(l)
+	}
+	w := &LineWriter{Line: func(l string) { note(l); line(l) }, Dropped: note}
+	cmd := platform.Cmd{Path: path, Args: []string{file, word}, Env: env, Stdout: w, Stderr: w, Limit: LongLimit}
+	res, err := c.guard(ctx, cmd)
+	if n := w.Close(); n > 0 {
+		c.Warnf("%d more lines of output of %s were dropped", n, file)
+	}
+	c.questioned(cmd, res, short)
+	return Output{Result: res, Text: why.text}, notRun(err)
+}
+
+// contained reports whether rgmanager has put this agent, a program, into a
+// control group as a whole, with all that it starts.
+func (c *Call) contained() bool {
+	return c.Dialect != InProcess && c.Env.Getenv != nil && c.Env.Getenv(LogVariable) == "parent"
+}
+
+// groupName is the control group of the resource.
+func (c *Call) groupName() string { return platform.GroupName(c.Instance(), c.root()) }
+
+// root is HAOBOX_ROOT, which tells nodes apart that share a machine.
+func (c *Call) root() string {
+	if c.Env.Getenv == nil {
+		return ""
+	}
+	return c.Env.Getenv(rootVariable)
+}
+
+// killWait is how long a killed program gets to disappear; rgmanager 3.2 gives
+// an agent as long.
+const killWait = time.Second
+
+// guard runs a program and returns when it has ended, or when it was killed at
+// the end of its limit, even if it does not go: in an uninterruptible wait (a
+// device or server that is gone) it cannot.
+func (c *Call) guard(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
+	limit := cmd.Limit
+	cmd.Limit, cmd.Later = 0, Later(c.Env.FS, c.Type, c.Name)
+	began := c.Env.Clock.Now()
+	expired, stop := c.Env.Clock.After(limit)
+	defer stop()
+	if !c.contained() && !c.checking() {
+		cmd.Group = c.groupName()
+	}
+	p, err := c.Env.Runner.Start(context.WithoutCancel(ctx), cmd)
+	if err != nil {
+		return platform.Result{ExitCode: -1}, err
+	}
+	type end struct {
+		res platform.Result
+		err error
+	}
+	done := make(chan end, 1)
+	go func() {
+		res, err := p.Wait()
+		done <- end{res, err}
+	}()
+	select {
+	case e := <-done:
+		return e.res, e.err
+	case <-expired:
+	case <-ctx.Done():
+		limit = c.Env.Clock.Now().Sub(began)
+	}
+	_ = p.Signal(os.Kill) // it may be gone by now
+	gone, stopGone := c.Env.Clock.After(killWait)
+	defer stopGone()
+	res := platform.Result{ExitCode: -1, TimedOut: true, Elapsed: limit}
+	select {
+	case e := <-done:
+		res.Signal = e.res.Signal
+	case <-gone:
+		c.Errorf("%s (process %d) does not go, even when killed", cmd.Args[0], p.PID())
+	}
+	return res, nil
+}
+
+// Find returns the real path of a program: of an absolute name, or of one in
+// the folders of Path.
+func (c *Call) Find(name string) (string, error) {
+	if strings.HasPrefix(name, "/proc/self/") {
+		return name, nil
+	}
+	if strings.Contains(name, "/") {
+		return c.Env.FS.Path(name), nil
+	}
+	for _, dir := range strings.Split(Path, ":") {
+		p := dir + "/" + name
+		if info, err := c.Env.FS.Stat(p); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 {
+			return c.Env.FS.Path(p), nil
+		}
+	}
+	return "", Fail(NotInstalled, "no program %s in %s; install the package that has it", name, Path)
+}
+
+// read returns the text of a file, or "" if it cannot be read. If that is because of a
+// shortage, doubtFS has noted it.
+func (c *Call) read(file string) string {
+	text, err := c.Env.FS.ReadFile(file)
+	if err != nil {
+		return ""
+	}
+	return string(text)
+}
+
+// write replaces a file, and makes its folder if it is missing.
+func (c *Call) write(file, text string, mode fs.FileMode) error {
+	if err := c.Env.FS.MkdirAll(path.Dir(file), 0o755); err != nil {
+		return err
+	}
+	return c.Env.FS.WriteFile(file, []byte(text), mode)
+}
+
+func (c *Call) exists(file string) bool {
+	_, err := c.Env.FS.Stat(file)
+	return err == nil
+}
+
+// folder is nil if dir is the absolute path of a folder.
+func folder(c *Call, dir string) error {
+	info, err := c.Env.FS.Stat(dir)
+	switch {
+	case !path.IsAbs(dir):
+		return fmt.Errorf("%q is not an absolute path", dir)
+	case err != nil:
+		return fmt.Errorf("%q is not a folder: %w", dir, err)
+	case !info.IsDir():
+		return fmt.Errorf("%q is not a folder", dir)
+	}
+	return nil
+}
+
+// Query is Exec for a program that must succeed. It returns the standard output. The
+// error names the command and quotes its last line.
+func (c *Call) Query(ctx context.Context, limit time.Duration, name string, args ...string) (string, error) {
+	o, err := c.Exec(ctx, limit, name, args...)
+	if err == nil && !o.OK() {
+		err = Fail(Generic, "%s %s: %s", name, strings.Join(args, " "), o.Why())
+	}
+	return o.Stdout, err
+}
+
+// Must is Query without the output.
+func (c *Call) Must(ctx context.Context, limit time.Duration, name string, args ...string) error {
+	_, err := c.Query(ctx, limit, name, args...)
+	return err
+}
+
+// Sleep waits; it ends early with the context's error.
+func (c *Call) Sleep(ctx context.Context, d time.Duration) error { return c.Env.Clock.Sleep(ctx, d) }
+
+// pollFirst is the part of an interval after which Poll looks again first; each
+// time it waits twice as long. Our choice: most servers start and end in some
+// milliseconds, which somebody waits for.
+const pollFirst = 20
+
+// Poll calls done until it is true or the limit is over, in the end once in an
+// interval, and reports whether it was true.
+func (c *Call) Poll(ctx context.Context, interval, limit time.Duration, done func() bool) bool {
+	end := c.Env.Clock.Now().Add(limit)
+	for pause := interval / pollFirst; ; pause = min(2*pause, interval) {
+		if done() {
+			return true
+		}
+		left := end.Sub(c.Env.Clock.Now())
+		if left <= 0 || c.Sleep(ctx, min(pause, left)) != nil {
+			return done()
+		}
+	}
+}
+
+// Await retries find until it succeeds or the limit expires, and returns its last
+// error. A start needs this when another program is briefly reconfiguring a device
+// or interface.
+func (c *Call) Await(ctx context.Context, limit time.Duration, find func() error) error {
+	err := find()
+	if err == nil || limit <= 0 {
+		return err
+	}
+	c.Noticef("Waiting for up to %v: %v", limit, err)
+	c.Poll(ctx, awaitInterval, limit, func() bool { err = find(); return err == nil })
+	return err
+}
+
+// awaitInterval is between two looks of Await, in the end. Our choice.
+const awaitInterval = time.Second
+
+// Budget returns the time for the whole action. Pacemaker ends an action at its
+// timeout, so there it is that timeout minus a margin for a clean exit. rgmanager's
+// timeout is only a hint: it can give more time than def, but never less.
+func (c *Call) Budget(def time.Duration) time.Duration {
+	if c.Dialect != OCF || c.Timeout <= 0 {
+		return max(def, c.Timeout)
+	}
+	return c.Timeout - min(c.Timeout/10, 2*time.Second)
+}

@@ -1,0 +1,154 @@
+package agents
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
+)
+
+// The manager knows the name of this node, and whether another node may still use a resource.
+// An agent that is run by hand or by rg_test asks the same questions.
+
+const (
+	// OffVariable is set by rgmanager when it starts a service before corosync has noticed
+	// that its last owner failed. It holds the name of that node, which is proven off.
+	OffVariable = "OCF_RESKEY_RGMANAGER_meta_node_off"
+	// onNodeVariable holds the name of this node if Pacemaker's cluster runs the agent.
+	onNodeVariable = "OCF_RESKEY_CRM_meta_on_node"
+	// vouchLimit bounds one question to rgmanager. Our choice: another node may have to run
+	// two LVM programs for the answer.
+	vouchLimit = 2*QueryLimit + 10*time.Second
+	// vouchWait is how long a start repeats that question while the cluster is changing.
+	// Our choice: an rgmanager joins within a few seconds.
+	vouchWait = 10 * time.Second
+)
+
+// byPacemaker reports whether Pacemaker's cluster runs the agent.
+func (c *Call) byPacemaker() bool { return c.Dialect == OCF && c.Env.Getenv(onNodeVariable) != "" }
+
+// node returns the name of this node in the cluster. That need not be its host name.
+func (m Machine) node(ctx context.Context, c *Call) (string, error) {
+	if c.byPacemaker() {
+		return c.Env.Getenv(onNodeVariable), nil
+	}
+	var self api.Self
+	switch err := m.Manager(c.Env).Do(ctx, "GET", "/v1/self", nil, &self); {
+	case err == nil:
+		return self.Name, nil
+	case errors.Is(err, context.DeadlineExceeded), platform.Unknown(err):
+		return "", platform.Silent(fmt.Errorf("ask rgmanager for the name of this node: %w", err))
+	}
+	if c.Dialect == OCF {
+		if out, err := c.Query(ctx, QueryLimit, "crm_node", "-n"); err == nil {
+			return strings.TrimSpace(out), nil
+		}
+	}
+	host, err := c.Env.Hostname()
+	doc, confErr := readCluster(c)
+	if err != nil || confErr != nil {
+		return host, err
+	}
+	conf := config.Decode(doc)
+	if name := conf.LocalNode(host); name != "" {
+		return name, nil
+	}
+	for _, n := range conf.Nodes {
+		if m.Here(ctx, c.Env, n.Name) {
+			return n.Name, nil
+		}
+	}
+	return host, nil
+}
+
+// vouch returns the proof that the resource is not active on another node. Without one, the
+// error says why. A name that no node has is never a proof.
+func (m Machine) vouch(ctx context.Context, c *Call, node string) (proof string, err error) {
+	switch {
+	case c.byPacemaker():
+		return vouchByPacemaker(ctx, c, node)
+	case node == c.Env.Getenv(OffVariable):
+		return "it is off", nil
+	}
+	client := m.Manager(c.Env)
+	client.Limit = vouchLimit
+	var a api.Answer
+	_ = c.Await(ctx, vouchWait, func() error {
+		a = api.Answer{}
+		err = client.Do(ctx, "POST", "/v1/vouch", api.Vouch{Node: node, Resource: c.Instance()}, &a)
+		switch refusal := new(unixhttp.Error); {
+		case errors.As(err, &refusal), errors.Is(err, context.DeadlineExceeded):
+			return err // rgmanager is starting, or the other node has gone meanwhile
+		case err == nil && (a.Code == executor.Again || a.Code == executor.FencePending):
+			return fmt.Errorf("%s has %s: %s", node, c.Instance(), cmp.Or(a.Reason, a.Text))
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("only rgmanager can tell whether that node still uses it: %w", err)
+	case a.Code == executor.NoNode:
+		return "", errNoNode
+	case a.Code != executor.OK:
+		return "", errors.New(cmp.Or(a.Reason, a.Text))
+	}
+	return a.Reason, nil
+}
+
+// errNoNode is why a mark stays that may be anything, such as the host name of a running node.
+var errNoNode = errors.New("no node of the cluster has that name; if no machine uses it, remove that mark as lvm.sh(8) shows")
+
+// vouchByPacemaker is vouch for Pacemaker, which starts a resource only when all lost nodes are fenced.
+func vouchByPacemaker(ctx context.Context, c *Call, node string) (proof string, err error) {
+	known, err := c.Query(ctx, QueryLimit, "crm_node", "-l") // lines of "ID NAME STATE"
+	if err != nil {
+		return "", err
+	}
+	if !slices.ContainsFunc(strings.Split(known, "\n"), func(line string) bool {
+		f := strings.Fields(line)
+		return len(f) > 1 && f[1] == node
+	}) {
+		return "", errNoNode
+	}
+	out, err := c.Query(ctx, QueryLimit, "crm_node", "-p")
+	switch members := strings.Fields(out); {
+	case err != nil:
+		return "", err
+	case len(members) == 0:
+		return "", errors.New("crm_node -p lists no members")
+	case !slices.Contains(members, node):
+		return "it is not in the cluster", nil
+	}
+	out, _ = c.Query(ctx, QueryLimit, "attrd_updater", "-n", c.attribute(), "-Q", "-N", node) // fails without the attribute
+	if !strings.Contains(out, `host="`+node+`" value="stopped"`) {
+		return "", errors.New("it is a member of the cluster")
+	}
+	return "it has stopped it, and could not remove its mark", nil
+}
+
+// attribute is the node attribute of Pacemaker that leaveWord sets.
+func (c *Call) attribute() string { return "haobox-" + c.Type + "-" + c.Name }
+
+// leaveWord tells the other nodes of Pacemaker that the resource is stopped here, although it
+// may keep this node's mark. rgmanager needs no word, because it can ask.
+func (c *Call) leaveWord(ctx context.Context) {
+	if c.byPacemaker() {
+		c.warn(c.Must(ctx, QueryLimit, "attrd_updater", "-n", c.attribute(), "-p", "-U", "stopped"))
+	}
+}
+
+// takeWordBack undoes leaveWord.
+func (c *Call) takeWordBack(ctx context.Context) {
+	if c.byPacemaker() {
+		c.warn(c.Must(ctx, QueryLimit, "attrd_updater", "-n", c.attribute(), "-p", "-D"))
+	}
+}

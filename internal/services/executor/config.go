@@ -1,0 +1,252 @@
+package executor
+
+import (
+	"maps"
+
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// configuration holds the cluster.conf in use, and the one that waits to replace it.
+type configuration struct {
+	current, next      *Config
+	policy, nextPolicy *policy
+	tree               map[string]*resource.Node // the services of current, by name
+	// givers are the services that may still run a resource which they no longer have in
+	// current, by the ID of the resource.
+	givers map[string]*local
+}
+
+// configure takes a new configuration.
+func (c *Core) configure(ev Config) {
+	p := newPolicy(ev.Config, ev.Set)
+	switch {
+	case c.conf.current == nil:
+		c.conf.current, c.conf.policy = &ev, p
+		c.log(LevelInfo, "", "I am node #%d", c.self.Node)
+		c.log(LevelNotice, "", "Resource Group Manager Starting")
+		c.log(LevelInfo, "", "Loading Service Data")
+		if p.Central {
+			c.log(LevelNotice, "", "Centralized Event Processing enabled")
+			for _, f := range triggerFaults(ev.Set, p) {
+				c.log(LevelErr, "", "%s", f)
+			}
+		}
+		c.setTree(ev.Set)
+		c.warnDomains(p)
+		for _, n := range ev.Set.Tree {
+			c.local(n.ID()).node = n
+		}
+		for _, k := range c.opt.Kept {
+			l := c.local(k.Name)
+			l.mayRun, l.started, l.epoch = true, k.Started, k.Epoch
+		}
+	case p.Version <= c.conf.policy.Version:
+		if p.Sum != c.conf.policy.Sum || p.Version < c.conf.policy.Version {
+			c.log(LevelErr, "", "configuration %d is not taken: version %d is in use and it is not newer", p.Version, c.conf.policy.Version)
+		}
+	default:
+		c.log(LevelNotice, "", "Reconfiguring")
+		c.warnDomains(p)
+		c.conf.next, c.conf.nextPolicy = &ev, p
+	}
+}
+
+func (c *Core) warnDomains(p *policy) {
+	for i := range p.Services {
+		if s := &p.Services[i]; s.Domain != "" && p.domain(s.Domain) == nil {
+			c.log(LevelWarning, s.Name, "#66: Domain '%s' specified for resource group %s nonexistent!", s.Domain, s.Name)
+		}
+	}
+}
+
+func (c *Core) setTree(set *resource.Set) {
+	c.conf.tree = make(map[string]*resource.Node, len(set.Tree))
+	for _, n := range set.Tree {
+		c.conf.tree[n.ID()] = n
+	}
+}
+
+// tellConfig spreads a newer configuration, and says that this node has it.
+func (c *Core) tellConfig() {
+	p := c.conf.policy
+	if c.conf.nextPolicy != nil {
+		p = c.conf.nextPolicy
+	}
+	if p == nil {
+		return
+	}
+	if p.Version > c.st.policy.Version || len(c.st.policy.Nodes) == 0 {
+		c.command("config", configMsg(c.stamp(), p))
+	}
+	if me := c.me(); c.join.phase == phaseReady && me != nil && c.conf.next == nil && (me.Config != p.Version || me.Sum != p.Sum) {
+		c.command("have", haveMsg{p.Version, p.Sum}.encode(c.stamp()))
+	}
+}
+
+// update puts a new configuration into use once the cluster has agreed on it.
+func (c *Core) update() {
+	if c.conf.next == nil {
+		return
+	}
+	if p := c.st.policy; p.Version != c.conf.nextPolicy.Version || p.Sum != c.conf.nextPolicy.Sum {
+		if p.Version >= c.conf.nextPolicy.Version {
+			c.log(LevelErr, "", "configuration %d is not taken: the cluster runs another %d", c.conf.nextPolicy.Version, p.Version)
+			c.conf.next, c.conf.nextPolicy = nil, nil
+		}
+		return
+	}
+	c.changeOver()
+	if !c.shutdown.left {
+		c.tellConfig()
+	}
+}
+
+// changeOver puts the next configuration into use, and waits for no job. Each service
+// keeps its old tree until it is idle: see catchUp and change.
+func (c *Core) changeOver() {
+	now := c.conf.next
+	c.log(LevelInfo, "", "Stopping changed resources.")
+	resource.Inherit(c.conf.current.Set, now.Set)
+	c.conf.current, c.conf.policy, c.conf.next, c.conf.nextPolicy = now, c.conf.nextPolicy, nil, nil
+	c.setTree(now.Set)
+	c.noteGivers()
+	c.agenda.all = true
+	c.log(LevelInfo, "", "Restarting changed resources.")
+	for _, l := range c.sortedLocals() {
+		c.catchUp(l)
+		if r := c.st.records[l.name]; l.mayRun && c.owns(r) && r.Flags&Frozen != 0 {
+			c.log(LevelNotice, l.name, "Service %s is frozen: it gets the new configuration when it is unfrozen", l.name)
+		}
+	}
+	for _, n := range now.Set.Tree {
+		if c.locals[n.ID()] == nil {
+			c.initAdded(n)
+		}
+	}
+	c.log(LevelInfo, "", "Starting changed resources.")
+}
+
+// initAdded stops a new service once, before this node starts it. That must not hit a
+// resource that another service still runs.
+func (c *Core) initAdded(n *resource.Node) {
+	l, skip := c.local(n.ID()), n.KeepOnAdd()
+	l.node, l.initDone = n, true
+	n.All(func(x *resource.Node) { skip = skip || c.giver(x) != nil })
+	if skip {
+		c.log(LevelInfo, l.name, "%s was added to the config, but I am not initializing it.", l.name)
+		return
+	}
+	c.log(LevelNotice, l.name, "Initializing %s", l.name)
+	c.begin(l, resource.Stop, forInit, noTask, "")
+}
+
+// catchUp gives an idle service the newest tree, unless it may be running: what has been
+// started is stopped with the tree that has started it.
+func (c *Core) catchUp(l *local) {
+	switch n := c.conf.tree[l.name]; {
+	case l.job != nil:
+	case n == nil:
+		// Gone from the file: the state has it stopped if it is ours.
+		if l.node != nil && l.node.KeepOnDelete() {
+			c.letGo(l)
+		}
+	case !l.mayRun:
+		l.node = n
+	}
+}
+
+// change begins to take a started and idle service to the tree n.
+func (c *Core) change(l *local, n *resource.Node) {
+	switch {
+	case l.report != 0: // the state has yet to hear something else
+	case !n.Continues(l.node):
+		c.report(l, cmdChanged, l.epoch, true, 0) // all of it has to be stopped
+		c.agenda.touched = append(c.agenda.touched, l)
+	default:
+		resource.DeltaNode(l.node, n)
+		n.All(func(x *resource.Node) {
+			if x.Readdressed {
+				c.log(LevelNotice, l.name, "Restarting %s: the addresses of %s have changed", x.ID(), l.name)
+			}
+		})
+		l.update = n
+		c.begin(l, resource.CondStop, forUpdate, noTask, "")
+	}
+}
+
+// noteGivers finds the resources that have left a service which may be running here.
+// Shared ones do not count: they may run in several services.
+func (c *Core) noteGivers() {
+	if c.conf.givers == nil {
+		c.conf.givers = map[string]*local{}
+	}
+	maps.DeleteFunc(c.conf.givers, func(id string, l *local) bool { return !l.holds(id) || has(c.conf.tree[l.name], id) })
+	for _, l := range c.sortedLocals() {
+		for _, top := range []*resource.Node{l.node, l.update} {
+			if top == nil || !l.mayRun {
+				continue
+			}
+			top.All(func(x *resource.Node) {
+				if id := x.ID(); x.Resource.Refs <= 1 && c.conf.givers[id] == nil && !has(c.conf.tree[l.name], id) {
+					c.conf.givers[id] = l
+				}
+			})
+		}
+	}
+}
+
+// giver returns the service that has to stop a resource before another one starts it, or nil.
+func (c *Core) giver(n *resource.Node) *local {
+	if l := c.conf.givers[n.ID()]; l != nil && l.holds(n.ID()) {
+		return l
+	}
+	return nil
+}
+
+// awaitsGiver reports whether an agent must wait for that, and says so once. The limits
+// are those of the giver's agents; a giver that is frozen or failed needs a person.
+func (c *Core) awaitsGiver(r *run) bool {
+	l, giver := r.job.l, c.giver(r.step.Node)
+	if giver == nil || giver == l || r.step.Action != "start" {
+		return false
+	}
+	if !r.awaits {
+		r.awaits = true
+		c.log(LevelNotice, l.name, "Service %s waits until %s has stopped %s; if %[2]s is frozen or failed, unfreeze or disable it",
+			l.name, giver.name, r.step.Node.ID())
+	}
+	return true
+}
+
+// holds reports whether the service may be running a resource here.
+func (l *local) holds(id string) bool { return l.mayRun && (has(l.node, id) || has(l.update, id)) }
+
+// has reports whether a resource is in a tree, which may be nil.
+func has(top *resource.Node, id string) (found bool) {
+	if top != nil {
+		top.All(func(x *resource.Node) { found = found || x.ID() == id })
+	}
+	return found
+}
+
+// updateDone starts the changed resources once their old versions have stopped. If one
+// of those does not stop, the old tree stays: the stop of the service must try it again.
+func (c *Core) updateDone(j *job, ok bool) {
+	switch l := j.l; {
+	case !ok:
+		l.update = nil
+		c.failure(l, j.reason)
+	case j.op == resource.CondStop:
+		l.node, l.update = l.update, nil
+		c.begin(l, resource.CondStart, forUpdate, noTask, "")
+	}
+}
+
+// letGo leaves a guest running that is no longer in the configuration.
+func (c *Core) letGo(l *local) {
+	if l.mayRun {
+		c.log(LevelNotice, l.name, "%s removed from the config, but I am not stopping it.", l.name)
+	}
+	l.mayRun, l.started, l.node = false, false, nil
+	c.save()
+}

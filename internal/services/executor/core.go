@@ -1,0 +1,272 @@
+package executor
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Core is one node's resource group manager. The package comment describes it.
+// Each part has a file that holds its steps.
+type Core struct {
+	opt    Options
+	self   cluster.Member
+	now    time.Time
+	out    []Action // of this step
+	exited bool
+	doom   string // why this node is to be fenced; see hardrecovery.go
+
+	st  *state
+	rep *cluster.Replica
+	// sent holds the subjects of the commands that have not come back yet.
+	sent map[string]bool
+	// asked holds the IDs of the clients that wait for a reply.
+	asked map[uint64]bool
+	// safe holds the last report of fenced for each node that is off.
+	safe  map[cluster.NodeID]NodeSafe
+	heard heard
+	// inspections holds the questions of other members, by the ID of the agent run that answers each.
+	inspections map[uint64]check
+
+	locals map[string]*local
+	sorted []*local // cache of sortedLocals
+	saved  []Kept   // as of the last Save
+	// unsaved says that this step may need a Save, before out[saveAt].
+	unsaved bool
+	saveAt  int
+
+	choices choices // as of the last Remember
+
+	engine     engineView    // membership.go
+	sync       replication   // replica.go
+	join       joining       // join.go
+	doubt      doubt         // pause.go
+	emergency  emergency     // corosync_lost.go
+	conf       configuration // config.go
+	agenda     agenda        // work.go
+	jobs       jobTable      // jobs.go
+	validation validation    // validate.go
+	succession succession    // takeover.go
+	leases     leases        // lease.go
+	chores     chores        // housekeeping.go
+	shutdown   shutdown      // shutdown.go
+}
+
+// New returns the core of a process that is about to join the group.
+func New(opt Options) *Core {
+	if opt.Pause <= 0 {
+		opt.Pause = DefaultPause
+	}
+	c := &Core{
+		opt: opt, self: opt.Self, st: newState(), heard: heard{first: 1}, saved: slices.Clone(opt.Kept),
+		sent: map[string]bool{}, asked: map[uint64]bool{}, safe: map[cluster.NodeID]NodeSafe{}, locals: map[string]*local{},
+		inspections: map[uint64]check{},
+		engine:      engineView{since: map[cluster.NodeID]time.Time{}},
+		jobs:        jobTable{running: map[uint64]*run{}},
+		succession:  succession{resigning: map[string]bool{}, off: map[cluster.NodeID]MemberOff{}},
+		leases:      newLeases(),
+	}
+	c.choices.merge(opt.Choices...)
+	c.rep = cluster.NewReplica(machine{c}, opt.Self)
+	return c
+}
+
+// Step takes an event and returns what is to be done.
+func (c *Core) Step(now time.Time, ev Event) []Action {
+	if c.exited {
+		return nil
+	}
+	if c.now = now; c.leases.began.IsZero() {
+		c.leases.began = now
+	}
+	c.detectPause(now)
+	if several, ok := ev.(AgentsEnded); ok {
+		for i := 0; i < len(several) && !c.exited; i++ {
+			c.step(several[i])
+		}
+	} else {
+		c.step(ev)
+	}
+	c.insertSave()
+	out := c.out
+	c.out = nil
+	return out
+}
+
+func (c *Core) step(ev Event) {
+	c.agenda.note(ev)
+	switch ev.(type) {
+	case Engine, AgentEnded, Shutdown:
+		c.shutdown.newsAt = c.now
+	}
+	c.take(ev)
+	c.react()
+}
+
+// take hands an event to the part that it concerns.
+func (c *Core) take(ev Event) {
+	switch ev := ev.(type) {
+	case Engine:
+		c.engineEvent(ev.Event)
+	case Config:
+		c.configure(ev)
+	case NodeSafe:
+		if !c.obsolete(ev) {
+			c.safe[ev.Node] = ev
+		}
+	case MemberOff:
+		c.noteProof(ev)
+		if c.succession.off[ev.Node] = ev; ev.Ring == 0 {
+			delete(c.succession.off, ev.Node)
+		}
+	case Watched:
+		c.succession.watched, c.succession.stale = bool(ev), true
+	case AgentEnded:
+		c.agentEnded(ev)
+	case Check:
+		c.check(ev)
+	case Client:
+		if ev.Request.Kind == Vouch {
+			c.vouch(ev)
+		} else {
+			c.client(ev)
+		}
+	case Survey:
+		c.survey(ev)
+	case Shutdown:
+		if !c.shutdown.asked {
+			c.shutdown.asked, c.shutdown.keep = true, ev.Keep
+			c.log(LevelNotice, "", "Shutting down")
+		}
+	}
+}
+
+// Wake returns when the next Tick is needed, or false if none is. Unless checks is
+// set, it ignores the status checks of healthy services.
+func (c *Core) Wake(checks bool) (time.Time, bool) {
+	var next earliest
+	if c.emergency.active() {
+		next.add(c.emergency.since.Add(StopLimit + time.Second))
+	}
+	if c.shutdown.asked && !c.shutdown.alone {
+		next.add(c.shutdown.newsAt.Add(LeaveLimit))
+	}
+	if c.doubt.active && c.doubt.until.After(c.now) {
+		next.add(c.doubt.until)
+	}
+	if c.succession.stale && c.succession.reviewAt.After(c.now) {
+		next.add(c.succession.reviewAt)
+	}
+	if c.succession.dismissAt.After(c.now) {
+		next.add(c.succession.dismissAt)
+	}
+	if c.leases.beating && c.leases.nextAt.After(c.now) {
+		next.add(c.leases.nextAt)
+	}
+	c.choresDue(&next)
+	for _, q := range c.validation.questions {
+		next.add(q.until)
+	}
+	for _, t := range c.validation.trials {
+		next.add(t.until)
+	}
+	for _, l := range c.locals {
+		l.nextDue(&next, c.now, checks)
+	}
+	return next.at, next.found
+}
+
+// Close frees what jobs under way hold, without ending their agents. A Core
+// whose process goes on without it, as in a simulation, needs it.
+func (c *Core) Close() {
+	c.exited = true
+	for _, l := range c.locals {
+		if l.job != nil && l.job.o != nil {
+			l.job.o.Close()
+		}
+	}
+}
+
+func (c *Core) do(a Action) { c.out = append(c.out, a) }
+
+func (c *Core) log(level slog.Level, service, format string, args ...any) {
+	if level < LevelInfo && !c.opt.Debug {
+		return
+	}
+	c.logNode(0, level, service, fmt.Sprintf(format, args...))
+}
+
+// logNode writes a line that is about a node, 0 for this one.
+func (c *Core) logNode(about cluster.NodeID, level slog.Level, service, text string) {
+	if level < LevelInfo && !c.opt.Debug {
+		return
+	}
+	if about == 0 {
+		about = c.self.Node
+	}
+	c.do(Log{Level: level, Text: text, Service: service, Node: about})
+}
+
+// mayAct reports whether agents may run on behalf of the cluster.
+func (c *Core) mayAct() bool {
+	return c.current() && c.quorate() && !c.doubt.active && !c.emergency.active()
+}
+
+// MayAct reports, after a Step, whether agents may start something now. That needs
+// a current state, quorum, and proof of membership since the last pause. The
+// actions of that Step have killed whatever must no longer run.
+func (c *Core) MayAct() bool { return c.mayAct() }
+
+func (c *Core) me() *node {
+	n := c.st.node(c.self.Node)
+	if n == nil || n.Instance != c.self.Instance {
+		return nil
+	}
+	return n
+}
+
+// react does everything that follows from what is known now.
+func (c *Core) react() {
+	if c.doom != "" {
+		c.goDown()
+		return
+	}
+	c.doubt.resolve(c.now)
+	c.handleEmergency()
+	if c.sync.refused != nil {
+		c.giveUp()
+		return
+	}
+	if c.current() && !c.engine.lost && !c.shutdown.left {
+		if c.doubt.needsPing() {
+			c.command("ping", pingMsg(c.stamp(), c.doubt.pauses))
+		}
+		c.tellView()
+		c.tellSafe()
+		c.tellConfig()
+		c.advanceJoin()
+		c.housekeeping()
+	}
+	if c.sync.agreed.Outside && !c.engine.lost && !c.emergency.active() {
+		c.watch()
+	}
+	c.tellQuorum()
+	c.consult()
+	c.work()
+	c.advanceShutdown()
+}
+
+// earliest finds the first of several times.
+type earliest struct {
+	at    time.Time
+	found bool
+}
+
+func (e *earliest) add(t time.Time) {
+	if !e.found || t.Before(e.at) {
+		e.at, e.found = t, true
+	}
+}

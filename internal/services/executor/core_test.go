@@ -1,0 +1,111 @@
+package executor
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Wake names the first time at which something is due, and no time that has passed for good.
+func TestCore_Wake(t *testing.T) {
+	t.Parallel()
+	const never, soon = time.Duration(0), 5 * time.Second
+	type change = func(c *Core, l *local, at time.Time)
+	var (
+		due      change = func(_ *Core, l *local, at time.Time) { l.due = at }
+		shutdown change = func(c *Core, _ *local, _ time.Time) { c.shutdown.asked = true }
+		doubt    change = func(c *Core, _ *local, _ time.Time) { c.doubt.active = true }
+		stale    change = func(c *Core, _ *local, _ time.Time) { c.succession.stale = true }
+		until    change = func(c *Core, _ *local, at time.Time) { c.doubt.until, c.succession.reviewAt = at, at }
+		repeat   change = func(_ *Core, l *local, at time.Time) { l.job = &job{runs: []*run{{}, {retries: retries{again: at}}}} }
+	)
+	for _, tc := range []struct {
+		name    string
+		checks  bool
+		changes []change
+		want    time.Duration
+	}{
+		{"at rest", true, []change{until}, never},
+		{"a check", true, []change{due}, soon},
+		{"not without checks", false, []change{due}, never},
+		{"not if it is not started", true, []change{due, func(_ *Core, l *local, _ time.Time) { l.started = false }}, never},
+		{"not during a job", true, []change{due, func(_ *Core, l *local, _ time.Time) { l.job = &job{} }}, never},
+		{"an agent is repeated", false, []change{repeat}, soon},
+		{"a look",
+			false, []change{func(c *Core, l *local, _ time.Time) { l.job, l.lookSince = &job{why: forLook}, c.now }}, LookLimit},
+		{"an emergency", false, []change{func(c *Core, _ *local, _ time.Time) { c.beginEmergency("test") }},
+			StopLimit + time.Second},
+		{"a shutdown", false, []change{shutdown}, LeaveLimit},
+		{"that no longer waits", false, []change{shutdown, func(c *Core, _ *local, _ time.Time) { c.shutdown.alone = true }}, never},
+		{"the votes of the disk after a pause", false, []change{doubt, until}, soon},
+		{"a review of the heirs", false, []change{stale, until}, soon},
+		{"both wait for something else", false, []change{doubt, stale}, never},
+		{"the end of disarming", false, []change{func(c *Core, _ *local, at time.Time) { c.st.disarmed = at.Unix() }}, soon},
+		{"a question",
+			false, []change{func(c *Core, _ *local, at time.Time) { c.validation.questions = []*question{{until: at}} }}, soon},
+		{"a trial", false, []change{func(c *Core, _ *local, at time.Time) { c.validation.trials = []*trial{{until: at}} }}, soon},
+		{"the first of three",
+			true, []change{shutdown, due, func(c *Core, _ *local, at time.Time) { c.st.disarmed = at.Unix() + 60 }}, soon},
+		{"the first of two",
+			false, []change{shutdown, func(c *Core, _ *local, at time.Time) { c.st.disarmed = at.Unix() + 60 }}, LeaveLimit},
+	} {
+		_, p, l, _ := owner(t, web)
+		l.due, p.succession.stale, p.succession.reviewAt = time.Time{}, false, time.Time{}
+		for _, f := range tc.changes {
+			f(p.Core, l, p.now.Add(soon))
+		}
+		if at, found := p.Wake(tc.checks); found != (tc.want != never) || found && at.Sub(p.now) != tc.want {
+			t.Errorf("%s: %v in %v, want %v", tc.name, found, at.Sub(p.now), tc.want)
+		}
+	}
+}
+
+func TestCore_Close(t *testing.T) {
+	t.Parallel()
+	r, p, l, _ := owner(t, webWithScripts)
+	r.slow["1: stop b"] = true
+	r.ask(1, UserStop, "web", 0)
+	p.Close()
+	if _, more := l.job.o.Next(); more {
+		t.Error("the job is still open")
+	}
+}
+
+func TestCore_Log(t *testing.T) {
+	t.Parallel()
+	for _, debug := range []bool{false, true} {
+		c := New(Options{Self: cluster.Member{Node: 1}, Debug: debug})
+		c.logNode(2, LevelInfo, "", "a")
+		c.log(LevelDebug, "", "b")
+		c.logNode(0, LevelDebug, "", "c")
+		want := []Action{Log{LevelInfo, "a", "", 2}, Log{LevelDebug, "b", "", 1}, Log{LevelDebug, "c", "", 1}}
+		if !debug {
+			want = want[:1]
+		}
+		if !slices.Equal(c.out, want) {
+			t.Errorf("debug %v: %+v", debug, c.out)
+		}
+	}
+}
+
+// Quorum is back, but the stops that its loss began are not over.
+func TestCore_MayNotActInAnEmergency(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.slow["1: stop web"] = true
+	r.loseQuorum(1)
+	if r.regainQuorum(1); r.proc(1).MayAct() {
+		t.Error("it may act")
+	}
+}
+
+func TestCore_SendsNothingWithoutTheEngine(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.slow["1: stop web"], r.still = true, true
+	if r.tell(1, Engine{cluster.Lost{}}); len(r.queue) > 0 {
+		t.Error("it sends")
+	}
+}

@@ -1,0 +1,149 @@
+package executor
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// When corosync ends or stays silent, or when quorum is lost, other nodes may take
+// over. This node then stops all its services. If it cannot, it reboots at once.
+
+// StopLimit is how long a node that has to stop everything, because it lost
+// quorum or the engine, may take before it reboots at once. Our choice: twice the 60 s
+// that the slowest usual stop (a guest, then its end by force) takes.
+const StopLimit = 2 * time.Minute
+
+// emergency is the time in which this node stops all its services on its own.
+type emergency struct {
+	why   string // "" if there is no emergency
+	since time.Time
+}
+
+func (e *emergency) active() bool { return e.why != "" }
+
+// engineLost begins to stop everything: corosync has ended or no longer answers.
+func (c *Core) engineLost() {
+	switch {
+	case c.engine.lost:
+	case c.shutdown.left && !c.anyMayRun():
+		c.finish(0) // it was on its way out
+	default:
+		c.engine.lost = true
+		c.log(LevelWarning, "", "#67: Shutting down uncleanly")
+		c.beginEmergency("the cluster engine is gone")
+	}
+}
+
+// quorumChanged begins to stop everything if quorum was lost.
+func (c *Core) quorumChanged(ev cluster.Quorum) {
+	had := c.engine.quorum.Quorate
+	c.engine.quorum = ev
+	switch {
+	case !ev.Quorate && had:
+		c.log(LevelEmerg, "", "#1: Quorum Dissolved")
+		c.beginEmergency("quorum was lost")
+	case ev.Quorate && !had && c.join.initialized:
+		c.log(LevelNotice, "", "Quorum Regained")
+	}
+}
+
+// beginEmergency begins to stop everything.
+func (c *Core) beginEmergency(why string) {
+	if !c.emergency.active() {
+		c.emergency.why, c.emergency.since = why, c.now
+		for _, l := range c.locals {
+			l.stuck = l.stuck && !l.excused // a person may have cleaned up since: try the stop again
+		}
+	}
+	c.join.phase = phaseWait
+	clear(c.sent)
+}
+
+// handleEmergency takes the next step of an emergency, if there is one.
+func (c *Core) handleEmergency() {
+	if !c.emergency.active() && !c.join.initialized && c.conf.current != nil && c.engine.quorum.Ring.Seq != 0 && !c.engine.quorum.Quorate && len(c.saved) > 0 {
+		c.beginEmergency("the process before this one left services running, and there is no quorum")
+	}
+	switch {
+	case c.emergency.active() && c.spared():
+	case c.emergency.active() && c.conf.current != nil:
+		c.stopAll()
+	case c.engine.lost && len(c.saved) == 0:
+		c.finish(1) // it never had anything to look after
+	}
+}
+
+// spared reports whether an emergency stops nothing because rgmanager is disarmed.
+// No other node starts a service before this one is off.
+func (c *Core) spared() bool {
+	if c.st.disarmed <= unix(c.now) || c.engine.lost || c.shutdown.asked {
+		return false
+	}
+	c.emergency.since = c.now
+	if c.engine.quorum.Quorate {
+		c.emergency.why = ""
+	}
+	return true
+}
+
+// stopAll stops everything that runs here, whatever the state says.
+func (c *Core) stopAll() {
+	c.claimMigrated()
+	busy := false
+	for _, l := range c.sortedLocals() {
+		if !c.stopUnclean(l) {
+			c.hardDown("service " + l.name + " could not be stopped after " + c.emergency.why)
+			return
+		}
+		busy = busy || l.job != nil
+	}
+	switch {
+	case busy && c.now.Sub(c.emergency.since) > StopLimit:
+		c.hardDown("services could not be stopped in time after " + c.emergency.why)
+	case !busy:
+		c.emergency.why = ""
+		if c.engine.lost {
+			c.finish(1)
+		}
+	}
+}
+
+// claimMigrated marks the guests that have migrated here unnoticed, so that they are
+// stopped too.
+func (c *Core) claimMigrated() {
+	for _, r := range c.st.records {
+		if l := c.locals[r.Name]; l != nil && !l.mayRun && l.node != nil && l.node.KeepOnAdd() && l.job == nil && !l.left &&
+			c.owns(r) && r.State == Started {
+			l.mayRun, l.started, l.left = true, true, true
+		}
+	}
+}
+
+// stopUnclean begins or continues the emergency stop of a service. It returns false
+// if the stop has failed.
+func (c *Core) stopUnclean(l *local) bool {
+	l.report, l.failed = 0, false
+	if l.job != nil && l.job.op != resource.Stop {
+		c.abandon(l.job)
+	}
+	if l.job != nil {
+		c.issue(l.job) // it may have been held
+		return true
+	}
+	if !l.mayRun {
+		return true
+	}
+	if !l.stuck {
+		c.log(LevelWarning, l.name, "#69: Unclean stop of %s", l.name)
+		c.begin(l, resource.Stop, forDisowned, noTask, "")
+	}
+	return !l.stuck
+}
+
+func (c *Core) hardDown(why string) {
+	c.log(LevelEmerg, "", "%s; this node goes down", why)
+	c.do(HardDown{Reason: why})
+	c.exited = true
+}

@@ -1,0 +1,75 @@
+package executor
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+const hardWeb = `<service name="web" domain="d" hardrecovery="1"/>`
+
+// fenceable returns three nodes with fence methods. Node 1 cannot stop web.
+func fenceable(t *testing.T, services string) *rig {
+	r := emptyRig(t, 3, services)
+	for _, id := range []string{"1", "2", "3"} {
+		r.conf = strings.Replace(r.conf, `nodeid="`+id+`"/>`,
+			`nodeid="`+id+`"><fence><method name="m"><device name="d"/></method></fence></clusternode>`, 1)
+	}
+	r.boot(1, 2, 3)
+	r.did, r.fails["1: stop web"] = nil, true
+	return r
+}
+
+func TestHardRecovery(t *testing.T) {
+	t.Parallel()
+	for kind, want := range map[Kind]string{Relocate: "web started on 2", Disable: "web disabled"} {
+		r := fenceable(t, hardWeb)
+		r.ask(3, kind, "web", 0)
+		r.fail(1)
+		r.want("1: stop web", "1: reboot") // and no start before it is off
+		r.fence(1)
+		r.wantState(2, want)
+	}
+}
+
+func TestHardRecovery_Not(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name, services string
+		meanwhile      func(r *rig)
+	}{
+		{"without the attribute", web, func(*rig) {}},
+		{"on the last node of its domain", strings.Replace(hardWeb, `"d"`, `"only1"`, 1), func(*rig) {}},
+		{"while the others are on standby", hardWeb, func(r *rig) { r.ask(3, NodeStandby, "", 2); r.ask(3, NodeStandby, "", 3) }},
+		{"if the others would lose quorum", hardWeb, func(r *rig) { r.fail(3); r.fence(3) }},
+		{"while disarmed", hardWeb, func(r *rig) { r.tell(3, Client{ID: 99, Request: Request{Kind: Disarm, Until: 9999}}) }},
+		{"while locked", hardWeb, func(r *rig) { r.ask(3, Lock, "", 0) }},
+		{"without a fence method", hardWeb, func(r *rig) { r.proc(1).conf.current.Config.NodeByID(1).Methods = nil }},
+	} {
+		r := fenceable(t, tc.services)
+		r.slow["1: stop web"] = true
+		r.ask(2, UserStop, "web", 0)
+		tc.meanwhile(r)
+		r.end("1: stop web")
+		r.wantState(2, "web failed")
+		if r.ask(2, Disable, "web", 0); slices.Contains(r.did, "1: reboot") {
+			t.Errorf("node 1 is fenced %s", tc.name)
+		}
+	}
+}
+
+// Of two nodes that ask at the same time, one stays: the third would have no quorum.
+func TestHardRecovery_OneAtATime(t *testing.T) {
+	t.Parallel()
+	r := fenceable(t, hardWeb+strings.Replace(hardWeb, "web", "db", 1))
+	r.ask(3, Relocate, "db", 2)
+	r.fails["2: stop db"], r.slow["2: stop db"], r.slow["1: stop web"] = true, true, true
+	r.ask(3, UserStop, "web", 0)
+	r.ask(3, UserStop, "db", 0)
+	r.did, r.still = nil, true
+	r.end("1: stop web")
+	r.end("2: stop db")
+	r.resume()
+	r.want("1: reboot")
+	r.wantState(3, "web stopping on 1", "db failed")
+}

@@ -1,0 +1,91 @@
+package executor
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// hintAfter is how long services wait for a node before the log says what a
+// person can do. Our choice: longer than rgmanager takes to start.
+const hintAfter = 15 * time.Second
+
+// chores is the state of housekeeping.
+type chores struct {
+	nextAt   time.Time
+	waitsFor string    // the nodes that services wait for, as last logged
+	hintAt   time.Time // when to log what an administrator can do about them
+}
+
+// housekeeping is what the lowest member does for all.
+func (c *Core) housekeeping() {
+	if c.join.phase != phaseReady || c.now.Before(c.chores.nextAt) || c.st.lowest() != c.self.Node || !c.mayAct() {
+		return
+	}
+	c.chores.nextAt = c.now.Add(time.Second)
+	c.compare()
+	if t := c.st.disarmed; t != 0 && t <= unix(c.now) {
+		c.command("arm", requestMsg{Request: Request{Kind: Arm}}.encode(c.stamp()))
+	}
+	c.awaitUnknownNodes()
+	for _, r := range c.st.ordered() {
+		if r.RetryAt != 0 && r.RetryAt <= unix(c.now) && r.State == Stopped && r.Task == noTask {
+			c.command("retry", newWriter(cmdRetry, c.stamp()).Bytes())
+			break
+		}
+	}
+}
+
+// awaitUnknownNodes logs which nodes the services wait for, and ends the wait after
+// Options.AssumeIdle.
+func (c *Core) awaitUnknownNodes() {
+	unknown := c.st.unknownNodes()
+	if names := c.st.names(unknown); names != c.chores.waitsFor {
+		if c.chores.waitsFor = names; names != "" {
+			c.log(LevelNotice, "", "Services wait until rgmanager runs on %s, or it is known to be off", names)
+		}
+		c.chores.hintAt = c.now.Add(hintAfter)
+	}
+	if idle := c.idleNames(); idle != "" && !c.chores.hintAt.IsZero() && !c.now.Before(c.chores.hintAt) {
+		c.chores.hintAt = time.Time{}
+		c.log(LevelNotice, "", "If you know that none of them runs there, confirm it: haobox idle %s", idle)
+	}
+	for _, id := range unknown {
+		n := c.st.node(id)
+		since, there := c.engine.since[id]
+		if !n.Member && there && c.opt.AssumeIdle > 0 && c.now.Sub(since) >= c.opt.AssumeIdle && c.now.Sub(c.join.readyAt) >= c.opt.AssumeIdle {
+			c.command(fmt.Sprint(cmdAssume, id), assumeMsg(c.stamp(), id))
+		}
+	}
+}
+
+// idleNames are the nodes that a person can vouch for: members of the cluster,
+// but not of the group. For others there is fence_ack_manual.
+func (c *Core) idleNames() string {
+	var ids []cluster.NodeID
+	for _, id := range c.st.unknownNodes() {
+		if n := c.st.node(id); !n.Member && slices.Contains(c.engine.members, id) {
+			ids = append(ids, id)
+		}
+	}
+	return c.st.names(ids)
+}
+
+// choresDue adds the times at which housekeeping has something to do.
+func (c *Core) choresDue(next *earliest) {
+	if c.join.phase == phaseReady && c.st.lowest() == c.self.Node {
+		for _, r := range c.st.ordered() {
+			if r.RetryAt != 0 && r.State == Stopped && r.Task == noTask {
+				next.add(time.Unix(r.RetryAt+1, 0))
+			}
+		}
+		if c.opt.AssumeIdle > 0 && len(c.st.unknownNodes()) > 0 {
+			next.add(c.now.Add(time.Second))
+		}
+	}
+	if t := c.st.disarmed; t != 0 {
+		next.add(time.Unix(max(t, unix(c.now)+1), 0))
+	}
+}

@@ -1,0 +1,383 @@
+package executor
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// purpose is why a job is done.
+type purpose uint8
+
+const (
+	forTask     purpose = iota // the state says so
+	forStatus                  // a check
+	forRepair                  // inline recovery: condstop, condstart
+	forInit                    // nothing should run here
+	forAdopt                   // check of what a former process left
+	forDisowned                // it is no longer ours to run
+	forUpdate                  // condstop, condstart of a new configuration
+	forLook                    // does a guest run here, which is another node's or nobody's
+	forWatch                   // a check while this node has no part in decisions
+	forTakeover                // a start as the heir
+	forRetry                   // a stop that has failed before
+	forFarewell                // nothing must run here when this node has left
+)
+
+// job is an operation on the tree of a service, on its way.
+type job struct {
+	l    *local
+	op   resource.Op
+	why  purpose
+	task task
+	o    *resource.Operation
+	// runs are the agent calls that must end before the job can go on.
+	runs []*run
+	// spent are the retries of a run that gave up. The next runs inherit them, so that
+	// one shortage does not cost the whole limit for each resource.
+	spent retries
+	exit  int // of the last agent
+	// reason is what the last agent that failed had to say.
+	reason string
+	kill   bool
+	held   bool // it is in jobTable.held
+	epoch  uint64
+}
+
+// running reports whether an agent of the job is running. j may be nil.
+func (j *job) running() bool {
+	return j != nil && slices.ContainsFunc(j.runs, func(r *run) bool { return r.id != 0 })
+}
+
+// repeating reports whether an agent of the job found nothing out. j may be nil.
+func (j *job) repeating() bool {
+	return j != nil && slices.ContainsFunc(j.runs, func(r *run) bool { return r.unknown > 0 })
+}
+
+// run is one agent call of a job.
+type run struct {
+	job  *job
+	step *resource.Step
+	id   uint64 // 0 while it waits
+	// awaits says that the log has its wait for another service; see awaitsGiver.
+	awaits bool
+	retries
+}
+
+// retries tracks an agent call that found or did nothing; see unknown.go.
+type retries struct {
+	again        time.Time // when it may be repeated
+	unknown      int       // how often it has happened
+	unknownSince time.Time
+	alarmed      bool
+}
+
+// jobTable holds the jobs that are in progress.
+type jobTable struct {
+	running map[uint64]*run // by the ID of the agent run
+	held    []*job          // wait for permission to run their next agent
+	lastID  uint64
+}
+
+// newID returns the ID for the next agent run.
+func (t *jobTable) newID() uint64 {
+	t.lastID++
+	return t.lastID
+}
+
+// hold makes the next step try to issue a job again.
+func (t *jobTable) hold(j *job) {
+	if !j.held {
+		j.held, t.held = true, append(t.held, j)
+	}
+}
+
+// begin starts a job on a service that has none.
+func (c *Core) begin(l *local, op resource.Op, why purpose, t task, target string) {
+	j := &job{l: l, op: op, why: why, task: t, epoch: l.epoch}
+	l.job = j
+	if l.node == nil {
+		// Not in this node's configuration: there is nothing to run.
+		c.jobDone(j, 0)
+		return
+	}
+	if op == resource.Start || op == resource.Convalesce || op == resource.CondStart || why == forUpdate {
+		l.mayRun, l.excused, l.swept = true, false, false
+		c.save()
+	}
+	if why == forAdopt {
+		l.node.All((*resource.Node).Recheck)
+	}
+	if op == resource.Stop {
+		if l.started { // the next process must not adopt what is half stopped
+			l.started = false
+			c.save()
+		}
+		// All of it: no part is left out of the next start.
+		l.node.All(func(n *resource.Node) { n.Quiesce, n.NeedStart = false, false })
+	}
+	sh := resource.Shell{Now: func() time.Time { return c.now }, Target: target, Note: func(kind resource.Kind, text string) {
+		if kind == resource.KindWarning {
+			c.log(LevelWarning, l.name, "%s", text)
+		} else {
+			c.log(LevelDebug, l.name, "%s", text)
+		}
+	}}
+	if op == resource.Status && c.conf.current.Config.RM.StatusChildMax > 0 {
+		sh.NoStatus = func() bool { return c.statusRunning() >= c.conf.current.Config.RM.StatusChildMax }
+	}
+	j.o = resource.BeginNode(op, l.node, sh)
+	c.advance(j)
+}
+
+func (c *Core) statusRunning() int {
+	n := 0
+	for _, r := range c.jobs.running {
+		if r.job.op == resource.Status {
+			n++
+		}
+	}
+	return n
+}
+
+// advance takes a job to its next agent or to its end.
+func (c *Core) advance(j *job) {
+	steps, ok := j.o.Next()
+	if !ok {
+		c.jobDone(j, j.o.Result())
+		return
+	}
+	for i := range steps {
+		j.runs = append(j.runs, &run{job: j, step: &steps[i], retries: j.spent})
+	}
+	c.issue(j)
+}
+
+// issue begins the waiting runs of a job, or holds the job until they may begin.
+func (c *Core) issue(j *job) {
+	for _, r := range j.runs {
+		switch {
+		case r.id != 0, j.kill:
+		case c.now.Before(r.again) || !c.permitted(j) || c.awaitsGiver(r):
+			c.jobs.hold(j)
+		default:
+			r.id = c.jobs.newID()
+			c.jobs.running[r.id] = r
+			call := r.step.Call
+			silent := j.why == forInit || call.Action == resource.CheckParallel || call.Action == "status" && call.Node.State != resource.Started
+			a := RunAgent{ID: r.id, Service: j.l.name, Call: call, Silent: silent}
+			if t := j.l.takeover; t != nil {
+				a.Off = c.st.nodeName(t.owner)
+			}
+			c.do(a)
+		}
+	}
+}
+
+// permitted reports whether a job may run its next agent. After a pause, without a
+// current state or without quorum, only the stops of an emergency may.
+func (c *Core) permitted(j *job) bool {
+	if c.emergency.active() {
+		return j.op == resource.Stop
+	}
+	if c.doubt.active {
+		return false
+	}
+	switch j.why {
+	case forInit, forAdopt, forDisowned, forRetry, forFarewell:
+		return c.current()
+	case forWatch:
+		return c.sync.agreed.Outside
+	}
+	return c.mayAct()
+}
+
+func (c *Core) agentEnded(ev AgentEnded) {
+	r := c.jobs.running[ev.ID]
+	if r == nil {
+		c.validated(ev)
+		c.inspected(ev)
+		return
+	}
+	delete(c.jobs.running, ev.ID)
+	j, question := r.job, r.step.Action == resource.CheckParallel
+	r.id, j.exit = 0, ev.Exit
+	if ev.Exit != 0 && !ev.Unknown && !question {
+		j.reason = Line(ev.Reason)
+	}
+	if j.kill {
+		c.closeIfIdle(j)
+		return
+	}
+	r.step.Exit = ev.Exit
+	switch {
+	case question: // no answer means no
+	case !ev.Unknown:
+		j.spent = retries{}
+		c.checked(j.l, r.step.Node.ID())
+	case c.repeat(r):
+		return
+	default:
+		j.spent = r.retries
+	}
+	if j.runs = remove(j.runs, r); len(j.runs) == 0 {
+		c.advance(j)
+	}
+}
+
+// abandon kills the agents of a job that is no longer useful.
+func (c *Core) abandon(j *job) {
+	if j.kill {
+		return
+	}
+	j.kill = true
+	for _, r := range j.runs {
+		if r.id != 0 {
+			c.do(KillAgent{ID: r.id})
+		}
+	}
+	c.closeIfIdle(j)
+}
+
+// closeIfIdle ends an abandoned job once all its agents have ended.
+func (c *Core) closeIfIdle(j *job) {
+	if !j.running() {
+		j.o.Close()
+		c.jobDone(j, resource.Failure)
+	}
+}
+
+// jobDone is the end of a job.
+func (c *Core) jobDone(j *job, res resource.Result) {
+	l := j.l
+	l.job, l.due = nil, time.Time{}
+	if j.op == resource.Status && l.node != nil {
+		c.scheduleCheck(l)
+	}
+	c.agenda.touched = append(c.agenda.touched, l)
+	before := Kept{Started: l.started, Epoch: l.epoch}
+	had := l.mayRun
+	defer func() {
+		if j.why == forUpdate || had != l.mayRun || before != (Kept{Started: l.started, Epoch: l.epoch}) {
+			c.save()
+		}
+	}()
+	ok := res&resource.Failure == 0
+	if j.why == forLook {
+		c.reportLook(l, l.lookEpoch, ok && !j.kill)
+		return
+	}
+	if j.op == resource.Stop {
+		if l.swept = c.shutdown.asked; ok {
+			l.mayRun, l.started, l.stuck, l.excused = false, false, false, false
+		} else {
+			l.stuck, l.started = true, false
+		}
+	}
+	if j.kill && j.op != resource.Stop {
+		// Something of it may run.
+		l.update = nil
+		l.started = l.started && j.op == resource.Status
+		return
+	}
+	c.takeResult(j, res)
+}
+
+// takeResult acts on the result of a job that ran to its end.
+func (c *Core) takeResult(j *job, res resource.Result) {
+	l, ok := j.l, res&resource.Failure == 0
+	switch j.why {
+	case forTask:
+		c.taskDone(j, ok)
+	case forTakeover:
+		c.takeoverDone(j, ok)
+	case forStatus:
+		c.statusDone(j, res)
+	case forWatch:
+		if !ok && !l.failed {
+			c.log(LevelErr, l.name, "Service %s failed, and this rgmanager may not restart it: it does not know the version of the others", l.name)
+		}
+		l.failed = !ok
+	case forRepair:
+		c.repairDone(j, res)
+	case forInit:
+		l.initDone = true
+		l.stuck = l.stuck && l.mayRun // a failure counts only if something may be running
+	case forAdopt:
+		c.adoptDone(l, ok)
+	case forDisowned:
+		c.succession.stopped = true
+		if !ok && !c.emergency.active() {
+			c.disownedStuck(l)
+		}
+	case forRetry:
+		if !ok {
+			c.log(LevelErr, l.name, "Service %s still cannot be stopped here: %s; repair that, or this node reboots if it loses quorum",
+				l.name, j.reason)
+		}
+	case forUpdate:
+		c.updateDone(j, ok)
+	}
+}
+
+// taskDone reports the result of a task to the cluster.
+func (c *Core) taskDone(j *job, ok bool) {
+	l := j.l
+	switch j.task {
+	case taskStop:
+		if !ok && c.wantsFencing(l) {
+			j.exit = codeFence
+		}
+	case taskStart:
+		l.started = ok
+	case taskMigrate:
+		if ok {
+			l.mayRun, l.started = false, false
+			l.node.State = resource.Stopped
+		}
+	case taskConvalesce:
+		if ok {
+			c.log(LevelInfo, l.name, "Repair of %s was successful", l.name)
+		} else {
+			c.log(LevelWarning, l.name, "Failed to repair %s", l.name)
+		}
+	}
+	c.report(l, cmdDone, j.epoch, ok, j.exit)
+	if !ok {
+		l.message.reason = j.reason
+	}
+}
+
+// statusDone reports a failed check, or begins to repair the failed parts.
+func (c *Core) statusDone(j *job, res resource.Result) {
+	switch l := j.l; {
+	case res&resource.Failure != 0:
+		c.failure(l, j.reason)
+	case res&resource.Recoverable != 0:
+		c.log(LevelWarning, l.name, "Some independent resources in %s failed; Attempting inline recovery", l.name)
+		l.partial = res & resource.Partial
+		c.begin(l, resource.CondStop, forRepair, noTask, "")
+	}
+}
+
+// repairDone takes an inline recovery from its stop to its start, and to its end.
+func (c *Core) repairDone(j *job, res resource.Result) {
+	l, ok := j.l, res&resource.Failure == 0
+	l.partial |= res & resource.Partial
+	switch {
+	case j.op == resource.CondStop && !ok:
+		c.log(LevelWarning, l.name, "Inline recovery of %s failed", l.name)
+		c.failure(l, j.reason)
+	case j.op == resource.CondStop:
+		c.begin(l, resource.CondStart, forRepair, noTask, "")
+	default:
+		// Whether it came up is seen by the next check.
+		c.log(LevelNotice, l.name, "Inline recovery of %s complete", l.name)
+		if l.partial != 0 {
+			c.log(LevelNotice, l.name, "Note: Some non-critical resources were stopped during recovery.")
+			c.log(LevelNotice, l.name, "Run 'clusvcadm -c %s' to restore them to operation.", l.name)
+			c.report(l, cmdPartial, l.epoch, true, 0)
+		}
+	}
+}

@@ -1,0 +1,345 @@
+package executor
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// The file systems x and y start and stop side by side.
+const webWithDisks = `<service name="web" domain="d"><fs name="x" device="/dev/x" mountpoint="/x"/>
+	<fs name="y" device="/dev/y" mountpoint="/y"/></service>`
+
+// webWithPart has the script a with some attributes, and the script b.
+func webWithPart(attributes string) string {
+	return `<service name="web" domain="d"><script name="a" file="/a" ` + attributes + `/><script name="b" file="/b"/></service>`
+}
+
+// wantKept checks what the next process of a node would find: the names, with "?" unless wholly started.
+func (r *rig) wantKept(id cluster.NodeID, want ...string) {
+	r.t.Helper()
+	var got []string
+	for _, k := range r.proc(id).kept {
+		got = append(got, k.Name+map[bool]string{false: "?"}[k.Started])
+	}
+	if !slices.Equal(got, want) {
+		r.t.Errorf("node %d has saved %q, want %q", id, got, want)
+	}
+}
+
+// breaks lets the next check of some resources of web fail on node 1.
+func (r *rig) breaks(names ...string) {
+	r.t.Helper()
+	for _, name := range names {
+		r.fails["1: status "+name] = true
+	}
+	r.tell(1, Check{Service: "service:web"})
+}
+
+// The list for the next process is written before an agent starts anything (docs/adr/0015).
+func TestJobs_SavedBeforeAStart(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.slow["1: start web"] = true
+	r.ask(1, Restart, "web", 0)
+	r.wantKept(1, "service:web?")
+	r.end("1: start web")
+	r.wantKept(1, "service:web")
+	if r.proc(1).save(); len(r.proc(1).out) > 0 {
+		t.Error("the same list is written again")
+	}
+}
+
+func TestJobs_Migration(t *testing.T) {
+	t.Parallel()
+	for _, fails := range []bool{false, true} {
+		r := withGuest(t)
+		r.fails["1: migrate guest"], r.fails["2: status guest"] = fails, false
+		r.tell(1, Client{ID: 1, Request: Request{Kind: Migrate, Service: "vm:guest", Target: 2}})
+		if p := r.proc(1); (len(p.kept) > 0) != fails || (p.local("vm:guest").node.State == resource.Started) != fails {
+			t.Errorf("it fails: %v; node 1 takes %+v to be running", fails, p.kept)
+		}
+	}
+}
+
+func TestJobs_Repair(t *testing.T) {
+	t.Parallel()
+	const independent, optional = `__independent_subtree="1"`, `__independent_subtree="2"`
+	for _, tc := range []struct {
+		name, part string
+		fails      string
+		want       []string
+		state      string
+	}{
+		{"the stop fails", independent, "1: stop a",
+			[]string{"1: status a", "1: stop a", "1: stop b", "1: stop a", "1: stop web"}, "web failed"},
+		{"a failed start is left to the next check", independent, "1: start a",
+			[]string{"1: status a", "1: stop a", "1: start a"}, "web started on 1"},
+		{"all of it starts after a failure of both parts", optional, "1: status b",
+			[]string{"1: status a", "1: status b", "1: stop b", "1: stop a", "1: stop web", "1: start web", "1: start a", "1: start b"},
+			"web started on 1"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, 1, webWithPart(tc.part))
+			r.fails[tc.fails] = true
+			r.breaks("a")
+			r.want(tc.want...)
+			r.wantState(1, tc.state)
+		})
+	}
+}
+
+func TestJobs_OptionalPartCannotStop(t *testing.T) {
+	t.Parallel()
+	r, _, _, w := owner(t, webWithPart(`__independent_subtree="2" __max_restarts="1" __restart_expire_time="60"`))
+	r.fails["1: stop a"] = true
+	if r.breaks("a"); w.Flags != Partial {
+		t.Errorf("the flags are %q", w.Flags.Names())
+	}
+	r.wantLog(1, "Failed to stop subtree script:a")
+}
+
+func TestJobs_ReasonOfAFailedCheck(t *testing.T) {
+	t.Parallel()
+	r, _, _, w := owner(t, webWithScripts)
+	r.slow["1: stop web"] = true
+	if r.breaks("a"); w.Reason != "n1: it is broken" {
+		t.Errorf("it is %q", w.Reason)
+	}
+}
+
+// status_child_max limits the checks that run at a time. Other agents do not count.
+func TestJobs_StatusChildMax(t *testing.T) {
+	t.Parallel()
+	for agent, want := range map[string][]string{"1: status d": {"1: status d"}, "1: stop d": {"1: stop d", "1: status a"}} {
+		r, p, _, _ := owner(t, webWithScripts+`<service name="db" domain="d"><script name="d" file="/d"/></service>`)
+		p.conf.current.Config.RM.StatusChildMax = 1
+		r.slow[agent], r.slow["1: status a"] = true, true
+		if r.tell(1, Check{Service: "service:db"}); len(r.running) == 0 {
+			r.ask(1, UserStop, "db", 0)
+		}
+		r.tell(1, Check{Service: "service:web"})
+		r.want(want...)
+	}
+}
+
+// A failure that is expected is not worth a line in the log.
+func TestJobs_Silent(t *testing.T) {
+	t.Parallel()
+	r := emptyRig(t, 3, webWithDisks+guest)
+	r.fails["1: status guest"], r.fails["2: status guest"], r.fails["3: status guest"] = true, true, true
+	r.boot(1, 2, 3)
+	r.tell(1, Check{Service: "service:web"})
+	for line, want := range map[string]bool{
+		"2: stop x": true, "2: status guest": true, "1: check-parallel x": true, "1: start x": false, "1: status x": false,
+	} {
+		if a, ran := r.calls[line]; !ran || a.Silent != want {
+			t.Errorf("%q ran: %v, is silent: %v", line, ran, a.Silent)
+		}
+	}
+}
+
+func TestJobs_HeirNamesTheNodeThatIsOff(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	if r.logOff(1); r.calls["2: start web"].Off != "n1" {
+		t.Errorf("%+v", r.calls["2: start web"])
+	}
+}
+
+// A service that has never run here cannot be stuck here.
+func TestJobs_FirstStopFails(t *testing.T) {
+	t.Parallel()
+	r := emptyRig(t, 3, web)
+	r.fails["2: stop web"] = true
+	if r.boot(1, 2, 3); r.proc(2).local("service:web").stuck {
+		t.Error("it is stuck")
+	}
+}
+
+func TestJobs_NoAnswerMeansOneByOne(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, webWithDisks)
+	r.unknown["1: check-parallel x"], r.slow["1: stop y"] = true, true
+	r.ask(1, UserStop, "web", 0)
+	r.want("1: stop y")
+}
+
+func TestJobs_Abandoned(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		op              resource.Op
+		started, really bool
+	}{{resource.Status, true, true}, {resource.Status, false, false}, {resource.CondStop, true, false}} {
+		_, p, l, _ := owner(t, webWithScripts)
+		l.node.All(func(n *resource.Node) { n.NeedStop = true; n.Recheck() })
+		l.started, p.doubt.active = tc.started, true // so its agent waits
+		p.begin(l, tc.op, forRepair, noTask, "")
+		j := l.job
+		p.abandon(j)
+		if _, more := j.o.Next(); more || l.job != nil || l.started != tc.really || len(p.jobs.running) > 0 {
+			t.Errorf("%+v: it goes on: %v, %v; the service is started: %v", tc, more, l.job != nil, l.started)
+		}
+		if slices.Contains(p.out, Action(KillAgent{})) {
+			t.Errorf("%+v: an agent is killed that does not run", tc)
+		}
+	}
+}
+
+func TestJobs_AbandonedJobRepeatsNothing(t *testing.T) {
+	t.Parallel()
+	r, p, l, _ := owner(t, webWithDisks)
+	r.unknown["1: start x"], r.slow["1: start y"], r.slow["1: kill"] = true, true, true
+	r.ask(1, Restart, "web", 0)
+	r.did = nil
+	p.abandon(l.job)
+	r.wait(2 * time.Second)
+	r.want("1: kill start y")
+}
+
+func TestJobs_HeldOnce(t *testing.T) {
+	t.Parallel()
+	r, p, _, _ := owner(t, webWithDisks)
+	r.unknown["1: stop x"], r.unknown["1: stop y"] = true, true
+	r.ask(1, UserStop, "web", 0)
+	if r.wait(time.Second); len(p.jobs.held) != 1 {
+		t.Errorf("%d jobs wait", len(p.jobs.held))
+	}
+}
+
+// How long an agent that finds nothing out is repeated, and what counts then (docs/adr/0023).
+func TestUnknown_Limits(t *testing.T) {
+	t.Parallel()
+	const failure, forever = 1, 24 * time.Hour
+	for _, tc := range []struct {
+		action string
+		why    purpose
+		mayRun bool
+		limit  time.Duration
+		exit   int
+	}{
+		{"start", forTask, false, RepeatStart, failure},
+		{"stop", forTask, true, RepeatStop, failure},
+		{"recover", forStatus, true, RepeatStart, failure},
+		{"status", forAdopt, true, RepeatStart, resource.ExitUnknown},
+		{"status", forAdopt, false, RepeatStop, failure},
+		{"status", forLook, false, forever, failure},
+	} {
+		_, p, l, _ := owner(t, web)
+		l.mayRun = tc.mayRun
+		call := resource.Call{Node: l.node, Action: tc.action}
+		x := &run{job: &job{l: l, why: tc.why}, step: &resource.Step{Call: call, Exit: failure}}
+		began := p.now
+		for past, want := range []bool{true, true, tc.limit == forever} {
+			p.now = began.Add([]time.Duration{0, tc.limit - 1, tc.limit}[past])
+			if p.repeat(x) != want {
+				t.Errorf("%+v: it is repeated after %v: %v", tc, p.now.Sub(began), !want)
+			}
+		}
+		if x.step.Exit != tc.exit {
+			t.Errorf("%+v: it ends with %d", tc, x.step.Exit)
+		}
+	}
+}
+
+func TestUnknown_Alarms(t *testing.T) {
+	t.Parallel()
+	r, p, l, _ := owner(t, webWithScripts)
+	call := func(i int, action string) resource.Call {
+		return resource.Call{Node: l.node.Children[i], Action: action}
+	}
+	a, b, stop := call(0, "status"), call(1, "status"), &run{job: &job{l: l}, step: &resource.Step{Call: call(0, "stop")}}
+	for i, d := range []time.Duration{0, AlarmAfter - 1, 1} {
+		r.pause(d)
+		p.now = r.now
+		p.repeat(stop)
+		if i > 0 {
+			p.unchecked(l, &b)
+		}
+		p.unchecked(l, &a)
+		r.step(p, Tick{})
+		r.wantLog(i/2, "Still cannot stop script:a")
+		r.wantLog(i/2, "Still cannot check script:a")
+	}
+}
+
+// One shortage costs the limit once. After an agent has worked, the next one has its own.
+func TestUnknown_NewLimit(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, webWithScripts)
+	r.unknown["1: stop b"], r.unknown["1: stop web"] = true, true
+	r.ask(1, UserStop, "web", 0)
+	r.wait(RepeatStop + time.Minute)
+	r.wantState(1, "web stopping on 1")
+	r.wantLog(1, "Cannot stop service:web now")
+}
+
+// Node 1 misses its guest, and node 2 is asked to look for it.
+func TestLook_Begins(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name   string
+		change func(c *Core, l *local, r *record)
+		want   string
+	}{
+		{"as usual", func(*Core, *local, *record) {}, "looks"},
+		{"it has looked", func(_ *Core, l *local, r *record) { l.lookEpoch = r.Epoch }, ""},
+		{"an earlier report is on its way", func(_ *Core, l *local, _ *record) { l.report = cmdDone }, ""},
+		{"it has just been removed", func(c *Core, _ *local, _ *record) { clear(c.conf.tree) }, "looks"},
+		{"it is not in the configuration", func(c *Core, l *local, _ *record) { l.node = nil; clear(c.conf.tree) }, "not here"},
+	} {
+		p := withGuest(t).proc(2)
+		l, w := p.local("vm:guest"), p.st.records["vm:guest"]
+		p.st.look(w, 0)
+		tc.change(p.Core, l, w)
+		got := ""
+		if p.lookOn(l, w); l.job != nil {
+			got = "looks"
+		} else if l.report == cmdLooked && !l.message.ok && slices.Contains(p.agenda.touched, l) {
+			got = "not here"
+		}
+		if got != tc.want {
+			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
+// "Not known" is not "not here" (docs/adr/0023).
+func TestLook_NoLimitWhileNothingIsKnown(t *testing.T) {
+	t.Parallel()
+	r := withGuest(t)
+	r.fails["1: status guest"], r.unknown["2: status guest"] = true, true
+	r.tell(1, Check{Service: "vm:guest"})
+	if r.wait(2 * LookLimit); slices.Contains(r.did, "1: stop guest") {
+		t.Errorf("the cores did %q", r.did)
+	}
+}
+
+func TestLook_LimitEndsOnlyTheLook(t *testing.T) {
+	t.Parallel()
+	r := withGuest(t)
+	r.slow["2: start guest"] = true
+	r.tell(1, Client{ID: 1, Request: Request{Kind: Restart, Service: "vm:guest"}})
+	r.tell(1, Client{ID: 2, Request: Request{Kind: Disable, Service: "vm:guest"}})
+	r.fails["1: status guest"] = true
+	r.tell(2, Client{ID: 3, Request: Request{Kind: Enable, Service: "vm:guest"}})
+	r.did = nil
+	r.wait(LookLimit)
+	r.want()
+}
+
+// Only the failure of a guest waits, and only for a member that is about to join.
+func TestLook_WaitsForLookers(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ guest, member, waits bool }{{true, true, true}, {false, true, false}, {true, false, false}} {
+		_, p, l, w := owner(t, web)
+		p.st.pol(w).Migratory, p.st.node(2).Member, p.st.node(2).Joined, l.failedAt = tc.guest, tc.member, false, p.now
+		if p.waitsForLookers(l, w) != tc.waits {
+			t.Errorf("%+v: it waits: %v", tc, !tc.waits)
+		}
+	}
+}

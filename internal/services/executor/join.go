@@ -1,0 +1,195 @@
+package executor
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// phase is how far this node is on its way to being a working member.
+type phase uint8
+
+const (
+	phaseWait    phase = iota // waits for the state, for quorum or for a configuration
+	phaseInit                 // stops what should not run here, and checks what was left running
+	phaseJoining              // has told the others what it runs
+	phaseReady                // does what the state tells it to do
+)
+
+// joining is this node's progress toward being a working member.
+type joining struct {
+	phase       phase
+	life        uint32    // counts the attempts to join
+	initialized bool      // every service was stopped or adopted once
+	readyAt     time.Time // when phaseReady began
+	elders      []node    // the other working members then
+}
+
+// advanceJoin takes this node through the phases of joining as far as it can go now.
+func (c *Core) advanceJoin() {
+	if me := c.me(); me != nil && me.Joined && me.Life == c.join.life && c.join.phase == phaseJoining {
+		c.join.phase = phaseReady
+		c.join.readyAt, c.join.elders = c.now, c.st.others(c.self.Node)
+	} else if c.join.phase == phaseReady && (me == nil || !me.Joined) {
+		c.join.phase = phaseWait
+	}
+	if c.join.phase == phaseWait && c.mayJoin() {
+		c.beginInit()
+	}
+	if c.join.phase == phaseInit {
+		c.initAndJoin()
+	}
+}
+
+// mayJoin reports whether this node has everything that it needs to join.
+func (c *Core) mayJoin() bool {
+	if c.emergency.active() || c.doubt.active || c.shutdown.keep || c.shutdown.asked && !c.join.initialized {
+		return false
+	}
+	me := c.me()
+	return c.conf.current != nil && len(c.st.policy.Nodes) > 0 && c.quorate() && me != nil && me.Member && me.Quorate
+}
+
+// beginInit begins a new attempt to join.
+func (c *Core) beginInit() {
+	if !c.join.initialized {
+		c.log(LevelInfo, "", "Initializing Services")
+		if c.opt.SkipInit {
+			c.log(LevelInfo, "", "Skipping stop-before-start: overridden by administrator")
+		}
+	}
+	for _, l := range c.sortedLocals() {
+		if j := l.job; j != nil && j.op != resource.Stop {
+			c.abandon(j) // it belongs to the last life
+		}
+		l.takeover = nil
+	}
+	clear(c.succession.resigning) // the join revokes every will that names this node
+	c.join.phase = phaseInit
+	c.join.life++
+}
+
+// initWindow is how many agents the first join has under way, so that thousands of
+// services do not each hold the memory of a job. Ours: four times what the daemon runs
+// at a time.
+const initWindow = 256
+
+// initAndJoin stops what this node should not run, then tells the others what it runs.
+func (c *Core) initAndJoin() {
+	if !c.join.initialized && len(c.jobs.running) > initWindow/2 {
+		return // refill the window in one pass, not after each agent
+	}
+	busy := false
+	m := joinMsg{life: c.join.life, leaving: c.shutdown.asked, config: c.conf.policy.Version, sum: c.conf.policy.Sum, choices: c.choices}
+	for _, l := range c.sortedLocals() {
+		if !l.mayRun && len(c.jobs.running) >= initWindow {
+			busy = true
+			continue
+		}
+		if l.job == nil && !c.doubt.active {
+			c.settleBeforeJoin(l)
+		}
+		if l.job != nil {
+			busy = true
+		} else {
+			c.declare(l, &m)
+		}
+	}
+	if busy || c.exited {
+		return
+	}
+	if !c.join.initialized {
+		c.join.initialized = true
+		c.log(LevelInfo, "", "Services Initialized")
+	}
+	c.join.phase = phaseJoining
+	for _, l := range c.locals {
+		// What the state wants from now on is counted again.
+		l.report, l.failed, l.epoch, l.lookEpoch, l.left = 0, false, 0, 0, false
+	}
+	c.command("join", m.encode(c.stamp()))
+}
+
+// declare adds a service to the join message if it may be running here.
+func (c *Core) declare(l *local, m *joinMsg) {
+	switch name := l.name; {
+	case l.started && !l.stuck:
+		m.running = append(m.running, name)
+		if l.node != nil {
+			partial := false
+			l.node.All(func(n *resource.Node) { partial = partial || n.State == resource.Disabled })
+			if partial {
+				m.partial = append(m.partial, name)
+			}
+		}
+	case l.mayRun:
+		m.failed = append(m.failed, name)
+		if r := c.st.records[name]; r != nil && r.Known {
+			c.disownedStuck(l)
+		}
+	}
+}
+
+// settleBeforeJoin stops, adopts or leaves alone a service before this node joins.
+func (c *Core) settleBeforeJoin(l *local) {
+	r := c.st.records[l.name]
+	mine := r == nil || r.Owner == c.self.Node || r.Owner == 0 && !r.Known
+	switch {
+	case l.stuck:
+		c.stopAgain(l, r)
+	case !l.mayRun:
+		c.initialize(l, r)
+	case !c.join.initialized && l.started && !l.initDone && mine && l.node != nil:
+		c.begin(l, resource.Status, forAdopt, noTask, "")
+	case !l.started || !mine:
+		// It was being started or stopped when this process or its part of the
+		// cluster ended, or others have it.
+		c.begin(l, resource.Stop, forDisowned, noTask, "")
+	}
+}
+
+// initialize makes sure that a service that is not known to run here is stopped.
+// A healthy guest is adopted instead.
+func (c *Core) initialize(l *local, r *record) {
+	guest := l.node != nil && l.node.KeepOnAdd()
+	switch {
+	case guest && l.looked != c.join.life:
+		// A guest that runs is left alone; it may have come by a migration.
+		l.looked = c.join.life
+		if r != nil && r.Owner == c.self.Node {
+			// It came, and nobody here took notice yet. If it is not well it has
+			// to be stopped before anybody hears that it does not run here.
+			l.mayRun, l.started = true, true
+			c.save()
+		}
+		c.begin(l, resource.Status, forAdopt, noTask, "")
+	case guest && l.sick:
+		// Something of it may run anyway.
+		l.sick = false
+		c.begin(l, resource.Stop, forInit, noTask, "")
+	case !c.join.initialized && !l.initDone:
+		l.initDone = true
+		if l.node != nil && !c.opt.SkipInit && !guest {
+			c.begin(l, resource.Stop, forInit, noTask, "")
+		}
+	}
+}
+
+// adoptDone takes the result of checking a service that was left running.
+func (c *Core) adoptDone(l *local, ok bool) {
+	l.initDone = true
+	frozen := c.choices.get(choiceFrozen, l.name).On || c.choices.get(choiceDisarmed, "").Until > unix(c.now)
+	if !ok && l.started && frozen {
+		// A person may be working on it. It is checked again when it is unfrozen.
+		ok = true
+		l.node.All((*resource.Node).Recheck)
+	}
+	if ok {
+		// What is optional and failed is repaired by the next check.
+		l.mayRun, l.started, l.check = true, true, true
+		l.node.Adopt()
+	} else {
+		l.started = false // whatever may be running is stopped next
+		l.sick = !l.mayRun && !c.opt.SkipInit
+	}
+}

@@ -1,0 +1,273 @@
+package executor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+func TestJoin_Phases(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name     string
+		from, to phase
+		change   func(c *Core)
+	}{
+		{"its join has arrived", phaseJoining, phaseReady, func(*Core) {}},
+		{"an earlier one has", phaseJoining, phaseJoining, func(c *Core) { c.join.life++ }},
+		{"it is void already", phaseJoining, phaseJoining, func(c *Core) { c.me().Joined = false }},
+		{"the state says that it must join again", phaseReady, phaseJoining, func(c *Core) { c.me().Joined = false }},
+		{"the state does not know it", phaseReady, phaseWait, func(c *Core) { c.me().Instance++ }},
+		{"it is no member", phaseWait, phaseWait, func(c *Core) { c.me().Member = false }},
+		{"an emergency", phaseWait, phaseWait, func(c *Core) { c.beginEmergency("test") }},
+		{"a pause", phaseWait, phaseWait, func(c *Core) { c.doubt.active = true }},
+		{"it leaves its services running", phaseWait, phaseWait, func(c *Core) { c.shutdown.keep = true }},
+		{"it ends before its first join", phaseWait, phaseWait, func(c *Core) { c.shutdown.asked, c.join.initialized = true, false }},
+		{"it joins again to hand over", phaseWait, phaseJoining, func(c *Core) { c.shutdown.asked = true }},
+		{"it has gone down", phaseInit, phaseInit, func(c *Core) { c.exited = true }},
+	} {
+		_, p, _, _ := owner(t, web)
+		p.join.phase, p.now = tc.from, p.now.Add(time.Second)
+		tc.change(p.Core)
+		if p.advanceJoin(); p.join.phase != tc.to || tc.to == phaseReady && p.join.readyAt != p.now {
+			t.Errorf("%s: %+v", tc.name, p.join)
+		}
+	}
+}
+
+// What was begun in the last life ends, except for a stop.
+func TestJoin_Again(t *testing.T) {
+	t.Parallel()
+	for op, want := range map[string][]string{"stop": {"1: stop web"}, "start": {"1: stop web", "1: start web", "1: kill start web", "1: stop web"}} {
+		r := emptyRig(t, 3, web)
+		r.boot(1, 2, 3)
+		r.did, r.slow["1: "+op+" web"] = nil, true
+		r.ask(1, Restart, "web", 0)
+		p := r.proc(1)
+		r.still, p.join.phase, p.succession.resigning["service:web"] = true, phaseWait, true
+		r.tell(1, Tick{})
+		if r.want(want...); p.join.life != 2 || len(p.succession.resigning) > 0 {
+			t.Errorf("%+v, resigning %v", p.join, p.succession.resigning)
+		}
+		r.wantLog(1, "1: Initializing Services")
+		r.wantLog(1, "1: Services Initialized")
+	}
+}
+
+// Each case says what node 1 does first about a service before it joins.
+func TestJoin_Settle(t *testing.T) {
+	t.Parallel()
+	type change = func(c *Core, l *local, r *record)
+	var (
+		first   change = func(c *Core, l *local, _ *record) { c.join.initialized = false }
+		idle    change = func(_ *Core, l *local, _ *record) { l.mayRun, l.started = false, false }
+		others  change = func(_ *Core, _ *local, r *record) { r.Owner = 2 }
+		unknown change = func(c *Core, _ *local, r *record) { c.st.drop(r) }
+		noTree  change = func(_ *Core, l *local, _ *record) { l.node = nil }
+		looked  change = func(c *Core, l *local, _ *record) { l.looked = c.join.life }
+		sick    change = func(_ *Core, l *local, _ *record) { l.sick = true }
+		skip    change = func(c *Core, _ *local, _ *record) { c.opt.SkipInit = true }
+	)
+	const check, stop = "status, kept", "stop, kept"
+	for _, tc := range []struct {
+		name    string
+		guest   bool
+		changes []change
+		want    string
+	}{
+		{"it has run all the time", false, nil, ", kept"},
+		{"the last process left it", false, []change{first}, check},
+		{"and the state does not have it", false, []change{first, unknown}, check},
+		{"and the configuration does not", false, []change{first, noTree}, ", kept"},
+		{"and another node has it", false, []change{first, others}, stop},
+		{"it is known to be stopped", false, []change{func(_ *Core, _ *local, r *record) { r.Owner = 0 }}, stop},
+		{"its stop has failed", false, []change{others, func(_ *Core, l *local, _ *record) { l.stuck = true }}, ", kept"},
+		{"the first stop", false, []change{first, idle}, "stop"},
+		{"not with -N", false, []change{first, idle, skip}, ""},
+		{"not without a tree", false, []change{first, idle, noTree}, ""},
+		{"not at a later join", false, []change{idle, sick}, ""},
+		{"a guest of this node", true, []change{idle}, check},
+		{"of another one", true, []change{idle, others}, "status"},
+		{"of none", true, []change{idle, unknown}, "status"},
+		{"a guest that was not found", true, []change{first, idle, looked}, ""},
+		{"one that was not well", true, []change{idle, looked, sick}, "stop"},
+	} {
+		r, name := newRig(t, 3, webWithScripts), "service:web"
+		if tc.guest {
+			r, name = withGuest(t), "vm:guest"
+		}
+		p := r.proc(1)
+		l, w := p.local(name), p.st.records[name]
+		l.initDone, l.looked, l.sick = false, 0, false
+		for _, f := range tc.changes {
+			f(p.Core, l, w)
+		}
+		p.save()
+		p.insertSave()
+		p.settleBeforeJoin(l)
+		p.insertSave()
+		got := ""
+		if l.job != nil {
+			got = map[resource.Op]string{resource.Status: "status", resource.Stop: "stop"}[l.job.op]
+		}
+		if len(p.saved) > 0 {
+			got += ", kept"
+		}
+		if got != tc.want {
+			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestJoin_NothingBeginsAfterAPause(t *testing.T) {
+	t.Parallel()
+	_, p, l, w := owner(t, web)
+	w.Owner, p.doubt.active = 2, true
+	if p.initAndJoin(); l.job != nil {
+		t.Error("a stop has begun")
+	}
+}
+
+func TestJoin_CheckFails(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ mayRun, skip, sick bool }{{false, false, true}, {true, false, false}, {false, true, false}} {
+		l := &local{mayRun: tc.mayRun}
+		if New(Options{SkipInit: tc.skip}).adoptDone(l, false); l.sick != tc.sick {
+			t.Errorf("%+v: sick is %v", tc, l.sick)
+		}
+	}
+}
+
+// An adopted service counts as a user of a resource that it shares with another one.
+func TestJoin_AdoptsSharedResources(t *testing.T) {
+	t.Parallel()
+	r := emptyRig(t, 1, `<resources><script name="s" file="/s"/></resources>
+		<service name="db"><script ref="s"/></service><service name="web"><script ref="s"/></service>`)
+	p := r.newProc(1)
+	l := p.local("service:web")
+	l.node.Children[0].State = resource.Started
+	if p.adoptDone(l, true); p.local("service:db").node.Children[0].Others() != 1 {
+		t.Error("the other service does not know of it")
+	}
+}
+
+func TestJoin_Declare(t *testing.T) {
+	t.Parallel()
+	stuck := func(l *local, r *record) { l.stuck, r.Owner = true, 2 }
+	for _, tc := range []struct {
+		name   string
+		change func(c *Core, l *local, r *record)
+		want   string
+	}{
+		{"it runs", func(*Core, *local, *record) {}, "1 running, 0 partial, 0 failed, reboot false"},
+		{"without a tree", func(_ *Core, l *local, _ *record) { l.node = nil }, "1 running, 0 partial, 0 failed, reboot false"},
+		{"in part", func(_ *Core, l *local, _ *record) { l.node.Children[0].State = resource.Disabled },
+			"1 running, 1 partial, 0 failed, reboot false"},
+		{"it is stuck, and runs elsewhere", func(_ *Core, l *local, r *record) { stuck(l, r) }, "0 running, 0 partial, 1 failed, reboot true"},
+		{"nobody knows where it runs", func(_ *Core, l *local, r *record) { stuck(l, r); r.Known = false },
+			"0 running, 0 partial, 1 failed, reboot false"},
+		{"the state does not have it", func(c *Core, l *local, r *record) { stuck(l, r); c.st.drop(r) },
+			"0 running, 0 partial, 1 failed, reboot false"},
+	} {
+		_, p, l, w := owner(t, webWithScripts)
+		tc.change(p.Core, l, w)
+		var m joinMsg
+		p.declare(l, &m)
+		got := fmt.Sprintf("%d running, %d partial, %d failed, reboot %v", len(m.running), len(m.partial), len(m.failed), p.exited)
+		if got != tc.want {
+			t.Errorf("%s: %s", tc.name, got)
+		}
+	}
+}
+
+func TestJoin_Window(t *testing.T) {
+	t.Parallel()
+	var services strings.Builder
+	for i := range initWindow + 1 {
+		fmt.Fprintf(&services, `<service name="s%d" autostart="0"/>`, i)
+	}
+	p := newRig(t, 1, services.String()+`<service name="z"/>`).proc(1)
+	p.join.initialized, p.jobs.lastID = false, 0
+	for _, l := range p.locals {
+		l.initDone, l.started = false, false
+	}
+	// The window is full, and what may be running is stopped nevertheless.
+	if p.initAndJoin(); len(p.jobs.running) != initWindow+1 {
+		t.Fatalf("%d agents run", len(p.jobs.running))
+	}
+	for id := uint64(1); len(p.jobs.running) > initWindow/2; id++ {
+		if p.initAndJoin(); p.jobs.lastID != initWindow+1 {
+			t.Fatalf("the next agent begins beside %d others", len(p.jobs.running))
+		}
+		delete(p.jobs.running, id)
+	}
+	if p.initAndJoin(); p.jobs.lastID != initWindow+2 {
+		t.Error("the last agent does not begin")
+	}
+}
+
+func TestMembership_Since(t *testing.T) {
+	t.Parallel()
+	e := New(Options{}).engine
+	for i, in := range [][]cluster.NodeID{{1, 2}, {1}, {1, 2}} {
+		e.setMembers(cluster.Membership{Members: in}, time.Unix(int64(i), 0))
+	}
+	if e.since[1] != time.Unix(0, 0) || e.since[2] != time.Unix(2, 0) {
+		t.Errorf("%v", e.since)
+	}
+	for i := range uint32(100) {
+		e.noteLeft([]cluster.Change{{Member: cluster.Member{Instance: i}}})
+	}
+	if len(e.gone) != 64 {
+		t.Errorf("it remembers %d departures", len(e.gone))
+	}
+}
+
+func TestMembership_SaysNothing(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(c *Core){
+		"":                            func(*Core) {},
+		"the node is in the group":    func(c *Core) { c.st.node(3).Member = true },
+		"the state is of an old ring": func(c *Core) { c.st.ring-- },
+		"fenced has said nothing":     func(c *Core) { clear(c.safe); c.st.node(3).GoneRing = 0 },
+	} {
+		r, p, _, _ := owner(t, web)
+		r.fail(3)
+		p.safe[3] = NodeSafe{Node: 3, Ring: r.ring.Seq}
+		change(p.Core)
+		if p.tellSafe(); (len(p.out) > 0) != (name == "") {
+			t.Errorf("%q: it says that node 3 is off: %v", name, len(p.out) > 0)
+		}
+	}
+	_, p, _, _ := owner(t, web)
+	p.engine.view.Members = p.engine.view.Members[1:]
+	if p.tellView(); len(p.out) > 0 {
+		t.Error("it reports a view without itself")
+	}
+}
+
+// A node that has left the fence domain stays in the ring.
+func TestMembership_WordOutlivesARing(t *testing.T) {
+	t.Parallel()
+	r, p, _, _ := owner(t, web)
+	r.tell(1, NodeSafe{Node: 3, Ring: r.ring.Seq, Left: true})
+	if r.tellAll(r.nextRing(r.in)...); !p.safe[3].Left {
+		t.Error("it is forgotten")
+	}
+}
+
+func TestMembership_AfterTheEngineIsLost(t *testing.T) {
+	t.Parallel()
+	r, p, _, _ := owner(t, web)
+	r.slow["1: stop web"] = true
+	r.tell(1, Engine{cluster.Lost{}})
+	r.quit(3, cluster.Died)
+	if p.quorate() || !slices.Contains(p.engine.view.Members, cluster.Member{Node: 3, Instance: 3}) {
+		t.Errorf("it still believes the engine: %+v", p.engine)
+	}
+}

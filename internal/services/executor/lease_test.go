@@ -1,0 +1,138 @@
+package executor
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// These tests stand for the sentences of docs/adr/0057. Node 1 is the owner, and node 2 its heir.
+
+func TestLease_IsRenewed(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.wait(4 * heirLease)
+	r.logOff(1)
+	r.want("2: start web")
+}
+
+func TestLease_NoBeatsWithoutWills(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.tell(1, Watched(false))
+	r.wait(2 * heirLease)
+	for _, p := range r.procs {
+		if p.leases.beating || r.now.Sub(p.leases.heard[1].at) < heirLease {
+			t.Errorf("node %d still sends or hears beats", p.self.Node)
+		}
+	}
+}
+
+// The heir never hears of its dismissal, and gets a proof in its ring.
+func TestProof_HeirWithoutLease(t *testing.T) {
+	t.Parallel()
+	r := toldToStart(t)
+	r.wait(HeirLimit) // the heir has sent one more beat meanwhile
+	r.want()
+	r.wait(beatEvery)
+	r.want("3: start web")
+	r.logOff(1)
+	r.wait(time.Second)
+	r.want()
+	r.wantLog(1, "2: n1 is off, but has not answered this heir for 15s")
+}
+
+// The lease counts from the heir's beat, however late the answer arrives.
+func TestProof_LateAnswerGivesNoLease(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.proc(2).deaf = true
+	r.wait(beatEvery + heirLease)
+	r.still = true
+	r.hear(2)
+	r.logOff(1)
+	r.want()
+}
+
+// An heir of an older release needs no lease. The others use the newest version once it is lost.
+func TestProof_OlderHeirIsNotDismissed(t *testing.T) {
+	t.Parallel()
+	r := emptyRig(t, 3, web)
+	r.opt.Newest = leaseVersion - 1
+	r.boot(2)
+	r.opt.Newest = 0
+	r.boot(1, 3)
+	r.watch()
+	r.wantState(3, "web started on 1, heir 2")
+	r.fail(2)
+	r.ask(3, UserStop, "web", 0)
+	r.ask(3, Enable, "web", 3)
+	r.wait(2 * HeirLimit)
+	if v := r.proc(1).st.version; v != Version || slices.Contains(r.did, "3: start web") {
+		t.Errorf("version %d; they did %q", v, r.did)
+	}
+	r.fence(2)
+	r.wantState(3, "web started on 3")
+}
+
+func TestProof_OnlyTheTestatorDismisses(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.say(3, aboutWeb(opDismiss, 2))
+	r.say(1, aboutWeb(opDismiss, 3))
+	r.wantState(3, "web started on 1, heir 2")
+}
+
+// The heir may have proven the owner off, and run the service.
+func TestProof_OwnerThatBootedDismissesNobody(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 5)
+	r.proc(2).deaf = true
+	r.logOff(1)
+	r.want("2: start web")
+	r.fail(1, 2)
+	r.boot(1)
+	r.wait(2 * HeirLimit)
+	r.wantState(3, "web stopped, heir 2 revoked")
+}
+
+func TestLease_HeirThatIsNotFenced(t *testing.T) {
+	t.Parallel()
+	for name, move := range map[string]func(r *rig){
+		"a relocation": func(r *rig) { r.ask(3, Relocate, "web", 3) },
+		"a shutdown":   func(r *rig) { r.tell(1, Shutdown{}) },
+		"a relocation after a restart of rgmanager": func(r *rig) {
+			kept := r.proc(1).kept
+			r.quit(1, cluster.Left)
+			r.tellAll(r.view(r.add(r.newProc(1, kept...), cluster.Joined)))
+			r.step(r.proc(1), Engine{cluster.Membership{Ring: r.ring, Members: r.in}})
+			r.tell(1, Engine{cluster.Quorum{Ring: r.ring, Quorate: true}})
+			r.ask(3, Relocate, "web", 3)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := withHeir(t, 5)
+			r.fail(2)
+			move(r)
+			r.wait(heirLease)
+			if r.runs["3: web"] {
+				t.Error("it has moved while the heir had its lease")
+			}
+			r.wait(HeirLimit - heirLease)
+			r.wantState(3, "web started on 3")
+		})
+	}
+}
+
+// A will that holds nothing up stays, so safety rests on clocks as seldom as possible.
+func TestLease_NoNeedlessDismissal(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.fail(2)
+	r.wait(2 * HeirLimit)
+	r.ask(3, Restart, "web", 0)
+	r.wantState(3, "web started on 1, heir 2 revoked")
+}

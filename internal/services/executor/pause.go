@@ -1,0 +1,78 @@
+package executor
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+)
+
+// Times of a Core.
+const (
+	// DefaultPause is half of corosync's shortest sensible token with some
+	// nodes, 3 s. Our choice.
+	DefaultPause = 1500 * time.Millisecond
+	// TickEvery is how often a Tick must come at least, with the default pause.
+	// Our choice: well below DefaultPause.
+	TickEvery = 500 * time.Millisecond
+	// shortestPause keeps a busy machine from taking each of its hiccups for a
+	// pause. Our choice: half of cman's shortest consensus, 200 ms.
+	shortestPause = 100 * time.Millisecond
+)
+
+// PauseFor is Options.Pause for a configuration: half of the shortest time
+// after which others may go on without a node that they do not hear of. That is
+// the token in a cluster at rest, the consensus time when another node is just
+// joining or leaving, and a cycle of the quorum disk, whose votes may count for
+// others then. Ours; between 100 ms and DefaultPause.
+func PauseFor(c *config.Config) time.Duration {
+	limit := 2 * DefaultPause
+	for _, t := range []time.Duration{c.Totem.Token, c.Totem.Consensus} {
+		if t > 0 {
+			limit = min(limit, t)
+		}
+	}
+	if q := c.Quorumd; q != nil && q.Interval > 0 {
+		limit = min(limit, q.Interval)
+	}
+	return max(limit/2, shortestPause)
+}
+
+// TickFor is how often a Tick must come for a pause to be told from the time
+// between two of them.
+func TickFor(pause time.Duration) time.Duration { return min(TickEvery, pause/3) }
+
+// doubt keeps a node from acting after it was paused. The cluster may have gone on
+// without it, so it first sends a ping and waits for it to come back.
+type doubt struct {
+	active   bool
+	lastStep time.Time
+	// pauses counts the pauses. answered is the last one whose ping came back.
+	pauses, answered uint64
+	// until is when the engine has reported everything that expired in the pause.
+	until time.Time
+}
+
+// needsPing reports whether the ping for the last pause has yet to come back.
+func (d *doubt) needsPing() bool { return d.active && d.answered < d.pauses }
+
+// resolve ends the doubt if there is nothing left to wait for.
+func (d *doubt) resolve(now time.Time) {
+	d.active = d.active && (d.needsPing() || now.Before(d.until))
+}
+
+// detectPause raises a doubt if too much time has passed since the last step.
+func (c *Core) detectPause(now time.Time) {
+	awake := c.opt.Awake != nil && c.opt.Awake()
+	if !awake && !c.doubt.lastStep.IsZero() && now.Sub(c.doubt.lastStep) > c.opt.Pause {
+		c.doubt.active = true
+		c.doubt.pauses++
+		delete(c.sent, "ping")
+		if c.conf.current != nil && c.conf.current.Config.Quorumd != nil {
+			// The votes of the disk may count for others by now. A node that has
+			// quorum through them alone gets its ping back in any case, so it
+			// also waits for the engine to report that the votes have expired.
+			c.doubt.until = now.Add(c.opt.Pause)
+		}
+	}
+	c.doubt.lastStep = now
+}

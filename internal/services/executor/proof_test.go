@@ -1,0 +1,320 @@
+package executor
+
+import (
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Each test here stands for a sentence of docs/adr/0045, which names it. As a rule node 1
+// is the owner O, node 2 the heir H, and node 3 the other node T.
+
+func aboutWeb(op heirOp, heir cluster.NodeID) func(stamp) []byte {
+	return heirMsg{{op, "service:web", heir}}.encode
+}
+
+func TestProof_OnlyTheOwnerAppoints(t *testing.T) {
+	t.Parallel()
+	run, r := trio(t)
+	for _, other := range []node{{ID: 2, Instance: 2}, {ID: 2, Instance: 1}, {ID: 1, Instance: 9}} {
+		if run.send(&other, aboutWeb(opAppoint, 3)(at(1001))); r.Heir != 0 {
+			t.Fatalf("process %d of node %d has appointed an heir", other.Instance, other.ID)
+		}
+	}
+	if run.send(run.st.node(1), aboutWeb(opAppoint, 3)(at(1001))); r.will != (will{Heir: 3, Testator: 1}) {
+		t.Errorf("after the owner's appointment the will is %+v", r.will)
+	}
+}
+
+func TestProof_NoSecondHeir(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.proc(2).deaf = true
+	r.say(1, aboutWeb(opAppoint, 3))
+	r.wantState(3, "web started on 1, heir 2")
+	r.say(1, aboutWeb(opRevoke, 0))
+	r.say(1, aboutWeb(opAppoint, 3))
+	r.wantState(3, "web started on 1, heir 2 revoked")
+	r.logOff(1)
+	r.want("2: start web")
+}
+
+func TestProof_Revoke(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name         string
+		do           func(r *rig)
+		asked, after string
+	}{
+		{"by the owner", func(r *rig) { r.tell(1, Watched(false)); r.wait(time.Second) },
+			"web started on 1, heir 2 revoked", "web started on 1"},
+		{"by a stop", func(r *rig) { r.ask(3, UserStop, "web", 0) }, "web stopped, heir 2", "web stopped"},
+		{"by a move", func(r *rig) { r.ask(3, Relocate, "web", 3) }, "web stopping on 1, heir 2", "web started on 3"},
+		{"not by others", func(r *rig) { r.say(3, aboutWeb(opRevoke, 0)) }, "web started on 1, heir 2", "web started on 1, heir 2"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			r := withHeir(t, 3)
+			r.tell(3, Watched(false))
+			r.proc(2).deaf = true
+			tc.do(r)
+			r.wantState(3, tc.asked)
+			r.hear(2)
+			r.wantState(3, tc.after)
+		})
+	}
+}
+
+func TestProof_OnlyTheHeirResignsOrClaims(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	for _, op := range []heirOp{opResign, opClaim} {
+		r.say(1, aboutWeb(op, 0))
+		r.say(3, aboutWeb(op, 0))
+		r.wantState(3, "web started on 1, heir 2")
+	}
+}
+
+func TestProof_ResignationCountsWhenSent(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.tell(1, Watched(false))
+	r.proc(2).deaf = true
+	r.ask(3, Restart, "web", 0)
+	r.want("1: stop web", "1: start web")
+	// The heir resigns when it hears of the stop. Then it hears that the service is started
+	// again, with the same will.
+	r.still = true
+	r.hear(2)
+	if w := r.proc(2).st.records["service:web"]; !w.inheritable() {
+		t.Fatalf("not the situation to be tested: %s", describe(w))
+	}
+	r.logOff(1)
+	r.want()
+}
+
+func TestProof_Claim(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.slow["2: start web"] = true
+	r.logOff(1)
+	r.want("2: start web")
+	r.wantState(3, "web started on 1, heir 2")
+	r.fail(1)
+	r.wantState(3, "web starting on 2")
+	r.fence(1)
+	r.end("2: start web")
+	r.wantState(3, "web started on 2")
+	r.want()
+}
+
+func TestProof_NotWithoutAProof(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 5)
+	r.logOff(4)
+	r.want()
+	r.fail(1, 4)
+	r.wait(time.Second)
+	r.want()
+}
+
+func TestProof_NotFromAnotherRing(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name  string
+		heard []int // of the new ring: 0 its members, 1 its quorum, 2 its view
+		ring  uint64
+		want  []string
+	}{
+		{"the present ring", nil, 4, []string{"2: start web"}},
+		{"an old ring", []int{0, 1, 2}, 4, nil},
+		{"a ring that has ended, as the members say", []int{0}, 4, nil},
+		{"a ring that has ended, as the view says", []int{1, 2}, 4, nil},
+		{"a ring that the heir has not reached", nil, 8, nil},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			r := withHeir(t, 3)
+			next := r.nextRing(r.in)
+			for _, i := range tc.heard {
+				r.tellAll(next[i])
+			}
+			r.logOff(3) // so that the ring stands still
+			r.cutPower(1)
+			r.tell(2, MemberOff{Node: 1, Ring: tc.ring, At: r.now})
+			r.wait(time.Second)
+			r.want(tc.want...)
+		})
+	}
+}
+
+func TestProof_OwnerThatBootsIsAnotherNode(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.cutPower(1)
+	r.quit(1, cluster.Died)
+	// Node 1 comes back and is told to start the service. It is no longer the testator.
+	run := &planner{st: r.proc(3).st, view: r.proc(3).engine.view}
+	again := &node{ID: 1, Instance: 9}
+	run.view.Members = append([]cluster.Member{{Node: 1, Instance: 9}}, run.view.Members...)
+	run.send(again, viewMsg{ring: 4, quorate: true, members: run.view.Members}.encode(at(1001)))
+	run.send(again, joinMsg{life: 1, config: 1, sum: run.st.policy.Sum}.encode(at(1001)))
+	if w := run.st.records["service:web"]; describe(w) != "web starting on 1, heir 2 revoked" || !w.waitsForHeir() {
+		t.Errorf("%s; waits for the heir: %v", describe(w), w.waitsForHeir())
+	}
+}
+
+// toldToStart returns a cluster in which node 3 waits to start web, because node 2 hears
+// nothing and is still its heir.
+func toldToStart(t *testing.T) *rig {
+	t.Helper()
+	r := withHeir(t, 3)
+	r.tellAll(Watched(false))
+	r.proc(2).deaf = true
+	r.ask(3, UserStop, "web", 0)
+	r.ask(3, Enable, "web", 3)
+	r.want("1: stop web")
+	return r
+}
+
+func TestProof_OthersWaitForTheHeir(t *testing.T) {
+	t.Parallel()
+	r := toldToStart(t)
+	r.wait(heirLease)
+	r.wantState(3, "web starting on 3, heir 2")
+	r.want()
+	r.hear(2)
+	r.want("3: start web")
+}
+
+// refusedClaim returns a cluster in which node 2 has started web as its heir, without knowing
+// that it was disabled. The claim has not arrived.
+func refusedClaim(t *testing.T) *rig {
+	t.Helper()
+	r := withHeir(t, 3)
+	r.proc(2).deaf = true
+	r.ask(3, Disable, "web", 0)
+	r.logOff(1)
+	r.want("1: stop web", "2: start web")
+	r.hear(2)
+	return r
+}
+
+func TestProof_HeirResignsAfterItsStop(t *testing.T) {
+	t.Parallel()
+	r := refusedClaim(t)
+	r.slow["2: stop web"] = true
+	r.fail(1)
+	r.fence(1)
+	r.ask(3, Enable, "web", 3)
+	r.wait(time.Second)
+	r.want("2: stop web")
+	r.wantState(3, "web starting on 3, heir 2 revoked")
+	r.end("2: stop web")
+	r.want("3: start web")
+}
+
+func TestProof_HeirThatCannotStopReboots(t *testing.T) {
+	t.Parallel()
+	r := refusedClaim(t)
+	r.fails["2: stop web"] = true
+	r.fail(1)
+	r.want("2: stop web", "2: reboot")
+	r.wantState(3, "web disabled, heir 2 revoked")
+}
+
+func TestProof_HeirIsFenced(t *testing.T) {
+	t.Parallel()
+	for name, release := range map[string]func(r *rig){
+		"fenced":      func(r *rig) { r.fence(2) },
+		"vouched for": func(r *rig) { r.tellAll(r.nextRing([]cluster.NodeID{1, 2, 3})...); r.ask(3, AssumeIdleRequest, "", 2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := toldToStart(t)
+			r.fail(2)
+			r.tellAll(NodeSafe{Node: 2, Ring: r.ring.Seq, Left: true})
+			r.wait(time.Second)
+			r.want()
+			release(r)
+			r.want("3: start web")
+		})
+	}
+}
+
+func TestProof_HeirLeavesInOrder(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 5)
+	r.fail(1) // the owner must not be a witness
+	r.quit(2, cluster.Left)
+	r.wantState(3, "web started on 1")
+
+	r = refusedClaim(t)
+	r.slow["2: stop web"] = true
+	r.fail(1)
+	r.quit(2, cluster.Left)
+	r.wantState(3, "web disabled, heir 2 revoked")
+}
+
+func TestProof_OwnerOutlivesTheHeirsProcess(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.proc(1).deaf, r.still = true, true
+	view := r.view(r.remove(cluster.Died, 2)...)
+	r.tell(3, view)
+	r.resume()
+	r.wantState(3, "web started on 1, heir 2") // node 3 has spoken, and that proves nothing
+	r.step(r.proc(1), view)
+	r.hear(1)
+	r.wantState(3, "web started on 1")
+
+	r = withHeir(t, 3)
+	r.fail(2)
+	r.wait(time.Second)
+	r.wantState(3, "web started on 1, heir 2 revoked") // a failed heir may be cut off, and alive
+}
+
+// The appointment reaches the owner and the heir, and then these two are cut off.
+func TestProof_MissedAppointment(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 5, web)
+	for _, p := range r.procs[2:] {
+		p.deaf = true
+	}
+	r.watch()
+	for _, p := range r.procs[2:] {
+		p.deaf, p.inbox = false, nil
+	}
+	r.logOff(1)
+	r.want("2: start web")
+	r.fail(1, 2)
+	r.fence(1)
+	r.wait(time.Second)
+	r.wantState(3, "web stopped")
+	r.fence(2)
+	r.want("3: start web")
+}
+
+func TestProof_PausedHeir(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.pause(heirLease / 2)
+	r.logOff(1)
+	r.wait(time.Second)
+	r.want()
+	r.resume()
+	r.want("2: start web")
+}
+
+func TestProof_LateHeir(t *testing.T) {
+	t.Parallel()
+	r := toldToStart(t)
+	r.logOff(1)
+	r.want("2: start web")
+	r.hear(2)
+	r.fail(1)
+	r.fence(1)
+	r.wantState(3, "web started on 2")
+	r.want()
+}

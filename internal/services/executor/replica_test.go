@@ -1,0 +1,206 @@
+package executor
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// A state that knows nothing must not win against that of a node that has been working.
+func TestReplica_QuorumCounts(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name   string
+		change func(c *Core, r *record)
+		want   bool
+	}{
+		{"all nodes are known", func(_ *Core, r *record) { r.Known = false }, true},
+		{"a service is", func(c *Core, _ *record) { c.st.node(3).Known = false }, true},
+		{"neither", func(c *Core, r *record) { c.st.doubt(c.st.node(3)); r.Known = false }, false},
+		{"it knew them once", func(c *Core, r *record) { c.st.node(3).Known, r.Known, c.sync.informed = false, false, true }, true},
+		{"but has taken another state", func(c *Core, r *record) {
+			c.st.node(3).Known, r.Known, c.sync.informed = false, false, true
+			machine{c}.Restore(c.st.snapshot(), true)
+		}, false},
+		{"its state is not the cluster's", func(c *Core, _ *record) { c.rep = cluster.NewReplica(machine{c}, c.self) }, false},
+	} {
+		_, p, _, w := owner(t, web)
+		p.sync.informed, p.sync.quorum = false, cluster.Quorum{}
+		tc.change(p.Core, w)
+		if p.tellQuorum(); p.sync.quorum.Quorate != tc.want {
+			t.Errorf("%s: its quorum counts: %v", tc.name, !tc.want)
+		}
+	}
+}
+
+func TestReplica_BadCommands(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2, web)
+	for range 2 {
+		r.say(2, func(s stamp) []byte { return farewell(stamp{Version + 1, s.at}) })
+		r.say(2, func(s stamp) []byte { return append(farewell(s), 0) })
+	}
+	r.wantLog(1, "1: rgmanager of n2 is ignored")
+	r.wantLog(2, "1: message 12 of node 2")
+}
+
+func TestReplica_BadState(t *testing.T) {
+	t.Parallel()
+	for state, hints := range map[string]int{"RS\xff": 1, "junk": 0} {
+		r, p, _, _ := owner(t, web)
+		machine{p.Core}.Restore([]byte(state), false)
+		r.step(p, Tick{})
+		r.wantLog(1, "rgmanager ends")
+		r.wantLog(hints, "install the haobox that the other nodes have")
+	}
+}
+
+// A node that takes over another state joins again, and its clients are told to try again.
+func TestReplica_Restore(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		replaced bool
+		from, to phase
+	}{{true, phaseJoining, phaseWait}, {false, phaseReady, phaseWait}, {false, phaseInit, phaseInit}} {
+		_, p, _, _ := owner(t, web)
+		p.join.phase, p.asked[7], p.sent["join"], p.sync.agreed.Version = tc.from, true, true, 2
+		machine{p.Core}.Restore(p.st.snapshot(), tc.replaced)
+		answered := slices.Contains(p.out, Action(Reply{ID: 7, Result: Again}))
+		if p.join.phase != tc.to || answered != (tc.to == phaseWait) || p.asked[7] == answered {
+			t.Errorf("%+v: phase %d, answered %v, asked %v", tc, p.join.phase, answered, p.asked)
+		}
+		if len(p.sent) > 0 || p.st.version != 2 {
+			t.Errorf("%+v: sent %v, version %d", tc, p.sent, p.st.version)
+		}
+	}
+}
+
+// Each node hears of each change of a service once, also of those that come with another state.
+func TestReplica_Changes(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web+`<service name="db" domain="d"/>`)
+	p := r.proc(2)
+	if first := p.changed[0]; first.Old != (Service{}) {
+		t.Errorf("the first change is %+v", first)
+	}
+	old, state := p.st.records["service:web"].Service, p.st.snapshot()
+	r.ask(1, Freeze, "web", 0)
+	frozen := p.st.records["service:web"].Service
+	p.changed, r.still = nil, true
+	machine{p.Core}.Restore(state, true)
+	if r.step(p, Tick{}); !slices.Equal(p.changed, []Changed{{frozen, old}}) {
+		t.Errorf("another state brings %+v", p.changed)
+	}
+
+	r = newRig(t, 1, web)
+	r.configure(2, "", 1)
+	r.wait(time.Second)
+	if all := r.proc(1).changed; all[len(all)-1].New != (Service{}) {
+		t.Errorf("a removal ends with %+v", all[len(all)-1])
+	}
+}
+
+// A node knows by its own clock when it heard of a decision, unless it was not there.
+func TestReplica_Heard(t *testing.T) {
+	t.Parallel()
+	r := emptyRig(t, 2, web)
+	r.boot(1)
+	r.boot(2)
+	r.ask(1, Freeze, "web", 0)
+	machine{r.proc(2).Core}.Restore(r.proc(1).st.snapshot(), false)
+	r.proc(2).join.phase = phaseReady
+	r.ask(1, Unfreeze, "web", 0)
+	if all := r.proc(2).History(); all[len(all)-2].Heard != 0 || all[len(all)-1].Heard != r.now.UnixMilli() {
+		t.Errorf("%+v", all)
+	}
+}
+
+// drop tells a node that its commands on the way will never be applied.
+func (r *rig) drop(id cluster.NodeID) {
+	p := r.proc(id)
+	for _, m := range r.queue {
+		machine{p.Core}.Dropped(m.Payload[len(p.rep.Command(nil)):])
+	}
+	r.queue, r.still = nil, false
+	r.tell(id, Tick{})
+}
+
+func TestReplica_DroppedReportIsSentAgain(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.slow["1: stop web"] = true
+	r.ask(1, UserStop, "web", 0)
+	r.still = true
+	r.end("1: stop web")
+	r.drop(1)
+	r.wantState(1, "web stopped")
+}
+
+// Only the return of the very report allows to send it again.
+func TestReplica_WhichReportHasReturned(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		sent, back command
+		epoch      uint64
+		want       bool
+	}{{cmdDone, cmdDone, 1, true}, {cmdLooked, cmdLooked, 2, true}, {cmdDone, cmdDone, 2, false}, {cmdDone, cmdFail, 1, false}} {
+		l := &local{epoch: 1, lookEpoch: 2, report: tc.sent, reportOut: true}
+		if l.reported(tc.back, tc.epoch); l.reportOut == tc.want {
+			t.Errorf("%+v: it is on its way: %v", tc, l.reportOut)
+		}
+	}
+}
+
+// Each client gets one reply.
+func TestReplica_OneReply(t *testing.T) {
+	t.Parallel()
+	r, p, _, _ := owner(t, web)
+	request := func(id uint64) func(stamp) []byte { return requestMsg{id, Request{Kind: QueryLock}}.encode }
+	r.tell(1, Client{ID: 1, Request: Request{Kind: QueryLock}})
+	r.say(1, request(1))
+	r.still = true
+	r.tell(1, Client{ID: 2, Request: Request{Kind: QueryLock}})
+	r.say(1, request(2))
+	other := request(2)(p.stamp())
+	other[3] = byte(cmdPing)
+	if (machine{p.Core}).Dropped(other); !p.asked[2] {
+		t.Error("another command counts as the request")
+	}
+	r.drop(1)
+	if want := []Reply{{ID: 1, Result: No}, {ID: 2, Result: Again}}; !slices.Equal(r.replies, want) {
+		t.Errorf("the replies are %+v", r.replies)
+	}
+}
+
+func TestReplica_DroppedJoin(t *testing.T) {
+	t.Parallel()
+	_, p, _, _ := owner(t, web)
+	p.join.phase = phaseJoining
+	p.me().Instance++
+	if (machine{p.Core}).Dropped(joinMsg{}.encode(p.stamp())); p.join.phase != phaseWait {
+		t.Error("it does not join again")
+	}
+}
+
+func TestReplica_DisarmedTwice(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2, web)
+	for id := range uint64(2) {
+		r.tell(2, Client{ID: id + 1, Request: Request{Kind: Disarm, Until: r.now.Unix() + 1}})
+		r.wait(3 * time.Second)
+	}
+	r.wantLog(2, "1: Armed: ")
+}
+
+// The node is no longer watched right after a review, and a message comes before the next one.
+func TestReplica_ReviewIsNotForgotten(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	r.proc(1).succession.reviewAt = r.now.Add(time.Second)
+	r.tell(1, Watched(false))
+	r.ask(2, QueryLock, "", 0)
+	r.wait(time.Second)
+	r.wantState(1, "web started on 1")
+}

@@ -1,0 +1,141 @@
+package executor
+
+import (
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Node 3 gets a request about web.
+func TestRequests(t *testing.T) {
+	type change = func(w *world)
+	ask := func(kind Kind, target cluster.NodeID, changes ...change) change {
+		return func(w *world) {
+			for _, f := range changes {
+				f(w)
+			}
+			w.ask(kind, target)
+		}
+	}
+	in := func(state State) change { return func(w *world) { w.web.State, w.web.Owner = state, 0 } }
+	db := func(central bool, web, db int) change {
+		return func(w *world) {
+			w.st.policy.Central, w.pol().Exclusive = central, web
+			w.add("db", 2, svcPolicy{Exclusive: db})
+		}
+	}
+	var (
+		stopped, guest        = in(Stopped), (*world).guest
+		locked         change = func(w *world) { w.st.locked = true }
+		better         change = func(w *world) { w.prefers(2, 1, 3) }
+		only2          change = func(w *world) { w.standby(1, 3) }
+		moving         change = func(w *world) { w.ask(Relocate, 2) }
+		leaving3       change = func(w *world) { w.from(3, farewell) }
+	)
+	const (
+		runs, again = "web started on 1", "; = Temporary failure; try again"
+		noNode      = "; = Target node dead / nonexistent"
+		deadlock    = "web stopping on 1, from 1, to 2; = Operation would cause a deadlock"
+		noRoom      = "web stopped; db started on 2; = Service not runnable: cannot run exclusive"
+	)
+	checkRules(t, []rule{
+		{"it is removed", ask(Disable, 0, (*world).removed), "web stopping on 1; = Service does not exist"},
+		{"a member has just gone", ask(Disable, 0, func(w *world) { w.view.Members = members(1, 3) }), runs + again},
+
+		{"a better node can run it", ask(moveBetter, 2, better), "web stopping on 1, from 1, to 2 | node lnx2 can run it"},
+		{"but there is a lock", ask(moveBetter, 2, better, locked), runs},
+		{"but it is frozen", ask(moveBetter, 2, better, (*world).disarm), runs},
+		{"but it is busy", ask(moveBetter, 2, better, func(w *world) { w.web.Task = taskConvalesce }), runs + ", busy"},
+
+		{"enable during a relocation", ask(Enable, 0, moving), deadlock},
+		{"start during a relocation", ask(StartRequest, 0, moving), deadlock},
+		{"too many wait", ask(Disable, 0, func(w *world) { w.ask(UserStop, 0); w.web.Queue = make([]queued, maxQueue) }),
+			"web stopping on 1" + again},
+
+		{"a second unlock starts nothing", ask(Unlock, 0, stopped), "web stopped; = Success"},
+		{"nor does the end of a standby that never began", ask(NodeActive, 2, stopped), "web stopped; = Success"},
+		{"standby", ask(NodeStandby, 2, stopped), "web starting on 3; = Success | node lnx2 is on standby: best node"},
+		{"of an unknown node", ask(NodeStandby, 7), runs + noNode},
+		{"arm", ask(Arm, 0, stopped, (*world).disarm), "web starting on 3; = Success | rgmanager is armed again: best node"},
+
+		{"start", ask(StartRequest, 2, stopped), "web starting on 2"},
+		{"enable on a node that leaves", ask(Enable, 3, stopped, leaving3), "web stopped" + noNode},
+		{"that node only got the request", ask(Enable, 0, stopped, leaving3), "web starting on 2"},
+		{"no node may run it", ask(Enable, 0, stopped, func(w *world) { w.standby(1, 2, 3) }),
+			"web stopped; = Service not runnable"},
+		{"an exclusive one has room", ask(Enable, 0, stopped, db(true, 1, 2)), "web starting on 3; db started on 2"},
+		{"it is weaker", ask(Enable, 0, stopped, only2, db(true, 2, 1)), noRoom},
+		{"there is no central processing", ask(Enable, 0, stopped, only2, db(false, 1, 2)), noRoom},
+		{"it is not exclusive", ask(Enable, 0, stopped, only2, db(true, 0, 2)), noRoom},
+
+		{"a stop ends the retries", ask(UserStop, 0, stopped, func(w *world) { w.web.RetryAt = 1 }), "web stopped; = Success"},
+		{"and a recovery", ask(UserStop, 0, in(Recover)), "web stopped; = Success"},
+		{"only disable repeats a failed stop", ask(UserStop, 0, in(Disabled), func(w *world) { w.web.FailedOn = 1 }),
+			"web disabled, may run on 1; = Success"},
+
+		{"a restart without the dependency", ask(Restart, 0, func(w *world) {
+			w.needsDisabled()
+			w.pol().DependSoft, w.st.policy.Central = true, true
+		}), runs + "; db disabled; = Operation violates dependency rule"},
+		{"relocate a failed one", ask(Relocate, 2, in(Failed), locked), "web failed; = Failure"},
+		{"relocate during a lock", ask(Relocate, 2, locked), runs + again},
+		{"relocate a stopped one", ask(Relocate, 0, stopped, better), "web starting on 2"},
+		{"relocate to a node that leaves", ask(Relocate, 3, leaving3), "web stopping on 1, from 1"},
+
+		{"migrate to an unknown node", ask(Migrate, 7, guest), runs + "; = Invalid operation for resource"},
+		{"to one that has not joined", ask(Migrate, 2, guest, func(w *world) { w.st.node(2).Joined = false }), runs + noNode},
+		{"migrate a stopped one", ask(Migrate, 2, guest, stopped), "web stopped; = Failure"},
+	})
+}
+
+// A request is served only when its service has no task. It still checks the state.
+func TestRequests_InBetween(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		kind   Kind
+		states []State
+		want   Result
+	}{
+		{Convalesce, []State{Starting, Stopping, Recover, Migrating, Error}, Again},
+		{Enable, []State{Checking, Stopping, Migrating}, Running},
+		{Relocate, []State{Uninitialized}, Invalid},
+		{Migrate, []State{Starting}, Again},
+	} {
+		for _, state := range tc.states {
+			w := newWorld(t)
+			w.guest()
+			w.web.State = state
+			if w.ask(tc.kind, 1); len(w.st.replies) != 1 || w.st.replies[0].result != tc.want {
+				t.Errorf("%v while it is %v: %s", tc.kind, state, w)
+			}
+		}
+	}
+}
+
+// A person can vouch only for a node without rgmanager of which nothing is known.
+func TestRequests_Idle(t *testing.T) {
+	idle := func(id cluster.NodeID, before func(w *world)) func(*world) {
+		return func(w *world) {
+			before(w)
+			w.from(3, requestMsg{1, Request{Kind: AssumeIdleRequest, Service: "alice", Target: id}}.encode)
+		}
+	}
+	const refused = "web started on 1; = Invalid operation for resource"
+	checkRules(t, []rule{
+		{"it is in doubt", idle(2, func(w *world) { w.goes(2, cluster.Failed) }),
+			"web started on 1; = Success | alice on lnx3 says"},
+		{"it is known", idle(2, func(w *world) { w.goes(2, cluster.Left) }), refused},
+		{"it is a member", idle(2, func(w *world) { w.st.node(2).Known = false }), refused},
+		{"it does not exist", idle(7, func(*world) {}), refused},
+	})
+}
+
+// For a node outside the cluster there is fence_ack_manual.
+func TestRequests_IdleOutsideTheCluster(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.fail(3)
+	if r.ask(1, AssumeIdleRequest, "", 3); len(r.replies) != 1 || r.replies[0].Result != NoNode || r.proc(1).st.node(3).Known {
+		t.Errorf("the replies are %+v", r.replies)
+	}
+}

@@ -1,0 +1,746 @@
+package executor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/scheduler"
+)
+
+// world is the replicated state of three nodes, in which node 1 runs web.
+type world struct {
+	*planner
+	t   *testing.T
+	web *record
+}
+
+// rule says what becomes of a world. Behind " | ", want may have a text for the log or for "haobox why".
+type rule struct {
+	name string
+	do   func(w *world)
+	want string
+}
+
+func newWorld(t *testing.T) *world {
+	run, r := trio(t)
+	run.st.history = nil
+	return &world{run, t, r}
+}
+
+func checkRules(t *testing.T, rules []rule) {
+	t.Parallel()
+	for _, tc := range rules {
+		w := newWorld(t)
+		tc.do(w)
+		want, text, _ := strings.Cut(tc.want, " | ")
+		if got := w.String(); got != want {
+			t.Errorf("%s:\n got %s\nwant %s", tc.name, got, want)
+		}
+		if !strings.Contains(w.said(), text) {
+			t.Errorf("%s: no %q in\n%s", tc.name, text, w.said())
+		}
+	}
+}
+
+// String has the services with all that is unusual about them, and what was answered or asked for.
+func (w *world) String() string {
+	var all []string
+	for _, r := range w.st.ordered() {
+		text := describe(r)
+		note := func(is bool, what ...any) {
+			if is {
+				text += ", " + fmt.Sprint(what...)
+			}
+		}
+		note(r.Flags != 0, strings.Join(r.Flags.Names(), " "))
+		note(r.Task == taskLook, "asks ", r.Look)
+		shown := r.Task == taskLook || slices.Contains([]State{Starting, Stopping, Error, Migrating}, r.State)
+		note(r.Task != noTask && !shown, "busy")
+		note(r.Task == noTask && r.Then != thenStopped, "has a plan")
+		note(r.Origin != 0, "from ", r.Origin)
+		note(r.Target != 0, "to ", r.Target)
+		note(len(r.Tried) > 0, "tried ", r.Tried)
+		note(r.Looked, "is nowhere else")
+		note(r.FailedOn != 0, "may run on ", r.FailedOn)
+		note(!r.Known, "not known")
+		note(r.RetryAt != 0, "again in ", r.RetryAt-w.now)
+		note(len(r.RestartTimes) > 0, len(r.RestartTimes), " restarts")
+		note(r.Reason != "", r.Reason)
+		all = append(all, text)
+	}
+	for _, a := range w.st.replies {
+		if a.to.Node != 0 {
+			all = append(all, "= "+a.result.String())
+		}
+	}
+	for _, m := range w.st.moves {
+		all = append(all, "move "+m.Service)
+	}
+	return strings.Join(all, "; ")
+}
+
+func (w *world) said() (text string) {
+	for _, d := range w.st.history {
+		text += d.Cause + ": " + d.Why + "\n"
+	}
+	for _, n := range w.st.notes {
+		text += n.text + "\n"
+	}
+	return text
+}
+
+// from applies a command of the first process of a node.
+func (w *world) from(id cluster.NodeID, encode func(stamp) []byte) {
+	if err := w.st.apply(members(id)[0], w.view, encode(w.stamp())); err != nil {
+		w.t.Error(err)
+	}
+}
+
+func (w *world) ask(kind Kind, target cluster.NodeID) {
+	w.from(3, requestMsg{1, Request{Kind: kind, Service: w.web.Name, Target: target}}.encode)
+}
+
+// says lets a node report about web.
+func (w *world) says(id cluster.NodeID, cmd command, m doneMsg) {
+	m.service, m.epoch = w.web.Name, w.web.Epoch
+	w.from(id, func(s stamp) []byte { return m.encode(cmd, s) })
+}
+
+// done ends the owner's tasks, each with success or without.
+func (w *world) done(results ...bool) {
+	for _, ok := range results {
+		w.says(w.web.Owner, cmdDone, doneMsg{ok: ok})
+	}
+}
+
+func (w *world) checkFails() { w.says(w.web.Owner, cmdFail, doneMsg{}) }
+
+// notOn lets nodes look for web in vain.
+func (w *world) notOn(ids ...cluster.NodeID) {
+	for _, id := range ids {
+		w.says(id, cmdLooked, doneMsg{})
+	}
+}
+
+// goes takes a node out of the group.
+func (w *world) goes(id cluster.NodeID, why cluster.Reason) {
+	see(w.planner, w.view.Ring.Seq+4, why, remove(slices.Clone(w.view.Members), members(id)[0])...)
+}
+
+// has makes the state look at all services, because a node has the configuration.
+func (w *world) has(id cluster.NodeID) { w.from(id, haveMsg{config: w.st.policy.Version}.encode) }
+
+// configure sends a configuration with the same nodes, and all members have it.
+func (w *world) configure(version uint64, services ...svcPolicy) {
+	p := *w.st.policy
+	p.Version, p.Services = version, services
+	w.from(3, func(s stamp) []byte { return configMsg(s, &p) })
+	for _, n := range w.st.nodes {
+		n.Config = w.st.policy.Version
+	}
+}
+
+func (w *world) removed() { w.configure(2) }
+
+func (w *world) pol() *svcPolicy { return w.st.pol(w.web) }
+
+func (w *world) guest() { w.pol().Migratory = true }
+
+// stopped makes web a service that was stopped, and may start.
+func (w *world) stopped() { w.web.State, w.web.Owner = Stopped, 0 }
+
+// add adds a service that runs on a node, or is stopped if that is 0.
+func (w *world) add(name string, owner cluster.NodeID, p svcPolicy) *record {
+	p.Name = "service:" + name
+	r := &record{Service: Service{Name: p.Name, State: Stopped, Transition: 1}, Known: true}
+	if owner != 0 {
+		r.State, r.Owner, r.Instance = Started, owner, uint32(owner)
+	}
+	w.st.records[p.Name], w.st.policy.Services = r, append(w.st.policy.Services, p)
+	w.st.setPolicy(w.st.policy)
+	return r
+}
+
+// needsDisabled makes web depend on a service that is disabled.
+func (w *world) needsDisabled() {
+	w.pol().Depend = "service:db"
+	w.add("db", 0, svcPolicy{}).State = Disabled
+}
+
+// prefers gives web an ordered failover domain with failback.
+func (w *world) prefers(ids ...cluster.NodeID) {
+	d := scheduler.Domain{Name: "d", Ordered: true}
+	for i, id := range ids {
+		d.Nodes = append(d.Nodes, scheduler.DomainNode{ID: id, Priority: i + 1})
+	}
+	w.st.policy.Domains, w.pol().Domain = []scheduler.Domain{d}, "d"
+}
+
+func (w *world) standby(ids ...cluster.NodeID) {
+	for _, id := range ids {
+		w.st.node(id).Standby = true
+	}
+}
+
+func (w *world) disarm() { w.st.disarmed = w.now + 60 }
+
+// event adds an event that disables a service.
+func (w *world) event(central bool, ev trigger, disable string) {
+	ev.ServiceOwner, ev.Orders = -1, []order{{Kind: Disable, Service: "service:" + disable}}
+	w.st.policy.Central, w.st.policy.Triggers = central, append(w.st.policy.Triggers, ev)
+}
+
+func farewell(s stamp) []byte { return newWriter(cmdLeaving, s).Bytes() }
+
+func whenWeb(state State) trigger {
+	return trigger{Class: classService, Service: "service:web", ServiceState: int(state)}
+}
+
+func TestRules_Start(t *testing.T) {
+	checkRules(t, []rule{
+		{"a start ends the reason of the last failure", func(w *world) {
+			w.says(1, cmdFail, doneMsg{reason: "no disk"})
+			w.done(true, true)
+		}, "web started on 1"},
+		{"a failed start is stopped", func(w *world) { w.ask(Restart, 0); w.done(true); w.web.Known = false; w.done(false) },
+			"web recoverable on 1, tried [1]"},
+		{"nothing moves while rgmanager is disarmed", func(w *world) {
+			w.ask(Restart, 0)
+			w.done(true)
+			w.standby(1)
+			w.disarm()
+			w.done(true)
+		}, "web started on 1; = Success"},
+		{"a restart goes on elsewhere if the owner leaves",
+			func(w *world) { w.ask(Restart, 0); w.st.node(1).Leaving = true; w.done(true) },
+			"web starting on 3, tried [1]"},
+		{"a restart ends if the dependency has stopped", func(w *world) { w.ask(Restart, 0); w.needsDisabled(); w.done(true) },
+			"web stopped, again in 60; db disabled; = Operation violates dependency rule"},
+		{"a service that this side has stopped starts, although a node has failed", func(w *world) {
+			w.goes(2, cluster.Failed)
+			w.says(1, cmdChanged, doneMsg{ok: true})
+			w.done(true)
+		}, "web starting on 3 | its configuration changed"},
+		{"nothing starts before the state knows who has gone", func(w *world) {
+			w.says(1, cmdChanged, doneMsg{ok: true})
+			w.view.Members = members(1, 3)
+			w.done(true)
+		}, "web stopped"},
+	})
+}
+
+// The number is a part of the checksum by which all releases compare their states.
+func TestRules_StartsAreNumbered(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	first := w.web.StartedAt
+	w.ask(Restart, 0)
+	w.done(true, true)
+	w.guest()
+	w.checkFails()
+	if w.says(2, cmdLooked, doneMsg{ok: true}); w.web.StartedAt != first+2 || first != 2 {
+		t.Errorf("the second start has the number %d, and the fourth %d", first, w.web.StartedAt)
+	}
+}
+
+func TestRules_Stop(t *testing.T) {
+	used := func(w *world) {
+		w.web.Flags, w.web.RestartTimes, w.web.Reason, w.web.Known = Partial, []int64{1}, "old", false
+	}
+	checkRules(t, []rule{
+		{"a stop keeps the count of restarts", func(w *world) { used(w); w.ask(UserStop, 0); w.done(true) },
+			"web stopped, 1 restarts; = Success"},
+		{"disabling ends it", func(w *world) { used(w); w.ask(Disable, 0); w.done(true) }, "web disabled; = Success"},
+		{"a stop proves nothing about another node", func(w *world) { w.web.FailedOn = 2; w.ask(Disable, 0); w.done(true) },
+			"web disabled, may run on 2; = Success"},
+		{"a failed stop", func(w *world) { w.web.Flags = Partial; w.ask(Relocate, 2); w.done(false) },
+			"web failed, may run on 1; = Aborted; service failed"},
+		{"the owner joins again, and cannot stop it", func(w *world) {
+			w.ask(UserStop, 0)
+			w.from(1, joinMsg{life: 2, config: 1, failed: []string{w.web.Name}}.encode)
+		}, "web failed, may run on 1; = Failure"},
+		{"the second stop fails too", func(w *world) {
+			w.checkFails()
+			w.done(false)
+			w.web.Flags = Partial
+			w.ask(Disable, 0)
+			w.done(false)
+		}, "web disabled, may run on 1; = Warning; see system logs | though its stop failed again"},
+		{"the owner leaves", func(w *world) { w.from(1, farewell); w.done(true) }, "web starting on 3 | node lnx1 leaves"},
+		{"and services are locked", func(w *world) { w.st.locked = true; w.from(1, farewell); w.done(true) }, "web stopped"},
+		{"a request waits for the one before it", func(w *world) { w.ask(Restart, 0); w.ask(Disable, 0); w.done(true, true) },
+			"web stopping on 1; = Success | request disable from node 3: asked to disable"},
+	})
+}
+
+func TestRules_Removed(t *testing.T) {
+	const gone = "= Service does not exist"
+	back := func(w *world) { p := *w.pol(); w.removed(); w.configure(3, p); w.done(true) }
+	checkRules(t, []rule{
+		{"it is stopped, also if it is frozen", func(w *world) { w.web.Flags = Frozen; w.removed() }, "web stopping on 1"},
+		{"not while rgmanager is disarmed", func(w *world) { w.disarm(); w.removed() }, "web started on 1"},
+		{"not before its owner is off", func(w *world) { w.goes(1, cluster.Failed); w.removed() }, "web started on 1"},
+		{"it stays known if its stop fails", func(w *world) { w.removed(); w.done(false) },
+			"web failed, may run on 1 | removed from the configuration"},
+		{"a stopped one is forgotten", func(w *world) { w.stopped(); w.removed() }, ""},
+		{"all who wait get an answer", func(w *world) { w.ask(Relocate, 2); w.ask(Disable, 0); w.removed(); w.done(true) },
+			gone + "; " + gone},
+		{"it is not recovered", func(w *world) { w.checkFails(); w.removed(); w.done(true) }, ""},
+		{"it causes no event", func(w *world) {
+			w.checkFails()
+			w.removed()
+			w.add("db", 2, svcPolicy{})
+			w.event(true, whenWeb(Recover), "db")
+			w.done(true)
+		}, "db started on 2"},
+		{"it is not disabled", func(w *world) {
+			w.stopped()
+			w.pol().Recovery = recoverDisable
+			w.ask(Enable, 1)
+			w.done(false)
+			w.web.Removed = true
+			w.done(true)
+		}, gone},
+		{"a guest is not started after the look",
+			func(w *world) { w.guest(); w.stopped(); w.ask(Enable, 1); w.removed(); w.notOn(2, 3) }, gone},
+		{"it is back before its stop has ended", back, "web starting on 3"},
+		{"older releases forget it then", func(w *world) { w.st.version = 2; back(w) }, ""},
+	})
+}
+
+func TestRules_Migration(t *testing.T) {
+	checkRules(t, []rule{
+		{"it begins", func(w *world) { w.guest(); w.ask(Migrate, 2) }, "web migrating on 1, to 2"},
+		{"it ends", func(w *world) { w.guest(); w.ask(Migrate, 2); w.done(true) }, "web started on 2; = Success"},
+		{"it fails without harm", func(w *world) { w.guest(); w.ask(Migrate, 2); w.says(1, cmdDone, doneMsg{code: 7}) },
+			"web started on 1; = Failure | the migration failed with 7"},
+	})
+}
+
+func TestRules_Recovery(t *testing.T) {
+	recovers := func(policy recovery, most int, ago ...int64) func(*world) {
+		return func(w *world) {
+			w.pol().Recovery, w.pol().MaxRestarts, w.pol().RestartExpire = policy, most, 100
+			for _, d := range ago {
+				w.web.RestartTimes = append(w.web.RestartTimes, w.now-d)
+			}
+			w.checkFails()
+			w.done(true)
+		}
+	}
+	event := func(central, final bool, disable string) func(*world) {
+		return func(w *world) {
+			ev := whenWeb(Recover)
+			ev.Final = final
+			w.event(central, ev, disable)
+			recovers(recoverRestart, 0)(w)
+		}
+	}
+	startFails := func(version uint8, policy recovery) func(*world) {
+		return func(w *world) {
+			w.st.version, w.pol().Recovery = version, policy
+			w.ask(Restart, 0)
+			w.done(true, false, true)
+		}
+	}
+	checkRules(t, []rule{
+		{"without a limit, restarts are not counted", recovers(recoverRestart, 0), "web starting on 1"},
+		{"a restart expires", recovers(recoverRestart, 2, 100, 99), "web starting on 1, 2 restarts"},
+		{"too many restarts", recovers(recoverRestart, 1, 99), "web starting on 3, tried [1]"},
+		{"with restart-disable", recovers(recoverRestartDisable, 1, 99), "web disabled | and max_restarts is 1"},
+		{"with disable, the limit does not count", recovers(recoverDisable, 1, 99), "web disabled"},
+		{"the owner is on standby", func(w *world) { w.standby(1); recovers(recoverRestart, 0)(w) }, "web starting on 3, tried [1]"},
+		{"the dependency has stopped", func(w *world) { w.checkFails(); w.needsDisabled(); w.done(true) },
+			"web stopped; db disabled | needs service:db"},
+		{"a failed start with disable", startFails(2, recoverDisable), "web disabled; = Failure"},
+		{"older releases try another node", startFails(1, recoverDisable), "web starting on 3, tried [1]"},
+		{"a failed start with restart-disable", startFails(4, recoverRestartDisable), "web disabled; = Failure"},
+		{"older releases try another node then, too", startFails(3, recoverRestartDisable), "web starting on 3, tried [1]"},
+		{"and so does a restart after a failed check", func(w *world) { recovers(recoverRestartDisable, 0)(w); w.done(false, true) },
+			"web starting on 3, tried [1]"},
+		{"an event comes before the policy", event(true, false, "web"), "web disabled"},
+		{"it may leave the policy out", event(true, true, "other"), "web stopped | an event leaves the default policy out"},
+		{"only with central processing", event(false, true, "web"), "web starting on 1"},
+		{"it chooses the node for a guest", func(w *world) {
+			w.event(true, whenWeb(Recover), "")
+			w.st.policy.Triggers[0].Orders = []order{{Kind: Enable, Service: w.web.Name, On: 2}}
+			w.checkFails()
+			w.guest()
+			w.done(true)
+		}, "web recovering, asks [1 3]"},
+	})
+}
+
+// Web is relocated to node 2, and something happens while it stops.
+func TestRules_Relocation(t *testing.T) {
+	while := func(change func(w *world), results ...bool) func(*world) {
+		return func(w *world) { w.ask(Relocate, 2); change(w); w.done(true); w.done(results...) }
+	}
+	const later = "web stopped, again in 60; "
+	checkRules(t, []rule{
+		{"the start fails", while(func(*world) {}, false, true), "web starting on 3, from 1, to 2, tried [1 2]"},
+		{"the target goes on standby", while(func(w *world) { w.standby(2) }), "web starting on 3, from 1, to 2, tried [1]"},
+		{"a lock", while(func(w *world) { w.st.locked = true }), later + "= Temporary failure; try again"},
+		{"rgmanager is disarmed", while((*world).disarm), later + "= Temporary failure; try again"},
+		{"no node is left", while(func(w *world) { w.standby(2, 3); w.st.node(1).Leaving = true }), later + "= Failure"},
+		{"exclusive services take all nodes", func(w *world) {
+			w.guest()
+			w.stopped()
+			w.ask(Enable, 1)
+			for id := range cluster.NodeID(3) {
+				w.add(fmt.Sprint("x", id+1), id+1, svcPolicy{Exclusive: 1})
+			}
+			w.notOn(2, 3)
+		}, later + "x1 started on 1; x2 started on 2; x3 started on 3; = Service not runnable: cannot run exclusive"},
+	})
+}
+
+// A guest is started, or given up, only when all other members have looked for it.
+func TestRules_Look(t *testing.T) {
+	enable := func(meanwhile func(w *world)) func(*world) {
+		return func(w *world) { w.guest(); w.stopped(); w.ask(Enable, 1); meanwhile(w); w.notOn(2, 3) }
+	}
+	missed := func(then func(w *world)) func(*world) {
+		return func(w *world) { w.guest(); w.checkFails(); then(w) }
+	}
+	found := func(from cluster.Member, service string, age uint64) func(*world) {
+		return missed(func(w *world) {
+			m := doneMsg{service: service, epoch: w.web.Epoch - age, ok: true}
+			w.send(&node{ID: from.Node, Instance: from.Instance}, m.encode(cmdLooked, w.stamp()))
+		})
+	}
+	const again, waits = "web stopped, again in 60; = Temporary failure; try again", "web started on 1, asks [2 3]"
+	two := members(2)[0]
+	checkRules(t, []rule{
+		{"a lock", enable(func(w *world) { w.st.locked = true }), again},
+		{"rgmanager is disarmed", enable((*world).disarm), again},
+		{"a node is in doubt", enable(func(w *world) { w.st.doubt(w.st.ensureNode(4)) }),
+			"web stopped, not known, again in 60; = Fencing operation pending; try again later"},
+		{"the dependency stops", enable((*world).needsDisabled),
+			"web stopped, again in 60; db disabled; = Operation violates dependency rule"},
+		{"the target goes on standby, and has to look too", enable(func(w *world) { w.standby(1) }), "web stopped, asks [1 2]"},
+		{"older releases do not ask it", enable(func(w *world) { w.standby(1); w.st.version = 2 }), "web starting on 3"},
+		{"a restart does not wait for a failed node", func(w *world) {
+			w.guest()
+			w.goes(2, cluster.Failed)
+			w.ask(Restart, 0)
+			w.done(true)
+			w.notOn(3)
+		}, "web starting on 1"},
+		{"a missed guest does", func(w *world) { w.guest(); w.goes(2, cluster.Failed); w.checkFails() }, waits},
+		{"a service does not", func(w *world) { w.goes(2, cluster.Failed); w.checkFails() }, "web recoverable on 1"},
+		{"an owner that has failed is not told to stop it", missed(func(w *world) { w.goes(1, cluster.Failed); w.notOn(2, 3) }),
+			"web started on 1"},
+		{"a look does not count for a later start", missed(func(w *world) {
+			w.pol().Recovery = recoverDisable
+			w.notOn(2, 3)
+			w.done(true)
+			w.ask(Enable, 1)
+		}), "web disabled, asks [2 3]"},
+		{"it is found", func(w *world) { w.web.Flags = Partial; found(two, "service:web", 0)(w) }, "web started on 2"},
+		{"in an earlier look", found(two, "service:web", 1), waits},
+		{"by a node that was not asked", found(members(1)[0], "service:web", 0), waits},
+		{"by another process", found(cluster.Member{Node: 2, Instance: 9}, "service:web", 0), waits},
+		{"by one that has failed",
+			missed(func(w *world) { w.goes(2, cluster.Failed); w.says(2, cmdLooked, doneMsg{ok: true}) }), waits},
+		{"another guest is found", found(two, "vm:other", 0), waits},
+		{"it is found during a relocation, and what needs it starts", func(w *world) {
+			w.guest()
+			w.ask(Relocate, 2)
+			w.add("app", 0, svcPolicy{Depend: w.web.Name})
+			w.done(true)
+			w.says(3, cmdLooked, doneMsg{ok: true})
+		}, "web started on 3; app starting on 2; = Success"},
+	})
+}
+
+func TestRules_LastOwnerOfAFoundGuest(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.guest()
+	w.checkFails()
+	if w.says(2, cmdLooked, doneMsg{ok: true}); w.web.LastOwner != 1 {
+		t.Errorf("after a move by hand it is %d", w.web.LastOwner)
+	}
+	w.ask(Restart, 0)
+	w.done(true)
+	if w.says(3, cmdLooked, doneMsg{ok: true}); w.web.LastOwner != 2 {
+		t.Errorf("after a start by hand it is %d", w.web.LastOwner)
+	}
+}
+
+// A service that works is moved only when a node comes, and only if nothing holds it.
+func TestRules_Moves(t *testing.T) {
+	const stays = "web started on 1"
+	standby := func(change func(w *world)) func(*world) {
+		return func(w *world) { w.standby(1); change(w); w.has(2) }
+	}
+	better := func(change func(w *world)) func(*world) {
+		return func(w *world) { w.prefers(2, 1, 3); change(w); w.has(2) }
+	}
+	second := func(change func(w *world)) func(*world) {
+		return better(func(w *world) { w.prefers(3, 2, 1); change(w) })
+	}
+	checkRules(t, []rule{
+		{"from a node on standby", standby(func(*world) {}), stays + "; move service:web"},
+		{"not during a lock", standby(func(w *world) { w.st.locked = true }), stays},
+		{"not if it is frozen", standby(func(w *world) { w.web.Flags = Frozen }), stays + ", frozen"},
+		{"not if it is busy", standby(func(w *world) { w.web.Task = taskConvalesce }), stays + ", busy"},
+		{"not if its owner has failed", standby(func(w *world) { w.goes(1, cluster.Failed) }), stays},
+		{"not when a node goes", func(w *world) { w.standby(1); w.goes(2, cluster.Died) }, stays},
+		{"to a better node, which is asked first", better(func(w *world) { w.st.version = 2 }), stays + "; move service:web"},
+		{"older releases do not ask", better(func(w *world) { w.st.version = 1 }),
+			"web stopping on 1, from 1, to 2 | likes lnx2 better"},
+		{"not if its owner has failed, either", better(func(w *world) { w.goes(1, cluster.Failed) }), stays},
+		{"not to an exclusive service",
+			better(func(w *world) { w.add("db", 2, svcPolicy{Exclusive: 1}) }), stays + "; db started on 2"},
+		{"not to the second best node", second(func(*world) {}), stays},
+		{"unless the best one is on standby", second(func(w *world) { w.standby(3) }), stays + "; move service:web"},
+		{"or leaves", second(func(w *world) { w.from(3, farewell) }), stays + "; move service:web"},
+		{"or has not joined", second(func(w *world) { w.st.node(3).Joined = false }), stays + "; move service:web"},
+		{"a guest migrates", better((*world).guest), "web migrating on 1, to 2 | Migrating service:web to better node lnx2"},
+	})
+}
+
+func TestRules_StoppedServices(t *testing.T) {
+	consider := func(change func(w *world)) func(*world) {
+		return func(w *world) { w.stopped(); change(w); w.st.consider(w.web) }
+	}
+	// Node 2 is preferred for a new service, but does not have the configuration yet.
+	fresh := func(change func(w *world)) func(*world) {
+		return consider(func(w *world) { w.prefers(2, 1); w.web.Transition, w.st.node(2).Config = 0, 0; change(w) })
+	}
+	// Only node 2 can run web, and it runs the exclusive service db. The lower number is the stronger one.
+	crowded := func(central bool, web, db int) func(*world) {
+		return consider(func(w *world) {
+			w.standby(1, 3)
+			w.st.policy.Central, w.pol().Exclusive = central, web
+			w.add("db", 2, svcPolicy{Exclusive: db})
+		})
+	}
+	retry := func(in int64, change func(w *world)) func(*world) {
+		return func(w *world) {
+			w.stopped()
+			w.web.RetryAt = w.now + in
+			change(w)
+			w.from(1, func(s stamp) []byte { return newWriter(cmdRetry, s).Bytes() })
+		}
+	}
+	nothing := func(*world) {}
+	const noRoom = "web stopped, again in 60; db started on 2"
+	checkRules(t, []rule{
+		{"it starts", consider(nothing), "web starting on 3"},
+		{"not if it is disabled", consider(func(w *world) { w.web.State = Disabled }), "web disabled"},
+		{"not while it is looked for", consider(func(w *world) { w.web.Task = taskLook }), "web stopped, asks []"},
+		{"not if it is frozen", consider(func(w *world) { w.web.Flags = Frozen }), "web stopped, frozen"},
+		{"not if it is removed", consider(func(w *world) { w.web.Removed = true }), "web stopped"},
+		{"not during a lock", consider(func(w *world) { w.st.locked = true }), "web stopped"},
+
+		{"a new one waits for its failover domain", fresh(nothing), "web stopped, again in 5"},
+		{"the wait does not grow", fresh(func(w *world) { w.web.RetryAt = w.now + 1 }), "web stopped, again in 1"},
+		{"it ends", fresh(func(w *world) { w.web.RetryAt = w.now }), "web starting on 1"},
+		{"an old one does not wait", fresh(func(w *world) { w.web.Transition = 1 }), "web starting on 1"},
+		{"nor do older releases", fresh(func(w *world) { w.st.version = 2 }), "web starting on 1"},
+
+		{"a stronger exclusive service makes room", crowded(true, 1, 2), "web stopped; db stopping on 2"},
+		{"only with central processing", crowded(false, 1, 2), noRoom},
+		{"a weaker one does not", crowded(true, 2, 1), noRoom},
+		{"nor one that is not exclusive", crowded(true, 0, 2), noRoom},
+		{"nor one that has room", consider(func(w *world) {
+			w.st.policy.Central, w.pol().Exclusive = true, 1
+			w.add("db", 2, svcPolicy{Exclusive: 2})
+		}), "web starting on 3; db started on 2"},
+
+		{"it is tried again", retry(0, nothing), "web starting on 3 | retry: best node"},
+		{"not too early", retry(1, nothing), "web stopped, again in 1"},
+		{"not after a person has stopped it", retry(0, func(w *world) { w.web.RetryAt = 0 }), "web stopped"},
+		{"not if it is disabled by then", retry(0, func(w *world) { w.web.State = Disabled }), "web disabled, again in 0"},
+		{"not during a look", retry(0, func(w *world) { w.web.Task = taskLook }), "web stopped, asks [], again in 0"},
+		{"once, if no node is there", retry(0, func(w *world) { w.standby(1, 2, 3) }), "web stopped"},
+		{"and again, if there is no room",
+			retry(0, func(w *world) { w.standby(1, 3); w.add("db", 2, svcPolicy{Exclusive: 1}) }), noRoom},
+
+		{"a node has the configuration", func(w *world) { w.stopped(); w.has(2) }, "web starting on 3 | configuration 1 on lnx2"},
+		{"one that is on standby", func(w *world) { w.stopped(); w.standby(2); w.has(2) }, "web stopped"},
+	})
+}
+
+// No other node can run web.
+func TestRules_OwnerKeepsIt(t *testing.T) {
+	restart := func(change func(w *world)) func(*world) {
+		return func(w *world) { w.standby(2, 3); change(w); w.ask(Restart, 0) }
+	}
+	const stops, refused = "web stopping on 1", "= Failed; service running on original owner"
+	checkRules(t, []rule{
+		{"an exclusive service is not in its own way", restart(func(w *world) { w.pol().Exclusive = 1 }), stops},
+		{"another one is", restart(func(w *world) { w.add("db", 1, svcPolicy{Exclusive: 1}) }),
+			"web started on 1; db started on 1; " + refused},
+		{"the owner is on standby", restart(func(w *world) { w.standby(1) }), stops},
+		{"and has another configuration", restart(func(w *world) { w.standby(1); w.st.node(1).Sum++ }),
+			"web started on 1; " + refused},
+	})
+}
+
+func TestRules_WhyANodeIsNotTaken(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[scheduler.Verdict]func(n *node){
+		scheduler.NotMember:   func(n *node) { n.Joined = false },
+		scheduler.NotQuorate:  func(n *node) { n.Joined, n.Quorate = false, false },
+		scheduler.OtherConfig: func(n *node) { n.Config++ },
+	} {
+		w := newWorld(t)
+		if change(w.st.node(2)); w.st.may(w.web, 2) != want {
+			t.Errorf("%q, want %q", w.st.may(w.web, 2), want)
+		}
+	}
+}
+
+func TestRules_Dependencies(t *testing.T) {
+	missing := func(central, soft bool) func(*world) {
+		return func(w *world) { w.needsDisabled(); w.st.policy.Central, w.pol().DependSoft = central, soft; w.has(2) }
+	}
+	checkRules(t, []rule{
+		{"a soft one may stop", missing(true, true), "web started on 1; db disabled"},
+		{"also without central processing", missing(false, true), "web started on 1; db disabled"},
+		{"but not with older releases", func(w *world) { w.st.version = 3; missing(false, true)(w) }, "web stopping on 1; db disabled"},
+		{"a hard one may not", missing(true, false), "web stopping on 1; db disabled"},
+		{"a frozen service runs on", func(w *world) { w.web.Flags = Frozen; missing(false, false)(w) },
+			"web started on 1, frozen; db disabled"},
+		{"one that does not exist is ignored", func(w *world) { w.pol().Depend = "service:none"; w.has(2) }, "web started on 1"},
+		{"a start releases only what needs it", func(w *world) {
+			w.ask(Restart, 0)
+			w.add("app", 0, svcPolicy{Depend: w.web.Name})
+			w.add("other", 0, svcPolicy{})
+			w.done(true, true)
+		}, "web started on 1; app starting on 3; other stopped; = Success"},
+	})
+}
+
+func TestRules_Events(t *testing.T) {
+	node2 := func(central bool, state int, then func(w *world)) func(*world) {
+		return func(w *world) {
+			w.stopped()
+			w.event(central, trigger{Class: classNode, NodeID: 2, NodeState: state, Final: true}, "other")
+			then(w)
+		}
+	}
+	comes, goes := func(w *world) { w.has(2) }, func(w *world) { w.goes(2, cluster.Left) }
+	db := func(central bool, state State, then func(w *world)) func(*world) {
+		return func(w *world) { w.add("db", 2, svcPolicy{}); w.event(central, whenWeb(state), "db"); then(w) }
+	}
+	checkRules(t, []rule{
+		{"a node comes, and the policy is left out", node2(true, 1, comes), "web stopped"},
+		{"a node goes", node2(true, 0, goes), "web stopped"},
+		{"only with central processing", node2(false, 1, comes), "web starting on 3"},
+		{"a service changes its state", db(true, Error, (*world).checkFails), "web recoverable on 1; db stopping on 2"},
+		{"only with central processing, too", db(false, Error, (*world).checkFails), "web recoverable on 1; db started on 2"},
+		{"a flag is no event", db(true, Started, func(w *world) { w.says(1, cmdPartial, doneMsg{}) }),
+			"web started on 1, partial; db started on 2"},
+		{"what the policy does is one", func(w *world) {
+			w.add("x", 0, svcPolicy{Exclusive: 2})
+			w.add("db", 2, svcPolicy{})
+			w.event(true, trigger{Class: classService, Service: "service:x", ServiceState: int(Starting)}, "db")
+			w.checkFails()
+		}, "web recoverable on 1; x starting on 3; db stopping on 2"},
+	})
+}
+
+// A report about one service is followed by a look at all of them, unless nothing else can follow from it.
+func TestRules_Isolated(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(w *world){
+		"":                   func(*world) {},
+		"work is left":       func(w *world) { w.st.settled = false },
+		"central processing": func(w *world) { w.st.policy.Central = true },
+		"it is removed":      func(w *world) { w.web.Removed = true },
+		"a request waits":    func(w *world) { w.web.Queue = make([]queued, 1) },
+	} {
+		w := newWorld(t)
+		change(w)
+		if w.says(1, cmdPartial, doneMsg{}); (w.st.only != nil) != (name == "") {
+			t.Errorf("%q: only web is looked at: %v", name, name != "")
+		}
+	}
+}
+
+func TestRules_IgnoredCommands(t *testing.T) {
+	const same = "web started on 1"
+	tooLong := func(encode func(stamp) []byte) func(*world) {
+		return func(w *world) { _ = w.st.apply(members(1)[0], w.view, append(encode(w.stamp()), 0)); w.has(2) }
+	}
+	busy := func(cmd command) func(*world) {
+		return func(w *world) { w.web.Task = taskConvalesce; w.says(1, cmd, doneMsg{}) }
+	}
+	// Node 2 has an old configuration, and is the only one that could run web.
+	have := func(change func(n *node)) func(*world) {
+		return func(w *world) {
+			n := w.st.node(2)
+			w.stopped()
+			w.standby(1, 3)
+			change(n)
+			n.Config = 0
+			w.has(2)
+			n.Joined, n.Instance, w.st.behind = true, 2, false
+			w.st.consider(w.web)
+		}
+	}
+	checkRules(t, []rule{
+		{"a request that cannot be read", tooLong(requestMsg{1, Request{Kind: Disable, Service: "service:web"}}.encode), same},
+		{"a farewell that cannot be read", tooLong(farewell), same},
+		{"an older configuration", func(w *world) { w.configure(0) }, same},
+		{"another one of the same version", func(w *world) { w.configure(1) }, same},
+		{"a configuration is loaded", have(func(*node) {}), "web starting on 2"},
+		{"by a node that has not joined", have(func(n *node) { n.Joined = false }), "web stopped"},
+		{"by an earlier process", have(func(n *node) { n.Instance++ }), "web stopped"},
+		{"reports about an unknown service", func(w *world) {
+			w.st.silent = []cluster.NodeID{1}
+			w.from(1, func(s stamp) []byte { return doneMsg{service: "service:none"}.encode(cmdDone, s) })
+			w.from(1, func(s stamp) []byte { return checkMsg{service: "service:none"}.encode(cmdChecked, s) })
+		}, same},
+		{"a report of another node whose process has the same number", func(w *world) {
+			w.send(&node{ID: 2, Instance: 1}, doneMsg{service: w.web.Name, epoch: w.web.Epoch}.encode(cmdFail, w.stamp()))
+		}, same},
+		{"a failed check of a frozen service", func(w *world) { w.web.Flags = Frozen; w.checkFails() }, same + ", frozen"},
+		{"of a busy one", busy(cmdFail), same + ", busy"},
+		{"a change of a busy one", busy(cmdChanged), same + ", busy"},
+		{"news of one that is not started", func(w *world) { w.ask(UserStop, 0); w.says(1, cmdPartial, doneMsg{}) },
+			"web stopping on 1"},
+		{"only the end of a task proves an older release's stop", func(w *world) {
+			w.st.silent, w.web.State, w.web.Owner, w.web.FailedOn = []cluster.NodeID{1}, Disabled, 0, 1
+			w.from(1, func(s stamp) []byte {
+				return doneMsg{service: w.web.Name, epoch: w.web.Epoch + 1, ok: true}.encode(cmdPartial, s)
+			})
+		}, "web disabled, may run on 1"},
+		{"a repeated command finishes what was left", func(w *world) {
+			w.st.node(1).Leaving, w.st.settled = true, false
+			w.from(3, safeMsg{node: 2}.encode)
+		}, "web stopping on 1"},
+	})
+}
+
+func TestRules_Configuration(t *testing.T) {
+	checkRules(t, []rule{
+		{"the first one may have the version 0", func(w *world) {
+			p := *w.st.policy
+			p.Version, w.st = 0, newState()
+			w.from(1, func(s stamp) []byte { return configMsg(s, &p) })
+		}, "web stopped, not known"},
+		{"a new node may run a missed guest, whatever was said of it before", func(w *world) {
+			p := *w.st.policy
+			p.Version, p.Nodes = 2, append(p.Nodes, nodeName{4, "lnx4"})
+			w.from(1, func(s stamp) []byte { return configMsg(s, &p) })
+			w.from(1, safeMsg{node: 4, ring: 3}.encode)
+			w.guest()
+			w.checkFails()
+		}, "web started on 1, asks [2 3 4]"},
+		{"a node that has left does not", func(w *world) {
+			w.goes(2, cluster.Left)
+			w.guest()
+			w.configure(2, *w.pol())
+			w.checkFails()
+		}, "web started on 1, asks [3]"},
+	})
+}

@@ -1,0 +1,151 @@
+package executor
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+func TestShutdown_ClusterDoesNotAnswer(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.still, r.slow["1: stop web"] = true, true
+	r.tell(1, Shutdown{})
+	r.wait(LeaveLimit - TickEvery)
+	r.want()
+	r.wait(TickEvery)
+	r.want("1: stop web")
+	r.end("1: stop web")
+	r.want("1: leave")
+
+	// A node without services waits as long, because the others may be about to give it one.
+	r.tell(2, Shutdown{})
+	r.wait(LeaveLimit - TickEvery)
+	r.want()
+	r.wait(2 * TickEvery)
+	r.want("2: leave")
+}
+
+// An agent that takes long is no reason to give up on the cluster, which would end in a reboot.
+func TestShutdown_SlowStop(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.slow["1: stop web"] = true
+	r.tell(1, Shutdown{})
+	r.still = true
+	r.wait(LeaveLimit + StopLimit + time.Second)
+	r.resume()
+	r.end("1: stop web")
+	r.want("1: stop web", "1: leave", "2: start web")
+}
+
+func TestShutdown_KeepWaitsForAgents(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, webWithScripts)
+	r.slow["1: status b"] = true
+	r.tell(1, Check{Service: "service:web"})
+	r.tell(1, Shutdown{Keep: true})
+	r.tell(1, Shutdown{}) // the first one counts
+	r.want("1: status b")
+	r.end("1: status b")
+	r.want("1: leave")
+}
+
+// What node 1, which runs web, does about it.
+func TestShutdown_Services(t *testing.T) {
+	t.Parallel()
+	type change = func(c *Core, r *record)
+	var (
+		out     change = func(c *Core, _ *record) { c.me().Joined = false }
+		noVotes change = func(c *Core, _ *record) { c.engine.quorum.Quorate = false }
+		leaving change = func(c *Core, _ *record) { c.shutdown.announced, c.me().Leaving = true, true }
+		frozen  change = func(_ *Core, r *record) { r.Flags = Frozen }
+	)
+	for _, tc := range []struct {
+		name    string
+		changes []change
+		want    string
+	}{
+		{"a member", nil, "asks"},
+		{"it has asked", []change{leaving}, "waits"},
+		{"a frozen service stays", []change{leaving, frozen}, "leaves"},
+		{"unless it is busy", []change{leaving, frozen, func(_ *Core, r *record) { r.Task = taskStop }}, "waits"},
+		{"between two rings", []change{func(c *Core, _ *record) { c.engine.view.Transitional = true }}, "waits"},
+		{"the state does not know it yet", []change{func(c *Core, _ *record) { c.me().Instance++ }}, "waits"},
+		{"it has never joined", []change{out, func(c *Core, _ *record) { c.join.initialized = false }}, "stops"},
+		{"without the engine", []change{out, func(c *Core, _ *record) { c.engine.lost = true }}, "stops"},
+		{"without quorum", []change{out, noVotes}, "stops"},
+		{"and without services", []change{out, noVotes, func(c *Core, r *record) { c.local(r.Name).mayRun = false }}, "leaves"},
+		{"an emergency stops them", []change{out, noVotes, func(c *Core, _ *record) { c.beginEmergency("test") }}, "waits"},
+	} {
+		_, p, _, w := owner(t, web)
+		for _, f := range tc.changes {
+			f(p.Core, w)
+		}
+		got := "waits"
+		switch {
+		case p.releaseServices():
+			got = "leaves"
+		case p.sent["leaving"]:
+			got = "asks"
+		case len(p.jobs.running) > 0 && p.emergency.active():
+			got = "stops"
+		}
+		if got != tc.want {
+			t.Errorf("%s: it %s, want %s", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestShutdown_EngineLost(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.slow["1: stop web"] = true
+	r.tell(1, Engine{cluster.Lost{}})
+	r.tell(1, Shutdown{Keep: true})
+	r.end("1: stop web")
+	r.want("1: stop web", "1: exit 1")
+
+	// Without a configuration it can stop nothing, and no view will say that it has left.
+	p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Kept: []Kept{{Name: "service:web"}}})}
+	r.step(p, Engine{cluster.Lost{}})
+	r.step(p, Shutdown{})
+	r.want("1: leave", "1: exit 0")
+}
+
+// A process ends when the group has seen it go, and sends nothing until then.
+func TestShutdown_Exit(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	two, three := r.proc(2), r.proc(3)
+	r.tell(2, Shutdown{})
+	r.still = true
+	r.pause(time.Minute)
+	if r.step(two, r.view()); len(r.queue) > 0 {
+		t.Error("it still sends")
+	}
+	r.remove(cluster.Left, 2, 3)
+	r.step(three, r.view())
+	r.want("2: leave")
+	r.step(two, r.view())
+	r.want("2: exit 0")
+	if two.finish(1); len(two.out) > 0 {
+		t.Error("it ends twice")
+	}
+}
+
+func TestShutdown_Refused(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.tell(2, Shutdown{})
+	for _, p := range slices.Backward(r.procs[:2]) {
+		if p.sync.refused = errors.New("test"); p.MayAct() {
+			t.Error("it may act")
+		}
+		r.step(p, Tick{})
+	}
+	r.want("2: leave", "1: leave", "1: exit 1")
+}

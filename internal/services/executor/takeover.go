@@ -1,0 +1,264 @@
+package executor
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+const (
+	// appointEvery is the shortest time between two reviews of this node's heirs. Ours.
+	appointEvery = 250 * time.Millisecond
+	// heirPatience is how long a task waits for an heir before the log says so. Ours:
+	// an heir that works resigns within milliseconds.
+	heirPatience = 2 * time.Second
+)
+
+// succession is this node's part in the wills of heir.go, as owner and as heir.
+type succession struct {
+	watched bool // see Watched
+	// stale says that the heirs of this node's services need a review, at reviewAt.
+	stale    bool
+	reviewAt time.Time
+	// resigning are the services whose resignation or dismissal has not come back yet.
+	resigning map[string]bool
+	// stopped says that a service was stopped that may have held up a resignation.
+	stopped bool
+	// dismissAt is when the next lease runs out that holds up a service, or zero.
+	dismissAt time.Time
+	// off are the proofs of fenced.
+	off map[cluster.NodeID]MemberOff
+}
+
+// takeover is a start that this node made as an heir, until the cluster has its result.
+type takeover struct {
+	// offAt is when the owner went off, endedAt when the start ended, and noticedAt
+	// when the claim came back.
+	offAt, endedAt, noticedAt time.Time
+	// owner is the node that was proven off, in ring.
+	owner cluster.NodeID
+	ring  uint64
+}
+
+// String is the text for "haobox why".
+func (t *takeover) String() string {
+	lead, word := t.noticedAt.Sub(t.endedAt), "before"
+	if lead < 0 {
+		lead, word = -lead, "after"
+	}
+	return fmt.Sprintf("taken over as heir, %.2f s after the logoff, %.1f s %s the cluster noticed", t.endedAt.Sub(t.offAt).Seconds(), lead.Seconds(), word)
+}
+
+// succeed does what this node has to do as an owner and as an heir.
+func (c *Core) succeed() {
+	h := &c.succession
+	if c.st.version < heirVersion || c.shutdown.left {
+		return
+	}
+	if h.stale && !c.now.Before(h.reviewAt) && !c.sent["wills"] {
+		h.stale, h.reviewAt = false, c.now.Add(appointEvery)
+		if m := c.reviewHeirs(); len(m) > 0 {
+			c.command("wills", m.encode(c.stamp()))
+		}
+	}
+	c.beat()
+	if !c.agenda.all && !h.stopped && len(h.off) == 0 && (h.dismissAt.IsZero() || c.now.Before(h.dismissAt)) {
+		return
+	}
+	h.stopped = false
+	h.dismissAt = time.Time{} // mayDismiss finds the next one
+	var m heirMsg
+	for _, r := range c.st.ordered() {
+		switch {
+		case h.resigning[r.Name]:
+		case r.Heir == c.self.Node:
+			if op, due := c.actAsHeir(c.local(r.Name), r); due {
+				m = append(m, heirItem{op: op, service: r.Name})
+			}
+		case c.mayDismiss(r):
+			h.resigning[r.Name] = true
+			m = append(m, heirItem{opDismiss, r.Name, r.Heir})
+		}
+	}
+	if len(m) > 0 {
+		c.command("", m.encode(c.stamp()))
+	}
+}
+
+// reviewHeirs returns what has to change in the wills of this node's services.
+func (c *Core) reviewHeirs() (m heirMsg) {
+	without := *c.st
+	without.nodes = slices.DeleteFunc(slices.Clone(c.st.nodes), func(n *node) bool { return n.ID == c.self.Node })
+	loads := without.loads()
+	for _, r := range c.st.ordered() {
+		if !c.owns(r) || r.State != Started {
+			continue
+		}
+		var want cluster.NodeID
+		if c.succession.watched && c.st.mayHaveHeir(r) {
+			want = without.chooseHeir(r, &loads)
+		}
+		switch {
+		case want == r.Heir:
+		case r.Heir == 0:
+			m = append(m, heirItem{opAppoint, r.Name, want})
+		case r.inheritable():
+			m = append(m, heirItem{op: opRevoke, service: r.Name})
+		}
+	}
+	return m
+}
+
+// actAsHeir resigns or takes a service over, and returns what to tell the others.
+func (c *Core) actAsHeir(l *local, r *record) (op heirOp, due bool) {
+	switch {
+	case l.takeover != nil:
+	case !r.inheritable():
+		if c.owns(r) || !l.mayRun || l.excused || r.FailedOn == c.self.Node {
+			c.succession.resigning[r.Name] = true
+			return opResign, true
+		}
+	case c.provenOff(r.Owner) && c.leased(r.Owner) && c.mayInherit(l, r):
+		c.log(LevelNotice, r.Name, "Taking over service %s from down member %s", r.Name, c.st.nodeName(r.Owner))
+		proof := c.succession.off[r.Owner]
+		l.takeover = &takeover{offAt: proof.At, owner: r.Owner, ring: proof.Ring}
+		l.node, l.stuck = c.conf.tree[r.Name], false
+		c.begin(l, resource.Start, forTakeover, noTask, "")
+		return opClaim, true
+	}
+	return 0, false
+}
+
+// provenOff reports whether the life of a node that this node knows of has ended. A
+// node that boots again makes a new ring, so a proof counts in its own ring only.
+func (c *Core) provenOff(id cluster.NodeID) bool {
+	p, ok := c.succession.off[id]
+	return ok && p.Ring == c.engine.ring && p.Ring >= c.engine.view.Ring.Seq
+}
+
+// mayInherit reports whether the rules of placement let this node start a service now.
+func (c *Core) mayInherit(l *local, r *record) bool {
+	if l.mayRun || l.job != nil || c.shutdown.asked || c.conf.next != nil {
+		return false
+	}
+	s := c.st
+	return s.mayHaveHeir(r) && s.usable(c.me()) && s.rank(r, []cluster.NodeID{c.self.Node}).Score(c.self.Node) > 0 &&
+		!c.crowdedHere(r) && c.dependencyRuns(r)
+}
+
+// crowdedHere is state.crowded with the takeovers that the state does not know yet.
+func (c *Core) crowdedHere(r *record) bool {
+	s := c.st
+	return s.policy.anyExclusive() && slices.ContainsFunc(s.ordered(), func(o *record) bool {
+		return (o.Owner == c.self.Node || c.takingOver(o.Name)) && s.pol(r).Exclusive+s.pol(o).Exclusive > 0
+	})
+}
+
+func (c *Core) takingOver(service string) bool {
+	l := c.locals[service]
+	return l != nil && l.takeover != nil
+}
+
+// dependencyRuns reports whether the service that r depends on is known to be running.
+func (c *Core) dependencyRuns(r *record) bool {
+	d := c.st.records[c.st.pol(r).Depend]
+	switch {
+	case d == nil:
+		return true
+	case c.takingOver(d.Name):
+		return c.locals[d.Name].started
+	}
+	return c.st.canDepend(r) && !c.provenOff(d.Owner)
+}
+
+// heirMsgReturned notes that a cmdHeir of this node has come back, or never will.
+func (c *Core) heirMsgReturned(r *reader) {
+	m, _ := decodeHeir(r) // our own
+	for _, x := range m {
+		switch x.op {
+		case opAppoint, opRevoke:
+			delete(c.sent, "wills")
+			c.succession.stale = true
+		case opResign, opDismiss:
+			delete(c.succession.resigning, x.service)
+		case opClaim:
+			clear(c.succession.off) // the ring works again
+			if c.takingOver(x.service) {
+				c.locals[x.service].takeover.noticedAt = c.now
+			}
+		}
+	}
+}
+
+// takeoverDone keeps the result of a start until the cluster can hear it.
+func (c *Core) takeoverDone(j *job, ok bool) {
+	l := j.l
+	l.started = ok
+	l.takeover.endedAt = c.now
+	if ok {
+		c.log(LevelNotice, l.name, "Service %s is running here, %.2f s after its owner went off", l.name, c.now.Sub(l.takeover.offAt).Seconds())
+	} else {
+		c.log(LevelWarning, l.name, "Could not take over service %s early; trying again when the cluster has noticed the failure", l.name)
+	}
+}
+
+// finishTakeover reports a takeover as the start that the state now asks for. A failed
+// one does not count, because an agent may need the new membership: the service is
+// stopped, and then started as usual.
+func (c *Core) finishTakeover(l *local, r *record) {
+	switch t := l.takeover; {
+	case t.noticedAt.IsZero():
+		return
+	case !c.owns(r) || r.Task != taskStart: // the claim was refused
+		if l.job != nil && l.job.why == forTakeover {
+			c.abandon(l.job)
+		}
+	case l.job != nil || c.dependencyStarts(r):
+		return
+	case l.started:
+		l.epoch = r.Epoch
+		c.report(l, cmdDone, r.Epoch, true, 0)
+		l.message.reason = t.String()
+	case l.stuck:
+		l.epoch = r.Epoch
+		c.report(l, cmdDone, r.Epoch, false, 0)
+	case l.mayRun:
+		c.begin(l, resource.Stop, forDisowned, noTask, "")
+		return
+	case c.engine.view.Ring.Seq <= t.ring:
+		return
+	}
+	l.takeover = nil
+	c.agenda.touched = append(c.agenda.touched, l)
+}
+
+// dependencyStarts reports whether the cluster has yet to hear that what r depends on
+// is running here. It would stop r if it heard of r first.
+func (c *Core) dependencyStarts(r *record) bool {
+	d := c.st.records[c.st.pol(r).Depend]
+	return c.owns(d) && d.Task == taskStart && c.local(d.Name).started
+}
+
+// awaitHeir explains a long wait for an heir, once.
+func (c *Core) awaitHeir(l *local, r *record) {
+	if l.heirEpoch != r.Epoch {
+		l.heirEpoch, l.heirHintAt = r.Epoch, c.now.Add(heirPatience)
+	}
+	switch {
+	case l.heirHintAt.IsZero():
+	case c.now.Before(l.heirHintAt):
+		c.agenda.dueBy(l.heirHintAt)
+	default:
+		l.heirHintAt = time.Time{}
+		if heir := c.st.nodeName(r.Heir); c.st.node(r.Testator).alive() && c.st.dismissible(r) {
+			c.log(LevelWarning, l.name, "Service %s waits for its heir %s, until that node answers or has been silent for %v",
+				l.name, heir, HeirLimit)
+		} else {
+			c.log(LevelWarning, l.name, "Service %s cannot move until its heir %s answers or is fenced; check rgmanager on that node",
+				l.name, heir)
+		}
+	}
+}

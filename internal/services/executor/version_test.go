@@ -1,0 +1,91 @@
+package executor_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/executor"
+)
+
+// foreigner is the state of a rgmanager that knows other versions.
+type foreigner struct{ oldest, newest uint8 }
+
+func (foreigner) Apply(cluster.Member, []byte)  {}
+func (foreigner) Snapshot() []byte              { return []byte("state") }
+func (foreigner) Restore([]byte, bool)          {}
+func (foreigner) Changed(cluster.View, bool)    {}
+func (foreigner) Dropped([]byte)                {}
+func (f foreigner) Versions() (uint8, uint8)    { return f.oldest, f.newest }
+func (foreigner) Agreed(cluster.Agreement)      {}
+func (foreigner) Sum() uint64                   { return 0 }
+func (foreigner) Differed(all []cluster.Member) {}
+
+// TestCore_Outside: a rgmanager that has no version in common with the others touches
+// no service. It checks those that its predecessor left running, says when one fails,
+// and adopts them as soon as it may.
+func TestCore_Outside(t *testing.T) {
+	t.Parallel()
+	p := newPlay(t)
+	p.run(`nodes a b two_node
+rm
+<service name="web"><script name="s" file="/s"/></service>
+<service name="db"><script name="d" file="/d"/></service>
+end
+boot a`)
+	e, err := p.sim.Engine(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var replica *cluster.Replica
+	var group cluster.Group
+	event := func(ev cluster.Event) {
+		send, err := replica.Step(ev)
+		if err != nil {
+			t.Error(err)
+		}
+		for _, b := range send {
+			if err := group.Send(b); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	if group, err = e.Join(executor.Group, event); err != nil {
+		t.Fatal(err)
+	}
+	replica = cluster.NewReplica(foreigner{executor.Version + 1, executor.Version + 2}, group.Self())
+	p.sim.Run(time.Second)
+	p.kept["b"] = []executor.Kept{{Name: "service:db", Started: true, Epoch: 1}, {Name: "service:web", Started: true, Epoch: 1}}
+	p.run("start b\nbreak script:d on b\nwait 2m")
+	b := p.procs["b"]
+	if b == nil || b.Core().Ready() {
+		t.Fatalf("it ended, or works\n%s", p.out.String())
+	}
+	for _, line := range []string{"b | The other rgmanagers use version 6 of their protocol, and this one knows 1 to 4",
+		"b | Service service:db failed, and this rgmanager may not restart it"} {
+		if n := strings.Count(p.out.String(), line); n != 1 {
+			t.Errorf("%d times %q", n, line)
+		}
+	}
+	if strings.Contains(p.out.String(), ". start") || strings.Contains(p.out.String(), ". stop") {
+		t.Error("it touched a service")
+	}
+	if err := e.Close(); err != nil {
+		t.Fatal(err)
+	}
+	p.sim.Crash(1)
+	p.run("wait 5s\nfence a\nshow")
+	out := p.out.String()
+	for _, line := range []string{"service:web      b      started", "service:db       b      started"} {
+		if !strings.Contains(out, line) {
+			t.Errorf("no %q", line)
+		}
+	}
+	if strings.Contains(out, "start script:s") || strings.Contains(out, "stop script:s") {
+		t.Error("it restarted a service that was well")
+	}
+	if t.Failed() {
+		t.Log(out)
+	}
+}

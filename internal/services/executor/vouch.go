@@ -1,0 +1,147 @@
+package executor
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// An agent may find another node's mark on shared storage, such as a tag of LVM. Before it
+// removes the mark, it asks rgmanager to vouch that the resource is not active on that node.
+// The state cannot tell: it knows nothing of what administrators start by hand. So a member
+// is asked, and its own agent answers. docs/adr/0051 has the reasons.
+
+// vouchVersion is the first version of the protocol in which members can be asked.
+const vouchVersion = 3
+
+// handover is a stop on another node that has led straight to a start on this one.
+type handover struct {
+	from  cluster.NodeID
+	epoch uint64 // of the start
+}
+
+// noteHandover remembers who has stopped a service, if the command b gave it to this node.
+func (c *Core) noteHandover(from cluster.Member, b []byte) {
+	for _, x := range c.st.changes {
+		if x.New.Owner != c.self.Node || x.New.State != Starting || x.New.LastOwner != from.Node {
+			continue
+		}
+		if cmd, _, r, err := open(b); err == nil && cmd == cmdDone {
+			if m, err := decodeDone(r); err == nil && m.ok && m.service == x.New.Name {
+				c.local(m.service).handover = handover{from.Node, c.st.records[m.service].Epoch}
+			}
+		}
+	}
+}
+
+// vouch answers a Vouch request, or passes it on to the node that it is about.
+func (c *Core) vouch(ev Client) {
+	say := func(res Result, reason string) { c.do(Reply{ID: ev.ID, Result: res, Reason: reason}) }
+	if !c.mayAct() || c.join.phase != phaseReady || c.me() == nil {
+		say(Again, "this node is not a working member of a cluster with quorum")
+		return
+	}
+	n, l := c.st.node(ev.Request.Target), c.starting(ev.Request.Service)
+	there := slices.Contains(c.engine.members, ev.Request.Target)
+	canAnswer := n.alive() && c.st.version >= vouchVersion && n.Sum == c.me().Sum
+	switch {
+	case n == nil:
+		say(NoNode, "no node of the cluster has that name")
+	case !there && !n.Member && c.gone(n):
+		say(OK, "it is not in the cluster")
+	case l != nil && l.handover == (handover{n.ID, l.epoch}) && (!canAnswer || n.Leaving):
+		say(OK, "it has just stopped "+l.name)
+	case !there && (n.Member || n.Gone == cluster.Failed):
+		say(FencePending, "it has failed and is not known to be off")
+	case !there:
+		say(Fail, "it has left the cluster and may still be running; let it join again, or fence it")
+	case l == nil:
+		say(Fail, "it is a member of the cluster")
+	case !canAnswer:
+		say(Again, "it is a member of the cluster, and its rgmanager is missing, is older or has another cluster.conf")
+	default:
+		c.asked[ev.ID] = true
+		m := checkMsg{id: ev.ID, to: cluster.Member{Node: n.ID, Instance: n.Instance}, service: l.name, reason: ev.Request.Service}
+		c.command("", m.encode(cmdVouch, c.stamp()))
+	}
+}
+
+// gone reports whether a node outside the cluster has stopped using all shared storage.
+// To have left in order is not enough: an administrator may be working there.
+func (c *Core) gone(n *node) bool {
+	if s, ok := c.safe[n.ID]; ok && !s.Left && s.Ring >= n.GoneRing || n.Safe && n.Gone == cluster.Failed {
+		return true
+	}
+	// Nothing can prove a node off that has no fence method.
+	x := c.conf.current.Config.NodeByID(int(n.ID))
+	return x != nil && len(x.Methods) == 0 && n.Gone == cluster.Failed &&
+		!slices.ContainsFunc(c.st.ordered(), func(r *record) bool { return r.Owner == n.ID || r.FailedOn == n.ID })
+}
+
+// starting returns the service for which this node is starting a resource now, or nil.
+func (c *Core) starting(resource string) *local {
+	for _, l := range c.sortedLocals() {
+		if l.job != nil && slices.ContainsFunc(l.job.runs, func(r *run) bool {
+			return r.id != 0 && r.step.Action == "start" && r.step.Node.ID() == resource
+		}) {
+			return l
+		}
+	}
+	return nil
+}
+
+// inspect runs the check of the resource that another member asks about.
+func (c *Core) inspect(m check) {
+	var res *resource.Node
+	if n := c.conf.tree[m.service]; n != nil && !c.local(m.service).mayRun {
+		n.All(func(x *resource.Node) {
+			if x.ID() == m.reason {
+				res = x
+			}
+		})
+	}
+	if res == nil {
+		c.testify(m, false, "parts of "+m.service+" may be running there")
+		return
+	}
+	id := c.jobs.newID()
+	c.inspections[id] = m
+	c.do(RunAgent{ID: id, Service: m.service, Call: resource.Call{Node: res, Action: "status"}, Silent: true})
+}
+
+// notRunning is the status of an agent whose resource is cleanly stopped: OCF resource
+// agent API 1.0, "Exit status codes".
+const notRunning = 7
+
+// inspected takes the end of an agent, if inspect began it.
+func (c *Core) inspected(ev AgentEnded) {
+	m, ok := c.inspections[ev.ID]
+	delete(c.inspections, ev.ID)
+	switch {
+	case !ok:
+	case ev.Exit == 0:
+		c.testify(m, false, m.reason+" is active there, though rgmanager did not start it; stop it there")
+	case ev.Exit == notRunning && !ev.Unknown:
+		c.testify(m, true, "it has checked that "+m.reason+" is not active there")
+	default:
+		c.testify(m, false, "its check says: "+Line(ev.Reason))
+	}
+}
+
+func (c *Core) testify(m check, stopped bool, reason string) {
+	c.command("", checkMsg{id: m.id, to: m.from, service: m.service, ok: stopped, reason: reason}.encode(cmdVouched, c.stamp()))
+}
+
+// vouched hands a member's answer to the agent that waits for it.
+func (c *Core) vouched(m check) {
+	if !c.asked[m.id] {
+		return
+	}
+	delete(c.asked, m.id)
+	res := Fail
+	if m.ok {
+		res = OK
+	}
+	c.do(Reply{ID: m.id, Result: res, Reason: Line(m.reason)})
+}

@@ -1,0 +1,51 @@
+package executor
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// wave returns a node whose starts of web and db are both running.
+func wave(t *testing.T) (r *rig, ends AgentsEnded) {
+	r = emptyRig(t, 1, web+`<service name="db"/>`)
+	r.slow["1: start web"], r.slow["1: start db"] = true, true
+	r.boot(1)
+	return r, AgentsEnded{{ID: r.running["1: start web"]}, {ID: r.running["1: start db"]}}
+}
+
+// The next process knows of a start before the cluster does, also if several have ended.
+func TestWave_OneSaveBeforeAllReports(t *testing.T) {
+	t.Parallel()
+	r, ends := wave(t)
+	var order []string
+	for _, a := range r.proc(1).Step(r.now, ends) {
+		switch a := a.(type) {
+		case Save:
+			if order = append(order, "save"); len(a.Kept) != 2 || !a.Kept[0].Started || !a.Kept[1].Started {
+				t.Errorf("it saves %+v", a.Kept)
+			}
+		case Send:
+			order = append(order, "send")
+		}
+	}
+	if !slices.Equal(order, []string{"save", "send", "send"}) {
+		t.Errorf("the step does %v", order)
+	}
+}
+
+// The report of a start makes the node look at that service, and at no other.
+func TestWave_ReportConcernsOneService(t *testing.T) {
+	t.Parallel()
+	r, ends := wave(t)
+	p := r.proc(1)
+	r.tell(1, ends[0])
+	r.still = true
+	r.tell(1, ends[1])
+	web, db := p.local("service:web"), p.local("service:db")
+	web.due, db.due = time.Time{}, time.Time{} // a look finds it out again
+	r.resume()
+	if !web.due.IsZero() || db.due.IsZero() || db.report != 0 {
+		t.Errorf("the next check of web is at %v, that of db at %v; its report is %d", web.due, db.due, db.report)
+	}
+}

@@ -1,0 +1,337 @@
+package executor
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// agenda says which services need attention, so that most steps look at few of them.
+type agenda struct {
+	all     bool      // look at every service in this step
+	dueAt   time.Time // when to look at every service again
+	touched []*local  // look at these in this step
+	looks   []*local  // guests that were looked for less than LookLimit ago
+	allowed bool      // this node was allowed to work in the last step
+}
+
+// note puts every service on the agenda, unless an event is about a single one.
+func (a *agenda) note(ev Event) {
+	switch ev := ev.(type) {
+	case AgentEnded, Check, Tick, NodeSafe, Client:
+	case Engine:
+		_, message := ev.Event.(cluster.Message)
+		a.all = a.all || !message // for a message, the methods of machine decide
+	default:
+		a.all = true
+	}
+}
+
+// involved reports whether this node has, or had until now, anything to do with a service.
+func (c *Core) involved(r *record) bool {
+	return r.assigned(c.self.Node) || r.Heir == c.self.Node || c.locals[r.Name].active()
+}
+
+// atRest reports whether a service runs here and needs nothing but its checks. A report
+// that leaves it so gives no other service anything to do. r may be nil.
+func (c *Core) atRest(r *record) bool {
+	return c.owns(r) && r.State == Started && r.Task == noTask && r.Heir == 0
+}
+
+// assigned reports whether a node owns the service or has to look for it.
+func (r *record) assigned(id cluster.NodeID) bool {
+	return r.Owner == id || slices.Contains(r.Look, id)
+}
+
+// active reports whether the service may be running here or has a report pending. l may be nil.
+func (l *local) active() bool { return l != nil && (l.mayRun || l.report != 0) }
+
+// dueBy makes sure that every service is looked at no later than t.
+func (a *agenda) dueBy(t time.Time) {
+	if t.Before(a.dueAt) {
+		a.dueAt = t
+	}
+}
+
+// work runs the jobs of this node's services.
+func (c *Core) work() {
+	c.issueHeld()
+	may := c.mayAct() && c.join.phase == phaseReady
+	if may != c.agenda.allowed {
+		c.agenda.allowed, c.agenda.all = may, true
+	}
+	if !may {
+		return
+	}
+	c.update()
+	c.lookLate()
+	c.succeed()
+	if c.agenda.all || !c.now.Before(c.agenda.dueAt) {
+		c.agenda.all, c.agenda.dueAt, c.agenda.touched = false, c.now.Add(24*time.Hour), nil
+		for _, name := range c.workList() {
+			c.workOn(c.local(name))
+		}
+	}
+	// Those whose jobs ended, also some that began a moment ago.
+	for len(c.agenda.touched) > 0 {
+		touched := c.agenda.touched
+		c.agenda.touched = nil
+		for _, l := range touched {
+			c.workOn(l)
+		}
+	}
+	if len(c.conf.givers) > 0 { // one of them may just have let go
+		c.issueHeld()
+	}
+}
+
+// issueHeld gives the jobs that wait another try.
+func (c *Core) issueHeld() {
+	held := c.jobs.held
+	c.jobs.held = nil
+	for _, j := range held {
+		if j.held = false; j.l.job == j {
+			c.issue(j)
+		}
+	}
+}
+
+// workList are the services that this node may have to do something about.
+func (c *Core) workList() []string {
+	var out, unlisted []string
+	stray := map[*record]bool{} // active here, but not this node's
+	for _, l := range c.sortedLocals() {
+		if !l.active() {
+			continue
+		}
+		if r := c.st.records[l.name]; r == nil && l.mayRun {
+			unlisted = append(unlisted, l.name)
+		} else if r != nil && r.Owner != c.self.Node {
+			stray[r] = true
+		}
+	}
+	for _, r := range c.st.ordered() {
+		if r.assigned(c.self.Node) || stray[r] {
+			out = append(out, r.Name)
+		}
+	}
+	return append(out, unlisted...)
+}
+
+// workOn takes the next step that brings a local service in line with the state.
+func (c *Core) workOn(l *local) {
+	r := c.st.records[l.name]
+	c.catchUp(l)
+	if l.report != 0 {
+		c.sendReport(l, r)
+	}
+	switch {
+	case l.takeover != nil:
+		c.finishTakeover(l, r)
+	case l.job != nil:
+		if c.outdated(l.job, r) {
+			c.abandon(l.job)
+		}
+	case r != nil && slices.Contains(r.Look, c.self.Node):
+		c.lookOn(l, r)
+	case !c.owns(r):
+		c.disown(l, r)
+	case c.shutdown.keep:
+	// No new job may begin.
+	case r.waitsForHeir():
+		c.awaitHeir(l, r)
+	case r.Task != noTask:
+		c.beginTask(l, r)
+	case r.State == Started:
+		c.monitor(l, r)
+	}
+}
+
+// owns reports whether this process owns a service. r may be nil.
+func (c *Core) owns(r *record) bool {
+	return r != nil && r.Owner == c.self.Node && r.Instance == c.self.Instance
+}
+
+// sendReport sends, delays or drops the pending report about a service.
+func (c *Core) sendReport(l *local, r *record) {
+	switch {
+	case !c.wanted(l, r):
+		l.report, l.failed = 0, false
+	case l.report == cmdFail && (c.waitsForLookers(l, r) || c.st.pol(r).Migratory && c.st.hidden()):
+	case c.failsAgain(l, r):
+		c.failAnew()
+	case !l.reportOut:
+		l.reportOut = true
+		c.command("", l.message.encode(l.report, c.stamp()))
+	}
+}
+
+// wanted reports whether the state still waits for the report about a service.
+func (c *Core) wanted(l *local, r *record) bool {
+	if r == nil || r.Epoch != l.message.epoch {
+		return false
+	}
+	if l.report == cmdLooked {
+		return slices.Contains(r.Look, c.self.Node)
+	}
+	if !c.owns(r) {
+		return false
+	}
+	if l.report == cmdDone {
+		return r.Task != noTask
+	}
+	if r.Task != noTask || r.State != Started {
+		return false
+	}
+	switch l.report {
+	case cmdFail, cmdChanged:
+		return !c.st.frozen(r)
+	case cmdPartial:
+		return r.Flags&Partial == 0
+	}
+	return true
+}
+
+// outdated reports whether the state has moved on, so that a job is no longer useful.
+func (c *Core) outdated(j *job, r *record) bool {
+	if c.owns(r) {
+		return j.why == forStatus && r.Task != noTask
+	}
+	return j.why == forTask && j.op != resource.Stop
+}
+
+// disown stops a service that this node no longer owns.
+func (c *Core) disown(l *local, r *record) {
+	failedHere := r != nil && r.FailedOn == c.self.Node
+	if failedHere && (r.State == Failed || l.stuck) {
+		l.started, l.excused, l.retried = false, l.stuck, 0 // a person looks after it
+		return
+	}
+	switch {
+	case l.stuck:
+		c.stopAgain(l, r)
+	case l.mayRun:
+		c.log(LevelWarning, l.name, "Stopping service %s: it now belongs to another node", l.name)
+		c.begin(l, resource.Stop, forDisowned, noTask, "")
+	}
+}
+
+// stopAgain repeats a failed stop once a person has given the service to another node, and
+// again before each join. Only the agents can tell this node that the person has cleaned up.
+func (c *Core) stopAgain(l *local, r *record) {
+	if !l.excused || l.retried == c.join.life || r != nil && (r.FailedOn == c.self.Node || r.Owner == c.self.Node) {
+		return
+	}
+	l.retried = c.join.life
+	c.log(LevelNotice, l.name, "Stopping service %s once more: its last stop here failed", l.name)
+	c.begin(l, resource.Stop, forRetry, noTask, "")
+}
+
+// disownedStuck reboots this node if it cannot stop a service of another node.
+func (c *Core) disownedStuck(l *local) {
+	switch r := c.st.records[l.name]; {
+	case r == nil || r.Owner == c.self.Node:
+		return
+	case r.Heir == c.self.Node && r.FailedOn != c.self.Node: // nobody knows that it is stuck here
+	case r.State == Failed || r.State == Disabled:
+		return
+	}
+	c.hardDown("service " + l.name + " runs here, belongs to another node and could not be stopped")
+}
+
+// beginTask begins what the state tells this node to do with a service.
+func (c *Core) beginTask(l *local, r *record) {
+	if l.epoch == r.Epoch {
+		return // done; the report is on its way
+	}
+	l.epoch, l.failed, l.stuck = r.Epoch, false, false
+	switch r.Task {
+	case taskStart:
+		if n := c.conf.tree[l.name]; n != nil && n != l.node {
+			if l.mayRun && l.node != nil {
+				resource.DeltaNode(l.node, n) // what could not be stopped still counts as in use
+			}
+			l.node = n
+		}
+		if silent := c.cannotLook(r); len(silent) > 0 {
+			c.log(LevelNotice, l.name, "Could not check whether %s runs on %s: rgmanager is not running there", l.name, c.st.names(silent))
+		}
+		c.begin(l, resource.Start, forTask, r.Task, "")
+	case taskStop:
+		if r.Then == thenRemove && l.node != nil && l.node.KeepOnDelete() {
+			c.letGo(l)
+		}
+		c.begin(l, resource.Stop, forTask, r.Task, "")
+	case taskMigrate:
+		c.begin(l, resource.Migrate, forTask, r.Task, c.st.nodeName(r.Target))
+	case taskConvalesce:
+		c.log(LevelInfo, l.name, "Repairing %s", l.name)
+		c.begin(l, resource.Convalesce, forTask, r.Task, "")
+	}
+}
+
+// monitor applies a new configuration to a started service, and checks it when due.
+func (c *Core) monitor(l *local, r *record) {
+	if !l.mayRun && !r.Removed {
+		// It came by a migration.
+		l.mayRun, l.started = true, true
+		l.epoch = r.Epoch
+		if l.node != nil {
+			l.node.State = resource.Started
+			l.node.Adopt()
+		}
+		c.save()
+	}
+	l.epoch = r.Epoch
+	if c.st.frozen(r) || l.failed || l.node == nil {
+		return
+	}
+	if n := c.conf.tree[l.name]; n != nil && n != l.node {
+		c.change(l, n)
+		return
+	}
+	if l.due.IsZero() {
+		if d, any := l.node.Due(c.now); any {
+			l.due = c.now.Add(d)
+		} else {
+			l.due = c.now.Add(24 * time.Hour)
+		}
+	}
+	if l.check || !c.now.Before(l.due) {
+		l.check = false
+		c.begin(l, resource.Status, forStatus, noTask, "")
+		return
+	}
+	c.agenda.dueBy(l.due)
+}
+
+// scheduleCheck sets the time of the next status check when one has ended.
+func (c *Core) scheduleCheck(l *local) {
+	// What is still due waits for a moment: a walk may leave something out.
+	d, any := l.node.Due(c.now)
+	if !any {
+		d = 24 * time.Hour
+	}
+	least := time.Second
+	if rm := c.conf.current.Config.RM; rm.StatusPollSet {
+		least = max(least, rm.StatusPollInterval)
+	}
+	l.due = c.now.Add(max(d, least))
+}
+
+// check makes a status check due at once, because a watcher saw a change.
+func (c *Core) check(ev Check) {
+	l := c.locals[ev.Service]
+	if l == nil || !l.started || l.node == nil {
+		return
+	}
+	l.node.All(func(n *resource.Node) {
+		if ev.Resource == "" || n.ID() == ev.Resource {
+			n.Recheck()
+			l.check = true
+		}
+	})
+	c.agenda.touched = append(c.agenda.touched, l)
+}

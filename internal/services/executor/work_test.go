@@ -1,0 +1,305 @@
+package executor
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+const webWithScripts = `<service name="web" domain="d"><script name="a" file="/a"/><script name="b" file="/b"/></service>`
+
+// owner returns node 1 of three, with what it knows about its service web.
+func owner(t *testing.T, services string) (*rig, *proc, *local, *record) {
+	t.Helper()
+	r := newRig(t, 3, services)
+	p := r.proc(1)
+	return r, p, p.local("service:web"), p.st.records["service:web"]
+}
+
+func TestWork_WantedReports(t *testing.T) {
+	t.Parallel()
+	_, p, l, started := owner(t, web)
+	for _, tc := range []struct {
+		name   string
+		change func(r *record)
+		want   []command
+	}{
+		{"started", func(*record) {}, []command{cmdFail, cmdPartial, cmdChanged}},
+		{"frozen", func(r *record) { r.Flags = Frozen }, []command{cmdPartial}},
+		{"partly failed", func(r *record) { r.Flags = Partial }, []command{cmdFail, cmdChanged}},
+		{"busy", func(r *record) { r.Task = taskConvalesce }, []command{cmdDone}},
+		{"not started", func(r *record) { r.State = Error }, nil},
+		{"told something since", func(r *record) { r.Epoch++ }, nil},
+		{"another node's", func(r *record) { r.Owner = 2 }, nil},
+		{"an earlier process's", func(r *record) { r.Instance++ }, nil},
+		{"looked for here", func(r *record) { r.Owner, r.Look = 2, []cluster.NodeID{1} }, []command{cmdLooked}},
+	} {
+		r := *started
+		tc.change(&r)
+		for _, cmd := range []command{cmdDone, cmdFail, cmdPartial, cmdChanged, cmdLooked} {
+			if p.report(l, cmd, started.Epoch, true, 0); p.wanted(l, &r) != slices.Contains(tc.want, cmd) || p.wanted(l, nil) {
+				t.Errorf("%s: report %d is wanted: %v", tc.name, cmd, p.wanted(l, &r))
+			}
+		}
+	}
+}
+
+func TestWork_OutdatedJobs(t *testing.T) {
+	t.Parallel()
+	_, p, _, started := owner(t, web)
+	busy, gone := *started, *started
+	busy.Task, gone.Owner = taskStop, 2
+	for i, tc := range []struct {
+		j    job
+		r    *record
+		want bool
+	}{
+		{job{why: forStatus}, started, false},
+		{job{why: forStatus}, &busy, true},
+		{job{why: forRepair}, &busy, false},
+		{job{why: forTask, op: resource.Start}, &busy, false},
+		{job{why: forTask, op: resource.Start}, &gone, true},
+		{job{why: forTask, op: resource.Start}, nil, true},
+		{job{why: forTask, op: resource.Stop}, &gone, false},
+		{job{why: forLook, op: resource.StatusInquiry}, &gone, false},
+	} {
+		if p.outdated(&tc.j, tc.r) != tc.want {
+			t.Errorf("case %d: the job is outdated: %v", i, !tc.want)
+		}
+	}
+}
+
+func TestWork_StopEndsACheck(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, webWithScripts)
+	r.slow["1: status a"] = true
+	r.tell(1, Check{Service: "service:web"})
+	r.ask(3, UserStop, "web", 0)
+	r.want("1: status a", "1: kill status a", "1: stop b", "1: stop a", "1: stop web")
+}
+
+// The state changes under node 1, as after a time in which it was cut off.
+func TestWork_Disowned(t *testing.T) {
+	t.Parallel()
+	const stop, reboot = "1: stop web", "1: reboot"
+	for _, tc := range []struct {
+		name   string
+		change func(p *proc, l *local, r *record)
+		want   []string
+	}{
+		{"another node has it", func(_ *proc, _ *local, r *record) { r.Owner, r.Instance = 2, 2 }, []string{stop, reboot}},
+		{"an earlier process has it", func(_ *proc, _ *local, r *record) { r.Instance++ }, []string{stop}},
+		{"it is not known", func(p *proc, _ *local, r *record) { p.st.drop(r) }, []string{stop}},
+		{"it is disabled", func(_ *proc, _ *local, r *record) { r.Owner, r.State = 0, Disabled }, []string{stop}},
+		{"after a failure here", func(_ *proc, _ *local, r *record) {
+			r.Owner, r.State, r.FailedOn, r.will = 0, Disabled, 1, will{Heir: 1}
+		}, []string{stop}},
+		{"it has failed elsewhere", func(_ *proc, _ *local, r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 2 }, []string{stop}},
+		{"it has failed here", func(_ *proc, _ *local, r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 1 }, nil},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			r, p, l, w := owner(t, web)
+			r.fails[stop], r.still = true, true
+			tc.change(p, l, w)
+			r.tell(1, Watched(false))
+			if r.want(tc.want...); l.started {
+				t.Error("it still counts as started")
+			}
+		})
+	}
+}
+
+func TestWork_NoNewJob(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(c *Core){
+		"":                              func(*Core) {},
+		"the services are left running": func(c *Core) { c.shutdown.keep = true },
+	} {
+		_, p, l, w := owner(t, web)
+		p.st.stop(w, thenStopped, Stopping)
+		change(p.Core)
+		if p.workOn(l); (l.job != nil) != (name == "") {
+			t.Errorf("%q: a stop begins: %v", name, l.job != nil)
+		}
+	}
+}
+
+func TestWork_Checks(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, webWithScripts+`<service name="db" domain="d"><script name="d" file="/d"/></service>`)
+	r.wait(time.Second)
+	r.slow["1: status a"], r.slow["1: status b"], r.slow["2: status b"] = true, true, true
+	r.tell(2, Check{Service: "service:web"})
+	r.tell(1, Check{Service: "service:web", Resource: "script:none"})
+	r.want()
+	r.tell(1, Check{Service: "service:web", Resource: "script:b"})
+	r.want("1: status b")
+	r.fails["1: status b"], r.still = true, true
+	r.end("1: status b")
+	r.wait(time.Minute)
+	if r.want(); len(r.queue) == 0 { // no check follows one that failed
+		t.Error("the failure is not reported")
+	}
+
+	r = newRig(t, 3, webWithScripts)
+	r.ask(1, Freeze, "web", 0)
+	r.slow["1: status a"] = true
+	r.wait(time.Minute)
+	r.want()
+}
+
+// After a pause or without quorum, a job does not go on to its next agent.
+func TestWork_Permitted(t *testing.T) {
+	t.Parallel()
+	all := []purpose{forTask, forInit, forAdopt, forDisowned, forWatch}
+	for _, tc := range []struct {
+		name   string
+		change func(c *Core)
+		want   []purpose
+	}{
+		{"at work", func(*Core) {}, all[:4]},
+		{"without quorum", func(c *Core) { c.engine.quorum.Quorate = false }, all[1:4]},
+		{"with the quorum of an earlier ring", func(c *Core) { c.engine.quorum.Ring.Seq-- }, all[1:4]},
+		{"between two rings", func(c *Core) { c.engine.view.Transitional = true }, nil},
+		{"after a pause", func(c *Core) { c.doubt.active = true }, nil},
+		{"in an emergency", func(c *Core) { c.beginEmergency("test") }, nil},
+		{"beside other versions", func(c *Core) { c.sync.agreed.Outside = true }, all},
+	} {
+		_, p, _, _ := owner(t, web)
+		tc.change(p.Core)
+		for _, why := range all {
+			if got := p.permitted(&job{why: why, op: resource.Start}); got != slices.Contains(tc.want, why) {
+				t.Errorf("%s: a job of purpose %d may go on: %v", tc.name, why, got)
+			}
+		}
+	}
+}
+
+// A service that is left out of a step must have nothing to do with this node.
+func TestWork_Agenda(t *testing.T) {
+	t.Parallel()
+	var a agenda
+	for i, ev := range []cluster.Event{cluster.Message{}, cluster.Quorum{}, cluster.Message{}} {
+		if a.note(Engine{ev}); a.all != (i > 0) {
+			t.Errorf("after event %d, all services are looked at: %v", i, a.all)
+		}
+	}
+	for name, change := range map[string]func(l *local, r *record){
+		"":                func(*local, *record) {},
+		"it is the heir":  func(_ *local, r *record) { r.Heir = 2 },
+		"it may run here": func(l *local, _ *record) { l.mayRun = true },
+		"a report waits":  func(l *local, _ *record) { l.report = cmdLooked },
+	} {
+		p := newRig(t, 3, web).proc(2)
+		r := p.st.records["service:web"]
+		if change(p.local(r.Name), r); p.involved(r) != (name != "") {
+			t.Errorf("%q: node 2 is involved: %v", name, name == "")
+		}
+	}
+}
+
+// withGuest returns three nodes, of which node 1 runs a guest. Its checks fail elsewhere.
+func withGuest(t *testing.T) *rig {
+	t.Helper()
+	r := emptyRig(t, 3, guest)
+	r.fails["1: status guest"], r.fails["2: status guest"], r.fails["3: status guest"] = true, true, true
+	r.boot(1, 2, 3)
+	delete(r.fails, "1: status guest")
+	r.did = nil
+	return r
+}
+
+func TestWork_LookEnds(t *testing.T) {
+	t.Parallel()
+	r := withGuest(t)
+	r.fails["1: status guest"], r.slow["2: status guest"] = true, true
+	r.tell(1, Check{Service: "vm:guest"})
+	if r.wait(LookLimit); !slices.Contains(r.did, "2: kill status guest") {
+		t.Errorf("the cores did %q", r.did)
+	}
+}
+
+func TestWork_GuestArrives(t *testing.T) {
+	t.Parallel()
+	for _, configured := range []bool{true, false} {
+		p := withGuest(t).proc(2)
+		l, w := p.local("vm:guest"), p.st.records["vm:guest"]
+		if w.Flags = Frozen; !configured {
+			l.node, w.Flags = nil, 0
+		}
+		p.monitor(l, w)
+		p.insertSave()
+		if want := (Kept{Name: l.name, Started: true, Epoch: w.Epoch}); !slices.Equal(p.saved, []Kept{want}) {
+			t.Errorf("the next process finds %+v", p.saved)
+		}
+		if configured && l.node.State != resource.Started {
+			t.Errorf("its resource is %v", l.node.State)
+		}
+		l.started = false
+		if p.monitor(l, w); l.started {
+			t.Error("it has arrived twice")
+		}
+	}
+}
+
+// Node 3 has failed, and node 2 is a release from before there were versions.
+func TestWork_ReportsBesideAnOlderRelease(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		guest bool
+		cmd   command
+		sent  bool
+	}{{true, cmdFail, false}, {true, cmdChanged, true}, {false, cmdFail, true}} {
+		r, p, l, w := owner(t, web)
+		r.fail(3)
+		p.st.silent, p.st.policy.Services[0].Migratory = []cluster.NodeID{2}, tc.guest
+		p.report(l, tc.cmd, w.Epoch, false, 0)
+		if p.sendReport(l, w); l.reportOut != tc.sent {
+			t.Errorf("%+v: the report is sent: %v", tc, l.reportOut)
+		}
+	}
+	_, p, l, w := owner(t, web)
+	p.st.silent, w.Task, w.WasFailed = []cluster.NodeID{2}, taskStop, true
+	p.report(l, cmdDone, w.Epoch, false, 0)
+	if p.sendReport(l, w); l.reportOut || !p.sent["join"] {
+		t.Error("a second stop that failed is not reported by a join")
+	}
+}
+
+func TestWork_WhichTreeIsUsed(t *testing.T) {
+	t.Parallel()
+	r, p, l, w := owner(t, web)
+	l.node = nil
+	r.tell(1, Check{Service: l.name})
+	r.ask(1, Restart, "web", 0)
+	r.want("1: start web")
+	clear(p.conf.tree)
+	r.ask(1, Restart, "web", 0)
+	r.want("1: stop web", "1: start web")
+	l.node = nil
+	p.st.stop(w, thenRemove, Stopping)
+	if p.beginTask(l, w); l.mayRun {
+		t.Error("a service without a tree is not stopped")
+	}
+}
+
+func TestWork_NothingToCheck(t *testing.T) {
+	t.Parallel()
+	_, p, l, w := owner(t, web)
+	l.node.Actions, l.due = nil, time.Time{}
+	if p.monitor(l, w); l.job != nil || l.due.Before(p.now.Add(time.Hour)) {
+		t.Errorf("the first check is due at %v", l.due)
+	}
+	if p.scheduleCheck(l); l.due.Before(p.now.Add(time.Hour)) {
+		t.Errorf("the next check is due at %v", l.due)
+	}
+	_, p, l, _ = owner(t, webWithScripts)
+	l.started = false
+	if p.check(Check{Service: l.name}); l.check {
+		t.Error("a service that is not started is to be checked")
+	}
+}

@@ -1,0 +1,348 @@
+package rgmanager
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/services/executor"
+)
+
+// leaveLimit is how long the end waits for the group to confirm that this node
+// left it. Our choice.
+const leaveLimit = 10 * time.Second
+
+// Daemon is rgmanager on a node. It is for one goroutine, but for Paused.
+type Daemon struct {
+	world World
+	opt   executor.Options
+	self  cluster.Node
+	group cluster.Group
+	core  *executor.Core
+	over  bool
+
+	queue   []executor.Event // what happens while the core's actions are carried out
+	busy    bool
+	base    time.Time
+	stepped atomic.Int64 // when the core was last stepped, since base
+	set     *resource.Set
+	told    config.RM // what the log has of it
+	// managing: services may be managed, since this node is in the fence domain.
+	managing bool
+	orphans  bool // the process before this one left services running
+	heard    map[cluster.NodeID]fencing.NodeView
+
+	agents   agents
+	asked    map[uint64]func(executor.Reply)
+	requests uint64
+	weighers []*weigher
+}
+
+// weigher waits for another weight of the services here than the one it knows.
+type weigher struct {
+	known  int
+	answer func(int, error)
+}
+
+// New makes a daemon for Start, which completes the options.
+func New(w World, opt executor.Options) *Daemon {
+	return &Daemon{world: w, opt: opt, heard: map[cluster.NodeID]fencing.NodeView{}, asked: map[uint64]func(executor.Reply){}, agents: agents{all: map[uint64]*agent{}}}
+}
+
+// Recall takes the last Remember on this node, before Start.
+func (d *Daemon) Recall(choices []executor.Choice) { d.opt.Choices = choices }
+
+// Start joins the group. kept is the last Save of the process before this one, nil
+// after a boot.
+func (d *Daemon) Start(kept []executor.Kept) error {
+	e, conf := d.world.Engine(), d.world.Conf()
+	d.self, d.base = e.Local(), d.world.Now()
+	n := conf.NodeByID(int(d.self.ID))
+	if n != nil {
+		d.self.Name = n.Name
+	}
+	var err error
+	if d.group, err = e.Join(executor.Group, d.event); err != nil {
+		return fmt.Errorf("join the group of resource group managers: %w", err)
+	}
+	d.orphans = len(kept) > 0
+	d.opt.Self, d.opt.Name, d.opt.Kept, d.opt.Pause = d.group.Self(), d.self.Name, kept, executor.PauseFor(conf)
+	d.core = executor.New(d.opt)
+	if _, err = e.Watch(d.event); err != nil {
+		return fmt.Errorf("watch the cluster: %w", err)
+	}
+	if n == nil || len(n.Methods) == 0 {
+		d.manage()
+	} else {
+		d.log(executor.LevelInfo, "", "Waiting for fence domain join operation to complete")
+	}
+	if d.opt.Awake == nil {
+		d.tick()
+	}
+	return nil
+}
+
+// Core is the core, to be read; nil before Start.
+func (d *Daemon) Core() *executor.Core { return d.core }
+
+// Self is this daemon in the group.
+func (d *Daemon) Self() cluster.Member { return d.opt.Self }
+
+// Name is that of this node.
+func (d *Daemon) Name() string { return d.self.Name }
+
+// Set are the services as the core was last told; nil for none yet.
+func (d *Daemon) Set() *resource.Set { return d.set }
+
+// event takes an event of the engine.
+func (d *Daemon) event(ev cluster.Event) {
+	if _, lost := ev.(cluster.Lost); lost && d.orphans {
+		d.manage() // to stop them: see Shutdown
+	}
+	d.Step(executor.Engine{Event: ev})
+}
+
+// tick keeps the core's time.
+func (d *Daemon) tick() {
+	if !d.over {
+		d.Step(executor.Tick{})
+		d.world.After(executor.TickFor(d.opt.Pause), d.tick)
+	}
+}
+
+// Fenced takes what fenced of this node says of a node. A failed node's services
+// move when it says that the node is off, never after a time.
+func (d *Daemon) Fenced(n fencing.NodeView) {
+	if d.core == nil || d.Heard(n) {
+		return
+	}
+	old := d.heard[n.ID]
+	d.heard[n.ID] = n
+	if n.Watched != old.Watched {
+		d.Step(executor.Watched(n.Watched))
+	}
+	if n.OffAt != 0 {
+		d.Step(executor.MemberOff{Node: n.ID, Ring: n.Ring, At: time.UnixMilli(n.OffAt)})
+	} else if old.OffAt != 0 {
+		d.Step(executor.MemberOff{Node: n.ID})
+	}
+	switch n.State {
+	case fencing.StateOff, fencing.StateLeft:
+		d.Step(executor.NodeSafe{Node: n.ID, Ring: n.Ring, Left: n.State == fencing.StateLeft})
+	case fencing.StateMember:
+		if n.ID == d.self.ID && !d.managing {
+			d.log(executor.LevelInfo, "", "Fence domain joined")
+			d.manage()
+		}
+	}
+}
+
+// Heard says that Fenced was told just that before.
+func (d *Daemon) Heard(n fencing.NodeView) bool { return d.heard[n.ID] == n }
+
+// manage lets the core know the services.
+func (d *Daemon) manage() {
+	if !d.managing {
+		d.managing = true
+		d.Reload()
+	}
+}
+
+// Reload takes the newest configuration, the first one when this node is in the
+// fence domain.
+func (d *Daemon) Reload() {
+	if !d.managing {
+		return
+	}
+	c := d.world.Conf()
+	if c.RM.Disabled {
+		d.log(executor.LevelNotice, "", "Resource Group Manager Disabled")
+		d.Step(executor.Shutdown{})
+		return
+	}
+	if rm := c.RM; rm.StatusPollSet && rm.StatusPollInterval != d.told.StatusPollInterval {
+		d.log(executor.LevelNotice, "", "Status Polling Interval set to %d", rm.StatusPollInterval/time.Second)
+	}
+	if rm := c.RM; rm.StatusChildMax > 0 && rm.StatusChildMax != d.told.StatusChildMax {
+		d.log(executor.LevelNotice, "", "Status Child Max set to %d", rm.StatusChildMax)
+	}
+	d.told = c.RM
+	set, left := d.world.Services(c)
+	for _, l := range left {
+		d.log(executor.LevelErr, l.ID, "%s is left out, repair the configuration: %v", l.ID, l.Why)
+	}
+	for _, m := range set.Messages {
+		if m.Kind == resource.KindError || m.Kind == resource.KindWarning || m.Kind == resource.KindStderr {
+			d.log(executor.LevelErr, "", "%s", m.Text)
+		}
+	}
+	d.set = set
+	d.Step(executor.Config{Config: c, Set: set})
+}
+
+// Shutdown ends the daemon. Its services go to other nodes; with keep they stay,
+// for the next process on this node. What the process before this one may have left
+// running it can stop only when it knows the configuration, which it gets late.
+func (d *Daemon) Shutdown(keep bool) {
+	if !keep && (d.orphans || d.core != nil && d.core.Answerable()) {
+		d.manage()
+	}
+	d.Step(executor.Shutdown{Keep: keep})
+}
+
+// Step hands an event to the core and carries out what it wants. An event that
+// comes of that waits until all is carried out.
+func (d *Daemon) Step(ev executor.Event) {
+	if d.over {
+		return
+	}
+	d.queue = append(d.queue, ev)
+	if d.busy || d.core == nil {
+		return
+	}
+	d.busy = true
+	for i := 0; i < len(d.queue) && !d.over; i++ {
+		now := d.world.Now()
+		d.stepped.Store(int64(now.Sub(d.base)))
+		d.execute(d.core.Step(now, d.queue[i]))
+	}
+	// Only the engine changes the state, and weighing looks at every service.
+	news := slices.ContainsFunc(d.queue, func(ev executor.Event) bool { _, is := ev.(executor.Engine); return is })
+	clear(d.queue)
+	d.queue, d.busy = d.queue[:0], false
+	if !d.over {
+		if d.begin(); news {
+			d.weigh()
+		}
+		d.world.Stepped()
+	}
+}
+
+// execute carries out actions in their order.
+func (d *Daemon) execute(actions []executor.Action) {
+	for _, a := range actions {
+		if d.over {
+			return
+		}
+		d.perform(a)
+	}
+}
+
+// perform carries out one action.
+func (d *Daemon) perform(a executor.Action) {
+	switch a := a.(type) {
+	case executor.Send:
+		if err := d.group.Send(a.Payload); err != nil {
+			d.log(executor.LevelErr, "", "send to the other rgmanagers: %v", err)
+		}
+	case executor.RunAgent:
+		d.agents.add(a, d.world.Agent(a))
+	case executor.KillAgent:
+		d.kill(a.ID)
+	case executor.Reply:
+		if answer := d.asked[a.ID]; answer != nil {
+			delete(d.asked, a.ID)
+			answer(a)
+		}
+	case executor.Leave:
+		if err := d.group.Leave(); err != nil {
+			d.log(executor.LevelDebug, "", "leave the group: %v", err)
+		}
+		// The end of the connection says it as well.
+		d.world.After(leaveLimit, func() { d.end(0) })
+	case executor.HardDown:
+		d.Close()
+		d.world.Do(a)
+	case executor.Exit:
+		d.end(a.Code)
+	default:
+		d.world.Do(a)
+	}
+}
+
+func (d *Daemon) end(code int) {
+	if !d.over {
+		d.Close()
+		d.world.End(code)
+	}
+}
+
+// Close frees what the daemon holds; it does nothing from then on. The world ends
+// the agents that still run.
+func (d *Daemon) Close() {
+	d.over = true
+	if d.core != nil {
+		d.core.Close()
+	}
+	for _, w := range d.weighers {
+		if w.answer != nil {
+			w.answer(0, ErrEnded)
+		}
+	}
+	d.weighers = nil
+}
+
+// Leave leaves the group in order.
+func (d *Daemon) Leave() {
+	if d.group != nil {
+		_ = d.group.Leave() // left already, or gone with the engine
+	}
+}
+
+// Managing says why nothing is known of services yet; nil if that is not so.
+func (d *Daemon) Managing() error {
+	switch {
+	case d.core == nil:
+		return ErrStarting
+	case !d.managing:
+		return ErrFencing
+	}
+	return nil
+}
+
+// Ask hands on a request. There is one answer, unless it is canceled.
+func (d *Daemon) Ask(r executor.Request, answer func(executor.Reply)) (cancel func()) {
+	d.requests++
+	id := d.requests
+	d.asked[id] = answer
+	r.Service = d.core.FullName(r.Service)
+	d.Step(executor.Client{ID: id, Request: r})
+	return func() { delete(d.asked, id) }
+}
+
+// Weigh answers what the services on this node are worth, as soon as that is not
+// what is known.
+func (d *Daemon) Weigh(known int, answer func(int, error)) (cancel func()) {
+	w := &weigher{known, answer}
+	d.weighers = append(d.weighers, w)
+	d.weigh()
+	return func() { w.answer = nil }
+}
+
+func (d *Daemon) weigh() {
+	if len(d.weighers) == 0 || d.core == nil {
+		return
+	}
+	weight, all := d.core.Weight(), d.weighers
+	d.weighers = nil
+	for _, w := range all {
+		switch {
+		case w.answer == nil:
+		case w.known == weight:
+			d.weighers = append(d.weighers, w)
+		default:
+			w.answer(weight, nil)
+		}
+	}
+}
+
+// log writes a line about a service, "" for none.
+func (d *Daemon) log(level slog.Level, service, format string, args ...any) {
+	d.world.Do(executor.Log{Level: level, Text: fmt.Sprintf(format, args...), Service: service, Node: d.self.ID})
+}

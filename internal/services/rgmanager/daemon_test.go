@@ -1,0 +1,373 @@
+package rgmanager
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/clustersim"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/services/executor"
+)
+
+// machine is the World of a node in a simulated cluster. Its agents succeed, unless they are slow.
+type machine struct {
+	*Daemon
+	t      *testing.T
+	sim    *clustersim.Sim
+	engine cluster.Engine
+	conf   *config.Config
+	left   []config.LeftOut
+	slow   bool
+	late   time.Duration                        // that has passed beside the simulation
+	ends   map[string]func(executor.AgentEnded) // of the slow agents
+	did    []string
+	log    string
+	// steps and timers count the calls of Stepped and After.
+	steps, timers int
+}
+
+const (
+	web    = `<rm><service name="web"/></rm>`
+	method = `<fence><method name="m"><device name="d"/></method></fence>`
+)
+
+// newMachines returns a cluster of n nodes whose daemons have not started. fence is the content of each node.
+func newMachines(t *testing.T, n int, fence, rm string) (all []*machine) {
+	cfg, nodes := clustersim.Config{Token: 2 * time.Second}, ""
+	for id := 1; id <= n; id++ {
+		cfg.Nodes = append(cfg.Nodes, clustersim.NodeConfig{ID: cluster.NodeID(id), Name: fmt.Sprint("engine", id)})
+		nodes += fmt.Sprintf(`<clusternode name="n%d" nodeid="%[1]d">%s</clusternode>`, id, fence)
+	}
+	doc, err := config.Parse("cluster.conf",
+		[]byte(`<cluster name="c" config_version="1"><clusternodes>`+nodes+`</clusternodes>`+rm+`</cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	sim := clustersim.New(cfg)
+	for _, x := range cfg.Nodes {
+		sim.Start(x.ID)
+		m := &machine{t: t, sim: sim, conf: config.Decode(doc), ends: map[string]func(executor.AgentEnded){}}
+		if m.engine, err = sim.Engine(x.ID); err != nil {
+			t.Fatal(err)
+		}
+		m.Daemon = New(m, executor.Options{})
+		all = append(all, m)
+	}
+	sim.Run(time.Second)
+	return all
+}
+
+// working returns a node alone that runs web.
+func working(t *testing.T) *machine {
+	m := newMachines(t, 1, "", web)[0]
+	m.start()
+	m.did = nil
+	return m
+}
+
+func (m *machine) start(kept ...executor.Kept) {
+	if err := m.Start(kept); err != nil {
+		m.t.Fatal(err)
+	}
+	m.sim.Run(time.Second)
+}
+
+func (m *machine) want(lines ...string) {
+	m.t.Helper()
+	if !slices.Equal(m.did, lines) {
+		m.t.Errorf("the daemon did %q, want %q; the log:\n%s", m.did, lines, m.log)
+	}
+	m.did = nil
+}
+
+func (m *machine) wantLog(n int, text string) {
+	m.t.Helper()
+	if strings.Count(m.log, text) != n {
+		m.t.Errorf("want %q %d times in the log:\n%s", text, n, m.log)
+	}
+}
+
+func (m *machine) Now() time.Time                   { return time.Unix(1000, 0).Add(m.sim.Now() + m.late) }
+func (m *machine) After(d time.Duration, do func()) { m.timers++; m.sim.After(d, do) }
+func (m *machine) Engine() cluster.Engine           { return m.engine }
+func (m *machine) Conf() *config.Config             { return m.conf }
+func (m *machine) Stepped()                         { m.steps++ }
+func (m *machine) End(code int)                     { m.did = append(m.did, fmt.Sprint("exit ", code)) }
+
+func (m *machine) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
+	return c.Set(resource.Builtin()), m.left
+}
+
+func (m *machine) Agent(a executor.RunAgent) Agent {
+	return func(ended func(executor.AgentEnded)) func() {
+		if a.Call.Action != "status" || m.slow {
+			m.did = append(m.did, a.Call.Action)
+		}
+		if m.ends[a.Call.Action] = ended; !m.slow {
+			m.After(0, func() { ended(executor.AgentEnded{}) })
+		}
+		return func() { m.did = append(m.did, "kill") }
+	}
+}
+
+func (m *machine) Do(a executor.Action) {
+	switch a := a.(type) {
+	case executor.Log:
+		m.log += a.Text + "\n"
+	case executor.Save:
+		m.did = append(m.did, fmt.Sprint("save ", len(a.Kept)))
+	case executor.HardDown:
+		m.did = append(m.did, "reboot")
+	case nil:
+		m.t.Error("no action")
+	}
+}
+
+// A node that can be fenced touches no service before it is in the fence domain.
+func TestDaemon_WaitsForTheFenceDomain(t *testing.T) {
+	t.Parallel()
+	m := newMachines(t, 1, method, web)[0]
+	member := fencing.NodeView{ID: 1, State: fencing.StateMember}
+	if m.Fenced(member); m.Managing() != ErrStarting {
+		t.Errorf("before the start: %v", m.Managing())
+	}
+	m.start()
+	m.Reload()
+	m.Fenced(fencing.NodeView{ID: 2, State: fencing.StateMember})
+	if m.want(); m.Managing() != ErrFencing || m.Set() != nil || m.Heard(member) {
+		t.Errorf("outside the domain: %v", m.Managing())
+	}
+	m.Fenced(member)
+	m.sim.Run(time.Second)
+	m.want("stop", "save 1", "start", "save 1")
+	if m.Managing() != nil || m.Set() == nil || !m.Heard(member) || m.Name() != "n1" {
+		t.Errorf("node %q in the domain: %v", m.Name(), m.Managing())
+	}
+	member.Ring++
+	m.Fenced(member)
+	m.wantLog(1, "Fence domain joined")
+}
+
+// What the last process left running is stopped even outside the fence domain, unless it is to stay.
+func TestDaemon_Orphans(t *testing.T) {
+	t.Parallel()
+	orphan := []executor.Kept{{Name: "service:web", Started: true}}
+	lose := func(m *machine) { m.sim.Lose(1) }
+	for _, tc := range []struct {
+		name  string
+		kept  []executor.Kept
+		end   func(m *machine)
+		loads bool
+	}{
+		{"a shutdown", orphan, func(m *machine) { m.Shutdown(false) }, true},
+		{"a restart", orphan, func(m *machine) { m.Shutdown(true) }, false},
+		{"the engine goes", orphan, lose, true},
+		{"a shutdown without any", nil, func(m *machine) { m.Shutdown(false) }, false},
+		{"the engine goes without any", nil, lose, false},
+	} {
+		m := newMachines(t, 1, method, web)[0]
+		m.start(tc.kept...)
+		tc.end(m)
+		m.sim.Run(time.Second)
+		ended := slices.ContainsFunc(m.did, func(line string) bool { return strings.HasPrefix(line, "exit") })
+		if !ended || slices.Contains(m.did, "stop") != tc.loads || (m.Set() != nil) != tc.loads {
+			t.Errorf("%s: the daemon did %q", tc.name, m.did)
+		}
+	}
+}
+
+// Node 3 runs web and crashes. Only a word of fenced that it is off lets web move.
+func TestDaemon_WordsOfFenced(t *testing.T) {
+	t.Parallel()
+	for _, state := range []fencing.NodeState{fencing.StateOff, fencing.StateLeft, fencing.StateVictim} {
+		all := newMachines(t, 3, "", web)
+		for _, m := range all {
+			m.start()
+		}
+		all[2].Close()
+		m := all[0]
+		m.sim.Crash(3)
+		m.sim.Run(3 * time.Second)
+		ring, _ := m.sim.Ring(1)
+		m.Fenced(fencing.NodeView{ID: 3, State: state, Ring: ring.Seq})
+		m.sim.Run(time.Second)
+		if s := m.Core().Status().Services[0]; (s.Owner != 3) != (state == fencing.StateOff) {
+			t.Errorf("after %q it is %v on node %d", state, s.State, s.Owner)
+		}
+	}
+}
+
+// The core hears what is new in a word of fenced, also that a proof is taken back.
+func TestDaemon_Proof(t *testing.T) {
+	t.Parallel()
+	m := working(t)
+	m.busy = true // what the core would be told waits
+	off := fencing.NodeView{ID: 3, Ring: 4, OffAt: 1}
+	for _, n := range []fencing.NodeView{{ID: 3, Ring: 4}, off, off, {ID: 3, Ring: 4}, {ID: 1, Watched: true}} {
+		m.Fenced(n)
+	}
+	want := []executor.Event{executor.MemberOff{Node: 3, Ring: 4, At: time.UnixMilli(1)}, executor.MemberOff{Node: 3}, executor.Watched(true)}
+	if !slices.Equal(m.queue, want) {
+		t.Errorf("the core is told %+v", m.queue)
+	}
+}
+
+func TestDaemon_Reload(t *testing.T) {
+	t.Parallel()
+	m := newMachines(t, 1, "", `<rm status_poll_interval="7" status_child_max="3"><service name="web"><ip/></service></rm>`)[0]
+	m.left = []config.LeftOut{{ID: "service:db"}}
+	m.start()
+	m.wantLog(1, "service:db is left out")
+	m.wantLog(1, "Status Polling Interval set to 7\n")
+	m.wantLog(1, "Status Child Max set to 3\n")
+	m.Reload()
+	m.conf.RM = config.RM{}
+	m.Reload()
+	m.wantLog(2, "Status ")
+
+	m = working(t)
+	m.conf.RM.Disabled = true
+	m.Reload()
+	m.sim.Run(time.Second)
+	m.want("save 1", "stop", "save 0", "exit 0")
+}
+
+// Actions are carried out in their order, and none after a reboot.
+func TestDaemon_OrderOfActions(t *testing.T) {
+	t.Parallel()
+	m := working(t)
+	m.execute([]executor.Action{executor.Save{Kept: make([]executor.Kept, 2)}, executor.HardDown{}, executor.HardDown{}})
+	m.want("save 2", "reboot")
+	timers := m.timers
+	m.Shutdown(false)
+	m.sim.Run(time.Minute)
+	if m.want(); m.timers != timers || m.Core().Step(m.Now(), executor.Shutdown{}) != nil {
+		t.Error("it goes on after the reboot")
+	}
+}
+
+// An event waits until the actions of the last one are carried out, and until there is a core.
+func TestDaemon_OneEventAtATime(t *testing.T) {
+	t.Parallel()
+	m := working(t)
+	m.Ask(executor.Request{Kind: executor.QueryLock}, func(executor.Reply) {
+		m.Shutdown(true)
+		m.wantLog(0, "Shutting down")
+	})
+	m.sim.Run(time.Second)
+	m.wantLog(1, "Shutting down")
+
+	m = newMachines(t, 1, "", web)[0]
+	m.Shutdown(true)
+	m.start()
+	m.want("exit 0")
+}
+
+func TestDaemon_Ticks(t *testing.T) {
+	t.Parallel()
+	for _, awake := range []func() bool{nil, func() bool { return true }} {
+		m := newMachines(t, 1, method, web)[0]
+		m.opt.Awake = awake
+		m.start()
+		steps := m.steps
+		if m.sim.Run(time.Second); (m.steps > steps) != (awake == nil) {
+			t.Errorf("in a simulation: %v; %d steps in a second", awake != nil, m.steps-steps)
+		}
+		steps = m.steps
+		if m.Step(executor.Engine{Event: cluster.Lost{}}); m.steps != steps {
+			t.Error("the world hears of a step after the end")
+		}
+	}
+}
+
+// noWatch is an engine that has ended right after the daemon has joined its group.
+type noWatch struct{ cluster.Engine }
+
+func (noWatch) Watch(func(cluster.Event)) (func(), error) { return nil, ErrEnded }
+
+func TestDaemon_Start(t *testing.T) {
+	t.Parallel()
+	m := newMachines(t, 1, method, web)[0]
+	m.engine = newMachines(t, 2, method, web)[1].engine
+	if m.start(); m.Name() != "engine2" || m.Managing() != nil {
+		t.Errorf("a node that is not configured is called %q: %v", m.Name(), m.Managing())
+	}
+	m = newMachines(t, 1, "", web)[0]
+	m.engine = noWatch{m.engine}
+	if err := m.Start(nil); err == nil {
+		t.Error("it starts without a watch")
+	}
+	m = newMachines(t, 1, "", web)[0]
+	m.sim.Lose(1)
+	if err := m.Start(nil); err == nil {
+		t.Error("it starts without an engine")
+	}
+	m.Leave()
+	m.Close()
+}
+
+func TestDaemon_Leave(t *testing.T) {
+	t.Parallel()
+	m := working(t)
+	m.Leave()
+	m.wantLog(0, "send to the other")
+	m.execute([]executor.Action{executor.Send{}, executor.Leave{}})
+	m.wantLog(1, "send to the other")
+	m.wantLog(1, "leave the group")
+}
+
+// The process ends even if the group never confirms that it has left.
+func TestDaemon_LeaveLimit(t *testing.T) {
+	t.Parallel()
+	m := working(t)
+	m.execute([]executor.Action{executor.Leave{}})
+	m.sim.Run(leaveLimit - time.Second)
+	m.want()
+	m.sim.Run(time.Second)
+	m.want("exit 0")
+	m.wantLog(0, "leave the group")
+	if m.end(1); m.Core().Status().Current {
+		t.Error("it is still in the group")
+	}
+	m.want()
+}
+
+func TestDaemon_Ask(t *testing.T) {
+	t.Parallel()
+	m := working(t)
+	var got []executor.Result
+	answer := func(a executor.Reply) { got = append(got, a.Result) }
+	m.Ask(executor.Request{Kind: executor.QueryLock}, answer)()
+	m.Ask(executor.Request{Kind: executor.Freeze, Service: "web"}, answer)
+	m.Ask(executor.Request{Kind: executor.QueryLock}, answer)
+	if m.sim.Run(time.Second); !slices.Equal(got, []executor.Result{executor.OK, executor.No}) || len(m.asked) > 0 {
+		t.Errorf("the answers are %v", got)
+	}
+}
+
+// fenced asks what the services are worth, to decide a fence race.
+func TestDaemon_Weigh(t *testing.T) {
+	t.Parallel()
+	m := newMachines(t, 1, "", web)[0]
+	var got []string
+	answer := func(weight int, err error) { got = append(got, fmt.Sprint(weight, err)) }
+	m.Weigh(0, answer)
+	m.Weigh(0, answer)()
+	if m.start(); len(got) != 1 {
+		t.Errorf("after the start of web the answers are %q", got)
+	}
+	m.Weigh(0, answer)
+	m.Weigh(1, answer)
+	m.Weigh(1, answer)()
+	m.Close()
+	m.Close()
+	if want := []string{"1 <nil>", "1 <nil>", "0 " + ErrEnded.Error()}; !slices.Equal(got, want) {
+		t.Errorf("the answers are %q", got)
+	}
+}

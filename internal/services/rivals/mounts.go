@@ -1,0 +1,110 @@
+package rivals
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	fstab    = "/etc/fstab"
+	fstabFix = "remove its line from " + fstab + ", then run systemctl daemon-reload"
+)
+
+// mounts examines the file systems of the claims. It reads no disk, so it cannot hang on one.
+func (s *survey) mounts(claims []Claim) error {
+	claims = slices.DeleteFunc(slices.Clone(claims), func(c Claim) bool { return c.Point == "" })
+	if len(claims) == 0 {
+		return nil
+	}
+	text, err := s.Env.FS.ReadFile(fstab)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	mounts, err := agents.Mounts(&agents.Call{Env: s.Env})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	byPoint, byDevice := map[string]*Claim{}, map[string]*Claim{}
+	for i, c := range claims {
+		byPoint[path.Clean(c.Point)] = &claims[i]
+		if c.Device != "" {
+			byDevice[s.device(c.Device)] = &claims[i]
+		}
+	}
+	find := func(source, point string) *Claim {
+		if c := byDevice[s.device(source)]; c != nil {
+			return c
+		}
+		return byPoint[path.Clean(point)]
+	}
+	for i, line := range strings.Split(string(text), "\n") {
+		if source, point := mountedAtBoot(line); point != "" {
+			if c := find(source, point); c != nil {
+				s.add(executor.FoundWarning, nil, fstabFix, "line %d of %s on %s mounts %s outside the cluster, which has it as %s",
+					i+1, fstab, s.Name, point, c.Resource)
+			}
+		}
+	}
+	for _, m := range mounts {
+		if c := find(m.Source, m.Point); c != nil && c.Device != "" && m.Type != "autofs" {
+			s.add(executor.FoundProblem, c.Services, "umount "+m.Point, "%s is mounted at %s on %s outside the cluster, which has it as %s",
+				m.Source, m.Point, s.Name, c.Resource)
+		}
+	}
+	return nil
+}
+
+// mountedAtBoot reads a line of fstab(5). It returns nothing for a line that only a person mounts.
+func mountedAtBoot(line string) (source, point string) {
+	fields := append(strings.Fields(line), "", "", "", "")
+	if strings.HasPrefix(fields[0], "#") {
+		return "", ""
+	}
+	auto := true
+	for option := range strings.SplitSeq(fields[3], ",") {
+		name, _, _ := strings.Cut(option, "=")
+		switch name {
+		case "auto", "noauto":
+			auto = name == "auto"
+		case "x-systemd.automount", "x-systemd.wanted-by", "x-systemd.required-by": // they beat noauto, systemd.mount(5)
+			return platform.UnescapePath(fields[0]), platform.UnescapePath(fields[1])
+		}
+	}
+	if !auto {
+		return "", ""
+	}
+	return platform.UnescapePath(fields[0]), platform.UnescapePath(fields[1])
+}
+
+// maxLinks is how many symlinks lead from the name of a device to the device. Our choice: udev makes one.
+const maxLinks = 8
+
+// device returns one name for all names of a device, as far as udev's links tell.
+func (s *survey) device(name string) string {
+	switch tag, value, _ := strings.Cut(name, "="); tag {
+	case "LABEL", "UUID", "PARTLABEL", "PARTUUID":
+		name = "/dev/disk/by-" + strings.ToLower(tag) + "/" + strings.Trim(value, `"`)
+	}
+	for i := 0; i < maxLinks && strings.HasPrefix(name, "/dev/"); i++ {
+		target, err := s.Env.FS.Readlink(name)
+		if err != nil {
+			break
+		}
+		if !path.IsAbs(target) {
+			target = path.Join(path.Dir(name), target)
+		}
+		name = target
+	}
+	// A logical volume that is not active here has no links.
+	if parts := strings.Split(name, "/"); len(parts) == 4 && parts[1] == "dev" && parts[2] != "mapper" {
+		return "/dev/mapper/" + strings.ReplaceAll(parts[2], "-", "--") + "-" + strings.ReplaceAll(parts[3], "-", "--")
+	}
+	return name
+}

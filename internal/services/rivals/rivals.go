@@ -1,0 +1,174 @@
+// Package rivals finds what starts the resources of the cluster on a node behind the
+// cluster's back: enabled units, their sockets and timers, the distribution's units of
+// servers that have an agent, and lines in fstab. It also finds second copies that run,
+// and units that are missing. It changes nothing.
+//
+//	claims := rivals.Claims(set, "n1")
+//	findings := rivals.Node{Name: "n1", Env: env, Units: units, Running: running}.Look(ctx, claims)
+package rivals
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/platform"
+)
+
+// Claim is something that only the cluster may start.
+type Claim struct {
+	// Resource is "type:name". Services are the full names of those that have it.
+	Resource string
+	Services []string
+
+	// Units are those that run the resource's server. With Own, the cluster starts them
+	// itself. With Required, they must be installed.
+	Units         []string
+	Own, Required bool
+
+	// Point is a mount point. Device is what only one node may mount there, or "".
+	Point, Device string
+}
+
+// serverUnits are the units with which Debian, RHEL and SLES start the servers of our agents.
+var serverUnits = map[string][]string{
+	"apache":     {"apache2.service", "httpd.service"},
+	"mysql":      {"mariadb.service", "mysql.service", "mysqld.service"},
+	"named":      {"named.service", "named-chroot.service"},
+	"postgres-8": {"postgresql.service"},
+	"samba":      {"smbd.service", "nmbd.service", "smb.service", "nmb.service"},
+}
+
+// postgresUnit returns the unit for the files of one PostgreSQL instance, in the layout of
+// Debian or of the project's own RPMs. It returns "" for other places.
+func postgresUnit(config string) string {
+	if m := regexp.MustCompile(`^/etc/postgresql/([\d.]+)/(\w+)/`).FindStringSubmatch(config); m != nil {
+		return "postgresql@" + m[1] + "-" + m[2] + ".service"
+	}
+	if m := regexp.MustCompile(`^/var/lib/pgsql/([\d.]+)/data/`).FindStringSubmatch(config); m != nil {
+		return "postgresql-" + m[1] + ".service"
+	}
+	return ""
+}
+
+// Claims lists those of all services that may run on a node.
+func Claims(set *resource.Set, node string) (out []Claim) {
+	index := map[string]int{}
+	for _, top := range set.Tree {
+		name, _ := top.Value("domain")
+		isNode := func(n resource.DomainNode) bool { return strings.EqualFold(n.Name, node) }
+		if d := set.Domain(name); node != "" && d != nil && d.Restricted && !slices.ContainsFunc(d.Nodes, isNode) {
+			continue
+		}
+		top.All(func(n *resource.Node) {
+			c := claim(n)
+			if c.Units == nil && c.Point == "" {
+				return
+			}
+			if _, known := index[c.Resource]; !known {
+				index[c.Resource], out = len(out), append(out, c)
+			}
+			all := &out[index[c.Resource]].Services
+			*all = append(*all, top.ID())
+		})
+	}
+	return out
+}
+
+func claim(n *resource.Node) Claim {
+	value := func(name string) string { v, _ := n.Value(name); return v }
+	c := Claim{Resource: n.ID(), Units: serverUnits[n.Resource.Rule.Type]}
+	switch n.Resource.Rule.Type {
+	case "systemd":
+		c.Units, c.Own, c.Required = []string{agents.UnitName(value("unit"))}, true, true
+	case "script":
+		// systemd makes a unit of each init script, and most scripts hand their work to it.
+		if dir, name := path.Split(value("file")); name != "" && (dir == "/etc/init.d/" || dir == "/etc/rc.d/init.d/") {
+			c.Units, c.Own = []string{strings.TrimSuffix(name, ".sh") + ".service"}, true
+		}
+	case "postgres-8":
+		if unit := postgresUnit(value("config_file")); unit != "" {
+			c.Units = []string{unit}
+		}
+	case "fs":
+		c.Point, c.Device = value("mountpoint"), value("device")
+	case "netfs":
+		if !agents.Yes(value("no_unmount")) {
+			c.Point = value("mountpoint")
+		}
+	}
+	return c
+}
+
+// Units is the access to systemd that a Node needs. platform/systemd implements it.
+type Units interface {
+	Running() bool
+	Describe(ctx context.Context, names ...string) ([]platform.Unit, error)
+}
+
+// Node is the machine that is examined.
+type Node struct {
+	Name  string
+	Env   platform.Env
+	Units Units
+	// Running returns the services that the cluster may be running here.
+	Running func() ([]executor.Kept, error)
+}
+
+// sighting is a finding that is void if the cluster itself runs one of some services here.
+type sighting struct {
+	executor.Finding
+	unless []string
+}
+
+// survey is one call of Look.
+type survey struct {
+	Node
+	all []sighting
+}
+
+// add notes a finding, and what to do about it on this node.
+func (s *survey) add(v executor.Verdict, unless []string, fix, format string, args ...any) {
+	if fix != "" {
+		fix = "on " + s.Name + ": " + fix
+	}
+	s.all = append(s.all, sighting{executor.Finding{Verdict: v, Text: fmt.Sprintf(format, args...), Fix: fix}, unless})
+}
+
+// Look examines the node. What it cannot find out is a finding too.
+func (n Node) Look(ctx context.Context, claims []Claim) (out []executor.Finding) {
+	s := &survey{Node: n}
+	// A service may start or stop meanwhile, so what the cluster runs is read twice.
+	before, early := n.Running()
+	if err := s.units(ctx, claims); err != nil {
+		s.add(executor.FoundUnknown, nil, "", "cannot check the units of systemd on %s: %v", n.Name, err)
+	}
+	if err := s.mounts(claims); err != nil {
+		s.add(executor.FoundUnknown, nil, "", "cannot check the file systems on %s: %v", n.Name, err)
+	}
+	after, err := n.Running()
+	if early != nil {
+		err = early
+	}
+	here := map[string]bool{}
+	for _, k := range slices.Concat(before, after) {
+		here[k.Name] = true
+	}
+	for _, x := range s.all {
+		if err != nil && x.unless != nil {
+			x.Finding = executor.Finding{Verdict: executor.FoundUnknown, Text: fmt.Sprintf("cannot tell which services run on %s: %v", n.Name, err)}
+		} else if slices.ContainsFunc(x.unless, func(service string) bool { return here[service] }) {
+			continue
+		}
+		if !slices.Contains(out, x.Finding) {
+			out = append(out, x.Finding)
+		}
+	}
+	return out
+}

@@ -1,0 +1,179 @@
+package rivals
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/platform"
+)
+
+// bootTargets are those that a boot reaches, bootup(7).
+var bootTargets = []string{
+	"sysinit.target", "basic.target", "multi-user.target", "graphical.target", "default.target",
+	"sockets.target", "timers.target", "paths.target", "local-fs.target", "remote-fs.target", "haobox-cluster.target",
+}
+
+// units examines the units of the claims.
+func (s *survey) units(ctx context.Context, claims []Claim) error {
+	if !s.Units.Running() {
+		for _, c := range claims {
+			if c.Required {
+				s.add(executor.FoundProblem, nil, "", "%s cannot start on %s, which does not run systemd", c.Resource, s.Name)
+			}
+		}
+		return nil
+	}
+	if _, err := s.Env.FS.Stat("/run/systemd/system"); err != nil {
+		return nil // the node has a root of its own, and the machine's units are not its own
+	}
+	describe := remembering(s.Units.Describe)
+	type claimed struct {
+		*Claim
+		*agents.Family
+	}
+	var all []claimed
+	owners := map[string][]string{} // by unit: the services that start it themselves
+	for i, c := range claims {
+		for _, name := range c.Units {
+			f, err := agents.FamilyOf(ctx, describe, name)
+			if err != nil {
+				return err
+			}
+			all = append(all, claimed{&claims[i], f})
+			for _, u := range f.All() {
+				if c.Own {
+					owners[u.Name] = append(owners[u.Name], c.Services...)
+				}
+			}
+		}
+	}
+	for _, x := range all {
+		s.installed(x.Claim, &x.Unit)
+		s.running(x.Claim, x.Family, owners)
+		if err := s.enabled(ctx, describe, x.Claim, x.Family); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// remembering asks for each unit only once.
+func remembering(describe agents.Describe) agents.Describe {
+	known := map[string]platform.Unit{}
+	return func(ctx context.Context, names ...string) (out []platform.Unit, err error) {
+		missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return known[name].Name != "" })
+		if len(missing) > 0 {
+			found, err := describe(ctx, missing...)
+			if err != nil {
+				return nil, err
+			}
+			for i, name := range missing {
+				known[name] = found[i]
+			}
+		}
+		for _, name := range names {
+			out = append(out, known[name])
+		}
+		return out, nil
+	}
+}
+
+// word is a unit's name for the shell.
+func word(unit string) string {
+	if strings.Contains(unit, `\`) {
+		return "'" + unit + "'"
+	}
+	return unit
+}
+
+// installed reports a unit that the cluster needs and cannot start.
+func (s *survey) installed(c *Claim, u *platform.Unit) {
+	if !c.Required || u.Load == "loaded" {
+		return
+	}
+	why, fix := "is "+u.Load, "systemctl status "+word(u.Name)
+	switch u.Load {
+	case "not-found":
+		why, fix = "is missing", "install the unit, then run systemctl daemon-reload"
+	case "masked":
+		fix = "systemctl unmask " + word(u.Name)
+	}
+	s.add(executor.FoundProblem, nil, fix, "%s %s on %s: %s cannot start there", u.Name, why, s.Name, c.Resource)
+}
+
+// running reports second copies, and the triggers that wait to start one.
+func (s *survey) running(c *Claim, f *agents.Family, owners map[string][]string) {
+	for _, u := range f.Members() {
+		if u.Alive() && !agents.Umbrella(u) {
+			fix := "systemctl stop " + word(u.Name)
+			if u.Down() {
+				fix = "systemctl kill " + word(u.Name)
+			}
+			s.add(executor.FoundProblem, owners[u.Name], fix, "%s is running on %s outside the cluster: it can be a second copy of %s",
+				u.Name, s.Name, c.Resource)
+		}
+	}
+	for _, u := range f.Triggers {
+		if !u.Down() {
+			s.add(executor.FoundWarning, owners[u.Name], "systemctl stop "+word(u.Name),
+				"%s is active on %s: it can trigger a second copy of %s",
+				u.Name, s.Name, c.Resource)
+		}
+	}
+}
+
+// enabled reports the units that make a boot start something of a family.
+func (s *survey) enabled(ctx context.Context, describe agents.Describe, c *Claim, f *agents.Family) error {
+	for _, u := range f.All() {
+		if u.Load != "loaded" || !c.Own && agents.Umbrella(u) { // without parts, an umbrella starts nothing
+			continue
+		}
+		causes, err := bootCauses(ctx, describe, u)
+		if err != nil {
+			return err
+		}
+		for _, cause := range causes {
+			fix := "systemctl disable " + word(cause.Name)
+			if ext := path.Ext(cause.Name); cause.File == "generated" && (ext == ".mount" || ext == ".automount") {
+				fix = fstabFix
+			}
+			if !f.Has(cause.Name) {
+				fix += ", or keep it from starting " + u.Name
+			}
+			s.add(executor.FoundWarning, nil, fix, "%s is enabled on %s: after a boot it can start a second copy of %s",
+				cause.Name, s.Name, c.Resource)
+		}
+	}
+	return nil
+}
+
+// bootCauses returns the enabled units that start u at a boot: u itself, or units that want it.
+// The state of u's own file does not tell: postgresql@15-main.service is "enabled-runtime" even
+// when nothing starts postgresql.service.
+func bootCauses(ctx context.Context, describe agents.Describe, u *platform.Unit) (causes []platform.Unit, err error) {
+	atBoot := func(name string) bool { return slices.Contains(bootTargets, name) }
+	seen := map[string]bool{u.Name: true}
+	for queue := []platform.Unit{*u}; len(queue) > 0; queue = queue[1:] {
+		u := queue[0]
+		// Until systemd reloads, the file's state is newer than the dependencies.
+		if u.File != "disabled" && slices.ContainsFunc(u.WantedBy, atBoot) || u.File == "enabled" && len(u.WantedBy) == 0 {
+			causes = append(causes, u)
+		}
+		var names []string
+		for _, name := range u.WantedBy {
+			if !seen[name] && !atBoot(name) {
+				seen[name], names = true, append(names, name)
+			}
+		}
+		next, err := describe(ctx, names...)
+		if err != nil {
+			return nil, err
+		}
+		queue = append(queue, next...)
+	}
+	return causes, nil
+}

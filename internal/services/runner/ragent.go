@@ -1,0 +1,544 @@
+// Package runner runs resource agents for a manager: our own in this process
+// or as a child, shell agents of rgmanager, and, through the agents "ocf" and
+// "systemd", agents of Pacemaker and units. Whatever the agent is or does, a
+// run ends within a limit, its output becomes lines of the log, and its result
+// is one exit status:
+//
+//	r := runner.Runner{Env: env, Dir: resource.AgentDir, Native: registry, Log: log}
+//	shell.Run = func(c resource.Call) int { return r.Run(ctx, runner.FromCall(c, r.Dir)).Exit }
+//
+// It does not decide what is run when; that is package resource.
+package runner
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+// Limits of a run that has none of its own. rgmanager waits forever unless
+// __enforce_timeouts is set; these are long enough for what the action's hint
+// promises tenfold, and end a manager's wait for something that will not come.
+const (
+	// CheckLimit is for status checks and everything that changes nothing.
+	CheckLimit = 10 * time.Minute
+	// ActionLimit is for start, stop, recover, reload and migrate: longer than
+	// the start of the slowest agent (SAPDatabase, 1800 s).
+	ActionLimit = 2 * time.Hour
+	// hintFactor is by how much a run may exceed the timeout of its metadata.
+	hintFactor = 10
+	// killWait is how long a killed agent gets to disappear; rgmanager 3.2.
+	killWait = time.Second
+)
+
+// Job is one run of an agent.
+type Job struct {
+	// Type and Name of the resource; Program is the agent's file name in the
+	// agent directory, "ip.sh".
+	Type, Name, Program string
+	// Service is the full name of the service that the resource belongs to.
+	Service string
+	// Action, the check level, and the node to migrate to.
+	Action string
+	Depth  int
+	Target string
+	// Params are the attributes that have a value, in the order of slots.
+	Params []agents.Param
+	// Environ is the whole environment of a program.
+	Environ []string
+	// Others is the number of other started instances on this node.
+	Others int
+	// Timeout is that of the action table. Enforced makes it the limit.
+	Timeout  time.Duration
+	Enforced bool
+	// Silent: a failure is expected and not worth a notice (a status check of
+	// what was not started).
+	Silent bool
+	// Absent are folders of file systems that are not mounted yet. A failure that they
+	// may be the reason of is Unknown, and nobody else has to hear of it.
+	Absent []string
+
+	said *said
+}
+
+// said is the line of a run that tells best why it failed: the last one of those
+// with the highest level, errors and above being one.
+type said struct {
+	mu    sync.Mutex
+	level slog.Level
+	text  string
+}
+
+func (s *said) note(level slog.Level, text string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if level = min(level, platform.LevelErr); s.text == "" || level >= s.level {
+		s.level, s.text = level, text
+	}
+}
+
+// reason is why the job failed, without secrets. They are hidden only here, because
+// that is slow and an agent may print megabytes.
+func (j Job) reason() string {
+	j.said.mu.Lock()
+	defer j.said.mu.Unlock()
+	return j.hide(j.said.text)
+}
+
+// hide returns a text without the values of secret parameters, which agents print.
+func (j Job) hide(text string) string {
+	var r config.Redactor
+	for _, p := range j.Params {
+		r.LearnValue("", p.Name, p.Value)
+	}
+	return r.Text(text)
+}
+
+// FromCall turns a step of an operation on a resource tree into a job. dir is
+// the agent directory.
+func FromCall(c resource.Call, dir string) Job {
+	n := c.Node
+	j := Job{
+		Type: n.Resource.Rule.Type, Name: n.Resource.Name(), Program: n.Resource.Rule.Agent,
+		Action: c.Action, Depth: c.Depth, Target: c.Target, Environ: n.Environ(dir, c.Action, c.Depth),
+		Others: n.Others(), Timeout: c.Timeout, Enforced: c.Enforced,
+		Silent: c.Action == "status" && n.State != resource.Started,
+	}
+	top := n
+	for top.Parent != nil {
+		top = top.Parent
+	}
+	j.Service = top.ID()
+	for _, v := range n.Values() {
+		if !v.Null {
+			j.Params = append(j.Params, agents.Param{Name: v.Name, Value: v.Value})
+		}
+	}
+	return j
+}
+
+// Limit is how long the job may take.
+func (j Job) Limit() time.Duration {
+	if j.Enforced && j.Timeout > 0 {
+		return j.Timeout
+	}
+	base := ActionLimit
+	if j.looks() {
+		base = CheckLimit
+	}
+	return max(base, hintFactor*j.Timeout)
+}
+
+// looks reports whether the job changes nothing.
+func (j Job) looks() bool {
+	switch j.Action {
+	case "status", "monitor", "validate-all", "verify-all", "meta-data", resource.CheckParallel:
+		return true
+	}
+	return false
+}
+
+// nodeVariables say where the files of a node are: / and /run of several nodes
+// on one machine, and cluster.conf.
+var nodeVariables = [...]string{"HAOBOX_ROOT", "HAOBOX_RUN", config.PathVariable}
+
+// Result is the outcome of one run of an agent.
+type Result struct {
+	// Exit is the agent's status, 0 for success. It is Generic for an agent
+	// that was ended, ended by a signal or could not be run.
+	Exit int
+	// TimedOut: the limit was over. Stuck: it did not even go when killed.
+	TimedOut, Stuck bool
+	// Unknown: the machine was short of something, or somebody who knows did not
+	// answer. The run says nothing about the resource and is worth repeating.
+	Unknown bool
+	// BrokenOff: the caller's context ended it, so Exit says nothing of the
+	// resource.
+	BrokenOff bool
+	// Reason is what the agent had to say last when it failed, or how it ended.
+	Reason string
+	// Signal ended it, or 0.
+	Signal int
+	// InProcess: no program was started.
+	InProcess bool
+	Elapsed   time.Duration
+}
+
+// exitTexts are rgmanager's words for the exit statuses of agents.
+var exitTexts = [...]string{
+	agents.OK:            "success",
+	agents.Generic:       "generic error",
+	agents.BadArguments:  "invalid argument(s)",
+	agents.Unimplemented: "function not implemented",
+	agents.Permission:    "insufficient privileges",
+	agents.NotInstalled:  "program not installed",
+	agents.NotConfigured: "program not configured",
+}
+
+// returned is rgmanager's log line for an exit status.
+func (j Job) returned(exit int) string {
+	text := "unspecified"
+	if exit >= 0 && exit < len(exitTexts) {
+		text = exitTexts[exit]
+	}
+	return fmt.Sprintf(`%s on %s "%s" returned %d (%s)`, j.Action, j.Type, j.Name, exit, text)
+}
+
+// Runner runs agents. Safe for concurrent use.
+type Runner struct {
+	// Env is the machine. Env.Runner must start programs in process groups of
+	// their own.
+	Env platform.Env
+	// Dir is the agent directory, resource.AgentDir.
+	Dir string
+	// Native holds our own agents by type.
+	Native map[string]*agents.Agent
+	// Self is this program, to run our agents as children; "" means
+	// /proc/self/exe.
+	Self string
+	// Remember is how long it is remembered that the agent directory has no
+	// agent that comes before ours; 0 means that it is looked for in each run.
+	Remember time.Duration
+	// Log gets the messages about a job, with "[type] " in front of those of
+	// agents.
+	Log func(j Job, level slog.Level, text string)
+
+	ours   sync.Map // file name to the time.Time when it was last found missing, or ours
+	census agents.Census
+}
+
+func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
+	text := j.hide(fmt.Sprintf(format, args...))
+	j.said.note(level, text)
+	if len(j.Absent) > 0 {
+		level = slog.LevelDebug
+	}
+	r.Log(j, level, text)
+}
+
+// Run runs an agent and waits for its end, or for the limit. ctx ends it
+// early, with the same means as the limit. That is not a fault: a check that is
+// broken off is in the log for debugging only, anything else is a warning, for
+// something may be half done.
+func (r *Runner) Run(ctx context.Context, j Job) Result {
+	start := r.Env.Clock.Now()
+	j.said = &said{}
+	res := r.dispatch(ctx, j)
+	res.Elapsed = r.Env.Clock.Now().Sub(start)
+	if res.Exit != agents.OK {
+		res.Reason = cmp.Or(j.reason(), j.returned(res.Exit))
+		if res.TimedOut {
+			res.Reason = j.late()
+		}
+		if len(j.Absent) > 0 && !agents.Local(r.Env, res.Reason, j.Absent) {
+			res.Unknown = true
+		}
+	}
+	switch {
+	case res.BrokenOff:
+		level := slog.LevelWarn
+		if j.looks() {
+			level = slog.LevelDebug
+		}
+		r.log(j, level, "%s on %s:%s was broken off", j.Action, j.Type, j.Name)
+	case res.Unknown:
+		// Exit is Generic, or Unknown; neither is the resource's.
+		r.log(j, slog.LevelWarn, `%s on %s "%s" found nothing out`, j.Action, j.Type, j.Name)
+	case res.Exit != agents.OK && !j.Silent:
+		r.log(j, platform.LevelNotice, "%s", j.returned(res.Exit))
+	}
+	return res
+}
+
+// dispatch chooses the way. An agent that an administrator put into the agent
+// directory has precedence over ours of the same name.
+func (r *Runner) dispatch(ctx context.Context, j Job) Result {
+	file := path.Join(r.Dir, j.Program)
+	ours := r.Native[j.Type]
+	switch {
+	case ours != nil && !r.precedes(file):
+	case j.Action == resource.CheckParallel:
+		return Result{Exit: agents.Unimplemented} // only our agents know this action
+	case r.exists(file):
+		return r.child(ctx, j, platform.Cmd{Path: r.Env.FS.Path(file), Args: r.words(file, j), Env: j.Environ}, false)
+	default:
+		r.log(j, slog.LevelError, "%s of %s:%s: there is no agent %s", j.Action, j.Type, j.Name, file)
+		return Result{Exit: agents.NotInstalled}
+	}
+	c, err := r.call(ours, j)
+	if err != nil {
+		r.log(j, slog.LevelError, "%s of %s:%s: %v", j.Action, j.Type, j.Name, err)
+		return Result{Exit: agents.Generic}
+	}
+	if j.Action == resource.CheckParallel || ours.InProcess != nil && ours.InProcess(c) {
+		return r.inside(ctx, ours, c, j)
+	}
+	env := append(append([]string{}, j.Environ...), agents.LogVariable+"=parent")
+	for _, name := range nodeVariables {
+		if v := r.Env.Getenv(name); v != "" {
+			env = append(env, name+"="+v) // it belongs to the same node
+		}
+	}
+	return r.child(ctx, j, platform.Cmd{Path: cmp.Or(r.Self, "/proc/self/exe"), Args: r.words(ours.Program(), j), Env: env}, true)
+}
+
+func (r *Runner) exists(file string) bool {
+	info, err := r.Env.FS.Stat(file)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// precedes is foreign with Remember.
+func (r *Runner) precedes(file string) bool {
+	now := r.Env.Clock.Now()
+	if at, known := r.ours.Load(file); known && now.Sub(at.(time.Time)) < r.Remember {
+		return false
+	}
+	if r.foreign(file) {
+		return true
+	}
+	r.ours.Store(file, now)
+	return false
+}
+
+// maxLinks is how many symlinks from an agent to its program are followed.
+const maxLinks = 8
+
+// foreign reports whether the file is there and is not this program.
+func (r *Runner) foreign(file string) bool {
+	info, err := r.Env.FS.Stat(file)
+	if err != nil {
+		return false
+	}
+	if self, err := os.Stat("/proc/self/exe"); err == nil && os.SameFile(info, self) {
+		return false
+	}
+	for range maxLinks {
+		if path.Base(file) == "haobox" {
+			return false
+		}
+		target, err := r.Env.FS.Readlink(file)
+		if err != nil {
+			return true
+		}
+		if !path.IsAbs(target) {
+			target = path.Join(path.Dir(file), target)
+		}
+		file = target
+	}
+	return true
+}
+
+func (r *Runner) words(program string, j Job) []string {
+	w := []string{program, j.Action}
+	if j.Target != "" {
+		w = append(w, j.Target)
+	}
+	return w
+}
+
+func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
+	c, err := a.NewCallFor(r.Env, j.Action, j.Depth, j.Name, j.Params)
+	if err != nil {
+		return nil, err
+	}
+	c.Others, c.Census = j.Others, &r.census
+	if !j.Enforced {
+		c.Timeout = j.Timeout
+	}
+	if j.Target != "" {
+		c.Args = []string{j.Target}
+	}
+	c.Log = func(level slog.Level, text string) { r.log(j, level, "[%s] %s", j.Type, text) }
+	return c, nil
+}
+
+// inside runs one of our agents in this process. One that does not heed its
+// context is left behind after the limit; one that panics is a failure, not
+// the end of the manager.
+func (r *Runner) inside(ctx context.Context, a *agents.Agent, c *agents.Call, j Job) Result {
+	limit := j.Limit()
+	if log, caller := c.Log, ctx; j.looks() {
+		c.Log = func(level slog.Level, text string) {
+			if caller.Err() != nil { // what it says now is about that
+				level = slog.LevelDebug
+			}
+			log(level, text)
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	expired, stop := r.Env.Clock.After(limit)
+	defer stop()
+	done := make(chan int, 1)
+	go func() {
+		code := agents.Generic
+		defer func() {
+			if p := recover(); p != nil {
+				r.log(j, slog.LevelError, "[%s] %s of %s:%s: the agent broke off: %v", j.Type, j.Action, j.Type, j.Name, p)
+			}
+			done <- code
+		}()
+		code = a.Do(ctx, c)
+	}()
+	out := Result{Exit: agents.Generic, InProcess: true}
+	select {
+	case out.Exit = <-done:
+		out.BrokenOff = out.Exit != agents.OK && ctx.Err() != nil // it was told first
+		out.Unknown = out.Exit == agents.Unknown
+		return out
+	case <-expired:
+		r.log(j, slog.LevelError, "%s", j.late())
+		out.TimedOut = true
+	case <-ctx.Done():
+		out.BrokenOff = true
+	}
+	cancel()
+	grace, stop := r.Env.Clock.After(killWait)
+	defer stop()
+	select {
+	case <-done:
+	case <-grace:
+		r.log(j, slog.LevelError, "Task %s of %s:%s did not end when told to", j.Action, j.Type, j.Name)
+		out.Stuck = true
+	}
+	return out
+}
+
+// late says that the limit was over.
+func (j Job) late() string {
+	return fmt.Sprintf("%s on %s:%s timed out after %d seconds", j.Action, j.Type, j.Name, int(j.Limit()/time.Second))
+}
+
+// child runs a program. native says that it is ours and puts levels in front
+// of its lines without logging them itself.
+func (r *Runner) child(ctx context.Context, j Job, cmd platform.Cmd, native bool) Result {
+	short := false
+	out := &agents.LineWriter{Line: func(line string) {
+		short = short || agents.Shortage(line)
+		r.line(j, line, native)
+	}, Dropped: func(line string) { j.note(line, native) }}
+	cmd.Stdout, cmd.Stderr, cmd.Contained = out, out, true
+	cmd.Later = agents.Later(r.Env.FS, j.Type, j.Name)
+	if !j.looks() {
+		// What it leaves running is watched, and found by this.
+		cmd.Group = platform.GroupName(j.Type+":"+j.Name, r.Env.Getenv("HAOBOX_ROOT"))
+	}
+	// The limit is kept here, not by the runner: a program in an
+	// uninterruptible wait does not go when it is killed.
+	limit := j.Limit()
+	expired, stop := r.Env.Clock.After(limit)
+	defer stop()
+	p, err := r.Env.Runner.Start(context.WithoutCancel(ctx), cmd)
+	if err != nil {
+		r.log(j, slog.LevelError, "%s of %s:%s: %v", j.Action, j.Type, j.Name, err)
+		return Result{Exit: agents.Generic, Unknown: platform.Unknown(err)}
+	}
+	type end struct {
+		res platform.Result
+		err error
+	}
+	done := make(chan end, 1)
+	go func() {
+		res, err := p.Wait()
+		done <- end{res, err}
+	}()
+	defer func() {
+		if n := out.Close(); n > 0 {
+			r.log(j, slog.LevelWarn, "[%s] %d more lines of output were dropped", j.Type, n)
+		}
+	}()
+	result := Result{Exit: agents.Generic}
+	select {
+	case e := <-done:
+		out.Close()
+		result = r.ended(j, e.res, e.err)
+		result.Unknown = result.Exit != agents.OK && (short || native && result.Exit == agents.Unknown || platform.Unknown(e.err) ||
+			e.res.Signal == agents.SIGKILL && agents.MemoryKill(r.Env.FS))
+		return result
+	case <-expired:
+		r.log(j, slog.LevelError, "%s", j.late())
+		result.TimedOut = true
+	case <-ctx.Done():
+		result.BrokenOff = true
+	}
+	if err := p.Signal(os.Kill); err != nil {
+		r.log(j, slog.LevelDebug, "kill process group %d of %s on %s:%s: %v", p.PID(), j.Action, j.Type, j.Name, err)
+	}
+	grace, stopGrace := r.Env.Clock.After(killWait)
+	defer stopGrace()
+	select {
+	case e := <-done:
+		result.Signal = e.res.Signal
+	case <-grace:
+		r.log(j, slog.LevelError, "Task %s PID %d did not exit after SIGKILL", j.Action, p.PID())
+		result.Stuck = true
+	}
+	return result
+}
+
+func (r *Runner) ended(j Job, res platform.Result, err error) Result {
+	switch {
+	case err != nil:
+		r.log(j, slog.LevelError, "%s of %s:%s: %v", j.Action, j.Type, j.Name, err)
+		return Result{Exit: agents.Generic}
+	case res.Signal != 0:
+		r.log(j, slog.LevelError, "%s on %s:%s was ended by signal %d", j.Action, j.Type, j.Name, res.Signal)
+		return Result{Exit: agents.Generic, Signal: res.Signal}
+	case res.ExitCode < 0:
+		return Result{Exit: agents.Generic}
+	}
+	return Result{Exit: res.ExitCode}
+}
+
+// line puts a line of an agent's output into the log. Shell agents of
+// rgmanager print "<level> text" or "<digit> text" for what they have sent to
+// the log themselves: that is for debugging only.
+func (r *Runner) line(j Job, line string, native bool) {
+	level, text, tagged := j.note(line, native)
+	switch {
+	case tagged && !native:
+		level = slog.LevelDebug
+	case !tagged:
+		level = slog.LevelInfo
+		if j.Silent {
+			level = slog.LevelDebug
+		}
+	}
+	r.log(j, level, "%s", text)
+}
+
+// note keeps a line of output as a possible reason of a failure, and returns it as the log has it.
+func (j Job) note(line string, native bool) (level slog.Level, text string, tagged bool) {
+	level, text, tagged = cutLevel(line)
+	if reason, ok := strings.CutPrefix(line, agents.ExitReason); ok {
+		level, text = platform.LevelErr, strings.TrimSpace(reason)
+	}
+	who := j.Type
+	if !native {
+		who += ":" + j.Name
+	}
+	text = "[" + who + "] " + text
+	j.said.note(level, text)
+	return level, text, tagged
+}
+
+// cutLevel splits "<err> text".
+func cutLevel(line string) (slog.Level, string, bool) {
+	rest, opened := strings.CutPrefix(line, "<")
+	word, text, closed := strings.Cut(rest, ">")
+	if l, known := platform.ParseLevel(word); opened && closed && known {
+		return l, strings.TrimSpace(text), true
+	}
+	return slog.LevelInfo, line, false
+}
