@@ -6,7 +6,7 @@
 // generate writes it and everything else that shows the metadata again.
 package conf
 
-//go:generate go test ../internal/config/resource ../internal/config ../internal/explain ../applets/rgtools -update
+//go:generate go test ../internal/config/resource ../internal/config ../internal/admin/explain ../applets/rgtools -update
 
 import (
 	"embed"

@@ -10,6 +10,7 @@ import (
 	"path"
 
 	"github.com/haobox/haobox/applets/internal/riccihost"
+	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/cman"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -17,7 +18,6 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/explain"
 )
 
 // version shows the running version of the configuration, or with -r loads a

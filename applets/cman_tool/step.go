@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/applets/internal/confcheck"
+	"github.com/haobox/haobox/internal/admin/confcheck"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/rollout"

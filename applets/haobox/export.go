@@ -8,8 +8,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/pacemaker"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/fenceexport"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -20,12 +20,12 @@ func (t tool) export() *cli.Command {
 		Usage:     "write the fencing of a cluster.conf for Pacemaker or dlm_controld",
 		ArgsUsage: "[FILE]",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "to", Usage: "the `FORMAT`: " + strings.Join(fenceexport.Formats(), ", ")},
+			&cli.StringFlag{Name: "to", Usage: "the `FORMAT`: " + strings.Join(pacemaker.Formats(), ", ")},
 			&cli.BoolFlag{Name: "secrets", Usage: "with the passwords; without, they are variables"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.String("to") == "" {
-				return exit.Errorf(cmdline.ExitUsage, "haobox export: --to is missing: %w", fenceexport.ErrFormat)
+				return exit.Errorf(cmdline.ExitUsage, "haobox export: --to is missing: %w", pacemaker.ErrFormat)
 			}
 			if c.NArg() > 1 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox export: unexpected argument '%s'; see 'haobox export --help'", c.Args().Get(1))
@@ -34,9 +34,9 @@ func (t tool) export() *cli.Command {
 			if err != nil {
 				return cmdline.Fail("haobox export: %v", err)
 			}
-			text, err := fenceexport.Export(conf, c.String("to"), c.Bool("secrets"))
+			text, err := pacemaker.Export(conf, c.String("to"), c.Bool("secrets"))
 			switch {
-			case errors.Is(err, fenceexport.ErrFormat):
+			case errors.Is(err, pacemaker.ErrFormat):
 				return exit.Errorf(cmdline.ExitUsage, "haobox export: %w", err)
 			case err != nil:
 				return cmdline.Fail("haobox export: %v", err)

@@ -10,8 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/rhel6"
 	"github.com/haobox/haobox/internal/cluster/rollout"
-	"github.com/haobox/haobox/internal/migrate"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -43,7 +43,7 @@ func (t tool) migrate() *cli.Command {
 			if err != nil {
 				return err
 			}
-			r := migrate.New(doc, migrate.Machine{
+			r := rhel6.New(doc, rhel6.Machine{
 				Rules:       rollout.Rules(c.Context, t.env, doc, nil),
 				HasAgent:    func(agent string) bool { return rollout.HasAgent(t.env, agent) },
 				WithoutGFS2: c.Bool("without-gfs2"),
@@ -65,7 +65,7 @@ func (t tool) migrate() *cli.Command {
 			if c.Bool("json") {
 				err = cmdline.PrintJSON(t.env.Stdout, r.Rows)
 			} else {
-				err = cmdline.Print(t.env.Stdout, migrate.Text(r.Rows))
+				err = cmdline.Print(t.env.Stdout, rhel6.Text(r.Rows))
 			}
 			switch {
 			case err != nil:

@@ -14,10 +14,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/pacemaker"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/fenceexport"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
@@ -91,8 +91,8 @@ func (t tool) writeDLMConf(_ context.Context, conf *config.Config) error {
 		agent = path.Join(path.Dir(self), "fence_domain")
 	}
 	return t.rewrite(dlmConf, func(old string) (string, error) {
-		foreign := !strings.HasPrefix(old, fenceexport.DLMHeader) && regexp.MustCompile(`(?m)^\s*[^#\s]`).MatchString(old)
-		uses := fenceexport.DLMUsesFenced(old)
+		foreign := !strings.HasPrefix(old, pacemaker.DLMHeader) && regexp.MustCompile(`(?m)^\s*[^#\s]`).MatchString(old)
+		uses := pacemaker.DLMUsesFenced(old)
 		switch pid, _ := proc.LockHolder(t.env.FS.Path(dlmPID)); {
 		case foreign && uses:
 			return old, nil
@@ -101,7 +101,7 @@ func (t tool) writeDLMConf(_ context.Context, conf *config.Config) error {
 		case pid != 0 && !uses: // Debian starts it when it is installed
 			return "", errors.New("dlm_controld is already running, and does not use fenced: run 'systemctl stop dlm', then try again")
 		}
-		return fenceexport.DLMWithFenced(conf, agent), nil
+		return pacemaker.DLMWithFenced(conf, agent), nil
 	})
 }
 

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/confcheck"
+	"github.com/haobox/haobox/internal/admin/confcheck"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/explain"
+	"github.com/haobox/haobox/internal/admin/pacemaker"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/explain"
-	"github.com/haobox/haobox/internal/fenceexport"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/services/agents"
@@ -128,7 +128,7 @@ func effects(t *testing.T, doc *xmldoc.Document, rules resource.Rules) string {
 	corosync, notes := corosyncconf.Translate(c, corosyncconf.Options{HaveKey: true})
 	disk, _, _ := quorumdisk.Prepare(c, 1) // a refusal shows in the result
 	page := explain.New(doc, rules)
-	all := []any{string(corosync), len(notes), fenceexport.DLMWithFenced(c, ""), fencing.ConfigOf(c, 1), c.FenceDaemon.OverridePath,
+	all := []any{string(corosync), len(notes), pacemaker.DLMWithFenced(c, ""), fencing.ConfigOf(c, 1), c.FenceDaemon.OverridePath,
 		disk, c.Logging("rgmanager"), c.RM, page.ClusterID, page.Nodes, page.Devices, page.Domains, page.Services}
 	for _, a := range c.Alerts() {
 		a.Elem = nil

@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/doctor"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/fold"

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/explain"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 

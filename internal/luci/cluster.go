@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/explain"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/doctor"
 )
 
 // mark is an event on the timeline.

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/conga"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/explain"
 )
 
 // visible returns the clusters that the user may see, the worst first.

@@ -3,8 +3,8 @@ package doctor
 import (
 	"context"
 
+	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/doctor"
 )
 
 // daemons looks at the processes of this machine, and asks fenced for the reports of all nodes.

@@ -1,5 +1,5 @@
 // Package doctor is "haobox doctor": it collects facts about this node, and
-// internal/doctor judges them.
+// internal/admin/doctor judges them.
 package doctor
 
 import (
@@ -12,8 +12,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/doctor"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )

@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/haobox/haobox/internal/doctor"
+	"github.com/haobox/haobox/internal/admin/doctor"
 )
 
 func (t tool) symptoms(context.Context) (*doctor.Facts, error) {

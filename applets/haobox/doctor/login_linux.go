@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/doctor"
+	"github.com/haobox/haobox/internal/admin/doctor"
 )
 
 // asker is question.ask.

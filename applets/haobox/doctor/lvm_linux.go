@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"github.com/haobox/haobox/applets/internal/wiring"
-	"github.com/haobox/haobox/internal/doctor"
+	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
 )

@@ -3,7 +3,7 @@ package doctor
 import (
 	"context"
 
-	"github.com/haobox/haobox/internal/doctor"
+	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
 	"github.com/haobox/haobox/platform/netif"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/doctor"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 

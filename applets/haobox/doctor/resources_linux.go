@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/doctor"
 )
 
 // resources examines this node itself, so that it works before the cluster runs. It asks rgmanager for the others.

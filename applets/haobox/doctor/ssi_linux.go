@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/wiring"
+	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/doctor"
 	zvmfence "github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )

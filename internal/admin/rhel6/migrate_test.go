@@ -1,4 +1,4 @@
-package migrate
+package rhel6
 
 import (
 	"os"

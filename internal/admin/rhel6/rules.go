@@ -1,4 +1,4 @@
-package migrate
+package rhel6
 
 import (
 	"cmp"
@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/doctor"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )

@@ -1,11 +1,11 @@
-// Package fenceexport writes the fencing of a cluster.conf(5) for others: as
+// Package pacemaker writes the fencing of a cluster.conf(5) for others: as
 // commands of pcs and crm, as XML of Pacemaker's CIB, and as dlm.conf(5). What
 // has no counterpart is said in comments.
 //
 // A fence device becomes one stonith resource, with a map from nodes to plugs,
 // for all nodes whose device lines differ in the plug alone; methods become
 // levels of the topology.
-package fenceexport
+package pacemaker
 
 import (
 	"errors"

@@ -1,13 +1,13 @@
-// Package migrate says what a cluster.conf of RHEL 6 means to haobox: what works as
+// Package rhel6 says what a cluster.conf of RHEL 6 means to haobox: what works as
 // before, what changed its meaning, and what this machine has no agent for. What can
 // be corrected without asking is corrected.
 //
-//	r := migrate.New(doc, migrate.Machine{HasAgent: ..., HasFile: ...})
-//	fmt.Print(migrate.Text(r.Rows))
+//	r := rhel6.New(doc, rhel6.Machine{HasAgent: ..., HasFile: ...})
+//	fmt.Print(rhel6.Text(r.Rows))
 //	os.WriteFile("new.conf", r.Doc.Bytes(), 0o640)
 //
 // The rules are in rules.go; what is wrong with a file, package config knows.
-package migrate
+package rhel6
 
 import (
 	"cmp"

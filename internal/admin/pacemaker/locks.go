@@ -1,4 +1,4 @@
-package fenceexport
+package pacemaker
 
 import (
 	"cmp"
