@@ -43,7 +43,7 @@ var noListeners = map[string]string{
 	"platform/netif/neighbours.go": "it reads ARP and NDP for a moment, and accepts nothing; FuzzDecodeARP and FuzzDecodeNDP",
 	"applets/haobox/demo":          "a demo on loopback",
 	"internal/util/cmdtest":             "only tests use it",
-	"internal/nodetest":            "only tests use it",
+	"internal/console/nodetest":            "only tests use it",
 }
 
 var (

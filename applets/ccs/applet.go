@@ -14,7 +14,6 @@ import (
 	"sync"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/admin/confcheck"
 	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -22,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/xmldoc"

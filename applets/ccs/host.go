@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -165,7 +165,7 @@ func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 		everywhere := false
 		err := t.ricci(doc).Each(t.ctx, []string{host}, func(s *riccihost.Session) error {
 			vars, err := s.Call("set_cluster_version", ricci.Int("version", conf.Version))
-			everywhere, _ = vars.Bool(conga.Everywhere)
+			everywhere, _ = vars.Bool(client.Everywhere)
 			return err
 		})[0]
 		if err != nil && !strings.Contains(err.Error(), "is not running on this node") {

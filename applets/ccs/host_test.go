@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/nodetest"
+	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/platformtest"
 )

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/cman"
@@ -18,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 )
 
 // version shows the running version of the configuration, or with -r loads a

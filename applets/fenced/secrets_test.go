@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/nodetest"
+	"github.com/haobox/haobox/internal/console/nodetest"
 )
 
 // TestNamedSecrets follows a password that is not in cluster.conf through the life of two nodes.

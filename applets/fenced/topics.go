@@ -3,9 +3,9 @@
 package fenced
 
 import (
-	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 )
 
 // topics are the requests that other members can make with rollout.Tell. A handler

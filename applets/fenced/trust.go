@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/ricci/agent"
+	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -23,7 +23,7 @@ const (
 
 // exchangeTrust takes another member's revocations, and says whom this node trusts.
 func (m *machine) exchangeTrust(_ context.Context, _ string, request []byte) ([]byte, error) {
-	return (&agent.Clients{FS: m.d.Env.FS}).Exchange(m.d.Conf(), m.d.Env.Clock.Now(), request)
+	return (&server.Clients{FS: m.d.Env.FS}).Exchange(m.d.Conf(), m.d.Env.Clock.Now(), request)
 }
 
 // passOnRevocations sends this node's revocations to the others whenever a fenced joins. A
@@ -52,7 +52,7 @@ func (m *machine) passOnRevocations() {
 				return
 			case <-joined:
 			}
-			if ends, _ := (&agent.Clients{FS: env.FS}).Ends(m.d.Conf().Name); len(ends) == 0 || env.Clock.Sleep(ctx, trustPause) != nil {
+			if ends, _ := (&server.Clients{FS: env.FS}).Ends(m.d.Conf().Name); len(ends) == 0 || env.Clock.Sleep(ctx, trustPause) != nil {
 				continue
 			}
 			var out strings.Builder

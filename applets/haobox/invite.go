@@ -19,13 +19,13 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/cluster/cman"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/ricci/agent"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -73,7 +73,7 @@ func (t tool) invite() *cli.Command {
 			if err != nil {
 				return cmdline.Fail("haobox invite: %v", err)
 			}
-			i, err := agent.Invite(t.env, conf, guest, c.Duration("valid"))
+			i, err := server.Invite(t.env, conf, guest, c.Duration("valid"))
 			if err != nil {
 				return cmdline.Fail("haobox invite: %v", err)
 			}
@@ -84,8 +84,8 @@ func (t tool) invite() *cli.Command {
 }
 
 // guest says who may use an invitation. from is the option, which replaces the node's own addresses.
-func (t tool) guest(ctx context.Context, node *config.Node, from string) (agent.Guest, error) {
-	g, names := agent.Guest{Node: node.Name, By: cmp.Or(t.env.Getenv("SUDO_USER"), riccihost.Account())}, namesOf(node)
+func (t tool) guest(ctx context.Context, node *config.Node, from string) (server.Guest, error) {
+	g, names := server.Guest{Node: node.Name, By: cmp.Or(t.env.Getenv("SUDO_USER"), riccihost.Account())}, namesOf(node)
 	if from == "any" {
 		return g, nil
 	} else if from != "" {

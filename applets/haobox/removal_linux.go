@@ -11,15 +11,15 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/ricci/agent"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -125,12 +125,12 @@ func (t tool) wipeNode(ctx context.Context, cluster, node string, r *trust.Repor
 	var own string
 	err := (&riccihost.Client{Env: t.env, Cluster: cluster}).Each(ctx, []string{node}, func(s *riccihost.Session) error {
 		own = s.ID()
-		vars, err := s.CallLast(conga.Module, "wipe",
+		vars, err := s.CallLast(client.Module, "wipe",
 			ricci.String("nodename", node), ricci.String("cluster", cluster), ricci.String("keep", own))
 		if err != nil {
 			return err
 		}
-		return json.Unmarshal([]byte(vars.String(conga.Result)), &theirs)
+		return json.Unmarshal([]byte(vars.String(client.Result)), &theirs)
 	})[0]
 	if err != nil {
 		r.Left = append(r.Left, fmt.Sprintf("node %s was not wiped; do not start the cluster there, but run \"haobox trust wipe %s\": %v",
@@ -178,10 +178,10 @@ func (t tool) changeKey(ctx context.Context, r *trust.Report) {
 // wipeHere is "haobox trust wipe".
 func (t tool) wipeHere(c *cli.Context) (trust.Report, error) {
 	if t.daemonRuns("fenced") || t.daemonRuns("rgmanager") {
-		return trust.Report{}, agent.ErrRunning
+		return trust.Report{}, server.ErrRunning
 	}
 	found := false
-	r, err := agent.Wipe(t.env, c.Args().First(), "", func() error {
+	r, err := server.Wipe(t.env, c.Args().First(), "", func() error {
 		found = true
 		// Without cluster.conf nothing starts at boot, so a failure does no harm.
 		_, _ = t.env.Runner.Run(c.Context, platform.Cmd{Path: "systemctl",

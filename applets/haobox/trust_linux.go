@@ -17,8 +17,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/ricci/agent"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -146,7 +146,7 @@ func commas(list []string) string {
 // survey is what this node and the members that answer know.
 type survey struct {
 	trust.Report
-	clients *agent.Clients
+	clients *server.Clients
 	// conf is nil on a machine without a cluster.
 	conf  *config.Config
 	local string
@@ -154,7 +154,7 @@ type survey struct {
 
 // surveyTrust gives this node's revocations to the other members, and collects the records of all.
 func (t tool) surveyTrust(ctx context.Context) (*survey, error) {
-	s := &survey{clients: &agent.Clients{FS: t.env.FS}}
+	s := &survey{clients: &server.Clients{FS: t.env.FS}}
 	conf, err := t.clusterConf(config.File(t.env.Getenv))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -242,7 +242,7 @@ func (s *survey) find(start string) (string, error) {
 	if trust.IsID(start) && len(s.Missed) > 0 {
 		all = append(all, start)
 	}
-	id, err := agent.Select(all, start)
+	id, err := server.Select(all, start)
 	if err == nil && id == "" {
 		err = fmt.Errorf("no node that answers has a trust with the ID %s: \"haobox trust list\" shows them", start)
 	}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/luci"
+	"github.com/haobox/haobox/internal/console/luci"
 	"github.com/haobox/haobox/platform"
 )
 

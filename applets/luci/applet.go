@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package luci is luci(8), the web console. The pages are in internal/luci; here are the
+// Package luci is luci(8), the web console. The pages are in internal/console/luci; here are the
 // options, the port, the certificates and the system's passwords.
 package luci
 
@@ -22,9 +22,9 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/luci"
-	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/console/luci"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/internal/util/getopt"

@@ -23,7 +23,7 @@ import (
 	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
 
-	"github.com/haobox/haobox/internal/luci"
+	"github.com/haobox/haobox/internal/console/luci"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
 )

@@ -18,7 +18,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/nodetest"
+	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/luci"
+	"github.com/haobox/haobox/internal/console/luci"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"

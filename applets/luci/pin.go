@@ -8,9 +8,9 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/conga"
-	"github.com/haobox/haobox/internal/luci"
+	"github.com/haobox/haobox/internal/console/luci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -27,7 +27,7 @@ func pin(ctx context.Context, env platform.Env, server *luci.Server, o options, 
 		return nil
 	}
 	for i, n := range nodes {
-		c := &conga.Client{Address: net.JoinHostPort(n.Host, strconv.Itoa(n.Port)), Certificate: server.Certificate,
+		c := &client.Client{Address: net.JoinHostPort(n.Host, strconv.Itoa(n.Port)), Certificate: server.Certificate,
 			Dial: server.Dial, Clock: env.Clock}
 		_, print, err := c.Greet(ctx)
 		if err == nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/nodetest"
+	"github.com/haobox/haobox/internal/console/nodetest"
 )
 
 // TestAddCluster_Fingerprint: the password goes only to a node with the certificate that was given.

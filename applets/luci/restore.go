@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/haobox/haobox/internal/luci"
+	"github.com/haobox/haobox/internal/console/luci"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -2,7 +2,7 @@
 
 // Package modclusterd is modclusterd(8): it knows the state of the whole cluster,
 // also on a node that does not take part at the moment, because these daemons tell
-// each other what each node sees. internal/modcluster makes the document; here are
+// each other what each node sees. internal/console/modclusterd makes the document; here are
 // the sockets. The design is in docs/adr/0074.
 package modclusterd
 
@@ -22,7 +22,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/modcluster"
+	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -79,7 +79,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	}
 	defer local.Close()
 	if err := leaveRoot(); err != nil {
-		return exit.Errorf(1, "modclusterd: become the user %s: %w; \"systemd-sysusers haobox.conf\" makes that user", modcluster.User, err)
+		return exit.Errorf(1, "modclusterd: become the user %s: %w; \"systemd-sysusers haobox.conf\" makes that user", modclusterd.User, err)
 	}
 	signal.Ignore(syscall.SIGHUP) // there is nothing to read again
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
@@ -91,14 +91,14 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 // localListener returns the socket that systemd has opened, see sd_listen_fds(3), or else opens it.
 func localListener(ctx context.Context, env platform.Env) (net.Listener, error) {
 	if env.Getenv("LISTEN_PID") == strconv.Itoa(os.Getpid()) {
-		f := os.NewFile(3, modcluster.Socket)
+		f := os.NewFile(3, modclusterd.Socket)
 		defer f.Close()
 		return net.FileListener(f)
 	}
 	if err := env.FS.MkdirAll("/var/run", 0o755); err != nil {
 		return nil, err
 	}
-	return transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(modcluster.Socket)}, nil)
+	return transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(modclusterd.Socket)}, nil)
 }
 
 // leaveRoot is for a start by hand.
@@ -106,7 +106,7 @@ func leaveRoot() error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
-	u, err := user.Lookup(modcluster.User)
+	u, err := user.Lookup(modclusterd.User)
 	if err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/haobox/haobox/internal/modcluster"
-	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/console/modclusterd"
+	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -38,9 +38,9 @@ type circle struct {
 }
 
 // follow tells the other nodes what this one sees. It returns the circle for the next time, which may be nil.
-func (m *monitor) follow(ctx context.Context, c *circle, b *modcluster.Briefing) *circle {
+func (m *monitor) follow(ctx context.Context, c *circle, b *modclusterd.Briefing) *circle {
 	var others []string
-	for _, n := range b.View.Nodes[:min(len(b.View.Nodes), modcluster.MaxNodes)] {
+	for _, n := range b.View.Nodes[:min(len(b.View.Nodes), modclusterd.MaxNodes)] {
 		if n.Name != b.Local {
 			others = append(others, n.Name)
 		}
@@ -65,17 +65,17 @@ func (m *monitor) follow(ctx context.Context, c *circle, b *modcluster.Briefing)
 }
 
 // open listens at the addresses of this node's name, and nowhere else.
-func (c *circle) open(ctx context.Context, b *modcluster.Briefing, others []string) (err error) {
+func (c *circle) open(ctx context.Context, b *modclusterd.Briefing, others []string) (err error) {
 	switch {
 	case b.Local == "" || len(others) == 0:
 		return errors.New("this machine is not one of several nodes in cluster.conf")
 	case b.Seed == nil:
 		return errors.New(`the cluster has no secret key, so nodes cannot prove who they are; make one with "haobox key"`)
 	}
-	if c.tls, err = modcluster.TLS(b.Seed); err != nil {
+	if c.tls, err = modclusterd.TLS(b.Seed); err != nil {
 		return err
 	}
-	const places = 4 * modcluster.MaxNodes
+	const places = 4 * modclusterd.MaxNodes
 	c.room.Places = gate.Places{Silent: places, Talking: places, Known: places}
 	ctx, c.stop = context.WithCancel(ctx)
 	err = fmt.Errorf("the name %s has no address", b.Local)
@@ -133,7 +133,7 @@ func (c *circle) hear(_ context.Context, raw net.Conn) {
 	err := conn.Handshake()
 	for in := ricci.NewConn(conn); err == nil; {
 		place.Known(names[0])
-		_ = conn.SetDeadline(m.env.Clock.Now().Add(2 * modcluster.Stale))
+		_ = conn.SetDeadline(m.env.Clock.Now().Add(2 * modclusterd.Stale))
 		err = m.receive(in, names)
 	}
 	m.failed(names[0], err)
@@ -141,11 +141,11 @@ func (c *circle) hear(_ context.Context, raw net.Conn) {
 
 // receive takes one message from a node with one of the names.
 func (m *monitor) receive(in *ricci.Conn, names []string) error {
-	e, err := in.Receive(modcluster.MaxMessage)
+	e, err := in.Receive(modclusterd.MaxMessage)
 	if err != nil {
 		return err
 	}
-	from, view, err := modcluster.ParseMessage(e)
+	from, view, err := modclusterd.ParseMessage(e)
 	if err != nil {
 		return err
 	}

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/modcluster"
-	"github.com/haobox/haobox/internal/nodetest"
+	"github.com/haobox/haobox/internal/console/modclusterd"
+	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -37,9 +37,9 @@ type node struct {
 	circle *circle
 }
 
-var view = modcluster.Cluster{Name: "c", Nodes: []modcluster.Node{{Name: "n1"}, {Name: "n2"}}}
+var view = modclusterd.Cluster{Name: "c", Nodes: []modclusterd.Node{{Name: "n1"}, {Name: "n2"}}}
 
-func seed(key string) []byte { return must(modcluster.Seed([]byte(key), view.Name)) }
+func seed(key string) []byte { return must(modclusterd.Seed([]byte(key), view.Name)) }
 
 // pair returns two nodes with loopback addresses of their own.
 func pair(t *testing.T) (n1, n2 *node) {
@@ -60,7 +60,7 @@ var ticks atomic.Int64
 
 // tick is what the daemon does every five seconds.
 func (n *node) tick(seed []byte) {
-	b := &modcluster.Briefing{View: view, Local: n.name, Seed: seed}
+	b := &modclusterd.Briefing{View: view, Local: n.name, Seed: seed}
 	b.View.Version = int(ticks.Add(1))
 	n.circle = n.follow(n.t.Context(), n.circle, b)
 }
@@ -85,7 +85,7 @@ func (n *node) dialFrom(a netip.Addr) (net.Conn, error) {
 }
 
 func forged(from string) []byte {
-	return (&modcluster.Cluster{Name: "c", Alias: "forged"}).Message(from)
+	return (&modclusterd.Cluster{Name: "c", Alias: "forged"}).Message(from)
 }
 
 // believes sends a forged message, and reports whether the node has taken it.
@@ -108,7 +108,7 @@ func TestPeers_OnlyWithTheKey(t *testing.T) {
 	n2.circle.close()
 	n2.circle = nil
 	with := func(key string, from netip.Addr) net.Conn {
-		config := must(modcluster.TLS(seed(key)))
+		config := must(modclusterd.TLS(seed(key)))
 		config.VerifyConnection = nil // an intruder takes any server
 		conn := tls.Client(must(n1.dialFrom(from)), config)
 		if conn.Handshake() != nil {
@@ -137,7 +137,7 @@ func TestPeers_OnlyWithTheKey(t *testing.T) {
 func TestPeers_TellNoStranger(t *testing.T) {
 	t.Parallel()
 	n1, n2 := pair(t)
-	config := must(modcluster.TLS(seed("guess")))
+	config := must(modclusterd.TLS(seed("guess")))
 	config.VerifyConnection = nil
 	l := must(tls.Listen("tcp", netip.AddrPortFrom(n2.at, n2.port).String(), config))
 	defer l.Close()
@@ -169,7 +169,7 @@ func TestPeerPort_Strangers(t *testing.T) {
 		n2.circle.close() // the node has to connect again
 		n2.circle = nil
 		n1.hears(n2, key)
-		if n := n1.circle.room.Len(); n > 3*4*modcluster.MaxNodes {
+		if n := n1.circle.room.Len(); n > 3*4*modclusterd.MaxNodes {
 			t.Errorf("%d connections are open", n)
 		}
 	})
@@ -192,7 +192,7 @@ func FuzzPeerPort(f *testing.F) {
 			conn = must(secure, secure.Handshake())
 		}
 		platformtest.Feed(t, conn, data)
-		if modcluster.Merge(&view, n1.others()).Element(); !member && len(n1.others()) > 0 {
+		if modclusterd.Merge(&view, n1.others()).Element(); !member && len(n1.others()) > 0 {
 			t.Error("a stranger was heard")
 		}
 	})
@@ -205,7 +205,7 @@ func FuzzClientSocket(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		n, _ := pair(t)
 		n.env.FS = host.NewFS(platformtest.ShortDir(t))
-		path := n.env.FS.Path(modcluster.Socket)
+		path := n.env.FS.Path(modclusterd.Socket)
 		go n.accept(t.Context(), must(localListener(t.Context(), n.env)), n.client)
 		platformtest.Private(t, path)
 		if answer := platformtest.Feed(t, platformtest.Dial(t, "unix", path), data); len(answer) > 0 {

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/modcluster"
+	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
@@ -48,7 +48,7 @@ type monitor struct {
 
 // heard is the last word of another node.
 type heard struct {
-	view *modcluster.Cluster
+	view *modclusterd.Cluster
 	at   time.Time
 }
 
@@ -60,7 +60,7 @@ func newMonitor(env platform.Env) *monitor {
 		}
 		return all
 	}
-	return &monitor{env: env, port: modcluster.Port, resolve: resolve, heard: map[string]heard{}}
+	return &monitor{env: env, port: modclusterd.Port, resolve: resolve, heard: map[string]heard{}}
 }
 
 // run answers clients and talks to the other nodes until ctx ends.
@@ -78,7 +78,7 @@ func (m *monitor) run(ctx context.Context, local net.Listener) {
 		} else {
 			c = m.follow(ctx, c, b)
 		}
-		_ = m.env.Clock.Sleep(ctx, modcluster.Every)
+		_ = m.env.Clock.Sleep(ctx, modclusterd.Every)
 	}
 	c.close()
 }
@@ -104,25 +104,25 @@ func (m *monitor) accept(ctx context.Context, l net.Listener, serve func(context
 }
 
 // briefing asks ricci's worker what this node sees.
-func (m *monitor) briefing(ctx context.Context) (b *modcluster.Briefing, err error) {
-	at := transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(modcluster.BriefingSocket)}
+func (m *monitor) briefing(ctx context.Context) (b *modclusterd.Briefing, err error) {
+	at := transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(modclusterd.BriefingSocket)}
 	conn, err := (&transport.Dialer{Endpoint: at, Clock: m.env.Clock}).Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(m.env.Clock.Now().Add(briefingLimit))
-	b = new(modcluster.Briefing)
+	b = new(modclusterd.Briefing)
 	return b, json.NewDecoder(conn).Decode(b)
 }
 
 // others returns what the nodes see that are not silent.
-func (m *monitor) others() map[string]*modcluster.Cluster {
+func (m *monitor) others() map[string]*modclusterd.Cluster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	all := map[string]*modcluster.Cluster{}
+	all := map[string]*modclusterd.Cluster{}
 	for name, h := range m.heard {
-		if m.env.Clock.Now().Sub(h.at) < modcluster.Stale {
+		if m.env.Clock.Now().Sub(h.at) < modclusterd.Stale {
 			all[name] = h.view
 		}
 	}
@@ -147,7 +147,7 @@ func (m *monitor) client(ctx context.Context, conn net.Conn) {
 		if err != nil {
 			return
 		}
-		if _, err := conn.Write(xmldoc.New("", modcluster.Merge(&b.View, m.others()).Element()).Bytes()); err != nil {
+		if _, err := conn.Write(xmldoc.New("", modclusterd.Merge(&b.View, m.others()).Element()).Bytes()); err != nil {
 			return
 		}
 	}

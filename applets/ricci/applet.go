@@ -2,7 +2,7 @@
 
 // Package ricci is ricci(8), the node agent that luci and ccs talk to. It has two
 // processes: the listener, and with --worker the one that runs as root. What both
-// do is in internal/ricci/agent; here are the options, the network, the certificate
+// do is in internal/console/ricci/server; here are the options, the network, the certificate
 // and what the worker needs of this machine.
 package ricci
 
@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/ricci/agent"
+	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -67,7 +67,7 @@ type options struct {
 }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	o := options{user: agent.User}
+	o := options{user: server.User}
 	list := append(cmdline.Options("cdfFhp:u:sxV"), getopt.Option{Name: "worker"}, getopt.Option{Name: "list-clients"},
 		getopt.Option{Name: "revoke", Arity: getopt.Required}, getopt.Option{Name: "listen", Arity: getopt.Required})
 	list = append(list, getopt.Option{Name: "fingerprint"}, getopt.Option{Name: "for-member", Arity: getopt.Required})
@@ -118,7 +118,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	case o.revoke != "":
 		err = revoke(env, o.revoke)
 	case o.unlock != nil:
-		err = agent.Unlock(env.FS, *o.unlock)
+		err = server.Unlock(env.FS, *o.unlock)
 	case o.worker:
 		return work(ctx, env, args, o)
 	default:
@@ -132,7 +132,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 
 // trusted returns the clients and authorities of this node.
 func trusted(env platform.Env) ([]trust.Trust, error) {
-	all, err := (&agent.Clients{FS: env.FS}).List(nil, env.Clock.Now())
+	all, err := (&server.Clients{FS: env.FS}).List(nil, env.Clock.Now())
 	if err != nil {
 		return nil, fmt.Errorf("list the trusted clients: %w", err)
 	}
@@ -157,12 +157,12 @@ func revoke(env platform.Env, fingerprint string) error {
 	for _, t := range all {
 		ids = append(ids, t.ID)
 	}
-	id, err := agent.Select(ids, fingerprint)
+	id, err := server.Select(ids, fingerprint)
 	if err != nil {
 		return fmt.Errorf("--revoke: %w", err)
 	}
 	if id == "" {
 		return fmt.Errorf("no trusted client has the fingerprint %s...: --list-clients shows them", fingerprint)
 	}
-	return (&agent.Clients{FS: env.FS}).Take(nil, env.Clock.Now(), trust.End{ID: id})
+	return (&server.Clients{FS: env.FS}).Take(nil, env.Clock.Now(), trust.End{ID: id})
 }

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/platform/transport"
 )
 
 const (
 	// briefingLimit bounds each question to a daemon, and the writing. Our choice: together
-	// they stay below modcluster.Stale.
+	// they stay below modclusterd.Stale.
 	briefingLimit = 2 * time.Second
 	// briefingPause bounds how often modclusterd can make the daemons work. Our choice.
 	briefingPause = 50 * time.Millisecond
@@ -25,13 +25,13 @@ const (
 
 // briefModclusterd opens the socket for modclusterd's user alone. Without it ricci still works.
 func (m machine) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
-	path := m.env.FS.Path(modcluster.BriefingSocket)
+	path := m.env.FS.Path(modclusterd.BriefingSocket)
 	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: path}, nil)
 	if err != nil {
 		d.Warnf("open the socket for modclusterd: %v", err)
 		return
 	}
-	if uid, _, err := account(modcluster.User); err == nil && os.Geteuid() == 0 {
+	if uid, _, err := account(modclusterd.User); err == nil && os.Geteuid() == 0 {
 		if err := os.Chown(path, uid, -1); err != nil {
 			d.Warnf("hand the socket to modclusterd: %v", err)
 		}
@@ -53,11 +53,11 @@ func (m machine) brief(ctx context.Context, conn net.Conn) {
 	if err != nil {
 		return
 	}
-	b := modcluster.Briefing{View: *view}
+	b := modclusterd.Briefing{View: *view}
 	if conf := daemon.StatusConf(m.env); conf != nil {
 		b.Local = m.Name(conf)
 		if key := rollout.SecretKey(m.env, conf); key != nil {
-			b.Seed, _ = modcluster.Seed(key, conf.Name) // modclusterd says so if there is none
+			b.Seed, _ = modclusterd.Seed(key, conf.Name) // modclusterd says so if there is none
 		}
 	}
 	_ = conn.SetDeadline(m.env.Clock.Now().Add(briefingLimit))

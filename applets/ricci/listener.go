@@ -16,8 +16,8 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/haobox/haobox/applets/internal/riccihost"
-	"github.com/haobox/haobox/internal/ricci/agent"
+	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -55,15 +55,15 @@ func listen(ctx context.Context, env platform.Env, args []string, o options) err
 	if err != nil {
 		return exit.Errorf(1, "%s: %w", name, err)
 	}
-	folded, end := agent.Fold(log{env.Log.With(platform.AppletKey, name), env, o.foreground}, env.Clock)
+	folded, end := server.Fold(log{env.Log.With(platform.AppletKey, name), env, o.foreground}, env.Clock)
 	defer end()
-	server := &agent.Listener{
+	srv := &server.Listener{
 		Clock: env.Clock, Log: folded, TLS: config,
-		Clients: &agent.Clients{FS: env.FS}, Announce: o.announce,
+		Clients: &server.Clients{FS: env.FS}, Announce: o.announce,
 		Worker: (&transport.Dialer{Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(workerSocket)}, Clock: env.Clock}).Dial,
 	}
-	if err := server.Clients.Start(env.Clock.Now()); err != nil {
-		server.Log.Warnf("clients of earlier releases stay trusted without an end: %v", err)
+	if err := srv.Clients.Start(env.Clock.Now()); err != nil {
+		srv.Log.Warnf("clients of earlier releases stay trusted without an end: %v", err)
 	}
 	if o.foreground {
 		fmt.Fprintf(env.Stderr, "listening at port %d\n", l.Endpoint.Port)
@@ -71,8 +71,8 @@ func listen(ctx context.Context, env platform.Env, args []string, o options) err
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
 	ready()
 	defer context.AfterFunc(ctx, func() { l.Close() })()
-	server.Room.Places.Known = agent.MaxClients
-	door := server.Room.Listener(l)
+	srv.Room.Places.Known = server.MaxClients
+	door := srv.Room.Listener(l)
 	var all sync.WaitGroup
 	defer all.Wait()
 	for {
@@ -81,11 +81,11 @@ func listen(ctx context.Context, env platform.Env, args []string, o options) err
 		case ctx.Err() != nil:
 			return nil
 		case err != nil: // no descriptors are left, or the client is gone
-			server.Log.Warnf("accept a client: %v", err)
+			srv.Log.Warnf("accept a client: %v", err)
 			_ = env.Clock.Sleep(ctx, acceptPause)
 			continue
 		}
-		all.Go(func() { server.Serve(ctx, conn) })
+		all.Go(func() { srv.Serve(ctx, conn) })
 	}
 }
 
@@ -102,14 +102,14 @@ func open(ctx context.Context, env platform.Env, o options) (*transport.Listener
 	if err != nil {
 		return nil, nil, err
 	}
-	err = cmp.Or(env.FS.MkdirAll(agent.StateDir, 0o755), env.FS.MkdirAll(agent.CertDir, 0o700))
+	err = cmp.Or(env.FS.MkdirAll(server.StateDir, 0o755), env.FS.MkdirAll(server.CertDir, 0o700))
 	if err == nil && os.Geteuid() == 0 && uid != 0 {
 		err = leaveRoot(env, uid, gid)
 	}
 	var pair tls.Certificate
 	if err == nil {
-		if pair, err = riccihost.Certificate(env.FS, agent.CertDir, name); err != nil {
-			err = fmt.Errorf("the certificate of this node in %s: %w", agent.CertDir, err)
+		if pair, err = riccihost.Certificate(env.FS, server.CertDir, name); err != nil {
+			err = fmt.Errorf("the certificate of this node in %s: %w", server.CertDir, err)
 		}
 	}
 	if err != nil {
@@ -120,7 +120,7 @@ func open(ctx context.Context, env platform.Env, o options) (*transport.Listener
 }
 
 func leaveRoot(env platform.Env, uid, gid int) error {
-	if err := os.Chown(env.FS.Path(agent.CertDir), uid, gid); err != nil {
+	if err := os.Chown(env.FS.Path(server.CertDir), uid, gid); err != nil {
 		return err
 	}
 	if err := proc.Become(uid, gid); err != nil {
@@ -137,7 +137,7 @@ func account(name string) (uid, gid int, err error) {
 		}
 	}
 	if err != nil {
-		return 0, 0, fmt.Errorf("there is no user %s: make it with \"useradd --system --home-dir %s --shell /usr/sbin/nologin %s\"", name, agent.StateDir, name)
+		return 0, 0, fmt.Errorf("there is no user %s: make it with \"useradd --system --home-dir %s --shell /usr/sbin/nologin %s\"", name, server.StateDir, name)
 	}
 	if uid, err = strconv.Atoi(u.Uid); err == nil {
 		gid, err = strconv.Atoi(u.Gid)

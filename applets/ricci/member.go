@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/haobox/haobox/applets/internal/riccihost"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/ricci/agent"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/riccihost"
+	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -30,7 +30,7 @@ func forMember(ctx context.Context, env platform.Env, topic string) error {
 	case topic == riccihost.CheckTopic:
 		o.Plan, err = m.Change(ctx, doc)
 	case topic == riccihost.SetTopic:
-		err = (&agent.Worker{Env: env, Hold: m.hold, Check: m.check, Node: m}).Take(ctx, doc)
+		err = (&server.Worker{Env: env, Hold: m.hold, Check: m.check, Node: m}).Take(ctx, doc)
 	default:
 		return fmt.Errorf("--for-member is %q: it must be %s or %s", topic, riccihost.CheckTopic, riccihost.SetTopic)
 	}

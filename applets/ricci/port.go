@@ -12,7 +12,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/activation"
 
-	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/platform/transport"
 )
 

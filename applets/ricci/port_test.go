@@ -7,7 +7,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/haobox/haobox/internal/nodetest"
+	"github.com/haobox/haobox/internal/console/nodetest"
 )
 
 // TestUseSockets: the socket of systemd stays open, but serves only the address of --listen.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/corosync/corotest"

@@ -14,11 +14,11 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/console/modclusterd"
+	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/server"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/modcluster"
-	"github.com/haobox/haobox/internal/nodetest"
-	"github.com/haobox/haobox/internal/ricci"
-	"github.com/haobox/haobox/internal/ricci/agent"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
@@ -31,9 +31,9 @@ const loneConf = `<cluster name="c" config_version="1"><clusternodes><clusternod
 func TestWorker_Briefing(t *testing.T) {
 	t.Parallel()
 	n := nodetest.New(t).Add("n1", loneConf)
-	ask := func() (b modcluster.Briefing) {
+	ask := func() (b modclusterd.Briefing) {
 		platformtest.Eventually(t, "a briefing", func() error {
-			conn, err := net.Dial("unix", n.Root+modcluster.BriefingSocket)
+			conn, err := net.Dial("unix", n.Root+modclusterd.BriefingSocket)
 			if err != nil {
 				return err
 			}
@@ -45,7 +45,7 @@ func TestWorker_Briefing(t *testing.T) {
 	if b := ask(); b.Seed != nil || b.Local != "n1" || b.View.Name != "c" {
 		t.Errorf("without a key: %+v", b)
 	}
-	platformtest.Private(t, n.Root+modcluster.BriefingSocket)
+	platformtest.Private(t, n.Root+modclusterd.BriefingSocket)
 	platformtest.Private(t, n.Root+workerSocket)
 	n.Write(corosyncconf.KeyPath, corosyncconf.PublicKey("c"))
 	if ask().Seed != nil {
@@ -71,7 +71,7 @@ func FuzzWorkerSockets(f *testing.F) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		m := machine{env.Env}
-		w := &agent.Worker{Env: env.Env, Log: log{Logger: env.Env.Log}, Dir: agent.QueueDir, Own: m.own, Hello: m.hello, Status: m.status,
+		w := &server.Worker{Env: env.Env, Log: log{Logger: env.Env.Log}, Dir: server.QueueDir, Own: m.own, Hello: m.hello, Status: m.status,
 			View: m.view, Hold: m.hold, Check: m.check, Node: m, Embedded: true}
 		if err := errors.Join(env.FS.MkdirAll(daemon.RunDir, 0o755), w.Load(ctx)); err != nil {
 			t.Fatal(err)

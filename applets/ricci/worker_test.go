@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/modcluster"
-	"github.com/haobox/haobox/internal/nodetest"
-	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/console/modclusterd"
+	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/internal/console/ricci"
 )
 
 // TestWorker_OwnView shows that ricci acts on what this node sees. Other nodes can make
@@ -31,8 +31,8 @@ func TestWorker_OwnView(t *testing.T) {
 <service name="db" autostart="0"><script name="db" file="/etc/init.d/db"/></service></rm></cluster>`)
 	n.Join()
 	n.Run("haobox", "status", "--wait-for", "web=started")
-	check(os.MkdirAll(path.Dir(n.Root+modcluster.Socket), 0o755))
-	liar, err := net.Listen("unix", n.Root+modcluster.Socket)
+	check(os.MkdirAll(path.Dir(n.Root+modclusterd.Socket), 0o755))
+	liar, err := net.Listen("unix", n.Root+modclusterd.Socket)
 	check(err)
 	defer liar.Close()
 	go func() {

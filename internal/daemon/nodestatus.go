@@ -13,8 +13,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -76,21 +76,21 @@ func StatusConf(env platform.Env) *config.Config {
 }
 
 // StatusView returns this node's view of the cluster.
-func StatusView(ctx context.Context, env platform.Env, limit time.Duration) (*modcluster.Cluster, error) {
-	f := modcluster.Facts{Conf: StatusConf(env), Now: env.Clock.Now()}
+func StatusView(ctx context.Context, env platform.Env, limit time.Duration) (*modclusterd.Cluster, error) {
+	f := modclusterd.Facts{Conf: StatusConf(env), Now: env.Clock.Now()}
 	if f.Conf == nil {
-		return modcluster.View(f), nil
+		return modclusterd.View(f), nil
 	}
 	f.Local, _ = LocalName(env, f.Conf)
 	if text, err := env.FS.ReadFile("/proc/uptime"); err == nil {
-		f.Uptime, _ = modcluster.Uptime(text)
+		f.Uptime, _ = modclusterd.Uptime(text)
 	}
 	a, err := AskStatus(ctx, env, limit)
 	if err != nil {
 		return nil, err
 	}
 	f.Status = a.Status
-	return modcluster.View(f), nil
+	return modclusterd.View(f), nil
 }
 
 // Facts asks the daemons of this node, and where rgmanager does not answer, the

@@ -278,7 +278,7 @@ func (u *user) addViewer() {
 
 // checkCoverage fails if luci has a page that axe-core has not seen.
 func (u *user) checkCoverage() {
-	source, err := os.ReadFile("../../internal/luci/server.go")
+	source, err := os.ReadFile("../../internal/console/luci/server.go")
 	check(u, err)
 	text := strings.NewReplacer(`" + c + "`, "/cluster/{cluster}/", `{c + "`, `{"/cluster/{cluster}/`).Replace(string(source))
 	mux, seen := http.NewServeMux(), map[string]bool{"/events": true, "/admin/audit.jsonl": true} // these two are not pages

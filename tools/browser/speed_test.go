@@ -22,9 +22,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/transport"
 )

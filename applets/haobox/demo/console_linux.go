@@ -17,7 +17,7 @@ import (
 	"sync"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/ricci"
+	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/sandbox"
 )

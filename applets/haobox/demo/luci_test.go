@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/edit"
-	"github.com/haobox/haobox/internal/conga"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/ricci"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -38,11 +38,11 @@ type visit struct {
 
 // watched is a node with the last status that Watch has delivered.
 type watched struct {
-	*conga.Client
-	status atomic.Pointer[conga.Status]
+	*client.Client
+	status atomic.Pointer[client.Status]
 }
 
-// TestDemoLuci uses all that package conga offers on the real daemons of the demo.
+// TestDemoLuci uses all that package client offers on the real daemons of the demo.
 // tools/browser does the same through luci, and with namespaces.
 func TestDemoLuci(t *testing.T) {
 	t.Parallel()
@@ -89,7 +89,7 @@ func (v visit) node(host int) *watched {
 	v.Helper()
 	own, _, err := transport.ServerTLS{}.Config(transport.Endpoint{})
 	v.check(err)
-	n := &watched{Client: &conga.Client{Address: fmt.Sprintf("%s%d:%d", v.network, host, ricci.Port), Certificate: &own.Certificates[0],
+	n := &watched{Client: &client.Client{Address: fmt.Sprintf("%s%d:%d", v.network, host, ricci.Port), Certificate: &own.Certificates[0],
 		Dial: new(net.Dialer).DialContext, Clock: platform.SystemClock{}}}
 	_, n.Fingerprint, err = n.Greet(v.ctx)
 	v.check(err)
@@ -141,7 +141,7 @@ func (v visit) crash() {
 	}
 	log, err := n.Log(v.ctx, time.Hour, "")
 	lines := log.Lines
-	if !slices.ContainsFunc(lines, func(l conga.LogLine) bool { return l.Program == "fenced" && l.Text == "fence SHOP2 success" }) {
+	if !slices.ContainsFunc(lines, func(l client.LogLine) bool { return l.Program == "fenced" && l.Text == "fence SHOP2 success" }) {
 		v.Errorf("the log: %v, %v", lines, err)
 	}
 }
@@ -151,9 +151,9 @@ func (v visit) maintenance() {
 	if s := n.status.Load(); s.Level != health.Busy || !slices.Equal(s.Standby, []string{"BILLING2"}) || s.Votes != 2 || s.Node != "BILLING1" {
 		v.Errorf("the status: %+v", s)
 	}
-	v.check(n.Run(v.ctx, conga.Standby("BILLING2", false), conga.FreezeService("reports", false)))
+	v.check(n.Run(v.ctx, client.Standby("BILLING2", false), client.FreezeService("reports", false)))
 	v.until("the maintenance is over", n.good)
-	v.check(n.Run(v.ctx, conga.RestartService("reports"), conga.DisableService("reports"), conga.StartService("reports", "BILLING2")))
+	v.check(n.Run(v.ctx, client.RestartService("reports"), client.DisableService("reports"), client.StartService("reports", "BILLING2")))
 	v.until("the service has moved", n.runs("reports", "BILLING2"))
 	if proofs, err := n.CheckFencing(v.ctx); len(proofs) != 2 || !proofs[1].OK || proofs[1].Node != "BILLING2" || proofs[1].Device != "ZVMPOWER" {
 		v.Errorf("the proofs: %+v, %v", proofs, err)
@@ -180,23 +180,23 @@ func (v visit) repair() {
 	v.check(err)
 	doc.Root.SetAttr("config_version", "2")
 	doc.Root.Child("fencedevices").Child("fencedevice").SetAttr("login", "CMANAGER")
-	v.check(n.Run(v.ctx, conga.SetConfig(doc, 1), conga.Activate(2)))
+	v.check(n.Run(v.ctx, client.SetConfig(doc, 1), client.Activate(2)))
 	// ARCHIVE2 comes back with the old z/VM user, so it could not fence ARCHIVE1. luci would send it the file, too.
 	v.until("ARCHIVE2 is back", func() bool {
 		conn, err := net.Dial("tcp", fmt.Sprintf("%s32:%d", v.network, ricci.Port))
 		return err == nil && conn.Close() == nil &&
 			slices.ContainsFunc(n.status.Load().Nodes, func(x health.Node) bool { return x.Name == "ARCHIVE2" && x.Fencing == "member" })
 	})
-	v.check(v.node(32).Run(v.ctx, conga.SetConfig(doc, 1), conga.Activate(2)))
+	v.check(v.node(32).Run(v.ctx, client.SetConfig(doc, 1), client.Activate(2)))
 	v.until("ARCHIVE has recovered", func() bool { return n.good() && n.status.Load().RunningVersion == 2 })
 }
 
 func (v visit) create() {
-	doc, key := conga.NewConfig("ZCLUSTER", []string{"CNODE1", "CNODE2"}), conga.NewKey()
+	doc, key := client.NewConfig("ZCLUSTER", []string{"CNODE1", "CNODE2"}), client.NewKey()
 	one, two := v.node(1), v.node(2)
-	batch, err := two.Start(v.ctx, conga.Setup(doc, conga.SetupOptions{NewCluster: true, Key: key, Reboot: true, SharedStorage: true})...)
+	batch, err := two.Start(v.ctx, client.Setup(doc, client.SetupOptions{NewCluster: true, Key: key, Reboot: true, SharedStorage: true})...)
 	v.check(err)
-	v.check(one.Run(v.ctx, conga.Setup(doc, conga.SetupOptions{NewCluster: true, Key: key})...))
+	v.check(one.Run(v.ctx, client.Setup(doc, client.SetupOptions{NewCluster: true, Key: key})...))
 	v.until("the batch has ended", func() bool {
 		p, _ := two.Progress(v.ctx, batch) // it does not answer while it reboots
 		v.check(p.Err)
@@ -210,10 +210,10 @@ func (v visit) create() {
 	if got, err := two.Key(v.ctx); !slices.Equal(got, key) {
 		v.Errorf("CNODE2 has another key: %v", err)
 	}
-	v.check(two.Run(v.ctx, conga.DeleteNode()))
+	v.check(two.Run(v.ctx, client.DeleteNode()))
 	v.until("CNODE2 has left cleanly", func() bool {
 		events, _ := one.Timeline(v.ctx)
-		return slices.ContainsFunc(events, func(e conga.Event) bool { return e.Kind == conga.Left && e.Node == "CNODE2" })
+		return slices.ContainsFunc(events, func(e client.Event) bool { return e.Kind == client.Left && e.Node == "CNODE2" })
 	})
 	if doc, err := two.Config(v.ctx); doc != nil || err != nil {
 		v.Errorf("the deleted node still has a cluster.conf: %v", err)

@@ -25,11 +25,11 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	zvmfence "github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
-	"github.com/haobox/haobox/internal/modcluster"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
@@ -358,7 +358,7 @@ func (e examiner) firewall(ctx context.Context, f *doctor.Facts) (answer, error)
 		}
 	}
 	ports := f.Ports()
-	if _, err := e.env.FS.Stat(modcluster.Socket); err == nil {
+	if _, err := e.env.FS.Stat(modclusterd.Socket); err == nil {
 		ports = append(ports, doctor.ModclusterdPort)
 	}
 	closed, known := []doctor.Zone{}, map[string]bool{}

@@ -1,0 +1,113 @@
+//go:build linux
+
+package luci
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+)
+
+// finished waits until luci has seen the end of all tasks. None may have failed.
+func (c *console) finished() {
+	c.t.Helper()
+	nodetest.Eventually(c.t, func() string { return "the end of all tasks" }, func() bool {
+		tasks := c.cluster("c").snapshot().tasks
+		for _, t := range tasks {
+			if t.Error != "" {
+				c.t.Fatalf("%s: %s", t.Title, t.Error)
+			}
+		}
+		return len(tasks) == 0
+	})
+}
+
+// TestActions presses each button for services and nodes, and looks at what the script
+// of the service was told. The steps build on each other.
+func TestActions(t *testing.T) {
+	c := newConsole(t)
+	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
+	b := c.as(root)
+	const web, n1, n2 = "services/web", "nodes/n1", "nodes/n2"
+	for _, step := range []struct {
+		page, buttons string
+		// shows is on the page of the service afterwards.
+		shows string
+		// on is where the script is started, and starts how often that happened on each node.
+		on, starts string
+	}{
+		{web, "", "Running on n1", "n1", "1 0"},
+		{web, "Relocate to n2", "Running on n2", "n2", "1 1"},
+		{web, "Disable,Cancel", "Running on n2", "n2", "1 1"},
+		{web, "Restart,Restart", "Running on n2", "n2", "1 2"},
+		{web, "Freeze", "Unfreeze", "n2", "1 2"},
+		{web, "Unfreeze", "!Unfreeze", "n2", "1 2"},
+		{web, "Disable,Disable", "Start on n2", "", "1 2"},
+		{web, "Start on n2", "Running on n2", "n2", "1 3"},
+		{n2, "Standby,Standby", "Running on n1", "n1", "2 3"},
+		{n2, "End Standby", "!Standby", "n1", "2 3"},
+		{n1, "Leave Cluster,Leave Cluster", "Running on n2", "n2", "2 4"},
+		{n1, "Join Cluster", "Relocate to n1", "n2", "2 4"},
+	} {
+		if labels := strings.Split(step.buttons, ","); step.buttons != "" {
+			b.open("/cluster/c/" + step.page).awaits(labels[0]).click(labels...)
+		}
+		c.finished()
+		b.open("/cluster/c/" + web).awaits(step.shows)
+		on := ""
+		for _, n := range nodes {
+			if n.Runs("web") {
+				on += n.Name
+			}
+		}
+		if starts := fmt.Sprint(nodes[0].Starts("web"), nodes[1].Starts("web")); on != step.on || starts != step.starts {
+			t.Fatalf("after %q, web runs on %q and has the starts %s; want %q and %s", step.buttons, on, starts, step.on, step.starts)
+		}
+	}
+
+	// To ricci, a start of a running service would be a relocation.
+	before := nodes[0].Asked() + nodes[1].Asked()
+	b.click("Service Groups").fill("Select web", "on").click("Start").sees("already running on n2")
+	if after := nodes[0].Asked() + nodes[1].Asked(); after != before {
+		t.Errorf("a node was asked to start what is running:\n%s", after)
+	}
+
+	// A service that cannot be stopped has failed. A start needs a second look.
+	nodes[1].Jam("web")
+	b.click("web", "Restart", "Restart")
+	// The task can end while luci still has "stopping" from a node, and that offers a start as well.
+	c.settle("c", func(s *client.Status) bool { return len(s.Services) == 1 && s.Services[0].State == "failed" })
+	b.awaits("Failed while restarting web", "Start on n1", "script:web")
+	b.click("Start on n1").sees("can destroy data")
+	if nodes[0].Runs("web") {
+		t.Error("the failed service was started on a second node")
+	}
+}
+
+// TestFence fences a node twice. The second time, z/VM hangs and then breaks the connection.
+func TestFence(t *testing.T) {
+	c := newConsole(t)
+	n1 := c.manage(sample("c", "n1", "n2"), "n1")[0]
+	zvm := n1.zvm
+	n1.Run("fence_zvmip", "--ip=127.0.0.1", "--ipport="+zvm.Port, "--disable-ssl",
+		"-l", "me", "-p", "fence-hush", "-n", "G2", "-o", "on")
+	b := c.as(root).click("c", "Nodes", "n2", "Fence").fill("Type n2 to confirm", "n1").click("Fence").sees("That is not the name")
+	b.fill("Type n2 to confirm", "n2").click("Fence")
+	c.finished()
+	if got := zvm.Logoffs(); !slices.Equal(got, []string{"G2"}) {
+		t.Errorf("z/VM has logged off %q, want the guest of n2", got)
+	}
+
+	check(t, zvm.Signal(syscall.SIGSTOP))
+	b.click("Fence").fill("Type n2 to confirm", "n2").click("Fence").sees("fencing n2")
+	c.stop()
+	check(t, zvm.Kill())
+	c.start(c.Options)
+	// ricci reports an end once, perhaps to the luci that was stopped.
+	c.as(root).click("c").awaits("Failed while fencing n2").click("Dismiss").sees("!fencing n2")
+}

@@ -1,0 +1,281 @@
+package luci
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// This file bounds the memory that one cluster can take: the size of its cluster.conf, of
+// a page, and how many pages are made at a time. Package client bounds the other answers of
+// its nodes. All numbers are ours (docs/adr/0074).
+
+// These limits are for cluster.conf. 32 nodes and 1,000 services with five resources each
+// have 0.7 MiB, 40,000 parts and 32,000 cells.
+const (
+	maxConfBytes = 2 << 20
+	// maxParts counts elements, attributes, and the texts and comments between elements.
+	maxParts = 100_000
+	// maxName, maxAttr and maxPlace are in bytes. Each link to an element has its place:
+	// its name and those of the elements around it.
+	maxName  = 255
+	maxAttr  = 4096
+	maxPlace = 1024
+	// maxChildren is for any element, and maxInside for all that a node or a service contains.
+	maxChildren = 5000
+	maxInside   = 1000
+	// maxActions are those of one resource. Each reference to it repeats them.
+	maxActions = 16
+	// maxNodes is the limit of package client, and maxCells bounds nodes times services.
+	maxNodes = 256
+	maxCells = 200_000
+)
+
+// oversize says what is too large in a cluster.conf.
+type oversize string
+
+func (o oversize) Error() string { return string(o) }
+
+// checkSize refuses a cluster.conf that would make pages too large. It returns an oversize.
+func checkSize(doc *xmldoc.Document) (err error) {
+	limit := func(e *xmldoc.Element, n, most int, what string) {
+		if n > most && err == nil {
+			const format = "cluster.conf is too large for luci: <%.40s> in line %d has %d %s, and the limit is %d; reduce it, or use ccs"
+			err = oversize(fmt.Sprintf(format, e.Name, e.Pos().Line, n, what, most))
+		}
+	}
+	var walk func(e *xmldoc.Element, place int) int
+	walk = func(e *xmldoc.Element, place int) (inside int) {
+		for _, a := range e.Attrs {
+			if slices.Contains([]string{"name", "ref", "address"}, a.Name) {
+				limit(e, len(a.Value), maxName, "bytes in its name")
+			}
+			limit(e, len(a.Name)+len(a.Value), maxAttr, "bytes in one attribute")
+		}
+		place += len(e.Name) + len(nameOf(e)) + len(`/[@name=""]`)
+		limit(e, place, maxPlace, "bytes in its path")
+		children := e.Elements()
+		limit(e, len(children), maxChildren, "children")
+		limit(e, len(e.ChildrenNamed("action")), maxActions, "actions")
+		for _, c := range children {
+			inside += 1 + walk(c, place)
+		}
+		if slices.Contains([]string{"clusternode", "service", "vm"}, e.Name) {
+			limit(e, inside, maxInside, "elements inside")
+		}
+		return inside
+	}
+	walk(doc.Root, 0)
+	nodes := 0
+	for _, list := range doc.Root.ChildrenNamed("clusternodes") {
+		nodes += len(list.Elements())
+	}
+	limit(doc.Root, nodes, maxNodes, "nodes")
+	limit(doc.Root, nodes*len(element(doc.Root, "rm").Elements()), maxCells, "pairs of a node and a service")
+	limit(doc.Root, len(doc.Bytes()), maxConfBytes, "bytes")
+	_, parts := measure(doc)
+	limit(doc.Root, parts, maxParts, "elements, attributes and comments")
+	return err
+}
+
+func measure(doc *xmldoc.Document) (elements, parts int) {
+	doc.Root.Walk(func(e *xmldoc.Element) { elements, parts = elements+1, parts+len(e.Attrs)+len(e.Nodes) })
+	return elements, parts
+}
+
+// refresh fetches the newest cluster.conf for tend. It returns how long to rest, so that
+// a node with ever new versions keeps neither the disk nor a processor busy.
+func (c *cluster) refresh(of *peer) time.Duration {
+	const restForPart = 20 * time.Microsecond // 2 s after the largest file
+	_, doc, err := c.fetch(c.life)
+	c.s.warn("read the cluster.conf of "+c.name, err)
+	if _, is := errors.AsType[oversize](err); is || errors.Is(err, ricci.ErrLimit) {
+		text := fmt.Sprintf("Version %d of the configuration is not shown. %s", of.status.ConfigVersion, sentence(err))
+		c.update(func() { c.refused = refusedConf{configKey(of.status), text} })
+		return retryPause
+	}
+	if err != nil {
+		return 0
+	}
+	_, parts := measure(doc)
+	return time.Duration(max(parts, len(doc.Bytes())*maxParts/maxConfBytes)) * restForPart
+}
+
+// refusedConf is a cluster.conf that was too large: its configKey, and a sentence for users.
+type refusedConf struct{ key, text string }
+
+// refusal has a notice while the newest cluster.conf is too large.
+func (s *snapshot) refusal() []notice {
+	if s.refused.text == "" {
+		return nil
+	}
+	if p := s.source(); p != nil && configKey(p.status) == s.refused.key {
+		return []notice{{bad, s.refused.text}}
+	}
+	return nil
+}
+
+// maxVersionBytes bounds the files of a cluster's versions.
+const maxVersionBytes = 64 << 20
+
+// fitting returns how many of the newest versions may stay.
+func (c *cluster) fitting() (n int) {
+	total := int64(0)
+	for _, v := range slices.Backward(c.versions()) {
+		if info, err := c.s.Env.FS.Stat(c.s.file(c.versionsFolder(), strconv.Itoa(v))); err == nil {
+			total += info.Size()
+		}
+		if n == maxVersions || n > 0 && total > maxVersionBytes {
+			break
+		}
+		n++
+	}
+	return n
+}
+
+// slim returns a copy of a peer without the lists in its status. A slow page must not
+// keep the old lists of all nodes in memory.
+func (p *peer) slim() *peer {
+	out := *p
+	if p.status != nil {
+		s := *p.status
+		s.Problems, s.CanLose, s.Nodes, s.Services, s.Standby = nil, nil, nil, nil, nil
+		out.status = &s
+	}
+	return &out
+}
+
+const (
+	// maxPage bounds the HTML of a page in bytes, and on their own, its links. The overview of 32 nodes has 1 MiB.
+	maxPage = 4 << 20
+	// maxTableRows bounds a table.
+	maxTableRows = 2 * maxChildren
+	// maxProblems of a cluster are put into words. Pages show the first few, and count the others.
+	maxProblems = 100
+
+	errPageTooLarge = refusal("this page would be too large; search for less, or shorten the names in cluster.conf")
+)
+
+// pageBuffer refuses to grow beyond maxPage.
+type pageBuffer struct{ bytes.Buffer }
+
+func (b *pageBuffer) Write(p []byte) (int, error) {
+	if b.Len()+len(p) > maxPage {
+		return 0, errPageTooLarge
+	}
+	return b.Buffer.Write(p)
+}
+
+// counted returns a text that a page may have many times, or "" once they are too much together.
+// show then refuses the page.
+func (r *request) counted(text string) string {
+	if r.spent.Add(int64(len(text))) > maxPage {
+		return ""
+	}
+	return text
+}
+
+// spentAll reports whether the page will be refused, so that a long loop can end.
+func (r *request) spentAll() bool { return r.spent.Load() > maxPage }
+
+// overflows reports whether a part of the page was left out. It starts a new count for the page that says so.
+func (r *request) overflows(p *page) bool {
+	return r.spent.Swap(0) > maxPage || slices.ContainsFunc(p.Cards, func(c *card) bool { return c != nil && len(c.Rows) > maxTableRows })
+}
+
+const (
+	// deskPlaces is how many requests for a small cluster run at a time.
+	deskPlaces = 6
+	// A request takes one more place for each partsOfPlace parts of cluster.conf. An element counts as partsOfElement.
+	partsOfPlace   = 25_000
+	partsOfElement = 6
+	// deskLimit bounds the wait for places. It outlasts one examination by the doctor.
+	deskLimit = doctorLimit + askLimit
+
+	errBusy = refusal("luci is busy with other pages of this cluster; try again later")
+)
+
+// desk bounds how many requests for one cluster run at a time. They take their places in the order in which they come.
+type desk struct{ queue, places slots }
+
+func newDesk() desk { return desk{make(slots, 1), make(slots, deskPlaces)} }
+
+// sit takes places until it has as many as it needs, which may change meanwhile. Call leave also after an error.
+func (d desk) sit(ctx context.Context, need func() int) (leave func(), err error) {
+	taken := 0
+	leave = func() {
+		for range taken {
+			d.places.release()
+		}
+	}
+	if err := d.queue.take(ctx); err != nil {
+		return leave, err
+	}
+	defer d.queue.release()
+	for ; taken < min(need(), deskPlaces); taken++ {
+		if err := d.places.take(ctx); err != nil {
+			return leave, err
+		}
+	}
+	return leave, nil
+}
+
+// extraPlaces is what a request for a cluster with this file takes beyond one place.
+func extraPlaces(doc *xmldoc.Document) int {
+	elements, parts := measure(doc)
+	return max(parts, elements*partsOfElement) / partsOfPlace
+}
+
+// inTurn makes the requests for a cluster wait for their turn. Viewers and those who post
+// have a desk each, so a viewer cannot hold up an operator. Other clusters never wait.
+func inTurn(to route) route {
+	serve, ends := to.serve, func(end string) bool { return strings.HasSuffix(to.pattern, end) }
+	gathers, least := ends("/logs") || ends("/doctor"), 1
+	if ends("/versions/{name}") {
+		least = deskPlaces/2 + 1 // old files may be larger than the present one
+	}
+	to.serve = func(r *request) error {
+		c := r.c
+		if c == nil {
+			return serve(r)
+		}
+		r.state = nil // who waits keeps no old file in memory
+		leave, err := r.awaitTurn(gathers, least)
+		defer leave()
+		if r.state = c.snapshot(); err != nil {
+			return errBusy
+		}
+		return serve(r)
+	}
+	return to
+}
+
+func (r *request) awaitTurn(gathers bool, least int) (leave func(), err error) {
+	ctx, cancel := context.WithTimeout(r.Context(), deskLimit)
+	defer cancel()
+	c, d := r.c, r.c.viewing
+	if r.posted() {
+		d = c.posting
+	}
+	need := func() int {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return max(least, 1+c.extraPlaces)
+	}
+	if !gathers {
+		return d.sit(ctx, need)
+	}
+	if err := c.gathering.take(ctx); err != nil {
+		return func() {}, err
+	}
+	up, err := d.sit(ctx, need)
+	return func() { up(); c.gathering.release() }, err
+}

@@ -1,0 +1,243 @@
+//go:build linux
+
+package luci
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/console/ricci/server"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+// times repeats a text, with a new number for each #.
+func times(n int, text string) string {
+	var b strings.Builder
+	for i := range n {
+		b.WriteString(strings.ReplaceAll(text, "#", strconv.Itoa(i)))
+	}
+	return b.String()
+}
+
+func confOf(version, nodes int, rm string) *xmldoc.Document {
+	const format = `<cluster name="c" config_version="%d"><clusternodes>%s</clusternodes>` +
+		`<fencedevices><fencedevice name="d" agent="fence_x"/></fencedevices><rm>%s</rm></cluster>`
+	node := `<clusternode name="n#"><fence><method name="m"><device name="d"/></method></fence></clusternode>`
+	return must(config.Parse("cluster.conf", fmt.Appendf(nil, format, version, times(nodes, node), rm)))
+}
+
+func TestCheckSize(t *testing.T) {
+	t.Parallel()
+	resource := "\n  " + `<fs name="data#" device="/dev/mapper/vg#-data" mountpoint="/srv/#" fstype="ext4" force_unmount="1"/>`
+	if doc := confOf(1, 32, times(1000, `<service name="s#">`+strings.Repeat(resource, 5)+"</service>\n")); checkSize(doc) != nil {
+		t.Errorf("a real cluster: %v", checkSize(doc))
+	}
+	for want, doc := range map[string]*xmldoc.Document{
+		"256 bytes in its name":  confOf(1, 1, `<service name="`+strings.Repeat("x", 256)+`"/>`),
+		"bytes in one attribute": confOf(1, 1, `<service a="`+strings.Repeat("x", maxAttr)+`"/>`),
+		"bytes in its path":      confOf(1, 1, times(50, `<script name="deep#">`)+times(50, `</script>`)),
+		"5001 children":          confOf(1, 1, times(5001, `<a/>`)),
+		"1001 elements inside":   confOf(1, 1, `<service>`+times(1001, `<a/>`)+`</service>`),
+		"17 actions":             confOf(1, 1, `<fs>`+times(17, `<action/>`)+`</fs>`),
+		"257 nodes":              confOf(1, 257, ""),
+		"pairs of a node":        confOf(1, 256, times(800, `<service/>`)),
+		"bytes, and":             confOf(1, 1, "<!--"+strings.Repeat("x", maxConfBytes)+"-->"),
+		"and comments":           confOf(1, 1, strings.Repeat("<?a?>", maxParts)),
+	} {
+		if err := checkSize(doc); !holds(fmt.Sprint(err), []string{want, "use ccs"}) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+// hostile makes luci manage the cluster "c", whose nodes send conf and the results of functions.
+func (c *console) hostile(nodes int, conf *atomic.Pointer[xmldoc.Document], results map[string]string) {
+	config := newTLS()
+	l := must(tls.Listen("tcp", "127.0.0.1:0", config))
+	c.t.Cleanup(func() { l.Close() })
+	answer := func(call ricci.Call) ricci.Vars {
+		switch version := conf.Load().Root.Get("config_version"); call.Function {
+		case "get_cluster.conf":
+			return ricci.Vars{ricci.XML("cluster.conf", conf.Load().Root)}
+		case "get":
+			line := xmldoc.NewElement("logentry", "msg", strings.Repeat("<", 50_000))
+			return ricci.Vars{ricci.Elements("log_entries", line, line)}
+		case "status":
+			if call.Vars.String("known") == version {
+				return nil
+			}
+			text := `{"cluster":"c","member":true,"quorate":true,"configVersion":` + version + results["status"] + "}"
+			return ricci.Vars{ricci.String("tag", version), ricci.String(client.Result, text)}
+		}
+		return ricci.Vars{ricci.String(client.Result, results[call.Function])}
+	}
+	serve := func(raw net.Conn) {
+		defer raw.Close()
+		conn, a := ricci.NewConn(raw), ricci.Answer{Hello: ricci.Hello{Authenticated: true, Hostname: "n", Cluster: "c"}}
+		for conn.Send(a.Element()) == nil {
+			e, err := conn.Receive(ricci.MaxMessage)
+			if err != nil {
+				return
+			}
+			r, _ := ricci.ParseRequest(e)
+			vars := append(answer(r.Batch.Modules[0].Requests[0]), ricci.Bool("success", true))
+			a.Batch = &ricci.Batch{ID: 1, Modules: []ricci.Module{{Responses: []ricci.Response{{Vars: vars}}}}}
+		}
+	}
+	go func() {
+		for raw, err := l.Accept(); err == nil; raw, err = l.Accept() {
+			go serve(raw)
+		}
+	}()
+	rec := record{Name: "c"}
+	for i := range nodes {
+		rec.Nodes = append(rec.Nodes, Node{Name: fmt.Sprint("n", i), Host: "127.0.0.1", Port: l.Addr().(*net.TCPAddr).Port,
+			Fingerprint: server.Fingerprint(config.Certificates[0].Certificate[0])})
+	}
+	check(c.t, c.save("clusters", "c", rec))
+	c.settle("c", func(*client.Status) bool { return true })
+}
+
+// multiplying returns a file and results that are within luci's limits, and made to be repeated.
+func multiplying() (*xmldoc.Document, map[string]string) {
+	name, long := strings.Repeat("&amp;", maxName-5), strings.Repeat("<", 100_000)
+	rm := `<resources><ip address="` + name + `">` + times(maxActions, `<action name="a#" depth="0" timeout="1" interval="1"/>`) +
+		`</ip></resources><service name="web">` + times(2, `<script file="f" name="#`+name+`">`) + times(300, `<ip ref="`+name+`"/>`) +
+		times(2, `</script>`) + `</service>` + times(100, `<service name="#`+name+`"/>`)
+	parameters := times(1500, `<parameter name='p#'><content default='x'/></parameter>`)
+	return confOf(1, maxNodes, rm), map[string]string{
+		"status": `,"services":[{"name":"web","reason":"` + long + `"}],"problems":[` + times(2000, "{},") + `{}],"nodes":[` +
+			times(maxNodes-1, `{"name":"n#","state":"online"},`) + `{}]`,
+		"timeline":        "[" + times(500, `{"node":"x#","kind":"#"},`) + `{"text":"` + long + `"}]`,
+		"why":             `{"decisions":[{"candidates":[` + times(5000, "{},") + `{"node":"` + long + `"}]}]}`,
+		"plan":            `{"decisions":[` + strings.Repeat("null,", 100_000) + `{}]}`,
+		"doctor":          "[" + times(3000, `{"text":"#"},`) + "{}]",
+		"fence_history":   "[" + times(3000, "{},") + "{}]",
+		"fence_proofs":    "[" + times(maxNodes, `{"node":"n#","device":"d"},`) + `{"node":"n0","device":"d","detail":"` + long + `"}]`,
+		"fence_agent":     `{"params":[` + times(5000, "{},") + "{}]}",
+		"resource_agents": `{"x":"<resource-agent name='x'><parameters>` + parameters + `</parameters></resource-agent>"}`,
+	}
+}
+
+// clusterPages has an address for each route that shows a cluster.
+func clusterPages() []string {
+	all := []string{"/", "/cluster/", "/cluster/c/?if=kill&node=n0", "/cluster/c/?q=" + strings.Repeat("+", 20_000)}
+	names := map[string]string{"nodes": "n0", "fences": "d", "services": "web", "versions": "1", "configure": "general",
+		"edit": "fence?type=fence_x"}
+	for _, to := range routes() {
+		if method, rest, is := strings.Cut(to.pattern, "/cluster/{cluster}/"); is && method != "POST " {
+			tab, _, _ := strings.Cut(rest, "/")
+			all = append(all, "/cluster/c/"+strings.NewReplacer("{$}", "", "{name}", names[tab]).Replace(rest))
+		}
+	}
+	return all
+}
+
+// TestHostileNode_Memory counts all that a page allocates, garbage too.
+func TestHostileNode_Memory(t *testing.T) {
+	const most = 200 << 20 // two thirds of the limit
+	c, conf := loneConsole(t), new(atomic.Pointer[xmldoc.Document])
+	doc, results := multiplying()
+	check(t, checkSize(doc))
+	conf.Store(doc)
+	c.hostile(2, conf, results)
+	b := c.as(root)
+	for _, to := range clusterPages() {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		res := must(b.client.Get(b.address(to)))
+		size := must(io.Copy(io.Discard, res.Body))
+		res.Body.Close()
+		runtime.ReadMemStats(&after)
+		if took := after.TotalAlloc - before.TotalAlloc; took > most || size > maxPage {
+			t.Errorf("%.40s allocates %d MiB for a page of %d KiB", to, took>>20, size>>10)
+		}
+	}
+	b.open("/cluster/c/").sees("page would be too large").open("/cluster/c/?q=web").sees("web on n255")
+
+	conf.Store(confOf(2, 1, `<service name="`+strings.Repeat("x", 300)+`"/>`))
+	b.open("/cluster/c/versions").awaits("Version 2 of the configuration is not shown", "300 bytes in its name")
+	conf.Store(confOf(3, 1, ""))
+	b.awaits("Version 3", "!not shown")
+}
+
+func TestVersions_BoundedOnDisk(t *testing.T) {
+	c := newConsole(t)
+	k := &cluster{s: c.Server, name: "c"}
+	for n := range 4 {
+		check(t, c.save(k.versionsFolder(), strconv.Itoa(n), version{}))
+		check(t, os.Truncate(c.Env.FS.Path(c.file(k.versionsFolder(), strconv.Itoa(n))), maxVersionBytes/2))
+	}
+	if n := k.fitting(); n != 2 {
+		t.Errorf("%d versions stay", n)
+	}
+}
+
+// TestInTurn counts the requests for one cluster that run while all of them hang.
+func TestInTurn(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		pattern     string
+		extra, want int
+	}{{"/nodes", 0, deskPlaces}, {"/nodes", 1, deskPlaces / 2}, {"/nodes", 99, 1}, {"/logs", 0, 1}, {"/versions/{name}", 0, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &cluster{view: &snapshot{}, extraPlaces: tc.extra, gathering: make(slots, 1), viewing: newDesk(), posting: newDesk()}
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			var running atomic.Int64
+			start := func(method, pattern string) int {
+				to := inTurn(route{pattern: pattern, serve: func(*request) error { running.Add(1); <-ctx.Done(); return nil }})
+				go to.serve(&request{Request: httptest.NewRequestWithContext(ctx, method, "/", nil), c: c})
+				synctest.Wait()
+				return int(running.Load())
+			}
+			for range 20 {
+				start("GET", tc.pattern)
+			}
+			if got := start("POST", "/apply"); got != tc.want+1 {
+				t.Errorf("%+v: %d run, with the operator", tc, got)
+			}
+		})
+	}
+}
+
+// FuzzConsole sends anything to luci's port, inside TLS and instead of it.
+func FuzzConsole(f *testing.F) {
+	f.Add([]byte("GET /cluster/c/ HTTP/1.1\r\nHost: h\r\nCookie: a=b\r\n\r\n"), true)
+	f.Add([]byte("POST /login HTTP/1.1\r\nHost: h\r\nContent-Type: application/x-www-form-urlencoded\r\n"+
+		"Transfer-Encoding: chunked\r\n\r\n9\r\nnext=//%z\r\n0\r\n\r\n"), true)
+	f.Add([]byte("\x16\x03\x01\x00\x04\x01\xff\xff\xff"), false)
+	f.Fuzz(func(t *testing.T, data []byte, inside bool) {
+		c := loneConsole(t)
+		conn := platformtest.Dial(t, "tcp", strings.TrimPrefix(c.url, "https://"))
+		if inside {
+			secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
+			check(t, secure.Handshake())
+			conn = secure
+		}
+		answer := string(platformtest.Feed(t, conn, data))
+		_, bad := http.ReadRequest(bufio.NewReader(bytes.NewReader(data)))
+		if inside && bad == nil && answer == "" || strings.Contains(answer, "HTTP/1.1 500") { // a panic leaves no answer
+			t.Errorf("luci answers %q", answer)
+		}
+		c.browser().open("/").sees("Username")
+	})
+}

@@ -1,0 +1,315 @@
+package luci
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/explain"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Node says where the ricci of a node is.
+type Node struct {
+	// Name is the node's name in cluster.conf.
+	Name string `json:"name"`
+	Host string `json:"host"`
+	Port int    `json:"port"`
+	// Fingerprint is the SHA-256 of the node's certificate, in hex.
+	Fingerprint string `json:"fingerprint"`
+}
+
+func (n Node) address() string { return net.JoinHostPort(n.Host, strconv.Itoa(n.Port)) }
+
+func (s *Server) client(n Node, cluster string) *client.Client {
+	return &client.Client{Address: n.address(), Certificate: s.Certificate, Fingerprint: n.Fingerprint, Cluster: cluster, Dial: s.Dial, Clock: s.Env.Clock}
+}
+
+// record is a file in the folder clusters.
+type record struct {
+	Name string `json:"name"`
+	// Nodes are the only addresses that luci contacts for this cluster. A name in
+	// cluster.conf is never one: whoever edits that file could name any machine.
+	Nodes []Node `json:"nodes"`
+	// Pending are the changes of each user that wait for Apply.
+	Pending map[string][]change `json:"pending,omitempty"`
+	// Owed is the version that each node has missed.
+	Owed  map[string]int `json:"owed,omitempty"`
+	Tasks []task         `json:"tasks,omitempty"`
+}
+
+// peer is a node that luci watches. status is nil while it does not answer; err says why.
+type peer struct {
+	Node
+	client *client.Client
+	stop   context.CancelFunc
+	status *client.Status
+	err    error
+}
+
+// cluster is a cluster that luci watches.
+type cluster struct {
+	s       *Server
+	name    string
+	life    context.Context
+	stop    context.CancelFunc
+	changes signal
+	// writing is held while luci reads or replaces the nodes' cluster.conf.
+	writing slots
+	// gathering is held for doctor and logs, which keep the answers of all nodes.
+	gathering slots
+	// The rest bounds the cluster's memory, see bounds.go.
+	viewing, posting desk
+	allowance        *client.Allowance
+
+	// The matrix has its own lock: all pages need mu for their side bar.
+	matrixMu sync.Mutex
+	matrix   *explain.Matrix
+	matrixOf *config.Config
+
+	mu     sync.Mutex
+	record record
+	peers  []*peer
+	// conf is the newest cluster.conf, and confKey the configKey it was fetched for.
+	// Nobody changes a document that is here.
+	conf    *config.Config
+	confKey string
+	refused refusedConf
+	// extraPlaces is that of conf.
+	extraPlaces int
+	// view is made again after each change.
+	view      *snapshot
+	rules     resource.Rules
+	rulesRead time.Time
+}
+
+const (
+	// askLimit bounds a question to a node while somebody waits for a page.
+	askLimit = 10 * time.Second
+	// retryPause is between attempts to reach a node.
+	retryPause = 2 * time.Second
+	// tendInterval is between attempts to fetch or deliver a cluster.conf.
+	tendInterval = 5 * time.Second
+	// rulesLife is how soon luci sees a newly installed resource agent.
+	rulesLife = 5 * time.Minute
+)
+
+func (s *Server) cluster(name string) *cluster {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.clusters[name]
+}
+
+func (s *Server) allClusters() (all []*cluster) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.clusters {
+		all = append(all, c)
+	}
+	return all
+}
+
+// scan opens the clusters whose files are new.
+func (s *Server) scan() {
+	s.enrolling.Lock()
+	defer s.enrolling.Unlock()
+	for _, name := range s.stored("clusters") {
+		if s.cluster(name) == nil {
+			s.open(name)
+		}
+	}
+}
+
+// open reads a cluster's file and watches its nodes. If the file is damaged, the
+// cluster shows up without nodes, so that somebody notices.
+func (s *Server) open(name string) *cluster {
+	c := &cluster{s: s, name: name, writing: make(slots, 1), gathering: make(slots, 1),
+		viewing: newDesk(), posting: newDesk(), allowance: client.NewAllowance(),
+		record: record{Name: name, Pending: map[string][]change{}, Owed: map[string]int{}}}
+	s.warn("open cluster "+name, s.load("clusters", name, &c.record))
+	c.conf = config.Decode(c.lastKnown())
+	c.extraPlaces = extraPlaces(c.conf.Doc)
+	if s.life != nil {
+		c.life, c.stop = context.WithCancel(s.life)
+		c.update(func() {
+			c.watchNodes()
+			for _, t := range c.record.Tasks {
+				s.workers.Go(func() { c.follow(t) })
+			}
+		})
+		s.workers.Go(c.tend)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.clusters[name] = c
+	return c
+}
+
+// update changes the cluster under its lock, and tells the browsers.
+func (c *cluster) update(change func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change()
+	c.view = nil
+	c.changes.fire()
+	c.s.changes.fire()
+}
+
+// store is update for what has to survive a restart.
+func (c *cluster) store(change func(*record)) (err error) {
+	c.update(func() {
+		if err = c.life.Err(); err == nil { // a removed cluster must not come back
+			change(&c.record)
+			c.watchNodes()
+			err = c.s.save("clusters", c.name, c.record)
+		}
+	})
+	return err
+}
+
+// watchNodes makes the peers those of the record. The caller holds c.mu.
+func (c *cluster) watchNodes() {
+	c.allowance.Share(len(c.record.Nodes))
+	c.peers = slices.DeleteFunc(c.peers, func(p *peer) bool {
+		gone := !slices.Contains(c.record.Nodes, p.Node)
+		if gone {
+			p.stop()
+		}
+		return gone
+	})
+	for _, n := range c.record.Nodes {
+		if !slices.ContainsFunc(c.peers, func(p *peer) bool { return p.Node == n }) {
+			ctx, stop := context.WithCancel(c.life)
+			p := &peer{Node: n, client: c.s.client(n, c.name), stop: stop}
+			p.client.Allowance = c.allowance
+			c.peers = append(c.peers, p)
+			c.s.workers.Go(func() { c.watch(ctx, p) })
+		}
+	}
+}
+
+func (c *cluster) watch(ctx context.Context, p *peer) {
+	for {
+		err := p.client.Watch(ctx, func(status *client.Status) { c.update(func() { p.status, p.err = status, nil }) })
+		if p.err == nil || fmt.Sprint(err) != p.err.Error() {
+			c.update(func() { p.status, p.err = nil, err })
+		}
+		if !c.s.await(ctx, nil, retryPause) {
+			return
+		}
+	}
+}
+
+// tend keeps luci's copy of cluster.conf fresh, and serves nodes that missed a version.
+func (c *cluster) tend() {
+	for c.writing.take(c.life) == nil {
+		_, change := c.changes.peek()
+		state, rest := c.snapshot(), time.Duration(0)
+		if p := state.source(); p != nil && configKey(p.status) != state.confKey && state.refusal() == nil {
+			rest = c.refresh(p)
+		}
+		c.catchUp()
+		c.writing.release()
+		if rest > 0 {
+			c.s.await(c.life, nil, rest)
+		}
+		c.s.await(c.life, change, tendInterval)
+		if c.life.Err() != nil {
+			return
+		}
+	}
+}
+
+func configKey(s *client.Status) string { return strconv.Itoa(s.ConfigVersion) + " " + s.ConfigSum }
+
+const errNoNode = refusal("luci cannot contact any node of this cluster; check that ricci is running there")
+
+// fetch reads the newest cluster.conf that a node has. The caller holds c.writing.
+func (c *cluster) fetch(ctx context.Context) (*peer, *xmldoc.Document, error) {
+	p := c.snapshot().source()
+	if p == nil {
+		return nil, nil, errNoNode
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	doc, err := p.client.Config(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if doc == nil || doc.Root.Get("name") != c.name {
+		return nil, nil, fmt.Errorf("node %s does not have the cluster.conf of %s", p.Name, c.name)
+	}
+	if err := checkSize(doc); err != nil {
+		return nil, nil, err
+	}
+	c.adopt(doc, configKey(p.status), version{})
+	return p, doc, nil
+}
+
+// adopt makes doc the configuration that pages show, and adds it to the history.
+func (c *cluster) adopt(doc *xmldoc.Document, key string, v version) {
+	doc.Name = "cluster.conf"
+	conf := config.Decode(doc)
+	c.endServiceGrants(doc)
+	c.s.warn("keep a version of "+c.name, c.keep(conf, v))
+	c.update(func() { c.conf, c.confKey, c.refused, c.extraPlaces = conf, key, refusedConf{}, extraPlaces(doc) })
+}
+
+// rules returns the resource types of the cluster's nodes, or else luci's own.
+func (r *request) rules() resource.Rules {
+	c := r.c
+	c.mu.Lock()
+	rules, fresh := c.rules, r.s.now().Sub(c.rulesRead) < rulesLife
+	c.mu.Unlock()
+	if fresh {
+		return rules
+	}
+	if now, err := ask(r, r.state.speaker, (*client.Client).Rules); err == nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.rules, c.rulesRead = now, r.s.now()
+		return now
+	}
+	if rules == nil {
+		return resource.Builtin()
+	}
+	return rules
+}
+
+// ask puts a question to a node, unless it is known to be silent. p may be nil.
+func ask[T any](r *request, p *peer, question func(*client.Client, context.Context) (T, error)) (answer T, err error) {
+	if err := p.reachable(); err != nil {
+		return answer, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), askLimit)
+	defer cancel()
+	return question(p.client, ctx)
+}
+
+func (p *peer) reachable() error {
+	if p == nil {
+		return errNoNode
+	}
+	if p.err != nil {
+		return fmt.Errorf("node %s does not answer: %w", p.Name, p.err)
+	}
+	return nil
+}
+
+// inParallel calls f for 0 to n-1 and returns the errors in that order.
+func inParallel(n int, f func(i int) error) []error {
+	errs := make([]error, n)
+	var all sync.WaitGroup
+	for i := range n {
+		all.Go(func() { errs[i] = f(i) })
+	}
+	all.Wait()
+	return errs
+}

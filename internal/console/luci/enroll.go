@@ -1,0 +1,579 @@
+package luci
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// candidate is a node that somebody wants luci to talk to. It takes the node's password
+// every time: all nodes trust luci's one certificate, so that proves nothing about the
+// user.
+type candidate struct {
+	Node
+	password string
+	// cluster is the one that the node says it belongs to.
+	cluster string
+}
+
+// maxRows bounds the nodes in one form.
+const maxRows = 64
+
+func forEach(all []*candidate, f func(*candidate) error) error {
+	return errors.Join(inParallel(len(all), func(i int) error {
+		if err := f(all[i]); err != nil {
+			return fmt.Errorf("%s: %w", all[i].Name, err)
+		}
+		return nil
+	})...)
+}
+
+// greet reads the certificates. It sends nothing.
+func (s *Server) greet(ctx context.Context, all []*candidate) error {
+	if len(all) == 0 {
+		return errors.New("name at least one node")
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	err := forEach(all, func(n *candidate) (err error) {
+		if n.Port < 1 || n.Port > 65535 {
+			return errors.New("the port must be from 1 to 65535")
+		}
+		if err := checkName("node", n.Name); err != nil {
+			return err
+		}
+		_, n.Fingerprint, err = s.client(n.Node, "").Greet(ctx)
+		return err
+	})
+	for i, n := range all {
+		if err == nil && slices.ContainsFunc(all[:i], func(o *candidate) bool { return o.Name == n.Name || o.Fingerprint == n.Fingerprint }) {
+			err = fmt.Errorf("node %s is in the list twice, by its name or by its certificate", n.Name)
+		}
+	}
+	return err
+}
+
+// authenticate sends the passwords that a user has typed. own is the cluster that the nodes are for, or nil
+// for a new one.
+func (s *Server) authenticate(ctx context.Context, user string, all []*candidate, own *cluster) error {
+	return forEach(all, func(n *candidate) error {
+		if s.taken(n.Node, own) {
+			return errors.New("luci already knows this machine as a node of a cluster; to add a missing node, choose Connect on its page")
+		}
+		hello, err := s.passOn(ctx, user, s.client(n.Node, ""), n)
+		n.cluster = hello.Cluster
+		return err
+	})
+}
+
+// taken reports whether the machine is known in another cluster, or by another name.
+func (s *Server) taken(n Node, own *cluster) bool {
+	return slices.ContainsFunc(s.allClusters(), func(c *cluster) bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return slices.ContainsFunc(c.record.Nodes, func(o Node) bool { return o.Fingerprint == n.Fingerprint && (c != own || o.Name != n.Name) })
+	})
+}
+
+// belongTo checks the cluster of each node; "" means none.
+func belongTo(cluster string, all []*candidate) error {
+	return forEach(all, func(n *candidate) error {
+		switch n.cluster {
+		case cluster:
+			return nil
+		case "":
+			return errors.New("it has no cluster.conf; set it up with Add on the Nodes tab")
+		}
+		return fmt.Errorf("it already belongs to cluster %s", n.cluster)
+	})
+}
+
+// listedIn checks that cluster.conf has each node.
+func listedIn(doc *xmldoc.Document, all []*candidate) error {
+	return forEach(all, func(n *candidate) error {
+		if !slices.Contains(nodeNames(doc), n.Name) {
+			return fmt.Errorf("cluster.conf has no node of this name; it has %s", list(nodeNames(doc)))
+		}
+		return nil
+	})
+}
+
+func (rec *record) connect(all []*candidate) {
+	for _, n := range all {
+		rec.Nodes = append(slices.DeleteFunc(rec.Nodes, func(o Node) bool { return o.Name == n.Name }), n.Node)
+	}
+}
+
+// register adds a cluster to luci.
+func (s *Server) register(name string, all []*candidate) (*cluster, error) {
+	if err := checkName("cluster", name); err != nil {
+		return nil, err
+	}
+	s.enrolling.Lock()
+	defer s.enrolling.Unlock()
+	if slices.Contains(s.stored("clusters"), name) {
+		return nil, fmt.Errorf("luci already manages a cluster named %s", name)
+	}
+	// Somebody may have removed the file of an earlier cluster by hand.
+	if err := s.endGrants(name, "an earlier cluster had this name", func(permission) bool { return true }); err != nil {
+		return nil, err
+	}
+	rec := record{Name: name}
+	rec.connect(all)
+	if err := s.save("clusters", name, rec); err != nil {
+		return nil, err
+	}
+	return s.open(name), nil
+}
+
+// importNodes registers the cluster that authenticated nodes belong to.
+func (s *Server) importNodes(ctx context.Context, all []*candidate) (*cluster, *xmldoc.Document, error) {
+	doc, err := s.client(all[0].Node, "").Config(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if doc == nil {
+		return nil, nil, fmt.Errorf("node %s belongs to no cluster; create one instead", all[0].Name)
+	}
+	name := doc.Root.Get("name")
+	if err := cmp.Or(checkSize(doc), belongTo(name, all), listedIn(doc, all)); err != nil {
+		return nil, nil, err
+	}
+	c, err := s.register(name, all)
+	return c, doc, err
+}
+
+// Import adds an existing cluster to the state folder and returns its name. password is
+// that of the user ricci on all nodes. A node with a Fingerprint must show that
+// certificate. For the others, Import trusts the one that they show, and fills it in.
+func (s *Server) Import(ctx context.Context, nodes []Node, password string) (name string, err error) {
+	var all []*candidate
+	for _, n := range nodes {
+		all = append(all, &candidate{Node: n, password: password})
+	}
+	err = s.command("Add Existing Cluster: "+describeNodes(all), func() (string, error) {
+		name, err = s.importAll(client.WithUser(ctx, "command line"), nodes, all)
+		return name, err
+	})
+	return name, err
+}
+
+func (s *Server) importAll(ctx context.Context, nodes []Node, all []*candidate) (name string, err error) {
+	s.scan()
+	if err := s.greet(ctx, all); err != nil {
+		return "", err
+	}
+	if err := s.authenticate(ctx, "", all, nil); err != nil {
+		return "", err
+	}
+	c, _, err := s.importNodes(ctx, all)
+	if err != nil {
+		return "", err
+	}
+	for i, n := range all {
+		nodes[i] = n.Node
+	}
+	return c.name, nil
+}
+
+func describeNodes(all []*candidate) string {
+	var out []string
+	for _, n := range all {
+		out = append(out, n.Name+" at "+n.address())
+	}
+	return strings.Join(out, ", ")
+}
+
+// enrolDetails are the certificates and the choices of a form with nodes, for the audit log.
+func (r *request) enrolDetails(f *form, all []*candidate) (details []string) {
+	for _, n := range all {
+		details = append(details, n.Name+" has the certificate "+n.Fingerprint)
+	}
+	for _, s := range f.Sections {
+		for _, x := range s.Fields {
+			if !s.Row && x.Kind != secret && x.on() {
+				details = append(details, x.Name+"="+x.Value)
+			}
+		}
+	}
+	if r.c == nil && !r.may(mayAdminister) {
+		details = append(details, r.user.Name+" gets every permission for the cluster")
+	}
+	return details
+}
+
+// nodeRows are the rows of figure 8 of the manual, with the original's field names.
+func (r *request) nodeRows(known []Node) (rows []*section) {
+	n := len(known)
+	for n < maxRows && r.PostForm.Has(fmt.Sprint("hostname", n)) {
+		n++
+	}
+	if r.PostForm.Has("more") {
+		n++
+	}
+	for i, node := range append(known, make([]Node, n-len(known))...) {
+		id := strconv.Itoa(i)
+		rows = append(rows, &section{Title: fmt.Sprint("Node ", i+1), Row: true, Fields: []field{
+			{Name: "hostname" + id, Label: "Node Name", Value: node.Name},
+			{Name: "password" + id, Label: "Password", Kind: secret},
+			{Name: "riccihost" + id, Label: "Ricci Hostname", Value: node.Host, Default: "the node name"},
+			{Name: "port" + id, Label: "Ricci Port", Kind: number, Value: strconv.Itoa(cmp.Or(node.Port, ricci.Port))},
+		}})
+	}
+	return rows
+}
+
+// candidates reads the rows that have a name.
+func candidates(rows []*section, samePassword bool) (all []*candidate, err error) {
+	shared := ""
+	for _, row := range rows {
+		if samePassword {
+			shared = cmp.Or(shared, row.Fields[1].Value)
+		}
+	}
+	for _, row := range rows {
+		name, password, host := row.Fields[0].Value, cmp.Or(row.Fields[1].Value, shared), row.Fields[2].Value
+		port, _ := strconv.Atoi(row.Fields[3].Value)
+		if name == "" {
+			continue
+		}
+		if password == "" {
+			return nil, fmt.Errorf("enter the password of the user ricci on %s", name)
+		}
+		all = append(all, &candidate{Node: Node{Name: name, Host: cmp.Or(host, name), Port: cmp.Or(port, ricci.Port)}, password: password})
+	}
+	return all, nil
+}
+
+// trusted reports whether the user has seen exactly these certificates. If not, it puts
+// them on the page.
+func (r *request) trusted(p *page, all []*candidate) bool {
+	seen := true
+	table := &card{Title: "Are These Your Nodes?", Head: []string{"Node", "SHA-256 Fingerprint"},
+		Help:  "No password has been sent yet. Compare each fingerprint with the output of this command on the node.",
+		Lines: []line{{Text: "ricci --fingerprint"}}}
+	p.Form.Hidden = url.Values{}
+	for _, n := range all {
+		pin := n.address() + " " + n.Fingerprint
+		seen = seen && slices.Contains(r.PostForm["trusted"], pin)
+		p.Form.Hidden.Add("trusted", pin)
+		table.add(cell{Text: n.Name, Note: n.address()}, cell{Text: n.Fingerprint})
+	}
+	if !seen {
+		p.Cards, p.Form.Button = []*card{table}, "Trust and Continue"
+	}
+	return seen
+}
+
+// enroll serves a form with a row for each node, after the form's first section. It
+// calls done when the user has accepted the certificates and the nodes the passwords.
+func (r *request) enroll(p *page, known []Node, done func([]*candidate) (next string, err error)) error {
+	head, rows := p.Form.Sections[0], r.nodeRows(known)
+	head.Fields = append(head.Fields, field{Name: "allSameCheckBox", Label: "Use the Same Password for All Nodes", Kind: checkbox,
+		Help: "It is the password of the user ricci. luci uses it once and does not keep it. Rows without a name are ignored."})
+	p.Form.Sections, p.Form.More = slices.Insert(p.Form.Sections, 1, rows...), "Add Another Node"
+	if !r.read(p.Form) || r.PostForm.Has("more") {
+		return r.show(p)
+	}
+	all, err := candidates(rows, head.get("allSameCheckBox").on())
+	if err == nil {
+		r.did = "Read the certificates of " + describeNodes(all)
+		err = r.record()
+	}
+	if err == nil {
+		err = r.s.greet(r.Context(), all)
+	}
+	if err == nil {
+		if !r.trusted(p, all) {
+			return r.show(p)
+		}
+		r.did = p.Title + ": " + describeNodes(all)
+		err = r.record(r.enrolDetails(p.Form, all)...)
+	}
+	if err == nil {
+		err = r.s.authenticate(r.Context(), r.user.Name, all, r.c)
+	}
+	var next string
+	if err == nil {
+		next, err = done(all)
+	}
+	if err != nil {
+		r.reject(p.Form, err)
+		return r.show(p)
+	}
+	return r.redirect(next)
+}
+
+// own gives the user every permission for a cluster that they have brought.
+func (r *request) own(c *cluster, doc *xmldoc.Document, v version) error {
+	r.SetPathValue("cluster", c.name) // for the audit log
+	c.adopt(doc, "", v)
+	if r.may(mayAdminister) {
+		return nil
+	}
+	return r.s.updateUser(r.user.Name, false, func(u *user) error {
+		u.Clusters[c.name] = rolePermissions("owner")
+		return nil
+	})
+}
+
+func setupSection() *section {
+	return &section{Title: "Setup", Fields: []field{
+		{Name: "download_pkgs", Label: "Packages", Kind: radio, Value: "local", Options: []option{{"download", "Download Packages"}, {"local", "Use Locally Installed Packages"}}},
+		{Name: "reboot_nodes", Label: "Reboot Nodes Before Joining Cluster", Kind: checkbox},
+		{Name: "shared_storage", Label: "Enable Shared Storage Support", Kind: checkbox},
+	}}
+}
+
+// setUp starts the task that makes each node a member.
+func (r *request) setUp(c *cluster, doc *xmldoc.Document, all []*candidate, s *section, o client.SetupOptions) {
+	o.Download, o.Reboot, o.SharedStorage = s.get("download_pkgs").Value == "download", s.get("reboot_nodes").on(), s.get("shared_storage").on()
+	r.failure = forEach(all, func(n *candidate) error {
+		return c.start(r.Context(), r.user.Name, fmt.Sprintf("Creating node %s for cluster %s", n.Name, c.name), c.snapshot().peer(n.Name), client.Setup(doc, o)...)
+	})
+	if r.failure != nil {
+		r.tell(bad, "%s Use Add to try again.", sentence(r.failure))
+	}
+}
+
+// maxClusterName is in characters (cman(5)).
+const maxClusterName = 15
+
+func (r *request) createPage() error {
+	head := &section{Fields: []field{{Name: "cluster_name", Label: "Cluster Name", Required: true, Help: "Up to 15 characters."}}}
+	setup := setupSection()
+	p := &page{Title: "Create New Cluster", Lead: "Each node needs a running ricci.", Form: &form{Sections: []*section{head, setup}, Button: "Create Cluster", Back: "/cluster/"}}
+	return r.enroll(p, make([]Node, 2), func(all []*candidate) (string, error) {
+		name := head.get("cluster_name").Value
+		if len(name) > maxClusterName {
+			return "", fmt.Errorf("the cluster name has more than %d characters", maxClusterName)
+		}
+		if err := belongTo("", all); err != nil {
+			return "", err
+		}
+		o, names := client.SetupOptions{NewCluster: true, Key: client.NewKey()}, []string{}
+		for _, n := range all {
+			current, err := r.s.client(n.Node, "").Current(r.Context())
+			if err != nil {
+				return "", err
+			}
+			if names = append(names, n.Name); !current {
+				o.Key = nil
+				r.tell(busy, "Node %s runs an older release that cannot take a key from luci, so the cluster gets no secret key.", n.Name)
+			}
+		}
+		c, err := r.s.register(name, all)
+		if err != nil {
+			return "", err
+		}
+		doc := client.NewConfig(name, names)
+		if err := r.own(c, doc, version{User: r.user.Name, Title: "Create the cluster"}); err != nil {
+			return "", err
+		}
+		r.setUp(c, doc, all, setup, o)
+		return clusterURL(name) + "nodes", nil
+	})
+}
+
+func (r *request) importPage() error {
+	p := &page{Title: "Add Existing Cluster", Lead: "Name one node as cluster.conf does. luci then asks for the others.",
+		Form: &form{Sections: []*section{{}}, Button: "Connect", Back: "/cluster/"}}
+	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
+		c, doc, err := r.s.importNodes(r.Context(), all)
+		if err != nil {
+			return "", err
+		}
+		next := clusterURL(c.name)
+		if len(all) < len(nodeNames(doc)) {
+			next += "connect"
+		}
+		return next, r.own(c, doc, version{})
+	})
+}
+
+// connectPage is for nodes that luci knows only from cluster.conf, and for a node with
+// a new address or certificate.
+func (r *request) connectPage() error {
+	var known []Node
+	for _, name := range nodeNames(r.state.conf.Doc) {
+		if p := r.state.peer(name); p == nil {
+			known = append(known, Node{Name: name})
+		} else if name == r.FormValue("name") {
+			known = append(known, p.Node)
+		}
+	}
+	p := &page{Title: "Connect Nodes", Tab: "nodes", Lead: "luci talks to a node only after you have checked its certificate and given its password.",
+		Form: &form{Sections: []*section{{}}, Button: "Connect", Back: r.url("nodes")}}
+	return r.enroll(p, known[:min(len(known), maxRows)], func(all []*candidate) (string, error) {
+		if err := cmp.Or(belongTo(r.c.name, all), listedIn(r.state.conf.Doc, all)); err != nil {
+			return "", err
+		}
+		return r.url("nodes"), r.c.store(func(rec *record) { rec.connect(all) })
+	})
+}
+
+func (r *request) addNodesPage() error {
+	setup := setupSection()
+	p := &page{Title: "Add Nodes to Cluster", Tab: "nodes", Lead: "This takes effect at once. Give each new node a fence method afterwards.",
+		Form: &form{Sections: []*section{{}, setup}, Button: "Add Nodes", Back: r.url("nodes")}}
+	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
+		if err := belongTo("", all); err != nil {
+			return "", err
+		}
+		return r.url("nodes"), r.withConfig(func(source *peer, base *xmldoc.Document) error { return r.addNodes(source, base, all, setup) })
+	})
+}
+
+func (r *request) addNodes(source *peer, base *xmldoc.Document, all []*candidate, setup *section) error {
+	key, err := source.client.Key(r.Context())
+	if err != nil && !errors.Is(err, client.ErrUnsupported) {
+		return err
+	}
+	e := &editor{doc: base.Clone()}
+	for _, n := range all {
+		if r.state.member(n.Name) {
+			return fmt.Errorf("the cluster already has a member named %s", n.Name)
+		}
+		if !slices.Contains(nodeNames(base), n.Name) { // a reinstalled node is there already
+			e.ccs("addnode", n.Name)
+		}
+	}
+	if err := r.publishNodes(source, base, e); err != nil {
+		return err
+	}
+	if err := r.c.store(func(rec *record) { rec.connect(all) }); err != nil {
+		return err
+	}
+	r.setUp(r.c, e.doc, all, setup, client.SetupOptions{Key: key})
+	return nil
+}
+
+// publishNodes publishes a changed list of nodes.
+func (r *request) publishNodes(source *peer, base *xmldoc.Document, e *editor) error {
+	if len(e.commands) == 0 {
+		return nil
+	}
+	e.balanceVotes()
+	if e.ccs("setversion", strconv.Itoa(r.c.nextVersion(base))); e.err != nil {
+		return e.err
+	}
+	if err := r.record(script(source.Host, []change{{Commands: e.commands}})...); err != nil {
+		return err
+	}
+	return r.publish(source, base, e.doc, r.did)
+}
+
+func (r *request) deleteNodes() error {
+	names, err := r.selectedNodes()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if state := r.state.nodeState(name); r.state.member(name) || state.Level == unknown {
+			return fmt.Errorf("node %s must be stopped before it is deleted, but its status is %q; choose Leave Cluster first", name, state.Text)
+		}
+		if r.state.unfenced(name) {
+			return fmt.Errorf("node %s has not been fenced and may still run services; wait, or switch it off and run fence_ack_manual", name)
+		}
+	}
+	if len(names) == len(r.state.conf.Nodes) {
+		return r.deleteCluster(names)
+	}
+	if !r.confirmed("") {
+		return r.confirm(&page{Title: "Delete " + list(names) + "?", Tab: "nodes", Form: &form{Button: "Delete", Back: r.url("nodes"),
+			Intro: "The nodes are removed from cluster.conf and from its failover domains. They lose their copies of the " +
+				"cluster's secrets and all trust, and the cluster gets a new key."}}, "")
+	}
+	r.did = "Delete nodes " + strings.Join(names, ", ")
+	if err := r.record(); err != nil {
+		return err
+	}
+	err = r.withConfig(func(source *peer, base *xmldoc.Document) error {
+		e := &editor{doc: base.Clone()}
+		for _, name := range names {
+			e.ccs("rmnode", name)
+		}
+		return r.publishNodes(source, base, e)
+	})
+	if err == nil {
+		err = r.purge(names)
+	}
+	if err != nil {
+		return err
+	}
+	return r.redirect(r.url("nodes"))
+}
+
+func (r *request) deleteCluster(names []string) error {
+	if !r.may(mayRemove) {
+		return errForbidden
+	}
+	if !r.confirmed(r.c.name) {
+		return r.confirm(&page{Title: "Delete the whole cluster?", Tab: "nodes", Form: &form{Button: "Delete", Back: r.url("nodes"),
+			Intro: "All nodes lose their cluster.conf, and luci deletes its history. This cannot be undone."}}, r.c.name)
+	}
+	r.did = "Delete the cluster"
+	if err := r.record("its nodes are " + strings.Join(names, ", ")); err != nil {
+		return err
+	}
+	if err := r.purge(names); err != nil {
+		return err
+	}
+	return r.forget()
+}
+
+// purge ends all trust in nodes, and removes them from luci.
+func (r *request) purge(names []string) error {
+	r.dismiss(names)
+	return r.c.store(func(rec *record) {
+		rec.Nodes = slices.DeleteFunc(rec.Nodes, func(n Node) bool { return slices.Contains(names, n.Name) })
+	})
+}
+
+func (r *request) removeCluster() error {
+	if !r.confirmed("") {
+		return r.confirm(&page{Title: "Remove " + r.c.name + " from luci?", Form: &form{Button: "Remove", Back: "/cluster/",
+			Intro: "The cluster keeps running, and no longer trusts luci. luci forgets its nodes, its history, and " +
+				"everybody's permissions and pending changes for it."}}, "")
+	}
+	r.did = "Remove the cluster from luci"
+	if err := r.record(); err != nil {
+		return err
+	}
+	r.giveUp()
+	return r.forget()
+}
+
+// forget removes the cluster from luci. Permissions go first: another cluster may get
+// the same name.
+func (r *request) forget() (err error) {
+	s, c := r.s, r.c
+	s.enrolling.Lock()
+	defer s.enrolling.Unlock()
+	for _, name := range s.stored("users") {
+		if err := s.updateUser(name, false, func(u *user) error { delete(u.Clusters, c.name); return nil }); err != nil {
+			return err
+		}
+	}
+	s.mu.Lock()
+	delete(s.clusters, c.name)
+	s.mu.Unlock()
+	c.update(func() {
+		c.stop()
+		err = errors.Join(c.prune(0), s.Env.FS.Remove(s.file("clusters", c.name)))
+	})
+	if err != nil {
+		return err
+	}
+	r.tell(good, "luci no longer manages %s.", c.name)
+	return r.redirect("/cluster/")
+}

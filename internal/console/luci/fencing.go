@@ -1,0 +1,314 @@
+package luci
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// fenceTypes are the agents that have a name in the manual or in the original.
+var fenceTypes = []option{
+	{"fence_zvmip", "IBM z/VM – SNA over TCP/IP"}, {"fence_zvm", "IBM z/VM – SMAPI over IUCV"},
+	{"fence_apc", "APC Power Switch"}, {"fence_ipmilan", "IPMI LAN"}, {"fence_scsi", "SCSI Reservation"},
+	{"fence_vmware_soap", "VMware SOAP"}, {"fence_xvm", "Fence virt (multicast)"}, {"fence_virt", "Fence virt (serial)"}, {"fence_pcmk", "Pacemaker Redirect"},
+}
+
+func fenceType(agent string) string { return cmp.Or(labelOf(fenceTypes, agent), agent) }
+
+// zvmFields are figures 12 and 17 of the manual. Other agents have none.
+func zvmFields(agent string, instance bool) []field {
+	switch {
+	case agent != "fence_zvmip" && agent != "fence_zvm":
+		return nil
+	case instance:
+		return []field{
+			{Attr: "port", Label: "Target Virtual Machine to Fence", Required: true, Help: "The z/VM user ID of the node."},
+			{Attr: "timeout", Label: "Shutdown timeout (optional)", Kind: number, Help: "Kept for old configurations. The agent ignores it."},
+		}
+	case agent == "fence_zvm":
+		return []field{{Attr: "ipaddr", Label: "SMAPI Server Virtual Machine", Required: true}}
+	}
+	return []field{
+		{Attr: "ipaddr", Label: "SNA Virtual Machine Host IP Name/Address", Required: true},
+		{Attr: "login", Label: "SNA Authorized User Name", Required: true, Help: "As in VSMWORK1 AUTHLIST."},
+		{Attr: "passwd", Label: "SNA Authorized User Password", Help: "Or " + secrets.Prefix + "NAME, which keeps it out of cluster.conf."},
+	}
+}
+
+// newerNames are the second names that the fence agent API has for some parameters.
+var newerNames = []option{{"ipaddr", "ip"}, {"login", "username"}, {"passwd", "password"}, {"port", "plug"}}
+
+func hasField(fields []field, attr string) bool {
+	return slices.ContainsFunc(fields, func(f field) bool { return f.Attr == attr || labelOf(newerNames, f.Attr) == attr })
+}
+
+// withRest adds a field for each attribute of e that has none, so nothing is hidden.
+func withRest(fields []field, e *xmldoc.Element, except ...string) []field {
+	for _, a := range e.Attrs {
+		if !slices.Contains(except, a.Name) && !slices.ContainsFunc(fields, func(f field) bool { return f.Attr == a.Name }) {
+			fields = append(fields, field{Attr: a.Name})
+		}
+	}
+	return fields
+}
+
+// paramField makes a field from an agent's metadata.
+func paramField(p edit.Param) field {
+	f := field{Attr: p.Name, Help: p.Short, Default: p.Default, Advanced: true}
+	switch {
+	case len(p.Options) > 0:
+		f.Options = choices(strings.Join(p.Options, " "))
+	case p.Type == "boolean":
+		f.Options = yesOrNo
+	}
+	return f
+}
+
+// yesOrNo is for switches whose default only the agent or the daemon knows.
+var yesOrNo = []option{{"", "Default"}, {"1", "Yes"}, {"0", "No"}}
+
+// belongs reports whether a parameter is for an instance, or else for its device.
+func belongs(p edit.Param, instance bool) bool {
+	if p.Deprecated || slices.Contains([]string{"help", "version", "name", "agent"}, p.Name) {
+		return false
+	}
+	return instance == slices.Contains([]string{"port", "plug", "action", "delay", "uuid", "switch", "domain", "key", "nodename"}, p.Name)
+}
+
+// fenceFields are the fields of e, a fence device or an instance of one.
+func (r *request) fenceFields(agent string, e *xmldoc.Element) []field {
+	instance := e.Name == "device"
+	fields := zvmFields(agent, instance)
+	for i, f := range fields {
+		if newer := labelOf(newerNames, f.Attr); e.Get(newer) != "" {
+			fields[i].Attr = newer
+		}
+		fields[i].Required = f.Required && e.Parent == nil // an old one may get it from elsewhere
+	}
+	meta, err := ask(r, r.state.speaker, func(c *client.Client, ctx context.Context) (*edit.Agent, error) { return c.FenceAgent(ctx, agent) })
+	if err != nil { // an older node: offer what nearly all agents have
+		meta = &edit.Agent{Params: []edit.Param{{Name: "ipaddr"}, {Name: "ipport"}, {Name: "login"}, {Name: "passwd"}, {Name: "passwd_script"}, {Name: "port"}, {Name: "action"}, {Name: "delay"}}}
+	}
+	known := len(fields) > 0
+	for _, p := range meta.Params {
+		if belongs(p, instance) && !hasField(fields, p.Name) {
+			f := paramField(p)
+			f.Advanced = known || !p.Required && !slices.ContainsFunc(newerNames, func(o option) bool { return o.Value == p.Name || o.Label == p.Name })
+			fields = append(fields, f)
+		}
+	}
+	return withRest(fields, e, "name", "agent")
+}
+
+func nameField(label string, e *xmldoc.Element) field {
+	return field{Attr: "name", Label: label, Required: true, Fixed: e.Parent != nil}
+}
+
+func (r *request) deviceSection(agent string, e *xmldoc.Element) *section {
+	return bind(fenceType(agent), "", e, append([]field{nameField("Name", e)}, r.fenceFields(agent, e)...)...)
+}
+
+func (r *request) addDeviceDialog(_, _ *xmldoc.Element) (*dialog, error) {
+	const title = "Add Fence Device"
+	agent := r.chosen()
+	if agent == "" {
+		types := fenceTypes
+		if names, err := ask(r, r.state.speaker, (*client.Client).FenceAgentNames); err == nil {
+			types = slices.Clone(fenceTypes[:2]) // ours are always there
+			for _, name := range names {
+				if labelOf(types, name) == "" {
+					types = append(types, option{name, fenceType(name)})
+				}
+			}
+		}
+		return r.chooser(title, "Fence Type", "-- Select a Fence Type --", types), nil
+	}
+	s := r.deviceSection(agent, xmldoc.NewElement("fencedevice"))
+	return newDialog(title, func(e *editor) string {
+		e.add("addfencedev", "fence device", s, "agent="+agent)
+		return "Add fence device " + s.get("name").Value
+	}, s), checkName("fence agent", agent)
+}
+
+func (r *request) deviceDialog(_, at *xmldoc.Element) (*dialog, error) {
+	return updateDialog(at, r.deviceSection(at.Get("agent"), at)), nil
+}
+
+func (r *request) addMethodDialog(_, node *xmldoc.Element) (*dialog, error) {
+	s := bind("", "", xmldoc.NewElement("method"), field{Attr: "name", Label: "Method Name", Required: true})
+	return newDialog("Add Fence Method to Node", func(e *editor) string {
+		e.add("addmethod", "fence method", s, nameOf(node))
+		return fmt.Sprintf("Add fence method %s to %s", s.get("name").Value, nameOf(node))
+	}, s), nil
+}
+
+func deviceLabel(device *xmldoc.Element) string {
+	return nameOf(device) + " (" + fenceType(device.Get("agent")) + ")"
+}
+
+// addInstanceDialog adds a device to a method, or to the unfencing of a node.
+func (r *request) addInstanceDialog(root, at *xmldoc.Element) (*dialog, error) {
+	const title = "Add Fence Device (Instance)"
+	devices := element(root, "fencedevices")
+	device := named(devices, r.chosen())
+	if device == nil {
+		var all []option
+		for _, d := range devices.Elements() {
+			all = append(all, option{nameOf(d), deviceLabel(d)})
+		}
+		if all == nil {
+			return nil, refusal("the cluster has no fence device yet; add one on the Fence Devices tab")
+		}
+		return r.chooser(title, "Fence Device", "-- Select a Fence Device --", all), nil
+	}
+	blank, name, words := xmldoc.NewElement("device", "action", "on"), "addunfenceinst", []string{nameOf(device), nameOf(at)}
+	if at.Name == "method" {
+		blank, name, words = xmldoc.NewElement("device"), "addfenceinst", []string{nameOf(device), nameOf(at.Parent.Parent), nameOf(at)}
+	}
+	s := bind(deviceLabel(device), "", blank, r.fenceFields(device.Get("agent"), blank)...)
+	return newDialog(title, func(e *editor) string {
+		e.ccs(name, append(words, s.attributes("")...)...)
+		return fmt.Sprintf("Use fence device %s for %s", words[0], words[1])
+	}, s), nil
+}
+
+func (r *request) instanceDialog(root, at *xmldoc.Element) (*dialog, error) {
+	device := named(element(root, "fencedevices"), nameOf(at))
+	if device == nil {
+		return nil, fmt.Errorf("there is no fence device %s; add it, or remove this instance", nameOf(at))
+	}
+	return updateDialog(at, bind(deviceLabel(device), "", at, r.fenceFields(device.Get("agent"), at)...)), nil
+}
+
+// instancesOf returns the uses of a fence device below e.
+func instancesOf(e *xmldoc.Element, device string) []*xmldoc.Element {
+	return slices.DeleteFunc(descendants(e), func(d *xmldoc.Element) bool { return d.Name != "device" || nameOf(d) != device })
+}
+
+func nodesUsing(doc *xmldoc.Document, device string) (names []string) {
+	for _, n := range element(doc.Root, "clusternodes").Elements() {
+		if len(instancesOf(n, device)) > 0 {
+			names = append(names, nameOf(n))
+		}
+	}
+	return names
+}
+
+// methodsCard is the editor for the fencing of a node.
+func (r *request) methodsCard(node *xmldoc.Element) *card {
+	c := &card{Title: "Fence Devices", Help: "Methods are tried in this order. A method works if all its devices do.",
+		Buttons: r.only(mayConfigure, r.dialogButton("Add Fence Method", "method", node), r.dialogButton("Add Unfencing", "instance", node))}
+	instances := func(parent *xmldoc.Element) (out []branch) {
+		for _, d := range parent.Elements() {
+			out = append(out, branch{Kind: "Device", Name: nameOf(d), Note: r.values(d),
+				Buttons: r.branchButtons(d, r.dialogButton("Edit", "instance", d))})
+		}
+		return out
+	}
+	for i, m := range element(node, "fence").Elements() {
+		c.Tree = append(c.Tree, branch{Order: i + 1, Kind: "Method", Name: nameOf(m), Below: instances(m), Buttons: r.branchButtons(m, r.dialogButton("Add Fence Instance", "instance", m))})
+	}
+	if c.Tree == nil {
+		c.Notices = []notice{{bad, "This node cannot be fenced. If it fails, its services stay down until a person steps in."}}
+	}
+	if below := instances(element(node, "unfence")); below != nil {
+		c.Tree = append(c.Tree, branch{Kind: "At start", Name: "Unfencing", Below: below})
+	}
+	return c
+}
+
+// proofs returns what the fence devices have answered. All members know the same.
+func (r *request) proofs() []client.Proof {
+	proofs, _ := ask(r, r.state.speaker, (*client.Client).FenceProofs) // a node that does not answer proves nothing
+	return proofs
+}
+
+// proofCell is good only if the device has been proven for each of the nodes.
+func (r *request) proofCell(proofs []client.Proof, device string, nodes ...string) cell {
+	c, open := cell{Level: idle, Text: "Not used"}, slices.Clone(nodes)
+	for _, p := range proofs {
+		if p.Device != device || !slices.Contains(nodes, p.Node) {
+			continue
+		}
+		if !p.OK {
+			return cell{Level: bad, Text: "Failed " + r.ago(p.Time), Note: r.counted(p.Node + ": " + r.hide(p.Detail))}
+		}
+		c, open = cell{Level: good, Text: "Worked " + r.ago(p.Time)}, slices.DeleteFunc(open, func(n string) bool { return n == p.Node })
+	}
+	if len(open) > 0 {
+		return cell{Level: unknown, Text: "No proof", Note: "for " + list(open)}
+	}
+	return c
+}
+
+func (r *request) fencesPage() error {
+	doc, proofs := r.draft(), r.proofs()
+	table := &card{Head: []string{"Name", "Fence Type", "Nodes Using", "Last Proof", ""}}
+	for _, d := range element(doc.Root, "fencedevices").Elements() {
+		nodes := nodesUsing(doc, nameOf(d))
+		table.add(r.link("fences", nameOf(d)), cell{Text: fenceType(d.Get("agent"))}, cell{Text: list(nodes)}, r.proofCell(proofs, nameOf(d), nodes...), cell{Buttons: r.rowButtons("fence", d)})
+	}
+	return r.show(&page{Title: "Fence Devices", Tab: "fences", Live: true, Cards: []*card{table, r.fenceHistory()},
+		Lead: "A check asks each device for the status of each node. It switches nothing off. The cluster also checks by itself.",
+		Buttons: slices.Concat(r.only(mayRunNodes, button{Label: "Check Now", Post: r.url("fence-check")}),
+			r.only(mayConfigure, button{Label: "Set a Secret", Href: r.url("secret")}), r.addButton("fence"))})
+}
+
+func (r *request) fenceHistory() *card {
+	ops, err := ask(r, r.state.speaker, (*client.Client).FenceHistory)
+	if err != nil {
+		return &card{Title: "Fence History", Notices: []notice{{unknown, sentence(err)}}}
+	}
+	c := &card{Title: "Fence History", Head: []string{"Time", "Node", "Result", "Reason", "By", "Took"}}
+	for _, op := range slices.Backward(ops) {
+		result, by := cell{Level: good, Text: "Fenced"}, fmt.Sprint("node ", op.Master)
+		if !op.OK {
+			result = cell{Level: bad, Text: "Failed, " + count(max(op.Attempts, 1), "attempt"),
+				Note: r.hide(cmp.Or(op.Detail, op.Code.String()))}
+		}
+		if n := r.state.conf.NodeByID(int(op.Master)); n != nil {
+			by = n.Name
+		}
+		c.add(cell{Text: timestamp(op.End)}, cell{Text: op.Name}, result, cell{Text: fmt.Sprint(op.Reason)},
+			cell{Text: by, Note: cmp.Or(op.Agent, fmt.Sprint(op.How))}, cell{Text: fmt.Sprintf("%.1f s", op.End.Sub(op.Start).Seconds())})
+	}
+	return c
+}
+
+func (r *request) fencePage() error {
+	doc, name := r.draft(), r.PathValue("name")
+	device := named(element(doc.Root, "fencedevices"), name)
+	if device == nil {
+		return errNotFound
+	}
+	table, proofs := &card{Title: "Nodes Using", Head: []string{"Node", "Method", "Values", "Last Proof"}}, r.proofs()
+	for _, n := range element(doc.Root, "clusternodes").Elements() {
+		for _, use := range instancesOf(n, name) {
+			table.add(r.link("nodes", nameOf(n)), cell{Text: cmp.Or(nameOf(use.Parent), "Unfencing")}, cell{Text: r.values(use)},
+				r.proofCell(proofs, name, nameOf(n)))
+		}
+	}
+	return r.show(&page{Title: deviceLabel(device), Lead: r.values(device), Tab: "fences", Buttons: r.rowButtons("fence", device),
+		Cards: []*card{table}})
+}
+
+func (r *request) checkFencing() error {
+	r.did = "Check the fence devices"
+	if r.state.speaker == nil {
+		return errNoNode
+	}
+	if err := r.record(); err != nil {
+		return err
+	}
+	if _, err := r.state.speaker.client.CheckFencing(r.Context()); err != nil {
+		return err
+	}
+	return r.redirect(r.url("fences"))
+}

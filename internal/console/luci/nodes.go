@@ -1,0 +1,197 @@
+package luci
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// nodeVerb is something that can be done to a node.
+type nodeVerb struct {
+	name, label string
+	// warning is shown before it is done; without one it is done at once.
+	warning string
+	// event is its word in a plan.
+	event string
+}
+
+var nodeVerbs = []nodeVerb{
+	{"reboot", "Reboot", "The node stops its services, leaves the cluster and reboots.", "leave"},
+	{"join", "Join Cluster", "", ""},
+	{"leave", "Leave Cluster", "The node stops its services and stays out of the cluster, also after a reboot.", "leave"},
+	{"standby", "Standby", "The node keeps its vote, but hands its services to other nodes.", "standby"},
+	{"resume", "End Standby", "", ""},
+	{"fence", "Fence", "The node is cut off at once. Data that it has not written is lost.", "kill"},
+}
+
+// nodeButtons act on one node, or with "" on the ticked ones.
+func (r *request) nodeButtons(node string, verbs ...string) (out []button) {
+	for _, v := range nodeVerbs {
+		if slices.Contains(verbs, v.name) {
+			out = append(out, button{Label: v.label, Post: r.url("node-action", "do", v.name, "name", node, "back", r.URL.EscapedPath())})
+		}
+	}
+	return r.only(mayRunNodes, out...)
+}
+
+func (r *request) selectedNodes() ([]string, error) {
+	return r.selected(func(name string) bool { return r.state.conf.Node(name) != nil })
+}
+
+func (r *request) nodeAction() error {
+	i := slices.IndexFunc(nodeVerbs, func(v nodeVerb) bool { return v.name == r.FormValue("do") })
+	names, err := r.selectedNodes()
+	if i < 0 || err != nil {
+		return cmp.Or(err, error(errNotFound))
+	}
+	v, word := nodeVerbs[i], ""
+	if v.name == "fence" {
+		word = list(names)
+	}
+	if v.warning != "" && !r.confirmed(word) {
+		p := &page{Title: v.label + ": " + list(names), Tab: "nodes", Form: &form{Intro: v.warning, Button: v.label, Back: r.back("nodes")}}
+		if len(names) == 1 && r.state.member(names[0]) {
+			plan, _ := r.planCard("What Will Happen", v.event+" "+names[0])
+			p.Cards = []*card{plan}
+		}
+		return r.confirm(p, word)
+	}
+	r.did = v.label + ": " + strings.Join(names, ", ")
+	if err := r.record(); err != nil {
+		return err
+	}
+	if err := errors.Join(inParallel(len(names), func(i int) error { return r.startNodeTask(v, names[i]) })...); err != nil {
+		return err
+	}
+	return r.redirect(r.back("nodes"))
+}
+
+func (r *request) startNodeTask(v nodeVerb, name string) error {
+	on, steps := r.state.peer(name), []client.Step{client.StartNode()}
+	switch v.name {
+	case "reboot":
+		steps = []client.Step{client.StopNodeUntilBoot(), client.Reboot()}
+	case "leave":
+		steps[0] = client.StopNode()
+	case "standby", "resume":
+		on, steps[0] = r.state.speaker, client.Standby(name, v.name == "standby")
+	case "fence":
+		i := slices.IndexFunc(r.state.peers, func(p *peer) bool { return p.Name != name && p.status != nil && r.state.member(p.Name) })
+		if i < 0 {
+			return fmt.Errorf("cannot fence %s: no other member answers", name)
+		}
+		on, steps[0] = r.state.peers[i], client.FenceNode(name)
+	}
+	if on == nil && r.state.speaker != nil {
+		return fmt.Errorf("%s: %w", name, errNotConnected)
+	}
+	return r.c.start(r.Context(), r.user.Name, v.label+": "+name, on, steps...)
+}
+
+// contact returns a node's uptime, as DD:HH:MM:SS, and its host.
+func (r *request) contact(name string) (uptime, host cell) {
+	p := r.state.peer(name)
+	switch {
+	case p == nil:
+		return cell{}, cell{Level: busy, Text: "Not connected"}
+	case p.status == nil:
+		return cell{}, cell{Text: p.Host, Note: "ricci does not answer"}
+	case !p.status.Booted.IsZero():
+		s := max(0, int(r.s.now().Sub(p.status.Booted).Seconds()))
+		uptime.Text = fmt.Sprintf("%02d:%02d:%02d:%02d", s/86400, s/3600%24, s/60%60, s%60)
+	}
+	return uptime, cell{Text: p.Host, Note: "haobox " + cmp.Or(p.status.Release, "of an older release")}
+}
+
+func (r *request) nodesPage() error {
+	table := &card{Head: []string{"", "Node Name", "Node ID", "Votes", "Status", "Uptime", "Hostname"},
+		Buttons: append(r.nodeButtons("", "reboot", "join", "leave"), r.only(mayChangeNodes, button{Label: "Delete", Style: "danger", Post: r.url("delete-nodes")})...)}
+	for _, n := range r.state.conf.Nodes {
+		uptime, host := r.contact(n.Name)
+		table.add(cell{Tick: n.Name}, r.link("nodes", n.Name), cell{Text: strconv.Itoa(n.ID)}, cell{Text: strconv.Itoa(n.Votes)}, r.state.nodeState(n.Name), uptime, host)
+	}
+	return r.show(&page{Title: "Nodes", Tab: "nodes", Live: true, Cards: []*card{table},
+		Buttons: r.only(mayChangeNodes, button{Label: "Add", Style: "primary", Href: r.url("add-nodes")})})
+}
+
+func (r *request) nodePage() error {
+	doc, name := r.draft(), r.PathValue("name")
+	node := named(element(doc.Root, "clusternodes"), name)
+	if node == nil {
+		return errNotFound
+	}
+	state, verbs := r.state.nodeState(name), []string{"join"}
+	if slices.Contains(r.state.status.Standby, name) && r.state.member(name) {
+		verbs = []string{"leave", "resume"}
+	} else if r.state.member(name) {
+		verbs = []string{"leave", "standby"}
+	}
+	services := &card{Title: "Services", Half: true, Head: []string{"Name", "Status"}}
+	for _, v := range r.state.status.Services {
+		if v.Node == name {
+			services.add(r.link("services", v.Name), r.state.serviceState(v.Name))
+		}
+	}
+	domains := &card{Title: "Failover Domains", Half: true, Head: []string{"Name", "Priority"}}
+	for _, d := range element(doc.Root, "rm", "failoverdomains").Elements() {
+		if member := named(d, name); member != nil {
+			domains.add(cell{Text: nameOf(d)}, cell{Text: member.Get("priority")})
+		}
+	}
+	return r.show(&page{Title: name, Badge: notice{state.Level, state.Text}, Tab: "nodes", Live: true, Buttons: r.nodeButtons(name, append(verbs, "reboot", "fence")...),
+		Cards: []*card{r.methodsCard(node), r.propertiesCard(node), r.daemonsCard(name), services, domains}})
+}
+
+func (r *request) propertiesCard(node *xmldoc.Element) *card {
+	c := &card{Title: "Properties", Half: true, Head: []string{"Property", "Value"},
+		Buttons: append(r.only(mayConfigure, r.dialogButton("Update Properties", "node", node)), r.only(mayChangeNodes, button{Label: "Connect", Href: r.url("connect", "name", nameOf(node))})...)}
+	uptime, host := r.contact(nameOf(node))
+	c.add(cell{Text: "Number of votes"}, cell{Text: cmp.Or(node.Get("votes"), "1")})
+	c.add(cell{Text: "ricci host"}, host)
+	if p := r.state.peer(nameOf(node)); p != nil {
+		c.add(cell{Text: "ricci port"}, cell{Text: strconv.Itoa(p.Port)})
+		c.add(cell{Text: "Certificate"}, cell{Note: p.Fingerprint})
+		c.add(cell{Text: "Uptime"}, uptime)
+	}
+	return c
+}
+
+func (r *request) daemonsCard(name string) *card {
+	c, p := &card{Title: "Cluster Daemons", Half: true}, r.state.peer(name)
+	daemons, err := ask(r, p, (*client.Client).Daemons)
+	if p == nil {
+		err = errNotConnected
+	}
+	if err != nil {
+		c.Notices = []notice{{unknown, sentence(err)}}
+		return c
+	}
+	c.Head = []string{"Daemon", "Status"}
+	for _, d := range daemons {
+		state := cell{Level: idle, Text: "Not running"}
+		if d.Running {
+			state = cell{Level: good, Text: "Running"}
+		}
+		c.add(cell{Text: d.Name}, state)
+	}
+	return c
+}
+
+func (r *request) nodeDialog(_, node *xmldoc.Element) (*dialog, error) {
+	s := bind("", "", node, field{Attr: "votes", Label: "Number of votes", Kind: number, Default: "1"}, field{Attr: "weight", Label: "DLM Lockspace Weight", Kind: number, Advanced: true})
+	delay := bind("Fencing", "", element(node, "fence"), field{Attr: "delay", Label: "Fence Delay (seconds)", Kind: number, Default: "0", Help: "The other nodes wait this long before they fence this one."})
+	d := newDialog("Properties of "+nameOf(node), func(e *editor) string {
+		if e.update(s, delay); s.get("votes").changed() {
+			e.balanceVotes()
+		}
+		return "Change " + describe(node)
+	}, s, delay)
+	d.Intro = "To change the ricci host or port, choose Connect on the node's page."
+	return d, nil
+}

@@ -1,0 +1,336 @@
+package luci
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/explain"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/daemon/health"
+)
+
+// visible returns the clusters that the user may see, the worst first.
+func (r *request) visible() (all []*snapshot) {
+	for _, c := range r.s.allClusters() {
+		if r.user.may(mayView, c.name) {
+			all = append(all, c.snapshot())
+		}
+	}
+	slices.SortFunc(all, func(a, b *snapshot) int {
+		return cmp.Or(b.Level.urgency()-a.Level.urgency(), cmp.Compare(a.Status, b.Status), cmp.Compare(a.Name, b.Name))
+	})
+	return all
+}
+
+// clustersPage begins a page that lists clusters, and returns those that it shows.
+func (r *request) clustersPage(title string, all []*snapshot) (*page, []*snapshot) {
+	p := &page{Title: title, Live: true, Search: "Find a cluster, node or service",
+		Buttons: append(r.only(mayImport, button{Label: "Add", Of: "an existing cluster", Href: "/import"}), r.only(mayCreate, button{Label: "Create", Of: "a new cluster", Style: "primary", Href: "/create"})...)}
+	return p, paginate(r, p, slices.DeleteFunc(slices.Clone(all), func(s *snapshot) bool { return !matches(r.FormValue("q"), s.words...) }))
+}
+
+// tile is a figure at the top of a page.
+type tile struct {
+	Label, Value, Note string
+	Level              level
+}
+
+func fraction(part, whole int) string { return fmt.Sprintf("%d of %d", part, whole) }
+
+func either(ok bool, otherwise level) level {
+	if ok {
+		return good
+	}
+	return otherwise
+}
+
+func (r *request) homePage() error {
+	all := r.visible()
+	p, shown := r.clustersPage("Homebase", all)
+	var healthy, joined, nodes, running, services int
+	for _, s := range all {
+		joined, nodes, running, services = joined+s.Joined, nodes+len(s.Nodes), running+s.Running, services+s.Services
+		if s.Level == good {
+			healthy++
+		}
+	}
+	var tiles []tile
+	if len(all) > 0 {
+		p.Lead = "All your clusters, the worst first."
+		tiles = []tile{{"Clusters healthy", fraction(healthy, len(all)), "", all[0].Level}, {"Nodes joined", fraction(joined, nodes), "", either(joined == nodes, bad)},
+			{"Services running", fraction(running, services), "", either(running == services, busy)}}
+	}
+	p.template, p.Data = "home", map[string]any{"Tiles": tiles, "Clusters": shown}
+	return r.show(p)
+}
+
+func (r *request) managePage() error {
+	p, shown := r.clustersPage("Manage Clusters", r.visible())
+	table := &card{Head: []string{"Cluster Name", "Status", "Votes", "Expected Votes", "Minimum Quorum", "Nodes Joined", ""}}
+	for _, s := range shown {
+		row := make([]cell, len(table.Head))
+		row[0], row[1] = cell{Text: s.Name, Href: s.Href}, cell{Level: either(s.status.Quorate, s.Level), Text: s.Status}
+		if s.speaker != nil {
+			row[2].Text, row[3].Text, row[4].Text = strconv.Itoa(s.status.Votes), strconv.Itoa(s.status.Expected), strconv.Itoa(s.status.Quorum)
+			row[5].Text = fraction(s.Joined, len(s.Nodes))
+		}
+		if r.user.may(mayRemove, s.Name) {
+			row[6].Buttons = []button{{Label: "Remove", Of: s.Name, Style: "danger", Post: s.Href + "remove"}}
+		}
+		table.add(row...)
+	}
+	p.Cards = []*card{table}
+	return r.show(p)
+}
+
+func (s *snapshot) tiles() []tile {
+	if s.speaker == nil {
+		return nil
+	}
+	quorum := tile{"Quorum", s.Status, fmt.Sprintf("%s, %d needed", count(s.status.Votes, "vote"), s.status.Quorum), either(s.status.Quorate, bad)}
+	if d := s.status.Disk; d != nil {
+		quorum.Note += map[bool]string{true: ", with the quorum disk", false: ", quorum disk offline"}[d.Online]
+	}
+	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "", either(s.Joined == len(s.Nodes), bad)}
+	nodes.Note = strings.Join(s.status.Losses(), " ")
+	services := tile{"Services running", fraction(s.Running, s.Services), fmt.Sprint("Configuration version ", s.conf.Version), either(s.Running == s.Services, busy)}
+	if !s.status.Complete {
+		services.Value, services.Level = "Unknown", unknown
+	}
+	return []tile{quorum, nodes, services, s.fencingTile()}
+}
+
+func (s *snapshot) fencingTile() tile {
+	proven := 0
+	for _, n := range s.conf.Nodes {
+		if s.unfenced(n.Name) {
+			return tile{"Fencing", "Waiting", n.Name + " is not fenced yet", bad}
+		}
+		if s.node(n.Name).Proven {
+			proven++
+		}
+	}
+	if n := s.troubled(health.KindFencingBroken); n > 0 {
+		return tile{"Fencing", "Failed", "for " + count(n, "node"), bad}
+	}
+	level := either(proven == len(s.Nodes), busy)
+	if s.troubled(health.KindFencingMissing) > 0 {
+		level = bad
+	}
+	return tile{"Fencing", fraction(proven, len(s.Nodes)), "nodes have proven fencing", level}
+}
+
+// The matrix has a column for each node and a row for each service group. Each Href
+// leads to a what-if.
+type (
+	matrixColumn struct {
+		Name, Href, Votes, Fence string
+		State                    cell
+		Chosen                   bool
+	}
+	matrixRow struct {
+		Name, Href, Note string
+		// State is set if no cell shows it.
+		State cell
+		Cells []matrixCell
+	}
+	matrixCell struct{ Class, Text, Choice, Label, Href string }
+)
+
+func ordinal(n int) string {
+	switch {
+	case n == 0:
+		return ""
+	case n%10 > 3 || n%100/10 == 1:
+		return strconv.Itoa(n) + "th"
+	}
+	return strconv.Itoa(n) + []string{"th", "st", "nd", "rd"}[n%10]
+}
+
+// whatIf is the address of the overview with a question.
+func (r *request) whatIf(verb, service, node string) string {
+	return r.url("", "if", verb, "service", service, "node", node, "q", r.FormValue("q"))
+}
+
+func (r *request) matrixRow(m *explain.Matrix, row explain.Row, move client.Move) matrixRow {
+	v, state := r.state.services[row.Name], r.state.serviceState(row.Name)
+	out := matrixRow{Name: row.Name, Href: r.whatIf("fail", row.Name, ""), Note: strings.Join(row.Addresses, ", "), State: state}
+	verb := "relocate"
+	if v.State != "started" {
+		verb, out.Href = "enable", r.whatIf("enable", row.Name, "")
+	}
+	for i, place := range row.Cells {
+		if r.spentAll() {
+			break
+		}
+		node := m.Columns[i].Name
+		c := matrixCell{Class: "free", Choice: ordinal(place.Choice), Label: r.counted(row.Name + " on " + node + ": " + place.String())}
+		switch {
+		case node == move.To:
+			c.Class, c.Text = "arrives", "Would start"
+		case node == move.From:
+			c.Class, c.Text = "leaves", "Would stop"
+		case node == v.Node:
+			c.Class, c.Href = "owner "+string(state.Level), r.link("services", row.Name).Href
+			c.Text, _, _ = strings.Cut(state.Text, " on ")
+		case !place.Allowed:
+			c.Class = "barred"
+		case r.state.active(node):
+			c.Href = r.whatIf(verb, row.Name, node)
+		default:
+			c.Class = "away"
+		}
+		if out.Cells = append(out.Cells, c); node == v.Node {
+			out.State = cell{Note: state.Note}
+		}
+	}
+	return out
+}
+
+// matrix is made once for each configuration, when somebody first looks.
+func (r *request) matrix() *explain.Matrix {
+	r.c.matrixMu.Lock()
+	defer r.c.matrixMu.Unlock()
+	if r.c.matrixOf != r.state.conf {
+		r.c.matrix, r.c.matrixOf = explain.NewMatrix(r.state.conf.Doc, resource.Builtin()), r.state.conf
+	}
+	return r.c.matrix
+}
+
+func (r *request) overviewPage() error {
+	p, m := &page{Title: "Overview", Live: true, template: "overview", Search: "Find a service or address"}, r.matrix()
+	if r.state.drift {
+		n := strconv.Itoa(r.state.conf.Version)
+		p.Buttons = r.only(mayConfigure, button{Label: "Activate Version " + n + " Everywhere", Post: r.url("sync", "version", n)})
+	}
+	plan, moves := r.whatIfCard()
+	if len(moves) > 0 { // the reasons go below, so that the cells stay in sight
+		p.Cards = []*card{{Title: "Why It Would Move", Head: plan.Head, Rows: plan.Rows}}
+		plan.Head, plan.Rows = nil, nil
+	}
+	var columns []matrixColumn
+	for _, c := range m.Columns {
+		column := matrixColumn{Name: c.Name, Href: r.link("nodes", c.Name).Href, Votes: count(c.Votes, "vote"), Fence: strings.Join(c.Fence, " → "),
+			State: r.state.nodeState(c.Name), Chosen: c.Name == r.FormValue("node")}
+		if r.state.member(c.Name) {
+			column.Href = r.whatIf("kill", "", c.Name)
+		}
+		columns = append(columns, column)
+	}
+	var rows []matrixRow
+	for _, row := range paginate(r, p, r.rowsToShow(m, moves)) {
+		rows = append(rows, r.matrixRow(m, row, moves[row.Name]))
+	}
+	p.Data = map[string]any{"Tiles": r.state.tiles(), "Problems": r.state.Worst(8), "Plan": plan,
+		"Columns": columns, "Rows": rows, "Timeline": r.url("timeline")}
+	return r.show(p)
+}
+
+// rowsToShow keeps rows in their places while they fit on a page. Beyond that, those
+// that would move or need a person come first.
+func (r *request) rowsToShow(m *explain.Matrix, moves map[string]client.Move) []explain.Row {
+	var first, rest []explain.Row
+	for _, row := range m.Rows {
+		_, moving := moves[row.Name]
+		switch {
+		case !matches(r.FormValue("q"), append([]string{row.Name}, row.Addresses...)...):
+		case len(m.Rows) > pageSize && (moving || r.state.serviceState(row.Name).Level == bad):
+			first = append(first, row)
+		default:
+			rest = append(rest, row)
+		}
+	}
+	return append(first, rest...)
+}
+
+// questions are the events that rgmanager can plan for.
+var questions = []option{{"kill", "fails"}, {"leave", "leaves"}, {"standby", "goes on standby"},
+	{"fail", "fails"}, {"relocate", "moves"}, {"disable", "is disabled"}, {"enable", "starts"}}
+
+// whatIfCard answers the question in the address; it is nil without one.
+func (r *request) whatIfCard() (*card, map[string]client.Move) {
+	verb, service, node := r.FormValue("if"), r.FormValue("service"), r.FormValue("node")
+	if labelOf(questions, verb) == "" {
+		return nil, nil
+	}
+	title, others, open := cmp.Or(service, node)+" "+labelOf(questions, verb), questions[3:6], r.link("services", service)
+	var do []button
+	switch {
+	case service == "":
+		others, open, do = questions[:3], r.link("nodes", node), r.nodeButtons(node, verb)
+	case verb == "enable":
+		title, others, do = strings.TrimSuffix(title+" on "+node, " on "), nil, r.serviceButtons(service, node, "start")
+	case verb != "fail":
+		title, do = strings.TrimSuffix(title+" to "+node, " to "), r.serviceButtons(service, node, verb)
+	}
+	c, moves := r.planCard("What if "+title+"?", strings.Join(strings.Fields(verb+" "+service+" "+node), " "))
+	if service != "" {
+		node = ""
+	}
+	for _, o := range others {
+		if o.Value != verb {
+			c.Buttons = append(c.Buttons, button{Label: "If it " + o.Label, Href: r.whatIf(o.Value, service, node)})
+		}
+	}
+	c.Buttons = append(c.Buttons, button{Label: "Details", Of: open.Text, Href: open.Href}, button{Label: "Close", Href: r.whatIf("", "", "")})
+	for _, b := range do {
+		b.Style = "primary"
+		c.Buttons = append(c.Buttons, b)
+	}
+	return c, moves
+}
+
+// doubts says where the assumptions of a plan do not hold: rgmanager takes quorum and
+// fencing for granted.
+func (s *snapshot) doubts(event string) (out []notice) {
+	verb, name, _ := strings.Cut(event, " ")
+	n := s.conf.Node(name)
+	if n == nil || verb != "kill" && verb != "leave" {
+		return nil
+	}
+	if why := s.node(name).CannotLose; verb == "kill" && why != "" {
+		out = append(out, notice{bad, "Whatever this plan says, the cluster cannot lose " + name + ": " + why + "."})
+	}
+	if left := s.status.Votes - n.Votes; verb == "leave" && left < s.status.Quorum {
+		const format = "That leaves %s, and the quorum needs %d. Without a quorum all services stop, whatever this plan says."
+		out = append(out, notice{bad, fmt.Sprintf(format, count(left, "vote"), s.status.Quorum)})
+	}
+	return out
+}
+
+// planCard asks rgmanager what it would do. The moves are by service.
+func (r *request) planCard(title, event string) (*card, map[string]client.Move) {
+	c, moves := &card{Title: title, Help: "Nothing has been changed."}, map[string]client.Move{}
+	plan, err := ask(r, r.state.speaker, func(c *client.Client, ctx context.Context) (*client.Plan, error) { return c.Plan(ctx, event) })
+	if err != nil {
+		c.Notices = []notice{{unknown, sentence(err)}}
+		return c, nil
+	}
+	c.Notices = r.state.doubts(event)
+	if plan.Assumed != "" {
+		c.Help += " Assumed: " + strings.TrimSuffix(plan.Assumed, ".") + "."
+	}
+	if len(plan.Moves) == 0 {
+		c.Notices = append(c.Notices, notice{idle, strings.TrimSpace("No service would move. " + plan.Result)})
+		return c, nil
+	}
+	const most = 10 // the matrix shows them all
+	c.Head = []string{"Service", "From", "To", "Why"}
+	for _, m := range plan.Moves {
+		to := cell{Text: m.To}
+		if moves[m.Service] = m; m.To == "" {
+			to = cell{Level: bad, Text: "Nowhere", Note: m.State}
+		}
+		c.add(cell{Text: m.Service}, cell{Text: m.From}, to, cell{Text: r.hide(m.Why)})
+	}
+	if len(c.Rows) > most {
+		slices.SortStableFunc(c.Rows, func(a, b []cell) int { return cmp.Compare(b[2].Level.urgency(), a[2].Level.urgency()) })
+		c.Rows, c.Help = c.Rows[:most], fmt.Sprintf("%s The table explains %s moves.", c.Help, fraction(most, len(c.Rows)))
+	}
+	return c, moves
+}

@@ -1,0 +1,98 @@
+//go:build linux
+
+package luci
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// planted has passwords wherever people put them. fence-hush also stands where no word tells it.
+var planted = strings.NewReplacer(`<logging to_syslog="no"/>`, `<logging to_syslog="no">
+<alert name="chat" url="https://chat/url-hush" secret="key-hush"><header name="X-Own" value="header-hush"/></alert></logging>
+<quorumd label="q"><heuristic program="mysqladmin -P 3306 -pmysql-hush ping"/><heuristic program="curl -u mon:curl-hush https://gw/"/>
+<heuristic program="/usr/local/bin/mine fence-hush"/></quorumd>`,
+	`port="G1"`, `port="G1" token="token-hush" passwd_script="echo script-hush" apikey="secret:cloud"`,
+	`<script name="web" file="/etc/init.d/web"/>`, `<script name="web" file="/etc/init.d/web"/><netfs ref="share"/>
+<ocf name="proxy" agent="heartbeat:nginx" status10url="https://mon:a@b-hush@localhost/" db_pass="db-hush" auth_token="auth-hush"
+ options="--password 'two words-hush'" check="redis-cli -a redis-hush ping" mine="fence-hush"/>`)
+
+// blab has a node repeat passwords in all that it tells.
+func blab(answer *xmldoc.Element) {
+	const said = "refused fence-hush and mysql-hush; curl -u a:other-hush"
+	results := map[string]any{
+		"doctor":        []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
+		"timeline":      []client.Event{{Text: said, Why: said}},
+		"fence_proofs":  []client.Proof{{Device: "zvm", Node: "n1", Detail: said}},
+		"fence_history": []map[string]string{{"detail": said}},
+		"status": json.RawMessage(`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"configVersion":1,
+			"problems":[{"level":"bad","text":"` + said + `"}],"nodes":[{"name":"n1","state":"online"}],
+			"services":[{"name":"web","state":"failed","level":"bad","reason":"` + said + `"}]}`),
+	}
+	answer.Walk(func(e *xmldoc.Element) {
+		if result := results[e.Get("function_name")]; result != nil {
+			for above := e; above != nil; above = above.Parent {
+				if above.Get("status") != "" { // it has failed for lack of daemons
+					above.SetAttr("status", fmt.Sprintf("%d", ricci.Done))
+				}
+			}
+			for _, v := range e.Elements() {
+				e.Remove(v)
+			}
+			e.Append(xmldoc.NewElement("var", "name", "success", "type", "boolean", "value", "true"))
+			e.Append(xmldoc.NewElement("var", "name", client.Result, "type", "string", "value", string(must(json.Marshal(result)))))
+		}
+	})
+}
+
+// TestNobodySeesPasswords relies on browser.load, which fails for a page with one.
+func TestNobodySeesPasswords(t *testing.T) {
+	c := newConsole(t)
+	nodes := install(t, planted.Replace(sample("c", "n1", "n2")), "n1")
+	n := nodes[0]
+	n.Tamper(func(*xmldoc.Element) {}, blab)
+	c.add(nodes)
+	viewer := c.as("guest", mayView).click("c").awaits("refused ***")
+	viewer.crawl()
+	for _, row := range access { // it has each route
+		if method, address := requestOf(row.request); method == http.MethodGet {
+			viewer.send(method, address, "")
+		}
+	}
+	viewer.open("/cluster/c/versions/1").sees("-p*** ping", "mine ***", `apikey="secret:cloud"`)
+	for _, page := range []string{"timeline", "doctor", "fences", "services"} {
+		viewer.open("/cluster/c/" + page).sees("refused ***")
+	}
+	// A search must not confirm a password letter by letter.
+	viewer.open("/cluster/c/timeline?q=fence-hu").sees("No event")
+
+	// An editor changes something else, and the passwords stay.
+	editor := c.as(root)
+	editor.crawl()
+	editor.open("/cluster/c/configure/qdisk")
+	editor.fill("Heuristic 1 > Score", "2", "Heuristic 2 > Path to Program", "curl -v -u *** https://gw/").
+		click("Review and Apply").sees("Type the password again")
+	editor.fill("Heuristic 2 > Path to Program", "curl -u *** https://gw/").click("Review and Apply").open("/cluster/c/review").sees(`score="2"`)
+	draft, _ := replay(c.cluster("c").snapshot().conf.Doc, c.cluster("c").pending(root))
+	if text := string(draft.Bytes()); !holds(text, []string{"-pmysql-hush ping", "mon:curl-hush", "!" + masked}) {
+		t.Errorf("the form has destroyed a password:\n%s", text)
+	}
+
+	const file = " " + config.Path
+	for _, command := range []string{"haobox explain", "haobox explain --format=json", "haobox export --to pcs", "haobox doctor --times",
+		"haobox migrate" + file, "ccs_config_validate", "ccs_tool lsnode -v", "ccs_tool lsfence -v", "rg_test test" + file,
+		"ccs --lsquorum --lsservices --lsfencedev --lsfenceinst --lsmisc -f" + file} {
+		out, _ := n.Command(t.Context(), strings.Fields(command)...).CombinedOutput() // some find faults in this file
+		if len(out) < 50 || strings.Contains(string(out), "-"+hush) {
+			t.Errorf("%s shows a password, or nothing:\n%s", command, out)
+		}
+	}
+}

@@ -1,0 +1,296 @@
+package luci
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+func serviceGroups(doc *xmldoc.Document) []*xmldoc.Element {
+	return slices.DeleteFunc(element(doc.Root, "rm").Elements(), func(e *xmldoc.Element) bool { return e.Name != "service" && e.Name != "vm" })
+}
+
+// serviceName is the name in a status: "web", or "vm:guest".
+func serviceName(e *xmldoc.Element) string {
+	return strings.TrimPrefix(e.Name+":", "service:") + nameOf(e)
+}
+
+func findService(doc *xmldoc.Document, name string) *xmldoc.Element {
+	for _, e := range serviceGroups(doc) {
+		if serviceName(e) == name {
+			return e
+		}
+	}
+	return nil
+}
+
+func autostarts(e *xmldoc.Element) bool { return isTrue(cmp.Or(e.Get("autostart"), "1")) }
+
+// serviceButtons act on one service group, or with "" on the ticked ones.
+func (r *request) serviceButtons(name, node string, verbs ...string) (out []button) {
+	if !r.mayRun(name) && (name != "" || !r.may(mayRunSome)) {
+		return nil
+	}
+	for _, verb := range verbs {
+		out = append(out, button{Label: capital(verb), Post: r.url("service-action", "do", verb, "name", name, "node", node, "back", r.URL.EscapedPath())})
+	}
+	return out
+}
+
+func serviceStep(verb, name, node string) (step client.Step, err error) {
+	switch verb {
+	case "start", "relocate":
+		return client.StartService(name, node), nil
+	case "migrate":
+		if !strings.HasPrefix(name, "vm:") { // ricci would take it for the virtual machine of that name
+			return step, fmt.Errorf("cannot migrate %s: it is not a virtual machine; relocate it", name)
+		}
+		return client.MigrateService(name, node), nil
+	case "restart":
+		return client.RestartService(name), nil
+	case "disable":
+		return client.DisableService(name), nil
+	case "freeze", "unfreeze":
+		return client.FreezeService(name, verb == "freeze"), nil
+	}
+	return step, errNotFound
+}
+
+// serviceWarning is what the user has to confirm, or "".
+func (r *request) serviceWarning(verb string, names []string) string {
+	switch verb {
+	case "disable":
+		return "The service group stops, and stays stopped until somebody starts it."
+	case "restart":
+		return "The service group stops and starts again. Its clients are interrupted."
+	case "start", "relocate":
+		for _, name := range names {
+			if r.state.services[name].State == "failed" {
+				return name + " has failed, and parts of it may still be running. Make sure that they are not: running it twice can destroy data."
+			}
+		}
+	}
+	return ""
+}
+
+func (r *request) serviceAction() error {
+	names, err := r.selected(func(name string) bool { return findService(r.state.conf.Doc, name) != nil })
+	if err != nil {
+		return err
+	}
+	verb, node := r.FormValue("do"), r.FormValue("node")
+	if node != "" && r.state.conf.Node(node) == nil {
+		return fmt.Errorf("the cluster has no node %.80q", node)
+	}
+	var steps []client.Step
+	for _, name := range names {
+		if !r.mayRun(name) {
+			r.did = fmt.Sprintf("Act on %s: %.20s", name, verb)
+			return errForbidden
+		}
+		step, err := serviceStep(verb, exactName(r.state.conf.Doc, name), node)
+		if err != nil {
+			return err
+		}
+		// To ricci, starting a running service means moving it.
+		if v := r.state.services[name]; verb == "start" && v.State == "started" && cmp.Or(node, v.Node) == v.Node {
+			r.tell(idle, "%s is already running on %s.", name, v.Node)
+		} else {
+			steps = append(steps, step)
+		}
+	}
+	title := strings.TrimSuffix(capital(verb)+" "+strings.Join(names, ", ")+" → "+node, " → ")
+	if warning := r.serviceWarning(verb, names); warning != "" && !r.confirmed("") {
+		return r.confirm(&page{Title: title + "?", Tab: "services", Form: &form{Intro: warning, Button: capital(verb), Back: r.back("services")}}, "")
+	}
+	if len(steps) > 0 {
+		r.did = title
+		if err := r.record(); err != nil {
+			return err
+		}
+		if err := r.c.start(r.Context(), r.user.Name, title, r.state.speaker, steps...); err != nil {
+			return err
+		}
+	}
+	return r.redirect(r.back("services"))
+}
+
+// draftState is serviceState for a group that may exist only in the user's changes.
+func (r *request) draftState(name string) cell {
+	if _, known := r.state.services[name]; !known && findService(r.state.conf.Doc, name) == nil {
+		return cell{Level: idle, Text: "Not applied yet"}
+	}
+	return r.state.serviceState(name)
+}
+
+func (r *request) servicesPage() error {
+	table := &card{Head: []string{"", "Name", "Status", "Last Change", "Autostart", "Failover Domain", ""}, Buttons: r.serviceButtons("", "", "start", "restart", "disable")}
+	p := &page{Title: "Service Groups", Tab: "services", Live: true, Search: "Find a service group", Cards: []*card{table},
+		Buttons: append(r.only(mayConfigure, button{Label: "New Virtual Machine", Href: r.url("edit/service", "type", "vm")}), r.addButton("service")...)}
+	for _, e := range r.found(p, serviceGroups(r.draft())) {
+		name, box := serviceName(e), cell{}
+		if r.mayRun(name) {
+			box.Tick = name
+		}
+		table.add(box, r.link("services", name), r.draftState(name), cell{Text: r.ago(r.state.services[name].Since)},
+			yesNo(autostarts(e)), cell{Text: cmp.Or(e.Get("domain"), "None")}, cell{Buttons: r.rowButtons("service", e)})
+	}
+	return r.show(p)
+}
+
+func (r *request) servicePage() error {
+	doc, name := r.draft(), r.PathValue("name")
+	e := findService(doc, name)
+	if e == nil {
+		return errNotFound
+	}
+	state := r.draftState(name)
+	p := &page{Title: name, Lead: r.values(e), Badge: notice{state.Level, state.Text}, Tab: "services", Live: true,
+		Buttons: r.rowButtons("service", e)}
+	if state.Note != "" {
+		p.Notices = []notice{{state.Level, state.Note}}
+	}
+	if e.Name == "service" {
+		p.Cards = append(p.Cards, r.treeCard(doc, e))
+	}
+	if _, known := r.state.services[name]; known {
+		p.Cards = append(p.Cards, r.controlCard(name), r.whyCard(name))
+	}
+	return r.show(p)
+}
+
+// moveVerbs are the ways to bring a service group to another node.
+func (r *request) moveVerbs(name string) []string {
+	switch {
+	case r.state.services[name].State != "started":
+		return []string{"start"}
+	case strings.HasPrefix(name, "vm:"):
+		return []string{"relocate", "migrate"}
+	}
+	return []string{"relocate"}
+}
+
+// controlCard is figure 31 of the manual: start a service group on a chosen node.
+func (r *request) controlCard(name string) *card {
+	v, verbs := r.state.services[name], []string{"start", "disable", "freeze"}
+	if slices.Contains(v.Flags, "frozen") {
+		verbs = []string{"unfreeze"}
+	} else if v.State == "started" {
+		verbs[0] = "restart"
+	}
+	c := &card{Title: "Where It Runs", Head: []string{"Node", "Status", ""}, Buttons: r.serviceButtons(name, "", verbs...)}
+	for _, n := range r.state.conf.Nodes {
+		state, buttons := r.state.nodeState(n.Name), []button(nil)
+		if n.Name == v.Node {
+			state = r.state.serviceState(name)
+		} else if r.state.member(n.Name) {
+			state.Level, buttons = "", r.serviceButtons(name, n.Name, r.moveVerbs(name)...)
+			for i, b := range buttons {
+				buttons[i].Label = strings.Replace(b.Label+" to ", "Start to", "Start on", 1) + n.Name
+			}
+		}
+		c.add(r.link("nodes", n.Name), state, cell{Buttons: buttons})
+	}
+	return c
+}
+
+func (r *request) whyCard(name string) *card {
+	c := &card{Title: "Why"}
+	why, err := ask(r, r.state.speaker, func(c *client.Client, ctx context.Context) (*api.Why, error) { return c.Why(ctx, name) })
+	if err != nil {
+		c.Notices = []notice{{unknown, sentence(err)}}
+		return c
+	}
+	for text := range strings.Lines(why.Text(time.Local)) {
+		c.Lines = append(c.Lines, line{Text: r.counted(r.hide(strings.TrimRight(text, "\n")))})
+	}
+	return c
+}
+
+// treeCard is the editor for the resources of a service group.
+func (r *request) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *card {
+	order := map[*xmldoc.Element]int{}
+	if top := config.Decode(doc).Set(r.rules().Clone()).TopLevel("service", nameOf(service)); top != nil {
+		numberStarts(top, order)
+	}
+	c := &card{Title: "Resources", Tree: r.branches(service, order), Buttons: r.only(mayConfigure, r.dialogButton("Add Resource", "child", service)),
+		Help: "The numbers are the start order. Storage and addresses go first, and a child starts after its parent."}
+	if c.Tree == nil {
+		c.Help = "This service group has no resources yet."
+	}
+	return c
+}
+
+// numberStarts counts as rgmanager starts: types with a start level first, by level.
+func numberStarts(n *resource.Node, order map[*xmldoc.Element]int) {
+	order[n.Elem] = len(order)
+	for level := 1; level <= resource.MaxLevel+1; level++ {
+		for _, child := range n.Children {
+			declared := cmp.Or(n.Resource.Rule.Child(child.Elem.Name), &resource.Child{})
+			if cmp.Or(declared.Start, resource.MaxLevel+1) == level {
+				numberStarts(child, order)
+			}
+		}
+	}
+}
+
+func (r *request) branches(parent *xmldoc.Element, order map[*xmldoc.Element]int) (out []branch) {
+	for _, e := range parent.Elements() {
+		if r.spentAll() {
+			break
+		}
+		b := branch{Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.values(e), Below: r.branches(e, order)}
+		if e.Name == "action" {
+			b.Buttons = r.branchButtons(e)
+		} else {
+			b.Buttons = r.branchButtons(e, r.dialogButton("Add Child Resource", "child", e), r.dialogButton("Edit", "resource", e))
+		}
+		if e.Get("ref") != "" {
+			b.Kind += ", global"
+		}
+		out = append(out, b)
+	}
+	return out
+}
+
+// serviceSection is figure 26 of the manual.
+func (r *request) serviceSection(root, e *xmldoc.Element) *section {
+	s := &section{Fields: withRest(ruleFields(cmp.Or(r.rules().Find(e.Name), resource.Builtin().Find(e.Name))), e)}
+	*s.get("name") = nameField("Service Name", e)
+	domain := s.get("domain")
+	domain.Options = []option{{"", "None"}}
+	for _, d := range element(root, "rm", "failoverdomains").Elements() {
+		domain.Options = append(domain.Options, option{nameOf(d), nameOf(d)})
+	}
+	return bind("", "", e, s.Fields...)
+}
+
+func (r *request) addServiceDialog(root, _ *xmldoc.Element) (*dialog, error) {
+	kind, d := "service", newDialog("Add Service Group to Cluster", nil)
+	d.Intro = "You add its resources on the next page."
+	if r.chosen() == "vm" {
+		kind, d = "vm", newDialog("Add Virtual Machine to Cluster", nil)
+	}
+	s := r.serviceSection(root, xmldoc.NewElement(kind))
+	d.Sections = []*section{s}
+	d.submit = func(e *editor) string {
+		e.add("add"+kind, "service group", s)
+		added := xmldoc.NewElement(kind, "name", s.get("name").Value)
+		_, d.next = r.home(added)
+		return "Add " + describe(added)
+	}
+	return d, nil
+}
+
+func (r *request) serviceDialog(root, at *xmldoc.Element) (*dialog, error) {
+	return updateDialog(at, r.serviceSection(root, at)), nil
+}

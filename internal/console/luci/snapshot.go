@@ -1,0 +1,259 @@
+package luci
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+// snapshot is what luci knows of a cluster at one moment. It never changes.
+type snapshot struct {
+	summary
+	count   int
+	conf    *config.Config
+	confKey string
+	refused refusedConf
+	peers   []*peer
+	// speaker is the node with the best view, nil if none answers. status is that view,
+	// or an empty one.
+	speaker  *peer
+	status   *client.Status
+	services map[string]health.Service
+	owed     map[string]int
+	tasks    []task
+	// drift: the nodes do not all have, and use, the same cluster.conf.
+	drift bool
+}
+
+// summary is a cluster in a list of clusters.
+type summary struct {
+	Name, Href string
+	Level      level
+	// Status is "Quorate", "Not Quorate" or "Unknown".
+	Status                    string
+	Nodes                     []notice
+	Joined, Running, Services int
+	Problems                  []notice
+	// words are the names that a search finds it by.
+	words []string
+}
+
+// Health is the level in words.
+func (s summary) Health() string {
+	if s.Status != "Quorate" {
+		return s.Status
+	}
+	return map[level]string{good: "Healthy", busy: "Needs a look", bad: "Needs attention"}[s.Level]
+}
+
+// Worst returns the n worst problems, and a line that counts the rest.
+func (s summary) Worst(n int) []notice {
+	if len(s.Problems) <= n+1 {
+		return s.Problems
+	}
+	return append(s.Problems[:n:n], notice{idle, fmt.Sprintf("and %d more", len(s.Problems)-n)})
+}
+
+func (c *cluster) snapshot() *snapshot {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.view != nil {
+		return c.view
+	}
+	s := &snapshot{conf: c.conf, confKey: c.confKey, status: &client.Status{}, owed: maps.Clone(c.record.Owed), tasks: slices.Clone(c.record.Tasks)}
+	s.count, _ = c.changes.peek()
+	s.refused = c.refused
+	var all []*client.Status
+	for _, p := range c.peers {
+		s.peers, all = append(s.peers, p.slim()), append(all, p.status)
+	}
+	if best := client.Best(all); best != nil {
+		s.speaker, s.status = s.peers[slices.Index(all, best)], best
+	}
+	s.summarize(c.name)
+	c.view = s
+	return s
+}
+
+func (s *snapshot) summarize(name string) {
+	s.summary = summary{Name: name, Href: clusterURL(name), Level: levelOf(s.status.Level), Status: "Quorate", words: []string{name}}
+	switch {
+	case s.speaker == nil:
+		s.Level, s.Status = unknown, "Unknown"
+		s.problem(unknown, "No node answers. The cluster may still be running.")
+	case !s.status.Quorate:
+		s.Level, s.Status = bad, "Not Quorate"
+	}
+	for _, n := range s.refusal() {
+		s.problem(n.Level, "%s", n.Text)
+	}
+	for i, p := range s.status.Problems {
+		if i >= maxProblems {
+			p.Text, p.Remedy = "…", ""
+		}
+		since := ""
+		if !p.Since.IsZero() {
+			since = p.Since.Local().Format(" (since 15:04 MST on 2 January)")
+		}
+		l := levelOf(p.Level)
+		if l == good {
+			l = idle // advice must not look like something that works
+		}
+		s.problem(l, "%s%s", p.Line(), since)
+	}
+	s.services = make(map[string]health.Service, len(s.status.Services))
+	for _, v := range s.status.Services {
+		if s.services[v.Name] = v; v.State == "started" && s.member(v.Node) {
+			s.Running++
+		}
+	}
+	for _, e := range serviceGroups(s.conf.Doc) {
+		s.Services, s.words = s.Services+1, append(s.words, nameOf(e))
+	}
+	var unfenced []string
+	for _, n := range s.conf.Nodes {
+		state := s.nodeState(n.Name)
+		s.Nodes, s.words = append(s.Nodes, notice{state.Level, fmt.Sprintf("%.64s: %s", n.Name, state.Text)}), append(s.words, n.Name)
+		if s.member(n.Name) {
+			s.Joined++
+		}
+		s.judgeContact(n.Name)
+		if !canBeFenced(&n) {
+			unfenced = append(unfenced, n.Name)
+		}
+	}
+	if len(unfenced) > 0 && s.conf.Version > 0 && s.troubled(health.KindFencingMissing) == 0 { // the daemons may not run
+		s.problem(busy, "There is no fencing for %s, so services cannot fail over from there. Add a fence device, then a fence method on each node's page.", list(unfenced))
+	}
+	slices.SortStableFunc(s.Problems, func(a, b notice) int { return cmp.Compare(b.Level.urgency(), a.Level.urgency()) })
+}
+
+// troubled counts the cluster's problems of some kinds.
+func (s *snapshot) troubled(kinds ...health.Kind) (n int) {
+	for _, p := range s.status.Problems {
+		if slices.Contains(kinds, p.Kind) {
+			n++
+		}
+	}
+	return n
+}
+
+func (s *snapshot) problem(l level, format string, args ...any) {
+	s.Problems = append(s.Problems, notice{l, s.conf.Redactor().Text(fmt.Sprintf(format, args...))})
+	if l.urgency() > s.Level.urgency() {
+		s.Level = l
+	}
+}
+
+// judgeContact reports what is wrong between luci and a node.
+func (s *snapshot) judgeContact(name string) {
+	switch p := s.peer(name); {
+	case p == nil:
+		s.problem(busy, "Node %s is not connected to luci and gets no changes. Open the node and choose Connect.", name)
+	case errors.Is(p.err, client.ErrCertificate):
+		s.problem(bad, "Node %s shows a different certificate, so luci does not talk to it. If it was reinstalled, open the node and choose Connect.", name)
+	case s.owed[name] > 0:
+		s.problem(busy, "Node %s has missed version %d of the configuration. luci sends it as soon as the node takes it.", name, s.owed[name])
+	case p.err != nil:
+		s.problem(busy, "luci cannot reach node %s. The node's page says why.", name)
+	case p.status == nil || s.confKey == "" || s.refusal() != nil:
+	case p.status.ConfigVersion != s.conf.Version:
+		s.drift = true
+		s.problem(busy, "Node %s has version %d of the configuration, not %d.", name, p.status.ConfigVersion, s.conf.Version)
+	case p.status.Member && p.status.RunningVersion > 0 && p.status.RunningVersion != s.conf.Version:
+		s.drift = true
+		s.problem(busy, "Node %s has version %d of the configuration, but still runs with version %d.", name, s.conf.Version, p.status.RunningVersion)
+	}
+}
+
+// peer returns nil for a node that is not connected to luci.
+func (s *snapshot) peer(name string) *peer {
+	for _, p := range s.peers {
+		if p.Name == name {
+			return p
+		}
+	}
+	return nil
+}
+
+// source is the answering node with the newest cluster.conf, or nil.
+func (s *snapshot) source() *peer {
+	best := s.speaker
+	for _, p := range s.peers {
+		if best != nil && p.status != nil && p.status.ConfigVersion > best.status.ConfigVersion {
+			best = p
+		}
+	}
+	if best == nil || best.status.ConfigVersion == 0 {
+		return nil
+	}
+	return best
+}
+
+func (s *snapshot) node(name string) health.Node {
+	for _, n := range s.status.Nodes {
+		if n.Name == name {
+			return n
+		}
+	}
+	return health.Node{}
+}
+
+func (s *snapshot) member(name string) bool { return s.node(name).State == "online" }
+
+// active is a member that takes services.
+func (s *snapshot) active(name string) bool {
+	return s.member(name) && !slices.Contains(s.status.Standby, name)
+}
+
+// unfenced is a node that has failed and is not known to be off.
+func (s *snapshot) unfenced(name string) bool {
+	return s.node(name).Fencing == string(fencing.StateVictim)
+}
+
+func canBeFenced(n *config.Node) bool {
+	return slices.ContainsFunc(n.Methods, func(m config.Method) bool { return len(m.Devices) > 0 })
+}
+
+// nodeState uses the words of the original.
+func (s *snapshot) nodeState(name string) cell {
+	n, p := s.node(name), s.peer(name)
+	switch {
+	case s.member(name) && slices.Contains(s.status.Standby, name):
+		return cell{Level: busy, Text: "Standby"}
+	case s.member(name):
+		return cell{Level: levelOf(n.Level), Text: "Cluster Member"}
+	case n.State != "":
+		return cell{Level: bad, Text: "Not a cluster member", Note: labelOf([]option{{"victim", "not fenced yet"}, {"off", "fenced"}, {"left", "left cleanly"}}, n.Fencing)}
+	case p != nil && p.status != nil:
+		return cell{Level: bad, Text: "Not a cluster member"}
+	}
+	return cell{Level: unknown, Text: "Status unknown"}
+}
+
+func (s *snapshot) serviceState(name string) cell {
+	v, known := s.services[name]
+	c := cell{Level: levelOf(v.Level), Text: capital(v.State), Note: strings.Join(v.Flags, ", ")}
+	switch {
+	case !known:
+		return cell{Level: unknown, Text: "Unknown"}
+	case v.Node != "" && !s.member(v.Node):
+		c.Text = "Last seen on " + v.Node
+	case v.State == "started":
+		c.Text = "Running on " + v.Node
+	case v.State == "disabled" && c.Level != bad:
+		c.Level = idle
+	}
+	if why := v.Why(); why != "" {
+		c.Note = s.conf.Redactor().Text(why)
+	}
+	return c
+}

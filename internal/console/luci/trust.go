@@ -1,0 +1,193 @@
+package luci
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+)
+
+// trusts asks all nodes whom they trust. The notices name those that did not say.
+func (r *request) trusts() (all []trust.Trust, silent []notice) {
+	names := nodeNames(r.state.conf.Doc)
+	lists := make([][]trust.Trust, len(names))
+	errs := inParallel(len(names), func(i int) (err error) {
+		p := r.state.peer(names[i])
+		if p == nil {
+			return errNotConnected
+		}
+		lists[i], err = ask(r, p, (*client.Client).Trusts)
+		return err
+	})
+	for i, err := range errs {
+		if err != nil {
+			silent = append(silent, notice{unknown, fmt.Sprintf("Node %s may trust others as well. %s", names[i], sentence(err))})
+		}
+		all = trust.Merge(all, names[i], lists[i])
+	}
+	return all, silent
+}
+
+func (r *request) ownID() string { return trust.ID(r.s.Certificate.Certificate[0]) }
+
+func (r *request) trustPage() error {
+	all, silent := r.trusts()
+	table := &card{Head: []string{"Who", "From", "Since", "By", "Until", "Nodes", ""}}
+	p := &page{Title: "Trust", Tab: "trust", Notices: silent, Cards: []*card{table},
+		Lead: "Each of these amounts to root on the nodes. A name is what a certificate claims; the address is what the node saw."}
+	for _, t := range paginate(r, p, all) {
+		who, since, action := trust.Clean(t.Who()), "", cell{Note: "this console"}
+		if !t.Since.IsZero() {
+			since = t.Since.Local().Format(trust.Stamp)
+		}
+		if t.ID != r.ownID() {
+			action = cell{Buttons: []button{{Label: "Revoke", Of: who, Style: "danger", Post: r.url("revoke", "id", t.ID)}}}
+		}
+		table.add(cell{Text: who, Note: trust.Clean(string(t.Kind) + " " + trust.Short(t.ID))}, cell{Text: strings.Join(t.From, ", ")},
+			cell{Text: since}, cell{Text: trust.Clean(t.By)}, cell{Text: t.Term()}, cell{Text: list(t.Nodes)}, action)
+	}
+	return r.show(p)
+}
+
+func (r *request) revokeTrust() error {
+	id := r.FormValue("id")
+	if id == r.ownID() {
+		return errors.New("this is luci's own certificate; remove the cluster from luci to end that trust")
+	}
+	all, _ := r.trusts()
+	i := slices.IndexFunc(all, func(t trust.Trust) bool { return t.ID == id })
+	if i < 0 || !trust.IsID(id) {
+		return errors.New("no node that answers still has this trust")
+	}
+	t := all[i]
+	what, intro := trust.Clean(string(t.Kind)+" "+t.Who()), "It loses its power on all nodes, and its open connections end."
+	if t.Kind == trust.Key {
+		intro = "All members get a new key, without a pause."
+	}
+	if !r.confirmed("") {
+		return r.confirm(&page{Title: "Revoke " + what + "?", Tab: "trust",
+			Form: &form{Button: "Revoke", Back: r.url("trust"), Intro: intro}}, "")
+	}
+	r.did = fmt.Sprintf("Revoke %s: %s", id, what)
+	if err := r.record(); err != nil {
+		return err
+	}
+	if err := r.revoke(t.Nodes, []string{id}, nil); err != nil {
+		return err
+	}
+	return r.redirect(r.url("trust"))
+}
+
+// revoke has one of the nodes named in by do it for all, and tells the user the result.
+// luci itself informs the nodes that the members' channel does not reach.
+func (r *request) revoke(by, ids, nodes []string) error {
+	state := r.c.snapshot()
+	var first *peer
+	for _, name := range by {
+		if p := state.peer(name); p.reachable() == nil && (first == nil || !state.member(first.Name) && state.member(name)) {
+			first = p
+		}
+	}
+	if first == nil {
+		return errNoNode
+	}
+	report, err := first.client.Revoke(r.Context(), ids, nodes)
+	if err != nil {
+		return err
+	}
+	whole := len(report.Left) == 0
+	for _, name := range nodeNames(state.conf.Doc) {
+		if !slices.ContainsFunc(report.Missed, func(m trust.Missed) bool { return m.Node == name }) {
+			continue
+		}
+		_, err := ask(r, state.peer(name), func(c *client.Client, ctx context.Context) (any, error) {
+			return nil, c.TakeEnds(ctx, report.Ends)
+		})
+		if err != nil {
+			whole, r.failure = false, fmt.Errorf("node %s was not reached", name)
+			r.tell(busy, "Node %s was not reached. It learns of the revocation when it joins the cluster. %s", name, sentence(err))
+		}
+	}
+	for _, text := range report.Left {
+		r.failure = errors.New(text)
+		r.tell(bad, "Left to do on %s: %s.", first.Name, text)
+	}
+	if whole {
+		r.tell(good, "The trust has ended on all nodes.")
+	}
+	for _, text := range report.Done {
+		r.tell(good, "%s", sentence(errors.New(text)))
+	}
+	if len(report.Change) > 0 {
+		r.tell(busy, "Change the passwords that %s has known: %s.", list(nodes), strings.Join(report.Change, "; "))
+	}
+	return nil
+}
+
+// wipe removes all that a deleted node has of the cluster, and returns the IDs of its certificates.
+func (r *request) wipe(name string) (ids []string) {
+	const most = 3 // its own, and those of root's ccs
+	var report trust.Report
+	p, err := r.state.peer(name), error(errNotConnected)
+	if p != nil {
+		ids = []string{p.Fingerprint}
+		if err = p.client.Run(r.Context(), client.StopNode()); err == nil {
+			report, err = p.client.Wipe(r.Context(), name)
+		}
+		if errors.Is(err, client.ErrUnsupported) {
+			err = cmp.Or(p.client.Run(r.Context(), client.DeleteNode()), err)
+		}
+		if err == nil || p.reachable() == nil {
+			err = cmp.Or(err, p.client.GiveUp(r.Context(), false))
+		}
+	}
+	if err != nil {
+		r.tell(bad, `Node %s still has secrets of the cluster. Do not start the cluster there, but run "haobox trust wipe %s". %s`,
+			name, r.c.name, sentence(err))
+	}
+	for _, text := range report.Left {
+		r.tell(busy, "Left to do on %s: %s.", name, text)
+	}
+	for _, t := range report.Trusts[:min(len(report.Trusts), most)] {
+		if trust.IsID(t.ID) {
+			ids = append(ids, t.ID)
+		}
+	}
+	return ids
+}
+
+// dismiss wipes deleted nodes, and has those that stay revoke them.
+func (r *request) dismiss(names []string) {
+	ids := make([][]string, len(names))
+	inParallel(len(names), func(i int) error { ids[i] = r.wipe(names[i]); return nil })
+	stay := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(name string) bool { return slices.Contains(names, name) })
+	if len(stay) == 0 {
+		return
+	}
+	if err := r.revoke(stay, slices.Concat(ids...), names); err != nil {
+		r.failure = err
+		r.tell(bad, `The other nodes still trust %s. Run "haobox trust revoke --node %s" on one of them. %s`,
+			list(names), strings.Join(names, " --node "), sentence(err))
+	}
+}
+
+// giveUp ends luci's trust on all nodes of the cluster.
+func (r *request) giveUp() {
+	peers := r.state.peers
+	away := slices.ContainsFunc(peers, func(p *peer) bool { return p.status == nil })
+	for i, err := range inParallel(len(peers), func(i int) error {
+		ctx, cancel := context.WithTimeout(r.Context(), askLimit)
+		defer cancel()
+		return peers[i].client.GiveUp(ctx, away)
+	}) {
+		if err != nil {
+			r.tell(busy, `Node %s may still trust this luci. Run "ricci --revoke %s" there. %s`,
+				peers[i].Name, trust.Short(r.ownID()), sentence(err))
+		}
+	}
+}

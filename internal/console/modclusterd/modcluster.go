@@ -1,0 +1,254 @@
+// Package modclusterd makes the document that modclusterd and ricci's function
+// cluster/status answer with: the cluster, its nodes and its services, as luci
+// reads it. Each node makes its own view (View) and tells the others; Merge makes
+// one of them all.
+package modclusterd
+
+import (
+	"bytes"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+const (
+	// Port is modclusterd's TCP port.
+	Port = 16851
+	// Socket is where a client on this node writes "GET" and gets the document.
+	Socket = "/var/run/clumond.sock"
+	// Every is the pause between two messages to a node; after Stale without one it
+	// counts as silent. Both are the original's.
+	Every = 5 * time.Second
+	Stale = 8 * time.Second
+	// MaxMessage and MaxNodes bound what others send. Our choice.
+	MaxMessage = 1 << 20
+	MaxNodes   = 32
+)
+
+// generation is the original's attribute cluster_version on RHEL 6.
+const generation = "6"
+
+// Cluster is the cluster as one node sees it, or the merged view of all nodes.
+type Cluster struct {
+	// Name is "" where there is no cluster.conf.
+	Name, Alias string
+	Version     int
+	// Votes are those present, Quorum those that are needed.
+	Votes, Quorum int
+	Quorate       bool
+	Nodes         []Node
+	Services      []Service
+}
+
+// Node is a node of the configuration.
+type Node struct {
+	Name      string
+	ID, Votes int
+	// Online: the machine is up. Member: it belongs to the cluster. Uptime is 0 where
+	// nobody knows it.
+	Online, Member bool
+	Uptime         time.Duration
+}
+
+// Service is a service or virtual machine of the configuration.
+type Service struct {
+	Name                       string
+	VM                         bool
+	Running, Failed, Autostart bool
+	// Node has it, "" for none.
+	Node  string
+	Since time.Duration
+}
+
+// Facts holds a node's local information.
+type Facts struct {
+	// Conf is nil where there is no cluster.conf.
+	Conf *config.Config
+	// Status is rgmanager's answer, or the engine's; nil if neither answers.
+	Status *api.Status
+	// Local is this node's name in the configuration, Uptime that of the machine.
+	Local  string
+	Uptime time.Duration
+	Now    time.Time
+}
+
+// View returns this node's view of the cluster.
+func View(f Facts) *Cluster {
+	if f.Conf == nil {
+		return &Cluster{}
+	}
+	c := &Cluster{Name: f.Conf.Name, Alias: f.Conf.Doc.Root.Get("alias"), Version: f.Conf.Version}
+	if c.Alias == "" {
+		c.Alias = c.Name
+	}
+	st := f.Status
+	if st == nil {
+		st = &api.Status{}
+	}
+	c.Quorate = st.Quorate
+	for _, n := range f.Conf.Nodes {
+		x := Node{Name: n.Name, ID: n.ID, Votes: n.Votes}
+		if s := st.Node(n.Name); s != nil && s.Online {
+			x.Member = true
+			c.Votes += n.Votes
+		}
+		x.Online = x.Member || n.Name == f.Local
+		if n.Name == f.Local {
+			x.Uptime = f.Uptime
+		}
+		c.Nodes = append(c.Nodes, x)
+	}
+	for _, n := range st.Nodes {
+		if n.QDisk && n.Online {
+			c.Votes += f.Conf.DeviceVotes()
+		}
+	}
+	c.Quorum = f.Conf.Quorum(c.Votes)
+	if rm := f.Conf.Doc.Root.Child("rm"); rm != nil {
+		for _, e := range rm.Elements() {
+			if e.Name == "service" || e.Name == "vm" {
+				c.Services = append(c.Services, service(f.Now, st, e))
+			}
+		}
+	}
+	return c
+}
+
+func service(now time.Time, st *api.Status, e *xmldoc.Element) Service {
+	s := Service{Name: e.Get("name"), VM: e.Name == "vm", Autostart: resource.Autostart(e.Get("autostart"))}
+	x := st.Service(e.Name + ":" + s.Name)
+	if x == nil {
+		return s
+	}
+	switch x.State {
+	case executor.Started, executor.Starting, executor.Checking, executor.Migrating:
+		s.Running, s.Node = true, st.NodeName(x.Owner)
+	case executor.Failed:
+		s.Failed = true
+	}
+	if !x.Transition.IsZero() {
+		s.Since = max(0, now.Sub(x.Transition))
+	}
+	return s
+}
+
+// Merge makes one view of this node's and those of others, by their names: a
+// member of the quorate part knows the members and services, and each node best how
+// it is itself. Where that leaves a choice, the newest configuration counts. Views of
+// another cluster do not.
+func Merge(own *Cluster, others map[string]*Cluster) *Cluster {
+	best := own
+	for _, n := range own.Nodes { // in the same order on every node
+		o := others[n.Name]
+		if o == nil || o.Name != own.Name {
+			continue
+		}
+		if o.Quorate && !best.Quorate || o.Quorate == best.Quorate && o.Version > best.Version {
+			best = o
+		}
+	}
+	all := *best
+	all.Nodes = make([]Node, len(best.Nodes))
+	for i, n := range best.Nodes {
+		if o := others[n.Name]; o != nil && o.Name == own.Name {
+			n.Online = true
+			for _, self := range o.Nodes {
+				if self.Name == n.Name {
+					n.Uptime, n.Member = self.Uptime, n.Member || self.Member && o.Quorate
+				}
+			}
+		}
+		for _, self := range own.Nodes {
+			if self.Name == n.Name && self.Uptime > 0 {
+				n.Uptime, n.Online = self.Uptime, true
+			}
+		}
+		all.Nodes[i] = n
+	}
+	return &all
+}
+
+func seconds(d time.Duration) string { return strconv.Itoa(int(d / time.Second)) }
+
+// Element is the document for luci.
+func (c *Cluster) Element() *xmldoc.Element {
+	e := xmldoc.NewElement("cluster")
+	if c.Name == "" {
+		e.SetAttr("cluster_version", generation)
+		return e
+	}
+	set := func(e *xmldoc.Element, pairs ...string) {
+		for i := 0; i < len(pairs); i += 2 {
+			e.SetAttr(pairs[i], pairs[i+1])
+		}
+	}
+	set(e, "name", c.Name, "alias", c.Alias, "cluster_version", generation, "config_version", strconv.Itoa(c.Version),
+		"votes", strconv.Itoa(c.Votes), "minQuorum", strconv.Itoa(c.Quorum), "quorate", strconv.FormatBool(c.Quorate))
+	for _, n := range c.Nodes {
+		x := e.Append(xmldoc.NewElement("node"))
+		set(x, "name", n.Name, "nodeid", strconv.Itoa(n.ID), "votes", strconv.Itoa(n.Votes),
+			"online", strconv.FormatBool(n.Online), "clustered", strconv.FormatBool(n.Member), "uptime", seconds(n.Uptime))
+	}
+	for _, s := range c.Services {
+		x := e.Append(xmldoc.NewElement("service"))
+		set(x, "name", s.Name, "running", strconv.FormatBool(s.Running))
+		if s.Node != "" {
+			x.SetAttr("nodename", s.Node)
+		}
+		set(x, "failed", strconv.FormatBool(s.Failed), "autostart", strconv.FormatBool(s.Autostart), "time_since_transition", seconds(s.Since))
+		if s.VM {
+			x.SetAttr("vm", "true")
+		}
+	}
+	return e
+}
+
+// Parse reads the document. What is missing or no number is 0.
+func Parse(e *xmldoc.Element) *Cluster {
+	number := func(e *xmldoc.Element, name string) int {
+		n, _ := strconv.ParseUint(e.Get(name), 10, 31)
+		return int(n)
+	}
+	c := &Cluster{Name: e.Get("name"), Alias: e.Get("alias"), Version: number(e, "config_version"), Votes: number(e, "votes"),
+		Quorum: number(e, "minQuorum"), Quorate: e.Get("quorate") == "true"}
+	for _, n := range e.ChildrenNamed("node") {
+		c.Nodes = append(c.Nodes, Node{Name: n.Get("name"), ID: number(n, "nodeid"), Votes: number(n, "votes"), Online: n.Get("online") == "true",
+			Member: n.Get("clustered") == "true", Uptime: time.Duration(number(n, "uptime")) * time.Second})
+	}
+	for _, s := range e.ChildrenNamed("service") {
+		c.Services = append(c.Services, Service{Name: s.Get("name"), VM: s.Get("vm") == "true", Running: s.Get("running") == "true",
+			Failed: s.Get("failed") == "true", Autostart: s.Get("autostart") != "false" && s.Get("autostart") != "0", Node: s.Get("nodename"),
+			Since: time.Duration(number(s, "time_since_transition")) * time.Second})
+	}
+	return c
+}
+
+// Message is what the node with the name from tells the others: one line.
+func (c *Cluster) Message(from string) []byte {
+	e := xmldoc.NewElement("clumond", "type", "clusterupdate", "from", from)
+	e.Append(c.Element())
+	_, text, _ := bytes.Cut(xmldoc.New("", e).Bytes(), []byte("\n")) // without the declaration
+	return append(bytes.ReplaceAll(text, []byte("\n"), nil), '\n')
+}
+
+// ParseMessage reads a Message.
+func ParseMessage(e *xmldoc.Element) (from string, view *Cluster, err error) {
+	c := e.Child("cluster")
+	if e.Name != "clumond" || e.Get("type") != "clusterupdate" || c == nil {
+		return "", nil, errors.New("it is not a clusterupdate")
+	}
+	return e.Get("from"), Parse(c), nil
+}
+
+// Uptime reads /proc/uptime, see proc(5).
+func Uptime(text []byte) (time.Duration, error) {
+	first, _, _ := strings.Cut(string(text), " ")
+	return time.ParseDuration(first + "s")
+}

@@ -1,0 +1,178 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+// Real nodes are tested by TestDemoLuci. Here are the hostile ones, and those that hang.
+
+// scripted returns a client of a node of cluster "z" that answers as f says.
+func scripted(t *testing.T, f func(*ricci.Request) ricci.Module) *Client {
+	t.Helper()
+	config, _, err := transport.ServerTLS{}.Config(transport.Endpoint{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := tls.Listen("tcp", "127.0.0.1:0", config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	serve := func(raw net.Conn) {
+		defer raw.Close()
+		c, a := ricci.NewConn(raw), ricci.Answer{Hello: ricci.Hello{Authenticated: true, Hostname: "n1", Cluster: "z"}}
+		for c.Send(a.Element()) == nil {
+			e, err := c.Receive(ricci.MaxMessage)
+			if err != nil {
+				return
+			}
+			r, _ := ricci.ParseRequest(e)
+			a.Batch = &ricci.Batch{ID: 1, Modules: []ricci.Module{f(r)}}
+		}
+	}
+	go func() {
+		for raw, err := l.Accept(); err == nil; raw, err = l.Accept() {
+			go serve(raw)
+		}
+	}()
+	c := &Client{Address: l.Addr().String(), Certificate: &config.Certificates[0], Cluster: "z",
+		Dial: new(net.Dialer).DialContext, Clock: platform.SystemClock{}}
+	if _, c.Fingerprint, err = c.Greet(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func returns(v ricci.Var) ricci.Module {
+	return ricci.Module{Responses: []ricci.Response{{Vars: ricci.Vars{v, ricci.Bool("success", true)}}}}
+}
+
+func TestClient_SendsNoPasswordToStrangers(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		change func(*Client)
+		want   error
+	}{
+		"another certificate": {func(c *Client) { c.Fingerprint = strings.Repeat("0", 64) }, ErrCertificate},
+		"nothing pinned":      {func(c *Client) { c.Fingerprint = "" }, ErrCertificate},
+		"another cluster":     {func(c *Client) { c.Cluster = "y" }, ErrOtherCluster},
+	} {
+		c := scripted(t, func(r *ricci.Request) ricci.Module {
+			t.Errorf("%s: the node got %+v", name, r)
+			return ricci.Module{}
+		})
+		tc.change(c)
+		if _, err := c.Authenticate(t.Context(), "secret"); !errors.Is(err, tc.want) {
+			t.Errorf("%s: %v, want %v", name, err, tc.want)
+		}
+	}
+}
+
+func TestClient_HostileNode(t *testing.T) {
+	t.Parallel()
+	for want, text := range map[string]string{
+		"too large":        `{"services":[` + strings.Repeat("0,", 20_000) + `0]}`,
+		"257 nodes":        `{"nodes":[` + strings.Repeat("{},", maxNodes) + `{}]}`,
+		"cannot unmarshal": `{"level":7}`,
+		"another cluster":  `{"cluster":"y"}`,
+	} {
+		c := scripted(t, func(*ricci.Request) ricci.Module { return returns(ricci.String(Result, text)) })
+		if _, err := c.Status(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
+
+// A viewer who reloads a slow page must not use up the node's connections.
+func TestClient_AbandonedQuestions(t *testing.T) {
+	t.Parallel()
+	giveUp := make(chan context.CancelFunc, 1)
+	c := scripted(t, func(r *ricci.Request) ricci.Module {
+		if r.Batch.Modules[0].Name == Module {
+			(<-giveUp)()
+			<-t.Context().Done()
+		}
+		return ricci.Module{}
+	})
+	for range maxCalls {
+		ctx, cancel := context.WithCancel(t.Context())
+		giveUp <- cancel
+		if _, err := c.Doctor(ctx); !errors.Is(err, context.Canceled) {
+			t.Fatal(err)
+		}
+	}
+	if err := c.Run(t.Context(), StartService("web", "")); err != nil {
+		t.Errorf("the operator: %v", err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if _, err := c.Doctor(ctx); !strings.Contains(fmt.Sprint(err), "earlier requests") {
+		t.Errorf("one more question: %v", err)
+	}
+}
+
+func TestTimeline_KeepsTheCause(t *testing.T) {
+	t.Parallel()
+	conf := config.Decode(NewConfig("z", []string{"a", "b"}))
+	moves := slices.Repeat([]api.Decision{{Time: time.Unix(2, 0), Service: "s"}}, 1000)
+	if all := Timeline([]Event{lost(time.Unix(1, 0), "b", conf)}, nil, moves, conf); len(all) > MaxEvents || all[0].Kind != Lost {
+		t.Errorf("%d events, the first is %+v", len(all), all[0])
+	}
+}
+
+func TestBest(t *testing.T) {
+	t.Parallel()
+	status := func(node string, quorate bool, ring uint64) *Status {
+		return &Status{Node: node, Member: ring > 0, Ring: ring, Page: health.Page{Quorate: quorate}}
+	}
+	if got := Best([]*Status{nil, status("stopped", false, 0), status("frozen", true, 4), status("survivor", true, 8), status("cut off", false, 12)}); got.Node != "survivor" {
+		t.Errorf("believed %q", got.Node)
+	}
+}
+
+func TestTimeline_Order(t *testing.T) {
+	t.Parallel()
+	conf := config.Decode(NewConfig("z", []string{"a", "b"}))
+	at := time.UnixMilli
+	op := func(start, end int64, ok bool) fencing.Op {
+		return fencing.Op{Name: "b", Master: 1, How: fencing.HowAgent, Reason: fencing.ReasonNode, Start: at(start), End: at(end), OK: ok}
+	}
+	for name, tc := range map[string]struct {
+		seen    []Event
+		ops     []fencing.Op
+		started int64
+		want    string
+	}{
+		"post_fail_delay":    {[]Event{lost(at(100), "b", conf)}, []fencing.Op{op(5100, 6100, true)}, 6200, "lost 100, fencing 5100, fenced 6100, started 6200"},
+		"ricci noticed late": {[]Event{lost(at(190), "b", conf)}, []fencing.Op{op(100, 150, true)}, 170, "lost 100, fencing 100, fenced 150, started 170"},
+		"seen by the victim": {nil, []fencing.Op{op(100, 1500, true)}, 1000, "lost 100, fencing 100, fenced 1500, started 1999"},
+		"a second attempt":   {nil, []fencing.Op{op(1, 2, false), op(9001, 9002, true)}, 9003, "lost 1, fencing 1, fence-failed 2, fencing 9001, fenced 9002, started 9003"},
+		"two crashes":        {nil, []fencing.Op{op(1, 2, true), op(9001, 9002, true)}, 3, "lost 1, fencing 1, fenced 2, started 3, lost 9001, fencing 9001, fenced 9002"},
+	} {
+		var got []string
+		for _, e := range Timeline(tc.seen, tc.ops, []api.Decision{{Time: at(tc.started), From: "starting", To: "started"}}, conf) {
+			got = append(got, fmt.Sprint(e.Kind, " ", e.Time.UnixMilli()))
+		}
+		if diff := cmp.Diff(tc.want, strings.Join(got, ", ")); diff != "" {
+			t.Errorf("%s (-want +got)\n%s", name, diff)
+		}
+	}
+}

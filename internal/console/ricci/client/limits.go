@@ -1,0 +1,241 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync/atomic"
+
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// These limits bound the memory that a node can make a console use. They are in bytes,
+// and ours (docs/adr/0074).
+const (
+	// maxGreeting covers the handshake of TLS as well.
+	maxGreeting = 32 << 10
+	// maxAnswer is four times the status of 1,000 services that have all failed.
+	maxAnswer = 4 << 20
+	// An answer of more than smallAnswer waits for a turn. A cluster has maxLarge turns,
+	// so one node that freezes in the middle of an answer holds up nobody.
+	smallAnswer = 16 << 10
+	maxLarge    = 2
+	// maxText is where a text for people is cut.
+	maxText = 2000
+	// itemWeight is what an entry of a list takes in memory beside its texts. escapeWeight
+	// is that of an escaped character, which may become a line of a page.
+	itemWeight   = 160
+	escapeWeight = 32
+)
+
+// Allowance is shared by the clients of one cluster, so that its nodes together take no
+// more memory than a few of them could. It is safe for concurrent use.
+type Allowance struct {
+	large chan struct{}
+	nodes atomic.Int64
+}
+
+// NewAllowance returns the Allowance of a cluster.
+func NewAllowance() *Allowance { return &Allowance{large: make(chan struct{}, maxLarge)} }
+
+// Share says how many nodes share the allowance.
+func (a *Allowance) Share(nodes int) { a.nodes.Store(int64(nodes)) }
+
+// budget says how much the result of a function may weigh in memory.
+type budget struct {
+	// one is for each node, and all for the nodes of a cluster together. all is 0 if only one is asked.
+	one, all int
+	// prose means that only people read the texts, so long ones are cut.
+	prose bool
+}
+
+// plainBudget is for the functions that budgets does not name.
+var plainBudget = budget{one: 1 << 20}
+
+var budgets = map[string]budget{
+	"status":          {2 << 20, 48 << 20, true},
+	"log":             {4 << 20, 24 << 20, true},
+	"doctor":          {1 << 20, 8 << 20, true},
+	CheckConf:         {1 << 20, 4 << 20, true},
+	"plan":            {4 << 20, 0, true},
+	"timeline":        {1 << 20, 0, true},
+	"why":             {1 << 20, 0, true},
+	"fence_history":   {1 << 20, 0, true},
+	"fence_proofs":    {1 << 20, 0, true},
+	"fence_agent":     {256 << 10, 0, true},
+	"resource_agents": {4 << 20, 0, false},
+}
+
+// budget returns that of a function on this node.
+func (c *Client) budget(function string) budget {
+	b, named := budgets[function]
+	if !named {
+		return plainBudget
+	}
+	if b.all > 0 && c.Allowance != nil {
+		b.one = min(b.one, b.all/max(1, int(c.Allowance.nodes.Load())))
+	}
+	return b
+}
+
+func tooLarge(limit int) error {
+	return fmt.Errorf("%w: it would take more than %d KiB; ask for less, or look on the node itself", ricci.ErrLimit, limit>>10)
+}
+
+// decode reads the JSON in a result, unless that would weigh too much.
+func (b budget) decode(vars ricci.Vars, out any) error {
+	text, weight := b.weigh(vars.String(Result))
+	if weight > b.one {
+		return tooLarge(b.one)
+	}
+	if err := json.Unmarshal(text, out); err != nil {
+		return fmt.Errorf("read the answer: %w", brief(err))
+	}
+	return nil
+}
+
+// weigh returns a JSON text as it is to be read, and about the memory that this takes. It
+// stops when that is too much.
+func (b budget) weigh(text string) (kept []byte, weight int) {
+	const outside = -1
+	var open []byte // the brackets
+	for i, length := 0, outside; i < len(text) && weight+len(kept) <= b.one; i++ {
+		c := text[i]
+		switch {
+		case length == outside && c == '"':
+			length = 0
+		case length == outside && (c == '[' || c == '{'):
+			open = append(open, c)
+		case length == outside && (c == ']' || c == '}'):
+			open = open[:max(0, len(open)-1)]
+		case length == outside:
+			// The fields of an object have their place already, but a result may be a map.
+			if c == ',' && (len(open) <= 1 || open[len(open)-1] == '[') {
+				weight += itemWeight
+			}
+		case c == '"':
+			length = outside
+		case b.prose && length >= maxText && c&0xC0 != 0x80: // not inside a character
+			for ; i < len(text) && text[i] != '"'; i++ {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+			kept, c, length = append(kept, "…"...), '"', outside
+		case c == '\\':
+			end := min(i+len(`\n`), len(text))
+			if strings.HasPrefix(text[i:], `\u`) {
+				end = min(i+len(`\u0000`), len(text))
+			}
+			kept, weight, length, i = append(kept, text[i:end]...), weight+escapeWeight, length+1, end-1
+			continue
+		default:
+			length++
+		}
+		if kept = append(kept, c); length == outside && c == '[' {
+			weight += itemWeight
+		}
+	}
+	return kept, weight + len(kept)
+}
+
+// fit cuts the long values of elements, and refuses elements that weigh too much. It does not look at their children.
+func (b budget) fit(all []*xmldoc.Element) error {
+	weight := 0
+	for _, e := range all {
+		weight += itemWeight
+		for i := range e.Attrs {
+			e.Attrs[i].Value = cut(e.Attrs[i].Value)
+			weight += len(e.Attrs[i].Value)
+		}
+	}
+	if weight > b.one {
+		return tooLarge(b.one)
+	}
+	return nil
+}
+
+// cut shortens a long text. The result does not keep the rest in memory.
+func cut(text string) string {
+	if len(text) <= maxText {
+		return text
+	}
+	return strings.ToValidUTF8(text[:maxText], "") + "…"
+}
+
+// brief replaces an error that quotes too much of what a node has sent.
+func brief(err error) error {
+	if err != nil && len(err.Error()) > maxText {
+		return errors.New(cut(err.Error()))
+	}
+	return err
+}
+
+// cutReasons shortens all that can become the text of an error.
+func cutReasons(b *ricci.Batch) {
+	for i := range b.Modules {
+		m := &b.Modules[i]
+		m.Name = cut(m.Name)
+		for j := range m.Responses {
+			r := &m.Responses[j]
+			r.Function, r.APIError = cut(r.Function), cut(r.APIError)
+			for k, v := range r.Vars {
+				if v.Name == "error_description" {
+					r.Vars[k].Value = cut(v.Value)
+				}
+			}
+		}
+	}
+}
+
+// meter counts the bytes of each answer on a connection.
+type meter struct {
+	net.Conn
+	// turns is nil without an Allowance.
+	turns chan struct{}
+
+	ctx         context.Context
+	read, limit int
+	hasTurn     bool
+}
+
+// during runs f, which reads one answer of at most limit bytes.
+func (m *meter) during(ctx context.Context, limit int, f func() error) error {
+	m.ctx, m.read, m.limit = ctx, 0, limit
+	defer func() {
+		if m.hasTurn {
+			m.hasTurn = false
+			<-m.turns
+		}
+	}()
+	return brief(f())
+}
+
+func (m *meter) Read(p []byte) (int, error) {
+	if m.read >= m.limit {
+		return 0, tooLarge(m.limit)
+	}
+	if m.read >= smallAnswer && !m.hasTurn && m.turns != nil {
+		select {
+		case m.turns <- struct{}{}:
+			m.hasTurn = true
+		case <-m.ctx.Done():
+			return 0, m.ctx.Err()
+		}
+	}
+	n, err := m.Conn.Read(p)
+	m.read += n
+	return n, err
+}
+
+// These limits are for the metadata of a resource agent. A page has each entry once for
+// each resource. No agent of Debian or Red Hat comes near them.
+const (
+	maxMetadata    = 64 << 10 // bytes
+	maxRuleEntries = 100      // parameters, actions and child types together
+	maxRules       = 250
+)

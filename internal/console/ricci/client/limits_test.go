@@ -1,0 +1,117 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+func TestBudget_Decode(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("x", maxText-1)
+	for text, want := range map[string]string{
+		`"a\"[,\u00e4"`:                             `a"[,ä`,
+		`"` + long + `ää"`:                          long + "ä…",
+		`"` + long + `\u00e4b\"c"`:                  long + "ä…",
+		`"` + long + `x"`:                           long + "x",
+		`"` + long + strings.Repeat(long, 99) + `"`: long + "x…",
+	} {
+		var got struct{ A, B string }
+		err := budget{one: 3 * maxText, prose: true}.decode(ricci.Vars{ricci.String(Result, `{"A":`+text+`,"B":"b"}`)}, &got)
+		if err != nil || got.A != want || got.B != "b" {
+			t.Errorf("%.20s: got %d bytes, %q, %v", text, len(got.A), got.B, err)
+		}
+	}
+	var key string
+	if err := decode(ricci.Vars{ricci.String(Result, `"`+long+long+`"`)}, &key); err != nil || key != long+long {
+		t.Errorf("what is no prose was cut: %v", err)
+	}
+}
+
+func TestClient_TooLarge(t *testing.T) {
+	t.Parallel()
+	holding := func(text string) ricci.Module {
+		e := xmldoc.NewElement("cluster")
+		e.Nodes = []xmldoc.Node{{Kind: xmldoc.KindOther, Raw: text}}
+		return returns(ricci.XML("cluster.conf", e))
+	}
+	config := func(c *Client) error { _, err := c.Config(t.Context()); return err }
+	status := func(c *Client) error { _, err := c.Status(t.Context()); return err }
+	old := xmldoc.NewElement("cluster")
+	old.Nodes = []xmldoc.Node{{Kind: xmldoc.KindOther, Raw: strings.Repeat("<service/>", 2000)}}
+	for name, tc := range map[string]struct {
+		answer ricci.Module
+		ask    func(*Client) error
+	}{
+		"bytes":            {holding(strings.Repeat(" ", maxAnswer+smallAnswer)), config},
+		"attributes":       {holding("<a" + strings.Repeat(` a=""`, 250_000)), config},
+		"lines":            {holding(strings.Repeat("\n", 250_000)), config},
+		"a share":          {returns(ricci.String(Result, `{"services":[`+strings.Repeat("{},", 2000)+`{}]}`)), status},
+		"the old document": {returns(ricci.XML("status", old)), status},
+	} {
+		c := scripted(t, func(r *ricci.Request) ricci.Module {
+			if name == "the old document" && r.Batch.Modules[0].Name == Module {
+				return ricci.Module{Name: Module, Status: ricci.Broken}
+			}
+			return tc.answer
+		})
+		c.Allowance = NewAllowance()
+		c.Allowance.Share(maxNodes)
+		if err := tc.ask(c); !errors.Is(err, ricci.ErrLimit) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestClient_ShortErrors(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("x", 10*maxText)
+	for name, r := range map[string]ricci.Response{
+		"a failure":  {Function: long, Vars: ricci.Vars{ricci.Bool("success", false), ricci.String("error_description", long)}},
+		"of the API": {APIError: long},
+		"in JSON":    {Vars: ricci.Vars{ricci.Bool("success", true), ricci.String(Result, `{"ring":1`+strings.Repeat("0", len(long))+"}")}},
+		"in XML":     {Vars: ricci.Vars{ricci.XML("y", xmldoc.NewElement("a "+long+`="" `+long+`=""`))}},
+	} {
+		c := scripted(t, func(*ricci.Request) ricci.Module { return ricci.Module{Name: long, Responses: []ricci.Response{r}} })
+		if _, err := c.Status(t.Context()); err == nil || len(err.Error()) > 4*maxText {
+			t.Errorf("%s: %.100v", name, err)
+		}
+	}
+}
+
+// TestMeter_Turns lets all nodes of a cluster hang in the middle of a large answer.
+func TestMeter_Turns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		a := NewAllowance()
+		var sent atomic.Int64
+		start := func(size int) {
+			ours, theirs := net.Pipe()
+			context.AfterFunc(ctx, func() { ours.Close() })
+			m := &meter{Conn: ours, turns: a.large}
+			go m.during(ctx, maxAnswer, func() error { _, err := io.Copy(io.Discard, m); return err })
+			go func() {
+				if _, err := theirs.Write(make([]byte, size)); err == nil {
+					sent.Add(1)
+				}
+			}()
+			synctest.Wait()
+		}
+		for range 10 {
+			start(4 * smallAnswer)
+		}
+		if start(smallAnswer / 2); sent.Load() != maxLarge+1 {
+			t.Errorf("%d answers were read, with the small one", sent.Load())
+		}
+	})
+}

@@ -1,0 +1,33 @@
+package client
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/history"
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+// TestWithPast: last night is on the timeline, and what this node has seen itself is there once.
+func TestWithPast(t *testing.T) {
+	t.Parallel()
+	conf := config.Decode(NewConfig("z", []string{"a", "b"}))
+	b := func(second int64, kind history.Kind) history.Event {
+		return history.Event{Time: time.Unix(second, 0), Kind: kind, Node: "b"}
+	}
+	op := fencing.Op{Name: "b", Master: 1, OK: true, How: fencing.HowAgent, Reason: fencing.ReasonNode,
+		Start: time.Unix(6, 0), End: time.Unix(7, 0)}
+	past := []history.Event{b(1, history.Lost), history.OfOp(op, conf), b(50, history.Joined), b(500, history.Left), b(902, history.Joined)}
+	observed := []Event{{Time: time.Unix(900, 0), Kind: Joined, Node: "b"}}
+	var got []string
+	for _, e := range Timeline(WithPast(observed, past, conf), history.Ops(past), nil, conf) {
+		got = append(got, fmt.Sprint(e.Kind, " ", e.Time.Unix()))
+	}
+	if diff := cmp.Diff([]string{"lost 1", "fencing 6", "fenced 7", "joined 50", "left 500", "joined 900"}, got); diff != "" {
+		t.Errorf("(-want +got)\n%s", diff)
+	}
+}

@@ -1,0 +1,254 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/fold"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Current reports whether the node has Module. Older ones answer most questions
+// with ErrUnsupported.
+func (c *Client) Current(ctx context.Context) (bool, error) {
+	_, err := c.ask(ctx, Module, "APIs")
+	if errors.Is(err, ErrUnsupported) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// Config returns the node's cluster.conf, or nil if it has none.
+func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
+	vars, err := c.call(ctx, askLimit, ricci.Run("cluster", "get_cluster.conf")) // an edit waits for this
+	if f := new(ricci.FunctionError); errors.As(err, &f) && f.Text == ricci.NoConfig {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	e := vars.XML("cluster.conf")
+	if e == nil {
+		return nil, c.fault(errors.New("its answer has no cluster.conf"))
+	}
+	nodes := 0
+	for _, list := range e.ChildrenNamed("clusternodes") {
+		nodes += len(list.Elements())
+	}
+	if err := c.plausible(e.Get("name"), nodes); err != nil {
+		return nil, c.fault(err)
+	}
+	return config.Parse("cluster.conf", xmldoc.New("", e.Clone()).Bytes()) // for line numbers
+}
+
+// Timeline returns the latest events, oldest first.
+func (c *Client) Timeline(ctx context.Context) (events []Event, err error) {
+	err = c.askJSON(ctx, &events, "timeline")
+	return newest(events), err
+}
+
+// Why returns the decisions that brought a service where it is.
+func (c *Client) Why(ctx context.Context, service string) (*api.Why, error) {
+	var why api.Why
+	if err := c.askJSON(ctx, &why, "why", ricci.String("servicename", service)); err != nil {
+		return nil, err
+	}
+	return &why, nil
+}
+
+// Plan is what would happen after an event.
+type Plan struct {
+	// Event repeats the event in words, Assumed names the conditions, and Result is
+	// the answer that a request would get.
+	Event, Assumed, Result string
+	Moves                  []Move
+}
+
+// Move is a service that would change. From and To are nodes, "" for none; State
+// is the one it would end in.
+type Move struct{ Service, From, To, State, Why string }
+
+// Plan asks rgmanager about an event in the words of "haobox plan", such as
+// "kill CNODE1". Nothing is done.
+func (c *Client) Plan(ctx context.Context, event string) (*Plan, error) {
+	var p api.Plan
+	if err := c.askJSON(ctx, &p, "plan", ricci.String("event", event)); err != nil {
+		return nil, err
+	}
+	owner := func(g api.Service) string {
+		if g.Owner == 0 {
+			return ""
+		}
+		return g.OwnerName
+	}
+	from, why := map[string]string{}, map[string]string{}
+	for _, g := range p.Before {
+		from[g.Name] = owner(g)
+	}
+	for _, d := range p.Decisions {
+		// The choice of a node says more than the start that follows it.
+		if why[d.Service] == "" || len(d.Candidates) > 0 {
+			why[d.Service] = reason(d)
+		}
+	}
+	out := &Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result}
+	for _, g := range p.After {
+		out.Moves = append(out.Moves, Move{Service: short(g.Name), From: from[g.Name], To: owner(g), State: g.State.String(), Why: why[g.Name]})
+	}
+	return out, nil
+}
+
+// FenceHistory returns the operations of the fence domain, oldest first.
+func (c *Client) FenceHistory(ctx context.Context) (ops []fencing.Op, err error) {
+	err = c.askJSON(ctx, &ops, "fence_history")
+	return ops, err
+}
+
+// Proof says whether a fence device answered for a node. Method and Device are
+// names in cluster.conf; Detail is the answer, or what went wrong.
+type Proof struct {
+	Time   time.Time `json:"time"`
+	Node   string    `json:"node"`
+	Method string    `json:"method"`
+	Device string    `json:"device"`
+	OK     bool      `json:"ok"`
+	Detail string    `json:"detail"`
+}
+
+// FenceProofs returns what the devices have answered last, with the configuration that runs now.
+func (c *Client) FenceProofs(ctx context.Context) (proofs []Proof, err error) {
+	err = c.askJSON(ctx, &proofs, "fence_proofs")
+	return proofs, err
+}
+
+// CheckFencing runs fence_check on the node. A device that fails is a Proof, not
+// an error.
+func (c *Client) CheckFencing(ctx context.Context) ([]Proof, error) {
+	if err := c.Run(ctx, step("checking fence devices", Module, "fence_check")); err != nil {
+		return nil, err
+	}
+	return c.FenceProofs(ctx)
+}
+
+// LogLine is a line that a cluster daemon logged.
+type LogLine struct {
+	Time          time.Time
+	Program, Text string
+}
+
+// Log is what the cluster daemons of a node have logged.
+type Log struct {
+	// Lines are in the order of time.
+	Lines []LogLine
+	// LeftOut says which lines are missing, in one clause for each reason.
+	LeftOut []string
+}
+
+// LogWords and LogLeftOut are haobox's own variables of ricci's log/get: the words that
+// each line must have, and Log.LeftOut.
+const (
+	LogWords   = "haobox_words"
+	LogLeftOut = "haobox_left_out"
+)
+
+// Log returns the lines within age that have each of the words. Older nodes ignore the
+// words, and give whole seconds.
+func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log Log, err error) {
+	const olderLimit, maxClauses, maxClause = 2000, 32, 300 // lines of an older node; clauses; bytes
+	vars, err := c.ask(ctx, "log", "get", ricci.Int("age", int(age.Seconds())), ricci.Strings("tags", "cluster"),
+		ricci.String(LogWords, fold.Short(words, maxClause)))
+	if err := c.budget("log").fit(vars.Elements("log_entries")); err != nil {
+		return log, c.fault(err)
+	}
+	for _, text := range vars.Strings(LogLeftOut) {
+		if len(log.LeftOut) < maxClauses {
+			log.LeftOut = append(log.LeftOut, fold.Short(text, maxClause))
+		}
+	}
+	if len(vars.Elements("log_entries")) == olderLimit && log.LeftOut == nil {
+		log.LeftOut = []string{"older lines may be left out"}
+	}
+	now := c.Clock.Now()
+	for _, e := range vars.Elements("log_entries") {
+		at, err := time.Parse(time.RFC3339Nano, e.Get("haobox_time"))
+		if err != nil {
+			seconds, _ := strconv.Atoi(e.Get("age"))
+			at = now.Add(-time.Duration(seconds) * time.Second).Truncate(time.Second)
+		}
+		log.Lines = append(log.Lines, LogLine{at, e.Get("domain"), e.Get("msg")})
+	}
+	return log, err
+}
+
+// Doctor runs "haobox doctor" on the node.
+func (c *Client) Doctor(ctx context.Context) (findings []doctor.Finding, err error) {
+	err = c.askJSON(ctx, &findings, "doctor")
+	return findings, err
+}
+
+// Daemon is an installed daemon, by the name of its old init script. Enabled means
+// that it starts at boot.
+type Daemon struct {
+	Name             string
+	Running, Enabled bool
+}
+
+// Daemons lists the cluster daemons of the node.
+func (c *Client) Daemons(ctx context.Context) (all []Daemon, err error) {
+	vars, err := c.ask(ctx, "service", "list", ricci.Bool("description", true))
+	for _, e := range vars.Elements("services") {
+		if e.Name == "service" && e.Get("description") != "" { // the others no longer need a daemon
+			all = append(all, Daemon{e.Get("name"), e.Get("running") == "true", e.Get("enabled") == "true"})
+		}
+	}
+	return all, err
+}
+
+// Rules returns our resource types, and those that are installed on the node.
+func (c *Client) Rules(ctx context.Context) (resource.Rules, error) {
+	var metadata map[string]string // by the name of the program
+	if err := c.askJSON(ctx, &metadata, "resource_agents"); err != nil && !errors.Is(err, ErrUnsupported) {
+		return nil, err
+	}
+	rules := resource.Builtin()
+	for program, text := range metadata {
+		if len(text) > maxMetadata || len(rules) >= maxRules {
+			continue // its resources are edited like those of an unknown type
+		}
+		r, _, err := resource.ParseRule(program, []byte(text))
+		if err == nil && len(r.Params)+len(r.Actions)+len(r.Children) <= maxRuleEntries {
+			rules.Add(r)
+		}
+	}
+	return rules, nil
+}
+
+// FenceAgentNames lists the fence agents that are installed on the node, sorted.
+func (c *Client) FenceAgentNames(ctx context.Context) (names []string, err error) {
+	err = c.askJSON(ctx, &names, "fence_agents")
+	return names, err
+}
+
+// FenceAgent returns the parameters of an installed fence agent.
+func (c *Client) FenceAgent(ctx context.Context, name string) (*edit.Agent, error) {
+	var a edit.Agent
+	if err := c.askJSON(ctx, &a, "fence_agent", ricci.String("agent", name)); err != nil {
+		return nil, err
+	}
+	return &a, nil
+}
+
+// Key returns corosync's key for a node that is to be added, or nil if the cluster
+// has none.
+func (c *Client) Key(ctx context.Context) (key []byte, err error) {
+	err = c.askJSON(ctx, &key, "get_key")
+	return key, err
+}

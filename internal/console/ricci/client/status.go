@@ -1,0 +1,219 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/console/modclusterd"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/services/executor"
+)
+
+// Times of Watch, all ours.
+const (
+	// WatchWait is how long a node holds back an answer without news.
+	WatchWait = 10 * time.Second
+	// watchLimit is when a node counts as silent.
+	watchLimit = WatchWait + 5*time.Second
+	// watchPause keeps a node that always has news from using up the console.
+	watchPause = 50 * time.Millisecond
+	// pollPause is the time between two questions to an older node.
+	pollPause = 2 * time.Second
+)
+
+// Status is the cluster as one node sees it.
+type Status struct {
+	// Page is what "haobox status" shows there. It lists no nodes unless Member.
+	health.Page
+	// Node is the node that answered, Release its haobox, and Booted when its
+	// machine started. Each is zero if unknown.
+	Node    string    `json:"node"`
+	Release string    `json:"release"`
+	Booted  time.Time `json:"booted"`
+	// Member reports whether its cluster engine answers. Ring grows with each change
+	// of the membership.
+	Member bool   `json:"member"`
+	Ring   uint64 `json:"ring"`
+	// Votes are present, of Expected; Quorum are needed.
+	Votes    int `json:"votes"`
+	Expected int `json:"expected"`
+	Quorum   int `json:"quorum"`
+	// ConfigVersion and ConfigSum identify its cluster.conf. RunningVersion is the
+	// one that its daemons use. Each is zero if there is none.
+	ConfigVersion  int    `json:"configVersion"`
+	ConfigSum      string `json:"configSum"`
+	RunningVersion int    `json:"runningVersion"`
+	// Standby lists the nodes that get no services.
+	Standby []string `json:"standby,omitempty"`
+	// Disk is nil unless a quorum disk is registered.
+	Disk *Disk `json:"disk,omitempty"`
+	// Events changes whenever the timeline may have news.
+	Events uint64 `json:"events"`
+	// Limited marks the status of an older node, which gives no reasons.
+	Limited bool `json:"-"`
+}
+
+// Disk is the quorum disk. Online means that it votes for the node that answered.
+type Disk struct {
+	Name   string `json:"name"`
+	Online bool   `json:"online"`
+}
+
+// Best picks the status to believe, or nil if all are nil. A node that froze still
+// looks healthy in its last status, so the newest ring wins among quorate ones.
+// Among equals, the node that booted first has seen the most.
+func Best(all []*Status) (best *Status) {
+	for _, s := range all {
+		if s != nil && (best == nil || cmp.Or(order(s.Quorate, best.Quorate), order(s.Member, best.Member), cmp.Compare(s.Ring, best.Ring),
+			order(s.Complete, best.Complete), cmp.Compare(s.ConfigVersion, best.ConfigVersion), best.Booted.Compare(s.Booted)) > 0) {
+			best = s
+		}
+	}
+	return best
+}
+
+// order compares as cmp.Compare does, with true above false.
+func order(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// Status asks once.
+func (c *Client) Status(ctx context.Context) (s *Status, err error) {
+	ctx, done := context.WithCancel(ctx)
+	defer done()
+	err = c.Watch(ctx, func(first *Status) { s = first; done() })
+	if s != nil {
+		return s, nil
+	}
+	return nil, err
+}
+
+// Watch calls each with the present status and then with every change, until ctx
+// ends or the connection fails. It never returns nil. A node that says nothing for
+// 15 s has failed.
+func (c *Client) Watch(ctx context.Context, each func(*Status)) error {
+	l, err := c.open(ctx, true)
+	if err != nil {
+		return c.fault(err)
+	}
+	defer l.raw.Close()
+	w := watcher{link: l, client: c}
+	next, pause := w.news, watchPause
+	for first := true; ; first = false {
+		s, err := next(ctx)
+		if first && errors.Is(err, ErrUnsupported) {
+			next, pause = w.poll, pollPause
+			continue
+		}
+		if s != nil {
+			err = c.plausible(s.Cluster, len(s.Nodes))
+		}
+		if err != nil {
+			return c.fault(err)
+		}
+		if s != nil {
+			each(s)
+		}
+		if err := c.Clock.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+// watcher has two ways to get the next status. Both return nil if nothing changed.
+type watcher struct {
+	*link
+	client *Client
+	tag    string
+	last   *modclusterd.Cluster
+}
+
+func (w *watcher) call(ctx context.Context, r *ricci.Request) (ricci.Vars, error) {
+	a, err := w.do(ctx, watchLimit, r)
+	if err != nil {
+		return nil, err
+	}
+	return results(a.Batch)
+}
+
+func (w *watcher) news(ctx context.Context) (*Status, error) {
+	vars, err := w.call(ctx, ricci.Run(Module, "status", ricci.String("known", w.tag)))
+	if err != nil || vars.String(Result) == "" {
+		return nil, err
+	}
+	var s Status
+	if err := w.client.budget("status").decode(vars, &s); err != nil {
+		return nil, err
+	}
+	w.tag = cut(vars.String("tag"))
+	return &s, nil
+}
+
+func (w *watcher) poll(ctx context.Context) (*Status, error) {
+	vars, err := w.call(ctx, ricci.Run("cluster", "status"))
+	if err != nil {
+		return nil, err
+	}
+	e := vars.XML("status")
+	if e == nil {
+		return nil, errors.New("its answer has no status")
+	}
+	b := w.client.budget("status")
+	b.one /= 2 // the document is kept beside the status
+	if err := cmp.Or(b.fit(append(e.Elements(), e)), w.client.plausible("", len(e.ChildrenNamed("node")))); err != nil {
+		return nil, err
+	}
+	c := modclusterd.Parse(e)
+	for i := range c.Nodes { // time that passes is not news
+		c.Nodes[i].Uptime = 0
+	}
+	for i := range c.Services {
+		c.Services[i].Since = 0
+	}
+	if reflect.DeepEqual(c, w.last) {
+		return nil, nil
+	}
+	w.last = c
+	return limited(c), nil
+}
+
+// limited makes a Status of the document that every ricci has.
+func limited(c *modclusterd.Cluster) *Status {
+	s := &Status{Limited: true, Votes: c.Votes, Quorum: c.Quorum, ConfigVersion: c.Version, ConfigSum: strconv.Itoa(c.Version)}
+	st := &api.Status{Cluster: c.Name, Quorate: c.Quorate}
+	for i, n := range c.Nodes {
+		st.Nodes = append(st.Nodes, api.Node{ID: uint32(i + 1), Name: n.Name, Online: n.Member})
+		s.Member, s.Expected = s.Member || n.Member, s.Expected+n.Votes
+	}
+	s.Expected = max(s.Expected, s.Votes) // a quorum disk is not listed
+	for _, g := range c.Services {
+		x := api.Service{Name: g.Name, State: executor.Stopped}
+		if g.VM {
+			x.Name = "vm:" + strings.TrimPrefix(g.Name, "vm:")
+		}
+		switch n := st.Node(g.Node); {
+		case g.Failed:
+			x.State = executor.Failed
+		case g.Running && n != nil:
+			x.State, x.Owner = executor.Started, n.ID
+		}
+		st.Services = append(st.Services, x)
+	}
+	s.Page = *health.Sketch(st)
+	return s
+}
+
+func short(service string) string { return strings.TrimPrefix(service, "service:") }

@@ -1,0 +1,211 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"slices"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Step is one thing for a node to do. Text says what: "installing packages".
+type Step struct {
+	Text   string
+	Module ricci.Module
+}
+
+func step(text, module, function string, in ...ricci.Var) Step {
+	return Step{text, ricci.Task(module, function, in...)}
+}
+
+func batch(steps []Step, async bool) *ricci.Request {
+	r := &ricci.Request{Function: ricci.ProcessBatch, Async: async, Batch: &ricci.Batch{}}
+	for _, s := range steps {
+		r.Batch.Modules = append(r.Batch.Modules, s.Module)
+	}
+	return r
+}
+
+// Run has the node do the steps in order, and waits. The first failure ends it.
+func (c *Client) Run(ctx context.Context, steps ...Step) error {
+	_, err := c.call(ctx, runLimit, batch(steps, false))
+	return err
+}
+
+// Start is Run without the wait. The node continues after a reboot.
+func (c *Client) Start(ctx context.Context, steps ...Step) (id int, err error) {
+	a, err := c.do(ctx, askLimit, batch(steps, true))
+	if err != nil {
+		return 0, err
+	}
+	if a.Batch == nil {
+		return 0, c.fault(ricci.BatchMissing)
+	}
+	return a.Batch.ID, nil
+}
+
+// Progress says how far a batch is. Step is the index of the step that runs or
+// failed, or of the last one. Err is why a batch that is Done failed.
+type Progress struct {
+	Step, Steps int
+	Done        bool
+	Err         error
+}
+
+// Progress asks about a batch of Start. A node reports the end only once; after
+// that the error is ricci.BatchUnknown.
+func (c *Client) Progress(ctx context.Context, id int) (Progress, error) {
+	a, err := c.do(ctx, askLimit, &ricci.Request{Function: ricci.BatchReport, BatchID: id})
+	if err != nil {
+		return Progress{}, err
+	}
+	if a.Batch == nil {
+		return Progress{}, c.fault(ricci.BatchMissing)
+	}
+	all := a.Batch.Modules
+	p := Progress{Steps: len(all), Done: a.Batch.Status.Ended()}
+	p.Step = slices.IndexFunc(all, func(m ricci.Module) bool { return m.Status != ricci.Done })
+	switch {
+	case p.Step < 0:
+		p.Step = max(0, p.Steps-1)
+	case p.Step > 0 && all[p.Step].Status == ricci.Scheduled:
+		p.Step-- // a reboot is marked as done before it begins
+	}
+	if p.Done {
+		_, p.Err = results(a.Batch)
+	}
+	return p, nil
+}
+
+// SetConfig writes cluster.conf, unless the node has a newer one. If replaces is
+// above 0, the node must have exactly that version.
+func SetConfig(doc *xmldoc.Document, replaces int) Step {
+	in := []ricci.Var{ricci.XML("cluster.conf", doc.Root), ricci.Bool("propagate", false), ricci.Bool(ricci.KeepNewer, true)}
+	if replaces > 0 {
+		in = append(in, ricci.Int(ricci.Replaces, replaces))
+	}
+	return step("writing the configuration", "cluster", "set_cluster.conf", in...)
+}
+
+// Activate makes a member use a version that SetConfig wrote. It does nothing
+// where that version is active.
+func Activate(version int) Step {
+	return step("activating the configuration", "cluster", "set_cluster_version", ricci.Int("version", version))
+}
+
+func service(name string) ricci.Var { return ricci.String("servicename", name) }
+func node(name string) ricci.Var    { return ricci.String("nodename", name) }
+
+// StartService starts a service, or relocates one that runs. on may be "".
+func StartService(name, on string) Step {
+	return step("starting "+name, "cluster", "start_service", service(name), node(on))
+}
+
+// MigrateService moves a virtual machine while it runs.
+func MigrateService(name, to string) Step {
+	return step("migrating "+name, "cluster", "migrate_service", service(name), node(to))
+}
+
+// RestartService restarts a service where it is.
+func RestartService(name string) Step {
+	return step("restarting "+name, "cluster", "restart_service", service(name))
+}
+
+// DisableService stops a service and keeps it stopped.
+func DisableService(name string) Step {
+	return step("disabling "+name, "cluster", "stop_service", service(name))
+}
+
+// FreezeService makes rgmanager leave a service alone, or ends that.
+func FreezeService(name string, on bool) Step {
+	text := "freezing "
+	if !on {
+		text = "unfreezing "
+	}
+	return step(text+name, Module, "freeze_service", service(name), ricci.Bool("on", on))
+}
+
+// StartNode joins the cluster, now and at each boot.
+func StartNode() Step { return step("joining the cluster", "cluster", "start_node") }
+
+// StopNode leaves the cluster, and stays out of it after a boot.
+func StopNode() Step { return step("leaving the cluster", "cluster", "stop_node") }
+
+// StopNodeUntilBoot leaves the cluster without changing what happens at boot.
+func StopNodeUntilBoot() Step {
+	return step("leaving the cluster", "cluster", "stop_node", ricci.Bool("disable_services", false))
+}
+
+// DeleteNode is StopNode, and removes the node's cluster.conf.
+func DeleteNode() Step {
+	return step("removing the configuration", "cluster", "stop_node", ricci.Bool("purge_conf", true))
+}
+
+// Reboot reboots the node. Use it with Start: Run would lose its connection.
+func Reboot() Step { return step("rebooting", "reboot", "reboot_now") }
+
+// FenceNode fences another node.
+func FenceNode(name string) Step { return step("fencing "+name, "cluster", "fence_node", node(name)) }
+
+// Standby moves all services away from a node, or lets it run services again.
+func Standby(name string, on bool) Step {
+	text := "moving services away from "
+	if !on {
+		text = "ending the standby of "
+	}
+	return step(text+name, Module, "standby", node(name), ricci.Bool("on", on))
+}
+
+// NewConfig returns version 1 of a cluster with one vote for each node.
+func NewConfig(cluster string, nodes []string) *xmldoc.Document {
+	doc := config.Create("cluster.conf", cluster, len(nodes), len(nodes) == 2, "")
+	for i, e := range doc.Root.Child("clusternodes").Elements() {
+		e.SetAttr("name", nodes[i])
+	}
+	return doc
+}
+
+// NewKey returns a key for corosync, as long as those of corosync-keygen(8).
+func NewKey() []byte {
+	key := make([]byte, 256)
+	rand.Read(key) // never fails
+	return key
+}
+
+// SetupOptions are the choices of the forms "Create New Cluster" and "Add Nodes".
+type SetupOptions struct {
+	// Download updates installed packages, too. Missing ones are always installed.
+	Download, Reboot, SharedStorage bool
+	// NewCluster is false for a node that joins a running cluster.
+	NewCluster bool
+	// Key is corosync's key; nil leaves the node's as it is.
+	Key []byte
+}
+
+// Setup returns the steps that make a machine a node of the cluster of doc.
+func Setup(doc *xmldoc.Document, o SetupOptions) []Step {
+	set := func(name string) *xmldoc.Element { return xmldoc.NewElement("set", "name", name) }
+	sets := []*xmldoc.Element{set("Cluster Base"), set("Cluster Service Manager")}
+	if o.SharedStorage {
+		sets = append(sets, set("Clustered Storage"))
+	}
+	steps := []Step{
+		step("installing packages", "rpm", "install", ricci.Elements("sets", sets...), ricci.Bool("upgrade", o.Download)),
+		step("disabling services", "service", "disable", ricci.Elements("services", sets...)),
+		step("enabling ricci at boot", "service", "enable", ricci.Elements("services", xmldoc.NewElement("service", "name", "ricci"))),
+	}
+	if o.Reboot {
+		steps = append(steps, Reboot())
+	}
+	steps = append(steps, SetConfig(doc, 0))
+	if o.Key != nil {
+		steps = append(steps, step("writing the key", Module, "set_key", ricci.String("key", base64.StdEncoding.EncodeToString(o.Key))))
+	}
+	if o.SharedStorage {
+		steps = append(steps, step("enabling shared storage", "storage", "enable_clustered_lvm"))
+	}
+	return append(steps, step("starting the cluster", "cluster", "start_node", ricci.Bool("cluster_startup", o.NewCluster)))
+}

@@ -1,0 +1,357 @@
+package client
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/daemon/history"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/services/executor"
+)
+
+// MaxEvents is the length of a timeline.
+const MaxEvents = 500
+
+// lag is how much later than a daemon ricci may notice something. Ours: a busy
+// node, and clocks that differ.
+const lag = 2 * time.Second
+
+// Kind is one of the constants below, or the new state of a service: "started".
+type Kind string
+
+// Kinds of events.
+const (
+	Lost        Kind = "lost"
+	Left        Kind = "left"
+	Joined      Kind = "joined"
+	Quorum      Kind = "quorum"
+	Fencing     Kind = "fencing"
+	Fenced      Kind = "fenced"
+	FenceFailed Kind = "fence-failed"
+	// Waiting is a decision that left a service in its state.
+	Waiting Kind = "waiting"
+	// Requested is a request of a person, such as to disable a service.
+	Requested Kind = "requested"
+)
+
+// Event is a mark on the timeline. Node and Service are "" if it concerns none.
+type Event struct {
+	Time    time.Time    `json:"time"`
+	Node    string       `json:"node,omitempty"`
+	Service string       `json:"service,omitempty"`
+	Kind    Kind         `json:"kind"`
+	Level   health.Level `json:"level"`
+	Text    string       `json:"text"`
+	Why     string       `json:"why"`
+}
+
+// newest keeps MaxEvents. A fifth of them is reserved for nodes: the moves of many
+// services must not push out the crash that caused them.
+func newest(events []Event) (kept []Event) {
+	services := 0
+	for _, e := range slices.Backward(events) {
+		if e.Service != "" {
+			services++
+		}
+		if len(kept) < MaxEvents && (e.Service == "" || services <= MaxEvents*4/5) {
+			kept = append(kept, e)
+		}
+	}
+	slices.Reverse(kept)
+	return kept
+}
+
+// endOfSecond is for times from before this node joined, which come in whole
+// seconds. Rounding down would show a start before the fencing that allowed it.
+func endOfSecond(t time.Time) time.Time { return t.Add(time.Second - time.Millisecond) }
+
+// Observe appends what happened between two statuses of one node and is in no
+// daemon's history: changes of membership and quorum, and starts and stops that
+// have finished. was is nil at first.
+func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config) []Event {
+	if was == nil {
+		was = &Status{}
+	} else if is.Member {
+		events = append(events, membership(at, was, is, conf)...)
+	}
+	before := make(map[string]health.Service, len(was.Services))
+	for _, s := range was.Services {
+		before[s.Name] = s
+	}
+	for _, s := range is.Services {
+		old := before[s.Name]
+		if s.State != executor.Started.String() && s.State != executor.Disabled.String() || s.Since.IsZero() ||
+			s.State == old.State && s.Node == old.Node && s.Since.Equal(old.Since) {
+			continue
+		}
+		e := serviceEvent(api.Decision{Time: at, Service: s.Name, Node: s.Node, To: s.State})
+		if old.Name == "" && endOfSecond(s.Since).Before(at) {
+			e.Time = endOfSecond(s.Since)
+		}
+		events = append(events, e)
+	}
+	return newest(events)
+}
+
+func membership(at time.Time, was, is *Status, conf *config.Config) (events []Event) {
+	votes := fmt.Sprintf("votes present: %d, needed for quorum: %d", is.Votes, is.Quorum)
+	for _, n := range is.Nodes {
+		before := slices.ContainsFunc(was.Nodes, func(o health.Node) bool { return o.Name == n.Name && o.State == "online" })
+		switch now := n.State == "online"; {
+		case now == before, !was.Member && !n.Local: // the others were there first
+		case now:
+			events = append(events, Event{Time: at, Node: n.Name, Kind: Joined, Text: n.Name + " joined the cluster", Why: votes})
+		default:
+			events = append(events, gone(at, n, conf))
+		}
+	}
+	switch {
+	case was.Quorate && !is.Quorate:
+		events = append(events, Event{Time: at, Node: is.Node, Kind: Quorum, Level: health.Bad, Text: "Quorum lost", Why: votes})
+	case was.Member && !was.Quorate && is.Quorate:
+		events = append(events, Event{Time: at, Node: is.Node, Kind: Quorum, Text: "Quorum gained", Why: votes})
+	}
+	return events
+}
+
+func gone(at time.Time, n health.Node, conf *config.Config) Event {
+	e := Event{Time: at, Node: n.Name, Kind: Left, Level: health.Busy, Text: n.Name + " left the cluster"}
+	switch fencing.NodeState(n.Fencing) {
+	case fencing.StateLeft:
+		e.Why = "it shut down cleanly, so it is not fenced"
+	case fencing.StateUnknown:
+		e.Why = "fenced does not say whether it shut down cleanly"
+	default:
+		return lost(at, n.Name, conf)
+	}
+	return e
+}
+
+func lost(at time.Time, node string, conf *config.Config) Event {
+	return Event{Time: at, Node: node, Kind: Lost, Level: health.Bad, Text: "Token lost: " + node + " stopped answering",
+		Why: fmt.Sprintf("it crashed, hangs or is cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
+}
+
+// WithPast adds the comings and goings in fenced's history that this node did not observe,
+// because it was away or nobody was watching.
+func WithPast(observed []Event, past []history.Event, conf *config.Config) []Event {
+	const near = time.Minute // ours: fenced joins and leaves some time apart from corosync
+	var events []Event
+	for _, p := range past {
+		e := Event{Time: p.Time, Node: p.Node, Kind: Joined, Text: p.Node + " joined the cluster", Why: "it entered the fence domain"}
+		switch p.Kind {
+		case history.Joined:
+		case history.Left:
+			e = gone(p.Time, health.Node{Name: p.Node, Fencing: string(fencing.StateLeft)}, conf)
+		case history.Lost:
+			e = lost(p.Time, p.Node, conf)
+		default:
+			continue
+		}
+		same := func(o Event) bool { return o.Kind == e.Kind && o.Node == e.Node && o.Time.Sub(e.Time).Abs() < near }
+		if !slices.ContainsFunc(observed, same) {
+			events = append(events, e)
+		}
+	}
+	return append(events, observed...)
+}
+
+// Timeline merges what a node observed with the histories of fenced and
+// rgmanager, which are the same on all members.
+func Timeline(observed []Event, ops []fencing.Op, decisions []api.Decision, conf *config.Config) []Event {
+	events := slices.DeleteFunc(slices.Clone(observed), func(e Event) bool { return e.Service != "" })
+	fenced := map[string]time.Time{} // when each node was last dealt with
+	for _, op := range ops {
+		if op.Reason != fencing.ReasonStartup {
+			events = withLoss(events, op, fenced[op.Name], conf)
+		}
+		if op.OK {
+			fenced[op.Name] = op.End
+		}
+		events = append(events, fenceEvents(op, conf)...)
+	}
+	events = append(events, decided(decisions, events)...)
+	events = append(events, slices.DeleteFunc(slices.Clone(observed), func(e Event) bool { return e.Service == "" })...)
+	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
+	return newest(explained(events))
+}
+
+// decided turns decisions into events, in the lane of the node that has the
+// service. nodes are the events of the nodes.
+func decided(decisions []api.Decision, nodes []Event) (events []Event) {
+	var last time.Time
+	owner, previous := map[string]string{}, map[string]api.Decision{}
+	for i, d := range decisions {
+		if passing(d, decisions[i+1:]) {
+			continue
+		}
+		before, target := previous[d.Service], d.Node
+		previous[d.Service] = d
+		switch d.To {
+		case executor.Stopping.String(): // its node is where the service goes
+			d.Node = owner[d.Service]
+		case executor.Starting.String(), executor.Started.String():
+			d.Node = cmp.Or(d.Node, owner[d.Service])
+			owner[d.Service] = d.Node
+			if before.To == executor.Stopping.String() && before.Node == d.Node { // the second half of a move
+				d.Cause, d.Why, d.Candidates = before.Cause, before.Why, nil
+			}
+		default:
+			if d.From != d.To {
+				d.Node = cmp.Or(d.Node, owner[d.Service])
+				delete(owner, d.Service)
+			}
+		}
+		e := serviceEvent(d)
+		if e.Kind == Waiting && strings.HasPrefix(d.Cause, "request ") {
+			e.Kind, e.Text, d.Why = Requested, e.Service+": "+d.Why, d.Cause
+		}
+		if d.Node != "" && cmp.Or(target, d.Node) != d.Node {
+			e.Text += " to move to " + target
+		}
+		e.Why, e.Time = reason(d), plausibleTime(e, d.Cause, last, nodes)
+		events, last = append(events, e), e.Time
+	}
+	return events
+}
+
+// passing reports whether a service was stopped only for a moment: between the
+// fencing and the next start, or while the nodes of a cluster start.
+func passing(d api.Decision, later []api.Decision) bool {
+	return d.To == executor.Stopped.String() && (d.From == d.To || d.Cause == d.Why) &&
+		slices.ContainsFunc(later, func(l api.Decision) bool { return l.Service == d.Service && l.Time.Sub(d.Time) < lag })
+}
+
+// plausibleTime keeps a decision after the one before it, after the loss that it waits
+// on, and after the join that caused it. ricci notices those a little later than rgmanager.
+func plausibleTime(e Event, cause string, last time.Time, nodes []Event) time.Time {
+	at := e.Time
+	if at.Nanosecond() == 0 {
+		at = endOfSecond(at)
+	}
+	for _, n := range nodes {
+		awaited := e.Kind == Waiting && n.Kind == Lost && n.Node == e.Node
+		caused := n.Kind == Joined && (cause == "node "+n.Node+" can run it" || cause == "node "+n.Node+" joined")
+		if (awaited || caused) && n.Time.After(at) && n.Time.Sub(at) < lag {
+			at = n.Time
+		}
+	}
+	if at.Before(last) {
+		return last
+	}
+	return at
+}
+
+// explained gives each observed start or stop the reason of the decision that led
+// to it, and drops it if it says nothing new. A quick start is one event.
+func explained(events []Event) []Event {
+	last := map[string]*Event{}
+	for i := range events {
+		e := &events[i]
+		before := cmp.Or(last[e.Service], &Event{Why: "rgmanager has forgotten why, because it was restarted or much has happened since"})
+		if e.Service != "" && e.Why == "" {
+			if e.Kind == before.Kind && (e.Node == before.Node || e.Node == "") {
+				e.Kind = ""
+				continue
+			}
+			e.Why, e.Node = before.Why, cmp.Or(e.Node, before.Node)
+			if before.Kind == Kind(executor.Starting.String()) && e.Time.Sub(before.Time) < lag {
+				before.Kind = ""
+			}
+		}
+		if e.Kind != Waiting && e.Kind != Requested {
+			last[e.Service] = e
+		}
+	}
+	return slices.DeleteFunc(events, func(e Event) bool { return e.Kind == "" })
+}
+
+// withLoss makes sure that a loss precedes the fencing of a failed node. ricci
+// may have noticed it after fenced did, or may not have been running.
+func withLoss(events []Event, op fencing.Op, after time.Time, conf *config.Config) []Event {
+	for i, e := range events {
+		if e.Kind == Lost && e.Node == op.Name && e.Time.After(after) && e.Time.Before(op.End.Add(lag)) {
+			if e.Time.After(op.Start) {
+				events[i].Time = op.Start
+			}
+			return events
+		}
+	}
+	if op.Reason != fencing.ReasonNode {
+		return events
+	}
+	return append(events, lost(op.Start, op.Name, conf))
+}
+
+func fenceEvents(op fencing.Op, conf *config.Config) []Event {
+	master := fmt.Sprint("node ", op.Master)
+	if n := conf.NodeByID(int(op.Master)); n != nil {
+		master = n.Name
+	}
+	end := Event{Time: op.End, Node: op.Name, Kind: Fenced, Text: op.Name + " was fenced"}
+	switch {
+	case !op.OK:
+		end.Kind, end.Level, end.Text = FenceFailed, health.Bad, op.Name+" could not be fenced"
+		end.Why = fmt.Sprintf("%s (attempts: %d)", cmp.Or(op.Detail, op.Code.String()), max(op.Attempts, 1))
+	case op.How == fencing.HowAgent:
+		end.Why = fmt.Sprintf("%s confirmed it after %.1f s, so its services can start elsewhere", op.Agent, op.End.Sub(op.Start).Seconds())
+	case op.How == fencing.HowMember:
+		end.Kind, end.Text, end.Why = Joined, op.Name+" needs no fencing", "it came back with a clean start"
+		return []Event{end}
+	case op.How == fencing.HowOverride:
+		end.Why = "an administrator confirmed that it is off (fence_ack_manual)"
+		return []Event{end}
+	case op.How == fencing.HowExternal:
+		end.Why = "fence_node ran on " + master
+		return []Event{end}
+	default:
+		end.Why = cmp.Or(op.Detail, op.How.String())
+		return []Event{end}
+	}
+	return []Event{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: health.Busy, Text: master + " began to fence " + op.Name,
+		Why: op.Reason.String() + "; its services must not start elsewhere until it is known to be off"}, end}
+}
+
+func serviceEvent(d api.Decision) Event {
+	name := short(d.Service)
+	e := Event{Time: d.Time, Node: d.Node, Service: name, Kind: Kind(d.To), Level: health.Busy, Text: name + " " + d.To}
+	switch d.To {
+	case d.From:
+		e.Kind, e.Text = Waiting, name+" stays where it is"
+		if d.Node == "" {
+			e.Text = name + " stays " + d.To
+		}
+		return e
+	case executor.Started.String():
+		e.Level = health.Good
+	case executor.Failed.String(), executor.Error.String(), executor.Recover.String():
+		e.Level = health.Bad
+	}
+	if d.Node != "" {
+		e.Text += " on " + d.Node
+	}
+	return e
+}
+
+// reason is a decision in one line: its cause, the rule, and the first candidates.
+func reason(d api.Decision) string {
+	const most = 4
+	text := strings.Join(slices.Compact([]string{d.Cause, d.Why}), ": ")
+	var verdicts []string
+	for _, c := range d.Candidates[:min(len(d.Candidates), most)] {
+		verdicts = append(verdicts, c.Node+": "+c.Verdict)
+	}
+	if more := len(d.Candidates) - most; more > 0 {
+		verdicts = append(verdicts, fmt.Sprint(more, " more"))
+	}
+	if len(verdicts) > 1 {
+		text += " (" + strings.Join(verdicts, "; ") + ")"
+	}
+	return text
+}

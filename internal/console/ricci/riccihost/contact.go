@@ -1,0 +1,238 @@
+// This file finds out who answers, before anything secret is sent; see docs/adr/0069.
+
+package riccihost
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/hex"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/platform"
+)
+
+// NodeCerts is where ricci has the certificate of this node.
+const NodeCerts = "/var/lib/ricci/certs"
+
+// errUnknown: nothing says whether the certificate is the node's.
+var errUnknown = errors.New("its certificate is not known")
+
+func fingerprint(der []byte) string {
+	sum := sha256.Sum256(der)
+	return hex.EncodeToString(sum[:])
+}
+
+// OwnFingerprint returns the SHA-256 of the certificate of this node's ricci, in hexadecimal.
+func OwnFingerprint(fsys platform.FS) (string, error) {
+	file := path.Join(NodeCerts, certFile)
+	text, err := fsys.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", fmt.Errorf("%w; ricci makes its certificate at the first start: run \"systemctl enable --now haobox-ricci\"", err)
+	} else if err != nil {
+		return "", fmt.Errorf("read the certificate of this node: %w", err)
+	}
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return "", fmt.Errorf("%s is not a certificate", file)
+	}
+	return fingerprint(block.Bytes), nil
+}
+
+// FingerprintOption is --fingerprint.
+var FingerprintOption = getopt.Option{Name: "fingerprint", Arity: getopt.Required}
+
+// Fingerprints are the values of --fingerprint by host. Those under "" are good for any host.
+type Fingerprints map[string][]string
+
+// Add reads one option: [HOST=]SHA256, or several with commas between them.
+func (f Fingerprints) Add(value string) error {
+	for word := range strings.SplitSeq(value, ",") {
+		host, print, named := strings.Cut(word, "=")
+		if !named {
+			host, print = "", word
+		}
+		print = plain(print)
+		if b, err := hex.DecodeString(print); err != nil || len(b) != sha256.Size {
+			return fmt.Errorf("--fingerprint %q: it needs the 64 digits that \"ricci --fingerprint\" prints on the node", word)
+		}
+		f[host] = append(f[host], print)
+	}
+	return nil
+}
+
+// plain takes a fingerprint as openssl prints it, too.
+func plain(print string) string { return strings.ToLower(strings.ReplaceAll(print, ":", "")) }
+
+// has reports whether the certificate was given. One that was given for another host is not good for this one.
+func (f Fingerprints) has(host, print string) bool {
+	return slices.Contains(f[host], print) || f[host] == nil && slices.Contains(f[""], print)
+}
+
+func notGiven(print string) error {
+	return fmt.Errorf("its certificate has the fingerprint %s, which --fingerprint does not give for it; nothing was sent", print)
+}
+
+// Confirm decides on a certificate at the first contact. If any were given, it must be one of them. Otherwise a person is asked.
+func (q *Questions) Confirm(ctx context.Context, env platform.Env, given Fingerprints, host, print string) error {
+	if given.has(host, print) {
+		return nil
+	} else if len(given) > 0 {
+		return notGiven(print)
+	}
+	const question = `Nothing proves that the machine that answers is %s. Its certificate has the fingerprint
+%s
+Compare that with "ricci --fingerprint" on %[1]s. Is it the same (yes/no/[fingerprint])? `
+	answer, err := q.line(ctx, env, false, fmt.Sprintf(question, host, print))
+	if answer = plain(strings.TrimSpace(answer)); answer == "yes" || answer == print {
+		return nil
+	}
+	if err != nil && !errors.Is(err, errNoAnswer) {
+		return err
+	}
+	return errors.New("its certificate was not accepted, so nothing was sent: answer yes, or give --fingerprint")
+}
+
+// recognize returns nil if the session is with its host, and errUnknown if somebody has to say.
+func (s *Session) recognize() error {
+	if s.Fingerprints[s.Host] != nil && !s.Fingerprints.has(s.Host, s.print) {
+		return notGiven(s.print)
+	}
+	byKey, err := s.prove()
+	if err != nil {
+		return err
+	}
+	if s.ours = byKey || s.onThisMachine(); s.ours {
+		return nil
+	}
+	err = s.known(s.node, s.print, false)
+	if errors.Is(err, errUnknown) && s.Fingerprints.has(s.Host, s.print) {
+		return s.known(s.node, s.print, true)
+	}
+	return err
+}
+
+// onThisMachine reports whether the session is with this machine's own ricci, and nobody has led it there from elsewhere.
+func (s *Session) onThisMachine() bool {
+	near, _ := s.conn.LocalAddr().(*net.TCPAddr)
+	far, _ := s.conn.RemoteAddr().(*net.TCPAddr)
+	own, _ := OwnFingerprint(s.Env.FS) // only root can read it
+	return own == s.print && far != nil && near != nil && (far.IP.IsLoopback() || far.IP.Equal(near.IP))
+}
+
+// prove shows the cluster's key, if this user can read it. It reports whether the host has shown it as well.
+func (s *Session) prove() (bool, error) {
+	key := s.clusterKey()
+	if key == nil {
+		return false, nil
+	}
+	binding, err := ricci.Binding(s.conn.(*tls.Conn).ConnectionState())
+	if err != nil {
+		return false, nil // the old TLS of the original, which knows no such proof
+	}
+	a, err := s.do(&ricci.Request{Function: ricci.Prove, Proof: ricci.ClientProof(key, binding)})
+	switch {
+	case a == nil:
+		return false, err
+	case err != nil || !ricci.SameProof(a.Proof, ricci.NodeProof(key, binding, a.Node)):
+		return false, nil
+	}
+	s.Hello = a.Hello
+	// A node without cluster.conf has no name yet. Nor has one that was removed, or cannot find itself there.
+	return a.Node == s.Host || a.Node == "" && (a.Cluster == "" || a.Cluster == s.cluster), nil
+}
+
+// clusterKey returns the secret key of this machine's cluster, or nil.
+func (c *Client) clusterKey() []byte {
+	c.keyRead.Do(func() {
+		var conf *config.Config
+		if text, err := config.Read(c.Env.FS, config.File(c.Env.Getenv)); err == nil {
+			if doc, err := config.Parse("", text); err == nil {
+				conf = config.Decode(doc)
+			}
+		}
+		c.key = rollout.SecretKey(c.Env, conf)
+	})
+	return c.key
+}
+
+// meet is the first contact. A running member says itself which certificate it has; otherwise a person decides.
+func (s *Session) meet(ctx context.Context) error {
+	if err := s.known(s.node, s.print, false); !errors.Is(err, errUnknown) { // it may be in a list twice
+		return err
+	}
+	if print, said := memberFingerprint(ctx, s.Env, s.Host); !said {
+		if err := s.questions.Confirm(ctx, s.Env, s.Fingerprints, s.Host, s.print); err != nil {
+			return err
+		}
+	} else if print != s.print {
+		return errors.New("what listens at its port is not its ricci: the node says that it has no such certificate; nothing was sent")
+	}
+	return s.known(s.node, s.print, true)
+}
+
+// checked ends a line of known_hosts. Earlier releases wrote lines without asking anybody: those can only refuse a certificate.
+const checked = "checked"
+
+// known compares a node's fingerprint with that of the first contact.
+// If there was none, it keeps it with accept, or returns errUnknown.
+func (c *Client) known(address, print string, accept bool) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	dir, err := c.home()
+	if err != nil {
+		return err
+	}
+	file := path.Join(dir, "known_hosts")
+	text, err := c.Env.FS.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	var others strings.Builder
+	for line := range strings.Lines(string(text)) {
+		switch f := strings.Fields(line); {
+		case len(f) < 2 || f[0] != address:
+			others.WriteString(strings.TrimSuffix(line, "\n") + "\n")
+		case f[1] != print:
+			return fmt.Errorf("this is not the node that was there before: its certificate has changed; "+
+				"if it was reinstalled, remove the line of %s from %s", address, file)
+		case slices.Contains(f[2:], checked):
+			return nil
+		}
+	}
+	if !accept {
+		return errUnknown
+	}
+	return c.Env.FS.WriteFile(file, fmt.Appendln([]byte(others.String()), address, print, checked), 0o600)
+}
+
+// Follow says that the cluster.conf for the next sessions was read from source, and lists nodes. Root of source may have
+// written anything there, also another cluster's name. So each request names source, and nodes that do not list it refuse.
+func (c *Client) Follow(ctx context.Context, source *Session, nodes []string) {
+	if source.ours || c.source == source {
+		return
+	}
+	c.source, c.origin = source, source.Host
+	if slices.Contains(nodes, source.Host) {
+		return
+	}
+	for _, name := range nodes { // it was called by an address, or by another of its names
+		if s, err := c.connect(ctx, name, name); err == nil {
+			if s.Close(); s.print == source.print {
+				c.origin = name
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,223 @@
+//go:build linux
+
+package riccihost
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// desk is a machine of root with these files, as names and texts in turn.
+func desk(t *testing.T, files ...string) *platformtest.Env {
+	env := platformtest.NewEnv(t)
+	env.Vars["HOME"] = "/root"
+	must(t, errors.Join(env.FS.MkdirAll("/root/.ccs", 0o700), env.FS.MkdirAll("/etc/corosync", 0o755)))
+	for i := 0; i < len(files); i += 2 {
+		must(t, env.FS.WriteFile(files[i], []byte(files[i+1]), 0o600))
+	}
+	return env
+}
+
+func confOf(name, version string, nodes ...string) string {
+	text := `<cluster name="` + name + `" config_version="` + version + `"><clusternodes>`
+	for i, n := range nodes {
+		text += `<clusternode name="` + n + `" nodeid="` + string(rune('1'+i)) + `"/>`
+	}
+	return text + `</clusternodes><fencedevices><fencedevice name="d" agent="fence_zvmip" ipaddr="127.0.0.1" login="u" passwd="hush"/>
+</fencedevices></cluster>`
+}
+
+var testKey = strings.Repeat("k", 256)
+
+// TestFirstContact_Stranger: who listens at ricci's port and claims everything gets no password and no request.
+func TestFirstContact_Stranger(t *testing.T) {
+	t.Parallel()
+	config, _, err := transport.ServerTLS{}.Config(transport.Endpoint{})
+	must(t, err)
+	config.SessionTicketsDisabled = true // a pipe has no buffer for them
+	print, other := fingerprint(config.Certificates[0].Certificate[0]), strings.Repeat("0", 64)
+	for _, tc := range []struct {
+		name, typed string
+		given       Fingerprints
+		files       []string
+		accepted    bool
+	}{
+		{name: "no answer"},
+		{name: "no", typed: "no\n"},
+		{name: "a script's password", typed: "hush\n"},
+		{name: "another fingerprint is typed", typed: other + "\n"},
+		{name: "another fingerprint is given", typed: "yes\n", given: Fingerprints{"": {other}}},
+		{name: "it is given for another host", typed: "yes\n", given: Fingerprints{"n2": {print}}},
+		{name: "a line that nobody has checked", files: []string{"/root/.ccs/known_hosts", "n1:11111 " + print + "\n"}},
+		{name: "it sends the proof of the key back", files: []string{corosyncconf.KeyPath, testKey}},
+		{name: "yes", typed: "yes\n", accepted: true},
+		{name: "its fingerprint is typed", typed: strings.ToUpper(print) + "\n", accepted: true},
+		{name: "its fingerprint is given", given: Fingerprints{"n1": {print}}, accepted: true},
+	} {
+		for _, claim := range []bool{false, true} {
+			var heard platformtest.Buffer
+			c := &Client{Env: desk(t, tc.files...).WithStdin(tc.typed), Password: "hush", Fingerprints: tc.given}
+			c.dial = func(context.Context, string, string) (net.Conn, error) {
+				near, far := net.Pipe()
+				go func() { // ends with the connection
+					defer far.Close()
+					conn := ricci.NewConn(tls.Server(far, config))
+					for a := (ricci.Answer{Hello: ricci.Hello{Authenticated: claim}}); conn.Send(a.Element()) == nil; {
+						e, err := conn.Receive(ricci.MaxMessage)
+						if err != nil {
+							return
+						}
+						if a.Proof = e.Get("haobox_proof"); e.Get("function") != ricci.Prove {
+							_, _ = io.WriteString(&heard, e.Get("function"))
+						}
+					}
+				}()
+				return near, nil
+			}
+			err := c.Each(t.Context(), []string{"n1"}, func(s *Session) error { _, err := s.Config(); return err })[0]
+			if got := heard.String(); (got != "") != tc.accepted {
+				t.Errorf("%s, authenticated=%t: the stranger has heard %q; the client says %v", tc.name, claim, got, err)
+			}
+		}
+	}
+}
+
+// TestKey: the cluster's key takes the place of question and password, for one connection and until it changes.
+func TestKey(t *testing.T) {
+	t.Parallel()
+	name := nodetest.Address()
+	node, env := nodetest.New(t).Add(name, confOf("c", "1", name)), desk(t, corosyncconf.KeyPath, testKey)
+	node.Write(corosyncconf.KeyPath, testKey)
+	s, err := (&Client{Env: env.Env}).Open(t.Context(), name)
+	must(t, err)
+	defer s.Close()
+	_, err = s.Config()
+	must(t, err)
+	if list := node.Run("ricci", "--list-clients"); strings.Contains(list, fingerprint(s.pair.Certificate[0])) {
+		t.Errorf("the node trusts the certificate now: %s", list)
+	}
+
+	// A man in the middle has two connections, and the proof of one is worth nothing on the other.
+	binding, err := ricci.Binding(s.conn.(*tls.Conn).ConnectionState())
+	must(t, err)
+	middle, err := (&Client{Env: desk(t).Env}).connect(t.Context(), name, name)
+	must(t, err)
+	defer middle.Close()
+	a, err := middle.do(&ricci.Request{Function: ricci.Prove, Proof: ricci.ClientProof([]byte(testKey), binding), Binding: binding})
+	if !errors.Is(err, ricci.AuthenticationFailed) || a.Proof != "" || a.Authenticated {
+		t.Errorf("a proof that was passed on: %+v, %v", a, err)
+	}
+	// Who only forwards bytes cannot pass this node off as another.
+	_, err = (&Client{Env: env.Env}).open(t.Context(), "n2", name)
+	wantError(t, err, "was not accepted")
+
+	node.Write(config.Path, confOf("c", "2", "another-name"))
+	_, err = (&Client{Env: env.Env}).open(t.Context(), "n2", name)
+	wantError(t, err, "was not accepted")
+
+	node.Write(corosyncconf.KeyPath, strings.Repeat("x", 256))
+	if _, err := s.Config(); !errors.Is(err, ricci.AuthenticationRequired) {
+		t.Errorf("after a change of the key: %v", err)
+	}
+	_, err = (&Client{Env: env.Env}).Open(t.Context(), name)
+	wantError(t, err, "was not accepted")
+}
+
+// TestOtherCluster: a node that trusts the client still refuses what is meant for another cluster, or follows its file.
+func TestOtherCluster(t *testing.T) {
+	t.Parallel()
+	network, t1, p1 := nodetest.New(t), nodetest.Address(), nodetest.Address()
+	before := confOf("prod", "40", p1)
+	test, prod := network.Add(t1, confOf("test", "1", t1, p1)), network.Add(p1, before)
+	c := &Client{Env: desk(t).WithStdin("yes\nyes\n"), Password: nodetest.Password}
+	s, err := c.Open(t.Context(), p1)
+	must(t, err)
+	defer s.Close()
+	doc, err := config.Parse("", []byte(confOf("test", "41", t1, p1)))
+	must(t, err)
+	s.cluster = "test" // a client that does not look at the greeting
+	for _, function := range []string{"get_cluster.conf", "stop_node", "start_node", "set_cluster_version"} {
+		if _, err := s.Call(function); !errors.Is(err, ricci.OtherCluster) {
+			t.Errorf("%s for another cluster: %v", function, err)
+		}
+	}
+	s.cluster = "" // one of the original
+	wantError(t, s.SetConfig(doc), `this node belongs to cluster "prod"`)
+
+	ccs := func(want string, args ...string) {
+		t.Helper()
+		cmd := prod.Command(t.Context(), append([]string{"ccs", "-p", nodetest.Password}, args...)...)
+		cmd.Stdin = strings.NewReader("yes\n")
+		if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
+			t.Errorf("ccs %q: %v, want %q\n%s", args, err, want, out)
+		}
+	}
+	for _, args := range [][]string{{"--sync", "-i"}, {"--checkconf"}, {"--stopall"}} {
+		ccs(`belongs to cluster "prod", not to "test"`, append(args, "-h", t1)...)
+	}
+	test.Write(config.Path, confOf("prod", "41", p1))
+	for _, command := range []string{"--sync", "--stopall"} {
+		ccs(ricci.OtherOrigin.Error(), "-h", t1, command)
+	}
+	if now := prod.Read(config.Path); now != before {
+		t.Errorf("prod has\n%s", now)
+	}
+	must(t, s.SetConfig(doc, ricci.Bool(ricci.ChangeCluster, true)))
+}
+
+// TestMembers: running members need no ricci for a file, and say which certificate is theirs.
+func TestMembers(t *testing.T) {
+	t.Parallel()
+	network, a, b := nodetest.New(t), nodetest.Address(), nodetest.Address()
+	first, second := network.Add(a, confOf("c", "1", a, b)), network.Add(b, confOf("c", "1", a, b))
+	first.Join()
+	second.Join()
+	second.StopListener()
+	run := func(args ...string) (string, error) {
+		out, err := first.Command(t.Context(), args...).CombinedOutput()
+		return string(out), err
+	}
+	first.Write(config.Path, confOf("c", "2", a, b))
+	var said string
+	nodetest.Eventually(t, func() string { return "fenced of both nodes: " + said }, func() bool {
+		var err error
+		said, err = run("ccs_sync")
+		return err == nil
+	})
+	if got := second.Read(config.Path); !strings.Contains(got, `config_version="2"`) || said != "" {
+		t.Errorf("ccs_sync says %q, and the other node has\n%s", said, got)
+	}
+	second.Write(config.Path, confOf("c", "3", a, b))
+	if out, err := run("ccs_sync"); err == nil || !strings.Contains(out, "has a newer cluster.conf") {
+		t.Errorf("an older file: %v, %s", err, out)
+	}
+
+	stranger := network.Add(b, "")
+	if out, _ := run("ccs", "-h", b, "-p", nodetest.Password, "--getversion"); !strings.Contains(out, "is not its ricci") {
+		t.Errorf("a stranger at the port of a member: %s", out)
+	}
+	stranger.StopListener()
+	second.StartListener()
+	if out, err := run("ccs", "-h", b, "-p", nodetest.Password, "--getversion"); out != "3\n" {
+		t.Errorf("the first contact with a member: %v, %s", err, out)
+	}
+}

@@ -1,0 +1,176 @@
+//go:build linux
+
+package riccihost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+func wantError(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Fatalf("got %v, want %q", err, text)
+	}
+}
+
+// TestClient_Open: a node gets the password once, and only if it shows the certificate of its first contact.
+func TestClient_Open(t *testing.T) {
+	t.Parallel()
+	network, env := nodetest.New(t), platformtest.NewEnv(t)
+	node, impostor, dead := network.Add("n1", `<cluster name="c"/>`), network.Add("n2", ""), nodetest.Address()
+	open := func(c *Client, typed, host string, alternates ...string) error {
+		c.Env = env.WithStdin(typed)
+		if alternates != nil {
+			c.Alternate = func(string) []string { return alternates }
+		}
+		return c.Each(t.Context(), []string{host}, func(s *Session) error {
+			if !s.Hello.Authenticated {
+				t.Errorf("%s says %+v", host, s.Hello)
+			}
+			return nil
+		})[0]
+	}
+	env.Vars["HOME"] = ""
+	wantError(t, open(&Client{}, "", dead), "HOME is not set")
+	env.Vars["HOME"] = "/root"
+	for _, err := range (&Client{Env: env.Env, Dir: "/nowhere"}).Each(t.Context(), []string{dead, dead}, nil) {
+		wantError(t, err, "the certificate of this client")
+	}
+	wantError(t, open(&Client{Port: 1}, "", node.Host), "Unable to connect")
+	wantError(t, open(&Client{}, "yes\n", node.Host), "no password was given")
+	err := errors.Join(open(&Client{}, nodetest.Password+"\n", node.Host, impostor.Host), open(&Client{}, "yes\n", dead, dead, node.Host))
+	if err != nil || strings.Count(env.Stderr.String(), node.Host+" password: ") != 2 {
+		t.Fatalf("%v after %q", err, env.Stderr)
+	}
+
+	alternate := func(string) []string { t.Error("a node that answers is tried at another address"); return nil }
+	if err := open(&Client{Alternate: alternate}, "", node.Host); err != nil {
+		t.Fatal(err)
+	}
+
+	// Another machine answers at the node's other address, or even at its own.
+	node.StopListener()
+	wantError(t, open(&Client{Password: nodetest.Password}, "", node.Host, impostor.Host), "Unable to connect")
+	impostor.StopListener()
+	impostor.Host = node.Host
+	impostor.StartListener()
+	wantError(t, open(&Client{Password: nodetest.Password}, "", node.Host), "its certificate has changed")
+	if asked := impostor.Asked(); strings.Contains(asked, "authenticated") {
+		t.Errorf("the other machine got the password: %s", asked)
+	}
+}
+
+// TestSession: what goes to a node comes back, and the debug output shows it without passwords.
+func TestSession(t *testing.T) {
+	t.Parallel()
+	node, env := nodetest.New(t).Add("n1", ""), platformtest.NewEnv(t)
+	env.Vars["HOME"] = "/root"
+	var lies atomic.Bool
+	node.Tamper(func(*xmldoc.Element) {}, func(answer *xmldoc.Element) {
+		answer.Walk(func(e *xmldoc.Element) {
+			if lies.Load() && e.Get("name") == "cluster.conf" {
+				e.SetAttr("name", "other")
+			}
+		})
+	})
+	c := &Client{Env: env.WithStdin("yes\n"), Password: nodetest.Password, Debug: true}
+	ctx := t.Context()
+	s, err := c.Open(ctx, node.Host)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if doc, err := s.Config(); doc != nil || err != nil {
+		t.Fatalf("without a cluster.conf: %v, %v", doc, err)
+	}
+	doc, err := config.Parse("", []byte(`<cluster name="c" config_version="7"><clusternodes><clusternode name="n1" nodeid="1"/>
+</clusternodes>
+<fencedevices><fencedevice name="d" agent="a" passwd="fence-hush" ipaddr="fence-hush"/></fencedevices></cluster>`))
+	if err == nil {
+		err = s.SetConfig(doc)
+	}
+	if err == nil {
+		doc, err = s.Config()
+	}
+	if err != nil || doc.Root.Get("config_version") != "7" {
+		t.Fatalf("%v, %v", doc, err)
+	}
+	debug := env.Stderr.String()
+	if !strings.Contains(debug, node.Host+" > ") || !strings.Contains(debug, node.Host+" < ") || strings.Contains(debug, "hush") {
+		t.Errorf("the debug output is\n%s", debug)
+	}
+
+	// Only a node that says so has no cluster.conf.
+	lies.Store(true)
+	_, err = s.Config()
+	wantError(t, err, "sends no cluster.conf")
+	node.Write(config.Path, "<broken")
+	_, err = s.Config()
+	wantError(t, err, "ricci on "+node.Host)
+	s.Close()
+	if _, err := s.Config(); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("after Close: %v", err)
+	}
+
+	// A connection ends with its context.
+	short, stop := context.WithCancel(ctx)
+	s, err = c.Open(short, node.Host)
+	if stop(); err != nil {
+		t.Fatal(err)
+	}
+	_ = s.conn.SetDeadline(time.Now().Add(dialLimit))
+	if _, err := io.Copy(io.Discard, s.conn); errors.Is(err, os.ErrDeadlineExceeded) { // bytes may still come first
+		t.Errorf("after the end of the context: %v", err)
+	}
+
+	// Each reports what has failed, and ends its connections.
+	errs := c.Each(ctx, []string{node.Host}, func(own *Session) error { s = own; return os.ErrInvalid })
+	if _, err := s.Config(); errs[0] != os.ErrInvalid || !errors.Is(err, net.ErrClosed) {
+		t.Errorf("Each returns %v, and then: %v", errs, err)
+	}
+}
+
+// TestCertificate: it is made once, only its owner reads the key, and a damaged one is not replaced.
+func TestCertificate(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ folder, want string }{
+		{"", ""},
+		{certFile, "is a directory"},
+		{keyFile, keyFile},
+	} {
+		env := platformtest.NewEnv(t)
+		if err := env.FS.MkdirAll("/d/"+tc.folder, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		first, err := Certificate(env.FS, "/d", "ccs")
+		if tc.want != "" {
+			wantError(t, err, tc.want)
+			continue
+		}
+		second, err2 := Certificate(env.FS, "/d", "ccs")
+		key, err3 := env.FS.Stat("/d/" + keyFile)
+		if err := errors.Join(err, err2, err3, env.FS.Remove("/d/"+keyFile)); err != nil {
+			t.Fatal(err)
+		}
+		if fmt.Sprint(first.Certificate) != fmt.Sprint(second.Certificate) || key.Mode() != 0o600 {
+			t.Errorf("the certificate has changed, or its key has the mode %v", key.Mode())
+		}
+		if _, err := Certificate(env.FS, "/d", "ccs"); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("without its key: %v", err)
+		}
+	}
+}

@@ -1,0 +1,329 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// CertDir belongs to the listener and has the files of the original.
+	StateDir = "/var/lib/ricci"
+	CertDir  = StateDir + "/certs"
+	// QueueDir is the worker's. Differs from ricci, whose queue was in StateDir:
+	// what decides for root must be where nobody else can put it.
+	QueueDir = "/var/lib/haobox/ricci"
+)
+
+const (
+	// maxCertFile is the largest file of a client that is read, as in the original.
+	maxCertFile = 10 << 10
+	// maxTrusted bounds the files. Our choice: each luci and each user of ccs has one.
+	maxTrusted = 1000
+	// maxFrom bounds the addresses that are kept of a client. Our choice.
+	maxFrom = 8
+	// noteEvery is how often the use of a client is written down. Our choice.
+	noteEvery = time.Hour
+)
+
+// The listener writes a note for each client, and root writes ends. Each is a file
+// whose name ends in the ID, so a request cannot write over a revocation.
+const (
+	notePrefix = CertDir + "/note_"
+	endPrefix  = CertDir + "/end_"
+)
+
+// Clients are the certificates of the clients that have authenticated, a file each
+// in CertDir/clients. Who has a certificate that an authority in auth_CAs.pem
+// signed is known as well.
+type Clients struct {
+	FS platform.FS
+	mu sync.Mutex // changes are made one at a time
+}
+
+// stored is a file of CertDir/clients.
+type stored struct {
+	file    string
+	der     []byte
+	written time.Time
+}
+
+// note is what a certificate does not say.
+type note struct {
+	Since time.Time `json:"since"`
+	Used  time.Time `json:"used"`
+	From  []string  `json:"from,omitempty"`
+	// Chain is set for a client of an authority, which has no other file.
+	Chain [][]byte `json:"chain,omitempty"`
+}
+
+// Fingerprint is the SHA-256 of a certificate.
+func Fingerprint(der []byte) string { return trust.ID(der) }
+
+// files returns the clients' files. What is not a certificate is left out.
+func (c *Clients) files() ([]stored, error) {
+	files, err := c.FS.ReadDir(CertDir + "/clients")
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	var out []stored
+	for _, f := range files {
+		info, ierr := f.Info()
+		if ierr != nil || !info.Mode().IsRegular() || info.Size() >= maxCertFile {
+			continue
+		}
+		name := path.Join(CertDir, "clients", f.Name())
+		text, rerr := c.FS.ReadFile(name)
+		block, _ := pem.Decode(text)
+		if rerr != nil || block == nil {
+			continue
+		}
+		out = append(out, stored{name, block.Bytes, info.ModTime()})
+	}
+	return out, err
+}
+
+// load reads a file of JSON. A missing one leaves v as it is.
+func load(files platform.FS, name string, v any) error {
+	text, err := files.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err == nil {
+		err = json.Unmarshal(text, v)
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", name, err)
+	}
+	return nil
+}
+
+func save(files platform.FS, name string, v any, mode fs.FileMode) error {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return files.WriteFile(name, text, mode)
+}
+
+// note returns the zero value if there is none that can be read.
+func (c *Clients) note(id string) (n note) {
+	_ = load(c.FS, notePrefix+id, &n)
+	return n
+}
+
+// limit applies the end of t, if it has one. An end that cannot be read has come.
+func (c *Clients) limit(t trust.Trust, now time.Time) (_ trust.Trust, counts bool) {
+	var e trust.End
+	if load(c.FS, endPrefix+t.ID, &e) != nil {
+		return t, false
+	}
+	return e.Limit(t, now)
+}
+
+// client returns the trust of a file. One of an earlier release has no end before Start has seen it.
+func (c *Clients) client(f stored, now time.Time) (_ trust.Trust, counts bool) {
+	t := trust.Trust{ID: Fingerprint(f.der)}
+	if cert, err := x509.ParseCertificate(f.der); err == nil {
+		t = trust.Of(cert)
+	}
+	n := c.note(t.ID)
+	t.Kind, t.By, t.From, t.Since = trust.Client, "ricci's password", n.From, cmp.Or(n.Since, f.written)
+	if !n.Used.IsZero() {
+		t.Until, t.Renews = n.Used.Add(trust.Unused), true
+	}
+	return c.limit(t, now)
+}
+
+const authorityFile = CertDir + "/auth_CAs.pem"
+
+func (c *Clients) authorities() (all []*x509.Certificate) {
+	text, _ := c.FS.ReadFile(authorityFile) // without the file there are none
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
+			all = append(all, cert)
+		}
+	}
+	return all
+}
+
+func (c *Clients) authority(cert *x509.Certificate, now time.Time) (_ trust.Trust, counts bool) {
+	t := trust.Of(cert)
+	t.Kind, t.By, t.Since, t.Until = trust.Authority, "auth_CAs.pem", cert.NotBefore, cert.NotAfter
+	return c.limit(t, now)
+}
+
+// signedID is the ID of a client of an authority. It is that of its key: the owner of
+// a certificate can change the bytes of the signature and keep it valid.
+func signedID(cert *x509.Certificate) string { return trust.ID(cert.RawSubjectPublicKeyInfo) }
+
+// signed returns the trust that an authority gives to the first certificate of a chain.
+func (c *Clients) signed(chain []*x509.Certificate, now time.Time) (t trust.Trust, counts bool) {
+	all := c.authorities()
+	if len(all) == 0 {
+		return t, false
+	}
+	roots, others := x509.NewCertPool(), x509.NewCertPool()
+	for _, a := range all {
+		roots.AddCert(a)
+	}
+	for _, o := range chain[1:] {
+		others.AddCert(o)
+	}
+	ways, _ := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: others, CurrentTime: now,
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}) // an error gives no ways
+	for _, way := range ways {
+		if slices.ContainsFunc(way, func(cert *x509.Certificate) bool { _, counts := c.authority(cert, now); return !counts }) {
+			continue
+		}
+		t = trust.Of(chain[0])
+		n := c.note(signedID(chain[0]))
+		t.ID, t.Kind, t.By = signedID(chain[0]), trust.Signed, "authority "+trust.Of(way[len(way)-1]).Name
+		t.From, t.Since, t.Until = n.From, n.Since, chain[0].NotAfter
+		return c.limit(t, now)
+	}
+	return t, false
+}
+
+// find returns the trust of the client that has shown a chain of certificates, its own first.
+func (c *Clients) find(chain []*x509.Certificate, now time.Time) (_ trust.Trust, counts bool) {
+	all, _ := c.files()
+	for _, f := range all {
+		if bytes.Equal(f.der, chain[0].Raw) {
+			if t, counts := c.client(f, now); counts {
+				return t, true
+			}
+		}
+	}
+	return c.signed(chain, now)
+}
+
+// Known reports whether the client with this certificate, and those that its
+// chain has besides, is trusted.
+func (c *Clients) Known(chain []*x509.Certificate, now time.Time) bool {
+	_, counts := c.find(chain, now)
+	return counts
+}
+
+// Use is Known for a client that is there. It notes the time and the address.
+func (c *Clients) Use(chain []*x509.Certificate, from netip.Addr, now time.Time) bool {
+	t, counts := c.find(chain, now)
+	if !counts {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := c.note(t.ID)
+	if now.Sub(n.Used) >= noteEvery || !slices.Contains(n.From, from.String()) {
+		if n.Since = cmp.Or(n.Since, t.Since, now); t.Kind == trust.Signed {
+			n.Chain = nil
+			for _, cert := range chain {
+				n.Chain = append(n.Chain, cert.Raw)
+			}
+		}
+		_ = c.used(t.ID, n, from, now) // a full disk must not keep luci out
+	}
+	return true
+}
+
+// used writes a note. It keeps the first address and the latest ones.
+func (c *Clients) used(id string, n note, from netip.Addr, now time.Time) error {
+	if now.After(n.Used) { // a clock that is behind for a while must not age a client
+		n.Used = now
+	}
+	if !slices.Contains(n.From, from.String()) {
+		if n.From = append(n.From, from.String()); len(n.From) > maxFrom {
+			n.From = slices.Delete(n.From, 1, 2)
+		}
+	}
+	return save(c.FS, notePrefix+id, n, 0o600)
+}
+
+// Start begins to count the time without use for the files of earlier releases.
+func (c *Clients) Start(now time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all, err := c.files()
+	for _, f := range all {
+		if id := Fingerprint(f.der); c.note(id).Used.IsZero() {
+			err = cmp.Or(err, save(c.FS, notePrefix+id, note{Since: f.written, Used: now}, 0o600))
+		}
+	}
+	return err
+}
+
+// Add trusts a certificate whose owner has given the password, also if it was revoked.
+func (c *Clients) Add(der []byte, from netip.Addr, now time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var e trust.End
+	id := Fingerprint(der)
+	all, err := c.files()
+	if err = cmp.Or(err, load(c.FS, endPrefix+id, &e)); err != nil {
+		return fmt.Errorf("read the trusted certificates: %w", err)
+	}
+	all = slices.DeleteFunc(all, func(f stored) bool { // those that have ended make room
+		t, counts := c.client(f, now)
+		return !counts && !t.Until.IsZero() && !now.Before(t.Until) && c.forget(f) == nil
+	})
+	if len(all) >= maxTrusted {
+		return fmt.Errorf("there are %d trusted certificates: remove some with ricci --revoke", len(all))
+	}
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	if len(text) >= maxCertFile {
+		return fmt.Errorf("the certificate has %d bytes, at most %d are stored", len(text), maxCertFile)
+	}
+	if err := c.FS.MkdirAll(CertDir+"/clients", 0o700); err != nil {
+		return err
+	}
+	err = c.used(id, note{Since: trust.After(now, nil, []trust.End{e}), From: c.note(id).From}, from, now)
+	if err != nil || slices.ContainsFunc(all, func(f stored) bool { return bytes.Equal(f.der, der) }) {
+		return err
+	}
+	return c.FS.WriteFile(CertDir+"/clients/client_cert_"+rand.Text()[:6], text, 0o600)
+}
+
+// Remove forgets a certificate on this node.
+func (c *Clients) Remove(der []byte) error {
+	return c.removeIf(func(f stored) bool { return bytes.Equal(f.der, der) })
+}
+
+func (c *Clients) removeIf(gone func(stored) bool) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all, err := c.files()
+	for _, f := range all {
+		if gone(f) {
+			err = cmp.Or(c.forget(f), err)
+		}
+	}
+	return err
+}
+
+func (c *Clients) forget(f stored) error {
+	if err := remove(c.FS, f.file); err != nil {
+		return err
+	}
+	return remove(c.FS, notePrefix+Fingerprint(f.der))
+}
+
+// remove succeeds if the file is gone afterwards.
+func remove(files platform.FS, name string) error {
+	if err := files.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,266 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/url"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/daemon/history"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Node is what the module client.Module needs of the machine.
+type Node interface {
+	// Name returns this node's name in a configuration, or "".
+	Name(conf *config.Config) string
+	// Facts asks the daemons for what "haobox status" shows.
+	Facts(ctx context.Context) health.Facts
+	// Change returns what the cluster that runs on this node makes of a cluster.conf.
+	Change(ctx context.Context, doc *xmldoc.Document) (confchange.Plan, error)
+	// Daemon returns a client of "rgmanager" or "fenced".
+	Daemon(name string) *unixhttp.Client
+	// Output runs an applet of this program. It returns the standard output even if
+	// the applet fails.
+	Output(ctx context.Context, args ...string) (string, error)
+}
+
+// consoleFunctions are what luci needs beyond the original's functions.
+func consoleFunctions() []function {
+	const m = client.Module
+	return []function{
+		{m, "status", reads, shortLimit, (*Worker).liveStatus},
+		{m, "timeline", reads, shortLimit, (*Worker).timeline},
+		{m, "why", reads, shortLimit, (*Worker).why},
+		{m, "plan", reads, shortLimit, (*Worker).plan},
+		{m, client.CheckConf, reads, shortLimit, (*Worker).checkConf},
+		{m, "doctor", reads, shortLimit, (*Worker).doctor},
+		{m, "fence_history", reads, shortLimit, (*Worker).fenceHistory},
+		{m, "fence_proofs", reads, shortLimit, (*Worker).fenceProofs},
+		{m, "fence_check", repeats, 10 * time.Minute, (*Worker).fenceCheck},
+		{m, "fence_agents", reads, shortLimit, (*Worker).fenceAgents},
+		{m, "fence_agent", reads, shortLimit, (*Worker).fenceAgent},
+		{m, "resource_agents", reads, shortLimit, (*Worker).resourceAgents},
+		{m, "freeze_service", repeats, shortLimit, (*Worker).freezeService},
+		{m, "standby", repeats, serviceLimit, (*Worker).standby},
+		{m, "set_secret", repeats, shortLimit, (*Worker).setSecret},
+		{m, "get_key", reads, shortLimit, (*Worker).getKey},
+		{m, "set_key", repeats, shortLimit, (*Worker).setKey},
+	}
+}
+
+func asJSON(v any) (ricci.Vars, error) {
+	text, err := json.Marshal(v)
+	return ricci.Vars{ricci.String(client.Result, string(text))}, err
+}
+
+// relay returns a daemon's answer as it is.
+func (w *Worker) relay(ctx context.Context, daemon, method, path string, in any) (ricci.Vars, error) {
+	var out json.RawMessage
+	if err := w.Node.Daemon(daemon).Do(ctx, method, path, in, &out); err != nil {
+		return nil, err
+	}
+	return asJSON(out)
+}
+
+// timeline returns what is known. It fails only if that is nothing because a
+// daemon does not answer: the status reports such a daemon anyway.
+func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	s := w.monitor.current()
+	if s.conf == nil {
+		return nil, errors.New(ricci.NoConfig)
+	}
+	var decisions []api.Decision
+	// In this order: no start is shown without the fencing before it.
+	silent := w.Node.Daemon("rgmanager").Do(ctx, "GET", "/v1/history", nil, &decisions)
+	if silent != nil {
+		saved, _ := w.history("rgmanager", s.conf).Events(ctx, history.Query{Kind: history.Decided}) // the error is silent
+		decisions = history.Decisions(saved[max(0, len(saved)-client.MaxEvents):], nil)
+	}
+	past, err := w.history("fenced", s.conf).Fencing(ctx)
+	err = cmp.Or(silent, err)
+	events := client.Timeline(client.WithPast(s.events, past, s.conf), history.Ops(past), decisions, s.conf)
+	if err != nil && len(events) == 0 {
+		return nil, err
+	}
+	return asJSON(events)
+}
+
+func (w *Worker) why(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	return w.relay(ctx, "rgmanager", "GET", "/v1/why?service="+url.QueryEscape(in.String("servicename")), nil)
+}
+
+func (w *Worker) plan(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	return w.relay(ctx, "rgmanager", "POST", "/v1/plan", api.PlanRequest{Event: in.String("event")})
+}
+
+func (w *Worker) checkConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	doc, err := confOf(in)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := w.Node.Change(ctx, doc)
+	if err != nil {
+		return nil, err
+	}
+	return asJSON(plan)
+}
+
+func (w *Worker) fenceHistory(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	past, err := w.history("fenced", w.monitor.current().conf).Fencing(ctx)
+	if past == nil {
+		return nil, err
+	}
+	return asJSON(history.Ops(past))
+}
+
+func (w *Worker) history(daemon string, conf *config.Config) history.Source {
+	return history.Source{Daemon: daemon, Client: w.Node.Daemon(daemon), Files: w.Env.FS, Conf: conf}
+}
+
+func (w *Worker) doctor(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	out, err := w.Node.Output(ctx, "haobox", "doctor", "--json")
+	if err != nil && !json.Valid([]byte(out)) { // it also fails when it finds a problem
+		return nil, err
+	}
+	return asJSON(json.RawMessage(out))
+}
+
+func (w *Worker) fenceProofs(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	proofs, err := w.proofs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return asJSON(proofs)
+}
+
+// proofs asks fenced for the answers that count.
+func (w *Worker) proofs(ctx context.Context) (proofs []client.Proof, err error) {
+	var all []fencing.Standing
+	err = w.Node.Daemon("fenced").Do(ctx, "GET", "/v1/proofs", nil, &all)
+	for _, s := range all {
+		if s.Proof == nil || s.Changed {
+			continue
+		}
+		for _, a := range s.Proof.Answers {
+			if a.Failed() || a.Outcome == fencing.OutcomeWorks && !s.Old && !s.Own {
+				proofs = append(proofs, client.Proof{Time: s.Proof.Time, Node: s.Name, Method: a.Method, Device: a.Device,
+					OK: !a.Failed(), Detail: a.Detail})
+			}
+		}
+	}
+	return proofs, err
+}
+
+// fenceCheck runs fence_check, also if this node is not the fence master. It
+// succeeds if there are new proofs, good or bad.
+func (w *Worker) fenceCheck(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	var domain fencing.Info
+	if w.Node.Daemon("fenced").Do(ctx, "GET", "/v1/domain", nil, &domain) == nil && len(domain.Victims) > 0 {
+		return nil, errors.New("a node is being fenced, and a check could delay that; the fence history shows what the devices answer")
+	}
+	before, err := w.proofs(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("check the fence devices: fenced keeps the results: %w", err)
+	}
+	err = w.Own(ctx, "fence_check", "-f")
+	if after, _ := w.proofs(ctx); !slices.Equal(before, after) {
+		return nil, nil
+	}
+	return nil, err
+}
+
+func (w *Worker) fenceAgents(context.Context, ricci.Vars) (ricci.Vars, error) {
+	return asJSON(slices.Sorted(maps.Keys(edit.InstalledFenceAgents(w.Env))))
+}
+
+func (w *Worker) fenceAgent(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	file, installed := edit.InstalledFenceAgents(w.Env)[in.String("agent")]
+	if !installed {
+		return nil, fmt.Errorf("the fence agent %.80q is not installed on this node", in.String("agent"))
+	}
+	a, err := edit.AskFenceAgent(ctx, w.Env, file)
+	if err != nil {
+		return nil, err
+	}
+	return asJSON(a)
+}
+
+// resourceAgents returns the metadata of the agents that are not part of haobox.
+func (w *Worker) resourceAgents(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	rules, err := resource.LoadRules(ctx, w.Env.FS, w.Env.Runner, resource.AgentDir, nil)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	ours, metadata := resource.Builtin(), map[string]string{}
+	for _, r := range rules {
+		if ours.Find(r.Type) == nil {
+			metadata[r.Agent] = string(r.Metadata())
+		}
+	}
+	return asJSON(metadata)
+}
+
+func (w *Worker) freezeService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	if on, _ := in.Bool("on"); on {
+		return w.clusvcadm(ctx, in, "-Z")
+	}
+	return w.clusvcadm(ctx, in, "-U")
+}
+
+func (w *Worker) standby(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	node, err := name(in, "nodename")
+	if err != nil {
+		return nil, err
+	}
+	if on, _ := in.Bool("on"); on {
+		return nil, w.Own(ctx, "haobox", "standby", node)
+	}
+	return nil, w.Own(ctx, "haobox", "standby", "--off", node)
+}
+
+// getKey and setKey use corosync's default file only. Following "keyfile" of
+// cluster.conf would let a client read and write any file.
+func (w *Worker) getKey(context.Context, ricci.Vars) (ricci.Vars, error) {
+	key, err := w.Env.FS.ReadFile(corosyncconf.KeyPath)
+	if err == nil {
+		w.Log.Infof("a client fetched corosync's key")
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return asJSON(key)
+}
+
+func (w *Worker) setKey(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	const shortest, longest = 128, 4096 // bytes, corosync-keygen(8)
+	key, err := base64.StdEncoding.DecodeString(in.String("key"))
+	if err != nil || len(key) < shortest || len(key) > longest {
+		return nil, missingError("key")
+	}
+	if w.Node.Facts(ctx).Fenced == nil {
+		return nil, errors.New("the cluster is running on this node; change its key with \"haobox key\"")
+	}
+	if err := w.Env.FS.MkdirAll(path.Dir(corosyncconf.KeyPath), 0o755); err != nil {
+		return nil, err
+	}
+	return nil, w.Env.FS.WriteFile(corosyncconf.KeyPath, key, 0o400)
+}

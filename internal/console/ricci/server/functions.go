@@ -1,0 +1,419 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// kind says what a restart of ricci means for a function that runs.
+type kind uint8
+
+const (
+	// reads changes nothing: a batch of such functions is not stored.
+	reads kind = iota
+	// repeats may be run again: it brings about a state.
+	repeats
+	// once must not: the second time would do it again.
+	once
+	// reboots is the reboot.
+	reboots
+)
+
+// function is a row of what clients may have done.
+type function struct {
+	module, name string
+	kind         kind
+	limit        time.Duration
+	run          func(w *Worker, ctx context.Context, in ricci.Vars) (ricci.Vars, error)
+}
+
+// Limits of functions, ours. Services take as long to stop as their agents need.
+const (
+	shortLimit   = time.Minute
+	serviceLimit = 30 * time.Minute
+)
+
+// functions is all that the listener can have done as root.
+func functions() []function {
+	return append([]function{
+		{"cluster", "get_cluster.conf", reads, shortLimit, (*Worker).getConf},
+		{"cluster", "set_cluster.conf", repeats, 5 * time.Minute, (*Worker).setConf},
+		{"cluster", "set_cluster_version", repeats, serviceLimit, (*Worker).setVersion},
+		{"cluster", "status", reads, shortLimit, (*Worker).clusterStatus},
+		{"cluster", "start_node", repeats, serviceLimit, (*Worker).startNode},
+		{"cluster", "stop_node", repeats, serviceLimit, (*Worker).stopNode},
+		{"cluster", "fence_node", once, 10 * time.Minute, (*Worker).fenceNode},
+		{"cluster", "start_service", repeats, serviceLimit, (*Worker).startService},
+		{"cluster", "stop_service", repeats, serviceLimit, (*Worker).stopService},
+		{"cluster", "restart_service", once, serviceLimit, (*Worker).restartService},
+		{"cluster", "migrate_service", repeats, serviceLimit, (*Worker).migrateService},
+		{"rpm", "list", reads, shortLimit, (*Worker).listPackages},
+		{"rpm", "query", reads, shortLimit, (*Worker).listPackages},
+		{"rpm", "install", repeats, installLimit, (*Worker).install},
+		{"rpm", "repository_configured", reads, shortLimit, (*Worker).repositories},
+		{"service", "list", reads, shortLimit, (*Worker).listUnits},
+		{"service", "query", reads, shortLimit, (*Worker).listUnits},
+		{"service", "enable", repeats, shortLimit, units("enable")},
+		{"service", "disable", repeats, shortLimit, units("disable")},
+		{"service", "start", repeats, serviceLimit, units("start")},
+		{"service", "stop", repeats, serviceLimit, units("stop")},
+		{"service", "restart", once, serviceLimit, units("restart")},
+		{"log", "get", reads, shortLimit, (*Worker).log},
+		{"storage", "enable_clustered_lvm", repeats, shortLimit, lvmlockd(true)},
+		{"storage", "disable_clustered_lvm", repeats, shortLimit, lvmlockd(false)},
+		{"reboot", "reboot_now", reboots, rebootLimit, nil},
+	}, append(consoleFunctions(), trustFunctions()...)...)
+}
+
+func find(module, name string) *function {
+	all := functions()
+	if i := slices.IndexFunc(all, func(f function) bool { return f.module == module && f.name == name }); i >= 0 {
+		return &all[i]
+	}
+	if name == "APIs" && isModule(module) {
+		return &function{module, name, reads, shortLimit, func(*Worker, context.Context, ricci.Vars) (ricci.Vars, error) {
+			return ricci.Vars{ricci.Strings("APIs", ricci.Version)}, nil
+		}}
+	}
+	return nil
+}
+
+func modules() []string {
+	var out []string
+	for _, f := range functions() {
+		if !slices.Contains(out, f.module) {
+			out = append(out, f.module)
+		}
+	}
+	return out
+}
+
+func isModule(name string) bool { return slices.Contains(modules(), name) }
+
+// command runs a program and returns its output. The error of one that fails is
+// the last line that it printed.
+func (w *Worker) command(ctx context.Context, stdin string, args ...string) (string, error) {
+	var out, fault bytes.Buffer
+	res, err := w.Env.Runner.Run(ctx, platform.Cmd{Path: args[0], Args: args, Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &fault})
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("run %s: %w", args[0], err)
+	case res.TimedOut:
+		return "", fmt.Errorf("%s has not ended in time", strings.Join(args, " "))
+	case !res.OK():
+		why := cmp.Or(last(fault.String()), last(out.String()), fmt.Sprintf("exit status %d", res.ExitCode))
+		return out.String(), fmt.Errorf("%s: %s", strings.Join(args, " "), why)
+	}
+	return out.String(), nil
+}
+
+func last(text string) string {
+	lines := strings.Split(strings.TrimSpace(text), "\n")
+	return strings.TrimSpace(lines[len(lines)-1])
+}
+
+func (w *Worker) systemctl(ctx context.Context, args ...string) error {
+	_, err := w.command(ctx, "", append([]string{"systemctl", "--no-ask-password"}, args...)...)
+	return err
+}
+
+// The units behind the names of the cluster suite. target starts and stops all of
+// them in their order.
+const (
+	target   = "haobox-cluster.target"
+	corosync = "corosync.service"
+)
+
+// name returns an argument that is the name of a node or a service. It becomes a
+// word of a command line, so it must not look like an option.
+func name(in ricci.Vars, arg string) (string, error) {
+	s := in.String(arg)
+	if s == "" || len(s) > 255 || s[0] == '-' || strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune(`"'<>&`, r) }) {
+		return "", missingError(arg)
+	}
+	return s, nil
+}
+
+func (w *Worker) conf() (*config.Config, error) {
+	text, err := config.Read(w.Env.FS, config.Path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New(ricci.NoConfig)
+	} else if err != nil {
+		return nil, err
+	}
+	doc, err := config.Parse(config.Path, text)
+	if err != nil {
+		return nil, err
+	}
+	return config.Decode(doc), nil
+}
+
+func (w *Worker) getConf(context.Context, ricci.Vars) (ricci.Vars, error) {
+	conf, err := w.conf()
+	if err != nil {
+		return nil, err
+	}
+	return ricci.Vars{ricci.XML("cluster.conf", conf.Doc.Root)}, nil
+}
+
+// confOf returns the cluster.conf of a request.
+func confOf(in ricci.Vars) (*xmldoc.Document, error) {
+	e := in.XML("cluster.conf")
+	if e == nil {
+		return nil, missingError("cluster.conf")
+	}
+	if e.Name != "cluster" {
+		return nil, errors.New("invalid cluster.conf: no cluster tag")
+	}
+	return xmldoc.New("", e.Clone()), nil
+}
+
+func (w *Worker) setConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	doc, err := confOf(in)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.replace(ctx, doc, in); err != nil {
+		return nil, err
+	}
+	if propagate, _ := in.Bool("propagate"); propagate {
+		return nil, w.activate(ctx, doc)
+	}
+	return nil, nil
+}
+
+// replace writes cluster.conf, unless another one than expected is there.
+func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Vars) error {
+	release, err := w.Hold(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if conf, err := w.conf(); err == nil {
+		if n, has := in.Int(ricci.Replaces); has && conf.Version != n {
+			return fmt.Errorf("somebody else has changed cluster.conf: it has version %d, and no longer %d; do it again", conf.Version, n)
+		}
+		now := config.Decode(doc)
+		if keep, _ := in.Bool(ricci.KeepNewer); keep && conf.Name == now.Name && conf.Version > now.Version {
+			return fmt.Errorf("this node has a newer cluster.conf, with version %d, and keeps it: \"ccs --setconf\" replaces it by version %d", conf.Version, now.Version)
+		}
+	}
+	text := doc.Bytes()
+	if err := w.Check(ctx, "cluster.conf", text); err != nil {
+		return fmt.Errorf("invalid cluster.conf: %w", err)
+	}
+	if err := w.sameCluster(ctx, doc, in); err != nil {
+		return err
+	}
+	if w.Node != nil {
+		plan, err := w.Node.Change(ctx, doc)
+		if err = cmp.Or(err, plan.Err()); err != nil {
+			return fmt.Errorf("the running cluster cannot take this cluster.conf: %w", err)
+		}
+	}
+	file := config.Target(w.Env.FS, config.Path)
+	if err := w.Env.FS.MkdirAll("/etc/cluster", 0o750); err != nil {
+		return err
+	}
+	if old, err := w.Env.FS.ReadFile(file); err == nil && !bytes.Equal(old, text) {
+		info, err := w.Env.FS.Stat(file)
+		if err == nil {
+			err = w.Env.FS.WriteFile(file+".old", old, info.Mode().Perm())
+		}
+		if err != nil {
+			return fmt.Errorf("keep the old cluster.conf: %w", err)
+		}
+	}
+	before := confWritten(w.Env.FS)
+	if err := config.Write(w.Env.FS, config.Path, text); err != nil {
+		return fmt.Errorf("write cluster.conf: %w", err)
+	}
+	w.followConf(config.Decode(doc), before)
+	return nil
+}
+
+func (w *Worker) setVersion(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	n, has := in.Int("version")
+	if !has || n < 1 {
+		return nil, missingError("version")
+	}
+	conf, err := w.conf()
+	if err != nil {
+		return nil, err
+	}
+	if conf.Version != n {
+		return nil, fmt.Errorf("this node has version %d of cluster.conf, not %d", conf.Version, n)
+	}
+	return ricci.Vars{ricci.Bool(client.Everywhere, !w.Embedded)}, w.activate(ctx, conf.Doc)
+}
+
+// activate has the cluster use doc, which is this node's cluster.conf. It succeeds if that is so already.
+func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document) error {
+	if w.Embedded {
+		reload := func(daemon string) error { return w.Node.Daemon(daemon).Do(ctx, "POST", "/v1/reload", nil, nil) }
+		return cmp.Or(reload("fenced"), reload("rgmanager"))
+	}
+	err := w.Own(ctx, "cman_tool", "version", "-r", "-S")
+	if err != nil && strings.HasSuffix(err.Error(), confchange.NotNewer) && w.runs(doc) {
+		return nil
+	}
+	return err
+}
+
+// runs reports whether doc is the running configuration of this node.
+func (w *Worker) runs(doc *xmldoc.Document) bool {
+	text, err := w.Env.FS.ReadFile(config.RunningPath)
+	if err != nil {
+		return false
+	}
+	running, err := config.Parse(config.RunningPath, text)
+	return err == nil && confchange.Same(running, doc)
+}
+
+func (w *Worker) clusterStatus(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	e, err := w.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return ricci.Vars{ricci.XML("status", e)}, nil
+}
+
+// startNode starts all of the cluster on this node. It answers when corosync runs:
+// the daemons that need corosync wait for the other nodes.
+func (w *Worker) startNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	if _, err := w.conf(); err != nil {
+		return nil, err
+	}
+	if err := w.stopSample(ctx); err != nil {
+		return nil, err
+	}
+	if enable, has := in.Bool("enable_services"); enable || !has {
+		if err := w.systemctl(ctx, "enable", target); err != nil {
+			return nil, err
+		}
+	}
+	if err := w.systemctl(ctx, "start", target); err != nil {
+		return nil, err
+	}
+	return nil, w.systemctl(ctx, "start", corosync)
+}
+
+// stopSample ends the one-node cluster that Debian starts when corosync is
+// installed. Any other corosync is left alone: Pacemaker may use it.
+func (w *Worker) stopSample(ctx context.Context) error {
+	text, _ := w.Env.FS.ReadFile(corosyncconf.Path)
+	if corosyncconf.Ours(text) || !corosyncconf.IdentityOf(text).Sample() {
+		return nil
+	}
+	return w.systemctl(ctx, "disable", "--now", corosync)
+}
+
+func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	if all, _ := in.Bool("cluster_shutdown"); all {
+		// The lock keeps services from moving to the nodes that stop last, and ends with the cluster.
+		// The original disables them, which here would outlast the next start (docs/adr/0058).
+		// It fails if this node is already without quorum or rgmanager, and nothing moves here then.
+		_ = w.Own(ctx, "clusvcadm", "-l")
+	}
+	if err := w.systemctl(ctx, "stop", target); err != nil {
+		return nil, err
+	}
+	if disable, has := in.Bool("disable_services"); disable || !has {
+		if err := w.systemctl(ctx, "disable", target); err != nil {
+			return nil, err
+		}
+	}
+	if purge, _ := in.Bool("purge_conf"); purge {
+		if err := w.Env.FS.Remove(config.Target(w.Env.FS, config.Path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("remove cluster.conf: %w", err)
+		}
+		_ = w.Env.FS.Remove(api.ChoicesFile) // a new cluster may get the same name; most nodes have no such file
+	}
+	return nil, nil
+}
+
+func (w *Worker) fenceNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	node, err := name(in, "nodename")
+	if err != nil {
+		return nil, err
+	}
+	return nil, w.Own(ctx, "fence_node", node)
+}
+
+// startService starts a service, or moves one that runs (clusvcadm -e, -r). One
+// that failed is disabled first, which says that somebody has looked after it.
+func (w *Worker) startService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	service, err := name(in, "servicename")
+	if err != nil {
+		return nil, err
+	}
+	var to []string
+	if in.String("nodename") != "" {
+		node, err := name(in, "nodename")
+		if err != nil {
+			return nil, err
+		}
+		to = []string{"-m", node}
+	}
+	status, err := w.View(ctx)
+	if err != nil {
+		return nil, err
+	}
+	do := "-e"
+	for _, s := range status.ChildrenNamed("service") {
+		switch {
+		case strings.TrimPrefix(s.Get("name"), "service:") != strings.TrimPrefix(service, "service:"):
+		case s.Get("failed") == "true":
+			if err := w.Own(ctx, "clusvcadm", "-d", service); err != nil {
+				return nil, err
+			}
+		case s.Get("running") == "true":
+			do = "-r"
+		}
+	}
+	return nil, w.Own(ctx, append([]string{"clusvcadm", do, service}, to...)...)
+}
+
+func (w *Worker) stopService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	return w.clusvcadm(ctx, in, "-d")
+}
+
+func (w *Worker) restartService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	return w.clusvcadm(ctx, in, "-R")
+}
+
+func (w *Worker) clusvcadm(ctx context.Context, in ricci.Vars, do string) (ricci.Vars, error) {
+	service, err := name(in, "servicename")
+	if err != nil {
+		return nil, err
+	}
+	return nil, w.Own(ctx, "clusvcadm", do, service)
+}
+
+func (w *Worker) migrateService(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	service, err := name(in, "servicename")
+	if err != nil {
+		return nil, err
+	}
+	node, err := name(in, "nodename")
+	if err != nil {
+		return nil, err
+	}
+	return nil, w.Own(ctx, "clusvcadm", "-M", "vm:"+strings.TrimPrefix(service, "vm:"), "-m", node)
+}

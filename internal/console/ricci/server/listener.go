@@ -1,0 +1,280 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/gate"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// Times and numbers of the original, if nothing else is said.
+const (
+	handshakeLimit = 30 * time.Second
+	receiveLimit   = 120 * time.Second
+	sendLimit      = 120 * time.Second
+	// The fourth wrong password ends the connection.
+	maxWrong = 4
+	// MaxClients is the number of connections for trusted clients in a Room. Our choice: the original took eleven in all.
+	MaxClients = 256
+)
+
+// Listener talks to clients and has the worker do what those want whom it knows.
+// Its exported fields are set before Serve.
+type Listener struct {
+	Clock platform.Clock
+	Log   Log
+	// TLS has the certificate of this node.
+	TLS *tls.Config
+	// Clients are those that have authenticated.
+	Clients *Clients
+	// Worker connects to the worker.
+	Worker func(ctx context.Context) (net.Conn, error)
+	// Announce tells everybody which node of which cluster this is.
+	Announce bool
+	// Room says which client gives way when there are too many.
+	Room gate.Room
+
+	guesses gate.Guesses
+	seeing  sync.Mutex // held while seenFile changes
+}
+
+// Serve talks to one client, and closes the connection.
+func (l *Listener) Serve(ctx context.Context, raw net.Conn) {
+	place := l.Room.Admit(raw)
+	raw = place
+	defer raw.Close()
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	defer context.AfterFunc(place.Context(), end)()
+	s := &session{l: l, from: gate.Address(raw.RemoteAddr().String()), place: place}
+	stop := context.AfterFunc(ctx, func() { raw.Close() })
+	defer stop()
+
+	l.deadline(raw, handshakeLimit)
+	conn := tls.Server(raw, l.TLS)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		var plain tls.RecordHeaderError
+		if errors.As(err, &plain) && plain.Conn != nil {
+			_ = ricci.NewConn(raw).Send(xmldoc.NewElement("SSL_required"))
+		}
+		return
+	}
+	s.conn, s.c = conn, ricci.NewConn(conn)
+	last := s.serve(ctx)
+	if last != "" {
+		_ = s.send(xmldoc.NewElement(last))
+	}
+	l.deadline(raw, sendLimit)
+	_ = conn.Close()
+}
+
+func (l *Listener) deadline(c net.Conn, limit time.Duration) {
+	_ = c.SetDeadline(l.Clock.Now().Add(limit))
+}
+
+// session is the conversation with one client.
+type session struct {
+	l     *Listener
+	from  netip.Addr
+	place *gate.Conn
+	noted sync.Once // in seenFile
+	conn  *tls.Conn
+	c     *ricci.Conn
+	certs []*x509.Certificate // of the client, its own first
+	known bool                // set by trust
+	held  atomic.Bool         // the certificate is why it is known
+	wrong int
+	proof *ricci.Request // of the cluster's key; nil before the client has tried
+}
+
+// trust sets whether the client is known, which decides on its place.
+func (s *session) trust(known bool) {
+	s.known = known
+	s.takePlace()
+}
+
+func (s *session) send(e *xmldoc.Element) error {
+	s.l.deadline(s.conn, sendLimit)
+	return s.c.Send(e)
+}
+
+// serve returns the name of the document that ends the conversation, "" if the
+// client is gone.
+func (s *session) serve(ctx context.Context) string {
+	s.certs = s.conn.ConnectionState().PeerCertificates
+	if len(s.certs) == 0 {
+		return "Clients_SSL_certificate_required"
+	}
+	s.trust(s.stillTrusted())
+	ctx, stop := s.untilRevoked(ctx)
+	defer stop()
+	hello := s.hello(ctx)
+	if s.send(hello.Element()) != nil {
+		return ""
+	}
+	for {
+		limit := ricci.MaxFirst
+		if s.known {
+			limit = ricci.MaxMessage
+		}
+		s.l.deadline(s.conn, receiveLimit)
+		e, err := s.c.Receive(limit)
+		var timeout net.Error
+		switch {
+		case errors.As(err, &timeout) && timeout.Timeout():
+			return "Timeout_reached_without_valid_XML_request"
+		case errors.Is(err, io.EOF):
+			return "bye"
+		case errors.Is(err, net.ErrClosed): // ricci ends
+			return ""
+		case err != nil:
+			s.l.Log.Warnf("%v: ended the connection: %v", s.from, err)
+			return "bye"
+		case e.Name != "ricci":
+			return "not_ricci_message"
+		}
+		a := s.answer(ctx, e)
+		if s.send(a.Element()) != nil {
+			return ""
+		}
+		if s.wrong >= maxWrong {
+			return "bye"
+		}
+	}
+}
+
+// hello is what the client may know of this node.
+func (s *session) hello(ctx context.Context) ricci.Hello {
+	if !s.known && !s.l.Announce {
+		return ricci.Hello{}
+	}
+	_, hello, done, err := s.worker(ctx)
+	if err != nil {
+		s.l.Log.Warnf("no answer from the part of ricci that runs as root: %v", err)
+		return ricci.Hello{Authenticated: s.known}
+	}
+	done()
+	hello.Authenticated = s.known
+	return hello
+}
+
+// worker connects to the worker, for as long as ctx lasts.
+func (s *session) worker(ctx context.Context) (*ricci.Conn, ricci.Hello, func(), error) {
+	conn, err := s.l.Worker(ctx)
+	if err != nil {
+		return nil, ricci.Hello{}, nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	done := func() { stop(); conn.Close() }
+	s.l.deadline(conn, receiveLimit)
+	w := ricci.NewConn(conn)
+	a, err := w.Hello()
+	if err != nil {
+		done()
+		return nil, ricci.Hello{}, nil, err
+	}
+	_ = conn.SetDeadline(time.Time{}) // a batch ends when it does
+	return w, a.Hello, done, nil
+}
+
+func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
+	if s.known { // unless it was revoked meanwhile, or the key has changed
+		s.trust(s.stillTrusted() || s.proven(ctx) != nil)
+	}
+	r, code := ricci.ParseRequest(e)
+	r.From = s.from.String()
+	a := &ricci.Answer{Code: code}
+	switch {
+	case code == ricci.VersionMissing, code == ricci.FunctionMissing:
+	case r.Function == ricci.Authenticate, r.Function == ricci.Join:
+		a = s.authenticate(ctx, r)
+	case r.Function == ricci.Prove:
+		a = s.prove(ctx, r)
+	case r.Function == ricci.Unauthenticate:
+		s.record(r)
+		s.held.Store(false)
+		if err := s.l.Clients.Remove(s.certs[0].Raw); err != nil {
+			s.l.Log.Warnf("%v: %v", s.from, err)
+			a.Code = ricci.InternalError
+		} else {
+			s.trust(false)
+		}
+	case !s.known:
+		a.Code = ricci.AuthenticationRequired
+	case code != ricci.OK:
+	default:
+		return s.unlessRevoked(ctx, r, s.forward(ctx, r))
+	}
+	a.Hello = s.hello(ctx)
+	return a
+}
+
+// forward has the worker do it.
+func (s *session) forward(ctx context.Context, r *ricci.Request) *ricci.Answer {
+	s.record(r)
+	w, _, done, err := s.worker(ctx)
+	if err == nil {
+		defer done()
+		var a *ricci.Answer
+		if a, err = w.Do(r); a != nil {
+			a.Authenticated = true
+			return a
+		}
+	}
+	s.l.Log.Warnf("no answer from the part of ricci that runs as root: %v", err)
+	return &ricci.Answer{Hello: ricci.Hello{Authenticated: true}, Code: ricci.InternalError}
+}
+
+// authenticate checks a password, and trusts the client's certificate from then on.
+// The secret of an invitation is good for one answer alone. It has 128 random bits, so it
+// needs no limit, and strangers cannot keep an invited node out.
+func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Answer {
+	var guess *gate.Guess
+	if r.Function != ricci.Join {
+		if guess = s.beginGuess(); guess == nil {
+			s.l.Log.Warnf("%v: too many wrong passwords; nothing was checked", s.from)
+			s.wrong++
+			_ = s.l.Clock.Sleep(ctx, wrongPause)
+			return &ricci.Answer{Code: ricci.TooManyGuesses}
+		}
+	}
+	w, _, done, err := s.worker(ctx)
+	var a *ricci.Answer
+	if err == nil {
+		defer done()
+		a, err = w.Do(r)
+	}
+	var code ricci.Code
+	switch {
+	case err == nil && r.Function == ricci.Join:
+		s.l.Log.Infof("%v: has an invitation", s.from)
+		return a
+	case err == nil:
+		guess.Refund()
+		if err := s.l.Clients.Add(s.certs[0].Raw, s.from, s.l.Clock.Now()); err != nil {
+			s.l.Log.Warnf("%v: the password is right, but %v", s.from, err)
+			return &ricci.Answer{Code: ricci.InternalError}
+		}
+		s.trust(s.stillTrusted())
+		s.l.Log.Infof("%v: authenticated; its certificate %s is trusted from now on; %s", s.from, Fingerprint(s.certs[0].Raw), s.names(r))
+		return &ricci.Answer{}
+	case errors.As(err, &code) && code == ricci.AuthenticationFailed:
+		s.wrong++
+		s.l.Log.Warnf("%v: wrong password", s.from)
+		_ = s.l.Clock.Sleep(ctx, wrongPause)
+		return &ricci.Answer{Code: code}
+	}
+	s.l.Log.Warnf("%v: the password could not be checked: %v", s.from, err)
+	return &ricci.Answer{Code: ricci.InternalError}
+}

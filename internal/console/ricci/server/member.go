@@ -1,0 +1,117 @@
+// This file has what follows from belonging to a cluster: its key lets a client in,
+// and requests for another cluster are refused. See docs/adr/0069.
+
+package server
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// prove has the worker check a client's proof of the key. A connection has one attempt.
+// A wrong proof is not logged: a client that has a key tries it on every node that it meets.
+func (s *session) prove(ctx context.Context, r *ricci.Request) *ricci.Answer {
+	binding, err := ricci.Binding(s.conn.ConnectionState())
+	if err == nil && s.proof == nil {
+		s.proof = &ricci.Request{Function: ricci.Prove, Proof: r.Proof, Binding: binding}
+		if a := s.proven(ctx); a != nil {
+			s.trust(true)
+			return a
+		}
+	}
+	return &ricci.Answer{Code: ricci.AuthenticationFailed}
+}
+
+// proven returns the worker's answer if the client's proof fits the key that the node has now, or nil.
+func (s *session) proven(ctx context.Context) *ricci.Answer {
+	if s.proof == nil {
+		return nil
+	}
+	w, _, done, err := s.worker(ctx)
+	if err != nil {
+		return nil
+	}
+	defer done()
+	a, err := w.Do(s.proof)
+	if err != nil {
+		return nil
+	}
+	return a
+}
+
+// prove answers a right proof with the node's own. Nobody else gets anything that depends on the key.
+func (w *Worker) prove(r *ricci.Request) *ricci.Answer {
+	conf, _ := w.conf() // the key may come before cluster.conf
+	var key []byte
+	if w.Key != nil {
+		key = w.Key(conf)
+	}
+	if key == nil || !ricci.SameProof(r.Proof, ricci.ClientProof(key, r.Binding)) {
+		return &ricci.Answer{Code: ricci.AuthenticationFailed}
+	}
+	a := &ricci.Answer{}
+	if conf != nil && w.Node != nil {
+		a.Node = w.Node.Name(conf)
+	}
+	a.Proof = ricci.NodeProof(key, r.Binding, a.Node)
+	return a
+}
+
+// belongsTo returns the configuration of this node's cluster, or nil if it has none. The running
+// copy outlives a cluster, so it counts only in place of a broken file, or while fenced runs.
+func (w *Worker) belongsTo(ctx context.Context) *config.Config {
+	conf, broken := w.conf()
+	if broken == nil {
+		return conf
+	}
+	text, err := w.Env.FS.ReadFile(config.RunningPath)
+	if err != nil || broken.Error() == ricci.NoConfig && (w.Node == nil || w.Node.Facts(ctx).Fenced != nil) {
+		return nil
+	}
+	doc, err := config.Parse(config.RunningPath, text)
+	if err != nil {
+		return nil
+	}
+	return config.Decode(doc)
+}
+
+// admit refuses a request that is meant for another cluster. greeted is the cluster in this node's greeting.
+func (w *Worker) admit(ctx context.Context, greeted string, r *ricci.Request) ricci.Code {
+	switch {
+	case r.Function == ricci.Authenticate, r.Function == ricci.Join, r.Function == ricci.Prove:
+		return ricci.OK // a stranger does not learn the cluster's name by trying
+	case r.Origin == "" && (r.Cluster == "" || r.Cluster == greeted):
+		return ricci.OK
+	}
+	switch own := w.belongsTo(ctx); {
+	case own == nil:
+	case r.Cluster != "" && r.Cluster != own.Name:
+		w.Log.Warnf("refusing a request for cluster %.40q: this node belongs to %q", r.Cluster, own.Name)
+		return ricci.OtherCluster
+	case r.Origin != "" && own.Node(r.Origin) == nil:
+		w.Log.Warnf("refusing a request that follows the cluster.conf of %.80q, which is not a node of this cluster", r.Origin)
+		return ricci.OtherOrigin
+	}
+	return ricci.OK
+}
+
+// sameCluster refuses the file of another cluster, also from a client that names none.
+func (w *Worker) sameCluster(ctx context.Context, doc *xmldoc.Document, in ricci.Vars) error {
+	if meant, _ := in.Bool(ricci.ChangeCluster); meant {
+		return nil
+	}
+	if own, name := w.belongsTo(ctx), doc.Root.Get("name"); own != nil && own.Name != "" && own.Name != name {
+		return fmt.Errorf("this node belongs to cluster %q, and keeps its cluster.conf: \"ccs -i --setconf\" gives it that of %.40q",
+			own.Name, name)
+	}
+	return nil
+}
+
+// Take writes a cluster.conf that a member has sent, with the checks of set_cluster.conf. It needs no Load.
+func (w *Worker) Take(ctx context.Context, doc *xmldoc.Document) error {
+	return w.replace(ctx, doc, ricci.Vars{ricci.Bool(ricci.KeepNewer, true)})
+}

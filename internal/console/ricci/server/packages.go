@@ -1,0 +1,207 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// installLimit bounds the wait for an installation. luci waits as long.
+const installLimit = time.Hour
+
+// product is a package of the cluster suite and what has its work today. Nothing
+// else can be installed.
+type product struct {
+	// name and set are those of the original.
+	name, set string
+	// rpm and deb are the packages; "" is what haobox does itself.
+	rpm, deb string
+}
+
+func products() []product {
+	const base, manager, storage, virtual = "Cluster Base", "Cluster Service Manager", "Clustered Storage", "Linux Virtual Server"
+	return []product{
+		{"cman", base, "corosync", "corosync"}, {"modcluster", base, "", ""}, {"rgmanager", manager, "", ""}, {"ricci", "", "", ""},
+		{"lvm2-cluster", storage, "lvm2-lockd", "lvm2-lockd"}, {"gfs2-utils", storage, "gfs2-utils", "gfs2-utils"}, {"dlm", storage, "dlm", "dlm-controld"},
+		{"sg3_utils", storage, "sg3_utils", "sg3-utils"}, {"ipvsadm", virtual, "ipvsadm", "ipvsadm"},
+	}
+}
+
+// manager is a package manager, as command lines without the packages.
+type manager struct {
+	// install installs what is missing, upgrade brings what is there up to date.
+	install, upgrade []string
+	// version prints the version of an installed package, and fails or prints nothing
+	// for others. repos prints something if there are sources of packages.
+	version, repos []string
+	deb            bool
+}
+
+// managers are looked for in this order.
+func managers() []manager {
+	query := []string{"rpm", "-q", "--qf", "%{VERSION}-%{RELEASE}"}
+	wait := "-oDPkg::Lock::Timeout=600" // s
+	return []manager{
+		{install: []string{"dnf", "-y", "install"}, upgrade: []string{"dnf", "-y", "upgrade"}, version: query, repos: []string{"dnf", "-q", "repolist"}},
+		{install: []string{"zypper", "--non-interactive", "install"}, upgrade: []string{"zypper", "--non-interactive", "update"}, version: query, repos: []string{"zypper", "-q", "repos"}},
+		{install: []string{"apt-get", "-y", wait, "install", "--no-upgrade"}, upgrade: []string{"apt-get", "-y", wait, "install", "--only-upgrade"},
+			version: []string{"dpkg-query", "-W", "-f", "${Version}"}, repos: []string{"apt-get", "indextargets"}, deb: true},
+	}
+}
+
+// manager finds that of this machine.
+func (w *Worker) manager() (manager, error) {
+	// Debian has packages of dnf and zypper, too, which know nothing of what is installed.
+	_, notDebian := w.Env.FS.Stat("/etc/debian_version")
+	for _, m := range managers() {
+		if _, err := w.Env.FS.Stat("/usr/bin/" + m.install[0]); err == nil && (m.deb || notDebian != nil) {
+			return m, nil
+		}
+	}
+	return manager{}, errors.New("this node has none of the package managers dnf, zypper and apt-get")
+}
+
+func (m manager) of(p product) string {
+	if m.deb {
+		return p.deb
+	}
+	return p.rpm
+}
+
+// installed returns the version of a product, "" if it is not installed.
+func (w *Worker) installed(ctx context.Context, m manager, p product) string {
+	if m.of(p) == "" {
+		return "haobox"
+	}
+	out, err := w.command(ctx, "", append(slices.Clone(m.version), m.of(p))...)
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSpace(out)
+}
+
+// install installs what is missing of packages and sets, and with upgrade brings the
+// rest up to date. Without any it does nothing: luci fills a batch up with that.
+func (w *Worker) install(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	wanted := slices.Concat(in.Elements("rpms"), in.Elements("sets"))
+	if len(wanted) == 0 {
+		return nil, nil
+	}
+	m, err := w.manager()
+	if err != nil {
+		return nil, err
+	}
+	var missing, there []string
+	for _, e := range wanted {
+		known := false
+		for _, p := range products() {
+			if name := e.Get("name"); name == "" || e.Name == "rpm" && p.name != name || e.Name == "set" && p.set != name {
+				continue
+			}
+			known = true
+			switch {
+			case m.of(p) == "":
+			case w.installed(ctx, m, p) == "":
+				missing = append(missing, m.of(p))
+			default:
+				there = append(there, m.of(p))
+			}
+		}
+		if !known {
+			return nil, fmt.Errorf("no such package of the cluster: %.80q", e.Get("name"))
+		}
+	}
+	if len(missing) > 0 {
+		err = w.packages(ctx, m.install, missing)
+	}
+	if upgrade, has := in.Bool("upgrade"); err == nil && len(there) > 0 && (upgrade || !has) {
+		err = w.packages(ctx, m.upgrade, there)
+	}
+	return nil, err
+}
+
+// packages runs a package manager. It goes on when ricci ends or no longer waits, and
+// so its output is a file: half of an installation is worse than any.
+func (w *Worker) packages(ctx context.Context, how, names []string) error {
+	log := w.Dir + "/packages.log"
+	f, err := w.Env.FS.OpenFile(log, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	args := slices.Concat(how, names)
+	ended := make(chan error, 1)
+	go func() {
+		res, err := w.Env.Runner.Run(context.WithoutCancel(ctx), platform.Cmd{Path: args[0], Args: args, Stdout: f, Stderr: f,
+			Env: append(w.Env.Environ(), "DEBIAN_FRONTEND=noninteractive", "ZYPP_LOCK_TIMEOUT=600")})
+		if err == nil && !res.OK() {
+			out, _ := w.Env.FS.ReadFile(log)
+			err = fmt.Errorf("%s: %s", strings.Join(args, " "), cmp.Or(last(string(out)), "exit status "+strconv.Itoa(res.ExitCode)))
+		}
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("%s goes on, and ricci no longer waits: see %s", strings.Join(args, " "), log)
+	}
+}
+
+// listPackages is list, and query with the argument search.
+func (w *Worker) listPackages(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	m, err := w.manager()
+	if err != nil {
+		return nil, err
+	}
+	search := in.Elements("search")
+	wanted := func(kind, name string) bool {
+		return search == nil || slices.ContainsFunc(search, func(e *xmldoc.Element) bool { return e.Name == kind && e.Get("name") == name })
+	}
+	var rpms, sets []*xmldoc.Element
+	for _, p := range products() {
+		version := w.installed(ctx, m, p)
+		if wanted("rpm", p.name) {
+			rpms = append(rpms, xmldoc.NewElement("rpm", "name", p.name, "summary", m.of(p), "description", m.of(p), "version", version, "repo_version", ""))
+		}
+		if p.set == "" || !wanted("set", p.set) {
+			continue
+		}
+		i := slices.IndexFunc(sets, func(e *xmldoc.Element) bool { return e.Get("name") == p.set })
+		if i < 0 {
+			i = len(sets)
+			sets = append(sets, xmldoc.NewElement("set", "name", p.set, "summary", p.set, "description", p.set,
+				"installed", "true", "in_repository", "true", "installable", "false", "upgradeable", "false"))
+		}
+		if version == "" {
+			sets[i].SetAttr("installed", "false")
+			sets[i].SetAttr("installable", "true")
+		}
+	}
+	if search != nil {
+		return ricci.Vars{ricci.Elements("result", append(rpms, sets...)...)}, nil
+	}
+	return ricci.Vars{ricci.Elements("rpms", rpms...), ricci.Elements("sets", sets...)}, nil
+}
+
+func (w *Worker) repositories(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	m, err := w.manager()
+	if err != nil {
+		return nil, err
+	}
+	out, err := w.command(ctx, "", m.repos...)
+	if err != nil {
+		return nil, err
+	}
+	return ricci.Vars{ricci.Bool("repository_configured", strings.TrimSpace(out) != "")}, nil
+}

@@ -1,0 +1,148 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/fold"
+	"github.com/haobox/haobox/platform"
+)
+
+// Limits of what a client puts into the log, all ours.
+const (
+	// maxName bounds a name, maxObject the arguments of a call, and maxWarning a
+	// warning. All are in bytes.
+	maxName    = 255
+	maxObject  = 1000
+	maxWarning = 300
+	// Of each kind of warning, warningBurst are logged at once, and then one per
+	// warningInterval: 144 a day.
+	warningBurst    = 10
+	warningInterval = 10 * time.Minute
+)
+
+// quote makes one word of a client's text.
+func quote(text string) string { return strconv.Quote(fold.Short(text, maxName)) }
+
+// names are what the client calls itself and its user.
+func (s *session) names(r *ricci.Request) string {
+	return "name " + quote(s.certs[0].Subject.CommonName) + ", user " + quote(r.User)
+}
+
+// record logs who wants what, before it is done: all that changes something, and all that
+// fetches secrets. The batch keeps the client for the worker's lines.
+func (s *session) record(r *ricci.Request) {
+	who := "certificate " + Fingerprint(s.certs[0].Raw) + ", " + s.names(r)
+	if r.Function == ricci.Unauthenticate && s.known {
+		s.l.Log.Infof("%v: %s; %s", s.from, r.Function, who)
+	}
+	if r.Batch == nil {
+		return
+	}
+	r.Batch.Client = fmt.Sprintf("from %v, %s", s.from, who)
+	for _, m := range r.Batch.Modules {
+		for _, c := range m.Requests {
+			if f := find(m.Name, c.Function); f != nil && (f.kind != reads || strings.HasPrefix(f.name, "get_")) {
+				s.l.Log.Infof("%v: %s/%s%s; %s", s.from, m.Name, c.Function, object(c.Vars), who)
+			}
+		}
+	}
+}
+
+// object says what a call acts on, with a blank before it. It shows only the texts that are
+// known to be names: any other may be a secret.
+func object(in ricci.Vars) string {
+	var b strings.Builder
+	add := func(name, value string) {
+		if b.Len() <= maxObject {
+			if name == "" || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_.") != "" || len(name) > maxName {
+				name = quote(name)
+			}
+			if b.WriteString(" " + name + "=" + value); b.Len() > maxObject {
+				b.WriteString(" ...")
+			}
+		}
+	}
+	for _, v := range in {
+		switch {
+		case v.Type == "boolean", v.Type == "int":
+			add(v.Name, fold.Short(v.Value, maxName))
+		case v.Value != "" && slices.Contains([]string{"servicename", "nodename", "name", "fingerprint"}, v.Name):
+			add(v.Name, quote(v.Value))
+		case v.Name == "ids", v.Name == "nodes":
+			for _, name := range in.Strings(v.Name) {
+				add(v.Name, quote(name))
+			}
+		}
+		for _, e := range v.Elements {
+			if add(v.Name, quote(e.Get("name"))); e.Get("config_version") != "" {
+				add("config_version", quote(e.Get("config_version")))
+			}
+		}
+	}
+	return b.String()
+}
+
+// folded is a Log whose warnings are folded by their format.
+type folded struct {
+	Log
+	clock    platform.Clock
+	warnings fold.Folder[string]
+	held     chan struct{}
+}
+
+// Fold returns a log for a Listener, whose warnings any stranger can cause. It keeps each
+// short, and counts those that come too often. Call end when nothing logs any longer.
+func Fold(to Log, clock platform.Clock) (log Log, end func()) {
+	f := &folded{Log: to, clock: clock, held: make(chan struct{}, 1),
+		warnings: fold.Folder[string]{Burst: warningBurst, Every: warningInterval}}
+	ctx, stop := context.WithCancel(context.Background())
+	var counter sync.WaitGroup
+	counter.Go(func() { f.count(ctx) })
+	return f, func() {
+		stop()
+		counter.Wait()
+		f.say(f.warnings.Flush())
+	}
+}
+
+func (f *folded) Warnf(format string, args ...any) {
+	text := fold.Short(fmt.Sprintf(format, args...), maxWarning)
+	if f.warnings.Pass(format, text, f.clock.Now()) {
+		f.Log.Warnf("%s", text)
+		return
+	}
+	select {
+	case f.held <- struct{}{}:
+	default:
+	}
+}
+
+// count logs the counts when they are due. It has no timer while there are none.
+func (f *folded) count(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.held:
+		}
+		for more := true; more && f.clock.Sleep(ctx, warningInterval) == nil; {
+			var due []fold.Held[string]
+			due, more = f.warnings.Due(f.clock.Now())
+			f.say(due)
+		}
+	}
+}
+
+// say uses the words of the other daemons (docs/adr/0022).
+func (f *folded) say(all []fold.Held[string]) {
+	for _, h := range all {
+		f.Log.Warnf("message repeated %d times in similar words: [%s]", h.N, h.Last)
+	}
+}

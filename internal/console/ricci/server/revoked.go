@@ -1,0 +1,55 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/console/ricci"
+)
+
+// revokeLimit is how long a connection outlives the trust in its client. It gets no
+// answer in that time. Our choice: as often as the worker looks around for a client that waits.
+const revokeLimit = 2 * time.Second
+
+// stillTrusted asks whether the client's certificate counts, and notes its use.
+func (s *session) stillTrusted() bool {
+	counts := s.l.Clients.Use(s.certs, s.from, s.l.Clock.Now())
+	s.held.Store(counts)
+	return counts
+}
+
+// untilRevoked closes the connection and ends the context when the trust in the client ends.
+func (s *session) untilRevoked(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, end := context.WithCancel(ctx)
+	var idle sync.WaitGroup
+	idle.Go(func() {
+		for s.l.Clock.Sleep(ctx, revokeLimit) == nil {
+			// The client may give the password, or give up its trust, during the look.
+			if s.held.Load() && !s.l.Clients.Known(s.certs, s.l.Clock.Now()) && s.held.Load() {
+				s.l.Log.Infof("%v: its certificate is no longer trusted; ended the connection", s.from)
+				s.conn.NetConn().Close()
+				end()
+			}
+		}
+	})
+	return ctx, func() { end(); idle.Wait() }
+}
+
+// unlessRevoked withholds an answer from a client whose trust has ended while it waited. A client
+// of the cluster's key may have changed or wiped that key itself, so it is only denied secrets.
+func (s *session) unlessRevoked(ctx context.Context, r *ricci.Request, a *ricci.Answer) *ricci.Answer {
+	if byKey := !s.held.Load(); byKey && !fetchesSecrets(r) || s.stillTrusted() || s.proven(ctx) != nil {
+		return a
+	}
+	s.trust(false)
+	return &ricci.Answer{Code: ricci.AuthenticationRequired}
+}
+
+func fetchesSecrets(r *ricci.Request) bool {
+	return r.Batch != nil && slices.ContainsFunc(r.Batch.Modules, func(m ricci.Module) bool {
+		return slices.ContainsFunc(m.Requests, func(c ricci.Call) bool { return strings.HasPrefix(c.Function, "get_") })
+	})
+}

@@ -1,0 +1,224 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// User is whose password clients give.
+const User = "ricci"
+
+const (
+	// passwordLimit bounds the check; yescrypt takes a quarter of a second.
+	passwordLimit = 20 * time.Second
+	// maxPassword is PAM's (PAM_MAX_RESP_SIZE).
+	maxPassword = 512
+)
+
+// password checks the password of User by the helper that PAM has for it: it knows
+// all hashes of /etc/shadow, and gets the password on its standard input.
+func (w *Worker) password(ctx context.Context, password string) (right bool, err error) {
+	if password == "" || len(password) > maxPassword || strings.ContainsRune(password, 0) {
+		return false, nil
+	}
+	select { // a check is expensive on purpose
+	case w.passwords <- struct{}{}:
+		defer func() { <-w.passwords }()
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+	const helper = "unix_chkpwd"
+	res, err := w.Env.Runner.Run(ctx, platform.Cmd{Path: helper, Args: []string{helper, User, "nonull"}, Stdin: strings.NewReader(password + "\x00"), Limit: passwordLimit})
+	switch {
+	case err != nil:
+		return false, fmt.Errorf("run %s, which belongs to PAM: %w", helper, err)
+	case res.OK():
+		return true, nil
+	case res.ExitCode == 7: // PAM_AUTH_ERR
+		return false, nil
+	}
+	return false, fmt.Errorf("%s ended with status %d: is there a user %s?", helper, res.ExitCode, User)
+}
+
+// unit is a service of the cluster suite and what it is today. Nothing else can be
+// started, stopped or looked at.
+type unit struct {
+	// name and set are those of the old init scripts.
+	name, set string
+	// unit is "" for what no longer needs a unit.
+	unit string
+}
+
+func allUnits() []unit {
+	const base, manager, storage = "Cluster Base", "Cluster Service Manager", "Clustered Storage"
+	return []unit{
+		{"cman", base, target}, {"rgmanager", manager, "haobox-rgmanager.service"},
+		{"clvmd", storage, lockd}, {"gfs2", storage, "haobox-gfs2.service"}, {"scsi_reserve", storage, ""},
+		{"corosync", "", corosync}, {"fenced", "", "haobox-fenced.service"}, {"qdiskd", "", "haobox-qdiskd.service"},
+		{"ricci", "", "haobox-ricci.service"}, {"modclusterd", "", "haobox-modclusterd.service"},
+	}
+}
+
+// lockd makes LVM safe on storage that nodes share, in the place of clvmd.
+const lockd = "lvmlockd.service"
+
+// unitState is what "systemctl show" says of a unit.
+type unitState struct{ installed, enabled, running bool }
+
+func (w *Worker) unitState(ctx context.Context, u string) (s unitState, err error) {
+	if u == "" {
+		return unitState{installed: true, enabled: true, running: true}, nil
+	}
+	out, err := w.command(ctx, "", "systemctl", "show", "-p", "LoadState,UnitFileState,ActiveState", u)
+	if err != nil {
+		return s, err
+	}
+	for line := range strings.Lines(out) {
+		switch strings.TrimSpace(line) {
+		case "LoadState=loaded", "LoadState=masked":
+			s.installed = true
+		case "UnitFileState=enabled":
+			s.enabled = true
+		case "ActiveState=active", "ActiveState=activating", "ActiveState=reloading":
+			s.running = true
+		}
+	}
+	return s, nil
+}
+
+// units does something to services and sets of them. Of a set, what is not
+// installed is left out.
+func units(verb string) func(*Worker, context.Context, ricci.Vars) (ricci.Vars, error) {
+	return func(w *Worker, ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+		var todo []string
+		for _, e := range in.Elements("services") {
+			known := false
+			for _, u := range allUnits() {
+				if e.Name == "service" && u.name != e.Get("name") || e.Name == "set" && u.set != e.Get("name") || e.Get("name") == "" {
+					continue
+				}
+				known = true
+				s, err := w.unitState(ctx, u.unit)
+				if err != nil {
+					return nil, err
+				}
+				if !s.installed && e.Name == "service" {
+					known = false
+				}
+				if s.installed && u.unit != "" && !slices.Contains(todo, u.unit) {
+					todo = append(todo, u.unit)
+				}
+			}
+			if !known {
+				return nil, fmt.Errorf("no such service: %.80q", e.Get("name"))
+			}
+		}
+		if len(todo) == 0 {
+			return nil, nil
+		}
+		return nil, w.systemctl(ctx, append([]string{verb}, todo...)...)
+	}
+}
+
+// listUnits is list, and query with the argument search.
+func (w *Worker) listUnits(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	search := in.Elements("search")
+	result := "result"
+	if search == nil {
+		result = "services"
+	}
+	wanted := func(kind, name string) bool {
+		return result == "services" || slices.ContainsFunc(search, func(e *xmldoc.Element) bool { return e.Name == kind && e.Get("name") == name })
+	}
+	var out []*xmldoc.Element
+	sets := map[string]*xmldoc.Element{}
+	for _, u := range allUnits() {
+		s, err := w.unitState(ctx, u.unit)
+		if err != nil {
+			return nil, err
+		}
+		if !s.installed {
+			continue
+		}
+		enabled, running := strconv.FormatBool(s.enabled), strconv.FormatBool(s.running)
+		if wanted("service", u.name) {
+			out = append(out, xmldoc.NewElement("service", "name", u.name, "enabled", enabled, "running", running, "description", u.unit))
+		}
+		if u.set == "" || !wanted("set", u.set) {
+			continue
+		}
+		set := sets[u.set]
+		if set == nil { // a set is what all of it is
+			set = xmldoc.NewElement("set", "name", u.set, "enabled", "true", "running", "true", "description", u.set)
+			sets[u.set] = set
+			out = append(out, set)
+		}
+		if !s.enabled {
+			set.SetAttr("enabled", "false")
+		}
+		if !s.running {
+			set.SetAttr("running", "false")
+		}
+	}
+	return ricci.Vars{ricci.Elements(result, out...)}, nil
+}
+
+// lvmConf overrides lvm.conf, see lvm.conf(5).
+const lvmConf = "/etc/lvm/lvmlocal.conf"
+
+// lvmlockd switches the locks for shared volume groups on and off.
+func lvmlockd(on bool) func(*Worker, context.Context, ricci.Vars) (ricci.Vars, error) {
+	return func(w *Worker, ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+		s, err := w.unitState(ctx, lockd)
+		switch {
+		case err != nil:
+			return nil, err
+		case !s.installed && on:
+			return nil, errors.New("lvmlockd is not installed: install the package lvm2-lockd")
+		}
+		old, err := w.Env.FS.ReadFile(lvmConf)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		const setting = "global/use_lvmlockd"
+		var text bytes.Buffer
+		for line := range strings.Lines(string(old)) {
+			if !strings.HasPrefix(line, setting) {
+				text.WriteString(strings.TrimSuffix(line, "\n") + "\n")
+			}
+		}
+		if on {
+			text.WriteString(setting + "=1\n")
+		}
+		if !bytes.Equal(old, text.Bytes()) {
+			if err := w.Env.FS.MkdirAll("/etc/lvm", 0o755); err != nil {
+				return nil, err
+			}
+			if err := w.Env.FS.WriteFile(lvmConf, text.Bytes(), 0o644); err != nil {
+				return nil, err
+			}
+		}
+		switch {
+		case on:
+			// These need the cluster, so they start with it.
+			if err := w.systemctl(ctx, "enable", "haobox-clvmd.service", "haobox-gfs2.service"); err != nil {
+				return nil, err
+			}
+			return nil, w.systemctl(ctx, "enable", "--now", lockd)
+		case s.installed:
+			return nil, w.systemctl(ctx, "disable", "--now", "haobox-gfs2.service", "haobox-clvmd.service", lockd)
+		}
+		return nil, nil
+	}
+}

@@ -1,0 +1,272 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+)
+
+// ids returns the IDs of the files whose names begin with prefix.
+func (c *Clients) ids(prefix string) (ids []string, err error) {
+	files, err := c.FS.ReadDir(CertDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, f := range files {
+		if id, is := strings.CutPrefix(CertDir+"/"+f.Name(), prefix); is && trust.IsID(id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids, err
+}
+
+// List returns all that this node trusts. conf is its cluster.conf, or nil.
+func (c *Clients) List(conf *config.Config, now time.Time) (all []trust.Trust, err error) {
+	add := func(t trust.Trust, counts bool) {
+		if counts && !slices.ContainsFunc(all, func(o trust.Trust) bool { return o.ID == t.ID }) {
+			all = append(all, t)
+		}
+	}
+	files, err := c.files()
+	for _, f := range files {
+		add(c.client(f, now))
+	}
+	for _, cert := range c.authorities() {
+		add(c.authority(cert, now))
+	}
+	noted, err2 := c.ids(notePrefix)
+	for _, id := range noted {
+		if chain, _ := x509.ParseCertificates(slices.Concat(c.note(id).Chain...)); len(chain) > 0 {
+			add(c.signed(chain, now))
+		}
+	}
+	if conf == nil {
+		return all, cmp.Or(err, err2)
+	}
+	invited, err3 := readInvitations(c.FS)
+	for _, id := range slices.Sorted(maps.Keys(invited)) {
+		if i := invited[id]; i.fits(conf, confWritten(c.FS)) {
+			add(c.limit(i.trust(id), now))
+		}
+	}
+	return append(all, c.key(conf)), cmp.Or(err, err2, err3)
+}
+
+// key describes the secret of the members.
+func (c *Clients) key(conf *config.Config) trust.Trust {
+	file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	key, _ := c.FS.ReadFile(file)
+	t := trust.Trust{ID: trust.ID(append([]byte("haobox trust "), key...)), Kind: trust.Key, Name: "the members", By: file}
+	if info, err := c.FS.Stat(file); err == nil {
+		t.Since = info.ModTime()
+	} else {
+		t.Name, t.By = "who knows cluster.conf", "no key: run haobox key"
+	}
+	return t
+}
+
+// Records returns what this node trusts, and the ends that it passes on in the cluster of conf, which may be nil.
+func (c *Clients) Records(conf *config.Config, now time.Time) (r trust.Records, err error) {
+	if r.Trusts, err = c.List(conf, now); err != nil || conf == nil {
+		return r, err
+	}
+	r.Ends, err = c.Ends(conf.Name)
+	return r, err
+}
+
+// Ends returns the ends that belong to a cluster.
+func (c *Clients) Ends(cluster string) (all []trust.End, err error) {
+	ids, err := c.ids(endPrefix)
+	for _, id := range ids {
+		var e trust.End
+		if load(c.FS, endPrefix+id, &e) == nil && e.Cluster == cluster {
+			all = append(all, e)
+		}
+	}
+	return all, err
+}
+
+// Take carries out ends and keeps them, unless it has later ones. An end without a time is decided now.
+func (c *Clients) Take(conf *config.Config, now time.Time, ends ...trust.End) error {
+	var faults []error
+	for _, e := range ends {
+		if err := c.take(conf, now, e); err != nil {
+			faults = append(faults, fmt.Errorf("revoke %s: %w", cmp.Or(e.Node, trust.Short(e.ID)), err))
+		}
+	}
+	return cmp.Or(faults...)
+}
+
+func (c *Clients) take(conf *config.Config, now time.Time, e trust.End) error {
+	if !trust.IsID(e.ID) {
+		return errors.New("this is not an ID")
+	}
+	var old trust.End
+	if load(c.FS, endPrefix+e.ID, &old) == nil && !e.At.IsZero() && !e.At.After(old.At) {
+		return nil
+	}
+	all, err := c.List(conf, now)
+	if err != nil {
+		return err
+	}
+	if e.At.IsZero() {
+		e.At = trust.After(now, all, []trust.End{old})
+	}
+	var follow []string // the IDs that end with it
+	for _, t := range all {
+		if e.Node != "" && e.Concerns(t) {
+			follow = append(follow, t.ID)
+		}
+	}
+	invited, _ := readInvitations(c.FS) // List has read them
+	for id, i := range invited {
+		if e.Node != "" && e.Concerns(i.trust(id)) { // also one that is not listed, as its node is out
+			follow = append(follow, id)
+		}
+	}
+	files, err := c.files()
+	for _, f := range files { // an authority must not let the same client in again
+		if cert, bad := x509.ParseCertificate(f.der); bad == nil && Fingerprint(f.der) == e.ID && len(c.authorities()) > 0 {
+			follow = append(follow, signedID(cert))
+		}
+	}
+	for _, id := range follow {
+		err = cmp.Or(err, c.take(conf, now, trust.End{ID: id, Cluster: e.Cluster, At: e.At, Until: e.Until}))
+	}
+	if e.Until.IsZero() { // the original and earlier releases know no ends
+		err = cmp.Or(err, c.removeIf(func(f stored) bool { t, _ := c.client(f, now); return t.ID == e.ID && e.Concerns(t) }))
+	}
+	if err = cmp.Or(err, c.FS.MkdirAll(StateDir, 0o755), c.FS.MkdirAll(CertDir, 0o700)); err != nil {
+		return err // it is not kept, so the next attempt does it all again
+	}
+	return save(c.FS, endPrefix+e.ID, e, 0o644) // root writes it, and the listener reads it
+}
+
+// Exchange takes the ends that another member has sent, and returns this node's Records as JSON.
+func (c *Clients) Exchange(conf *config.Config, now time.Time, request []byte) ([]byte, error) {
+	var in trust.Records
+	if err := json.Unmarshal(request, &in); err != nil {
+		return nil, fmt.Errorf("read the revocations: %w", err)
+	}
+	if i := slices.IndexFunc(in.Ends, func(e trust.End) bool { return conf == nil || e.Cluster != conf.Name }); i >= 0 {
+		return nil, fmt.Errorf("this node does not belong to cluster %.40q", in.Ends[i].Cluster)
+	}
+	if err := c.Take(conf, now, in.Ends...); err != nil {
+		return nil, err
+	}
+	out, err := c.Records(conf, now)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(out)
+}
+
+// minID is how much of an ID says which one is meant.
+const minID = 8
+
+// Select returns the one ID of all that begins so, or "" if there is none.
+func Select(all []string, start string) (string, error) {
+	if len(start) < minID {
+		return "", fmt.Errorf("%q is too short: give at least the first %d characters of the fingerprint", start, minID)
+	}
+	found := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return !strings.HasPrefix(id, strings.ToLower(start)) })
+	if slices.Sort(found); len(slices.Compact(slices.Clone(found))) > 1 {
+		return "", fmt.Errorf("several IDs begin with %s: give more of it", start)
+	}
+	return cmp.Or(found...), nil
+}
+
+// removalLimit bounds a revocation with a change of the key. Our choice: ten steps of half a minute.
+const removalLimit = 5 * time.Minute
+
+// trustFunctions are the functions of luci's page Trust, and of the removal of a node.
+func trustFunctions() []function {
+	const m = client.Module
+	return []function{
+		{m, "list_trust", reads, shortLimit, (*Worker).listTrust},
+		{m, "end_trust", repeats, shortLimit, (*Worker).endTrust},
+		{m, "revoke", once, removalLimit, (*Worker).revoke},
+		{m, "wipe", repeats, serviceLimit, (*Worker).wipe},
+	}
+}
+
+func (w *Worker) clients() *Clients { return &Clients{FS: w.Env.FS} }
+
+func (w *Worker) listTrust(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
+	return w.endTrust(ctx, ricci.Vars{ricci.String(client.Result, "{}")})
+}
+
+func (w *Worker) endTrust(_ context.Context, in ricci.Vars) (ricci.Vars, error) {
+	conf, _ := w.conf() // a node without one has clients, too
+	out, err := w.clients().Exchange(conf, w.Env.Clock.Now(), []byte(in.String(client.Result)))
+	return ricci.Vars{ricci.String(client.Result, string(out))}, err
+}
+
+// revoke runs "haobox trust revoke". It succeeds if there is a report, which says what is left to do.
+func (w *Worker) revoke(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	args := []string{"haobox", "trust", "revoke", "--json"}
+	for _, node := range in.Strings("nodes") {
+		if _, err := name(ricci.Vars{ricci.String("nodes", node)}, "nodes"); err != nil {
+			return nil, err
+		}
+		args = append(args, "--no-wipe", "--node="+node)
+	}
+	if keep := in.String("keep"); trust.IsID(keep) {
+		args = append(args, "--keep="+keep)
+	}
+	for _, id := range in.Strings("ids") {
+		if !trust.IsID(id) {
+			return nil, missingError("ids")
+		}
+		args = append(args, id)
+	}
+	out, err := w.Node.Output(ctx, args...)
+	if err != nil && !json.Valid([]byte(out)) {
+		_, why, _ := strings.Cut(err.Error(), "haobox trust revoke: ")
+		return nil, errors.New(cmp.Or(why, err.Error()))
+	}
+	return asJSON(json.RawMessage(out))
+}
+
+// wipe refuses a machine on which the cluster runs, or which has another name in it: a slip must not cost a member.
+func (w *Worker) wipe(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
+	node, err := name(in, "nodename")
+	if err != nil {
+		return nil, err
+	}
+	if conf, err := w.conf(); err == nil {
+		if own := w.Node.Name(conf); own != "" && own != node {
+			return nil, fmt.Errorf("this machine is node %s, not %s", own, node)
+		}
+	}
+	if f := w.Node.Facts(ctx); f.Fenced == nil || f.RGManager == nil {
+		return nil, ErrRunning
+	}
+	stop := func() error { _, err := w.stopNode(ctx, nil); return err }
+	report, err := Wipe(w.Env, in.String("cluster"), in.String("keep"), stop)
+	if err != nil {
+		return nil, err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, j := range w.jobs { // a result may have cluster.conf in it
+		if !j.ended.IsZero() {
+			w.forget(j)
+		}
+	}
+	return asJSON(report)
+}

@@ -1,0 +1,148 @@
+package server
+
+import (
+	"cmp"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/platform"
+)
+
+// ErrRunning is why a node is not wiped.
+var ErrRunning = errors.New(`the cluster is running on this node: run "systemctl disable --now haobox-cluster.target" first`)
+
+// filesBelow returns the files and links of a folder and its subfolders. It follows no link.
+func filesBelow(files platform.FS, dir string) (all []string, err error) {
+	list, err := files.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, f := range list {
+		if name := path.Join(dir, f.Name()); f.IsDir() {
+			more, fault := filesBelow(files, name)
+			all, err = append(all, more...), cmp.Or(err, fault)
+		} else if f.Type().IsRegular() || f.Type()&fs.ModeSymlink != 0 {
+			all = append(all, name)
+		}
+	}
+	return all, err
+}
+
+// confOfFile returns the configuration in a file, or nil.
+func confOfFile(files platform.FS, name string) *config.Config {
+	if info, err := files.Stat(name); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	text, _ := config.Read(files, name)
+	doc, err := config.Parse(name, text)
+	if err != nil || doc.Root.Name != "cluster" {
+		return nil
+	}
+	return config.Decode(doc)
+}
+
+// copies are the files that a wipe removes.
+type copies struct {
+	// confs are the configurations. They go last, so that a second attempt finds the cluster again.
+	confs, others []string
+	// named are the files with secrets that the configurations name.
+	named []string
+}
+
+func findCopies(env platform.Env, cluster string, homes []string) (c copies, err error) {
+	const state, run = "/var/lib/haobox", "/run/haobox"
+	dirs := []string{state, run, "/etc/corosync", "/etc/cluster"}
+	for _, home := range homes {
+		dirs = append(dirs, home+"/.ccs/backup")
+	}
+	target := config.Target(env.FS, config.Path)
+	all := []string{target, target + ".old"}
+	for _, dir := range dirs {
+		more, err := filesBelow(env.FS, dir)
+		if err != nil {
+			return c, err
+		}
+		all = append(all, more...)
+	}
+	for _, name := range all {
+		dir, base := path.Split(name)
+		switch conf := confOfFile(env.FS, name); {
+		case conf != nil && conf.Name == cluster:
+			var elsewhere config.Elsewhere
+			config.NewRedactor().LearnConfig(conf.Doc, &elsewhere)
+			key, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+			c.confs, c.named = append(c.confs, name), append(append(c.named, key), elsewhere.Files...)
+		case conf != nil: // of another cluster
+		case strings.HasPrefix(name, state+"/"), strings.HasPrefix(name, secrets.Dir+"/"),
+			strings.HasPrefix(name, run+"/") && path.Ext(name) != ".lock",
+			strings.Contains(base, "cluster.conf"), // a damaged copy, or an editor's
+			dir == "/etc/corosync/" && strings.Contains(base, "authkey"):
+			c.others = append(c.others, name)
+		case dir == "/etc/corosync/":
+			if text, _ := env.FS.ReadFile(name); corosyncconf.Ours(text) {
+				c.others = append(c.others, name)
+			}
+		}
+	}
+	return c, nil
+}
+
+// Wipe removes what this machine has of a cluster that it has left, and all its clients but
+// the one with the ID keep. It calls stop before it removes anything. The report has the
+// certificates with which this machine was a client. A machine of another cluster is refused.
+func Wipe(env platform.Env, cluster, keep string, stop func() error) (r trust.Report, err error) {
+	if conf := confOfFile(env.FS, config.Path); conf != nil && conf.Name != cluster {
+		return r, fmt.Errorf("this machine belongs to cluster %s, not to %.40q", conf.Name, cluster)
+	}
+	homes := slices.Compact([]string{"/root", cmp.Or(env.Getenv("HOME"), "/root")})
+	for _, dir := range []string{CertDir, homes[0] + "/.ccs", homes[len(homes)-1] + "/.ccs"} {
+		text, _ := env.FS.ReadFile(dir + "/cacert.pem")
+		if block, _ := pem.Decode(text); block != nil {
+			r.Trusts = append(r.Trusts, trust.Trust{ID: Fingerprint(block.Bytes)})
+		}
+	}
+	c, err := findCopies(env, cluster, homes)
+	if err != nil {
+		return r, fmt.Errorf("look for copies: %w", err)
+	}
+	if len(c.confs) == 0 { // nothing says that the rest is this cluster's
+		for _, name := range c.others {
+			if _, gone := env.FS.Lstat(name); gone == nil && strings.HasPrefix(name, "/etc/") {
+				r.Left = append(r.Left, fmt.Sprintf("remove %s if it belongs to cluster %s", name, cluster))
+			}
+		}
+		return r, nil
+	}
+	if err := stop(); err != nil {
+		return r, err
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(c.named))) {
+		if dir := path.Dir(name); dir == "/etc/cluster" || dir == "/etc/corosync" || dir == secrets.Dir {
+			c.others = append(c.others, name)
+		} else if _, err := env.FS.Stat(name); err == nil {
+			r.Left = append(r.Left, fmt.Sprintf("remove the secret %s unless other nodes share that file", name))
+		}
+	}
+	err = (&Clients{FS: env.FS}).removeIf(func(f stored) bool { return Fingerprint(f.der) != keep })
+	for _, list := range [][]string{c.others, c.confs} {
+		if err != nil {
+			break
+		}
+		for _, name := range list {
+			err = cmp.Or(remove(env.FS, name), err)
+		}
+	}
+	if err != nil {
+		return r, fmt.Errorf("remove the copies: %w", err)
+	}
+	return r, nil
+}

@@ -1,0 +1,456 @@
+// Package server is what the node agent ricci does, in two processes. The
+// Listener talks to the network and belongs to an unprivileged user. The Worker
+// is root's: it knows the password and the batches, runs the functions of the
+// table in functions.go and nothing else, and speaks the same protocol on a unix
+// socket that only root and the listener can open.
+//
+// A batch that changes something is a file until its end was reported. When ricci
+// or the machine starts again, it goes on where it was.
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/console/modclusterd"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/fold"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// Limits of the queue, all ours.
+const (
+	// maxBatches is how many batches there may be, with those whose end nobody has
+	// asked for. keepFinished is how long these stay.
+	maxBatches   = 256
+	keepFinished = 24 * time.Hour
+	// staleAfter is how much older than the boot a batch may be. luci gives a
+	// reboot 20 minutes.
+	staleAfter = time.Hour
+	// rebootLimit is how long the machine may take to go down.
+	rebootLimit = 30 * time.Minute
+)
+
+// Log is where a daemon writes.
+type Log interface {
+	Infof(format string, args ...any)
+	Warnf(format string, args ...any)
+}
+
+// Worker runs batches. Its exported fields are set before Load.
+type Worker struct {
+	Env platform.Env
+	Log Log
+	// Dir holds the queue. Nobody but root may write there.
+	Dir string
+	// Own runs an applet of this program. The error is its last line.
+	Own func(ctx context.Context, args ...string) error
+	// Hello says what this node is.
+	Hello func() ricci.Hello
+	// Status is the answer to cluster/status. View is what this node itself sees, in
+	// the same form: nothing is done because of what others say.
+	Status, View func(ctx context.Context) (*xmldoc.Element, error)
+	// Hold keeps others from changing cluster.conf until release.
+	Hold func(ctx context.Context) (release func(), err error)
+	// Check says what makes a cluster.conf unusable, or nil.
+	Check func(ctx context.Context, name string, text []byte) error
+	// Key returns the cluster's key if it is secret, or nil. conf is nil without a readable cluster.conf.
+	Key func(conf *config.Config) []byte
+	// Node is for the functions of client.Module. Without it the worker has none.
+	Node Node
+	// Embedded says that the node runs on the embedded engine, where each node
+	// activates a configuration for itself. It needs Node.
+	Embedded bool
+
+	monitor   monitor
+	mu        sync.Mutex
+	jobs      map[int]*job
+	passwords chan struct{} // one element for each check under way
+}
+
+// job is a batch and what becomes of it. Worker.mu guards all of it.
+type job struct {
+	batch  ricci.Batch
+	stored bool
+	ended  time.Time // zero before
+	done   chan struct{}
+}
+
+// Load takes up the batches of the queue, and runs them until ctx ends.
+func (w *Worker) Load(ctx context.Context) error {
+	w.jobs, w.passwords = map[int]*job{}, make(chan struct{}, 2)
+	err := w.Env.FS.MkdirAll(path.Dir(w.Dir), 0o755)
+	if err == nil {
+		err = w.Env.FS.MkdirAll(w.Dir, 0o700)
+	}
+	if err != nil {
+		return fmt.Errorf("make the folder of the queue: %w", err)
+	}
+	files, err := w.Env.FS.ReadDir(w.Dir)
+	if err != nil {
+		return fmt.Errorf("read the queue: %w", err)
+	}
+	if w.Node != nil {
+		w.startMonitor(ctx)
+	}
+	for _, f := range files {
+		id, err := strconv.ParseInt(f.Name(), 10, 32)
+		if err != nil || len(w.jobs) >= maxBatches {
+			continue
+		}
+		name := path.Join(w.Dir, f.Name())
+		b, err := w.read(name)
+		if err == nil && b.ID != int(id) {
+			err = errors.New("it has another number")
+		}
+		if err != nil {
+			w.Log.Warnf("removing batch %s, which cannot be read: %v", f.Name(), err)
+			_ = w.Env.FS.Remove(name)
+			continue
+		}
+		j := &job{batch: *b, stored: true, done: make(chan struct{})}
+		w.jobs[b.ID] = j
+		if b.Status.Ended() {
+			j.ended = w.Env.Clock.Now()
+			close(j.done)
+			continue
+		}
+		w.Log.Infof("batch %d goes on; %s", b.ID, b.Client)
+		go w.run(ctx, j)
+	}
+	return nil
+}
+
+// read reads a batch of the queue. One from long before the boot is an error: who
+// gave it has given up.
+func (w *Worker) read(name string) (*ricci.Batch, error) {
+	info, err := w.Env.FS.Stat(name)
+	if err != nil {
+		return nil, err
+	}
+	text, err := w.Env.FS.ReadFile("/proc/uptime")
+	if up, uerr := modclusterd.Uptime(text); err == nil && uerr == nil && info.ModTime().Before(w.Env.Clock.Now().Add(-up-staleAfter)) {
+		return nil, fmt.Errorf("it is from %v, long before the boot", info.ModTime().Format(time.DateTime))
+	}
+	f, err := w.Env.FS.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	e, err := ricci.NewConn(f).Receive(2 * ricci.MaxMessage)
+	if err != nil {
+		return nil, err
+	}
+	return ricci.ParseBatch(e), nil
+}
+
+// Serve answers one client until it ends the connection.
+func (w *Worker) Serve(ctx context.Context, conn net.Conn) error {
+	c := ricci.NewConn(conn)
+	hello := w.Hello()
+	if err := c.Send(hello.Element()); err != nil {
+		return err
+	}
+	for {
+		e, err := c.Receive(ricci.MaxMessage)
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		r, code := ricci.ParseRequest(e)
+		if code == ricci.OK {
+			code = w.admit(ctx, hello.Cluster, r)
+		}
+		a := &ricci.Answer{Code: code}
+		if code == ricci.OK {
+			a = w.answer(ctx, r)
+		}
+		a.Hello = hello
+		if err := c.Send(a.Element()); err != nil {
+			return err
+		}
+	}
+}
+
+func (w *Worker) answer(ctx context.Context, r *ricci.Request) *ricci.Answer {
+	switch r.Function {
+	case ricci.Authenticate:
+		right, err := w.password(ctx, r.Password)
+		switch {
+		case err != nil:
+			w.Log.Warnf("cannot check a password: %v", err)
+			return &ricci.Answer{Code: ricci.InternalError}
+		case !right:
+			return &ricci.Answer{Code: ricci.AuthenticationFailed}
+		}
+		return &ricci.Answer{}
+	case ricci.Join:
+		return w.join(ctx, r.Password, r.From)
+	case ricci.Prove:
+		return w.prove(r)
+	case ricci.ListModules:
+		return &ricci.Answer{Modules: modules()}
+	case ricci.ProcessBatch:
+		return w.process(ctx, r)
+	case ricci.BatchReport:
+		return w.report(r.BatchID)
+	}
+	return &ricci.Answer{Code: ricci.FunctionUnknown}
+}
+
+// process takes a batch, and waits for its end unless it is asynchronous.
+func (w *Worker) process(ctx context.Context, r *ricci.Request) *ricci.Answer {
+	j, err := w.add(*r.Batch)
+	if err != nil {
+		w.Log.Warnf("refusing a batch: %v", err)
+		return &ricci.Answer{Code: ricci.InternalError}
+	}
+	go w.run(context.WithoutCancel(ctx), j)
+	if r.Async {
+		return &ricci.Answer{Batch: w.snapshot(j)}
+	}
+	select {
+	case <-j.done:
+		return w.report(j.batch.ID)
+	case <-ctx.Done():
+		return &ricci.Answer{Batch: w.snapshot(j)}
+	}
+}
+
+// report shows a batch, and forgets it once its end is told.
+func (w *Worker) report(id int) *ricci.Answer {
+	w.mu.Lock()
+	j := w.jobs[id]
+	if j == nil {
+		w.mu.Unlock()
+		return &ricci.Answer{Code: ricci.BatchUnknown}
+	}
+	if !j.ended.IsZero() {
+		w.forget(j)
+	}
+	w.mu.Unlock()
+	return &ricci.Answer{Batch: w.snapshot(j)}
+}
+
+// forget is called with mu held.
+func (w *Worker) forget(j *job) {
+	delete(w.jobs, j.batch.ID)
+	if j.stored {
+		_ = w.Env.FS.Remove(w.file(j))
+	}
+}
+
+func (w *Worker) file(j *job) string { return path.Join(w.Dir, strconv.Itoa(j.batch.ID)) }
+
+func (w *Worker) snapshot(j *job) *ricci.Batch {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	b := j.batch
+	b.Modules = slices.Clone(b.Modules)
+	return &b
+}
+
+// add gives a batch a number and stores it.
+func (w *Worker) add(b ricci.Batch) (*job, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := w.Env.Clock.Now()
+	for _, j := range w.jobs {
+		if !j.ended.IsZero() && now.Sub(j.ended) > keepFinished {
+			w.forget(j)
+		}
+	}
+	if len(w.jobs) >= maxBatches {
+		return nil, fmt.Errorf("there are %d already", len(w.jobs))
+	}
+	for b.ID == 0 || w.jobs[b.ID] != nil {
+		var random [4]byte
+		_, _ = rand.Read(random[:]) // which never fails
+		b.ID = int(binary.BigEndian.Uint32(random[:]) >> 1)
+	}
+	b.Status = ricci.Scheduled
+	j := &job{done: make(chan struct{})}
+	for i := range b.Modules {
+		m := &b.Modules[i]
+		m.Status, m.Responses = ricci.Scheduled, nil
+		for _, c := range m.Requests {
+			f := find(m.Name, c.Function)
+			j.stored = j.stored || f != nil && f.kind != reads
+		}
+	}
+	j.batch = b
+	if err := w.store(j); err != nil {
+		return nil, err
+	}
+	w.jobs[b.ID] = j
+	return j, nil
+}
+
+// store writes a batch to the disk; it is called with mu held.
+func (w *Worker) store(j *job) error {
+	if !j.stored {
+		return nil
+	}
+	return w.Env.FS.WriteFile(w.file(j), xmldoc.New("", j.batch.Element()).Bytes(), 0o600)
+}
+
+// change has f change a module of a batch, and stores the batch.
+func (w *Worker) change(j *job, at int, f func(m *ricci.Module)) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f(&j.batch.Modules[at])
+	err := w.store(j)
+	if err != nil {
+		w.Log.Warnf("after a restart, batch %d would go on from an earlier step: %v", j.batch.ID, err)
+	}
+	return err
+}
+
+// run runs what is left of a batch. When ctx ends, the batch stays as it is, for
+// the next Load.
+func (w *Worker) run(ctx context.Context, j *job) {
+	w.mu.Lock()
+	j.batch.Status = ricci.Running
+	w.mu.Unlock()
+	failed := false
+	for i, m := range w.snapshot(j).Modules {
+		switch {
+		case m.Status == ricci.Broken || m.Status == ricci.Failed:
+			failed = true
+			continue
+		case m.Status == ricci.Done || m.Status == ricci.Removed:
+			continue
+		case failed:
+			_ = w.change(j, i, func(m *ricci.Module) { m.Status = ricci.Removed })
+			continue
+		}
+		var answers []ricci.Response
+		status := ricci.Done
+		for _, c := range m.Requests {
+			f := find(m.Name, c.Function)
+			var a ricci.Response
+			what := object(c.Vars)
+			if f != nil && f.kind != reads {
+				w.Log.Infof("batch %d: %s: %s%s: begins; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
+			}
+			switch {
+			case m.Status == ricci.Running && f != nil && f.kind == once:
+				a = failure(c, errors.New("ricci ended while this ran, and does not know the result"))
+			case f != nil && f.kind == reboots:
+				a = w.reboot(ctx, j, i, c)
+			default:
+				err := w.change(j, i, func(m *ricci.Module) { m.Status = ricci.Running })
+				if err != nil && f != nil && f.kind == once {
+					a = failure(c, fmt.Errorf("not done, because a restart of ricci would do it again: %w", err))
+				} else {
+					a = w.call(ctx, f, m.Name, c)
+				}
+			}
+			if ctx.Err() != nil {
+				return
+			}
+			answers = append(answers, a)
+			if err := a.Err(); err != nil {
+				w.Log.Warnf("batch %d: %s; %s", j.batch.ID, fold.Short(m.Name+": "+err.Error(), maxObject), j.batch.Client)
+				status, failed = ricci.Failed, true
+				break
+			}
+			if f.kind != reads {
+				w.Log.Infof("batch %d: %s: %s%s: done; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
+			}
+		}
+		if !isModule(m.Name) && len(m.Requests) > 0 {
+			status = ricci.Broken
+		}
+		_ = w.change(j, i, func(m *ricci.Module) { m.Status, m.Requests, m.Responses = status, nil, answers })
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	j.batch.Status = ricci.Done
+	if failed {
+		j.batch.Status = ricci.Failed
+	}
+	j.ended = w.Env.Clock.Now()
+	if err := w.store(j); err != nil {
+		w.Log.Warnf("the end of batch %d would be lost with a restart: %v", j.batch.ID, err)
+	}
+	close(j.done)
+}
+
+// reboot writes down that the machine has rebooted, and then has it do so: the
+// batch goes on after the boot, and no batch reboots a machine again and again.
+func (w *Worker) reboot(ctx context.Context, j *job, at int, c ricci.Call) ricci.Response {
+	done := ricci.Response{Sequence: c.Sequence, Function: c.Function, Vars: ricci.Vars{ricci.Bool("success", true)}}
+	w.mu.Lock()
+	m := &j.batch.Modules[at]
+	before := *m
+	m.Status, m.Requests, m.Responses = ricci.Done, nil, []ricci.Response{done}
+	err := w.store(j)
+	w.mu.Unlock()
+	if err == nil {
+		w.Log.Infof("batch %d reboots this node", j.batch.ID)
+		if err = w.systemctl(ctx, "reboot"); err == nil {
+			_ = w.Env.Clock.Sleep(ctx, rebootLimit)
+			err = fmt.Errorf("the machine has not gone down for %v", rebootLimit)
+		}
+		if ctx.Err() != nil { // it goes down, which may have ended systemctl first
+			return done
+		}
+	}
+	_ = w.change(j, at, func(m *ricci.Module) { *m = before })
+	return failure(c, err)
+}
+
+// call runs a function.
+func (w *Worker) call(ctx context.Context, f *function, module string, c ricci.Call) ricci.Response {
+	if c.API != "" && c.API != ricci.Version {
+		return ricci.Response{Sequence: c.Sequence, Function: c.Function, APIError: "unsupported API version"}
+	}
+	if f == nil || module == client.Module && w.Node == nil {
+		if !isModule(module) {
+			return failure(c, fmt.Errorf("there is no module %.40q", module))
+		}
+		return ricci.Response{Sequence: c.Sequence, Function: c.Function, APIError: fmt.Sprintf(ricci.NoFunction+" %.40q", c.Function)}
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.limit)
+	defer cancel()
+	out, err := f.run(w, ctx, c.Vars)
+	if f.kind != reads {
+		w.resample()
+	}
+	var missing missingError
+	switch {
+	case errors.As(err, &missing):
+		return ricci.Response{Sequence: c.Sequence, Function: c.Function, APIError: err.Error()}
+	case err != nil:
+		return failure(c, err)
+	}
+	return ricci.Response{Sequence: c.Sequence, Function: c.Function, Vars: append(out, ricci.Bool("success", true))}
+}
+
+func failure(c ricci.Call, err error) ricci.Response {
+	return ricci.Response{Sequence: c.Sequence, Function: c.Function, Vars: ricci.Vars{
+		ricci.Bool("success", false), ricci.Int("error_code", -1),
+		ricci.String("error_description", strings.Join(strings.Fields(err.Error()), " ")),
+	}}
+}
+
+// missingError is an argument that a function needs.
+type missingError string
+
+func (e missingError) Error() string { return "missing or invalid argument: " + string(e) }
