@@ -125,11 +125,11 @@ fuzz: ## every fuzz target for FUZZTIME
 	tools/fuzz $(FUZZTIME)
 
 soak: ## SEEDS random stories of whole clusters in virtual time, on all processors
-	go test -count=1 -timeout 0 -run 'TestStories$$' -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
-	go test -count=1 -timeout 0 -run TestStories_Disk -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
-	go test -count=1 -timeout 0 -run TestSeeds -v ./internal/quorumdisk/disksim -seeds $(SEEDS)
-	go test -count=1 -timeout 0 -run 'TestEvents|TestHandOvers|TestReleases|TestTwins' -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
-	go test -count=1 -timeout 0 -run 'TestSeeds$$' -v ./internal/simulate -seeds $(SEEDS) -first $(FIRST)
+	go test -count=1 -timeout 0 -run 'TestStories$$' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
+	go test -count=1 -timeout 0 -run TestStories_Disk -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
+	go test -count=1 -timeout 0 -run TestSeeds -v ./internal/sim/disksim -seeds $(SEEDS)
+	go test -count=1 -timeout 0 -run 'TestEvents|TestHandOvers|TestReleases|TestTwins' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
+	go test -count=1 -timeout 0 -run 'TestSeeds$$' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
 
 clean: ## remove bin and dist
 	rm -rf bin dist
@@ -155,9 +155,9 @@ test-system: tools ## as root: the tests with real daemons, kernels, an emulator
 test-long: tools ## as root: what takes too long for CI; run it before you finish a change of a daemon
 	RAPID_SEED=0 go test -count=1 -timeout 0 \
 		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/platform\/rapidtest/ {print $$1}')
-	go test -count=1 -timeout 0 ./internal/simulate -long
-	go test -count=1 -timeout 0 ./internal/quorumdisk/disksim -seeds 20000
-	go test -count=1 -timeout 0 ./internal/cluster/clustersim ./internal/ksys/phasim -seeds 400
+	go test -count=1 -timeout 0 ./internal/sim -long
+	go test -count=1 -timeout 0 ./internal/sim/disksim -seeds 20000
+	go test -count=1 -timeout 0 ./internal/sim/clustersim ./internal/sim/phasim -seeds 400
 	bash -c '. tools/lab/agents.sh && tools/lab/lab base' # beforehand: it would use up the time limit of a case
 	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
 	$(MAKE) nemesis

@@ -57,7 +57,7 @@ type rule struct {
 var support = []string{"*test", "platform/testskip"}
 
 // simulators stand in for a cluster or a part of it.
-var simulators = []string{"*sim", "internal/simulate/..."}
+var simulators = []string{"*sim", "internal/sim/..."}
 
 var rules = []rule{
 	{from: []string{"platform"}, forbidden: []string{"./..."},

@@ -21,7 +21,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/ksys"
-	"github.com/haobox/haobox/internal/ksys/phasim"
+	"github.com/haobox/haobox/internal/sim/phasim"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/internal/ksys"
-	"github.com/haobox/haobox/internal/ksys/phasim"
+	"github.com/haobox/haobox/internal/sim/phasim"
 	"github.com/haobox/haobox/platform"
 )
 

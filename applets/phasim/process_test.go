@@ -20,7 +20,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/ksys"
-	"github.com/haobox/haobox/internal/ksys/phasim"
+	"github.com/haobox/haobox/internal/sim/phasim"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/testskip"
 )
@@ -94,7 +94,7 @@ func (l *lab) state(node, name string) string {
 
 // TestScenariosAsPrograms runs every built-in story with the real scripts as
 // programs; the calls must be those of the in-process simulation, which
-// internal/ksys/phasim repeats with fifty seeds.
+// internal/sim/phasim repeats with fifty seeds.
 func TestScenariosAsPrograms(t *testing.T) {
 	t.Parallel()
 	for _, sc := range phasim.Scenarios() {

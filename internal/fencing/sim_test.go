@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/clustersim"
 	"github.com/haobox/haobox/internal/cluster/enginetest"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/sim/clustersim"
 )
 
 // lab is a cluster of fence daemons in virtual time. Attempts end as the test

@@ -9,7 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/quorumdisk"
-	"github.com/haobox/haobox/internal/quorumdisk/disksim"
+	"github.com/haobox/haobox/internal/sim/disksim"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 

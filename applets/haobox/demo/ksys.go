@@ -6,7 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/ksys/phasim"
+	"github.com/haobox/haobox/internal/sim/phasim"
 )
 
 // demoKsys tells the paper's steps 1 to 4 in virtual time.

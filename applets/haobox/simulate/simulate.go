@@ -1,4 +1,4 @@
-// Package simulate is "haobox simulate": the command line of internal/simulate.
+// Package sim is "haobox simulate": the command line of internal/sim.
 package simulate
 
 import (
@@ -23,7 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/simulate"
+	"github.com/haobox/haobox/internal/sim"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -72,7 +72,7 @@ func (t tool) runSimulation(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	seeds := simulate.Seeds{Config: cfg, From: c.Uint64("from"), Count: c.Uint64("seeds")}
+	seeds := sim.Seeds{Config: cfg, From: c.Uint64("from"), Count: c.Uint64("seeds")}
 	if c.IsSet("seed") {
 		seeds.From, seeds.Count = c.Uint64("seed"), 1
 	}
@@ -123,7 +123,7 @@ func checkOptions(c *cli.Context) error {
 
 // verdict is how a report ends: a simulation that failed itself says nothing of
 // the cluster.
-func verdict(r *simulate.Report) error {
+func verdict(r *sim.Report) error {
 	if len(r.Failures) > 0 {
 		f := r.Failures[0]
 		return cmdline.Fail("haobox simulate: seed %d: the simulation itself failed %s; please report the file and the seed", f.Seed, f.Text)
@@ -135,21 +135,21 @@ func verdict(r *simulate.Report) error {
 }
 
 // simulated reads the configuration.
-func (t tool) simulated(c *cli.Context) (simulate.Config, error) {
+func (t tool) simulated(c *cli.Context) (sim.Config, error) {
 	file := config.File(t.env.Getenv)
 	if c.NArg() == 1 {
 		file = c.Args().First()
 	}
 	text, err := config.Read(t.env.FS, file)
 	if err != nil {
-		return simulate.Config{}, cmdline.Fail("haobox simulate: read the configuration: %v", err)
+		return sim.Config{}, cmdline.Fail("haobox simulate: read the configuration: %v", err)
 	}
 	doc, err := config.Parse(file, text)
 	if err != nil {
-		return simulate.Config{}, cmdline.Fail("%v", err)
+		return sim.Config{}, cmdline.Fail("%v", err)
 	}
 	conf := config.Decode(doc)
-	cfg := simulate.Config{Conf: conf, Rules: resource.Builtin(), Faults: time.Duration(c.Float64("hours") * float64(time.Hour)),
+	cfg := sim.Config{Conf: conf, Rules: resource.Builtin(), Faults: time.Duration(c.Float64("hours") * float64(time.Hour)),
 		Every: c.Duration("every"), Calm: !c.Bool("people"), Trace: c.IsSet("seed"), Together: true, Fencing: true, Events: 10}
 	if err := cfg.Check(); err != nil {
 		return cfg, cmdline.Fail("haobox simulate: %s: %v", file, err)
@@ -164,14 +164,14 @@ func (t tool) simulated(c *cli.Context) (simulate.Config, error) {
 // simulateAll runs all seeds, on all processors, and adds them up in order. When
 // ctx ends, the runs end, and what they would have said is left out. The result
 // is that of the last run, nil without one.
-func simulateAll(ctx context.Context, bar *bar, seeds simulate.Seeds) (*simulate.Report, *simulate.Result) {
+func simulateAll(ctx context.Context, bar *bar, seeds sim.Seeds) (*sim.Report, *sim.Result) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // runs make much garbage and keep little
 	var ended atomic.Bool
 	defer context.AfterFunc(ctx, func() { ended.Store(true) })()
 	seeds.Stop = ended.Load
 	type run struct {
 		i uint64
-		*simulate.Result
+		*sim.Result
 	}
 	workers := min(uint64(runtime.GOMAXPROCS(0)), seeds.Count)
 	results := make(chan run, workers)
@@ -185,9 +185,9 @@ func simulateAll(ctx context.Context, bar *bar, seeds simulate.Seeds) (*simulate
 		})
 	}
 	go func() { wg.Wait(); close(results) }()
-	report := &simulate.Report{Services: []simulate.SummaryLine{}, Violations: []simulate.Violation{}, Assumed: simulate.Assumptions(seeds.Conf)}
-	var last *simulate.Result
-	early := map[uint64]*simulate.Result{} // those before them still run
+	report := &sim.Report{Services: []sim.SummaryLine{}, Violations: []sim.Violation{}, Assumed: sim.Assumptions(seeds.Conf)}
+	var last *sim.Result
+	early := map[uint64]*sim.Result{} // those before them still run
 	done := uint64(0)
 	for r := range results {
 		if r.Stopped {
@@ -209,7 +209,7 @@ func simulateAll(ctx context.Context, bar *bar, seeds simulate.Seeds) (*simulate
 	return report, last
 }
 
-func draw(file string, conf *config.Config, r *simulate.Result) error {
+func draw(file string, conf *config.Config, r *sim.Result) error {
 	names := map[cluster.NodeID]string{}
 	for _, n := range conf.Nodes {
 		names[cluster.NodeID(n.ID)] = n.Name

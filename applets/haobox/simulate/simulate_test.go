@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/simulate"
+	"github.com/haobox/haobox/internal/sim"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -19,12 +19,12 @@ import (
 // apart, and who reports the second one is given its seed.
 func TestSimulate_Verdict(t *testing.T) {
 	t.Parallel()
-	good, bad, broken := simulate.Report{Seeds: 1}, simulate.Report{Seeds: 1}, simulate.Report{}
-	bad.Add(&simulate.Result{Seed: 3, Violations: []string{"1s two nodes: web"}})
-	broken.Add(simulate.Run(simulate.Config{Seed: 7}))
+	good, bad, broken := sim.Report{Seeds: 1}, sim.Report{Seeds: 1}, sim.Report{}
+	bad.Add(&sim.Result{Seed: 3, Violations: []string{"1s two nodes: web"}})
+	broken.Add(sim.Run(sim.Config{Seed: 7}))
 	for _, tc := range []struct {
 		name string
-		r    simulate.Report
+		r    sim.Report
 		code int
 		text string
 	}{
@@ -59,7 +59,7 @@ func TestSimulate_Interrupted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seeds := simulate.Seeds{Config: simulate.Config{Conf: config.Decode(doc), Rules: resource.Builtin(), Every: time.Hour, Faults: time.Hour}}
+	seeds := sim.Seeds{Config: sim.Config{Conf: config.Decode(doc), Rules: resource.Builtin(), Every: time.Hour, Faults: time.Hour}}
 	for _, tc := range []struct {
 		name   string
 		count  uint64

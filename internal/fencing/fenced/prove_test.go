@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/clustersim"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/agent"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/sim/clustersim"
 )
 
 // prover is a node in a world that proves.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/clustersim"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/sim/clustersim"
 )
 
 // node is a daemon and its world, in virtual time.

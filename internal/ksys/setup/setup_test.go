@@ -17,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/ksys"
-	"github.com/haobox/haobox/internal/ksys/phasim"
+	"github.com/haobox/haobox/internal/sim/phasim"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"

@@ -1,6 +1,6 @@
 // Package qdiskd is the daemon of the quorum disk, written once for two worlds: the
-// machine (applets/qdiskd) and virtual time (internal/quorumdisk/disksim, which
-// internal/simulate uses). What simulations find is therefore true of
+// machine (applets/qdiskd) and virtual time (internal/sim/disksim, which
+// internal/sim uses). What simulations find is therefore true of
 // the daemon that ships.
 //
 //	d := qdiskd.New(world, setup)

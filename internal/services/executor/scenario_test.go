@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/clustersim"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rgmanager"
+	"github.com/haobox/haobox/internal/sim/clustersim"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/clustersim"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/sim/clustersim"
 )
 
 // machine is the World of a node in a simulated cluster. Its agents succeed, unless they are slow.

@@ -1,0 +1,138 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/executor"
+)
+
+// This file has the rule that what a person decided outlives every daemon. It binds the
+// node that has confirmed the decision: others may have been off at that time.
+
+const (
+	// choiceGap is how long after a contrary request a decision is not relied on. Their
+	// order is open if the two were made in different parts of the cluster.
+	choiceGap = 10 * time.Second
+	// choicesAfter is how long after the faults the decisions are examined: just before
+	// people undo them (repair).
+	choicesAfter = 89 * time.Second
+)
+
+// subject is what a request decides: a service is disabled or frozen, or a node is on standby.
+type subject struct {
+	kind    executor.Kind
+	service string
+	node    *host
+}
+
+// choice is what the world knows about a subject.
+type choice struct {
+	subject
+	confirmed *host // nil unless the decision holds
+	// contrary are the processes that have yet to answer a request against it.
+	contrary   []*proc
+	contraryAt time.Duration
+}
+
+// choice returns what a request is about, or nil, and whether it is for that or against it.
+func (w *world) choice(r executor.Request) (c *choice, pro bool) {
+	var s subject
+	switch r.Kind {
+	case executor.Disable, executor.Enable, executor.Relocate, executor.Restart: // the last two enable a stopped service
+		s = subject{kind: executor.Disable, service: r.Service}
+	case executor.Freeze, executor.Unfreeze:
+		s = subject{kind: executor.Freeze, service: r.Service}
+	case executor.NodeStandby, executor.NodeActive:
+		s = subject{kind: executor.NodeStandby, node: w.host(r.Target)}
+	default:
+		return nil, false
+	}
+	i := slices.IndexFunc(w.choices, func(c *choice) bool { return c.subject == s })
+	if i < 0 {
+		i, w.choices = len(w.choices), append(w.choices, &choice{subject: s})
+	}
+	return w.choices[i], r.Kind == s.kind
+}
+
+// overhear notes a request, and returns what takes its answer.
+func (w *world) overhear(p *proc, r executor.Request) func(executor.Reply) {
+	c, pro := w.choice(r)
+	if c == nil || w.cfg.Releases || w.cfg.Conf.Doc.Root.Child("rm").Child("events") != nil {
+		return func(executor.Reply) {} // older releases forget, and events decide, too
+	}
+	if !pro {
+		c.confirmed, c.contrary, c.contraryAt = nil, append(c.contrary, p), w.sim.Now()
+		return func(executor.Reply) {
+			i := slices.Index(c.contrary, p)
+			c.contrary, c.contraryAt = slices.Delete(c.contrary, i, i+1), w.sim.Now()
+		}
+	}
+	asked := w.sim.Now()
+	return func(a executor.Reply) {
+		open := slices.ContainsFunc(c.contrary, func(p *proc) bool { return !p.dead })
+		if a.Result == executor.OK && !open && asked > c.contraryAt+choiceGap {
+			c.confirmed = p.h
+		}
+	}
+}
+
+// checkDisabled holds a start against the decisions.
+func (w *world) checkDisabled(h *host, s *service) {
+	for _, c := range w.choices {
+		if c.confirmed == h && c.subject == (subject{kind: executor.Disable, service: s.name}) {
+			w.violation("decided", "%s starts %s, which a person has disabled there", h.name, s.name)
+		}
+	}
+}
+
+// checkChoices looks whether a cluster that is complete again knows all decisions.
+func (w *world) checkChoices() {
+	if slices.ContainsFunc(w.hosts, func(h *host) bool { return h.proc == nil || !h.proc.Core().Ready() }) {
+		return
+	}
+	for _, c := range w.choices {
+		if c.confirmed == nil {
+			continue
+		}
+		w.count("decisions")
+		if what := c.forgotten(c.confirmed.proc.Core().Status()); what != "" {
+			w.violation("decided", "%s has forgotten that %s", c.confirmed.name, what)
+		}
+	}
+}
+
+// forgotten describes the decision if a status does not show it.
+func (c *choice) forgotten(st executor.Status) string {
+	for _, n := range st.Nodes {
+		if c.node != nil && n.ID == c.node.id && !n.Standby {
+			return n.Name + " is on standby"
+		}
+	}
+	for _, x := range st.Services {
+		switch frozen := x.Flags&executor.Frozen != 0; {
+		case x.Name != c.service || frozen:
+		case c.kind == executor.Freeze:
+			return x.Name + " is frozen"
+		case (x.State == executor.Started || x.State == executor.Stopped) && st.DisarmedUntil == 0:
+			return x.Name + " is disabled"
+		}
+	}
+	return ""
+}
+
+// blackout lets a person decide something, and then takes the power from all nodes.
+// They come back in any order, and some have missed the decision.
+func (w *world) blackout(h *host, s *service) {
+	kinds := []executor.Kind{executor.Disable, executor.Disable, executor.Enable, executor.Freeze, executor.Unfreeze, executor.NodeStandby, executor.NodeActive}
+	if r := (executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name, Target: w.anyHost().id}); !w.failed(s) {
+		w.ask(h, r)
+	}
+	if w.chance(30) {
+		w.sim.After(w.lasts(w.upTo(5*time.Second)), func() {
+			for _, o := range w.hosts {
+				o.crash()
+			}
+		})
+	}
+}

@@ -1,0 +1,195 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/sim/disksim"
+)
+
+const (
+	// diskFaults of a hundred faults are those of the quorum disk, if there is
+	// one.
+	diskFaults = 35
+	// diskSpan and diskSlow are, in times that a node may be silent on the disk
+	// (interval x tko), the longest fault and half of the longest call.
+	diskSpan, diskSlow = 4, 3
+	// diskSettle is, in times that a new master takes, what a cluster needs to
+	// be well beyond DefaultSettle: nodes that are evicted boot, are found up,
+	// and may be evicted once more by those that were silent meanwhile.
+	diskSettle = 8
+)
+
+// qdaemon is a process of qdiskd (disksim.Life).
+type qdaemon struct {
+	h      *host
+	core   *disksim.Daemon
+	engine cluster.Engine
+	dead   bool
+}
+
+// diskSetups is what qdiskd of each node would run with, or why the quorum disk
+// of a configuration is left out. Both are empty if there is none.
+func diskSetups(c *config.Config) (all []quorumdisk.Setup, why string) {
+	switch {
+	case c.Quorumd == nil:
+		return nil, ""
+	case c.Cman.TwoNode:
+		return nil, "two_node and a quorum disk exclude each other"
+	case c.DeviceVotes() <= 0:
+		return nil, "it has no votes"
+	}
+	for _, n := range c.Nodes {
+		s, _, err := quorumdisk.Prepare(c, n.ID)
+		if err != nil {
+			return nil, "qdiskd would not start: " + err.Error()
+		}
+		all = append(all, s)
+	}
+	return all, ""
+}
+
+// diskAssumptions says how the quorum disk of a configuration is simulated.
+func diskAssumptions(c *config.Config) []string {
+	setups, why := diskSetups(c)
+	switch {
+	case why != "":
+		return []string{"the quorum disk and its votes are left out: " + why}
+	case setups == nil:
+		return nil
+	}
+	q := c.Quorumd
+	what := fmt.Sprintf("the quorum disk: the code of qdiskd on every node, with %d votes, interval %v, tko %d; the disk is simulated", q.Votes, q.Interval, q.TKO)
+	if n := len(q.Heuristics); n > 0 {
+		what += fmt.Sprintf(", and so are %d heuristics: they take up to 0.3 s and fail or hang at random", n)
+	}
+	if q.Watchdog != "" {
+		what += fmt.Sprintf("; a watchdog resets a node after %v", q.WatchdogTimeout)
+	}
+	return []string{what}
+}
+
+// addDisk adds the quorum disk.
+func (w *world) addDisk(setups []quorumdisk.Setup) {
+	q := w.cfg.Conf.Quorumd
+	silent := q.Interval * time.Duration(q.TKO)
+	rng := rand.New(rand.NewPCG(w.cfg.Seed, 0x6469736b))
+	w.disk = &disksim.Cluster{Sim: w.sim, Disk: disksim.NewDisk(w.sim, rng), Rand: rng, Span: diskSpan * silent, Slowest: silent * diskSlow / 2,
+		Trace:   func(format string, args ...any) { w.line(0, true, executor.LevelInfo, format, args...) },
+		Violate: func(format string, args ...any) { w.violation("quorum disk", format, args...) },
+		Mended:  func() bool { return w.calm }}
+	for i, n := range w.cfg.Conf.Nodes {
+		s := setups[i]
+		w.disk.Add(cluster.NodeID(n.ID), n.Name, cmp.Or(s.Name, s.Device, s.Label), s, diskHost{w.host(cluster.NodeID(n.ID))})
+	}
+}
+
+// diskHost is a host as disksim wants it.
+type diskHost struct{ *host }
+
+// Executes says that it runs and is not frozen.
+func (h diskHost) Executes() bool { return h.power && h.engine && !h.w.sim.Frozen(h.id) }
+
+// Woke says that it has just been thawed.
+func (h diskHost) Woke() bool {
+	return h.thawedAt != 0 && h.w.elapsed() <= h.thawedAt+disksim.RuleGrace
+}
+
+// Daemon is the qdiskd that runs, or nil.
+func (h diskHost) Daemon() *disksim.Daemon {
+	if h.qdiskd == nil {
+		return nil
+	}
+	return h.qdiskd.core
+}
+
+// StartDaemon starts it in d.
+func (h diskHost) StartDaemon(d time.Duration) { h.After(d, h.startDisk) }
+
+// LoseEngine ends the cluster engine.
+func (h diskHost) LoseEngine() { h.loseEngine() }
+
+// LeaveCluster ends it in order; a person or systemd starts it again.
+func (h diskHost) LeaveCluster() {
+	if !h.power || !h.engine || h.w.sim.Frozen(h.id) {
+		return
+	}
+	h.w.line(h.id, true, executor.LevelInfo, "%s leaves the cluster", h.name)
+	h.engine = false
+	h.w.sim.Stop(h.id)
+	h.engineEnded()
+}
+
+// Reboot takes the machine down at once; it comes back.
+func (h diskHost) Reboot(reason string) {
+	h.w.count("reboots")
+	h.off("its qdiskd reboots it: " + reason)
+	h.bootLater()
+}
+
+// Publish tells fenced who is master; it asks about once a second.
+func (h diskHost) Publish(r quorumdisk.Report) {
+	h.After(time.Duration(h.w.disk.Rand.Int64N(int64(time.Second))), func() {
+		if d := h.fenced; d != nil && !d.dead {
+			d.Step(fencing.QuorumDisk{Master: cluster.NodeID(r.Master)})
+		}
+	})
+}
+
+// startDisk starts qdiskd on a host.
+func (h *host) startDisk() {
+	if h.w.disk == nil || h.qdiskd != nil || !h.power || !h.engine {
+		return
+	}
+	e, err := h.w.sim.Engine(h.id)
+	if err != nil {
+		return
+	}
+	h.qdiskd = &qdaemon{h: h, engine: e}
+	if h.qdiskd.core, err = h.w.disk.Member(h.id).Start(h.qdiskd, e); err != nil {
+		h.qdiskd.end() // the engine is ending; it comes with the next one
+	}
+}
+
+// end ends the process; nil is none.
+func (q *qdaemon) end() {
+	if q != nil && !q.dead {
+		q.dead = true
+		q.h.qdiskd = nil
+	}
+}
+
+// Alive says that it runs, frozen or not.
+func (q *qdaemon) Alive() bool { return !q.dead }
+
+// After has do called in d if the process is alive by then.
+func (q *qdaemon) After(d time.Duration, do func()) {
+	q.h.After(d, func() {
+		if !q.dead {
+			do()
+		}
+	})
+}
+
+// Exit ends it without a word.
+func (q *qdaemon) Exit() {
+	if !q.dead {
+		q.end()
+		q.h.w.sim.Kill(q.engine)
+	}
+}
+
+// Log is a line of its log.
+func (q *qdaemon) Log(l quorumdisk.Log) {
+	if l.Level < quorumdisk.Info {
+		return
+	}
+	q.h.w.line(q.h.id, false, l.Level, "qdiskd: %s", l.Text)
+}

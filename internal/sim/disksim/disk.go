@@ -1,0 +1,203 @@
+package disksim
+
+import (
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/sim/clustersim"
+)
+
+// epoch is the wall clock at the start, in Unix seconds.
+const epoch = 1_300_000_000
+
+// Brisk is the longest time of a call of a disk that is well.
+const Brisk = 20 * time.Millisecond
+
+// errIO is what a lost way to the disk gives.
+var errIO = errors.New("input/output error")
+
+// Disk is a quorum disk that machines share, in the time of a simulated
+// cluster. It is for one goroutine.
+type Disk struct {
+	// Slow is the longest time of a call, Torn the chance of a write to lie on
+	// the disk half for a while, or forever.
+	Slow time.Duration
+	Torn float64
+
+	sim    *clustersim.Sim
+	rng    *rand.Rand
+	blocks quorumdisk.Blocks
+}
+
+// NewDisk returns an empty disk as mkqdisk makes it.
+func NewDisk(sim *clustersim.Sim, rng *rand.Rand) *Disk {
+	d := &Disk{Slow: Brisk, sim: sim, rng: rng}
+	for i := range d.blocks {
+		d.blocks[i].Status = quorumdisk.Status{Node: uint32(i + 1), Timestamp: epoch}
+	}
+	return d
+}
+
+func (d *Disk) latency() time.Duration { return time.Duration(1 + d.rng.Int64N(int64(d.Slow))) }
+
+// Path is the state of a machine's way to the disk.
+type Path int
+
+// Paths.
+const (
+	PathGood Path = iota
+	PathFails
+	PathHangs
+)
+
+// String describes the state of the path.
+func (p Path) String() string {
+	switch p {
+	case PathGood:
+		return "it is good"
+	case PathFails:
+		return "calls fail"
+	}
+	return "calls hang"
+}
+
+// Port is a machine's way to the disk, over all its lives. Calls are carried
+// out one after the other. What was on its way when the machine or its daemon
+// ended may still reach the disk, and what hangs does so when the way is good
+// again.
+type Port struct {
+	disk  *Disk
+	path  Path
+	stuck []func() // calls that wait for the path
+	queue []func(done func(tell func()))
+	busy  bool
+	life  Life
+}
+
+// Port returns a good way to the disk.
+func (d *Disk) Port() *Port { return &Port{disk: d} }
+
+// Open opens the disk for a new run of the daemon.
+func (p *Port) Open(life Life) { p.queue, p.busy, p.life = nil, false, life }
+
+// SetPath changes the state of the path to the disk. Hung calls resume unless the
+// new path hangs too.
+func (p *Port) SetPath(path Path) {
+	p.path = path
+	if path == PathHangs {
+		return
+	}
+	all := p.stuck
+	p.stuck = nil
+	for _, do := range all {
+		do()
+	}
+}
+
+// reach calls do when the path lets a call through; that may be never.
+func (p *Port) reach(do func()) {
+	if p.path == PathHangs {
+		p.stuck = append(p.stuck, do)
+		return
+	}
+	do()
+}
+
+// call queues a call.
+func (p *Port) call(do func(done func(tell func()))) {
+	p.queue = append(p.queue, do)
+	p.next()
+}
+
+func (p *Port) next() {
+	if p.busy || len(p.queue) == 0 {
+		return
+	}
+	do, life := p.queue[0], p.life
+	p.queue, p.busy = p.queue[1:], true
+	do(func(tell func()) {
+		// A frozen node begins no call, but goes on with those that wait.
+		p.reach(func() {
+			life.After(0, func() {
+				if tell(); life.Alive() {
+					p.busy = false
+					p.next()
+				}
+			})
+		})
+	})
+}
+
+// Read reads all blocks.
+func (p *Port) Read(tell func(*quorumdisk.Blocks)) {
+	d := p.disk
+	p.call(func(done func(func())) {
+		p.reach(func() {
+			before, after := d.latency()/2, d.latency()/2
+			d.sim.After(before, func() {
+				got := d.blocks // what the disk has in the middle of the call
+				if p.path == PathFails {
+					for i := range got {
+						got[i].Err = errIO
+					}
+				}
+				d.sim.After(after, func() { done(func() { tell(&got) }) })
+			})
+		})
+	})
+}
+
+// Write writes a block.
+func (p *Port) Write(a quorumdisk.WriteBlock, tell func(error)) {
+	d, life := p.disk, p.life
+	p.call(func(done func(func())) {
+		p.reach(func() {
+			before, after := d.latency()/2, d.latency()/2
+			d.sim.After(before, func() {
+				var err error
+				if p.path == PathFails {
+					err = errIO
+				}
+				// A failed write may have reached the disk anyway.
+				if err == nil || d.rng.IntN(2) == 0 {
+					land := func() { d.blocks[a.Node-1] = quorumdisk.Block{Status: a.Status} }
+					if d.rng.Float64() < d.Torn {
+						d.blocks[a.Node-1].Err = quorumdisk.ErrDataCRC
+						if err == nil && life.Alive() || d.rng.IntN(2) == 0 {
+							d.sim.After(after, land) // the rest comes, or never
+						}
+					} else {
+						land()
+					}
+				}
+				d.sim.After(after, func() { done(func() { tell(err) }) })
+			})
+		})
+	})
+}
+
+// Clock is a machine's wall clock.
+type Clock struct {
+	// Stuck stops it.
+	Stuck bool
+
+	sim     *clustersim.Sim
+	jump    int64
+	stopped int64 // where it stands
+}
+
+// NewClock returns a clock that is right.
+func NewClock(sim *clustersim.Sim) *Clock { return &Clock{sim: sim, stopped: epoch} }
+
+// Wall is the time it shows, in Unix seconds.
+func (c *Clock) Wall() int64 {
+	if !c.Stuck {
+		c.stopped = epoch + c.jump + int64(c.sim.Now()/time.Second)
+	}
+	return c.stopped
+}
+
+// Jump sets it forward or, with a negative number of seconds, back.
+func (c *Clock) Jump(seconds int64) { c.jump += seconds }

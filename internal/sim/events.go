@@ -1,0 +1,258 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+)
+
+// wholeRun is the lease of a simulated subscription: its heartbeats are not played,
+// only the time that they need to find a broken one.
+const wholeRun = 100 * 365 * 24 * time.Hour
+
+// eventFaults are the faults that a failover before the token timeout must survive.
+// Result.Counts has them by name. Each gets the host that a service runs on.
+var eventFaults = []eventFault{
+	{"logoff", (*host).logOff},
+	{"panic", (*host).panics},
+	{"two guests die", (*host).diesWithAnother},
+	{"partition at a logoff", (*host).diesInPartition},
+	{"guest relocation", (*host).relocates},
+	{"false event", (*host).isSlandered},
+	{"late event", (*host).diesUnheard},
+	{"broken subscription", (*host).diesUnwatched},
+	{"expired subscription", (*host).diesAsLeaseEnds},
+	{"immediate logon", (*host).diesAndReturns},
+	{"logoff during a move", (*host).diesDuringMove},
+	{"logoff as a lease ends", (*host).diesAsHeirIsDismissed},
+	{"rgmanager dies at a logoff", (*host).diesWithRgmanager},
+}
+
+type eventFault struct {
+	name string
+	do   func(*host)
+}
+
+// eventFault makes one of eventFaults happen, if the host is a guest with events.
+func (w *world) eventFault(h *host, s *service) {
+	if owner := w.host(s.node); owner != nil {
+		h = owner
+	}
+	if !h.watched || !h.power {
+		return
+	}
+	f := eventFaults[w.rng.IntN(len(eventFaults))]
+	w.count(f.name)
+	w.line(h.id, true, executor.LevelInfo, "%s: %s", h.name, f.name)
+	w.fences.lastBad = max(w.fences.lastBad, w.elapsed()) // who is off now did not lose a race
+	f.do(h)
+}
+
+// report sends an event about a host to the subscription of every fenced.
+func (h *host) report(verb fencing.Verb) {
+	if !h.watched {
+		return
+	}
+	w, now := h.w, h.w.sim.Now()
+	for _, o := range w.hosts {
+		d := o.fenced
+		if d == nil || now < d.deafUntil {
+			continue
+		}
+		d.After(max(d.lateUntil-now, 0)+w.upTo(20*time.Millisecond), func() { d.Vote(fencing.Vote{Verb: verb, Node: h.id, Voter: "z/VM"}) })
+	}
+}
+
+// soon does something within d, unless the faults are over by then.
+func (w *world) soon(d time.Duration, do func()) {
+	w.sim.After(w.lasts(w.upTo(d)), func() {
+		if !w.calm {
+			do()
+		}
+	})
+}
+
+func (h *host) logOff() {
+	f := h.w.fences
+	f.lastBad = max(f.lastBad, h.w.elapsed())
+	f.hv.Do(zvmsim.Die{Guest: h.guest})
+}
+
+func (h *host) panics() {
+	if h.power {
+		h.off("its kernel panicked")
+		h.bootLater()
+		h.report(fencing.VerbFailed)
+	}
+}
+
+func (h *host) dies() {
+	if h.watched && h.w.chance(70) {
+		h.logOff()
+	} else {
+		h.panics()
+	}
+}
+
+func (h *host) diesWithAnother() {
+	h.dies()
+	h.w.soon(time.Second, h.w.anyHost().dies)
+}
+
+func (h *host) diesInPartition() {
+	h.w.soon(time.Second, h.w.split)
+	h.w.soon(time.Second, h.dies)
+}
+
+// relocates moves the guest to another SSI member. It stands still for a moment, and
+// the member that it leaves reports a logoff.
+func (h *host) relocates() {
+	w, hv := h.w, h.w.fences.hv
+	hv.Do(zvmsim.Relocate{Guest: h.guest, Member: hv.Members[w.rng.IntN(len(hv.Members))]})
+	if !w.sim.Frozen(h.id) {
+		h.freeze()
+		h.thawIn(w.between(200*time.Millisecond, 2*time.Second))
+	}
+	w.soon(200*time.Millisecond, func() { h.report(fencing.VerbOff) })
+}
+
+func (h *host) isSlandered() {
+	h.report([]fencing.Verb{fencing.VerbFailed, fencing.VerbOff}[h.w.rng.IntN(2)])
+}
+
+func (h *host) diesUnheard() {
+	if d := h.w.anyHost().fenced; d != nil {
+		d.lateUntil = h.w.sim.Now() + h.w.lasts(h.w.upTo(20*time.Second))
+	}
+	h.diesAndReturns()
+}
+
+func (h *host) diesUnwatched() {
+	if d := h.w.anyHost().fenced; d != nil {
+		d.deafUntil = h.w.sim.Now() + h.w.lasts(h.w.upTo(zvm.HeartbeatEvery))
+	}
+	h.dies()
+}
+
+// diesAsLeaseEnds: the host's own subscription has broken, so it revokes its heirs. It
+// dies at about that time, or gets a new subscription.
+func (h *host) diesAsLeaseEnds() {
+	const span = 2 * time.Second
+	w, d := h.w, h.fenced
+	if d == nil {
+		return
+	}
+	watch := func(lease time.Duration) { d.Vote(fencing.Vote{Verb: fencing.VerbWatch, Node: h.id, Lease: lease}) }
+	d.After(0, func() { watch(span / 2) })
+	d.After(w.between(span/2, span), func() { watch(wholeRun) })
+	w.soon(span, h.dies)
+}
+
+func (h *host) diesAndReturns() {
+	h.logOff()
+	h.w.soon(time.Second, func() { h.w.fences.hv.Do(zvmsim.SetGuest{Guest: h.guest, State: zvmsim.On}) })
+}
+
+// diesDuringMove: the host's services are moved or stopped while their heirs hear the
+// cluster late, and the host dies. Nothing else happens meanwhile.
+func (h *host) diesDuringMove() {
+	const span = 10 * time.Second // a move, with its validation
+	if h.proc != nil {
+		h.moveUnheard(span)
+		h.w.soon(span, h.dies)
+	}
+}
+
+// diesAsHeirIsDismissed is diesDuringMove with heirs that stay behind for longer than their lease.
+func (h *host) diesAsHeirIsDismissed() {
+	if h.proc != nil {
+		h.moveUnheard(2 * executor.HeirLimit)
+		h.After(h.w.between(executor.HeirLimit/2, 3*executor.HeirLimit/2), h.dies)
+	}
+}
+
+// moveUnheard moves or stops the host's services, while their heirs hear nothing for a time.
+func (h *host) moveUnheard(span time.Duration) {
+	w := h.w
+	for _, s := range h.proc.Core().Status().Services {
+		if s.Owner != h.id {
+			continue
+		}
+		r := executor.Request{Kind: executor.Relocate, Service: s.Name}
+		for _, o := range w.hosts {
+			if o.name == s.Heir && o.proc != nil {
+				o.proc.lag(span)
+			} else if o != h {
+				r.Target = o.id
+			}
+		}
+		if w.chance(30) {
+			w.service(s.Name).userStop = true
+			w.ask(h, executor.Request{Kind: executor.UserStop, Service: s.Name})
+			r.Kind = executor.Enable
+		}
+		w.ask(h, r)
+	}
+	w.quiet = w.sim.Now() + w.lasts(span)
+}
+
+func (h *host) diesWithRgmanager() {
+	w, o := h.w, h.w.anyHost()
+	h.dies()
+	w.soon(2*time.Second, func() {
+		if life := o.life; o.proc != nil && !w.sim.Frozen(o.id) {
+			w.line(o.id, true, executor.LevelInfo, "rgmanager of %s is killed", o.name)
+			o.proc.kill()
+			w.sim.After(w.upTo(15*time.Second), func() { o.startProc(life) })
+		}
+	})
+}
+
+// lag holds the group's messages back for a while, or until the next other event.
+func (p *proc) lag(d time.Duration) {
+	p.lagging = true
+	p.After(d, p.catchUp)
+}
+
+// holdBack reports whether lag keeps an event for later.
+func (p *proc) holdBack(ev cluster.Event, deliver func(cluster.Event)) bool {
+	if _, is := ev.(cluster.Message); is && p.lagging {
+		p.held = append(p.held, func() { deliver(ev) })
+		return true
+	}
+	p.catchUp()
+	return false
+}
+
+func (p *proc) catchUp() {
+	held := p.held
+	p.lagging, p.held = false, nil
+	for _, deliver := range held {
+		deliver()
+	}
+}
+
+// beginEarly holds an attempt before the token timeout against the rule: a false
+// event must not switch off a member of a ring that works.
+func (d *fdaemon) beginEarly(a fencing.Fence) {
+	w := d.h.w
+	if a.Look || a.On {
+		return
+	}
+	w.count("early attempts")
+	w.fences.lastBad = max(w.fences.lastBad, w.elapsed()) // it takes no part in a race
+	ring, members := w.sim.Ring(d.h.id)
+	troubled := func(id cluster.NodeID) bool {
+		theirs, _ := w.sim.Ring(id)
+		return theirs != ring || w.sim.Frozen(id) || w.elapsed()-w.host(id).thawedAt < staleLag
+	}
+	fresh := w.sim.Now()-w.healedAt < staleLag || ring.Seq != d.known[a.Node].Ring
+	if !w.parted && !fresh && !slices.ContainsFunc(members, troubled) {
+		w.violation("fencing who is well", "%s switches %s off while their ring works", d.h.name, a.Name)
+	}
+}

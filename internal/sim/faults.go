@@ -1,0 +1,624 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/services/executor"
+)
+
+// ring is what a host's engine says.
+type ring struct {
+	seq     uint64
+	quorate bool
+	members []cluster.NodeID
+	since   time.Duration
+}
+
+func (w *world) ringOf(h *host) (ring, bool) {
+	if !h.power || !h.engine || w.sim.Frozen(h.id) || h.proc == nil {
+		return ring{}, false
+	}
+	return h.proc.ring, h.proc.ring.seq != 0
+}
+
+// lookSoon has watchFencing called in a second.
+func (w *world) lookSoon() {
+	if !w.looking && w.fences == nil {
+		w.looking = true
+		w.sim.After(time.Second, w.watchFencing)
+	}
+}
+
+// watchFencing looks who misses whom, and shoots.
+func (w *world) watchFencing() {
+	w.looking = false
+	for _, h := range w.hosts {
+		if h.shooting {
+			continue
+		}
+		missed := false
+		for _, by := range w.hosts {
+			r, ok := w.ringOf(by)
+			if !ok || !r.quorate || slices.Contains(r.members, h.id) || by == h {
+				continue
+			}
+			missed = true
+			if !h.offNow {
+				w.shoot(by, h)
+			}
+			break
+		}
+		if missed {
+			w.lookSoon()
+			if h.offNow {
+				w.tellSafe(h)
+			}
+		}
+	}
+}
+
+// shoot tries to switch a host off after a while.
+func (w *world) shoot(by, h *host) {
+	h.shooting = true
+	w.sim.After(w.between(300*time.Millisecond, 8*time.Second), func() {
+		h.shooting = false
+		r, ok := w.ringOf(by)
+		switch {
+		case !ok || !r.quorate || slices.Contains(r.members, h.id):
+			return // it came back, or the one that shoots is gone itself
+		case w.sim.Now() < w.fenceBad:
+			w.line(by.id, true, executor.LevelInfo, "fencing of %s fails", h.name)
+			return
+		}
+		was := h.power
+		h.off("fenced by " + by.name)
+		h.offNow, h.offRing = true, r.seq
+		w.idle(h)
+		w.line(by.id, true, executor.LevelInfo, "%s is fenced", h.name)
+		w.tellSafe(h)
+		if was {
+			h.bootLater()
+		}
+	})
+}
+
+// tellSafe tells everybody that a host is off, as of the ring in which its
+// fencing is known.
+func (w *world) tellSafe(h *host) {
+	for _, o := range w.hosts {
+		p := o.proc
+		if p == nil {
+			continue
+		}
+		r, ok := w.ringOf(o)
+		if !ok || slices.Contains(r.members, h.id) {
+			continue
+		}
+		h.offRing = max(h.offRing, r.seq)
+		seq := r.seq
+		if p.told[h.id] == seq {
+			continue
+		}
+		p.told[h.id] = seq
+		life := h.life
+		w.sim.After(w.upTo(20*time.Millisecond), func() {
+			o.run(func() {
+				if h.life == life && o.proc == p {
+					p.Step(executor.NodeSafe{Node: h.id, Ring: seq})
+				}
+			})
+		})
+	}
+}
+
+// nextFault makes faults until the end.
+func (w *world) nextFault(end time.Duration) {
+	if w.elapsed() >= end {
+		return
+	}
+	if w.sim.Now() >= w.quiet {
+		w.fault()
+	}
+	d := w.upTo(2 * w.cfg.Every)
+	if d > longGap {
+		w.skipTo(min(w.elapsed()+d, end), func() { w.nextFault(end) })
+		return
+	}
+	w.sim.After(d, func() { w.nextFault(end) })
+}
+
+func (w *world) anyHost() *host       { return w.hosts[w.rng.IntN(len(w.hosts))] }
+func (w *world) anyService() *service { return w.services[w.rng.IntN(len(w.services))] }
+
+// fault makes one thing go wrong, or a person do something.
+func (w *world) fault() {
+	if len(w.services) == 0 {
+		return
+	}
+	h, s := w.anyHost(), w.anyService()
+	w.faults++
+	switch {
+	case w.disk != nil && w.chance(diskFaults):
+		w.disk.Fault(w.disk.Members[w.rng.IntN(len(w.disk.Members))])
+	case w.cfg.Together && len(w.hosts) > 1 && w.chance(togetherFaults):
+		w.pauseSome()
+	case w.cfg.Events > 0 && h.watched && w.chance(w.cfg.Events):
+		w.eventFault(h, s)
+	case w.cfg.Shortages > 0 && w.chance(w.cfg.Shortages):
+		w.shortage(h, s)
+	case w.cfg.HandOvers > 0 && w.chance(w.cfg.HandOvers):
+		h.mute()
+	case w.cfg.Blackouts > 0 && w.chance(w.cfg.Blackouts):
+		w.blackout(h, s)
+	default:
+		w.commonFault(h, s)
+	}
+}
+
+// commonFault is one of the faults that every run has. The numbers are percentiles.
+func (w *world) commonFault(h *host, s *service) {
+	const byPeople = 78
+	n := w.rng.IntN(100)
+	if w.cfg.Calm && n >= byPeople {
+		n = w.rng.IntN(byPeople)
+	}
+	switch {
+	case n < 10:
+		h.crash()
+	case n < 22:
+		h.pause()
+	case n < 30:
+		w.split()
+	case n < 46:
+		w.breakPart(s)
+	case n < 52:
+		h.spoil(h.startBad, s, 30*time.Second, "%s cannot be started on %s for a while")
+	case n < 54:
+		h.spoil(h.stopBad, s, 15*time.Second, "%s cannot be stopped on %s for a while")
+	case n < 60:
+		h.spoil(h.slow, s, 20*time.Second, "agents of %s on %s are slow for a while")
+	case n < 66:
+		w.spoilFencing()
+	case n < 82:
+		if !w.sim.Frozen(h.id) {
+			h.endDaemon(n)
+		}
+	case n < 84:
+		w.update()
+	default:
+		w.person(h, s)
+	}
+}
+
+// note writes a line about a fault of the host.
+func (h *host) note(format string, args ...any) {
+	h.w.line(h.id, true, executor.LevelInfo, format, args...)
+}
+
+func (h *host) crash() {
+	if h.power {
+		h.off("it crashed")
+		h.bootLater()
+	}
+}
+
+func (h *host) pause() {
+	if h.power && !h.w.sim.Frozen(h.id) {
+		h.note("%s is frozen", h.name)
+		h.freeze()
+		h.thawIn(h.w.between(200*time.Millisecond, 40*time.Second))
+	}
+}
+
+// breakPart makes something of a service end by itself.
+func (w *world) breakPart(s *service) {
+	h := w.host(s.node)
+	if h == nil || len(s.checked) == 0 {
+		return
+	}
+	part := s.checked[w.rng.IntN(len(s.checked))]
+	h.note("%s of %s fails", part, s.name)
+	h.set(s.name+"/"+part, broken)
+	if p := h.proc; p != nil {
+		w.sim.After(w.upTo(10*time.Second), func() {
+			h.run(func() {
+				if !p.dead {
+					p.Step(executor.Check{Service: s.name})
+				}
+			})
+		})
+	}
+}
+
+// spoil makes the agents of a service misbehave for up to d. format gets the names of
+// the service and the host.
+func (h *host) spoil(until map[string]time.Duration, s *service, d time.Duration, format string) {
+	if w := h.w; h.power {
+		h.note(format, s.name, h.name)
+		until[s.name] = w.sim.Now() + w.lasts(w.upTo(d))
+	}
+}
+
+func (w *world) spoilFencing() {
+	w.line(0, true, executor.LevelInfo, "fencing fails for a while")
+	if w.fences != nil {
+		w.fences.fail(w.upTo(2 * time.Minute))
+		return
+	}
+	w.fenceBad = w.sim.Now() + w.upTo(30*time.Second)
+}
+
+// endDaemon ends one of the host's daemons. n is the percentile of commonFault.
+func (h *host) endDaemon(n int) {
+	w, d, p, life := h.w, h.fenced, h.proc, h.life
+	switch {
+	case n < 70:
+		if h.power && h.engine {
+			h.loseEngine()
+		}
+	case n < 72 && w.fences != nil:
+		if d != nil {
+			h.note("fenced of %s is killed", h.name)
+			d.end()
+			w.sim.Kill(d.engine)
+			h.After(w.between(200*time.Millisecond, 5*time.Second), h.startFenced)
+		}
+	case p == nil:
+	case n < 78:
+		h.note("rgmanager of %s is killed", h.name)
+		p.kill()
+		w.sim.After(w.between(200*time.Millisecond, 5*time.Second), func() { h.startProc(life) })
+	default:
+		keep := w.chance(50)
+		h.note("rgmanager of %s is restarted, services kept: %v", h.name, keep)
+		p.Step(executor.Shutdown{Keep: keep})
+	}
+}
+
+// mute keeps fenced and rgmanager of the host from hearing each other for a while. Of
+// what fenced has to say meanwhile, only the last arrives.
+func (h *host) mute() {
+	w, d := h.w, h.fenced
+	if d == nil || w.sim.Frozen(h.id) || h.muted() {
+		return
+	}
+	span := w.lasts(w.upTo(45 * time.Second)) // fenced gives up after 30 s
+	w.count("muted daemons")
+	h.note("fenced and rgmanager of %s do not hear each other for %v", h.name, span.Round(time.Millisecond))
+	h.mutedUntil = w.sim.Now() + span
+	w.sim.After(span, func() { h.run(func() { h.fenced.tell() }) })
+	if w.chance(30) {
+		w.count("hand-overs")
+		h.note("fenced of %s is stopped", h.name)
+		w.fences.left[d.Self()] = true
+		for _, s := range w.services {
+			s.settle(h) // a node that leaves in order speaks for its earlier lives, too
+		}
+		d.Terminate()
+	}
+}
+
+func (h *host) muted() bool { return h.w.sim.Now() < h.mutedUntil }
+
+// release is the newest version of rgmanager's protocol that a starting daemon knows,
+// 0 for that of this release.
+func (w *world) release() uint8 {
+	if !w.cfg.Releases || w.chance(70) {
+		return 0
+	}
+	w.count("older releases")
+	return uint8(executor.Oldest + w.rng.IntN(executor.Version-executor.Oldest))
+}
+
+// shortage leaves a node without descriptors, processes or memory for a while, or
+// makes one that knows about a resource silent, and has everything checked.
+func (w *world) shortage(h *host, s *service) {
+	if !h.power {
+		return
+	}
+	key, what := "", h.name+" has no processes left"
+	if len(s.checked) > 0 && w.chance(50) {
+		part := s.checked[w.rng.IntN(len(s.checked))]
+		key, what = s.name+"/"+part, "nobody knows about "+part+" on "+h.name
+	}
+	d := w.between(100*time.Millisecond, 50*time.Second)
+	w.line(h.id, true, executor.LevelInfo, "%s for %v", what, d.Round(time.Millisecond))
+	h.short[key] = w.sim.Now() + w.lasts(d)
+	p := h.proc
+	if p == nil {
+		return
+	}
+	h.run(func() {
+		for _, s := range w.services {
+			if !p.dead {
+				p.Step(executor.Check{Service: s.name})
+			}
+		}
+	})
+}
+
+// togetherFaults of a hundred faults are pauses of several nodes, with
+// Config.Together.
+const togetherFaults = 8
+
+// pauseSome pauses several nodes at the same moment, or all, as the hypervisor
+// does that they have in common. Around that the network may split, and one that
+// goes on may crash.
+func (w *world) pauseSome() {
+	w.count("pauses")
+	all := w.rng.Perm(len(w.hosts))
+	k := 2 + w.rng.IntN(len(all)-1)
+	last := w.between(200*time.Millisecond, 40*time.Second)
+	if w.chance(40) { // before, while they are paused, or as they go on
+		w.sim.After(w.lasts(w.upTo(last+last/4)), w.splitUnlessOver)
+		if w.chance(50) {
+			w.split()
+		}
+	}
+	at := w.lasts(w.upTo(3 * time.Second))
+	same := w.chance(50)
+	w.sim.After(at, func() {
+		if w.calm {
+			return
+		}
+		for _, i := range all[:k] {
+			h := w.hosts[i]
+			d := last
+			if !same {
+				d = w.between(200*time.Millisecond, last)
+			}
+			if h.power && !w.sim.Frozen(h.id) {
+				w.line(h.id, true, executor.LevelInfo, "%s is frozen, at the same time as others", h.name)
+				h.freeze()
+				h.thawIn(d)
+			}
+		}
+	})
+	if k < len(all) && w.chance(30) {
+		h := w.hosts[all[k]]
+		w.sim.After(w.lasts(at+w.upTo(last)), func() {
+			if !w.calm {
+				h.crash()
+			}
+		})
+	}
+}
+
+// split cuts the network in two for a while.
+func (w *world) split() {
+	k := 1 + w.rng.IntN(max(len(w.hosts)-1, 1))
+	var part []cluster.NodeID
+	for _, i := range w.rng.Perm(len(w.hosts))[:k] {
+		part = append(part, w.hosts[i].id)
+	}
+	slices.Sort(part)
+	w.line(0, true, executor.LevelInfo, "the network splits: %v on one side", part)
+	w.parted = true
+	w.sim.Partition(part)
+	w.sim.After(w.lasts(w.between(time.Second, 40*time.Second)), func() {
+		w.line(0, true, executor.LevelInfo, "the network is whole again")
+		w.parted, w.healedAt = false, w.sim.Now()
+		w.sim.Heal()
+	})
+}
+
+func (w *world) splitUnlessOver() {
+	if !w.calm {
+		w.split()
+	}
+}
+
+// update gives all nodes the next configuration, one after the other.
+func (w *world) update() {
+	if w.version >= len(w.cfg.Updates) {
+		return
+	}
+	conf := w.cfg.Updates[w.version]
+	w.version++
+	w.learn(conf)
+	w.line(0, true, executor.LevelInfo, "configuration %d", conf.Version)
+	for _, h := range w.hosts {
+		p := h.proc
+		w.sim.After(w.upTo(3*time.Second), func() {
+			h.run(func() {
+				if p != nil && !p.dead {
+					p.Reload()
+				}
+			})
+		})
+	}
+}
+
+// person does something with a service.
+func (w *world) person(h *host, s *service) {
+	if s.keepOnAdd && w.chance(40) {
+		w.byHand(s)
+		return
+	}
+	if w.chance(10) {
+		w.maintain(h)
+		return
+	}
+	kinds := []executor.Kind{executor.Relocate, executor.Restart, executor.Disable, executor.Enable, executor.UserStop, executor.Freeze, executor.Unfreeze, executor.Lock, executor.Unlock, executor.Migrate, executor.Convalesce}
+	r := executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name}
+	if w.chance(50) {
+		r.Target = w.anyHost().id
+	}
+	if r.Kind == executor.Disable && w.failed(s) {
+		return // the person would have to look after what may still run
+	}
+	s.userStop = s.userStop || r.Kind == executor.UserStop
+	if r.Kind == executor.Lock || r.Kind == executor.Unlock {
+		r.Service, r.Target = "", 0
+	}
+	w.ask(h, r)
+}
+
+// maintain: somebody puts a node on standby, or disarms the cluster.
+func (w *world) maintain(h *host) {
+	kinds := []executor.Kind{executor.NodeStandby, executor.NodeStandby, executor.NodeActive, executor.Disarm, executor.Arm}
+	r := executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Target: w.anyHost().id}
+	if r.Kind == executor.Disarm {
+		r.Until = w.now().Add(w.lasts(time.Duration(1+w.rng.IntN(300)) * time.Second)).Unix()
+	}
+	w.ask(h, r)
+	if d := h.fenced; d.runs() && (r.Kind == executor.Disarm || r.Kind == executor.Arm) {
+		ev := fencing.Disarm{}
+		if r.Until != 0 {
+			ev.Until = time.Unix(r.Until, 0)
+		}
+		d.Step(ev)
+	}
+}
+
+// byHand: somebody moves a guest without rgmanager, at a moment when all is
+// well and stays so until it is noticed.
+func (w *world) byHand(s *service) {
+	h := w.host(s.node)
+	to := w.anyHost()
+	if h == nil || to == h || w.parted || w.disk != nil && (w.disk.Faulty() || w.disk.Settled() != "") {
+		return
+	}
+	for _, o := range w.hosts {
+		r, ok := w.ringOf(o)
+		if !ok || o.shooting || !o.proc.Core().Ready() || len(r.members) != len(w.hosts) {
+			return
+		}
+	}
+	st := h.proc.Core().Status()
+	if slices.ContainsFunc(st.Nodes, func(n executor.NodeStatus) bool { return n.Leaving }) {
+		return // nobody would find it there
+	}
+	for _, x := range st.Services {
+		if x.Name == s.name && (x.State != executor.Started || x.Owner != h.id || x.Flags&executor.Frozen != 0) {
+			return // or nobody would look after it
+		}
+	}
+	w.line(0, true, executor.LevelInfo, "somebody moves %s from %s to %s by hand", s.name, h.name, to.name)
+	h.migrated(s, to.name)
+	w.quiet = w.sim.Now() + w.lasts(20*time.Second)
+	p := h.proc
+	var check func()
+	check = func() {
+		h.run(func() {
+			if p.dead {
+				return
+			}
+			p.Step(executor.Check{Service: s.name})
+			// Checks of what is well are left out, but this may have been broken off.
+			if h.parts[s.name+"/"+s.parts[0]] == down && slices.ContainsFunc(p.Core().Status().Services, func(x executor.ServiceStatus) bool {
+				return x.Name == s.name && x.State == executor.Started && x.Owner == h.id
+			}) {
+				w.sim.After(missedAgain, check)
+			}
+		})
+	}
+	w.sim.After(w.upTo(2*time.Second), check)
+}
+
+// missedAgain is when a guest that is not where it was is checked again: the
+// interval of vm's status.
+const missedAgain = 30 * time.Second
+
+// failed reports whether some node takes the service for failed.
+func (w *world) failed(s *service) bool {
+	for _, h := range w.hosts {
+		if h.proc == nil {
+			continue
+		}
+		for _, x := range h.proc.Core().Status().Services {
+			if x.Name == s.name && (x.State == executor.Failed || x.State == executor.Error || x.State == executor.Stopping) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (w *world) ask(h *host, r executor.Request) {
+	if p := h.proc; p != nil && !w.sim.Frozen(h.id) {
+		w.line(h.id, true, executor.LevelInfo, "somebody on %s asks to %s %s", h.name, r.Kind, r.Service)
+		p.Ask(r, w.overhear(p, r))
+	}
+}
+
+// repair ends all faults.
+func (w *world) repair() {
+	w.calm = true
+	w.line(0, true, executor.LevelInfo, "all faults end")
+	w.parted, w.healedAt = false, w.sim.Now()
+	w.sim.Heal()
+	w.fenceBad = 0
+	if w.fences != nil {
+		w.fences.mend()
+	}
+	if w.disk != nil {
+		w.disk.Mend()
+	}
+	for _, h := range w.hosts {
+		if h.power {
+			h.thaw()
+			if !h.engine {
+				h.restartEngine()
+			}
+			clear(h.startBad)
+			clear(h.short)
+			clear(h.stopBad)
+			clear(h.slow)
+		}
+	}
+	w.sim.After(choicesAfter, w.checkChoices)
+	// People undo what people did.
+	for i := range 4 {
+		w.sim.After(time.Duration(i)*time.Minute+90*time.Second, func() {
+			if w.fences != nil && i > 0 {
+				w.fences.operate()
+			}
+			for _, h := range w.hosts {
+				if h.proc == nil || !h.proc.Core().Ready() {
+					continue
+				}
+				if w.version > 0 {
+					for _, o := range w.hosts {
+						if o.proc != nil {
+							o.proc.Reload()
+						}
+					}
+				}
+				st := h.proc.Core().Status()
+				if st.DisarmedUntil != 0 && i == 2 { // the last round repairs what shows then
+					w.ask(h, executor.Request{Kind: executor.Arm})
+				}
+				if st.Locked {
+					w.ask(h, executor.Request{Kind: executor.Unlock})
+				}
+				for _, n := range st.Nodes {
+					if n.Standby {
+						w.ask(h, executor.Request{Kind: executor.NodeActive, Target: n.ID})
+					}
+				}
+				for _, x := range st.Services {
+					if x.Flags&executor.Frozen != 0 {
+						w.ask(h, executor.Request{Kind: executor.Unfreeze, Service: x.Name})
+					}
+					if x.Flags&executor.Partial != 0 {
+						w.ask(h, executor.Request{Kind: executor.Convalesce, Service: x.Name})
+					}
+					if s := w.service(x.Name); s != nil && s.autostart && (x.State == executor.Disabled || i > 0 && w.leftStopped(s, x)) {
+						w.ask(h, executor.Request{Kind: executor.Enable, Service: x.Name, Best: true})
+					}
+				}
+				break
+			}
+		})
+	}
+}
+
+// leftStopped reports whether a person or an event script may have stopped a service. Any
+// other must start without help.
+func (w *world) leftStopped(s *service, x executor.ServiceStatus) bool {
+	return x.State == executor.Stopped && (s.userStop || w.cfg.Conf.RM.CentralProcessing)
+}

@@ -1,0 +1,691 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/agent"
+	"github.com/haobox/haobox/internal/fencing/fenced"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/sim/disksim"
+	"github.com/haobox/haobox/internal/sim/vmsim"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+)
+
+// fences is the real way of fencing: fenced on every host, the methods of the
+// configuration, and below them the core of fence_zvmip and simulated z/VM systems.
+// Devices of other kinds are assumed to work most of the time.
+type fences struct {
+	w  *world
+	hv *vmsim.Hypervisor // nil if no node has a device of z/VM
+	// lives says in which life of its host each process of fenced began, and newest
+	// is the last one of each host.
+	lives  map[cluster.Member]int
+	newest map[cluster.NodeID]uint32
+	// member is when a node was last called a member of the fence domain.
+	member map[cluster.NodeID]time.Duration
+	// relied are the processes that were members for somebody: what relies on
+	// fencing may have run beside them. left are those that were told to leave.
+	relied, left map[cluster.Member]bool
+	attempts     []*attempt
+	// decisions are what fenced has on the disk of each host.
+	decisions map[cluster.NodeID]fencing.Decision
+	// began is when the last attempt to fence began, lastBad when z/VM or a device
+	// last began to fail.
+	began, lastBad time.Duration
+}
+
+// attempt is an attempt to fence a host, or to look (Look).
+type attempt struct {
+	fencing.Fence
+	d      *fdaemon
+	victim *host
+	over   bool
+	begun  time.Duration
+}
+
+// fdaemon is a process of fenced, and the world that it lives in.
+type fdaemon struct {
+	*fenced.Daemon
+	h      *host
+	engine cluster.Engine
+	dead   bool
+	// restarting: systemd ends it only to start the next one.
+	restarting bool
+	// override: it asks people to vouch for victims.
+	override bool
+	// stopped are the members that it saw leave the group in order.
+	stopped map[cluster.Member]bool
+	// known is what it last said of nodes, since it took over the state of others
+	// for the last time; wasSelf that it was a member then.
+	known     map[cluster.NodeID]known
+	wasSelf   bool
+	transfers uint64
+	// Its subscription loses events until deafUntil, and holds them back until lateUntil.
+	deafUntil, lateUntil time.Duration
+}
+
+// known is what a daemon last said of a node.
+type known struct {
+	fencing.NodeView
+	// life is that which must be over before the node may be called off; 0 for no
+	// rule.
+	life int
+}
+
+// zvmDevice returns the agent of a device and what it reads. simulated says that it is
+// one of ours for z/VM, and that cluster.conf names the systems and the guest.
+func zvmDevice(c *config.Config, d config.Device) (agent string, in vmsim.Input, simulated bool) {
+	fd := c.FenceDevice(d.Name)
+	if fd == nil {
+		return "", in, false
+	}
+	in = input(fd.Agent, string(config.FenceArgs(d, *fd, "")))
+	return fd.Agent, in, isZVM(fd.Agent) && in.Complete()
+}
+
+func isZVM(agent string) bool {
+	name := agent[strings.LastIndexByte(agent, '/')+1:]
+	return name == zvm.IP || name == zvm.IUCV
+}
+
+// input is what an agent reads, with its defaults.
+func input(agent, stdin string) vmsim.Input {
+	in := vmsim.ReadInput(stdin)
+	if len(in.Members) == 0 && strings.HasSuffix(agent, zvm.IUCV) {
+		in.Members = []string{zvm.ServerGuest}
+	}
+	in.Port = strings.ToUpper(in.Port)
+	return in
+}
+
+// Assumptions says in one line each how nodes are fenced in a simulation of a
+// configuration, and what of it is not simulated.
+func Assumptions(c *config.Config) (out []string) {
+	var real, systems, assumed, none []string
+	layout, err := layoutZVM(c, false)
+	if err != nil {
+		why, _, _ := strings.Cut(err.Error(), "\n")
+		out = append(out, "z/VM is left out: "+why)
+	}
+	add := func(list *[]string, x string) {
+		if !slices.Contains(*list, x) {
+			*list = append(*list, x)
+		}
+	}
+	for _, n := range c.Nodes {
+		if len(n.Methods) == 0 {
+			none = append(none, n.Name)
+		}
+		for _, m := range n.Methods {
+			for _, d := range m.Devices {
+				if agent, in, simulated := zvmDevice(c, d); simulated && err == nil {
+					add(&real, n.Name)
+					for _, s := range in.Members {
+						add(&systems, s)
+					}
+				} else {
+					add(&assumed, d.Name+" ("+agent+")")
+				}
+			}
+		}
+	}
+	if len(real) > 0 {
+		out = append(out, fmt.Sprintf("%s: fenced by the code of the z/VM agents, at simulated systems %s", strings.Join(real, ", "), strings.Join(systems, ", ")))
+	}
+	if len(layout.watched) > 0 {
+		out = append(out, "z/VM reports logoffs and panics, sometimes late or wrongly; heirs take services over before the token timeout")
+	}
+	if len(assumed) > 0 {
+		out = append(out, fmt.Sprintf("assumed of %s: switches its node off within 8 s, and fails for a while at random", strings.Join(assumed, ", ")))
+	}
+	if len(none) > 0 {
+		out = append(out, fmt.Sprintf("%s: no fence method; services of it wait until it comes back", strings.Join(none, ", ")))
+	}
+	return append(append(out, diskAssumptions(c)...), "long times in which nothing changes are skipped")
+}
+
+func newFences(w *world) *fences {
+	f := &fences{w: w, lives: map[cluster.Member]int{}, newest: map[cluster.NodeID]uint32{}, member: map[cluster.NodeID]time.Duration{}, relied: map[cluster.Member]bool{}, left: map[cluster.Member]bool{}}
+	f.decisions = map[cluster.NodeID]fencing.Decision{}
+	layout, _ := layoutZVM(w.cfg.Conf, w.story != nil) // Assumptions tells of an error
+	if len(layout.guests) == 0 {
+		return f
+	}
+	for _, h := range w.hosts {
+		h.guest = layout.guests[int(h.id)]
+		h.watched = w.cfg.Events > 0 && slices.Contains(layout.watched, int(h.id))
+	}
+	delays := zvmsim.Delays{Logoff: time.Second, LogoffSpread: 3 * time.Second, Logon: time.Second, Answer: 5 * time.Millisecond, AnswerSpread: 50 * time.Millisecond}
+	if w.story != nil {
+		delays = w.story.delays()
+	}
+	var err error
+	if f.hv, err = vmsim.New(w.sim, epoch(), w.cfg.Seed, layout.clusters, delays, f.changed); err != nil {
+		panic(err) // layoutZVM has checked it
+	}
+	return f
+}
+
+// changed follows what z/VM does with a guest.
+func (f *fences) changed(a zvmsim.Changed) {
+	for _, h := range f.w.hosts {
+		if h.guest != a.Guest {
+			continue
+		}
+		switch a.To {
+		case zvmsim.Off:
+			f.down(h, "z/VM logged it off")
+			h.report(fencing.VerbOff)
+		case zvmsim.On:
+			h.powerOn()
+		}
+	}
+}
+
+// down: a host was switched off from outside, by fencing.
+func (f *fences) down(h *host, why string) {
+	w := f.w
+	was := h.power
+	h.off(why)
+	w.idle(h)
+	h.shot = true
+	// Of two nodes that lose each other one survives. That says nothing of a
+	// node that was frozen, which finds the other one gone and shoots later, nor
+	// of two that came up without each other.
+	race, _ := fencing.ParseRace(w.cfg.Conf.FenceDaemon.Race)
+	if was && w.story == nil && len(w.hosts) == 2 && race != fencing.RaceNone {
+		o := w.hosts[0]
+		if o == h {
+			o = w.hosts[1]
+		}
+		calm := func(t time.Duration) bool { return t == 0 || w.elapsed()-t > time.Minute }
+		if o.shot && !o.power && calm(f.lastBad) && calm(h.thawedAt) && calm(o.thawedAt) && calm(h.frozenFrom) && calm(o.frozenFrom) &&
+			calm(h.engineFrom) && calm(o.engineFrom) {
+			w.violation("fence race", "%s and %s shot each other", w.hosts[0].name, w.hosts[1].name)
+		}
+	}
+	h.bootLater()
+}
+
+// fail has SMAPI of one system, or all other devices, fail for a while.
+func (f *fences) fail(d time.Duration) {
+	w := f.w
+	f.lastBad = w.elapsed() + d
+	w.fenceBad = w.sim.Now() + d
+	if f.hv == nil {
+		return
+	}
+	member := f.hv.Members[w.rng.IntN(len(f.hv.Members))]
+	state := []zvmsim.MemberState{zvmsim.MemberNoService, zvmsim.MemberHung, zvmsim.MemberFull}[w.rng.IntN(3)]
+	f.hv.Do(zvmsim.SetMember{Member: member, State: state})
+	w.sim.After(d, func() { f.hv.Do(zvmsim.SetMember{Member: member, State: zvmsim.MemberUp}) })
+}
+
+// mend ends that.
+func (f *fences) mend() {
+	if f.hv == nil {
+		return
+	}
+	for _, m := range f.hv.Members {
+		f.hv.Do(zvmsim.SetMember{Member: m, State: zvmsim.MemberUp})
+	}
+}
+
+// operate: if all nodes were cut off from the fence domain, one after
+// the other, nobody is left to deal with them. A person starts them again.
+func (f *fences) operate() {
+	for _, h := range f.w.hosts {
+		if h.power && (h.fenced == nil || !h.fenced.Core().Stale()) {
+			return
+		}
+	}
+	for _, h := range f.w.hosts {
+		if h.power {
+			h.off("a person restarts it")
+			h.bootLater()
+		}
+	}
+}
+
+// startFenced starts fenced on a host.
+func (h *host) startFenced() {
+	if h.w.fences == nil || h.fenced != nil || !h.power || !h.engine || h.halted || h.w.sim.Now() < h.stoppedUntil {
+		return
+	}
+	e, err := h.w.sim.Engine(h.id)
+	if err != nil {
+		return
+	}
+	d := &fdaemon{h: h, engine: e, stopped: map[cluster.Member]bool{}, known: map[cluster.NodeID]known{}}
+	newest := min(h.w.release(), 2) // fenced has three versions
+	d.Daemon = fenced.New(d, func(c fencing.Config) fencing.Config { c.Newest = newest; return c })
+	h.fenced = d
+	if d.Start(h.domain) != nil {
+		d.end()
+		return
+	}
+	h.w.fences.lives[d.Self()] = h.life
+	h.w.fences.newest[h.id] = d.Self().Instance
+	d.Step(h.w.fences.decisions[h.id])
+	d.Step(fencing.Join{})
+	if h.watched {
+		d.Vote(fencing.Vote{Verb: fencing.VerbWatch, Node: h.id, Lease: wholeRun})
+	}
+}
+
+// end ends the process, with its agents.
+func (d *fdaemon) end() {
+	d.dead = true
+	d.Close()
+	if d.h.fenced == d {
+		d.h.fenced = nil
+	}
+}
+
+// Now is the time of day.
+func (d *fdaemon) Now() time.Time { return d.h.w.now() }
+
+// After has do called while the process lives.
+func (d *fdaemon) After(t time.Duration, do func()) {
+	d.h.After(t, func() {
+		if !d.dead {
+			do()
+		}
+	})
+}
+
+// Engine is that of the host, overheard for the rules.
+func (d *fdaemon) Engine() cluster.Engine {
+	return cluster.Via{Engine: d.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
+		switch ev := ev.(type) {
+		case cluster.Membership:
+			for _, id := range ev.Members {
+				if o := d.h.w.host(id); len(ev.Members) > 1 {
+					o.met = true
+				}
+			}
+		case cluster.View:
+			for _, c := range ev.Left {
+				if c.Reason == cluster.Left && d.known[c.Node].State == fencing.StateMember {
+					d.stopped[c.Member] = true
+				}
+			}
+		}
+		if !d.dead {
+			deliver(ev)
+		}
+	}}
+}
+
+// Conf is the configuration that is simulated.
+func (d *fdaemon) Conf() *config.Config { return d.h.w.cfg.Conf }
+
+// Run runs an agent.
+func (d *fdaemon) Run(a method.Start, ended func(method.Ended)) (kill func()) {
+	return d.h.program(a, ended)
+}
+
+// Question runs an agent for a proof. It must only ask, and not beside this daemon's fencing.
+func (d *fdaemon) Question(a method.Start, ended func(method.Ended)) (kill func()) {
+	w := d.h.w
+	w.count("proofs")
+	if input(a.Agent, string(a.Stdin)).Action != agent.Status || len(d.Core().Info().Victims) > 0 {
+		w.violation("harmless proof", "the proof of %s by %s is no question, or is in the way of fencing", a.Victim, d.h.name)
+	}
+	return d.h.program(a, ended)
+}
+
+// Ask asks rgmanager of the same host. What qdiskd says comes by Publish.
+func (d *fdaemon) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()) {
+	p := d.h.proc
+	switch q := q.(type) {
+	case fenced.Weight:
+		switch {
+		case len(d.h.w.services) == 0: // a story says what they are worth
+		case p != nil:
+			late := func(t time.Duration, do func()) { d.After(max(t, d.h.mutedUntil-d.h.w.sim.Now()), do) }
+			return vmsim.Weigh(p.Daemon, q, late, answer)
+		default:
+			d.After(time.Millisecond, func() { answer(0, fenced.ErrNotRunning) })
+		}
+	case fenced.HandOver:
+		d.After(time.Millisecond, func() {
+			if p == nil || p.dead {
+				answer(0, fenced.ErrNotRunning)
+				return
+			}
+			if d.h.muted() {
+				answer(0, fenced.ErrNoAnswer)
+				return
+			}
+			p.Shutdown(false)
+			answer(0, nil)
+		})
+	case fenced.SpareVotes:
+		st, err := d.engine.Status(context.Background())
+		answer(uint32(max(st.Total-st.Needed, 0)), err)
+	case fenced.Busy:
+		answer(uint32(len(d.h.kept)), nil)
+	case fenced.DiskNext:
+		if q := d.h.qdiskd; q != nil && q.core.Core().NextInLine() {
+			answer(1, nil)
+		} else {
+			answer(0, nil)
+		}
+	case fenced.Restarting:
+		answer(map[bool]uint32{true: 1}[d.restarting], nil)
+	case fenced.DiskMaster:
+	default:
+		answer(0, nil)
+	}
+	return func() {}
+}
+
+// Checker: no fence_check runs.
+func (d *fdaemon) Checker() int { return 0 }
+
+// Save keeps the domain with the engine.
+func (d *fdaemon) Save(domain []cluster.NodeID) { d.h.domain = domain }
+
+// Log is a line of the report.
+func (d *fdaemon) Log(level slog.Level, text string) {
+	if c := d.Core(); c != nil && c.Differed() > 0 {
+		d.h.w.violation("one state", "%s: %s", d.h.name, text)
+	}
+	if level >= executor.LevelInfo || d.h.w.story != nil {
+		d.h.w.line(d.h.id, false, level, "fenced: %s", text)
+	}
+}
+
+// End ends the process. It is started again.
+func (d *fdaemon) End(silently bool) {
+	h, w := d.h, d.h.w
+	d.end()
+	w.sim.After(0, func() { // it may be ending just now
+		if silently {
+			w.sim.Kill(d.engine)
+			return
+		}
+		_ = d.engine.Close()
+	})
+	h.After(w.between(time.Second, 5*time.Second), h.startFenced)
+}
+
+// Do does what the daemon wants of the world, and holds attempts against the
+// rules.
+func (d *fdaemon) Do(a fencing.Action) {
+	switch a := a.(type) {
+	case fencing.Fence:
+		if a.Early {
+			d.beginEarly(a)
+		} else {
+			d.begin(a)
+		}
+	case fenced.Attempted:
+		if !a.Early {
+			d.ended(a)
+		}
+	case fencing.Decision:
+		d.h.w.fences.decisions[d.h.id] = a
+	case fencing.Override:
+		d.override = a.Open
+	case fencing.Kill:
+		d.h.w.sim.After(time.Millisecond, d.h.w.host(a.Node).loseEngine)
+	}
+}
+
+// begin is the begin of an attempt.
+func (d *fdaemon) begin(a fencing.Fence) {
+	h, w := d.h, d.h.w
+	at := &attempt{Fence: a, d: d, victim: w.host(a.Node), begun: w.sim.Now()}
+	w.fences.attempts = append(w.fences.attempts, at)
+	w.line(h.id, true, executor.LevelInfo, "%s begins to fence %s", h.name, at.victim.name)
+	if k := d.known[a.Node]; k.Instance != 0 && d.stopped[cluster.Member{Node: a.Node, Instance: k.Instance}] {
+		w.violation("fencing who left", "%s fences %s, whose fenced was stopped in order", h.name, at.victim.name)
+	}
+	if a.Look {
+		w.count("looks")
+		return
+	}
+	w.count("attempts")
+	w.fences.began = w.sim.Now()
+	if at.victim.power && !at.victim.met {
+		w.violation("fencing who is late", "%s fences %s, which was never a member: its cluster is only started late", h.name, at.victim.name)
+	}
+	d.judge(at)
+}
+
+// ended is its end.
+func (d *fdaemon) ended(a fenced.Attempted) {
+	w, f := d.h.w, d.h.w.fences
+	i := slices.IndexFunc(f.attempts, func(at *attempt) bool { return at.d == d && at.Run == a.Run })
+	at := f.attempts[i]
+	at.over = true
+	f.attempts = slices.Delete(f.attempts, i, i+1)
+	switch {
+	case a.Canceled:
+		d.gaveUp(at)
+	case a.Look && a.Result.OK && !at.victim.power:
+		w.idle(at.victim)
+	case a.Result.OK && !a.Look:
+		w.count("fenced")
+	}
+}
+
+// idle: nothing of a service runs on a host, as far as anybody can know.
+func (w *world) idle(h *host) {
+	for _, s := range w.services {
+		delete(s.maybe, h.id)
+	}
+}
+
+// ring is what the engine says, or nothing.
+func (d *fdaemon) ring() (ring cluster.RingID, quorate bool) {
+	st, err := d.engine.Status(context.Background())
+	return st.Ring, err == nil && st.Quorate
+}
+
+// runs says that it works.
+func (d *fdaemon) runs() bool { return d != nil && !d.dead && !d.h.w.sim.Frozen(d.h.id) }
+
+// judge holds the beginning of an attempt against the rules.
+func (d *fdaemon) judge(at *attempt) {
+	h, w := d.h, d.h.w
+	before, quorateNow := d.ring()
+	// The votes of a disk come and go without a new ring.
+	quorateNow = quorateNow || w.disk != nil && w.disk.Member(h.id).JustQuorate()
+	var others []*attempt // of nodes that are together with this one
+	for _, o := range w.fences.attempts {
+		if o == at || o.victim != at.victim || !o.d.runs() || w.fences.member[at.victim.id] > o.begun {
+			continue // one goes on when its victim comes back, to switch it on again
+		}
+		if theirs, _ := o.d.ring(); theirs == before {
+			others = append(others, o)
+		}
+	}
+	w.sim.After(disksim.RuleGrace, func() {
+		if at.over || !d.runs() {
+			return
+		}
+		mine, quorate := d.ring()
+		if !quorate && !quorateNow {
+			w.violation("fencing without quorum", "%s fences %s", h.name, at.victim.name)
+		}
+		for _, o := range others {
+			if o.over || !o.d.runs() {
+				continue
+			}
+			if theirs, _ := o.d.ring(); theirs == mine {
+				w.violation("fencing at a time", "%s and %s fence %s at the same time", h.name, o.d.h.name, at.victim.name)
+			}
+		}
+		for _, x := range w.hosts {
+			o := x.fenced
+			if o == d || !o.runs() {
+				continue
+			}
+			if theirs, _ := o.ring(); theirs != mine || mine != before || !slices.Contains(o.Core().Info().Members, x.id) || !o.Core().Info().Current {
+				continue
+			}
+			if k := o.known[h.id]; k.Ring != 0 && k.State == fencing.StateVictim && k.Instance == d.Self().Instance {
+				w.violation("fencing by a victim", "%s fences %s, but is a victim itself, as %s knows", h.name, at.victim.name, x.name)
+			}
+		}
+	})
+}
+
+// gaveUp holds the end of an attempt that a daemon cancels against the rule: what was
+// asked of z/VM cannot be taken back, so no agent is ended half-way because its
+// victim came back.
+func (d *fdaemon) gaveUp(at *attempt) {
+	w, in := d.h.w, d.Core().Info()
+	if at.Look || w.sim.Now()-at.begun < disksim.RuleGrace || !in.Joined || in.Stale {
+		return
+	}
+	for _, n := range in.Nodes {
+		if n.ID == at.victim.id && !n.Victim && n.LastHow == fencing.HowMember {
+			w.violation("half-way", "%s stops fencing %s half-way", d.h.name, at.victim.name)
+		}
+	}
+}
+
+// program runs an agent, within its limit.
+func (h *host) program(a method.Start, ended func(method.Ended)) (kill func()) {
+	return vmsim.Within(h, h.agent)(a, ended)
+}
+
+// agent runs an agent.
+func (h *host) agent(a method.Start, over func(method.Ended)) (kill func()) {
+	w := h.w
+	in := input(a.Agent, string(a.Stdin))
+	victim := w.hosts[slices.IndexFunc(w.hosts, func(h *host) bool { return h.name == a.Victim })]
+	if s := w.story; s != nil {
+		if how, bad := s.badAgent(a.Agent, in.Action); bad {
+			if how != nil { // else it hangs
+				h.After(5*time.Millisecond, func() { over(*how) })
+			}
+			return func() {}
+		}
+	}
+	if (isZVM(a.Agent) || w.story != nil) && w.fences.hv != nil && in.Complete() {
+		return w.fences.hv.StartAgent(h, in, func(o zvm.Outcome) {
+			e := method.Ended{}
+			switch {
+			case o.Err != nil:
+				e.Exit, e.Detail = 1, o.Err.Error()
+			case in.Action == agent.Status && !o.On:
+				e.Exit = 2
+			}
+			over(e)
+		})
+	}
+	killed := false
+	h.After(w.between(500*time.Millisecond, 8*time.Second), func() {
+		if killed {
+			return
+		}
+		e := method.Ended{}
+		switch {
+		case w.sim.Now() < w.fenceBad:
+			e.Exit, e.Detail = 1, "the device does not answer"
+		case in.Action == agent.Status:
+			if !victim.power {
+				e.Exit = 2
+			}
+		case in.Action == agent.On:
+			victim.boot()
+		default:
+			w.fences.down(victim, "switched off by "+a.Agent)
+		}
+		over(e)
+	})
+	return func() { killed = true }
+}
+
+// Changed hands on what fenced says of nodes, and holds it against what it said
+// before and against the truth.
+func (d *fdaemon) Changed() {
+	h, w := d.h, d.h.w
+	if d.dead {
+		return
+	}
+	if t := d.Core().Transfers(); t != d.transfers {
+		d.transfers, d.wasSelf = t, false // what was said before is void
+		clear(d.known)
+		clear(d.stopped)
+	}
+	nodes := d.Core().Nodes()
+	self := slices.ContainsFunc(nodes, func(n fencing.NodeView) bool { return n.ID == h.id && n.State == fencing.StateMember })
+	for _, n := range nodes {
+		if o := w.host(n.ID); n.Ring != 0 && o != nil { // else it does not say anything at the moment
+			d.hold(n, o, self)
+		}
+	}
+	d.wasSelf = self
+	d.tell()
+}
+
+// hold holds what fenced says of a host against the rules. self: its own is a member.
+func (d *fdaemon) hold(n fencing.NodeView, o *host, self bool) {
+	w, f := d.h.w, d.h.w.fences
+	old, seen := d.known[n.ID]
+	now, was := known{n, old.life}, cluster.Member{Node: n.ID, Instance: old.Instance}
+	if n.State == fencing.StateMember {
+		f.relied[cluster.Member{Node: n.ID, Instance: n.Instance}] = true
+		f.member[n.ID] = w.sim.Now()
+	}
+	if n.OffAt != 0 && o.power && o.life == f.lives[cluster.Member{Node: n.ID, Instance: n.Instance}] {
+		w.violation("called off", "fenced of %s calls the member %s off, which runs", d.h.name, o.name)
+	}
+	switch {
+	case n.State == fencing.StateMember, n.State == fencing.StateVictim && n.Instance != 0:
+		now.life = f.lives[cluster.Member{Node: n.ID, Instance: n.Instance}]
+	case n.State == fencing.StateVictim && old.State != fencing.StateVictim:
+		if now.life = 0; seen && old.State == fencing.StateUnknown && o.power {
+			now.life = o.life
+		}
+	case n.State == fencing.StateOff && (old.State == fencing.StateVictim || old.State == fencing.StateMember):
+		if o.power && o.life == old.life && o.vouched != o.life {
+			w.violation("called off", "fenced of %s calls %s off, which runs", d.h.name, o.name)
+		}
+	case !self || !d.wasSelf || old.Instance == 0 || n.State == fencing.StateVictim || n.State == fencing.StateOff:
+	case old.State == fencing.StateMember && f.left[was]:
+		// It left in order.
+	case old.State == fencing.StateVictim, old.State == fencing.StateMember:
+		// Only by a daemon that was restarted, or had never been relied on, may a
+		// node that was either become something else than off.
+		back := f.newest[n.ID] != old.Instance || !f.relied[was]
+		for _, i := range d.Core().Info().Nodes {
+			if i.ID == n.ID && (i.LastHow != fencing.HowMember || !back) {
+				w.violation("forgotten", "fenced of %s forgets %s: it was %s, is %s, last how %s, back %v", d.h.name, o.name, old.State, n.State, i.LastHow, back)
+			}
+		}
+	}
+	d.known[n.ID] = now
+}
+
+// tell has rgmanager of the same host hear what fenced says; nil says nothing.
+func (d *fdaemon) tell() {
+	if d == nil || d.dead || d.h.proc == nil || d.h.muted() {
+		return
+	}
+	for _, n := range d.Core().Nodes() {
+		if d.h.proc == nil {
+			return // it ended by what it heard
+		}
+		if !d.h.proc.Heard(n) && (n.State == fencing.StateOff || n.State == fencing.StateLeft) {
+			d.h.w.line(d.h.id, true, executor.LevelInfo, "rgmanager hears that %s is %s as of ring %d", n.Name, n.State, n.Ring)
+		}
+		d.h.proc.Fenced(n)
+	}
+}

@@ -1,0 +1,245 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+)
+
+// host is a machine.
+type host struct {
+	w       *world
+	id      cluster.NodeID
+	name    string
+	power   bool
+	life    int
+	engine  bool
+	domain  []cluster.NodeID // what the engine keeps for the next fence daemon
+	proc    *proc
+	kept    []executor.Kept
+	choices []executor.Choice // on its disk
+	parts   map[string]condition
+	late    []func() // what waits while it is frozen
+	paused  bool     // since its rgmanager was last stepped
+	offRing uint64   // known to be off as of this ring; 0 for not
+	offNow  bool
+	startBad, stopBad,
+	slow map[string]time.Duration // agents fail or hang until then
+	// short: agents of a part of a service, "" for all, find and do nothing until
+	// then.
+	short               map[string]time.Duration
+	offFrom, frozenFrom time.Duration
+	thawedAt            time.Duration
+	engineFrom          time.Duration // when its engine started
+	mutedUntil          time.Duration // its fenced and rgmanager do not hear each other
+	stoppedUntil        time.Duration // nobody starts its fenced
+	shooting            bool
+	fenced              *fdaemon
+	qdiskd              *qdaemon
+	guest               string // of z/VM, "" if it is none
+	watched             bool   // z/VM reports its failures
+	shot                bool   // switched off by fencing, and not on since
+	halted              bool   // it stays off, and its daemons too, until somebody boots it
+	met                 bool   // was a member together with another node since the story began
+	vouched             int    // life of it that a person said was over, wrongly
+}
+
+// boot switches a machine on.
+func (h *host) boot() {
+	if f := h.w.fences; f != nil && f.hv != nil && h.guest != "" && f.hv.State(h.guest) != zvmsim.On {
+		f.hv.Do(zvmsim.LogOn{Guest: h.guest}) // changed has the rest
+		return
+	}
+	h.powerOn()
+}
+
+func (h *host) powerOn() {
+	if h.power {
+		return
+	}
+	h.shot, h.halted = false, false
+	h.w.line(h.id, true, executor.LevelInfo, "%s boots", h.name)
+	h.span("off", h.offFrom)
+	h.power, h.offNow, h.offRing = true, false, 0
+	h.life++
+	h.parts = map[string]condition{}
+	h.startBad, h.stopBad, h.slow = map[string]time.Duration{}, map[string]time.Duration{}, map[string]time.Duration{}
+	h.short = map[string]time.Duration{}
+	h.kept, h.late, h.paused = nil, nil, false
+	for _, s := range h.w.services {
+		if s.keepOnAdd {
+			delete(s.maybe, h.id)
+		}
+	}
+	if s := h.w.story; s != nil {
+		h.w.sim.Thaw(h.id)
+		h.After(s.boots(h), func() { h.startEngine(0, time.Second) })
+		return
+	}
+	h.startEngine(500*time.Millisecond, 2*time.Second)
+}
+
+// startEngine starts the cluster engine and what goes with it, each a moment later;
+// rgmanager takes between two times.
+func (h *host) startEngine(least, most time.Duration) {
+	if !h.power || h.engine {
+		return
+	}
+	h.w.sim.Start(h.id)
+	h.engine, h.engineFrom, h.domain = true, h.w.elapsed(), nil
+	others := 300 * time.Millisecond
+	if h.w.story != nil {
+		others = time.Second
+	}
+	if h.w.fences != nil {
+		h.After(h.w.upTo(others), h.startFenced)
+	}
+	if h.w.disk != nil {
+		h.After(h.w.upTo(others), h.startDisk)
+	}
+	life := h.life
+	h.w.sim.After(h.w.between(least, most), func() { h.startProc(life) })
+}
+
+// off switches a machine off, at once.
+func (h *host) off(why string) {
+	if !h.power {
+		return
+	}
+	h.w.line(h.id, true, executor.LevelInfo, "%s is off: %s", h.name, why)
+	h.power, h.engine = false, false
+	h.life++
+	h.offFrom = h.w.elapsed()
+	if h.w.sim.Frozen(h.id) {
+		h.span("frozen", h.frozenFrom)
+	}
+	h.late = nil
+	if h.proc != nil {
+		h.proc.end()
+	}
+	if h.fenced != nil {
+		h.fenced.end()
+	}
+	h.qdiskd.end()
+	h.w.sim.Crash(h.id)
+	clear(h.parts)
+	h.w.observe()
+}
+
+// bootLater lets a machine come back. In a story it does if z/VM still has it logged
+// on; if not, an operator is needed.
+func (h *host) bootLater() {
+	life := h.life
+	if h.w.story != nil {
+		h.w.sim.After(h.w.upTo(rebootTime), func() {
+			if h.life == life && h.w.fences.hv.State(h.guest) == zvmsim.On {
+				h.powerOn()
+			}
+		})
+		return
+	}
+	h.w.sim.After(h.w.between(20*time.Second, 60*time.Second), func() {
+		if h.life == life && !h.halted {
+			h.boot()
+		}
+	})
+}
+
+// rebootTime is the longest time from a reboot to the kernel's start. Our choice.
+const rebootTime = 5 * time.Second
+
+// run does something on the machine now, or when it is thawed.
+func (h *host) run(do func()) {
+	if h.power && h.w.sim.Frozen(h.id) {
+		h.late = append(h.late, do)
+		return
+	}
+	do()
+}
+
+// thawIn lets a host go on in a while, in this life.
+func (h *host) thawIn(d time.Duration) {
+	life := h.life
+	h.w.sim.After(d, func() {
+		if h.life == life {
+			h.thaw()
+		}
+	})
+}
+
+func (h *host) loseEngine() {
+	w := h.w
+	if !h.power || !h.engine || w.sim.Frozen(h.id) {
+		return
+	}
+	w.line(h.id, true, executor.LevelInfo, "the cluster engine of %s ends", h.name)
+	h.engine = false
+	w.sim.Lose(h.id)
+	h.engineEnded()
+}
+
+// engineEnded: the machine goes on without its engine, which is started again, in a
+// story not always.
+func (h *host) engineEnded() {
+	h.qdiskd.end()
+	if h.w.story != nil && h.w.chance(50) {
+		return
+	}
+	life := h.life
+	h.w.sim.After(h.w.between(5*time.Second, 30*time.Second), func() {
+		if h.life == life && !h.engine {
+			h.restartEngine()
+		}
+	})
+}
+
+func (h *host) freeze() {
+	h.frozenFrom = h.w.elapsed()
+	h.w.sim.Freeze(h.id)
+	h.paused = true
+	h.w.observe()
+}
+
+func (h *host) thaw() {
+	if !h.w.sim.Frozen(h.id) {
+		return
+	}
+	h.w.line(h.id, true, executor.LevelInfo, "%s goes on", h.name)
+	h.span("frozen", h.frozenFrom)
+	h.thawedAt = h.w.elapsed()
+	h.w.sim.Thaw(h.id)
+	late := h.late
+	h.late = nil
+	for _, do := range late {
+		do()
+	}
+	h.w.observe()
+}
+
+func (h *host) restartEngine() {
+	h.w.line(h.id, true, executor.LevelInfo, "the cluster engine of %s starts", h.name)
+	h.startEngine(time.Second, 3*time.Second)
+}
+
+func (h *host) span(what string, from time.Duration) {
+	if h.w.cfg.Trace && h.w.elapsed() > from {
+		h.w.res.Spans = append(h.w.res.Spans, Span{h.id, what, from, h.w.elapsed()})
+	}
+}
+
+// After has do called in d, in this life of the host; while it is frozen it
+// waits (vmsim.Machine).
+func (h *host) After(d time.Duration, do func()) {
+	life := h.life
+	h.w.sim.After(d, func() {
+		if h.life == life {
+			h.run(func() {
+				if h.life == life && h.power {
+					do()
+				}
+			})
+		}
+	})
+}

@@ -1,0 +1,253 @@
+package sim
+
+import (
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/rgmanager"
+)
+
+// proc is a process of rgmanager, and the world that it lives in.
+type proc struct {
+	*rgmanager.Daemon
+	h       *host
+	engine  cluster.Engine
+	dead    bool
+	quorate bool
+	ring    ring
+	runs    int // agents
+	wake    uint64
+	told    map[cluster.NodeID]uint64 // that a host is off as of a ring
+	lagging bool
+	held    []func() // see lag
+}
+
+// startProc starts rgmanager.
+func (h *host) startProc(life int) {
+	h.run(func() {
+		if h.life != life || h.proc != nil || !h.power || !h.engine || h.halted || len(h.w.services) == 0 {
+			return
+		}
+		e, err := h.w.sim.Engine(h.id)
+		if err != nil {
+			return
+		}
+		p := &proc{h: h, engine: e, told: map[cluster.NodeID]uint64{}}
+		p.Daemon = rgmanager.New(p, executor.Options{Newest: h.w.release(), Awake: func() bool {
+			paused := h.paused
+			h.paused = false
+			return !paused
+		}})
+		h.proc, h.paused = p, false
+		p.Recall(h.choices)
+		if p.Start(h.kept) != nil {
+			p.end()
+			return
+		}
+		if h.w.fences == nil {
+			p.Fenced(fencing.NodeView{ID: h.id, State: fencing.StateMember})
+		}
+		h.After(time.Millisecond, h.fenced.tell)
+		for _, o := range h.w.hosts {
+			if o.offNow {
+				p.Step(executor.NodeSafe{Node: o.id, Ring: o.offRing})
+			}
+		}
+	})
+}
+
+// kill ends rgmanager without a word, and its agents with it.
+func (p *proc) kill() {
+	p.end()
+	p.h.w.sim.Kill(p.engine)
+}
+
+func (p *proc) end() {
+	p.dead = true
+	p.Close()
+	if p.h.proc == p {
+		p.h.proc = nil
+	}
+}
+
+// Now is the time of day.
+func (p *proc) Now() time.Time { return p.h.w.now() }
+
+// After has do called while the process lives.
+func (p *proc) After(d time.Duration, do func()) {
+	p.h.After(d, func() {
+		if !p.dead {
+			do()
+		}
+	})
+}
+
+// Engine is that of the host, overheard for the rules.
+func (p *proc) Engine() cluster.Engine {
+	return cluster.Via{Engine: p.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
+		if p.holdBack(ev, deliver) {
+			return
+		}
+		switch ev := ev.(type) {
+		case cluster.Membership:
+			p.ring.seq, p.ring.members, p.ring.since = ev.Ring.Seq, ev.Members, p.h.w.sim.Now()
+			if p.h.w.disk != nil {
+				p.ring.quorate = false // nobody knows before the disk was heard
+			}
+			p.h.w.lookSoon()
+		case cluster.Quorum:
+			p.quorate, p.ring.quorate = ev.Quorate, ev.Quorate
+			p.h.w.lookSoon()
+		case cluster.Lost:
+			p.quorate, p.ring.quorate = false, false
+		}
+		deliver(ev)
+	}}
+}
+
+// Conf is the newest configuration.
+func (p *proc) Conf() *config.Config { return p.h.w.conf() }
+
+// Services loads the services, also those with a fault.
+func (p *proc) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
+	return c.Set(p.h.w.cfg.Rules), nil
+}
+
+// Stepped has the core woken when something is due.
+func (p *proc) Stepped() {
+	p.wake++
+	n := p.wake
+	sick := false
+	for _, c := range p.h.parts {
+		sick = sick || c == broken
+	}
+	for _, till := range p.h.short {
+		sick = sick || p.h.w.sim.Now() < till
+	}
+	if at, any := p.Core().Wake(sick); any {
+		p.After(max(at.Sub(p.Now()), 10*time.Millisecond), func() {
+			if p.wake == n {
+				p.Step(executor.Tick{})
+			}
+		})
+	}
+}
+
+// Do does what the daemon wants of the world.
+func (p *proc) Do(a executor.Action) {
+	h, w := p.h, p.h.w
+	switch a := a.(type) {
+	case executor.Log:
+		if c := p.Core(); c != nil && c.Differed() > 0 {
+			w.violation("one state", "%s: %s", h.name, a.Text)
+		}
+		if strings.HasPrefix(a.Text, "Taking over service") {
+			w.count("takeovers")
+		}
+		if strings.Contains(a.Text, "is no longer the heir") {
+			w.count("dismissals")
+		}
+		if w.cfg.Trace && a.Level >= executor.LevelInfo {
+			w.line(h.id, false, a.Level, "%s", a.Text)
+		}
+	case executor.Save:
+		h.kept = a.Kept
+	case executor.Remember:
+		h.choices = a.Choices
+	case executor.HardDown:
+		w.count("resets")
+		h.off("it went down by itself: " + a.Reason)
+		h.bootLater()
+	}
+}
+
+// End ends the process. It is started again.
+func (p *proc) End(int) {
+	h, life := p.h, p.h.life
+	p.end()
+	_ = p.engine.Close()
+	h.w.sim.After(h.w.between(time.Second, 5*time.Second), func() { h.startProc(life) })
+}
+
+// Agent is a resource agent.
+func (p *proc) Agent(a executor.RunAgent) rgmanager.Agent {
+	return func(ended func(executor.AgentEnded)) (kill func()) {
+		over := false
+		p.runs++
+		end := func(d time.Duration, how func() int, unknown bool) {
+			p.After(d, func() {
+				if !over {
+					over = true
+					p.runs--
+					ended(executor.AgentEnded{Exit: how(), Unknown: unknown})
+				}
+			})
+		}
+		p.agent(a, end)
+		return func() { end(p.h.w.upTo(100*time.Millisecond), func() int { return 1 }, false) }
+	}
+}
+
+// agent runs a resource agent: end is called once, with how long it takes and what
+// it returns then.
+func (p *proc) agent(a executor.RunAgent, end func(d time.Duration, how func() int, unknown bool)) {
+	h, w := p.h, p.h.w
+	s := w.service(a.Service)
+	key := a.Service + "/" + a.Call.Node.ID()
+	now := w.sim.Now()
+	d := w.between(20*time.Millisecond, 1500*time.Millisecond)
+	exit := 0
+	if now < max(h.short[""], h.short[key]) {
+		if a.Call.Action == "start" {
+			w.checkStart(p, s)
+		}
+		end(10*time.Millisecond, func() int { return 1 }, true)
+		return
+	}
+	starts := a.Call.Action == "start" || a.Call.Action == "recover" // in place, after a check that failed
+	switch a.Call.Action {
+	case "start", "recover":
+		w.checkStart(p, s)
+		s.maybe[h.id] = true
+		h.set(key, partly)
+		if now < h.startBad[a.Service] {
+			exit = 1
+		}
+	case resource.CheckParallel:
+		d = time.Millisecond
+	case "validate-all":
+		if now < h.startBad[a.Service] {
+			exit = 5
+		}
+	case "stop":
+		d = w.between(20*time.Millisecond, time.Second)
+		if h.parts[key] != down && now < h.stopBad[a.Service] {
+			exit = 1
+		}
+	case "status":
+		d = w.upTo(30 * time.Millisecond)
+		if c := h.parts[key]; c != up {
+			exit = 7
+		}
+	}
+	if now < h.slow[a.Service] && a.Call.Action != "status" {
+		d = w.between(2*time.Second, 40*time.Second)
+	}
+	end(d, func() int {
+		switch {
+		case starts && exit == 0:
+			h.set(key, up)
+		case a.Call.Action == "stop" && exit == 0:
+			h.set(key, down)
+			s.settle(h)
+		case a.Call.Action == "migrate" && !h.migrated(s, a.Call.Target):
+			return 150 // it still runs here
+		}
+		return exit
+	}, false)
+}

@@ -1,0 +1,295 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/executor"
+)
+
+// service is what the world knows of one.
+type service struct {
+	name      string
+	parts     []string // resources with a start action
+	checked   []string // those of them with a status action
+	domain    *resource.Domain
+	autostart bool
+	depend    string
+	exclusive int // 0 for not
+	policy    string
+	maybe     map[cluster.NodeID]bool // where it may run, as far as anybody can know
+
+	node      cluster.NodeID // where it runs wholly, 0 for nowhere
+	last      cluster.NodeID
+	since     time.Duration // of the present state
+	began     bool
+	first     time.Duration
+	stats     ServiceStats
+	keepOnAdd bool // not stopped when rgmanager starts
+	userStop  bool // a person has asked to stop it
+}
+
+// condition of a part of a service on a host.
+type condition uint8
+
+const (
+	down condition = iota
+	partly
+	up
+	broken // runs, but a check fails
+)
+
+// staleLag is how long the engine may take to tell a node what others know
+// already: some of clustersim's delays of 1 ms.
+const staleLag = 20 * time.Millisecond
+
+// learn takes the services of a configuration over.
+func (w *world) learn(c *config.Config) {
+	set := c.Set(w.cfg.Rules)
+	for _, n := range set.Tree {
+		s := w.service(n.ID())
+		if s == nil {
+			s = &service{name: n.ID(), maybe: map[cluster.NodeID]bool{}}
+			s.stats.Name = n.ID()
+			w.services = append(w.services, s)
+		}
+		s.parts, s.checked, s.keepOnAdd = nil, nil, n.KeepOnAdd()
+		n.All(func(x *resource.Node) {
+			if x.Resource.Rule.HasAction("start") && !slices.Contains(s.parts, x.ID()) {
+				s.parts = append(s.parts, x.ID())
+				if x.Resource.Rule.HasAction("status") {
+					s.checked = append(s.checked, x.ID())
+				}
+			}
+		})
+		s.domain = nil
+		if v, ok := n.Value("domain"); ok {
+			s.domain = set.Domain(v)
+		}
+		auto, _ := n.Value("autostart")
+		s.autostart = resource.Autostart(auto)
+		if s.depend, _ = n.Value("depend"); s.depend != "" && !strings.Contains(s.depend, ":") {
+			s.depend = "service:" + s.depend
+		}
+		x, _ := n.Value("exclusive")
+		s.exclusive = resource.Exclusive(x)
+		s.policy, _ = n.Value("recovery")
+	}
+}
+
+// allows: the failover domain does not keep it from a node.
+func (s *service) allows(id cluster.NodeID) bool {
+	return s.domain == nil || !s.domain.Restricted ||
+		slices.ContainsFunc(s.domain.Nodes, func(n resource.DomainNode) bool { return cluster.NodeID(n.ID) == id })
+}
+
+func (w *world) service(name string) *service {
+	for _, s := range w.services {
+		if s.name == name {
+			return s
+		}
+	}
+	return nil
+}
+
+// migrated moves all of a service to another host, if that is there.
+func (h *host) migrated(s *service, target string) bool {
+	for _, o := range h.w.hosts {
+		if o.name != target || !o.power || h.w.sim.Frozen(o.id) {
+			continue
+		}
+		for _, part := range s.parts {
+			h.set(s.name+"/"+part, down)
+			o.set(s.name+"/"+part, up)
+		}
+		s.maybe[o.id] = true
+		s.settle(h)
+		return true
+	}
+	return false
+}
+
+// set changes the condition of a part.
+func (h *host) set(key string, c condition) {
+	if c == down {
+		delete(h.parts, key)
+	} else {
+		h.parts[key] = c
+	}
+	h.w.observe()
+}
+
+// settle forgets that a service may run on a host where all of it was stopped.
+func (s *service) settle(h *host) {
+	for _, part := range s.parts {
+		if h.parts[s.name+"/"+part] != down {
+			return
+		}
+	}
+	delete(s.maybe, h.id)
+}
+
+// checkStart is what has to hold whenever something of a service is started.
+func (w *world) checkStart(p *proc, s *service) {
+	h := p.h
+	for id := range s.maybe {
+		if id == h.id {
+			continue
+		}
+		o := w.host(id)
+		if o.vouched == o.life {
+			continue // a person was wrong
+		}
+		for _, part := range s.parts {
+			if o.power && o.parts[s.name+"/"+part] != down {
+				w.violation("two nodes", "%s is started on %s while %s of it runs on %s", s.name, h.name, part, o.name)
+			}
+		}
+		w.violation("before fencing", "%s is started on %s while it is not known that %s does not run it", s.name, h.name, o.name)
+	}
+	w.checkDisabled(h, s)
+	if !p.quorate {
+		w.violation("without quorum", "%s is started on %s", s.name, h.name)
+	}
+	if !s.allows(h.id) {
+		w.violation("restricted domain", "%s is started on %s", s.name, h.name)
+	}
+	// With two_node both sides of a split go on. A pause below the limit cannot
+	// be noticed; the simulated engine leaves a node out at once when another
+	// one boots meanwhile, where corosync waits for its consensus timeout.
+	short := h.thawedAt != 0 && w.elapsed()-h.thawedAt < staleLag && h.thawedAt-h.frozenFrom <= w.pause()
+	if mine, ok := w.ringOf(h); ok && !w.cfg.Conf.Cman.TwoNode && !short {
+		for _, o := range w.hosts {
+			if r, ok := w.ringOf(o); ok && o != h && r.quorate && r.seq > mine.seq && w.sim.Now()-r.since > staleLag && !slices.Contains(r.members, h.id) {
+				w.violation("stale node", "%s starts something of %s after it was cut off from the cluster", h.name, s.name)
+			}
+		}
+	}
+}
+
+// judge looks whether everything is well again.
+func (w *world) judge() {
+	if w.disk != nil {
+		if why := w.disk.Settled(); why != "" {
+			w.violation("quorum disk", "%v after the faults ended %s", w.cfg.Settle, why)
+		}
+	}
+	var st *executor.Status
+	for _, h := range w.hosts {
+		switch {
+		case !h.power || h.proc == nil || !h.proc.Core().Ready():
+			w.violation("back again", "%s is not a working member %v after the faults ended", h.name, w.cfg.Settle)
+		case st == nil:
+			x := h.proc.Core().Status()
+			st = &x
+		default:
+			x := h.proc.Core().Status()
+			for i := range x.Services {
+				if i >= len(st.Services) || x.Services[i].State != st.Services[i].State || x.Services[i].Owner != st.Services[i].Owner {
+					w.violation("one state", "%s and %s differ about %s", h.name, w.hosts[0].name, x.Services[i].Name)
+				}
+			}
+		}
+	}
+	if st != nil {
+		w.runAgain(st, w.cfg.Settle)
+	}
+}
+
+// runAgain is the rule of liveness: limit after the last fault, every service runs that can.
+func (w *world) runAgain(st *executor.Status, limit time.Duration) {
+	for _, x := range st.Services {
+		s := w.service(x.Name)
+		if s == nil || !s.autostart {
+			continue
+		}
+		switch {
+		case x.State == executor.Failed:
+		case x.State == executor.Started && s.node == x.Owner:
+		case x.State == executor.Started:
+			w.violation("runs again", "%s is called started on %s, but does not run there", x.Name, x.OwnerName)
+		case s.depend != "" && w.notRunning(st, s.depend), !w.room(st, s):
+		default:
+			w.violation("runs again", "%s is %s %v after the faults ended", x.Name, x.StateText, limit)
+		}
+	}
+}
+
+// room: some node may run a service that does not run. Exclusive ones take a node
+// for themselves; with central processing they also get that of a weaker one,
+// which has a larger number.
+func (w *world) room(st *executor.Status, s *service) bool {
+	return slices.ContainsFunc(w.hosts, func(h *host) bool {
+		return s.allows(h.id) && !slices.ContainsFunc(st.Services, func(x executor.ServiceStatus) bool {
+			o := w.service(x.Name)
+			if o == nil || o == s || x.State != executor.Started || x.Owner != h.id {
+				return false
+			}
+			weaker := w.cfg.Conf.RM.CentralProcessing && o.exclusive > s.exclusive
+			return s.exclusive > 0 && !weaker || s.exclusive == 0 && o.exclusive > 0
+		})
+	})
+}
+
+func (w *world) notRunning(st *executor.Status, name string) bool {
+	for _, x := range st.Services {
+		if x.Name == name {
+			return x.State != executor.Started
+		}
+	}
+	return false
+}
+
+// observe follows which services run.
+func (w *world) observe() {
+	now := w.elapsed()
+	for _, s := range w.services {
+		var at cluster.NodeID
+		for _, h := range w.hosts {
+			if !h.power || w.sim.Frozen(h.id) {
+				continue
+			}
+			all := len(s.parts) > 0
+			for _, part := range s.parts {
+				all = all && h.parts[s.name+"/"+part] == up
+			}
+			if all {
+				at = h.id
+			}
+		}
+		if at == s.node {
+			continue
+		}
+		w.account(s, now)
+		if s.node != 0 && w.cfg.Trace {
+			w.res.Spans = append(w.res.Spans, Span{s.node, s.name, s.since, now})
+		}
+		if s.node = at; at != 0 {
+			if s.last != 0 && s.last != at {
+				s.stats.Moves++
+			}
+			if !s.began {
+				s.began, s.first = true, now
+			}
+			s.last = at
+		} else if s.began {
+			s.stats.Outages++
+		}
+		s.since = now
+	}
+}
+
+func (w *world) account(s *service, now time.Duration) {
+	if !s.began {
+		return
+	}
+	if d := now - s.since; s.node != 0 {
+		s.stats.Up += d
+	} else {
+		s.stats.Longest = max(s.stats.Longest, d)
+	}
+}

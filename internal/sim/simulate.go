@@ -1,0 +1,370 @@
+// Package sim runs a whole cluster in virtual time: rgmanager, fenced and qdiskd
+// as they ship, the methods of the very cluster.conf and the z/VM fence agents, on a
+// simulated engine (clustersim), z/VM (vmsim), quorum disk (disksim) and simulated
+// resource agents. Faults come at random from a seed, and what must never happen is
+// watched at every step. Equal seeds give equal runs, on every machine.
+//
+// "haobox simulate" runs the services of somebody's cluster.conf through months:
+//
+//	result := sim.Run(sim.Config{Conf: cfg, Rules: rules, Seed: 7, Faults: time.Hour, Fencing: true})
+//	for _, v := range result.Violations { ... }
+//
+// A Story is short and has many faults, above all of what fences; tests and "make
+// soak" tell them:
+//
+//	result := sim.StoryOf(7).Tell(false)
+//
+// What it leaves out: real resource agents, the content of services, and, unless
+// Config.Fencing is set, fenced.
+package sim
+
+import (
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/sim/clustersim"
+	"github.com/haobox/haobox/internal/sim/disksim"
+)
+
+// Config describes a run.
+type Config struct {
+	Conf *config.Config
+	// Rules of the resource types; they are not changed.
+	Rules resource.Rules
+	// Updates are later versions of the configuration, which some runs switch
+	// to one after the other.
+	Updates []*config.Config
+	Seed    uint64
+	// Faults is how long faults happen; afterwards everything is repaired and
+	// the services have Settle (0 means DefaultSettle) to be well again.
+	Faults, Settle time.Duration
+	// Every is the mean time between faults; 0 means 12 s.
+	Every time.Duration
+	// Trace keeps a timeline and the spans for a picture.
+	Trace bool
+	// Calm leaves out what only people do: requests, and restarts of daemons.
+	Calm bool
+	// Together adds pauses of several nodes at the same time, while the network
+	// splits or others fail.
+	Together bool
+	// Shortages is how many of a hundred faults are these: for a while a node has
+	// no descriptors, processes or memory left, or somebody who knows about a
+	// resource is silent. No agent finds or does anything then.
+	Shortages int
+	// Fencing runs the code of fenced, its methods and the z/VM agents; if not,
+	// a machine is fenced after a random time, by any quorate part that does not
+	// see it. See Assumptions.
+	Fencing bool
+	// Events is how many of a hundred faults z/VM reports to fenced, truly or not
+	// (eventFaults). With 0 it reports nothing. It needs Fencing.
+	Events int
+	// HandOvers is how many of a hundred faults are these: fenced and rgmanager of a node
+	// do not hear each other for a while, and fenced may be stopped meanwhile. It needs Fencing.
+	HandOvers int
+	// Blackouts is how many of a hundred faults are these: a person decides something, and
+	// all nodes may lose their power just then.
+	Blackouts int
+	// Releases gives each daemon that starts a random release, as in an update that goes
+	// back and forth: it knows only the protocol versions of that release.
+	Releases bool
+	// Stop, if set, is asked at every step; true ends the run (Result.Stopped).
+	Stop func() bool
+}
+
+// DefaultSettle is longer than the slowest repair: a boot (60 s), a fencing
+// that begins then, retries of services (RetryAfter), twice.
+const DefaultSettle = 8 * time.Minute
+
+// Line is an entry of the timeline.
+type Line struct {
+	At time.Duration
+	// Node is 0 for what is outside of all nodes.
+	Node cluster.NodeID
+	// Fault: made by the simulation; otherwise it is a line of the node's log.
+	Fault bool
+	Level slog.Level
+	Text  string
+}
+
+// Span is a bar of the picture: a service that runs on a node, or a node that
+// is "off" or "frozen".
+type Span struct {
+	Node     cluster.NodeID
+	What     string
+	From, To time.Duration
+}
+
+// ServiceStats is what became of a service.
+type ServiceStats struct {
+	Name string
+	// Up is how long it ran, of the time since it first ran; Longest is its
+	// longest outage.
+	Up, Total, Longest time.Duration
+	Outages, Moves     int
+}
+
+// Result is a finished run.
+type Result struct {
+	Seed       uint64
+	Violations []string
+	Services   []ServiceStats
+	Faults     int
+	Length     time.Duration
+	Lines      []Line
+	Spans      []Span
+	// Failure says in one line why the run ended too early: the simulation itself
+	// is wrong, or a core panics. The timeline has the rest. The other results
+	// mean nothing then.
+	Failure string
+	// Stopped: Config.Stop ended the run, and the other results mean nothing.
+	Stopped bool
+	// Disk counts what happened to the quorum disk; nil without one.
+	Disk *disksim.Stats
+	// Counts are of other things that happened.
+	Counts map[string]int
+}
+
+// world is a run.
+type world struct {
+	cfg      Config
+	sim      *clustersim.Sim
+	rng      *rand.Rand
+	hosts    []*host
+	services []*service
+	res      *Result
+	calm     bool // faults are over
+	seen     map[string]bool
+	version  int // of Updates
+	faults   int
+	fenceBad time.Duration // fencing fails until then
+	looking  bool
+	quiet    time.Duration    // no faults until then
+	fences   *fences          // nil without Config.Fencing
+	disk     *disksim.Cluster // nil without a quorum disk
+	parted   bool
+	healedAt time.Duration
+	choices  []*choice
+	story    *story // nil for a configuration of somebody
+	// skipped is how much of the story's time skipTo has left out. Nothing is
+	// skipped before faultEnd, nor until the cluster has been well for memory.
+	skipped, faultEnd, memory time.Duration
+}
+
+// epoch is the time of day at which runs begin.
+func epoch() time.Time { return time.Unix(1_000_000_000, 0).UTC() }
+
+// crashed ends a run in which the simulation itself is wrong, or a core panics.
+func (w *world) crashed(why any, stack []byte) {
+	at := w.elapsed().Round(time.Millisecond)
+	text, _, _ := strings.Cut(fmt.Sprint(why), "\n")
+	w.res.Failure = fmt.Sprintf("%v into the story: %s", at, text)
+	w.line(0, true, slog.LevelError, "the story cannot go on: %s", text)
+	for line := range strings.Lines(string(stack)) {
+		w.line(0, true, executor.LevelDebug, "%s", strings.TrimSuffix(line, "\n"))
+	}
+	w.res.Length = w.elapsed()
+}
+
+// Run runs one seed. It does not panic: see Result.Failure.
+func Run(cfg Config) (r *Result) {
+	if cfg.Settle <= 0 {
+		cfg.Settle = DefaultSettle
+	}
+	if cfg.Every <= 0 {
+		cfg.Every = 12 * time.Second
+	}
+	return newWorld(cfg, 0x72676d).tell((*world).play)
+}
+
+func newWorld(cfg Config, stream uint64) *world {
+	return &world{cfg: cfg, sim: clustersim.New(clustersim.Config{}), rng: rand.New(rand.NewPCG(cfg.Seed, stream)),
+		res: &Result{Seed: cfg.Seed, Counts: map[string]int{}}, seen: map[string]bool{}}
+}
+
+// tell has a run played.
+func (w *world) tell(play func(*world)) (r *Result) {
+	defer func() {
+		if p := recover(); p != nil {
+			w.crashed(p, debug.Stack())
+			r = w.res
+		}
+	}()
+	play(w)
+	return w.res
+}
+
+// build makes the cluster of the configuration, with all nodes off.
+func (w *world) build() {
+	c := w.cfg.Conf
+	sc := clustersim.Config{TwoNode: c.Cman.TwoNode && len(c.Nodes) == 2, Seed: w.cfg.Seed, Token: c.Totem.Token, Consensus: c.Totem.Consensus}
+	if w.story != nil {
+		sc.Token, sc.Consensus, sc.LinkUp = w.story.token, 0, w.story.token/2
+	}
+	setups, why := diskSetups(c)
+	if c.Cman.ExpectedVotes > 0 && (c.Quorumd == nil || why == "") {
+		sc.Expected = c.Cman.ExpectedVotes
+	}
+	if setups != nil {
+		sc.DeviceVotes, sc.DeviceTimeout = c.DeviceVotes(), c.Cman.QuorumDevPoll
+	}
+	for _, n := range c.Nodes {
+		sc.Nodes = append(sc.Nodes, clustersim.NodeConfig{ID: cluster.NodeID(n.ID), Name: n.Name, Votes: n.Votes})
+		w.hosts = append(w.hosts, &host{w: w, id: cluster.NodeID(n.ID), name: n.Name})
+	}
+	slices.SortFunc(w.hosts, func(a, b *host) int { return int(a.id) - int(b.id) })
+	w.sim = clustersim.New(sc)
+	w.memory = longestMemory(c.Doc.Root)
+	w.learn(c)
+	if w.cfg.Fencing {
+		w.fences = newFences(w)
+	}
+	if setups != nil {
+		w.addDisk(setups)
+	}
+}
+
+// play is the run of a configuration.
+func (w *world) play() {
+	w.build()
+	if w.disk != nil {
+		w.cfg.Settle += diskSettle * w.cfg.Conf.Quorumd.MasterRecovery()
+		w.cfg.Settle += 2 * w.disk.Members[0].Setup.Watchdog // an engine may hang that long, and then the watchdog expires
+	}
+	for _, h := range w.hosts {
+		w.sim.After(w.upTo(3*time.Second), func() { h.boot() })
+	}
+	start := 20 * time.Second
+	end := start + w.cfg.Faults
+	w.sim.At(start, func() { w.nextFault(end) })
+	if w.run(end); w.res.Stopped {
+		return
+	}
+	w.repair()
+	w.settle()
+	if w.judge(); len(w.res.Violations) > 0 {
+		w.dump()
+	}
+	w.finish()
+}
+
+// count counts what happened, so that a test can see that the faults bite.
+func (w *world) count(what string) { w.res.Counts[what]++ }
+
+// elapsed is the time of the story.
+func (w *world) elapsed() time.Duration { return w.sim.Now() + w.skipped }
+
+// run goes on until a time of the story.
+func (w *world) run(end time.Duration) {
+	w.until(end-w.elapsed(), func() bool {
+		w.res.Stopped = w.res.Stopped || w.cfg.Stop != nil && w.cfg.Stop()
+		return w.elapsed() >= end || w.res.Stopped
+	})
+}
+
+// until goes on until done says so, for limit at most, and returns what it says
+// then. After every event the rules of the disk are looked at.
+func (w *world) until(limit time.Duration, done func() bool) bool {
+	return w.sim.Until(limit, func() bool {
+		if w.disk != nil {
+			w.disk.Check()
+		}
+		return done()
+	})
+}
+
+// now is what daemons take for the time of day.
+func (w *world) now() time.Time { return epoch().Add(w.sim.Now()) }
+
+// upTo is a random time up to d.
+func (w *world) upTo(d time.Duration) time.Duration { return time.Duration(w.rng.Int64N(int64(d) + 1)) }
+
+// between is a random time.
+func (w *world) between(a, b time.Duration) time.Duration { return a + w.upTo(b-a) }
+
+func (w *world) chance(percent int) bool { return w.rng.IntN(100) < percent }
+
+func (w *world) host(id cluster.NodeID) *host {
+	for _, h := range w.hosts {
+		if h.id == id {
+			return h
+		}
+	}
+	return nil
+}
+
+func (w *world) line(id cluster.NodeID, fault bool, level slog.Level, format string, args ...any) {
+	if w.cfg.Trace {
+		w.res.Lines = append(w.res.Lines, Line{w.elapsed(), id, fault, level, fmt.Sprintf(format, args...)})
+	}
+}
+
+// violation keeps what must not happen, each kind of it once.
+func (w *world) violation(rule, format string, args ...any) {
+	text := fmt.Sprintf("%v %s: ", w.elapsed().Round(time.Millisecond), rule) + fmt.Sprintf(format, args...)
+	w.line(0, true, slog.LevelError, "VIOLATION %s", text)
+	if !w.seen[rule] {
+		w.seen[rule] = true
+		w.res.Violations = append(w.res.Violations, text)
+	}
+}
+
+// conf is the newest configuration.
+func (w *world) conf() *config.Config {
+	if w.version > 0 {
+		return w.cfg.Updates[w.version-1]
+	}
+	return w.cfg.Conf
+}
+
+// pause is Options.Pause.
+func (w *world) pause() time.Duration { return executor.PauseFor(w.cfg.Conf) }
+
+// finish closes the books.
+func (w *world) finish() {
+	now := w.elapsed()
+	for _, s := range w.services {
+		w.account(s, now)
+		if s.node != 0 && w.cfg.Trace {
+			w.res.Spans = append(w.res.Spans, Span{s.node, s.name, s.since, now})
+		}
+		if s.began {
+			s.stats.Total = now - s.first
+		}
+		w.res.Services = append(w.res.Services, s.stats)
+	}
+	for _, h := range w.hosts {
+		if !h.power {
+			h.span("off", h.offFrom)
+		}
+		if h.proc != nil {
+			h.proc.Close()
+		}
+	}
+	w.res.Faults, w.res.Length = w.faults, now
+	if w.disk != nil {
+		w.res.Disk = &w.disk.Stats
+	}
+}
+
+// String is the result in one line.
+func (r *Result) String() string {
+	return fmt.Sprintf("seed %d: %d faults in %v, %d violations", r.Seed, r.Faults, r.Length, len(r.Violations))
+}
+
+// dump shows all cores in the timeline.
+func (w *world) dump() {
+	for _, h := range w.hosts {
+		if h.proc != nil {
+			w.line(h.id, true, executor.LevelDebug, "%s", h.proc.Core().Dump())
+		}
+	}
+}

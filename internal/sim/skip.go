@@ -1,0 +1,102 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+const (
+	// longGap is the shortest time between two faults of which a part is skipped.
+	longGap = 3 * time.Minute
+	// wellEvery is how often the cluster is inspected in such a gap.
+	wellEvery = 3 * time.Second
+)
+
+// longestMemory returns how long rgmanager remembers restarts and failures of the
+// services below an element.
+func longestMemory(e *xmldoc.Element) (d time.Duration) {
+	for _, name := range []string{"restart_expire_time", "__restart_expire_time", "__failure_expire_time"} {
+		d = max(d, time.Duration(resource.ParseTime(e.Get(name)))*time.Second)
+	}
+	for _, child := range e.Elements() {
+		d = max(d, longestMemory(child))
+	}
+	return d
+}
+
+// lasts notes that a fault goes on for d, even if the cluster looks well. It returns d.
+func (w *world) lasts(d time.Duration) time.Duration {
+	w.faultEnd = max(w.faultEnd, w.sim.Now()+d)
+	return d
+}
+
+// skipTo calls then at a time of the story. Once the cluster is well and has forgotten
+// its last failure, nothing but heartbeats would happen until then. So only the story's
+// clock goes on, and those of the daemons stand still. The same goes for a cluster that
+// has had Config.Settle to recover: it waits for a person.
+func (w *world) skipTo(at time.Duration, then func()) {
+	began, unwell := w.sim.Now(), w.sim.Now()
+	var look func()
+	look = func() {
+		now, left := w.sim.Now(), at-w.elapsed()
+		if now < max(began, w.faultEnd, w.fenceBad)+w.cfg.Settle && !w.well() {
+			unwell = now
+		}
+		// A cluster that stays unwell is inspected less and less often.
+		switch wait := max(wellEvery, (now-began)/16); {
+		case left <= wait:
+			w.sim.After(left, then)
+		case now-unwell <= w.memory+wait:
+			w.sim.After(wait, look)
+		default:
+			w.line(0, true, executor.LevelInfo, "nothing happens for %v", left.Round(time.Second))
+			w.skipped += left
+			then()
+		}
+	}
+	look()
+}
+
+// settle lets the cluster become well. With a disk it goes on only as long as it
+// is not, once people have done what they do then.
+func (w *world) settle() {
+	end := w.elapsed() + w.cfg.Settle
+	if w.disk == nil {
+		w.run(end)
+		return
+	}
+	const people, again = 5 * time.Minute, 10 * time.Second
+	w.run(min(w.elapsed()+people, end))
+	for w.elapsed() < end && !w.well() {
+		w.run(min(w.elapsed()+again, end))
+	}
+}
+
+// well says that nothing is wrong and nothing under way.
+func (w *world) well() bool {
+	if w.parted || w.sim.Now() < max(w.fenceBad, w.faultEnd) || w.disk != nil && (w.disk.Faulty() || w.disk.Settled() != "") {
+		return false
+	}
+	return !slices.ContainsFunc(w.hosts, func(h *host) bool { return !h.well() })
+}
+
+func (h *host) well() bool {
+	if !h.power || !h.engine || h.w.sim.Frozen(h.id) || h.shooting || h.proc == nil || h.proc.runs > 0 || !h.proc.Core().Ready() || !h.proc.quorate {
+		return false
+	}
+	if h.w.fences != nil && h.outside() != "" {
+		return false
+	}
+	for _, c := range h.parts {
+		if c != up {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(h.proc.Core().Status().Services, func(s executor.ServiceStatus) bool {
+		return s.State != executor.Started && s.State != executor.Failed && s.State != executor.Disabled
+	})
+}

@@ -1,0 +1,662 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/sim/disksim"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+)
+
+// Story is a short story of a random cluster of z/VM guests: many faults in a row,
+// above all of what fences. Then all faults are repaired, an operator starts what is
+// off, and everything has to be well within a bound.
+type Story struct {
+	Seed  uint64
+	Nodes int
+	// Race is the policy; with Split the story is one split of two nodes whose
+	// devices work, and one of them has to survive it.
+	Race  fencing.Race
+	Split bool
+	// Steps is how many faults happen.
+	Steps int
+	// Off makes the agents switch guests off and not on again.
+	Off bool
+	// Together adds pauses of several nodes at the same time.
+	Together bool
+	// Services makes rgmanager a part of the story, Disk a quorum disk.
+	Services, Disk bool
+	// Upkeep is a story without faults, in which people restart, stop and disarm.
+	Upkeep bool
+}
+
+// StoryOf returns the story of a seed.
+func StoryOf(seed uint64) Story {
+	r := rand.New(rand.NewPCG(seed, 0x7768617469660a))
+	s := Story{Seed: seed, Nodes: 2 + r.IntN(4), Race: fencing.Race(r.IntN(4)), Steps: 5 + r.IntN(20), Off: r.IntN(2) == 0}
+	s.Together = seed%5 >= 3
+	if seed%4 == 0 {
+		s.Split, s.Nodes, s.Off, s.Race = true, 2, true, fencing.Race(1+r.IntN(3))
+	}
+	return s
+}
+
+// DiskStoryOf returns the story of a seed with a quorum disk in it, and in some with
+// services.
+func DiskStoryOf(seed uint64) Story {
+	s := StoryOf(seed)
+	s.Disk, s.Services = true, !s.Split && seed%3 == 0
+	if s.Nodes == 2 && seed%8 < 6 {
+		s.Race = fencing.RaceQdisk
+	}
+	return s
+}
+
+// story is a Story that is told.
+type story struct {
+	Story
+	w *world
+	// token is the simulated cluster's. It is short, to make stories short; a quorum
+	// disk needs a longer one.
+	token time.Duration
+	// late is how long after its first boot somebody starts the cluster on a node.
+	late map[cluster.NodeID]time.Duration
+	// trouble counts the rounds in which the operator found a node in a bad state.
+	trouble map[cluster.NodeID]int
+}
+
+// Tell runs a story. It does not panic: see Result.Failure.
+func (x Story) Tell(trace bool) *Result {
+	w := newWorld(Config{Rules: resource.Builtin(), Seed: x.Seed, Fencing: true, Together: x.Together, Trace: trace}, 1)
+	w.story = &story{Story: x, w: w, token: time.Second, late: map[cluster.NodeID]time.Duration{}, trouble: map[cluster.NodeID]int{}}
+	return w.tell(func(w *world) { w.story.play() })
+}
+
+func (s *story) play() {
+	w := s.w
+	text := s.clusterConf()
+	doc, err := config.Parse("cluster.conf", []byte(text))
+	if err != nil {
+		panic(err)
+	}
+	w.cfg.Conf = config.Decode(doc)
+	w.note("%+v\n%s", s.Story, text)
+	w.build()
+	most := w.rng.IntN(3)
+	for _, h := range w.hosts {
+		s.late[h.id] = w.upTo(time.Duration(most) * 30 * time.Second)
+		w.fences.hv.Do(zvmsim.SetGuest{Guest: h.guest, State: zvmsim.On})
+	}
+	switch {
+	case s.Upkeep:
+		s.upkeep()
+	case s.Split:
+		s.split()
+	default:
+		s.faults()
+	}
+	w.finish()
+}
+
+// note writes a line of the simulation's doing.
+func (w *world) note(format string, args ...any) {
+	w.line(0, true, executor.LevelInfo, format, args...)
+}
+
+// boots is how long a node takes until its cluster is started.
+func (s *story) boots(h *host) time.Duration {
+	late := s.late[h.id]
+	delete(s.late, h.id)
+	return late + s.w.between(500*time.Millisecond, 2500*time.Millisecond)
+}
+
+// delays are those of z/VM.
+func (s *story) delays() zvmsim.Delays {
+	d := zvmsim.Delays{Logoff: s.w.upTo(1500 * time.Millisecond), LogoffSpread: time.Second, Logon: 500 * time.Millisecond, Answer: time.Millisecond, AnswerSpread: 20 * time.Millisecond}
+	if s.w.rng.IntN(8) == 0 && !s.Split {
+		d.LogoffSpread = 40 * time.Second // longer than the agent waits
+	}
+	return d
+}
+
+// liar is a bad agent, as they are found: it may say that a guest is off without
+// having done anything, but its status is right.
+const liar = "fence_old"
+
+// badAgent says how an agent fails before it has done anything; nil if it hangs.
+func (s *story) badAgent(agent, action string) (how *method.Ended, bad bool) {
+	r := s.w.rng
+	if !s.w.calm && !s.Split {
+		switch r.IntN(20) {
+		case 0:
+			return &method.Ended{Failure: method.CannotExec, Detail: "no such file"}, true
+		case 1:
+			return &method.Ended{Failure: method.Killed}, true
+		case 2:
+			return nil, true
+		}
+	}
+	return &method.Ended{}, agent == liar && action != "status" && r.IntN(2) == 0
+}
+
+// clusterConf writes the cluster.conf of the story. Guests may run on any member of
+// the z/VM cluster, so one device names all members.
+func (s *story) clusterConf() string {
+	r := s.w.rng
+	var b strings.Builder
+	quorum := ""
+	switch {
+	case s.Disk:
+		quorum = s.diskConf()
+	case s.Nodes == 2:
+		quorum = `<cman two_node="1" expected_votes="1"/>`
+	}
+	// The engine notices silence after token and consensus in one.
+	silence := (s.token + s.token/5).Milliseconds()
+	fmt.Fprintf(&b, "<cluster name=\"story\" config_version=\"1\">\n<totem token=\"%d\" consensus=\"%d\"/>\n%s\n", silence, silence, quorum)
+	members := "ZVM1"
+	if r.IntN(3) == 0 && !s.Split {
+		members = "ZVM1,ZVM2"
+	}
+	action, failDelay := "", 0
+	if s.Off {
+		action = ` action="off"`
+	}
+	if r.IntN(4) == 0 {
+		failDelay = r.IntN(4)
+	}
+	fmt.Fprintf(&b, "<fence_daemon post_join_delay=\"6\" post_fail_delay=\"%d\" fence_race=\"%s\"/>\n<clusternodes>\n", failDelay, s.Race)
+	backup := r.IntN(4) == 0 && !s.Split
+	for id := 1; id <= s.Nodes; id++ {
+		delay, old := "", ""
+		if r.IntN(8) == 0 {
+			delay = fmt.Sprintf(" delay=\"%d\"", r.IntN(5))
+		}
+		if backup {
+			old = fmt.Sprintf("<method name=\"old\"><device name=\"old\" port=\"CNODE%d\"%s verify=\"1\"/></method>", id, action)
+		}
+		fmt.Fprintf(&b, "<clusternode name=\"CNODE%[1]d\" nodeid=\"%[1]d\"><fence%[2]s>%[3]s<method name=\"zvm\"><device name=\"all\" port=\"CNODE%[1]d\"%[4]s/></method></fence></clusternode>\n",
+			id, delay, old, action)
+	}
+	fmt.Fprintf(&b, "</clusternodes>\n<fencedevices><fencedevice name=\"all\" agent=\"fence_zvmip\" ipaddr=\"%[1]s\" agent_limit=\"60\"/>"+
+		"<fencedevice name=\"old\" agent=\"%[2]s\" ipaddr=\"%[1]s\" agent_limit=\"60\"/></fencedevices>\n", members, liar)
+	if s.Services {
+		b.WriteString(`<rm><failoverdomains><failoverdomain name="d" ordered="1"><failoverdomainnode name="CNODE1" priority="1"/>` +
+			`<failoverdomainnode name="CNODE2" priority="2"/></failoverdomain></failoverdomains>` +
+			`<service name="web" domain="d"><ip address="10.0.0.1"/><script name="w" file="/w"/></service>` +
+			`<service name="db" recovery="relocate"><script name="d" file="/d"/></service></rm>`)
+	}
+	b.WriteString("</cluster>\n")
+	return b.String()
+}
+
+// diskConf writes the elements that make a quorum disk which leaves a last man
+// standing, and sets the token that goes with it.
+func (s *story) diskConf() string {
+	r := s.w.rng
+	flag := func(set bool) int {
+		if set {
+			return 1
+		}
+		return 0
+	}
+	tko := 4 + r.IntN(3)
+	up := max(2, tko/3)
+	upgrade, master := 1+r.IntN(2), max(tko/2, up+1)
+	s.token = max(10, time.Duration(tko+upgrade+master+1)) * time.Second
+	return fmt.Sprintf("<cman expected_votes=\"%d\" quorum_dev_poll=\"%d\"/>\n", 2*s.Nodes-1, s.token.Milliseconds()) +
+		fmt.Sprintf("<quorumd label=\"story\" interval=\"1\" tko=\"%d\" tko_up=\"%d\" upgrade_wait=\"%d\" master_wait=\"%d\" votes=\"%d\" "+
+			"reboot=\"%d\" allow_kill=\"%d\" io_timeout=\"%d\" paranoid=\"%d\" stop_cman=\"%d\" max_error_cycles=\"%d\" master_wins=\"%d\"/>",
+			tko, up, upgrade, master, s.Nodes-1, flag(r.IntN(4) > 0), flag(r.IntN(4) > 0), flag(r.IntN(4) == 0), flag(r.IntN(8) == 0),
+			flag(r.IntN(8) == 0), 3*flag(r.IntN(6) == 0), flag(s.Nodes == 2 && r.IntN(2) == 0))
+}
+
+// pass lets the story go on, up to a broken rule.
+func (s *story) pass(d time.Duration) { s.w.until(d, s.broken) }
+
+func (s *story) broken() bool { return len(s.w.res.Violations) > 0 }
+
+// becomes waits until something is well: why says what is not, "" for nothing.
+func (s *story) becomes(rule string, limit time.Duration, why func() string) {
+	text, look := "", time.Duration(0)
+	if !s.w.until(limit, func() bool {
+		if s.broken() {
+			return true
+		}
+		if s.w.sim.Now() < look {
+			return false
+		}
+		look = s.w.sim.Now() + 200*time.Millisecond // often enough
+		text = why()
+		return text == ""
+	}) {
+		s.w.violation(rule, "%v after the faults: %s", limit, text)
+	}
+}
+
+// faults is the general story.
+func (s *story) faults() {
+	w := s.w
+	if w.rng.IntN(3) > 0 { // else the faults begin while all start
+		s.pass(15 * time.Second)
+	}
+	for range s.Steps {
+		if s.broken() {
+			return
+		}
+		if w.disk != nil && w.chance(50) {
+			w.disk.Fault(w.disk.Members[w.rng.IntN(len(w.disk.Members))])
+		} else {
+			s.fault()
+		}
+		pause := 6 * s.token
+		if s.Disk {
+			pause = 2 * s.token // often within the limits of the disk
+		}
+		s.pass(w.upTo(pause))
+	}
+	s.mend()
+	// Retries pause for half a minute, agents take 20 s, guests up to 40 s, and the
+	// operator looks every 10 s.
+	s.becomes("well again", 20*time.Minute, s.fencing)
+	if w.disk != nil {
+		s.becomes("quorum disk", 5*time.Minute, w.disk.Settled)
+	}
+	if s.Services {
+		s.becomes("runs again", 5*time.Minute, s.services)
+	}
+}
+
+// fencing says what is not well in the fence domain.
+func (s *story) fencing() string {
+	for _, h := range s.w.hosts {
+		if why := h.outside(); why != "" {
+			return h.name + " " + why
+		}
+	}
+	return ""
+}
+
+// outside says why a host is not a full member of a healthy fence domain.
+func (h *host) outside() string {
+	switch {
+	case !h.power:
+		return "does not run"
+	case h.w.sim.Frozen(h.id):
+		return "is frozen"
+	case h.fenced == nil:
+		return "has no fenced"
+	}
+	switch in := h.fenced.Core().Info(); {
+	case !in.Current || in.Stale:
+		return "does not know the domain"
+	case len(in.Members) != len(h.w.hosts):
+		return "does not see all in the domain"
+	case len(in.Victims) > 0:
+		return "has victims"
+	case in.Wait != fencing.WaitNone:
+		return "waits for " + in.Wait.String()
+	}
+	return ""
+}
+
+// services says which service does not run.
+func (s *story) services() string {
+	for _, h := range s.w.hosts {
+		if h.proc == nil || !h.proc.Core().Ready() {
+			return h.name + " has no working rgmanager"
+		}
+		for _, x := range h.proc.Core().Status().Services {
+			switch {
+			case x.State == executor.Failed:
+			case x.State != executor.Started:
+				return x.Name + " is " + x.StateText
+			case s.w.service(x.Name).node != x.Owner:
+				return x.Name + " does not run on " + x.OwnerName
+			}
+		}
+	}
+	return ""
+}
+
+// split is the story of a race: two nodes that are well lose each other, while what
+// decides the race is changing.
+func (s *story) split() {
+	w := s.w
+	s.becomes("two nodes", 5*time.Minute, s.fencing)
+	master := 0
+	if w.disk != nil {
+		master = s.beforeSplit()
+	}
+	if s.broken() {
+		return
+	}
+	for range w.rng.IntN(6) {
+		w.sim.After(w.upTo(20*time.Millisecond), func() {
+			switch d := w.anyHost().fenced; {
+			case s.Disk && (d == nil || s.Race == fencing.RaceQdisk): // the disk decides, and an evicted node may be down
+			case s.Race == fencing.RaceQdisk:
+				d.Step(fencing.QuorumDisk{Master: w.anyHost().id})
+			default:
+				d.Step(fencing.Weight{Weight: uint32(w.rng.IntN(3))})
+			}
+		})
+	}
+	s.pass(w.upTo(25 * time.Millisecond))
+	w.note("split")
+	split, lives := w.sim.Now(), w.hosts[0].life+w.hosts[1].life
+	w.sim.Partition([]cluster.NodeID{1})
+	s.pass(3 * time.Minute)
+	alive := slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return !h.power })
+	if s.broken() || len(alive) == 2 && w.hosts[0].life+w.hosts[1].life != lives {
+		return // one lost the disk as well and rebooted: it waits for the other, or for a person
+	}
+	if len(alive) != 1 {
+		w.violation("fence race", "%d of 2 nodes survived the split", len(alive))
+		return
+	}
+	w.count("races")
+	h := alive[0]
+	if master != 0 {
+		if h.id != cluster.NodeID(master) {
+			w.violation("fence race", "node %d had the master of the disk and did not survive the split", master)
+		}
+		// The engine notices; post_fail_delay is up to 3 s, a node's delay up to 4 s;
+		// who is second waits for a turn, which is longer than all that.
+		if late := w.fences.began - split; s.Race == fencing.RaceQdisk && late > s.token+s.token/5+8*time.Second {
+			w.violation("fence race", "node %d has the master of the disk and fences %v after the split: as if it came second", master, late)
+		}
+	}
+	if h.fenced == nil || slices.ContainsFunc(h.fenced.Core().Nodes(), func(n fencing.NodeView) bool { return n.ID != h.id && n.State != fencing.StateOff }) {
+		w.violation("fence race", "the node that survived does not know that the other is off")
+	}
+}
+
+// beforeSplit prepares the split of two nodes with a disk: in some stories there is a
+// master that both sides know, which is returned, and in others something happens to
+// the disk about then. But one machine keeps all that it needs.
+func (s *story) beforeSplit() (master int) {
+	w, q := s.w, s.w.disk
+	mine, last, k := q.Members[w.rng.IntN(2)], w.upTo(q.Span), w.rng.IntN(6)
+	if k > 3 {
+		// The lowest becomes master first; stopped in order, it is followed by the
+		// other one, which stays it.
+		if d := q.Members[0].Host.Daemon(); k == 5 && d != nil {
+			s.pass(30 * time.Second)
+			d.Tell(quorumdisk.Stop{})
+			s.pass(30 * time.Second)
+		}
+		s.becomes("quorum disk", 5*time.Minute, q.Settled)
+		s.pass(3 * time.Second) // fenced knows it, on both
+		if d := mine.Host.Daemon(); d != nil {
+			return d.Master()
+		}
+		return 0
+	}
+	w.sim.After(w.upTo(2*s.token), func() {
+		switch k {
+		case 0, 1:
+			w.note("%s loses its way to the disk: %s", mine.Name, disksim.PathFails+disksim.Path(k))
+			mine.Port.SetPath(disksim.PathFails + disksim.Path(k))
+			w.sim.After(last, func() { mine.Port.SetPath(disksim.PathGood) })
+		case 2:
+			mine.Kill(last)
+		case 3:
+			w.note("%s clock is stuck", mine.Name)
+			mine.Clock.Stuck = true
+		}
+	})
+	return 0
+}
+
+// fault makes one thing go wrong, or right.
+func (s *story) fault() {
+	w, hv := s.w, s.w.fences.hv
+	w.faults++
+	if s.Together && w.rng.IntN(6) == 0 {
+		w.pauseSome()
+		return
+	}
+	h := w.anyHost()
+	smapi := func(state zvmsim.MemberState, members ...string) {
+		w.note("z/VM: SMAPI of %v is %s", members, state)
+		for _, m := range members {
+			hv.Do(zvmsim.SetMember{Member: m, State: state})
+		}
+	}
+	switch k := w.rng.IntN(26); {
+	case k < 3:
+		w.note("%s crashes", h.name)
+		hv.Do(zvmsim.Die{Guest: h.guest})
+	case k == 3:
+		h.off("it halts") // its guest stays logged on
+	case k < 7:
+		if h.power && !w.sim.Frozen(h.id) {
+			w.note("%s is frozen", h.name)
+			h.freeze()
+			if w.rng.IntN(3) > 0 {
+				h.thawIn(w.upTo(8 * time.Second))
+			}
+		}
+	case k < 9:
+		h.thaw()
+	case k < 11:
+		w.split()
+	case k < 14:
+		w.note("the network is whole")
+		w.sim.Heal()
+	case k < 16:
+		states := []zvmsim.MemberState{zvmsim.MemberUp, zvmsim.MemberNoService, zvmsim.MemberHung, zvmsim.MemberFull}
+		smapi(states[w.rng.IntN(len(states))], hv.Members[w.rng.IntN(len(hv.Members))])
+	case k < 18:
+		texts := []string{"do=lost-answer,count=3", "do=not-executed,count=2", "do=drop,count=3", "do=silence,count=2", "do=garbage,count=2",
+			"do=code,rc=396,rs=1,count=4", "do=truncate,at=7,count=2", "do=late,delay=2s,count=1", "do=refuse,count=4", "do=reset,count=2", "do=one-byte,count=9"}
+		text := texts[w.rng.IntN(len(texts))]
+		rule, err := zvmsim.ParseFault(text)
+		if err != nil {
+			panic(err)
+		}
+		w.note("z/VM: fault %s", text)
+		hv.Do(zvmsim.AddFault{Fault: rule})
+	case k < 20:
+		s.start(h)
+	case k == 20:
+		h.loseEngine()
+	case k == 21:
+		// A node is out of order and cannot be fenced: somebody has to come.
+		w.note("%s breaks down, and SMAPI with it", h.name)
+		hv.Do(zvmsim.Die{Guest: h.guest})
+		smapi(zvmsim.MemberNoService, hv.Members...)
+		w.sim.After(w.between(5*time.Second, 35*time.Second), func() {
+			if !w.calm {
+				s.vouch()
+			}
+		})
+	case k == 22:
+		s.fenceNode(h)
+	case k == 25:
+		// A person starts a node although others are missing, rightly or not.
+		if d := h.fenced; d.runs() && s.Nodes == 2 && !s.Disk {
+			w.note("%s is started alone", h.name)
+			_ = d.engine.(cluster.Admin).SetExpected(context.Background(), 1) // refused while both are there
+		}
+	default:
+		if s.fencedFault(h); s.Services && h.proc != nil && !w.sim.Frozen(h.id) && w.chance(50) {
+			w.note("rgmanager of %s is killed", h.name)
+			h.proc.kill()
+			life := h.life
+			w.sim.After(w.upTo(5*time.Second), func() { h.startProc(life) })
+		}
+	}
+}
+
+// start is an operator who finds a guest logged off.
+func (s *story) start(h *host) {
+	if s.w.fences.hv.State(h.guest) == zvmsim.Off {
+		s.w.note("the operator starts %s", h.name)
+		s.w.fences.hv.Do(zvmsim.LogOn{Guest: h.guest})
+	}
+}
+
+// fencedFault is a fault of fenced, or what people do with it.
+func (s *story) fencedFault(h *host) {
+	w, d := s.w, h.fenced
+	if !d.runs() {
+		return
+	}
+	switch k := w.rng.IntN(10); {
+	case k < 3:
+		w.note("fenced of %s is killed", h.name)
+		d.end()
+		w.sim.Kill(d.engine)
+		// systemd or a person starts it again, or not for a long time.
+		h.After(w.upTo(20*time.Second), h.startFenced)
+	case k < 7 && !s.Services:
+		d.Step(fencing.Weight{Weight: uint32(w.rng.IntN(4))})
+	case k == 7 && !s.Disk:
+		d.Step(fencing.QuorumDisk{Master: cluster.NodeID(w.rng.IntN(len(w.hosts) + 1))})
+	case k < 8: // rgmanager or qdiskd says it
+	case k == 8 && w.chance(50):
+		w.note("fenced of %s is stopped", h.name)
+		w.fences.left[d.Self()] = true
+		d.Terminate()
+	case k == 8:
+		// fence_tool leave, and join again some time later.
+		w.note("%s leaves the domain", h.name)
+		w.fences.left[d.Self()] = true
+		d.Step(fencing.Leave{})
+		d.After(w.upTo(15*time.Second), func() {
+			w.note("%s joins the domain again", h.name)
+			d.Step(fencing.Join{})
+		})
+	default:
+		s.vouch()
+	}
+}
+
+// vouch lets a person say that a victim is off, where fenced asks for it. Most look
+// first.
+func (s *story) vouch() {
+	w := s.w
+	for _, h := range w.hosts {
+		if !h.fenced.runs() || !h.fenced.override {
+			continue
+		}
+		for _, id := range h.fenced.Core().Info().Victims {
+			x := w.host(id)
+			if x.power && w.rng.IntN(8) > 0 {
+				continue
+			}
+			w.note("a person at %s vouches for %s (it runs: %v)", h.name, x.name, x.power)
+			w.count("overrides")
+			if x.power {
+				x.vouched = x.life
+			}
+			w.idle(x)
+			h.fenced.Ack(strings.ToLower(x.name))
+			return
+		}
+	}
+}
+
+// fenceNode is fence_node on one node, of any other: the agents run, and fenced is
+// told.
+func (s *story) fenceNode(h *host) {
+	w, victim := s.w, s.w.anyHost()
+	if !h.fenced.runs() || victim == h {
+		return
+	}
+	w.note("fence_node %s on %s", victim.name, h.name)
+	var ring uint64
+	for _, n := range h.fenced.Core().Nodes() {
+		if n.ID == victim.id {
+			ring = n.Ring
+		}
+	}
+	run, actions, err := method.Fence(w.now(), w.cfg.Conf, victim.name, method.Options{Local: h.name})
+	if err != nil {
+		panic(err)
+	}
+	run.Go(w.now, actions, h.program, func(done method.Done) {
+		w.note("fence_node %s: off %v, as of ring %d", victim.name, done.Result.OK, ring)
+		if d := h.fenced; done.Result.OK && ring != 0 && d != nil {
+			d.After(w.upTo(5*time.Second), func() { d.Step(fencing.External{Node: victim.id, Ring: ring}) }) // a person may take a while
+		}
+	})
+}
+
+// mend ends all faults but what has happened to nodes; an operator goes round from
+// then on.
+func (s *story) mend() {
+	w, hv := s.w, s.w.fences.hv
+	w.calm = true
+	w.note("all faults are mended")
+	w.sim.Heal()
+	hv.Do(zvmsim.RemoveFault{})
+	if w.rng.IntN(10) == 0 {
+		// z/VM takes longer, and fencing has to be patient.
+		for _, m := range hv.Members {
+			hv.Do(zvmsim.SetMember{Member: m, State: zvmsim.MemberNoService})
+		}
+		w.sim.After(w.upTo(4*time.Minute), func() {
+			w.note("SMAPI is up")
+			clear(s.trouble)
+			w.fences.mend()
+		})
+	} else {
+		w.fences.mend()
+	}
+	if w.disk != nil {
+		w.disk.Mend()
+	}
+	var round func()
+	round = func() {
+		for _, h := range w.hosts {
+			s.operate(h)
+		}
+		w.sim.After(10*time.Second, round)
+	}
+	w.sim.After(10*time.Second, round)
+}
+
+// patience is how many rounds of 10 s the operator gives the cluster to deal with a
+// node by itself: pauses of half a minute between attempts, agents that hang for a
+// minute, and guests that take 40 s to log off while the agent waits for 20.
+const patience = 30
+
+// operate is what an operator does who looks at a node: start what is off; and what
+// hangs for minutes although the cluster should have dealt with it is restarted.
+func (s *story) operate(h *host) {
+	w := s.w
+	s.start(h)
+	bad := w.fences.hv.State(h.guest) == zvmsim.On && (!h.power || !h.engine || !h.fenced.runs() || h.fenced.Core().Stale())
+	if !bad {
+		s.trouble[h.id] = 0
+		return
+	}
+	if s.trouble[h.id]++; s.trouble[h.id] < patience {
+		return
+	}
+	s.trouble[h.id] = 0
+	for _, o := range w.hosts {
+		if !o.fenced.runs() {
+			continue
+		}
+		if in := o.fenced.Core().Info(); in.Complete && in.Wait == fencing.WaitFencing && o.fenced.known[h.id].State == fencing.StateVictim {
+			w.violation("fenced by itself", "%s has not fenced %s, although nothing has been wrong for five minutes", o.name, h.name)
+		}
+	}
+	w.note("the operator forces %s off", h.name)
+	w.fences.hv.Do(zvmsim.LogOff{Guest: h.guest})
+}

@@ -1,0 +1,76 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// TestStories_Replay: a seed gives the same story every time, traced or not.
+func TestStories_Replay(t *testing.T) {
+	t.Parallel()
+	for seed := uint64(1); seed <= 20; seed++ {
+		x := StoryOf(seed)
+		if seed%4 == 3 {
+			x = DiskStoryOf(seed)
+		}
+		a, b, quiet := x.Tell(true), x.Tell(true), x.Tell(false)
+		if diff := cmp.Diff(a.Lines, b.Lines); diff != "" {
+			t.Fatalf("seed %d gives two stories:\n%s", seed, diff)
+		}
+		if diff := cmp.Diff(a.Counts, quiet.Counts); diff != "" || a.Length != quiet.Length {
+			t.Fatalf("seed %d took %v, and without a trace %v:\n%s", seed, a.Length, quiet.Length, diff)
+		}
+		if !slices.ContainsFunc(a.Lines, func(l Line) bool { return strings.Contains(l.Text, "fenced: ") }) {
+			t.Fatalf("seed %d: not a story of fenced", seed)
+		}
+	}
+}
+
+// storiesWith runs stories, in which certain things have to happen.
+func storiesWith(t *testing.T, many, few uint64, of func(uint64) Story, what ...string) {
+	sum, counts := play(t, many, few, func(seed uint64, trace bool) *Result { return of(seed).Tell(trace) })
+	if sum.Disk != nil {
+		counts["faults of the disk"], counts["masters"], counts["evictions"] = sum.Disk.Faults, sum.Disk.Masters, sum.Disk.Evictions
+	}
+	for _, x := range what {
+		if counts[x] == 0 && *allSeeds == 0 {
+			t.Errorf("there were no %s: the stories test nothing", x)
+		}
+	}
+}
+
+// TestStories runs the stories of many seeds.
+func TestStories(t *testing.T) {
+	t.Parallel()
+	storiesWith(t, 20_000, 400, StoryOf, "pauses", "looks", "proofs", "fenced", "overrides", "races")
+}
+
+// TestStories_Disk runs stories with a quorum disk beside fenced, some with services
+// too: its votes never count in two parts of the cluster, who is evicted is down or
+// silent before others count without it, and in the end one master is left.
+func TestStories_Disk(t *testing.T) {
+	t.Parallel()
+	storiesWith(t, 1000, 40, DiskStoryOf, "faults of the disk", "masters", "evictions", "reboots", "fenced")
+}
+
+// TestStories_Services runs stories with rgmanager beside fenced: nothing is started
+// that may still run on a node, and in the end all services run.
+func TestStories_Services(t *testing.T) {
+	t.Parallel()
+	storiesWith(t, 1000, 60, func(seed uint64) Story {
+		s := StoryOf(seed)
+		s.Services = true
+		return s
+	}, "fenced")
+}
+
+// TestStories_Upkeep: no restart or stop of fenced gets a node fenced, and no power failure arms a cluster or disarms it.
+func TestStories_Upkeep(t *testing.T) {
+	t.Parallel()
+	storiesWith(t, 2000, 30, func(seed uint64) Story {
+		return Story{Seed: seed, Nodes: 2 + int(seed%3), Steps: 6, Upkeep: true}
+	}, "interrupted restarts", "power failures")
+}

@@ -1,0 +1,98 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+)
+
+// upkeep is the story of a healthy cluster that people work on. Nobody is fenced for
+// that, and every fenced knows what they have decided last.
+func (s *story) upkeep() {
+	w := s.w
+	w.calm = true
+	var until time.Time
+	settle := func() {
+		s.pass(20 * time.Second)
+		s.becomes("well again", 5*time.Minute, s.fencing)
+	}
+	settle()
+	for step := 0; step < s.Steps && !s.broken(); step++ {
+		w.faults++
+		switch h := w.anyHost(); w.rng.IntN(4) {
+		case 0:
+			if until = (time.Time{}); w.chance(70) {
+				until = w.now().Add(24 * time.Hour)
+			}
+			s.decide(h, until)
+		case 1:
+			s.powerCycle(nil)
+		default:
+			s.interruptRestart(h)
+		}
+		settle()
+		if w.fences.began != 0 {
+			w.violation("fencing who is healthy", "a node was fenced, although none has failed")
+		}
+		for _, h := range w.hosts {
+			if d := h.fenced; d != nil && !d.Core().Info().DisarmedUntil.Equal(until) {
+				w.violation("decision forgotten", "%s is disarmed until %v, and not until %v", h.name, d.Core().Info().DisarmedUntil, until)
+			}
+		}
+	}
+}
+
+// decide disarms or arms at a host. Sometimes another one misses that, and then is the
+// first to start after a power failure.
+func (s *story) decide(h *host, until time.Time) {
+	w, absent := s.w, s.w.anyHost()
+	misses := absent != h && w.chance(50)
+	if misses {
+		w.note("fenced of %s is stopped", absent.name)
+		w.fences.left[absent.fenced.Self()] = true
+		absent.fenced.Terminate()
+		s.pass(500 * time.Millisecond) // the next one starts after a second or more
+	}
+	w.note("somebody on %s disarms until %v", h.name, until)
+	h.fenced.Step(fencing.Disarm{Until: until})
+	if s.pass(200 * time.Millisecond); misses {
+		s.powerCycle(absent)
+	}
+}
+
+// powerCycle switches all hosts off, and on again. first, if not nil, is ahead of the others.
+func (s *story) powerCycle(first *host) {
+	w := s.w
+	w.count("power failures")
+	for _, h := range w.hosts {
+		w.fences.hv.Do(zvmsim.Die{Guest: h.guest})
+	}
+	s.pass(time.Minute)
+	if first != nil {
+		s.start(first)
+		s.pass(10 * time.Second)
+	}
+	for _, h := range w.hosts {
+		s.start(h)
+	}
+}
+
+// interruptRestart restarts fenced of a host, and stops the next one at about the time
+// of its join.
+func (s *story) interruptRestart(h *host) {
+	w := s.w
+	w.count("interrupted restarts")
+	w.note("fenced of %s is restarted", h.name)
+	h.fenced.restarting = true
+	h.fenced.Terminate()
+	s.pass(w.between(10*time.Millisecond, 900*time.Millisecond))
+	h.startFenced()
+	s.pass(w.upTo(5 * time.Millisecond))
+	w.note("fenced of %s is stopped", h.name)
+	w.fences.left[h.fenced.Self()] = true
+	h.stoppedUntil = w.sim.Now() + 15*time.Second // longer than the others wait
+	h.fenced.Terminate()
+	s.pass(15 * time.Second)
+	h.startFenced()
+}

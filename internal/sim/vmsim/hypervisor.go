@@ -1,0 +1,176 @@
+// Package vmsim is z/VM in virtual time: the simulated systems of package
+// zvmsim on the clock of a clustersim, and the core of fence_zvmip as a process
+// of a simulated machine. Package sim has it below its nodes.
+package vmsim
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/sim/clustersim"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+)
+
+// Hypervisor is the simulated z/VM on which machines are guests.
+type Hypervisor struct {
+	sim     *clustersim.Sim
+	epoch   time.Time
+	changed func(zvmsim.Changed)
+	core    *zvmsim.Core
+	conns   []*conn // those that are open
+	last    zvmsim.ConnID
+	due     time.Duration
+	// Members are the names of its systems, addresses what fence devices call them.
+	Members, addresses []string
+}
+
+// conn is a call of an agent under way.
+type conn struct {
+	id   zvmsim.ConnID
+	got  []byte
+	done func(smapi.Response, error)
+}
+
+const (
+	smapiUser                  = "CMANAGER"
+	smapiPassword smapi.Secret = "SECRET"
+)
+
+// Cluster is an SSI cluster, or one system that stands alone.
+type Cluster struct {
+	// Addresses are those of its members, as fence devices name them.
+	Addresses []string
+	Guests    []Guest
+}
+
+// Guest is a guest and the address of the member that it runs on.
+type Guest struct{ Name, Address string }
+
+// zvmConfig describes clusters to package zvmsim. The members are called ZVM1, ZVM2 and so on.
+func zvmConfig(clusters []Cluster, delays zvmsim.Delays) (cfg zvmsim.Config, members, addresses []string) {
+	for i, c := range clusters {
+		s := zvmsim.System{Name: fmt.Sprint("SSI", i+1), Delays: delays}
+		for _, a := range c.Addresses {
+			name := fmt.Sprint("ZVM", len(members)+1)
+			members, addresses, s.Members = append(members, name), append(addresses, a), append(s.Members, zvmsim.Member{Name: name})
+		}
+		for _, g := range c.Guests {
+			s.Guests = append(s.Guests, zvmsim.Guest{Name: g.Name, Member: members[slices.Index(addresses, g.Address)]})
+		}
+		cfg.Systems = append(cfg.Systems, s)
+	}
+	cfg.Authorize(smapiUser, smapiPassword)
+	return cfg, members, addresses
+}
+
+// Check returns why New would fail, or nil.
+func Check(clusters []Cluster) error {
+	cfg, _, _ := zvmConfig(clusters, zvmsim.Delays{})
+	return cfg.Validate()
+}
+
+// New returns z/VM clusters with all guests off. No two guests may have the same name.
+// epoch is the time of day at which sim begins; changed is told of what happens to guests.
+func New(sim *clustersim.Sim, epoch time.Time, seed uint64, clusters []Cluster, delays zvmsim.Delays, changed func(zvmsim.Changed)) (*Hypervisor, error) {
+	cfg, members, addresses := zvmConfig(clusters, delays)
+	cfg.Seed = seed
+	core, _, err := zvmsim.New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &Hypervisor{sim: sim, epoch: epoch, changed: changed, core: core, Members: members, addresses: addresses, due: -1}, nil
+}
+
+func (h *Hypervisor) now() time.Time { return h.epoch.Add(h.sim.Now()) }
+
+// Do makes something happen to z/VM.
+func (h *Hypervisor) Do(ev zvmsim.Event) {
+	for _, a := range slices.Clone(h.core.Step(h.now(), ev)) {
+		switch a := a.(type) {
+		case zvmsim.Changed:
+			h.changed(a)
+		case zvmsim.Send:
+			if c := h.conn(a.Conn); c != nil {
+				c.got = append(c.got, a.Bytes()...)
+			}
+		case zvmsim.Close:
+			if c := h.conn(a.Conn); c != nil && a.How != zvmsim.EndSilence {
+				h.end(c, a.Refused)
+			}
+		}
+	}
+	if at, ok := h.core.Next(); ok {
+		if d := at.Sub(h.epoch); h.due < 0 || d < h.due {
+			h.due = max(d, h.sim.Now())
+			h.sim.At(h.due, func() {
+				if h.due == h.sim.Now() {
+					h.due = -1
+				}
+				h.Do(zvmsim.Tick{})
+			})
+		}
+	}
+}
+
+func (h *Hypervisor) conn(id zvmsim.ConnID) *conn {
+	for _, c := range h.conns {
+		if c.id == id {
+			return c
+		}
+	}
+	return nil
+}
+
+var errRefused = errors.New("connection refused")
+
+func (h *Hypervisor) end(c *conn, refused bool) {
+	h.conns = slices.DeleteFunc(h.conns, func(o *conn) bool { return o == c })
+	if refused {
+		c.done(smapi.Response{}, &smapi.TransportError{Kind: smapi.ErrConnect, Err: errRefused})
+		return
+	}
+	r, err := smapi.ReadResponse(bytes.NewReader(c.got), 1<<16)
+	if err != nil {
+		err = &smapi.TransportError{Kind: smapi.ErrLost, Err: err}
+	}
+	c.done(r, err)
+}
+
+// Call sends a request to the member at an address; done is called once with what came back,
+// or never. The way there and back takes a moment. The function that is returned
+// hangs up.
+func (h *Hypervisor) Call(address string, req smapi.Request, done func(smapi.Response, error)) (hangup func()) {
+	member := address // nobody answers there
+	if i := slices.Index(h.addresses, address); i >= 0 {
+		member = h.Members[i]
+	}
+	h.last++
+	c := &conn{id: h.last, done: done}
+	h.conns = append(h.conns, c)
+	h.sim.After(time.Millisecond, func() {
+		h.Do(zvmsim.Connect{Conn: c.id, Member: member})
+		if h.conn(c.id) != nil {
+			req.User, req.Password = smapiUser, smapiPassword
+			h.Do(zvmsim.Request{Conn: c.id, Request: req})
+		}
+	})
+	return func() {
+		if h.conn(c.id) != nil {
+			h.conns = slices.DeleteFunc(h.conns, func(o *conn) bool { return o == c })
+			h.Do(zvmsim.Hangup{Conn: c.id})
+		}
+	}
+}
+
+// State is what a guest does.
+func (h *Hypervisor) State(guest string) zvmsim.State {
+	g, err := h.core.Guest("", guest)
+	if err != nil {
+		return -1
+	}
+	return g.State
+}
