@@ -464,7 +464,7 @@ func (l *lab) calls() int {
 func TestKsysBuildsForAIX(t *testing.T) {
 	t.Parallel()
 	testskip.IfForeign(t, "needs the go command")
-	packages := []string{"./platform/statedir", "./internal/ksys/...",
+	packages := []string{"./platform/statedir", "./internal/ksys/...", "./internal/sim/phasim",
 		"./applets/ksystools", "./applets/phasim"}
 	for _, target := range []string{"aix/ppc64", "linux/ppc64le", "linux/amd64"} {
 		goos, arch, _ := strings.Cut(target, "/")

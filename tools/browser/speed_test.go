@@ -22,9 +22,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/daemon/health"
-	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -165,16 +165,16 @@ func playCluster(b *testing.B, name string) []byte {
 	check(b, err)
 	b.Cleanup(func() { l.Close() })
 	names := []string{name + "a", name + "b", name + "c"}
-	conf := conga.NewConfig(name, names).Root
-	status := conga.Status{Page: overview.Page{Cluster: name, Quorate: true, Complete: true}, Member: true, ConfigVersion: 1, RunningVersion: 1}
+	conf := client.NewConfig(name, names).Root
+	status := client.Status{Page: health.Page{Cluster: name, Quorate: true, Complete: true}, Member: true, ConfigVersion: 1, RunningVersion: 1}
 	var nodes []map[string]any
 	for _, n := range names {
-		status.Nodes = append(status.Nodes, overview.Node{Name: n, State: "online", Fencing: "member"})
+		status.Nodes = append(status.Nodes, health.Node{Name: n, State: "online", Fencing: "member"})
 		nodes = append(nodes, map[string]any{"name": n, "host": "127.0.0.1", "port": l.Addr().(*net.TCPAddr).Port,
 			"fingerprint": fmt.Sprintf("%x", sha256.Sum256(config.Certificates[0].Certificate[0]))})
 	}
 	for i := range 10 {
-		s := overview.Service{Name: fmt.Sprint("service", i), State: "started", Node: names[i%3], Since: time.Now()}
+		s := health.Service{Name: fmt.Sprint("service", i), State: "started", Node: names[i%3], Since: time.Now()}
 		status.Services = append(status.Services, s)
 		e := conf.Child("rm").Append(xmldoc.NewElement("service", "name", s.Name, "recovery", "relocate"))
 		e.Append(xmldoc.NewElement("ip", "address", fmt.Sprint("192.0.2.", i+1)))
@@ -201,11 +201,11 @@ func playNode(conn net.Conn, conf *xmldoc.Element, status string) {
 			return
 		}
 		r, _ := ricci.ParseRequest(e)
-		call, vars := r.Batch.Modules[0].Requests[0], ricci.Vars{ricci.Bool("success", true), ricci.String("tag", "t"), ricci.String(conga.Result, status)}
+		call, vars := r.Batch.Modules[0].Requests[0], ricci.Vars{ricci.Bool("success", true), ricci.String("tag", "t"), ricci.String(client.Result, status)}
 		if call.Function != "status" {
 			vars = append(vars[:1], ricci.XML("cluster.conf", conf))
 		} else if call.Vars.String("known") != "" {
-			if time.Sleep(conga.WatchWait); rand.IntN(10) > 0 {
+			if time.Sleep(client.WatchWait); rand.IntN(10) > 0 {
 				vars = vars[:1] // no news
 			}
 		}

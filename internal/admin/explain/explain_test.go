@@ -110,7 +110,7 @@ func TestFlags_AsTheDaemonReadsThem(t *testing.T) {
 // picture is XML whatever the names in it are.
 func TestFormats_EveryCorpusFile(t *testing.T) {
 	t.Parallel()
-	files, _ := filepath.Glob("../clusterconf/testdata/corpus/*.conf")
+	files, _ := filepath.Glob("../../config/testdata/corpus/*.conf")
 	if len(files) < 60 {
 		t.Fatalf("%d files", len(files))
 	}
