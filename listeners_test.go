@@ -42,8 +42,8 @@ var noListeners = map[string]string{
 	"platform/iucv":                "the same",
 	"platform/netif/neighbours.go": "it reads ARP and NDP for a moment, and accepts nothing; FuzzDecodeARP and FuzzDecodeNDP",
 	"applets/haobox/demo":          "a demo on loopback",
-	"internal/util/cmdtest":             "only tests use it",
-	"internal/console/nodetest":            "only tests use it",
+	"internal/util/cmdtest":        "only tests use it",
+	"internal/console/nodetest":    "only tests use it",
 }
 
 var (
@@ -79,7 +79,8 @@ func TestListeners(t *testing.T) {
 		}
 	}
 	for _, l := range listeners {
-		if listed[l.file]++; !strings.HasPrefix(l.fuzz, "Fuzz") || !tests[l.fuzz] || !tests[l.strangers] {
+		listed[l.file]++
+		if !strings.HasPrefix(l.fuzz, "Fuzz") || !tests[l.fuzz] || !tests[l.strangers] {
 			t.Errorf("%s: %s or %s does not exist", l.what, l.fuzz, l.strangers)
 		}
 	}

@@ -268,7 +268,8 @@ func TestPageParameters(t *testing.T) {
 			if service.Param(p.Name) != nil && (e.Name == "service.sh" || e.Name == "vm.sh") {
 				continue
 			}
-			if checked++; !strings.Contains(string(page), p.Name) {
+			checked++
+			if !strings.Contains(string(page), p.Name) {
 				t.Errorf("man/%s.%d does not name the parameter %s", e.Name, e.Section, p.Name)
 			}
 		}

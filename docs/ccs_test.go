@@ -33,7 +33,8 @@ func TestCCS(t *testing.T) {
 			continue
 		}
 		want.WriteString(line)
-		if ran = ok; !ok {
+		ran = ok
+		if !ok {
 			continue
 		}
 		out, _ := onNobody(t, root, strings.Fields(command)...)

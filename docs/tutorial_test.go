@@ -92,7 +92,8 @@ func TestTutorial_Configuration(t *testing.T) {
 	if status != 0 || !strings.HasSuffix(out, "Configuration validates\n") || warnings != 1 || !strings.Contains(out, "[volume-unmanaged: ") {
 		t.Errorf("ccs_config_validate: status %d: %s", status, out)
 	}
-	if out, status = onNobody(t, root, "haobox", "explain"); status != 0 || !strings.Contains(out, "Service service:ZHA_WEBSERVICE") {
+	out, status = onNobody(t, root, "haobox", "explain")
+	if status != 0 || !strings.Contains(out, "Service service:ZHA_WEBSERVICE") {
 		t.Errorf("haobox explain: status %d: %s", status, out)
 	}
 	want := strings.Join(between(t, lines, "Starting ZHA_WEBSERVICE...", "Start of ZHA_WEBSERVICE complete"), "\n")

@@ -141,7 +141,8 @@ func (t *tool) parse(args []string) (command *edit.Command, words []string, err 
 		case command != nil:
 			return nil, nil, fmt.Errorf("one command at a time: --%s or --%s", command.Name, c.Name)
 		default:
-			if command = c; s.HasValue {
+			command = c
+			if s.HasValue {
 				words = append([]string{s.Value}, words...)
 			}
 		}

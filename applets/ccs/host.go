@@ -30,7 +30,8 @@ func (t *tool) ricci(conf *xmldoc.Document) *riccihost.Client {
 		c = &riccihost.Client{Env: t.env, Password: t.set["password"], Debug: t.has("debug"), Fingerprints: t.fingerprints}
 		t.client = c
 	}
-	if c.Cluster = ""; conf != nil {
+	c.Cluster = ""
+	if conf != nil {
 		c.Cluster = cmp.Or(conf.Root.Get("name"), "a cluster without a name")
 		if t.source != nil {
 			c.Follow(t.ctx, t.source, nodes(conf))

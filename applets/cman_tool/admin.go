@@ -212,7 +212,8 @@ func (t *tool) explainWait(ctx context.Context, s cluster.Status, now time.Time,
 	if len(unknown) == 0 || linked.IsZero() {
 		*linked = now
 	}
-	if told = len(unknown) == 0 || now.Sub(*linked) >= strangerAfter; told {
+	told = len(unknown) == 0 || now.Sub(*linked) >= strangerAfter
+	if told {
 		fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, waitsFor(s, unknown))
 	}
 	return told

@@ -95,7 +95,8 @@ func (t *tool) check(cfg *config.Config, invalid string) (p confchange.Plan, err
 	if err := t.validate(cfg, config.Options{OCF: rollout.OCF(t.ctx, t.env)}, invalid, (*config.Report).Valid); err != nil {
 		return p, err
 	}
-	if p, err = confcheck.Plan(t.ctx, t.env, cfg.Doc); err == nil && p.Steps == nil {
+	p, err = confcheck.Plan(t.ctx, t.env, cfg.Doc)
+	if err == nil && p.Steps == nil {
 		// corosync was not started from a cluster.conf, so there is nothing but its nodes to compare with.
 		p = confchange.Compare(cfg, cfg, confchange.Cluster{})
 		err = daemon.CheckIdentity(t.ctx, t.env, cfg, corosync.Config{Limit: callLimit})

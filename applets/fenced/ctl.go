@@ -135,7 +135,8 @@ func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 	var refused error
 	var saved *write
 	err := m.in(ctx, func() {
-		if refused = m.Core().MayDisarm(); refused != nil {
+		refused = m.Core().MayDisarm()
+		if refused != nil {
 			return
 		}
 		ev := fencing.Disarm{By: in.By}

@@ -74,7 +74,8 @@ func (m *machine) write(order *saving, file string, saved any, what string) {
 			_ = m.d.Env.FS.MkdirAll(path.Dir(file), 0o755) // the write says what is wrong
 			err = m.d.Env.FS.WriteFile(file, text, 0o644)
 		}
-		if w.next.err = err; err != nil {
+		w.next.err = err
+		if err != nil {
 			m.d.Warnf("after a restart, this node will not know %s: %v", what, err)
 		}
 	}()

@@ -31,11 +31,13 @@ func (m *machine) recordOps() {
 	known := make(map[fencing.Op]bool, len(ops))
 	var news []history.Event
 	for _, op := range ops {
-		if known[op] = true; !m.past.ops[op] {
+		known[op] = true
+		if !m.past.ops[op] {
 			news = append(news, history.OfOp(op, m.d.Conf()))
 		}
 	}
-	if m.past.ops = known; len(news) > 0 {
+	m.past.ops = known
+	if len(news) > 0 {
 		m.past.Record(news...)
 	}
 }

@@ -84,7 +84,8 @@ func (m *machine) shareSecrets() {
 		for m.awaitDue(nil) {
 			for pause := shareFirst; ; pause *= 2 {
 				err := m.shareOnce()
-				if fresh(); err == nil || m.ctx.Err() != nil {
+				fresh()
+				if err == nil || m.ctx.Err() != nil {
 					break
 				}
 				if pause > shareMax {
@@ -153,7 +154,8 @@ func (m *machine) exchange(ctx context.Context) (s secrets.Survey, err error) {
 		s = secrets.Survey{Used: conf.NamedSecrets(), Holders: []secrets.Holder{secrets.Compare(e.Local().Name, own, own)}}
 		for i, r := range replies {
 			h := secrets.Compare(r.Node, own, theirs[i])
-			if h.Down = errors.Is(r.Err, rollout.ErrNotMember); r.Err != nil && !h.Down {
+			h.Down = errors.Is(r.Err, rollout.ErrNotMember)
+			if r.Err != nil && !h.Down {
 				h.Error = r.Err.Error()
 			}
 			s.Holders = append(s.Holders, h)
@@ -222,7 +224,8 @@ func (m *machine) changeSecret(ctx context.Context, c *secrets.Change) (any, err
 		return nil, unixhttp.Refuse(http.StatusConflict, err)
 	}
 	m.secretChanged(c.Name, "on this node")
-	if s, err = m.exchange(ctx); err != nil || s.Faults() != nil {
+	s, err = m.exchange(ctx)
+	if err != nil || s.Faults() != nil {
 		m.secrets.soon()
 	}
 	if err != nil {

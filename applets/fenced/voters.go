@@ -167,7 +167,8 @@ func (m *machine) vote(ctx context.Context, in *fencing.VoteRequest) (any, error
 	}
 	v := fencing.Vote{Verb: in.Verb, Node: m.engine.Local().ID, Voter: in.Voter}
 	if in.Name != "" {
-		if v.Node = nodeOf(conf, in.Name); v.Node == 0 {
+		v.Node = nodeOf(conf, in.Name)
+		if v.Node == 0 {
 			return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
 		}
 	}

@@ -239,7 +239,8 @@ func (t *checkCmd) test(ctx context.Context, conf *config.Config, n *config.Node
 	ran := t.runs(ctx, n)
 	entries := wiring.FenceRunner{Env: t.env, Passwords: &t.passwords}.All(ctx, run, actions).Result.Entries
 	p := method.ProofOfStatus(conf, n, entries, ran && t.runs(ctx, n))
-	if proof.Answers = append(proof.Answers, p.Answers...); p.Works() {
+	proof.Answers = append(proof.Answers, p.Answers...)
+	if p.Works() {
 		t.print("Testing %s method %d: success", n.Name, m)
 		return true
 	}

@@ -104,7 +104,8 @@ func (t *toolCmd) parse(args []string) (done bool, err error) {
 			t.all = true
 		default:
 			to := map[string]*int{"t": &t.connect, "q": &t.quorum, "m": &t.members, "w": &t.result}[s.Name]
-			if *to, err = strconv.Atoi(s.Value); err != nil || *to < -1 {
+			*to, err = strconv.Atoi(s.Value)
+			if err != nil || *to < -1 {
 				return true, t.die("-%s is '%s': it must be a number of seconds", s.Name, s.Value)
 			}
 		}

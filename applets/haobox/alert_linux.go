@@ -33,7 +33,8 @@ func (t tool) testAlert() *cli.Command {
 			if len(all) == 0 {
 				return cmdline.Fail("haobox test-alert: %s has no alerts; see 'alert' in cluster.conf(5)", file)
 			}
-			if all = slices.DeleteFunc(all, func(a config.Alert) bool { return name != "" && a.Name != name }); len(all) == 0 {
+			all = slices.DeleteFunc(all, func(a config.Alert) bool { return name != "" && a.Name != name })
+			if len(all) == 0 {
 				return cmdline.Fail("haobox test-alert: %s has no alert '%s'", file, name)
 			}
 			host, _ := t.env.Hostname()

@@ -91,7 +91,8 @@ func (t tool) guest(ctx context.Context, node *config.Node, from string) (server
 	} else if from != "" {
 		names = []string{from}
 	}
-	if g.From = t.addressesOf(ctx, names...); len(g.From) == 0 {
+	g.From = t.addressesOf(ctx, names...)
+	if len(g.From) == 0 {
 		return g, fmt.Errorf("found no address of %s: add it to /etc/hosts, or give --from", names[0])
 	}
 	return g, nil

@@ -188,7 +188,8 @@ func (t tool) wipeHere(c *cli.Context) (trust.Report, error) {
 			Args: []string{"systemctl", "disable", "--now", "haobox-cluster.target"}, Limit: startLimit})
 		return nil
 	})
-	if r.Trusts, r.Done = nil, []string{"this machine has no cluster.conf of " + c.Args().First()}; found {
+	r.Trusts, r.Done = nil, []string{"this machine has no cluster.conf of " + c.Args().First()}
+	if found {
 		r.Done[0] = "removed this machine's copies of the configuration, the key and the secrets, and its clients"
 	}
 	return r, err

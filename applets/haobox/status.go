@@ -67,7 +67,8 @@ func (t tool) printStatus(c *cli.Context) error {
 		var fault error
 		err := cmdline.Redraw(c.Context, t.env, statusPause, func() func() string {
 			p, err := page()
-			if fault = err; err != nil {
+			fault = err
+			if err != nil {
 				return nil
 			}
 			return func() string { return p.Text(view) }

@@ -159,7 +159,8 @@ func (t tool) surveyTrust(ctx context.Context) (*survey, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if s.conf = conf; conf != nil {
+	s.conf = conf
+	if conf != nil {
 		s.local, _ = daemon.LocalName(t.env, conf)
 	}
 	if s.local == "" {
@@ -179,7 +180,8 @@ func (t tool) surveyTrust(ctx context.Context) (*survey, error) {
 		var theirs trust.Records
 		why := silent
 		if i := slices.IndexFunc(replies, func(r rollout.Reply) bool { return r.Node == n.Name }); i >= 0 {
-			if why = replies[i].Err; why == nil {
+			why = replies[i].Err
+			if why == nil {
 				why = json.Unmarshal(replies[i].Data, &theirs)
 			}
 		}
@@ -295,7 +297,8 @@ func (t tool) revokeTrust(c *cli.Context) (r trust.Report, err error) {
 func (t tool) endTrust(ctx context.Context, s *survey, ends []trust.End, after time.Duration) (r trust.Report, err error) {
 	now := t.env.Clock.Now()
 	for _, e := range ends {
-		if e.At = trust.After(now, s.Trusts, s.Ends); after > 0 {
+		e.At = trust.After(now, s.Trusts, s.Ends)
+		if after > 0 {
 			e.Until = now.Add(after)
 		}
 		if s.conf != nil {

@@ -79,7 +79,8 @@ func (t tool) whyService(c *cli.Context, conf func() *config.Config, name string
 		return history.Decisions(events, nil)
 	}
 	out.Service.Name = config.FullName(name, func(service string) bool { return len(decided(service)) > 0 })
-	if out.Decisions, out.Error = decided(out.Service.Name), silent.Error(); len(out.Decisions) > 0 {
+	out.Decisions, out.Error = decided(out.Service.Name), silent.Error()
+	if len(out.Decisions) > 0 {
 		return t.printWhy(c, &out)
 	}
 	var refused *unixhttp.Error

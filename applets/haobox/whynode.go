@@ -16,7 +16,8 @@ import (
 func (t tool) histories(conf *config.Config) (fenced, rgmanager history.Source, err error) {
 	fenced = history.Source{Daemon: "fenced", Files: t.env.FS, Conf: conf}
 	rgmanager = history.Source{Daemon: "rgmanager", Files: t.env.FS, Conf: conf}
-	if fenced.Client, err = fencedClient(t.env); err == nil {
+	fenced.Client, err = fencedClient(t.env)
+	if err == nil {
 		rgmanager.Client, err = rgmanagerClient(t.env)
 	}
 	if err != nil {
@@ -75,7 +76,8 @@ func (t tool) whyNode(c *cli.Context, conf *config.Config, name string, unknown 
 	if err != nil && nodes != nil {
 		story.Notes = append(story.Notes, fmt.Sprintf("Moves of services may be missing: %v", err))
 	}
-	if story.Lines = history.Narrate(story.Node, append(events, moves...)); len(story.Lines) == 0 && !configured {
+	story.Lines = history.Narrate(story.Node, append(events, moves...))
+	if len(story.Lines) == 0 && !configured {
 		return unknown
 	}
 	return t.printWhy(c, &story)

@@ -269,7 +269,8 @@ func moveState(env platform.Env, o options, given []getopt.Setting, words []stri
 	if err == nil && file != "-" {
 		file, err = filepath.Abs(file)
 	}
-	if env.Log = env.Log.With(platform.AppletKey, "luci"); err == nil {
+	env.Log = env.Log.With(platform.AppletKey, "luci")
+	if err == nil {
 		err = do(env, dir, file)
 	}
 	if err != nil {

@@ -68,11 +68,13 @@ func certifiable(name string) bool {
 func newHostCertificate(env platform.Env, file, listen, names string) (*hostCertificate, error) {
 	h := &hostCertificate{env: env, file: file, fullName: net.DefaultResolver.LookupCNAME, addresses: host.Local}
 	for name := range strings.FieldsSeq(strings.ReplaceAll(names, ",", " ")) {
-		if h.given = append(h.given, name); !certifiable(name) {
+		h.given = append(h.given, name)
+		if !certifiable(name) {
 			return nil, fmt.Errorf("--cert-names has %q; give host names or addresses, with commas between them", name)
 		}
 	}
-	if listen, _, _ = strings.Cut(listen, "%"); certifiable(listen) {
+	listen, _, _ = strings.Cut(listen, "%")
+	if certifiable(listen) {
 		h.given = append(h.given, listen)
 	}
 	return h, nil
@@ -105,7 +107,8 @@ func (h *hostCertificate) follow(ctx context.Context, reload <-chan os.Signal) {
 			asked = true
 		case <-ctx.Done():
 		}
-		if stop(); ctx.Err() != nil {
+		stop()
+		if ctx.Err() != nil {
 			return
 		}
 		_ = h.refresh(ctx, asked) // It has complained.
@@ -133,7 +136,8 @@ func (h *hostCertificate) refresh(ctx context.Context, asked bool) error {
 	err := h.load()
 	_, noEntry := h.env.FS.Lstat(h.file) // a link that leads nowhere is the administrator's
 	if errors.Is(noEntry, fs.ErrNotExist) || err == nil && h.outdated(head, found) {
-		if err = h.make(head, all); err == nil {
+		err = h.make(head, all)
+		if err == nil {
 			err = h.load()
 		}
 	}
@@ -178,7 +182,8 @@ func (h *hostCertificate) make(head string, names []string) error {
 	now := h.env.Clock.Now()
 	server := transport.ServerTLS{NotBefore: now.Add(-time.Hour), NotAfter: now.Add(certificateLife)}
 	for _, name := range names {
-		if name = strings.ToLower(name); !slices.Contains(server.Names, name) {
+		name = strings.ToLower(name)
+		if !slices.Contains(server.Names, name) {
 			server.Names = append(server.Names, name)
 		}
 	}
@@ -228,7 +233,8 @@ func parsePair(text []byte) (pair tls.Certificate, err error) {
 	if begun := bytes.Count(append([]byte("\n"), text...), []byte("\n-----B")); begun > blocks {
 		return pair, errors.New("it is cut off or damaged")
 	}
-	if pair, err = tls.X509KeyPair(text, text); err == nil {
+	pair, err = tls.X509KeyPair(text, text)
+	if err == nil {
 		_, err = x509.ParseCertificates(slices.Concat(pair.Certificate...))
 	}
 	return pair, err
@@ -237,7 +243,8 @@ func parsePair(text []byte) (pair tls.Certificate, err error) {
 // complain says once that the old certificate stays in use. It ignores nil. The caller holds h.mu.
 func (h *hostCertificate) complain(err error) {
 	last := h.refused
-	if h.refused = fmt.Sprint(err); err != nil && h.pair != nil && h.refused != last {
+	h.refused = fmt.Sprint(err)
+	if err != nil && h.pair != nil && h.refused != last {
 		h.say(slog.LevelWarn, "cannot use the certificate %s: %v; luci keeps the old one; %s", h.file, err, certificateAdvice)
 	}
 }

@@ -87,7 +87,8 @@ func (m *machine) takes(user, password string, want bool) {
 func (m *machine) sees(user, what string, want func(luci.Account) bool) (a luci.Account) {
 	m.t.Helper()
 	platformtest.Eventually(m.t, user+" "+what, func() (err error) {
-		if a, err = m.account(m.t.Context(), user, true); err == nil && !want(a) {
+		a, err = m.account(m.t.Context(), user, true)
+		if err == nil && !want(a) {
 			err = fmt.Errorf("got %+v", a)
 		}
 		return err

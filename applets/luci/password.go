@@ -69,7 +69,8 @@ func (s system) ask(q question) (a luci.Account, err error) {
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(s.env.Clock.Now().Add(passwordLimit))
-	if err = json.NewEncoder(conn).Encode(q); err == nil {
+	err = json.NewEncoder(conn).Encode(q)
+	if err == nil {
 		err = json.NewDecoder(conn).Decode(&a)
 	}
 	if err != nil {
@@ -99,15 +100,18 @@ func (s system) check(ctx context.Context, q question) (a luci.Account, err erro
 // only that decides: /etc/shadow in its place would skip the site's rules.
 func (s system) checkPassword(ctx context.Context, user, password string) (right bool, err error) {
 	if !s.hasService(pamService) {
-		if right, err = s.chkpwd(ctx, user, "nonull", password); !right {
+		right, err = s.chkpwd(ctx, user, "nonull", password)
+		if !right {
 			return false, err
 		}
 		return s.mayLogIn(ctx, user, true)
 	}
-	if right, err = s.pam(ctx, pamService, user, password); !right || !s.hasService(pamAccountService) {
+	right, err = s.pam(ctx, pamService, user, password)
+	if !right || !s.hasService(pamAccountService) {
 		return right, err
 	}
-	if right, err = s.mayLogIn(ctx, user, true); !right && err == nil { // The login would end at its first check.
+	right, err = s.mayLogIn(ctx, user, true)
+	if !right && err == nil { // The login would end at its first check.
 		err = fmt.Errorf("PAM lets %s use the service %s, but not %s; allow both", user, pamService, pamAccountService)
 	}
 	return right, err

@@ -53,8 +53,10 @@ func lockState(env platform.Env, dir string, how int) (release func(), err error
 		}
 		return errors.New("a restore is running; try again when it has ended")
 	}
-	if err = take(how); err == nil && (exists(dir+decided) || exists(dir+arriving)) {
-		if err = take(syscall.LOCK_EX); err == nil {
+	err = take(how)
+	if err == nil && (exists(dir+decided) || exists(dir+arriving)) {
+		err = take(syscall.LOCK_EX)
+		if err == nil {
 			env.Log.Warn("finishing a restore that was interrupted")
 			_, err = finishRestore(env, dir)
 			err = cmp.Or(err, take(how))
@@ -87,7 +89,8 @@ func restore(env platform.Env, dir, file string) error {
 	all, err := unpack(from)
 	if err == nil {
 		var release func()
-		if release, err = lockState(env, dir, syscall.LOCK_EX); err == nil {
+		release, err = lockState(env, dir, syscall.LOCK_EX)
+		if err == nil {
 			defer release()
 		}
 	}
@@ -124,7 +127,8 @@ func prepareRestore(env platform.Env, folder string, all files) error {
 	}
 	all.keep(logs)
 	for name, text := range all {
-		if name = folder + unpacked + "/" + name; err == nil {
+		name = folder + unpacked + "/" + name
+		if err == nil {
 			err = cmp.Or(env.FS.MkdirAll(path.Dir(name), 0o700), env.FS.WriteFile(name, text, 0o600))
 		}
 	}
@@ -187,7 +191,8 @@ func syncFolders(names ...string) error {
 // with the previous state.
 func finishRestore(env platform.Env, dir string) (kept string, err error) {
 	if exists(dir + decided) {
-		if err = moveAll(dir, dir+displaced); err == nil {
+		err = moveAll(dir, dir+displaced)
+		if err == nil {
 			err = advance(dir, decided, arriving)
 		}
 	}

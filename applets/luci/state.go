@@ -32,7 +32,8 @@ func enterState(fsys platform.FS, dir string) error {
 
 // useState enters the state folder, and keeps a restore out of it until release is called.
 func useState(env platform.Env, dir string) (release func(), err error) {
-	if err = enterState(env.FS, dir); err == nil {
+	err = enterState(env.FS, dir)
+	if err == nil {
 		err = syscall.Access(env.FS.Path(dir), unix.W_OK)
 	}
 	if err != nil {

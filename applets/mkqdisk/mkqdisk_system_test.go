@@ -109,13 +109,16 @@ func TestCreate_ManualOutput(t *testing.T) {
 
 		list := fmt.Sprintf("\tMagic:                eb7a62c2\n\tLabel:                %s\n\tCreated:              %s\n\tHost:                 cnode2\n"+
 			"\tKernel Sector Size:   %d\n\tRecorded Sector Size: %d\n\n", label, ctime(created), sector, sector)
-		if code, out, errs = call(t, "", "-f", label); code != 0 || out != banner+dev+":\n"+list || errs != "" {
+		code, out, errs = call(t, "", "-f", label)
+		if code != 0 || out != banner+dev+":\n"+list || errs != "" {
 			t.Errorf("-f: %d %q %q", code, out, errs)
 		}
-		if code, out, _ = call(t, "", "-f", "other", "-L"); code != 0 || !strings.Contains(out, dev+":\n"+list) {
+		code, out, _ = call(t, "", "-f", "other", "-L")
+		if code != 0 || !strings.Contains(out, dev+":\n"+list) {
 			t.Errorf("-L: %d %q", code, out)
 		}
-		if code, out, _ = call(t, "", "-f", label+"x"); code != 255 || out != banner {
+		code, out, _ = call(t, "", "-f", label+"x")
+		if code != 255 || out != banner {
 			t.Errorf("another label: %d %q", code, out)
 		}
 
@@ -127,10 +130,12 @@ func TestCreate_ManualOutput(t *testing.T) {
 		}
 		block := "Status block for node 1\n\tLast updated by node 1\n\tLast updated on " + ctime(created) + "\n\tState: Master\n\tFlags: 0000\n\tScore: 0/0\n" +
 			"\tAverage Cycle speed: 0.001500 seconds\n\tLast Cycle speed: 0.000000 seconds\n\tIncarnation: 9082026b9082026b\n"
-		if _, _, errs = call(t, "", "-f", label, "-dddd"); strings.Contains(errs, "Status block") {
+		_, _, errs = call(t, "", "-f", label, "-dddd")
+		if strings.Contains(errs, "Status block") {
 			t.Errorf("four -d: %q", errs)
 		}
-		if _, _, errs = call(t, "", "-f", label, "-ddddd"); !strings.Contains(errs, block) || strings.Contains(errs, "node 2") {
+		_, _, errs = call(t, "", "-f", label, "-ddddd")
+		if !strings.Contains(errs, block) || strings.Contains(errs, "node 2") {
 			t.Errorf("five -d: %q", errs)
 		}
 	}

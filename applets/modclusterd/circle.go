@@ -82,7 +82,8 @@ func (c *circle) open(ctx context.Context, b *modclusterd.Briefing, others []str
 	for _, a := range c.m.resolve(ctx, b.Local) {
 		var l net.Listener
 		at := transport.Endpoint{Scheme: transport.TCP, Host: a.String(), Port: uint32(c.m.port)}
-		if l, err = transport.Listen(ctx, at, nil); err == nil {
+		l, err = transport.Listen(ctx, at, nil)
+		if err == nil {
 			c.own = append(c.own, a)
 			c.all.Go(func() { c.m.accept(ctx, c.room.Listener(l), c.hear) })
 		}
@@ -207,7 +208,8 @@ func (c *circle) dial(ctx context.Context, node string) (conn net.Conn, err erro
 	for _, to := range all {
 		if i := slices.IndexFunc(c.own, func(a netip.Addr) bool { return a.Is4() == to.Is4() }); i >= 0 {
 			d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.own[i], 0))}
-			if conn, err = d.DialContext(ctx, "tcp", netip.AddrPortFrom(to, c.m.port).String()); err == nil {
+			conn, err = d.DialContext(ctx, "tcp", netip.AddrPortFrom(to, c.m.port).String())
+			if err == nil {
 				return tls.Client(conn, c.tls), nil
 			}
 		}

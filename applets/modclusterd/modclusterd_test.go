@@ -192,7 +192,8 @@ func FuzzPeerPort(f *testing.F) {
 			conn = must(secure, secure.Handshake())
 		}
 		platformtest.Feed(t, conn, data)
-		if modclusterd.Merge(&view, n1.others()).Element(); !member && len(n1.others()) > 0 {
+		modclusterd.Merge(&view, n1.others()).Element()
+		if !member && len(n1.others()) > 0 {
 			t.Error("a stranger was heard")
 		}
 	})

@@ -83,7 +83,8 @@ func (n *node) until(what string, done func() bool) {
 	n.t.Helper()
 	platformtest.Eventually(n.t, what, func() error {
 		for range 15 {
-			if n.cycle(); done() {
+			n.cycle()
+			if done() {
 				return nil
 			}
 		}

@@ -86,7 +86,8 @@ func TestVote_TakenBack(t *testing.T) {
 				t.Errorf("an answer after %v: %v", tc.delay, err)
 			}
 			if tc.ends {
-				if s.Step(quorumdisk.Start{}); logged(s) != "" {
+				s.Step(quorumdisk.Start{})
+				if logged(s) != "" {
 					t.Errorf("the daemon goes on: %s", logged(s))
 				}
 			}
@@ -221,7 +222,8 @@ func TestEverySecond_HungFiles(t *testing.T) {
 		s.d.Env.FS = files
 		s.everySecond()
 		s.everySecond()
-		if synctest.Wait(); len(files.calls) != 1 {
+		synctest.Wait()
+		if len(files.calls) != 1 {
 			t.Errorf("%d calls hang", len(files.calls))
 		}
 	})

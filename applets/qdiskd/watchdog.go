@@ -72,7 +72,8 @@ func arm(d *daemon.Daemon, path string, setup *quorumdisk.Setup, open func(strin
 		return nil, fmt.Errorf("%w; \"haobox doctor\" checks the watchdog", err)
 	}
 	setup.Watchdog = w.Timeout()
-	if err = setup.Validate(); err == nil {
+	err = setup.Validate()
+	if err == nil {
 		err = d.Env.FS.WriteFile(armedPath, []byte(setup.Watchdog.String()), 0o644)
 	}
 	if err != nil {

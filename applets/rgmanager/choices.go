@@ -113,7 +113,8 @@ func (m *machine) choicesWritten(err error) {
 func (x *memory) lacks(name string) bool {
 	inForce := func(all []executor.Choice) (on []executor.Choice) {
 		for _, c := range all {
-			if c.At = 0; c.Name == name && c.On {
+			c.At = 0
+			if c.Name == name && c.On {
 				on = append(on, c)
 			}
 		}
@@ -130,7 +131,8 @@ func (m *machine) awaitSaved(ctx context.Context, name string) string {
 	for waited := time.Duration(0); waited < api.SaveLimit; waited += lookEvery {
 		var lacks, failed bool
 		err := m.in(ctx, func() error {
-			if m.collectWrite(); waited == 0 && x.failed != nil {
+			m.collectWrite()
+			if waited == 0 && x.failed != nil {
 				m.writeChoices() // the disk may have been repaired
 			}
 			lacks, failed = x.lacks(name), x.failed != nil && x.writing == nil

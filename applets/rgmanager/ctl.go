@@ -185,7 +185,8 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason}
 	if err == nil && slices.Contains([]executor.Kind{executor.Enable, executor.Disable, executor.Freeze, executor.Unfreeze}, kind) {
 		var name string
-		if err = m.in(ctx, func() error { name = m.Core().FullName(in.Service); return nil }); err == nil {
+		err = m.in(ctx, func() error { name = m.Core().FullName(in.Service); return nil })
+		if err == nil {
 			out.Unsaved = m.awaitSaved(ctx, name)
 		}
 	}

@@ -106,13 +106,15 @@ func (m *machine) judge(memory health.Memory) (next health.Memory, services int)
 
 // ownStatus is daemon.AskStatus without the socket. Thousands of services would cost more to encode than to judge.
 func (m *machine) ownStatus() (a daemon.NodeStatus, _ error) {
-	if a.Status, a.RGManager = m.report(m.ctx); a.RGManager == nil {
+	a.Status, a.RGManager = m.report(m.ctx)
+	if a.RGManager == nil {
 		return a, nil
 	}
 	ctx, cancel := context.WithTimeout(m.ctx, engineAnswer)
 	defer cancel()
 	members, err := m.engine.Status(ctx)
-	if a.Engine = err; err == nil {
+	a.Engine = err
+	if err == nil {
 		a.Status = api.FromCluster(members, m.d.Conf())
 	}
 	return a, nil

@@ -27,7 +27,8 @@ type past struct {
 // record hands the decisions and moves of a step to the history, which writes them later.
 func (m *machine) record() {
 	var news []executor.Decision
-	if news, m.past.mark = m.Core().Since(m.past.mark); len(news) > 0 || m.past.moves.Done() {
+	news, m.past.mark = m.Core().Since(m.past.mark)
+	if len(news) > 0 || m.past.moves.Done() {
 		events := m.events(news)
 		m.past.Record(append(events, m.past.moves.Take(m.Now(), events, m.Conf())...)...)
 	}

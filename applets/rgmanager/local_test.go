@@ -87,7 +87,8 @@ func TestLife(t *testing.T) {
 	var log []string
 	l.eventually("the log has the whole recovery", func() error { // it is written behind the answers
 		log = m.log()
-		if at = slices.Index(log, want[0]); at < 0 || !slices.Contains(log[at:], want[len(want)-1]) {
+		at = slices.Index(log, want[0])
+		if at < 0 || !slices.Contains(log[at:], want[len(want)-1]) {
 			return errShort(log)
 		}
 		return nil

@@ -201,7 +201,8 @@ const (
 func (m *machine) Do(a executor.Action) {
 	switch a := a.(type) {
 	case executor.Log:
-		if m.log(a); a.Level >= executor.LevelInfo { // such as a join, a lock or the loss of quorum
+		m.log(a)
+		if a.Level >= executor.LevelInfo { // such as a join, a lock or the loss of quorum
 			m.health.poke()
 		}
 	case executor.Changed:

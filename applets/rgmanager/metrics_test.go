@@ -104,7 +104,8 @@ func parseMetrics(text string) (families map[string]*family, faults []string) {
 		line = strings.TrimSuffix(line, "\n")
 		if rest, ok := strings.CutPrefix(line, "# HELP "); ok {
 			n, help, _ := strings.Cut(rest, " ")
-			if helped = n; !name.MatchString(n) || help == "" || families[n] != nil {
+			helped = n
+			if !name.MatchString(n) || help == "" || families[n] != nil {
 				bad(line, "a name, a help, once")
 			}
 			continue
@@ -219,7 +220,8 @@ func TestMetrics_Used(t *testing.T) {
 		for _, re := range []*regexp.Regexp{by, legend} {
 			for _, m := range re.FindAllStringSubmatch(expr, -1) {
 				for l := range strings.SplitSeq(m[1], ",") {
-					if l = strings.TrimSpace(l); !all[l] {
+					l = strings.TrimSpace(l)
+					if !all[l] {
 						t.Errorf("%s: no metric has a label %s", where, l)
 					}
 				}

@@ -58,7 +58,8 @@ func TestSharedPage(t *testing.T) {
 			all.Go(func() { _, _ = s.get(t.Context(), t.Context()) })
 			time.Sleep(metricsPause / 100)
 		}
-		if all.Wait(); drawn.Load() < 10 || drawn.Load() > 12 {
+		all.Wait()
+		if drawn.Load() < 10 || drawn.Load() > 12 {
 			t.Errorf("%d pages in ten pauses", drawn.Load())
 		}
 	})

@@ -85,7 +85,8 @@ func (n *scraped) scrape(name string, version int, fault func(*scraped)) map[str
 	page := n.counts.page(n.status, 0)
 	healthMetrics(page, &n.health)
 	complete(page, &config.Config{Name: name, Quorumd: &config.Quorumd{}}, func(daemon string) error {
-		if page.WriteString(n.daemons[daemon]); n.daemons[daemon] == "" {
+		page.WriteString(n.daemons[daemon])
+		if n.daemons[daemon] == "" {
 			return errors.New("no answer")
 		}
 		return nil

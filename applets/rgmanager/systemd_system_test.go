@@ -203,7 +203,8 @@ esac
 		text, _ := e.Message.(string)
 		if w, ok := want[text]; ok {
 			delete(want, text)
-			if w.Message = e.Message; e != w {
+			w.Message = e.Message
+			if e != w {
 				t.Errorf("in the journal: %+v, want %+v", e, w)
 			}
 		}

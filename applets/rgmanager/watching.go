@@ -215,7 +215,8 @@ func (x *watching) scanAfter(d time.Duration) {
 }
 
 func (x *watching) scan() {
-	if x.rescan = x.scanning; x.scanning || len(x.services) == 0 {
+	x.rescan = x.scanning
+	if x.scanning || len(x.services) == 0 {
 		return
 	}
 	x.scanning = true
@@ -224,7 +225,8 @@ func (x *watching) scan() {
 		all, err := watch.Processes("/proc", root)
 		x.m.d.Loop.Post(func() {
 			x.m.After(min(scanRest*x.m.Now().Sub(began), maxScanRest), func() {
-				if x.scanning = false; x.rescan {
+				x.scanning = false
+				if x.rescan {
 					x.scan()
 				}
 			})

@@ -75,7 +75,8 @@ func runFindHostname(ctx context.Context, env platform.Env, args []string, r res
 		name = names[0]
 	} else {
 		var err error
-		if name, err = r.LookupCNAME(ctx, args[2]); err != nil || name == "" {
+		name, err = r.LookupCNAME(ctx, args[2])
+		if err != nil || name == "" {
 			return exit.With(findHostnameExitNotFound)
 		}
 	}

@@ -44,7 +44,8 @@ func (s *display) Write(b []byte) (int, error) {
 	for i := 0; i < len(b); i++ {
 		switch c := b[i]; {
 		case c == '\n':
-			if s.row++; s.row >= int(s.size.Rows) {
+			s.row++
+			if s.row >= int(s.size.Rows) {
 				s.row--
 				s.lost++
 				s.lines = append(s.lines[1:], "")

@@ -184,7 +184,8 @@ func (t *rgTestCmd) parse(args []string, i int) *xmldoc.Document {
 	text, err := t.env.FS.ReadFile(args[i])
 	if err == nil {
 		var doc *xmldoc.Document
-		if doc, err = xmldoc.Parse(args[i], text); err == nil {
+		doc, err = xmldoc.Parse(args[i], text)
+		if err == nil {
 			t.hide.LearnConfig(doc, &config.Elsewhere{})
 			return doc
 		}

@@ -17,7 +17,8 @@ func (t *rgTestCmd) delta(args []string) error {
 	old := resource.Load(rules, doc.Root)
 	t.sayAll(old.Messages)
 	rules2 := t.rules()
-	if doc = t.parse(args, 1); doc == nil {
+	doc = t.parse(args, 1)
+	if doc == nil {
 		return exit.With(rgTestExitUsage)
 	}
 	now := resource.LoadDelta(rules, rules2, doc.Root)

@@ -15,7 +15,8 @@ func showRgTest[T any](t *rgTestCmd, write func(io.Writer, T), what T) {
 	write(&b, what)
 	for line := range strings.Lines(b.String()) {
 		name, value, _ := strings.Cut(line, " = ")
-		if name = strings.TrimSpace(name); value != "" && config.Secret("", name) {
+		name = strings.TrimSpace(name)
+		if value != "" && config.Secret("", name) {
 			line = strings.Replace(line, value, "***\n", 1)
 		}
 		t.b.WriteString(t.hide.Text(line))

@@ -139,7 +139,8 @@ func account(name string) (uid, gid int, err error) {
 	if err != nil {
 		return 0, 0, fmt.Errorf("there is no user %s: make it with \"useradd --system --home-dir %s --shell /usr/sbin/nologin %s\"", name, server.StateDir, name)
 	}
-	if uid, err = strconv.Atoi(u.Uid); err == nil {
+	uid, err = strconv.Atoi(u.Uid)
+	if err == nil {
 		gid, err = strconv.Atoi(u.Gid)
 	}
 	return uid, gid, err

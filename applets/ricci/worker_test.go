@@ -61,7 +61,8 @@ func TestWorker_OwnView(t *testing.T) {
 	if name := do("status").XML("status").Get("name"); name != "forged" {
 		t.Fatalf("ricci does not hear the lie: the cluster is %q", name)
 	}
-	if do("start_service", ricci.String("servicename", "db")); !n.Runs("db") {
+	do("start_service", ricci.String("servicename", "db"))
+	if !n.Runs("db") {
 		t.Error("db was not started")
 	}
 	do("stop_node", ricci.Bool("cluster_shutdown", true))

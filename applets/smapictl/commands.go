@@ -312,7 +312,8 @@ func (t *tool) events(c *cli.Context) error {
 	err := t.client.Subscribe(c.Context, c.String("key"), func(e smapi.Event) error {
 		for _, v := range eventsOf(t.env.Clock.Now(), e) {
 			t.out.print(v.text(), v)
-			if seen++; seen == c.Int("count") {
+			seen++
+			if seen == c.Int("count") {
 				return errEnough
 			}
 		}

@@ -185,7 +185,8 @@ func (v *validator) quorumDisk(c *Config) {
 	for _, h := range q.Heuristics {
 		total += h.Score
 	}
-	if total = max(total, 1); q.MinScore > total {
+	total = max(total, 1)
+	if q.MinScore > total {
 		v.warn(q.Elem, "min_score", "a score of %d is never reached: all heuristics together give %d", q.MinScore, total)
 	}
 	if (reader{q.Elem}).flag("master_wins", false) && !q.MasterWins {

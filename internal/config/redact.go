@@ -122,7 +122,8 @@ func (p pattern) each(line, lower string, found func(from, to int)) {
 		if quotes := len(line[from:to]) - len(strings.TrimLeft(line[from:to], `\"'`)); quotes > 0 {
 			from, to = from+quotes, max(from+quotes, from+len(strings.TrimRight(line[from:to], `\"'`)))
 		}
-		switch at = to; {
+		at = to
+		switch {
 		case p.named && isReference(line[from:to]):
 		case p.named && innocent(lower[:begin], lower[begin:from], line[from:to]):
 			at = from // there may be a secret within it

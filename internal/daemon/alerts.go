@@ -90,7 +90,8 @@ func StampEvent(env platform.Env, conf *config.Config, e alert.Event) alert.Even
 }
 
 func (a *Alerts) add(e alert.Event, to config.Alert) error {
-	if a.join(); a.group == nil {
+	a.join()
+	if a.group == nil {
 		return cluster.ErrNotJoined
 	}
 	payload, err := a.outbox.Add(e, to)
@@ -175,7 +176,8 @@ func (a *Alerts) close() {
 	})
 	limit, cancel := context.WithTimeout(a.ctx, alertEndLimit)
 	defer cancel()
-	if <-limit.Done(); a.ctx.Err() == nil {
+	<-limit.Done()
+	if a.ctx.Err() == nil {
 		a.d.Warnf("ending with alerts that are not delivered yet; another node sends them, if one is left")
 	}
 }

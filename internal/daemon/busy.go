@@ -18,11 +18,13 @@ func (d *Daemon) Busy() (done func()) {
 	if !d.cfg.OneProcessor {
 		return func() {}
 	}
-	if d.busy++; d.busy == busyTasks {
+	d.busy++
+	if d.busy == busyTasks {
 		runtime.GOMAXPROCS(busyProcessors)
 	}
 	return func() {
-		if d.busy--; d.busy == 0 {
+		d.busy--
+		if d.busy == 0 {
 			runtime.GOMAXPROCS(1)
 		}
 	}

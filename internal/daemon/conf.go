@@ -351,7 +351,8 @@ func open(ctx context.Context, env platform.Env, conf *config.Config, config cor
 		return nil, err
 	}
 	cfg := engine.LocalConfig{Dir: dir, Observe: observe, Cluster: conf.Name, Version: conf.Version, Node: cluster.NodeID(conf.Node(name).ID), TwoNode: conf.Cman.TwoNode, Token: conf.Totem.Token}
-	if cfg.DeviceVotes = conf.DeviceVotes(); cfg.DeviceVotes > 0 {
+	cfg.DeviceVotes = conf.DeviceVotes()
+	if cfg.DeviceVotes > 0 {
 		cfg.DeviceTimeout, cfg.Expected = conf.Cman.QuorumDevPoll, conf.Cman.ExpectedVotes
 	}
 	for _, n := range conf.Nodes {
@@ -368,7 +369,8 @@ func LocalName(env platform.Env, conf *config.Config) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("ask for the host name: %w", err)
 		}
-		if name = conf.LocalNode(host); name == "" {
+		name = conf.LocalNode(host)
+		if name == "" {
 			return "", fmt.Errorf("no clusternode of %s has the host name %s; set %s", conf.Name, host, NodeVariable)
 		}
 		return name, nil

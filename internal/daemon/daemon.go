@@ -138,7 +138,8 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 		}
 		return exit.With(code)
 	}
-	if cfg.OneProcessor = cfg.OneProcessor && cfg.Signals == nil && env.Getenv("GOMAXPROCS") == ""; cfg.OneProcessor {
+	cfg.OneProcessor = cfg.OneProcessor && cfg.Signals == nil && env.Getenv("GOMAXPROCS") == ""
+	if cfg.OneProcessor {
 		runtime.GOMAXPROCS(1)
 	}
 	if cfg.Signals == nil {

@@ -460,7 +460,8 @@ func TestClient_Lines(t *testing.T) {
 	})
 	var got []string
 	err := Client(env.Env, "fenced").Lines(t.Context(), "/v1/events", func(line []byte) error {
-		if got = append(got, string(line)); len(got) == 3 {
+		got = append(got, string(line))
+		if len(got) == 3 {
 			return io.EOF
 		}
 		return nil

@@ -62,7 +62,8 @@ func (d *Daemon) OpenHistory() *History {
 func (h *History) Share(e cluster.Engine) {
 	joined := make(chan cluster.Group, 1)
 	h.loop.Post(func() { // the group's first view may come before Join returns
-		if h.group = <-joined; h.group != nil {
+		h.group = <-joined
+		if h.group != nil {
 			h.exchange = history.Exchange{Self: h.group.Self(), Log: &h.log}
 		}
 	})

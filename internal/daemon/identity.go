@@ -69,7 +69,8 @@ func Match(ctx context.Context, env platform.Env, conf *config.Config, config co
 	if err != nil {
 		return m, fmt.Errorf("ask corosync which cluster it has: %w", err)
 	}
-	if m.Accepted = accepted; conf != nil {
+	m.Accepted = accepted
+	if conf != nil {
 		m.Differences = Compare(ctx, env, id, conf)
 	}
 	if id.Sample() && (conf == nil || len(m.Differences) > 0) {
@@ -113,7 +114,8 @@ func (d *Daemon) Admit(ctx context.Context, open func(context.Context) (cluster.
 		if err != nil {
 			return nil, err
 		}
-		if err = d.accept(ctx); err == nil {
+		err = d.accept(ctx)
+		if err == nil {
 			return e, nil
 		}
 		e.Close()

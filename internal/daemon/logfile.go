@@ -58,7 +58,8 @@ func (f *logFile) write(l fileLine) {
 		f.out = nil
 	}
 	if err := f.append(l); err != nil {
-		if f.lost++; f.lost == 1 {
+		f.lost++
+		if f.lost == 1 {
 			f.fault(fmt.Sprintf("write the log file %s: %v", l.path, err))
 		}
 	}

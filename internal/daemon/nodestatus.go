@@ -32,7 +32,8 @@ func AskStatus(ctx context.Context, env platform.Env, limit time.Duration) (a No
 	rgmanager := Client(env, "rgmanager")
 	rgmanager.Limit = limit
 	var st api.Status
-	if a.RGManager = rgmanager.Do(ctx, "GET", "/v1/status", nil, &st); a.RGManager == nil {
+	a.RGManager = rgmanager.Do(ctx, "GET", "/v1/status", nil, &st)
+	if a.RGManager == nil {
 		st.DisarmedUntil = st.DisarmedUntil.Local()
 		a.Status = &st
 		return a, nil

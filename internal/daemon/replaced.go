@@ -55,7 +55,8 @@ func replaced(files platform.FS, program, root string) (daemons []string) {
 		}
 		environ, _ := files.ReadFile(dir + "/environ")
 		_, theirs, _ := strings.Cut("\x00"+string(environ), "\x00"+host.RootVariable+"=")
-		if theirs, _, _ = strings.Cut(theirs, "\x00"); theirs != root {
+		theirs, _, _ = strings.Cut(theirs, "\x00")
+		if theirs != root {
 			continue
 		}
 		args, _ := files.ReadFile(dir + "/cmdline")

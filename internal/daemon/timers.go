@@ -39,7 +39,8 @@ func (t *timers) add(d time.Duration, run func()) (stop func(), ok bool) {
 	}
 	if t.alarm == nil && !t.failed {
 		a, err := host.NewAlarm()
-		if t.failed = err != nil; err == nil {
+		t.failed = err != nil
+		if err == nil {
 			t.alarm, t.ended = a, make(chan struct{})
 			go t.wait(a)
 		}

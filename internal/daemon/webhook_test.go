@@ -34,7 +34,8 @@ func TestSendAlert_Signed(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		header = r.Header
 		body, _ = io.ReadAll(r.Body)
-		if calls <- r.URL.Path; r.URL.Path == "/moved" {
+		calls <- r.URL.Path
+		if r.URL.Path == "/moved" {
 			http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
 		}
 	}))
@@ -94,7 +95,8 @@ func TestSendAlert_Signed(t *testing.T) {
 		}
 	}
 	set("url", s.URL+"/moved")
-	if send("answered 307"); <-calls != "/moved" || len(calls) > 0 {
+	send("answered 307")
+	if <-calls != "/moved" || len(calls) > 0 {
 		t.Error("the headers have followed a redirect")
 	}
 }

@@ -336,13 +336,15 @@ func TestCore_Paused(t *testing.T) {
 				s.now = s.now.Add(time.Millisecond)
 				q.Quorate = false
 				s.engine(q)
-				if s.tick(time.Minute); len(s.fences()) > 0 {
+				s.tick(time.Minute)
+				if len(s.fences()) > 0 {
 					t.Errorf("fenced without quorum:\n%s", strings.Join(s.log, "\n"))
 				}
 				return
 			}
 			if tc.wait > 0 {
-				if s.tick(tc.wait - time.Millisecond); len(s.fences()) > 0 {
+				s.tick(tc.wait - time.Millisecond)
+				if len(s.fences()) > 0 {
 					t.Errorf("fenced before there could be news:\n%s", strings.Join(s.log, "\n"))
 				}
 				s.tick(2 * time.Millisecond)
@@ -506,7 +508,8 @@ func TestCore_Unfence(t *testing.T) {
 			t.Fatalf("joined without unfencing: %+v", s.acts)
 		}
 		r := ok(s.now)
-		if r.OK = works; !works {
+		r.OK = works
+		if !works {
 			r.Entries[0].Code = fencing.CodeAgent
 		}
 		s.feed(fencing.Unfenced{Result: r})

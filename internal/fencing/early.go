@@ -184,7 +184,8 @@ func (c *Core) actEarly() {
 		c.revision++
 	}
 	c.dropSuspects()
-	if c.switchOnAgain(); len(e.suspects) == 0 {
+	c.switchOnAgain()
+	if len(e.suspects) == 0 {
 		return
 	}
 	if e.returned == e.sent {
@@ -290,7 +291,8 @@ func (c *Core) awaitStall(s *suspect) {
 	if c.now.Sub(s.stallAt) > stallTime { // this node was paused: the echo may be waiting
 		s.stallAt = c.now.Add(stallTime)
 	}
-	if s.stalled = !c.now.Before(s.stallAt); !s.stalled {
+	s.stalled = !c.now.Before(s.stallAt)
+	if !s.stalled {
 		c.wake(s.stallAt)
 	}
 }

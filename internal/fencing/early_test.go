@@ -43,7 +43,8 @@ func TestEarly_Watched(t *testing.T) {
 	r.wait(1)
 	want(false)
 	revision := r.core(2).Revision()
-	if r.tell(2, Tick{}); r.core(2).Revision() != revision {
+	r.tell(2, Tick{})
+	if r.core(2).Revision() != revision {
 		t.Error("a Tick at rest makes a new revision")
 	}
 	r.report(VerbWatch, 2, 2)
@@ -92,7 +93,8 @@ func TestEarly_RepeatedReports(t *testing.T) {
 	r.wantLog(1, "n3 is off")
 	// A proof outlasts a pause, and keeps the time of the first report.
 	r.pause(time.Minute)
-	if r.tell(1, Tick{}); r.core(1).Nodes()[2].OffAt != time.Unix(1000, 0).UnixMilli() {
+	r.tell(1, Tick{})
+	if r.core(1).Nodes()[2].OffAt != time.Unix(1000, 0).UnixMilli() {
 		t.Errorf("%+v", r.core(1).Nodes()[2])
 	}
 }
@@ -172,7 +174,8 @@ func TestEarly_OffAtTheReport(t *testing.T) {
 	r.report(VerbOff, 3, 1)
 	r.wait(time.Second)
 	r.end("1: off 3", true)
-	if r.end("1: look 3", true); r.core(1).Nodes()[2].OffAt != at.UnixMilli() {
+	r.end("1: look 3", true)
+	if r.core(1).Nodes()[2].OffAt != at.UnixMilli() {
 		t.Errorf("%+v", r.core(1).Nodes()[2])
 	}
 }

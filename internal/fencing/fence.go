@@ -88,7 +88,8 @@ func (c *Core) fence() {
 		}
 	}
 	slices.SortFunc(c.work.jobs, func(a, b *job) int { return int(int64(a.node) - int64(b.node)) })
-	if c.change.blocked = !c.consistent() || !c.engine.quorate(); c.change.blocked {
+	c.change.blocked = !c.consistent() || !c.engine.quorate()
+	if c.change.blocked {
 		return
 	}
 	c.awaitDelay()
@@ -210,7 +211,8 @@ func (c *Core) ended(ev Ended) {
 		j.done = &op
 		return
 	}
-	if j.due = c.now; c.now.Sub(j.started) >= c.cfg.OffTime {
+	j.due = c.now
+	if c.now.Sub(j.started) >= c.cfg.OffTime {
 		j.due = c.now.Add(lateOff) // a refusal comes at once
 	}
 	pause := c.retryPause(j.attempt)

@@ -60,13 +60,15 @@ func TestChange_LostMessagesAreSentAgain(t *testing.T) {
 	r.after(time.Second, "1: fence 3")
 	r.wantQueue(1) // the others must hear at once that it is being fenced
 	r.core(1).st.decision.Until = r.now.Add(time.Hour)
-	if r.drop(); !r.core(2).st.victim(3).shot {
+	r.drop()
+	if !r.core(2).st.victim(3).shot {
 		t.Error("the others do not know that it is being fenced")
 	}
 	r.still = true
 	r.end("1: fence 3", true)
 	r.tell(1, Tick{})
-	if r.wantQueue(2); r.open[r.core(1)] {
+	r.wantQueue(2)
+	if r.open[r.core(1)] {
 		t.Error("the FIFO is open after a success")
 	}
 	r.drop()
@@ -136,7 +138,8 @@ func TestDelay_BeginsAgainWithEachChange(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 5, delays(4*time.Second, 6*time.Second))
 	r.fail(5)
-	if r.wait(3 * time.Second); r.open[r.core(1)] {
+	r.wait(3 * time.Second)
+	if r.open[r.core(1)] {
 		t.Error("the FIFO is open before an attempt")
 	}
 	r.fail(4)
@@ -157,7 +160,8 @@ func TestDelay_OneComesBack(t *testing.T) {
 		r.fail(4, 5)
 		r.wait(3 * s)
 		r.nojoin = true
-		if r.boot(5); tc.want == 0 {
+		r.boot(5)
+		if tc.want == 0 {
 			r.after(time.Minute)
 		} else {
 			r.after(tc.want, "1: fence 4")
@@ -267,7 +271,8 @@ func TestRace_InputIsSentOnce(t *testing.T) {
 	r.tell(2, Tick{})
 	r.wantQueue(1)
 	r.resume()
-	if r.tell(2, Join{}); r.core(1).st.member(2).weight != 6 {
+	r.tell(2, Join{})
+	if r.core(1).st.member(2).weight != 6 {
 		t.Error("a node that joins again has lost its weight")
 	}
 }
@@ -307,7 +312,8 @@ func TestFence_Retries(t *testing.T) {
 	}
 	r.wantLog(0, "still retrying")
 	r.end("1: fence 3", false)
-	if r.tell(1, Cluster{cluster.Lost{}}); r.open[r.core(1)] {
+	r.tell(1, Cluster{cluster.Lost{}})
+	if r.open[r.core(1)] {
 		t.Error("the FIFO stays open")
 	}
 }
@@ -405,7 +411,8 @@ func TestFence_LateOff(t *testing.T) {
 			tc.stop(r)
 			r.wait(time.Second)
 			r.tell(3, Tick{})
-			if r.wait(lateOff - time.Second - 1); r.core(2).st.victim(3) == nil {
+			r.wait(lateOff - time.Second - 1)
+			if r.core(2).st.victim(3) == nil {
 				t.Fatal("it is back too early")
 			}
 			r.wait(1)

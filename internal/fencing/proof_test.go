@@ -54,7 +54,8 @@ func TestProof_FencedWasPaused(t *testing.T) {
 	for _, verb := range []Verb{VerbOff, VerbFailed} {
 		r := newRig(t, 3)
 		r.still = true
-		if r.report(verb, 3, 1); verb == VerbOff {
+		r.report(verb, 3, 1)
+		if verb == VerbOff {
 			r.want("1: look 3")
 			r.end("1: look 3", true)
 		}

@@ -153,7 +153,8 @@ func (s *state) applyProof(cmd command) {
 	case old != nil && old.Sum == p.Sum && !p.Works() && p.Failure() == nil:
 		return // it says nothing
 	case old != nil:
-		if p.Time = later(p.Time, old.Time.Add(1)); old.Sum == p.Sum {
+		p.Time = later(p.Time, old.Time.Add(1))
+		if old.Sum == p.Sum {
 			p.inherit(*old)
 		}
 	}
@@ -306,7 +307,8 @@ func (c *Core) heardProof(from cluster.Member, p Proof) {
 		return
 	}
 	n, failure, t := c.configured(p.Node), p.Failure(), c.proving.tries[p.Node]
-	if t.at, t.failures = c.now, max(t.failures, 1); p.Sum == n.Sum && c.st.victim(p.Node) == nil {
+	t.at, t.failures = c.now, max(t.failures, 1)
+	if p.Sum == n.Sum && c.st.victim(p.Node) == nil {
 		t.cause = c.causeOf(n)
 		t.failures *= bit(failure != nil)
 	}

@@ -120,7 +120,8 @@ func (m *machine) Agreed(a cluster.Agreement) {
 	c := (*Core)(m)
 	if !a.Outside {
 		older := a.Version < c.st.version
-		if c.st.version = a.Version; !older {
+		c.st.version = a.Version
+		if !older {
 			return
 		}
 		c.sent.recall, c.sent.logins = false, 0

@@ -34,7 +34,8 @@ func TestReplica_UnreadableState(t *testing.T) {
 			r.tell(1, Tick{})
 			r.want("1: exit")
 			r.wantLog(1, text)
-			if r.wantQueue(0); c.ready() || c.Info().Current {
+			r.wantQueue(0)
+			if c.ready() || c.Info().Current {
 				t.Errorf("it goes on: %+v", c.Info())
 			}
 		}
@@ -63,7 +64,8 @@ func TestReplica_Restore(t *testing.T) {
 			t.Errorf("%+v: %+v", tc, c.sync)
 		}
 		r.tell(1, Tick{})
-		if r.wantLog(tc.forgiven, "it joins the fence domain again"); tc.stale {
+		r.wantLog(tc.forgiven, "it joins the fence domain again")
+		if tc.stale {
 			r.wantQueue(0) // the others know that it is a victim
 		}
 	}
@@ -79,7 +81,8 @@ func TestReplica_StaleStranger(t *testing.T) {
 	(*machine)(c).Restore((&state{}).encode(), true)
 	(*machine)(c).Changed(c.replica.View(), false)
 	r.tell(1, Tick{})
-	if r.wantQueue(0); r.open[c] || c.Info().Current {
+	r.wantQueue(0)
+	if r.open[c] || c.Info().Current {
 		t.Errorf("the FIFO is open: %v; %+v", r.open[c], c.Info())
 	}
 	(*machine)(c).Changed(c.replica.View(), true)
@@ -94,7 +97,8 @@ func TestReplica_Agreed(t *testing.T) {
 	r.tell(1, Disarm{Until: r.now.Add(time.Hour)})
 	c := r.core(1)
 	for _, v := range []uint8{2, 1} {
-		if (*machine)(c).Agreed(cluster.Agreement{Version: v}); c.disarmed() != (v == 2) {
+		(*machine)(c).Agreed(cluster.Agreement{Version: v})
+		if c.disarmed() != (v == 2) {
 			t.Errorf("in version %d it is disarmed: %v", v, c.disarmed())
 		}
 	}

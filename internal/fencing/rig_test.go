@@ -175,7 +175,8 @@ func (r *rig) deliver() {
 
 func (r *rig) flow() {
 	for n := 0; !r.still && len(r.queue) > 0; n++ {
-		if r.deliver(); n == 1000 {
+		r.deliver()
+		if n == 1000 {
 			r.t.Fatal("the messages do not end")
 		}
 	}
@@ -221,7 +222,8 @@ func (r *rig) wait(d time.Duration) {
 			return
 		}
 		r.now = later(r.now, first.Next())
-		if r.step(first, Tick{}); !first.Next().IsZero() && !first.Next().After(r.now) {
+		r.step(first, Tick{})
+		if !first.Next().IsZero() && !first.Next().After(r.now) {
 			r.t.Fatalf("node %d spins: it wants a Tick at once after a Tick", first.self.Node)
 		}
 		r.flow()

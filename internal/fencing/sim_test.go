@@ -142,7 +142,8 @@ func (n *node) alive() bool { return !n.exit && n.lab.nodes[n.id] == n }
 
 // End ends the process: in order, if not silently.
 func (n *node) End(silently bool) {
-	if n.exit = true; silently {
+	n.exit = true
+	if silently {
 		n.tell(". ends without a word")
 		n.lab.sim.After(0, func() { n.lab.sim.Kill(n.engine) })
 		return
@@ -861,7 +862,8 @@ func TestCore_ResultDuringMerge(t *testing.T) {
 		l.run(5*time.Second - 8*time.Millisecond + offset)
 		l.sim.Heal()
 		l.run(30 * time.Second)
-		if l.want(1, "1:member 2:member 3:member 4:off 5:member"); attempts != 1 {
+		l.want(1, "1:member 2:member 3:member 4:off 5:member")
+		if attempts != 1 {
 			t.Errorf("offset %v: %d attempts", offset, attempts)
 		}
 	}

@@ -163,7 +163,8 @@ func (s *state) endVictim(id cluster.NodeID, how How, by cluster.NodeID, at time
 	s.victims = slices.DeleteFunc(s.victims, func(v victim) bool { return v.node == id })
 	r := s.record(id)
 	r.master, r.how, r.time = by, how, at
-	if r.fate = fateUnknown; how != HowMember {
+	r.fate = fateUnknown
+	if how != HowMember {
 		r.fate, r.off = fateOff, ring
 	}
 	s.notes = append(s.notes, note{kind: noteDone, node: id, how: how, by: by})
@@ -291,7 +292,8 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 	switch c.kind {
 	case kindLeave, kindLeaveBusy:
 		s.remove(from.Node)
-		if s.record(from.Node).fate = fateLeft; c.kind == kindLeaveBusy {
+		s.record(from.Node).fate = fateLeft
+		if c.kind == kindLeaveBusy {
 			s.record(from.Node).fate = fateUnknown
 		}
 		s.change++

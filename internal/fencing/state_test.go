@@ -116,11 +116,13 @@ func TestState_Shot(t *testing.T) {
 	s.apply(one, v, command{kind: kindShot, node: 3, id: s.victim(3).id, on: true})
 	v = come(v, 12, again)
 	s.view(v)
-	if s.apply(again, v, command{kind: kindJoin}); s.member(3) != nil {
+	s.apply(again, v, command{kind: kindJoin})
+	if s.member(3) != nil {
 		t.Error("a node joined that is about to lose its power")
 	}
 	s.domain = nil // the others went on elsewhere, and do nothing any more
-	if s.apply(again, v, command{kind: kindJoin}); s.member(3) == nil {
+	s.apply(again, v, command{kind: kindJoin})
+	if s.member(3) == nil {
 		t.Error("nobody is left who could fence the node, and it may not join")
 	}
 }
@@ -201,7 +203,8 @@ func TestState_ExternalOfAnotherTime(t *testing.T) {
 		ring uint64
 		want bool
 	}{{one, 48, false}, {two, 48, false}, {two, 56, false}, {one, 56, true}} {
-		if s.apply(tc.from, v, command{kind: kindExternal, node: 3, ring: tc.ring}); (s.victim(3) == nil) != tc.want {
+		s.apply(tc.from, v, command{kind: kindExternal, node: 3, ring: tc.ring})
+		if (s.victim(3) == nil) != tc.want {
 			t.Errorf("from node %d as of ring %d: victim %v", tc.from.Node, tc.ring, s.victim(3))
 		}
 	}
@@ -277,7 +280,8 @@ func TestState_Views(t *testing.T) {
 	} {
 		s, v := newState()
 		s.record(5).fate, v.Left = fateOff, tc.left
-		if s.view(v); summary(s) != tc.want {
+		s.view(v)
+		if summary(s) != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, summary(s), tc.want)
 		}
 	}
@@ -328,7 +332,8 @@ func TestState_Commands(t *testing.T) {
 		if tc.before != nil {
 			tc.before(s)
 		}
-		if s.apply(tc.from, come(come(v, 4, three), 4, four), tc.c); summary(s) != tc.want {
+		s.apply(tc.from, come(come(v, 4, three), 4, four), tc.c)
+		if summary(s) != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, summary(s), tc.want)
 		}
 	}
@@ -337,7 +342,8 @@ func TestState_Commands(t *testing.T) {
 func TestState_NewNodeWasNoVictim(t *testing.T) {
 	t.Parallel()
 	s, _ := newState()
-	if s.clean(cluster.Member{Node: 4}, time.Unix(1000, 0)); *s.record(4) != (record{node: 4}) {
+	s.clean(cluster.Member{Node: 4}, time.Unix(1000, 0))
+	if *s.record(4) != (record{node: 4}) {
 		t.Errorf("%+v", s.record(4))
 	}
 }
@@ -356,7 +362,8 @@ func TestState_RaceVersion(t *testing.T) {
 	t.Parallel()
 	s, v := newState()
 	for _, c := range []command{{kind: kindRace, weight: 5}, {kind: kindRace, weight: 5}, {kind: kindRaceAck, change: 2}, {kind: kindStart, change: 4}} {
-		if s.apply(v.Members[0], v, c); s.raceVersion != 1 || s.domain[0].known != 0 || s.domain[0].started != 3 {
+		s.apply(v.Members[0], v, c)
+		if s.raceVersion != 1 || s.domain[0].known != 0 || s.domain[0].started != 3 {
 			t.Errorf("after %+v: version %d, %+v", c, s.raceVersion, s.domain[0])
 		}
 	}
@@ -396,14 +403,16 @@ func TestState_History(t *testing.T) {
 	end := time.Unix(1000, 0)
 	s := &state{}
 	s.remember(Op{Attempts: 1})
-	if s.remember(Op{Attempts: 1, End: end}); !slices.Equal(s.history, []Op{{Attempts: 2, End: end}}) {
+	s.remember(Op{Attempts: 1, End: end})
+	if !slices.Equal(s.history, []Op{{Attempts: 2, End: end}}) {
 		t.Errorf("two equal failures: %+v", s.history)
 	}
 	for _, other := range []Op{{OK: true}, {Master: 1}, {Method: 1}, {Device: 1}, {Agent: "a"}, {Detail: "d"}, {Reason: 1}} {
 		s := &state{}
 		s.remember(Op{})
 		s.remember(other)
-		if s.remember(Op{}); len(s.history) != 3 {
+		s.remember(Op{})
+		if len(s.history) != 3 {
 			t.Errorf("%+v between two failures: %+v", other, s.history)
 		}
 	}

@@ -10,7 +10,8 @@ import (
 func (c *Core) Info() Info {
 	mine := c.mine()
 	in := Info{Joined: mine != nil, Complete: mine != nil && mine.complete && c.ready(), Wait: c.change.wait, Current: c.sync.usable && !c.over, Stale: c.sync.stale}
-	if in.Master = c.change.master; !in.Joined {
+	in.Master = c.change.master
+	if !in.Joined {
 		in.Master = 0
 	}
 	if c.change.blocked && c.change.wait == WaitFencing {
@@ -58,7 +59,8 @@ func (c *Core) nodeView(id cluster.NodeID, ring uint64) NodeView {
 	case !c.ready():
 	case c.st.member(id) != nil:
 		m := c.st.member(id)
-		if n.Instance = m.instance; m.complete {
+		n.Instance = m.instance
+		if m.complete {
 			n.State = StateMember
 		}
 	case c.st.victim(id) != nil:

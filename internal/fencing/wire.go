@@ -103,7 +103,8 @@ type encoder struct{ wire.Writer }
 // newEncoder begins a message or a state of version v; 0 stands for the newest.
 func newEncoder(v uint8, size int) *encoder {
 	e := &encoder{wire.NewWriter(make([]byte, 0, size), maxText)}
-	if e.Version = v; v == 0 {
+	e.Version = v
+	if v == 0 {
 		e.Version = version
 	}
 	e.U8(e.Version)

@@ -99,7 +99,8 @@ func ParseConfig(text string) (Config, error) {
 	for line := range strings.Lines(text) {
 		n++
 		line, _, _ = strings.Cut(line, "#")
-		if line = strings.TrimSpace(line); line == "" {
+		line = strings.TrimSpace(line)
+		if line == "" {
 			continue
 		}
 		key, value, ok := strings.Cut(line, "=")

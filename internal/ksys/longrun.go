@@ -65,7 +65,8 @@ func (s *Script) probe(ctx context.Context) (err error) {
 		if !s.Config.DeepProbe || s.left() <= 0 {
 			return err
 		}
-		if err = s.Commands.DaemonAnswers(ctx, s.limit(QueryLimit)); err == nil {
+		err = s.Commands.DaemonAnswers(ctx, s.limit(QueryLimit))
+		if err == nil {
 			return nil
 		}
 	}

@@ -107,7 +107,8 @@ func ParseDomains(text string) []Domain {
 // around it, for messages.
 func FirstLine(text string) string {
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			return line
 		}
 	}

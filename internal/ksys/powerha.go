@@ -148,7 +148,8 @@ func KsysNames(text string) []string {
 	var out []string
 	for line := range strings.Lines(text) {
 		if v, ok := strings.CutPrefix(strings.TrimSpace(line), "Name:"); ok {
-			if v = strings.TrimSpace(v); v != "" {
+			v = strings.TrimSpace(v)
+			if v != "" {
 				out = append(out, v)
 			}
 		}

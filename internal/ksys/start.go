@@ -124,7 +124,8 @@ func (s *Script) findLeader(ctx context.Context) error {
 			if remote.IsZero() {
 				remote = now
 			}
-			if wait = s.Config.LeaderConfirm - now.Sub(remote); wait <= 0 {
+			wait = s.Config.LeaderConfirm - now.Sub(remote)
+			if wait <= 0 {
 				return nil
 			}
 		case now.Sub(began) >= leaderPatience:

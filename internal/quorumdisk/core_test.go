@@ -728,13 +728,15 @@ func TestDisk_FaultsAreLoggedOnce(t *testing.T) {
 				all + gone.Error() + " (for 180 seconds)", write + " (for 180 seconds)", all + gone.Error() + " (for 420 seconds)", write + " (for 420 seconds)"}},
 		{"another fault", func(b *bed, i int) {
 			for id := 1; id <= MaxNodes; id++ {
-				if b.disk.Node(id).Err = gone; i >= 10 {
+				b.disk.Node(id).Err = gone
+				if i >= 10 {
 					b.disk.Node(id).Err = zeros
 				}
 			}
 		}, 30, []string{all + gone.Error(), all + zeros.Error()}},
 		{"one block, now and then", func(b *bed, i int) {
-			if b.disk.Node(9).Err = nil; i%3 == 0 {
+			b.disk.Node(9).Err = nil
+			if i%3 == 0 {
 				b.disk.Node(9).Err = ErrDataCRC
 			}
 		}, 58, []string{"Error reading node ID block 9: " + ErrDataCRC.Error()}},
@@ -1000,7 +1002,8 @@ func TestNextInLine(t *testing.T) {
 		"it is stopped":        func(b *bed) { b.hang = true; b.tell(Stop{}) },
 	} {
 		b := follow(t, func(c *Config) { c.MasterWins = true })
-		if change(b); b.c.NextInLine() != (name == "") {
+		change(b)
+		if b.c.NextInLine() != (name == "") {
 			t.Errorf("%q: next in line: %v", name, name != "")
 		}
 	}

@@ -96,7 +96,8 @@ func TestVote_AtTheEndOfTheHold(t *testing.T) {
 		c := voter()
 		c.ring.Seq, c.cfg.SyncTimeout = 8, 5*time.Second
 		c.ballot.hold, c.calls.lastRead = c.now.Mono+tc.left, c.now.Mono-tc.silent
-		if c.Step(c.now, Timer{}); polls(c) != tc.want {
+		c.Step(c.now, Timer{})
+		if polls(c) != tc.want {
 			t.Errorf("%+v: %s", tc, polls(c))
 		}
 	}
@@ -202,7 +203,8 @@ func TestCycle_WriteHangs(t *testing.T) {
 	if d := b.until(func() bool { return slices.Contains(b.all, Action(Announce{CallWrite})) }); d != 2500*time.Millisecond {
 		t.Errorf("the others hear of it after %v", d)
 	}
-	if b.until(func() bool { return !b.voted.Cast }); b.now.Mono-heartbeat != 5*time.Second {
+	b.until(func() bool { return !b.voted.Cast })
+	if b.now.Mono-heartbeat != 5*time.Second {
 		t.Errorf("the vote ends after %v", b.now.Mono-heartbeat)
 	}
 }
@@ -316,7 +318,8 @@ func TestStop_Early(t *testing.T) {
 	b = newBed(t, testConfig(1))
 	b.run()
 	b.until(func() bool { return b.own().Message == MessageBid })
-	if b.tell(Stop{}); b.own().Message != MessageNone {
+	b.tell(Stop{})
+	if b.own().Message != MessageNone {
 		t.Errorf("the last block is %+v", b.own())
 	}
 }

@@ -97,7 +97,8 @@ func (c *Core) elect() {
 		c.stand(lowest)
 	}
 	c.follow()
-	if c.own.MasterMask = 0; c.own.State == StateMaster {
+	c.own.MasterMask = 0
+	if c.own.State == StateMaster {
 		c.own.MasterMask = (c.own.Online & c.members).With(me)
 		c.absent()
 	}

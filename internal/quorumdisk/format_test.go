@@ -199,7 +199,8 @@ func TestReadAll_OneCall(t *testing.T) {
 		for _, size := range []int{ReadAllSize(sector), 2 * ReadAllSize(sector)} {
 			buf := make([]byte, size)
 			d.calls = nil
-			if ReadAll(d, buf); len(d.calls) != 1 || !bytes.HasPrefix(d.b[Offset(1, sector):], buf[:sector]) {
+			ReadAll(d, buf)
+			if len(d.calls) != 1 || !bytes.HasPrefix(d.b[Offset(1, sector):], buf[:sector]) {
 				t.Errorf("a buffer of %d bytes: %v, it begins with %x", size, d.calls, buf[:8])
 			}
 		}

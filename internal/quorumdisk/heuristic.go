@@ -123,7 +123,8 @@ func (h *Heuristics) Ended(i int, ok bool, why string) []HeuristicAction {
 		return nil
 	}
 	x.running = false
-	if x.hangs = x.late; x.late {
+	x.hangs = x.late
+	if x.late {
 		ok, x.late = false, false
 	}
 	var out []HeuristicAction
@@ -135,7 +136,8 @@ func (h *Heuristics) Ended(i int, ok bool, why string) []HeuristicAction {
 		x.up, x.misses = true, 0
 	case x.up:
 		out = append(out, Log{Debug, fmt.Sprintf("Heuristic: '%s': %s", x.shown, why)})
-		if x.misses++; x.misses >= x.TKO {
+		x.misses++
+		if x.misses >= x.TKO {
 			x.up = false
 			out = append(out, Log{Notice, fmt.Sprintf("Heuristic: '%s' DOWN (%d/%d)", x.shown, x.misses, x.TKO)})
 		} else {

@@ -90,7 +90,8 @@ func TestHeuristics_Unknown(t *testing.T) {
 	}
 	// One that takes too long has failed, whatever it says then.
 	h.Tick(20 * time.Second)
-	if h.Unknown(0, "x"); h.Dump()[0].Up || h.Dump()[0].Running {
+	h.Unknown(0, "x")
+	if h.Dump()[0].Up || h.Dump()[0].Running {
 		t.Errorf("too late: %+v", h.Dump())
 	}
 }

@@ -100,7 +100,8 @@ func (p *peer) step(id int, cfg *Config) (what news) {
 	case p.gone():
 		return p.over()
 	case p.silent(cfg.TKO):
-		if what = newsSilent; p.up() {
+		what = newsSilent
+		if p.up() {
 			what, p.seen = newsDown, 0
 		}
 		p.state, p.evicted = StateEvicted, p.life

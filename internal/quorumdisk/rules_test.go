@@ -98,7 +98,8 @@ func TestRules_Withdraw(t *testing.T) {
 		func(c *Core) { c.haveRing = false }, func(c *Core) { c.ballot.cast = false }} {
 		c := voter()
 		change(c)
-		if c.withdraw(); (polls(c) == "n") != (i == 0) {
+		c.withdraw()
+		if (polls(c) == "n") != (i == 0) {
 			t.Errorf("case %d: %s", i, polls(c))
 		}
 	}
@@ -125,7 +126,8 @@ func TestRules_Hold(t *testing.T) {
 			t.Errorf("%q: without a new master the hold becomes %v", name, c.ballot.hold)
 		}
 		c.election.master = 3
-		if c.follow(); c.ballot.hold != map[string]time.Duration{"": 102 * time.Second}[name] || c.ballot.heldFor != 3 {
+		c.follow()
+		if c.ballot.hold != map[string]time.Duration{"": 102 * time.Second}[name] || c.ballot.heldFor != 3 {
 			t.Errorf("%q: %+v", name, c.ballot)
 		}
 	}
@@ -221,7 +223,8 @@ func TestRules_Bid(t *testing.T) {
 		c.election, c.peers[1], c.own.Message, c.own.Sequence = election{age: 2}, peer{}, MessageBid, 9
 		c.peers[3] = peer{state: StateRunning, block: Status{State: StateRunning, Message: MessageAck, Argument: 2, Sequence: 9}}
 		tc.change(c, &c.peers[3])
-		if c.stand(2); c.own.State != tc.state || c.own.Message != tc.says || (c.election.master == 2) != (tc.state == StateMaster) {
+		c.stand(2)
+		if c.own.State != tc.state || c.own.Message != tc.says || (c.election.master == 2) != (tc.state == StateMaster) {
 			t.Errorf("%s: %+v, %+v", tc.name, c.own, c.election)
 		}
 	}
@@ -265,7 +268,8 @@ func TestRules_Election(t *testing.T) {
 		for _, change := range tc.changes {
 			change(c)
 		}
-		if c.elect(); describeOwn(c) != tc.want {
+		c.elect()
+		if describeOwn(c) != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, describeOwn(c), tc.want)
 		}
 	}
@@ -275,7 +279,8 @@ func TestRules_LowScore(t *testing.T) {
 	t.Parallel()
 	c := voter()
 	c.score, c.cfg.Reboot, c.own.Message = 0, false, MessageBid
-	if c.checkScore(); describeOwn(c) != "None, nothing 0, #1, master 1, n" {
+	c.checkScore()
+	if describeOwn(c) != "None, nothing 0, #1, master 1, n" {
 		t.Error(describeOwn(c))
 	}
 }
@@ -288,7 +293,8 @@ func TestRules_Successor(t *testing.T) {
 	}{{StateMaster, StateMaster, 0}, {StateRunning, StateMaster, 4}, {StateMaster, StateRunning, 4}} {
 		c := voter()
 		c.own.MasterMask, c.exitLeft, c.peers[1].state, c.peers[1].block.State = MaskOf(2), 5, tc.state, tc.block
-		if c.succeed(); c.exitLeft != tc.left || c.own.MasterMask != 0 {
+		c.succeed()
+		if c.exitLeft != tc.left || c.own.MasterMask != 0 {
 			t.Errorf("%+v: %d cycles are left, the mask is %v", tc, c.exitLeft, c.own.MasterMask)
 		}
 	}
@@ -299,7 +305,8 @@ func TestRules_Absent(t *testing.T) {
 	c := voter()
 	c.members = MaskOf(1, 2, 3, MaxNodes, MaxNodes+1)
 	c.peers[1].misses, c.peers[3] = 9, peer{block: Status{State: StateInitializing}, misses: c.cfg.TKO}
-	if c.absent(); len(c.out) != 1 || c.faults[faultOfAbsent+MaxNodes].text == "" {
+	c.absent()
+	if len(c.out) != 1 || c.faults[faultOfAbsent+MaxNodes].text == "" {
 		t.Errorf("the log has %v, want a line about the last node", c.out)
 	}
 }
@@ -320,7 +327,8 @@ func TestRules_PeerStates(t *testing.T) {
 		{StateRunning, StateNone, 0, 1, false}, {StateRunning, StateRunning, 1, 2, true}} {
 		c := voter()
 		c.peers[3] = peer{state: tc.state, block: Status{State: tc.block}, misses: tc.before}
-		if c.missed(3); c.peers[3].misses != tc.after || (len(c.out) > 0) != tc.logged {
+		c.missed(3)
+		if c.peers[3].misses != tc.after || (len(c.out) > 0) != tc.logged {
 			t.Errorf("%+v: %d misses, the log has %v", tc, c.peers[3].misses, c.out)
 		}
 	}
@@ -333,11 +341,13 @@ func TestRules_Blocks(t *testing.T) {
 	if c.look(&all) || !c.peers[MaxNodes].known {
 		t.Error("the last block is not read")
 	}
-	if all.Node(2).Status = (Status{Updater: 1, State: StateEvicted}); !c.look(&all) {
+	all.Node(2).Status = (Status{Updater: 1, State: StateEvicted})
+	if !c.look(&all) {
 		t.Error("it goes on after its eviction")
 	}
 	c = voter()
-	if c.unread(2, errIO, true); len(c.out) > 0 {
+	c.unread(2, errIO, true)
+	if len(c.out) > 0 {
 		t.Errorf("a second line about the same fault: %v", c.out)
 	}
 }
@@ -347,7 +357,8 @@ func TestRules_AgeOfAVote(t *testing.T) {
 	t.Parallel()
 	c := voter()
 	c.now.Mono += time.Second
-	if c.poll(false); c.ballot.at != 100*time.Second {
+	c.poll(false)
+	if c.ballot.at != 100*time.Second {
 		t.Errorf("the last vote was at %v", c.ballot.at)
 	}
 }

@@ -651,7 +651,8 @@ func (d *fdaemon) hold(n fencing.NodeView, o *host, self bool) {
 	case n.State == fencing.StateMember, n.State == fencing.StateVictim && n.Instance != 0:
 		now.life = f.lives[cluster.Member{Node: n.ID, Instance: n.Instance}]
 	case n.State == fencing.StateVictim && old.State != fencing.StateVictim:
-		if now.life = 0; seen && old.State == fencing.StateUnknown && o.power {
+		now.life = 0
+		if seen && old.State == fencing.StateUnknown && o.power {
 			now.life = o.life
 		}
 	case n.State == fencing.StateOff && (old.State == fencing.StateVictim || old.State == fencing.StateMember):

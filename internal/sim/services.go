@@ -72,7 +72,8 @@ func (w *world) learn(c *config.Config) {
 		}
 		auto, _ := n.Value("autostart")
 		s.autostart = resource.Autostart(auto)
-		if s.depend, _ = n.Value("depend"); s.depend != "" && !strings.Contains(s.depend, ":") {
+		s.depend, _ = n.Value("depend")
+		if s.depend != "" && !strings.Contains(s.depend, ":") {
 			s.depend = "service:" + s.depend
 		}
 		x, _ := n.Value("exclusive")
@@ -268,7 +269,8 @@ func (w *world) observe() {
 		if s.node != 0 && w.cfg.Trace {
 			w.res.Spans = append(w.res.Spans, Span{s.node, s.name, s.since, now})
 		}
-		if s.node = at; at != 0 {
+		s.node = at
+		if at != 0 {
 			if s.last != 0 && s.last != at {
 				s.stats.Moves++
 			}

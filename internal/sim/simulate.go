@@ -245,12 +245,14 @@ func (w *world) play() {
 	start := 20 * time.Second
 	end := start + w.cfg.Faults
 	w.sim.At(start, func() { w.nextFault(end) })
-	if w.run(end); w.res.Stopped {
+	w.run(end)
+	if w.res.Stopped {
 		return
 	}
 	w.repair()
 	w.settle()
-	if w.judge(); len(w.res.Violations) > 0 {
+	w.judge()
+	if len(w.res.Violations) > 0 {
 		w.dump()
 	}
 	w.finish()

@@ -287,7 +287,8 @@ func TestDisk(t *testing.T) {
 		if strings.Contains(text, "two_node") {
 			text = strings.Replace(text, `<fence_daemon post_join_delay="3"/>`, "", 1)
 		}
-		if text = withDisk(text, seed/3); seed%4 >= 2 {
+		text = withDisk(text, seed/3)
+		if seed%4 >= 2 {
 			text = strings.Replace(text, "<quorumd ", `<quorumd watchdog="/dev/watchdog" `, 1)
 		}
 		conf := decode(t, text)

@@ -492,7 +492,8 @@ func (s *story) fault() {
 			_ = d.engine.(cluster.Admin).SetExpected(context.Background(), 1) // refused while both are there
 		}
 	default:
-		if s.fencedFault(h); s.Services && h.proc != nil && !w.sim.Frozen(h.id) && w.chance(50) {
+		s.fencedFault(h)
+		if s.Services && h.proc != nil && !w.sim.Frozen(h.id) && w.chance(50) {
 			w.note("rgmanager of %s is killed", h.name)
 			h.proc.kill()
 			life := h.life
@@ -645,7 +646,8 @@ func (s *story) operate(h *host) {
 		s.trouble[h.id] = 0
 		return
 	}
-	if s.trouble[h.id]++; s.trouble[h.id] < patience {
+	s.trouble[h.id]++
+	if s.trouble[h.id] < patience {
 		return
 	}
 	s.trouble[h.id] = 0

@@ -22,7 +22,8 @@ func (s *story) upkeep() {
 		w.faults++
 		switch h := w.anyHost(); w.rng.IntN(4) {
 		case 0:
-			if until = (time.Time{}); w.chance(70) {
+			until = (time.Time{})
+			if w.chance(70) {
 				until = w.now().Add(24 * time.Hour)
 			}
 			s.decide(h, until)
@@ -56,7 +57,8 @@ func (s *story) decide(h *host, until time.Time) {
 	}
 	w.note("somebody on %s disarms until %v", h.name, until)
 	h.fenced.Step(fencing.Disarm{Until: until})
-	if s.pass(200 * time.Millisecond); misses {
+	s.pass(200 * time.Millisecond)
+	if misses {
 		s.powerCycle(absent)
 	}
 }

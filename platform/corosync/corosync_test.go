@@ -476,7 +476,8 @@ func TestConn_GarbageInAnswers(t *testing.T) {
 				}
 				return
 			}
-			if _, err = c.LocalNode(context.Background()); !errors.Is(err, tc.want) {
+			_, err = c.LocalNode(context.Background())
+			if !errors.Is(err, tc.want) {
 				t.Errorf("got %v, want %v", err, tc.want)
 			}
 		})
@@ -638,7 +639,8 @@ func TestConn_TryAgainIsRetried(t *testing.T) {
 	f := newFake(t)
 	n := 0
 	f.answer = func(c *fakeConn, req []byte) {
-		if n++; n < 5 {
+		n++
+		if n < 5 {
 			c.respondWith(ErrTryAgain, nil)
 			return
 		}

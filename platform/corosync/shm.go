@@ -177,7 +177,8 @@ func (s *rings) step(caller bool, put func([]byte) error) error {
 	n, err := 0, error(nil)
 	if caller {
 		s.looked = 0
-		if err = s.raw.Read(s.look); err == nil {
+		err = s.raw.Read(s.look)
+		if err == nil {
 			n = s.looked
 		}
 	}

@@ -44,7 +44,8 @@ func openSockets(h handshake, sock *net.UnixConn) (*sockets, error) {
 	if s.ctl, err = mapFile(h.request, controlSize); err != nil {
 		return nil, err
 	}
-	if s.req, err = s.pair(h.response+"-response", h.response+"-request"); err == nil {
+	s.req, err = s.pair(h.response+"-response", h.response+"-request")
+	if err == nil {
 		s.ev, err = s.pair(h.response+"-event", h.response+"-event-tx")
 	}
 	if err != nil {

@@ -50,7 +50,8 @@ func TestRealFirewalld(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, open, err = firewalld.Ports(t.Context(), "br0"); err != nil || !firewalld.Covers(open, "5405/udp") || !firewalld.Covers(open, "6809/udp") || firewalld.Covers(open, "6809/tcp") {
+	_, open, err = firewalld.Ports(t.Context(), "br0")
+	if err != nil || !firewalld.Covers(open, "5405/udp") || !firewalld.Covers(open, "6809/udp") || firewalld.Covers(open, "6809/tcp") {
 		t.Errorf("opened: %v, %v", open, err)
 	}
 	for _, permanent := range [][]string{nil, {"--permanent"}} {

@@ -87,7 +87,8 @@ func TestDevice_Range(t *testing.T) {
 		t.Fatal(err)
 	}
 	armed, err := host.InspectWatchdog(host.NewFS(""), host.WatchdogPath)
-	if err = errors.Join(err, d.Stop()); err != nil || armed.Idle || d.Timeout() != info.Max {
+	err = errors.Join(err, d.Stop())
+	if err != nil || armed.Idle || d.Timeout() != info.Max {
 		t.Errorf("armed, it is %+v with a timeout of %v: %v", armed, d.Timeout(), err)
 	}
 }

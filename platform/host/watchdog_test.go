@@ -27,7 +27,8 @@ func TestSetNearest(t *testing.T) {
 		}
 	}
 	calls := 0
-	if setNearest(4, 30, func(int) error { calls++; return unix.EOPNOTSUPP }); calls != 1 {
+	setNearest(4, 30, func(int) error { calls++; return unix.EOPNOTSUPP })
+	if calls != 1 {
 		t.Errorf("a device with a fixed timeout was asked %d times", calls)
 	}
 }

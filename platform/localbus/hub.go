@@ -436,7 +436,8 @@ func (c *client) put(h head, body []byte) {
 	} else {
 		c.out = append(c.out, frame{h, body})
 	}
-	if c.queued += len(body); c.queued > maxQueue {
+	c.queued += len(body)
+	if c.queued > maxQueue {
 		c.closed = true
 		c.conn.Close()
 	}
@@ -480,7 +481,8 @@ func (c *client) writer(limit time.Duration) {
 			c.mu.Lock()
 			n := min(len(c.out), writeBatch)
 			out, closed := c.out[:n:n], c.closed
-			if c.out = c.out[n:]; len(c.out) == 0 {
+			c.out = c.out[n:]
+			if len(c.out) == 0 {
 				c.out = nil // and not what was in it
 			}
 			c.mu.Unlock()

@@ -256,7 +256,8 @@ func Host(dir string) (stop func(), err error) {
 		return nil, err
 	}
 	b := &Bus{cfg: Config{Dir: dir, Token: DefaultToken}}
-	if b.lead(); b.hub == nil {
+	b.lead()
+	if b.hub == nil {
 		return nil, fmt.Errorf("cannot become the hub of the local engine in %s", dir)
 	}
 	return b.hub.stop, nil
@@ -265,7 +266,8 @@ func Host(dir string) (stop func(), err error) {
 // follow starts to use the hub that sent the welcome h. b.mu is held, or b is not shared yet.
 func (b *Bus) follow(conn net.Conn, h head, newHub bool) {
 	b.conn, b.ring, b.devices = conn, h.Ring, h.Devices
-	if b.token = time.Duration(h.TokenMS) * time.Millisecond; b.token <= 0 {
+	b.token = time.Duration(h.TokenMS) * time.Millisecond
+	if b.token <= 0 {
 		b.token = DefaultToken
 	}
 	b.event(Ring{ID: h.Ring, Nodes: h.Nodes, Devices: h.Devices, NewHub: newHub})

@@ -174,7 +174,8 @@ func owner(b []byte, from net.Addr, a netip.Addr, own ...[]byte) net.HardwareAdd
 		if err != nil || p.target != a || p.typ == solicitation && p.src != netip.IPv6Unspecified() {
 			return nil
 		}
-		if hw = p.hw; hw == nil {
+		hw = p.hw
+		if hw == nil {
 			if f, ok := from.(*packet.Addr); ok {
 				hw = f.HardwareAddr
 			}

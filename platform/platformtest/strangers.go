@@ -39,7 +39,8 @@ func Strangers(t testing.TB, dial func() (net.Conn, error), says []string, clien
 		if text := says[i%len(says)]; text != "" {
 			_, _ = io.WriteString(c, text) // it may have been sent away
 		}
-		if open = append(open, c); uint64(len(open)) > limit.Cur/4 {
+		open = append(open, c)
+		if uint64(len(open)) > limit.Cur/4 {
 			open[0].Close()
 			open = open[1:]
 		}

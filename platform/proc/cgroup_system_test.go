@@ -40,7 +40,8 @@ func TestContained(t *testing.T) {
 	if err := os.Mkdir(left, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if sweep(probe.parent); os.Remove(left) == nil {
+	sweep(probe.parent)
+	if os.Remove(left) == nil {
 		t.Error("what a dead process left is left")
 	}
 	for _, tc := range []struct {

@@ -84,7 +84,8 @@ func Hold(path string) (release func(), err error) {
 		mine, err := f.Stat()
 		if err == nil {
 			var now os.FileInfo
-			if now, err = os.Stat(path); err == nil && os.SameFile(mine, now) {
+			now, err = os.Stat(path)
+			if err == nil && os.SameFile(mine, now) {
 				return func() {
 					// Closing is not enough: a child that is being started has a copy of the descriptor.
 					_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) // it fails only after an earlier release

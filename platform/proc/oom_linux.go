@@ -37,7 +37,8 @@ func (p *protection) without(start func() error) error {
 	defer func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if p.users--; p.users == 0 && p.own != "" {
+		p.users--
+		if p.users == 0 && p.own != "" {
 			_ = writeExisting(scoreFile, p.own) // what this process may raise it may lower again
 		}
 	}()

@@ -118,7 +118,8 @@ func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 	c.WaitDelay = outputGrace
 	c.Cancel = p.end
 	p.cmd = c
-	if p.later = cmd.Later; p.later != nil {
+	p.later = cmd.Later
+	if p.later != nil {
 		if p.outlets, err = connect(c); err != nil {
 			return err
 		}

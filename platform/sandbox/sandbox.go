@@ -304,7 +304,8 @@ func Loop(path string) (*os.File, error) {
 		}
 		config := unix.LoopConfig{Fd: uint32(back.Fd())}
 		config.Info.Flags = unix.LO_FLAGS_AUTOCLEAR
-		if err = unix.IoctlLoopConfigure(int(dev.Fd()), &config); err == nil {
+		err = unix.IoctlLoopConfigure(int(dev.Fd()), &config)
+		if err == nil {
 			return dev, nil
 		}
 		dev.Close()

@@ -148,7 +148,8 @@ func stagePart(ctx context.Context, dir string) error {
 		return string(text), err
 	}
 	for text := ""; text != "of the node"; {
-		if text, err = get(); err != nil && ctx.Err() != nil {
+		text, err = get()
+		if err != nil && ctx.Err() != nil {
 			return fmt.Errorf("the web server of the node: %w\n%s", err, errs)
 		}
 	}

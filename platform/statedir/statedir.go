@@ -196,7 +196,8 @@ func (d *Dir) Replace(name string, data []byte) error {
 	tmp := ""
 	for i := range maxTries {
 		tmp = "." + name + "." + strconv.Itoa(os.Getpid()) + "." + strconv.Itoa(i)
-		if f, err = d.open(tmp, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL); !errors.Is(err, fs.ErrExist) {
+		f, err = d.open(tmp, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL)
+		if !errors.Is(err, fs.ErrExist) {
 			break
 		}
 		// A file of a process that had our number and was killed.

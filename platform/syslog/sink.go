@@ -167,7 +167,8 @@ func (s *sink) try(r record) bool {
 	defer s.mu.Unlock()
 	for range 2 { // a socket whose reader was started again needs a new connection
 		if s.conn == nil {
-			if s.conn = s.dial(); s.conn == nil {
+			s.conn = s.dial()
+			if s.conn == nil {
 				return !s.known
 			}
 			s.known = true
@@ -215,7 +216,8 @@ func (s *sink) leave(r record) bool {
 		if s.last != nil {
 			s.last.Close()
 		}
-		if s.last = dial("unix", s.streams); s.last == nil {
+		s.last = dial("unix", s.streams)
+		if s.last == nil {
 			return false
 		}
 		s.tag = r.tag

@@ -98,7 +98,8 @@ func job(ctx context.Context, what, unit, mode string, run queue) error {
 				continue
 			}
 			id := jobID(p.Value.Value())
-			if gone = id == 0; !gone && what == "stop" && c.waitsForManager(ctx, id) {
+			gone = id == 0
+			if !gone && what == "stop" && c.waitsForManager(ctx, id) {
 				_, _ = run(c.Conn, ctx, unit, unordered, nil) // it joins the job; the next look tries again
 			}
 		case <-ctx.Done():

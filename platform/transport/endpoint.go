@@ -89,7 +89,8 @@ func Parse(text string, def Defaults) (Endpoint, error) {
 		}
 	case VSock:
 		cid, port, found := strings.Cut(rest, ":")
-		if e.CID, err = parseCID(cid); err == nil {
+		e.CID, err = parseCID(cid)
+		if err == nil {
 			e.Port, err = parsePort(port, found, def.Port, 32)
 		}
 	case Unix:
@@ -125,7 +126,8 @@ func ParseListen(text string, def Defaults) (Endpoint, error) {
 		e.CID = VSockAny
 		e.Port, err = parsePort(rest, rest != "", def.Port, 32)
 	case Unix:
-		if e.Host = rest; e.Host == "" {
+		e.Host = rest
+		if e.Host == "" {
 			err = errors.New("the path is missing")
 		}
 	}
@@ -169,7 +171,8 @@ func (e *Endpoint) hostPort(s string, def Defaults) (err error) {
 			return errors.New("']' is missing")
 		}
 		host, port = s[1:end], s[end+1:]
-		if port, hasPort = strings.CutPrefix(port, ":"); !hasPort && port != "" {
+		port, hasPort = strings.CutPrefix(port, ":")
+		if !hasPort && port != "" {
 			return errors.New("after ']' comes ':' and the port")
 		}
 	case strings.Count(s, ":") == 1:

@@ -49,7 +49,8 @@ func Listen(ctx context.Context, e Endpoint, config *tls.Config) (*Listener, err
 	case IUCV:
 		out.Listener, err = iucv.Listen(e.Program)
 	case VSock:
-		if out.Listener, err = ListenVSock(e.Port); err == nil {
+		out.Listener, err = ListenVSock(e.Port)
+		if err == nil {
 			out.Endpoint.Port, _ = VSockPort(out.Listener)
 		}
 	case Unix:

@@ -75,7 +75,8 @@ func Open(cfg Config) (*Watcher, error) {
 		cancel()
 		return nil, fmt.Errorf("watch resources: epoll: %w", err)
 	}
-	if w.wake, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err == nil {
+	w.wake, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
+	if err == nil {
 		err = w.wait(w.wake, unix.EPOLLIN)
 	}
 	if err == nil {
@@ -211,7 +212,8 @@ func (w *Watcher) forget(key string) {
 		w.count--
 		name := Target{Kind: t.Kind, Name: t.Name}
 		if keys := w.byName[name]; keys != nil {
-			if delete(keys, key); len(keys) == 0 {
+			delete(keys, key)
+			if len(keys) == 0 {
 				delete(w.byName, name)
 			}
 		}

@@ -608,7 +608,8 @@ var nodeRemoved = []string{"cluster node 1 removed", " join left 1"}
 func (t tool) printLines(log string, first []string, last string) {
 	on := false
 	for _, l := range strings.Split(strings.TrimSpace(log), "\n") {
-		if on = on || slices.ContainsFunc(first, func(f string) bool { return strings.Contains(l, f) }); on {
+		on = on || slices.ContainsFunc(first, func(f string) bool { return strings.Contains(l, f) })
+		if on {
 			fmt.Fprintln(t.env.Stdout, l)
 		}
 		if on && strings.Contains(l, last) {

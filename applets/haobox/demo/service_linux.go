@@ -272,7 +272,8 @@ func (t tool) room() (dir string, err error) {
 			err = fmt.Errorf("%s: the name is too long for that of a socket", parent)
 		}
 		if err == nil {
-			if dir, err = os.MkdirTemp(parent, "d-"); err == nil {
+			dir, err = os.MkdirTemp(parent, "d-")
+			if err == nil {
 				return dir, nil
 			}
 		}

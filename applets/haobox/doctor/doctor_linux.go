@@ -300,7 +300,8 @@ func (e examiner) names(ctx context.Context, f *doctor.Facts) (answer, error) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if found[name] = addresses; err != nil {
+			found[name] = addresses
+			if err != nil {
 				silent = append(silent, name)
 			}
 			for a, names := range reverse {

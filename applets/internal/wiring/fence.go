@@ -155,7 +155,8 @@ func (r FenceRunner) Run(ctx context.Context, s method.Start) method.Ended {
 	case res.Signal != 0:
 		ev.Failure, ev.Detail = method.Killed, fmt.Sprintf("killed by signal %d", res.Signal)
 	default:
-		switch ev.Exit = res.ExitCode; {
+		ev.Exit = res.ExitCode
+		switch {
 		case ev.Exit == 0:
 			ev.Detail = cut(out.remark, maxDetail)
 		case out.last != "":
@@ -227,7 +228,8 @@ func (o *output) flush() {
 		text = text[:max(0, len(text)-longest)]
 	}
 	o.line, o.long = o.line[:0], false
-	if text = strings.TrimSpace(text); text == "" {
+	text = strings.TrimSpace(text)
+	if text == "" {
 		return
 	}
 	o.last = text
@@ -236,7 +238,8 @@ func (o *output) flush() {
 			o.remark = text[at+len(level):]
 		}
 	}
-	if o.lines++; o.lines > maxLines {
+	o.lines++
+	if o.lines > maxLines {
 		o.dropped += len(text)
 	} else if o.debugf != nil {
 		o.debugf("%s: %s", o.name, text)

@@ -91,7 +91,8 @@ func AccountOf(s method.Start) string {
 	for line := range strings.Lines(string(s.Stdin)) {
 		name, _, _ := strings.Cut(line, "=")
 		secret := config.Password("fencedevice", name) || strings.Contains(name, "passw") // also a script
-		if has = has || secret; secret || slices.Contains([]string{"ip", "ipaddr", "login", "username"}, name) {
+		has = has || secret
+		if secret || slices.Contains([]string{"ip", "ipaddr", "login", "username"}, name) {
 			io.WriteString(sum, line)
 		}
 	}
@@ -111,7 +112,8 @@ func (p *Passwords) foreign(ctx context.Context, s method.Start, run func() meth
 		if err != nil {
 			return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: err.Error()}
 		}
-		if end.ID = turn.ID; !turn.OK {
+		end.ID = turn.ID
+		if !turn.OK {
 			return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: fencing.Withheld}
 		}
 	}

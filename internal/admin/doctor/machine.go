@@ -39,7 +39,8 @@ func kernel(f *Facts, r *report) string {
 		if slices.Contains(needed, module) {
 			return
 		}
-		switch needed = append(needed, module); {
+		needed = append(needed, module)
+		switch {
 		case f.Loaded[module] || f.Installed[module]:
 		case f.Installed == nil:
 			r.add(Unknown, fmt.Sprintf("cannot tell whether this kernel has %s, which %s needs: there is no list of its modules in /lib/modules", module, why), "")
@@ -128,7 +129,8 @@ func fenceDevices(f *Facts, r *report) string {
 			tested++
 			name, rest, _ := strings.Cut(rest, " method ")
 			method, result, _ := strings.Cut(rest, ": ")
-			if last = nil; strings.HasPrefix(result, "skipped") {
+			last = nil
+			if strings.HasPrefix(result, "skipped") {
 				skipped++
 			} else if result != "success" {
 				last = &fault{nodes: []string{name}, method: method, why: "the agent gave no reason"}
@@ -243,7 +245,8 @@ func Needs(set *resource.Set) (out []Need) {
 				file, fix = a.File(), "install the package with it (resource-agents)"
 			}
 		case "script":
-			if file = res.Value("file"); !strings.HasPrefix(file, "/") {
+			file = res.Value("file")
+			if !strings.HasPrefix(file, "/") {
 				continue
 			}
 		default:

@@ -175,7 +175,8 @@ func names(f *Facts, r *report) string {
 			}
 			owner[a] = name
 			for _, back := range f.Reverse[a] {
-				if back = strings.TrimSuffix(back, "."); back != name && f.Conf.Node(back) != nil && !a.IsLoopback() {
+				back = strings.TrimSuffix(back, ".")
+				if back != name && f.Conf.Node(back) != nil && !a.IsLoopback() {
 					r.add(Warning, fmt.Sprintf("%s has the address %v, but that address has the name %s", name, a, back), hosts)
 				}
 			}

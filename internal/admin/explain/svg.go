@@ -150,7 +150,8 @@ func fit(s string, pixels int, bold bool) string {
 		if used+dots <= room {
 			end = i
 		}
-		if used += width(r, bold); used > room {
+		used += width(r, bold)
+		if used > room {
 			return s[:end] + "…"
 		}
 	}

@@ -46,7 +46,8 @@ func TestNew_Corpus(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("../*/testdata/*.conf")
 	corpus, _ := filepath.Glob("../../config/testdata/corpus/*.conf")
-	if files = append(files, corpus...); err != nil || len(files) < 100 {
+	files = append(files, corpus...)
+	if err != nil || len(files) < 100 {
 		t.Fatalf("only %d files: %v", len(files), err)
 	}
 	m := machine()

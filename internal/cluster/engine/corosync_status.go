@@ -75,7 +75,8 @@ func (e *corosyncEngine) nodeList(ctx context.Context) ([]cluster.NodeStatus, er
 			return nil, err
 		}
 		n := unlisted(cluster.NodeID(id))
-		if n.Name, err = cmap.String(ctx, at+".name"); errors.Is(err, corosync.ErrNotExist) {
+		n.Name, err = cmap.String(ctx, at+".name")
+		if errors.Is(err, corosync.ErrNotExist) {
 			n.Name, err = cmap.String(ctx, at+".ring0_addr")
 		}
 		if err != nil {
@@ -201,10 +202,12 @@ func (e *corosyncEngine) addTotals(ctx context.Context, st *cluster.Status) (*co
 
 // addIdentity adds the cluster's name and configuration version, if corosync has them.
 func addIdentity(ctx context.Context, cmap *corosync.CMap, st *cluster.Status) (err error) {
-	if st.Cluster, err = cmap.String(ctx, "totem.cluster_name"); err != nil && !errors.Is(err, corosync.ErrNotExist) {
+	st.Cluster, err = cmap.String(ctx, "totem.cluster_name")
+	if err != nil && !errors.Is(err, corosync.ErrNotExist) {
 		return err
 	}
-	if st.ConfigVersion, err = cmap.Uint(ctx, "totem.config_version"); err != nil && !errors.Is(err, corosync.ErrNotExist) {
+	st.ConfigVersion, err = cmap.Uint(ctx, "totem.config_version")
+	if err != nil && !errors.Is(err, corosync.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -142,7 +142,8 @@ func TestCorosync_DevicePathsDiffer(t *testing.T) {
 		}
 		c.Eventually("the vote of "+disk, func() error {
 			st, err := e.Status(ctx)
-			if err = errors.Join(err, d.PollDevice(ctx, disk, true, st.Ring)); err != nil || st.Total != 3 {
+			err = errors.Join(err, d.PollDevice(ctx, disk, true, st.Ring))
+			if err != nil || st.Total != 3 {
 				return fmt.Errorf("%+v, %v", st, err)
 			}
 			return nil

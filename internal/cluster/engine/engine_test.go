@@ -163,7 +163,8 @@ func TestWait(t *testing.T) {
 	clock := platformtest.NewClock()
 	n := 0
 	open := func(context.Context) (cluster.Engine, error) {
-		if n++; n < 4 {
+		n++
+		if n < 4 {
 			return nil, fmt.Errorf("attempt %d: %w", n, cluster.ErrNotRunning)
 		}
 		return nil, nil

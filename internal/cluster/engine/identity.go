@@ -41,7 +41,8 @@ func Identity(ctx context.Context, cfg corosync.Config) (id corosyncconf.Identit
 	// A reload between two questions mixes two lists of nodes, so two readings must agree.
 	for i := range statusTries + 1 {
 		before := id
-		if id, err = readIdentity(ctx, c); err != nil || i > 0 && reflect.DeepEqual(id, before) {
+		id, err = readIdentity(ctx, c)
+		if err != nil || i > 0 && reflect.DeepEqual(id, before) {
 			return id, mark != "", translate(err)
 		}
 	}

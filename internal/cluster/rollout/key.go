@@ -83,12 +83,14 @@ func ListenForKeys(e cluster.Engine, secret func() []byte, stage func(key []byte
 			var err error
 			switch m.Step {
 			case stepHello:
-				if own, err = ecdh.X25519().GenerateKey(rand.Reader); err == nil {
+				own, err = ecdh.X25519().GenerateKey(rand.Reader)
+				if err == nil {
 					answer.Public = own.PublicKey().Bytes()
 				}
 			case stepStage:
 				var key []byte
-				if key, err = open(own, secret(), m, g.Self().Node); err == nil {
+				key, err = open(own, secret(), m, g.Self().Node)
+				if err == nil {
 					err = stage(key)
 				}
 			case stepUse:

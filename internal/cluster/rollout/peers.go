@@ -177,13 +177,15 @@ func (p *Peers) Agree(ctx context.Context, clock platform.Clock, patience time.D
 				foreign = fmt.Errorf("node %s has another byte order than this one, and corosync cannot have both in one cluster; see docs/mixed.md for what works", m.Node)
 				return true
 			}
-			if answers[m.Node] = m; m.State != confsync.Starting {
+			answers[m.Node] = m
+			if m.State != confsync.Starting {
 				member(m)
 			}
 			best, other, final = confsync.Choose(k.Own, len(nodes), answers)
 			return other || final
 		})
-		switch err = cmp.Or(err, foreign); {
+		err = cmp.Or(err, foreign)
+		switch {
 		case errors.Is(err, errGone), final && !other:
 			return nil
 		case err != nil:
@@ -266,7 +268,8 @@ func (p *Peers) fetch(ctx context.Context, clock platform.Clock, k Known, from n
 		case !ok:
 			i, file = i+1, nil
 		case m.Offset == len(file):
-			if file = append(file, part...); len(file) == m.Size {
+			file = append(file, part...)
+			if len(file) == m.Size {
 				return file, nil
 			}
 		}

@@ -183,7 +183,8 @@ func (x *editor) step(text string) (s step) {
 		}
 	}
 	key := strings.Split(parts[0], ":")
-	if s.elem = key[0]; s.elem[0] == '$' {
+	s.elem = key[0]
+	if s.elem[0] == '$' {
 		s.elem = x.word(s.elem[1:])
 	}
 	if len(key) == 3 {

@@ -146,7 +146,8 @@ func (p *printer) misc(root *xmldoc.Element) {
 		{"fence_daemon", "Fence Daemon"}, {"totem", "Totem"}, {"uidgid", "UID/GID"}, {"dlm", "DLM"}, {"logging", "Logging"}} {
 		parent := root
 		if strings.HasSuffix(m[0], "multicast") {
-			if parent = root.Child("cman"); parent == nil {
+			parent = root.Child("cman")
+			if parent == nil {
 				continue
 			}
 		}

@@ -72,7 +72,8 @@ func (s *Set) domainNodes(d *Domain, e *xmldoc.Element, ids map[string]int) {
 		}
 		seen[key] = true
 		var ok bool
-		switch n.ID, ok = ids[n.Name]; {
+		n.ID, ok = ids[n.Name]
+		switch {
 		case !ok:
 			n.ID = -1
 			s.say(KindStderr, "Node %s of failover domain %s is not in clusternodes", n.Name, d.Name)
@@ -161,7 +162,8 @@ func (s *Set) event(e *xmldoc.Element, ids map[string]int) (Event, bool) {
 		ev.Script = e.Text()
 	}
 	if v, ok := e.Attr("priority"); ok {
-		if ev.Priority = Atoi(v); ev.Priority < 1 || ev.Priority > 100 {
+		ev.Priority = Atoi(v)
+		if ev.Priority < 1 || ev.Priority > 100 {
 			s.say(KindStderr, "event %s: priority %s invalid", ev.Name, v)
 			return ev, false
 		}

@@ -198,7 +198,8 @@ func (w *walk) each(nodes []*Node, op Op, backward, abort bool) Result {
 		if backward {
 			n = nodes[len(nodes)-1-i]
 		}
-		if res |= w.node(n, op); abort && res&Failure != 0 {
+		res |= w.node(n, op)
+		if abort && res&Failure != 0 {
 			break
 		}
 	}

@@ -283,10 +283,12 @@ func parseOverride(e *xmldoc.Element) override {
 		o.Depth = Atoi(depth)
 	}
 	var s string
-	if s, o.hasTimeout = e.Attr("timeout"); o.hasTimeout {
+	s, o.hasTimeout = e.Attr("timeout")
+	if o.hasTimeout {
 		o.Timeout = ParseTime(s)
 	}
-	if s, o.hasInterval = e.Attr("interval"); o.hasInterval {
+	s, o.hasInterval = e.Attr("interval")
+	if o.hasInterval {
 		o.Interval = max(ParseTime(s), 1)
 	}
 	return o

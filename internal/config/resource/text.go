@@ -66,7 +66,8 @@ func ParseTime(s string) int {
 	for i := 0; i < len(s); i++ {
 		c := s[i]
 		if c >= '0' && c <= '9' {
-			if num = num*10 + int(c-'0'); num > math.MaxInt32 {
+			num = num*10 + int(c-'0')
+			if num > math.MaxInt32 {
 				return 0
 			}
 			continue
@@ -78,7 +79,8 @@ func ParseTime(s string) int {
 		total += part
 		num = 0
 	}
-	if total += num; total > math.MaxInt32 {
+	total += num
+	if total > math.MaxInt32 {
 		return 0
 	}
 	return total

@@ -100,7 +100,8 @@ func (n *Node) resolve(a *Attr) (string, bool) {
 		if n == nil {
 			return "", false
 		}
-		if a = n.Resource.Attr(name); a == nil {
+		a = n.Resource.Attr(name)
+		if a == nil {
 			return "", false
 		}
 	}
@@ -397,7 +398,8 @@ func (s *Set) lostUndeclared(elems []*xmldoc.Element, declared []Child) {
 func (s *Set) node(parent *Node, rule *Rule, e *xmldoc.Element, xpath string) (*Node, outcome) {
 	var r *Resource
 	if ref, ok := e.Attr("ref"); ok {
-		switch r = s.index.find(rule, ref); {
+		r = s.index.find(rule, ref)
+		switch {
 		case r == nil:
 			s.say(KindError, "Reference to nonexistent resource %s (type %s)", ref, rule.Type)
 			s.fault(Fault{Kind: FaultDangling, Elem: e, Attr: "ref", Value: ref, Rule: rule})
@@ -409,7 +411,8 @@ func (s *Set) node(parent *Node, rule *Rule, e *xmldoc.Element, xpath string) (*
 		}
 	} else {
 		var missing string
-		if r, missing = newResource(rule, e); r == nil {
+		r, missing = newResource(rule, e)
+		if r == nil {
 			s.fault(Fault{Kind: FaultMissing, Elem: e, Attr: missing, Rule: rule})
 			return nil, notLoadable
 		}

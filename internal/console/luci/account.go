@@ -122,7 +122,8 @@ func (s *Server) verify(ctx context.Context, name, password string) (u *user, ri
 			return u, false, err
 		}
 		if account.Open && s.admit(u, &origin{by: bySystem, groupKind: systemGroup, account: account}) == nil {
-			if right, err = s.SystemPassword(ctx, name, password); right && err == nil {
+			right, err = s.SystemPassword(ctx, name, password)
+			if right && err == nil {
 				err = s.addMember(u)
 			}
 			return u, right, err
@@ -265,7 +266,8 @@ func (r *request) loginsPage() error {
 // endLoginsAction ends one login of a user, or all of them.
 func (r *request) endLoginsAction() error {
 	name, id := r.FormValue("user"), r.FormValue("login")
-	if r.did = "End all logins of " + name; id != "" {
+	r.did = "End all logins of " + name
+	if id != "" {
 		r.did = "End a login of " + name
 	}
 	if err := r.record(); err != nil {

@@ -149,11 +149,13 @@ func (r *request) userPage() error {
 			if lock.changed() {
 				u.Locked = lock.on()
 			}
-			if u.Global = r.grant(global, u.Global); account.get("role").changed() {
+			u.Global = r.grant(global, u.Global)
+			if account.get("role").changed() {
 				u.Role = account.get("role").Value
 			}
 			for _, s := range p.Form.Sections[2:] {
-				if u.Clusters[s.Title] = r.grant(s, u.Clusters[s.Title]); len(u.Clusters[s.Title]) == 0 {
+				u.Clusters[s.Title] = r.grant(s, u.Clusters[s.Title])
+				if len(u.Clusters[s.Title]) == 0 {
 					delete(u.Clusters, s.Title)
 				}
 			}
@@ -202,7 +204,8 @@ func (r *request) preferencesPage() error {
 		s.Fields = append(s.Fields, field{Name: "current", Label: "Current Password", Kind: secret}, field{Name: "password", Label: "New Password", Kind: secret, Help: "You will have to log in again."})
 	}
 	return r.serveForm(&page{Title: "Preferences", Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/"}}, func() (string, error) {
-		if r.did = "Change own preferences"; s.get("password").on() {
+		r.did = "Change own preferences"
+		if s.get("password").on() {
 			r.did = "Change own password"
 		}
 		if err := r.record(); err != nil {

@@ -145,7 +145,8 @@ func quoted(text string, limit int) string {
 // has what dispatch has written before the action, and r.did after it.
 func (r *request) record(details ...string) error {
 	e, allowed := r.entry(actStep, cmp.Or(r.did, r.describe())), overdraft
-	if e.Detail = strings.Join(details, "; "); e.ID == "" {
+	e.Detail = strings.Join(details, "; ")
+	if e.ID == "" {
 		e.ID, e.Step, allowed = newAuditID(), beginStep, 0
 	}
 	if over := r.spend(0); over > allowed {
@@ -294,7 +295,8 @@ func (r *request) auditPage() error {
 	from, _ := strconv.Atoi(r.FormValue("from"))
 	from, found := max(0, from), 0
 	err := r.s.searchAudit(r.Context(), r.FormValue("q"), func(e auditEntry) (more bool) {
-		if found++; found > from && len(table.Rows) < pageSize {
+		found++
+		if found > from && len(table.Rows) < pageSize {
 			table.add(e.row()...)
 		}
 		return found-from <= pageSize

@@ -116,7 +116,8 @@ func TestAudit_EachRouteIsRecordedFirst(t *testing.T) {
 			recorded = strings.HasSuffix(d.file(), address+` name=n1,n2"}`+"\n") && d.disk.unsynced == 0
 			return nil
 		}
-		if d.call(root, to, method, address+"?name=n1&name=n2", "password="+hush); !recorded && to.needs != public {
+		d.call(root, to, method, address+"?name=n1&name=n2", "password="+hush)
+		if !recorded && to.needs != public {
 			unrecorded = append(unrecorded, to.pattern)
 		}
 	}
@@ -157,7 +158,8 @@ func TestAudit_FullDisk(t *testing.T) {
 		t.Errorf("the journal has: %s", log)
 	}
 	d.disk.full = false
-	if d.call(root, acts(&done), "POST", "/act", "text=again"); !holds(d.page(""), []string{"Act again", "Done"}) {
+	d.call(root, acts(&done), "POST", "/act", "text=again")
+	if !holds(d.page(""), []string{"Act again", "Done"}) {
 		t.Errorf("after half a line: %s", d.file())
 	}
 }
@@ -197,7 +199,8 @@ func TestAudit_Budget(t *testing.T) {
 	}
 	d.call(root, acts(&done), "POST", "/act", "")
 	d.clock.ahead.Add(int64(time.Hour))
-	if d.call("eve", acts(&done), "POST", "/act", ""); done != 10 {
+	d.call("eve", acts(&done), "POST", "/act", "")
+	if done != 10 {
 		t.Errorf("%d actions: another user is refused, or the first one forever", done)
 	}
 	if log := d.env.Log.String(); strings.Count(log, "x") < dailyBudget || !strings.Contains(log, "audit, continued: x") {

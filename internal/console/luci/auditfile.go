@@ -96,7 +96,8 @@ func (s *Server) appendAudit(line []byte, sync bool) (n int, err error) {
 	if last[0] != '\n' { // a full disk or a crash has left half a line
 		line = append([]byte{'\n'}, line...)
 	}
-	if n, err = f.Write(line); err == nil && sync {
+	n, err = f.Write(line)
+	if err == nil && sync {
 		err = f.Sync()
 	}
 	if err == nil && info.Size() == 0 {

@@ -250,7 +250,8 @@ func inTurn(to route) route {
 		r.state = nil // who waits keeps no old file in memory
 		leave, err := r.awaitTurn(gathers, least)
 		defer leave()
-		if r.state = c.snapshot(); err != nil {
+		r.state = c.snapshot()
+		if err != nil {
 			return errBusy
 		}
 		return serve(r)

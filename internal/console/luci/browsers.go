@@ -31,7 +31,8 @@ const (
 // loadBrowserKey returns the key that signs tokens, and makes it if needed. If the disk
 // fails, the key that comes with the error still serves this process.
 func (s *Server) loadBrowserKey() (key string, err error) {
-	if err = s.load("keys", "browsers", &key); err == nil && key != "" {
+	err = s.load("keys", "browsers", &key)
+	if err == nil && key != "" {
 		return key, nil
 	}
 	key = rand.Text()

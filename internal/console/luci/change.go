@@ -93,7 +93,8 @@ type change struct {
 // replay returns a copy of the document with the change in it.
 func (c change) replay(base *xmldoc.Document) (doc *xmldoc.Document, notes []string, err error) {
 	if c.Restore != "" {
-		if doc, err = config.Parse(base.Name, []byte(c.Restore)); err == nil {
+		doc, err = config.Parse(base.Name, []byte(c.Restore))
+		if err == nil {
 			doc.Root.SetAttr("config_version", base.Root.Get("config_version"))
 		}
 		return doc, nil, err
@@ -261,7 +262,8 @@ func newIssues(base, doc *xmldoc.Document, rules resource.Rules) (issues []confi
 		known[key(i)]++
 	}
 	for _, i := range config.Validate(doc, config.Options{Rules: rules}).Issues {
-		if known[key(i)]--; known[key(i)] < 0 {
+		known[key(i)]--
+		if known[key(i)] < 0 {
 			issues = append(issues, i)
 		}
 	}

@@ -165,7 +165,8 @@ func (c *cluster) update(change func()) {
 // store is update for what has to survive a restart.
 func (c *cluster) store(change func(*record)) (err error) {
 	c.update(func() {
-		if err = c.life.Err(); err == nil { // a removed cluster must not come back
+		err = c.life.Err()
+		if err == nil { // a removed cluster must not come back
 			change(&c.record)
 			c.watchNodes()
 			err = c.s.save("clusters", c.name, c.record)

@@ -204,7 +204,8 @@ func (r *request) qdiskDialog(root *xmldoc.Element) *dialog {
 			e.fail(errors.New("give either the label or the path of the quorum disk"))
 		case wanted.on():
 			e.update(device, score, dog)
-			if e.setHeuristics(rows); wanted.changed() || score.get("votes").changed() {
+			e.setHeuristics(rows)
+			if wanted.changed() || score.get("votes").changed() {
 				e.balanceVotes()
 			}
 		}

@@ -366,7 +366,8 @@ func (r *request) createPage() error {
 			if err != nil {
 				return "", err
 			}
-			if names = append(names, n.Name); !current {
+			names = append(names, n.Name)
+			if !current {
 				o.Key = nil
 				r.tell(busy, "Node %s runs an older release that cannot take a key from luci, so the cluster gets no secret key.", n.Name)
 			}
@@ -463,7 +464,8 @@ func (r *request) publishNodes(source *peer, base *xmldoc.Document, e *editor) e
 		return nil
 	}
 	e.balanceVotes()
-	if e.ccs("setversion", strconv.Itoa(r.c.nextVersion(base))); e.err != nil {
+	e.ccs("setversion", strconv.Itoa(r.c.nextVersion(base)))
+	if e.err != nil {
 		return e.err
 	}
 	if err := r.record(script(source.Host, []change{{Commands: e.commands}})...); err != nil {

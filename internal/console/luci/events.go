@@ -19,7 +19,8 @@ type signal struct {
 func (g *signal) fire() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.count++; g.next != nil {
+	g.count++
+	if g.next != nil {
 		close(g.next)
 		g.next = nil
 	}

@@ -186,7 +186,8 @@ func (r *request) read(f *form) bool {
 			}
 			r.readField(x)
 			x.Advanced = x.Advanced && !x.changed()
-			if x.Error = x.fault(); x.Error != "" {
+			x.Error = x.fault()
+			if x.Error != "" {
 				r.status, f.Error = http.StatusUnprocessableEntity, "Please correct the marked fields."
 			}
 		}
@@ -209,7 +210,8 @@ func (r *request) readField(f *field) {
 		if earlier, ok := r.s.unseal(purpose, r.PostForm.Get("sealed."+f.Name)); ok {
 			typed = cmp.Or(typed, earlier)
 		}
-		if f.Value = f.Was; typed != "" {
+		f.Value = f.Was
+		if typed != "" {
 			f.Value, f.Sealed = typed, r.s.seal(purpose, typed)
 		} else if r.PostForm.Has("clear." + f.Name) {
 			f.Value = ""

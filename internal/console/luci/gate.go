@@ -101,7 +101,8 @@ func (r *request) beginGuess(name string) (guess *gate.Guess, done func(), err e
 	if c, err := r.Cookie(browserCookie(name)); err == nil {
 		attempt.Client, attempt.Group = r.s.knownBrowser(name, c.Value)
 	}
-	if guess = r.s.guesses.Begin(attempt, r.s.now()); guess == nil {
+	guess = r.s.guesses.Begin(attempt, r.s.now())
+	if guess == nil {
 		return nil, nil, errGuessing
 	}
 	turns := r.s.hashing

@@ -397,7 +397,8 @@ func BenchmarkStrangers(b *testing.B) {
 				all.Go(func() {
 					for ; ctx.Err() == nil; _ = s.Env.Clock.Sleep(ctx, pause) {
 						c, err := from.Dial("tcp", l.Addr().String())
-						if here(); err == nil {
+						here()
+						if err == nil {
 							keep := context.AfterFunc(ctx, func() { c.Close() })
 							pester(c, i)
 							_, _ = io.Copy(io.Discard, c)

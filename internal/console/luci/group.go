@@ -156,7 +156,8 @@ func (s *Server) grantWord(u *user, word string, give bool) error {
 	case single && give && !s.hasService(cluster, service):
 		return fmt.Errorf("the cluster %s has no service group %q", cluster, service)
 	default:
-		if u.Clusters[cluster] = with(u.Clusters[cluster], permission(p), give); len(u.Clusters[cluster]) == 0 {
+		u.Clusters[cluster] = with(u.Clusters[cluster], permission(p), give)
+		if len(u.Clusters[cluster]) == 0 {
 			delete(u.Clusters, cluster)
 		}
 	}
@@ -170,7 +171,8 @@ func (s *Server) hasService(name, service string) bool {
 
 // with returns a set of permissions with p, or without.
 func with(has []permission, p permission, on bool) []permission {
-	if has = slices.DeleteFunc(has, func(other permission) bool { return other == p }); on {
+	has = slices.DeleteFunc(has, func(other permission) bool { return other == p })
+	if on {
 		return append(has, p)
 	}
 	return has

@@ -347,7 +347,8 @@ func flag(n *html.Node, name string) bool {
 }
 
 func setAttr(n *html.Node, name, value string) {
-	if n.Attr = slices.DeleteFunc(n.Attr, func(a html.Attribute) bool { return a.Key == name }); value != "" {
+	n.Attr = slices.DeleteFunc(n.Attr, func(a html.Attribute) bool { return a.Key == name })
+	if value != "" {
 		n.Attr = append(n.Attr, html.Attribute{Key: name, Val: value})
 	}
 }

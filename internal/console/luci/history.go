@@ -50,7 +50,8 @@ func (r *request) timelinePage() error {
 			Kind: strings.ReplaceAll(string(e.Kind), "-", " "), Service: e.Service, Text: e.Text, Why: e.Why}
 		if gap := at.Sub(last.began); i == 0 || e.Kind != last.kind || gap > time.Second {
 			last = &moment{Time: at.Format(time.TimeOnly), After: m.Day, Marks: map[string][]mark{}, kind: e.Kind, began: at}
-			if moments = append(moments, last); gap < time.Minute {
+			moments = append(moments, last)
+			if gap < time.Minute {
 				last.After = fmt.Sprintf("+%.1f s", gap.Seconds())
 			} else if gap < time.Hour {
 				last.After = fmt.Sprintf("+%.0f min", gap.Minutes())
@@ -100,7 +101,8 @@ func (r *request) logsPage() error {
 			p.Notices = append(p.Notices, notice{busy, "Node " + peers[i].Name + ": " + hide(text) + "."})
 		}
 		for _, l := range slices.Backward(log.Lines) {
-			if l.Text = hide(l.Text); !matches(words, l.Program, l.Text) {
+			l.Text = hide(l.Text)
+			if !matches(words, l.Program, l.Text) {
 				continue
 			}
 			row := bySecond[l.Time.Unix()]
@@ -132,7 +134,8 @@ func (r *request) doctorPage() error {
 	peers := r.state.peers
 	found := make([][]doctor.Finding, len(peers))
 	errs := inParallel(len(peers), func(i int) (err error) {
-		if err = peers[i].reachable(); err == nil {
+		err = peers[i].reachable()
+		if err == nil {
 			found[i], err = peers[i].client.Doctor(ctx)
 		}
 		return err
@@ -146,7 +149,8 @@ func (r *request) doctorPage() error {
 			p.Notices = append(p.Notices, notice{unknown, sentence(errs[i])})
 		}
 		for _, f := range all {
-			if nodes[f] = append(nodes[f], peers[i].Name); len(nodes[f]) == 1 {
+			nodes[f] = append(nodes[f], peers[i].Name)
+			if len(nodes[f]) == 1 {
 				distinct = append(distinct, f)
 			}
 		}

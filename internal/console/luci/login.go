@@ -143,7 +143,8 @@ func (r *request) askLogin() error {
 }
 
 func (r *request) showLogin(v loginView) error {
-	if v.OIDC = r.s.oidcLink(v.Next); v.Resume != "" {
+	v.OIDC = r.s.oidcLink(v.Next)
+	if v.Resume != "" {
 		v.OIDC = r.s.oidcLink("") // in another tab
 	}
 	if v.Name == root && r.s.hasAdministrator() {

@@ -58,7 +58,8 @@ func TestLogin_Answers(t *testing.T) {
 	b.gets("403", "GET", "/admin", "").gets("403", "POST", "/admin/add", "name=eve").sees("Not Allowed")
 	b.gets("404", "GET", "/cluster/c/", "").sees("Not Found")
 	b.gets("409", "POST", "/preferences", "theme="+strings.Repeat("x", maxBody)).sees("Cannot read the form")
-	if b.gets("303 /login", "POST", "/logout", ""); len(b.client.Jar.Cookies(b.at)) != 1 { // that of a known browser
+	b.gets("303 /login", "POST", "/logout", "")
+	if len(b.client.Jar.Cookies(b.at)) != 1 { // that of a known browser
 		t.Error("the browser keeps its cookie after the logout")
 	}
 	want := slices.Concat([]string{": Log in as ann!", ": Log in as an unknown user!"},
@@ -135,7 +136,8 @@ func TestLogin_SavedForm(t *testing.T) {
 	// Some handlers read the query and the form as one.
 	r := &request{s: c.Server, Request: &http.Request{URL: must(url.Parse("/x")), Form: url.Values{},
 		PostForm: url.Values{"resume": {c.seal("form /x", "do=start")}}}}
-	if check(t, r.resume()); r.FormValue("do") != "start" {
+	check(t, r.resume())
+	if r.FormValue("do") != "start" {
 		t.Errorf("the form is %v", r.Form)
 	}
 }

@@ -187,7 +187,8 @@ func (r *request) nodeDialog(_, node *xmldoc.Element) (*dialog, error) {
 	s := bind("", "", node, field{Attr: "votes", Label: "Number of votes", Kind: number, Default: "1"}, field{Attr: "weight", Label: "DLM Lockspace Weight", Kind: number, Advanced: true})
 	delay := bind("Fencing", "", element(node, "fence"), field{Attr: "delay", Label: "Fence Delay (seconds)", Kind: number, Default: "0", Help: "The other nodes wait this long before they fence this one."})
 	d := newDialog("Properties of "+nameOf(node), func(e *editor) string {
-		if e.update(s, delay); s.get("votes").changed() {
+		e.update(s, delay)
+		if s.get("votes").changed() {
 			e.balanceVotes()
 		}
 		return "Change " + describe(node)

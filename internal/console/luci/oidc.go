@@ -111,7 +111,8 @@ func (s *Server) provider() (*provider, error) {
 	if err == nil && !strings.HasPrefix(found.Endpoint().AuthURL, "https://") {
 		err = errors.New("its page for logins does not use HTTPS")
 	}
-	if rp.missed, rp.tried = err, s.now(); err == nil {
+	rp.missed, rp.tried = err, s.now()
+	if err == nil {
 		rp.found = &provider{found, o, client, &oauth2.Config{ClientID: o.ClientID, ClientSecret: o.Secret, Endpoint: found.Endpoint(),
 			RedirectURL: o.RedirectURL, Scopes: append([]string{oidc.ScopeOpenID}, o.Scopes...)},
 			found.Verifier(&oidc.Config{ClientID: o.ClientID, Now: s.now})}
@@ -165,7 +166,8 @@ func (r *request) beginOIDC() error {
 // refuseOIDC shows the login page. Strangers get here at will, so few of them reach the log, and none the audit log.
 func (r *request) refuseOIDC(f flow, why error) error {
 	told := errProvider
-	if errors.As(why, &told); told != errNoFlow {
+	errors.As(why, &told)
+	if told != errNoFlow {
 		rp := &r.s.relying
 		rp.mu.Lock()
 		if r.s.now().Sub(rp.warned) >= providerPause {

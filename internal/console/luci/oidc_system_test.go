@@ -59,7 +59,8 @@ func startGlewlwyd(t *testing.T) *httptest.Server {
 	l.Close()
 	check(t, cmd.Start())
 	t.Cleanup(func() {
-		if _ = cmd.Wait(); t.Failed() {
+		_ = cmd.Wait()
+		if t.Failed() {
 			t.Log(out)
 		}
 	})
@@ -82,7 +83,8 @@ func TestOIDC_Glewlwyd(t *testing.T) {
 		t.Helper()
 		req := must(http.NewRequest(method, front.URL+"/api/"+path, strings.NewReader(fmt.Sprintf(format, args...))))
 		req.Header.Set("Content-Type", "application/json")
-		if b.load(b.client.Do(req)); b.status != http.StatusOK {
+		b.load(b.client.Do(req))
+		if b.status != http.StatusOK {
 			t.Fatalf("%s %s: status %d: %s", method, path, b.status, textOf(b.doc))
 		}
 	}

@@ -134,7 +134,8 @@ func TestOIDC_RefusesForgedAndForeignTokens(t *testing.T) {
 			p.forge = func(c string) string { return oidctest.SignIDToken([]byte(p.key[32:]), "k", "HS256", c) }
 		},
 	} {
-		if p.set(change); !strings.Contains(textOf(p.login().doc), "did not work") || len(c.openLogins()) > 0 {
+		p.set(change)
+		if !strings.Contains(textOf(p.login().doc), "did not work") || len(c.openLogins()) > 0 {
 			t.Fatalf("a token was not refused: %s", name)
 		}
 	}
@@ -217,7 +218,8 @@ func TestOIDC_LoginEndsWithTheProvidersWord(t *testing.T) {
 	// The form waits in its tab.
 	other := *b
 	other.click("Log In with OpenID Connect")
-	if b.click("Send the Form"); must(c.user("oidc:ann")).Theme != "dark" {
+	b.click("Send the Form")
+	if must(c.user("oidc:ann")).Theme != "dark" {
 		t.Errorf("the form is lost: %s", textOf(b.doc))
 	}
 }

@@ -185,7 +185,8 @@ func (r *request) matrixRow(m *explain.Matrix, row explain.Row, move client.Move
 		default:
 			c.Class = "away"
 		}
-		if out.Cells = append(out.Cells, c); node == v.Node {
+		out.Cells = append(out.Cells, c)
+		if node == v.Node {
 			out.State = cell{Note: state.Note}
 		}
 	}
@@ -323,7 +324,8 @@ func (r *request) planCard(title, event string) (*card, map[string]client.Move) 
 	c.Head = []string{"Service", "From", "To", "Why"}
 	for _, m := range plan.Moves {
 		to := cell{Text: m.To}
-		if moves[m.Service] = m; m.To == "" {
+		moves[m.Service] = m
+		if m.To == "" {
 			to = cell{Level: bad, Text: "Nowhere", Note: m.State}
 		}
 		c.add(cell{Text: m.Service}, cell{Text: m.From}, to, cell{Text: r.hide(m.Why)})

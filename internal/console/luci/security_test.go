@@ -123,7 +123,8 @@ func TestAssets(t *testing.T) {
 		size += must(io.Copy(io.Discard, res.Body))
 		res.Body.Close()
 	}
-	if t.Logf("%d bytes compressed", size); size < 10_000 || size > 60_000 {
+	t.Logf("%d bytes compressed", size)
+	if size < 10_000 || size > 60_000 {
 		t.Error("the limit is 60 KB")
 	}
 	if sum := fmt.Sprintf("%x", sha256.Sum256(must(embedded.ReadFile("assets/htmx.min.js")))); !strings.Contains(assetNotes, sum) {

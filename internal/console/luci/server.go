@@ -336,7 +336,8 @@ func (r *request) authorize(needs permission) error {
 
 func (r *request) showError(err error) {
 	p := &page{Title: "That Did Not Work", Notices: []notice{{bad, sentence(err)}}, Cards: r.typed()}
-	switch r.status = http.StatusConflict; {
+	r.status = http.StatusConflict
+	switch {
 	case errors.Is(err, errNotFound):
 		r.status, p.Title = http.StatusNotFound, "Not Found"
 	case errors.Is(err, errForbidden):

@@ -93,7 +93,8 @@ func (r *request) grantServices(f field, has []permission) []permission {
 		if on == slices.Contains(was, name) {
 			continue
 		}
-		if has = slices.DeleteFunc(has, func(p permission) bool { return p == mayRun(name) }); on {
+		has = slices.DeleteFunc(has, func(p permission) bool { return p == mayRun(name) })
+		if on {
 			has = append(has, mayRun(name))
 		}
 		r.did += fmt.Sprintf("; %s.%s=%t", f.Name, name, on)
@@ -127,7 +128,8 @@ func (s *Server) endGrants(cluster, why string, ends func(permission) bool) (err
 		}
 		ended := slices.DeleteFunc(u.Clusters[cluster], func(p permission) bool { return !ends(p) })
 		failed := s.updateUser(name, false, func(u *user) error {
-			if u.Clusters[cluster] = slices.DeleteFunc(u.Clusters[cluster], ends); len(u.Clusters[cluster]) == 0 {
+			u.Clusters[cluster] = slices.DeleteFunc(u.Clusters[cluster], ends)
+			if len(u.Clusters[cluster]) == 0 {
 				delete(u.Clusters, cluster)
 			}
 			return nil

@@ -111,7 +111,8 @@ func (s *snapshot) summarize(name string) {
 	}
 	s.services = make(map[string]health.Service, len(s.status.Services))
 	for _, v := range s.status.Services {
-		if s.services[v.Name] = v; v.State == "started" && s.member(v.Node) {
+		s.services[v.Name] = v
+		if v.State == "started" && s.member(v.Node) {
 			s.Running++
 		}
 	}

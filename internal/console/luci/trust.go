@@ -136,7 +136,8 @@ func (r *request) wipe(name string) (ids []string) {
 	p, err := r.state.peer(name), error(errNotConnected)
 	if p != nil {
 		ids = []string{p.Fingerprint}
-		if err = p.client.Run(r.Context(), client.StopNode()); err == nil {
+		err = p.client.Run(r.Context(), client.StopNode())
+		if err == nil {
 			report, err = p.client.Wipe(r.Context(), name)
 		}
 		if errors.Is(err, client.ErrUnsupported) {

@@ -59,7 +59,8 @@ func TestTrust_Everywhere(t *testing.T) {
 	if len(r.Trusts) != 3 || i < 0 || !slices.Equal(r.Trusts[i].Nodes, []string{"n1", "n2"}) {
 		t.Errorf("want luci, a visitor on both nodes and the key, got %+v", r)
 	}
-	if n1.Run("haobox", "trust", "revoke", cem); n2.trusts(cem) {
+	n1.Run("haobox", "trust", "revoke", cem)
+	if n2.trusts(cem) {
 		t.Error("n2 has not taken a revocation")
 	}
 	out, err = n1.Command(t.Context(), "haobox", "trust", "revoke", "--node", "n2.example").CombinedOutput()
@@ -75,7 +76,8 @@ func TestTrust_Everywhere(t *testing.T) {
 		func() bool { return c.cluster("c").snapshot().peer("n2").err != nil })
 	b.post("/cluster/c/remove", nil).click("Remove").sees("no longer manages c", "Node n2 may still trust", "!Node n1")
 	own := (&client.Client{Certificate: c.Certificate}).ID()
-	if n1.Run("haobox", "trust", "sync"); n1.trusts(own) || n2.trusts(own) {
+	n1.Run("haobox", "trust", "sync")
+	if n1.trusts(own) || n2.trusts(own) {
 		t.Error("a node still trusts luci")
 	}
 }

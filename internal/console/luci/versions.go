@@ -44,7 +44,8 @@ func (c *cluster) nextVersion(base *xmldoc.Document) int {
 }
 
 func (c *cluster) version(n int) (v version, doc *xmldoc.Document, err error) {
-	if err = c.s.load(c.versionsFolder(), strconv.Itoa(n), &v); err == nil {
+	err = c.s.load(c.versionsFolder(), strconv.Itoa(n), &v)
+	if err == nil {
 		doc, err = config.Parse("cluster.conf", []byte(v.Text))
 	}
 	if err == nil {

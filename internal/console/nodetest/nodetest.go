@@ -334,7 +334,8 @@ func (n *Node) Tamper(request, answer func(*xmldoc.Element)) {
 			if err != nil {
 				return
 			}
-			if change(e); ricci.NewConn(to).Send(e) != nil {
+			change(e)
+			if ricci.NewConn(to).Send(e) != nil {
 				return
 			}
 		}

@@ -110,7 +110,8 @@ func (m *message) ReadByte() (byte, error) {
 	}
 	b, err := m.r.ReadByte()
 	if b == '<' || b == '=' || b == '\n' {
-		if m.marks++; m.marks > maxMarks {
+		m.marks++
+		if m.marks > maxMarks {
 			return 0, fmt.Errorf("%w: more than %d tags, attributes and lines", ErrLimit, maxMarks)
 		}
 	}
@@ -137,7 +138,8 @@ func (m *message) read() error {
 				return fmt.Errorf("%w: at most %d elements, nested %d deep, with %d attributes each", ErrLimit, MaxElements, MaxDepth, MaxAttrs)
 			}
 		case xml.EndElement:
-			if depth--; depth <= 0 {
+			depth--
+			if depth <= 0 {
 				return nil
 			}
 		case xml.Directive:

@@ -216,7 +216,8 @@ func ParseRequest(e *xmldoc.Element) (*Request, Code) {
 		if b == nil {
 			return r, BatchMissing
 		}
-		if r.Batch = ParseBatch(b); len(r.Batch.Modules) == 0 {
+		r.Batch = ParseBatch(b)
+		if len(r.Batch.Modules) == 0 {
 			return r, ModuleMissing
 		}
 	}

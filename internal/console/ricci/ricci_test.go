@@ -101,7 +101,8 @@ func TestConversation(t *testing.T) {
 	if e, err = server.Receive(MaxFirst); err != nil {
 		t.Fatal(err)
 	}
-	if r, code = ParseRequest(e); code != OK || r.BatchID != 12 {
+	r, code = ParseRequest(e)
+	if code != OK || r.BatchID != 12 {
 		t.Errorf("got batch %d, code %d", r.BatchID, code)
 	}
 	if _, err := server.Receive(MaxFirst); err != io.EOF {

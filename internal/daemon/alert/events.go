@@ -112,7 +112,8 @@ func (d *Domain) Step(in fencing.Info, history []fencing.Op) []Event {
 
 func (d *Domain) arming(in fencing.Info) []Event {
 	was := d.disarmed
-	switch d.disarmed = in.DisarmedUntil; {
+	d.disarmed = in.DisarmedUntil
+	switch {
 	case was.Equal(d.disarmed) || in.Master != d.Self.ID:
 		return nil
 	case d.disarmed.IsZero():

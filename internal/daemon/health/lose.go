@@ -27,10 +27,12 @@ func (p *Page) losses(f Facts) {
 	all := p.cannotLoseAny(f)
 	for i := range p.Nodes {
 		row := &p.Nodes[i]
-		if row.Proven = !f.sketch && f.proven(row.Name); row.State != "online" {
+		row.Proven = !f.sketch && f.proven(row.Name)
+		if row.State != "online" {
 			continue
 		}
-		if row.CannotLose = cmp.Or(all, f.cannotLose(f.Status.Node(row.Name))); row.CannotLose == "" {
+		row.CannotLose = cmp.Or(all, f.cannotLose(f.Status.Node(row.Name)))
+		if row.CannotLose == "" {
 			p.CanLose = append(p.CanLose, row.Name)
 		}
 	}

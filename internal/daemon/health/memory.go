@@ -56,7 +56,8 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []alert.Event) {
 	}
 	for _, x := range slices.Backward(p.Problems) { // of two with one identity, the worse counts
 		id := identity{x.Kind, x.Object}
-		if present[id] = x; !known[id] {
+		present[id] = x
+		if !known[id] {
 			known[id], next = true, append(next, Remembered{Kind: x.Kind, Object: x.Object})
 		}
 	}

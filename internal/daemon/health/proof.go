@@ -76,7 +76,8 @@ func unproven(s fencing.Standing) Problem {
 		why = cmp.Or(s.Waits, "the next one comes as soon as the nodes use the same cluster.conf")
 	case !s.Proof.Works():
 		i := slices.IndexFunc(s.Proof.Answers, func(a fencing.Answer) bool { return a.Outcome == fencing.OutcomeUntold })
-		if x.Text += " cannot be proven without harm"; i >= 0 {
+		x.Text += " cannot be proven without harm"
+		if i >= 0 {
 			x.Text += ": " + s.Proof.Answers[i].Detail
 		}
 		x.Remedy = fmt.Sprintf(`use an agent that has a status, or try it with "fence_node %s", which switches the node off`, s.Name)
@@ -86,7 +87,8 @@ func unproven(s fencing.Standing) Problem {
 		x.Text += " was last proven at " + clock(s.Proof.Time.Local())
 		why, byHand = cmp.Or(s.Waits, "no automatic proof has worked since"), true
 	}
-	if x.Text += ": " + why; byHand {
+	x.Text += ": " + why
+	if byHand {
 		x.Remedy = `run "fence_check -f" on another node`
 	}
 	return x

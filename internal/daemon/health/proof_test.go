@@ -18,7 +18,8 @@ func TestProofs(t *testing.T) {
 	untold := answer("0", fencing.OutcomeUntold, "it has no status")
 	type standing = fencing.Standing
 	with := func(s standing, answers ...fencing.Answer) standing {
-		if s.Methods, s.By = true, "b"; answers != nil {
+		s.Methods, s.By = true, "b"
+		if answers != nil {
 			s.Proof = &fencing.Proof{Node: 1, Time: now, Since: now, Answers: answers}
 		}
 		return s

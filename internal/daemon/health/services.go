@@ -74,7 +74,8 @@ func (j *serviceJudge) row(g api.Service) Service {
 			g.State = executor.Recover // an older release still calls it started
 		}
 	}
-	switch row.State = g.State.String(); g.State {
+	row.State = g.State.String()
+	switch g.State {
 	case executor.Started, executor.Starting, executor.Stopping, executor.Migrating, executor.Disabled:
 		row.Reason = "" // it is over
 	}

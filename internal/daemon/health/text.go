@@ -87,7 +87,8 @@ func (p *Page) Losses() (lines []string) {
 	var reasons []string
 	nodes := map[string][]string{}
 	for _, n := range p.Nodes {
-		if nodes[n.CannotLose] = append(nodes[n.CannotLose], n.Name); n.CannotLose != "" && len(nodes[n.CannotLose]) == 1 {
+		nodes[n.CannotLose] = append(nodes[n.CannotLose], n.Name)
+		if n.CannotLose != "" && len(nodes[n.CannotLose]) == 1 {
 			reasons = append(reasons, n.CannotLose)
 		}
 	}

@@ -45,7 +45,8 @@ func Again() []byte { return []byte{msgAgain} }
 func (x *Exchange) Step(ev cluster.Event) [][]byte {
 	switch ev := ev.(type) {
 	case cluster.View:
-		if x.members = ev.Members; len(ev.Joined) > 0 {
+		x.members = ev.Members
+		if len(ev.Joined) > 0 {
 			return x.begin()
 		}
 		return x.finish()
@@ -75,7 +76,8 @@ func (x *Exchange) message(from cluster.Member, kind byte, body []byte) [][]byte
 }
 
 func (x *Exchange) begin() [][]byte {
-	if x.have = nil; len(x.members) < 2 {
+	x.have = nil
+	if len(x.members) < 2 {
 		return nil
 	}
 	x.have = map[cluster.Member]map[uint64]bool{}

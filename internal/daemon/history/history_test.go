@@ -74,7 +74,8 @@ func TestLog_Bounds(t *testing.T) {
 		for s := range 4 {
 			l.Add(decided(fmt.Sprint("service:flaps", s), i, long))
 		}
-		if file = save(&l, file); len(file) > MaxFile || l.size > maxSize {
+		file = save(&l, file)
+		if len(file) > MaxFile || l.size > maxSize {
 			t.Fatalf("after %d rounds the file has %d bytes, and the log %d", i, len(file), l.size)
 		}
 	}
@@ -181,7 +182,8 @@ func TestExchange(t *testing.T) {
 			for queue := []cluster.Event{ev}; len(queue) > 0; queue = queue[1:] {
 				for _, x := range all {
 					for _, m := range x.Step(queue[0]) {
-						if queue = append(queue, cluster.Message{From: x.Self, Payload: m}); m[0] == msgEvents {
+						queue = append(queue, cluster.Message{From: x.Self, Payload: m})
+						if m[0] == msgEvents {
 							sent += bytes.Count(m, []byte("\n"))
 						}
 					}

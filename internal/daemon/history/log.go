@@ -54,7 +54,8 @@ func (l *Log) Add(events ...Event) {
 			continue
 		}
 		l.dirty = true
-		if l.unsaved = append(l.unsaved, line...); l.stored == 0 || l.stored+len(l.unsaved) > MaxFile {
+		l.unsaved = append(l.unsaved, line...)
+		if l.stored == 0 || l.stored+len(l.unsaved) > MaxFile {
 			l.stored, l.unsaved = 0, nil
 		}
 	}
@@ -141,7 +142,8 @@ func (l *Log) trim() {
 		drop[all[0].subject]++
 	}
 	for s, n := range drop {
-		if l.subjects[s] = slices.Clone(l.subjects[s][n:]); len(l.subjects[s]) == 0 {
+		l.subjects[s] = slices.Clone(l.subjects[s][n:])
+		if len(l.subjects[s]) == 0 {
 			delete(l.subjects, s)
 		}
 	}

@@ -216,7 +216,8 @@ func (d *Daemon) tick() {
 	if at.Equal(d.wake) {
 		return
 	}
-	if d.wake = at; at.IsZero() {
+	d.wake = at
+	if at.IsZero() {
 		return
 	}
 	d.world.After(max(at.Sub(d.world.Now()), 0), func() {

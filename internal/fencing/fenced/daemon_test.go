@@ -171,7 +171,8 @@ func TestReload(t *testing.T) {
 	t.Parallel()
 	n, _ := pair(t, setup{})
 	n.conf.Nodes[1].Name = "new"
-	if n.Reload(); n.Core().Nodes()[1].Name != "new" {
+	n.Reload()
+	if n.Core().Nodes()[1].Name != "new" {
 		t.Errorf("%+v", n.Core().Nodes())
 	}
 }

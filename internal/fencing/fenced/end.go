@@ -191,7 +191,8 @@ func (d *Daemon) left() {
 		return
 	}
 	d.leaving = false
-	if d.forget(); d.ending.leaving {
+	d.forget()
+	if d.ending.leaving {
 		d.end(false)
 	}
 }

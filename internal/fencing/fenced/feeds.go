@@ -86,7 +86,8 @@ func (d *Daemon) askDisk() {
 	f := &d.feeds
 	if !f.needs.QuorumDisk {
 		d.tellMaster(0)
-		if f.asking = f.needs != (fencing.Feeds{}); f.asking {
+		f.asking = f.needs != (fencing.Feeds{})
+		if f.asking {
 			d.world.After(pollEvery, d.round)
 		}
 		return

@@ -23,7 +23,8 @@ func (r *racer) Ask(q Question, then func(uint32, error)) (cancel func()) {
 	at, what, takes := (r.sim.Now() - r.begun).Truncate(time.Second), "master", time.Millisecond
 	switch q := q.(type) {
 	case Weight:
-		if what = fmt.Sprintf("weight %d/%v", q.Known, q.Wait); r.says.err == nil && q.Known == r.says.n {
+		what = fmt.Sprintf("weight %d/%v", q.Known, q.Wait)
+		if r.says.err == nil && q.Known == r.says.n {
 			takes += q.Wait
 		} else {
 			takes = 0
@@ -115,7 +116,8 @@ func TestFeeds_Victim(t *testing.T) {
 	r.follow(fencing.RaceServices)
 	r.sim.Crash(2)
 	r.sim.Until(time.Hour, func() bool { return r.states() == "member victim" })
-	if r.sim.Run(3 * time.Second); !strings.HasSuffix(r.asked[len(r.asked)-1], "weight 0/0s") {
+	r.sim.Run(3 * time.Second)
+	if !strings.HasSuffix(r.asked[len(r.asked)-1], "weight 0/0s") {
 		t.Errorf("asked %q", r.asked)
 	}
 }
@@ -125,7 +127,8 @@ func TestFeeds_EndWithTheDaemon(t *testing.T) {
 	r, _ := racers(t)
 	r.follow(fencing.RaceQdisk)
 	r.Close()
-	if r.sim.Run(time.Minute); len(r.asked) != 1 {
+	r.sim.Run(time.Minute)
+	if len(r.asked) != 1 {
 		t.Errorf("asked %q", r.asked)
 	}
 }
@@ -153,7 +156,8 @@ func TestFeeds_DecideRaces(t *testing.T) {
 		first.sim.Run(2 * weightWait)
 		first.sim.Crash(2)
 		first.sim.Until(time.Hour, func() bool { return first.states() == "member victim" })
-		if first.sim.Run(2 * time.Second); (len(first.did) > 0) != tc.atOnce {
+		first.sim.Run(2 * time.Second)
+		if (len(first.did) > 0) != tc.atOnce {
 			t.Errorf("%+v: did %q", tc, first.did)
 		}
 	}

@@ -24,7 +24,8 @@ type prover struct {
 }
 
 func (p *prover) Question(_ method.Start, ended func(method.Ended)) (kill func()) {
-	if p.asked++; !p.hangs {
+	p.asked++
+	if !p.hangs {
 		p.After(time.Second, func() { ended(p.status) })
 	}
 	return func() { p.did = append(p.did, "killed") }
@@ -187,7 +188,8 @@ func TestProve_Fencing(t *testing.T) {
 	t.Parallel()
 	a, b := provers(t, func(p *prover) { p.hangs = true })
 	a.hangs, a.fences = false, method.Ended{Exit: 1, Detail: agent.PrivilegesMissing.String()}
-	if b.Close(); len(b.did) != 1 {
+	b.Close()
+	if len(b.did) != 1 {
 		t.Errorf("at its end, a daemon with a question did %q", b.did)
 	}
 	a.sim.Crash(2)

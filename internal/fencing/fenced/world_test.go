@@ -103,7 +103,8 @@ func (n *node) Log(level slog.Level, text string) {
 	if level >= slog.LevelInfo && text == n.logged {
 		n.tell("repeats " + text)
 	}
-	if n.logged = text; level >= slog.LevelWarn {
+	n.logged = text
+	if level >= slog.LevelWarn {
 		n.tell(level.String())
 	}
 }

@@ -346,7 +346,8 @@ func TestRun_Overflow(t *testing.T) {
 	}
 	n := 0
 	_, done, _ := play(t, conf(t, "<fence>"+node.String()+"</fence>", `<fencedevice name="d1" agent="one"/>`), ModeFence, Options{}, func(Start) Ended {
-		if n++; n%8 == 0 {
+		n++
+		if n%8 == 0 {
 			return Ended{Exit: 1}
 		}
 		return Ended{}

@@ -57,7 +57,8 @@ func proofOf(conf *config.Config, n *config.Node, entries []fencing.Entry,
 		a := fencing.Answer{Method: m.Name, Outcome: fencing.OutcomeFailed}
 		a.Detail = cmp.Or(prefix.ReplaceAllString(e.Detail, ""), e.Code.String())
 		if e.Device < len(m.Devices) {
-			if a.Device = m.Devices[e.Device].Name; e.Code != fencing.CodeSuccess && !HasStatus(conf, m.Devices[e.Device]) {
+			a.Device = m.Devices[e.Device].Name
+			if e.Code != fencing.CodeSuccess && !HasStatus(conf, m.Devices[e.Device]) {
 				a.Outcome, a.Detail = fencing.OutcomeUntold, "fence_kdump has no status"
 			}
 		}

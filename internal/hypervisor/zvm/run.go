@@ -99,7 +99,8 @@ func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answ
 			a.Names, err = smapi.DecodeNameArray(resp.Data)
 		case smapi.ImageQueryActivateTime:
 			var t smapi.ActivateTime
-			if t, err = smapi.DecodeActivateTime(resp.Data); err == nil {
+			t, err = smapi.DecodeActivateTime(resp.Data)
+			if err == nil {
 				a.Names = []string{t.Date, t.Time}
 			}
 		case smapi.SSIQuery:

@@ -219,7 +219,8 @@ func (c *Core) answerPlaces(now time.Time, q Call, a *Answer, res result) {
 		d.places = nil
 		return
 	default:
-		if d.tries++; d.tries < doubtTries {
+		d.tries++
+		if d.tries < doubtTries {
 			c.deadline = now.Add(doubtPause)
 			return
 		}

@@ -114,7 +114,8 @@ func TestVerify(t *testing.T) {
 func TestVerify_Assumed(t *testing.T) {
 	t.Parallel()
 	c := NewCore(newWorld(powerOff).plan("reboot"))
-	if c.unproven(); c.doubts.assumed == "" || c.done != nil {
+	c.unproven()
+	if c.doubts.assumed == "" || c.done != nil {
 		t.Errorf("%+v, %+v", c.doubts, c.done)
 	}
 }

@@ -266,7 +266,8 @@ func (w *world) answer(c Call) pending {
 	f := fault{delay: time.Millisecond}
 	s := &w.members[c.Member]
 	if script := s.script[c.Function]; len(script) > 0 {
-		if f = script[0]; !f.stays {
+		f = script[0]
+		if !f.stays {
 			s.script[c.Function] = script[1:]
 		}
 	} else if len(w.faults) > 0 && (w.faults[0].function == "" || w.faults[0].function == c.Function) {

@@ -70,7 +70,8 @@ func DefaultOptions() Options {
 func SplitNodes(text string) []string {
 	var out []string
 	for _, n := range strings.Split(text, ",") {
-		if n = strings.TrimSpace(n); n != "" {
+		n = strings.TrimSpace(n)
+		if n != "" {
 			out = append(out, n)
 		}
 	}

@@ -212,7 +212,8 @@ func (s *sequence) fixType() int {
 		if text != "" && !strings.HasSuffix(text, "\n") {
 			text += "\n"
 		}
-		if err = s.save(environmentFile, text+line+"\n", 0o644); err == nil {
+		err = s.save(environmentFile, text+line+"\n", 0o644)
+		if err == nil {
 			s.print(line + " added to " + environmentFile + "; processes started from now on have it.\n")
 		}
 	}

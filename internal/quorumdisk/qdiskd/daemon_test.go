@@ -215,7 +215,8 @@ func TestPing(t *testing.T) {
 			t.Fatalf("it sent %v", w.sent)
 		}
 		w.toGroup(cluster.Message{From: tc.from, Payload: w.sent[0]})
-		if w.run(0); w.story("Alive") != tc.want {
+		w.run(0)
+		if w.story("Alive") != tc.want {
 			t.Errorf("%+v: the daemon did %q", tc, w.story())
 		}
 	}

@@ -118,7 +118,8 @@ func (s *server) ready(ctx context.Context, c *Call, limit time.Duration, gone f
 	waited := func() time.Duration { return c.Env.Clock.Now().Sub(began).Round(time.Second) }
 	var err error
 	over := func() bool {
-		if err = s.answers(ctx, c); err != nil && gone() {
+		err = s.answers(ctx, c)
+		if err != nil && gone() {
 			err = errEnded
 		}
 		if err != nil && !told && waited() >= lastWait {

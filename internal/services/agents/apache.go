@@ -141,7 +141,8 @@ func (a apache) start(ctx context.Context, c *Call) error {
 	if err != nil {
 		return err
 	}
-	if err = s.launch(ctx, c, cmd, func(o Output) string { return o.Ended() + ": " + o.All() }); err == nil {
+	err = s.launch(ctx, c, cmd, func(o Output) string { return o.Ended() + ": " + o.All() })
+	if err == nil {
 		err = s.ready(ctx, c, startLimit, nil)
 	}
 	return started(c, err)
@@ -242,7 +243,8 @@ func (a apache) request(ctx context.Context, c *Call) error {
 		return nil
 	}
 	for _, at := range perhaps {
-		if err = ask(at); err == nil {
+		err = ask(at)
+		if err == nil {
 			c.Debugf("Checking %s at %s > Succeed", c.Instance(), at)
 			return nil
 		}

@@ -231,7 +231,8 @@ func (r *rewriter) include(pattern string, depth int) (done bool, err error) {
 	texts := make([]string, len(names))
 	found := false
 	for i, n := range names {
-		if r.files++; r.files > maxIncludes {
+		r.files++
+		if r.files > maxIncludes {
 			return false, Fail(BadArguments, "the configuration of %s includes more than %d files", r.c.Instance(), maxIncludes)
 		}
 		if texts[i], err = source(r.c, n); err != nil {
@@ -284,7 +285,8 @@ func (r *rewriter) glob(pattern string) ([]string, error) {
 				}
 			}
 		}
-		if names = next; len(names) > maxIncludes {
+		names = next
+		if len(names) > maxIncludes {
 			return nil, fmt.Errorf("%s means more than %d files", pattern, maxIncludes)
 		}
 	}

@@ -108,7 +108,8 @@ func (c *Call) Bool(name string) bool { return Yes(c.Param(name)) }
 
 // Yes is the truth of a switch's value.
 func Yes(v string) bool {
-	switch v = strings.ToLower(strings.TrimSpace(v)); v {
+	v = strings.ToLower(strings.TrimSpace(v))
+	switch v {
 	case "yes", "y", "true", "on":
 		return true
 	}
@@ -119,7 +120,8 @@ func Yes(v string) bool {
 // No is the truth of a switch that is on unless it is surely switched off: no,
 // false, off and 0, in any case.
 func No(v string) bool {
-	switch v = strings.ToLower(strings.TrimSpace(v)); v {
+	v = strings.ToLower(strings.TrimSpace(v))
+	switch v {
 	case "no", "n", "false", "off":
 		return true
 	}
@@ -204,7 +206,8 @@ type Output struct {
 func (o Output) Lines() []string {
 	var out []string
 	for l := range strings.Lines(o.Text) {
-		if l = strings.TrimRight(l, " \t\r\n"); l != "" {
+		l = strings.TrimRight(l, " \t\r\n")
+		if l != "" {
 			out = append(out, l)
 		}
 	}

@@ -60,7 +60,8 @@ func (s *Census) take(c *Call) *population {
 	if !joined {
 		return s.lead(c, r)
 	}
-	if <-r.done; r.found == nil {
+	<-r.done
+	if r.found == nil {
 		return c.population() // each call must come to its own doubt
 	}
 	return r.found

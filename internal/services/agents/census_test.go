@@ -67,7 +67,8 @@ func TestCensus_WaitsOnlyForOtherStops(t *testing.T) {
 	done := s.expect()
 	s.take(c)
 	done()
-	if s.take(c); m.env.Clock.Slept != censusWait {
+	s.take(c)
+	if m.env.Clock.Slept != censusWait {
 		t.Errorf("two stops and then one have waited for %v", m.env.Clock.Slept)
 	}
 }

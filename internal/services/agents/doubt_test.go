@@ -18,7 +18,8 @@ type emptyTable struct {
 }
 
 func (f emptyTable) ReadDir(name string) ([]fs.DirEntry, error) {
-	if *f.times--; *f.times >= 0 {
+	*f.times--
+	if *f.times >= 0 {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.EMFILE}
 	}
 	return f.FS.ReadDir(name)

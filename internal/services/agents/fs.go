@@ -192,7 +192,8 @@ func (m mounter) start(ctx context.Context, c *Call) error {
 			}
 		}
 		var e *Error
-		if err = m.mount(ctx, c); err == nil || errors.As(err, &e) && e.Code != Generic {
+		err = m.mount(ctx, c)
+		if err == nil || errors.As(err, &e) && e.Code != Generic {
 			break
 		}
 	}
@@ -476,7 +477,8 @@ func (m mounter) unmountAll(ctx context.Context, c *Call, v viewer, point string
 		if err != nil || stuck == nil {
 			return err
 		}
-		if list, err = v.blockers(c); err != nil || len(list) == 0 {
+		list, err = v.blockers(c)
+		if err != nil || len(list) == 0 {
 			return err
 		}
 		command := stuck.free[0] + " " + stuck.free[len(stuck.free)-1]
@@ -522,7 +524,8 @@ func (m mounter) sweep(ctx context.Context, c *Call, v viewer, said map[string]b
 				k.mount = b.mount.ID
 			}
 			if b.own || c.Bool("force_unmount") {
-				if stuck = b; !tried[k] { // a busy loop device stays, although losetup succeeds
+				stuck = b
+				if !tried[k] { // a busy loop device stays, although losetup succeeds
 					next, tried[k] = b, true
 					break
 				}
@@ -533,7 +536,8 @@ func (m mounter) sweep(ctx context.Context, c *Call, v viewer, said map[string]b
 		}
 		first := !said[next.what]
 		said[next.what] = true
-		switch o, err = next.remove(ctx, c, first); {
+		o, err = next.remove(ctx, c, first)
+		switch {
 		case err != nil || !o.OK() && next.mount != nil:
 			return next, o, err
 		case !o.OK() && first: // the unmount will show whether it matters

@@ -377,7 +377,8 @@ func TestMounters_BusyForAMoment(t *testing.T) {
 	env.Env.FS = blockFS{env.Env.FS}
 	calls := 0
 	env.Runner.Programs["umount"] = platformtest.Program{Do: func(context.Context, platform.Cmd) (platform.Result, error) {
-		if calls++; calls < 10 {
+		calls++
+		if calls < 10 {
 			return platform.Result{ExitCode: 32}, nil
 		}
 		write(t, env, "proc/self/mountinfo", "")

@@ -347,10 +347,12 @@ func (m mounter) running(ctx context.Context, c *Call) (here *Mount, device stri
 	if err != nil {
 		return nil, "", err
 	}
-	if here = at(mounts, m.point(c, mounts)); here == nil {
+	here = at(mounts, m.point(c, mounts))
+	if here == nil {
 		return nil, "", Fail(NotRunning, "%s: %s is not mounted on %s", c.Instance(), m.source(c), c.Param("mountpoint"))
 	}
-	if device = m.noted(c, mounts, here); device == "" {
+	device = m.noted(c, mounts, here)
+	if device == "" {
 		if device, err = m.recognise(ctx, c, []Mount{*here}, here.Point, NotRunning); err != nil {
 			return nil, "", err
 		}
@@ -397,7 +399,8 @@ func (m mounter) renote(c *Call, device string) {
 	mounts, _ := Mounts(c) // if this fails, the configured name still counts
 	if x := at(mounts, m.point(c, mounts)); x != nil && !m.same(c, x, device, x.Point) {
 		c.warn(c.Env.FS.Remove(noteFile(device)))
-		if device = x.Source; m.onDisk(c) {
+		device = x.Source
+		if m.onDisk(c) {
 			device = c.real(device)
 		}
 		m.note(c, device, x.Point)

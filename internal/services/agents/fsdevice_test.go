@@ -123,7 +123,8 @@ func TestMounters_StopGoesByTheNote(t *testing.T) {
 					t.Fatalf("%s: %d\n%s", action, got, env.Stdout)
 				}
 			}
-			if write(t, env, sysBlock+"sda/diskseq", tc.diskseq+"\n"); tc.later != "" {
+			write(t, env, sysBlock+"sda/diskseq", tc.diskseq+"\n")
+			if tc.later != "" {
 				write(t, env, "proc/self/mountinfo", tc.later)
 			}
 			if got := do(t, env, a, RGManager, "stop", 0, strings.Fields(tc.stop)...); got != OK || unmounted != tc.want {

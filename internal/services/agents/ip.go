@@ -225,7 +225,8 @@ func awaitInterface(ctx context.Context, c *Call, net Net, a address) (n *platfo
 	look := func(monitor bool) func() error {
 		return func() error {
 			var err error
-			if n, err = net.State(); err == nil {
+			n, err = net.State()
+			if err == nil {
 				l, p, err = choose(n, a, monitor)
 			}
 			return err

@@ -107,7 +107,8 @@ func TestIP_RestartInPlace(t *testing.T) {
 		}},
 	} {
 		w.asked = 0
-		if tc.do(); w.asked != tc.asked || len(w.state.Addrs) != 2 {
+		tc.do()
+		if w.asked != tc.asked || len(w.state.Addrs) != 2 {
 			t.Errorf("%s: asked %d times, want %d; %v", tc.name, w.asked, tc.asked, w.state.Addrs)
 		}
 	}
@@ -120,7 +121,8 @@ type spokesman struct {
 }
 
 func (s *spokesman) Announce(*platform.Link, netip.Addr) error {
-	if s.said++; s.said == s.last {
+	s.said++
+	if s.said == s.last {
 		s.state.Addrs = nil
 	}
 	return nil

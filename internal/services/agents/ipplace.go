@@ -150,7 +150,8 @@ func allowTakeover(c *Call, n *platform.Network, l *platform.Link, a address) {
 		c.Warnf("%s; %s", why, fix)
 	}
 	done, err := card.Allow(c.Env.FS)
-	if c.warn(err); done {
+	c.warn(err)
+	if done {
 		c.Infof("Allowed %s to take over %v", card.Interface, a.Addr)
 	}
 }

@@ -70,7 +70,8 @@ func (w *LineWriter) flush() {
 	if text == "" {
 		return
 	}
-	if w.lines++; w.lines > lineCount {
+	w.lines++
+	if w.lines > lineCount {
 		w.dropped++
 		if w.Dropped != nil {
 			w.Dropped(text)

@@ -178,7 +178,8 @@ func (l lvmAgent) lookInside(ctx context.Context, c *Call, g *volumeGroup) error
 			g.others = append(g.others, v)
 		}
 	}
-	if g.listed = true; lv != "" && len(g.volumes) == 0 {
+	g.listed = true
+	if lv != "" && len(g.volumes) == 0 {
 		return Fail(NotInstalled, "HA LVM:  Unable to find logical volume %q in volume group %q", lv, c.Param("vg_name"))
 	}
 	return nil
@@ -269,7 +270,8 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 	var g *volumeGroup
 	err := c.Await(ctx, deviceWait, func() (err error) {
 		// LVM writes down which disks it misses. A claim would keep them from other nodes, too.
-		if g, err = l.look(ctx, c); err == nil && !g.shared && !g.clustered {
+		g, err = l.look(ctx, c)
+		if err == nil && !g.shared && !g.clustered {
 			err = l.whole(ctx, c, g)
 		}
 		return err
@@ -307,7 +309,8 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 		return nil
 	}
 	// LVM reports success if lvm.conf lets it activate nothing.
-	if g, err = l.look(ctx, c); err == nil {
+	g, err = l.look(ctx, c)
+	if err == nil {
 		err = l.lookInside(ctx, c, g)
 	}
 	if err != nil {
@@ -437,7 +440,8 @@ func (l lvmAgent) deactivate(ctx context.Context, c *Call, g *volumeGroup) (err 
 	if err != nil || seen && last.OK() {
 		return err
 	}
-	if g, err = l.look(ctx, c); err == nil {
+	g, err = l.look(ctx, c)
+	if err == nil {
 		err = l.lookInside(ctx, c, g)
 	}
 	if err != nil {

@@ -44,7 +44,8 @@ type lvmMachine struct {
 }
 
 func (m *lvmMachine) setActive(on bool) {
-	if m.active = on; on {
+	m.active = on
+	if on {
 		write(m.t, m.env, "sys/class/block/dm-3/dm/name", "vg-lv\n")
 		write(m.t, m.env, "sys/class/block/dm-3/dm/uuid", "LVM-x\n")
 	} else if err := os.RemoveAll(filepath.Join(m.env.Root, "sys/class/block/dm-3")); err != nil {
@@ -318,7 +319,8 @@ func TestLVM_Ownership(t *testing.T) {
 			env := tc.m.env
 			env.Env.Hostname = func() (string, error) { return cmp.Or(tc.host, "cnode2"), nil }
 			name, value, _ := strings.Cut(tc.variable, "=")
-			if env.Vars[name] = value; name == onNodeVariable {
+			env.Vars[name] = value
+			if name == onNodeVariable {
 				dialect = OCF
 			}
 			got := OK

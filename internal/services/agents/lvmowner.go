@@ -68,7 +68,8 @@ func (l lvmAgent) setup(ctx context.Context, c *Call, g *volumeGroup, node strin
 			return "", nil
 		}
 	}
-	if id, err = l.localID(ctx, c); err == nil && id == "" {
+	id, err = l.localID(ctx, c)
+	if err == nil && id == "" {
 		return improper("LVM has no system ID on this node; " + useSystemID)
 	}
 	return id, err
@@ -206,7 +207,8 @@ func (l lvmAgent) enrol(ctx context.Context, c *Call, g *volumeGroup, access, ar
 
 // marks returns the name of this node and the holders of the group.
 func (l lvmAgent) marks(ctx context.Context, c *Call, g *volumeGroup) (node string, holders []string, err error) {
-	if node, err = l.node(ctx, c); err == nil {
+	node, err = l.node(ctx, c)
+	if err == nil {
 		holders, err = l.holders(ctx, c, g, node, "")
 	}
 	return node, holders, err

@@ -105,7 +105,8 @@ func (c *Call) end(ctx context.Context, kill Kill, fault error, run func(context
 	defer c.Census.expect()()
 	patience := afterStop
 	if fault == nil {
-		if fault = run(ctx, c, "stop"); fault != nil && Code(fault) != NotInstalled { // what it runs itself
+		fault = run(ctx, c, "stop")
+		if fault != nil && Code(fault) != NotInstalled { // what it runs itself
 			return fault
 		}
 	}
@@ -208,7 +209,8 @@ func (c *Call) untrusted(file string, limit int64) (text string, written time.Ti
 		}
 		text, err := root.ReadFile(path.Base(file))
 		_ = c.doubt.note(err)
-		if a.text = strings.TrimSpace(string(text)); a.text == "" {
+		a.text = strings.TrimSpace(string(text))
+		if a.text == "" {
 			return answer{} // it is about to be written
 		}
 		return

@@ -72,7 +72,8 @@ func parseMount(line string) (Mount, error) {
 	if err1 != nil || err2 != nil {
 		return Mount{}, errMountinfo
 	}
-	if m.Root = h[3]; len(t) > 2 {
+	m.Root = h[3]
+	if len(t) > 2 {
 		m.Options = t[2]
 	}
 	m.ReadOnly = hasOption(h[5], "ro") || hasOption(m.Options, "ro")
@@ -135,7 +136,8 @@ func (c *Call) place(name string, mounts []Mount) string {
 			done = next
 			continue
 		}
-		if links++; links > maxSymlinks {
+		links++
+		if links > maxSymlinks {
 			return name
 		}
 		if path.IsAbs(target) {

@@ -106,7 +106,8 @@ func (m mysql) start(ctx context.Context, c *Call) error {
 		err = c.Env.FS.WriteFile(s.guard(), fmt.Appendf(nil, "%d\n", p.PID()), 0o644)
 	}
 	if err == nil {
-		if err = s.ready(ctx, c, set.startup, gone); err != nil && !gone() {
+		err = s.ready(ctx, c, set.startup, gone)
+		if err != nil && !gone() {
 			c.warn(p.Signal(os.Kill)) // MariaDB hangs when it is told to end while it starts, so the stop would fail
 		}
 	}

@@ -50,7 +50,8 @@ func (n named) settings(c *Call) (set settings, err error) {
 	if c.Bool("named_sdb") {
 		names = []string{"/usr/sbin/named-sdb", "/usr/sbin/named_sdb"}
 	}
-	if set.program = firstFile(c, names); set.program == "" {
+	set.program = firstFile(c, names)
+	if set.program == "" {
 		return set, Fail(NotInstalled, "no %s; install BIND", strings.Join(names, " and no "))
 	}
 	return set, nil
@@ -107,7 +108,8 @@ func (n named) start(ctx context.Context, c *Call) error {
 		for i, a := range ips {
 			want[i] = netip.AddrPortFrom(a, 0)
 		}
-		if err = s.listening(ctx, c, want); err == nil {
+		err = s.listening(ctx, c, want)
+		if err == nil {
 			err = s.ready(ctx, c, startLimit, nil)
 		}
 		if err != nil {

@@ -42,7 +42,8 @@ func namedTokens(text string) ([]namedToken, error) {
 					i++
 				}
 			}
-			if i++; i > len(text) {
+			i++
+			if i > len(text) {
 				return nil, fmt.Errorf("a string is not closed")
 			}
 		case strings.IndexByte("{};", ch) >= 0:
@@ -87,11 +88,13 @@ func statements(tokens []namedToken, from, to int) ([]statement, error) {
 		}
 		switch t.text {
 		case "{":
-			if depth++; depth == 1 && s.open == 0 {
+			depth++
+			if depth == 1 && s.open == 0 {
 				s.open = i
 			}
 		case "}":
-			if depth--; depth < 0 {
+			depth--
+			if depth < 0 {
 				return nil, fmt.Errorf("a brace is closed that was not opened")
 			}
 			if depth == 0 && s.close == 0 {

@@ -160,7 +160,8 @@ func (n nfsClient) verify(_ context.Context, c *Call) error {
 	}
 	if o := strings.Trim(c.Param("options"), ", "); o != "" {
 		for _, w := range strings.Split(o, ",") {
-			if w = strings.TrimSpace(w); !knownOption(w) {
+			w = strings.TrimSpace(w)
+			if !knownOption(w) {
 				return Fail(BadArguments, "Export Option %s invalid", w)
 			}
 		}
@@ -184,7 +185,8 @@ func (n nfsClient) start(ctx context.Context, c *Call) error {
 		if err != nil {
 			return err
 		}
-		if last = o.Last(); !o.OK() {
+		last = o.Last()
+		if !o.OK() {
 			continue
 		}
 		if name, err := n.lookup(ctx, c, false); err != nil || name != "" {

@@ -116,7 +116,8 @@ func monitor(t *testing.T, client string) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err = conn.SetDeadline(time.Now().Add(time.Minute)); err == nil {
+	err = conn.SetDeadline(time.Now().Add(time.Minute))
+	if err == nil {
 		_, err = conn.Write(request)
 	}
 	if err == nil {

@@ -92,7 +92,8 @@ var postgresSetting = sync.OnceValue(func() *regexp.Regexp {
 
 // dataDirectory is the last data_directory of a configuration file and those that it includes, or "".
 func dataDirectory(c *Call, file string, nesting int, files *int) (dir string) {
-	if *files--; nesting < 0 || *files < 0 {
+	*files--
+	if nesting < 0 || *files < 0 {
 		return ""
 	}
 	text, _ := readLimited(c, file, maxServerConf) // the server says what is wrong with it

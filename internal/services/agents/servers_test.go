@@ -314,7 +314,8 @@ func TestClear(t *testing.T) {
 	next := 80
 	c := &Call{Env: m.env.Env, Type: "script", Name: "a/b"}
 	kill := func(pid, _ int) error {
-		if m.gone(pid); next < 83 { // it has a successor
+		m.gone(pid)
+		if next < 83 { // it has a successor
 			m.process(next, "/bin/x", "S", next)
 			m.file(procFile(next, "cgroup"), mine+"\n")
 			next++

@@ -240,7 +240,8 @@ func (s systemdAgent) stop(ctx context.Context, c *Call) error {
 	if err := s.stopJobs(ctx, c, f, limit); err != nil && !errors.Is(err, errUnitLate) {
 		return err
 	}
-	if f, err = s.family(ctx, c); err != nil || f.stopped() {
+	f, err = s.family(ctx, c)
+	if err != nil || f.stopped() {
 		return err
 	}
 	wait := end.Sub(c.Env.Clock.Now())
@@ -266,7 +267,8 @@ func (s systemdAgent) stopJobs(ctx context.Context, c *Call, f *Family, limit ti
 		if name != f.Unit.Name {
 			c.Infof("Waiting for the stop of %s, which belongs to %s", name, f.Unit.Name)
 		}
-		if err = s.u.Stop(ctx, name); err == nil || platform.Unknown(err) || ctx.Err() != nil || name == f.Unit.Name {
+		err = s.u.Stop(ctx, name)
+		if err == nil || platform.Unknown(err) || ctx.Err() != nil || name == f.Unit.Name {
 			return err
 		}
 		c.Warnf("%v", err)
@@ -282,7 +284,8 @@ func (s systemdAgent) endLeftovers(ctx context.Context, c *Call, f *Family, wait
 	if wait > 0 {
 		c.Warnf("%s; sending SIGTERM, and waiting for up to %v", f.left(), wait.Round(time.Second))
 		s.signal(f, SIGTERM)
-		if f, err = s.await(ctx, c, wait, (*Family).stopped); err != nil || f.stopped() {
+		f, err = s.await(ctx, c, wait, (*Family).stopped)
+		if err != nil || f.stopped() {
 			return err
 		}
 	}

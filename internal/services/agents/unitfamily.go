@@ -31,7 +31,8 @@ func FamilyOf(ctx context.Context, describe Describe, name string) (*Family, err
 	f := &Family{Unit: first[0]}
 	// add describes the units that are not in the family yet, and puts those that belong there into a list.
 	add := func(list *[]*platform.Unit, names []string, belongs func(*platform.Unit) bool) {
-		if names = slices.DeleteFunc(slices.Clone(names), f.Has); err != nil || len(names) == 0 {
+		names = slices.DeleteFunc(slices.Clone(names), f.Has)
+		if err != nil || len(names) == 0 {
 			return
 		}
 		var found []platform.Unit

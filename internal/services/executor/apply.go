@@ -26,7 +26,8 @@ func (s *state) apply(from cluster.Member, view cluster.View, b []byte) error {
 	if err := s.dispatch(cmd, r, view); err != nil {
 		return fmt.Errorf("message %d of node %d: %w", cmd, from.Node, err)
 	}
-	if s.redundant = s.redundant && s.settled; !s.redundant {
+	s.redundant = s.redundant && s.settled
+	if !s.redundant {
 		s.settle()
 	}
 	return nil
@@ -161,7 +162,8 @@ func (s *state) applyRetry() {
 	s.cause = "retry"
 	for _, r := range s.ordered() {
 		if r.RetryAt != 0 && r.RetryAt <= s.now && r.State == Stopped && r.Task == noTask {
-			if s.consider(r); r.RetryAt <= s.now {
+			s.consider(r)
+			if r.RetryAt <= s.now {
 				r.RetryAt = 0
 			}
 		}

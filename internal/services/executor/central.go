@@ -95,7 +95,8 @@ func parseOrder(line string, p *policy) (order, error) {
 	if o.Kind == 0 || len(w) < 2 {
 		return o, fmt.Errorf("%q is not an order", strings.TrimSpace(line))
 	}
-	if o.Service = w[1]; !strings.Contains(o.Service, ":") {
+	o.Service = w[1]
+	if !strings.Contains(o.Service, ":") {
 		o.Service = "service:" + o.Service
 	}
 	switch rest := w[2:]; {

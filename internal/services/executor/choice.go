@@ -152,7 +152,8 @@ func (s *state) recall(saved choices) {
 	}
 	before := slices.Clone(s.choices)
 	s.choices.merge(saved...)
-	if s.chosen = true; len(s.choices) == 0 {
+	s.chosen = true
+	if len(s.choices) == 0 {
 		return
 	}
 	// If its time is over, housekeeping arms the cluster.

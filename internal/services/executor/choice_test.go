@@ -21,7 +21,8 @@ func TestChoices_Merge(t *testing.T) {
 	want := choices{b[0], b[1], a[2], b[2]}
 	for _, order := range [][]Choice{slices.Concat(a, b), slices.Concat(b, a)} {
 		var got choices
-		if got.merge(order...); !cmp.Equal(got, want) {
+		got.merge(order...)
+		if !cmp.Equal(got, want) {
 			t.Errorf("%v give %v", order, got)
 		}
 	}

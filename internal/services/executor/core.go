@@ -79,7 +79,8 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	if c.exited {
 		return nil
 	}
-	if c.now = now; c.leases.began.IsZero() {
+	c.now = now
+	if c.leases.began.IsZero() {
 		c.leases.began = now
 	}
 	c.detectPause(now)
@@ -119,7 +120,8 @@ func (c *Core) take(ev Event) {
 		}
 	case MemberOff:
 		c.noteProof(ev)
-		if c.succession.off[ev.Node] = ev; ev.Ring == 0 {
+		c.succession.off[ev.Node] = ev
+		if ev.Ring == 0 {
 			delete(c.succession.off, ev.Node)
 		}
 	case Watched:

@@ -96,7 +96,8 @@ func TestCore_MayNotActInAnEmergency(t *testing.T) {
 	r := newRig(t, 3, web)
 	r.slow["1: stop web"] = true
 	r.loseQuorum(1)
-	if r.regainQuorum(1); r.proc(1).MayAct() {
+	r.regainQuorum(1)
+	if r.proc(1).MayAct() {
 		t.Error("it may act")
 	}
 }
@@ -105,7 +106,8 @@ func TestCore_SendsNothingWithoutTheEngine(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.slow["1: stop web"], r.still = true, true
-	if r.tell(1, Engine{cluster.Lost{}}); len(r.queue) > 0 {
+	r.tell(1, Engine{cluster.Lost{}})
+	if len(r.queue) > 0 {
 		t.Error("it sends")
 	}
 }

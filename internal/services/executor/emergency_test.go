@@ -127,7 +127,8 @@ func TestEmergency_AtTheStart(t *testing.T) {
 		p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Kept: []Kept{{Name: "service:web", Started: true}}})}
 		r.step(p, parse(t, r.conf))
 		r.want()
-		if r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 4}, Quorate: quorate}}); !quorate {
+		r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 4}, Quorate: quorate}})
+		if !quorate {
 			r.want("1: stop web")
 		}
 		r.want()
@@ -191,7 +192,8 @@ func TestEmergency_GuestThatCame(t *testing.T) {
 		}
 		l := p.local("vm:guest")
 		change(l, p.st.records[l.name])
-		if p.claimMigrated(); l.started != (name == "") || p.local("service:web").mayRun {
+		p.claimMigrated()
+		if l.started != (name == "") || p.local("service:web").mayRun {
 			t.Errorf("%q: the guest is to be stopped: %v; web: %v", name, l.started, p.local("service:web").mayRun)
 		}
 	}
@@ -203,7 +205,8 @@ func TestPause_Twice(t *testing.T) {
 	r := newRig(t, 3, web)
 	r.still = true
 	r.pause(DefaultPause)
-	if r.tell(1, Tick{}); !r.proc(1).MayAct() {
+	r.tell(1, Tick{})
+	if !r.proc(1).MayAct() {
 		t.Error("the limit itself is a pause")
 	}
 	for range 2 {
@@ -213,10 +216,12 @@ func TestPause_Twice(t *testing.T) {
 	if len(r.queue) != 2 {
 		t.Fatalf("%d pings after two pauses", len(r.queue))
 	}
-	if r.deliver(); r.proc(1).MayAct() {
+	r.deliver()
+	if r.proc(1).MayAct() {
 		t.Error("it may act after the first answer")
 	}
-	if r.deliver(); !r.proc(1).MayAct() {
+	r.deliver()
+	if !r.proc(1).MayAct() {
 		t.Error("it may not act after the second answer")
 	}
 }
@@ -229,7 +234,8 @@ func TestPause_Limits(t *testing.T) {
 	for _, awake := range []bool{false, true} {
 		c := New(Options{Awake: func() bool { return awake }})
 		c.Step(time.Unix(1000, 0), Tick{})
-		if c.Step(time.Unix(2000, 0), Tick{}); c.doubt.active == awake {
+		c.Step(time.Unix(2000, 0), Tick{})
+		if c.doubt.active == awake {
 			t.Errorf("awake %v, in doubt %v", awake, c.doubt.active)
 		}
 	}
@@ -242,7 +248,8 @@ func TestEmergency_QuorumIsBackAtOnce(t *testing.T) {
 	r.loseQuorum(1)
 	r.loseQuorum(1)
 	r.wantLog(0, "Quorum Regained")
-	if r.regainQuorum(1); len(r.proc(1).kept) > 0 {
+	r.regainQuorum(1)
+	if len(r.proc(1).kept) > 0 {
 		t.Errorf("it takes %+v to be running", r.proc(1).kept)
 	}
 	r.resume()

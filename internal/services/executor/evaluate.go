@@ -226,7 +226,8 @@ func (s *state) settle() {
 				again = true
 			}
 		}
-		if s.settled = !again; s.settled {
+		s.settled = !again
+		if s.settled {
 			return
 		}
 	}

@@ -52,7 +52,8 @@ func TestHardRecovery_Not(t *testing.T) {
 		tc.meanwhile(r)
 		r.end("1: stop web")
 		r.wantState(2, "web failed")
-		if r.ask(2, Disable, "web", 0); slices.Contains(r.did, "1: reboot") {
+		r.ask(2, Disable, "web", 0)
+		if slices.Contains(r.did, "1: reboot") {
 			t.Errorf("node 1 is fenced %s", tc.name)
 		}
 	}

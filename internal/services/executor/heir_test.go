@@ -50,7 +50,8 @@ func TestWill_Rejoined(t *testing.T) {
 		{will{2, 1, true}, will{2, 1, true}, 3, false},
 	} {
 		w := tc.before
-		if w.rejoined(tc.node, tc.stayedOn); w != tc.after {
+		w.rejoined(tc.node, tc.stayedOn)
+		if w != tc.after {
 			t.Errorf("node %d joins: %+v becomes %+v", tc.node, tc.before, w)
 		}
 	}
@@ -75,12 +76,14 @@ func TestHeir_IgnoredAppointments(t *testing.T) {
 		},
 	} {
 		run, r := trio(t)
-		if do(run); run.err != nil || r.Heir != 0 {
+		do(run)
+		if run.err != nil || r.Heir != 0 {
 			t.Errorf("%s: %s, error %v", name, describe(r), run.err)
 		}
 	}
 	run, _ := trio(t)
-	if run.send(run.st.node(1), aboutWeb(opLast, 2)(at(1001))); run.err == nil {
+	run.send(run.st.node(1), aboutWeb(opLast, 2)(at(1001)))
+	if run.err == nil {
 		t.Error("an unknown operation is accepted")
 	}
 }
@@ -92,12 +95,14 @@ func TestHeir_WillOutlivesOthers(t *testing.T) {
 	run, r := trio(t)
 	run.send(run.st.node(1), aboutWeb(opAppoint, 2)(at(1001)))
 	see(run, 4, cluster.Died, one, three)
-	if run.send(&node{ID: 1, Instance: 9}, heirMsg{}.encode(at(1002))); r.Heir != 2 {
+	run.send(&node{ID: 1, Instance: 9}, heirMsg{}.encode(at(1002)))
+	if r.Heir != 2 {
 		t.Error("another process of the owner's node has ended the will")
 	}
 	run, r = trio(t)
 	run.send(run.st.node(1), aboutWeb(opAppoint, 2)(at(1001)))
-	if see(run, 4, cluster.Left, two, three); r.Heir != 2 {
+	see(run, 4, cluster.Left, two, three)
+	if r.Heir != 2 {
 		t.Error("the will has ended because another node left")
 	}
 }
@@ -132,7 +137,8 @@ func TestHeir_Claims(t *testing.T) {
 		run, r := trio(t)
 		run.send(run.st.node(1), aboutWeb(opAppoint, 2)(at(1001)))
 		tc.before(run, r)
-		if run.send(run.st.node(2), aboutWeb(opClaim, 0)(at(1002))); describe(r) != tc.want {
+		run.send(run.st.node(2), aboutWeb(opClaim, 0)(at(1002)))
+		if describe(r) != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, describe(r), tc.want)
 		}
 		if r.Owner == 2 && (r.LastOwner != 1 || r.Flags != 0 || r.Asker.Node != 0 || r.Target != 0) {
@@ -166,7 +172,8 @@ func TestHeir_Exclusive(t *testing.T) {
 				t.Errorf("%s, late %v: the cores did %q", tc.name, late, r.did)
 			}
 			r.hear(2)
-			if r.fail(1); r.runs["2: web"] != tc.inherits {
+			r.fail(1)
+			if r.runs["2: web"] != tc.inherits {
 				t.Errorf("%s, late %v: in the end the cores did %q", tc.name, late, r.did)
 			}
 		}
@@ -196,7 +203,8 @@ func TestHeir_ClaimsItsOwn(t *testing.T) {
 	r.ask(3, UserStop, "web", 0)
 	r.ask(3, Enable, "web", 2)
 	r.logOff(1)
-	if r.hear(2); len(r.queue) != 1 {
+	r.hear(2)
+	if len(r.queue) != 1 {
 		t.Errorf("the heir has sent %d messages, want only its claim", len(r.queue))
 	}
 	r.tell(2, Watched(false))
@@ -222,7 +230,8 @@ func TestHeir_WhichServicesHaveOne(t *testing.T) {
 		{"event scripts", func(s *state, _ *record) { s.policy.Central, s.policy.Triggers = true, make([]trigger, 1) }, false},
 	} {
 		run, r := trio(t)
-		if tc.change(run.st, r); run.st.mayHaveHeir(r) != tc.may {
+		tc.change(run.st, r)
+		if run.st.mayHaveHeir(r) != tc.may {
 			t.Errorf("%s: it may have an heir: %v", tc.name, !tc.may)
 		}
 	}
@@ -288,7 +297,8 @@ func TestHeir_SaysNothing(t *testing.T) {
 	} {
 		r := prepare()
 		r.still = true
-		if r.tell(1, Watched(true)); len(r.queue) > 0 {
+		r.tell(1, Watched(true))
+		if len(r.queue) > 0 {
 			t.Errorf("the owner names an heir %s", name)
 		}
 	}
@@ -324,7 +334,8 @@ func TestHeir_MayInherit(t *testing.T) {
 	} {
 		p := withHeir(t, 3).proc(2)
 		l := p.local("service:web")
-		if change(p.Core, l); p.mayInherit(l, p.st.records[l.name]) != (name == "") {
+		change(p.Core, l)
+		if p.mayInherit(l, p.st.records[l.name]) != (name == "") {
 			t.Errorf("%q: the heir may start it: %v", name, name != "")
 		}
 	}
@@ -462,7 +473,8 @@ func TestHeir_OtherPlans(t *testing.T) {
 		p := r.proc(2)
 		l, w := p.local("service:web"), p.st.records["service:web"]
 		w.Owner, w.Task, l.job.why = tc.owner, tc.task, tc.why
-		if p.finishTakeover(l, w); l.takeover != nil || l.job.kill != (tc.why == forTakeover) {
+		p.finishTakeover(l, w)
+		if l.takeover != nil || l.job.kill != (tc.why == forTakeover) {
 			t.Errorf("%+v: the takeover is %v, its job is killed: %v", tc, l.takeover, l.job.kill)
 		}
 	}

@@ -43,7 +43,8 @@ func (c *Core) housekeeping() {
 func (c *Core) awaitUnknownNodes() {
 	unknown := c.st.unknownNodes()
 	if names := c.st.names(unknown); names != c.chores.waitsFor {
-		if c.chores.waitsFor = names; names != "" {
+		c.chores.waitsFor = names
+		if names != "" {
 			c.log(LevelNotice, "", "Services wait until rgmanager runs on %s, or it is known to be off", names)
 		}
 		c.chores.hintAt = c.now.Add(hintAfter)

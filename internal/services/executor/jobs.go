@@ -221,7 +221,8 @@ func (c *Core) agentEnded(ev AgentEnded) {
 	default:
 		j.spent = r.retries
 	}
-	if j.runs = remove(j.runs, r); len(j.runs) == 0 {
+	j.runs = remove(j.runs, r)
+	if len(j.runs) == 0 {
 		c.advance(j)
 	}
 }
@@ -269,7 +270,8 @@ func (c *Core) jobDone(j *job, res resource.Result) {
 		return
 	}
 	if j.op == resource.Stop {
-		if l.swept = c.shutdown.asked; ok {
+		l.swept = c.shutdown.asked
+		if ok {
 			l.mayRun, l.started, l.stuck, l.excused = false, false, false, false
 		} else {
 			l.stuck, l.started = true, false

@@ -48,7 +48,8 @@ func TestJobs_SavedBeforeAStart(t *testing.T) {
 	r.wantKept(1, "service:web?")
 	r.end("1: start web")
 	r.wantKept(1, "service:web")
-	if r.proc(1).save(); len(r.proc(1).out) > 0 {
+	r.proc(1).save()
+	if len(r.proc(1).out) > 0 {
 		t.Error("the same list is written again")
 	}
 }
@@ -97,7 +98,8 @@ func TestJobs_OptionalPartCannotStop(t *testing.T) {
 	t.Parallel()
 	r, _, _, w := owner(t, webWithPart(`__independent_subtree="2" __max_restarts="1" __restart_expire_time="60"`))
 	r.fails["1: stop a"] = true
-	if r.breaks("a"); w.Flags != Partial {
+	r.breaks("a")
+	if w.Flags != Partial {
 		t.Errorf("the flags are %q", w.Flags.Names())
 	}
 	r.wantLog(1, "Failed to stop subtree script:a")
@@ -107,7 +109,8 @@ func TestJobs_ReasonOfAFailedCheck(t *testing.T) {
 	t.Parallel()
 	r, _, _, w := owner(t, webWithScripts)
 	r.slow["1: stop web"] = true
-	if r.breaks("a"); w.Reason != "n1: it is broken" {
+	r.breaks("a")
+	if w.Reason != "n1: it is broken" {
 		t.Errorf("it is %q", w.Reason)
 	}
 }
@@ -119,7 +122,8 @@ func TestJobs_StatusChildMax(t *testing.T) {
 		r, p, _, _ := owner(t, webWithScripts+`<service name="db" domain="d"><script name="d" file="/d"/></service>`)
 		p.conf.current.Config.RM.StatusChildMax = 1
 		r.slow[agent], r.slow["1: status a"] = true, true
-		if r.tell(1, Check{Service: "service:db"}); len(r.running) == 0 {
+		r.tell(1, Check{Service: "service:db"})
+		if len(r.running) == 0 {
 			r.ask(1, UserStop, "db", 0)
 		}
 		r.tell(1, Check{Service: "service:web"})
@@ -146,7 +150,8 @@ func TestJobs_Silent(t *testing.T) {
 func TestJobs_HeirNamesTheNodeThatIsOff(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
-	if r.logOff(1); r.calls["2: start web"].Off != "n1" {
+	r.logOff(1)
+	if r.calls["2: start web"].Off != "n1" {
 		t.Errorf("%+v", r.calls["2: start web"])
 	}
 }
@@ -156,7 +161,8 @@ func TestJobs_FirstStopFails(t *testing.T) {
 	t.Parallel()
 	r := emptyRig(t, 3, web)
 	r.fails["2: stop web"] = true
-	if r.boot(1, 2, 3); r.proc(2).local("service:web").stuck {
+	r.boot(1, 2, 3)
+	if r.proc(2).local("service:web").stuck {
 		t.Error("it is stuck")
 	}
 }
@@ -206,7 +212,8 @@ func TestJobs_HeldOnce(t *testing.T) {
 	r, p, _, _ := owner(t, webWithDisks)
 	r.unknown["1: stop x"], r.unknown["1: stop y"] = true, true
 	r.ask(1, UserStop, "web", 0)
-	if r.wait(time.Second); len(p.jobs.held) != 1 {
+	r.wait(time.Second)
+	if len(p.jobs.held) != 1 {
 		t.Errorf("%d jobs wait", len(p.jobs.held))
 	}
 }
@@ -297,7 +304,8 @@ func TestLook_Begins(t *testing.T) {
 		p.st.look(w, 0)
 		tc.change(p.Core, l, w)
 		got := ""
-		if p.lookOn(l, w); l.job != nil {
+		p.lookOn(l, w)
+		if l.job != nil {
 			got = "looks"
 		} else if l.report == cmdLooked && !l.message.ok && slices.Contains(p.agenda.touched, l) {
 			got = "not here"
@@ -314,7 +322,8 @@ func TestLook_NoLimitWhileNothingIsKnown(t *testing.T) {
 	r := withGuest(t)
 	r.fails["1: status guest"], r.unknown["2: status guest"] = true, true
 	r.tell(1, Check{Service: "vm:guest"})
-	if r.wait(2 * LookLimit); slices.Contains(r.did, "1: stop guest") {
+	r.wait(2 * LookLimit)
+	if slices.Contains(r.did, "1: stop guest") {
 		t.Errorf("the cores did %q", r.did)
 	}
 }

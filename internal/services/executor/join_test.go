@@ -34,7 +34,8 @@ func TestJoin_Phases(t *testing.T) {
 		_, p, _, _ := owner(t, web)
 		p.join.phase, p.now = tc.from, p.now.Add(time.Second)
 		tc.change(p.Core)
-		if p.advanceJoin(); p.join.phase != tc.to || tc.to == phaseReady && p.join.readyAt != p.now {
+		p.advanceJoin()
+		if p.join.phase != tc.to || tc.to == phaseReady && p.join.readyAt != p.now {
 			t.Errorf("%s: %+v", tc.name, p.join)
 		}
 	}
@@ -51,7 +52,8 @@ func TestJoin_Again(t *testing.T) {
 		p := r.proc(1)
 		r.still, p.join.phase, p.succession.resigning["service:web"] = true, phaseWait, true
 		r.tell(1, Tick{})
-		if r.want(want...); p.join.life != 2 || len(p.succession.resigning) > 0 {
+		r.want(want...)
+		if p.join.life != 2 || len(p.succession.resigning) > 0 {
 			t.Errorf("%+v, resigning %v", p.join, p.succession.resigning)
 		}
 		r.wantLog(1, "1: Initializing Services")
@@ -128,7 +130,8 @@ func TestJoin_NothingBeginsAfterAPause(t *testing.T) {
 	t.Parallel()
 	_, p, l, w := owner(t, web)
 	w.Owner, p.doubt.active = 2, true
-	if p.initAndJoin(); l.job != nil {
+	p.initAndJoin()
+	if l.job != nil {
 		t.Error("a stop has begun")
 	}
 }
@@ -137,7 +140,8 @@ func TestJoin_CheckFails(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ mayRun, skip, sick bool }{{false, false, true}, {true, false, false}, {false, true, false}} {
 		l := &local{mayRun: tc.mayRun}
-		if New(Options{SkipInit: tc.skip}).adoptDone(l, false); l.sick != tc.sick {
+		New(Options{SkipInit: tc.skip}).adoptDone(l, false)
+		if l.sick != tc.sick {
 			t.Errorf("%+v: sick is %v", tc, l.sick)
 		}
 	}
@@ -151,7 +155,8 @@ func TestJoin_AdoptsSharedResources(t *testing.T) {
 	p := r.newProc(1)
 	l := p.local("service:web")
 	l.node.Children[0].State = resource.Started
-	if p.adoptDone(l, true); p.local("service:db").node.Children[0].Others() != 1 {
+	p.adoptDone(l, true)
+	if p.local("service:db").node.Children[0].Others() != 1 {
 		t.Error("the other service does not know of it")
 	}
 }
@@ -197,16 +202,19 @@ func TestJoin_Window(t *testing.T) {
 		l.initDone, l.started = false, false
 	}
 	// The window is full, and what may be running is stopped nevertheless.
-	if p.initAndJoin(); len(p.jobs.running) != initWindow+1 {
+	p.initAndJoin()
+	if len(p.jobs.running) != initWindow+1 {
 		t.Fatalf("%d agents run", len(p.jobs.running))
 	}
 	for id := uint64(1); len(p.jobs.running) > initWindow/2; id++ {
-		if p.initAndJoin(); p.jobs.lastID != initWindow+1 {
+		p.initAndJoin()
+		if p.jobs.lastID != initWindow+1 {
 			t.Fatalf("the next agent begins beside %d others", len(p.jobs.running))
 		}
 		delete(p.jobs.running, id)
 	}
-	if p.initAndJoin(); p.jobs.lastID != initWindow+2 {
+	p.initAndJoin()
+	if p.jobs.lastID != initWindow+2 {
 		t.Error("the last agent does not begin")
 	}
 }
@@ -240,13 +248,15 @@ func TestMembership_SaysNothing(t *testing.T) {
 		r.fail(3)
 		p.safe[3] = NodeSafe{Node: 3, Ring: r.ring.Seq}
 		change(p.Core)
-		if p.tellSafe(); (len(p.out) > 0) != (name == "") {
+		p.tellSafe()
+		if (len(p.out) > 0) != (name == "") {
 			t.Errorf("%q: it says that node 3 is off: %v", name, len(p.out) > 0)
 		}
 	}
 	_, p, _, _ := owner(t, web)
 	p.engine.view.Members = p.engine.view.Members[1:]
-	if p.tellView(); len(p.out) > 0 {
+	p.tellView()
+	if len(p.out) > 0 {
 		t.Error("it reports a view without itself")
 	}
 }
@@ -256,7 +266,8 @@ func TestMembership_WordOutlivesARing(t *testing.T) {
 	t.Parallel()
 	r, p, _, _ := owner(t, web)
 	r.tell(1, NodeSafe{Node: 3, Ring: r.ring.Seq, Left: true})
-	if r.tellAll(r.nextRing(r.in)...); !p.safe[3].Left {
+	r.tellAll(r.nextRing(r.in)...)
+	if !p.safe[3].Left {
 		t.Error("it is forgotten")
 	}
 }

@@ -114,7 +114,8 @@ func TestNodes_DoubtAboutStoppedServices(t *testing.T) {
 		}{{1, true, true}, {1, false, false}, {0, true, false}} {
 			run, r := trio(t)
 			r.Owner, r.Known = tc.owner, tc.known
-			if doubt(run.st); r.Known != tc.want {
+			doubt(run.st)
+			if r.Known != tc.want {
 				t.Errorf("%s, %+v: known is %v", name, tc, r.Known)
 			}
 		}
@@ -211,7 +212,8 @@ func TestNodes_KnownViews(t *testing.T) {
 		run, _ := trio(t)
 		m := viewMsg{ring: 4, quorate: true, members: members(1, 2, 3)}
 		run.st.from = m.members[0]
-		if change(run.st, &m); run.st.knowsView(m) != (name == "") {
+		change(run.st, &m)
+		if run.st.knowsView(m) != (name == "") {
 			t.Errorf("%q: the view is known: %v", name, name != "")
 		}
 	}
@@ -220,7 +222,8 @@ func TestNodes_KnownViews(t *testing.T) {
 func TestNodes_Began(t *testing.T) {
 	t.Parallel()
 	run, _ := trio(t)
-	if see(run, 8, cluster.Failed, members(2, 3)...); run.st.began != 1000 {
+	see(run, 8, cluster.Failed, members(2, 3)...)
+	if run.st.began != 1000 {
 		t.Errorf("the state began at %d", run.st.began)
 	}
 }
@@ -229,7 +232,8 @@ func TestNodes_WhatEndsWithAMember(t *testing.T) {
 	t.Parallel()
 	run, r := trio(t)
 	r.Task, r.Look = taskLook, []cluster.NodeID{2, 3}
-	if see(run, 4, cluster.Died, members(1, 3)...); len(r.Look) != 1 {
+	see(run, 4, cluster.Died, members(1, 3)...)
+	if len(r.Look) != 1 {
 		t.Errorf("the nodes %v are still to look for it", r.Look)
 	}
 
@@ -246,11 +250,13 @@ func TestNodes_NotJoined(t *testing.T) {
 	t.Parallel()
 	run, r := trio(t)
 	r.will, run.st.node(2).Joined, run.st.node(1).Joined = will{Heir: 2, Testator: 1}, false, false
-	if run.st.from = members(3)[0]; run.st.witnessed(run.view) {
+	run.st.from = members(3)[0]
+	if run.st.witnessed(run.view) {
 		t.Error("there is a witness")
 	}
 	see(run, 4, cluster.Left, members(1, 3)...)
-	if run.send(run.st.node(3), assumeMsg(at(1002), 2)); r.Heir != 2 {
+	run.send(run.st.node(3), assumeMsg(at(1002), 2))
+	if r.Heir != 2 {
 		t.Error("the will has ended")
 	}
 }
@@ -263,17 +269,20 @@ func TestNodes_OffButNoStart(t *testing.T) {
 	}
 	run, r := trio(t)
 	r.Owner, r.State, r.FailedOn, run.st.locked = 0, Failed, 1, true
-	if fence(run, 2, 3); describe(r) != "web stopped" || r.FailedOn != 0 {
+	fence(run, 2, 3)
+	if describe(r) != "web stopped" || r.FailedOn != 0 {
 		t.Errorf("%+v", r)
 	}
 	run, r = trio(t)
 	r.Task, r.Target, r.Removed = taskMigrate, 2, true
-	if fence(run, 2, 3); len(run.st.records) > 0 {
+	fence(run, 2, 3)
+	if len(run.st.records) > 0 {
 		t.Errorf("a removed guest is %s", describe(r))
 	}
 	run, r = trio(t)
 	r.Task, r.Target = taskMigrate, 2
-	if fence(run, 3); describe(r) != "web started on 2" || !r.Known {
+	fence(run, 3)
+	if describe(r) != "web started on 2" || !r.Known {
 		t.Errorf("%+v", r)
 	}
 }

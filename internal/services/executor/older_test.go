@@ -48,7 +48,8 @@ func TestOlder_StatesDiffer(t *testing.T) {
 	t.Parallel()
 	r, p, _, _ := owner(t, web)
 	r.proc(3).st.locked = true
-	if r.wait(CompareEvery + time.Second); p.Differed() != 1 || r.proc(3).st.locked {
+	r.wait(CompareEvery + time.Second)
+	if p.Differed() != 1 || r.proc(3).st.locked {
 		t.Errorf("%d differences; node 3 keeps its own state: %v", p.Differed(), r.proc(3).st.locked)
 	}
 	r.wantLog(1, "1: The services as rgmanager of n3 knows them differ")
@@ -111,7 +112,8 @@ func TestOlder_SecondStopFails(t *testing.T) {
 		p.report(l, cmdDone, w.Epoch, false, 0)
 		tc.change(p.Core, l, w, p.st.records["service:db"])
 		got := ""
-		if p.failAnew(); len(p.out) > 0 {
+		p.failAnew()
+		if len(p.out) > 0 {
 			_, _, r, _ := open(p.out[0].(Send).Payload[len(p.rep.Command(nil)):])
 			m, _ := decodeJoin(r)
 			got = fmt.Sprint(m.life, m.running, m.partial, m.failed)
@@ -146,7 +148,8 @@ func TestOlder_Watch(t *testing.T) {
 		l.node.Children[0].Recheck()
 		l.due, p.sync.agreed.Outside, p.agenda.touched = p.now, true, []*local{l}
 		change(p.Core, l)
-		if p.watch(); (len(p.jobs.running) > 0) != (name == "") || slices.Contains(p.agenda.touched, l) {
+		p.watch()
+		if (len(p.jobs.running) > 0) != (name == "") || slices.Contains(p.agenda.touched, l) {
 			t.Errorf("%q: %d checks run; left to do: %v", name, len(p.jobs.running), p.agenda.touched)
 		}
 	}

@@ -46,7 +46,8 @@ func (c *Core) Plan(event string, now time.Time) (*Plan, error) {
 	}
 	st.silent = c.st.silent
 	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
-	if what = strings.TrimSpace(what); what == "" {
+	what = strings.TrimSpace(what)
+	if what == "" {
 		return nil, fmt.Errorf("%q: %w; there are: %s", event, ErrPlan, PlanUsage)
 	}
 	p := &Plan{Assumed: "every start and stop succeeds"}

@@ -18,11 +18,13 @@ func TestProof_OnlyTheOwnerAppoints(t *testing.T) {
 	t.Parallel()
 	run, r := trio(t)
 	for _, other := range []node{{ID: 2, Instance: 2}, {ID: 2, Instance: 1}, {ID: 1, Instance: 9}} {
-		if run.send(&other, aboutWeb(opAppoint, 3)(at(1001))); r.Heir != 0 {
+		run.send(&other, aboutWeb(opAppoint, 3)(at(1001)))
+		if r.Heir != 0 {
 			t.Fatalf("process %d of node %d has appointed an heir", other.Instance, other.ID)
 		}
 	}
-	if run.send(run.st.node(1), aboutWeb(opAppoint, 3)(at(1001))); r.will != (will{Heir: 3, Testator: 1}) {
+	run.send(run.st.node(1), aboutWeb(opAppoint, 3)(at(1001)))
+	if r.will != (will{Heir: 3, Testator: 1}) {
 		t.Errorf("after the owner's appointment the will is %+v", r.will)
 	}
 }

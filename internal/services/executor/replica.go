@@ -61,7 +61,8 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 		}
 	}
 	if c.st.beat != nil {
-		if c.heardBeat(from, *c.st.beat); c.st.redundant {
+		c.heardBeat(from, *c.st.beat)
+		if c.st.redundant {
 			return // a cluster at rest must not look at every service
 		}
 	}

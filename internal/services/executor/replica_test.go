@@ -29,7 +29,8 @@ func TestReplica_QuorumCounts(t *testing.T) {
 		_, p, _, w := owner(t, web)
 		p.sync.informed, p.sync.quorum = false, cluster.Quorum{}
 		tc.change(p.Core, w)
-		if p.tellQuorum(); p.sync.quorum.Quorate != tc.want {
+		p.tellQuorum()
+		if p.sync.quorum.Quorate != tc.want {
 			t.Errorf("%s: its quorum counts: %v", tc.name, !tc.want)
 		}
 	}
@@ -90,7 +91,8 @@ func TestReplica_Changes(t *testing.T) {
 	frozen := p.st.records["service:web"].Service
 	p.changed, r.still = nil, true
 	machine{p.Core}.Restore(state, true)
-	if r.step(p, Tick{}); !slices.Equal(p.changed, []Changed{{frozen, old}}) {
+	r.step(p, Tick{})
+	if !slices.Equal(p.changed, []Changed{{frozen, old}}) {
 		t.Errorf("another state brings %+v", p.changed)
 	}
 
@@ -147,7 +149,8 @@ func TestReplica_WhichReportHasReturned(t *testing.T) {
 		want       bool
 	}{{cmdDone, cmdDone, 1, true}, {cmdLooked, cmdLooked, 2, true}, {cmdDone, cmdDone, 2, false}, {cmdDone, cmdFail, 1, false}} {
 		l := &local{epoch: 1, lookEpoch: 2, report: tc.sent, reportOut: true}
-		if l.reported(tc.back, tc.epoch); l.reportOut == tc.want {
+		l.reported(tc.back, tc.epoch)
+		if l.reportOut == tc.want {
 			t.Errorf("%+v: it is on its way: %v", tc, l.reportOut)
 		}
 	}
@@ -165,7 +168,8 @@ func TestReplica_OneReply(t *testing.T) {
 	r.say(1, request(2))
 	other := request(2)(p.stamp())
 	other[3] = byte(cmdPing)
-	if (machine{p.Core}).Dropped(other); !p.asked[2] {
+	(machine{p.Core}).Dropped(other)
+	if !p.asked[2] {
 		t.Error("another command counts as the request")
 	}
 	r.drop(1)
@@ -179,7 +183,8 @@ func TestReplica_DroppedJoin(t *testing.T) {
 	_, p, _, _ := owner(t, web)
 	p.join.phase = phaseJoining
 	p.me().Instance++
-	if (machine{p.Core}).Dropped(joinMsg{}.encode(p.stamp())); p.join.phase != phaseWait {
+	(machine{p.Core}).Dropped(joinMsg{}.encode(p.stamp()))
+	if p.join.phase != phaseWait {
 		t.Error("it does not join again")
 	}
 }

@@ -66,7 +66,8 @@ func (c *Core) Report() Status {
 		g := &st.Services[i]
 		r := s.records[g.Name]
 		g.Wait, g.State = c.wait(r, &l), c.shown(r)
-		if g.StateText = g.State.String(); g.State == Stopped && g.Owner != 0 {
+		g.StateText = g.State.String()
+		if g.State == Stopped && g.Owner != 0 {
 			g.LastOwner, g.LastOwnerName, g.Owner, g.OwnerName = g.Owner, g.OwnerName, 0, ""
 		}
 	}

@@ -83,7 +83,8 @@ func (s *state) setLocked(on bool) {
 	if s.locked == on {
 		return
 	}
-	if s.locked = on; on {
+	s.locked = on
+	if on {
 		s.log(0, LevelNotice, nil, "Resource Groups Locked")
 		return
 	}
@@ -146,7 +147,8 @@ func (s *state) setDisarmed(until int64, by string) {
 // markDisarmed reports whether it has ended that time.
 func (s *state) markDisarmed(until int64, by string) (armed bool) {
 	was := s.disarmed
-	switch s.disarmed, s.disarmedBy = until, by; {
+	s.disarmed, s.disarmedBy = until, by
+	switch {
 	case until != 0:
 		s.log(0, LevelWarning, nil, "Disarmed until %s: rgmanager does nothing about failures (%s)", time.Unix(until, 0).UTC().Format(time.RFC3339), by)
 	case was != 0:
@@ -164,7 +166,8 @@ func (r *record) wait(q queued) { r.Asker, r.Ask, r.Kind = q.From, q.id, q.Kind 
 func (s *state) serve(r *record, q queued) (res Result, over bool) {
 	asked := s.nextDec + 1
 	s.decide(Decision{Service: r.Name, From: r.State, Why: "asked to " + strings.TrimPrefix(q.Kind.word(), "user ") + s.where(q.Request)})
-	if res, over = s.begin(r, q); over && res != OK {
+	res, over = s.begin(r, q)
+	if over && res != OK {
 		s.amend(asked, ": "+res.String())
 	}
 	return res, over

@@ -105,7 +105,8 @@ func TestRequests_InBetween(t *testing.T) {
 			w := newWorld(t)
 			w.guest()
 			w.web.State = state
-			if w.ask(tc.kind, 1); len(w.st.replies) != 1 || w.st.replies[0].result != tc.want {
+			w.ask(tc.kind, 1)
+			if len(w.st.replies) != 1 || w.st.replies[0].result != tc.want {
 				t.Errorf("%v while it is %v: %s", tc.kind, state, w)
 			}
 		}
@@ -135,7 +136,8 @@ func TestRequests_IdleOutsideTheCluster(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.fail(3)
-	if r.ask(1, AssumeIdleRequest, "", 3); len(r.replies) != 1 || r.replies[0].Result != NoNode || r.proc(1).st.node(3).Known {
+	r.ask(1, AssumeIdleRequest, "", 3)
+	if len(r.replies) != 1 || r.replies[0].Result != NoNode || r.proc(1).st.node(3).Known {
 		t.Errorf("the replies are %+v", r.replies)
 	}
 }

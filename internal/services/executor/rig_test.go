@@ -142,7 +142,8 @@ func (r *rig) act(p *proc, a Action) []Event {
 		for line, id := range r.running {
 			if id == a.ID && strings.HasPrefix(line, node) {
 				r.did = append(r.did, node+"kill "+line[3:])
-				if delete(r.running, line); !r.slow[node+"kill"] {
+				delete(r.running, line)
+				if !r.slow[node+"kill"] {
 					return []Event{AgentEnded{ID: id, Exit: 1}}
 				}
 				r.running[node+"kill"] = id
@@ -235,7 +236,8 @@ func (r *rig) deliver() {
 
 func (r *rig) flow() {
 	for n := 0; !r.still && len(r.queue) > 0; n++ {
-		if r.deliver(); n == 1000 {
+		r.deliver()
+		if n == 1000 {
 			r.t.Fatal("the messages do not end")
 		}
 	}

@@ -241,7 +241,8 @@ func TestRules_StartsAreNumbered(t *testing.T) {
 	w.done(true, true)
 	w.guest()
 	w.checkFails()
-	if w.says(2, cmdLooked, doneMsg{ok: true}); w.web.StartedAt != first+2 || first != 2 {
+	w.says(2, cmdLooked, doneMsg{ok: true})
+	if w.web.StartedAt != first+2 || first != 2 {
 		t.Errorf("the second start has the number %d, and the fourth %d", first, w.web.StartedAt)
 	}
 }
@@ -462,12 +463,14 @@ func TestRules_LastOwnerOfAFoundGuest(t *testing.T) {
 	w := newWorld(t)
 	w.guest()
 	w.checkFails()
-	if w.says(2, cmdLooked, doneMsg{ok: true}); w.web.LastOwner != 1 {
+	w.says(2, cmdLooked, doneMsg{ok: true})
+	if w.web.LastOwner != 1 {
 		t.Errorf("after a move by hand it is %d", w.web.LastOwner)
 	}
 	w.ask(Restart, 0)
 	w.done(true)
-	if w.says(3, cmdLooked, doneMsg{ok: true}); w.web.LastOwner != 2 {
+	w.says(3, cmdLooked, doneMsg{ok: true})
+	if w.web.LastOwner != 2 {
 		t.Errorf("after a start by hand it is %d", w.web.LastOwner)
 	}
 }
@@ -592,7 +595,8 @@ func TestRules_WhyANodeIsNotTaken(t *testing.T) {
 		scheduler.OtherConfig: func(n *node) { n.Config++ },
 	} {
 		w := newWorld(t)
-		if change(w.st.node(2)); w.st.may(w.web, 2) != want {
+		change(w.st.node(2))
+		if w.st.may(w.web, 2) != want {
 			t.Errorf("%q, want %q", w.st.may(w.web, 2), want)
 		}
 	}
@@ -660,7 +664,8 @@ func TestRules_Isolated(t *testing.T) {
 	} {
 		w := newWorld(t)
 		change(w)
-		if w.says(1, cmdPartial, doneMsg{}); (w.st.only != nil) != (name == "") {
+		w.says(1, cmdPartial, doneMsg{})
+		if (w.st.only != nil) != (name == "") {
 			t.Errorf("%q: only web is looked at: %v", name, name != "")
 		}
 	}

@@ -316,7 +316,8 @@ func (p *play) show() {
 	for _, s := range st.Services {
 		owner := s.OwnerName
 		if owner == "" {
-			if owner = "(" + s.LastOwnerName + ")"; owner == "()" {
+			owner = "(" + s.LastOwnerName + ")"
+			if owner == "()" {
 				owner = "-"
 			}
 		}

@@ -124,7 +124,8 @@ func TestShutdown_Exit(t *testing.T) {
 	r.tell(2, Shutdown{})
 	r.still = true
 	r.pause(time.Minute)
-	if r.step(two, r.view()); len(r.queue) > 0 {
+	r.step(two, r.view())
+	if len(r.queue) > 0 {
 		t.Error("it still sends")
 	}
 	r.remove(cluster.Left, 2, 3)
@@ -132,7 +133,8 @@ func TestShutdown_Exit(t *testing.T) {
 	r.want("2: leave")
 	r.step(two, r.view())
 	r.want("2: exit 0")
-	if two.finish(1); len(two.out) > 0 {
+	two.finish(1)
+	if len(two.out) > 0 {
 		t.Error("it ends twice")
 	}
 }
@@ -142,7 +144,8 @@ func TestShutdown_Refused(t *testing.T) {
 	r := newRig(t, 3, web)
 	r.tell(2, Shutdown{})
 	for _, p := range slices.Backward(r.procs[:2]) {
-		if p.sync.refused = errors.New("test"); p.MayAct() {
+		p.sync.refused = errors.New("test")
+		if p.MayAct() {
 			t.Error("it may act")
 		}
 		r.step(p, Tick{})

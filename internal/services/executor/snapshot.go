@@ -219,7 +219,8 @@ func restore(b []byte) (*state, error) {
 	if r.Version >= 2 {
 		s.disarmed = r.I64()
 	}
-	if s.unrecorded = true; r.Version >= choiceVersion {
+	s.unrecorded = true
+	if r.Version >= choiceVersion {
 		s.choices, s.unrecorded, s.chosen = r.choices(), r.Bool(), true
 	}
 	if r.Version >= 2 {

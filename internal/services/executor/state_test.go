@@ -13,11 +13,13 @@ import (
 func TestState_Processes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	if w.st.node(1).Instance++; !w.st.ownerLost(w.web) {
+	w.st.node(1).Instance++
+	if !w.st.ownerLost(w.web) {
 		t.Error("a new process owns what the last one did")
 	}
 	w.goes(2, cluster.Died)
-	if w.st.from = members(2)[0]; w.st.sender() != nil {
+	w.st.from = members(2)[0]
+	if w.st.sender() != nil {
 		t.Error("a process that has gone is heard")
 	}
 	if got := w.st.names([]cluster.NodeID{0, 1, 7}); got != "none, lnx1, node7" {
@@ -30,7 +32,8 @@ func TestState_Set(t *testing.T) {
 	w := newWorld(t)
 	w.now++
 	w.ask(Freeze, 0)
-	if w.ask(Freeze, 0); len(w.st.changes) != 1 || w.web.Transition == w.now {
+	w.ask(Freeze, 0)
+	if len(w.st.changes) != 1 || w.web.Transition == w.now {
 		t.Errorf("two freezes are these changes: %+v", w.st.changes)
 	}
 }
@@ -64,10 +67,12 @@ func TestSnapshot_Sum(t *testing.T) {
 	w := newWorld(t)
 	sum := w.st.sum()
 	w.web.Cause, w.web.Reason, w.st.disarmedBy = "a", "b", "c"
-	if w.st.decide(Decision{Node: 1}); w.st.sum() != sum {
+	w.st.decide(Decision{Node: 1})
+	if w.st.sum() != sum {
 		t.Error("words change it")
 	}
-	if w.web.Owner++; w.st.sum() == sum {
+	w.web.Owner++
+	if w.st.sum() == sum {
 		t.Error("the owner does not")
 	}
 }
@@ -178,7 +183,8 @@ func TestHousekeeping_Due(t *testing.T) {
 			f(p.Core, w)
 		}
 		var next earliest
-		if p.choresDue(&next); next.found != (tc.seconds != 0) || next.found && next.at.Unix() != p.now.Unix()+tc.seconds {
+		p.choresDue(&next)
+		if next.found != (tc.seconds != 0) || next.found && next.at.Unix() != p.now.Unix()+tc.seconds {
 			t.Errorf("%s: %+v", tc.name, next)
 		}
 	}

@@ -82,7 +82,8 @@ func TestReady(t *testing.T) {
 	} {
 		r := emptyRig(t, 3, web)
 		r.boot(1, 2)
-		if tc.happens(r); r.proc(1).Ready() != tc.want {
+		tc.happens(r)
+		if r.proc(1).Ready() != tc.want {
 			t.Errorf("%s: ready is %t", name, !tc.want)
 		}
 	}

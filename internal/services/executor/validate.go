@@ -151,7 +151,8 @@ func (c *Core) told(m check) {
 	if q.reason == "" {
 		q.reason = c.st.nodeName(m.from.Node) + ": " + Line(m.reason)
 	}
-	if q.refused = append(q.refused, m.from.Node); q.Request.Kind != Relocate || q.Request.Target == m.from.Node {
+	q.refused = append(q.refused, m.from.Node)
+	if q.Request.Kind != Relocate || q.Request.Target == m.from.Node {
 		c.refuse(q)
 		return
 	}

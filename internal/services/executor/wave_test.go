@@ -22,7 +22,8 @@ func TestWave_OneSaveBeforeAllReports(t *testing.T) {
 	for _, a := range r.proc(1).Step(r.now, ends) {
 		switch a := a.(type) {
 		case Save:
-			if order = append(order, "save"); len(a.Kept) != 2 || !a.Kept[0].Started || !a.Kept[1].Started {
+			order = append(order, "save")
+			if len(a.Kept) != 2 || !a.Kept[0].Started || !a.Kept[1].Started {
 				t.Errorf("it saves %+v", a.Kept)
 			}
 		case Send:

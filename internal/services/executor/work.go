@@ -92,7 +92,8 @@ func (c *Core) issueHeld() {
 	held := c.jobs.held
 	c.jobs.held = nil
 	for _, j := range held {
-		if j.held = false; j.l.job == j {
+		j.held = false
+		if j.l.job == j {
 			c.issue(j)
 		}
 	}

@@ -40,7 +40,8 @@ func TestWork_WantedReports(t *testing.T) {
 		r := *started
 		tc.change(&r)
 		for _, cmd := range []command{cmdDone, cmdFail, cmdPartial, cmdChanged, cmdLooked} {
-			if p.report(l, cmd, started.Epoch, true, 0); p.wanted(l, &r) != slices.Contains(tc.want, cmd) || p.wanted(l, nil) {
+			p.report(l, cmd, started.Epoch, true, 0)
+			if p.wanted(l, &r) != slices.Contains(tc.want, cmd) || p.wanted(l, nil) {
 				t.Errorf("%s: report %d is wanted: %v", tc.name, cmd, p.wanted(l, &r))
 			}
 		}
@@ -106,7 +107,8 @@ func TestWork_Disowned(t *testing.T) {
 			r.fails[stop], r.still = true, true
 			tc.change(p, l, w)
 			r.tell(1, Watched(false))
-			if r.want(tc.want...); l.started {
+			r.want(tc.want...)
+			if l.started {
 				t.Error("it still counts as started")
 			}
 		})
@@ -122,7 +124,8 @@ func TestWork_NoNewJob(t *testing.T) {
 		_, p, l, w := owner(t, web)
 		p.st.stop(w, thenStopped, Stopping)
 		change(p.Core)
-		if p.workOn(l); (l.job != nil) != (name == "") {
+		p.workOn(l)
+		if (l.job != nil) != (name == "") {
 			t.Errorf("%q: a stop begins: %v", name, l.job != nil)
 		}
 	}
@@ -141,7 +144,8 @@ func TestWork_Checks(t *testing.T) {
 	r.fails["1: status b"], r.still = true, true
 	r.end("1: status b")
 	r.wait(time.Minute)
-	if r.want(); len(r.queue) == 0 { // no check follows one that failed
+	r.want()
+	if len(r.queue) == 0 { // no check follows one that failed
 		t.Error("the failure is not reported")
 	}
 
@@ -184,7 +188,8 @@ func TestWork_Agenda(t *testing.T) {
 	t.Parallel()
 	var a agenda
 	for i, ev := range []cluster.Event{cluster.Message{}, cluster.Quorum{}, cluster.Message{}} {
-		if a.note(Engine{ev}); a.all != (i > 0) {
+		a.note(Engine{ev})
+		if a.all != (i > 0) {
 			t.Errorf("after event %d, all services are looked at: %v", i, a.all)
 		}
 	}
@@ -196,7 +201,8 @@ func TestWork_Agenda(t *testing.T) {
 	} {
 		p := newRig(t, 3, web).proc(2)
 		r := p.st.records["service:web"]
-		if change(p.local(r.Name), r); p.involved(r) != (name != "") {
+		change(p.local(r.Name), r)
+		if p.involved(r) != (name != "") {
 			t.Errorf("%q: node 2 is involved: %v", name, name == "")
 		}
 	}
@@ -218,7 +224,8 @@ func TestWork_LookEnds(t *testing.T) {
 	r := withGuest(t)
 	r.fails["1: status guest"], r.slow["2: status guest"] = true, true
 	r.tell(1, Check{Service: "vm:guest"})
-	if r.wait(LookLimit); !slices.Contains(r.did, "2: kill status guest") {
+	r.wait(LookLimit)
+	if !slices.Contains(r.did, "2: kill status guest") {
 		t.Errorf("the cores did %q", r.did)
 	}
 }
@@ -228,7 +235,8 @@ func TestWork_GuestArrives(t *testing.T) {
 	for _, configured := range []bool{true, false} {
 		p := withGuest(t).proc(2)
 		l, w := p.local("vm:guest"), p.st.records["vm:guest"]
-		if w.Flags = Frozen; !configured {
+		w.Flags = Frozen
+		if !configured {
 			l.node, w.Flags = nil, 0
 		}
 		p.monitor(l, w)
@@ -240,7 +248,8 @@ func TestWork_GuestArrives(t *testing.T) {
 			t.Errorf("its resource is %v", l.node.State)
 		}
 		l.started = false
-		if p.monitor(l, w); l.started {
+		p.monitor(l, w)
+		if l.started {
 			t.Error("it has arrived twice")
 		}
 	}
@@ -258,14 +267,16 @@ func TestWork_ReportsBesideAnOlderRelease(t *testing.T) {
 		r.fail(3)
 		p.st.silent, p.st.policy.Services[0].Migratory = []cluster.NodeID{2}, tc.guest
 		p.report(l, tc.cmd, w.Epoch, false, 0)
-		if p.sendReport(l, w); l.reportOut != tc.sent {
+		p.sendReport(l, w)
+		if l.reportOut != tc.sent {
 			t.Errorf("%+v: the report is sent: %v", tc, l.reportOut)
 		}
 	}
 	_, p, l, w := owner(t, web)
 	p.st.silent, w.Task, w.WasFailed = []cluster.NodeID{2}, taskStop, true
 	p.report(l, cmdDone, w.Epoch, false, 0)
-	if p.sendReport(l, w); l.reportOut || !p.sent["join"] {
+	p.sendReport(l, w)
+	if l.reportOut || !p.sent["join"] {
 		t.Error("a second stop that failed is not reported by a join")
 	}
 }
@@ -282,7 +293,8 @@ func TestWork_WhichTreeIsUsed(t *testing.T) {
 	r.want("1: stop web", "1: start web")
 	l.node = nil
 	p.st.stop(w, thenRemove, Stopping)
-	if p.beginTask(l, w); l.mayRun {
+	p.beginTask(l, w)
+	if l.mayRun {
 		t.Error("a service without a tree is not stopped")
 	}
 }
@@ -291,15 +303,18 @@ func TestWork_NothingToCheck(t *testing.T) {
 	t.Parallel()
 	_, p, l, w := owner(t, web)
 	l.node.Actions, l.due = nil, time.Time{}
-	if p.monitor(l, w); l.job != nil || l.due.Before(p.now.Add(time.Hour)) {
+	p.monitor(l, w)
+	if l.job != nil || l.due.Before(p.now.Add(time.Hour)) {
 		t.Errorf("the first check is due at %v", l.due)
 	}
-	if p.scheduleCheck(l); l.due.Before(p.now.Add(time.Hour)) {
+	p.scheduleCheck(l)
+	if l.due.Before(p.now.Add(time.Hour)) {
 		t.Errorf("the next check is due at %v", l.due)
 	}
 	_, p, l, _ = owner(t, webWithScripts)
 	l.started = false
-	if p.check(Check{Service: l.name}); l.check {
+	p.check(Check{Service: l.name})
+	if l.check {
 		t.Error("a service that is not started is to be checked")
 	}
 }

@@ -48,14 +48,16 @@ func TestAgents_Limits(t *testing.T) {
 	for id := range uint64(maxActions + 1) {
 		m.run(1000+id, []string{"status", "monitor", "validate-all"}[id%3])
 	}
-	if m.begin(); len(m.did) != maxChecks {
+	m.begin()
+	if len(m.did) != maxChecks {
 		t.Errorf("%d checks run", len(m.did))
 	}
 	m.did = nil
 	for id := range uint64(maxActions + 2) {
 		m.run(2000+id, "start")
 	}
-	if m.begin(); len(m.did) != maxActions {
+	m.begin()
+	if len(m.did) != maxActions {
 		t.Errorf("%d starts run", len(m.did))
 	}
 	m.did = nil
@@ -79,7 +81,8 @@ func TestAgents_Gather(t *testing.T) {
 	want := func(when string, events ...executor.Event) {
 		t.Helper()
 		got := slices.DeleteFunc(m.queue, func(ev executor.Event) bool { return ev == executor.Tick{} })
-		if m.queue = nil; fmt.Sprint(got) != fmt.Sprint(events) {
+		m.queue = nil
+		if fmt.Sprint(got) != fmt.Sprint(events) {
 			t.Errorf("%s, the core is told %v, want %v", when, got, events)
 		}
 	}
@@ -96,7 +99,8 @@ func TestAgents_Gather(t *testing.T) {
 	ends[4](executor.AgentEnded{})
 	want("after a pause", executor.AgentEnded{ID: 1004})
 	m.want()
-	if m.sim.Run(time.Second); len(ends) != maxActions+3 {
+	m.sim.Run(time.Second)
+	if len(ends) != maxActions+3 {
 		t.Errorf("%d actions have begun", len(ends))
 	}
 	want("later")
@@ -129,7 +133,8 @@ func TestAgents_Paused(t *testing.T) {
 	start := m.run(1000, "start")
 	m.Step(executor.Tick{})
 	m.want("start")
-	if m.late = m.opt.Pause; m.Paused(start) {
+	m.late = m.opt.Pause
+	if m.Paused(start) {
 		t.Error("the limit itself is a pause")
 	}
 	m.late++
@@ -139,7 +144,8 @@ func TestAgents_Paused(t *testing.T) {
 		}
 	}
 	m.Again(start.ID)
-	if m.want(); m.Core().MayAct() {
+	m.want()
+	if m.Core().MayAct() {
 		t.Error("the core does not know of the pause")
 	}
 	m.sim.Run(time.Second)
@@ -158,7 +164,8 @@ func TestAgents_KilledInAPause(t *testing.T) {
 			m.kill(1000)
 		}
 		m.Again(1000)
-		if m.did = nil; !killedFirst {
+		m.did = nil
+		if !killedFirst {
 			m.kill(1000)
 		}
 		m.begin()

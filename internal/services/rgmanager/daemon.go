@@ -217,7 +217,8 @@ func (d *Daemon) Step(ev executor.Event) {
 	clear(d.queue)
 	d.queue, d.busy = d.queue[:0], false
 	if !d.over {
-		if d.begin(); news {
+		d.begin()
+		if news {
 			d.weigh()
 		}
 		d.world.Stepped()

@@ -109,7 +109,8 @@ func (m *machine) Agent(a executor.RunAgent) Agent {
 		if a.Call.Action != "status" || m.slow {
 			m.did = append(m.did, a.Call.Action)
 		}
-		if m.ends[a.Call.Action] = ended; !m.slow {
+		m.ends[a.Call.Action] = ended
+		if !m.slow {
 			m.After(0, func() { ended(executor.AgentEnded{}) })
 		}
 		return func() { m.did = append(m.did, "kill") }
@@ -134,13 +135,15 @@ func TestDaemon_WaitsForTheFenceDomain(t *testing.T) {
 	t.Parallel()
 	m := newMachines(t, 1, method, web)[0]
 	member := fencing.NodeView{ID: 1, State: fencing.StateMember}
-	if m.Fenced(member); m.Managing() != ErrStarting {
+	m.Fenced(member)
+	if m.Managing() != ErrStarting {
 		t.Errorf("before the start: %v", m.Managing())
 	}
 	m.start()
 	m.Reload()
 	m.Fenced(fencing.NodeView{ID: 2, State: fencing.StateMember})
-	if m.want(); m.Managing() != ErrFencing || m.Set() != nil || m.Heard(member) {
+	m.want()
+	if m.Managing() != ErrFencing || m.Set() != nil || m.Heard(member) {
 		t.Errorf("outside the domain: %v", m.Managing())
 	}
 	m.Fenced(member)
@@ -247,7 +250,8 @@ func TestDaemon_OrderOfActions(t *testing.T) {
 	timers := m.timers
 	m.Shutdown(false)
 	m.sim.Run(time.Minute)
-	if m.want(); m.timers != timers || m.Core().Step(m.Now(), executor.Shutdown{}) != nil {
+	m.want()
+	if m.timers != timers || m.Core().Step(m.Now(), executor.Shutdown{}) != nil {
 		t.Error("it goes on after the reboot")
 	}
 }
@@ -276,11 +280,13 @@ func TestDaemon_Ticks(t *testing.T) {
 		m.opt.Awake = awake
 		m.start()
 		steps := m.steps
-		if m.sim.Run(time.Second); (m.steps > steps) != (awake == nil) {
+		m.sim.Run(time.Second)
+		if (m.steps > steps) != (awake == nil) {
 			t.Errorf("in a simulation: %v; %d steps in a second", awake != nil, m.steps-steps)
 		}
 		steps = m.steps
-		if m.Step(executor.Engine{Event: cluster.Lost{}}); m.steps != steps {
+		m.Step(executor.Engine{Event: cluster.Lost{}})
+		if m.steps != steps {
 			t.Error("the world hears of a step after the end")
 		}
 	}
@@ -295,7 +301,8 @@ func TestDaemon_Start(t *testing.T) {
 	t.Parallel()
 	m := newMachines(t, 1, method, web)[0]
 	m.engine = newMachines(t, 2, method, web)[1].engine
-	if m.start(); m.Name() != "engine2" || m.Managing() != nil {
+	m.start()
+	if m.Name() != "engine2" || m.Managing() != nil {
 		t.Errorf("a node that is not configured is called %q: %v", m.Name(), m.Managing())
 	}
 	m = newMachines(t, 1, "", web)[0]
@@ -332,7 +339,8 @@ func TestDaemon_LeaveLimit(t *testing.T) {
 	m.sim.Run(time.Second)
 	m.want("exit 0")
 	m.wantLog(0, "leave the group")
-	if m.end(1); m.Core().Status().Current {
+	m.end(1)
+	if m.Core().Status().Current {
 		t.Error("it is still in the group")
 	}
 	m.want()
@@ -346,7 +354,8 @@ func TestDaemon_Ask(t *testing.T) {
 	m.Ask(executor.Request{Kind: executor.QueryLock}, answer)()
 	m.Ask(executor.Request{Kind: executor.Freeze, Service: "web"}, answer)
 	m.Ask(executor.Request{Kind: executor.QueryLock}, answer)
-	if m.sim.Run(time.Second); !slices.Equal(got, []executor.Result{executor.OK, executor.No}) || len(m.asked) > 0 {
+	m.sim.Run(time.Second)
+	if !slices.Equal(got, []executor.Result{executor.OK, executor.No}) || len(m.asked) > 0 {
 		t.Errorf("the answers are %v", got)
 	}
 }
@@ -359,7 +368,8 @@ func TestDaemon_Weigh(t *testing.T) {
 	answer := func(weight int, err error) { got = append(got, fmt.Sprint(weight, err)) }
 	m.Weigh(0, answer)
 	m.Weigh(0, answer)()
-	if m.start(); len(got) != 1 {
+	m.start()
+	if len(got) != 1 {
 		t.Errorf("after the start of web the answers are %q", got)
 	}
 	m.Weigh(0, answer)

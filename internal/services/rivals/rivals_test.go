@@ -126,7 +126,8 @@ func TestLook(t *testing.T) {
 			}
 			looks := 0
 			node := Node{Name: "n1", Env: env, Units: tc.units, Running: func() ([]executor.Kept, error) {
-				if looks++; looks == tc.here {
+				looks++
+				if looks == tc.here {
 					return []executor.Kept{{Name: "service:s"}}, nil
 				}
 				return nil, nil

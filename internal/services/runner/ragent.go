@@ -83,7 +83,8 @@ type said struct {
 func (s *said) note(level slog.Level, text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if level = min(level, platform.LevelErr); s.text == "" || level >= s.level {
+	level = min(level, platform.LevelErr)
+	if s.text == "" || level >= s.level {
 		s.level, s.text = level, text
 	}
 }

@@ -831,7 +831,8 @@ func (e *engine) end(why error) {
 		w.stopped = true
 	}
 	e.groups, e.watches = nil, nil
-	if e.err = why; why == nil {
+	e.err = why
+	if why == nil {
 		e.err = cluster.ErrNotJoined
 	}
 }

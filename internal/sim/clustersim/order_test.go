@@ -231,10 +231,12 @@ func TestReplica_WhichHistoryCounts(t *testing.T) {
 				g.step(id, cluster.Quorum{Ring: cluster.RingID{Node: 1, Seq: g.ring.Seq + 4}, Quorate: true})
 			}
 			g.newRing(all...)
-			if g.flush(all...); fmt.Sprint(g.senders()) != "["+tc.want[:1]+"]" {
+			g.flush(all...)
+			if fmt.Sprint(g.senders()) != "["+tc.want[:1]+"]" {
 				t.Errorf("%v send the state, want the lowest member that has it", g.senders())
 			}
-			if g.want(tc.want, all...); g.each(voids) != tc.voids {
+			g.want(tc.want, all...)
+			if g.each(voids) != tc.voids {
 				t.Errorf("states became void: %s, want %s", g.each(voids), tc.voids)
 			}
 		})
@@ -280,7 +282,8 @@ func TestReplica_CommandOfAVoidState(t *testing.T) {
 			g.newRing(1, 2)
 			g.newRing(3)
 			tc.merge(g, old)
-			if g.want("", 1, 3); g.each(drops) != tc.drops {
+			g.want("", 1, 3)
+			if g.each(drops) != tc.drops {
 				t.Errorf("commands came back: %s, want %s", g.each(drops), tc.drops)
 			}
 		})
@@ -302,10 +305,12 @@ func TestReplica_Join(t *testing.T) {
 	g.want("2:"+long+" 2:", 1, 2, 3)
 	g.view(1, 2, 3, 4)
 	g.leave(4)
-	if g.want("2:"+long+" 2:", 1, 2, 3); g.each(snapshots) != "2 0 0 0" {
+	g.want("2:"+long+" 2:", 1, 2, 3)
+	if g.each(snapshots) != "2 0 0 0" {
 		t.Errorf("snapshots: %s", g.each(snapshots))
 	}
-	if g = newGroup(t, lists(3), 1, 2, 3); g.each(snapshots) != "1 0 0" {
+	g = newGroup(t, lists(3), 1, 2, 3)
+	if g.each(snapshots) != "1 0 0" {
 		t.Errorf("snapshots of members that start together: %s", g.each(snapshots))
 	}
 }
@@ -319,7 +324,8 @@ func TestReplica_Interrupted(t *testing.T) {
 		"a process comes and goes":             func(g *group) { g.view(1, 2, 3, 4); g.leave(4) },
 		"hellos of the view before are late": func(g *group) {
 			g.leave(1)
-			if g.next(2, 3); g.all[2].snapshots > 0 {
+			g.next(2, 3)
+			if g.all[2].snapshots > 0 {
 				g.t.Error("they were counted")
 			}
 		},

@@ -177,7 +177,8 @@ func TestReplica_CommandOfANewerVersion(t *testing.T) {
 	g.view(1, 2, 3)
 	g.say(2, "x")
 	g.flush(1, 3, 2)
-	if g.want("", 1, 2, 3); g.each(drops) != "0 1 0" {
+	g.want("", 1, 2, 3)
+	if g.each(drops) != "0 1 0" {
 		t.Errorf("commands came back: %s", g.each(drops))
 	}
 }
@@ -188,7 +189,8 @@ func TestReplica_NewcomersDoNotOutvote(t *testing.T) {
 	g := newGroup(t, speakers(1, 1, 2, 2, 2, 2), 1)
 	g.say(1, "a")
 	g.view(1, 2, 3)
-	if g.want("1:a", 1); g.all[2].current || g.all[3].current {
+	g.want("1:a", 1)
+	if g.all[2].current || g.all[3].current {
 		t.Error("a newcomer is current")
 	}
 }
@@ -204,7 +206,8 @@ func TestReplica_OutsiderAfterAMerge(t *testing.T) {
 		g.newRing(3, 4)
 		g.settle()
 		g.newRing(1, 2, 3, 4)
-		if g.want(want, 2, 3, 4); g.all[1].current {
+		g.want(want, 2, 3, 4)
+		if g.all[1].current {
 			t.Errorf("quorate %v: node 1 is current", quorate)
 		}
 	}
@@ -218,7 +221,8 @@ func TestReplica_NoAgreementWithoutTheSilent(t *testing.T) {
 	g.view(1, 2, 3, 4)
 	g.settle()
 	g.leave(2)
-	if g.leave(3); len(g.senders()) > 0 {
+	g.leave(3)
+	if len(g.senders()) > 0 {
 		t.Errorf("%v send", g.senders())
 	}
 }
@@ -290,7 +294,8 @@ func TestReplica_CompareNoFalseAlarm(t *testing.T) {
 			g.ask(1)
 			g.flush(1)
 			then(g)
-			if g.want("2:b", 2, 3); len(machines[1].(*speaker).differed) > 0 {
+			g.want("2:b", 2, 3)
+			if len(machines[1].(*speaker).differed) > 0 {
 				t.Errorf("%v differ", machines[1].(*speaker).differed)
 			}
 		})
@@ -311,7 +316,8 @@ func TestReplica_CompareAgainAndAgain(t *testing.T) {
 			t.Fatalf("node %d asks: the good one is current: %v, the bad one: %v", i+1, g.all[2].current, g.all[3].current)
 		}
 		g.say(2, "b")
-		if g.flush(2); i == 2 {
+		g.flush(2)
+		if i == 2 {
 			g.leave(4)
 		}
 		g.want(want, 1, 2, 3)

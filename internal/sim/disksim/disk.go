@@ -121,7 +121,8 @@ func (p *Port) next() {
 		// A frozen node begins no call, but goes on with those that wait.
 		p.reach(func() {
 			life.After(0, func() {
-				if tell(); life.Alive() {
+				tell()
+				if life.Alive() {
 					p.busy = false
 					p.next()
 				}

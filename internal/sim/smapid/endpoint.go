@@ -114,7 +114,8 @@ func (e *endpoint) text() string {
 func (d *Daemon) open(ctx context.Context) error {
 	for _, cfg := range d.cfg.Endpoints {
 		e := &endpoint{d: d, Endpoint: cfg, actual: cfg.Text, fault: cfg.TLS, changed: make(chan struct{}), settled: make(chan struct{})}
-		if e.member = d.member(cfg.Member); e.member == nil {
+		e.member = d.member(cfg.Member)
+		if e.member == nil {
 			d.closeFirst()
 			return fmt.Errorf("listen at %s: there is no member %q", cfg.Text, cfg.Member)
 		}

@@ -108,7 +108,8 @@ func (a *agentProcess) call(c zvm.Call) {
 				ans.SSI, err = smapi.DecodeSSI(resp.Data)
 			case smapi.ImageQueryActivateTime:
 				var t smapi.ActivateTime
-				if t, err = smapi.DecodeActivateTime(resp.Data); err == nil {
+				t, err = smapi.DecodeActivateTime(resp.Data)
+				if err == nil {
 					ans.Names = []string{t.Date, t.Time}
 				}
 			}

@@ -845,7 +845,8 @@ func TestOperatorCommands(t *testing.T) {
 		actions := b.step(tc.ev)
 		r, ok := Action(nil), false
 		for _, a := range actions {
-			if r, ok = a.(Refused); ok {
+			r, ok = a.(Refused)
+			if ok {
 				break
 			}
 		}

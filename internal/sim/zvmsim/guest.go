@@ -252,7 +252,8 @@ func (c *Core) operate(sys, name, where string, do func(*guest, *member) error) 
 	}
 	m := g.member
 	if where != "" {
-		if m = findMember(g.sys.members, where); m == nil {
+		m = findMember(g.sys.members, where)
+		if m == nil {
 			return fmt.Errorf("%w: %q in system %s", ErrNoMember, where, g.sys.Name)
 		}
 	}

@@ -62,7 +62,8 @@ func (c *Core) request(ev Request) {
 		return
 	}
 	// The id wraps before it becomes 0 or, as a signed number, negative.
-	if c.requestID++; c.requestID > math.MaxInt32 {
+	c.requestID++
+	if c.requestID > math.MaxInt32 {
 		c.requestID = 1
 	}
 	j := &job{conn: cn, req: ev.Request, id: c.requestID, slot: -1}

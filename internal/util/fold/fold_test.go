@@ -25,13 +25,15 @@ func TestFolder(t *testing.T) {
 			}
 		}
 		for i := range seconds / 10 {
-			if now = now.Add(10 * time.Second); f.Pass(c.key(i), i, now) {
+			now = now.Add(10 * time.Second)
+			if f.Pass(c.key(i), i, now) {
 				write([]Held[int]{{1, i}})
 			}
 			due, _ := f.Due(now)
 			write(due)
 		}
-		if write(f.Flush()); written < perDay || written > c.most || counted != seconds/10 || len(f.by) > keys+1 {
+		write(f.Flush())
+		if written < perDay || written > c.most || counted != seconds/10 || len(f.by) > keys+1 {
 			t.Errorf("%s: %d lines count %d entries, with %d keys in memory", name, written, counted, len(f.by))
 		}
 	}

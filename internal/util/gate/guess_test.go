@@ -106,7 +106,8 @@ func TestGuesses_Relay(t *testing.T) {
 		if luci.Relay("eve", "n1", epoch.Add(at)) == nil {
 			continue
 		}
-		if passed++; !ricci.Begin(Attempt{Client: "luci"}, epoch.Add(at)).Known {
+		passed++
+		if !ricci.Begin(Attempt{Client: "luci"}, epoch.Add(at)).Known {
 			t.Fatalf("luci is a stranger after %v", at)
 		}
 	}

@@ -166,10 +166,12 @@ func (r *Room) remove(c *Conn) {
 	}
 	l := &r.lines[c.stage]
 	i := slices.Index(l.conns, c)
-	if l.conns = slices.Delete(l.conns, i, i+1); len(l.conns) == 0 {
+	l.conns = slices.Delete(l.conns, i, i+1)
+	if len(l.conns) == 0 {
 		l.short = 0
 	}
-	if *c.size--; *c.size == 0 {
+	*c.size--
+	if *c.size == 0 {
 		delete(l.crowds, c.crowd)
 	}
 	c.size = nil

@@ -164,7 +164,8 @@ func TestRoom_FewDescriptors(t *testing.T) {
 	for _, c := range last {
 		c.Close()
 	}
-	if flood(); h.open() != 201 {
+	flood()
+	if h.open() != 201 {
 		t.Errorf("%d connections are open after the flood had ended", h.open())
 	}
 }

@@ -35,7 +35,8 @@ func Scenarios(t *testing.T, play func(t *testing.T, text string) string) {
 // out before. Comments begin with "#" and are only written.
 func Lines(text string, out io.Writer, do func(words []string)) {
 	for line := range strings.Lines(text) {
-		switch line = strings.TrimSpace(line); {
+		line = strings.TrimSpace(line)
+		switch {
 		case line == "":
 		case line[0] == '#':
 			fmt.Fprintln(out, line)

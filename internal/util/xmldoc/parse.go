@@ -180,7 +180,8 @@ func (p *parser) open(t xml.StartElement, start, end int) error {
 		return p.fail(start, ErrSyntax, fmt.Sprintf("a second root element <%s> after </%s>", rawName(t.Name), p.doc.Root.Name))
 	}
 	e := &Element{Name: rawName(t.Name), Parent: p.cur, doc: p.doc, off: start}
-	if p.depth++; p.depth > MaxDepth {
+	p.depth++
+	if p.depth > MaxDepth {
 		return p.fail(start, ErrTooDeep, fmt.Sprintf("<%s> is below %d elements, at most %d are read", e.Name, p.depth-1, MaxDepth))
 	}
 	if err := p.attrs(e, t.Attr, start, end); err != nil {

@@ -139,7 +139,8 @@ func Start(t testing.TB, o Options) *Machine {
 	go io.Copy(io.Discard, out)
 	var last error
 	for deadline := time.Now().Add(Patience); ; time.Sleep(pollPause) {
-		if last = m.up(keeper); last == nil {
+		last = m.up(keeper)
+		if last == nil {
 			return m
 		}
 		if errors.Is(last, os.ErrNotExist) {

@@ -149,7 +149,8 @@ func (c *Client) open(ctx context.Context, pinned bool) (*link, error) {
 		InsecureSkipVerify: true, // nodes sign their own certificates: the fingerprint decides
 		VerifyConnection: func(s tls.ConnectionState) error {
 			sum := sha256.Sum256(s.PeerCertificates[0].Raw)
-			if l.fingerprint = hex.EncodeToString(sum[:]); pinned && l.fingerprint != c.Fingerprint {
+			l.fingerprint = hex.EncodeToString(sum[:])
+			if pinned && l.fingerprint != c.Fingerprint {
 				return ErrCertificate
 			}
 			return nil

@@ -136,7 +136,8 @@ func (b budget) weigh(text string) (kept []byte, weight int) {
 		default:
 			length++
 		}
-		if kept = append(kept, c); length == outside && c == '[' {
+		kept = append(kept, c)
+		if length == outside && c == '[' {
 			weight += itemWeight
 		}
 	}

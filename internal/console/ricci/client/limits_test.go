@@ -110,7 +110,8 @@ func TestMeter_Turns(t *testing.T) {
 		for range 10 {
 			start(4 * smallAnswer)
 		}
-		if start(smallAnswer / 2); sent.Load() != maxLarge+1 {
+		start(smallAnswer / 2)
+		if sent.Load() != maxLarge+1 {
 			t.Errorf("%d answers were read, with the small one", sent.Load())
 		}
 	})

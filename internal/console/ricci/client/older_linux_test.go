@@ -31,7 +31,8 @@ func TestClient_OlderNode(t *testing.T) {
 	}
 	c := &Client{Address: net.JoinHostPort(n.Host, strconv.Itoa(ricci.Port)), Certificate: &own.Certificates[0], Cluster: "z",
 		Dial: new(net.Dialer).DialContext, Clock: platform.SystemClock{}}
-	if _, c.Fingerprint, err = c.Greet(t.Context()); err == nil {
+	_, c.Fingerprint, err = c.Greet(t.Context())
+	if err == nil {
 		_, err = c.Authenticate(t.Context(), nodetest.Password)
 	}
 	if err != nil {

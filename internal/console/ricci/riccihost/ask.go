@@ -34,7 +34,8 @@ func OnTerminal(env platform.Env) bool {
 	f, ok := env.Stdin.(*os.File)
 	if ok {
 		var restore func()
-		if restore, ok = proc.HideInput(f); ok {
+		restore, ok = proc.HideInput(f)
+		if ok {
 			restore()
 		}
 	}

@@ -95,7 +95,8 @@ func (q *Questions) Confirm(ctx context.Context, env platform.Env, given Fingerp
 %s
 Compare that with "ricci --fingerprint" on %[1]s. Is it the same (yes/no/[fingerprint])? `
 	answer, err := q.line(ctx, env, false, fmt.Sprintf(question, host, print))
-	if answer = plain(strings.TrimSpace(answer)); answer == "yes" || answer == print {
+	answer = plain(strings.TrimSpace(answer))
+	if answer == "yes" || answer == print {
 		return nil
 	}
 	if err != nil && !errors.Is(err, errNoAnswer) {
@@ -113,7 +114,8 @@ func (s *Session) recognize() error {
 	if err != nil {
 		return err
 	}
-	if s.ours = byKey || s.onThisMachine(); s.ours {
+	s.ours = byKey || s.onThisMachine()
+	if s.ours {
 		return nil
 	}
 	err = s.known(s.node, s.print, false)
@@ -229,7 +231,8 @@ func (c *Client) Follow(ctx context.Context, source *Session, nodes []string) {
 	}
 	for _, name := range nodes { // it was called by an address, or by another of its names
 		if s, err := c.connect(ctx, name, name); err == nil {
-			if s.Close(); s.print == source.print {
+			s.Close()
+			if s.print == source.print {
 				c.origin = name
 				return
 			}

@@ -86,7 +86,8 @@ func TestFirstContact_Stranger(t *testing.T) {
 						if err != nil {
 							return
 						}
-						if a.Proof = e.Get("haobox_proof"); e.Get("function") != ricci.Prove {
+						a.Proof = e.Get("haobox_proof")
+						if e.Get("function") != ricci.Prove {
 							_, _ = io.WriteString(&heard, e.Get("function"))
 						}
 					}

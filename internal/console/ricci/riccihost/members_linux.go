@@ -78,11 +78,13 @@ func tell(ctx context.Context, env platform.Env, conf *config.Config, hosts []st
 		return nil
 	}
 	s, err := e.Status(ctx)
-	if e.Close(); err != nil || !slices.Contains(s.Members(), s.Local) {
+	e.Close()
+	if err != nil || !slices.Contains(s.Members(), s.Local) {
 		return nil
 	}
 	var replies []rollout.Reply
-	if e, err = daemon.OpenEngine(ctx, env, conf, corosync.Config{}); err == nil {
+	e, err = daemon.OpenEngine(ctx, env, conf, corosync.Config{})
+	if err == nil {
 		defer e.Close()
 		replies, err = rollout.TellSome(ctx, env, e, conf, topic, payload, func(node string) bool { return slices.Contains(hosts, node) })
 	}

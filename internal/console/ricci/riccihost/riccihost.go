@@ -116,7 +116,8 @@ func (c *Client) open(ctx context.Context, host, address string) (*Session, erro
 	}
 	if errors.Is(err, errUnknown) {
 		s.Close() // ricci does not wait while somebody looks the fingerprint up
-		if err = s.meet(ctx); err == nil {
+		err = s.meet(ctx)
+		if err == nil {
 			if s, err = c.connect(ctx, host, address); err != nil {
 				return nil, err
 			}
@@ -131,7 +132,8 @@ func (c *Client) open(ctx context.Context, host, address string) (*Session, erro
 		return nil, fmt.Errorf("authenticate to ricci on %s: %w", host, err)
 	}
 	// The node would refuse as well, but only after it has seen the file. And the original would not.
-	if s.cluster = cmp.Or(s.cluster, s.Hello.Cluster); s.Hello.Cluster != "" && s.Hello.Cluster != s.cluster {
+	s.cluster = cmp.Or(s.cluster, s.Hello.Cluster)
+	if s.Hello.Cluster != "" && s.Hello.Cluster != s.cluster {
 		s.Close()
 		return nil, fmt.Errorf("%s belongs to cluster %.40q, not to %.40q, and is left alone", host, s.Hello.Cluster, s.cluster)
 	}
@@ -196,7 +198,8 @@ func (s *Session) Close() {
 
 func (s *Session) do(r *ricci.Request) (*ricci.Answer, error) {
 	if r.Function == ricci.ProcessBatch {
-		if r.Cluster = s.cluster; s.source != nil && s.source.print != s.print {
+		r.Cluster = s.cluster
+		if s.source != nil && s.source.print != s.print {
 			r.Origin = s.origin
 		}
 	}

@@ -129,7 +129,8 @@ func TestSession(t *testing.T) {
 	// A connection ends with its context.
 	short, stop := context.WithCancel(ctx)
 	s, err = c.Open(short, node.Host)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		t.Fatal(err)
 	}
 	_ = s.conn.SetDeadline(time.Now().Add(dialLimit))

@@ -356,7 +356,8 @@ func (d *door) visit(cert tls.Certificate, is standing, password, invitation sec
 		}
 	}
 	// A wrong password is refused even from a trusted client, who stays trusted.
-	if trusted = trusted || password.good; password.text != nil {
+	trusted = trusted || password.good
+	if password.text != nil {
 		password.send(d, c, ricci.Authenticate, password.text(d), trusted)
 	}
 

@@ -228,7 +228,8 @@ func (c *Clients) Use(chain []*x509.Certificate, from netip.Addr, now time.Time)
 	defer c.mu.Unlock()
 	n := c.note(t.ID)
 	if now.Sub(n.Used) >= noteEvery || !slices.Contains(n.From, from.String()) {
-		if n.Since = cmp.Or(n.Since, t.Since, now); t.Kind == trust.Signed {
+		n.Since = cmp.Or(n.Since, t.Since, now)
+		if t.Kind == trust.Signed {
 			n.Chain = nil
 			for _, cert := range chain {
 				n.Chain = append(n.Chain, cert.Raw)
@@ -245,7 +246,8 @@ func (c *Clients) used(id string, n note, from netip.Addr, now time.Time) error 
 		n.Used = now
 	}
 	if !slices.Contains(n.From, from.String()) {
-		if n.From = append(n.From, from.String()); len(n.From) > maxFrom {
+		n.From = append(n.From, from.String())
+		if len(n.From) > maxFrom {
 			n.From = slices.Delete(n.From, 1, 2)
 		}
 	}

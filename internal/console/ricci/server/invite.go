@@ -115,7 +115,8 @@ func Invite(env platform.Env, conf *config.Config, guest Guest, valid time.Durat
 	}
 	i := ricci.NewInvitation(block.Bytes, rand.Text())
 	now := env.Clock.Now()
-	if err = cmp.Or(env.FS.MkdirAll(path.Dir(QueueDir), 0o755), env.FS.MkdirAll(inviteDir, 0o700)); err == nil {
+	err = cmp.Or(env.FS.MkdirAll(path.Dir(QueueDir), 0o755), env.FS.MkdirAll(inviteDir, 0o700))
+	if err == nil {
 		err = save(env.FS, inviteFile(i.Secret), invitation{guest, now, now.Add(valid), conf.Name, conf.Version, confWritten(env.FS)}, 0o600)
 	}
 	return i, err
@@ -157,7 +158,8 @@ func (w *Worker) join(_ context.Context, secret, from string) *ricci.Answer {
 		vars = append(vars, ricci.String("node", i.Node), ricci.XML("cluster.conf", conf.Doc.Root))
 		file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 		var key []byte
-		if key, err = w.Env.FS.ReadFile(file); err == nil {
+		key, err = w.Env.FS.ReadFile(file)
+		if err == nil {
 			vars = append(vars, ricci.String("key", base64.StdEncoding.EncodeToString(key)))
 		} else if errors.Is(err, fs.ErrNotExist) {
 			err = nil // a cluster without a key of its own

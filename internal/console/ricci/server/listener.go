@@ -227,7 +227,8 @@ func (s *session) forward(ctx context.Context, r *ricci.Request) *ricci.Answer {
 	if err == nil {
 		defer done()
 		var a *ricci.Answer
-		if a, err = w.Do(r); a != nil {
+		a, err = w.Do(r)
+		if a != nil {
 			a.Authenticated = true
 			return a
 		}
@@ -242,7 +243,8 @@ func (s *session) forward(ctx context.Context, r *ricci.Request) *ricci.Answer {
 func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Answer {
 	var guess *gate.Guess
 	if r.Function != ricci.Join {
-		if guess = s.beginGuess(); guess == nil {
+		guess = s.beginGuess()
+		if guess == nil {
 			s.l.Log.Warnf("%v: too many wrong passwords; nothing was checked", s.from)
 			s.wrong++
 			_ = s.l.Clock.Sleep(ctx, wrongPause)

@@ -199,7 +199,8 @@ func TestListener_SendsAway(t *testing.T) {
 				t.Errorf("%s: heard %q after %v, want %q after %v", tc.name, got, time.Since(began), tc.hears, tc.after)
 			}
 		}
-		if synctest.Wait(); d.Room.Len() > 0 {
+		synctest.Wait()
+		if d.Room.Len() > 0 {
 			t.Errorf("%d of them keep their places", d.Room.Len())
 		}
 	})

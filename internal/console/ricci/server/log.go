@@ -311,7 +311,8 @@ func (w *Worker) withFile(journal excerpt, s source, q *search) excerpt {
 	}
 	all := journal.lines
 	for _, l := range file.lines {
-		if twins[l.text]--; twins[l.text] < 0 {
+		twins[l.text]--
+		if twins[l.text] < 0 {
 			all = append(all, l)
 		}
 	}

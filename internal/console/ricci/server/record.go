@@ -64,7 +64,8 @@ func object(in ricci.Vars) string {
 			if name == "" || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_.") != "" || len(name) > maxName {
 				name = quote(name)
 			}
-			if b.WriteString(" " + name + "=" + value); b.Len() > maxObject {
+			b.WriteString(" " + name + "=" + value)
+			if b.Len() > maxObject {
 				b.WriteString(" ...")
 			}
 		}
@@ -81,7 +82,8 @@ func object(in ricci.Vars) string {
 			}
 		}
 		for _, e := range v.Elements {
-			if add(v.Name, quote(e.Get("name"))); e.Get("config_version") != "" {
+			add(v.Name, quote(e.Get("name")))
+			if e.Get("config_version") != "" {
 				add("config_version", quote(e.Get("config_version")))
 			}
 		}

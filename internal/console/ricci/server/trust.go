@@ -81,7 +81,8 @@ func (c *Clients) key(conf *config.Config) trust.Trust {
 
 // Records returns what this node trusts, and the ends that it passes on in the cluster of conf, which may be nil.
 func (c *Clients) Records(conf *config.Config, now time.Time) (r trust.Records, err error) {
-	if r.Trusts, err = c.List(conf, now); err != nil || conf == nil {
+	r.Trusts, err = c.List(conf, now)
+	if err != nil || conf == nil {
 		return r, err
 	}
 	r.Ends, err = c.Ends(conf.Name)
@@ -184,7 +185,8 @@ func Select(all []string, start string) (string, error) {
 		return "", fmt.Errorf("%q is too short: give at least the first %d characters of the fingerprint", start, minID)
 	}
 	found := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return !strings.HasPrefix(id, strings.ToLower(start)) })
-	if slices.Sort(found); len(slices.Compact(slices.Clone(found))) > 1 {
+	slices.Sort(found)
+	if len(slices.Compact(slices.Clone(found))) > 1 {
 		return "", fmt.Errorf("several IDs begin with %s: give more of it", start)
 	}
 	return cmp.Or(found...), nil

@@ -404,7 +404,8 @@ func (w *Worker) reboot(ctx context.Context, j *job, at int, c ricci.Call) ricci
 	w.mu.Unlock()
 	if err == nil {
 		w.Log.Infof("batch %d reboots this node", j.batch.ID)
-		if err = w.systemctl(ctx, "reboot"); err == nil {
+		err = w.systemctl(ctx, "reboot")
+		if err == nil {
 			_ = w.Env.Clock.Sleep(ctx, rebootLimit)
 			err = fmt.Errorf("the machine has not gone down for %v", rebootLimit)
 		}

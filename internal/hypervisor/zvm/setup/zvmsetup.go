@@ -138,7 +138,8 @@ func (s *setup) node(n config.Node) error {
 			agent := path.Base(fd.Agent)
 			switch agent {
 			case "fence_zvm":
-				if s.iucv = get("ip", "ipaddr"); s.iucv == "" {
+				s.iucv = get("ip", "ipaddr")
+				if s.iucv == "" {
 					s.iucv = server
 				}
 				if err := userID(s.iucv, "the SMAPI server of fence device "+d.Name); err != nil {

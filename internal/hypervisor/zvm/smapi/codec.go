@@ -108,13 +108,16 @@ func DecodeRequest(body []byte) (Request, error) {
 		return req, fmt.Errorf("%s of a request of %d bytes: %w", field, len(body), ErrLengthMismatch)
 	}
 	d := decoder{b: body}
-	if req.Function = d.str(); d.err != nil {
+	req.Function = d.str()
+	if d.err != nil {
 		return mismatch("function name")
 	}
-	if req.User = d.str(); d.err != nil {
+	req.User = d.str()
+	if d.err != nil {
 		return mismatch("user id")
 	}
-	if req.Password = Secret(d.str()); d.err != nil {
+	req.Password = Secret(d.str())
+	if d.err != nil {
 		return mismatch("password")
 	}
 	f, known := LookupFunction(req.Function)

@@ -103,7 +103,8 @@ func DecodeImageCounts(data []byte) (ImageCounts, error) {
 	err := decodeArray(d.b, "failing array", func(d *decoder) {
 		e := decoder{b: d.block(), err: d.err}
 		f := Failing{Name: e.str(), Return: int(int32(e.int4())), Reason: int(int32(e.int4()))}
-		if d.err = e.err; d.err == nil {
+		d.err = e.err
+		if d.err == nil {
 			c.Failing = append(c.Failing, f)
 		}
 	})

@@ -48,7 +48,8 @@ func Find(files platform.FS, n *platform.Network, l *platform.Link, a netip.Addr
 		return strings.TrimSpace(string(text))
 	}
 	// Only layer 3 has these files.
-	if c.Enabled = read(c.device()+"/ipa_takeover/enable") == "1"; errors.Is(faults[0], fs.ErrNotExist) {
+	c.Enabled = read(c.device()+"/ipa_takeover/enable") == "1"
+	if errors.Is(faults[0], fs.ErrNotExist) {
 		return nil, nil
 	}
 	c.Inverted = read(c.file("invert")) == "1"
