@@ -66,30 +66,39 @@ var rules = []rule{
 		why: "a leaf of platform knows the system and no rule of clusters"},
 	{from: []string{"internal/..."}, except: support, forbidden: []string{"applets/..."},
 		why: "what we know does not depend on the commands that use it"},
-	{from: []string{"internal/..."}, except: support, forbidden: []string{"platform/..."}, allowed: []string{"platform"},
-		why: "a domain declares what it needs as an interface; the applet hands in the leaf"},
+	{from: []string{"internal/..."}, except: support, forbidden: []string{"platform/..."},
+		allowed: []string{"platform"},
+		why:     "a domain declares what it needs as an interface; the applet hands in the leaf"},
 	{from: []string{"internal/..."}, except: support, forbidden: []string{
 		"golang.org/x/sys/...", "os/exec", "github.com/urfave/...", "github.com/coreos/go-systemd/...",
 		"github.com/mdlayher/...", "github.com/vishvananda/...", "github.com/godbus/..."},
 		why: "a domain makes no system calls, starts no programs and reads no command lines"},
 	{from: []string{"internal/..."}, except: support, forbidden: []string{"syscall", "unsafe"}, direct: true,
 		why: "a domain makes no system calls"},
-	{from: []string{"applets/..."}, except: []string{"applets", "applets/haobox"}, forbidden: []string{"applets/..."}, allowed: []string{"applets/applet", "applets/internal/..."},
-		why: "applets never import each other; what they share moves down to internal, or is assembly in applets/internal"},
-	{from: []string{"applets/haobox"}, forbidden: []string{"applets/..."}, allowed: []string{"applets/applet", "applets/internal/...", "applets/haobox/..."},
-		why: "haobox imports its own subcommands and no other applet"},
+	{from: []string{"applets/..."}, except: []string{"applets", "applets/haobox"}, forbidden: []string{"applets/..."},
+		allowed: []string{"applets/applet", "applets/internal/..."},
+		why: "applets never import each other; what they share moves down to internal, " +
+			"or is assembly in applets/internal"},
+	{from: []string{"applets/haobox"}, forbidden: []string{"applets/..."},
+		allowed: []string{"applets/applet", "applets/internal/...", "applets/haobox/..."},
+		why:     "haobox imports its own subcommands and no other applet"},
 	{from: []string{"applets/haobox"}, forbidden: simulators, direct: true,
 		why: "of haobox's subcommands, only demo and simulate use a simulator"},
 	{from: []string{"applets/applet"}, forbidden: []string{"./..."}, allowed: []string{"platform"},
 		why: "the contract imports nothing but the seam types"},
-	{from: []string{"."}, forbidden: []string{"./..."}, allowed: []string{"applets", "applets/applet", "platform/host"}, direct: true,
+	{from: []string{"."}, forbidden: []string{"./..."},
+		allowed: []string{"applets", "applets/applet", "platform/host"}, direct: true,
 		why: "main chooses the applet and turns its error into a status, nothing more"},
 	{from: []string{"./..."}, except: support, forbidden: slices.Concat(support, []string{
 		"testing/...", "github.com/google/go-cmp/...", "github.com/rogpeppe/...", "pgregory.net/..."}),
 		why: "what tests need is not a part of the product"},
-	{from: []string{"./..."}, except: slices.Concat(support, simulators, []string{".", "applets", "applets/haobox", "applets/haobox/demo", "applets/haobox/simulate", "applets/phasim", "applets/smapid"}),
+	{from: []string{"./..."},
+		except: slices.Concat(support, simulators,
+			[]string{".", "applets", "applets/haobox", "applets/haobox/demo", "applets/haobox/simulate",
+				"applets/phasim", "applets/smapid"}),
 		forbidden: simulators,
-		why:       "what runs in production cannot reach a simulator; applets that are simulators can, and haobox simulate and demo"},
+		why: "what runs in production cannot reach a simulator; " +
+			"applets that are simulators can, and haobox simulate and demo"},
 	{from: []string{"."}, target: "aix", forbidden: []string{
 		"github.com/coreos/go-systemd/v22/daemon", "github.com/coreos/go-systemd/v22/dbus", "github.com/godbus/...",
 		"github.com/vishvananda/...", "github.com/mdlayher/socket"},
@@ -152,13 +161,16 @@ func matches(path string, names []string) bool {
 	for _, n := range names {
 		if end, ok := strings.CutPrefix(n, "*"); ok {
 			if ours(path) && !strings.HasPrefix(path, module+"/applets/") &&
-				slices.ContainsFunc(strings.Split(strings.TrimPrefix(path, module), "/"), func(e string) bool { return strings.HasSuffix(e, end) }) {
+				slices.ContainsFunc(strings.Split(strings.TrimPrefix(path, module), "/"), func(e string) bool {
+					return strings.HasSuffix(e, end)
+				}) {
 				return true
 			}
 			continue
 		}
 		n = full(n)
-		if head, ok := strings.CutSuffix(n, "/..."); ok && (path == head || strings.HasPrefix(path, head+"/")) || path == n {
+		if head, ok := strings.CutSuffix(n,
+			"/..."); ok && (path == head || strings.HasPrefix(path, head+"/")) || path == n {
 			return true
 		}
 	}
@@ -301,12 +313,16 @@ func TestDeps_List(t *testing.T) {
 // or ask name servers; domains get a connection or a dialer handed in.
 var dialling = []string{
 	"net.Dial", "net.DialTimeout", "net.DialTCP", "net.DialUDP", "net.DialUnix", "net.DialIP", "net.Dialer",
-	"net.Listen", "net.ListenTCP", "net.ListenUDP", "net.ListenUnix", "net.ListenPacket", "net.ListenConfig", "net.FileConn",
-	"net.LookupHost", "net.LookupIP", "net.LookupAddr", "net.Resolver", "net.ResolveTCPAddr", "net.Interfaces", "net.InterfaceByName",
+	"net.Listen", "net.ListenTCP", "net.ListenUDP", "net.ListenUnix", "net.ListenPacket", "net.ListenConfig",
+	"net.FileConn",
+	"net.LookupHost", "net.LookupIP", "net.LookupAddr", "net.Resolver", "net.ResolveTCPAddr", "net.Interfaces",
+	"net.InterfaceByName",
 	"tls.Dial", "tls.DialWithDialer", "tls.Dialer", "tls.Listen",
 	"http.Get", "http.Post", "http.DefaultClient", "http.ListenAndServe",
-	"os.Open", "os.OpenFile", "os.Create", "os.ReadFile", "os.WriteFile", "os.Getenv", "os.Exit", "os.Stdin", "os.Stdout", "os.Stderr", "os.Args",
-	"time.Now", "time.Sleep", "time.After", "time.NewTimer", "time.NewTicker", "time.AfterFunc", "time.Since", "time.Until",
+	"os.Open", "os.OpenFile", "os.Create", "os.ReadFile", "os.WriteFile", "os.Getenv", "os.Exit", "os.Stdin",
+	"os.Stdout", "os.Stderr", "os.Args",
+	"time.Now", "time.Sleep", "time.After", "time.NewTimer", "time.NewTicker", "time.AfterFunc",
+	"time.Since", "time.Until",
 }
 
 // TestDeps_Sources reads our sources: os.Exit in main alone,
@@ -320,7 +336,9 @@ func TestDeps_Sources(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && path != "." && (strings.HasPrefix(d.Name(), ".") || slices.Contains([]string{"tools", "testdata", "bin", "dist"}, d.Name())) {
+		if d.IsDir() && path != "." &&
+			(strings.HasPrefix(d.Name(), ".") ||
+				slices.Contains([]string{"tools", "testdata", "bin", "dist"}, d.Name())) {
 			return filepath.SkipDir
 		}
 		if d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
@@ -401,9 +419,11 @@ func TestDeps_Licences(t *testing.T) {
 	texts := slices.SortedFunc(maps.Keys(users), func(a, b string) int {
 		return cmp.Or(slices.Compare(users[a], users[b]), strings.Compare(a, b))
 	})
-	out := "haobox: https://github.com/haobox/haobox\n\nThe binary contains the work of others. Each text names those whose licence it is.\n"
+	out := "haobox: https://github.com/haobox/haobox\n\nThe binary contains the work of others. " +
+		"Each text names those whose licence it is.\n"
 	for _, text := range texts {
-		out += "\n" + strings.Repeat("=", 80) + "\n" + strings.Join(users[text], "\n") + "\n" + strings.Repeat("-", 80) + "\n\n" + strings.TrimSpace(text) + "\n"
+		out += "\n" + strings.Repeat("=", 80) + "\n" + strings.Join(users[text], "\n") + "\n" +
+			strings.Repeat("-", 80) + "\n\n" + strings.TrimSpace(text) + "\n"
 	}
 	goldentest.Compare(t, "packaging/copyright", out)
 }

@@ -15,7 +15,8 @@ import (
 // test with platformtest.Strangers, or one that shows that they cannot open the socket.
 var listeners = []struct{ file, what, fuzz, strangers string }{
 	{"applets/luci/applet.go", "luci's port", "FuzzConsole", "TestStrangers_5000"},
-	{"packaging/haobox-luci-password.socket", "luci's password socket", "FuzzPasswordSocket", "TestListeners_SocketUnits"},
+	{"packaging/haobox-luci-password.socket", "luci's password socket", "FuzzPasswordSocket",
+		"TestListeners_SocketUnits"},
 	{"applets/ricci/port.go", "ricci's port, from systemd", "FuzzListener", "TestStrangers_5000"},
 	{"applets/ricci/port.go", "ricci's port, opened by itself", "FuzzListener", "TestStrangers_5000"},
 	{"applets/ricci/port.go", "ricci's port, as -p or --listen name it", "FuzzListener", "TestStrangers_5000"},
@@ -38,12 +39,13 @@ var listeners = []struct{ file, what, fuzz, strangers string }{
 
 // noListeners are the files and folders that need no row, and why.
 var noListeners = map[string]string{
-	"platform/transport":           "it opens what its callers ask for",
-	"platform/iucv":                "the same",
-	"platform/netif/neighbours.go": "it reads ARP and NDP for a moment, and accepts nothing; FuzzDecodeARP and FuzzDecodeNDP",
-	"applets/haobox/demo":          "a demo on loopback",
-	"internal/util/cmdtest":        "only tests use it",
-	"internal/console/nodetest":    "only tests use it",
+	"platform/transport": "it opens what its callers ask for",
+	"platform/iucv":      "the same",
+	"platform/netif/neighbours.go": "it reads ARP and NDP for a moment, and accepts nothing; " +
+		"FuzzDecodeARP and FuzzDecodeNDP",
+	"applets/haobox/demo":       "a demo on loopback",
+	"internal/util/cmdtest":     "only tests use it",
+	"internal/console/nodetest": "only tests use it",
 }
 
 var (
@@ -98,7 +100,8 @@ func TestListeners_SocketUnits(t *testing.T) {
 	}
 	for _, unit := range units {
 		text, err := os.ReadFile(unit)
-		if err != nil || strings.Contains(string(text), "\nListenStream=/") && !strings.Contains(string(text), "\nSocketMode=0600\n") {
+		if err != nil || strings.Contains(string(text), "\nListenStream=/") &&
+			!strings.Contains(string(text), "\nSocketMode=0600\n") {
 			t.Errorf("%s lacks SocketMode=0600: %v", unit, err)
 		}
 	}

@@ -62,7 +62,9 @@ func TestApplets_Folders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	others := map[string]bool{"applet": true, "internal": true, "ccstools": true, "fencetools": true, "ksystools": true, "rgtools": true}
+	others := map[string]bool{
+		"applet": true, "internal": true, "ccstools": true, "fencetools": true, "ksystools": true, "rgtools": true,
+	}
 	for _, f := range folders {
 		if a, ok := applets.Find(f.Name()); f.IsDir() && !others[f.Name()] && (!ok || a.Name != f.Name()) {
 			t.Errorf("applets/%s is not a command", f.Name())
@@ -102,7 +104,8 @@ func TestApplets_Complete(t *testing.T) {
 				}
 				for _, f := range flags {
 					if !slices.Contains(documented, f) {
-						t.Errorf("%s does not mention %s, which %s --help does", page, f, strings.Join(append([]string{e.Name}, call...), " "))
+						t.Errorf("%s does not mention %s, which %s --help does",
+							page, f, strings.Join(append([]string{e.Name}, call...), " "))
 					}
 				}
 			}
@@ -216,7 +219,8 @@ func pageFlags(source []byte) []string {
 
 func TestHelpCommands(t *testing.T) {
 	t.Parallel()
-	help := "USAGE:\n   x [options]\n\nCOMMANDS:\n   install     copy\n   ctl, c      talk\n\nOPTIONS:\n   --help, -h  show help\n"
+	help := "USAGE:\n   x [options]\n\nCOMMANDS:\n   install     copy\n   ctl, c      talk\n\nOPTIONS:\n" +
+		"   --help, -h  show help\n"
 	if got, want := strings.Join(helpCommands(help), " "), "install ctl"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

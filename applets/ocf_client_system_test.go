@@ -30,20 +30,27 @@ func TestOCF_Pacemaker(t *testing.T) {
 	}
 	binary := cmdtest.Build(t)
 	disk, point, script := filepath.Join(t.TempDir(), "disk"), t.TempDir(), filepath.Join(t.TempDir(), "svc")
-	if err := os.WriteFile(script, []byte("#!/bin/sh\ncase $1 in\nstart) touch $0.on ;;\nstop) rm -f $0.on ;;\nstatus) [ -e $0.on ] || exit 3 ;;\nesac\n"), 0o755); err != nil {
+	if err := os.WriteFile(script,
+		[]byte("#!/bin/sh\ncase $1 in\nstart) touch $0.on ;;\nstop) rm -f $0.on ;;\n"+
+			"status) [ -e $0.on ] || exit 3 ;;\nesac\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	// The folder may not be there, and what is put there is not to stay.
 	// ocf-tester asks for metadata as a user without rights.
-	setup := "set -e; mount -t tmpfs none /usr/lib/ocf/resource.d; mkdir " + ocfFolder + "; cp " + binary + " " + ocfFolder + "/../haobox.bin; " +
+	setup := "set -e; mount -t tmpfs none /usr/lib/ocf/resource.d; mkdir " + ocfFolder + "; cp " + binary + " " +
+		ocfFolder + "/../haobox.bin; " +
 		"for a in ip fs script; do ln -s ../haobox.bin " + ocfFolder + "/$a; done; " +
-		"ip link set lo up; ip link add v0 type veth peer name v1; ip link set v0 up; ip link set v1 up; ip address add 192.0.2.1/24 dev v0; "
+		"ip link set lo up; ip link add v0 type veth peer name v1; ip link set v0 up; ip link set v1 up; " +
+		"ip address add 192.0.2.1/24 dev v0; "
 	for _, tc := range []struct {
 		name, before, agent, params, bad, after string
 	}{
-		{"ip", "", "ip", "address=192.0.2.9/24", "address=nonsense", "test \"$(ip -o address show dev v0 to 192.0.2.0/24 | wc -l)\" = 1"},
-		{"fs", fmt.Sprintf("truncate -s 16M %s; mkfs.ext4 -q %[1]s; dev=$(losetup -f --show %[1]s); trap 'losetup -d $dev' EXIT; ", disk),
-			"fs", "device=$dev mountpoint=" + point + " fstype=ext4", "device=$dev mountpoint=relative", "! mountpoint -q " + point},
+		{"ip", "", "ip", "address=192.0.2.9/24", "address=nonsense",
+			"test \"$(ip -o address show dev v0 to 192.0.2.0/24 | wc -l)\" = 1"},
+		{"fs", fmt.Sprintf("truncate -s 16M %s; mkfs.ext4 -q %[1]s; dev=$(losetup -f --show %[1]s); "+
+			"trap 'losetup -d $dev' EXIT; ", disk),
+			"fs", "device=$dev mountpoint=" + point + " fstype=ext4", "device=$dev mountpoint=relative",
+			"! mountpoint -q " + point},
 		{"script", "", "script", "file=" + script, "file=/nonexistent", "test ! -e " + script + ".on"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -57,7 +64,8 @@ func TestOCF_Pacemaker(t *testing.T) {
 			}
 			crm := "crm_resource --validate --class=ocf --provider=haobox --agent=" + tc.agent
 			steps := setup + tc.before +
-				"ocf-tester -n test" + option("-o", tc.params) + " " + ocfFolder + "/" + tc.agent + "; " + tc.after + "; " +
+				"ocf-tester -n test" + option("-o", tc.params) + " " + ocfFolder + "/" + tc.agent + "; " +
+				tc.after + "; " +
 				crm + option("--option", tc.params) + "; " +
 				"if " + crm + option("--option", tc.bad) + "; then echo a wrong configuration is accepted; exit 1; fi"
 			cmd := exec.Command("unshare", "--mount", "--net", "--", "bash", "-c", steps)

@@ -29,8 +29,10 @@ func common() []applet.Entry {
 		{Applet: &ccstools.Dump, Links: []string{"sbin/ccs_config_dump"}},
 		{Applet: &ccstools.Validate, Links: []string{"sbin/ccs_config_validate"}},
 		{Applet: &ccstools.Tool, Links: []string{"sbin/ccs_tool"}},
-		{Applet: zvmAgent("fence_zvm", "fence z/VM guests through SMAPI over IUCV", zvm.IUCV), Links: []string{"sbin/fence_zvm"}},
-		{Applet: zvmAgent("fence_zvmip", "fence z/VM guests through SMAPI over TCP/IP", zvm.IP), Links: []string{"sbin/fence_zvmip"}},
+		{Applet: zvmAgent("fence_zvm", "fence z/VM guests through SMAPI over IUCV", zvm.IUCV),
+			Links: []string{"sbin/fence_zvm"}},
+		{Applet: zvmAgent("fence_zvmip", "fence z/VM guests through SMAPI over TCP/IP", zvm.IP),
+			Links: []string{"sbin/fence_zvmip"}},
 		{Applet: &applet.Applet{
 			Name: haobox.Name, Section: 8, Class: applet.Tool, Summary: haobox.Summary,
 			Run: func(ctx context.Context, env platform.Env, args []string) error {
@@ -88,9 +90,10 @@ func ksysProgram(name string) (summary string, program ksystools.Program) {
 	case "stopksys":
 		return script("stop the KSYS daemon on a node that loses the resource group", (*ksys.Script).Stop)
 	case "ksys":
-		return "resource agent for the KSYS daemon under rgmanager", func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
-			return exit.With(ksys.Agent(ctx, env, m, args))
-		}
+		return "resource agent for the KSYS daemon under rgmanager",
+			func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
+				return exit.With(ksys.Agent(ctx, env, m, args))
+			}
 	case "ksysstatus":
 		return ksystools.StatusSummary, ksystools.RunStatus
 	case "phaksyssetup":
@@ -102,7 +105,10 @@ func ksysProgram(name string) (summary string, program ksystools.Program) {
 // ksysApplet is the row of a program for KSYS nodes.
 func ksysApplet(name string, class applet.Class, link string) applet.Entry {
 	summary, program := ksysProgram(name)
-	e := applet.Entry{Applet: &applet.Applet{Name: name, Section: 8, Class: class, Summary: summary, Run: program.Run}, Links: []string{link}}
+	e := applet.Entry{
+		Applet: &applet.Applet{Name: name, Section: 8, Class: class, Summary: summary, Run: program.Run},
+		Links:  []string{link},
+	}
 	if name != "ksysstatus" {
 		e.Aliases = []string{name + ".sh"}
 	}

@@ -42,7 +42,8 @@ func native() []applet.Entry {
 		{Applet: &mkqdisk.Applet, Links: []string{"sbin/mkqdisk"}},
 		{Applet: &modclusterd.Applet, Links: []string{"sbin/modclusterd"}},
 		{Applet: &qdiskd.Applet, Aliases: []string{"qdisk"}, Links: []string{"sbin/qdiskd"}},
-		{Applet: &rgmanager.Applet, Aliases: []string{"clurgmgrd"}, Links: []string{"sbin/rgmanager", "sbin/clurgmgrd"}},
+		{Applet: &rgmanager.Applet, Aliases: []string{"clurgmgrd"},
+			Links: []string{"sbin/rgmanager", "sbin/clurgmgrd"}},
 		{Applet: &ricci.Applet, Links: []string{"sbin/ricci"}},
 	})
 }

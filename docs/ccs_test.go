@@ -48,7 +48,8 @@ func TestCCS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tutorials := strings.Join(between(t, tutorial(t), `<cluster name="ZCLUSTER" config_version="1">`, "</cluster>"), "\n")
+	tutorials := strings.Join(between(t, tutorial(t), `<cluster name="ZCLUSTER" config_version="1">`, "</cluster>"),
+		"\n")
 	pages := map[string]*explain.Page{}
 	for name, text := range map[string]string{"ccs": string(file), "tutorial": tutorials} {
 		doc, err := config.Parse(name, []byte(text))

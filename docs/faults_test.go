@@ -16,8 +16,8 @@ import (
 
 const faultsPage = "docs/faults.md"
 
-// TestFaults_Cases compares the tables of docs/faults.md with the cases of both labs. go test ./docs -run TestFaults -update
-// rewrites them, with the results that make lab-all has left in bin/lab.
+// TestFaults_Cases compares the tables of docs/faults.md with the cases of both labs. go test ./docs -run TestFaults
+// -update rewrites them, with the results that make lab-all has left in bin/lab.
 func TestFaults_Cases(t *testing.T) {
 	atTop(t)
 	const head = "| case | what happens | what is right |"
@@ -51,7 +51,8 @@ func TestFaults_Agents(t *testing.T) {
 		for _, cell := range row[1:] {
 			for name := range strings.SplitSeq(cell, ", ") {
 				if files, _ := filepath.Glob("tools/*lab/cases/" + name); name != "none" && len(files) != 1 {
-					t.Errorf("%s names the case %q for %s; the labs have %d of that name", faultsPage, name, row[0], len(files))
+					t.Errorf("%s names the case %q for %s; the labs have %d of that name",
+						faultsPage, name, row[0], len(files))
 				}
 			}
 		}

@@ -53,7 +53,8 @@ func TestLanguage(t *testing.T) {
 		t.Fatalf("found %v in the example, want only %v", got, phrases[0])
 	}
 	check := func(name string, _ fs.DirEntry, err error) error {
-		if err != nil || strings.HasSuffix(name, "_test.go") || !slices.Contains([]string{".go", ".md", ".5", ".8"}, filepath.Ext(name)) {
+		if err != nil || strings.HasSuffix(name, "_test.go") ||
+			!slices.Contains([]string{".go", ".md", ".5", ".8"}, filepath.Ext(name)) {
 			return err
 		}
 		text, err := os.ReadFile(name)

@@ -36,7 +36,9 @@ func TestCommands(t *testing.T) {
 		for i, l := range e.Links {
 			links[i] = "`" + l + "`"
 		}
-		want = append(want, fmt.Sprintf("| [`%s`](../man/%s.%d) | %s | %s |", e.Name, e.Name, e.Section, e.Summary, strings.Join(links, " ")))
+		want = append(want,
+			fmt.Sprintf("| [`%s`](../man/%s.%d) | %s | %s |",
+				e.Name, e.Name, e.Section, e.Summary, strings.Join(links, " ")))
 	}
 	if goldentest.Updating() {
 		if err := os.WriteFile(page, []byte(before+head+strings.Join(want, "\n")+end+after), 0o644); err != nil {
@@ -94,7 +96,8 @@ func TestDemo(t *testing.T) {
 		}
 		acts = append(acts, act)
 	}
-	want := []string{"start of all nodes", "relocate by clusvcadm", "web server killed", "CNODE1 frozen", `CNODE1 back, nofailback="1"`, `nofailback="0"`}
+	want := []string{"start of all nodes", "relocate by clusvcadm", "web server killed", "CNODE1 frozen",
+		`CNODE1 back, nofailback="1"`, `nofailback="0"`}
 	if diff := cmp.Diff(want, acts); !found || diff != "" {
 		t.Errorf("the acts in docs/demo.md (-want +got):\n%s", diff)
 	}

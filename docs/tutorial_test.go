@@ -89,7 +89,8 @@ func TestTutorial_Configuration(t *testing.T) {
 	out, status := onNobody(t, root, "ccs_config_validate")
 	// The tutorial speaks of this warning.
 	warnings := strings.Count(out, "warning: ")
-	if status != 0 || !strings.HasSuffix(out, "Configuration validates\n") || warnings != 1 || !strings.Contains(out, "[volume-unmanaged: ") {
+	if status != 0 || !strings.HasSuffix(out, "Configuration validates\n") || warnings != 1 ||
+		!strings.Contains(out, "[volume-unmanaged: ") {
 		t.Errorf("ccs_config_validate: status %d: %s", status, out)
 	}
 	out, status = onNobody(t, root, "haobox", "explain")
@@ -114,8 +115,10 @@ func TestTutorial_Commands(t *testing.T) {
 	for _, line := range tutorial(t) {
 		command, _, _ := strings.Cut(strings.TrimPrefix(line, "$ "), "#")
 		words := strings.Fields(command)
-		if len(words) == 0 || strings.HasPrefix(line, " ") || strings.ContainsAny(words[0], "<[:") || strings.Contains(command, "..") ||
-			!strings.Contains(line, "#") && !slices.ContainsFunc(applets.All(), func(e applet.Entry) bool { return e.Answers(words[0]) }) {
+		if len(words) == 0 || strings.HasPrefix(line, " ") || strings.ContainsAny(words[0], "<[:") ||
+			strings.Contains(command, "..") ||
+			!strings.Contains(line, "#") &&
+				!slices.ContainsFunc(applets.All(), func(e applet.Entry) bool { return e.Answers(words[0]) }) {
 			continue // what a command prints, or a part of cluster.conf
 		}
 		switch {
@@ -129,7 +132,8 @@ func TestTutorial_Commands(t *testing.T) {
 		}
 		asked++
 		out, status := onNobody(t, t.TempDir(), words...)
-		for _, fault := range []string{"sage:", "not defined", "unknown option", "invalid option", "no command", "Incorrect"} {
+		for _, fault := range []string{"sage:", "not defined", "unknown option", "invalid option", "no command",
+			"Incorrect"} {
 			if status == 0 && words[0] != "clustat" || strings.Contains(out, fault) {
 				t.Errorf("%q: status %d: %s", line, status, out)
 				break
@@ -152,7 +156,8 @@ func TestTutorial_Log(t *testing.T) {
 	seen := strings.Split(strings.ReplaceAll(string(golden), "10.77.0.100/24", "172.17.16.3/24"), "\n")
 	lines := tutorial(t)
 	for _, ends := range [][2]string{
-		{"[apache] Monitoring Service apache:ZHA-WEB > Service Is Not Running", "Service service:ZHA_WEBSERVICE is recovering"},
+		{"[apache] Monitoring Service apache:ZHA-WEB > Service Is Not Running",
+			"Service service:ZHA_WEBSERVICE is recovering"},
 		{"Recovering failed service service:ZHA_WEBSERVICE", "Service service:ZHA_WEBSERVICE started"},
 	} {
 		for _, line := range between(t, lines, ends[0], ends[1]) {

@@ -13,7 +13,8 @@ func TestHead(t *testing.T) {
 	for _, tc := range []struct {
 		write, want string
 		dropped     bool
-	}{{"abc", "abc", false}, {"de", "abcde", false}, {"", "abcde", false}, {"fg", "abcde", true}, {"h", "abcde", true}} {
+	}{{"abc", "abc", false}, {"de", "abcde", false}, {"", "abcde", false}, {"fg", "abcde", true},
+		{"h", "abcde", true}} {
 		if n, err := fmt.Fprint(&h, tc.write); n != len(tc.write) || err != nil {
 			t.Errorf("write %q: %d, %v", tc.write, n, err)
 		}

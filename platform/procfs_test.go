@@ -4,7 +4,9 @@ import "testing"
 
 func TestUnescapePath(t *testing.T) {
 	t.Parallel()
-	for in, want := range map[string]string{"/a": "/a", `/a\040b`: "/a b", `/a\134040`: `/a\040`, `/a\0`: `/a\0`, `\999x`: `\999x`} {
+	for in, want := range map[string]string{
+		"/a": "/a", `/a\040b`: "/a b", `/a\134040`: `/a\040`, `/a\0`: `/a\0`, `\999x`: `\999x`,
+	} {
 		if got := UnescapePath(in); got != want {
 			t.Errorf("%s: %q, want %q", in, got, want)
 		}

@@ -45,12 +45,14 @@ var general = [...]struct {
 }{
 	{getopt.Option{Name: "help"}, "", "print this text"},
 	{getopt.Option{Name: "file", Short: "f", Arity: getopt.Required}, " FILE", "work on this cluster.conf"},
-	{getopt.Option{Name: "host", Short: "h", Arity: getopt.Required}, " HOST", "work on that of a node, through its ricci (localhost)"},
+	{getopt.Option{Name: "host", Short: "h", Arity: getopt.Required}, " HOST",
+		"work on that of a node, through its ricci (localhost)"},
 	{getopt.Option{Name: "sync"}, "", "send it to all its nodes afterwards"},
 	{getopt.Option{Name: "activate"}, "", "with --sync: let the running cluster use it"},
 	{getopt.Option{Name: "ignore", Short: "i"}, "", "write the configuration even if it has errors"},
 	{getopt.Option{Name: "backup", Short: "b"}, "", "keep the old one in ~/.ccs/backup"},
-	{getopt.Option{Name: "password", Short: "p", Arity: getopt.Required}, " PASSWORD", "that of the user ricci, which others can read here then"},
+	{getopt.Option{Name: "password", Short: "p", Arity: getopt.Required}, " PASSWORD",
+		"that of the user ricci, which others can read here then"},
 	{riccihost.FingerprintOption, " [HOST=]SHA256", "accept this certificate of a node, and ask about none"},
 	{getopt.Option{Name: "usealt"}, "", "try a node's alternate name if it does not answer"},
 	{getopt.Option{Name: "debug", Short: "d"}, "", "print what is sent to ricci, and its answers"},
@@ -163,7 +165,8 @@ func (t *tool) parse(args []string) (command *edit.Command, words []string, err 
 
 // checkOptions refuses options that do not go with the command, which may be nil.
 func (t *tool) checkOptions(command *edit.Command) error {
-	for _, only := range [][2]string{{"nodeid", "addnode"}, {"votes", "addnode"}, {"nounfence", "addfenceinst"}, {"noenable", "start"}, {"nodisable", "stop"}} {
+	for _, only := range [][2]string{{"nodeid", "addnode"}, {"votes", "addnode"}, {"nounfence", "addfenceinst"},
+		{"noenable", "start"}, {"nodisable", "stop"}} {
 		if t.has(only[0]) && (command == nil || strings.TrimSuffix(command.Name, "all") != only[1]) {
 			return fmt.Errorf("--%s is for --%s", only[0], only[1])
 		}
@@ -353,7 +356,8 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 		return nil, fail("ccs: %s already exists: -i replaces it", place)
 	}
 	doc := config.Create(place, name, 0, false, "")
-	if i := slices.IndexFunc(config.Validate(doc, config.Options{}).Issues, func(i config.Issue) bool { return i.Class == config.Schema }); i >= 0 {
+	if i := slices.IndexFunc(config.Validate(doc, config.Options{}).Issues,
+		func(i config.Issue) bool { return i.Class == config.Schema }); i >= 0 {
 		return nil, fail("ccs: no cluster can be called '%s': a name has 1 to 15 characters", name)
 	}
 	if old != nil {
@@ -363,7 +367,9 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 }
 
 // change is an edit, and what there is to say of it before it is written.
-func (t *tool) change(c *edit.Command, old *xmldoc.Document, args []string) (now *xmldoc.Document, said string, err error) {
+func (t *tool) change(
+	c *edit.Command, old *xmldoc.Document, args []string,
+) (now *xmldoc.Document, said string, err error) {
 	now = old.Clone()
 	if said, err = c.Edit(now, args); err != nil {
 		return nil, "", err
@@ -375,7 +381,8 @@ func (t *tool) change(c *edit.Command, old *xmldoc.Document, args []string) (now
 	fault, open, warnings := config.Brought(old, now)
 	switch {
 	case fault != nil && !t.has("ignore"):
-		return nil, "", fail("Validation Failure, unable to modify configuration file (use -i to ignore this error): %v", fault)
+		return nil, "",
+			fail("Validation Failure, unable to modify configuration file (use -i to ignore this error): %v", fault)
 	case fault != nil:
 		t.say("this error was ignored: %v", fault)
 	case open != nil:
@@ -416,7 +423,9 @@ func (t *tool) backup(doc *xmldoc.Document) error {
 		return fail("ccs: keep a backup: HOME is not set")
 	}
 	dir := path.Join(home, ".ccs", "backup")
-	name := path.Join(dir, fmt.Sprintf("%s-%s-%s.conf", strings.ReplaceAll(doc.Root.Get("name"), "/", "_"), doc.Root.Get("config_version"), t.env.Clock.Now().Format("20060102-150405")))
+	name := path.Join(dir,
+		fmt.Sprintf("%s-%s-%s.conf", strings.ReplaceAll(doc.Root.Get("name"), "/", "_"),
+			doc.Root.Get("config_version"), t.env.Clock.Now().Format("20060102-150405")))
 	err := t.env.FS.MkdirAll(dir, 0o700)
 	if err == nil {
 		err = t.env.FS.WriteFile(name, doc.Bytes(), 0o600)

@@ -27,7 +27,9 @@ func (t *tool) host() string {
 func (t *tool) ricci(conf *xmldoc.Document) *riccihost.Client {
 	c := t.client
 	if c == nil {
-		c = &riccihost.Client{Env: t.env, Password: t.set["password"], Debug: t.has("debug"), Fingerprints: t.fingerprints}
+		c = &riccihost.Client{
+			Env: t.env, Password: t.set["password"], Debug: t.has("debug"), Fingerprints: t.fingerprints,
+		}
 		t.client = c
 	}
 	c.Cluster = ""
@@ -137,7 +139,9 @@ func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 	case v.Refusal != nil:
 		return nil, fail("ccs: nothing was changed, because %v", v.Refusal)
 	case silent > 0 && t.has("activate") && !t.has("ignore"):
-		return nil, fail("ccs: nothing was changed, because %d of %d nodes could not be asked: mend that, or -i goes on without them", silent, len(all))
+		return nil,
+			fail("ccs: nothing was changed, because %d of %d nodes could not be asked: "+
+				"mend that, or -i goes on without them", silent, len(all))
 	}
 	for _, line := range v.Notes {
 		t.say("%s", line)
@@ -148,7 +152,9 @@ func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 // sync sends a configuration to hosts, and with --activate has the running cluster use it.
 func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 	conf := config.Decode(doc)
-	errs := t.ricci(doc).Each(t.ctx, hosts, func(s *riccihost.Session) error { return s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true)) })
+	errs := t.ricci(doc).Each(t.ctx, hosts, func(s *riccihost.Session) error {
+		return s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true))
+	})
 	failed := t.report(errs) + len(conf.Nodes) - len(hosts)
 	if !t.has("activate") {
 		return exit.With(min(failed, exitFailed))
@@ -196,7 +202,8 @@ func (t *tool) check(doc *xmldoc.Document) error {
 		case other == nil:
 			return fmt.Errorf("%s has no configuration", s.Host)
 		case string(config.Dump(other)) != want:
-			return fmt.Errorf("%s has another configuration: its version is %s, that of %s is %s", s.Host, other.Root.Get("config_version"), doc.Name, doc.Root.Get("config_version"))
+			return fmt.Errorf("%s has another configuration: its version is %s, that of %s is %s",
+				s.Host, other.Root.Get("config_version"), doc.Name, doc.Root.Get("config_version"))
 		}
 		return nil
 	})
@@ -220,9 +227,13 @@ func (t *tool) startStop(what string, conf *xmldoc.Document) error {
 	if all {
 		hosts = nodes(conf)
 	}
-	done, function, vars := "Started", "start_node", []ricci.Var{ricci.Bool("cluster_startup", all), ricci.Bool("enable_services", !t.has("noenable"))}
+	done := "Started"
+	function := "start_node"
+	vars := []ricci.Var{ricci.Bool("cluster_startup", all), ricci.Bool("enable_services", !t.has("noenable"))}
 	if what == "stop" {
-		done, function, vars = "Stopped", "stop_node", []ricci.Var{ricci.Bool("cluster_shutdown", all), ricci.Bool("disable_services", !t.has("nodisable"))}
+		done = "Stopped"
+		function = "stop_node"
+		vars = []ricci.Var{ricci.Bool("cluster_shutdown", all), ricci.Bool("disable_services", !t.has("nodisable"))}
 	}
 	errs := t.ricci(conf).Each(t.ctx, hosts, func(s *riccihost.Session) error {
 		_, err := s.Call(function, vars...)

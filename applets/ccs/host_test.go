@@ -24,7 +24,8 @@ func TestHosts(t *testing.T) {
 	// uses checks which version the daemons of the first node have activated.
 	uses := func(version int) {
 		t.Helper()
-		if conf := first.Read(config.RunningPath); !strings.Contains(conf, fmt.Sprintf(`config_version="%d"`, version)) {
+		if conf := first.Read(
+			config.RunningPath); !strings.Contains(conf, fmt.Sprintf(`config_version="%d"`, version)) {
 			t.Errorf("want version %d in use, not\n%s", version, conf)
 		}
 	}
@@ -41,12 +42,14 @@ func TestHosts(t *testing.T) {
 	}
 	expect := func(want string, status int, stdin string, args ...string) {
 		t.Helper()
-		if got, code := run(stdin, args...); code != status || !strings.Contains(got, want) || want == "" && got != "" {
+		if got, code := run(stdin, args...); code != status || !strings.Contains(got, want) ||
+			want == "" && got != "" {
 			t.Errorf("ccs %s: status %d, want %d and %q\n%s", strings.Join(args, " "), code, status, want, got)
 		}
 	}
 	expect("authenticate to ricci on "+a+": wrong password", 1, "yes\nwrong\n", "-h", a, "--lsnodes")
-	expect("the cluster.conf of "+a+" does not exist; --createcluster makes a new one", 1, secret+"\n", "-h", a, "--lsnodes")
+	expect("the cluster.conf of "+a+" does not exist; --createcluster makes a new one", 1, secret+"\n", "-h",
+		a, "--lsnodes")
 	// From here on the certificate is enough.
 	expect("", 0, "", "-h", a, "--createcluster", "ZCLUSTER")
 	expect("already exists: -i replaces it", 1, "", "-h", a, "--createcluster", "ZCLUSTER")
@@ -78,7 +81,8 @@ func TestHosts(t *testing.T) {
 
 	// What the running cluster cannot take is written nowhere.
 	expect("node "+b+" is removed, but it is a member", 1, "", "-h", a, "-i", "--rmnode", b, "--sync", "--activate")
-	expect("the port changes from 5405 to 5415", 1, "", "-h", a, "--setcman", "two_node=1", "expected_votes=1", "port=5415")
+	expect("the port changes from 5405 to 5415", 1, "", "-h", a, "--setcman", "two_node=1",
+		"expected_votes=1", "port=5415")
 	expect("All nodes in sync.\n", 0, "", "-h", a, "--checkconf")
 
 	// Of two people who change the same version, one does it again.
@@ -108,7 +112,8 @@ func TestHosts(t *testing.T) {
 
 	// A file is sent, and spread.
 	out, _ := run("", "-h", a, "--getconf")
-	if err := errors.Join(env.FS.WriteFile("/c.conf", []byte(out), 0o600), env.FS.WriteFile("/old.conf", []byte(out), 0o600)); err != nil {
+	if err := errors.Join(env.FS.WriteFile("/c.conf", []byte(out), 0o600),
+		env.FS.WriteFile("/old.conf", []byte(out), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	expect("", 0, "", "-f", "/c.conf", "--incversion")
@@ -124,9 +129,11 @@ func TestHosts(t *testing.T) {
 	// What is sent can be seen, without passwords.
 	for _, edit := range [][]string{
 		{"--addfencedev", "F", "agent=fence_zvmip", "passwd=hush"},
-		{"--addresource", "netfs", "name=n", "host=h", "export=//h/e", "mountpoint=/mnt", "fstype=cifs", "options=username=u,password=hush"},
+		{"--addresource", "netfs", "name=n", "host=h", "export=//h/e", "mountpoint=/mnt", "fstype=cifs",
+			"options=username=u,password=hush"},
 	} {
-		if out, _ := run("", append([]string{"-h", a, "-d"}, edit...)...); strings.Contains(out, "hush") || !strings.Contains(out, "set_cluster.conf") {
+		if out, _ := run("", append([]string{"-h", a, "-d"}, edit...)...); strings.Contains(out, "hush") ||
+			!strings.Contains(out, "set_cluster.conf") {
 			t.Errorf("%s -d prints\n%s", edit[0], out)
 		}
 	}
@@ -139,9 +146,11 @@ func TestHosts(t *testing.T) {
 
 	// A node that does not answer keeps the new version from being activated.
 	second.StopListener()
-	expect("nothing was changed, because 1 of 2 nodes could not be asked: mend that, or -i goes on without them", 1, "", "-h", a, "--sync", "--activate")
+	expect("nothing was changed, because 1 of 2 nodes could not be asked: mend that, or -i goes on without them", 1,
+		"", "-h", a, "--sync", "--activate")
 	uses(5)
-	expect("Unable to connect to "+b+", make sure the ricci server is started", 1, "", "-h", a, "-i", "--sync", "--activate")
+	expect("Unable to connect to "+b+", make sure the ricci server is started", 1, "", "-h", a, "-i",
+		"--sync", "--activate")
 	uses(12)
 
 	// A machine that says to be the second node does not get the password.

@@ -25,16 +25,19 @@ func TestCluster(t *testing.T) {
 	m := systemdtest.Start(t, systemdtest.Options{
 		Files: map[string]string{"/etc/hosts": "127.0.0.1 localhost\n10.77.0.1 n1\n"},
 		Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t)},
-		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; rm -rf $ROOT/etc/cluster $ROOT/usr/share/cluster",
+		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; " +
+			"rm -rf $ROOT/etc/cluster $ROOT/usr/share/cluster",
 	})
 	sh := func(want, command string) {
 		t.Helper()
-		out, err := m.Command("timeout", strconv.Itoa(int(patience.Seconds())), "sh", "-ec", "export HOME=/root; "+command).CombinedOutput()
+		out, err := m.Command("timeout", strconv.Itoa(int(patience.Seconds())), "sh", "-ec",
+			"export HOME=/root; "+command).CombinedOutput()
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("%s: %v, want %q\n%s", command, err, want, out)
 		}
 	}
-	sh("", "haobox install --no-copy --force; systemd-sysusers haobox.conf; echo 'ricci:secret-7F' | chpasswd; systemctl daemon-reload; systemctl start haobox-ricci")
+	sh("", "haobox install --no-copy --force; systemd-sysusers haobox.conf; echo 'ricci:secret-7F' | chpasswd; "+
+		"systemctl daemon-reload; systemctl start haobox-ricci")
 	sh("n1 password: ", "echo secret-7F | ccs -h n1 --createcluster unit")
 	sh("Node n1 added.", "ccs -h n1 --addnode n1; ccs -h n1 --settotem token=1000")
 	sh("All nodes in sync.", "ccs -h n1 --checkconf")

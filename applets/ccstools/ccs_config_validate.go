@@ -97,7 +97,8 @@ func (t *validateCmd) action(c *cli.Context) error {
 		return err
 	}
 	if l := c.String("loader"); c.IsSet("loader") && l != loader {
-		return exit.Errorf(validateExitError, "Unable to get the configuration: the loader '%s' is not known, there is %s", l, loader)
+		return exit.Errorf(validateExitError,
+			"Unable to get the configuration: the loader '%s' is not known, there is %s", l, loader)
 	}
 	doc, err := t.load(c)
 	if err != nil {
@@ -121,7 +122,8 @@ func exclusive(c *cli.Context, names ...string) error {
 		switch {
 		case !c.IsSet(n):
 		case given != "":
-			return exit.Errorf(validateExitError, "Error: invalid options. -%s can not be set together with -%s", given, n)
+			return exit.Errorf(validateExitError, "Error: invalid options. -%s can not be set together with -%s",
+				given, n)
 		default:
 			given = n
 		}
@@ -165,7 +167,8 @@ func (t *validateCmd) newer(c *cli.Context, doc *xmldoc.Document) error {
 	}
 	running, err := strconv.Atoi(c.String("newer-than"))
 	if err != nil {
-		return exit.Errorf(validateExitError, "Error: invalid options. -R needs a number, not '%s'", c.String("newer-than"))
+		return exit.Errorf(validateExitError, "Error: invalid options. -R needs a number, not '%s'",
+			c.String("newer-than"))
 	}
 	offered, err := strconv.Atoi(doc.Root.Get("config_version"))
 	if err != nil {
@@ -187,7 +190,8 @@ func (t *validateCmd) temporary(c *cli.Context, doc *xmldoc.Document) error {
 		return nil
 	}
 	if _, err := t.env.FS.Lstat(tmp); err == nil && !c.Bool("overwrite") {
-		return exit.Errorf(validateExitError, "Selected temporary file %s already exists\nUse -o to force overwrite (dangerous)", tmp)
+		return exit.Errorf(validateExitError,
+			"Selected temporary file %s already exists\nUse -o to force overwrite (dangerous)", tmp)
 	}
 	host, _ := t.env.Hostname()
 	if err := t.env.FS.WriteFile(tmp, config.Dump(config.Loaded(doc, host)), 0o600); err != nil {

@@ -82,6 +82,7 @@ func (t *validateCmd) readable(doc *xmldoc.Document) {
 		return
 	}
 	if e, attr := config.Decode(doc).Password(); e != nil {
-		fmt.Fprintf(t.env.Stderr, "%v: %s/@%s: warning: all users can read the passwords in this file: chmod o-r %s\n", e.AttrPos(attr), e.Path(), attr, doc.Name)
+		fmt.Fprintf(t.env.Stderr, "%v: %s/@%s: warning: all users can read the passwords in this file: chmod o-r %s\n",
+			e.AttrPos(attr), e.Path(), attr, doc.Name)
 	}
 }

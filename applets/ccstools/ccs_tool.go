@@ -45,7 +45,8 @@ const (
 func runTool(ctx context.Context, env platform.Env, args []string) error {
 	t := &toolCmd{env: env}
 	app := &cli.App{
-		Name: toolName, Usage: toolSummary, UsageText: toolName + " [-h | -V | -verbose] COMMAND [options] [arguments]",
+		Name: toolName, Usage: toolSummary,
+		UsageText: toolName + " [-h | -V | -verbose] COMMAND [options] [arguments]",
 		Flags: []cli.Flag{
 			// With a command of this name the library adds no such option.
 			&cli.BoolFlag{Name: "help", Aliases: []string{"h"}, Usage: "print the commands"},
@@ -57,7 +58,8 @@ func runTool(ctx context.Context, env platform.Env, args []string) error {
 	}
 	words := args[1:]
 	global := 0
-	for global < len(words) && slices.Contains([]string{"-h", "--help", "-help", "-V", "-verbose", "--verbose"}, words[global]) {
+	for global < len(words) &&
+		slices.Contains([]string{"-h", "--help", "-help", "-V", "-verbose", "--verbose"}, words[global]) {
 		global++
 	}
 	line := append([]string{toolName}, words[:global]...)
@@ -139,7 +141,8 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 		fault = open
 	}
 	if fault != nil {
-		return exit.Errorf(toolExitFailed, "ccs_tool: nothing was changed, because the file would be invalid: %v", fault)
+		return exit.Errorf(toolExitFailed, "ccs_tool: nothing was changed, because the file would be invalid: %v",
+			fault)
 	}
 	if err := t.output(c, doc); err != nil {
 		return err
@@ -151,7 +154,9 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 		fmt.Fprintln(t.env.Stderr, "ccs_tool: "+hint)
 	}
 	if open != nil {
-		fmt.Fprintf(t.env.Stderr, "ccs_tool: warning: the file was changed, but it needs another edit before the cluster can use it: %v\n", open)
+		fmt.Fprintf(t.env.Stderr,
+			"ccs_tool: warning: the file was changed, but it needs another edit before the cluster can use it: %v\n",
+			open)
 	}
 	return nil
 }
@@ -167,7 +172,8 @@ func fitTwoNode(old, doc *xmldoc.Document) string {
 		doc.Root.Child("cman").RemoveAttr("expected_votes")
 		return "two_node and expected_votes were removed, because the cluster no longer has two nodes"
 	case !conf.Cman.TwoNode && nodes == 2 && conf.NodeVotes() == 2 && conf.Quorumd == nil:
-		return `with two nodes, one alone has no quorum; if no third one follows, run "ccs --setcman two_node=1 expected_votes=1"`
+		return `with two nodes, one alone has no quorum; ` +
+			`if no third one follows, run "ccs --setcman two_node=1 expected_votes=1"`
 	}
 	return ""
 }
@@ -185,7 +191,8 @@ func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 	target := config.Target(t.env.FS, out)
 	info, err := t.env.FS.Stat(target)
 	if err == nil && !info.Mode().IsRegular() {
-		return exit.Errorf(toolExitFailed, "ccs_tool: write the configuration: %s is not a file; use -o - for standard output", out)
+		return exit.Errorf(toolExitFailed,
+			"ccs_tool: write the configuration: %s is not a file; use -o - for standard output", out)
 	}
 	if old, err := t.env.FS.ReadFile(target); err == nil {
 		if err := t.env.FS.WriteFile(out+".old", old, info.Mode().Perm()); err != nil {

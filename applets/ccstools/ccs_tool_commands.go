@@ -18,7 +18,8 @@ func inFlag() cli.Flag {
 
 func editFlags(more ...cli.Flag) []cli.Flag {
 	return append([]cli.Flag{inFlag(),
-		&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "write to `FILE`, - for standard output"}}, more...)
+		&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "write to `FILE`, - for standard output"}},
+		more...)
 }
 
 func str(long, short, usage string) cli.Flag {
@@ -32,20 +33,27 @@ func boolean(long, short, usage string) cli.Flag {
 func (t *toolCmd) commands() []*cli.Command {
 	list := []*cli.Command{
 		{Name: "help", Usage: "print the commands", Action: cli.ShowAppHelp},
-		{Name: "query", Usage: "print the result of an XPath query on the configuration", ArgsUsage: "XPATH", Action: t.query,
-			Flags: []cli.Flag{boolean("lite", "n", "use the reduced path language")}},
+		{Name: "query", Usage: "print the result of an XPath query on the configuration", ArgsUsage: "XPATH",
+			Action: t.query,
+			Flags:  []cli.Flag{boolean("lite", "n", "use the reduced path language")}},
 		{Name: "addnode", Usage: "add a node", ArgsUsage: "NAME [name=value...]", Action: t.addNode,
 			Flags: editFlags(str("nodeid", "n", "the node's `ID`"), str("votes", "v", "its `VOTES` (1)"),
-				str("altname", "a", "its `NAME` on the second ring"), str("fence", "f", "the `DEVICE` that fences it"))},
-		{Name: "addfence", Usage: "add a fence device", ArgsUsage: "NAME AGENT [name=value...]", Action: t.addPlain("fence", "agent"), Flags: editFlags()},
+				str("altname", "a", "its `NAME` on the second ring"),
+				str("fence", "f", "the `DEVICE` that fences it"))},
+		{Name: "addfence", Usage: "add a fence device", ArgsUsage: "NAME AGENT [name=value...]",
+			Action: t.addPlain("fence", "agent"), Flags: editFlags()},
 		{Name: "addservice", Usage: "add a service", ArgsUsage: "NAME [name=value...]", Action: t.addPlain("service"),
-			Flags: editFlags(str("domain", "d", "its failover `DOMAIN`"), str("autostart", "a", "0 or 1"), str("exclusive", "x", "0 or 1"), str("recovery", "r", "its `POLICY`"))},
-		{Name: "addscript", Usage: "add a shared script", ArgsUsage: "NAME FILE [name=value...]", Action: t.addPlain("script", "file"), Flags: editFlags()},
-		{Name: "addip", Usage: "add a shared address", ArgsUsage: "ADDRESS [name=value...]", Action: t.addPlain("ip"), Flags: editFlags()},
+			Flags: editFlags(str("domain", "d", "its failover `DOMAIN`"), str("autostart", "a", "0 or 1"),
+				str("exclusive", "x", "0 or 1"), str("recovery", "r", "its `POLICY`"))},
+		{Name: "addscript", Usage: "add a shared script", ArgsUsage: "NAME FILE [name=value...]",
+			Action: t.addPlain("script", "file"), Flags: editFlags()},
+		{Name: "addip", Usage: "add a shared address", ArgsUsage: "ADDRESS [name=value...]", Action: t.addPlain("ip"),
+			Flags: editFlags()},
 		{Name: "addfs", Usage: "add a shared file system", ArgsUsage: "NAME DEVICE MOUNTPOINT [name=value...]",
 			Action: t.addPlain("fs", "device", "mountpoint"), Flags: editFlags()},
 		{Name: "addfdomain", Usage: "add a failover domain", ArgsUsage: "NAME NODE[:PRIORITY]...", Action: t.addDomain,
-			Flags: editFlags(boolean("restricted", "r", "the service runs only on these nodes"), boolean("ordered", "p", "the nodes have priorities"),
+			Flags: editFlags(boolean("restricted", "r", "the service runs only on these nodes"),
+				boolean("ordered", "p", "the nodes have priorities"),
 				boolean("nofailback", "f", "no move to a better node"))},
 		t.list("lsnode", "list the nodes", lsNode),
 		t.list("lsfence", "list the fence devices", lsFence),
@@ -55,13 +63,19 @@ func (t *toolCmd) commands() []*cli.Command {
 		t.list("lsfs", "list the shared file systems", lsResource("fs", "Name", "Mountpoint", "mountpoint")),
 		t.list("lsfdomains", "list the failover domains", lsDomains),
 		{Name: "create", Usage: "make a new configuration", ArgsUsage: "NAME", Action: t.create,
-			Flags: []cli.Flag{boolean("two-node", "2", "a cluster of two nodes without a quorum disk"), str("nodes", "n", "with `N` nodes"),
+			Flags: []cli.Flag{boolean("two-node", "2", "a cluster of two nodes without a quorum disk"),
+				str("nodes", "n", "with `N` nodes"),
 				str("fence", "f", "with a fence device of `AGENT`"), inFlag()}},
 		{Name: "addnodeids", Usage: "give an id to every node without one", Action: t.addNodeIDs,
-			Flags: editFlags(str("start", "n", "count from `START` (1)"), str("multicast", "m", "also set the multicast `ADDRESS`"), boolean("verbose", "v", "print the ids"))},
+			Flags: editFlags(str("start", "n", "count from `START` (1)"),
+				str("multicast", "m", "also set the multicast `ADDRESS`"), boolean("verbose", "v", "print the ids"))},
 	}
 	for _, k := range config.Kinds() {
-		list = append(list, &cli.Command{Name: "del" + k.Word, Usage: "delete a " + k.What, ArgsUsage: "NAME", Action: t.remove(k), Flags: editFlags()})
+		list = append(list,
+			&cli.Command{
+				Name: "del" + k.Word, Usage: "delete a " + k.What, ArgsUsage: "NAME", Action: t.remove(k),
+				Flags: editFlags(),
+			})
 	}
 	for _, c := range list {
 		c.OnUsageError = usageError
@@ -82,8 +96,9 @@ func (t *toolCmd) addNode(c *cli.Context) error {
 		return err
 	}
 	return t.edit(c, func(doc *xmldoc.Document) error {
-		return config.AddNode(doc, config.NewNode{Name: c.Args().First(), ID: c.String("nodeid"), Votes: c.String("votes"),
-			AltName: c.String("altname"), Fence: c.String("fence"), FenceArgs: more})
+		return config.AddNode(doc,
+			config.NewNode{Name: c.Args().First(), ID: c.String("nodeid"), Votes: c.String("votes"),
+				AltName: c.String("altname"), Fence: c.String("fence"), FenceArgs: more})
 	})
 }
 
@@ -156,7 +171,8 @@ func (t *toolCmd) create(c *cli.Context) error {
 	}
 	nodes, err := strconv.Atoi(cmp.Or(c.String("nodes"), "0"))
 	if err != nil || nodes < 0 || nodes > 255 {
-		return exit.Errorf(toolExitFailed, "ccs_tool create: -n needs a number of nodes from 0 to 255, not '%s'", c.String("nodes"))
+		return exit.Errorf(toolExitFailed, "ccs_tool create: -n needs a number of nodes from 0 to 255, not '%s'",
+			c.String("nodes"))
 	}
 	doc := config.Create(file, c.Args().First(), nodes, c.Bool("two-node"), c.String("fence"))
 	for _, i := range config.Validate(doc, config.Options{}).Issues {
@@ -170,7 +186,8 @@ func (t *toolCmd) create(c *cli.Context) error {
 func (t *toolCmd) addNodeIDs(c *cli.Context) error {
 	start, err := strconv.Atoi(cmp.Or(c.String("start"), "1"))
 	if err != nil || start < 1 {
-		return exit.Errorf(toolExitFailed, "ccs_tool addnodeids: -n needs a number from 1, not '%s'", c.String("start"))
+		return exit.Errorf(toolExitFailed, "ccs_tool addnodeids: -n needs a number from 1, not '%s'",
+			c.String("start"))
 	}
 	return t.edit(c, func(doc *xmldoc.Document) error {
 		config.AddNodeIDs(doc, start, func(node string, id int) {
@@ -179,7 +196,8 @@ func (t *toolCmd) addNodeIDs(c *cli.Context) error {
 			}
 		})
 		if !config.SetMulticast(doc, c.String("multicast")) {
-			fmt.Fprintln(t.env.Stderr, "WARNING: this configuration has no multicast address: it follows from the name of the cluster.")
+			fmt.Fprintln(t.env.Stderr,
+				"WARNING: this configuration has no multicast address: it follows from the name of the cluster.")
 			fmt.Fprintln(t.env.Stderr, "WARNING: use -m to set one if another cluster of that name is on the network.")
 		}
 		return nil

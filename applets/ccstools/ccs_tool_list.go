@@ -22,7 +22,8 @@ type listing struct {
 
 // list makes an ls command.
 func (t *toolCmd) list(name, usage string, show func(listing)) *cli.Command {
-	return &cli.Command{Name: name, Usage: usage, Flags: []cli.Flag{inFlag(), boolean("verbose", "v", "print the attributes too")},
+	return &cli.Command{Name: name, Usage: usage,
+		Flags: []cli.Flag{inFlag(), boolean("verbose", "v", "print the attributes too")},
 		Action: func(c *cli.Context) error {
 			doc, err := t.input(c)
 			if err == nil {
@@ -93,7 +94,8 @@ func lsService(l listing) {
 		if v, ok := e.Attr("recovery"); ok {
 			recovery = v
 		}
-		fmt.Fprintf(l.out, "%-32s       %3d       %3d %s\n", e.Get("name"), autostart, resource.Exclusive(e.Get("exclusive")), recovery)
+		fmt.Fprintf(l.out, "%-32s       %3d       %3d %s\n",
+			e.Get("name"), autostart, resource.Exclusive(e.Get("exclusive")), recovery)
 		l.properties(e, "name", "autostart", "exclusive", "recovery")
 	}
 }

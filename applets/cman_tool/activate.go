@@ -62,9 +62,12 @@ func (a *activation) run() error {
 			silent = append(silent, n.Name)
 		}
 	}
-	if silent != nil && slices.ContainsFunc(a.plan.Differences, func(d confchange.Difference) bool { return d.Class == confchange.Steps }) {
-		return a.refuse(fmt.Errorf("the change needs steps on all members, and no daemon answers on %s: start haobox-fenced there",
-			strings.Join(silent, ", ")))
+	if silent != nil && slices.ContainsFunc(a.plan.Differences, func(d confchange.Difference) bool {
+		return d.Class == confchange.Steps
+	}) {
+		return a.refuse(
+			fmt.Errorf("the change needs steps on all members, and no daemon answers on %s: start haobox-fenced there",
+				strings.Join(silent, ", ")))
 	}
 	a.order = rollout.Order{Version: a.cfg.Version, Limit: stepLimit + 2*a.cfg.Totem.Token,
 		Unchecked: a.has("D") && !strings.HasPrefix(a.set["D"], "f")}
@@ -80,7 +83,8 @@ func (a *activation) run() error {
 		steps = steps[i+1:]
 	}
 	if err := a.commit(steps); err != nil {
-		return a.die("Error loading configuration in corosync/cman: version %d is not in force everywhere: %v", a.cfg.Version, err)
+		return a.die("Error loading configuration in corosync/cman: version %d is not in force everywhere: %v",
+			a.cfg.Version, err)
 	}
 	return nil
 }
@@ -111,7 +115,9 @@ func (a *activation) commit(steps []confchange.Step) (err error) {
 	}
 	s, unknown := a.status()
 	if behind := a.behind(s); len(behind) > 0 {
-		err = cmp.Or(err, fmt.Errorf("no daemon could be told on %s: run \"cman_tool version -r -S\" there", strings.Join(behind, ", ")))
+		err = cmp.Or(err,
+			fmt.Errorf("no daemon could be told on %s: run \"cman_tool version -r -S\" there",
+				strings.Join(behind, ", ")))
 	}
 	return cmp.Or(err, unknown)
 }
@@ -125,7 +131,8 @@ func (a *activation) do(step confchange.Step, nodes ...cluster.NodeID) error {
 	if slices.Contains(nodes, local) {
 		working.Go(func() { own = a.step(o) })
 	}
-	answers := a.members.Ask(a.ctx, o, slices.DeleteFunc(slices.Clone(nodes), func(id cluster.NodeID) bool { return id == local }))
+	answers := a.members.Ask(a.ctx, o,
+		slices.DeleteFunc(slices.Clone(nodes), func(id cluster.NodeID) bool { return id == local }))
 	working.Wait()
 	answers[local] = own
 	var faults []string
@@ -163,7 +170,9 @@ func (a *activation) reloadCorosync() error {
 		return fmt.Errorf("reload corosync: %w; see its log", err)
 	}
 	told := a.before
-	told.Nodes = slices.DeleteFunc(slices.Clone(told.Nodes), func(n cluster.NodeStatus) bool { return !slices.Contains(a.nodes, n.ID) })
+	told.Nodes = slices.DeleteFunc(slices.Clone(told.Nodes), func(n cluster.NodeStatus) bool {
+		return !slices.Contains(a.nodes, n.ID)
+	})
 	return await(ctx, a.env.Clock, func() string {
 		if behind := a.behind(told); len(behind) > 0 {
 			return "corosync has not loaded it on " + strings.Join(behind, ", ") + "; see its log there"

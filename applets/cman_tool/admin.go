@@ -155,9 +155,11 @@ func waitsFor(s cluster.Status, strange []string) string {
 	}
 	switch {
 	case len(strange) > 0:
-		text += fmt.Sprintf(". %s can be reached, but corosync there does not join this one: is its byte order, version or configuration another one?", strings.Join(strange, ", "))
+		text += fmt.Sprintf(". %s can be reached, but corosync there does not join this one: "+
+			"is its byte order, version or configuration another one?", strings.Join(strange, ", "))
 	case s.TwoNode && len(missing) == 1:
-		text += fmt.Sprintf(`. To start without %s, make sure that it is off and run "cman_tool expected -e 1"`, missing[0])
+		text += fmt.Sprintf(`. To start without %s, make sure that it is off and run "cman_tool expected -e 1"`,
+			missing[0])
 	}
 	return text
 }

@@ -81,7 +81,8 @@ func Run(ctx context.Context, env platform.Env, args []string) error {
 		return err
 	}
 	if t.onCorosync() && !daemon.OnCorosync(t.env) {
-		return t.die("%s is for corosync; the nodes of the embedded engine (%s) come and go with their daemons", t.command, daemon.EngineVariable)
+		return t.die("%s is for corosync; the nodes of the embedded engine (%s) come and go with their daemons",
+			t.command, daemon.EngineVariable)
 	}
 	switch t.command {
 	case "join":
@@ -155,7 +156,8 @@ func (t *tool) cannotOpen(err error) error {
 		if !daemon.OnCorosync(t.env) {
 			return t.die(question)
 		}
-		return t.die("%s\n%s: corosync is not running on this node; start it with \"%s join\"", question, t.name, t.name)
+		return t.die("%s\n%s: corosync is not running on this node; start it with \"%s join\"",
+			question, t.name, t.name)
 	}
 	return t.die("Cannot open connection to cman: %v", err)
 }
@@ -192,7 +194,8 @@ func (t *tool) show() error {
 	}
 	var out string
 	if t.command == "nodes" {
-		out = cman.NodesText(s, cman.NodesOptions{Addresses: t.has("a"), Names: t.names, Format: t.format, Zone: cmdline.Zone(t.env)})
+		out = cman.NodesText(s,
+			cman.NodesOptions{Addresses: t.has("a"), Names: t.names, Format: t.format, Zone: cmdline.Zone(t.env)})
 	} else {
 		cfg, _ := t.load(config.RunningPath, "running configuration") // status also works without it
 		out = cman.StatusText(s, cfg)

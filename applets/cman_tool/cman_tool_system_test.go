@@ -69,7 +69,8 @@ func newLab(t *testing.T, o corotest.Options) *lab {
 			}
 		}
 		t.Cleanup(func() { // a daemon that cman_tool started is nobody's child
-			n.Command("sh", "-c", "kill -9 $(cat /run/corosync.pid /var/run/corosync.pid 2>/dev/null) 2>/dev/null").Run()
+			n.Command("sh", "-c", "kill -9 $(cat /run/corosync.pid /var/run/corosync.pid 2>/dev/null) 2>/dev/null").
+				Run()
 		})
 	}
 	return l
@@ -141,7 +142,8 @@ func golden(t *testing.T, name, got string) {
 // TestCluster takes two nodes through the life of a cluster.
 func TestCluster(t *testing.T) {
 	l := newLab(t, corotest.Options{})
-	for _, c := range []string{"status", "nodes", "version", "wait", "leave", "expected -e 1", "votes -v 1", "kill -n n2", "debug -d1"} {
+	for _, c := range []string{"status", "nodes", "version", "wait", "leave", "expected -e 1", "votes -v 1",
+		"kill -n n2", "debug -d1"} {
 		l.fails(1, c, 1, "cman_tool: Cannot open connection to cman, is it running ?")
 	}
 	// Two nodes wait for each other; to start one alone is for a person to say.
@@ -153,7 +155,8 @@ func TestCluster(t *testing.T) {
 	l.fails(1, "wait -q -t 2", 2, "cman_tool: Timed-out waiting for cluster")
 	l.ok(1, "expected -e 1")
 	l.ok(1, "wait -q -t 60")
-	if out := l.ok(1, "status"); !strings.Contains(out, "Nodes: 1\n") || !strings.Contains(out, "Flags: 2node \n") || !strings.Contains(out, "Quorum: 1  \n") {
+	if out := l.ok(1, "status"); !strings.Contains(out, "Nodes: 1\n") || !strings.Contains(out, "Flags: 2node \n") ||
+		!strings.Contains(out, "Quorum: 1  \n") {
 		t.Errorf("alone:\n%s", out)
 	}
 	l.ok(2, "join -w -q -t 60")
@@ -182,7 +185,8 @@ func TestCluster(t *testing.T) {
 	l.fails(1, "expected -e 1", 1, "cman_tool: can't set expected votes: Invalid argument")
 	l.fails(1, "votes -v 4294967297", 1, "argument to v (4294967297) is not an integer")
 	l.fails(1, "votes -v 1 -n nobody", 1, "Can't set votes for node nobody : Node is not yet a cluster member")
-	if _, errs, code := l.run(1, "kill -n nobody"); code != 0 || errs != "Can't kill node nobody : Node is not yet a cluster member\n" {
+	if _, errs, code := l.run(1,
+		"kill -n nobody"); code != 0 || errs != "Can't kill node nobody : Node is not yet a cluster member\n" {
 		t.Errorf("kill a stranger: exit %d, %q", code, errs)
 	}
 
@@ -193,7 +197,8 @@ func TestCluster(t *testing.T) {
 	}
 	l.fails(1, "version -r", 1, "ccs_sync failed.")
 	// Nobody listens on node 2, so it is done there by hand.
-	if _, errs, code := l.run(1, "version -r -S"); code != 1 || !strings.Contains(errs, `on n2: run "cman_tool version -r -S" there`) {
+	if _, errs, code := l.run(1,
+		"version -r -S"); code != 1 || !strings.Contains(errs, `on n2: run "cman_tool version -r -S" there`) {
 		t.Errorf("without daemons: exit %d, %q", code, errs)
 	}
 	l.ok(2, "version -r -S")
@@ -284,7 +289,8 @@ func (l *lab) listen(id int) (stop func()) {
 			n := l.Nodes[id-1]
 			cmd := n.Command(l.bin, "cman_tool", "version", "step")
 			in, _ := json.Marshal(o)
-			cmd.Stdin, cmd.Env = bytes.NewReader(in), append(os.Environ(), "COROSYNC_CLUSTER_CONFIG_FILE="+n.Dir+"/cluster.conf")
+			cmd.Stdin = bytes.NewReader(in)
+			cmd.Env = append(os.Environ(), "COROSYNC_CLUSTER_CONFIG_FILE="+n.Dir+"/cluster.conf")
 			if out, err := cmd.Output(); err != nil || json.Unmarshal(out, &a) != nil {
 				a.Error = fmt.Sprint(err, string(out))
 			}
@@ -364,7 +370,8 @@ func TestJoin_Refusals(t *testing.T) {
 	l.fails(1, "join -Dnone", 1, "nodeid 17: with a quorum disk ids are 1 to 16")
 	put(string(good))
 	l.fails(1, "join -2 -e 2", 1, "expected_votes value (2) invalid in two node mode")
-	if _, errs, code := l.runWith(1, "join", "CMAN_VOTES=3x"); code != 1 || !strings.Contains(errs, "CMAN_VOTES (3x) is not an integer") {
+	if _, errs, code := l.runWith(1, "join",
+		"CMAN_VOTES=3x"); code != 1 || !strings.Contains(errs, "CMAN_VOTES (3x) is not an integer") {
 		t.Errorf("join with a bad variable: exit %d, %q", code, errs)
 	}
 	l.fails(1, "join -c sixteen-letters-", 1, "cman_tool: Invalid cluster name. It must be 15 characters or fewer")
@@ -409,10 +416,12 @@ func TestJoin_Refusals(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(n.Dir, "hosts"), []byte("10.77.0.1 n1\n"), 0o400); err != nil {
 		t.Fatal(err)
 	}
-	if _, errs, code := l.run(1, "join -w -t 60"); code != 0 || !strings.Contains(errs, "node n2: the name service does not know n2 now; using its last address, 10.77.0.2") {
+	if _, errs, code := l.run(1, "join -w -t 60"); code != 0 ||
+		!strings.Contains(errs, "node n2: the name service does not know n2 now; using its last address, 10.77.0.2") {
 		t.Errorf("join without a name service: exit %d, %q", code, errs)
 	}
-	if got, err := n.Command("corosync-cmapctl", "-g", "nodelist.node.1.ring0_addr").CombinedOutput(); err != nil || !strings.Contains(string(got), "10.77.0.2") {
+	if got, err := n.Command("corosync-cmapctl", "-g", "nodelist.node.1.ring0_addr").
+		CombinedOutput(); err != nil || !strings.Contains(string(got), "10.77.0.2") {
 		t.Errorf("the address of n2: %v, %s", err, got)
 	}
 	l.ok(1, "leave -w -t 30")

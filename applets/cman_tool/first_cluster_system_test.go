@@ -46,10 +46,12 @@ func TestFirstCluster(t *testing.T) {
 			"cp "+n.Dir+"/hosts /etc/hosts; rm -rf /etc/corosync /etc/cluster; mkdir /etc/corosync\n"+
 			"for a in haobox cman_tool ccs_config_validate; do ln -s "+bin+" /run/bin/$a; done")
 		t.Cleanup(func() {
-			n.Command("sh", "-c", "kill -9 $(cat /run/corosync.pid /var/run/corosync.pid 2>/dev/null) 2>/dev/null").Run()
+			n.Command("sh", "-c", "kill -9 $(cat /run/corosync.pid /var/run/corosync.pid 2>/dev/null) 2>/dev/null").
+				Run()
 		})
 	}
-	if out := sh(1, blocks[0]); !strings.Contains(out, "crypto_cipher: aes256") || !strings.Contains(out, "ring0_addr: cnode2") {
+	if out := sh(1, blocks[0]); !strings.Contains(out, "crypto_cipher: aes256") ||
+		!strings.Contains(out, "ring0_addr: cnode2") {
 		t.Errorf("the first node:\n%s", out)
 	}
 	for _, f := range []string{"/etc/corosync/authkey", "/etc/cluster/cluster.conf"} {
@@ -75,7 +77,8 @@ func TestFirstCluster(t *testing.T) {
 		}()
 	}
 	for id := 1; id <= 2; id++ {
-		if got := <-out[id-1]; !strings.Contains(got, "Membership state: Cluster-Member\n") || !strings.Contains(got, "Cluster Name: web\n") {
+		if got := <-out[id-1]; !strings.Contains(got, "Membership state: Cluster-Member\n") ||
+			!strings.Contains(got, "Cluster Name: web\n") {
 			t.Errorf("node %d:\n%s", id, got)
 		}
 	}
@@ -88,7 +91,8 @@ func TestFirstCluster(t *testing.T) {
 		t.Errorf("the first node does not name the second:\n%s", got)
 	}
 	sh(2, activate)
-	if got := sh(1, "cman_tool version; cman_tool nodes -F id,type"); !strings.HasPrefix(got, "6.2.0 config 2\n1 M \n2 M \n") {
+	if got := sh(1,
+		"cman_tool version; cman_tool nodes -F id,type"); !strings.HasPrefix(got, "6.2.0 config 2\n1 M \n2 M \n") {
 		t.Errorf("after the new configuration:\n%s", got)
 	}
 	sh(1, blocks[3])

@@ -80,6 +80,7 @@ func helpText(command string) string {
 			b.WriteString(h.text + "\n")
 		}
 	}
-	b.WriteString("Options of all commands:\n    -h, -?           this help; also --help\n    -V               the version\n")
+	b.WriteString("Options of all commands:\n    -h, -?           this help; also --help\n" +
+		"    -V               the version\n")
 	return b.String()
 }

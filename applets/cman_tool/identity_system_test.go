@@ -41,7 +41,8 @@ func TestIdentity(t *testing.T) {
 		must("kill $(cat /run/fenced.pid) && echo done", "done")
 		soon("test -e /run/fenced.pid || echo gone", "gone")
 	}
-	const works = "curl -sfo /dev/null --unix-socket /run/haobox/fenced.sock http://localhost/v1/domain && echo works || echo waits"
+	const works = "curl -sfo /dev/null --unix-socket /run/haobox/fenced.sock http://localhost/v1/domain && echo " +
+		"works || echo waits"
 	const reload = "curl -s -X POST --unix-socket /run/haobox/fenced.sock http://localhost/v1/reload"
 	const swap = `sed -i 's/nodeid="1"/nodeid="X"/; s/nodeid="2"/nodeid="1"/; s/nodeid="X"/nodeid="2"/' cluster.conf; `
 
@@ -52,7 +53,8 @@ func TestIdentity(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	must("mount -t tmpfs tmpfs /var/log; mkdir /var/log/corosync; cp sample /etc/corosync/corosync.conf; corosync && echo runs", "runs")
+	must("mount -t tmpfs tmpfs /var/log; mkdir /var/log/corosync; cp sample /etc/corosync/corosync.conf; "+
+		"corosync && echo runs", "runs")
 	soon("@haobox status", "it runs the sample cluster of its package")
 	must("@haobox key --force", "made /etc/corosync/authkey")
 	must("@cman_tool join && @cman_tool status", "Cluster Name: lab")
@@ -60,12 +62,14 @@ func TestIdentity(t *testing.T) {
 
 	// corotest's corosync.conf has the same nodes, by their addresses.
 	const difference = "node n1 has the id 1 in corosync and 2 in cluster.conf"
-	must(swap+"sed -i 's/name: corotest/name: lab/' corosync.conf; cp corosync.conf /etc/corosync; @haobox doctor", difference)
+	must(swap+"sed -i 's/name: corotest/name: lab/' corosync.conf; cp corosync.conf /etc/corosync; @haobox doctor",
+		difference)
 	n.Start()
 	n.WaitMembers(1)
 	fenced()
 	soon("cat fenced.log", difference)
-	for _, command := range []string{"haobox doctor", "haobox status", "haobox key --force", "fence_node -U", "cman_tool version -r -S"} {
+	for _, command := range []string{"haobox doctor", "haobox status", "haobox key --force", "fence_node -U",
+		"cman_tool version -r -S"} {
 		must("@"+command, difference)
 	}
 	must(works, "waits")
@@ -75,7 +79,8 @@ func TestIdentity(t *testing.T) {
 	// A new node is in the running configuration before corosync has it. A restart of fenced must work then.
 	l.write(n, 2, 1000)
 	must(swap+reload, difference)
-	must(swap+`sed -i '/<cman /d; s|</clusternodes>|<clusternode name="n3" nodeid="3"/>&|' cluster.conf; `+reload+"; cat fenced.log",
+	must(swap+`sed -i '/<cman /d; s|</clusternodes>|<clusternode name="n3" nodeid="3"/>&|' cluster.conf; `+reload+
+		"; cat fenced.log",
 		"new configuration, version 2")
 	stopFenced()
 	fenced()

@@ -139,7 +139,8 @@ func (t *tool) translate(cfg *config.Config, local string, crypto corosyncconf.C
 		to               *int
 		option, variable string
 		most             int
-	}{{&o.Votes, "v", "CMAN_VOTES", 255}, {&o.Expected, "e", "CMAN_EXPECTEDVOTES", 1 << 16}, {&o.Port, "p", "CMAN_IP_PORT", maxPort},
+	}{{&o.Votes, "v", "CMAN_VOTES", 255}, {&o.Expected, "e", "CMAN_EXPECTEDVOTES", 1 << 16},
+		{&o.Port, "p", "CMAN_IP_PORT", maxPort},
 		{&id, "N", "CMAN_NODEID", maxNodeID}} {
 		if *n.to, err = t.number(n.option, n.variable); err != nil {
 			return nil, err
@@ -152,10 +153,12 @@ func (t *tool) translate(cfg *config.Config, local string, crypto corosyncconf.C
 		return nil, t.die("Invalid cluster name. It must be %d characters or fewer", maxClusterName)
 	}
 	if name != "" && name != cfg.Name {
-		return nil, t.die("the cluster is called %s in %s, and no daemon would work in %s: change the name there", cfg.Name, t.file(), name)
+		return nil, t.die("the cluster is called %s in %s, and no daemon would work in %s: change the name there",
+			cfg.Name, t.file(), name)
 	}
 	if n := cfg.Node(local); id != 0 && n != nil && id != n.ID {
-		return nil, t.die("node %s has the id %d in %s, and no daemon would work with %d: change the id there", local, n.ID, t.file(), id)
+		return nil, t.die("node %s has the id %d in %s, and no daemon would work with %d: change the id there",
+			local, n.ID, t.file(), id)
 	}
 	if o.TwoNode && o.Expected != 1 {
 		return nil, t.die("expected_votes value (%d) invalid in two node mode", o.Expected)
@@ -199,8 +202,9 @@ func (t *tool) start() error {
 	} else {
 		var out bytes.Buffer
 		// Without -f it goes to the background by itself, when it is ready.
-		res, err := t.env.Runner.Run(ctx, platform.Cmd{Path: "corosync", Args: []string{"corosync", "-c", t.env.FS.Path(corosyncconf.Path)},
-			Stdout: &out, Stderr: &out, Limit: startLimit})
+		res, err := t.env.Runner.Run(ctx,
+			platform.Cmd{Path: "corosync", Args: []string{"corosync", "-c", t.env.FS.Path(corosyncconf.Path)},
+				Stdout: &out, Stderr: &out, Limit: startLimit})
 		switch {
 		case err != nil:
 			return t.die("corosync daemon didn't start: %v", err)

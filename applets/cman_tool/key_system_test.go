@@ -24,7 +24,8 @@ import (
 func TestKey(t *testing.T) {
 	for _, tc := range []struct{ name, before string }{
 		{"public key", ""},
-		{"plain text", "# Made from cluster.conf by cman_tool join. Changes in this file are lost.\ncrypto_cipher: none\ncrypto_hash: none\n"},
+		{"plain text", "# Made from cluster.conf by cman_tool join. Changes in this file are lost.\n" +
+			"crypto_cipher: none\ncrypto_hash: none\n"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			l := newLab(t, corotest.Options{})
@@ -40,7 +41,8 @@ func TestKey(t *testing.T) {
 			}
 			joined := make(chan struct{})
 			for id := 1; id <= 2; id++ {
-				if _, err := sh(id, "rm -f /etc/corosync/authkey; [ -z \"$(tee /etc/corosync/corosync.conf)\" ] || :", tc.before); err != nil {
+				if _, err := sh(id, "rm -f /etc/corosync/authkey; [ -z \"$(tee /etc/corosync/corosync.conf)\" ] || :",
+					tc.before); err != nil {
 					t.Fatal(err)
 				}
 				go func() { l.run(id, "join -w -q -t 60"); joined <- struct{}{} }()
@@ -51,7 +53,9 @@ func TestKey(t *testing.T) {
 				n.WaitMembers(2)
 			}
 			crypto := func(id int) string {
-				out, err := sh(id, "grep -E '^ *(crypto_cipher|key):' /etc/corosync/corosync.conf | cut -c1-30 | tr -s ' \\n' ' '", "")
+				out, err := sh(id,
+					"grep -E '^ *(crypto_cipher|key):' /etc/corosync/corosync.conf | cut -c1-30 | tr -s ' \\n' ' '",
+					"")
 				if err != nil {
 					t.Error(err)
 				}
@@ -80,7 +84,8 @@ func TestKey(t *testing.T) {
 				doc, err := config.Parse("", text)
 				key, none := sh(2, "cat "+corosyncconf.KeyPath, "")
 				if err == nil && none == nil {
-					err = errors.Join(env.FS.MkdirAll("/etc/corosync", 0o755), env.FS.WriteFile(corosyncconf.KeyPath, []byte(key), 0o400))
+					err = errors.Join(env.FS.MkdirAll("/etc/corosync", 0o755),
+						env.FS.WriteFile(corosyncconf.KeyPath, []byte(key), 0o400))
 				}
 				if err != nil {
 					t.Error(err)
@@ -100,7 +105,8 @@ func TestKey(t *testing.T) {
 					_, err := sh(2, "umask 377; cat >/etc/corosync/authkey.new", string(key))
 					return err
 				}, func() error {
-					_, err := sh(2, "mv /etc/corosync/authkey.new /etc/corosync/authkey; HAOBOX_LOAD_LOCAL=key "+l.bin+" cman_tool version -r -S", "")
+					_, err := sh(2, "mv /etc/corosync/authkey.new /etc/corosync/authkey; HAOBOX_LOAD_LOCAL=key "+l.bin+
+						" cman_tool version -r -S", "")
 					return err
 				}, func() { changes.Add(1) })
 				t.Cleanup(func() { stop(); e.Close() })
@@ -110,12 +116,14 @@ func TestKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			forged.Store(true)
-			if out, err := sh(1, l.bin+" haobox key", ""); err == nil || !strings.Contains(out, "does not have the sender's secret") {
+			if out, err := sh(1, l.bin+" haobox key",
+				""); err == nil || !strings.Contains(out, "does not have the sender's secret") {
 				t.Fatalf("a member without the cluster's secret has set a key: %v, %s", err, out)
 			}
 			forged.Store(false)
 			for range 2 { // the second time, one secret key follows another
-				if out, err := sh(1, l.bin+" haobox key", ""); err != nil || !strings.Contains(out, "2 nodes use a new key now\n") {
+				if out, err := sh(1, l.bin+" haobox key",
+					""); err != nil || !strings.Contains(out, "2 nodes use a new key now\n") {
 					t.Fatalf("haobox key: %v, %s", err, out)
 				}
 				a, _ := sh(1, "sha256sum /etc/corosync/authkey", "")

@@ -46,7 +46,8 @@ func (t *tool) leave() error {
 		switch {
 		case err == nil, errors.Is(err, corosync.ErrLost), errors.Is(err, corosync.ErrNotRunning):
 			return t.gone(ctx, pid)
-		case ctx.Err() == nil && (!t.has("w") || !errors.Is(err, corosync.ErrBusy) && !errors.Is(err, corosync.ErrExist)):
+		case ctx.Err() == nil &&
+			(!t.has("w") || !errors.Is(err, corosync.ErrBusy) && !errors.Is(err, corosync.ErrExist)):
 			stay()
 			return t.die("Error leaving cluster: %s", text(err))
 		}
@@ -76,7 +77,8 @@ func (t *tool) giveUpVotes(e cluster.Engine) (stay func(), err error) {
 			err = do.SetExpected(ctx, s.Expected)
 		}
 		if err != nil {
-			fmt.Fprintf(t.env.Stderr, "%s: this node stays, but without its %d votes of %d expected: %s\n", t.name, own.Votes, s.Expected, text(err))
+			fmt.Fprintf(t.env.Stderr, "%s: this node stays, but without its %d votes of %d expected: %s\n",
+				t.name, own.Votes, s.Expected, text(err))
 		}
 	}
 	if err = do.SetVotes(t.ctx, s.Local, 0); err != nil {

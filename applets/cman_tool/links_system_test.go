@@ -24,7 +24,8 @@ func TestJoin_EightLinks(t *testing.T) {
 	const links = 8
 	l := newLab(t, corotest.Options{Links: links})
 	var conf strings.Builder
-	conf.WriteString("<cluster name=\"lab\" config_version=\"1\">\n<cman two_node=\"1\" expected_votes=\"1\"/>\n<totem token=\"4000\"/>\n<clusternodes>\n")
+	conf.WriteString("<cluster name=\"lab\" config_version=\"1\">\n<cman two_node=\"1\" expected_votes=\"1\"/>\n" +
+		"<totem token=\"4000\"/>\n<clusternodes>\n")
 	for _, n := range l.Nodes {
 		fmt.Fprintf(&conf, "<clusternode name=\"n%d\" nodeid=\"%d\">\n", n.ID, n.ID)
 		for i := 1; i < links; i++ {
@@ -34,7 +35,8 @@ func TestJoin_EightLinks(t *testing.T) {
 	}
 	conf.WriteString("</clusternodes>\n</cluster>\n")
 	for _, n := range l.Nodes {
-		text := strings.Replace(conf.String(), "<clusternodes>", fmt.Sprintf("<logging to_syslog=\"no\" logfile=\"%s/log\"/>\n<clusternodes>", n.Dir), 1)
+		text := strings.Replace(conf.String(), "<clusternodes>",
+			fmt.Sprintf("<logging to_syslog=\"no\" logfile=\"%s/log\"/>\n<clusternodes>", n.Dir), 1)
 		if err := os.WriteFile(filepath.Join(n.Dir, "cluster.conf"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -61,15 +63,19 @@ func TestJoin_EightLinks(t *testing.T) {
 		stay[0].turn(t)
 	}
 	connected("01234567")
-	if out := l.ok(1, "nodes -a -n n2"); !strings.Contains(out, "Addresses: 10.77.0.2 10.77.1.2 10.77.2.2 10.77.3.2 10.77.4.2 10.77.5.2 10.77.6.2 10.77.7.2 \n") {
+	if out := l.ok(1,
+		"nodes -a -n n2"); !strings.Contains(out,
+		"Addresses: 10.77.0.2 10.77.1.2 10.77.2.2 10.77.3.2 10.77.4.2 10.77.5.2 10.77.6.2 10.77.7.2 \n") {
 		t.Errorf("addresses:\n%s", out)
 	}
 	// knet is patient with new links; this many answers end that.
 	for _, n := range l.Nodes {
 		l.Eventually("answers on link 0", func() error {
-			out, err := n.Command("corosync-cmapctl", "-m", "stats", "-g", fmt.Sprintf("stats.knet.node%d.link0.rx_pong_packets", 3-n.ID)).CombinedOutput()
+			out, err := n.Command("corosync-cmapctl", "-m", "stats", "-g",
+				fmt.Sprintf("stats.knet.node%d.link0.rx_pong_packets", 3-n.ID)).CombinedOutput()
 			text, count := string(out), 0
-			if _, serr := fmt.Sscan(text[strings.LastIndex(text, "=")+1:], &count); err != nil || serr != nil || count < 12 {
+			if _, serr := fmt.Sscan(text[strings.LastIndex(text, "=")+1:],
+				&count); err != nil || serr != nil || count < 12 {
 				return fmt.Errorf("%v: %s", err, out)
 			}
 			return nil

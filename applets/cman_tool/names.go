@@ -26,7 +26,10 @@ func (t *tool) local(cfg *config.Config) (string, error) {
 	if len(wanted) > maxName {
 		return "", t.die("node name %s is longer than %d characters", wanted, maxName)
 	}
-	n := cman.Names{Wanted: wanted, Host: hostname, Local: host.Local(), Reverse: func(a netip.Addr) []string { return host.Names(t.ctx, a) }, Lookup: t.lookup}
+	n := cman.Names{
+		Wanted: wanted, Host: hostname, Local: host.Local(),
+		Reverse: func(a netip.Addr) []string { return host.Names(t.ctx, a) }, Lookup: t.lookup,
+	}
 	var all []string
 	for _, node := range cfg.Nodes {
 		all = append(all, node.Name)
@@ -36,7 +39,9 @@ func (t *tool) local(cfg *config.Config) (string, error) {
 		return "", t.die("Cannot find node name in cluster.conf")
 	}
 	if !cman.Resolves(name, n) {
-		return "", t.die("node name %s does not resolve to an address of this machine; correct /etc/hosts or the interfaces", name)
+		return "",
+			t.die("node name %s does not resolve to an address of this machine; correct /etc/hosts or the interfaces",
+				name)
 	}
 	return name, nil
 }
@@ -99,19 +104,25 @@ func (t *tool) resolve(cfg *config.Config) (map[string]string, error) {
 	for _, name := range names {
 		a := t.known(name)
 		if len(a.all) == 0 {
-			return nil, t.die("node %s: there is no address for the name %s, and corosync cannot start without one: add it to /etc/hosts, or correct the name service or %s", of[name], name, t.file())
+			return nil,
+				t.die("node %s: there is no address for the name %s, and corosync cannot start without one: "+
+					"add it to /etc/hosts, or correct the name service or %s", of[name], name, t.file())
 		}
 		// corosync prefers IPv6: corosync.conf(5), ip_version.
-		x := a.all[max(0, slices.IndexFunc(a.all, func(a netip.Addr) bool { return a.Unmap().Is6() && !a.IsLinkLocalUnicast() }))].Unmap()
+		x := a.all[max(0,
+			slices.IndexFunc(a.all,
+				func(a netip.Addr) bool { return a.Unmap().Is6() && !a.IsLinkLocalUnicast() }))].Unmap()
 		if a.last {
 			last[name] = x.String()
-			fmt.Fprintf(t.env.Stderr, "%s: warning: node %s: the name service does not know %s now; using its last address, %v\n", t.name, of[name], name, x)
+			fmt.Fprintf(t.env.Stderr, "%s: warning: node %s: the name service does not know %s now; "+
+				"using its last address, %v\n", t.name, of[name], name, x)
 		}
 		fmt.Fprintf(&kept, "%v %s\n", x, name)
 	}
 	if old, err := t.env.FS.ReadFile(addressPath); err != nil || string(old) != kept.String() {
 		if err := t.write(addressPath, []byte(kept.String()), 0o644); err != nil {
-			fmt.Fprintf(t.env.Stderr, "%s: warning: keep the nodes' addresses for a time without name service: %v\n", t.name, err)
+			fmt.Fprintf(t.env.Stderr, "%s: warning: keep the nodes' addresses for a time without name service: %v\n",
+				t.name, err)
 		}
 	}
 	return last, nil

@@ -20,7 +20,8 @@ import (
 const options = "m:n:v:e:2p:c:i:N:t:o:k:F:C:VAPwfqazh?XD::Sd::r::"
 
 // commands of cman_tool(8). prepare is ours, for the boot.
-var commands = []string{"join", "prepare", "leave", "kill", "expected", "votes", "version", "wait", "status", "nodes", "services", "debug"}
+var commands = []string{"join", "prepare", "leave", "kill", "expected", "votes", "version", "wait", "status", "nodes",
+	"services", "debug"}
 
 // parse reads the command line. done means that all is said.
 func (t *tool) parse(args []string) (done bool, err error) {

@@ -45,7 +45,8 @@ func (t *tool) prepare() error {
 		return nil
 	}
 	if old, err := t.env.FS.ReadFile(corosyncconf.Path); err == nil && corosyncconf.Foreign(old) {
-		fmt.Fprintf(t.env.Stderr, "%s: %s was not made from cluster.conf and is left alone; \"cman_tool join\" replaces it\n", t.name, corosyncconf.Path)
+		fmt.Fprintf(t.env.Stderr, "%s: %s was not made from cluster.conf and is left alone; "+
+			"\"cman_tool join\" replaces it\n", t.name, corosyncconf.Path)
 		return nil
 	}
 	c, err := corosync.DialCfg(t.ctx, corosync.Config{Limit: callLimit})
@@ -161,7 +162,8 @@ func (t *tool) stillRunning(file *config.Config) *config.Config {
 	}
 	for _, m := range t.quorateNodes(last, local) {
 		if m.Version < file.Version || m.Version == last.Version {
-			fmt.Fprintf(t.env.Stderr, "%s: %s, version %d, was never activated; joining the cluster with the configuration that it runs\n",
+			fmt.Fprintf(t.env.Stderr,
+				"%s: %s, version %d, was never activated; joining the cluster with the configuration that it runs\n",
 				t.name, t.file(), file.Version)
 			return last
 		}
@@ -169,7 +171,8 @@ func (t *tool) stillRunning(file *config.Config) *config.Config {
 	return nil
 }
 
-// quorateNodes returns the answers of the other nodes of cfg that have quorum, sorted by name. It works without corosync.
+// quorateNodes returns the answers of the other nodes of cfg that have quorum, sorted by name. It works without
+// corosync.
 func (t *tool) quorateNodes(cfg *config.Config, local string) (out []confsync.Message) {
 	k := rollout.Known{Keys: rollout.Keys(t.env, cfg), Own: confsync.Message{Node: local}}
 	p, err := rollout.OpenPeers(0, func() rollout.Known { return k }, nil)
@@ -188,14 +191,18 @@ func (t *tool) quorateNodes(cfg *config.Config, local string) (out []confsync.Me
 
 // agree asks the other nodes which configuration the cluster uses. A newer one
 // replaces the file, unless that is broken: somebody may be editing it.
-func (t *tool) agree(cfg *config.Config, local string, patience time.Duration, whole bool, crypto *corosyncconf.Crypto) (*config.Config, error) {
+func (t *tool) agree(
+	cfg *config.Config, local string, patience time.Duration, whole bool, crypto *corosyncconf.Crypto,
+) (*config.Config, error) {
 	nodes := t.addresses(cfg, local)
 	if len(nodes) == 0 {
 		return cfg, nil
 	}
 	var mu sync.Mutex
 	know := func(cfg *config.Config) rollout.Known {
-		return rollout.Known{Keys: rollout.Keys(t.env, cfg), Own: rollout.Self(t.env, local, cfg), File: cfg.Doc.Bytes()}
+		return rollout.Known{
+			Keys: rollout.Keys(t.env, cfg), Own: rollout.Self(t.env, local, cfg), File: cfg.Doc.Bytes(),
+		}
 	}
 	k := know(cfg)
 	known := func() rollout.Known { mu.Lock(); defer mu.Unlock(); return k }
@@ -218,14 +225,18 @@ func (t *tool) agree(cfg *config.Config, local string, patience time.Duration, w
 		}
 		switch {
 		case !whole:
-			fmt.Fprintf(t.env.Stderr, "%s: using cluster.conf of node %s, version %d; %s stays as it is\n", t.name, from.Node, next.Version, t.file())
+			fmt.Fprintf(t.env.Stderr, "%s: using cluster.conf of node %s, version %d; %s stays as it is\n",
+				t.name, from.Node, next.Version, t.file())
 		case next.Version < cfg.Version:
-			fmt.Fprintf(t.env.Stderr, "%s: the cluster uses version %d of cluster.conf, and so does this node; to activate version %d of %s, run \"cman_tool version -r\"\n", t.name, next.Version, cfg.Version, t.file())
+			fmt.Fprintf(t.env.Stderr,
+				"%s: the cluster uses version %d of cluster.conf, and so does this node; to activate version %d of "+
+					"%s, run \"cman_tool version -r\"\n", t.name, next.Version, cfg.Version, t.file())
 		default:
 			if err := t.replace(file); err != nil {
 				return err
 			}
-			fmt.Fprintf(t.env.Stderr, "%s: %s had version %d; took version %d from node %s\n", t.name, t.file(), cfg.Version, next.Version, from.Node)
+			fmt.Fprintf(t.env.Stderr, "%s: %s had version %d; took version %d from node %s\n",
+				t.name, t.file(), cfg.Version, next.Version, from.Node)
 		}
 		mu.Lock()
 		defer mu.Unlock()

@@ -51,7 +51,8 @@ func (t *tool) reload(s cluster.Status) error {
 		return t.die("Unable to retrive the new config version")
 	}
 	if cfg.Version < int(s.ConfigVersion) {
-		return t.refuse(fmt.Errorf("%s: the file %s", confchange.NotNewer, confchange.Raise(cfg.Version, int(s.ConfigVersion))))
+		return t.refuse(
+			fmt.Errorf("%s: the file %s", confchange.NotNewer, confchange.Raise(cfg.Version, int(s.ConfigVersion))))
 	}
 	plan, err := t.check(cfg, "Not reloading, configuration is not valid")
 	if err != nil {
@@ -89,7 +90,8 @@ func (t *tool) outside(s cluster.Status, local string) error {
 	for _, m := range t.quorateNodes(running, local) {
 		// With a quorum disk, a member can have quorum while this node has none.
 		if n, _ := s.Node(cluster.NodeID(running.Node(m.Node).ID)); n.State != cluster.NodeMember {
-			return fmt.Errorf("the cluster has quorum without this node: activate the file on %s, or wait until this node has joined",
+			return fmt.Errorf("the cluster has quorum without this node: "+
+				"activate the file on %s, or wait until this node has joined",
 				m.Node)
 		}
 	}
@@ -98,7 +100,8 @@ func (t *tool) outside(s cluster.Status, local string) error {
 
 // refuse is the error for a file that the cluster does not take.
 func (t *tool) refuse(why error) error {
-	return t.die("Not reloading, %v. Correct %s on each node that has it, or copy %s over it: a cluster that starts again would use it",
+	return t.die("Not reloading, %v. Correct %s on each node that has it, or copy %s over it: "+
+		"a cluster that starts again would use it",
 		why, t.file(), config.RunningPath)
 }
 

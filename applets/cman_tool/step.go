@@ -92,7 +92,8 @@ func (t *tool) checkOwn(o rollout.Order) error {
 
 // check returns what the running cluster makes of a file. invalid is the error for one with faults.
 func (t *tool) check(cfg *config.Config, invalid string) (p confchange.Plan, err error) {
-	if err := t.validate(cfg, config.Options{OCF: rollout.OCF(t.ctx, t.env)}, invalid, (*config.Report).Valid); err != nil {
+	if err := t.validate(cfg, config.Options{OCF: rollout.OCF(t.ctx, t.env)}, invalid,
+		(*config.Report).Valid); err != nil {
 		return p, err
 	}
 	p, err = confcheck.Plan(t.ctx, t.env, cfg.Doc)
@@ -211,7 +212,8 @@ func (t *tool) diskMissing(cfg *config.Config, s cluster.Status) string {
 	}
 	for _, n := range s.Nodes {
 		if n.State == cluster.NodeMember && !slices.Contains(d.Visible, int(n.ID)) {
-			return "node " + n.Name + " is not seen on the quorum disk; all nodes need the same disk, and heuristics that pass"
+			return "node " + n.Name +
+				" is not seen on the quorum disk; all nodes need the same disk, and heuristics that pass"
 		}
 	}
 	if d.Master == 0 || !d.Vote && (d.Master == int(s.Local) || !cfg.Quorumd.MasterWins) {

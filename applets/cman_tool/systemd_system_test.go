@@ -26,7 +26,8 @@ func TestJoin_ThroughSystemd(t *testing.T) {
 `,
 		},
 		Binds: map[string]string{"/usr/sbin/cman_tool": cmdtest.Build(t)},
-		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; rm -rf $ROOT/etc/corosync; mkdir $ROOT/etc/corosync",
+		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; " +
+			"rm -rf $ROOT/etc/corosync; mkdir $ROOT/etc/corosync",
 	})
 	run := func(want bool, name string, args ...string) string {
 		t.Helper()
@@ -37,7 +38,8 @@ func TestJoin_ThroughSystemd(t *testing.T) {
 		return string(out)
 	}
 	run(true, "cman_tool", "join", "-w", "-q", "-t", "60")
-	if out := run(true, "cman_tool", "status"); !strings.Contains(out, "Membership state: Cluster-Member\n") || !strings.Contains(out, "Cluster Name: unit\n") {
+	if out := run(true, "cman_tool", "status"); !strings.Contains(out, "Membership state: Cluster-Member\n") ||
+		!strings.Contains(out, "Cluster Name: unit\n") {
 		t.Errorf("status:\n%s", out)
 	}
 	if out := run(true, "systemctl", "is-active", "corosync.service"); out != "active\n" {
@@ -48,8 +50,11 @@ func TestJoin_ThroughSystemd(t *testing.T) {
 	run(false, "cman_tool", "status")
 
 	run(true, "sh", "-ec", "mkdir -p /etc/systemd/system/corosync.service.d; "+
-		`printf '[Service]\nExecStart=\nExecStart=/bin/false\n' >/etc/systemd/system/corosync.service.d/test.conf; systemctl daemon-reload`)
-	if out := run(false, "cman_tool", "join"); !strings.Contains(out, "cman_tool: corosync died: start corosync.service: the job ended as") || !strings.Contains(out, "systemctl status corosync.service") {
+		`printf '[Service]\nExecStart=\nExecStart=/bin/false\n' >/etc/systemd/system/corosync.service.d/test.conf; `+
+		`systemctl daemon-reload`)
+	if out := run(false, "cman_tool",
+		"join"); !strings.Contains(out, "cman_tool: corosync died: start corosync.service: the job ended as") ||
+		!strings.Contains(out, "systemctl status corosync.service") {
 		t.Errorf("a start that fails: %s", out)
 	}
 }
@@ -85,13 +90,15 @@ func TestTarget(t *testing.T) {
 	run("cman_tool", "wait", "-q", "-t", "60")
 	run("systemctl", "start", "haobox-rgmanager") // waits until it works
 	states := func() string {
-		out, _ := m.Command("systemctl", "is-active", "corosync", "haobox-fenced", "haobox-rgmanager", "haobox-qdiskd").CombinedOutput()
+		out, _ := m.Command("systemctl", "is-active", "corosync", "haobox-fenced", "haobox-rgmanager",
+			"haobox-qdiskd").CombinedOutput()
 		return strings.Join(strings.Fields(string(out)), " ")
 	}
 	if got := states(); got != "active active active inactive" {
 		t.Errorf("started: %s\n%s", got, run("systemctl", "status", "-n20", "haobox-*", "--no-pager"))
 	}
-	if conf := run("cat", "/etc/corosync/corosync.conf"); !strings.Contains(conf, "cluster_name: unit\n") || !strings.Contains(conf, "crypto_cipher: aes256\n") {
+	if conf := run("cat", "/etc/corosync/corosync.conf"); !strings.Contains(conf, "cluster_name: unit\n") ||
+		!strings.Contains(conf, "crypto_cipher: aes256\n") {
 		t.Errorf("corosync.conf:\n%s", conf)
 	}
 	run("systemctl", "stop", "haobox-cluster.target")

@@ -14,7 +14,10 @@ func TestWaitsFor(t *testing.T) {
 	node := func(id cluster.NodeID, name string, state cluster.NodeState) cluster.NodeStatus {
 		return cluster.NodeStatus{Node: cluster.Node{ID: id, Name: name}, State: state}
 	}
-	two := cluster.Status{TwoNode: true, Total: 1, Needed: 1, Nodes: []cluster.NodeStatus{node(1, "n1", cluster.NodeMember), node(2, "n2", cluster.NodeDead)}}
+	two := cluster.Status{
+		TwoNode: true, Total: 1, Needed: 1,
+		Nodes: []cluster.NodeStatus{node(1, "n1", cluster.NodeMember), node(2, "n2", cluster.NodeDead)},
+	}
 	three := cluster.Status{Total: 1, Needed: 2, Nodes: append(two.Nodes[:2:2], node(3, "n3", cluster.NodeDead))}
 	for _, tc := range []struct {
 		name   string
@@ -22,8 +25,11 @@ func TestWaitsFor(t *testing.T) {
 		linked []cluster.NodeID
 		want   string
 	}{
-		{"two nodes", two, []cluster.NodeID{1}, `waiting for quorum: all nodes must be there at the first start; missing: n2. To start without n2, make sure that it is off and run "cman_tool expected -e 1"`},
-		{"a stranger", two, []cluster.NodeID{1, 2}, `waiting for quorum: all nodes must be there at the first start; missing: n2. n2 can be reached, but corosync there does not join this one: is its byte order, version or configuration another one?`},
+		{"two nodes", two, []cluster.NodeID{1}, `waiting for quorum: all nodes must be there at the first start; ` +
+			`missing: n2. To start without n2, make sure that it is off and run "cman_tool expected -e 1"`},
+		{"a stranger", two, []cluster.NodeID{1, 2},
+			`waiting for quorum: all nodes must be there at the first start; missing: n2. n2 can be reached, ` +
+				`but corosync there does not join this one: is its byte order, version or configuration another one?`},
 		{"three nodes", three, nil, `waiting for quorum, 1 of 2 votes; missing: n2, n3`},
 	} {
 		if got := waitsFor(tc.status, strangers(tc.status, tc.linked)); got != tc.want {

@@ -87,13 +87,17 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	if o.afterStop && !stopUnfinished(ctx) {
 		return nil
 	}
-	return daemon.Run(ctx, env, daemon.Config{Name: name, Args: args, Foreground: o.foreground, Debug: o.debug, DumpMax: dumpMax, OneProcessor: true},
+	return daemon.Run(ctx, env,
+		daemon.Config{
+			Name: name, Args: args, Foreground: o.foreground, Debug: o.debug, DumpMax: dumpMax, OneProcessor: true,
+		},
 		func(ctx context.Context, d *daemon.Daemon) error { return start(ctx, d, o) })
 }
 
 // parse reads the command line; done means that all is said.
 func (o *options) parse(out io.Writer, called string, args []string) (done bool, err error) {
-	list := append(cmdline.Options("Lg:cj:f:DR:O:hVsr:q"), getopt.Option{Name: "join"}, getopt.Option{Name: "after-stop"})
+	list := append(cmdline.Options("Lg:cj:f:DR:O:hVsr:q"), getopt.Option{Name: "join"},
+		getopt.Option{Name: "after-stop"})
 	settings, words, err := getopt.Parse(list, args)
 	if err != nil {
 		return true, cmdline.GetoptFault(called, err)
@@ -124,7 +128,8 @@ func (o *options) parse(out io.Writer, called string, args []string) (done bool,
 			o.path = s.Value
 		case "g":
 			if s.Value != "0" {
-				return true, exit.Errorf(1, "%s: -g %s: there is no cluster2 to be compatible with; only 0 works", called, s.Value)
+				return true, exit.Errorf(1, "%s: -g %s: there is no cluster2 to be compatible with; only 0 works",
+					called, s.Value)
 			}
 		case "r":
 			o.noDirs = true

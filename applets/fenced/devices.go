@@ -39,7 +39,9 @@ func (s *zvmState) subscribed(device, address string, err error, advice string) 
 	if advice == zvm.RetryAdvice {
 		advice = ""
 	}
-	s.broken[key] = selfcheck.Failure{Name: strings.TrimSuffix(device+" at "+address, " at "), Error: err.Error(), Advice: advice}
+	s.broken[key] = selfcheck.Failure{
+		Name: strings.TrimSuffix(device+" at "+address, " at "), Error: err.Error(), Advice: advice,
+	}
 }
 
 // devices returns the devices of which something is known, sorted by name.
@@ -50,7 +52,9 @@ func (s *zvmState) devices() (out []selfcheck.Device) {
 	for name, ssi := range s.ssi {
 		all[name] = selfcheck.Device{Name: name, SSI: ssi}
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(s.broken), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
+	for _, key := range slices.SortedFunc(maps.Keys(s.broken), func(a, b [2]string) int {
+		return slices.Compare(a[:], b[:])
+	}) {
 		name := key[0]
 		all[name] = selfcheck.Device{Name: name, SSI: all[name].SSI, Broken: append(all[name].Broken, s.broken[key])}
 	}

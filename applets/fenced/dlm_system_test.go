@@ -92,10 +92,12 @@ func dlmControld(t *testing.T, l *lab) {
 		})
 	}
 	l.fenced(1, "n3", 1)
-	if out, err := l.run(1, "fence_history", "--json", "--node", "n3"); err != nil || strings.Count(out, `"how":"agent"`) != 1 {
+	if out, err := l.run(1, "fence_history", "--json", "--node",
+		"n3"); err != nil || strings.Count(out, `"how":"agent"`) != 1 {
 		t.Errorf("n3 is fenced once by fenced, not by each of the two: %v\n%s", err, out)
 	}
-	if text := log(1); !strings.Contains(text, "fence_all "+l.Nodes[0].Dir+"/agents/fence_domain") || !strings.Contains(text, "result 0 exit status") {
+	if text := log(1); !strings.Contains(text, "fence_all "+l.Nodes[0].Dir+"/agents/fence_domain") ||
+		!strings.Contains(text, "result 0 exit status") {
 		t.Errorf("dlm_controld of node 1 has not asked fence_domain:\n%s", text)
 	}
 }

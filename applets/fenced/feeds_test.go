@@ -63,7 +63,9 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 	other.Await("service:a (none) disabled", "clustat")
 	var weights, masters, held, released, known atomic.Int32
 	var hold atomic.Bool
-	cmdtest.Tap(t, env.FS.Path(daemon.SocketPath("qdiskd")), other.Socket("qdiskd"), func(*http.Request) { masters.Add(1) })
+	cmdtest.Tap(t, env.FS.Path(daemon.SocketPath("qdiskd")), other.Socket("qdiskd"), func(*http.Request) {
+		masters.Add(1)
+	})
 	cmdtest.Tap(t, env.FS.Path(daemon.SocketPath("rgmanager")), other.Socket("rgmanager"), func(r *http.Request) {
 		weights.Add(1)
 		var not int32
@@ -97,7 +99,8 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 		t.Helper()
 		for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(deadline) {
-				t.Fatalf("still not: %s; rgmanager was asked %d times, qdiskd %d times\n%s", what, weights.Load(), masters.Load(), env.Stderr)
+				t.Fatalf("still not: %s; rgmanager was asked %d times, qdiskd %d times\n%s",
+					what, weights.Load(), masters.Load(), env.Stderr)
 			}
 		}
 	}

@@ -53,7 +53,8 @@ func newLab(t *testing.T, bin string) *lab {
 		l.startFenced(n)
 	}
 	for i := range l.Nodes {
-		l.wait(i+1, "all are in the fence domain", func(s string) bool { return strings.Contains(s, "members       1 2 3 ") }, "fence_tool", "ls")
+		l.wait(i+1, "all are in the fence domain",
+			func(s string) bool { return strings.Contains(s, "members       1 2 3 ") }, "fence_tool", "ls")
 	}
 	t.Cleanup(func() {
 		if !t.Failed() {
@@ -80,8 +81,10 @@ func (l *lab) startZVM() {
 	if err := os.WriteFile(filepath.Join(l.zvm, "hook"), []byte(hook.String()), 0o755); err != nil {
 		l.t.Fatal(err)
 	}
-	cmd := exec.Command(l.bin, "smapid", "--listen", "unix:"+l.zvm+"/smapi", "--guests", "GUEST1,GUEST2,GUEST3", "--authorize", "CMANAGER:SECRET",
-		"--control", l.zvm+"/ctl", "--logoff-delay", "10ms", "--logon-delay", "10ms", "--quiet", "--on-logoff", l.zvm+"/hook")
+	cmd := exec.Command(l.bin, "smapid", "--listen", "unix:"+l.zvm+"/smapi", "--guests", "GUEST1,GUEST2,GUEST3",
+		"--authorize", "CMANAGER:SECRET",
+		"--control", l.zvm+"/ctl", "--logoff-delay", "10ms", "--logon-delay", "10ms", "--quiet", "--on-logoff",
+		l.zvm+"/hook")
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		l.t.Fatal(err)
@@ -90,13 +93,16 @@ func (l *lab) startZVM() {
 		cmd.Process.Kill()
 		cmd.Wait()
 	})
-	l.Eventually("smapid is up", func() error { return exec.Command(l.bin, "smapid", "ctl", "--control", l.zvm+"/ctl", "status").Run() })
+	l.Eventually("smapid is up", func() error {
+		return exec.Command(l.bin, "smapid", "ctl", "--control", l.zvm+"/ctl", "status").Run()
+	})
 }
 
 // zvmCtl changes the simulator.
 func (l *lab) zvmCtl(args ...string) {
 	l.t.Helper()
-	if out, err := exec.Command(l.bin, append([]string{"smapid", "ctl", "--control", l.zvm + "/ctl"}, args...)...).CombinedOutput(); err != nil {
+	if out, err := exec.Command(l.bin, append([]string{"smapid", "ctl", "--control", l.zvm + "/ctl"}, args...)...).
+		CombinedOutput(); err != nil {
 		l.t.Fatalf("smapid ctl %v: %v: %s", args, err, out)
 	}
 }
@@ -131,13 +137,15 @@ func (l *lab) startFenced(n *corotest.Node) {
 		if err := os.WriteFile(n.Dir+"/pids", fmt.Appendf(nil, "%d %s", n.PID, pid), 0o600); err != nil {
 			return err
 		}
-		return l.command(n, "curl", "-sf", "--unix-socket", n.Dir+"/run/haobox/fenced.sock", "http://x/v1/domain").Run()
+		return l.command(n, "curl", "-sf", "--unix-socket", n.Dir+"/run/haobox/fenced.sock", "http://x/v1/domain").
+			Run()
 	})
 }
 
 // launch starts the daemon and does not wait for it.
 func (l *lab) launch(n *corotest.Node) {
-	n.Daemon(fmt.Sprintf("HAOBOX_ROOT=%[1]s/root HAOBOX_RUN=%[1]s/run PATH=/usr/bin:/bin exec %[2]s fenced -D --join", n.Dir, l.bin))
+	n.Daemon(fmt.Sprintf("HAOBOX_ROOT=%[1]s/root HAOBOX_RUN=%[1]s/run PATH=/usr/bin:/bin exec %[2]s fenced -D --join",
+		n.Dir, l.bin))
 }
 
 // fencedPID is the process of a node's fenced.
@@ -207,7 +215,8 @@ func (l *lab) back(id int) {
 	n.Start()
 	l.startFenced(n)
 	for i := range l.Nodes {
-		l.wait(i+1, "all are back", func(s string) bool { return strings.Contains(s, "members       1 2 3 ") }, "fence_tool", "ls")
+		l.wait(i+1, "all are back", func(s string) bool { return strings.Contains(s, "members       1 2 3 ") },
+			"fence_tool", "ls")
 	}
 }
 
@@ -265,10 +274,12 @@ func TestKernel_Fencing(t *testing.T) {
 func crashAndFreeze(t *testing.T, l *lab) {
 
 	// A member of the fence domain does not let corosync stop.
-	if out, err := l.command(l.Nodes[0], "/usr/sbin/corosync-cfgtool", "-H").CombinedOutput(); !strings.Contains(string(out), "Could not shutdown") {
+	if out, err := l.command(l.Nodes[0], "/usr/sbin/corosync-cfgtool", "-H").
+		CombinedOutput(); !strings.Contains(string(out), "Could not shutdown") {
 		t.Errorf("corosync stops: %v: %s", err, out)
 	}
-	l.wait(1, "corosync was not let go", func(s string) bool { return strings.Contains(s, "no to cman shutdown") }, "fence_tool", "dump")
+	l.wait(1, "corosync was not let go", func(s string) bool { return strings.Contains(s, "no to cman shutdown") },
+		"fence_tool", "dump")
 
 	// All could be fenced, says the master; others do not say.
 	if out, err := l.run(1, "fence_check"); err != nil || strings.Count(out, " method 1: success\n") != 3 {
@@ -284,7 +295,8 @@ func crashAndFreeze(t *testing.T, l *lab) {
 		{"leave", "fence_tool: leave: can't communicate with fenced: permission denied; run the command as root\n"},
 		{"join", "fence_tool: can't connect to cman: permission denied; run the command as root\n"},
 	} {
-		out, err := l.command(l.Nodes[0], "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", l.bin, "fence_tool", c.command).CombinedOutput()
+		out, err := l.command(l.Nodes[0], "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", l.bin,
+			"fence_tool", c.command).CombinedOutput()
 		if err == nil || string(out) != c.want {
 			t.Errorf("fence_tool %s as nobody: %v: %s", c.command, err, out)
 		}
@@ -300,7 +312,8 @@ func crashAndFreeze(t *testing.T, l *lab) {
 	if log := l.log(2); strings.Contains(log, "fencing node n3") {
 		t.Errorf("node 2 did not defer to node 1:\n%s", log)
 	}
-	for _, want := range []string{"fencing node n3\n", "fence n3 dev 0.0 agent fence_zvmip result: success\n", "fence n3 success\n"} {
+	for _, want := range []string{"fencing node n3\n", "fence n3 dev 0.0 agent fence_zvmip result: success\n",
+		"fence n3 success\n"} {
 		l.logged(1, want)
 	}
 	l.back(3)
@@ -315,7 +328,8 @@ func crashAndFreeze(t *testing.T, l *lab) {
 	l.back(1)
 
 	// A person fences a node; fenced learns of it and does not fence it again.
-	if out, err := l.run(1, "fence_node", "-v", "n2"); err != nil || !strings.Contains(out, "fence n2 dev 0.0 agent fence_zvmip result: success\nfence n2 success\n") {
+	if out, err := l.run(1, "fence_node", "-v", "n2"); err != nil ||
+		!strings.Contains(out, "fence n2 dev 0.0 agent fence_zvmip result: success\nfence n2 success\n") {
 		t.Errorf("fence_node: %v: %s", err, out)
 	}
 	l.dead(2)
@@ -338,7 +352,8 @@ func partitionAndTwoAtOnce(t *testing.T, l *lab) {
 	l.fenced(1, "n2", 1)
 	l.dead(2)
 	l.Nodes[1].Heal()
-	if log := l.log(2); strings.Contains(log, "fencing node") && strings.LastIndex(log, "fencing node") > strings.LastIndex(log, "removed seq") {
+	if log := l.log(2); strings.Contains(log, "fencing node") &&
+		strings.LastIndex(log, "fencing node") > strings.LastIndex(log, "removed seq") {
 		t.Errorf("the minority fenced:\n%s", log)
 	}
 	l.back(2)
@@ -350,7 +365,8 @@ func partitionAndTwoAtOnce(t *testing.T, l *lab) {
 	}
 	l.Nodes[1].Signal(syscall.SIGKILL)
 	l.Nodes[2].Signal(syscall.SIGKILL)
-	l.wait(1, "waits for quorum", func(s string) bool { return strings.Contains(s, "wait state    quorum") }, "fence_tool", "ls")
+	l.wait(1, "waits for quorum", func(s string) bool { return strings.Contains(s, "wait state    quorum") },
+		"fence_tool", "ls")
 	l.Nodes[1].Wait()
 	l.Nodes[1].Start()
 	l.startFenced(l.Nodes[1])
@@ -398,7 +414,8 @@ func theNextMasterTakesOver(t *testing.T, l *lab) {
 	// SMAPI is silent for the first attempt.
 	l.zvmCtl("fault", "function=Image_Deactivate,count=1,do=silence")
 	l.Nodes[2].Freeze()
-	l.wait(1, "fencing begins", func(s string) bool { return strings.Contains(s, "fencing node n3") }, "fence_tool", "dump")
+	l.wait(1, "fencing begins", func(s string) bool { return strings.Contains(s, "fencing node n3") },
+		"fence_tool", "dump")
 	syscall.Kill(l.fencedPID(1), syscall.SIGKILL)
 	// It may be back in time or not: on a busy machine its node is fenced, too.
 	l.launch(l.Nodes[0])

@@ -76,7 +76,10 @@ type machine struct {
 }
 
 func start(ctx context.Context, d *daemon.Daemon, o options) error {
-	m := &machine{d: d, agents: daemon.Unconfined(d), ctx: ctx, o: o, attempts: attempts{}, watchers: map[*watcher]bool{}, keep: make(chan []cluster.NodeID, 1), kept: make(chan struct{})}
+	m := &machine{
+		d: d, agents: daemon.Unconfined(d), ctx: ctx, o: o, attempts: attempts{}, watchers: map[*watcher]bool{},
+		keep: make(chan []cluster.NodeID, 1), kept: make(chan struct{}),
+	}
 	d.Infof("fenced %s started", cmdline.SuiteVersion)
 	m.past.History = d.OpenHistory()
 	m.secrets = newSharing()
@@ -291,7 +294,8 @@ func (m *machine) keepDomain() {
 			if !daemon.OnCorosync(m.d.Env) {
 				continue
 			}
-			if err := engine.SaveDomain(m.ctx, corosync.Config{Limit: fenced.AskLimit}, ids); err != nil && m.ctx.Err() == nil {
+			if err := engine.SaveDomain(m.ctx, corosync.Config{Limit: fenced.AskLimit},
+				ids); err != nil && m.ctx.Err() == nil {
 				m.d.Debugf("the next fenced of this node will not know the domain: %v", err)
 			}
 		}
@@ -362,7 +366,8 @@ func (m *machine) signalBus(a fenced.Attempted) {
 		return
 	}
 	go func() {
-		if err := systemd.EmitSignal(m.ctx, "/com/redhat/cluster/fence", "com.redhat.cluster.fence.FenceNode", a.Name, int32(a.Node), int32(bit(!a.Result.OK))); err != nil {
+		if err := systemd.EmitSignal(m.ctx, "/com/redhat/cluster/fence", "com.redhat.cluster.fence.FenceNode", a.Name,
+			int32(a.Node), int32(bit(!a.Result.OK))); err != nil {
 			m.d.Debugf("no D-Bus signal: %v", err)
 		}
 	}()

@@ -27,6 +27,7 @@ func TestMetrics(t *testing.T) {
 		tried.add(a)
 	}
 	in := fencing.Info{Complete: true, Members: []cluster.NodeID{1}, Nodes: []fencing.NodeInfo{
-		{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", LastHow: fencing.HowAgent, LastTime: at}, {ID: 3, Name: `n"3`, Victim: true}}}
+		{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", LastHow: fencing.HowAgent, LastTime: at},
+		{ID: 3, Name: `n"3`, Victim: true}}}
 	goldentest.Compare(t, "testdata/metrics.golden", metrics(in, tried).String())
 }

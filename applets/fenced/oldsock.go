@@ -67,7 +67,10 @@ func decodeOld(b []byte) (oldRequest, error) {
 	if len(b) != oldHeader || order.Uint32(b) != oldMagic || order.Uint32(b[4:])>>16 != oldVersion>>16 {
 		return oldRequest{}, errOldRequest
 	}
-	r := oldRequest{command: order.Uint32(b[8:]), option: order.Uint32(b[12:]), length: order.Uint32(b[16:]), data: int32(order.Uint32(b[20:]))}
+	r := oldRequest{
+		command: order.Uint32(b[8:]), option: order.Uint32(b[12:]), length: order.Uint32(b[16:]),
+		data: int32(order.Uint32(b[20:])),
+	}
 	if r.length > oldHeader+oldName {
 		return oldRequest{}, errOldRequest
 	}
@@ -188,7 +191,8 @@ func (m *machine) oldQuery(r oldRequest) []byte {
 		return r.reply(-enoent, nil)
 	case oldDomainInfo:
 		var b []byte
-		for _, v := range []int{oldGroupMode, len(in.Members), len(in.Victims), int(in.Master), int(in.VictimNow), int(in.Wait)} {
+		for _, v := range []int{oldGroupMode, len(in.Members), len(in.Victims), int(in.Master), int(in.VictimNow),
+			int(in.Wait)} {
 			b = order.AppendUint32(b, uint32(int32(v)))
 		}
 		return r.reply(0, b)

@@ -31,10 +31,15 @@ func TestOldRequest(t *testing.T) {
 		want oldRequest
 		err  error
 	}{
-		{"domain nodes", header(oldDomainNodes, optionAll, 32, 100), oldRequest{oldDomainNodes, optionAll, 32, 100}, nil},
+		{"domain nodes", header(oldDomainNodes, optionAll, 32, 100), oldRequest{oldDomainNodes, optionAll, 32, 100},
+			nil},
 		{"external, with its name", header(oldExternal, 0, 32+256, -1), oldRequest{oldExternal, 0, 288, -1}, nil},
-		{"a newer minor version", append(append(header(1, 0, 32, 0)[:4:4], binary.NativeEndian.AppendUint32(nil, 0x00010007)...), header(1, 0, 32, 0)[8:]...), oldRequest{1, 0, 32, 0}, nil},
-		{"another version", append(append(header(1, 0, 32, 0)[:4:4], binary.NativeEndian.AppendUint32(nil, 0x00020001)...), header(1, 0, 32, 0)[8:]...), oldRequest{}, errOldRequest},
+		{"a newer minor version",
+			append(append(header(1, 0, 32, 0)[:4:4], binary.NativeEndian.AppendUint32(nil, 0x00010007)...),
+				header(1, 0, 32, 0)[8:]...), oldRequest{1, 0, 32, 0}, nil},
+		{"another version",
+			append(append(header(1, 0, 32, 0)[:4:4], binary.NativeEndian.AppendUint32(nil, 0x00020001)...),
+				header(1, 0, 32, 0)[8:]...), oldRequest{}, errOldRequest},
 		{"another magic", make([]byte, 32), oldRequest{}, errOldRequest},
 		{"short", header(1, 0, 32, 0)[:31], oldRequest{}, errOldRequest},
 		{"a length beyond what there is", header(oldExternal, 0, 1<<31, 0), oldRequest{}, errOldRequest},
@@ -58,7 +63,9 @@ func TestOldReply(t *testing.T) {
 		node = binary.NativeEndian.AppendUint32(node, v)
 	}
 	node = binary.NativeEndian.AppendUint64(node, 1388500000)
-	n := fencing.NodeInfo{ID: 2, Member: true, LastMaster: 1, LastHow: fencing.HowExternal, LastTime: time.Unix(1388500000, 0)}
+	n := fencing.NodeInfo{
+		ID: 2, Member: true, LastMaster: 1, LastHow: fencing.HowExternal, LastTime: time.Unix(1388500000, 0),
+	}
 	if diff := cmp.Diff(node, oldNode(n)); diff != "" || len(node) != 32 {
 		t.Errorf("node record of %d bytes (-want +got):\n%s", len(node), diff)
 	}

@@ -27,7 +27,9 @@ const (
 // Question makes the machine a fenced.Prover.
 func (m *machine) Question(agent method.Start, ended func(method.Ended)) (kill func()) {
 	ctx, cancel := context.WithCancel(m.ctx)
-	runner := wiring.FenceRunner{Env: m.agents, Passwords: &wiring.Passwords{Fenced: daemon.Client(m.d.Env, name), Routine: true}}
+	runner := wiring.FenceRunner{
+		Env: m.agents, Passwords: &wiring.Passwords{Fenced: daemon.Client(m.d.Env, name), Routine: true},
+	}
 	go func() {
 		defer cancel()
 		m.secrets.await(ctx)
@@ -59,7 +61,8 @@ func (m *machine) takeProof(ctx context.Context, in *wiring.ProofRequest) (any, 
 		return nil, err
 	}
 	for telling, left := in.Wait, saveLimit; telling && left > 0; left -= toldEvery {
-		if err := errors.Join(m.d.Env.Clock.Sleep(ctx, toldEvery), m.in(ctx, func() { telling = m.Core().TellingProof() })); err != nil {
+		if err := errors.Join(m.d.Env.Clock.Sleep(ctx, toldEvery),
+			m.in(ctx, func() { telling = m.Core().TellingProof() })); err != nil {
 			return nil, err
 		}
 	}

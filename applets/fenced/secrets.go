@@ -89,7 +89,8 @@ func (m *machine) shareSecrets() {
 					break
 				}
 				if pause > shareMax {
-					m.d.Warnf(`the nodes may have different secrets, which "haobox secret list" shows and repairs: %v`, err)
+					m.d.Warnf(`the nodes may have different secrets, which "haobox secret list" shows and repairs: %v`,
+						err)
 					break
 				}
 				again, stop := m.d.Env.Clock.After(pause)
@@ -151,7 +152,9 @@ func (m *machine) exchange(ctx context.Context) (s secrets.Survey, err error) {
 				return s, err
 			}
 		}
-		s = secrets.Survey{Used: conf.NamedSecrets(), Holders: []secrets.Holder{secrets.Compare(e.Local().Name, own, own)}}
+		s = secrets.Survey{
+			Used: conf.NamedSecrets(), Holders: []secrets.Holder{secrets.Compare(e.Local().Name, own, own)},
+		}
 		for i, r := range replies {
 			h := secrets.Compare(r.Node, own, theirs[i])
 			h.Down = errors.Is(r.Err, rollout.ErrNotMember)

@@ -38,10 +38,12 @@ func TestUnit(t *testing.T) {
 			"/etc/hosts":                                "127.0.0.1 localhost\n10.77.0.1 n1\n",
 			"/etc/cluster/cluster.conf":                 conf,
 			"/etc/systemd/system/haobox-fenced.service": string(unit),
-			"/etc/sysconfig/haobox-fenced":              "FENCED_OPTIONS=-r /run/locks\n", // in the place of /sys/kernel/dlm
+			// in the place of /sys/kernel/dlm
+			"/etc/sysconfig/haobox-fenced": "FENCED_OPTIONS=-r /run/locks\n",
 		},
 		Binds: map[string]string{"/usr/sbin/cman_tool": bin, "/usr/sbin/fenced": bin, "/usr/sbin/fence_tool": bin},
-		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; rm -rf $ROOT/etc/corosync; mkdir $ROOT/etc/corosync",
+		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; " +
+			"rm -rf $ROOT/etc/corosync; mkdir $ROOT/etc/corosync",
 	})
 	run := func(want bool, name string, args ...string) string {
 		t.Helper()
@@ -96,7 +98,10 @@ func TestUnit(t *testing.T) {
 	pid = show("MainPID")
 
 	run(true, "kill", "-KILL", pid)
-	eventually("it is started again, and in the domain", func() bool { got := show("MainPID"); return got != pid && got != "0" && inDomain() })
+	eventually("it is started again, and in the domain", func() bool {
+		got := show("MainPID")
+		return got != pid && got != "0" && inDomain()
+	})
 
 	// A lock space relies on fencing: it outlives a restart, and a stop waits for it.
 	run(true, "mkdir", "-p", "/run/locks/space")
@@ -105,7 +110,9 @@ func TestUnit(t *testing.T) {
 		t.Error("restarted with a lock space it is not in the fence domain")
 	}
 	run(true, "systemctl", "stop", "--no-block", "haobox-fenced")
-	eventually("the status names the lock space", func() bool { return strings.Contains(show("StatusText"), "/run/locks/space") })
+	eventually("the status names the lock space", func() bool {
+		return strings.Contains(show("StatusText"), "/run/locks/space")
+	})
 	if !inDomain() {
 		t.Error("it left the fence domain with a lock space")
 	}

@@ -52,12 +52,14 @@ func (m *machine) passOnRevocations() {
 				return
 			case <-joined:
 			}
-			if ends, _ := (&server.Clients{FS: env.FS}).Ends(m.d.Conf().Name); len(ends) == 0 || env.Clock.Sleep(ctx, trustPause) != nil {
+			if ends, _ := (&server.Clients{FS: env.FS}).Ends(m.d.Conf().Name); len(ends) == 0 ||
+				env.Clock.Sleep(ctx, trustPause) != nil {
 				continue
 			}
 			var out strings.Builder
-			_, err := env.Runner.Run(ctx, platform.Cmd{Path: "/proc/self/exe", Args: []string{"haobox", "trust", "sync"}, Env: env.Environ(),
-				Stdout: &out, Stderr: &out, Limit: trustLimit})
+			_, err := env.Runner.Run(ctx,
+				platform.Cmd{Path: "/proc/self/exe", Args: []string{"haobox", "trust", "sync"}, Env: env.Environ(),
+					Stdout: &out, Stderr: &out, Limit: trustLimit})
 			m.d.Debugf("passed on the revocations: %q, %v", out.String(), err)
 		}
 	})

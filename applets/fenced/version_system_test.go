@@ -36,7 +36,9 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	t.Parallel()
 	testskip.IfForeign(t, "a second program")
 	bin, dir := cmdtest.Build(t), platformtest.ShortDir(t)
-	vars := map[string]string{daemon.EngineVariable: "local:" + dir + "/bus", "HAOBOX_RUN": dir + "/run", "HAOBOX_ROOT": dir}
+	vars := map[string]string{
+		daemon.EngineVariable: "local:" + dir + "/bus", "HAOBOX_RUN": dir + "/run", "HAOBOX_ROOT": dir,
+	}
 	if err := os.MkdirAll(dir+"/etc/cluster", 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +120,8 @@ func TestKernel_AnotherVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(string(text)) {
-			if _, said, ok := strings.Cut(strings.TrimSpace(line), " fenced "); ok && strings.Contains(said, "another version") {
+			if _, said, ok := strings.Cut(strings.TrimSpace(line),
+				" fenced "); ok && strings.Contains(said, "another version") {
 				found = append(found, said)
 			}
 		}
@@ -136,7 +139,8 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	})
 	stranger.Leave()
 	domain(1)
-	want := []string{"ignoring fenced on node 2: another version of fenced: it speaks version 9, this one 1 to 3; install the same haobox version everywhere"}
+	want := []string{"ignoring fenced on node 2: another version of fenced: it speaks version 9, this one 1 to 3; " +
+		"install the same haobox version everywhere"}
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}
@@ -157,7 +161,8 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	if err := <-start(); err != nil { // the exit status of fenced is 0 whatever ended it
 		t.Errorf("fenced ended with %v\n%s", err, out[1])
 	}
-	want = append(want, "fenced ends: another version of fenced: it is of version 9, this one speaks 1 to 3: install the others' haobox")
+	want = append(want, "fenced ends: another version of fenced: it is of version 9, this one speaks 1 to 3: "+
+		"install the others' haobox")
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}

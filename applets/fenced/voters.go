@@ -77,15 +77,23 @@ func (m *machine) findZVMDevices(conf *config.Config, invalid func(device string
 			if fd == nil || !method.Ours(fd.Agent) {
 				continue
 			}
-			agent, options := &zvm.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}, config.FenceArgs(d, *fd, n.Name)
+			agent := &zvm.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}
+			options := config.FenceArgs(d, *fd, n.Name)
 			addresses, guests, err := agent.Names(m.agents, options)
 			if err != nil {
 				invalid(fd.Name, err)
 				continue
 			}
-			i := slices.IndexFunc(all, func(o *zvmDevice) bool { return o.name == fd.Name && slices.Equal(o.addresses, addresses) })
+			i := slices.IndexFunc(all, func(o *zvmDevice) bool {
+				return o.name == fd.Name && slices.Equal(o.addresses, addresses)
+			})
 			if i < 0 {
-				i, all = len(all), append(all, &zvmDevice{name: fd.Name, agent: agent, options: options, addresses: addresses, nodes: map[string]cluster.NodeID{}})
+				i = len(all)
+				all = append(all,
+					&zvmDevice{
+						name: fd.Name, agent: agent, options: options, addresses: addresses,
+						nodes: map[string]cluster.NodeID{},
+					})
 			}
 			for _, g := range guests {
 				all[i].nodes[g] = cluster.NodeID(n.ID)
@@ -153,7 +161,8 @@ func (m *machine) follow(ctx context.Context, dev *zvmDevice, server int) {
 }
 
 func (m *machine) noEvents(device string, err error, advice string) {
-	m.d.Warnf("no z/VM events from fence device %s, so failover waits for the token timeout: %v; %s", device, err, advice)
+	m.d.Warnf("no z/VM events from fence device %s, so failover waits for the token timeout: %v; %s",
+		device, err, advice)
 }
 
 // vote serves an external voter, such as "haobox vote".
@@ -163,13 +172,15 @@ func (m *machine) vote(ctx context.Context, in *fencing.VoteRequest) (any, error
 	}
 	conf := m.d.Conf()
 	if !conf.FenceDaemon.Events {
-		return nil, unixhttp.Refuse(http.StatusConflict, errors.New(`cluster.conf has fence_events="0": remove it to use voters`))
+		return nil, unixhttp.Refuse(http.StatusConflict,
+			errors.New(`cluster.conf has fence_events="0": remove it to use voters`))
 	}
 	v := fencing.Vote{Verb: in.Verb, Node: m.engine.Local().ID, Voter: in.Voter}
 	if in.Name != "" {
 		v.Node = nodeOf(conf, in.Name)
 		if v.Node == 0 {
-			return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
+			return nil, unixhttp.Refuse(http.StatusNotFound,
+				fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
 		}
 	}
 	var devices []*zvmDevice
@@ -205,7 +216,8 @@ func nodeOf(conf *config.Config, name string) cluster.NodeID {
 		return cluster.NodeID(n.ID)
 	}
 	names := func(a config.Arg) bool {
-		return slices.Contains([]string{"port", "plug", "domain", "target"}, a.Name) && strings.EqualFold(a.Value, name)
+		return slices.Contains([]string{"port", "plug", "domain", "target"}, a.Name) &&
+			strings.EqualFold(a.Value, name)
 	}
 	for _, n := range conf.Nodes {
 		for _, d := range devicesOf(n) {

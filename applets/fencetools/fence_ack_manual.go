@@ -71,7 +71,8 @@ func runAck(ctx context.Context, env platform.Env, args []string) error {
 	if conf, err := daemon.RunningConfig(env); err == nil {
 		pipe = cmp.Or(conf.FenceDaemon.OverridePath, pipe)
 		if !slices.ContainsFunc(conf.Nodes, func(n config.Node) bool { return strings.EqualFold(n.Name, node) }) {
-			fmt.Fprintf(env.Stderr, "fence_ack_manual: warning: no clusternode of %s has the name %s: fenced will ignore it\n", conf.Name, node)
+			fmt.Fprintf(env.Stderr, "fence_ack_manual: warning: no clusternode of %s has the name %s: "+
+				"fenced will ignore it\n", conf.Name, node)
 		}
 	}
 	fmt.Fprintf(env.Stdout, "About to override fencing for %s.\n"+
@@ -99,7 +100,8 @@ func acknowledge(ctx context.Context, env platform.Env, pipe, node string) error
 			return nil
 		}
 		if env.Clock.Sleep(ctx, ackPause) != nil {
-			return exit.Errorf(ackExitError, "fence_ack_manual: interrupted: fenced did not ask for %s, and was told nothing", node)
+			return exit.Errorf(ackExitError,
+				"fence_ack_manual: interrupted: fenced did not ask for %s, and was told nothing", node)
 		}
 	}
 }

@@ -141,7 +141,8 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 		return exit.Errorf(checkExitError, "fence_check: %w", err)
 	}
 	tells := func(m config.Method) bool {
-		return len(m.Devices) == 0 || slices.ContainsFunc(m.Devices, func(d config.Device) bool { return method.HasStatus(conf, d) })
+		return len(m.Devices) == 0 ||
+			slices.ContainsFunc(m.Devices, func(d config.Device) bool { return method.HasStatus(conf, d) })
 	}
 	failed := false
 	for _, n := range conf.Nodes {
@@ -278,7 +279,8 @@ func (t *checkCmd) keep(ctx context.Context, p fencing.Proof) {
 		return
 	}
 	p.Final = t.passwords.Insist
-	if err := fencedClient(t.env).Do(ctx, "POST", "/v1/proofs", wiring.ProofRequest{Proof: p, Wait: true}, nil); err != nil {
+	if err := fencedClient(t.env).
+		Do(ctx, "POST", "/v1/proofs", wiring.ProofRequest{Proof: p, Wait: true}, nil); err != nil {
 		t.unkept = true
 		fmt.Fprintf(t.env.Stderr, "fence_check: warning: haobox status and luci will not show this result: %v\n", err)
 	}

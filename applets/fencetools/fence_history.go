@@ -46,13 +46,16 @@ func runHistory(ctx context.Context, env platform.Env, args []string) error {
 	app := &cli.App{
 		Name: "fence_history", Usage: historySummary, UsageText: "fence_history [--follow] [--json] [--node NAME]",
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "keep printing new operations until interrupted"},
+			&cli.BoolFlag{
+				Name: "follow", Aliases: []string{"f"}, Usage: "keep printing new operations until interrupted",
+			},
 			&cli.BoolFlag{Name: "json", Usage: "print an object of JSON for each operation, one a line"},
 			&cli.StringFlag{Name: "node", Usage: "only what happened to the node `NAME`"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return exit.Errorf(historyExitUsage, "fence_history: unexpected argument '%s'; see 'fence_history --help'", c.Args().First())
+				return exit.Errorf(historyExitUsage,
+					"fence_history: unexpected argument '%s'; see 'fence_history --help'", c.Args().First())
 			}
 			conf, _ := daemon.RunningConfig(env) // only for names, also that of the cluster
 			return showHistory(c, env, conf)
@@ -94,8 +97,10 @@ func objectOf(op fencing.Op, conf *config.Config) object {
 	if op.Code != 0 {
 		result = op.Code.String()
 	}
-	return object{Node: op.Name, NodeID: uint32(op.Node), By: by, ByID: uint32(op.Master), Reason: op.Reason.String(), How: op.How.String(), OK: op.OK,
-		Result: result, Method: op.Method, Device: op.Device, Agent: op.Agent, Attempts: op.Attempts, Start: op.Start, End: op.End, Detail: op.Detail}
+	return object{Node: op.Name, NodeID: uint32(op.Node), By: by, ByID: uint32(op.Master), Reason: op.Reason.String(),
+		How: op.How.String(), OK: op.OK,
+		Result: result, Method: op.Method, Device: op.Device, Agent: op.Agent, Attempts: op.Attempts, Start: op.Start,
+		End: op.End, Detail: op.Detail}
 }
 
 func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
@@ -119,7 +124,8 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 		fmt.Fprintf(env.Stderr, "fence_history: other nodes may know more than this one has saved: %v\n", err)
 	}
 	past, node := history.Ops(events), c.String("node")
-	if node != "" && conf != nil && !slices.ContainsFunc(past, func(op fencing.Op) bool { return strings.EqualFold(node, op.Name) }) &&
+	if node != "" && conf != nil &&
+		!slices.ContainsFunc(past, func(op fencing.Op) bool { return strings.EqualFold(node, op.Name) }) &&
 		!slices.ContainsFunc(conf.Nodes, func(n config.Node) bool { return strings.EqualFold(node, n.Name) }) {
 		fmt.Fprintf(env.Stderr, "fence_history: neither cluster.conf nor the history has a node '%s'\n", node)
 	}
@@ -170,7 +176,8 @@ func historyLine(w io.Writer, o object, asJSON bool) error {
 	if o.Detail != "" {
 		reason += ": " + o.Detail
 	}
-	_, err := fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\n", o.End.Local().Format(time.DateTime), o.Node, result, o.How, o.By,
+	_, err := fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\n",
+		o.End.Local().Format(time.DateTime), o.Node, result, o.How, o.By,
 		o.End.Sub(o.Start).Round(time.Millisecond), o.Attempts, device, agent, reason)
 	return err
 }

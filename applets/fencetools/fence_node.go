@@ -97,7 +97,8 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 		}
 		t.node = local
 	}
-	run, actions, err := method.New(env.Clock.Now(), t.mode, conf, t.node, method.Options{Local: local, Method: t.method})
+	run, actions, err := method.New(env.Clock.Now(), t.mode, conf, t.node,
+		method.Options{Local: local, Method: t.method})
 	if err != nil {
 		return exit.Errorf(nodeExitFailed, "%s: %w", t.name, err)
 	}
@@ -143,7 +144,8 @@ func (t *nodeCmd) parse(args []string) (done bool, err error) {
 		case "m":
 			n, err := strconv.Atoi(s.Value)
 			if err != nil || n < 1 {
-				return true, exit.Errorf(nodeExitFailed, "%s: -m is %q: it must be the number of a method, from 1", t.name, s.Value)
+				return true, exit.Errorf(nodeExitFailed, "%s: -m is %q: it must be the number of a method, from 1",
+					t.name, s.Value)
 			}
 			t.method = n
 		}
@@ -174,7 +176,8 @@ func (t *nodeCmd) connect(ctx context.Context) (cluster.Engine, error) {
 		if err == nil {
 			return e, nil
 		}
-		if !errors.Is(err, cluster.ErrNotRunning) || try == connectTries || t.env.Clock.Sleep(ctx, connectPause) != nil {
+		if !errors.Is(err, cluster.ErrNotRunning) || try == connectTries ||
+			t.env.Clock.Sleep(ctx, connectPause) != nil {
 			return nil, exit.Errorf(nodeExitFailed, "%s: cannot connect to cman", t.name)
 		}
 	}

@@ -174,7 +174,8 @@ func (t *toolCmd) ls() error {
 		return t.die("ls: this node is not in the fence domain; join it with \"fence_tool join\"")
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "fence domain\nmember count  %d\nvictim count  %d\nvictim now    %d\nmaster nodeid %d\nwait state    %s\nmembers       ",
+	fmt.Fprintf(&b, "fence domain\nmember count  %d\nvictim count  %d\nvictim now    %d\nmaster nodeid %d\n"+
+		"wait state    %s\nmembers       ",
 		len(in.Members), len(in.Victims), in.VictimNow, in.Master, in.Wait)
 	for _, id := range in.Members {
 		fmt.Fprintf(&b, "%d ", id)
@@ -184,7 +185,8 @@ func (t *toolCmd) ls() error {
 		b.WriteString("all nodes\n")
 		bit := map[bool]int{true: 1}
 		for _, n := range in.Nodes {
-			fmt.Fprintf(&b, "nodeid %d member %d victim %d last fence master %d how %s\n", n.ID, bit[n.Member], bit[n.Victim], n.LastMaster, n.LastHow)
+			fmt.Fprintf(&b, "nodeid %d member %d victim %d last fence master %d how %s\n",
+				n.ID, bit[n.Member], bit[n.Victim], n.LastMaster, n.LastHow)
 		}
 	}
 	b.WriteByte('\n')

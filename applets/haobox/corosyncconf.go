@@ -23,7 +23,9 @@ func (t tool) corosyncConf() *cli.Command {
 		Usage:     "print or check corosync's configuration made from cluster.conf",
 		UsageText: "haobox corosync-conf [--check] [--config FILE]",
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "check", Usage: "print nothing; fail if " + corosyncconf.Path + " differs or cannot work"},
+			&cli.BoolFlag{
+				Name: "check", Usage: "print nothing; fail if " + corosyncconf.Path + " differs or cannot work",
+			},
 			&cli.StringFlag{Name: "config", Usage: "the `FILE` to read instead of " + config.Path},
 		},
 		Action: func(c *cli.Context) error {
@@ -65,7 +67,8 @@ func (t tool) runCorosyncConf(ctx context.Context, check bool, file string) erro
 	case err != nil:
 		return cmdline.Fail("haobox: read corosync's configuration: %v", err)
 	case !bytes.Equal(have, conf):
-		return cmdline.Fail("haobox: %s is not what %s gives; 'cman_tool join' or 'cman_tool version -r' writes it", corosyncconf.Path, file)
+		return cmdline.Fail("haobox: %s is not what %s gives; 'cman_tool join' or 'cman_tool version -r' writes it",
+			corosyncconf.Path, file)
 	}
 	return nil
 }

@@ -18,9 +18,12 @@ func (t tool) explain() *cli.Command {
 		Name:      "explain",
 		Usage:     "say what a cluster.conf does",
 		ArgsUsage: "[FILE]",
-		Description: "Nodes and votes, the arithmetic of quorum, who fences whom and how, each service in start order, and what\n" +
+		Description: "Nodes and votes, the arithmetic of quorum, who fences whom and how, " +
+			"each service in start order, and what\n" +
 			"happens on each kind of failure. The default is " + config.Path + ". Passwords are left out.",
-		Flags: []cli.Flag{&cli.StringFlag{Name: "format", Value: "text", Usage: "`FORMAT` of the page: text, json or svg (a picture)"}},
+		Flags: []cli.Flag{&cli.StringFlag{
+			Name: "format", Value: "text", Usage: "`FORMAT` of the page: text, json or svg (a picture)",
+		}},
 		Action: func(c *cli.Context) error {
 			file := config.File(t.env.Getenv)
 			switch c.NArg() {
@@ -36,7 +39,8 @@ func (t tool) explain() *cli.Command {
 				"svg":  func(p *explain.Page) error { return p.SVG(t.env.Stdout) },
 			}[c.String("format")]
 			if !ok {
-				return exit.Errorf(cmdline.ExitUsage, "haobox explain: unknown format '%s'; there are text, json and svg", c.String("format"))
+				return exit.Errorf(cmdline.ExitUsage,
+					"haobox explain: unknown format '%s'; there are text, json and svg", c.String("format"))
 			}
 			doc, err := t.readConf("haobox explain", file)
 			if err != nil {

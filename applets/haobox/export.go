@@ -28,7 +28,8 @@ func (t tool) export() *cli.Command {
 				return exit.Errorf(cmdline.ExitUsage, "haobox export: --to is missing: %w", pacemaker.ErrFormat)
 			}
 			if c.NArg() > 1 {
-				return exit.Errorf(cmdline.ExitUsage, "haobox export: unexpected argument '%s'; see 'haobox export --help'", c.Args().Get(1))
+				return exit.Errorf(cmdline.ExitUsage,
+					"haobox export: unexpected argument '%s'; see 'haobox export --help'", c.Args().Get(1))
 			}
 			conf, err := t.clusterConf(cmp.Or(c.Args().First(), config.File(t.env.Getenv)))
 			if err != nil {

@@ -96,7 +96,8 @@ for n in 1 2; do
 	cibadmin --modify --allow-create -o status -X "<node_state id='$n' uname='CNODE$n' in_ccm='true' crmd='online' join='member' expected='member'/>"
 done
 `+tool.load+"\ncrm_verify -V --xml-file \"$CIB_file\"")
-				cmd.Env = append(os.Environ(), "CIB_file="+cib, "OUT="+out, "HOME="+t.TempDir(), "PATH=/usr/sbin:/usr/bin:/sbin:/bin")
+				cmd.Env = append(os.Environ(), "CIB_file="+cib, "OUT="+out, "HOME="+t.TempDir(),
+					"PATH=/usr/sbin:/usr/bin:/sbin:/bin")
 				if text, err := cmd.CombinedOutput(); err != nil {
 					t.Fatalf("%v\n%s", err, text)
 				}
@@ -113,7 +114,8 @@ done
 			})
 		}
 	})
-	want := []value{{"ipaddr", "192.0.2.1"}, {"login", "C MANAGER"}, {"passwd", `a\'<b>"$c`}, {"pcmk_delay_base", "CNODE1:5s"}, {"pcmk_host_map", "CNODE1:LINUX1"}}
+	want := []value{{"ipaddr", "192.0.2.1"}, {"login", "C MANAGER"}, {"passwd", `a\'<b>"$c`},
+		{"pcmk_delay_base", "CNODE1:5s"}, {"pcmk_host_map", "CNODE1:LINUX1"}}
 	if got := results[0].Devices; len(got) != 2 || !slices.Equal(want, got[0].Values) || len(results[0].Levels) != 1 {
 		t.Errorf("%+v; want two devices, the first with %v, and a level", results[0], want)
 	}

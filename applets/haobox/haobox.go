@@ -41,16 +41,20 @@ type tool struct {
 func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []string) error {
 	t := tool{env: env, all: all}
 	app := &cli.App{
-		Name:      Name,
-		Usage:     Summary,
-		UsageText: "haobox [--list | --list-full | --version]\nhaobox COMMAND [options]\nhaobox APPLET [the applet's own options]",
+		Name:  Name,
+		Usage: Summary,
+		UsageText: "haobox [--list | --list-full | --version]\nhaobox COMMAND [options]\n" +
+			"haobox APPLET [the applet's own options]",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "list", Usage: "print the names of all applets, one a line"},
-			&cli.BoolFlag{Name: "list-full", Usage: "print name, class, section, aliases, links and summary, separated by tabs"},
+			&cli.BoolFlag{
+				Name: "list-full", Usage: "print name, class, section, aliases, links and summary, separated by tabs",
+			},
 			&cli.BoolFlag{Name: "version", Usage: "print the version"},
 		},
 		Commands: []*cli.Command{
-			t.agents(), t.arm(), t.corosyncConf(), demo.Command(env, all), t.disarm(), doctor.Command(env), t.explain(), t.export(), t.idle(), install.Command(env, all), t.invite(), t.join(), t.key(),
+			t.agents(), t.arm(), t.corosyncConf(), demo.Command(env, all), t.disarm(), doctor.Command(env),
+			t.explain(), t.export(), t.idle(), install.Command(env, all), t.invite(), t.join(), t.key(),
 			t.migrate(), t.plan(), t.qdisk(), report.Command(env), t.secret(),
 			simulate.Command(env), t.standby(), t.status(), t.storage(), t.testAlert(), t.trust(),
 			install.Uninstall(env, all), t.vote(), t.why(), t.zvmSetup(),
@@ -83,7 +87,8 @@ func (t tool) root(c *cli.Context) error {
 	case c.Bool("list"), c.Bool("list-full"):
 		return cmdline.Print(t.env.Stdout, t.listing(c.Bool("list-full")))
 	case c.Args().Present():
-		return exit.Errorf(cmdline.ExitUsage, "haobox: no command and no applet is called '%s'; 'haobox --list' prints the applets, 'haobox --help' the commands", c.Args().First())
+		return exit.Errorf(cmdline.ExitUsage, "haobox: no command and no applet is called '%s'; "+
+			"'haobox --list' prints the applets, 'haobox --help' the commands", c.Args().First())
 	}
 	return cli.ShowAppHelp(c)
 }
@@ -94,7 +99,8 @@ func (t tool) listing(full bool) string {
 	for _, e := range t.all {
 		b.WriteString(e.Name)
 		if full {
-			fmt.Fprintf(&b, "\t%s\t%d\t%s\t%s\t%s", e.Class, e.Section, strings.Join(e.Aliases, ","), strings.Join(e.Links, ","), e.Summary)
+			fmt.Fprintf(&b, "\t%s\t%d\t%s\t%s\t%s",
+				e.Class, e.Section, strings.Join(e.Aliases, ","), strings.Join(e.Links, ","), e.Summary)
 		}
 		b.WriteByte('\n')
 	}

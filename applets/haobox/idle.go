@@ -21,8 +21,10 @@ func (t tool) idle() *cli.Command {
 		Name:      "idle",
 		Usage:     "confirm that a node without rgmanager runs no services",
 		ArgsUsage: "NODE",
-		Description: "Services that may run on NODE, because its rgmanager is not there to say so, are not started elsewhere. This\n" +
-			"confirms that none of them runs there. If one does, it will run twice and may destroy its data. Check first.\n" +
+		Description: "Services that may run on NODE, because its rgmanager is not there to say so, " +
+			"are not started elsewhere. This\n" +
+			"confirms that none of them runs there. If one does, it will run twice and may destroy its data. " +
+			"Check first.\n" +
 			"Without -y the name of the node has to be typed again. For a node that is off there is fence_ack_manual.",
 		Flags:  []cli.Flag{&cli.BoolFlag{Name: "y", Usage: "do not ask for confirmation"}},
 		Action: t.vouchIdle,
@@ -38,9 +40,11 @@ func (t tool) vouchIdle(c *cli.Context) error {
 	case err != nil:
 		return err
 	case n.RGManager:
-		return cmdline.Fail("haobox idle: rgmanager runs on %s and knows what it runs; to move its services away: stop rgmanager there, or use clusvcadm -r", n.Name)
+		return cmdline.Fail("haobox idle: rgmanager runs on %s and knows what it runs; to move its services away: "+
+			"stop rgmanager there, or use clusvcadm -r", n.Name)
 	case !n.Online:
-		return cmdline.Fail("haobox idle: %s is not a member of the cluster; if it is off, tell fenced: fence_ack_manual %s", n.Name, n.Name)
+		return cmdline.Fail("haobox idle: %s is not a member of the cluster; if it is off, tell fenced: "+
+			"fence_ack_manual %s", n.Name, n.Name)
 	}
 	if !c.Bool("y") {
 		if err := t.confirm(n.Name); err != nil {
@@ -48,12 +52,14 @@ func (t tool) vouchIdle(c *cli.Context) error {
 		}
 	}
 	var a api.Answer
-	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/idle", api.Idle{Node: n.ID, By: t.who()}, &a); err != nil {
+	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/idle", api.Idle{Node: n.ID, By: t.who()},
+		&a); err != nil {
 		return err
 	}
 	switch a.Code {
 	case executor.OK:
-		return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s runs no services, as you confirmed. Services that waited for it are started.\n", n.Name))
+		return cmdline.Print(t.env.Stdout,
+			fmt.Sprintf("%s runs no services, as you confirmed. Services that waited for it are started.\n", n.Name))
 	case executor.Invalid:
 		return cmdline.Print(t.env.Stdout, fmt.Sprintf("Nothing waits for %s.\n", n.Name))
 	}

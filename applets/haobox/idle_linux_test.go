@@ -44,15 +44,18 @@ func TestIdle(t *testing.T) {
 		{name: "it is off", args: "-y n3", fault: "fence_ack_manual n3"},
 		{name: "no node of that name", args: "-y n9", fault: "'n9' is not a node"},
 		{name: "two nodes", args: "n2 n4", fault: "one node is needed"},
-		{name: "the name was typed", args: "n2", typed: "n2\n", out: "as you confirmed", logged: "fred as root on n1 says that n2 runs no"},
+		{name: "the name was typed", args: "n2", typed: "n2\n", out: "as you confirmed",
+			logged: "fred as root on n1 says that n2 runs no"},
 		{name: "-y", args: "-y n4", out: "as you confirmed", logged: "fred as root on n1 says that n4 runs no"},
 		{name: "nobody waits for it", args: "-y n4", out: "Nothing waits for n4"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			env := envOf(t, nodes[0])
 			env.Vars["USER"], env.Vars["SUDO_USER"] = "root", "fred"
-			err := Run(t.Context(), env.WithStdin(tc.typed), nil, append([]string{"haobox", "idle"}, strings.Fields(tc.args)...))
-			if tc.fault == "" && err != nil || tc.fault != "" && (err == nil || !strings.Contains(err.Error(), tc.fault)) {
+			err := Run(t.Context(), env.WithStdin(tc.typed), nil,
+				append([]string{"haobox", "idle"}, strings.Fields(tc.args)...))
+			if tc.fault == "" && err != nil ||
+				tc.fault != "" && (err == nil || !strings.Contains(err.Error(), tc.fault)) {
 				t.Errorf("error %v, want one with %q", err, tc.fault)
 			}
 			if !strings.Contains(env.Stdout.String(), tc.out) {

@@ -45,10 +45,11 @@ const (
 // invite is "haobox invite": a token with which one node joins once.
 func (t tool) invite() *cli.Command {
 	return &cli.Command{
-		Name:        "invite",
-		Usage:       "let a new node join this cluster once, without a password",
-		UsageText:   "haobox invite [--valid DURATION] [--from ADDRESS|any] NODE",
-		Description: "NODE is in cluster.conf already. The command to type there goes to standard error, the token that it asks for to standard output.",
+		Name:      "invite",
+		Usage:     "let a new node join this cluster once, without a password",
+		UsageText: "haobox invite [--valid DURATION] [--from ADDRESS|any] NODE",
+		Description: "NODE is in cluster.conf already. The command to type there goes to standard error, " +
+			"the token that it asks for to standard output.",
 		Flags: []cli.Flag{&cli.DurationFlag{Name: "valid", Usage: "for how long", Value: inviteFor},
 			&cli.StringFlag{Name: "from", Usage: "the address from which NODE comes if it is behind NAT, or any"}},
 		Action: func(c *cli.Context) error {
@@ -77,7 +78,8 @@ func (t tool) invite() *cli.Command {
 			if err != nil {
 				return cmdline.Fail("haobox invite: %v", err)
 			}
-			fmt.Fprintf(t.env.Stderr, "On %s, run this command, and paste the token when it asks:\n\n  haobox join %s\n\n", node, host)
+			fmt.Fprintf(t.env.Stderr,
+				"On %s, run this command, and paste the token when it asks:\n\n  haobox join %s\n\n", node, host)
 			return cmdline.Print(t.env.Stdout, i.String()+"\n")
 		},
 	}
@@ -85,7 +87,8 @@ func (t tool) invite() *cli.Command {
 
 // guest says who may use an invitation. from is the option, which replaces the node's own addresses.
 func (t tool) guest(ctx context.Context, node *config.Node, from string) (server.Guest, error) {
-	g, names := server.Guest{Node: node.Name, By: cmp.Or(t.env.Getenv("SUDO_USER"), riccihost.Account())}, namesOf(node)
+	g := server.Guest{Node: node.Name, By: cmp.Or(t.env.Getenv("SUDO_USER"), riccihost.Account())}
+	names := namesOf(node)
 	if from == "any" {
 		return g, nil
 	} else if from != "" {
@@ -131,17 +134,19 @@ func (t tool) clusterConf(file string) (*config.Config, error) {
 // join is "haobox join": this node gets what it needs from the one that invited it.
 func (t tool) join() *cli.Command {
 	return &cli.Command{
-		Name:        "join",
-		Usage:       "make this machine a node of the cluster that invited it",
-		UsageText:   "haobox join [--no-start] HOST",
-		Description: "Asks for the token of \"haobox invite\", fetches cluster.conf and corosync's key from HOST, enables the cluster at boot, and starts it.",
+		Name:      "join",
+		Usage:     "make this machine a node of the cluster that invited it",
+		UsageText: "haobox join [--no-start] HOST",
+		Description: "Asks for the token of \"haobox invite\", fetches cluster.conf and corosync's key from HOST, " +
+			"enables the cluster at boot, and starts it.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "no-start", Usage: "only fetch the files"},
 			&cli.UintFlag{Name: "port", Usage: "that of ricci on HOST", Value: ricci.Port},
 		},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 { // a token here would be in the list of processes
-				return cmdline.UsageError(c, errors.New("join takes the name of one host, and reads the token from standard input"), true)
+				return cmdline.UsageError(c,
+					errors.New("join takes the name of one host, and reads the token from standard input"), true)
 			}
 			token, err := new(riccihost.Questions).Ask(c.Context, t.env, "token")
 			if err != nil {
@@ -153,7 +158,8 @@ func (t tool) join() *cli.Command {
 			}
 			e := transport.Endpoint{Scheme: transport.TCP, Host: c.Args().First(), Port: uint32(c.Uint("port"))}
 			vars, err := t.fetch(c.Context, e, i, netip.Addr{})
-			for _, own := range vars.Strings("from") { // the route to HOST may begin at another address than the node's
+			// the route to HOST may begin at another address than the node's
+			for _, own := range vars.Strings("from") {
 				if a, bad := netip.ParseAddr(own); bad == nil && err != nil {
 					if again, fault := t.fetch(c.Context, e, i, a); fault == nil {
 						vars, err = again, nil
@@ -167,11 +173,14 @@ func (t tool) join() *cli.Command {
 				return cmdline.Fail("haobox join: %v", err)
 			}
 			if c.Bool("no-start") {
-				return cmdline.Print(t.env.Stdout, "this node can join now: systemctl enable --now haobox-cluster.target\n")
+				return cmdline.Print(t.env.Stdout,
+					"this node can join now: systemctl enable --now haobox-cluster.target\n")
 			}
 			var out bytes.Buffer
-			res, err := t.env.Runner.Run(c.Context, platform.Cmd{Path: "systemctl", Args: []string{"systemctl", "enable", "--now", "haobox-cluster.target"},
-				Stdout: &out, Stderr: &out, Limit: startLimit})
+			res, err := t.env.Runner.Run(c.Context,
+				platform.Cmd{Path: "systemctl",
+					Args:   []string{"systemctl", "enable", "--now", "haobox-cluster.target"},
+					Stdout: &out, Stderr: &out, Limit: startLimit})
 			if err == nil && !res.OK() {
 				err = errors.New(strings.Join(strings.Fields(out.String()), " "))
 			}
@@ -185,7 +194,9 @@ func (t tool) join() *cli.Command {
 
 // fetch shows the invitation to the host that gave it, from a given address unless that is zero.
 // After a refusal, the variable "from" has the addresses from which the host expects it.
-func (t tool) fetch(ctx context.Context, e transport.Endpoint, i ricci.Invitation, from netip.Addr) (ricci.Vars, error) {
+func (t tool) fetch(
+	ctx context.Context, e transport.Endpoint, i ricci.Invitation, from netip.Addr,
+) (ricci.Vars, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinLimit)
 	defer cancel()
 	var d net.Dialer
@@ -220,8 +231,10 @@ func (t tool) fetch(ctx context.Context, e transport.Endpoint, i ricci.Invitatio
 	}
 	a, err := c.Do(&ricci.Request{Function: ricci.Join, Password: i.Secret})
 	if errors.Is(err, ricci.AuthenticationFailed) {
-		return nil, fmt.Errorf("%s does not take this token: it was used, or is too old or revoked, or cluster.conf has changed; "+
-			"invite again", e.Host)
+		return nil,
+			fmt.Errorf(
+				"%s does not take this token: it was used, or is too old or revoked, or cluster.conf has changed; "+
+					"invite again", e.Host)
 	} else if err != nil {
 		return nil, fmt.Errorf("ricci on %s: %w", e.Host, err)
 	}
@@ -290,7 +303,8 @@ func (t tool) isNode(ctx context.Context, conf *config.Config, invited string) e
 			return found
 		}})
 	if local != invited {
-		return fmt.Errorf("node %s was invited, and this machine, %s, is not that node: go to the right machine, or correct the host name or /etc/hosts; then invite again", invited, hostname)
+		return fmt.Errorf("node %s was invited, and this machine, %s, is not that node: "+
+			"go to the right machine, or correct the host name or /etc/hosts; then invite again", invited, hostname)
 	}
 	return nil
 }

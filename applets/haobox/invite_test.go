@@ -16,16 +16,20 @@ import (
 // TestSettle: only the machine that was invited gets the files of a node.
 func TestSettle(t *testing.T) {
 	t.Parallel()
-	doc, err := xmldoc.Parse("", []byte(`<cluster name="z" config_version="1"><clusternodes><clusternode name="cnode2" nodeid="2"/><clusternode name="cnode3" nodeid="3"/></clusternodes></cluster>`))
+	doc, err := xmldoc.Parse("",
+		[]byte(`<cluster name="z" config_version="1"><clusternodes><clusternode name="cnode2" nodeid="2"/>`+
+			`<clusternode name="cnode3" nodeid="3"/></clusternodes></cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	env := platformtest.NewEnv(t) // of cnode2
 	settle := func(node string) error {
-		return tool{env: env.Env}.settle(t.Context(), ricci.Vars{ricci.String("node", node), ricci.XML("cluster.conf", doc.Root),
-			ricci.String("secrets", `{"zvm":{"value":"hush","time":1}}`)})
+		return tool{env: env.Env}.settle(t.Context(),
+			ricci.Vars{ricci.String("node", node), ricci.XML("cluster.conf", doc.Root),
+				ricci.String("secrets", `{"zvm":{"value":"hush","time":1}}`)})
 	}
-	if err := settle("cnode3"); err == nil || !strings.Contains(err.Error(), "node cnode3 was invited, and this machine, cnode2, is not that node") {
+	if err := settle("cnode3"); err == nil ||
+		!strings.Contains(err.Error(), "node cnode3 was invited, and this machine, cnode2, is not that node") {
 		t.Errorf("the wrong machine: %v", err)
 	}
 	if _, err := env.FS.Stat(config.Path); !errors.Is(err, fs.ErrNotExist) {

@@ -16,7 +16,9 @@ func (t tool) key() *cli.Command {
 		UsageText: "haobox key [--force]",
 		Description: "In a running cluster, all members get the key through fenced and switch to it together.\n" +
 			"Before the first start it is made on this node; copy it to the others.",
-		Flags: []cli.Flag{&cli.BoolFlag{Name: "force", Usage: "continue without nodes that are down, or replace the key of a stopped cluster"}},
+		Flags: []cli.Flag{&cli.BoolFlag{
+			Name: "force", Usage: "continue without nodes that are down, or replace the key of a stopped cluster",
+		}},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errors.New("key takes no arguments"), true)

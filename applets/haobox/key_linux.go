@@ -42,7 +42,8 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 		return cmdline.Fail("haobox key: %v", err)
 	}
 	if file, named := corosyncconf.KeyFile(conf, corosyncconf.Options{}); named || !conf.Totem.SecAuth {
-		return cmdline.Fail("haobox key: cluster.conf says keyfile=%q, secauth=%v: remove both, activate that with \"cman_tool version -r\", and try again", file, conf.Totem.SecAuth)
+		return cmdline.Fail("haobox key: cluster.conf says keyfile=%q, secauth=%v: "+
+			"remove both, activate that with \"cman_tool version -r\", and try again", file, conf.Totem.SecAuth)
 	}
 	s, err := e.Status(ctx)
 	if err != nil {
@@ -60,7 +61,8 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 		}
 	}
 	if len(down) > 0 && !force {
-		return cmdline.Fail("haobox key: %s cannot get the key now: start it first, or use --force and copy %s there before it starts", strings.Join(down, ", "), corosyncconf.KeyPath)
+		return cmdline.Fail("haobox key: %s cannot get the key now: start it first, "+
+			"or use --force and copy %s there before it starts", strings.Join(down, ", "), corosyncconf.KeyPath)
 	}
 	if err := t.switchKey(ctx, e, rollout.Secret(t.env, conf), key, others); err != nil {
 		return err
@@ -94,7 +96,8 @@ func (t tool) switchKey(ctx context.Context, e cluster.Engine, secret, key []byt
 		err = c.Reload(ctx)
 	}
 	if err != nil {
-		return cmdline.Fail("haobox key: all nodes have the key, but corosync did not load it; run \"corosync-cfgtool -R\": %v", err)
+		return cmdline.Fail("haobox key: all nodes have the key, but corosync did not load it; "+
+			"run \"corosync-cfgtool -R\": %v", err)
 	}
 	return nil
 }
@@ -102,7 +105,8 @@ func (t tool) switchKey(ctx context.Context, e cluster.Engine, secret, key []byt
 // firstKey makes the key of a cluster that does not run yet.
 func (t tool) firstKey(key []byte, force bool) error {
 	if _, err := t.env.FS.Stat(corosyncconf.KeyPath); !errors.Is(err, fs.ErrNotExist) && !force {
-		return cmdline.Fail("haobox key: there is a key %s, and the cluster is not running; --force replaces it", corosyncconf.KeyPath)
+		return cmdline.Fail("haobox key: there is a key %s, and the cluster is not running; --force replaces it",
+			corosyncconf.KeyPath)
 	}
 	err := t.env.FS.MkdirAll("/etc/corosync", 0o755)
 	if err == nil {
@@ -111,5 +115,6 @@ func (t tool) firstKey(key []byte, force bool) error {
 	if err != nil {
 		return cmdline.Fail("haobox key: %v", err)
 	}
-	return cmdline.Print(t.env.Stdout, "made "+corosyncconf.KeyPath+"; copy it to all nodes, mode 0400, before you start them\n")
+	return cmdline.Print(t.env.Stdout,
+		"made "+corosyncconf.KeyPath+"; copy it to all nodes, mode 0400, before you start them\n")
 }

@@ -25,11 +25,14 @@ func (t tool) standby() *cli.Command {
 		Name:      "standby",
 		Usage:     "move all services away from a node, and give it none",
 		ArgsUsage: "NODE",
-		Description: "Services move as soon as another node can run them; one that nobody else can run stays where it is. The node\n" +
+		Description: "Services move as soon as another node can run them; " +
+			"one that nobody else can run stays where it is. The node\n" +
 			"remains a member of the cluster, with its vote. That lasts until --off, even if the node restarts.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "off", Usage: "the node may run services again"},
-			&cli.DurationFlag{Name: "wait", Value: defaultMove, Usage: "how long to wait until the services have moved"},
+			&cli.DurationFlag{
+				Name: "wait", Value: defaultMove, Usage: "how long to wait until the services have moved",
+			},
 		},
 		Action: t.putOnStandby,
 	}
@@ -51,7 +54,8 @@ func (t tool) namedNode(c *cli.Context) (*api.Node, error) {
 	}
 	n := st.Node(c.Args().First())
 	if n == nil || n.QDisk {
-		return nil, cmdline.Fail("haobox %s: '%s' is not a node of the cluster; clustat lists them", c.Command.Name, c.Args().First())
+		return nil, cmdline.Fail("haobox %s: '%s' is not a node of the cluster; clustat lists them",
+			c.Command.Name, c.Args().First())
 	}
 	return n, nil
 }
@@ -65,12 +69,14 @@ func (t tool) putOnStandby(c *cli.Context) error {
 	// Those that the plan leaves there are not waited for.
 	var plan api.Plan
 	if on && n.RGManager {
-		if err := t.callRgmanager(c, "ask rgmanager what would move", "POST", "/v1/plan", api.PlanRequest{Event: "standby " + n.Name}, &plan); err != nil {
+		if err := t.callRgmanager(c, "ask rgmanager what would move", "POST", "/v1/plan",
+			api.PlanRequest{Event: "standby " + n.Name}, &plan); err != nil {
 			return err
 		}
 	}
 	var a api.Answer
-	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/standby", api.Standby{Node: n.ID, On: on}, &a); err != nil {
+	if err := t.callRgmanager(c, "tell rgmanager", "POST", "/v1/standby", api.Standby{Node: n.ID, On: on},
+		&a); err != nil {
 		return err
 	}
 	if a.Code != executor.OK {
@@ -96,7 +102,8 @@ func unsaved(c *cli.Context, a api.Answer) error {
 func (t tool) awaitStandby(c *cli.Context, n *api.Node, plan api.Plan) error {
 	runs := func(g api.Service) bool { return g.State == executor.Started && g.Owner != n.ID }
 	moving := func(g api.Service) bool {
-		return slices.ContainsFunc(plan.After, func(x api.Service) bool { return x.Name == g.Name }) && !runs(g) && g.State != executor.Failed && g.State != executor.Disabled
+		return slices.ContainsFunc(plan.After, func(x api.Service) bool { return x.Name == g.Name }) && !runs(g) &&
+			g.State != executor.Failed && g.State != executor.Disabled
 	}
 	if err := t.waitUntilMoved(c, moving); err != nil {
 		return err
@@ -116,9 +123,11 @@ func (t tool) awaitStandby(c *cli.Context, n *api.Node, plan api.Plan) error {
 	}
 	switch {
 	case len(late) > 0:
-		return cmdline.Fail("haobox standby: %s is on standby, but %s did not move in %v; \"haobox why %s\" tells more", n.Name, strings.Join(late, ", "), c.Duration("wait"), late[0])
+		return cmdline.Fail("haobox standby: %s is on standby, but %s did not move in %v; "+
+			"\"haobox why %s\" tells more", n.Name, strings.Join(late, ", "), c.Duration("wait"), late[0])
 	case len(stay) > 0:
-		return cmdline.Fail("haobox standby: %s is on standby, but no other node can run %s: it stays there until one can; \"haobox why %s\" tells more",
+		return cmdline.Fail("haobox standby: %s is on standby, but no other node can run %s: "+
+			"it stays there until one can; \"haobox why %s\" tells more",
 			n.Name, strings.Join(stay, ", "), stay[0])
 	}
 	return cmdline.Print(t.env.Stdout, fmt.Sprintf("%s is on standby and runs no services.\n", n.Name))
@@ -139,7 +148,8 @@ const movedEvery = 500 * time.Millisecond
 func (t tool) waitUntilMoved(c *cli.Context, moving func(api.Service) bool) error {
 	end := t.env.Clock.Now().Add(c.Duration("wait"))
 	for {
-		if st, err := t.rgmanagerStatus(c); err != nil || !slices.ContainsFunc(st.Services, moving) || !t.env.Clock.Now().Before(end) {
+		if st, err := t.rgmanagerStatus(c); err != nil || !slices.ContainsFunc(st.Services, moving) ||
+			!t.env.Clock.Now().Before(end) {
 			return err
 		}
 		if err := t.env.Clock.Sleep(c.Context, movedEvery); err != nil {
@@ -156,8 +166,10 @@ func (t tool) disarm() *cli.Command {
 	return &cli.Command{
 		Name:  "disarm",
 		Usage: "suspend fencing and recovery, for maintenance of the whole cluster",
-		Description: "For work on switches, storage or z/VM. Services run on as they are, also without quorum; nobody checks, starts or\n" +
-			"stops them, and no node is fenced. It ends by itself, or with \"haobox arm\". What is still missing then is fenced.",
+		Description: "For work on switches, storage or z/VM. Services run on as they are, also without quorum; " +
+			"nobody checks, starts or\n" +
+			"stops them, and no node is fenced. It ends by itself, or with \"haobox arm\". " +
+			"What is still missing then is fenced.",
 		Flags: []cli.Flag{
 			&cli.DurationFlag{Name: "for", Value: defaultDisarm, Usage: "how long, at most a week (168h)"},
 			&cli.StringFlag{Name: "reason", Usage: "why, for the logs and for who looks at the cluster"},
@@ -171,7 +183,8 @@ func (t tool) disarm() *cli.Command {
 			err := in.Check()
 			switch {
 			case c.NArg() > 0:
-				err = fmt.Errorf("'%s' is an unexpected argument; put the reason after --reason, in quotes", c.Args().First())
+				err = fmt.Errorf("'%s' is an unexpected argument; put the reason after --reason, in quotes",
+					c.Args().First())
 			case err == nil && in.Seconds < 1:
 				err = errors.New("--for needs a second at least")
 			}
@@ -180,7 +193,8 @@ func (t tool) disarm() *cli.Command {
 			}
 			until := t.env.Clock.Now().Add(length).Format("2006-01-02 15:04:05 MST")
 			return t.setDisarmed(c, in,
-				fmt.Sprintf("Disarmed until %s: no node is fenced, and no service is monitored. \"haobox arm\" ends it.\n", until))
+				fmt.Sprintf("Disarmed until %s: no node is fenced, and no service is monitored. "+
+					"\"haobox arm\" ends it.\n", until))
 		},
 	}
 }
@@ -194,7 +208,8 @@ func (t tool) arm() *cli.Command {
 			if c.NArg() > 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox arm: '%s' is an unexpected argument", c.Args().First())
 			}
-			return t.setDisarmed(c, api.Disarm{By: t.who()}, "Armed: failed nodes are fenced, and services monitored.\n")
+			return t.setDisarmed(c, api.Disarm{By: t.who()},
+				"Armed: failed nodes are fenced, and services monitored.\n")
 		},
 	}
 }

@@ -24,11 +24,14 @@ func (t tool) migrate() *cli.Command {
 		Name:      "migrate",
 		Usage:     "check and convert a cluster.conf from RHEL 6",
 		ArgsUsage: "FILE",
-		Description: "What works as before, what means something else now, and what this machine has no agent for: run it on a new\n" +
+		Description: "What works as before, what means something else now, and what this machine has no agent for: " +
+			"run it on a new\n" +
 			"node. The exit status is 3 if something is left for you to fix.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "o", Usage: "write the corrected file to `NEW`, which must not exist"},
-			&cli.BoolFlag{Name: "without-gfs2", Usage: "replace GFS2 with XFS on a volume group that moves with its service"},
+			&cli.BoolFlag{
+				Name: "without-gfs2", Usage: "replace GFS2 with XFS on a volume group that moves with its service",
+			},
 			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
 		},
 		Action: func(c *cli.Context) error {
@@ -49,7 +52,8 @@ func (t tool) migrate() *cli.Command {
 				WithoutGFS2: c.Bool("without-gfs2"),
 				HasFile:     t.exists,
 				HasUnit: func(unit string) bool {
-					return slices.ContainsFunc([]string{"/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"},
+					return slices.ContainsFunc(
+						[]string{"/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"},
 						func(dir string) bool { return t.exists(path.Join(dir, unit)) })
 				},
 			})
@@ -71,7 +75,8 @@ func (t tool) migrate() *cli.Command {
 			case err != nil:
 				return err
 			case to != "":
-				fmt.Fprintf(t.env.Stderr, "the corrected file is %s; what it does, and what is dangerous: haobox explain %s\n", to, to)
+				fmt.Fprintf(t.env.Stderr,
+					"the corrected file is %s; what it does, and what is dangerous: haobox explain %s\n", to, to)
 			}
 			if !r.Done() {
 				return exit.With(exitPerson)

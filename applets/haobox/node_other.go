@@ -23,7 +23,9 @@ func (tool) testAlert() *cli.Command { return linuxOnly("test-alert") }
 func (tool) trust() *cli.Command { return linuxOnly("trust") }
 
 func linuxOnly(name string) *cli.Command {
-	return &cli.Command{Name: name, Hidden: true, Action: func(*cli.Context) error { return cmdline.Fail("haobox %s runs on Linux only", name) }}
+	return &cli.Command{Name: name, Hidden: true, Action: func(*cli.Context) error {
+		return cmdline.Fail("haobox %s runs on Linux only", name)
+	}}
 }
 
 func rgmanagerClient(platform.Env) (*unixhttp.Client, error) {

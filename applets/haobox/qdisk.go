@@ -35,7 +35,8 @@ func (t tool) qdisk() *cli.Command {
 		}},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return exit.Errorf(cmdline.ExitUsage, "haobox qdisk: there is no '%s', only show; see 'haobox qdisk --help'", c.Args().First())
+				return exit.Errorf(cmdline.ExitUsage,
+					"haobox qdisk: there is no '%s', only show; see 'haobox qdisk --help'", c.Args().First())
 			}
 			return cli.ShowSubcommandHelp(c)
 		},
@@ -107,7 +108,8 @@ func (d diskDump) render(c *cli.Context) (string, error) {
 // text is the dump for people.
 func (d diskDump) text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: label '%s', version %d, made on %s at %s", d.Device, d.Header.Label, d.Header.Version, d.Header.Host, d.Header.Created.Format(time.DateTime))
+	fmt.Fprintf(&b, "%s: label '%s', version %d, made on %s at %s",
+		d.Device, d.Header.Label, d.Header.Version, d.Header.Host, d.Header.Created.Format(time.DateTime))
 	fmt.Fprintf(&b, ", sectors of %d bytes", d.Sector)
 	if d.Header.Version == 2 && d.Header.SectorSize != d.Sector {
 		fmt.Fprintf(&b, " (made for %d: qdiskd refuses it)", d.Header.SectorSize)
@@ -117,7 +119,8 @@ func (d diskDump) text() string {
 		b.WriteString("no node uses it\n")
 		return b.String()
 	}
-	fmt.Fprintf(&b, "%4s %-12s %-19s %2s %-8s %4s %4s %-9s %-16s %s\n", "node", "state", "heartbeat (UTC)", "by", "message", "seq", "arg", "write s", "incarnation", "sees / may vote")
+	fmt.Fprintf(&b, "%4s %-12s %-19s %2s %-8s %4s %4s %-9s %-16s %s\n",
+		"node", "state", "heartbeat (UTC)", "by", "message", "seq", "arg", "write s", "incarnation", "sees / may vote")
 	for _, n := range d.Nodes {
 		if n.Error != "" {
 			fmt.Fprintf(&b, "%4d %s\n", n.Node, n.Error)
@@ -127,7 +130,8 @@ func (d diskDump) text() string {
 		if n.State == quorumdisk.StateMaster.String() {
 			masks += fmt.Sprint(" / ", n.MasterMask)
 		}
-		fmt.Fprintf(&b, "%4d %-12s %-19s %2d %-8s %4d %4d %9.6f %-16s %s\n", n.Node, n.State, n.Time.Format(time.DateTime), n.Updater, n.Message, n.Sequence,
+		fmt.Fprintf(&b, "%4d %-12s %-19s %2d %-8s %4d %4d %9.6f %-16s %s\n",
+			n.Node, n.State, n.Time.Format(time.DateTime), n.Updater, n.Message, n.Sequence,
 			n.Argument, n.Average, n.Incarnation, masks)
 	}
 	return b.String()

@@ -66,7 +66,8 @@ func (t tool) dismissNodes(ctx context.Context, o removal) (r trust.Report, err 
 	}
 	for _, id := range o.ids {
 		// A removed machine names its own certificates, so it must not get to name an authority.
-		if id != o.keep && !slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind != trust.Client }) {
+		if id != o.keep &&
+			!slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind != trust.Client }) {
 			ends = append(ends, trust.End{ID: id})
 		}
 	}
@@ -81,12 +82,16 @@ func (t tool) dismissNodes(ctx context.Context, o removal) (r trust.Report, err 
 	for _, x := range s.Trusts {
 		switch ended := slices.ContainsFunc(r.Trusts, func(o trust.Trust) bool { return o.ID == x.ID }); {
 		case ended || x.Kind != trust.Client:
-		case x.ID == o.keep && slices.ContainsFunc(r.Ends, func(e trust.End) bool { e.Keep = ""; return e.Concerns(x) }):
+		case x.ID == o.keep &&
+			slices.ContainsFunc(r.Ends, func(e trust.End) bool { e.Keep = ""; return e.Concerns(x) }):
 			r.Left = append(r.Left,
-				fmt.Sprintf("%q runs on a removed node and is still trusted; move it, then run \"haobox trust revoke %s\"",
+				fmt.Sprintf("%q runs on a removed node and is still trusted; "+
+					"move it, then run \"haobox trust revoke %s\"",
 					x.Who(), trust.Short(x.ID)))
 		case x.Machine == "" && len(x.From) == 0:
-			r.Done = append(r.Done, fmt.Sprintf("kept client %s, whose machine is unknown: revoke it unless you know it", trust.Short(x.ID)))
+			r.Done = append(r.Done,
+				fmt.Sprintf("kept client %s, whose machine is unknown: revoke it unless you know it",
+					trust.Short(x.ID)))
 		}
 	}
 	r.Change = trust.Passwords(s.conf.Doc)
@@ -109,8 +114,11 @@ func (t tool) isRemoved(ctx context.Context, file *config.Config, node string, a
 	for _, n := range nodes {
 		for _, name := range namesOf(&n) {
 			if trust.SameMachine(name, node) || len(addresses) > 0 &&
-				slices.ContainsFunc(t.addressesOf(ctx, name), func(a string) bool { return slices.Contains(addresses, a) }) {
-				return fmt.Errorf("%s is still a node of cluster %s: stop it, and run \"ccs --rmnode %s --sync --activate\" first",
+				slices.ContainsFunc(t.addressesOf(ctx, name), func(a string) bool {
+					return slices.Contains(addresses, a)
+				}) {
+				return fmt.Errorf(
+					"%s is still a node of cluster %s: stop it, and run \"ccs --rmnode %s --sync --activate\" first",
 					node, file.Name, n.Name)
 			}
 		}
@@ -123,18 +131,20 @@ func (t tool) wipeNode(ctx context.Context, cluster, node string, r *trust.Repor
 	const most = 3 // its own, and those of root's ccs
 	var theirs trust.Report
 	var own string
-	err := (&riccihost.Client{Env: t.env, Cluster: cluster}).Each(ctx, []string{node}, func(s *riccihost.Session) error {
-		own = s.ID()
-		vars, err := s.CallLast(client.Module, "wipe",
-			ricci.String("nodename", node), ricci.String("cluster", cluster), ricci.String("keep", own))
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal([]byte(vars.String(client.Result)), &theirs)
-	})[0]
+	err := (&riccihost.Client{Env: t.env, Cluster: cluster}).Each(ctx, []string{node},
+		func(s *riccihost.Session) error {
+			own = s.ID()
+			vars, err := s.CallLast(client.Module, "wipe",
+				ricci.String("nodename", node), ricci.String("cluster", cluster), ricci.String("keep", own))
+			if err != nil {
+				return err
+			}
+			return json.Unmarshal([]byte(vars.String(client.Result)), &theirs)
+		})[0]
 	if err != nil {
-		r.Left = append(r.Left, fmt.Sprintf("node %s was not wiped; do not start the cluster there, but run \"haobox trust wipe %s\": %v",
-			node, cluster, err))
+		r.Left = append(r.Left,
+			fmt.Sprintf("node %s was not wiped; do not start the cluster there, but run \"haobox trust wipe %s\": %v",
+				node, cluster, err))
 		return nil
 	}
 	for _, line := range theirs.Left {
@@ -168,8 +178,10 @@ func (t tool) changeKey(ctx context.Context, r *trust.Report) {
 		err = errors.New("only corosync can change it while it runs")
 	}
 	if err != nil {
-		r.Left = append(r.Left, fmt.Sprintf("the cluster keeps its key (%s), and who has it is root on all nodes; mend that, then run \"haobox key\"",
-			strings.TrimPrefix(err.Error(), "haobox key: ")))
+		r.Left = append(r.Left,
+			fmt.Sprintf("the cluster keeps its key (%s), and who has it is root on all nodes; "+
+				"mend that, then run \"haobox key\"",
+				strings.TrimPrefix(err.Error(), "haobox key: ")))
 		return
 	}
 	r.Done = append(r.Done, strings.TrimSpace(out.String()))

@@ -25,7 +25,8 @@ func (t tool) secret() *cli.Command {
 		Description:     `cluster.conf names a secret in place of a password: passwd="secret:NAME".`,
 		HideHelpCommand: true,
 		Subcommands: []*cli.Command{
-			sub("set", "NAME", "ask for the value, or read it from standard input, and give it to all nodes", t.changeSecret),
+			sub("set", "NAME", "ask for the value, or read it from standard input, and give it to all nodes",
+				t.changeSecret),
 			sub("list", " ", "show which nodes have which secret, and whether they agree", t.listSecrets),
 			sub("remove", "NAME", "remove a secret that is not in use from all nodes", t.changeSecret),
 		},
@@ -64,7 +65,8 @@ func (t tool) changeSecret(c *cli.Context) (err error) {
 		}
 	}
 	if alone {
-		reached, text = []string{"this node only"}, "fenced is not running here; the other nodes follow when it runs on both sides\n"
+		reached = []string{"this node only"}
+		text = "fenced is not running here; the other nodes follow when it runs on both sides\n"
 	}
 	if !change.Remove {
 		text += fmt.Sprintf("cluster.conf names it like this: passwd=\"%s%s\"\n", secrets.Prefix, change.Name)

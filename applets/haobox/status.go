@@ -22,8 +22,10 @@ func (t tool) status() *cli.Command {
 	return &cli.Command{
 		Name:  "status",
 		Usage: "show the whole cluster on one page: what needs you, nodes, services",
-		Description: "Exit status 0: nothing needs attention; 1: something does, or is unknown. STATE is one of: good, quorate,\n" +
-			"NODE=online, NODE=offline, SERVICE=started or another state of a service. Colours are for terminals, and NO_COLOR\n" +
+		Description: "Exit status 0: nothing needs attention; 1: something does, or is unknown. STATE is one of: " +
+			"good, quorate,\n" +
+			"NODE=online, NODE=offline, SERVICE=started or another state of a service. " +
+			"Colours are for terminals, and NO_COLOR\n" +
 			"switches them off.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
@@ -38,7 +40,8 @@ func (t tool) status() *cli.Command {
 func (t tool) showStatus(c *cli.Context) error {
 	switch {
 	case c.Args().Present():
-		return exit.Errorf(cmdline.ExitUsage, "haobox status: '%s' is an unexpected argument; clustat -s shows one service, haobox why explains it", c.Args().First())
+		return exit.Errorf(cmdline.ExitUsage, "haobox status: '%s' is an unexpected argument; "+
+			"clustat -s shows one service, haobox why explains it", c.Args().First())
 	case c.IsSet("wait-for") && (c.Bool("watch") || c.Bool("json")):
 		return exit.Errorf(cmdline.ExitUsage, "haobox status: --wait-for prints nothing: leave out --watch and --json")
 	case c.IsSet("wait-for"):
@@ -46,7 +49,8 @@ func (t tool) showStatus(c *cli.Context) error {
 	case c.IsSet("timeout"):
 		return exit.Errorf(cmdline.ExitUsage, "haobox status: --timeout is for --wait-for")
 	case c.Bool("watch") && c.Bool("json"):
-		return exit.Errorf(cmdline.ExitUsage, "haobox status: --watch is for people, --json for programs: use one of them")
+		return exit.Errorf(cmdline.ExitUsage,
+			"haobox status: --watch is for people, --json for programs: use one of them")
 	}
 	return t.printStatus(c)
 }
@@ -108,7 +112,9 @@ func (t tool) waitFor(c *cli.Context) error {
 		case reached:
 			return nil
 		case !known && p.Complete:
-			return exit.Errorf(cmdline.ExitUsage, "haobox status: '%s' is not a state of this cluster, its nodes or its services; --help lists them", want)
+			return exit.Errorf(cmdline.ExitUsage,
+				"haobox status: '%s' is not a state of this cluster, its nodes or its services; --help lists them",
+				want)
 		case !t.env.Clock.Now().Before(end):
 			why := ""
 			if p.Level != health.Good && len(p.Problems) > 0 { // advice is not the reason

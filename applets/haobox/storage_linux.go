@@ -39,19 +39,21 @@ const (
 // storage is "haobox storage": the steps of the units for shared storage (docs/adr/0042).
 func (t tool) storage() *cli.Command {
 	step := func(name, usage string, do func(context.Context, *config.Config) error) *cli.Command {
-		return &cli.Command{Name: name, Usage: usage, OnUsageError: cmdline.UsageError, Action: func(c *cli.Context) error {
-			if c.NArg() > 0 {
-				return exit.Errorf(cmdline.ExitUsage, "haobox storage %s: unexpected argument '%s'", name, c.Args().First())
-			}
-			conf, err := daemon.RunningConfig(t.env)
-			if err == nil {
-				err = do(c.Context, conf)
-			}
-			if err != nil {
-				return cmdline.Fail("haobox storage %s: %v", name, err)
-			}
-			return nil
-		}}
+		return &cli.Command{Name: name, Usage: usage, OnUsageError: cmdline.UsageError,
+			Action: func(c *cli.Context) error {
+				if c.NArg() > 0 {
+					return exit.Errorf(cmdline.ExitUsage, "haobox storage %s: unexpected argument '%s'",
+						name, c.Args().First())
+				}
+				conf, err := daemon.RunningConfig(t.env)
+				if err == nil {
+					err = do(c.Context, conf)
+				}
+				if err != nil {
+					return cmdline.Fail("haobox storage %s: %v", name, err)
+				}
+				return nil
+			}}
 	}
 	return &cli.Command{
 		Name:            "storage",
@@ -64,7 +66,8 @@ func (t tool) storage() *cli.Command {
 			step("activate", "activate the shared logical volumes that no lvm resource manages", t.activateShared),
 		},
 		Action: func(*cli.Context) error {
-			return exit.Errorf(cmdline.ExitUsage, "haobox storage: name one of the steps that 'haobox storage --help' lists")
+			return exit.Errorf(cmdline.ExitUsage,
+				"haobox storage: name one of the steps that 'haobox storage --help' lists")
 		},
 	}
 }
@@ -91,15 +94,20 @@ func (t tool) writeDLMConf(_ context.Context, conf *config.Config) error {
 		agent = path.Join(path.Dir(self), "fence_domain")
 	}
 	return t.rewrite(dlmConf, func(old string) (string, error) {
-		foreign := !strings.HasPrefix(old, pacemaker.DLMHeader) && regexp.MustCompile(`(?m)^\s*[^#\s]`).MatchString(old)
+		foreign := !strings.HasPrefix(old, pacemaker.DLMHeader) &&
+			regexp.MustCompile(`(?m)^\s*[^#\s]`).MatchString(old)
 		uses := pacemaker.DLMUsesFenced(old)
 		switch pid, _ := proc.LockHolder(t.env.FS.Path(dlmPID)); {
 		case foreign && uses:
 			return old, nil
 		case foreign:
-			return "", fmt.Errorf("%s does not leave fencing to fenced: remove the file, or add 'enable_startup_fencing=0' and 'fence_all %s'", dlmConf, agent)
+			return "",
+				fmt.Errorf("%s does not leave fencing to fenced: "+
+					"remove the file, or add 'enable_startup_fencing=0' and 'fence_all %s'", dlmConf, agent)
 		case pid != 0 && !uses: // Debian starts it when it is installed
-			return "", errors.New("dlm_controld is already running, and does not use fenced: run 'systemctl stop dlm', then try again")
+			return "",
+				errors.New("dlm_controld is already running, and does not use fenced: " +
+					"run 'systemctl stop dlm', then try again")
 		}
 		return pacemaker.DLMWithFenced(conf, agent), nil
 	})
@@ -117,7 +125,8 @@ func (t tool) waitForDomain(ctx context.Context, _ *config.Config) error {
 			return nil
 		}
 		if !said {
-			fmt.Fprintln(t.env.Stdout, "waiting for quorum, and until absent nodes are fenced; 'fence_tool ls' shows the state")
+			fmt.Fprintln(t.env.Stdout,
+				"waiting for quorum, and until absent nodes are fenced; 'fence_tool ls' shows the state")
 		}
 		if err := t.env.Clock.Sleep(ctx, domainEvery); err != nil {
 			return err
@@ -147,8 +156,9 @@ func (t tool) activateShared(ctx context.Context, conf *config.Config) error {
 			which += fmt.Sprintf(" && lv_full_name!=%q", r.Value("vg_name")+"/"+r.Value("lv_name"))
 		}
 	}
-	res, err := t.env.Runner.Run(ctx, platform.Cmd{Path: "lvchange", Args: []string{"lvchange", "--activate", "sy", "--select", which},
-		Stdout: t.env.Stdout, Stderr: t.env.Stderr, Limit: activateLimit})
+	res, err := t.env.Runner.Run(ctx,
+		platform.Cmd{Path: "lvchange", Args: []string{"lvchange", "--activate", "sy", "--select", which},
+			Stdout: t.env.Stdout, Stderr: t.env.Stderr, Limit: activateLimit})
 	if err == nil && !res.OK() {
 		err = errors.New("lvchange did not activate all shared volumes; 'lvs' shows which are active")
 	}

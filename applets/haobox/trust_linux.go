@@ -30,10 +30,13 @@ func (t tool) trust() *cli.Command {
 		Name: "list", Usage: "print whom the nodes trust, since when, by whom and until when",
 		Flags: []cli.Flag{asJSON()}, Action: t.trustAction(0, 0, t.listTrust),
 	}, {
-		Name: "revoke", Usage: "end a trust on all nodes, or all trust in a node that was removed", ArgsUsage: "[ID...]",
+		Name: "revoke", Usage: "end a trust on all nodes, or all trust in a node that was removed",
+		ArgsUsage: "[ID...]",
 		Flags: []cli.Flag{asJSON(),
 			&cli.DurationFlag{Name: "after", Usage: "end it after this time, not at once"},
-			&cli.StringSliceFlag{Name: "node", Usage: "revoke and wipe this removed node, and change the cluster's key"},
+			&cli.StringSliceFlag{
+				Name: "node", Usage: "revoke and wipe this removed node, and change the cluster's key",
+			},
 			&cli.StringFlag{Name: "keep", Usage: "with --node: keep this ID, such as that of a luci on that machine"},
 			&cli.BoolFlag{Name: "no-wipe", Usage: "with --node: do not contact that machine"}},
 		Action: t.trustAction(0, -1, t.revokeTrust),
@@ -47,17 +50,20 @@ func (t tool) trust() *cli.Command {
 			return trust.Report{Missed: s.Missed}, s.clients.Take(s.conf, t.env.Clock.Now(), s.Ends...)
 		}),
 	}, {
-		Name: "wipe", Usage: "on a node that was removed: delete its copies of the cluster's secrets", ArgsUsage: "CLUSTER",
-		Action: t.trustAction(1, 1, t.wipeHere),
+		Name: "wipe", Usage: "on a node that was removed: delete its copies of the cluster's secrets",
+		ArgsUsage: "CLUSTER",
+		Action:    t.trustAction(1, 1, t.wipeHere),
 	}}
 	for _, c := range all {
 		c.OnUsageError, c.HideHelpCommand = cmdline.UsageError, true
 	}
-	return &cli.Command{Name: "trust", Usage: "list and end the trust in clients, authorities, invitations and removed nodes",
+	return &cli.Command{Name: "trust",
+		Usage:       "list and end the trust in clients, authorities, invitations and removed nodes",
 		Subcommands: all, HideHelpCommand: true,
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return exit.Errorf(cmdline.ExitUsage, "haobox trust: there is no '%s'; see 'haobox trust --help'", c.Args().First())
+				return exit.Errorf(cmdline.ExitUsage, "haobox trust: there is no '%s'; see 'haobox trust --help'",
+					c.Args().First())
 			}
 			return cli.ShowSubcommandHelp(c)
 		}}
@@ -98,7 +104,8 @@ func (t tool) trustAction(least, most int, do func(*cli.Context) (trust.Report, 
 		}
 		switch {
 		case len(r.Missed) > 0 && !listing:
-			return cmdline.Fail("%s: a node learns of revocations when it joins the cluster; until then, repeat this command there", name)
+			return cmdline.Fail("%s: a node learns of revocations when it joins the cluster; "+
+				"until then, repeat this command there", name)
 		case len(r.Left) > 0:
 			return exit.With(1)
 		}
@@ -131,7 +138,8 @@ func trustText(r trust.Report, listing bool) string {
 		b.WriteString(line + "\n")
 	}
 	if len(r.Change) > 0 {
-		b.WriteString("change these passwords, which a removed node has known:\n  " + strings.Join(r.Change, "\n  ") + "\n")
+		b.WriteString("change these passwords, which a removed node has known:\n  " +
+			strings.Join(r.Change, "\n  ") + "\n")
 	}
 	return b.String()
 }
@@ -261,7 +269,8 @@ func (t tool) revokeTrust(c *cli.Context) (r trust.Report, err error) {
 	case after < 0, after > 0 && len(nodes) > 0:
 		return r, misuse("--after takes a time that is not negative, and does not go with --node")
 	case len(nodes) > 0:
-		return t.dismissNodes(c.Context, removal{nodes: nodes, ids: c.Args().Slice(), keep: c.String("keep"), wipe: !c.Bool("no-wipe")})
+		return t.dismissNodes(c.Context,
+			removal{nodes: nodes, ids: c.Args().Slice(), keep: c.String("keep"), wipe: !c.Bool("no-wipe")})
 	}
 	s, err := t.surveyTrust(c.Context)
 	if err != nil {
@@ -294,7 +303,9 @@ func (t tool) revokeTrust(c *cli.Context) (r trust.Report, err error) {
 }
 
 // endTrust carries out ends on this node and on the other members, at once or after a time.
-func (t tool) endTrust(ctx context.Context, s *survey, ends []trust.End, after time.Duration) (r trust.Report, err error) {
+func (t tool) endTrust(
+	ctx context.Context, s *survey, ends []trust.End, after time.Duration,
+) (r trust.Report, err error) {
 	now := t.env.Clock.Now()
 	for _, e := range ends {
 		e.At = trust.After(now, s.Trusts, s.Ends)

@@ -22,10 +22,14 @@ func (t tool) vote() *cli.Command {
 		Name:      "vote",
 		Usage:     "tell fenced that a node is down before corosync notices",
 		ArgsUsage: "watch | failed NODE | off NODE",
-		Description: "Run it on every node. \"watch\" promises reports for the next 90 seconds. \"failed\" reports a node that has power\n" +
-			"but cannot run, \"off\" one that has no power. fenced checks each report before it acts. For KVM guests:\n" +
+		Description: "Run it on every node. \"watch\" promises reports for the next 90 seconds. " +
+			"\"failed\" reports a node that has power\n" +
+			"but cannot run, \"off\" one that has no power. fenced checks each report before it acts. " +
+			"For KVM guests:\n" +
 			"virsh -c URI event --event lifecycle --loop | haobox vote --virsh",
-		Flags:  []cli.Flag{&cli.BoolFlag{Name: "virsh", Usage: "read the output of \"virsh event\" from standard input"}},
+		Flags: []cli.Flag{&cli.BoolFlag{
+			Name: "virsh", Usage: "read the output of \"virsh event\" from standard input",
+		}},
 		Action: t.castVote,
 	}
 }
@@ -76,7 +80,8 @@ func (t tool) followVirsh(ctx context.Context, client *unixhttp.Client) error {
 		case q, more := <-votes:
 			stop()
 			if !more {
-				return cmdline.Fail("haobox vote: virsh has ended, so failures are no longer reported; start both again")
+				return cmdline.Fail("haobox vote: virsh has ended, so failures are no longer reported; " +
+					"start both again")
 			}
 			tell(q)
 		}

@@ -54,7 +54,8 @@ func TestVote(t *testing.T) {
 	n := fenceDomain(t)
 	watched := func(t *testing.T) bool {
 		var nodes []fencing.NodeView
-		if err := daemon.Client(envOf(t, n).Env, "fenced").Do(t.Context(), "GET", "/v1/nodes", nil, &nodes); err != nil {
+		if err := daemon.Client(envOf(t, n).Env, "fenced").
+			Do(t.Context(), "GET", "/v1/nodes", nil, &nodes); err != nil {
 			t.Fatal(err)
 		}
 		return nodes[0].Watched
@@ -81,8 +82,10 @@ func TestVote(t *testing.T) {
 		}
 		t.Run(tc.args, func(t *testing.T) {
 			env := envOf(t, n)
-			err := Run(t.Context(), env.WithStdin(virshEvents), nil, append([]string{"haobox", "vote"}, strings.Fields(tc.args)...))
-			if (err == nil) != (tc.fault == "") || err != nil && !strings.Contains(err.Error(), tc.fault) || env.Stderr.String() != "" {
+			err := Run(t.Context(), env.WithStdin(virshEvents), nil,
+				append([]string{"haobox", "vote"}, strings.Fields(tc.args)...))
+			if (err == nil) != (tc.fault == "") || err != nil && !strings.Contains(err.Error(), tc.fault) ||
+				env.Stderr.String() != "" {
 				t.Errorf("error %v, want one with %q; standard error: %q", err, tc.fault, env.Stderr.String())
 			}
 			for _, line := range tc.logged {

@@ -51,7 +51,8 @@ func TestVote_Libvirt(t *testing.T) {
 	n, root := fenceDomain(t), platformtest.ShortDir(t)
 	var log strings.Builder
 	libvirt := exec.CommandContext(ctx, "unshare", "-mpf", "--mount-proc", "--kill-child", "sh", "-ec",
-		`mount -t tmpfs none /run; cp kernel /run; cd /run; setpriv --reuid 65534 --regid 65534 --clear-groups sh -c "$0"; exit`, kvmHost)
+		`mount -t tmpfs none /run; cp kernel /run; cd /run; `+
+			`setpriv --reuid 65534 --regid 65534 --clear-groups sh -c "$0"; exit`, kvmHost)
 	libvirt.Dir, libvirt.Env, libvirt.Stderr = root, []string{"PATH=/usr/bin:/bin"}, &log
 	if err := os.WriteFile(filepath.Join(root, "kernel"), disabledWait(), 0o644); err != nil {
 		t.Fatal(err)
@@ -75,7 +76,8 @@ func TestVote_Libvirt(t *testing.T) {
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case err := <-ended:
-			t.Fatalf("virsh printed %q, want a panic and then a stop; vote: %v; host: %v\n%s", &printed, err, libvirt.Wait(), &log)
+			t.Fatalf("virsh printed %q, want a panic and then a stop; vote: %v; host: %v\n%s",
+				&printed, err, libvirt.Wait(), &log)
 		}
 	}
 	cancel()

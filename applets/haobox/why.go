@@ -27,8 +27,10 @@ func (t tool) why() *cli.Command {
 		Name:      "why",
 		Usage:     "say why a service is where it is, or what happened to a node",
 		ArgsUsage: "SERVICE | NODE",
-		Description: "For a service: the decisions about it, each with what it was based on. For a node: when it was last heard, how\n" +
-			"it was missed, who fenced it and how, what moved, and when it was back. node:NAME always means the node.\n" +
+		Description: "For a service: the decisions about it, each with what it was based on. For a node: " +
+			"when it was last heard, how\n" +
+			"it was missed, who fenced it and how, what moved, and when it was back. " +
+			"node:NAME always means the node.\n" +
 			"Every node keeps this history on disk, and answers even while the cluster is stopped.",
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print JSON"}},
 		Action: func(c *cli.Context) error {
@@ -38,13 +40,15 @@ func (t tool) why() *cli.Command {
 			}
 			conf := sync.OnceValue(func() *config.Config { return nodeConf(t.env) })
 			if isNode {
-				return t.whyNode(c, conf(), name, cmdline.Fail("haobox why: '%s' is not a node of the cluster; clustat lists them", name))
+				return t.whyNode(c, conf(), name,
+					cmdline.Fail("haobox why: '%s' is not a node of the cluster; clustat lists them", name))
 			}
 			if !strings.HasPrefix(name, "service:") && configuredNode(conf(), name) != "" {
 				if !configuredService(conf(), name) {
 					return t.whyNode(c, conf(), name, nil)
 				}
-				fmt.Fprintf(t.env.Stderr, "haobox why: '%s' is also a node; \"haobox why node:%[1]s\" tells its story\n", name)
+				fmt.Fprintf(t.env.Stderr,
+					"haobox why: '%s' is also a node; \"haobox why node:%[1]s\" tells its story\n", name)
 			}
 			return t.whyService(c, conf, name)
 		},
@@ -75,7 +79,8 @@ func (t tool) whyService(c *cli.Context, conf func() *config.Config, name string
 		return err
 	}
 	decided := func(service string) []api.Decision {
-		events, _ := past.Events(c.Context, history.Query{Kind: history.Decided, Service: service}) // the error is silent
+		// the error is silent
+		events, _ := past.Events(c.Context, history.Query{Kind: history.Decided, Service: service})
 		return history.Decisions(events, nil)
 	}
 	out.Service.Name = config.FullName(name, func(service string) bool { return len(decided(service)) > 0 })
@@ -89,7 +94,8 @@ func (t tool) whyService(c *cli.Context, conf func() *config.Config, name string
 		unknown = refused.Status == http.StatusNotFound
 	}
 	if unknown {
-		return t.whyNode(c, conf(), name, cmdline.Fail("haobox why: there is no service or node '%s'; clustat lists them", name))
+		return t.whyNode(c, conf(), name,
+			cmdline.Fail("haobox why: there is no service or node '%s'; clustat lists them", name))
 	}
 	return cmdline.Fail("haobox why: ask rgmanager: %v", silent)
 }
@@ -107,8 +113,10 @@ func (t tool) plan() *cli.Command {
 		Name:      "plan",
 		Usage:     "say what would happen after an event, without doing it",
 		ArgsUsage: "EVENT",
-		Description: "EVENT is one of: kill NODE, leave NODE, fail SERVICE, enable SERVICE [NODE], disable SERVICE, stop SERVICE,\n" +
-			"restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE. Rgmanager of this node answers, from the running\n" +
+		Description: "EVENT is one of: kill NODE, leave NODE, fail SERVICE, enable SERVICE [NODE], disable SERVICE, " +
+			"stop SERVICE,\n" +
+			"restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE. " +
+			"Rgmanager of this node answers, from the running\n" +
 			"state and by the code that would decide.",
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print JSON"}},
 		Action: func(c *cli.Context) error {

@@ -22,11 +22,15 @@ func (t tool) zvmSetup() *cli.Command {
 		Name:      "zvm-setup",
 		Usage:     "write the files that z/VM needs for a cluster",
 		UsageText: "haobox zvm-setup [--conf FILE] [--for MANAGER] [-o FOLDER]",
-		Description: "Directory entries, PROFILE EXEC, the virtual switch, who may fence, the shared disks, and a README with the steps.\n" +
+		Description: "Directory entries, PROFILE EXEC, the virtual switch, who may fence, the shared disks, " +
+			"and a README with the steps.\n" +
 			"It only writes files, which you then apply to z/VM. Passwords are left out.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "conf", Usage: "the `FILE` to read instead of " + config.Path},
-			&cli.StringFlag{Name: "for", Value: setup.DirMaint, Usage: "the directory `MANAGER`: " + strings.Join(setup.Managers(), " or ")},
+			&cli.StringFlag{
+				Name: "for", Value: setup.DirMaint,
+				Usage: "the directory `MANAGER`: " + strings.Join(setup.Managers(), " or "),
+			},
 			&cli.StringFlag{Name: "o", Usage: "write the files into a new `FOLDER`, and print nothing"},
 		},
 		Action: func(c *cli.Context) error {

@@ -26,7 +26,9 @@ func RunStatus(ctx context.Context, env platform.Env, m ksys.Machine, args []str
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "json", Usage: "print one JSON document"},
 			&cli.IntFlag{Name: "watch", Usage: "repeat every `SECONDS` until interrupted"},
-			&cli.BoolFlag{Name: "preconfig", Usage: "the check before KSYS is configured: the daemon must be active everywhere"},
+			&cli.BoolFlag{
+				Name: "preconfig", Usage: "the check before KSYS is configured: the daemon must be active everywhere",
+			},
 			&cli.BoolFlag{Name: "local", Usage: "ask this node alone"},
 			&cli.IntFlag{Name: "timeout", Value: 20, Usage: "give up after `SECONDS`"},
 		},
@@ -44,11 +46,15 @@ func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 	timeout, watch := c.Int("timeout"), c.Int("watch")
 	switch {
 	case c.NArg() > 0:
-		return exit.Errorf(ksys.ExitUsage, "%s: argument %q: there are none; see %s --help", statusName, c.Args().First(), statusName)
+		return exit.Errorf(ksys.ExitUsage, "%s: argument %q: there are none; see %s --help",
+			statusName, c.Args().First(), statusName)
 	case timeout < 1 || timeout > 3600 || watch < 0 || watch > 86400:
 		return exit.Errorf(ksys.ExitUsage, "%s: --timeout is 1 to 3600 seconds, --watch up to 86400", statusName)
 	}
-	g := &gatherer{Script: ksys.NewScript(env, m, statusName), local: c.Bool("local"), limit: time.Duration(timeout) * time.Second}
+	g := &gatherer{
+		Script: ksys.NewScript(env, m, statusName), local: c.Bool("local"),
+		limit: time.Duration(timeout) * time.Second,
+	}
 	for {
 		report, installed := g.report(c.Context, c.Bool("preconfig"))
 		text := []byte(report.Table())
@@ -60,7 +66,8 @@ func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 		}
 		code := report.ExitCode()
 		if !installed && !c.Bool("local") {
-			return exit.Errorf(ksys.ExitNoCluster, "%s: PowerHA SystemMirror is not installed: no clmgr, clcmd and clRGinfo; --local asks this node alone", statusName)
+			return exit.Errorf(ksys.ExitNoCluster, "%s: PowerHA SystemMirror is not installed: "+
+				"no clmgr, clcmd and clRGinfo; --local asks this node alone", statusName)
 		}
 		if watch == 0 || env.Clock.Sleep(c.Context, time.Duration(watch)*time.Second) != nil {
 			return exit.With(code)

@@ -35,7 +35,9 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 	do := func(kind string) cli.ActionFunc {
 		return func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return exit.Errorf(setup.ExitUsage, "%s: argument %q: there are create (without a word), plan, remove, fix-type and verify; see --help", setupName, c.Args().First())
+				return exit.Errorf(setup.ExitUsage,
+					"%s: argument %q: there are create (without a word), plan, remove, fix-type and verify; "+
+						"see --help", setupName, c.Args().First())
 			}
 			if kind == "" && c.Bool("fix-scope") {
 				return perform(c, env, m, "fix-type")
@@ -59,12 +61,20 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 		&cli.StringFlag{Name: "cluster-name", Usage: "`NAME` of the cluster, if not <first node>_cluster"},
 		&cli.StringFlag{Name: "startup", Value: d.Startup, Usage: "startup `POLICY` of the group, OFAN or OHN"},
 		&cli.StringFlag{Name: "start-mode", Usage: "`MODE` of the start script, background or foreground"},
-		&cli.IntFlag{Name: "monitor-interval", Value: d.Interval, Usage: "`SECONDS` between two calls of the long-running monitor"},
+		&cli.IntFlag{
+			Name: "monitor-interval", Value: d.Interval,
+			Usage: "`SECONDS` between two calls of the long-running monitor",
+		},
 		&cli.IntFlag{Name: "stabilization", Value: d.Stabilize, Usage: "`SECONDS` for the start"},
 		&cli.IntFlag{Name: "restart-count", Value: d.Restarts, Usage: "restarts on the same node: `N`"},
 		&cli.StringFlag{Name: "heartbeat", Usage: "`KIND` of heartbeat, unicast or multicast"},
-		&cli.StringFlag{Name: "existing", Value: d.Existing, Usage: "what to do with an existing cluster: `reuse`, update or abort"},
-		&cli.StringFlag{Name: "rhosts", Value: d.Rhosts, Usage: "`write` the nodes' addresses to /etc/cluster/rhosts, or keep it"},
+		&cli.StringFlag{
+			Name: "existing", Value: d.Existing,
+			Usage: "what to do with an existing cluster: `reuse`, update or abort",
+		},
+		&cli.StringFlag{
+			Name: "rhosts", Value: d.Rhosts, Usage: "`write` the nodes' addresses to /etc/cluster/rhosts, or keep it",
+		},
 		&cli.StringFlag{Name: "layout", Value: d.Layout, Usage: "install the scripts as `wrapper`, hardlink or copy"},
 		&cli.BoolFlag{Name: "no-online", Usage: "do not bring the cluster online"},
 		&cli.DurationFlag{Name: "wait", Value: d.Wait, Usage: "how `LONG` to wait for the resource group"},
@@ -72,7 +82,9 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 		&cli.BoolFlag{Name: "probe", Usage: "with --dry-run: run the queries, and print only what they leave to do"},
 		&cli.BoolFlag{Name: "resume", Usage: "continue after a failed step"},
 		&cli.BoolFlag{Name: "rollback", Usage: "undo what this run added when a step fails"},
-		&cli.StringFlag{Name: "progress", Value: "plain", Usage: "`FORM` of the progress on standard error: plain, json or none"},
+		&cli.StringFlag{
+			Name: "progress", Value: "plain", Usage: "`FORM` of the progress on standard error: plain, json or none",
+		},
 		&cli.BoolFlag{Name: "paper-output", Usage: "print the paper's lines also where they are wrong"},
 		&cli.BoolFlag{Name: "force-xml", Usage: "replace a ksysmgr.xml of an unknown form"},
 		&cli.BoolFlag{Name: "fix-scope", Usage: "the same as fix-type"},
@@ -80,7 +92,9 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 		&cli.BoolFlag{Name: "json", Usage: "progress and plan as JSON"},
 	}
 	sub := func(word, what string) *cli.Command {
-		return &cli.Command{Name: word, Usage: what, Flags: flags, Action: do(word), OnUsageError: usage, HideHelpCommand: true}
+		return &cli.Command{
+			Name: word, Usage: what, Flags: flags, Action: do(word), OnUsageError: usage, HideHelpCommand: true,
+		}
 	}
 	app := &cli.App{
 		Name: setupName, Usage: SetupSummary, UsageText: setupName + " [options] [plan | remove | fix-type | verify]",
@@ -125,8 +139,12 @@ func setupOptions(c *cli.Context) (setup.Options, error) {
 		return o, fmt.Errorf("--type %q: it must be ha, standard, dr or linked", t)
 	}
 	o.Nodes, o.Disk = setup.SplitNodes(text("nodes")), text("disk")
-	o.Site1 = setup.Site{Name: text("site1-name"), Nodes: setup.SplitNodes(text("site1-nodes")), Disk: text("site1-disk")}
-	o.Site2 = setup.Site{Name: text("site2-name"), Nodes: setup.SplitNodes(text("site2-nodes")), Disk: text("site2-disk")}
+	o.Site1 = setup.Site{
+		Name: text("site1-name"), Nodes: setup.SplitNodes(text("site1-nodes")), Disk: text("site1-disk"),
+	}
+	o.Site2 = setup.Site{
+		Name: text("site2-name"), Nodes: setup.SplitNodes(text("site2-nodes")), Disk: text("site2-disk"),
+	}
 	o.ClusterName, o.Startup, o.StartMode = text("cluster-name"), text("startup"), text("start-mode")
 	o.Interval, o.Stabilize, o.Restarts = number("monitor-interval"), number("stabilization"), number("restart-count")
 	o.Heartbeat, o.Existing, o.Rhosts, o.Layout = text("heartbeat"), text("existing"), text("rhosts"), text("layout")
@@ -151,7 +169,10 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 	}
 	commands := ksys.Commands{Runner: env.Runner, Dirs: cfg.Path}
 	have := func(cmd string) bool {
-		return slices.ContainsFunc(cfg.Path, func(dir string) bool { _, err := exec.LookPath(filepath.Join(dir, cmd)); return err == nil })
+		return slices.ContainsFunc(cfg.Path, func(dir string) bool {
+			_, err := exec.LookPath(filepath.Join(dir, cmd))
+			return err == nil
+		})
 	}
 	host, _ := env.Hostname()
 	o.LocalNode, o.StateDir, o.Root = cmp.Or(cfg.Node, host), cfg.StateDir, m.Root

@@ -33,7 +33,8 @@ func (s system) run(ctx context.Context, input string, args ...string) (string, 
 }
 
 // entry returns the fields of a user in a database of NSS, or nil. A static program would see only the files.
-// A directory may find "ANN" for ann, and getent takes "0" for root; only the real name counts, or a lock in luci would not.
+// A directory may find "ANN" for ann, and getent takes "0" for root; only the real name counts, or a lock in luci
+// would not.
 func (s system) entry(ctx context.Context, database, user string) ([]string, error) {
 	out, status, err := s.run(ctx, "", "getent", database, user)
 	fields := strings.Split(out, ":")

@@ -22,7 +22,9 @@ func TestAccount(t *testing.T) {
 	t.Parallel()
 	env := withPAM(t)
 	env.Runner.Programs["id"] = platformtest.Program{Stdout: "web\x00domain admins\x00web\x00"}
-	env.Runner.Programs["getent"] = platformtest.Program{Do: func(_ context.Context, cmd platform.Cmd) (res platform.Result, err error) {
+	env.Runner.Programs["getent"] = platformtest.Program{Do: func(
+		_ context.Context, cmd platform.Cmd,
+	) (res platform.Result, err error) {
 		switch user := cmd.Args[2]; {
 		case user == "gone":
 			res.ExitCode = notFound
@@ -38,12 +40,14 @@ func TestAccount(t *testing.T) {
 		return res, err
 	}}
 	for user, want := range map[string]string{
-		"ann": "true [domain admins web] known", "ANN": "false [] known", "gone": "false [] known", "empty": "false [] known",
+		"ann": "true [domain admins web] known", "ANN": "false [] known", "gone": "false [] known",
+		"empty":   "false [] known",
 		"expired": "false [] known", "-s": "false [] known",
 		"odd": "false [] unknown", "killed": "false [] unknown", "slow": "false [] unknown",
 	} {
 		a, err := system{env.Env}.check(t.Context(), question{About: aboutRules, User: user})
-		if got := fmt.Sprint(a.Open, a.Groups, map[bool]string{true: " known", false: " unknown"}[err == nil]); got != want {
+		if got := fmt.Sprint(a.Open, a.Groups,
+			map[bool]string{true: " known", false: " unknown"}[err == nil]); got != want {
 			t.Errorf("%s: got %s (%v), want %s", user, got, err, want)
 		}
 	}
@@ -84,8 +88,10 @@ func TestProvider_Options(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	p, err := options{"oidc-issuer": server.URL, "oidc-client-id": "luci", "oidc-redirect-url": "https://luci.example/login/oidc/callback",
-		"oidc-ca": "/ca", "oidc-secret-file": "/secret", "oidc-scopes": "openid,groups offline_access"}.provider(env.Env)
+	p, err := options{"oidc-issuer": server.URL, "oidc-client-id": "luci",
+		"oidc-redirect-url": "https://luci.example/login/oidc/callback",
+		"oidc-ca":           "/ca", "oidc-secret-file": "/secret",
+		"oidc-scopes": "openid,groups offline_access"}.provider(env.Env)
 	if err != nil || p.Secret != "hush" || !slices.Equal(p.Scopes, []string{"groups", "offline_access"}) {
 		t.Fatalf("got %+v, %v", p, err)
 	}

@@ -82,11 +82,14 @@ func (o options) has(name string) bool { _, ok := o[name]; return ok }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
 	settings, words, err := getopt.Parse(append(append(cmdline.Options("hV"), loginOptions...), []getopt.Option{
-		{Name: "listen", Arity: getopt.Required}, {Name: "state", Arity: getopt.Required}, {Name: "idle", Arity: getopt.Required},
+		{Name: "listen", Arity: getopt.Required}, {Name: "state", Arity: getopt.Required},
+		{Name: "idle", Arity: getopt.Required},
 		riccihost.FingerprintOption,
 		{Name: "trusted-proxy", Arity: getopt.Required}, {Name: "unlock", Arity: getopt.Required},
-		{Name: "cert-names", Arity: getopt.Required}, {Name: "backup", Arity: getopt.Required}, {Name: "restore", Arity: getopt.Required},
-		{Name: "set-password", Arity: getopt.Required}, {Name: "admin"}, {Name: "add-cluster"}, {Name: "check-password"}}...), args[1:])
+		{Name: "cert-names", Arity: getopt.Required}, {Name: "backup", Arity: getopt.Required},
+		{Name: "restore", Arity: getopt.Required},
+		{Name: "set-password", Arity: getopt.Required}, {Name: "admin"}, {Name: "add-cluster"},
+		{Name: "check-password"}}...), args[1:])
 	if err != nil {
 		return cmdline.GetoptFault(args[0], err)
 	}
@@ -245,7 +248,8 @@ func serve(ctx context.Context, env platform.Env, server *luci.Server, address, 
 	if host == "" {
 		host, _ = env.Hostname()
 	}
-	fmt.Fprintf(env.Stdout, "luci is at https://%s/\nIts certificate has the SHA-256 fingerprint %x\n", net.JoinHostPort(host, port), sha256.Sum256(pair.Leaf.Raw))
+	fmt.Fprintf(env.Stdout, "luci is at https://%s/\nIts certificate has the SHA-256 fingerprint %x\n",
+		net.JoinHostPort(host, port), sha256.Sum256(pair.Leaf.Raw))
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
 	return server.Serve(ctx, l, &tls.Config{GetCertificate: cert.get, MinVersion: tls.VersionTLS12})
 }

@@ -162,7 +162,8 @@ func unpack(from io.Reader) (files, error) {
 		}
 		name := strings.TrimPrefix(h.Name, "./")
 		switch _, twice := all[name]; {
-		case h.Typeflag == tar.TypeDir && (name == "" || isState(path.Clean(name))): // somebody has packed it again with tar
+		case h.Typeflag == tar.TypeDir && (name == "" || isState(path.Clean(name))):
+			// somebody has packed it again with tar
 			continue
 		case name != formatFile && !isState(name):
 			return nil, fmt.Errorf("%.100q is not a name in luci's folder", h.Name)
@@ -204,7 +205,8 @@ func checkTarget(env platform.Env, dir, file string) error {
 
 // writeSecret replaces a file as a whole. Unlike FS.WriteFile, it does not keep the mode of the old one.
 func writeSecret(file string, text []byte) error {
-	f, err := renameio.NewPendingFile(file, renameio.WithStaticPermissions(0o600), renameio.WithTempDir(path.Dir(file)))
+	f, err := renameio.NewPendingFile(file, renameio.WithStaticPermissions(0o600),
+		renameio.WithTempDir(path.Dir(file)))
 	if err != nil {
 		return err
 	}

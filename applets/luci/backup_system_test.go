@@ -13,7 +13,8 @@ import (
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-// TestBackup_AsRoot: the backup is root's, the folder stays its owner's, and the owner gets nothing of root's by a link.
+// TestBackup_AsRoot: the backup is root's, the folder stays its owner's, and the owner gets nothing of root's by a
+// link.
 func TestBackup_AsRoot(t *testing.T) {
 	const owner = 4711
 	c, roots := newConsole(t), t.TempDir()
@@ -37,7 +38,8 @@ func TestBackup_AsRoot(t *testing.T) {
 	before := string(must(os.ReadFile(roots + "/backup")))
 	check(t, os.Symlink(roots+"/backup", c.dir+"/link"))
 	out, err := c.command("", "--backup", roots+"/backup").CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "permission denied") || string(must(os.ReadFile(roots+"/backup"))) != before {
+	if err == nil || !strings.Contains(string(out), "permission denied") ||
+		string(must(os.ReadFile(roots+"/backup"))) != before {
 		t.Errorf("a backup with a link to a file of root: %v, %s", err, out)
 	}
 }

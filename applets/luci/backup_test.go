@@ -25,7 +25,8 @@ import (
 // TestBackup_NewMachine: a luci that starts from the backup of a running one reaches ricci without a password.
 func TestBackup_NewMachine(t *testing.T) {
 	c := newConsole(t)
-	const conf = `<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/></clusternodes></cluster>`
+	const conf = `<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/>` +
+		`</clusternodes></cluster>`
 	n1 := nodetest.New(t).Add("n1", conf)
 	c.must(password, "--set-password", "ann", "--admin")
 	c.must(nodetest.Password, "--add-cluster", "n1="+n1.Host)
@@ -35,7 +36,8 @@ func TestBackup_NewMachine(t *testing.T) {
 	if mode := must(os.Stat(file)).Mode(); mode != 0o600 {
 		t.Errorf("the backup has the mode %v", mode)
 	}
-	if out, err := c.command("", "--restore", file).CombinedOutput(); err == nil || !strings.Contains(string(out), "stop it first") {
+	if out, err := c.command("", "--restore", file).
+		CombinedOutput(); err == nil || !strings.Contains(string(out), "stop it first") {
 		t.Errorf("a restore while luci runs: %v, %s", err, out)
 	}
 	first, piped := r.sees("login", "Password"), c.must("", "--backup", "-")
@@ -49,7 +51,8 @@ func TestBackup_NewMachine(t *testing.T) {
 	if !r.sees("cluster/c/versions", "Version 77").Equal(first) {
 		t.Error("browsers get another certificate")
 	}
-	for _, text := range []string{"Set the password of ann", "Back up the state to " + file, "stop it first", "Restore the state from -"} {
+	for _, text := range []string{"Set the password of ann", "Back up the state to " + file, "stop it first",
+		"Restore the state from -"} {
 		r.sees("admin/audit", text)
 	}
 }
@@ -78,7 +81,9 @@ func archive(format string, more ...tar.Header) string {
 	var out bytes.Buffer
 	z := gzip.NewWriter(&out)
 	w := tar.NewWriter(z)
-	all := map[string]string{formatFile: format, keyFile: "new key", "users/new": "new", "audit.jsonl": "then\nboth\nhal"}
+	all := map[string]string{
+		formatFile: format, keyFile: "new key", "users/new": "new", "audit.jsonl": "then\nboth\nhal",
+	}
 	for name, text := range all {
 		must(0, w.WriteHeader(&tar.Header{Name: name, Size: int64(len(text)), Mode: 0o4777}))
 		must(w.Write([]byte(text)))
@@ -92,7 +97,8 @@ func archive(format string, more ...tar.Header) string {
 }
 
 func oldState(t *testing.T) (env *platformtest.Env, state map[string]string) {
-	env, state = platformtest.NewEnv(t), map[string]string{"state/" + keyFile: "old key", "state/users/old": "old", "state/other": "old"}
+	env = platformtest.NewEnv(t)
+	state = map[string]string{"state/" + keyFile: "old key", "state/users/old": "old", "state/other": "old"}
 	fill(t, env.Root, state)
 	fill(t, env.Root, map[string]string{"state/audit.jsonl": "both\nnow\n"})
 	return env, state
@@ -124,7 +130,8 @@ func TestRestore_WritesOnlyTheFolder(t *testing.T) {
 		{with(tar.Header{Name: "huge", Size: maxFileSize + 1}), "more than 128 MiB"},
 		{with(tar.Header{Name: "users/new/below"}), "nothing was changed"},
 	} {
-		if err := restore(env.WithStdin(tc.backup), "/state", "-"); err == nil || !strings.Contains(err.Error(), tc.why) {
+		if err := restore(env.WithStdin(tc.backup), "/state",
+			"-"); err == nil || !strings.Contains(err.Error(), tc.why) {
 			t.Errorf("got %v, want %q", err, tc.why)
 		}
 		if diff := cmp.Diff(before, contents(t, env.Root)); diff != "" {
@@ -142,8 +149,10 @@ func TestRestore_WritesOnlyTheFolder(t *testing.T) {
 func TestRestore_Interrupted(t *testing.T) {
 	t.Parallel()
 	const kept = previous + "20000101-000000.000"
-	steps := [][2]string{{unpacked, decided}, {"/certs", displaced + "/certs"}, {"/audit.jsonl", displaced + "/audit.jsonl"},
-		{"/other", displaced + "/other"}, {"/users", displaced + "/users"}, {decided, arriving}, {arriving + "/users", "/users"},
+	steps := [][2]string{{unpacked, decided}, {"/certs", displaced + "/certs"},
+		{"/audit.jsonl", displaced + "/audit.jsonl"},
+		{"/other", displaced + "/other"}, {"/users", displaced + "/users"}, {decided, arriving},
+		{arriving + "/users", "/users"},
 		{arriving + "/certs", "/certs"}, {arriving + "/audit.jsonl", "/audit.jsonl"}, {displaced, kept}}
 	for n := range len(steps) + 1 {
 		env, _ := oldState(t)
@@ -179,7 +188,9 @@ func TestBackup_Refusals(t *testing.T) {
 	t.Parallel()
 	env, _ := oldState(t)
 	check(t, env.FS.Symlink("state/other", "/link"))
-	for file, why := range map[string]string{"/link": "not a plain file", "/state/backup": "in the state folder", "/no/backup": "no such"} {
+	for file, why := range map[string]string{
+		"/link": "not a plain file", "/state/backup": "in the state folder", "/no/backup": "no such",
+	} {
 		if err := backup(env.Env, "/state", file); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: got %v, want %q", file, err, why)
 		}
@@ -205,7 +216,10 @@ func (b busy) ReadFile(name string) ([]byte, error) {
 func TestBackup_OneMoment(t *testing.T) {
 	t.Parallel()
 	env, log := platformtest.NewEnv(t), "first\n"
-	fill(t, env.Root, map[string]string{"audit.jsonl": log, "clusters/old": "", "users/ann": "old", "users/.ann123": "", ".lock": ""})
+	fill(t, env.Root,
+		map[string]string{
+			"audit.jsonl": log, "clusters/old": "", "users/ann": "old", "users/.ann123": "", ".lock": "",
+		})
 	got := must(snapshot(busy{os.DirFS(env.Root).(fs.StatFS), func(name string) {
 		log += "more\n"
 		fill(t, env.Root, map[string]string{"audit.jsonl": log})
@@ -215,7 +229,8 @@ func TestBackup_OneMoment(t *testing.T) {
 		}
 	}}))
 	names := slices.Sorted(maps.Keys(got))
-	if !slices.Equal(names, []string{"audit.jsonl", "clusters/new", "users/ann"}) || string(got["users/ann"]) != "new" {
+	if !slices.Equal(names, []string{"audit.jsonl", "clusters/new", "users/ann"}) ||
+		string(got["users/ann"]) != "new" {
 		t.Errorf("the backup has %q", got)
 	}
 }

@@ -167,7 +167,8 @@ func (h *hostCertificate) names(ctx context.Context) (chosen, found []string) {
 	return append([]string{name}, h.given...), found
 }
 
-// outdated reports whether the certificate is luci's own, and lacks a name or is not in the first two thirds of its life.
+// outdated reports whether the certificate is luci's own, and lacks a name or is not in the first two thirds of its
+// life.
 func (h *hostCertificate) outdated(head string, names []string) bool {
 	leaf, now := h.pair.Leaf, h.env.Clock.Now()
 	if !bytes.HasPrefix(h.text, []byte(selfMade)) || !bytes.Equal(leaf.RawIssuer, leaf.RawSubject) {
@@ -214,11 +215,13 @@ func (h *hostCertificate) load() error {
 			return fmt.Errorf("it expired on %s", end.Format(time.DateOnly))
 		}
 		if !pair.Leaf.Equal(h.pair.Leaf) {
-			h.say(slog.LevelInfo, "luci has a new certificate, with the SHA-256 fingerprint %x", sha256.Sum256(pair.Leaf.Raw))
+			h.say(slog.LevelInfo, "luci has a new certificate, with the SHA-256 fingerprint %x",
+				sha256.Sum256(pair.Leaf.Raw))
 		}
 	}
 	if pair.Leaf.IsCA && !bytes.HasPrefix(text, []byte(selfMade)) {
-		h.say(slog.LevelWarn, "the certificate %s is an authority, so its key can sign for other servers; use one with CA:FALSE", h.file)
+		h.say(slog.LevelWarn,
+			"the certificate %s is an authority, so its key can sign for other servers; use one with CA:FALSE", h.file)
 	}
 	h.pair, h.text = &pair, text
 	return nil
@@ -245,11 +248,13 @@ func (h *hostCertificate) complain(err error) {
 	last := h.refused
 	h.refused = fmt.Sprint(err)
 	if err != nil && h.pair != nil && h.refused != last {
-		h.say(slog.LevelWarn, "cannot use the certificate %s: %v; luci keeps the old one; %s", h.file, err, certificateAdvice)
+		h.say(slog.LevelWarn, "cannot use the certificate %s: %v; luci keeps the old one; %s",
+			h.file, err, certificateAdvice)
 	}
 }
 
-const certificateAdvice = "put certificate, chain and key into a file that luci can read, or remove it to get a new one"
+const certificateAdvice = "put certificate, chain and key into a file that luci can read, " +
+	"or remove it to get a new one"
 
 // say logs a line, and also shows it to somebody who has started luci by hand.
 func (h *hostCertificate) say(level slog.Level, format string, args ...any) {

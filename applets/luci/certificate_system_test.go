@@ -46,7 +46,8 @@ func TestCertificate_RealClients(t *testing.T) {
 		for _, args := range [][]string{
 			{"curl", "-sS", "--noproxy", "*", "--cacert", "luci.crt", "--connect-to", "::127.0.0.1:" + port,
 				"https://" + tc.name + "/login"},
-			{"openssl", "verify", "-x509_strict", "-purpose", "sslserver", "-verify_hostname", tc.name, "-CAfile", "luci.crt", tc.file},
+			{"openssl", "verify", "-x509_strict", "-purpose", "sslserver", "-verify_hostname", tc.name, "-CAfile",
+				"luci.crt", tc.file},
 			{"python3", "-c", python, "luci.crt", tc.name, port},
 		} {
 			cmd := exec.Command(args[0], args[1:]...)

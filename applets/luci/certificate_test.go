@@ -44,14 +44,16 @@ type issued struct {
 // issue makes a certificate for a name. Without a signer it signs itself.
 func issue(name string, authority bool, end time.Time, signer *tls.Certificate) issued {
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}, NotBefore: end.AddDate(-20, 0, 0), NotAfter: end,
+	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
+		NotBefore: end.AddDate(-20, 0, 0), NotAfter: end,
 		BasicConstraintsValid: true, IsCA: authority}
 	if signer == nil {
 		signer = &tls.Certificate{Leaf: c, PrivateKey: key}
 	}
 	der := must(x509.CreateCertificate(rand.Reader, c, signer.Leaf, &key.PublicKey, signer.PrivateKey))
 	out := issued{cert: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
-		key: string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}))}
+		key: string(
+			pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}))}
 	out.Certificate = must(tls.X509KeyPair([]byte(out.cert), []byte(out.key)))
 	return out
 }
@@ -67,7 +69,8 @@ func newSite(t *testing.T) *site {
 	t.Parallel()
 	s := &site{env: platformtest.NewEnv(t), name: "box", full: "box.example.com.", address: "192.0.2.1"}
 	s.env.Env.Hostname = func() (string, error) { return s.name, nil }
-	s.hostCertificate = must(newHostCertificate(s.env.Env, "/host.pem", "console.example", "Alias.example, 198.51.100.1"))
+	s.hostCertificate = must(
+		newHostCertificate(s.env.Env, "/host.pem", "console.example", "Alias.example, 198.51.100.1"))
 	s.fullName = func(context.Context, string) (string, error) { return s.full, nil }
 	s.addresses = func() []netip.Addr {
 		return []netip.Addr{netip.MustParseAddr(s.address), netip.MustParseAddr("fe80::1")}
@@ -125,9 +128,11 @@ func TestCertificate_Renewal(t *testing.T) {
 		{"a reload after that", func() {}, true, true},
 		{"a name less", func() { s.given = s.given[1:] }, true, true},
 		{"no file", func() { check(t, s.env.FS.Remove(s.file)) }, true, true},
-		{"an older luci's CA", func() { s.write(t, "# Made by luci, and renewed when it starts.\n"+old.cert+old.key) }, false, true},
+		{"an older luci's CA", func() { s.write(t, "# Made by luci, and renewed when it starts.\n"+old.cert+old.key) },
+			false, true},
 		{"the administrator's", func() { s.write(t, old.cert+old.key) }, true, false},
-		{"the administrator's below luci's first line", func() { s.write(t, selfMade+"\n"+signed.cert+signed.key) }, true, false},
+		{"the administrator's below luci's first line", func() { s.write(t, selfMade+"\n"+signed.cert+signed.key) },
+			true, false},
 		{"its end", func() { s.env.Clock.Advance(10 * certificateLife) }, true, false},
 	} {
 		step.do()
@@ -159,7 +164,8 @@ func TestCertificate_Replaced(t *testing.T) {
 	s := newSite(t)
 	first, now := s.shown(), s.env.Clock.Now()
 	authority := issue("authority", true, now.AddDate(1, 0, 0), nil)
-	own, expired := issue("box", false, now.AddDate(0, 1, 0), &authority.Certificate), issue("box", false, now.Add(-time.Hour), nil)
+	own := issue("box", false, now.AddDate(0, 1, 0), &authority.Certificate)
+	expired := issue("box", false, now.Add(-time.Hour), nil)
 	for _, tc := range []struct{ text, why string }{
 		{"", "failed to find any PEM data"},
 		{own.cert + authority.cert, `ending in "PRIVATE KEY"`},

@@ -14,7 +14,8 @@ func FuzzPasswordSocket(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data string) {
 		env := withPAM(t)
 		_ = run(t.Context(), env.WithStdin(data), []string{"luci", "--check-password"})
-		if strings.Contains(env.Stdout.String(), "true") && !strings.Contains(data, "right") && !strings.Contains(data, `\u`) {
+		if strings.Contains(env.Stdout.String(), "true") && !strings.Contains(data, "right") &&
+			!strings.Contains(data, `\u`) {
 			t.Errorf("the answer is %s", env.Stdout)
 		}
 	})

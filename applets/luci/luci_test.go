@@ -28,7 +28,8 @@ func withPAM(t *testing.T) *platformtest.Env {
 				res = platform.Result{ExitCode: -1, TimedOut: true}
 			case user == "broken":
 				err = io.ErrUnexpectedEOF
-			case len(in) > 1 && !strings.HasPrefix(string(in), "right"), user == "expired" && cmd.Args[2] == "chkexpiry":
+			case len(in) > 1 && !strings.HasPrefix(string(in), "right"),
+				user == "expired" && cmd.Args[2] == "chkexpiry":
 				res.ExitCode = 7
 			}
 			return res, err
@@ -76,7 +77,8 @@ func TestPassword(t *testing.T) {
 		{"slow", "right"}:                    "false, unknown",
 		{"broken", "right"}:                  "false, unknown",
 	} {
-		q, open := question{aboutPassword, pair[0], pair[1]}, func(a luci.Account, err error) (bool, error) { return a.Open, err }
+		q := question{aboutPassword, pair[0], pair[1]}
+		open := func(a luci.Account, err error) (bool, error) { return a.Open, err }
 		for way, try := range map[string]func() (bool, error){
 			"on the socket": func() (bool, error) { return open(s.ask(q)) },
 			"as root":       func() (bool, error) { return open(s.check(t.Context(), q)) },

@@ -30,7 +30,9 @@ var loginOptions = []getopt.Option{
 
 // provider reads the options of OpenID Connect. It returns nil if there are none, and does not contact the provider.
 func (o options) provider(env platform.Env) (*luci.OIDC, error) {
-	if !slices.ContainsFunc(loginOptions, func(x getopt.Option) bool { return strings.HasPrefix(x.Name, "oidc-") && o.has(x.Name) }) {
+	if !slices.ContainsFunc(loginOptions, func(x getopt.Option) bool {
+		return strings.HasPrefix(x.Name, "oidc-") && o.has(x.Name)
+	}) {
 		return nil, nil
 	}
 	if o["oidc-issuer"] == "" || o["oidc-client-id"] == "" || o["oidc-redirect-url"] == "" {
@@ -41,7 +43,8 @@ func (o options) provider(env platform.Env) (*luci.OIDC, error) {
 	}
 	back := o["oidc-redirect-url"]
 	if u, err := url.Parse(back); err != nil || u.Host == "" || back != "https://"+u.Host+luci.CallbackPath {
-		return nil, fmt.Errorf("--oidc-redirect-url is %q; give https://HOST[:PORT]%s, as browsers reach luci", back, luci.CallbackPath)
+		return nil, fmt.Errorf("--oidc-redirect-url is %q; give https://HOST[:PORT]%s, as browsers reach luci",
+			back, luci.CallbackPath)
 	}
 	secret, err := o.file(env, "oidc-secret-file")
 	if err != nil {
@@ -61,8 +64,10 @@ func (o options) provider(env platform.Env) (*luci.OIDC, error) {
 	scopes := strings.Fields(strings.ReplaceAll(cmp.Or(o["oidc-scopes"], "profile"), ",", " "))
 	return &luci.OIDC{
 		Issuer: o["oidc-issuer"], ClientID: o["oidc-client-id"], Secret: strings.TrimSpace(string(secret)),
-		RedirectURL: back, Scopes: slices.DeleteFunc(scopes, func(s string) bool { return s == "openid" }), Transport: way,
-		NameClaim: cmp.Or(o["oidc-name-claim"], "preferred_username"), GroupsClaim: cmp.Or(o["oidc-groups-claim"], "groups"),
+		RedirectURL: back, Scopes: slices.DeleteFunc(scopes, func(s string) bool { return s == "openid" }),
+		Transport:   way,
+		NameClaim:   cmp.Or(o["oidc-name-claim"], "preferred_username"),
+		GroupsClaim: cmp.Or(o["oidc-groups-claim"], "groups"),
 	}, nil
 }
 

@@ -49,7 +49,8 @@ func (s system) pam(ctx context.Context, service, user, password string) (bool, 
 	ctx, stop := context.WithTimeout(ctx, passwordLimit)
 	defer stop()
 	// With -d it stays in the foreground.
-	p, err := s.env.Runner.Start(ctx, platform.Cmd{Path: "saslauthd", Args: []string{"saslauthd", "-a", "pam", "-m", dir, "-n", "1", "-d"}})
+	p, err := s.env.Runner.Start(ctx,
+		platform.Cmd{Path: "saslauthd", Args: []string{"saslauthd", "-a", "pam", "-m", dir, "-n", "1", "-d"}})
 	if err != nil {
 		return false, fmt.Errorf("%w; %s", err, installSASL)
 	}
@@ -71,7 +72,8 @@ func (s system) pam(ctx context.Context, service, user, password string) (bool, 
 	return right, nil
 }
 
-const installSASL = "install saslauthd: the package is cyrus-sasl on RHEL, cyrus-sasl-saslauthd on SLES, sasl2-bin on Debian"
+const installSASL = "install saslauthd: the package is cyrus-sasl on RHEL, cyrus-sasl-saslauthd on SLES, " +
+	"sasl2-bin on Debian"
 
 // askSASL sends name, password, service and realm. Each text, also the answer, has its length in two bytes before it.
 func askSASL(conn io.ReadWriter, fields ...string) (bool, error) {
@@ -87,27 +89,32 @@ func askSASL(conn io.ReadWriter, fields ...string) (bool, error) {
 	return err == nil && string(answer[2:]) == "OK", err
 }
 
-// setupPAM is --setup-pam. No package brings these files, because each distribution has other names for its common stacks.
+// setupPAM is --setup-pam. No package brings these files, because each distribution has other names for its common
+// stacks.
 func setupPAM(ctx context.Context, env platform.Env) error {
 	s := system{env}
-	if _, err := env.Runner.Run(ctx, platform.Cmd{Path: "saslauthd", Args: []string{"saslauthd", "-v"}, Limit: passwordLimit}); err != nil {
+	if _, err := env.Runner.Run(ctx,
+		platform.Cmd{Path: "saslauthd", Args: []string{"saslauthd", "-v"}, Limit: passwordLimit}); err != nil {
 		return fmt.Errorf("%w; %s", err, installSASL)
 	}
 	auth, account := "common-auth", "common-account"
 	if s.hasService("password-auth") { // RHEL
 		auth, account = "password-auth", "password-auth"
 	} else if !s.hasService(auth) {
-		return fmt.Errorf("%s has neither password-auth nor common-auth; write the files by hand, as luci(8) says", pamDir)
+		return fmt.Errorf("%s has neither password-auth nor common-auth; write the files by hand, as luci(8) says",
+			pamDir)
 	}
 	for _, file := range [][]string{
-		{pamAccountService, "# luci(8) asks this whether a user may stay logged in. It checks no password: use it for nothing else.",
+		{pamAccountService,
+			"# luci(8) asks this whether a user may stay logged in. It checks no password: use it for nothing else.",
 			"auth    required pam_permit.so", "account include  " + pamService},
 		// With include, a "sufficient" in the common stack would skip the rules that a site adds below.
 		{pamService, "# Logins to luci(8).", "auth    substack " + auth, "account substack " + account},
 	} {
 		name, did := pamDir+file[0], "Kept"
 		if !s.hasService(file[0]) {
-			if err := env.FS.WriteFile(name, []byte("#%PAM-1.0\n"+strings.Join(file[1:], "\n")+"\n"), 0o644); err != nil {
+			if err := env.FS.WriteFile(name, []byte("#%PAM-1.0\n"+strings.Join(file[1:], "\n")+"\n"),
+				0o644); err != nil {
 				return fmt.Errorf("%w; run this as root", err)
 			}
 			did = "Wrote"

@@ -125,7 +125,8 @@ func TestSystem_LocalAccounts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	m.sh("useradd bob; echo bob:secret | chpasswd -c SHA256; echo account required pam_succeed_if.so user != bob >>/etc/pam.d/luci")
+	m.sh("useradd bob; echo bob:secret | chpasswd -c SHA256; " +
+		"echo account required pam_succeed_if.so user != bob >>/etc/pam.d/luci")
 	m.takes("bob", "secret", false)
 	m.sees("bob", "refused by the site's rule", closed)
 }
@@ -189,7 +190,8 @@ func TestSystem_Directory(t *testing.T) {
 		t.Fatal(err)
 	}
 	change := func(dn, how string) {
-		m.sh(fmt.Sprintf(`printf 'dn: %s,o=x\nchangetype: modify\n%s\n' | slapmodify -f /etc/ldap/slapd.conf`, dn, how))
+		m.sh(
+			fmt.Sprintf(`printf 'dn: %s,o=x\nchangetype: modify\n%s\n' | slapmodify -f /etc/ldap/slapd.conf`, dn, how))
 	}
 	m.sees("lea", "in her groups", in("7001", "domain admins"))
 	m.takes("lea", "secret", true)

@@ -16,14 +16,17 @@ import (
 
 // pin fills in each node's Fingerprint before the password is read: by --fingerprint, or by asking on a terminal.
 // Scripts send nothing but the password, so they can only be warned (docs/adr/0069).
-func pin(ctx context.Context, env platform.Env, server *luci.Server, o options, q *riccihost.Questions, nodes []luci.Node) error {
+func pin(
+	ctx context.Context, env platform.Env, server *luci.Server, o options, q *riccihost.Questions, nodes []luci.Node,
+) error {
 	given := riccihost.Fingerprints{}
 	if o.has("fingerprint") {
 		if err := given.Add(o["fingerprint"]); err != nil {
 			return err
 		}
 	} else if !riccihost.OnTerminal(env) {
-		fmt.Fprintln(env.Stderr, "luci: warning: the password goes to whoever answers at these addresses; give --fingerprint for each node")
+		fmt.Fprintln(env.Stderr,
+			"luci: warning: the password goes to whoever answers at these addresses; give --fingerprint for each node")
 		return nil
 	}
 	for i, n := range nodes {

@@ -103,7 +103,8 @@ func restore(env platform.Env, dir, file string) error {
 		}
 		kept, err := finishRestore(env, env.FS.Path(dir))
 		if err == nil {
-			fmt.Fprintf(env.Stdout, "Users, passwords and permissions are now those of the backup.\nThe previous state is in %s\n", kept)
+			fmt.Fprintf(env.Stdout,
+				"Users, passwords and permissions are now those of the backup.\nThe previous state is in %s\n", kept)
 		}
 		return err
 	})

@@ -114,5 +114,7 @@ func TestReload(t *testing.T) {
 	}
 	check(t, os.Remove(file))
 	check(t, r.Process.Signal(syscall.SIGHUP))
-	platformtest.Eventually(t, "a renewal", func() error { return r.sees("about", "Licence").VerifyHostname("console.example") })
+	platformtest.Eventually(t, "a renewal", func() error {
+		return r.sees("about", "Licence").VerifyHostname("console.example")
+	})
 }

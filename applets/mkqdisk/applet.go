@@ -144,7 +144,8 @@ func stanza(f wiring.FoundDisk) string {
 		fmt.Fprintf(&b, "%s:\n", p)
 	}
 	h := f.Header
-	fmt.Fprintf(&b, "\tMagic:                eb7a62c2\n\tLabel:                %s\n\tCreated:              %s\n\tHost:                 %s\n\tKernel Sector Size:   %d\n",
+	fmt.Fprintf(&b, "\tMagic:                eb7a62c2\n\tLabel:                %s\n\tCreated:              %s\n"+
+		"\tHost:                 %s\n\tKernel Sector Size:   %d\n",
 		h.Label, ctime(h.Created), h.Host, f.Sector)
 	if h.Version2 {
 		fmt.Fprintf(&b, "\tRecorded Sector Size: %d\n\n", h.SectorSize)

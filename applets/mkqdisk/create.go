@@ -31,10 +31,12 @@ const (
 // the original asked first.
 func (c command) create(ctx context.Context) error {
 	if len(c.label) > quorumdisk.MaxLabel {
-		return failed("the label has %d characters: use at most %d (the original cut it, and then no configuration matched)", len(c.label), quorumdisk.MaxLabel)
+		return failed("the label has %d characters: use at most %d (the original cut it, "+
+			"and then no configuration matched)", len(c.label), quorumdisk.MaxLabel)
 	}
 	if strings.ContainsFunc(c.label, unicode.IsControl) {
-		return failed("the label %q has control characters: lists of disks would not show it as it is; use letters, digits and signs", c.label)
+		return failed("the label %q has control characters: lists of disks would not show it as it is; "+
+			"use letters, digits and signs", c.label)
 	}
 	path := c.env.FS.Path(c.device)
 	var unknown error
@@ -42,7 +44,8 @@ func (c command) create(ctx context.Context) error {
 		var uses []string
 		uses, unknown = blockdev.Uses(path, blockdev.SystemRoots(c.env.FS.Path))
 		if len(uses) > 0 {
-			return failed("%s is %s: choose another device, or use --force if its content may be lost", c.device, strings.Join(uses, ", "))
+			return failed("%s is %s: choose another device, or use --force if its content may be lost",
+				c.device, strings.Join(uses, ", "))
 		}
 	}
 	o := blockdev.Options{Write: true}
@@ -64,7 +67,8 @@ func (c command) create(ctx context.Context) error {
 	_, before := quorumdisk.Probe(d)
 	if before == nil && !c.force {
 		if ids := c.writers(ctx, d); len(ids) > 0 {
-			return failed("%s is the quorum disk of a running cluster, node %s writes to it: stop qdiskd there, or use --force", c.device, strings.Join(ids, ", "))
+			return failed("%s is the quorum disk of a running cluster, node %s writes to it: "+
+				"stop qdiskd there, or use --force", c.device, strings.Join(ids, ", "))
 		}
 	}
 	return c.format(d, before)
@@ -76,7 +80,8 @@ func (c command) format(d *patient, before error) error {
 	if err != nil {
 		return failed("ask for this machine's name: %v", err)
 	}
-	fmt.Fprintf(c.env.Stdout, "Writing new quorum disk label '%s' to %s.\nWARNING: About to destroy all data on %s; proceed [N/y] ? ", c.label, c.device, c.device)
+	fmt.Fprintf(c.env.Stdout, "Writing new quorum disk label '%s' to %s.\nWARNING: About to destroy all data on %s; "+
+		"proceed [N/y] ? ", c.label, c.device, c.device)
 	if !c.yes {
 		answer := make([]byte, 1)
 		if n, _ := io.ReadFull(c.env.Stdin, answer); n != 1 || answer[0] != 'y' {
@@ -120,7 +125,8 @@ func (c command) writers(ctx context.Context, d quorumdisk.Disk) (ids []string) 
 		}
 		now := quorumdisk.ReadAll(d, nil)
 		for id := 1; id <= quorumdisk.MaxNodes; id++ {
-			if b := now.Node(id); running(b) && running(before.Node(id)) && b.Status.Timestamp != before.Node(id).Status.Timestamp {
+			if b := now.Node(id); running(b) && running(before.Node(id)) &&
+				b.Status.Timestamp != before.Node(id).Status.Timestamp {
 				ids = append(ids, strconv.Itoa(id))
 			}
 		}
@@ -145,7 +151,8 @@ func (p *patient) WriteAt(b []byte, offset int64) error {
 			stop()
 			return err
 		case <-after:
-			fmt.Fprintf(p.c.env.Stderr, "%s: %s has not answered for %v; it has %v in all\n", name, p.c.device, waited, writeLimit)
+			fmt.Fprintf(p.c.env.Stderr, "%s: %s has not answered for %v; it has %v in all\n",
+				name, p.c.device, waited, writeLimit)
 		}
 	}
 }

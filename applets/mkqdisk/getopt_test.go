@@ -22,7 +22,11 @@ func TestParse(t *testing.T) {
 		{"-dddddddddd operand -L", request{list: true, verbosity: 7}},
 		{"-Lhc", request{list: true, help: true, verbosity: 1}},
 		{"-L -- -c x", request{list: true, verbosity: 1}},
-		{"-v -c", request{verbosity: 1, faults: []string{"mkqdisk: invalid option -- 'v'", "mkqdisk: option requires an argument -- 'c'"}}},
+		{"-v -c",
+			request{
+				verbosity: 1,
+				faults:    []string{"mkqdisk: invalid option -- 'v'", "mkqdisk: option requires an argument -- 'c'"},
+			}},
 		{"-y --yes --force", request{verbosity: 1, yes: true, force: true}},
 		{"--help", request{verbosity: 1, help: true, long: true}},
 	} {

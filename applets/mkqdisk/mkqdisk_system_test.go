@@ -72,7 +72,8 @@ func TestCreate_ManualOutput(t *testing.T) {
 	for _, sector := range []int{512, 4096} {
 		dev, file := platformtest.Loop(t, 73728, sector)
 		label := fmt.Sprint("QDISK", sector, os.Getpid())
-		prompt := fmt.Sprintf(banner+"Writing new quorum disk label '%s' to %s.\nWARNING: About to destroy all data on %s; proceed [N/y] ? ", label, dev, dev)
+		prompt := fmt.Sprintf(banner+"Writing new quorum disk label '%s' to %s.\n"+
+			"WARNING: About to destroy all data on %s; proceed [N/y] ? ", label, dev, dev)
 		for _, no := range []string{"", "n\n", "Y\n"} {
 			code, out, errs := call(t, no, "-c", dev, "-l", label)
 			if code != 0 || out != prompt+"Good thinking.\n" || errs != "" {
@@ -87,7 +88,8 @@ func TestCreate_ManualOutput(t *testing.T) {
 			t.Errorf("%d %q (-want +got):\n%s", code, errs, diff)
 		}
 		code, out, _ = call(t, "", "-y", "-c", dev, "-l", label)
-		if want := prompt + "Warning: Initializing previously initialized partition\n" + initialized(); out != want || code != 0 {
+		if want := prompt + "Warning: Initializing previously initialized partition\n" +
+			initialized(); out != want || code != 0 {
 			t.Errorf("again: %d\n%s", code, cmp.Diff(want, out))
 		}
 		d, err := blockdev.Open(dev, blockdev.Options{Write: true})
@@ -97,7 +99,8 @@ func TestCreate_ManualOutput(t *testing.T) {
 		defer d.Close()
 		h, err := quorumdisk.Probe(d)
 		created := uint64(platformtest.Epoch.Unix())
-		if diff := cmp.Diff(quorumdisk.Header{Created: created, Host: "cnode2", Label: label, Version2: true, SectorSize: uint32(sector)}, h); diff != "" || err != nil {
+		if diff := cmp.Diff(quorumdisk.Header{Created: created, Host: "cnode2", Label: label, Version2: true,
+			SectorSize: uint32(sector)}, h); diff != "" || err != nil {
 			t.Errorf("header: %v (-want +got):\n%s", err, diff)
 		}
 		for id := 1; id <= 16; id++ {
@@ -107,7 +110,8 @@ func TestCreate_ManualOutput(t *testing.T) {
 			}
 		}
 
-		list := fmt.Sprintf("\tMagic:                eb7a62c2\n\tLabel:                %s\n\tCreated:              %s\n\tHost:                 cnode2\n"+
+		list := fmt.Sprintf("\tMagic:                eb7a62c2\n\tLabel:                %s\n"+
+			"\tCreated:              %s\n\tHost:                 cnode2\n"+
 			"\tKernel Sector Size:   %d\n\tRecorded Sector Size: %d\n\n", label, ctime(created), sector, sector)
 		code, out, errs = call(t, "", "-f", label)
 		if code != 0 || out != banner+dev+":\n"+list || errs != "" {
@@ -123,13 +127,16 @@ func TestCreate_ManualOutput(t *testing.T) {
 		}
 
 		// Blocks of nodes are shown from five -d on, those in state None never.
-		s := quorumdisk.Status{Updater: 1, Node: 1, Timestamp: created, State: quorumdisk.StateMaster, AverageWrite: quorumdisk.Elapsed{Micros: 1500},
-			Incarnation: 0x6b0282906b028290}
+		s := quorumdisk.Status{Updater: 1, Node: 1, Timestamp: created, State: quorumdisk.StateMaster,
+			AverageWrite: quorumdisk.Elapsed{Micros: 1500},
+			Incarnation:  0x6b0282906b028290}
 		if err := quorumdisk.WriteStatus(d, 1, s); err != nil {
 			t.Fatal(err)
 		}
-		block := "Status block for node 1\n\tLast updated by node 1\n\tLast updated on " + ctime(created) + "\n\tState: Master\n\tFlags: 0000\n\tScore: 0/0\n" +
-			"\tAverage Cycle speed: 0.001500 seconds\n\tLast Cycle speed: 0.000000 seconds\n\tIncarnation: 9082026b9082026b\n"
+		block := "Status block for node 1\n\tLast updated by node 1\n\tLast updated on " + ctime(created) +
+			"\n\tState: Master\n\tFlags: 0000\n\tScore: 0/0\n" +
+			"\tAverage Cycle speed: 0.001500 seconds\n\tLast Cycle speed: 0.000000 seconds\n" +
+			"\tIncarnation: 9082026b9082026b\n"
 		_, _, errs = call(t, "", "-f", label, "-dddd")
 		if strings.Contains(errs, "Status block") {
 			t.Errorf("four -d: %q", errs)
@@ -167,7 +174,8 @@ func TestCreate_Refused(t *testing.T) {
 	defer disk.Close()
 	heartbeat := func() {
 		at++
-		if err := quorumdisk.WriteStatus(disk, 3, quorumdisk.Status{Updater: 3, Node: 3, Timestamp: at, State: quorumdisk.StateRunning}); err != nil {
+		if err := quorumdisk.WriteStatus(disk, 3,
+			quorumdisk.Status{Updater: 3, Node: 3, Timestamp: at, State: quorumdisk.StateRunning}); err != nil {
 			t.Error(err)
 		}
 	}
@@ -177,13 +185,17 @@ func TestCreate_Refused(t *testing.T) {
 		args   []string
 		stderr string
 	}{
-		{"a running cluster's", []string{"-c", live, "-l", "a"}, live + " is the quorum disk of a running cluster, node 3 writes to it: stop qdiskd there, or use --force"},
-		{"too small", []string{"-c", small, "-l", "a"}, "is too small: it has 73216 bytes and a quorum disk needs 73728"},
-		{"in use", []string{"-c", used, "-l", "a"}, "is claimed by the kernel, or one of its partitions is: choose another device, or use --force"},
+		{"a running cluster's", []string{"-c", live, "-l", "a"},
+			live + " is the quorum disk of a running cluster, node 3 writes to it: stop qdiskd there, or use --force"},
+		{"too small", []string{"-c", small, "-l", "a"},
+			"is too small: it has 73216 bytes and a quorum disk needs 73728"},
+		{"in use", []string{"-c", used, "-l", "a"},
+			"is claimed by the kernel, or one of its partitions is: choose another device, or use --force"},
 		{"no block device", []string{"-c", plain, "-l", "a"}, "not a block device"},
 		{"no device", []string{"-c", plain + "x", "-l", "a"}, "no such file or directory"},
 		{"a character device", []string{"-c", "/dev/zero", "-l", "a", "--force"}, "/dev/zero"},
-		{"119 characters", []string{"-c", good, "-l", strings.Repeat("x", 119)}, "the label has 119 characters: use at most 118"},
+		{"119 characters", []string{"-c", good, "-l", strings.Repeat("x", 119)},
+			"the label has 119 characters: use at most 118"},
 	} {
 		// Nobody is asked about a device that cannot be used anyhow.
 		for _, yes := range []string{"-y", "-d"} {
@@ -218,11 +230,14 @@ func TestList_OtherSectors(t *testing.T) {
 	}
 	defer d.Close()
 	label := fmt.Sprint("other", os.Getpid())
-	if err := quorumdisk.WriteHeader(d, quorumdisk.Header{Label: label, Version2: true, SectorSize: 512}, 1); err != nil {
+	if err := quorumdisk.WriteHeader(d, quorumdisk.Header{Label: label, Version2: true, SectorSize: 512},
+		1); err != nil {
 		t.Fatal(err)
 	}
 	code, _, errs := call(t, "", "-dd", "-f", label)
-	if code != 255 || !strings.Contains(errs, dev+": the sector size recorded on the disk is not that of the device: 512, not 4096") {
+	if code != 255 ||
+		!strings.Contains(errs,
+			dev+": the sector size recorded on the disk is not that of the device: 512, not 4096") {
 		t.Errorf("%d %q", code, errs)
 	}
 	if err := quorumdisk.WriteHeader(d, quorumdisk.Header{Label: label}, 1); err != nil {
@@ -256,7 +271,8 @@ func TestCreate_UnknownUse(t *testing.T) {
 			t.Fatal(err)
 		}
 		written := slices.ContainsFunc(b, func(c byte) bool { return c != 0 })
-		if (code == 0) != force || written != force || !force && !strings.Contains(env.Stderr.String(), "check whether /disk is in use: find out what is mounted: ") {
+		if (code == 0) != force || written != force || !force &&
+			!strings.Contains(env.Stderr.String(), "check whether /disk is in use: find out what is mounted: ") {
 			t.Errorf("forced %v: %d, written %v, %q", force, code, written, env.Stderr)
 		}
 	}
@@ -267,7 +283,10 @@ const ownVariable = "MKQDISK_OWN"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(ownVariable) != "" {
-		env := platform.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv, Hostname: os.Hostname, Clock: platform.SystemClock{}, FS: host.NewFS("")}
+		env := platform.Env{
+			Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv, Hostname: os.Hostname,
+			Clock: platform.SystemClock{}, FS: host.NewFS(""),
+		}
 		os.Exit(exit.Status(Applet.Run(context.Background(), env, os.Args), os.Stderr))
 	}
 	os.Exit(m.Run())
@@ -304,7 +323,8 @@ func TestShow_NotRoot(t *testing.T) {
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = "/", append(os.Environ(), ownVariable+"=1"), &out, &errs
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	err = cmd.Run()
-	if cmd.ProcessState.ExitCode() != 255 || out.String() != banner || !strings.HasSuffix(errs.String(), ": permission denied: run as root to scan all devices\n") {
+	if cmd.ProcessState.ExitCode() != 255 || out.String() != banner ||
+		!strings.HasSuffix(errs.String(), ": permission denied: run as root to scan all devices\n") {
 		t.Errorf("%v\n%s%s", err, &out, &errs)
 	}
 }

@@ -79,7 +79,8 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	}
 	defer local.Close()
 	if err := leaveRoot(); err != nil {
-		return exit.Errorf(1, "modclusterd: become the user %s: %w; \"systemd-sysusers haobox.conf\" makes that user", modclusterd.User, err)
+		return exit.Errorf(1, "modclusterd: become the user %s: %w; \"systemd-sysusers haobox.conf\" makes that user",
+			modclusterd.User, err)
 	}
 	signal.Ignore(syscall.SIGHUP) // there is nothing to read again
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
@@ -98,7 +99,8 @@ func localListener(ctx context.Context, env platform.Env) (net.Listener, error) 
 	if err := env.FS.MkdirAll("/var/run", 0o755); err != nil {
 		return nil, err
 	}
-	return transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(modclusterd.Socket)}, nil)
+	return transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(modclusterd.Socket)},
+		nil)
 }
 
 // leaveRoot is for a start by hand.

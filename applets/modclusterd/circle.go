@@ -70,7 +70,8 @@ func (c *circle) open(ctx context.Context, b *modclusterd.Briefing, others []str
 	case b.Local == "" || len(others) == 0:
 		return errors.New("this machine is not one of several nodes in cluster.conf")
 	case b.Seed == nil:
-		return errors.New(`the cluster has no secret key, so nodes cannot prove who they are; make one with "haobox key"`)
+		return errors.New(`the cluster has no secret key, so nodes cannot prove who they are; ` +
+			`make one with "haobox key"`)
 	}
 	if c.tls, err = modclusterd.TLS(b.Seed); err != nil {
 		return err

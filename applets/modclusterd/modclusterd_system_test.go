@@ -22,11 +22,14 @@ const patience = 60 * time.Second
 func TestModclusterd(t *testing.T) {
 	systemdtest.Need(t)
 	t.Parallel()
-	const conf = `<cluster name="pair" config_version="3"><clusternodes><clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/></clusternodes></cluster>`
+	const conf = `<cluster name="pair" config_version="3"><clusternodes><clusternode name="n1" nodeid="1"/>` +
+		`<clusternode name="n2" nodeid="2"/></clusternodes></cluster>`
 	m := systemdtest.Start(t, systemdtest.Options{
-		Files: map[string]string{"/etc/hosts": "127.0.0.1 localhost\n10.77.0.1 n1\n10.77.0.2 n2\n", "/etc/cluster/cluster.conf": conf, "/n2/etc/cluster/cluster.conf": conf,
+		Files: map[string]string{"/etc/hosts": "127.0.0.1 localhost\n10.77.0.1 n1\n10.77.0.2 n2\n",
+			"/etc/cluster/cluster.conf": conf, "/n2/etc/cluster/cluster.conf": conf,
 			// What a client does, and what comes back.
-			"/ask": "import socket, sys\ns = socket.socket(socket.AF_UNIX)\ns.connect(sys.argv[1])\ns.sendall(sys.argv[2].encode())\nprint(s.recv(65536).decode())\n",
+			"/ask": "import socket, sys\ns = socket.socket(socket.AF_UNIX)\ns.connect(sys.argv[1])\n" +
+				"s.sendall(sys.argv[2].encode())\nprint(s.recv(65536).decode())\n",
 		},
 		Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t)},
 		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up",
@@ -84,7 +87,8 @@ func TestModclusterd(t *testing.T) {
 		t.Errorf("an answer to PUT: %s", out)
 	}
 	if out := run("ip addr add 10.77.0.9/24 dev br0; ip netns exec n2 ip addr add 10.77.0.8/24 dev eth0; " +
-		`ip netns exec n2 python3 -c 'import socket; s = socket.create_connection(("10.77.0.1", 16851), 30, ("10.77.0.8", 0)); print(s.recv(1))'`); out != "b''" {
+		`ip netns exec n2 python3 -c 'import socket; s = socket.create_connection(("10.77.0.1", 16851), 30, ` +
+		`("10.77.0.8", 0)); print(s.recv(1))'`); out != "b''" {
 		t.Errorf("a stranger gets %s", out)
 	}
 	run("systemctl stop second")

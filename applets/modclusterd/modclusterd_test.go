@@ -121,11 +121,12 @@ func TestPeers_OnlyWithTheKey(t *testing.T) {
 		from string
 		want bool
 	}{
-		"with the key":         {func() net.Conn { return with("new", n2.at) }, "n2", true},
-		"without TLS":          {func() net.Conn { return must(n1.dialFrom(n2.at)) }, "n2", false},
-		"with the old key":     {func() net.Conn { return with("old", n2.at) }, "n2", false},
-		"from another address": {func() net.Conn { return with("new", netip.MustParseAddr("127.0.0.1")) }, "n2", false},
-		"passed on by a user":  {func() net.Conn { return with("new", n2.at) }, "n1", false},
+		"with the key":     {func() net.Conn { return with("new", n2.at) }, "n2", true},
+		"without TLS":      {func() net.Conn { return must(n1.dialFrom(n2.at)) }, "n2", false},
+		"with the old key": {func() net.Conn { return with("old", n2.at) }, "n2", false},
+		"from another address": {func() net.Conn { return with("new", netip.MustParseAddr("127.0.0.1")) }, "n2",
+			false},
+		"passed on by a user": {func() net.Conn { return with("new", n2.at) }, "n1", false},
 	} {
 		if got := n1.believes(tc.conn(), tc.from); got != tc.want {
 			t.Errorf("%s: believed: %t", name, got)
@@ -165,21 +166,23 @@ func TestPeerPort_Strangers(t *testing.T) {
 	n1, n2 := pair(t)
 	key := seed("key")
 	n1.hears(n2, key)
-	platformtest.Strangers(t, func() (net.Conn, error) { return n1.dialFrom(n2.at) }, []string{"", "\x16\x03\x01\x3f"}, func() {
-		n2.circle.close() // the node has to connect again
-		n2.circle = nil
-		n1.hears(n2, key)
-		if n := n1.circle.room.Len(); n > 3*4*modclusterd.MaxNodes {
-			t.Errorf("%d connections are open", n)
-		}
-	})
+	platformtest.Strangers(t, func() (net.Conn, error) { return n1.dialFrom(n2.at) }, []string{"", "\x16\x03\x01\x3f"},
+		func() {
+			n2.circle.close() // the node has to connect again
+			n2.circle = nil
+			n1.hears(n2, key)
+			if n := n1.circle.room.Len(); n > 3*4*modclusterd.MaxNodes {
+				t.Errorf("%d connections are open", n)
+			}
+		})
 }
 
 // FuzzPeerPort sends anything from the address of a node, with the key and without.
 func FuzzPeerPort(f *testing.F) {
 	f.Add(forged("n2"), false)
 	f.Add(forged("n2"), true)
-	f.Add([]byte(`<clumond type="clusterupdate" from="n2"><cluster name="c" quorate="true"><node uptime="-1"/></cluster></clumond><`), true)
+	f.Add([]byte(`<clumond type="clusterupdate" from="n2"><cluster name="c" quorate="true"><node uptime="-1"/>`+
+		`</cluster></clumond><`), true)
 	f.Fuzz(func(t *testing.T, data []byte, member bool) {
 		n1, n2 := pair(t)
 		n1.tick(seed("key"))

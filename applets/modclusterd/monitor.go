@@ -74,7 +74,8 @@ func (m *monitor) run(ctx context.Context, local net.Listener) {
 		if err != nil {
 			c.close()
 			c = nil
-			m.say(slog.LevelWarn, fmt.Sprintf("cannot learn the state of this node: %v; is haobox-ricci-worker.service running?", err))
+			m.say(slog.LevelWarn,
+				fmt.Sprintf("cannot learn the state of this node: %v; is haobox-ricci-worker.service running?", err))
 		} else {
 			c = m.follow(ctx, c, b)
 		}

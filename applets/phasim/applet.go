@@ -43,7 +43,9 @@ const (
 
 // Run runs the command. program returns the program for KSYS nodes of that
 // name, nil if there is none: exec runs it on a simulated node.
-func Run(ctx context.Context, env platform.Env, machine ksys.Machine, program func(name string) Program, args []string) error {
+func Run(
+	ctx context.Context, env platform.Env, machine ksys.Machine, program func(name string) Program, args []string,
+) error {
 	t := &tool{env: env, machine: machine, program: program}
 	if slices.Contains(phasim.Names(), args[0]) {
 		return exit.With(phasim.Command(ctx, env, t.machine.OpenStore, args))
@@ -52,7 +54,10 @@ func Run(ctx context.Context, env platform.Env, machine ksys.Machine, program fu
 		return exit.Errorf(exitUsage, "%s: %v; see %s --help", name, err, name)
 	}
 	sub := func(word, args, what string, do func(c *cli.Context) error, flags ...cli.Flag) *cli.Command {
-		return &cli.Command{Name: word, ArgsUsage: args, Usage: what, Action: do, Flags: flags, OnUsageError: usage, HideHelpCommand: true}
+		return &cli.Command{
+			Name: word, ArgsUsage: args, Usage: what, Action: do, Flags: flags, OnUsageError: usage,
+			HideHelpCommand: true,
+		}
 	}
 	app := &cli.App{
 		Name: name, Usage: Summary, UsageText: name + " [--dir DIR] COMMAND",
@@ -65,16 +70,23 @@ func Run(ctx context.Context, env platform.Env, machine ksys.Machine, program fu
 				&cli.Uint64Flag{Name: "seed", Value: 1, Usage: "`NUMBER` that decides delays and process ids"},
 				&cli.BoolFlag{Name: "defined", Usage: "with the cluster of phaksyssetup, online"}),
 			sub("run", "", "call the scripts as PowerHA would", t.run,
-				&cli.Float64Flag{Name: "speed", Usage: "virtual `SECONDS` per real one; 0: the time moves only with the scripts"},
+				&cli.Float64Flag{
+					Name: "speed", Usage: "virtual `SECONDS` per real one; 0: the time moves only with the scripts",
+				},
 				&cli.StringFlag{Name: "scenario", Usage: "a built-in `NAME`; 'list' lists them"},
-				&cli.StringFlag{Name: "until", Value: "600", Usage: "`CONDITION` to end at: seconds, or as for assert"},
+				&cli.StringFlag{
+					Name: "until", Value: "600", Usage: "`CONDITION` to end at: seconds, or as for assert",
+				},
 				&cli.BoolFlag{Name: "normalize", Usage: "leave times and process ids out of the log"}),
 			sub("show", "", "print the simulated cluster", t.show),
-			sub("exec", "NODE COMMAND...", "run a command on a node", t.exec, &cli.Float64Flag{Name: "speed", Usage: "virtual `SECONDS` per real one"}),
+			sub("exec", "NODE COMMAND...", "run a command on a node", t.exec,
+				&cli.Float64Flag{Name: "speed", Usage: "virtual `SECONDS` per real one"}),
 			sub("step", "SECONDS", "let time pass", t.step),
 			sub("inject", "NODE WHAT [VALUE]", "inject a fault; without words, list them", t.inject,
-				&cli.Float64Flag{Name: "after", Usage: "in `SECONDS`"}, &cli.Float64Flag{Name: "for", Usage: "end it after `SECONDS`"}),
-			sub("assert", "EXPRESSION", "fail unless it is true: leader=NODE, group=NODE, vmr:NODE=STATE, up:NODE=yes|no", t.assert),
+				&cli.Float64Flag{Name: "after", Usage: "in `SECONDS`"},
+				&cli.Float64Flag{Name: "for", Usage: "end it after `SECONDS`"}),
+			sub("assert", "EXPRESSION",
+				"fail unless it is true: leader=NODE, group=NODE, vmr:NODE=STATE, up:NODE=yes|no", t.assert),
 		},
 		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
 		OnUsageError: usage, HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
@@ -126,7 +138,10 @@ func (t *tool) init(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	o := phasim.Options{Nodes: strings.Split(c.String("nodes"), ","), Type: c.String("type"), Suffix: c.String("domain"), Seed: c.Uint64("seed")}
+	o := phasim.Options{
+		Nodes: strings.Split(c.String("nodes"), ","), Type: c.String("type"), Suffix: c.String("domain"),
+		Seed: c.Uint64("seed"),
+	}
 	if err := phasim.Init(t.env, t.machine.OpenStore, dir, self, o); err != nil {
 		return err
 	}
@@ -140,7 +155,8 @@ func (t *tool) init(c *cli.Context) error {
 	return d.With(func(w *phasim.World) error {
 		w.Define()
 		for _, n := range w.Nodes {
-			x := ksys.NewConfigXML(ksys.KsysCluster{Name: w.Cluster.Name, State: "Online", Type: strings.ToUpper(w.Type)})
+			x := ksys.NewConfigXML(
+				ksys.KsysCluster{Name: w.Cluster.Name, State: "Online", Type: strings.ToUpper(w.Type)})
 			if err := d.Write(n.Name, ksys.ConfigXML, x); err != nil {
 				return err
 			}
@@ -249,7 +265,8 @@ func (t *tool) step(c *cli.Context) error {
 
 func (t *tool) inject(c *cli.Context) error {
 	return t.with(c, func(d *phasim.Dir, w *phasim.World) error {
-		i, err := w.ParseInjection(c.Args().First(), c.Args().Tail(), seconds(c.Float64("after")), seconds(c.Float64("for")))
+		i, err := w.ParseInjection(c.Args().First(), c.Args().Tail(), seconds(c.Float64("after")),
+			seconds(c.Float64("for")))
 		if err != nil {
 			return exit.Errorf(exitUsage, "%s: %v", name, err)
 		}

@@ -28,12 +28,14 @@ func TestPPC64LE(t *testing.T) {
 	}
 	bin := cmdtest.BuildFor(t, "ppc64le")
 	root, path := t.TempDir(), t.TempDir()
-	lssrc := "#!/bin/sh\ncase \"$*\" in\n\"-s IBM.VMR\") echo ' IBM.VMR          rsct_rm          13238600     active';;\n*) echo '   GroupLeader: ksys7001, 0x1, 1';;\nesac\n"
+	lssrc := "#!/bin/sh\ncase \"$*\" in\n\"-s IBM.VMR\") echo ' IBM.VMR          rsct_rm          13238600     " +
+		"active';;\n*) echo '   GroupLeader: ksys7001, 0x1, 1';;\nesac\n"
 	if err := os.WriteFile(filepath.Join(path, "lssrc"), []byte(lssrc), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	conf := filepath.Join(root, ksys.ConfigFile)
-	if err := errors.Join(os.MkdirAll(filepath.Dir(conf), 0o755), os.WriteFile(conf, []byte("node = ksys7001\npath = "+path+"\n"), 0o644)); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Dir(conf), 0o755),
+		os.WriteFile(conf, []byte("node = ksys7001\npath = "+path+"\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	run := func(args ...string) (string, int) {
@@ -66,7 +68,8 @@ func TestPPC64LE(t *testing.T) {
 		{[]string{"longrunmonksys"}, 0, "OK node=ksys7001 leader=ksys7001 vmr=active"},
 		{[]string{"startupmonksys"}, 1, "REQUEST flag=created"},
 		{[]string{"startksys", "--explain"}, 0, `"local": true`},
-		{[]string{"phaksyssetup", "--type", "ha", "--nodes", "a,b", "--disk", "hdisk1", "--yes", "--dry-run"}, 0, "+ clmgr add cluster a_cluster"},
+		{[]string{"phaksyssetup", "--type", "ha", "--nodes", "a,b", "--disk", "hdisk1", "--yes", "--dry-run"}, 0,
+			"+ clmgr add cluster a_cluster"},
 	} {
 		if out, code := run(step.args...); code != step.code || !strings.Contains(out, step.want) {
 			t.Errorf("%v: exit status %d, want %d, and %q in\n%s", step.args, code, step.code, step.want, out)

@@ -132,14 +132,17 @@ func TestSetupScenarios(t *testing.T) {
 			t.Errorf("%s: status %d\n%s", run, code, out)
 		}
 	}
-	if out, code := l.on("ksys810", "phaksyssetup", "remove", "--yes", "--cluster-name", "ksys810_cluster"); code != 0 {
+	if out, code := l.on("ksys810", "phaksyssetup", "remove", "--yes", "--cluster-name",
+		"ksys810_cluster"); code != 0 {
 		t.Fatalf("remove: exit status %d\n%s", code, out)
 	}
-	if out, code := l.on("ksys810", "clmgr", "query", "cluster"); code != 1 || !strings.Contains(out, "no cluster is defined") {
+	if out, code := l.on("ksys810", "clmgr", "query",
+		"cluster"); code != 1 || !strings.Contains(out, "no cluster is defined") {
 		t.Errorf("after the removal: %d %s", code, out)
 	}
 	d := newLab(t, "--nodes", "ksys803p,ksys804p", "--type", "dr")
-	if out, code := d.on("ksys803p", "phaksyssetup", "--type", "dr", "--site1-nodes", "ksys803p", "--site1-disk", "hdisk4",
+	if out, code := d.on("ksys803p", "phaksyssetup", "--type", "dr", "--site1-nodes", "ksys803p",
+		"--site1-disk", "hdisk4",
 		"--site2-nodes", "ksys804p", "--site2-disk", "hdisk4", "--yes"); code != 0 {
 		t.Fatalf("setup-dr: exit status %d\n%s", code, out)
 	}
@@ -166,13 +169,15 @@ func TestTerminal(t *testing.T) {
 		{"figure3", "ksys810", []string{"--nodes", "ksys810,ksys811"}, 6226308, [][2]string{
 			{"Enter your selection: ", "1"}, {"separated by ',' : ", "ksys810,ksys811"}, {"shared disk: ", "hdisk5"}}},
 		{"figure4", "ksys803p", []string{"--nodes", "ksys803p,ksys804p", "--type", "dr"}, 10289596, [][2]string{
-			{"Enter your selection: ", "2"}, {"for site1: ", "ksys803p"}, {"for Site1: ", "hdisk4"}, {"for site2: ", "ksys804p"}, {"for Site2: ", "hdisk4"}}},
+			{"Enter your selection: ", "2"}, {"for site1: ", "ksys803p"}, {"for Site1: ", "hdisk4"},
+			{"for site2: ", "ksys804p"}, {"for Site2: ", "hdisk4"}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			l := newLab(t, tc.init...)
 			l.setPID(tc.pid)
-			cmd := l.command(t.Context(), "phasim", "exec", tc.node, "phaksyssetup", "--paper-output", "--progress", "none")
+			cmd := l.command(t.Context(), "phasim", "exec", tc.node, "phaksyssetup", "--paper-output",
+				"--progress", "none")
 			tty, err := pty.Start(cmd)
 			if err != nil {
 				t.Fatal(err)
@@ -194,7 +199,8 @@ func TestTerminal(t *testing.T) {
 			if err := cmd.Wait(); err != nil {
 				t.Fatalf("%v\n%s", err, screen)
 			}
-			want, err := os.ReadFile(filepath.Join("..", "..", "internal", "ksys", "setup", "testdata", tc.name+".golden"))
+			want, err := os.ReadFile(
+				filepath.Join("..", "..", "internal", "ksys", "setup", "testdata", tc.name+".golden"))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -234,7 +240,8 @@ func (l *lab) setPID(pid int) {
 	p := filepath.Join(l.dir, "state.json")
 	data, err := os.ReadFile(p)
 	if err == nil {
-		err = os.WriteFile(p, bytes.Replace(data, []byte(`"pids": null`), fmt.Appendf(nil, `"pids": [%d]`, pid), 1), 0o600)
+		err = os.WriteFile(p, bytes.Replace(data, []byte(`"pids": null`), fmt.Appendf(nil, `"pids": [%d]`, pid), 1),
+			0o600)
 	}
 	if err != nil {
 		l.t.Fatal(err)
@@ -293,7 +300,9 @@ const speed = "8"
 func TestTwoStartScriptsAtOnce(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, "--defined")
-	codes := l.atOnce(2, func(int) []string { return []string{"phasim", "exec", "--speed", speed, "ksys7001", "startksys"} })
+	codes := l.atOnce(2, func(int) []string {
+		return []string{"phasim", "exec", "--speed", speed, "ksys7001", "startksys"}
+	})
 	slices.Sort(codes)
 	if codes[0] != ksys.ExitOK || codes[1] != ksys.ExitOK && codes[1] != ksys.ExitLocked {
 		t.Errorf("exit statuses %v", codes)
@@ -340,7 +349,8 @@ func TestStopDuringStart(t *testing.T) {
 func TestFlagAttacks(t *testing.T) {
 	t.Parallel()
 	for kind, want := range map[string]int{
-		"symlink": ksys.StartupReplaced, "fifo": ksys.StartupReplaced, "stale": ksys.StartupReplaced, "empty": ksys.ExitOK,
+		"symlink": ksys.StartupReplaced, "fifo": ksys.StartupReplaced, "stale": ksys.StartupReplaced,
+		"empty": ksys.ExitOK,
 	} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
@@ -427,7 +437,8 @@ func TestNamesWithoutSimulation(t *testing.T) {
 		}
 		out, err := exec.Command(link, "query", "cluster").CombinedOutput()
 		var exit *exec.ExitError
-		if !errors.As(err, &exit) || exit.ExitCode() != ksys.ExitMissing || !strings.Contains(string(out), "PHASIM_DIR") {
+		if !errors.As(err, &exit) || exit.ExitCode() != ksys.ExitMissing ||
+			!strings.Contains(string(out), "PHASIM_DIR") {
 			t.Errorf("%s: %v %s", n, err, out)
 		}
 	}
@@ -476,7 +487,8 @@ func TestKsysBuildsForAIX(t *testing.T) {
 			t.Fatalf("%s: %v", target, err)
 		}
 		for _, p := range strings.Fields(string(out)) {
-			for _, bad := range []string{"netlink", "godbus", "go-systemd", "vsock", "mdlayher", "iucv", "corosync", "systemd", "watchdog"} {
+			for _, bad := range []string{"netlink", "godbus", "go-systemd", "vsock", "mdlayher", "iucv", "corosync",
+				"systemd", "watchdog"} {
 				if strings.Contains(p, bad) {
 					t.Errorf("%s: the KSYS applets reach %s", target, p)
 				}

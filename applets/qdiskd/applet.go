@@ -55,7 +55,8 @@ type options struct {
 }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	canonical, err := getopt.Canonical([]getopt.Option{{Name: "foreground", Short: "f"}, {Name: "debug", Short: "d"}, {Name: "quiet", Short: "Q"}, {Name: "help", Short: "h"},
+	canonical, err := getopt.Canonical([]getopt.Option{{Name: "foreground", Short: "f"}, {Name: "debug", Short: "d"},
+		{Name: "quiet", Short: "Q"}, {Name: "help", Short: "h"},
 		{Name: "watchdog", Short: "w", Arity: getopt.Required}, {Name: "no-reboot"}}, args[1:])
 	if err != nil {
 		return exit.Errorf(exitFailed, "%s: %w", name, err)
@@ -63,23 +64,35 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	app := &cli.App{
 		Name: name, Usage: summary, UsageText: name + " [options]",
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "foreground", Aliases: []string{"f"}, Usage: "stay in the foreground and log to standard error as well"},
+			&cli.BoolFlag{
+				Name: "foreground", Aliases: []string{"f"},
+				Usage: "stay in the foreground and log to standard error as well",
+			},
 			&cli.BoolFlag{Name: "debug", Aliases: []string{"d"}, Usage: "log debug lines; SIGUSR1 switches them"},
 			&cli.BoolFlag{Name: "quiet", Aliases: []string{"Q"}, Usage: "accepted for old scripts"},
-			&cli.StringFlag{Name: "watchdog", Aliases: []string{"w"}, Usage: "use the watchdog `DEVICE` instead of that of cluster.conf"},
+			&cli.StringFlag{
+				Name: "watchdog", Aliases: []string{"w"},
+				Usage: "use the watchdog `DEVICE` instead of that of cluster.conf",
+			},
 			&cli.BoolFlag{Name: "no-reboot", Usage: "for testing: exit instead of rebooting the node"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return exit.Errorf(exitFailed, "%s: unexpected argument '%s'; this is the daemon; 'haobox qdisk show' prints a disk",
+				return exit.Errorf(exitFailed,
+					"%s: unexpected argument '%s'; this is the daemon; 'haobox qdisk show' prints a disk",
 					name, c.Args().First())
 			}
-			o := options{foreground: c.Bool("foreground"), debug: c.Bool("debug"), noReboot: c.Bool("no-reboot"), watchdog: c.String("watchdog")}
+			o := options{
+				foreground: c.Bool("foreground"), debug: c.Bool("debug"), noReboot: c.Bool("no-reboot"),
+				watchdog: c.String("watchdog"),
+			}
 			return serve(ctx, env, args, o)
 		},
 		Writer: env.Stdout, ErrWriter: env.Stderr, ExitErrHandler: func(*cli.Context, error) {},
-		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return exit.Errorf(exitFailed, "%s: %w", name, err) },
-		HideVersion:  true, HideHelpCommand: true, EnableBashCompletion: true,
+		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
+			return exit.Errorf(exitFailed, "%s: %w", name, err)
+		},
+		HideVersion: true, HideHelpCommand: true, EnableBashCompletion: true,
 	}
 	return app.RunContext(ctx, append([]string{name}, canonical...))
 }
@@ -235,11 +248,14 @@ func (b *boot) compare(ctx context.Context, setup *quorumdisk.Setup) {
 		}
 	}
 	if v, err := c.Uint(ctx, "quorum.device.votes"); err == nil && int(v) != setup.Votes {
-		b.d.Warnf("corosync counts %d votes for the disk, cluster.conf has %d: run cman_tool join, or change quorum.device.votes", v, setup.Votes)
+		b.d.Warnf("corosync counts %d votes for the disk, cluster.conf has %d: "+
+			"run cman_tool join, or change quorum.device.votes", v, setup.Votes)
 	}
 	recovery := setup.Interval * time.Duration(setup.TKO+setup.MasterWait+setup.UpgradeWait)
-	if ms, err := c.Uint(ctx, "runtime.config.totem.token"); err == nil && time.Duration(ms)*time.Millisecond <= recovery {
-		b.d.Warnf("the token of corosync is %d ms, and a new master takes up to %d ms: a part may lose quorum meanwhile", ms, recovery.Milliseconds())
+	if ms, err := c.Uint(ctx,
+		"runtime.config.totem.token"); err == nil && time.Duration(ms)*time.Millisecond <= recovery {
+		b.d.Warnf("the token of corosync is %d ms, and a new master takes up to %d ms: "+
+			"a part may lose quorum meanwhile", ms, recovery.Milliseconds())
 	}
 }
 
@@ -250,11 +266,12 @@ func (b *boot) disk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error
 	path := env.FS.Path(setup.Device)
 	if setup.Label != "" {
 		var unread []string
-		found, err := wiring.LabelledDisk(blockdev.SystemRoots(env.FS.Path), setup.Label, func(path string, err error) {
-			if !wiring.NotQuorumDisk(err) {
-				unread = append(unread, fmt.Sprintf("%s: %v", path, err))
-			}
-		})
+		found, err := wiring.LabelledDisk(blockdev.SystemRoots(env.FS.Path), setup.Label,
+			func(path string, err error) {
+				if !wiring.NotQuorumDisk(err) {
+					unread = append(unread, fmt.Sprintf("%s: %v", path, err))
+				}
+			})
 		switch {
 		case err != nil:
 			return nil, err
@@ -282,7 +299,8 @@ func (b *boot) disk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error
 		err = words("Specified partition %s does not have a qdisk label", setup.Device)
 	case err != nil:
 	case h.Check(d.SectorSize()) != nil:
-		err = words("Specified device %s does not match kernel's reported sector size (%d != %d)", setup.Device, h.SectorSize, d.SectorSize())
+		err = words("Specified device %s does not match kernel's reported sector size (%d != %d)",
+			setup.Device, h.SectorSize, d.SectorSize())
 	case d.Size() < quorumdisk.MinSize(d.SectorSize()):
 		err = fmt.Errorf("%s is too small for a quorum disk", setup.Device)
 	}

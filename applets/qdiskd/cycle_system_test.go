@@ -45,7 +45,10 @@ func sixteen(t testing.TB, sector int) (d *counted, cycle, beat func()) {
 	if err := quorumdisk.Format(d, quorumdisk.Header{Label: "bench"}, 1, nil); err != nil {
 		t.Fatal(err)
 	}
-	core := quorumdisk.New(quorumdisk.Config{Node: 1, Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 1, MasterWait: 3, VoteTimeout: 10 * time.Second, Incarnation: 1})
+	core := quorumdisk.New(quorumdisk.Config{
+		Node: 1, Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 1, MasterWait: 3, VoteTimeout: 10 * time.Second,
+		Incarnation: 1,
+	})
 	buf := make([]byte, quorumdisk.ReadAllSize(sector))
 	now := quorumdisk.Time{Wall: 1_300_000_000}
 	state, seq := quorumdisk.StateNone, uint16(0)
@@ -66,7 +69,8 @@ func sixteen(t testing.TB, sector int) (d *counted, cycle, beat func()) {
 	// The others write by another open file, which nobody counts.
 	beat = func() {
 		for id := 2; id <= quorumdisk.MaxNodes; id++ {
-			s := quorumdisk.Status{Updater: uint32(id), Node: uint32(id), Timestamp: uint64(now.Wall), State: quorumdisk.StateRunning, Incarnation: 5,
+			s := quorumdisk.Status{Updater: uint32(id), Node: uint32(id), Timestamp: uint64(now.Wall),
+				State: quorumdisk.StateRunning, Incarnation: 5,
 				Message: quorumdisk.MessageAck, Argument: 1, Sequence: seq}
 			if err := quorumdisk.WriteStatus(dev, id, s); err != nil {
 				t.Fatal(err)
@@ -174,9 +178,12 @@ func TestDisk_Refused(t *testing.T) {
 		{"a good label", "", label("good"), "", "Quorum Partition: " + good + " Label: " + label("good")},
 		{"a good device", good, "", "", ""},
 		{"an unknown label", "", label("none"), "Unable to match label '" + label("none") + "' to any device", ""},
-		{"a label for another sector size", "", label("sectors"), "Unable to match label", sectorsAt + ": the sector size recorded on the disk is not that of the device: 512, not 4096"},
-		{"two with the same label", "", label("twice"), "", "2 matches found for label '" + label("twice") + "'; please use 'device=' instead!"},
-		{"a device for another sector size", sectors, "", "Specified device " + sectors + " does not match kernel's reported sector size (512 != 4096)", ""},
+		{"a label for another sector size", "", label("sectors"), "Unable to match label",
+			sectorsAt + ": the sector size recorded on the disk is not that of the device: 512, not 4096"},
+		{"two with the same label", "", label("twice"), "",
+			"2 matches found for label '" + label("twice") + "'; please use 'device=' instead!"},
+		{"a device for another sector size", sectors, "",
+			"Specified device " + sectors + " does not match kernel's reported sector size (512 != 4096)", ""},
 		{"a blank device", blank, "", "Specified partition " + blank + " does not have a qdisk label", ""},
 		{"a read-only device", readOnly, "", "the device is read-only", ""},
 		{"a file", file, "", "not a block device", ""},
@@ -219,7 +226,9 @@ func TestLeave(t *testing.T) {
 		if diff := cmp.Diff(tc.want, got); diff != "" || !errors.Is(err, tc.after) {
 			t.Errorf("%s: %v (-want +got):\n%s", tc.name, err, diff)
 		}
-		if rebooted := tc.after != nil; rebooted != strings.Contains(string(b.d.Dump()), "Could not leave the cluster - rebooting: nobody there") || rebooted != (clock.Slept == rebootPause) {
+		if rebooted := tc.after !=
+			nil; rebooted != strings.Contains(string(b.d.Dump()),
+			"Could not leave the cluster - rebooting: nobody there") || rebooted != (clock.Slept == rebootPause) {
 			t.Errorf("%s: after %v its log is %q", tc.name, clock.Slept, b.d.Dump())
 		}
 	}

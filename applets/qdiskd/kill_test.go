@@ -89,7 +89,8 @@ func TestKill(t *testing.T) {
 			time.Sleep(tc.within)
 			synctest.Wait()
 			if got := fmt.Sprint(tc.engine.killed); got != tc.killed || tc.engine.open != 0 || logged(s) != tc.log {
-				t.Errorf("%s: killed %s; %d watches and groups are open; the log is %q", tc.name, got, tc.engine.open, logged(s))
+				t.Errorf("%s: killed %s; %d watches and groups are open; the log is %q",
+					tc.name, got, tc.engine.open, logged(s))
 			}
 		})
 	}

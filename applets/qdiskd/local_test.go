@@ -36,7 +36,8 @@ type localDaemon struct {
 
 func (l *localDaemon) votes() string {
 	st, err := l.watch.Status(context.Background())
-	return fmt.Sprint(st.Total, " of ", st.Expected, ", ", st.Quorate, ", ", st.DeviceName, " ", st.DeviceVotes, ", ", err)
+	return fmt.Sprint(st.Total, " of ", st.Expected, ", ", st.Quorate, ", ", st.DeviceName, " ",
+		st.DeviceVotes, ", ", err)
 }
 
 func (l *localDaemon) status() (a statusAnswer) {
@@ -65,8 +66,9 @@ func TestLocal_FileAsDisk(t *testing.T) {
 	if err := quorumdisk.Format(open(), quorumdisk.Header{Label: "file"}, 1, nil); err != nil {
 		t.Fatal(err)
 	}
-	local := engine.LocalConfig{Dir: filepath.Join(dir, "bus"), Cluster: "test", DeviceVotes: 1, DeviceTimeout: time.Minute, Expected: 3, Nodes: []engine.LocalNode{
-		{Node: cluster.Node{ID: 1, Name: "a"}}, {Node: cluster.Node{ID: 2, Name: "b"}}}}
+	local := engine.LocalConfig{Dir: filepath.Join(dir, "bus"), Cluster: "test", DeviceVotes: 1,
+		DeviceTimeout: time.Minute, Expected: 3, Nodes: []engine.LocalNode{
+			{Node: cluster.Node{ID: 1, Name: "a"}}, {Node: cluster.Node{ID: 2, Name: "b"}}}}
 	start := func(id int) *localDaemon {
 		t.Helper()
 		l := &localDaemon{env: platformtest.NewEnv(t), sig: make(chan os.Signal), ended: make(chan error, 1)}
@@ -85,17 +87,22 @@ func TestLocal_FileAsDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { l.watch.Close() })
-		setup := quorumdisk.Setup{Config: quorumdisk.Config{Node: id, Interval: 100 * time.Millisecond, TKO: 20, TKOUp: 2, UpgradeWait: 1, MasterWait: 3,
-			Reboot: true, VoteTimeout: time.Minute, Incarnation: uint64(id)}, Votes: 1, Name: "file", StatusFile: "/run/status"}
+		setup := quorumdisk.Setup{Config: quorumdisk.Config{Node: id, Interval: 100 * time.Millisecond, TKO: 20,
+			TKOUp: 2, UpgradeWait: 1, MasterWait: 3,
+			Reboot: true, VoteTimeout: time.Minute, Incarnation: uint64(id)}, Votes: 1, Name: "file",
+			StatusFile: "/run/status"}
 		up := make(chan error, 1)
 		ctx, cancel := context.WithCancel(context.Background())
 		go func() {
-			l.ended <- daemon.Run(ctx, l.env.Env, daemon.Config{Name: name, Signals: l.sig, Foreground: true, NoConfig: true}, func(ctx context.Context, d *daemon.Daemon) error {
-				_, err := newShell(ctx, d, e, setup, open(), machine{reboot: func() error { return errors.Join(errNoReboot, killNode(e)) },
-					harden: func(string, int) error { return errors.New("not allowed") }})
-				up <- err
-				return err
-			})
+			l.ended <- daemon.Run(ctx, l.env.Env,
+				daemon.Config{Name: name, Signals: l.sig, Foreground: true, NoConfig: true},
+				func(ctx context.Context, d *daemon.Daemon) error {
+					_, err := newShell(ctx, d, e, setup, open(),
+						machine{reboot: func() error { return errors.Join(errNoReboot, killNode(e)) },
+							harden: func(string, int) error { return errors.New("not allowed") }})
+					up <- err
+					return err
+				})
 		}()
 		t.Cleanup(cancel)
 		if err := <-up; err != nil {
@@ -142,7 +149,8 @@ func TestLocal_FileAsDisk(t *testing.T) {
 	wait("the evicted node goes down", func() bool {
 		select {
 		case err := <-other.ended:
-			if err == nil || !strings.Contains(err.Error(), "evicted by node 7") && !strings.Contains(err.Error(), "the cluster manager is gone") {
+			if err == nil || !strings.Contains(err.Error(), "evicted by node 7") &&
+				!strings.Contains(err.Error(), "the cluster manager is gone") {
 				t.Errorf("it ends with %v", err)
 			}
 			return true

@@ -45,7 +45,9 @@ const gcPercent = 25
 // machine is the machine itself.
 func (b *boot) machine(local bool, e cluster.Engine) machine {
 	env := daemon.Unconfined(b.d)
-	m := machine{reboot: host.Reboot, leave: leaveCorosync, run: func(ctx context.Context, program string) error { return heuristic(ctx, env, program) }}
+	m := machine{reboot: host.Reboot, leave: leaveCorosync, run: func(ctx context.Context, program string) error {
+		return heuristic(ctx, env, program)
+	}}
 	switch {
 	case local:
 		// The nodes share this machine: what goes down is the node's engine.
@@ -148,7 +150,8 @@ func heuristic(ctx context.Context, env platform.Env, program string) error {
 	case r.TimedOut:
 		return errors.New("took too long")
 	case !r.OK() && r.Confined:
-		return fmt.Errorf("%w: sh returned %d, maybe for lack of rights: haobox-agents.service is not running", quorumdisk.ErrUnclear, r.ExitCode)
+		return fmt.Errorf("%w: sh returned %d, maybe for lack of rights: haobox-agents.service is not running",
+			quorumdisk.ErrUnclear, r.ExitCode)
 	case !r.OK():
 		return fmt.Errorf("sh returned %d", r.ExitCode)
 	}

@@ -41,7 +41,9 @@ func TestHeuristic(t *testing.T) {
 	}
 	closed.Close()
 	t.Cleanup(func() { l.Close() })
-	env.Runner.Programs = map[string]platformtest.Program{"sh": {Do: func(_ context.Context, c platform.Cmd) (platform.Result, error) {
+	env.Runner.Programs = map[string]platformtest.Program{"sh": {Do: func(
+		_ context.Context, c platform.Cmd,
+	) (platform.Result, error) {
 		if c.Args[2] == "true" {
 			return platform.Result{}, nil
 		}
@@ -68,7 +70,8 @@ func TestHeuristic(t *testing.T) {
 	}
 	// One that fails in a sandbox, or could not be started, has not failed.
 	for name, p := range map[string]platformtest.Program{
-		"in a sandbox": {Result: platform.Result{ExitCode: 1, Confined: true}}, "no processes left": {Err: syscall.EAGAIN},
+		"in a sandbox":      {Result: platform.Result{ExitCode: 1, Confined: true}},
+		"no processes left": {Err: syscall.EAGAIN},
 	} {
 		env.Runner.Programs["sh"] = p
 		if err := heuristic(t.Context(), env.Env, "exit 1"); !errors.Is(err, quorumdisk.ErrUnclear) {

@@ -43,10 +43,12 @@ func TestManual(t *testing.T) {
 	// All tests on this machine share its loop devices and labels.
 	dev, _ := platformtest.Loop(t, 1<<20, 4096)
 	dir := t.TempDir()
-	mine := strings.NewReplacer("/dev/loop0", dev, "QDISK", fmt.Sprint("QD", os.Getpid()), "/var/tmp/qdisk.img", filepath.Join(dir, "image"))
+	mine := strings.NewReplacer("/dev/loop0", dev, "QDISK", fmt.Sprint("QD", os.Getpid()), "/var/tmp/qdisk.img",
+		filepath.Join(dir, "image"))
 	// A longer name of the device leaves fewer spaces before the next column.
 	pad := strings.Repeat(" ", max(0, len(dev)-len("/dev/loop0")))
-	theirs := strings.NewReplacer(dev+"  ", "/dev/loop0  "+pad, dev, "/dev/loop0", fmt.Sprint("QD", os.Getpid()), "QDISK")
+	theirs := strings.NewReplacer(dev+"  ", "/dev/loop0  "+pad, dev, "/dev/loop0",
+		fmt.Sprint("QD", os.Getpid()), "QDISK")
 	n := corotest.Start(t, corotest.Options{Idle: true}).Nodes[0]
 	binary := cmdtest.Build(t)
 	sh := func(script string) string {
@@ -60,7 +62,8 @@ func TestManual(t *testing.T) {
 	if out := sh("mount -t tmpfs -o mode=755 tmpfs /var/log && mkdir -p /run/up /run/work /run/bin &&\n" +
 		"mount -t overlay overlay -o lowerdir=/etc,upperdir=/run/up,workdir=/run/work /etc &&\n" +
 		"rm -rf /etc/corosync /etc/cluster && mkdir /etc/corosync && echo '127.0.0.1 localhost' >/etc/hosts\n" +
-		"for a in haobox ccs_config_validate clustat cman_tool mkqdisk qdiskd; do ln -s " + binary + " /run/bin/$a; done"); out != "" {
+		"for a in haobox ccs_config_validate clustat cman_tool mkqdisk qdiskd; do ln -s " + binary +
+		" /run/bin/$a; done"); out != "" {
 		t.Fatalf("prepare the node: %s", out)
 	}
 	t.Cleanup(func() {
@@ -236,7 +239,8 @@ func TestPrinted(t *testing.T) {
 			t.Errorf("%q and %q: want %v", tc.want, tc.got, tc.same)
 		}
 	}
-	got := consoleOf("text\n\n    $ a\n    1\n\n    2\n\ntext\n\n    no output\n    $ cat <<'EOF'\n    x\n    EOF\n    $ b\n")
+	got := consoleOf("text\n\n    $ a\n    1\n\n    2\n\ntext\n\n    no output\n    $ cat <<'EOF'\n    x\n" +
+		"    EOF\n    $ b\n")
 	want := []console{{"a\n", "1\n\n2\n\n"}, {"cat <<'EOF'\nx\nEOF\n", ""}, {"b\n", ""}}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(console{})); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)

@@ -38,15 +38,19 @@ func BenchmarkCycle_Memory(b *testing.B) {
 		b.Fatal(err)
 	}
 	c := corotest.Start(b, corotest.Options{Nodes: 1, Absent: quorumdisk.MaxNodes - 1,
-		Quorum: []string{"expected_votes: 31", "device {", "model: test", "votes: 15", "timeout: 20000", "sync_timeout: 2000", "}"}})
+		Quorum: []string{"expected_votes: 31", "device {", "model: test", "votes: 15", "timeout: 20000",
+			"sync_timeout: 2000", "}"}})
 	n := c.Nodes[0]
 	conf, status := filepath.Join(n.Dir, "cluster.conf"), filepath.Join(n.Dir, "status")
 	var nodes strings.Builder
 	for id := 1; id <= quorumdisk.MaxNodes; id++ {
 		fmt.Fprintf(&nodes, "<clusternode name=\"n%d\" nodeid=\"%d\"/>", id, id)
 	}
-	if err := os.WriteFile(conf, []byte(`<cluster name="corotest" config_version="1"><cman expected_votes="31"/><logging to_logfile="no" to_syslog="no"/>
-<clusternodes>`+nodes.String()+`</clusternodes><quorumd device="`+path+`" votes="15" tko="4" status_file="`+status+`"/></cluster>`), 0o600); err != nil {
+	if err := os.WriteFile(conf,
+		[]byte(
+			`<cluster name="corotest" config_version="1"><cman expected_votes="31"/><logging to_logfile="no" to_syslog="no"/>
+<clusternodes>`+nodes.String()+`</clusternodes><quorumd device="`+path+`" votes="15" tko="4" status_file="`+status+
+				`"/></cluster>`), 0o600); err != nil {
 		b.Fatal(err)
 	}
 	cmd := n.Command(binary, "qdiskd", "-f", "--no-reboot")
@@ -66,13 +70,17 @@ func BenchmarkCycle_Memory(b *testing.B) {
 	for b.Loop() {
 		c.Eventually("all 16 nodes are up", func() error {
 			for id := 2; id <= quorumdisk.MaxNodes; id++ {
-				s := quorumdisk.Status{Updater: uint32(id), Node: uint32(id), Timestamp: uint64(time.Now().Unix()), State: quorumdisk.StateRunning, Incarnation: 5}
+				s := quorumdisk.Status{
+					Updater: uint32(id), Node: uint32(id), Timestamp: uint64(time.Now().Unix()),
+					State: quorumdisk.StateRunning, Incarnation: 5,
+				}
 				if err := quorumdisk.WriteStatus(disk, id, s); err != nil {
 					b.Fatal(err)
 				}
 			}
 			text, err := os.ReadFile(status)
-			if err != nil || !strings.Contains(string(text), "Visible Set: { 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 }") {
+			if err != nil ||
+				!strings.Contains(string(text), "Visible Set: { 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 }") {
 				return fmt.Errorf("%v\n%s", err, text)
 			}
 			return nil

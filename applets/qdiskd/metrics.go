@@ -14,7 +14,8 @@ import (
 func (s *shell) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	var a statusAnswer
 	var interval, age time.Duration
-	if s.d.Loop.Do(r.Context(), func() { a, interval, age = s.answer(), s.Setup().Interval, s.Now().Mono-s.published }) == nil {
+	if s.d.Loop.Do(r.Context(),
+		func() { a, interval, age = s.answer(), s.Setup().Interval, s.Now().Mono-s.published }) == nil {
 		// While the disk hangs, no new report comes.
 		a.LastRead += age.Seconds()
 		a.LastWrite += age.Seconds()

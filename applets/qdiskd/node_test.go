@@ -160,7 +160,9 @@ func TestWatchdog(t *testing.T) {
 			255, "the cluster manager is gone: broken", "its watchdog will reset it"},
 		{"a vote is refused", func(_ *node, e *engineStub) { e.fail(errBroken) },
 			255, "vote of the quorum device: broken", "its watchdog will reset it"},
-		{"the reboot fails", func(n *node, _ *engineStub) { n.do(func() { n.Do(quorumdisk.Reboot{Reason: "evicted"}) }) },
+		{"the reboot fails", func(n *node, _ *engineStub) {
+			n.do(func() { n.Do(quorumdisk.Reboot{Reason: "evicted"}) })
+		},
 			255, "has to go down (evicted), and still runs: " + errNoReboot.Error(), ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -173,7 +175,8 @@ func TestWatchdog(t *testing.T) {
 			if status != tc.status || !strings.Contains(fmt.Sprint(n.err), tc.says) || !strings.Contains(log, tc.log) {
 				t.Errorf("status %d: %v; the log is %q", status, n.err, log)
 			}
-			if disarm := tc.status == 0; w.fed.Load() == 0 || w.stopped.Load() != disarm || w.abandoned.Load() == disarm {
+			if disarm := tc.status ==
+				0; w.fed.Load() == 0 || w.stopped.Load() != disarm || w.abandoned.Load() == disarm {
 				t.Errorf("fed %d times, disarmed %v, abandoned %v", w.fed.Load(), w.stopped.Load(), w.abandoned.Load())
 			}
 			if !strings.Contains(e.answered(), "close") {
@@ -210,7 +213,8 @@ func TestWatchdog_Faults(t *testing.T) {
 	n := startNode(t, &engineStub{}, oneNode(), machine{watchdog: &dog{err: errBroken}}).master()
 	n.sig <- os.Interrupt
 	n.end()
-	if log := logged(n.shell); !strings.Contains(log, "; broken;") || !strings.Contains(log, "stop the watchdog: broken") {
+	if log := logged(n.shell); !strings.Contains(log, "; broken;") ||
+		!strings.Contains(log, "stop the watchdog: broken") {
 		t.Errorf("the log is %q", log)
 	}
 }

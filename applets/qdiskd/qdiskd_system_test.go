@@ -117,12 +117,14 @@ func newWorld(t *testing.T, nodes, votes, sector int, wins bool) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := quorumdisk.Format(d, quorumdisk.Header{Label: "QDISK", Host: "test"}, uint64(time.Now().Unix()), nil); err != nil {
+	if err := quorumdisk.Format(d, quorumdisk.Header{Label: "QDISK", Host: "test"}, uint64(time.Now().Unix()),
+		nil); err != nil {
 		t.Fatal(err)
 	}
 	d.Close()
 	w.c = corotest.Start(t, corotest.Options{Nodes: nodes, Quorum: []string{
-		fmt.Sprint("expected_votes: ", nodes+votes), "device {", "model: test", fmt.Sprint("votes: ", votes), "timeout: 3000", "sync_timeout: 3000", "}"}})
+		fmt.Sprint("expected_votes: ", nodes+votes), "device {", "model: test", fmt.Sprint("votes: ", votes),
+		"timeout: 3000", "sync_timeout: 3000", "}"}})
 	for _, n := range w.c.Nodes {
 		m := &member{w: w, n: n}
 		w.nodes = append(w.nodes, m)
@@ -152,7 +154,8 @@ func (m *member) start() {
 	m.env = platformtest.NewEnv(t)
 	m.env.Env.FS, m.env.Env.Clock = host.NewFS(platformtest.ShortDir(t)), platform.SystemClock{}
 	setup := quorumdisk.Setup{Config: quorumdisk.Config{
-		Node: int(m.n.ID), Interval: 150 * time.Millisecond, TKO: 14, TKOUp: 2, UpgradeWait: 1, MasterWait: 3, MasterWins: m.w.wins, Reboot: true,
+		Node: int(m.n.ID), Interval: 150 * time.Millisecond, TKO: 14, TKOUp: 2, UpgradeWait: 1, MasterWait: 3,
+		MasterWins: m.w.wins, Reboot: true,
 		// A node that has to go down cannot do so in a test, and is restarted.
 		AllowKill:   !m.w.wins,
 		Watchdog:    6 * time.Second,
@@ -175,15 +178,17 @@ func (m *member) start() {
 	up := make(chan error, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
-		m.ended <- daemon.Run(ctx, m.env.Env, daemon.Config{Name: name, Signals: m.sig, Foreground: true, NoConfig: true}, func(ctx context.Context, d *daemon.Daemon) (err error) {
-			m.d = d
-			m.sh, err = newShell(ctx, d, m.engine, setup, m.disk, mach)
-			if err == nil {
-				m.sh.debug = true
-			}
-			up <- err
-			return err
-		})
+		m.ended <- daemon.Run(ctx, m.env.Env,
+			daemon.Config{Name: name, Signals: m.sig, Foreground: true, NoConfig: true},
+			func(ctx context.Context, d *daemon.Daemon) (err error) {
+				m.d = d
+				m.sh, err = newShell(ctx, d, m.engine, setup, m.disk, mach)
+				if err == nil {
+					m.sh.debug = true
+				}
+				up <- err
+				return err
+			})
 	}()
 	t.Cleanup(func() {
 		m.disk.set(false)
@@ -206,7 +211,8 @@ func (m *member) stop() {
 		m.w.t.Errorf("node %d: %v", m.n.ID, err)
 	}
 	if m.dog.fed.Load() == 0 || !m.dog.stopped.Load() || m.dog.abandoned.Load() {
-		m.w.t.Errorf("node %d: its watchdog was fed %d times, disarmed %v, abandoned %v", m.n.ID, m.dog.fed.Load(), m.dog.stopped.Load(), m.dog.abandoned.Load())
+		m.w.t.Errorf("node %d: its watchdog was fed %d times, disarmed %v, abandoned %v",
+			m.n.ID, m.dog.fed.Load(), m.dog.stopped.Load(), m.dog.abandoned.Load())
 	}
 }
 
@@ -279,12 +285,14 @@ func TestThreeNodes(t *testing.T) {
 	w := newWorld(t, 3, 2, 4096, false)
 	m := w.master(5, 1, 2, 3)
 	out, err := m.n.Command("corosync-quorumtool").CombinedOutput()
-	if lines := strings.Join(strings.Fields(string(out)), " "); !strings.Contains(lines, "A,V,NMW") || !strings.Contains(lines, "0 2 QDISK") && !strings.Contains(lines, "Qdevice") {
+	if lines := strings.Join(strings.Fields(string(out)), " "); !strings.Contains(lines, "A,V,NMW") ||
+		!strings.Contains(lines, "0 2 QDISK") && !strings.Contains(lines, "Qdevice") {
 		t.Errorf("corosync-quorumtool: %v\n%s", err, out)
 	}
 	w.c.Eventually("the status file, which is written in the background", func() error {
 		text, err := m.env.FS.ReadFile("/run/qdisk.status")
-		if s := string(text); !strings.Contains(s, "Current state: Master\n") || !strings.Contains(s, "Quorate Set: { 1 2 3 }\n") {
+		if s := string(text); !strings.Contains(s, "Current state: Master\n") ||
+			!strings.Contains(s, "Quorate Set: { 1 2 3 }\n") {
 			return fmt.Errorf("%v\n%s", err, text)
 		}
 		return nil
@@ -331,7 +339,8 @@ func TestThreeNodes(t *testing.T) {
 	for _, o := range []*member{w.nodes[0], w.nodes[1]} {
 		o.stop()
 		w.c.Eventually("the others have a master", func() error {
-			if s := watch.status(); s.Master == 0 || s.Master == int(o.n.ID) || slices.Contains(s.Visible, int(o.n.ID)) {
+			if s := watch.status(); s.Master == 0 || s.Master == int(o.n.ID) ||
+				slices.Contains(s.Visible, int(o.n.ID)) {
 				return fmt.Errorf("master %d, visible %v", s.Master, s.Visible)
 			}
 			return nil
@@ -398,7 +407,8 @@ func TestTwoNodes(t *testing.T) {
 		t.Errorf("it ends with %v", err)
 	}
 	if !m.dog.abandoned.Load() || m.dog.stopped.Load() {
-		t.Errorf("the watchdog of a node that has to go down: abandoned %v, disarmed %v", m.dog.abandoned.Load(), m.dog.stopped.Load())
+		t.Errorf("the watchdog of a node that has to go down: abandoned %v, disarmed %v",
+			m.dog.abandoned.Load(), m.dog.stopped.Load())
 	}
 	m.logged("Heuristic: 'fit' DOWN (1/1)", "Score insufficient for master operation (0/1; required=1); downgrading")
 	w.c.Eventually("the other node is master and votes", func() error {
@@ -441,7 +451,8 @@ func TestTwoNodes(t *testing.T) {
 	m.n.Cut()
 	m.n.WaitMembers(1)
 	w.c.Eventually("alone, the node stops feeding it", func() error {
-		if log := m.env.Stderr.String(); strings.LastIndex(log, "the watchdog resets it") < strings.LastIndex(log, "feeding the watchdog") {
+		if log := m.env.Stderr.String(); strings.LastIndex(log, "the watchdog resets it") <
+			strings.LastIndex(log, "feeding the watchdog") {
 			return errors.New("it is still fed")
 		}
 		return nil
@@ -475,10 +486,12 @@ func newBoot(t *testing.T) (*boot, *platformtest.Env) {
 	up, ended := make(chan *daemon.Daemon, 1), make(chan error, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
-		ended <- daemon.Run(ctx, env.Env, daemon.Config{Name: name, Signals: make(chan os.Signal), Foreground: true, NoConfig: true}, func(_ context.Context, d *daemon.Daemon) error {
-			up <- d
-			return nil
-		})
+		ended <- daemon.Run(ctx, env.Env,
+			daemon.Config{Name: name, Signals: make(chan os.Signal), Foreground: true, NoConfig: true},
+			func(_ context.Context, d *daemon.Daemon) error {
+				up <- d
+				return nil
+			})
 	}()
 	t.Cleanup(func() { cancel(); <-ended })
 	select {

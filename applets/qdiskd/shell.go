@@ -67,7 +67,9 @@ type shell struct {
 }
 
 // newShell begins to work on a disk that is open. It is called in the loop.
-func newShell(ctx context.Context, d *daemon.Daemon, e cluster.Engine, setup quorumdisk.Setup, disk quorumdisk.Disk, m machine) (*shell, error) {
+func newShell(
+	ctx context.Context, d *daemon.Daemon, e cluster.Engine, setup quorumdisk.Setup, disk quorumdisk.Disk, m machine,
+) (*shell, error) {
 	s := &shell{d: d, began: d.Env.Clock.Now(), m: m, engine: e, ctx: ctx,
 		disk: disk, buf: make([]byte, quorumdisk.ReadAllSize(disk.SectorSize())),
 		status: make(chan statusFile, 1), written: make(chan struct{})}
@@ -434,9 +436,12 @@ func (s *shell) serveStatus(w http.ResponseWriter, r *http.Request) {
 
 func (s *shell) answer() statusAnswer {
 	p, setup := s.Report(), s.Setup()
-	return statusAnswer{Node: setup.Node, Master: p.Master, State: p.State.String(), Vote: s.Core().Voting(), Votes: setup.Votes, Score: p.Score, MaxScore: p.Max,
-		Needed: p.Needed, Visible: p.Visible.IDs(), Quorate: p.Quorate.IDs(), Device: setup.Device, Label: setup.Label, BadCycles: p.Errors,
-		LastRead: p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(), Watchdog: setup.Watchdog.Seconds(), Heuristics: s.Scores().Dump(),
+	return statusAnswer{Node: setup.Node, Master: p.Master, State: p.State.String(), Vote: s.Core().Voting(),
+		Votes: setup.Votes, Score: p.Score, MaxScore: p.Max,
+		Needed: p.Needed, Visible: p.Visible.IDs(), Quorate: p.Quorate.IDs(), Device: setup.Device, Label: setup.Label,
+		BadCycles: p.Errors,
+		LastRead:  p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(), Watchdog: setup.Watchdog.Seconds(),
+		Heuristics: s.Scores().Dump(),
 		NextInLine: s.Core().NextInLine(), Pending: setup.Pending(s.d.Conf())}
 }
 

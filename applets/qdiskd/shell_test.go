@@ -36,8 +36,9 @@ func (d *dog) Abandon()               { d.abandoned.Store(true) }
 
 // oneNode has a node evicted after 4 s. It is master after 10 cycles.
 func oneNode() quorumdisk.Setup {
-	return quorumdisk.Setup{Name: "disk", Votes: 1, Config: quorumdisk.Config{Node: 1, Interval: time.Second, TKO: 4, TKOUp: 2,
-		UpgradeWait: 1, MasterWait: 3, VoteTimeout: 10 * time.Second, Incarnation: 1}}
+	return quorumdisk.Setup{Name: "disk", Votes: 1,
+		Config: quorumdisk.Config{Node: 1, Interval: time.Second, TKO: 4, TKOUp: 2,
+			UpgradeWait: 1, MasterWait: 3, VoteTimeout: 10 * time.Second, Incarnation: 1}}
 }
 
 // inBubble runs a test in virtual time, with a shell that was not started and has no control socket.
@@ -47,7 +48,9 @@ func inBubble(t *testing.T, test func(*testing.T, *shell)) {
 		env := platformtest.NewEnv(t).Env
 		log := daemon.NewLog(env, daemon.Config{Name: name})
 		defer log.Close()
-		s := &shell{ctx: t.Context(), d: &daemon.Daemon{Env: env, Log: log, Loop: daemon.StartLoop(t.Context(), env.Clock)}}
+		s := &shell{
+			ctx: t.Context(), d: &daemon.Daemon{Env: env, Log: log, Loop: daemon.StartLoop(t.Context(), env.Clock)},
+		}
 		s.Daemon = qdiskd.New(s, oneNode())
 		test(t, s)
 	})
@@ -71,7 +74,8 @@ func TestVote_TakenBack(t *testing.T) {
 		delay time.Duration
 		ends  bool
 		want  error
-	}{{1900 * time.Millisecond, false, nil}, {2100 * time.Millisecond, false, cluster.ErrSilent}, {time.Hour, true, nil}} {
+	}{{1900 * time.Millisecond, false, nil}, {2100 * time.Millisecond, false, cluster.ErrSilent},
+		{time.Hour, true, nil}} {
 		inBubble(t, func(t *testing.T, s *shell) {
 			ctx, end := context.WithCancel(s.ctx)
 			defer end()
@@ -104,8 +108,10 @@ func TestDevice(t *testing.T) {
 		heard, log string
 	}{
 		{&engineStub{}, nil, "register disk, unregister disk", ""},
-		{&engineStub{err: errBroken}, errBroken, "register disk, unregister disk", "unregister the quorum device: broken"},
-		{&engineStub{delay: time.Hour}, cluster.ErrSilent, "", "unregister the quorum device: " + cluster.ErrSilent.Error()},
+		{&engineStub{err: errBroken}, errBroken, "register disk, unregister disk",
+			"unregister the quorum device: broken"},
+		{&engineStub{delay: time.Hour}, cluster.ErrSilent, "",
+			"unregister the quorum device: " + cluster.ErrSilent.Error()},
 	} {
 		inBubble(t, func(t *testing.T, s *shell) {
 			s.device, s.voter = tc.engine, newVoter(tc.engine, "disk", time.Second, func(err error) { t.Error(err) })

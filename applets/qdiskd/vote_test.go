@@ -121,7 +121,8 @@ func TestVoter(t *testing.T) {
 				t.Errorf("%s: the vote returns %v; waits is %v", tc.name, ok, waits)
 			}
 			time.Sleep(time.Minute)
-			if e.answered() != tc.heard || (len(failed) > 0) != tc.failed || tc.failed && !errors.Is(<-failed, tc.err) {
+			if e.answered() != tc.heard || (len(failed) > 0) != tc.failed ||
+				tc.failed && !errors.Is(<-failed, tc.err) {
 				t.Errorf("%s: the engine heard %q, want %q; %d failures", tc.name, e.answered(), tc.heard, len(failed))
 			}
 		})

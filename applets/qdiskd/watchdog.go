@@ -36,7 +36,8 @@ func openWatchdog(path string, timeout time.Duration) (watchdog, error) {
 	return host.OpenWatchdog(path, timeout)
 }
 
-// watchdogPath returns the device to use, or "". A trial with the cluster.conf of a real cluster must not reset the machine.
+// watchdogPath returns the device to use, or "". A trial with the cluster.conf of a real cluster must not reset the
+// machine.
 func (b *boot) watchdogPath(setup *quorumdisk.Setup, local bool) string {
 	if b.watchdog == "" && setup.WatchdogPath != "" && (local || b.noReboot) {
 		b.d.Warnf("Ignoring the watchdog of cluster.conf: this qdiskd must not reboot the machine")
@@ -61,7 +62,9 @@ func (a armed) Stop() error {
 }
 
 // arm starts the watchdog at a path with open, and puts the timeout that the device took into setup.
-func arm(d *daemon.Daemon, path string, setup *quorumdisk.Setup, open func(string, time.Duration) (watchdog, error)) (watchdog, error) {
+func arm(
+	d *daemon.Daemon, path string, setup *quorumdisk.Setup, open func(string, time.Duration) (watchdog, error),
+) (watchdog, error) {
 	if info, _ := host.InspectWatchdog(d.Env.FS, path); info.NoWayOut { // if the device is missing, open says so
 		return nil, fmt.Errorf("the watchdog %s cannot be disarmed, so each stop of qdiskd would reset this node: "+
 			"load its module with nowayout=0", path)
@@ -101,7 +104,8 @@ func awaitReset(ctx context.Context, d *daemon.Daemon) error {
 		return fmt.Errorf("find out from %s whether the watchdog is armed: %w; remove the file", armedPath, err)
 	}
 	limit := timeout + resetSlack
-	d.Line(quorumdisk.Critical, fmt.Sprintf("The last qdiskd did not stop cleanly; waiting up to %v for the watchdog's reset", limit))
+	d.Line(quorumdisk.Critical,
+		fmt.Sprintf("The last qdiskd did not stop cleanly; waiting up to %v for the watchdog's reset", limit))
 	if err := d.Env.Clock.Sleep(ctx, limit); err != nil {
 		return err
 	}

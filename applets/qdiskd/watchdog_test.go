@@ -21,7 +21,8 @@ func bare(t *testing.T, files map[string]string) (*daemon.Daemon, *platformtest.
 	env.Env.FS, env.Clock.Auto = host.NewFS(t.TempDir()), true
 	err := env.Env.FS.MkdirAll(daemon.RunDir, 0o755)
 	for name, text := range files {
-		err = errors.Join(err, env.Env.FS.MkdirAll(path.Dir(name), 0o755), env.Env.FS.WriteFile(name, []byte(text), 0o644))
+		err = errors.Join(err, env.Env.FS.MkdirAll(path.Dir(name), 0o755),
+			env.Env.FS.WriteFile(name, []byte(text), 0o644))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +51,9 @@ func TestArm(t *testing.T) {
 		d, _ := bare(t, map[string]string{"/dev/watchdog": "", "/sys/class/watchdog/watchdog0/nowayout": tc.nowayout})
 		setup, w := oneNode(), &dog{timeout: tc.takes}
 		setup.WatchdogTimeout = 8 * time.Second
-		_, err := arm(d, "/dev/watchdog", &setup, func(string, time.Duration) (watchdog, error) { return w, tc.openErr })
+		_, err := arm(d, "/dev/watchdog", &setup, func(string, time.Duration) (watchdog, error) {
+			return w, tc.openErr
+		})
 		said := fmt.Sprint(err, string(d.Dump()))
 		if (err != nil) != tc.refused || !strings.Contains(said, tc.says) || w.stopped.Load() != tc.stops {
 			t.Errorf("%s: disarmed %v; it says %s", tc.name, w.stopped.Load(), said)
@@ -82,7 +85,8 @@ func TestAwaitReset(t *testing.T) {
 		}
 		tc.end(w, device)
 		// The machine is still up after the first wait, so the second start does not wait again.
-		if err := errors.Join(awaitReset(t.Context(), d), awaitReset(t.Context(), d)); err != nil || clock.Slept != tc.want {
+		if err := errors.Join(awaitReset(t.Context(), d),
+			awaitReset(t.Context(), d)); err != nil || clock.Slept != tc.want {
 			t.Errorf("%s: it waits for %v: %v", tc.name, clock.Slept, err)
 		}
 	}

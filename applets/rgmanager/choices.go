@@ -44,7 +44,8 @@ func (m *machine) recall() []executor.Choice {
 		err = json.Unmarshal(text, &saved)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		m.d.Errorf("read %s: %v; only the other nodes know what is disabled, frozen or on standby", api.ChoicesFile, err)
+		m.d.Errorf("read %s: %v; only the other nodes know what is disabled, frozen or on standby",
+			api.ChoicesFile, err)
 	}
 	if err != nil || saved.Cluster != m.Conf().Name {
 		return nil

@@ -40,7 +40,8 @@ func (l *lab) onCorosync(o corotest.Options) *corotest.Cluster {
 			l.mkdir(d)
 			l.mkdir(m.root + d)
 		}
-		l.inside(c.Nodes[i], "mkdir -p /run/haobox; for d in /etc/cluster /var/log/cluster /run/haobox; do mount --bind %[1]s$d $d; done; mount --bind %[1]s /mnt", m.root)
+		l.inside(c.Nodes[i], "mkdir -p /run/haobox; for d in /etc/cluster /var/log/cluster /run/haobox; "+
+			"do mount --bind %[1]s$d $d; done; mount --bind %[1]s /mnt", m.root)
 	}
 	for _, m := range l.nodes {
 		m.run()
@@ -135,7 +136,8 @@ func (l *lab) once(service string, ends map[int]string) {
 		}
 		switch {
 		case word == "start" && running != "":
-			l.t.Errorf("safety rule 3 is broken: %s was started on %s while it ran on %s: %v", service, node, running, l.journal(service))
+			l.t.Errorf("safety rule 3 is broken: %s was started on %s while it ran on %s: %v",
+				service, node, running, l.journal(service))
 			return
 		case word == "start":
 			running = node
@@ -150,7 +152,8 @@ func TestCorosync(t *testing.T) {
 	corotest.Need(t)
 	t.Parallel()
 	const domain = `<failoverdomains><failoverdomain name="d" ordered="1" nofailback="1">` +
-		`<failoverdomainnode name="n1" priority="1"/><failoverdomainnode name="n2" priority="2"/><failoverdomainnode name="n3" priority="3"/></failoverdomain></failoverdomains>`
+		`<failoverdomainnode name="n1" priority="1"/><failoverdomainnode name="n2" priority="2"/>` +
+		`<failoverdomainnode name="n3" priority="3"/></failoverdomain></failoverdomains>`
 	const service = `<service name="web" domain="d" recovery="restart"><script name="web" file="/web"/></service>`
 	l := newLab(t, 3, token, domain+service, "web")
 	c := l.onCorosync(corotest.Options{})
@@ -167,7 +170,8 @@ func TestCorosync(t *testing.T) {
 		l.eventually("fenced takes the word", func() error {
 			env := platformtest.NewEnv(l.t)
 			env.FS = host.NewFS(n2.root)
-			return daemon.Client(env.Env, "fenced").Do(t.Context(), "POST", "/v1/ack", map[string]string{"name": n1.name}, nil)
+			return daemon.Client(env.Env, "fenced").
+				Do(t.Context(), "POST", "/v1/ack", map[string]string{"name": n1.name}, nil)
 		})
 	}
 	home := func() {

@@ -157,7 +157,8 @@ func (m *machine) report(ctx context.Context) (*api.Status, error) {
 
 func service(g executor.ServiceStatus) api.Service {
 	x := api.Service{Name: g.Name, State: g.State, StateName: g.State.String(), Flags: g.Flags,
-		Owner: uint32(g.Owner), LastOwner: uint32(g.LastOwner), OwnerName: g.OwnerName, LastOwnerName: g.LastOwnerName, Restarts: g.Restarts, Reason: g.Reason, Heir: g.Heir}
+		Owner: uint32(g.Owner), LastOwner: uint32(g.LastOwner), OwnerName: g.OwnerName, LastOwnerName: g.LastOwnerName,
+		Restarts: g.Restarts, Reason: g.Reason, Heir: g.Heir}
 	x.Wait = g.Wait
 	if g.Transition != 0 {
 		x.Transition = time.Unix(g.Transition, 0).UTC()
@@ -180,10 +181,12 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 	if in.Service == "" || len(in.Service) > maxName {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("a service's name has 1 to %d bytes", maxName))
 	}
-	a, err := m.ask(ctx, executor.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain,
-		Force: in.Force})
+	a, err := m.ask(ctx,
+		executor.Request{Kind: kind, Service: in.Service, Target: cluster.NodeID(in.Target), Best: in.ByDomain,
+			Force: in.Force})
 	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: uint32(a.Owner), Reason: a.Reason}
-	if err == nil && slices.Contains([]executor.Kind{executor.Enable, executor.Disable, executor.Freeze, executor.Unfreeze}, kind) {
+	if err == nil &&
+		slices.Contains([]executor.Kind{executor.Enable, executor.Disable, executor.Freeze, executor.Unfreeze}, kind) {
 		var name string
 		err = m.in(ctx, func() error { name = m.Core().FullName(in.Service); return nil })
 		if err == nil {
@@ -198,7 +201,8 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 func (m *machine) ask(ctx context.Context, req executor.Request) (executor.Reply, error) {
 	c := make(chan executor.Reply, 1)
 	var cancel func()
-	if err := m.managing(ctx, func() error { cancel = m.Ask(req, func(a executor.Reply) { c <- a }); return nil }); err != nil {
+	if err := m.managing(ctx,
+		func() error { cancel = m.Ask(req, func(a executor.Reply) { c <- a }); return nil }); err != nil {
 		return executor.Reply{}, err
 	}
 	select {
@@ -222,15 +226,18 @@ func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {
 	if err == nil && a.Result < 0 {
 		err = errors.New(a.Result.String())
 	}
-	return api.Lock{Locked: req.Kind == executor.Lock || req.Kind == executor.QueryLock && a.Result == executor.Yes}, err
+	return api.Lock{Locked: req.Kind == executor.Lock || req.Kind == executor.QueryLock && a.Result == executor.Yes},
+		err
 }
 
 // idle takes a person's word about a node.
 func (m *machine) idle(ctx context.Context, in *api.Idle) (any, error) {
 	if len(in.By) > maxName || strings.ContainsFunc(in.By, unicode.IsControl) {
-		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("the user name must be at most %d printable characters", maxName))
+		return nil, unixhttp.Refuse(http.StatusBadRequest,
+			fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
-	return m.reply(ctx, executor.Request{Kind: executor.AssumeIdleRequest, Service: in.By, Target: cluster.NodeID(in.Node)})
+	return m.reply(ctx,
+		executor.Request{Kind: executor.AssumeIdleRequest, Service: in.By, Target: cluster.NodeID(in.Node)})
 }
 
 // self tells an agent the name of its node.
@@ -268,7 +275,9 @@ func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
 	}
 	req := executor.Request{Kind: executor.Arm}
 	if in.Seconds > 0 {
-		req = executor.Request{Kind: executor.Disarm, Service: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
+		req = executor.Request{
+			Kind: executor.Disarm, Service: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds),
+		}
 	}
 	return m.choose(ctx, req, "")
 }
@@ -314,7 +323,8 @@ func (m *machine) decisions(all []executor.Decision) (out []api.Decision) {
 		if d.To == 0 { // nothing was decided yet
 			d.To = d.From
 		}
-		x := api.Decision{Serial: d.Serial, Service: d.Service, Time: time.Unix(d.At, 0).UTC(), Cause: d.Cause, Why: d.Why,
+		x := api.Decision{Serial: d.Serial, Service: d.Service, Time: time.Unix(d.At, 0).UTC(),
+			Cause: d.Cause, Why: d.Why,
 			From: d.From.String(), To: d.To.String()}
 		if d.Node != 0 {
 			x.Node = m.nodeName(d.Node)

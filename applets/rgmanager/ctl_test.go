@@ -30,7 +30,8 @@ func TestAtMost(t *testing.T) {
 		<-inside
 	}
 	begin()
-	if w := ask(); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "Temporary failure; try again") {
+	if w := ask(); w.Code != http.StatusServiceUnavailable ||
+		!strings.Contains(w.Body.String(), "Temporary failure; try again") {
 		t.Errorf("a second client got %d, %s", w.Code, w.Body)
 	}
 	leave <- true

@@ -125,7 +125,8 @@ func healthMetrics(page *unixhttp.Metrics, p *health.Page) {
 	if p == nil {
 		return
 	}
-	page.Family("haobox_health", "The worst problem: 0 none, 1 passes by itself or is intended, 2 needs a person.").Sample(int(p.Level))
+	page.Family("haobox_health", "The worst problem: 0 none, 1 passes by itself or is intended, 2 needs a person.").
+		Sample(int(p.Level))
 	page.Family("haobox_problem_since_seconds", "When a problem began, in Unix seconds. haobox status has its remedy.")
 	seen := map[[2]string]bool{}
 	for _, x := range p.Problems {
@@ -135,7 +136,8 @@ func healthMetrics(page *unixhttp.Metrics, p *health.Page) {
 			page.Sample(x.Since.Unix(), "kind", id[0], "object", id[1], "level", string(level))
 		}
 	}
-	page.Family("haobox_can_lose", "Whether the cluster would survive the sudden loss of a member now. haobox status says why not.")
+	page.Family("haobox_can_lose",
+		"Whether the cluster would survive the sudden loss of a member now. haobox status says why not.")
 	for _, n := range p.Nodes {
 		if n.State == "online" {
 			page.Sample(n.CannotLose == "", "node", n.Name)

@@ -131,10 +131,12 @@ func newLab(t testing.TB, nodes int, extra, rm string, services ...string) *lab 
 		for _, s := range services {
 			l.write(filepath.Join(m.root, s), fmt.Sprintf(script, l.shared, m.name, s), 0o755)
 		}
-		m.env = []string{daemonVariable + "=1", "HAOBOX_ROOT=" + m.root, "HAOBOX_NODE=" + m.name, "PATH=" + os.Getenv("PATH"),
+		m.env = []string{daemonVariable + "=1", "HAOBOX_ROOT=" + m.root, "HAOBOX_NODE=" + m.name,
+			"PATH=" + os.Getenv("PATH"),
 			"GORACE=" + os.Getenv("GORACE"), // where "make test-race" collects reports
 			HardDownVariable + "=" + filepath.Join(m.root, "down")}
-		l.write(filepath.Join(m.root, "down"), fmt.Sprintf("#!/bin/sh\necho \"%s $1\" >>%s/down\n", m.name, l.shared), 0o755)
+		l.write(filepath.Join(m.root, "down"), fmt.Sprintf("#!/bin/sh\necho \"%s $1\" >>%s/down\n", m.name, l.shared),
+			0o755)
 		l.nodes = append(l.nodes, m)
 	}
 	l.configure(1, extra, rm)
@@ -281,7 +283,8 @@ func (m *labNode) status() (st api.Status, err error) {
 func (m *labNode) ask(action, service string, target uint32) api.Answer {
 	m.l.t.Helper()
 	var a api.Answer
-	if err := m.client().Do(m.l.t.Context(), "POST", "/v1/request", api.Request{Service: service, Action: action, Target: target}, &a); err != nil {
+	if err := m.client().Do(m.l.t.Context(), "POST", "/v1/request",
+		api.Request{Service: service, Action: action, Target: target}, &a); err != nil {
 		m.l.t.Fatalf("%s: %s %s: %v", m.name, action, service, err)
 	}
 	return a

@@ -95,7 +95,8 @@ func TestLife(t *testing.T) {
 	})
 	got := slices.DeleteFunc(slices.Clone(log[at:]), func(s string) bool {
 		// When processes are looked for is a matter of chance.
-		return strings.HasPrefix(s, "[") || strings.HasPrefix(s, "something happened") || strings.HasPrefix(s, "watching ")
+		return strings.HasPrefix(s, "[") || strings.HasPrefix(s, "something happened") ||
+			strings.HasPrefix(s, "watching ")
 	})
 	if diff := cmp.Diff(want, got[:min(len(want), len(got))]); diff != "" {
 		t.Errorf("the log of a recovery (-want +got)\n%s", diff)
@@ -105,9 +106,11 @@ func TestLife(t *testing.T) {
 		action, service string
 		code            int
 	}{
-		{"enable", "web", -10}, {"enable", "none", -4}, {"freeze", "web", 0}, {"stop", "web", -11}, {"unfreeze", "web", 0},
+		{"enable", "web", -10}, {"enable", "none", -4}, {"freeze", "web", 0}, {"stop", "web", -11},
+		{"unfreeze", "web", 0},
 		{"convalesce", "web", -10}, {"migrate", "web", -8}, {"relocate", "web", -17}, {"restart", "web", 0},
-		{"stop", "web", 0}, {"stop", "web", 0}, {"enable", "web", 0}, {"disable", "web", 0}, {"relocate", "web", -8}, {"enable", "web", 0},
+		{"stop", "web", 0}, {"stop", "web", 0}, {"enable", "web", 0}, {"disable", "web", 0}, {"relocate", "web", -8},
+		{"enable", "web", 0},
 	} {
 		if a := m.ask(tc.action, "service:"+tc.service, 0); int(a.Code) != tc.code {
 			t.Errorf("%s %s: %d (%s), want %d", tc.action, tc.service, a.Code, a.Text, tc.code)
@@ -126,7 +129,8 @@ func TestLife(t *testing.T) {
 			t.Errorf("weight%s: %+v, %v", query, w, err)
 		}
 	}
-	for _, query := range []string{"?not=1", "?wait=1", "?not=x&wait=1", "?not=1&wait=-1", "?not=1&wait=61", "?not=1&wait=1s"} {
+	for _, query := range []string{"?not=1", "?wait=1", "?not=x&wait=1", "?not=1&wait=-1", "?not=1&wait=61",
+		"?not=1&wait=1s"} {
 		if w, err := weight(query); err == nil {
 			t.Errorf("weight%s: %+v", query, w)
 		}
@@ -180,18 +184,21 @@ func TestLife(t *testing.T) {
 		return nil
 	})
 	m.in("web", executor.Started, 1)
-	if page := m.page("/v1/metrics"); !strings.Contains(page, `haobox_service_started{cluster="lab",service="service:web"} 1`) ||
+	if page := m.page(
+		"/v1/metrics"); !strings.Contains(page, `haobox_service_started{cluster="lab",service="service:web"} 1`) ||
 		!strings.Contains(page, `haobox_phase_seconds_count{cluster="lab",phase="detect"} 1`) {
 		t.Errorf("metrics:\n%s", page)
 	}
 
 	var plan api.Plan
-	if err := m.client().Do(t.Context(), "POST", "/v1/plan", api.PlanRequest{Event: "disable web"}, &plan); err != nil ||
+	if err := m.client().
+		Do(t.Context(), "POST", "/v1/plan", api.PlanRequest{Event: "disable web"}, &plan); err != nil ||
 		len(plan.After) != 1 || plan.After[0].State != executor.Disabled {
 		t.Errorf("plan: %+v, %v", plan, err)
 	}
 	var why api.Why
-	if err := m.client().Do(t.Context(), "GET", "/v1/why?service=web", nil, &why); err != nil || why.Service.Owner != 1 {
+	if err := m.client().
+		Do(t.Context(), "GET", "/v1/why?service=web", nil, &why); err != nil || why.Service.Owner != 1 {
 		t.Errorf("why: %+v, %v", why, err)
 	}
 
@@ -266,7 +273,8 @@ func TestReload(t *testing.T) {
 	service := func(name, more string) string {
 		return `<service name="` + name + `"` + more + `><script name="` + name + `" file="/` + name + `"/></service>`
 	}
-	l := newLab(t, 2, "", service("a", "")+service("b", "")+service("gone", ""), "a", "b", "gone", "fresh", "more").local()
+	l := newLab(t, 2, "", service("a", "")+service("b", "")+service("gone", ""), "a", "b", "gone", "fresh", "more").
+		local()
 	n1, n2 := l.nodes[0], l.nodes[1]
 	for _, m := range l.nodes {
 		m.run()
@@ -293,7 +301,8 @@ func TestReload(t *testing.T) {
 	b := len(l.journal("b"))
 	// a: only its recovery policy; b: another attribute, so it restarts.
 	// It gets a resource, too, that it could do without.
-	with := strings.Replace(service("a", ` recovery="relocate"`), "</service>", `<script name="more" file="/more" __independent_subtree="2"/></service>`, 1)
+	with := strings.Replace(service("a", ` recovery="relocate"`), "</service>",
+		`<script name="more" file="/more" __independent_subtree="2"/></service>`, 1)
 	l.configure(2, "", with+service("b", ` max_restarts="3" restart_expire_time="60"`)+service("fresh", ""))
 	for _, m := range l.nodes {
 		m.kill(syscall.SIGHUP)
@@ -359,7 +368,8 @@ func TestReload(t *testing.T) {
 func TestHangingStop(t *testing.T) {
 	t.Parallel()
 	real(t)
-	l := newLab(t, 1, "", `<service name="web"><script name="web" file="/web" __enforce_timeouts="1"><action name="stop" timeout="5s"/></script></service>`, "web").local()
+	l := newLab(t, 1, "", `<service name="web"><script name="web" file="/web" __enforce_timeouts="1">`+
+		`<action name="stop" timeout="5s"/></script></service>`, "web").local()
 	m := l.nodes[0]
 	m.run()
 	m.in("web", executor.Started, 1)
@@ -439,7 +449,8 @@ func TestNonsense(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(text)) {
-		if i := strings.IndexFunc(strings.TrimSuffix(line, "\n"), unicode.IsControl); i >= 0 || len(line) > 5000 || !strings.Contains(line, " "+Name+" ") {
+		if i := strings.IndexFunc(strings.TrimSuffix(line, "\n"),
+			unicode.IsControl); i >= 0 || len(line) > 5000 || !strings.Contains(line, " "+Name+" ") {
 			t.Fatalf("in the log: %.300q", line)
 		}
 	}

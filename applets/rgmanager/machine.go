@@ -65,7 +65,10 @@ type machine struct {
 }
 
 func newMachine(d *daemon.Daemon, o options) *machine {
-	m := &machine{d: d, o: o, metrics: newMetrics(), health: newHealth(), surveys: surveys{asked: map[uint64]chan executor.Survey{}}}
+	m := &machine{
+		d: d, o: o, metrics: newMetrics(), health: newHealth(),
+		surveys: surveys{asked: map[uint64]chan executor.Survey{}},
+	}
 	m.Daemon = rgmanager.New(m, executor.Options{SkipInit: o.skipInit, Debug: true})
 	return m
 }
@@ -299,7 +302,8 @@ func (m *machine) agentLine(j runner.Job, level slog.Level, text string) {
 
 // line writes a line about a resource on this node.
 func (m *machine) line(level slog.Level, service, resource, text string) {
-	m.d.Line(level, text, slog.String("node", m.Name()), slog.String("service", service), slog.String("resource", resource))
+	m.d.Line(level, text, slog.String("node", m.Name()), slog.String("service", service),
+		slog.String("resource", resource))
 }
 
 // kept reads what the process before this one had in its hands.
@@ -311,7 +315,8 @@ func (m *machine) kept() []executor.Kept {
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil || info.Size() > maxKept {
-		m.d.Errorf("read %s: it has more than %d bytes; every service is stopped and started", daemon.KeptFile, maxKept)
+		m.d.Errorf("read %s: it has more than %d bytes; every service is stopped and started",
+			daemon.KeptFile, maxKept)
 		return nil
 	}
 	var kept []executor.Kept
@@ -358,7 +363,8 @@ func takeDown(env platform.Env, reason string, reboot func() error) error {
 		err = reboot()
 	case "exit":
 	default:
-		_, err = env.Runner.Run(context.Background(), platform.Cmd{Path: how, Args: []string{how, reason}, Limit: hardDownLimit})
+		_, err = env.Runner.Run(context.Background(),
+			platform.Cmd{Path: how, Args: []string{how, reason}, Limit: hardDownLimit})
 	}
 	if err != nil {
 		return exit.Errorf(exitHardDown, "rgmanager: %s; take this node down: %w", reason, err)

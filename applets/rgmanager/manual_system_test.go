@@ -83,7 +83,8 @@ func TestManual(t *testing.T) {
 	sh(t, "chmod 755 %[1]s; mkdir -p %[1]s/www %[1]s/httpd; truncate -s 8M %[1]s/disk; mkfs.ext2 -q %[1]s/disk", dir)
 	device := sh(t, "losetup -f --show %s/disk", dir)
 	t.Cleanup(func() { exec.Command("losetup", "-d", device).Run() })
-	if err := os.WriteFile(filepath.Join(dir, "httpd/httpd.conf"), fmt.Appendf(nil, httpdConf, dir), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "httpd/httpd.conf"), fmt.Appendf(nil, httpdConf, dir),
+		0o644); err != nil {
 		t.Fatal(err)
 	}
 	c := corotest.Start(t, corotest.Options{Nodes: 2, Cluster: "ZCLUSTER", Prefix: "CNODE",
@@ -109,11 +110,14 @@ func TestManual(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := os.WriteFile(filepath.Join(n.Dir, "etc/cluster.conf"), fmt.Appendf(nil, manualConf, device, dir), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(n.Dir, "etc/cluster.conf"), fmt.Appendf(nil, manualConf, device, dir),
+			0o600); err != nil {
 			t.Fatal(err)
 		}
 		sh(t, "mkdir -p /etc/cluster /var/log/cluster")
-		if out, err := n.Command("sh", "-ec", fmt.Sprintf("mount --bind %[1]s/etc /etc/cluster; mount --bind %[1]s/cluster /var/log/cluster", n.Dir)).CombinedOutput(); err != nil {
+		if out, err := n.Command("sh", "-ec",
+			fmt.Sprintf("mount --bind %[1]s/etc /etc/cluster; mount --bind %[1]s/cluster /var/log/cluster", n.Dir)).
+			CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 		n.Daemon(fmt.Sprintf("%s=1 %s=/bin/true exec %s -f -d\n", daemonVariable, HardDownVariable, self))
@@ -133,7 +137,8 @@ func TestManual(t *testing.T) {
 				if err := get("/v1/status", &st); err != nil {
 					return err
 				}
-				if g := st.Service("service:ZHA_WEBSERVICE"); g == nil || g.State != executor.Started || g.Owner != owner {
+				if g := st.Service("service:ZHA_WEBSERVICE"); g == nil || g.State != executor.Started ||
+					g.Owner != owner {
 					return fmt.Errorf("it is %+v", g)
 				}
 				return nil
@@ -162,7 +167,8 @@ func TestManual(t *testing.T) {
 			return err
 		})
 	}
-	if out, err := c.Nodes[0].Command("sh", "-ec", "echo '<h1>Cluster Test Page</h1>' >"+dir+"/www/index.html").CombinedOutput(); err != nil {
+	if out, err := c.Nodes[0].Command("sh", "-ec", "echo '<h1>Cluster Test Page</h1>' >"+dir+"/www/index.html").
+		CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	c.Eventually("the page is there, seen from CNODE2", func() error { return page(1) })
@@ -182,7 +188,8 @@ func TestManual(t *testing.T) {
 	logged(0, "[ip] Link detected on eth0") // the end of the check that follows the start
 	logged(0, "watching the processes of apache:ZHA-WEB")
 	before := [2]int{len(read(0)), len(read(1))}
-	if out, err := c.Nodes[0].Command("sh", "-ec", "kill $(cat '/run/cluster/apache/apache:ZHA-WEB.pid')").CombinedOutput(); err != nil {
+	if out, err := c.Nodes[0].Command("sh", "-ec", "kill $(cat '/run/cluster/apache/apache:ZHA-WEB.pid')").
+		CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	began := time.Now()
@@ -230,7 +237,8 @@ func TestManual(t *testing.T) {
 		}
 	}
 	var why api.Why
-	if err := clients(1, func(get func(string, any) error) error { return get("/v1/why?service=ZHA_WEBSERVICE", &why) }); err != nil {
+	if err := clients(1,
+		func(get func(string, any) error) error { return get("/v1/why?service=ZHA_WEBSERVICE", &why) }); err != nil {
 		t.Error(err)
 	}
 	if text, _ := json.Marshal(why); !strings.Contains(string(text), "status check of service:ZHA_WEBSERVICE failed") {

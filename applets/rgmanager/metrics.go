@@ -64,8 +64,10 @@ type metrics struct {
 }
 
 func newMetrics() *metrics {
-	return &metrics{transitions: map[[2]string]uint64{}, failures: map[[2]string]uint64{}, unknown: map[[2]string]uint64{}, agents: map[[2]string]*histogram{},
-		phases: map[string]*histogram{}, since: map[string]time.Time{}, seenAt: map[string]time.Time{}, gone: map[cluster.NodeID]time.Time{}}
+	return &metrics{transitions: map[[2]string]uint64{}, failures: map[[2]string]uint64{},
+		unknown: map[[2]string]uint64{}, agents: map[[2]string]*histogram{},
+		phases: map[string]*histogram{}, since: map[string]time.Time{}, seenAt: map[string]time.Time{},
+		gone: map[cluster.NodeID]time.Time{}}
 }
 
 func (m *metrics) phase(name string, d time.Duration) {
@@ -157,7 +159,8 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	p.Family("haobox_ring", "Sequence of the ring.").Sample(m.ring)
 	p.Family("haobox_locked", "Whether services are locked (clusvcadm -l).").Sample(st.Locked)
 	p.Family("haobox_config_version", "Version of the configuration in use.").Sample(max(st.ConfigVersion, 0))
-	p.Family("haobox_state_repairs_total", "How often the members knew different things of the services, and were made to agree.").Sample(repairs)
+	p.Family("haobox_state_repairs_total",
+		"How often the members knew different things of the services, and were made to agree.").Sample(repairs)
 	p.Family("haobox_node_waiting", "A node that is gone and not known to be off: its services wait.")
 	for _, n := range st.Nodes {
 		p.Sample(n.Waiting, "node", n.Name)
@@ -166,7 +169,8 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	for _, g := range st.Services {
 		p.Sample(int(g.State), "service", g.Name, "state", g.State.String(), "owner", g.OwnerName)
 	}
-	p.Family("haobox_service_failure", "1 with the reason of a service's last failure, until it is started again or stopped by a person.")
+	p.Family("haobox_service_failure",
+		"1 with the reason of a service's last failure, until it is started again or stopped by a person.")
 	for _, g := range st.Services {
 		if g.Reason != "" {
 			p.Sample(1, "service", g.Name, "reason", g.Reason)
@@ -196,7 +200,8 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	for _, k := range keys(m.failures) {
 		p.Sample(m.failures[k], "type", k[0], "action", k[1])
 	}
-	p.Family("haobox_agent_unknown_total", "Runs of resource agents on this node that found or did nothing, for lack of processes, descriptors, memory or an answer.")
+	p.Family("haobox_agent_unknown_total", "Runs of resource agents on this node that found or did nothing, "+
+		"for lack of processes, descriptors, memory or an answer.")
 	for _, k := range keys(m.unknown) {
 		p.Sample(m.unknown[k], "type", k[0], "action", k[1])
 	}
@@ -204,7 +209,8 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	for _, k := range keys(m.agents) {
 		m.agents[k].write(p, "type", k[0], "action", k[1])
 	}
-	p.Histogram("haobox_phase_seconds", "detect: from an event to the failure of a service; fence: from the loss of a node until it is known to be off; stop, start: of services.")
+	p.Histogram("haobox_phase_seconds", "detect: from an event to the failure of a service; fence: "+
+		"from the loss of a node until it is known to be off; stop, start: of services.")
 	for _, phase := range []string{"detect", "fence", "stop", "start"} {
 		// Each starts at 0, or rate() would miss the first fencing.
 		cmp.Or(m.phases[phase], &histogram{}).write(p, "phase", phase)

@@ -26,7 +26,10 @@ import (
 func page() (string, *metrics) {
 	m := newMetrics()
 	at := func(ms int) time.Time { return time.Unix(1270000000, 0).Add(time.Duration(ms) * time.Millisecond) }
-	m.engine(at(0), cluster.Membership{Ring: cluster.RingID{Seq: 8}, Members: []cluster.NodeID{1, 2, 3}, Joined: []cluster.NodeID{1, 2, 3}})
+	m.engine(at(0),
+		cluster.Membership{
+			Ring: cluster.RingID{Seq: 8}, Members: []cluster.NodeID{1, 2, 3}, Joined: []cluster.NodeID{1, 2, 3},
+		})
 	m.engine(at(0), cluster.Quorum{Quorate: true})
 	record := func(state executor.State, owner cluster.NodeID) executor.Service {
 		return executor.Service{Name: "service:web", State: state, Owner: owner}
@@ -34,7 +37,9 @@ func page() (string, *metrics) {
 	life := []struct {
 		ms    int
 		state executor.State
-	}{{0, executor.Stopped}, {10, executor.Starting}, {60, executor.Started}, {5000, executor.Error}, {5400, executor.Recover}, {5410, executor.Starting}, {5500, executor.Started}, {9000, executor.Stopping}, {9700, executor.Stopped}}
+	}{{0, executor.Stopped}, {10, executor.Starting}, {60, executor.Started}, {5000, executor.Error},
+		{5400, executor.Recover}, {5410, executor.Starting}, {5500, executor.Started}, {9000, executor.Stopping},
+		{9700, executor.Stopped}}
 	old := executor.Service{}
 	for _, s := range life {
 		if s.state == executor.Error {
@@ -48,20 +53,23 @@ func page() (string, *metrics) {
 	m.agent("apache", "status", runner.Result{Elapsed: 2 * time.Millisecond})
 	m.agent("apache", "status", runner.Result{Elapsed: 3 * time.Millisecond, Exit: 7})
 	m.agent("we\"ird\\", "stop", runner.Result{Elapsed: 20 * time.Minute, Exit: 1, TimedOut: true})
-	m.engine(at(10000), cluster.Membership{Ring: cluster.RingID{Seq: 12}, Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2, 3}})
+	m.engine(at(10000),
+		cluster.Membership{Ring: cluster.RingID{Seq: 12}, Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2, 3}})
 	m.safe(at(12500), 2, false)
 	m.safe(at(12500), 3, true) // it left in order: nobody was fenced
 	p := m.page(executor.Status{Self: 1, ConfigVersion: 7,
 		Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", Waiting: true}},
 		Services: []executor.ServiceStatus{
 			{Name: "service:web", State: executor.Started, Owner: 1, OwnerName: "n1"},
-			{Name: "vm:two", State: executor.Disabled, Flags: executor.Frozen, OwnerName: "none", Reason: `n2: [vm] no "disk"`},
+			{Name: "vm:two", State: executor.Disabled, Flags: executor.Frozen, OwnerName: "none",
+				Reason: `n2: [vm] no "disk"`},
 		}}, 2)
 	disarmed := health.Problem{Level: health.Bad, Kind: health.KindDisarmed, Since: at(0)}
 	frozen := health.Problem{Level: health.Busy, Kind: health.KindServiceFrozen, Object: "vm:two", Since: at(0)}
 	healthMetrics(p, &health.Page{Level: health.Bad,
 		Problems: []health.Problem{disarmed, disarmed, frozen},
-		Nodes:    []health.Node{{Name: "n1", State: "online", CannotLose: "it is the only member"}, {Name: "n2", State: "offline"}}})
+		Nodes: []health.Node{{Name: "n1", State: "online", CannotLose: "it is the only member"},
+			{Name: "n2", State: "offline"}}})
 	return p.String(), m
 }
 
@@ -112,7 +120,8 @@ func parseMetrics(text string) (families map[string]*family, faults []string) {
 		}
 		if rest, ok := strings.CutPrefix(line, "# TYPE "); ok {
 			n, kind, _ := strings.Cut(rest, " ")
-			if n != helped || !slices.Contains([]string{"gauge", "counter", "histogram"}, kind) || (kind == "counter") != strings.HasSuffix(n, "_total") {
+			if n != helped || !slices.Contains([]string{"gauge", "counter", "histogram"}, kind) ||
+				(kind == "counter") != strings.HasSuffix(n, "_total") {
 				bad(line, "after its help, of a kind that fits the name")
 			}
 			current, currentName = &family{kind, map[string]bool{}}, n
@@ -194,7 +203,9 @@ func TestMetrics_Used(t *testing.T) {
 		}
 	}
 	// Every node counts all transitions: their sum over nodes is too much.
-	summed := regexp.MustCompile(`sum(\s+by\s*\([^)]*\))?\s*\([^()]*\(?haobox_(service_transitions_total|service_started|service_state|node_waiting)`)
+	summed := regexp.MustCompile(
+		`sum(\s+by\s*\([^)]*\))?\s*\([^()]*\(?haobox_(service_transitions_total|service_started|service_state|` +
+			`node_waiting)`)
 	check := func(where, expr string) {
 		t.Helper()
 		if m := summed.FindString(expr); m != "" {
@@ -202,7 +213,8 @@ func TestMetrics_Used(t *testing.T) {
 		}
 		for _, m := range used.FindAllStringSubmatch(expr, -1) {
 			f, known := families[m[1]]
-			if h := families[regexp.MustCompile(`_(bucket|sum|count)$`).ReplaceAllString(m[1], "")]; !known && h != nil && h.kind == "histogram" {
+			if h := families[regexp.MustCompile(`_(bucket|sum|count)$`).ReplaceAllString(m[1], "")]; !known &&
+				h != nil && h.kind == "histogram" {
 				f, known = h, true
 			} else if known && f.kind == "histogram" {
 				t.Errorf("%s: %s is a histogram: its series have _bucket, _sum or _count", where, m[1])

@@ -60,7 +60,9 @@ func (s *sharedPage) get(life, ctx context.Context) (*unixhttp.Metrics, error) {
 }
 
 // serveMetricsPort answers GET /v1/metrics on l until ctx ends.
-func serveMetricsPort(ctx context.Context, l net.Listener, page func(context.Context) (*unixhttp.Metrics, error)) error {
+func serveMetricsPort(
+	ctx context.Context, l net.Listener, page func(context.Context) (*unixhttp.Metrics, error),
+) error {
 	type connKey struct{}
 	room, shared := &gate.Room{Places: metricsPlaces}, &sharedPage{draw: page, turn: make(chan struct{}, 1)}
 	mux := http.NewServeMux()
@@ -71,9 +73,12 @@ func serveMetricsPort(ctx context.Context, l net.Listener, page func(context.Con
 		replyMetrics(w, page, err)
 	})
 	s := &http.Server{
-		Handler: mux, ReadTimeout: metricsLimit, WriteTimeout: 2 * metricsLimit, IdleTimeout: metricsIdle, MaxHeaderBytes: metricsHeader,
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
-		ErrorLog:    log.New(io.Discard, "", 0), // strangers write no lines
+		Handler: mux, ReadTimeout: metricsLimit, WriteTimeout: 2 * metricsLimit, IdleTimeout: metricsIdle,
+		MaxHeaderBytes: metricsHeader,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, connKey{}, c)
+		},
+		ErrorLog: log.New(io.Discard, "", 0), // strangers write no lines
 	}
 	defer context.AfterFunc(ctx, func() { s.Close() })()
 	if err := s.Serve(room.Listener(l)); ctx.Err() == nil {

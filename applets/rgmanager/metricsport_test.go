@@ -30,8 +30,11 @@ func metricsPort(t *testing.T) (address string, scrape func()) {
 	})
 	return l.Addr().String(), func() {
 		var page unixhttp.Metrics
-		c := unixhttp.Client{Dial: func(context.Context) (net.Conn, error) { return net.Dial("tcp", l.Addr().String()) }}
-		if err := c.Do(t.Context(), http.MethodGet, "/v1/metrics", nil, &page); err != nil || !strings.Contains(page.String(), "up 1") {
+		c := unixhttp.Client{Dial: func(context.Context) (net.Conn, error) {
+			return net.Dial("tcp", l.Addr().String())
+		}}
+		if err := c.Do(t.Context(), http.MethodGet, "/v1/metrics", nil,
+			&page); err != nil || !strings.Contains(page.String(), "up 1") {
 			t.Errorf("Prometheus gets %q, %v", page.String(), err)
 		}
 	}
@@ -52,7 +55,10 @@ func TestSharedPage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var drawn atomic.Int64
-		s := &sharedPage{turn: make(chan struct{}, 1), draw: func(context.Context) (*unixhttp.Metrics, error) { drawn.Add(1); return nil, nil }}
+		s := &sharedPage{turn: make(chan struct{}, 1), draw: func(context.Context) (*unixhttp.Metrics, error) {
+			drawn.Add(1)
+			return nil, nil
+		}}
 		var all sync.WaitGroup
 		for range 1000 {
 			all.Go(func() { _, _ = s.get(t.Context(), t.Context()) })

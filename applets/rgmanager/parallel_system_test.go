@@ -74,7 +74,8 @@ func BenchmarkFileSystems(b *testing.B) {
 			for i := range 10 {
 				device := sh(b, "cd %s; truncate -s 16M %d; mkfs.ext4 -q %[2]d; losetup -f --show %[2]d", dir, i)
 				b.Cleanup(func() { exec.Command("losetup", "-d", device).Run() })
-				rm += fmt.Sprintf(`<fs name="f%d" device="%s" mountpoint="%s/%s/%[1]d" fstype="ext4"/>`, i, device, dir, folder)
+				rm += fmt.Sprintf(`<fs name="f%d" device="%s" mountpoint="%s/%s/%[1]d" fstype="ext4"/>`, i,
+					device, dir, folder)
 			}
 			l := newLab(b, 1, token, `<service name="data">`+rm+`</service>`).machines()
 			l.onCorosync(corotest.Options{})

@@ -50,7 +50,8 @@ func TestPreviousReleases(t *testing.T) {
 func buildOld(t *testing.T, commit string) string {
 	t.Helper()
 	dir := platformtest.ShortDir(t)
-	sh(t, `git -C ../.. archive %s | tar -x -C %s || { echo "the history lacks %[1]s: git fetch --unshallow"; exit 1; }`, commit, dir)
+	sh(t, `git -C ../.. archive %s | tar -x -C %s || { echo "the history lacks %[1]s: git fetch --unshallow"; `+
+		`exit 1; }`, commit, dir)
 	cmd := exec.Command("go", "build", "-trimpath", "-o", "haobox.old", ".")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -60,7 +61,8 @@ func buildOld(t *testing.T, commit string) string {
 }
 
 func updateOneByOne(t *testing.T, old string, first int) {
-	const two = `<service name="web" recovery="restart"><script name="web" file="/web"/></service><service name="db"><script name="db" file="/db"/></service>`
+	const two = `<service name="web" recovery="restart"><script name="web" file="/web"/></service>` +
+		`<service name="db"><script name="db" file="/db"/></service>`
 	l := newLab(t, 2, `<cman two_node="1" expected_votes="1"/>`, two, "web", "db").local()
 	current := l.nodes[0].start
 	for _, m := range l.nodes {

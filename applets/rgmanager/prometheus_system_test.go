@@ -53,12 +53,14 @@ func (n *scraped) web() *executor.ServiceStatus { return &n.status.Services[0] }
 
 func (n *scraped) change(from, to executor.State) {
 	name := n.web().Name
-	n.counts.changed(time.Time{}, executor.Changed{Old: executor.Service{Name: name, State: from}, New: executor.Service{Name: name, State: to}})
+	n.counts.changed(time.Time{},
+		executor.Changed{Old: executor.Service{Name: name, State: from}, New: executor.Service{Name: name, State: to}})
 }
 
 // scrape returns the series of one minute with their values.
 func (n *scraped) scrape(name string, version int, fault func(*scraped)) map[string]string {
-	n.status = executor.Status{Self: n.id, ConfigVersion: version, Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
+	n.status = executor.Status{Self: n.id, ConfigVersion: version,
+		Nodes:    []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
 		Services: []executor.ServiceStatus{{Name: "service:web", State: executor.Started, Owner: 1, OwnerName: "n1"}}}
 	n.health = health.Page{Nodes: []health.Node{{Name: "n1", State: "online"}, {Name: "n2", State: "online"}}}
 	n.daemons = map[string]string{}
@@ -155,40 +157,55 @@ func stories() []story {
 	}
 	problem := func(level health.Level, kind health.Kind) func(*scraped) {
 		return func(n *scraped) {
-			n.health.Level, n.health.Problems = level, []health.Problem{{Level: level, Kind: kind, Object: "web", Since: time.Unix(1, 0)}}
+			n.health.Level = level
+			n.health.Problems = []health.Problem{{Level: level, Kind: kind, Object: "web", Since: time.Unix(1, 0)}}
 		}
 	}
 	const web, start = " cluster=b service=service:web", " cluster=b type=ip action=start"
 	const states, waiting = "States of services", "Nodes that wait for fencing"
 	return []story{
-		{name: "all is well", fault: func(*scraped) {}, firing: map[int]string{0: "", 65: ""}, shows: map[string]string{"Quorum": "quorate",
-			"Members": "2", "Services started": "1", waiting: "none", "Fencing": "armed", "Service lock": "unlocked", states: "started"}},
+		{name: "all is well", fault: func(*scraped) {}, firing: map[int]string{0: "", 65: ""},
+			shows: map[string]string{"Quorum": "quorate",
+				"Members": "2", "Services started": "1", waiting: "none", "Fencing": "armed",
+				"Service lock": "unlocked",
+				states:         "started"}},
 		{name: "a problem needs a person", begin: 2, end: 5, fault: problem(health.Bad, health.KindServicePartial),
 			firing: map[int]string{3: "", 4: "NeedsAttention cluster=b kind=service-partial object=web", 5: ""}},
-		{name: "another rule has it", begin: 2, fault: problem(health.Bad, health.KindWaitPlace), firing: map[int]string{5: ""},
-			shows: map[string]string{"Health": "needs attention", "Problems": "", "Nodes that can be lost": "2"}},
-		{name: "somebody wants it", begin: 2, fault: problem(health.Busy, health.KindServiceFrozen), firing: map[int]string{5: ""}},
+		{name: "another rule has it", begin: 2, fault: problem(health.Bad, health.KindWaitPlace),
+			firing: map[int]string{5: ""},
+			shows:  map[string]string{"Health": "needs attention", "Problems": "", "Nodes that can be lost": "2"}},
+		{name: "somebody wants it", begin: 2, fault: problem(health.Busy, health.KindServiceFrozen),
+			firing: map[int]string{5: ""}},
 		{name: "no node can be lost",
-			fault:  only(1, func(n *scraped) { n.health.Nodes[0].CannotLose, n.health.Nodes[1].CannotLose = "X", "X" }),
-			firing: map[int]string{59: "", 60: "NoFailover cluster=b"}, shows: map[string]string{"Nodes that can be lost": "none"}},
+			fault: only(1, func(n *scraped) {
+				n.health.Nodes[0].CannotLose, n.health.Nodes[1].CannotLose = "X", "X"
+			}),
+			firing: map[int]string{59: "", 60: "NoFailover cluster=b"},
+			shows:  map[string]string{"Nodes that can be lost": "none"}},
 		{name: "a cluster dies", begin: 2, fault: silent,
 			firing: map[int]string{3: "", 4: "ClusterDown cluster=b", 30: "ClusterDown cluster=b"},
-			shows: map[string]string{"Quorum": "no answer", "Members": "no answer", "Services started": "no answer", waiting: "no answer",
+			shows: map[string]string{"Quorum": "no answer", "Members": "no answer", "Services started": "no answer",
+				waiting:   "no answer",
 				"Fencing": "no answer", "Service lock": "no answer"}},
-		{name: "it comes back", begin: 2, end: 5, fault: silent, firing: map[int]string{4: "ClusterDown cluster=b", 5: ""}},
-		{name: "it is taken off the list", begin: 2, fault: func(n *scraped) { n.silent, n.unlisted = true, n.minute > 4 },
+		{name: "it comes back", begin: 2, end: 5, fault: silent,
+			firing: map[int]string{4: "ClusterDown cluster=b", 5: ""}},
+		{name: "it is taken off the list", begin: 2, fault: func(n *scraped) {
+			n.silent, n.unlisted = true, n.minute > 4
+		},
 			firing: map[int]string{4: "ClusterDown cluster=b", 5: "", 11: ""}},
 		{name: "a node dies", begin: 2, end: 8, fault: only(2, silent),
 			firing: map[int]string{6: "", 7: "NodeDown cluster=b instance=b2", 8: ""}},
-		{name: "a node never answers", fault: only(2, silent), firing: map[int]string{4: "", 5: "NodeDown instance=b2"}},
+		{name: "a node never answers", fault: only(2, silent),
+			firing: map[int]string{4: "", 5: "NodeDown instance=b2"}},
 		{name: "the job is gone", begin: 2, both: true, fault: func(n *scraped) { n.unlisted = true },
 			firing: map[int]string{6: "", 7: "NothingScraped"}},
 		{name: "a service stops", begin: 2, end: 5, fault: state(executor.Stopped),
 			firing: map[int]string{3: "", 4: "ServiceDown" + web, 5: ""}},
 		{name: "it is disabled", begin: 2, fault: state(executor.Disabled), firing: map[int]string{5: ""},
 			shows: map[string]string{states: "disabled", "Services started": "0"}},
-		{name: "it fails", begin: 2, fault: state(executor.Failed), firing: map[int]string{1: "", 2: "ServiceFailed" + web},
-			shows: map[string]string{states: "failed"}},
+		{name: "it fails", begin: 2, fault: state(executor.Failed),
+			firing: map[int]string{1: "", 2: "ServiceFailed" + web},
+			shows:  map[string]string{states: "failed"}},
 		{name: "it runs twice", begin: 2, end: 4, fault: func(n *scraped) { n.web().Owner = n.id },
 			firing: map[int]string{2: "", 3: "ServiceOnTwoNodes" + web, 4: ""}},
 		{name: "only a node without quorum says started", begin: 2,
@@ -199,20 +216,26 @@ func stories() []story {
 			firing: map[int]string{3: "NoQuorum cluster=b instance=b1, NoQuorum cluster=b instance=b2"},
 			shows:  map[string]string{"Quorum": "no quorum", states: "no quorum"}},
 		{name: "a node is not fenced", begin: 2, fault: func(n *scraped) { n.status.Nodes[1].Waiting = true },
-			firing: map[int]string{2: "", 3: "NodeNotFenced cluster=b node=n2"}, shows: map[string]string{waiting: "1"}},
-		{name: "five recoveries, which a lost scrape makes more", begin: 30, firing: map[int]string{35: ""}, fault: func(n *scraped) {
-			recovered(n)
-			n.silent = n.minute == 35
-		}},
-		{name: "six recoveries", begin: 2, end: 8, fault: recovered, firing: map[int]string{6: "", 7: "ServiceFlaps" + web},
-			shows: map[string]string{"Recoveries per hour": "", "Services by node": ""}},
+			firing: map[int]string{2: "", 3: "NodeNotFenced cluster=b node=n2"},
+			shows:  map[string]string{waiting: "1"}},
+		{name: "five recoveries, which a lost scrape makes more", begin: 30, firing: map[int]string{35: ""},
+			fault: func(n *scraped) {
+				recovered(n)
+				n.silent = n.minute == 35
+			}},
+		{name: "six recoveries", begin: 2, end: 8, fault: recovered,
+			firing: map[int]string{6: "", 7: "ServiceFlaps" + web},
+			shows:  map[string]string{"Recoveries per hour": "", "Services by node": ""}},
 		{name: "the first start fails, and a later one", begin: 2, fault: func(n *scraped) {
 			if n.minute == 2 || n.minute == 20 {
 				ran("start", 1, runner.Result{Exit: 1})(n)
 			}
 		}, firing: map[int]string{1: "", 2: "AgentFails" + start, 19: "", 20: "AgentFails" + start}},
-		{name: "checks fail", begin: 2, fault: ran("status", 1, runner.Result{Exit: 1}), firing: map[int]string{2: "", 4: ""},
-			shows: map[string]string{"Failures of agents since rgmanager started": "3", "Run time of agents (90 %)": ""}},
+		{name: "checks fail", begin: 2, fault: ran("status", 1, runner.Result{Exit: 1}),
+			firing: map[int]string{2: "", 4: ""},
+			shows: map[string]string{
+				"Failures of agents since rgmanager started": "3", "Run time of agents (90 %)": "",
+			}},
 		{name: "checks cannot run", begin: 2, fault: ran("status", 6, runner.Result{Unknown: true}),
 			firing: map[int]string{1: "", 3: "NodeShort cluster=b instance=b1"}},
 		{name: "one check cannot run", begin: 2, end: 3, fault: ran("status", 1, runner.Result{Unknown: true}),
@@ -222,11 +245,17 @@ func stories() []story {
 		{name: "it is quick", begin: 2, end: 3, fault: fenced(time.Second), firing: map[int]string{3: ""},
 			shows: map[string]string{"Detection, fencing, stop and start (90 %)": ""}},
 		{name: "it fails once", begin: 2,
-			fault:  only(1, func(n *scraped) { n.set("fenced", `haobox_fence_attempts_total{node="n1",result="failure"}`, 1) }),
+			fault: only(1, func(n *scraped) {
+				n.set("fenced", `haobox_fence_attempts_total{node="n1",result="failure"}`, 1)
+			}),
 			firing: map[int]string{1: "", 2: "FencingFails cluster=b node=n1", 18: ""}},
-		{name: "configurations differ", begin: 2, end: 8, fault: only(1, func(n *scraped) { n.status.ConfigVersion++ }),
+		{name: "configurations differ", begin: 2, end: 8,
+			fault:  only(1, func(n *scraped) { n.status.ConfigVersion++ }),
 			firing: map[int]string{6: "", 7: "ConfigurationsDiffer cluster=b", 8: ""}},
-		{name: "maintenance is forgotten", fault: func(n *scraped) { n.status.Locked = true; n.set("fenced", "haobox_fence_disarmed", 1) },
+		{name: "maintenance is forgotten", fault: func(n *scraped) {
+			n.status.Locked = true
+			n.set("fenced", "haobox_fence_disarmed", 1)
+		},
 			firing: map[int]string{59: "", 60: "ServicesLocked cluster=b, ClusterDisarmed cluster=b"},
 			shows:  map[string]string{"Fencing": "disarmed", "Service lock": "locked"}},
 		{name: "fenced is silent", begin: 2, end: 4, fault: only(2, func(n *scraped) { delete(n.daemons, "fenced") }),
@@ -293,7 +322,8 @@ func TestPrometheus_Rules(t *testing.T) {
 						t.Errorf("the text of %s has the label %s, the alert does not", name, m[1])
 					}
 				}
-				labels := regexp.MustCompile(`=(\S+)`).ReplaceAllString("alertname="+strings.TrimSpace(alert), `="$1",`)
+				labels := regexp.MustCompile(`=(\S+)`).
+					ReplaceAllString("alertname="+strings.TrimSpace(alert), `="$1",`)
 				want = append(want, object{"labels": "{" + labels + "}", "value": 1})
 			}
 			checks = append(checks, object{"eval_time": fmt.Sprint(minute, "m"), "exp_samples": want,
@@ -318,7 +348,8 @@ func TestPrometheus_Rules(t *testing.T) {
 			checks = append(checks, object{"eval_time": fmt.Sprint(last, "m"), "expr": "group(" + query + ")",
 				"exp_samples": []object{{"labels": "{}", "value": 1}}})
 		}
-		tests = append(tests, object{"name": s.name, "interval": "1m", "input_series": s.series(t, last), "promql_expr_test": checks})
+		tests = append(tests,
+			object{"name": s.name, "interval": "1m", "input_series": s.series(t, last), "promql_expr_test": checks})
 	}
 	for name := range untested {
 		t.Errorf("no story has %s", name)
@@ -329,7 +360,8 @@ func TestPrometheus_Rules(t *testing.T) {
 	files := map[string][]byte{"alerts.yml": []byte(text)}
 	args := []string{"test", "rules"}
 	for _, test := range tests {
-		file, err := json.Marshal(object{"rule_files": []string{"alerts.yml"}, "evaluation_interval": "1m", "tests": []object{test}})
+		file, err := json.Marshal(
+			object{"rule_files": []string{"alerts.yml"}, "evaluation_interval": "1m", "tests": []object{test}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -348,8 +380,8 @@ func TestPrometheus_Rules(t *testing.T) {
 	}
 }
 
-// TestPrometheus_Scrape: the real server, set up as docs/monitoring.md says, scrapes a real rgmanager. When that dies, it still
-// knows the cluster.
+// TestPrometheus_Scrape: the real server, set up as docs/monitoring.md says, scrapes a real rgmanager. When that dies,
+// it still knows the cluster.
 func TestPrometheus_Scrape(t *testing.T) {
 	t.Parallel()
 	testskip.IfNoGuestProgram(t, "prometheus")
@@ -374,7 +406,8 @@ func TestPrometheus_Scrape(t *testing.T) {
 	l.write(l.dir+"/prometheus.yml", config+"    global: {evaluation_interval: 1s}\n", 0o644)
 	l.write(l.dir+"/alerts.yml", read(t, "../../conf/alerts.yml"), 0o644)
 	server := exec.CommandContext(t.Context(), "sh", "-c",
-		`exec prometheus --config.file=$0/prometheus.yml --storage.tsdb.path=$0/data --web.listen-address=127.0.0.1:0 2>$0/log`, l.dir)
+		`exec prometheus --config.file=$0/prometheus.yml --storage.tsdb.path=$0/data `+
+			`--web.listen-address=127.0.0.1:0 2>$0/log`, l.dir)
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}

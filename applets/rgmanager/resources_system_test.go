@@ -39,8 +39,11 @@ func TestResources(t *testing.T) {
 		`<failoverdomainnode name="n1" priority="1"/><failoverdomainnode name="n2" priority="2"/></failoverdomain>` +
 		`<failoverdomain name="one" restricted="1"><failoverdomainnode name="n1"/></failoverdomain></failoverdomains>`
 	rm := func(fs, more string) string {
-		return domain + fmt.Sprintf(`<service name="data" domain="d" recovery="restart"><fs name="disk" device="%s" mountpoint="%s" fstype="ext2"%s/>`+
-			`<ip address="%s/24"/><script name="data" file="/mnt/data"/></service>`, device, point, fs, address) + more
+		return domain +
+			fmt.Sprintf(`<service name="data" domain="d" recovery="restart">`+
+				`<fs name="disk" device="%s" mountpoint="%s" fstype="ext2"%s/>`+
+				`<ip address="%s/24"/><script name="data" file="/mnt/data"/></service>`, device, point, fs, address) +
+			more
 	}
 	slow := func(limit string) string {
 		return `<service name="slow" domain="one"><script name="slow" file="/mnt/slow" __enforce_timeouts="1">` +
@@ -56,14 +59,18 @@ func TestResources(t *testing.T) {
 	l := newLab(t, 2, cman, rm("", ""), "data", "slow").machines()
 	for _, m := range l.nodes {
 		for i := range storm {
-			l.write(filepath.Join(m.root, fmt.Sprint("s", i)), fmt.Sprintf("#!/bin/sh\n[ $1 = status ] || echo \"s%d $1 %s\" >>%s/journal\n", i, m.name, l.shared), 0o755)
+			l.write(filepath.Join(m.root, fmt.Sprint("s", i)),
+				fmt.Sprintf("#!/bin/sh\n[ $1 = status ] || echo \"s%d $1 %s\" >>%s/journal\n", i, m.name, l.shared),
+				0o755)
 		}
 	}
 	c := l.onCorosync(corotest.Options{TokenMS: 6000, Quorum: []string{"two_node: 1", "wait_for_all: 0"}})
 	n1, n2 := l.nodes[0], l.nodes[1]
 	n2.in("data", executor.Started, 1)
 	has := func(node int) error {
-		if out := l.inside(c.Nodes[node], "ip -o addr show; cat /proc/mounts"); !strings.Contains(out, address+"/24") || !strings.Contains(out, point) {
+		if out := l.inside(c.Nodes[node],
+			"ip -o addr show; cat /proc/mounts"); !strings.Contains(out, address+"/24") ||
+			!strings.Contains(out, point) {
 			return errShort(strings.Split(out, "\n"))
 		}
 		return nil
@@ -135,7 +142,8 @@ func TestResources(t *testing.T) {
 		for i, m := range l.nodes {
 			m.logged("[ip] IPv4 address collision " + address + ": ")
 			m.logged("#68: Failed to start service:data; return value: 1")
-			if out := l.inside(c.Nodes[i], "ip -o addr show; cat /proc/mounts"); strings.Contains(out, address) || strings.Contains(out, point) {
+			if out := l.inside(c.Nodes[i], "ip -o addr show; cat /proc/mounts"); strings.Contains(out, address) ||
+				strings.Contains(out, point) {
 				t.Errorf("%s still has a part of it:\n%s", m.name, out)
 			}
 		}

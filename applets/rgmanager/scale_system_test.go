@@ -64,7 +64,10 @@ func BenchmarkCluster(b *testing.B) {
 			l.ring.Nodes[0].Cut()
 			l.ring.Nodes[0].Kill()
 			var fenced os.FileInfo
-			l.eventually("n1 is fenced", func() (err error) { fenced, err = os.Stat(l.shared + "/fenced"); return err })
+			l.eventually("n1 is fenced", func() (err error) {
+				fenced, err = os.Stat(l.shared + "/fenced")
+				return err
+			})
 			l.awaitServices(last, tc.nodes-1)
 			b.ReportMetric(time.Since(fenced.ModTime()).Seconds(), "s/fenced-to-started")
 			b.ReportMetric(l.memory("VmRSS"), "MiB")
@@ -77,12 +80,16 @@ func (l *bigLab) writeConf(domain, network string) {
 	var c strings.Builder
 	c.WriteString(`<cluster name="corotest" config_version="1"><totem token="10000"/><clusternodes>`)
 	for i, m := range l.nodes {
-		fmt.Fprintf(&c, `<clusternode name="%s" nodeid="%d"><fence><method name="m"><device name="d"/></method></fence></clusternode>`, m.name, i+1)
+		fmt.Fprintf(&c, `<clusternode name="%s" nodeid="%d"><fence><method name="m"><device name="d"/></method>`+
+			`</fence></clusternode>`, m.name, i+1)
 	}
-	fmt.Fprintf(&c, `</clusternodes><fencedevices><fencedevice name="d" agent="%s/fence"/></fencedevices><rm><failoverdomains>`, l.shared)
-	c.WriteString(`<failoverdomain name="first" ordered="1"><failoverdomainnode name="n1" priority="1"/><failoverdomainnode name="n2" priority="2"/></failoverdomain></failoverdomains>`)
+	fmt.Fprintf(&c, `</clusternodes><fencedevices><fencedevice name="d" agent="%s/fence"/></fencedevices><rm>`+
+		`<failoverdomains>`, l.shared)
+	c.WriteString(`<failoverdomain name="first" ordered="1"><failoverdomainnode name="n1" priority="1"/>` +
+		`<failoverdomainnode name="n2" priority="2"/></failoverdomain></failoverdomains>`)
 	for i := range l.services {
-		fmt.Fprintf(&c, "<service name=\"s%d\"%s><ip address=\"%s.%d.%d\"/></service>\n", i, domain, network, 1+i/250, 1+i%250)
+		fmt.Fprintf(&c, "<service name=\"s%d\"%s><ip address=\"%s.%d.%d\"/></service>\n",
+			i, domain, network, 1+i/250, 1+i%250)
 	}
 	l.write(l.shared+"/fence", "#!/bin/sh\ngrep -q nodename=n1$ && touch "+l.shared+"/fenced\n", 0o755)
 	for _, m := range l.nodes {
@@ -96,7 +103,8 @@ func (l *bigLab) startRing() {
 	l.ring = corotest.Start(l.t, corotest.Options{Nodes: len(l.nodes), TokenMS: 10000, Idle: true})
 	for _, n := range l.ring.Nodes {
 		l.inside(n, `ip link set eth0 address 2:0:0:0:0:%d; ip addr add 10.78.0.%[1]d/16 dev eth0
-			for i in $(seq %d); do echo neigh replace 10.77.0.$i lladdr 2:0:0:0:0:$i dev eth0; done | ip -batch -`, n.ID, len(l.nodes))
+			for i in $(seq %d); do echo neigh replace 10.77.0.$i lladdr 2:0:0:0:0:$i dev eth0; done | ip -batch -`,
+			n.ID, len(l.nodes))
 	}
 	for _, n := range l.ring.Nodes {
 		n.Start()
@@ -135,7 +143,8 @@ func (l *bigLab) awaitServices(m *labNode, members int) {
 			return
 		}
 		if time.Now().After(end) {
-			l.t.Fatalf("%d of %d rgmanagers, %d of %d services started: %v", len(working), members, started, l.services, err)
+			l.t.Fatalf("%d of %d rgmanagers, %d of %d services started: %v",
+				len(working), members, started, l.services, err)
 		}
 	}
 }
@@ -145,7 +154,8 @@ func (l *bigLab) awaitServices(m *labNode, members int) {
 func (l *bigLab) memory(field string) (most float64) {
 	for _, m := range l.nodes[1:] {
 		var kB float64
-		if _, err := fmt.Sscan(sh(l.t, "sed -n s/^%s://p /proc/%d/status", field, m.cmd.Process.Pid), &kB); err != nil {
+		if _, err := fmt.Sscan(sh(l.t, "sed -n s/^%s://p /proc/%d/status", field, m.cmd.Process.Pid),
+			&kB); err != nil {
 			l.t.Fatal(err)
 		}
 		most = max(most, kB/1024)

@@ -60,7 +60,8 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 	}
 	defer m.d.Loop.Post(func() { delete(m.surveys.asked, id) })
 	for _, n := range nodes {
-		text := fmt.Sprintf("%s did not say within %v whether anything starts resources outside the cluster", m.nodeName(n), answersLimit)
+		text := fmt.Sprintf("%s did not say within %v whether anything starts resources outside the cluster",
+			m.nodeName(n), answersLimit)
 		silent := executor.Finding{Verdict: executor.FoundUnknown, Text: text, Node: m.nodeName(n)}
 		out = append(out, api.Rivals{Local: n == m.Self().Node, Findings: []executor.Finding{silent}})
 	}

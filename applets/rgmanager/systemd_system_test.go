@@ -66,12 +66,15 @@ esac
 		files["/etc/systemd/system/"+u] = string(text)
 	}
 	binds := map[string]string{}
-	for _, p := range []string{"ccs_tool", "cman_tool", "mkqdisk", "qdiskd", "fenced", "fence_tool", "rgmanager", "clustat", "clusvcadm"} {
+	for _, p := range []string{"ccs_tool", "cman_tool", "mkqdisk", "qdiskd", "fenced", "fence_tool", "rgmanager",
+		"clustat", "clusvcadm"} {
 		binds["/usr/sbin/"+p] = bin
 	}
 	m := systemdtest.Start(t, systemdtest.Options{Files: files, Binds: binds,
-		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; rm -rf $ROOT/etc/corosync; mkdir $ROOT/etc/corosync; " +
-			"chmod 755 $ROOT/web $ROOT/down; rm -rf $ROOT/usr/share/cluster; touch $ROOT" + device + "; mount --bind " + device + " $ROOT" + device})
+		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; " +
+			"rm -rf $ROOT/etc/corosync; mkdir $ROOT/etc/corosync; " +
+			"chmod 755 $ROOT/web $ROOT/down; rm -rf $ROOT/usr/share/cluster; touch $ROOT" + device +
+			"; mount --bind " + device + " $ROOT" + device})
 	run := func(name string, args ...string) string {
 		t.Helper()
 		cmd := m.Command("timeout", append([]string{strconv.Itoa(int(patience.Seconds())), name}, args...)...)
@@ -110,7 +113,8 @@ esac
 	})
 	// Type=notify: the start ends when it is a working member.
 	run("systemctl", "start", "haobox-rgmanager")
-	if out := run("systemctl", "is-active", "haobox-qdiskd", "haobox-fenced", "haobox-rgmanager"); out != "active\nactive\nactive" {
+	if out := run("systemctl", "is-active", "haobox-qdiskd", "haobox-fenced",
+		"haobox-rgmanager"); out != "active\nactive\nactive" {
 		t.Errorf("the units are %q", out)
 	}
 	started()
@@ -161,7 +165,9 @@ esac
 	journal("start", "stop", "start", "stop", "start", "stop")
 
 	// The original's way.
-	run("sh", "-c", "mkdir -p /etc/sysconfig; printf 'RGMGR_OPTS=--strict-exit\\nHAOBOX_HARD_DOWN=/down\\n' >/etc/sysconfig/rgmanager")
+	run("sh", "-c",
+		"mkdir -p /etc/sysconfig; "+
+			"printf 'RGMGR_OPTS=--strict-exit\\nHAOBOX_HARD_DOWN=/down\\n' >/etc/sysconfig/rgmanager")
 	run("systemctl", "start", "haobox-rgmanager")
 	started()
 	run("systemctl", "restart", "haobox-rgmanager")
@@ -189,11 +195,13 @@ esac
 		Resource string `json:"RESOURCE"`
 	}
 	want := map[string]entry{
-		"Starting stopped service service:web":              {Service: "service:web", Node: "n1"},
-		"Service service:web started":                       {Service: "service:web", Node: "n1"},
-		"[script] Executing /web start":                     {Service: "service:web", Node: "n1", Resource: "script:web"},
-		`status on script "web" returned 1 (generic error)`: {Service: "service:web", Node: "n1", Resource: "script:web"},
-		"State change: Local UP":                            {Node: "n1"},
+		"Starting stopped service service:web": {Service: "service:web", Node: "n1"},
+		"Service service:web started":          {Service: "service:web", Node: "n1"},
+		"[script] Executing " +
+			"/web start": {Service: "service:web", Node: "n1", Resource: "script:web"},
+		`status on script "web" returned 1 ` +
+			`(generic error)`: {Service: "service:web", Node: "n1", Resource: "script:web"},
+		"State change: Local UP": {Node: "n1"},
 	}
 	for line := range strings.Lines(run("journalctl", "-b", "--no-pager", "-o", "json", "-t", "rgmanager")) {
 		var e entry

@@ -88,7 +88,8 @@ func TestAnotherVersion(t *testing.T) {
 		t.Errorf("unfreeze: %+v", a)
 	}
 	n1.in("web", executor.Started, 1)
-	want := []string{"rgmanager of n2 is ignored: another version of rgmanager: it speaks version 5, this one 1 to 4; install the same haobox on all nodes"}
+	want := []string{"rgmanager of n2 is ignored: another version of rgmanager: " +
+		"it speaks version 5, this one 1 to 4; install the same haobox on all nodes"}
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}
@@ -104,7 +105,9 @@ func TestAnotherVersion(t *testing.T) {
 	if n1exit(err) != 1 {
 		t.Errorf("rgmanager ended with %v, want exit status 1", err)
 	}
-	want = append(want, "the state of the group: another version of rgmanager: it is of version 5, this one speaks 1 to 4; rgmanager ends: install the haobox that the other nodes have, or stop their rgmanagers first")
+	want = append(want,
+		"the state of the group: another version of rgmanager: it is of version 5, this one speaks 1 to 4; "+
+			"rgmanager ends: install the haobox that the other nodes have, or stop their rgmanagers first")
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}

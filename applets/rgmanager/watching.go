@@ -69,7 +69,8 @@ func newWatching(m *machine) (*watching, error) {
 		return nil, err
 	}
 	x := &watching{m: m, w: w, services: map[string]map[string]*resource.Node{}, byKey: map[string]string{},
-		checked: map[string]time.Time{}, delayed: map[string]bool{}, planned: map[time.Duration]bool{}, processes: map[string][]watch.Target{}}
+		checked: map[string]time.Time{}, delayed: map[string]bool{}, planned: map[time.Duration]bool{},
+		processes: map[string][]watch.Target{}}
 	go func() {
 		for {
 			select {
@@ -253,7 +254,8 @@ func (x *watching) found(all map[string][]int) {
 			if len(t) > 0 && !slices.Equal(t, x.processes[key]) {
 				x.processes[key] = t
 				x.set(key, t)
-				x.m.line(slog.LevelDebug, x.byKey[key], n.ID(), fmt.Sprintf("watching the processes of %s: %v", n.ID(), all[n.ID()]))
+				x.m.line(slog.LevelDebug, x.byKey[key], n.ID(),
+					fmt.Sprintf("watching the processes of %s: %v", n.ID(), all[n.ID()]))
 			}
 		}
 	}
@@ -280,7 +282,8 @@ func (x *watching) fired(key string) {
 	delete(x.processes, key)
 	_, resource, _ := strings.Cut(key, "\n")
 	x.m.metrics.seen(now, service)
-	x.m.line(slog.LevelDebug, service, resource, fmt.Sprintf("something happened to %s of %s; checking it", resource, service))
+	x.m.line(slog.LevelDebug, service, resource,
+		fmt.Sprintf("something happened to %s of %s; checking it", resource, service))
 	x.m.Step(executor.Check{Service: service, Resource: resource})
 	for _, after := range again {
 		x.m.d.Loop.After(after, func() { x.check(key) })

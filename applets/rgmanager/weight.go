@@ -35,7 +35,10 @@ func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 		err error
 	}
 	c, cancel := make(chan answer, 1), func() {}
-	err = m.in(r.Context(), func() error { cancel = m.Weigh(not, func(n int, err error) { c <- answer{n, err} }); return nil })
+	err = m.in(r.Context(), func() error {
+		cancel = m.Weigh(not, func(n int, err error) { c <- answer{n, err} })
+		return nil
+	})
 	if errors.Is(err, rgmanager.ErrStarting) {
 		unixhttp.Reply(w, api.Weight{})
 		return

@@ -52,10 +52,12 @@ func TestFindHostname(t *testing.T) {
 		{args: "-n lnxa lnxb", exit: 1, err: "Usage: clufindhostname [-i ip_addr] [-n ip_name]\n"},
 	} {
 		env := platformtest.NewEnv(t)
-		err := runFindHostname(t.Context(), env.Env, append([]string{"clufindhostname"}, strings.Fields(tc.args)...), names{})
+		err := runFindHostname(t.Context(), env.Env, append([]string{"clufindhostname"}, strings.Fields(tc.args)...),
+			names{})
 		exit := exit.Status(err, env.Stderr)
 		if exit != tc.exit || env.Stdout.String() != tc.out || env.Stderr.String() != tc.err {
-			t.Errorf("%q: exit %d, %q, %q; want %d, %q, %q", tc.args, exit, env.Stdout, env.Stderr, tc.exit, tc.out, tc.err)
+			t.Errorf("%q: exit %d, %q, %q; want %d, %q, %q",
+				tc.args, exit, env.Stdout, env.Stderr, tc.exit, tc.out, tc.err)
 		}
 	}
 }

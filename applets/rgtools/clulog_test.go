@@ -15,7 +15,8 @@ import (
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-const quiet = `<cluster name="c" config_version="1"><logging><logging_daemon name="rgmanager" to_syslog="no" logfile="/log/rg" logfile_priority="err"/></logging></cluster>`
+const quiet = `<cluster name="c" config_version="1"><logging>` +
+	`<logging_daemon name="rgmanager" to_syslog="no" logfile="/log/rg" logfile_priority="err"/></logging></cluster>`
 
 func TestClulog(t *testing.T) {
 	t.Parallel()
@@ -27,14 +28,20 @@ func TestClulog(t *testing.T) {
 		file, want     string
 	}{
 		{name: "first word only", args: []string{"-s", "5", "hello   there", "lost"},
-			errOut: "hello there\n", syslog: `level=INFO+2 msg="hello there" applet=rgmanager`, file: "var/log/cluster/rgmanager.log", want: "rgmanager hello there\n"},
+			errOut: "hello there\n", syslog: `level=INFO+2 msg="hello there" applet=rgmanager`,
+			file: "var/log/cluster/rgmanager.log", want: "rgmanager hello there\n"},
 		{name: "named", args: []string{"-m", "ip", "-l", "3", "gone"},
-			errOut: "[ip] gone\n", syslog: `level=ERROR msg="[ip] gone" applet=rgmanager`, file: "var/log/cluster/rgmanager.log", want: "rgmanager [ip] gone\n"},
-		{name: "own name", args: []string{"-m", "rgmanager", "x"}, errOut: "x\n", syslog: `level=INFO msg=x applet=rgmanager`, file: "var/log/cluster/rgmanager.log", want: "rgmanager x\n"},
+			errOut: "[ip] gone\n", syslog: `level=ERROR msg="[ip] gone" applet=rgmanager`,
+			file: "var/log/cluster/rgmanager.log", want: "rgmanager [ip] gone\n"},
+		{name: "own name", args: []string{"-m", "rgmanager", "x"}, errOut: "x\n",
+			syslog: `level=INFO msg=x applet=rgmanager`, file: "var/log/cluster/rgmanager.log", want: "rgmanager x\n"},
 		{name: "below the configured level", conf: quiet, args: []string{"-s4", "x"}, errOut: "x\n", file: "log/rg"},
-		{name: "configured file", conf: quiet, args: []string{"-s3", "x"}, errOut: "x\n", file: "log/rg", want: "rgmanager x\n"},
-		{name: "configured file, of another configuration", named: "other.conf", conf: quiet, args: []string{"-s3", "x"}, errOut: "x\n", file: "log/rg", want: "rgmanager x\n"},
-		{name: "broken configuration", conf: "<cluster", args: []string{"x"}, errOut: "x\n", syslog: "msg=x", file: "var/log/cluster/rgmanager.log", want: "rgmanager x\n"},
+		{name: "configured file", conf: quiet, args: []string{"-s3", "x"}, errOut: "x\n", file: "log/rg",
+			want: "rgmanager x\n"},
+		{name: "configured file, of another configuration", named: "other.conf", conf: quiet,
+			args: []string{"-s3", "x"}, errOut: "x\n", file: "log/rg", want: "rgmanager x\n"},
+		{name: "broken configuration", conf: "<cluster", args: []string{"x"}, errOut: "x\n", syslog: "msg=x",
+			file: "var/log/cluster/rgmanager.log", want: "rgmanager x\n"},
 		{name: "no text", args: []string{"-s", "3"}, errOut: usageText},
 		{name: "unknown option", args: []string{"-p", "3", "x"}, errOut: usageText},
 	} {
@@ -94,7 +101,8 @@ func TestRun_HandsItsLineToRGManager(t *testing.T) {
 			try++
 			text = fmt.Sprintf("gone %v %d", hangs, try)
 			env := envOf(t, n)
-			if err := RunClulog(t.Context(), env.Env, []string{"clulog", "-m", "ip", "-s", "alert", text}); err != nil {
+			if err := RunClulog(t.Context(), env.Env,
+				[]string{"clulog", "-m", "ip", "-s", "alert", text}); err != nil {
 				t.Fatal(err)
 			}
 			if env.Log.String() != "" || hangs && strings.Contains(n.Log("rgmanager"), text) {

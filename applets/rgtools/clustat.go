@@ -174,7 +174,8 @@ func (t *clustatCmd) once(st *api.Status, w io.Writer) error {
 	case st.Error != "":
 		return exit.With(code)
 	case !st.GroupMember:
-		return exit.Errorf(code, "clustat: the state of %s is not known: rgmanager is not running on this node", t.view.Service)
+		return exit.Errorf(code, "clustat: the state of %s is not known: rgmanager is not running on this node",
+			t.view.Service)
 	}
 	return exit.Errorf(code, "clustat: there is no %s", t.view.Service)
 }
@@ -287,12 +288,15 @@ func (t *clustatCmd) members() (*api.Status, error) {
 		text, hint := "Connection refused", err.Error()
 		switch {
 		case !daemon.OnCorosync(t.env) && errors.Is(err, cluster.ErrNotRunning):
-			text, hint = "No such file or directory", "no daemon is using the embedded engine; start fenced, rgmanager or qdiskd to make this node a member"
+			text = "No such file or directory"
+			hint = "no daemon is using the embedded engine; " +
+				"start fenced, rgmanager or qdiskd to make this node a member"
 		case errors.Is(err, cluster.ErrNotRunning), errors.Is(err, corosync.ErrNotRunning):
 			text = "No such file or directory"
 			hint = `corosync is not running on this node; ` +
 				`run "systemctl start haobox-cluster.target", or "cman_tool join" for corosync alone`
-		case errors.Is(err, cluster.ErrDenied), errors.Is(err, corosync.ErrNotAllowed), errors.Is(err, os.ErrPermission):
+		case errors.Is(err, cluster.ErrDenied), errors.Is(err, corosync.ErrNotAllowed),
+			errors.Is(err, os.ErrPermission):
 			text, hint = "Permission denied", "only root may ask rgmanager and the cluster engine"
 		case errors.Is(err, cluster.ErrSilent), errors.Is(err, context.DeadlineExceeded):
 			text, hint = "Connection timed out", fmt.Sprintf("corosync did not answer within %v", t.limit)

@@ -24,7 +24,8 @@ import (
 func TestMembersOnly(t *testing.T) {
 	corotest.Need(t)
 	t.Parallel()
-	frozen := cmdtest.Nodes(t, `<cluster name="Z" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/></clusternodes></cluster>`, "n1")[0]
+	frozen := cmdtest.Nodes(t, `<cluster name="Z" config_version="1"><clusternodes>`+
+		`<clusternode name="n1" nodeid="1"/></clusternodes></cluster>`, "n1")[0]
 	frozen.Start("rgmanager", "-f").Signal(syscall.SIGSTOP)
 	hangs := frozen.Root
 	c := corotest.Start(t, corotest.Options{Nodes: 1})
@@ -54,7 +55,8 @@ func TestMembersOnly(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(embedded, "etc/cluster"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	conf := `<cluster name="Z" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/></clusternodes></cluster>`
+	conf := `<cluster name="Z" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/>` +
+		`</clusternodes></cluster>`
 	if err := os.WriteFile(filepath.Join(embedded, "etc/cluster/cluster.conf"), []byte(conf), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -73,16 +75,23 @@ func TestMembersOnly(t *testing.T) {
 		out, err          string
 	}{
 		{name: "no rgmanager", root: dir, out: members},
-		{name: "no rgmanager, a service", root: dir, args: []string{"-s", "web"}, exit: 255, err: "clustat: the state of service:web is not known: rgmanager is not running on this node\n"},
+		{name: "no rgmanager, a service", root: dir, args: []string{"-s", "web"}, exit: 255,
+			err: "clustat: the state of service:web is not known: rgmanager is not running on this node\n"},
 		{name: "no rgmanager, quorum", root: dir, args: []string{"-Q"}},
-		{name: "no rgmanager, XML", root: dir, args: []string{"-x"}, out: `<node name="n1" state="1" local="1" estranged="0" rgmanager="0"`},
-		{name: "rgmanager hangs", root: hangs, limit: "3s", out: members, err: "Timed out waiting for a response from Resource Group Manager\n"},
-		{name: "rgmanager hangs, a service", root: hangs, limit: "3s", args: []string{"-s", "web"}, exit: 255, err: "Timed out waiting for a response from Resource Group Manager\n"},
-		{name: "corosync hangs", root: dir, limit: "200ms", frozen: true, exit: 1, err: "Could not connect to CMAN: Connection timed out\nclustat: corosync did not answer within 200ms\n"},
-		{name: "not root", root: dir, nobody: true, exit: 1, err: "Could not connect to CMAN: Permission denied\nclustat: only root may ask rgmanager and the cluster engine\n"},
+		{name: "no rgmanager, XML", root: dir, args: []string{"-x"},
+			out: `<node name="n1" state="1" local="1" estranged="0" rgmanager="0"`},
+		{name: "rgmanager hangs", root: hangs, limit: "3s", out: members,
+			err: "Timed out waiting for a response from Resource Group Manager\n"},
+		{name: "rgmanager hangs, a service", root: hangs, limit: "3s", args: []string{"-s", "web"}, exit: 255,
+			err: "Timed out waiting for a response from Resource Group Manager\n"},
+		{name: "corosync hangs", root: dir, limit: "200ms", frozen: true, exit: 1,
+			err: "Could not connect to CMAN: Connection timed out\nclustat: corosync did not answer within 200ms\n"},
+		{name: "not root", root: dir, nobody: true, exit: 1, err: "Could not connect to CMAN: Permission denied\n" +
+			"clustat: only root may ask rgmanager and the cluster engine\n"},
 		{name: "the embedded engine", root: embedded, out: members},
 		{name: "the embedded engine, not root", root: embedded, nobody: true, exit: 1,
-			err: "Could not connect to CMAN: Permission denied\nclustat: only root may ask rgmanager and the cluster engine\n"},
+			err: "Could not connect to CMAN: Permission denied\n" +
+				"clustat: only root may ask rgmanager and the cluster engine\n"},
 	} {
 		words := append([]string{tool}, tc.args...)
 		if tc.nobody {

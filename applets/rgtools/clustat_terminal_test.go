@@ -195,11 +195,13 @@ func TestTerminal(t *testing.T) {
 			return true
 		}
 	}
-	s.until(t, "the first picture", has("Cluster Status for ZCLUSTER @ ", "service:ZHA_WEBSERVICE         CNODE2                         started"))
+	s.until(t, "the first picture",
+		has("Cluster Status for ZCLUSTER @ ", "service:ZHA_WEBSERVICE         CNODE2                         started"))
 	nodes[0].Must("clusvcadm", "-d", "ZHA_WEBSERVICE")
 	s.until(t, "the next picture", has("service:ZHA_WEBSERVICE         (CNODE2)                       disabled"))
 	first := s.String()
-	if strings.Count(first, "Cluster Status") != 1 || strings.Contains(first, "disableded") || !strings.HasPrefix(first, "Cluster Status") {
+	if strings.Count(first, "Cluster Status") != 1 || strings.Contains(first, "disableded") ||
+		!strings.HasPrefix(first, "Cluster Status") {
 		t.Errorf("it is not drawn over the one before:\n%s", first)
 	}
 	more(12) // more than fit

@@ -92,7 +92,8 @@ func envOf(t *testing.T, n *cmdtest.Node) *platformtest.Env {
 }
 
 // varying matches what differs from run to run: the times of transitions, and the number of the ring.
-var varying = regexp.MustCompile(`(Last Transition : |transition(?:_str)?="|"transition": "|generation="|"generation": )[^",\n]+`)
+var varying = regexp.MustCompile(`(Last Transition : |transition(?:_str)?="|"transition": ` +
+	`"|generation="|"generation": )[^",\n]+`)
 
 // TestOutputs is one golden file with every option: the command line, the exit
 // status, and what was printed where.
@@ -106,7 +107,8 @@ func TestOutputs(t *testing.T) {
 	out.Await(`groupmember="1"`, "clustat", "-x")
 	hangs.Start("rgmanager", "-f").Signal(syscall.SIGSTOP)
 	// With a way to fence, rgmanager waits for fenced.
-	busy.Write("etc/cluster/cluster.conf", `<cluster name="c" config_version="1"><clusternodes><clusternode name="CNODE1" nodeid="1">
+	busy.Write("etc/cluster/cluster.conf",
+		`<cluster name="c" config_version="1"><clusternodes><clusternode name="CNODE1" nodeid="1">
 <fence><method name="m"><device name="d" port="CNODE1"/></method></fence></clusternode></clusternodes>
 <fencedevices><fencedevice name="d" agent="fence_other"/></fencedevices></cluster>`)
 	busy.Start("rgmanager", "-f")
@@ -119,10 +121,13 @@ func TestOutputs(t *testing.T) {
 		node        *cmdtest.Node
 		state, args string
 	}{
-		{up, "", ""}, {up, "", "-l"}, {up, "", "-x"}, {up, "", "--json"}, {up, "", "-f"}, {up, "", "-I"}, {up, "", "-Q"},
-		{up, "", "-s ZHA_WEBSERVICE"}, {up, "", "-s service:db"}, {up, "", "-s off"}, {up, "", "-s nothing"}, {up, "", "-s iced -l"},
+		{up, "", ""}, {up, "", "-l"}, {up, "", "-x"}, {up, "", "--json"}, {up, "", "-f"}, {up, "", "-I"},
+		{up, "", "-Q"},
+		{up, "", "-s ZHA_WEBSERVICE"}, {up, "", "-s service:db"}, {up, "", "-s off"}, {up, "", "-s nothing"},
+		{up, "", "-s iced -l"},
 		{up, "", "-x -s off"}, {up, "", "--json -s db"},
-		{up, "", "-m CNODE2"}, {up, "", "-m CNODE3"}, {up, "", "-m nobody"}, {up, "", "-xm CNODE1"}, {up, "", "-m CNODE2 -s db"},
+		{up, "", "-m CNODE2"}, {up, "", "-m CNODE3"}, {up, "", "-m nobody"}, {up, "", "-xm CNODE1"},
+		{up, "", "-m CNODE2 -s db"},
 		{up, "", "-i 1 -Q"}, {up, "", "-i 1 -x"}, {up, "", "-S"}, {up, "", "-s"}, {up, "", "-h"},
 		{out, ", inquorate", ""}, {out, ", inquorate", "-Q"}, {out, ", inquorate", "-x -m CNODE1"},
 		{none, ", no services", ""}, {none, ", no services", "-s web"}, {none, ", no services", "-x"},
@@ -136,7 +141,8 @@ func TestOutputs(t *testing.T) {
 			limit = 2 * time.Second // also for finding that there is no corosync
 		}
 		err := runClustat(t.Context(), env.Env, append([]string{"clustat"}, strings.Fields(tc.args)...), limit)
-		fmt.Fprintf(&got, "$ clustat %s  # exit status %d%s\n%s", tc.args, exit.Status(err, env.Stderr), tc.state, env.Stdout)
+		fmt.Fprintf(&got, "$ clustat %s  # exit status %d%s\n%s",
+			tc.args, exit.Status(err, env.Stderr), tc.state, env.Stdout)
 		if said := env.Stderr.String(); said != "" {
 			fmt.Fprintf(&got, "(standard error) %s", said)
 		}

@@ -33,7 +33,8 @@ func TestTexts_VirtualMachine(t *testing.T) {
 	startPair(nodes)
 	nodes[0].Await("vm:guest (none) disabled", "clustat")
 	for _, tc := range []request{
-		{args: "-e guest", out: "Local machine trying to enable vm:guest...Success\nvm:guest is now running on lnxa\n"},
+		{args: "-e guest",
+			out: "Local machine trying to enable vm:guest...Success\nvm:guest is now running on lnxa\n"},
 		{args: "-M vm:guest -m lnxb", out: "Trying to migrate vm:guest to lnxb...Success\n"},
 	} {
 		tc.check(t, nodes[0])

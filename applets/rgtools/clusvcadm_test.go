@@ -56,7 +56,8 @@ func TestTexts(t *testing.T) {
 	for _, n := range nodes {
 		n.Write("usr/bin/virsh", "#!/bin/sh\necho shut off\n")
 		n.Write("only-a", "#!/bin/sh\n[ $1 != start ] || [ "+n.Name+" = lnxa ]\n")
-		n.Write("usr/lib/ocf/resource.d/site/picky", "#!/bin/sh\n[ $1 != validate-all ] || { echo ocf-exit-reason:bad URL; exit 2; }\n")
+		n.Write("usr/lib/ocf/resource.d/site/picky",
+			"#!/bin/sh\n[ $1 != validate-all ] || { echo ocf-exit-reason:bad URL; exit 2; }\n")
 		n.Write("why", "#!/bin/sh\n[ $1 != start ] || exit 1\n")
 		n.Write("crash", "#!/bin/sh\n[ $1 != start ] || kill -9 $(cat "+n.Root+"/run/rgmanager.pid)\n")
 	}
@@ -64,38 +65,50 @@ func TestTexts(t *testing.T) {
 	nodes[0].Await("vm:guest (none) disabled", "clustat")
 	long := strings.Repeat("x", 256)
 	for _, tc := range []request{
-		{args: "-e web", out: "Local machine trying to enable service:web...Success\nservice:web is now running on lnxa\n"},
+		{args: "-e web",
+			out: "Local machine trying to enable service:web...Success\nservice:web is now running on lnxa\n"},
 		{args: "-e web", out: "Local machine trying to enable service:web...Service is already running\n"},
 		{args: "-R web", out: "Local machine trying to restart service:web...Success\n"},
 		{args: "-Z web", out: "Local machine freezing service:web...Success\n"},
 		{args: "-U web", out: "Local machine unfreezing service:web...Success\n"},
 		{args: "-c web", out: "Local machine convalescing service:web...Service is already running\n"},
-		{args: "-r web -m lnxb", out: "Trying to relocate service:web to lnxb...Success\nservice:web is now running on lnxb\n"},
+		{args: "-r web -m lnxb",
+			out: "Trying to relocate service:web to lnxb...Success\nservice:web is now running on lnxb\n"},
 		{args: "-r web", out: "Trying to relocate service:web...Success\nservice:web is now running on lnxa\n"},
-		{args: "-r web -m lnxb.example.org", out: "'lnxb.example.org' not in membership list\nClosest match: 'lnxb'\n" +
-			"Trying to relocate service:web to lnxb...Success\nservice:web is now running on lnxb\n"},
-		{args: "-M web -m lnxa", out: "Trying to migrate service:web to lnxa...Invalid operation for resource\n", exit: 248},
+		{args: "-r web -m lnxb.example.org",
+			out: "'lnxb.example.org' not in membership list\nClosest match: 'lnxb'\n" +
+				"Trying to relocate service:web to lnxb...Success\nservice:web is now running on lnxb\n"},
+		{args: "-M web -m lnxa", out: "Trying to migrate service:web to lnxa...Invalid operation for resource\n",
+			exit: 248},
 		{args: "-s web", out: "Local machine stopping service:web...Success\n"},
-		{args: "-e web -m lnxb", out: "Member lnxb trying to enable service:web...Success\nservice:web is now running on lnxb\n"},
+		{args: "-e web -m lnxb",
+			out: "Member lnxb trying to enable service:web...Success\nservice:web is now running on lnxb\n"},
 		{args: "-d web", out: "Local machine disabling service:web...Success\n"},
-		{args: "-d x -e web", out: "Local machine trying to enable service:web...Success\nservice:web is now running on lnxa\n"},
-		{args: "-n lnxb -e only-a", out: "Member lnxb trying to enable service:only-a...Success\nWarning: service:only-a is now running on lnxa\n"},
-		{args: "-F -e likes", out: "Local machine trying to enable service:likes...Success\nservice:likes is now running on lnxb\n"},
+		{args: "-d x -e web",
+			out: "Local machine trying to enable service:web...Success\nservice:web is now running on lnxa\n"},
+		{args: "-n lnxb -e only-a", out: "Member lnxb trying to enable service:only-a...Success\n" +
+			"Warning: service:only-a is now running on lnxa\n"},
+		{args: "-F -e likes",
+			out: "Local machine trying to enable service:likes...Success\nservice:likes is now running on lnxb\n"},
 		{args: "-q -d likes"},
-		{args: "-e likes", out: "Local machine trying to enable service:likes...Success\nservice:likes is now running on lnxa\n"},
+		{args: "-e likes",
+			out: "Local machine trying to enable service:likes...Success\nservice:likes is now running on lnxa\n"},
 		{args: "-M vm:guest", out: "Migration requires a target cluster member\n", exit: 1},
 		{args: "-M vm:guest -m off", out: "'off' is offline\n", exit: 1},
 		{args: "-e why", out: "Local machine trying to enable service:why...Failure\n",
 			err: "lnxb: [script] script:why: start of /why failed (returned 1)\n", exit: 255},
 		{args: "-q -e picky"},
 		{args: "-q -r picky", exit: 239,
-			err: "lnxb: [ocf] ocf:picky: validate-all of picky returned 2: bad URL; clusvcadm --force skips this check\n"},
-		{args: "-r picky --force", out: "Trying to relocate service:picky...Success\nservice:picky is now running on lnxb\n"},
+			err: "lnxb: [ocf] ocf:picky: validate-all of picky returned 2: bad URL; " +
+				"clusvcadm --force skips this check\n"},
+		{args: "-r picky --force",
+			out: "Trying to relocate service:picky...Success\nservice:picky is now running on lnxb\n"},
 		{args: "--force -R picky", out: "Local machine trying to restart service:picky...Success\n"},
 		{args: "--force -e picky", err: "clusvcadm: --force works only with -r and -R\n", exit: 1},
 		{args: "-e none", out: "Local machine trying to enable service:none...Service does not exist\n", exit: 252},
 		{args: "-q -e U"},
-		{args: "-r web -m lnx", out: "'lnx' not in membership list\nMore than one possible match for 'lnx' found\n", exit: 1},
+		{args: "-r web -m lnx", out: "'lnx' not in membership list\nMore than one possible match for 'lnx' found\n",
+			exit: 1},
 		{args: "-r web -m zzz", out: "'zzz' not in membership list\nNo matches for 'zzz' found\n", exit: 1},
 		{args: "-e web -F -m lnxb", err: "Cannot use '-F' with '-n' or '-m'\n", exit: 1},
 		{args: "-m lnxb -F -e web", err: "Cannot use '-F' with '-n' or '-m'\n", exit: 1},
@@ -107,7 +120,8 @@ func TestTexts(t *testing.T) {
 		{args: "-ZU web", out: "Local machine freezing service:U...Success\n"}, // as getopt(3) reads it
 		{args: "-M web -F", out: "Migration requires a target cluster member\n", exit: 1},
 		{args: "-e web -m zzz", out: "'zzz' not in membership list\nNo matches for 'zzz' found\n", exit: 1},
-		{args: "web", out: clusvcadmUsage, err: "clusvcadm: there is nothing to do: no option names a request\n", exit: 1},
+		{args: "web", out: clusvcadmUsage, err: "clusvcadm: there is nothing to do: no option names a request\n",
+			exit: 1},
 		{args: "--enable web", out: clusvcadmUsage, err: "clusvcadm: unknown option '--enable'\n", exit: 1},
 		{args: "-l", out: "Resource groups locked\n"},
 		{args: "-S", out: "Resource groups locked\n"},
@@ -116,11 +130,13 @@ func TestTexts(t *testing.T) {
 		{args: "-h", out: clusvcadmUsage, exit: 1},
 		{args: "", out: clusvcadmUsage, exit: 1},
 		{args: "-d both", out: "Local machine disabling service:both...Success\n"},
-		{args: "-m lnxb", out: clusvcadmUsage, err: "clusvcadm: there is nothing to do: no option names a request\n", exit: 1},
+		{args: "-m lnxb", out: clusvcadmUsage, err: "clusvcadm: there is nothing to do: no option names a request\n",
+			exit: 1},
 		{args: "-x", out: clusvcadmUsage, err: "clusvcadm: unknown option '-x'\n", exit: 1},
 		{args: "-e", out: clusvcadmUsage, err: "clusvcadm: option needs a value '-e'\n", exit: 1},
 		{args: "--help", out: clusvcadmUsage},
-		{args: "-e crash", out: "Local machine trying to enable service:crash...", err: "Error receiving reply!\nclusvcadm: read the daemon's answer: unexpected EOF\n", exit: 1},
+		{args: "-e crash", out: "Local machine trying to enable service:crash...",
+			err: "Error receiving reply!\nclusvcadm: read the daemon's answer: unexpected EOF\n", exit: 1},
 	} {
 		tc.check(t, nodes[0])
 	}
@@ -138,7 +154,8 @@ func TestReport(t *testing.T) {
 		cmd := &clusvcadmCmd{env: env.Env, out: env.Stdout, do: verb{action: "convalesce"}}
 		exit := exit.Status(cmd.report(&api.Status{}, api.Answer{Code: tc.code}, 0), env.Stderr)
 		if exit != tc.exit || env.Stdout.String() != tc.out || env.Stderr.String() != "" {
-			t.Errorf("code %d: exit status %d, %q, %q; want %d, %q", tc.code, exit, env.Stdout, env.Stderr, tc.exit, tc.out)
+			t.Errorf("code %d: exit status %d, %q, %q; want %d, %q",
+				tc.code, exit, env.Stdout, env.Stderr, tc.exit, tc.out)
 		}
 	}
 }

@@ -24,7 +24,8 @@ func operations(op string) (operation, bool) {
 	case "stop":
 		return operation{resource.Stop, "Stopping %s...\n", "Stop of %s complete\n", "Failed to stop %s\n"}, true
 	case "status":
-		return operation{resource.Status, "Checking status of %s...\n", "Status of %s is good\n", "Status check of %s failed\n"}, true
+		return operation{resource.Status, "Checking status of %s...\n", "Status of %s is good\n",
+			"Status check of %s failed\n"}, true
 	case "migrate":
 		return operation{resource.Migrate, "", "Migration of %s complete\n", "Failed to migrate %s\n"}, true
 	}

@@ -34,7 +34,9 @@ func machine(t *testing.T, fail map[string]int) *platformtest.Env {
 			t.Fatal(err)
 		}
 		text, _ := conf.AgentMetadata(name)
-		env.Runner.Programs[name] = platformtest.Program{Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+		env.Runner.Programs[name] = platformtest.Program{Do: func(
+			_ context.Context, cmd platform.Cmd,
+		) (platform.Result, error) {
 			if cmd.Args[1] == "meta-data" {
 				cmd.Stdout.Write(text)
 				return platform.Result{}, nil
@@ -99,12 +101,18 @@ func TestOutput(t *testing.T) {
 		{name: "noop_one_resource", args: "noop /before.conf start ip 10.0.0.1"},
 		{name: "noop_migrate", args: "noop /before.conf migrate vm guest B"},
 		{name: "noop_migrate_service", args: "noop /before.conf migrate service web B"},
-		{name: "test_migrate_fails", args: "test /before.conf migrate vm guest B", fail: map[string]int{"migrate B vm:guest": 150}, exit: 255},
-		{name: "test_start_fails", args: "test /before.conf start service web", fail: map[string]int{"start ip:10.0.0.1": 1}, exit: 255},
-		{name: "test_status_noncritical", args: "test /before.conf status service web", fail: map[string]int{"status script:s": 1}, exit: 6},
-		{name: "test_status_fails", args: "test /before.conf status service web", fail: map[string]int{"status fs:f": 7}, exit: 1},
-		{name: "test_stop_not_installed", args: "test /before.conf stop service web", fail: map[string]int{"stop apache:a": 5}},
-		{name: "test_stop_fails", args: "test /before.conf stop service web", fail: map[string]int{"stop apache:a": 1}, exit: 255},
+		{name: "test_migrate_fails", args: "test /before.conf migrate vm guest B",
+			fail: map[string]int{"migrate B vm:guest": 150}, exit: 255},
+		{name: "test_start_fails", args: "test /before.conf start service web",
+			fail: map[string]int{"start ip:10.0.0.1": 1}, exit: 255},
+		{name: "test_status_noncritical", args: "test /before.conf status service web",
+			fail: map[string]int{"status script:s": 1}, exit: 6},
+		{name: "test_status_fails", args: "test /before.conf status service web",
+			fail: map[string]int{"status fs:f": 7}, exit: 1},
+		{name: "test_stop_not_installed", args: "test /before.conf stop service web",
+			fail: map[string]int{"stop apache:a": 5}},
+		{name: "test_stop_fails", args: "test /before.conf stop service web", fail: map[string]int{"stop apache:a": 1},
+			exit: 255},
 		{name: "other_word", args: "noop /before.conf dance service web"},
 		{name: "delta", args: "delta /before.conf /after.conf"},
 		{name: "delta_same", args: "delta /before.conf /before.conf"},
@@ -140,7 +148,8 @@ func TestOutput_NoPasswords(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := RunRGTest(t.Context(), env.Env, []string{"rg_test", "test", "/c.conf"})
-	if out := env.Stdout.String(); err != nil || strings.Contains(out, "S3CRET") || strings.Count(out, "username=u,password=***,uid=0") != 2 {
+	if out := env.Stdout.String(); err != nil || strings.Contains(out, "S3CRET") ||
+		strings.Count(out, "username=u,password=***,uid=0") != 2 {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
@@ -148,7 +157,8 @@ func TestOutput_NoPasswords(t *testing.T) {
 // TestOwnAgents: ours need not be installed, unless a folder is named.
 func TestOwnAgents(t *testing.T) {
 	env := platformtest.NewEnv(t)
-	const conf = `<cluster name="c" config_version="1"><rm><service name="web"><script name="s" file="/s"/></service></rm></cluster>`
+	const conf = `<cluster name="c" config_version="1"><rm><service name="web"><script name="s" file="/s"/>` +
+		`</service></rm></cluster>`
 	for name, text := range map[string]string{"x.conf": conf, "empty/x~": "", "s": "#!/bin/sh\necho started\n"} {
 		file := filepath.Join(env.Root, name)
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
@@ -159,23 +169,28 @@ func TestOwnAgents(t *testing.T) {
 		}
 	}
 	binary := cmdtest.Build(t)
-	env.Runner.Programs = map[string]platformtest.Program{"exe": {Do: func(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
+	env.Runner.Programs = map[string]platformtest.Program{"exe": {Do: func(
+		ctx context.Context, cmd platform.Cmd,
+	) (platform.Result, error) {
 		cmd.Path, cmd.Env = binary, append(cmd.Env, "HAOBOX_ROOT="+env.Root)
 		return proc.Runner{}.Run(ctx, cmd)
 	}}}
 	for _, tc := range []struct{ args, want string }{
-		{"test /x.conf start service web", "Starting web...\n<info> Executing /s start\n<info> started\nStart of web complete\n"},
+		{"test /x.conf start service web",
+			"Starting web...\n<info> Executing /s start\n<info> started\nStart of web complete\n"},
 		{"/empty test /x.conf start service web", "No resource web of type service found\n"},
 	} {
 		before := len(env.Stdout.String())
-		if err := RunRGTest(t.Context(), env.Env, append([]string{"rg_test"}, strings.Fields(tc.args)...)); err != nil {
+		if err := RunRGTest(t.Context(), env.Env,
+			append([]string{"rg_test"}, strings.Fields(tc.args)...)); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(tc.want, env.Stdout.String()[before:]); diff != "" {
 			t.Errorf("%s (-want +got)\n%s", tc.args, diff)
 		}
 	}
-	if diff := cmp.Diff([][]string{{"/usr/share/cluster/service.sh", "start"}, {"/usr/share/cluster/script.sh", "start"}}, env.Runner.Calls); diff != "" {
+	if diff := cmp.Diff([][]string{{"/usr/share/cluster/service.sh", "start"},
+		{"/usr/share/cluster/script.sh", "start"}}, env.Runner.Calls); diff != "" {
 		t.Errorf("calls (-want +got)\n%s", diff)
 	}
 }
@@ -205,7 +220,8 @@ func TestFolders(t *testing.T) {
 		}
 		err := RunRGTest(t.Context(), env.Env, append([]string{"rg_test"}, strings.Fields(tc.args)...))
 		if err != nil || !strings.HasPrefix(env.Stderr.String(), tc.want) {
-			t.Errorf("rg_test %s beside the folders %q and the files %q: %v\n%s", tc.args, tc.folders, tc.files, err, env.Stderr)
+			t.Errorf("rg_test %s beside the folders %q and the files %q: %v\n%s",
+				tc.args, tc.folders, tc.files, err, env.Stderr)
 		}
 	}
 }

@@ -143,7 +143,8 @@ func clients(env platform.Env) error {
 	all, err := trusted(env)
 	for _, t := range all {
 		from := cmp.Or(strings.Join(t.From, ","), "an unknown address")
-		fmt.Fprintf(env.Stdout, "%s %s %q from %s, by %s, term: %s\n", t.ID, t.Since.Format(time.DateOnly), t.Who(), from, t.By, t.Term())
+		fmt.Fprintf(env.Stdout, "%s %s %q from %s, by %s, term: %s\n",
+			t.ID, t.Since.Format(time.DateOnly), t.Who(), from, t.By, t.Term())
 	}
 	return err
 }

@@ -60,7 +60,9 @@ func listen(ctx context.Context, env platform.Env, args []string, o options) err
 	srv := &server.Listener{
 		Clock: env.Clock, Log: folded, TLS: config,
 		Clients: &server.Clients{FS: env.FS}, Announce: o.announce,
-		Worker: (&transport.Dialer{Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(workerSocket)}, Clock: env.Clock}).Dial,
+		Worker: (&transport.Dialer{
+			Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(workerSocket)}, Clock: env.Clock,
+		}).Dial,
 	}
 	if err := srv.Clients.Start(env.Clock.Now()); err != nil {
 		srv.Log.Warnf("clients of earlier releases stay trusted without an end: %v", err)
@@ -116,7 +118,8 @@ func open(ctx context.Context, env platform.Env, o options) (*transport.Listener
 		l.Close()
 		return nil, nil, err
 	}
-	return l, &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12}, nil
+	return l, &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert,
+		MinVersion: tls.VersionTLS12}, nil
 }
 
 func leaveRoot(env platform.Env, uid, gid int) error {
@@ -137,7 +140,9 @@ func account(name string) (uid, gid int, err error) {
 		}
 	}
 	if err != nil {
-		return 0, 0, fmt.Errorf("there is no user %s: make it with \"useradd --system --home-dir %s --shell /usr/sbin/nologin %s\"", name, server.StateDir, name)
+		return 0, 0,
+			fmt.Errorf("there is no user %s: make it with \"useradd --system --home-dir %s --shell "+
+				"/usr/sbin/nologin %s\"", name, server.StateDir, name)
 	}
 	uid, err = strconv.Atoi(u.Uid)
 	if err == nil {

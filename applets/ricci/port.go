@@ -61,7 +61,10 @@ func useSockets(ctx context.Context, o options, held []net.Listener) (*transport
 	for _, l := range held {
 		go s.accept(l, func(local *net.TCPAddr) bool {
 			return (o.port == 0 || uint32(local.Port) == o.port) &&
-				(only == nil || slices.ContainsFunc(only, func(ip net.IP) bool { return ip.IsUnspecified() || ip.Equal(local.IP) }))
+				(only == nil ||
+					slices.ContainsFunc(only, func(ip net.IP) bool {
+						return ip.IsUnspecified() || ip.Equal(local.IP)
+					}))
 		})
 	}
 	return &transport.Listener{Listener: s, Endpoint: at}, nil

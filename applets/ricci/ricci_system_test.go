@@ -42,7 +42,11 @@ type client struct {
 
 func dial(t *testing.T, m *systemdtest.Machine, more ...string) *client {
 	t.Helper()
-	c := &client{cmd: m.Command("timeout", append([]string{strconv.Itoa(int(patience.Seconds())), "openssl", "s_client", "-quiet", "-connect", "127.0.0.1:11111"}, more...)...)}
+	c := &client{
+		cmd: m.Command("timeout",
+			append([]string{strconv.Itoa(int(patience.Seconds())), "openssl", "s_client", "-quiet", "-connect",
+				"127.0.0.1:11111"}, more...)...),
+	}
 	var err error
 	if c.in, err = c.cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
@@ -76,11 +80,13 @@ func TestRicci(t *testing.T) {
 	m := systemdtest.Start(t, systemdtest.Options{
 		Files: map[string]string{"/etc/hosts": "127.0.0.1 localhost\n10.77.0.1 n1\n", "/web": "#!/bin/sh\n"},
 		Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t)},
-		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; chmod 755 $ROOT/web; rm -rf $ROOT/etc/cluster $ROOT/usr/share/cluster",
+		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; " +
+			"chmod 755 $ROOT/web; rm -rf $ROOT/etc/cluster $ROOT/usr/share/cluster",
 	})
 	run := func(args ...string) string {
 		t.Helper()
-		out, err := m.Command("timeout", append([]string{strconv.Itoa(int(patience.Seconds()))}, args...)...).CombinedOutput()
+		out, err := m.Command("timeout", append([]string{strconv.Itoa(int(patience.Seconds()))}, args...)...).
+			CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, out)
 		}
@@ -90,14 +96,16 @@ func TestRicci(t *testing.T) {
 	run("systemd-sysusers", "haobox.conf")
 	run("sh", "-c", "echo 'ricci:secret-7F' | chpasswd; systemctl daemon-reload")
 	run("systemctl", "start", "haobox-ricci")
-	run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=luci", "-days", "2", "-keyout", "/key", "-out", "/cert")
+	run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=luci", "-days", "2", "-keyout",
+		"/key", "-out", "/cert")
 	identity := []string{"-cert", "/cert", "-key", "/key"}
 
 	// Who has no certificate is told so, who does not speak TLS too.
 	if e, err := dial(t, m).Receive(ricci.MaxFirst); err != nil || e.Name != "Clients_SSL_certificate_required" {
 		t.Errorf("without a certificate: %v, %v", e, err)
 	}
-	if out := run("bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/11111; echo '<ricci/>' >&3; cat <&3"); !strings.Contains(out, "<SSL_required/>") {
+	if out := run("bash", "-c",
+		"exec 3<>/dev/tcp/127.0.0.1/11111; echo '<ricci/>' >&3; cat <&3"); !strings.Contains(out, "<SSL_required/>") {
 		t.Errorf("without TLS: %s", out)
 	}
 
@@ -108,10 +116,12 @@ func TestRicci(t *testing.T) {
 	if _, err := c.Do(ricci.Run("cluster", "status")); !errors.Is(err, ricci.AuthenticationRequired) {
 		t.Errorf("a batch of a stranger: %v", err)
 	}
-	if _, err := c.Do(&ricci.Request{Function: ricci.Authenticate, Password: "secret-7G"}); !errors.Is(err, ricci.AuthenticationFailed) {
+	if _, err := c.Do(&ricci.Request{Function: ricci.Authenticate, Password: "secret-7G"}); !errors.Is(err,
+		ricci.AuthenticationFailed) {
 		t.Errorf("a wrong password: %v", err)
 	}
-	if a, err := c.Do(&ricci.Request{Function: ricci.Authenticate, Password: "secret-7F"}); err != nil || !a.Authenticated || a.Hostname == "" {
+	if a, err := c.Do(&ricci.Request{Function: ricci.Authenticate, Password: "secret-7F"}); err != nil ||
+		!a.Authenticated || a.Hostname == "" {
 		t.Fatalf("the right password: %+v, %v", a, err)
 	}
 	c.close()
@@ -121,7 +131,8 @@ func TestRicci(t *testing.T) {
 	if a, err := c.Hello(); err != nil || !a.Authenticated || !strings.Contains(a.OS, "Santiago") || a.Cluster != "" {
 		t.Fatalf("the greeting for a client that is known: %+v, %v", a, err)
 	}
-	if a, err := c.Do(&ricci.Request{Function: ricci.ListModules}); err != nil || !strings.Contains(strings.Join(a.Modules, " "), "cluster") {
+	if a, err := c.Do(&ricci.Request{Function: ricci.ListModules}); err != nil ||
+		!strings.Contains(strings.Join(a.Modules, " "), "cluster") {
 		t.Errorf("modules: %+v, %v", a, err)
 	}
 	do := func(module, function string, vars ...ricci.Var) (ricci.Vars, error) {
@@ -136,10 +147,12 @@ func TestRicci(t *testing.T) {
 	if _, err := do("cluster", "start_node"); err == nil || !strings.Contains(err.Error(), "no cluster.conf") {
 		t.Errorf("a start without a configuration: %v", err)
 	}
-	if _, err := do("cluster", "set_cluster.conf", ricci.XML("cluster.conf", parse(t, `<cluster name="x" config_version="1"/>`))); err == nil {
+	if _, err := do("cluster", "set_cluster.conf",
+		ricci.XML("cluster.conf", parse(t, `<cluster name="x" config_version="1"/>`))); err == nil {
 		t.Error("a configuration without nodes was taken")
 	}
-	if _, err := do("cluster", "set_cluster.conf", ricci.XML("cluster.conf", parse(t, fmt.Sprintf(conf, 1)))); err != nil {
+	if _, err := do("cluster", "set_cluster.conf",
+		ricci.XML("cluster.conf", parse(t, fmt.Sprintf(conf, 1)))); err != nil {
 		t.Fatal(err)
 	}
 	if got := run("stat", "-c", "%a %U", "/etc/cluster/cluster.conf"); got != "640 root" {
@@ -147,9 +160,11 @@ func TestRicci(t *testing.T) {
 	}
 
 	// ricci ends and starts while the batch runs.
-	a, err := c.Do(&ricci.Request{Function: ricci.ProcessBatch, Async: true, Batch: &ricci.Batch{Modules: []ricci.Module{
-		{Name: "rpm"}, ricci.Task("cluster", "start_node", ricci.Bool("cluster_startup", true)), ricci.Task("service", "enable", ricci.Elements("services", parse(t, `<service name="ricci"/>`))),
-	}}})
+	a, err := c.Do(
+		&ricci.Request{Function: ricci.ProcessBatch, Async: true, Batch: &ricci.Batch{Modules: []ricci.Module{
+			{Name: "rpm"}, ricci.Task("cluster", "start_node", ricci.Bool("cluster_startup", true)),
+			ricci.Task("service", "enable", ricci.Elements("services", parse(t, `<service name="ricci"/>`))),
+		}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +185,8 @@ func TestRicci(t *testing.T) {
 	if _, err := c.Do(&ricci.Request{Function: ricci.BatchReport, BatchID: id}); !errors.Is(err, ricci.BatchUnknown) {
 		t.Errorf("a second report of the end: %v", err)
 	}
-	if got := run("systemctl", "is-enabled", "haobox-cluster.target", "haobox-ricci.service"); got != "enabled\nenabled" {
+	if got := run("systemctl", "is-enabled", "haobox-cluster.target",
+		"haobox-ricci.service"); got != "enabled\nenabled" {
 		t.Errorf("enabled are %q", got)
 	}
 	run("systemctl", "start", "haobox-rgmanager") // waits until it works
@@ -181,14 +197,16 @@ func TestRicci(t *testing.T) {
 	}
 	status := vars.XML("status")
 	node, web := status.Child("node"), status.Child("service")
-	if status.Get("quorate") != "true" || status.Get("votes") != "1" || node.Get("clustered") != "true" || web.Get("running") != "true" || web.Get("nodename") != "n1" {
+	if status.Get("quorate") != "true" || status.Get("votes") != "1" || node.Get("clustered") != "true" ||
+		web.Get("running") != "true" || web.Get("nodename") != "n1" {
 		t.Errorf("status: %v, node %v, service %v", status.Attrs, node.Attrs, web.Attrs)
 	}
 	if _, err := do("cluster", "stop_service", ricci.String("servicename", "web")); err != nil {
 		t.Error(err)
 	}
 	run("haobox", "status", "--wait-for", "web=disabled")
-	if _, err := do("cluster", "set_cluster.conf", ricci.XML("cluster.conf", parse(t, fmt.Sprintf(conf, 2))), ricci.Bool("propagate", true)); err != nil {
+	if _, err := do("cluster", "set_cluster.conf", ricci.XML("cluster.conf", parse(t, fmt.Sprintf(conf, 2))),
+		ricci.Bool("propagate", true)); err != nil {
 		t.Error(err)
 	}
 	if _, err := do("cluster", "set_cluster_version", ricci.Int("version", 2)); err != nil {
@@ -198,7 +216,8 @@ func TestRicci(t *testing.T) {
 		t.Errorf("after a new version: %s", out)
 	}
 	// Our own client sees the same.
-	if out := run("env", "HOME=/root", "ccs", "-h", "n1", "-p", "secret-7F", "--lsnodes"); out != "n1: nodeid=1, votes=1" {
+	if out := run("env", "HOME=/root", "ccs", "-h", "n1", "-p", "secret-7F",
+		"--lsnodes"); out != "n1: nodeid=1, votes=1" {
 		t.Errorf("ccs: %s", out)
 	}
 	run("env", "HOME=/root", "ccs", "-h", "n1", "--sync", "--activate", "--setrm", "status_poll_interval=7")
@@ -225,7 +244,8 @@ func TestRicci(t *testing.T) {
 	if token[0] == 'B' {
 		other = "C" + token[1:]
 	}
-	if out, err := join("/new", other); err == nil || !strings.Contains(out, "n1 is not the host that gave this token") {
+	if out, err := join("/new",
+		other); err == nil || !strings.Contains(out, "n1 is not the host that gave this token") {
 		t.Errorf("a token of another host: %s", out)
 	}
 	if out, err := join("/new", token); err != nil {
@@ -233,7 +253,8 @@ func TestRicci(t *testing.T) {
 	}
 	run("cmp", "/etc/corosync/authkey", "/new/etc/corosync/authkey")
 	run("cmp", "/etc/cluster/cluster.conf", "/new/etc/cluster/cluster.conf")
-	if got := run("stat", "-c", "%a", "/new/etc/corosync/authkey", "/new/etc/cluster/cluster.conf"); got != "400\n640" {
+	if got := run("stat", "-c", "%a",
+		"/new/etc/corosync/authkey", "/new/etc/cluster/cluster.conf"); got != "400\n640" {
 		t.Errorf("the files have the modes %q", got)
 	}
 	if out, err := join("/new2", token); err == nil || !strings.Contains(out, "it was used, or is too old") {
@@ -244,10 +265,12 @@ func TestRicci(t *testing.T) {
 	if entries := vars.Elements("log_entries"); err != nil || len(entries) == 0 {
 		t.Errorf("log: %d entries, %v", len(entries), err)
 	}
-	if _, err := do("cluster", "stop_node", ricci.Bool("cluster_shutdown", true), ricci.Bool("purge_conf", true)); err != nil {
+	if _, err := do("cluster", "stop_node", ricci.Bool("cluster_shutdown", true),
+		ricci.Bool("purge_conf", true)); err != nil {
 		t.Error(err)
 	}
-	if out, _ := m.Command("systemctl", "is-active", "corosync", "haobox-rgmanager").CombinedOutput(); string(out) != "inactive\ninactive\n" {
+	if out, _ := m.Command("systemctl", "is-active", "corosync", "haobox-rgmanager").
+		CombinedOutput(); string(out) != "inactive\ninactive\n" {
 		t.Errorf("after the stop: %q", out)
 	}
 
@@ -266,7 +289,8 @@ func TestRicci(t *testing.T) {
 	if user := run("stat", "-c", "%U", "/proc/"+pid); len(caps) != 3 || user != "ricci" {
 		t.Errorf("the listener is %s's, with %q", user, caps)
 	}
-	if out := run("journalctl", "--no-pager"); strings.Contains(out, "secret-7") || strings.Contains(out, token[27:]) || !strings.Contains(out, "wrong password") {
+	if out := run("journalctl", "--no-pager"); strings.Contains(out, "secret-7") ||
+		strings.Contains(out, token[27:]) || !strings.Contains(out, "wrong password") {
 		t.Error("the journal has a password, or no word of the wrong one")
 	}
 	clients := regexp.MustCompile(`(?m)^[0-9a-f]{64} \S+ "(luci)?`).FindAllString(run("ricci", "--list-clients"), -1)

@@ -25,7 +25,8 @@ import (
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-const loneConf = `<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/></clusternodes></cluster>`
+const loneConf = `<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/>` +
+	`</clusternodes></cluster>`
 
 // TestWorker_Briefing: modclusterd gets a secret that follows the key, and never the key.
 func TestWorker_Briefing(t *testing.T) {
@@ -71,7 +72,8 @@ func FuzzWorkerSockets(f *testing.F) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		m := machine{env.Env}
-		w := &server.Worker{Env: env.Env, Log: log{Logger: env.Env.Log}, Dir: server.QueueDir, Own: m.own, Hello: m.hello, Status: m.status,
+		w := &server.Worker{Env: env.Env, Log: log{Logger: env.Env.Log}, Dir: server.QueueDir, Own: m.own,
+			Hello: m.hello, Status: m.status,
 			View: m.view, Hold: m.hold, Check: m.check, Node: m, Embedded: true}
 		if err := errors.Join(env.FS.MkdirAll(daemon.RunDir, 0o755), w.Load(ctx)); err != nil {
 			t.Fatal(err)
@@ -81,7 +83,9 @@ func FuzzWorkerSockets(f *testing.F) {
 			t.Fatal(err)
 		}
 		defer l.Close()
-		for _, serve := range []func(context.Context, net.Conn){m.brief, func(ctx context.Context, c net.Conn) { _ = w.Serve(ctx, c) }} {
+		for _, serve := range []func(context.Context, net.Conn){m.brief, func(ctx context.Context, c net.Conn) {
+			_ = w.Serve(ctx, c)
+		}} {
 			go func() {
 				if conn, err := l.Accept(); err == nil {
 					serve(ctx, conn)

@@ -45,7 +45,8 @@ func work(ctx context.Context, env platform.Env, args []string, o options) error
 			return err
 		}
 		m := machine{env}
-		w := &server.Worker{Env: env, Log: d, Dir: server.QueueDir, Own: m.own, Hello: m.hello, Status: m.status, View: m.view, Hold: m.hold, Check: m.check,
+		w := &server.Worker{Env: env, Log: d, Dir: server.QueueDir, Own: m.own, Hello: m.hello, Status: m.status,
+			View: m.view, Hold: m.hold, Check: m.check,
 			Node: m, Embedded: !daemon.OnCorosync(env)}
 		w.Key = func(conf *config.Config) []byte { return rollout.SecretKey(env, conf) }
 		ctx, stop := context.WithCancel(ctx)
@@ -186,7 +187,10 @@ func (m machine) view(ctx context.Context) (*xmldoc.Element, error) {
 }
 
 func (m machine) modclusterd(ctx context.Context) (*xmldoc.Element, error) {
-	d := transport.Dialer{Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(modclusterd.Socket)}, Clock: m.env.Clock}
+	d := transport.Dialer{
+		Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(modclusterd.Socket)},
+		Clock:    m.env.Clock,
+	}
 	conn, err := d.Dial(ctx)
 	if err != nil {
 		return nil, err

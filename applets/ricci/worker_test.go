@@ -66,7 +66,8 @@ func TestWorker_OwnView(t *testing.T) {
 		t.Error("db was not started")
 	}
 	do("stop_node", ricci.Bool("cluster_shutdown", true))
-	if log := n.Read("/rgmanager.err"); n.Runs("web") || n.Runs("db") || !strings.Contains(log, "Resource Groups Locked") {
+	if log := n.Read("/rgmanager.err"); n.Runs("web") || n.Runs("db") ||
+		!strings.Contains(log, "Resource Groups Locked") {
 		t.Errorf("the services were not locked and stopped:\n%s", log)
 	}
 	// A stop of the cluster is no decision about its services.

@@ -75,13 +75,28 @@ func (t *tool) app() *cli.App {
 		UsageText: "smapictl [options] COMMAND [options] [GUEST ...]",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "connect", Aliases: []string{"c"}, Value: "iucv:" + smapi.RequestServer,
-				Usage: "`ENDPOINT` of the server: tcp:HOST[:PORT], tls:HOST[:PORT], iucv:GUEST[:PROGRAM], vsock:CID[:PORT] or unix:[NAME@]PATH; also " + connectVariable},
-			&cli.StringFlag{Name: "user", Aliases: []string{"u"}, Usage: "`USER` id that the server knows; none over IUCV; also " + userVariable},
-			&cli.StringFlag{Name: "password-file", Usage: "the password is the first line of `FILE`; also " + passwordVariable + " has a password"},
-			&cli.StringFlag{Name: "password-script", Aliases: []string{"S"}, Usage: "the password is the first line that the shell command `SCRIPT` prints"},
-			&cli.StringFlag{Name: "password", Aliases: []string{"p"}, Usage: "the `PASSWORD`, which everybody on this machine can read then"},
+				Usage: "`ENDPOINT` of the server: tcp:HOST[:PORT], tls:HOST[:PORT], iucv:GUEST[:PROGRAM], " +
+					"vsock:CID[:PORT] or unix:[NAME@]PATH; also " + connectVariable},
+			&cli.StringFlag{
+				Name: "user", Aliases: []string{"u"},
+				Usage: "`USER` id that the server knows; none over IUCV; also " + userVariable,
+			},
+			&cli.StringFlag{
+				Name:  "password-file",
+				Usage: "the password is the first line of `FILE`; also " + passwordVariable + " has a password",
+			},
+			&cli.StringFlag{
+				Name: "password-script", Aliases: []string{"S"},
+				Usage: "the password is the first line that the shell command `SCRIPT` prints",
+			},
+			&cli.StringFlag{
+				Name: "password", Aliases: []string{"p"},
+				Usage: "the `PASSWORD`, which everybody on this machine can read then",
+			},
 			&cli.StringFlag{Name: "ca", Usage: "trust the certificates in `FILE`, not the system's"},
-			&cli.StringFlag{Name: "server-name", Usage: "the `NAME` that must be in the server's certificate, if not HOST"},
+			&cli.StringFlag{
+				Name: "server-name", Usage: "the `NAME` that must be in the server's certificate, if not HOST",
+			},
 			&cli.BoolFlag{Name: "insecure", Usage: "trust any certificate"},
 			&cli.StringFlag{Name: "timeout", Aliases: []string{"t"}, Value: smapi.DefaultExchangeLimit.String(),
 				Usage: "`LIMIT` of a whole call with the connect, in seconds or as 1m30s"},

@@ -19,21 +19,32 @@ func (t *tool) commands() []*cli.Command {
 		t.command("activate", "GUEST ...", "log guests on", t.activate),
 		t.command("check", "", "ask whether the server accepts user and password", t.check),
 		t.command("config", "GUEST ...", "print memory, processors and devices of active guests", t.config),
-		t.command("console", "GUEST ...", "send the console output of active guests to the reader of the user who asks", t.console),
-		t.command("deactivate", "GUEST ...", "log guests off, by default with a shutdown signal and the system's time for it", t.deactivate,
-			&cli.BoolFlag{Name: "now", Usage: "force them off at once, as fencing does: the same as --force-time=IMMED"},
-			&cli.StringFlag{Name: "force-time", Usage: "`WHEN` to force them off: IMMED, 'WITHIN n' seconds or 'BY hh:mm:ss'"}),
+		t.command("console", "GUEST ...",
+			"send the console output of active guests to the reader of the user who asks", t.console),
+		t.command("deactivate", "GUEST ...",
+			"log guests off, by default with a shutdown signal and the system's time for it", t.deactivate,
+			&cli.BoolFlag{
+				Name: "now", Usage: "force them off at once, as fencing does: the same as --force-time=IMMED",
+			},
+			&cli.StringFlag{
+				Name: "force-time", Usage: "`WHEN` to force them off: IMMED, 'WITHIN n' seconds or 'BY hh:mm:ss'",
+			}),
 		t.command("directory", "GUEST ...", "print the user directory entries of guests", t.directory),
 		t.command("events", "", "print events of guests until interrupted", t.events,
 			&cli.StringFlag{Name: "key", Usage: "only events that match `KEY`"},
 			&cli.IntFlag{Name: "count", Aliases: []string{"n"}, Usage: "end after `N` events"}),
 		t.command("level", "", "print the functional level of the API", t.level),
-		t.command("links", "GUEST ...", "print who uses a minidisk of the first guest, and whether the other guests do", t.links,
-			&cli.StringFlag{Name: "device", Aliases: []string{"d"}, Usage: "the `ADDRESS` of the disk at the first guest, such as 0200"}),
+		t.command("links", "GUEST ...",
+			"print who uses a minidisk of the first guest, and whether the other guests do", t.links,
+			&cli.StringFlag{
+				Name: "device", Aliases: []string{"d"},
+				Usage: "the `ADDRESS` of the disk at the first guest, such as 0200",
+			}),
 		t.command("list", "", "list the guests of the user directory and whether they are active", t.list,
 			&cli.BoolFlag{Name: "active", Usage: "list active guests only, without asking the directory manager"}),
 		t.command("recycle", "GUEST ...", "log guests off and on again, as the RECYCLE EXEC does", t.recycle),
-		t.command("relocations", "[GUEST ...]", "print which guests are moving to another member of the SSI cluster", t.relocations),
+		t.command("relocations", "[GUEST ...]", "print which guests are moving to another member of the SSI cluster",
+			t.relocations),
 		t.command("ssi", "", "print the state of the single-system image cluster", t.ssi),
 		t.command("status", "[GUEST ...]", "print whether guests are active; without GUEST all that are", t.status),
 	}
@@ -279,7 +290,8 @@ func (t *tool) links(c *cli.Context) error {
 		t.out.print(fmt.Sprintf("%-8s  %-8s  %-4s  %s", l.System, l.User, l.Device, l.Mode), l)
 	}
 	if missing := smapi.WithoutLink(links, guests); len(missing) > 0 {
-		return exit.Errorf(exitRefused, "smapictl: %s: not using disk %s of %s", strings.Join(missing, ", "), device, strings.ToUpper(guests[0]))
+		return exit.Errorf(exitRefused, "smapictl: %s: not using disk %s of %s",
+			strings.Join(missing, ", "), device, strings.ToUpper(guests[0]))
 	}
 	return nil
 }
@@ -295,7 +307,9 @@ func (t *tool) relocations(c *cli.Context) error {
 			return err
 		}
 		for _, r := range list {
-			t.out.print(strings.TrimRight(fmt.Sprintf("%-8s  from %s to %s by %s, %s  %s", r.Guest, r.From, r.To, r.By, r.Elapsed, r.Status), " "), r)
+			t.out.print(
+				strings.TrimRight(fmt.Sprintf("%-8s  from %s to %s by %s, %s  %s",
+					r.Guest, r.From, r.To, r.By, r.Elapsed, r.Status), " "), r)
 		}
 	}
 	return nil

@@ -159,7 +159,8 @@ type configuration struct {
 
 func configJSON(guest string, c smapi.ImageConfiguration) configuration {
 	out := configuration{
-		Guest: strings.ToUpper(guest), Memory: fmt.Sprintf("%d%v", c.Memory, c.MemoryUnit), Share: fmt.Sprintf("%v %s", c.ShareType, c.Share),
+		Guest: strings.ToUpper(guest), Memory: fmt.Sprintf("%d%v", c.Memory, c.MemoryUnit),
+		Share:      fmt.Sprintf("%v %s", c.ShareType, c.Share),
 		Processors: []string{}, Devices: []string{},
 	}
 	for _, p := range c.CPUs {
@@ -184,9 +185,12 @@ func configText(guest string, c smapi.ImageConfiguration) string {
 }
 
 func ssiText(s smapi.SSI) string {
-	out := []string{fmt.Sprintf("%s  %s, cross-system timeouts %s, PDR %s", s.Name, s.Mode, s.CrossSystemTimeouts, s.PDR)}
+	out := []string{fmt.Sprintf("%s  %s, cross-system timeouts %s, PDR %s",
+		s.Name, s.Mode, s.CrossSystemTimeouts, s.PDR)}
 	for _, m := range s.Members {
-		out = append(out, strings.TrimRight(fmt.Sprintf("  %d  %-8s  %-9s  %s  %s", m.Slot, m.System, m.State, m.PDRHeartbeat, m.ReceivedHeartbeat), " "))
+		out = append(out,
+			strings.TrimRight(fmt.Sprintf("  %d  %-8s  %-9s  %s  %s",
+				m.Slot, m.System, m.State, m.PDRHeartbeat, m.ReceivedHeartbeat), " "))
 	}
 	return lines(out)
 }
@@ -209,7 +213,11 @@ func eventsOf(at time.Time, e smapi.Event) []event {
 	guests, err := smapi.DecodeGuestEvents(e)
 	out := make([]event, 0, len(guests)+1)
 	for _, g := range guests {
-		out = append(out, event{Time: when, Type: e.Type, Guest: g.Guest, Event: g.String(), System: g.System, Data: hex.EncodeToString(g.Extra)})
+		out = append(out,
+			event{
+				Time: when, Type: e.Type, Guest: g.Guest, Event: g.String(), System: g.System,
+				Data: hex.EncodeToString(g.Extra),
+			})
 	}
 	if err != nil {
 		out = append(out, event{Time: when, Type: e.Type, Data: hex.EncodeToString(e.Data)})

@@ -34,7 +34,9 @@ func (t *tool) password(c *cli.Context) (smapi.Secret, error) {
 	}
 	switch {
 	case c.IsSet("password"):
-		fmt.Fprintln(t.env.Stderr, "smapictl: warning: every user of this machine can read a password on the command line; use --password-file")
+		fmt.Fprintln(t.env.Stderr,
+			"smapictl: warning: every user of this machine can read a password on the command line; "+
+				"use --password-file")
 		return smapi.Secret(c.String("password")), nil
 	case c.IsSet("password-file"):
 		return t.passwordFile(c.String("password-file"))
@@ -66,7 +68,8 @@ func (t *tool) passwordFile(name string) (smapi.Secret, error) {
 func (t *tool) passwordScript(ctx context.Context, script string) (smapi.Secret, error) {
 	out := platform.Head{Limit: passwordOutputLimit}
 	res, err := t.env.Runner.Run(ctx, platform.Cmd{
-		Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Stderr: t.env.Stderr, Limit: passwordScriptLimit,
+		Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Stderr: t.env.Stderr,
+		Limit: passwordScriptLimit,
 	})
 	switch {
 	case err != nil:

@@ -148,76 +148,114 @@ func TestCommands(t *testing.T) {
 		// stdout and stderr are regular expressions for all of the output.
 		stdout, stderr string
 	}{
-		{"check", nil, "check", 0, `Check_Authentication: return code 0, reason code 0 \(OK\): done or accepted\n`, ``},
-		{"level", nil, "level", 0, `Query_API_Functional_Level: return code 0, reason code 720 \(OK_INFO\): the reason code is the functional level \(z/VM 7\.2\)\n`, ``},
+		{"check", nil, "check", 0, `Check_Authentication: return code 0, reason code 0 \(OK\): done or accepted\n`,
+			``},
+		{"level", nil, "level", 0, `Query_API_Functional_Level: return code 0, reason code 720 \(OK_INFO\): ` +
+			`the reason code is the functional level \(z/VM 7\.2\)\n`, ``},
 		{"status of all", inactive, "status", 0, `CNODE2    on\n`, ``},
 		{
 			"status of two", inactive, "status cnode1 CNODE2", 0,
-			`CNODE1    off        Image_Status_Query: return code 0, reason code 12 \(OK_INFO\): the image is not active\n` +
+			`CNODE1    off        Image_Status_Query: return code 0, reason code 12 \(OK_INFO\): ` +
+				`the image is not active\n` +
 				`CNODE2    on         Image_Status_Query: return code 0, reason code 0 \(OK\): done or accepted\n`, ``,
 		},
 		{
 			"status of one that runs on another member", members, "status CNODE1 CNODE2", 0,
-			`CNODE1    unknown    Image_Status_Query: .*\nCNODE2    on .*\n`, `smapictl: .* may run on another member of the SSI cluster \(ZVM1, ZVM2\): ask them all\n`,
+			`CNODE1    unknown    Image_Status_Query: .*\nCNODE2    on .*\n`,
+			`smapictl: .* may run on another member of the SSI cluster \(ZVM1, ZVM2\): ask them all\n`,
 		},
-		{"list beside a member that is down", func(c *zvmsim.Config) { members(c); c.Systems[0].Members[1].State = zvmsim.MemberDown },
+		{"list beside a member that is down", func(c *zvmsim.Config) {
+			members(c)
+			c.Systems[0].Members[1].State = zvmsim.MemberDown
+		},
 			"list", 0, `CNODE1    off\nCNODE2    on\n`, ``},
 		{"list of one member", members, "list", 0, `CNODE1    unknown\nCNODE2    on\n`, `smapictl: .*\n`},
-		{"status of all as JSON", nil, "status --json", 0, `\{"guest":"CNODE1","state":"on"\}\n\{"guest":"CNODE2","state":"on"\}\n`, ``},
+		{"status of all as JSON", nil, "status --json", 0,
+			`\{"guest":"CNODE1","state":"on"\}\n\{"guest":"CNODE2","state":"on"\}\n`, ``},
 		{
 			"status of one as JSON", inactive, "--json status CNODE1", 0,
-			`\{"function":"Image_Status_Query","guest":"CNODE1","state":"off","return":0,"reason":12,"name":"OK_INFO","meaning":"the image is not active"\}\n`, ``,
+			`\{"function":"Image_Status_Query","guest":"CNODE1","state":"off","return":0,"reason":12,` +
+				`"name":"OK_INFO","meaning":"the image is not active"\}\n`, ``,
 		},
 		{"list", inactive, "list", 0, `CNODE1    off\nCNODE2    on\n`, ``},
 		{"list of the active", inactive, "list --active", 0, `CNODE2    on\n`, ``},
-		{"list without the directory manager", func(c *zvmsim.Config) { c.Systems[0].DirectoryDown = true }, "list", 1, ``,
+		{"list without the directory manager", func(c *zvmsim.Config) { c.Systems[0].DirectoryDown = true },
+			"list", 1, ``,
 			`smapictl: Image_Name_Query_DM: return code 500, reason code 8 \(DM_DOWN\): .*\n`},
-		{"recycle", nil, "recycle CNODE1", 0, `CNODE1    Image_Recycle: return code 0, reason code 0 \(OK\): done or accepted\n`, ``},
+		{"recycle", nil, "recycle CNODE1", 0,
+			`CNODE1    Image_Recycle: return code 0, reason code 0 \(OK\): done or accepted\n`, ``},
 		{
 			"recycle of an inactive guest", inactive, "recycle CNODE1 CNODE2", 1,
 			`CNODE2    Image_Recycle: return code 0, .*\n`,
-			`smapictl: CNODE1    Image_Recycle: return code 200, reason code 12 \(IMG_NOT_ACTIVE\): the image is not active\n`,
+			`smapictl: CNODE1    Image_Recycle: return code 200, reason code 12 \(IMG_NOT_ACTIVE\): ` +
+				`the image is not active\n`,
 		},
 		{
 			"refusal as JSON", inactive, "recycle CNODE1 --json", 1,
-			`\{"function":"Image_Recycle","guest":"CNODE1","return":200,"reason":12,"name":"IMG_NOT_ACTIVE","meaning":"the image is not active","request_id":\d+\}\n`, ``,
+			`\{"function":"Image_Recycle","guest":"CNODE1","return":200,"reason":12,"name":"IMG_NOT_ACTIVE",` +
+				`"meaning":"the image is not active","request_id":\d+\}\n`, ``,
 		},
-		{"activate of an active guest", nil, "activate CNODE1", 1, ``, `smapictl: CNODE1    Image_Activate: return code 200, reason code 8 \(IMG_ALREADY_ACTIVE\)(?s:.*)`},
+		{"activate of an active guest", nil, "activate CNODE1", 1, ``,
+			`smapictl: CNODE1    Image_Activate: return code 200, reason code 8 \(IMG_ALREADY_ACTIVE\)(?s:.*)`},
 		{"activate", inactive, "activate CNODE1", 0, `CNODE1    Image_Activate: return code 0, .*\n`, ``},
-		{"activate of a guest that is not there", nil, "activate NOBODY", 1, ``, `smapictl: NOBODY    Image_Activate: return code 200, reason code 4 \(IMG_NOT_FOUND\)(?s:.*)`},
-		{"deactivate with the system's time", nil, "deactivate CNODE1", 0, `CNODE1    Image_Deactivate: return code 0, reason code 30 \(OK_INFO\): accepted; .*seconds.*\n`, ``},
-		{"deactivate now", nil, "deactivate --now CNODE1", 0, `CNODE1    Image_Deactivate: return code 0, reason code 0 \(OK\): accepted; .*\n`, ``},
-		{"deactivate, the option last", nil, "deactivate CNODE1 --force-time=IMMED", 0, `CNODE1    Image_Deactivate: return code 0, reason code 0 .*\n`, ``},
-		{"deactivate within", nil, "deactivate CNODE1 --force-time=within\u00a0", 2, ``, `smapictl: --force-time: malformed data.*\n`},
-		{"deactivate with two times", nil, "deactivate CNODE1 --now --force-time=IMMED", 2, ``, `smapictl: give --now or --force-time, not both\n`},
-		{"config", nil, "config CNODE1", 0, `CNODE1\n  memory     \d+[KMG]\n  share      relative 100\n(  processor  .*\n)+(  device     .*\n)+`, ``},
-		{"config as JSON", nil, "config CNODE1 --json", 0, `\{"guest":"CNODE1","memory":"\d+[KMG]","share":"relative 100","processors":\[.+\],"devices":\[.+\]\}\n`, ``},
-		{"config of an inactive guest", inactive, "config CNODE1", 1, ``, `smapictl: CNODE1    Image_Active_Configuration_Query: return code 200, reason code 12 .*\n`},
+		{"activate of a guest that is not there", nil, "activate NOBODY", 1, ``,
+			`smapictl: NOBODY    Image_Activate: return code 200, reason code 4 \(IMG_NOT_FOUND\)(?s:.*)`},
+		{"deactivate with the system's time", nil, "deactivate CNODE1", 0,
+			`CNODE1    Image_Deactivate: return code 0, reason code 30 \(OK_INFO\): accepted; .*seconds.*\n`, ``},
+		{"deactivate now", nil, "deactivate --now CNODE1", 0,
+			`CNODE1    Image_Deactivate: return code 0, reason code 0 \(OK\): accepted; .*\n`, ``},
+		{"deactivate, the option last", nil, "deactivate CNODE1 --force-time=IMMED", 0,
+			`CNODE1    Image_Deactivate: return code 0, reason code 0 .*\n`, ``},
+		{"deactivate within", nil, "deactivate CNODE1 --force-time=within\u00a0", 2, ``,
+			`smapictl: --force-time: malformed data.*\n`},
+		{"deactivate with two times", nil, "deactivate CNODE1 --now --force-time=IMMED", 2, ``,
+			`smapictl: give --now or --force-time, not both\n`},
+		{"config", nil, "config CNODE1", 0,
+			`CNODE1\n  memory     \d+[KMG]\n  share      relative 100\n(  processor  .*\n)+(  device     .*\n)+`, ``},
+		{"config as JSON", nil, "config CNODE1 --json", 0,
+			`\{"guest":"CNODE1","memory":"\d+[KMG]","share":"relative 100","processors":\[.+\],"devices":\[.+\]\}\n`,
+			``},
+		{"config of an inactive guest", inactive, "config CNODE1", 1, ``,
+			`smapictl: CNODE1    Image_Active_Configuration_Query: return code 200, reason code 12 .*\n`},
 		{"directory", nil, "directory CNODE1", 0, `USER CNODE1 XXXXXXXX(?s:.*)\n`, ``},
-		{"directory as JSON", nil, "directory --json CNODE1", 0, `\{"guest":"CNODE1","statements":\["USER CNODE1 .*"\]\}\n`, ``},
-		{"ssi", ssi, "ssi", 0, `ZVM1  Stable, cross-system timeouts Enabled, PDR \S+\n  1  ZVM1      Joined     \S+  \S+\n`, ``},
-		{"ssi as JSON", ssi, "ssi --json", 0, `\{"name":"ZVM1","mode":"Stable",.*"members":\[\{"slot":1,"system":"ZVM1","state":"Joined",.*\}\]\}\n`, ``},
+		{"directory as JSON", nil, "directory --json CNODE1", 0,
+			`\{"guest":"CNODE1","statements":\["USER CNODE1 .*"\]\}\n`, ``},
+		{"ssi", ssi, "ssi", 0,
+			`ZVM1  Stable, cross-system timeouts Enabled, PDR \S+\n  1  ZVM1      Joined     \S+  \S+\n`, ``},
+		{"ssi as JSON", ssi, "ssi --json", 0,
+			`\{"name":"ZVM1","mode":"Stable",.*"members":\[\{"slot":1,"system":"ZVM1","state":"Joined",.*\}\]\}\n`,
+			``},
 		{"console", nil, "console CNODE1", 0, `CNODE1    Image_Console_Get: return code 0, .*\n`, ``},
-		{"console of an inactive guest", inactive, "console CNODE1", 1, ``, `smapictl: CNODE1    Image_Console_Get: return code 8, reason code 8 \(NO_CONSOLE\): .*\n`},
-		{"links", shared, "links -d 200 CNODE1 CNODE2", 0, `ZVM1      CNODE1    0200  WRITE\nZVM1      CNODE2    0201  READ\n`, ``},
-		{"links as JSON", shared, "links --device=0201 --json CNODE2", 0, `(?s:.*)\{"system":"ZVM1","user":"CNODE2","device":"0201","mode":"READ"\}\n`, ``},
-		{"links that a guest lacks", nil, "links CNODE1 CNODE2 -d 150", 1, `ZVM1      CNODE1    0150  WRITE\n`, `smapictl: CNODE2: not using disk 150 of CNODE1\n`},
-		{"links of no disk", nil, "links CNODE1 -d 999", 1, ``, `smapictl: .*Image_MDISK_Link_Query: return code 8, reason code 8 \(NO_DEVICE\): .*\n`},
+		{"console of an inactive guest", inactive, "console CNODE1", 1, ``,
+			`smapictl: CNODE1    Image_Console_Get: return code 8, reason code 8 \(NO_CONSOLE\): .*\n`},
+		{"links", shared, "links -d 200 CNODE1 CNODE2", 0,
+			`ZVM1      CNODE1    0200  WRITE\nZVM1      CNODE2    0201  READ\n`, ``},
+		{"links as JSON", shared, "links --device=0201 --json CNODE2", 0,
+			`(?s:.*)\{"system":"ZVM1","user":"CNODE2","device":"0201","mode":"READ"\}\n`, ``},
+		{"links that a guest lacks", nil, "links CNODE1 CNODE2 -d 150", 1, `ZVM1      CNODE1    0150  WRITE\n`,
+			`smapictl: CNODE2: not using disk 150 of CNODE1\n`},
+		{"links of no disk", nil, "links CNODE1 -d 999", 1, ``,
+			`smapictl: .*Image_MDISK_Link_Query: return code 8, reason code 8 \(NO_DEVICE\): .*\n`},
 		{"links without a device", nil, "links CNODE1", 2, ``, `smapictl: links needs --device, .*\n`},
 		{"no relocations", ssi, "relocations", 0, ``, ``},
 		{"no ssi", nil, "ssi", 1, ``, `smapictl: SSI_Query: return code 4, reason code 3008 \(NOT_SSI_MEMBER\): .*\n`},
-		{"wrong user", nil, "check -u NOBODY", 1, ``, `smapictl: Check_Authentication: return code 120, reason code 0 \(BAD_USER_PW\): .*\n`},
+		{"wrong user", nil, "check -u NOBODY", 1, ``,
+			`smapictl: Check_Authentication: return code 120, reason code 0 \(BAD_USER_PW\): .*\n`},
 		{"no command", nil, "", 2, ``, `smapictl: the command is missing; .*\n`},
 		{"unknown command", nil, "reboot CNODE1", 2, ``, `smapictl: no command is called 'reboot'; .*\n`},
 		{"unknown option", nil, "status --foo", 2, ``, `smapictl: unknown option '--foo'; .*\n`},
-		{"option of another command", nil, "status --now", 2, ``, `smapictl: flag provided but not defined: -now; .*\n`},
+		{"option of another command", nil, "status --now", 2, ``,
+			`smapictl: flag provided but not defined: -now; .*\n`},
 		{"no guest", nil, "recycle", 2, ``, `smapictl: recycle needs a guest\n`},
 		{"operand too many", nil, "check CNODE1", 2, ``, `smapictl: check takes no operand, got 'CNODE1'\n`},
-		{"guest too long", nil, "status " + strings.Repeat("A", 65), 2, ``, `smapictl: Image_Status_Query A+: the request is not valid: field 9 \(target\) is too long; nothing was sent\n`},
+		{"guest too long", nil, "status " + strings.Repeat("A", 65), 2, ``, `smapictl: Image_Status_Query A+: ` +
+			`the request is not valid: field 9 \(target\) is too long; nothing was sent\n`},
 		{"bad endpoint", nil, "status -c zvm1", 2, ``, `smapictl: --connect: "zvm1": not an endpoint: .*\n`},
-		{"bad limit", nil, "status -t 0", 2, ``, `smapictl: --timeout: '0' is not a time above 0 in seconds or as 1m30s\n`},
+		{"bad limit", nil, "status -t 0", 2, ``,
+			`smapictl: --timeout: '0' is not a time above 0 in seconds or as 1m30s\n`},
 		{"limit in seconds", nil, "check -t5", 0, `Check_Authentication.*\n`, ``},
-		{"nobody listens", nil, "check --connect=tcp:127.0.0.1:1", 3, ``, `smapictl: tcp:127\.0\.0\.1:1: Check_Authentication: cannot connect: dial tcp .*refused\n`},
+		{"nobody listens", nil, "check --connect=tcp:127.0.0.1:1", 3, ``,
+			`smapictl: tcp:127\.0\.0\.1:1: Check_Authentication: cannot connect: dial tcp .*refused\n`},
 		{"bad count", nil, "events --count=-1", 2, ``, `smapictl: --count: .*\n`},
 	}
 	for _, tc := range tests {
@@ -232,7 +270,8 @@ func TestCommands(t *testing.T) {
 			if code != tc.code {
 				t.Errorf("exit status %d, want %d", code, tc.code)
 			}
-			for _, x := range []struct{ what, got, want string }{{"output", stdout, tc.stdout}, {"error", stderr, tc.stderr}} {
+			for _, x := range []struct{ what, got, want string }{{"output", stdout, tc.stdout},
+				{"error", stderr, tc.stderr}} {
 				if !regexp.MustCompile(`^(?:` + x.want + `)$`).MatchString(x.got) {
 					t.Errorf("standard %s:\n%s\nwant:\n%s", x.what, x.got, x.want)
 				}
@@ -248,7 +287,8 @@ func TestJSON_IsValid(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, "", func(c *zvmsim.Config) { c.Systems[0].SSI = true }).login()
 	for _, args := range [][]string{
-		{"check"}, {"level"}, {"status"}, {"status", "CNODE1"}, {"list"}, {"config", "CNODE1"}, {"directory", "CNODE1"}, {"ssi"},
+		{"check"}, {"level"}, {"status"}, {"status", "CNODE1"}, {"list"}, {"config", "CNODE1"},
+		{"directory", "CNODE1"}, {"ssi"},
 		{"recycle", "CNODE1", "NOBODY"},
 	} {
 		_, stdout, _ := b.run(append([]string{"--json"}, args...)...)
@@ -334,15 +374,21 @@ func TestPassword(t *testing.T) {
 		{"file", []string{"--password-file", good}, "", 0, ``},
 		{"file wins over the environment", []string{"--password-file", good}, "wrong", 0, ``},
 		{"file with a DOS line", []string{"--password-file=" + dos}, "", 0, ``},
-		{"file that others can read", []string{"--password-file", open}, "", 0, `smapictl: warning: others can read .*; run 'chmod 600 .*\n`},
-		{"empty file", []string{"--password-file", empty}, "", 2, `smapictl: --password-file: the first line of .* is empty\n`},
-		{"no file", []string{"--password-file", "/nonexistent"}, "", 2, `smapictl: --password-file: open /nonexistent: .*\n`},
+		{"file that others can read", []string{"--password-file", open}, "", 0,
+			`smapictl: warning: others can read .*; run 'chmod 600 .*\n`},
+		{"empty file", []string{"--password-file", empty}, "", 2,
+			`smapictl: --password-file: the first line of .* is empty\n`},
+		{"no file", []string{"--password-file", "/nonexistent"}, "", 2,
+			`smapictl: --password-file: open /nonexistent: .*\n`},
 		{"script", []string{"-S", "good"}, "", 0, ``},
-		{"script that fails", []string{"-S", "bad"}, "", 2, `smapictl: --password-script: it ended with exit status 3\n`},
+		{"script that fails", []string{"-S", "bad"}, "", 2,
+			`smapictl: --password-script: it ended with exit status 3\n`},
 		{"script that hangs", []string{"-S", "slow"}, "", 2, `smapictl: --password-script: no answer within 10s\n`},
-		{"script without output", []string{"-S", "silent"}, "", 2, `smapictl: --password-script: it printed no password\n`},
+		{"script without output", []string{"-S", "silent"}, "", 2,
+			`smapictl: --password-script: it printed no password\n`},
 		{"script that cannot start", []string{"-S", "missing"}, "", 2, `smapictl: --password-script: .*\n`},
-		{"argument", []string{"-p" + word}, "", 0, `smapictl: warning: every user of this machine can read a password on the command line; .*\n`},
+		{"argument", []string{"-p" + word}, "", 0,
+			`smapictl: warning: every user of this machine can read a password on the command line; .*\n`},
 		{"two sources", []string{"-p" + word, "-S", "good"}, "", 2, `smapictl: give one of .*\n`},
 		{"environment", nil, word, 0, ``},
 		{"none", nil, "", 1, `smapictl: Check_Authentication: return code \d+, .*\n`},
@@ -411,12 +457,14 @@ CNODE1    Image_Recycle: return code 0, reason code 0 (OK): done or accepted
 		got = strings.ReplaceAll(got, m[1], "XXXXXXXX")
 	}
 	got = regexp.MustCompile(`(XXXXXXXX +)\*.{4}\*`).ReplaceAllString(got, "$1*....*")
-	got = regexp.MustCompile(`(\+0000  0000000CXXXXXXXX.*)\*.{16}\*`).ReplaceAllString(got, "$1*"+strings.Repeat(".", 16)+"*")
+	got = regexp.MustCompile(`(\+0000  0000000CXXXXXXXX.*)\*.{16}\*`).
+		ReplaceAllString(got, "$1*"+strings.Repeat(".", 16)+"*")
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	code, stdout, _ := b.run("--trace", "-", "recycle", "NOBODY")
-	if code != 1 || !strings.Contains(stdout, " L 200\nNOBODY    Image_Recycle: return code 200,") || strings.Contains(stdout, zvmtest.Password.Reveal()) {
+	if code != 1 || !strings.Contains(stdout, " L 200\nNOBODY    Image_Recycle: return code 200,") ||
+		strings.Contains(stdout, zvmtest.Password.Reveal()) {
 		t.Errorf("exit status %d, trace on standard output:\n%s", code, stdout)
 	}
 	if code, _, stderr := b.run("--trace", t.TempDir(), "check"); code != 2 || !strings.Contains(stderr, "--trace: ") {
@@ -430,8 +478,10 @@ func TestEvents(t *testing.T) {
 		args []string
 		want string
 	}{
-		{nil, `2013-12-31T14:38:18.000Z  CNODE1    logoff\n2013-12-31T14:38:18.000Z  CNODE1    logon\n2013-12-31T14:38:18.000Z  CNODE1    runnable\n`},
-		{[]string{"--json"}, `\{"time":"2013-12-31T14:38:18.000Z","guest":"CNODE1","event":"logoff","type":0\}\n(.*\n){2}`},
+		{nil, `2013-12-31T14:38:18.000Z  CNODE1    logoff\n2013-12-31T14:38:18.000Z  CNODE1    ` +
+			`logon\n2013-12-31T14:38:18.000Z  CNODE1    runnable\n`},
+		{[]string{"--json"},
+			`\{"time":"2013-12-31T14:38:18.000Z","guest":"CNODE1","event":"logoff","type":0\}\n(.*\n){2}`},
 	} {
 		t.Run(strings.Join(tc.args, " "), func(t *testing.T) {
 			t.Parallel()
@@ -491,7 +541,8 @@ func TestTimeout(t *testing.T) {
 		c.Faults = append(c.Faults, f)
 	}).login()
 	code, _, stderr := b.run("check", "--timeout", "1s")
-	want := "smapictl: " + b.endpoint + ": Check_Authentication: no complete answer: time limit passed: 1s; --timeout sets the limit\n"
+	want := "smapictl: " + b.endpoint +
+		": Check_Authentication: no complete answer: time limit passed: 1s; --timeout sets the limit\n"
 	if code != exitTransport || stderr != want {
 		t.Errorf("exit status %d, %q; want %q", code, stderr, want)
 	}

@@ -57,10 +57,12 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		Usage: summary,
 		UsageText: "smapid --listen tcp:127.0.0.1:44444 --guests CNODE1,CNODE2 --authorize CMANAGER:SECRET\n" +
 			"smapid --config FILE [option ...]\nsmapid ctl [--control PATH] COMMAND [argument ...]",
-		Flags: append(daemonFlags(&f), &cli.BoolFlag{Name: "quiet", Usage: "do not print the operator's log", Destination: &quiet}),
+		Flags: append(daemonFlags(&f),
+			&cli.BoolFlag{Name: "quiet", Usage: "do not print the operator's log", Destination: &quiet}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return exit.Errorf(exitUsage, "smapid: unexpected argument '%s'; see 'smapid --help'", c.Args().First())
+				return exit.Errorf(exitUsage, "smapid: unexpected argument '%s'; see 'smapid --help'",
+					c.Args().First())
 			}
 			takeDurations(c, &f)
 			return serve(c.Context, env, f, quiet)
@@ -97,18 +99,21 @@ func daemonFlags(f *smapid.Flags) []cli.Flag {
 	}
 	return []cli.Flag{
 		text(&f.Config, "config", "read the systems from the YAML `FILE`"),
-		list(&f.Listen, "listen", "serve SMAPI at `ENDPOINT`: tcp:HOST:PORT, tls:HOST:PORT, unix:PATH, vsock:PORT or iucv:PROGRAM, with the options ,member=NAME ,peer=USERID ,tls=FAULT; may be repeated"),
+		list(&f.Listen, "listen", "serve SMAPI at `ENDPOINT`: tcp:HOST:PORT, tls:HOST:PORT, unix:PATH, "+
+			"vsock:PORT or iucv:PROGRAM, with the options ,member=NAME ,peer=USERID ,tls=FAULT; may be repeated"),
 		text(&f.Guests, "guests", "`NAMES` of guests with commas between them, logged on; NAME=off is not"),
 		list(&f.Authorize, "authorize", "let `USER:PASSWORD` do everything; may be repeated"),
 		text(&f.AuthList, "authlist", "read the AUTHLIST of all members from `FILE`"),
 		text(&f.NameList, "namelist", "read the NAMELIST of all members from `FILE`"),
-		list(&f.Faults, "fault", "add a `FAULT`, such as function=Image_Deactivate,count=2,do=lost-answer; may be repeated"),
+		list(&f.Faults, "fault",
+			"add a `FAULT`, such as function=Image_Deactivate,count=2,do=lost-answer; may be repeated"),
 		list(&f.Switches, "switch", "set the switch `NAME[=VALUE]`; may be repeated"),
 		&cli.DurationFlag{Name: "logoff-delay", Usage: "a forced logoff takes `TIME` (1.5s)"},
 		&cli.DurationFlag{Name: "logoff-spread", Usage: "and a random part of up to `TIME` (0)"},
 		&cli.DurationFlag{Name: "logon-delay", Usage: "an activation takes `TIME` (500ms)"},
 		&cli.DurationFlag{Name: "answer-delay", Usage: "a request takes `TIME` (0)"},
-		text(&f.OnLogoff, "on-logoff", "run `COMMAND` when a guest is logged off, and report the logoff only when it is done"),
+		text(&f.OnLogoff, "on-logoff",
+			"run `COMMAND` when a guest is logged off, and report the logoff only when it is done"),
 		text(&f.OnLogon, "on-logon", "run `COMMAND` when a guest is activated"),
 		&cli.DurationFlag{Name: "hook-limit", Usage: "end such a command after `TIME` (30s)"},
 		text(&f.Control, "control", "answer 'smapid ctl' on the unix socket `PATH` (SMAPID_CONTROL)"),

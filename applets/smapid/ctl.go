@@ -41,11 +41,15 @@ type control struct {
 
 func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 	t := &control{ctx: ctx, env: env}
-	command := func(name, args, usage string, least, most int, f func(c *cli.Context) error, flags ...cli.Flag) *cli.Command {
-		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Flags: flags, OnUsageError: usageError, HideHelpCommand: true,
+	command := func(
+		name, args, usage string, least, most int, f func(c *cli.Context) error, flags ...cli.Flag,
+	) *cli.Command {
+		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Flags: flags, OnUsageError: usageError,
+			HideHelpCommand: true,
 			Action: func(c *cli.Context) error {
 				if n := c.NArg(); n < least || n > most {
-					return exit.Errorf(exitUsage, "smapid ctl %s: %d arguments; it is 'smapid ctl %s %s'", name, n, name, args)
+					return exit.Errorf(exitUsage, "smapid ctl %s: %d arguments; it is 'smapid ctl %s %s'",
+						name, n, name, args)
 				}
 				return t.failed(name, f(c))
 			}}
@@ -58,31 +62,40 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 		Name: "ctl", Usage: "look at a running simulator and change it", ArgsUsage: "COMMAND [argument ...]",
 		OnUsageError: usageError, HideHelpCommand: true,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "control", Usage: "the simulator's control socket `PATH` (SMAPID_CONTROL)", Destination: &t.path},
+			&cli.StringFlag{
+				Name: "control", Usage: "the simulator's control socket `PATH` (SMAPID_CONTROL)", Destination: &t.path,
+			},
 			&cli.BoolFlag{Name: "json", Usage: "print the simulator's answer as JSON", Destination: &t.json},
-			&cli.DurationFlag{Name: "patience", Usage: "wait up to `TIME` for the simulator to come up", Destination: &t.patience},
+			&cli.DurationFlag{
+				Name: "patience", Usage: "wait up to `TIME` for the simulator to come up", Destination: &t.patience,
+			},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return exit.Errorf(exitUsage, "smapid ctl: no command is called '%s'; see 'smapid ctl --help'", c.Args().First())
+				return exit.Errorf(exitUsage, "smapid ctl: no command is called '%s'; see 'smapid ctl --help'",
+					c.Args().First())
 			}
 			return cli.ShowSubcommandHelp(c)
 		},
 		Subcommands: []*cli.Command{
 			command("status", "", "show members, guests, endpoints and faults", 0, 0, t.status),
-			command("guest", "NAME [on|off]", "show a guest, or put it into a state at once, without hooks", 1, 2, func(c *cli.Context) error {
-				return t.guest(c, c.Args().Get(1), "")
-			}, system),
+			command("guest", "NAME [on|off]", "show a guest, or put it into a state at once, without hooks", 1, 2,
+				func(c *cli.Context) error {
+					return t.guest(c, c.Args().Get(1), "")
+				}, system),
 			command("logoff", "NAME", "force a guest off as an operator does", 1, 1, guest("logoff"), system),
 			command("logon", "NAME [MEMBER]", "log a guest on as an operator does", 1, 2, guest("logon"), system),
-			command("relocate", "NAME MEMBER", "move a guest to another member of its SSI cluster while it runs", 2, 2, guest("relocate"), system),
+			command("relocate", "NAME MEMBER", "move a guest to another member of its SSI cluster while it runs", 2, 2,
+				guest("relocate"), system),
 			command("die", "NAME", "end a guest as if by itself", 1, 1, guest("die"), system),
 			command("panic", "NAME", "report that the kernel of a guest has stopped", 1, 1, guest("panic"), system),
 			command("wait", "NAME STATE", "wait until a guest is OFF, STARTING, ON or STOPPING", 2, 2, t.wait, system,
 				&cli.DurationFlag{Name: "limit", Value: time.Minute, Usage: "give up after `TIME`"}),
-			command("member", "NAME STATE", "make a member "+strings.Join(zvmsim.MemberStates(), ", "), 2, 2, func(c *cli.Context) error {
-				return t.call("POST", "/v1/members/"+url.PathEscape(c.Args().First()), smapid.MemberRequest{State: c.Args().Get(1)}, nil)
-			}),
+			command("member", "NAME STATE", "make a member "+strings.Join(zvmsim.MemberStates(), ", "), 2, 2,
+				func(c *cli.Context) error {
+					return t.call("POST", "/v1/members/"+url.PathEscape(c.Args().First()),
+						smapid.MemberRequest{State: c.Args().Get(1)}, nil)
+				}),
 			command("authority", "MEMBER", "replace the AUTHLIST and NAMELIST of a member", 1, 1, t.authority,
 				&cli.StringFlag{Name: "authlist", Usage: "by the AUTHLIST in `FILE`; without it, the member has none"},
 				&cli.StringFlag{Name: "namelist", Usage: "and the NAMELIST in `FILE`"}),
@@ -92,19 +105,26 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 			}),
 			command("fault", "FAULT", "add a fault, and print its number", 1, 1, func(c *cli.Context) error {
 				var out zvmsim.FaultStatus
-				return t.show("POST", "/v1/faults", smapid.FaultRequest{Fault: c.Args().First()}, &out, func(w io.Writer) { fmt.Fprintln(w, out.ID) })
+				return t.show("POST", "/v1/faults", smapid.FaultRequest{Fault: c.Args().First()}, &out,
+					func(w io.Writer) { fmt.Fprintln(w, out.ID) })
 			}),
 			command("unfault", "[NUMBER]", "remove a fault, or all", 0, 1, func(c *cli.Context) error {
-				return t.call("DELETE", strings.TrimSuffix("/v1/faults/"+url.PathEscape(c.Args().First()), "/"), nil, nil)
+				return t.call("DELETE", strings.TrimSuffix("/v1/faults/"+url.PathEscape(c.Args().First()), "/"), nil,
+					nil)
 			}),
 			command("verbs", "", "list what a fault can do", 0, 0, func(*cli.Context) error { return t.verbs() }),
-			command("tls", "FAULT [ENDPOINT]", "give the TLS of an endpoint, or of all, a fault: "+strings.Join(smapid.TLSFaults(), ", "), 1, 2, func(c *cli.Context) error {
-				return t.call("POST", "/v1/tls", smapid.TLSRequest{Fault: c.Args().First(), Endpoint: c.Args().Get(1)}, nil)
+			command("tls", "FAULT [ENDPOINT]", "give the TLS of an endpoint, or of all, a fault: "+
+				strings.Join(smapid.TLSFaults(), ", "), 1, 2, func(c *cli.Context) error {
+				return t.call("POST", "/v1/tls", smapid.TLSRequest{Fault: c.Args().First(), Endpoint: c.Args().Get(1)},
+					nil)
 			}),
-			command("clock", "[advance TIME | rate FACTOR]", "show the clock, move it forward, or change its speed", 0, 2, t.clock),
+			command("clock", "[advance TIME | rate FACTOR]", "show the clock, move it forward, or change its speed",
+				0, 2, t.clock),
 			command("log", "", "show the operator's log", 0, 0, t.log,
 				&cli.BoolFlag{Name: "follow", Usage: "keep printing new lines until interrupted"}),
-			command("stop", "", "end the simulator", 0, 0, func(*cli.Context) error { return t.call("POST", "/v1/stop", nil, nil) }),
+			command("stop", "", "end the simulator", 0, 0, func(*cli.Context) error {
+				return t.call("POST", "/v1/stop", nil, nil)
+			}),
 		},
 	}
 }
@@ -122,7 +142,8 @@ func (t *control) failed(name string, err error) error {
 func (t *control) call(method, target string, in, out any) error {
 	path := cmp.Or(t.path, t.env.Getenv(controlVariable))
 	if path == "" {
-		return exit.Errorf(exitUsage, "smapid ctl: no control socket; give --control PATH as to the simulator, or set %s", controlVariable)
+		return exit.Errorf(exitUsage,
+			"smapid ctl: no control socket; give --control PATH as to the simulator, or set %s", controlVariable)
 	}
 	real := t.env.FS.Path(path)
 	client := &unixhttp.Client{Dial: func(ctx context.Context) (net.Conn, error) {
@@ -164,7 +185,8 @@ func (t *control) status(*cli.Context) error {
 		fmt.Fprintf(w, "time %s, rate %v, up %s\n\n", s.Time.Format("2006-01-02 15:04:05.000"), s.Rate, s.Up)
 		fmt.Fprintln(w, "MEMBER\tSYSTEM\tSTATE\tUSERS\tWORKERS\tAUTHLIST")
 		for _, m := range s.Members {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d of %d busy\t%d entries\n", m.Name, m.System, m.State, m.Users, m.Busy, m.Workers, m.Entries)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d of %d busy\t%d entries\n",
+				m.Name, m.System, m.State, m.Users, m.Busy, m.Workers, m.Entries)
 		}
 		fmt.Fprintln(w, "\nGUEST\tSTATE\tMEMBER\t")
 		for _, g := range s.Guests {

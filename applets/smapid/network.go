@@ -15,7 +15,9 @@ import (
 type network struct{}
 
 // Listen opens an endpoint, with what is to be wrong with its TLS.
-func (network) Listen(ctx context.Context, endpoint string, cert smapid.Certificate, fault smapid.TLSFault) (net.Listener, string, []byte, error) {
+func (network) Listen(
+	ctx context.Context, endpoint string, cert smapid.Certificate, fault smapid.TLSFault,
+) (net.Listener, string, []byte, error) {
 	e, err := transport.ParseListen(endpoint, transport.Defaults{Port: smapi.Port, Program: smapi.Program})
 	if err != nil {
 		return nil, "", nil, err

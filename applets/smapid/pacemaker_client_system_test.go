@@ -57,7 +57,8 @@ func TestPacemaker(t *testing.T) {
 		if out := stonith(t, 0, "-l", "CNODE1"); !strings.Contains(out, mode.name) {
 			t.Errorf("%s: nobody can fence CNODE1:\n%s", mode.name, out)
 		}
-		if out := stonith(t, 0, "-s", mode.name); !strings.Contains(out, "CNODE1") || !strings.Contains(out, "CNODE2") {
+		if out := stonith(t, 0, "-s",
+			mode.name); !strings.Contains(out, "CNODE1") || !strings.Contains(out, "CNODE2") {
 			t.Errorf("%s: targets:\n%s", mode.name, out)
 		}
 		stonith(t, 0, "-Q", mode.name)
@@ -65,7 +66,8 @@ func TestPacemaker(t *testing.T) {
 			option string
 			power  smapi.Power
 		}{
-			{"-F", smapi.PowerOff}, {"-U", smapi.PowerOn}, {"-B", smapi.PowerOn}, {"-F", smapi.PowerOff}, {"-B", smapi.PowerOn},
+			{"-F", smapi.PowerOff}, {"-U", smapi.PowerOn}, {"-B", smapi.PowerOn}, {"-F", smapi.PowerOff},
+			{"-B", smapi.PowerOn},
 		} {
 			stonith(t, 0, step.option, "CNODE1", "-t", "30")
 			if p := s.power(t, "CNODE1"); p != step.power {
@@ -96,7 +98,8 @@ func TestPacemaker(t *testing.T) {
 	stonith(t, 0, "-D", "wrong")
 
 	t.Log("a first attempt that fails, and the second one that Pacemaker makes")
-	bad := append([]string{"-a", "fence_zvmip", "-o", "disable_ssl=1", "-o", "ipport=" + port(faulty.tcp), "-o", "pcmk_host_list=CNODE1 CNODE2"}, login...)
+	bad := append([]string{"-a", "fence_zvmip", "-o", "disable_ssl=1", "-o", "ipport=" + port(faulty.tcp), "-o",
+		"pcmk_host_list=CNODE1 CNODE2"}, login...)
 	stonith(t, 0, append([]string{"-R", "faulty"}, bad...)...)
 	stonith(t, 0, "-F", "CNODE1", "-t", "30")
 	if p := faulty.power(t, "CNODE1"); p != smapi.PowerOff {

@@ -115,7 +115,8 @@ func TestAgents_Agree(t *testing.T) {
 		args  []string
 	}{
 		{name: "reboot is the default", stdin: conn + auth + "plug=CNODE1\n"},
-		{name: "the lines of fenced", stdin: conn + "port=CNODE1\nnodename=CNODE1\nagent=fence_zvmip\nipaddr=127.0.0.1\nlogin=CMANAGER\npasswd=SECRET\n"},
+		{name: "the lines of fenced", stdin: conn +
+			"port=CNODE1\nnodename=CNODE1\nagent=fence_zvmip\nipaddr=127.0.0.1\nlogin=CMANAGER\npasswd=SECRET\n"},
 		{name: "the lines of dlm_controld", stdin: conn + auth + "plug=CNODE1\nnode=1\nfail_time=1388518718\n"},
 		{name: "the lines of Pacemaker", stdin: "nodename=nodeA\n" + conn + auth + "action=off\nplug=CNODE1\n"},
 		{name: "status off", stdin: conn + auth + "plug=CNODE1\naction=status\n"},
@@ -127,7 +128,8 @@ func TestAgents_Agree(t *testing.T) {
 		{name: "the last of two wins", stdin: conn + auth + "plug=CNODE9\nport=CNODE1\naction=on\naction=status\n"},
 		{name: "a lower-case value of action", stdin: conn + auth + "plug=CNODE1\naction=STATUS\n"},
 		{name: "method cycle reboots", stdin: conn + auth + "plug=CNODE1\nmethod=cycle\n"},
-		{name: "a password script", stdin: conn + "username=CMANAGER\npassword=WRONG\npassword_script=echo SECRET\nplug=CNODE1\naction=status\n"},
+		{name: "a password script", stdin: conn +
+			"username=CMANAGER\npassword=WRONG\npassword_script=echo SECRET\nplug=CNODE1\naction=status\n"},
 		{name: "monitor", stdin: conn + auth + "action=monitor\n"},
 		{name: "validate-all", stdin: conn + auth + "action=validate-all\nplug=node1\nnodename=node1\n"},
 		{name: "list-status of one guest that is on", stdin: conn + auth + "action=status\nplug=CNODE2\n"},
@@ -152,7 +154,8 @@ func TestAgents_Agree(t *testing.T) {
 		left := s.power(t, "CNODE1")
 		if before != left {
 			undo := map[smapi.Power]string{smapi.PowerOn: "on", smapi.PowerOff: "off"}[before]
-			if r := runAgent(t, applet(t, "fence_zvmip"), conn+auth+"plug=CNODE1\naction="+undo+"\n", nil); r.Status != 0 {
+			if r := runAgent(t, applet(t, "fence_zvmip"), conn+auth+"plug=CNODE1\naction="+undo+"\n",
+				nil); r.Status != 0 {
 				t.Fatalf("%s: cannot undo: %+v", step.name, r)
 			}
 		}

@@ -87,7 +87,9 @@ func (s *Status) members(b *strings.Builder, v View) {
 }
 
 func (s *Status) sortedNodes(only string) []Node {
-	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n Node) bool { return n.Estranged && !n.Online || only != "" && n.Name != only })
+	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n Node) bool {
+		return n.Estranged && !n.Online || only != "" && n.Name != only
+	})
 	slices.SortStableFunc(nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	return nodes
 }
@@ -212,8 +214,10 @@ func (s *Status) XML(v View) string {
 	if v.Service == "" {
 		line(`  <nodes>`)
 		for _, n := range s.sortedNodes(v.Member) {
-			line(`    <node name="%s" state="%d" local="%d" estranged="%d" rgmanager="%d" rgmanager_master="%d" qdisk="%d" nodeid="0x%08x"/>`,
-				attr(n.Name), bit(n.Online), bit(n.Local), bit(n.Estranged), bit(n.RGManager), bit(n.Master), bit(n.QDisk), n.ID)
+			line(`    <node name="%s" state="%d" local="%d" estranged="%d" rgmanager="%d" rgmanager_master="%d" `+
+				`qdisk="%d" nodeid="0x%08x"/>`,
+				attr(n.Name), bit(n.Online), bit(n.Local), bit(n.Estranged), bit(n.RGManager), bit(n.Master),
+				bit(n.QDisk), n.ID)
 		}
 		line(`  </nodes>`)
 	}
@@ -227,7 +231,8 @@ func (s *Status) XML(v View) string {
 			if g.Wait.For != "" {
 				reason += fmt.Sprintf(` waits_for="%s" waits_on="%s"`, attr(string(g.Wait.For)), attr(g.Wait.On))
 			}
-			line(`    <group name="%s" state="%d" state_str="%s" flags="%d" flags_str="%s" owner="%s" last_owner="%s" restarts="%d" last_transition="%d" last_transition_str="%s"%s/>`,
+			line(`    <group name="%s" state="%d" state_str="%s" flags="%d" flags_str="%s" owner="%s" `+
+				`last_owner="%s" restarts="%d" last_transition="%d" last_transition_str="%s"%s/>`,
 				attr(g.Name), g.State, g.State.String(), g.Flags, strings.Join(g.Flags.Names(), " "),
 				attr(s.NodeName(g.Owner)), attr(s.NodeName(g.LastOwner)), g.Restarts, t.Unix(), v.time(t), reason)
 		}

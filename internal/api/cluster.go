@@ -11,13 +11,18 @@ import (
 // of the configuration merged with those of the engine. Without a
 // configuration all nodes count as configured.
 func FromCluster(s cluster.Status, cfg *config.Config) *Status {
-	out := &Status{Cluster: s.Cluster, Generation: s.Ring.Seq, Quorate: s.Quorate, Quorum: s.Needed, Local: uint32(s.Local)}
+	out := &Status{
+		Cluster: s.Cluster, Generation: s.Ring.Seq, Quorate: s.Quorate, Quorum: s.Needed, Local: uint32(s.Local),
+	}
 	if out.Cluster == "" && cfg != nil {
 		out.Cluster = cfg.Name
 	}
 	out.ID = config.RunningID(out.Cluster, cfg)
 	for _, n := range s.Nodes {
-		x := Node{ID: uint32(n.ID), Name: n.Name, Online: n.State == cluster.NodeMember, Local: n.ID == s.Local, Votes: n.Votes}
+		x := Node{
+			ID: uint32(n.ID), Name: n.Name, Online: n.State == cluster.NodeMember, Local: n.ID == s.Local,
+			Votes: n.Votes,
+		}
 		if cfg != nil {
 			if c := cfg.NodeByID(int(n.ID)); c != nil {
 				x.Name = c.Name
@@ -35,7 +40,8 @@ func FromCluster(s cluster.Status, cfg *config.Config) *Status {
 		}
 	}
 	if s.DeviceName != "" {
-		out.Nodes = append(out.Nodes, Node{Name: s.DeviceName, Online: s.DeviceVotes > 0, QDisk: true, Votes: s.DeviceVotes})
+		out.Nodes = append(out.Nodes,
+			Node{Name: s.DeviceName, Online: s.DeviceVotes > 0, QDisk: true, Votes: s.DeviceVotes})
 	}
 	return out
 }

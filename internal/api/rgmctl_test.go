@@ -28,8 +28,10 @@ func example() *Status {
 			{Name: "service:iced", State: executor.Started, Owner: 1, Flags: executor.Frozen, Transition: at},
 			{Name: "service:both", State: executor.Stopped, Flags: executor.Frozen | executor.Partial},
 			{Name: "service:again", State: executor.Recover, LastOwner: 1, Restarts: 2, Transition: at},
-			{Name: "service:lost", State: executor.Failed, LastOwner: 9, Transition: at, Reason: `lnxb: [fs] <no> "device"`},
-			{Name: "vm:a-guest-whose-name-is-longer-than-its-column", State: executor.Migrating, Owner: 1, Transition: at},
+			{Name: "service:lost", State: executor.Failed, LastOwner: 9, Transition: at,
+				Reason: `lnxb: [fs] <no> "device"`},
+			{Name: "vm:a-guest-whose-name-is-longer-than-its-column", State: executor.Migrating, Owner: 1,
+				Transition: at},
 		},
 	}
 }
@@ -42,7 +44,8 @@ func TestClustat_Layouts(t *testing.T) {
 	inquorate.Quorate, inquorate.Services = false, nil
 	central := example()
 	central.Nodes[1].Master = true
-	central.Nodes = append(central.Nodes, Node{ID: 5, Name: "lnxe", Online: true, RGManager: true, Worker: true}, Node{ID: 0, Name: "/dev/dasdq1", Online: true, QDisk: true})
+	central.Nodes = append(central.Nodes, Node{ID: 5, Name: "lnxe", Online: true, RGManager: true, Worker: true},
+		Node{ID: 0, Name: "/dev/dasdq1", Online: true, QDisk: true})
 	for _, tc := range []struct {
 		name string
 		s    *Status
@@ -110,7 +113,8 @@ func TestClustat_Columns(t *testing.T) {
 func TestClustat_XMLNames(t *testing.T) {
 	t.Parallel()
 	const odd = "service:a \"<&'>\n\t\ré"
-	text := (&Status{Nodes: []Node{{ID: 1, Name: odd}}, Services: []Service{{Name: odd, State: executor.Started, Owner: 1}}}).XML(View{})
+	text := (&Status{Nodes: []Node{{ID: 1, Name: odd}},
+		Services: []Service{{Name: odd, State: executor.Started, Owner: 1}}}).XML(View{})
 	var got struct {
 		Nodes []struct {
 			Name string `xml:"name,attr"`
@@ -123,7 +127,8 @@ func TestClustat_XMLNames(t *testing.T) {
 	if err := xml.Unmarshal([]byte(text), &got); err != nil || len(got.Nodes) != 1 || len(got.Groups) != 1 {
 		t.Fatalf("%v:\n%s", err, text)
 	}
-	if diff := cmp.Diff([]string{odd, odd, odd}, []string{got.Nodes[0].Name, got.Groups[0].Name, got.Groups[0].Owner}); diff != "" {
+	if diff := cmp.Diff([]string{odd, odd, odd},
+		[]string{got.Nodes[0].Name, got.Groups[0].Name, got.Groups[0].Owner}); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }
@@ -135,7 +140,8 @@ func TestClosest(t *testing.T) {
 		in   string
 		want []string
 	}{
-		{"zzz", nil}, {"lnx", []string{"lnxa", "lnxb"}}, {"lnxa.example.org", []string{"lnxa"}}, {"o", []string{"other"}},
+		{"zzz", nil}, {"lnx", []string{"lnxa", "lnxb"}}, {"lnxa.example.org", []string{"lnxa"}},
+		{"o", []string{"other"}},
 	} {
 		if diff := cmp.Diff(tc.want, s.Closest(tc.in)); diff != "" {
 			t.Errorf("%s: (-want +got)\n%s", tc.in, diff)

@@ -11,15 +11,22 @@ import (
 )
 
 func decision() Decision {
-	return Decision{Serial: 7, Service: "service:web", Time: time.Unix(1270000000, 0), Cause: "node CNODE1 is off", Why: "best of the domain d",
+	return Decision{Serial: 7, Service: "service:web", Time: time.Unix(1270000000, 0), Cause: "node CNODE1 is off",
+		Why:  "best of the domain d",
 		From: "stopped", To: "starting", Node: "CNODE2", Candidates: []Candidate{
-			{Node: "CNODE1", Verdict: "rgmanager is not running there"}, {Node: "CNODE2", Score: 3, Running: 2, Verdict: "chosen"}}}
+			{Node: "CNODE1", Verdict: "rgmanager is not running there"},
+			{Node: "CNODE2", Score: 3, Running: 2, Verdict: "chosen"}}}
 }
 
 func TestWhy_Text(t *testing.T) {
 	t.Parallel()
-	w := Why{Service: Service{Name: "service:web", State: executor.Started, Owner: 2, OwnerName: "CNODE2", Restarts: 2, Flags: executor.Frozen, Transition: time.Unix(1270000001, 0)},
-		Decisions: []Decision{decision(), {Time: time.UnixMilli(1270000002034), Cause: "request", Why: "asked to freeze", From: "started", To: "started"}}}
+	w := Why{Service: Service{
+		Name: "service:web", State: executor.Started, Owner: 2, OwnerName: "CNODE2", Restarts: 2,
+		Flags: executor.Frozen, Transition: time.Unix(1270000001, 0),
+	},
+		Decisions: []Decision{decision(),
+			{Time: time.UnixMilli(1270000002034), Cause: "request", Why: "asked to freeze", From: "started",
+				To: "started"}}}
 	want := `service:web is started on CNODE2 (frozen) since 2010-03-31 01:46:41, after 2 restarts in a row.
 
 2010-03-31 01:46:40  node CNODE1 is off
@@ -47,7 +54,8 @@ func TestWhy_Text(t *testing.T) {
 		t.Errorf("without quorum: %s", got)
 	}
 	w = Why{Service: Service{Name: "service:x", State: executor.Stopped}}
-	if diff := cmp.Diff("service:x is stopped.\n\nNo decision about it is left in the history.\n", w.Text(time.UTC)); diff != "" {
+	if diff := cmp.Diff("service:x is stopped.\n\nNo decision about it is left in the history.\n",
+		w.Text(time.UTC)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }

@@ -57,9 +57,11 @@ func (u *Unavailable) Error() string {
 		return `the cluster engine is not running on this node; ` +
 			`run "systemctl start haobox-cluster.target", or "cman_tool join" for corosync alone`
 	case Denied:
-		return "the cluster engine refuses this user; run the command as root, or name the user in uidgid of its configuration"
+		return "the cluster engine refuses this user; " +
+			"run the command as root, or name the user in uidgid of its configuration"
 	case Silent:
-		return "the cluster engine does not answer; it may be suspended, so the cluster's state is unknown: check its process and its log"
+		return "the cluster engine does not answer; it may be suspended, so the cluster's state is unknown: " +
+			"check its process and its log"
 	case Gone:
 		return "the cluster engine exited during the request; this node is no longer a member: its log says why"
 	}

@@ -23,7 +23,8 @@ func TestUnavailable(t *testing.T) {
 		{errors.New("odd"), cluster.Fault, "ask the cluster engine: odd"},
 	} {
 		u := cluster.NewUnavailable(tc.err)
-		if u.Why != tc.why || !strings.Contains(u.Error(), tc.text) || strings.Contains(u.Error(), "\n") || !errors.Is(u, tc.err) {
+		if u.Why != tc.why || !strings.Contains(u.Error(), tc.text) || strings.Contains(u.Error(), "\n") ||
+			!errors.Is(u, tc.err) {
 			t.Errorf("%v: %v, %q", tc.err, u.Why, u)
 		}
 	}

@@ -27,13 +27,17 @@ type Assembler struct {
 
 // Change takes a change of the group.
 func (a *Assembler) Change(c GroupChange) []Event {
-	v := View{Group: a.Group, Ring: a.ring, Members: slices.Clone(c.Members), Joined: slices.Clone(c.Joined), Left: slices.Clone(c.Left)}
+	v := View{
+		Group: a.Group, Ring: a.ring, Members: slices.Clone(c.Members), Joined: slices.Clone(c.Joined),
+		Left: slices.Clone(c.Left),
+	}
 	slices.SortFunc(v.Members, Member.Compare)
 	for _, list := range [][]Change{v.Joined, v.Left} {
 		slices.SortFunc(list, func(a, b Change) int { return a.Compare(b.Member) })
 	}
 	ringChange := func(x Change) bool { return x.Reason == Failed || x.Reason == Merged }
-	if len(a.held) > 0 || a.ring == (RingID{}) || slices.ContainsFunc(v.Joined, ringChange) || slices.ContainsFunc(v.Left, ringChange) {
+	if len(a.held) > 0 || a.ring == (RingID{}) || slices.ContainsFunc(v.Joined, ringChange) ||
+		slices.ContainsFunc(v.Left, ringChange) {
 		a.held = append(a.held, v)
 		return nil
 	}

@@ -10,7 +10,8 @@ import (
 // All nodes must agree on which member is the lowest.
 func TestMember_Compare(t *testing.T) {
 	t.Parallel()
-	sorted := []cluster.Member{{Node: 1, Instance: 5}, {Node: 1, Instance: 1 << 31}, {Node: 2, Instance: 1}, {Node: 3, Instance: 1}}
+	sorted := []cluster.Member{{Node: 1, Instance: 5}, {Node: 1, Instance: 1 << 31}, {Node: 2, Instance: 1},
+		{Node: 3, Instance: 1}}
 	for i, a := range sorted {
 		for j, b := range sorted {
 			if got := a.Compare(b); cmp.Compare(got, 0) != cmp.Compare(i, j) {
@@ -22,7 +23,9 @@ func TestMember_Compare(t *testing.T) {
 
 func TestStatus_Node(t *testing.T) {
 	t.Parallel()
-	s := cluster.Status{Nodes: []cluster.NodeStatus{{Node: cluster.Node{ID: 1, Name: "a"}}, {Node: cluster.Node{ID: 3, Name: "c"}}}}
+	s := cluster.Status{
+		Nodes: []cluster.NodeStatus{{Node: cluster.Node{ID: 1, Name: "a"}}, {Node: cluster.Node{ID: 3, Name: "c"}}},
+	}
 	for id, want := range []string{"", "a", "", "c"} {
 		if n, ok := s.Node(cluster.NodeID(id)); n.Name != want || ok != (want != "") {
 			t.Errorf("node %d: %+v, %v", id, n, ok)

@@ -188,7 +188,8 @@ func (r *Replica) last() era {
 // after a failure.
 func (r *Replica) begin(failure bool) {
 	last, e := r.last(), era{seq: r.view.Ring.Seq, sum: fnvStart}
-	for _, x := range []uint64{last.seq, last.sum, e.seq, uint64(r.view.Members[0].Node), uint64(r.view.Members[0].Instance)} {
+	for _, x := range []uint64{last.seq, last.sum, e.seq, uint64(r.view.Members[0].Node),
+		uint64(r.view.Members[0].Instance)} {
 		e.sum = fnv(e.sum, x)
 	}
 	if failure {
@@ -352,9 +353,11 @@ func (r *Replica) command(ev Message) {
 func (r *Replica) agree() {
 	r.choose()
 	best := r.bestHistory()
-	mine := r.self == best.low || best.rank == current && r.rank == current && r.last() == best.last && r.speaks(r.self)
+	mine := r.self == best.low || best.rank == current && r.rank == current && r.last() == best.last &&
+		r.speaks(r.self)
 	r.round, r.donor = nil, best.low
-	r.transfer = best.rank != current && len(r.view.Members) > 1 || best.rank == current && best.count < len(r.view.Members)
+	r.transfer = best.rank != current && len(r.view.Members) > 1 ||
+		best.rank == current && best.count < len(r.view.Members)
 	if !mine {
 		r.current, r.waiting = false, r.speaks(r.self)
 		if r.rank == current {
@@ -399,7 +402,8 @@ func (r *Replica) bestHistory() (best candidate) {
 				}
 			}
 		}
-		if best.count == 0 || cmp.Or(cmp.Compare(c.rank, best.rank), cmp.Compare(c.quorate, best.quorate), c.count-best.count) > 0 {
+		if best.count == 0 ||
+			cmp.Or(cmp.Compare(c.rank, best.rank), cmp.Compare(c.quorate, best.quorate), c.count-best.count) > 0 {
 			best = c
 		}
 	}
@@ -446,7 +450,8 @@ func (r *Replica) restore(b []byte) error {
 	since := make(map[Member]uint64, n)
 	for i := range int(n) {
 		e := b[16*i:]
-		since[Member{NodeID(binary.BigEndian.Uint32(e)), binary.BigEndian.Uint32(e[4:])}] = binary.BigEndian.Uint64(e[8:])
+		since[Member{NodeID(binary.BigEndian.Uint32(e)), binary.BigEndian.Uint32(e[4:])}] = binary.BigEndian.Uint64(
+			e[8:])
 	}
 	r.first, r.chain, r.since = first, chain, since
 	replaced := r.rank == void

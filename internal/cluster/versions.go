@@ -197,7 +197,8 @@ func (r *Replica) speaks(m Member) bool {
 
 // comparable: all members have the same state, or should have, and can say so.
 func (r *Replica) comparable() bool {
-	return r.current && r.vm != nil && len(r.agreed.Silent) == 0 && !slices.ContainsFunc(r.view.Members, func(m Member) bool { return !r.speaks(m) })
+	return r.current && r.vm != nil && len(r.agreed.Silent) == 0 &&
+		!slices.ContainsFunc(r.view.Members, func(m Member) bool { return !r.speaks(m) })
 }
 
 // Compare returns the message that makes all members compare their states, or

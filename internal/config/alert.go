@@ -54,7 +54,8 @@ const (
 )
 
 var eventKinds = []EventKind{NodeJoined, NodeLeft, NodeLost, FenceSucceeded, FenceFailed, QuorumLost, QuorumRegained,
-	ServiceStarted, ServiceStopped, ServiceRecovering, ServiceFailed, ClusterDisarmed, ClusterArmed, ProblemBegan, ProblemEnded}
+	ServiceStarted, ServiceStopped, ServiceRecovering, ServiceFailed, ClusterDisarmed, ClusterArmed,
+	ProblemBegan, ProblemEnded}
 
 // Alerts returns the alerts in the order of the file.
 func (c *Config) Alerts() (all []Alert) {
@@ -63,10 +64,11 @@ func (c *Config) Alerts() (all []Alert) {
 		for _, h := range e.ChildrenNamed("header") {
 			headers = append(headers, Arg{h.Get("name"), h.Get("value")})
 		}
-		all = append(all, Alert{Elem: e, Name: e.Get("name"), Program: e.Get("program"), URL: e.Get("url"), CA: e.Get("ssl_ca"),
-			Key: e.Get("secret"), Headers: headers,
-			Events:  strings.Fields(strings.ReplaceAll(e.Get("events"), ",", " ")),
-			Timeout: time.Duration(max(reader{e}.num("timeout", defaultAlertTimeout), 1)) * time.Second})
+		all = append(all,
+			Alert{Elem: e, Name: e.Get("name"), Program: e.Get("program"), URL: e.Get("url"), CA: e.Get("ssl_ca"),
+				Key: e.Get("secret"), Headers: headers,
+				Events:  strings.Fields(strings.ReplaceAll(e.Get("events"), ",", " ")),
+				Timeout: time.Duration(max(reader{e}.num("timeout", defaultAlertTimeout), 1)) * time.Second})
 	}
 	return all
 }
@@ -116,7 +118,8 @@ func (v *validator) alerts(c *Config) {
 }
 
 func (v *validator) header(h *xmldoc.Element) {
-	ours := []string{"host", "content-length", "transfer-encoding", "connection", "webhook-id", "webhook-timestamp", "webhook-signature"}
+	ours := []string{"host", "content-length", "transfer-encoding", "connection", "webhook-id", "webhook-timestamp",
+		"webhook-signature"}
 	switch name := strings.ToLower(h.Get("name")); {
 	case strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-_.") != "":
 		v.err(h, "name", "the name of a header has only letters, digits and hyphens")

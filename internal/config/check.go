@@ -56,7 +56,8 @@ func (v *validator) controls(e *xmldoc.Element) {
 		}
 		switch e.Name {
 		case "clusternode", "fencedevice", "device":
-			v.add(Contradiction, e, a.Name, "a line break or another control character: a fence agent would read what follows as a further argument", "text in one line", a.Value)
+			v.add(Contradiction, e, a.Name, "a line break or another control character: "+
+				"a fence agent would read what follows as a further argument", "text in one line", a.Value)
 		default:
 			v.add(Warning, e, a.Name, "a line break or another control character", "", a.Value)
 		}
@@ -101,16 +102,19 @@ func (v *validator) nodes(c *Config) {
 	}
 	for _, n := range c.Nodes {
 		if strings.Contains(n.Name, " ") {
-			v.err(n.Elem, "name", "a node name is that of a host, without blanks: %q has no address, and no node could join", clip(n.Name))
+			v.err(n.Elem, "name", "a node name is that of a host, without blanks: "+
+				"%q has no address, and no node could join", clip(n.Name))
 		}
 		if first := c.Nodes[0]; links(n) != links(first) {
-			v.err(n.Elem, "", "every node needs the same number of altname elements: %s has %d, %s has %d", first.Name, links(first)-1, n.Name, links(n)-1)
+			v.err(n.Elem, "", "every node needs the same number of altname elements: %s has %d, %s has %d",
+				first.Name, links(first)-1, n.Name, links(n)-1)
 		}
 		if a := n.AltName; a != nil && a.Name == n.Name {
 			v.err(a.Elem, "name", "the second ring has the name of the first")
 		}
 		if all := n.Elem.ChildrenNamed("altname"); len(all) > maxAltNames {
-			v.err(all[maxAltNames], "", "node %s has %d altname elements: with its own name there are at most %d links", n.Name, len(all), maxAltNames+1)
+			v.err(all[maxAltNames], "", "node %s has %d altname elements: "+
+				"with its own name there are at most %d links", n.Name, len(all), maxAltNames+1)
 		}
 	}
 }
@@ -124,18 +128,25 @@ func (v *validator) votes(c *Config) {
 		v.twoNode(c, cman)
 	}
 	if len(c.Nodes) == 2 && !c.Cman.TwoNode && c.Quorumd == nil {
-		v.warn(c.Doc.Root, "", "two nodes without two_node and without a quorum disk: when one fails the other loses quorum and everything stops")
+		v.warn(c.Doc.Root, "", "two nodes without two_node and without a quorum disk: "+
+			"when one fails the other loses quorum and everything stops")
 	}
 	all := c.NodeVotes() + c.DeviceVotes()
 	switch want := c.Cman.ExpectedVotes; {
 	case c.Cman.TwoNode || want == 0:
 	case want > all:
-		v.warn(cman, "expected_votes", "expected_votes is %d, but all nodes and the quorum disk have %d votes together: it is never reached, and quorum is %d", want, all, c.Quorum(all))
+		v.warn(cman, "expected_votes",
+			"expected_votes is %d, but all nodes and the quorum disk have %d votes together: "+
+				"it is never reached, and quorum is %d", want, all, c.Quorum(all))
 	case want < all:
-		v.warn(cman, "expected_votes", "expected_votes is %d, but all nodes and the quorum disk have %d votes together: parts of the cluster could each have quorum for themselves", want, all)
+		v.warn(cman, "expected_votes",
+			"expected_votes is %d, but all nodes and the quorum disk have %d votes together: "+
+				"parts of the cluster could each have quorum for themselves", want, all)
 	}
 	if c.Cman.ExpectedVotes == 0 && c.DeviceVotes() > 0 && !c.Cman.TwoNode {
-		v.warn(c.Quorumd.Elem, "", "expected_votes is not set: it counts the nodes alone (%d), without the %d votes of the quorum disk", c.NodeVotes(), c.DeviceVotes())
+		v.warn(c.Quorumd.Elem, "",
+			"expected_votes is not set: it counts the nodes alone (%d), without the %d votes of the quorum disk",
+			c.NodeVotes(), c.DeviceVotes())
 	}
 }
 
@@ -149,7 +160,8 @@ func (v *validator) twoNode(c *Config, cman *xmldoc.Element) {
 		}
 	}
 	if c.Quorumd != nil {
-		v.err(cman, "two_node", "two_node is set together with a quorum disk: with it one vote is quorum whatever the disk says; remove it and set expected_votes to %d",
+		v.err(cman, "two_node", "two_node is set together with a quorum disk: "+
+			"with it one vote is quorum whatever the disk says; remove it and set expected_votes to %d",
 			c.NodeVotes()+c.DeviceVotes())
 	}
 	if c.Cman.ExpectedVotes > 1 {
@@ -171,7 +183,9 @@ func (v *validator) quorumDisk(c *Config) {
 	if q.VotesAuto {
 		for _, n := range c.Nodes {
 			if n.Votes != 1 {
-				v.err(n.Elem, "votes", "the node has %d votes, so the votes of the quorum disk cannot be determined: set votes of quorumd, or one vote for every node", n.Votes)
+				v.err(n.Elem, "votes",
+					"the node has %d votes, so the votes of the quorum disk cannot be determined: "+
+						"set votes of quorumd, or one vote for every node", n.Votes)
 			}
 		}
 	}
@@ -187,7 +201,8 @@ func (v *validator) quorumDisk(c *Config) {
 	}
 	total = max(total, 1)
 	if q.MinScore > total {
-		v.warn(q.Elem, "min_score", "a score of %d is never reached: all heuristics together give %d", q.MinScore, total)
+		v.warn(q.Elem, "min_score", "a score of %d is never reached: all heuristics together give %d",
+			q.MinScore, total)
 	}
 	if (reader{q.Elem}).flag("master_wins", false) && !q.MasterWins {
 		v.warn(q.Elem, "master_wins", "master_wins has no effect with heuristics or more than two nodes")
@@ -197,15 +212,19 @@ func (v *validator) quorumDisk(c *Config) {
 func (v *validator) quorumDiskTimes(c *Config) {
 	q := c.Quorumd
 	if c.Totem.TokenSet && c.Totem.Token < minQdiskToken {
-		v.warn(c.Doc.Root.Child("totem"), "token", "a token of %d ms is too short for a quorum disk: qdiskd refuses less than %d ms",
+		v.warn(c.Doc.Root.Child("totem"), "token",
+			"a token of %d ms is too short for a quorum disk: qdiskd refuses less than %d ms",
 			c.Totem.Token.Milliseconds(), minQdiskToken.Milliseconds())
 	}
 	if r := q.MasterRecovery(); r >= c.Totem.Token {
-		v.warn(q.Elem, "", "the quorum disk is too slow for the token: interval x (tko + master_wait + upgrade_wait) is %d ms, the token %d ms; set the token to at least %d ms",
+		v.warn(q.Elem, "", "the quorum disk is too slow for the token: "+
+			"interval x (tko + master_wait + upgrade_wait) is %d ms, the token %d ms; set the token to at least %d ms",
 			r.Milliseconds(), c.Totem.Token.Milliseconds(), (r + q.Interval).Milliseconds())
 	}
-	if cman, cycle := c.Doc.Root.Child("cman"), q.Interval*time.Duration(q.TKO); cman.Has("quorum_dev_poll") && c.Cman.QuorumDevPoll < cycle {
-		v.warn(cman, "quorum_dev_poll", "%d ms are too short: qdiskd refuses less than interval x tko, which is %d ms", c.Cman.QuorumDevPoll.Milliseconds(), cycle.Milliseconds())
+	if cman, cycle := c.Doc.Root.Child("cman"),
+		q.Interval*time.Duration(q.TKO); cman.Has("quorum_dev_poll") && c.Cman.QuorumDevPoll < cycle {
+		v.warn(cman, "quorum_dev_poll", "%d ms are too short: qdiskd refuses less than interval x tko, which is %d ms",
+			c.Cman.QuorumDevPoll.Milliseconds(), cycle.Milliseconds())
 	}
 	if q.TKO < minTKO {
 		v.warn(q.Elem, "tko", "a tko of %d is too low: a short delay of the disk evicts a node", q.TKO)
@@ -219,7 +238,8 @@ func (v *validator) watchdog(c *Config) {
 		v.err(q.Elem, "watchdog_timeout", "a timeout of %v would reset healthy nodes: qdiskd refuses less than %v",
 			q.WatchdogTimeout, least)
 	case q.WatchdogTimeout < ring:
-		v.warn(q.Elem, "watchdog_timeout", "a new membership takes up to %v: without the disk, all nodes may be reset meanwhile", ring)
+		v.warn(q.Elem, "watchdog_timeout",
+			"a new membership takes up to %v: without the disk, all nodes may be reset meanwhile", ring)
 	}
 	switch {
 	case q.Watchdog == "" && q.Elem.Has("watchdog_timeout"):
@@ -228,7 +248,8 @@ func (v *validator) watchdog(c *Config) {
 	case !strings.HasPrefix(q.Watchdog, "/dev/"):
 		v.err(q.Elem, "watchdog", "%q is not the path of a device, such as /dev/watchdog", q.Watchdog)
 	case q.MaxErrorCycles > 0:
-		v.warn(q.Elem, "max_error_cycles", "max_error_cycles has no effect with a watchdog: qdiskd must keep running to feed it")
+		v.warn(q.Elem, "max_error_cycles",
+			"max_error_cycles has no effect with a watchdog: qdiskd must keep running to feed it")
 	}
 }
 
@@ -248,7 +269,8 @@ func (v *validator) network(c *Config) {
 		case err != nil:
 			v.add(Contradiction, e, "addr", "not an IP address", "a multicast address", e.Get("addr"))
 		case !a.IsMulticast() && a != netip.AddrFrom4([4]byte{255, 255, 255, 255}):
-			v.add(Contradiction, e, "addr", "not a multicast address", "224.0.0.0 to 239.255.255.255, or ff00::/8", e.Get("addr"))
+			v.add(Contradiction, e, "addr", "not a multicast address", "224.0.0.0 to 239.255.255.255, or ff00::/8",
+				e.Get("addr"))
 		default:
 			addr[name] = a
 		}
@@ -275,7 +297,8 @@ func (v *validator) fencing(c *Config) {
 	}
 	fd := c.Doc.Root.Child("fence_daemon")
 	if c.FenceDaemon.CleanStart {
-		v.warn(fd, "clean_start", "clean_start: nodes that are not seen at the start are treated as off without fencing")
+		v.warn(fd, "clean_start",
+			"clean_start: nodes that are not seen at the start are treated as off without fencing")
 	}
 	for _, name := range []string{"post_join_delay", "post_fail_delay", "override_time"} {
 		if (reader{fd}).num(name, 0) < 0 {
@@ -287,17 +310,23 @@ func (v *validator) fencing(c *Config) {
 // nodeFencing checks the fence methods of a node, and adds their devices to used.
 func (v *validator) nodeFencing(c *Config, n Node, used map[string]bool) {
 	if len(n.Methods) == 0 {
-		v.warn(n.Elem, "", "no fence method for node %s: when it fails, its services do not start elsewhere until an administrator confirms that it is off", n.Name)
+		v.warn(n.Elem, "",
+			"no fence method for node %s: when it fails, its services do not start elsewhere until an administrator "+
+				"confirms that it is off", n.Name)
 	}
 	if len(n.Methods) > maxMethods {
 		v.warn(n.Methods[maxMethods].Elem, "", "%d methods: only the first %d are used", len(n.Methods), maxMethods)
 	}
 	if split := c.SplitGuests(n); split != nil {
-		v.warn(n.Methods[0].Elem, "", "the fence devices %s fence one z/VM guest at different addresses: a member of an SSI cluster calls a guest off that runs on another; make one fence device with the addresses of all members in ipaddr, separated by commas",
+		v.warn(n.Methods[0].Elem, "",
+			"the fence devices %s fence one z/VM guest at different addresses: "+
+				"a member of an SSI cluster calls a guest off that runs on another; "+
+				"make one fence device with the addresses of all members in ipaddr, separated by commas",
 			strings.Join(split, ", "))
 	}
 	twice(n.Methods, func(m Method) string { return m.Name }, func(m, first Method) {
-		v.err(m.Elem, "name", "method %s of node %s is already defined in line %d: the first is used twice and this one never", m.Name, n.Name, first.Elem.Pos().Line)
+		v.err(m.Elem, "name", "method %s of node %s is already defined in line %d: "+
+			"the first is used twice and this one never", m.Name, n.Name, first.Elem.Pos().Line)
 	})
 	for _, m := range n.Methods {
 		if len(m.Devices) == 0 {
@@ -324,7 +353,8 @@ func (v *validator) deviceList(c *Config, n Node, list []Device, used map[string
 			continue
 		}
 		if size := len(FenceArgs(d, *fd, n.Name)); size > MaxFenceArgs {
-			v.err(d.Elem, "", "the arguments for the agent are %d bytes long, at most %d are possible", size, MaxFenceArgs)
+			v.err(d.Elem, "", "the arguments for the agent are %d bytes long, at most %d are possible",
+				size, MaxFenceArgs)
 		}
 	}
 }
@@ -340,13 +370,17 @@ func (v *validator) treeFaults(set *resource.Set) {
 				v.err(f.Elem, "", "this %s cannot be loaded, and no other below it in the file", typ)
 			}
 		case resource.FaultCollision:
-			v.add(Contradiction, f.Elem, f.Attr, fmt.Sprintf("%s %q is used in line %d already: this %s is left out", f.Attr, clip(f.Value), f.Other.Elem.Pos().Line, typ), "")
+			v.add(Contradiction, f.Elem, f.Attr,
+				fmt.Sprintf("%s %q is used in line %d already: this %s is left out",
+					f.Attr, clip(f.Value), f.Other.Elem.Pos().Line, typ), "")
 		case resource.FaultDangling:
 			v.err(f.Elem, f.Attr, "reference to %s %q, which is not among the resources", typ, clip(f.Value))
 		case resource.FaultInlineRef:
-			v.err(f.Elem, f.Attr, "reference to %s %q, which is defined inside a service (line %d); only those in resources can be shared", typ, clip(f.Value), f.Other.Elem.Pos().Line)
+			v.err(f.Elem, f.Attr, "reference to %s %q, which is defined inside a service (line %d); "+
+				"only those in resources can be shared", typ, clip(f.Value), f.Other.Elem.Pos().Line)
 		case resource.FaultMaxRefs:
-			v.err(f.Elem, f.Attr, "%s %q is used more than %s: this use is left out", typ, clip(f.Value), times(f.Rule.MaxInstances))
+			v.err(f.Elem, f.Attr, "%s %q is used more than %s: this use is left out",
+				typ, clip(f.Value), times(f.Rule.MaxInstances))
 		case resource.FaultLost:
 			v.err(f.Elem, "", "this %s is left out because of the fault before it", typ)
 			v.ignored()
@@ -374,14 +408,19 @@ func times(n int) string {
 
 func (v *validator) domains(c *Config) {
 	list := c.Doc.Root.Child("rm").Child("failoverdomains").ChildrenNamed("failoverdomain")
-	twice(list, func(e *xmldoc.Element) string { return strings.ToLower(e.Get("name")) }, func(e, first *xmldoc.Element) {
-		v.err(e, "name", "failover domain %s is already defined in line %d: this one and all that follow are not read", clip(e.Get("name")), first.Pos().Line)
-	})
+	twice(list, func(e *xmldoc.Element) string { return strings.ToLower(e.Get("name")) },
+		func(e, first *xmldoc.Element) {
+			v.err(e, "name",
+				"failover domain %s is already defined in line %d: this one and all that follow are not read",
+				clip(e.Get("name")), first.Pos().Line)
+		})
 	for _, e := range list {
 		members := e.ChildrenNamed("failoverdomainnode")
-		twice(members, func(m *xmldoc.Element) string { return strings.ToLower(m.Get("name")) }, func(m, first *xmldoc.Element) {
-			v.err(m, "name", "node %s is in this domain already, in line %d: this one and all that follow are not read", clip(m.Get("name")), first.Pos().Line)
-		})
+		twice(members, func(m *xmldoc.Element) string { return strings.ToLower(m.Get("name")) },
+			func(m, first *xmldoc.Element) {
+				v.err(m, "name", "node %s is in this domain already, in line %d: "+
+					"this one and all that follow are not read", clip(m.Get("name")), first.Pos().Line)
+			})
 		for _, m := range members {
 			if name := m.Get("name"); name != "" && c.Node(name) == nil {
 				v.err(m, "name", "node %q is not in clusternodes", clip(name))
@@ -397,7 +436,8 @@ func (v *validator) domains(c *Config) {
 func (v *validator) groups(c *Config, set *resource.Set) {
 	for _, n := range set.Tree {
 		if len(n.ID()) > resource.RGNameMax {
-			v.err(n.Elem, "name", "the name %s is longer than %d bytes with its type", clip(n.ID()), resource.RGNameMax)
+			v.err(n.Elem, "name", "the name %s is longer than %d bytes with its type",
+				clip(n.ID()), resource.RGNameMax)
 		}
 		if d, ok := n.Value("domain"); ok && d != "" {
 			v.liveable(c, set, n, d)
@@ -405,9 +445,11 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 		switch r, _ := n.Value("recovery"); strings.ToLower(r) {
 		case "", "restart", "relocate", "disable", "restart-disable":
 		default:
-			v.add(Warning, n.Elem, "recovery", "unknown recovery policy: it counts as restart", "restart, relocate, disable, restart-disable", r)
+			v.add(Warning, n.Elem, "recovery", "unknown recovery policy: it counts as restart",
+				"restart, relocate, disable, restart-disable", r)
 		}
-		if n.HardRecovery() && (len(c.Nodes) < 2 || !slices.ContainsFunc(c.Nodes, func(x Node) bool { return len(x.Methods) > 0 })) {
+		if n.HardRecovery() &&
+			(len(c.Nodes) < 2 || !slices.ContainsFunc(c.Nodes, func(x Node) bool { return len(x.Methods) > 0 })) {
 			v.warn(n.Elem, "hardrecovery", "hardrecovery has no effect without a fence method and a second node")
 		}
 		if n.Resource.Rule.Type == "service" && len(n.Children) == 0 {
@@ -418,7 +460,8 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 				return
 			}
 			if !slices.ContainsFunc(n.Children, func(y *resource.Node) bool { return y.Resource.Rule.Type == "ip" }) {
-				v.warn(x.Elem, "", "%s listens on the addresses of its service, but that has no ip resource", x.Resource.Rule.Type)
+				v.warn(x.Elem, "", "%s listens on the addresses of its service, but that has no ip resource",
+					x.Resource.Rule.Type)
 			}
 		})
 	}
@@ -437,7 +480,8 @@ func (v *validator) liveable(c *Config, set *resource.Set, n *resource.Node, nam
 		}
 	}
 	if d.Restricted {
-		v.warn(n.Elem, "domain", "restricted failover domain %s has no node of this cluster: %s never runs", d.Name, n.ID())
+		v.warn(n.Elem, "domain", "restricted failover domain %s has no node of this cluster: %s never runs",
+			d.Name, n.ID())
 	} else {
 		v.warn(n.Elem, "domain", "failover domain %s has no node of this cluster: it has no effect", d.Name)
 	}
@@ -506,9 +550,11 @@ func (v *validator) addresses(set *resource.Set) {
 		case !ok:
 			v.add(Contradiction, r.Elem, "address", "not an IP address", "an IPv4 or IPv6 address, with /length", text)
 		case hasBits && err != nil:
-			v.add(Contradiction, r.Elem, "address", "the prefix length is wrong", fmt.Sprintf("0 to %d", a.BitLen()), bits)
+			v.add(Contradiction, r.Elem, "address", "the prefix length is wrong", fmt.Sprintf("0 to %d", a.BitLen()),
+				bits)
 		case seen[a] != nil:
-			v.warn(r.Elem, "address", "address %v is that of line %d too: two services would fight for it", a, seen[a].Elem.Pos().Line)
+			v.warn(r.Elem, "address", "address %v is that of line %d too: two services would fight for it",
+				a, seen[a].Elem.Pos().Line)
 		default:
 			seen[a] = r
 		}
@@ -519,7 +565,8 @@ func (v *validator) addresses(set *resource.Set) {
 func (v *validator) timesOf(set *resource.Set) {
 	check := func(e *xmldoc.Element, attr string) {
 		if text := e.Get(attr); strings.Trim(text, "0123456789smhdwySMHDWY ") != "" {
-			v.add(Warning, e, attr, "not a time: what is not understood counts as 0", "numbers with the units s, m, h, d, w, y", text)
+			v.add(Warning, e, attr, "not a time: what is not understood counts as 0",
+				"numbers with the units s, m, h, d, w, y", text)
 		}
 	}
 	for _, n := range set.Tree {

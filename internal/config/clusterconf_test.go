@@ -71,7 +71,8 @@ func TestCorpus(t *testing.T) {
 		r := Validate(doc, Options{Rules: rules})
 		for _, i := range r.Issues {
 			line := i.String()
-			if strings.ContainsAny(line, "\n\r") || strings.Contains(line, "SECRETPW") || strings.Contains(line, "HUSHHUSH") {
+			if strings.ContainsAny(line, "\n\r") || strings.Contains(line, "SECRETPW") ||
+				strings.Contains(line, "HUSHHUSH") {
 				t.Errorf("%s: not one line without secrets: %q", name, line)
 			}
 			all.WriteString(line + "\n")
@@ -130,8 +131,10 @@ func TestManualPage_Complete(t *testing.T) {
 func TestValidate_FindingsAreShortLines(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 1<<20) + "&#10;"
-	text := `<cluster name="zc" config_version="1"><clusternodes><clusternode name="` + long + `" nodeid="1"/><clusternode name="` + long + `" nodeid="1"/></clusternodes>` +
-		`<rm ` + strings.Repeat("y", 1<<20) + `="1"><service name="` + long + `" domain="` + long + `" depend="` + long + `"/></rm></cluster>`
+	text := `<cluster name="zc" config_version="1"><clusternodes><clusternode name="` + long +
+		`" nodeid="1"/><clusternode name="` + long + `" nodeid="1"/></clusternodes>` +
+		`<rm ` + strings.Repeat("y", 1<<20) + `="1"><service name="` + long + `" domain="` + long + `" depend="` +
+		long + `"/></rm></cluster>`
 	doc, err := Parse("f", []byte(text))
 	if err != nil {
 		t.Fatal(err)

@@ -108,7 +108,8 @@ func Decode(doc *xmldoc.Document) *Config {
 	c.redactor = sync.OnceValue(func() *Redactor { return RedactorOf(doc) })
 	decodeNodes(c, root)
 	for _, e := range root.Child("fencedevices").ChildrenNamed("fencedevice") {
-		c.FenceDevices = append(c.FenceDevices, FenceDevice{Name: e.Get("name"), Agent: e.Get("agent"), Args: args(e), Elem: e})
+		c.FenceDevices = append(c.FenceDevices,
+			FenceDevice{Name: e.Get("name"), Agent: e.Get("agent"), Args: args(e), Elem: e})
 	}
 	c.nodeByName = index(c.Nodes, func(n *Node) string { return n.Name })
 	c.nodeByID = index(c.Nodes, func(n *Node) int { return n.ID })
@@ -118,12 +119,15 @@ func Decode(doc *xmldoc.Document) *Config {
 	decodeQuorumd(c, root)
 	fd := reader{root.Child("fence_daemon")}
 	c.FenceDaemon = FenceDaemon{
-		PostJoinDelay: fd.sec("post_join_delay", defaultPostJoinDelay), PostFailDelay: fd.sec("post_fail_delay", defaultPostFailDelay),
-		OverrideTime: fd.sec("override_time", defaultOverrideTime), OverridePath: fd.str("override_path", DefaultOverridePath),
-		CleanStart: fd.flag("clean_start", false), SkipUndefined: fd.flag("skip_undefined", false),
+		PostJoinDelay: fd.sec("post_join_delay", defaultPostJoinDelay),
+		PostFailDelay: fd.sec("post_fail_delay", defaultPostFailDelay),
+		OverrideTime:  fd.sec("override_time", defaultOverrideTime),
+		OverridePath:  fd.str("override_path", DefaultOverridePath),
+		CleanStart:    fd.flag("clean_start", false), SkipUndefined: fd.flag("skip_undefined", false),
 		CheckDelay: fd.sec("fence_check_delay", defaultCheckDelay), Events: fd.flag("fence_events", true),
 		Prove: fd.flag("fence_proof", true),
-		Race:  fd.str("fence_race", defaultRace(c)), RaceDelay: fd.sec("fence_race_delay", 0), RetryMax: fd.sec("retry_max", 0),
+		Race:  fd.str("fence_race", defaultRace(c)), RaceDelay: fd.sec("fence_race_delay", 0),
+		RetryMax: fd.sec("retry_max", 0),
 	}
 	decodeDLM(c, root)
 	decodeRM(c, root)
@@ -193,7 +197,10 @@ func decodeCman(c *Config, root *xmldoc.Element) {
 
 func decodeTotem(c *Config, root *xmldoc.Element) {
 	r := reader{root.Child("totem")}
-	t := Totem{Token: r.ms("token", defaultToken), TokenSet: r.Has("token"), Join: r.ms("join", defaultJoin), RRPMode: r.str("rrp_mode", "none")}
+	t := Totem{
+		Token: r.ms("token", defaultToken), TokenSet: r.Has("token"), Join: r.ms("join", defaultJoin),
+		RRPMode: r.str("rrp_mode", "none"),
+	}
 	t.SecAuth = r.str("secauth", "on") == "on" || r.str("secauth", "on") == "1"
 	if !r.Has("rrp_mode") && slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.AltName != nil }) {
 		t.RRPMode = "passive"
@@ -225,7 +232,9 @@ func decodeQuorumd(c *Config, root *xmldoc.Element) {
 	q.CmanLabel, q.StatusFile = r.str("cman_label", q.Device), r.Get("status_file")
 	q.Scheduler, q.Priority = schedulerName(r.Get("scheduler")), r.num("priority", 1)
 	q.Reboot, q.StopCman, q.IOTimeout = r.flag("reboot", true), r.flag("stop_cman", false), r.flag("io_timeout", false)
-	q.Paranoid, q.AllowKill, q.UseUptime = r.flag("paranoid", false), r.flag("allow_kill", true), r.flag("use_uptime", true)
+	q.Paranoid = r.flag("paranoid", false)
+	q.AllowKill = r.flag("allow_kill", true)
+	q.UseUptime = r.flag("use_uptime", true)
 	q.MaxErrorCycles = max(r.num("max_error_cycles", 0), 0)
 	if !root.Child("cman").Has("quorum_dev_poll") {
 		// A device that is silent must not be given up before its node, which the
@@ -287,7 +296,8 @@ func decodeDLM(c *Config, root *xmldoc.Element) {
 	plock := func(name string) bool { return r.flag(name, g.flag(name, true)) }
 	c.DLM = DLM{
 		Protocol: protocolName(r.str("protocol", defaultDLMProtocol)), LogDebug: r.flag("log_debug", false),
-		EnableFencing: r.flag("enable_fencing", true), EnablePlock: plock("enable_plock"), PlockOwnership: plock("plock_ownership"),
+		EnableFencing: r.flag("enable_fencing", true), EnablePlock: plock("enable_plock"),
+		PlockOwnership: plock("plock_ownership"),
 	}
 }
 
@@ -338,7 +348,8 @@ func (c *Config) Logging(daemon string) Logging {
 		// What rgmanager read before there was <logging>.
 		level := rm.Get("log_level")
 		l.apply(func(name string) string {
-			return map[string]string{"syslog_facility": rm.Get("log_facility"), "syslog_priority": level, "logfile_priority": level}[name]
+			return map[string]string{"syslog_facility": rm.Get("log_facility"), "syslog_priority": level,
+				"logfile_priority": level}[name]
 		})
 	}
 	outer := c.Doc.Root.Child("logging")

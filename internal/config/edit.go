@@ -67,7 +67,8 @@ func AddNode(doc *xmldoc.Document, n NewNode) error {
 		return refuse("fence type '%s' not known", n.Fence)
 	}
 	n.Votes = cmp.Or(n.Votes, strconv.Itoa(defaultVotes))
-	e := ensure(doc.Root, "clusternodes").Append(xmldoc.NewElement("clusternode", "name", n.Name, "votes", n.Votes, "nodeid", n.ID))
+	e := ensure(doc.Root, "clusternodes").
+		Append(xmldoc.NewElement("clusternode", "name", n.Name, "votes", n.Votes, "nodeid", n.ID))
 	if n.AltName != "" {
 		e.Append(xmldoc.NewElement("altname", "name", n.AltName))
 	}
@@ -164,7 +165,8 @@ func Create(file, name string, nodes int, twoNode bool, agent string) *xmldoc.Do
 	}
 	list := root.Append(xmldoc.NewElement("clusternodes"))
 	for i := 1; i <= nodes; i++ {
-		n := list.Append(xmldoc.NewElement("clusternode", "name", fmt.Sprintf("node%d", i), "votes", "1", "nodeid", strconv.Itoa(i)))
+		n := list.Append(xmldoc.NewElement("clusternode", "name", fmt.Sprintf("node%d", i), "votes", "1", "nodeid",
+			strconv.Itoa(i)))
 		if agent != "" {
 			n.Append(xmldoc.NewElement("fence")).Append(xmldoc.NewElement("method", "name", "single")).
 				Append(xmldoc.NewElement("device", "name", "fence1"))

@@ -169,17 +169,24 @@ func (g *grammar) addCore() {
 		children: one("multicast", "altmulticast"),
 	})
 	for _, name := range []string{"multicast", "altmulticast"} {
-		g.add(name, &elemDef{attrs: slices.Concat([]attrDef{{name: "addr", typ: nonEmpty}}, nats("ttl"), []attrDef{{name: "port", typ: ranged, max: 65535}})})
+		g.add(name,
+			&elemDef{
+				attrs: slices.Concat([]attrDef{{name: "addr", typ: nonEmpty}}, nats("ttl"),
+					[]attrDef{{name: "port", typ: ranged, max: 65535}}),
+			})
 	}
 	g.add("uidgid", &elemDef{attrs: text("uid", "gid")})
 	g.add("totem", &elemDef{
 		attrs: slices.Concat(nats("token", "join", "consensus", "fail_recv_const"),
 			[]attrDef{choice("rrp_mode", "none", "active", "passive")}, nats("rrp_problem_count_threshold"),
 			[]attrDef{choice("secauth", "on", "off", "1", "0")}, text("keyfile"),
-			nats("netmtu", "window_size", "max_messages", "seqno_unchanged_const", "miss_count_const", "token_retransmits_before_loss_const"),
+			nats("netmtu", "window_size", "max_messages", "seqno_unchanged_const", "miss_count_const",
+				"token_retransmits_before_loss_const"),
 			// corosync.conf(5) of corosync 1.4, which cman passed on.
-			nats("version", "nodeid", "threads", "token_retransmit", "hold", "send_join", "merge", "downcheck", "heartbeat_failures_allowed", "max_network_delay",
-				"rrp_problem_count_timeout", "rrp_problem_count_mcast_threshold", "rrp_token_expired_timeout", "rrp_autorecovery_check_timeout"),
+			nats("version", "nodeid", "threads", "token_retransmit", "hold", "send_join", "merge", "downcheck",
+				"heartbeat_failures_allowed", "max_network_delay",
+				"rrp_problem_count_timeout", "rrp_problem_count_mcast_threshold", "rrp_token_expired_timeout",
+				"rrp_autorecovery_check_timeout"),
 			text("vsftype", "clear_node_high_bit")),
 		children: many("interface"),
 	})
@@ -187,80 +194,115 @@ func (g *grammar) addCore() {
 		[]attrDef{{name: "mcastport", typ: ranged, max: 65535}, choice("broadcast", "yes", "no")})})
 	g.add("quorumd", &elemDef{
 		attrs: slices.Concat(ints("interval", "tko", "tko_up", "upgrade_wait", "master_wait", "votes", "min_score"),
-			text("device", "label", "cman_label", "status_file"), []attrDef{{name: "scheduler", typ: scheduler}}, ints("priority"),
+			text("device", "label", "cman_label", "status_file"), []attrDef{{name: "scheduler", typ: scheduler}},
+			ints("priority"),
 			flags("reboot", "stop_cman", "io_timeout", "paranoid", "allow_kill"), ints("max_error_cycles"),
-			flags("use_uptime", "master_wins"), text("watchdog"), []attrDef{{name: "watchdog_timeout", typ: ranged, max: maxWatchdog}}),
+			flags("use_uptime", "master_wins"), text("watchdog"),
+			[]attrDef{{name: "watchdog_timeout", typ: ranged, max: maxWatchdog}}),
 		children: many("heuristic"),
 	})
-	g.add("heuristic", &elemDef{attrs: slices.Concat([]attrDef{{name: "program", typ: nonEmpty, required: true}}, ints("score", "interval", "tko"))})
+	g.add("heuristic",
+		&elemDef{
+			attrs: slices.Concat([]attrDef{{name: "program", typ: nonEmpty, required: true}},
+				ints("score", "interval", "tko")),
+		})
 	g.add("group", &elemDef{attrs: []attrDef{choice("groupd_compat", "0", "1", "2")}})
 	logging := []attrDef{choice("to_syslog", "yes", "no"), choice("to_logfile", "yes", "no"),
 		{name: "syslog_facility", typ: oneOf, values: facilities},
 		{name: "syslog_priority", typ: oneOf, values: priorities}, {name: "logfile", typ: nonEmpty},
 		{name: "logfile_priority", typ: oneOf, values: priorities}, choice("debug", "on", "off")}
 	g.add("logging", &elemDef{attrs: logging, children: many("logging_daemon", "alert")})
-	g.add("alert", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("program", "url", "secret", "ssl_ca", "events"),
-		[]attrDef{{name: "timeout", typ: ranged, max: 3600}}), children: many("header")})
+	g.add("alert",
+		&elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("program", "url", "secret", "ssl_ca", "events"),
+			[]attrDef{{name: "timeout", typ: ranged, max: 3600}}), children: many("header")})
 	g.add("header", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("value"))})
 	g.add("logging_daemon", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("subsys"), logging)})
 	g.add("clvmd", &elemDef{attrs: []attrDef{choice("interface", "cman", "corosync", "openais")}})
 }
 
 // facilities are the names of syslog(3).
-var facilities = []string{"auth", "authpriv", "cron", "daemon", "ftp", "kern", "lpr", "mail", "news", "syslog", "user", "uucp",
+var facilities = []string{"auth", "authpriv", "cron", "daemon", "ftp", "kern", "lpr", "mail", "news", "syslog",
+	"user", "uucp",
 	"local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"}
 
 var priorities = []string{"emerg", "alert", "crit", "err", "error", "warn", "warning", "notice", "info", "debug"}
 
 func (g *grammar) addFencing() {
-	g.add("fence_daemon", &elemDef{attrs: slices.Concat(ints("post_join_delay", "post_fail_delay"), text("override_path"), ints("override_time"),
-		flags("clean_start", "skip_undefined", "fence_events", "fence_proof"),
-		[]attrDef{choice("fence_race", "none", "services", "lowest", "qdisk")},
-		nats("fence_race_delay", "retry_max"))})
-	g.add("fence_xvmd", &elemDef{attrs: text("debug", "port", "use_uuid", "multicast_address", "auth", "hash", "uri", "key_file", "multicast_interface")})
+	g.add("fence_daemon",
+		&elemDef{attrs: slices.Concat(ints("post_join_delay", "post_fail_delay"), text("override_path"),
+			ints("override_time"),
+			flags("clean_start", "skip_undefined", "fence_events", "fence_proof"),
+			[]attrDef{choice("fence_race", "none", "services", "lowest", "qdisk")},
+			nats("fence_race_delay", "retry_max"))})
+	g.add("fence_xvmd",
+		&elemDef{
+			attrs: text("debug", "port", "use_uuid", "multicast_address", "auth", "hash", "uri", "key_file",
+				"multicast_interface"),
+		})
 	g.add("clusternodes", &elemDef{children: many("clusternode")})
 	g.add("clusternode", &elemDef{
-		attrs: []attrDef{{name: "name", typ: shortText, max: maxNodeName, required: true}, {name: "nodeid", typ: positive, required: true},
+		attrs: []attrDef{{name: "name", typ: shortText, max: maxNodeName, required: true},
+			{name: "nodeid", typ: positive, required: true},
 			{name: "votes", typ: ranged, max: maxVotes}, {name: "weight", typ: natural}},
 		// Differs from cman, which had two rings: corosync 3 has eight links.
 		children: append(many("altname"), one("fence", "unfence")...),
 	})
-	g.add("altname", &elemDef{attrs: []attrDef{requiredName(), {name: "port", typ: ranged, max: 65535}, {name: "mcast"}, {name: "ttl", typ: natural}}})
+	g.add("altname",
+		&elemDef{
+			attrs: []attrDef{requiredName(), {name: "port", typ: ranged, max: 65535}, {name: "mcast"},
+				{name: "ttl", typ: natural}},
+		})
 	g.add("fence", &elemDef{attrs: nats("delay"), children: many("method")})
 	g.add("unfence", &elemDef{children: many("device")})
 	g.add("method", &elemDef{attrs: []attrDef{requiredName()}, children: many("device")})
 	g.add("device", &elemDef{attrs: []attrDef{{name: "name", typ: idRef, required: true}}, open: true})
 	g.add("fencedevices", &elemDef{children: many("fencedevice")})
-	g.add("fencedevice", &elemDef{attrs: []attrDef{{name: "name", typ: idName, required: true}, {name: "agent", typ: nonEmpty, required: true}}, open: true})
+	g.add("fencedevice",
+		&elemDef{
+			attrs: []attrDef{{name: "name", typ: idName, required: true},
+				{name: "agent", typ: nonEmpty, required: true}}, open: true,
+		})
 }
 
 func (g *grammar) addLocking() {
 	g.add("dlm", &elemDef{
-		attrs: slices.Concat(flags("log_debug"), nats("timewarn"), []attrDef{choice("protocol", "tcp", "sctp", "detect", "0", "1", "2")},
-			flags("enable_fencing", "enable_quorum", "enable_deadlk", "enable_plock"), flags("plock_debug"), nats("plock_rate_limit"), flags("plock_ownership"),
+		attrs: slices.Concat(flags("log_debug"), nats("timewarn"),
+			[]attrDef{choice("protocol", "tcp", "sctp", "detect", "0", "1", "2")},
+			flags("enable_fencing", "enable_quorum", "enable_deadlk", "enable_plock"), flags("plock_debug"),
+			nats("plock_rate_limit"), flags("plock_ownership"),
 			nats("drop_resources_time", "drop_resources_count", "drop_resources_age")),
 		children: many("lockspace"),
 	})
-	g.add("lockspace", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, flags("nodir")), children: many("master")})
+	g.add("lockspace",
+		&elemDef{attrs: slices.Concat([]attrDef{requiredName()}, flags("nodir")), children: many("master")})
 	g.add("master", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, nats("weight"))})
-	g.add("gfs_controld", &elemDef{attrs: slices.Concat(flags("enable_withdraw", "enable_plock", "plock_debug"), nats("plock_rate_limit"), flags("plock_ownership"),
-		nats("drop_resources_time", "drop_resources_count", "drop_resources_age"))})
+	g.add("gfs_controld",
+		&elemDef{attrs: slices.Concat(flags("enable_withdraw", "enable_plock", "plock_debug"),
+			nats("plock_rate_limit"), flags("plock_ownership"),
+			nats("drop_resources_time", "drop_resources_count", "drop_resources_age"))})
 }
 
 func (g *grammar) addResources() {
 	g.add("rm", &elemDef{
 		attrs: slices.Concat(ints("log_level"), []attrDef{{name: "log_facility", typ: oneOf, values: facilities}},
-			ints("status_child_max", "status_poll_interval", "statusmax", "transition_throttling", "central_processing", "disabled"),
+			ints("status_child_max", "status_poll_interval", "statusmax", "transition_throttling",
+				"central_processing", "disabled"),
 			flags("reboot_on_pid_exhaustion")),
 		children: append(one("failoverdomains", "events", "resources", "resource-defaults"), many(g.topLevel()...)...),
 	})
 	g.add("failoverdomains", &elemDef{children: many("failoverdomain")})
-	g.add("failoverdomain", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, flags("ordered", "restricted", "nofailback")), children: many("failoverdomainnode")})
+	g.add("failoverdomain",
+		&elemDef{
+			attrs:    slices.Concat([]attrDef{requiredName()}, flags("ordered", "restricted", "nofailback")),
+			children: many("failoverdomainnode"),
+		})
 	g.add("failoverdomainnode", &elemDef{attrs: []attrDef{requiredName(), {name: "priority", typ: ranged, max: 100}}})
 	g.add("events", &elemDef{children: many("event")})
 	g.add("event", &elemDef{text: true, attrs: slices.Concat(
-		[]attrDef{requiredName(), choice("class", "node", "service", "resource", "rg", "config", "reconfig"), {name: "priority", typ: ranged, max: 100}},
-		text("file", "node", "node_id", "node_state", "node_clean", "node_local", "service", "service_state", "service_owner"))})
+		[]attrDef{requiredName(), choice("class", "node", "service", "resource", "rg", "config", "reconfig"),
+			{name: "priority", typ: ranged, max: 100}},
+		text("file", "node", "node_id", "node_state", "node_clean", "node_local", "service", "service_state",
+			"service_owner"))})
 	g.add("action", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("depth", "timeout", "interval"))})
 
 	var shared, defaults, inner []childDef
@@ -284,15 +326,24 @@ func (g *grammar) addResources() {
 				plain = append(plain, attrDef{name: p.Name})
 			}
 		}
-		g.add("resource:"+r.Type, &elemDef{name: r.Type, rule: r, attrs: slices.Concat(params, occurrence()), open: r.OpenParams, children: many("action")})
-		g.add("use:"+r.Type, &elemDef{name: r.Type, rule: r, use: true, attrs: slices.Concat(params, occurrence()), open: r.OpenParams, children: inner})
+		g.add("resource:"+r.Type,
+			&elemDef{
+				name: r.Type, rule: r, attrs: slices.Concat(params, occurrence()), open: r.OpenParams,
+				children: many("action"),
+			})
+		g.add("use:"+r.Type,
+			&elemDef{
+				name: r.Type, rule: r, use: true, attrs: slices.Concat(params, occurrence()), open: r.OpenParams,
+				children: inner,
+			})
 		g.add("default:"+r.Type, &elemDef{name: r.Type, attrs: plain})
 	}
 }
 
 // occurrence are the attributes of a place in the tree (rgmanager(8)).
 func occurrence() []attrDef {
-	return text("__independent_subtree", "__enforce_timeouts", "__max_failures", "__failure_expire_time", "__max_restarts", "__restart_expire_time")
+	return text("__independent_subtree", "__enforce_timeouts", "__max_failures", "__failure_expire_time",
+		"__max_restarts", "__restart_expire_time")
 }
 
 // topLevel are the types that stand directly below <rm>.

@@ -92,7 +92,8 @@ var hurts = []hurt{
 type sayFunc = func(e *xmldoc.Element, attr, format string, args ...any)
 
 // servers are the types that listen on the addresses of their service.
-var servers = []string{"apache", "mysql", "postgres-8", "named", "samba", "smb", "openldap", "tomcat-5", "tomcat-6", "oracledb", "oralistener", "script", "systemd"}
+var servers = []string{"apache", "mysql", "postgres-8", "named", "samba", "smb", "openldap", "tomcat-5", "tomcat-6",
+	"oracledb", "oralistener", "script", "systemd"}
 
 // Instead says what to use for a resource type whose agent is not part of haobox,
 // "" for the others.
@@ -245,7 +246,8 @@ func (h *hurtView) kdumpLate(say sayFunc) {
 				if h.agent(d) != "fence_kdump" {
 					power = true
 				} else if power {
-					say(d.Elem, "", "fence_kdump comes after a device that switches the node off: the crash dump is lost; put it into a method of its own, the first one")
+					say(d.Elem, "", "fence_kdump comes after a device that switches the node off: "+
+						"the crash dump is lost; put it into a method of its own, the first one")
 				}
 			}
 		}
@@ -253,34 +255,43 @@ func (h *hurtView) kdumpLate(say sayFunc) {
 }
 
 func (h *hurtView) kdumpAlone(say sayFunc) {
-	h.onlyAgents(say, "fence_kdump succeeds only for a node that writes a crash dump: one that hangs is never fenced; add a method with a power device", "fence_kdump")
+	h.onlyAgents(say, "fence_kdump succeeds only for a node that writes a crash dump: "+
+		"one that hangs is never fenced; add a method with a power device", "fence_kdump")
 }
 
 func (h *hurtView) noUnfence(say sayFunc) {
 	for n, d := range h.fenceUses {
 		a := h.agent(d)
-		if (a == "fence_scsi" || a == "fence_mpath") && !slices.ContainsFunc(n.Unfence, func(u Device) bool { return h.agent(u) == a }) {
-			say(d.Elem, "", "%s without unfencing: node %s has no key on the disks, so it cannot be fenced, or never gets back after it was; add <unfence><device name=%q action=\"on\"/></unfence>", a, n.Name, d.Name)
+		if (a == "fence_scsi" || a == "fence_mpath") &&
+			!slices.ContainsFunc(n.Unfence, func(u Device) bool { return h.agent(u) == a }) {
+			say(d.Elem, "",
+				"%s without unfencing: node %s has no key on the disks, so it cannot be fenced, or never gets back "+
+					"after it was; add <unfence><device name=%q action=\"on\"/></unfence>", a, n.Name, d.Name)
 		}
 	}
 }
 
 func (h *hurtView) fabricWithQdisk(say sayFunc) {
 	if h.Quorumd != nil {
-		h.onlyAgents(say, "reservations of disks as the only fencing beside a quorum disk: the node is cut off, but keeps running; add a method with a power device", "fence_scsi", "fence_mpath")
+		h.onlyAgents(say, "reservations of disks as the only fencing beside a quorum disk: "+
+			"the node is cut off, but keeps running; add a method with a power device", "fence_scsi", "fence_mpath")
 	}
 }
 
 func (h *hurtView) sharedPower(say sayFunc) {
-	h.onlyAgents(say, "the only fence device has its power from the node itself: without power the node cannot be fenced, and its services stay down; add a second method",
-		"fence_ipmilan", "fence_ilo", "fence_ilo2", "fence_ilo3", "fence_ilo4", "fence_ilo5", "fence_ilo_ssh", "fence_ilo_mp", "fence_ilo3_ssh", "fence_ilo4_ssh",
-		"fence_drac", "fence_drac5", "fence_idrac", "fence_imm", "fence_rsa", "fence_rsb", "fence_amt", "fence_amt_ws", "fence_redfish")
+	h.onlyAgents(say, "the only fence device has its power from the node itself: "+
+		"without power the node cannot be fenced, and its services stay down; add a second method",
+		"fence_ipmilan", "fence_ilo", "fence_ilo2", "fence_ilo3", "fence_ilo4", "fence_ilo5", "fence_ilo_ssh",
+		"fence_ilo_mp", "fence_ilo3_ssh", "fence_ilo4_ssh",
+		"fence_drac", "fence_drac5", "fence_idrac", "fence_imm", "fence_rsa", "fence_rsb", "fence_amt", "fence_amt_ws",
+		"fence_redfish")
 }
 
 func (h *hurtView) ipmiCycle(say sayFunc) {
 	for _, d := range h.fenceUses {
 		if h.arg(d, "method") == "cycle" {
-			say(d.Elem, "", "method=\"cycle\" reports success before the node is off: another node may write to its disks at the same time; use method=\"onoff\"")
+			say(d.Elem, "", "method=\"cycle\" reports success before the node is off: "+
+				"another node may write to its disks at the same time; use method=\"onoff\"")
 		}
 	}
 }
@@ -330,9 +341,13 @@ func (h *hurtView) zvmGuest(say sayFunc) {
 		guest := h.arg(d, "port", "plug", "target")
 		switch {
 		case guest == "":
-			say(d.Elem, "", "no port: the agent does not know which guest %s is, and fencing fails; add port with its z/VM user id", n.Name)
-		case slices.ContainsFunc(strings.Split(guest, ","), func(g string) bool { return len(g) > 8 || strings.Contains(g, " ") }):
-			say(d.Elem, "port", "no z/VM guest can have the name %q: fencing fails; a user id has at most 8 characters and no blank", clip(guest))
+			say(d.Elem, "", "no port: the agent does not know which guest %s is, and fencing fails; "+
+				"add port with its z/VM user id", n.Name)
+		case slices.ContainsFunc(strings.Split(guest, ","), func(g string) bool {
+			return len(g) > 8 || strings.Contains(g, " ")
+		}):
+			say(d.Elem, "port", "no z/VM guest can have the name %q: fencing fails; "+
+				"a user id has at most 8 characters and no blank", clip(guest))
 		}
 	}
 }
@@ -343,21 +358,26 @@ func (h *hurtView) fenceSelf(say sayFunc) {
 	for n, d := range h.fenceUses {
 		p := plug{d.Name, last(d.Args, "port") + last(d.Args, "plug")}
 		if o := seen[p]; p.port != "" && o != "" && o != n.Name {
-			say(d.Elem, "port", "plug %s of %s belongs to node %s, too: one of the two is switched off for the other", clip(p.port), clip(p.device), o)
+			say(d.Elem, "port", "plug %s of %s belongs to node %s, too: one of the two is switched off for the other",
+				clip(p.port), clip(p.device), o)
 		}
 		seen[p] = n.Name
 	}
 }
 
 func (h *hurtView) raceOfTwo(say sayFunc) {
-	if h.Cman.TwoNode && len(h.Nodes) == 2 && h.FenceDaemon.Race == "none" && h.Nodes[0].FenceDelay == h.Nodes[1].FenceDelay {
-		say(h.Doc.Root.Child("fence_daemon"), "fence_race", "two nodes that lose each other fence each other at the same time: leave fence_race out, or give one of them a delay")
+	if h.Cman.TwoNode && len(h.Nodes) == 2 && h.FenceDaemon.Race == "none" &&
+		h.Nodes[0].FenceDelay == h.Nodes[1].FenceDelay {
+		say(h.Doc.Root.Child("fence_daemon"), "fence_race",
+			"two nodes that lose each other fence each other at the same time: "+
+				"leave fence_race out, or give one of them a delay")
 	}
 }
 
 func (h *hurtView) failDelay(say sayFunc) {
 	if d := h.FenceDaemon.PostFailDelay; d >= time.Minute {
-		say(h.Doc.Root.Child("fence_daemon"), "post_fail_delay", "every takeover waits %v longer: post_fail_delay is meant for a few seconds", d)
+		say(h.Doc.Root.Child("fence_daemon"), "post_fail_delay",
+			"every takeover waits %v longer: post_fail_delay is meant for a few seconds", d)
 	}
 }
 
@@ -367,14 +387,18 @@ func (h *hurtView) heuristicPing(say sayFunc) {
 	}
 	for _, x := range h.Quorumd.Heuristics {
 		if pingCommand.MatchString(x.Program) && !pingLimit.MatchString(x.Program) {
-			say(x.Elem, "program", "ping without -w or -W waits 10 seconds for an address that does not answer; -t is the time to live of the packet and no timeout")
+			say(x.Elem, "program", "ping without -w or -W waits 10 seconds for an address that does not answer; "+
+				"-t is the time to live of the packet and no timeout")
 		}
 	}
 }
 
 func (h *hurtView) heuristicMissing(say sayFunc) {
 	if q := h.Quorumd; q != nil && len(h.Nodes) > 2 && len(q.Heuristics) == 0 && q.Votes > 0 {
-		say(q.Elem, "", "a quorum disk without a heuristic in a cluster of %d nodes: after a split the part with the disk's master goes on, whether clients reach it or not; the qdiskd of late RHEL 6 refuses to start", len(h.Nodes))
+		say(q.Elem, "",
+			"a quorum disk without a heuristic in a cluster of %d nodes: "+
+				"after a split the part with the disk's master goes on, whether clients reach it or not; "+
+				"the qdiskd of late RHEL 6 refuses to start", len(h.Nodes))
 	}
 }
 
@@ -384,14 +408,16 @@ func (h *hurtView) heuristicSlow(say sayFunc) {
 	}
 	for _, x := range h.Quorumd.Heuristics {
 		if patience := x.Interval * time.Duration(x.TKO); patience >= h.Totem.Token {
-			say(x.Elem, "", "this heuristic fails after %v at the earliest, the token is lost after %v: it decides nothing", patience, h.Totem.Token)
+			say(x.Elem, "", "this heuristic fails after %v at the earliest, the token is lost after %v: "+
+				"it decides nothing", patience, h.Totem.Token)
 		}
 	}
 }
 
 func (h *hurtView) qdiskVotes(say sayFunc) {
 	if q := h.Quorumd; q != nil && len(h.Nodes) > 1 && q.Votes >= len(h.Nodes) {
-		say(q.Elem, "votes", "the quorum disk has %d votes, as many as all nodes: without the disk all of them together have no quorum", q.Votes)
+		say(q.Elem, "votes", "the quorum disk has %d votes, as many as all nodes: "+
+			"without the disk all of them together have no quorum", q.Votes)
 	}
 }
 
@@ -409,7 +435,8 @@ func (h *hurtView) unstableDevice(say sayFunc) {
 
 func (h *hurtView) consensusShort(say sayFunc) {
 	if t := h.Totem; h.Doc.Root.Child("totem").Has("consensus") && t.Consensus*5 < t.Token*6 {
-		say(h.Doc.Root.Child("totem"), "consensus", "a consensus of %v is less than 1.2 times the token of %v", t.Consensus, t.Token)
+		say(h.Doc.Root.Child("totem"), "consensus", "a consensus of %v is less than 1.2 times the token of %v",
+			t.Consensus, t.Token)
 	}
 }
 
@@ -425,7 +452,8 @@ func (h *hurtView) serverBeforeAddress(say sayFunc) {
 		for _, n := range startOrder(top) {
 			switch t := n.Resource.Rule.Type; {
 			case t == "ip" && server != nil:
-				say(server.Elem, "", "%s starts before the address %s of its service: it cannot listen there; put it below the address", server.Resource.Rule.Type, clip(n.Resource.Value("address")))
+				say(server.Elem, "", "%s starts before the address %s of its service: it cannot listen there; "+
+					"put it below the address", server.Resource.Rule.Type, clip(n.Resource.Value("address")))
 				server = nil
 			case server == nil && slices.Contains(servers, t):
 				server = n
@@ -437,7 +465,8 @@ func (h *hurtView) serverBeforeAddress(say sayFunc) {
 func (h *hurtView) noForceUnmount(say sayFunc) {
 	for _, r := range resourcesOf(h.set, "fs") {
 		if !yes(r.Value("force_unmount")) && !yes(r.Value("self_fence")) {
-			say(r.Elem, "", "without force_unmount one open file keeps the service from moving: the stop fails, and an administrator has to fix it")
+			say(r.Elem, "", "without force_unmount one open file keeps the service from moving: "+
+				"the stop fails, and an administrator has to fix it")
 		}
 	}
 }
@@ -452,7 +481,8 @@ func (h *hurtView) volumeUnmanaged(say sayFunc) {
 	}
 	for _, r := range resourcesOf(h.set, "fs") {
 		if vg, ok := volumeGroup(r.Value("device")); ok && !groups[vg] {
-			say(r.Elem, "device", "no lvm resource looks after the volume group %s: two nodes can use it at the same time", clip(vg))
+			say(r.Elem, "device",
+				"no lvm resource looks after the volume group %s: two nodes can use it at the same time", clip(vg))
 		}
 	}
 }
@@ -473,7 +503,8 @@ func (h *hurtView) clusterFileSystemAsFs(say sayFunc) {
 func (h *hurtView) mountpointTwice(say sayFunc) {
 	at := func(r *resource.Resource) string { return strings.TrimSuffix(r.Value("mountpoint"), "/") }
 	twice(resourcesOf(h.set, "fs"), at, func(r, first *resource.Resource) {
-		say(r.Elem, "mountpoint", "%s is the mount point of line %d, too: one hides the files of the other", clip(at(r)), first.Elem.Pos().Line)
+		say(r.Elem, "mountpoint", "%s is the mount point of line %d, too: one hides the files of the other",
+			clip(at(r)), first.Elem.Pos().Line)
 	})
 }
 
@@ -487,7 +518,8 @@ func (h *hurtView) mountpointInside(say sayFunc) {
 			}
 			for _, o := range before {
 				if strings.HasPrefix(o.Resource.Value("mountpoint"), strings.TrimSuffix(p, "/")+"/") {
-					say(n.Elem, "mountpoint", "%s is mounted after %s, which it then hides: put the inner file system below the outer one", clip(p), clip(o.Resource.Value("mountpoint")))
+					say(n.Elem, "mountpoint", "%s is mounted after %s, which it then hides: "+
+						"put the inner file system below the outer one", clip(p), clip(o.Resource.Value("mountpoint")))
 				}
 			}
 			before = append(before, n)
@@ -505,17 +537,21 @@ func (h *hurtView) scriptOnServiceDisk(say sayFunc) {
 		})
 		top.All(func(n *resource.Node) {
 			f := n.Resource.Value("file")
-			if n.Resource.Rule.Type == "script" && slices.ContainsFunc(points, func(p string) bool { return strings.HasPrefix(f, p) }) {
-				say(n.Elem, "file", "%s lies on a file system of the service itself: it is missing on every node that does not run the service, and when the disk fails", clip(f))
+			if n.Resource.Rule.Type == "script" &&
+				slices.ContainsFunc(points, func(p string) bool { return strings.HasPrefix(f, p) }) {
+				say(n.Elem, "file", "%s lies on a file system of the service itself: "+
+					"it is missing on every node that does not run the service, and when the disk fails", clip(f))
 			}
 		})
 	}
 }
 
 func (h *hurtView) nfsserverTwice(say sayFunc) {
-	twice(resourcesOf(h.set, "nfsserver"), func(r *resource.Resource) string { return r.Rule.Type }, func(r, first *resource.Resource) {
-		say(r.Elem, "", "a second nfsserver beside that of line %d: a machine has one NFS server, so the stop of one service ends the other's", first.Elem.Pos().Line)
-	})
+	twice(resourcesOf(h.set, "nfsserver"), func(r *resource.Resource) string { return r.Rule.Type },
+		func(r, first *resource.Resource) {
+			say(r.Elem, "", "a second nfsserver beside that of line %d: "+
+				"a machine has one NFS server, so the stop of one service ends the other's", first.Elem.Pos().Line)
+		})
 }
 
 func (h *hurtView) nfsserverAndExport(say sayFunc) {
@@ -531,7 +567,8 @@ func (h *hurtView) nfsserverAndExport(say sayFunc) {
 	}
 	for _, top := range h.set.Tree {
 		if export := first(top, "nfsexport"); export != nil && first(top, "nfsserver") == nil {
-			say(export.Elem, "", "another service has an nfsserver, whose stop ends this export too; keep them on different nodes")
+			say(export.Elem, "",
+				"another service has an nfsserver, whose stop ends this export too; keep them on different nodes")
 		}
 	}
 }
@@ -543,8 +580,9 @@ func (h *hurtView) addressBeforeExport(say sayFunc) {
 			if t := n.Resource.Rule.Type; t == "ip" {
 				address = n
 			} else if t == "nfsclient" && address != nil {
-				say(address.Elem, "", "this address starts before the NFS export of line %d: in a move, clients get errors and lose "+
-					"their locks; put it after the exports", n.Elem.Pos().Line)
+				say(address.Elem, "",
+					"this address starts before the NFS export of line %d: in a move, clients get errors and lose "+
+						"their locks; put it after the exports", n.Elem.Pos().Line)
 				break
 			}
 		}
@@ -556,7 +594,8 @@ func (h *hurtView) nodeAddressAsService(say sayFunc) {
 		a, ok := parseAddr(r.Value("address"))
 		for _, n := range h.Nodes {
 			if own, err := netip.ParseAddr(n.Name); ok && err == nil && own.Unmap() == a {
-				say(r.Elem, "address", "%v is the address of node %s itself: a stop of the service cuts the node off", a, n.Name)
+				say(r.Elem, "address", "%v is the address of node %s itself: a stop of the service cuts the node off",
+					a, n.Name)
 			}
 		}
 	}
@@ -569,7 +608,8 @@ func (h *hurtView) noWayOut(say sayFunc) {
 	for _, top := range h.set.Tree {
 		name, _ := top.Value("domain")
 		if d := h.set.Domain(name); name != "" && d != nil && d.Restricted && len(d.Nodes) == 1 {
-			say(top.Elem, "domain", "the restricted failover domain %s has one node: nothing takes the service over", d.Name)
+			say(top.Elem, "domain", "the restricted failover domain %s has one node: nothing takes the service over",
+				d.Name)
 		}
 	}
 }
@@ -582,7 +622,8 @@ func (h *hurtView) exclusiveCrowd(say sayFunc) {
 		}
 	}
 	if len(alone) > 0 && len(alone) >= len(h.Nodes) && len(h.Nodes) > 1 {
-		say(alone[0].Elem, "exclusive", "%d exclusive services for %d nodes: after a failure one of them has nowhere to run", len(alone), len(h.Nodes))
+		say(alone[0].Elem, "exclusive", "%d exclusive services for %d nodes: "+
+			"after a failure one of them has nowhere to run", len(alone), len(h.Nodes))
 	}
 }
 
@@ -590,8 +631,9 @@ func (h *hurtView) nonCriticalShared(say sayFunc) {
 	for _, top := range h.set.Tree {
 		top.All(func(n *resource.Node) {
 			if n.MadeCritical {
-				say(n.Elem, "__independent_subtree", "%s is used more than once, so it stays critical here and its failure takes down %s: "+
-					"define a resource of its own for each use", n.ID(), top.ID())
+				say(n.Elem, "__independent_subtree",
+					"%s is used more than once, so it stays critical here and its failure takes down %s: "+
+						"define a resource of its own for each use", n.ID(), top.ID())
 			}
 		})
 	}
@@ -611,9 +653,11 @@ func (h *hurtView) nameUnknown(say sayFunc) {
 		list, err := h.opt.Resolve(n.Name)
 		switch {
 		case err != nil:
-			say(n.Elem, "name", "%s cannot be resolved on this machine: put it into /etc/hosts of every node", clip(n.Name))
+			say(n.Elem, "name", "%s cannot be resolved on this machine: put it into /etc/hosts of every node",
+				clip(n.Name))
 		case slices.ContainsFunc(list, netip.Addr.IsLoopback) && len(h.Nodes) > 1:
-			say(n.Elem, "name", "%s resolves to a loopback address on this machine, which other nodes cannot reach: correct /etc/hosts", clip(n.Name))
+			say(n.Elem, "name", "%s resolves to a loopback address on this machine, which other nodes cannot reach: "+
+				"correct /etc/hosts", clip(n.Name))
 		}
 	}
 }
@@ -634,10 +678,13 @@ func (h *hurtView) noAgent(say sayFunc) {
 	}
 	for _, r := range h.set.Resources {
 		if use := Instead(r.Rule.Type); use != "" && !h.opt.HasResource(r.Rule.Agent) {
-			say(r.Elem, "", "there is no agent for %s on this machine (%s): its service cannot start; %s", r.Rule.Type, r.Rule.Agent, use)
+			say(r.Elem, "", "there is no agent for %s on this machine (%s): its service cannot start; %s",
+				r.Rule.Type, r.Rule.Agent, use)
 		}
-		if a, ok := resource.ParseOCFAgent(r.Value("agent")); ok && r.Rule.Type == "ocf" && !h.opt.HasResource(a.File()) {
-			say(r.Elem, "agent", "there is no agent %s on this machine: its service cannot start; correct the name, or install it",
+		if a, ok := resource.ParseOCFAgent(r.Value("agent")); ok && r.Rule.Type == "ocf" &&
+			!h.opt.HasResource(a.File()) {
+			say(r.Elem, "agent",
+				"there is no agent %s on this machine: its service cannot start; correct the name, or install it",
 				a.File())
 		}
 	}

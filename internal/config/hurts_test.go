@@ -23,58 +23,115 @@ func TestKnownToHurt(t *testing.T) {
 		return node(method(`<device name="p" port="%d"/>`)) + devices(power) + `<rm>` + s + `</rm>`
 	}
 	examples := map[string]struct{ bad, good string }{
-		"kdump-late": {node(method(`<device name="p" port="%d"/>`)+`<method name="k"><device name="k"/></method>`) + devices(power+`<fencedevice name="k" agent="fence_kdump"/>`),
-			node(`<method name="k"><device name="k"/></method>`+method(`<device name="p" port="%d"/>`)) + devices(power+`<fencedevice name="k" agent="fence_kdump"/>`)},
-		"kdump-alone": {node(method(`<device name="k"/>`)) + devices(`<fencedevice name="k" agent="fence_kdump"/>`), node(method(`<device name="p" port="%d"/>`)) + devices(power)},
-		"no-unfence": {node(method(`<device name="s"/>`)) + devices(`<fencedevice name="s" agent="/usr/sbin/fence_mpath"/>`),
-			twoHead + strings.ReplaceAll(nodesWith(2, method(`<device name="s"/>`)), `</fence>`, `</fence><unfence><device name="s" action="on"/></unfence>`) + devices(`<fencedevice name="s" agent="fence_mpath"/>`)},
-		"fabric-with-qdisk": {`<quorumd label="q"/>` + nodesWith(2, method(`<device name="s"/>`)) + devices(`<fencedevice name="s" agent="fence_scsi"/>`),
+		"kdump-late": {node(method(`<device name="p" port="%d"/>`)+`<method name="k"><device name="k"/></method>`) +
+			devices(power+`<fencedevice name="k" agent="fence_kdump"/>`),
+			node(`<method name="k"><device name="k"/></method>`+method(`<device name="p" port="%d"/>`)) +
+				devices(power+`<fencedevice name="k" agent="fence_kdump"/>`)},
+		"kdump-alone": {node(method(`<device name="k"/>`)) + devices(`<fencedevice name="k" agent="fence_kdump"/>`),
+			node(method(`<device name="p" port="%d"/>`)) + devices(power)},
+		"no-unfence": {node(method(`<device name="s"/>`)) +
+			devices(`<fencedevice name="s" agent="/usr/sbin/fence_mpath"/>`),
+			twoHead +
+				strings.ReplaceAll(nodesWith(2, method(`<device name="s"/>`)), `</fence>`,
+					`</fence><unfence><device name="s" action="on"/></unfence>`) +
+				devices(`<fencedevice name="s" agent="fence_mpath"/>`)},
+		"fabric-with-qdisk": {`<quorumd label="q"/>` + nodesWith(2, method(`<device name="s"/>`)) +
+			devices(`<fencedevice name="s" agent="fence_scsi"/>`),
 			`<quorumd label="q"/>` + nodesWith(2, method(`<device name="p" port="%d"/>`)) + devices(power)},
-		"shared-power": {node(method(`<device name="i"/>`)) + devices(`<fencedevice name="i" agent="fence_ipmilan" ipaddr="a"/>`),
-			node(method(`<device name="i"/>`)+`<method name="2"><device name="p"/></method>`) + devices(power+`<fencedevice name="i" agent="fence_ipmilan" ipaddr="a"/>`)},
-		"ipmi-cycle": {node(method(`<device name="i"/>`)) + devices(`<fencedevice name="i" agent="fence_ipmilan" method="cycle"/>`),
-			node(method(`<device name="i"/>`)) + devices(`<fencedevice name="i" agent="fence_ipmilan" method="onoff"/>`)},
-		"fence-manual":  {node(method(`<device name="m"/>`)) + devices(`<fencedevice name="m" agent="fence_manual"/>`), node(method(`<device name="p" port="%d"/>`)) + devices(power)},
-		"fence-nothing": {node(method(`<device name="m"/>`)) + devices(`<fencedevice name="m" agent="/bin/true"/>`), node(method(`<device name="p" port="%d"/>`)) + devices(power)},
-		"fence-action":  {node(method(`<device name="p" port="%d" action="on"/>`)) + devices(power), node(method(`<device name="p" port="%d" action="off"/><device name="p" port="%d" action="on"/>`)) + devices(power)},
-		"fence-self":    {node(method(`<device name="p" port="1"/>`)) + devices(power), node(method(`<device name="p" port="%d"/>`)) + devices(power)},
-		"zvm-guest": {node(method(`<device name="z"/>`)) + devices(`<fencedevice name="z" agent="fence_zvmip" ipaddr="a"/>`),
-			node(method(`<device name="z" port="LNX%d"/>`)) + devices(`<fencedevice name="z" agent="fence_zvmip" ipaddr="a"/>`)},
-		"race-of-two": {node(method(`<device name="p" port="%d"/>`)) + `<fence_daemon fence_race="none"/>`, node(method(`<device name="p" port="%d"/>`))},
-		"fail-delay":  {`<fence_daemon post_fail_delay="600"/>`, `<fence_daemon post_fail_delay="5"/>`},
+		"shared-power": {node(method(`<device name="i"/>`)) +
+			devices(`<fencedevice name="i" agent="fence_ipmilan" ipaddr="a"/>`),
+			node(method(`<device name="i"/>`)+`<method name="2"><device name="p"/></method>`) +
+				devices(power+`<fencedevice name="i" agent="fence_ipmilan" ipaddr="a"/>`)},
+		"ipmi-cycle": {node(method(`<device name="i"/>`)) +
+			devices(`<fencedevice name="i" agent="fence_ipmilan" method="cycle"/>`),
+			node(method(`<device name="i"/>`)) +
+				devices(`<fencedevice name="i" agent="fence_ipmilan" method="onoff"/>`)},
+		"fence-manual": {node(method(`<device name="m"/>`)) + devices(`<fencedevice name="m" agent="fence_manual"/>`),
+			node(method(`<device name="p" port="%d"/>`)) + devices(power)},
+		"fence-nothing": {node(method(`<device name="m"/>`)) + devices(`<fencedevice name="m" agent="/bin/true"/>`),
+			node(method(`<device name="p" port="%d"/>`)) + devices(power)},
+		"fence-action": {node(method(`<device name="p" port="%d" action="on"/>`)) + devices(power),
+			node(method(`<device name="p" port="%d" action="off"/><device name="p" port="%d" action="on"/>`)) +
+				devices(power)},
+		"fence-self": {node(method(`<device name="p" port="1"/>`)) + devices(power),
+			node(method(`<device name="p" port="%d"/>`)) + devices(power)},
+		"zvm-guest": {node(method(`<device name="z"/>`)) +
+			devices(`<fencedevice name="z" agent="fence_zvmip" ipaddr="a"/>`),
+			node(method(`<device name="z" port="LNX%d"/>`)) +
+				devices(`<fencedevice name="z" agent="fence_zvmip" ipaddr="a"/>`)},
+		"race-of-two": {node(method(`<device name="p" port="%d"/>`)) + `<fence_daemon fence_race="none"/>`,
+			node(method(`<device name="p" port="%d"/>`))},
+		"fail-delay": {`<fence_daemon post_fail_delay="600"/>`, `<fence_daemon post_fail_delay="5"/>`},
 		"heuristic-ping": {`<quorumd label="q"><heuristic program="/bin/ping -c1 -t1 10.0.0.1"/></quorumd>`,
-			`<quorumd label="q"><heuristic program="/bin/ping -c1 -w1 10.0.0.1"/><heuristic program="/usr/local/bin/mapping x"/></quorumd>`},
-		"heuristic-missing": {`<quorumd label="q"/>` + nodesWith(3, ""), `<quorumd label="q"><heuristic program="ping -w1 x"/></quorumd>` + nodesWith(3, "")},
-		"heuristic-slow":    {`<quorumd label="q"><heuristic program="x" interval="5" tko="9"/></quorumd>`, `<quorumd label="q"><heuristic program="x" interval="1" tko="3"/></quorumd>`},
-		"qdisk-votes":       {`<quorumd label="q" votes="3"/>` + nodesWith(3, ""), `<quorumd label="q" votes="2"/>` + nodesWith(3, "")},
-		"unstable-device":   {`<quorumd device="/dev/sdb1"/>`, `<quorumd device="/dev/disk/by-id/x"/>`},
-		"consensus":         {`<totem token="10000" consensus="10000"/>` + nodesWith(3, ""), `<totem token="10000" consensus="12000"/>` + nodesWith(3, "")},
-		"token-short":       {`<totem token="300"/>`, `<totem token="3000"/>`},
-		"server-before-address": {rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"><apache name="a"/></fs><ip address="10.0.0.1"/></service>`),
+			`<quorumd label="q"><heuristic program="/bin/ping -c1 -w1 10.0.0.1"/>` +
+				`<heuristic program="/usr/local/bin/mapping x"/></quorumd>`},
+		"heuristic-missing": {`<quorumd label="q"/>` + nodesWith(3, ""),
+			`<quorumd label="q"><heuristic program="ping -w1 x"/></quorumd>` + nodesWith(3, "")},
+		"heuristic-slow": {`<quorumd label="q"><heuristic program="x" interval="5" tko="9"/></quorumd>`,
+			`<quorumd label="q"><heuristic program="x" interval="1" tko="3"/></quorumd>`},
+		"qdisk-votes": {`<quorumd label="q" votes="3"/>` + nodesWith(3, ""),
+			`<quorumd label="q" votes="2"/>` + nodesWith(3, "")},
+		"unstable-device": {`<quorumd device="/dev/sdb1"/>`, `<quorumd device="/dev/disk/by-id/x"/>`},
+		"consensus": {`<totem token="10000" consensus="10000"/>` + nodesWith(3, ""),
+			`<totem token="10000" consensus="12000"/>` + nodesWith(3, "")},
+		"token-short": {`<totem token="300"/>`, `<totem token="3000"/>`},
+		"server-before-address": {rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"><apache name="a"/>` +
+			`</fs><ip address="10.0.0.1"/></service>`),
 			rm(`<service name="s"><apache name="a"/><ip address="10.0.0.1"/></service>`)},
-		"no-force-unmount":          {rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"/></service>`), rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m" force_unmount="on"/></service>`)},
-		"volume-unmanaged":          {rm(`<service name="s"><fs name="f" device="/dev/mapper/my--vg-lv" mountpoint="/m"/></service>`), rm(`<service name="s"><lvm name="l" vg_name="my-vg"/><fs name="f" device="/dev/mapper/my--vg-lv" mountpoint="/m"/></service>`)},
-		"cluster-file-system-as-fs": {rm(`<service name="s"><fs name="f" fstype="gfs2" device="/d" mountpoint="/m"/></service>`), rm(`<service name="s"><clusterfs name="f" fstype="gfs2" device="/d" mountpoint="/m"/></service>`)},
-		"mountpoint-twice": {rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m/"/></service><service name="t"><fs name="g" device="/e" mountpoint="/m"/></service>`),
-			rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"/></service><service name="t"><fs name="g" device="/e" mountpoint="/n"/></service>`)},
-		"mountpoint-inside": {rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m/in"/><fs name="g" device="/e" mountpoint="/m"/></service>`),
-			rm(`<service name="s"><fs name="g" device="/e" mountpoint="/m"><fs name="f" device="/d" mountpoint="/m/in"/></fs></service>`)},
-		"script-on-service-disk": {rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"/><script name="x" file="/m/bin/x"/></service>`), rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"/><script name="x" file="/etc/init.d/x"/></service>`)},
-		"nfsserver-twice":        {rm(`<service name="s"><nfsserver name="a"/></service><service name="t"><nfsserver name="b"/></service>`), rm(`<service name="s"><nfsserver name="a"/></service>`)},
-		"nfsserver-and-nfsexport": {rm(`<service name="s"><nfsserver name="a"/></service><service name="t"><nfsexport name="e"/></service>`),
+		"no-force-unmount": {rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"/></service>`),
+			rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m" force_unmount="on"/></service>`)},
+		"volume-unmanaged": {
+			rm(`<service name="s"><fs name="f" device="/dev/mapper/my--vg-lv" mountpoint="/m"/></service>`),
+			rm(`<service name="s"><lvm name="l" vg_name="my-vg"/>` +
+				`<fs name="f" device="/dev/mapper/my--vg-lv" mountpoint="/m"/></service>`),
+		},
+		"cluster-file-system-as-fs": {
+			rm(`<service name="s"><fs name="f" fstype="gfs2" device="/d" mountpoint="/m"/></service>`),
+			rm(`<service name="s"><clusterfs name="f" fstype="gfs2" device="/d" mountpoint="/m"/></service>`),
+		},
+		"mountpoint-twice": {rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m/"/></service>` +
+			`<service name="t"><fs name="g" device="/e" mountpoint="/m"/></service>`),
+			rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"/></service><service name="t">` +
+				`<fs name="g" device="/e" mountpoint="/n"/></service>`)},
+		"mountpoint-inside": {rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m/in"/>` +
+			`<fs name="g" device="/e" mountpoint="/m"/></service>`),
+			rm(`<service name="s"><fs name="g" device="/e" mountpoint="/m">` +
+				`<fs name="f" device="/d" mountpoint="/m/in"/></fs></service>`)},
+		"script-on-service-disk": {
+			rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"/><script name="x" file="/m/bin/x"/>` +
+				`</service>`),
+			rm(`<service name="s"><fs name="f" device="/d" mountpoint="/m"/><script name="x" file="/etc/init.d/x"/>` +
+				`</service>`),
+		},
+		"nfsserver-twice": {
+			rm(`<service name="s"><nfsserver name="a"/></service><service name="t"><nfsserver name="b"/></service>`),
+			rm(`<service name="s"><nfsserver name="a"/></service>`),
+		},
+		"nfsserver-and-nfsexport": {rm(`<service name="s"><nfsserver name="a"/></service><service name="t">` +
+			`<nfsexport name="e"/></service>`),
 			rm(`<service name="s"><nfsserver name="a"/><nfsexport name="e"/></service>`)},
-		"address-before-export": {rm(`<service name="s"><ip address="::2"/><nfsserver name="a"><nfsclient name="c" target="*"/></nfsserver></service>`),
-			rm(`<service name="s"><nfsserver name="a"><ip address="::2"/><nfsclient name="c" target="*"/></nfsserver></service>`)},
-		"node-address-as-service": {strings.ReplaceAll(rm(`<service name="s"><ip address="10.0.0.1/24"/></service>`), `name="n1"`, `name="10.0.0.1"`), rm(`<service name="s"><ip address="10.0.0.9/24"/></service>`)},
-		"no-way-out": {rm(`<failoverdomains><failoverdomain name="d" restricted="1"><failoverdomainnode name="n1"/></failoverdomain></failoverdomains><service name="s" domain="d"/>`),
-			rm(`<failoverdomains><failoverdomain name="d"><failoverdomainnode name="n1"/></failoverdomain></failoverdomains><service name="s" domain="d"/>`)},
+		"address-before-export": {rm(`<service name="s"><ip address="::2"/><nfsserver name="a">` +
+			`<nfsclient name="c" target="*"/></nfsserver></service>`),
+			rm(`<service name="s"><nfsserver name="a"><ip address="::2"/><nfsclient name="c" target="*"/>` +
+				`</nfsserver></service>`)},
+		"node-address-as-service": {
+			strings.ReplaceAll(rm(`<service name="s"><ip address="10.0.0.1/24"/></service>`), `name="n1"`,
+				`name="10.0.0.1"`), rm(`<service name="s"><ip address="10.0.0.9/24"/></service>`),
+		},
+		"no-way-out": {rm(`<failoverdomains><failoverdomain name="d" restricted="1"><failoverdomainnode name="n1"/>` +
+			`</failoverdomain></failoverdomains><service name="s" domain="d"/>`),
+			rm(`<failoverdomains><failoverdomain name="d"><failoverdomainnode name="n1"/></failoverdomain>` +
+				`</failoverdomains><service name="s" domain="d"/>`)},
 		"non-critical-shared": {
 			rm(shared + `<service name="t"><script ref="a" __independent_subtree="2"/></service>`),
 			rm(shared + `<service name="t"><script name="b" file="/a" __independent_subtree="2"/></service>`)},
-		"exclusive-crowd": {rm(`<service name="s" exclusive="1"/><service name="t" exclusive="1"/>`), rm(`<service name="s" exclusive="1"/><service name="t"/>`)},
-		"manager-off":     {strings.Replace(rm(`<service name="s"/>`), "<rm>", `<rm disabled="1">`, 1), rm(`<service name="s"/>`)},
-		"name-unknown":    {strings.ReplaceAll(nodesWith(2, ""), "n2", "typo"), nodesWith(2, "")},
-		"no-agent":        {rm(`<service name="s"><oracledb name="PRD" home="/o" user="u"/></service>`), rm(`<service name="s"><script name="o" file="/o"/></service>`)},
+		"exclusive-crowd": {rm(`<service name="s" exclusive="1"/><service name="t" exclusive="1"/>`),
+			rm(`<service name="s" exclusive="1"/><service name="t"/>`)},
+		"manager-off": {strings.Replace(rm(`<service name="s"/>`), "<rm>", `<rm disabled="1">`, 1),
+			rm(`<service name="s"/>`)},
+		"name-unknown": {strings.ReplaceAll(nodesWith(2, ""), "n2", "typo"), nodesWith(2, "")},
+		"no-agent": {rm(`<service name="s"><oracledb name="PRD" home="/o" user="u"/></service>`),
+			rm(`<service name="s"><script name="o" file="/o"/></service>`)},
 	}
 	opt := Options{HasResource: func(string) bool { return false }, Resolve: func(name string) ([]netip.Addr, error) {
 		if name == "typo" {
@@ -130,7 +187,8 @@ func nodesWith(n int, methods string) string {
 	b.WriteString("<clusternodes>")
 	for i := range n {
 		id := string(rune('1' + i))
-		b.WriteString(`<clusternode name="n` + id + `" nodeid="` + id + `"><fence>` + number.ReplaceAllString(methods, id) + `</fence></clusternode>`)
+		b.WriteString(`<clusternode name="n` + id + `" nodeid="` + id + `"><fence>` +
+			number.ReplaceAllString(methods, id) + `</fence></clusternode>`)
 	}
 	return b.String() + "</clusternodes>"
 }

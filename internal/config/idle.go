@@ -12,13 +12,17 @@ import (
 // keeps the list complete.
 var idleAttrs = []struct{ elements, attrs, why string }{
 	{"cman", "shutdown_timeout ccsd_poll nodename", "only cman read it"},
-	{"totem", "version nodeid threads token_retransmit heartbeat_failures_allowed max_network_delay vsftype clear_node_high_bit " +
-		"rrp_problem_count_threshold rrp_problem_count_timeout rrp_problem_count_mcast_threshold rrp_token_expired_timeout " +
-		"rrp_autorecovery_check_timeout", "it is not passed to corosync 3"},
+	{"totem",
+		"version nodeid threads token_retransmit heartbeat_failures_allowed max_network_delay vsftype " +
+			"clear_node_high_bit " +
+			"rrp_problem_count_threshold rrp_problem_count_timeout rrp_problem_count_mcast_threshold " +
+			"rrp_token_expired_timeout " +
+			"rrp_autorecovery_check_timeout", "it is not passed to corosync 3"},
 	{"altname", "mcast ttl", "corosync 3 does not use multicast"},
 	{"quorumd", "use_uptime", "qdiskd never measures time by the wall clock"},
 	{"fence_daemon", "skip_undefined", "fenced takes it only on its command line"},
-	{"fence_xvmd", "debug port use_uuid multicast_address auth hash uri key_file multicast_interface", "fence_virtd has its own file"},
+	{"fence_xvmd", "debug port use_uuid multicast_address auth hash uri key_file multicast_interface",
+		"fence_virtd has its own file"},
 	{"group", "groupd_compat", "there is no groupd"},
 	{"clvmd", "interface", "lvmlockd has replaced clvmd"},
 	{"clusternode", "weight", "give the weight to a master of a lockspace"},

@@ -115,7 +115,8 @@ func with(t *testing.T, a config.GrammarAttr, value string) *xmldoc.Document {
 // warned reports whether the validator speaks of the attribute, or a join of its whole element.
 func warned(doc *xmldoc.Document, a config.GrammarAttr, rules resource.Rules) bool {
 	_, notes := corosyncconf.Translate(config.Decode(doc), corosyncconf.Options{})
-	return slices.ContainsFunc(notes, func(n corosyncconf.Note) bool { return strings.HasPrefix(n.Text, a.Element+" is not used") }) ||
+	return slices.ContainsFunc(notes,
+		func(n corosyncconf.Note) bool { return strings.HasPrefix(n.Text, a.Element+" is not used") }) ||
 		slices.ContainsFunc(config.Validate(doc, config.Options{Rules: rules}).Issues, func(i config.Issue) bool {
 			return strings.HasPrefix(i.Text, a.Name+" has no effect")
 		})
@@ -128,7 +129,8 @@ func effects(t *testing.T, doc *xmldoc.Document, rules resource.Rules) string {
 	corosync, notes := corosyncconf.Translate(c, corosyncconf.Options{HaveKey: true})
 	disk, _, _ := quorumdisk.Prepare(c, 1) // a refusal shows in the result
 	page := explain.New(doc, rules)
-	all := []any{string(corosync), len(notes), pacemaker.DLMWithFenced(c, ""), fencing.ConfigOf(c, 1), c.FenceDaemon.OverridePath,
+	all := []any{string(corosync), len(notes), pacemaker.DLMWithFenced(c, ""), fencing.ConfigOf(c, 1),
+		c.FenceDaemon.OverridePath,
 		disk, c.Logging("rgmanager"), c.RM, page.ClusterID, page.Nodes, page.Devices, page.Domains, page.Services}
 	for _, a := range c.Alerts() {
 		a.Elem = nil

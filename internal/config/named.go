@@ -40,7 +40,8 @@ func (v *validator) namedSecrets(c *Config) {
 			switch _, named := secrets.Named(a.Value); {
 			case !strings.HasPrefix(a.Value, secrets.Prefix):
 			case !takesNamed(e.Name, a.Name):
-				v.warn(e, a.Name, "this value is used as it stands: only passwords and keys of fence devices and alerts can name a secret")
+				v.warn(e, a.Name, "this value is used as it stands: "+
+					"only passwords and keys of fence devices and alerts can name a secret")
 			case !named:
 				v.warn(e, a.Name, "this value is used as it stands, because %v", secrets.ErrName)
 			}

@@ -44,7 +44,8 @@ func (v *validator) ocfResource(r *resource.Resource, agent *resource.Rule) {
 	var allowed []string
 	for _, p := range agent.Params {
 		allowed = append(allowed, attribute(p.Name))
-		if p.Required && p.Default == "" && r.Attr(attribute(p.Name)) == nil && r.Attr(resource.OCFPrefix+p.Name) == nil {
+		if p.Required && p.Default == "" && r.Attr(attribute(p.Name)) == nil &&
+			r.Attr(resource.OCFPrefix+p.Name) == nil {
 			v.err(r.Elem, "", "%s needs the attribute %s", r.Value("agent"), attribute(p.Name))
 		}
 	}
@@ -58,6 +59,7 @@ func (v *validator) ocfResource(r *resource.Resource, agent *resource.Rule) {
 		if forced {
 			class = Warning // some agents read more than they declare
 		}
-		v.add(class, r.Elem, a.Name, fmt.Sprintf("%s has no parameter %s", r.Value("agent"), name), strings.Join(allowed, ", "))
+		v.add(class, r.Elem, a.Name, fmt.Sprintf("%s has no parameter %s", r.Value("agent"), name),
+			strings.Join(allowed, ", "))
 	}
 }

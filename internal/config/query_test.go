@@ -7,7 +7,8 @@ import (
 
 func TestQuery(t *testing.T) {
 	t.Parallel()
-	doc := mustParse(t, `<cluster name="zc"><!-- c --><a x="1" y="2">text</a><a x="3"><b><c z="deep"/></b></a></cluster>`)
+	doc := mustParse(t,
+		`<cluster name="zc"><!-- c --><a x="1" y="2">text</a><a x="3"><b><c z="deep"/></b></a></cluster>`)
 	for _, tc := range []struct {
 		path string
 		want string

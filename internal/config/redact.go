@@ -46,7 +46,8 @@ const (
 )
 
 // secretNames are the names of values that are secrets.
-const secretNames = `[\w.-]*(?:passw|passphrase|passcode|secret|community|api[_-]?key|access[_-]?key|token|credential)[\w.-]*|pass|pwd|pw`
+const secretNames = `[\w.-]*(?:passw|passphrase|passcode|secret|community|api[_-]?key|access[_-]?key|token|` +
+	`credential)[\w.-]*|pass|pwd|pw`
 
 // nameHints are parts of all secretNames.
 var nameHints = []string{"pass", "pw", "secret", "community", "key", "token", "credential"}
@@ -70,8 +71,10 @@ var patterns = sync.OnceValue(func() []pattern {
 		find(`(://[^\s/:@]*:)([^\s/]+)@`, "://"),
 		find(`(https?://)([^\s/:@]+):?@`, "http"),
 		find(`(?i)([?&](?:key|sig|signature|auth|code)=)([^\s&"']+)`, "http"),
-		find(`(?i)(https://[^\s/]*(?:hooks\.[^\s/]+|[^\s"']*?/(?:web)?hook\w*)/)([^\s"']+)`, "http"), // whoever knows it can post there
-		find(`(?i)(authorization:\s*(?:(?:basic|bearer|token|\w*key)\s+)?|\bcookie:\s*)([^\s"']+)`, "authorization", "cookie"),
+		// whoever knows it can post there
+		find(`(?i)(https://[^\s/]*(?:hooks\.[^\s/]+|[^\s"']*?/(?:web)?hook\w*)/)([^\s"']+)`, "http"),
+		find(`(?i)(authorization:\s*(?:(?:basic|bearer|token|\w*key)\s+)?|\bcookie:\s*)([^\s"']+)`,
+			"authorization", "cookie"),
 		find(`^(\s*key:\s*)(\S+)`, "key:"), // corosync.conf(5)
 		option(`[pP]`, "fence_ mysql mariadb ipmitool sshpass smapictl mongo isql sqlcmd hdbsql mosquitto_ check_"),
 		option(`[uU]|-(?:proxy-)?user[=\s]|-oauth2-bearer`, "curl smbclient rpcclient"),
@@ -85,7 +88,9 @@ var patterns = sync.OnceValue(func() []pattern {
 	}
 })
 
-var wholeName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?:^|[_-])(?:` + secretNames + `)$`) })
+var wholeName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?:^|[_-])(?:` + secretNames + `)$`)
+})
 
 // secretName reports whether a value with this name is taken for a secret, as it is in a text.
 func secretName(name string) bool {
@@ -140,7 +145,8 @@ func innocent(before, name, value string) bool {
 	}
 	name = strings.Trim(name, ":='\"\\ \t")
 	return harmlessEnd(strings.ReplaceAll(name, "-", "_")) || strings.HasPrefix(name, "--no-") ||
-		strings.Contains(name, "token") && isTime(value) || name == "token" && strings.HasSuffix(before, " for the ") ||
+		strings.Contains(name, "token") && isTime(value) ||
+		name == "token" && strings.HasSuffix(before, " for the ") ||
 		name == "credentials" && strings.HasPrefix(value, "/") // mount.cifs(8)
 }
 
@@ -279,9 +285,11 @@ func (r *Redactor) learn(secret string, sure bool) {
 		return
 	}
 	quoted, _ := json.Marshal(secret) // a string always marshals
-	for _, form := range []string{secret, xmldoc.Escape(secret), string(quoted[1 : len(quoted)-1]), url.QueryEscape(secret), url.PathEscape(secret)} {
+	for _, form := range []string{secret, xmldoc.Escape(secret), string(quoted[1 : len(quoted)-1]),
+		url.QueryEscape(secret), url.PathEscape(secret)} {
 		k := known{lowerASCII(form), len(secret) <= shortSecret}
-		if i, has := slices.BinarySearchFunc(r.known, k, func(a, b known) int { return strings.Compare(a.lower, b.lower) }); !has {
+		if i, has := slices.BinarySearchFunc(r.known, k,
+			func(a, b known) int { return strings.Compare(a.lower, b.lower) }); !has {
 			r.known = slices.Insert(r.known, i, k)
 		}
 	}

@@ -28,7 +28,8 @@ func TestRedactor(t *testing.T) {
 	r.LearnFile("username=u\npassword=HUSH5\n")
 	r.LearnFile("HUSH=6\n")
 	r.LearnFile("ssl=0\n")
-	if text := r.Text(WithoutSecrets(doc)); strings.Contains(text, "HUSH") || !strings.Contains(text, `token="21000"`) || !strings.Contains(text, `ipaddr="10.0.0.1" login="HA"`) {
+	if text := r.Text(WithoutSecrets(doc)); strings.Contains(text, "HUSH") ||
+		!strings.Contains(text, `token="21000"`) || !strings.Contains(text, `ipaddr="10.0.0.1" login="HA"`) {
 		t.Errorf("the configuration became:\n%s", text)
 	}
 	for text, want := range map[string]string{

@@ -16,7 +16,8 @@ func RelaxNG(rules resource.Rules) []byte {
 	w.line(`<?xml version="1.0" encoding="UTF-8"?>`)
 	w.line(`<!-- The grammar of cluster.conf(5), for example for xmllint. It is written by`)
 	w.line(`     go test ./internal/config -run TestRelaxNG_File -update -->`)
-	w.open(`<grammar xmlns="http://relaxng.org/ns/structure/1.0" datatypeLibrary="http://www.w3.org/2001/XMLSchema-datatypes">`)
+	w.open(`<grammar xmlns="http://relaxng.org/ns/structure/1.0" ` +
+		`datatypeLibrary="http://www.w3.org/2001/XMLSchema-datatypes">`)
 	w.line(`<start><ref name="cluster"/></start>`)
 	for _, key := range w.g.order {
 		w.element(key, w.g.defs[key])
@@ -141,7 +142,8 @@ func (w *rngWriter) attribute(a *attrDef) {
 		w.line(`<data type="string"><param name="minLength">1</param><param name="maxLength">%d</param></data>`, a.max)
 	case integer, natural, positive, ranged:
 		low, high := a.bounds()
-		w.line(`<data type="integer"><param name="minInclusive">%d</param><param name="maxInclusive">%d</param></data>`, low, high)
+		w.line(`<data type="integer"><param name="minInclusive">%d</param>`+
+			`<param name="maxInclusive">%d</param></data>`, low, high)
 	case oneOf:
 		w.open(`<choice>`)
 		for _, v := range a.values {

@@ -26,7 +26,8 @@ func Password(element, attr string) bool {
 // has count as secret.
 func Secret(element, attr string) bool {
 	if element != "fencedevice" && element != "device" {
-		return Password(element, attr) || element == "header" && attr == "value" || element != "totem" && secretName(attr)
+		return Password(element, attr) || element == "header" && attr == "value" ||
+			element != "totem" && secretName(attr)
 	}
 	a := strings.ReplaceAll(strings.ToLower(attr), "-", "_")
 	if harmlessEnd(a) || strings.HasPrefix(a, "pcmk_") {

@@ -20,23 +20,36 @@ func TestServices_OneFaultTakesOutOneService(t *testing.T) {
 		want     string // the services that run
 		out      string // and those that are left out
 	}{
-		{"a domain that does not exist", good + `<service name="b" domain="typo"><script name="b" file="/b"/></service>` + last, "a z", "service:b"},
-		{"a removed node in a domain", `<failoverdomains><failoverdomain name="d"><failoverdomainnode name="gone"/><failoverdomainnode name="n1"/></failoverdomain></failoverdomains>` +
+		{"a domain that does not exist", good +
+			`<service name="b" domain="typo"><script name="b" file="/b"/></service>` + last, "a z", "service:b"},
+		{"a removed node in a domain", `<failoverdomains><failoverdomain name="d"><failoverdomainnode name="gone"/>` +
+			`<failoverdomainnode name="n1"/></failoverdomain></failoverdomains>` +
 			good + `<service name="b" domain="d"><script name="b" file="/b"/></service>` + last, "a b z", ""},
-		{"a reference to nothing", good + `<service name="b"><fs ref="gone"/><script name="b" file="/b"/></service>` + last, "a z", "service:b"},
-		{"a shared resource without its device", `<resources><fs name="bad" mountpoint="/m"/><fs name="data" device="/dev/d" mountpoint="/d"/></resources>` +
-			good + `<service name="b"><fs ref="bad"/></service><service name="c"><fs ref="data"/></service>` + last, "a c z", "service:b"},
-		{"a resource without what it needs", good + `<service name="b"><script name="b"/></service>` + last, "a z", "service:b"},
-		{"a service without a name", good + `<service><script name="b" file="/b"/></service>` + last, "a z", "service:"},
-		{"a name used twice", good + `<service name="a"><script name="b" file="/b"/></service>` + last, "a z", "service:a"},
-		{"a resource of an unknown type", good + `<service name="b"><nothing name="x"/><script name="b" file="/b"/></service>` + last, "a z", "service:b"},
-		{"an unknown attribute is ignored", good + `<service name="b" colour="red"><script name="b" file="/b"/></service>` + last, "a b z", ""},
-		{"an address that is none", good + `<service name="b"><ip address="10.0.0."/></service>` + last, "a z", "service:b"},
+		{"a reference to nothing", good + `<service name="b"><fs ref="gone"/><script name="b" file="/b"/></service>` +
+			last, "a z", "service:b"},
+		{"a shared resource without its device", `<resources><fs name="bad" mountpoint="/m"/>` +
+			`<fs name="data" device="/dev/d" mountpoint="/d"/></resources>` +
+			good + `<service name="b"><fs ref="bad"/></service><service name="c"><fs ref="data"/></service>` + last,
+			"a c z", "service:b"},
+		{"a resource without what it needs", good + `<service name="b"><script name="b"/></service>` + last,
+			"a z", "service:b"},
+		{"a service without a name", good + `<service><script name="b" file="/b"/></service>` + last,
+			"a z", "service:"},
+		{"a name used twice", good + `<service name="a"><script name="b" file="/b"/></service>` + last,
+			"a z", "service:a"},
+		{"a resource of an unknown type", good +
+			`<service name="b"><nothing name="x"/><script name="b" file="/b"/></service>` + last, "a z", "service:b"},
+		{"an unknown attribute is ignored",
+			good + `<service name="b" colour="red"><script name="b" file="/b"/></service>` + last, "a b z", ""},
+		{"an address that is none", good + `<service name="b"><ip address="10.0.0."/></service>` + last,
+			"a z", "service:b"},
 		{"a faulty event", `<events><event name="e"/></events>` + good + last, "a z", ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			doc, err := Parse("x.conf", []byte(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/></clusternodes><rm>`+tc.rm+`</rm></cluster>`))
+			doc, err := Parse("x.conf",
+				[]byte(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/>`+
+					`</clusternodes><rm>`+tc.rm+`</rm></cluster>`))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -72,12 +85,18 @@ func TestServices_OneFaultTakesOutOneService(t *testing.T) {
 func TestStops(t *testing.T) {
 	t.Parallel()
 	for name, inside := range map[string]string{
-		"two nodes with one number": `<clusternodes><clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="1"/></clusternodes>`,
-		"two_node with three":       `<cman two_node="1"/><clusternodes><clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/><clusternode name="n3" nodeid="3"/></clusternodes>`,
-		"an unknown fence device":   `<clusternodes><clusternode name="n1" nodeid="1"><fence><method name="m"><device name="gone"/></method></fence></clusternode></clusternodes>`,
-		"an option of the votes":    `<cman two_nodes="1"/><clusternodes><clusternode name="n1" nodeid="1"/></clusternodes>`,
+		"two nodes with one number": `<clusternodes><clusternode name="n1" nodeid="1"/>` +
+			`<clusternode name="n2" nodeid="1"/></clusternodes>`,
+		"two_node with three": `<cman two_node="1"/><clusternodes><clusternode name="n1" nodeid="1"/>` +
+			`<clusternode name="n2" nodeid="2"/><clusternode name="n3" nodeid="3"/></clusternodes>`,
+		"an unknown fence device": `<clusternodes><clusternode name="n1" nodeid="1"><fence><method name="m">` +
+			`<device name="gone"/></method></fence></clusternode></clusternodes>`,
+		"an option of the votes": `<cman two_nodes="1"/><clusternodes><clusternode name="n1" nodeid="1"/>` +
+			`</clusternodes>`,
 	} {
-		doc, err := Parse("x.conf", []byte(`<cluster name="c" config_version="1">`+inside+`<rm>`+strings.Repeat(`<service name="s" domain="x"/>`, MaxIssues)+`</rm></cluster>`))
+		doc, err := Parse("x.conf",
+			[]byte(`<cluster name="c" config_version="1">`+inside+`<rm>`+
+				strings.Repeat(`<service name="s" domain="x"/>`, MaxIssues)+`</rm></cluster>`))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -164,7 +164,8 @@ func (v *validator) keep() []Issue {
 		for _, i := range list[MaxIssues:] {
 			class = min(class, i.Class)
 		}
-		list = append(list[:MaxIssues:MaxIssues], Issue{Class: class, elem: v.doc.Root, Text: fmt.Sprintf("%d more faults are not shown", left)})
+		list = append(list[:MaxIssues:MaxIssues],
+			Issue{Class: class, elem: v.doc.Root, Text: fmt.Sprintf("%d more faults are not shown", left)})
 	}
 	paths := xmldoc.Paths{}
 	for i := range list {
@@ -236,11 +237,13 @@ func (v *validator) element(e *xmldoc.Element, d *elemDef) {
 		switch {
 		case def != nil:
 			if !def.accepts(a.Value) {
-				v.add(Schema, e, a.Name, fmt.Sprintf("Element %s failed to validate attribute %s", e.Name, a.Name), def.allowed(), a.Value)
+				v.add(Schema, e, a.Name, fmt.Sprintf("Element %s failed to validate attribute %s", e.Name, a.Name),
+					def.allowed(), a.Value)
 			}
 		case d.open || isRef && a.Name == "ref":
 		default:
-			v.add(Schema, e, a.Name, fmt.Sprintf("Invalid attribute %s for element %s%s", a.Name, e.Name, remark(e.Name, a.Name)),
+			v.add(Schema, e, a.Name,
+				fmt.Sprintf("Invalid attribute %s for element %s%s", a.Name, e.Name, remark(e.Name, a.Name)),
 				attrNames(d), a.Value)
 			v.ignored()
 		}
@@ -281,7 +284,8 @@ func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 	var seen []string
 	for _, n := range e.Nodes {
 		if n.Kind == xmldoc.KindText && !d.text && strings.TrimSpace(n.Text) != "" {
-			v.add(Schema, e, "", fmt.Sprintf("Did not expect text in element %s content", e.Name), "elements only", strings.Join(strings.Fields(n.Text), " "))
+			v.add(Schema, e, "", fmt.Sprintf("Did not expect text in element %s content", e.Name), "elements only",
+				strings.Join(strings.Fields(n.Text), " "))
 		}
 		c := n.Element
 		if c == nil {
@@ -333,7 +337,8 @@ func (v *validator) references() {
 			continue
 		}
 		if first := ids[name]; first != nil {
-			v.add(Schema, e, "name", "ID "+clip(name)+" already defined", fmt.Sprintf("a name other than that of line %d", first.Pos().Line), name)
+			v.add(Schema, e, "name", "ID "+clip(name)+" already defined",
+				fmt.Sprintf("a name other than that of line %d", first.Pos().Line), name)
 			continue
 		}
 		ids[name] = e
@@ -341,7 +346,8 @@ func (v *validator) references() {
 	for _, n := range descend(v.doc.Root, "clusternodes", "clusternode") {
 		for _, d := range append(descend(n, "fence", "method", "device"), descend(n, "unfence", "device")...) {
 			if name, ok := d.Attr("name"); ok && ids[name] == nil {
-				v.add(Schema, d, "name", fmt.Sprintf("IDREF attribute name references an unknown ID %q", clip(name)), "the name of a fencedevice", name)
+				v.add(Schema, d, "name", fmt.Sprintf("IDREF attribute name references an unknown ID %q", clip(name)),
+					"the name of a fencedevice", name)
 			}
 		}
 	}

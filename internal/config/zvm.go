@@ -37,7 +37,8 @@ func (c *Config) SplitGuests(n Node) []string {
 	}
 	var names []string
 	for _, a := range all {
-		if slices.ContainsFunc(all, func(b device) bool { return a.guest == b.guest && a.address != b.address }) && !slices.Contains(names, a.name) {
+		if slices.ContainsFunc(all, func(b device) bool { return a.guest == b.guest && a.address != b.address }) &&
+			!slices.Contains(names, a.name) {
 			names = append(names, a.name)
 		}
 	}

@@ -16,16 +16,21 @@ func TestSplitGuests(t *testing.T) {
 		name, methods string
 		want          []string
 	}{
-		{"one method for each member", `<method name="1"><device name="a" port="L1"/></method><method name="2"><device name="b" port="l1"/></method>`, []string{"a", "b"}},
-		{"both in one method", `<method name="1"><device name="a" port="L1"/><device name="b" port="L1"/></method>`, []string{"a", "b"}},
-		{"one device with all members", `<method name="1"><device name="both" port="L1"/></method><method name="2"><device name="pdu" port="L1"/></method>`, nil},
-		{"one device twice", `<method name="1"><device name="a" port="L1"/></method><method name="2"><device name="a" port="L1"/></method>`, nil},
+		{"one method for each member", `<method name="1"><device name="a" port="L1"/></method><method name="2">` +
+			`<device name="b" port="l1"/></method>`, []string{"a", "b"}},
+		{"both in one method", `<method name="1"><device name="a" port="L1"/><device name="b" port="L1"/></method>`,
+			[]string{"a", "b"}},
+		{"one device with all members", `<method name="1"><device name="both" port="L1"/></method><method name="2">` +
+			`<device name="pdu" port="L1"/></method>`, nil},
+		{"one device twice", `<method name="1"><device name="a" port="L1"/></method><method name="2">` +
+			`<device name="a" port="L1"/></method>`, nil},
 		{"two guests", `<method name="1"><device name="a" port="L1"/><device name="b" port="L2"/></method>`, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			doc, err := Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"><fence>`+
-				tc.methods+`</fence></clusternode></clusternodes>`+devices+`</cluster>`))
+			doc, err := Parse("cluster.conf",
+				[]byte(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"><fence>`+
+					tc.methods+`</fence></clusternode></clusternodes>`+devices+`</cluster>`))
 			if err != nil {
 				t.Fatal(err)
 			}

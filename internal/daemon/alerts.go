@@ -105,7 +105,9 @@ func (a *Alerts) join() {
 	if a.group != nil || !a.Wanted() {
 		return
 	}
-	g, err := a.engine.Join("haobox:alerts:"+a.d.cfg.Name, func(ev cluster.Event) { a.loop.Post(func() { a.step(ev) }) })
+	g, err := a.engine.Join("haobox:alerts:"+a.d.cfg.Name, func(ev cluster.Event) {
+		a.loop.Post(func() { a.step(ev) })
+	})
 	if err != nil {
 		a.d.Warnf("cannot send alerts: %v; trying again", err)
 		a.after(alertJoinPause, a.join)
@@ -202,8 +204,11 @@ func sendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.E
 		return callWebhook(ctx, env, to, e.ID, body)
 	}
 	out := &platform.Tail{Limit: maxAlertAnswer}
-	res, err := env.Runner.Run(ctx, platform.Cmd{Path: to.Program, Stdin: bytes.NewReader(body), Stdout: out, Stderr: out, Limit: to.Timeout, Contained: true,
-		Env: append(e.Environ(), "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root")})
+	res, err := env.Runner.Run(ctx,
+		platform.Cmd{Path: to.Program, Stdin: bytes.NewReader(body), Stdout: out, Stderr: out, Limit: to.Timeout,
+			Contained: true,
+			Env: append(e.Environ(), "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+				"HOME=/root")})
 	switch {
 	case err != nil || res.OK():
 		return err
@@ -272,12 +277,15 @@ func roundTrip(req *http.Request, ca string) (status int, err error) {
 	if req.URL.Scheme == "https" {
 		scheme, port = "tls:", "443"
 	}
-	dialer, err := transport.NewDialer(scheme+net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), port)), transport.Defaults{}, transport.ClientTLS{CAFile: ca})
+	dialer, err := transport.NewDialer(scheme+net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), port)),
+		transport.Defaults{}, transport.ClientTLS{CAFile: ca})
 	if err != nil {
 		return 0, err
 	}
 	dial := func(context.Context, string, string) (net.Conn, error) { return dialer.Dial(req.Context()) }
-	way := &http.Transport{DialContext: dial, DialTLSContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: maxAlertAnswer}
+	way := &http.Transport{
+		DialContext: dial, DialTLSContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: maxAlertAnswer,
+	}
 	resp, err := way.RoundTrip(req)
 	if err != nil {
 		return 0, err

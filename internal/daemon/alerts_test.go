@@ -42,7 +42,8 @@ func TestSendAlert_Webhook(t *testing.T) {
 	s := httptest.NewTLSServer(mux)
 	defer s.Close()
 	ca := t.TempDir() + "/ca.pem"
-	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}), 0o600); err != nil {
+	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
 	login := strings.Replace(s.URL, "//", "//me:SECRET@", 1) + "/SECRET"
@@ -77,15 +78,20 @@ func TestAlerts(t *testing.T) {
 	})
 	s := httptest.NewServer(mux)
 	t.Cleanup(s.Close)
-	e, err := engine.OpenLocal(t.Context(), engine.LocalConfig{Dir: platformtest.ShortDir(t), Cluster: "ZCLUSTER", Node: 1, Token: time.Minute,
-		Nodes: []engine.LocalNode{{Node: cluster.Node{ID: 1, Name: "CNODE1"}, Votes: 1}}})
+	e, err := engine.OpenLocal(t.Context(),
+		engine.LocalConfig{Dir: platformtest.ShortDir(t), Cluster: "ZCLUSTER", Node: 1, Token: time.Minute,
+			Nodes: []engine.LocalNode{{Node: cluster.Node{ID: 1, Name: "CNODE1"}, Votes: 1}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer e.Close()
-	env := newEnv(t, 1, fmt.Sprintf(`<alert name="a" url="%s/hang" timeout="3600"/><alert name="b" url="%[1]s" events="node-*"/>`, s.URL))
+	env := newEnv(t, 1,
+		fmt.Sprintf(`<alert name="a" url="%s/hang" timeout="3600"/><alert name="b" url="%[1]s" events="node-*"/>`,
+			s.URL))
 	signals, ended := launch(t, env, Config{EndLimit: time.Hour}, func(_ context.Context, d *Daemon) error {
-		d.Alerts(e, d.Env).Report([]alert.Event{{Kind: config.NodeLost, Text: "lost"}, {Kind: config.FenceFailed}, {Kind: config.NodeJoined}})
+		d.Alerts(e, d.Env).
+			Report([]alert.Event{{Kind: config.NodeLost, Text: "lost"}, {Kind: config.FenceFailed},
+				{Kind: config.NodeJoined}})
 		return nil
 	})
 	first, again, last := <-got, <-got, <-got

@@ -45,7 +45,9 @@ const (
 // none runs on this node.
 func Live(ctx context.Context, env platform.Env, old, next *config.Config) (live confchange.Cluster, err error) {
 	cfg := corosync.Config{Limit: liveLimit}
-	s, err := engine.Ask(ctx, liveLimit, func(ctx context.Context) (cluster.Engine, error) { return Observe(ctx, env, old, cfg) })
+	s, err := engine.Ask(ctx, liveLimit, func(ctx context.Context) (cluster.Engine, error) {
+		return Observe(ctx, env, old, cfg)
+	})
 	if errors.Is(err, cluster.ErrNotRunning) {
 		return live, nil
 	}

@@ -89,7 +89,8 @@ type notRunning struct {
 }
 
 func (e notRunning) Error() string {
-	return fmt.Sprintf("%s is not running on this node: nothing is listening on %s (start it: systemctl start haobox-%s)", e.name, e.socket, e.name)
+	return fmt.Sprintf("%s is not running on this node: nothing is listening on %s (start it: "+
+		"systemctl start haobox-%s)", e.name, e.socket, e.name)
 }
 
 func (e notRunning) Unwrap() error { return e.why }
@@ -129,7 +130,8 @@ func ReadConfig(env platform.Env, file string, trust Trust) (*config.Config, err
 	}
 	report := config.Validate(doc, config.Options{Rules: rollout.Rules(context.Background(), env, doc, nil)})
 	fault := report.Stops()
-	if i := slices.IndexFunc(report.Issues, func(i config.Issue) bool { return i.Class != config.Warning }); fault == nil && trust == Valid && i >= 0 {
+	if i := slices.IndexFunc(report.Issues,
+		func(i config.Issue) bool { return i.Class != config.Warning }); fault == nil && trust == Valid && i >= 0 {
 		fault = &report.Issues[i]
 	}
 	if fault != nil {
@@ -182,9 +184,11 @@ func (d *Daemon) firstConfig() error {
 		if err != nil {
 			d.Log.Warnf("going on with the running configuration, version %d: %v", running.Version, err)
 		} else if file.Version > running.Version {
-			d.Log.Warnf("going on with the running configuration, version %d: run \"cman_tool version -r\" to activate %s, version %d", running.Version, File(d.Env), file.Version)
+			d.Log.Warnf("going on with the running configuration, version %d: "+
+				"run \"cman_tool version -r\" to activate %s, version %d", running.Version, File(d.Env), file.Version)
 		} else if file.Version < running.Version || !bytes.Equal(file.Doc.Bytes(), running.Doc.Bytes()) {
-			d.Log.Warnf("going on with the running configuration: %s %s", File(d.Env), confchange.Raise(file.Version, running.Version))
+			d.Log.Warnf("going on with the running configuration: %s %s",
+				File(d.Env), confchange.Raise(file.Version, running.Version))
 		}
 		return d.take(running, false)
 	case d.cfg.NoConfig && errors.Is(err, fs.ErrNotExist):
@@ -326,16 +330,22 @@ func OnCorosync(env platform.Env) bool {
 
 // OpenEngine opens the engine that EngineVariable names, once. conf may be nil
 // for corosync. Without a running engine the error is cluster.ErrNotRunning.
-func OpenEngine(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config) (cluster.Engine, error) {
+func OpenEngine(
+	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
+) (cluster.Engine, error) {
 	return open(ctx, env, conf, config, false)
 }
 
 // Observe opens the engine without joining it. It fails if no engine is running.
-func Observe(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config) (cluster.Engine, error) {
+func Observe(
+	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
+) (cluster.Engine, error) {
 	return open(ctx, env, conf, config, true)
 }
 
-func open(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config, observe bool) (cluster.Engine, error) {
+func open(
+	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config, observe bool,
+) (cluster.Engine, error) {
 	which := env.Getenv(EngineVariable)
 	dir, local := strings.CutPrefix(which, "local:")
 	switch {
@@ -350,13 +360,17 @@ func open(ctx context.Context, env platform.Env, conf *config.Config, config cor
 	if err != nil {
 		return nil, err
 	}
-	cfg := engine.LocalConfig{Dir: dir, Observe: observe, Cluster: conf.Name, Version: conf.Version, Node: cluster.NodeID(conf.Node(name).ID), TwoNode: conf.Cman.TwoNode, Token: conf.Totem.Token}
+	cfg := engine.LocalConfig{
+		Dir: dir, Observe: observe, Cluster: conf.Name, Version: conf.Version,
+		Node: cluster.NodeID(conf.Node(name).ID), TwoNode: conf.Cman.TwoNode, Token: conf.Totem.Token,
+	}
 	cfg.DeviceVotes = conf.DeviceVotes()
 	if cfg.DeviceVotes > 0 {
 		cfg.DeviceTimeout, cfg.Expected = conf.Cman.QuorumDevPoll, conf.Cman.ExpectedVotes
 	}
 	for _, n := range conf.Nodes {
-		cfg.Nodes = append(cfg.Nodes, engine.LocalNode{Node: cluster.Node{ID: cluster.NodeID(n.ID), Name: n.Name}, Votes: n.Votes})
+		cfg.Nodes = append(cfg.Nodes,
+			engine.LocalNode{Node: cluster.Node{ID: cluster.NodeID(n.ID), Name: n.Name}, Votes: n.Votes})
 	}
 	return engine.OpenLocal(ctx, cfg)
 }

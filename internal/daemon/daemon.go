@@ -184,7 +184,8 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 	if err := d.firstConfig(); err != nil {
 		return err
 	}
-	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: d.Env.FS.Path(SocketPath(d.cfg.Name))}, nil)
+	l, err := transport.Listen(ctx,
+		transport.Endpoint{Scheme: transport.Unix, Host: d.Env.FS.Path(SocketPath(d.cfg.Name))}, nil)
 	if err != nil {
 		return fmt.Errorf("open the control socket: %w", err)
 	}

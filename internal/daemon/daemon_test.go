@@ -55,7 +55,9 @@ func write(t *testing.T, env *platformtest.Env, version int, logging string) {
 }
 
 // launch runs a daemon in the test's process until the test ends.
-func launch(t *testing.T, env *platformtest.Env, cfg Config, start func(context.Context, *Daemon) error) (signals chan os.Signal, ended chan error) {
+func launch(
+	t *testing.T, env *platformtest.Env, cfg Config, start func(context.Context, *Daemon) error,
+) (signals chan os.Signal, ended chan error) {
 	t.Helper()
 	signals, ended = make(chan os.Signal), make(chan error, 1)
 	cfg.Name, cfg.Signals, cfg.Foreground = "fenced", signals, true
@@ -84,14 +86,18 @@ func TestRun_EndsWhateverHangs(t *testing.T) {
 	never := make(chan struct{})
 	t.Cleanup(func() { close(never) })
 	for name, start := range map[string]func(*Daemon){
-		"the end":               func(d *Daemon) { d.OnStop(func() { <-never }) },
-		"the loop":              func(d *Daemon) { d.Loop.Post(func() { <-never }) },
-		"the loop, signal ours": func(d *Daemon) { d.OnSignal(func(os.Signal) { d.Stop(nil) }); d.Loop.Post(func() { <-never }) },
-		"what a signal does":    func(d *Daemon) { d.OnSignal(func(os.Signal) { <-never }) },
+		"the end":  func(d *Daemon) { d.OnStop(func() { <-never }) },
+		"the loop": func(d *Daemon) { d.Loop.Post(func() { <-never }) },
+		"the loop, signal ours": func(d *Daemon) {
+			d.OnSignal(func(os.Signal) { d.Stop(nil) })
+			d.Loop.Post(func() { <-never })
+		},
+		"what a signal does": func(d *Daemon) { d.OnSignal(func(os.Signal) { <-never }) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			signals, ended := launch(t, newEnv(t, 1, ""), Config{EndLimit: 50 * time.Millisecond}, func(_ context.Context, d *Daemon) error { start(d); return nil })
+			signals, ended := launch(t, newEnv(t, 1, ""), Config{EndLimit: 50 * time.Millisecond},
+				func(_ context.Context, d *Daemon) error { start(d); return nil })
 			signals <- syscall.SIGTERM
 			select {
 			case <-ended:
@@ -166,13 +172,15 @@ func TestRun_LifeOfADaemon(t *testing.T) {
 	}
 	log, _ := os.ReadFile(env.FS.Path("/var/log/cluster/fenced.log"))
 	first, _, _ := strings.Cut(string(log), "\n")
-	if want := " fenced 12345678901234567890"; !strings.HasSuffix(first, want) || len(first) != len(time.Stamp)+len(want) {
+	if want := " fenced 12345678901234567890"; !strings.HasSuffix(first, want) ||
+		len(first) != len(time.Stamp)+len(want) {
 		t.Errorf("log file begins %q, want a time and %q", first, want)
 	}
 	if strings.Contains(string(log), "dump") {
 		t.Errorf("a line of debug in the log:\n%s", log)
 	}
-	for _, want := range []string{" 12345678901234567890-34567890-\n", " only for the dump and one line\n", " keeping the running configurat\n"} {
+	for _, want := range []string{" 12345678901234567890-34567890-\n", " only for the dump and one line\n",
+		" keeping the running configurat\n"} {
 		if !strings.Contains(env.Stderr.String(), want) {
 			t.Errorf("standard error lacks %q:\n%s", want, env.Stderr)
 		}
@@ -209,7 +217,8 @@ func TestRun_LocksOfOthers(t *testing.T) {
 		locked++
 		// A lock of the open file, which counts against this process as well.
 		lock := syscall.Flock_t{Type: syscall.F_RDLCK}
-		return errors.Join(syscall.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &lock), syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
+		return errors.Join(syscall.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &lock),
+			syscall.Flock(int(f.Fd()), syscall.LOCK_EX))
 	}); err != nil || locked == 0 {
 		t.Fatalf("%d files locked: %v", locked, err)
 	}
@@ -249,7 +258,8 @@ func TestRun_Refusals(t *testing.T) {
 		{name: "no configuration", want: "no such file"},
 		{name: "a bad configuration", conf: "<cluster name='x'/>", want: "no valid configuration"},
 		{name: "no XML", conf: "<<", want: "no valid configuration"},
-		{name: "the start fails", conf: fmt.Sprintf(sample, 1, ""), start: errors.New("no engine"), want: "fenced: no engine"},
+		{name: "the start fails", conf: fmt.Sprintf(sample, 1, ""), start: errors.New("no engine"),
+			want: "fenced: no engine"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -282,14 +292,18 @@ func TestDaemon_RunningConfigurationAtStart(t *testing.T) {
 		log           string
 	}{
 		{"the file is newer", 3, 2, "", 2,
-			"going on with the running configuration, version 2: run \"cman_tool version -r\" to activate /etc/cluster/cluster.conf, version 3"},
+			"going on with the running configuration, version 2: " +
+				"run \"cman_tool version -r\" to activate /etc/cluster/cluster.conf, version 3"},
 		{"the running one is newer", 2, 3, "", 3,
-			"going on with the running configuration: /etc/cluster/cluster.conf has version 2, older than the running one, 3: raise its config_version to 4 and reload"},
+			"going on with the running configuration: /etc/cluster/cluster.conf has version 2, " +
+				"older than the running one, 3: raise its config_version to 4 and reload"},
 		{"the same", 2, 2, "", 2, ""},
 		{"the same version of something else", 2, 2, "<!-- -->", 2,
-			"going on with the running configuration: /etc/cluster/cluster.conf was changed but still has version 2, which is the running one: raise its config_version to 3 and reload"},
+			"going on with the running configuration: /etc/cluster/cluster.conf was changed but still has version " +
+				"2, which is the running one: raise its config_version to 3 and reload"},
 		{"nothing runs", 2, 0, "", 2, ""},
-		{"the file is gone", 0, 2, "", 2, "going on with the running configuration, version 2: no valid configuration"},
+		{"the file is gone", 0, 2, "", 2,
+			"going on with the running configuration, version 2: no valid configuration"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -303,7 +317,8 @@ func TestDaemon_RunningConfigurationAtStart(t *testing.T) {
 				if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
 					t.Fatal(err)
 				}
-				if err := env.FS.WriteFile(config.RunningPath, fmt.Appendf(nil, sample, tc.running, tc.logging), 0o600); err != nil {
+				if err := env.FS.WriteFile(config.RunningPath, fmt.Appendf(nil, sample, tc.running, tc.logging),
+					0o600); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -316,7 +331,8 @@ func TestDaemon_RunningConfigurationAtStart(t *testing.T) {
 			if err := <-ended; err != nil || got != tc.want {
 				t.Errorf("version %d (%v), want %d", got, err, tc.want)
 			}
-			if log := env.Stderr.String(); tc.log == "" && strings.Contains(log, "running configuration") || !strings.Contains(log, tc.log) {
+			if log := env.Stderr.String(); tc.log == "" && strings.Contains(log, "running configuration") ||
+				!strings.Contains(log, tc.log) {
 				t.Errorf("want %q in the log:\n%s", tc.log, log)
 			}
 		})
@@ -518,7 +534,8 @@ func TestRun_HangupBeforeReady(t *testing.T) {
 		}
 		got = append(got, string(b[:n]))
 	}
-	if diff := cmp.Diff([]string{"STATUS=waits", "READY=1", "STATUS=works", "RELOADING=1", "READY=1"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"STATUS=waits", "READY=1", "STATUS=works", "RELOADING=1", "READY=1"},
+		got); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }

@@ -46,7 +46,9 @@ func TestHistory_BadDisk(t *testing.T) {
 	t.Parallel()
 	env := newEnv(t, 1, "")
 	joined := func(second int64) history.Event {
-		return history.Event{Time: time.Unix(second, 0).UTC(), Kind: history.Joined, ID: fmt.Sprint(second), Node: "CNODE1"}
+		return history.Event{
+			Time: time.Unix(second, 0).UTC(), Kind: history.Joined, ID: fmt.Sprint(second), Node: "CNODE1",
+		}
 	}
 	var before history.Log
 	before.Add(joined(1))

@@ -36,7 +36,9 @@ const (
 )
 
 // Compare returns the differences between a corosync and cluster.conf, with this machine's name service.
-func Compare(ctx context.Context, env platform.Env, id corosyncconf.Identity, conf *config.Config) []corosyncconf.Difference {
+func Compare(
+	ctx context.Context, env platform.Env, id corosyncconf.Identity, conf *config.Config,
+) []corosyncconf.Difference {
 	return corosyncconf.Compare(id, conf, func(names []string) map[string][]netip.Addr {
 		ctx, cancel := context.WithTimeout(ctx, resolveLimit)
 		defer cancel()
@@ -58,7 +60,9 @@ func Compare(ctx context.Context, env platform.Env, id corosyncconf.Identity, co
 
 // Match compares the corosync that runs on this node with conf, which may be nil. Where none
 // runs, and on the embedded engine, nothing differs.
-func Match(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config) (m corosyncconf.Match, err error) {
+func Match(
+	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
+) (m corosyncconf.Match, err error) {
 	if !OnCorosync(env) {
 		return m, nil
 	}
@@ -89,7 +93,8 @@ func Fit(ctx context.Context, env platform.Env, conf *config.Config, config coro
 	if err != nil || m.Accepted || m.Sample || len(m.Differences) == 0 {
 		return conf, m, err
 	}
-	if file, err := ReadConfig(env, File(env), Startable); err == nil && !bytes.Equal(file.Doc.Bytes(), conf.Doc.Bytes()) {
+	if file, err := ReadConfig(env, File(env),
+		Startable); err == nil && !bytes.Equal(file.Doc.Bytes(), conf.Doc.Bytes()) {
 		if other, err := Match(ctx, env, file, config); err == nil && len(other.Differences) == 0 {
 			return file, other, nil
 		}
@@ -108,7 +113,9 @@ func CheckIdentity(ctx context.Context, env platform.Env, conf *config.Config, c
 
 // Admit returns the engine that open gives, if that has the cluster of cluster.conf. Otherwise it
 // says so, and tries again for admitLimit. After that the daemon exits, and systemd restarts it.
-func (d *Daemon) Admit(ctx context.Context, open func(context.Context) (cluster.Engine, error)) (cluster.Engine, error) {
+func (d *Daemon) Admit(
+	ctx context.Context, open func(context.Context) (cluster.Engine, error),
+) (cluster.Engine, error) {
 	for waited := time.Duration(0); ; waited += admitPause {
 		e, err := open(ctx)
 		if err != nil {
@@ -141,7 +148,8 @@ func (d *Daemon) accept(ctx context.Context) error {
 		err = m.Connect()
 	}
 	if err == nil && conf != running {
-		d.Log.Infof("taking %s, version %d: it fits corosync, and the running configuration does not", File(d.Env), conf.Version)
+		d.Log.Infof("taking %s, version %d: it fits corosync, and the running configuration does not",
+			File(d.Env), conf.Version)
 		err = d.take(conf, true)
 	}
 	switch {

@@ -176,7 +176,8 @@ func (in *inspector) checkAlerts() []health.Problem {
 	var missing []config.Alert
 	var failed []selfcheck.Failure
 	for _, a := range in.conf.Alerts() {
-		if file := selfcheck.AlertFile(a); file != "" && stampOf(host.NewFS(""), file) == (stamp{}) { // it is never relocated
+		// it is never relocated
+		if file := selfcheck.AlertFile(a); file != "" && stampOf(host.NewFS(""), file) == (stamp{}) {
 			missing = append(missing, a)
 		} else if why, err := in.env.FS.ReadFile(failurePath(a)); err == nil {
 			failed = append(failed, selfcheck.Failure{Name: a.Name, Error: string(why)})
@@ -188,7 +189,8 @@ func (in *inspector) checkAlerts() []health.Problem {
 // failurePath has the error of this node's last attempt to send an alert, if that failed. An alert
 // with another receiver has another file. Only root can list them, because a URL is a secret.
 func failurePath(a config.Alert) string {
-	return fmt.Sprintf("%s/alerts/%x", RunDir, sha256.Sum256(fmt.Appendf(nil, "%q", []string{a.Name, a.Program, a.URL, a.CA})))
+	return fmt.Sprintf("%s/alerts/%x",
+		RunDir, sha256.Sum256(fmt.Appendf(nil, "%q", []string{a.Name, a.Program, a.URL, a.CA})))
 }
 
 // noteAttempt writes down how an attempt ended. It serves only the report, so its own errors do not count.
@@ -217,7 +219,8 @@ func (in *inspector) checkCorosync(ctx context.Context) ([]health.Problem, error
 		differences = append(differences, d.Text)
 	}
 	if key := running.KeyFile(); key != "" && stampOf(in.env.FS, key) == (stamp{}) {
-		differences = append(differences, "its key "+key+" is gone, so copy that from another node before the next start")
+		differences = append(differences,
+			"its key "+key+" is gone, so copy that from another node before the next start")
 	}
 	found := selfcheck.Corosync(in.node.Name, append(differences, running.Differences(in.conf)...))
 	if !running.Secret() {

@@ -74,7 +74,9 @@ func NewLog(env platform.Env, cfg Config) *Log {
 
 // Configure takes over what a configuration says; nil is the default.
 func (l *Log) Configure(c *config.Config) {
-	how := config.Logging{ToSyslog: true, ToLogfile: true, Facility: "local4", SyslogPriority: "info", LogfilePriority: "info"}
+	how := config.Logging{
+		ToSyslog: true, ToLogfile: true, Facility: "local4", SyslogPriority: "info", LogfilePriority: "info",
+	}
 	if c != nil {
 		how = c.Logging(l.logName)
 	}
@@ -90,7 +92,8 @@ func (l *Log) Configure(c *config.Config) {
 	if l.debug {
 		l.fileLevel = platform.LevelDebug
 	}
-	l.sys = l.env.Log.With(platform.AppletKey, l.name, platform.FacilityKey, how.Facility, platform.FieldsKey, true).Handler()
+	l.sys = l.env.Log.With(platform.AppletKey, l.name, platform.FacilityKey, how.Facility, platform.FieldsKey, true).
+		Handler()
 }
 
 // Debugf, Infof, Warnf and Errorf write a line.

@@ -138,7 +138,8 @@ func TestLog_FullDisk(t *testing.T) {
 		lines = append(lines, x)
 	}
 	month := platformtest.Epoch.Local().Format("Jan") // all that had room
-	if diff := cmp.Diff([]string{"one", month, "2 log lines were dropped: they could not be written", "four"}, lines); diff != "" {
+	if diff := cmp.Diff([]string{"one", month, "2 log lines were dropped: they could not be written", "four"},
+		lines); diff != "" {
 		t.Errorf("log file (-want +got):\n%s", diff)
 	}
 	if n := strings.Count(env.Log.String(), "no space left on device"); n != 1 {
@@ -171,7 +172,9 @@ func TestLog_Repeats(t *testing.T) {
 	}
 	r, got = repeats{}, nil
 	for i := range 28000 {
-		got = append(got, add(&r, time.Millisecond, platform.LevelErr, fmt.Sprintf(`message %d of n3: "%c": no such kind`, i, 'a'+i%26))...)
+		got = append(got,
+			add(&r, time.Millisecond, platform.LevelErr,
+				fmt.Sprintf(`message %d of n3: "%c": no such kind`, i, 'a'+i%26))...)
 	}
 	if n := len(got); n > 4*maxOfKind || n < maxOfKind {
 		t.Errorf("%d lines of 28000 in 28 s", n)
@@ -180,7 +183,8 @@ func TestLog_Repeats(t *testing.T) {
 		t.Errorf("after the first lines: %q, want %q", got[maxOfKind], want)
 	}
 	for i := range 1000 { // a node that takes over many services
-		if got := add(&r, 0, platform.LevelNotice, fmt.Sprintf("Service service:s%d started", i), slog.String("service", fmt.Sprint("s", i))); len(got) != 1 {
+		if got := add(&r, 0, platform.LevelNotice, fmt.Sprintf("Service service:s%d started", i),
+			slog.String("service", fmt.Sprint("s", i))); len(got) != 1 {
 			t.Fatalf("service %d: %q", i, got)
 		}
 	}
@@ -251,7 +255,8 @@ func TestLog_SyslogLevels(t *testing.T) {
 		}
 		l := NewLog(env.Env, Config{Name: "fenced"})
 		l.Configure(conf)
-		for _, level := range []slog.Level{platform.LevelDebug, platform.LevelInfo, platform.LevelNotice, platform.LevelWarning,
+		for _, level := range []slog.Level{platform.LevelDebug, platform.LevelInfo, platform.LevelNotice,
+			platform.LevelWarning,
 			platform.LevelErr, platform.LevelCrit, platform.LevelAlert, platform.LevelEmerg} {
 			l.Line(level, fmt.Sprint("x", level))
 		}

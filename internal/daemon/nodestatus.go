@@ -116,7 +116,9 @@ func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *api
 }
 
 // FactsWith is Facts for rgmanager, which has its own status and memory.
-func FactsWith(ctx context.Context, env platform.Env, limit time.Duration, ask func() (NodeStatus, error)) (f health.Facts, err error) {
+func FactsWith(
+	ctx context.Context, env platform.Env, limit time.Duration, ask func() (NodeStatus, error),
+) (f health.Facts, err error) {
 	// The members come first. If one has just left, fenced must not be older than they are:
 	// a member of its domain that is offline looks like a failed node.
 	a, err := ask()

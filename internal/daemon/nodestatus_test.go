@@ -22,7 +22,8 @@ func TestFacts_NodeLeavesMeanwhile(t *testing.T) {
 	t.Parallel()
 	nodes := cmdtest.Nodes(t, `<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/>
 <fence_daemon post_join_delay="600"/>
-<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes><rm/></cluster>`, "a", "b")
+<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes><rm/></cluster>`, "a",
+		"b")
 	a, b := nodes[0], nodes[1]
 	a.Start("fenced", "-D", "--join")
 	leaving := b.Start("fenced", "-D", "--join")
@@ -59,7 +60,9 @@ func TestFacts_NodeLeavesMeanwhile(t *testing.T) {
 	close(gone)
 
 	got := <-views
-	if !slices.ContainsFunc(got, func(n fencing.NodeView) bool { return n.Name == "b" && n.State == fencing.StateLeft }) {
+	if !slices.ContainsFunc(got, func(n fencing.NodeView) bool {
+		return n.Name == "b" && n.State == fencing.StateLeft
+	}) {
 		t.Errorf("b is offline, and fenced says %+v", got)
 	}
 }

@@ -75,11 +75,13 @@ func (d *Daemon) hearOfKeys(e cluster.Engine) {
 	stop, err := rollout.ListenForKeys(e, secret, rollout.StageKey(d.Env), rollout.UseKey(ctx, d.Env), func() {
 		conf := d.Conf()
 		patient := *conf
-		if least := 2*(conf.Totem.Token+conf.Totem.Consensus) + 10*time.Second; conf.FenceDaemon.PostFailDelay >= 0 && conf.FenceDaemon.PostFailDelay < least {
+		if least := 2*(conf.Totem.Token+conf.Totem.Consensus) +
+			10*time.Second; conf.FenceDaemon.PostFailDelay >= 0 && conf.FenceDaemon.PostFailDelay < least {
 			patient.FenceDaemon.PostFailDelay = least
 		}
 		_ = d.take(&patient, false) // writes nothing, so it cannot fail
-		d.Log.Infof("corosync changes its key: a node that fails now is fenced after %v", patient.FenceDaemon.PostFailDelay)
+		d.Log.Infof("corosync changes its key: a node that fails now is fenced after %v",
+			patient.FenceDaemon.PostFailDelay)
 		go func() {
 			if d.Env.Clock.Sleep(ctx, settled) == nil && d.Conf() == &patient {
 				_ = d.take(conf, false)
@@ -110,7 +112,9 @@ func (d *Daemon) known(name string, state *atomic.Int64) func() rollout.Known {
 		}
 		if now != conf || id != key {
 			conf, key = now, id
-			k = rollout.Known{Keys: rollout.Keys(d.Env, now), File: now.Doc.Bytes(), Own: rollout.Self(d.Env, name, now)}
+			k = rollout.Known{
+				Keys: rollout.Keys(d.Env, now), File: now.Doc.Bytes(), Own: rollout.Self(d.Env, name, now),
+			}
 		}
 		k.Own.State = confsync.State(state.Load())
 		return k

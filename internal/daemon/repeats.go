@@ -58,7 +58,8 @@ type run struct {
 
 // add takes a line and returns those to write now.
 func (r *repeats) add(l line) (out []line) {
-	if l.text == r.last.text && l.level == r.last.level && slices.EqualFunc(l.attrs, r.last.attrs, slog.Attr.Equal) && l.at.Sub(r.last.at) < repeatWindow {
+	if l.text == r.last.text && l.level == r.last.level && slices.EqualFunc(l.attrs, r.last.attrs, slog.Attr.Equal) &&
+		l.at.Sub(r.last.at) < repeatWindow {
 		if r.again.held == 0 {
 			r.again.since = l.at
 		}

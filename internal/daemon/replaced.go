@@ -98,7 +98,8 @@ func askReplaced(ctx context.Context, env platform.Env) []string {
 	if err == nil {
 		return daemons
 	}
-	if refusal, is := errors.AsType[*unixhttp.Error](err); is && refusal.Status == http.StatusNotFound { // it is of an older release
+	// it is of an older release
+	if refusal, is := errors.AsType[*unixhttp.Error](err); is && refusal.Status == http.StatusNotFound {
 		daemons = []string{"haobox agents"}
 	}
 	return append(daemons, Replaced(env)...)

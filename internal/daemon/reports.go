@@ -56,7 +56,9 @@ type reporter struct {
 func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Device) {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &reporter{d: d, engine: e, ctx: ctx, loop: StartLoop(ctx, d.Env.Clock), stopTimer: func() {}}
-	r.inspector = inspector{env: d.Env, node: e.Local(), devices: devices, links: engine.NewLinks(corosync.Config{Limit: inspectLimit})}
+	r.inspector = inspector{
+		env: d.Env, node: e.Local(), devices: devices, links: engine.NewLinks(corosync.Config{Limit: inspectLimit}),
+	}
 	r.loop.Post(r.look)
 	d.OnReload(func(*config.Config) { r.loop.Post(r.look) })
 	d.OnStop(func() { cancel(); go r.inspector.links.Close() })
@@ -81,7 +83,8 @@ func (r *reporter) look() {
 	}
 	r.mu.Unlock()
 	pause := lookEvery
-	if len(report.Links) > 0 || slices.ContainsFunc(report.Problems, func(x health.Problem) bool { return x.Level != health.Good }) {
+	if len(report.Links) > 0 ||
+		slices.ContainsFunc(report.Problems, func(x health.Problem) bool { return x.Level != health.Good }) {
 		pause = lookAgain
 		r.d.Loop.Post(r.d.Refresh) // the repair may be a new configuration
 	}

@@ -49,7 +49,8 @@ func TestReports(t *testing.T) {
 	cmdtest.Eventually(t, func() error {
 		out, _ := a.Command("haobox", "status").Output() // it fails for the quorum disk
 		text := string(out)
-		if !strings.Contains(text, "vote on b") || strings.Contains(text, "last attempt") || strings.Contains(text, "not active") {
+		if !strings.Contains(text, "vote on b") || strings.Contains(text, "last attempt") ||
+			strings.Contains(text, "not active") {
 			return fmt.Errorf("the repairs are not shown:\n%s", out)
 		}
 		return nil
@@ -100,14 +101,16 @@ func TestReplaced(t *testing.T) {
 		"6":    {"/sbin/haobox (deleted)", "ours", ""},
 	} {
 		dir := filepath.Join(root, "proc", pid)
-		for _, err := range []error{os.MkdirAll(dir+"/ns", 0o755), os.Symlink(p.exe, dir+"/exe"), os.Symlink(p.space, dir+"/ns/pid"),
+		for _, err := range []error{os.MkdirAll(dir+"/ns", 0o755), os.Symlink(p.exe, dir+"/exe"),
+			os.Symlink(p.space, dir+"/ns/pid"),
 			os.WriteFile(dir+"/cmdline", []byte(strings.ReplaceAll(p.args, " ", "\x00")), 0o644)} {
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	if got, want := replaced(host.NewFS(root), "/sbin/haobox", ""), []string{"haobox agents", "ricci --worker"}; !slices.Equal(got, want) {
+	if got, want := replaced(host.NewFS(root), "/sbin/haobox", ""),
+		[]string{"haobox agents", "ricci --worker"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if got := replaced(host.NewFS(root), "/sbin/haobox", "/another/node"); got != nil {

@@ -21,24 +21,28 @@ import (
 
 // Rivals returns this machine for package rivals. It needs no daemon: KeptFile says what the cluster runs here.
 func Rivals(env platform.Env, name string) rivals.Node {
-	return rivals.Node{Name: name, Env: env, Units: systemd.Manager{}, Running: func() (kept []executor.Kept, err error) {
-		text, err := env.FS.ReadFile(KeptFile)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, nil
-		}
-		if err == nil {
-			err = json.Unmarshal(text, &kept)
-		}
-		return kept, err
-	}}
+	return rivals.Node{Name: name, Env: env, Units: systemd.Manager{},
+		Running: func() (kept []executor.Kept, err error) {
+			text, err := env.FS.ReadFile(KeptFile)
+			if errors.Is(err, fs.ErrNotExist) {
+				return nil, nil
+			}
+			if err == nil {
+				err = json.Unmarshal(text, &kept)
+			}
+			return kept, err
+		}}
 }
 
-// rivalsFile has what rgmanager's last look has found on this node, for the node's report. It is missing if that was nothing.
+// rivalsFile has what rgmanager's last look has found on this node, for the node's report. It is missing if that was
+// nothing.
 const rivalsFile = RunDir + "/rgmanager.rivals"
 
 // NoteRivals puts the result of a look into the node's report. What could not be found out is left out.
 func NoteRivals(files platform.FS, found []executor.Finding) error {
-	found = slices.DeleteFunc(slices.Clone(found), func(x executor.Finding) bool { return x.Verdict == executor.FoundUnknown })
+	found = slices.DeleteFunc(slices.Clone(found), func(x executor.Finding) bool {
+		return x.Verdict == executor.FoundUnknown
+	})
 	switch {
 	case slices.Equal(found, notedRivals(files)):
 		return nil

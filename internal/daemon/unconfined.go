@@ -78,7 +78,8 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 	if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
 		return fmt.Errorf("make the folder %s: %w", RunDir, err)
 	}
-	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(SocketPath(name))}, nil)
+	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(SocketPath(name))},
+		nil)
 	if err != nil {
 		return fmt.Errorf("open the control socket: %w", err)
 	}
@@ -93,7 +94,9 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 		unixhttp.Reply(w, runUnconfined(r.Context(), env.Runner, q))
 	})
 	program()
-	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) { unixhttp.Reply(w, Replaced(env)) })
+	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) {
+		unixhttp.Reply(w, Replaced(env))
+	})
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
 	return unixhttp.Serve(ctx, transport.OwnerOnly(l), mux)
 }
@@ -101,8 +104,9 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 func runUnconfined(ctx context.Context, runner platform.Runner, q request) (a answer) {
 	out := &platform.Tail{Limit: maxOutput}
 	var err error
-	a.Result, err = runner.Run(ctx, platform.Cmd{Path: q.Path, Args: q.Args, Env: q.Env, Stdin: bytes.NewReader(q.Stdin),
-		Stdout: out, Stderr: out, Limit: q.Limit, Grace: q.Grace, Contained: q.Contained})
+	a.Result, err = runner.Run(ctx,
+		platform.Cmd{Path: q.Path, Args: q.Args, Env: q.Env, Stdin: bytes.NewReader(q.Stdin),
+			Stdout: out, Stderr: out, Limit: q.Limit, Grace: q.Grace, Contained: q.Contained})
 	if err != nil {
 		a.Error = err.Error()
 		errors.As(err, &a.Errno)
@@ -147,7 +151,9 @@ func (r *runner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, er
 	if err := c.Do(ctx, "GET", "/v1/ready", nil, nil); err != nil {
 		return r.confined(ctx, cmd, err)
 	}
-	q := request{Path: cmd.Path, Args: cmd.Args, Env: cmd.Env, Limit: cmd.Limit, Grace: cmd.Grace, Contained: cmd.Contained}
+	q := request{
+		Path: cmd.Path, Args: cmd.Args, Env: cmd.Env, Limit: cmd.Limit, Grace: cmd.Grace, Contained: cmd.Contained,
+	}
 	if q.Env == nil {
 		q.Env = r.env.Environ()
 	}

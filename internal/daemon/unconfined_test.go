@@ -27,7 +27,10 @@ import (
 
 // shell runs a script with the arguments that fence agents get.
 func shell(script string) platform.Cmd {
-	return platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdin: strings.NewReader("passwd=x\n"), Limit: time.Minute, Contained: true}
+	return platform.Cmd{
+		Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdin: strings.NewReader("passwd=x\n"),
+		Limit: time.Minute, Contained: true,
+	}
 }
 
 // serve starts the helper of env and waits until it answers.
@@ -53,7 +56,8 @@ func serve(t *testing.T, env *platformtest.Env) {
 
 // FuzzUnconfinedSocket sends anything to "haobox agents". Its runner has no programs.
 func FuzzUnconfinedSocket(f *testing.F) {
-	fuzzSocket(f, name, serve, "/v1/ready", "POST /v1/run HTTP/1.0\r\nContent-Length: 25\r\n\r\n"+`{"path":"x","args":["x"]}`)
+	fuzzSocket(f, name, serve, "/v1/ready",
+		"POST /v1/run HTTP/1.0\r\nContent-Length: 25\r\n\r\n"+`{"path":"x","args":["x"]}`)
 }
 
 // TestRunner runs programs through a real helper, and without one.
@@ -63,9 +67,12 @@ func TestRunner(t *testing.T) {
 	env.Env.Runner = proc.Runner{}
 	env.Env.Environ = func() []string { return []string{"PATH=/usr/bin:/bin", "MINE=1"} }
 	var warnings []string
-	r := &runner{Runner: proc.Runner{}, env: env.Env, warnf: func(f string, _ ...any) { warnings = append(warnings, f) }}
+	r := &runner{Runner: proc.Runner{}, env: env.Env, warnf: func(f string, _ ...any) {
+		warnings = append(warnings, f)
+	}}
 
-	if res, err := r.Run(t.Context(), shell("exit 3")); err != nil || res.ExitCode != 3 || !res.Confined || len(warnings) != 1 {
+	if res, err := r.Run(t.Context(), shell("exit 3")); err != nil || res.ExitCode != 3 || !res.Confined ||
+		len(warnings) != 1 {
 		t.Errorf("without a helper: %+v, %v, warnings %q", res, err, warnings)
 	}
 
@@ -77,16 +84,23 @@ func TestRunner(t *testing.T) {
 		output string
 		err    error
 	}{
-		{name: "input, environment and both outputs", cmd: shell(`cat; echo "$MINE" >&2; exit 2`), want: platform.Result{ExitCode: 2}, output: "passwd=x\n1\n"},
+		{name: "input, environment and both outputs", cmd: shell(`cat; echo "$MINE" >&2; exit 2`),
+			want: platform.Result{ExitCode: 2}, output: "passwd=x\n1\n"},
 		{name: "a signal", cmd: shell("kill -9 $$"), want: platform.Result{ExitCode: -1, Signal: 9}},
-		{name: "no such program", cmd: platform.Cmd{Path: "/none"}, want: platform.Result{ExitCode: -1}, err: fs.ErrNotExist},
-		{name: "a limit", cmd: func() platform.Cmd { c := shell("exec sleep 1000"); c.Limit = 100 * time.Millisecond; return c }(), want: platform.Result{ExitCode: -1, Signal: 9, TimedOut: true}},
+		{name: "no such program", cmd: platform.Cmd{Path: "/none"}, want: platform.Result{ExitCode: -1},
+			err: fs.ErrNotExist},
+		{name: "a limit", cmd: func() platform.Cmd {
+			c := shell("exec sleep 1000")
+			c.Limit = 100 * time.Millisecond
+			return c
+		}(), want: platform.Result{ExitCode: -1, Signal: 9, TimedOut: true}},
 		{name: "much output", cmd: shell(`head -c 5000000 /dev/zero | tr '\0' x; echo end`), output: "xend\n"},
 	} {
 		var out strings.Builder
 		tc.cmd.Stdout = &out
 		res, err := r.Run(t.Context(), tc.cmd)
-		if diff := cmp.Diff(tc.want, res, cmpopts.IgnoreFields(res, "Elapsed")); diff != "" || !errors.Is(err, tc.err) || !strings.HasSuffix(out.String(), tc.output) {
+		if diff := cmp.Diff(tc.want, res, cmpopts.IgnoreFields(res, "Elapsed")); diff != "" ||
+			!errors.Is(err, tc.err) || !strings.HasSuffix(out.String(), tc.output) {
 			t.Errorf("%s: %v, output %.40q\n%s", tc.name, err, out.String(), diff)
 		}
 	}
@@ -102,7 +116,8 @@ func TestRunner_Releases(t *testing.T) {
 	env.Env.Runner = proc.Runner{}
 	serve(t, env)
 	var a answer
-	err := Client(env.Env, name).Do(t.Context(), "POST", "/v1/run", map[string]any{"path": "/bin/true", "args": []string{"true"}, "later": 1}, &a)
+	err := Client(env.Env, name).Do(t.Context(), "POST", "/v1/run",
+		map[string]any{"path": "/bin/true", "args": []string{"true"}, "later": 1}, &a)
 	if err != nil || !a.Result.OK() || a.Error != "" {
 		t.Errorf("a request with a field of a later release: %+v, %v", a, err)
 	}

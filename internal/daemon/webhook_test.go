@@ -54,7 +54,8 @@ func TestSendAlert_Signed(t *testing.T) {
 	}
 	send := func(want string) {
 		t.Helper()
-		got := fmt.Sprint(SendAlert(t.Context(), env, config.Decode(doc).Alerts()[0], alert.Event{ID: "one", Text: "n1 is fenced"}))
+		got := fmt.Sprint(
+			SendAlert(t.Context(), env, config.Decode(doc).Alerts()[0], alert.Event{ID: "one", Text: "n1 is fenced"}))
 		if !strings.Contains(got, want) || strings.Contains(got, "hush") {
 			t.Fatalf("got %q, want %q", got, want)
 		}
@@ -66,7 +67,8 @@ func TestSendAlert_Signed(t *testing.T) {
 	send("is not 24 bytes")
 	set("key", key("a")+" "+key("b"))
 	send("<nil>")
-	if path := <-calls; path != "/hush" || header.Get("Authorization") != "Bearer hush" || header.Get("X-Team") != "ops" {
+	if path := <-calls; path != "/hush" || header.Get("Authorization") != "Bearer hush" ||
+		header.Get("X-Team") != "ops" {
 		t.Errorf("%s got %v", path, header)
 	}
 	verify := func(letter string, body []byte, h http.Header) error {
@@ -81,7 +83,8 @@ func TestSendAlert_Signed(t *testing.T) {
 		h.Set(name, value)
 		return h
 	}
-	if a, b := verify("a", body, header), verify("b", body, header); a != nil || b != nil || header.Get("webhook-id") != "one" {
+	if a, b := verify("a", body, header),
+		verify("b", body, header); a != nil || b != nil || header.Get("webhook-id") != "one" {
 		t.Errorf("%v, %v for %v", a, b, header)
 	}
 	for what, err := range map[string]error{

@@ -70,7 +70,8 @@ func (c *Core) awaitQuorum(mine *member) bool {
 	}
 	v := c.replica.View()
 	c.logRing()
-	c.log(slog.LevelDebug, "check_ringid done cluster %d cpg %d:%d", c.engine.members.Ring.Seq, v.Ring.Node, v.Ring.Seq)
+	c.log(slog.LevelDebug, "check_ringid done cluster %d cpg %d:%d",
+		c.engine.members.Ring.Seq, v.Ring.Node, v.Ring.Seq)
 	c.log(slog.LevelDebug, "check_quorum done")
 	if c.sent.start != c.change.id {
 		c.sent.start = c.change.id
@@ -78,8 +79,10 @@ func (c *Core) awaitQuorum(mine *member) bool {
 		for _, x := range c.st.victims {
 			failed += bit(x.id == c.change.id)
 		}
-		c.said.counts = fmt.Sprintf("started %d m %d j %d r %d f %d", mine.started, len(c.st.domain), bit(c.st.joining), failed, failed)
-		c.log(slog.LevelDebug, "send_start %d:%d flags %d %s", c.self.Node, c.change.id, bit(!mine.complete)|bit(mine.complete)<<1, c.said.counts)
+		c.said.counts = fmt.Sprintf("started %d m %d j %d r %d f %d",
+			mine.started, len(c.st.domain), bit(c.st.joining), failed, failed)
+		c.log(slog.LevelDebug, "send_start %d:%d flags %d %s",
+			c.self.Node, c.change.id, bit(!mine.complete)|bit(mine.complete)<<1, c.said.counts)
 		c.send(command{kind: kindStart, change: c.change.id})
 	}
 	c.change.wait = WaitMessages

@@ -14,7 +14,8 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 	fd := c.FenceDaemon
 	out := Config{
 		TwoNode: c.Cman.TwoNode, PostJoinDelay: fd.PostJoinDelay, PostFailDelay: fd.PostFailDelay,
-		CleanStart: fd.CleanStart, SkipUndefined: fd.SkipUndefined, OverrideTime: fd.OverrideTime, RetryMax: fd.RetryMax,
+		CleanStart: fd.CleanStart, SkipUndefined: fd.SkipUndefined, OverrideTime: fd.OverrideTime,
+		RetryMax:   fd.RetryMax,
 		CheckDelay: fd.CheckDelay, RaceDelay: fd.RaceDelay, Token: c.Totem.Token, Events: fd.Events, Prove: fd.Prove,
 	}
 	if c.Quorumd != nil {
@@ -25,8 +26,9 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 	}
 	out.Race, _ = ParseRace(fd.Race)
 	for _, n := range c.Nodes {
-		out.Nodes = append(out.Nodes, Node{ID: cluster.NodeID(n.ID), Name: n.Name, Delay: n.FenceDelay, Methods: len(n.Methods) > 0,
-			Votes: n.Votes, Sum: SumOf(c, &n)})
+		out.Nodes = append(out.Nodes,
+			Node{ID: cluster.NodeID(n.ID), Name: n.Name, Delay: n.FenceDelay, Methods: len(n.Methods) > 0,
+				Votes: n.Votes, Sum: SumOf(c, &n)})
 		if n.ID == int(self) {
 			out.Unfence = len(n.Unfence) > 0
 		}

@@ -11,17 +11,22 @@ import (
 
 func TestConfigOf(t *testing.T) {
 	t.Parallel()
-	doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><totem token="3000"/>
+	doc, err := config.Parse("cluster.conf",
+		[]byte(`<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><totem token="3000"/>
 <fence_daemon post_join_delay="20" post_fail_delay="2" override_time="5" retry_max="90" fence_race_delay="9" skip_undefined="1" clean_start="1"/>
 <clusternodes><clusternode name="B" nodeid="2"><fence delay="4"><method name="m"/></fence><unfence><device name="d"/></unfence></clusternode><clusternode name="A" nodeid="1"/></clusternodes></cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := Config{
-		Nodes:   []Node{{ID: 1, Name: "A", Votes: 1}, {ID: 2, Name: "B", Delay: 4 * time.Second, Methods: true, Votes: 1}},
-		TwoNode: true, PostJoinDelay: 20 * time.Second, PostFailDelay: 2 * time.Second, CleanStart: true, SkipUndefined: true,
-		OverrideTime: 5 * time.Second, RetryMax: 90 * time.Second, CheckDelay: 5 * time.Second, Race: RaceServices, RaceDelay: 9 * time.Second,
-		Token: 3 * time.Second, OffTime: 5 * time.Second, Unheard: 3 * time.Second, Unfence: true, Events: true, Prove: true,
+		Nodes: []Node{{ID: 1, Name: "A", Votes: 1},
+			{ID: 2, Name: "B", Delay: 4 * time.Second, Methods: true, Votes: 1}},
+		TwoNode: true, PostJoinDelay: 20 * time.Second, PostFailDelay: 2 * time.Second, CleanStart: true,
+		SkipUndefined: true,
+		OverrideTime:  5 * time.Second, RetryMax: 90 * time.Second, CheckDelay: 5 * time.Second, Race: RaceServices,
+		RaceDelay: 9 * time.Second,
+		Token:     3 * time.Second, OffTime: 5 * time.Second, Unheard: 3 * time.Second, Unfence: true,
+		Events: true, Prove: true,
 	}
 	conf := config.Decode(doc)
 	want.Nodes[0].Sum, want.Nodes[1].Sum = SumOf(conf, conf.Node("A")), SumOf(conf, conf.Node("B"))
@@ -52,12 +57,17 @@ func TestConfigOf_QuorumDisk(t *testing.T) {
 	}
 }
 
-// TestConfig_Defaults: a time that is zero has its default. No pause is longer than retry_max, and none shorter than override_time.
+// TestConfig_Defaults: a time that is zero has its default. No pause is longer than retry_max, and none shorter than
+// override_time.
 func TestConfig_Defaults(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
 	for _, tc := range []struct{ given, want Config }{
-		{Config{}, Config{OverrideTime: 3 * s, RetryMax: 30 * s, CheckDelay: 5 * s, Token: 10 * s, OffTime: 5 * s, Unheard: 10 * s}},
+		{Config{},
+			Config{
+				OverrideTime: 3 * s, RetryMax: 30 * s, CheckDelay: 5 * s, Token: 10 * s, OffTime: 5 * s,
+				Unheard: 10 * s,
+			}},
 		{Config{OverrideTime: 9 * s, RetryMax: s, CheckDelay: s, Token: s, OffTime: s, Unheard: 2 * s},
 			Config{OverrideTime: 9 * s, RetryMax: 9 * s, CheckDelay: s, Token: s, OffTime: s, Unheard: s}},
 	} {
@@ -86,13 +96,15 @@ func TestWords(t *testing.T) {
 	if _, ok := ParseRace("both"); ok {
 		t.Error("both is a policy")
 	}
-	for c, want := range map[Code]string{0: "error unknown", CodeSuccess: "success", CodeConfigDevice: "error config device",
-		CodeStatusError: "status error", 16: "error unknown"} {
+	for c, want := range map[Code]string{0: "error unknown", CodeSuccess: "success",
+		CodeConfigDevice: "error config device",
+		CodeStatusError:  "status error", 16: "error unknown"} {
 		if got := c.String(); got != want {
 			t.Errorf("code %d is %q, want %q", c, got, want)
 		}
 	}
-	if got := WaitMessages.String() + " " + HowExternal.String() + " " + ReasonProcess.String(); got != "messages external fence daemon failed" {
+	if got := WaitMessages.String() + " " + HowExternal.String() + " " +
+		ReasonProcess.String(); got != "messages external fence daemon failed" {
 		t.Error(got)
 	}
 }

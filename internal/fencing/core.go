@@ -72,7 +72,9 @@ type Core struct {
 
 // New returns the core of the daemon that is the member self of Group.
 func New(cfg Config, self cluster.Member) *Core {
-	c := &Core{cfg: cfg.withDefaults(), self: self, st: &state{}, engine: engineView{since: map[cluster.NodeID]uint64{}}}
+	c := &Core{
+		cfg: cfg.withDefaults(), self: self, st: &state{}, engine: engineView{since: map[cluster.NodeID]uint64{}},
+	}
 	c.proving.tries = map[cluster.NodeID]try{}
 	c.replica = cluster.NewReplica((*machine)(c), self)
 	return c
@@ -196,7 +198,8 @@ func (c *Core) decide() {
 	c.advanceChange()
 	c.shareProofs()
 	c.compare()
-	c.setOverride(slices.ContainsFunc(c.work.jobs, func(j *job) bool { return j.attempt > 0 && !j.running && j.done == nil }))
+	c.setOverride(
+		slices.ContainsFunc(c.work.jobs, func(j *job) bool { return j.attempt > 0 && !j.running && j.done == nil }))
 }
 
 // ready says that this node knows the state of the domain and may act on it.

@@ -39,7 +39,8 @@ func (s *solo) feed(events ...fencing.Event) {
 			case fencing.Log:
 				s.log = append(s.log, a.Text)
 			case fencing.Send:
-				events = append(events, fencing.Cluster{Event: cluster.Message{Group: fencing.Group, From: s.self, Payload: a.Payload}})
+				events = append(events,
+					fencing.Cluster{Event: cluster.Message{Group: fencing.Group, From: s.self, Payload: a.Payload}})
 			case fencing.Witnessed:
 			default:
 				s.acts = append(s.acts, a)
@@ -79,7 +80,10 @@ func ring(seq uint64) cluster.RingID { return cluster.RingID{Node: 1, Seq: seq} 
 
 // manual is the cluster of the manual's figure 20, seen by node 1.
 func manual() fencing.Config {
-	return fencing.Config{TwoNode: true, PostJoinDelay: 6 * time.Second, Nodes: []fencing.Node{{ID: 1, Name: "CNODE2", Methods: true}, {ID: 2, Name: "CNODE1", Methods: true}}}
+	return fencing.Config{
+		TwoNode: true, PostJoinDelay: 6 * time.Second,
+		Nodes: []fencing.Node{{ID: 1, Name: "CNODE2", Methods: true}, {ID: 2, Name: "CNODE1", Methods: true}},
+	}
 }
 
 // together brings node 1 into a domain with node 2, in ring 4. Node 2's core is
@@ -131,11 +135,16 @@ func splitOff() (cluster.Membership, cluster.Quorum, cluster.View) {
 	one, two := cluster.Member{Node: 1, Instance: 1}, cluster.Member{Node: 2, Instance: 2}
 	return cluster.Membership{Ring: ring(8), Members: []cluster.NodeID{1}, Left: []cluster.NodeID{2}},
 		cluster.Quorum{Ring: ring(8), Quorate: true},
-		cluster.View{Group: fencing.Group, Ring: ring(8), Members: []cluster.Member{one}, Left: []cluster.Change{{Member: two, Reason: cluster.Failed}}}
+		cluster.View{
+			Group: fencing.Group, Ring: ring(8), Members: []cluster.Member{one},
+			Left: []cluster.Change{{Member: two, Reason: cluster.Failed}},
+		}
 }
 
 func ok(at time.Time) fencing.Result {
-	return fencing.Result{OK: true, Entries: []fencing.Entry{{Agent: "fence_zvmip", Code: fencing.CodeSuccess, Start: at, End: at}}}
+	return fencing.Result{
+		OK: true, Entries: []fencing.Entry{{Agent: "fence_zvmip", Code: fencing.CodeSuccess, Start: at, End: at}},
+	}
 }
 
 // TestCore_LogOfAFailure is the sequence of fenced(8) at debug level, in words
@@ -186,7 +195,8 @@ func TestCore_LogOfAFailure(t *testing.T) {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 	hist := s.core.History()
-	if len(hist) != 1 || !hist[0].OK || hist[0].How != fencing.HowAgent || hist[0].Master != 1 || hist[0].Agent != "fence_zvmip" || hist[0].End.Sub(hist[0].Start) != time.Second {
+	if len(hist) != 1 || !hist[0].OK || hist[0].How != fencing.HowAgent || hist[0].Master != 1 ||
+		hist[0].Agent != "fence_zvmip" || hist[0].End.Sub(hist[0].Start) != time.Second {
 		t.Errorf("history %+v", hist)
 	}
 }
@@ -234,7 +244,14 @@ func TestCore_RingAndQuorum(t *testing.T) {
 func (s *solo) fail() {
 	f := s.fences()
 	at := s.now
-	s.feed(fencing.Ended{Run: f[len(f)-1].Run, Result: fencing.Result{Entries: []fencing.Entry{{Agent: "fence_zvmip", Code: fencing.CodeAgent, Start: at, End: at, Detail: "Connection timed out"}}}})
+	s.feed(fencing.Ended{
+		Run: f[len(f)-1].Run,
+		Result: fencing.Result{
+			Entries: []fencing.Entry{
+				{Agent: "fence_zvmip", Code: fencing.CodeAgent, Start: at, End: at, Detail: "Connection timed out"},
+			},
+		},
+	})
 }
 
 // TestCore_Retries: forever, with pauses that grow up to a limit, and a log
@@ -266,7 +283,8 @@ func TestCore_Retries(t *testing.T) {
 		pauses = append(pauses, s.now.Sub(failed))
 	}
 	// Settled and alone, it would win the race; its turns are every other one.
-	if !slices.IsSortedFunc(pauses[:4], func(a, b time.Duration) int { return int(a - b) }) || pauses[0] != 3*time.Second || slices.Max(pauses) > time.Minute {
+	if !slices.IsSortedFunc(pauses[:4], func(a, b time.Duration) int { return int(a - b) }) ||
+		pauses[0] != 3*time.Second || slices.Max(pauses) > time.Minute {
 		t.Errorf("pauses %v", pauses)
 	}
 	count := func(text string) (n int) {
@@ -292,7 +310,9 @@ func TestCore_Retries(t *testing.T) {
 	}
 	// A result that differs is logged in full again.
 	f := s.fences()
-	s.feed(fencing.Ended{Run: f[len(f)-1].Run, Result: fencing.Result{Entries: []fencing.Entry{{Code: fencing.CodeNoMethod}}}})
+	s.feed(fencing.Ended{
+		Run: f[len(f)-1].Run, Result: fencing.Result{Entries: []fencing.Entry{{Code: fencing.CodeNoMethod}}},
+	})
 	if n := count("fence CNODE1 dev 0.0 agent none result: error no method"); n != 1 {
 		t.Errorf("a new result is not in the log:\n%s", strings.Join(s.log, "\n"))
 	}
@@ -398,7 +418,8 @@ func TestCore_DaemonFailed(t *testing.T) {
 				s.tick(time.Millisecond)
 			}
 			if got := s.now.Sub(began); len(s.fences()) != 1 || got != tc.want {
-				t.Errorf("%d times fenced, after %s; want once after %s:\n%s", len(s.fences()), got, tc.want, strings.Join(s.log, "\n"))
+				t.Errorf("%d times fenced, after %s; want once after %s:\n%s",
+					len(s.fences()), got, tc.want, strings.Join(s.log, "\n"))
 			}
 		})
 	}
@@ -425,7 +446,8 @@ func TestCore_OffIsOfTheLifeBefore(t *testing.T) {
 	one := cluster.Member{Node: 1, Instance: 1}
 	next := func(seq uint64, members, joined, left []cluster.NodeID) {
 		s.engine(cluster.Membership{Ring: ring(seq), Members: members, Joined: joined, Left: left},
-			cluster.View{Group: fencing.Group, Ring: ring(seq), Members: []cluster.Member{one}}, cluster.Quorum{Ring: ring(seq), Quorate: true})
+			cluster.View{Group: fencing.Group, Ring: ring(seq), Members: []cluster.Member{one}},
+			cluster.Quorum{Ring: ring(seq), Quorate: true})
 	}
 	next(12, []cluster.NodeID{1, 3}, []cluster.NodeID{3}, nil)
 	is("while another node comes", fencing.StateOff, 12)
@@ -452,7 +474,8 @@ func TestCore_Lost(t *testing.T) {
 	if diff := cmp.Diff([]string{"cluster is down, exiting", "domain abandoned"}, s.log); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
-	if !slices.Contains(s.acts, fencing.Action(fencing.Cancel{Run: run})) || !slices.Contains(s.acts, fencing.Action(fencing.Exit{Err: cluster.ErrLost})) {
+	if !slices.Contains(s.acts, fencing.Action(fencing.Cancel{Run: run})) ||
+		!slices.Contains(s.acts, fencing.Action(fencing.Exit{Err: cluster.ErrLost})) {
 		t.Errorf("%+v", s.acts)
 	}
 	s.acts = nil
@@ -473,8 +496,11 @@ func TestCore_Stopped(t *testing.T) {
 	s.engine(mb, v, q)
 	run := s.fences()[0].Run
 	s.acts = nil
-	s.engine(cluster.View{Group: fencing.Group, Ring: ring(8), Left: []cluster.Change{{Member: s.self, Reason: cluster.Left}}})
-	if !slices.Contains(s.acts, fencing.Action(fencing.Cancel{Run: run})) || !slices.Contains(s.acts, fencing.Action(fencing.Exit{})) {
+	s.engine(cluster.View{
+		Group: fencing.Group, Ring: ring(8), Left: []cluster.Change{{Member: s.self, Reason: cluster.Left}},
+	})
+	if !slices.Contains(s.acts, fencing.Action(fencing.Cancel{Run: run})) ||
+		!slices.Contains(s.acts, fencing.Action(fencing.Exit{})) {
 		t.Errorf("%+v", s.acts)
 	}
 }
@@ -502,8 +528,12 @@ func TestCore_Unfence(t *testing.T) {
 		cfg.Unfence = true
 		s := newSolo(t, cfg)
 		s.feed(fencing.Join{})
-		s.engine(cluster.Membership{Ring: ring(4), Members: []cluster.NodeID{1, 2}}, cluster.Quorum{Ring: ring(4), Quorate: true},
-			cluster.View{Group: fencing.Group, Ring: ring(4), Members: []cluster.Member{s.self}, Joined: []cluster.Change{{Member: s.self, Reason: cluster.Joined}}})
+		s.engine(cluster.Membership{Ring: ring(4), Members: []cluster.NodeID{1, 2}},
+			cluster.Quorum{Ring: ring(4), Quorate: true},
+			cluster.View{
+				Group: fencing.Group, Ring: ring(4), Members: []cluster.Member{s.self},
+				Joined: []cluster.Change{{Member: s.self, Reason: cluster.Joined}},
+			})
 		if !slices.Contains(s.acts, fencing.Action(fencing.Unfence{})) || s.core.Info().Joined {
 			t.Fatalf("joined without unfencing: %+v", s.acts)
 		}
@@ -608,9 +638,18 @@ func TestCore_Versions(t *testing.T) {
 	two := cluster.Member{Node: 2, Instance: 2}
 	j.self = two
 	j.core = fencing.New(manual(), two)
-	view := cluster.View{Group: fencing.Group, Ring: ring(12), Members: []cluster.Member{{Node: 1, Instance: 1}, two}, Joined: []cluster.Change{{Member: two, Reason: cluster.Joined}}}
+	view := cluster.View{
+		Group: fencing.Group, Ring: ring(12), Members: []cluster.Member{{Node: 1, Instance: 1}, two},
+		Joined: []cluster.Change{{Member: two, Reason: cluster.Joined}},
+	}
 	var hello, snapshot []byte
-	for _, a := range s.core.Step(s.now, fencing.Cluster{Event: cluster.View{Group: fencing.Group, Ring: ring(8), Members: []cluster.Member{s.self}, Left: []cluster.Change{{Member: two, Reason: cluster.Left}}}}) {
+	for _, a := range s.core.Step(s.now,
+		fencing.Cluster{
+			Event: cluster.View{
+				Group: fencing.Group, Ring: ring(8), Members: []cluster.Member{s.self},
+				Left: []cluster.Change{{Member: two, Reason: cluster.Left}},
+			},
+		}) {
 		_ = a
 	}
 	for _, a := range s.core.Step(s.now, fencing.Cluster{Event: view}) {
@@ -677,10 +716,18 @@ func TestCore_Levels(t *testing.T) {
 // the word about the last of them.
 func TestCore_CompleteBehindTheLast(t *testing.T) {
 	t.Parallel()
-	s := newSolo(t, fencing.Config{Nodes: []fencing.Node{{ID: 1, Name: "CNODE1", Methods: true}, {ID: 2, Name: "CNODE2", Methods: true}, {ID: 3, Name: "CNODE3", Methods: true}}})
+	s := newSolo(t,
+		fencing.Config{
+			Nodes: []fencing.Node{{ID: 1, Name: "CNODE1", Methods: true}, {ID: 2, Name: "CNODE2", Methods: true},
+				{ID: 3, Name: "CNODE3", Methods: true}},
+		})
 	s.feed(fencing.Join{})
-	s.engine(cluster.Membership{Ring: ring(4), Members: []cluster.NodeID{1}}, cluster.Quorum{Ring: ring(4), Quorate: true},
-		cluster.View{Group: fencing.Group, Ring: ring(4), Members: []cluster.Member{s.self}, Joined: []cluster.Change{{Member: s.self, Reason: cluster.Joined}}})
+	s.engine(cluster.Membership{Ring: ring(4), Members: []cluster.NodeID{1}},
+		cluster.Quorum{Ring: ring(4), Quorate: true},
+		cluster.View{
+			Group: fencing.Group, Ring: ring(4), Members: []cluster.Member{s.self},
+			Joined: []cluster.Change{{Member: s.self, Reason: cluster.Joined}},
+		})
 	f := s.fences()
 	if len(f) != 2 {
 		t.Fatalf("%d attempts: %+v\n%s", len(f), s.acts, strings.Join(s.log, "\n"))

@@ -99,7 +99,8 @@ func TestDecisions(t *testing.T) {
 				at, what, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 				if at == "knows" {
 					if got := knows(core); got != what {
-						t.Fatalf("line %d: decisions changed, and the version did not: see CONTRIBUTING.md, \"Change what daemons tell each other\"\nwas %s\nis  %s", n, what, got)
+						t.Fatalf("line %d: decisions changed, and the version did not: see CONTRIBUTING.md, "+
+							"\"Change what daemons tell each other\"\nwas %s\nis  %s", n, what, got)
 					}
 					continue
 				}

@@ -56,7 +56,8 @@ func (c *Core) awaitDelay() {
 		if !j.released {
 			j.released = true
 			j.base, j.grace = c.base(j, end)
-			c.log(slog.LevelDebug, "%s not a cluster member after %d sec %s", c.name(j.node), seconds(d.length), d.kind)
+			c.log(slog.LevelDebug, "%s not a cluster member after %d sec %s",
+				c.name(j.node), seconds(d.length), d.kind)
 		}
 	}
 }
@@ -85,7 +86,10 @@ func (c *Core) awaitCheck() bool {
 // beginDelay begins the delay for a number of victims.
 func (c *Core) beginDelay(held int) {
 	d := &c.work.delay
-	*d = delay{cycle: c.change.id, kind: "post_fail_delay", length: c.cfg.PostFailDelay, start: c.now, count: held, quorate: bit(c.engine.gained)}
+	*d = delay{
+		cycle: c.change.id, kind: "post_fail_delay", length: c.cfg.PostFailDelay, start: c.now, count: held,
+		quorate: bit(c.engine.gained),
+	}
 	if c.st.joining || c.engine.gained {
 		d.kind, d.length = "post_join_delay", c.cfg.PostJoinDelay
 	}

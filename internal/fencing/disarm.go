@@ -37,7 +37,8 @@ func (c *Core) shareDecision() {
 	case c.decision.At.After(agreed.At) && !c.sent.recall:
 		c.sent.recall = true
 		if c.now.Before(c.decision.Until) {
-			c.log(slog.LevelWarn, "still disarmed until %s: nobody is fenced (%s)", c.decision.Until.Format(time.RFC3339), c.decision.By)
+			c.log(slog.LevelWarn, "still disarmed until %s: nobody is fenced (%s)",
+				c.decision.Until.Format(time.RFC3339), c.decision.By)
 		}
 		c.send(command{kind: kindRecall, until: c.decision.Until, by: c.decision.By, at: c.decision.At})
 	}

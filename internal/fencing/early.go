@@ -145,7 +145,8 @@ func (e *early) suspect(id cluster.NodeID) *suspect {
 // mayActEarly: this node is a full member of a domain with quorum, in one ring.
 func (c *Core) mayActEarly() bool {
 	mine := c.mine()
-	return c.cfg.Events && c.ready() && mine != nil && mine.complete && c.consistent() && c.engine.quorate() && !c.disarmed()
+	return c.cfg.Events && c.ready() && mine != nil && mine.complete && c.consistent() &&
+		c.engine.quorate() && !c.disarmed()
 }
 
 // vote takes a report.
@@ -200,7 +201,8 @@ func (c *Core) actEarly() {
 			c.conclude(s)
 		} else if s.stalled && !s.needed {
 			s.needed = true
-			c.log(slog.LevelWarn, "the cluster would have no quorum without %s; waiting for the token timeout", c.name(s.node))
+			c.log(slog.LevelWarn, "the cluster would have no quorum without %s; waiting for the token timeout",
+				c.name(s.node))
 		}
 	}
 }
@@ -220,7 +222,8 @@ func (c *Core) dropSuspects() {
 			return false
 		}
 		if !over {
-			c.log(slog.LevelWarn, "ignoring the report of %s: %s still answers in the cluster", s.voter, c.name(s.node))
+			c.log(slog.LevelWarn, "ignoring the report of %s: %s still answers in the cluster",
+				s.voter, c.name(s.node))
 			c.witnessEarly(SawRefutation, s.node, s.voter, "")
 		}
 		c.cancelEarly(&s.shot)
@@ -241,7 +244,9 @@ func (c *Core) switchOnAgain() {
 		e.switchOns = append(e.switchOns, &switchOn{node: id})
 	}
 	e.leftOff = nil
-	e.switchOns = slices.DeleteFunc(e.switchOns, func(s *switchOn) bool { return c.engine.quorate() || c.engine.has(s.node) })
+	e.switchOns = slices.DeleteFunc(e.switchOns, func(s *switchOn) bool {
+		return c.engine.quorate() || c.engine.has(s.node)
+	})
 	for _, s := range e.switchOns {
 		switch {
 		case s.run != 0:
@@ -251,7 +256,8 @@ func (c *Core) switchOnAgain() {
 			c.log(slog.LevelWarn, "switching %s on again: the cluster has lost quorum", c.name(s.node))
 			c.work.lastRun++
 			s.run, s.tries = c.work.lastRun, s.tries+1
-			c.out = append(c.out, Fence{Run: s.run, Node: s.node, Name: c.name(s.node), Attempt: s.tries, Early: true, On: true})
+			c.out = append(c.out,
+				Fence{Run: s.run, Node: s.node, Name: c.name(s.node), Attempt: s.tries, Early: true, On: true})
 		}
 	}
 }
@@ -265,7 +271,8 @@ func (c *Core) switchedOn(ev Ended) {
 		case ev.Result.OK, len(ev.Result.Entries) == 0: // no entries: its methods leave it off
 			return true
 		case s.tries == maxSwitchOns:
-			c.log(slog.LevelError, "cannot switch %s on (%s); switch it on by hand", c.name(s.node), lastFault(ev.Result))
+			c.log(slog.LevelError, "cannot switch %s on (%s); switch it on by hand",
+				c.name(s.node), lastFault(ev.Result))
 			return true
 		}
 		s.run, s.next = 0, c.now.Add(switchOnPause)
@@ -334,7 +341,8 @@ func (c *Core) shootsEarly() bool {
 
 func (c *Core) runEarly(s *suspect, look bool) (run int) {
 	c.work.lastRun++
-	c.out = append(c.out, Fence{Run: c.work.lastRun, Node: s.node, Name: c.name(s.node), Attempt: 1, Look: look, Early: true})
+	c.out = append(c.out,
+		Fence{Run: c.work.lastRun, Node: s.node, Name: c.name(s.node), Attempt: 1, Look: look, Early: true})
 	return c.work.lastRun
 }
 
@@ -356,13 +364,16 @@ func (c *Core) endedEarly(ev Ended) {
 				s.offAt = c.now
 			}
 			if len(ev.Result.Entries) == 0 { // no agent has run
-				c.early.leftOff = slices.DeleteFunc(c.early.leftOff, func(id cluster.NodeID) bool { return id == s.node })
+				c.early.leftOff = slices.DeleteFunc(c.early.leftOff, func(id cluster.NodeID) bool {
+					return id == s.node
+				})
 			}
 		case s.look:
 			s.look, s.seenOff, s.nextLook, last = 0, ev.Result.OK, c.now.Add(lookPause), s.looks == maxLooks
 		}
 		if last && !ev.Result.OK {
-			c.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout", c.name(s.node), lastFault(ev.Result))
+			c.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout",
+				c.name(s.node), lastFault(ev.Result))
 		}
 	}
 }

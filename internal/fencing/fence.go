@@ -182,7 +182,9 @@ func (c *Core) ended(ev Ended) {
 		return
 	}
 	name := c.name(j.node)
-	op := Op{Node: j.node, Name: name, Master: c.self.Node, OK: ev.Result.OK, Start: j.started, End: c.now, Attempts: 1}
+	op := Op{
+		Node: j.node, Name: name, Master: c.self.Node, OK: ev.Result.OK, Start: j.started, End: c.now, Attempts: 1,
+	}
 	if v := c.st.victim(j.node); v != nil {
 		op.Reason = v.reason
 	}
@@ -242,7 +244,9 @@ func (c *Core) tellShot(j *job, on bool) {
 
 // back says that the node of a victim is in the group with a new daemon.
 func (c *Core) back(v *victim) bool {
-	return slices.ContainsFunc(c.replica.View().Members, func(m cluster.Member) bool { return m.Node == v.node && m.Instance != v.instance })
+	return slices.ContainsFunc(c.replica.View().Members, func(m cluster.Member) bool {
+		return m.Node == v.node && m.Instance != v.instance
+	})
 }
 
 // kill ends the engine of a victim that is there: its fence daemon failed, or it

@@ -73,7 +73,8 @@ func TestChange_LostMessagesAreSentAgain(t *testing.T) {
 	}
 	r.drop()
 	r.wantNodes(2, "member member off")
-	if h := r.core(2).History(); h[0].Reason != ReasonNode || r.core(1).Info().Wait != WaitNone || !r.core(2).Next().IsZero() {
+	if h := r.core(2).
+		History(); h[0].Reason != ReasonNode || r.core(1).Info().Wait != WaitNone || !r.core(2).Next().IsZero() {
 		t.Errorf("history %+v, %+v, next Tick at %v", h, r.core(1).Info(), r.core(2).Next())
 	}
 	r.wantLog(0, "was lost")
@@ -155,7 +156,8 @@ func TestDelay_BeginsAgainWithEachChange(t *testing.T) {
 func TestDelay_OneComesBack(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
-	for _, tc := range []struct{ fail, join, want time.Duration }{{4 * s, 6 * s, 6 * s}, {6 * s, 4 * s, 6 * s}, {4 * s, Forever, 0}, {Forever, 6 * s, 0}} {
+	for _, tc := range []struct{ fail, join, want time.Duration }{{4 * s, 6 * s, 6 * s}, {6 * s, 4 * s, 6 * s},
+		{4 * s, Forever, 0}, {Forever, 6 * s, 0}} {
 		r := newRig(t, 5, delays(tc.fail, tc.join))
 		r.fail(4, 5)
 		r.wait(3 * s)
@@ -192,7 +194,9 @@ func TestDelay_FenceCheck(t *testing.T) {
 
 func TestDelay_Disarmed(t *testing.T) {
 	t.Parallel()
-	for d, want := range map[time.Duration]time.Duration{4 * time.Second: 4 * time.Second, 8 * time.Second: 24 * time.Second} {
+	for d, want := range map[time.Duration]time.Duration{
+		4 * time.Second: 4 * time.Second, 8 * time.Second: 24 * time.Second,
+	} {
 		r := newRig(t, 2, byLowest) // a turn lasts 12 s, and attempts begin in its first half
 		until := r.now.Add(d)
 		r.tell(1, Disarm{Until: until, By: "root"})
@@ -393,9 +397,10 @@ func TestFence_LateOff(t *testing.T) {
 		stop func(r *rig)
 		want string
 	}{
-		"the attempt took its time": {func(r *rig) { r.wait(defaultOffTime); r.end("1: fence 3", false) }, "member member member"},
-		"there is a new master":     {func(r *rig) { r.tell(1, Leave{}) }, "left member member"},
-		"nobody is left":            {func(r *rig) { r.tell(2, Leave{}); r.tell(1, Leave{}) }, "left left member"},
+		"the attempt took its time": {func(r *rig) { r.wait(defaultOffTime); r.end("1: fence 3", false) },
+			"member member member"},
+		"there is a new master": {func(r *rig) { r.tell(1, Leave{}) }, "left member member"},
+		"nobody is left":        {func(r *rig) { r.tell(2, Leave{}); r.tell(1, Leave{}) }, "left left member"},
 		"nobody is left again": {func(r *rig) {
 			r.tell(2, Leave{})
 			r.tell(1, Leave{})
@@ -428,7 +433,10 @@ func TestFence_LateOff(t *testing.T) {
 
 func TestFence_VictimNow(t *testing.T) {
 	t.Parallel()
-	w := work{jobs: []*job{{node: 1}, {node: 2, attempt: 1, done: &Op{}}, {node: 3, attempt: 1}, {node: 4, attempt: 1, running: true}}}
+	w := work{
+		jobs: []*job{{node: 1}, {node: 2, attempt: 1, done: &Op{}}, {node: 3, attempt: 1},
+			{node: 4, attempt: 1, running: true}},
+	}
 	for _, want := range []cluster.NodeID{4, 3, 0} {
 		if got := w.victimNow(); got != want {
 			t.Errorf("the victim is node %d, want %d", got, want)
@@ -475,9 +483,12 @@ func TestJoin_Unfence(t *testing.T) {
 func TestManual_OnlyInTheDomain(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]func(r *rig){
-		"it has left":                 func(r *rig) { r.tell(2, Leave{}) },
-		"it is stale":                 func(r *rig) { r.core(2).sync.stale, r.core(2).sent.stale = true, true },
-		"its last daemon is still in": func(r *rig) { r.core(2).st.member(2).instance++; r.core(2).join.wanted = false },
+		"it has left": func(r *rig) { r.tell(2, Leave{}) },
+		"it is stale": func(r *rig) { r.core(2).sync.stale, r.core(2).sent.stale = true, true },
+		"its last daemon is still in": func(r *rig) {
+			r.core(2).st.member(2).instance++
+			r.core(2).join.wanted = false
+		},
 	} {
 		r := fencing3(t)
 		prepare(r)

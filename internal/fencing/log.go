@@ -45,17 +45,20 @@ func (c *Core) logNotes() {
 		}
 	}
 	if joined+removed > 0 {
-		c.log(slog.LevelDebug, "add_change cg %d m %d j %d r %d f %d", c.st.change, len(c.st.domain), joined, removed, failed)
+		c.log(slog.LevelDebug, "add_change cg %d m %d j %d r %d f %d",
+			c.st.change, len(c.st.domain), joined, removed, failed)
 	}
 	for _, n := range c.st.notes {
 		switch n.kind {
 		case noteVictim:
 			c.log(slog.LevelDebug, "add_victims node %d", n.node)
 		case noteOutside:
-			c.log(slog.LevelInfo, "node %d failed outside the fence domain: it is not fenced, and its state is unknown", n.node)
+			c.log(slog.LevelInfo,
+				"node %d failed outside the fence domain: it is not fenced, and its state is unknown", n.node)
 		case noteDone:
 			if j := c.job(n.node); j != nil && (n.how == HowMember || n.how == HowExternal) {
-				c.log(slog.LevelDebug, "averting fence of node %s cluster member %d cpg member %d external %d", c.name(n.node),
+				c.log(slog.LevelDebug, "averting fence of node %s cluster member %d cpg member %d external %d",
+					c.name(n.node),
 					bit(c.engine.has(n.node)), bit(hasNode(c.replica.View(), n.node)), bit(n.how == HowExternal))
 			}
 		}
@@ -79,7 +82,8 @@ func (c *Core) logDomain() {
 		return slices.DeleteFunc(slices.Clone(a), func(id cluster.NodeID) bool { return slices.Contains(b, id) })
 	}
 	joined, left := without(now, before), without(before, now)
-	c.log(slog.LevelDebug, "fenced:default conf %d %d %d memb%s join%s left%s", len(now), len(joined), len(left), ids(now), ids(joined), ids(left))
+	c.log(slog.LevelDebug, "fenced:default conf %d %d %d memb%s join%s left%s",
+		len(now), len(joined), len(left), ids(now), ids(joined), ids(left))
 	c.said.open = true
 }
 
@@ -93,7 +97,8 @@ func (c *Core) logRing() {
 	c.said.ring = v.Ring
 	if c.said.open {
 		c.said.open = false
-		c.log(slog.LevelDebug, "fenced:default ring %d:%d %d memb%s", v.Ring.Node, v.Ring.Seq, len(c.said.domain), ids(c.said.domain))
+		c.log(slog.LevelDebug, "fenced:default ring %d:%d %d memb%s",
+			v.Ring.Node, v.Ring.Seq, len(c.said.domain), ids(c.said.domain))
 	}
 }
 
@@ -116,7 +121,8 @@ func (c *Core) logReceived(from cluster.Member, cmd command, size int) {
 func (c *Core) logApplied(from cluster.Member, cmd command, released bool) {
 	switch {
 	case cmd.kind == kindDone && released:
-		c.log(slog.LevelDebug, "receive_victim_done %d:%d remove victim %d time %d how %d", from.Node, c.st.change, cmd.node, cmd.op.End.Unix(), cmd.how)
+		c.log(slog.LevelDebug, "receive_victim_done %d:%d remove victim %d time %d how %d",
+			from.Node, c.st.change, cmd.node, cmd.op.End.Unix(), cmd.how)
 	case cmd.kind == kindOverride && released:
 		c.log(slog.LevelWarn, "fence %s overridden by administrator intervention", c.name(cmd.node))
 	case cmd.kind == kindDisarm && c.disarmed():

@@ -95,7 +95,8 @@ func (all refusals) find(password string) refusal {
 
 func (all refusals) allow(w WantLogin) bool {
 	r := all.find(w.Password)
-	return r.count == 0 || w.Urge == UrgeInsist || r.count < maxRefusals && (w.Urge == UrgeCheck || w.Config > r.config)
+	return r.count == 0 || w.Urge == UrgeInsist ||
+		r.count < maxRefusals && (w.Urge == UrgeCheck || w.Config > r.config)
 }
 
 // take takes a command of kindVerdict.

@@ -12,7 +12,9 @@ func typo(id int, config uint64) Login { return Login{ID: id, Password: "typo", 
 // TestLogin_Refused: one login of all tries a password. Who may try it again, and how often?
 func TestLogin_Refused(t *testing.T) {
 	t.Parallel()
-	for name, second := range map[string]WantLogin{"a check": {typo(4, 2), UrgeCheck}, "a new configuration": {Login: typo(4, 3)}} {
+	for name, second := range map[string]WantLogin{
+		"a check": {typo(4, 2), UrgeCheck}, "a new configuration": {Login: typo(4, 3)},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, 2)

@@ -75,7 +75,8 @@ func TestProof_FencedWasPaused(t *testing.T) {
 
 func TestProof_OthersKeepQuorum(t *testing.T) {
 	t.Parallel()
-	for spare, want := range []string{"member member member member", "member member member member", "member member member member",
+	for spare, want := range []string{"member member member member", "member member member member",
+		"member member member member",
 		"member member proven proven"} {
 		r := newRig(t, 4, func(c *Config) { c.Nodes[3].Votes = 2 })
 		r.still = true

@@ -84,7 +84,9 @@ func (Proofs) action() {}
 // Works reports whether all devices of some method work.
 func (p Proof) Works() bool {
 	return slices.ContainsFunc(p.Answers, func(a Answer) bool {
-		return !slices.ContainsFunc(p.Answers, func(o Answer) bool { return o.Method == a.Method && o.Outcome != OutcomeWorks })
+		return !slices.ContainsFunc(p.Answers, func(o Answer) bool {
+			return o.Method == a.Method && o.Outcome != OutcomeWorks
+		})
 	})
 }
 
@@ -167,7 +169,8 @@ func (p *Proof) inherit(old Proof) {
 	for i, a := range p.Answers {
 		for _, o := range old.Answers {
 			unasked := a.Outcome == OutcomeUntold || a.Detail == Withheld
-			if o.Method == a.Method && o.Device == a.Device && (o.Failed() && unasked || o.Outcome == OutcomeDenied && !p.Final) {
+			if o.Method == a.Method && o.Device == a.Device &&
+				(o.Failed() && unasked || o.Outcome == OutcomeDenied && !p.Final) {
 				p.Answers[i] = o
 			}
 		}
@@ -218,7 +221,8 @@ func (c *Core) fencer(id cluster.NodeID) cluster.NodeID {
 
 // MayProve reports whether this node may ask devices now: nobody is to be fenced, or is suspected.
 func (c *Core) MayProve() bool {
-	return c.cfg.Prove && c.MayTellProof() == nil && c.mine() != nil && len(c.st.victims) == 0 && len(c.early.suspects) == 0
+	return c.cfg.Prove && c.MayTellProof() == nil && c.mine() != nil && len(c.st.victims) == 0 &&
+		len(c.early.suspects) == 0
 }
 
 // NextProof returns the node that this one is to prove next, and when. The node is 0 if there is none.
@@ -317,7 +321,8 @@ func (c *Core) heardProof(from cluster.Member, p Proof) {
 	switch {
 	case old != nil && old.Sum == p.Sum && (old.Failure() == nil) == (failure == nil):
 	case failure != nil:
-		c.log(slog.LevelWarn, "fence device %s does not work for %s: %s", failure.Device, c.name(p.Node), failure.Detail)
+		c.log(slog.LevelWarn, "fence device %s does not work for %s: %s",
+			failure.Device, c.name(p.Node), failure.Detail)
 	case p.Works():
 		c.log(slog.LevelInfo, "the fence devices answer for %s", c.name(p.Node))
 	}
@@ -381,7 +386,11 @@ func (c *Core) Standings(now time.Time) (all []Standing) {
 			s.Waits = "no other node is in the fence domain"
 		}
 		if p := c.st.proofs.find(n.ID); p != nil {
-			s.Proof, s.By, s.Changed, s.Old, s.Own = new(*p), c.name(p.By), p.Sum != n.Sum, now.Sub(p.Time) > ProofLife, c.own(*p)
+			s.Proof = new(*p)
+			s.By = c.name(p.By)
+			s.Changed = p.Sum != n.Sum
+			s.Old = now.Sub(p.Time) > ProofLife
+			s.Own = c.own(*p)
 		}
 		all = append(all, s)
 	}

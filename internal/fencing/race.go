@@ -158,7 +158,8 @@ func (c *Core) awaitTurn(j *job, v *victim, base time.Time) bool {
 	if !ok {
 		if !j.told && j.attempt == 0 && c.cfg.rank(v) > 0 {
 			j.told = true
-			c.log(slog.LevelInfo, "fence race with %s by %s: the other side goes first, waiting %s", c.name(j.node), c.raceText(v), at.Sub(c.now))
+			c.log(slog.LevelInfo, "fence race with %s by %s: the other side goes first, waiting %s",
+				c.name(j.node), c.raceText(v), at.Sub(c.now))
 		}
 		c.wake(at)
 		return false

@@ -53,8 +53,10 @@ func (m *machine) Apply(from cluster.Member, b []byte) {
 	switch {
 	case errors.Is(err, ErrVersion):
 		if !slices.Contains(c.sync.foreign, from) { // said once
-			c.sync.foreign = append(slices.DeleteFunc(c.sync.foreign, func(m cluster.Member) bool { return m.Node == from.Node }), from)
-			c.log(slog.LevelError, "ignoring fenced on node %d: %v; install the same haobox version everywhere", from.Node, err)
+			c.sync.foreign = append(
+				slices.DeleteFunc(c.sync.foreign, func(m cluster.Member) bool { return m.Node == from.Node }), from)
+			c.log(slog.LevelError, "ignoring fenced on node %d: %v; install the same haobox version everywhere",
+				from.Node, err)
 		}
 		return
 	case err != nil:
@@ -106,7 +108,8 @@ func (m *machine) Restore(b []byte, replaced bool) {
 	c.dropJobs()
 	if x := st.victim(c.self.Node); replaced && c.sync.stateful && x != nil && st.forgives(x, c.now) {
 		c.sync.stateful = false
-		c.log(slog.LevelWarn, "this node was cut off from the cluster while it was disarmed: it joins the fence domain again")
+		c.log(slog.LevelWarn,
+			"this node was cut off from the cluster while it was disarmed: it joins the fence domain again")
 	} else if replaced && c.sync.stateful {
 		c.sync.stale = true
 		c.log(slog.LevelError, "this node was cut off from the cluster: it does nothing until it is restarted")
@@ -132,7 +135,8 @@ func (m *machine) Agreed(a cluster.Agreement) {
 		}
 		return
 	}
-	c.log(slog.LevelError, "fenced ends: the others use version %d of its protocol, this one knows %d to %d: install the same haobox", a.Version, oldest, version)
+	c.log(slog.LevelError, "fenced ends: the others use version %d of its protocol, this one knows %d to %d: "+
+		"install the same haobox", a.Version, oldest, version)
 	c.end(ErrVersion)
 }
 
@@ -145,7 +149,9 @@ func (m *machine) Sum() uint64 {
 func (m *machine) Differed(members []cluster.Member) {
 	m.sync.differed++
 	for _, x := range members {
-		(*Core)(m).log(slog.LevelError, "the fence domain as node %d knows it differs from that of the others: it takes theirs over; please report this", x.Node)
+		(*Core)(m).
+			log(slog.LevelError, "the fence domain as node %d knows it differs from that of the others: "+
+				"it takes theirs over; please report this", x.Node)
 	}
 }
 
@@ -165,7 +171,8 @@ func (m *machine) Dropped(b []byte) {
 		j.sentDone, j.asked = false, false
 	}
 	if cmd, err := decodeCommand(b); err == nil && (cmd.kind == kindOverride || cmd.kind == kindExternal) {
-		c.log(slog.LevelWarn, "the report about %s was lost during a membership change: repeat the command", c.name(cmd.node))
+		c.log(slog.LevelWarn, "the report about %s was lost during a membership change: repeat the command",
+			c.name(cmd.node))
 	}
 }
 

@@ -12,7 +12,8 @@ func TestReplica_UnreadableMessages(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
 	for _, from := range []cluster.NodeID{2, 3, 2, 3} {
-		(*machine)(r.core(1)).Apply(r.core(from).self, append([]byte{version + 1}, command{kind: kindLeave}.encode()[1:]...))
+		(*machine)(r.core(1)).
+			Apply(r.core(from).self, append([]byte{version + 1}, command{kind: kindLeave}.encode()[1:]...))
 	}
 	(*machine)(r.core(1)).Apply(r.core(2).self, append(command{kind: kindLeave}.encode(), 0))
 	r.tell(1, Tick{})
@@ -121,7 +122,8 @@ func TestReplica_DifferenceIsRepaired(t *testing.T) {
 func TestReplica_SilentMember(t *testing.T) {
 	t.Parallel()
 	r := emptyRig(t, 2)
-	r.stall(r.nextRing([]cluster.NodeID{1, 2}, r.add(r.newCore(1), cluster.Joined), r.add(r.newCore(2), cluster.Joined))...)
+	r.stall(r.nextRing([]cluster.NodeID{1, 2}, r.add(r.newCore(1), cluster.Joined),
+		r.add(r.newCore(2), cluster.Joined))...)
 	r.queue = slices.Delete(r.queue, 2, 3) // the versions of node 2
 	r.resume()
 	r.still = true

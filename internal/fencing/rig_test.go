@@ -79,7 +79,8 @@ func (r *rig) step(c *Core, ev Event) {
 	for _, a := range c.Step(r.now, ev) {
 		r.act(c, a)
 	}
-	if c.Revision() < revision || c.Revision() == revision && c.disarmed() == disarmed && !reflect.DeepEqual(before, shows()) {
+	if c.Revision() < revision || c.Revision() == revision && c.disarmed() == disarmed &&
+		!reflect.DeepEqual(before, shows()) {
 		r.t.Errorf("node %d has no new revision after %T: %s", c.self.Node, ev, cmp.Diff(before, shows()))
 	}
 }
@@ -270,7 +271,9 @@ func (r *rig) nextRing(in []cluster.NodeID, changes ...cluster.Change) []Event {
 	}
 	m := cluster.Membership{Ring: r.ring, Members: in, Joined: without(in, r.in), Left: without(r.in, in)}
 	r.in = in
-	return []Event{Cluster{m}, Cluster{cluster.Quorum{Ring: r.ring, Quorate: 2*len(in) > len(r.cfg.Nodes) || r.cfg.TwoNode}}, r.view(changes...)}
+	return []Event{Cluster{m},
+		Cluster{cluster.Quorum{Ring: r.ring, Quorate: 2*len(in) > len(r.cfg.Nodes) || r.cfg.TwoNode}},
+		r.view(changes...)}
 }
 
 func (r *rig) view(changes ...cluster.Change) Event {

@@ -69,16 +69,22 @@ func newLab(t *testing.T, n int) *lab { return newLabToken(t, n, time.Second) }
 
 // newLabToken has links that need half of the token to come up, as knet's do.
 func newLabToken(t *testing.T, n int, token time.Duration) *lab {
-	l := &lab{t: t, nodes: map[cluster.NodeID]*node{}, on: map[cluster.NodeID]bool{}, domain: map[cluster.NodeID][]cluster.NodeID{}, level: slog.LevelInfo}
+	l := &lab{
+		t: t, nodes: map[cluster.NodeID]*node{}, on: map[cluster.NodeID]bool{},
+		domain: map[cluster.NodeID][]cluster.NodeID{}, level: slog.LevelInfo,
+	}
 	text := "<cluster name='lab' config_version='1'><clusternodes>"
 	sc := clustersim.Config{TwoNode: n == 2, Token: token, LinkUp: token / 2}
 	for i := 1; i <= n; i++ {
 		name := fmt.Sprintf("CNODE%d", i)
 		sc.Nodes = append(sc.Nodes, clustersim.NodeConfig{ID: cluster.NodeID(i), Name: name})
 		l.cfg.Nodes = append(l.cfg.Nodes, fencing.Node{ID: cluster.NodeID(i), Name: name, Methods: true, Votes: 1})
-		text += fmt.Sprintf("<clusternode name='%s' nodeid='%d'><fence><method name='1'><device name='zvm' port='%d'/></method></fence></clusternode>", name, i, i)
+		text += fmt.Sprintf("<clusternode name='%s' nodeid='%d'><fence><method name='1'>"+
+			"<device name='zvm' port='%d'/></method></fence></clusternode>", name, i, i)
 	}
-	doc, err := config.Parse("cluster.conf", []byte(text+"</clusternodes><fencedevices><fencedevice name='zvm' agent='fence_zvmip'/></fencedevices></cluster>"))
+	doc, err := config.Parse("cluster.conf",
+		[]byte(text+
+			"</clusternodes><fencedevices><fencedevice name='zvm' agent='fence_zvmip'/></fencedevices></cluster>"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -341,8 +347,12 @@ func TestCore_Startup(t *testing.T) {
 	}{
 		{"a node that is off is not fenced", func(*fencing.Config) {}, nil, "1:member 2:member 3:off"},
 		{"not with clean_start", func(c *fencing.Config) { c.CleanStart = true }, nil, "1:member 2:member 3:unknown"},
-		{"not without a method with skip_undefined", func(c *fencing.Config) { c.SkipUndefined = true; c.Nodes[2].Methods = false }, nil, "1:member 2:member 3:unknown"},
-		{"never with a delay of -1", func(c *fencing.Config) { c.PostJoinDelay = fencing.Forever }, nil, "1:unknown 2:unknown 3:victim"},
+		{"not without a method with skip_undefined", func(c *fencing.Config) {
+			c.SkipUndefined = true
+			c.Nodes[2].Methods = false
+		}, nil, "1:member 2:member 3:unknown"},
+		{"never with a delay of -1", func(c *fencing.Config) { c.PostJoinDelay = fencing.Forever }, nil,
+			"1:unknown 2:unknown 3:victim"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -367,7 +377,8 @@ func TestCore_LateStart(t *testing.T) {
 		for _, token := range []time.Duration{time.Second, 10 * time.Second, time.Minute} {
 			for _, late := range []time.Duration{0, 2 * time.Second, 10 * time.Second, 5 * time.Minute} {
 				for _, corosync := range []bool{false, true} {
-					t.Run(fmt.Sprintf("%d nodes, token %v, %v apart, corosync at once %v", nodes, token, late, corosync), func(t *testing.T) {
+					t.Run(fmt.Sprintf("%d nodes, token %v, %v apart, corosync at once %v",
+						nodes, token, late, corosync), func(t *testing.T) {
 						t.Parallel()
 						l := newLabToken(t, nodes, token)
 						want := ""
@@ -410,7 +421,9 @@ func TestCore_StartedAlone(t *testing.T) {
 	l.run(5 * time.Minute)
 	l.want(1, "1:unknown 2:victim")
 	l.wantFenced()
-	if log := strings.Join(l.nodes[1].log, "\n"); strings.Count(log, "CNODE2 has not joined the cluster, and services wait for it; it is on: start the cluster there. If it hangs, run fence_node CNODE2") != 1 {
+	if log := strings.Join(l.nodes[1].log,
+		"\n"); strings.Count(log, "CNODE2 has not joined the cluster, and services wait for it; it is on: "+
+		"start the cluster there. If it hangs, run fence_node CNODE2") != 1 {
 		t.Errorf("%s", log)
 	}
 	l.nodes[1].Step(fencing.External{Node: 2, Ring: l.nodes[1].Core().Nodes()[1].Ring})
@@ -453,7 +466,8 @@ func TestCore_Stranger(t *testing.T) {
 	l.run(5 * time.Minute)
 	l.want(1, "1:unknown 2:victim")
 	l.wantFenced()
-	if log := strings.Join(l.nodes[1].log, "\n"); strings.Count(log, "corosync there can be reached, but does not join: is its byte order,") != 1 {
+	if log := strings.Join(l.nodes[1].log,
+		"\n"); strings.Count(log, "corosync there can be reached, but does not join: is its byte order,") != 1 {
 		t.Errorf("%s", log)
 	}
 }
@@ -493,7 +507,9 @@ func TestCore_Modified(t *testing.T) {
 	l.wantFenced()
 	l.run(20 * time.Second)
 	l.wantFenced("4 by 1")
-	if log := strings.Join(l.nodes[1].log, "\n"); !strings.Contains(log, "CNODE4 not a cluster member after 6 sec post_join_delay (modified)") || !strings.Contains(log, "delay of 6s leaves 1 victims") {
+	if log := strings.Join(l.nodes[1].log,
+		"\n"); !strings.Contains(log, "CNODE4 not a cluster member after 6 sec post_join_delay (modified)") ||
+		!strings.Contains(log, "delay of 6s leaves 1 victims") {
 		t.Errorf("%s", log)
 	}
 }
@@ -712,7 +728,8 @@ func TestCore_Override(t *testing.T) {
 	l.nodes[3].Step(fencing.Ack{Name: "cnode2"})
 	l.run(time.Second)
 	l.want(1, "1:member 2:off 3:member")
-	if log := strings.Join(l.nodes[3].log, "\n"); !strings.Contains(log, "fence CNODE2 overridden by administrator intervention") {
+	if log := strings.Join(l.nodes[3].log,
+		"\n"); !strings.Contains(log, "fence CNODE2 overridden by administrator intervention") {
 		t.Errorf("%s", log)
 	}
 	if l.nodes[1].open || len(l.nodes[1].runs) > 0 {
@@ -813,7 +830,8 @@ func TestCore_TwoDomains(t *testing.T) {
 	l.sim.Heal()
 	l.run(60 * time.Second)
 	if len(l.fenced) != 1 {
-		t.Errorf("fenced %v\n%s\n\n%s", l.fenced, strings.Join(l.nodes[1].log, "\n"), strings.Join(l.nodes[2].log, "\n"))
+		t.Errorf("fenced %v\n%s\n\n%s",
+			l.fenced, strings.Join(l.nodes[1].log, "\n"), strings.Join(l.nodes[2].log, "\n"))
 	}
 }
 
@@ -893,8 +911,10 @@ func TestCore_Races(t *testing.T) {
 		before func(l *lab)
 		fenced string
 	}{
-		{"the lower node by lowest", fencing.RaceLowest, func(l *lab) { l.nodes[2].Step(fencing.Weight{Weight: 9}) }, "2 by 1"},
-		{"the heavier by services", fencing.RaceServices, func(l *lab) { l.nodes[2].Step(fencing.Weight{Weight: 9}) }, "1 by 2"},
+		{"the lower node by lowest", fencing.RaceLowest, func(l *lab) { l.nodes[2].Step(fencing.Weight{Weight: 9}) },
+			"2 by 1"},
+		{"the heavier by services", fencing.RaceServices, func(l *lab) { l.nodes[2].Step(fencing.Weight{Weight: 9}) },
+			"1 by 2"},
 		{"a tie goes to the lower", fencing.RaceServices, func(l *lab) {
 			l.nodes[2].Step(fencing.Weight{Weight: 9})
 			l.nodes[1].Step(fencing.Weight{Weight: 9})
@@ -903,7 +923,8 @@ func TestCore_Races(t *testing.T) {
 			l.nodes[1].Step(fencing.QuorumDisk{Master: 2})
 			l.nodes[2].Step(fencing.QuorumDisk{Master: 2})
 		}, "1 by 2"},
-		{"one that does not see the disk does not matter", fencing.RaceQdisk, func(l *lab) { l.nodes[2].Step(fencing.QuorumDisk{Master: 2}) }, "1 by 2"},
+		{"one that does not see the disk does not matter", fencing.RaceQdisk,
+			func(l *lab) { l.nodes[2].Step(fencing.QuorumDisk{Master: 2}) }, "1 by 2"},
 		{"two masters are none", fencing.RaceQdisk, func(l *lab) {
 			l.nodes[1].Step(fencing.QuorumDisk{Master: 1})
 			l.nodes[2].Step(fencing.QuorumDisk{Master: 2})
@@ -933,7 +954,8 @@ func TestCore_Races(t *testing.T) {
 		l.wantFenced()
 		l.run(3 * time.Second)
 		l.wantFenced("1 by 2")
-		if log := strings.Join(l.nodes[2].log, "\n"); !strings.Contains(log, "fence race with CNODE1 by lowest: the other side goes first, waiting 6s") {
+		if log := strings.Join(l.nodes[2].log,
+			"\n"); !strings.Contains(log, "fence race with CNODE1 by lowest: the other side goes first, waiting 6s") {
 			t.Errorf("%s", log)
 		}
 	})

@@ -32,7 +32,10 @@ func (c *Core) look(j *job) {
 	switch {
 	case j.running:
 	case c.engine.has(j.node):
-		j.done = &Op{Node: j.node, Name: c.name(j.node), Master: c.self.Node, How: HowMember, OK: true, Start: c.now, End: c.now, Attempts: 1, Reason: ReasonStartup}
+		j.done = &Op{
+			Node: j.node, Name: c.name(j.node), Master: c.self.Node, How: HowMember, OK: true, Start: c.now,
+			End: c.now, Attempts: 1, Reason: ReasonStartup,
+		}
 		c.attempt(j)
 	case c.now.Before(j.next):
 		c.wake(j.next)
@@ -58,11 +61,13 @@ func (c *Core) looked(j *job, r Result) {
 	switch {
 	case r.OK:
 		c.log(slog.LevelInfo, "%s is off: no need to fence it", name)
-		j.done = &Op{Node: j.node, Name: name, Master: c.self.Node, How: HowAgent, OK: true, Start: j.started, End: c.now, Attempts: 1, Reason: ReasonStartup,
+		j.done = &Op{Node: j.node, Name: name, Master: c.self.Node, How: HowAgent, OK: true, Start: j.started,
+			End: c.now, Attempts: 1, Reason: ReasonStartup,
 			Method: last.Method, Device: last.Device, Agent: last.Agent, Code: last.Code}
 		return
 	case r.Linked && linked: // twice: it may have been about to join
-		text = "corosync there can be reached, but does not join: is its byte order, version or configuration another one?"
+		text = "corosync there can be reached, but does not join: " +
+			"is its byte order, version or configuration another one?"
 	case last.Code == CodeStatusOn:
 		text = "it is on: start the cluster there"
 	default:
@@ -70,7 +75,8 @@ func (c *Core) looked(j *job, r Result) {
 	}
 	if text != j.result || !c.now.Before(j.still) {
 		j.result, j.still = text, c.now.Add(stillEvery)
-		c.log(slog.LevelWarn, "%s has not joined the cluster, and services wait for it; %s. If it hangs, run fence_node %s", name, text, name)
+		c.log(slog.LevelWarn, "%s has not joined the cluster, and services wait for it; %s. "+
+			"If it hangs, run fence_node %s", name, text, name)
 	}
 	j.next = c.now.Add(c.retryPause(j.attempt))
 }

@@ -138,7 +138,9 @@ func (s *state) victim(id cluster.NodeID) *victim {
 
 // record returns a node's record, made if it is not there.
 func (s *state) record(id cluster.NodeID) *record {
-	i, ok := slices.BinarySearchFunc(s.records, id, func(r record, id cluster.NodeID) int { return cmp.Compare(r.node, id) })
+	i, ok := slices.BinarySearchFunc(s.records, id, func(r record, id cluster.NodeID) int {
+		return cmp.Compare(r.node, id)
+	})
 	if !ok {
 		s.records = slices.Insert(s.records, i, record{node: id})
 	}
@@ -153,7 +155,9 @@ func (s *state) addVictim(v victim) {
 	if s.victim(v.node) != nil {
 		return
 	}
-	i, _ := slices.BinarySearchFunc(s.victims, v.node, func(v victim, id cluster.NodeID) int { return cmp.Compare(v.node, id) })
+	i, _ := slices.BinarySearchFunc(s.victims, v.node, func(v victim, id cluster.NodeID) int {
+		return cmp.Compare(v.node, id)
+	})
 	s.victims = slices.Insert(s.victims, i, v)
 	s.note(noteVictim, v.node)
 }
@@ -233,7 +237,10 @@ func (s *state) fail(failed []cluster.NodeID, v cluster.View) {
 	settled, wins := s.race(failed)
 	for _, id := range failed {
 		m := *s.member(id)
-		vi := victim{node: id, instance: m.instance, complete: m.complete, reason: ReasonNode, id: s.change, ring: v.Ring.Seq, life: m.ring, settled: settled, wins: wins}
+		vi := victim{
+			node: id, instance: m.instance, complete: m.complete, reason: ReasonNode, id: s.change, ring: v.Ring.Seq,
+			life: m.ring, settled: settled, wins: wins,
+		}
 		if slices.ContainsFunc(v.Left, func(c cluster.Change) bool {
 			return c.Node == id && c.Instance == m.instance && c.Reason == cluster.Died
 		}) {
@@ -282,7 +289,8 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 		// It ran in a domain that this one has not heard of.
 		s.change++
 		s.note(noteDown, from.Node)
-		s.addVictim(victim{node: from.Node, instance: from.Instance, complete: true, reason: ReasonNode, id: s.change, ring: v.Ring.Seq,
+		s.addVictim(victim{node: from.Node, instance: from.Instance, complete: true, reason: ReasonNode, id: s.change,
+			ring: v.Ring.Seq,
 			life: v.Ring.Seq, settled: true, wins: 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk})
 	}
 }
@@ -355,7 +363,10 @@ func (s *state) applyVictim(from cluster.Member, v cluster.View, c command) {
 	case kindShot:
 		x.shot = c.on
 	case kindOverride:
-		s.remember(Op{Node: c.node, Name: x.name, Master: from.Node, How: HowOverride, OK: true, Start: c.time, End: c.time, Attempts: 1, Reason: x.reason})
+		s.remember(Op{
+			Node: c.node, Name: x.name, Master: from.Node, How: HowOverride, OK: true, Start: c.time, End: c.time,
+			Attempts: 1, Reason: x.reason,
+		})
 		s.endVictim(c.node, HowOverride, from.Node, c.time, max(v.Ring.Seq, x.ring))
 	}
 }
@@ -388,7 +399,9 @@ func (s *state) clean(from cluster.Member, at time.Time) bool {
 
 func (s *state) join(from cluster.Member, v cluster.View, c command) {
 	fresh := !s.established()
-	i, _ := slices.BinarySearchFunc(s.domain, from.Node, func(m member, id cluster.NodeID) int { return cmp.Compare(m.node, id) })
+	i, _ := slices.BinarySearchFunc(s.domain, from.Node, func(m member, id cluster.NodeID) int {
+		return cmp.Compare(m.node, id)
+	})
 	s.domain = slices.Insert(s.domain, i, member{node: from.Node, instance: from.Instance, ring: v.Ring.Seq})
 	s.change++
 	s.joining = true
@@ -406,7 +419,10 @@ func (s *state) join(from cluster.Member, v cluster.View, c command) {
 		if from.Node < n.id {
 			wins = 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk
 		}
-		s.addVictim(victim{node: n.id, name: n.name, reason: ReasonStartup, id: s.change, ring: v.Ring.Seq, life: v.Ring.Seq, settled: true, wins: wins})
+		s.addVictim(victim{
+			node: n.id, name: n.name, reason: ReasonStartup, id: s.change, ring: v.Ring.Seq, life: v.Ring.Seq,
+			settled: true, wins: wins,
+		})
 	}
 }
 
@@ -416,7 +432,10 @@ func (s *state) join(from cluster.Member, v cluster.View, c command) {
 // one are numbers of another sequence.
 func (s *state) external(by *member, v cluster.View, c command) {
 	if x := s.victim(c.node); x != nil && x.life <= c.ring && by.ring <= c.ring {
-		s.remember(Op{Node: c.node, Name: x.name, How: HowExternal, OK: true, Start: c.time, End: c.time, Attempts: 1, Reason: x.reason})
+		s.remember(Op{
+			Node: c.node, Name: x.name, How: HowExternal, OK: true, Start: c.time, End: c.time, Attempts: 1,
+			Reason: x.reason,
+		})
 		s.endVictim(c.node, HowExternal, 0, c.time, max(v.Ring.Seq, x.ring))
 	}
 }
@@ -430,7 +449,8 @@ func (s *state) remember(o Op) {
 			if last.Node != o.Node {
 				continue
 			}
-			if !last.OK && last.Master == o.Master && last.Method == o.Method && last.Device == o.Device && last.Agent == o.Agent &&
+			if !last.OK && last.Master == o.Master && last.Method == o.Method && last.Device == o.Device &&
+				last.Agent == o.Agent &&
 				last.Code == o.Code && last.Detail == o.Detail && last.Reason == o.Reason {
 				last.Attempts += o.Attempts
 				last.End = o.End

@@ -34,7 +34,10 @@ func gone(v cluster.View, seq uint64, m cluster.Member, why cluster.Reason) clus
 }
 
 func come(v cluster.View, seq uint64, m cluster.Member) cluster.View {
-	return cluster.View{Ring: cluster.RingID{Node: 1, Seq: seq}, Members: append(append([]cluster.Member{}, v.Members...), m), Joined: []cluster.Change{{Member: m, Reason: cluster.Joined}}}
+	return cluster.View{
+		Ring: cluster.RingID{Node: 1, Seq: seq}, Members: append(append([]cluster.Member{}, v.Members...), m),
+		Joined: []cluster.Change{{Member: m, Reason: cluster.Joined}},
+	}
 }
 
 // TestState_LaterLife: what is said of a victim does not count for the next time
@@ -135,7 +138,8 @@ func TestState_Forgives(t *testing.T) {
 		name     string
 		disarmed time.Duration
 		shot, is bool
-	}{{"armed", 0, false, false}, {"disarmed", time.Hour, false, true}, {"over", time.Second, false, false}, {"being fenced", time.Hour, true, false}} {
+	}{{"armed", 0, false, false}, {"disarmed", time.Hour, false, true}, {"over", time.Second, false, false},
+		{"being fenced", time.Hour, true, false}} {
 		s, v := newState()
 		three, now := v.Members[2], time.Unix(1000, 0)
 		s.decision.Until = now.Add(tc.disarmed)
@@ -250,7 +254,8 @@ func summary(s *state) string {
 		text += fmt.Sprint(" ", m.node) + strings.Repeat("+", bit(m.complete))
 	}
 	for _, v := range s.victims {
-		text += fmt.Sprintf(" %d=%s", v.node, map[Reason]string{ReasonNode: "node", ReasonProcess: "process", ReasonStartup: "startup"}[v.reason])
+		text += fmt.Sprintf(" %d=%s", v.node,
+			map[Reason]string{ReasonNode: "node", ReasonProcess: "process", ReasonStartup: "startup"}[v.reason])
 	}
 	for _, r := range s.records {
 		if r.fate != fateUnknown {
@@ -273,10 +278,13 @@ func TestState_Views(t *testing.T) {
 		{"a member leaves", []cluster.Change{left(3, 30, cluster.Left)}, "4: 1+ 2+ 3=left 5=off"},
 		{"an earlier daemon of a member fails", []cluster.Change{left(3, 29, cluster.Failed)}, "3: 1+ 2+ 3+ 5=off"},
 		{"or leaves", []cluster.Change{left(3, 29, cluster.Left)}, "3: 1+ 2+ 3+ 5=off"},
-		{"a daemon outside the domain leaves", []cluster.Change{left(4, 40, cluster.Left)}, "3: 1+ 2+ 3+ 4=left 5=off"},
+		{"a daemon outside the domain leaves", []cluster.Change{left(4, 40, cluster.Left)},
+			"3: 1+ 2+ 3+ 4=left 5=off"},
 		{"one of a node that was off", []cluster.Change{left(5, 50, cluster.Left)}, "3: 1+ 2+ 3+ 5=off"},
-		{"the reason of another node", []cluster.Change{left(3, 30, cluster.Failed), left(4, 30, cluster.Died)}, "4: 1+ 2+ 3=node 5=off"},
-		{"the reason of an earlier daemon", []cluster.Change{left(3, 30, cluster.Failed), left(3, 29, cluster.Died)}, "4: 1+ 2+ 3=node 5=off"},
+		{"the reason of another node", []cluster.Change{left(3, 30, cluster.Failed), left(4, 30, cluster.Died)},
+			"4: 1+ 2+ 3=node 5=off"},
+		{"the reason of an earlier daemon", []cluster.Change{left(3, 30, cluster.Failed), left(3, 29, cluster.Died)},
+			"4: 1+ 2+ 3=node 5=off"},
 	} {
 		s, v := newState()
 		s.record(5).fate, v.Left = fateOff, tc.left
@@ -290,7 +298,9 @@ func TestState_Views(t *testing.T) {
 // The commands come from the process 40 of node 4, unless from says otherwise.
 func TestState_Commands(t *testing.T) {
 	t.Parallel()
-	one, three, four := cluster.Member{Node: 1, Instance: 10}, cluster.Member{Node: 3, Instance: 31}, cluster.Member{Node: 4, Instance: 40}
+	one := cluster.Member{Node: 1, Instance: 10}
+	three := cluster.Member{Node: 3, Instance: 31}
+	four := cluster.Member{Node: 4, Instance: 40}
 	fails := func(instance uint32, complete bool) func(*state) {
 		return func(s *state) {
 			s.decision.Until = time.Unix(1, 0)
@@ -319,14 +329,17 @@ func TestState_Commands(t *testing.T) {
 		{"a new daemon is not forgiven, but new", fails(39, true), four, command{kind: kindJoin}, "4: 1+ 2+ 3+ 4"},
 		{"so is one that nobody relied on", fails(40, false), four, command{kind: kindJoin}, "4: 1+ 2+ 3+ 4"},
 		{"the old one is forgiven", fails(40, true), four, command{kind: kindJoin}, "4: 1+ 2+ 3+ 4+"},
-		{"a node that speaks is not off", func(s *state) { s.record(4).fate = fateOff }, four, command{kind: kindClean}, "3: 1+ 2+ 3+"},
-		{"nor is one that has joined the ring", fails(0, false), one, command{kind: kindDone, node: 4, how: HowMember}, "3: 1+ 2+ 3+"},
+		{"a node that speaks is not off", func(s *state) { s.record(4).fate = fateOff }, four,
+			command{kind: kindClean}, "3: 1+ 2+ 3+"},
+		{"nor is one that has joined the ring", fails(0, false), one, command{kind: kindDone, node: 4, how: HowMember},
+			"3: 1+ 2+ 3+"},
 		{"nobody has failed", nil, one, command{kind: kindDone, node: 3}, "3: 1+ 2+ 3+"},
 		{"nor was fenced", nil, one, command{kind: kindExternal, node: 3, ring: 4}, "3: 1+ 2+ 3+"},
 		{"an earlier change is complete", young, one, command{kind: kindComplete, change: 2}, "3: 1 2+ 3"},
 		{"this one is", young, one, command{kind: kindComplete, change: 3}, "3: 1+ 2+ 3+"},
 		{"a late joiner makes no victims", nil, four, command{kind: kindJoin, nodes: others}, "4: 1+ 2+ 3+ 4"},
-		{"an early one only of unknown nodes", fresh, four, command{kind: kindJoin, nodes: others}, "4: 4 9 6=node 7=startup 5=off"},
+		{"an early one only of unknown nodes", fresh, four, command{kind: kindJoin, nodes: others},
+			"4: 4 9 6=node 7=startup 5=off"},
 	} {
 		s, v := newState()
 		if tc.before != nil {
@@ -352,7 +365,8 @@ func TestState_NewNodeWasNoVictim(t *testing.T) {
 func TestState_RaceAtTheStart(t *testing.T) {
 	t.Parallel()
 	s, two := &state{}, cluster.Member{Node: 2}
-	s.apply(two, cluster.View{Members: []cluster.Member{two}}, command{kind: kindJoin, nodes: []named{{1, ""}, {3, ""}}})
+	s.apply(two, cluster.View{Members: []cluster.Member{two}},
+		command{kind: kindJoin, nodes: []named{{1, ""}, {3, ""}}})
 	if c := (Config{Race: RaceServices}); c.rank(s.victim(1)) != 1 || c.rank(s.victim(3)) != 0 {
 		t.Errorf("%+v", s.victims)
 	}
@@ -361,7 +375,8 @@ func TestState_RaceAtTheStart(t *testing.T) {
 func TestState_RaceVersion(t *testing.T) {
 	t.Parallel()
 	s, v := newState()
-	for _, c := range []command{{kind: kindRace, weight: 5}, {kind: kindRace, weight: 5}, {kind: kindRaceAck, change: 2}, {kind: kindStart, change: 4}} {
+	for _, c := range []command{{kind: kindRace, weight: 5}, {kind: kindRace, weight: 5},
+		{kind: kindRaceAck, change: 2}, {kind: kindStart, change: 4}} {
 		s.apply(v.Members[0], v, c)
 		if s.raceVersion != 1 || s.domain[0].known != 0 || s.domain[0].started != 3 {
 			t.Errorf("after %+v: version %d, %+v", c, s.raceVersion, s.domain[0])
@@ -407,7 +422,8 @@ func TestState_History(t *testing.T) {
 	if !slices.Equal(s.history, []Op{{Attempts: 2, End: end}}) {
 		t.Errorf("two equal failures: %+v", s.history)
 	}
-	for _, other := range []Op{{OK: true}, {Master: 1}, {Method: 1}, {Device: 1}, {Agent: "a"}, {Detail: "d"}, {Reason: 1}} {
+	for _, other := range []Op{{OK: true}, {Master: 1}, {Method: 1}, {Device: 1}, {Agent: "a"}, {Detail: "d"},
+		{Reason: 1}} {
 		s := &state{}
 		s.remember(Op{})
 		s.remember(other)

@@ -9,7 +9,10 @@ import (
 // Info returns what fence_tool ls shows.
 func (c *Core) Info() Info {
 	mine := c.mine()
-	in := Info{Joined: mine != nil, Complete: mine != nil && mine.complete && c.ready(), Wait: c.change.wait, Current: c.sync.usable && !c.over, Stale: c.sync.stale}
+	in := Info{
+		Joined: mine != nil, Complete: mine != nil && mine.complete && c.ready(), Wait: c.change.wait,
+		Current: c.sync.usable && !c.over, Stale: c.sync.stale,
+	}
 	in.Master = c.change.master
 	if !in.Joined {
 		in.Master = 0

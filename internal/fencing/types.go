@@ -126,7 +126,8 @@ const (
 
 // String returns the text of log lines.
 func (c Code) String() string {
-	words := [...]string{"", "success", "error from agent", "error from fork", "error from ccs", "error no method", "error no device",
+	words := [...]string{"", "success", "error from agent", "error from fork", "error from ccs", "error no method",
+		"error no device",
 		"error config agent", "error config args", "error config method", "error config device",
 		"error method number", "status on", "status off", "status error", "not asked"}
 	if c >= 1 && int(c) < len(words) {
@@ -154,7 +155,8 @@ func (e Entry) Line(name string) string {
 	if agent == "" {
 		agent = "none"
 	}
-	return name + " dev " + strconv.Itoa(e.Method) + "." + strconv.Itoa(e.Device) + " agent " + agent + " result: " + e.Code.String()
+	return name + " dev " + strconv.Itoa(e.Method) + "." + strconv.Itoa(e.Device) + " agent " + agent + " result: " +
+		e.Code.String()
 }
 
 // Result is how an attempt to fence a node ended: OK means that the node is

@@ -156,8 +156,10 @@ const opSize = 4 + 2 + 4 + 3 + 2 + 2 + 16 + 4 + 1 + 2
 
 func (d *decoder) op() Op {
 	return Op{
-		Node: d.Node(), Name: d.Text(), Master: d.Node(), How: How(d.U8()), Method: int(d.U8()), Device: int(d.U8()), Agent: d.Text(),
-		Code: Code(d.U8()), OK: d.Bool(), Start: d.time(), End: d.time(), Attempts: int(d.U32()), Reason: Reason(d.U8()), Detail: d.Text(),
+		Node: d.Node(), Name: d.Text(), Master: d.Node(), How: How(d.U8()), Method: int(d.U8()), Device: int(d.U8()),
+		Agent: d.Text(),
+		Code:  Code(d.U8()), OK: d.Bool(), Start: d.time(), End: d.time(), Attempts: int(d.U32()),
+		Reason: Reason(d.U8()), Detail: d.Text(),
 	}
 }
 
@@ -336,14 +338,17 @@ func (s *state) encode() []byte {
 func decodeState(b []byte) (*state, error) {
 	d := newDecoder(b)
 	if d.Err() == nil && (d.Version < oldest || d.Version > version) {
-		return nil, fmt.Errorf("%w: it is of version %d, this one speaks %d to %d", ErrVersion, d.Version, oldest, version)
+		return nil, fmt.Errorf("%w: it is of version %d, this one speaks %d to %d",
+			ErrVersion, d.Version, oldest, version)
 	}
 	s := &state{version: d.Version, change: d.U64(), joining: d.Bool(), raceVersion: d.U64()}
 	for range d.Count(maxNodes, 37) {
 		s.domain = append(s.domain, member{d.Node(), d.U32(), d.Bool(), d.U64(), d.U64(), d.U32(), d.Node(), d.U64()})
 	}
 	for range d.Count(maxNodes, 38) {
-		s.victims = append(s.victims, victim{d.Node(), d.Text(), d.U32(), d.Bool(), Reason(d.U8()), d.U64(), d.U64(), d.U64(), d.Bool(), d.U8(), d.Version >= 2 && d.Bool()})
+		s.victims = append(s.victims,
+			victim{d.Node(), d.Text(), d.U32(), d.Bool(), Reason(d.U8()), d.U64(), d.U64(), d.U64(), d.Bool(), d.U8(),
+				d.Version >= 2 && d.Bool()})
 	}
 	for range d.Count(maxNodes, 26) {
 		s.records = append(s.records, record{d.Node(), fate(d.U8()), d.U64(), d.Node(), How(d.U8()), d.time()})

@@ -35,18 +35,25 @@ func drawText(t *rapid.T, label string) string {
 
 func drawOp(t *rapid.T) Op {
 	return Op{
-		Node: drawID(t, "node"), Name: drawText(t, "name"), Master: drawID(t, "master"), How: How(rapid.IntRange(0, 4).Draw(t, "how")),
-		Method: rapid.IntRange(0, 7).Draw(t, "method"), Device: rapid.IntRange(0, 7).Draw(t, "device"), Agent: drawText(t, "agent"),
-		Code: Code(rapid.IntRange(0, 14).Draw(t, "code")), OK: rapid.Bool().Draw(t, "ok"), Start: drawTime(t, "start"), End: drawTime(t, "end"),
-		Attempts: rapid.IntRange(0, 1<<30).Draw(t, "attempts"), Reason: Reason(rapid.IntRange(0, 3).Draw(t, "reason")), Detail: drawText(t, "detail"),
+		Node: drawID(t, "node"), Name: drawText(t, "name"), Master: drawID(t, "master"),
+		How:    How(rapid.IntRange(0, 4).Draw(t, "how")),
+		Method: rapid.IntRange(0, 7).Draw(t, "method"), Device: rapid.IntRange(0, 7).Draw(t, "device"),
+		Agent: drawText(t, "agent"),
+		Code:  Code(rapid.IntRange(0, 14).Draw(t, "code")), OK: rapid.Bool().Draw(t, "ok"),
+		Start:    drawTime(t, "start"),
+		End:      drawTime(t, "end"),
+		Attempts: rapid.IntRange(0, 1<<30).Draw(t, "attempts"), Reason: Reason(rapid.IntRange(0, 3).Draw(t, "reason")),
+		Detail: drawText(t, "detail"),
 	}
 }
 
 func drawProof(t *rapid.T) Proof {
-	p := Proof{Node: drawID(t, "node"), By: drawID(t, "by"), Sum: rapid.Uint64().Draw(t, "sum"), Time: drawTime(t, "time"),
+	p := Proof{Node: drawID(t, "node"), By: drawID(t, "by"), Sum: rapid.Uint64().Draw(t, "sum"),
+		Time:  drawTime(t, "time"),
 		Since: drawTime(t, "since"), Final: rapid.Bool().Draw(t, "final")}
 	for range rapid.IntRange(0, 3).Draw(t, "answers") {
-		p.Answers = append(p.Answers, Answer{drawText(t, "method"), drawText(t, "device"), OutcomeFailed, drawText(t, "detail")})
+		p.Answers = append(p.Answers,
+			Answer{drawText(t, "method"), drawText(t, "device"), OutcomeFailed, drawText(t, "detail")})
 	}
 	return p
 }
@@ -81,7 +88,9 @@ func TestCommand_RoundTrip(t *testing.T) {
 		case kindTurn:
 			c.on = rapid.Bool().Draw(t, "on")
 		case kindVerdict:
-			c.password, c.change, c.on = drawText(t, "password"), rapid.Uint64().Draw(t, "config"), rapid.Bool().Draw(t, "on")
+			c.password = drawText(t, "password")
+			c.change = rapid.Uint64().Draw(t, "config")
+			c.on = rapid.Bool().Draw(t, "on")
 		case kindProof:
 			c.on, c.proof = rapid.Bool().Draw(t, "on"), drawProof(t)
 		case kindRace:
@@ -105,25 +114,39 @@ func TestCommand_RoundTrip(t *testing.T) {
 }
 
 func drawState(t *rapid.T) *state {
-	s := &state{version: version, change: rapid.Uint64().Draw(t, "change"), joining: rapid.Bool().Draw(t, "joining"), raceVersion: rapid.Uint64().Draw(t, "race")}
+	s := &state{
+		version: version, change: rapid.Uint64().Draw(t, "change"), joining: rapid.Bool().Draw(t, "joining"),
+		raceVersion: rapid.Uint64().Draw(t, "race"),
+	}
 	few := rapid.IntRange(0, 3)
 	for range few.Draw(t, "domain") {
-		s.domain = append(s.domain, member{drawID(t, "id"), rapid.Uint32().Draw(t, "instance"), rapid.Bool().Draw(t, "complete"), rapid.Uint64().Draw(t, "started"),
-			rapid.Uint64().Draw(t, "ring"), rapid.Uint32().Draw(t, "weight"), drawID(t, "disk"), rapid.Uint64().Draw(t, "known")})
+		s.domain = append(s.domain,
+			member{drawID(t, "id"), rapid.Uint32().Draw(t, "instance"), rapid.Bool().Draw(t, "complete"),
+				rapid.Uint64().Draw(t, "started"),
+				rapid.Uint64().Draw(t, "ring"), rapid.Uint32().Draw(t, "weight"), drawID(t, "disk"),
+				rapid.Uint64().Draw(t, "known")})
 	}
 	for range few.Draw(t, "victims") {
-		s.victims = append(s.victims, victim{drawID(t, "id"), drawText(t, "name"), rapid.Uint32().Draw(t, "instance"), rapid.Bool().Draw(t, "complete"),
-			ReasonNode, rapid.Uint64().Draw(t, "fate"), rapid.Uint64().Draw(t, "ring"), rapid.Uint64().Draw(t, "life"), rapid.Bool().Draw(t, "settled"), uint8(rapid.IntRange(0, 15).Draw(t, "wins")), rapid.Bool().Draw(t, "shot")})
+		s.victims = append(s.victims,
+			victim{drawID(t, "id"), drawText(t, "name"), rapid.Uint32().Draw(t, "instance"),
+				rapid.Bool().Draw(t, "complete"),
+				ReasonNode, rapid.Uint64().Draw(t, "fate"), rapid.Uint64().Draw(t, "ring"),
+				rapid.Uint64().Draw(t, "life"),
+				rapid.Bool().Draw(t, "settled"), uint8(rapid.IntRange(0, 15).Draw(t, "wins")),
+				rapid.Bool().Draw(t, "shot")})
 	}
 	for range few.Draw(t, "records") {
-		s.records = append(s.records, record{drawID(t, "id"), fateOff, rapid.Uint64().Draw(t, "off"), drawID(t, "master"), HowMember, drawTime(t, "time")})
+		s.records = append(s.records,
+			record{drawID(t, "id"), fateOff, rapid.Uint64().Draw(t, "off"), drawID(t, "master"), HowMember,
+				drawTime(t, "time")})
 	}
 	for range few.Draw(t, "history") {
 		s.history = append(s.history, drawOp(t))
 	}
 	s.turn = cluster.Member{Node: drawID(t, "turn"), Instance: rapid.Uint32().Draw(t, "instance")}
 	for range few.Draw(t, "refusals") {
-		s.refusals = append(s.refusals, refusal{drawText(t, "password"), rapid.Uint8().Draw(t, "count"), rapid.Uint64().Draw(t, "config")})
+		s.refusals = append(s.refusals,
+			refusal{drawText(t, "password"), rapid.Uint8().Draw(t, "count"), rapid.Uint64().Draw(t, "config")})
 	}
 	for range few.Draw(t, "proofs") {
 		s.proofs = append(s.proofs, drawProof(t))
@@ -217,7 +240,8 @@ func FuzzCommand(f *testing.F) {
 
 func FuzzState(f *testing.F) {
 	f.Add((&state{}).encode())
-	f.Add((&state{domain: []member{{node: 1}}, victims: []victim{{node: 2}}, records: []record{{node: 3}}, history: []Op{{Node: 4}}}).encode())
+	f.Add((&state{domain: []member{{node: 1}}, victims: []victim{{node: 2}}, records: []record{{node: 3}},
+		history: []Op{{Node: 4}}}).encode())
 	f.Add(append((&state{}).encode()[:18], 0xff, 0xff, 0xff, 0xff))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := decodeState(b)
@@ -241,7 +265,9 @@ func TestHistory_Limit(t *testing.T) {
 		t.Errorf("%d operations from node %d on", len(s.history), s.history[0].Node)
 	}
 	s.history = nil
-	for _, o := range []Op{{Node: 1, Attempts: 1}, {Node: 2, Attempts: 1}, {Node: 1, Attempts: 1}, {Node: 1, Code: CodeAgent, Attempts: 1}, {Node: 1, OK: true, Attempts: 1}, {Node: 1, Code: CodeAgent, Attempts: 1}} {
+	for _, o := range []Op{{Node: 1, Attempts: 1}, {Node: 2, Attempts: 1}, {Node: 1, Attempts: 1},
+		{Node: 1, Code: CodeAgent, Attempts: 1}, {Node: 1, OK: true, Attempts: 1},
+		{Node: 1, Code: CodeAgent, Attempts: 1}} {
 		s.remember(o)
 	}
 	var got []int
@@ -259,8 +285,11 @@ func TestRank(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
 		weights := [2]uint32{rapid.Uint32Range(0, 2).Draw(t, "w1"), rapid.Uint32Range(0, 2).Draw(t, "w2")}
-		disks := [2]cluster.NodeID{cluster.NodeID(rapid.IntRange(0, 2).Draw(t, "d1")), cluster.NodeID(rapid.IntRange(0, 2).Draw(t, "d2"))}
-		cfg := Config{Race: Race(rapid.IntRange(1, 3).Draw(t, "race")), TwoNode: true, Nodes: []Node{{ID: 1, Delay: time.Duration(rapid.IntRange(0, 9).Draw(t, "delay")) * time.Second}, {ID: 2}}}.withDefaults()
+		disks := [2]cluster.NodeID{cluster.NodeID(rapid.IntRange(0, 2).Draw(t, "d1")),
+			cluster.NodeID(rapid.IntRange(0, 2).Draw(t, "d2"))}
+		cfg := Config{Race: Race(rapid.IntRange(1, 3).Draw(t, "race")), TwoNode: true,
+			Nodes: []Node{{ID: 1, Delay: time.Duration(rapid.IntRange(0, 9).Draw(t, "delay")) * time.Second},
+				{ID: 2}}}.withDefaults()
 		// One log of commands; each side has seen a part of it, and what a
 		// side has not seen the other has not confirmed.
 		var log []func(s *state)
@@ -275,12 +304,16 @@ func TestRank(t *testing.T) {
 		sizes := []int{}
 		for i := range 2 {
 			version++
-			log = append(log, func(s *state) { s.raceVersion++; s.domain[i].weight, s.domain[i].disk = weights[i], disks[i] })
+			log = append(log, func(s *state) {
+				s.raceVersion++
+				s.domain[i].weight, s.domain[i].disk = weights[i], disks[i]
+			})
 			sizes = append(sizes, len(log))
 			first := cluster.NodeID(rapid.IntRange(1, 2).Draw(t, "first"))
 			log = append(log, ack(first, version), ack(3-first, version))
 		}
-		seen := [2]int{rapid.IntRange(2, len(log)).Draw(t, "seen by 1"), rapid.IntRange(2, len(log)).Draw(t, "seen by 2")}
+		seen := [2]int{rapid.IntRange(2, len(log)).Draw(t, "seen by 1"),
+			rapid.IntRange(2, len(log)).Draw(t, "seen by 2")}
 		// A side has confirmed only what it has seen: cut the other's log
 		// before a confirmation that cannot be there.
 		for side := range 2 {
@@ -322,7 +355,8 @@ func TestTurn(t *testing.T) {
 		{"the defaults of cman", Config{}, 15 * time.Second},
 		{"a short token", Config{Token: time.Second}, 6 * time.Second},
 		{"configured", Config{RaceDelay: 8 * time.Second, Token: time.Second}, 8 * time.Second},
-		{"with the delay of a node", Config{Token: time.Second, Nodes: []Node{{ID: 1}, {ID: 2, Delay: 4 * time.Second}}}, 10 * time.Second},
+		{"with the delay of a node",
+			Config{Token: time.Second, Nodes: []Node{{ID: 1}, {ID: 2, Delay: 4 * time.Second}}}, 10 * time.Second},
 	} {
 		cfg := tc.cfg.withDefaults()
 		if got := cfg.Turn(); got != tc.want {
@@ -339,12 +373,16 @@ func TestTurn(t *testing.T) {
 		next time.Duration
 	}{
 		{"the winner at once", victim{reason: ReasonNode, settled: true, wins: 1 << RaceLowest}, 0, true, 0},
-		{"the winner in the first half of its turn", victim{reason: ReasonNode, settled: true, wins: 1 << RaceLowest}, 3 * time.Second, true, 3 * time.Second},
-		{"but not in the second", victim{reason: ReasonNode, settled: true, wins: 1 << RaceLowest}, 4 * time.Second, false, 12 * time.Second},
-		{"nor in the other's turn", victim{reason: ReasonNode, settled: true, wins: 1 << RaceLowest}, 7 * time.Second, false, 12 * time.Second},
+		{"the winner in the first half of its turn", victim{reason: ReasonNode, settled: true, wins: 1 << RaceLowest},
+			3 * time.Second, true, 3 * time.Second},
+		{"but not in the second", victim{reason: ReasonNode, settled: true, wins: 1 << RaceLowest}, 4 * time.Second,
+			false, 12 * time.Second},
+		{"nor in the other's turn", victim{reason: ReasonNode, settled: true, wins: 1 << RaceLowest}, 7 * time.Second,
+			false, 12 * time.Second},
 		{"the loser waits", victim{reason: ReasonNode, settled: true}, 0, false, 6 * time.Second},
 		{"for its turn", victim{reason: ReasonNode, settled: true}, 6 * time.Second, true, 6 * time.Second},
-		{"in doubt the lower waits two turns", victim{reason: ReasonNode, wins: 1 << RaceLowest}, 0, false, 12 * time.Second},
+		{"in doubt the lower waits two turns", victim{reason: ReasonNode, wins: 1 << RaceLowest}, 0, false,
+			12 * time.Second},
 		{"and the higher three", victim{reason: ReasonNode}, 0, false, 18 * time.Second},
 		{"there is no race with a dead daemon", victim{reason: ReasonProcess}, 0, true, 0},
 	} {
@@ -367,7 +405,8 @@ func TestWire_Golden(t *testing.T) {
 
 func wireOf(version uint8) string {
 	at := func(n int64) time.Time { return time.Unix(n, n).UTC() }
-	op := Op{Node: 2, Name: "CNODE2", Master: 1, How: HowAgent, Method: 3, Device: 4, Agent: "fence_zvmip", Code: CodeAgent, OK: true,
+	op := Op{Node: 2, Name: "CNODE2", Master: 1, How: HowAgent, Method: 3, Device: 4, Agent: "fence_zvmip",
+		Code: CodeAgent, OK: true,
 		Start: at(5), End: at(6), Attempts: 7, Reason: ReasonNode, Detail: strings.Repeat("x", maxText+1)}
 	proof := Proof{50, 51, 52, at(53), at(54), true, []Answer{{"m", "d", OutcomeFailed, "why"}}}
 	var out strings.Builder
@@ -385,8 +424,14 @@ func wireOf(version uint8) string {
 		fmt.Fprintf(&out, "command %d: %x\n", k, c.encode())
 	}
 	s := &state{version: version, change: 17, joining: true, raceVersion: 18,
-		domain:  []member{{node: 19, instance: 20, complete: true, started: 21, ring: 22, weight: 23, disk: 24, known: 25}, {node: 26}},
-		victims: []victim{{node: 27, name: "b", instance: 28, complete: true, reason: ReasonProcess, id: 29, ring: 30, life: 31, settled: true, wins: 5, shot: true}},
+		domain: []member{
+			{node: 19, instance: 20, complete: true, started: 21, ring: 22, weight: 23, disk: 24, known: 25},
+			{node: 26},
+		},
+		victims: []victim{
+			{node: 27, name: "b", instance: 28, complete: true, reason: ReasonProcess, id: 29, ring: 30, life: 31,
+				settled: true, wins: 5, shot: true},
+		},
 		records: []record{{node: 32, fate: fateOff, off: 33, master: 34, how: HowAgent, time: at(35)}},
 		proofs:  Proofs{proof},
 		history: []Op{op, {}}, decision: Decision{at(37), "root: why", at(38)},

@@ -22,15 +22,17 @@ func TestWitnessed(t *testing.T) {
 		"its daemon ends": {func(r *rig) { r.quit(3, cluster.Died) }, []string{"daemon-ended n3"}},
 		"it leaves and joins": {func(r *rig) { r.tell(3, Leave{}); r.wait(time.Second); r.tell(3, Join{}) },
 			[]string{"left n3", "joined n3"}},
-		"a false report": {func(r *rig) { r.report(VerbFailed, 3, 1, 2) }, []string{"reported n3 failed", "refuted n3"}},
+		"a false report": {func(r *rig) { r.report(VerbFailed, 3, 1, 2) },
+			[]string{"reported n3 failed", "refuted n3"}},
 		"a true report": {func(r *rig) { r.still = true; r.report(VerbFailed, 3, 1, 2); r.wait(stallTime) },
 			[]string{"reported n3 failed", "switched-off n3"}},
 		"the logoff of a victim": {func(r *rig) { r.fail(3); r.report(VerbOff, 3, 1, 2) }, []string{"lost n3"}},
 		"this node was paused": {func(r *rig) {
 			c := r.core(1)
-			r.step(c, Cluster{cluster.View{Group: Group, Ring: r.ring, Transitional: true, Members: []cluster.Member{c.self},
-				Left: []cluster.Change{{Member: r.core(2).self, Reason: cluster.Failed},
-					{Member: r.core(3).self, Reason: cluster.Failed}}}})
+			r.step(c,
+				Cluster{cluster.View{Group: Group, Ring: r.ring, Transitional: true, Members: []cluster.Member{c.self},
+					Left: []cluster.Change{{Member: r.core(2).self, Reason: cluster.Failed},
+						{Member: r.core(3).self, Reason: cluster.Failed}}}})
 		}, nil},
 	} {
 		r := newRig(t, 3)

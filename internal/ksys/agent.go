@@ -15,7 +15,8 @@ const (
 	ocfUnimplemented = 3
 	ocfNotInstalled  = 5
 	ocfNotRunning    = 7
-	agentUsage       = "usage: ksys.sh start | stop | status | monitor | meta-data | validate-all | --help\n\n" + "  --help     print this text\n"
+	agentUsage       = "usage: ksys.sh start | stop | status | monitor | meta-data | validate-all | --help\n\n" +
+		"  --help     print this text\n"
 )
 
 // agentMetadata describes the agent in the dialect of rgmanager. The times
@@ -81,7 +82,8 @@ func Agent(ctx context.Context, env platform.Env, m Machine, args []string) int 
 		io.WriteString(env.Stderr, agentUsage)
 		return ocfUnimplemented
 	}
-	s := NewScript(env, m, "ksys", "policy", env.Getenv("OCF_RESKEY_policy"), "statedir", env.Getenv("OCF_RESKEY_statedir"))
+	s := NewScript(env, m, "ksys", "policy", env.Getenv("OCF_RESKEY_policy"), "statedir",
+		env.Getenv("OCF_RESKEY_statedir"))
 	code := ExitOK
 	switch args[1] {
 	case "start":

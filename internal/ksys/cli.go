@@ -14,7 +14,10 @@ import (
 // calls them without arguments. They know --help, --version and --explain and
 // ignore anything else, because a monitor that refuses to answer would fail the
 // application.
-func Main(ctx context.Context, env platform.Env, m Machine, args []string, name, summary string, script func(*Script, context.Context) int) int {
+func Main(
+	ctx context.Context, env platform.Env, m Machine, args []string, name, summary string,
+	script func(*Script, context.Context) int,
+) int {
 	explain := false
 	var ignored []string
 	for _, a := range args[1:] {
@@ -59,8 +62,10 @@ func (s *Script) explain(ctx context.Context) int {
 		"applet": s.Name, "node": s.Node(), "names": s.Self.Names, "boot": s.bootID(ctx), "policy": s.Config.Policy,
 		"statedir": s.Config.StateDir, "path": s.Config.Path, "stop_mode": s.Config.StopMode,
 		"daemon": object{"state": d.State.String(), "pid": d.PID, "why": d.Why},
-		"leader": object{"local": l.Where == LeaderLocal, "known": l.Where != LeaderUnknown, "name": l.Name, "why": l.Why},
-		"flag":   seen, "lock": object{"held": held, "by": strings.Join(strings.Fields(by), " ")},
+		"leader": object{
+			"local": l.Where == LeaderLocal, "known": l.Where != LeaderUnknown, "name": l.Name, "why": l.Why,
+		},
+		"flag": seen, "lock": object{"held": held, "by": strings.Join(strings.Fields(by), " ")},
 		"unknown_results": s.counter().Unknown,
 	})
 	if err != nil {

@@ -73,12 +73,15 @@ func (c Commands) Stream(ctx context.Context, limit time.Duration, see io.Writer
 	return Output{Code: -1}, fmt.Errorf("look up %s in %s: %w", argv[0], strings.Join(c.Dirs, ":"), fs.ErrNotExist)
 }
 
-func (c Commands) start(ctx context.Context, limit time.Duration, see io.Writer, program string, argv []string) (Output, error) {
+func (c Commands) start(
+	ctx context.Context, limit time.Duration, see io.Writer, program string, argv []string,
+) (Output, error) {
 	stdout, stderr := &platform.Head{Limit: maxOutput}, &platform.Head{Limit: maxOutput}
 	// Nothing is inherited: what root runs does not depend on who called it.
 	// RSCT needs the management scope of the peer domain, the paper's first
 	// limitation.
-	env := []string{"LC_ALL=C", "LANG=C", "HOME=/", "ODMDIR=/etc/objrepos", "CT_MANAGEMENT_SCOPE=2", "PATH=" + strings.Join(c.Dirs, ":")}
+	env := []string{"LC_ALL=C", "LANG=C", "HOME=/", "ODMDIR=/etc/objrepos", "CT_MANAGEMENT_SCOPE=2",
+		"PATH=" + strings.Join(c.Dirs, ":")}
 	res, err := c.Runner.Run(ctx, platform.Cmd{
 		Path: program, Args: append([]string{program}, argv[1:]...), Env: env, Dir: "/",
 		Stdout: io.MultiWriter(see, stdout), Stderr: io.MultiWriter(see, stderr), Limit: limit, Grace: killGrace,

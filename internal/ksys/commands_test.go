@@ -29,14 +29,21 @@ func TestParseDaemon(t *testing.T) {
 		name, text string
 		want       Daemon
 	}{
-		{"active", header + line("IBM.VMR", "rsct_rm", "12845502", "active"), Daemon{State: DaemonActive, PID: 12845502}},
-		{"as the paper prints it", "Subsystem      Group      PID      Status\nIBM.VMR        rsct_rm    15466956  active\n", Daemon{State: DaemonActive, PID: 15466956}},
-		{"inoperative without a process", header + line("IBM.VMR", "rsct_rm", "", "inoperative"), Daemon{State: DaemonDown}},
-		{"stopping", header + line("IBM.VMR", "rsct_rm", "12845502", "stopping"), Daemon{State: DaemonStopping, PID: 12845502}},
-		{"warned to stop", header + line("IBM.VMR", "rsct_rm", "7", "warned to stop"), Daemon{State: DaemonStopping, PID: 7}},
+		{"active", header + line("IBM.VMR", "rsct_rm", "12845502", "active"),
+			Daemon{State: DaemonActive, PID: 12845502}},
+		{"as the paper prints it", "Subsystem      Group      PID      Status\n" +
+			"IBM.VMR        rsct_rm    15466956  active\n", Daemon{State: DaemonActive, PID: 15466956}},
+		{"inoperative without a process", header + line("IBM.VMR", "rsct_rm", "", "inoperative"),
+			Daemon{State: DaemonDown}},
+		{"stopping", header + line("IBM.VMR", "rsct_rm", "12845502", "stopping"),
+			Daemon{State: DaemonStopping, PID: 12845502}},
+		{"warned to stop", header + line("IBM.VMR", "rsct_rm", "7", "warned to stop"),
+			Daemon{State: DaemonStopping, PID: 7}},
 		{"empty group", header + line("IBM.VMR", "", "7", "active"), Daemon{State: DaemonActive, PID: 7}},
-		{"two lines: the one with a process wins", header + line("IBM.VMR", "rsct_rm", "7", "active") + line("IBM.VMR", "rsct_rm", "", "inoperative"), Daemon{State: DaemonActive, PID: 7}},
-		{"two lines, process in the second", header + line("IBM.VMR", "rsct_rm", "", "inoperative") + line("IBM.VMR", "rsct_rm", "9", "active"), Daemon{State: DaemonActive, PID: 9}},
+		{"two lines: the one with a process wins", header + line("IBM.VMR", "rsct_rm", "7", "active") +
+			line("IBM.VMR", "rsct_rm", "", "inoperative"), Daemon{State: DaemonActive, PID: 7}},
+		{"two lines, process in the second", header + line("IBM.VMR", "rsct_rm", "", "inoperative") +
+			line("IBM.VMR", "rsct_rm", "9", "active"), Daemon{State: DaemonActive, PID: 9}},
 		{"not on file", "0513-085 The IBM.VMR Subsystem is not on file.\n", Daemon{State: DaemonAbsent}},
 		{"another subsystem", header + line("IBM.VMRX", "rsct_rm", "9", "active"), Daemon{}},
 		{"unknown status", header + line("IBM.VMR", "rsct_rm", "9", "dancing"), Daemon{}},
@@ -69,14 +76,18 @@ func TestParseLeader(t *testing.T) {
 		err                error
 	}{
 		{"both lines: the first counts", both, "node03", 0x7903784ce20081d5, nil},
-		{"only the tie breaker line", "   TieBreaker GroupLeader: node04, 0x00000000000000a1, 1\n", "node04", 0xa1, nil},
-		{"full name alone", "GroupLeader: ksys7001.ausprv.stglabs.ibm.com\n", "ksys7001.ausprv.stglabs.ibm.com", 0, nil},
+		{"only the tie breaker line", "   TieBreaker GroupLeader: node04, 0x00000000000000a1, 1\n",
+			"node04", 0xa1, nil},
+		{"full name alone", "GroupLeader: ksys7001.ausprv.stglabs.ibm.com\n", "ksys7001.ausprv.stglabs.ibm.com", 0,
+			nil},
 		{"an id that does not parse is left out", "GroupLeader: n1, zz, -4\n", "n1", 0, nil},
-		{"part of a word does not count", "MyGroupLeader: n1\nGroupLeader_x: n2\nSubsystem: IBM.ConfigRM\n", "", 0, errNoLeader},
+		{"part of a word does not count", "MyGroupLeader: n1\nGroupLeader_x: n2\nSubsystem: IBM.ConfigRM\n", "",
+			0, errNoLeader},
 		{"empty name", "   GroupLeader: , 0x1, 1\n", "", 0, errNoLeader},
 		{"none", "   GroupLeader: <none>\n", "", 0, errNoLeader},
 		{"no colon", "   GroupLeader node03\n", "", 0, errNoLeader},
-		{"resource manager down", "0513-036 The request could not be passed to the IBM.ConfigRM subsystem.\n", "", 0, errDown},
+		{"resource manager down", "0513-036 The request could not be passed to the IBM.ConfigRM subsystem.\n",
+			"", 0, errDown},
 		{"garbage", "segmentation fault", "", 0, errGarbled},
 		{"nothing", "", "", 0, errGarbled},
 	} {
@@ -121,12 +132,18 @@ func TestCommands_Daemon(t *testing.T) {
 		why     string
 	}{
 		{"active", platformtest.Program{Stdout: ok}, DaemonActive, false, ""},
-		{"text counts, not the status", platformtest.Program{Stdout: ok, Result: platform.Result{ExitCode: 1}}, DaemonActive, false, ""},
-		{"absent on standard error", platformtest.Program{Stderr: "0513-085 The IBM.VMR Subsystem is not on file.\n", Result: platform.Result{ExitCode: 1}}, DaemonAbsent, false, ""},
+		{"text counts, not the status", platformtest.Program{Stdout: ok, Result: platform.Result{ExitCode: 1}},
+			DaemonActive, false, ""},
+		{"absent on standard error",
+			platformtest.Program{Stderr: "0513-085 The IBM.VMR Subsystem is not on file.\n",
+				Result: platform.Result{ExitCode: 1}}, DaemonAbsent, false, ""},
 		{"missing", platformtest.Program{Err: fs.ErrNotExist}, DaemonUnknown, true, "look up lssrc in /bin"},
 		{"not executable", platformtest.Program{Err: fs.ErrPermission}, DaemonUnknown, true, "look up lssrc in /bin"},
-		{"too slow", platformtest.Program{Stdout: ok, Result: platform.Result{ExitCode: -1, Signal: 15, TimedOut: true}}, DaemonUnknown, false, "no answer within 1s"},
-		{"killed", platformtest.Program{Result: platform.Result{ExitCode: -1, Signal: 9}}, DaemonUnknown, false, "ended by a signal"},
+		{"too slow",
+			platformtest.Program{Stdout: ok, Result: platform.Result{ExitCode: -1, Signal: 15, TimedOut: true}},
+			DaemonUnknown, false, "no answer within 1s"},
+		{"killed", platformtest.Program{Result: platform.Result{ExitCode: -1, Signal: 9}}, DaemonUnknown, false,
+			"ended by a signal"},
 		{"garbage", platformtest.Program{Stdout: "\x01\x02"}, DaemonUnknown, false, "printed"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -150,12 +167,17 @@ func TestCommands_StartAndStopRequests(t *testing.T) {
 		want       []string
 		err        error
 	}{
-		{"started", "0513-059 The IBM.VMR Subsystem has been started. Subsystem PID is 7.\n", platform.Result{}, "", []string{"/bin/startsrc", "-s", "IBM.VMR"}, nil},
-		{"runs already", "0513-029 The IBM.VMR Subsystem is already active.\n", refused, "", []string{"/bin/startsrc", "-s", "IBM.VMR"}, nil},
-		{"not on file", "0513-085 The IBM.VMR Subsystem is not on file.\n", refused, "", []string{"/bin/startsrc", "-s", "IBM.VMR"}, errRefused},
-		{"stopped", "0513-044 The IBM.VMR Subsystem was requested to stop.\n", platform.Result{}, "", []string{"/bin/stopsrc", "-s", "IBM.VMR"}, nil},
+		{"started", "0513-059 The IBM.VMR Subsystem has been started. Subsystem PID is 7.\n", platform.Result{}, "",
+			[]string{"/bin/startsrc", "-s", "IBM.VMR"}, nil},
+		{"runs already", "0513-029 The IBM.VMR Subsystem is already active.\n", refused, "",
+			[]string{"/bin/startsrc", "-s", "IBM.VMR"}, nil},
+		{"not on file", "0513-085 The IBM.VMR Subsystem is not on file.\n", refused, "",
+			[]string{"/bin/startsrc", "-s", "IBM.VMR"}, errRefused},
+		{"stopped", "0513-044 The IBM.VMR Subsystem was requested to stop.\n", platform.Result{}, "",
+			[]string{"/bin/stopsrc", "-s", "IBM.VMR"}, nil},
 		{"forced", "0513-044\n", platform.Result{}, "-f", []string{"/bin/stopsrc", "-f", "-s", "IBM.VMR"}, nil},
-		{"down already", "0513-004 The Subsystem or Group, IBM.VMR, is currently inoperative.\n", refused, "-c", []string{"/bin/stopsrc", "-c", "-s", "IBM.VMR"}, nil},
+		{"down already", "0513-004 The Subsystem or Group, IBM.VMR, is currently inoperative.\n", refused, "-c",
+			[]string{"/bin/stopsrc", "-c", "-s", "IBM.VMR"}, nil},
 		{"refused", "0513-001 no\n", refused, "", []string{"/bin/stopsrc", "-s", "IBM.VMR"}, errRefused},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -192,11 +214,13 @@ func TestCommands_Leader(t *testing.T) {
 		{"one of two", platformtest.Program{Stdout: head + "a Offline 3 No 1 2\nb Online 3 No 1 2\n"}, LeaderLocal},
 		{"empty", platformtest.Program{}, LeaderLocal},
 		{"missing", platformtest.Program{Err: fs.ErrNotExist}, LeaderLocal},
-		{"failing", platformtest.Program{Stdout: head + "a Offline 3 No 1 2\n", Result: platform.Result{ExitCode: 1}}, LeaderLocal},
+		{"failing", platformtest.Program{Stdout: head + "a Offline 3 No 1 2\n", Result: platform.Result{ExitCode: 1}},
+			LeaderLocal},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			c, _ := commands(map[string]platformtest.Program{"lssrc": {Stdout: "GroupLeader: n1\n"}, "lsrpdomain": tc.prog})
+			c, _ := commands(
+				map[string]platformtest.Program{"lssrc": {Stdout: "GroupLeader: n1\n"}, "lsrpdomain": tc.prog})
 			if l := c.Leader(t.Context(), time.Second, Identity{Names: []string{"n1"}}); l.Where != tc.leader {
 				t.Errorf("leader %+v, want %v", l, tc.leader)
 			}
@@ -209,16 +233,19 @@ func TestCommands_Leader(t *testing.T) {
 func TestCommands_BoundsOutputAndEnvironment(t *testing.T) {
 	t.Setenv("ODMDIR", "/tmp/evil")
 	var seen platform.Cmd
-	c, _ := commands(map[string]platformtest.Program{"lssrc": {Do: func(_ context.Context, c platform.Cmd) (platform.Result, error) {
-		seen = c
-		chunk := bytes.Repeat([]byte("x"), 1<<16)
-		for range 40 {
-			if n, err := c.Stdout.Write(chunk); n != len(chunk) || err != nil {
-				return platform.Result{ExitCode: 1}, io.ErrShortWrite
+	c, _ := commands(
+		map[string]platformtest.Program{"lssrc": {Do: func(
+			_ context.Context, c platform.Cmd,
+		) (platform.Result, error) {
+			seen = c
+			chunk := bytes.Repeat([]byte("x"), 1<<16)
+			for range 40 {
+				if n, err := c.Stdout.Write(chunk); n != len(chunk) || err != nil {
+					return platform.Result{ExitCode: 1}, io.ErrShortWrite
+				}
 			}
-		}
-		return platform.Result{}, nil
-	}}})
+			return platform.Result{}, nil
+		}}})
 	o, err := c.Run(t.Context(), 10*time.Second, "lssrc", "-a")
 	if err != nil || len(o.Stdout) != maxOutput {
 		t.Errorf("kept %d bytes, error %v", len(o.Stdout), err)

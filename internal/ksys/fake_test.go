@@ -99,7 +99,8 @@ func (s *system) Run(_ context.Context, cmd platform.Cmd) (platform.Result, erro
 		out = fmt.Sprintf("   GroupLeader: %s, %#x, 1\n", name, id)
 	case "lsrpdomain":
 		s.call("domain")
-		out = "Name OpState RSCTActiveVersion MixedVersions TSPort GSPort\nd " + map[bool]string{false: "Online", true: "Offline"}[s.offline] + " 3 No 1 2\n"
+		out = "Name OpState RSCTActiveVersion MixedVersions TSPort GSPort\nd " +
+			map[bool]string{false: "Online", true: "Offline"}[s.offline] + " 3 No 1 2\n"
 	case "startsrc -s IBM.VMR":
 		s.call("start")
 		err = s.startErr
@@ -157,7 +158,9 @@ type memory struct {
 }
 
 func newMemory(clock *platformtest.Clock) *memory {
-	return &memory{clock: clock, files: map[string][]byte{}, changed: map[string]time.Time{}, unsafe: map[string]bool{}}
+	return &memory{
+		clock: clock, files: map[string][]byte{}, changed: map[string]time.Time{}, unsafe: map[string]bool{},
+	}
 }
 
 type kindError struct{ unsafe, locked bool }
@@ -244,7 +247,8 @@ func newRig(t *testing.T) *rig {
 	env := platformtest.NewEnv(t)
 	g := &rig{env: env, sys: newSystem(env.Clock), mem: newMemory(env.Clock)}
 	g.Script = &Script{
-		Name: "script", Config: DefaultConfig(), Env: env.Env, Commands: Commands{Runner: g.sys, Dirs: []string{"/bin"}}, Store: g.mem,
+		Name: "script", Config: DefaultConfig(), Env: env.Env,
+		Commands: Commands{Runner: g.sys, Dirs: []string{"/bin"}}, Store: g.mem,
 		Self: Identity{Names: []string{"n1"}}, Boot: "boot-1", PID: 4711,
 		Log: func(l slog.Level, text string) { g.log = append(g.log, platform.LevelName(l)+" "+text) },
 	}

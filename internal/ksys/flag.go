@@ -94,7 +94,9 @@ func (v FlagVerdict) String() string {
 
 // JudgeFlag decides whether the content of a flag file counts now on the
 // node. why says what makes it stale.
-func JudgeFlag(data []byte, changed time.Time, node, boot string, now time.Time, maxAge time.Duration) (v FlagVerdict, s FlagState, why string) {
+func JudgeFlag(
+	data []byte, changed time.Time, node, boot string, now time.Time, maxAge time.Duration,
+) (v FlagVerdict, s FlagState, why string) {
 	f, ok := ParseFlag(data, changed)
 	age := now.Sub(f.Created)
 	switch {

@@ -58,7 +58,8 @@ func TestIdentity_Is(t *testing.T) {
 	if (Identity{Names: []string{"a"}}).Is("b", 7) {
 		t.Error("without a local id the name decides")
 	}
-	if ParseNodeID("7903784ce20081d5\nx") != 0x7903784ce20081d5 || ParseNodeID("0xA1") != 0xa1 || ParseNodeID("zz") != 0 || ParseNodeID("") != 0 {
+	if ParseNodeID("7903784ce20081d5\nx") != 0x7903784ce20081d5 || ParseNodeID("0xA1") != 0xa1 ||
+		ParseNodeID("zz") != 0 || ParseNodeID("") != 0 {
 		t.Error("node ids are read wrongly")
 	}
 }
@@ -67,8 +68,9 @@ func TestFlag_RoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
 		f := Flag{
-			Node:    rapid.StringMatching(`[a-z0-9.-]{1,30}`).Draw(t, "node"),
-			State:   rapid.SampledFrom([]FlagState{FlagRequested, FlagStarted, FlagRejected, FlagFailed}).Draw(t, "state"),
+			Node: rapid.StringMatching(`[a-z0-9.-]{1,30}`).Draw(t, "node"),
+			State: rapid.SampledFrom([]FlagState{FlagRequested, FlagStarted, FlagRejected, FlagFailed}).
+				Draw(t, "state"),
 			Created: time.Unix(rapid.Int64Range(0, 1<<33).Draw(t, "created"), 0).UTC(),
 			Boot:    rapid.StringMatching(`[a-z0-9-]{1,40}`).Draw(t, "boot"),
 			PID:     rapid.IntRange(1, 1<<30).Draw(t, "pid"),
@@ -82,7 +84,9 @@ func TestFlag_RoundTrip(t *testing.T) {
 		data := f.Encode()
 		cut := rapid.IntRange(len(flagMagic)+1, len(data)-2).Draw(t, "cut")
 		v, _, _ := JudgeFlag(data[:cut], f.Created, f.Node, f.Boot, f.Created, time.Hour)
-		if v == FlagFresh && !strings.HasSuffix(string(data[:cut]), "pid="+strconv.Itoa(f.PID)[:max(cut-len(data)+len(strconv.Itoa(f.PID))+1, 0)]) {
+		if v == FlagFresh &&
+			!strings.HasSuffix(string(data[:cut]),
+				"pid="+strconv.Itoa(f.PID)[:max(cut-len(data)+len(strconv.Itoa(f.PID))+1, 0)]) {
 			t.Fatalf("cut at %d of %d is fresh", cut, len(data))
 		}
 	})
@@ -90,9 +94,11 @@ func TestFlag_RoundTrip(t *testing.T) {
 
 func TestParseConfig(t *testing.T) {
 	t.Parallel()
-	c, err := ParseConfig("# a comment\nstatedir = /x/y/\npolicy=strict # why\n\nflag_max_age = 60\nleader_confirm=0\nstop_mode=restart\n" +
+	c, err := ParseConfig("# a comment\nstatedir = /x/y/\npolicy=strict # why\n\nflag_max_age = 60\n" +
+		"leader_confirm=0\nstop_mode=restart\n" +
 		"leader_unknown=assume-local\nunknown_tolerance=3\ndeep_probe=yes\npath=/a:/b\nnode=n7\n")
-	want := Config{StateDir: "/x/y", Path: []string{"/a", "/b"}, Node: "n7", Policy: PolicyStrict, FlagMaxAge: time.Minute, StopMode: "restart",
+	want := Config{StateDir: "/x/y", Path: []string{"/a", "/b"}, Node: "n7", Policy: PolicyStrict,
+		FlagMaxAge: time.Minute, StopMode: "restart",
 		AssumeLocal: true, UnknownTolerance: 3, DeepProbe: true}
 	if d := cmp.Diff(want, c); err != nil || d != "" {
 		t.Errorf("error %v (-want +got):\n%s", err, d)

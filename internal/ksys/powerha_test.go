@@ -38,12 +38,15 @@ ksysRG          OFFLINE        ksys7001
 func TestParseClcmd(t *testing.T) {
 	t.Parallel()
 	got := ParseClcmd(paperClcmd)
-	if len(got) != 2 || got[0].Node != "ksys7002.ausprv.stglabs.ibm.com" || !strings.Contains(got[1].Text, "13238600") || strings.Contains(got[1].Text, "15466956") {
+	if len(got) != 2 || got[0].Node != "ksys7002.ausprv.stglabs.ibm.com" ||
+		!strings.Contains(got[1].Text, "13238600") || strings.Contains(got[1].Text, "15466956") {
 		t.Errorf("got %q", got)
 	}
 	// What the paper's egrep leaves: no dashes, and a line with NODE in it.
-	got = ParseClcmd("NODE a.x\nCurrent state: ST_STABLE\nLast event run was JOIN_NODE_CO on node 2\nNODE b.x\nCurrent state: ST_BARRIER\n")
-	if len(got) != 2 || ClusterManagerState(got[0].Text) != "ST_STABLE" || ClusterManagerState(got[1].Text) != "ST_BARRIER" {
+	got = ParseClcmd("NODE a.x\nCurrent state: ST_STABLE\nLast event run was JOIN_NODE_CO on node 2\nNODE b.x\n" +
+		"Current state: ST_BARRIER\n")
+	if len(got) != 2 || ClusterManagerState(got[0].Text) != "ST_STABLE" ||
+		ClusterManagerState(got[1].Text) != "ST_BARRIER" {
 		t.Errorf("got %q", got)
 	}
 	if got := ParseClcmd("no cluster here\n"); got != nil {
@@ -72,7 +75,8 @@ func TestParseOthers(t *testing.T) {
 	if v, ok := Attr(attrs, "cluster_name"); v != "c" || !ok {
 		t.Error("attribute names count without regard to case")
 	}
-	k, err := ParseKsysmgr("Name:                ksys810_cluster\nState:               Online\nType:  HA\nKsysnodes: ksys810:1:Online\n")
+	k, err := ParseKsysmgr("Name:                ksys810_cluster\nState:               Online\nType:  HA\n" +
+		"Ksysnodes: ksys810:1:Online\n")
 	if err != nil || k != (KsysCluster{"ksys810_cluster", "Online", "HA"}) {
 		t.Errorf("ksysmgr: %+v, %v", k, err)
 	}
@@ -124,11 +128,19 @@ func TestConfigXML_EditKeepsEveryOtherByte(t *testing.T) {
 	for _, tc := range []struct{ name, in, want string }{
 		{"elements", "<k><cluster><name>old</name><state>Online</state><type>DR</type></cluster></k>",
 			"<k><cluster><name>new</name><state>Online</state><type>HA</type></cluster></k>"},
-		{"siblings, comments, CRLF and blanks", "<?xml version=\"1.0\"?>\r\n<k a='1'>\r\n <!-- name: old -->\r\n <x><name>old</name></x>\r\n <KsysCluster id=\"7\">\r\n  <Name> old </Name>\r\n  <extra/>\r\n  <State>Online</State><Type>DR</Type>\r\n </KsysCluster>\r\n</k>\r\n",
-			"<?xml version=\"1.0\"?>\r\n<k a='1'>\r\n <!-- name: old -->\r\n <x><name>old</name></x>\r\n <KsysCluster id=\"7\">\r\n  <Name> new </Name>\r\n  <extra/>\r\n  <State>Online</State><Type>HA</Type>\r\n </KsysCluster>\r\n</k>\r\n"},
-		{"attributes", `<k><cluster other="name" name = 'old'  type="DR" state="x"/></k>`, `<k><cluster other="name" name = 'new'  type="HA" state="x"/></k>`},
-		{"mixed", `<k><cluster name="old"><state>a</state><type>DR</type></cluster></k>`, `<k><cluster name="new"><state>a</state><type>HA</type></cluster></k>`},
-		{"nested elements of the same name", `<cluster><name>old</name><site><name>s</name></site><state>a</state><type>DR</type></cluster>`,
+		{"siblings, comments, CRLF and blanks",
+			"<?xml version=\"1.0\"?>\r\n<k a='1'>\r\n <!-- name: old -->\r\n <x><name>old</name></x>\r\n" +
+				" <KsysCluster id=\"7\">\r\n  <Name> old </Name>\r\n  <extra/>\r\n" +
+				"  <State>Online</State><Type>DR</Type>\r\n </KsysCluster>\r\n</k>\r\n",
+			"<?xml version=\"1.0\"?>\r\n<k a='1'>\r\n <!-- name: old -->\r\n <x><name>old</name></x>\r\n" +
+				" <KsysCluster id=\"7\">\r\n  <Name> new </Name>\r\n  <extra/>\r\n" +
+				"  <State>Online</State><Type>HA</Type>\r\n </KsysCluster>\r\n</k>\r\n"},
+		{"attributes", `<k><cluster other="name" name = 'old'  type="DR" state="x"/></k>`,
+			`<k><cluster other="name" name = 'new'  type="HA" state="x"/></k>`},
+		{"mixed", `<k><cluster name="old"><state>a</state><type>DR</type></cluster></k>`,
+			`<k><cluster name="new"><state>a</state><type>HA</type></cluster></k>`},
+		{"nested elements of the same name",
+			`<cluster><name>old</name><site><name>s</name></site><state>a</state><type>DR</type></cluster>`,
 			`<cluster><name>new</name><site><name>s</name></site><state>a</state><type>HA</type></cluster>`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -161,7 +173,8 @@ func TestConfigXML_Refused(t *testing.T) {
 		{"two clusters", "<k>" + good + good + "</k>", ErrXMLUnknown},
 		{"no state", "<cluster><name>a</name><type>c</type></cluster>", ErrXMLUnknown},
 		{"two names", "<cluster name='x'><name>a</name><state>b</state><type>c</type></cluster>", ErrXMLUnknown},
-		{"a value that is not text", "<cluster><name><b/>a</name><state>b</state><type>c</type></cluster>", ErrXMLUnknown},
+		{"a value that is not text", "<cluster><name><b/>a</name><state>b</state><type>c</type></cluster>",
+			ErrXMLUnknown},
 		{"a name without an end tag", "<cluster><name/><state>b</state><type>c</type></cluster>", ErrXMLUnknown},
 		{"empty", "", ErrXMLUnknown},
 	} {
@@ -191,7 +204,8 @@ func TestConfigXML_New(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := ParseConfigXML(edited); err != nil || got.Name != next || got.Type != "HA" || got.State != "Online" {
+		if got, err := ParseConfigXML(edited); err != nil || got.Name != next || got.Type != "HA" ||
+			got.State != "Online" {
 			t.Fatalf("edited to %+v, %v", got, err)
 		}
 	})
@@ -224,13 +238,18 @@ func FuzzConfigXML(f *testing.F) {
 // healthy is two nodes as the paper's step 1 shows them.
 func healthy() Observation {
 	node := func(name string, pid int) NodeView {
-		return NodeView{Name: name + ".x.com", Manager: "ST_STABLE", Daemon: Daemon{State: DaemonActive, PID: pid}, Leader: "ksys7001.x.com"}
+		return NodeView{
+			Name: name + ".x.com", Manager: "ST_STABLE", Daemon: Daemon{State: DaemonActive, PID: pid},
+			Leader: "ksys7001.x.com",
+		}
 	}
 	return Observation{
-		Time: time.Unix(1556157737, 0), ClusterName: "ksys7001_cluster", ClusterType: "NSC", Defined: []string{"ksys7001", "ksys7002"},
+		Time: time.Unix(1556157737, 0), ClusterName: "ksys7001_cluster", ClusterType: "NSC",
+		Defined: []string{"ksys7001", "ksys7002"},
 		Reached: true, Nodes: []NodeView{node("ksys7002", 15466956), node("ksys7001", 13238600)},
-		Groups: []GroupState{{ResourceGroup, "ONLINE", "ksys7001"}, {ResourceGroup, "OFFLINE", "ksys7002"}}, GroupsKnown: true,
-		Ksys: KsysCluster{"ksys7001_cluster", "Online", "HA"}, Local: "ksys7001", FlagKnown: true,
+		Groups:      []GroupState{{ResourceGroup, "ONLINE", "ksys7001"}, {ResourceGroup, "OFFLINE", "ksys7002"}},
+		GroupsKnown: true,
+		Ksys:        KsysCluster{"ksys7001_cluster", "Online", "HA"}, Local: "ksys7001", FlagKnown: true,
 	}
 }
 
@@ -250,16 +269,19 @@ func TestJudge(t *testing.T) {
 		{"node gone", func(o *Observation) { o.Nodes = o.Nodes[1:] }, "C1 fail C5 warn", 2},
 		{"leaders disagree", func(o *Observation) { o.Nodes[0].Leader = "ksys7002" }, "C2 fail C4 unknown", 2},
 		{"one leader unknown", func(o *Observation) { o.Nodes[0].Leader = "" }, "C2 unknown", 3},
-		{"no leader", func(o *Observation) { o.Nodes[0].Leader, o.Nodes[1].Leader = "", "" }, "C2 unknown C4 unknown", 3},
+		{"no leader", func(o *Observation) { o.Nodes[0].Leader, o.Nodes[1].Leader = "", "" },
+			"C2 unknown C4 unknown", 3},
 		{"acquiring", func(o *Observation) { o.Groups[0].State = "ACQUIRING" }, "C3 warn C4 unknown", 1},
 		{"error", func(o *Observation) { o.Groups[0].State = "ERROR" }, "C3 fail C4 unknown", 2},
 		{"offline", func(o *Observation) { o.Groups[0].State = "OFFLINE" }, "C3 fail C4 unknown", 2},
 		{"online twice", func(o *Observation) { o.Groups[1].State = "ONLINE" }, "C3 fail C4 unknown", 2},
 		{"no clRGinfo", func(o *Observation) { o.Groups, o.GroupsKnown = nil, false }, "C3 unknown C4 unknown", 3},
 		{"group not defined", func(o *Observation) { o.Groups = nil }, "C3 fail C4 unknown", 2},
-		{"group on the other node", func(o *Observation) { o.Groups[0].State, o.Groups[1].State = "OFFLINE", "ONLINE" }, "C4 fail", 2},
+		{"group on the other node",
+			func(o *Observation) { o.Groups[0].State, o.Groups[1].State = "OFFLINE", "ONLINE" }, "C4 fail", 2},
 		{"owner's daemon down", func(o *Observation) { o.Nodes[1].Daemon = Daemon{State: DaemonDown} }, "C5 fail", 2},
-		{"standby's daemon down", func(o *Observation) { o.Nodes[0].Daemon = Daemon{State: DaemonDown} }, "C5 warn", 1},
+		{"standby's daemon down", func(o *Observation) { o.Nodes[0].Daemon = Daemon{State: DaemonDown} },
+			"C5 warn", 1},
 		{"daemon unknown", func(o *Observation) { o.Nodes[0].Daemon = Daemon{} }, "C5 unknown", 3},
 		{"other name in ksysmgr", func(o *Observation) { o.Ksys.Name = "x" }, "C6 fail", 2},
 		{"other type in ksysmgr", func(o *Observation) { o.Ksys.Type = "DR" }, "C6 fail", 2},
@@ -268,8 +290,10 @@ func TestJudge(t *testing.T) {
 		{"linked cluster", func(o *Observation) { o.ClusterType, o.Ksys.Type = "LC", "DR" }, "", 0},
 		{"flag left", func(o *Observation) { o.Flag = FlagFresh }, "C7 warn", 1},
 		{"stale flag", func(o *Observation) { o.Flag = FlagStale }, "C7 warn", 1},
-		{"fresh flag while acquiring", func(o *Observation) { o.Flag = FlagFresh; o.Groups[0].State = "ACQUIRING" }, "C3 warn C4 unknown", 1},
-		{"nothing known at all", func(o *Observation) { *o = Observation{KsysWhy: "x"} }, "C1 unknown C2 unknown C3 unknown C4 unknown C5 unknown C6 unknown C7 unknown", 3},
+		{"fresh flag while acquiring", func(o *Observation) { o.Flag = FlagFresh; o.Groups[0].State = "ACQUIRING" },
+			"C3 warn C4 unknown", 1},
+		{"nothing known at all", func(o *Observation) { *o = Observation{KsysWhy: "x"} },
+			"C1 unknown C2 unknown C3 unknown C4 unknown C5 unknown C6 unknown C7 unknown", 3},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -309,7 +333,8 @@ CHECKS C1 ok  C2 ok  C3 ok  C4 ok  C5 ok  C6 ok  C7 ok     RESULT ok
 		t.Errorf("table (-want +got):\n%s", d)
 	}
 	got := string(Judge(Observation{KsysWhy: "x", Defined: []string{"a"}}, false).JSON())
-	for _, part := range []string{`"name": null`, `"clstrmgr": null`, `"pid": null`, `"leader": null`, `"result": "unknown"`, `"version": 1`} {
+	for _, part := range []string{`"name": null`, `"clstrmgr": null`, `"pid": null`, `"leader": null`,
+		`"result": "unknown"`, `"version": 1`} {
 		if !strings.Contains(got, part) {
 			t.Errorf("JSON lacks %s:\n%s", part, got)
 		}

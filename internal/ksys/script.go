@@ -108,10 +108,12 @@ func (s *Script) logTo(appendLine func(string, string, int64, int) error) func(s
 		log.Log(context.Background(), level, text)
 		if noSocket && level >= slog.LevelWarn {
 			// Without a socket, logger(1) knows how this system logs.
-			_, _ = s.Commands.Run(context.Background(), loggerLimit, "logger", "-p", "daemon."+platform.LevelName(level), "-t", s.Name, text)
+			_, _ = s.Commands.Run(context.Background(), loggerLimit, "logger", "-p",
+				"daemon."+platform.LevelName(level), "-t", s.Name, text)
 		}
 		when := s.now().UTC().Format(time.RFC3339)
-		line := fmt.Sprintf("%s %s[%d] %s: %s\n", when, s.Name, s.PID, platform.LevelName(level), strings.ReplaceAll(text, "\n", " "))
+		line := fmt.Sprintf("%s %s[%d] %s: %s\n",
+			when, s.Name, s.PID, platform.LevelName(level), strings.ReplaceAll(text, "\n", " "))
 		if appendLine(s.Env.FS.Path(LogFile), line, logLimit, logKeep) != nil {
 			if s.Env.FS.MkdirAll("/var/ksys/log", 0o755) == nil {
 				_ = appendLine(s.Env.FS.Path(LogFile), line, logLimit, logKeep)

@@ -31,17 +31,27 @@ func TestStartup_Table(t *testing.T) {
 	}{
 		{"absent", func(*rig) {}, StartupCreated, StartupCreated, FlagRequested},
 		{"requested", func(g *rig) { g.flag(FlagRequested) }, ExitOK, StartupNotStarted, FlagRequested},
-		{"empty file of a shell script", func(g *rig) { _ = g.mem.Replace(FlagFile, nil) }, ExitOK, StartupNotStarted, FlagRequested},
+		{"empty file of a shell script", func(g *rig) { _ = g.mem.Replace(FlagFile, nil) }, ExitOK, StartupNotStarted,
+			FlagRequested},
 		{"started", func(g *rig) { g.flag(FlagStarted) }, ExitOK, ExitOK, FlagStarted},
 		{"rejected", func(g *rig) { g.flag(FlagRejected) }, ExitOK, StartupNotStarted, FlagRejected},
 		{"failed", func(g *rig) { g.flag(FlagFailed) }, ExitOK, StartupNotStarted, FlagFailed},
-		{"of another boot", func(g *rig) { g.flag(FlagStarted); g.Boot = "boot-2" }, StartupReplaced, StartupReplaced, FlagRequested},
-		{"of another node", func(g *rig) { g.flag(FlagStarted); g.Self.Names = []string{"n9"} }, StartupReplaced, StartupReplaced, FlagRequested},
-		{"899 s old", func(g *rig) { g.flag(FlagStarted); g.env.Clock.Advance(899 * time.Second) }, ExitOK, ExitOK, FlagStarted},
-		{"901 s old", func(g *rig) { g.flag(FlagStarted); g.env.Clock.Advance(901 * time.Second) }, StartupReplaced, StartupReplaced, FlagRequested},
-		{"empty and 901 s old", func(g *rig) { _ = g.mem.Replace(FlagFile, nil); g.env.Clock.Advance(901 * time.Second) }, StartupReplaced, StartupReplaced, FlagRequested},
-		{"of the future", func(g *rig) { g.flag(FlagStarted); g.env.Clock.Advance(-61 * time.Second) }, StartupReplaced, StartupReplaced, FlagRequested},
-		{"cut off", func(g *rig) { g.flag(FlagStarted); g.mem.files[FlagFile] = g.mem.files[FlagFile][:40] }, StartupReplaced, StartupReplaced, FlagRequested},
+		{"of another boot", func(g *rig) { g.flag(FlagStarted); g.Boot = "boot-2" }, StartupReplaced, StartupReplaced,
+			FlagRequested},
+		{"of another node", func(g *rig) { g.flag(FlagStarted); g.Self.Names = []string{"n9"} }, StartupReplaced,
+			StartupReplaced, FlagRequested},
+		{"899 s old", func(g *rig) { g.flag(FlagStarted); g.env.Clock.Advance(899 * time.Second) }, ExitOK,
+			ExitOK, FlagStarted},
+		{"901 s old", func(g *rig) { g.flag(FlagStarted); g.env.Clock.Advance(901 * time.Second) }, StartupReplaced,
+			StartupReplaced, FlagRequested},
+		{"empty and 901 s old", func(g *rig) {
+			_ = g.mem.Replace(FlagFile, nil)
+			g.env.Clock.Advance(901 * time.Second)
+		}, StartupReplaced, StartupReplaced, FlagRequested},
+		{"of the future", func(g *rig) { g.flag(FlagStarted); g.env.Clock.Advance(-61 * time.Second) },
+			StartupReplaced, StartupReplaced, FlagRequested},
+		{"cut off", func(g *rig) { g.flag(FlagStarted); g.mem.files[FlagFile] = g.mem.files[FlagFile][:40] },
+			StartupReplaced, StartupReplaced, FlagRequested},
 		{"unsafe", func(g *rig) { g.mem.unsafe[FlagFile] = true }, StartupReplaced, StartupReplaced, FlagRequested},
 		{"disk full", func(g *rig) { g.mem.full = true }, ExitStateDir, ExitStateDir, ""},
 		{"no state folder", func(g *rig) { g.Store = unusable{errFull} }, ExitStateDir, ExitStateDir, ""},
@@ -96,7 +106,8 @@ func TestStart_Sequences(t *testing.T) {
 			}},
 		{"inoperative daemon is started", down, ExitOK,
 			"leader domain status start status status status status leader domain", FlagStarted, nil},
-		{"stuck stopping sees normal, -f, -c in this order", func(g *rig) { g.sys.stuck = true }, StartNotActive, "", FlagFailed,
+		{"stuck stopping sees normal, -f, -c in this order", func(g *rig) { g.sys.stuck = true }, StartNotActive,
+			"", FlagFailed,
 			func(t *testing.T, g *rig) {
 				var stops []string
 				for _, c := range g.sys.calls {
@@ -110,7 +121,8 @@ func TestStart_Sequences(t *testing.T) {
 			}},
 		{"stopping already: no second normal request", func(g *rig) {
 			g.sys.state, g.sys.until, g.sys.next = "stopping", g.env.Clock.Now().Add(3*time.Second), "inoperative"
-		}, ExitOK, "leader domain status status status status start status status status status leader domain", FlagStarted, nil},
+		}, ExitOK, "leader domain status status status status start status status status status leader domain",
+			FlagStarted, nil},
 		{"not leader, daemon active", func(g *rig) { g.sys.leader = leaderIs("n2") }, StartNotLeader,
 			"leader leader status", FlagRejected, nil},
 		{"not leader, daemon down is started", func(g *rig) { g.sys.leader = leaderIs("n2"); down(g) }, StartNotLeader,
@@ -119,7 +131,8 @@ func TestStart_Sequences(t *testing.T) {
 					t.Errorf("daemon is %s", g.sys.state)
 				}
 			}},
-		{"not leader, the paper's single look", func(g *rig) { g.sys.leader = leaderIs("n2"); g.Config.LeaderConfirm = 0 }, StartNotLeader,
+		{"not leader, the paper's single look",
+			func(g *rig) { g.sys.leader = leaderIs("n2"); g.Config.LeaderConfirm = 0 }, StartNotLeader,
 			"leader status", FlagRejected, nil},
 		{"dead leader, then this node 3 s later", func(g *rig) {
 			g.sys.leader = func(since time.Duration) (string, uint64, error) {
@@ -137,13 +150,17 @@ func TestStart_Sequences(t *testing.T) {
 				return "n1", 0, nil
 			}
 		}, ExitOK, "", FlagStarted, nil},
-		{"leader unknown for good", func(g *rig) { g.sys.leader = leaderFails(errGarbage); down(g) }, StartLeaderUnknown, "", FlagFailed,
+		{"leader unknown for good", func(g *rig) { g.sys.leader = leaderFails(errGarbage); down(g) },
+			StartLeaderUnknown, "", FlagFailed,
 			func(t *testing.T, g *rig) {
 				if g.sys.state != "active" || g.took() > 20*time.Second {
 					t.Errorf("daemon %s after %v", g.sys.state, g.took())
 				}
 			}},
-		{"leader unknown, assume local", func(g *rig) { g.sys.leader = leaderFails(errGarbage); g.Config.AssumeLocal = true }, ExitOK, "", FlagStarted, nil},
+		{"leader unknown, assume local", func(g *rig) {
+			g.sys.leader = leaderFails(errGarbage)
+			g.Config.AssumeLocal = true
+		}, ExitOK, "", FlagStarted, nil},
 		{"leader query hangs within the budget", func(g *rig) {
 			g.sys.leader = leaderFails(context.DeadlineExceeded)
 			g.sys.queryTook = QueryLimit
@@ -182,10 +199,14 @@ func TestStart_Sequences(t *testing.T) {
 				}
 			}
 		}, StartLeaderUnknown, "", FlagFailed, nil},
-		{"subsystem not defined", func(g *rig) { g.sys.state = "absent" }, StartAbsent, "leader domain status", FlagFailed, nil},
-		{"state unknown", func(g *rig) { g.sys.statusErr = errGarbage }, StartNotActive, "leader domain status status status status", FlagFailed, nil},
-		{"lssrc missing", func(g *rig) { g.sys.leader = leaderFails(fs.ErrNotExist) }, ExitMissing, "leader", FlagFailed, nil},
-		{"startsrc missing", func(g *rig) { down(g); g.sys.startErr = fs.ErrNotExist }, ExitMissing, "", FlagFailed, nil},
+		{"subsystem not defined", func(g *rig) { g.sys.state = "absent" }, StartAbsent, "leader domain status",
+			FlagFailed, nil},
+		{"state unknown", func(g *rig) { g.sys.statusErr = errGarbage }, StartNotActive,
+			"leader domain status status status status", FlagFailed, nil},
+		{"lssrc missing", func(g *rig) { g.sys.leader = leaderFails(fs.ErrNotExist) }, ExitMissing, "leader",
+			FlagFailed, nil},
+		{"startsrc missing", func(g *rig) { down(g); g.sys.startErr = fs.ErrNotExist }, ExitMissing, "",
+			FlagFailed, nil},
 		{"lock held", func(g *rig) { g.mem.holder = "applet=startksys\n" }, ExitLocked, "", FlagRequested,
 			func(t *testing.T, g *rig) {
 				if g.took() != startLockWait {
@@ -257,10 +278,15 @@ func TestStop_Sequences(t *testing.T) {
 		{"not defined", func(g *rig) { g.sys.state = "absent" }, ExitOK, "status"},
 		{"stuck", func(g *rig) { g.sys.stuck = true }, StopStuck, ""},
 		{"unknown", func(g *rig) { g.sys.statusErr = errGarbage }, StopUnknown, "status status status status"},
-		{"lssrc missing", func(g *rig) { g.sys.statusErr = fs.ErrNotExist }, ExitMissing, "status status status status"},
+		{"lssrc missing", func(g *rig) { g.sys.statusErr = fs.ErrNotExist }, ExitMissing,
+			"status status status status"},
 		{"mode none", func(g *rig) { g.Config.StopMode = StopModeNone }, ExitOK, ""},
-		{"mode restart", func(g *rig) { g.Config.StopMode = StopModeRestart }, ExitOK, "status stop status status start"},
-		{"mode restart, start fails", func(g *rig) { g.Config.StopMode = StopModeRestart; g.sys.startErr = errGarbage }, ExitOK, "status stop status status start"},
+		{"mode restart", func(g *rig) { g.Config.StopMode = StopModeRestart }, ExitOK,
+			"status stop status status start"},
+		{"mode restart, start fails", func(g *rig) {
+			g.Config.StopMode = StopModeRestart
+			g.sys.startErr = errGarbage
+		}, ExitOK, "status stop status status start"},
 		{"RMC keeps starting it", func(g *rig) { g.sys.respawn = true }, ExitOK, ""},
 		{"lock held", func(g *rig) { g.mem.holder = "applet=startksys\n" }, ExitLocked, ""},
 		{"start script gives up while we wait", func(g *rig) {
@@ -271,7 +297,8 @@ func TestStop_Sequences(t *testing.T) {
 				}
 			}
 		}, ExitOK, "status stop status status"},
-		{"state folder unusable: the work goes on", func(g *rig) { g.Store = unusable{errFull} }, ExitOK, "status stop status status"},
+		{"state folder unusable: the work goes on", func(g *rig) { g.Store = unusable{errFull} }, ExitOK,
+			"status stop status status"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -331,9 +358,11 @@ func TestLongrun_Table(t *testing.T) {
 		{"unknown and active", with(unknown, nil), ExitOK, LongrunUnknown},
 		{"unknown and unknown", with(unknown, garbled), ExitOK, LongrunUnknown},
 		{"local and unknown", garbled, ExitOK, LongrunUnknown},
-		{"commands missing", with(leaderFails(fs.ErrNotExist), func(g *rig) { g.sys.statusErr = fs.ErrNotExist }), ExitOK, ExitMissing},
+		{"commands missing", with(leaderFails(fs.ErrNotExist), func(g *rig) { g.sys.statusErr = fs.ErrNotExist }),
+			ExitOK, ExitMissing},
 		{"domain not online", func(g *rig) { g.sys.offline = true }, ExitOK, LongrunUnknown},
-		{"no tolerance", with(unknown, func(g *rig) { g.Config.UnknownTolerance = 0 }), LongrunUnknown, LongrunUnknown},
+		{"no tolerance", with(unknown, func(g *rig) { g.Config.UnknownTolerance = 0 }), LongrunUnknown,
+			LongrunUnknown},
 		{"lssrc hangs", with(leaderFails(context.DeadlineExceeded), func(g *rig) {
 			g.sys.statusErr, g.sys.queryTook = context.DeadlineExceeded, QueryLimit/2
 		}), ExitOK, LongrunUnknown},
@@ -391,13 +420,19 @@ func TestLongrun_LockAndProbe(t *testing.T) {
 		want    int
 		verdict string
 	}{
-		{"restart in progress", func(g *rig) { at(g, 30*time.Second, "startksys"); g.sys.state = "stopping" }, ExitOK, "SKIP"},
-		{"a start script older than its budget does not excuse", func(g *rig) { at(g, 111*time.Second, "startksys"); g.sys.state = "stopping" }, LongrunNotActive, "FAIL"},
-		{"a stop script older than its budget does not excuse", func(g *rig) { at(g, 91*time.Second, "stopksys"); g.sys.state = "stopping" }, LongrunNotActive, "FAIL"},
-		{"a note that says nothing does not excuse", func(g *rig) { g.mem.holder = "x"; g.sys.state = "stopping" }, LongrunNotActive, "FAIL"},
+		{"restart in progress", func(g *rig) { at(g, 30*time.Second, "startksys"); g.sys.state = "stopping" },
+			ExitOK, "SKIP"},
+		{"a start script older than its budget does not excuse",
+			func(g *rig) { at(g, 111*time.Second, "startksys"); g.sys.state = "stopping" }, LongrunNotActive, "FAIL"},
+		{"a stop script older than its budget does not excuse",
+			func(g *rig) { at(g, 91*time.Second, "stopksys"); g.sys.state = "stopping" }, LongrunNotActive, "FAIL"},
+		{"a note that says nothing does not excuse", func(g *rig) { g.mem.holder = "x"; g.sys.state = "stopping" },
+			LongrunNotActive, "FAIL"},
 		{"probe answers", func(g *rig) { g.Config.DeepProbe = true }, ExitOK, "OK"},
-		{"probe answers the second time", func(g *rig) { g.Config.DeepProbe = true; g.sys.probes = []error{slow} }, ExitOK, "OK"},
-		{"probe hangs twice", func(g *rig) { g.Config.DeepProbe = true; g.sys.probes = []error{slow, slow} }, LongrunProbe, "FAIL"},
+		{"probe answers the second time", func(g *rig) { g.Config.DeepProbe = true; g.sys.probes = []error{slow} },
+			ExitOK, "OK"},
+		{"probe hangs twice", func(g *rig) { g.Config.DeepProbe = true; g.sys.probes = []error{slow, slow} },
+			LongrunProbe, "FAIL"},
 		{"no state folder", func(g *rig) { g.Store = unusable{errFull} }, ExitOK, "OK"},
 		{"disk full", func(g *rig) { g.mem.full = true }, ExitOK, "OK"},
 	} {
@@ -438,7 +473,9 @@ func TestLongrun_CommandsAndLog(t *testing.T) {
 // A done context ends every wait, and the status says which signal it was.
 func TestRun_Signals(t *testing.T) {
 	t.Parallel()
-	for signal, want := range map[string]int{"hangup signal received": 129, "terminated signal received": 143, "interrupt signal received": 130} {
+	for signal, want := range map[string]int{
+		"hangup signal received": 129, "terminated signal received": 143, "interrupt signal received": 130,
+	} {
 		g := newRig(t)
 		ctx, cancel := context.WithCancelCause(t.Context())
 		g.sys.onCall = func(c string) {

@@ -93,9 +93,13 @@ func (s *Script) confirmLeader(ctx context.Context, before Daemon, pid int) erro
 		s.leader = s.Commands.Leader(ctx, s.limit(QueryLimit), s.Self)
 		switch {
 		case s.leader.Where == LeaderRemote:
-			return s.end(ending{code: StartLeaderMoved, verdict: "FAIL", text: "leader moved during the start", flag: FlagRejected})
+			return s.end(ending{
+				code: StartLeaderMoved, verdict: "FAIL", text: "leader moved during the start", flag: FlagRejected,
+			})
 		case s.leader.Where == LeaderLocal || s.Config.AssumeLocal:
-			return s.end(ending{code: ExitOK, verdict: "OK", text: fmt.Sprintf("pid=%d->%d", before.PID, pid), flag: FlagStarted})
+			return s.end(ending{
+				code: ExitOK, verdict: "OK", text: fmt.Sprintf("pid=%d->%d", before.PID, pid), flag: FlagStarted,
+			})
 		case s.now().Sub(began) >= recheckPatience:
 			s.crit("group leader " + s.leader.String() + " after the restart")
 			return s.fail(StartLeaderUnknown, "leader unknown after the restart")

@@ -126,7 +126,8 @@ const lockPoll = 250 * time.Millisecond
 // the end of the script.
 func (s *Script) lock(ctx context.Context, patience time.Duration) error {
 	for {
-		release, err := s.Store.Lock(LockFile, fmt.Sprintf("applet=%s\npid=%d\ntime=%d\n", s.Name, s.PID, s.now().Unix()))
+		release, err := s.Store.Lock(LockFile,
+			fmt.Sprintf("applet=%s\npid=%d\ntime=%d\n", s.Name, s.PID, s.now().Unix()))
 		switch {
 		case err == nil:
 			s.release = release

@@ -171,7 +171,10 @@ func known(s string) *string {
 }
 
 func (j *judge) cluster() ReportCluster {
-	c := ReportCluster{Name: known(j.o.ClusterName), Type: known(kind(j.o.ClusterType)), Leader: known(j.leader), RG: ReportGroup{Name: ResourceGroup}}
+	c := ReportCluster{
+		Name: known(j.o.ClusterName), Type: known(kind(j.o.ClusterType)), Leader: known(j.leader),
+		RG: ReportGroup{Name: ResourceGroup},
+	}
 	for _, n := range j.names {
 		if s := j.states[n]; s != "" && s != "OFFLINE" {
 			c.RG.Node, c.RG.State = known(n), known(s)
@@ -298,7 +301,8 @@ func (j *judge) agreement() Check {
 	case j.leader == "" || j.owner == "":
 		return Check{"C4", HealthUnknown, "group leader or owner of " + ResourceGroup + " unknown"}
 	case !SameHost(j.leader, j.owner):
-		return Check{"C4", HealthFail, fmt.Sprintf("%s is on %s, the group leader is %s", ResourceGroup, j.owner, FirstLabel(j.leader))}
+		return Check{"C4", HealthFail,
+			fmt.Sprintf("%s is on %s, the group leader is %s", ResourceGroup, j.owner, FirstLabel(j.leader))}
 	}
 	return Check{ID: "C4"}
 }
@@ -340,7 +344,8 @@ func (j *judge) ksys() Check {
 	case k.Name != j.o.ClusterName:
 		return Check{"C6", HealthFail, fmt.Sprintf("ksysmgr says %s, PowerHA %s%s", k.Name, j.o.ClusterName, hint)}
 	case !strings.EqualFold(k.Type, kind(j.o.ClusterType)):
-		return Check{"C6", HealthFail, fmt.Sprintf("ksysmgr says type %s, PowerHA %s%s", k.Type, kind(j.o.ClusterType), hint)}
+		return Check{"C6", HealthFail,
+			fmt.Sprintf("ksysmgr says type %s, PowerHA %s%s", k.Type, kind(j.o.ClusterType), hint)}
 	}
 	return Check{ID: "C6"}
 }
@@ -376,7 +381,8 @@ func (r Report) Table() string {
 	}
 	leader := FirstLabel(text(r.Cluster.Leader))
 	var b strings.Builder
-	fmt.Fprintf(&b, "CLUSTER %s  TYPE %s  LEADER %s  RG %s\n", text(r.Cluster.Name), text(r.Cluster.Type), leader, r.Cluster.RG.Name)
+	fmt.Fprintf(&b, "CLUSTER %s  TYPE %s  LEADER %s  RG %s\n",
+		text(r.Cluster.Name), text(r.Cluster.Type), leader, r.Cluster.RG.Name)
 	width := 10
 	for _, n := range r.Nodes {
 		width = max(width, len(n.Name)+2)

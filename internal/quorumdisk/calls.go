@@ -112,7 +112,8 @@ func (c *Core) wake() time.Duration {
 			c.hangs(call, now-began)
 		}
 	}
-	for _, at := range []time.Duration{c.calls.lastWrite + limit, c.calls.lastRead + limit, c.ballot.hold, c.nextPing()} {
+	for _, at := range []time.Duration{c.calls.lastWrite + limit, c.calls.lastRead + limit, c.ballot.hold,
+		c.nextPing()} {
 		if at > now {
 			next = min(next, at)
 		}

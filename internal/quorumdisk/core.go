@@ -76,7 +76,10 @@ type cycle struct {
 
 // New returns a core. The configuration must be valid.
 func New(cfg Config) *Core {
-	return &Core{cfg: cfg, score: 1, max: 1, own: Status{Updater: uint32(cfg.Node), Node: uint32(cfg.Node), Incarnation: cfg.Incarnation}}
+	return &Core{
+		cfg: cfg, score: 1, max: 1,
+		own: Status{Updater: uint32(cfg.Node), Node: uint32(cfg.Node), Incarnation: cfg.Incarnation},
+	}
 }
 
 // Step tells the core something and returns what to do.
@@ -314,7 +317,8 @@ func (c *Core) finish() {
 		c.cycle.badInARow = 0
 	}
 	// With a watchdog, giving up would reset the node.
-	if c.cfg.MaxErrorCycles > 0 && !c.cfg.IOTimeout && c.cfg.Watchdog == 0 && c.cycle.badInARow >= c.cfg.MaxErrorCycles {
+	if c.cfg.MaxErrorCycles > 0 && !c.cfg.IOTimeout && c.cfg.Watchdog == 0 &&
+		c.cycle.badInARow >= c.cfg.MaxErrorCycles {
 		c.logf(Alert, "Too many I/O errors; giving up.")
 		c.end(0, "too many I/O errors")
 		return
@@ -331,8 +335,9 @@ func (c *Core) finish() {
 
 func (c *Core) publish() {
 	r := Report{
-		Node: c.cfg.Node, Wall: c.now.Wall, Score: c.score, Max: c.max, Needed: c.needed(), State: c.own.State, Visible: MaskOf(c.cfg.Node),
-		Cast: c.ballot.cast, Errors: c.cycle.badInARow, Incarnation: c.cfg.Incarnation,
+		Node: c.cfg.Node, Wall: c.now.Wall, Score: c.score, Max: c.max, Needed: c.needed(), State: c.own.State,
+		Visible: MaskOf(c.cfg.Node),
+		Cast:    c.ballot.cast, Errors: c.cycle.badInARow, Incarnation: c.cfg.Incarnation,
 		LastRead: c.now.Mono - c.calls.lastRead, LastWrite: c.now.Mono - c.calls.lastWrite,
 	}
 	for id := range c.peers {
@@ -394,7 +399,8 @@ func (c *Core) stop() {
 	case c.phase != phaseRun:
 		c.logf(Info, "Shutdown request received during initialization")
 		c.last()
-	case c.own.State == StateMaster && (c.cfg.MasterWins || slices.ContainsFunc(c.peers[:], func(p peer) bool { return p.runs() })):
+	case c.own.State == StateMaster &&
+		(c.cfg.MasterWins || slices.ContainsFunc(c.peers[:], func(p peer) bool { return p.runs() })):
 		// In a ring without a master the disk has no votes, and the others may lose quorum.
 		c.stopping, c.own.State = true, StateExiting
 		c.exitLeft = 2*c.cfg.TKO + c.cfg.UpgradeWait + c.cfg.MasterWait

@@ -41,7 +41,8 @@ type bed struct {
 }
 
 func testConfig(node int) Config {
-	return Config{Node: node, Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 2, MasterWait: 3, Reboot: true, AllowKill: true,
+	return Config{Node: node, Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 2, MasterWait: 3, Reboot: true,
+		AllowKill:   true,
 		VoteTimeout: 10 * time.Second, Incarnation: 77}
 }
 
@@ -272,7 +273,8 @@ func TestStart_Initializes(t *testing.T) {
 		t.Error("it votes before it is registered")
 	}
 	b.cycles(1)
-	b.wantLog("Quorum Daemon Initializing", "Initial score 1/1", "Initialization complete", "Score sufficient for master operation (1/1; required=1); upgrading")
+	b.wantLog("Quorum Daemon Initializing", "Initial score 1/1", "Initialization complete",
+		"Score sufficient for master operation (1/1; required=1); upgrading")
 	if b.own().State != StateRunning || b.voted.Cast {
 		t.Errorf("%v, %+v", b.own().State, b.voted)
 	}
@@ -289,7 +291,8 @@ func TestElection_Alone(t *testing.T) {
 		b.cycles(1)
 		got = append(got, fmt.Sprint(b.own().State, b.own().Message, b.own().Sequence, b.voted.Cast))
 	}
-	want := []string{"Running none 1 false", "Running bid 2 false", "Running bid 2 false", "Running bid 2 false", "Master none 2 true", "Master none 2 true", "Master none 2 true", "Master none 2 true"}
+	want := []string{"Running none 1 false", "Running bid 2 false", "Running bid 2 false", "Running bid 2 false",
+		"Master none 2 true", "Master none 2 true", "Master none 2 true", "Master none 2 true"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s\n%s", diff, strings.Join(b.log, "\n"))
 	}
@@ -312,10 +315,14 @@ func TestElection_NeedsEveryAck(t *testing.T) {
 		want State
 	}{
 		{"silence", func(*Status, uint16) {}, StateRunning},
-		{"accepted", func(s *Status, seq uint16) { s.Message, s.Argument, s.Sequence = MessageAck, 1, seq }, StateMaster},
-		{"an earlier bid accepted", func(s *Status, seq uint16) { s.Message, s.Argument, s.Sequence = MessageAck, 1, seq-1 }, StateRunning},
-		{"another node accepted", func(s *Status, seq uint16) { s.Message, s.Argument, s.Sequence = MessageAck, 3, seq }, StateRunning},
-		{"refused", func(s *Status, seq uint16) { s.Message, s.Argument, s.Sequence = MessageNack, 1, seq }, StateRunning},
+		{"accepted", func(s *Status, seq uint16) { s.Message, s.Argument, s.Sequence = MessageAck, 1, seq },
+			StateMaster},
+		{"an earlier bid accepted",
+			func(s *Status, seq uint16) { s.Message, s.Argument, s.Sequence = MessageAck, 1, seq-1 }, StateRunning},
+		{"another node accepted",
+			func(s *Status, seq uint16) { s.Message, s.Argument, s.Sequence = MessageAck, 3, seq }, StateRunning},
+		{"refused", func(s *Status, seq uint16) { s.Message, s.Argument, s.Sequence = MessageNack, 1, seq },
+			StateRunning},
 	} {
 		b := newBed(t, testConfig(1))
 		b.other(2, StateRunning, nil)
@@ -492,7 +499,8 @@ func TestEvict_OnTheMissAfterTKO(t *testing.T) {
 			t.Errorf("%+v: kill %v", tc, got)
 		}
 		b.cycles(1)
-		b.wantLog("Node 2 missed an update (2/4)", "Node 2 DOWN", "Writing eviction notice for node 2", "Node 2 evicted")
+		b.wantLog("Node 2 missed an update (2/4)", "Node 2 DOWN", "Writing eviction notice for node 2",
+			"Node 2 evicted")
 	}
 }
 
@@ -554,7 +562,8 @@ func TestScore_AtStart(t *testing.T) {
 	b.tell(Score{1, 2})
 	b.tell(Start{})
 	b.cycles(5)
-	b.wantLog("Minimum score (3) is impossible to achieve (heuristic total = 2)", "Telling CMAN to leave the cluster; qdisk is not available")
+	b.wantLog("Minimum score (3) is impossible to achieve (heuristic total = 2)",
+		"Telling CMAN to leave the cluster; qdisk is not available")
 	if b.exit == nil || b.exit.Code != 255 || !slices.Contains(b.all, Action(LeaveCluster{})) {
 		t.Errorf("%+v", b.exit)
 	}
@@ -704,8 +713,10 @@ func TestDisk_Errors(t *testing.T) {
 		t.Error("errors are counted although a good cycle was between them")
 	}
 	b.cycles(1)
-	b.wantLog("Error reading node ID block 1 and all others: input/output error", "Error writing to quorum disk: input/output error", "Too many I/O errors; giving up.")
-	if b.exit == nil || b.exit.Code != 0 || !slices.Contains(b.all, Action(Unregister{})) || b.own().State != StateMaster {
+	b.wantLog("Error reading node ID block 1 and all others: input/output error",
+		"Error writing to quorum disk: input/output error", "Too many I/O errors; giving up.")
+	if b.exit == nil || b.exit.Code != 0 || !slices.Contains(b.all, Action(Unregister{})) ||
+		b.own().State != StateMaster {
 		t.Errorf("%+v", b.exit)
 	}
 }
@@ -715,7 +726,8 @@ func TestDisk_Errors(t *testing.T) {
 // not for each of sixteen blocks.
 func TestDisk_FaultsAreLoggedOnce(t *testing.T) {
 	t.Parallel()
-	const all, write = "Error reading node ID block 1 and all others: ", "Error writing to quorum disk: input/output error"
+	const all, write = "Error reading node ID block 1 and all others: ",
+		"Error writing to quorum disk: input/output error"
 	gone, zeros := errIO, ErrMagic
 	for _, tc := range []struct {
 		name  string
@@ -725,7 +737,8 @@ func TestDisk_FaultsAreLoggedOnce(t *testing.T) {
 	}{
 		{"a disk that vanishes", func(b *bed, i int) { b.fail = true }, 8 * 60,
 			[]string{all + gone.Error(), write, all + gone.Error() + " (for 60 seconds)", write + " (for 60 seconds)",
-				all + gone.Error() + " (for 180 seconds)", write + " (for 180 seconds)", all + gone.Error() + " (for 420 seconds)", write + " (for 420 seconds)"}},
+				all + gone.Error() + " (for 180 seconds)", write + " (for 180 seconds)",
+				all + gone.Error() + " (for 420 seconds)", write + " (for 420 seconds)"}},
 		{"another fault", func(b *bed, i int) {
 			for id := 1; id <= MaxNodes; id++ {
 				b.disk.Node(id).Err = gone
@@ -740,7 +753,8 @@ func TestDisk_FaultsAreLoggedOnce(t *testing.T) {
 				b.disk.Node(9).Err = ErrDataCRC
 			}
 		}, 58, []string{"Error reading node ID block 9: " + ErrDataCRC.Error()}},
-		{"again after a minute", func(b *bed, i int) { b.fail = i < 2 || i >= 70 }, 75, []string{all + gone.Error(), write, all + gone.Error(), write}},
+		{"again after a minute", func(b *bed, i int) { b.fail = i < 2 || i >= 70 }, 75,
+			[]string{all + gone.Error(), write, all + gone.Error(), write}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -792,7 +806,8 @@ func TestDisk_SlowIsLoggedOnce(t *testing.T) {
 	}
 	want := []string{}
 	for _, again := range []string{"", " (for 63 seconds)", " (for 186 seconds)"} {
-		want = append(want, "qdiskd: read (system call) has hung for 2 seconds"+again, "qdiskd on node 3 reports hung write()"+again,
+		want = append(want, "qdiskd: read (system call) has hung for 2 seconds"+again,
+			"qdiskd on node 3 reports hung write()"+again,
 			"qdisk cycle took more than 1 second to complete (2.500000)"+again)
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -827,7 +842,8 @@ func TestMaster_NamesMembersWithoutTheDaemon(t *testing.T) {
 			got = append(got, l)
 		}
 	}
-	want := []string{"node 2 is up but not running qdiskd", "node 2 is up but not running qdiskd (for 60 seconds)", "node 4 is up but not running qdiskd"}
+	want := []string{"node 2 is up but not running qdiskd", "node 2 is up but not running qdiskd (for 60 seconds)",
+		"node 4 is up but not running qdiskd"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -959,7 +975,8 @@ func TestStop_EveryMoment(t *testing.T) {
 					broken()
 					b.cycles(5*cfg.TKO + cfg.UpgradeWait + cfg.MasterWait)
 					if b.exit == nil && b.reboot == "" {
-						t.Errorf("stopped after %d cycles, master wins %v, the disk %s %d cycles later: it still runs", before, wins, fault, after)
+						t.Errorf("stopped after %d cycles, master wins %v, the disk %s %d cycles later: it still runs",
+							before, wins, fault, after)
 					}
 				}
 			}
@@ -1020,7 +1037,8 @@ func TestReload(t *testing.T) {
 	b.tell(Reload{n})
 	b.wantLog("Vote count changed! Disabling master-wins")
 	got := b.c.cfg
-	if got.Interval != time.Second || got.TKO != 4 || !got.IOTimeout || got.Reboot || got.MaxErrorCycles != 7 || got.MasterWins {
+	if got.Interval != time.Second || got.TKO != 4 || !got.IOTimeout || got.Reboot || got.MaxErrorCycles != 7 ||
+		got.MasterWins {
 		t.Errorf("%+v", got)
 	}
 	// Reboots can be switched off. Votes that were given last as long as they did.
@@ -1044,14 +1062,16 @@ func TestReport_StatusFile(t *testing.T) {
 	b.other(3, StateInitializing, nil)
 	b.cycles(2)
 	ctime := func(int64) string { return "Sun Nov 22 05:50:27 2026" }
-	want := "Time Stamp: Sun Nov 22 05:50:27 2026\nNode ID: 2\nScore: 1/1 (Minimum required = 1)\nCurrent state: Running\nInitializing Set: { 3 }\n" +
+	want := "Time Stamp: Sun Nov 22 05:50:27 2026\nNode ID: 2\nScore: 1/1 (Minimum required = 1)\n" +
+		"Current state: Running\nInitializing Set: { 3 }\n" +
 		"Visible Set: { 1 2 }\nMaster Node ID: 1\nQuorate Set: { 1 2 }\n\n"
 	if diff := cmp.Diff(want, b.report.Status(ctime)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	b = newBed(t, testConfig(2))
 	b.tell(Start{})
-	want = "Time Stamp: Sun Nov 22 05:50:27 2026\nNode ID: 2\nScore: 1/1 (Minimum required = 1)\nCurrent state: Initializing\nInitializing Set: { }\nVisible Set: { 2 }\n\n"
+	want = "Time Stamp: Sun Nov 22 05:50:27 2026\nNode ID: 2\nScore: 1/1 (Minimum required = 1)\n" +
+		"Current state: Initializing\nInitializing Set: { }\nVisible Set: { 2 }\n\n"
 	if diff := cmp.Diff(want, b.report.Status(ctime)); diff != "" {
 		t.Errorf("initializing (-want +got):\n%s", diff)
 	}
@@ -1096,7 +1116,8 @@ func TestConfig_Validate(t *testing.T) {
 	} {
 		c := testConfig(1)
 		tc.change(&c)
-		if err := c.Validate(); (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
+		if err := c.Validate(); (err == nil) != (tc.want == "") ||
+			err != nil && !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%q: %v", tc.want, err)
 		}
 	}

@@ -200,7 +200,9 @@ func TestCycle_WriteHangs(t *testing.T) {
 	b := follow(t, func(c *Config) { c.TKO = 5 })
 	heartbeat := b.now.Mono
 	b.hangInWrite()
-	if d := b.until(func() bool { return slices.Contains(b.all, Action(Announce{CallWrite})) }); d != 2500*time.Millisecond {
+	if d := b.until(func() bool {
+		return slices.Contains(b.all, Action(Announce{CallWrite}))
+	}); d != 2500*time.Millisecond {
 		t.Errorf("the others hear of it after %v", d)
 	}
 	b.until(func() bool { return !b.voted.Cast })
@@ -254,7 +256,8 @@ func TestReport_WhatWasSeen(t *testing.T) {
 	b.hangInWrite()
 	b.answerAfter(time.Second / 2)
 	r := b.report
-	if r.Visible != MaskOf(2, 3) || r.Initializing != 0 || r.LastRead != time.Second/2 || r.LastWrite != 3*time.Second/2 {
+	if r.Visible != MaskOf(2, 3) || r.Initializing != 0 || r.LastRead != time.Second/2 ||
+		r.LastWrite != 3*time.Second/2 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -333,7 +336,8 @@ func TestStop_WhileItRegisters(t *testing.T) {
 	b.hang = true
 	b.cycles(1)
 	b.reading = false
-	if got := b.c.Step(b.now, Read{&b.disk}); !slices.Contains(got, Action(Register{})) { // the bed would answer at once
+	// the bed would answer at once
+	if got := b.c.Step(b.now, Read{&b.disk}); !slices.Contains(got, Action(Register{})) {
 		t.Fatalf("it does not register: %v", got)
 	}
 	b.did()
@@ -374,7 +378,8 @@ func TestStop_Successor(t *testing.T) {
 		b.other(2, StateMaster, nil)
 		b.unwritable = unwritable
 		b.cycles(1)
-		if did := b.did(); b.report.State != want || b.exit != nil || !strings.Contains(did, "Unregister, write None") {
+		if did := b.did(); b.report.State != want || b.exit != nil ||
+			!strings.Contains(did, "Unregister, write None") {
 			t.Errorf("unwritable %d: it reports %v after %s", unwritable, b.report.State, did)
 		}
 	}

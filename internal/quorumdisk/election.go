@@ -22,7 +22,8 @@ func (c *Core) checkScore() bool {
 		if c.own.State < StateRunning {
 			return false
 		}
-		c.logf(Notice, "Score insufficient for master operation (%d/%d; required=%d); downgrading", c.score, c.max, needed)
+		c.logf(Notice, "Score insufficient for master operation (%d/%d; required=%d); downgrading",
+			c.score, c.max, needed)
 		c.own.State, c.own.MasterMask = StateNone, 0
 		c.say(MessageNone)
 		c.withdraw()

@@ -415,12 +415,15 @@ func DecodeStatus(b []byte) (Status, error) {
 		return Status{}, err
 	}
 	return Status{
-		Updater: binary.BigEndian.Uint32(p[4:]), Timestamp: binary.BigEndian.Uint64(p[8:]), Node: binary.BigEndian.Uint32(p[16:]),
-		State: State(p[24]), Flags: binary.BigEndian.Uint16(p[26:]), Score: binary.BigEndian.Uint16(p[28:]), MaxScore: binary.BigEndian.Uint16(p[30:]),
+		Updater: binary.BigEndian.Uint32(p[4:]), Timestamp: binary.BigEndian.Uint64(p[8:]),
+		Node:  binary.BigEndian.Uint32(p[16:]),
+		State: State(p[24]), Flags: binary.BigEndian.Uint16(p[26:]), Score: binary.BigEndian.Uint16(p[28:]),
+		MaxScore:     binary.BigEndian.Uint16(p[30:]),
 		AverageWrite: Elapsed{binary.BigEndian.Uint32(p[32:]), binary.BigEndian.Uint32(p[36:])},
 		LastWrite:    Elapsed{binary.BigEndian.Uint32(p[40:]), binary.BigEndian.Uint32(p[44:])},
 		Incarnation:  binary.LittleEndian.Uint64(p[48:]),
-		Message:      Message(binary.BigEndian.Uint16(p[56:])), Sequence: binary.BigEndian.Uint16(p[58:]), Argument: binary.BigEndian.Uint32(p[60:]),
-		Online: Mask(binary.LittleEndian.Uint64(p[64:])), MasterMask: Mask(binary.LittleEndian.Uint64(p[72:])),
+		Message:      Message(binary.BigEndian.Uint16(p[56:])), Sequence: binary.BigEndian.Uint16(p[58:]),
+		Argument: binary.BigEndian.Uint32(p[60:]),
+		Online:   Mask(binary.LittleEndian.Uint64(p[64:])), MasterMask: Mask(binary.LittleEndian.Uint64(p[72:])),
 	}, nil
 }

@@ -124,17 +124,27 @@ func TestOldDisks(t *testing.T) {
 	inc := Incarnation(started)
 	want := func() (b Blocks) {
 		for i := range b {
-			b[i].Status = Status{Timestamp: 1388500698, Node: uint32(i + 1), Incarnation: 0xDEADBEEFCAFEF00D, Message: 0x7fff, Sequence: 0x1234,
-				Argument: 0xABCDEF01, LastWrite: Elapsed{0, 0x7ffe1234}, Online: 0x1111111111111111, MasterMask: 0x9999999999999999}
+			b[i].Status = Status{Timestamp: 1388500698, Node: uint32(i + 1), Incarnation: 0xDEADBEEFCAFEF00D,
+				Message: 0x7fff, Sequence: 0x1234,
+				Argument: 0xABCDEF01, LastWrite: Elapsed{0, 0x7ffe1234}, Online: 0x1111111111111111,
+				MasterMask: 0x9999999999999999}
 		}
-		b.Node(1).Status = Status{Updater: 1, Timestamp: 1388500800, Node: 1, State: StateMaster, Incarnation: inc, Sequence: 3,
-			Online: MaskOf(1, 2, 3), MasterMask: MaskOf(1, 2), AverageWrite: Elapsed{0, 1500}, LastWrite: Elapsed{0, 900}}
-		b.Node(2).Status = Status{Updater: 2, Timestamp: 1388500800, Node: 2, State: StateRunning, Incarnation: Incarnation(started + 5),
-			Message: MessageAck, Sequence: 2, Argument: 1, Online: MaskOf(1, 2, 3), AverageWrite: Elapsed{1, 2}, LastWrite: Elapsed{3, 4}}
-		b.Node(3).Status = Status{Updater: 3, Timestamp: 1388500799, Node: 3, State: StateInitializing, Incarnation: Incarnation(started + 9)}
+		b.Node(1).Status = Status{Updater: 1, Timestamp: 1388500800, Node: 1, State: StateMaster,
+			Incarnation: inc, Sequence: 3,
+			Online: MaskOf(1, 2, 3), MasterMask: MaskOf(1, 2), AverageWrite: Elapsed{0, 1500},
+			LastWrite: Elapsed{0, 900}}
+		b.Node(2).Status = Status{Updater: 2, Timestamp: 1388500800, Node: 2, State: StateRunning,
+			Incarnation: Incarnation(started + 5),
+			Message:     MessageAck, Sequence: 2, Argument: 1, Online: MaskOf(1, 2, 3), AverageWrite: Elapsed{1, 2},
+			LastWrite: Elapsed{3, 4}}
+		b.Node(3).Status = Status{
+			Updater: 3, Timestamp: 1388500799, Node: 3, State: StateInitializing,
+			Incarnation: Incarnation(started + 9),
+		}
 		b.Node(4).Status = Status{Updater: 1, Timestamp: 1388500770, Node: 4, State: StateEvicted}
 		b.Node(9).Status = Status{Updater: 9, Timestamp: 1388500710, Node: 9, Incarnation: inc, Sequence: 7}
-		b.Node(16).Status = Status{Updater: 16, Timestamp: 1388500800, Node: 16, State: StateExiting, Incarnation: inc, Message: MessageBid,
+		b.Node(16).Status = Status{Updater: 16, Timestamp: 1388500800, Node: 16, State: StateExiting, Incarnation: inc,
+			Message:  MessageBid,
 			Sequence: 65535, Argument: 0xffffffff, Online: ^Mask(0), MasterMask: MaskOf(16, 64)}
 		return b
 	}()
@@ -143,8 +153,12 @@ func TestOldDisks(t *testing.T) {
 		header Header
 		sector int
 	}{
-		{"rhel6-512", Header{Created: 1388500698, Host: "cnode1.example.com", Label: "QDISK", Version2: true, SectorSize: 512}, 512},
-		{"rhel6-4096", Header{Created: 1388500698, Host: "cnode1.example.com", Label: "QDISK", Version2: true, SectorSize: 4096}, 4096},
+		{"rhel6-512",
+			Header{Created: 1388500698, Host: "cnode1.example.com", Label: "QDISK", Version2: true, SectorSize: 512},
+			512},
+		{"rhel6-4096",
+			Header{Created: 1388500698, Host: "cnode1.example.com", Label: "QDISK", Version2: true, SectorSize: 4096},
+			4096},
 		{"rhcs4-512", Header{Created: 1388500698, Host: "cnode1.example.com", Label: "QDISK"}, 512},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -157,10 +171,12 @@ func TestOldDisks(t *testing.T) {
 			if err := h.Check(tc.sector); err != nil {
 				t.Error(err)
 			}
-			if err := h.Check(2048); (err == nil) == tc.header.Version2 || err != nil && !errors.Is(err, ErrSectorSize) {
+			if err := h.Check(2048); (err == nil) == tc.header.Version2 ||
+				err != nil && !errors.Is(err, ErrSectorSize) {
 				t.Errorf("as a disk of other sectors: %v", err)
 			}
-			if diff := cmp.Diff(&want, ReadAll(d, nil), cmp.Comparer(func(a, b error) bool { return errors.Is(a, b) })); diff != "" {
+			if diff := cmp.Diff(&want, ReadAll(d, nil),
+				cmp.Comparer(func(a, b error) bool { return errors.Is(a, b) })); diff != "" {
 				t.Errorf("blocks (-want +got):\n%s", diff)
 			}
 			// Written by us the checked parts are the same bytes.
@@ -223,7 +239,8 @@ func TestReadAll_OneBadSector(t *testing.T) {
 	}
 	all := ReadAll(d, nil)
 	for id := 1; id <= MaxNodes; id++ {
-		if b := all.Node(id); (id == 3) != errors.Is(b.Err, eio) || id != 3 && (b.Err != nil || int(b.Status.Node) != id) {
+		if b := all.Node(id); (id == 3) != errors.Is(b.Err, eio) ||
+			id != 3 && (b.Err != nil || int(b.Status.Node) != id) {
 			t.Errorf("node %d: %+v", id, b)
 		}
 	}
@@ -281,7 +298,8 @@ func TestEncodeHeader_Labels(t *testing.T) {
 		{"a NUL", "a\x00b", ErrLabel},
 		{"a NUL at the start", "\x00b", ErrLabel},
 	} {
-		b, err := EncodeHeader(Header{Label: tc.label, Host: strings.Repeat("h", 300), Version2: true, SectorSize: 512}, 512, 5)
+		b, err := EncodeHeader(
+			Header{Label: tc.label, Host: strings.Repeat("h", 300), Version2: true, SectorSize: 512}, 512, 5)
 		if !errors.Is(err, tc.err) {
 			t.Errorf("%s: %v", tc.name, err)
 		}
@@ -339,7 +357,8 @@ func TestHeader_Version1(t *testing.T) {
 func TestWriteStatus_Slots(t *testing.T) {
 	t.Parallel()
 	for _, id := range []int{0, -1, 17} {
-		if err := WriteStatus(newMemory(512), id, Status{}); err == nil || !strings.Contains(err.Error(), "slots for 1 to 16") {
+		if err := WriteStatus(newMemory(512), id,
+			Status{}); err == nil || !strings.Contains(err.Error(), "slots for 1 to 16") {
 			t.Errorf("node %d: %v", id, err)
 		}
 	}
@@ -376,9 +395,13 @@ func TestDecode_BadBlocks(t *testing.T) {
 		{"Red Hat Cluster Manager 1.2", sealed(old, envelopeMagic, headerSize), ErrOldDisk, nil},
 		{"a length beyond the block", sealed(make([]byte, 480), envelopeMagic, 1<<31), ErrMagic, nil},
 		{"no payload", sealed(nil, envelopeMagic, 0), ErrMagic, nil},
-		{"a payload that was torn", append(sealed(make([]byte, 480), envelopeMagic, 272)[:100], make([]byte, 412)...), ErrMagic, nil},
-		{"a payload that is not the checked one", append(sealed(make([]byte, 80), envelopeMagic, 80)[:100], bytes.Repeat([]byte{1}, 412)...), ErrDataCRC, ErrDataCRC},
-		{"the same, in a full block", append(sealed(make([]byte, 480), envelopeMagic, 480)[:511], 1), ErrDataCRC, ErrDataCRC},
+		{"a payload that was torn", append(sealed(make([]byte, 480), envelopeMagic, 272)[:100], make([]byte, 412)...),
+			ErrMagic, nil},
+		{"a payload that is not the checked one",
+			append(sealed(make([]byte, 80), envelopeMagic, 80)[:100], bytes.Repeat([]byte{1}, 412)...),
+			ErrDataCRC, ErrDataCRC},
+		{"the same, in a full block", append(sealed(make([]byte, 480), envelopeMagic, 480)[:511], 1),
+			ErrDataCRC, ErrDataCRC},
 	} {
 		if _, err := DecodeHeader(tc.b); !errors.Is(err, tc.header) {
 			t.Errorf("%s as header: %v, want %v", tc.name, err, tc.header)
@@ -423,7 +446,9 @@ func TestDecode_BitFlips(t *testing.T) {
 // is not taken for either, wherever the cut is.
 func TestDecode_TornBlocks(t *testing.T) {
 	t.Parallel()
-	before := Status{Updater: 1, Node: 1, Timestamp: 1000, State: StateRunning, Incarnation: Incarnation(7), Online: MaskOf(1, 2)}
+	before := Status{
+		Updater: 1, Node: 1, Timestamp: 1000, State: StateRunning, Incarnation: Incarnation(7), Online: MaskOf(1, 2),
+	}
 	after := before
 	after.Timestamp, after.State, after.MasterMask, after.Online = 1001, StateMaster, MaskOf(1, 2), MaskOf(1, 2, 3)
 	a, err := EncodeStatus(before, 512)
@@ -446,11 +471,16 @@ func TestDecode_TornBlocks(t *testing.T) {
 func randomStatus(t *rapid.T) Status {
 	u32 := rapid.Uint32()
 	return Status{
-		Updater: u32.Draw(t, "updater"), Timestamp: rapid.Uint64().Draw(t, "time"), Node: u32.Draw(t, "node"), State: State(rapid.Byte().Draw(t, "state")),
-		Flags: rapid.Uint16().Draw(t, "flags"), Score: rapid.Uint16().Draw(t, "score"), MaxScore: rapid.Uint16().Draw(t, "max"),
-		AverageWrite: Elapsed{u32.Draw(t, "s"), u32.Draw(t, "us")}, LastWrite: Elapsed{u32.Draw(t, "s"), u32.Draw(t, "us")},
-		Incarnation: rapid.Uint64().Draw(t, "inc"), Message: Message(rapid.Uint16().Draw(t, "message")), Sequence: rapid.Uint16().Draw(t, "seq"),
-		Argument: u32.Draw(t, "arg"), Online: Mask(rapid.Uint64().Draw(t, "online")), MasterMask: Mask(rapid.Uint64().Draw(t, "master")),
+		Updater: u32.Draw(t, "updater"), Timestamp: rapid.Uint64().Draw(t, "time"), Node: u32.Draw(t, "node"),
+		State: State(rapid.Byte().Draw(t, "state")),
+		Flags: rapid.Uint16().Draw(t, "flags"), Score: rapid.Uint16().Draw(t, "score"),
+		MaxScore:     rapid.Uint16().Draw(t, "max"),
+		AverageWrite: Elapsed{u32.Draw(t, "s"), u32.Draw(t, "us")},
+		LastWrite:    Elapsed{u32.Draw(t, "s"), u32.Draw(t, "us")},
+		Incarnation:  rapid.Uint64().Draw(t, "inc"), Message: Message(rapid.Uint16().Draw(t, "message")),
+		Sequence: rapid.Uint16().Draw(t, "seq"),
+		Argument: u32.Draw(t, "arg"), Online: Mask(rapid.Uint64().Draw(t, "online")),
+		MasterMask: Mask(rapid.Uint64().Draw(t, "master")),
 	}
 }
 
@@ -473,7 +503,10 @@ func TestHeader_EncodeDecode(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
 		name := rapid.StringMatching(`[ -~]{0,118}`)
-		want := Header{Created: rapid.Uint64().Draw(t, "created"), Host: name.Draw(t, "host"), Label: name.Draw(t, "label"), Version2: true, SectorSize: rapid.Uint32().Draw(t, "size")}
+		want := Header{
+			Created: rapid.Uint64().Draw(t, "created"), Host: name.Draw(t, "host"), Label: name.Draw(t, "label"),
+			Version2: true, SectorSize: rapid.Uint32().Draw(t, "size"),
+		}
 		b, err := EncodeHeader(want, 512, rapid.Uint64().Draw(t, "now"))
 		if err != nil {
 			t.Fatal(err)

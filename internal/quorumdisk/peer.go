@@ -241,7 +241,9 @@ func (c *Core) notice(id int) {
 
 // evict writes a notice into a node's block.
 func (c *Core) evict(id int) {
-	c.write(Status{Updater: uint32(c.cfg.Node), Timestamp: uint64(max(c.now.Wall, 0)), Node: uint32(id), State: StateEvicted})
+	c.write(Status{
+		Updater: uint32(c.cfg.Node), Timestamp: uint64(max(c.now.Wall, 0)), Node: uint32(id), State: StateEvicted,
+	})
 	if c.cfg.AllowKill && c.members.Has(id) {
 		c.do(Kill{id})
 	}

@@ -116,7 +116,8 @@ func TestRules_Hold(t *testing.T) {
 		"it has left":        func(_ *Core, p *peer) { p.block.State = StateNone },
 	} {
 		c := voter()
-		c.ballot.hold, c.peers[4] = time.Hour, peer{known: true, block: Status{State: StateRunning}, lastActive: 90 * time.Second}
+		c.ballot.hold = time.Hour
+		c.peers[4] = peer{known: true, block: Status{State: StateRunning}, lastActive: 90 * time.Second}
 		change(c, &c.peers[4])
 		for _, master := range []int{1, 0} {
 			c.election.master = master
@@ -136,7 +137,8 @@ func TestRules_Hold(t *testing.T) {
 // Node 3 is in its life 7.
 func TestRules_Peer(t *testing.T) {
 	t.Parallel()
-	const none, evicted, initializing, running, master, exiting = StateNone, StateEvicted, StateInitializing, StateRunning, StateMaster, StateExiting
+	const none, evicted, initializing, running, master, exiting = StateNone, StateEvicted, StateInitializing,
+		StateRunning, StateMaster, StateExiting
 	for _, tc := range []struct {
 		name         string
 		state, block State
@@ -153,12 +155,16 @@ func TestRules_Peer(t *testing.T) {
 		{"it has left", running, none, peer{life: 7, evicted: 6, seen: 3, changes: 1}, newsLeft, "0", false},
 		{"it has a new life", running, running, peer{life: 6, changes: 1}, newsLeft, "0", false},
 		{"it has a notice", evicted, evicted, peer{life: 7, evicted: 7}, newsEvicted, "0, evicted 7", false},
-		{"it falls silent", running, running, peer{life: 7, misses: 5, seen: 3}, newsDown, "1, life 7, evicted 7", false},
-		{"while it initializes", initializing, initializing, peer{life: 7, misses: 5}, newsDown, "1, life 7, evicted 7", false},
-		{"it stays silent", evicted, running, peer{life: 7, evicted: 7, misses: 6, seen: 1}, newsSilent, "1, life 7, evicted 7, seen 1", false},
+		{"it falls silent", running, running, peer{life: 7, misses: 5, seen: 3}, newsDown,
+			"1, life 7, evicted 7", false},
+		{"while it initializes", initializing, initializing, peer{life: 7, misses: 5}, newsDown,
+			"1, life 7, evicted 7", false},
+		{"it stays silent", evicted, running, peer{life: 7, evicted: 7, misses: 6, seen: 1}, newsSilent,
+			"1, life 7, evicted 7, seen 1", false},
 		{"it was never up", none, running, peer{misses: 5, changes: 1}, newsNone, "0", false},
 		{"it writes on", none, initializing, peer{evicted: 7, changes: 1}, newsUndead, "0, evicted 7", false},
-		{"it has written, and is silent", none, running, peer{evicted: 7, misses: 1, seen: 3}, newsNone, "0, evicted 7, seen 3", false},
+		{"it has written, and is silent", none, running, peer{evicted: 7, misses: 1, seen: 3}, newsNone,
+			"0, evicted 7, seen 3", false},
 		{"it has written its last block", none, none, peer{evicted: 7}, newsNone, "0, evicted 7", false},
 		{"its block is old", none, running, peer{seen: 1}, newsNone, "0, seen 1", false},
 		{"it is heard", none, initializing, peer{seen: 2, changes: 1, misses: 4}, newsNone, "0, seen 2", true},
@@ -187,13 +193,17 @@ func TestRules_Heartbeat(t *testing.T) {
 		beats bool
 		want  peer
 	}{
-		{"the first look", false, Status{Updater: 3, State: StateInitializing, Timestamp: 2}, true, peer{beat: 2, misses: 1, seen: 1, lastActive: 9}},
+		{"the first look", false, Status{Updater: 3, State: StateInitializing, Timestamp: 2}, true,
+			peer{beat: 2, misses: 1, seen: 1, lastActive: 9}},
 		{"at an empty block", false, Status{}, true, peer{misses: 1, lastActive: 9}},
 		{"a notice", true, Status{Updater: 1, State: StateEvicted, Timestamp: 2}, true, peer{beat: 1, misses: 1}},
 		{"a low score", true, Status{Updater: 3, Timestamp: 2}, true, peer{beat: 2, misses: 1}},
-		{"the same heartbeat", true, Status{Updater: 3, State: StateInitializing, Timestamp: 1}, false, peer{beat: 1, misses: 1}},
-		{"a new one", true, Status{Updater: 3, State: StateInitializing, Timestamp: 2}, true, peer{beat: 2, seen: 1, changes: 1}},
-		{"with a vote", true, Status{Updater: 3, State: StateRunning, Timestamp: 2}, true, peer{beat: 2, seen: 1, changes: 1, lastActive: 9}},
+		{"the same heartbeat", true, Status{Updater: 3, State: StateInitializing, Timestamp: 1}, false,
+			peer{beat: 1, misses: 1}},
+		{"a new one", true, Status{Updater: 3, State: StateInitializing, Timestamp: 2}, true,
+			peer{beat: 2, seen: 1, changes: 1}},
+		{"with a vote", true, Status{Updater: 3, State: StateRunning, Timestamp: 2}, true,
+			peer{beat: 2, seen: 1, changes: 1, lastActive: 9}},
 	} {
 		p := peer{known: tc.known, beat: 1, misses: 1}
 		tc.want.known, tc.want.block = true, tc.b
@@ -217,14 +227,18 @@ func TestRules_Bid(t *testing.T) {
 		{"refused", func(_ *Core, p *peer) { p.block.Message = MessageNack }, StateRunning, MessageNone},
 		{"another node's bid is accepted", func(_ *Core, p *peer) { p.block.Argument = 1 }, StateRunning, MessageBid},
 		{"an earlier bid is", func(_ *Core, p *peer) { p.block.Sequence-- }, StateRunning, MessageBid},
-		{"by a node that is not running", func(_ *Core, p *peer) { p.state = StateInitializing }, StateRunning, MessageBid},
+		{"by a node that is not running", func(_ *Core, p *peer) { p.state = StateInitializing },
+			StateRunning, MessageBid},
 	} {
 		c := voter()
 		c.election, c.peers[1], c.own.Message, c.own.Sequence = election{age: 2}, peer{}, MessageBid, 9
-		c.peers[3] = peer{state: StateRunning, block: Status{State: StateRunning, Message: MessageAck, Argument: 2, Sequence: 9}}
+		c.peers[3] = peer{
+			state: StateRunning, block: Status{State: StateRunning, Message: MessageAck, Argument: 2, Sequence: 9},
+		}
 		tc.change(c, &c.peers[3])
 		c.stand(2)
-		if c.own.State != tc.state || c.own.Message != tc.says || (c.election.master == 2) != (tc.state == StateMaster) {
+		if c.own.State != tc.state || c.own.Message != tc.says ||
+			(c.election.master == 2) != (tc.state == StateMaster) {
 			t.Errorf("%s: %+v, %+v", tc.name, c.own, c.election)
 		}
 	}
@@ -233,7 +247,8 @@ func TestRules_Bid(t *testing.T) {
 // describeOwn says what a core is, what its next block tells the others, and what it has told the cluster.
 func describeOwn(c *Core) string {
 	says := map[Message]string{MessageNone: "nothing", MessageBid: "bid", MessageAck: "ack"}[c.own.Message]
-	return fmt.Sprintf("%s, %s %d, #%d, master %d, %s", c.own.State, says, c.own.Argument, c.own.Sequence, c.election.master, polls(c))
+	return fmt.Sprintf("%s, %s %d, #%d, master %d, %s",
+		c.own.State, says, c.own.Argument, c.own.Sequence, c.election.master, polls(c))
 }
 
 func TestRules_Election(t *testing.T) {
@@ -253,12 +268,15 @@ func TestRules_Election(t *testing.T) {
 		{"the election is over", all{acks}, "Running, nothing 0, #1, master 1, -"},
 		{"the bid is gone", all{oneRuns, acks}, "Running, nothing 0, #0, master 0, -"},
 		{"a bid", all{oneBids, func(c *Core) { c.peers[1].misses = 4 }}, "Running, ack 1, #7, master 0, -"},
-		{"of a silent node", all{oneBids, func(c *Core) { c.peers[1].misses = 5 }}, "Running, nothing 0, #0, master 0, -"},
+		{"of a silent node", all{oneBids, func(c *Core) { c.peers[1].misses = 5 }},
+			"Running, nothing 0, #0, master 0, -"},
 		{"of one that is not up", all{oneBids, func(c *Core) { c.peers[1].state, c.election.wait = StateNone, 1 }},
 			"Running, nothing 0, #0, master 0, -"},
-		{"a low score accepts none", all{oneBids, func(c *Core) { c.own.State = StateNone }}, "None, nothing 0, #0, master 0, -"},
+		{"a low score accepts none", all{oneBids, func(c *Core) { c.own.State = StateNone }},
+			"None, nothing 0, #0, master 0, -"},
 		{"the lowest node bids", all{alone}, "Running, bid 0, #1, master 0, -"},
-		{"it gives way to a lower one", all{oneBids, func(c *Core) { c.peers[1].state, c.own.Message = StateExiting, MessageBid }},
+		{"it gives way to a lower one",
+			all{oneBids, func(c *Core) { c.peers[1].state, c.own.Message = StateExiting, MessageBid }},
 			"Running, ack 1, #7, master 0, -"},
 		{"a second master", all{master}, "Running, nothing 0, #1, master 1, n"},
 		{"a master without its disk", all{alone, master, func(c *Core) { c.calls.lastRead -= c.cfg.limit() }},

@@ -113,7 +113,10 @@ func (p *play) number(word string) int {
 }
 
 func (p *play) start(w []string) {
-	cfg := quorumdisk.Config{Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 2, MasterWait: 3, AllowKill: true, VoteTimeout: 10 * time.Second, SyncTimeout: 3 * time.Second}
+	cfg := quorumdisk.Config{
+		Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 2, MasterWait: 3, AllowKill: true,
+		VoteTimeout: 10 * time.Second, SyncTimeout: 3 * time.Second,
+	}
 	var watchdog, oneVote bool
 	options := map[string]*bool{"master_wins": &cfg.MasterWins, "reboot": &cfg.Reboot, "io_timeout": &cfg.IOTimeout,
 		"watchdog": &watchdog, "one_vote": &oneVote}
@@ -128,7 +131,8 @@ func (p *play) start(w []string) {
 		cfg.Watchdog = 10*time.Second + consensus + cfg.SyncTimeout
 	}
 	world := disksim.Config{Nodes: nodes, Quorumdisk: cfg, Consensus: consensus, Stay: true, Trace: func(line string) {
-		if _, text, _ := strings.Cut(strings.TrimSpace(line), " "); !p.mute && !strings.Contains(text, "missed an update") {
+		if _, text, _ := strings.Cut(strings.TrimSpace(line),
+			" "); !p.mute && !strings.Contains(text, "missed an update") {
 			fmt.Fprintln(&p.out, text)
 		}
 	}}

@@ -63,11 +63,14 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 	}
 	s := Setup{
 		Config: Config{
-			Node: node, Interval: q.Interval, TKO: q.TKO, TKOUp: q.TKOUp, UpgradeWait: q.UpgradeWait, MasterWait: q.MasterWait, MinScore: q.MinScore,
-			MasterWins: q.MasterWins, Reboot: q.Reboot, StopCman: q.StopCman, IOTimeout: q.IOTimeout, Paranoid: q.Paranoid, AllowKill: q.AllowKill,
+			Node: node, Interval: q.Interval, TKO: q.TKO, TKOUp: q.TKOUp, UpgradeWait: q.UpgradeWait,
+			MasterWait: q.MasterWait, MinScore: q.MinScore,
+			MasterWins: q.MasterWins, Reboot: q.Reboot, StopCman: q.StopCman, IOTimeout: q.IOTimeout,
+			Paranoid: q.Paranoid, AllowKill: q.AllowKill,
 			MaxErrorCycles: q.MaxErrorCycles, VoteTimeout: conf.Cman.QuorumDevPoll, SyncTimeout: q.SyncTimeout(),
 		},
-		Votes: q.Votes, Device: q.Device, Label: q.Label, Name: q.CmanLabel, StatusFile: q.StatusFile, Scheduler: q.Scheduler, Priority: q.Priority,
+		Votes: q.Votes, Device: q.Device, Label: q.Label, Name: q.CmanLabel, StatusFile: q.StatusFile,
+		Scheduler: q.Scheduler, Priority: q.Priority,
 	}
 	s.Heuristics, s.WatchdogPath, s.WatchdogTimeout = heuristicsOf(q), q.Watchdog, q.WatchdogTimeout
 	if q.Watchdog != "" {
@@ -76,8 +79,10 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 	for _, f := range []struct {
 		set  bool
 		flag uint32
-	}{{q.Reboot, flagReboot}, {q.StopCman, flagStopCman}, {q.Paranoid, flagParanoid}, {q.AllowKill, flagAllowKill}, {q.UseUptime, flagUptime},
-		{q.CmanLabel != "" && q.CmanLabel != q.Device, flagLabel}, {q.IOTimeout, flagIOTimeout}, {q.MasterWins, flagMasterWins},
+	}{{q.Reboot, flagReboot}, {q.StopCman, flagStopCman}, {q.Paranoid, flagParanoid}, {q.AllowKill, flagAllowKill},
+		{q.UseUptime, flagUptime},
+		{q.CmanLabel != "" && q.CmanLabel != q.Device, flagLabel}, {q.IOTimeout, flagIOTimeout},
+		{q.MasterWins, flagMasterWins},
 		{q.VotesAuto, flagAutoVotes}, {q.MasterWins && !q.MasterWinsSet, flagAutoWins}} {
 		if f.set {
 			s.RunFlags |= f.flag
@@ -90,7 +95,8 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 		return s, logs, fmt.Errorf("the name of the quorum device has %d bytes: at most %d", len(s.Name), maxName)
 	}
 	if len(conf.Nodes) > 2 && len(q.Heuristics) == 0 {
-		logf(Warning, "There are %d nodes and no heuristic: after a split the part with the master goes on, whether clients reach it or not; see qdisk(5)", len(conf.Nodes))
+		logf(Warning, "There are %d nodes and no heuristic: after a split the part with the master goes on, "+
+			"whether clients reach it or not; see qdisk(5)", len(conf.Nodes))
 	}
 	if q.VotesAuto {
 		if err := checkAutoVotes(conf, logf); err != nil {
@@ -112,7 +118,8 @@ func checkAutoVotes(conf *config.Config, logf logFunc) error {
 		if n.Votes != 1 {
 			logf(Error, "%s's vote count is %d", n.Name, n.Votes)
 			logf(Error, "Set all node vote counts to 1 or specify qdiskd's votes")
-			return fmt.Errorf("the votes of the quorum disk cannot be determined: node %s has %d votes", n.Name, n.Votes)
+			return fmt.Errorf("the votes of the quorum disk cannot be determined: node %s has %d votes",
+				n.Name, n.Votes)
 		}
 	}
 	if conf.Quorumd.Votes == 0 {
@@ -131,7 +138,8 @@ func checkTimes(conf *config.Config, logf logFunc) error {
 	token := conf.Totem.Token
 	if conf.Totem.TokenSet && token < minToken {
 		logf(Critical, "Token timeout %d is too fast to use with qdiskd!", token.Milliseconds())
-		return fmt.Errorf("a token of %d ms is too short for a quorum disk: set at least %d", token.Milliseconds(), minToken.Milliseconds())
+		return fmt.Errorf("a token of %d ms is too short for a quorum disk: set at least %d",
+			token.Milliseconds(), minToken.Milliseconds())
 	}
 	if r := q.MasterRecovery(); r >= token {
 		logf(Error, "Quorum disk timings are too slow for configured token timeout")
@@ -170,7 +178,9 @@ func (s Setup) Reloaded(conf *config.Config) (next Setup, logs []Log, removed bo
 	next = s
 	next.StatusFile, next.Scheduler, next.Priority = q.StatusFile, q.Scheduler, q.Priority
 	next.StopCman, next.IOTimeout, next.Paranoid, next.AllowKill = q.StopCman, q.IOTimeout, q.Paranoid, q.AllowKill
-	next.MaxErrorCycles, next.Reboot, next.VoteTimeout = q.MaxErrorCycles, s.Reboot && q.Reboot, max(s.VoteTimeout, conf.Cman.QuorumDevPoll)
+	next.MaxErrorCycles = q.MaxErrorCycles
+	next.Reboot = s.Reboot && q.Reboot
+	next.VoteTimeout = max(s.VoteTimeout, conf.Cman.QuorumDevPoll)
 	known := true
 	if q.VotesAuto {
 		for _, n := range conf.Nodes {
@@ -193,7 +203,8 @@ func (s Setup) Reloaded(conf *config.Config) (next Setup, logs []Log, removed bo
 		}
 	}
 	if late := s.needRestart(q, next.MasterWins); len(late) > 0 {
-		logf(Warning, "What is new in %s of the quorum disk counts only after a restart of qdiskd", strings.Join(late, ", "))
+		logf(Warning, "What is new in %s of the quorum disk counts only after a restart of qdiskd",
+			strings.Join(late, ", "))
 	}
 	return next, logs, false
 }
@@ -212,12 +223,16 @@ func (s Setup) needRestart(q *config.Quorumd, masterWins bool) (late []string) {
 		name    string
 		changed bool
 	}{
-		{"interval", q.Interval != s.Interval}, {"tko", q.TKO != s.TKO}, {"tko_up", q.TKOUp != s.TKOUp}, {"upgrade_wait", q.UpgradeWait != s.UpgradeWait},
-		{"master_wait", q.MasterWait != s.MasterWait}, {"min_score", q.MinScore != s.MinScore}, {"label", q.Label != s.Label},
-		{"device", q.Label == "" && s.Label == "" && q.Device != s.Device}, {"cman_label", q.CmanLabel != "" && q.CmanLabel != s.Name},
+		{"interval", q.Interval != s.Interval}, {"tko", q.TKO != s.TKO}, {"tko_up", q.TKOUp != s.TKOUp},
+		{"upgrade_wait", q.UpgradeWait != s.UpgradeWait},
+		{"master_wait", q.MasterWait != s.MasterWait}, {"min_score", q.MinScore != s.MinScore},
+		{"label", q.Label != s.Label},
+		{"device", q.Label == "" && s.Label == "" && q.Device != s.Device},
+		{"cman_label", q.CmanLabel != "" && q.CmanLabel != s.Name},
 		{"master_wins", q.MasterWinsSet && q.MasterWins != masterWins}, {"reboot", q.Reboot && !s.Reboot},
 		{"heuristic", !slices.Equal(heuristicsOf(q), s.Heuristics)},
-		{"watchdog", q.Watchdog != s.WatchdogPath}, {"watchdog_timeout", s.Watchdog != 0 && q.WatchdogTimeout != s.WatchdogTimeout},
+		{"watchdog", q.Watchdog != s.WatchdogPath},
+		{"watchdog_timeout", s.Watchdog != 0 && q.WatchdogTimeout != s.WatchdogTimeout},
 	} {
 		if c.changed {
 			late = append(late, c.name)

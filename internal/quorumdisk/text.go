@@ -81,10 +81,13 @@ func (b Block) Dump(node int) StatusDump {
 	}
 	s := b.Status
 	seconds := func(e Elapsed) float64 { return float64(e.Seconds) + float64(e.Micros)/1e6 }
-	return StatusDump{Node: node, State: s.State.String(), StateNumber: int(s.State), Updater: int(s.Updater), Time: unixTime(s.Timestamp),
-		Flags: int(s.Flags), Score: int(s.Score), MaxScore: int(s.MaxScore), Average: seconds(s.AverageWrite), Last: seconds(s.LastWrite),
-		Incarnation: fmt.Sprintf("%016x", s.token()), Message: s.Message.String(), Sequence: int(s.Sequence), Argument: int(s.Argument),
-		Online: s.Online.IDs(), MasterMask: s.MasterMask.IDs()}
+	return StatusDump{Node: node, State: s.State.String(), StateNumber: int(s.State), Updater: int(s.Updater),
+		Time:  unixTime(s.Timestamp),
+		Flags: int(s.Flags), Score: int(s.Score), MaxScore: int(s.MaxScore), Average: seconds(s.AverageWrite),
+		Last:        seconds(s.LastWrite),
+		Incarnation: fmt.Sprintf("%016x", s.token()), Message: s.Message.String(), Sequence: int(s.Sequence),
+		Argument: int(s.Argument),
+		Online:   s.Online.IDs(), MasterMask: s.MasterMask.IDs()}
 }
 
 // maxUnix is the last second of the year 9999, the last one that has a JSON form.

@@ -56,8 +56,10 @@ func (c Config) Validate() error {
 	fault(c.Node < 1 || c.Node > MaxNodes, "node id %d: a quorum disk has slots for 1 to %d", c.Node, MaxNodes)
 	fault(c.Interval <= 0, "interval %v: it must be more than 0", c.Interval)
 	fault(c.TKO < 1, "tko %d: it must be 1 or more", c.TKO)
-	fault(c.TKOUp < 1 || c.UpgradeWait < 0 || c.MasterWait < 1, "tko_up %d, upgrade_wait %d, master_wait %d: too small", c.TKOUp, c.UpgradeWait, c.MasterWait)
-	fault(c.VoteTimeout < c.limit(), "the votes of the disk last %v, but a node is evicted after %v: set quorum_dev_poll to more than interval x tko", c.VoteTimeout, c.limit())
+	fault(c.TKOUp < 1 || c.UpgradeWait < 0 || c.MasterWait < 1,
+		"tko_up %d, upgrade_wait %d, master_wait %d: too small", c.TKOUp, c.UpgradeWait, c.MasterWait)
+	fault(c.VoteTimeout < c.limit(), "the votes of the disk last %v, but a node is evicted after %v: "+
+		"set quorum_dev_poll to more than interval x tko", c.VoteTimeout, c.limit())
 	least := config.MinWatchdog(c.Interval, c.TKO)
 	fault(c.Watchdog != 0 && c.Watchdog < least, "watchdog timeout %v: it must be at least %v", c.Watchdog, least)
 	return errors.Join(errs...)
@@ -270,7 +272,8 @@ func (r Report) Status(ctime func(int64) string) string {
 		}
 		return text + "}"
 	}
-	text := fmt.Sprintf("Time Stamp: %s\nNode ID: %d\nScore: %d/%d (Minimum required = %d)\nCurrent state: %s\nInitializing Set: %s\nVisible Set: %s\n",
+	text := fmt.Sprintf("Time Stamp: %s\nNode ID: %d\nScore: %d/%d (Minimum required = %d)\nCurrent state: %s\n"+
+		"Initializing Set: %s\nVisible Set: %s\n",
 		ctime(r.Wall), r.Node, r.Score, r.Max, r.Needed, r.State, set(r.Initializing), set(r.Visible))
 	switch {
 	case r.State == StateInitializing:

@@ -141,5 +141,6 @@ func (c *Core) poll(cast bool) {
 // two nodes were off. Only the master has them now, and this node is fit to become it.
 func (c *Core) NextInLine() bool {
 	fit := c.phase == phaseRun && (c.own.State == StateRunning || c.own.State == StateMaster) && c.score >= c.needed()
-	return c.cfg.MasterWins && !c.ballot.cast && fit && c.cycle.badInARow == 0 && c.calls.silent(c.now.Mono) <= c.cfg.fresh()
+	return c.cfg.MasterWins && !c.ballot.cast && fit && c.cycle.badInARow == 0 &&
+		c.calls.silent(c.now.Mono) <= c.cfg.fresh()
 }

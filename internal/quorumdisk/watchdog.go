@@ -44,7 +44,8 @@ func (c *Core) ping() {
 	c.do(Ping{c.now.Mono})
 	if left := c.feeding.fed + c.cfg.Watchdog - c.now.Mono; left <= c.cfg.Watchdog/2 && !c.feeding.warned {
 		c.feeding.warned = true
-		c.logf(Critical, "This node has neither the quorum disk nor a proven quorum; unless one returns, the watchdog resets it in %s",
+		c.logf(Critical, "This node has neither the quorum disk nor a proven quorum; "+
+			"unless one returns, the watchdog resets it in %s",
 			seconds(max(left, 0)))
 	}
 }

@@ -65,7 +65,8 @@ func TestWatchdog_Proof(t *testing.T) {
 		{"no quorum", 0, func(s *cluster.Status) { s.Quorate = false }, false},
 		{"quorum only with the disk", 0, func(s *cluster.Status) { s.Nodes[0].State = cluster.NodeDead }, false},
 		{"an old list of members", 0, func(s *cluster.Status) { s.Total = 1 }, false},
-		{"a node with two votes", 0, func(s *cluster.Status) { s.Nodes[0].State, s.Nodes[1].Votes = cluster.NodeDead, 2 }, true},
+		{"a node with two votes", 0,
+			func(s *cluster.Status) { s.Nodes[0].State, s.Nodes[1].Votes = cluster.NodeDead, 2 }, true},
 	} {
 		b := follow(t, withWatchdog)
 		b.did()
@@ -96,7 +97,8 @@ func TestWatchdog_Log(t *testing.T) {
 	}
 	const (
 		feeds  = "No heartbeat reaches the quorum disk, but the nodes have quorum without it: feeding the watchdog"
-		resets = "This node has neither the quorum disk nor a proven quorum; unless one returns, the watchdog resets it in 7 seconds"
+		resets = "This node has neither the quorum disk nor a proven quorum; " +
+			"unless one returns, the watchdog resets it in 7 seconds"
 	)
 	got := slices.DeleteFunc(b.log, func(line string) bool { return !strings.Contains(line, "watchdog") })
 	if diff := cmp.Diff([]string{feeds, resets, feeds, resets}, got); diff != "" || b.exit != nil {
@@ -108,8 +110,10 @@ func TestWatchdog_Log(t *testing.T) {
 func TestWatchdog_Setup(t *testing.T) {
 	t.Parallel()
 	conf := func(totem, quorumd, node string) *config.Config {
-		doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1"><totem `+totem+`/><quorumd label="q" `+quorumd+`/>
-			<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/>`+node+`</clusternodes></cluster>`))
+		doc, err := config.Parse("c",
+			[]byte(`<cluster name="c" config_version="1"><totem `+totem+`/><quorumd label="q" `+quorumd+`/>
+			<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/>`+node+
+				`</clusternodes></cluster>`))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,11 +15,14 @@ func BenchmarkMonth(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	twoNode := strings.NewReplacer(`<quorumd label="QDISK"/>`, "", `expected_votes="3"`, `two_node="1" expected_votes="1"`)
-	for _, c := range []struct{ name, text string }{{"two_node", twoNode.Replace(string(text))}, {"disk", string(text)}} {
+	twoNode := strings.NewReplacer(`<quorumd label="QDISK"/>`, "", `expected_votes="3"`,
+		`two_node="1" expected_votes="1"`)
+	for _, c := range []struct{ name, text string }{{"two_node", twoNode.Replace(string(text))},
+		{"disk", string(text)}} {
 		b.Run(c.name, func(b *testing.B) {
-			cfg := Config{Conf: decode(b, c.text), Rules: resource.Builtin(), Faults: 720 * time.Hour, Every: 4 * time.Hour,
-				Calm: true, Together: true, Fencing: true, Events: 10}
+			cfg := Config{Conf: decode(b, c.text), Rules: resource.Builtin(), Faults: 720 * time.Hour,
+				Every: 4 * time.Hour,
+				Calm:  true, Together: true, Fencing: true, Events: 10}
 			hours := 0.0
 			for b.Loop() {
 				hours += Run(cfg).Length.Hours()

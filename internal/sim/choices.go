@@ -39,7 +39,8 @@ type choice struct {
 func (w *world) choice(r executor.Request) (c *choice, pro bool) {
 	var s subject
 	switch r.Kind {
-	case executor.Disable, executor.Enable, executor.Relocate, executor.Restart: // the last two enable a stopped service
+	case executor.Disable, executor.Enable, executor.Relocate, executor.Restart:
+		// the last two enable a stopped service
 		s = subject{kind: executor.Disable, service: r.Service}
 	case executor.Freeze, executor.Unfreeze:
 		s = subject{kind: executor.Freeze, service: r.Service}
@@ -124,8 +125,10 @@ func (c *choice) forgotten(st executor.Status) string {
 // blackout lets a person decide something, and then takes the power from all nodes.
 // They come back in any order, and some have missed the decision.
 func (w *world) blackout(h *host, s *service) {
-	kinds := []executor.Kind{executor.Disable, executor.Disable, executor.Enable, executor.Freeze, executor.Unfreeze, executor.NodeStandby, executor.NodeActive}
-	if r := (executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name, Target: w.anyHost().id}); !w.failed(s) {
+	kinds := []executor.Kind{executor.Disable, executor.Disable, executor.Enable, executor.Freeze, executor.Unfreeze,
+		executor.NodeStandby, executor.NodeActive}
+	if r := (executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name,
+		Target: w.anyHost().id}); !w.failed(s) {
 		w.ask(h, r)
 	}
 	if w.chance(30) {

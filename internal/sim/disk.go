@@ -66,7 +66,8 @@ func diskAssumptions(c *config.Config) []string {
 		return nil
 	}
 	q := c.Quorumd
-	what := fmt.Sprintf("the quorum disk: the code of qdiskd on every node, with %d votes, interval %v, tko %d; the disk is simulated", q.Votes, q.Interval, q.TKO)
+	what := fmt.Sprintf("the quorum disk: the code of qdiskd on every node, with %d votes, interval %v, tko %d; "+
+		"the disk is simulated", q.Votes, q.Interval, q.TKO)
 	if n := len(q.Heuristics); n > 0 {
 		what += fmt.Sprintf(", and so are %d heuristics: they take up to 0.3 s and fail or hang at random", n)
 	}
@@ -81,13 +82,15 @@ func (w *world) addDisk(setups []quorumdisk.Setup) {
 	q := w.cfg.Conf.Quorumd
 	silent := q.Interval * time.Duration(q.TKO)
 	rng := rand.New(rand.NewPCG(w.cfg.Seed, 0x6469736b))
-	w.disk = &disksim.Cluster{Sim: w.sim, Disk: disksim.NewDisk(w.sim, rng), Rand: rng, Span: diskSpan * silent, Slowest: silent * diskSlow / 2,
+	w.disk = &disksim.Cluster{Sim: w.sim, Disk: disksim.NewDisk(w.sim, rng), Rand: rng, Span: diskSpan * silent,
+		Slowest: silent * diskSlow / 2,
 		Trace:   func(format string, args ...any) { w.line(0, true, executor.LevelInfo, format, args...) },
 		Violate: func(format string, args ...any) { w.violation("quorum disk", format, args...) },
 		Mended:  func() bool { return w.calm }}
 	for i, n := range w.cfg.Conf.Nodes {
 		s := setups[i]
-		w.disk.Add(cluster.NodeID(n.ID), n.Name, cmp.Or(s.Name, s.Device, s.Label), s, diskHost{w.host(cluster.NodeID(n.ID))})
+		w.disk.Add(cluster.NodeID(n.ID), n.Name, cmp.Or(s.Name, s.Device, s.Label), s,
+			diskHost{w.host(cluster.NodeID(n.ID))})
 	}
 }
 

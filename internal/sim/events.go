@@ -64,7 +64,9 @@ func (h *host) report(verb fencing.Verb) {
 		if d == nil || now < d.deafUntil {
 			continue
 		}
-		d.After(max(d.lateUntil-now, 0)+w.upTo(20*time.Millisecond), func() { d.Vote(fencing.Vote{Verb: verb, Node: h.id, Voter: "z/VM"}) })
+		d.After(max(d.lateUntil-now, 0)+w.upTo(20*time.Millisecond), func() {
+			d.Vote(fencing.Vote{Verb: verb, Node: h.id, Voter: "z/VM"})
+		})
 	}
 }
 

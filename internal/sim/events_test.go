@@ -24,7 +24,10 @@ func TestEvents(t *testing.T) {
 		if seed%100 == 99 {
 			conf = withQuorumDisk
 		}
-		return Run(Config{Conf: conf, Rules: rules, Seed: seed, Fencing: true, Events: 60, Faults: 20 * time.Second, Every: 5 * time.Second, Trace: trace, Together: together(seed)})
+		return Run(Config{
+			Conf: conf, Rules: rules, Seed: seed, Fencing: true, Events: 60, Faults: 20 * time.Second,
+			Every: 5 * time.Second, Trace: trace, Together: together(seed),
+		})
 	}
 	_, counts := play(t, 1000, 60, run)
 	want := []string{"early attempts", "takeovers", "dismissals"}
@@ -41,14 +44,18 @@ func TestEvents(t *testing.T) {
 // TestEvents_DiskMaster: two nodes with a quorum disk need not wait for the token, whichever is logged off.
 func TestEvents_DiskMaster(t *testing.T) {
 	t.Parallel()
-	cfg := Config{Conf: guests(t, 2, `<cman expected_votes="3"/><quorumd label="q"/>`), Rules: resource.Builtin(), Fencing: true, Events: 1}
+	cfg := Config{
+		Conf: guests(t, 2, `<cman expected_votes="3"/><quorumd label="q"/>`), Rules: resource.Builtin(),
+		Fencing: true, Events: 1,
+	}
 	for i := range 2 {
 		w, _ := playPlot(cfg, []act{
 			{do: func(w *world) { w.hosts[0].boot(); w.hosts[1].boot() }},
 			{do: func(w *world) { w.hosts[i].losesPower() }},
 		})
 		lost, kept := w.res.Services[i], w.res.Services[1-i]
-		if len(w.res.wrong()) > 0 || w.res.Counts["takeovers"] != 1 || lost.Longest >= cfg.Conf.Totem.Token/2 || kept.Outages > 0 {
+		if len(w.res.wrong()) > 0 || w.res.Counts["takeovers"] != 1 || lost.Longest >= cfg.Conf.Totem.Token/2 ||
+			kept.Outages > 0 {
 			t.Errorf("node %d is logged off: %v, %v, %+v", i+1, w.res.wrong(), w.res.Counts, w.res.Services)
 		}
 	}
@@ -72,7 +79,11 @@ func playFenced(t *testing.T, base Config, want ...string) {
 	for _, text := range confs() {
 		all = append(all, decode(t, withFences(strings.Replace(text, " CENTRAL", "", 1), 0)))
 	}
-	base.Rules, base.Fencing, base.Events, base.Faults, base.Every = resource.Builtin(), true, 25, time.Minute, 6*time.Second
+	base.Rules = resource.Builtin()
+	base.Fencing = true
+	base.Events = 25
+	base.Faults = time.Minute
+	base.Every = 6 * time.Second
 	_, counts := play(t, 300, 30, func(seed uint64, trace bool) *Result {
 		cfg := base
 		cfg.Conf, cfg.Seed, cfg.Trace, cfg.Together = all[seed%uint64(len(all))], seed, trace, together(seed)

@@ -442,7 +442,8 @@ func (w *world) person(h *host, s *service) {
 		w.maintain(h)
 		return
 	}
-	kinds := []executor.Kind{executor.Relocate, executor.Restart, executor.Disable, executor.Enable, executor.UserStop, executor.Freeze, executor.Unfreeze, executor.Lock, executor.Unlock, executor.Migrate, executor.Convalesce}
+	kinds := []executor.Kind{executor.Relocate, executor.Restart, executor.Disable, executor.Enable, executor.UserStop,
+		executor.Freeze, executor.Unfreeze, executor.Lock, executor.Unlock, executor.Migrate, executor.Convalesce}
 	r := executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Service: s.name}
 	if w.chance(50) {
 		r.Target = w.anyHost().id
@@ -459,7 +460,8 @@ func (w *world) person(h *host, s *service) {
 
 // maintain: somebody puts a node on standby, or disarms the cluster.
 func (w *world) maintain(h *host) {
-	kinds := []executor.Kind{executor.NodeStandby, executor.NodeStandby, executor.NodeActive, executor.Disarm, executor.Arm}
+	kinds := []executor.Kind{executor.NodeStandby, executor.NodeStandby, executor.NodeActive,
+		executor.Disarm, executor.Arm}
 	r := executor.Request{Kind: kinds[w.rng.IntN(len(kinds))], Target: w.anyHost().id}
 	if r.Kind == executor.Disarm {
 		r.Until = w.now().Add(w.lasts(time.Duration(1+w.rng.IntN(300)) * time.Second)).Unix()
@@ -509,9 +511,10 @@ func (w *world) byHand(s *service) {
 			}
 			p.Step(executor.Check{Service: s.name})
 			// Checks of what is well are left out, but this may have been broken off.
-			if h.parts[s.name+"/"+s.parts[0]] == down && slices.ContainsFunc(p.Core().Status().Services, func(x executor.ServiceStatus) bool {
-				return x.Name == s.name && x.State == executor.Started && x.Owner == h.id
-			}) {
+			if h.parts[s.name+"/"+s.parts[0]] == down &&
+				slices.ContainsFunc(p.Core().Status().Services, func(x executor.ServiceStatus) bool {
+					return x.Name == s.name && x.State == executor.Started && x.Owner == h.id
+				}) {
 				w.sim.After(missedAgain, check)
 			}
 		})
@@ -530,7 +533,8 @@ func (w *world) failed(s *service) bool {
 			continue
 		}
 		for _, x := range h.proc.Core().Status().Services {
-			if x.Name == s.name && (x.State == executor.Failed || x.State == executor.Error || x.State == executor.Stopping) {
+			if x.Name == s.name &&
+				(x.State == executor.Failed || x.State == executor.Error || x.State == executor.Stopping) {
 				return true
 			}
 		}
@@ -607,7 +611,8 @@ func (w *world) repair() {
 					if x.Flags&executor.Partial != 0 {
 						w.ask(h, executor.Request{Kind: executor.Convalesce, Service: x.Name})
 					}
-					if s := w.service(x.Name); s != nil && s.autostart && (x.State == executor.Disabled || i > 0 && w.leftStopped(s, x)) {
+					if s := w.service(x.Name); s != nil && s.autostart &&
+						(x.State == executor.Disabled || i > 0 && w.leftStopped(s, x)) {
 						w.ask(h, executor.Request{Kind: executor.Enable, Service: x.Name, Best: true})
 					}
 				}

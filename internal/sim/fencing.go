@@ -140,22 +140,31 @@ func Assumptions(c *config.Config) (out []string) {
 		}
 	}
 	if len(real) > 0 {
-		out = append(out, fmt.Sprintf("%s: fenced by the code of the z/VM agents, at simulated systems %s", strings.Join(real, ", "), strings.Join(systems, ", ")))
+		out = append(out,
+			fmt.Sprintf("%s: fenced by the code of the z/VM agents, at simulated systems %s",
+				strings.Join(real, ", "), strings.Join(systems, ", ")))
 	}
 	if len(layout.watched) > 0 {
-		out = append(out, "z/VM reports logoffs and panics, sometimes late or wrongly; heirs take services over before the token timeout")
+		out = append(out, "z/VM reports logoffs and panics, sometimes late or wrongly; "+
+			"heirs take services over before the token timeout")
 	}
 	if len(assumed) > 0 {
-		out = append(out, fmt.Sprintf("assumed of %s: switches its node off within 8 s, and fails for a while at random", strings.Join(assumed, ", ")))
+		out = append(out,
+			fmt.Sprintf("assumed of %s: switches its node off within 8 s, and fails for a while at random",
+				strings.Join(assumed, ", ")))
 	}
 	if len(none) > 0 {
-		out = append(out, fmt.Sprintf("%s: no fence method; services of it wait until it comes back", strings.Join(none, ", ")))
+		out = append(out,
+			fmt.Sprintf("%s: no fence method; services of it wait until it comes back", strings.Join(none, ", ")))
 	}
 	return append(append(out, diskAssumptions(c)...), "long times in which nothing changes are skipped")
 }
 
 func newFences(w *world) *fences {
-	f := &fences{w: w, lives: map[cluster.Member]int{}, newest: map[cluster.NodeID]uint32{}, member: map[cluster.NodeID]time.Duration{}, relied: map[cluster.Member]bool{}, left: map[cluster.Member]bool{}}
+	f := &fences{
+		w: w, lives: map[cluster.Member]int{}, newest: map[cluster.NodeID]uint32{},
+		member: map[cluster.NodeID]time.Duration{}, relied: map[cluster.Member]bool{}, left: map[cluster.Member]bool{},
+	}
 	f.decisions = map[cluster.NodeID]fencing.Decision{}
 	layout, _ := layoutZVM(w.cfg.Conf, w.story != nil) // Assumptions tells of an error
 	if len(layout.guests) == 0 {
@@ -165,7 +174,10 @@ func newFences(w *world) *fences {
 		h.guest = layout.guests[int(h.id)]
 		h.watched = w.cfg.Events > 0 && slices.Contains(layout.watched, int(h.id))
 	}
-	delays := zvmsim.Delays{Logoff: time.Second, LogoffSpread: 3 * time.Second, Logon: time.Second, Answer: 5 * time.Millisecond, AnswerSpread: 50 * time.Millisecond}
+	delays := zvmsim.Delays{
+		Logoff: time.Second, LogoffSpread: 3 * time.Second, Logon: time.Second, Answer: 5 * time.Millisecond,
+		AnswerSpread: 50 * time.Millisecond,
+	}
 	if w.story != nil {
 		delays = w.story.delays()
 	}
@@ -209,7 +221,8 @@ func (f *fences) down(h *host, why string) {
 			o = w.hosts[1]
 		}
 		calm := func(t time.Duration) bool { return t == 0 || w.elapsed()-t > time.Minute }
-		if o.shot && !o.power && calm(f.lastBad) && calm(h.thawedAt) && calm(o.thawedAt) && calm(h.frozenFrom) && calm(o.frozenFrom) &&
+		if o.shot && !o.power && calm(f.lastBad) && calm(h.thawedAt) && calm(o.thawedAt) && calm(h.frozenFrom) &&
+			calm(o.frozenFrom) &&
 			calm(h.engineFrom) && calm(o.engineFrom) {
 			w.violation("fence race", "%s and %s shot each other", w.hosts[0].name, w.hosts[1].name)
 		}
@@ -340,7 +353,8 @@ func (d *fdaemon) Question(a method.Start, ended func(method.Ended)) (kill func(
 	w := d.h.w
 	w.count("proofs")
 	if input(a.Agent, string(a.Stdin)).Action != agent.Status || len(d.Core().Info().Victims) > 0 {
-		w.violation("harmless proof", "the proof of %s by %s is no question, or is in the way of fencing", a.Victim, d.h.name)
+		w.violation("harmless proof", "the proof of %s by %s is no question, or is in the way of fencing",
+			a.Victim, d.h.name)
 	}
 	return d.h.program(a, ended)
 }
@@ -460,7 +474,8 @@ func (d *fdaemon) begin(a fencing.Fence) {
 	w.count("attempts")
 	w.fences.began = w.sim.Now()
 	if at.victim.power && !at.victim.met {
-		w.violation("fencing who is late", "%s fences %s, which was never a member: its cluster is only started late", h.name, at.victim.name)
+		w.violation("fencing who is late", "%s fences %s, which was never a member: its cluster is only started late",
+			h.name, at.victim.name)
 	}
 	d.judge(at)
 }
@@ -526,7 +541,8 @@ func (d *fdaemon) judge(at *attempt) {
 				continue
 			}
 			if theirs, _ := o.d.ring(); theirs == mine {
-				w.violation("fencing at a time", "%s and %s fence %s at the same time", h.name, o.d.h.name, at.victim.name)
+				w.violation("fencing at a time", "%s and %s fence %s at the same time",
+					h.name, o.d.h.name, at.victim.name)
 			}
 		}
 		for _, x := range w.hosts {
@@ -534,11 +550,13 @@ func (d *fdaemon) judge(at *attempt) {
 			if o == d || !o.runs() {
 				continue
 			}
-			if theirs, _ := o.ring(); theirs != mine || mine != before || !slices.Contains(o.Core().Info().Members, x.id) || !o.Core().Info().Current {
+			if theirs, _ := o.ring(); theirs != mine || mine != before ||
+				!slices.Contains(o.Core().Info().Members, x.id) || !o.Core().Info().Current {
 				continue
 			}
 			if k := o.known[h.id]; k.Ring != 0 && k.State == fencing.StateVictim && k.Instance == d.Self().Instance {
-				w.violation("fencing by a victim", "%s fences %s, but is a victim itself, as %s knows", h.name, at.victim.name, x.name)
+				w.violation("fencing by a victim", "%s fences %s, but is a victim itself, as %s knows",
+					h.name, at.victim.name, x.name)
 			}
 		}
 	})
@@ -625,7 +643,9 @@ func (d *fdaemon) Changed() {
 		clear(d.stopped)
 	}
 	nodes := d.Core().Nodes()
-	self := slices.ContainsFunc(nodes, func(n fencing.NodeView) bool { return n.ID == h.id && n.State == fencing.StateMember })
+	self := slices.ContainsFunc(nodes, func(n fencing.NodeView) bool {
+		return n.ID == h.id && n.State == fencing.StateMember
+	})
 	for _, n := range nodes {
 		if o := w.host(n.ID); n.Ring != 0 && o != nil { // else it does not say anything at the moment
 			d.hold(n, o, self)
@@ -668,7 +688,8 @@ func (d *fdaemon) hold(n fencing.NodeView, o *host, self bool) {
 		back := f.newest[n.ID] != old.Instance || !f.relied[was]
 		for _, i := range d.Core().Info().Nodes {
 			if i.ID == n.ID && (i.LastHow != fencing.HowMember || !back) {
-				w.violation("forgotten", "fenced of %s forgets %s: it was %s, is %s, last how %s, back %v", d.h.name, o.name, old.State, n.State, i.LastHow, back)
+				w.violation("forgotten", "fenced of %s forgets %s: it was %s, is %s, last how %s, back %v",
+					d.h.name, o.name, old.State, n.State, i.LastHow, back)
 			}
 		}
 	}
@@ -685,7 +706,8 @@ func (d *fdaemon) tell() {
 			return // it ended by what it heard
 		}
 		if !d.h.proc.Heard(n) && (n.State == fencing.StateOff || n.State == fencing.StateLeft) {
-			d.h.w.line(d.h.id, true, executor.LevelInfo, "rgmanager hears that %s is %s as of ring %d", n.Name, n.State, n.Ring)
+			d.h.w.line(d.h.id, true, executor.LevelInfo, "rgmanager hears that %s is %s as of ring %d",
+				n.Name, n.State, n.Ring)
 		}
 		d.h.proc.Fenced(n)
 	}

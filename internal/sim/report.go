@@ -97,11 +97,14 @@ func (r *Report) Text(w io.Writer) error {
 	}
 	fmt.Fprintf(b, "%-24s %13s %8s %15s %7s\n", "Service", "Availability", "Outages", "Longest (seed)", "Moves")
 	for _, s := range r.Services {
-		longest := fmt.Sprintf("%v (%d)", time.Duration(s.Longest*float64(time.Second)).Round(100*time.Millisecond), s.LongestSeed)
+		longest := fmt.Sprintf("%v (%d)", time.Duration(s.Longest*float64(time.Second)).Round(100*time.Millisecond),
+			s.LongestSeed)
 		fmt.Fprintf(b, "%-24s %11.4f %% %8d %15s %7d\n", s.Name, 100*s.Availability, s.Outages, longest, s.Moves)
 	}
 	if d := r.Disk; d != nil {
-		fmt.Fprintf(b, "\nQuorum disk: %d of the faults, masters elected %d times, notices of eviction written %d times\n", d.Faults, d.Masters, d.Evictions)
+		fmt.Fprintf(b,
+			"\nQuorum disk: %d of the faults, masters elected %d times, notices of eviction written %d times\n",
+			d.Faults, d.Masters, d.Evictions)
 	}
 	for _, f := range r.Failures {
 		fmt.Fprintf(b, "\nThe simulation itself failed with seed %d, %s\n", f.Seed, f.Text)
@@ -167,15 +170,19 @@ func (x *Result) SVG(w io.Writer, names map[cluster.NodeID]string) error {
 	ids := slices.Sorted(maps.Keys(names))
 	height := top + lane*len(ids) + 40
 	at := func(d time.Duration) float64 { return left + width*d.Seconds()/max(x.Length, time.Second).Seconds() }
-	fmt.Fprintf(b, "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%d\" font-family=\"sans-serif\" font-size=\"11\">\n", left+width+20, height)
-	fmt.Fprintf(b, "<rect width=\"100%%\" height=\"100%%\" fill=\"#ffffff\"/>\n<text x=\"10\" y=\"20\" font-size=\"15\">seed %d, %v, %d faults</text>\n", x.Seed, x.Length, x.Faults)
+	fmt.Fprintf(b, "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%d\" font-family=\"sans-serif\" "+
+		"font-size=\"11\">\n", left+width+20, height)
+	fmt.Fprintf(b, "<rect width=\"100%%\" height=\"100%%\" fill=\"#ffffff\"/>\n"+
+		"<text x=\"10\" y=\"20\" font-size=\"15\">seed %d, %v, %d faults</text>\n", x.Seed, x.Length, x.Faults)
 	for i, s := range services {
 		dx, dy := left+i%legend*150, 28+i/legend*legendRow
-		fmt.Fprintf(b, "<rect x=\"%d\" y=\"%d\" width=\"10\" height=\"10\" fill=\"%s\"/><text x=\"%d\" y=\"%d\">%s</text>\n", dx, dy, color(i), dx+14, dy+9, html.EscapeString(s))
+		fmt.Fprintf(b, "<rect x=\"%d\" y=\"%d\" width=\"10\" height=\"10\" fill=\"%s\"/>"+
+			"<text x=\"%d\" y=\"%d\">%s</text>\n", dx, dy, color(i), dx+14, dy+9, html.EscapeString(s))
 	}
 	for i, id := range ids {
 		y := top + i*lane
-		fmt.Fprintf(b, "<rect x=\"%d\" y=\"%d\" width=\"%d\" height=\"%d\" fill=\"#f2f4f7\"/>\n<text x=\"10\" y=\"%d\" font-size=\"13\">%s</text>\n",
+		fmt.Fprintf(b, "<rect x=\"%d\" y=\"%d\" width=\"%d\" height=\"%d\" fill=\"#f2f4f7\"/>\n"+
+			"<text x=\"10\" y=\"%d\" font-size=\"13\">%s</text>\n",
 			left, y, width, lane-6, y+lane/2, html.EscapeString(names[id]))
 	}
 	draw := func(background bool) {
@@ -192,8 +199,10 @@ func (x *Result) SVG(w io.Writer, names map[cluster.NodeID]string) error {
 			case s.What == "frozen":
 				fill = "#9fc5f8"
 			}
-			fmt.Fprintf(b, "<rect x=\"%.1f\" y=\"%d\" width=\"%.1f\" height=\"%d\" fill=\"%s\"><title>%s on %s, %v to %v</title></rect>\n",
-				at(s.From), y, max(at(s.To)-at(s.From), 0.5), h, fill, html.EscapeString(s.What), html.EscapeString(names[s.Node]),
+			fmt.Fprintf(b, "<rect x=\"%.1f\" y=\"%d\" width=\"%.1f\" height=\"%d\" fill=\"%s\">"+
+				"<title>%s on %s, %v to %v</title></rect>\n",
+				at(s.From), y, max(at(s.To)-at(s.From), 0.5), h, fill, html.EscapeString(s.What),
+				html.EscapeString(names[s.Node]),
 				s.From.Round(time.Millisecond), s.To.Round(time.Millisecond))
 		}
 	}
@@ -211,11 +220,13 @@ func (x *Result) SVG(w io.Writer, names map[cluster.NodeID]string) error {
 		if strings.HasPrefix(l.Text, "VIOLATION") {
 			fill = "#ff00ff"
 		}
-		fmt.Fprintf(b, "<circle cx=\"%.1f\" cy=\"%d\" r=\"3\" fill=\"%s\"><title>%v %s</title></circle>\n", at(l.At), y, fill, l.At.Round(time.Millisecond), html.EscapeString(l.Text))
+		fmt.Fprintf(b, "<circle cx=\"%.1f\" cy=\"%d\" r=\"3\" fill=\"%s\"><title>%v %s</title></circle>\n",
+			at(l.At), y, fill, l.At.Round(time.Millisecond), html.EscapeString(l.Text))
 	}
 	for i := range 11 {
 		d := x.Length * time.Duration(i) / 10
-		fmt.Fprintf(b, "<text x=\"%.1f\" y=\"%d\" text-anchor=\"middle\" fill=\"#555\">%v</text>\n", at(d), height-16, d.Round(time.Second))
+		fmt.Fprintf(b, "<text x=\"%.1f\" y=\"%d\" text-anchor=\"middle\" fill=\"#555\">%v</text>\n",
+			at(d), height-16, d.Round(time.Second))
 	}
 	fmt.Fprintln(b, "</svg>")
 	return b.Flush()

@@ -150,7 +150,8 @@ func (w *world) checkStart(p *proc, s *service) {
 				w.violation("two nodes", "%s is started on %s while %s of it runs on %s", s.name, h.name, part, o.name)
 			}
 		}
-		w.violation("before fencing", "%s is started on %s while it is not known that %s does not run it", s.name, h.name, o.name)
+		w.violation("before fencing", "%s is started on %s while it is not known that %s does not run it",
+			s.name, h.name, o.name)
 	}
 	w.checkDisabled(h, s)
 	if !p.quorate {
@@ -165,8 +166,10 @@ func (w *world) checkStart(p *proc, s *service) {
 	short := h.thawedAt != 0 && w.elapsed()-h.thawedAt < staleLag && h.thawedAt-h.frozenFrom <= w.pause()
 	if mine, ok := w.ringOf(h); ok && !w.cfg.Conf.Cman.TwoNode && !short {
 		for _, o := range w.hosts {
-			if r, ok := w.ringOf(o); ok && o != h && r.quorate && r.seq > mine.seq && w.sim.Now()-r.since > staleLag && !slices.Contains(r.members, h.id) {
-				w.violation("stale node", "%s starts something of %s after it was cut off from the cluster", h.name, s.name)
+			if r, ok := w.ringOf(o); ok && o != h && r.quorate && r.seq > mine.seq && w.sim.Now()-r.since > staleLag &&
+				!slices.Contains(r.members, h.id) {
+				w.violation("stale node", "%s starts something of %s after it was cut off from the cluster",
+					h.name, s.name)
 			}
 		}
 	}
@@ -190,7 +193,8 @@ func (w *world) judge() {
 		default:
 			x := h.proc.Core().Status()
 			for i := range x.Services {
-				if i >= len(st.Services) || x.Services[i].State != st.Services[i].State || x.Services[i].Owner != st.Services[i].Owner {
+				if i >= len(st.Services) || x.Services[i].State != st.Services[i].State ||
+					x.Services[i].Owner != st.Services[i].Owner {
 					w.violation("one state", "%s and %s differ about %s", h.name, w.hosts[0].name, x.Services[i].Name)
 				}
 			}

@@ -205,7 +205,10 @@ func (w *world) tell(play func(*world)) (r *Result) {
 // build makes the cluster of the configuration, with all nodes off.
 func (w *world) build() {
 	c := w.cfg.Conf
-	sc := clustersim.Config{TwoNode: c.Cman.TwoNode && len(c.Nodes) == 2, Seed: w.cfg.Seed, Token: c.Totem.Token, Consensus: c.Totem.Consensus}
+	sc := clustersim.Config{
+		TwoNode: c.Cman.TwoNode && len(c.Nodes) == 2, Seed: w.cfg.Seed, Token: c.Totem.Token,
+		Consensus: c.Totem.Consensus,
+	}
 	if w.story != nil {
 		sc.Token, sc.Consensus, sc.LinkUp = w.story.token, 0, w.story.token/2
 	}
@@ -237,7 +240,8 @@ func (w *world) play() {
 	w.build()
 	if w.disk != nil {
 		w.cfg.Settle += diskSettle * w.cfg.Conf.Quorumd.MasterRecovery()
-		w.cfg.Settle += 2 * w.disk.Members[0].Setup.Watchdog // an engine may hang that long, and then the watchdog expires
+		// an engine may hang that long, and then the watchdog expires
+		w.cfg.Settle += 2 * w.disk.Members[0].Setup.Watchdog
 	}
 	for _, h := range w.hosts {
 		w.sim.After(w.upTo(3*time.Second), func() { h.boot() })

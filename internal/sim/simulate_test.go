@@ -36,7 +36,9 @@ func TestMain(m *testing.M) {
 
 // play runs the seeds of a test on all processors, and sums them up; or it tells the
 // one of -seed. There are few of them, or many with -long.
-func play(t *testing.T, many, few uint64, run func(seed uint64, trace bool) *Result) (sum Report, counts map[string]int) {
+func play(
+	t *testing.T, many, few uint64, run func(seed uint64, trace bool) *Result,
+) (sum Report, counts map[string]int) {
 	counts = map[string]int{}
 	if *oneSeed >= 0 {
 		r := run(uint64(*oneSeed), true)
@@ -65,7 +67,8 @@ func play(t *testing.T, many, few uint64, run func(seed uint64, trace bool) *Res
 				r := run(seed, false)
 				if wrong := r.wrong(); len(wrong) > 0 {
 					bad.Add(1)
-					t.Errorf("seed %d (go test ./internal/sim -run %s$ -seed %d):\n%s", seed, t.Name(), seed, strings.Join(wrong, "\n"))
+					t.Errorf("seed %d (go test ./internal/sim -run %s$ -seed %d):\n%s",
+						seed, t.Name(), seed, strings.Join(wrong, "\n"))
 				}
 				mu.Lock()
 				sum.Add(r)
@@ -126,8 +129,10 @@ func scenes(t testing.TB) []scene {
 		s := scene{conf: read(first)}
 		// The second version changes a script in a service, the third the
 		// service itself.
-		v2 := strings.Replace(strings.Replace(text, `config_version="1"`, `config_version="2"`, 1), ` VARIABLE="1"`, ` service_name="x"`, 1)
-		v3 := strings.Replace(strings.Replace(v2, `config_version="2"`, `config_version="3"`, 1), `<service name="web"`, `<service name="web" nfslock="1"`, 1)
+		v2 := strings.Replace(strings.Replace(text, `config_version="1"`, `config_version="2"`, 1), ` VARIABLE="1"`,
+			` service_name="x"`, 1)
+		v3 := strings.Replace(strings.Replace(v2, `config_version="2"`, `config_version="3"`, 1),
+			`<service name="web"`, `<service name="web" nfslock="1"`, 1)
 		s.updates = append(s.updates, read(v2), read(v3))
 		out = append(out, s)
 	}
@@ -140,7 +145,10 @@ func together(seed uint64) bool { return seed%5 >= 3 }
 
 func runSeed(all []scene, rules resource.Rules, seed uint64, trace bool) *Result {
 	s := all[seed%uint64(len(all))]
-	return Run(Config{Conf: s.conf, Updates: s.updates, Rules: rules, Seed: seed, Faults: 50 * time.Second, Every: 4 * time.Second, Trace: trace, Together: together(seed)})
+	return Run(Config{
+		Conf: s.conf, Updates: s.updates, Rules: rules, Seed: seed, Faults: 50 * time.Second, Every: 4 * time.Second,
+		Trace: trace, Together: together(seed),
+	})
 }
 
 // TestSeeds runs random faults against whole clusters. A failure names its
@@ -187,9 +195,11 @@ func withFences(text string, kind uint64) string {
 			device = `<device name="other" port="1"/>`
 		}
 		node := `<clusternode name="` + name + `" nodeid="` + string(rune('1'+i)) + `"`
-		text = strings.Replace(text, node+"/>", node+`><fence><method name="1">`+device+`</method></fence></clusternode>`, 1)
+		text = strings.Replace(text, node+"/>",
+			node+`><fence><method name="1">`+device+`</method></fence></clusternode>`, 1)
 	}
-	return strings.Replace(text, "<rm", `<fencedevices><fencedevice name="zvm" agent="fence_zvmip" ipaddr="ZVM1,ZVM2" login="U" passwd="P" agent_limit="90"/>
+	return strings.Replace(text, "<rm",
+		`<fencedevices><fencedevice name="zvm" agent="fence_zvmip" ipaddr="ZVM1,ZVM2" login="U" passwd="P" agent_limit="90"/>
 <fencedevice name="zvm2" agent="fence_zvm" ipaddr="ZVM3"/><fencedevice name="other" agent="fence_ipmilan" agent_limit="60"/></fencedevices>
 <fence_daemon post_join_delay="3"/><rm`, 1)
 }
@@ -209,7 +219,8 @@ func TestSeeds_Together(t *testing.T) {
 		}
 		lines := runSeed(all, rules, seed, true).Lines
 		for i, l := range lines {
-			if i == 0 || !strings.HasSuffix(l.Text, "at the same time as others") || lines[i-1].At != l.At || lines[i-1].Node == l.Node {
+			if i == 0 || !strings.HasSuffix(l.Text, "at the same time as others") || lines[i-1].At != l.At ||
+				lines[i-1].Node == l.Node {
 				continue
 			}
 			paused++
@@ -251,7 +262,10 @@ func TestFencing(t *testing.T) {
 	rules := resource.Builtin()
 	run := func(seed uint64, trace bool) *Result {
 		conf := decode(t, withFences(strings.Replace(confs()[seed%3], " CENTRAL", "", 1), seed/3))
-		return Run(Config{Conf: conf, Rules: rules, Seed: seed, Fencing: true, Calm: seed%2 == 0, Faults: 3 * time.Minute, Every: 8 * time.Second, Trace: trace, Together: together(seed)})
+		return Run(Config{
+			Conf: conf, Rules: rules, Seed: seed, Fencing: true, Calm: seed%2 == 0, Faults: 3 * time.Minute,
+			Every: 8 * time.Second, Trace: trace, Together: together(seed),
+		})
 	}
 	// The domain went on without each of two nodes: a person has to come.
 	if wrong := run(1960, false).wrong(); len(wrong) > 0 {
@@ -267,12 +281,14 @@ func withDisk(text string, kind uint64) string {
 		// The disk's one vote decides: that of the master, or of heuristics.
 		disk := `<quorumd label="q"/><fence_daemon fence_race="qdisk"/>`
 		if kind%2 == 1 {
-			disk = `<quorumd device="/dev/q" votes="1" tko="4"><heuristic program="ping -c1 -w1 10.0.0.254" interval="2" tko="2"/></quorumd>`
+			disk = `<quorumd device="/dev/q" votes="1" tko="4">` +
+				`<heuristic program="ping -c1 -w1 10.0.0.254" interval="2" tko="2"/></quorumd>`
 		}
 		return strings.Replace(text, old, `<cman expected_votes="3" quorum_dev_poll="12000"/>`+disk, 1)
 	}
 	nodes := strings.Count(text, "<clusternode ")
-	disk := fmt.Sprintf(`<cman expected_votes="%d" quorum_dev_poll="12000"/><quorumd label="q" votes="%d" io_timeout="%d" stop_cman="%d" max_error_cycles="%d"/>`,
+	disk := fmt.Sprintf(`<cman expected_votes="%d" quorum_dev_poll="12000"/>`+
+		`<quorumd label="q" votes="%d" io_timeout="%d" stop_cman="%d" max_error_cycles="%d"/>`,
 		2*nodes-1, nodes-1, kind%2, kind/2%2, 3*(kind/4%2))
 	return strings.Replace(text, `<clusternodes>`, disk+`<clusternodes>`, 1)
 }
@@ -295,7 +311,10 @@ func TestDisk(t *testing.T) {
 		if _, why := diskSetups(conf); why != "" {
 			t.Fatal(why)
 		}
-		return Run(Config{Conf: conf, Rules: rules, Seed: seed, Fencing: true, Calm: seed%2 == 0, Faults: 4 * time.Minute, Every: 8 * time.Second, Trace: trace, Together: together(seed)})
+		return Run(Config{
+			Conf: conf, Rules: rules, Seed: seed, Fencing: true, Calm: seed%2 == 0, Faults: 4 * time.Minute,
+			Every: 8 * time.Second, Trace: trace, Together: together(seed),
+		})
 	})
 	if d := sum.Disk; d == nil || d.Faults == 0 || d.Masters == 0 || d.Evictions == 0 || d.Kills == 0 {
 		t.Errorf("the disk was not played: %+v", d)
@@ -308,7 +327,10 @@ func TestDisk_Lulls(t *testing.T) {
 	t.Parallel()
 	run := func(trace bool) *Result {
 		conf := decode(t, withDisk(withFences(confs()[0], 0), 0))
-		return Run(Config{Conf: conf, Rules: resource.Builtin(), Seed: 1, Fencing: true, Calm: true, Faults: 6 * time.Hour, Every: time.Hour, Trace: trace})
+		return Run(Config{
+			Conf: conf, Rules: resource.Builtin(), Seed: 1, Fencing: true, Calm: true, Faults: 6 * time.Hour,
+			Every: time.Hour, Trace: trace,
+		})
 	}
 	r, again := run(true), run(false)
 	if len(r.Violations) > 0 || r.Length < 6*time.Hour {
@@ -342,7 +364,8 @@ func TestDisk_Lulls(t *testing.T) {
 func TestRun_Panic(t *testing.T) {
 	t.Parallel()
 	r := Run(Config{Seed: 7, Trace: true})
-	if want := "0s into the story: runtime error: invalid memory address or nil pointer dereference"; r.Failure != want {
+	if want := "0s into the story: runtime error: " +
+		"invalid memory address or nil pointer dereference"; r.Failure != want {
 		t.Errorf("failed with %q, want %q", r.Failure, want)
 	}
 	if !slices.ContainsFunc(r.Lines, func(l Line) bool { return strings.Contains(l.Text, "simulate.(*world).play") }) {
@@ -354,7 +377,8 @@ func TestRun_Panic(t *testing.T) {
 	if err := report.Text(&text); err != nil {
 		t.Fatal(err)
 	}
-	if got := text.String(); !strings.Contains(got, "failed with seed 7, 0s into the story: runtime error") || strings.Contains(got, "Nothing happened") || report.Seeds != 0 {
+	if got := text.String(); !strings.Contains(got, "failed with seed 7, 0s into the story: runtime error") ||
+		strings.Contains(got, "Nothing happened") || report.Seeds != 0 {
 		t.Errorf("the report of no run but one that failed:\n%s", got)
 	}
 }
@@ -365,17 +389,20 @@ func TestDisk_LeftOut(t *testing.T) {
 	two := `<cluster name="c" config_version="1">%s<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes>
 <rm><service name="s"><script name="s" file="/s"/></service></rm></cluster>`
 	for _, tc := range []struct{ name, conf, want string }{
-		{"two_node", `<cman two_node="1" expected_votes="1"/><quorumd label="q"/>`, "two_node and a quorum disk exclude each other"},
+		{"two_node", `<cman two_node="1" expected_votes="1"/><quorumd label="q"/>`,
+			"two_node and a quorum disk exclude each other"},
 		{"no votes", `<quorumd label="q" votes="0"/>`, "it has no votes"},
 		{"no device", `<quorumd/>`, "quorumd has neither label nor device"},
 		{"a token that is too short", `<totem token="5000"/><quorumd label="q"/>`, "a token of 5000 ms is too short"},
-		{"a poll that is too short", `<cman quorum_dev_poll="2000"/><quorumd label="q"/>`, "set quorum_dev_poll to more"},
+		{"a poll that is too short", `<cman quorum_dev_poll="2000"/><quorumd label="q"/>`,
+			"set quorum_dev_poll to more"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			conf := decode(t, fmt.Sprintf(two, tc.conf))
 			text := strings.Join(Assumptions(conf), "\n")
-			if !strings.Contains(text, "the quorum disk and its votes are left out: ") || !strings.Contains(text, tc.want) {
+			if !strings.Contains(text, "the quorum disk and its votes are left out: ") ||
+				!strings.Contains(text, tc.want) {
 				t.Errorf("%q\nis said; %q is the reason", text, tc.want)
 			}
 			if r := Run(Config{Conf: conf, Rules: resource.Builtin(), Faults: time.Minute}); r.Disk != nil {
@@ -396,15 +423,18 @@ func TestRunsAgain(t *testing.T) {
 	for _, tc := range []struct{ name, attrs, rm string }{
 		{"more exclusive services than nodes", "", alone(1) + alone(2) + alone(3)},
 		{"the same, centrally", `central_processing="1"`, alone(1) + alone(2) + alone(3)},
-		{"a domain without nodes", "", `<failoverdomains><failoverdomain name="d" restricted="1"/></failoverdomains>` + script("s", `domain="d"`)},
+		{"a domain without nodes", "", `<failoverdomains><failoverdomain name="d" restricted="1"/></failoverdomains>` +
+			script("s", `domain="d"`)},
 		{"a dependency without its type", "", script("s", `depend="off"`) + script("off", `autostart="0"`)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			conf := decode(t, `<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><clusternodes><clusternode name="a" nodeid="1"/>
+			conf := decode(t,
+				`<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><clusternodes><clusternode name="a" nodeid="1"/>
 <clusternode name="b" nodeid="2"/></clusternodes><rm `+tc.attrs+`>`+tc.rm+`</rm></cluster>`)
 			for seed := range uint64(3) {
-				if r := Run(Config{Conf: conf, Rules: resource.Builtin(), Seed: seed, Faults: 10 * time.Minute, Every: time.Minute, Calm: true}); len(r.Violations) > 0 || r.Failure != "" {
+				if r := Run(Config{Conf: conf, Rules: resource.Builtin(), Seed: seed, Faults: 10 * time.Minute,
+					Every: time.Minute, Calm: true}); len(r.Violations) > 0 || r.Failure != "" {
 					t.Errorf("seed %d: %v %s", seed, r.Violations, r.Failure)
 				}
 			}
@@ -420,15 +450,18 @@ func TestRunsAgain(t *testing.T) {
 		runs    [2]string // on node 1 and 2
 		want    bool
 	}{
-		{"plain", false, [2]string{"strong", ""}, true}, {"plain", false, [2]string{"strong", "weak"}, false}, {"plain", true, [2]string{"strong", "weak"}, false},
-		{"plain", false, [2]string{"bound", "strong"}, true}, {"strong", false, [2]string{"plain", "weak"}, false}, {"strong", true, [2]string{"plain", "weak"}, true},
+		{"plain", false, [2]string{"strong", ""}, true}, {"plain", false, [2]string{"strong", "weak"}, false},
+		{"plain", true, [2]string{"strong", "weak"}, false},
+		{"plain", false, [2]string{"bound", "strong"}, true}, {"strong", false, [2]string{"plain", "weak"}, false},
+		{"strong", true, [2]string{"plain", "weak"}, true},
 		{"weak", true, [2]string{"plain", "strong"}, false}, {"weak", false, [2]string{"plain", ""}, true},
 		{"bound", false, [2]string{"", "plain"}, true}, {"bound", false, [2]string{"", "strong"}, false},
 	} {
 		w.cfg.Conf.RM.CentralProcessing = tc.central
 		st := &executor.Status{}
 		for i, name := range tc.runs {
-			st.Services = append(st.Services, executor.ServiceStatus{Name: name, State: executor.Started, Owner: cluster.NodeID(i + 1)})
+			st.Services = append(st.Services,
+				executor.ServiceStatus{Name: name, State: executor.Started, Owner: cluster.NodeID(i + 1)})
 		}
 		if got := w.room(st, w.service(tc.name)); got != tc.want {
 			t.Errorf("room for %s, central %v, beside %q: %v", tc.name, tc.central, tc.runs, got)

@@ -78,14 +78,16 @@ func (w *world) settle() {
 
 // well says that nothing is wrong and nothing under way.
 func (w *world) well() bool {
-	if w.parted || w.sim.Now() < max(w.fenceBad, w.faultEnd) || w.disk != nil && (w.disk.Faulty() || w.disk.Settled() != "") {
+	if w.parted || w.sim.Now() < max(w.fenceBad, w.faultEnd) ||
+		w.disk != nil && (w.disk.Faulty() || w.disk.Settled() != "") {
 		return false
 	}
 	return !slices.ContainsFunc(w.hosts, func(h *host) bool { return !h.well() })
 }
 
 func (h *host) well() bool {
-	if !h.power || !h.engine || h.w.sim.Frozen(h.id) || h.shooting || h.proc == nil || h.proc.runs > 0 || !h.proc.Core().Ready() || !h.proc.quorate {
+	if !h.power || !h.engine || h.w.sim.Frozen(h.id) || h.shooting || h.proc == nil || h.proc.runs > 0 ||
+		!h.proc.Core().Ready() || !h.proc.quorate {
 		return false
 	}
 	if h.w.fences != nil && h.outside() != "" {

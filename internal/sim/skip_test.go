@@ -25,7 +25,8 @@ func TestSkip(t *testing.T) {
 			w.ask(w.hosts[0], executor.Request{Kind: executor.UserStop, Service: "web"})
 		}, DefaultSettle, 2 * DefaultSettle, false},
 	} {
-		w := newWorld(Config{Conf: decode(t, withFences(confs()[1], 0)), Rules: resource.Builtin(), Fencing: true, Settle: DefaultSettle}, 0)
+		w := newWorld(Config{Conf: decode(t, withFences(confs()[1], 0)), Rules: resource.Builtin(), Fencing: true,
+			Settle: DefaultSettle}, 0)
 		w.build()
 		for _, h := range w.hosts {
 			h.boot()

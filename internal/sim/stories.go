@@ -44,7 +44,9 @@ type Story struct {
 // StoryOf returns the story of a seed.
 func StoryOf(seed uint64) Story {
 	r := rand.New(rand.NewPCG(seed, 0x7768617469660a))
-	s := Story{Seed: seed, Nodes: 2 + r.IntN(4), Race: fencing.Race(r.IntN(4)), Steps: 5 + r.IntN(20), Off: r.IntN(2) == 0}
+	s := Story{
+		Seed: seed, Nodes: 2 + r.IntN(4), Race: fencing.Race(r.IntN(4)), Steps: 5 + r.IntN(20), Off: r.IntN(2) == 0,
+	}
 	s.Together = seed%5 >= 3
 	if seed%4 == 0 {
 		s.Split, s.Nodes, s.Off, s.Race = true, 2, true, fencing.Race(1+r.IntN(3))
@@ -78,8 +80,12 @@ type story struct {
 
 // Tell runs a story. It does not panic: see Result.Failure.
 func (x Story) Tell(trace bool) *Result {
-	w := newWorld(Config{Rules: resource.Builtin(), Seed: x.Seed, Fencing: true, Together: x.Together, Trace: trace}, 1)
-	w.story = &story{Story: x, w: w, token: time.Second, late: map[cluster.NodeID]time.Duration{}, trouble: map[cluster.NodeID]int{}}
+	w := newWorld(Config{Rules: resource.Builtin(), Seed: x.Seed, Fencing: true, Together: x.Together, Trace: trace},
+		1)
+	w.story = &story{
+		Story: x, w: w, token: time.Second, late: map[cluster.NodeID]time.Duration{},
+		trouble: map[cluster.NodeID]int{},
+	}
 	return w.tell(func(w *world) { w.story.play() })
 }
 
@@ -123,7 +129,10 @@ func (s *story) boots(h *host) time.Duration {
 
 // delays are those of z/VM.
 func (s *story) delays() zvmsim.Delays {
-	d := zvmsim.Delays{Logoff: s.w.upTo(1500 * time.Millisecond), LogoffSpread: time.Second, Logon: 500 * time.Millisecond, Answer: time.Millisecond, AnswerSpread: 20 * time.Millisecond}
+	d := zvmsim.Delays{
+		Logoff: s.w.upTo(1500 * time.Millisecond), LogoffSpread: time.Second, Logon: 500 * time.Millisecond,
+		Answer: time.Millisecond, AnswerSpread: 20 * time.Millisecond,
+	}
 	if s.w.rng.IntN(8) == 0 && !s.Split {
 		d.LogoffSpread = 40 * time.Second // longer than the agent waits
 	}
@@ -164,7 +173,8 @@ func (s *story) clusterConf() string {
 	}
 	// The engine notices silence after token and consensus in one.
 	silence := (s.token + s.token/5).Milliseconds()
-	fmt.Fprintf(&b, "<cluster name=\"story\" config_version=\"1\">\n<totem token=\"%d\" consensus=\"%d\"/>\n%s\n", silence, silence, quorum)
+	fmt.Fprintf(&b, "<cluster name=\"story\" config_version=\"1\">\n<totem token=\"%d\" consensus=\"%d\"/>\n%s\n",
+		silence, silence, quorum)
 	members := "ZVM1"
 	if r.IntN(3) == 0 && !s.Split {
 		members = "ZVM1,ZVM2"
@@ -176,7 +186,8 @@ func (s *story) clusterConf() string {
 	if r.IntN(4) == 0 {
 		failDelay = r.IntN(4)
 	}
-	fmt.Fprintf(&b, "<fence_daemon post_join_delay=\"6\" post_fail_delay=\"%d\" fence_race=\"%s\"/>\n<clusternodes>\n", failDelay, s.Race)
+	fmt.Fprintf(&b, "<fence_daemon post_join_delay=\"6\" post_fail_delay=\"%d\" fence_race=\"%s\"/>\n<clusternodes>\n",
+		failDelay, s.Race)
 	backup := r.IntN(4) == 0 && !s.Split
 	for id := 1; id <= s.Nodes; id++ {
 		delay, old := "", ""
@@ -184,15 +195,20 @@ func (s *story) clusterConf() string {
 			delay = fmt.Sprintf(" delay=\"%d\"", r.IntN(5))
 		}
 		if backup {
-			old = fmt.Sprintf("<method name=\"old\"><device name=\"old\" port=\"CNODE%d\"%s verify=\"1\"/></method>", id, action)
+			old = fmt.Sprintf("<method name=\"old\"><device name=\"old\" port=\"CNODE%d\"%s verify=\"1\"/></method>",
+				id, action)
 		}
-		fmt.Fprintf(&b, "<clusternode name=\"CNODE%[1]d\" nodeid=\"%[1]d\"><fence%[2]s>%[3]s<method name=\"zvm\"><device name=\"all\" port=\"CNODE%[1]d\"%[4]s/></method></fence></clusternode>\n",
+		fmt.Fprintf(&b, "<clusternode name=\"CNODE%[1]d\" nodeid=\"%[1]d\"><fence%[2]s>%[3]s<method name=\"zvm\">"+
+			"<device name=\"all\" port=\"CNODE%[1]d\"%[4]s/></method></fence></clusternode>\n",
 			id, delay, old, action)
 	}
-	fmt.Fprintf(&b, "</clusternodes>\n<fencedevices><fencedevice name=\"all\" agent=\"fence_zvmip\" ipaddr=\"%[1]s\" agent_limit=\"60\"/>"+
-		"<fencedevice name=\"old\" agent=\"%[2]s\" ipaddr=\"%[1]s\" agent_limit=\"60\"/></fencedevices>\n", members, liar)
+	fmt.Fprintf(&b, "</clusternodes>\n"+
+		"<fencedevices><fencedevice name=\"all\" agent=\"fence_zvmip\" ipaddr=\"%[1]s\" agent_limit=\"60\"/>"+
+		"<fencedevice name=\"old\" agent=\"%[2]s\" ipaddr=\"%[1]s\" agent_limit=\"60\"/></fencedevices>\n",
+		members, liar)
 	if s.Services {
-		b.WriteString(`<rm><failoverdomains><failoverdomain name="d" ordered="1"><failoverdomainnode name="CNODE1" priority="1"/>` +
+		b.WriteString(`<rm><failoverdomains><failoverdomain name="d" ordered="1">` +
+			`<failoverdomainnode name="CNODE1" priority="1"/>` +
 			`<failoverdomainnode name="CNODE2" priority="2"/></failoverdomain></failoverdomains>` +
 			`<service name="web" domain="d"><ip address="10.0.0.1"/><script name="w" file="/w"/></service>` +
 			`<service name="db" recovery="relocate"><script name="d" file="/d"/></service></rm>`)
@@ -216,9 +232,12 @@ func (s *story) diskConf() string {
 	upgrade, master := 1+r.IntN(2), max(tko/2, up+1)
 	s.token = max(10, time.Duration(tko+upgrade+master+1)) * time.Second
 	return fmt.Sprintf("<cman expected_votes=\"%d\" quorum_dev_poll=\"%d\"/>\n", 2*s.Nodes-1, s.token.Milliseconds()) +
-		fmt.Sprintf("<quorumd label=\"story\" interval=\"1\" tko=\"%d\" tko_up=\"%d\" upgrade_wait=\"%d\" master_wait=\"%d\" votes=\"%d\" "+
-			"reboot=\"%d\" allow_kill=\"%d\" io_timeout=\"%d\" paranoid=\"%d\" stop_cman=\"%d\" max_error_cycles=\"%d\" master_wins=\"%d\"/>",
-			tko, up, upgrade, master, s.Nodes-1, flag(r.IntN(4) > 0), flag(r.IntN(4) > 0), flag(r.IntN(4) == 0), flag(r.IntN(8) == 0),
+		fmt.Sprintf("<quorumd label=\"story\" interval=\"1\" tko=\"%d\" tko_up=\"%d\" upgrade_wait=\"%d\" "+
+			"master_wait=\"%d\" votes=\"%d\" "+
+			"reboot=\"%d\" allow_kill=\"%d\" io_timeout=\"%d\" paranoid=\"%d\" stop_cman=\"%d\" "+
+			"max_error_cycles=\"%d\" master_wins=\"%d\"/>",
+			tko, up, upgrade, master, s.Nodes-1, flag(r.IntN(4) > 0), flag(r.IntN(4) > 0), flag(r.IntN(4) == 0),
+			flag(r.IntN(8) == 0),
 			flag(r.IntN(8) == 0), 3*flag(r.IntN(6) == 0), flag(s.Nodes == 2 && r.IntN(2) == 0))
 }
 
@@ -345,7 +364,8 @@ func (s *story) split() {
 	for range w.rng.IntN(6) {
 		w.sim.After(w.upTo(20*time.Millisecond), func() {
 			switch d := w.anyHost().fenced; {
-			case s.Disk && (d == nil || s.Race == fencing.RaceQdisk): // the disk decides, and an evicted node may be down
+			case s.Disk && (d == nil || s.Race == fencing.RaceQdisk):
+			// the disk decides, and an evicted node may be down
 			case s.Race == fencing.RaceQdisk:
 				d.Step(fencing.QuorumDisk{Master: w.anyHost().id})
 			default:
@@ -375,10 +395,14 @@ func (s *story) split() {
 		// The engine notices; post_fail_delay is up to 3 s, a node's delay up to 4 s;
 		// who is second waits for a turn, which is longer than all that.
 		if late := w.fences.began - split; s.Race == fencing.RaceQdisk && late > s.token+s.token/5+8*time.Second {
-			w.violation("fence race", "node %d has the master of the disk and fences %v after the split: as if it came second", master, late)
+			w.violation("fence race",
+				"node %d has the master of the disk and fences %v after the split: as if it came second", master, late)
 		}
 	}
-	if h.fenced == nil || slices.ContainsFunc(h.fenced.Core().Nodes(), func(n fencing.NodeView) bool { return n.ID != h.id && n.State != fencing.StateOff }) {
+	if h.fenced == nil ||
+		slices.ContainsFunc(h.fenced.Core().Nodes(), func(n fencing.NodeView) bool {
+			return n.ID != h.id && n.State != fencing.StateOff
+		}) {
 		w.violation("fence race", "the node that survived does not know that the other is off")
 	}
 }
@@ -460,8 +484,10 @@ func (s *story) fault() {
 		states := []zvmsim.MemberState{zvmsim.MemberUp, zvmsim.MemberNoService, zvmsim.MemberHung, zvmsim.MemberFull}
 		smapi(states[w.rng.IntN(len(states))], hv.Members[w.rng.IntN(len(hv.Members))])
 	case k < 18:
-		texts := []string{"do=lost-answer,count=3", "do=not-executed,count=2", "do=drop,count=3", "do=silence,count=2", "do=garbage,count=2",
-			"do=code,rc=396,rs=1,count=4", "do=truncate,at=7,count=2", "do=late,delay=2s,count=1", "do=refuse,count=4", "do=reset,count=2", "do=one-byte,count=9"}
+		texts := []string{"do=lost-answer,count=3", "do=not-executed,count=2", "do=drop,count=3", "do=silence,count=2",
+			"do=garbage,count=2",
+			"do=code,rc=396,rs=1,count=4", "do=truncate,at=7,count=2", "do=late,delay=2s,count=1", "do=refuse,count=4",
+			"do=reset,count=2", "do=one-byte,count=9"}
 		text := texts[w.rng.IntN(len(texts))]
 		rule, err := zvmsim.ParseFault(text)
 		if err != nil {
@@ -592,7 +618,8 @@ func (s *story) fenceNode(h *host) {
 	run.Go(w.now, actions, h.program, func(done method.Done) {
 		w.note("fence_node %s: off %v, as of ring %d", victim.name, done.Result.OK, ring)
 		if d := h.fenced; done.Result.OK && ring != 0 && d != nil {
-			d.After(w.upTo(5*time.Second), func() { d.Step(fencing.External{Node: victim.id, Ring: ring}) }) // a person may take a while
+			// a person may take a while
+			d.After(w.upTo(5*time.Second), func() { d.Step(fencing.External{Node: victim.id, Ring: ring}) })
 		}
 	})
 }
@@ -641,7 +668,8 @@ const patience = 30
 func (s *story) operate(h *host) {
 	w := s.w
 	s.start(h)
-	bad := w.fences.hv.State(h.guest) == zvmsim.On && (!h.power || !h.engine || !h.fenced.runs() || h.fenced.Core().Stale())
+	bad := w.fences.hv.State(h.guest) == zvmsim.On &&
+		(!h.power || !h.engine || !h.fenced.runs() || h.fenced.Core().Stale())
 	if !bad {
 		s.trouble[h.id] = 0
 		return
@@ -655,8 +683,11 @@ func (s *story) operate(h *host) {
 		if !o.fenced.runs() {
 			continue
 		}
-		if in := o.fenced.Core().Info(); in.Complete && in.Wait == fencing.WaitFencing && o.fenced.known[h.id].State == fencing.StateVictim {
-			w.violation("fenced by itself", "%s has not fenced %s, although nothing has been wrong for five minutes", o.name, h.name)
+		if in := o.fenced.Core().
+			Info(); in.Complete && in.Wait == fencing.WaitFencing &&
+			o.fenced.known[h.id].State == fencing.StateVictim {
+			w.violation("fenced by itself", "%s has not fenced %s, although nothing has been wrong for five minutes",
+				o.name, h.name)
 		}
 	}
 	w.note("the operator forces %s off", h.name)

@@ -33,7 +33,9 @@ func TestStories_Replay(t *testing.T) {
 func storiesWith(t *testing.T, many, few uint64, of func(uint64) Story, what ...string) {
 	sum, counts := play(t, many, few, func(seed uint64, trace bool) *Result { return of(seed).Tell(trace) })
 	if sum.Disk != nil {
-		counts["faults of the disk"], counts["masters"], counts["evictions"] = sum.Disk.Faults, sum.Disk.Masters, sum.Disk.Evictions
+		counts["faults of the disk"] = sum.Disk.Faults
+		counts["masters"] = sum.Disk.Masters
+		counts["evictions"] = sum.Disk.Evictions
 	}
 	for _, x := range what {
 		if counts[x] == 0 && *allSeeds == 0 {
@@ -67,7 +69,8 @@ func TestStories_Services(t *testing.T) {
 	}, "fenced")
 }
 
-// TestStories_Upkeep: no restart or stop of fenced gets a node fenced, and no power failure arms a cluster or disarms it.
+// TestStories_Upkeep: no restart or stop of fenced gets a node fenced, and no power failure arms a cluster or disarms
+// it.
 func TestStories_Upkeep(t *testing.T) {
 	t.Parallel()
 	storiesWith(t, 2000, 30, func(seed uint64) Story {

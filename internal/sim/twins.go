@@ -42,7 +42,8 @@ func Twins(cfg Config) *Result {
 		with.count("compared acts")
 		for k, s := range with.services {
 			if want[i][k] != 0 && (got[i][k] == 0 || acts[i].moves && got[i][k] != want[i][k]) {
-				with.violation("events cost nothing", "after act %d (%s), %s is on node %d, and without events on node %d",
+				with.violation("events cost nothing",
+					"after act %d (%s), %s is on node %d, and without events on node %d",
 					i, acts[i].text, s.name, got[i][k], want[i][k])
 			}
 		}
@@ -112,7 +113,10 @@ type plot struct {
 
 // newPlot returns two chapters. After each, all nodes are started.
 func newPlot(cfg Config) []act {
-	p := &plot{Rand: rand.New(rand.NewPCG(cfg.Seed, 0x706c6f74)), nodes: len(cfg.Conf.Nodes), services: len(cfg.Conf.Set(cfg.Rules).Tree)}
+	p := &plot{
+		Rand: rand.New(rand.NewPCG(cfg.Seed, 0x706c6f74)), nodes: len(cfg.Conf.Nodes),
+		services: len(cfg.Conf.Set(cfg.Rules).Tree),
+	}
 	chapters := []func(service int){p.powerFails, p.fencingFails, p.stopFails, p.anything}
 	p.onNodes("are started", (*host).start, p.Perm(p.nodes)...)
 	for range 2 {
@@ -161,24 +165,25 @@ func (p *plot) fencingFails(service int) {
 // stopFails has an operator clean up after a failed stop, as rgmanager(8) says.
 func (p *plot) stopFails(service int) {
 	to := p.IntN(p.nodes)
-	p.add(fmt.Sprintf("the service at %d cannot be stopped, is cleaned by hand and enabled at %d", service, to), func(w *world) {
-		s := w.services[service]
-		h := w.host(s.node)
-		if h == nil {
-			return
-		}
-		h.stopBad[s.name] = wholeRun
-		for range 2 {
-			w.ask(h, executor.Request{Kind: executor.Disable, Service: s.name})
-			w.run(w.elapsed() + 10*time.Second)
-		}
-		clear(h.stopBad)
-		for _, part := range s.parts {
-			h.set(s.name+"/"+part, down)
-		}
-		s.settle(h)
-		w.ask(h, executor.Request{Kind: executor.Enable, Service: s.name, Target: w.hosts[to].id})
-	})
+	p.add(fmt.Sprintf("the service at %d cannot be stopped, is cleaned by hand and enabled at %d", service, to),
+		func(w *world) {
+			s := w.services[service]
+			h := w.host(s.node)
+			if h == nil {
+				return
+			}
+			h.stopBad[s.name] = wholeRun
+			for range 2 {
+				w.ask(h, executor.Request{Kind: executor.Disable, Service: s.name})
+				w.run(w.elapsed() + 10*time.Second)
+			}
+			clear(h.stopBad)
+			for _, part := range s.parts {
+				h.set(s.name+"/"+part, down)
+			}
+			s.settle(h)
+			w.ask(h, executor.Request{Kind: executor.Enable, Service: s.name, Target: w.hosts[to].id})
+		})
 	if p.IntN(3) == 0 {
 		p.powerFails(service)
 	} else {
@@ -209,7 +214,8 @@ func (p *plot) anything(service int) {
 	default:
 		to := p.IntN(p.nodes)
 		onOwner(fmt.Sprint("is asked to move it to the node at ", to), func(h *host, w *world) {
-			w.ask(h, executor.Request{Kind: executor.Relocate, Service: w.services[service].name, Target: w.hosts[to].id})
+			w.ask(h,
+				executor.Request{Kind: executor.Relocate, Service: w.services[service].name, Target: w.hosts[to].id})
 		})
 		p.acts[len(p.acts)-1].moves = true
 	}

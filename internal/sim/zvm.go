@@ -52,14 +52,17 @@ func layoutZVM(c *config.Config, spread bool) (zvmLayout, error) {
 		if spread {
 			guest.Address = inputs[0].Members[i%len(inputs[0].Members)]
 		}
-		home := &l.clusters[slices.IndexFunc(l.clusters, func(o vmsim.Cluster) bool { return slices.Contains(o.Addresses, guest.Address) })]
+		home := &l.clusters[slices.IndexFunc(l.clusters, func(o vmsim.Cluster) bool {
+			return slices.Contains(o.Addresses, guest.Address)
+		})]
 		if other := homes[guest.Name]; other == home {
 			continue // the story will show what that mistake does
 		} else if other != nil {
 			return zvmLayout{}, fmt.Errorf("two z/VM systems have a guest %s", guest.Name)
 		}
 		homes[guest.Name], l.guests[n.ID], home.Guests = home, guest.Name, append(home.Guests, guest)
-		if c.FenceDaemon.Events && slices.ContainsFunc(inputs, func(in vmsim.Input) bool { return len(in.Members) == len(home.Addresses) }) {
+		if c.FenceDaemon.Events &&
+			slices.ContainsFunc(inputs, func(in vmsim.Input) bool { return len(in.Members) == len(home.Addresses) }) {
 			l.watched = append(l.watched, n.ID)
 		}
 	}

@@ -123,12 +123,14 @@ func TestUses(t *testing.T) {
 		want string
 	}{
 		{"nothing", nil, false, ""},
-		{"a physical volume", func(f *os.File) { at(512, "LABELONE")(f); at(512+24, "LVM2 001")(f) }, false, "a physical volume of LVM"},
+		{"a physical volume", func(f *os.File) { at(512, "LABELONE")(f); at(512+24, "LVM2 001")(f) }, false,
+			"a physical volume of LVM"},
 		{"half a label of LVM", at(512, "LABELONE"), false, ""},
 		{"a superblock of md 1.2", at(4096, md), false, "a member of a RAID array"},
 		{"a superblock of md 1.1", at(0, md), false, "a member of a RAID array"},
 		{"a superblock of md 1.0", at(size-8192, md), false, "a member of a RAID array"},
-		{"a superblock of md 0.90 of a big-endian machine", at(size-65536, "\xa9\x2b\x4e\xfc"), false, "a member of a RAID array"},
+		{"a superblock of md 0.90 of a big-endian machine", at(size-65536, "\xa9\x2b\x4e\xfc"), false,
+			"a member of a RAID array"},
 		{"claimed", nil, true, "claimed by the kernel, or one of its partitions is"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -172,7 +174,9 @@ func TestUses_Swap(t *testing.T) {
 		t.Fatal(err)
 	}
 	mounts := "26 1 " + n.String() + ` / /mnt/a\040b rw - ext4 /dev/x rw` + "\n"
-	for name, text := range map[string]string{"self/mountinfo": mounts, "swaps": "Filename Type\n" + path + " partition 1 0 -2\n"} {
+	for name, text := range map[string]string{
+		"self/mountinfo": mounts, "swaps": "Filename Type\n" + path + " partition 1 0 -2\n",
+	} {
 		if err := os.WriteFile(proc+"/"+name, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}

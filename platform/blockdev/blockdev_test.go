@@ -137,7 +137,8 @@ func TestScan_Tree(t *testing.T) {
 	disk("sdb/sdb1", 8, 17, "sdb1")
 	disk("sdc", 8, 32)
 	write("devices/sda/holders/dm-0/x", "")
-	write("proc/mdstat", "Personalities : [raid1]\nmd0 : active raid1 sdb1[1] sdq9[0](F)\n      100 blocks\nmd1 : inactive sdc[0]\n")
+	write("proc/mdstat",
+		"Personalities : [raid1]\nmd0 : active raid1 sdb1[1] sdq9[0](F)\n      100 blocks\nmd1 : inactive sdc[0]\n")
 	if err := os.MkdirAll(filepath.Join(root, "sys/block"), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +151,8 @@ func TestScan_Tree(t *testing.T) {
 	if err := os.Symlink("..", filepath.Join(root, "devices/sdc/subsystem")); err != nil {
 		t.Fatal(err)
 	}
-	all, err := blockdev.Scan(blockdev.Roots{Sys: filepath.Join(root, "sys"), Dev: filepath.Join(root, "dev"), Proc: filepath.Join(root, "proc"),
+	all, err := blockdev.Scan(blockdev.Roots{Sys: filepath.Join(root, "sys"), Dev: filepath.Join(root, "dev"),
+		Proc:   filepath.Join(root, "proc"),
 		Number: func(p string) (blockdev.Number, bool) { n, ok := numbers[p]; return n, ok }})
 	if err != nil {
 		t.Fatal(err)

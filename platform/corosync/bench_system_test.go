@@ -34,7 +34,8 @@ func median(all []time.Duration) time.Duration {
 func BenchmarkBesideC(b *testing.B) {
 	corotest.Need(b)
 	c := filepath.Join(b.TempDir(), "bench")
-	if out, err := exec.Command("cc", "-O2", "-o", c, "testdata/bench.c", "-lcfg", "-lcmap", "-lquorum", "-lvotequorum", "-lcpg").CombinedOutput(); err != nil {
+	if out, err := exec.Command("cc", "-O2", "-o", c, "testdata/bench.c", "-lcfg", "-lcmap", "-lquorum",
+		"-lvotequorum", "-lcpg").CombinedOutput(); err != nil {
 		b.Fatalf("build the C side: %v\n%s", err, out)
 	}
 	for _, nodes := range []int{1, 2} {

@@ -284,12 +284,14 @@ type handshake struct {
 func decodeHandshake(b []byte) (handshake, error) {
 	r := reply{b: b}
 	if id, size := r.i32(0), r.i32(8); id != -1 || size != handshakeReply {
-		return handshake{}, fmt.Errorf("handshake %d of %d bytes, another version of libqb than 1 or 2: %w", id, size, ErrProtocol)
+		return handshake{}, fmt.Errorf("handshake %d of %d bytes, another version of libqb than 1 or 2: %w",
+			id, size, ErrProtocol)
 	}
 	code := r.i32(16)
 	h := handshake{
 		maxMsg:  int(r.u32(28)),
-		request: r.text(40, channelName), response: r.text(40+channelName, channelName), event: r.text(40+2*channelName, channelName),
+		request: r.text(40, channelName), response: r.text(40+channelName, channelName),
+		event: r.text(40+2*channelName, channelName),
 	}
 	if err := r.err("handshake"); err != nil {
 		return h, err
@@ -574,7 +576,9 @@ var (
 
 // attempt runs the request until it is answered with something other than
 // "try again".
-func (c *Conn) attempt(deadline time.Time, parts [][]byte, answer func(time.Time, func() bool) error, stop func() bool) error {
+func (c *Conn) attempt(
+	deadline time.Time, parts [][]byte, answer func(time.Time, func() bool) error, stop func() bool,
+) error {
 	pause := retryFirst
 	for {
 		err := c.round(deadline, parts, answer, stop)
@@ -599,7 +603,9 @@ func (c *Conn) attempt(deadline time.Time, parts [][]byte, answer func(time.Time
 }
 
 // round sends the request one time and waits for its answer.
-func (c *Conn) round(deadline time.Time, parts [][]byte, answer func(time.Time, func() bool) error, stop func() bool) error {
+func (c *Conn) round(
+	deadline time.Time, parts [][]byte, answer func(time.Time, func() bool) error, stop func() bool,
+) error {
 	if c.dead.Load() || c.ch.dropped() {
 		return ErrLost
 	}

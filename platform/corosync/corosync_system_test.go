@@ -36,7 +36,9 @@ func limited(t *testing.T) context.Context {
 }
 
 // in dials inside a node.
-func in[C interface{ Close() error }](t *testing.T, n *corotest.Node, dial func(context.Context, corosync.Config) (C, error), cfg corosync.Config) C {
+func in[C interface{ Close() error }](
+	t *testing.T, n *corotest.Node, dial func(context.Context, corosync.Config) (C, error), cfg corosync.Config,
+) C {
 	t.Helper()
 	var c C
 	if err := n.In(func() (err error) { c, err = dial(limited(t), cfg); return err }); err != nil {
@@ -148,7 +150,10 @@ func TestServices_Answer(t *testing.T) {
 
 		v := in(t, n, corosync.DialVoteQuorum, corosync.Config{})
 		info, err := v.Info(ctx, 0)
-		wantInfo := corosync.VoteInfo{Node: 1, State: corosync.NodeMember, Votes: 1, Expected: 2, HighestExpected: 2, Total: 2, Quorum: 2, Flags: corosync.FlagQuorate}
+		wantInfo := corosync.VoteInfo{
+			Node: 1, State: corosync.NodeMember, Votes: 1, Expected: 2, HighestExpected: 2, Total: 2, Quorum: 2,
+			Flags: corosync.FlagQuorate,
+		}
 		if diff := cmp.Diff(wantInfo, info); diff != "" || err != nil {
 			t.Errorf("votes (-want +got):\n%s%v", diff, err)
 		}
@@ -216,7 +221,8 @@ func TestDial_RefusesStrangers(t *testing.T) {
 	err := c.Nodes[0].In(func() error {
 		// Only this thread changes its user: the raw system calls do not go
 		// through the runtime.
-		for _, call := range [][4]uintptr{{syscall.SYS_SETGROUPS, 0, 0, 0}, {syscall.SYS_SETRESGID, 65534, 65534, 65534}, {syscall.SYS_SETRESUID, 65534, 65534, 65534}} {
+		for _, call := range [][4]uintptr{{syscall.SYS_SETGROUPS, 0, 0, 0},
+			{syscall.SYS_SETRESGID, 65534, 65534, 65534}, {syscall.SYS_SETRESUID, 65534, 65534, 65534}} {
 			if _, _, e := syscall.RawSyscall(call[0], call[1], call[2], call[3]); e != 0 {
 				return e
 			}
@@ -450,7 +456,10 @@ func TestCPG_BigMessages(t *testing.T) {
 			sent := make(chan error, 1)
 			go func() { sent <- a.Multicast(limited(t), msg) }()
 			for i, g := range []group{a, b} {
-				got := g.until(func(ev corosync.CPGEvent) bool { _, is := ev.(corosync.Message); return is }).(corosync.Message)
+				got := g.until(func(ev corosync.CPGEvent) bool {
+					_, is := ev.(corosync.Message)
+					return is
+				}).(corosync.Message)
 				if sha256.Sum256(got.Payload) != sha256.Sum256(msg) || got.From.Node != 1 {
 					t.Errorf("%d bytes: node %d got %d bytes from node %d", size, i+1, len(got.Payload), got.From.Node)
 				}
@@ -833,7 +842,8 @@ func TestBeside_Pacemaker(t *testing.T) {
 		n.Daemon("mkdir -p /run/pm/lib /run/pm/log; chown -R hacluster:haclient /run/pm\n" +
 			"mkdir -p /run/crm /run/pacemaker; chown hacluster:haclient /run/crm /run/pacemaker\n" +
 			"mount --bind /run/pm/lib /var/lib/pacemaker; mount --bind /run/pm/log /var/log/pacemaker\n" +
-			"mkdir /run/pm/lib/blackbox /run/pm/lib/cib /run/pm/lib/cores /run/pm/lib/pengine; chown -R hacluster:haclient /run/pm\n" +
+			"mkdir /run/pm/lib/blackbox /run/pm/lib/cib /run/pm/lib/cores /run/pm/lib/pengine; " +
+			"chown -R hacluster:haclient /run/pm\n" +
 			"exec pacemakerd -f")
 	}
 	c.Eventually("pacemaker is one cluster", func() error {

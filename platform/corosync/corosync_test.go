@@ -74,16 +74,22 @@ func TestRequests_Layout(t *testing.T) {
 	}{
 		{"cmap set", func(c conns) error { return c.m.Set(ctx, key, Text("abcde")) }, 301,
 			[]field{{0, 4, 0}, {16, 2, 10}, {280, 8, 5}, {288, 1, 11}}, map[int]string{24: key, 296: "abcde"}},
-		{"cmap delete", func(c conns) error { return c.m.Delete(ctx, key) }, 280, []field{{0, 4, 1}, {16, 2, 10}}, map[int]string{24: key}},
+		{"cmap delete", func(c conns) error { return c.m.Delete(ctx, key) }, 280, []field{{0, 4, 1}, {16, 2, 10}},
+			map[int]string{24: key}},
 		{"cmap get", func(c conns) error { _, err := c.m.Get(ctx, key); return err }, 288,
 			[]field{{0, 4, 2}, {16, 2, 10}, {280, 8, 16384}}, map[int]string{24: key}},
-		{"cmap statistics", func(c conns) error { return c.m.Statistics(ctx) }, 24, []field{{0, 4, 9}, {16, 4, 1}}, nil},
+		{"cmap statistics", func(c conns) error { return c.m.Statistics(ctx) }, 24,
+			[]field{{0, 4, 9}, {16, 4, 1}}, nil},
 		{"cfg kill", func(c conns) error { return c.g.Kill(ctx, 2, "gone") }, 288,
 			[]field{{0, 4, 2}, {16, 4, 2}, {24, 2, 4}}, map[int]string{26: "gone"}},
-		{"cfg shutdown", func(c conns) error { return c.g.TryShutdown(ctx, ShutdownImmediate) }, 24, []field{{0, 4, 3}, {16, 4, 2}}, nil},
-		{"cfg shutdown reply", func(c conns) error { return c.g.ReplyToShutdown(ctx, true) }, 24, []field{{0, 4, 4}, {16, 4, 1}}, nil},
-		{"cfg addresses", func(c conns) error { _, err := c.g.Addresses(ctx, 9); return err }, 24, []field{{0, 4, 5}, {16, 4, 9}}, nil},
-		{"cfg local node", func(c conns) error { _, err := c.g.LocalNode(ctx); return err }, 16, []field{{0, 4, 6}}, nil},
+		{"cfg shutdown", func(c conns) error { return c.g.TryShutdown(ctx, ShutdownImmediate) }, 24,
+			[]field{{0, 4, 3}, {16, 4, 2}}, nil},
+		{"cfg shutdown reply", func(c conns) error { return c.g.ReplyToShutdown(ctx, true) }, 24,
+			[]field{{0, 4, 4}, {16, 4, 1}}, nil},
+		{"cfg addresses", func(c conns) error { _, err := c.g.Addresses(ctx, 9); return err }, 24,
+			[]field{{0, 4, 5}, {16, 4, 9}}, nil},
+		{"cfg local node", func(c conns) error { _, err := c.g.LocalNode(ctx); return err }, 16,
+			[]field{{0, 4, 6}}, nil},
 		{"cfg reload", func(c conns) error { return c.g.Reload(ctx) }, 16, []field{{0, 4, 7}}, nil},
 		{"cfg track", func(c conns) error { return c.g.TrackShutdown(ctx) }, 24, []field{{0, 4, 10}}, nil},
 		{"cpg join", func(c conns) error { return c.p.Join(ctx, group, 4711) }, 168,
@@ -94,11 +100,16 @@ func TestRequests_Layout(t *testing.T) {
 			[]field{{0, 4, 2}, {24, 4, 2}, {32, 4, 7}}, map[int]string{40: "payload"}},
 		{"quorum get", func(c conns) error { _, err := c.q.Quorate(ctx); return err }, 16, []field{{0, 4, 0}}, nil},
 		{"quorum track", func(c conns) error { return c.q.Track(ctx) }, 24, []field{{0, 4, 1}, {16, 4, 2}}, nil},
-		{"votes info", func(c conns) error { _, err := c.v.Info(ctx, 5); return err }, 24, []field{{0, 4, 0}, {16, 4, 5}}, nil},
-		{"votes expected", func(c conns) error { return c.v.SetExpected(ctx, 5) }, 24, []field{{0, 4, 1}, {16, 4, 5}}, nil},
-		{"votes set", func(c conns) error { return c.v.SetVotes(ctx, 2, 7) }, 24, []field{{0, 4, 2}, {16, 4, 7}, {20, 4, 2}}, nil},
-		{"device register", func(c conns) error { return c.v.RegisterDevice(ctx, dev) }, 272, []field{{0, 4, 5}}, map[int]string{16: dev}},
-		{"device unregister", func(c conns) error { return c.v.UnregisterDevice(ctx, dev) }, 272, []field{{0, 4, 6}}, map[int]string{16: dev}},
+		{"votes info", func(c conns) error { _, err := c.v.Info(ctx, 5); return err }, 24,
+			[]field{{0, 4, 0}, {16, 4, 5}}, nil},
+		{"votes expected", func(c conns) error { return c.v.SetExpected(ctx, 5) }, 24,
+			[]field{{0, 4, 1}, {16, 4, 5}}, nil},
+		{"votes set", func(c conns) error { return c.v.SetVotes(ctx, 2, 7) }, 24,
+			[]field{{0, 4, 2}, {16, 4, 7}, {20, 4, 2}}, nil},
+		{"device register", func(c conns) error { return c.v.RegisterDevice(ctx, dev) }, 272, []field{{0, 4, 5}},
+			map[int]string{16: dev}},
+		{"device unregister", func(c conns) error { return c.v.UnregisterDevice(ctx, dev) }, 272, []field{{0, 4, 6}},
+			map[int]string{16: dev}},
 		{"device poll", func(c conns) error { return c.v.PollDevice(ctx, dev, true, ring) }, 296,
 			[]field{{0, 4, 8}, {272, 4, 1}, {280, 4, 3}, {288, 8, 0x1122334455}}, map[int]string{16: dev}},
 	}
@@ -163,24 +174,42 @@ func eventSeeds() []struct {
 		b    []byte
 		want any
 	}{
-		{"cpg change", fields(184+4*24, []field{{0, 4, 4}, {8, 4, 280}, {16, 4, 1}, {24, 4, 8}, {160, 4, 2}, {168, 4, 1}, {176, 4, 1},
-			{184, 4, 1}, {192, 4, 10}, {208, 4, 2}, {216, 4, 20}, // members
-			{232, 4, 3}, {240, 4, 30}, {248, 4, 3}, // left
-			{256, 4, 2}, {264, 4, 20}, {272, 4, 1}, // joined
-		}, group), ConfChg{Group: "haobox:g", Members: []Process{{1, 10}, {2, 20}},
-			Joined: []Moved{{Process{2, 20}, ReasonJoin}}, Left: []Moved{{Process{3, 30}, ReasonNodeDown}}}},
-		{"cpg message", fields(187, []field{{0, 4, 5}, {8, 4, 187}, {16, 4, 1}, {24, 4, 8}, {160, 4, 3}, {168, 4, 2}, {176, 4, 20}},
-			map[int]string{32: "haobox:g", 184: "abc"}), Message{Group: "haobox:g", From: Process{2, 20}, Payload: []byte("abc")}},
-		{"cpg ring", fields(52, []field{{0, 4, 13}, {8, 4, 52}, {16, 4, 1}, {24, 4, 2}, {32, 8, 1 << 33}, {40, 4, 2}, {44, 4, 1}, {48, 4, 2}}, nil),
+		{"cpg change",
+			fields(184+4*24,
+				[]field{{0, 4, 4}, {8, 4, 280}, {16, 4, 1}, {24, 4, 8}, {160, 4, 2}, {168, 4, 1}, {176, 4, 1},
+					{184, 4, 1}, {192, 4, 10}, {208, 4, 2}, {216, 4, 20}, // members
+					{232, 4, 3}, {240, 4, 30}, {248, 4, 3}, // left
+					{256, 4, 2}, {264, 4, 20}, {272, 4, 1}, // joined
+				}, group), ConfChg{Group: "haobox:g", Members: []Process{{1, 10}, {2, 20}},
+				Joined: []Moved{{Process{2, 20}, ReasonJoin}}, Left: []Moved{{Process{3, 30}, ReasonNodeDown}}}},
+		{"cpg message",
+			fields(187,
+				[]field{{0, 4, 5}, {8, 4, 187}, {16, 4, 1}, {24, 4, 8}, {160, 4, 3}, {168, 4, 2}, {176, 4, 20}},
+				map[int]string{32: "haobox:g", 184: "abc"}),
+			Message{Group: "haobox:g", From: Process{2, 20}, Payload: []byte("abc")}},
+		{"cpg ring",
+			fields(52,
+				[]field{{0, 4, 13}, {8, 4, 52}, {16, 4, 1}, {24, 4, 2}, {32, 8, 1 << 33}, {40, 4, 2}, {44, 4, 1},
+					{48, 4, 2}}, nil),
 			Ring{ID: ring, Members: []uint32{1, 2}}},
-		{"quorum state", fields(60, []field{{0, 4, 6}, {8, 4, 60}, {16, 4, 1}, {24, 4, 1}, {32, 4, 2}, {40, 8, 1 << 33}, {48, 4, 2}, {52, 4, 1}, {56, 4, 2}}, nil),
+		{"quorum state",
+			fields(60,
+				[]field{{0, 4, 6}, {8, 4, 60}, {16, 4, 1}, {24, 4, 1}, {32, 4, 2}, {40, 8, 1 << 33}, {48, 4, 2},
+					{52, 4, 1}, {56, 4, 2}}, nil),
 			QuorumState{Quorate: true, Ring: ring, Members: []uint32{1, 2}}},
-		{"quorum notification of old", fields(56, []field{{0, 4, 3}, {8, 4, 56}, {16, 4, 1}, {24, 4, 1}, {32, 8, 12}, {40, 4, 2}, {44, 4, 1}, {48, 4, 2}}, nil),
+		{"quorum notification of old",
+			fields(56,
+				[]field{{0, 4, 3}, {8, 4, 56}, {16, 4, 1}, {24, 4, 1}, {32, 8, 12}, {40, 4, 2}, {44, 4, 1},
+					{48, 4, 2}}, nil),
 			QuorumState{Quorate: true, Ring: RingID{Seq: 12}, Members: []uint32{1, 2}}},
-		{"quorum nodes", fields(76, []field{{0, 4, 7}, {8, 4, 76}, {16, 4, 1}, {24, 4, 2}, {32, 8, 1 << 33}, {40, 4, 1}, {48, 4, 1}, {56, 4, 2},
-			{60, 4, 1}, {64, 4, 1}, {68, 4, 3}, {72, 4, 4}}, nil),
+		{"quorum nodes",
+			fields(76,
+				[]field{{0, 4, 7}, {8, 4, 76}, {16, 4, 1}, {24, 4, 2}, {32, 8, 1 << 33}, {40, 4, 1},
+					{48, 4, 1}, {56, 4, 2},
+					{60, 4, 1}, {64, 4, 1}, {68, 4, 3}, {72, 4, 4}}, nil),
 			RingChange{Ring: ring, Members: []uint32{1}, Joined: []uint32{1}, Left: []uint32{3, 4}}},
-		{"shutdown", fields(32, []field{{0, 4, 10}, {8, 4, 32}, {16, 4, 5}, {24, 4, 1}}, nil), ShutdownEvent{How: ShutdownRegardless, TimedOut: true}},
+		{"shutdown", fields(32, []field{{0, 4, 10}, {8, 4, 32}, {16, 4, 5}, {24, 4, 1}}, nil),
+			ShutdownEvent{How: ShutdownRegardless, TimedOut: true}},
 	}
 }
 
@@ -220,11 +249,16 @@ func TestEvents_Layout(t *testing.T) {
 func TestAnswers_Layout(t *testing.T) {
 	t.Parallel()
 	addr := fields(64, []field{{24, 4, 10}, {28, 4, 2}, {32, 1, 0xfd}, {47, 1, 1}, {48, 1, 0xfd}, {63, 1, 2}}, nil)
-	if got, err := decodeAddresses(reply{b: addr}); err != nil || !cmp.Equal(got, []netip.Addr{netip.MustParseAddr("fd00::1"), netip.MustParseAddr("fd00::2")}, cmpopts.EquateComparable(netip.Addr{})) {
+	if got, err := decodeAddresses(reply{b: addr}); err != nil ||
+		!cmp.Equal(got, []netip.Addr{netip.MustParseAddr("fd00::1"), netip.MustParseAddr("fd00::2")},
+			cmpopts.EquateComparable(netip.Addr{})) {
 		t.Errorf("addresses %v, %v", got, err)
 	}
-	info := fields(320, []field{{24, 4, 1}, {28, 4, 1}, {32, 4, 2}, {36, 4, 3}, {40, 4, 4}, {44, 4, 5}, {48, 4, 6}, {52, 4, 962}, {56, 4, 7}}, map[int]string{60: "dev"})
-	wantInfo := VoteInfo{1, NodeMember, 2, 3, 4, 5, 6, FlagQuorate | FlagDeviceRegistered | FlagDeviceAlive | FlagDeviceCasts | FlagDeviceMasterWins, 7, "dev"}
+	info := fields(320,
+		[]field{{24, 4, 1}, {28, 4, 1}, {32, 4, 2}, {36, 4, 3}, {40, 4, 4}, {44, 4, 5}, {48, 4, 6}, {52, 4, 962},
+			{56, 4, 7}}, map[int]string{60: "dev"})
+	wantInfo := VoteInfo{1, NodeMember, 2, 3, 4, 5, 6,
+		FlagQuorate | FlagDeviceRegistered | FlagDeviceAlive | FlagDeviceCasts | FlagDeviceMasterWins, 7, "dev"}
 	if got, err := decodeVoteInfo(reply{b: info}); err != nil || got != wantInfo {
 		t.Errorf("votes %+v, %v", got, err)
 	}
@@ -383,18 +417,30 @@ func TestDial_BadHandshakes(t *testing.T) {
 		{"no such service", func(f *fake) { f.handshakes = []int32{-38} }, ErrNoService},
 		{"no descriptors left", func(f *fake) { f.handshakes = []int32{-24} }, syscall.EMFILE},
 		{"cut off", func(f *fake) { f.cut = 100 }, ErrLost},
-		{"another version: its size", func(f *fake) { f.reply = func(b []byte) { native.PutUint32(b[8:], handshakeReply+8) } }, ErrProtocol},
-		{"another version: its id", func(f *fake) { f.reply = func(b []byte) { native.PutUint32(b, 1) } }, ErrProtocol},
-		{"another kind of connection", func(f *fake) { f.reply = func(b []byte) { native.PutUint32(b[24:], 7) } }, ErrProtocol},
-		{"messages of 4 GiB", func(f *fake) { f.reply = func(b []byte) { native.PutUint32(b[28:], math.MaxUint32) } }, ErrProtocol},
+		{"another version: its size",
+			func(f *fake) { f.reply = func(b []byte) { native.PutUint32(b[8:], handshakeReply+8) } }, ErrProtocol},
+		{"another version: its id", func(f *fake) { f.reply = func(b []byte) { native.PutUint32(b, 1) } },
+			ErrProtocol},
+		{"another kind of connection", func(f *fake) { f.reply = func(b []byte) { native.PutUint32(b[24:], 7) } },
+			ErrProtocol},
+		{"messages of 4 GiB", func(f *fake) { f.reply = func(b []byte) { native.PutUint32(b[28:], math.MaxUint32) } },
+			ErrProtocol},
 		{"no names", func(f *fake) { f.reply = func(b []byte) { clear(b[40:]) } }, ErrProtocol},
-		{"files that are not there", func(f *fake) { f.reply = func(b []byte) { copy(b[40:], "/nonexistent/x\x00") } }, os.ErrNotExist},
-		{"short header", func(f *fake) { f.files = func(c *fakeConn) { os.Truncate(c.names[1]+"-header", 8000) } }, ErrProtocol},
-		{"short data", func(f *fake) { f.files = func(c *fakeConn) { os.Truncate(c.names[2]+"-data", 8000) } }, ErrProtocol},
-		{"no words", func(f *fake) { f.files = func(c *fakeConn) { native.PutUint32(c.req.hdr[offWords:], 0) } }, ErrProtocol},
-		{"4 billion words", func(f *fake) { f.files = func(c *fakeConn) { native.PutUint32(c.req.hdr[offWords:], math.MaxUint32) } }, ErrProtocol},
+		{"files that are not there", func(f *fake) { f.reply = func(b []byte) { copy(b[40:], "/nonexistent/x\x00") } },
+			os.ErrNotExist},
+		{"short header", func(f *fake) { f.files = func(c *fakeConn) { os.Truncate(c.names[1]+"-header", 8000) } },
+			ErrProtocol},
+		{"short data", func(f *fake) { f.files = func(c *fakeConn) { os.Truncate(c.names[2]+"-data", 8000) } },
+			ErrProtocol},
+		{"no words", func(f *fake) { f.files = func(c *fakeConn) { native.PutUint32(c.req.hdr[offWords:], 0) } },
+			ErrProtocol},
+		{"4 billion words", func(f *fake) {
+			f.files = func(c *fakeConn) { native.PutUint32(c.req.hdr[offWords:], math.MaxUint32) }
+		}, ErrProtocol},
 		{"name of the data without end", func(f *fake) {
-			f.files = func(c *fakeConn) { copy(c.req.hdr[offDataPath:offRefCount], bytes.Repeat([]byte("x"), pathSize)) }
+			f.files = func(c *fakeConn) {
+				copy(c.req.hdr[offDataPath:offRefCount], bytes.Repeat([]byte("x"), pathSize))
+			}
 		}, ErrProtocol},
 		{"a folder as data", func(f *fake) {
 			f.files = func(c *fakeConn) { copy(c.req.hdr[offDataPath:], f.dir+"\x00") }
@@ -725,20 +771,30 @@ func TestConn_LimitsOfRequests(t *testing.T) {
 func TestCPG_Fragments(t *testing.T) {
 	t.Parallel()
 	frag := func(node, total, kind uint32, text string) []byte {
-		return fields(200+len(text), []field{{0, 4, 17}, {8, 4, uint64(200 + len(text))}, {16, 4, 1}, {24, 4, 1}, {160, 4, uint64(total)},
-			{168, 4, uint64(len(text))}, {176, 4, uint64(node)}, {184, 4, 1}, {192, 4, uint64(kind)}}, map[int]string{32: "g", 200: text})
+		return fields(200+len(text),
+			[]field{{0, 4, 17}, {8, 4, uint64(200 + len(text))}, {16, 4, 1}, {24, 4, 1}, {160, 4, uint64(total)},
+				{168, 4, uint64(len(text))}, {176, 4, uint64(node)}, {184, 4, 1}, {192, 4, uint64(kind)}},
+			map[int]string{32: "g", 200: text})
 	}
-	gone := fields(208, []field{{0, 4, 4}, {8, 4, 208}, {16, 4, 1}, {24, 4, 1}, {176, 4, 1}, {184, 4, 2}, {192, 4, 1}, {200, 4, 3}}, map[int]string{32: "g"})
+	gone := fields(208,
+		[]field{{0, 4, 4}, {8, 4, 208}, {16, 4, 1}, {24, 4, 1}, {176, 4, 1}, {184, 4, 2}, {192, 4, 1}, {200, 4, 3}},
+		map[int]string{32: "g"})
 	for _, tc := range []struct {
 		name string
 		in   [][]byte
 		want []string
 	}{
-		{"in three parts", [][]byte{frag(1, 6, 1, "ab"), frag(1, 6, 2, "cd"), frag(1, 6, 3, "ef")}, []string{"1 abcdef"}},
-		{"two senders at a time", [][]byte{frag(1, 4, 1, "ab"), frag(2, 4, 1, "xy"), frag(1, 4, 3, "cd"), frag(2, 4, 3, "zw")}, []string{"1 abcd", "2 xyzw"}},
-		{"a new start drops the old one", [][]byte{frag(1, 4, 1, "ab"), frag(1, 4, 1, "AB"), frag(1, 4, 3, "CD")}, []string{"1 ABCD"}},
+		{"in three parts", [][]byte{frag(1, 6, 1, "ab"), frag(1, 6, 2, "cd"), frag(1, 6, 3, "ef")},
+			[]string{"1 abcdef"}},
+		{"two senders at a time",
+			[][]byte{frag(1, 4, 1, "ab"), frag(2, 4, 1, "xy"), frag(1, 4, 3, "cd"), frag(2, 4, 3, "zw")},
+			[]string{"1 abcd", "2 xyzw"}},
+		{"a new start drops the old one", [][]byte{frag(1, 4, 1, "ab"), frag(1, 4, 1, "AB"), frag(1, 4, 3, "CD")},
+			[]string{"1 ABCD"}},
 		{"without a beginning", [][]byte{frag(1, 4, 2, "ab"), frag(1, 4, 3, "cd")}, nil},
-		{"longer than announced", [][]byte{frag(1, 3, 1, "ab"), frag(1, 3, 3, "cd"), frag(1, 2, 1, "x"), frag(1, 2, 3, "y")}, []string{"1 xy"}},
+		{"longer than announced",
+			[][]byte{frag(1, 3, 1, "ab"), frag(1, 3, 3, "cd"), frag(1, 2, 1, "x"), frag(1, 2, 3, "y")},
+			[]string{"1 xy"}},
 		{"shorter than announced", [][]byte{frag(1, 9, 1, "ab"), frag(1, 9, 3, "cd")}, nil},
 		{"beyond the limit", [][]byte{frag(1, MaxMessage+1, 1, "ab"), frag(1, MaxMessage+1, 3, "cd")}, nil},
 		{"a sender that left", [][]byte{frag(2, 4, 1, "ab"), gone, frag(2, 4, 3, "cd")}, []string{"left"}},
@@ -803,7 +859,8 @@ func FuzzEvents(f *testing.F) {
 // an error.
 func FuzzRing(f *testing.F) {
 	f.Add(uint32(0), uint32(0), uint32(1), []byte("0123456789abcdef0123456789abcdef"))
-	f.Add(uint32(3), uint32(7), uint32(2), cat(native.AppendUint32(nil, 8), native.AppendUint32(nil, magicValid), make([]byte, 40)))
+	f.Add(uint32(3), uint32(7), uint32(2),
+		cat(native.AppendUint32(nil, 8), native.AppendUint32(nil, magicValid), make([]byte, 40)))
 	f.Add(uint32(math.MaxUint32), uint32(0), uint32(1), make([]byte, 64))
 	f.Fuzz(func(t *testing.T, w, rd, sem uint32, data []byte) {
 		data = data[:len(data)/4*4]

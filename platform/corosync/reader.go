@@ -116,7 +116,8 @@ func (c *Conn) readHere(ctx context.Context, s stepper) {
 			}
 		}()
 	}
-	if err := guarded(func() error { return s.step(true, c.put) }); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+	if err := guarded(func() error { return s.step(true, c.put) }); err != nil &&
+		!errors.Is(err, os.ErrDeadlineExceeded) {
 		c.ended(err)
 	}
 }

@@ -67,7 +67,8 @@ func newRing(hdr, data []byte) (ring, error) {
 	if len(hdr) < ringHeaderSize {
 		return ring{}, fmt.Errorf("ring header of %d bytes: %w", len(hdr), ErrProtocol)
 	}
-	if uintptr(unsafe.Pointer(unsafe.SliceData(hdr)))%8 != 0 || uintptr(unsafe.Pointer(unsafe.SliceData(data)))%8 != 0 {
+	if uintptr(unsafe.Pointer(unsafe.SliceData(hdr)))%8 != 0 ||
+		uintptr(unsafe.Pointer(unsafe.SliceData(data)))%8 != 0 {
 		return ring{}, fmt.Errorf("ring at an odd address: %w", ErrProtocol)
 	}
 	words := binary.NativeEndian.Uint32(hdr[offWords:])

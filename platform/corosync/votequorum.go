@@ -82,8 +82,10 @@ func (c *VoteQuorum) Info(ctx context.Context, node uint32) (VoteInfo, error) {
 
 func decodeVoteInfo(r reply) (VoteInfo, error) {
 	v := VoteInfo{
-		Node: r.u32(24), State: NodeState(r.u32(28)), Votes: r.u32(32), Expected: r.u32(36), HighestExpected: r.u32(40),
-		Total: r.u32(44), Quorum: r.u32(48), Flags: VoteFlags(r.u32(52)), DeviceVotes: r.u32(56), DeviceName: r.text(60, voteNameSize),
+		Node: r.u32(24), State: NodeState(r.u32(28)), Votes: r.u32(32), Expected: r.u32(36),
+		HighestExpected: r.u32(40),
+		Total:           r.u32(44), Quorum: r.u32(48), Flags: VoteFlags(r.u32(52)), DeviceVotes: r.u32(56),
+		DeviceName: r.text(60, voteNameSize),
 	}
 	return v, r.err("votes")
 }
@@ -133,7 +135,9 @@ func (c *VoteQuorum) PollDevice(ctx context.Context, name string, cast bool, rin
 }
 
 // device sends a request with the device's name at 16.
-func (c *VoteQuorum) device(ctx context.Context, id int32, name string, size int, what string, fill func(request)) error {
+func (c *VoteQuorum) device(
+	ctx context.Context, id int32, name string, size int, what string, fill func(request),
+) error {
 	if name == "" || len(name) >= voteNameSize || strings.IndexByte(name, 0) >= 0 {
 		return fmt.Errorf("quorum device name of %d bytes: %w", len(name), ErrTooBig)
 	}

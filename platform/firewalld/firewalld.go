@@ -43,7 +43,9 @@ func connect(ctx context.Context) (conn, error) {
 func (c conn) call(at dbus.ObjectPath, method string, out any, args ...any) error {
 	call := c.Object(name, at).CallWithContext(c.ctx, name+"."+method, dbus.FlagNoAutoStart, args...)
 	var e dbus.Error
-	if errors.As(call.Err, &e) && (e.Name == "org.freedesktop.DBus.Error.ServiceUnknown" || e.Name == "org.freedesktop.DBus.Error.NameHasNoOwner") {
+	if errors.As(call.Err, &e) &&
+		(e.Name == "org.freedesktop.DBus.Error.ServiceUnknown" ||
+			e.Name == "org.freedesktop.DBus.Error.NameHasNoOwner") {
 		return ErrNotRunning
 	}
 	err := call.Err
@@ -171,7 +173,8 @@ func Open(ctx context.Context, zone, service string, ports []string) error {
 // done is the error of a change, but nil when it was made before, or counts from the next
 // start.
 func done(err error) error {
-	if err != nil && (strings.Contains(err.Error(), "ALREADY_ENABLED") || strings.Contains(err.Error(), "INVALID_SERVICE")) {
+	if err != nil &&
+		(strings.Contains(err.Error(), "ALREADY_ENABLED") || strings.Contains(err.Error(), "INVALID_SERVICE")) {
 		return nil
 	}
 	return err

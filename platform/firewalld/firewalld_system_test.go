@@ -51,11 +51,13 @@ func TestRealFirewalld(t *testing.T) {
 		}
 	}
 	_, open, err = firewalld.Ports(t.Context(), "br0")
-	if err != nil || !firewalld.Covers(open, "5405/udp") || !firewalld.Covers(open, "6809/udp") || firewalld.Covers(open, "6809/tcp") {
+	if err != nil || !firewalld.Covers(open, "5405/udp") || !firewalld.Covers(open, "6809/udp") ||
+		firewalld.Covers(open, "6809/tcp") {
 		t.Errorf("opened: %v, %v", open, err)
 	}
 	for _, permanent := range [][]string{nil, {"--permanent"}} {
-		got := []string{run(append([]string{"firewall-cmd", "--list-services"}, permanent...)...), run(append([]string{"firewall-cmd", "--list-ports"}, permanent...)...)}
+		got := []string{run(append([]string{"firewall-cmd", "--list-services"}, permanent...)...),
+			run(append([]string{"firewall-cmd", "--list-ports"}, permanent...)...)}
 		if diff := cmp.Diff([]string{"dhcpv6-client haobox ssh", "6809/udp"}, got); diff != "" {
 			t.Errorf("%v (-want +got):\n%s", permanent, diff)
 		}

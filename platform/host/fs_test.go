@@ -7,10 +7,12 @@ import (
 	"testing"
 )
 
-// TestWriteFile_Mode: a key that replaces a file which all could read is not readable, and nothing becomes more readable than it was.
+// TestWriteFile_Mode: a key that replaces a file which all could read is not readable, and nothing becomes more
+// readable than it was.
 func TestWriteFile_Mode(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ old, perm, want fs.FileMode }{{0o644, 0o400, 0o400}, {0o600, 0o644, 0o600}, {0, 0o666, 0o666}} {
+	for _, c := range []struct{ old, perm, want fs.FileMode }{{0o644, 0o400, 0o400}, {0o600, 0o644, 0o600},
+		{0, 0o666, 0o666}} {
 		name := filepath.Join(t.TempDir(), "file")
 		var files rooted
 		for _, perm := range []fs.FileMode{c.old, c.perm} {

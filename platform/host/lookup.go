@@ -69,12 +69,15 @@ func Addresses(ctx context.Context, runner platform.Runner, name string) ([]neti
 		return all, platform.Silent(err)
 	}
 	var out bytes.Buffer
-	if _, err := runner.Run(ctx, platform.Cmd{Path: "getent", Args: []string{"getent", "ahosts", name}, Stdout: &out, Limit: LookupLimit}); err != nil {
+	if _, err := runner.Run(ctx,
+		platform.Cmd{Path: "getent", Args: []string{"getent", "ahosts", name}, Stdout: &out,
+			Limit: LookupLimit}); err != nil {
 		return nil, nil
 	}
 	all = nil
 	for line := range strings.Lines(out.String()) {
-		if a, err := netip.ParseAddr(strings.TrimSpace(strings.SplitN(line, " ", 2)[0])); err == nil && !slices.Contains(all, a) {
+		if a, err := netip.ParseAddr(strings.TrimSpace(strings.SplitN(line, " ", 2)[0])); err == nil &&
+			!slices.Contains(all, a) {
 			all = append(all, a)
 		}
 	}

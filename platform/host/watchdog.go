@@ -47,7 +47,9 @@ func OpenWatchdog(path string, timeout time.Duration) (*Watchdog, error) {
 	seconds, err := unix.IoctlGetUint32(fd, unix.WDIOC_GETTIMEOUT)
 	if err == nil {
 		wanted := int(max(timeout, time.Second).Round(time.Second) / time.Second)
-		setNearest(wanted, int(seconds), func(n int) error { return unix.IoctlSetPointerInt(fd, unix.WDIOC_SETTIMEOUT, n) })
+		setNearest(wanted, int(seconds), func(n int) error {
+			return unix.IoctlSetPointerInt(fd, unix.WDIOC_SETTIMEOUT, n)
+		})
 		seconds, err = unix.IoctlGetUint32(fd, unix.WDIOC_GETTIMEOUT)
 	}
 	if err != nil {

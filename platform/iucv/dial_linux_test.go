@@ -49,7 +49,8 @@ func TestDialer(t *testing.T) {
 		after time.Duration
 	}{
 		{"at once", []unix.Errno{0}, 5 * time.Second, nil, 1, 0},
-		{"restarting server", []unix.Errno{unix.ECONNREFUSED, unix.EAGAIN, unix.ECONNREFUSED, 0}, 5 * time.Second, nil, 4, time.Second},
+		{"restarting server", []unix.Errno{unix.ECONNREFUSED, unix.EAGAIN, unix.ECONNREFUSED, 0}, 5 * time.Second, nil,
+			4, time.Second},
 		{"a signal", []unix.Errno{unix.EINTR, 0}, 5 * time.Second, nil, 2, 0},
 		{"refused up to the limit", []unix.Errno{unix.ECONNREFUSED}, 5 * time.Second, ErrRefused, 6, 4 * time.Second},
 		{"refused forever", []unix.Errno{unix.ECONNREFUSED}, 0, ErrRefused, 11, 70 * time.Second},
@@ -95,10 +96,11 @@ func TestDialer_Canceled(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	k := &kernel{errnos: []unix.Errno{unix.ECONNREFUSED}}
-	d := Dialer{Guest: "A", Program: "B", connect: func(c context.Context, to unix.SockaddrIUCV, l time.Duration) (net.Conn, error) {
-		cancel()
-		return k.connect(c, to, l)
-	}}
+	d := Dialer{Guest: "A", Program: "B",
+		connect: func(c context.Context, to unix.SockaddrIUCV, l time.Duration) (net.Conn, error) {
+			cancel()
+			return k.connect(c, to, l)
+		}}
 	if _, err := d.Dial(ctx); !errors.Is(err, ErrRefused) || k.attempts != 1 {
 		t.Errorf("error %v after %d attempts, want ErrRefused after 1", err, k.attempts)
 	}

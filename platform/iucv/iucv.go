@@ -18,19 +18,24 @@ import (
 // The reasons why there is no connection. The texts say what can be done.
 var (
 	// ErrNoSupport means that the kernel has no AF_IUCV.
-	ErrNoSupport = errors.New("this kernel has no IUCV sockets: run 'modprobe af_iucv' (on Linux for IBM Z; it works in a z/VM guest only)")
+	ErrNoSupport = errors.New("this kernel has no IUCV sockets: run 'modprobe af_iucv' (on Linux for IBM Z; " +
+		"it works in a z/VM guest only)")
 	// ErrNotZVM means that the kernel has AF_IUCV, but there is no z/VM below it.
-	ErrNotZVM = errors.New("this Linux does not run in a z/VM guest, so it has no IUCV: reach the server over TCP instead (fence_zvmip)")
+	ErrNotZVM = errors.New("this Linux does not run in a z/VM guest, so it has no IUCV: " +
+		"reach the server over TCP instead (fence_zvmip)")
 	// ErrNotLoggedOn means that the guest to connect to is not there.
 	ErrNotLoggedOn = errors.New("that guest is not logged on: start it (XAUTOLOG) or check the name")
 	// ErrNoAuthority means that the directory entry does not allow the connection.
-	ErrNoAuthority = errors.New("z/VM does not allow it: add the statement IUCV ANY, or IUCV with that guest's name, to the directory entry of this guest")
+	ErrNoAuthority = errors.New("z/VM does not allow it: " +
+		"add the statement IUCV ANY, or IUCV with that guest's name, to the directory entry of this guest")
 	// ErrBusy: this guest or the other has no connection left, or the other
 	// side did not accept in time.
-	ErrBusy = errors.New("no IUCV connection is free: it was not accepted in time, or MAXCONN in the directory entry of this guest or that one is reached")
+	ErrBusy = errors.New("no IUCV connection is free: " +
+		"it was not accepted in time, or MAXCONN in the directory entry of this guest or that one is reached")
 	// ErrRefused means that the other guest runs no such program, or has severed the
 	// connection.
-	ErrRefused = errors.New("that guest does not accept the connection: no program of that name listens there, or it is restarting")
+	ErrRefused = errors.New("that guest does not accept the connection: no program of that name listens there, " +
+		"or it is restarting")
 )
 
 // NameLength is the length of guest and program names, padded with blanks.

@@ -50,7 +50,8 @@ func TestIdentity(t *testing.T) {
 		{"guest of KVM", "LPAR Name: LP1\nVM00 Name: linux1\nVM00 Control Program: KVM/Linux\n", "", ""},
 		{
 			"guest of KVM in a guest of z/VM",
-			strings.ReplaceAll(zvmSysinfo, "VM00", "VM01") + "VM00 Name: inner\nVM00 Control Program: KVM/Linux\n", "", "",
+			strings.ReplaceAll(zvmSysinfo, "VM00", "VM01") + "VM00 Name: inner\nVM00 Control Program: KVM/Linux\n", "",
+			"",
 		},
 		{"nothing", "", "", ""},
 	}

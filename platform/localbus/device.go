@@ -111,7 +111,8 @@ func (h *hub) ask(c *client, f head) (code string) {
 		case d != nil && d.Name != want.Name:
 			return codeOtherDevice
 		case d == nil:
-			h.devices = append(h.devices, &hubDevice{Device: Device{Node: c.node.ID, Name: want.Name, LimitMS: want.LimitMS}})
+			h.devices = append(h.devices,
+				&hubDevice{Device: Device{Node: c.node.ID, Name: want.Name, LimitMS: want.LimitMS}})
 			h.tellDevices()
 		default:
 			d.LimitMS = want.LimitMS

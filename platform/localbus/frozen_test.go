@@ -83,7 +83,10 @@ func startChild(t *testing.T, dir string, id, n int) *child {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &child{t: t, id: id, cmd: exec.Command(self, "-test.run", "^TestChild$", "-test.v=false"), lines: make(chan string, 1000)}
+	c := &child{
+		t: t, id: id, cmd: exec.Command(self, "-test.run", "^TestChild$", "-test.v=false"),
+		lines: make(chan string, 1000),
+	}
 	c.cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d 3s", childVariable, dir, id))
 	out, err := c.cmd.StdoutPipe()
 	if err != nil {
@@ -163,7 +166,9 @@ func TestFrozen(t *testing.T) {
 	for _, id := range []int{1, 3} {
 		c := all[id-1]
 		c.until("view 1 3")
-		if !slices.ContainsFunc(c.log, func(l string) bool { return strings.Contains(l, fmt.Sprint(" -2:", int(Failed))) }) {
+		if !slices.ContainsFunc(c.log, func(l string) bool {
+			return strings.Contains(l, fmt.Sprint(" -2:", int(Failed)))
+		}) {
 			t.Errorf("node %d: no failure of node 2 in %q", id, c.log)
 		}
 	}
@@ -172,7 +177,9 @@ func TestFrozen(t *testing.T) {
 		c := all[id-1]
 		from := len(c.log)
 		c.until("view 1 2 3")
-		if !slices.ContainsFunc(c.log[from:], func(l string) bool { return strings.Contains(l, fmt.Sprint(" +2:", int(Merged))) }) {
+		if !slices.ContainsFunc(c.log[from:], func(l string) bool {
+			return strings.Contains(l, fmt.Sprint(" +2:", int(Merged)))
+		}) {
 			t.Errorf("node %d: %q", id, c.log[from:])
 		}
 	}
@@ -202,17 +209,22 @@ func TestHub_Silent(t *testing.T) {
 		{"none", []process{{node: 1}, {node: 2, ago: token}}, nil},
 		{"the last one of a node", []process{{node: 1}, {node: 2, ago: token + 1}}, []int{1}},
 		{"a node, within a moment", []process{{node: 1}, {node: 2, ago: token + 1}, {node: 2, ago: token - 1}}, nil},
-		{"a node, one ping apart", []process{{node: 1}, {node: 2, ago: token - token/pingsPerToken + 1}, {node: 2, ago: token + 1}}, nil},
-		{"a node, when all are silent", []process{{node: 1}, {node: 2, ago: token + token/pingsPerToken}, {node: 2, ago: token + 1}}, []int{1, 2}},
-		{"one process, the other goes on", []process{{node: 1}, {node: 2, ago: token + 1}, {node: 2, ago: token / pingsPerToken}}, []int{1}},
-		{"a node with one that looks on", []process{{node: 1}, {node: 2, ago: token + 1}, {node: 2, ago: token - 1, observer: true}}, []int{1}},
+		{"a node, one ping apart",
+			[]process{{node: 1}, {node: 2, ago: token - token/pingsPerToken + 1}, {node: 2, ago: token + 1}}, nil},
+		{"a node, when all are silent",
+			[]process{{node: 1}, {node: 2, ago: token + token/pingsPerToken}, {node: 2, ago: token + 1}}, []int{1, 2}},
+		{"one process, the other goes on",
+			[]process{{node: 1}, {node: 2, ago: token + 1}, {node: 2, ago: token / pingsPerToken}}, []int{1}},
+		{"a node with one that looks on",
+			[]process{{node: 1}, {node: 2, ago: token + 1}, {node: 2, ago: token - 1, observer: true}}, []int{1}},
 		{"two nodes", []process{{node: 1, ago: token + 1}, {node: 2, ago: token - 1}}, []int{0}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			h := &hub{token: token}
 			for _, p := range tc.all {
-				h.clients = append(h.clients, &client{node: Node{ID: p.node}, heard: now.Add(-p.ago), observer: p.observer})
+				h.clients = append(h.clients,
+					&client{node: Node{ID: p.node}, heard: now.Add(-p.ago), observer: p.observer})
 			}
 			var got []int
 			for _, c := range h.silent(now) {

@@ -151,7 +151,8 @@ func (h *hub) silent(now time.Time) (out []*client) {
 			continue
 		}
 		if wait := slices.ContainsFunc(h.clients, func(o *client) bool {
-			return o.node.ID == c.node.ID && !o.observer && now.Sub(o.heard) <= h.token && o.heard.Sub(c.heard) <= h.token/2
+			return o.node.ID == c.node.ID && !o.observer && now.Sub(o.heard) <= h.token &&
+				o.heard.Sub(c.heard) <= h.token/2
 		}); !wait {
 			out = append(out, c)
 		}
@@ -194,7 +195,8 @@ func (h *hub) serve(conn net.Conn) {
 	conn.SetReadDeadline(time.Now().Add(writeLimit))
 	hello, _, err := readFrame(r)
 	if err != nil || hello.Kind != kindHello || hello.Version != protocolVersion || hello.Node.ID == 0 {
-		writeFrame(conn, head{Kind: kindAnswer, Error: fmt.Sprintf("expected a hello of version %d", protocolVersion)}, nil)
+		writeFrame(conn, head{Kind: kindAnswer, Error: fmt.Sprintf("expected a hello of version %d", protocolVersion)},
+			nil)
 		conn.Close()
 		return
 	}
@@ -247,7 +249,8 @@ func (h *hub) add(c *client, seq uint64, devices []Device) bool {
 			o.put(head{Kind: kindRing, Ring: h.ring(), Nodes: h.nodes(), Devices: h.deviceList()}, nil)
 		}
 	}
-	c.put(head{Kind: kindWelcome, Ring: h.ring(), Nodes: h.nodes(), Devices: h.deviceList(), TokenMS: h.token.Milliseconds()}, nil)
+	c.put(head{Kind: kindWelcome, Ring: h.ring(), Nodes: h.nodes(), Devices: h.deviceList(),
+		TokenMS: h.token.Milliseconds()}, nil)
 	return true
 }
 
@@ -341,7 +344,8 @@ func (h *hub) handle(c *client, f head, body []byte) bool {
 	in := slices.Contains(c.members, m)
 	switch f.Kind {
 	case kindJoin:
-		if in || c.observer || f.Group == "" || f.From.Node != c.node.ID || slices.Contains(h.groups[f.Group], f.From) {
+		if in || c.observer || f.Group == "" || f.From.Node != c.node.ID ||
+			slices.Contains(h.groups[f.Group], f.From) {
 			return false
 		}
 		c.members = append(c.members, m)

@@ -237,7 +237,10 @@ func Open(ctx context.Context, cfg Config) (*Bus, error) {
 			return nil, err
 		}
 	}
-	b := &Bus{cfg: cfg, self: Member{cfg.Node.ID, newInstance()}, done: make(chan struct{}), ready: make(chan struct{}, 1), calls: map[uint64]chan head{}}
+	b := &Bus{
+		cfg: cfg, self: Member{cfg.Node.ID, newInstance()}, done: make(chan struct{}), ready: make(chan struct{}, 1),
+		calls: map[uint64]chan head{},
+	}
 	ctx, cancel := context.WithTimeout(ctx, cfg.Takeover)
 	defer cancel()
 	conn, h, err := b.connect(ctx)
@@ -311,7 +314,9 @@ func (b *Bus) attempt(ctx context.Context) (net.Conn, head, error) {
 		limit = t
 	}
 	conn.SetDeadline(limit)
-	err = writeFrame(conn, head{Kind: kindHello, Version: protocolVersion, Node: b.cfg.Node, From: b.self, Seq: last.Seq, Devices: devices, Observe: b.cfg.Observe}, nil)
+	err = writeFrame(conn,
+		head{Kind: kindHello, Version: protocolVersion, Node: b.cfg.Node, From: b.self, Seq: last.Seq,
+			Devices: devices, Observe: b.cfg.Observe}, nil)
 	var h head
 	if err == nil {
 		h, _, err = readFrame(conn)
@@ -454,7 +459,8 @@ func (b *Bus) merge(g *group, now View) {
 	g.members = now.Members
 	joined := g.others(Merged)
 	if len(left) > 0 {
-		b.event(View{Group: g.name, Ring: now.Ring, Members: []Member{g.self}, Left: left, Transitional: len(joined) > 0})
+		b.event(
+			View{Group: g.name, Ring: now.Ring, Members: []Member{g.self}, Left: left, Transitional: len(joined) > 0})
 	}
 	if len(joined) > 0 {
 		b.event(View{Group: g.name, Ring: now.Ring, Members: now.Members, Joined: joined})

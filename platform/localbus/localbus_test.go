@@ -220,7 +220,8 @@ func TestHub_ByeAfterAFailedWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := errors.Join(writeFrame(c, head{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2}, From: other}, nil),
+	if err := errors.Join(
+		writeFrame(c, head{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2}, From: other}, nil),
 		writeFrame(c, head{Kind: kindJoin, Group: "g", From: other}, nil)); err != nil {
 		t.Fatal(err)
 	}
@@ -295,14 +296,19 @@ func TestHub_BadClients(t *testing.T) {
 		writeFrame(w, head{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2}}, nil)
 	}
 	for name, say := range map[string]func(w io.Writer){
-		"nothing":           func(io.Writer) {},
-		"garbage":           func(w io.Writer) { w.Write(bytes.Repeat([]byte("garbage!"), 100)) },
-		"another version":   func(w io.Writer) { writeFrame(w, head{Kind: kindHello, Version: 9, Node: Node{ID: 2}}, nil) },
-		"no hello":          func(w io.Writer) { writeFrame(w, head{Kind: kindSend, Group: "g"}, nil) },
-		"length of 4 GiB":   func(w io.Writer) { hello(w); w.Write(bytes.Repeat([]byte{0xff}, 8)) },
-		"no JSON":           func(w io.Writer) { hello(w); w.Write(append(make([]byte, 3), 1, 0, 0, 0, 0, '{')) },
-		"unknown kind":      func(w io.Writer) { hello(w); writeFrame(w, head{Kind: "x"}, nil) },
-		"a stranger's name": func(w io.Writer) { hello(w); writeFrame(w, head{Kind: kindJoin, Group: "g", From: Member{1, 1}}, nil) },
+		"nothing": func(io.Writer) {},
+		"garbage": func(w io.Writer) { w.Write(bytes.Repeat([]byte("garbage!"), 100)) },
+		"another version": func(w io.Writer) {
+			writeFrame(w, head{Kind: kindHello, Version: 9, Node: Node{ID: 2}}, nil)
+		},
+		"no hello":        func(w io.Writer) { writeFrame(w, head{Kind: kindSend, Group: "g"}, nil) },
+		"length of 4 GiB": func(w io.Writer) { hello(w); w.Write(bytes.Repeat([]byte{0xff}, 8)) },
+		"no JSON":         func(w io.Writer) { hello(w); w.Write(append(make([]byte, 3), 1, 0, 0, 0, 0, '{')) },
+		"unknown kind":    func(w io.Writer) { hello(w); writeFrame(w, head{Kind: "x"}, nil) },
+		"a stranger's name": func(w io.Writer) {
+			hello(w)
+			writeFrame(w, head{Kind: kindJoin, Group: "g", From: Member{1, 1}}, nil)
+		},
 		"message of a non-member": func(w io.Writer) {
 			hello(w)
 			writeFrame(w, head{Kind: kindSend, Group: "g", From: Member{2, 1}}, []byte("x"))
@@ -319,7 +325,8 @@ func TestHub_BadClients(t *testing.T) {
 		say(c)
 		c.(*net.UnixConn).CloseWrite()
 		c.SetReadDeadline(time.Now().Add(patience))
-		if _, err := io.Copy(io.Discard, c); err != nil && !errors.Is(err, net.ErrClosed) && errors.Is(err, os.ErrDeadlineExceeded) {
+		if _, err := io.Copy(io.Discard,
+			c); err != nil && !errors.Is(err, net.ErrClosed) && errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("%s: the hub keeps the connection", name)
 		}
 		c.Close()
@@ -393,7 +400,10 @@ func TestBus_LeaksNothing(t *testing.T) {
 func TestFrame_RoundTrip(t *testing.T) {
 	t.Parallel()
 	var buf bytes.Buffer
-	h := head{Kind: kindView, Group: "g", Ring: RingID{1, 2}, Members: []Member{{1, 2}}, Left: []Change{{Member{3, 4}, Failed}}}
+	h := head{
+		Kind: kindView, Group: "g", Ring: RingID{1, 2}, Members: []Member{{1, 2}},
+		Left: []Change{{Member{3, 4}, Failed}},
+	}
 	body := bytes.Repeat([]byte("0123456789"), 300_000)
 	if err := writeFrame(&buf, h, body); err != nil {
 		t.Fatal(err)
@@ -404,7 +414,8 @@ func TestFrame_RoundTrip(t *testing.T) {
 		t.Errorf("(-want +got):\n%s%d bytes, %v", diff, len(b), err)
 	}
 	for _, n := range []int{0, 7, 8, 20, 1 << 20, len(whole) - 1} {
-		if _, _, err := readFrame(bytes.NewReader(whole[:n])); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		if _, _, err := readFrame(bytes.NewReader(whole[:n])); !errors.Is(err, io.EOF) &&
+			!errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("cut to %d bytes: %v", n, err)
 		}
 	}
@@ -455,7 +466,9 @@ func TestHub_SilentClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := writeFrame(c, head{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2, Name: "n2"}, From: Member{2, 1}}, nil); err != nil {
+	if err := writeFrame(c,
+		head{Kind: kindHello, Version: protocolVersion, Node: Node{ID: 2, Name: "n2"}, From: Member{2, 1}},
+		nil); err != nil {
 		t.Fatal(err)
 	}
 	next(2)

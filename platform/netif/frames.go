@@ -52,10 +52,14 @@ func (a arp) encode() []byte {
 
 // decodeARP reads a packet; what follows the 28 bytes is padding.
 func decodeARP(b []byte) (arp, error) {
-	if len(b) < arpSize || binary.BigEndian.Uint16(b[0:]) != 1 || binary.BigEndian.Uint16(b[2:]) != 0x0800 || b[4] != hwSize || b[5] != 4 {
+	if len(b) < arpSize || binary.BigEndian.Uint16(b[0:]) != 1 || binary.BigEndian.Uint16(b[2:]) != 0x0800 ||
+		b[4] != hwSize || b[5] != 4 {
 		return arp{}, errNotARP
 	}
-	a := arp{op: binary.BigEndian.Uint16(b[6:]), sender: netip.AddrFrom4([4]byte(b[14:18])), target: netip.AddrFrom4([4]byte(b[24:28]))}
+	a := arp{
+		op: binary.BigEndian.Uint16(b[6:]), sender: netip.AddrFrom4([4]byte(b[14:18])),
+		target: netip.AddrFrom4([4]byte(b[24:28])),
+	}
 	copy(a.senderHW[:], b[8:14])
 	copy(a.targetHW[:], b[18:24])
 	return a, nil
@@ -143,7 +147,10 @@ func decodeNDP(b []byte) (ndp, error) {
 	if m[0] != solicitation && m[0] != advertisement || m[1] != 0 || checksum(b) != 0 {
 		return ndp{}, errNotNDP
 	}
-	p := ndp{typ: m[0], src: netip.AddrFrom16([16]byte(b[8:24])), dst: netip.AddrFrom16([16]byte(b[24:40])), target: netip.AddrFrom16([16]byte(m[8:24]))}
+	p := ndp{
+		typ: m[0], src: netip.AddrFrom16([16]byte(b[8:24])), dst: netip.AddrFrom16([16]byte(b[24:40])),
+		target: netip.AddrFrom16([16]byte(m[8:24])),
+	}
 	for o := m[ndpSize:]; len(o) >= ndpOption; {
 		n := int(o[1]) * ndpOption
 		if n == 0 || n > len(o) {

@@ -59,13 +59,15 @@ func TestNDP_Bytes(t *testing.T) {
 	if _, err := decodeNDP(b); err == nil {
 		t.Error("a wrong checksum is not seen")
 	}
-	if g := solicited(a); g != netip.MustParseAddr("ff02::1:ff00:50") || hex.EncodeToString(groupHW(g)) != "3333ff000050" {
+	if g := solicited(a); g != netip.MustParseAddr("ff02::1:ff00:50") ||
+		hex.EncodeToString(groupHW(g)) != "3333ff000050" {
 		t.Errorf("group %v at %x", g, groupHW(g))
 	}
 }
 
 func FuzzDecodeARP(f *testing.F) {
-	f.Add(arp{op: arpReply, senderHW: hw, sender: netip.MustParseAddr("192.0.2.1"), target: netip.MustParseAddr("192.0.2.2")}.encode())
+	f.Add(arp{op: arpReply, senderHW: hw, sender: netip.MustParseAddr("192.0.2.1"),
+		target: netip.MustParseAddr("192.0.2.2")}.encode())
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		a, err := decodeARP(b)

@@ -32,7 +32,8 @@ func ethernet(l *platform.Link) bool { return len(l.HW) == hwSize && !l.NoARP &&
 
 // listen opens a packet socket on an interface.
 func listen(l *platform.Link, protocol int) (*packet.Conn, error) {
-	c, err := packet.Listen(&net.Interface{Index: l.Index, Name: l.Name, HardwareAddr: l.HW}, packet.Datagram, protocol, nil)
+	c, err := packet.Listen(&net.Interface{Index: l.Index, Name: l.Name, HardwareAddr: l.HW}, packet.Datagram,
+		protocol, nil)
 	if err != nil {
 		return nil, fmt.Errorf("open a packet socket on %s: %w", l.Name, err)
 	}
@@ -74,7 +75,10 @@ func (n *Net) Claimed(ctx context.Context, l *platform.Link, a netip.Addr, wait 
 
 // ask sends one probe for each wait. It returns the first host that claims finds in a
 // packet, or "".
-func ask(ctx context.Context, l *platform.Link, a netip.Addr, claims func([]byte, net.Addr) net.HardwareAddr, waits ...time.Duration) (string, error) {
+func ask(
+	ctx context.Context, l *platform.Link, a netip.Addr, claims func([]byte, net.Addr) net.HardwareAddr,
+	waits ...time.Duration,
+) (string, error) {
 	if !ethernet(l) {
 		return "", nil
 	}
@@ -165,7 +169,8 @@ func owner(b []byte, from net.Addr, a netip.Addr, own ...[]byte) net.HardwareAdd
 	var hw []byte
 	if a.Is4() {
 		p, err := decodeARP(b)
-		if err != nil || p.sender != a && !(p.sender == netip.IPv4Unspecified() && p.target == a && p.op == arpRequest) {
+		if err != nil ||
+			p.sender != a && !(p.sender == netip.IPv4Unspecified() && p.target == a && p.op == arpRequest) {
 			return nil
 		}
 		hw = p.senderHW[:]

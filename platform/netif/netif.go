@@ -63,7 +63,8 @@ func Open(watch bool) (*Net, error) {
 	}
 	n := &Net{h: h}
 	if watch {
-		n.events, err = nl.Subscribe(unix.NETLINK_ROUTE, unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR)
+		n.events, err = nl.Subscribe(unix.NETLINK_ROUTE, unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR,
+			unix.RTNLGRP_IPV6_IFADDR)
 		if err != nil {
 			h.Close()
 			return nil, fmt.Errorf("listen to changes of network interfaces: %w", err)
@@ -135,7 +136,8 @@ func (n *Net) changed() bool {
 	for {
 		// Raw: it does not block, and a system call that Go's run time knows of
 		// wakes its monitor, which costs ten times as much as the look (docs/adr/0017).
-		_, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(n.events.GetFd()), uintptr(unsafe.Pointer(&n.buf[0])), uintptr(len(n.buf)), unix.MSG_DONTWAIT, 0, 0)
+		_, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(n.events.GetFd()),
+			uintptr(unsafe.Pointer(&n.buf[0])), uintptr(len(n.buf)), unix.MSG_DONTWAIT, 0, 0)
 		switch errno {
 		case unix.EAGAIN:
 			return changed
@@ -234,7 +236,8 @@ func (n *Net) Remove(index int, p netip.Prefix) error {
 	if err != nil {
 		return err
 	}
-	if err := n.h.AddrDel(nil, &netlink.Addr{IPNet: ipnet(p), LinkIndex: index}); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
+	if err := n.h.AddrDel(nil,
+		&netlink.Addr{IPNet: ipnet(p), LinkIndex: index}); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
 		return fmt.Errorf("remove %v from interface %d: %w", p, index, err)
 	}
 	var faults []error
@@ -301,7 +304,8 @@ func (n *Net) addrs(index int, p netip.Prefix) ([]netlink.Addr, error) {
 func (n *Net) routes(index int, p netip.Prefix) ([]netlink.Route, error) {
 	filter := &netlink.Route{LinkIndex: index, Type: unix.RTN_UNICAST, Table: unix.RT_TABLE_UNSPEC}
 	list, err := dump(func() ([]netlink.Route, error) {
-		return n.h.RouteListFiltered(family(p), filter, netlink.RT_FILTER_OIF|netlink.RT_FILTER_TYPE|netlink.RT_FILTER_TABLE)
+		return n.h.RouteListFiltered(family(p), filter,
+			netlink.RT_FILTER_OIF|netlink.RT_FILTER_TYPE|netlink.RT_FILTER_TABLE)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("list routes of interface %d: %w", index, err)

@@ -85,7 +85,10 @@ func NewNetLab(t testing.TB, nodes ...string) *NetLab {
 // Cable connects two interfaces, each end up in its namespace.
 func (l *NetLab) Cable(a, ifa, b, ifb string) {
 	l.t.Helper()
-	l.Add(a, &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: ifa}, PeerName: ifb, PeerNamespace: netlink.NsFd(l.spot(b).ns)})
+	l.Add(a,
+		&netlink.Veth{
+			LinkAttrs: netlink.LinkAttrs{Name: ifa}, PeerName: ifb, PeerNamespace: netlink.NsFd(l.spot(b).ns),
+		})
 	l.Up(b, ifb)
 	l.Up(a, ifa)
 }
@@ -137,7 +140,11 @@ func (l *NetLab) Learn(a, hw string) {
 	l.t.Helper()
 	mac, err := net.ParseMAC(hw)
 	l.must("read "+hw, err)
-	l.must("learn "+a, l.spots[0].h.NeighSet(&netlink.Neigh{LinkIndex: l.link(NetHub, "br0").Attrs().Index, IP: net.ParseIP(a), HardwareAddr: mac, State: netlink.NUD_REACHABLE}))
+	l.must("learn "+a,
+		l.spots[0].h.NeighSet(&netlink.Neigh{
+			LinkIndex: l.link(NetHub, "br0").Attrs().Index, IP: net.ParseIP(a), HardwareAddr: mac,
+			State: netlink.NUD_REACHABLE,
+		}))
 }
 
 // Neighbour is where the hub believes an address to be, or "".

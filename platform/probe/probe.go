@@ -44,7 +44,8 @@ func (Client) Get(ctx context.Context, at netip.AddrPort, page string) (int, err
 	defer conn.Close()
 	// The context's end, by its deadline or otherwise, ends reads and writes.
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
-	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.0\r\nHost: %s\r\nUser-Agent: haobox\r\nConnection: close\r\n\r\n", page, at); err != nil {
+	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.0\r\nHost: %s\r\nUser-Agent: haobox\r\nConnection: close\r\n\r\n",
+		page, at); err != nil {
 		return 0, err
 	}
 	line, err := bufio.NewReader(io.LimitReader(conn, maxStatusLine)).ReadString('\n')

@@ -83,7 +83,8 @@ func TestGet_HangingServer(t *testing.T) {
 func TestGet_Page(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{"", "x", "/ HTTP/1.0\r\nX: y"} {
-		if _, err := (Client{}).Get(t.Context(), netip.MustParseAddrPort("127.0.0.1:1"), page); err == nil || !strings.Contains(err.Error(), "no path") {
+		if _, err := (Client{}).Get(t.Context(), netip.MustParseAddrPort("127.0.0.1:1"),
+			page); err == nil || !strings.Contains(err.Error(), "no path") {
 			t.Errorf("page %q is asked for: %v", page, err)
 		}
 	}
@@ -116,7 +117,8 @@ func TestAsk(t *testing.T) {
 	if _, err := (Client{}).Ask(t.Context(), "unix", t.TempDir()+"/none", ""); err == nil {
 		t.Error("a greeting of nobody")
 	}
-	if got, err := (Client{}).Ask(t.Context(), "tcp", serve(t, "yes", false).String(), "GET / HTTP/1.0\r\n\r\n"); string(got) != "yes" {
+	if got, err := (Client{}).Ask(t.Context(), "tcp", serve(t, "yes", false).String(),
+		"GET / HTTP/1.0\r\n\r\n"); string(got) != "yes" {
 		t.Errorf("a server that waits for the question: %q, %v", got, err)
 	}
 	at := serve(t, "", true)

@@ -40,7 +40,8 @@ func (Client) Clock(ctx context.Context, at netip.Addr) (time.Duration, error) {
 	}
 	midnight := func(t time.Time) time.Duration { return t.Sub(t.UTC().Truncate(day)) }
 	sent := midnight(time.Now())
-	answer, err := icmp(ctx, at, 13, 14, binary.BigEndian.AppendUint32(nil, uint32(sent.Milliseconds())), make([]byte, 8))
+	answer, err := icmp(ctx, at, 13, 14, binary.BigEndian.AppendUint32(nil, uint32(sent.Milliseconds())),
+		make([]byte, 8))
 	if err != nil {
 		return 0, err
 	}
@@ -88,7 +89,8 @@ func icmp(ctx context.Context, at netip.Addr, request, answer byte, data ...[]by
 			return nil, err
 		}
 		p := buf[:n]
-		if len(p) >= 8 && p[0] == answer && binary.BigEndian.Uint16(p[4:]) == id && binary.BigEndian.Uint16(p[6:]) == seq {
+		if len(p) >= 8 && p[0] == answer && binary.BigEndian.Uint16(p[4:]) == id &&
+			binary.BigEndian.Uint16(p[6:]) == seq {
 			return p, nil
 		}
 	}

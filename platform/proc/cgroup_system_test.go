@@ -52,7 +52,9 @@ func TestContained(t *testing.T) {
 	}{
 		{"context", func(_ platform.Process, cancel func(), _ string) error { cancel(); return nil }, true},
 		{"killed", func(p platform.Process, _ func(), _ string) error { return p.Signal(os.Kill) }, true},
-		{"ends by itself", func(_ platform.Process, _ func(), gate string) error { return os.WriteFile(gate, []byte("go\n"), 0) }, false},
+		{"ends by itself", func(_ platform.Process, _ func(), gate string) error {
+			return os.WriteFile(gate, []byte("go\n"), 0)
+		}, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -66,7 +68,8 @@ func TestContained(t *testing.T) {
 			defer cancel()
 			p, err := Runner{}.Start(ctx, platform.Cmd{
 				Path: "/bin/sh", Dir: dir, Contained: true, Env: []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"},
-				Args: []string{"sh", "-c", `setsid sh -c '(exec sh -c "echo \$\$ >ready; read x <never") &'; read x <gate`},
+				Args: []string{"sh", "-c",
+					`setsid sh -c '(exec sh -c "echo \$\$ >ready; read x <never") &'; read x <gate`},
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -105,7 +108,8 @@ func TestContained(t *testing.T) {
 				t.Fatal(err)
 			}
 			its, err := os.ReadFile("/proc/" + strconv.Itoa(orphan) + "/cgroup")
-			if i := bytes.Index(own, []byte("0::")); err != nil || i < 0 || !strings.Contains(string(its), string(own[i:])) {
+			if i := bytes.Index(own,
+				[]byte("0::")); err != nil || i < 0 || !strings.Contains(string(its), string(own[i:])) {
 				t.Errorf("the orphan is in %s, %v; want it in %s", its, err, own)
 			}
 		})
@@ -126,7 +130,8 @@ func TestGroup(t *testing.T) {
 	run := func(script string) string {
 		t.Helper()
 		var out strings.Builder
-		res, err := Runner{}.Run(context.Background(), platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Group: name})
+		res, err := Runner{}.Run(context.Background(),
+			platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Group: name})
 		if err != nil || !res.OK() {
 			t.Fatalf("%+v, %v", res, err)
 		}
@@ -161,8 +166,12 @@ func TestGroup_Stays(t *testing.T) {
 		testskip.Kernel(t, "cgroup2", "no control group can be made")
 	}
 	var out strings.Builder
-	res, err := Runner{}.Run(t.Context(), platform.Cmd{Path: "/bin/cat", Args: []string{"cat", "/proc/self/cgroup"}, Stdout: &out, Group: name, Stays: true})
-	if want := "/" + platform.GroupPrefix + url.PathEscape(name) + "\n"; err != nil || !res.OK() || !strings.Contains(out.String(), want) {
+	res, err := Runner{}.Run(t.Context(),
+		platform.Cmd{
+			Path: "/bin/cat", Args: []string{"cat", "/proc/self/cgroup"}, Stdout: &out, Group: name, Stays: true,
+		})
+	if want := "/" + platform.GroupPrefix + url.PathEscape(name) +
+		"\n"; err != nil || !res.OK() || !strings.Contains(out.String(), want) {
 		t.Errorf("%+v, %v: its group is not %s but\n%s", res, err, want, out.String())
 	}
 	probe.release(false)
@@ -183,7 +192,8 @@ func BenchmarkContained(b *testing.B) {
 	for _, contained := range []bool{false, true} {
 		b.Run(strconv.FormatBool(contained), func(b *testing.B) {
 			for b.Loop() {
-				if res, err := (Runner{}).Run(b.Context(), platform.Cmd{Path: "/bin/true", Contained: contained}); err != nil || !res.OK() {
+				if res, err := (Runner{}).Run(b.Context(),
+					platform.Cmd{Path: "/bin/true", Contained: contained}); err != nil || !res.OK() {
 					b.Fatal(res, err)
 				}
 			}

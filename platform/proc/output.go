@@ -43,7 +43,8 @@ func connect(c *exec.Cmd) (list outlets, err error) {
 			return nil, err
 		}
 		go func(to io.Writer) {
-			_, err := io.CopyBuffer(to, struct{ io.Reader }{o.r}, make([]byte, outletBuffer)) // a File would bring its own
+			// a File would bring its own
+			_, err := io.CopyBuffer(to, struct{ io.Reader }{o.r}, make([]byte, outletBuffer))
 			o.open <- errors.Is(err, os.ErrDeadlineExceeded)
 		}(*to)
 		*to, list = o.w, append(list, o)

@@ -35,7 +35,9 @@ echo early`
 			dir := t.TempDir()
 			log := filepath.Join(dir, "log")
 			var out, other platformtest.Buffer
-			cmd := platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Dir: dir, Stdout: &out, Stderr: &out}
+			cmd := platform.Cmd{
+				Path: "/bin/sh", Args: []string{"sh", "-c", script}, Dir: dir, Stdout: &out, Stderr: &out,
+			}
 			if tc.apart {
 				cmd.Stderr = &other
 			}
@@ -49,7 +51,8 @@ echo early`
 				}
 				return f
 			}
-			if res, err := (proc.Runner{}).Run(t.Context(), cmd); err != nil || !res.OK() || out.String() != "early\n" {
+			if res, err := (proc.Runner{}).Run(t.Context(),
+				cmd); err != nil || !res.OK() || out.String() != "early\n" {
 				t.Errorf("%+v, %v, output %q", res, err, out.String())
 			}
 			if err := os.WriteFile(filepath.Join(dir, "go"), nil, 0o600); err != nil {
@@ -81,7 +84,8 @@ func TestRun_WithoutFirstLine(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out platformtest.Buffer
-		_, err := proc.Runner{}.Run(t.Context(), platform.Cmd{Path: file, Args: []string{"x", "a", "b c"}, Stdout: &out})
+		_, err := proc.Runner{}.Run(t.Context(),
+			platform.Cmd{Path: file, Args: []string{"x", "a", "b c"}, Stdout: &out})
 		if !errors.Is(err, tc.err) || out.String() != tc.want {
 			t.Errorf("%s: %q, %v; want %q, %v", tc.name, out.String(), err, tc.want, tc.err)
 		}

@@ -19,7 +19,9 @@ func TestStart_Private(t *testing.T) {
 	}
 	var out strings.Builder
 	res, err := Runner{}.Run(context.Background(), platform.Cmd{
-		Path: "/bin/sh", Args: []string{"sh", "-c", "echo $$; for n in mnt net pid; do readlink /proc/self/ns/$n; done"}, Stdout: &out, Private: true,
+		Path: "/bin/sh",
+		Args: []string{"sh", "-c", "echo $$; for n in mnt net pid; do readlink /proc/self/ns/$n; done"}, Stdout: &out,
+		Private: true,
 	})
 	if err != nil || !res.OK() {
 		t.Fatalf("Run: %v, %+v", err, res)
@@ -44,7 +46,8 @@ func TestStart_Private(t *testing.T) {
 func TestStopTree_KillTree(t *testing.T) {
 	t.Parallel()
 	// ":" because a shell may turn into its last command.
-	p, err := Runner{}.Start(context.Background(), platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", "setsid sleep 1000 & sleep 1000; :"}})
+	p, err := Runner{}.Start(context.Background(),
+		platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", "setsid sleep 1000 & sleep 1000; :"}})
 	if err != nil {
 		t.Fatal(err)
 	}

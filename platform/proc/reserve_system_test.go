@@ -48,7 +48,8 @@ func TestReserve(t *testing.T) {
 	}
 	run := func() error {
 		var out bytes.Buffer
-		res, err := Runner{}.Run(t.Context(), platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", "echo here"}, Stdout: &out, Contained: true})
+		res, err := Runner{}.Run(t.Context(),
+			platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", "echo here"}, Stdout: &out, Contained: true})
 		if err == nil && (!res.OK() || out.String() != "here\n") {
 			t.Errorf("%+v, %q", res, out.String())
 		}
@@ -85,7 +86,9 @@ func TestProtection(t *testing.T) {
 		}
 		for group, want := range map[string]string{"": own + "\n", "script:s": "0\n"} {
 			var out bytes.Buffer
-			if _, err := (Runner{}).Run(t.Context(), platform.Cmd{Path: "/bin/cat", Args: []string{"cat", scoreFile}, Stdout: &out, Group: group}); err != nil {
+			if _, err := (Runner{}).Run(t.Context(),
+				platform.Cmd{Path: "/bin/cat", Args: []string{"cat", scoreFile}, Stdout: &out,
+					Group: group}); err != nil {
 				t.Fatal(err)
 			}
 			if out.String() != want {

@@ -138,7 +138,8 @@ func (h *Host) Neighbour(of netip.Addr) (mac net.HardwareAddr, err error) {
 			return fmt.Errorf("read the neighbour table: %w", err)
 		}
 		for _, n := range all {
-			if ip, ok := netip.AddrFromSlice(n.IP); ok && ip.Unmap() == of && len(n.HardwareAddr) > 0 && n.State&(netlink.NUD_FAILED|netlink.NUD_INCOMPLETE) == 0 {
+			if ip, ok := netip.AddrFromSlice(n.IP); ok && ip.Unmap() == of && len(n.HardwareAddr) > 0 &&
+				n.State&(netlink.NUD_FAILED|netlink.NUD_INCOMPLETE) == 0 {
 				mac = n.HardwareAddr
 			}
 		}

@@ -96,7 +96,9 @@ func configure(name string, at netip.Prefix) error {
 	if err != nil {
 		return fmt.Errorf("find the interface %s: %w", name, err)
 	}
-	addr := &netlink.Addr{IPNet: &net.IPNet{IP: at.Addr().AsSlice(), Mask: net.CIDRMask(at.Bits(), at.Addr().BitLen())}}
+	addr := &netlink.Addr{
+		IPNet: &net.IPNet{IP: at.Addr().AsSlice(), Mask: net.CIDRMask(at.Bits(), at.Addr().BitLen())},
+	}
 	if err := netlink.AddrAdd(link, addr); err != nil {
 		return fmt.Errorf("give %s to %s: %w", at, name, err)
 	}
@@ -117,7 +119,9 @@ func Plug(port string, at netip.Addr, pid int) error {
 // an open file (veth(4)).
 func plug(port string, mac net.HardwareAddr, namespace any) error {
 	_ = Unplug(port)
-	veth := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: port}, PeerName: cable, PeerHardwareAddr: mac, PeerNamespace: namespace}
+	veth := &netlink.Veth{
+		LinkAttrs: netlink.LinkAttrs{Name: port}, PeerName: cable, PeerHardwareAddr: mac, PeerNamespace: namespace,
+	}
 	if err := netlink.LinkAdd(veth); err != nil {
 		return fmt.Errorf("make the cable %s: %w", port, err)
 	}
@@ -257,7 +261,8 @@ func Init(ctx context.Context, programs []Program) error {
 				break
 			}
 			if name, ok := names[pid]; ok {
-				return fmt.Errorf("%s has ended: exit status %d, signal %d", name, status.ExitStatus(), max(status.Signal(), 0))
+				return fmt.Errorf("%s has ended: exit status %d, signal %d",
+					name, status.ExitStatus(), max(status.Signal(), 0))
 			}
 		}
 	}

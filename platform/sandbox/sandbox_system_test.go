@@ -75,7 +75,8 @@ func TestSandbox(t *testing.T) {
 	var out bytes.Buffer
 	runner := proc.Runner{}
 	res, err := runner.Run(t.Context(), platform.Cmd{
-		Path: self, Args: []string{self, "sandbox-stage", dir}, Stdout: &out, Stderr: &out, Private: true, Limit: patience,
+		Path: self, Args: []string{self, "sandbox-stage", dir}, Stdout: &out, Stderr: &out, Private: true,
+		Limit: patience,
 	})
 	if err != nil || !res.OK() {
 		t.Fatalf("stage: %+v, %v:\n%s", res, err, out.String())
@@ -137,7 +138,9 @@ func stagePart(ctx context.Context, dir string) error {
 		return err
 	}
 	address := netip.MustParsePrefix(nodeAt).Addr()
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: host.DialContext}, Timeout: 10 * time.Second}
+	client := &http.Client{
+		Transport: &http.Transport{DisableKeepAlives: true, DialContext: host.DialContext}, Timeout: 10 * time.Second,
+	}
 	get := func() (string, error) {
 		answer, err := client.Get("http://" + address.String() + "/index.html")
 		if err != nil {
@@ -159,7 +162,8 @@ func stagePart(ctx context.Context, dir string) error {
 	if mac, err := host.Neighbour(netip.MustParseAddr("10.9.8.77")); err != nil || mac != nil {
 		return fmt.Errorf("the host finds nobody's address at %v, %v", mac, err)
 	}
-	if _, err := host.DialContext(ctx, "tcp", "localhost:80"); err == nil || !strings.Contains(err.Error(), "sandbox") {
+	if _, err := host.DialContext(ctx, "tcp",
+		"localhost:80"); err == nil || !strings.Contains(err.Error(), "sandbox") {
 		return fmt.Errorf("a name was looked up: %v", err)
 	}
 	if now, err := os.Readlink(threadNet); err != nil || now != before {
@@ -201,7 +205,10 @@ func startNode(ctx context.Context, dir string) (platform.Process, *bytes.Buffer
 	}
 	var errs bytes.Buffer
 	runner := proc.Runner{}
-	node, err := runner.Start(ctx, platform.Cmd{Path: self, Args: []string{self, "sandbox-node", dir, self}, Stdout: &errs, Stderr: &errs, Private: true})
+	node, err := runner.Start(ctx,
+		platform.Cmd{
+			Path: self, Args: []string{self, "sandbox-node", dir, self}, Stdout: &errs, Stderr: &errs, Private: true,
+		})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -217,11 +224,16 @@ func nodePart(ctx context.Context, dir, self string) error {
 		return err
 	}
 	// One that ends is told, with its status, and what it left is buried.
-	err := Init(ctx, []Program{{Path: "/bin/sh", Args: []string{"sh", "-c", "(exit 7) & (exit 8) & exit 3"}, Output: dir + "/sh.out"}})
+	err := Init(ctx,
+		[]Program{
+			{Path: "/bin/sh", Args: []string{"sh", "-c", "(exit 7) & (exit 8) & exit 3"}, Output: dir + "/sh.out"},
+		})
 	if err == nil || err.Error() != "sh has ended: exit status 3, signal 0" {
 		return fmt.Errorf("init of a program that ends: %v", err)
 	}
-	if err := Init(ctx, []Program{{Path: "/nowhere", Args: []string{"nowhere"}, Output: dir + "/sh.out"}}); !errors.Is(err, os.ErrNotExist) {
+	if err := Init(ctx,
+		[]Program{{Path: "/nowhere", Args: []string{"nowhere"}, Output: dir + "/sh.out"}}); !errors.Is(err,
+		os.ErrNotExist) {
 		return fmt.Errorf("init of no program: %v", err)
 	}
 	ended, cancel := context.WithCancel(ctx)
@@ -229,7 +241,8 @@ func nodePart(ctx context.Context, dir, self string) error {
 	if err := Init(ended, nil); err != nil {
 		return fmt.Errorf("init that is to end: %w", err)
 	}
-	return Init(ctx, []Program{{Path: self, Args: []string{self, "sandbox-web", dir + "/web"}, Output: dir + "/web.out"}})
+	return Init(ctx,
+		[]Program{{Path: self, Args: []string{self, "sandbox-web", dir + "/web"}, Output: dir + "/web.out"}})
 }
 
 // fitsPart looks at folders that are too small, and that run nothing.

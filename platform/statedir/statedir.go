@@ -337,7 +337,8 @@ func AppendRotated(path, line string, limit int64, keep int) error {
 		}
 	}
 	fd, err := retry(func() (int, error) {
-		return unix.Open(path, unix.O_WRONLY|unix.O_APPEND|unix.O_CREAT|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0o640)
+		return unix.Open(path, unix.O_WRONLY|unix.O_APPEND|unix.O_CREAT|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC,
+			0o640)
 	})
 	if err != nil {
 		return &fs.PathError{Op: "open", Path: path, Err: err}

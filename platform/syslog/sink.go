@@ -33,7 +33,8 @@ const (
 // facility is the number that syslog(3) gives a facility; daemon if it knows
 // no such name.
 func facility(name string) int {
-	names := [...]string{"kern", "user", "mail", "daemon", "auth", "syslog", "lpr", "news", "uucp", "cron", "authpriv", "ftp",
+	names := [...]string{"kern", "user", "mail", "daemon", "auth", "syslog", "lpr", "news", "uucp", "cron",
+		"authpriv", "ftp",
 		"", "", "", "", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"}
 	for n, s := range names {
 		if s == name && name != "" {
@@ -227,7 +228,8 @@ func (s *sink) leave(r record) bool {
 			return false
 		}
 	}
-	return s.last.write(fmt.Appendf(nil, "<%d>%s", platform.Severity(r.level), strings.ReplaceAll(r.text, "\n", " "))) == nil
+	return s.last.write(
+		fmt.Appendf(nil, "<%d>%s", platform.Severity(r.level), strings.ReplaceAll(r.text, "\n", " "))) == nil
 }
 
 // close ends the sink: see Handler.Close.

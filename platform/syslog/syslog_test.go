@@ -29,7 +29,9 @@ func socketDir(t *testing.T) string {
 // newHandler returns a handler whose syslog is in dir.
 func newHandler(dir string) *Handler {
 	h := NewHandler(nil, "")
-	h.sink.journal, h.sink.streams, h.sink.devLog = filepath.Join(dir, "journal"), filepath.Join(dir, "stdout"), filepath.Join(dir, "log")
+	h.sink.journal = filepath.Join(dir, "journal")
+	h.sink.streams = filepath.Join(dir, "stdout")
+	h.sink.devLog = filepath.Join(dir, "log")
 	return h
 }
 
@@ -68,7 +70,8 @@ func TestHandler_Syslog(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := next(t, c)
-		if head, end := fmt.Sprintf("<%d>", 20<<3|platform.Severity(level)), fmt.Sprintf(" rgmanager[%d]: text", os.Getpid()); !strings.HasPrefix(got, head) || !strings.HasSuffix(got, end) {
+		if head, end := fmt.Sprintf("<%d>", 20<<3|platform.Severity(level)), fmt.Sprintf(" rgmanager[%d]: text",
+			os.Getpid()); !strings.HasPrefix(got, head) || !strings.HasSuffix(got, end) {
 			t.Errorf("%v: %q, want %s ... %s", level, got, head, end)
 		}
 	}
@@ -76,9 +79,13 @@ func TestHandler_Syslog(t *testing.T) {
 
 func TestRecord_Native(t *testing.T) {
 	t.Parallel()
-	r := record{tag: "fenced", facility: 3, level: platform.LevelNotice, text: "two\nlines", attrs: []slog.Attr{slog.String("_my node", "n1")}}
+	r := record{
+		tag: "fenced", facility: 3, level: platform.LevelNotice, text: "two\nlines",
+		attrs: []slog.Attr{slog.String("_my node", "n1")},
+	}
 	got := string(r.native())
-	for _, want := range []string{"MESSAGE\n\x09\x00\x00\x00\x00\x00\x00\x00two\nlines\n", "\nPRIORITY=5\n", "\nSYSLOG_IDENTIFIER=fenced\n", "\nSYSLOG_FACILITY=3\n", "\nMY_NODE=n1\n"} {
+	for _, want := range []string{"MESSAGE\n\x09\x00\x00\x00\x00\x00\x00\x00two\nlines\n", "\nPRIORITY=5\n",
+		"\nSYSLOG_IDENTIFIER=fenced\n", "\nSYSLOG_FACILITY=3\n", "\nMY_NODE=n1\n"} {
 		if !strings.Contains("\n"+got, want) {
 			t.Errorf("no %q in %q", want, got)
 		}

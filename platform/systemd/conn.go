@@ -63,6 +63,7 @@ func dial(ctx context.Context) (*godbus.Conn, error) {
 // property returns a property of the manager that is a text.
 func (c *conn) property(ctx context.Context, name string) (string, error) {
 	var text string
-	err := c.manager.CallWithContext(ctx, "org.freedesktop.DBus.Properties.Get", 0, busName+".Manager", name).Store(&text)
+	err := c.manager.CallWithContext(ctx, "org.freedesktop.DBus.Properties.Get", 0, busName+".Manager", name).
+		Store(&text)
 	return text, answer(err)
 }

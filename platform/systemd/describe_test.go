@@ -15,7 +15,8 @@ func TestProcesses(t *testing.T) {
 	root := t.TempDir()
 	const slice = "/system.slice/system-db.slice"
 	for dir, text := range map[string]string{
-		"one" + slice + "/db@1.service": "7\n", "one" + slice + "/db@1.service/below": "3\n", "two" + slice + "/db@1.service": "7\n",
+		"one" + slice + "/db@1.service": "7\n", "one" + slice + "/db@1.service/below": "3\n",
+		"two" + slice + "/db@1.service": "7\n",
 		"one" + slice + "/db@2.service": "9\n",
 	} {
 		if err := os.MkdirAll(filepath.Join(root, dir), 0o755); err != nil {
@@ -25,7 +26,8 @@ func TestProcesses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	got, err := processes([]string{root + "/one", root + "/two", root + "/none"}, slicePath("system-db.slice")+"/db@1.service")
+	got, err := processes([]string{root + "/one", root + "/two", root + "/none"},
+		slicePath("system-db.slice")+"/db@1.service")
 	if want := []int{3, 7}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%v, want %v: %v", got, want, err)
 	}

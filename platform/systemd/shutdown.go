@@ -66,7 +66,8 @@ func (Manager) Hold(ctx context.Context, unit string, parts []string) (loose []s
 		return loose, nil
 	}
 	_, err = c.StartTransientUnitContext(ctx, holdName(unit), unordered, []dbus.Property{
-		dbus.PropDescription("Order at shutdown: the cluster stops " + unit), dbus.PropAfter(held...), dbus.PropBefore(managers...),
+		dbus.PropDescription("Order at shutdown: the cluster stops " + unit), dbus.PropAfter(held...),
+		dbus.PropBefore(managers...),
 	}, nil)
 	if refusal(err, "UnitExists") {
 		_, err = c.StartUnitContext(ctx, holdName(unit), unordered, nil)

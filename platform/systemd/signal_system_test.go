@@ -44,14 +44,16 @@ func TestEmit(t *testing.T) {
 	signals := make(chan *dbus.Signal, 1)
 	conn.Signal(signals)
 	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", address)
-	if err := EmitSignal(t.Context(), "/com/redhat/cluster/fence", "com.redhat.cluster.fence.FenceNode", "CNODE1", int32(1), int32(0)); err != nil {
+	if err := EmitSignal(t.Context(), "/com/redhat/cluster/fence", "com.redhat.cluster.fence.FenceNode", "CNODE1",
+		int32(1), int32(0)); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	select {
 	case s := <-signals:
-		if diff := cmp.Diff([]any{"CNODE1", int32(1), int32(0)}, s.Body); diff != "" || s.Name != "com.redhat.cluster.fence.FenceNode" || s.Path != "/com/redhat/cluster/fence" {
+		if diff := cmp.Diff([]any{"CNODE1", int32(1), int32(0)}, s.Body); diff != "" ||
+			s.Name != "com.redhat.cluster.fence.FenceNode" || s.Path != "/com/redhat/cluster/fence" {
 			t.Errorf("%s of %s (-want +got):\n%s", s.Name, s.Path, diff)
 		}
 	case <-ctx.Done():

@@ -91,7 +91,8 @@ func job(ctx context.Context, what, unit, mode string, run queue) error {
 				return nil // how it ended is to be seen in the state of the unit
 			}
 			if !c.Connected() && ctx.Err() == nil {
-				return fmt.Errorf("%s %s: %w", what, unit, platform.Silent(errors.New("the connection to systemd is gone")))
+				return fmt.Errorf("%s %s: %w",
+					what, unit, platform.Silent(errors.New("the connection to systemd is gone")))
 			}
 			p, err := c.GetUnitPropertyContext(ctx, unit, "Job")
 			if err != nil {
@@ -122,7 +123,8 @@ func answer(err error) error {
 	var e godbus.Error
 	if errors.As(err, &e) {
 		switch strings.TrimPrefix(e.Name, "org.freedesktop.DBus.Error.") {
-		case "NoReply", "Timeout", "TimedOut", "ServiceUnknown", "NameHasNoOwner", "Disconnected", "NoServer", "LimitsExceeded", "NoMemory", "UnknownObject":
+		case "NoReply", "Timeout", "TimedOut", "ServiceUnknown", "NameHasNoOwner", "Disconnected", "NoServer",
+			"LimitsExceeded", "NoMemory", "UnknownObject":
 		default:
 			return err
 		}

@@ -29,7 +29,8 @@ func TestRealSystemd(t *testing.T) {
 		if got := strings.TrimSpace(string(out)); got != want {
 			t.Errorf("good.service is %q, want %q", got, want)
 		}
-		if u, err := (systemd.Manager{}).Describe(ctx, "good.service"); err != nil || u[0].Load != "loaded" || u[0].Active != want {
+		if u, err := (systemd.Manager{}).Describe(ctx, "good.service"); err != nil || u[0].Load != "loaded" ||
+			u[0].Active != want {
 			t.Errorf("Describe: %+v, want %s: %v", u, want, err)
 		}
 	}
@@ -46,13 +47,16 @@ func TestRealSystemd(t *testing.T) {
 		t.Error(err)
 	}
 	active("inactive")
-	if err := (systemd.Manager{}).Start(ctx, "bad.service"); err == nil || !strings.Contains(err.Error(), `the job ended as "failed"`) {
+	if err := (systemd.Manager{}).Start(ctx,
+		"bad.service"); err == nil || !strings.Contains(err.Error(), `the job ended as "failed"`) {
 		t.Errorf("a unit that fails: %v", err)
 	}
 	if err := (systemd.Manager{}).Start(ctx, "missing.service"); err == nil {
 		t.Error("a unit that does not exist was started")
 	}
-	for unit, want := range map[string]string{"bad.service": "loaded failed", "missing.service": "not-found inactive"} {
+	for unit, want := range map[string]string{
+		"bad.service": "loaded failed", "missing.service": "not-found inactive",
+	} {
 		if u, err := (systemd.Manager{}).Describe(ctx, unit); err != nil || u[0].Load+" "+u[0].Active != want {
 			t.Errorf("%s is %+v, want %s: %v", unit, u, want, err)
 		}

@@ -141,7 +141,8 @@ func TestManager_OnABus(t *testing.T) {
 	m.mu.Lock()
 	m.result = "failed"
 	m.mu.Unlock()
-	if err := (Manager{}).Start(t.Context(), "nginx.service"); err == nil || !strings.Contains(err.Error(), `the job ended as "failed"`) {
+	if err := (Manager{}).Start(t.Context(),
+		"nginx.service"); err == nil || !strings.Contains(err.Error(), `the job ended as "failed"`) {
 		t.Errorf("start that fails: %v", err)
 	}
 	// Changes are told, to a watcher that hears of a gap first.

@@ -22,7 +22,8 @@ func TestParse(t *testing.T) {
 		want Endpoint
 		text string
 	}{
-		{"tcp:zvm1.example.com:1234", Endpoint{Scheme: TCP, Host: "zvm1.example.com", Port: 1234}, "tcp:zvm1.example.com:1234"},
+		{"tcp:zvm1.example.com:1234", Endpoint{Scheme: TCP, Host: "zvm1.example.com", Port: 1234},
+			"tcp:zvm1.example.com:1234"},
 		{"tcp:zvm1", Endpoint{Scheme: TCP, Host: "zvm1", Port: 44444}, "tcp:zvm1:44444"},
 		{"tcp:zvm1:", Endpoint{Scheme: TCP, Host: "zvm1", Port: 44444}, "tcp:zvm1:44444"},
 		{"TCP:127.0.0.1:1", Endpoint{Scheme: TCP, Host: "127.0.0.1", Port: 1}, "tcp:127.0.0.1:1"},
@@ -37,7 +38,8 @@ func TestParse(t *testing.T) {
 		{"vsock:host", Endpoint{Scheme: VSock, CID: 2, Port: 44444}, "vsock:2:44444"},
 		{"vsock:local:4294967294", Endpoint{Scheme: VSock, CID: 1, Port: 4294967294}, "vsock:1:4294967294"},
 		{"unix:/run/smapi.sock", Endpoint{Scheme: Unix, Host: "/run/smapi.sock"}, "unix:/run/smapi.sock"},
-		{"unix:CNODE1@/run/s.sock", Endpoint{Scheme: Unix, Host: "/run/s.sock", Name: "CNODE1"}, "unix:CNODE1@/run/s.sock"},
+		{"unix:CNODE1@/run/s.sock", Endpoint{Scheme: Unix, Host: "/run/s.sock", Name: "CNODE1"},
+			"unix:CNODE1@/run/s.sock"},
 		{"unix:/run/a@b", Endpoint{Scheme: Unix, Host: "/run/a@b"}, "unix:/run/a@b"},
 		{"unix:@abstract", Endpoint{Scheme: Unix, Host: "abstract"}, "unix:abstract"},
 		{"unix:@a@b", Endpoint{Scheme: Unix, Host: "a@b"}, "unix:@a@b"},
@@ -123,7 +125,8 @@ func TestParseListen(t *testing.T) {
 func TestParse_AnyTextIsRefusedOrStable(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
-		scheme := rapid.SampledFrom([]string{"", "tcp:", "tls4:", "tcp6:", "iucv:", "vsock:", "unix:"}).Draw(t, "scheme")
+		scheme := rapid.SampledFrom([]string{"", "tcp:", "tls4:", "tcp6:", "iucv:", "vsock:", "unix:"}).
+			Draw(t, "scheme")
 		e, err := Parse(scheme+rapid.StringMatching(`[A-Za-z0-9:.\[\]@/ -]{0,20}`).Draw(t, "rest"), testDefaults)
 		if err != nil {
 			return
@@ -143,7 +146,8 @@ func TestMark(t *testing.T) {
 			t.Errorf("%v is not marked, or lost", err)
 		}
 	}
-	for _, err := range []error{ErrNoHandshake, io.EOF, iucv.ErrBusy, iucv.ErrRefused, iucv.ErrNotLoggedOn, ErrVSockNoListener} {
+	for _, err := range []error{ErrNoHandshake, io.EOF, iucv.ErrBusy, iucv.ErrRefused, iucv.ErrNotLoggedOn,
+		ErrVSockNoListener} {
 		if errors.As(mark(err), &p) {
 			t.Errorf("%v may pass and is marked", err)
 		}

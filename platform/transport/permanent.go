@@ -20,7 +20,8 @@ func (p permanent) Unwrap() error { return p.error }
 // lasting are the errors that Dial marks.
 var lasting = []error{
 	iucv.ErrNoSupport, iucv.ErrNotZVM, iucv.ErrNoAuthority, ErrNoVSock, ErrVSockNoTransport,
-	ErrPlainServer, ErrUntrusted, ErrWrongHost, ErrExpired, ErrWeakSignature, ErrTLSVersion, ErrCipherSuite, ErrCAFile, ErrEndpoint,
+	ErrPlainServer, ErrUntrusted, ErrWrongHost, ErrExpired, ErrWeakSignature, ErrTLSVersion, ErrCipherSuite,
+	ErrCAFile, ErrEndpoint,
 }
 
 // mark marks err if it lasts.

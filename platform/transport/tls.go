@@ -27,21 +27,26 @@ import (
 // ssl_ca, ssl_insecure and disable_ssl are the fence agents' names for it.
 var (
 	// ErrPlainServer means that the server does not speak TLS.
-	ErrPlainServer = errors.New("the server does not speak TLS on this port: use the TLS port, or connect without TLS (tcp:, disable_ssl=1)")
+	ErrPlainServer = errors.New(
+		"the server does not speak TLS on this port: use the TLS port, or connect without TLS (tcp:, disable_ssl=1)")
 	// ErrNoHandshake: the server ended the connection in the handshake.
-	ErrNoHandshake = errors.New("the server ended the connection in the TLS handshake: perhaps it does not speak TLS on this port (tcp:, disable_ssl=1)")
+	ErrNoHandshake = errors.New("the server ended the connection in the TLS handshake: " +
+		"perhaps it does not speak TLS on this port (tcp:, disable_ssl=1)")
 	// ErrUntrusted: no trusted authority signed the server's certificate.
-	ErrUntrusted = errors.New("the server's certificate is signed by an unknown authority: give the authority's certificate (ssl_ca=FILE)")
+	ErrUntrusted = errors.New("the server's certificate is signed by an unknown authority: " +
+		"give the authority's certificate (ssl_ca=FILE)")
 	// ErrWrongHost: the certificate belongs to another host.
 	ErrWrongHost = errors.New("the server's certificate is for another host: connect by a name in the certificate")
 	// ErrWeakSignature: an authority signed the certificate with SHA-1 or MD5.
-	ErrWeakSignature = errors.New("the server's certificate has an outdated signature: renew it, or trust that very certificate (ssl_ca=FILE)")
+	ErrWeakSignature = errors.New("the server's certificate has an outdated signature: " +
+		"renew it, or trust that very certificate (ssl_ca=FILE)")
 	// ErrExpired means that the certificate is out of its time.
 	ErrExpired = errors.New("the server's certificate is not valid at this time: renew it, or set the clock right")
 	// ErrTLSVersion: the server speaks only versions below 1.2.
 	ErrTLSVersion = errors.New("the server has no TLS version from 1.2 on: enable one there")
 	// ErrCipherSuite: the server accepts none of the cipher suites.
-	ErrCipherSuite = errors.New("the server accepts none of the cipher suites offered: enable one there with AES and ECDHE, or AES and RSA")
+	ErrCipherSuite = errors.New("the server accepts none of the cipher suites offered: " +
+		"enable one there with AES and ECDHE, or AES and RSA")
 	// ErrCAFile means that the file with the authorities' certificates is unusable.
 	ErrCAFile = errors.New("no certificate authorities")
 )
@@ -62,8 +67,10 @@ type ClientTLS struct {
 
 // The warnings of a connection that is outdated, but safe enough to use.
 const (
-	warnNoForwardSecrecy = "the TLS server offers no cipher suite with ECDHE: who learns its key can read recorded passwords; enable one there"
-	warnCommonName       = "the TLS server's certificate names its host only in the Common Name, which is outdated: renew it with a subject alternative name"
+	warnNoForwardSecrecy = "the TLS server offers no cipher suite with ECDHE: " +
+		"who learns its key can read recorded passwords; enable one there"
+	warnCommonName = "the TLS server's certificate names its host only in the Common Name, which is outdated: " +
+		"renew it with a subject alternative name"
 )
 
 // cipherSuites are those of TLS 1.2 that Go offers by default, and after them
@@ -154,13 +161,16 @@ func handshake(ctx context.Context, conn net.Conn, config *tls.Config, trust Cli
 		if ctx.Err() != nil {
 			// The server accepted the connection and then said nothing, as a
 			// plain server does that waits for the rest of a request.
-			return nil, fmt.Errorf("connect to %s: no answer to the TLS handshake: perhaps the server does not speak TLS on this port (tcp:, disable_ssl=1): %w",
-				e.address(), ctx.Err())
+			return nil,
+				fmt.Errorf("connect to %s: no answer to the TLS handshake: "+
+					"perhaps the server does not speak TLS on this port (tcp:, disable_ssl=1): %w",
+					e.address(), ctx.Err())
 		}
 		return nil, fmt.Errorf("connect to %s: %w", e.address(), explainTLS(err))
 	}
-	if state := c.ConnectionState(); state.Version == tls.VersionTLS12 && slices.ContainsFunc(tls.InsecureCipherSuites(),
-		func(s *tls.CipherSuite) bool { return s.ID == state.CipherSuite }) {
+	if state := c.ConnectionState(); state.Version == tls.VersionTLS12 &&
+		slices.ContainsFunc(tls.InsecureCipherSuites(),
+			func(s *tls.CipherSuite) bool { return s.ID == state.CipherSuite }) {
 		trust.warn(warnNoForwardSecrecy)
 	}
 	return c, nil

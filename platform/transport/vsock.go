@@ -31,7 +31,8 @@ var (
 	ErrVSockNoTransport = errors.New("nothing carries vsock to that context id: load vsock_loopback for 1, " +
 		"vmw_vsock_virtio_transport in a guest that has a vsock device, vhost_vsock on its host")
 	// ErrVSockNoAnswer: the connect timed out in the kernel, after two seconds.
-	ErrVSockNoAnswer = errors.New("no answer from that context id: there is no such machine, or, for 1, vsock_loopback is not loaded")
+	ErrVSockNoAnswer = errors.New(
+		"no answer from that context id: there is no such machine, or, for 1, vsock_loopback is not loaded")
 	// ErrVSockNoListener means that the other side has no listener at that port.
 	ErrVSockNoListener = errors.New("nothing listens at that port")
 )

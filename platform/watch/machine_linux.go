@@ -67,8 +67,9 @@ func Open(cfg Config) (*Watcher, error) {
 	cfg.MountInfo = cmp.Or(cfg.MountInfo, "/proc/self/mountinfo")
 	cfg.MountsEvery = cmp.Or(cfg.MountsEvery, mountsEvery)
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &Watcher{pending: newPending(), cfg: cfg, ep: -1, wake: -1, net: -1, mounts: -1, targets: map[string][]Target{},
-		byName: map[Target]map[string]bool{}, procs: map[int32]string{}, links: map[int32]bool{},
+	w := &Watcher{pending: newPending(), cfg: cfg, ep: -1, wake: -1, net: -1, mounts: -1,
+		targets: map[string][]Target{},
+		byName:  map[Target]map[string]bool{}, procs: map[int32]string{}, links: map[int32]bool{},
 		ctx: ctx, cancel: cancel}
 	var err error
 	if w.ep, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {

@@ -102,7 +102,8 @@ func TestAddresses(t *testing.T) {
 	remove := func(prefix string) {
 		t.Helper()
 		lab.In("a", func() {
-			if out, err := exec.Command("ip", "address", "del", prefix, "dev", link.Attrs().Name).CombinedOutput(); err != nil {
+			if out, err := exec.Command("ip", "address", "del", prefix, "dev", link.Attrs().Name).
+				CombinedOutput(); err != nil {
 				t.Fatalf("remove %s: %v: %s", prefix, err, out)
 			}
 		})
@@ -299,7 +300,8 @@ func TestFind_Group(t *testing.T) {
 	id := unique("script:group/")
 	var out strings.Builder
 	res, err := proc.Runner{}.Run(context.Background(), platform.Cmd{
-		Path: "/bin/sh", Args: []string{"sh", "-c", "setsid env -i sleep 1000 >/dev/null 2>&1 & echo $!"}, Stdout: &out, Group: id,
+		Path: "/bin/sh", Args: []string{"sh", "-c", "setsid env -i sleep 1000 >/dev/null 2>&1 & echo $!"},
+		Stdout: &out, Group: id,
 	})
 	if err != nil || !res.OK() {
 		t.Fatalf("%+v, %v", res, err)
@@ -309,7 +311,8 @@ func TestFind_Group(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = unix.Kill(pid, unix.SIGKILL) })
-	if text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)); !strings.Contains(string(text), platform.GroupPrefix) {
+	if text, _ := os.ReadFile(
+		fmt.Sprintf("/proc/%d/cgroup", pid)); !strings.Contains(string(text), platform.GroupPrefix) {
 		testskip.Kernel(t, "cgroup2", "no control group can be made")
 	}
 	all, err := watch.Processes("/proc", "")

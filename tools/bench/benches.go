@@ -21,7 +21,8 @@ func benches(links, quick, slow string) []bench {
 	ours := filepath.Join(links, "fence_zvmip")
 	agent := func(name, port, action string) bench {
 		args := func(program, action string) []string {
-			return []string{program, "-a", "127.0.0.1", "-u", port, "-l", user, "-p", password, "--disable-ssl", "-n", "CNODE1", "-o", action}
+			return []string{program, "-a", "127.0.0.1", "-u", port, "-l", user, "-p", password, "--disable-ssl", "-n",
+				"CNODE1", "-o", action}
 		}
 		return bench{name: name, before: args(ours, "on"), ours: args(ours, action), other: args(theirs, action)}
 	}
@@ -32,7 +33,8 @@ func benches(links, quick, slow string) []bench {
 		return bench{name: name, before: before, net: true,
 			ours: []string{filepath.Join(links, "ip"), action}, other: []string{theirIP, action},
 			env: []string{instance, "OCF_ROOT=/usr/lib/ocf", "OCF_RESKEY_address=" + address + "/24",
-				"OCF_RESKEY_ip=" + address, "OCF_RESKEY_cidr_netmask=24", "OCF_RESKEY_nic=v0", "OCF_RESKEY_CRM_meta_interval=10000"}}
+				"OCF_RESKEY_ip=" + address, "OCF_RESKEY_cidr_netmask=24", "OCF_RESKEY_nic=v0",
+				"OCF_RESKEY_CRM_meta_interval=10000"}}
 	}
 	return []bench{
 		{name: "metadata", ours: []string{ours, "-o", "metadata"}, other: []string{theirs, "-o", "metadata"}},

@@ -77,7 +77,8 @@ func measure(args []string) {
 	}
 	os.Unsetenv(measureVariable)
 	start := time.Now()
-	pid, err := syscall.ForkExec(args[0], args, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, null.Fd(), 2}})
+	pid, err := syscall.ForkExec(args[0], args,
+		&syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, null.Fd(), 2}})
 	if err != nil {
 		fmt.Printf(`{"Fault":%q}`, err)
 		return
@@ -95,7 +96,8 @@ func measure(args []string) {
 	if status.Signaled() {
 		code = 128 + int(status.Signal())
 	}
-	fmt.Printf(`{"Wall":%d,"CPU":%d,"Peak":%d,"Code":%d}`, wall, usage.Utime.Nano()+usage.Stime.Nano(), usage.Maxrss, code)
+	fmt.Printf(`{"Wall":%d,"CPU":%d,"Peak":%d,"Code":%d}`, wall, usage.Utime.Nano()+usage.Stime.Nano(),
+		usage.Maxrss, code)
 }
 
 // sampleOf runs one command through measure.
@@ -127,7 +129,8 @@ func (b bench) sampleOf(args []string) (sample, error) {
 	case s.Fault != "":
 		return s, fmt.Errorf("start %s: %s", args[0], s.Fault)
 	case s.Code != 0:
-		return s, fmt.Errorf("%s ended with status %d: %s", strings.Join(args, " "), s.Code, strings.TrimSpace(stderr.String()))
+		return s, fmt.Errorf("%s ended with status %d: %s",
+			strings.Join(args, " "), s.Code, strings.TrimSpace(stderr.String()))
 	}
 	return s, nil
 }
@@ -166,7 +169,8 @@ func run(w io.Writer, args []string) error {
 		return err
 	}
 	fmt.Fprintf(w, "%d rounds of each pair, in turn; medians. floor: %.1f ms, %.0f KiB\n\n", *rounds,
-		median(floor, func(s sample) float64 { return ms(s.Wall) }), median(floor, func(s sample) float64 { return float64(s.Peak) }))
+		median(floor, func(s sample) float64 { return ms(s.Wall) }),
+		median(floor, func(s sample) float64 { return float64(s.Peak) }))
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "bench\twall ms ours\tother\tratio\tcpu ms ours\tother\tratio\tpeak KiB ours\tother\tratio\t")
 	var errs []error
@@ -284,7 +288,8 @@ func enterNet() (leave func(), err error) {
 		}
 		home.Close()
 	}
-	for _, words := range []string{"link set lo up", "link add v0 type veth peer name v1", "link set v0 up", "link set v1 up", "address add 192.0.2.1/24 dev v0"} {
+	for _, words := range []string{"link set lo up", "link add v0 type veth peer name v1", "link set v0 up",
+		"link set v1 up", "address add 192.0.2.1/24 dev v0"} {
 		if text, err := exec.Command("ip", strings.Fields(words)...).CombinedOutput(); err != nil {
 			leave()
 			return nil, fmt.Errorf("ip %s: %w: %s", words, err, text)
@@ -311,7 +316,8 @@ func startServer(links string, options ...string) (*server, error) {
 	ready := filepath.Join(dir, "ready")
 	s := &server{dir: dir}
 	s.cmd = exec.Command(filepath.Join(links, "smapid"), append([]string{"--listen", "tcp:127.0.0.1:0",
-		"--guests", "CNODE1,CNODE2", "--authorize", user + ":" + password, "--quiet", "--ready-file", ready}, options...)...)
+		"--guests", "CNODE1,CNODE2", "--authorize", user + ":" + password, "--quiet", "--ready-file", ready},
+		options...)...)
 	s.cmd.Stderr = &s.stderr
 	if err := s.cmd.Start(); err != nil {
 		os.RemoveAll(dir)

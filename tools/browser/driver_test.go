@@ -71,7 +71,8 @@ type demo struct{ luci, password, room, on string }
 func startDemo(t testing.TB) demo {
 	t.Helper()
 	out, _ := serve(t, "Ctrl-C", "demo", "luci")
-	m := regexp.MustCompile(`(?s)(https://\S+)/ .*?password (\w+).*(http://\S+).*on a node: (.*) SHOP1`).FindStringSubmatch(out)
+	m := regexp.MustCompile(`(?s)(https://\S+)/ .*?password (\w+).*(http://\S+).*on a node: (.*) SHOP1`).
+		FindStringSubmatch(out)
 	if m == nil || strings.Contains(out, "left out") {
 		t.Fatalf("the test needs the whole demo:\n%s", out)
 	}
@@ -92,10 +93,13 @@ const width, height = 1280, 800
 
 func newUser(t testing.TB, d demo) *user {
 	t.Helper()
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.DisableGPU, chromedp.IgnoreCertErrors, chromedp.StartTimeout(*patience),
-		chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.DisableGPU, chromedp.IgnoreCertErrors,
+		chromedp.StartTimeout(*patience),
+		chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.Flag("disable-quic", true),
+		chromedp.Flag("disable-component-update", true),
 		chromedp.Flag("disable-back-forward-cache", true), chromedp.Flag("disable-software-rasterizer", true),
-		chromedp.Flag("no-proxy-server", true), chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE 172.17.16.10"))
+		chromedp.Flag("no-proxy-server", true),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE 172.17.16.10"))
 	browser, quit := chromedp.NewExecAllocator(context.Background(), options...)
 	tab, closeTab := chromedp.NewContext(browser)
 	t.Cleanup(func() { closeTab(); quit() })
@@ -193,19 +197,22 @@ func (u *user) screenshot(name string) {
 	check(u, err)
 	check(u, os.MkdirAll(*screenshots, 0o755))
 	name = strings.Join(regexp.MustCompile(`\w+`).FindAllString(name, 8), "-")
-	check(u, os.WriteFile(filepath.Join(*screenshots, fmt.Sprintf("%02d-%s.png", len(u.inspected), name)), picture, 0o644))
+	check(u,
+		os.WriteFile(filepath.Join(*screenshots, fmt.Sprintf("%02d-%s.png", len(u.inspected), name)), picture, 0o644))
 }
 
 func (u *user) colours(scheme string) {
-	_, err := chromedp.Call(u.tab, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
-		{Name: "prefers-color-scheme", Value: scheme}, {Name: "prefers-reduced-motion", Value: "reduce"}}})
+	_, err := chromedp.Call(u.tab, emulation.SetEmulatedMedia,
+		emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
+			{Name: "prefers-color-scheme", Value: scheme}, {Name: "prefers-reduced-motion", Value: "reduce"}}})
 	check(u, err)
 }
 
 // inspect examines a page that has not been seen before.
 func (u *user) inspect() {
 	u.Helper()
-	identity := regexp.MustCompile(`ZCLUSTER|CNODE\d|SHOP\d?|BILLING|ARCHIVE`).ReplaceAllString(u.do("identity"), "NAME")
+	identity := regexp.MustCompile(`ZCLUSTER|CNODE\d|SHOP\d?|BILLING|ARCHIVE`).
+		ReplaceAllString(u.do("identity"), "NAME")
 	if u.inspected != nil && !u.inspected[identity] {
 		u.inspected[identity] = true
 		_, title, _ := strings.Cut(identity, " ")

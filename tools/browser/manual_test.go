@@ -56,8 +56,10 @@ func (u *user) createCluster() {
 	u.open(u.luci)
 	u.logIn("admin", u.password)
 	u.click("Manage Clusters", "Create")
-	u.fill("Cluster Name", "ZCLUSTER", "Node 1 > Node Name", "CNODE1", "Node 1 > Password", u.password, "Node 2 > Node Name", "CNODE2")
-	u.tick("Use the Same Password for All Nodes", "Download Packages", "Reboot Nodes Before Joining Cluster", "Enable Shared Storage Support")
+	u.fill("Cluster Name", "ZCLUSTER", "Node 1 > Node Name", "CNODE1", "Node 1 > Password", u.password,
+		"Node 2 > Node Name", "CNODE2")
+	u.tick("Use the Same Password for All Nodes", "Download Packages", "Reboot Nodes Before Joining Cluster",
+		"Enable Shared Storage Support")
 	u.click("Create Cluster", "Trust and Continue")
 	u.tour() // while the nodes reboot
 	u.click("ZCLUSTER", "Nodes")
@@ -75,7 +77,8 @@ func (u *user) tour() {
 	u.see("worst first.*ARCHIVE Needs attention.*BILLING Needs a look.*SHOP Healthy")
 	u.click("Add", "About", "Preferences", "BILLING", "SHOP", "Logs")
 	u.see("fence SHOP3 success")
-	u.click("Configure", "Fence Daemon", "Network", "Redundant Ring", "Logging", "History", "Version 1", "Nodes", "Add", "Cancel",
+	u.click("Configure", "Fence Daemon", "Network", "Redundant Ring", "Logging", "History", "Version 1", "Nodes",
+		"Add", "Cancel",
 		"SHOP1", "Update Properties", "Cancel", "Connect")
 }
 
@@ -113,7 +116,8 @@ func (u *user) addResource(button, kind string, fields ...string) {
 func (u *user) addResources() {
 	u.click("Resources")
 	u.addResource("Add", "Apache", "Name", "ZHA-WEB")
-	u.addResource("Add", "GFS", "Name", "ZHA-GFS", "Mount Point", "/var/www/html", "Device, FS Label, or UUID", "/dev/mapper/vg_cluster-ha_lv", "Filesystem ID (optional)", "4711")
+	u.addResource("Add", "GFS", "Name", "ZHA-GFS", "Mount Point", "/var/www/html", "Device, FS Label, or UUID",
+		"/dev/mapper/vg_cluster-ha_lv", "Filesystem ID (optional)", "4711")
 	u.addResource("Add", "IP Address", "IP Address", "172.17.16.3", "Netmask Bits (optional)", "24")
 	u.click("Failover Domains", "Add")
 	u.fill("Name", "ZHA_FAILOVER")
@@ -124,7 +128,9 @@ func (u *user) addResources() {
 // served asks the web service from a machine outside the cluster.
 func (u *user) served() {
 	u.Helper()
-	u.shell("CNODE3", "curl -fsS --noproxy '*' --max-time 5 --retry 10 --retry-all-errors http://172.17.16.3/index.html | grep '<h1>'")
+	u.shell("CNODE3",
+		"curl -fsS --noproxy '*' --max-time 5 --retry 10 --retry-all-errors http://172.17.16.3/index.html | "+
+			"grep '<h1>'")
 }
 
 func (u *user) addService() {
@@ -225,7 +231,8 @@ func (u *user) crashNode() {
 	u.click("Crash CNODE2")
 	u.open(u.luci)
 	u.click("ZCLUSTER", "Timeline")
-	u.see("Newest First.*ZHA_WEBSERVICE started on CNODE1 node CNODE2 is off.*CNODE2 was fenced fence_zvmip confirmed.*Token lost: CNODE2")
+	u.see("Newest First.*ZHA_WEBSERVICE started on CNODE1 node CNODE2 is off.*CNODE2 was fenced fence_zvmip " +
+		"confirmed.*Token lost: CNODE2")
 	u.examine("Timeline after the crash")
 	u.served()
 	u.click("Fence Devices")
@@ -234,7 +241,8 @@ func (u *user) crashNode() {
 
 func (u *user) repairWithoutScripts() {
 	scripts := func(on bool) {
-		_, err := chromedp.Call(u.tab, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: !on})
+		_, err := chromedp.Call(u.tab, emulation.SetScriptExecutionDisabled,
+			emulation.SetScriptExecutionDisabledParams{Value: !on})
 		check(u, err)
 	}
 	u.click("ARCHIVE")
@@ -280,8 +288,10 @@ func (u *user) addViewer() {
 func (u *user) checkCoverage() {
 	source, err := os.ReadFile("../../internal/console/luci/server.go")
 	check(u, err)
-	text := strings.NewReplacer(`" + c + "`, "/cluster/{cluster}/", `{c + "`, `{"/cluster/{cluster}/`).Replace(string(source))
-	mux, seen := http.NewServeMux(), map[string]bool{"/events": true, "/admin/audit.jsonl": true} // these two are not pages
+	text := strings.NewReplacer(`" + c + "`, "/cluster/{cluster}/", `{c + "`, `{"/cluster/{cluster}/`).
+		Replace(string(source))
+	// these two are not pages
+	mux, seen := http.NewServeMux(), map[string]bool{"/events": true, "/admin/audit.jsonl": true}
 	routes := regexp.MustCompile(`\t\{"(?:GET )?(/\S*)",`).FindAllStringSubmatch(text, -1)
 	if len(routes) == 0 {
 		u.Fatal("found no routes in luci's source")

@@ -44,7 +44,10 @@ func measure(b *testing.B, round func() time.Duration) {
 // visitor makes a new TLS connection for each request.
 func visitor() *http.Client {
 	jar, _ := cookiejar.New(nil)
-	return &http.Client{Jar: jar, Timeout: *patience, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	return &http.Client{
+		Jar: jar, Timeout: *patience,
+		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}},
+	}
 }
 
 func loggedIn(b *testing.B, luci, password string) *http.Client {
@@ -109,7 +112,8 @@ func BenchmarkDemo(b *testing.B) {
 // its web interface is not installed.
 func BenchmarkPcsd(b *testing.B) {
 	pcsd := exec.Command("unshare", "--mount", "--pid", "--kill-child", "sh", "-ec",
-		"for d in /var/lib/pcsd /var/log/pcsd /run; do mount -t tmpfs none $d; done; PCSD_BIND_ADDR=127.0.0.1 PCSD_PORT=12224 exec pcsd")
+		"for d in /var/lib/pcsd /var/log/pcsd /run; do mount -t tmpfs none $d; done; "+
+			"PCSD_BIND_ADDR=127.0.0.1 PCSD_PORT=12224 exec pcsd")
 	check(b, pcsd.Start())
 	defer pcsd.Wait()
 	defer pcsd.Process.Kill()
@@ -166,7 +170,10 @@ func playCluster(b *testing.B, name string) []byte {
 	b.Cleanup(func() { l.Close() })
 	names := []string{name + "a", name + "b", name + "c"}
 	conf := client.NewConfig(name, names).Root
-	status := client.Status{Page: health.Page{Cluster: name, Quorate: true, Complete: true}, Member: true, ConfigVersion: 1, RunningVersion: 1}
+	status := client.Status{
+		Page: health.Page{Cluster: name, Quorate: true, Complete: true}, Member: true, ConfigVersion: 1,
+		RunningVersion: 1,
+	}
 	var nodes []map[string]any
 	for _, n := range names {
 		status.Nodes = append(status.Nodes, health.Node{Name: n, State: "online", Fencing: "member"})
@@ -201,7 +208,8 @@ func playNode(conn net.Conn, conf *xmldoc.Element, status string) {
 			return
 		}
 		r, _ := ricci.ParseRequest(e)
-		call, vars := r.Batch.Modules[0].Requests[0], ricci.Vars{ricci.Bool("success", true), ricci.String("tag", "t"), ricci.String(client.Result, status)}
+		call := r.Batch.Modules[0].Requests[0]
+		vars := ricci.Vars{ricci.Bool("success", true), ricci.String("tag", "t"), ricci.String(client.Result, status)}
 		if call.Function != "status" {
 			vars = append(vars[:1], ricci.XML("cluster.conf", conf))
 		} else if call.Vars.String("known") != "" {

@@ -41,7 +41,10 @@ type client struct {
 
 func newClient(ctx context.Context, url string) *client {
 	ctx, stop := context.WithCancel(ctx)
-	c := &client{url: url, stop: stop, http: http.Client{Timeout: askLimit, Transport: &http.Transport{DisableKeepAlives: true}}}
+	c := &client{
+		url: url, stop: stop,
+		http: http.Client{Timeout: askLimit, Transport: &http.Transport{DisableKeepAlives: true}},
+	}
 	c.wg.Go(func() {
 		tick := time.NewTicker(askEvery)
 		defer tick.Stop()

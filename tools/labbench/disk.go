@@ -32,7 +32,8 @@ func (l *lab) diskLoss(ctx context.Context, name string) error {
 		return err
 	}
 	defer disk.Close()
-	if out, err := exec.CommandContext(ctx, l.Haobox, "mkqdisk", "-y", "-c", disk.Name(), "-l", "lab").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, l.Haobox, "mkqdisk", "-y", "-c", disk.Name(), "-l", "lab").
+		CombinedOutput(); err != nil {
 		return fmt.Errorf("mkqdisk: %w: %s", err, out)
 	}
 	defer func() { l.end(); l.totem = shortToken }()

@@ -100,7 +100,8 @@ func TestValues_MedianAndTable(t *testing.T) {
 	add(haobox, "crash-agent", 0.5, 0.5)
 	rest := figure{plus: []string{"crash"}, minus: []string{"crash-ring", "crash-agent"}}
 	// The third round lacks two of its parts.
-	if got := values(samples, haobox, rest); len(got) != 2 || math.Abs(got[0]-0.5) > 1e-9 || math.Abs(got[1]-1) > 1e-9 {
+	if got := values(samples, haobox, rest); len(got) != 2 || math.Abs(got[0]-0.5) > 1e-9 ||
+		math.Abs(got[1]-1) > 1e-9 {
 		t.Errorf("values are %v, want 0.5 and 1", got)
 	}
 	if _, ok := median(nil); ok {
@@ -133,7 +134,8 @@ func TestValues_MedianAndTable(t *testing.T) {
 
 func TestProcText(t *testing.T) {
 	t.Parallel()
-	if got, want := childTime("42 (a ) b) S 1 42 42 0 -1 4194560 1 2 3 4 100 200 7 8 20 0 1"), 150*time.Millisecond; got != want {
+	if got, want := childTime("42 (a ) b) S 1 42 42 0 -1 4194560 1 2 3 4 100 200 7 8 20 0 1"),
+		150*time.Millisecond; got != want {
 		t.Errorf("childTime is %v, want %v", got, want)
 	}
 	for _, bad := range []string{"", "42 (x", "42 (x) S 1"} {
@@ -162,7 +164,8 @@ func TestWords(t *testing.T) {
 	if got, err := words("only", "", peerNames); err != nil || len(got) != len(peerNames) {
 		t.Errorf("nothing means %v, %v; want all", got, err)
 	}
-	if got, err := words("only", "keepalived,haobox", peerNames); err != nil || fmt.Sprint(got) != "[keepalived haobox]" {
+	if got, err := words("only", "keepalived,haobox",
+		peerNames); err != nil || fmt.Sprint(got) != "[keepalived haobox]" {
 		t.Errorf("words are %v, %v", got, err)
 	}
 	if _, err := words("cases", "kill,mvoe", caseNames); err == nil || !strings.Contains(err.Error(), `"mvoe"`) {

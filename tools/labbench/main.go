@@ -188,7 +188,8 @@ func run(ctx context.Context, w io.Writer, args []string) error {
 func (o options) programs() []string {
 	out := []string{o.Haobox, "corosync", "nginx", "ip", "nsenter"}
 	if o.peer(pacemaker) {
-		out = append(out, "pacemakerd", "cibadmin", "crm_resource", "/usr/lib/ocf/resource.d/heartbeat/nginx", "/usr/sbin/fence_zvmip")
+		out = append(out, "pacemakerd", "cibadmin", "crm_resource", "/usr/lib/ocf/resource.d/heartbeat/nginx",
+			"/usr/sbin/fence_zvmip")
 	}
 	if o.peer(keepalived) {
 		out = append(out, "keepalived")

@@ -72,7 +72,8 @@ func conf(services, race string, t totem) string {
 		votes = `<cman expected_votes="3"/><quorumd device="` + t.disk + `"/>`
 	}
 	for i := 1; i <= 2; i++ {
-		nodes += fmt.Sprintf("    <clusternode name=\"n%d\" nodeid=\"%d\"><fence><method name=\"zvm\"><device name=\"zvm\" port=\"N%d\"/></method></fence></clusternode>\n", i, i, i)
+		nodes += fmt.Sprintf("    <clusternode name=\"n%d\" nodeid=\"%d\"><fence><method name=\"zvm\">"+
+			"<device name=\"zvm\" port=\"N%d\"/></method></fence></clusternode>\n", i, i, i)
 	}
 	return fmt.Sprintf(`<cluster name="lab" config_version="1">
   %s
@@ -122,7 +123,9 @@ const storyServices = `    <service name="web" recovery="restart">
 func manyServices(count int) string {
 	b := &strings.Builder{}
 	for i := range count {
-		fmt.Fprintf(b, "    <service name=\"s%d\"><ip address=\"%s%s\"><action name=\"status\" depth=\"0\" interval=\"%d\"/></ip></service>\n", i, address(i), bits, checkSeconds)
+		fmt.Fprintf(b,
+			"    <service name=\"s%d\"><ip address=\"%s%s\"><action name=\"status\" depth=\"0\" interval=\"%d\"/>"+
+				"</ip></service>\n", i, address(i), bits, checkSeconds)
 	}
 	return b.String()
 }
@@ -176,7 +179,8 @@ func (l *lab) haoboxStarted(ctx context.Context, count int) error {
 
 // haobox measures ours.
 func (l *lab) haobox(ctx context.Context) error {
-	if err := l.losses(ctx, func(race string) error { return l.startHaobox(ctx, storyServices, race, 2) }); err != nil {
+	if err := l.losses(ctx,
+		func(race string) error { return l.startHaobox(ctx, storyServices, race, 2) }); err != nil {
 		return err
 	}
 	if l.has("disk") {
@@ -276,7 +280,8 @@ func (l *lab) moves(ctx context.Context, relocate func(service string, from, to 
 		if !l.has(c.name) {
 			continue
 		}
-		if err := l.move(ctx, c.name, c.url, func(from, to *node) error { return relocate(c.service, from, to) }); err != nil {
+		if err := l.move(ctx, c.name, c.url,
+			func(from, to *node) error { return relocate(c.service, from, to) }); err != nil {
 			return err
 		}
 	}
@@ -316,7 +321,8 @@ func (l *lab) cpu(ctx context.Context, name string, cpuOnly bool) error {
 	}
 	for _, n := range l.nodes {
 		for _, pid := range proc.Tree(n.p.PID()) {
-			if words, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); strings.Contains(string(words), "\x00rgmanager\x00") {
+			if words, _ := os.ReadFile(
+				fmt.Sprintf("/proc/%d/cmdline", pid)); strings.Contains(string(words), "\x00rgmanager\x00") {
 				text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 				rss = max(rss, kib(string(text), "VmRSS:"))
 			}
@@ -410,7 +416,8 @@ func cib(resources string) string {
 <nodes/>
 <resources>
 <primitive id="zvm" class="stonith" type="fence_zvmip"><instance_attributes id="zvm-a">
-<nvpair id="zvm-ip" name="ip" value="` + stageAddress + `"/><nvpair id="zvm-port" name="ipport" value="` + zvmPort + `"/>
+<nvpair id="zvm-ip" name="ip" value="` + stageAddress + `"/><nvpair id="zvm-port" name="ipport" value="` +
+		zvmPort + `"/>
 <nvpair id="zvm-user" name="username" value="CMANAGER"/><nvpair id="zvm-pw" name="password" value="SECRET"/>
 <nvpair id="zvm-ssl" name="disable_ssl" value="1"/>
 <nvpair id="zvm-map" name="pcmk_host_map" value="n1:N1;n2:N2"/><nvpair id="zvm-check" name="pcmk_host_check" value="static-list"/>
@@ -424,7 +431,8 @@ func cib(resources string) string {
 
 // ipPrimitive is an address of Pacemaker.
 func ipPrimitive(id, addr string, seconds int) string {
-	return fmt.Sprintf(`<primitive id="%[1]s" class="ocf" provider="heartbeat" type="IPaddr2"><instance_attributes id="%[1]s-a">
+	return fmt.Sprintf(
+		`<primitive id="%[1]s" class="ocf" provider="heartbeat" type="IPaddr2"><instance_attributes id="%[1]s-a">
 <nvpair id="%[1]s-ip" name="ip" value="%[2]s"/><nvpair id="%[1]s-bits" name="cidr_netmask" value="%[3]s"/>
 </instance_attributes><operations><op id="%[1]s-monitor" name="monitor" interval="%[4]ds"/></operations></primitive>
 `, id, addr, bits[1:], seconds)
@@ -472,7 +480,8 @@ func (l *lab) startPacemaker(ctx context.Context, resources string, count int) e
 
 // pacemaker measures Pacemaker 2.1.
 func (l *lab) pacemaker(ctx context.Context) error {
-	resources := "<group id=\"web\">\n" + ipPrimitive("web-ip", webAddress, 10) + nginxPrimitive + "</group>\n" + ipPrimitive("vip", vipAddress, 10)
+	resources := "<group id=\"web\">\n" + ipPrimitive("web-ip", webAddress, 10) + nginxPrimitive + "</group>\n" +
+		ipPrimitive("vip", vipAddress, 10)
 	if err := l.losses(ctx, func(string) error { return l.startPacemaker(ctx, resources, 3) }); err != nil {
 		return err
 	}
@@ -484,7 +493,8 @@ func (l *lab) pacemaker(ctx context.Context) error {
 			if err := l.kill(ctx, "kill", 10*time.Second); err != nil {
 				return err
 			}
-			if _, err := l.nodes[0].command(ctx, "cibadmin", "--modify", "-o", "resources", "--xml-text", `<op id="nginx-monitor" name="monitor" interval="1s"/>`); err != nil {
+			if _, err := l.nodes[0].command(ctx, "cibadmin", "--modify", "-o", "resources", "--xml-text",
+				`<op id="nginx-monitor" name="monitor" interval="1s"/>`); err != nil {
 				return err
 			}
 			pause(ctx, 2*settle)
@@ -559,7 +569,8 @@ func (l *lab) keepalived(ctx context.Context) error {
 	}
 	if l.has("address") {
 		if err := l.move(ctx, "address", vipURL, func(from, _ *node) error {
-			_, err := from.command(ctx, "sh", "-c", "kill $(cat /run/keepalived.pid /run/keepalived/keepalived.pid 2>/dev/null)")
+			_, err := from.command(ctx, "sh", "-c",
+				"kill $(cat /run/keepalived.pid /run/keepalived/keepalived.pid 2>/dev/null)")
 			return err
 		}); err != nil {
 			return err

@@ -154,7 +154,10 @@ func (l *lab) add(name string, value float64) {
 // newNode makes the folders of a node.
 func (l *lab) newNode(id int) (*node, error) {
 	name := fmt.Sprint("n", id)
-	n := &node{ID: id, Name: name, Dir: filepath.Join(stageDir, name), Port: fmt.Sprint("v", id), Addr: fmt.Sprint("10.77.0.", id)}
+	n := &node{
+		ID: id, Name: name, Dir: filepath.Join(stageDir, name), Port: fmt.Sprint("v", id),
+		Addr: fmt.Sprint("10.77.0.", id),
+	}
 	owner := func(string) (int, int) { return 0, 0 }
 	if u, err := user.Lookup("hacluster"); err == nil {
 		uid, _ := strconv.Atoi(u.Uid)
@@ -166,8 +169,10 @@ func (l *lab) newNode(id int) (*node, error) {
 			return 0, 0
 		}
 	}
-	for _, d := range []string{"run", "run/crm", "run/pacemaker", "log", "log/nginx", "log/cluster", "log/pacemaker", "log/corosync", "shm",
-		"pacemaker", "pacemaker/cib", "pacemaker/pengine", "pacemaker/cores", "pacemaker/blackbox", "corosync", "etc/corosync", "etc/cluster", "etc/nginx"} {
+	for _, d := range []string{"run", "run/crm", "run/pacemaker", "log", "log/nginx", "log/cluster", "log/pacemaker",
+		"log/corosync", "shm",
+		"pacemaker", "pacemaker/cib", "pacemaker/pengine", "pacemaker/cores", "pacemaker/blackbox", "corosync",
+		"etc/corosync", "etc/cluster", "etc/nginx"} {
 		path := filepath.Join(n.Dir, d)
 		if err := os.MkdirAll(path, 0o755); err != nil {
 			return nil, err
@@ -221,17 +226,20 @@ http {
 
 func corosyncConf(t totem) string {
 	b := &strings.Builder{}
-	fmt.Fprintf(b, "totem {\n  version: 2\n  cluster_name: lab\n  transport: knet\n  crypto_cipher: aes256\n  crypto_hash: sha256\n  key: %s\n  token: %d\n  consensus: %d\n  token_coefficient: 0\n}\nnodelist {\n",
+	fmt.Fprintf(b, "totem {\n  version: 2\n  cluster_name: lab\n  transport: knet\n  crypto_cipher: aes256\n"+
+		"  crypto_hash: sha256\n  key: %s\n  token: %d\n  consensus: %d\n  token_coefficient: 0\n}\nnodelist {\n",
 		strings.Repeat("labbench", 16), t.token, t.consensus)
 	for i := 1; i <= 2; i++ {
 		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %d\n    name: n%d\n  }\n", i, i, i)
 	}
 	votes := "  two_node: 1\n  wait_for_all: 1\n"
 	if t.disk != "" { // as "haobox corosync-conf" has it
-		votes = "  expected_votes: 3\n  device {\n    model: haobox-qdiskd\n    votes: 1\n    timeout: 10000\n    sync_timeout: 3000\n  }\n"
+		votes = "  expected_votes: 3\n  device {\n    model: haobox-qdiskd\n    votes: 1\n    timeout: 10000\n" +
+			"    sync_timeout: 3000\n  }\n"
 	}
 	b.WriteString("}\nquorum {\n  provider: corosync_votequorum\n" + votes + "}\n" +
-		"logging {\n  to_stderr: no\n  to_syslog: no\n  to_logfile: yes\n  logfile: /var/log/corosync/corosync.log\n  timestamp: hires\n}\n")
+		"logging {\n  to_stderr: no\n  to_syslog: no\n  to_logfile: yes\n  logfile: /var/log/corosync/corosync.log\n" +
+		"  timestamp: hires\n}\n")
 	return b.String()
 }
 
@@ -247,7 +255,8 @@ func (n *node) read(name string) string {
 // program adds one that runs on the node from its start.
 func (n *node) program(path string, args ...string) {
 	n.Programs = append(n.Programs, sandbox.Program{
-		Path: path, Args: append([]string{filepath.Base(path)}, args...), Output: filepath.Join(n.Dir, "log", "out"), Env: environ,
+		Path: path, Args: append([]string{filepath.Base(path)}, args...), Output: filepath.Join(n.Dir, "log", "out"),
+		Env: environ,
 	})
 }
 
@@ -282,7 +291,8 @@ func (l *lab) boot(ctx context.Context) error {
 	ready := filepath.Join(stageDir, "zvm")
 	_ = os.Remove(ready)
 	l.vm = exec.Command(l.Haobox, "smapid", "--listen", "tcp:"+stageAddress+":"+zvmPort, "--guests", "N1,N2",
-		"--authorize", "CMANAGER:SECRET", "--quiet", "--control", zvmSocket, "--ready-file", ready, "--on-logoff", l.Self+" "+partOff+" "+stageDir+` "$1"`)
+		"--authorize", "CMANAGER:SECRET", "--quiet", "--control", zvmSocket, "--ready-file", ready, "--on-logoff",
+		l.Self+" "+partOff+" "+stageDir+` "$1"`)
 	l.vm.Stderr = os.Stderr
 	if err := l.vm.Start(); err != nil {
 		return err
@@ -299,14 +309,19 @@ func (l *lab) boot(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		n.p, err = proc.Runner{}.Start(context.WithoutCancel(ctx), platform.Cmd{Path: l.Self, Args: []string{"labbench", partNode, string(text)}, Stdout: out, Stderr: out, Private: true})
+		n.p, err = proc.Runner{}.Start(context.WithoutCancel(ctx),
+			platform.Cmd{
+				Path: l.Self, Args: []string{"labbench", partNode, string(text)}, Stdout: out, Stderr: out,
+				Private: true,
+			})
 		out.Close()
 		if err != nil {
 			return err
 		}
 		n.ended = make(chan struct{})
 		go func() { _, _ = n.p.Wait(); close(n.ended) }()
-		if err := os.WriteFile(filepath.Join(stageDir, strings.ToUpper(n.Name)+".pid"), fmt.Append(nil, n.p.PID()), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(stageDir, strings.ToUpper(n.Name)+".pid"), fmt.Append(nil, n.p.PID()),
+			0o600); err != nil {
 			return err
 		}
 		if err := sandbox.Plug(n.Port, netip.MustParseAddr(n.Addr), n.p.PID()); err != nil {
@@ -372,7 +387,8 @@ func (n *node) off() {
 func (n *node) command(ctx context.Context, words ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"-t", strconv.Itoa(n.p.PID()), "-m", "-n", "-p", "--"}, words...)...)
+	cmd := exec.CommandContext(ctx, "nsenter",
+		append([]string{"-t", strconv.Itoa(n.p.PID()), "-m", "-n", "-p", "--"}, words...)...)
 	cmd.Env = environ
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -395,7 +411,8 @@ func (l *lab) node(name string) (n, other *node, err error) {
 func (n *node) killWeb() error {
 	found := 0
 	for _, pid := range proc.Tree(n.p.PID()) {
-		if comm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)); string(comm) == "nginx\n" && syscall.Kill(pid, syscall.SIGKILL) == nil {
+		if comm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)); string(comm) == "nginx\n" &&
+			syscall.Kill(pid, syscall.SIGKILL) == nil {
 			found++
 		}
 	}
@@ -481,7 +498,8 @@ func (l *lab) crash(ctx context.Context, name, url string) (from, ring time.Time
 		n.off()
 	}
 	if how != "crash" {
-		if out, err := exec.CommandContext(ctx, l.Haobox, "smapid", "ctl", "--control", zvmSocket, how, n.Name).CombinedOutput(); err != nil {
+		if out, err := exec.CommandContext(ctx, l.Haobox, "smapid", "ctl", "--control", zvmSocket, how, n.Name).
+			CombinedOutput(); err != nil {
 			return from, ring, to, fmt.Errorf("smapid ctl %s: %w: %s", how, err, out)
 		}
 	}
@@ -570,5 +588,6 @@ func offMain(dir, guest string) error {
 
 // webMain answers with the name of the node.
 func webMain(address, name string) error {
-	return http.ListenAndServe(address, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, name) }))
+	return http.ListenAndServe(address,
+		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, name) }))
 }

@@ -23,7 +23,8 @@ import (
 // lists are the files that name what is mutated by default, and the harmless mutants.
 const lists = "tools/mutate/lists/*.txt"
 
-var errSurvivors = errors.New("write a test for each survivor, or say in tools/mutate/lists why it is harmless; delete stale lines")
+var errSurvivors = errors.New("write a test for each survivor, or say in tools/mutate/lists why it is harmless; " +
+	"delete stale lines")
 
 func main() {
 	workers := flag.Int("j", runtime.NumCPU(), "how many mutants to try at a time")
@@ -64,7 +65,9 @@ func readLists() (map[string]entry, error) {
 				e = entry{words[1:], map[string]string{}}
 				all[words[0]] = e
 			case e.harmless == nil || reason == "":
-				return nil, fmt.Errorf("%s:%d: a harmless mutant needs a file above it, and \" // \" and a reason after it", name, i+1)
+				return nil,
+					fmt.Errorf("%s:%d: a harmless mutant needs a file above it, and \" // \" and a reason after it",
+						name, i+1)
 			default:
 				e.harmless[key] = reason
 			}

@@ -103,7 +103,8 @@ func askGremlins(ctx context.Context, tmp string, files []*file) error {
 			return err
 		}
 	}
-	err := goCommand(ctx, dir, "run", gremlins, "unleash", "--dry-run", "--invert-logical", "--invert-negatives=false", "-o", "list.json")
+	err := goCommand(ctx, dir, "run", gremlins, "unleash", "--dry-run", "--invert-logical", "--invert-negatives=false",
+		"-o", "list.json")
 	if err != nil {
 		return err
 	}

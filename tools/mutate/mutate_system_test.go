@@ -48,7 +48,8 @@ func TestSum(t *testing.T) {
 func TestMutate(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write := func(name, text string) {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755),
+			os.WriteFile(name, []byte(text), 0o644)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -77,7 +78,8 @@ p/p.go: 11 mutants, 8 killed, 1 hung, 1 harmless, 1 survived
 		t.Errorf("without a survivor: %v\n%s", err, &out)
 	}
 	write("q/q.go", sample)
-	if err := mutate(t.Context(), &out, t.TempDir(), []string{"q"}, 2); err == nil || !strings.Contains(err.Error(), "has no tests") {
+	if err := mutate(t.Context(), &out, t.TempDir(), []string{"q"},
+		2); err == nil || !strings.Contains(err.Error(), "has no tests") {
 		t.Errorf("without tests: %v", err)
 	}
 }

@@ -65,7 +65,9 @@ type trial struct {
 }
 
 // tryPackage finds the fate of each mutant in the wanted files of a package, and calls done after each file.
-func tryPackage(ctx context.Context, cache, dir string, wanted []string, listed map[string]entry, workers int, done func(*file)) error {
+func tryPackage(
+	ctx context.Context, cache, dir string, wanted []string, listed map[string]entry, workers int, done func(*file),
+) error {
 	tmp, err := os.MkdirTemp("", "mutate")
 	if err != nil {
 		return err
@@ -94,7 +96,8 @@ func tryPackage(ctx context.Context, cache, dir string, wanted []string, listed 
 		}
 	}
 	if len(t.tests) == 0 {
-		return errors.New("it has no tests; write some, or name the folders that test it after the file's name in tools/mutate/lists")
+		return errors.New("it has no tests; write some, or name the folders that test it after the file's name in " +
+			"tools/mutate/lists")
 	}
 	slices.SortStableFunc(t.tests, func(a, b *test) int { return cmp.Compare(a.cpu, b.cpu) })
 	defer t.recall(filepath.Join(cache, dir, "killers.json"))()
@@ -127,7 +130,9 @@ func (t *trial) recall(name string) (save func()) {
 
 // writeOverlay writes the files with their switches, for "go test -overlay".
 func writeOverlay(tmp, dir string, files []*file) (string, error) {
-	texts := map[string][]byte{filepath.Join(dir, "mutant_switches.go"): []byte("package " + files[0].syntax.Name.Name + switches)}
+	texts := map[string][]byte{
+		filepath.Join(dir, "mutant_switches.go"): []byte("package " + files[0].syntax.Name.Name + switches),
+	}
 	for _, f := range files {
 		texts[f.name] = f.instrument()
 	}
@@ -205,7 +210,9 @@ func (t *trial) measure(ctx context.Context, x test) (*test, string, error) {
 	if err != nil {
 		return nil, "", fmt.Errorf("%s fails without a mutant: %w\n%s", x.name, err, out)
 	}
-	x.cpu, x.wall, x.reaches = cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), time.Since(began), map[int]bool{}
+	x.cpu = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	x.wall = time.Since(began)
+	x.reaches = map[int]bool{}
 	ids, err := os.ReadFile(log)
 	for word := range strings.FieldsSeq(string(ids)) {
 		id, _ := strconv.Atoi(word) // mutantOn wrote it
@@ -225,7 +232,8 @@ func (t *trial) command(ctx context.Context, tests []*test, env ...string) *exec
 	cmd := exec.CommandContext(ctx, "sh", "-c", script, "sh",
 		tests[0].binary, "-test.short", "-test.failfast", "-test.v", "-test.run", strings.Join(patterns, "|"))
 	cmd.Dir = tests[0].dir
-	cmd.Env = slices.Concat(os.Environ(), env, []string{"TMPDIR=" + t.tmp, "RAPID_NOFAILFILE=true", "GOMAXPROCS=1", "GOGC=400"})
+	cmd.Env = slices.Concat(os.Environ(), env,
+		[]string{"TMPDIR=" + t.tmp, "RAPID_NOFAILFILE=true", "GOMAXPROCS=1", "GOGC=400"})
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.WaitDelay = time.Minute // for what the tests have left behind
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
@@ -276,7 +284,8 @@ func (t *trial) run(ctx context.Context, m *mutant, tests []*test) (fate, string
 	for _, x := range tests {
 		cpu, wall = cpu+patience*x.cpu, wall+patience*x.wall
 	}
-	cmd := t.command(ctx, tests, "MUTANT_CPU="+cpu.String(), "MUTANT_WAIT="+wall.String(), "MUTANT="+strconv.Itoa(m.id))
+	cmd := t.command(ctx, tests, "MUTANT_CPU="+cpu.String(), "MUTANT_WAIT="+wall.String(),
+		"MUTANT="+strconv.Itoa(m.id))
 	out, err := cmd.Output()
 	exit, ended := errors.AsType[*exec.ExitError](err)
 	switch {

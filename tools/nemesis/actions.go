@@ -111,7 +111,8 @@ var machineActions = []*action{
 	{"refused", "", 2, 0, func(r *round, _ step) {
 		r.zvm("fault", "do=auth")
 		r.busy.Go(func() { // or nobody would log in for half a minute
-			if out, _ := r.lab.exec(r.console(), commandLimit, "fence_check -f"); !strings.Contains(out, "BAD_USER_PW") {
+			if out, _ := r.lab.exec(r.console(), commandLimit,
+				"fence_check -f"); !strings.Contains(out, "BAD_USER_PW") {
 				r.unseen.Store(true)
 			}
 		})
@@ -137,8 +138,12 @@ var daemonActions = []*action{
 		r.doom(s.node())
 		stall(r, s)
 	}},
-	{"restart", "N", 1, 0, func(r *round, s step) { r.start(s.node(), "systemctl restart haobox-fenced haobox-rgmanager") }},
-	{"restart-qdiskd", "N", 1, needsDisk, func(r *round, s step) { r.start(s.node(), "systemctl restart haobox-qdiskd") }},
+	{"restart", "N", 1, 0, func(r *round, s step) {
+		r.start(s.node(), "systemctl restart haobox-fenced haobox-rgmanager")
+	}},
+	{"restart-qdiskd", "N", 1, needsDisk, func(r *round, s step) {
+		r.start(s.node(), "systemctl restart haobox-qdiskd")
+	}},
 	{"restart-corosync", "N", 1, 0, func(r *round, s step) { r.start(s.node(), "systemctl restart corosync") }},
 	{"leave", "N", 1, 0, func(r *round, s step) {
 		r.away = append(r.away, s.node())
@@ -168,7 +173,8 @@ var operatorActions = []*action{
 	{"lose", "RH", 0, 0, nil},
 }
 
-// typed is an action of the operator: a command now, and maybe one that takes it back after the repair. $1 and $2 are its arguments.
+// typed is an action of the operator: a command now, and maybe one that takes it back after the repair. $1 and $2 are
+// its arguments.
 func typed(command, undo string) func(*round, step) {
 	return func(r *round, s step) {
 		command, undo := command, undo
@@ -188,7 +194,9 @@ var serviceActions = []*action{
 	}},
 	{"slow-start", "S", 1, 0, func(r *round, s step) { r.misbehave(s, ".start", "sleep 5", "") }},
 	{"slow-stop", "S", 1, 0, func(r *round, s step) { r.misbehave(s, ".stop", "sleep 5", "") }},
-	{"bad-start", "ST", 1, hidden, func(r *round, s step) { r.misbehave(s, ".start."+s.arg(aTarget), "exit 1", " -m "+s.arg(aTarget)) }},
+	{"bad-start", "ST", 1, hidden, func(r *round, s step) {
+		r.misbehave(s, ".start."+s.arg(aTarget), "exit 1", " -m "+s.arg(aTarget))
+	}},
 	{"bad-stop", "S", 3, hidden | lasts, func(r *round, s step) {
 		owner := r.owners[slices.Index(r.shape.services(), s.service())]
 		if owner == r.keep {
@@ -237,7 +245,8 @@ func (r *round) cut(command ...string) {
 	r.mustHeal = true
 }
 
-// disturb loses some frames. Any node may be fenced for that, and none has to be: the watcher must not count one as failed.
+// disturb loses some frames. Any node may be fenced for that, and none has to be: the watcher must not count one as
+// failed.
 func (r *round) disturb(command, node, arg string) {
 	r.doom(r.shape.nodes()...)
 	r.cut(command, node, arg)

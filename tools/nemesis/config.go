@@ -66,7 +66,9 @@ var configActions = []*action{
 	{"configure", "", 1, 0, func(r *round, _ step) { r.configure(r.conf) }},
 	{"add-service", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.with(r.shape.count+1, r.lab.network)) }},
 	{"remove-service", "S", 1, 0, func(r *round, s step) { r.configure(r.conf.without(s.service())) }},
-	{"change-service", "S", 1, 0, func(r *round, s step) { r.configure(r.conf.secondAddress(s.service(), r.lab.network)) }},
+	{"change-service", "S", 1, 0, func(r *round, s step) {
+		r.configure(r.conf.secondAddress(s.service(), r.lab.network))
+	}},
 	{"totem", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.set("token", r.conf.number("token")+1000)) }},
 	{"fence-values", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.fenceValues()) }},
 	{"typo", "", 1, 0, func(r *round, _ step) {
@@ -115,13 +117,15 @@ func (r *round) spread(c conf) bool {
 	r.lab.write("shared/cluster.conf", string(c))
 	all := true
 	for _, n := range r.shape.nodes() {
-		all = r.on(n, "install -m 640 /lab/cluster.conf /etc/cluster/.new && mv /etc/cluster/.new /etc/cluster/cluster.conf") == nil && all
+		all = r.on(n,
+			"install -m 640 /lab/cluster.conf /etc/cluster/.new && mv /etc/cluster/.new /etc/cluster/cluster.conf") ==
+			nil && all
 	}
 	return all
 }
 
-// configure gives a file the next version, copies it and activates it. If that fails anywhere, the operator does it again after the repair.
-// If it does not, all nodes must come to use the file without any help.
+// configure gives a file the next version, copies it and activates it. If that fails anywhere, the operator does it
+// again after the repair. If it does not, all nodes must come to use the file without any help.
 func (r *round) configure(c conf) {
 	r.version++
 	r.conf = c.set("config_version", r.version)
@@ -133,8 +137,8 @@ func (r *round) configure(c conf) {
 	})
 }
 
-// tempt tries a change that would break the cluster. If haobox refuses it, the operator puts the old file back. If not, the round is
-// judged with the new one.
+// tempt tries a change that would break the cluster. If haobox refuses it, the operator puts the old file back. If
+// not, the round is judged with the new one.
 func (r *round) tempt(s step) {
 	c := r.conf.spoil(s.arg(aChange), r.shape, r.lab.network)
 	if s.arg(aChange) != "same-version" {

@@ -38,7 +38,8 @@ func readParts(log string) map[string]string {
 	return all
 }
 
-// served wants an answer from each service of the file, its server and its addresses on that node, and no others anywhere.
+// served wants an answer from each service of the file, its server and its addresses on that node, and no others
+// anywhere.
 func served(c conf, owners, parts map[string]string) error {
 	want := map[string]string{}
 	for s, all := range c.addresses() {
@@ -113,7 +114,8 @@ func toolsAgree(text string, count int, owners map[string]string) error {
 	if !maps.Equal(shown, owners) {
 		return fmt.Errorf("clustat shows %v, and clients see %v", shown, owners)
 	}
-	if !noVictims.MatchString(text) || !regexp.MustCompile(fmt.Sprintf(`(?m)^member count +%d$`, count)).MatchString(text) {
+	if !noVictims.MatchString(text) ||
+		!regexp.MustCompile(fmt.Sprintf(`(?m)^member count +%d$`, count)).MatchString(text) {
 		return errors.New("the fence domain is not complete")
 	}
 	return nil
@@ -162,8 +164,8 @@ func (p page) in(state string) (all []string) {
 	return all
 }
 
-// conceals says whether the page is good although a service does not answer. One that is disabled need not, nor one that the node
-// has not heard of.
+// conceals says whether the page is good although a service does not answer. One that is disabled need not, nor one
+// that the node has not heard of.
 func (p page) conceals(service string) bool {
 	return p.good() == nil && slices.ContainsFunc(p.Services, func(s struct{ Name, State string }) bool {
 		return s.Name == service && s.State != "disabled"
@@ -182,8 +184,11 @@ func (p page) victim(rank int, keep string) string {
 // silence has the time since which each service has not answered.
 type silence map[string]time.Time
 
-// longerThan takes note of the services that do not answer now, and lists those that have not for longer than the limit.
-func (q silence) longerThan(limit time.Duration, now time.Time, services []string, owners map[string]string) (long []string) {
+// longerThan takes note of the services that do not answer now, and lists those that have not for longer than the
+// limit.
+func (q silence) longerThan(
+	limit time.Duration, now time.Time, services []string, owners map[string]string,
+) (long []string) {
 	maps.DeleteFunc(q, func(s string, _ time.Time) bool { return owners[s] != "" || !slices.Contains(services, s) })
 	for _, s := range services {
 		if since, known := q[s]; known && now.Sub(since) > limit {

@@ -61,7 +61,8 @@ func TestConf_Changes(t *testing.T) {
 		if c == first || change(c) != c {
 			t.Errorf("%s must change the file, and only once:\n%s", name, change(c))
 		}
-		if got, want := strings.Join(c.services(), " "), services[name]; got != want && (want != "" || got != "s1 s2") {
+		if got, want := strings.Join(c.services(), " "),
+			services[name]; got != want && (want != "" || got != "s1 s2") {
 			t.Errorf("%s gives the services %s", name, got)
 		}
 	}
@@ -72,7 +73,8 @@ func TestJudge_Served(t *testing.T) {
 	c := labConf(t)
 	const clients = "18:00:00.000 up s1 - n1 0.0\n18:00:00.000 up s2 - n1 0.0\n18:00:01.000 down s2 n1\n"
 	const back = "18:00:02.000 up s2 n1 n2 1.4\n"
-	const early = "18:00:00.000 ip 10.77.0.100: - -> n1\n18:00:00.000 ip 10.77.0.152: - -> n2\n18:00:02.000 ip 10.77.0.101: n1 -> n2\n"
+	const early = "18:00:00.000 ip 10.77.0.100: - -> n1\n18:00:00.000 ip 10.77.0.152: - -> n2\n" +
+		"18:00:02.000 ip 10.77.0.101: n1 -> n2\n"
 	const watch = early + "18:00:02.000 server s1: - -> n1\n18:00:02.000 server s2: n1 -> n2\n"
 	const gone = "18:00:03.000 ip 10.77.0.152: n2 -> -\n"
 	for _, x := range []struct {
@@ -95,7 +97,8 @@ func TestJudge_Served(t *testing.T) {
 func TestJudge_Settled(t *testing.T) {
 	t.Parallel()
 	const text = `{"configVersion":2,"services":[{"name":"service:s1","stateName":"started","heir":"n2"}]}`
-	for _, c := range [][3]string{{"", "", ""}, {":2", ":1", "configuration 1"}, {"started", "failed", "failed"}, {"n2", "", "no heir"}} {
+	for _, c := range [][3]string{{"", "", ""}, {":2", ":1", "configuration 1"}, {"started", "failed", "failed"},
+		{"n2", "", "no heir"}} {
 		var s status
 		if err := json.Unmarshal([]byte(strings.Replace(text, c[0], c[1], 1)), &s); err != nil {
 			t.Fatal(err)
@@ -123,7 +126,8 @@ func TestJudge_Tools(t *testing.T) {
 func TestJudge_Blameless(t *testing.T) {
 	t.Parallel()
 	for _, c := range [][3]string{
-		{"18:00:00.000 VIOLATION n1 was well and lost its power\n18:00:01.000 server s1: n1 -> n2\n", "18:00:00.000 N1 logoff\n", ""},
+		{"18:00:00.000 VIOLATION n1 was well and lost its power\n18:00:01.000 server s1: n1 -> n2\n",
+			"18:00:00.000 N1 logoff\n", ""},
 		{"18:00:00.000 VIOLATION n2 was well and reset itself\n", "", "n2 was well"},
 		{"18:00:00.000 VIOLATION server s1 is active on n1 and n2\n", "", "is active"},
 		{"", "18:00:00.000 N2 logoff\n", "n2 lost its power"},
@@ -164,8 +168,10 @@ func TestOracle_Page(t *testing.T) {
 func TestOracle_Silence(t *testing.T) {
 	t.Parallel()
 	q := silence{}
-	for second, c := range []struct{ answers, want string }{{"", ""}, {"s2", ""}, {"", "s1"}, {"", "s1"}, {"s1", "s2"}, {"", "s2"}} {
-		got := q.longerThan(time.Second, time.Unix(int64(second), 0), []string{"s1", "s2"}, map[string]string{c.answers: "n1"})
+	for second, c := range []struct{ answers, want string }{{"", ""}, {"s2", ""}, {"", "s1"}, {"", "s1"},
+		{"s1", "s2"}, {"", "s2"}} {
+		got := q.longerThan(time.Second, time.Unix(int64(second), 0), []string{"s1", "s2"},
+			map[string]string{c.answers: "n1"})
 		if strings.Join(got, " ") != c.want {
 			t.Errorf("after %d s: %v, want %s", second, got, c.want)
 		}

@@ -18,7 +18,8 @@ import (
 	"time"
 )
 
-// Limits of single commands, before LAB_SLACK. Those of the operator wait for services; the lab's own have limits themselves.
+// Limits of single commands, before LAB_SLACK. Those of the operator wait for services; the lab's own have limits
+// themselves.
 const (
 	askLimit     = 2 * time.Second // rgmanager answers on its socket
 	toolLimit    = 20 * time.Second
@@ -26,8 +27,8 @@ const (
 	labLimit     = 5 * time.Minute
 )
 
-// A lab is one of tools/lab/lab. That script costs 50 ms of processor time for each call, so whatever is asked again and again
-// is read from the lab's folder, or run without it.
+// A lab is one of tools/lab/lab. That script costs 50 ms of processor time for each call, so whatever is asked again
+// and again is read from the lab's folder, or run without it.
 type lab struct {
 	ctx               context.Context
 	script, name, dir string
@@ -47,7 +48,8 @@ func (l *lab) run(ctx context.Context, limit time.Duration, env []string, argv .
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }
 	if err := c.Run(); err != nil {
-		return out.String(), fmt.Errorf("%w: %s", cmp.Or(ctx.Err(), err), strings.Join(strings.Fields(complaint.String()), " "))
+		return out.String(), fmt.Errorf("%w: %s",
+			cmp.Or(ctx.Err(), err), strings.Join(strings.Fields(complaint.String()), " "))
 	}
 	return out.String(), nil
 }
@@ -75,8 +77,10 @@ func (l *lab) ask(node string, limit time.Duration, line string) (string, error)
 	if state != "on" {
 		return "", fmt.Errorf("%s is %s", node, state)
 	}
-	// The shell joins the group itself. If Go began it there, a machine that freezes just then would stop this program.
-	const enter = `{ [ -d "$1" ] || mkdir -p "$1"; } && echo $$ >"$1/cgroup.procs" && exec nsenter -t "$2" -m -u -i -n -p -C -w sh -c "$3"`
+	// The shell joins the group itself. If Go began it there, a machine that freezes just then would stop this
+	// program.
+	const enter = `{ [ -d "$1" ] || mkdir -p "$1"; ` +
+		`} && echo $$ >"$1/cgroup.procs" && exec nsenter -t "$2" -m -u -i -n -p -C -w sh -c "$3"`
 	return l.run(l.ctx, limit, nil, "sh", "-c", enter, "sh", l.group(node)+"/entered", leader, line)
 }
 
@@ -106,11 +110,13 @@ func (l *lab) state(node string) (state, leader string) {
 	return "on", leader
 }
 
-// recorded gives the process of a record, if it still runs. The record has its number and its start time, field 22 of stat.
+// recorded gives the process of a record, if it still runs. The record has its number and its start time, field 22 of
+// stat.
 func (l *lab) recorded(file string) string {
 	pid, began, _ := strings.Cut(strings.TrimSpace(l.read(file)), " ")
 	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
-	if f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); pid == "" || len(f) < 20 || f[19] != began || f[0] == "Z" {
+	if f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); pid == "" || len(f) < 20 ||
+		f[19] != began || f[0] == "Z" {
 		return ""
 	}
 	return pid
@@ -125,7 +131,9 @@ func (l *lab) status(node string) (s status, err error) {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", "/proc/"+leader+"/root/run/haobox/rgmanager.sock")
 	}
-	client := http.Client{Timeout: askLimit * l.slack, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+	client := http.Client{
+		Timeout: askLimit * l.slack, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true},
+	}
 	answer, err := client.Get("http://rgmanager/v1/status")
 	if err != nil {
 		return s, err
@@ -158,7 +166,8 @@ func (l *lab) remove(pattern string) {
 
 func (l *lab) clients() map[string]string { return readClients(l.read("client.log")) }
 
-// up boots a cluster that has a secret key, and gives its configuration. The clients also ask for the service of add-service.
+// up boots a cluster that has a secret key, and gives its configuration. The clients also ask for the service of
+// add-service.
 func (l *lab) up(cluster shape) (conf, error) {
 	env := []string{"QDISK=", "TOKEN=" + cmp.Or(os.Getenv("TOKEN"), "4000")}
 	if cluster.qdisk { // qdiskd refuses a shorter token
@@ -179,7 +188,8 @@ func (l *lab) up(cluster shape) (conf, error) {
 		}
 	}
 	l.write("first.conf", string(c))
-	_, err = l.run(l.ctx, labLimit, []string{fmt.Sprint("SERVICES=", cluster.count+1)}, l.script, "up", count, l.dir+"/first.conf")
+	_, err = l.run(l.ctx, labLimit, []string{fmt.Sprint("SERVICES=", cluster.count+1)}, l.script, "up", count,
+		l.dir+"/first.conf")
 	return c, err
 }
 
@@ -196,12 +206,15 @@ func (l *lab) save(folder string, nodes []string, since time.Time) {
 		files[name] = l.read(name)
 	}
 	for _, n := range nodes {
-		files[n+".journal"], _ = l.run(l.ctx, toolLimit, nil, "journalctl", "-D", filepath.Join(l.dir, n, "upper/var/log/journal"),
+		files[n+".journal"], _ = l.run(l.ctx, toolLimit, nil, "journalctl", "-D",
+			filepath.Join(l.dir, n, "upper/var/log/journal"),
 			"--no-pager", "-o", "short-precise", "--since", fmt.Sprint("@", since.Unix()))
-		files[n+".status"], _ = l.ask(n, toolLimit, "exec 2>&1; haobox status; haobox status --json; fence_tool ls; systemctl list-jobs")
+		files[n+".status"], _ = l.ask(n, toolLimit,
+			"exec 2>&1; haobox status; haobox status --json; fence_tool ls; systemctl list-jobs")
 	}
 	for name, text := range files {
-		if err := cmp.Or(os.MkdirAll(folder, 0o755), os.WriteFile(filepath.Join(folder, name), []byte(text), 0o644)); err != nil {
+		if err := cmp.Or(os.MkdirAll(folder, 0o755),
+			os.WriteFile(filepath.Join(folder, name), []byte(text), 0o644)); err != nil {
 			l.log("save "+name, "", err)
 		}
 	}

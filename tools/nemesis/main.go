@@ -1,5 +1,6 @@
-// nemesis lets random faults and operators' commands happen to booted clusters, round after round, and judges each round.
-// docs/faults.md says what it does and what it expects. Run it as root from the top of a checkout, after "make tools".
+// nemesis lets random faults and operators' commands happen to booted clusters, round after round, and judges each
+// round. docs/faults.md says what it does and what it expects. Run it as root from the top of a checkout, after "make
+// tools".
 package main
 
 import (
@@ -42,18 +43,22 @@ func parseOptions(args []string) (o options, err error) {
 	}
 	shapes := []string{"3"}
 	f.IntVar(&o.seed, "s", 1, "the `seed` of the first lab; the next lab has the next one")
-	f.Func("n", "the `clusters`, such as 2,2q,3: so many nodes, q for a quorum disk; the labs take them in turn (default 3)", list(&shapes))
+	f.Func("n", "the `clusters`, such as 2,2q,3: so many nodes, q for a quorum disk; "+
+		"the labs take them in turn (default 3)", list(&shapes))
 	f.IntVar(&o.jobs, "j", 0, "so many `labs` run side by side (default: one for each cluster)")
 	f.IntVar(&o.rounds, "r", 100000, "end after so many `rounds` of all labs together")
 	f.Float64Var(&o.minutes, "m", 30, "begin no round after so many `minutes`")
-	f.StringVar(&o.keep, "k", "", "leave this `node` alone, so that its daemons grow old, and note their size after each round")
+	f.StringVar(&o.keep, "k", "",
+		"leave this `node` alone, so that its daemons grow old, and note their size after each round")
 	f.StringVar(&o.out, "o", "bin/nemesis", "the `folder` for logs and journals; a file \"end\" there ends the run")
 	f.Func("only", "draw only these `actions`", list(&o.only))
 	f.Func("with", "also draw these optional `actions`", list(&o.with))
 	f.BoolVar(&o.oracle, "oracle", true, "crash nodes of which haobox status says that they can be lost")
-	f.DurationVar(&o.limit, "limit", 2*time.Minute, "the `time` in which a cluster must be well again, before LAB_SLACK")
+	f.DurationVar(&o.limit, "limit", 2*time.Minute,
+		"the `time` in which a cluster must be well again, before LAB_SLACK")
 	f.Usage = func() {
-		fmt.Fprintln(f.Output(), "usage: nemesis [OPTION...] [ROUND...]\nA ROUND is a line of the log, which is played again.",
+		fmt.Fprintln(f.Output(),
+			"usage: nemesis [OPTION...] [ROUND...]\nA ROUND is a line of the log, which is played again.",
 			`TOKEN, JOIN and EVENTS are those of "lab conf".`)
 		f.PrintDefaults()
 		fmt.Fprint(f.Output(), "actions:")
@@ -118,7 +123,8 @@ func cgroupsV2() error {
 	if err != nil {
 		return err
 	}
-	argv := []string{unshare, "-m", "--propagation", "private", "sh", "-c", `mount -t cgroup2 cgroup2 "$0" && exec "$@"`, cgroups}
+	argv := []string{unshare, "-m", "--propagation", "private", "sh", "-c",
+		`mount -t cgroup2 cgroup2 "$0" && exec "$@"`, cgroups}
 	return syscall.Exec(unshare, append(argv, os.Args...), os.Environ())
 }
 
@@ -136,12 +142,16 @@ type campaign struct {
 func run(o options) (stops int, err error) {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
-	model := lab{ctx: ctx, name: "nemesis", network: cmp.Or(os.Getenv("LAB_NET"), "10.77.0"), slack: slack(), build: os.Getenv("LAB_BUILD")}
+	model := lab{
+		ctx: ctx, name: "nemesis", network: cmp.Or(os.Getenv("LAB_NET"), "10.77.0"), slack: slack(),
+		build: os.Getenv("LAB_BUILD"),
+	}
 	if model.script, err = filepath.Abs("tools/lab/lab"); err != nil {
 		return 0, err
 	}
 	if model.build == "" {
-		if model.build, err = model.run(ctx, time.Hour, nil, "sh", "-c", `"$0" base >/dev/null && "$0" build .`, model.script); err != nil {
+		if model.build, err = model.run(ctx, time.Hour, nil, "sh", "-c", `"$0" base >/dev/null && "$0" build .`,
+			model.script); err != nil {
 			return 0, fmt.Errorf("cannot build the checkout in this folder: %w", err)
 		}
 		model.build = strings.TrimSpace(model.build)
@@ -156,7 +166,8 @@ func run(o options) (stops int, err error) {
 	var labs sync.WaitGroup
 	for i := range o.jobs {
 		l := model
-		l.name = fmt.Sprintf("nemesis%dx%d", time.Now().UnixMicro()%100000, i) // control groups are of the whole computer
+		// control groups are of the whole computer
+		l.name = fmt.Sprintf("nemesis%dx%d", time.Now().UnixMicro()%100000, i)
 		labs.Go(func() {
 			if errs[i] = c.work(&l, o.seed+i, o.shapes[i%len(o.shapes)]); errs[i] != nil {
 				c.say("seed %d ends: %v", o.seed+i, errs[i])
@@ -265,7 +276,8 @@ func (c *campaign) play(r *round, name string) bool {
 		result += ", " + r.lost + " was lost"
 	}
 	load, _ := os.ReadFile("/proc/loadavg")
-	c.say("round %s %q: %s", name, r.plan, strings.Join(append([]string{result, fmt.Sprintf("load %.4s", load)}, r.notes...), ", "))
+	c.say("round %s %q: %s",
+		name, r.plan, strings.Join(append([]string{result, fmt.Sprintf("load %.4s", load)}, r.notes...), ", "))
 	if err != nil || r.notes != nil {
 		r.lab.save(filepath.Join(c.out, name), r.shape.nodes(), began.Add(-10*time.Second))
 	}
@@ -326,6 +338,7 @@ func (t tally) String() string {
 	for _, name := range slices.Sorted(maps.Keys(t.actions)) {
 		counts = append(counts, fmt.Sprint(name, " ", t.actions[name]))
 	}
-	return fmt.Sprintf("actions: %s\nnemesis: %d rounds, %d stops, %d nodes lost on the judge's word, %.0f s a round\n",
+	return fmt.Sprintf("actions: %s\n"+
+		"nemesis: %d rounds, %d stops, %d nodes lost on the judge's word, %.0f s a round\n",
 		strings.Join(counts, ", "), t.rounds, t.stops, t.lost, t.took.Seconds()/float64(max(t.rounds, 1)))
 }

@@ -50,8 +50,9 @@ func (o *operator) attend() error {
 	return o.well()
 }
 
-// atRest says whether waiting can bring nothing more: nothing has changed for a while, all that run have noticed who does not, and
-// they have no quorum, or have fenced all and run everything. With work left, they get all of the operator's patience.
+// atRest says whether waiting can bring nothing more: nothing has changed for a while, all that run have noticed who
+// does not, and they have no quorum, or have fenced all and run everything. With work left, they get all of the
+// operator's patience.
 func (o *operator) atRest() bool {
 	var scene, quorate string
 	var running []status
@@ -80,7 +81,8 @@ func (o *operator) atRest() bool {
 	}
 	owners := o.lab.clients()
 	text, _ := o.lab.ask(quorate, toolLimit, "fence_tool ls")
-	return noVictims.MatchString(text) && !slices.ContainsFunc(o.conf.services(), func(s string) bool { return owners[s] == "" })
+	return noVictims.MatchString(text) &&
+		!slices.ContainsFunc(o.conf.services(), func(s string) bool { return owners[s] == "" })
 }
 
 // revive helps a node that has not come back, and says whether it had to.
@@ -108,8 +110,8 @@ func (o *operator) revive(node string) bool {
 	return true
 }
 
-// cleanUp frees a service whose stop was made to fail, as haobox status says: stop what is left by hand, disable it, enable it.
-// Any other failed service is a stop.
+// cleanUp frees a service whose stop was made to fail, as haobox status says: stop what is left by hand, disable it,
+// enable it. Any other failed service is a stop.
 func (o *operator) cleanUp() {
 	s, _ := o.lab.status(o.console())
 	for _, g := range s.Services {

@@ -47,7 +47,8 @@ func (r *round) noticeLimit() time.Duration {
 	return 2*time.Duration(r.conf.number("token"))*time.Millisecond + 2*time.Second + grace*r.lab.slack
 }
 
-// honest wants no node to say "good" while a service has not answered for longer than the cluster needs to notice that.
+// honest wants no node to say "good" while a service has not answered for longer than the cluster needs to notice
+// that.
 func (r *round) honest() error {
 	limit := r.noticeLimit()
 	if r.has(checked) {
@@ -71,7 +72,8 @@ func (r *round) honest() error {
 			concealed = long[i]
 			return nil
 		}) == nil && r.lab.clients()[concealed] == "" {
-			return final{fmt.Errorf("haobox status is good on %s, and %s has not answered for %s", n, concealed, limit)}
+			return final{fmt.Errorf("haobox status is good on %s, and %s has not answered for %s",
+				n, concealed, limit)}
 		}
 	}
 	return nil
@@ -92,12 +94,13 @@ func (r *round) knowable(node string, missed map[string]bool) error {
 	return nil
 }
 
-// lose asks the judge for the time of the step, while the round's faults last. If it names a node, that one crashes and stays off.
-// All services that were started must then run on the others, with no repair and no operator.
+// lose asks the judge for the time of the step, while the round's faults last. If it names a node, that one crashes
+// and stays off. All services that were started must then run on the others, with no repair and no operator.
 func (r *round) lose(s step) error {
 	console, missed := r.console(), map[string]bool{}
 	// A command that waits for the repair would be a new fault afterwards, so the judge is not asked then.
-	if err := r.until(r.noticeLimit()+again, func() error { return r.knowable(console, missed) }); err != nil || r.unseen.Load() {
+	if err := r.until(r.noticeLimit()+again, func() error { return r.knowable(console, missed) }); err != nil ||
+		r.unseen.Load() {
 		return onlyFinal(err)
 	}
 	rank, _ := strconv.Atoi(s.arg(aRank))
@@ -118,8 +121,11 @@ func (r *round) lose(s step) error {
 	} else {
 		r.logoff(r.lost)
 	}
-	started := slices.DeleteFunc(p.in("started"), func(s string) bool { return !slices.Contains(r.conf.services(), s) })
-	if err := r.until(r.limit, func() error { return r.twice(func() error { return r.survived(started) }) }); err != nil {
+	started := slices.DeleteFunc(p.in("started"), func(s string) bool {
+		return !slices.Contains(r.conf.services(), s)
+	})
+	if err := r.until(r.limit,
+		func() error { return r.twice(func() error { return r.survived(started) }) }); err != nil {
 		return fmt.Errorf("%s said that %s can be lost, but then %w", console, r.lost, err)
 	}
 	return nil

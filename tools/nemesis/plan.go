@@ -76,7 +76,8 @@ func (p plan) String() string {
 	}
 	line += ":"
 	for _, s := range p.steps {
-		line += fmt.Sprintf(" %s +%g", strings.Join(append([]string{s.name}, s.args...), " "), float64(s.pause.Milliseconds())/1000)
+		line += fmt.Sprintf(" %s +%g",
+			strings.Join(append([]string{s.name}, s.args...), " "), float64(s.pause.Milliseconds())/1000)
 	}
 	return line
 }
@@ -179,7 +180,8 @@ func newPlanner(cluster shape, o options) (planner, error) {
 		}
 	}
 	for _, a := range actions {
-		chosen := slices.Contains(o.only, a.name) || slices.Contains(o.with, a.name) || o.only == nil && !a.is(optional)
+		chosen := slices.Contains(o.only, a.name) || slices.Contains(o.with, a.name) ||
+			o.only == nil && !a.is(optional)
 		// Of two nodes, a link has the one that is kept at one end.
 		if chosen && (cluster.qdisk || !a.is(needsDisk)) && (a.name != "link" || o.keep == "" || cluster.count > 2) {
 			p.bag = append(p.bag, slices.Repeat([]*action{a}, a.weight)...)
@@ -196,7 +198,8 @@ func (p planner) plan(seed, number int) plan {
 	random := rand.New(rand.NewPCG(uint64(seed), uint64(number)))
 	draw := func() step { return p.step(p.bag[random.IntN(len(p.bag))], random) }
 	steps := []step{draw()}
-	if second := draw(); random.IntN(100) < secondAction && !senseless(steps[0], second) && !senseless(second, steps[0]) {
+	if second := draw(); random.IntN(100) < secondAction && !senseless(steps[0], second) &&
+		!senseless(second, steps[0]) {
 		steps[0].pause = time.Duration(random.IntN(20)) * 100 * time.Millisecond
 		steps = append(steps, second)
 	}
@@ -224,7 +227,8 @@ func (p planner) step(a *action, random *rand.Rand) step {
 // senseless says whether two steps could not be judged together.
 func senseless(a, b step) bool {
 	if change := a.arg(aChange); change == "member" || change == "address" {
-		return b.node() != "" || b.name == "bad-stop" // it is right to remove a node that has gone, and it does not come back
+		// it is right to remove a node that has gone, and it does not come back
+		return b.node() != "" || b.name == "bad-stop"
 	}
 	// The operator could not take b back without its service.
 	return a.name == "remove-service" && b.is(lasts) && a.service() == b.service()
@@ -249,8 +253,8 @@ func (p plan) named(kinds ...byte) (all []string) {
 // touched says whether something happens to a node, or it has a part in that.
 func (p plan) touched(node string) bool { return slices.Contains(p.named(aNode, aPeer), node) }
 
-// bystanders are the services that must not be interrupted: those that a single action has nothing to do with, on nodes that
-// must keep their power.
+// bystanders are the services that must not be interrupted: those that a single action has nothing to do with, on
+// nodes that must keep their power.
 func (p plan) bystanders(doomed func(node string) bool) (all []string) {
 	if len(p.steps) > 1 {
 		return nil

@@ -40,7 +40,8 @@ func TestPlan_LineIsTheRound(t *testing.T) {
 		same := func(a, b step) bool {
 			return a.action == b.action && a.pause == b.pause && slices.Equal(a.args, b.args)
 		}
-		if read.shape != p.shape || !slices.Equal(read.owners, p.owners) || !slices.EqualFunc(read.steps, p.steps, same) {
+		if read.shape != p.shape || !slices.Equal(read.owners, p.owners) ||
+			!slices.EqualFunc(read.steps, p.steps, same) {
 			t.Fatalf("%q is read as %q", p, read)
 		}
 	}
@@ -54,9 +55,15 @@ func TestPlan_Actions(t *testing.T) {
 		options options
 		drawn   func(a *action) bool
 	}{
-		{"everything", shape{3, true}, options{oracle: true, with: []string{"change"}}, func(*action) bool { return true }},
-		{"no disk, no oracle", shape{3, false}, options{}, func(a *action) bool { return !a.is(needsDisk|optional) && a.name != "lose" }},
-		{"only one", shape{2, false}, options{only: []string{"hang"}}, func(a *action) bool { return a.name == "hang" }},
+		{"everything", shape{3, true}, options{oracle: true, with: []string{"change"}}, func(*action) bool {
+			return true
+		}},
+		{"no disk, no oracle", shape{3, false}, options{}, func(a *action) bool {
+			return !a.is(needsDisk|optional) && a.name != "lose"
+		}},
+		{"only one", shape{2, false}, options{only: []string{"hang"}}, func(a *action) bool {
+			return a.name == "hang"
+		}},
 	} {
 		count := tally{actions: map[string]int{}}
 		for _, p := range drawn(t, c.cluster, c.options) {

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// look is the time between two looks at the lab. They start no process until the logs and the sockets say that all is well.
+	// look is the time between two looks at the lab. They start no process until the logs and the sockets say that all
+	// is well.
 	look = 250 * time.Millisecond
 	// again is the time before a command is repeated, and before a good state is looked at once more:
 	// a fault may not have been noticed yet.
@@ -55,7 +56,8 @@ type round struct {
 	*cluster
 	plan
 	busy jobs
-	// doomed nodes may lose their power; panicked ones do not go on at the repair; away are those that the operator took out.
+	// doomed nodes may lose their power; panicked ones do not go on at the repair; away are those that the operator
+	// took out.
 	doomed, panicked map[string]bool
 	away             []string
 	stalled          []step
@@ -70,7 +72,8 @@ type round struct {
 }
 
 func (c *cluster) newRound(p plan) *round {
-	return &round{cluster: c, plan: p, doomed: map[string]bool{}, panicked: map[string]bool{}, mayFail: map[string]bool{},
+	return &round{cluster: c, plan: p, doomed: map[string]bool{}, panicked: map[string]bool{},
+		mayFail:     map[string]bool{},
 		oracleState: oracleState{silence: silence{}}}
 }
 
@@ -155,7 +158,8 @@ func (r *round) play() error {
 	}
 	seen := r.lab.read("watch.log")[watch:]
 	if r.moved > 0 { // the last move interrupts a service on purpose
-		err = cmp.Or(blameless(seen[:r.moved-watch], "", r.doomed, r.bystanders(func(n string) bool { return r.doomed[n] })), err)
+		err = cmp.Or(blameless(seen[:r.moved-watch], "", r.doomed,
+			r.bystanders(func(n string) bool { return r.doomed[n] })), err)
 	}
 	return cmp.Or(blameless(seen, logoffs, r.doomed, nil), err)
 }
@@ -271,7 +275,8 @@ func (r *round) toolsWell(node string) error {
 	if err = cmp.Or(err, p.good()); err != nil {
 		return err
 	}
-	text, err := r.lab.ask(node, toolLimit, "clustat && fence_tool ls && corosync-cmapctl -g runtime.config.totem.token")
+	text, err := r.lab.ask(node, toolLimit,
+		"clustat && fence_tool ls && corosync-cmapctl -g runtime.config.totem.token")
 	if err != nil {
 		return fmt.Errorf("the tools do not answer: %w", err)
 	}

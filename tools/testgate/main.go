@@ -275,7 +275,9 @@ func (r *reader) event(e event) {
 			if e.Action == "fail" {
 				r.failed = true
 				r.unfinished(e.Package)
-				explained := slices.ContainsFunc(r.results, func(x result) bool { return x.Package == e.Package && x.Action == "fail" })
+				explained := slices.ContainsFunc(r.results, func(x result) bool {
+					return x.Package == e.Package && x.Action == "fail"
+				})
 				if !explained { // a build, or the end of the program
 					r.results = append(r.results, result{Stage: r.stage, Package: e.Package, Action: "fail"})
 				}

@@ -40,7 +40,8 @@ func TestReader(t *testing.T) {
 	if !r.failed {
 		t.Error("a stream with a failed test counts as passed")
 	}
-	for _, want := range []string{"not an event\n", "why: it broke\n", "panic: oh\n", "FAIL\tp\t0.1s\n", "ok  \tq\t0.1s\n"} {
+	for _, want := range []string{"not an event\n", "why: it broke\n", "panic: oh\n", "FAIL\tp\t0.1s\n",
+		"ok  \tq\t0.1s\n"} {
 		if !strings.Contains(w.String(), want) {
 			t.Errorf("output lacks %q:\n%s", want, w.String())
 		}
@@ -123,7 +124,8 @@ func TestRun_Again(t *testing.T) {
 		t.Run(fault, func(t *testing.T) {
 			t.Setenv("FAULT", fault)
 			out := filepath.Join(t.TempDir(), "out.json")
-			code, err := run(io.Discard, []string{"-stage", "race", "-out", out, "--", "go", "test", "-json", "-count=1", "./..."})
+			code, err := run(io.Discard,
+				[]string{"-stage", "race", "-out", out, "--", "go", "test", "-json", "-count=1", "./..."})
 			if (code == 0) != forgiven || err != nil {
 				t.Errorf("status %d, %v; forgiven should be %v", code, err, forgiven)
 			}
@@ -131,7 +133,8 @@ func TestRun_Again(t *testing.T) {
 			if code, err := report(&w, []string{out}, ""); (code == 0) != forgiven || err != nil {
 				t.Errorf("the report has status %d, %v:\n%s", code, err, &w)
 			}
-			if got := strings.Contains(w.String(), "unsteady in race, passed after a time-out: faulty.TestFault"); got != forgiven {
+			if got := strings.Contains(w.String(),
+				"unsteady in race, passed after a time-out: faulty.TestFault"); got != forgiven {
 				t.Errorf("unsteady is %v:\n%s", got, &w)
 			}
 		})
@@ -142,7 +145,8 @@ func TestReason(t *testing.T) {
 	t.Parallel()
 	cases := []struct{ name, output, want string }{
 		{"own test", "=== RUN   TestA\n    a_test.go:3: short: slow\n--- SKIP: TestA (0.00s)\n", "short: slow"},
-		{"script", "    testscript.go:5: guest: no bash\n    testscript.go:9: # a: comment\n        > [!exec:bash] skip 'guest: no bash'\n", "guest: no bash"},
+		{"script", "    testscript.go:5: guest: no bash\n    testscript.go:9: # a: comment\n" +
+			"        > [!exec:bash] skip 'guest: no bash'\n", "guest: no bash"},
 		{"free text", "    a_test.go:3: first\n    a_test.go:4: not today\n", "not today"},
 		{"none", "=== RUN   TestA\n", ""},
 	}
@@ -167,9 +171,11 @@ func TestReport(t *testing.T) {
 		{"no skip", other, 0, "tests: 1 passed, 0 failed, 0 skipped\n"},
 		{"feature is there in another stage", skip + `"kernel lacks softdog: ENODEV"},` + pass, 0, "passed in kernel"},
 		{"feature is nowhere", skip + `"kernel lacks softdog: ENODEV"},` + other, 1, "passed in no stage"},
-		{"feature is known to be absent", skip + `"kernel lacks zvm_iucv: ENODEV"},` + other, 0, "no stage has zvm_iucv"},
+		{"feature is known to be absent", skip + `"kernel lacks zvm_iucv: ENODEV"},` + other, 0,
+			"no stage has zvm_iucv"},
 		{"feature is known to be absent, and another is missing here", skip + `"kernel lacks zvm_iucv: ENODEV"},` +
-			`{"Stage":"race","Package":"p","Test":"TestB","Action":"skip","Reason":"kernel lacks af_iucv: EAFNOSUPPORT"},` + other, 0, "no stage has zvm_iucv"},
+			`{"Stage":"race","Package":"p","Test":"TestB","Action":"skip","Reason":"kernel lacks af_iucv: ` +
+			`EAFNOSUPPORT"},` + other, 0, "no stage has zvm_iucv"},
 		{"free text", skip + `"I do not feel like it"},` + pass, 1, "no reason"},
 		{"no why", skip + `"kernel lacks softdog: "},` + pass, 1, "no reason"},
 		{"short", skip + `"short: a million rounds"},` + pass, 0, "passed in kernel"},

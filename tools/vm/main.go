@@ -82,10 +82,11 @@ func vm(ctx context.Context, args []string) (int, error) {
 	fs.Var(&o.modules, "modules", "kernel modules to load, with what they depend on")
 	fs.Var(&o.packages, "packages", "Debian packages to unpack in the guest, with what they depend on")
 	fs.Var(&o.files, "file", "HOST=GUEST: a file or folder to copy into the guest")
-	fs.Func("qemu", "further words for the emulator's command line, such as \"-nic user\"; may be repeated", func(s string) error {
-		o.emulator = append(o.emulator, strings.Fields(s)...)
-		return nil
-	})
+	fs.Func("qemu", "further words for the emulator's command line, such as \"-nic user\"; may be repeated",
+		func(s string) error {
+			o.emulator = append(o.emulator, strings.Fields(s)...)
+			return nil
+		})
 	fs.IntVar(&o.cpus, "cpus", 2, "processors of the guest")
 	fs.BoolVar(&o.refresh, "refresh", false, "fetch the kernel and the packages again")
 	fs.DurationVar(&o.limit, "limit", 10*time.Minute, "time limit of each command, or of each package's tests")
@@ -205,7 +206,8 @@ func (o *options) run(ctx context.Context, args []string) (int, error) {
 }
 
 func times(r *boot.Report) string {
-	return fmt.Sprintf("kernel %s: ready after %.1f s, off after %.1f s", r.Release, r.Boot.Seconds(), r.Total.Seconds())
+	return fmt.Sprintf("kernel %s: ready after %.1f s, off after %.1f s",
+		r.Release, r.Boot.Seconds(), r.Total.Seconds())
 }
 
 // pkg is a package with tests for the guest.
@@ -296,7 +298,8 @@ func (o *options) test(ctx context.Context, patterns []string, short bool, runOn
 
 // packagesWithTests asks go list, for the guest.
 func (o *options) packagesWithTests(ctx context.Context, patterns []string) ([]pkg, error) {
-	cmd := exec.CommandContext(ctx, "go", append([]string{"list", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles"}, patterns...)...)
+	cmd := exec.CommandContext(ctx, "go",
+		append([]string{"list", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles"}, patterns...)...)
 	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH="+o.arch, "CGO_ENABLED=0")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()

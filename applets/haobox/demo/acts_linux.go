@@ -27,7 +27,10 @@ func (x *scene) acts(ctx, living context.Context, all *sync.WaitGroup) error {
 	}
 	x.introduce()
 	way := &http.Transport{DisableKeepAlives: true}
-	x.asks = &client{url: "http://" + x.address + "/index.html", clock: x.env.Clock, http: http.Client{Transport: way, Timeout: askLimit}}
+	x.asks = &client{
+		url: "http://" + x.address + "/index.html", clock: x.env.Clock,
+		http: http.Client{Transport: way, Timeout: askLimit},
+	}
 	if x.host != nil {
 		// A transport would go on dialling for a request that was given up.
 		way.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -135,7 +138,8 @@ func (x *scene) crashWeb(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.at(row.detected, "rgmanager", "shows that the service has failed, after %.3f s", row.detected.Sub(row.start).Seconds())
+	s.at(row.detected, "rgmanager", "shows that the service has failed, after %.3f s",
+		row.detected.Sub(row.start).Seconds())
 	return x.ends(ctx, n1, &row)
 }
 
@@ -146,11 +150,13 @@ func (x *scene) freeze(ctx context.Context) error {
 	proc.StopTree(n1.proc.PID())
 	s.tell("CNODE1", "is frozen: its processes exist, but do not answer")
 	var err error
-	row.detected, err = x.noticed(ctx, "the token is lost: CNODE1 has said nothing for too long", row.start, func(s sight) bool { return s.lost })
+	row.detected, err = x.noticed(ctx, "the token is lost: CNODE1 has said nothing for too long", row.start,
+		func(s sight) bool { return s.lost })
 	if err != nil {
 		return err
 	}
-	s.at(row.detected, "rgmanager", "shows that CNODE1 is gone, after %.3f s; the service waits for fenced", row.detected.Sub(row.start).Seconds())
+	s.at(row.detected, "rgmanager", "shows that CNODE1 is gone, after %.3f s; the service waits for fenced",
+		row.detected.Sub(row.start).Seconds())
 	var op fencing.Op
 	if err := x.eventually(ctx, "z/VM says that CNODE1 is off", func() bool {
 		var ops []fencing.Op
@@ -195,7 +201,8 @@ func (x *scene) rejoin(ctx, living context.Context) error {
 	}
 	s.tell("CNODE1", "has joined the fence domain; rgmanager runs there")
 	stays := x.env.Clock.Now()
-	if err := x.eventually(ctx, "it is sure that nothing moves", func() bool { return x.env.Clock.Now().Sub(stays) > stayTime }); err != nil {
+	if err := x.eventually(ctx, "it is sure that nothing moves",
+		func() bool { return x.env.Clock.Now().Sub(stays) > stayTime }); err != nil {
 		return err
 	}
 	return x.ends(ctx, n2, &row)

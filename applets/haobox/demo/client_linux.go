@@ -131,6 +131,7 @@ func (s *story) table(acts []act) {
 		}
 		fmt.Fprintf(s.out, form, a.name, after(a.detected), after(a.fenced), after(a.back), lost)
 	}
-	fmt.Fprint(s.out, "\n  All from the start of the act. Detected: rgmanager of CNODE2, asked every 10 ms, shows the fault.\n"+
-		"  Fenced: the agent has seen CNODE1 off. Back: the first answer after the last lost request.\n")
+	fmt.Fprint(s.out,
+		"\n  All from the start of the act. Detected: rgmanager of CNODE2, asked every 10 ms, shows the fault.\n"+
+			"  Fenced: the agent has seen CNODE1 off. Back: the first answer after the last lost request.\n")
 }

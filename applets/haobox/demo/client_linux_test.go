@@ -53,7 +53,8 @@ func TestStory_Table(t *testing.T) {
 	zero := time.Unix(1000, 0)
 	(&story{out: &out}).table([]act{
 		{name: "start", start: zero, back: zero.Add(1500 * time.Millisecond)},
-		{name: "frozen", start: zero, detected: zero.Add(2 * time.Second), fenced: zero.Add(4 * time.Second), back: zero.Add(5 * time.Second), lost: 466, counted: true},
+		{name: "frozen", start: zero, detected: zero.Add(2 * time.Second), fenced: zero.Add(4 * time.Second),
+			back: zero.Add(5 * time.Second), lost: 466, counted: true},
 		{name: "nothing", start: zero, counted: true},
 	})
 	want := "" +

@@ -76,11 +76,13 @@ func (x *scene) prepareConsole() error {
 	}
 	x.console = &console{door: door, password: strings.ToLower(rand.Text()[:16])}
 	errs := []error{put(x.dir+"/password", x.console.password, 0o600), put(x.dir+"/standins", standIns, 0o755)}
-	for _, name := range []string{"systemctl", "journalctl", "unix_chkpwd", "apt-get", "dpkg-query", "dnf", "zypper", "rpm"} {
+	for _, name := range []string{"systemctl", "journalctl", "unix_chkpwd", "apt-get", "dpkg-query", "dnf",
+		"zypper", "rpm"} {
 		errs = append(errs, os.Symlink(x.dir+"/standins", x.dir+"/bin/"+name))
 	}
 	for _, m := range x.nodes {
-		errs = append(errs, put(m.dir+"/proc/uptime", "0.00 0.00\n", 0o644), put(m.dir+"/usr/bin/apt-get", "", 0o644), os.MkdirAll(m.dir+"/usr/sbin", 0o755),
+		errs = append(errs, put(m.dir+"/proc/uptime", "0.00 0.00\n", 0o644), put(m.dir+"/usr/bin/apt-get", "", 0o644),
+			os.MkdirAll(m.dir+"/usr/sbin", 0o755),
 			os.Symlink(x.self, m.dir+"/usr/sbin/fence_zvmip"), os.Symlink(x.self, m.dir+"/usr/sbin/fence_zvm"))
 		if !x.options.playground {
 			errs = append(errs, put(m.dir+"/scripted", "", 0o644))
@@ -109,7 +111,8 @@ func (t tool) ricciPrograms(self string, relocated bool) []sandbox.Program {
 	}
 	return []sandbox.Program{
 		{Path: self, Args: []string{"ricci", "-f", "-u", user, "--worker"}, Env: env, Output: own + "/ricci.err"},
-		{Path: self, Args: []string{"ricci", "-f", "-u", user, "--listen", t.env.Getenv(ricciVariable)}, Env: env, Output: own + "/ricci.err"},
+		{Path: self, Args: []string{"ricci", "-f", "-u", user, "--listen", t.env.Getenv(ricciVariable)}, Env: env,
+			Output: own + "/ricci.err"},
 	}
 }
 
@@ -144,7 +147,8 @@ func (x *scene) awaitRicci(ctx context.Context, m *member) error {
 		return err == nil && c.Close() == nil
 	}
 	return x.eventually(ctx, "ricci of "+m.name+" answers", func() bool {
-		return listens("unix", m.dir+"/r/haobox/ricci-worker.sock") && listens("tcp", net.JoinHostPort(x.reach(m), strconv.Itoa(ricci.Port)))
+		return listens("unix", m.dir+"/r/haobox/ricci-worker.sock") &&
+			listens("tcp", net.JoinHostPort(x.reach(m), strconv.Itoa(ricci.Port)))
 	})
 }
 

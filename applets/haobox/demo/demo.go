@@ -24,10 +24,12 @@ type tool struct {
 func Command(env platform.Env, all []applet.Entry) *cli.Command {
 	t := tool{env: env, all: all}
 	c := &cli.Command{
-		Name:        "demo",
-		Usage:       "show what haobox does, using only this machine",
-		Description: "Without a name, the first one is shown. Nothing is installed, nothing leaves this machine, and nothing is left.",
-		Subcommands: append([]*cli.Command{t.demoFence(), t.demoKsys(), t.demoLuci(), t.demoService(), t.demoGuard()}, t.demoParts()...),
+		Name:  "demo",
+		Usage: "show what haobox does, using only this machine",
+		Description: "Without a name, the first one is shown. Nothing is installed, nothing leaves this machine, " +
+			"and nothing is left.",
+		Subcommands: append([]*cli.Command{t.demoFence(), t.demoKsys(), t.demoLuci(), t.demoService(), t.demoGuard()},
+			t.demoParts()...),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, fmt.Errorf("there is no demonstration %q", c.Args().First()), true)

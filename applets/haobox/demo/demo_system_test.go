@@ -31,7 +31,8 @@ func TestDemoService(t *testing.T) {
 		want []string
 	}{
 		{"two nodes on the embedded engine", nil, []string{`engine +the embedded one`}},
-		{"three nodes on corosync, kept", []string{"--corosync", "--nodes", "3", "--keep"}, []string{`engine +corosync`, `The end: everything is stopped`, `(?m)^ CNODE3 +3 Online, rgmanager$`}},
+		{"three nodes on corosync, kept", []string{"--corosync", "--nodes", "3", "--keep"},
+			[]string{`engine +corosync`, `The end: everything is stopped`, `(?m)^ CNODE3 +3 Online, rgmanager$`}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -61,7 +62,8 @@ func play(ctx context.Context, t *testing.T, s *telling) {
 		{"CNODE2 clusvcadm -r ZHA_WEBSERVICE -m CNODE2", `is now running on CNODE2`},
 		{"CNODE1 freeze", ``},
 	} {
-		if name, _, _ := strings.Cut(tc.command, " -"); tc.command != "CNODE2 clustat" && !strings.Contains(lines, "$on "+name) {
+		if name, _, _ := strings.Cut(tc.command,
+			" -"); tc.command != "CNODE2 clustat" && !strings.Contains(lines, "$on "+name) {
 			t.Errorf("the story does not tell of %q:\n%s", tc.command, lines)
 		}
 		out, err := exec.CommandContext(ctx, "sh", "-c", on+" "+tc.command).CombinedOutput()
@@ -98,7 +100,8 @@ func TestDemoService_Ended(t *testing.T) {
 			own, room := ownFile(t, binary), shortFolder(t)
 			s := tell(ctx, t, own, room, tc.args...)
 			s.until(ctx, t, "CNODE1       is frozen")
-			if tc.by == os.Kill && len(left(t, own, room)) < 6 { // the story, its guard, z/VM, and the three of a node, at least
+			// the story, its guard, z/VM, and the three of a node, at least
+			if tc.by == os.Kill && len(left(t, own, room)) < 6 {
 				t.Errorf("there is but %q", left(t, own, room))
 			}
 			if err := s.cmd.Process.Signal(tc.by); err != nil {
@@ -116,7 +119,8 @@ func TestDemoService_Ended(t *testing.T) {
 				}
 				return
 			}
-			if err == nil || s.cmd.ProcessState.ExitCode() != 1 || s.errs.String() != "haobox demo service: interrupted\n" {
+			if err == nil || s.cmd.ProcessState.ExitCode() != 1 ||
+				s.errs.String() != "haobox demo service: interrupted\n" {
 				t.Errorf("%v: %s", err, s.errs.String())
 			}
 			nothingLeft(t, own, room)
@@ -150,9 +154,11 @@ func testStory(t *testing.T, binary string, args, want []string) {
 		`(?m)^  web server killed +\d+\.\d+ s +- +\d+\.\d+ s +[1-9]\d*$`,
 		`(?m)^  CNODE1 frozen +\d+\.\d+ s +\d+\.\d+ s +\d+\.\d+ s +[1-9]\d*$`,
 		`client +lost no request; the service is on CNODE2|client +is answered again by CNODE2`,
-		`(?m)^  CNODE1 back, nofailback="1" +- +- +(-|\d+\.\d+ s) +\d+$`, // a machine that is busy may be late with an answer
+		// a machine that is busy may be late with an answer
+		`(?m)^  CNODE1 back, nofailback="1" +- +- +(-|\d+\.\d+ s) +\d+$`,
 		`client +a separate host, 172\.17\.16\.100`,
-		`finds 172\.17\.16\.3 at 02:00:ac:11:10:01, CNODE1's eth0`, `finds 172\.17\.16\.3 at 02:00:ac:11:10:02, CNODE2's eth0`,
+		`finds 172\.17\.16\.3 at 02:00:ac:11:10:01, CNODE1's eth0`,
+		`finds 172\.17\.16\.3 at 02:00:ac:11:10:02, CNODE2's eth0`,
 		`(?m)^  nofailback="0" +- +- +\d+\.\d+ s +[1-9]\d*$`,
 	) {
 		if !regexp.MustCompile(want).MatchString(out) {

@@ -24,9 +24,10 @@ const (
 func marked(dir string) string { return storyVariable + "=" + dir }
 
 func (t tool) demoGuard() *cli.Command {
-	return &cli.Command{Name: "guard", Hidden: true, Usage: "a process of the others", Action: func(c *cli.Context) error {
-		return t.guard(c.Args().First())
-	}}
+	return &cli.Command{Name: "guard", Hidden: true, Usage: "a process of the others",
+		Action: func(c *cli.Context) error {
+			return t.guard(c.Args().First())
+		}}
 }
 
 // guard is that process: when its standard input ends, the demo is over.

@@ -88,7 +88,8 @@ func (x *scene) play(ctx, living context.Context, all *sync.WaitGroup) error {
 	if x.private {
 		on = "nsenter -t " + x.outer + " -m -p " + on
 	}
-	fmt.Fprintf(x.env.Stdout, "\n%s\nCrash a node:       http://%s/%s\nCommands on a node: %s SHOP1 clustat\n", p.hints(), x.console.door.Addr(), x.console.password, on)
+	fmt.Fprintf(x.env.Stdout, "\n%s\nCrash a node:       http://%s/%s\nCommands on a node: %s SHOP1 clustat\n",
+		p.hints(), x.console.door.Addr(), x.console.password, on)
 	x.story.heading("It runs until you press Ctrl-C.")
 	<-living.Done()
 	return nil
@@ -98,7 +99,8 @@ func (x *scene) play(ctx, living context.Context, all *sync.WaitGroup) error {
 func (p *playground) hints() string {
 	var b strings.Builder
 	row := func(what, text string) { fmt.Fprintf(&b, "  %-16s  %s\n", what, text) }
-	fmt.Fprintf(&b, "luci: %s\nIts certificate is self-signed, so your browser will warn you.\n\nTo build the manual's cluster:\n", p.console.login())
+	fmt.Fprintf(&b, "luci: %s\nIts certificate is self-signed, so your browser will warn you.\n\n"+
+		"To build the manual's cluster:\n", p.console.login())
 	for _, m := range p.nodes[:3] {
 		row("node "+m.name, "ricci hostname "+p.reach(m)+", the same password as above")
 	}
@@ -125,15 +127,18 @@ func (p *playground) prepare(ctx context.Context, shown []*showcase) error {
 		return err
 	}
 	// The manual's form has no fields for the port and the certificate.
-	err := p.startVM(p.living, "--listen", "tls:"+p.vm+":44444", "--tls-write-cert", p.dir+"/zvm.pem", "--on-logon", `touch "`+p.dir+`/$1.logon"`)
+	err := p.startVM(p.living, "--listen", "tls:"+p.vm+":44444", "--tls-write-cert", p.dir+"/zvm.pem", "--on-logon",
+		`touch "`+p.dir+`/$1.logon"`)
 	errs := []error{err, p.prepareConsole(), p.hostEngine(p.engine())}
 	for _, s := range shown {
 		errs = append(errs, s.install(p.scene), p.hostEngine(s.nodes[0].engine))
 	}
 	for _, m := range p.nodes {
-		errs = append(errs, put(m.dir+"/etc/init.d/demo", pretender(m, "demo"), 0o755), put(m.dir+"/usr/sbin/mount.gfs2", mountGFS2, 0o755),
+		errs = append(errs, put(m.dir+"/etc/init.d/demo", pretender(m, "demo"), 0o755),
+			put(m.dir+"/usr/sbin/mount.gfs2", mountGFS2, 0o755),
 			put(m.dir+"/etc/httpd/conf/httpd.conf", apacheConf("/etc/httpd", "/var/www/html"), 0o644))
-		for _, dir := range []string{"/etc/cluster", "/var/lib/haobox", "/var/lib/ricci", "/var/www/html", resource.AgentDir} {
+		for _, dir := range []string{"/etc/cluster", "/var/lib/haobox", "/var/lib/ricci", "/var/www/html",
+			resource.AgentDir} {
 			errs = append(errs, os.MkdirAll(m.dir+dir, 0o755))
 		}
 	}
@@ -189,7 +194,8 @@ func (p *playground) disks(ctx context.Context) error {
 		return err
 	}
 	file := p.dir + "/qdisk"
-	if err := cmp.Or(copyDevice(p.device, p.dir+sharedDisk), put(file, "", 0o600), os.Truncate(file, 16<<20)); err != nil {
+	if err := cmp.Or(copyDevice(p.device, p.dir+sharedDisk), put(file, "", 0o600),
+		os.Truncate(file, 16<<20)); err != nil {
 		return err
 	}
 	if _, err := os.Stat(config.Path); err == nil {
@@ -201,8 +207,9 @@ func (p *playground) disks(ctx context.Context) error {
 		return err
 	}
 	context.AfterFunc(p.living, func() { loop.Close() })
-	_, err = p.run(ctx, "mkqdisk", platform.Cmd{Path: p.self, Args: []string{"mkqdisk", "-c", loop.Name(), "-l", "QDISK"},
-		Stdin: strings.NewReader("y\n"), Stdout: io.Discard, Limit: mkfsLimit})
+	_, err = p.run(ctx, "mkqdisk",
+		platform.Cmd{Path: p.self, Args: []string{"mkqdisk", "-c", loop.Name(), "-l", "QDISK"},
+			Stdin: strings.NewReader("y\n"), Stdout: io.Discard, Limit: mkfsLimit})
 	err = cmp.Or(err, copyDevice(loop.Name(), p.dir+"/dev/dasdq"))
 	p.qdisk = err == nil
 	return err
@@ -223,10 +230,12 @@ func (t tool) machine(ctx context.Context, dir, address string) error {
 		for _, name := range []string{"/etc", "/var", "/usr/sbin"} {
 			binds = append(binds, sandbox.Bind{From: own + name, At: name, Overlay: true})
 		}
-		for _, name := range []string{"/etc/cluster", "/etc/corosync", "/var/log", "/var/lib/haobox", "/var/lib/ricci", "/var/lib/corosync", "/proc/uptime"} {
+		for _, name := range []string{"/etc/cluster", "/etc/corosync", "/var/log", "/var/lib/haobox", "/var/lib/ricci",
+			"/var/lib/corosync", "/proc/uptime"} {
 			binds = append(binds, sandbox.Bind{From: own + name, At: name})
 		}
-		binds = append(binds, sandbox.Bind{From: own + "/r", At: "/run"}, sandbox.Bind{From: dir + "/hosts", At: "/etc/hosts"},
+		binds = append(binds, sandbox.Bind{From: own + "/r", At: "/run"},
+			sandbox.Bind{From: dir + "/hosts", At: "/etc/hosts"},
 			sandbox.Bind{From: dir + "/dev", At: "/dev"}, sandbox.Bind{From: own + "/shm", At: "/dev/shm"})
 		if _, err := os.Stat(resource.AgentDir); err == nil { // the machine's agents would slow down each start
 			binds = append(binds, sandbox.Bind{From: own + resource.AgentDir, At: resource.AgentDir})
@@ -308,7 +317,8 @@ func (p *playground) serveRoom(w http.ResponseWriter, r *http.Request) {
 			state, action = "down", "Boot"
 		}
 		p.power.Unlock()
-		fmt.Fprintf(&rows, "<tr><th scope=row>%[1]s<td>%[2]s<td>%[3]s<td><button name=%[1]s value=%[4]s>%[4]s %[1]s</button>\n", m.name, p.reach(m), state, action)
+		fmt.Fprintf(&rows, "<tr><th scope=row>%[1]s<td>%[2]s<td>%[3]s<td>"+
+			"<button name=%[1]s value=%[4]s>%[4]s %[1]s</button>\n", m.name, p.reach(m), state, action)
 	}
 	if r.Method == http.MethodPost {
 		http.Redirect(w, r, r.URL.Path, http.StatusSeeOther)

@@ -58,7 +58,9 @@ func TestDemoLuci(t *testing.T) {
 	}
 	// Each part has a cluster of its own.
 	var parts sync.WaitGroup
-	for name, part := range map[string]func(visit){"crash": visit.crash, "maintenance": visit.maintenance, "repair": visit.repair, "create": visit.create} {
+	for name, part := range map[string]func(visit){
+		"crash": visit.crash, "maintenance": visit.maintenance, "repair": visit.repair, "create": visit.create,
+	} {
 		parts.Go(func() { t.Run(name, func(t *testing.T) { part(visit{t, ctx, said[1], said[2], said[3]}) }) })
 	}
 	parts.Wait()
@@ -89,8 +91,9 @@ func (v visit) node(host int) *watched {
 	v.Helper()
 	own, _, err := transport.ServerTLS{}.Config(transport.Endpoint{})
 	v.check(err)
-	n := &watched{Client: &client.Client{Address: fmt.Sprintf("%s%d:%d", v.network, host, ricci.Port), Certificate: &own.Certificates[0],
-		Dial: new(net.Dialer).DialContext, Clock: platform.SystemClock{}}}
+	n := &watched{Client: &client.Client{Address: fmt.Sprintf("%s%d:%d", v.network, host, ricci.Port),
+		Certificate: &own.Certificates[0],
+		Dial:        new(net.Dialer).DialContext, Clock: platform.SystemClock{}}}
 	_, n.Fingerprint, err = n.Greet(v.ctx)
 	v.check(err)
 	_, err = n.Authenticate(v.ctx, v.password)
@@ -104,7 +107,9 @@ func (v visit) node(host int) *watched {
 
 func (n *watched) runs(service, on string) func() bool {
 	return func() bool {
-		return slices.ContainsFunc(n.status.Load().Services, func(s health.Service) bool { return s.Name == service && s.State == "started" && s.Node == on })
+		return slices.ContainsFunc(n.status.Load().Services, func(s health.Service) bool {
+			return s.Name == service && s.State == "started" && s.Node == on
+		})
 	}
 }
 
@@ -118,13 +123,15 @@ func (v visit) crash() {
 	})
 	plan, err := n.Plan(v.ctx, "kill SHOP2")
 	v.check(err)
-	if m := plan.Moves; len(m) != 2 || m[0].Service != "database" || m[0].From != "SHOP2" || m[0].To != "SHOP3" || m[0].Why == "" {
+	if m := plan.Moves; len(m) != 2 || m[0].Service != "database" || m[0].From != "SHOP2" || m[0].To != "SHOP3" ||
+		m[0].Why == "" {
 		v.Errorf("the plan: %+v", plan)
 	}
 	answer, err := http.PostForm(v.room, url.Values{"SHOP2": {"Crash"}})
 	v.check(err)
 	answer.Body.Close()
-	want := regexp.MustCompile(`(?s)Token lost: SHOP2.*began to fence SHOP2.*SHOP2 was fenced.*database started on SHOP3.*SHOP2 joined.*database stopping on SHOP3 to move to SHOP2`)
+	want := regexp.MustCompile(`(?s)Token lost: SHOP2.*began to fence SHOP2.*SHOP2 was fenced.*database started on ` +
+		`SHOP3.*SHOP2 joined.*database stopping on SHOP3 to move to SHOP2`)
 	var story strings.Builder
 	defer func() { v.Log(story.String()) }()
 	v.until("the timeline has the crash", func() bool {
@@ -141,26 +148,33 @@ func (v visit) crash() {
 	}
 	log, err := n.Log(v.ctx, time.Hour, "")
 	lines := log.Lines
-	if !slices.ContainsFunc(lines, func(l client.LogLine) bool { return l.Program == "fenced" && l.Text == "fence SHOP2 success" }) {
+	if !slices.ContainsFunc(lines, func(l client.LogLine) bool {
+		return l.Program == "fenced" && l.Text == "fence SHOP2 success"
+	}) {
 		v.Errorf("the log: %v, %v", lines, err)
 	}
 }
 
 func (v visit) maintenance() {
 	n := v.node(21)
-	if s := n.status.Load(); s.Level != health.Busy || !slices.Equal(s.Standby, []string{"BILLING2"}) || s.Votes != 2 || s.Node != "BILLING1" {
+	if s := n.status.Load(); s.Level != health.Busy || !slices.Equal(s.Standby, []string{"BILLING2"}) ||
+		s.Votes != 2 || s.Node != "BILLING1" {
 		v.Errorf("the status: %+v", s)
 	}
 	v.check(n.Run(v.ctx, client.Standby("BILLING2", false), client.FreezeService("reports", false)))
 	v.until("the maintenance is over", n.good)
-	v.check(n.Run(v.ctx, client.RestartService("reports"), client.DisableService("reports"), client.StartService("reports", "BILLING2")))
+	v.check(n.Run(v.ctx, client.RestartService("reports"), client.DisableService("reports"),
+		client.StartService("reports", "BILLING2")))
 	v.until("the service has moved", n.runs("reports", "BILLING2"))
-	if proofs, err := n.CheckFencing(v.ctx); len(proofs) != 2 || !proofs[1].OK || proofs[1].Node != "BILLING2" || proofs[1].Device != "ZVMPOWER" {
+	if proofs, err := n.CheckFencing(v.ctx); len(proofs) != 2 || !proofs[1].OK || proofs[1].Node != "BILLING2" ||
+		proofs[1].Device != "ZVMPOWER" {
 		v.Errorf("the proofs: %+v, %v", proofs, err)
 	}
 	agent, err := n.FenceAgent(v.ctx, "fence_zvmip")
 	v.check(err)
-	if !slices.ContainsFunc(agent.Params, func(p edit.Param) bool { return p.Name == "ipport" && p.Default == "44444" }) {
+	if !slices.ContainsFunc(agent.Params, func(p edit.Param) bool {
+		return p.Name == "ipport" && p.Default == "44444"
+	}) {
 		v.Errorf("the agent: %+v", agent)
 	}
 	if _, err := n.FenceAgent(v.ctx, "/usr/sbin/fence_zvmip"); err == nil {
@@ -185,7 +199,9 @@ func (v visit) repair() {
 	v.until("ARCHIVE2 is back", func() bool {
 		conn, err := net.Dial("tcp", fmt.Sprintf("%s32:%d", v.network, ricci.Port))
 		return err == nil && conn.Close() == nil &&
-			slices.ContainsFunc(n.status.Load().Nodes, func(x health.Node) bool { return x.Name == "ARCHIVE2" && x.Fencing == "member" })
+			slices.ContainsFunc(n.status.Load().Nodes, func(x health.Node) bool {
+				return x.Name == "ARCHIVE2" && x.Fencing == "member"
+			})
 	})
 	v.check(v.node(32).Run(v.ctx, client.SetConfig(doc, 1), client.Activate(2)))
 	v.until("ARCHIVE has recovered", func() bool { return n.good() && n.status.Load().RunningVersion == 2 })
@@ -194,7 +210,8 @@ func (v visit) repair() {
 func (v visit) create() {
 	doc, key := client.NewConfig("ZCLUSTER", []string{"CNODE1", "CNODE2"}), client.NewKey()
 	one, two := v.node(1), v.node(2)
-	batch, err := two.Start(v.ctx, client.Setup(doc, client.SetupOptions{NewCluster: true, Key: key, Reboot: true, SharedStorage: true})...)
+	batch, err := two.Start(v.ctx,
+		client.Setup(doc, client.SetupOptions{NewCluster: true, Key: key, Reboot: true, SharedStorage: true})...)
 	v.check(err)
 	v.check(one.Run(v.ctx, client.Setup(doc, client.SetupOptions{NewCluster: true, Key: key})...))
 	v.until("the batch has ended", func() bool {
@@ -204,8 +221,11 @@ func (v visit) create() {
 	})
 	v.until("both nodes are members of the fence domain", func() bool {
 		s := one.status.Load()
-		other := slices.ContainsFunc(s.Problems, func(p health.Problem) bool { return p.Kind != health.KindFencingMissing })
-		return !other && len(s.Nodes) == 2 && !slices.ContainsFunc(s.Nodes, func(n health.Node) bool { return n.Fencing != "member" })
+		other := slices.ContainsFunc(s.Problems, func(p health.Problem) bool {
+			return p.Kind != health.KindFencingMissing
+		})
+		return !other && len(s.Nodes) == 2 &&
+			!slices.ContainsFunc(s.Nodes, func(n health.Node) bool { return n.Fencing != "member" })
 	})
 	if got, err := two.Key(v.ctx); !slices.Equal(got, key) {
 		v.Errorf("CNODE2 has another key: %v", err)
@@ -213,7 +233,9 @@ func (v visit) create() {
 	v.check(two.Run(v.ctx, client.DeleteNode()))
 	v.until("CNODE2 has left cleanly", func() bool {
 		events, _ := one.Timeline(v.ctx)
-		return slices.ContainsFunc(events, func(e client.Event) bool { return e.Kind == client.Left && e.Node == "CNODE2" })
+		return slices.ContainsFunc(events, func(e client.Event) bool {
+			return e.Kind == client.Left && e.Node == "CNODE2"
+		})
 	})
 	if doc, err := two.Config(v.ctx); doc != nil || err != nil {
 		v.Errorf("the deleted node still has a cluster.conf: %v", err)

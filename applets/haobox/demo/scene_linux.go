@@ -177,7 +177,8 @@ func (x *scene) reboots(ctx, living context.Context) {
 				return l.Time.After(off) && strings.Contains(l.Line, "LOGON") && strings.Contains(l.Line, m.name)
 			})
 			var in fencing.Info
-			return err == nil && on && other.fenced.Do(ctx, "GET", "/v1/domain", nil, &in) == nil && len(in.Victims) == 0
+			return err == nil && on && other.fenced.Do(ctx, "GET", "/v1/domain", nil, &in) == nil &&
+				len(in.Victims) == 0
 		})
 		if ctx.Err() != nil {
 			return
@@ -218,7 +219,8 @@ func (x *scene) stop() {
 // prepare makes the folders, the file system, the configuration and the
 // simulated z/VM.
 func (x *scene) prepare(ctx, living context.Context) error {
-	if err := cmp.Or(os.MkdirAll(x.dir+"/www", 0o755), os.MkdirAll(x.dir+"/httpd", 0o755), x.linkApplets()); err != nil {
+	if err := cmp.Or(os.MkdirAll(x.dir+"/www", 0o755), os.MkdirAll(x.dir+"/httpd", 0o755),
+		x.linkApplets()); err != nil {
 		return err
 	}
 	if x.private {
@@ -264,7 +266,8 @@ func (x *scene) startVM(ctx context.Context, options ...string) (err error) {
 		return err
 	}
 	off := fmt.Sprintf(`[ ! -e "%[1]s/$1.pid" ] || "%[1]s/bin/haobox" demo service-off "%[1]s" "$1"`, x.dir)
-	x.z, err = x.startZVM(ctx, x.self, x.dir, x.vm, strings.Join(names, ","), x.options.logoff, append(options, "--on-logoff", off)...)
+	x.z, err = x.startZVM(ctx, x.self, x.dir, x.vm, strings.Join(names, ","), x.options.logoff,
+		append(options, "--on-logoff", off)...)
 	return err
 }
 
@@ -275,7 +278,9 @@ func (x *scene) disk(ctx, living context.Context) error {
 	if err := cmp.Or(putPage(page), put(file, "", 0o600), os.Truncate(file, 16<<20)); err != nil {
 		return err
 	}
-	mkfs := platform.Cmd{Path: "/sbin/mkfs.ext4", Args: []string{"mkfs.ext4", "-q", "-F", "-d", page, file}, Limit: mkfsLimit}
+	mkfs := platform.Cmd{
+		Path: "/sbin/mkfs.ext4", Args: []string{"mkfs.ext4", "-q", "-F", "-d", page, file}, Limit: mkfsLimit,
+	}
 	if _, err := x.run(ctx, "mkfs.ext4", mkfs); err != nil {
 		return err
 	}
@@ -292,7 +297,9 @@ func (x *scene) disk(ctx, living context.Context) error {
 func (x *scene) configure(version, nofailback int) error {
 	var resources strings.Builder
 	if x.device != "" {
-		fmt.Fprintf(&resources, "      <fs name=\"ZHA-FS\" device=\"%s\" fstype=\"ext4\" mountpoint=\"%s/www\" force_unmount=\"1\"/>\n", x.device, x.dir)
+		fmt.Fprintf(&resources,
+			"      <fs name=\"ZHA-FS\" device=\"%s\" fstype=\"ext4\" mountpoint=\"%s/www\" force_unmount=\"1\"/>\n",
+			x.device, x.dir)
 	}
 	if x.private {
 		fmt.Fprintf(&resources, "      <ip address=\"%s/24\" sleep_time=\"0\"/>\n", serviceAddress)
@@ -311,11 +318,13 @@ func (x *scene) configure(version, nofailback int) error {
 	var nodes, domain strings.Builder
 	for i := range len(x.nodes) {
 		const node = "    <clusternode name=\"CNODE%[1]d\" nodeid=\"%[1]d\">\n" +
-			"      <fence><method name=\"ZVMFENCE\"><device name=\"ZVMPPOWER\" port=\"CNODE%[1]d\"/></method></fence>\n    </clusternode>\n"
+			"      <fence><method name=\"ZVMFENCE\"><device name=\"ZVMPPOWER\" port=\"CNODE%[1]d\"/></method>" +
+			"</fence>\n    </clusternode>\n"
 		fmt.Fprintf(&nodes, node, i+1)
 		fmt.Fprintf(&domain, "        <failoverdomainnode name=\"CNODE%[1]d\" priority=\"%[1]d\"/>\n", i+1)
 	}
-	text := fmt.Sprintf(sceneConf, version, votes, totem, nodes.String(), x.vm, x.z.port, nofailback, domain.String(), resources.String())
+	text := fmt.Sprintf(sceneConf, version, votes, totem, nodes.String(), x.vm, x.z.port, nofailback, domain.String(),
+		resources.String())
 	for _, m := range x.nodes {
 		if err := put(m.conf(), text, 0o600); err != nil {
 			return err
@@ -336,7 +345,8 @@ func (x *scene) ends(ctx context.Context, m *member, row *act) error {
 		x.story.tell("client", "lost no request; the service is on %s", m.name)
 	} else {
 		row.back = back
-		x.story.at(back, "client", "is answered again by %s, after %.3f s; %d requests were lost", m.name, back.Sub(row.start).Seconds(), lost)
+		x.story.at(back, "client", "is answered again by %s, after %.3f s; %d requests were lost",
+			m.name, back.Sub(row.start).Seconds(), lost)
 		if err := x.showNeighbour(); err != nil {
 			return err
 		}
@@ -442,7 +452,8 @@ func (x *scene) epilogue(ctx context.Context) error {
 	}
 	x.story.heading("clustat on CNODE2")
 	fmt.Fprint(x.env.Stdout, text)
-	x.story.heading("What it took; the client asked every 10 ms and gave up after " + strconv.Itoa(int(askLimit.Milliseconds())) + " ms")
+	x.story.heading("What it took; the client asked every 10 ms and gave up after " +
+		strconv.Itoa(int(askLimit.Milliseconds())) + " ms")
 	x.story.table(x.table)
 	fmt.Fprintln(x.env.Stdout)
 	return nil
@@ -465,9 +476,10 @@ func (x *scene) watch(ctx context.Context, m *member) {
 	last := sight{} // 0 is not a state
 	for x.env.Clock.Sleep(ctx, lookEvery) == nil {
 		st, s, ok := x.status(ctx, m)
-		now := sight{at: x.env.Clock.Now(), state: s.State, owner: st.NodeName(s.Owner), lost: slices.ContainsFunc(st.Nodes, func(n api.Node) bool {
-			return n.Name == x.nodes[1].name && (!n.Online || !n.RGManager)
-		})}
+		now := sight{at: x.env.Clock.Now(), state: s.State, owner: st.NodeName(s.Owner),
+			lost: slices.ContainsFunc(st.Nodes, func(n api.Node) bool {
+				return n.Name == x.nodes[1].name && (!n.Online || !n.RGManager)
+			})}
 		if !ok || now.same(last) {
 			continue
 		}
@@ -479,7 +491,9 @@ func (x *scene) watch(ctx context.Context, m *member) {
 }
 
 // noticed is when rgmanager first showed something after a time.
-func (x *scene) noticed(ctx context.Context, what string, from time.Time, is func(sight) bool) (at time.Time, err error) {
+func (x *scene) noticed(
+	ctx context.Context, what string, from time.Time, is func(sight) bool,
+) (at time.Time, err error) {
 	err = x.eventually(ctx, what, func() bool {
 		x.mu.Lock()
 		defer x.mu.Unlock()
@@ -513,7 +527,8 @@ func (x *scene) runsOn(ctx context.Context, m *member, since time.Time) (lost in
 func (x *scene) domain(ctx context.Context, m *member) error {
 	return x.eventually(ctx, fmt.Sprintf("%s sees %d members of the fence domain", m.name, len(x.nodes)), func() bool {
 		var in fencing.Info
-		return m.fenced.Do(ctx, "GET", "/v1/domain", nil, &in) == nil && in.Joined && len(in.Members) == len(x.nodes) && in.Wait == fencing.WaitNone
+		return m.fenced.Do(ctx, "GET", "/v1/domain", nil, &in) == nil && in.Joined &&
+			len(in.Members) == len(x.nodes) && in.Wait == fencing.WaitNone
 	})
 }
 
@@ -522,7 +537,8 @@ func (x *scene) online(ctx context.Context) error {
 	return x.eventually(ctx, "rgmanager runs on all nodes", func() bool {
 		for _, m := range x.nodes {
 			st, _, ok := x.status(ctx, m)
-			if !ok || len(st.Nodes) != len(x.nodes) || slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return !n.RGManager }) {
+			if !ok || len(st.Nodes) != len(x.nodes) ||
+				slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return !n.RGManager }) {
 				return false
 			}
 		}
@@ -561,7 +577,8 @@ func (x *scene) howToPlay() {
 	}
 	if x.private {
 		on = "nsenter -t " + x.outer + " -m -p " + on
-		lines = append(lines, "$on CNODE2 tail -f /var/log/cluster/rgmanager.log", "$on CNODE2 sh                      # a shell there; ip addr, ps")
+		lines = append(lines, "$on CNODE2 tail -f /var/log/cluster/rgmanager.log",
+			"$on CNODE2 sh                      # a shell there; ip addr, ps")
 	} else {
 		lines = append(lines, "tail -f "+x.nodes[0].dir+"/var/log/cluster/rgmanager.log")
 	}

@@ -51,7 +51,8 @@ func (t tool) demoService() *cli.Command {
 	return &cli.Command{
 		Name:  "service",
 		Usage: "move a web service between two nodes, through everything that happens to it",
-		Description: "Nodes in namespaces of their own run the web service of the manual's figure 1; a client asks it every 10 ms.\n" +
+		Description: "Nodes in namespaces of their own run the web service of the manual's figure 1; " +
+			"a client asks it every 10 ms.\n" +
 			"It needs root; otherwise a smaller demo runs on loopback addresses.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "keep", Usage: "keep the cluster running at the end, until interrupted"},
@@ -64,8 +65,9 @@ func (t tool) demoService() *cli.Command {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errNoArguments, true)
 			}
-			o := serviceOptions{keep: c.Bool("keep"), loopback: c.Bool("loopback"), corosync: c.Bool("corosync"), nodes: c.Int("nodes"),
-				luci: c.Bool("luci"), logoff: demoLogoff}
+			o := serviceOptions{keep: c.Bool("keep"), loopback: c.Bool("loopback"), corosync: c.Bool("corosync"),
+				nodes: c.Int("nodes"),
+				luci:  c.Bool("luci"), logoff: demoLogoff}
 			if err := o.valid(); err != nil {
 				return cmdline.UsageError(c, err, true)
 			}
@@ -81,14 +83,17 @@ func (t tool) demoLuci() *cli.Command {
 	return &cli.Command{
 		Name:  "luci",
 		Usage: "run three clusters and three free nodes, and show them in the web console",
-		Description: "It prints an address and a password, and runs until it is interrupted. As root, the free nodes have all that the\n" +
+		Description: "It prints an address and a password, and runs until it is interrupted. " +
+			"As root, the free nodes have all that the\n" +
 			"manual's cluster needs. Without root, services can only consist of scripts.",
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "loopback", Usage: "use no namespaces, as without root"}},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errNoArguments, true)
 			}
-			o := serviceOptions{playground: true, luci: true, keep: true, loopback: c.Bool("loopback"), nodes: 3, logoff: demoLogoff}
+			o := serviceOptions{
+				playground: true, luci: true, keep: true, loopback: c.Bool("loopback"), nodes: 3, logoff: demoLogoff,
+			}
 			if err := t.tellService(c.Context, o); err != nil {
 				return cmdline.Fail("haobox demo luci: %v", err)
 			}

@@ -68,7 +68,8 @@ func (t tool) tellService(ctx context.Context, o serviceOptions) error {
 		return fmt.Errorf("find the running binary: %w", err)
 	}
 	if o.corosync && !corosyncInstalled() {
-		return fmt.Errorf("--corosync: there is no corosync in %s; install it, or run the demo without --corosync", strings.Join(daemonFolders, " or "))
+		return fmt.Errorf("--corosync: there is no corosync in %s; install it, or run the demo without --corosync",
+			strings.Join(daemonFolders, " or "))
 	}
 	if o.luci {
 		if o.door, err = openDoor(); err != nil {
@@ -103,7 +104,9 @@ func (t tool) inNamespaces(ctx context.Context, self string, o serviceOptions, s
 	}
 	var errs strings.Builder
 	cmd := platform.Cmd{
-		Path: self, Args: []string{"haobox", "demo", "service-stage", stageFolder(self), strconv.FormatBool(o.keep), strconv.FormatBool(o.corosync), strconv.Itoa(o.nodes),
+		Path: self,
+		Args: []string{"haobox", "demo", "service-stage", stageFolder(self), strconv.FormatBool(o.keep),
+			strconv.FormatBool(o.corosync), strconv.Itoa(o.nodes),
 			strconv.FormatBool(o.luci), strconv.FormatBool(o.playground)},
 		Stdout: t.env.Stdout, Stderr: &errs, Private: true, Grace: stopGrace,
 	}
@@ -162,12 +165,13 @@ func stageFolder(self string) string {
 // demoParts are the processes of the story.
 func (t tool) demoParts() []*cli.Command {
 	part := func(name string, args int, run func(ctx context.Context, arg func(int) string) error) *cli.Command {
-		return &cli.Command{Name: name, Hidden: true, Usage: "a process of demo service", Action: func(c *cli.Context) error {
-			if c.NArg() < args {
-				return exit.Errorf(cmdline.ExitUsage, "haobox demo %s: only 'haobox demo service' starts it", name)
-			}
-			return run(c.Context, c.Args().Get)
-		}}
+		return &cli.Command{Name: name, Hidden: true, Usage: "a process of demo service",
+			Action: func(c *cli.Context) error {
+				if c.NArg() < args {
+					return exit.Errorf(cmdline.ExitUsage, "haobox demo %s: only 'haobox demo service' starts it", name)
+				}
+				return run(c.Context, c.Args().Get)
+			}}
 	}
 	return []*cli.Command{
 		part("service-stage", 4, func(ctx context.Context, arg func(int) string) error {
@@ -179,9 +183,15 @@ func (t tool) demoParts() []*cli.Command {
 			}
 			return t.stage(ctx, arg(0), o)
 		}),
-		part("service-node", 2, func(ctx context.Context, arg func(int) string) error { return t.node(ctx, arg(0), arg(1), arg(2)) }),
-		part("luci-node", 2, func(ctx context.Context, arg func(int) string) error { return t.machine(ctx, arg(0), arg(2)) }),
-		part("service-off", 2, func(ctx context.Context, arg func(int) string) error { return t.powerOff(ctx, arg(0), arg(1)) }),
+		part("service-node", 2, func(ctx context.Context, arg func(int) string) error {
+			return t.node(ctx, arg(0), arg(1), arg(2))
+		}),
+		part("luci-node", 2, func(ctx context.Context, arg func(int) string) error {
+			return t.machine(ctx, arg(0), arg(2))
+		}),
+		part("service-off", 2, func(ctx context.Context, arg func(int) string) error {
+			return t.powerOff(ctx, arg(0), arg(1))
+		}),
 		part("service-freeze", 2, func(_ context.Context, arg func(int) string) error {
 			pid, err := nodePID(arg(0), arg(1))
 			if err == nil {
@@ -189,7 +199,9 @@ func (t tool) demoParts() []*cli.Command {
 			}
 			return err
 		}),
-		part("service-web", 2, func(ctx context.Context, arg func(int) string) error { return t.serveFiles(ctx, arg(0), arg(1)) }),
+		part("service-web", 2, func(ctx context.Context, arg func(int) string) error {
+			return t.serveFiles(ctx, arg(0), arg(1))
+		}),
 	}
 }
 
@@ -311,7 +323,9 @@ func (x *scene) members(n int) []*member {
 // member describes a node. host is the last part of its address.
 func (x *scene) member(name string, host int) *member {
 	short := strings.TrimPrefix(name, "CNODE")
-	m := &member{name: name, dir: x.dir + "/n" + short, port: "v" + short, address: fmt.Sprintf("172.17.16.%d/24", host)}
+	m := &member{
+		name: name, dir: x.dir + "/n" + short, port: "v" + short, address: fmt.Sprintf("172.17.16.%d/24", host),
+	}
 	m.rgmanager.Dial = dialUnix(m.dir + "/r/haobox/rgmanager.sock")
 	m.fenced.Dial = dialUnix(m.dir + "/r/haobox/fenced.sock")
 	return m
@@ -327,7 +341,8 @@ func (x *scene) boot(ctx context.Context, m *member) error {
 	if err := cmp.Or(os.RemoveAll(run), os.RemoveAll(m.dir+"/shm")); err != nil {
 		return err
 	}
-	for _, d := range []string{run, m.dir + "/var/log/cluster", m.dir + "/var/lib/corosync", m.dir + "/etc/corosync", m.dir + "/shm"} {
+	for _, d := range []string{run, m.dir + "/var/log/cluster", m.dir + "/var/lib/corosync", m.dir + "/etc/corosync",
+		m.dir + "/shm"} {
 		if err := os.MkdirAll(d, 0o755); err != nil {
 			return err
 		}
@@ -344,7 +359,8 @@ func (x *scene) boot(ctx context.Context, m *member) error {
 		return err
 	}
 	defer errs.Close()
-	if m.proc, err = x.env.Runner.Start(ctx, platform.Cmd{Path: x.self, Args: args, Env: x.environ(m), Stderr: errs, Private: x.private}); err != nil {
+	if m.proc, err = x.env.Runner.Start(ctx,
+		platform.Cmd{Path: x.self, Args: args, Env: x.environ(m), Stderr: errs, Private: x.private}); err != nil {
 		return err
 	}
 	m.ended = make(chan struct{})
@@ -367,7 +383,8 @@ func (x *scene) boot(ctx context.Context, m *member) error {
 // environ is the environment of a node's programs, and of tools that ask it.
 func (x *scene) environ(m *member) []string {
 	out := []string{
-		"PATH=" + x.dir + "/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.dir, "LC_ALL=C", "TZ=" + x.env.Getenv("TZ"),
+		"PATH=" + x.dir + "/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.dir, "LC_ALL=C",
+		"TZ=" + x.env.Getenv("TZ"),
 		"TERM=" + x.env.Getenv("TERM"), engineVariable + "=" + cmp.Or(m.engine, x.engine()), "HAOBOX_NODE=" + m.name,
 		// A node that cannot stop something would reboot: not this machine.
 		"HAOBOX_HARD_DOWN=/bin/true", marked(x.dir),
@@ -409,11 +426,14 @@ func (t tool) node(ctx context.Context, dir, name, address string) error {
 		}
 		limited, cancel := context.WithTimeout(ctx, actLimit)
 		defer cancel()
-		binds := []sandbox.Bind{{From: own + "/r", At: "/run"}, {From: own + "/var/log", At: "/var/log"}, {From: own + "/etc/cluster", At: "/etc/cluster"}}
+		binds := []sandbox.Bind{{From: own + "/r", At: "/run"}, {From: own + "/var/log", At: "/var/log"},
+			{From: own + "/etc/cluster", At: "/etc/cluster"}}
 		onCorosync := t.env.Getenv(engineVariable) == corosyncEngine
 		if onCorosync {
-			binds = append(binds, sandbox.Bind{From: own + "/shm", At: "/dev/shm"}, sandbox.Bind{From: own + "/etc/corosync", At: "/etc/corosync"},
-				sandbox.Bind{From: own + "/var/lib/corosync", At: "/var/lib/corosync"}, sandbox.Bind{From: dir + "/hosts", At: "/etc/hosts"})
+			binds = append(binds, sandbox.Bind{From: own + "/shm", At: "/dev/shm"},
+				sandbox.Bind{From: own + "/etc/corosync", At: "/etc/corosync"},
+				sandbox.Bind{From: own + "/var/lib/corosync", At: "/var/lib/corosync"},
+				sandbox.Bind{From: dir + "/hosts", At: "/etc/hosts"})
 		}
 		if err := sandbox.Node(limited, at, binds); err != nil {
 			return cmdline.Fail("haobox demo service: %s: %v", name, err)
@@ -426,7 +446,8 @@ func (t tool) node(ctx context.Context, dir, name, address string) error {
 		}
 	}
 	err = sandbox.Init(ctx, append([]sandbox.Program{
-		{Path: self, Args: []string{"fenced", "-D", "-q", "--join"}, Env: t.env.Environ(), Output: own + "/fenced.err"},
+		{Path: self, Args: []string{"fenced", "-D", "-q", "--join"}, Env: t.env.Environ(),
+			Output: own + "/fenced.err"},
 		{Path: self, Args: []string{"rgmanager", "-f"}, Env: t.env.Environ(), Output: own + "/rgmanager.err"},
 	}, t.ricciPrograms(self, address != "")...))
 	if err != nil {
@@ -534,7 +555,8 @@ func (x *scene) killWeb(m *member) int {
 // dumpLogs helps who must find out why the story stopped.
 func (x *scene) dumpLogs(to io.Writer) {
 	for _, m := range x.nodes {
-		for _, f := range []string{"node.err", "ricci.err", "fenced.err", "rgmanager.err", "var/log/cluster/corosync.log"} {
+		for _, f := range []string{"node.err", "ricci.err", "fenced.err", "rgmanager.err",
+			"var/log/cluster/corosync.log"} {
 			text, _ := os.ReadFile(filepath.Join(m.dir, f))
 			lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 			for _, l := range lines[max(0, len(lines)-12):] {

@@ -30,10 +30,13 @@ type showcase struct {
 func (x *scene) showcases() []*showcase {
 	all := []*showcase{
 		{name: "SHOP", about: "recovers from a crash of SHOP3 by itself: see its timeline", size: 3, login: "CMANAGER",
-			services: []string{"storefront", "database", "payments", "search", "mail"}, commands: []string{"fence_check -f"}, crash: true},
+			services: []string{"storefront", "database", "payments", "search", "mail"},
+			commands: []string{"fence_check -f"}, crash: true},
 		{name: "BILLING", about: "is in maintenance: a node on standby, a frozen service", size: 2, login: "CMANAGER",
-			services: []string{"invoices", "ledger", "reports"}, commands: []string{"haobox standby BILLING2", "clusvcadm -Z reports"}},
-		{name: "ARCHIVE", about: "cannot fence its crashed node; change its z/VM user to CMANAGER", size: 2, login: "RETIRED",
+			services: []string{"invoices", "ledger", "reports"},
+			commands: []string{"haobox standby BILLING2", "clusvcadm -Z reports"}},
+		{name: "ARCHIVE", about: "cannot fence its crashed node; change its z/VM user to CMANAGER", size: 2,
+			login:    "RETIRED",
 			services: []string{"documents", "indexer"}, crash: true},
 	}
 	for i, s := range all {
@@ -48,7 +51,8 @@ func (x *scene) showcases() []*showcase {
 
 // pretender is an init script that starts nothing. It forgets its state at a boot.
 func pretender(m *member, name string) string {
-	return fmt.Sprintf("#!/bin/sh\nf='%s/r/%s.on'\ncase $1 in start) : >\"$f\" ;; stop) rm -f \"$f\" ;; *) [ -e \"$f\" ] || exit 3 ;; esac\n", m.dir, name)
+	return fmt.Sprintf("#!/bin/sh\nf='%s/r/%s.on'\ncase $1 in start) : >\"$f\" ;; stop) rm -f \"$f\" ;; "+
+		"*) [ -e \"$f\" ] || exit 3 ;; esac\n", m.dir, name)
 }
 
 // install gives the nodes their cluster.conf and scripts.
@@ -76,10 +80,12 @@ func (s *showcase) conf(x *scene) string {
 	line(`  <logging to_syslog="no"/>` + "\n" + `  <fence_daemon post_join_delay="10"/>` + "\n  <clusternodes>")
 	for i, m := range s.nodes {
 		line(`    <clusternode name="%s" nodeid="%d">`, m.name, i+1)
-		line(`      <fence><method name="ZVMFENCE"><device name="ZVMPOWER" port="%s"/></method></fence>`+"\n    </clusternode>", m.name)
+		line(`      <fence><method name="ZVMFENCE"><device name="ZVMPOWER" port="%s"/></method></fence>`+
+			"\n    </clusternode>", m.name)
 	}
 	line("  </clusternodes>\n  <fencedevices>")
-	line(`    <fencedevice name="ZVMPOWER" agent="fence_zvmip" ipaddr="%s" login="%s" passwd="SECRET"/>`, x.vm, s.login)
+	line(`    <fencedevice name="ZVMPOWER" agent="fence_zvmip" ipaddr="%s" login="%s" passwd="SECRET"/>`,
+		x.vm, s.login)
 	line("  </fencedevices>\n  <rm>\n    <failoverdomains>")
 	for i, m := range s.nodes {
 		line(`      <failoverdomain name="PREFER_%s" ordered="1">`, m.name)

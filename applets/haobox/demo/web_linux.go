@@ -22,7 +22,8 @@ func (x *scene) chooseWeb() webServer {
 	case has("/usr/sbin/apache2", debianModules+"/mod_mpm_event.so", debianModules+"/mod_authz_core.so"):
 		return webServer{
 			name: "apache2", mark: "/usr/sbin/apache2",
-			resource: fmt.Sprintf(`<apache name="ZHA-WEB" server_root="%s/httpd" config_file="httpd.conf" shutdown_wait="0"/>`, x.dir),
+			resource: fmt.Sprintf(
+				`<apache name="ZHA-WEB" server_root="%s/httpd" config_file="httpd.conf" shutdown_wait="0"/>`, x.dir),
 		}
 	case has("/usr/sbin/nginx"):
 		return x.scriptWeb("nginx", "nginx")
@@ -51,7 +52,8 @@ func (x *scene) prepareWeb() error {
 		return os.WriteFile(x.dir+"/httpd/httpd.conf", []byte(apacheConf(x.dir+"/httpd", root)), 0o644)
 	case "nginx":
 		conf := x.dir + "/nginx.conf"
-		if err := os.WriteFile(conf, fmt.Appendf(nil, `daemon off; pid /run/nginx.pid; error_log /var/log/nginx-error.log; events {}
+		if err := os.WriteFile(conf,
+			fmt.Appendf(nil, `daemon off; pid /run/nginx.pid; error_log /var/log/nginx-error.log; events {}
 http { access_log off; client_body_temp_path /run/nginx-1; proxy_temp_path /run/nginx-2; fastcgi_temp_path /run/nginx-3;
 uwsgi_temp_path /run/nginx-4; scgi_temp_path /run/nginx-5; server { listen %s; root %s; } }
 `, x.address, root), 0o644); err != nil {

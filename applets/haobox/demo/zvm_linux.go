@@ -31,14 +31,17 @@ type zvm struct {
 
 // startZVM starts smapid with guests, which listens on a port of the address at,
 // and waits until it is ready.
-func (t tool) startZVM(ctx context.Context, self, dir, at, guests string, logoff time.Duration, more ...string) (*zvm, error) {
+func (t tool) startZVM(
+	ctx context.Context, self, dir, at, guests string, logoff time.Duration, more ...string,
+) (*zvm, error) {
 	socket := filepath.Join(dir, "smapid.sock")
 	ready := filepath.Join(dir, "ready")
 	var errs bytes.Buffer
 	proc, err := t.env.Runner.Start(ctx, platform.Cmd{
 		Path: self, Grace: stopGrace, Stderr: &errs, Env: append(t.env.Environ(), marked(dir)),
-		Args: append([]string{"smapid", "--listen", "tcp:" + at + ":0", "--guests", guests, "--authorize", "CMANAGER:SECRET",
-			"--control", socket, "--ready-file", ready, "--logoff-delay", logoff.String()}, more...),
+		Args: append(
+			[]string{"smapid", "--listen", "tcp:" + at + ":0", "--guests", guests, "--authorize", "CMANAGER:SECRET",
+				"--control", socket, "--ready-file", ready, "--logoff-delay", logoff.String()}, more...),
 	})
 	if err != nil {
 		return nil, err
@@ -62,7 +65,8 @@ func (t tool) startZVM(ctx context.Context, self, dir, at, guests string, logoff
 		case <-tick:
 		case res := <-z.ended:
 			stopTick()
-			return nil, fmt.Errorf("smapid ended with exit status %d: %s", res.ExitCode, strings.TrimSpace(errs.String()))
+			return nil, fmt.Errorf("smapid ended with exit status %d: %s",
+				res.ExitCode, strings.TrimSpace(errs.String()))
 		case <-limit:
 			stopTick()
 			z.stop()

@@ -32,13 +32,19 @@ func Command(env platform.Env) *cli.Command {
 		Name:      "doctor",
 		Usage:     "say what is missing or wrong on this node, and what to do about it",
 		UsageText: "haobox doctor [--fix] [--json]\nhaobox doctor --times [--json]",
-		Description: "Checks this machine and " + config.Path + ", before the node joins or at any time. It changes nothing without --fix.\n" +
-			"The exit status is 1 if there is a problem, which keeps the cluster or a service from working. Warnings and what could not\n" +
+		Description: "Checks this machine and " + config.Path +
+			", before the node joins or at any time. It changes nothing without --fix.\n" +
+			"The exit status is 1 if there is a problem, which keeps the cluster or a service from working. " +
+			"Warnings and what could not\n" +
 			"be found out leave it at 0.",
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "fix", Usage: "first run the commands that are marked as safe: they disturb nothing that runs"},
+			&cli.BoolFlag{
+				Name: "fix", Usage: "first run the commands that are marked as safe: they disturb nothing that runs",
+			},
 			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
-			&cli.BoolFlag{Name: "times", Usage: "print all times that follow from cluster.conf, and where each comes from"},
+			&cli.BoolFlag{
+				Name: "times", Usage: "print all times that follow from cluster.conf, and where each comes from",
+			},
 		},
 		Action: func(c *cli.Context) error {
 			switch {
@@ -118,7 +124,10 @@ func (t tool) fix(ctx context.Context, all []doctor.Finding) (ran bool) {
 		}
 		fmt.Fprintf(t.env.Stderr, "%s\n  running: %s\n", f.Text, f.Fix)
 		var out strings.Builder
-		res, err := t.env.Runner.Run(ctx, platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", f.Fix}, Stdout: &out, Stderr: &out, Limit: fixLimit})
+		res, err := t.env.Runner.Run(ctx,
+			platform.Cmd{
+				Path: "/bin/sh", Args: []string{"sh", "-c", f.Fix}, Stdout: &out, Stderr: &out, Limit: fixLimit,
+			})
 		result := "done"
 		switch {
 		case err != nil:

@@ -74,7 +74,10 @@ func (t tool) symptoms(ctx context.Context) (*doctor.Facts, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ask for the host name: %w", err)
 	}
-	base := &doctor.Facts{Silent: map[string]string{}, Host: hostname, Arch: runtime.GOARCH, Local: host.Local(), Program: "/usr/sbin/haobox"}
+	base := &doctor.Facts{
+		Silent: map[string]string{}, Host: hostname, Arch: runtime.GOARCH, Local: host.Local(),
+		Program: "/usr/sbin/haobox",
+	}
 	t.readConfig(ctx, base)
 	sysinfo, _ := t.env.FS.ReadFile("/proc/sysinfo") // only Linux on IBM Z has it
 	base.Guest, _ = iucv.Identity(string(sysinfo))
@@ -84,7 +87,8 @@ func (t tool) symptoms(ctx context.Context) (*doctor.Facts, error) {
 	}
 	login := firstLogin{done: make(chan struct{})}
 	f := gather(ctx, base, tell, []question{
-		{"cluster", corosyncLimit, e.cluster}, {"members", nameLimit + memberLimit, e.members}, {"corosync", machineLimit, e.corosync},
+		{"cluster", corosyncLimit, e.cluster}, {"members", nameLimit + memberLimit, e.members},
+		{"corosync", machineLimit, e.corosync},
 		{"names", nameLimit, e.names}, {"ports", machineLimit, e.ports}, {"firewall", nameLimit, e.firewall},
 		{"clock", nameLimit + memberLimit, e.clock}, {"qeth", machineLimit, e.takeover},
 		{"kernel", machineLimit, e.kernel}, {"zvm", zvmLimit, e.zvm}, {"fencing", fenceLimit, login.by(e.fencing)},
@@ -115,7 +119,9 @@ func gather(ctx context.Context, base *doctor.Facts, waiting func(checks []strin
 			results <- result{q.check, q.limit, set, err}
 		}()
 		context.AfterFunc(ctx, func() {
-			time.AfterFunc(questionsGrace, func() { results <- result{q.check, q.limit, nil, context.DeadlineExceeded} })
+			time.AfterFunc(questionsGrace, func() {
+				results <- result{q.check, q.limit, nil, context.DeadlineExceeded}
+			})
 		})
 		defer cancel()
 	}
@@ -266,7 +272,8 @@ func (e examiner) members(ctx context.Context, f *doctor.Facts) (answer, error) 
 
 func (e examiner) corosync(ctx context.Context, f *doctor.Facts) (answer, error) {
 	var out bytes.Buffer
-	_, err := e.env.Runner.Run(ctx, platform.Cmd{Path: "corosync", Args: []string{"corosync", "-v"}, Stdout: &out, Limit: machineLimit})
+	_, err := e.env.Runner.Run(ctx,
+		platform.Cmd{Path: "corosync", Args: []string{"corosync", "-v"}, Stdout: &out, Limit: machineLimit})
 	if errors.Is(err, exec.ErrNotFound) && os.Geteuid() != 0 {
 		return nil, errRoot // sbin is not in everybody's PATH
 	}
@@ -437,7 +444,8 @@ func (e examiner) zvm(ctx context.Context, f *doctor.Facts) (answer, error) {
 	_, err := e.env.FS.Stat("/dev/vmcp")
 	fault := ""
 	if f.Conf == nil { // else the fence devices say more
-		switch conn, err := (&iucv.Dialer{Guest: smapi.RequestServer, Program: smapi.Program, Clock: e.env.Clock}).Dial(ctx); err {
+		switch conn, err := (&iucv.Dialer{Guest: smapi.RequestServer, Program: smapi.Program,
+			Clock: e.env.Clock}).Dial(ctx); err {
 		case nil:
 			conn.Close()
 		default:
@@ -460,11 +468,14 @@ func (e examiner) fencing(ctx context.Context, f *doctor.Facts) (answer, error) 
 	fenced.Limit = corosyncLimit
 	var domain fencing.Info
 	if fenced.Do(ctx, "GET", "/v1/domain", nil, &domain) == nil && len(domain.Victims) > 0 {
-		return nil, errors.New("not asked, because fenced is fencing a node now and would have to wait; haobox status shows how far it is")
+		return nil,
+			errors.New("not asked, because fenced is fencing a node now and would have to wait; " +
+				"haobox status shows how far it is")
 	}
 	var out, fault bytes.Buffer
-	res, err := e.env.Runner.Run(ctx, platform.Cmd{Path: "/proc/self/exe", Args: []string{"fence_check", "-d", "-f", "-c", f.File},
-		Stdout: &out, Stderr: &fault, Limit: fenceLimit, Grace: questionsGrace / 2})
+	res, err := e.env.Runner.Run(ctx,
+		platform.Cmd{Path: "/proc/self/exe", Args: []string{"fence_check", "-d", "-f", "-c", f.File},
+			Stdout: &out, Stderr: &fault, Limit: fenceLimit, Grace: questionsGrace / 2})
 	text := out.String()
 	switch {
 	case err != nil:
@@ -479,7 +490,9 @@ func (e examiner) fencing(ctx context.Context, f *doctor.Facts) (answer, error) 
 
 // smapi returns a client for the first z/VM fence device, with the guests of all
 // nodes by name, or nil.
-func (e examiner) smapi(ctx context.Context, conf *config.Config) (client *smapi.Client, guests map[string]string, err error) {
+func (e examiner) smapi(
+	ctx context.Context, conf *config.Config,
+) (client *smapi.Client, guests map[string]string, err error) {
 	guests = map[string]string{}
 	if conf == nil {
 		return nil, nil, nil
@@ -491,7 +504,8 @@ func (e examiner) smapi(ctx context.Context, conf *config.Config) (client *smapi
 				if guests[n.Name] != "" || fd == nil || !strings.HasPrefix(path.Base(fd.Agent), "fence_zvm") {
 					continue
 				}
-				clients, plugs, err := (&zvmfence.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}).Clients(ctx, e.env, config.FenceArgs(d, *fd, n.Name))
+				clients, plugs, err := (&zvmfence.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}).Clients(ctx,
+					e.env, config.FenceArgs(d, *fd, n.Name))
 				if err != nil {
 					return nil, nil, err
 				}
@@ -515,7 +529,9 @@ func (e examiner) directory(ctx context.Context, f *doctor.Facts) (answer, error
 	_, err := client.DirectoryManagerLevel(ctx)
 	took := e.env.Clock.Now().Sub(begin)
 	if errors.Is(err, smapi.ErrTimeout) {
-		return nil, fmt.Errorf("z/VM's directory manager gave no answer within %v; if it is DirMaint, have it sleep 10 seconds instead of 2 minutes", zvmLimit)
+		return nil,
+			fmt.Errorf("z/VM's directory manager gave no answer within %v; "+
+				"if it is DirMaint, have it sleep 10 seconds instead of 2 minutes", zvmLimit)
 	}
 	if err != nil {
 		return nil, nil // the user may not ask it, or fencing says why
@@ -620,7 +636,9 @@ func (e examiner) diskLinks(ctx context.Context, f *doctor.Facts) (answer, error
 
 // unlinked are the guests that run without a link to the disk that self has at the
 // address of the device bus ("0.0.0200"). One that is off has no links.
-func unlinked(ctx context.Context, client *smapi.Client, self, bus string, guests map[string]string) ([]string, error) {
+func unlinked(
+	ctx context.Context, client *smapi.Client, self, bus string, guests map[string]string,
+) ([]string, error) {
 	links, err := client.DiskLinks(ctx, self, bus[strings.LastIndexByte(bus, '.')+1:])
 	if err != nil {
 		return nil, fmt.Errorf("ask z/VM who has the quorum disk: %w", err)
@@ -658,7 +676,9 @@ func (e examiner) selinux(ctx context.Context, f *doctor.Facts) (answer, error) 
 		state = "enforcing"
 	}
 	var label bytes.Buffer
-	if _, err := e.env.Runner.Run(ctx, platform.Cmd{Path: "stat", Args: []string{"stat", "-L", "-c", "%C", e.env.FS.Path(f.Program)}, Stdout: &label, Limit: machineLimit}); err != nil {
+	if _, err := e.env.Runner.Run(ctx,
+		platform.Cmd{Path: "stat", Args: []string{"stat", "-L", "-c", "%C", e.env.FS.Path(f.Program)}, Stdout: &label,
+			Limit: machineLimit}); err != nil {
 		return nil, err
 	}
 	return func(f *doctor.Facts) { f.SELinux, f.Label = state, strings.TrimSpace(label.String()) }, nil

@@ -28,19 +28,29 @@ func TestGather(t *testing.T) {
 		over := make(chan struct{})
 		defer close(over)
 		var told []string
-		f := gather(t.Context(), &doctor.Facts{Silent: map[string]string{}}, func(checks []string) { told = checks }, []question{
-			{"hangs", 10 * time.Second, func(context.Context, *doctor.Facts) (answer, error) { <-over; return nil, nil }},
-			{"answers", time.Second, func(context.Context, *doctor.Facts) (answer, error) {
-				return func(f *doctor.Facts) { f.VMCP = true }, nil
-			}},
-			{"half", 5 * time.Second, func(ctx context.Context, _ *doctor.Facts) (answer, error) {
-				<-ctx.Done()
-				return func(f *doctor.Facts) { f.Fencing = "half" }, nil
-			}},
-			{"forbidden", time.Second, func(context.Context, *doctor.Facts) (answer, error) { return nil, fs.ErrPermission }},
-			{"fails", time.Second, func(context.Context, *doctor.Facts) (answer, error) { return nil, errors.New("no such thing") }},
-		})
-		want := map[string]string{"hangs": "no answer within 10s", "forbidden": errRoot.Error(), "fails": "no such thing"}
+		f := gather(t.Context(), &doctor.Facts{Silent: map[string]string{}}, func(checks []string) { told = checks },
+			[]question{
+				{"hangs", 10 * time.Second, func(context.Context, *doctor.Facts) (answer, error) {
+					<-over
+					return nil, nil
+				}},
+				{"answers", time.Second, func(context.Context, *doctor.Facts) (answer, error) {
+					return func(f *doctor.Facts) { f.VMCP = true }, nil
+				}},
+				{"half", 5 * time.Second, func(ctx context.Context, _ *doctor.Facts) (answer, error) {
+					<-ctx.Done()
+					return func(f *doctor.Facts) { f.Fencing = "half" }, nil
+				}},
+				{"forbidden", time.Second, func(context.Context, *doctor.Facts) (answer, error) {
+					return nil, fs.ErrPermission
+				}},
+				{"fails", time.Second, func(context.Context, *doctor.Facts) (answer, error) {
+					return nil, errors.New("no such thing")
+				}},
+			})
+		want := map[string]string{
+			"hangs": "no answer within 10s", "forbidden": errRoot.Error(), "fails": "no such thing",
+		}
 		if diff := cmp.Diff(want, f.Silent); diff != "" || !f.VMCP || f.Fencing != "half" {
 			t.Errorf("facts %v, %q (-want +got)\n%s", f.VMCP, f.Fencing, diff)
 		}
@@ -59,8 +69,11 @@ func TestUnlinked(t *testing.T) {
 		guests[0].Directory = []string{"USER CNODE1", "MDISK 0200 3390 1 10 VOL001 MWV"}
 		guests[1].Directory = []string{"USER CNODE2", "LINK CNODE1 0200 0200 MW"}
 		guests[3].On = false
-		client := &smapi.Client{Dialer: zvmtest.Start(t, cfg).Dialer("", ""), User: zvmtest.User, Password: zvmtest.Password}
-		got, err := unlinked(t.Context(), client, "CNODE1", "0.0.0200", map[string]string{"a": "CNODE1", "b": "cnode2", "c": "cnode3", "d": "CNODE4"})
+		client := &smapi.Client{
+			Dialer: zvmtest.Start(t, cfg).Dialer("", ""), User: zvmtest.User, Password: zvmtest.Password,
+		}
+		got, err := unlinked(t.Context(), client, "CNODE1", "0.0.0200",
+			map[string]string{"a": "CNODE1", "b": "cnode2", "c": "cnode3", "d": "CNODE4"})
 		if err != nil || !slices.Equal(got, []string{"CNODE3"}) {
 			t.Errorf("got %q, %v", got, err)
 		}
@@ -76,7 +89,8 @@ func TestReachable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sim := zvmtest.Start(t, zvmtest.Config("CNODE1"))
 		away, there := &smapi.Client{Dialer: sim.Dialer("NOBODY", "")}, &smapi.Client{Dialer: sim.Dialer("", "")}
-		if reachable(t.Context(), []*smapi.Client{away, there}) != there || reachable(t.Context(), []*smapi.Client{away, away}) != away {
+		if reachable(t.Context(), []*smapi.Client{away, there}) != there ||
+			reachable(t.Context(), []*smapi.Client{away, away}) != away {
 			t.Error("the wrong member is asked")
 		}
 	})
@@ -97,7 +111,8 @@ func TestFix(t *testing.T) {
 	if err != nil || !ran || len(files) != 1 || files[0].Name() != "safe" {
 		t.Errorf("ran %v, files %v, %v", ran, files, err)
 	}
-	want := "one is missing\n  running: touch " + dir + "/safe\n  done\nhopeless\n  running: echo no way; exit 1\n  failed: no way\n"
+	want := "one is missing\n  running: touch " + dir +
+		"/safe\n  done\nhopeless\n  running: echo no way; exit 1\n  failed: no way\n"
 	if diff := cmp.Diff(want, said.String()); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}

@@ -39,7 +39,8 @@ func TestDoctor(t *testing.T) {
 	n1, n2 := l.Nodes[0], l.Nodes[1]
 	write := func(n *corotest.Node, version int, password string) {
 		t.Helper()
-		if err := os.WriteFile(n.Dir+"/root/etc/cluster/cluster.conf", fmt.Appendf(nil, doctorConf, version, zvm, password), 0o600); err != nil {
+		if err := os.WriteFile(n.Dir+"/root/etc/cluster/cluster.conf",
+			fmt.Appendf(nil, doctorConf, version, zvm, password), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -51,14 +52,17 @@ func TestDoctor(t *testing.T) {
 	}
 	for _, n := range l.Nodes {
 		// The agent of this program comes before one that is installed.
-		must(n.Command("sh", "-ec", `mkdir -p "$1/root/etc/cluster" "$1/run" "$1/bin"; ln -s /proc "$1/root/proc"; ln -s "$2" "$1/bin/fence_zvmip"
+		must(n.Command("sh", "-ec",
+			`mkdir -p "$1/root/etc/cluster" "$1/run" "$1/bin"; ln -s /proc "$1/root/proc"; ln -s "$2" "$1/bin/fence_zvmip"
 			printf '10.77.0.1 n1\n10.77.0.2 n2\n' >"$1/hosts"; mount --bind "$1/hosts" /etc/hosts`, "sh", n.Dir, bin))
 		write(n, 1, "SECRET")
 	}
 	environ := func(n *corotest.Node) string {
 		return fmt.Sprintf("HAOBOX_ROOT=%[1]s/root HAOBOX_RUN=%[1]s/run PATH=%[1]s/bin:/usr/sbin:/usr/bin:/bin", n.Dir)
 	}
-	n1.Daemon(fmt.Sprintf("exec %[1]s smapid --listen unix:%[2]s/smapi --control %[2]s/ctl --guests GUEST1,GUEST2 --authorize CMANAGER:SECRET --quiet", bin, zvm))
+	n1.Daemon(
+		fmt.Sprintf("exec %[1]s smapid --listen unix:%[2]s/smapi --control %[2]s/ctl --guests GUEST1,GUEST2 "+
+			"--authorize CMANAGER:SECRET --quiet", bin, zvm))
 	n2.Daemon(environ(n2) + " exec " + bin + " fenced -D --join")
 
 	examine := func() (all []doctor.Finding, status int) {
@@ -88,8 +92,10 @@ func TestDoctor(t *testing.T) {
 		if status == 1 {
 			return fmt.Errorf("problems:\n%s", doctor.Text(all))
 		}
-		return errors.Join(has(all, "^ok cluster quorate, 2 members"), has(all, "^ok members the same on n2"), has(all, "^ok names this node is n1"),
-			has(all, "^ok ports "), has(all, "^ok fencing 2 methods answered"), has(all, "^ok directory "), has(all, "^warning corosync there is no secret key"))
+		return errors.Join(has(all, "^ok cluster quorate, 2 members"), has(all, "^ok members the same on n2"),
+			has(all, "^ok names this node is n1"),
+			has(all, "^ok ports "), has(all, "^ok fencing 2 methods answered"), has(all, "^ok directory "),
+			has(all, "^warning corosync there is no secret key"))
 	})
 	for _, step := range []struct {
 		name  string
@@ -101,8 +107,10 @@ func TestDoctor(t *testing.T) {
 			[]string{"^problem fencing n1 and n2 cannot be fenced by method 1: .*BAD_USER_PW",
 				"^problem members cluster.conf on n2 differs", "^ok cluster "}, 1},
 		{"a newer file", func() { write(n1, 2, "SECRET") },
-			[]string{"^problem members .* this node has version 2, n2 has version 1|^problem members .*newer", "^ok fencing "}, 1},
-		{"corosync hangs", func() { write(n1, 1, "SECRET"); n1.Freeze() }, []string{"^unknown cluster ", "^ok fencing ", "^ok members "}, 0},
+			[]string{"^problem members .* this node has version 2, n2 has version 1|^problem members .*newer",
+				"^ok fencing "}, 1},
+		{"corosync hangs", func() { write(n1, 1, "SECRET"); n1.Freeze() },
+			[]string{"^unknown cluster ", "^ok fencing ", "^ok members "}, 0},
 		{"a node is being fenced", func() {
 			n1.Thaw()
 			n1.WaitMembers(2)
@@ -123,7 +131,8 @@ func TestDoctor(t *testing.T) {
 				}
 				return nil
 			})
-		}, []string{"^unknown fencing not asked, because fenced is fencing a node now", "^warning cluster n2 is offline"}, 0},
+		}, []string{"^unknown fencing not asked, because fenced is fencing a node now",
+			"^warning cluster n2 is offline"}, 0},
 		{"corosync is gone, and another program has its port", func() {
 			must(exec.Command(bin, "smapid", "ctl", "--control", zvm+"/ctl", "member", "ZVM1", "up"))
 			n1.Kill()
@@ -137,7 +146,8 @@ func TestDoctor(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-		}, []string{"^ok cluster corosync is not running", "^problem ports the cluster needs UDP port 5405, but " + filepath.Base(os.Args[0])[:8]}, 1},
+		}, []string{"^ok cluster corosync is not running",
+			"^problem ports the cluster needs UDP port 5405, but " + filepath.Base(os.Args[0])[:8]}, 1},
 	} {
 		step.plant()
 		all, status := examine()

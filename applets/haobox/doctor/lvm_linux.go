@@ -27,7 +27,8 @@ func (e examiner) volumes(ctx context.Context, f *doctor.Facts) (answer, error) 
 	defer done()
 	var all []doctor.Volume
 	for _, res := range resources {
-		params := []agents.Param{{Name: "vg_name", Value: res.Value("vg_name")}, {Name: "lv_name", Value: res.Value("lv_name")}}
+		params := []agents.Param{{Name: "vg_name", Value: res.Value("vg_name")},
+			{Name: "lv_name", Value: res.Value("lv_name")}}
 		guard, err := agents.ExamineLVM(ctx, e.env, m, params, nodes)
 		v := doctor.Volume{Resource: "lvm:" + res.Name(), Guard: guard}
 		switch {

@@ -32,7 +32,8 @@ func (e examiner) ssi(ctx context.Context, f *doctor.Facts) (answer, error) {
 				if fd == nil || !strings.HasPrefix(path.Base(fd.Agent), "fence_zvm") {
 					continue
 				}
-				agent, options := &zvmfence.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}, config.FenceArgs(d, *fd, n.Name)
+				agent := &zvmfence.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}
+				options := config.FenceArgs(d, *fd, n.Name)
 				addresses, _, _ := agent.Names(e.env, options)
 				key := d.Name + " " + strings.Join(addresses, ",")
 				if slices.Contains(asked, key) {
@@ -40,7 +41,8 @@ func (e examiner) ssi(ctx context.Context, f *doctor.Facts) (answer, error) {
 				}
 				asked = append(asked, key)
 				// The check "fencing" says what is wrong with a device that has an error.
-				if c, err := agent.Census(ctx, e.env, options, connectLimit); err == nil && (c.Addresses > 1 || len(c.SSI.Members) > 0) {
+				if c, err := agent.Census(ctx, e.env, options,
+					connectLimit); err == nil && (c.Addresses > 1 || len(c.SSI.Members) > 0) {
 					all = append(all, ssiFact(d.Name, c))
 				}
 			}
@@ -50,7 +52,9 @@ func (e examiner) ssi(ctx context.Context, f *doctor.Facts) (answer, error) {
 }
 
 func ssiFact(device string, c zvmfence.Census) doctor.SSI {
-	s := doctor.SSI{Device: device, Away: len(c.SSI.Away()) > 0, Unnamed: len(c.SSI.Members) > c.Addresses, Forbidden: c.Forbidden}
+	s := doctor.SSI{
+		Device: device, Away: len(c.SSI.Away()) > 0, Unnamed: len(c.SSI.Members) > c.Addresses, Forbidden: c.Forbidden,
+	}
 	if len(c.SSI.Members) > 0 {
 		s.Summary = c.SSI.Summary()
 	}

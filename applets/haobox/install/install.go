@@ -51,11 +51,14 @@ func placementFlags() []cli.Flag {
 // Command returns "haobox install". all is the table of applets.
 func Command(env platform.Env, all []applet.Entry) *cli.Command {
 	return &cli.Command{
-		Name:      "install",
-		Usage:     "copy the binary to PREFIX/sbin/haobox, make the applets' symlinks, write the systemd units and related files",
+		Name: "install",
+		Usage: "copy the binary to PREFIX/sbin/haobox, make the applets' symlinks, " +
+			"write the systemd units and related files",
 		ArgsUsage: "[APPLET ...]",
-		Description: "Without names, everything is installed, except where another program's file is in the way: the output names it. With\n" +
-			"--force, such a file is kept beside the link with the suffix " + savedSuffix + ", and uninstall puts it back.",
+		Description: "Without names, everything is installed, except where another program's file is in the way: " +
+			"the output names it. With\n" +
+			"--force, such a file is kept beside the link with the suffix " + savedSuffix +
+			", and uninstall puts it back.",
 		Flags: append(placementFlags(),
 			&cli.BoolFlag{Name: "force", Usage: "move files out of the way that are not haobox's"},
 			&cli.BoolFlag{Name: "no-copy", Usage: "only make the links; the binary is there already"}),
@@ -85,11 +88,12 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 // Uninstall returns "haobox uninstall". all is the table of applets.
 func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 	return &cli.Command{
-		Name:        "uninstall",
-		Usage:       "remove the applets' symlinks, and without names everything but configuration",
-		ArgsUsage:   "[APPLET ...]",
-		Description: "Only links that point to the installed binary are removed; files that install moved away come back. Configuration stays.",
-		Flags:       placementFlags(),
+		Name:      "uninstall",
+		Usage:     "remove the applets' symlinks, and without names everything but configuration",
+		ArgsUsage: "[APPLET ...]",
+		Description: "Only links that point to the installed binary are removed; " +
+			"files that install moved away come back. Configuration stays.",
+		Flags: placementFlags(),
 		Action: func(c *cli.Context) error {
 			p, links, err := place(c, env, all)
 			if err != nil {
@@ -161,7 +165,8 @@ func (p *placement) configurationFolder() error {
 func place(c *cli.Context, env platform.Env, all []applet.Entry) (*placement, []string, error) {
 	prefix := path.Clean(c.String("prefix"))
 	if !path.IsAbs(prefix) {
-		return nil, nil, exit.Errorf(cmdline.ExitUsage, "haobox %s: --prefix '%s' is not an absolute path", c.Command.Name, c.String("prefix"))
+		return nil, nil, exit.Errorf(cmdline.ExitUsage, "haobox %s: --prefix '%s' is not an absolute path",
+			c.Command.Name, c.String("prefix"))
 	}
 	root, err := filepath.Abs(c.String("root"))
 	if err != nil {
@@ -175,7 +180,8 @@ func place(c *cli.Context, env platform.Env, all []applet.Entry) (*placement, []
 	for _, name := range c.Args().Slice() {
 		i := slices.IndexFunc(all, func(e applet.Entry) bool { return e.Answers(name) })
 		if i < 0 {
-			return nil, nil, exit.Errorf(cmdline.ExitUsage, "haobox %s: no applet is called '%s'; 'haobox --list' prints them", c.Command.Name, name)
+			return nil, nil, exit.Errorf(cmdline.ExitUsage,
+				"haobox %s: no applet is called '%s'; 'haobox --list' prints them", c.Command.Name, name)
 		}
 		entries = append(entries, all[i])
 	}
@@ -261,10 +267,12 @@ func (p *placement) link(name string) error {
 	case info.IsDir():
 		return fmt.Errorf("link %s: a folder is in the way; remove it first", name)
 	case !p.force && p.all:
-		_, err := fmt.Fprintf(p.out, "keep %s, which is not haobox's: 'haobox install --force %s' replaces it\n", name, path.Base(name))
+		_, err := fmt.Fprintf(p.out, "keep %s, which is not haobox's: 'haobox install --force %s' replaces it\n",
+			name, path.Base(name))
 		return err
 	case !p.force:
-		return fmt.Errorf("link %s: there is a file that is not haobox's; --force keeps it as %s", name, name+savedSuffix)
+		return fmt.Errorf("link %s: there is a file that is not haobox's; --force keeps it as %s",
+			name, name+savedSuffix)
 	default:
 		err := p.do("move "+name+" to "+name+savedSuffix, func() error {
 			if _, err := p.fs.Lstat(name + savedSuffix); err == nil {

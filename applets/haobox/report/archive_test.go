@@ -31,7 +31,8 @@ func TestTar(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := io.ReadAll(r)
-		if err != nil || string(got) != want || h.Mode != 0o600 || !h.ModTime.Equal(at) || len(h.Name) != min(60*i+1, maxName) {
+		if err != nil || string(got) != want || h.Mode != 0o600 || !h.ModTime.Equal(at) ||
+			len(h.Name) != min(60*i+1, maxName) {
 			t.Errorf("file %d: %+v, %d bytes, %v", i, h, len(got), err)
 		}
 	}
@@ -45,7 +46,8 @@ func TestSources(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for _, s := range Sources([]string{"service:web", "service:../../x"}) {
-		if seen[s.Name] || strings.Contains(s.Name, "..") && strings.Count(s.Name, "/") != 1 || (s.Path != "") == (s.Command != nil) && s.Ask == "" {
+		if seen[s.Name] || strings.Contains(s.Name, "..") && strings.Count(s.Name, "/") != 1 ||
+			(s.Path != "") == (s.Command != nil) && s.Ask == "" {
 			t.Errorf("%+v", s)
 		}
 		seen[s.Name] = true

@@ -23,9 +23,13 @@ func Command(env platform.Env) *cli.Command {
 		Name:      "report",
 		Usage:     "collect logs, configuration, status and history for a support case",
 		UsageText: "haobox report [-o FILE]",
-		Description: "Writes one archive about this node and what its daemons know of the others. Passwords and other secrets are\n" +
+		Description: "Writes one archive about this node and what its daemons know of the others. " +
+			"Passwords and other secrets are\n" +
 			"replaced. It changes nothing, and takes up to two minutes.",
-		Flags: []cli.Flag{&cli.StringFlag{Name: "o", Usage: "the `FILE` to write, which must not exist; - is standard output (default: haobox-HOST-TIME.tar.gz)"}},
+		Flags: []cli.Flag{&cli.StringFlag{
+			Name: "o", Usage: "the `FILE` to write, which must not exist; - is standard output (default: " +
+				"haobox-HOST-TIME.tar.gz)",
+		}},
 		Action: func(c *cli.Context) error {
 			switch {
 			case c.Args().Present():

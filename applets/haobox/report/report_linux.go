@@ -84,7 +84,8 @@ func (t tool) writeReport(ctx context.Context, to string) (err error) {
 	var packing sync.WaitGroup
 	packing.Go(func() { w.CloseWithError(t.pack(ctx, Tar{W: w}, folder, host, now, k)) })
 	var fault strings.Builder
-	res, err := t.env.Runner.Run(ctx, platform.Cmd{Path: "gzip", Args: []string{"gzip", "-c"}, Stdin: r, Stdout: out, Stderr: &fault})
+	res, err := t.env.Runner.Run(ctx,
+		platform.Cmd{Path: "gzip", Args: []string{"gzip", "-c"}, Stdin: r, Stdout: out, Stderr: &fault})
 	r.Close()
 	cancel()
 	packing.Wait() // if gzip has failed, programs may still be gathering
@@ -95,7 +96,8 @@ func (t tool) writeReport(ctx context.Context, to string) (err error) {
 		return cmdline.Fail("haobox report: pack the archive: gzip failed: %s", strings.TrimSpace(fault.String()))
 	}
 	if to != "-" {
-		fmt.Fprintf(t.env.Stderr, "%s is ready; README in it says what it holds, and how to get the logs of the other nodes\n", to)
+		fmt.Fprintf(t.env.Stderr,
+			"%s is ready; README in it says what it holds, and how to get the logs of the other nodes\n", to)
 	}
 	return nil
 }
@@ -104,12 +106,14 @@ func (t tool) writeReport(ctx context.Context, to string) (err error) {
 // password that is not known would stay in the logs, so there is no report then.
 func unread(file string, err error) error {
 	switch {
-	case err == nil, errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.ENAMETOOLONG):
+	case err == nil, errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR),
+		errors.Is(err, syscall.ENAMETOOLONG):
 		return nil
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("read %s, to know which passwords to leave out: run this command as root", file)
 	case errors.Is(err, platform.ErrTooLong):
-		return fmt.Errorf("read %s, to know which passwords to leave out: %w; shorten the file, or move it away", file, err)
+		return fmt.Errorf("read %s, to know which passwords to leave out: %w; shorten the file, or move it away",
+			file, err)
 	}
 	return fmt.Errorf("read the passwords to leave out: %w; make %s readable, or remove it", err, file)
 }
@@ -200,7 +204,8 @@ func (t tool) configFiles(main string) ([]string, error) {
 func (t tool) learnSecrets(ctx context.Context, k *knownConf, secrets config.Elsewhere) error {
 	for _, script := range secrets.Scripts {
 		out := platform.Tail{Limit: maxGathered}
-		_, _ = t.env.Runner.Run(ctx, platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Limit: scriptLimit})
+		_, _ = t.env.Runner.Run(ctx,
+			platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Limit: scriptLimit})
 		k.redactor.LearnFile(lastLines(&out))
 	}
 	for _, file := range secrets.Files {
@@ -284,7 +289,8 @@ func (t tool) pack(ctx context.Context, tar Tar, folder, host string, now time.T
 	logs, _ := t.env.FS.ReadDir(clusterLogs)
 	for _, e := range logs {
 		if e.Type().IsRegular() {
-			sources = append(sources, Source{Name: "log/" + strings.TrimSuffix(e.Name(), ".gz"), Path: path.Join(clusterLogs, e.Name())})
+			sources = append(sources,
+				Source{Name: "log/" + strings.TrimSuffix(e.Name(), ".gz"), Path: path.Join(clusterLogs, e.Name())})
 		}
 	}
 	results := make([]chan gathered, len(sources))

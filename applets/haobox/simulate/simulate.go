@@ -46,8 +46,10 @@ func Command(env platform.Env) *cli.Command {
 		Name:      "simulate",
 		Usage:     "run the services of a cluster.conf through random failures in virtual time",
 		ArgsUsage: "[FILE]",
-		Description: "The code of rgmanager, fenced and qdiskd decides, and that of the z/VM agents fences; nodes, z/VM, other fence\n" +
-			"devices, the quorum disk and resource agents are simulated, and nothing is touched. The default is " + config.Path + ".\n" +
+		Description: "The code of rgmanager, fenced and qdiskd decides, and that of the z/VM agents fences; " +
+			"nodes, z/VM, other fence\n" +
+			"devices, the quorum disk and resource agents are simulated, and nothing is touched. The default is " +
+			config.Path + ".\n" +
 			"The status is 3 if something happened that must never happen.",
 		Flags: []cli.Flag{
 			&cli.Uint64Flag{Name: "seeds", Value: 20, Usage: "`NUMBER` of runs"},
@@ -100,7 +102,8 @@ func (t tool) runSimulation(c *cli.Context) error {
 	if err := verdict(report); err != nil || c.Context.Err() == nil {
 		return err
 	}
-	return cmdline.Fail("haobox simulate: interrupted after %d of %d runs; the report is of those", report.Seeds, seeds.Count)
+	return cmdline.Fail("haobox simulate: interrupted after %d of %d runs; the report is of those",
+		report.Seeds, seeds.Count)
 }
 
 // checkOptions refuses options that contradict each other or are out of range.
@@ -112,11 +115,14 @@ func checkOptions(c *cli.Context) error {
 	case !one && (c.Bool("trace") || c.IsSet("svg")):
 		return exit.Errorf(cmdline.ExitUsage, "haobox simulate: --trace and --svg show one run; say which with --seed")
 	case c.Bool("json") && c.Bool("trace"):
-		return exit.Errorf(cmdline.ExitUsage, "haobox simulate: --trace is for people and --json for programs: one of them at a time")
+		return exit.Errorf(cmdline.ExitUsage,
+			"haobox simulate: --trace is for people and --json for programs: one of them at a time")
 	case c.Uint64("seeds") == 0 || !(c.Float64("hours") > 0) || c.Duration("every") < time.Second:
-		return exit.Errorf(cmdline.ExitUsage, "haobox simulate: --seeds and --hours must be more than 0, and --every at least 1s")
+		return exit.Errorf(cmdline.ExitUsage,
+			"haobox simulate: --seeds and --hours must be more than 0, and --every at least 1s")
 	case c.Float64("hours") > maxHours:
-		return exit.Errorf(cmdline.ExitUsage, "haobox simulate: --hours must be at most %d: more runs (--seeds) see more than one long one", maxHours)
+		return exit.Errorf(cmdline.ExitUsage,
+			"haobox simulate: --hours must be at most %d: more runs (--seeds) see more than one long one", maxHours)
 	}
 	return nil
 }
@@ -126,10 +132,12 @@ func checkOptions(c *cli.Context) error {
 func verdict(r *sim.Report) error {
 	if len(r.Failures) > 0 {
 		f := r.Failures[0]
-		return cmdline.Fail("haobox simulate: seed %d: the simulation itself failed %s; please report the file and the seed", f.Seed, f.Text)
+		return cmdline.Fail("haobox simulate: seed %d: the simulation itself failed %s; "+
+			"please report the file and the seed", f.Seed, f.Text)
 	}
 	if n := len(r.Violations); n > 0 {
-		return exit.Errorf(exitViolated, "haobox simulate: %d times something happened that must not; please report the file and a seed", n)
+		return exit.Errorf(exitViolated,
+			"haobox simulate: %d times something happened that must not; please report the file and a seed", n)
 	}
 	return nil
 }
@@ -149,14 +157,17 @@ func (t tool) simulated(c *cli.Context) (sim.Config, error) {
 		return sim.Config{}, cmdline.Fail("%v", err)
 	}
 	conf := config.Decode(doc)
-	cfg := sim.Config{Conf: conf, Rules: resource.Builtin(), Faults: time.Duration(c.Float64("hours") * float64(time.Hour)),
-		Every: c.Duration("every"), Calm: !c.Bool("people"), Trace: c.IsSet("seed"), Together: true, Fencing: true, Events: 10}
+	cfg := sim.Config{Conf: conf, Rules: resource.Builtin(),
+		Faults: time.Duration(c.Float64("hours") * float64(time.Hour)),
+		Every:  c.Duration("every"), Calm: !c.Bool("people"), Trace: c.IsSet("seed"), Together: true,
+		Fencing: true, Events: 10}
 	if err := cfg.Check(); err != nil {
 		return cfg, cmdline.Fail("haobox simulate: %s: %v", file, err)
 	}
 	report := config.Validate(doc, config.Options{Rules: cfg.Rules})
 	if i := slices.IndexFunc(report.Issues, func(i config.Issue) bool { return i.Class != config.Warning }); i >= 0 {
-		fmt.Fprintf(t.env.Stderr, "haobox simulate: the daemons would refuse this file: %v (ccs_config_validate prints all faults)\n", report.Issues[i])
+		fmt.Fprintf(t.env.Stderr, "haobox simulate: the daemons would refuse this file: "+
+			"%v (ccs_config_validate prints all faults)\n", report.Issues[i])
 	}
 	return cfg, nil
 }
@@ -185,7 +196,9 @@ func simulateAll(ctx context.Context, bar *bar, seeds sim.Seeds) (*sim.Report, *
 		})
 	}
 	go func() { wg.Wait(); close(results) }()
-	report := &sim.Report{Services: []sim.SummaryLine{}, Violations: []sim.Violation{}, Assumed: sim.Assumptions(seeds.Conf)}
+	report := &sim.Report{
+		Services: []sim.SummaryLine{}, Violations: []sim.Violation{}, Assumed: sim.Assumptions(seeds.Conf),
+	}
 	var last *sim.Result
 	early := map[uint64]*sim.Result{} // those before them still run
 	done := uint64(0)
@@ -242,7 +255,8 @@ func (b *bar) show(done uint64) {
 	const width = 40
 	if k := uint64(float64(done) / float64(b.total) * width); b.w != nil && (k > b.shown || done == 1) {
 		b.shown = k
-		fmt.Fprintf(b.w, "\r[%s%s] %d of %d", strings.Repeat("=", int(k)), strings.Repeat(" ", width-int(k)), done, b.total)
+		fmt.Fprintf(b.w, "\r[%s%s] %d of %d",
+			strings.Repeat("=", int(k)), strings.Repeat(" ", width-int(k)), done, b.total)
 	}
 }
 

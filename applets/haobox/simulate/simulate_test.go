@@ -29,8 +29,11 @@ func TestSimulate_Verdict(t *testing.T) {
 		text string
 	}{
 		{"nothing", good, 0, ""},
-		{"a rule", bad, exitViolated, "haobox simulate: 1 times something happened that must not; please report the file and a seed"},
-		{"the simulation", broken, cmdline.ExitFailed, "haobox simulate: seed 7: the simulation itself failed 0s into the story: runtime error: invalid memory address or nil pointer dereference; please report the file and the seed"},
+		{"a rule", bad, exitViolated,
+			"haobox simulate: 1 times something happened that must not; please report the file and a seed"},
+		{"the simulation", broken, cmdline.ExitFailed,
+			"haobox simulate: seed 7: the simulation itself failed 0s into the story: runtime error: " +
+				"invalid memory address or nil pointer dereference; please report the file and the seed"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -59,7 +62,9 @@ func TestSimulate_Interrupted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seeds := sim.Seeds{Config: sim.Config{Conf: config.Decode(doc), Rules: resource.Builtin(), Every: time.Hour, Faults: time.Hour}}
+	seeds := sim.Seeds{
+		Config: sim.Config{Conf: config.Decode(doc), Rules: resource.Builtin(), Every: time.Hour, Faults: time.Hour},
+	}
 	for _, tc := range []struct {
 		name   string
 		count  uint64

@@ -32,7 +32,8 @@ func UsageError(c *cli.Context, err error, _ bool) error {
 	if c.Command != nil {
 		for _, f := range c.Command.Flags {
 			if d, ok := f.(*cli.DurationFlag); ok { // the package flag gives no reason
-				text = strings.Replace(text, " -"+d.Name+": parse error", " -"+d.Name+": write a time as 90s, 30m or 48h", 1)
+				text = strings.Replace(text, " -"+d.Name+": parse error",
+					" -"+d.Name+": write a time as 90s, 30m or 48h", 1)
 			}
 		}
 	}

@@ -36,7 +36,8 @@ func ScreenSize(w io.Writer) (columns, lines int) {
 	return int(s.Col), int(s.Row)
 }
 
-// IsTerminal reports whether w is a terminal. One without a size counts too, such as a serial line or a guest's console.
+// IsTerminal reports whether w is a terminal. One without a size counts too, such as a serial line or a guest's
+// console.
 func IsTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	if !ok {

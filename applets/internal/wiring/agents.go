@@ -30,7 +30,8 @@ import (
 func AgentMachine(watch bool) (m agents.Machine, done func()) {
 	l := links{watch: watch}
 	return agents.Machine{
-		Kill: proc.Kill, Hold: proc.Hold, Reboot: host.Reboot, PID: os.Getpid(), Parent: os.Getppid(), Root: os.Geteuid() == 0,
+		Kill: proc.Kill, Hold: proc.Hold, Reboot: host.Reboot, PID: os.Getpid(), Parent: os.Getppid(),
+		Root: os.Geteuid() == 0,
 		Held: blockdev.Held, FileOn: func(file string) string { return blockdev.FileOn(file).String() },
 		Net: l.open, Probe: probe.Client{}, Names: net.DefaultResolver, Units: units.Manager{},
 		Manager: func(env platform.Env) *unixhttp.Client { return daemon.Client(env, "rgmanager") }, Here: here,

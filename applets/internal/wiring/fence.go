@@ -139,11 +139,13 @@ func (r FenceRunner) Run(ctx context.Context, s method.Start) method.Ended {
 		}
 	}
 	out := &output{hide: s.Hide, name: path.Base(s.Agent), debugf: r.Debugf}
-	res, err := r.Env.Runner.Run(ctx, platform.Cmd{Path: file, Args: []string{s.Agent}, Stdin: bytes.NewReader(s.Stdin),
-		Stdout: out, Stderr: out, Limit: s.Limit, Grace: grace, Contained: true})
+	res, err := r.Env.Runner.Run(ctx,
+		platform.Cmd{Path: file, Args: []string{s.Agent}, Stdin: bytes.NewReader(s.Stdin),
+			Stdout: out, Stderr: out, Limit: s.Limit, Grace: grace, Contained: true})
 	out.end()
 	switch {
-	case errors.Is(err, syscall.EAGAIN), errors.Is(err, syscall.ENOMEM), errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
+	case errors.Is(err, syscall.EAGAIN), errors.Is(err, syscall.ENOMEM), errors.Is(err, syscall.EMFILE),
+		errors.Is(err, syscall.ENFILE):
 		ev.Failure, ev.Detail = method.CannotFork, err.Error()
 	case err != nil:
 		ev.Failure, ev.Detail = method.CannotExec, err.Error()
@@ -234,7 +236,8 @@ func (o *output) flush() {
 	}
 	o.last = text
 	for _, level := range []string{" WARNING: ", " INFO: "} {
-		if at := strings.Index(text, level); at >= 0 && at < len("2006-01-02 15:04:05,000 ") && !strings.Contains(text, "Success: ") {
+		if at := strings.Index(text,
+			level); at >= 0 && at < len("2006-01-02 15:04:05,000 ") && !strings.Contains(text, "Success: ") {
 			o.remark = text[at+len(level):]
 		}
 	}

@@ -28,15 +28,27 @@ func TestRunner(t *testing.T) {
 		detail              string
 		shown               []string
 	}{
-		{name: "standard input is exact and ends", script: `cat >"$0.in"; test "$#" = 0 || exit 9`, stdin: "port=A\nnodename=B\n", mode: 0o755},
+		{name: "standard input is exact and ends", script: `cat >"$0.in"; test "$#" = 0 || exit 9`,
+			stdin: "port=A\nnodename=B\n", mode: 0o755},
 		{name: "input that is not read", script: `exit 0`, stdin: strings.Repeat("x", 4095), mode: 0o755},
-		{name: "failure with a reason", script: `echo begin; echo "no such guest" >&2; exit 3`, mode: 0o755, want: method.Ended{Exit: 3}, detail: "exit status 3: no such guest", shown: []string{"agent: begin", "agent: no such guest"}},
-		{name: "a password that is printed", script: `echo "login with SECRET failed"; exit 1`, mode: 0o755, want: method.Ended{Exit: 1}, detail: "exit status 1: login with *** failed", shown: []string{"agent: login with *** failed"}},
-		{name: "a success with a remark", script: `echo "2026-12-18 18:26:07,161 WARNING: member b is ignored"; echo "Success: Powered OFF"`, mode: 0o755, detail: "member b is ignored"},
-		{name: "not executable", script: `exit 0`, mode: 0o644, want: method.Ended{Exit: -1, Failure: method.CannotExec}, detail: "permission denied"},
-		{name: "a signal", script: `kill -9 $$`, mode: 0o755, want: method.Ended{Exit: -1, Failure: method.Killed}, detail: "killed by signal 9"},
-		{name: "megabytes of output", script: `head -c 3000000 /dev/zero | tr '\0' x; echo; yes | head -n 2000; exit 0`, mode: 0o755, shown: []string{strings.Repeat("x", 900), "bytes of output not shown"}},
-		{name: "a hang, also of what it started", script: `sleep 1000 & sleep 1000`, mode: 0o755, limit: 200 * time.Millisecond, want: method.Ended{Exit: -1, Failure: method.TimedOut}, detail: "ended after 200ms"},
+		{name: "failure with a reason", script: `echo begin; echo "no such guest" >&2; exit 3`, mode: 0o755,
+			want: method.Ended{Exit: 3}, detail: "exit status 3: no such guest",
+			shown: []string{"agent: begin", "agent: no such guest"}},
+		{name: "a password that is printed", script: `echo "login with SECRET failed"; exit 1`, mode: 0o755,
+			want: method.Ended{Exit: 1}, detail: "exit status 1: login with *** failed",
+			shown: []string{"agent: login with *** failed"}},
+		{name: "a success with a remark", script: `echo "2026-12-18 18:26:07,161 WARNING: member b is ignored"; ` +
+			`echo "Success: Powered OFF"`, mode: 0o755, detail: "member b is ignored"},
+		{name: "not executable", script: `exit 0`, mode: 0o644,
+			want: method.Ended{Exit: -1, Failure: method.CannotExec}, detail: "permission denied"},
+		{name: "a signal", script: `kill -9 $$`, mode: 0o755, want: method.Ended{Exit: -1, Failure: method.Killed},
+			detail: "killed by signal 9"},
+		{name: "megabytes of output",
+			script: `head -c 3000000 /dev/zero | tr '\0' x; echo; yes | head -n 2000; exit 0`, mode: 0o755,
+			shown: []string{strings.Repeat("x", 900), "bytes of output not shown"}},
+		{name: "a hang, also of what it started", script: `sleep 1000 & sleep 1000`, mode: 0o755,
+			limit: 200 * time.Millisecond, want: method.Ended{Exit: -1, Failure: method.TimedOut},
+			detail: "ended after 200ms"},
 		{name: "a child that keeps the output open", script: `sleep 3 & exit 0`, mode: 0o755},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -51,13 +63,17 @@ func TestRunner(t *testing.T) {
 			env := platformtest.NewEnv(t)
 			env.Env.Runner = proc.Runner{}
 			var shown []string
-			r := FenceRunner{Env: env.Env, Debugf: func(f string, a ...any) { shown = append(shown, fmt.Sprintf(f, a...)) }}
+			r := FenceRunner{Env: env.Env, Debugf: func(f string, a ...any) {
+				shown = append(shown, fmt.Sprintf(f, a...))
+			}}
 			limit := time.Minute
 			if tc.limit > 0 {
 				limit = tc.limit
 			}
-			got := r.Run(t.Context(), method.Start{ID: 7, Agent: file, Stdin: []byte(tc.stdin), Hide: []string{"SECRET"}, Limit: limit})
-			if got.ID != 7 || got.Exit != tc.want.Exit || got.Failure != tc.want.Failure || !strings.Contains(got.Detail, tc.detail) {
+			got := r.Run(t.Context(),
+				method.Start{ID: 7, Agent: file, Stdin: []byte(tc.stdin), Hide: []string{"SECRET"}, Limit: limit})
+			if got.ID != 7 || got.Exit != tc.want.Exit || got.Failure != tc.want.Failure ||
+				!strings.Contains(got.Detail, tc.detail) {
 				t.Errorf("got %+v, want %+v and detail %q", got, tc.want, tc.detail)
 			}
 			all := strings.Join(shown, "\n")
@@ -81,7 +97,10 @@ func TestRunner_Find(t *testing.T) {
 	env := platformtest.NewEnv(t)
 	one, two := t.TempDir(), t.TempDir()
 	env.Vars["PATH"] = "relative::" + one + ":" + two
-	for name, mode := range map[string]os.FileMode{one + "/fence_a": 0o644, two + "/fence_a": 0o755, one + "/fence_b": 0o644, one + "/fence_zvm": 0o644, two + "/fence_zvmip": 0o755} {
+	for name, mode := range map[string]os.FileMode{
+		one + "/fence_a": 0o644, two + "/fence_a": 0o755, one + "/fence_b": 0o644, one + "/fence_zvm": 0o644,
+		two + "/fence_zvmip": 0o755,
+	} {
 		if err := os.WriteFile(name, nil, mode); err != nil {
 			t.Fatal(err)
 		}

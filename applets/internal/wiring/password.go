@@ -114,7 +114,8 @@ func (p *Passwords) turn(ctx context.Context, password string) (turn fencing.May
 // tell ends a turn, also for a check that is being stopped.
 func (p *Passwords) tell(ctx context.Context, end fencing.LoginEnded) {
 	fenced := unixhttp.Client{Dial: p.Fenced.Dial, Limit: tellLimit}
-	_ = fenced.Do(context.WithoutCancel(ctx), "POST", "/v1/login-ended", end, nil) // without fenced there is nobody to tell
+	// without fenced there is nobody to tell
+	_ = fenced.Do(context.WithoutCancel(ctx), "POST", "/v1/login-ended", end, nil)
 }
 
 // try logs in at the first address that answers, and returns a refusal.

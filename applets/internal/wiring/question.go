@@ -70,7 +70,8 @@ func (r FenceRunner) actions(ctx context.Context, file, agent string) (names []s
 	}
 	out := platform.Head{Limit: maxMetadata}
 	res, err := r.Env.Runner.Run(ctx, platform.Cmd{Path: file, Args: []string{agent, "-o", "metadata"},
-		Stdin: strings.NewReader("action=metadata\n"), Stdout: &out, Limit: metadataLimit, Grace: grace, Contained: true})
+		Stdin: strings.NewReader("action=metadata\n"), Stdout: &out, Limit: metadataLimit, Grace: grace,
+		Contained: true})
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("ask %s for its metadata: %w", agent, err)
@@ -78,7 +79,8 @@ func (r FenceRunner) actions(ctx context.Context, file, agent string) (names []s
 		return nil, fmt.Errorf(`%s does not print its metadata: run "%[1]s -o metadata" to see why`, agent)
 	}
 	// Not a parser: in a sandbox, the agent's warnings are mixed in.
-	for _, m := range regexp.MustCompile(`<action\s[^>]*\bname=["']([a-z]+)["']`).FindAllStringSubmatch(out.String(), -1) {
+	for _, m := range regexp.MustCompile(`<action\s[^>]*\bname=["']([a-z]+)["']`).
+		FindAllStringSubmatch(out.String(), -1) {
 		names = append(names, m[1])
 	}
 	return names, nil

@@ -108,6 +108,7 @@ func ProbeDisk(path string) (FoundDisk, error) {
 // NotQuorumDisk reports whether an error of Probe says that the device was read
 // and has no quorum disk.
 func NotQuorumDisk(err error) bool {
-	return errors.Is(err, quorumdisk.ErrHeaderCRC) || errors.Is(err, quorumdisk.ErrMagic) || errors.Is(err, quorumdisk.ErrDataCRC) ||
+	return errors.Is(err, quorumdisk.ErrHeaderCRC) || errors.Is(err, quorumdisk.ErrMagic) ||
+		errors.Is(err, quorumdisk.ErrDataCRC) ||
 		errors.Is(err, quorumdisk.ErrOldDisk) || errors.Is(err, quorumdisk.ErrShort)
 }

@@ -84,9 +84,11 @@ func (m machine) addresses() {
 			}
 			switch found, _ := host.Addresses(m.ctx, m.env.Runner, name); { // no answer is not an address
 			case len(found) == 0:
-				m.plan.Refuse("there is no address for the new name "+name, "add it to /etc/hosts or to the name service")
+				m.plan.Refuse("there is no address for the new name "+name,
+					"add it to /etc/hosts or to the name service")
 			case n.Name == local && !slices.ContainsFunc(found, own):
-				m.plan.Refuse(fmt.Sprintf("%s is not an address of node %s", name, local), "set up that interface first")
+				m.plan.Refuse(fmt.Sprintf("%s is not an address of node %s", name, local),
+					"set up that interface first")
 			}
 		}
 	}
@@ -127,15 +129,17 @@ func (m machine) corosync() {
 	}
 	file := fmt.Sprintf("%s/corosync.conf.%d-%d", daemon.RunDir, os.Getpid(), m.env.Clock.Now().UnixNano())
 	// In corosync's own log, the end of the test would look like the end of corosync.
-	aside := strings.NewReplacer("to_stderr: no", "to_stderr: yes", "to_syslog: yes", "to_syslog: no", "to_logfile: yes", "to_logfile: no")
+	aside := strings.NewReplacer("to_stderr: no", "to_stderr: yes", "to_syslog: yes", "to_syslog: no",
+		"to_logfile: yes", "to_logfile: no")
 	if err := m.env.FS.WriteFile(file, []byte(aside.Replace(string(text))), 0o600); err != nil {
 		m.plan.Refuse("corosync cannot test this file", err.Error())
 		return
 	}
 	defer m.env.FS.Remove(file)
 	var out strings.Builder
-	res, err := m.env.Runner.Run(m.ctx, platform.Cmd{Path: "corosync", Args: []string{"corosync", "-t", "-c", m.env.FS.Path(file)},
-		Stdout: &out, Stderr: &out, Limit: testLimit})
+	res, err := m.env.Runner.Run(m.ctx,
+		platform.Cmd{Path: "corosync", Args: []string{"corosync", "-t", "-c", m.env.FS.Path(file)},
+			Stdout: &out, Stderr: &out, Limit: testLimit})
 	if err == nil && !res.OK() { // if it cannot be run, the reload has the last word
 		m.plan.Refuse(what, complaint(out.String()))
 	}

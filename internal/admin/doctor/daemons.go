@@ -22,12 +22,14 @@ func (r *report) problems(v Verdict, all []health.Problem) {
 func daemons(f *Facts, r *report) string {
 	r.problems(Warning, selfcheck.Replaced(here, f.Replaced))
 	self := ""
-	if i := slices.IndexFunc(f.Reports, func(x health.Report) bool { return f.Status != nil && x.ID == f.Status.Local }); i >= 0 {
+	if i := slices.IndexFunc(f.Reports,
+		func(x health.Report) bool { return f.Status != nil && x.ID == f.Status.Local }); i >= 0 {
 		self = f.Reports[i].Node
 	}
 	r.problems(Warning, slices.DeleteFunc(health.Reported(f.Reports), func(x health.Problem) bool {
 		switch x.Kind {
-		case health.KindConfigNotInForce, health.KindAlertMissing, health.KindSecretMissing, health.KindProgramReplaced:
+		case health.KindConfigNotInForce, health.KindAlertMissing, health.KindSecretMissing,
+			health.KindProgramReplaced:
 			return x.Object == self
 		case health.KindRival:
 			return true

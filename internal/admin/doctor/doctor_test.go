@@ -49,17 +49,25 @@ func parse(t *testing.T, text string) *config.Config {
 func healthy(t *testing.T) *Facts {
 	one, two := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 	return &Facts{
-		Silent: map[string]string{}, Host: "cnode1", Arch: "s390x", File: config.Path, Mode: 0o600, Conf: parse(t, conf), Running: parse(t, conf),
-		Members: map[string]confsync.Message{"cnode2": {Version: 4, State: confsync.Quorate, Sum: []byte("same")}}, Sum: []byte("same"), RunningSum: []byte("same"),
+		Silent: map[string]string{}, Host: "cnode1", Arch: "s390x", File: config.Path, Mode: 0o600,
+		Conf: parse(t, conf), Running: parse(t, conf),
+		Members: map[string]confsync.Message{"cnode2": {Version: 4, State: confsync.Quorate, Sum: []byte("same")}},
+		Sum:     []byte("same"), RunningSum: []byte("same"),
 		Status: &cluster.Status{Local: 1, Quorate: true, Total: 3, Needed: 2, Nodes: []cluster.NodeStatus{
-			{Node: cluster.Node{ID: 1, Name: "cnode1"}, State: cluster.NodeMember}, {Node: cluster.Node{ID: 2, Name: "cnode2"}, State: cluster.NodeMember}}},
+			{Node: cluster.Node{ID: 1, Name: "cnode1"}, State: cluster.NodeMember},
+			{Node: cluster.Node{ID: 2, Name: "cnode2"}, State: cluster.NodeMember}}},
 		Corosync: "Corosync Cluster Engine, version '3.1.9'", Options: corosyncconf.Options{HaveKey: true},
-		Names: map[string][]netip.Addr{"cnode1": {one}, "cnode2": {two}}, Reverse: map[netip.Addr][]string{one: {"cnode1."}, two: {"cnode2.example.com."}}, Local: []netip.Addr{one},
-		UDP: map[int]string{5405: "corosync", 5404: "rgmanager", 123: "chronyd"}, Firewall: true, Synchronised: true, Clocks: map[string]time.Duration{"cnode2": 3 * time.Millisecond},
-		Cards:  []qeth.Card{{Interface: "encf500", Bus: "0.0.f500", Address: netip.MustParseAddr("10.0.0.9"), Enabled: true}},
+		Names:   map[string][]netip.Addr{"cnode1": {one}, "cnode2": {two}},
+		Reverse: map[netip.Addr][]string{one: {"cnode1."}, two: {"cnode2.example.com."}}, Local: []netip.Addr{one},
+		UDP: map[int]string{5405: "corosync", 5404: "rgmanager", 123: "chronyd"}, Firewall: true, Synchronised: true,
+		Clocks: map[string]time.Duration{"cnode2": 3 * time.Millisecond},
+		Cards: []qeth.Card{
+			{Interface: "encf500", Bus: "0.0.f500", Address: netip.MustParseAddr("10.0.0.9"), Enabled: true},
+		},
 		Loaded: map[string]bool{"af_iucv": true}, Installed: map[string]bool{"xfs": true}, Guest: "GUEST1", VMCP: true,
 		Fencing: "Testing cnode1 method 1: success\nTesting cnode2 method 1: success\n", Directory: time.Second,
-		Agents: map[string]string{}, Files: map[string]bool{"/etc/init.d/app": true, "/usr/lib/ocf/resource.d/heartbeat/pgsql": true},
+		Agents:  map[string]string{},
+		Files:   map[string]bool{"/etc/init.d/app": true, "/usr/lib/ocf/resource.d/heartbeat/pgsql": true},
 		Volumes: []Volume{{Resource: "lvm:data", Guard: "its system ID"}},
 		Disks:   []Disk{{Path: "/dev/dasde1", Bus: "0.0.0200", Type: "dasd", AtBoot: true}}, Unlinked: []string{},
 		SSI:      []SSI{{Device: "ZVM", Summary: "all joined"}},
@@ -94,8 +102,10 @@ func TestJudge_PlantedFaults(t *testing.T) {
 	plant := func(p func(f *Facts)) func(*testing.T, *Facts) { return func(_ *testing.T, f *Facts) { p(f) } }
 	refused := func(why string) func(*testing.T, *Facts) {
 		return plant(func(f *Facts) {
-			f.Fencing = "Testing cnode1 method 1: FAILED\nagent says: exit status 1: 2026-12-21 23:56:29,587 ERROR: status of GUEST1: " + why + " GUEST1\n" +
-				"Testing cnode2 method 1: FAILED\nagent says: exit status 1: 2026-12-21 23:56:30,587 ERROR: status of GUEST2: " + why + " GUEST2\n"
+			f.Fencing = "Testing cnode1 method 1: FAILED\nagent says: exit status 1: 2026-12-21 23:56:29,587 ERROR: " +
+				"status of GUEST1: " + why + " GUEST1\n" +
+				"Testing cnode2 method 1: FAILED\nagent says: exit status 1: 2026-12-21 23:56:30,587 ERROR: " +
+				"status of GUEST2: " + why + " GUEST2\n"
 		})
 	}
 	for _, tc := range []struct {
@@ -104,110 +114,176 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		// want is verdict, check, text and fix, as a regular expression.
 		want string
 	}{
-		{"no cluster.conf", plant(func(f *Facts) { f.Conf = nil }), `^warning config there is no /etc/cluster/cluster.conf.* -> copy it`},
-		{"a file that is not XML", plant(func(f *Facts) { f.Conf, f.Fault = nil, "cluster.conf:3:1: not well-formed" }), `^problem config .*not well-formed -> correct`},
-		{"two nodes with one id", another(`nodeid="2"`, `nodeid="1"`), `^problem config line 5: nodeid 1 is that of node cnode1.*no node joins`},
-		{"a reference to nothing", another(`<service name="web">`, `<service name="web"><ip ref="1.2.3.4"/>`), `^problem config line 10: reference to ip .* -> correct`},
-		{"a token too short for the quorum disk", another(`<rm>`, `<totem token="5000"/><rm>`), `^warning config line 7: the quorum disk is too slow for the token`},
-		{"passwords for everybody", plant(func(f *Facts) { f.Mode = 0o644 }), `^warning config all users .* -> chmod o-r /etc/cluster/cluster.conf safe$`},
-		{"a newer file that is not used", func(t *testing.T, f *Facts) { f.Conf = parse(t, strings.Replace(conf, `"4"`, `"5"`, 1)) },
+		{"no cluster.conf", plant(func(f *Facts) { f.Conf = nil }),
+			`^warning config there is no /etc/cluster/cluster.conf.* -> copy it`},
+		{"a file that is not XML",
+			plant(func(f *Facts) { f.Conf, f.Fault = nil, "cluster.conf:3:1: not well-formed" }),
+			`^problem config .*not well-formed -> correct`},
+		{"two nodes with one id", another(`nodeid="2"`, `nodeid="1"`),
+			`^problem config line 5: nodeid 1 is that of node cnode1.*no node joins`},
+		{"a reference to nothing", another(`<service name="web">`, `<service name="web"><ip ref="1.2.3.4"/>`),
+			`^problem config line 10: reference to ip .* -> correct`},
+		{"a token too short for the quorum disk", another(`<rm>`, `<totem token="5000"/><rm>`),
+			`^warning config line 7: the quorum disk is too slow for the token`},
+		{"passwords for everybody", plant(func(f *Facts) { f.Mode = 0o644 }),
+			`^warning config all users .* -> chmod o-r /etc/cluster/cluster.conf safe$`},
+		{"a newer file that is not used", func(t *testing.T, f *Facts) {
+			f.Conf = parse(t, strings.Replace(conf, `"4"`, `"5"`, 1))
+		},
 			`^warning config the cluster uses version 4.* -> run "cman_tool version -r"`},
 		{"an edit without a new version", func(t *testing.T, f *Facts) { f.Conf = parse(t, conf+"<!-- -->") },
 			`^warning config .*was changed and still has version 4.* -> set config_version to 5`},
 		{"another version on a node", plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 3} }),
 			`^problem members not all nodes .*: this node has version 4, cnode2 has version 3 -> set`},
-		{"a cluster with a newer version", plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 5, State: confsync.Quorate} }), `^problem members the cluster uses a newer .* version 4: cnode2 has version 5 -> cman_tool join`},
+		{"a cluster with a newer version",
+			plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 5, State: confsync.Quorate} }),
+			`^problem members the cluster uses a newer .* version 4: cnode2 has version 5 -> cman_tool join`},
 		{"another file with the same version",
 			plant(func(f *Facts) { f.Members["cnode2"] = confsync.Message{Version: 4, Sum: []byte("other")} }),
 			`^problem members cluster.conf on cnode2 differs.* -> set config_version to 5`},
-		{"a node that does not answer", plant(func(f *Facts) { f.Members = nil }), `^unknown members cnode2 did not say .* -> .*UDP port 5404`},
+		{"a node that does not answer", plant(func(f *Facts) { f.Members = nil }),
+			`^unknown members cnode2 did not say .* -> .*UDP port 5404`},
 		{"no quorum", plant(func(f *Facts) { f.Status.Quorate, f.Status.Nodes[1].State = false, cluster.NodeDead }),
 			`^problem cluster .* has no quorum.* -> .*haobox-cluster.target" on cnode2$`},
 		{"a node that is away", plant(func(f *Facts) { f.Status.Nodes[1].State = cluster.NodeDead }),
 			`^warning cluster cnode2 is offline -> `},
-		{"no corosync", plant(func(f *Facts) { f.Corosync = "" }), `^problem corosync corosync is not installed -> install`},
-		{"an old corosync", plant(func(f *Facts) { f.CorosyncFault = "this is version '2.4'; haobox needs corosync 3" }), `^problem corosync .*needs corosync 3`},
+		{"no corosync", plant(func(f *Facts) { f.Corosync = "" }),
+			`^problem corosync corosync is not installed -> install`},
+		{"an old corosync",
+			plant(func(f *Facts) { f.CorosyncFault = "this is version '2.4'; haobox needs corosync 3" }),
+			`^problem corosync .*needs corosync 3`},
 		{"no secret key", plant(func(f *Facts) { f.Options.HaveKey = false }),
 			`^warning corosync there is no secret key /etc/corosync/authkey.* -> .*haobox key"$`},
 		{"a strange host name", plant(func(f *Facts) {
 			f.Host, f.Local, f.Names["cnode1"] = "localhost", nil, []netip.Addr{netip.MustParseAddr("10.0.0.9")}
 		}), `^problem names this machine is not a node.*localhost`},
-		{"a name without an address", plant(func(f *Facts) { delete(f.Names, "cnode2") }), `^problem names there is no address for cnode2.* -> add it to /etc/hosts`},
-		{"the node's own name at 127.0.1.1", plant(func(f *Facts) { f.Names["cnode1"] = []netip.Addr{netip.MustParseAddr("127.0.1.1")} }), `^problem names cnode1 resolves to a loopback address here, 127.0.1.1`},
-		{"an old address of this node", plant(func(f *Facts) { f.Names["cnode1"] = []netip.Addr{netip.MustParseAddr("10.0.0.9")} }), `^problem names cnode1 is this node, but its address, 10.0.0.9,`},
-		{"two nodes with one address", plant(func(f *Facts) { f.Names["cnode2"] = f.Names["cnode1"] }), `^problem names cnode1 and cnode2 have the same address`},
-		{"the way back leads elsewhere", plant(func(f *Facts) { f.Reverse[f.Names["cnode2"][0]] = []string{"cnode1."} }), `^warning names cnode2 has the address 10.0.0.2, but that address has the name cnode1`},
-		{"a silent name server", plant(func(f *Facts) { f.Nameless = []string{"cnode2"}; delete(f.Names, "cnode2") }), `^unknown names the name service did not answer for cnode2 -> add it to /etc/hosts`},
-		{"corosync's port taken", plant(func(f *Facts) { f.UDP[5405] = "dnsmasq" }), `^problem ports the cluster needs UDP port 5405, but dnsmasq uses it -> stop dnsmasq`},
-		{"a port of nobody knows whom", plant(func(f *Facts) { f.UDP[5404] = "" }), `^unknown ports UDP port 5404 is in use.* -> run this command as root`},
+		{"a name without an address", plant(func(f *Facts) { delete(f.Names, "cnode2") }),
+			`^problem names there is no address for cnode2.* -> add it to /etc/hosts`},
+		{"the node's own name at 127.0.1.1",
+			plant(func(f *Facts) { f.Names["cnode1"] = []netip.Addr{netip.MustParseAddr("127.0.1.1")} }),
+			`^problem names cnode1 resolves to a loopback address here, 127.0.1.1`},
+		{"an old address of this node",
+			plant(func(f *Facts) { f.Names["cnode1"] = []netip.Addr{netip.MustParseAddr("10.0.0.9")} }),
+			`^problem names cnode1 is this node, but its address, 10.0.0.9,`},
+		{"two nodes with one address", plant(func(f *Facts) { f.Names["cnode2"] = f.Names["cnode1"] }),
+			`^problem names cnode1 and cnode2 have the same address`},
+		{"the way back leads elsewhere",
+			plant(func(f *Facts) { f.Reverse[f.Names["cnode2"][0]] = []string{"cnode1."} }),
+			`^warning names cnode2 has the address 10.0.0.2, but that address has the name cnode1`},
+		{"a silent name server", plant(func(f *Facts) { f.Nameless = []string{"cnode2"}; delete(f.Names, "cnode2") }),
+			`^unknown names the name service did not answer for cnode2 -> add it to /etc/hosts`},
+		{"corosync's port taken", plant(func(f *Facts) { f.UDP[5405] = "dnsmasq" }),
+			`^problem ports the cluster needs UDP port 5405, but dnsmasq uses it -> stop dnsmasq`},
+		{"a port of nobody knows whom", plant(func(f *Facts) { f.UDP[5404] = "" }),
+			`^unknown ports UDP port 5404 is in use.* -> run this command as root`},
 		{"a firewall that is closed", plant(func(f *Facts) { f.Closed = []Zone{{"public", f.Ports()}} }),
-			`^problem firewall .* zone public does not let in 5404/udp and 5405/udp -> firewall-cmd --zone=public --add-service=haobox && .* safe$`},
-		{"a clock on its own", plant(func(f *Facts) { f.Synchronised = false }), `^warning clock the clock of this machine is not synchronised.* -> .*chronyd`},
-		{"a node that is late", plant(func(f *Facts) { f.Clocks["cnode2"] = -90 * time.Second }), `^warning clock the clock of cnode2 is 1m30s behind`},
+			`^problem firewall .* zone public does not let in 5404/udp and 5405/udp -> firewall-cmd --zone=public ` +
+				`--add-service=haobox && .* safe$`},
+		{"a clock on its own", plant(func(f *Facts) { f.Synchronised = false }),
+			`^warning clock the clock of this machine is not synchronised.* -> .*chronyd`},
+		{"a node that is late", plant(func(f *Facts) { f.Clocks["cnode2"] = -90 * time.Second }),
+			`^warning clock the clock of cnode2 is 1m30s behind`},
 		{"the sample cluster", plant(func(f *Facts) { f.Match.Sample = true }),
 			`^warning cluster .* sample cluster .* -> .*cman_tool join`},
 		{"another cluster", plant(func(f *Facts) { f.Match.Differences = []corosyncconf.Difference{{Text: "X"}} }),
 			`^problem cluster corosync does not have the cluster of cluster.conf, so no daemon starts: X -> correct`},
-		{"half a change", plant(func(f *Facts) { f.Match.Accepted, f.Match.Differences = true, []corosyncconf.Difference{{Text: "X"}} }),
+		{"half a change",
+			plant(func(f *Facts) {
+				f.Match.Accepted, f.Match.Differences = true, []corosyncconf.Difference{{Text: "X"}}
+			}),
 			`^problem cluster .* only during a change: X -> finish`},
-		{"a kernel without xfs", plant(func(f *Facts) { f.Installed = map[string]bool{} }), `^problem kernel this kernel has no xfs, which fs:data needs -> install`},
-		{"no list of modules", plant(func(f *Facts) { f.Installed = nil }), `^unknown kernel cannot tell whether this kernel has xfs`},
-		{"fence_zvm outside of z/VM", plant(func(f *Facts) { f.Guest = "" }), `^problem zvm fence_zvm needs IUCV.* -> use fence_zvmip`},
-		{"no vmcp", plant(func(f *Facts) { f.VMCP = false }), `^warning zvm there is no /dev/vmcp.* -> modprobe vmcp .* safe$`},
-		{"no IUCV authority", plant(func(f *Facts) { f.IUCV = "z/VM does not allow it: add the statement IUCV ANY" }), `^warning zvm .*IUCV ANY`},
-		{"a wrong password", refused("SMAPI returned 120/0 (BAD_USER_PW)"), `^problem fencing cnode1 and cnode2 cannot be fenced by method 1: SMAPI returned 120/0 \(BAD_USER_PW\) GUEST1 -> correct login and passwd`},
-		{"refused by RACF", refused("SMAPI returned 100/8 (NOT_AUTH_ESM)"), `^problem fencing .* -> have the administrator of RACF`},
-		{"not in the AUTHLIST", refused("SMAPI returned 100/16 (NOT_AUTH_SERVER)"), `^problem fencing .* -> add the user of the fence device to VSMWORK1 AUTHLIST`},
+		{"a kernel without xfs", plant(func(f *Facts) { f.Installed = map[string]bool{} }),
+			`^problem kernel this kernel has no xfs, which fs:data needs -> install`},
+		{"no list of modules", plant(func(f *Facts) { f.Installed = nil }),
+			`^unknown kernel cannot tell whether this kernel has xfs`},
+		{"fence_zvm outside of z/VM", plant(func(f *Facts) { f.Guest = "" }),
+			`^problem zvm fence_zvm needs IUCV.* -> use fence_zvmip`},
+		{"no vmcp", plant(func(f *Facts) { f.VMCP = false }),
+			`^warning zvm there is no /dev/vmcp.* -> modprobe vmcp .* safe$`},
+		{"no IUCV authority", plant(func(f *Facts) { f.IUCV = "z/VM does not allow it: add the statement IUCV ANY" }),
+			`^warning zvm .*IUCV ANY`},
+		{"a wrong password", refused("SMAPI returned 120/0 (BAD_USER_PW)"),
+			`^problem fencing cnode1 and cnode2 cannot be fenced by method 1: ` +
+				`SMAPI returned 120/0 \(BAD_USER_PW\) GUEST1 -> correct login and passwd`},
+		{"refused by RACF", refused("SMAPI returned 100/8 (NOT_AUTH_ESM)"),
+			`^problem fencing .* -> have the administrator of RACF`},
+		{"not in the AUTHLIST", refused("SMAPI returned 100/16 (NOT_AUTH_SERVER)"),
+			`^problem fencing .* -> add the user of the fence device to VSMWORK1 AUTHLIST`},
 		{"a method that cannot be checked", plant(func(f *Facts) {
-			f.Fencing = "Testing cnode1 method 1: skipped, fence_kdump has no status\nUnable to perform fence_check: interrupted\n"
+			f.Fencing = "Testing cnode1 method 1: skipped, fence_kdump has no status\n" +
+				"Unable to perform fence_check: interrupted\n"
 		}), `^unknown fencing 1 of 2 methods of fencing could not be tried: interrupted`},
 		{"a fence device that hangs", plant(func(f *Facts) {
 			f.Fencing = "Testing cnode1 method 1: success\nUnable to perform fence_check: no answer within 1m0s\n"
 		}), `^unknown fencing 1 of 2 methods of fencing could not be tried: no answer within 1m0s`},
-		{"an SSI member in maintenance", plant(func(f *Facts) { f.SSI[0].Away = true }), `^warning ssi fence device ZVM works, but`},
-		{"a silent SSI member", plant(func(f *Facts) { f.SSI[0].Gap = "why" }), `^problem ssi fence device ZVM cannot fence .*: why -> see`},
-		{"an SSI member without an address", plant(func(f *Facts) { f.SSI[0].Unnamed = true }), `^warning ssi .* stay down.* -> name the`},
-		{"no authority for SSI_Query", plant(func(f *Facts) { f.SSI[0].Forbidden = true }), `^warning ssi .* -> add SSI_QUERY`},
-		{"DirMaint that sleeps", plant(func(f *Facts) { f.Directory = 70 * time.Second }), `^warning directory .*took 1m10s.* -> have DirMaint sleep 10 seconds`},
-		{"no fence agent", plant(func(f *Facts) { f.Agents["fence_zvm"] = "file does not exist" }), `^problem agents fence device ZVM cannot work: there is no agent fence_zvm`},
-		{"no OCF agent", plant(func(f *Facts) { delete(f.Files, "/usr/lib/ocf/resource.d/heartbeat/pgsql") }), `^problem agents ocf:db cannot start on this node.* -> install the package`},
-		{"no start script", plant(func(f *Facts) { delete(f.Files, "/etc/init.d/app") }), `^problem agents script:app cannot start on this node: there is no /etc/init.d/app`},
-		{"a resource without an agent", another(`<script name="app" file="/etc/init.d/app"/>`, `<openldap name="l" config_file="/x"/>`), `^problem agents openldap:l cannot start.* -> use systemd with slapd.service`},
-		{"an alert without its program", another(`<rm>`, `<logging><alert name="a" program="/x"/></logging><rm>`), `^warning agents alert a cannot be sent from this node: there is no /x`},
+		{"an SSI member in maintenance", plant(func(f *Facts) { f.SSI[0].Away = true }),
+			`^warning ssi fence device ZVM works, but`},
+		{"a silent SSI member", plant(func(f *Facts) { f.SSI[0].Gap = "why" }),
+			`^problem ssi fence device ZVM cannot fence .*: why -> see`},
+		{"an SSI member without an address", plant(func(f *Facts) { f.SSI[0].Unnamed = true }),
+			`^warning ssi .* stay down.* -> name the`},
+		{"no authority for SSI_Query", plant(func(f *Facts) { f.SSI[0].Forbidden = true }),
+			`^warning ssi .* -> add SSI_QUERY`},
+		{"DirMaint that sleeps", plant(func(f *Facts) { f.Directory = 70 * time.Second }),
+			`^warning directory .*took 1m10s.* -> have DirMaint sleep 10 seconds`},
+		{"no fence agent", plant(func(f *Facts) { f.Agents["fence_zvm"] = "file does not exist" }),
+			`^problem agents fence device ZVM cannot work: there is no agent fence_zvm`},
+		{"no OCF agent", plant(func(f *Facts) { delete(f.Files, "/usr/lib/ocf/resource.d/heartbeat/pgsql") }),
+			`^problem agents ocf:db cannot start on this node.* -> install the package`},
+		{"no start script", plant(func(f *Facts) { delete(f.Files, "/etc/init.d/app") }),
+			`^problem agents script:app cannot start on this node: there is no /etc/init.d/app`},
+		{"a resource without an agent",
+			another(`<script name="app" file="/etc/init.d/app"/>`, `<openldap name="l" config_file="/x"/>`),
+			`^problem agents openldap:l cannot start.* -> use systemd with slapd.service`},
+		{"an alert without its program", another(`<rm>`, `<logging><alert name="a" program="/x"/></logging><rm>`),
+			`^warning agents alert a cannot be sent from this node: there is no /x`},
 		{"shared storage without its unit", func(t *testing.T, f *Facts) {
 			another(`<rm>`, `<clvmd/><rm>`)(t, f)
 			f.Loaded["dlm"], f.Files["/usr/sbin/dlm_controld"] = true, true
 		}, `^warning agents haobox-clvmd is not enabled.* -> systemctl enable haobox-clvmd$`},
-		{"a volume group that nothing guards", plant(func(f *Facts) { f.Volumes[0].Fault = "HA LVM:  LVM has no system ID; set one" }),
+		{"a volume group that nothing guards",
+			plant(func(f *Facts) { f.Volumes[0].Fault = "HA LVM:  LVM has no system ID; set one" }),
 			`^problem lvm lvm:data: LVM has no system ID -> set one$`},
 		{"a unit that is enabled", plant(func(f *Facts) {
 			f.Rivals = []executor.Finding{{Verdict: executor.FoundWarning, Text: "a is enabled", Fix: "disable it"}}
 		}),
 			`^warning resources a is enabled -> disable it$`},
-		{"no quorum disk", plant(func(f *Facts) { f.Disks = nil }), `^problem quorum-disk there is no quorum disk with the label QDISK.* -> link the minidisk`},
-		{"two quorum disks", plant(func(f *Facts) { f.Disks = append(f.Disks, Disk{Path: "/dev/sdb"}) }), `^problem quorum-disk /dev/dasde1 and /dev/sdb are all quorum disks`},
-		{"a quorum disk until the next boot", plant(func(f *Facts) { f.Disks[0].AtBoot = false }), `^warning quorum-disk .*not after the next boot -> chzdev --enable --persistent dasd 0.0.0200 safe$`},
-		{"a guest without the disk", plant(func(f *Facts) { f.Unlinked = []string{"GUEST2"} }), `^problem disk-links the guest GUEST2 has no link to the quorum disk -> add a LINK`},
+		{"no quorum disk", plant(func(f *Facts) { f.Disks = nil }),
+			`^problem quorum-disk there is no quorum disk with the label QDISK.* -> link the minidisk`},
+		{"two quorum disks", plant(func(f *Facts) { f.Disks = append(f.Disks, Disk{Path: "/dev/sdb"}) }),
+			`^problem quorum-disk /dev/dasde1 and /dev/sdb are all quorum disks`},
+		{"a quorum disk until the next boot", plant(func(f *Facts) { f.Disks[0].AtBoot = false }),
+			`^warning quorum-disk .*not after the next boot -> chzdev --enable --persistent dasd 0.0.0200 safe$`},
+		{"a guest without the disk", plant(func(f *Facts) { f.Unlinked = []string{"GUEST2"} }),
+			`^problem disk-links the guest GUEST2 has no link to the quorum disk -> add a LINK`},
 		{"no takeover on a card", plant(func(f *Facts) { f.Cards[0].Enabled = false }),
-			`^warning qeth 10.0.0.9 cannot move here .* encf500 .* -> .*chzdev .* qeth 0.0.f500 .*enable=1, then reboot$`},
+			`^warning qeth 10.0.0.9 cannot move here .* encf500 .* -> .*chzdev .* qeth 0.0.f500 .*enable=1, ` +
+				`then reboot$`},
 		{"no watchdog", plant(func(f *Facts) { f.Watchdog, f.Conf.Quorumd.Watchdog = nil, "" }),
 			`^warning watchdog .* -> modprobe diag288_wdt .* safe$`},
-		{"a missing watchdog", plant(func(f *Facts) { f.Watchdog = nil }), `^problem watchdog .*qdiskd does not start -> modprobe .* safe$`},
+		{"a missing watchdog", plant(func(f *Facts) { f.Watchdog = nil }),
+			`^problem watchdog .*qdiskd does not start -> modprobe .* safe$`},
 		{"an unused watchdog", plant(func(f *Facts) { f.Watchdog.Idle, f.Conf.Quorumd.Watchdog = true, "" }),
 			`^warning watchdog .* -> add watchdog="/dev/watchdog"`},
 		{"an old daemon", plant(func(f *Facts) { f.Replaced = []string{"ricci"} }),
 			`^warning daemons .* still runs as ricci -> .*haobox-restart`},
 		{"what another node reports", plant(func(f *Facts) {
 			for i, r := range f.Reports { // config checks the file of this node
-				f.Reports[i].Problems = []health.Problem{{Kind: health.KindConfigNotInForce, Object: r.Node, Text: r.Node}}
+				f.Reports[i].Problems = []health.Problem{
+					{Kind: health.KindConfigNotInForce, Object: r.Node, Text: r.Node},
+				}
 			}
 		}), `^warning daemons cnode2 -> $`},
-		{"nowayout", plant(func(f *Facts) { f.Watchdog.NoWayOut = true }), `^problem watchdog .*options diag288_wdt nowayout=0`},
-		{"a timeout that is too short", plant(func(f *Facts) { f.Watchdog.Min = time.Minute }), `^warning watchdog .*from 60 to 3600 s`},
+		{"nowayout", plant(func(f *Facts) { f.Watchdog.NoWayOut = true }),
+			`^problem watchdog .*options diag288_wdt nowayout=0`},
+		{"a timeout that is too short", plant(func(f *Facts) { f.Watchdog.Min = time.Minute }),
+			`^warning watchdog .*from 60 to 3600 s`},
 		{"a timeout that is too long", plant(func(f *Facts) { f.Conf.Quorumd.WatchdogTimeout = 2 * time.Hour }),
 			`^warning watchdog .*of 7200 s`},
-		{"a program from a home folder", plant(func(f *Facts) { f.Label = "unconfined_u:object_r:user_home_t:s0" }), `^problem selinux .*user_home_t -> restorecon -F -v /usr/sbin/haobox safe$`},
-		{"a check that hung", plant(func(f *Facts) { f.Silent["clock"] = "no answer within 3s" }), `^unknown clock no answer within 3s`},
+		{"a program from a home folder", plant(func(f *Facts) { f.Label = "unconfined_u:object_r:user_home_t:s0" }),
+			`^problem selinux .*user_home_t -> restorecon -F -v /usr/sbin/haobox safe$`},
+		{"a check that hung", plant(func(f *Facts) { f.Silent["clock"] = "no answer within 3s" }),
+			`^unknown clock no answer within 3s`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -260,7 +336,8 @@ func TestBusOf(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ path, bus, typ string }{
 		{"../../devices/css0/0.0.0004/0.0.0200/block/dasde/dasde1", "0.0.0200", "dasd"},
-		{"../../devices/css0/0.0.000a/0.0.1940/host0/rport-0:0-0/target0:0:0/0:0:0:1/block/sda/sda1", "0.0.1940", "zfcp-host"},
+		{"../../devices/css0/0.0.000a/0.0.1940/host0/rport-0:0-0/target0:0:0/0:0:0:1/block/sda/sda1",
+			"0.0.1940", "zfcp-host"},
 		{"../../devices/css0/0.0.0002/0.0.0200/virtio3/block/vdc/vdc1", "", ""},
 		{"../../devices/pci0000:00/0000:00:04.0/virtio1/block/vda", "", ""},
 	} {
@@ -273,8 +350,10 @@ func TestBusOf(t *testing.T) {
 func TestReadSockets(t *testing.T) {
 	t.Parallel()
 	got := map[string]int{}
-	ReadSockets("  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops\n"+
-		" 6541: 0100000A:151D 00000000:0000 07 00000000:00000000 00:00000000 00000000     0        0 21403 2 00000000e4b5b0a5 0\n", got)
+	ReadSockets("  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode "+
+		"ref pointer drops\n"+
+		" 6541: 0100000A:151D 00000000:0000 07 00000000:00000000 00:00000000 00000000     0        0 21403 2 "+
+		"00000000e4b5b0a5 0\n", got)
 	if diff := cmp.Diff(map[string]int{"21403": 5405}, got); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
@@ -282,7 +361,8 @@ func TestReadSockets(t *testing.T) {
 
 func TestReadModules(t *testing.T) {
 	t.Parallel()
-	got := ReadModules("xfs 1 2 - Live 0x0\nkernel/net/iucv/af-iucv.ko.xz: kernel/net/iucv/iucv.ko.xz\nkernel/fs/ext4/ext4.ko\n")
+	got := ReadModules("xfs 1 2 - Live 0x0\nkernel/net/iucv/af-iucv.ko.xz: kernel/net/iucv/iucv.ko.xz\n" +
+		"kernel/fs/ext4/ext4.ko\n")
 	if diff := cmp.Diff(map[string]bool{"xfs": true, "af_iucv": true, "ext4": true}, got); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}

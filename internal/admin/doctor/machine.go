@@ -28,7 +28,9 @@ func (f *Facts) set() *resource.Set {
 
 // uses reports whether a fence device has that agent.
 func (f *Facts) uses(agent string) bool {
-	return f.Conf != nil && slices.ContainsFunc(f.Conf.FenceDevices, func(d config.FenceDevice) bool { return path.Base(d.Agent) == agent })
+	return f.Conf != nil && slices.ContainsFunc(f.Conf.FenceDevices, func(d config.FenceDevice) bool {
+		return path.Base(d.Agent) == agent
+	})
 }
 
 // kernel is about the modules that cluster.conf needs. The kernel loads them itself
@@ -43,9 +45,13 @@ func kernel(f *Facts, r *report) string {
 		switch {
 		case f.Loaded[module] || f.Installed[module]:
 		case f.Installed == nil:
-			r.add(Unknown, fmt.Sprintf("cannot tell whether this kernel has %s, which %s needs: there is no list of its modules in /lib/modules", module, why), "")
+			r.add(Unknown,
+				fmt.Sprintf("cannot tell whether this kernel has %s, which %s needs: "+
+					"there is no list of its modules in /lib/modules", module, why), "")
 		default:
-			r.add(Problem, fmt.Sprintf("this kernel has no %s, which %s needs", module, why), "install the package with the other modules of this kernel (kernel-modules-extra, linux-modules-extra), or boot the kernel that is installed")
+			r.add(Problem, fmt.Sprintf("this kernel has no %s, which %s needs", module, why),
+				"install the package with the other modules of this kernel (kernel-modules-extra, "+
+					"linux-modules-extra), or boot the kernel that is installed")
 		}
 	}
 	if f.uses("fence_zvm") {
@@ -79,12 +85,14 @@ func kernel(f *Facts, r *report) string {
 func zvm(f *Facts, r *report) string {
 	if f.Guest == "" {
 		if f.uses("fence_zvm") {
-			r.add(Problem, "fence_zvm needs IUCV, and this Linux does not run in a z/VM guest", "use fence_zvmip, which reaches z/VM over TCP")
+			r.add(Problem, "fence_zvm needs IUCV, and this Linux does not run in a z/VM guest",
+				"use fence_zvmip, which reaches z/VM over TCP")
 		}
 		return ""
 	}
 	if !f.VMCP {
-		r.safe(Warning, "there is no /dev/vmcp: vmcp cannot ask z/VM anything from here", "modprobe vmcp && echo vmcp >/etc/modules-load.d/vmcp.conf")
+		r.safe(Warning, "there is no /dev/vmcp: vmcp cannot ask z/VM anything from here",
+			"modprobe vmcp && echo vmcp >/etc/modules-load.d/vmcp.conf")
 	}
 	if f.IUCV != "" {
 		r.add(Warning, "z/VM's SMAPI server cannot be reached over IUCV, as fence_zvm would: "+f.IUCV, "")
@@ -94,17 +102,23 @@ func zvm(f *Facts, r *report) string {
 
 // remedies are what to do about answers of fence agents. The first that fits counts.
 var remedies = []struct{ text, fix string }{
-	{"BAD_USER_PW", "correct login and passwd of the fence device in cluster.conf, raise config_version, then cman_tool version -r"},
+	{"BAD_USER_PW", "correct login and passwd of the fence device in cluster.conf, raise config_version, " +
+		"then cman_tool version -r"},
 	{"PW_EXPIRED", "give the z/VM user a new password, and enter it in cluster.conf"},
-	{"NOT_AUTH_ESM", "have the administrator of RACF (or another security manager) permit the user of the fence device to call SMAPI for this guest"},
+	{"NOT_AUTH_ESM",
+		"have the administrator of RACF (or another security manager) permit the user of the fence device to call " +
+			"SMAPI for this guest"},
 	{"ESM_FAIL", "look at the console of RACF (or another security manager) on z/VM"},
 	{"PW_CHECK_FAIL", "look at the console of RACF (or another security manager) on z/VM"},
-	{"NOT_AUTH_SERVER", "add the user of the fence device to VSMWORK1 AUTHLIST on z/VM: fence_zvmip(8), AUTHORISATION"},
+	{"NOT_AUTH_SERVER",
+		"add the user of the fence device to VSMWORK1 AUTHLIST on z/VM: fence_zvmip(8), AUTHORISATION"},
 	{"has no guest", "correct port of the device below this node in cluster.conf: it is the name of the guest"},
 	{"but it runs", "correct port of the device below this node in cluster.conf"},
 	{"certificate", "give the fence device ssl_ca=\"FILE\" with the authority's certificate"},
-	{"connection refused", "start SMAPI on z/VM (XAUTOLOG VSMGUARD), or correct ipaddr and ipport of the fence device"},
-	{"time limit passed", "look at the SMAPI servers on z/VM (VSMREQIN, VSMREQIU, VSMWORK1); XAUTOLOG VSMGUARD starts them"},
+	{"connection refused",
+		"start SMAPI on z/VM (XAUTOLOG VSMGUARD), or correct ipaddr and ipport of the fence device"},
+	{"time limit passed",
+		"look at the SMAPI servers on z/VM (VSMREQIN, VSMREQIU, VSMWORK1); XAUTOLOG VSMGUARD starts them"},
 	{"does not exist", "install the fence agent"},
 }
 
@@ -160,7 +174,8 @@ func fenceDevices(f *Facts, r *report) string {
 		}
 		// The same reason for several nodes is said once.
 		if same := slices.IndexFunc(faults[:i], func(o *fault) bool {
-			return o.nodes != nil && o.method == x.method && o.key == x.key && slices.Equal(f.devices(o.nodes[0]), f.devices(x.nodes[0]))
+			return o.nodes != nil && o.method == x.method && o.key == x.key &&
+				slices.Equal(f.devices(o.nodes[0]), f.devices(x.nodes[0]))
 		}); same >= 0 {
 			faults[same].nodes, x.nodes = append(faults[same].nodes, x.nodes...), nil
 		}
@@ -175,12 +190,15 @@ func fenceDevices(f *Facts, r *report) string {
 		methods += len(n.Methods)
 	}
 	if tested < methods {
-		r.add(Unknown, fmt.Sprintf("%d of %s of fencing could not be tried: %s", methods-tested, count(methods, "method"), refused), "fence_check -f")
+		r.add(Unknown,
+			fmt.Sprintf("%d of %s of fencing could not be tried: %s",
+				methods-tested, count(methods, "method"), refused), "fence_check -f")
 	}
 	if methods == 0 {
 		return "" // config says so
 	}
-	return fmt.Sprintf("%s answered; fence_node NODE, which switches the node off, is the full proof", count(tested-skipped, "method"))
+	return fmt.Sprintf("%s answered; fence_node NODE, which switches the node off, is the full proof",
+		count(tested-skipped, "method"))
 }
 
 // devices are the names of a node's fence devices.
@@ -219,7 +237,9 @@ const mostDirectory = 10 * time.Second
 // directory is about z/VM's directory manager.
 func directory(f *Facts, r *report) string {
 	if f.Directory > mostDirectory {
-		r.add(Warning, fmt.Sprintf("z/VM's directory manager took %v to answer, and fencing may have to ask it whether a guest exists", f.Directory.Round(time.Second)), "have DirMaint sleep 10 seconds instead of 2 minutes")
+		r.add(Warning,
+			fmt.Sprintf("z/VM's directory manager took %v to answer, and fencing may have to ask it whether a "+
+				"guest exists", f.Directory.Round(time.Second)), "have DirMaint sleep 10 seconds instead of 2 minutes")
 	}
 	if f.Directory == 0 {
 		return ""
@@ -298,11 +318,14 @@ func (f *Facts) helpers() (out []helper) {
 	})
 	clvmd := f.Conf.Doc.Root.Child("clvmd") != nil
 	if gfs2 || clvmd {
-		out = append(out, helper{"/usr/sbin/dlm_controld", Problem, "shared storage needs dlm_controld, which is not installed", "install the package dlm (Debian: dlm-controld)"})
+		out = append(out,
+			helper{"/usr/sbin/dlm_controld", Problem, "shared storage needs dlm_controld, which is not installed",
+				"install the package dlm (Debian: dlm-controld)"})
 	}
 	unit := func(name string) helper {
 		return helper{"/etc/systemd/system/haobox-cluster.target.wants/" + name + ".service", Warning,
-			name + " is not enabled: shared storage does not start and stop with the cluster", "systemctl enable " + name}
+			name + " is not enabled: shared storage does not start and stop with the cluster",
+			"systemctl enable " + name}
 	}
 	if gfs2 {
 		out = append(out, unit("haobox-gfs2"))
@@ -320,12 +343,15 @@ func agents(f *Facts, r *report) string {
 	}
 	for _, d := range f.Conf.FenceDevices {
 		if why := f.Agents[d.Agent]; why != "" {
-			r.add(Problem, fmt.Sprintf("fence device %s cannot work: there is no agent %s (%s)", d.Name, d.Agent, why), "install the package with it (fence-agents)")
+			r.add(Problem, fmt.Sprintf("fence device %s cannot work: there is no agent %s (%s)", d.Name, d.Agent, why),
+				"install the package with it (fence-agents)")
 		}
 	}
 	for _, n := range Needs(f.set()) {
 		if !f.Files[n.File] {
-			r.add(Problem, fmt.Sprintf("%s:%s cannot start on this node: there is no %s", n.Resource.Rule.Type, n.Resource.Name(), n.File), n.Fix)
+			r.add(Problem,
+				fmt.Sprintf("%s:%s cannot start on this node: there is no %s",
+					n.Resource.Rule.Type, n.Resource.Name(), n.File), n.Fix)
 		}
 	}
 	for _, h := range f.helpers() {
@@ -349,9 +375,11 @@ func quorumDisk(f *Facts, r *report) string {
 	if len(f.Disks) == 0 {
 		fix := "connect it to this machine; mkqdisk -L lists what is here"
 		if f.Arch == "s390x" {
-			fix = "link the minidisk to this guest, bring it online (chzdev -e dasd 0.0.0200), then mkqdisk -L lists it"
+			fix = "link the minidisk to this guest, bring it online (chzdev -e dasd 0.0.0200), " +
+				"then mkqdisk -L lists it"
 		}
-		r.add(Problem, strings.TrimSuffix("there is no quorum disk "+what+" on this machine: "+f.DiskFault, ": "), fix+"; only a new disk is labelled, on one node: mkqdisk -c DEVICE -l LABEL")
+		r.add(Problem, strings.TrimSuffix("there is no quorum disk "+what+" on this machine: "+f.DiskFault, ": "),
+			fix+"; only a new disk is labelled, on one node: mkqdisk -c DEVICE -l LABEL")
 		return ""
 	}
 	if len(f.Disks) > 1 {
@@ -359,11 +387,14 @@ func quorumDisk(f *Facts, r *report) string {
 		for _, d := range f.Disks {
 			all = append(all, d.Path)
 		}
-		r.add(Problem, fmt.Sprintf("%s are all quorum disks %s: nodes may use different ones", list(all), what), "give the wrong one another label with mkqdisk")
+		r.add(Problem, fmt.Sprintf("%s are all quorum disks %s: nodes may use different ones", list(all), what),
+			"give the wrong one another label with mkqdisk")
 	}
 	for _, d := range f.Disks {
 		if d.Bus != "" && !d.AtBoot {
-			r.safe(Warning, fmt.Sprintf("the quorum disk %s (%s) is online now, but not after the next boot", d.Path, d.Bus), "chzdev --enable --persistent "+d.Type+" "+d.Bus)
+			r.safe(Warning,
+				fmt.Sprintf("the quorum disk %s (%s) is online now, but not after the next boot", d.Path, d.Bus),
+				"chzdev --enable --persistent "+d.Type+" "+d.Bus)
 		}
 	}
 	return strings.TrimSuffix(f.Disks[0].Path+" "+what, " "+f.Disks[0].Path)
@@ -375,7 +406,9 @@ func diskLinks(f *Facts, r *report) string {
 	case f.Unlinked == nil:
 		return ""
 	case len(f.Unlinked) > 0:
-		r.add(Problem, fmt.Sprintf("the %s %s %s no link to the quorum disk", verb(f.Unlinked, "guest", "guests"), list(f.Unlinked), verb(f.Unlinked, "has", "have")),
+		r.add(Problem,
+			fmt.Sprintf("the %s %s %s no link to the quorum disk",
+				verb(f.Unlinked, "guest", "guests"), list(f.Unlinked), verb(f.Unlinked, "has", "have")),
 			"add a LINK statement with mode MW to "+verb(f.Unlinked, "its directory entry", "their directory entries"))
 	}
 	return "all guests of the cluster have the quorum disk"
@@ -387,12 +420,14 @@ func selinux(f *Facts, r *report) string {
 	if f.SELinux == "" {
 		return ""
 	}
-	if parts := strings.Split(f.Label, ":"); len(parts) > 2 && parts[2] != "bin_t" && !strings.HasSuffix(parts[2], "_exec_t") {
+	if parts := strings.Split(f.Label,
+		":"); len(parts) > 2 && parts[2] != "bin_t" && !strings.HasSuffix(parts[2], "_exec_t") {
 		v := Warning
 		if f.SELinux == "enforcing" {
 			v = Problem
 		}
-		r.safe(v, fmt.Sprintf("SELinux keeps systemd from starting %s: it has the type %s", f.Program, parts[2]), "restorecon -F -v "+quote(f.Program))
+		r.safe(v, fmt.Sprintf("SELinux keeps systemd from starting %s: it has the type %s", f.Program, parts[2]),
+			"restorecon -F -v "+quote(f.Program))
 	}
 	return f.SELinux
 }

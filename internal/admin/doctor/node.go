@@ -22,7 +22,8 @@ import (
 func checkConfig(f *Facts, r *report) string {
 	switch {
 	case f.Conf == nil && f.Fault == "":
-		r.add(Warning, "there is no "+f.File+": only this machine was checked", "copy it from another node, or begin one with ccs_tool create NAME")
+		r.add(Warning, "there is no "+f.File+": only this machine was checked",
+			"copy it from another node, or begin one with ccs_tool create NAME")
 		return ""
 	case f.Conf == nil:
 		r.add(Problem, f.Fault, "correct the file; ccs_config_validate checks it")
@@ -43,7 +44,9 @@ func checkConfig(f *Facts, r *report) string {
 		}
 	}
 	if e, attr := f.Conf.Password(); e != nil && f.Mode.Perm()&0o004 != 0 {
-		r.safe(Warning, fmt.Sprintf("all users of this machine can read the passwords in %s (line %d)", f.File, e.AttrPos(attr).Line), "chmod o-r "+quote(f.File))
+		r.safe(Warning,
+			fmt.Sprintf("all users of this machine can read the passwords in %s (line %d)",
+				f.File, e.AttrPos(attr).Line), "chmod o-r "+quote(f.File))
 	}
 	if f.Running != nil && f.Status != nil {
 		r.problems(Warning, selfcheck.File{Name: f.File, Conf: f.Conf}.Check(here, f.Running))
@@ -72,16 +75,21 @@ func members(f *Facts, r *report) string {
 		case m.Version > mine.Version && m.State == confsync.Quorate:
 			newer = append(newer, fmt.Sprintf("%s has version %d", n.Name, m.Version))
 		default:
-			same, configs = append(same, n.Name), append(configs, health.Report{Node: n.Name, Version: m.Version, Sum: string(m.Sum)})
+			same = append(same, n.Name)
+			configs = append(configs, health.Report{Node: n.Name, Version: m.Version, Sum: string(m.Sum)})
 		}
 	}
 	if len(newer) > 0 {
-		r.add(Problem, fmt.Sprintf("the cluster uses a newer cluster.conf than this node, which has version %d: %s", mine.Version, list(newer)),
+		r.add(Problem,
+			fmt.Sprintf("the cluster uses a newer cluster.conf than this node, which has version %d: %s",
+				mine.Version, list(newer)),
 			"cman_tool join takes it over; if this node is a member: copy it here, then cman_tool version -r")
 	}
 	r.problems(Problem, health.CompareConfigs(configs))
 	if len(silent) > 0 {
-		r.add(Unknown, fmt.Sprintf("%s did not say which cluster.conf %s: the cluster does not run there, has another key, or a firewall is in between", list(silent), verb(silent, "it has", "they have")),
+		r.add(Unknown,
+			fmt.Sprintf("%s did not say which cluster.conf %s: the cluster does not run there, has another key, "+
+				"or a firewall is in between", list(silent), verb(silent, "it has", "they have")),
 			fmt.Sprintf("if it runs there: open UDP port %d", confPort(f.Conf)))
 	}
 	return "the same on " + list(same)
@@ -153,7 +161,9 @@ func names(f *Facts, r *report) string {
 	}
 	self, found := f.local()
 	if !found {
-		r.add(Problem, fmt.Sprintf("this machine is not a node of the cluster: none of %s matches its host name, %s, or its addresses", list(nodeNames(f.Conf)), f.Host),
+		r.add(Problem,
+			fmt.Sprintf("this machine is not a node of the cluster: none of %s matches its host name, %s, "+
+				"or its addresses", list(nodeNames(f.Conf)), f.Host),
 			"correct the host name, /etc/hosts or the names in cluster.conf")
 	}
 	const hosts = "correct /etc/hosts, the same on every node"
@@ -165,9 +175,13 @@ func names(f *Facts, r *report) string {
 		case len(all) == 0:
 			missing = append(missing, name)
 		case slices.ContainsFunc(all, netip.Addr.IsLoopback) && len(f.Conf.Nodes) > 1:
-			r.add(Problem, fmt.Sprintf("%s resolves to a loopback address here, %v: the other nodes cannot be reached over it", name, all[slices.IndexFunc(all, netip.Addr.IsLoopback)]), hosts)
-		case name == self && !cman.Resolves(name, cman.Names{Local: f.Local, Lookup: func(string) []netip.Addr { return all }}):
-			r.add(Problem, fmt.Sprintf("%s is this node, but its address, %v, is not one of this machine", name, all[0]), hosts)
+			r.add(Problem,
+				fmt.Sprintf("%s resolves to a loopback address here, %v: the other nodes cannot be reached over it",
+					name, all[slices.IndexFunc(all, netip.Addr.IsLoopback)]), hosts)
+		case name == self &&
+			!cman.Resolves(name, cman.Names{Local: f.Local, Lookup: func(string) []netip.Addr { return all }}):
+			r.add(Problem,
+				fmt.Sprintf("%s is this node, but its address, %v, is not one of this machine", name, all[0]), hosts)
 		}
 		for _, a := range all {
 			if other := owner[a]; other != "" && other != name && !a.IsLoopback() {
@@ -177,16 +191,19 @@ func names(f *Facts, r *report) string {
 			for _, back := range f.Reverse[a] {
 				back = strings.TrimSuffix(back, ".")
 				if back != name && f.Conf.Node(back) != nil && !a.IsLoopback() {
-					r.add(Warning, fmt.Sprintf("%s has the address %v, but that address has the name %s", name, a, back), hosts)
+					r.add(Warning,
+						fmt.Sprintf("%s has the address %v, but that address has the name %s", name, a, back), hosts)
 				}
 			}
 		}
 	}
 	if len(missing) > 0 {
-		r.add(Problem, fmt.Sprintf("there is no address for %s: corosync cannot start", list(missing)), "add "+verb(missing, "it", "them")+" to /etc/hosts on every node")
+		r.add(Problem, fmt.Sprintf("there is no address for %s: corosync cannot start", list(missing)),
+			"add "+verb(missing, "it", "them")+" to /etc/hosts on every node")
 	}
 	if len(f.Nameless) > 0 {
-		r.add(Unknown, "the name service did not answer for "+list(f.Nameless), "add "+verb(f.Nameless, "it", "them")+" to /etc/hosts: a node must be able to boot without a name service")
+		r.add(Unknown, "the name service did not answer for "+list(f.Nameless),
+			"add "+verb(f.Nameless, "it", "them")+" to /etc/hosts: a node must be able to boot without a name service")
 	}
 	return "this node is " + self + "; all nodes have addresses"
 }
@@ -204,9 +221,11 @@ func ports(f *Facts, r *report) string {
 		switch program, used := f.UDP[p]; {
 		case !used || slices.Contains(ours, program):
 		case program == "":
-			r.add(Unknown, fmt.Sprintf("UDP port %d is in use; only root can see by which program", p), "run this command as root")
+			r.add(Unknown, fmt.Sprintf("UDP port %d is in use; only root can see by which program", p),
+				"run this command as root")
 		default:
-			r.add(Problem, fmt.Sprintf("the cluster needs UDP port %d, but %s uses it", p, program), "stop "+program+", or set port of cman in cluster.conf")
+			r.add(Problem, fmt.Sprintf("the cluster needs UDP port %d, but %s uses it", p, program),
+				"stop "+program+", or set port of cman in cluster.conf")
 		}
 	}
 	return "UDP " + strings.Trim(fmt.Sprint(all), "[]") + ": free or used by the cluster"
@@ -244,8 +263,9 @@ func firewall(f *Facts, r *report) string {
 			command += " --add-service=haobox-modclusterd"
 		}
 		r.all = append(r.all, Finding{Verdict: Problem, Check: r.check, Safe: true, Open: &z,
-			Text: fmt.Sprintf("the firewall keeps other nodes away: zone %s does not let in %s", z.Name, list(z.Ports)),
-			Fix:  command + " && " + command + " --permanent"})
+			Text: fmt.Sprintf("the firewall keeps other nodes away: zone %s does not let in %s",
+				z.Name, list(z.Ports)),
+			Fix: command + " && " + command + " --permanent"})
 	}
 	if !f.Firewall {
 		return ""
@@ -260,15 +280,18 @@ const mostClock = time.Second
 // clock is about the time on this node and on the others.
 func clock(f *Facts, r *report) string {
 	if !f.Synchronised {
-		r.add(Warning, "the clock of this machine is not synchronised: logs of the nodes do not fit together, and certificates can seem to have expired", "systemctl enable --now chronyd (Debian: chrony)")
+		r.add(Warning, "the clock of this machine is not synchronised: logs of the nodes do not fit together, "+
+			"and certificates can seem to have expired", "systemctl enable --now chronyd (Debian: chrony)")
 	}
 	near := []string{}
 	for _, name := range slices.Sorted(maps.Keys(f.Clocks)) {
 		switch d := f.Clocks[name].Round(time.Millisecond); {
 		case d >= mostClock:
-			r.add(Warning, fmt.Sprintf("the clock of %s is %v ahead of this one", name, d), "synchronise both: chronyc tracking")
+			r.add(Warning, fmt.Sprintf("the clock of %s is %v ahead of this one", name, d),
+				"synchronise both: chronyc tracking")
 		case d <= -mostClock:
-			r.add(Warning, fmt.Sprintf("the clock of %s is %v behind this one", name, -d), "synchronise both: chronyc tracking")
+			r.add(Warning, fmt.Sprintf("the clock of %s is %v behind this one", name, -d),
+				"synchronise both: chronyc tracking")
 		default:
 			near = append(near, name)
 		}

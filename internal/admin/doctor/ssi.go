@@ -28,7 +28,8 @@ func ssi(f *Facts, r *report) string {
 		}
 		switch device := "fence device " + s.Device; {
 		case s.Gap != "":
-			r.add(Problem, device+" cannot fence a node that is logged off or runs on a member that it does not reach: "+s.Gap, fix)
+			r.add(Problem, device+
+				" cannot fence a node that is logged off or runs on a member that it does not reach: "+s.Gap, fix)
 		case s.Forbidden:
 			r.add(Warning, device+" may not call SSI_Query, so it cannot tell when a member is shut down", fix)
 		case s.Unnamed:

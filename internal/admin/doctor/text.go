@@ -49,5 +49,6 @@ func summary(n map[Verdict]int) string {
 	if len(parts) == 0 {
 		return "Nothing is wrong."
 	}
-	return strings.ToUpper(parts[0][:1]) + parts[0][1:] + strings.TrimSuffix(", "+strings.Join(parts[1:], ", "), ", ") + "."
+	return strings.ToUpper(parts[0][:1]) + parts[0][1:] +
+		strings.TrimSuffix(", "+strings.Join(parts[1:], ", "), ", ") + "."
 }

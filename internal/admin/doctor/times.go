@@ -51,9 +51,12 @@ func Times(c *config.Config) []Time {
 	if q := c.Quorumd; q != nil {
 		e := q.Elem
 		add("qdiskd writes to the quorum disk every", q.Interval, from(e, "interval", "default"))
-		add("a node that does not write is evicted", q.Interval*time.Duration(q.TKO+1), "interval x (tko + 1), tko "+fmt.Sprint(q.TKO)+" by "+from(e, "tko", "the token"))
-		add("the quorum disk has a new master", q.MasterRecovery(), "interval x (tko + master_wait + upgrade_wait); must be below the token")
-		add("votes of a silent qdiskd are lost", c.Cman.QuorumDevPoll, from(cman, "quorum_dev_poll", "the token, at least 10 s"))
+		add("a node that does not write is evicted", q.Interval*time.Duration(q.TKO+1),
+			"interval x (tko + 1), tko "+fmt.Sprint(q.TKO)+" by "+from(e, "tko", "the token"))
+		add("the quorum disk has a new master", q.MasterRecovery(),
+			"interval x (tko + master_wait + upgrade_wait); must be below the token")
+		add("votes of a silent qdiskd are lost", c.Cman.QuorumDevPoll,
+			from(cman, "quorum_dev_poll", "the token, at least 10 s"))
 		if q.Watchdog != "" {
 			add("a node without disk and quorum is reset", q.WatchdogTimeout,
 				from(e, "watchdog_timeout", "token + consensus + 3 x interval, at least 15 s"))
@@ -72,7 +75,8 @@ func Times(c *config.Config) []Time {
 		}
 	}
 	if race := fencing.ConfigOf(c, 0); race.Race != fencing.RaceNone {
-		add("the loser of a fence race waits", race.Turn(), from(fd, "fence_race_delay", "token + 5 s for the agent, and the longest delay of a node"))
+		add("the loser of a fence race waits", race.Turn(),
+			from(fd, "fence_race_delay", "token + 5 s for the agent, and the longest delay of a node"))
 	}
 	for _, x := range c.FenceDevices {
 		limit := method.DefaultAgentLimit
@@ -83,9 +87,11 @@ func Times(c *config.Config) []Time {
 	}
 	add("an attempt to fence waits for fence_ack_manual", d.OverrideTime, from(fd, "override_time", "default"))
 	if c.RM.StatusPollSet {
-		add("no service is checked more often than every", c.RM.StatusPollInterval, from(rm, "status_poll_interval", ""))
+		add("no service is checked more often than every", c.RM.StatusPollInterval,
+			from(rm, "status_poll_interval", ""))
 	}
-	add("services of a failed node start elsewhere after", t.Token+t.Consensus+max(d.PostFailDelay, 0), "token + consensus + post_fail_delay; fencing and start come on top")
+	add("services of a failed node start elsewhere after", t.Token+t.Consensus+max(d.PostFailDelay, 0),
+		"token + consensus + post_fail_delay; fencing and start come on top")
 	return out
 }
 
@@ -96,7 +102,8 @@ func TimesText(all []Time) string {
 	for _, t := range all {
 		value := "forever"
 		if t.Seconds >= 0 {
-			value = strings.Replace(time.Duration(t.Seconds*float64(time.Second)).Round(time.Millisecond).String(), "m0s", "m", 1)
+			value = strings.Replace(time.Duration(t.Seconds*float64(time.Second)).Round(time.Millisecond).String(),
+				"m0s", "m", 1)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", value, t.What, t.From)
 	}

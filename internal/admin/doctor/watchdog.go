@@ -34,10 +34,12 @@ func watchdog(f *Facts, r *report) string {
 		module = "diag288_wdt"
 	}
 	load := fmt.Sprintf("modprobe %s && echo %[1]s >/etc/modules-load.d/watchdog.conf", module)
-	wayOut := "put \"options " + module + " nowayout=0\" (or the name of its module) into /etc/modprobe.d/watchdog.conf, and reboot"
+	wayOut := "put \"options " + module +
+		" nowayout=0\" (or the name of its module) into /etc/modprobe.d/watchdog.conf, and reboot"
 	switch {
 	case w == nil && q.Watchdog == "":
-		r.safe(Warning, "there is no "+path+": a node that hangs as a whole does not go down by itself when it is evicted", load)
+		r.safe(Warning,
+			"there is no "+path+": a node that hangs as a whole does not go down by itself when it is evicted", load)
 	case w == nil:
 		r.safe(Problem, "there is no "+path+", so qdiskd does not start", load)
 	case w.NoWayOut && q.Watchdog != "":
@@ -45,13 +47,16 @@ func watchdog(f *Facts, r *report) string {
 	case w.NoWayOut:
 		r.add(Warning, path+" cannot be disarmed (nowayout), so qdiskd cannot use it", wayOut)
 	case q.Watchdog == "" && w.Idle:
-		r.add(Warning, "qdiskd does not use "+path+": a node that hangs as a whole does not go down by itself when it is evicted",
+		r.add(Warning,
+			"qdiskd does not use "+path+": a node that hangs as a whole does not go down by itself when it is evicted",
 			fmt.Sprintf("add watchdog=%q to quorumd, and restart qdiskd on one node after the other", path))
 	case q.Watchdog == "":
 		return "there is " + path + "; cluster.conf does not name it"
 	case q.WatchdogTimeout < w.Min || w.Max > 0 && q.WatchdogTimeout > w.Max:
-		r.add(Warning, fmt.Sprintf("%s takes timeouts from %.0f to %.0f s, so qdiskd uses the nearest one instead of %.0f s",
-			path, w.Min.Seconds(), w.Max.Seconds(), q.WatchdogTimeout.Seconds()), "set watchdog_timeout of quorumd to one of these")
+		r.add(Warning,
+			fmt.Sprintf("%s takes timeouts from %.0f to %.0f s, so qdiskd uses the nearest one instead of %.0f s",
+				path, w.Min.Seconds(), w.Max.Seconds(), q.WatchdogTimeout.Seconds()),
+			"set watchdog_timeout of quorumd to one of these")
 	}
 	return fmt.Sprintf("%s, with a timeout of %.0f s", path, q.WatchdogTimeout.Seconds())
 }

@@ -60,7 +60,9 @@ func Interrupted(old, now *resource.Set) (out []string) {
 			out = append(out, fmt.Sprintf("this stops %s if it runs", n.ID()))
 		case len(stops) > 0:
 			starts := calls(resource.CondStart, "start", after)
-			again := slices.DeleteFunc(slices.Clone(stops), func(id string) bool { return !slices.Contains(starts, id) })
+			again := slices.DeleteFunc(slices.Clone(stops), func(id string) bool {
+				return !slices.Contains(starts, id)
+			})
 			gone := slices.DeleteFunc(stops, func(id string) bool { return slices.Contains(starts, id) })
 			if len(gone) > 0 {
 				out = append(out, fmt.Sprintf("this stops %s in %s if it runs", strings.Join(gone, ", "), n.ID()))

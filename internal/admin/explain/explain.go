@@ -175,8 +175,10 @@ func New(doc *xmldoc.Document, rules resource.Rules) *Page {
 	p.Matrix = matrix(c, set)
 	p.Quorum = quorum(c)
 	p.Disk = disk(c)
-	p.Failure = Detection{Token: span(c.Totem.Token), Consensus: span(c.Totem.Consensus), FailDelay: span(c.FenceDaemon.PostFailDelay),
-		JoinDelay: span(c.FenceDaemon.PostJoinDelay), Override: c.FenceDaemon.OverridePath, OverrideTime: span(c.FenceDaemon.OverrideTime)}
+	p.Failure = Detection{Token: span(c.Totem.Token), Consensus: span(c.Totem.Consensus),
+		FailDelay: span(c.FenceDaemon.PostFailDelay),
+		JoinDelay: span(c.FenceDaemon.PostJoinDelay), Override: c.FenceDaemon.OverridePath,
+		OverrideTime: span(c.FenceDaemon.OverrideTime)}
 	for _, d := range set.Domains {
 		p.Domains = append(p.Domains, domain(d))
 	}
@@ -251,7 +253,8 @@ func device(c *config.Config, fd config.FenceDevice) Device {
 	d := Device{Name: fd.Name, Agent: fd.Agent, Args: shown(fd.Args), Fences: []string{}}
 	for _, n := range c.Nodes {
 		for _, m := range n.Methods {
-			if slices.ContainsFunc(m.Devices, func(u config.Device) bool { return u.Name == fd.Name }) && !slices.Contains(d.Fences, n.Name) {
+			if slices.ContainsFunc(m.Devices, func(u config.Device) bool { return u.Name == fd.Name }) &&
+				!slices.Contains(d.Fences, n.Name) {
 				d.Fences = append(d.Fences, n.Name)
 			}
 		}
@@ -262,8 +265,10 @@ func device(c *config.Config, fd config.FenceDevice) Device {
 // quorum works out the votes with the nodes of most votes failing first: the
 // worst case.
 func quorum(c *config.Config) Quorum {
-	q := Quorum{Expected: c.ExpectedVotes(), ExpectedWhy: "the votes of all nodes", NodeVotes: c.NodeVotes(), DiskVotes: c.DeviceVotes(),
-		Quorum: c.Quorum(c.NodeVotes() + c.DeviceVotes()), TwoNode: c.Cman.TwoNode && len(c.Nodes) <= 2, Cases: []Case{}}
+	q := Quorum{Expected: c.ExpectedVotes(), ExpectedWhy: "the votes of all nodes", NodeVotes: c.NodeVotes(),
+		DiskVotes: c.DeviceVotes(),
+		Quorum:    c.Quorum(c.NodeVotes() + c.DeviceVotes()), TwoNode: c.Cman.TwoNode && len(c.Nodes) <= 2,
+		Cases: []Case{}}
 	if c.Cman.ExpectedVotes > 0 {
 		q.ExpectedWhy = "expected_votes of cman"
 	}
@@ -295,15 +300,18 @@ func disk(c *config.Config) *Disk {
 	if q == nil {
 		return nil
 	}
-	d := &Disk{Where: "label " + q.Label, Votes: q.Votes, VotesAuto: q.VotesAuto, Interval: span(q.Interval), TKO: q.TKO,
-		Evicts: span(q.Interval * time.Duration(q.TKO+1)), Recovery: span(q.MasterRecovery()), MasterWins: q.MasterWins, MinScore: q.MinScore, Heuristics: []string{}}
+	d := &Disk{Where: "label " + q.Label, Votes: q.Votes, VotesAuto: q.VotesAuto,
+		Interval: span(q.Interval), TKO: q.TKO,
+		Evicts: span(q.Interval * time.Duration(q.TKO+1)), Recovery: span(q.MasterRecovery()),
+		MasterWins: q.MasterWins, MinScore: q.MinScore, Heuristics: []string{}}
 	if q.Label == "" {
 		d.Where = "device " + q.Device
 	}
 	for _, h := range q.Heuristics {
 		d.MaxScore += h.Score
-		d.Heuristics = append(d.Heuristics, fmt.Sprintf("%s: every %s, down after %s in a row, score %d", c.Redactor().Text(h.Program),
-			span(h.Interval), plural(h.TKO, "failure"), h.Score))
+		d.Heuristics = append(d.Heuristics,
+			fmt.Sprintf("%s: every %s, down after %s in a row, score %d", c.Redactor().Text(h.Program),
+				span(h.Interval), plural(h.TKO, "failure"), h.Score))
 	}
 	d.MaxScore = max(d.MaxScore, 1)
 	if d.MinScore == 0 {
@@ -322,7 +330,9 @@ func ranked(d resource.Domain) []resource.DomainNode {
 }
 
 func domain(d resource.Domain) Domain {
-	out := Domain{Name: d.Name, Ordered: d.Ordered, Restricted: d.Restricted, NoFailback: d.NoFailback, Nodes: []string{}}
+	out := Domain{
+		Name: d.Name, Ordered: d.Ordered, Restricted: d.Restricted, NoFailback: d.NoFailback, Nodes: []string{},
+	}
 	for _, n := range ranked(d) {
 		s := n.Name
 		if d.Ordered {

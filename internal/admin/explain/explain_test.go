@@ -84,7 +84,9 @@ func TestRich(t *testing.T) {
 	t.Parallel()
 	p := page(t, "cluster.conf", []byte(rich))
 	goldentest.Compare(t, "testdata/rich.txt", render(t, p, asText))
-	for name, out := range map[string]string{"text": render(t, p, asText), "json": render(t, p, asJSON), "svg": render(t, p, asSVG)} {
+	for name, out := range map[string]string{
+		"text": render(t, p, asText), "json": render(t, p, asJSON), "svg": render(t, p, asSVG),
+	} {
 		if strings.Contains(out, "HUSH") {
 			t.Errorf("a secret in %s", name)
 		}
@@ -98,9 +100,12 @@ func TestFlags_AsTheDaemonReadsThem(t *testing.T) {
 	for _, tc := range []struct {
 		auto, alone          string
 		autostart, exclusive bool
-	}{{"yes", "YES", true, true}, {"true", "2", true, true}, {"no", "no", false, false}, {"0", "0", false, false}, {"On", "", true, false}} {
-		text := strings.Replace(rich, `autostart="0" exclusive="1"`, fmt.Sprintf("autostart=%q exclusive=%q", tc.auto, tc.alone), 1)
-		if s := page(t, "cluster.conf", []byte(text)).Services[0]; s.Autostart != tc.autostart || s.Exclusive != tc.exclusive {
+	}{{"yes", "YES", true, true}, {"true", "2", true, true}, {"no", "no", false, false}, {"0", "0", false, false},
+		{"On", "", true, false}} {
+		text := strings.Replace(rich, `autostart="0" exclusive="1"`,
+			fmt.Sprintf("autostart=%q exclusive=%q", tc.auto, tc.alone), 1)
+		if s := page(t, "cluster.conf", []byte(text)).Services[0]; s.Autostart != tc.autostart ||
+			s.Exclusive != tc.exclusive {
 			t.Errorf("%+v: autostart %v, exclusive %v", tc, s.Autostart, s.Exclusive)
 		}
 	}
@@ -147,10 +152,14 @@ func TestSVG_Crowded(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(`<cluster name="zc" config_version="1"><clusternodes>`)
 	for i := range 16 {
-		fmt.Fprintf(&b, `<clusternode name="WWWWWWWWWWWWWWWW&lt;%d&gt;WWWWWWWWWW" nodeid="%d"><fence><method name="1"><device name="z%d"/></method></fence></clusternode>`, i+1, i+1, i%2)
+		fmt.Fprintf(&b, `<clusternode name="WWWWWWWWWWWWWWWW&lt;%d&gt;WWWWWWWWWW" nodeid="%d"><fence>`+
+			`<method name="1"><device name="z%d"/></method></fence></clusternode>`, i+1, i+1, i%2)
 	}
-	b.WriteString(`</clusternodes><fencedevices><fencedevice name="z0" agent="fence_zvmip"/><fencedevice name="z1" agent="fence_zvmip"/></fencedevices><rm>` +
-		`<failoverdomains><failoverdomain name="d" restricted="1"><failoverdomainnode name="WWWWWWWWWWWWWWWW&lt;3&gt;WWWWWWWWWW"/><failoverdomainnode name="WWWWWWWWWWWWWWWW&lt;16&gt;WWWWWWWWWW"/></failoverdomain></failoverdomains>`)
+	b.WriteString(`</clusternodes><fencedevices><fencedevice name="z0" agent="fence_zvmip"/>` +
+		`<fencedevice name="z1" agent="fence_zvmip"/></fencedevices><rm>` +
+		`<failoverdomains><failoverdomain name="d" restricted="1">` +
+		`<failoverdomainnode name="WWWWWWWWWWWWWWWW&lt;3&gt;WWWWWWWWWW"/>` +
+		`<failoverdomainnode name="WWWWWWWWWWWWWWWW&lt;16&gt;WWWWWWWWWW"/></failoverdomain></failoverdomains>`)
 	for i := range 30 {
 		fmt.Fprintf(&b, `<service name="s%d" domain="%s"/>`, i, []string{"d", ""}[i%2])
 	}
@@ -178,7 +187,8 @@ func TestMatrix(t *testing.T) {
 <clusternode name="b" nodeid="2"><fence><method name="1"><device name="vm"/><device name="missing"/></method></fence></clusternode>
 <clusternode name="c" nodeid="3"/><clusternode name="d" nodeid="4"/></clusternodes>
 <fencedevices><fencedevice name="vm" agent="fence_zvmip"/><fencedevice name="p" agent="fence_apc"/></fencedevices>
-<rm><failoverdomains><failoverdomain name="o" ordered="1">`+members+`<failoverdomain name="r" restricted="1">`+members+`</failoverdomains>
+<rm><failoverdomains><failoverdomain name="o" ordered="1">`+members+`<failoverdomain name="r" restricted="1">`+members+
+		`</failoverdomains>
 <service name="ordered" domain="o"/><service name="restricted" domain="r"/><vm name="free"/></rm></cluster>`))
 	if err != nil {
 		t.Fatal(err)

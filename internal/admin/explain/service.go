@@ -12,7 +12,8 @@ import (
 
 // settings is the part of a Service that its own elements say.
 func settings(n *resource.Node) Service {
-	s := Service{ID: n.ID(), Domain: value(n, "domain"), RunsOn: []string{}, Recovery: strings.ToLower(value(n, "recovery")), Depends: value(n, "depend"),
+	s := Service{ID: n.ID(), Domain: value(n, "domain"), RunsOn: []string{},
+		Recovery: strings.ToLower(value(n, "recovery")), Depends: value(n, "depend"),
 		Exclusive: resource.Exclusive(value(n, "exclusive")) > 0, Addresses: []string{}, StopOrder: []string{}}
 	s.Autostart = resource.Autostart(value(n, "autostart"))
 	if !slices.Contains([]string{"relocate", "disable", "restart-disable"}, s.Recovery) {
@@ -157,24 +158,32 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 	n.All(func(x *resource.Node) {
 		switch {
 		case x.NonCritical && x.MaxRestarts == 0:
-			add(x.ID()+" fails", "it is stopped with what is below it and stays so; the service goes on and is marked partial, until 'clusvcadm -c' or a restart")
+			add(x.ID()+" fails", "it is stopped with what is below it and stays so; "+
+				"the service goes on and is marked partial, until 'clusvcadm -c' or a restart")
 		case x.NonCritical:
-			add(x.ID()+" fails", "it is restarted in place; over its limit it is stopped and the service keeps running without it")
+			add(x.ID()+" fails",
+				"it is restarted in place; over its limit it is stopped and the service keeps running without it")
 		case x.Independent:
-			add(x.ID()+" fails", "it is restarted in place with what is below it; the rest of the service is not touched")
+			add(x.ID()+" fails",
+				"it is restarted in place with what is below it; the rest of the service is not touched")
 		}
 	})
 	if strings.HasSuffix(s.Recovery, "disable") {
-		add("it does not start", "what was started is stopped again, and the service is disabled: you have to enable it")
+		add("it does not start",
+			"what was started is stopped again, and the service is disabled: you have to enable it")
 	} else if alone(s) {
-		add("it does not start", "what was started is stopped again; there is no other node to try, so it stays stopped until the membership changes")
+		add("it does not start", "what was started is stopped again; "+
+			"there is no other node to try, so it stays stopped until the membership changes")
 	} else {
-		add("it does not start", "what was started is stopped again, and it is tried on the other nodes"+where(s)+"; if none can, it stays stopped until the membership changes")
+		add("it does not start", "what was started is stopped again, and it is tried on the other nodes"+where(s)+
+			"; if none can, it stays stopped until the membership changes")
 	}
 	if n.HardRecovery() && !alone(s) {
-		add("it does not stop", "its node is fenced (hardrecovery), if another node can take over; otherwise it is marked failed")
+		add("it does not stop",
+			"its node is fenced (hardrecovery), if another node can take over; otherwise it is marked failed")
 	} else {
-		add("it does not stop", "it is marked failed and is not started again until you disable it ('clusvcadm -d') or its node is fenced")
+		add("it does not stop",
+			"it is marked failed and is not started again until you disable it ('clusvcadm -d') or its node is fenced")
 	}
 	add("its node fails", nodeFailure(c, s))
 	add("its node comes back", failback(d, s))

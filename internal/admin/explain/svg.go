@@ -44,7 +44,9 @@ func (p *Page) SVG(w io.Writer) error {
 	title := xmldoc.Escape(fmt.Sprintf("Cluster %s, version %d", cut(p.Cluster, 32), p.Version))
 
 	d := drawing{bufio.NewWriter(w)}
-	fmt.Fprintf(d, `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" role="img">`+"\n", width, height)
+	fmt.Fprintf(d,
+		`<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" role="img">`+
+			"\n", width, height)
 	fmt.Fprintf(d, "<title>%s</title>\n<style>\n%s\n</style>\n", title, style)
 	d.rect("page", 0, 0, width, height)
 	fmt.Fprintf(d, `<text class="title" x="%d" y="%d">%s</text>`+"\n", margin, margin+14, title)

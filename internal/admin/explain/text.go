@@ -64,7 +64,8 @@ func (t printer) nodes(p *Page) {
 func (t printer) quorum(p *Page) {
 	q := p.Quorum
 	t.head("Quorum")
-	t.line("  Expected votes: %d (%s). The nodes have %d, the quorum disk has %d.", q.Expected, q.ExpectedWhy, q.NodeVotes, q.DiskVotes)
+	t.line("  Expected votes: %d (%s). The nodes have %d, the quorum disk has %d.",
+		q.Expected, q.ExpectedWhy, q.NodeVotes, q.DiskVotes)
 	if q.TwoNode {
 		t.line("  Two-node mode: one vote is quorum. A node that loses the other one fences it and continues.")
 	} else {
@@ -94,7 +95,8 @@ func (t printer) quorum(p *Page) {
 			auto = " (one less than there are nodes)"
 		}
 		t.line("  Quorum disk: %s, %s%s.", d.Where, plural(d.Votes, "vote"), auto)
-		t.line("    Each node writes every %s; one that misses more than %d in a row is evicted, after %s. A new master is elected after %s.", d.Interval, d.TKO, d.Evicts, d.Recovery)
+		t.line("    Each node writes every %s; one that misses more than %d in a row is evicted, after %s. "+
+			"A new master is elected after %s.", d.Interval, d.TKO, d.Evicts, d.Recovery)
 		if d.MasterWins {
 			t.line("    The vote goes to the master alone: of two nodes that lose each other one wins.")
 		}
@@ -114,7 +116,8 @@ func (t printer) fencing(p *Page) {
 	t.line("  It is fenced %s later; at the start of the cluster, missing nodes after %s.", f.FailDelay, f.JoinDelay)
 	for _, n := range p.Nodes {
 		if len(n.Methods) == 0 {
-			t.line("  %s: no method. Its services wait until you confirm that it is off (fence_ack_manual %s).", n.Name, n.Name)
+			t.line("  %s: no method. Its services wait until you confirm that it is off (fence_ack_manual %s).",
+				n.Name, n.Name)
 			continue
 		}
 		for i, m := range n.Methods {
@@ -131,7 +134,8 @@ func (t printer) fencing(p *Page) {
 			t.line("  %s is let in again by %s", n.Name, u)
 		}
 	}
-	t.line("  If every method fails it begins again, forever, with %s for you to confirm through %s.", f.OverrideTime, f.Override)
+	t.line("  If every method fails it begins again, forever, with %s for you to confirm through %s.",
+		f.OverrideTime, f.Override)
 	for _, d := range p.Devices {
 		t.line("  Device %s: %s", d.Name, strings.TrimSpace(d.Agent+" "+strings.Join(d.Args, " ")))
 	}

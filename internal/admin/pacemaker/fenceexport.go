@@ -46,7 +46,9 @@ func Export(c *config.Config, format string, secrets bool) (string, error) {
 	}
 	for _, n := range c.Nodes {
 		if split := c.SplitGuests(n); split != nil {
-			x.note("node %s: the fence devices %s fence one z/VM guest at different addresses; if these are members of an SSI cluster, each knows only its own guests: make one fence device with all addresses in ip, separated by commas",
+			x.note("node %s: the fence devices %s fence one z/VM guest at different addresses; "+
+				"if these are members of an SSI cluster, each knows only its own guests: "+
+				"make one fence device with all addresses in ip, separated by commas",
 				n.Name, strings.Join(split, ", "))
 		}
 	}
@@ -134,7 +136,8 @@ func (x *exporter) names() error {
 func (x *exporter) whole(node string, m config.Method) bool {
 	for _, d := range m.Devices {
 		if fd := x.conf.FenceDevice(d.Name); fd == nil || fd.Agent == "" {
-			x.note("node %s, method %s is left out: the fence device %s is not there or has no agent", node, m.Name, d.Name)
+			x.note("node %s, method %s is left out: the fence device %s is not there or has no agent",
+				node, m.Name, d.Name)
 			return false
 		}
 	}
@@ -154,7 +157,8 @@ func addOnce(list *[]string, s string) {
 // resources makes the stonith resources and levels.
 func (x *exporter) resources() {
 	if r := x.conf.FenceDaemon.Race; r != "" && r != "none" && len(x.conf.Nodes) == 2 {
-		x.note("fence_race=%q has no counterpart: when the two nodes lose each other, pcmk_delay_base of one of them or the property priority-fencing-delay decides", r)
+		x.note("fence_race=%q has no counterpart: when the two nodes lose each other, "+
+			"pcmk_delay_base of one of them or the property priority-fencing-delay decides", r)
 	}
 	for _, n := range x.conf.Nodes {
 		if len(n.Methods) == 0 {
@@ -168,7 +172,8 @@ func (x *exporter) resources() {
 			for _, d := range m.Devices {
 				fd := x.conf.FenceDevice(d.Name)
 				if x.switchesOn(d) {
-					x.note("node %s, method %s: Pacemaker switches all devices of a level off, and then on, by itself; the ones with action=%q are left out", n.Name, m.Name, action(d, *fd))
+					x.note("node %s, method %s: Pacemaker switches all devices of a level off, and then on, "+
+						"by itself; the ones with action=%q are left out", n.Name, m.Name, action(d, *fd))
 					continue
 				}
 				r := x.resource(n, d, *fd, x.again(m, d.Name))
@@ -244,7 +249,8 @@ func (x *exporter) resource(n config.Node, d config.Device, fd config.FenceDevic
 		case "agent", "nodename", "action", "option":
 		case "verify":
 			if a.Value == "1" {
-				x.note("fence device %s: verify has no counterpart; Pacemaker believes the agent's exit status", d.Name)
+				x.note("fence device %s: verify has no counterpart; Pacemaker believes the agent's exit status",
+					d.Name)
 			}
 		case "agent_limit":
 			for _, what := range []string{"reboot", "off"} {
@@ -282,7 +288,10 @@ func (x *exporter) resource(n config.Node, d config.Device, fd config.FenceDevic
 	if o := r.host(h.node); o == nil || o.plug != plug {
 		if o != nil {
 			// Another plug of the same device: a resource of its own.
-			r2 := &stonith{device: d.Name, name: r.name + "-" + n.Name + "-" + strconv.Itoa(len(x.all)+1), agent: r.agent, key: key + "\x00" + plug, params: r.params, hosts: []host{h}}
+			r2 := &stonith{
+				device: d.Name, name: r.name + "-" + n.Name + "-" + strconv.Itoa(len(x.all)+1), agent: r.agent,
+				key: key + "\x00" + plug, params: r.params, hosts: []host{h},
+			}
 			x.all = append(x.all, r2)
 			return r2
 		}
@@ -346,7 +355,8 @@ func quote(name, value string) string {
 		return name + "=\"$" + v + "\""
 	}
 	if value != "" && strings.IndexFunc(value, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_-./:,%@+", r))
+		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
+			strings.ContainsRune("_-./:,%@+", r))
 	}) < 0 {
 		return name + "=" + value
 	}
@@ -431,7 +441,8 @@ func crmWord(v string) (string, error) {
 
 func (x *exporter) crm() error {
 	if len(x.hidden) > 0 {
-		x.note(`crm reads quotes and backslashes in values once more: in a password without a blank, put a backslash in front of each`)
+		x.note(`crm reads quotes and backslashes in values once more: ` +
+			`in a password without a blank, put a backslash in front of each`)
 	}
 	for _, r := range x.all {
 		fmt.Fprintf(&x.b, "crm configure primitive %s stonith:%s params", r.name, r.agent)
@@ -486,12 +497,14 @@ func (x *exporter) cib() string {
 		topology := add(root, "fencing-topology")
 		for _, l := range x.levels {
 			index := strconv.Itoa(l.index)
-			add(topology, "fencing-level", "id", "fl-"+l.node+"-"+index, "target", l.node, "index", index, "devices", strings.Join(l.devices, ","))
+			add(topology, "fencing-level", "id", "fl-"+l.node+"-"+index, "target", l.node, "index", index, "devices",
+				strings.Join(l.devices, ","))
 		}
 	}
 	var b strings.Builder
 	b.WriteString("<!--\n")
-	for _, n := range x.comments("the CIB, /var/lib/pacemaker/cib/cib.xml, which every user of the cluster can read with cibadmin") {
+	for _, n := range x.comments(
+		"the CIB, /var/lib/pacemaker/cib/cib.xml, which every user of the cluster can read with cibadmin") {
 		b.WriteString("  " + strings.ReplaceAll(n, "--", "- -") + "\n")
 	}
 	b.WriteString("-->\n")
@@ -522,10 +535,14 @@ func writeXML(b *strings.Builder, e *xmldoc.Element, depth int) {
 func (x *exporter) comments(where string) []string {
 	out := []string{fmt.Sprintf("Fencing of the cluster %s, cluster.conf version %d.", x.conf.Name, x.conf.Version)}
 	for _, d := range x.hidden {
-		out = append(out, fmt.Sprintf("The password of %s is left out; it would end up in %s. A password_script keeps it out of there.", d, where))
+		out = append(out,
+			fmt.Sprintf("The password of %s is left out; it would end up in %s. "+
+				"A password_script keeps it out of there.", d, where))
 	}
 	for _, d := range x.shown {
-		out = append(out, fmt.Sprintf("WARNING: the password of %s is in this text, and ends up in %s. A password_script keeps it out of there.", d, where))
+		out = append(out,
+			fmt.Sprintf("WARNING: the password of %s is in this text, and ends up in %s. "+
+				"A password_script keeps it out of there.", d, where))
 	}
 	out = append(out, x.notes...)
 	for i, n := range out { // a line end would end the comment
@@ -540,7 +557,8 @@ func (x *exporter) comments(where string) []string {
 }
 
 func (x *exporter) text() string {
-	where := "the CIB, /var/lib/pacemaker/cib/cib.xml, which every user of the cluster can read, and on the way in the list of processes"
+	where := "the CIB, /var/lib/pacemaker/cib/cib.xml, which every user of the cluster can read, " +
+		"and on the way in the list of processes"
 	if len(x.all) == 0 {
 		where = "/etc/dlm/dlm.conf: make that mode 0600"
 	}
@@ -555,7 +573,8 @@ func (x *exporter) text() string {
 func (x *exporter) dlm() {
 	d := x.conf.DLM
 	bit := map[bool]int{true: 1}
-	fmt.Fprintf(&x.b, "log_debug=%d\nenable_fencing=%d\nenable_plock=%d\nplock_ownership=%d\n", bit[d.LogDebug], bit[d.EnableFencing], bit[d.EnablePlock], bit[d.PlockOwnership])
+	fmt.Fprintf(&x.b, "log_debug=%d\nenable_fencing=%d\nenable_plock=%d\nplock_ownership=%d\n",
+		bit[d.LogDebug], bit[d.EnableFencing], bit[d.EnablePlock], bit[d.PlockOwnership])
 	if d.Protocol == "tcp" || d.Protocol == "sctp" {
 		fmt.Fprintf(&x.b, "protocol=%s\n", d.Protocol)
 	}
@@ -565,7 +584,8 @@ func (x *exporter) dlm() {
 	if j := x.conf.FenceDaemon.PostJoinDelay; j >= 0 {
 		fmt.Fprintf(&x.b, "post_join_delay=%d\n", int(j/time.Second))
 	}
-	x.b.WriteString("\n# Where fenced runs, it does the fencing, and dlm_controld waits for it:\n# fence_all /usr/sbin/fence_domain\n# Without it, dlm_controld does the same by itself:\n")
+	x.b.WriteString("\n# Where fenced runs, it does the fencing, and dlm_controld waits for it:\n" +
+		"# fence_all /usr/sbin/fence_domain\n# Without it, dlm_controld does the same by itself:\n")
 	var devices, connects, unfence []string
 	if r := x.conf.FenceDaemon.Race; r != "" && r != "none" && len(x.conf.Nodes) == 2 {
 		x.note("fence_race=%q has no counterpart: give the devices of one node a delay", r)
@@ -575,7 +595,8 @@ func (x *exporter) dlm() {
 			x.note("node %s has no method: nothing can fence it", n.Name)
 		}
 		if n.FenceDelay > 0 {
-			x.note("node %s: the delay of its fence element has no counterpart; its devices may have one, if their agents know it", n.Name)
+			x.note("node %s: the delay of its fence element has no counterpart; "+
+				"its devices may have one, if their agents know it", n.Name)
 		}
 		last := -1
 		for mi, m := range n.Methods {
@@ -584,7 +605,8 @@ func (x *exporter) dlm() {
 				name := l.device
 				if len(lines) > 1 { // all of them: the same name with a number
 					name = fmt.Sprintf("%s_%d:%d", n.Name, mi+1, di+1)
-				} else if prefix := fmt.Sprintf("connect %s node=%d", name, n.ID); slices.ContainsFunc(connects, func(c string) bool {
+				} else if prefix := fmt.Sprintf("connect %s node=%d",
+					name, n.ID); slices.ContainsFunc(connects, func(c string) bool {
 					return c != prefix+l.own && strings.HasPrefix(c+" ", prefix+" ")
 				}) { // another plug of the same device
 					name = fmt.Sprintf("%s_%d", n.Name, mi+1)
@@ -593,7 +615,8 @@ func (x *exporter) dlm() {
 				addOnce(&devices, line)
 				addOnce(&connects, fmt.Sprintf("connect %s node=%d%s", name, n.ID, l.own))
 				if at := slices.Index(devices, line); at < last {
-					x.note("node %s: its devices are tried in the order in which they appear here, not in that of its methods", n.Name)
+					x.note("node %s: its devices are tried in the order in which they appear here, "+
+						"not in that of its methods", n.Name)
 				} else {
 					last = at
 				}
@@ -634,17 +657,20 @@ func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
 	}
 	for _, d := range m.Devices {
 		if a := action(d, *x.conf.FenceDevice(d.Name)); method.OnlyAsks(a) {
-			x.note("node %s, method %s is left out: with action=%s %s switches nothing off, and dlm_controld would take its success for fencing", n.Name, m.Name, a, d.Name)
+			x.note("node %s, method %s is left out: with action=%s %s switches nothing off, "+
+				"and dlm_controld would take its success for fencing", n.Name, m.Name, a, d.Name)
 			return nil
 		}
 	}
 	off := slices.DeleteFunc(slices.Clone(m.Devices), x.switchesOn)
 	if len(off) > 1 || len(off) < len(m.Devices) {
-		x.note("node %s, method %s: dlm_controld runs its devices at the same time, so they switch off and not on: the node stays off", n.Name, m.Name)
+		x.note("node %s, method %s: dlm_controld runs its devices at the same time, so they switch off and not on: "+
+			"the node stays off", n.Name, m.Name)
 	}
 	for _, d := range off {
 		fd := *x.conf.FenceDevice(d.Name)
-		if a := action(d, fd); len(off) > 1 && (a == "reboot" || a == "cycle" || a == "" && !method.CutsOffForGood(fd.Agent)) {
+		if a := action(d,
+			fd); len(off) > 1 && (a == "reboot" || a == "cycle" || a == "" && !method.CutsOffForGood(fd.Agent)) {
 			// Reboots at the same time need not take the power away.
 			d.Args, fd.Args = without(d.Args, "action", "option"), without(fd.Args, "action", "option")
 			d.Args = append(d.Args, config.Arg{Name: "action", Value: "off"})
@@ -657,7 +683,8 @@ func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
 		args, ok := x.dlmWords(fd.Args, d.Name)
 		node, ok2 := x.dlmWords(own, d.Name)
 		if !ok || !ok2 {
-			x.note("node %s, method %s is left out: a value of the fence device %s has a blank, which dlm.conf has no way to write", n.Name, m.Name, d.Name)
+			x.note("node %s, method %s is left out: a value of the fence device %s has a blank, "+
+				"which dlm.conf has no way to write", n.Name, m.Name, d.Name)
 			return nil
 		}
 		out = append(out, dlmLine{d.Name, fd.Agent, args, node})

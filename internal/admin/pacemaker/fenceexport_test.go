@@ -60,7 +60,8 @@ func TestExport_UnknownFormat(t *testing.T) {
 func TestExport_StatusIsNoFencing(t *testing.T) {
 	t.Parallel()
 	for _, attr := range []string{`action="status"`, `option="monitor"`, `action="list"`} {
-		doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n" nodeid="1"><fence>
+		doc, err := config.Parse("c",
+			[]byte(`<cluster name="c" config_version="1"><clusternodes><clusternode name="n" nodeid="1"><fence>
 			<method name="m"><device name="apc" port="1" `+attr+`/></method></fence></clusternode></clusternodes>
 			<fencedevices><fencedevice name="apc" agent="fence_apc"/></fencedevices></cluster>`))
 		if err != nil {
@@ -76,8 +77,11 @@ func TestExport_StatusIsNoFencing(t *testing.T) {
 func TestExport_Nothing(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
-		"no method": `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/></clusternodes></cluster>`,
-		"no agent":  `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"><fence><method name="m"><device name="d"/></method></fence></clusternode></clusternodes><fencedevices><fencedevice name="d"/></fencedevices></cluster>`,
+		"no method": `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/>` +
+			`</clusternodes></cluster>`,
+		"no agent": `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"><fence>` +
+			`<method name="m"><device name="d"/></method></fence></clusternode></clusternodes><fencedevices>` +
+			`<fencedevice name="d"/></fencedevices></cluster>`,
 	} {
 		doc, err := config.Parse("x.conf", []byte(text))
 		if err != nil {
@@ -96,7 +100,8 @@ func TestExport_Nothing(t *testing.T) {
 func TestCrmWord(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ in, want string }{
-		{"plain", "plain"}, {"", ""}, {"a b", "a b"}, {"a'b", `a\'b`}, {`a"b`, `a\"b`}, {`a\b`, `a\\b`}, {`a b\`, `a b\\`}, {`a b"c\d`, `a b"c\d`},
+		{"plain", "plain"}, {"", ""}, {"a b", "a b"}, {"a'b", `a\'b`}, {`a"b`, `a\"b`}, {`a\b`, `a\\b`},
+		{`a b\`, `a b\\`}, {`a b"c\d`, `a b"c\d`},
 	} {
 		if got, err := crmWord(tc.in); got != tc.want || err != nil {
 			t.Errorf("crmWord(%q) = %q, %v; want %q", tc.in, got, err, tc.want)
@@ -112,7 +117,8 @@ func TestCrmWord(t *testing.T) {
 func TestQuote(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ in, want string }{
-		{"plain-1.2", "x=plain-1.2"}, {"", "x=''"}, {"a b", "x='a b'"}, {"it's", `x='it'\''s'`}, {"$(rm)", "x='$(rm)'"}, {"\x00A_PASSWD", `x="$A_PASSWD"`},
+		{"plain-1.2", "x=plain-1.2"}, {"", "x=''"}, {"a b", "x='a b'"}, {"it's", `x='it'\''s'`},
+		{"$(rm)", "x='$(rm)'"}, {"\x00A_PASSWD", `x="$A_PASSWD"`},
 	} {
 		if got := quote("x", tc.in); got != tc.want {
 			t.Errorf("quote(%q) = %s, want %s", tc.in, got, tc.want)
@@ -123,27 +129,41 @@ func TestQuote(t *testing.T) {
 // TestExport_Unusual: what is legal in a cluster.conf and easily gets lost.
 func TestExport_Unusual(t *testing.T) {
 	t.Parallel()
-	const devices = `<fencedevice name="A" agent="fa" ip="1"/><fencedevice name="B" agent="fb" user="o p"/><fencedevice name="C" agent="fc" ip="3"/>`
+	const devices = `<fencedevice name="A" agent="fa" ip="1"/><fencedevice name="B" agent="fb" user="o p"/>` +
+		`<fencedevice name="C" agent="fc" ip="3"/>`
 	method := func(devices string) string { return `<method name="` + devices[9:11] + `">` + devices + `</method>` }
 	for _, tc := range []struct {
 		name, format, methods string
 		want, not             []string
 	}{
-		{"one of two supplies is not there", "pcs", method(`<device name="A" port="1"/><device name="gone"/>`) + method(`<device name="C" port="1"/>`),
+		{"one of two supplies is not there", "pcs",
+			method(`<device name="A" port="1"/><device name="gone"/>`) + method(`<device name="C" port="1"/>`),
 			[]string{"is left out: the fence device gone", "create C fc"}, []string{"create A"}},
-		{"the same for dlm", "dlm", method(`<device name="A" port="1"/><device name="gone"/>`), []string{"is left out: the fence device gone"}, []string{"\ndevice"}},
-		{"one of two supplies cannot be written", "dlm", method(`<device name="A" port="1" action="off"/><device name="B" port="1" action="off"/>`),
+		{"the same for dlm", "dlm", method(`<device name="A" port="1"/><device name="gone"/>`),
+			[]string{"is left out: the fence device gone"}, []string{"\ndevice"}},
+		{"one of two supplies cannot be written", "dlm",
+			method(`<device name="A" port="1" action="off"/><device name="B" port="1" action="off"/>`),
 			[]string{"is left out: a value of the fence device B has a blank"}, []string{"\ndevice"}},
-		{"off and on at the same time", "dlm", method(`<device name="A" port="1" action="off"/><device name="A" port="1" action="on"/>`),
-			[]string{`the node stays off`, "device A fa ip=1\nconnect A node=1 port=1 action=off\n"}, []string{"action=on"}},
-		{"reboots at the same time", "dlm", method(`<device name="A" port="1"/><device name="C" port="2" action="off"/>`), []string{`the node stays off`, "connect n1_1:1 node=1 port=1 action=off", "device n1_1:2 fc"}, nil},
-		{"two plugs of one device", "dlm", method(`<device name="A" port="1"/>`) + method(`<device name="A" port="2"/>`),
+		{"off and on at the same time", "dlm",
+			method(`<device name="A" port="1" action="off"/><device name="A" port="1" action="on"/>`),
+			[]string{`the node stays off`, "device A fa ip=1\nconnect A node=1 port=1 action=off\n"},
+			[]string{"action=on"}},
+		{"reboots at the same time", "dlm",
+			method(`<device name="A" port="1"/><device name="C" port="2" action="off"/>`),
+			[]string{`the node stays off`, "connect n1_1:1 node=1 port=1 action=off", "device n1_1:2 fc"}, nil},
+		{"two plugs of one device", "dlm",
+			method(`<device name="A" port="1"/>`) + method(`<device name="A" port="2"/>`),
 			[]string{"connect A node=1 port=1\n", "device n1_2 fa ip=1\nconnect n1_2 node=1 port=2\n"}, nil},
-		{"the fence device's value counts", "dlm", method(`<device name="A" ip="9" port="1"/>`), []string{"device A fa ip=1\nconnect A node=1 port=1\n"}, []string{"ip=9"}},
-		{"unfencing by another device", "dlm", method(`<device name="A"/>`) + `</fence><unfence><device name="C" action="on"/></unfence><fence>`, []string{"unfence by C is left out"}, []string{"\nunfence"}},
-		{"a name with a line end", "pcs", method(`<device name="A"/>`), []string{"# Fencing of the cluster c id, "}, nil},
+		{"the fence device's value counts", "dlm", method(`<device name="A" ip="9" port="1"/>`),
+			[]string{"device A fa ip=1\nconnect A node=1 port=1\n"}, []string{"ip=9"}},
+		{"unfencing by another device", "dlm",
+			method(`<device name="A"/>`) + `</fence><unfence><device name="C" action="on"/></unfence><fence>`,
+			[]string{"unfence by C is left out"}, []string{"\nunfence"}},
+		{"a name with a line end", "pcs", method(`<device name="A"/>`), []string{"# Fencing of the cluster c id, "},
+			nil},
 	} {
-		text := `<cluster name="c&#10;id" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"><fence>` + tc.methods +
+		text := `<cluster name="c&#10;id" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"><fence>` +
+			tc.methods +
 			`</fence></clusternode></clusternodes><fencedevices>` + devices + `</fencedevices></cluster>`
 		doc, err := config.Parse("x.conf", []byte(text))
 		if err != nil {
@@ -169,9 +189,12 @@ func TestExport_Unusual(t *testing.T) {
 // TestExport_Names: they stand in commands.
 func TestExport_Names(t *testing.T) {
 	t.Parallel()
-	for _, names := range [][3]string{{"n1;reboot", "A", "fa"}, {"n1", "A$(reboot)", "fa"}, {"n1", "A", "fa&#10;reboot"}, {"n 1", "A", "fa"}} {
-		text := `<cluster name="c" config_version="1"><clusternodes><clusternode name="` + names[0] + `" nodeid="1"><fence><method name="m"><device name="` + names[1] +
-			`"/></method></fence></clusternode></clusternodes><fencedevices><fencedevice name="` + names[1] + `" agent="` + names[2] + `"/></fencedevices></cluster>`
+	for _, names := range [][3]string{{"n1;reboot", "A", "fa"}, {"n1", "A$(reboot)", "fa"},
+		{"n1", "A", "fa&#10;reboot"}, {"n 1", "A", "fa"}} {
+		text := `<cluster name="c" config_version="1"><clusternodes><clusternode name="` + names[0] +
+			`" nodeid="1"><fence><method name="m"><device name="` + names[1] +
+			`"/></method></fence></clusternode></clusternodes><fencedevices><fencedevice name="` + names[1] +
+			`" agent="` + names[2] + `"/></fencedevices></cluster>`
 		doc, err := config.Parse("x.conf", []byte(text))
 		if err != nil {
 			t.Fatal(err)

@@ -20,7 +20,8 @@ func DLMWithFenced(c *config.Config, agent string) string {
 	if p := c.DLM.Protocol; p == "tcp" || p == "sctp" {
 		fmt.Fprintf(&b, "protocol=%s\n", p)
 	}
-	for _, name := range []string{"log_debug", "enable_fencing", "enable_plock", "plock_debug", "plock_rate_limit", "plock_ownership",
+	for _, name := range []string{"log_debug", "enable_fencing", "enable_plock", "plock_debug", "plock_rate_limit",
+		"plock_ownership",
 		"drop_resources_time", "drop_resources_count", "drop_resources_age"} {
 		for _, element := range []string{"dlm", "gfs_controld"} {
 			if e := c.Doc.Root.Child(element); e != nil && e.Get(name) != "" {
@@ -36,7 +37,8 @@ func DLMWithFenced(c *config.Config, agent string) string {
 			fmt.Fprintf(&b, "\nlockspace %s nodir=%s\n", name, cmp.Or(word(space.Get("nodir")), "0"))
 			for _, master := range space.ChildrenNamed("master") {
 				if n := c.Node(master.Get("name")); n != nil {
-					fmt.Fprintf(&b, "master %s node=%d weight=%s\n", name, n.ID, cmp.Or(word(master.Get("weight")), "1"))
+					fmt.Fprintf(&b, "master %s node=%d weight=%s\n",
+						name, n.ID, cmp.Or(word(master.Get("weight")), "1"))
 				}
 			}
 		}

@@ -37,7 +37,8 @@ func volumeGroup(r *resource.Resource) string {
 	if m := mapperName.FindStringSubmatch(device); m != nil && !strings.Contains(device, "-part") {
 		return strings.ReplaceAll(m[1], "--", "-")
 	}
-	if f := strings.Split(device, "/"); len(f) == 4 && f[1] == "dev" && !slices.Contains([]string{"mapper", "md", "mpath", "block", "cciss"}, f[2]) {
+	if f := strings.Split(device, "/"); len(f) == 4 && f[1] == "dev" &&
+		!slices.Contains([]string{"mapper", "md", "mpath", "block", "cciss"}, f[2]) {
 		return f[2]
 	}
 	return r.Value("vg_name")
@@ -70,10 +71,13 @@ func (g *migration) toXFS(set *resource.Set, r *resource.Resource) {
 		refuse("its device is not the path of a logical volume", `write device="/dev/GROUP/VOLUME"`)
 		return
 	case len(uses) > 1 || len(slices.Compact(services)) > 1:
-		refuse("several services use the volume group "+group+", which only one node can have at a time", "merge the services, give each its own volume group, or share the files with NFS")
+		refuse("several services use the volume group "+group+", which only one node can have at a time",
+			"merge the services, give each its own volume group, or share the files with NFS")
 		return
 	}
-	added := slices.ContainsFunc(services[0].ChildrenNamed("lvm"), func(e *xmldoc.Element) bool { return e.Get("vg_name") == group })
+	added := slices.ContainsFunc(services[0].ChildrenNamed("lvm"), func(e *xmldoc.Element) bool {
+		return e.Get("vg_name") == group
+	})
 	if !managed && !added {
 		services[0].Prepend(xmldoc.NewElement("lvm", "name", group, "vg_name", group))
 	}
@@ -85,5 +89,6 @@ func (g *migration) toXFS(set *resource.Set, r *resource.Resource) {
 	if options := r.Elem.Get("options"); r.Elem.RemoveAttr("options") {
 		corrected += "; without the mount options " + options
 	}
-	g.say(Changed, r.Elem, id(r), "only the node that runs the service will mount it", corrected, "copy the data to XFS before you use the new file, see "+gfs2Page)
+	g.say(Changed, r.Elem, id(r), "only the node that runs the service will mount it", corrected,
+		"copy the data to XFS before you use the new file, see "+gfs2Page)
 }

@@ -114,7 +114,10 @@ func (g *migration) faults() {
 	report := config.Validate(g.doc, config.Options{Rules: g.m.Rules})
 	for _, i := range report.Issues {
 		if i.Class != config.Warning {
-			g.rows = append(g.rows, Row{Verdict: Wrong, Line: i.Pos.Line, What: strings.TrimPrefix(i.Path, "/cluster/"), Text: i.Message()})
+			g.rows = append(g.rows,
+				Row{
+					Verdict: Wrong, Line: i.Pos.Line, What: strings.TrimPrefix(i.Path, "/cluster/"), Text: i.Message(),
+				})
 		}
 	}
 	if report.Joinable() {
@@ -145,7 +148,8 @@ func (g *migration) faults() {
 
 // works reports members, votes and fencing.
 func (g *migration) works(c *config.Config) {
-	votes := fmt.Sprintf("%s; quorum is %d of %s", count(len(c.Nodes), "node"), c.Quorum(0), count(c.NodeVotes()+c.DeviceVotes(), "vote"))
+	votes := fmt.Sprintf("%s; quorum is %d of %s",
+		count(len(c.Nodes), "node"), c.Quorum(0), count(c.NodeVotes()+c.DeviceVotes(), "vote"))
 	g.say(Works, g.doc.Root.Child("clusternodes"), "clusternodes", votes, "", "")
 	if q := c.Quorumd; q != nil {
 		g.say(Works, q.Elem, "quorumd", "qdiskd takes the disk over as it is", "", "")
@@ -199,6 +203,7 @@ func Text(rows []Row) string {
 			}
 		}
 	}
-	fmt.Fprintf(&b, "\n%d wrong, %d missing, %d changed, %d as before; %s corrected.\n", n[Wrong], n[Missing], n[Changed], n[Works], count(corrected, "place"))
+	fmt.Fprintf(&b, "\n%d wrong, %d missing, %d changed, %d as before; %s corrected.\n",
+		n[Wrong], n[Missing], n[Changed], n[Works], count(corrected, "place"))
 	return b.String()
 }

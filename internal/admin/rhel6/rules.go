@@ -18,7 +18,8 @@ import (
 // rules are what differs from RHEL 6, in the order in which they correct.
 var rules = []func(*migration, *config.Config){
 	(*migration).nodeIDs, (*migration).votes, (*migration).diskLog, (*migration).nothingReads, (*migration).encryption,
-	(*migration).firstStart, (*migration).fencing, (*migration).locking, (*migration).events, (*migration).resources, (*migration).gfs2,
+	(*migration).firstStart, (*migration).fencing, (*migration).locking, (*migration).events, (*migration).resources,
+	(*migration).gfs2,
 }
 
 // gone are attributes, or with none whole elements, that are no longer read. The
@@ -31,10 +32,15 @@ var gone = []struct{ path, attrs, why string }{
 	{"clusternodes/clusternode/altname", "mcast ttl", knet},
 	{"totem/interface", "", "the addresses are those of the nodes' names, as with cman"},
 	{"cman", "cluster_id hash_cluster_id", "clusters are told apart by their names and keys"},
-	{"cman", "nodename shutdown_timeout ccsd_poll disallowed upgrading disable_openais debug_mask max_queued startup_config_timeout", "cman alone read it"},
-	{"totem", "version nodeid threads token_retransmit heartbeat_failures_allowed max_network_delay rrp_problem_count_threshold " +
-		"rrp_problem_count_timeout rrp_problem_count_mcast_threshold rrp_token_expired_timeout rrp_autorecovery_check_timeout vsftype " +
-		"clear_node_high_bit", "it was for corosync 1"},
+	{"cman",
+		"nodename shutdown_timeout ccsd_poll disallowed upgrading disable_openais debug_mask max_queued " +
+			"startup_config_timeout", "cman alone read it"},
+	{"totem",
+		"version nodeid threads token_retransmit heartbeat_failures_allowed max_network_delay " +
+			"rrp_problem_count_threshold " +
+			"rrp_problem_count_timeout rrp_problem_count_mcast_threshold rrp_token_expired_timeout " +
+			"rrp_autorecovery_check_timeout vsftype " +
+			"clear_node_high_bit", "it was for corosync 1"},
 	{"quorumd", "use_uptime", "qdiskd never measures time by the wall clock"},
 	{"group", "", "there is no groupd"},
 	{"gfs_controld", "", "there is no gfs_controld: the kernel and dlm_controld do its work"},
@@ -96,7 +102,8 @@ func (g *migration) nodeIDs(*config.Config) {
 	config.AddNodeIDs(g.doc, 1, func(name string, id int) {
 		for _, e := range below(g.doc.Root, "clusternodes/clusternode") {
 			if e.Get("name") == name {
-				g.say(Changed, e, "clusternode "+name, "every node needs a nodeid", fmt.Sprintf("nodeid=%q", strconv.Itoa(id)), "")
+				g.say(Changed, e, "clusternode "+name, "every node needs a nodeid",
+					fmt.Sprintf("nodeid=%q", strconv.Itoa(id)), "")
 			}
 		}
 	})
@@ -112,11 +119,13 @@ func (g *migration) votes(c *config.Config) {
 	case c.Quorumd != nil:
 		cman.RemoveAttr("two_node")
 		cman.SetAttr("expected_votes", strconv.Itoa(all))
-		g.say(Changed, cman, "cman", "two_node beside a quorum disk: one vote would be quorum, whatever the disk says", fmt.Sprintf("expected_votes=%q without two_node", strconv.Itoa(all)), "")
+		g.say(Changed, cman, "cman", "two_node beside a quorum disk: one vote would be quorum, whatever the disk says",
+			fmt.Sprintf("expected_votes=%q without two_node", strconv.Itoa(all)), "")
 	case len(c.Nodes) != 2:
 		cman.RemoveAttr("two_node")
 		cman.RemoveAttr("expected_votes")
-		g.say(Changed, cman, "cman", fmt.Sprintf("two_node with %s", count(len(c.Nodes), "node")), "two_node and expected_votes removed: every node counts", "")
+		g.say(Changed, cman, "cman", fmt.Sprintf("two_node with %s", count(len(c.Nodes), "node")),
+			"two_node and expected_votes removed: every node counts", "")
 	case c.Cman.ExpectedVotes > 1:
 		cman.SetAttr("expected_votes", "1")
 		g.say(Changed, cman, "cman", "expected_votes is 1 with two_node", `expected_votes="1"`, "")
@@ -150,7 +159,8 @@ func (g *migration) diskLog(*config.Config) {
 		if facility != "" && d.Get("syslog_facility") == "" {
 			d.SetAttr("syslog_facility", facility)
 		}
-		g.say(Changed, q, "quorumd", "log_level, log_facility: all daemons have them in logging", `moved to logging_daemon name="QDISKD"`, "")
+		g.say(Changed, q, "quorumd", "log_level, log_facility: all daemons have them in logging",
+			`moved to logging_daemon name="QDISKD"`, "")
 	}
 }
 
@@ -158,12 +168,14 @@ func (g *migration) diskLog(*config.Config) {
 func (g *migration) encryption(c *config.Config) {
 	totem := g.doc.Root.Child("totem")
 	if !c.Totem.SecAuth {
-		g.say(Changed, totem, "totem", "secauth is off: the next releases of corosync refuse plain text", "secauth removed: packets are encrypted", "")
+		g.say(Changed, totem, "totem", "secauth is off: the next releases of corosync refuse plain text",
+			"secauth removed: packets are encrypted", "")
 		totem.RemoveAttr("secauth")
 	}
 	for _, e := range []*xmldoc.Element{g.doc.Root.Child("cman"), totem} {
 		if e != nil && e.Get("keyfile") != "" {
-			g.say(Changed, e, e.Name, "keyfile: corosync 3 needs a key of 128 to 4096 bytes that root alone can read", "",
+			g.say(Changed, e, e.Name, "keyfile: corosync 3 needs a key of 128 to 4096 bytes that root alone can read",
+				"",
 				"make one with corosync-keygen and copy it to all nodes; or remove keyfile and run: haobox key")
 		}
 	}
@@ -172,11 +184,14 @@ func (g *migration) encryption(c *config.Config) {
 // firstStart is about nodes that were never seen.
 func (g *migration) firstStart(c *config.Config) {
 	if c.Cman.TwoNode {
-		g.say(Changed, g.doc.Root.Child("cman"), "cman", "two_node: at the first start each node waits for the other; cman started one alone, which then fenced the other", "",
+		g.say(Changed, g.doc.Root.Child("cman"), "cman",
+			"two_node: at the first start each node waits for the other; "+
+				"cman started one alone, which then fenced the other", "",
 			"to start one alone, after a look at the other: cman_tool expected -e 1")
 	}
 	if d := g.doc.Root.Child("fence_daemon"); d != nil && d.Get("post_join_delay") != "" {
-		g.say(Changed, d, "fence_daemon", "post_join_delay: a node that was never seen is asked for its state and waited for, not fenced", "", "")
+		g.say(Changed, d, "fence_daemon",
+			"post_join_delay: a node that was never seen is asked for its state and waited for, not fenced", "", "")
 	}
 }
 
@@ -187,19 +202,25 @@ func (g *migration) fencing(c *config.Config) {
 		switch agent := path.Base(d.Agent); {
 		case agent == "fence_manual":
 			g.missing["fencedevice:"+d.Name] = true
-			g.say(Missing, d.Elem, what, "fence_manual no longer exists: it only waited for a person", "", "take it out of the methods; fence_ack_manual says that a node is off")
+			g.say(Missing, d.Elem, what, "fence_manual no longer exists: it only waited for a person", "",
+				"take it out of the methods; fence_ack_manual says that a node is off")
 		case d.Agent != "" && !g.m.HasAgent(d.Agent):
 			g.missing["fencedevice:"+d.Name] = true
-			g.say(Missing, d.Elem, what, "there is no agent "+d.Agent+" on this machine", "", "install the package with it (fence-agents)")
-		case agent == "fence_zvmip" && !slices.ContainsFunc(d.Args, func(a config.Arg) bool { return strings.Contains(a.Name, "ssl") }):
+			g.say(Missing, d.Elem, what, "there is no agent "+d.Agent+" on this machine", "",
+				"install the package with it (fence-agents)")
+		case agent == "fence_zvmip" &&
+			!slices.ContainsFunc(d.Args, func(a config.Arg) bool { return strings.Contains(a.Name, "ssl") }):
 			d.Elem.SetAttr("disable_ssl", "1")
-			g.say(Changed, d.Elem, what, "fence_zvmip uses TLS; that of RHEL 6 had none", `disable_ssl="1"`, "remove it when z/VM's SMAPI server has TLS: until then the password crosses the network in clear")
+			g.say(Changed, d.Elem, what, "fence_zvmip uses TLS; that of RHEL 6 had none", `disable_ssl="1"`,
+				"remove it when z/VM's SMAPI server has TLS: until then the password crosses the network in clear")
 		}
 	}
 	for _, n := range c.Nodes {
 		for _, m := range n.Methods {
 			if len(m.Devices) > 1 {
-				g.say(Changed, m.Elem, "clusternode "+n.Name, fmt.Sprintf("method %s: all of its %d devices switch off before any switches on, whatever their actions", m.Name, len(m.Devices)), "", "")
+				g.say(Changed, m.Elem, "clusternode "+n.Name,
+					fmt.Sprintf("method %s: all of its %d devices switch off before any switches on, "+
+						"whatever their actions", m.Name, len(m.Devices)), "", "")
 			}
 		}
 	}
@@ -208,10 +229,13 @@ func (g *migration) fencing(c *config.Config) {
 // locking is about the lock manager and what needs it.
 func (g *migration) locking(*config.Config) {
 	if e := g.doc.Root.Child("dlm"); e != nil {
-		g.say(Changed, e, "dlm", "dlm_controld reads /etc/dlm/dlm.conf, which haobox-dlm.service generates from this file", "", "systemctl enable haobox-dlm")
+		g.say(Changed, e, "dlm",
+			"dlm_controld reads /etc/dlm/dlm.conf, which haobox-dlm.service generates from this file", "",
+			"systemctl enable haobox-dlm")
 	}
 	if e := g.doc.Root.Child("clvmd"); e != nil {
-		g.say(Changed, e, "clvmd", "lvmlockd took its place", "", "systemctl enable haobox-clvmd, and convert clustered volume groups, see "+gfs2Page)
+		g.say(Changed, e, "clvmd", "lvmlockd took its place", "",
+			"systemctl enable haobox-clvmd, and convert clustered volume groups, see "+gfs2Page)
 	}
 }
 
@@ -219,7 +243,8 @@ func (g *migration) locking(*config.Config) {
 func (g *migration) events(c *config.Config) {
 	for _, e := range below(g.doc.Root, "rm/events/event") {
 		if c.RM.CentralProcessing {
-			g.say(Wrong, e, "event "+e.Get("name"), "S/Lang scripts are not run", "", "write orders instead, as: start SERVICE on NODE")
+			g.say(Wrong, e, "event "+e.Get("name"), "S/Lang scripts are not run", "",
+				"write orders instead, as: start SERVICE on NODE")
 		}
 	}
 }
@@ -230,10 +255,12 @@ func (g *migration) resources(c *config.Config) {
 		switch {
 		case r.Rule.Type == "vm" && r.Elem.Get("use_virsh") == "0":
 			r.Elem.RemoveAttr("use_virsh")
-			g.say(Changed, r.Elem, id(r), "use_virsh: the xm command of Xen is gone, virsh does its work", "removed", "")
+			g.say(Changed, r.Elem, id(r), "use_virsh: the xm command of Xen is gone, virsh does its work",
+				"removed", "")
 		case r.Rule.Type == "clusterfs" && r.Value("fstype") == "gfs":
 			g.missing[id(r)] = true
-			g.say(Missing, r.Elem, id(r), "Linux no longer supports GFS", "", `convert the file system with gfs2_convert, then write fstype="gfs2"`)
+			g.say(Missing, r.Elem, id(r), "Linux no longer supports GFS", "",
+				`convert the file system with gfs2_convert, then write fstype="gfs2"`)
 		}
 	}
 	for _, n := range doctor.Needs(c.Set(g.m.Rules.Clone())) {
@@ -243,7 +270,8 @@ func (g *migration) resources(c *config.Config) {
 		r := n.Resource
 		unit := path.Base(n.File) + ".service"
 		if r.Rule.Type == "script" && path.Base(path.Dir(n.File)) == "init.d" && g.m.HasUnit(unit) {
-			g.say(Changed, r.Elem, id(r), "there is no "+n.File+", but systemd has "+unit, fmt.Sprintf("systemd unit=%q", unit), "keep systemd from starting it at boot: systemctl disable "+unit)
+			g.say(Changed, r.Elem, id(r), "there is no "+n.File+", but systemd has "+unit,
+				fmt.Sprintf("systemd unit=%q", unit), "keep systemd from starting it at boot: systemctl disable "+unit)
 			g.toUnit(r, unit)
 			continue
 		}

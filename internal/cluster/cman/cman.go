@@ -86,7 +86,10 @@ func NodesText(s cluster.Status, o NodesOptions) string {
 	}
 	nodes := slices.Clone(s.Nodes)
 	if s.DeviceName != "" {
-		nodes = append(nodes, cluster.NodeStatus{Node: cluster.Node{Name: s.DeviceName}, State: cluster.NodeMember, Votes: s.DeviceVotes})
+		nodes = append(nodes,
+			cluster.NodeStatus{
+				Node: cluster.Node{Name: s.DeviceName}, State: cluster.NodeMember, Votes: s.DeviceVotes,
+			})
 	}
 	slices.SortFunc(nodes, func(a, b cluster.NodeStatus) int { return cmp.Compare(a.ID, b.ID) })
 	for _, n := range nodes {

@@ -178,7 +178,8 @@ func (k Keys) Open(packet []byte) (m Message, ok bool) {
 }
 
 func decode(b []byte) (m Message, ok bool) {
-	if json.Unmarshal(b, &m) != nil || m.Format != format || m.Version < 0 || m.Offset < 0 || m.Size < 0 || m.Size > MaxFile || len(m.Node) > 255 {
+	if json.Unmarshal(b, &m) != nil || m.Format != format || m.Version < 0 || m.Offset < 0 || m.Size < 0 ||
+		m.Size > MaxFile || len(m.Node) > 255 {
 		return Message{}, false
 	}
 	return m, true

@@ -11,7 +11,8 @@ import (
 
 func conf(t testing.TB, devices string) *config.Config {
 	t.Helper()
-	doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="2"><fencedevices>`+devices+`</fencedevices></cluster>`))
+	doc, err := config.Parse("cluster.conf",
+		[]byte(`<cluster name="c" config_version="2"><fencedevices>`+devices+`</fencedevices></cluster>`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +23,8 @@ func conf(t testing.TB, devices string) *config.Config {
 // the cluster's key, or, if that is public, a password that is in the file.
 func TestKeys_File(t *testing.T) {
 	t.Parallel()
-	const one, two, none = `<fencedevice name="a" agent="x" passwd="one"/>`, `<fencedevice name="b" agent="x" passwd="two"/>`, ``
+	const one, two, none = `<fencedevice name="a" agent="x" passwd="one"/>`,
+		`<fencedevice name="b" agent="x" passwd="two"/>`, ``
 	const named = `<fencedevice name="a" agent="x" passwd="secret:zvm"/>`
 	file := bytes.Repeat([]byte("<x/>\n"), 500)
 	for _, tc := range []struct {
@@ -81,7 +83,10 @@ func TestKeys_File(t *testing.T) {
 func TestSeal_Size(t *testing.T) {
 	t.Parallel()
 	k := NewKeys([]byte("key"), true, conf(t, ""))
-	long := Message{ID: 1<<64 - 1, Node: "a-node-with-a-rather-long-name.example.com", Version: 1 << 31, State: Quorate, BigEndian: true, Crypto: corosyncconf.Crypto{Cipher: "aes256", Hash: "sha512"}}
+	long := Message{
+		ID: 1<<64 - 1, Node: "a-node-with-a-rather-long-name.example.com", Version: 1 << 31, State: Quorate,
+		BigEndian: true, Crypto: corosyncconf.Crypto{Cipher: "aes256", Hash: "sha512"},
+	}
 	r := k.Reply(k.Ask(long, 0, 0), long, make([]byte, MaxFile))
 	if a, q := len(k.Seal(r)), len(k.Seal(Message{})); a != PacketSize || q != PacketSize {
 		t.Errorf("answer %d bytes, question %d, want %d", a, q, PacketSize)

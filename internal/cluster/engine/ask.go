@@ -18,7 +18,9 @@ import (
 //
 // Ask returns within limit, also when the engine does not. Its error is a
 // *cluster.Unavailable, with what to tell people, or that of ctx.
-func Ask(ctx context.Context, limit time.Duration, open func(context.Context) (cluster.Engine, error)) (cluster.Status, error) {
+func Ask(
+	ctx context.Context, limit time.Duration, open func(context.Context) (cluster.Engine, error),
+) (cluster.Status, error) {
 	within, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	type answer struct {

@@ -35,9 +35,15 @@ func TestAsk(t *testing.T) {
 	}{
 		{"not running", fmt.Errorf("x: %w", cluster.ErrNotRunning), nil, cluster.NotRunning},
 		{"another user", cluster.ErrDenied, nil, cluster.Denied},
-		{"ends while asked", nil, func(context.Context) (cluster.Status, error) { return cluster.Status{}, lostf(errors.New("x")) }, cluster.Gone},
-		{"waits for the limit", nil, func(ctx context.Context) (cluster.Status, error) { <-ctx.Done(); return cluster.Status{}, ctx.Err() }, cluster.Silent},
-		{"knows no limit", nil, func(context.Context) (cluster.Status, error) { <-hang; return cluster.Status{}, nil }, cluster.Silent},
+		{"ends while asked", nil, func(context.Context) (cluster.Status, error) {
+			return cluster.Status{}, lostf(errors.New("x"))
+		}, cluster.Gone},
+		{"waits for the limit", nil, func(ctx context.Context) (cluster.Status, error) {
+			<-ctx.Done()
+			return cluster.Status{}, ctx.Err()
+		}, cluster.Silent},
+		{"knows no limit", nil, func(context.Context) (cluster.Status, error) { <-hang; return cluster.Status{}, nil },
+			cluster.Silent},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -59,7 +65,8 @@ func TestAsk(t *testing.T) {
 	}
 	closed := make(chan struct{})
 	st, err := Ask(t.Context(), 30*time.Second, func(context.Context) (cluster.Engine, error) {
-		return stub{status: func(context.Context) (cluster.Status, error) { return cluster.Status{Cluster: "c"}, nil }, closed: closed}, nil
+		return stub{status: func(context.Context) (cluster.Status, error) { return cluster.Status{Cluster: "c"}, nil },
+			closed: closed}, nil
 	})
 	if err != nil || st.Cluster != "c" {
 		t.Errorf("%+v, %v", st, err)
@@ -67,7 +74,10 @@ func TestAsk(t *testing.T) {
 	<-closed
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := Ask(ctx, 30*time.Second, func(ctx context.Context) (cluster.Engine, error) { <-ctx.Done(); return nil, ctx.Err() }); !errors.Is(err, context.Canceled) {
+	if _, err := Ask(ctx, 30*time.Second, func(ctx context.Context) (cluster.Engine, error) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled: %v", err)
 	}
 }
@@ -75,8 +85,13 @@ func TestAsk(t *testing.T) {
 // TestAsk_Local: on the embedded engine.
 func TestAsk_Local(t *testing.T) {
 	t.Parallel()
-	cfg := LocalConfig{Dir: t.TempDir(), Cluster: "small", Node: 1, Nodes: []LocalNode{{Node: cluster.Node{ID: 1, Name: "a"}}, {Node: cluster.Node{ID: 2, Name: "b"}}}}
-	st, err := Ask(t.Context(), 30*time.Second, func(ctx context.Context) (cluster.Engine, error) { return OpenLocal(ctx, cfg) })
+	cfg := LocalConfig{
+		Dir: t.TempDir(), Cluster: "small", Node: 1,
+		Nodes: []LocalNode{{Node: cluster.Node{ID: 1, Name: "a"}}, {Node: cluster.Node{ID: 2, Name: "b"}}},
+	}
+	st, err := Ask(t.Context(), 30*time.Second, func(ctx context.Context) (cluster.Engine, error) {
+		return OpenLocal(ctx, cfg)
+	})
 	if err != nil || st.Cluster != "small" || st.Quorate || fmt.Sprint(st.Members()) != "[1]" {
 		t.Errorf("%+v, %v", st, err)
 	}

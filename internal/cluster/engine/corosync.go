@@ -58,7 +58,8 @@ var instances atomic.Uint32
 // returns cluster.ErrNotRunning.
 func OpenCorosync(ctx context.Context, cfg corosync.Config) (_ cluster.Engine, err error) {
 	e := &corosyncEngine{cfg: cfg, cmap: newRedialer(cfg, corosync.DialCMap), ctl: newRedialer(cfg, corosync.DialCfg),
-		votes: newRedialer(cfg, corosync.DialVoteQuorum), device: newRedialer(cfg, corosync.DialVoteQuorum), seen: make(chan cluster.Membership, maxSeen)}
+		votes: newRedialer(cfg, corosync.DialVoteQuorum), device: newRedialer(cfg, corosync.DialVoteQuorum),
+		seen: make(chan cluster.Membership, maxSeen)}
 	e.ctx, e.end = context.WithCancel(context.Background())
 	defer func() {
 		if err != nil {
@@ -143,7 +144,9 @@ func nodeIDs(ids []uint32) []cluster.NodeID {
 func quorumEvent(ev corosync.QuorumEvent) cluster.Event {
 	switch ev := ev.(type) {
 	case corosync.RingChange:
-		return cluster.Membership{Ring: ringID(ev.Ring), Members: nodeIDs(ev.Members), Joined: nodeIDs(ev.Joined), Left: nodeIDs(ev.Left)}
+		return cluster.Membership{
+			Ring: ringID(ev.Ring), Members: nodeIDs(ev.Members), Joined: nodeIDs(ev.Joined), Left: nodeIDs(ev.Left),
+		}
 	case corosync.QuorumState:
 		return cluster.Quorum{Ring: ringID(ev.Ring), Quorate: ev.Quorate}
 	}
@@ -352,7 +355,8 @@ func (g *cpgGroup) receive() {
 		var out []cluster.Event
 		switch ev := ev.(type) {
 		case corosync.ConfChg:
-			out = a.Change(cluster.GroupChange{Members: members(ev.Members), Joined: changes(ev.Joined), Left: changes(ev.Left)})
+			out = a.Change(
+				cluster.GroupChange{Members: members(ev.Members), Joined: changes(ev.Joined), Left: changes(ev.Left)})
 		case corosync.Message:
 			out = a.Message(member(ev.From), ev.Payload)
 		case corosync.Ring:

@@ -42,7 +42,9 @@ func (e *corosyncEngine) remember(ctx context.Context, m cluster.Membership) {
 
 // unlisted is a node that corosync's nodelist says nothing about, named as cman did.
 func unlisted(id cluster.NodeID) cluster.NodeStatus {
-	return cluster.NodeStatus{Node: cluster.Node{ID: id, Name: fmt.Sprintf("Node%d", id)}, State: cluster.NodeDead, Votes: 1}
+	return cluster.NodeStatus{
+		Node: cluster.Node{ID: id, Name: fmt.Sprintf("Node%d", id)}, State: cluster.NodeDead, Votes: 1,
+	}
 }
 
 func nameOf(all []cluster.NodeStatus, id cluster.NodeID) string {

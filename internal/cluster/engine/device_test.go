@@ -48,7 +48,8 @@ func TestLocal_Device(t *testing.T) {
 	}
 	show := func(e cluster.Engine) string {
 		st := status(e)
-		return fmt.Sprint(st.Total, " of ", st.Expected, ", ", st.Needed, " needed, ", st.Quorate, ", ", st.DeviceName, " ", st.DeviceVotes)
+		return fmt.Sprint(st.Total, " of ", st.Expected, ", ", st.Needed, " needed, ", st.Quorate, ", ", st.DeviceName,
+			" ", st.DeviceVotes)
 	}
 	is := func(e cluster.Engine, want string) {
 		t.Helper()
@@ -98,7 +99,8 @@ func TestLocal_Device(t *testing.T) {
 	if err := device.PollDevice(ctx, "other", true, status(disk).Ring); !errors.Is(err, cluster.ErrRefused) {
 		t.Errorf("poll of another device: %v", err)
 	}
-	if err := device.PollDevice(ctx, "disk", true, cluster.RingID{Node: 9, Seq: 9}); !errors.Is(err, cluster.ErrWrongRing) {
+	if err := device.PollDevice(ctx, "disk", true,
+		cluster.RingID{Node: 9, Seq: 9}); !errors.Is(err, cluster.ErrWrongRing) {
 		t.Errorf("poll in another ring: %v", err)
 	}
 	is(other, "2 of 3, 2 needed, true, disk 0")
@@ -113,11 +115,15 @@ func TestLocal_Device(t *testing.T) {
 	// known of quorum before the device has spoken in the new ring.
 	forget()
 	hub.(*localEngine).abandon()
-	wait("the other node is gone", func() bool { return len(status(other).Members()) == 1 && len(status(disk).Members()) == 1 })
+	wait("the other node is gone", func() bool {
+		return len(status(other).Members()) == 1 && len(status(disk).Members()) == 1
+	})
 	if err := poll(true); err != nil && !errors.Is(err, cluster.ErrWrongRing) {
 		t.Fatal(err)
 	}
-	wait("it votes in the last ring", func() bool { return poll(true) == nil && show(other) == "2 of 3, 2 needed, true, disk 1" })
+	wait("it votes in the last ring", func() bool {
+		return poll(true) == nil && show(other) == "2 of 3, 2 needed, true, disk 1"
+	})
 	hears("1 members, quorate true")
 	if err := poll(false); err != nil {
 		t.Fatal(err)
@@ -131,7 +137,8 @@ func TestLocal_Device(t *testing.T) {
 		t.Fatal(err)
 	}
 	wait("both vote", func() bool {
-		return poll(true) == nil && back.(cluster.Device).PollDevice(ctx, "disk", true, status(back).Ring) == nil && show(disk) == "3 of 3, 2 needed, true, disk 1"
+		return poll(true) == nil && back.(cluster.Device).PollDevice(ctx, "disk", true, status(back).Ring) == nil &&
+			show(disk) == "3 of 3, 2 needed, true, disk 1"
 	})
 	is(back, "3 of 3, 2 needed, true, disk 1")
 	if err := device.UnregisterDevice(ctx, "disk"); err != nil {
@@ -164,7 +171,10 @@ func TestLocal_Device(t *testing.T) {
 // that fails has failed although it is looked at as.
 func TestLocal_Observe(t *testing.T) {
 	t.Parallel()
-	cfg := LocalConfig{Dir: t.TempDir() + "/bus", Nodes: []LocalNode{{Node: cluster.Node{ID: 1, Name: "a"}}, {Node: cluster.Node{ID: 2, Name: "b"}}}}
+	cfg := LocalConfig{
+		Dir:   t.TempDir() + "/bus",
+		Nodes: []LocalNode{{Node: cluster.Node{ID: 1, Name: "a"}}, {Node: cluster.Node{ID: 2, Name: "b"}}},
+	}
 	open := func(id cluster.NodeID, observe bool) (cluster.Engine, error) {
 		c := cfg
 		c.Node, c.Observe = id, observe
@@ -218,11 +228,14 @@ func TestLocal_Observe(t *testing.T) {
 		t.Fatal(err)
 	}
 	wait := until(t)
-	wait("both are members", func() bool { return members(one) == "[1 2] 1 <nil>" && members(again) == "[1 2] 2 <nil>" })
+	wait("both are members", func() bool {
+		return members(one) == "[1 2] 1 <nil>" && members(again) == "[1 2] 2 <nil>"
+	})
 	// Since when they are there, the hub says: not who asks, nor a second process.
 	joined := func(e cluster.Engine) string {
 		st, err := e.Status(t.Context())
-		return fmt.Sprintf("%v %d %v %d %v", err, st.Nodes[0].Incarnation, st.Nodes[0].JoinedAt, st.Nodes[1].Incarnation, st.Nodes[1].JoinedAt)
+		return fmt.Sprintf("%v %d %v %d %v",
+			err, st.Nodes[0].Incarnation, st.Nodes[0].JoinedAt, st.Nodes[1].Incarnation, st.Nodes[1].JoinedAt)
 	}
 	first := joined(one)
 	if st, err := one.Status(t.Context()); err != nil || st.Nodes[0].Incarnation != 1 || st.Nodes[1].Incarnation != 2 {

@@ -26,7 +26,9 @@ const openPause = 200 * time.Millisecond
 
 // Wait opens an engine as soon as there is one. open is tried again while it
 // says cluster.ErrNotRunning; ctx ends that.
-func Wait(ctx context.Context, clock platform.Clock, open func(context.Context) (cluster.Engine, error)) (cluster.Engine, error) {
+func Wait(
+	ctx context.Context, clock platform.Clock, open func(context.Context) (cluster.Engine, error),
+) (cluster.Engine, error) {
 	for {
 		e, err := open(ctx)
 		if err == nil || !errors.Is(err, cluster.ErrNotRunning) {

@@ -128,7 +128,8 @@ func TestAsk_Corosync(t *testing.T) {
 // TestCorosync_DevicePathsDiffer: the quorum disk votes on each node, whatever its path is there.
 func TestCorosync_DevicePathsDiffer(t *testing.T) {
 	corotest.Need(t)
-	c := corotest.Start(t, corotest.Options{Nodes: 2, Quorum: []string{"device {", "  model: haobox", "  votes: 1", "}"}})
+	c := corotest.Start(t,
+		corotest.Options{Nodes: 2, Quorum: []string{"device {", "  model: haobox", "  votes: 1", "}"}})
 	ctx := t.Context()
 	for i, disk := range []string{"/dev/dasdb1", "/dev/dasdc1"} {
 		e, err := open(ctx, c.Nodes[i])
@@ -159,7 +160,8 @@ func TestCorosync_DevicePathsDiffer(t *testing.T) {
 // TestCorosync_DeviceAndVotes: what qdiskd and cman_tool ask of the engine.
 func TestCorosync_DeviceAndVotes(t *testing.T) {
 	corotest.Need(t)
-	c := corotest.Start(t, corotest.Options{Nodes: 2, Quorum: []string{"device {", "  model: haobox", "  votes: 1", "}"}})
+	c := corotest.Start(t,
+		corotest.Options{Nodes: 2, Quorum: []string{"device {", "  model: haobox", "  votes: 1", "}"}})
 	e, err := open(t.Context(), c.Nodes[0])
 	if err != nil {
 		t.Fatal(err)
@@ -206,7 +208,8 @@ func TestCorosync_DeviceAndVotes(t *testing.T) {
 	c.Eventually("node 2 with 2 votes, times and addresses", func() error {
 		st, err := e.Status(ctx)
 		n, _ := st.Node(2)
-		if err != nil || n.Votes != 2 || n.JoinedAt.IsZero() || n.Incarnation == 0 || fmt.Sprint(n.Addresses) != "[10.77.0.2]" || n.Name != "n2" {
+		if err != nil || n.Votes != 2 || n.JoinedAt.IsZero() || n.Incarnation == 0 ||
+			fmt.Sprint(n.Addresses) != "[10.77.0.2]" || n.Name != "n2" {
 			return fmt.Errorf("%+v, %v", n, err)
 		}
 		return nil
@@ -271,7 +274,12 @@ func TestCorosync_AfterSilence(t *testing.T) {
 // never lost.
 func TestCorosync_VoteInTime(t *testing.T) {
 	corotest.Need(t)
-	c := corotest.Start(t, corotest.Options{Nodes: 2, Quorum: []string{"expected_votes: 3", "device {", "  model: haobox", "  votes: 1", "  timeout: 60000", "  sync_timeout: 1500", "}"}})
+	c := corotest.Start(t,
+		corotest.Options{
+			Nodes: 2,
+			Quorum: []string{"expected_votes: 3", "device {", "  model: haobox", "  votes: 1", "  timeout: 60000",
+				"  sync_timeout: 1500", "}"},
+		})
 	e, err := open(t.Context(), c.Nodes[0])
 	if err != nil {
 		t.Fatal(err)
@@ -292,7 +300,8 @@ func TestCorosync_VoteInTime(t *testing.T) {
 		case ev := <-events:
 			switch ev := ev.(type) {
 			case cluster.Membership:
-				if err := d.PollDevice(t.Context(), "disk", true, ev.Ring); err != nil && !errors.Is(err, cluster.ErrWrongRing) {
+				if err := d.PollDevice(t.Context(), "disk", true,
+					ev.Ring); err != nil && !errors.Is(err, cluster.ErrWrongRing) {
 					t.Fatal(err)
 				}
 				if len(ev.Members) == 2 && !killed {

@@ -35,7 +35,8 @@ func until(t *testing.T) func(what string, done func() bool) {
 func localCluster(t *testing.T, o enginetest.Options) *enginetest.Cluster {
 	cfg := LocalConfig{Dir: t.TempDir(), Cluster: "test", TwoNode: o.TwoNode}
 	for i := range o.Nodes {
-		cfg.Nodes = append(cfg.Nodes, LocalNode{Node: cluster.Node{ID: cluster.NodeID(i + 1), Name: fmt.Sprint("n", i+1)}})
+		cfg.Nodes = append(cfg.Nodes,
+			LocalNode{Node: cluster.Node{ID: cluster.NodeID(i + 1), Name: fmt.Sprint("n", i+1)}})
 	}
 	open := func(id cluster.NodeID) (cluster.Engine, error) {
 		c := cfg
@@ -89,7 +90,11 @@ func TestLocal(t *testing.T) {
 // orders everything.
 func TestLocal_NextHub(t *testing.T) {
 	t.Parallel()
-	cfg := LocalConfig{Dir: t.TempDir(), Nodes: []LocalNode{{Node: cluster.Node{ID: 1, Name: "a"}}, {Node: cluster.Node{ID: 2, Name: "b"}}, {Node: cluster.Node{ID: 3, Name: "c"}}}}
+	cfg := LocalConfig{
+		Dir: t.TempDir(),
+		Nodes: []LocalNode{{Node: cluster.Node{ID: 1, Name: "a"}}, {Node: cluster.Node{ID: 2, Name: "b"}},
+			{Node: cluster.Node{ID: 3, Name: "c"}}},
+	}
 	open := func(id cluster.NodeID) cluster.Engine {
 		c := cfg
 		c.Node = id

@@ -79,7 +79,11 @@ func OpenLocal(ctx context.Context, cfg LocalConfig) (cluster.Engine, error) {
 		cfg.DeviceTimeout = defaultDeviceTimeout
 	}
 	local := cfg.Nodes[i].Node
-	bus, err := localbus.Open(ctx, localbus.Config{Dir: cfg.Dir, Observe: cfg.Observe, Token: cfg.Token, Node: localbus.Node{ID: uint32(local.ID), Name: local.Name}})
+	bus, err := localbus.Open(ctx,
+		localbus.Config{
+			Dir: cfg.Dir, Observe: cfg.Observe, Token: cfg.Token,
+			Node: localbus.Node{ID: uint32(local.ID), Name: local.Name},
+		})
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("%w (%v)", cluster.ErrDenied, err)
@@ -158,7 +162,10 @@ func (e *localEngine) run(ctx context.Context) {
 			e.recount()
 		case localbus.View:
 			if g := e.group(ev.Group); g != nil {
-				v := cluster.View{Group: ev.Group, Ring: localRing(ev.Ring), Joined: localChanges(ev.Joined), Left: localChanges(ev.Left), Transitional: ev.Transitional}
+				v := cluster.View{
+					Group: ev.Group, Ring: localRing(ev.Ring), Joined: localChanges(ev.Joined),
+					Left: localChanges(ev.Left), Transitional: ev.Transitional,
+				}
 				for _, m := range ev.Members {
 					v.Members = append(v.Members, localMember(m))
 				}
@@ -350,7 +357,8 @@ func (e *localEngine) Status(context.Context) (cluster.Status, error) {
 		return cluster.Status{}, err
 	}
 	c := e.count(m)
-	st := cluster.Status{Engine: "local", Cluster: e.cfg.Cluster, ConfigVersion: uint64(max(e.cfg.Version, 0)), Local: e.local.ID, Ring: m.Ring, Quorate: q.Quorate && q.Ring == m.Ring, TwoNode: e.cfg.TwoNode,
+	st := cluster.Status{Engine: "local", Cluster: e.cfg.Cluster, ConfigVersion: uint64(max(e.cfg.Version, 0)),
+		Local: e.local.ID, Ring: m.Ring, Quorate: q.Quorate && q.Ring == m.Ring, TwoNode: e.cfg.TwoNode,
 		Total: c.total, Needed: c.needed, Expected: c.expected, DeviceName: c.device.Name}
 	if c.device.Alive {
 		st.DeviceVotes = e.cfg.DeviceVotes
@@ -368,8 +376,11 @@ func (e *localEngine) Status(context.Context) (cluster.Status, error) {
 	// A node that was added to cluster.conf after this engine was opened is a member, too.
 	for _, n := range e.nodes {
 		id := cluster.NodeID(n.ID)
-		if slices.Contains(m.Members, id) && !slices.ContainsFunc(e.cfg.Nodes, func(known LocalNode) bool { return known.ID == id }) {
-			ns := cluster.NodeStatus{Node: cluster.Node{ID: id, Name: n.Name}, State: cluster.NodeMember, Expected: st.Expected}
+		if slices.Contains(m.Members, id) &&
+			!slices.ContainsFunc(e.cfg.Nodes, func(known LocalNode) bool { return known.ID == id }) {
+			ns := cluster.NodeStatus{
+				Node: cluster.Node{ID: id, Name: n.Name}, State: cluster.NodeMember, Expected: st.Expected,
+			}
 			e.joinedAt(&ns)
 			st.Nodes = append(st.Nodes, ns)
 		}
@@ -390,7 +401,8 @@ func (e *localEngine) joinedAt(ns *cluster.NodeStatus) {
 // RegisterDevice makes the quorum device of this node known to all its processes.
 func (e *localEngine) RegisterDevice(ctx context.Context, name string) error {
 	if e.cfg.DeviceVotes == 0 {
-		return fmt.Errorf("register the quorum device %s: there is none in cluster.conf, or it has no votes: %w", name, cluster.ErrRefused)
+		return fmt.Errorf("register the quorum device %s: there is none in cluster.conf, or it has no votes: %w",
+			name, cluster.ErrRefused)
 	}
 	return e.deviceError(e.bus.RegisterDevice(ctx, name, e.cfg.DeviceTimeout))
 }
@@ -408,7 +420,8 @@ func (e *localEngine) UnregisterDevice(ctx context.Context, name string) error {
 // deviceError leaves alone what only says that the hub did not answer: another
 // one may.
 func (e *localEngine) deviceError(err error) error {
-	if err == nil || e.bus.Err() == nil && !errors.Is(err, localbus.ErrNoDevice) && !errors.Is(err, localbus.ErrOtherDevice) && !errors.Is(err, localbus.ErrWrongRing) {
+	if err == nil || e.bus.Err() == nil && !errors.Is(err, localbus.ErrNoDevice) &&
+		!errors.Is(err, localbus.ErrOtherDevice) && !errors.Is(err, localbus.ErrWrongRing) {
 		return err
 	}
 	return translateLocal(err)

@@ -276,12 +276,15 @@ func check(t *testing.T, all ...*recorder) {
 				slices.SortFunc(want, cluster.Member.Compare)
 				// The first view has those that were there before.
 				if prev.Group != "" && !slices.Equal(want, ev.Members) {
-					t.Errorf("%s: view %v after %v with joined %v, left %v", r.name, ev.Members, prev.Members, ev.Joined, ev.Left)
+					t.Errorf("%s: view %v after %v with joined %v, left %v",
+						r.name, ev.Members, prev.Members, ev.Joined, ev.Left)
 				}
 				if !slices.IsSortedFunc(ev.Members, cluster.Member.Compare) {
 					t.Errorf("%s: view not sorted: %v", r.name, ev.Members)
 				}
-				if prev.Group == "" && !slices.ContainsFunc(ev.Joined, func(c cluster.Change) bool { return c.Member == r.group.Self() }) {
+				if prev.Group == "" && !slices.ContainsFunc(ev.Joined, func(c cluster.Change) bool {
+					return c.Member == r.group.Self()
+				}) {
 					t.Errorf("%s: first view without the own join: %+v", r.name, ev)
 				}
 				if ev.Ring.Seq < prev.Ring.Seq {
@@ -312,7 +315,8 @@ func agree(t *testing.T, a, b string, sa, sb []segment) {
 			}
 			if x.next == y.next && x.next != "" {
 				if !slices.Equal(x.messages, y.messages) {
-					t.Errorf("%s and %s went from view %s to %s with different messages:\n%s", a, b, x.key, x.next, cmp.Diff(x.messages, y.messages))
+					t.Errorf("%s and %s went from view %s to %s with different messages:\n%s",
+						a, b, x.key, x.next, cmp.Diff(x.messages, y.messages))
 				}
 				continue
 			}
@@ -320,7 +324,8 @@ func agree(t *testing.T, a, b string, sa, sb []segment) {
 			// same order.
 			n := min(len(x.messages), len(y.messages))
 			if !slices.Equal(x.messages[:n], y.messages[:n]) {
-				t.Errorf("%s and %s saw different messages in view %s:\n%s", a, b, x.key, cmp.Diff(x.messages[:n], y.messages[:n]))
+				t.Errorf("%s and %s saw different messages in view %s:\n%s",
+					a, b, x.key, cmp.Diff(x.messages[:n], y.messages[:n]))
 			}
 		}
 	}
@@ -548,7 +553,8 @@ func status(t *testing.T, c *Cluster) {
 			return len(st.Members()) == members && st.Total == members
 		})
 		m, q, _ := w.state()
-		if st.Engine == "" || st.Cluster == "" || st.Local != 2 || st.Quorate != q.Quorate || st.TwoNode || st.Expected != 3 || st.Needed != 2 || st.DeviceName != "" || st.DeviceVotes != 0 {
+		if st.Engine == "" || st.Cluster == "" || st.Local != 2 || st.Quorate != q.Quorate || st.TwoNode ||
+			st.Expected != 3 || st.Needed != 2 || st.DeviceName != "" || st.DeviceVotes != 0 {
 			t.Errorf("status %+v", st)
 		}
 		if st.Ring != m.Ring {
@@ -559,7 +565,8 @@ func status(t *testing.T, c *Cluster) {
 		}
 		for i, n := range st.Nodes {
 			member := slices.Contains(m.Members, n.ID)
-			if n.ID != cluster.NodeID(i+1) || n.Name == "" || n.Votes != 1 || member != (n.State == cluster.NodeMember) {
+			if n.ID != cluster.NodeID(i+1) || n.Name == "" || n.Votes != 1 ||
+				member != (n.State == cluster.NodeMember) {
 				t.Errorf("node %+v", n)
 			}
 			if member == n.JoinedAt.IsZero() || member == (n.Incarnation == 0) || n.Incarnation > st.Ring.Seq {
@@ -579,7 +586,8 @@ func status(t *testing.T, c *Cluster) {
 	}
 	c.Start(3)
 	c.quorum(3, true, w)
-	if st := look(3); st.Nodes[2].Incarnation <= before.Ring.Seq || st.Nodes[0].Incarnation != before.Nodes[0].Incarnation {
+	if st := look(3); st.Nodes[2].Incarnation <= before.Ring.Seq ||
+		st.Nodes[0].Incarnation != before.Nodes[0].Incarnation {
 		t.Errorf("after it came back: %+v, before %+v", st.Nodes, before.Nodes)
 	}
 }
@@ -661,7 +669,9 @@ func failsUnderLoad(t *testing.T, c *Cluster) {
 		}
 		return n
 	}
-	c.Until("all messages of the survivors", func() bool { return count(all[0]) == 4*batch && count(all[1]) == 4*batch })
+	c.Until("all messages of the survivors", func() bool {
+		return count(all[0]) == 4*batch && count(all[1]) == 4*batch
+	})
 	check(t, all...)
 }
 

@@ -32,7 +32,8 @@ const (
 	MaxPayload = 8 << 20
 	// maxEnvelope has room for a payload in base64, and is far below cluster.MaxMessage.
 	maxEnvelope = MaxPayload/3*4 + 1<<20
-	// maxOpen is how many exchanges may wait for their request. Our choice: one for each node of the largest cluster, twice.
+	// maxOpen is how many exchanges may wait for their request. Our choice: one for each node of the largest cluster,
+	// twice.
 	maxOpen = 32
 )
 
@@ -41,7 +42,8 @@ var (
 	ErrNotMember = cluster.ErrNotMember
 	ErrNoAnswer  = errors.New("no answer: fenced must run there, of this release of haobox")
 	// ErrOtherSecret means that the two nodes could not prove themselves to each other.
-	ErrOtherSecret = errors.New("it has another key than this node, or without a key other passwords in its running cluster.conf")
+	ErrOtherSecret = errors.New(
+		"it has another key than this node, or without a key other passwords in its running cluster.conf")
 )
 
 // Reply is what a node has answered. Err does not name the node.
@@ -137,7 +139,9 @@ const asRequest, asReply = "request", "reply"
 
 // Serve answers the requests of other nodes, one at a time, until stop is called or the
 // engine is gone. conf returns the running configuration. fenced does it.
-func Serve(env platform.Env, e cluster.Engine, conf func() *config.Config, topics map[string]Handler) (stop func(), err error) {
+func Serve(
+	env platform.Env, e cluster.Engine, conf func() *config.Config, topics map[string]Handler,
+) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &server{env: env, conf: conf, topics: topics}
 	leave, err := serve(e, ChannelGroup, func(ev cluster.Message) job {
@@ -177,7 +181,8 @@ func (s *server) welcome(g cluster.Group, hello envelope) {
 		return
 	}
 	s.open = append(s.open[max(0, len(s.open)-maxOpen+1):], exchange{hello.Asker, own})
-	_ = g.Send(envelope{Kind: kindWelcome, Asker: hello.Asker, Public: own.PublicKey().Bytes()}.bytes()) // fails with the engine only
+	// fails with the engine only
+	_ = g.Send(envelope{Kind: kindWelcome, Asker: hello.Asker, Public: own.PublicKey().Bytes()}.bytes())
 }
 
 func (s *server) reply(ctx context.Context, g cluster.Group, from cluster.NodeID, m envelope) {
@@ -256,7 +261,8 @@ func Tell(ctx context.Context, env platform.Env, e cluster.Engine, conf *config.
 }
 
 // TellSome is Tell for the nodes whose name is wanted.
-func TellSome(ctx context.Context, env platform.Env, e cluster.Engine, conf *config.Config, topic string, payload []byte,
+func TellSome(ctx context.Context, env platform.Env, e cluster.Engine, conf *config.Config, topic string,
+	payload []byte,
 	wanted func(node string) bool) ([]Reply, error) {
 	t := &teller{conf: conf, salt: Secret(env, conf), replies: map[cluster.NodeID]*Reply{}}
 	switch {
@@ -317,35 +323,41 @@ func (t *teller) tell(ctx context.Context, e cluster.Engine, body []byte) error 
 	}
 	defer t.leave(life)
 	asker := own.PublicKey().Bytes()
-	request := envelope{Kind: kindRequest, Asker: asker, Keys: map[cluster.NodeID][]byte{}, Body: all.Seal(nil, nil, body, nil)}
+	request := envelope{
+		Kind: kindRequest, Asker: asker, Keys: map[cluster.NodeID][]byte{}, Body: all.Seal(nil, nil, body, nil),
+	}
 	ciphers := map[cluster.Member]cipher.AEAD{}
 	unheard := func(x cluster.Member) bool { return t.replies[x.Node] != nil && request.Keys[x.Node] == nil }
 	err = t.round(ctx, envelope{Kind: kindHello, Asker: asker}, unheard, func(from cluster.Member, m envelope) {
-		if a, err := shared(own, m.Public, t.salt, binding(t.conf, t.group.Self().Node, from.Node, asker, m.Public)); err == nil {
+		if a, err := shared(own, m.Public, t.salt,
+			binding(t.conf, t.group.Self().Node, from.Node, asker, m.Public)); err == nil {
 			ciphers[from], request.Keys[from.Node] = a, a.Seal(nil, nil, key, []byte(asRequest))
 		}
 	})
 	if err != nil || len(ciphers) == 0 {
 		return err
 	}
-	return t.round(ctx, request, func(x cluster.Member) bool { return ciphers[x] != nil }, func(from cluster.Member, m envelope) {
-		r := t.replies[from.Node]
-		body, err := ciphers[from].Open(nil, nil, m.Body, []byte(asReply))
-		delete(ciphers, from)
-		switch fault, data := unpack(body); {
-		case err != nil:
-			r.Err = ErrOtherSecret
-		case fault != "":
-			r.Err = errors.New(fault)
-		default:
-			r.Data, r.Err = data, nil
-		}
-	})
+	return t.round(ctx, request, func(x cluster.Member) bool { return ciphers[x] != nil },
+		func(from cluster.Member, m envelope) {
+			r := t.replies[from.Node]
+			body, err := ciphers[from].Open(nil, nil, m.Body, []byte(asReply))
+			delete(ciphers, from)
+			switch fault, data := unpack(body); {
+			case err != nil:
+				r.Err = ErrOtherSecret
+			case fault != "":
+				r.Err = errors.New(fault)
+			default:
+				r.Data, r.Err = data, nil
+			}
+		})
 }
 
 // round sends an envelope, and passes the answers of members that owe one to heard, until
 // none of them is left in the group or their time is over.
-func (t *teller) round(ctx context.Context, sent envelope, owes func(cluster.Member) bool, heard func(cluster.Member, envelope)) error {
+func (t *teller) round(
+	ctx context.Context, sent envelope, owes func(cluster.Member) bool, heard func(cluster.Member, envelope),
+) error {
 	patience, cancel := context.WithTimeout(ctx, Limit+answerMargin)
 	defer cancel()
 	if err := t.group.Send(sent.bytes()); err != nil {

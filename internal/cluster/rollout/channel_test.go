@@ -26,7 +26,8 @@ func keyed(t *testing.T, key string, mode fs.FileMode) platform.Env {
 	t.Helper()
 	env := platformtest.NewEnv(t).Env
 	if key != "" {
-		err := errors.Join(env.FS.MkdirAll("/etc/corosync", 0o755), env.FS.WriteFile(corosyncconf.KeyPath, []byte(key), mode))
+		err := errors.Join(env.FS.MkdirAll("/etc/corosync", 0o755),
+			env.FS.WriteFile(corosyncconf.KeyPath, []byte(key), mode))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -131,7 +132,8 @@ func TestTell(t *testing.T) {
 	if _, err := Tell(t.Context(), env, e, conf, "echo", make([]byte, MaxPayload+1)); err == nil {
 		t.Error("a payload beyond the limit was sent")
 	}
-	if room := maxEnvelope - base64.StdEncoding.EncodedLen(MaxPayload); room < 64<<10 || maxEnvelope > cluster.MaxMessage {
+	if room := maxEnvelope -
+		base64.StdEncoding.EncodedLen(MaxPayload); room < 64<<10 || maxEnvelope > cluster.MaxMessage {
 		t.Errorf("an envelope of %d bytes has room for %d beside the payload", maxEnvelope, room)
 	}
 }
@@ -193,7 +195,8 @@ func TestHasSecret(t *testing.T) {
 		"a key that others read": keyed(t, random, 0o444),
 		"a short key":            keyed(t, "k", 0o400),
 	} {
-		if _, err := Tell(t.Context(), env, nil, conf, "echo", nil); HasSecret(env, conf) || !errors.Is(err, ErrNoSecret) {
+		if _, err := Tell(t.Context(), env, nil, conf, "echo",
+			nil); HasSecret(env, conf) || !errors.Is(err, ErrNoSecret) {
 			t.Errorf("%s counts as a secret: %v", name, err)
 		}
 	}
@@ -201,7 +204,8 @@ func TestHasSecret(t *testing.T) {
 
 // FuzzEnvelope: what others send into the group of the channel.
 func FuzzEnvelope(f *testing.F) {
-	f.Add(envelope{Kind: kindRequest, Asker: make([]byte, 32), Keys: map[cluster.NodeID][]byte{2: {1}}, Body: []byte("a\x00b")}.bytes())
+	f.Add(envelope{Kind: kindRequest, Asker: make([]byte, 32), Keys: map[cluster.NodeID][]byte{2: {1}},
+		Body: []byte("a\x00b")}.bytes())
 	f.Add([]byte(`{"format":1,"kind":-1,"asker":""}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, ok := decodeEnvelope(b)

@@ -149,10 +149,14 @@ func Command(ctx context.Context, env platform.Env) func(Order) Answer {
 	return func(o Order) (a Answer) {
 		in, _ := json.Marshal(o) // cannot fail: numbers and strings
 		var out strings.Builder
-		_, err := env.Runner.Run(ctx, platform.Cmd{Path: "/proc/self/exe", Args: []string{"cman_tool", "version", "step"},
-			Env: env.Environ(), Stdin: bytes.NewReader(in), Stdout: &out, Stderr: &out, Limit: o.Limit + answerMargin})
+		_, err := env.Runner.Run(ctx,
+			platform.Cmd{Path: "/proc/self/exe", Args: []string{"cman_tool", "version", "step"},
+				Env: env.Environ(), Stdin: bytes.NewReader(in), Stdout: &out, Stderr: &out,
+				Limit: o.Limit + answerMargin})
 		if err != nil || json.Unmarshal([]byte(lastLine(out.String())), &a) != nil {
-			return Answer{Error: fmt.Sprint("cman_tool has failed there: ", cmp.Or(err, errors.New(lastLine(out.String()))))}
+			return Answer{
+				Error: fmt.Sprint("cman_tool has failed there: ", cmp.Or(err, errors.New(lastLine(out.String())))),
+			}
 		}
 		return a
 	}
@@ -247,7 +251,9 @@ func (m *Members) Ask(ctx context.Context, o Order, nodes []cluster.NodeID) map[
 }
 
 // exchange sends an order, and passes its answers to heard until done returns true.
-func (m *Members) exchange(ctx context.Context, order message, heard func(cluster.Member, Answer), done func() bool) error {
+func (m *Members) exchange(
+	ctx context.Context, order message, heard func(cluster.Member, Answer), done func() bool,
+) error {
 	limit := order.Order.Limit + 2*answerMargin
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -63,14 +63,16 @@ func TestMembers(t *testing.T) {
 		t.Errorf("done: %q and %d more", seen, len(done))
 	}
 	stop()
-	if s := fmt.Sprint(m.Ask(t.Context(), order, []cluster.NodeID{3})); s != "map[3:{its daemon has left the cluster}]" {
+	if s := fmt.Sprint(
+		m.Ask(t.Context(), order, []cluster.NodeID{3})); s != "map[3:{its daemon has left the cluster}]" {
 		t.Errorf("after a daemon has ended: %s", s)
 	}
 }
 
 // FuzzDecode: what others send into the group.
 func FuzzDecode(f *testing.F) {
-	f.Add(message{Round: 3, To: []cluster.Member{{Node: 2}}, Order: Order{Step: confchange.Check, Sum: []byte("sum")}}.bytes())
+	f.Add(message{Round: 3, To: []cluster.Member{{Node: 2}},
+		Order: Order{Step: confchange.Check, Sum: []byte("sum")}}.bytes())
 	f.Add(message{Round: 3, Answer: &Answer{Error: "bad file"}}.bytes())
 	f.Add([]byte(`{"format":2,"round":3}`))
 	f.Add([]byte(`{"format":1,"round":-3}`))

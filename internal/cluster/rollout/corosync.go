@@ -32,7 +32,9 @@ func ForCorosync(ctx context.Context, env platform.Env, cfg *config.Config, o *c
 	}
 	var out bytes.Buffer
 	// Where corosync is missing, its start says so.
-	if _, err := env.Runner.Run(ctx, platform.Cmd{Path: "corosync", Args: []string{"corosync", "-v"}, Stdout: &out, Limit: versionLimit}); err != nil {
+	if _, err := env.Runner.Run(ctx,
+		platform.Cmd{Path: "corosync", Args: []string{"corosync", "-v"}, Stdout: &out,
+			Limit: versionLimit}); err != nil {
 		return nil
 	}
 	features := out.String()

@@ -116,7 +116,9 @@ func open(own *ecdh.PrivateKey, secret []byte, m keyMessage, node cluster.NodeID
 	}
 	key, err := a.Open(nil, nil, m.Sealed[node], nil)
 	if err != nil {
-		return nil, errors.New("it does not have the sender's secret: make the key file, its mode and the release of haobox the same on both")
+		return nil,
+			errors.New("it does not have the sender's secret: " +
+				"make the key file, its mode and the release of haobox the same on both")
 	}
 	return key, nil
 }
@@ -162,14 +164,17 @@ func HandKey(ctx context.Context, e cluster.Engine, secret, key []byte, nodes []
 }
 
 // collect waits for every node's answer to m. It fails if one is missing or reports an error.
-func collect(ctx context.Context, events <-chan cluster.Event, m keyMessage, nodes []cluster.Node) (map[cluster.NodeID]keyMessage, error) {
+func collect(
+	ctx context.Context, events <-chan cluster.Event, m keyMessage, nodes []cluster.Node,
+) (map[cluster.NodeID]keyMessage, error) {
 	got := map[cluster.NodeID]keyMessage{}
 	for len(got) < len(nodes) {
 		select {
 		case <-ctx.Done():
 			for _, n := range nodes {
 				if _, has := got[n.ID]; !has {
-					return nil, fmt.Errorf("node %s does not answer: fenced must run there, of this release of haobox", n.Name)
+					return nil, fmt.Errorf("node %s does not answer: fenced must run there, of this release of haobox",
+						n.Name)
 				}
 			}
 		case ev := <-events:

@@ -45,10 +45,12 @@ func Lock(ctx context.Context, env platform.Env, name string) (release func(), e
 			written, changed = info.ModTime(), now
 		}
 		if now.Sub(changed) > editLimit {
-			return nil, fmt.Errorf("another command has been editing %s for %v: try again when it has ended", path, editLimit)
+			return nil, fmt.Errorf("another command has been editing %s for %v: try again when it has ended",
+				path, editLimit)
 		}
 		if now.Sub(began) > queueLimit {
-			return nil, fmt.Errorf("other commands have been editing %s for %v: try again when they have ended", path, queueLimit)
+			return nil, fmt.Errorf("other commands have been editing %s for %v: try again when they have ended",
+				path, queueLimit)
 		}
 		if err := env.Clock.Sleep(ctx, lockEvery); err != nil {
 			return nil, err

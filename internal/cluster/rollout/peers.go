@@ -51,7 +51,10 @@ func Keys(env platform.Env, cfg *config.Config) confsync.Keys {
 
 // Self describes this node before its corosync is running.
 func Self(env platform.Env, name string, cfg *config.Config) confsync.Message {
-	return confsync.Message{Node: name, Version: cfg.Version, Crypto: Crypto(env), BigEndian: binary.NativeEndian.Uint16([]byte{0, 1}) == 1}
+	return confsync.Message{
+		Node: name, Version: cfg.Version, Crypto: Crypto(env),
+		BigEndian: binary.NativeEndian.Uint16([]byte{0, 1}) == 1,
+	}
 }
 
 // Known holds the information that a node shares with its peers.
@@ -130,7 +133,9 @@ func (p *Peers) send(k Known, q confsync.Message, to netip.AddrPort) {
 
 // round passes answers to done until it returns true or it is time to ask again.
 // The error is that of ctx, or errGone when over delivers.
-func (p *Peers) round(ctx context.Context, clock platform.Clock, over <-chan time.Time, done func(confsync.Message) bool) error {
+func (p *Peers) round(
+	ctx context.Context, clock platform.Clock, over <-chan time.Time, done func(confsync.Message) bool,
+) error {
 	again, stop := clock.After(askEvery)
 	defer stop()
 	for {
@@ -154,7 +159,10 @@ func (p *Peers) round(ctx context.Context, clock platform.Clock, over <-chan tim
 // with each better configuration and its node, and changes what known returns;
 // member with what nodes say whose corosync runs.
 // Nodes of another byte order are an error: corosync would not join them.
-func (p *Peers) Agree(ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort, take func(file []byte, from confsync.Message) error, member func(confsync.Message)) error {
+func (p *Peers) Agree(
+	ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort,
+	take func(file []byte, from confsync.Message) error, member func(confsync.Message),
+) error {
 	answers := map[string]confsync.Message{}
 	over, stop := clock.After(patience)
 	defer stop()
@@ -174,7 +182,8 @@ func (p *Peers) Agree(ctx context.Context, clock platform.Clock, patience time.D
 				return false
 			}
 			if m.BigEndian != k.Own.BigEndian && (m.State != confsync.Starting || m.Node < k.Own.Node) {
-				foreign = fmt.Errorf("node %s has another byte order than this one, and corosync cannot have both in one cluster; see docs/mixed.md for what works", m.Node)
+				foreign = fmt.Errorf("node %s has another byte order than this one, "+
+					"and corosync cannot have both in one cluster; see docs/mixed.md for what works", m.Node)
 				return true
 			}
 			answers[m.Node] = m
@@ -201,7 +210,8 @@ func (p *Peers) Agree(ctx context.Context, clock platform.Clock, patience time.D
 		case errors.Is(err, errGone) && best.State != confsync.Quorate:
 			delete(answers, best.Node) // it starts as well, and is back soon
 		case err != nil:
-			return fmt.Errorf("node %s has version %d of cluster.conf, this node %d: %w", best.Node, best.Version, k.Own.Version, err)
+			return fmt.Errorf("node %s has version %d of cluster.conf, this node %d: %w",
+				best.Node, best.Version, k.Own.Version, err)
 		case best.State == confsync.Quorate:
 			return nil
 		}
@@ -211,7 +221,9 @@ func (p *Peers) Agree(ctx context.Context, clock platform.Clock, patience time.D
 // Survey asks the nodes which configuration they use, until all have answered or
 // patience has passed. It changes nothing: known must report version 0, which no
 // node adopts.
-func (p *Peers) Survey(ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort) map[string]confsync.Message {
+func (p *Peers) Survey(
+	ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort,
+) map[string]confsync.Message {
 	answers := map[string]confsync.Message{}
 	over, stop := clock.After(patience)
 	defer stop()
@@ -239,7 +251,8 @@ func (p *Peers) Survey(ctx context.Context, clock platform.Clock, patience time.
 // Why a file could not be had.
 var (
 	errGone       = fmt.Errorf("it did not arrive within %v: copy it by hand", fetchLimit)
-	errUnreadable = errors.New("that node does not hand it over, because the two have neither a secret key nor the password of a fence device in common: copy it by hand")
+	errUnreadable = errors.New("that node does not hand it over, because the two have neither a secret key nor the " +
+		"password of a fence device in common: copy it by hand")
 )
 
 // fetch gets the file of a node, part by part.

@@ -38,10 +38,12 @@ func TestAgree(t *testing.T) {
 		foreign  int   // index of a node with another byte order
 		err      string
 	}{
-		{"all start, one is old", []int{1, 2, 2}, []confsync.State{starting, starting, starting}, []int{2, 2, 2}, -1, ""},
+		{"all start, one is old", []int{1, 2, 2}, []confsync.State{starting, starting, starting},
+			[]int{2, 2, 2}, -1, ""},
 		{"the cluster has a newer one", []int{1, 3}, []confsync.State{starting, quorate}, []int{3, 0}, -1, ""},
 		{"the cluster has an older one", []int{4, 3}, []confsync.State{starting, quorate}, []int{3, 0}, -1, ""},
-		{"another byte order", []int{1, 1}, []confsync.State{starting, waiting}, []int{1, 0}, 1, "node b has another byte order"},
+		{"another byte order", []int{1, 1}, []confsync.State{starting, waiting}, []int{1, 0}, 1,
+			"node b has another byte order"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -56,7 +58,8 @@ func TestAgree(t *testing.T) {
 				}
 				t.Cleanup(p.Close)
 				n.p = p
-				at[n.k.Own.Node] = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), uint16(p.conn.LocalAddr().(*net.UDPAddr).Port))
+				at[n.k.Own.Node] = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"),
+					uint16(p.conn.LocalAddr().(*net.UDPAddr).Port))
 				nodes = append(nodes, n)
 			}
 			var all sync.WaitGroup
@@ -71,12 +74,13 @@ func TestAgree(t *testing.T) {
 							others[name] = a
 						}
 					}
-					err := n.p.Agree(t.Context(), platform.SystemClock{}, time.Minute, others, func(file []byte, from confsync.Message) error {
-						n.mu.Lock()
-						defer n.mu.Unlock()
-						n.k.Own.Version, n.k.File = from.Version, file
-						return nil
-					}, func(confsync.Message) {})
+					err := n.p.Agree(t.Context(), platform.SystemClock{}, time.Minute, others,
+						func(file []byte, from confsync.Message) error {
+							n.mu.Lock()
+							defer n.mu.Unlock()
+							n.k.Own.Version, n.k.File = from.Version, file
+							return nil
+						}, func(confsync.Message) {})
 					if (err == nil) != (tc.err == "") || err != nil && !strings.Contains(err.Error(), tc.err) {
 						t.Errorf("node %s: %v, want %q", n.k.Own.Node, err, tc.err)
 					}
@@ -84,7 +88,9 @@ func TestAgree(t *testing.T) {
 			}
 			all.Wait()
 			for i, n := range nodes {
-				if k := n.known(); tc.want[i] != 0 && (k.Own.Version != tc.want[i] || !strings.Contains(string(k.File), fmt.Sprintf(`config_version="%d"`, tc.want[i]))) {
+				if k := n.known(); tc.want[i] != 0 &&
+					(k.Own.Version != tc.want[i] ||
+						!strings.Contains(string(k.File), fmt.Sprintf(`config_version="%d"`, tc.want[i]))) {
 					t.Errorf("node %s has version %d, want %d:\n%s", k.Own.Node, k.Own.Version, tc.want[i], k.File)
 				}
 			}
@@ -94,11 +100,15 @@ func TestAgree(t *testing.T) {
 
 func known(t *testing.T, name string, version int) Known {
 	t.Helper()
-	text := fmt.Sprintf(`<cluster name="c" config_version="%d">%s</cluster>`, version, strings.Repeat("<!-- long -->", 100))
+	text := fmt.Sprintf(`<cluster name="c" config_version="%d">%s</cluster>`, version,
+		strings.Repeat("<!-- long -->", 100))
 	doc, err := config.Parse("cluster.conf", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
 	cfg := config.Decode(doc)
-	return Known{Keys: confsync.NewKeys([]byte("key"), true, cfg), Own: confsync.Message{Node: name, Version: version}, File: []byte(text)}
+	return Known{
+		Keys: confsync.NewKeys([]byte("key"), true, cfg), Own: confsync.Message{Node: name, Version: version},
+		File: []byte(text),
+	}
 }

@@ -44,7 +44,8 @@ func (e End) Concerns(t Trust) bool {
 	case t.Kind == Authority, t.ID == e.Keep, t.Since.After(e.At):
 		return false
 	}
-	return SameMachine(t.Machine, e.Node) || slices.ContainsFunc(t.From, func(a string) bool { return slices.Contains(e.Addresses, a) })
+	return SameMachine(t.Machine, e.Node) ||
+		slices.ContainsFunc(t.From, func(a string) bool { return slices.Contains(e.Addresses, a) })
 }
 
 // Limit returns t with the term that the end leaves it, and whether it still counts.
@@ -139,5 +140,6 @@ func Hint(old, now *xmldoc.Document) string {
 	if command == "" {
 		return ""
 	}
-	return `a removed node keeps the cluster's secrets; when the change is active, run "haobox trust revoke` + command + `" on a member`
+	return `a removed node keeps the cluster's secrets; when the change is active, run "haobox trust revoke` +
+		command + `" on a member`
 }

@@ -71,7 +71,10 @@ func Short(id string) string { return id[:min(len(id), 16)] }
 // Of returns what a certificate says about its owner. Those of earlier releases are all
 // called localhost, but have the host name as their last DNS name.
 func Of(cert *x509.Certificate) Trust {
-	t := Trust{ID: ID(cert.Raw), Name: Clean(cert.Subject.CommonName), Program: Clean(strings.Join(cert.Subject.OrganizationalUnit, " "))}
+	t := Trust{
+		ID: ID(cert.Raw), Name: Clean(cert.Subject.CommonName),
+		Program: Clean(strings.Join(cert.Subject.OrganizationalUnit, " ")),
+	}
 	for _, name := range cert.DNSNames {
 		if name != "localhost" {
 			t.Machine = Clean(name)
@@ -137,7 +140,9 @@ func Merge(all []Trust, node string, list []Trust) []Trust {
 			o.Until, o.Renews = t.Until, t.Renews
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Trust) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), a.Since.Compare(b.Since)) })
+	slices.SortStableFunc(all, func(a, b Trust) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), a.Since.Compare(b.Since))
+	})
 	return all
 }
 

@@ -17,7 +17,8 @@ func TestOf_NamesAreHarmless(t *testing.T) {
 	for want, cert := range map[string]x509.Certificate{
 		"ccs, ann@desk": {Subject: pkix.Name{CommonName: "ann@desk", OrganizationalUnit: []string{"ccs"}},
 			DNSNames: []string{"desk"}},
-		"localhost on desk":      {Subject: pkix.Name{CommonName: "localhost"}, DNSNames: []string{"localhost", "desk"}},
+		"localhost on desk": {Subject: pkix.Name{CommonName: "localhost"},
+			DNSNames: []string{"localhost", "desk"}},
 		"a??[2J???b":             {Subject: pkix.Name{CommonName: "a\n\x1b[2J\t\"\u202eb"}},
 		strings.Repeat("x", 100): {Subject: pkix.Name{CommonName: strings.Repeat("x", 5000)}},
 	} {
@@ -61,7 +62,9 @@ func TestMerge(t *testing.T) {
 	at := func(s int64) time.Time { return time.Unix(s, 0) }
 	got := Merge(Merge(nil, "n1", []Trust{{ID: "a", From: []string{"x"}, Since: at(2), Until: at(8)}}),
 		"n2", []Trust{{ID: "a", From: []string{"y", "x"}, Since: at(1), Until: at(9), Renews: true}})
-	want := []Trust{{ID: "a", From: []string{"x", "y"}, Since: at(1), Until: at(9), Renews: true, Nodes: []string{"n1", "n2"}}}
+	want := []Trust{
+		{ID: "a", From: []string{"x", "y"}, Since: at(1), Until: at(9), Renews: true, Nodes: []string{"n1", "n2"}},
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -69,7 +72,8 @@ func TestMerge(t *testing.T) {
 
 func TestPasswords(t *testing.T) {
 	t.Parallel()
-	doc, err := xmldoc.Parse("", []byte(`<cluster name="c"><totem token="9"/><fencedevices><fencedevice name="vm" login="me" passwd="hush"/>
+	doc, err := xmldoc.Parse("",
+		[]byte(`<cluster name="c"><totem token="9"/><fencedevices><fencedevice name="vm" login="me" passwd="hush"/>
 <fencedevice name="pdu" passwd_script="/x"/></fencedevices><rm><netfs name="share" options="ro,password=hush"/></rm></cluster>`))
 	if err != nil {
 		t.Fatal(err)

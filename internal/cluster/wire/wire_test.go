@@ -63,8 +63,12 @@ func decode(b []byte) (message, error) {
 // TestBytes pins the order and the size of each kind of field.
 func TestBytes(t *testing.T) {
 	t.Parallel()
-	m := message{A: 1, B: 0x203, C: 0x4050607, D: 0x8090a0b0c0d0e0f, E: -2, F: true, G: 0x10111213, H: "text", I: []uint8{20, 21}}
-	want := []byte("head\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\xff\xff\xff\xff\xff\xff\xff\xfe\x01\x10\x11\x12\x13\x00\x04text\x00\x00\x00\x02\x14\x15")
+	m := message{
+		A: 1, B: 0x203, C: 0x4050607, D: 0x8090a0b0c0d0e0f, E: -2, F: true, G: 0x10111213, H: "text",
+		I: []uint8{20, 21},
+	}
+	want := []byte(
+		"head\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\xff\xff\xff\xff\xff\xff\xff\xfe\x01\x10\x11\x12\x13\x00\x04text\x00\x00\x00\x02\x14\x15")
 	if diff := cmp.Diff(want, m.encode()); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
@@ -75,8 +79,10 @@ func TestBytes(t *testing.T) {
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
-		m := message{rapid.Uint8().Draw(t, "a"), rapid.Uint16().Draw(t, "b"), rapid.Uint32().Draw(t, "c"), rapid.Uint64().Draw(t, "d"), rapid.Int64().Draw(t, "e"),
-			rapid.Bool().Draw(t, "f"), cluster.NodeID(rapid.Uint32().Draw(t, "g")), rapid.String().Draw(t, "h"), rapid.SliceOfN(rapid.Uint8(), 0, maxList).Draw(t, "i")}
+		m := message{rapid.Uint8().Draw(t, "a"), rapid.Uint16().Draw(t, "b"), rapid.Uint32().Draw(t, "c"),
+			rapid.Uint64().Draw(t, "d"), rapid.Int64().Draw(t, "e"),
+			rapid.Bool().Draw(t, "f"), cluster.NodeID(rapid.Uint32().Draw(t, "g")), rapid.String().Draw(t, "h"),
+			rapid.SliceOfN(rapid.Uint8(), 0, maxList).Draw(t, "i")}
 		b := bytes.TrimPrefix(m.encode(), []byte("head"))
 		got, err := decode(b)
 		if err != nil {
@@ -109,10 +115,13 @@ func TestReader_Faults(t *testing.T) {
 	}{
 		{"too short", "\x01\x02", func(r *wire.Reader) { r.U32() }, "2 bytes are missing"},
 		{"something is left over", "\x01\x02", func(r *wire.Reader) { r.U8() }, "1 bytes too many"},
-		{"a text that is too long", "\x00\x15" + strings.Repeat("x", 21), func(r *wire.Reader) { r.Text() }, "a text of 21 bytes"},
+		{"a text that is too long", "\x00\x15" + strings.Repeat("x", 21), func(r *wire.Reader) { r.Text() },
+			"a text of 21 bytes"},
 		{"a text that is not there", "\x00\x14xx", func(r *wire.Reader) { r.Text() }, "18 bytes are missing"},
-		{"a list above its limit", "\x00\x00\x00\x06xxxxxx", func(r *wire.Reader) { r.Count(maxList, 1) }, "a list of 6"},
-		{"a list longer than the message", "\x00\x00\x00\x04xxxxxxx", func(r *wire.Reader) { r.Count(maxList, 2) }, "a list of 4"},
+		{"a list above its limit", "\x00\x00\x00\x06xxxxxx", func(r *wire.Reader) { r.Count(maxList, 1) },
+			"a list of 6"},
+		{"a list longer than the message", "\x00\x00\x00\x04xxxxxxx", func(r *wire.Reader) { r.Count(maxList, 2) },
+			"a list of 4"},
 		{"its user's own", "\x01", func(r *wire.Reader) { r.Fail("kind %d", r.U8()); r.Fail("another") }, "kind 1"},
 	} {
 		r := wire.NewReader([]byte(tc.b), maxText, errBad)

@@ -36,8 +36,9 @@ var rules = []rule{
 
 	{"cman", "two_node expected_votes port keyfile", byMeaning},
 	{"cman", "quorum_dev_poll", atOnce},
-	{"cman", "transport broadcast cluster_id hash_cluster_id shutdown_timeout ccsd_poll nodename disallowed upgrading " +
-		"disable_openais debug_mask", never},
+	{"cman",
+		"transport broadcast cluster_id hash_cluster_id shutdown_timeout ccsd_poll nodename disallowed upgrading " +
+			"disable_openais debug_mask", never},
 	{"cman/multicast", all, never},
 	{"cman/altmulticast", all, never},
 
@@ -45,14 +46,18 @@ var rules = []rule{
 		"token_retransmits_before_loss_const hold send_join merge downcheck", atOnce},
 	{"totem", "netmtu", atStart},
 	{"totem", "rrp_mode secauth keyfile", byMeaning},
-	{"totem", "version nodeid threads token_retransmit heartbeat_failures_allowed max_network_delay vsftype clear_node_high_bit " +
-		"rrp_problem_count_threshold rrp_problem_count_timeout rrp_problem_count_mcast_threshold rrp_token_expired_timeout " +
-		"rrp_autorecovery_check_timeout", never},
+	{"totem",
+		"version nodeid threads token_retransmit heartbeat_failures_allowed max_network_delay vsftype " +
+			"clear_node_high_bit " +
+			"rrp_problem_count_threshold rrp_problem_count_timeout rrp_problem_count_mcast_threshold " +
+			"rrp_token_expired_timeout " +
+			"rrp_autorecovery_check_timeout", never},
 	{"totem/interface", all, never},
 
 	{"quorumd", "status_file scheduler priority stop_cman io_timeout paranoid allow_kill max_error_cycles", atOnce},
-	{"quorumd", "votes label device interval tko tko_up upgrade_wait master_wait master_wins min_score cman_label reboot " +
-		"watchdog watchdog_timeout", byMeaning},
+	{"quorumd",
+		"votes label device interval tko tko_up upgrade_wait master_wait master_wins min_score cman_label reboot " +
+			"watchdog watchdog_timeout", byMeaning},
 	{"quorumd", "use_uptime", never},
 	{"quorumd/heuristic", "program score interval tko", byMeaning},
 

@@ -136,8 +136,9 @@ const (
 	// NotNewer begins the refusal of a version that is not higher. The words are cman's.
 	NotNewer = "config version older or equal the running config"
 
-	stopAll = `stop the cluster on all nodes, change the file, and start it again; see "Changing a running cluster" in cluster.conf(5)`
-	twice   = "remove it in one change, and add it in the next"
+	stopAll = `stop the cluster on all nodes, change the file, and start it again; ` +
+		`see "Changing a running cluster" in cluster.conf(5)`
+	twice = "remove it in one change, and add it in the next"
 )
 
 // Same reports whether two files differ in nothing but comments and layout.
@@ -146,7 +147,8 @@ func Same(a, b *xmldoc.Document) bool { return bytes.Equal(config.Dump(a), confi
 // Raise says what to do about a file that differs from the running one but has no higher version.
 func Raise(file, running int) string {
 	if file == running {
-		return fmt.Sprintf("was changed but still has version %d, which is the running one: raise its config_version to %d and reload",
+		return fmt.Sprintf("was changed but still has version %d, which is the running one: "+
+			"raise its config_version to %d and reload",
 			file, running+1)
 	}
 	return fmt.Sprintf("has version %d, older than the running one, %d: raise its config_version to %d and reload",
@@ -168,7 +170,8 @@ func Compare(old, next *config.Config, live Cluster) Plan {
 	case next.Version <= old.Version:
 		c.Refuse(NotNewer, "the file "+Raise(next.Version, old.Version))
 	case live.CutOff:
-		c.Refuse("this part of the cluster has lost quorum, and the other part may go on without the change", regainQuorum)
+		c.Refuse("this part of the cluster has lost quorum, and the other part may go on without the change",
+			regainQuorum)
 	default:
 		c.add(Live, fmt.Sprintf("version %d replaces version %d", next.Version, old.Version), "")
 		c.attributes()
@@ -200,7 +203,8 @@ func (c *comparison) secrets() {
 		c.Refuse("the secret "+name+" is missing on this node", secrets.Remedy(name)+" first")
 	}
 	if c.live.NoKey {
-		c.Refuse("the file names secrets, but the nodes have no key to prove themselves to each other", `run "haobox key" first`)
+		c.Refuse("the file names secrets, but the nodes have no key to prove themselves to each other",
+			`run "haobox key" first`)
 	}
 }
 
@@ -214,7 +218,8 @@ func (c *comparison) nodes() {
 			c.add(Live, "node "+was.Name+" is not a member",
 				fmt.Sprintf("it takes version %d from the members when it starts", c.next.Version))
 		case len(was.Methods) > 0 && len(now.Methods) == 0:
-			c.add(Live, "node "+was.Name+" loses its last fence method", "if it fails, its services stay down until a person steps in")
+			c.add(Live, "node "+was.Name+" loses its last fence method",
+				"if it fails, its services stay down until a person steps in")
 		}
 	}
 	for _, n := range c.next.Nodes {
@@ -234,9 +239,11 @@ func (c *comparison) removed(was config.Node, now *config.Node) {
 	}
 	switch {
 	case c.member(was.ID):
-		c.Refuse(what+", but it is a member", `run "systemctl disable --now haobox-cluster.target" there first, which moves its services`)
+		c.Refuse(what+", but it is a member",
+			`run "systemctl disable --now haobox-cluster.target" there first, which moves its services`)
 	case slices.Contains(c.live.Unfenced, was.ID):
-		c.Refuse(what+", but it has not been fenced", `wait for that, or switch it off and run "fence_ack_manual `+was.Name+`"`)
+		c.Refuse(what+", but it has not been fenced",
+			`wait for that, or switch it off and run "fence_ack_manual `+was.Name+`"`)
 	case !c.live.Quorate:
 		c.Refuse(what+", but it may run in a part of the cluster that has quorum", regainQuorum)
 	case now != nil || other != nil: // corosync refuses a reload that gives an id another address
@@ -279,7 +286,8 @@ func (c *comparison) network() {
 	switch {
 	case oldKey == newKey && c.old.Totem.SecAuth == c.next.Totem.SecAuth:
 	case c.live.KeyChanges:
-		c.Refuse("keyfile or secauth changes how the nodes encrypt", `"haobox key" changes the key of a running cluster; or `+stopAll)
+		c.Refuse("keyfile or secauth changes how the nodes encrypt",
+			`"haobox key" changes the key of a running cluster; or `+stopAll)
 	default:
 		c.add(Live, "keyfile or secauth changes, and the key in use stays", "")
 	}

@@ -62,18 +62,22 @@ func TestCompare(t *testing.T) {
 	}{
 		{"a service", "", three, `<rm><service name="s"/></rm>`, three, nil, Live, "<rm> changes"},
 		{"a node is down", "", three, "", three, members(1, 2), Live, "node c is not a member: it takes version 2"},
-		{"the last fence method", "", `a 1 ><fence><method name="m"/></fence>`, "", "a 1", nil, Live, "loses its last fence method"},
+		{"the last fence method", "", `a 1 ><fence><method name="m"/></fence>`, "", "a 1", nil, Live,
+			"loses its last fence method"},
 		{"the token", "", three, `<totem token="5000"/>`, three, nil, Live, "token of <totem>"},
 		{"the transport", "", three, `<cman transport="udpu"/>`, three, nil, Live, "has no effect"},
 		{"netmtu", "", three, `<totem netmtu="1400"/>`, three, nil, Refused, "stop the cluster on all nodes"},
 		{"the port", "", three, `<cman port="5415"/>`, three, nil, Refused, "from 5405 to 5415"},
 		{"the default port is written out", "", three, `<cman port="5405"/>`, three, nil, Live, ""},
 		{"dlm, unused", "", three, `<dlm protocol="sctp"/>`, three, nil, Live, "<dlm>"},
-		{"dlm, in use", "", three, `<dlm protocol="sctp"/>`, three, func(c *Cluster) { c.DLM = true }, Refused, "stop dlm.service"},
+		{"dlm, in use", "", three, `<dlm protocol="sctp"/>`, three, func(c *Cluster) { c.DLM = true }, Refused,
+			"stop dlm.service"},
 		{"the same key elsewhere", "", three, `<cman keyfile="/k"/>`, three, nil, Live, "key in use stays"},
-		{"no encryption", "", three, `<totem secauth="off"/>`, three, func(c *Cluster) { c.KeyChanges = true }, Refused, "haobox key"},
+		{"no encryption", "", three, `<totem secauth="off"/>`, three, func(c *Cluster) { c.KeyChanges = true },
+			Refused, "haobox key"},
 		{"corosync has other ids", "", three, "", three,
-			func(c *Cluster) { c.Corosync = []corosyncconf.Difference{{Text: "swapped", Grave: true}} }, Refused, "swapped"},
+			func(c *Cluster) { c.Corosync = []corosyncconf.Difference{{Text: "swapped", Grave: true}} },
+			Refused, "swapped"},
 
 		{"a member is removed", "", three, pair, two, nil, Refused, "c is removed, but it is a member"},
 		{"a member is renamed", "", three, "", "a 1,b 2,x 3", nil, Refused, "c is replaced by x, but it is a member"},
@@ -81,10 +85,13 @@ func TestCompare(t *testing.T) {
 		{"a stopped node is removed", "", three, pair, two, members(1, 2), Live, "c is removed"},
 		{"one of four is removed", "", four, "", three, members(1, 2, 3), Live, "3 of 3 votes"},
 		{"a stopped node is renamed", "", three, "", "a 1,b 2,x 3", members(1, 2), Refused, twice},
-		{"a victim is removed", "", three, pair, two, func(c *Cluster) { c.Members, c.Unfenced = []int{1, 2}, []int{3} },
+		{"a victim is removed", "", three, pair, two, func(c *Cluster) {
+			c.Members, c.Unfenced = []int{1, 2}, []int{3}
+		},
 			Refused, "fence_ack_manual c"},
 		{"a minority removes the others", "", three, "", "a 1", minority, Refused, "may run in a part"},
-		{"a minority raises its votes", "", three, "", `a 1 votes="5",b 2,c 3`, minority, Refused, "would give quorum"},
+		{"a minority raises its votes", "", three, "", `a 1 votes="5",b 2,c 3`, minority, Refused,
+			"would give quorum"},
 		{"a minority changes a service", "", three, `<rm><service name="s"/></rm>`, three, minority, Live, ""},
 		{"a part that was cut off changes a service", "", three, `<rm><service name="s"/></rm>`, three,
 			func(c *Cluster) { minority(c); c.CutOff = true }, Refused, "has lost quorum"},
@@ -92,32 +99,38 @@ func TestCompare(t *testing.T) {
 		{"two more nodes", pair, two, "", four, nil, Refused, "2 of 4 votes, and quorum would be 3"},
 		{"expected_votes stays behind", `<cman expected_votes="3"/>`, three, `<cman expected_votes="3"/>`, four,
 			nil, Refused, "<cman> to 4"},
-		{"it was too low before", `<cman expected_votes="1"/>`, three, `<cman expected_votes="1"/>`, three, nil, Live, ""},
+		{"it was too low before", `<cman expected_votes="1"/>`, three, `<cman expected_votes="1"/>`, three,
+			nil, Live, ""},
 		{"two_node ends with one member", pair, two, "", two, members(1), Refused, "1 of 2 votes"},
 		{"one more vote", "", three, "", `a 1 votes="2",b 2,c 3`, nil, Live, "4 of 4 votes"},
 		{"many more votes", "", two, "", `a 1 votes="9",b 2 votes="9"`, nil, Refused, "for a moment"},
 		{"quorum by cman_tool expected", "", three, "", three, members(1), Refused, "1 of 3 votes"},
-		{"which a daemon's reload keeps", "", three, "", three, func(c *Cluster) { c.Members, c.Alone = []int{1}, true }, Live, ""},
+		{"which a daemon's reload keeps", "", three, "", three,
+			func(c *Cluster) { c.Members, c.Alone = []int{1}, true }, Live, ""},
 
 		{"a ring is added", pair, two, pair, ringed, nil, Live, "ring 1 (altname) is added"},
 		{"a ring is removed", pair, ringed, pair, two, nil, Live, "ring 1 (altname) is removed"},
 		{"a ring moves", pair, ringed, pair, strings.Replace(ringed, "b2", "b3", 1), nil, Refused, "another address"},
-		{"a ring gets a port", pair, ringed, pair, strings.Replace(ringed, `"a2"`, `"a2" port="99"`, 1), nil, Refused, "or port"},
+		{"a ring gets a port", pair, ringed, pair, strings.Replace(ringed, `"a2"`, `"a2" port="99"`, 1), nil,
+			Refused, "or port"},
 		{"rrp_mode", pair, ringed, pair + `<totem rrp_mode="active"/>`, ringed, nil, Refused, "rrp_mode"},
 
 		{"a disk is added", pair, two, plain, two, nil,
 			Steps, "[start qdiskd wait for the quorum disk write corosync.conf reload corosync hand"},
 		{"by one daemon", pair, two, plain, two, func(c *Cluster) { c.Alone = true }, Refused, "by itself"},
 		{"without systemd", pair, two, plain, two, func(c *Cluster) { c.Systemd = false }, Refused, "no systemd"},
-		{"with too short a token", pair, two, plain + `<totem token="3000"/>`, two, nil, Refused, "qdiskd would not start"},
+		{"with too short a token", pair, two, plain + `<totem token="3000"/>`, two, nil, Refused,
+			"qdiskd would not start"},
 		{"without expected_votes", "", three, `<quorumd label="q"/>`, three, nil, Refused, "<cman> to 5"},
 		{"a disk is removed", plain, two, pair, two, nil, Steps, "qdiskd ends"},
 		{"while it holds the quorum", disk(5, ">"), three, "", three, members(1), Refused, "1 of 3 votes"},
 		{"another disk", plain, two, strings.Replace(plain, `"q"`, `"r"`, 1), two, nil, Refused, "another one"},
-		{"the token moves its timing", plain, two, plain + `<totem token="30000"/>`, two, nil, Refused, "tko=4 tko_up=2"},
+		{"the token moves its timing", plain, two, plain + `<totem token="30000"/>`, two, nil, Refused,
+			"tko=4 tko_up=2"},
 		{"unless that is written out", plain, two, disk(3, `tko="4">`) + `<totem token="30000"/>`, two, nil, Live, ""},
 		{"a heuristic", plain, two, disk(3, `><heuristic program="true"/>`), two, nil, Steps, "restart qdiskd]"},
-		{"for the last member", plain, two, disk(3, `watchdog="/w">`), two, members(1), Refused, "no quorum without it"},
+		{"for the last member", plain, two, disk(3, `watchdog="/w">`), two, members(1), Refused,
+			"no quorum without it"},
 		{"a third node ends master-wins", plain, two, disk(5, ">"), three, nil, Live, "4 of 5 votes"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -146,7 +159,8 @@ func TestCompare_Versions(t *testing.T) {
 		body    string
 		want    Class
 	}{{2, "<!-- a comment -->", ""}, {2, "<rm/>", Refused}, {1, "", Refused}, {3, "", Live}} {
-		if got := worst(Compare(file(t, 2, "", "a 1"), file(t, tc.version, tc.body, "a 1"), Cluster{})); got != tc.want {
+		if got := worst(
+			Compare(file(t, 2, "", "a 1"), file(t, tc.version, tc.body, "a 1"), Cluster{})); got != tc.want {
 			t.Errorf("version %d with %q: %q, want %q", tc.version, tc.body, got, tc.want)
 		}
 	}

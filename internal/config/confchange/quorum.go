@@ -24,14 +24,16 @@ func (c *comparison) disk() {
 	case was == nil:
 		// The daemons come last: with two_node, fenced must keep its rule for a fence race.
 		c.Steps = []Step{StartDisk, AwaitDisk, Write, Reload, Take, Settle}
-		c.steps("the quorum disk is added", "qdiskd starts on all members, and the votes change when it has a master", c.live.Systemd)
+		c.steps("the quorum disk is added", "qdiskd starts on all members, and the votes change when it has a master",
+			c.live.Systemd)
 	case now == nil:
 		c.steps("the quorum disk is removed", "the votes change, and qdiskd ends on all members", true)
 	case was.Label != now.Label || now.Label == "" && was.Device != now.Device:
 		c.Refuse("the quorum disk is replaced by another one", twice)
 	case timing(was) != timing(now):
 		c.Refuse(fmt.Sprintf("the timing of the quorum disk changes from %s to %s", timing(was), timing(now)),
-			"all nodes must count alike, and the defaults follow the token; write the old values into <quorumd>, or "+twice)
+			"all nodes must count alike, and the defaults follow the token; write the old values into <quorumd>, or "+
+				twice)
 	case needsRestart(was, now):
 		c.restartDisk()
 	case was.Reboot != now.Reboot:
@@ -127,7 +129,8 @@ func (c *comparison) votes() {
 		return // the numbers would be those of a cluster that never exists
 	}
 	old, next := c.old, c.next
-	changed := totalVotes(old) != totalVotes(next) || old.ExpectedVotes() != next.ExpectedVotes() || old.Cman.TwoNode != next.Cman.TwoNode
+	changed := totalVotes(old) != totalVotes(next) || old.ExpectedVotes() != next.ExpectedVotes() ||
+		old.Cman.TwoNode != next.Cman.TwoNode
 	// The members learn each other's votes one by one, and corosync lowers the quorum last.
 	disk := c.diskVotes(next, len(c.live.Members))
 	least, after := disk, disk+c.memberVotes(next)
@@ -136,10 +139,12 @@ func (c *comparison) votes() {
 		changed = changed || votesOf(old, id) != votesOf(next, id)
 	}
 	needed := next.Quorum(after)
-	what := fmt.Sprintf("the members would have %d of %d votes, and quorum would be %d", after, totalVotes(next), needed)
+	what := fmt.Sprintf("the members would have %d of %d votes, and quorum would be %d",
+		after, totalVotes(next), needed)
 	switch {
 	case surplus(next) > surplus(old):
-		c.Refuse(fmt.Sprintf("two parts of the cluster could both have quorum, with %d of %d votes", next.Quorum(0), totalVotes(next)),
+		c.Refuse(fmt.Sprintf("two parts of the cluster could both have quorum, with %d of %d votes",
+			next.Quorum(0), totalVotes(next)),
 			fmt.Sprintf("set expected_votes of <cman> to %d", totalVotes(next)))
 	case !changed && (c.live.Alone || !c.live.Quorate):
 	case !c.live.Quorate && after >= needed:
@@ -149,7 +154,8 @@ func (c *comparison) votes() {
 		c.Refuse(what, "start the missing nodes first, add one node at a time, or correct expected_votes and two_node")
 	case !changed:
 	case c.live.Quorate && !next.Cman.TwoNode && least < max(needed, c.live.Needed):
-		c.Refuse("the members could lose quorum for a moment while the votes change", "start the missing nodes, or take smaller steps")
+		c.Refuse("the members could lose quorum for a moment while the votes change",
+			"start the missing nodes, or take smaller steps")
 	case c.canLoseNode(old) && !c.canLoseNode(next):
 		c.add(Live, what, "the cluster can no longer lose a node")
 	default:

@@ -149,7 +149,8 @@ func (t *translator) add(pos xmldoc.Pos, fatal bool, text string) {
 
 // passed are the values of totem that corosync still has under the same name
 // (corosync.conf(5)); cman's own defaults are those of cman(5).
-var passed = []string{"token_retransmits_before_loss_const", "hold", "merge", "downcheck", "send_join", "seqno_unchanged_const",
+var passed = []string{"token_retransmits_before_loss_const", "hold", "merge", "downcheck", "send_join",
+	"seqno_unchanged_const",
 	"window_size", "max_messages", "miss_count_const", "netmtu"}
 
 func (t *translator) totem() {
@@ -276,7 +277,8 @@ func (t *translator) checkLinks() {
 	links := 1 + len(altnames(first))
 	for _, n := range t.c.Nodes[1:] {
 		if k := 1 + len(altnames(n)); k != links {
-			t.fatal(n.Elem.Pos(), "every node needs the same number of altname elements: %s has %d, %s has %d", first.Name, links-1, n.Name, k-1)
+			t.fatal(n.Elem.Pos(), "every node needs the same number of altname elements: %s has %d, %s has %d",
+				first.Name, links-1, n.Name, k-1)
 			break
 		}
 	}
@@ -323,7 +325,8 @@ func (t *translator) nodelist() {
 			case seen[id]:
 				t.fatal(n.Elem.AttrPos("nodeid"), "nodeid %d is used twice", id)
 			case t.c.Quorumd != nil && id > config.MaxDiskNode:
-				t.fatal(n.Elem.AttrPos("nodeid"), "nodeid %d: with a quorum disk ids are 1 to %d", id, config.MaxDiskNode)
+				t.fatal(n.Elem.AttrPos("nodeid"), "nodeid %d: with a quorum disk ids are 1 to %d",
+					id, config.MaxDiskNode)
 			}
 			seen[id] = true
 			t.section("node", func() {
@@ -372,7 +375,8 @@ func (t *translator) quorum() {
 			}
 			cycle := q.Interval * time.Duration(q.TKO)
 			if t.c.Cman.QuorumDevPoll <= cycle {
-				t.note(cman.Pos(), "quorum_dev_poll %v must be longer than interval x tko of quorumd, %v", t.c.Cman.QuorumDevPoll, cycle)
+				t.note(cman.Pos(), "quorum_dev_poll %v must be longer than interval x tko of quorumd, %v",
+					t.c.Cman.QuorumDevPoll, cycle)
 			}
 			t.section("device", func() {
 				t.key("model", "haobox-qdiskd")
@@ -409,7 +413,8 @@ func (t *translator) logging() {
 				continue
 			}
 			t.section("logger_subsys", func() {
-				for _, a := range []string{"subsys", "debug", "to_syslog", "to_logfile", "logfile", "syslog_facility", "syslog_priority", "logfile_priority"} {
+				for _, a := range []string{"subsys", "debug", "to_syslog", "to_logfile", "logfile", "syslog_facility",
+					"syslog_priority", "logfile_priority"} {
 					v := e.Get(a)
 					if l, is := platform.ParseLevel(v); is && strings.HasSuffix(a, "_priority") {
 						v = platform.LevelName(l) // corosync knows "err" and not "error"

@@ -58,20 +58,34 @@ func TestTranslate_Fatal(t *testing.T) {
 	nodes := `<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes>`
 	for _, tc := range []struct{ name, text, want string }{
 		{"rdma", `<cluster name="c" config_version="1"><cman transport="rdma"/>` + nodes + `</cluster>`, "rdma"},
-		{"same id twice", `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="1"/></clusternodes></cluster>`, "nodeid 1 is used twice"},
-		{"no id", `<cluster name="c" config_version="1"><clusternodes><clusternode name="a"/></clusternodes></cluster>`, "no nodeid"},
-		{"id over 16 with a disk", `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="17"/></clusternodes><quorumd label="q"/></cluster>`, "nodeid 17"},
-		{"two_node with a disk", `<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/>` + nodes + `<quorumd label="q"/></cluster>`, "exclude each other"},
-		{"two_node with one node", `<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><clusternodes><clusternode name="a" nodeid="1"/></clusternodes></cluster>`, "not 2 nodes"},
-		{"two_node with two votes", `<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><clusternodes><clusternode name="a" nodeid="1" votes="2"/><clusternode name="b" nodeid="2"/></clusternodes></cluster>`, "votes not set to 1"},
-		{"a link that one lacks", `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"><altname name="a1"/></clusternode><clusternode name="b" nodeid="2"/></clusternodes></cluster>`, "same number of altname"},
-		{"no key although named", `<cluster name="c" config_version="1"><cman keyfile="/k"/>` + nodes + `</cluster>`, "there is no key /k"},
-		{"a line end in a name", "<cluster name=\"c\" config_version=\"1\"><clusternodes><clusternode name=\"a&#10;  nodeid: 9\" nodeid=\"1\"/></clusternodes></cluster>", "cannot hold"},
+		{"same id twice", `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/>` +
+			`<clusternode name="b" nodeid="1"/></clusternodes></cluster>`, "nodeid 1 is used twice"},
+		{"no id", `<cluster name="c" config_version="1"><clusternodes><clusternode name="a"/></clusternodes>` +
+			`</cluster>`, "no nodeid"},
+		{"id over 16 with a disk", `<cluster name="c" config_version="1"><clusternodes>` +
+			`<clusternode name="a" nodeid="17"/></clusternodes><quorumd label="q"/></cluster>`, "nodeid 17"},
+		{"two_node with a disk", `<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/>` +
+			nodes + `<quorumd label="q"/></cluster>`, "exclude each other"},
+		{"two_node with one node", `<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/>` +
+			`<clusternodes><clusternode name="a" nodeid="1"/></clusternodes></cluster>`, "not 2 nodes"},
+		{"two_node with two votes",
+			`<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/><clusternodes>` +
+				`<clusternode name="a" nodeid="1" votes="2"/><clusternode name="b" nodeid="2"/></clusternodes>` +
+				`</cluster>`, "votes not set to 1"},
+		{"a link that one lacks",
+			`<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1">` +
+				`<altname name="a1"/></clusternode><clusternode name="b" nodeid="2"/></clusternodes></cluster>`,
+			"same number of altname"},
+		{"no key although named", `<cluster name="c" config_version="1"><cman keyfile="/k"/>` + nodes + `</cluster>`,
+			"there is no key /k"},
+		{"a line end in a name", "<cluster name=\"c\" config_version=\"1\"><clusternodes><clusternode name=\"a&#10; " +
+			" nodeid: 9\" nodeid=\"1\"/></clusternodes></cluster>", "cannot hold"},
 	} {
 		_, notes := corosyncconf.Translate(load(t, tc.text), corosyncconf.Options{})
 		found := false
 		for _, n := range notes {
-			found = found || n.Fatal && strings.Contains(n.Text, tc.want) && strings.HasPrefix(n.String(), "cluster.conf:1:")
+			found = found ||
+				n.Fatal && strings.Contains(n.Text, tc.want) && strings.HasPrefix(n.String(), "cluster.conf:1:")
 		}
 		if !found {
 			t.Errorf("%s: no fatal note with %q in %v", tc.name, tc.want, notes)
@@ -84,7 +98,8 @@ func TestTranslate_Fatal(t *testing.T) {
 func TestTranslate_Crypto(t *testing.T) {
 	t.Parallel()
 	const off = `<totem secauth="off"/>`
-	plain, old := corosyncconf.Crypto{Cipher: "none", Hash: "none"}, corosyncconf.Crypto{Cipher: "aes128", Hash: "sha1"}
+	plain := corosyncconf.Crypto{Cipher: "none", Hash: "none"}
+	old := corosyncconf.Crypto{Cipher: "aes128", Hash: "sha1"}
 	for _, tc := range []struct {
 		name, totem string
 		o           corosyncconf.Options
@@ -93,16 +108,25 @@ func TestTranslate_Crypto(t *testing.T) {
 	}{
 		{"new, without a key", "", corosyncconf.Options{}, "aes256", "public", "not secret; \"haobox key\""},
 		{"new, with a key", "", corosyncconf.Options{HaveKey: true}, "aes256", "file", ""},
-		{"plain text so far", "", corosyncconf.Options{Crypto: plain}, "none", "", "plain text, which the next releases of corosync refuse; run \"haobox key\""},
-		{"plain text so far, now with a key", "", corosyncconf.Options{Crypto: plain, HaveKey: true}, "aes256", "file", ""},
-		{"plain text so far, corosync refuses it", "", corosyncconf.Options{Crypto: plain, MustEncrypt: true}, "aes256", "public", "does not understand nodes"},
-		{"plain text so far, now with a key, corosync refuses it", "", corosyncconf.Options{Crypto: plain, MustEncrypt: true, HaveKey: true}, "aes256", "file", "does not understand nodes"},
+		{"plain text so far", "", corosyncconf.Options{Crypto: plain}, "none", "",
+			"plain text, which the next releases of corosync refuse; run \"haobox key\""},
+		{"plain text so far, now with a key", "", corosyncconf.Options{Crypto: plain, HaveKey: true},
+			"aes256", "file", ""},
+		{"plain text so far, corosync refuses it", "", corosyncconf.Options{Crypto: plain, MustEncrypt: true},
+			"aes256", "public", "does not understand nodes"},
+		{"plain text so far, now with a key, corosync refuses it", "",
+			corosyncconf.Options{Crypto: plain, MustEncrypt: true, HaveKey: true}, "aes256", "file",
+			"does not understand nodes"},
 		{"another cipher so far", "", corosyncconf.Options{Crypto: old, HaveKey: true}, "aes128", "file", ""},
 		{"off", off, corosyncconf.Options{HaveKey: true}, "none", "", "remove secauth"},
-		{"off, corosync refuses it", off, corosyncconf.Options{MustEncrypt: true}, "aes256", "public", "secauth is ignored"},
-		{"off, with a key, corosync refuses it", off, corosyncconf.Options{HaveKey: true, MustEncrypt: true}, "aes256", "file", "secauth is ignored"},
+		{"off, corosync refuses it", off, corosyncconf.Options{MustEncrypt: true}, "aes256", "public",
+			"secauth is ignored"},
+		{"off, with a key, corosync refuses it", off, corosyncconf.Options{HaveKey: true, MustEncrypt: true}, "aes256",
+			"file", "secauth is ignored"},
 	} {
-		conf, notes := corosyncconf.Translate(load(t, `<cluster name="c" config_version="1">`+tc.totem+`<clusternodes><clusternode name="a" nodeid="1"/></clusternodes></cluster>`), tc.o)
+		conf, notes := corosyncconf.Translate(
+			load(t, `<cluster name="c" config_version="1">`+tc.totem+
+				`<clusternodes><clusternode name="a" nodeid="1"/></clusternodes></cluster>`), tc.o)
 		key := ""
 		if strings.Contains(string(conf), "    key: "+corosyncconf.PublicKey("c")+"\n") {
 			key = "public"
@@ -113,7 +137,8 @@ func TestTranslate_Crypto(t *testing.T) {
 			t.Errorf("%s: %+v with key %q, want %s with %q", tc.name, got, key, tc.cipher, tc.key)
 		}
 		switch {
-		case tc.note == "" && len(notes) > 0, tc.note != "" && (len(notes) != 1 || !strings.Contains(notes[0].Text, tc.note)):
+		case tc.note == "" && len(notes) > 0,
+			tc.note != "" && (len(notes) != 1 || !strings.Contains(notes[0].Text, tc.note)):
 			t.Errorf("%s: notes %v, want one with %q", tc.name, notes, tc.note)
 		}
 	}
@@ -121,7 +146,8 @@ func TestTranslate_Crypto(t *testing.T) {
 		t.Errorf("another's corosync.conf: %+v", got)
 	}
 	// corosync.conf(5): 128 bytes at least; corosync reads lines of 511.
-	if n := len(corosyncconf.PublicKey("c")); n < 128 || n > 450 || corosyncconf.PublicKey("c") == corosyncconf.PublicKey("d") {
+	if n := len(corosyncconf.PublicKey("c")); n < 128 || n > 450 ||
+		corosyncconf.PublicKey("c") == corosyncconf.PublicKey("d") {
 		t.Errorf("a key of %d characters, or the same for all clusters", n)
 	}
 }
@@ -131,9 +157,11 @@ func TestTranslate_TooManyLinks(t *testing.T) {
 	t.Parallel()
 	text := `<cluster name="c" config_version="1"><clusternodes>`
 	for _, n := range []string{"1", "2"} {
-		text += `<clusternode name="n` + n + `" nodeid="` + n + `">` + strings.Repeat(`<altname name="a`+n+`"/>`, 9) + `</clusternode>`
+		text += `<clusternode name="n` + n + `" nodeid="` + n + `">` + strings.Repeat(`<altname name="a`+n+`"/>`, 9) +
+			`</clusternode>`
 	}
-	conf, notes := corosyncconf.Translate(load(t, text+`</clusternodes></cluster>`), corosyncconf.Options{HaveKey: true})
+	conf, notes := corosyncconf.Translate(load(t, text+`</clusternodes></cluster>`),
+		corosyncconf.Options{HaveKey: true})
 	if len(notes) != 1 || notes[0].Fatal || notes[0].Text != "at most 8 links are used" {
 		t.Errorf("notes %v", notes)
 	}
@@ -180,7 +208,8 @@ func TestCheckKey(t *testing.T) {
 // TestPorts: each link has the port that corosync takes for it.
 func TestPorts(t *testing.T) {
 	t.Parallel()
-	const nodes = `<clusternodes><clusternode name="a" nodeid="1"><altname name="a1"/><altname name="a2" port="6000"/></clusternode></clusternodes></cluster>`
+	const nodes = `<clusternodes><clusternode name="a" nodeid="1"><altname name="a1"/>` +
+		`<altname name="a2" port="6000"/></clusternode></clusternodes></cluster>`
 	for conf, want := range map[string][]int{
 		`<cluster name="c" config_version="1">` + nodes:                    {5405, 5406, 6000},
 		`<cluster name="c" config_version="1"><cman port="6809"/>` + nodes: {6809, 5406, 6000},

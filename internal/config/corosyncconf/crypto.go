@@ -73,9 +73,11 @@ func CheckKey(name string, info fs.FileInfo) error {
 	case !info.Mode().IsRegular():
 		return fmt.Errorf("key %s is not a regular file", name)
 	case info.Mode().Perm()&0o077 != 0:
-		return fmt.Errorf("key %s can be read or changed by others (mode %04o); run chmod 0400 %s", name, info.Mode().Perm(), name)
+		return fmt.Errorf("key %s can be read or changed by others (mode %04o); run chmod 0400 %s",
+			name, info.Mode().Perm(), name)
 	case info.Size() < minKey || info.Size() > maxKey:
-		return fmt.Errorf("key %s has %d bytes, corosync takes %d to %d; make one with corosync-keygen", name, info.Size(), minKey, maxKey)
+		return fmt.Errorf("key %s has %d bytes, corosync takes %d to %d; make one with corosync-keygen",
+			name, info.Size(), minKey, maxKey)
 	}
 	return nil
 }
@@ -88,16 +90,22 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 	alone := use.Plain() && !off && t.o.MustEncrypt
 	switch {
 	case off && !t.o.MustEncrypt:
-		t.note(totem.AttrPos("secauth"), "secauth is off: the nodes send plain text, which the next releases of corosync refuse; remove secauth")
+		t.note(totem.AttrPos("secauth"),
+			"secauth is off: the nodes send plain text, which the next releases of corosync refuse; remove secauth")
 		use = Crypto{none, none}
 	case off:
 		t.note(totem.AttrPos("secauth"), "secauth is ignored: this corosync refuses plain text")
 	case !t.o.HaveKey && named:
-		t.fatal(totem.Pos(), "there is no key %s: make one with corosync-keygen and copy it to all nodes, or remove keyfile", file)
+		t.fatal(totem.Pos(),
+			"there is no key %s: make one with corosync-keygen and copy it to all nodes, or remove keyfile", file)
 	case alone:
-		t.note(t.c.Doc.Root.Pos(), "this corosync refuses plain text and does not understand nodes of this cluster that still send it; run \"haobox key\" on one of them")
+		t.note(t.c.Doc.Root.Pos(),
+			"this corosync refuses plain text and does not understand nodes of this cluster that still send it; "+
+				"run \"haobox key\" on one of them")
 	case !t.o.HaveKey && use.Plain():
-		t.note(t.c.Doc.Root.Pos(), "the nodes of this cluster send plain text, which the next releases of corosync refuse; run \"haobox key\" on one of them")
+		t.note(t.c.Doc.Root.Pos(),
+			"the nodes of this cluster send plain text, which the next releases of corosync refuse; "+
+				"run \"haobox key\" on one of them")
 	}
 	if use.Plain() && (t.o.HaveKey && !off || t.o.MustEncrypt) {
 		use = defaultCrypto()
@@ -112,7 +120,9 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 		}
 	default:
 		if !off && !alone {
-			t.note(t.c.Doc.Root.Pos(), "there is no key %s: what the nodes send is encrypted with a key made from the cluster's name, which is not secret; \"haobox key\" makes one for all nodes", file)
+			t.note(t.c.Doc.Root.Pos(),
+				"there is no key %s: what the nodes send is encrypted with a key made from the cluster's name, "+
+					"which is not secret; \"haobox key\" makes one for all nodes", file)
 		}
 		t.key("key", PublicKey(cluster))
 	}

@@ -152,7 +152,10 @@ func (c *comparison) toResolve(id Identity) (names []string) {
 		names = append(names, linksOf(&c.conf.Nodes[i])...)
 	}
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { _, err := netip.ParseAddr(name); return err == nil })
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		_, err := netip.ParseAddr(name)
+		return err == nil
+	})
 }
 
 // addresses returns what a name or an address stands for; nothing means unknown. The loopback
@@ -173,7 +176,9 @@ func (c *comparison) addresses(name string) (out []netip.Addr) {
 func (c *comparison) reaches(links []string, n *config.Node) bool {
 	for _, name := range linksOf(n) {
 		shared := func(a netip.Addr) bool { return slices.Contains(c.addresses(name), a) }
-		leads := func(l string) bool { return strings.EqualFold(l, name) || slices.ContainsFunc(c.addresses(l), shared) }
+		leads := func(l string) bool {
+			return strings.EqualFold(l, name) || slices.ContainsFunc(c.addresses(l), shared)
+		}
 		if slices.ContainsFunc(links, leads) {
 			return true
 		}
@@ -214,7 +219,8 @@ func (c *comparison) node(n Node) {
 	case own == nil:
 		c.differ(false, "node %v (id %d) is only in corosync", n, n.ID)
 	case meant == nil && n.Name != "" && !slices.Contains(n.Links, own.Name):
-		c.differ(n.Member && !c.reaches(n.Links, own), "node %d is called %s in corosync and %s in cluster.conf", n.ID, n.Name, own.Name)
+		c.differ(n.Member && !c.reaches(n.Links, own), "node %d is called %s in corosync and %s in cluster.conf",
+			n.ID, n.Name, own.Name)
 	default:
 		c.links(n, own)
 	}
@@ -223,7 +229,8 @@ func (c *comparison) node(n Node) {
 // links compares the addresses of a node. corosync may have more links than cluster.conf, or fewer.
 func (c *comparison) links(n Node, own *config.Node) {
 	for _, l := range n.Links {
-		if o := c.find(own, func(o *config.Node) bool { return c.reaches([]string{l}, o) }); o != nil && o.ID != own.ID {
+		if o := c.find(own,
+			func(o *config.Node) bool { return c.reaches([]string{l}, o) }); o != nil && o.ID != own.ID {
 			c.differ(false, "node %s has the address %s in corosync, which belongs to node %s", own.Name, l, o.Name)
 			return
 		}
@@ -233,9 +240,11 @@ func (c *comparison) links(n Node, own *config.Node) {
 	switch {
 	case c.reaches(n.Links, own):
 	case !slices.ContainsFunc(slices.Concat(n.Links, linksOf(own)), unknown):
-		c.differ(false, "node %s has the address %s in corosync, but its name stands for %v", own.Name, links, c.addresses(own.Name)[0])
+		c.differ(false, "node %s has the address %s in corosync, but its name stands for %v",
+			own.Name, links, c.addresses(own.Name)[0])
 	case n.Name == "":
-		c.differ(false, "node %d has no name in corosync, and the name service does not say whether %s is %s", n.ID, links, own.Name)
+		c.differ(false, "node %d has no name in corosync, and the name service does not say whether %s is %s",
+			n.ID, links, own.Name)
 	}
 }
 
@@ -256,7 +265,8 @@ const (
 	// ReplaceSample is the remedy for the sample cluster.
 	ReplaceSample = `"systemctl enable --now haobox-cluster.target" or "cman_tool join" replaces it`
 	// ReplaceOther is the remedy for any other cluster.
-	ReplaceOther = `correct cluster.conf, or stop corosync on all nodes and run "cman_tool join", which replaces corosync.conf`
+	ReplaceOther = `correct cluster.conf, or stop corosync on all nodes and run "cman_tool join", ` +
+		`which replaces corosync.conf`
 )
 
 // Connect returns why a daemon must not work on this corosync, or nil. Once it was accepted, only

@@ -15,11 +15,13 @@ import (
 type Running map[string]string
 
 // RunningKeys are the beginnings of the keys that Running needs.
-var RunningKeys = []string{"totem.", "quorum.", "nodelist.node.", "runtime.config.totem.token", "runtime.config.totem.consensus"}
+var RunningKeys = []string{"totem.", "quorum.", "nodelist.node.", "runtime.config.totem.token",
+	"runtime.config.totem.consensus"}
 
 // Secret reports whether the nodes use a key that outsiders cannot know.
 func (r Running) Secret() bool {
-	authenticated := cmp.Or(r["totem.crypto_hash"], none) != none || r["totem.crypto_hash"] == "" && r["totem.secauth"] == "on"
+	authenticated := cmp.Or(r["totem.crypto_hash"], none) != none ||
+		r["totem.crypto_hash"] == "" && r["totem.secauth"] == "on"
 	return authenticated && r["totem.key"] != PublicKey(r["totem.cluster_name"])
 }
 
@@ -41,7 +43,8 @@ func (r Running) Links() (out []int) {
 	return out
 }
 
-// Differences returns the times, votes and links that are not as cluster.conf asks. Compare has the names and addresses.
+// Differences returns the times, votes and links that are not as cluster.conf asks. Compare has the names and
+// addresses.
 func (r Running) Differences(c *config.Config) (out []string) {
 	differ := func(what, have, want string) {
 		if have != want {
@@ -49,17 +52,20 @@ func (r Running) Differences(c *config.Config) (out []string) {
 		}
 	}
 	want := settings(c)
-	for _, key := range []string{"two_node", "expected_votes", "device.votes", "last_man_standing", "auto_tie_breaker"} {
+	for _, key := range []string{"two_node", "expected_votes", "device.votes", "last_man_standing",
+		"auto_tie_breaker"} {
 		want["quorum."+key] = cmp.Or(want["quorum."+key], "0")
 	}
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		switch have := r[key]; {
 		case key == "totem.token" || key == "totem.consensus": // corosync computes these
 			differ(key, cmp.Or(r["runtime.config."+key], have), want[key])
-		case strings.HasPrefix(key, "totem.crypto_") || strings.HasPrefix(key, "totem.key") || key == "totem.cluster_name":
+		case strings.HasPrefix(key, "totem.crypto_") || strings.HasPrefix(key, "totem.key") ||
+			key == "totem.cluster_name":
 		case have != "":
 			differ(key, have, want[key])
-		case key == "quorum.expected_votes" && want[key] == strconv.Itoa(c.NodeVotes()+c.DeviceVotes()): // corosync's default
+		case key == "quorum.expected_votes" && want[key] == strconv.Itoa(c.NodeVotes()+c.DeviceVotes()):
+		// corosync's default
 		case strings.HasPrefix(key, "quorum.") && want[key] != "0":
 			differ(key, "unset", want[key])
 		}

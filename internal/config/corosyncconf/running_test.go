@@ -24,7 +24,8 @@ func TestRunning(t *testing.T) {
 		public bool
 	}{
 		{nil, "", false},
-		{values{"totem.token": "3000", "runtime.config.totem.token": "3650"}, "totem.token is 3650 instead of 3000", false},
+		{values{"totem.token": "3000", "runtime.config.totem.token": "3650"}, "totem.token is 3650 instead of 3000",
+			false},
 		{values{"totem.config_version": "7"}, "totem.config_version is 7 instead of 1", false},
 		{values{"quorum.two_node": ""}, "quorum.two_node is unset instead of 1", false},
 		{values{"quorum.device.votes": "1"}, "quorum.device.votes is 1 instead of 0", false},

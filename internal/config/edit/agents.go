@@ -17,7 +17,8 @@ import (
 const metadataLimit = 10 * time.Second
 
 // notAgents are commands that are named like fence agents.
-var notAgents = [...]string{"fence_ack_manual", "fence_check", "fence_domain", "fence_history", "fence_node", "fence_tool", "fence_virtd", "fence_kdump_send"}
+var notAgents = [...]string{"fence_ack_manual", "fence_check", "fence_domain", "fence_history", "fence_node",
+	"fence_tool", "fence_virtd", "fence_kdump_send"}
 
 // InstalledFenceAgents returns the files of the fence agents that fenced would
 // find, by name.
@@ -37,7 +38,10 @@ func InstalledFenceAgents(env platform.Env) map[string]string {
 // AskFenceAgent runs a fence agent for its metadata.
 func AskFenceAgent(ctx context.Context, env platform.Env, file string) (Agent, error) {
 	var text bytes.Buffer
-	res, err := env.Runner.Run(ctx, platform.Cmd{Path: env.FS.Path(file), Args: []string{file, "-o", "metadata"}, Stdout: &text, Limit: metadataLimit})
+	res, err := env.Runner.Run(ctx,
+		platform.Cmd{
+			Path: env.FS.Path(file), Args: []string{file, "-o", "metadata"}, Stdout: &text, Limit: metadataLimit,
+		})
 	if err == nil && !res.OK() {
 		err = fmt.Errorf("exit status %d", res.ExitCode)
 	}

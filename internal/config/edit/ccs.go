@@ -205,8 +205,9 @@ func (s step) found(e *xmldoc.Element) (out []*xmldoc.Element) {
 
 // String is the step in a message.
 func (s step) String() string {
-	what := map[string]string{"clusternode": "node", "failoverdomainnode": "node", "fencedevice": "fence device", "failoverdomain": "failover domain",
-		"quorumd": "quorum disk", "altname": "alternate name", "logging_daemon": "logging of a daemon"}[s.elem]
+	what := map[string]string{"clusternode": "node", "failoverdomainnode": "node", "fencedevice": "fence device",
+		"failoverdomain": "failover domain",
+		"quorumd":        "quorum disk", "altname": "alternate name", "logging_daemon": "logging of a daemon"}[s.elem]
 	if what == "" {
 		what = s.elem
 	}

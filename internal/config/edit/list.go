@@ -142,8 +142,10 @@ func (p *printer) fencing(node *xmldoc.Element) {
 
 // misc prints what has no list of its own.
 func (p *printer) misc(root *xmldoc.Element) {
-	for _, m := range [][2]string{{"rm", "Resource Manager"}, {"cman", "CMAN"}, {"multicast", "Multicast"}, {"altmulticast", "Alternate Multicast"},
-		{"fence_daemon", "Fence Daemon"}, {"totem", "Totem"}, {"uidgid", "UID/GID"}, {"dlm", "DLM"}, {"logging", "Logging"}} {
+	for _, m := range [][2]string{{"rm", "Resource Manager"}, {"cman", "CMAN"}, {"multicast", "Multicast"},
+		{"altmulticast", "Alternate Multicast"},
+		{"fence_daemon", "Fence Daemon"}, {"totem", "Totem"}, {"uidgid", "UID/GID"}, {"dlm", "DLM"},
+		{"logging", "Logging"}} {
 		parent := root
 		if strings.HasSuffix(m[0], "multicast") {
 			parent = root.Child("cman")
@@ -182,7 +184,11 @@ func Resources(rules resource.Rules) (out []Agent) {
 	for _, r := range rules {
 		a := Agent{Name: r.Type, Short: r.Short}
 		for _, p := range r.Params {
-			a.Params = append(a.Params, Param{Name: p.Name, Short: p.Short, Required: p.Required || p.Primary, Type: p.ContentType, Default: p.Default})
+			a.Params = append(a.Params,
+				Param{
+					Name: p.Name, Short: p.Short, Required: p.Required || p.Primary, Type: p.ContentType,
+					Default: p.Default,
+				})
 		}
 		out = append(out, a)
 	}
@@ -201,7 +207,10 @@ func FenceAgent(name string, metadata []byte) (Agent, error) {
 		if d := p.Child("shortdesc"); d != nil {
 			short = strings.Join(strings.Fields(d.Text()), " ")
 		}
-		param := Param{Name: p.Get("name"), Short: short, Required: p.Get("required") == "1", Deprecated: p.Get("deprecated") == "1"}
+		param := Param{
+			Name: p.Get("name"), Short: short, Required: p.Get("required") == "1",
+			Deprecated: p.Get("deprecated") == "1",
+		}
 		if c := p.Child("content"); c != nil {
 			param.Type, param.Default = c.Get("type"), c.Get("default")
 			for _, o := range c.ChildrenNamed("option") {

@@ -37,48 +37,70 @@ func Commands() []Command {
 		{Name: "stop", Help: "stop it there; its services move"},
 
 		{Name: "lsnodes", Help: "list the nodes"},
-		{Name: "addnode", Args: "NODE [--nodeid ID] [--votes VOTES] " + attributes, Help: "add a node", does: add, path: node + "1", said: "Node $1 added.", more: giveID},
-		{Name: "rmnode", Args: "NODE", Help: "remove a node, also from its failover domains", does: remove, path: node + "1", more: leaveDomains},
-		{Name: "addalt", Args: "NODE ALTNAME " + attributes, Help: "set a node's name on the second ring", does: set, path: node + "1 altname=name:2"},
+		{Name: "addnode", Args: "NODE [--nodeid ID] [--votes VOTES] " + attributes, Help: "add a node", does: add,
+			path: node + "1", said: "Node $1 added.", more: giveID},
+		{Name: "rmnode", Args: "NODE", Help: "remove a node, also from its failover domains", does: remove,
+			path: node + "1", more: leaveDomains},
+		{Name: "addalt", Args: "NODE ALTNAME " + attributes, Help: "set a node's name on the second ring", does: set,
+			path: node + "1 altname=name:2"},
 		{Name: "rmalt", Args: "NODE", Help: "remove it", does: remove, path: node + "1 altname"},
 
 		{Name: "lsfenceopts", Args: "[AGENT]", Help: "list the installed fence agents, or the options of one"},
 		{Name: "lsfencedev", Help: "list the fence devices"},
 		{Name: "lsfenceinst", Args: "[NODE]", Help: "list how the nodes are fenced"},
-		{Name: "addfencedev", Args: "DEVICE agent=AGENT " + attributes, Help: "add a fence device", does: add, path: "fencedevices fencedevice:name:1"},
-		{Name: "rmfencedev", Args: "DEVICE", Help: "remove it", does: remove, path: "fencedevices fencedevice:name:1", more: unused},
-		{Name: "addmethod", Args: "METHOD NODE", Help: "add a method to fence a node", does: add, path: method, said: "Method $1 added to $2."},
+		{Name: "addfencedev", Args: "DEVICE agent=AGENT " + attributes, Help: "add a fence device", does: add,
+			path: "fencedevices fencedevice:name:1"},
+		{Name: "rmfencedev", Args: "DEVICE", Help: "remove it", does: remove, path: "fencedevices fencedevice:name:1",
+			more: unused},
+		{Name: "addmethod", Args: "METHOD NODE", Help: "add a method to fence a node", does: add, path: method,
+			said: "Method $1 added to $2."},
 		{Name: "rmmethod", Args: "METHOD NODE", Help: "remove it", does: remove, path: method},
-		{Name: "addfenceinst", Args: "DEVICE NODE METHOD " + attributes, Help: "use a fence device in a method", does: add, path: devices + "=name:1", more: unfence},
-		{Name: "rmfenceinst", Args: "DEVICE NODE METHOD", Help: "stop using it there", does: remove, path: devices + ":name:1"},
-		{Name: "addunfenceinst", Args: "DEVICE NODE " + attributes, Help: "let a device unfence a node", does: add, path: node + "2 unfence device=name:1"},
-		{Name: "rmunfenceinst", Args: "DEVICE NODE", Help: "stop that", does: remove, path: node + "2 unfence device:name:1"},
+		{Name: "addfenceinst", Args: "DEVICE NODE METHOD " + attributes, Help: "use a fence device in a method",
+			does: add, path: devices + "=name:1", more: unfence},
+		{Name: "rmfenceinst", Args: "DEVICE NODE METHOD", Help: "stop using it there", does: remove,
+			path: devices + ":name:1"},
+		{Name: "addunfenceinst", Args: "DEVICE NODE " + attributes, Help: "let a device unfence a node", does: add,
+			path: node + "2 unfence device=name:1"},
+		{Name: "rmunfenceinst", Args: "DEVICE NODE", Help: "stop that", does: remove,
+			path: node + "2 unfence device:name:1"},
 
 		{Name: "lsfailoverdomain", Help: "list the failover domains"},
-		{Name: "addfailoverdomain", Args: "DOMAIN [restricted] [ordered] [nofailback]", Help: "add a failover domain", does: add, path: domain, flags: "restricted ordered nofailback"},
+		{Name: "addfailoverdomain", Args: "DOMAIN [restricted] [ordered] [nofailback]", Help: "add a failover domain",
+			does: add, path: domain, flags: "restricted ordered nofailback"},
 		{Name: "rmfailoverdomain", Args: "DOMAIN", Help: "remove it", does: remove, path: domain},
-		{Name: "addfailoverdomainnode", Args: "DOMAIN NODE [PRIORITY]", Help: "add a node to it", does: add, path: domain + " failoverdomainnode:name:2=priority:3?"},
-		{Name: "rmfailoverdomainnode", Args: "DOMAIN NODE", Help: "remove a node from it", does: remove, path: domain + " failoverdomainnode:name:2"},
+		{Name: "addfailoverdomainnode", Args: "DOMAIN NODE [PRIORITY]", Help: "add a node to it", does: add,
+			path: domain + " failoverdomainnode:name:2=priority:3?"},
+		{Name: "rmfailoverdomainnode", Args: "DOMAIN NODE", Help: "remove a node from it", does: remove,
+			path: domain + " failoverdomainnode:name:2"},
 
 		{Name: "lsserviceopts", Args: "[TYPE]", Help: "list the resource types, or the options of one"},
 		{Name: "lsresourceopts", Args: "[TYPE]", Help: "the same"},
 		{Name: "lsservices", Help: "list the services and the shared resources"},
-		{Name: "addresource", Args: "TYPE " + attributes, Help: "add a shared resource", does: add, path: "rm resources $1"},
-		{Name: "rmresource", Args: "TYPE " + attributes, Help: "remove the one with these options", does: pick, path: "rm resources $1"},
-		{Name: "addservice", Args: "SERVICE " + attributes, Help: "add a service", does: add, path: "rm service:name:1"},
+		{Name: "addresource", Args: "TYPE " + attributes, Help: "add a shared resource", does: add,
+			path: "rm resources $1"},
+		{Name: "rmresource", Args: "TYPE " + attributes, Help: "remove the one with these options", does: pick,
+			path: "rm resources $1"},
+		{Name: "addservice", Args: "SERVICE " + attributes, Help: "add a service", does: add,
+			path: "rm service:name:1"},
 		{Name: "rmservice", Args: "SERVICE", Help: "remove it", does: remove, path: "rm service:name:1"},
-		{Name: "addsubservice", Args: "SERVICE PLACE " + attributes, Help: "add a resource to a service; PLACE is TYPE, or TYPE[N]:TYPE for one below the N-th, from 0", does: custom, more: subservice},
-		{Name: "rmsubservice", Args: "SERVICE PLACE", Help: "remove it, with all below it", does: custom, more: subservice},
+		{Name: "addsubservice", Args: "SERVICE PLACE " + attributes, Help: "add a resource to a service; " +
+			"PLACE is TYPE, or TYPE[N]:TYPE for one below the N-th, from 0", does: custom, more: subservice},
+		{Name: "rmsubservice", Args: "SERVICE PLACE", Help: "remove it, with all below it", does: custom,
+			more: subservice},
 		{Name: "addvm", Args: "VM " + attributes, Help: "add a virtual machine", does: add, path: "rm vm:name:1"},
 		{Name: "rmvm", Args: "VM", Help: "remove it", does: remove, path: "rm vm:name:1"},
-		{Name: "addaction", Args: "RESOURCE ACTION " + attributes, Help: "set interval, depth or timeout of a resource's action", does: custom, more: resourceAction},
-		{Name: "rmaction", Args: "RESOURCE ACTION " + attributes, Help: "remove that", does: custom, more: resourceAction},
+		{Name: "addaction", Args: "RESOURCE ACTION " + attributes,
+			Help: "set interval, depth or timeout of a resource's action", does: custom, more: resourceAction},
+		{Name: "rmaction", Args: "RESOURCE ACTION " + attributes, Help: "remove that", does: custom,
+			more: resourceAction},
 
 		{Name: "lsquorum", Help: "show the quorum disk"},
-		{Name: "setquorumd", Args: attributes, Help: "set its options; without any there is no quorum disk", does: replace, path: "quorumd"},
+		{Name: "setquorumd", Args: attributes, Help: "set its options; without any there is no quorum disk",
+			does: replace, path: "quorumd"},
 		{Name: "addquorumd", Args: attributes, Help: "the same", does: replace, path: "quorumd"},
 		{Name: "addheuristic", Args: attributes, Help: "add a heuristic", does: add, path: "!quorumd heuristic"},
-		{Name: "rmheuristic", Args: attributes, Help: "remove the one with these options", does: pick, path: "!quorumd heuristic"},
+		{Name: "rmheuristic", Args: attributes, Help: "remove the one with these options", does: pick,
+			path: "!quorumd heuristic"},
 
 		{Name: "lsmisc", Help: "show everything else"},
 		{Name: "settotem", Args: attributes, Help: "set the options of corosync's protocol", does: set, path: "totem"},
@@ -87,19 +109,28 @@ func Commands() []Command {
 		{Name: "setdlm", Args: attributes, Help: "set the options of the lock manager", does: set, path: "dlm"},
 		{Name: "setrm", Args: attributes, Help: "set the options of rgmanager", does: set, path: "rm"},
 		{Name: "setcman", Args: attributes, Help: "set the options of the cluster manager", does: set, path: "cman"},
-		{Name: "setmulticast", Args: "[ADDRESS] " + attributes, Help: "set the multicast address", does: set, path: "cman multicast=addr:1?"},
-		{Name: "setaltmulticast", Args: "[ADDRESS] " + attributes, Help: "set that of the second ring", does: set, path: "cman altmulticast=addr:1?"},
+		{Name: "setmulticast", Args: "[ADDRESS] " + attributes, Help: "set the multicast address", does: set,
+			path: "cman multicast=addr:1?"},
+		{Name: "setaltmulticast", Args: "[ADDRESS] " + attributes, Help: "set that of the second ring", does: set,
+			path: "cman altmulticast=addr:1?"},
 		{Name: "setfencedaemon", Args: attributes, Help: "set the options of fenced", does: set, path: "fence_daemon"},
 		{Name: "setlogging", Args: attributes, Help: "set the options of all logs", does: set, path: "logging"},
-		{Name: "addlogging", Args: "name=DAEMON " + attributes, Help: "set those of one daemon's log", does: add, path: "logging logging_daemon"},
-		{Name: "rmlogging", Args: "name=DAEMON " + attributes, Help: "remove that", does: pick, path: "logging logging_daemon"},
-		{Name: "addalert", Args: "name=NAME " + attributes, Help: "send events to a program or a webhook", does: add, path: "logging alert"},
-		{Name: "rmalert", Args: "name=NAME " + attributes, Help: "stop sending them", does: pick, path: "logging alert"},
+		{Name: "addlogging", Args: "name=DAEMON " + attributes, Help: "set those of one daemon's log", does: add,
+			path: "logging logging_daemon"},
+		{Name: "rmlogging", Args: "name=DAEMON " + attributes, Help: "remove that", does: pick,
+			path: "logging logging_daemon"},
+		{Name: "addalert", Args: "name=NAME " + attributes, Help: "send events to a program or a webhook", does: add,
+			path: "logging alert"},
+		{Name: "rmalert", Args: "name=NAME " + attributes, Help: "stop sending them", does: pick,
+			path: "logging alert"},
 
-		{Name: "exp", Args: "ELEMENT [PLACE] " + attributes, Help: "add any element, at the XPath PLACE", does: custom, more: expert},
+		{Name: "exp", Args: "ELEMENT [PLACE] " + attributes, Help: "add any element, at the XPath PLACE", does: custom,
+			more: expert},
 		{Name: "exprm", Args: "PLACE", Help: "remove any element", does: custom, more: expert},
-		{Name: "expset", Args: "PLACE " + attributes, Help: "change some options of any element; name= removes one", does: custom, more: expertSet},
-		{Name: "expmove", Args: "PLACE up|down", Help: "swap any element with the one before or after it", does: custom, more: expertMove},
+		{Name: "expset", Args: "PLACE " + attributes, Help: "change some options of any element; name= removes one",
+			does: custom, more: expertSet},
+		{Name: "expmove", Args: "PLACE up|down", Help: "swap any element with the one before or after it",
+			does: custom, more: expertMove},
 	}
 }
 
@@ -147,7 +178,8 @@ func unused(x *editor) error {
 			for _, m := range append(way.Elements(), way) {
 				for _, d := range m.ChildrenNamed("device") {
 					if d.Get("name") == x.words[0] && !x.c.Ignore {
-						return refuse("node %s uses the fence device %s: stop that with --rmfenceinst or --rmunfenceinst first, or use -i", n.Get("name"), x.words[0])
+						return refuse("node %s uses the fence device %s: stop that with --rmfenceinst or "+
+							"--rmunfenceinst first, or use -i", n.Get("name"), x.words[0])
 					}
 				}
 			}
@@ -172,7 +204,10 @@ func unfence(x *editor) error {
 		a := path.Base(d.Get("agent"))
 		return d.Get("name") == name && (a == "fence_scsi" || a == "fence_mpath")
 	})
-	if x.c.NoUnfence || !cuts || slices.ContainsFunc(below(node.Child("unfence")), func(d *xmldoc.Element) bool { return d.Get("name") == name }) {
+	if x.c.NoUnfence || !cuts ||
+		slices.ContainsFunc(below(node.Child("unfence")), func(d *xmldoc.Element) bool {
+			return d.Get("name") == name
+		}) {
 		return nil
 	}
 	u := node.Child("unfence")
@@ -202,7 +237,8 @@ func subservice(x *editor) error {
 		typ, number, numbered := strings.Cut(text, "[")
 		if x.c.Name == "addsubservice" && i == len(steps)-1 {
 			if numbered || typ == "" {
-				return refuse("'%s' must end with the type of the new resource: it becomes the last one of its type", x.words[1])
+				return refuse("'%s' must end with the type of the new resource: it becomes the last one of its type",
+					x.words[1])
 			}
 			return give(e.Append(xmldoc.NewElement(typ)), x.attrs)
 		}
@@ -212,7 +248,8 @@ func subservice(x *editor) error {
 		}
 		list := e.ChildrenNamed(typ)
 		if err != nil || n < 0 || n >= len(list) {
-			return refuse("service %s has no %s there in %s: it has %d of type %s, counted from 0", x.words[0], text, x.doc.Name, len(list), typ)
+			return refuse("service %s has no %s there in %s: it has %d of type %s, counted from 0",
+				x.words[0], text, x.doc.Name, len(list), typ)
 		}
 		e = list[n]
 	}
@@ -232,7 +269,8 @@ func resourceAction(x *editor) error {
 			if r := rules.Find(c.Name); r != nil && len(r.Params) > 0 {
 				attr = r.Params[0].Name
 			}
-			if name, ok := c.Attr(attr); ok && c.Name != "action" && c.Name != "failoverdomains" && (name == x.words[0] || c.Name+":"+name == x.words[0]) {
+			if name, ok := c.Attr(attr); ok && c.Name != "action" && c.Name != "failoverdomains" &&
+				(name == x.words[0] || c.Name+":"+name == x.words[0]) {
 				found = append(found, c)
 			}
 			if c.Name != "failoverdomains" {
@@ -248,7 +286,8 @@ func resourceAction(x *editor) error {
 		return refuse("resource %s does not exist in %s", x.words[0], x.doc.Name)
 	case 1:
 	default:
-		return refuse("%d resources are called %s in %s: put the type in front, as in %s:%s, or use --exp and --exprm", len(found), x.words[0], x.doc.Name, found[0].Name, x.words[0])
+		return refuse("%d resources are called %s in %s: put the type in front, as in %s:%s, or use --exp and --exprm",
+			len(found), x.words[0], x.doc.Name, found[0].Name, x.words[0])
 	}
 	e, s := found[0], step{elem: "action"}
 	attrs := append([]config.Arg{{Name: "name", Value: x.words[1]}}, x.attrs...)
@@ -279,7 +318,8 @@ func expert(x *editor) error {
 }
 
 func (x *editor) nothingAt(place string, err error) error {
-	return refuse("%s: nothing is at %s: %v; a place is written as /cluster/clusternodes/clusternode[2]", x.doc.Name, place, err)
+	return refuse("%s: nothing is at %s: %v; a place is written as /cluster/clusternodes/clusternode[2]",
+		x.doc.Name, place, err)
 }
 
 // findOrMake returns the element at a place. It makes missing elements at the end of

@@ -77,7 +77,9 @@ func (r *Rule) emit(ocf bool) []byte {
 		// Pacemaker tells operations apart by name and interval. The deepest check keeps
 		// its own, because it does the work of the others.
 		a := &actions[i]
-		for ocf && a.Interval != 0 && slices.ContainsFunc(actions[i+1:], func(b Action) bool { return b.Name == a.Name && b.Interval == a.Interval }) {
+		for ocf && a.Interval != 0 && slices.ContainsFunc(actions[i+1:], func(b Action) bool {
+			return b.Name == a.Name && b.Interval == a.Interval
+		}) {
 			a.Interval++
 		}
 	}
@@ -112,7 +114,8 @@ func (p *Param) emit(line func(string, ...any), ocf bool) {
 	line(`    <parameter name="%s"%s>`, esc(p.Name), attrs)
 	line("      <longdesc lang=\"en\">%s</longdesc>", esc(p.Long))
 	line("      <shortdesc lang=\"en\">%s</shortdesc>", esc(p.Short))
-	line(`      <content type="%s"%s/>`, esc(cmp.Or(p.ContentType, "string")), attrIf(p.HasDefault, "default", p.Default))
+	line(`      <content type="%s"%s/>`, esc(cmp.Or(p.ContentType, "string")),
+		attrIf(p.HasDefault, "default", p.Default))
 	line("    </parameter>")
 }
 
@@ -151,7 +154,8 @@ func (r *Rule) emitSpecial(line func(string, ...any)) {
 		line("    <attributes%s/>", attrs)
 	}
 	for _, c := range r.Children {
-		attrs := attrIf(c.Forbid, "forbid", 1) + attrIf(c.Start > 0, "start", c.Start) + attrIf(c.Stop > 0, "stop", c.Stop)
+		attrs := attrIf(c.Forbid, "forbid", 1) + attrIf(c.Start > 0, "start", c.Start) +
+			attrIf(c.Stop > 0, "stop", c.Stop)
 		line(`    <child type="%s"%s/>`, esc(c.Type), attrs)
 	}
 	line("  </special>")

@@ -79,7 +79,8 @@ func (s *Set) domainNodes(d *Domain, e *xmldoc.Element, ids map[string]int) {
 			s.say(KindStderr, "Node %s of failover domain %s is not in clusternodes", n.Name, d.Name)
 		case n.ID <= 0:
 			n.ID = -1
-			s.say(KindStderr, "Node %s of failover domain %s has no nodeid in clusternodes; ccs_tool addnodeids adds them", n.Name, d.Name)
+			s.say(KindStderr, "Node %s of failover domain %s has no nodeid in clusternodes; "+
+				"ccs_tool addnodeids adds them", n.Name, d.Name)
 		}
 		if p := Atoi(x.Get("priority")); d.Ordered && p >= 1 && p <= 100 {
 			n.Priority = p
@@ -152,7 +153,9 @@ func (s *Set) loadEvents(rm, cluster *xmldoc.Element) {
 }
 
 func newEvent(name string) Event {
-	return Event{Name: name, Priority: defaultEventPriority, NodeID: -1, NodeState: -1, ServiceState: -1, ServiceOwner: -1}
+	return Event{
+		Name: name, Priority: defaultEventPriority, NodeID: -1, NodeState: -1, ServiceState: -1, ServiceOwner: -1,
+	}
 }
 
 func (s *Set) event(e *xmldoc.Element, ids map[string]int) (Event, bool) {

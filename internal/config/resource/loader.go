@@ -25,7 +25,9 @@ const (
 // directory, and returns the rules. Agents without usable metadata give none,
 // and say nothing. out gets what is said on the way; it may be nil. The error
 // is that of reading dir.
-func LoadRules(ctx context.Context, fsys platform.FS, runner platform.Runner, dir string, out func(Message)) (Rules, error) {
+func LoadRules(
+	ctx context.Context, fsys platform.FS, runner platform.Runner, dir string, out func(Message),
+) (Rules, error) {
 	if out == nil {
 		out = func(Message) {}
 	}

@@ -30,14 +30,15 @@ func TestLoadRules_GarbageGivesNoRule(t *testing.T) {
 	programs := map[string]platformtest.Program{
 		"a-garbage.sh": {Stdout: "\x00\xff<<< not metadata"},
 		"b-silent.sh":  {},
-		"c-huge.sh":    {Stdout: "<resource-agent name='huge'>" + strings.Repeat(" ", MetadataSize) + "</resource-agent>"},
-		"d-slow.sh":    {Stdout: "<resource-agent name='slow'/>", Result: platform.Result{TimedOut: true}},
-		"e-reserved":   {Stdout: "<resource-agent name='action'/>"},
-		"f-broken.sh":  {Err: errors.New("exec format error")},
-		"g-fails.sh":   {Stdout: "<resource-agent name='fails'/>", Result: platform.Result{ExitCode: 3}},
-		"ip.sh":        {Stdout: string(ip)},
-		"z-ip.sh":      {Stdout: string(ip)},
-		"old.sh~":      {Stdout: string(ip)}, "ip.sh.RPMsave": {Stdout: string(ip)}, "plain.sh": {Stdout: string(ip)},
+		"c-huge.sh": {Stdout: "<resource-agent name='huge'>" + strings.Repeat(" ", MetadataSize) +
+			"</resource-agent>"},
+		"d-slow.sh":   {Stdout: "<resource-agent name='slow'/>", Result: platform.Result{TimedOut: true}},
+		"e-reserved":  {Stdout: "<resource-agent name='action'/>"},
+		"f-broken.sh": {Err: errors.New("exec format error")},
+		"g-fails.sh":  {Stdout: "<resource-agent name='fails'/>", Result: platform.Result{ExitCode: 3}},
+		"ip.sh":       {Stdout: string(ip)},
+		"z-ip.sh":     {Stdout: string(ip)},
+		"old.sh~":     {Stdout: string(ip)}, "ip.sh.RPMsave": {Stdout: string(ip)}, "plain.sh": {Stdout: string(ip)},
 
 		"fence_scsi_check": {Stdout: "<resource-agent name='check_was_run'/>"},
 	}
@@ -68,13 +69,15 @@ func TestLoadRules_GarbageGivesNoRule(t *testing.T) {
 	}
 	same(t, "rules", strings.Join(types, ","), "fails g-fails.sh,ip ip.sh")
 	same(t, "stdout", strings.Join(out, "|"), "Error: Resource type 'action' is reserved")
-	same(t, "stderr", strings.Join(errs, "|"), "Warning: Ignoring /usr/share/cluster/ip.sh.RPMsave: Bad extension .RPMsave|Error storing ip: Duplicate")
+	same(t, "stderr", strings.Join(errs, "|"),
+		"Warning: Ignoring /usr/share/cluster/ip.sh.RPMsave: Bad extension .RPMsave|Error storing ip: Duplicate")
 	for _, c := range env.Runner.Calls {
 		if len(c) != 2 || c[1] != "meta-data" {
 			t.Errorf("called %q", c)
 		}
 	}
-	if _, err := LoadRules(context.Background(), env.FS, env.Env.Runner, "/none", nil); !errors.Is(err, os.ErrNotExist) {
+	if _, err := LoadRules(context.Background(), env.FS, env.Env.Runner, "/none",
+		nil); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("missing folder: %v", err)
 	}
 }
@@ -112,7 +115,8 @@ func genRM(t *rapid.T) string {
 			typ := rapid.SampledFrom(types).Draw(t, "type")
 			id := rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "id")
 			n++
-			attrs := `name="` + id + `" address="10.0.0.` + id + `" mountpoint="/` + id + `" device="/dev/` + id + `" file="/` + id + `"`
+			attrs := `name="` + id + `" address="10.0.0.` + id + `" mountpoint="/` + id + `" device="/dev/` + id +
+				`" file="/` + id + `"`
 			if rapid.Bool().Draw(t, "ref") {
 				attrs = `ref="` + id + `"`
 			}
@@ -126,7 +130,8 @@ func genRM(t *rapid.T) string {
 	}
 	rm := "<resources>" + gen(0) + "</resources>"
 	for i := range rapid.IntRange(0, 3).Draw(t, "services") {
-		rm += `<service name="s` + string(rune('0'+i)) + `" autostart="` + rapid.SampledFrom([]string{"0", "1"}).Draw(t, "autostart") + `">` + gen(2) + "</service>"
+		rm += `<service name="s` + string(rune('0'+i)) + `" autostart="` +
+			rapid.SampledFrom([]string{"0", "1"}).Draw(t, "autostart") + `">` + gen(2) + "</service>"
 	}
 	return rm
 }
@@ -189,8 +194,10 @@ func TestOperate_Properties(t *testing.T) {
 func TestDelta_OneResourceTwice(t *testing.T) {
 	t.Parallel()
 	load := func(second string) *Set {
-		doc, err := xmldoc.Parse("f", []byte(`<cluster><rm><resources><script name="x" file="/x"/></resources><service name="s">
-			<script ref="x"><ip address="192.0.2.1"/></script><script ref="x"><ip address="`+second+`"/></script></service></rm></cluster>`))
+		doc, err := xmldoc.Parse("f",
+			[]byte(`<cluster><rm><resources><script name="x" file="/x"/></resources><service name="s">
+			<script ref="x"><ip address="192.0.2.1"/></script><script ref="x"><ip address="`+second+
+				`"/></script></service></rm></cluster>`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -210,7 +217,8 @@ func marksOf(s *Set) string {
 	for _, n := range s.Tree {
 		n.All(func(n *Node) {
 			if n.NeedStart || n.NeedStop || n.Reconfig {
-				b.WriteString(n.xpath + flagList(n.NeedStart, "start", n.NeedStop, "stop", n.Reconfig, "reconfig") + ";")
+				b.WriteString(n.xpath + flagList(n.NeedStart, "start", n.NeedStop, "stop", n.Reconfig, "reconfig") +
+					";")
 			}
 		})
 	}
@@ -279,7 +287,8 @@ func slowDelta(old, now *Set) {
 			other := func(n *Node) bool {
 				return n.Resource.Rule.Type != l.Resource.Rule.Type || n.Resource.Name() != l.Resource.Name()
 			}
-			if a, b := slices.DeleteFunc(slices.Clone(old), other), slices.DeleteFunc(slices.Clone(now), other); len(a) > 1 && len(a) == len(b) {
+			if a, b := slices.DeleteFunc(slices.Clone(old), other),
+				slices.DeleteFunc(slices.Clone(now), other); len(a) > 1 && len(a) == len(b) {
 				candidates = []*Node{b[slices.Index(a, l)]}
 			}
 			for _, r := range candidates {
@@ -321,7 +330,8 @@ func TestLoadRules_OwnAgentsAreNotRun(t *testing.T) {
 	dir := filepath.Join(env.Root, AgentDir)
 	err := os.MkdirAll(dir, 0o755)
 	for agent, program := range map[string]string{"ip.sh": "../haobox", "fs.sh": "../other"} {
-		err = errors.Join(err, os.WriteFile(filepath.Join(dir, program), nil, 0o755), os.Symlink(program, filepath.Join(dir, agent)))
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, program), nil, 0o755),
+			os.Symlink(program, filepath.Join(dir, agent)))
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -66,7 +66,8 @@ func (w *walk) runBatch(batch []*Node, action string) bool {
 // It has at least one node.
 func nextBatch(nodes []*Node, action string) []*Node {
 	for i, n := range nodes {
-		if !n.mayJoinBatch(action) || slices.ContainsFunc(nodes[:i], func(o *Node) bool { return n.needs(o) || o.needs(n) }) {
+		if !n.mayJoinBatch(action) ||
+			slices.ContainsFunc(nodes[:i], func(o *Node) bool { return n.needs(o) || o.needs(n) }) {
 			return nodes[:max(i, 1)]
 		}
 	}

@@ -46,10 +46,14 @@ func TestOperation_Parallel(t *testing.T) {
 		{"nested mount points", mounts("/a", "/a/x", "/a/y"), "", "a b+c", "c+b a"},
 		{"a later one covers an earlier one", mounts("/a/x", "/a"), "", "a b", "b a"},
 		{"untidy paths", mounts("/a/", "//a/./x"), "", "a b", "b a"},
-		{"a device on another file system", mounts("/a") + `<fs name="b" device="/a/dev" mountpoint="/b"/>`, "", "a b", "b a"},
-		{"levels and scripts keep their order", scripts + `<ip address="::2"/><ip address="::3"/>` + mounts("/a", "/b"), "", "a+b ::2+::3 s t", "t s ::3+::2 b+a"},
-		{"a resource with children", mounts("/a") + `<fs name="p" device="/dev/p" mountpoint="/p">` + scripts + `</fs>`, "", "a p s t", "t s p a"},
-		{"children without a level", `<script name="s" file="/s">` + mounts("/a", "/b") + `</script>`, "", "s a b", "b a s"},
+		{"a device on another file system", mounts("/a") + `<fs name="b" device="/a/dev" mountpoint="/b"/>`, "",
+			"a b", "b a"},
+		{"levels and scripts keep their order", scripts + `<ip address="::2"/><ip address="::3"/>` +
+			mounts("/a", "/b"), "", "a+b ::2+::3 s t", "t s ::3+::2 b+a"},
+		{"a resource with children", mounts("/a") + `<fs name="p" device="/dev/p" mountpoint="/p">` + scripts +
+			`</fs>`, "", "a p s t", "t s p a"},
+		{"children without a level", `<script name="s" file="/s">` + mounts("/a", "/b") + `</script>`, "",
+			"s a b", "b a s"},
 		{"an agent objects", mounts("/a", "/b", "/c"), CheckParallel + " b", "a b c", "c b a"},
 		{"a failed start ends with its batch", mounts("/a", "/b", "/b/x"), "start a", "a+b failed", "c b+a"},
 		{"a failed stop goes on", mounts("/a", "/a/x", "/a/y"), "stop c", "a b+c", "c+b a failed"},

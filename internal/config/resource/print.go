@@ -27,7 +27,9 @@ func (r *Rule) print(w io.Writer) {
 	io.WriteString(w, "Attributes:\n")
 	for i := range r.Params {
 		p := &r.Params[i]
-		fmt.Fprintf(w, "  %s%s", p.Name, flagList(p.Primary, "primary", p.Unique, "unique", p.Required, "required", p.Inherit != "", "inherit", p.Reconfig, "reconfig"))
+		fmt.Fprintf(w, "  %s%s",
+			p.Name, flagList(p.Primary, "primary", p.Unique, "unique", p.Required, "required", p.Inherit != "",
+				"inherit", p.Reconfig, "reconfig"))
 		switch {
 		case p.Inherit != "":
 			fmt.Fprintf(w, " default=\"%s\"", p.Inherit)
@@ -101,7 +103,8 @@ func flagList(pairs ...any) string {
 // PrintResources prints the list of resources.
 func PrintResources(w io.Writer, list []*Resource) {
 	for _, r := range list {
-		flags := when(r.Inline, " [INLINE]") + when(r.NeedStart, " [NEEDSTART]") + when(r.NeedStop, " [NEEDSTOP]") + when(r.Reconfig, " [RECONFIG]")
+		flags := when(r.Inline, " [INLINE]") + when(r.NeedStart, " [NEEDSTART]") + when(r.NeedStop, " [NEEDSTOP]") +
+			when(r.Reconfig, " [RECONFIG]")
 		fmt.Fprintf(w, "Resource type: %s%s\n", r.Rule.Type, flags)
 		if m := r.Rule.MaxInstances; m > 0 {
 			fmt.Fprintf(w, "Instances: %d/%d\n", r.Refs, m)
@@ -109,7 +112,8 @@ func PrintResources(w io.Writer, list []*Resource) {
 		fmt.Fprintf(w, "Agent: %s\n", r.Rule.Agent)
 		io.WriteString(w, "Attributes:\n")
 		for _, a := range r.Attrs {
-			flags := flagList(a.Primary, "primary", a.Unique, "unique", a.Required, "required", a.Reconfig, "reconfig", a.Inherited, `inherit("`+a.Value+`")`)
+			flags := flagList(a.Primary, "primary", a.Unique, "unique", a.Required, "required", a.Reconfig, "reconfig",
+				a.Inherited, `inherit("`+a.Value+`")`)
 			fmt.Fprintf(w, "  %s%s%s\n", a.Name, when(!a.Inherited, " = "+a.Value), flags)
 		}
 		fmt.Fprintln(w)
@@ -126,8 +130,10 @@ func PrintTree(w io.Writer, tree []*Node) {
 func (n *Node) print(w io.Writer, depth int) {
 	indent := strings.Repeat("  ", depth)
 	io.WriteString(w, indent+n.Resource.Rule.Type)
-	io.WriteString(w, flagList(n.NeedStop, "NEEDSTOP", n.NeedStart, "NEEDSTART", n.Independent, "INDEPENDENT", n.Reconfig, "RECONFIG",
-		n.EnforceTimeouts, "ENFORCE-TIMEOUTS", n.NonCritical, "NON-CRITICAL"))
+	io.WriteString(w,
+		flagList(n.NeedStop, "NEEDSTOP", n.NeedStart, "NEEDSTART", n.Independent, "INDEPENDENT",
+			n.Reconfig, "RECONFIG",
+			n.EnforceTimeouts, "ENFORCE-TIMEOUTS", n.NonCritical, "NON-CRITICAL"))
 	io.WriteString(w, " {\n")
 	for _, v := range n.Values() {
 		if v.Null {
@@ -144,7 +150,8 @@ func (n *Node) print(w io.Writer, depth int) {
 // PrintDomains prints the failover domains.
 func PrintDomains(w io.Writer, domains []Domain) {
 	for _, d := range domains {
-		flags := cmp.Or(when(d.Ordered, "Ordered ")+when(d.Restricted, "Restricted ")+when(d.NoFailback, "No Failback"), "none")
+		flags := cmp.Or(when(d.Ordered, "Ordered ")+when(d.Restricted, "Restricted ")+
+			when(d.NoFailback, "No Failback"), "none")
 		fmt.Fprintf(w, "Failover domain: %s\nFlags: %s\n", d.Name, flags)
 		for _, n := range d.Nodes {
 			fmt.Fprintf(w, "  Node %s (id %d, priority %d)\n", n.Name, n.ID, n.Priority)

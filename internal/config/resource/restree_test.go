@@ -134,20 +134,24 @@ func TestParseRule_Quirks(t *testing.T) {
 		err        error
 	}{
 		{name: "the primary parameter takes slot 0 and sends the first to the end",
-			text: wrap(`<parameter name="a"/><parameter name="b"/><parameter name="c" primary="1"/><parameter name="d"/>`, ""), want: "c b a d"},
+			text: wrap(`<parameter name="a"/><parameter name="b"/><parameter name="c" primary="1"/>`+
+				`<parameter name="d"/>`, ""), want: "c b a d"},
 		{name: "a parameter of the same name replaces the first in its place",
-			text: wrap(`<parameter name="a" unique="1"/><parameter name="b"/><parameter name="a" required="yes"/>`, ""), want: "a b"},
+			text: wrap(`<parameter name="a" unique="1"/><parameter name="b"/><parameter name="a" required="yes"/>`,
+				""), want: "a b"},
 		{name: "two primaries", text: wrap(`<parameter name="a" primary="1"/><parameter name="b" primary="1"/>`, ""),
 			want: "Error: Multiple primary definitions for resource type x", err: ErrTwoPrimaries},
 		{name: "inherited and required", text: wrap(`<parameter name="a" inherit="b" required="1"/>`, ""),
 			want: "Error: Can not inherit and be primary, unique, or required", err: ErrInherit},
-		{name: "reserved", text: `<resource-agent name="action"/>`, want: "Error: Resource type 'action' is reserved", err: ErrReserved},
+		{name: "reserved", text: `<resource-agent name="action"/>`, want: "Error: Resource type 'action' is reserved",
+			err: ErrReserved},
 		{name: "no name", text: `<resource-agent/>`, err: ErrNoRule},
 		{name: "something else", text: `<html name="x"/>`, err: ErrNoRule},
 		{name: "not XML", text: `Usage: x {start|stop}`, err: xmldoc.ErrSyntax},
 		{name: "empty output", text: "", err: xmldoc.ErrSyntax},
 		{name: "the same action twice", want: "Replacing action 'status' depth 10: timeout: 5->0 interval: 60->1",
-			text: wrap("", `<actions><action name="status" depth="10" timeout="5" interval="1m"/><action name="STATUS" depth="10" timeout="0" interval="0"/></actions>`)},
+			text: wrap("", `<actions><action name="status" depth="10" timeout="5" interval="1m"/>`+
+				`<action name="STATUS" depth="10" timeout="0" interval="0"/></actions>`)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -175,8 +179,10 @@ func TestParseTime(t *testing.T) {
 		in   string
 		want int
 	}{
-		{"", 0}, {"5", 5}, {"90s", 90}, {"1h30m", 5400}, {"1H 30", 3630}, {"2w1d", 15 * 86400}, {"1y", 365 * 86400}, {"10x", 0},
-		{"10x5", 5}, {"2147483647", 2147483647}, {"2147483648", 0}, {"99999999h", 0}, {"1y99999999999", 0}, {"-5", 5}, {"2147483647s1s", 0},
+		{"", 0}, {"5", 5}, {"90s", 90}, {"1h30m", 5400}, {"1H 30", 3630}, {"2w1d", 15 * 86400},
+		{"1y", 365 * 86400}, {"10x", 0},
+		{"10x5", 5}, {"2147483647", 2147483647}, {"2147483648", 0}, {"99999999h", 0}, {"1y99999999999", 0}, {"-5", 5},
+		{"2147483647s1s", 0},
 	} {
 		if got := ParseTime(tc.in); got != tc.want {
 			t.Errorf("%q: got %d, want %d", tc.in, got, tc.want)
@@ -206,16 +212,23 @@ func TestLevels(t *testing.T) {
 	s := load(t, web)
 	same(t, "messages", said(s), "")
 	rg := s.Find("service", "web")
-	same(t, "start", script(s, Start, rg, time.Time{}, nil), lines("start service:web", "start lvm:l", "start fs:f", "start ip:10.0.0.1", "start script:s", "start apache:a", "= 0"))
-	same(t, "status", script(s, Status, rg, time.Time{}, nil), lines("status lvm:l", "status fs:f depth 20", "status ip:10.0.0.1 depth 10", "status script:s", "status apache:a depth 10", "= 0"))
-	same(t, "stop", script(s, Stop, rg, time.Time{}, nil), lines("stop apache:a", "stop script:s", "stop ip:10.0.0.1", "stop fs:f", "stop lvm:l", "stop service:web", "= 0"))
+	same(t, "start", script(s, Start, rg, time.Time{}, nil),
+		lines("start service:web", "start lvm:l", "start fs:f", "start ip:10.0.0.1", "start script:s",
+			"start apache:a", "= 0"))
+	same(t, "status", script(s, Status, rg, time.Time{}, nil),
+		lines("status lvm:l", "status fs:f depth 20", "status ip:10.0.0.1 depth 10", "status script:s",
+			"status apache:a depth 10", "= 0"))
+	same(t, "stop", script(s, Stop, rg, time.Time{}, nil),
+		lines("stop apache:a", "stop script:s", "stop ip:10.0.0.1", "stop fs:f", "stop lvm:l",
+			"stop service:web", "= 0"))
 }
 
 // The conditional operations take the unlevelled children first and backward,
 // and go by the start level in both directions.
 func TestConditionalOrder(t *testing.T) {
 	t.Parallel()
-	s := load(t, web+`<service name="q"><apache name="b"/><mysql name="m"/><ip address="10.0.0.2"/><script name="z" file="/z"/></service>`)
+	s := load(t, web+`<service name="q"><apache name="b"/><mysql name="m"/><ip address="10.0.0.2"/>`+
+		`<script name="z" file="/z"/></service>`)
 	for _, n := range s.Tree[1].Children {
 		n.NeedStart, n.NeedStop = true, true
 	}
@@ -243,9 +256,11 @@ func TestStart_FailureEndsIt(t *testing.T) {
 	// Status 5 leaves the node stopped, and then counts as a successful stop.
 	s = load(t, web)
 	fail := map[string]int{"start lvm:l": 5, "stop lvm:l": 5, "stop script:s": 1}
-	same(t, "start", script(s, Start, s.Tree[0].Resource, time.Time{}, fail), lines("start service:web", "start lvm:l -> 5", "= 1"))
+	same(t, "start", script(s, Start, s.Tree[0].Resource, time.Time{}, fail),
+		lines("start service:web", "start lvm:l -> 5", "= 1"))
 	same(t, "stop goes on", script(s, Stop, s.Tree[0].Resource, time.Time{}, fail),
-		lines("stop apache:a", "stop script:s -> 1", "stop ip:10.0.0.1", "stop fs:f", "stop lvm:l -> 5", "stop service:web", "= 1"))
+		lines("stop apache:a", "stop script:s -> 1", "stop ip:10.0.0.1", "stop fs:f", "stop lvm:l -> 5",
+			"stop service:web", "= 1"))
 	if st := s.Tree[0].State; st != Failed {
 		t.Errorf("service is %v after a failed stop below", st)
 	}
@@ -253,15 +268,18 @@ func TestStart_FailureEndsIt(t *testing.T) {
 
 func TestOperate_EveryOccurrence(t *testing.T) {
 	t.Parallel()
-	s := load(t, `<resources><script name="s" file="/s"/><clusterfs name="g" device="/dev/g" mountpoint="/g"/></resources>
+	s := load(t,
+		`<resources><script name="s" file="/s"/><clusterfs name="g" device="/dev/g" mountpoint="/g"/></resources>
 	 <service name="a"><clusterfs ref="g"><script ref="s"/></clusterfs></service><service name="b"><script ref="s"/></service>`)
-	same(t, "start", script(s, Start, s.Find("script", "s"), time.Time{}, nil), lines("start script:s", "start script:s", "= 0"))
+	same(t, "start", script(s, Start, s.Find("script", "s"), time.Time{}, nil),
+		lines("start script:s", "start script:s", "= 0"))
 	if n := *s.Find("script", "s").users; n != 2 {
 		t.Errorf("incarnations %d, want 2", n)
 	}
 	same(t, "by the unique and required attribute", s.Find("script", "/s").ID(), "script:s")
 	env := strings.Join(s.Tree[1].Children[0].Environ("/usr/share/cluster", "start", 0), "\n")
-	for _, want := range []string{"OCF_RESKEY_service_name=b", "OCF_RESKEY_RGMANAGER_meta_refcnt=1", "OCF_RESOURCE_INSTANCE=script:s", "OCF_CHECK_LEVEL=0"} {
+	for _, want := range []string{"OCF_RESKEY_service_name=b", "OCF_RESKEY_RGMANAGER_meta_refcnt=1",
+		"OCF_RESOURCE_INSTANCE=script:s", "OCF_CHECK_LEVEL=0"} {
 		if !strings.Contains(env, want) {
 			t.Errorf("no %s in\n%s", want, env)
 		}
@@ -271,35 +289,58 @@ func TestOperate_EveryOccurrence(t *testing.T) {
 func TestLoad_Messages(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, rm, want string }{
-		{"collision of the primary attribute", `<resources><script name="s" file="/a"/><script name="s" file="/b"/></resources>`,
-			lines("Error: Primary attribute collision. type=script attr=name value=s", "Error storing script resource")},
-		{"collision of a unique attribute", `<resources><script name="s" file="/a"/><script name="t" file="/a"/></resources>`,
-			lines("Error: Unique attribute collision. type=script attr=file value=/a", "Error storing script resource")},
+		{"collision of the primary attribute",
+			`<resources><script name="s" file="/a"/><script name="s" file="/b"/></resources>`,
+			lines("Error: Primary attribute collision. type=script attr=name value=s",
+				"Error storing script resource")},
+		{"collision of a unique attribute",
+			`<resources><script name="s" file="/a"/><script name="t" file="/a"/></resources>`,
+			lines("Error: Unique attribute collision. type=script attr=file value=/a",
+				"Error storing script resource")},
 		{"dangling reference", `<service name="a"><script ref="no"/><ip address="1.1.1.1"/></service>`,
 			lines("Error: Reference to nonexistent resource no (type script)")},
-		{"reference to an inline resource", `<service name="a"><script name="s" file="/s"/></service><service name="b"><script ref="s"/></service>`,
+		{"reference to an inline resource",
+			`<service name="a"><script name="s" file="/s"/></service><service name="b"><script ref="s"/></service>`,
 			lines("Error: Reference to inlined resource s (type script) is illegal")},
-		{"too many references", `<resources><ip address="1.1.1.1"/></resources><service name="a"><ip ref="1.1.1.1"/></service><service name="b"><ip ref="1.1.1.1"/></service>`,
+		{"too many references", `<resources><ip address="1.1.1.1"/></resources><service name="a"><ip ref="1.1.1.1"/>` +
+			`</service><service name="b"><ip ref="1.1.1.1"/></service>`,
 			lines("Warning: Max references exceeded for resource address (type ip)")},
-		{"a broken top level element ends the list", `<failoverdomains/><service name="a"/><service/><service name="c"/>`,
+		{"a broken top level element ends the list",
+			`<failoverdomains/><service name="a"/><service/><service name="c"/>`,
 			lines("No resource found @ /cluster/rm/child::*[3]")},
 		{"path below an undeclared child", `<service name="a"><apache name="x"><apache/></apache></service>`,
 			lines("No resource found @ /cluster/rm/child::*[1]/child::*[1]/child::*[1]")},
-		{"path below a declared child", `<service name="a"><ip address="1.1.1.1"/><fs name="f" device="d" mountpoint="m"><apache/></fs></service>`,
+		{"path below a declared child",
+			`<service name="a"><ip address="1.1.1.1"/><fs name="f" device="d" mountpoint="m"><apache/></fs></service>`,
 			lines("No resource found @ /cluster/rm/child::*[1]/fs[1]/child::*[1]")},
-		{"a broken shared resource ends its type in silence", `<resources><script name="s"/><script name="t" file="/t"/></resources><service name="a"><script ref="t"/></service>`,
+		{"a broken shared resource ends its type in silence", `<resources><script name="s"/>` +
+			`<script name="t" file="/t"/></resources><service name="a"><script ref="t"/></service>`,
 			lines("Error: Reference to nonexistent resource t (type script)")},
-		{"action overrides", `<service name="a"><fs name="f" device="d" mountpoint="m"><action name="status" depth="*" interval="10"/><action name="start" timeout="7"/><action name="status" depth="5" timeout="1" interval="2"/></fs></service>`,
-			lines("Replacing action 'status' depth 0: interval: 60->10", "Replacing action 'status' depth 10: interval: 30->10",
-				"Replacing action 'status' depth 20: interval: 60->10", "Replacing action 'start' depth 0: timeout: 900->7 ")},
-		{"non-critical mark on the first of three", `<resources><script name="s" file="/s"/></resources><service name="a"><script ref="s" __independent_subtree="2"/></service><service name="b"><script ref="s"/><script ref="s"/></service>`,
+		{"action overrides",
+			`<service name="a"><fs name="f" device="d" mountpoint="m">` +
+				`<action name="status" depth="*" interval="10"/><action name="start" timeout="7"/>` +
+				`<action name="status" depth="5" timeout="1" interval="2"/></fs></service>`,
+			lines("Replacing action 'status' depth 0: interval: 60->10",
+				"Replacing action 'status' depth 10: interval: 30->10",
+				"Replacing action 'status' depth 20: interval: 60->10",
+				"Replacing action 'start' depth 0: timeout: 900->7 ")},
+		{"non-critical mark on the first of three",
+			`<resources><script name="s" file="/s"/></resources><service name="a"><script ref="s" ` +
+				`__independent_subtree="2"/></service><service name="b"><script ref="s"/><script ref="s"/></service>`,
 			lines("Non-critical flag for script:s is being cleared due to multiple references.")},
-		{"non-critical mark on the second", `<resources><script name="s" file="/s"/></resources><service name="a"><script ref="s"/></service><service name="b"><script ref="s" __independent_subtree="non-critical"/></service>`,
+		{"non-critical mark on the second",
+			`<resources><script name="s" file="/s"/></resources><service name="a"><script ref="s"/></service>` +
+				`<service name="b"><script ref="s" __independent_subtree="non-critical"/></service>`,
 			lines("Non-critical flag for script:s is being cleared due to multiple references.")},
-		{"resource defaults", `<resource-defaults><ip monitor_link="0" nfslock="service%nfslock" address="x" family="inet"/><fs force_unmount="1" nfslock="1"/></resource-defaults>`,
-			lines("setting default for fs attr force_unmount to 1", "changing default for fs attr nfslock from nfslock to 1",
-				"setting default for ip attr family to inet", "changing default for ip attr monitor_link from 1 to 0")},
-		{"names of elements compare without case beyond the declared ones", `<Service name="a"><IP address="1.1.1.1"/></Service>`, ""},
+		{"resource defaults",
+			`<resource-defaults><ip monitor_link="0" nfslock="service%nfslock" address="x" family="inet"/>` +
+				`<fs force_unmount="1" nfslock="1"/></resource-defaults>`,
+			lines("setting default for fs attr force_unmount to 1",
+				"changing default for fs attr nfslock from nfslock to 1",
+				"setting default for ip attr family to inet",
+				"changing default for ip attr monitor_link from 1 to 0")},
+		{"names of elements compare without case beyond the declared ones",
+			`<Service name="a"><IP address="1.1.1.1"/></Service>`, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -334,7 +375,8 @@ func TestTree_Text(t *testing.T) {
 
 func TestInheritance_OnlyThroughParentsThatHaveIt(t *testing.T) {
 	t.Parallel()
-	s := load(t, `<service name="w" nfslock="7"><fs name="f" device="d" mountpoint="/m"><nfsexport name="x"><nfsclient name="c" target="t"/></nfsexport></fs>
+	s := load(t,
+		`<service name="w" nfslock="7"><fs name="f" device="d" mountpoint="/m"><nfsexport name="x"><nfsclient name="c" target="t"/></nfsexport></fs>
 	<nfsexport name="y"/></service>`)
 	fs := s.Tree[0].Children[0]
 	client := fs.Children[0].Children[0]
@@ -377,13 +419,19 @@ func TestStatus_SubtreesAndCounters(t *testing.T) {
 	}{
 		{"plain", "", 1, []string{bad, "= 1"}},
 		{"independent", `__independent_subtree="1"`, 2, []string{bad, "= 2", bad, "= 2"}},
-		{"independent with a limit of one", `__independent_subtree="1" __max_restarts="1" __restart_expire_time="1h"`, 2, []string{bad, "= 2", bad, "= 1"}},
-		{"a limit without a window counts nothing", `__independent_subtree="1" __max_restarts="1"`, 2, []string{bad, "= 2", bad, "= 2"}},
-		{"the window is over", `__independent_subtree="1" __max_restarts="1" __restart_expire_time="30"`, 2, []string{bad, "= 2", bad, "= 2"}},
+		{"independent with a limit of one", `__independent_subtree="1" __max_restarts="1" __restart_expire_time="1h"`,
+			2, []string{bad, "= 2", bad, "= 1"}},
+		{"a limit without a window counts nothing", `__independent_subtree="1" __max_restarts="1"`, 2,
+			[]string{bad, "= 2", bad, "= 2"}},
+		{"the window is over", `__independent_subtree="1" __max_restarts="1" __restart_expire_time="30"`, 2,
+			[]string{bad, "= 2", bad, "= 2"}},
 		{"non-critical", `__independent_subtree="2"`, 1, []string{bad, "= 6"}},
-		{"non-critical with a limit of one", `__independent_subtree="2" __max_restarts="1" __restart_expire_time="1h"`, 2, []string{bad, "= 2", bad, "= 6"}},
-		{"tolerated failures", `__max_failures="2" __failure_expire_time="1h"`, 3, []string{bad, "= 0", bad, "= 0", bad, "= 1"}},
-		{"tolerated failures expire", `__max_failures="1" __failure_expire_time="30"`, 3, []string{bad, "= 0", bad, "= 0", bad, "= 0"}},
+		{"non-critical with a limit of one", `__independent_subtree="2" __max_restarts="1" __restart_expire_time="1h"`,
+			2, []string{bad, "= 2", bad, "= 6"}},
+		{"tolerated failures", `__max_failures="2" __failure_expire_time="1h"`, 3,
+			[]string{bad, "= 0", bad, "= 0", bad, "= 1"}},
+		{"tolerated failures expire", `__max_failures="1" __failure_expire_time="30"`, 3,
+			[]string{bad, "= 0", bad, "= 0", bad, "= 0"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -422,25 +470,30 @@ func TestStatus_IntervalsAndLastResult(t *testing.T) {
 func TestNonCritical_StopsAndConvalesces(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1000, 0)
-	s := load(t, `<service name="w"><script name="s" file="/s" __independent_subtree="2"><apache name="a"/></script><script name="t" file="/t"/></service>`)
+	s := load(t, `<service name="w"><script name="s" file="/s" __independent_subtree="2"><apache name="a"/></script>`+
+		`<script name="t" file="/t"/></service>`)
 	rg := s.Tree[0].Resource
 	script(s, Start, rg, now, nil)
 	now = now.Add(time.Hour)
 	same(t, "status", script(s, Status, rg, now, map[string]int{"status script:s": 1}),
 		lines("status script:s -> 1", "status script:t", "= 6"))
 	same(t, "condstop", script(s, CondStop, rg, now, map[string]int{"stop script:s": 1}), lines(
-		"Node script:s - CONDSTOP", "stop apache:a", "stop script:s -> 1", "Failed to stop subtree script:s during non-critical recovery operation", "= 4"))
+		"Node script:s - CONDSTOP", "stop apache:a", "stop script:s -> 1",
+		"Failed to stop subtree script:s during non-critical recovery operation", "= 4"))
 	same(t, "condstart", script(s, CondStart, rg, now, nil), "= 0\n")
-	same(t, "a disabled subtree is not checked", script(s, Status, rg, now.Add(time.Minute), nil), lines("status script:t", "= 0"))
+	same(t, "a disabled subtree is not checked", script(s, Status, rg, now.Add(time.Minute), nil),
+		lines("status script:t", "= 0"))
 	same(t, "start leaves it alone", script(s, Start, rg, now, nil), lines("start service:w", "start script:t", "= 0"))
-	same(t, "convalesce", script(s, Convalesce, rg, now, nil), lines("Node script:s - Convalesce", "start script:s", "start apache:a", "= 0"))
+	same(t, "convalesce", script(s, Convalesce, rg, now, nil),
+		lines("Node script:s - Convalesce", "start script:s", "start apache:a", "= 0"))
 }
 
 func TestRecover(t *testing.T) {
 	t.Parallel()
 	s := load(t, `<service name="w"><nfsexport name="x" path="/x"/></service>`)
 	rg := s.Tree[0].Resource
-	same(t, "status", script(s, Status, rg, time.Time{}, map[string]int{"status nfsexport:x": 1}), lines("status nfsexport:x -> 1", "recover nfsexport:x", "= 0"))
+	same(t, "status", script(s, Status, rg, time.Time{}, map[string]int{"status nfsexport:x": 1}),
+		lines("status nfsexport:x -> 1", "recover nfsexport:x", "= 0"))
 }
 
 func TestMigrate_TopLevelOnly(t *testing.T) {
@@ -482,19 +535,26 @@ func TestDelta_Marks(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, old, now, want string }{
 		{"no change", web, web, ""},
-		{"a reconfig attribute", `<service name="a" autostart="0"><script name="s" file="/s"/></service>`, `<service name="a"><script name="s" file="/s"/></service>`,
+		{"a reconfig attribute", `<service name="a" autostart="0"><script name="s" file="/s"/></service>`,
+			`<service name="a"><script name="s" file="/s"/></service>`,
 			lines("new service:a NEEDSTART RECONFIG")},
-		{"an attribute that needs a restart", `<service name="a"><script name="s" file="/s"/></service>`, `<service name="a"><script name="s" file="/t"/></service>`,
+		{"an attribute that needs a restart", `<service name="a"><script name="s" file="/s"/></service>`,
+			`<service name="a"><script name="s" file="/t"/></service>`,
 			lines("old script:s NEEDSTOP", "new script:s NEEDSTART")},
-		{"removed and added", `<service name="a"><script name="s" file="/s"/></service>`, `<service name="b"><script name="s" file="/s"/></service>`,
+		{"removed and added", `<service name="a"><script name="s" file="/s"/></service>`,
+			`<service name="b"><script name="s" file="/s"/></service>`,
 			lines("old service:a NEEDSTOP", "new service:b NEEDSTART")},
-		{"moved to another parent", `<service name="a"><fs name="f" device="d" mountpoint="m"/><script name="s" file="/s"/></service>`,
+		{"moved to another parent",
+			`<service name="a"><fs name="f" device="d" mountpoint="m"/><script name="s" file="/s"/></service>`,
 			`<service name="a"><fs name="f" device="d" mountpoint="m"><script name="s" file="/s"/></fs></service>`,
 			lines("old script:s NEEDSTOP", "new script:s NEEDSTART")},
-		{"order", `<service name="a"><apache name="x"/><apache name="y"/></service>`, `<service name="a"><apache name="y"/><apache name="x"/></service>`, ""},
+		{"order", `<service name="a"><apache name="x"/><apache name="y"/></service>`,
+			`<service name="a"><apache name="y"/><apache name="x"/></service>`, ""},
 		{"action overrides and special attributes", `<service name="a"><apache name="x"/></service>`,
-			`<service name="a"><apache name="x" __independent_subtree="1"><action name="start" timeout="9"/></apache></service>`, ""},
-		{"an inherited value becomes a plain one", `<service name="a"><script name="s" file="/s"/></service>`, `<service name="a"><script name="s" file="/s" service_name="a"/></service>`,
+			`<service name="a"><apache name="x" __independent_subtree="1"><action name="start" timeout="9"/>` +
+				`</apache></service>`, ""},
+		{"an inherited value becomes a plain one", `<service name="a"><script name="s" file="/s"/></service>`,
+			`<service name="a"><script name="s" file="/s" service_name="a"/></service>`,
 			lines("old script:s NEEDSTOP", "new script:s NEEDSTART")},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -585,5 +645,6 @@ func TestDomain_NodeWithoutNumber(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	same(t, "messages", said(Load(Builtin(), doc.Root)), "Node A of failover domain d has no nodeid in clusternodes; ccs_tool addnodeids adds them\n")
+	same(t, "messages", said(Load(Builtin(), doc.Root)),
+		"Node A of failover domain d has no nodeid in clusternodes; ccs_tool addnodeids adds them\n")
 }

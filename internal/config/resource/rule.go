@@ -332,7 +332,8 @@ func (r *Rule) parseSpecial(s *xmldoc.Element) {
 	for _, e := range s.ChildrenNamed("child") {
 		if typ := e.Get("type"); typ != "" {
 			r.Children = append(r.Children, Child{
-				Type: typ, Start: level(e.Get("start")), Stop: level(e.Get("stop")), Forbid: Atoi(e.Get("forbid")) != 0,
+				Type: typ, Start: level(e.Get("start")), Stop: level(e.Get("stop")),
+				Forbid: Atoi(e.Get("forbid")) != 0,
 			})
 		}
 	}

@@ -42,7 +42,8 @@ type Node struct {
 	// Independent: a failure below is recovered in place. NonCritical, which
 	// includes it: the service goes on without this subtree.
 	Independent, NonCritical bool
-	// MadeCritical is true if the occurrence asks to be non-critical in vain, because the resource is used elsewhere too.
+	// MadeCritical is true if the occurrence asks to be non-critical in vain, because the resource is used elsewhere
+	// too.
 	MadeCritical bool
 	// EnforceTimeouts: the agent is ended when its action's timeout is over.
 	EnforceTimeouts bool
@@ -388,7 +389,8 @@ func (s *Set) build(parent *Node, e *xmldoc.Element, xpath string) []*Node {
 // lostUndeclared marks the resources among elems as lost, except those of declared types.
 func (s *Set) lostUndeclared(elems []*xmldoc.Element, declared []Child) {
 	for _, e := range elems {
-		if rule := s.Rules.Find(e.Name); rule != nil && !slices.ContainsFunc(declared, func(c Child) bool { return c.Type == e.Name }) {
+		if rule := s.Rules.Find(e.Name); rule != nil &&
+			!slices.ContainsFunc(declared, func(c Child) bool { return c.Type == e.Name }) {
 			s.fault(Fault{Kind: FaultLost, Elem: e, Rule: rule})
 		}
 	}

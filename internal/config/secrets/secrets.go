@@ -32,12 +32,14 @@ const (
 )
 
 // ErrName is the error of a bad name. It does not repeat the name, which may be a value in the wrong place.
-var ErrName = fmt.Errorf("the name of a secret has up to %d letters, digits, hyphens and underscores, and begins with a letter", maxName)
+var ErrName = fmt.Errorf(
+	"the name of a secret has up to %d letters, digits, hyphens and underscores, and begins with a letter", maxName)
 
 // CheckName returns ErrName unless a secret can have this name.
 func CheckName(name string) error {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	if name == "" || len(name) > maxName || !strings.Contains(letters, name[:1]) || strings.Trim(name, letters+"0123456789-_") != "" {
+	if name == "" || len(name) > maxName || !strings.Contains(letters, name[:1]) ||
+		strings.Trim(name, letters+"0123456789-_") != "" {
 		return ErrName
 	}
 	return nil
@@ -51,7 +53,8 @@ func Named(value string) (name string, ok bool) {
 
 // checkValue refuses what could not be one line for a fence agent, or one header.
 func checkValue(value string) error {
-	if value == "" || len(value) > MaxValue || !utf8.ValidString(value) || strings.ContainsFunc(value, unicode.IsControl) {
+	if value == "" || len(value) > MaxValue || !utf8.ValidString(value) ||
+		strings.ContainsFunc(value, unicode.IsControl) {
 		return fmt.Errorf("a secret is one line of text with 1 to %d bytes", MaxValue)
 	}
 	if _, named := Named(value); named {
@@ -89,7 +92,10 @@ func Resolve(files platform.FS, value string) (string, error) {
 
 // Missing returns those of the names that Read fails for.
 func Missing(files platform.FS, names []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { _, err := Read(files, name); return err == nil })
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, err := Read(files, name)
+		return err == nil
+	})
 }
 
 // Entry is a version of a secret.

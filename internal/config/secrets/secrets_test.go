@@ -68,15 +68,22 @@ func TestApply_Refuses(t *testing.T) {
 func TestMerge(t *testing.T) {
 	t.Parallel()
 	files := platformtest.NewEnv(t).Env.FS
-	own := All{"old": {"a", 5}, "new": {"a", 5}, "tie": {"a", 5}, "gone": {"a", 5}, "used": {"a", 5}, "back": {"", 5}, "stays": {"", 5}}
+	own := All{
+		"old": {"a", 5}, "new": {"a", 5}, "tie": {"a", 5}, "gone": {"a", 5}, "used": {"a", 5}, "back": {"", 5},
+		"stays": {"", 5},
+	}
 	_, err := Merge(files, own, nil)
 	check(t, err)
-	changed, err := Merge(files, All{"old": {"b", 6}, "new": {"b", 4}, "tie": {"b", 5}, "gone": {"", 6}, "used": {"", 6}, "back": {"b", 6},
-		"stays": {"b", 4}, "../out": {"b", 9}, "lines": {"a\nb", 9}}, []string{"used"})
+	changed, err := Merge(files,
+		All{"old": {"b", 6}, "new": {"b", 4}, "tie": {"b", 5}, "gone": {"", 6}, "used": {"", 6}, "back": {"b", 6},
+			"stays": {"b", 4}, "../out": {"b", 9}, "lines": {"a\nb", 9}}, []string{"used"})
 	check(t, err)
 	// A clock that is behind does not lose a change.
 	check(t, Apply(files, time.Unix(1, 0), Change{Name: "new", Value: "c"}, nil))
-	want := All{"old": {"b", 6}, "new": {"c", 6}, "tie": {"b", 5}, "gone": {"", 6}, "used": {"a", 7}, "back": {"b", 6}, "stays": {"", 5}}
+	want := All{
+		"old": {"b", 6}, "new": {"c", 6}, "tie": {"b", 5}, "gone": {"", 6}, "used": {"a", 7}, "back": {"b", 6},
+		"stays": {"", 5},
+	}
 	if diff := cmp.Diff(want, load(t, files)) + cmp.Diff([]string{"back", "gone", "old", "tie"}, changed); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
@@ -88,8 +95,9 @@ func TestMerge(t *testing.T) {
 func TestSurvey_Table(t *testing.T) {
 	t.Parallel()
 	own := All{"a": {"x", 1}, "gone": {"", 1}}
-	text, agreed := Survey{Used: []string{"b"}, Holders: []Holder{Compare("n1", own, own), Compare("n2", own, All{"a": {"y", 1}}),
-		{Node: "n3", Down: true}, {Node: "n4", Error: "no answer"}}}.Table()
+	text, agreed := Survey{Used: []string{"b"},
+		Holders: []Holder{Compare("n1", own, own), Compare("n2", own, All{"a": {"y", 1}}),
+			{Node: "n3", Down: true}, {Node: "n4", Error: "no answer"}}}.Table()
 	const want = "NAME  IN USE  n1       n2       n3    n4\n" +
 		"a     no      ok       DIFFERS  down  unknown\nb     yes     MISSING  MISSING  down  unknown\n"
 	if text != want || agreed {

@@ -208,7 +208,8 @@ func TestAccess(t *testing.T) {
 	button := b.find(b.doc, "Apply", "button")
 	gaps := strings.NewReplacer("VISITOR", c.visitor(n1), "SPARE", spare.Host,
 		"PIN", url.QueryEscape(spare.contact().address()+" "+spare.reinstall(t)),
-		"REVIEWED", must(url.Parse(attr(button, "formaction")+attr(b.formOf(button), "action"))).Query().Get("reviewed"))
+		"REVIEWED",
+		must(url.Parse(attr(button, "formaction")+attr(b.formOf(button), "action"))).Query().Get("reviewed"))
 
 	// Whoever is not in a row is refused, learns nothing, and changes nothing.
 	for _, row := range access {
@@ -225,7 +226,8 @@ func TestAccess(t *testing.T) {
 				want = "303 /login"
 			case name == "anonymous":
 				want = "401 "
-			case row.who == "", blind && (strings.HasPrefix(address, "/cluster/c/") || strings.HasSuffix(address, "=c")):
+			case row.who == "",
+				blind && (strings.HasPrefix(address, "/cluster/c/") || strings.HasSuffix(address, "=c")):
 				want = "404 "
 			}
 			res := b.send(method, address, gaps.Replace(row.form))
@@ -253,10 +255,13 @@ func TestAccess(t *testing.T) {
 				form = "username=nobody&password=" + userPassword
 			}
 			b := browsers[name]
-			res := b.send(method, strings.Replace(address, "UNLOCK", c.browserToken("view", unlocked, UnlockLife), 1), form)
+			res := b.send(method, strings.Replace(address, "UNLOCK", c.browserToken("view", unlocked, UnlockLife), 1),
+				form)
 			status, kind := res.StatusCode, res.Header.Get("Content-Type")
-			if method == "GET" && !strings.Contains(address, ".") && !strings.HasPrefix(kind, "text/html") && kind != "text/event-stream" {
-				t.Errorf("%s is a download that the audit log misses: end its address like the name of a file", row.request)
+			if method == "GET" && !strings.Contains(address, ".") && !strings.HasPrefix(kind, "text/html") &&
+				kind != "text/event-stream" {
+				t.Errorf("%s is a download that the audit log misses: end its address like the name of a file",
+					row.request)
 			}
 			if before != nil && !c.namedFirst() {
 				t.Errorf("%s does not call record before it acts", row.request)

@@ -57,7 +57,8 @@ const (
 const (
 	errLocked       = refusal("the user is locked in luci")
 	errNoPermission = refusal("neither the user nor any of the user's groups has a permission in luci")
-	errRoot         = refusal("root cannot log in, because luci has an administrator; luci(8) says how to add one on the command line")
+	errRoot         = refusal("root cannot log in, because luci has an administrator; " +
+		"luci(8) says how to add one on the command line")
 )
 
 // hasAdministrator reports whether root is no longer needed. What cannot be read may be an administrator's record.
@@ -241,7 +242,9 @@ func (s *Server) end(l *login) time.Time {
 }
 
 func (r *request) loginsPage() error {
-	all := slices.DeleteFunc(r.s.openLogins(), func(l *login) bool { return !matches(r.FormValue("q"), l.user, l.from) })
+	all := slices.DeleteFunc(r.s.openLogins(), func(l *login) bool {
+		return !matches(r.FormValue("q"), l.user, l.from)
+	})
 	slices.SortFunc(all, func(a, b *login) int { return b.began.Compare(a.began) })
 	table := &card{Head: []string{"User", "Since", "By", "From", "Until, If Not Used", ""}}
 	p := &page{Title: "Logins", Sub: adminTabs("/logins"), Search: "Find a login", Cards: []*card{table}}
@@ -256,9 +259,11 @@ func (r *request) loginsPage() error {
 		if !doubted.IsZero() {
 			by.Note = "No answer about the account since " + timestamp(doubted)
 		}
-		table.add(who, cell{Text: timestamp(l.began)}, by, cell{Text: l.from}, cell{Text: timestamp(end)}, cell{Buttons: []button{
-			{Label: "End", Of: l.user + " from " + l.from, Post: address("/admin/logins/end", "user", l.user, "login", l.id)},
-			{Label: "End All", Of: l.user, Style: "danger", Post: address("/admin/logins/end", "user", l.user)}}})
+		table.add(who, cell{Text: timestamp(l.began)}, by, cell{Text: l.from}, cell{Text: timestamp(end)},
+			cell{Buttons: []button{
+				{Label: "End", Of: l.user + " from " + l.from,
+					Post: address("/admin/logins/end", "user", l.user, "login", l.id)},
+				{Label: "End All", Of: l.user, Style: "danger", Post: address("/admin/logins/end", "user", l.user)}}})
 	}
 	return r.show(p)
 }

@@ -13,7 +13,8 @@ import (
 	"testing"
 )
 
-// accounts are those of a system. One that was not set is open, and in no group. Of one that is nil, nothing can be found out.
+// accounts are those of a system. One that was not set is open, and in no group. Of one that is nil, nothing can be
+// found out.
 type accounts struct{ all sync.Map }
 
 func (a *accounts) get(_ context.Context, name string, _ bool) (Account, error) {
@@ -159,9 +160,11 @@ func TestGroups_GiveTheirPermissions(t *testing.T) {
 	}
 
 	ann := c.browser().open("/").login("ann", userPassword).gets("303 /", "POST", "/preferences", "theme=dark")
-	ann.gets("200", "GET", "/cluster/c/", "").gets("403", "GET", "/cluster/c/review", "").gets("404", "GET", "/cluster/d/", "")
+	ann.gets("200", "GET", "/cluster/c/", "").gets("403", "GET", "/cluster/c/review", "").
+		gets("404", "GET", "/cluster/d/", "")
 	c.give("group:staff", "d.config")
-	ann.gets("200", "GET", "/cluster/d/review", "").gets("403", "GET", "/cluster/c/review", "").gets("403", "GET", "/admin", "")
+	ann.gets("200", "GET", "/cluster/d/review", "").gets("403", "GET", "/cluster/c/review", "").
+		gets("403", "GET", "/admin", "")
 
 	// A removed cluster leaves no permission. The record of the first login is not one either.
 	admin.post("/cluster/d/remove", map[string][]string{"confirmed": {"1"}})
@@ -171,16 +174,20 @@ func TestGroups_GiveTheirPermissions(t *testing.T) {
 
 	// Nobody takes away the group that makes them an administrator.
 	c.give("group:staff", "admin")
-	ann.login("ann", userPassword).post(userURL("group:staff"), map[string][]string{"was.managers": {"1"}}).sees("Add a Group")
-	ann.gets("409", "POST", userURL("group:staff")+"/delete", "confirmed=1").gets("422", "POST", "/admin/add", "name=oidc:bob")
+	ann.login("ann", userPassword).post(userURL("group:staff"), map[string][]string{"was.managers": {"1"}}).
+		sees("Add a Group")
+	ann.gets("409", "POST", userURL("group:staff")+"/delete", "confirmed=1").
+		gets("422", "POST", "/admin/add", "name=oidc:bob")
 	ann.gets("422", "POST", "/admin/add-group", "name=bob&kind=&was.kind=")
 }
 
 func TestGrant_Refuses(t *testing.T) {
 	c := newConsole(t)
 	for words, want := range map[string]string{
-		"wheel admin": "no user or group wheel", "group: admin": "cannot be the name", "group:a admin boss": "not a permission",
-		"group:a c.managers": "not a permission", "group:a c.view": `no cluster "c"`, "group:a view": "not a permission",
+		"wheel admin": "no user or group wheel", "group: admin": "cannot be the name",
+		"group:a admin boss": "not a permission",
+		"group:a c.managers": "not a permission", "group:a c.view": `no cluster "c"`,
+		"group:a view": "not a permission",
 	} {
 		args := strings.Fields(words)
 		if err := c.Grant(args[0], args[1:], true); err == nil || !strings.Contains(err.Error(), want) {

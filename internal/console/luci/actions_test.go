@@ -65,8 +65,10 @@ func TestActions(t *testing.T) {
 				on += n.Name
 			}
 		}
-		if starts := fmt.Sprint(nodes[0].Starts("web"), nodes[1].Starts("web")); on != step.on || starts != step.starts {
-			t.Fatalf("after %q, web runs on %q and has the starts %s; want %q and %s", step.buttons, on, starts, step.on, step.starts)
+		if starts := fmt.Sprint(nodes[0].Starts("web"),
+			nodes[1].Starts("web")); on != step.on || starts != step.starts {
+			t.Fatalf("after %q, web runs on %q and has the starts %s; want %q and %s",
+				step.buttons, on, starts, step.on, step.starts)
 		}
 	}
 
@@ -96,7 +98,8 @@ func TestFence(t *testing.T) {
 	zvm := n1.zvm
 	n1.Run("fence_zvmip", "--ip=127.0.0.1", "--ipport="+zvm.Port, "--disable-ssl",
 		"-l", "me", "-p", "fence-hush", "-n", "G2", "-o", "on")
-	b := c.as(root).click("c", "Nodes", "n2", "Fence").fill("Type n2 to confirm", "n1").click("Fence").sees("That is not the name")
+	b := c.as(root).click("c", "Nodes", "n2", "Fence").fill("Type n2 to confirm", "n1").click("Fence").
+		sees("That is not the name")
 	b.fill("Type n2 to confirm", "n2").click("Fence")
 	c.finished()
 	if got := zvm.Logoffs(); !slices.Equal(got, []string{"G2"}) {

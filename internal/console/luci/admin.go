@@ -13,7 +13,8 @@ import (
 )
 
 func adminTabs(current string) []button {
-	return tabs("/admin", current, []option{{"", "Users and Permissions"}, {"/logins", "Logins"}, {"/audit", "Audit Log"}})
+	return tabs("/admin", current,
+		[]option{{"", "Users and Permissions"}, {"/logins", "Logins"}, {"/audit", "Audit Log"}})
 }
 
 func userURL(name string) string { return "/admin/users/" + url.PathEscape(name) }
@@ -28,10 +29,12 @@ func (r *request) usersPage() error {
 		} else if u.may(mayAdminister, "") {
 			role.Text = "Luci Administrator"
 		}
-		table.add(cell{Text: name, Href: userURL(name)}, role, cell{Text: list(slices.Sorted(maps.Keys(u.Clusters)))}, r.s.wayIn(u))
+		table.add(cell{Text: name, Href: userURL(name)}, role, cell{Text: list(slices.Sorted(maps.Keys(u.Clusters)))},
+			r.s.wayIn(u))
 	}
 	return r.show(&page{Title: "Users and Permissions", Sub: adminTabs(""), Cards: []*card{table},
-		Buttons: []button{{Label: "Add a User", Style: "primary", Href: "/admin/add"}, {Label: "Add a Group", Href: "/admin/add-group"}}})
+		Buttons: []button{{Label: "Add a User", Style: "primary", Href: "/admin/add"},
+			{Label: "Add a Group", Href: "/admin/add-group"}}})
 }
 
 // wayIn says how a user logs in.
@@ -65,8 +68,10 @@ func (u *user) takePassword(f *field) error {
 
 func (r *request) addUserPage() error {
 	s := &section{Fields: []field{{Name: "name", Label: "User to Add", Required: true},
-		{Name: "password", Label: "Password (optional)", Kind: secret, Help: "Leave it empty to use the password of the system account with this name."}}}
-	return r.serveForm(&page{Title: "Add a User", Sub: adminTabs(""), Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/admin"}}, func() (string, error) {
+		{Name: "password", Label: "Password (optional)", Kind: secret,
+			Help: "Leave it empty to use the password of the system account with this name."}}}
+	return r.serveForm(&page{Title: "Add a User", Sub: adminTabs(""),
+		Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/admin"}}, func() (string, error) {
 		name := s.get("name").Value
 		if _, err := r.s.user(name); err == nil {
 			return "", fmt.Errorf("the user %s already exists", name)
@@ -78,14 +83,20 @@ func (r *request) addUserPage() error {
 		if err := r.record(); err != nil {
 			return "", err
 		}
-		return userURL(name), r.s.updateUser(name, true, func(u *user) error { return u.takePassword(s.get("password")) })
+		return userURL(name), r.s.updateUser(name, true, func(u *user) error {
+			return u.takePassword(s.get("password"))
+		})
 	})
 }
 
 func permissionSection(title, prefix string, all []option, has []permission) *section {
 	s := &section{Title: title}
 	for _, o := range all {
-		s.Fields = append(s.Fields, field{Name: prefix + o.Value, Attr: o.Value, Label: o.Label, Kind: checkbox, Value: tick(slices.Contains(has, permission(o.Value)))})
+		s.Fields = append(s.Fields,
+			field{
+				Name: prefix + o.Value, Attr: o.Value, Label: o.Label, Kind: checkbox,
+				Value: tick(slices.Contains(has, permission(o.Value))),
+			})
 	}
 	return s
 }
@@ -113,17 +124,23 @@ func (r *request) userPage() error {
 		return errNotFound
 	}
 	global := permissionSection("Luci", "", globalPermissions, u.Global)
-	account := &section{Title: "Account", Fields: []field{{Name: "role", Label: "Role for All Clusters", Options: roles, Value: u.Role},
-		{Name: "password", Label: "New Password", Kind: secret, Help: "luci keeps it, and no longer asks the system. This ends the user's logins."}}}
-	p := &page{Title: "User " + u.Name, Sub: adminTabs(""), Form: &form{Sections: []*section{global, account}, Button: "Submit", Back: "/admin"}}
+	account := &section{Title: "Account",
+		Fields: []field{{Name: "role", Label: "Role for All Clusters", Options: roles, Value: u.Role},
+			{Name: "password", Label: "New Password", Kind: secret,
+				Help: "luci keeps it, and no longer asks the system. This ends the user's logins."}}}
+	p := &page{
+		Title: "User " + u.Name, Sub: adminTabs(""),
+		Form: &form{Sections: []*section{global, account}, Button: "Submit", Back: "/admin"},
+	}
 	if !takesPassword(u.Name) {
 		account.Fields = account.Fields[:1]
 	}
 	if isGroup(u.Name) {
 		p.Title = "Members of " + u.Name
 	} else if u.Name != root && u.Name != r.user.Name {
-		account.Fields = append(account.Fields, field{Name: "locked", Label: "Locked", Kind: checkbox, Value: tick(u.Locked),
-			Help: "The user is logged out and cannot log in, also not through a group."})
+		account.Fields = append(account.Fields,
+			field{Name: "locked", Label: "Locked", Kind: checkbox, Value: tick(u.Locked),
+				Help: "The user is logged out and cannot log in, also not through a group."})
 	}
 	if u.Name == root || r.user.administersBy(u.Name) { // nobody locks themselves out
 		global.Fields[0].Value, global.Fields[0].Fixed = tick(u.may(mayAdminister, "")), true
@@ -134,12 +151,14 @@ func (r *request) userPage() error {
 	if len(names) > maxSidebar {
 		p.Search = "Find a cluster"
 	}
-	for _, name := range paginate(r, p, slices.DeleteFunc(names, func(name string) bool { return !matches(r.FormValue("q"), name) })) {
+	for _, name := range paginate(r, p,
+		slices.DeleteFunc(names, func(name string) bool { return !matches(r.FormValue("q"), name) })) {
 		boxes := permissionSection(name, name+".", clusterPermissions, u.Clusters[name])
 		p.Form.Sections = append(p.Form.Sections, r.s.withServices(boxes, u.Clusters[name]))
 	}
 	return r.serveForm(p, func() (string, error) {
-		r.did = fmt.Sprintf("Change user %s; role=%s; new password: %t", u.Name, account.get("role").Value, account.get("password").on())
+		r.did = fmt.Sprintf("Change user %s; role=%s; new password: %t",
+			u.Name, account.get("role").Value, account.get("password").on())
 		lock := account.get("locked")
 		if lock.changed() {
 			r.did += fmt.Sprintf("; locked=%t", lock.on())
@@ -169,7 +188,8 @@ func (r *request) deleteUser() error {
 	if name == root || r.user.administersBy(name) {
 		return errors.New("you cannot delete root, yourself, or a group that makes you an administrator")
 	}
-	title, intro := "Delete user "+name+"?", "The user is logged out and loses all pending changes. A system account stays. "+
+	title, intro := "Delete user "+name+
+		"?", "The user is logged out and loses all pending changes. A system account stays. "+
 		"A member of a group with permissions can log in again; lock the user to prevent that."
 	if isGroup(name) {
 		title, intro = "Delete "+name+"?", "Its members lose its permissions at once."
@@ -197,30 +217,34 @@ func (r *request) deleteUser() error {
 
 func (r *request) preferencesPage() error {
 	s := &section{Fields: []field{
-		{Name: "theme", Label: "Appearance", Kind: radio, Value: r.user.Theme, Options: []option{{"", "Follow the system"}, {"light", "Light"}, {"dark", "Dark"}}},
-		{Name: "expert", Label: `Enable "expert" mode`, Kind: checkbox, Value: tick(r.user.Expert), Help: "Forms open with their advanced fields. Wrong values there can break a cluster."},
+		{Name: "theme", Label: "Appearance", Kind: radio, Value: r.user.Theme,
+			Options: []option{{"", "Follow the system"}, {"light", "Light"}, {"dark", "Dark"}}},
+		{Name: "expert", Label: `Enable "expert" mode`, Kind: checkbox, Value: tick(r.user.Expert),
+			Help: "Forms open with their advanced fields. Wrong values there can break a cluster."},
 	}}
 	if r.user.Hash != nil {
-		s.Fields = append(s.Fields, field{Name: "current", Label: "Current Password", Kind: secret}, field{Name: "password", Label: "New Password", Kind: secret, Help: "You will have to log in again."})
+		s.Fields = append(s.Fields, field{Name: "current", Label: "Current Password", Kind: secret},
+			field{Name: "password", Label: "New Password", Kind: secret, Help: "You will have to log in again."})
 	}
-	return r.serveForm(&page{Title: "Preferences", Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/"}}, func() (string, error) {
-		r.did = "Change own preferences"
-		if s.get("password").on() {
-			r.did = "Change own password"
-		}
-		if err := r.record(); err != nil {
-			return "", err
-		}
-		if s.get("password").on() {
-			if _, err := r.checkPassword(r.user.Name, s.get("current").Value); err != nil {
+	return r.serveForm(&page{Title: "Preferences", Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/"}},
+		func() (string, error) {
+			r.did = "Change own preferences"
+			if s.get("password").on() {
+				r.did = "Change own password"
+			}
+			if err := r.record(); err != nil {
 				return "", err
 			}
-		}
-		return "/", r.s.updateUser(r.user.Name, false, func(u *user) error {
-			u.Theme, u.Expert = s.get("theme").Value, s.get("expert").on()
-			return u.takePassword(s.get("password"))
+			if s.get("password").on() {
+				if _, err := r.checkPassword(r.user.Name, s.get("current").Value); err != nil {
+					return "", err
+				}
+			}
+			return "/", r.s.updateUser(r.user.Name, false, func(u *user) error {
+				u.Theme, u.Expert = s.get("theme").Value, s.get("expert").on()
+				return u.takePassword(s.get("password"))
+			})
 		})
-	})
 }
 
 func (r *request) aboutPage() error {
@@ -229,5 +253,8 @@ func (r *request) aboutPage() error {
 	table.add(cell{Text: "Licence"}, cell{Text: "Apache-2.0", Note: "with htmx (0BSD)"})
 	table.add(cell{Text: "Help"}, cell{Text: "man luci"})
 	table.add(cell{Text: "Time"}, cell{Text: timestamp(r.s.now()), Note: "All times are shown in this zone."})
-	return r.show(&page{Title: "About", Lead: "luci is the web console of haobox. Clusters keep running without it.", Cards: []*card{table}})
+	return r.show(&page{
+		Title: "About", Lead: "luci is the web console of haobox. Clusters keep running without it.",
+		Cards: []*card{table},
+	})
 }

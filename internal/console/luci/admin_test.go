@@ -16,12 +16,14 @@ import (
 // TestAdmin_Users: the list says who may do what, and the forms lock nobody out.
 func TestAdmin_Users(t *testing.T) {
 	c := newConsole(t)
-	for _, u := range []user{{Name: "ann", Global: []permission{mayAdminister}}, {Name: "bob", Role: "viewer", Hash: []byte("x")}} {
+	for _, u := range []user{{Name: "ann", Global: []permission{mayAdminister}},
+		{Name: "bob", Role: "viewer", Hash: []byte("x")}} {
 		check(t, c.updateUser(u.Name, true, func(to *user) error { *to = u; return nil }))
 	}
 	check(t, c.save("users", "eve", map[string]any{"role": 7}))
 	ann := c.as("ann").click("Admin")
-	ann.sees("ann Luci Administrator c System account", "bob Viewer None Kept by luci", "eve Damaged", "root Luci Administrator")
+	ann.sees("ann Luci Administrator c System account", "bob Viewer None Kept by luci", "eve Damaged",
+		"root Luci Administrator")
 	ann.gets("404", "GET", "/admin/users/nobody", "").gets("404", "GET", "/admin/users/eve", "")
 	for name, fixed := range map[string]bool{root: true, "ann": true, "bob": false} {
 		if deletes := strings.Contains(textOf(ann.open(userURL(name)).doc), "Delete"); deletes == fixed {
@@ -38,9 +40,11 @@ func TestAdmin_TwoAtOnce(t *testing.T) {
 	first, second := c.as(root), c.as(root)
 	first.click("Admin", "Add a User").fill("User to Add", "ann").click("Submit")
 	first.fill("Role for All Clusters", roles[1].Label, "c > View This Cluster", "on").click("Submit", "ann")
-	second.click("Admin", "ann").fill("Role for All Clusters", roles[0].Label, "c > View This Cluster", "").click("Submit")
+	second.click("Admin", "ann").fill("Role for All Clusters", roles[0].Label, "c > View This Cluster", "").
+		click("Submit")
 	first.fill("Can Create Clusters", "on").click("Submit")
-	if u := must(c.user("ann")); u.Role != "" || len(u.Clusters) > 0 || !slices.Equal(u.Global, []permission{mayCreate}) {
+	if u := must(c.user("ann")); u.Role != "" || len(u.Clusters) > 0 ||
+		!slices.Equal(u.Global, []permission{mayCreate}) {
 		t.Errorf("ann is %+v", u)
 	}
 	want := []string{"root: Add user ann", "root: Change user ann; role=viewer; new password: false; c.view=true",
@@ -55,7 +59,9 @@ func TestAdmin_FindsClusters(t *testing.T) {
 	c := newConsole(t)
 	b := c.as(root)
 	for i := range maxSidebar + 1 {
-		if slices.ContainsFunc(tags(b.open(userURL(root)).doc, "input"), func(n *html.Node) bool { return attr(n, "name") == "q" }) {
+		if slices.ContainsFunc(tags(b.open(userURL(root)).doc, "input"), func(n *html.Node) bool {
+			return attr(n, "name") == "q"
+		}) {
 			t.Fatalf("a search for %d clusters", i)
 		}
 		must(c.register(fmt.Sprint("c", i), nil))

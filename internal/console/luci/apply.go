@@ -83,7 +83,9 @@ func (r *request) queue(c change) error {
 func (r *request) dropPending(changes []change) error {
 	return r.c.store(func(rec *record) {
 		for _, gone := range changes {
-			rec.Pending[r.user.Name] = slices.DeleteFunc(rec.Pending[r.user.Name], func(c change) bool { return c.ID == gone.ID })
+			rec.Pending[r.user.Name] = slices.DeleteFunc(rec.Pending[r.user.Name], func(c change) bool {
+				return c.ID == gone.ID
+			})
 		}
 	})
 }
@@ -100,7 +102,8 @@ func (r *request) discard() error {
 	id := r.FormValue("change")
 	gone := slices.DeleteFunc(r.pending(), func(c change) bool { return id != "" && c.ID != id })
 	if len(gone) > 1 && !r.confirmed("") {
-		return r.confirm(&page{Title: "Discard " + count(len(gone), "change") + "?", Tab: "review", Form: &form{Intro: titles(gone) + ".", Button: "Discard All", Back: r.url("review")}}, "")
+		return r.confirm(&page{Title: "Discard " + count(len(gone), "change") + "?", Tab: "review",
+			Form: &form{Intro: titles(gone) + ".", Button: "Discard All", Back: r.url("review")}}, "")
 	}
 	r.did = "Discard: " + titles(gone)
 	if err := r.record(); err != nil {
@@ -141,10 +144,14 @@ func (r *request) proposal(base *xmldoc.Document, changes []change) *proposal {
 	doc = doc.Clone()
 	doc.Root.SetAttr("config_version", strconv.Itoa(max(versionOf(doc), r.c.nextVersion(base))))
 	if last := r.c.nextVersion(base) - 1; last > versionOf(base) {
-		findings = append(findings, notice{busy, fmt.Sprintf("luci has seen version %d, but no node that answers has it. Your changes build on version %d and replace it.", last, versionOf(base))})
+		findings = append(findings,
+			notice{busy,
+				fmt.Sprintf("luci has seen version %d, but no node that answers has it. "+
+					"Your changes build on version %d and replace it.", last, versionOf(base))})
 	}
 	if !slices.Equal(nodeNames(base), nodeNames(doc)) {
-		findings = append(findings, notice{bad, "This would change the list of nodes. Add and delete nodes on the Nodes tab."})
+		findings = append(findings,
+			notice{bad, "This would change the list of nodes. Add and delete nodes on the Nodes tab."})
 	}
 	for _, issue := range newIssues(base, doc, r.rules()) {
 		n := notice{bad, config.WithoutPasswords(issue.Message())}
@@ -178,17 +185,22 @@ func (r *request) reviewPage() error {
 		return r.show(p)
 	}
 	next := r.proposal(base, changes)
-	p.Lead = fmt.Sprintf("Nothing has changed yet. Apply sends version %d to all nodes and activates it.", versionOf(next.doc))
+	p.Lead = fmt.Sprintf("Nothing has changed yet. Apply sends version %d to all nodes and activates it.",
+		versionOf(next.doc))
 	p.Buttons = []button{{Label: "Discard All", Post: r.url("discard")}}
 	classes := r.classes(next.doc)
 	if next.blocked() || firstBad(classes) != nil {
 		p.Lead = "These changes cannot be applied. Correct or discard what the checks have found."
 	} else {
-		p.Buttons = append(p.Buttons, button{Label: "Apply", Style: "primary", Post: r.url("apply", "reviewed", r.s.seal("review", next.digest))})
+		p.Buttons = append(p.Buttons,
+			button{
+				Label: "Apply", Style: "primary", Post: r.url("apply", "reviewed", r.s.seal("review", next.digest)),
+			})
 	}
 	steps := &card{Title: "Your Changes", Head: []string{"Change", ""}}
 	for _, c := range changes {
-		steps.add(cell{Text: c.Title}, cell{Buttons: []button{{Label: "Discard", Of: c.Title, Post: r.url("discard", "change", c.ID)}}})
+		steps.add(cell{Text: c.Title},
+			cell{Buttons: []button{{Label: "Discard", Of: c.Title, Post: r.url("discard", "change", c.ID)}}})
 	}
 	if len(next.findings) == 0 {
 		next.findings = []notice{{good, "The validator finds nothing new."}}
@@ -200,7 +212,8 @@ func (r *request) reviewPage() error {
 	for _, text := range script(host, changes) {
 		commands.Lines = append(commands.Lines, line{Text: text})
 	}
-	p.Cards = []*card{{Title: "Checks", Notices: next.findings, Half: true}, {Title: "What Will Happen", Notices: r.effects(base, next.doc), Half: true},
+	p.Cards = []*card{{Title: "Checks", Notices: next.findings, Half: true},
+		{Title: "What Will Happen", Notices: r.effects(base, next.doc), Half: true},
 		steps, {Title: "Difference in cluster.conf", Lines: difference(base, next.doc)}, commands}
 	if len(classes) > 0 {
 		p.Cards = slices.Insert(p.Cards, 2, &card{Title: "In the Running Cluster", Notices: classes})
@@ -222,7 +235,10 @@ func (r *request) effects(base, doc *xmldoc.Document) (out []notice) {
 		}
 	}
 	if running := r.state.status.RunningVersion; running > 0 && running != versionOf(base) {
-		out = append(out, notice{busy, fmt.Sprintf("The cluster runs with version %d. This also activates the changes up to version %d; see Configure, History.", running, versionOf(base))})
+		out = append(out,
+			notice{busy,
+				fmt.Sprintf("The cluster runs with version %d. This also activates the changes up to version %d; "+
+					"see Configure, History.", running, versionOf(base))})
 	}
 	for _, name := range nodeNames(doc) {
 		if r.state.peer(name).reachable() != nil {
@@ -237,12 +253,16 @@ func (r *request) classes(doc *xmldoc.Document) (out []notice) {
 	peers := slices.DeleteFunc(slices.Clone(r.state.peers), func(p *peer) bool { return p.reachable() != nil })
 	plans := make([]confchange.Plan, len(peers))
 	errs := inParallel(len(peers), func(i int) (err error) {
-		plans[i], err = ask(r, peers[i], func(c *client.Client, ctx context.Context) (confchange.Plan, error) { return c.Check(ctx, doc) })
+		plans[i], err = ask(r, peers[i], func(c *client.Client, ctx context.Context) (confchange.Plan, error) {
+			return c.Check(ctx, doc)
+		})
 		return err
 	})
 	for i, plan := range plans {
 		if errs[i] != nil {
-			out = append(out, notice{unknown, fmt.Sprintf("Node %s could not check the change. %s", peers[i].Name, sentence(errs[i]))})
+			out = append(out,
+				notice{unknown,
+					fmt.Sprintf("Node %s could not check the change. %s", peers[i].Name, sentence(errs[i]))})
 		}
 		for _, d := range plan.Differences {
 			n := notice{good, sentence(fmt.Errorf("%s: %v", capital(string(d.Class)), d))}
@@ -289,7 +309,8 @@ func (r *request) apply() error {
 		if reviewed, _ := r.s.unseal("review", r.FormValue("reviewed")); reviewed != next.digest || next.blocked() {
 			return errors.New("the configuration has changed since you opened the review; look at it again")
 		}
-		r.did = fmt.Sprintf("Apply version %d: %s", versionOf(next.doc), strings.Join(script(source.Host, changes), "; "))
+		r.did = fmt.Sprintf("Apply version %d: %s",
+			versionOf(next.doc), strings.Join(script(source.Host, changes), "; "))
 		if err := r.record(restored(base, next.doc, changes)...); err != nil {
 			return err
 		}
@@ -326,7 +347,10 @@ func (r *request) publish(source *peer, base, doc *xmldoc.Document, title string
 		return err
 	}
 	r.c.adopt(doc, "", version{User: r.user.Name, Title: title})
-	r.spread(doc, slices.DeleteFunc(nodeNames(doc), func(name string) bool { return name == source.Name || !slices.Contains(nodeNames(base), name) }))
+	r.spread(doc,
+		slices.DeleteFunc(nodeNames(doc), func(name string) bool {
+			return name == source.Name || !slices.Contains(nodeNames(base), name)
+		}))
 	return nil
 }
 
@@ -396,7 +420,8 @@ func (c *cluster) catchUp() {
 		if err == nil && n >= state.conf.Version { // conf is older if only this node has answered so far
 			err = c.activate(ctx, n)
 		}
-		c.s.audit(auditEntry{User: v.User, Cluster: c.name, Action: fmt.Sprintf("Bring node %s up to version %d", name, n)}, err)
+		c.s.audit(auditEntry{User: v.User, Cluster: c.name,
+			Action: fmt.Sprintf("Bring node %s up to version %d", name, n)}, err)
 	}
 }
 

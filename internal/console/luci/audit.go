@@ -151,7 +151,8 @@ func (r *request) record(details ...string) error {
 	}
 	if over := r.spend(0); over > allowed {
 		r.did = ""
-		return fmt.Errorf("nothing was done: you have used up your share of the audit log; wait %v, or ask somebody else",
+		return fmt.Errorf("nothing was done: you have used up your share of the audit log; "+
+			"wait %v, or ask somebody else",
 			over.Truncate(time.Second)+time.Second)
 	}
 	if err := r.write(e); err != nil {
@@ -180,7 +181,8 @@ func (r *request) conclude() {
 	}
 	switch {
 	case e.ID != "":
-		if r.did == "" && r.failure == nil && r.posted() && strings.HasPrefix(r.w.Header().Get("Content-Type"), "text/html") {
+		if r.did == "" && r.failure == nil && r.posted() &&
+			strings.HasPrefix(r.w.Header().Get("Content-Type"), "text/html") {
 			e.Step = idleStep
 		}
 		if r.did == r.recorded.Action && len(r.did) > maxQuoted {
@@ -282,7 +284,10 @@ func (e auditEntry) row() []cell {
 		action.Note = fmt.Sprintf("The last of %d requests that were only counted.", e.Count)
 	}
 	if len(action.Text)+len(action.Note) > maxShown {
-		action = cell{Text: fold.Short(action.Text, maxShown), Note: fold.Short(action.Note, maxShown) + " The download has all of it."}
+		action = cell{
+			Text: fold.Short(action.Text, maxShown),
+			Note: fold.Short(action.Note, maxShown) + " The download has all of it.",
+		}
 	}
 	return []cell{{Text: timestamp(e.Time)}, {Text: e.User, Note: e.From}, {Text: e.Cluster}, action, result}
 }

@@ -90,12 +90,17 @@ func (d *auditor) call(name string, to route, method, address, form string) *htt
 func (d *auditor) file() string { text, _ := d.disk.ReadFile(d.auditFile()); return string(text) }
 
 func (d *auditor) page(query string) string {
-	return d.call(root, route{"GET /admin/audit", mayAdminister, (*request).auditPage}, "GET", "/admin/audit?"+query, "").Body.String()
+	return d.call(root, route{"GET /admin/audit", mayAdminister, (*request).auditPage}, "GET", "/admin/audit?"+query,
+		"").Body.String()
 }
 
 // acts is a route whose handler only sets r.did.
 func acts(count *int) route {
-	return route{"POST /act", loggedIn, func(r *request) error { *count++; r.did = "Act " + r.FormValue("text"); return r.redirect("/") }}
+	return route{"POST /act", loggedIn, func(r *request) error {
+		*count++
+		r.did = "Act " + r.FormValue("text")
+		return r.redirect("/")
+	}}
 }
 
 // TestAudit_EachRouteIsRecordedFirst gives each route a handler that knows nothing of the audit log.
@@ -122,7 +127,8 @@ func TestAudit_EachRouteIsRecordedFirst(t *testing.T) {
 		}
 	}
 	if !slices.Equal(unrecorded, []string{"/"}) || strings.Contains(d.file(), hush) {
-		t.Errorf("only the address that does nothing may be served unrecorded, but these are: %q\n%s", unrecorded, d.file())
+		t.Errorf("only the address that does nothing may be served unrecorded, but these are: %q\n%s",
+			unrecorded, d.file())
 	}
 }
 
@@ -135,7 +141,9 @@ func (c *console) namedFirst() bool {
 			lines = append(lines, e)
 		}
 	}
-	return slices.ContainsFunc(lines, func(e auditEntry) bool { return e.ID == lines[len(lines)-1].ID && e.Step == actStep })
+	return slices.ContainsFunc(lines, func(e auditEntry) bool {
+		return e.ID == lines[len(lines)-1].ID && e.Step == actStep
+	})
 }
 
 func TestAudit_FullDisk(t *testing.T) {
@@ -154,7 +162,8 @@ func TestAudit_FullDisk(t *testing.T) {
 		return nil
 	}
 	d.call("", route{"/login", public, login}, "POST", "/", "")
-	if log := d.env.Log.String(); !holds(log, []string{"luci_user=root", `luci_action="Log in"`, `luci_error="nothing was done`}) {
+	if log := d.env.Log.String(); !holds(log,
+		[]string{"luci_user=root", `luci_action="Log in"`, `luci_error="nothing was done`}) {
 		t.Errorf("the journal has: %s", log)
 	}
 	d.disk.full = false
@@ -181,7 +190,11 @@ func TestAudit_FloodsAreCounted(t *testing.T) {
 		t.Errorf("the earlier entry is gone: %s", page)
 	}
 	counted, lines := 0, 0
-	check(t, d.searchAudit(t.Context(), "", func(e auditEntry) bool { counted, lines = counted+max(1, e.Count), lines+1; return true }))
+	check(t,
+		d.searchAudit(t.Context(), "", func(e auditEntry) bool {
+			counted, lines = counted+max(1, e.Count), lines+1
+			return true
+		}))
 	if counted != 3*requests+1 || lines != 2*(refusalBurst+1)+maxStrangers+1 || len(d.file()) > 500*lines {
 		t.Errorf("%d entries count %d requests, in %d bytes", lines, counted, len(d.file()))
 	}
@@ -194,7 +207,8 @@ func TestAudit_Budget(t *testing.T) {
 		d.call("eve", acts(&done), "POST", "/act", form)
 	}
 	page := d.call("eve", acts(&done), "POST", "/act", "").Body.String()
-	if done != 8 || strings.Count(d.file(), "Act x") != done || !strings.Contains(page, "used up your share of the audit log; wait") {
+	if done != 8 || strings.Count(d.file(), "Act x") != done ||
+		!strings.Contains(page, "used up your share of the audit log; wait") {
 		t.Errorf("%d actions, and then: %s", done, page)
 	}
 	d.call(root, acts(&done), "POST", "/act", "")
@@ -203,7 +217,8 @@ func TestAudit_Budget(t *testing.T) {
 	if done != 10 {
 		t.Errorf("%d actions: another user is refused, or the first one forever", done)
 	}
-	if log := d.env.Log.String(); strings.Count(log, "x") < dailyBudget || !strings.Contains(log, "audit, continued: x") {
+	if log := d.env.Log.String(); strings.Count(log, "x") < dailyBudget ||
+		!strings.Contains(log, "audit, continued: x") {
 		t.Error("the journal lacks a part of a long entry")
 	}
 }
@@ -231,13 +246,15 @@ func TestAudit_AllFiles(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	var all strings.Builder
-	if err := d.copyAudit(&all); err != nil || strings.Count(all.String(), `"id"`) != 5 || !strings.HasSuffix(all.String(), d.file()) {
+	if err := d.copyAudit(&all); err != nil || strings.Count(all.String(), `"id"`) != 5 ||
+		!strings.HasSuffix(all.String(), d.file()) {
 		t.Errorf("the download has %d bytes: %v", all.Len(), err)
 	}
 	for i := range pageSize + 1 {
 		d.audit(auditEntry{Action: fmt.Sprint("entry ", i, ".")}, nil)
 	}
-	if !holds(d.page(""), []string{"entry 1.", "!entry 0.", "from=100"}) || !holds(d.page("from=100"), []string{"!entry 1.", "Fence: n1"}) {
+	if !holds(d.page(""), []string{"entry 1.", "!entry 0.", "from=100"}) ||
+		!holds(d.page("from=100"), []string{"!entry 1.", "Fence: n1"}) {
 		t.Error("the pages do not lead to the older file")
 	}
 }
@@ -255,7 +272,8 @@ func TestAudit_NamesEverything(t *testing.T) {
 	b.post("/cluster/c/versions/1", nil).apply()
 	var log strings.Builder
 	check(t, c.copyAudit(&log))
-	want := []string{"Leave Cluster: " + strings.Join(nodes, ", "), `max_restarts=3`, `-<service name=\"web\"`, "! more"}
+	want := []string{"Leave Cluster: " + strings.Join(nodes, ", "), `max_restarts=3`,
+		`-<service name=\"web\"`, "! more"}
 	if !holds(log.String(), want) {
 		t.Errorf("want %q in:\n%s", want, &log)
 	}

@@ -57,8 +57,9 @@ func (s *Server) writeAudit(e auditEntry) (int, error) {
 // toJournal logs a line with fields to search by. A long one comes in parts.
 func (s *Server) toJournal(e auditEntry, line string) {
 	log := s.Env.Log.With(platform.FieldsKey, true)
-	for field := range slices.Chunk([]string{"id", e.ID, "step", e.Step, "user", e.User, "from", e.From, "cluster", e.Cluster,
-		"action", quoted(e.Action, maxOutcome), "error", e.Error}, 2) {
+	for field := range slices.Chunk(
+		[]string{"id", e.ID, "step", e.Step, "user", e.User, "from", e.From, "cluster", e.Cluster,
+			"action", quoted(e.Action, maxOutcome), "error", e.Error}, 2) {
 		if field[1] != "" {
 			log = log.With("luci_"+field[0], field[1])
 		}

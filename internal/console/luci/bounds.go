@@ -48,7 +48,8 @@ func (o oversize) Error() string { return string(o) }
 func checkSize(doc *xmldoc.Document) (err error) {
 	limit := func(e *xmldoc.Element, n, most int, what string) {
 		if n > most && err == nil {
-			const format = "cluster.conf is too large for luci: <%.40s> in line %d has %d %s, and the limit is %d; reduce it, or use ccs"
+			const format = "cluster.conf is too large for luci: <%.40s> in line %d has %d %s, and the limit is %d; " +
+				"reduce it, or use ccs"
 			err = oversize(fmt.Sprintf(format, e.Name, e.Pos().Line, n, what, most))
 		}
 	}
@@ -188,7 +189,8 @@ func (r *request) spentAll() bool { return r.spent.Load() > maxPage }
 
 // overflows reports whether a part of the page was left out. It starts a new count for the page that says so.
 func (r *request) overflows(p *page) bool {
-	return r.spent.Swap(0) > maxPage || slices.ContainsFunc(p.Cards, func(c *card) bool { return c != nil && len(c.Rows) > maxTableRows })
+	return r.spent.Swap(0) > maxPage ||
+		slices.ContainsFunc(p.Cards, func(c *card) bool { return c != nil && len(c.Rows) > maxTableRows })
 }
 
 const (

@@ -46,8 +46,10 @@ func confOf(version, nodes int, rm string) *xmldoc.Document {
 
 func TestCheckSize(t *testing.T) {
 	t.Parallel()
-	resource := "\n  " + `<fs name="data#" device="/dev/mapper/vg#-data" mountpoint="/srv/#" fstype="ext4" force_unmount="1"/>`
-	if doc := confOf(1, 32, times(1000, `<service name="s#">`+strings.Repeat(resource, 5)+"</service>\n")); checkSize(doc) != nil {
+	resource := "\n  " +
+		`<fs name="data#" device="/dev/mapper/vg#-data" mountpoint="/srv/#" fstype="ext4" force_unmount="1"/>`
+	if doc := confOf(1, 32,
+		times(1000, `<service name="s#">`+strings.Repeat(resource, 5)+"</service>\n")); checkSize(doc) != nil {
 		t.Errorf("a real cluster: %v", checkSize(doc))
 	}
 	for want, doc := range map[string]*xmldoc.Document{
@@ -91,7 +93,8 @@ func (c *console) hostile(nodes int, conf *atomic.Pointer[xmldoc.Document], resu
 	}
 	serve := func(raw net.Conn) {
 		defer raw.Close()
-		conn, a := ricci.NewConn(raw), ricci.Answer{Hello: ricci.Hello{Authenticated: true, Hostname: "n", Cluster: "c"}}
+		conn := ricci.NewConn(raw)
+		a := ricci.Answer{Hello: ricci.Hello{Authenticated: true, Hostname: "n", Cluster: "c"}}
 		for conn.Send(a.Element()) == nil {
 			e, err := conn.Receive(ricci.MaxMessage)
 			if err != nil {
@@ -109,8 +112,9 @@ func (c *console) hostile(nodes int, conf *atomic.Pointer[xmldoc.Document], resu
 	}()
 	rec := record{Name: "c"}
 	for i := range nodes {
-		rec.Nodes = append(rec.Nodes, Node{Name: fmt.Sprint("n", i), Host: "127.0.0.1", Port: l.Addr().(*net.TCPAddr).Port,
-			Fingerprint: server.Fingerprint(config.Certificates[0].Certificate[0])})
+		rec.Nodes = append(rec.Nodes,
+			Node{Name: fmt.Sprint("n", i), Host: "127.0.0.1", Port: l.Addr().(*net.TCPAddr).Port,
+				Fingerprint: server.Fingerprint(config.Certificates[0].Certificate[0])})
 	}
 	check(c.t, c.save("clusters", "c", rec))
 	c.settle("c", func(*client.Status) bool { return true })
@@ -119,29 +123,35 @@ func (c *console) hostile(nodes int, conf *atomic.Pointer[xmldoc.Document], resu
 // multiplying returns a file and results that are within luci's limits, and made to be repeated.
 func multiplying() (*xmldoc.Document, map[string]string) {
 	name, long := strings.Repeat("&amp;", maxName-5), strings.Repeat("<", 100_000)
-	rm := `<resources><ip address="` + name + `">` + times(maxActions, `<action name="a#" depth="0" timeout="1" interval="1"/>`) +
-		`</ip></resources><service name="web">` + times(2, `<script file="f" name="#`+name+`">`) + times(300, `<ip ref="`+name+`"/>`) +
+	rm := `<resources><ip address="` + name + `">` +
+		times(maxActions, `<action name="a#" depth="0" timeout="1" interval="1"/>`) +
+		`</ip></resources><service name="web">` + times(2, `<script file="f" name="#`+name+`">`) +
+		times(300, `<ip ref="`+name+`"/>`) +
 		times(2, `</script>`) + `</service>` + times(100, `<service name="#`+name+`"/>`)
 	parameters := times(1500, `<parameter name='p#'><content default='x'/></parameter>`)
 	return confOf(1, maxNodes, rm), map[string]string{
-		"status": `,"services":[{"name":"web","reason":"` + long + `"}],"problems":[` + times(2000, "{},") + `{}],"nodes":[` +
+		"status": `,"services":[{"name":"web","reason":"` + long + `"}],"problems":[` + times(2000, "{},") +
+			`{}],"nodes":[` +
 			times(maxNodes-1, `{"name":"n#","state":"online"},`) + `{}]`,
-		"timeline":        "[" + times(500, `{"node":"x#","kind":"#"},`) + `{"text":"` + long + `"}]`,
-		"why":             `{"decisions":[{"candidates":[` + times(5000, "{},") + `{"node":"` + long + `"}]}]}`,
-		"plan":            `{"decisions":[` + strings.Repeat("null,", 100_000) + `{}]}`,
-		"doctor":          "[" + times(3000, `{"text":"#"},`) + "{}]",
-		"fence_history":   "[" + times(3000, "{},") + "{}]",
-		"fence_proofs":    "[" + times(maxNodes, `{"node":"n#","device":"d"},`) + `{"node":"n0","device":"d","detail":"` + long + `"}]`,
-		"fence_agent":     `{"params":[` + times(5000, "{},") + "{}]}",
-		"resource_agents": `{"x":"<resource-agent name='x'><parameters>` + parameters + `</parameters></resource-agent>"}`,
+		"timeline":      "[" + times(500, `{"node":"x#","kind":"#"},`) + `{"text":"` + long + `"}]`,
+		"why":           `{"decisions":[{"candidates":[` + times(5000, "{},") + `{"node":"` + long + `"}]}]}`,
+		"plan":          `{"decisions":[` + strings.Repeat("null,", 100_000) + `{}]}`,
+		"doctor":        "[" + times(3000, `{"text":"#"},`) + "{}]",
+		"fence_history": "[" + times(3000, "{},") + "{}]",
+		"fence_proofs": "[" + times(maxNodes, `{"node":"n#","device":"d"},`) +
+			`{"node":"n0","device":"d","detail":"` + long + `"}]`,
+		"fence_agent": `{"params":[` + times(5000, "{},") + "{}]}",
+		"resource_agents": `{"x":"<resource-agent name='x'><parameters>` + parameters +
+			`</parameters></resource-agent>"}`,
 	}
 }
 
 // clusterPages has an address for each route that shows a cluster.
 func clusterPages() []string {
 	all := []string{"/", "/cluster/", "/cluster/c/?if=kill&node=n0", "/cluster/c/?q=" + strings.Repeat("+", 20_000)}
-	names := map[string]string{"nodes": "n0", "fences": "d", "services": "web", "versions": "1", "configure": "general",
-		"edit": "fence?type=fence_x"}
+	names := map[string]string{"nodes": "n0", "fences": "d", "services": "web", "versions": "1",
+		"configure": "general",
+		"edit":      "fence?type=fence_x"}
 	for _, to := range routes() {
 		if method, rest, is := strings.Cut(to.pattern, "/cluster/{cluster}/"); is && method != "POST " {
 			tab, _, _ := strings.Cut(rest, "/")
@@ -197,14 +207,19 @@ func TestInTurn(t *testing.T) {
 	for _, tc := range []struct {
 		pattern     string
 		extra, want int
-	}{{"/nodes", 0, deskPlaces}, {"/nodes", 1, deskPlaces / 2}, {"/nodes", 99, 1}, {"/logs", 0, 1}, {"/versions/{name}", 0, 1}} {
+	}{{"/nodes", 0, deskPlaces}, {"/nodes", 1, deskPlaces / 2}, {"/nodes", 99, 1}, {"/logs", 0, 1},
+		{"/versions/{name}", 0, 1}} {
 		synctest.Test(t, func(t *testing.T) {
-			c := &cluster{view: &snapshot{}, extraPlaces: tc.extra, gathering: make(slots, 1), viewing: newDesk(), posting: newDesk()}
+			c := &cluster{
+				view: &snapshot{}, extraPlaces: tc.extra, gathering: make(slots, 1), viewing: newDesk(),
+				posting: newDesk(),
+			}
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
 			var running atomic.Int64
 			start := func(method, pattern string) int {
-				to := inTurn(route{pattern: pattern, serve: func(*request) error { running.Add(1); <-ctx.Done(); return nil }})
+				to := inTurn(
+					route{pattern: pattern, serve: func(*request) error { running.Add(1); <-ctx.Done(); return nil }})
 				go to.serve(&request{Request: httptest.NewRequestWithContext(ctx, method, "/", nil), c: c})
 				synctest.Wait()
 				return int(running.Load())
@@ -235,7 +250,8 @@ func FuzzConsole(f *testing.F) {
 		}
 		answer := string(platformtest.Feed(t, conn, data))
 		_, bad := http.ReadRequest(bufio.NewReader(bytes.NewReader(data)))
-		if inside && bad == nil && answer == "" || strings.Contains(answer, "HTTP/1.1 500") { // a panic leaves no answer
+		// a panic leaves no answer
+		if inside && bad == nil && answer == "" || strings.Contains(answer, "HTTP/1.1 500") {
 			t.Errorf("luci answers %q", answer)
 		}
 		c.browser().open("/").sees("Username")

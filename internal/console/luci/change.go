@@ -75,7 +75,9 @@ func (c command) overwrites(doc *xmldoc.Document) (notes []string) {
 			continue
 		}
 		if now := config.RedactorOf(doc).Value(e.Name, was.Name, e.Get(was.Name)); now != was.Value {
-			notes = append(notes, fmt.Sprintf("Somebody else has changed %s of %s from %q to %q. Your change replaces that value.", was.Name, describe(e), was.Value, now))
+			notes = append(notes,
+				fmt.Sprintf("Somebody else has changed %s of %s from %q to %q. Your change replaces that value.",
+					was.Name, describe(e), was.Value, now))
 		}
 	}
 	return notes
@@ -116,7 +118,10 @@ func replay(base *xmldoc.Document, changes []change) (doc *xmldoc.Document, noti
 	for _, c := range changes {
 		next, notes, err := c.replay(doc)
 		if err != nil {
-			notices = append(notices, notice{bad, fmt.Sprintf("%q no longer fits the configuration: %v. Discard this change to apply the others.", c.Title, err)})
+			notices = append(notices,
+				notice{bad,
+					fmt.Sprintf("%q no longer fits the configuration: %v. Discard this change to apply the others.",
+						c.Title, err)})
 			continue
 		}
 		doc = next
@@ -228,7 +233,8 @@ func identity(e *xmldoc.Element) (attr, value string) {
 func nameOf(e *xmldoc.Element) string { _, name := identity(e); return name }
 
 func describe(e *xmldoc.Element) string {
-	words := []option{{"clusternode", "node"}, {"fencedevice", "fence device"}, {"device", "fence instance"}, {"method", "fence method"},
+	words := []option{{"clusternode", "node"}, {"fencedevice", "fence device"}, {"device", "fence instance"},
+		{"method", "fence method"},
 		{"failoverdomain", "failover domain"}, {"service", "service group"}}
 	return strings.TrimSpace(cmp.Or(labelOf(words, e.Name), e.Name) + " " + nameOf(e))
 }

@@ -29,7 +29,10 @@ type Node struct {
 func (n Node) address() string { return net.JoinHostPort(n.Host, strconv.Itoa(n.Port)) }
 
 func (s *Server) client(n Node, cluster string) *client.Client {
-	return &client.Client{Address: n.address(), Certificate: s.Certificate, Fingerprint: n.Fingerprint, Cluster: cluster, Dial: s.Dial, Clock: s.Env.Clock}
+	return &client.Client{
+		Address: n.address(), Certificate: s.Certificate, Fingerprint: n.Fingerprint, Cluster: cluster, Dial: s.Dial,
+		Clock: s.Env.Clock,
+	}
 }
 
 // record is a file in the folder clusters.

@@ -21,14 +21,19 @@ func (r *request) configureTab() string {
 }
 
 func (r *request) configureTabs(current string) []button {
-	return r.only(mayConfigure, tabs(r.url(""), current, []option{{"configure/general", "General"}, {"configure/fence", "Fence Daemon"}, {"configure/network", "Network"},
-		{"configure/ring", "Redundant Ring"}, {"configure/qdisk", "QDisk"}, {"configure/logging", "Logging"}, {"versions", "History"}})...)
+	return r.only(mayConfigure,
+		tabs(r.url(""), current,
+			[]option{{"configure/general", "General"}, {"configure/fence", "Fence Daemon"},
+				{"configure/network", "Network"},
+				{"configure/ring", "Redundant Ring"}, {"configure/qdisk", "QDisk"}, {"configure/logging", "Logging"},
+				{"versions", "History"}})...)
 }
 
 func (r *request) configurePage() error {
 	doc, name := r.draft(), r.PathValue("name")
-	build := map[string]func(root *xmldoc.Element) *dialog{"general": generalDialog, "fence": fenceDaemonDialog, "network": networkDialog,
-		"ring": ringDialog, "qdisk": r.qdiskDialog, "logging": r.loggingDialog}[name]
+	build := map[string]func(root *xmldoc.Element) *dialog{"general": generalDialog, "fence": fenceDaemonDialog,
+		"network": networkDialog,
+		"ring":    ringDialog, "qdisk": r.qdiskDialog, "logging": r.loggingDialog}[name]
 	if build == nil {
 		return errNotFound
 	}
@@ -60,11 +65,19 @@ func settings(title string, root *xmldoc.Element, path string, fields ...field) 
 
 func generalDialog(root *xmldoc.Element) *dialog {
 	head := bind("", "", root, field{Attr: "name", Label: "Cluster Name", Fixed: true},
-		field{Attr: "config_version", Label: "Configuration Version", Kind: number, Required: true, Help: "It goes up by itself with each change."})
+		field{
+			Attr: "config_version", Label: "Configuration Version", Kind: number, Required: true,
+			Help: "It goes up by itself with each change.",
+		})
 	rest := []*section{
-		settings("Cluster Manager", root, "cman", expert("expected_votes two_node=0 port=5405 shutdown_timeout=5000 quorum_dev_poll=10000 ccsd_poll=1000 keyfile cluster_id hash_cluster_id upgrading disallowed")...),
-		settings("Resource Manager", root, "rm", expert("status_child_max status_poll_interval=10 transition_throttling=5 central_processing=0")...),
-		settings("Lock Manager", root, "dlm", expert("protocol=detect log_debug timewarn enable_fencing enable_quorum enable_deadlk enable_plock plock_rate_limit plock_ownership drop_resources_time drop_resources_count drop_resources_age")...),
+		settings("Cluster Manager", root, "cman",
+			expert("expected_votes two_node=0 port=5405 shutdown_timeout=5000 quorum_dev_poll=10000 ccsd_poll=1000 "+
+				"keyfile cluster_id hash_cluster_id upgrading disallowed")...),
+		settings("Resource Manager", root, "rm",
+			expert("status_child_max status_poll_interval=10 transition_throttling=5 central_processing=0")...),
+		settings("Lock Manager", root, "dlm",
+			expert("protocol=detect log_debug timewarn enable_fencing enable_quorum enable_deadlk enable_plock "+
+				"plock_rate_limit plock_ownership drop_resources_time drop_resources_count drop_resources_age")...),
 	}
 	return newDialog("General Properties", func(e *editor) string {
 		if v := head.get("config_version"); v.changed() {
@@ -80,11 +93,20 @@ func generalDialog(root *xmldoc.Element) *dialog {
 }
 
 func fenceDaemonDialog(root *xmldoc.Element) *dialog {
-	s := settings("", root, "fence_daemon", expert("fence_race_delay retry_max override_path override_time=3 clean_start=0 skip_undefined=0",
-		field{Attr: "post_fail_delay", Label: "Post Fail Delay (seconds)", Kind: number, Default: "0", Help: "The wait before a failed node is fenced."},
-		field{Attr: "post_join_delay", Label: "Post Join Delay (seconds)", Kind: number, Default: "6", Help: "The wait for missing nodes when the cluster starts."},
-		field{Attr: "fence_race", Label: "Fence Race", Options: choices("services lowest qdisk none"), Help: "Which half fences first when the cluster splits; see fenced(8)."})...)
-	return newDialog("Fence Daemon Properties", func(e *editor) string { e.update(s); return "Change the fence daemon" }, s)
+	s := settings("", root, "fence_daemon",
+		expert("fence_race_delay retry_max override_path override_time=3 clean_start=0 skip_undefined=0",
+			field{
+				Attr: "post_fail_delay", Label: "Post Fail Delay (seconds)", Kind: number, Default: "0",
+				Help: "The wait before a failed node is fenced.",
+			},
+			field{
+				Attr: "post_join_delay", Label: "Post Join Delay (seconds)", Kind: number, Default: "6",
+				Help: "The wait for missing nodes when the cluster starts.",
+			},
+			field{Attr: "fence_race", Label: "Fence Race", Options: choices("services lowest qdisk none"),
+				Help: "Which half fences first when the cluster splits; see fenced(8)."})...)
+	return newDialog("Fence Daemon Properties",
+		func(e *editor) string { e.update(s); return "Change the fence daemon" }, s)
 }
 
 var multicastFields = []field{
@@ -93,18 +115,24 @@ var multicastFields = []field{
 	{Attr: "ttl", Label: "Time to Live", Kind: number, Default: "1", Advanced: true},
 }
 
-const knetNote = "corosync 3 sends everything by unicast (knet). These settings are only kept for older configurations."
+const knetNote = "corosync 3 sends everything by unicast (knet). " +
+	"These settings are only kept for older configurations."
 
 func networkDialog(root *xmldoc.Element) *dialog {
 	all := []*section{
-		settings("Timing", root, "totem", expert("join=60 consensus token_retransmits_before_loss_const fail_recv_const netmtu secauth=on",
-			field{Attr: "token", Label: "Token Timeout (milliseconds)", Kind: number, Default: "10000", Help: "A node that is silent for this long has failed."})...),
-		settings("Transport", root, "cman", expert("broadcast=no", field{Attr: "transport", Label: "Network Transport Type", Kind: radio,
-			Options: []option{{"", "UDP Multicast"}, {"udpb", "UDP Broadcast"}, {"udpu", "UDP Unicast (UDPU)"}}})...),
+		settings("Timing", root, "totem",
+			expert("join=60 consensus token_retransmits_before_loss_const fail_recv_const netmtu secauth=on",
+				field{Attr: "token", Label: "Token Timeout (milliseconds)", Kind: number, Default: "10000",
+					Help: "A node that is silent for this long has failed."})...),
+		settings("Transport", root, "cman",
+			expert("broadcast=no", field{Attr: "transport", Label: "Network Transport Type", Kind: radio,
+				Options: []option{{"", "UDP Multicast"}, {"udpb", "UDP Broadcast"},
+					{"udpu", "UDP Unicast (UDPU)"}}})...),
 		settings("Multicast", root, "cman multicast", multicastFields...),
 	}
 	all[1].Help = knetNote
-	return newDialog("Network Configuration", func(e *editor) string { e.update(all...); return "Change the network" }, all...)
+	return newDialog("Network Configuration", func(e *editor) string { e.update(all...); return "Change the network" },
+		all...)
 }
 
 func ringDialog(root *xmldoc.Element) *dialog {
@@ -113,7 +141,8 @@ func ringDialog(root *xmldoc.Element) *dialog {
 		row := bind(nameOf(n), nameOf(n)+".", element(n, "altname"), field{Attr: "name", Label: "Alternate Name"})
 		row.Row, rows = true, append(rows, row)
 	}
-	mode := settings("Rings", root, "totem", field{Attr: "rrp_mode", Label: "Redundant Ring Mode", Options: choices("passive active none")})
+	mode := settings("Rings", root, "totem",
+		field{Attr: "rrp_mode", Label: "Redundant Ring Mode", Options: choices("passive active none")})
 	multicast := settings("Alternate Ring Multicast", root, "cman altmulticast", multicastFields...)
 	multicast.Help = knetNote
 	d := newDialog("Redundant Ring Configuration", func(e *editor) string {
@@ -144,7 +173,9 @@ const maxHeuristics = 10
 func (r *request) heuristicRows(disk *xmldoc.Element) (rows []*section) {
 	add := func(prefix string, e *xmldoc.Element) {
 		row := bind(fmt.Sprint("Heuristic ", len(rows)+1), prefix, e, field{Attr: "program", Label: "Path to Program"},
-			field{Attr: "interval", Label: "Interval", Kind: number}, field{Attr: "score", Label: "Score", Kind: number, Default: "1"}, field{Attr: "tko", Label: "TKO", Kind: number})
+			field{Attr: "interval", Label: "Interval", Kind: number},
+			field{Attr: "score", Label: "Score", Kind: number, Default: "1"},
+			field{Attr: "tko", Label: "TKO", Kind: number})
 		row.Row, rows = true, append(rows, row)
 	}
 	for _, e := range disk.Elements() {
@@ -182,14 +213,27 @@ func (e *editor) setHeuristics(rows []*section) {
 // qdiskDialog is figure 35 of the manual.
 func (r *request) qdiskDialog(root *xmldoc.Element) *dialog {
 	exists := root.Child("quorumd") != nil
-	use := &section{Fields: []field{{Name: "quorumd", Label: "Quorum Disk", Kind: radio, Value: tick(exists), Options: []option{{"", "Do Not Use a Quorum Disk"}, {"1", "Use a Quorum Disk"}}}}}
+	use := &section{
+		Fields: []field{
+			{Name: "quorumd", Label: "Quorum Disk", Kind: radio, Value: tick(exists),
+				Options: []option{{"", "Do Not Use a Quorum Disk"}, {"1", "Use a Quorum Disk"}}},
+		},
+	}
 	device := settings("Specify Physical Device", root, "quorumd",
-		field{Attr: "label", Label: "By Device Label", Help: "The label that you gave to mkqdisk."}, field{Attr: "device", Label: "By Filesystem Path to Device (deprecated)"})
-	score := settings("Score and Timing", root, "quorumd", expert("interval votes tko tko_up upgrade_wait=2 master_wait master_wins cman_label status_file max_error_cycles=0 scheduler=rr priority reboot=1 use_uptime=1 stop_cman=0 paranoid=0 io_timeout=0 allow_kill=1",
-		field{Attr: "min_score", Label: "Minimum Total Score", Kind: number, Help: "To remove a heuristic, clear its program."})...)
+		field{Attr: "label", Label: "By Device Label", Help: "The label that you gave to mkqdisk."},
+		field{Attr: "device", Label: "By Filesystem Path to Device (deprecated)"})
+	score := settings("Score and Timing", root, "quorumd",
+		expert("interval votes tko tko_up upgrade_wait=2 master_wait master_wins cman_label status_file "+
+			"max_error_cycles=0 scheduler=rr priority reboot=1 use_uptime=1 stop_cman=0 paranoid=0 io_timeout=0 "+
+			"allow_kill=1",
+			field{Attr: "min_score", Label: "Minimum Total Score", Kind: number,
+				Help: "To remove a heuristic, clear its program."})...)
 	dog := settings("Watchdog", root, "quorumd",
 		field{Attr: "watchdog", Label: "Watchdog Device", Help: "Usually /dev/watchdog. Each node needs it."},
-		field{Attr: "watchdog_timeout", Label: "Watchdog Timeout (seconds)", Kind: number, Help: "The default depends on the token."})
+		field{
+			Attr: "watchdog_timeout", Label: "Watchdog Timeout (seconds)", Kind: number,
+			Help: "The default depends on the token.",
+		})
 	rows := r.heuristicRows(element(root, "quorumd"))
 	d := newDialog("Quorum Disk Configuration", func(e *editor) string {
 		wanted, byLabel, byPath := use.get("quorumd"), device.get("label").on(), device.get("device").on()
@@ -217,7 +261,8 @@ func (r *request) qdiskDialog(root *xmldoc.Element) *dialog {
 
 // loggers are the daemons, and the subsystems of corosync, that have log settings.
 func loggers() []option {
-	all := choices("rgmanager fenced QDISKD dlm_controld corosync corosync:TOTEM corosync:QUORUM corosync:CPG corosync:MAIN corosync:SERV")
+	all := choices("rgmanager fenced QDISKD dlm_controld corosync corosync:TOTEM corosync:QUORUM corosync:CPG " +
+		"corosync:MAIN corosync:SERV")
 	all[0].Label = "All Daemons"
 	return all
 }
@@ -238,7 +283,10 @@ func (r *request) loggingDialog(root *xmldoc.Element) *dialog {
 	s := bind(who, "", at,
 		field{Attr: "debug", Label: "Log Debugging Messages", Options: choices("on off")},
 		field{Attr: "to_syslog", Label: "Log Messages to Syslog", Options: choices("yes no")},
-		field{Attr: "syslog_facility", Label: "Syslog Message Facility", Options: choices("daemon user local0 local1 local2 local3 local4 local5 local6 local7")},
+		field{
+			Attr: "syslog_facility", Label: "Syslog Message Facility",
+			Options: choices("daemon user local0 local1 local2 local3 local4 local5 local6 local7"),
+		},
 		field{Attr: "syslog_priority", Label: "Syslog Message Priority", Options: choices(priorities)},
 		field{Attr: "to_logfile", Label: "Log Messages to Log File", Options: choices("yes no")},
 		field{Attr: "logfile", Label: "Log File Path"},

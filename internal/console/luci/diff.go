@@ -79,7 +79,9 @@ func difference(old, now *xmldoc.Document) (lines []line) {
 	hide := config.RedactorOf(old, now)
 	all := merge(listing(hide, old.Root, ""), listing(hide, now.Root, ""))
 	for i, l := range all {
-		if slices.ContainsFunc(all[max(0, i-around):min(len(all), i+around+1)], func(l line) bool { return l.Mark != "" }) {
+		if slices.ContainsFunc(all[max(0, i-around):min(len(all), i+around+1)], func(l line) bool {
+			return l.Mark != ""
+		}) {
 			lines = append(lines, l)
 		} else if len(lines) > 0 && lines[len(lines)-1].Text != gap {
 			lines = append(lines, line{Text: gap})

@@ -8,8 +8,12 @@ import (
 
 func (r *request) domainsPage() error {
 	root := r.draft().Root
-	table, users := &card{Head: []string{"Name", "Members", "Prioritized", "Restricted", "No Failback", "Used By", ""}}, usage(root)
-	p := &page{Title: "Failover Domains", Lead: "A domain says which nodes a service group prefers.", Tab: "failovers", Search: "Find a domain", Buttons: r.addButton("domain"), Cards: []*card{table}}
+	table := &card{Head: []string{"Name", "Members", "Prioritized", "Restricted", "No Failback", "Used By", ""}}
+	users := usage(root)
+	p := &page{
+		Title: "Failover Domains", Lead: "A domain says which nodes a service group prefers.", Tab: "failovers",
+		Search: "Find a domain", Buttons: r.addButton("domain"), Cards: []*card{table},
+	}
 	for _, d := range r.found(p, element(root, "rm", "failoverdomains").Elements()) {
 		var members []string
 		for _, m := range d.Elements() {
@@ -19,7 +23,8 @@ func (r *request) domainsPage() error {
 			}
 			members = append(members, name)
 		}
-		table.add(cell{Text: nameOf(d)}, cell{Text: list(members)}, yesNo(isTrue(d.Get("ordered"))), yesNo(isTrue(d.Get("restricted"))), yesNo(isTrue(d.Get("nofailback"))),
+		table.add(cell{Text: nameOf(d)}, cell{Text: list(members)}, yesNo(isTrue(d.Get("ordered"))),
+			yesNo(isTrue(d.Get("restricted"))), yesNo(isTrue(d.Get("nofailback"))),
 			cell{Text: list(users[describe(d)])}, cell{Buttons: r.rowButtons("domain", d)})
 	}
 	return r.show(p)
@@ -32,9 +37,15 @@ func (r *request) domainDialog(root, domain *xmldoc.Element) (*dialog, error) {
 		domain = xmldoc.NewElement("failoverdomain")
 	}
 	head := bind("", "", domain, nameField("Name", domain),
-		field{Attr: "ordered", Label: "Prioritized", Kind: checkbox, Help: "Services prefer the member with the lowest number, from 1 to 100."},
+		field{
+			Attr: "ordered", Label: "Prioritized", Kind: checkbox,
+			Help: "Services prefer the member with the lowest number, from 1 to 100.",
+		},
 		field{Attr: "restricted", Label: "Restricted", Kind: checkbox, Help: "Services run only on members."},
-		field{Attr: "nofailback", Label: "No Failback", Kind: checkbox, Help: "A service stays where it is when a preferred node returns."})
+		field{
+			Attr: "nofailback", Label: "No Failback", Kind: checkbox,
+			Help: "A service stays where it is when a preferred node returns.",
+		})
 	d := newDialog("Edit "+describe(domain), nil, head)
 	for _, n := range element(root, "clusternodes").Elements() {
 		member := named(domain, nameOf(n))
@@ -78,7 +89,9 @@ func (e *editor) addDomain(s *section) {
 func (e *editor) setMember(domain string, row *section) {
 	switch member := row.Fields[0]; {
 	case member.on() && member.changed():
-		e.ccs("addfailoverdomainnode", slices.DeleteFunc([]string{domain, row.Title, row.get("priority").Value}, func(w string) bool { return w == "" })...)
+		e.ccs("addfailoverdomainnode",
+			slices.DeleteFunc([]string{domain, row.Title, row.get("priority").Value},
+				func(w string) bool { return w == "" })...)
 	case member.changed():
 		e.ccs("rmfailoverdomainnode", domain, row.Title)
 	case member.on():

@@ -35,7 +35,12 @@ func updateDialog(e *xmldoc.Element, sections ...*section) *dialog {
 
 // chooser asks for the parameter "type", and comes back to the same address.
 func (r *request) chooser(title, label, prompt string, options []option) *dialog {
-	d := newDialog(title, nil, &section{Fields: []field{{Name: "type", Label: label, Required: true, Options: append([]option{{"", prompt}}, options...)}}})
+	d := newDialog(title, nil,
+		&section{
+			Fields: []field{
+				{Name: "type", Label: label, Required: true, Options: append([]option{{"", prompt}}, options...)},
+			},
+		})
 	d.Get, d.Button, d.Hidden = true, "Continue", r.URL.Query()
 	d.Hidden.Del("type")
 	return d
@@ -100,7 +105,8 @@ func (r *request) home(e *xmldoc.Element) (tab, href string) {
 		case "service", "vm":
 			return "services", r.link("services", serviceName(e)).Href
 		}
-		if tab := labelOf([]option{{"fencedevices", "fences"}, {"failoverdomains", "failovers"}, {"resources", "resources"}, {"rm", "services"}}, e.Name); tab != "" {
+		if tab := labelOf([]option{{"fencedevices", "fences"}, {"failoverdomains", "failovers"},
+			{"resources", "resources"}, {"rm", "services"}}, e.Name); tab != "" {
 			return tab, r.url(tab)
 		}
 	}
@@ -163,7 +169,8 @@ func (r *request) branchButtons(e *xmldoc.Element, buttons ...button) []button {
 	siblings := e.Parent.Elements()
 	for i, way := range []string{"up", "down"} {
 		if siblings[i*(len(siblings)-1)] != e {
-			buttons = append(buttons, button{Label: capital(way), Of: nameOf(e), Post: r.url("move", "at", placeOf(e), "way", way)})
+			buttons = append(buttons,
+				button{Label: capital(way), Of: nameOf(e), Post: r.url("move", "at", placeOf(e), "way", way)})
 		}
 	}
 	return r.only(mayConfigure, append(buttons, r.deleteButton("Remove", e))...)

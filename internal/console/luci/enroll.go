@@ -55,7 +55,9 @@ func (s *Server) greet(ctx context.Context, all []*candidate) error {
 		return err
 	})
 	for i, n := range all {
-		if err == nil && slices.ContainsFunc(all[:i], func(o *candidate) bool { return o.Name == n.Name || o.Fingerprint == n.Fingerprint }) {
+		if err == nil && slices.ContainsFunc(all[:i], func(o *candidate) bool {
+			return o.Name == n.Name || o.Fingerprint == n.Fingerprint
+		}) {
 			err = fmt.Errorf("node %s is in the list twice, by its name or by its certificate", n.Name)
 		}
 	}
@@ -67,7 +69,8 @@ func (s *Server) greet(ctx context.Context, all []*candidate) error {
 func (s *Server) authenticate(ctx context.Context, user string, all []*candidate, own *cluster) error {
 	return forEach(all, func(n *candidate) error {
 		if s.taken(n.Node, own) {
-			return errors.New("luci already knows this machine as a node of a cluster; to add a missing node, choose Connect on its page")
+			return errors.New("luci already knows this machine as a node of a cluster; " +
+				"to add a missing node, choose Connect on its page")
 		}
 		hello, err := s.passOn(ctx, user, s.client(n.Node, ""), n)
 		n.cluster = hello.Cluster
@@ -80,7 +83,9 @@ func (s *Server) taken(n Node, own *cluster) bool {
 	return slices.ContainsFunc(s.allClusters(), func(c *cluster) bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return slices.ContainsFunc(c.record.Nodes, func(o Node) bool { return o.Fingerprint == n.Fingerprint && (c != own || o.Name != n.Name) })
+		return slices.ContainsFunc(c.record.Nodes, func(o Node) bool {
+			return o.Fingerprint == n.Fingerprint && (c != own || o.Name != n.Name)
+		})
 	})
 }
 
@@ -124,7 +129,8 @@ func (s *Server) register(name string, all []*candidate) (*cluster, error) {
 		return nil, fmt.Errorf("luci already manages a cluster named %s", name)
 	}
 	// Somebody may have removed the file of an earlier cluster by hand.
-	if err := s.endGrants(name, "an earlier cluster had this name", func(permission) bool { return true }); err != nil {
+	if err := s.endGrants(name, "an earlier cluster had this name",
+		func(permission) bool { return true }); err != nil {
 		return nil, err
 	}
 	rec := record{Name: name}
@@ -249,7 +255,10 @@ func candidates(rows []*section, samePassword bool) (all []*candidate, err error
 		if password == "" {
 			return nil, fmt.Errorf("enter the password of the user ricci on %s", name)
 		}
-		all = append(all, &candidate{Node: Node{Name: name, Host: cmp.Or(host, name), Port: cmp.Or(port, ricci.Port)}, password: password})
+		all = append(all,
+			&candidate{
+				Node: Node{Name: name, Host: cmp.Or(host, name), Port: cmp.Or(port, ricci.Port)}, password: password,
+			})
 	}
 	return all, nil
 }
@@ -278,8 +287,10 @@ func (r *request) trusted(p *page, all []*candidate) bool {
 // calls done when the user has accepted the certificates and the nodes the passwords.
 func (r *request) enroll(p *page, known []Node, done func([]*candidate) (next string, err error)) error {
 	head, rows := p.Form.Sections[0], r.nodeRows(known)
-	head.Fields = append(head.Fields, field{Name: "allSameCheckBox", Label: "Use the Same Password for All Nodes", Kind: checkbox,
-		Help: "It is the password of the user ricci. luci uses it once and does not keep it. Rows without a name are ignored."})
+	head.Fields = append(head.Fields,
+		field{Name: "allSameCheckBox", Label: "Use the Same Password for All Nodes", Kind: checkbox,
+			Help: "It is the password of the user ricci. luci uses it once and does not keep it. " +
+				"Rows without a name are ignored."})
 	p.Form.Sections, p.Form.More = slices.Insert(p.Form.Sections, 1, rows...), "Add Another Node"
 	if !r.read(p.Form) || r.PostForm.Has("more") {
 		return r.show(p)
@@ -328,7 +339,8 @@ func (r *request) own(c *cluster, doc *xmldoc.Document, v version) error {
 
 func setupSection() *section {
 	return &section{Title: "Setup", Fields: []field{
-		{Name: "download_pkgs", Label: "Packages", Kind: radio, Value: "local", Options: []option{{"download", "Download Packages"}, {"local", "Use Locally Installed Packages"}}},
+		{Name: "download_pkgs", Label: "Packages", Kind: radio, Value: "local",
+			Options: []option{{"download", "Download Packages"}, {"local", "Use Locally Installed Packages"}}},
 		{Name: "reboot_nodes", Label: "Reboot Nodes Before Joining Cluster", Kind: checkbox},
 		{Name: "shared_storage", Label: "Enable Shared Storage Support", Kind: checkbox},
 	}}
@@ -336,9 +348,12 @@ func setupSection() *section {
 
 // setUp starts the task that makes each node a member.
 func (r *request) setUp(c *cluster, doc *xmldoc.Document, all []*candidate, s *section, o client.SetupOptions) {
-	o.Download, o.Reboot, o.SharedStorage = s.get("download_pkgs").Value == "download", s.get("reboot_nodes").on(), s.get("shared_storage").on()
+	o.Download = s.get("download_pkgs").Value == "download"
+	o.Reboot = s.get("reboot_nodes").on()
+	o.SharedStorage = s.get("shared_storage").on()
 	r.failure = forEach(all, func(n *candidate) error {
-		return c.start(r.Context(), r.user.Name, fmt.Sprintf("Creating node %s for cluster %s", n.Name, c.name), c.snapshot().peer(n.Name), client.Setup(doc, o)...)
+		return c.start(r.Context(), r.user.Name, fmt.Sprintf("Creating node %s for cluster %s", n.Name, c.name),
+			c.snapshot().peer(n.Name), client.Setup(doc, o)...)
 	})
 	if r.failure != nil {
 		r.tell(bad, "%s Use Add to try again.", sentence(r.failure))
@@ -349,9 +364,14 @@ func (r *request) setUp(c *cluster, doc *xmldoc.Document, all []*candidate, s *s
 const maxClusterName = 15
 
 func (r *request) createPage() error {
-	head := &section{Fields: []field{{Name: "cluster_name", Label: "Cluster Name", Required: true, Help: "Up to 15 characters."}}}
+	head := &section{
+		Fields: []field{{Name: "cluster_name", Label: "Cluster Name", Required: true, Help: "Up to 15 characters."}},
+	}
 	setup := setupSection()
-	p := &page{Title: "Create New Cluster", Lead: "Each node needs a running ricci.", Form: &form{Sections: []*section{head, setup}, Button: "Create Cluster", Back: "/cluster/"}}
+	p := &page{
+		Title: "Create New Cluster", Lead: "Each node needs a running ricci.",
+		Form: &form{Sections: []*section{head, setup}, Button: "Create Cluster", Back: "/cluster/"},
+	}
 	return r.enroll(p, make([]Node, 2), func(all []*candidate) (string, error) {
 		name := head.get("cluster_name").Value
 		if len(name) > maxClusterName {
@@ -369,7 +389,8 @@ func (r *request) createPage() error {
 			names = append(names, n.Name)
 			if !current {
 				o.Key = nil
-				r.tell(busy, "Node %s runs an older release that cannot take a key from luci, so the cluster gets no secret key.", n.Name)
+				r.tell(busy, "Node %s runs an older release that cannot take a key from luci, "+
+					"so the cluster gets no secret key.", n.Name)
 			}
 		}
 		c, err := r.s.register(name, all)
@@ -386,7 +407,8 @@ func (r *request) createPage() error {
 }
 
 func (r *request) importPage() error {
-	p := &page{Title: "Add Existing Cluster", Lead: "Name one node as cluster.conf does. luci then asks for the others.",
+	p := &page{Title: "Add Existing Cluster",
+		Lead: "Name one node as cluster.conf does. luci then asks for the others.",
 		Form: &form{Sections: []*section{{}}, Button: "Connect", Back: "/cluster/"}}
 	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
 		c, doc, err := r.s.importNodes(r.Context(), all)
@@ -412,7 +434,8 @@ func (r *request) connectPage() error {
 			known = append(known, p.Node)
 		}
 	}
-	p := &page{Title: "Connect Nodes", Tab: "nodes", Lead: "luci talks to a node only after you have checked its certificate and given its password.",
+	p := &page{Title: "Connect Nodes", Tab: "nodes",
+		Lead: "luci talks to a node only after you have checked its certificate and given its password.",
 		Form: &form{Sections: []*section{{}}, Button: "Connect", Back: r.url("nodes")}}
 	return r.enroll(p, known[:min(len(known), maxRows)], func(all []*candidate) (string, error) {
 		if err := cmp.Or(belongTo(r.c.name, all), listedIn(r.state.conf.Doc, all)); err != nil {
@@ -424,13 +447,16 @@ func (r *request) connectPage() error {
 
 func (r *request) addNodesPage() error {
 	setup := setupSection()
-	p := &page{Title: "Add Nodes to Cluster", Tab: "nodes", Lead: "This takes effect at once. Give each new node a fence method afterwards.",
+	p := &page{Title: "Add Nodes to Cluster", Tab: "nodes",
+		Lead: "This takes effect at once. Give each new node a fence method afterwards.",
 		Form: &form{Sections: []*section{{}, setup}, Button: "Add Nodes", Back: r.url("nodes")}}
 	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
 		if err := belongTo("", all); err != nil {
 			return "", err
 		}
-		return r.url("nodes"), r.withConfig(func(source *peer, base *xmldoc.Document) error { return r.addNodes(source, base, all, setup) })
+		return r.url("nodes"), r.withConfig(func(source *peer, base *xmldoc.Document) error {
+			return r.addNodes(source, base, all, setup)
+		})
 	})
 }
 
@@ -481,19 +507,23 @@ func (r *request) deleteNodes() error {
 	}
 	for _, name := range names {
 		if state := r.state.nodeState(name); r.state.member(name) || state.Level == unknown {
-			return fmt.Errorf("node %s must be stopped before it is deleted, but its status is %q; choose Leave Cluster first", name, state.Text)
+			return fmt.Errorf("node %s must be stopped before it is deleted, but its status is %q; "+
+				"choose Leave Cluster first", name, state.Text)
 		}
 		if r.state.unfenced(name) {
-			return fmt.Errorf("node %s has not been fenced and may still run services; wait, or switch it off and run fence_ack_manual", name)
+			return fmt.Errorf("node %s has not been fenced and may still run services; "+
+				"wait, or switch it off and run fence_ack_manual", name)
 		}
 	}
 	if len(names) == len(r.state.conf.Nodes) {
 		return r.deleteCluster(names)
 	}
 	if !r.confirmed("") {
-		return r.confirm(&page{Title: "Delete " + list(names) + "?", Tab: "nodes", Form: &form{Button: "Delete", Back: r.url("nodes"),
-			Intro: "The nodes are removed from cluster.conf and from its failover domains. They lose their copies of the " +
-				"cluster's secrets and all trust, and the cluster gets a new key."}}, "")
+		return r.confirm(&page{Title: "Delete " + list(names) + "?", Tab: "nodes",
+			Form: &form{Button: "Delete", Back: r.url("nodes"),
+				Intro: "The nodes are removed from cluster.conf and from its failover domains. " +
+					"They lose their copies of the " +
+					"cluster's secrets and all trust, and the cluster gets a new key."}}, "")
 	}
 	r.did = "Delete nodes " + strings.Join(names, ", ")
 	if err := r.record(); err != nil {
@@ -520,8 +550,10 @@ func (r *request) deleteCluster(names []string) error {
 		return errForbidden
 	}
 	if !r.confirmed(r.c.name) {
-		return r.confirm(&page{Title: "Delete the whole cluster?", Tab: "nodes", Form: &form{Button: "Delete", Back: r.url("nodes"),
-			Intro: "All nodes lose their cluster.conf, and luci deletes its history. This cannot be undone."}}, r.c.name)
+		return r.confirm(
+			&page{Title: "Delete the whole cluster?", Tab: "nodes", Form: &form{Button: "Delete", Back: r.url("nodes"),
+				Intro: "All nodes lose their cluster.conf, and luci deletes its history. This cannot be undone."}},
+			r.c.name)
 	}
 	r.did = "Delete the cluster"
 	if err := r.record("its nodes are " + strings.Join(names, ", ")); err != nil {
@@ -543,9 +575,11 @@ func (r *request) purge(names []string) error {
 
 func (r *request) removeCluster() error {
 	if !r.confirmed("") {
-		return r.confirm(&page{Title: "Remove " + r.c.name + " from luci?", Form: &form{Button: "Remove", Back: "/cluster/",
-			Intro: "The cluster keeps running, and no longer trusts luci. luci forgets its nodes, its history, and " +
-				"everybody's permissions and pending changes for it."}}, "")
+		return r.confirm(
+			&page{Title: "Remove " + r.c.name + " from luci?", Form: &form{Button: "Remove", Back: "/cluster/",
+				Intro: "The cluster keeps running, and no longer trusts luci. " +
+					"luci forgets its nodes, its history, and " +
+					"everybody's permissions and pending changes for it."}}, "")
 	}
 	r.did = "Remove the cluster from luci"
 	if err := r.record(); err != nil {
@@ -562,7 +596,8 @@ func (r *request) forget() (err error) {
 	s.enrolling.Lock()
 	defer s.enrolling.Unlock()
 	for _, name := range s.stored("users") {
-		if err := s.updateUser(name, false, func(u *user) error { delete(u.Clusters, c.name); return nil }); err != nil {
+		if err := s.updateUser(name, false,
+			func(u *user) error { delete(u.Clusters, c.name); return nil }); err != nil {
 			return err
 		}
 	}

@@ -16,7 +16,10 @@ func TestImport_TrustAndOwner(t *testing.T) {
 	nodes := install(t, `<cluster name="c" config_version="1"><clusternodes>
 <clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/></clusternodes></cluster>`, "n1", "n2")
 	n1, n2 := nodes[0], nodes[1]
-	at1, at2, print1, print2 := n1.contact().address()+" ", n2.contact().address()+" ", n1.reinstall(t), n2.reinstall(t)
+	at1 := n1.contact().address() + " "
+	at2 := n2.contact().address() + " "
+	print1 := n1.reinstall(t)
+	print2 := n2.reinstall(t)
 	check(t, c.updateUser("ann", true, func(u *user) error { u.Global = []permission{mayImport}; return nil }))
 	b := c.as("ann")
 	form := url.Values{"hostname0": {"n1"}, "riccihost0": {n1.Host}, "password0": {ricciPassword},
@@ -29,7 +32,8 @@ func TestImport_TrustAndOwner(t *testing.T) {
 	}
 	form["trusted"] = []string{at1 + print1, at2 + print2}
 	b.post("/import", form)
-	if diff := cmp.Diff(map[string][]permission{"c": rolePermissions("owner")}, must(c.user("ann")).Clusters); diff != "" {
+	if diff := cmp.Diff(map[string][]permission{"c": rolePermissions("owner")},
+		must(c.user("ann")).Clusters); diff != "" {
 		t.Errorf("permissions (-want +got):\n%s", diff)
 	}
 }

@@ -77,7 +77,8 @@ func (r *request) events() error {
 		if seen != strconv.Itoa(count) {
 			fmt.Fprint(r.w, "data: changed\n\n")
 		}
-		if out.Flush() != nil || !r.s.await(r.Context(), nil, eventPause) || !r.s.await(r.Context(), change, heartbeat) {
+		if out.Flush() != nil || !r.s.await(r.Context(), nil, eventPause) ||
+			!r.s.await(r.Context(), change, heartbeat) {
 			break
 		}
 	}

@@ -53,9 +53,12 @@ func TestTwoEditors(t *testing.T) {
 	ann.editWeb(restarts, "77")
 	bob.click("Service Groups", "Delete").apply()
 	ann.click("Submit").sees("somebody may have removed it", "max_restarts 77")
-	ann.click("Review and Apply").sees("no longer fits", "cannot be applied").click("Discard: Change service group web").apply()
+	ann.click("Review and Apply").sees("no longer fits", "cannot be applied").
+		click("Discard: Change service group web").apply()
 	n.has(t, "!share", "!<service")
-	nodetest.Eventually(t, func() string { return "the deleted service to stop" }, func() bool { return !n.Runs("web") })
+	nodetest.Eventually(t, func() string { return "the deleted service to stop" }, func() bool {
+		return !n.Runs("web")
+	})
 }
 
 func TestNodeDown_CatchesUpAfterRestartOfLuci(t *testing.T) {
@@ -63,7 +66,8 @@ func TestNodeDown_CatchesUpAfterRestartOfLuci(t *testing.T) {
 	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
 	n1, n2 := nodes[0], nodes[1]
 	n2.StopListener()
-	b := c.as(root).awaits("cannot reach node n2").editWeb(restarts, "3").click("Submit", "Review and Apply").sees("n2 is out of reach")
+	b := c.as(root).awaits("cannot reach node n2").editWeb(restarts, "3").click("Submit", "Review and Apply").
+		sees("n2 is out of reach")
 	b.apply().sees("Node n2 does not have version 2 yet").editWeb(restarts, "4").click("Submit")
 	c.stop()
 	n2.has(t, `config_version="1"`)
@@ -77,7 +81,8 @@ func TestNodeDown_CatchesUpAfterRestartOfLuci(t *testing.T) {
 	c.as(root).click("c").awaits("Healthy", "1 change not applied")
 }
 
-// TestReview_Classes: the review shows what the running cluster makes of a change, and offers no Apply for one that it refuses.
+// TestReview_Classes: the review shows what the running cluster makes of a change, and offers no Apply for one that it
+// refuses.
 func TestReview_Classes(t *testing.T) {
 	c := newConsole(t)
 	n := c.manage(sample("c", "n1"), "n1")[0]
@@ -99,7 +104,8 @@ func TestNoNodeAnswers(t *testing.T) {
 	}
 	b.open("/?q=OTHER").awaits("Healthy", "!No node answers")
 	b.click("c").sees("Status unknown", "!Running").crawl()
-	b.editWeb(restarts, "3").click("Submit", "Review and Apply", "Apply").sees("cannot contact any node", "Your changes are kept")
+	b.editWeb(restarts, "3").click("Submit", "Review and Apply", "Apply").
+		sees("cannot contact any node", "Your changes are kept")
 }
 
 func TestOlderRelease(t *testing.T) {
@@ -142,7 +148,8 @@ func lie(answer *xmldoc.Element) {
 			v.SetAttr("value", `[{"verdict":"<blink>","check":"<blink>","text":"<blink>","fix":"<blink>"}]`)
 		case "status":
 			const why = `"<blink>mount -o password=log-hush"`
-			v.SetAttr("value", `{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"configVersion":1,
+			v.SetAttr("value",
+				`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"configVersion":1,
 				"problems":[{"level":"bad","text":`+why+`}],"release":"<blink>",
 				"nodes":[{"name":"n1","state":"online"},{"name":"\"'><blink>/?#","state":"online","fencing":"<blink>"}],
 				"services":[{"name":"\"'><blink>/?#","state":"failed","level":"bad","reason":`+why+`}]}`)
@@ -167,9 +174,11 @@ func TestHostileNode(t *testing.T) {
 func TestLoginEndsDuringForm(t *testing.T) {
 	c := newConsole(t)
 	n := c.manage(sample("c", "n1"), "n1")[0]
-	b := c.as(root).click("c", "Fence Devices", "Edit").fill("SNA Authorized User Name", "late", "SNA Authorized User Password", "late-hush")
+	b := c.as(root).click("c", "Fence Devices", "Edit").
+		fill("SNA Authorized User Name", "late", "SNA Authorized User Password", "late-hush")
 	c.clock.ahead.Add(int64(DefaultIdle + 1))
-	b.click("Submit").sees("nothing you typed is lost").login(root, "wrong").login(root, userPassword).click("Send the Form").apply()
+	b.click("Submit").sees("nothing you typed is lost").login(root, "wrong").login(root, userPassword).
+		click("Send the Form").apply()
 	n.has(t, `login="late" passwd="late-hush"`)
 }
 
@@ -183,13 +192,15 @@ func TestLargeCluster(t *testing.T) {
 	for i := range 999 {
 		fmt.Fprintf(&more, `<service name="s%d" autostart="0"/>`, i)
 	}
-	conf := strings.NewReplacer("</rm>", more.String()+"</rm>", `nodeid="1"`, `nodeid="1" votes="32"`).Replace(sample("c", nodes...))
+	conf := strings.NewReplacer("</rm>", more.String()+"</rm>", `nodeid="1"`, `nodeid="1" votes="32"`).
+		Replace(sample("c", nodes...))
 	n := c.manage(conf, "n0")[0]
 	b := c.as(root).click("c").sees("1 of 1000", "1 of 32", "1 to 100 of 1000").click("Next").sees("101 to 200")
 	if cells := len(tags(b.doc, "td")); cells != 32*pageSize {
 		t.Errorf("the page has %d cells", cells)
 	}
-	b.open("?q=s998").sees("s998", "!s997").editWeb(restarts, "3").click("Submit", "Review and Apply").sees("!s500").apply()
+	b.open("?q=s998").sees("s998", "!s997").editWeb(restarts, "3").click("Submit", "Review and Apply").
+		sees("!s500").apply()
 	n.has(t, `max_restarts="3"`)
 }
 
@@ -197,17 +208,21 @@ func TestAddAndDeleteNodes(t *testing.T) {
 	c := newConsole(t)
 	n1 := c.manage(sample("c", "n1"), "n1")[0]
 	n2 := machine{Node: n1.network.Add("n2", "")}
-	b := c.as(root).click("c", "Nodes", "Add").enter(1, n2, ricciPassword).click("Add Nodes", "Trust and Continue").awaits("!Creating node")
+	b := c.as(root).click("c", "Nodes", "Add").enter(1, n2, ricciPassword).click("Add Nodes", "Trust and Continue").
+		awaits("!Creating node")
 	b.click("Overview").sees("no fencing for n2").click("Nodes")
 	n2.has(t, `name="n2" nodeid="2"`, `two_node="1"`)
 	c.settle("c", func(s *client.Status) bool { return s.Member && s.Votes == 2 })
 	b.fill("Select n2", "on").click("Delete").sees("must be stopped")
-	b.click("Nodes").fill("Select n1", "on", "Select n2", "on").click("Leave Cluster", "Leave Cluster").awaits("!leaving")
+	b.click("Nodes").fill("Select n1", "on", "Select n2", "on").click("Leave Cluster", "Leave Cluster").
+		awaits("!leaving")
 	c.settle("c", func(s *client.Status) bool { return !s.Member })
-	b.fill("Select n2", "on").click("Delete", "Delete").sees("Change the passwords", "fencedevice zvm: passwd", "!still has secrets")
+	b.fill("Select n2", "on").click("Delete", "Delete").
+		sees("Change the passwords", "fencedevice zvm: passwd", "!still has secrets")
 	n1.has(t, "!n2", "!two_node")
 	n2.has(t, "!cluster")
-	b.fill("Select n1", "on").click("Delete").fill("Type c to confirm", "c").click("Delete").sees("no longer manages c")
+	b.fill("Select n1", "on").click("Delete").fill("Type c to confirm", "c").click("Delete").
+		sees("no longer manages c")
 	n1.has(t, "!cluster")
 }
 

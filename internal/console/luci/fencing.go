@@ -17,7 +17,8 @@ import (
 var fenceTypes = []option{
 	{"fence_zvmip", "IBM z/VM – SNA over TCP/IP"}, {"fence_zvm", "IBM z/VM – SMAPI over IUCV"},
 	{"fence_apc", "APC Power Switch"}, {"fence_ipmilan", "IPMI LAN"}, {"fence_scsi", "SCSI Reservation"},
-	{"fence_vmware_soap", "VMware SOAP"}, {"fence_xvm", "Fence virt (multicast)"}, {"fence_virt", "Fence virt (serial)"}, {"fence_pcmk", "Pacemaker Redirect"},
+	{"fence_vmware_soap", "VMware SOAP"}, {"fence_xvm", "Fence virt (multicast)"},
+	{"fence_virt", "Fence virt (serial)"}, {"fence_pcmk", "Pacemaker Redirect"},
 }
 
 func fenceType(agent string) string { return cmp.Or(labelOf(fenceTypes, agent), agent) }
@@ -29,8 +30,10 @@ func zvmFields(agent string, instance bool) []field {
 		return nil
 	case instance:
 		return []field{
-			{Attr: "port", Label: "Target Virtual Machine to Fence", Required: true, Help: "The z/VM user ID of the node."},
-			{Attr: "timeout", Label: "Shutdown timeout (optional)", Kind: number, Help: "Kept for old configurations. The agent ignores it."},
+			{Attr: "port", Label: "Target Virtual Machine to Fence", Required: true,
+				Help: "The z/VM user ID of the node."},
+			{Attr: "timeout", Label: "Shutdown timeout (optional)", Kind: number,
+				Help: "Kept for old configurations. The agent ignores it."},
 		}
 	case agent == "fence_zvm":
 		return []field{{Attr: "ipaddr", Label: "SMAPI Server Virtual Machine", Required: true}}
@@ -38,7 +41,8 @@ func zvmFields(agent string, instance bool) []field {
 	return []field{
 		{Attr: "ipaddr", Label: "SNA Virtual Machine Host IP Name/Address", Required: true},
 		{Attr: "login", Label: "SNA Authorized User Name", Required: true, Help: "As in VSMWORK1 AUTHLIST."},
-		{Attr: "passwd", Label: "SNA Authorized User Password", Help: "Or " + secrets.Prefix + "NAME, which keeps it out of cluster.conf."},
+		{Attr: "passwd", Label: "SNA Authorized User Password",
+			Help: "Or " + secrets.Prefix + "NAME, which keeps it out of cluster.conf."},
 	}
 }
 
@@ -46,13 +50,16 @@ func zvmFields(agent string, instance bool) []field {
 var newerNames = []option{{"ipaddr", "ip"}, {"login", "username"}, {"passwd", "password"}, {"port", "plug"}}
 
 func hasField(fields []field, attr string) bool {
-	return slices.ContainsFunc(fields, func(f field) bool { return f.Attr == attr || labelOf(newerNames, f.Attr) == attr })
+	return slices.ContainsFunc(fields, func(f field) bool {
+		return f.Attr == attr || labelOf(newerNames, f.Attr) == attr
+	})
 }
 
 // withRest adds a field for each attribute of e that has none, so nothing is hidden.
 func withRest(fields []field, e *xmldoc.Element, except ...string) []field {
 	for _, a := range e.Attrs {
-		if !slices.Contains(except, a.Name) && !slices.ContainsFunc(fields, func(f field) bool { return f.Attr == a.Name }) {
+		if !slices.Contains(except, a.Name) &&
+			!slices.ContainsFunc(fields, func(f field) bool { return f.Attr == a.Name }) {
 			fields = append(fields, field{Attr: a.Name})
 		}
 	}
@@ -79,7 +86,8 @@ func belongs(p edit.Param, instance bool) bool {
 	if p.Deprecated || slices.Contains([]string{"help", "version", "name", "agent"}, p.Name) {
 		return false
 	}
-	return instance == slices.Contains([]string{"port", "plug", "action", "delay", "uuid", "switch", "domain", "key", "nodename"}, p.Name)
+	return instance == slices.Contains(
+		[]string{"port", "plug", "action", "delay", "uuid", "switch", "domain", "key", "nodename"}, p.Name)
 }
 
 // fenceFields are the fields of e, a fence device or an instance of one.
@@ -92,15 +100,21 @@ func (r *request) fenceFields(agent string, e *xmldoc.Element) []field {
 		}
 		fields[i].Required = f.Required && e.Parent == nil // an old one may get it from elsewhere
 	}
-	meta, err := ask(r, r.state.speaker, func(c *client.Client, ctx context.Context) (*edit.Agent, error) { return c.FenceAgent(ctx, agent) })
+	meta, err := ask(r, r.state.speaker, func(c *client.Client, ctx context.Context) (*edit.Agent, error) {
+		return c.FenceAgent(ctx, agent)
+	})
 	if err != nil { // an older node: offer what nearly all agents have
-		meta = &edit.Agent{Params: []edit.Param{{Name: "ipaddr"}, {Name: "ipport"}, {Name: "login"}, {Name: "passwd"}, {Name: "passwd_script"}, {Name: "port"}, {Name: "action"}, {Name: "delay"}}}
+		meta = &edit.Agent{
+			Params: []edit.Param{{Name: "ipaddr"}, {Name: "ipport"}, {Name: "login"}, {Name: "passwd"},
+				{Name: "passwd_script"}, {Name: "port"}, {Name: "action"}, {Name: "delay"}},
+		}
 	}
 	known := len(fields) > 0
 	for _, p := range meta.Params {
 		if belongs(p, instance) && !hasField(fields, p.Name) {
 			f := paramField(p)
-			f.Advanced = known || !p.Required && !slices.ContainsFunc(newerNames, func(o option) bool { return o.Value == p.Name || o.Label == p.Name })
+			f.Advanced = known || !p.Required &&
+				!slices.ContainsFunc(newerNames, func(o option) bool { return o.Value == p.Name || o.Label == p.Name })
 			fields = append(fields, f)
 		}
 	}
@@ -168,9 +182,13 @@ func (r *request) addInstanceDialog(root, at *xmldoc.Element) (*dialog, error) {
 		}
 		return r.chooser(title, "Fence Device", "-- Select a Fence Device --", all), nil
 	}
-	blank, name, words := xmldoc.NewElement("device", "action", "on"), "addunfenceinst", []string{nameOf(device), nameOf(at)}
+	blank := xmldoc.NewElement("device", "action", "on")
+	name := "addunfenceinst"
+	words := []string{nameOf(device), nameOf(at)}
 	if at.Name == "method" {
-		blank, name, words = xmldoc.NewElement("device"), "addfenceinst", []string{nameOf(device), nameOf(at.Parent.Parent), nameOf(at)}
+		blank = xmldoc.NewElement("device")
+		name = "addfenceinst"
+		words = []string{nameOf(device), nameOf(at.Parent.Parent), nameOf(at)}
 	}
 	s := bind(deviceLabel(device), "", blank, r.fenceFields(device.Get("agent"), blank)...)
 	return newDialog(title, func(e *editor) string {
@@ -189,7 +207,9 @@ func (r *request) instanceDialog(root, at *xmldoc.Element) (*dialog, error) {
 
 // instancesOf returns the uses of a fence device below e.
 func instancesOf(e *xmldoc.Element, device string) []*xmldoc.Element {
-	return slices.DeleteFunc(descendants(e), func(d *xmldoc.Element) bool { return d.Name != "device" || nameOf(d) != device })
+	return slices.DeleteFunc(descendants(e), func(d *xmldoc.Element) bool {
+		return d.Name != "device" || nameOf(d) != device
+	})
 }
 
 func nodesUsing(doc *xmldoc.Document, device string) (names []string) {
@@ -204,7 +224,8 @@ func nodesUsing(doc *xmldoc.Document, device string) (names []string) {
 // methodsCard is the editor for the fencing of a node.
 func (r *request) methodsCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Fence Devices", Help: "Methods are tried in this order. A method works if all its devices do.",
-		Buttons: r.only(mayConfigure, r.dialogButton("Add Fence Method", "method", node), r.dialogButton("Add Unfencing", "instance", node))}
+		Buttons: r.only(mayConfigure, r.dialogButton("Add Fence Method", "method", node),
+			r.dialogButton("Add Unfencing", "instance", node))}
 	instances := func(parent *xmldoc.Element) (out []branch) {
 		for _, d := range parent.Elements() {
 			out = append(out, branch{Kind: "Device", Name: nameOf(d), Note: r.values(d),
@@ -213,10 +234,16 @@ func (r *request) methodsCard(node *xmldoc.Element) *card {
 		return out
 	}
 	for i, m := range element(node, "fence").Elements() {
-		c.Tree = append(c.Tree, branch{Order: i + 1, Kind: "Method", Name: nameOf(m), Below: instances(m), Buttons: r.branchButtons(m, r.dialogButton("Add Fence Instance", "instance", m))})
+		c.Tree = append(c.Tree,
+			branch{
+				Order: i + 1, Kind: "Method", Name: nameOf(m), Below: instances(m),
+				Buttons: r.branchButtons(m, r.dialogButton("Add Fence Instance", "instance", m)),
+			})
 	}
 	if c.Tree == nil {
-		c.Notices = []notice{{bad, "This node cannot be fenced. If it fails, its services stay down until a person steps in."}}
+		c.Notices = []notice{
+			{bad, "This node cannot be fenced. If it fails, its services stay down until a person steps in."},
+		}
 	}
 	if below := instances(element(node, "unfence")); below != nil {
 		c.Tree = append(c.Tree, branch{Kind: "At start", Name: "Unfencing", Below: below})
@@ -240,7 +267,8 @@ func (r *request) proofCell(proofs []client.Proof, device string, nodes ...strin
 		if !p.OK {
 			return cell{Level: bad, Text: "Failed " + r.ago(p.Time), Note: r.counted(p.Node + ": " + r.hide(p.Detail))}
 		}
-		c, open = cell{Level: good, Text: "Worked " + r.ago(p.Time)}, slices.DeleteFunc(open, func(n string) bool { return n == p.Node })
+		c = cell{Level: good, Text: "Worked " + r.ago(p.Time)}
+		open = slices.DeleteFunc(open, func(n string) bool { return n == p.Node })
 	}
 	if len(open) > 0 {
 		return cell{Level: unknown, Text: "No proof", Note: "for " + list(open)}
@@ -253,10 +281,12 @@ func (r *request) fencesPage() error {
 	table := &card{Head: []string{"Name", "Fence Type", "Nodes Using", "Last Proof", ""}}
 	for _, d := range element(doc.Root, "fencedevices").Elements() {
 		nodes := nodesUsing(doc, nameOf(d))
-		table.add(r.link("fences", nameOf(d)), cell{Text: fenceType(d.Get("agent"))}, cell{Text: list(nodes)}, r.proofCell(proofs, nameOf(d), nodes...), cell{Buttons: r.rowButtons("fence", d)})
+		table.add(r.link("fences", nameOf(d)), cell{Text: fenceType(d.Get("agent"))}, cell{Text: list(nodes)},
+			r.proofCell(proofs, nameOf(d), nodes...), cell{Buttons: r.rowButtons("fence", d)})
 	}
 	return r.show(&page{Title: "Fence Devices", Tab: "fences", Live: true, Cards: []*card{table, r.fenceHistory()},
-		Lead: "A check asks each device for the status of each node. It switches nothing off. The cluster also checks by itself.",
+		Lead: "A check asks each device for the status of each node. It switches nothing off. " +
+			"The cluster also checks by itself.",
 		Buttons: slices.Concat(r.only(mayRunNodes, button{Label: "Check Now", Post: r.url("fence-check")}),
 			r.only(mayConfigure, button{Label: "Set a Secret", Href: r.url("secret")}), r.addButton("fence"))})
 }
@@ -277,7 +307,8 @@ func (r *request) fenceHistory() *card {
 			by = n.Name
 		}
 		c.add(cell{Text: timestamp(op.End)}, cell{Text: op.Name}, result, cell{Text: fmt.Sprint(op.Reason)},
-			cell{Text: by, Note: cmp.Or(op.Agent, fmt.Sprint(op.How))}, cell{Text: fmt.Sprintf("%.1f s", op.End.Sub(op.Start).Seconds())})
+			cell{Text: by, Note: cmp.Or(op.Agent, fmt.Sprint(op.How))},
+			cell{Text: fmt.Sprintf("%.1f s", op.End.Sub(op.Start).Seconds())})
 	}
 	return c
 }
@@ -291,12 +322,14 @@ func (r *request) fencePage() error {
 	table, proofs := &card{Title: "Nodes Using", Head: []string{"Node", "Method", "Values", "Last Proof"}}, r.proofs()
 	for _, n := range element(doc.Root, "clusternodes").Elements() {
 		for _, use := range instancesOf(n, name) {
-			table.add(r.link("nodes", nameOf(n)), cell{Text: cmp.Or(nameOf(use.Parent), "Unfencing")}, cell{Text: r.values(use)},
+			table.add(r.link("nodes", nameOf(n)), cell{Text: cmp.Or(nameOf(use.Parent), "Unfencing")},
+				cell{Text: r.values(use)},
 				r.proofCell(proofs, name, nameOf(n)))
 		}
 	}
-	return r.show(&page{Title: deviceLabel(device), Lead: r.values(device), Tab: "fences", Buttons: r.rowButtons("fence", device),
-		Cards: []*card{table}})
+	return r.show(&page{Title: deviceLabel(device), Lead: r.values(device), Tab: "fences",
+		Buttons: r.rowButtons("fence", device),
+		Cards:   []*card{table}})
 }
 
 func (r *request) checkFencing() error {

@@ -120,7 +120,9 @@ func bind(title, prefix string, e *xmldoc.Element, fields ...field) *section {
 		f.Advanced = f.Advanced && f.Value == ""
 		switch name, named := secrets.Named(f.Value); {
 		case named:
-			f.Kind, f.Options, f.Help = secret, nil, "This is the named secret "+name+". To change it, use Set a Secret."
+			f.Kind = secret
+			f.Options = nil
+			f.Help = "This is the named secret " + name + ". To change it, use Set a Secret."
 		case f.Value == masked || config.Password(e.Name, f.Attr):
 			f.Kind, f.Options = secret, nil
 		case f.Kind == checkbox:
@@ -178,7 +180,8 @@ func (r *request) read(f *form) bool {
 		for i := range s.Fields {
 			x := &s.Fields[i]
 			if x.Attr != "" && x.Attr != "name" && x.Kind == "" && x.Options == nil && !x.Fixed && r.state != nil {
-				x.Value = r.hide(x.Value) // a password of the cluster may stand in it; unchanged fields are never written
+				// a password of the cluster may stand in it; unchanged fields are never written
+				x.Value = r.hide(x.Value)
 			}
 			x.Was = x.Value
 			if !r.posted() || x.Fixed {
@@ -263,8 +266,10 @@ func (r *request) serveForm(p *page, submit func() (next string, err error)) err
 func (r *request) typed() []*card {
 	c := &card{Title: "What You Typed", Head: []string{"Field", "Value"}}
 	for _, name := range slices.Sorted(maps.Keys(r.PostForm)) {
-		if value := r.PostForm.Get(name); value != "" && r.PostForm.Has("was."+name) && value != r.PostForm.Get("was."+name) {
-			if r.PostForm.Get("was."+name) == masked || strings.HasPrefix(r.PostForm.Get("was."+name), secrets.Prefix) {
+		if value := r.PostForm.Get(name); value != "" && r.PostForm.Has("was."+name) &&
+			value != r.PostForm.Get("was."+name) {
+			if r.PostForm.Get("was."+name) == masked ||
+				strings.HasPrefix(r.PostForm.Get("was."+name), secrets.Prefix) {
 				value = masked
 			}
 			c.add(cell{Text: name}, cell{Text: shown("", name, value)})

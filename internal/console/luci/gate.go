@@ -89,8 +89,9 @@ const (
 	// hashingLimit bounds the wait for a turn.
 	hashingLimit = time.Minute
 
-	errGuessing = refusal(`too many wrong passwords; try again later, or in a browser where you have logged in before, ` +
-		`or ask root for a link from "luci --unlock"`)
+	errGuessing = refusal(
+		`too many wrong passwords; try again later, or in a browser where you have logged in before, ` +
+			`or ask root for a link from "luci --unlock"`)
 	errRelaying = refusal("you have sent too many wrong passwords to this node; wait half an hour")
 )
 

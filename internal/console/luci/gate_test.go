@@ -60,8 +60,10 @@ func plainOptions(t testing.TB) Options {
 	env := platformtest.NewEnv(t).Env
 	env.Clock = platform.SystemClock{}
 	return Options{Env: env, Dir: "/", Idle: DefaultIdle, Proxies: must(gate.ParseProxies(proxyAddress)),
-		SystemAccount:  func(context.Context, string, bool) (Account, error) { return Account{Open: true}, nil },
-		SystemPassword: func(_ context.Context, _, password string) (bool, error) { return password == userPassword, nil }}
+		SystemAccount: func(context.Context, string, bool) (Account, error) { return Account{Open: true}, nil },
+		SystemPassword: func(_ context.Context, _, password string) (bool, error) {
+			return password == userPassword, nil
+		}}
 }
 
 func inLobby(t *testing.T, test func(*testing.T, *lobby)) {
@@ -129,7 +131,8 @@ func TestGuesses_FromManyAddresses(t *testing.T) {
 		answers := make([]int, 40)
 		for i := range answers {
 			all.Go(func() {
-				answers[i] = l.at(fmt.Sprint("192.0.2.", i/gate.NetworkBurst)).send("POST", "/login", credentials("ann", "x")).StatusCode
+				answers[i] = l.at(fmt.Sprint("192.0.2.", i/gate.NetworkBurst)).
+					send("POST", "/login", credentials("ann", "x")).StatusCode
 			})
 		}
 		all.Wait()
@@ -153,7 +156,8 @@ func TestGuesses_FromManyAddresses(t *testing.T) {
 		// Root lets a new browser in, from another process. Its budget ends, too.
 		link := must(New(l.Options).Unlock("ann"))
 		l.at(shared).gets("403", "GET", address("/unlock", "user", "ann", "token", mine.Value), "")
-		fresh := l.at(shared).gets("200", "GET", link, "").gets("303 /login", "GET", "/", "").tries("303 /", "ann", userPassword)
+		fresh := l.at(shared).gets("200", "GET", link, "").gets("303 /login", "GET", "/", "").
+			tries("303 /", "ann", userPassword)
 		for range gate.ClientBurst {
 			fresh.tries("401", "ann", "x")
 		}
@@ -188,7 +192,8 @@ func TestGuesses_InPreferences(t *testing.T) {
 		thief.client.Jar.SetCookies(thief.at, []*http.Cookie{{Name: browserCookie("ann"), Path: "/", MaxAge: -1}})
 		check(t, l.updateUser("ann", false, func(u *user) error { u.Hash = []byte("x"); return nil }))
 		l.useUp("ann", 0)
-		thief.post("/preferences", url.Values{"current": {"x"}, "password": {"a new password"}}).sees("Too many wrong passwords")
+		thief.post("/preferences", url.Values{"current": {"x"}, "password": {"a new password"}}).
+			sees("Too many wrong passwords")
 	})
 }
 
@@ -223,7 +228,8 @@ const strangers = 5000
 // pester behaves like the stranger with this number: most are silent, the others slow in
 // TLS, in the header or in the body, idle after a request, or not reading.
 func pester(c net.Conn, i int) {
-	const post = "POST /login HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: 99999\r\n\r\n"
+	const post = "POST /login HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-www-form-urlencoded\r\n" +
+		"Content-Length: 99999\r\n\r\n"
 	const get = "GET /login HTTP/1.1\r\nHost: x\r\n\r\n"
 	says := []string{"GET / HTTP/1.1\r\nHost:", post, post + strings.Repeat("x", 9000), get, get}
 	switch kind := i % 35; {
@@ -289,7 +295,8 @@ func TestStrangers_5000(t *testing.T) {
 func TestStrangers_OneUserCannotTakeAll(t *testing.T) {
 	inLobby(t, func(t *testing.T, l *lobby) {
 		l.room.Places.Known = 4
-		ann, eve := l.at("192.0.2.1").tries("303 /", "ann", userPassword), l.at("192.0.2.1").tries("303 /", root, userPassword)
+		ann := l.at("192.0.2.1").tries("303 /", "ann", userPassword)
+		eve := l.at("192.0.2.1").tries("303 /", root, userPassword)
 		var open []bool
 		var streams []net.Conn
 		for _, b := range []*browser{ann, eve, eve, eve, eve, eve, ann} {
@@ -336,7 +343,8 @@ func TestProxy_Headers(t *testing.T) {
 		for i := range gate.NetworkBurst + 1 {
 			claim, want := fmt.Sprint("203.0.113.", i), []int{401, 429}[i/gate.NetworkBurst]
 			direct := post(stranger, "x", xff, claim, "X-Real-IP", claim, "Forwarded", "for="+claim)
-			if proxied := post(proxyAddress, "x", xff, claim, xff, claim+", 192.0.2.2"); direct != want || proxied != want {
+			if proxied := post(proxyAddress, "x", xff, claim, xff,
+				claim+", 192.0.2.2"); direct != want || proxied != want {
 				t.Errorf("guess %d: status %d, and %d through the proxy; want %d", i+1, direct, proxied, want)
 			}
 		}

@@ -33,8 +33,10 @@ func checkEntry(name string) error {
 		return checkName("user", name)
 	}
 	_, group, _ := strings.Cut(name, ":")
-	if group == "" || len(url.PathEscape(name)) > 200 || strings.ContainsFunc(group, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return fmt.Errorf("%q cannot be the name of a group: it is empty, too long, or has a control character in it", group)
+	if group == "" || len(url.PathEscape(name)) > 200 ||
+		strings.ContainsFunc(group, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return fmt.Errorf("%q cannot be the name of a group: it is empty, too long, or has a control character in it",
+			group)
 	}
 	return nil
 }
@@ -66,14 +68,19 @@ func (u *user) hasPermission() bool {
 
 // administersBy reports whether a record is the user's own, or a group that makes the user an administrator.
 func (u *user) administersBy(name string) bool {
-	return u.Name == name || slices.ContainsFunc(u.groups, func(g *user) bool { return g.Name == name && g.may(mayAdminister, "") })
+	return u.Name == name ||
+		slices.ContainsFunc(u.groups, func(g *user) bool { return g.Name == name && g.may(mayAdminister, "") })
 }
 
 func (r *request) addGroupPage() error {
 	s := &section{Fields: []field{
-		{Name: "name", Label: "Group to Add", Required: true, Help: "Its members can log in once it has a permission."},
+		{Name: "name", Label: "Group to Add", Required: true,
+			Help: "Its members can log in once it has a permission."},
 		{Name: "kind", Label: "Kind", Kind: radio, Options: groupKinds, Value: systemGroup}}}
-	p := &page{Title: "Add a Group", Sub: adminTabs(""), Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/admin"}}
+	p := &page{
+		Title: "Add a Group", Sub: adminTabs(""),
+		Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/admin"},
+	}
 	return r.serveForm(p, func() (string, error) {
 		if labelOf(groupKinds, s.get("kind").Value) == "" {
 			return "", errors.New("choose the kind of the group")
@@ -91,7 +98,9 @@ func (r *request) addGroupPage() error {
 // admin, create_cluster, import_cluster, a role, or CLUSTER.PERMISSION. Only a group is added if needed.
 func (s *Server) Grant(name string, words []string, give bool) error {
 	action := map[bool]string{true: "Grant to", false: "Revoke from"}[give]
-	return s.Record(fmt.Sprintf("%s %s: %s", action, name, strings.Join(words, " ")), func() error { return s.grant(name, words, give) })
+	return s.Record(fmt.Sprintf("%s %s: %s", action, name, strings.Join(words, " ")), func() error {
+		return s.grant(name, words, give)
+	})
 }
 
 func (s *Server) grant(name string, words []string, give bool) error {
@@ -102,7 +111,8 @@ func (s *Server) grant(name string, words []string, give bool) error {
 			}
 		}
 		if i := slices.IndexFunc(words, u.holds); !give && i >= 0 {
-			return fmt.Errorf("nothing was revoked, because %s would keep %s as root, or through a role or another permission; revoke that too",
+			return fmt.Errorf("nothing was revoked, because %s would keep %s as root, "+
+				"or through a role or another permission; revoke that too",
 				name, words[i])
 		}
 		return nil
@@ -110,7 +120,8 @@ func (s *Server) grant(name string, words []string, give bool) error {
 	if errors.Is(err, fs.ErrNotExist) && isGroup(name) {
 		err = fmt.Errorf("luci has no group %s; the page Admin lists them", name)
 	} else if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("luci has no user or group %s; the name of a group begins with %s or %s", name, systemGroup, oidcGroup)
+		err = fmt.Errorf("luci has no user or group %s; the name of a group begins with %s or %s",
+			name, systemGroup, oidcGroup)
 	}
 	return err
 }

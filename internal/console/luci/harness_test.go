@@ -149,9 +149,12 @@ func init() { hashCost = 2 }
 func loneConsole(t *testing.T) *console {
 	env, c := platformtest.NewEnv(t), &console{t: t, clock: &clock{began: time.Now().Add(time.Hour)}}
 	env.Env.Clock, c.clock.rechecks = c.clock, make(chan struct{})
-	c.start(Options{Dial: new(net.Dialer).DialContext, Env: env.Env, Dir: "/", Idle: DefaultIdle, Certificate: &newTLS().Certificates[0],
-		SystemPassword: func(_ context.Context, _, password string) (bool, error) { return password == userPassword, nil },
-		SystemAccount:  c.accounts.get})
+	c.start(Options{Dial: new(net.Dialer).DialContext, Env: env.Env, Dir: "/", Idle: DefaultIdle,
+		Certificate: &newTLS().Certificates[0],
+		SystemPassword: func(_ context.Context, _, password string) (bool, error) {
+			return password == userPassword, nil
+		},
+		SystemAccount: c.accounts.get})
 	t.Cleanup(func() {
 		c.stop()
 		if text, _ := env.FS.ReadFile(c.auditFile()); strings.Contains(string(text)+env.Log.String(), hush) {
@@ -186,14 +189,16 @@ func (l announcing) Accept() (net.Conn, error) {
 // sample returns a cluster.conf. One of two nodes is quorate by itself. install replaces
 // the port of the fence device.
 func sample(name string, nodes ...string) string {
-	text := fmt.Sprintf(`<cluster name=%q config_version="1"><logging to_syslog="no"/><fence_daemon post_join_delay="0"/>`, name)
+	text := fmt.Sprintf(`<cluster name=%q config_version="1"><logging to_syslog="no"/>`+
+		`<fence_daemon post_join_delay="0"/>`, name)
 	if len(nodes) == 2 {
 		text += `<cman two_node="1" expected_votes="1"/>`
 	}
 	text += "<clusternodes>"
 	for i, n := range nodes {
 		text += fmt.Sprintf(`<clusternode name=%q nodeid="%d">`, n, i+1)
-		text += fmt.Sprintf(`<fence><method name="m"><device name="zvm" port="G%d"/></method></fence></clusternode>`, i+1)
+		text += fmt.Sprintf(`<fence><method name="m"><device name="zvm" port="G%d"/></method></fence></clusternode>`,
+			i+1)
 	}
 	return text + `</clusternodes><fencedevices>
 <fencedevice name="zvm" agent="fence_zvmip" ipaddr="127.0.0.1" ipport="9" disable_ssl="1"
@@ -280,7 +285,8 @@ func (c *console) settle(name string, want func(*client.Status) bool) {
 		}
 		k.mu.Lock() // The peers of a snapshot have no lists.
 		defer k.mu.Unlock()
-		return k.confKey != "" && !slices.ContainsFunc(k.peers, func(p *peer) bool { return p.status == nil || !want(p.status) })
+		return k.confKey != "" &&
+			!slices.ContainsFunc(k.peers, func(p *peer) bool { return p.status == nil || !want(p.status) })
 	})
 }
 
@@ -296,7 +302,9 @@ type browser struct {
 func (c *console) browser() *browser {
 	way := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	c.t.Cleanup(way.CloseIdleConnections)
-	return &browser{t: c.t, at: must(url.Parse(c.url)), client: &http.Client{Jar: must(cookiejar.New(nil)), Transport: way}}
+	return &browser{
+		t: c.t, at: must(url.Parse(c.url)), client: &http.Client{Jar: must(cookiejar.New(nil)), Transport: way},
+	}
 }
 
 // as returns a browser that is logged in, with permissions for the cluster "c".

@@ -30,7 +30,10 @@ type moment struct {
 const clusterLane = "Cluster"
 
 func (r *request) timelinePage() error {
-	p := &page{Title: "Timeline", Lead: "What happened on each node, and why. Time runs from left to right.", Tab: "timeline", Live: true, Search: "Find a node or service"}
+	p := &page{
+		Title: "Timeline", Lead: "What happened on each node, and why. Time runs from left to right.", Tab: "timeline",
+		Live: true, Search: "Find a node or service",
+	}
 	events, err := ask(r, r.state.speaker, (*client.Client).Timeline)
 	if err != nil {
 		p.Notices = []notice{{unknown, sentence(err)}}
@@ -39,17 +42,22 @@ func (r *request) timelinePage() error {
 	for i, e := range events {
 		events[i].Text, events[i].Why = r.hide(e.Text), r.hide(e.Why)
 	}
-	events = slices.DeleteFunc(events, func(e client.Event) bool { return !matches(r.FormValue("q"), e.Node, e.Service, e.Text) })
+	events = slices.DeleteFunc(events, func(e client.Event) bool {
+		return !matches(r.FormValue("q"), e.Node, e.Service, e.Text)
+	})
 	from, to := r.window(p, len(events))
 	var marks []mark
 	var moments []*moment
 	lanes, last := nodeNames(r.state.conf.Doc), &moment{}
 	for i, e := range events[len(events)-to : len(events)-from] {
 		at := e.Time.Local()
-		m := mark{ID: fmt.Sprint("e", i), Time: at.Format("15:04:05.0"), Day: at.Format("2 Jan"), Lane: cmp.Or(e.Node, clusterLane), Level: levelOf(e.Level),
+		m := mark{ID: fmt.Sprint("e", i), Time: at.Format("15:04:05.0"), Day: at.Format("2 Jan"),
+			Lane: cmp.Or(e.Node, clusterLane), Level: levelOf(e.Level),
 			Kind: strings.ReplaceAll(string(e.Kind), "-", " "), Service: e.Service, Text: e.Text, Why: e.Why}
 		if gap := at.Sub(last.began); i == 0 || e.Kind != last.kind || gap > time.Second {
-			last = &moment{Time: at.Format(time.TimeOnly), After: m.Day, Marks: map[string][]mark{}, kind: e.Kind, began: at}
+			last = &moment{
+				Time: at.Format(time.TimeOnly), After: m.Day, Marks: map[string][]mark{}, kind: e.Kind, began: at,
+			}
 			moments = append(moments, last)
 			if gap < time.Minute {
 				last.After = fmt.Sprintf("+%.1f s", gap.Seconds())
@@ -82,7 +90,10 @@ func (r *request) logsPage() error {
 	if labelOf(ages, age) == "" {
 		age = "1h"
 	}
-	p := &page{Title: "Logs", Lead: "All nodes side by side, newest first.", Tab: "logs", Sub: tabs("?age=", age, ages), Search: "Search the logs", template: "logs"}
+	p := &page{
+		Title: "Logs", Lead: "All nodes side by side, newest first.", Tab: "logs", Sub: tabs("?age=", age, ages),
+		Search: "Search the logs", template: "logs",
+	}
 	peers := r.state.peers
 	logs := make([]client.Log, len(peers))
 	errs := inParallel(len(peers), func(i int) (err error) {
@@ -141,7 +152,10 @@ func (r *request) doctorPage() error {
 		return err
 	})
 	table := &card{Head: []string{"Result", "Check", "Finding", "Nodes"}}
-	p := &page{Title: "Doctor", Lead: `What "haobox doctor" finds on each node, the worst first.`, Tab: "doctor", Cards: []*card{table}, Buttons: []button{{Label: "Check Again", Href: r.url("doctor")}}}
+	p := &page{
+		Title: "Doctor", Lead: `What "haobox doctor" finds on each node, the worst first.`, Tab: "doctor",
+		Cards: []*card{table}, Buttons: []button{{Label: "Check Again", Href: r.url("doctor")}},
+	}
 	var distinct []doctor.Finding
 	nodes := map[doctor.Finding][]string{}
 	for i, all := range found {
@@ -155,14 +169,20 @@ func (r *request) doctorPage() error {
 			}
 		}
 	}
-	verdicts := map[doctor.Verdict]cell{doctor.Problem: {Level: bad, Text: "Problem"}, doctor.Warning: {Level: busy, Text: "Warning"}, doctor.OK: {Level: good, Text: "OK"}}
+	verdicts := map[doctor.Verdict]cell{
+		doctor.Problem: {Level: bad, Text: "Problem"}, doctor.Warning: {Level: busy, Text: "Warning"},
+		doctor.OK: {Level: good, Text: "OK"},
+	}
 	for _, f := range distinct {
 		verdict, known := verdicts[f.Verdict]
 		if !known {
 			verdict = cell{Level: unknown, Text: "Unknown"}
 		}
-		table.add(verdict, cell{Text: f.Check}, cell{Text: r.hide(f.Text), Note: r.hide(f.Fix)}, cell{Text: list(nodes[f])})
+		table.add(verdict, cell{Text: f.Check}, cell{Text: r.hide(f.Text), Note: r.hide(f.Fix)},
+			cell{Text: list(nodes[f])})
 	}
-	slices.SortStableFunc(table.Rows, func(a, b []cell) int { return cmp.Compare(b[0].Level.urgency(), a[0].Level.urgency()) })
+	slices.SortStableFunc(table.Rows, func(a, b []cell) int {
+		return cmp.Compare(b[0].Level.urgency(), a[0].Level.urgency())
+	})
 	return r.show(p)
 }

@@ -72,12 +72,18 @@ func (r *request) identify() bool {
 }
 
 func (r *request) setCookie(value string, maxAge int) {
-	http.SetCookie(r.w, &http.Cookie{Name: cookieName, Value: value, MaxAge: maxAge, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
+	http.SetCookie(r.w,
+		&http.Cookie{
+			Name: cookieName, Value: value, MaxAge: maxAge, Path: "/", Secure: true, HttpOnly: true,
+			SameSite: http.SameSiteStrictMode,
+		})
 }
 
 func (r *request) beginLogin(u *user) {
 	token, now := rand.Text(), r.s.now()
-	r.user, r.login = u, &login{origin: u.origin, id: rand.Text(), from: r.RemoteAddr, user: u.Name, salt: u.Salt, began: now, used: now}
+	r.user, r.login = u, &login{
+		origin: u.origin, id: rand.Text(), from: r.RemoteAddr, user: u.Name, salt: u.Salt, began: now, used: now,
+	}
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
 	delete(r.s.logins, r.loginKey())
@@ -135,7 +141,9 @@ func (r *request) askLogin() error {
 		return nil
 	case r.posted():
 		r.status = http.StatusUnauthorized
-		return r.showLogin(loginView{Next: next, Resume: cmp.Or(r.PostForm.Get("resume"), r.s.seal("form "+next, r.PostForm.Encode()))})
+		return r.showLogin(loginView{
+			Next: next, Resume: cmp.Or(r.PostForm.Get("resume"), r.s.seal("form "+next, r.PostForm.Encode())),
+		})
 	case next == "/":
 		return r.redirect("/login")
 	}
@@ -155,14 +163,17 @@ func (r *request) showLogin(v loginView) error {
 
 // localPath returns an address on this server, or else "/".
 func localPath(to string) string {
-	if _, err := url.Parse(to); err != nil || !strings.HasPrefix(to, "/") || strings.HasPrefix(to, "//") || strings.Contains(to, `\`) {
+	if _, err := url.Parse(to); err != nil || !strings.HasPrefix(to, "/") || strings.HasPrefix(to, "//") ||
+		strings.Contains(to, `\`) {
 		return "/"
 	}
 	return to
 }
 
 func (r *request) loginPage() error {
-	v := loginView{Name: r.PostFormValue("username"), Next: localPath(r.FormValue("next")), Resume: r.PostFormValue("form")}
+	v := loginView{
+		Name: r.PostFormValue("username"), Next: localPath(r.FormValue("next")), Resume: r.PostFormValue("form"),
+	}
 	if !r.posted() {
 		return r.showLogin(v)
 	}

@@ -63,7 +63,8 @@ func TestLogin_Answers(t *testing.T) {
 		t.Error("the browser keeps its cookie after the logout")
 	}
 	want := slices.Concat([]string{": Log in as ann!", ": Log in as an unknown user!"},
-		slices.Repeat([]string{"ann: Log in"}, gate.NetworkBurst), []string{"ann: Post to /admin/add name=eve!", "ann: Log out"})
+		slices.Repeat([]string{"ann: Log in"}, gate.NetworkBurst),
+		[]string{"ann: Post to /admin/add name=eve!", "ann: Log out"})
 	if diff := cmp.Diff(want, c.audited()); diff != "" {
 		t.Errorf("the audit log (-want +got):\n%s", diff)
 	}
@@ -201,7 +202,8 @@ func TestAdmin_Grants(t *testing.T) {
 		may  string
 	}{
 		{[]string{"c > " + change, "on"}, "/cluster/c/ /cluster/c/review"},
-		{[]string{"Can Create Clusters", "on", "c > View This Cluster", "on"}, "/create /cluster/c/ /cluster/c/review"},
+		{[]string{"Can Create Clusters", "on", "c > View This Cluster", "on"},
+			"/create /cluster/c/ /cluster/c/review"},
 		{[]string{"c > " + change, "", "Can Create Clusters", ""}, "/cluster/c/"},
 		{[]string{"Role for All Clusters", roles[1].Label}, "/cluster/c/ /cluster/d/"},
 		{[]string{"Role for All Clusters", roles[0].Label, "c > View This Cluster", ""}, ""},
@@ -220,7 +222,8 @@ func TestAdmin_Grants(t *testing.T) {
 
 	// Nobody locks themselves out, or takes over a user by adding it again.
 	ann.gets("303 /admin", "POST", "/admin/users/ann", "was.managers=1").gets("200", "GET", "/admin", "")
-	ann.gets("409", "POST", "/admin/users/ann/delete", "confirmed=1").gets("409", "POST", "/admin/users/root/delete", "confirmed=1")
+	ann.gets("409", "POST", "/admin/users/ann/delete", "confirmed=1").
+		gets("409", "POST", "/admin/users/root/delete", "confirmed=1")
 	ann.gets("422", "POST", "/admin/add", "name=root&password=mine-hush").sees("already exists")
 }
 
@@ -231,7 +234,8 @@ func TestPreferences_NeedTheCurrentPassword(t *testing.T) {
 		t.Error("the login of a system account has set a password")
 	}
 	check(t, c.SetPassword("ann", "first-hush", false))
-	b.open("/preferences").login("ann", "first-hush").fill("Current Password", "guess", "New Password", "mine-hush").click("Submit")
+	b.open("/preferences").login("ann", "first-hush").fill("Current Password", "guess", "New Password", "mine-hush").
+		click("Submit")
 	b.sees("Wrong user name or password").open("/").sees("Homebase")
 	b.gets("303 /", "POST", "/preferences", "theme=dark&expert=1")
 	u, log := must(c.user("ann")), c.audited()
@@ -261,7 +265,8 @@ func TestServe_ActionsOutliveTheBrowser(t *testing.T) {
 	for method, want := range map[string]error{"GET": context.Canceled, "POST": nil} {
 		r := &request{s: c.Server, Request: must(http.NewRequestWithContext(gone, method, "/", http.NoBody))}
 		r.AddCookie(b.client.Jar.Cookies(b.at)[0])
-		if err := r.dispatch(route{"/a", loggedIn, func(r *request) error { return r.Context().Err() }}); !errors.Is(err, want) {
+		if err := r.dispatch(
+			route{"/a", loggedIn, func(r *request) error { return r.Context().Err() }}); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", method, err, want)
 		}
 	}

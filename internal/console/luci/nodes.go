@@ -24,7 +24,8 @@ type nodeVerb struct {
 var nodeVerbs = []nodeVerb{
 	{"reboot", "Reboot", "The node stops its services, leaves the cluster and reboots.", "leave"},
 	{"join", "Join Cluster", "", ""},
-	{"leave", "Leave Cluster", "The node stops its services and stays out of the cluster, also after a reboot.", "leave"},
+	{"leave", "Leave Cluster", "The node stops its services and stays out of the cluster, also after a reboot.",
+		"leave"},
 	{"standby", "Standby", "The node keeps its vote, but hands its services to other nodes.", "standby"},
 	{"resume", "End Standby", "", ""},
 	{"fence", "Fence", "The node is cut off at once. Data that it has not written is lost.", "kill"},
@@ -34,7 +35,11 @@ var nodeVerbs = []nodeVerb{
 func (r *request) nodeButtons(node string, verbs ...string) (out []button) {
 	for _, v := range nodeVerbs {
 		if slices.Contains(verbs, v.name) {
-			out = append(out, button{Label: v.label, Post: r.url("node-action", "do", v.name, "name", node, "back", r.URL.EscapedPath())})
+			out = append(out,
+				button{
+					Label: v.label,
+					Post:  r.url("node-action", "do", v.name, "name", node, "back", r.URL.EscapedPath()),
+				})
 		}
 	}
 	return r.only(mayRunNodes, out...)
@@ -55,7 +60,10 @@ func (r *request) nodeAction() error {
 		word = list(names)
 	}
 	if v.warning != "" && !r.confirmed(word) {
-		p := &page{Title: v.label + ": " + list(names), Tab: "nodes", Form: &form{Intro: v.warning, Button: v.label, Back: r.back("nodes")}}
+		p := &page{
+			Title: v.label + ": " + list(names), Tab: "nodes",
+			Form: &form{Intro: v.warning, Button: v.label, Back: r.back("nodes")},
+		}
 		if len(names) == 1 && r.state.member(names[0]) {
 			plan, _ := r.planCard("What Will Happen", v.event+" "+names[0])
 			p.Cards = []*card{plan}
@@ -66,7 +74,8 @@ func (r *request) nodeAction() error {
 	if err := r.record(); err != nil {
 		return err
 	}
-	if err := errors.Join(inParallel(len(names), func(i int) error { return r.startNodeTask(v, names[i]) })...); err != nil {
+	if err := errors.Join(
+		inParallel(len(names), func(i int) error { return r.startNodeTask(v, names[i]) })...); err != nil {
 		return err
 	}
 	return r.redirect(r.back("nodes"))
@@ -82,7 +91,9 @@ func (r *request) startNodeTask(v nodeVerb, name string) error {
 	case "standby", "resume":
 		on, steps[0] = r.state.speaker, client.Standby(name, v.name == "standby")
 	case "fence":
-		i := slices.IndexFunc(r.state.peers, func(p *peer) bool { return p.Name != name && p.status != nil && r.state.member(p.Name) })
+		i := slices.IndexFunc(r.state.peers, func(p *peer) bool {
+			return p.Name != name && p.status != nil && r.state.member(p.Name)
+		})
 		if i < 0 {
 			return fmt.Errorf("cannot fence %s: no other member answers", name)
 		}
@@ -111,10 +122,12 @@ func (r *request) contact(name string) (uptime, host cell) {
 
 func (r *request) nodesPage() error {
 	table := &card{Head: []string{"", "Node Name", "Node ID", "Votes", "Status", "Uptime", "Hostname"},
-		Buttons: append(r.nodeButtons("", "reboot", "join", "leave"), r.only(mayChangeNodes, button{Label: "Delete", Style: "danger", Post: r.url("delete-nodes")})...)}
+		Buttons: append(r.nodeButtons("", "reboot", "join", "leave"),
+			r.only(mayChangeNodes, button{Label: "Delete", Style: "danger", Post: r.url("delete-nodes")})...)}
 	for _, n := range r.state.conf.Nodes {
 		uptime, host := r.contact(n.Name)
-		table.add(cell{Tick: n.Name}, r.link("nodes", n.Name), cell{Text: strconv.Itoa(n.ID)}, cell{Text: strconv.Itoa(n.Votes)}, r.state.nodeState(n.Name), uptime, host)
+		table.add(cell{Tick: n.Name}, r.link("nodes", n.Name), cell{Text: strconv.Itoa(n.ID)},
+			cell{Text: strconv.Itoa(n.Votes)}, r.state.nodeState(n.Name), uptime, host)
 	}
 	return r.show(&page{Title: "Nodes", Tab: "nodes", Live: true, Cards: []*card{table},
 		Buttons: r.only(mayChangeNodes, button{Label: "Add", Style: "primary", Href: r.url("add-nodes")})})
@@ -144,13 +157,15 @@ func (r *request) nodePage() error {
 			domains.add(cell{Text: nameOf(d)}, cell{Text: member.Get("priority")})
 		}
 	}
-	return r.show(&page{Title: name, Badge: notice{state.Level, state.Text}, Tab: "nodes", Live: true, Buttons: r.nodeButtons(name, append(verbs, "reboot", "fence")...),
-		Cards: []*card{r.methodsCard(node), r.propertiesCard(node), r.daemonsCard(name), services, domains}})
+	return r.show(&page{Title: name, Badge: notice{state.Level, state.Text}, Tab: "nodes", Live: true,
+		Buttons: r.nodeButtons(name, append(verbs, "reboot", "fence")...),
+		Cards:   []*card{r.methodsCard(node), r.propertiesCard(node), r.daemonsCard(name), services, domains}})
 }
 
 func (r *request) propertiesCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Properties", Half: true, Head: []string{"Property", "Value"},
-		Buttons: append(r.only(mayConfigure, r.dialogButton("Update Properties", "node", node)), r.only(mayChangeNodes, button{Label: "Connect", Href: r.url("connect", "name", nameOf(node))})...)}
+		Buttons: append(r.only(mayConfigure, r.dialogButton("Update Properties", "node", node)),
+			r.only(mayChangeNodes, button{Label: "Connect", Href: r.url("connect", "name", nameOf(node))})...)}
 	uptime, host := r.contact(nameOf(node))
 	c.add(cell{Text: "Number of votes"}, cell{Text: cmp.Or(node.Get("votes"), "1")})
 	c.add(cell{Text: "ricci host"}, host)
@@ -184,8 +199,13 @@ func (r *request) daemonsCard(name string) *card {
 }
 
 func (r *request) nodeDialog(_, node *xmldoc.Element) (*dialog, error) {
-	s := bind("", "", node, field{Attr: "votes", Label: "Number of votes", Kind: number, Default: "1"}, field{Attr: "weight", Label: "DLM Lockspace Weight", Kind: number, Advanced: true})
-	delay := bind("Fencing", "", element(node, "fence"), field{Attr: "delay", Label: "Fence Delay (seconds)", Kind: number, Default: "0", Help: "The other nodes wait this long before they fence this one."})
+	s := bind("", "", node, field{Attr: "votes", Label: "Number of votes", Kind: number, Default: "1"},
+		field{Attr: "weight", Label: "DLM Lockspace Weight", Kind: number, Advanced: true})
+	delay := bind("Fencing", "", element(node, "fence"),
+		field{
+			Attr: "delay", Label: "Fence Delay (seconds)", Kind: number, Default: "0",
+			Help: "The other nodes wait this long before they fence this one.",
+		})
 	d := newDialog("Properties of "+nameOf(node), func(e *editor) string {
 		e.update(s, delay)
 		if s.get("votes").changed() {

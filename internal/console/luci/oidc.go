@@ -113,8 +113,9 @@ func (s *Server) provider() (*provider, error) {
 	}
 	rp.missed, rp.tried = err, s.now()
 	if err == nil {
-		rp.found = &provider{found, o, client, &oauth2.Config{ClientID: o.ClientID, ClientSecret: o.Secret, Endpoint: found.Endpoint(),
-			RedirectURL: o.RedirectURL, Scopes: append([]string{oidc.ScopeOpenID}, o.Scopes...)},
+		rp.found = &provider{found, o, client,
+			&oauth2.Config{ClientID: o.ClientID, ClientSecret: o.Secret, Endpoint: found.Endpoint(),
+				RedirectURL: o.RedirectURL, Scopes: append([]string{oidc.ScopeOpenID}, o.Scopes...)},
 			found.Verifier(&oidc.Config{ClientID: o.ClientID, Now: s.now})}
 	}
 	return rp.found, err
@@ -264,7 +265,8 @@ func withoutBody(err error) error {
 	return err
 }
 
-// spend reports whether a nonce is used for the first time. A provider should take a code only once, but need not be relied on.
+// spend reports whether a nonce is used for the first time. A provider should take a code only once, but need not be
+// relied on.
 func (s *Server) spend(nonce string) bool {
 	rp := &s.relying
 	rp.mu.Lock()
@@ -286,14 +288,17 @@ func (p *provider) idToken(ctx context.Context, token *oauth2.Token) (*oidc.IDTo
 		return nil, fmt.Errorf("check the ID token: %w", err)
 	}
 	var c struct{ Azp string }
-	if id.Claims(&c) != nil || id.Subject == "" || c.Azp != p.options.ClientID && (c.Azp != "" || len(id.Audience) > 1) {
+	if id.Claims(&c) != nil || id.Subject == "" ||
+		c.Azp != p.options.ClientID && (c.Azp != "" || len(id.Audience) > 1) {
 		return nil, errors.New("the ID token names nobody, or was made for another client")
 	}
 	return id, nil
 }
 
 // describe reads a person's name and groups from the ID token, if there is one, or else from the provider's user info.
-func (p *provider) describe(ctx context.Context, subject string, id *oidc.IDToken, token *oauth2.Token) (string, Account, error) {
+func (p *provider) describe(
+	ctx context.Context, subject string, id *oidc.IDToken, token *oauth2.Token,
+) (string, Account, error) {
 	all := claims{}
 	if id != nil {
 		_ = id.Claims(&all) // Verify has read them.
@@ -370,7 +375,8 @@ func refuses(no *oauth2.RetrieveError) bool {
 		return false
 	}
 	return no.ErrorCode == "invalid_grant" ||
-		slices.Contains([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden}, no.Response.StatusCode)
+		slices.Contains([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden},
+			no.Response.StatusCode)
 }
 
 // subjectsUser returns the user with this issuer and subject, or a new one. The name is only a label.
@@ -381,7 +387,8 @@ func (s *Server) subjectsUser(subject, name string) (*user, error) {
 		if !strings.HasPrefix(other, oidcUser) {
 			continue
 		}
-		if u, err := s.user(other); err != nil || u.Subject == subject { // A damaged record may hold this person's lock.
+		// A damaged record may hold this person's lock.
+		if u, err := s.user(other); err != nil || u.Subject == subject {
 			return u, err
 		}
 	}

@@ -96,9 +96,12 @@ func TestOIDC_Glewlwyd(t *testing.T) {
 		"auth-type-code-enabled":true,"auth-type-refresh-enabled":true,"pkce-allowed":true,"pkce-required":true,"name-claim":"mandatory",
 		"claims":[{"name":"groups","user-property":"groups","type":"string","mandatory":true}]}}`, issuer,
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(pair.PrivateKey))}),
-		pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: must(x509.ParseCertificate(pair.Certificate[0])).RawSubjectPublicKeyInfo}))
+		pem.EncodeToMemory(&pem.Block{
+			Type: "PUBLIC KEY", Bytes: must(x509.ParseCertificate(pair.Certificate[0])).RawSubjectPublicKeyInfo,
+		}))
 	c.trust(front, issuer)
-	call(admin, "POST", "client", `{"client_id":"luci","confidential":true,"client_secret":%q,"redirect_uri":[%q],"enabled":true,"scope":[],
+	call(admin, "POST", "client",
+		`{"client_id":"luci","confidential":true,"client_secret":%q,"redirect_uri":[%q],"enabled":true,"scope":[],
 		"authorization_type":["code","refresh_token"],"token_endpoint_auth_method":["client_secret_basic"]}`,
 		c.OIDC.Secret, c.OIDC.RedirectURL)
 	const ann = `{"username":"ann","name":"Ann Lee","scope":["openid"],"groups":[%s],"enabled":true%s}`

@@ -49,7 +49,8 @@ func newProvider(c *console) *fakeProvider {
 			http.Error(w, "client-"+hush, p.status)
 		case r.URL.Path == "/auth":
 			p.asked = r.URL.Query()
-			http.Redirect(w, r, address(p.asked.Get("redirect_uri"), "state", p.asked.Get("state"), "code", "good"), http.StatusFound)
+			http.Redirect(w, r, address(p.asked.Get("redirect_uri"), "state", p.asked.Get("state"), "code", "good"),
+				http.StatusFound)
 		case r.URL.Path == "/token":
 			p.token(w, r)
 		default:
@@ -79,7 +80,9 @@ func (p *fakeProvider) token(w http.ResponseWriter, r *http.Request) {
 		"nonce": p.asked.Get("nonce"), "exp": p.c.clock.Now().Add(time.Minute).Unix()}
 	maps.Copy(all, p.claims)
 	text := string(must(json.Marshal(all)))
-	answer := map[string]string{"access_token": "a", "refresh_token": "r", "id_token": oidctest.SignIDToken(p.key, "k", oidc.EdDSA, text)}
+	answer := map[string]string{
+		"access_token": "a", "refresh_token": "r", "id_token": oidctest.SignIDToken(p.key, "k", oidc.EdDSA, text),
+	}
 	if p.forge != nil {
 		answer["id_token"] = p.forge(text)
 	}
@@ -124,7 +127,9 @@ func TestOIDC_RefusesForgedAndForeignTokens(t *testing.T) {
 		"expired":             func() { p.claims = claims{"exp": c.clock.Now().Unix() - 1} },
 		"too large":           func() { p.claims = claims{"more": strings.Repeat("x", maxProviderAnswer)} },
 		"no token":            func() { p.forge = func(string) string { return "" } },
-		"not signed":          func() { p.forge = func(c string) string { return encode(`{"alg":"none"}`) + "." + encode(c) + "." } },
+		"not signed": func() {
+			p.forge = func(c string) string { return encode(`{"alg":"none"}`) + "." + encode(c) + "." }
+		},
 		"another key": func() {
 			p.forge = func(c string) string {
 				return oidctest.SignIDToken(ed25519.NewKeyFromSeed(p.key[32:]), "k", oidc.EdDSA, c)
@@ -169,7 +174,8 @@ func TestOIDC_BelongsToOneBrowserOnce(t *testing.T) {
 	back = eve.wayBack("/")
 	c.clock.ahead.Add(int64(flowLimit + 1))
 	eve.open(back).sees(refused)
-	if cookie := eve.send("GET", oidcPath, "").Header.Get("Set-Cookie"); !strings.HasSuffix(cookie, "HttpOnly; Secure; SameSite=Lax") {
+	if cookie := eve.send("GET", oidcPath, "").
+		Header.Get("Set-Cookie"); !strings.HasSuffix(cookie, "HttpOnly; Secure; SameSite=Lax") {
 		t.Errorf("the cookie is %s", cookie)
 	}
 }
@@ -182,9 +188,11 @@ func TestOIDC_NamesGiveNothing(t *testing.T) {
 	p.says(claims{"groups": "boss"}).login().gets("200", "GET", "/admin", "")
 	c.give("oidc:ann", "admin")
 	for _, name := range []string{root, "ann", "../group:wheel"} {
-		p.says(claims{"sub": name, "name": name, "groups": []string{"ops", "wheel"}}).login().isIn().gets("403", "GET", "/admin", "")
+		p.says(claims{"sub": name, "name": name, "groups": []string{"ops", "wheel"}}).login().isIn().
+			gets("403", "GET", "/admin", "")
 	}
-	p.says(claims{"sub": "2", "groups": []string{"wheel", "group:wheel", "OPS"}}).login().sees("has a permission in luci")
+	p.says(claims{"sub": "2", "groups": []string{"wheel", "group:wheel", "OPS"}}).login().
+		sees("has a permission in luci")
 	c.refuses("oidc:ann")
 
 	// A new name does not get rid of a lock.
@@ -239,7 +247,9 @@ func TestOIDC_ProviderIsDown(t *testing.T) {
 func TestClaims_Get(t *testing.T) {
 	t.Parallel()
 	all := claims{"a.b": "dot", "realm": map[string]any{"roles": []any{"x", 7, "y"}}, "n": 7}
-	for name, want := range map[string][]string{"a.b": {"dot"}, "realm.roles": {"x", "y"}, "realm": nil, "n": nil, "n.x": nil} {
+	for name, want := range map[string][]string{
+		"a.b": {"dot"}, "realm.roles": {"x", "y"}, "realm": nil, "n": nil, "n.x": nil,
+	} {
 		if got := all.get(name); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}

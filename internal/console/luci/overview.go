@@ -22,7 +22,8 @@ func (r *request) visible() (all []*snapshot) {
 		}
 	}
 	slices.SortFunc(all, func(a, b *snapshot) int {
-		return cmp.Or(b.Level.urgency()-a.Level.urgency(), cmp.Compare(a.Status, b.Status), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(b.Level.urgency()-a.Level.urgency(), cmp.Compare(a.Status, b.Status),
+			cmp.Compare(a.Name, b.Name))
 	})
 	return all
 }
@@ -30,8 +31,10 @@ func (r *request) visible() (all []*snapshot) {
 // clustersPage begins a page that lists clusters, and returns those that it shows.
 func (r *request) clustersPage(title string, all []*snapshot) (*page, []*snapshot) {
 	p := &page{Title: title, Live: true, Search: "Find a cluster, node or service",
-		Buttons: append(r.only(mayImport, button{Label: "Add", Of: "an existing cluster", Href: "/import"}), r.only(mayCreate, button{Label: "Create", Of: "a new cluster", Style: "primary", Href: "/create"})...)}
-	return p, paginate(r, p, slices.DeleteFunc(slices.Clone(all), func(s *snapshot) bool { return !matches(r.FormValue("q"), s.words...) }))
+		Buttons: append(r.only(mayImport, button{Label: "Add", Of: "an existing cluster", Href: "/import"}),
+			r.only(mayCreate, button{Label: "Create", Of: "a new cluster", Style: "primary", Href: "/create"})...)}
+	return p, paginate(r, p,
+		slices.DeleteFunc(slices.Clone(all), func(s *snapshot) bool { return !matches(r.FormValue("q"), s.words...) }))
 }
 
 // tile is a figure at the top of a page.
@@ -62,7 +65,8 @@ func (r *request) homePage() error {
 	var tiles []tile
 	if len(all) > 0 {
 		p.Lead = "All your clusters, the worst first."
-		tiles = []tile{{"Clusters healthy", fraction(healthy, len(all)), "", all[0].Level}, {"Nodes joined", fraction(joined, nodes), "", either(joined == nodes, bad)},
+		tiles = []tile{{"Clusters healthy", fraction(healthy, len(all)), "", all[0].Level},
+			{"Nodes joined", fraction(joined, nodes), "", either(joined == nodes, bad)},
 			{"Services running", fraction(running, services), "", either(running == services, busy)}}
 	}
 	p.template, p.Data = "home", map[string]any{"Tiles": tiles, "Clusters": shown}
@@ -71,12 +75,17 @@ func (r *request) homePage() error {
 
 func (r *request) managePage() error {
 	p, shown := r.clustersPage("Manage Clusters", r.visible())
-	table := &card{Head: []string{"Cluster Name", "Status", "Votes", "Expected Votes", "Minimum Quorum", "Nodes Joined", ""}}
+	table := &card{
+		Head: []string{"Cluster Name", "Status", "Votes", "Expected Votes", "Minimum Quorum", "Nodes Joined", ""},
+	}
 	for _, s := range shown {
 		row := make([]cell, len(table.Head))
-		row[0], row[1] = cell{Text: s.Name, Href: s.Href}, cell{Level: either(s.status.Quorate, s.Level), Text: s.Status}
+		row[0] = cell{Text: s.Name, Href: s.Href}
+		row[1] = cell{Level: either(s.status.Quorate, s.Level), Text: s.Status}
 		if s.speaker != nil {
-			row[2].Text, row[3].Text, row[4].Text = strconv.Itoa(s.status.Votes), strconv.Itoa(s.status.Expected), strconv.Itoa(s.status.Quorum)
+			row[2].Text = strconv.Itoa(s.status.Votes)
+			row[3].Text = strconv.Itoa(s.status.Expected)
+			row[4].Text = strconv.Itoa(s.status.Quorum)
 			row[5].Text = fraction(s.Joined, len(s.Nodes))
 		}
 		if r.user.may(mayRemove, s.Name) {
@@ -92,13 +101,15 @@ func (s *snapshot) tiles() []tile {
 	if s.speaker == nil {
 		return nil
 	}
-	quorum := tile{"Quorum", s.Status, fmt.Sprintf("%s, %d needed", count(s.status.Votes, "vote"), s.status.Quorum), either(s.status.Quorate, bad)}
+	quorum := tile{"Quorum", s.Status, fmt.Sprintf("%s, %d needed", count(s.status.Votes, "vote"), s.status.Quorum),
+		either(s.status.Quorate, bad)}
 	if d := s.status.Disk; d != nil {
 		quorum.Note += map[bool]string{true: ", with the quorum disk", false: ", quorum disk offline"}[d.Online]
 	}
 	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "", either(s.Joined == len(s.Nodes), bad)}
 	nodes.Note = strings.Join(s.status.Losses(), " ")
-	services := tile{"Services running", fraction(s.Running, s.Services), fmt.Sprint("Configuration version ", s.conf.Version), either(s.Running == s.Services, busy)}
+	services := tile{"Services running", fraction(s.Running, s.Services),
+		fmt.Sprint("Configuration version ", s.conf.Version), either(s.Running == s.Services, busy)}
 	if !s.status.Complete {
 		services.Value, services.Level = "Unknown", unknown
 	}
@@ -159,7 +170,9 @@ func (r *request) whatIf(verb, service, node string) string {
 
 func (r *request) matrixRow(m *explain.Matrix, row explain.Row, move client.Move) matrixRow {
 	v, state := r.state.services[row.Name], r.state.serviceState(row.Name)
-	out := matrixRow{Name: row.Name, Href: r.whatIf("fail", row.Name, ""), Note: strings.Join(row.Addresses, ", "), State: state}
+	out := matrixRow{
+		Name: row.Name, Href: r.whatIf("fail", row.Name, ""), Note: strings.Join(row.Addresses, ", "), State: state,
+	}
 	verb := "relocate"
 	if v.State != "started" {
 		verb, out.Href = "enable", r.whatIf("enable", row.Name, "")
@@ -169,7 +182,10 @@ func (r *request) matrixRow(m *explain.Matrix, row explain.Row, move client.Move
 			break
 		}
 		node := m.Columns[i].Name
-		c := matrixCell{Class: "free", Choice: ordinal(place.Choice), Label: r.counted(row.Name + " on " + node + ": " + place.String())}
+		c := matrixCell{
+			Class: "free", Choice: ordinal(place.Choice),
+			Label: r.counted(row.Name + " on " + node + ": " + place.String()),
+		}
 		switch {
 		case node == move.To:
 			c.Class, c.Text = "arrives", "Would start"
@@ -207,7 +223,8 @@ func (r *request) overviewPage() error {
 	p, m := &page{Title: "Overview", Live: true, template: "overview", Search: "Find a service or address"}, r.matrix()
 	if r.state.drift {
 		n := strconv.Itoa(r.state.conf.Version)
-		p.Buttons = r.only(mayConfigure, button{Label: "Activate Version " + n + " Everywhere", Post: r.url("sync", "version", n)})
+		p.Buttons = r.only(mayConfigure,
+			button{Label: "Activate Version " + n + " Everywhere", Post: r.url("sync", "version", n)})
 	}
 	plan, moves := r.whatIfCard()
 	if len(moves) > 0 { // the reasons go below, so that the cells stay in sight
@@ -216,7 +233,8 @@ func (r *request) overviewPage() error {
 	}
 	var columns []matrixColumn
 	for _, c := range m.Columns {
-		column := matrixColumn{Name: c.Name, Href: r.link("nodes", c.Name).Href, Votes: count(c.Votes, "vote"), Fence: strings.Join(c.Fence, " → "),
+		column := matrixColumn{Name: c.Name, Href: r.link("nodes", c.Name).Href, Votes: count(c.Votes, "vote"),
+			Fence: strings.Join(c.Fence, " → "),
 			State: r.state.nodeState(c.Name), Chosen: c.Name == r.FormValue("node")}
 		if r.state.member(c.Name) {
 			column.Href = r.whatIf("kill", "", c.Name)
@@ -259,13 +277,17 @@ func (r *request) whatIfCard() (*card, map[string]client.Move) {
 	if labelOf(questions, verb) == "" {
 		return nil, nil
 	}
-	title, others, open := cmp.Or(service, node)+" "+labelOf(questions, verb), questions[3:6], r.link("services", service)
+	title := cmp.Or(service, node) + " " + labelOf(questions, verb)
+	others := questions[3:6]
+	open := r.link("services", service)
 	var do []button
 	switch {
 	case service == "":
 		others, open, do = questions[:3], r.link("nodes", node), r.nodeButtons(node, verb)
 	case verb == "enable":
-		title, others, do = strings.TrimSuffix(title+" on "+node, " on "), nil, r.serviceButtons(service, node, "start")
+		title = strings.TrimSuffix(title+" on "+node, " on ")
+		others = nil
+		do = r.serviceButtons(service, node, "start")
 	case verb != "fail":
 		title, do = strings.TrimSuffix(title+" to "+node, " to "), r.serviceButtons(service, node, verb)
 	}
@@ -278,7 +300,8 @@ func (r *request) whatIfCard() (*card, map[string]client.Move) {
 			c.Buttons = append(c.Buttons, button{Label: "If it " + o.Label, Href: r.whatIf(o.Value, service, node)})
 		}
 	}
-	c.Buttons = append(c.Buttons, button{Label: "Details", Of: open.Text, Href: open.Href}, button{Label: "Close", Href: r.whatIf("", "", "")})
+	c.Buttons = append(c.Buttons, button{Label: "Details", Of: open.Text, Href: open.Href},
+		button{Label: "Close", Href: r.whatIf("", "", "")})
 	for _, b := range do {
 		b.Style = "primary"
 		c.Buttons = append(c.Buttons, b)
@@ -298,7 +321,8 @@ func (s *snapshot) doubts(event string) (out []notice) {
 		out = append(out, notice{bad, "Whatever this plan says, the cluster cannot lose " + name + ": " + why + "."})
 	}
 	if left := s.status.Votes - n.Votes; verb == "leave" && left < s.status.Quorum {
-		const format = "That leaves %s, and the quorum needs %d. Without a quorum all services stop, whatever this plan says."
+		const format = "That leaves %s, and the quorum needs %d. Without a quorum all services stop, " +
+			"whatever this plan says."
 		out = append(out, notice{bad, fmt.Sprintf(format, count(left, "vote"), s.status.Quorum)})
 	}
 	return out
@@ -307,7 +331,9 @@ func (s *snapshot) doubts(event string) (out []notice) {
 // planCard asks rgmanager what it would do. The moves are by service.
 func (r *request) planCard(title, event string) (*card, map[string]client.Move) {
 	c, moves := &card{Title: title, Help: "Nothing has been changed."}, map[string]client.Move{}
-	plan, err := ask(r, r.state.speaker, func(c *client.Client, ctx context.Context) (*client.Plan, error) { return c.Plan(ctx, event) })
+	plan, err := ask(r, r.state.speaker, func(c *client.Client, ctx context.Context) (*client.Plan, error) {
+		return c.Plan(ctx, event)
+	})
 	if err != nil {
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c, nil
@@ -331,8 +357,11 @@ func (r *request) planCard(title, event string) (*card, map[string]client.Move) 
 		c.add(cell{Text: m.Service}, cell{Text: m.From}, to, cell{Text: r.hide(m.Why)})
 	}
 	if len(c.Rows) > most {
-		slices.SortStableFunc(c.Rows, func(a, b []cell) int { return cmp.Compare(b[2].Level.urgency(), a[2].Level.urgency()) })
-		c.Rows, c.Help = c.Rows[:most], fmt.Sprintf("%s The table explains %s moves.", c.Help, fraction(most, len(c.Rows)))
+		slices.SortStableFunc(c.Rows, func(a, b []cell) int {
+			return cmp.Compare(b[2].Level.urgency(), a[2].Level.urgency())
+		})
+		c.Rows, c.Help = c.Rows[:most],
+			fmt.Sprintf("%s The table explains %s moves.", c.Help, fraction(most, len(c.Rows)))
 	}
 	return c, moves
 }

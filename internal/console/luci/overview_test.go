@@ -19,21 +19,28 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 		change func(*snapshot)
 		want   []string
 	}{
-		{"healthy", func(s *snapshot) { s.status.CanLose = []string{"a", "b"} }, []string{"Can lose a or b.", "Running on c", "!bad"}},
+		{"healthy", func(s *snapshot) { s.status.CanLose = []string{"a", "b"} },
+			[]string{"Can lose a or b.", "Running on c", "!bad"}},
 		{"a is not proven", func(s *snapshot) { s.status.Nodes[1].Proven, s.status.Nodes[0].CannotLose = true, "X" },
 			[]string{"Cannot lose a: X.", "Fencing 1 of 3", "cannot lose a: X."}},
 		{"the owner has failed", func(s *snapshot) {
 			s.status.Votes, s.status.Nodes[2] = 2, health.Node{Name: "c", State: "offline", Fencing: "victim"}
-			s.status.Services[0] = health.Service{Name: "web", State: "recovering", Node: "c", Waits: "waits", Remedy: "do X"}
-		}, []string{"!Can lose", "c is not fenced yet", "Last seen on c", "waits; do X", "Services running 0 of 1", "That leaves 1 vote"}},
+			s.status.Services[0] = health.Service{
+				Name: "web", State: "recovering", Node: "c", Waits: "waits", Remedy: "do X",
+			}
+		}, []string{"!Can lose", "c is not fenced yet", "Last seen on c", "waits; do X", "Services running 0 of 1",
+			"That leaves 1 vote"}},
 	} {
 		doc := must(config.Parse("", []byte(sample("c", "a", "b", "c"))))
-		s := &snapshot{conf: config.Decode(doc), speaker: &peer{}, status: &client.Status{Votes: 3, Quorum: 2, Page: health.Page{
-			Quorate: true, Complete: true, Services: []health.Service{{Name: "web", State: "started", Node: "c"}},
-			Nodes: []health.Node{{Name: "a", State: "online"}, {Name: "b", State: "online"}, {Name: "c", State: "online"}}}}}
+		s := &snapshot{conf: config.Decode(doc), speaker: &peer{},
+			status: &client.Status{Votes: 3, Quorum: 2, Page: health.Page{
+				Quorate: true, Complete: true, Services: []health.Service{{Name: "web", State: "started", Node: "c"}},
+				Nodes: []health.Node{{Name: "a", State: "online"}, {Name: "b", State: "online"},
+					{Name: "c", State: "online"}}}}}
 		tt.change(s)
 		s.summarize("c")
-		if got := fmt.Sprint(s.tiles(), s.serviceState("web"), s.doubts("kill a"), s.doubts("leave a")); !holds(got, tt.want) {
+		if got := fmt.Sprint(s.tiles(), s.serviceState("web"), s.doubts("kill a"),
+			s.doubts("leave a")); !holds(got, tt.want) {
 			t.Errorf("%s: want %q in %s", tt.name, tt.want, got)
 		}
 	}

@@ -159,14 +159,18 @@ type frame struct {
 const maxSidebar = 12
 
 func (r *request) frame(p *page) *frame {
-	f := &frame{page: p, Nonce: r.nonce, Path: r.URL.Path, Query: r.Form.Get("q"), Age: r.Form.Get("age"), User: r.user, Events: "/events"}
+	f := &frame{
+		page: p, Nonce: r.nonce, Path: r.URL.Path, Query: r.Form.Get("q"), Age: r.Form.Get("age"), User: r.user,
+		Events: "/events",
+	}
 	if r.user == nil {
 		return f
 	}
 	f.Admin = r.may(mayAdminister)
 	all := r.visible()
 	f.Clusters = all[:min(len(all), maxSidebar)]
-	slices.SortFunc(f.Clusters, func(a, b *snapshot) int { return cmp.Compare(a.Name, b.Name) }) // links stay in their places
+	// links stay in their places
+	slices.SortFunc(f.Clusters, func(a, b *snapshot) int { return cmp.Compare(a.Name, b.Name) })
 	if !r.background() {
 		r.s.mu.Lock()
 		f.Flash, r.login.notices = r.login.notices, nil
@@ -180,8 +184,10 @@ func (r *request) frame(p *page) *frame {
 	if n := len(r.pending()); n > 0 && p.Tab != "review" && p.Form == nil { // its link would drop what is typed
 		f.Pending = count(n, "change")
 	}
-	f.Tabs = tabs(r.url(""), p.Tab, []option{{"", "Overview"}, {"timeline", "Timeline"}, {"nodes", "Nodes"}, {"fences", "Fence Devices"},
-		{"failovers", "Failover Domains"}, {"resources", "Resources"}, {"services", "Service Groups"}, {r.configureTab(), "Configure"}, {"logs", "Logs"}, {"doctor", "Doctor"}})
+	f.Tabs = tabs(r.url(""), p.Tab,
+		[]option{{"", "Overview"}, {"timeline", "Timeline"}, {"nodes", "Nodes"}, {"fences", "Fence Devices"},
+			{"failovers", "Failover Domains"}, {"resources", "Resources"}, {"services", "Service Groups"},
+			{r.configureTab(), "Configure"}, {"logs", "Logs"}, {"doctor", "Doctor"}})
 	f.Tabs = append(f.Tabs, r.only(mayChangeNodes, tabs(r.url(""), p.Tab, []option{{"trust", "Trust"}})...)...)
 	return f
 }

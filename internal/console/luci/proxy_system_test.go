@@ -32,7 +32,8 @@ func TestProxy_Nginx(t *testing.T) {
 	dir, o := platformtest.ShortDir(t), plainOptions(t)
 	config, cert, err := transport.ServerTLS{}.Config(transport.Endpoint{Host: name})
 	check(t, err)
-	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(config.Certificates[0].PrivateKey))})
+	key := pem.EncodeToMemory(
+		&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(config.Certificates[0].PrivateKey))})
 	check(t, os.WriteFile(dir+"/luci.pem", append(key, cert...), 0o600))
 	o.Proxies = must(gate.ParseProxies("127.0.0.1"))
 	c, l := &console{Server: New(o), t: t}, must(net.Listen("tcp", "127.0.0.1:0"))
@@ -46,7 +47,8 @@ func TestProxy_Nginx(t *testing.T) {
 	c.url = "https://" + name + ":" + port
 	_, printed, _ := strings.Cut(string(must(os.ReadFile("../../../docs/luci.md"))), "\n    server {")
 	printed, _, _ = strings.Cut(printed, "\n\n")
-	printed = strings.NewReplacer("listen 443", "listen "+front, "127.0.0.1:8084", l.Addr().String(), "/etc/nginx", dir,
+	printed = strings.NewReplacer("listen 443", "listen "+front, "127.0.0.1:8084", l.Addr().String(),
+		"/etc/nginx", dir,
 		"/etc/ssl/certs/ca-certificates.crt", dir+"/luci.pem").Replace(printed)
 	whole := "daemon off; master_process off; pid pid; events {} http { access_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
@@ -67,7 +69,9 @@ func TestProxy_Nginx(t *testing.T) {
 	at := func(from, origin string) *browser {
 		b, d := c.browser(), net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
 		way := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
-			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return d.DialContext(ctx, "tcp", front) }}
+			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+				return d.DialContext(ctx, "tcp", front)
+			}}
 		b.client.Transport = withHeader{way, http.Header{"Origin": {origin}, "X-Forwarded-For": {"203.0.113.9"},
 			"X-Forwarded-Host": {must(url.Parse(origin)).Host}}}
 		return b
@@ -79,7 +83,8 @@ func TestProxy_Nginx(t *testing.T) {
 		c.guesses.Begin(gate.Attempt{From: gate.Address("127.73.0.2")}, c.now().Add(gate.AccountInterval))
 	}
 	at("127.73.0.2", c.url).tries("429", root, userPassword)
-	admin := at("127.73.0.3", c.url).open("/admin/audit").login(root, userPassword).sees("127.73.0.2", "127.73.0.3", "!203.0.113.9")
+	admin := at("127.73.0.3", c.url).open("/admin/audit").login(root, userPassword).
+		sees("127.73.0.2", "127.73.0.3", "!203.0.113.9")
 
 	// Each event arrives while the stream is open. A buffer would hold them for hours.
 	ctx, end := context.WithCancel(t.Context())
@@ -87,7 +92,8 @@ func TestProxy_Nginx(t *testing.T) {
 	events := make(chan string, 100)
 	go func() {
 		defer close(events)
-		if res, err := admin.client.Do(must(http.NewRequestWithContext(ctx, "GET", c.url+"/events", nil))); err == nil {
+		if res, err := admin.client.Do(
+			must(http.NewRequestWithContext(ctx, "GET", c.url+"/events", nil))); err == nil {
 			defer res.Body.Close()
 			for lines := bufio.NewScanner(res.Body); lines.Scan(); {
 				events <- lines.Text()
@@ -95,7 +101,9 @@ func TestProxy_Nginx(t *testing.T) {
 		}
 	}()
 	for i := range 2 {
-		nodetest.Eventually(t, func() string { return fmt.Sprint("event ", i+1) }, func() bool { return len(events) >= 2 })
+		nodetest.Eventually(t, func() string { return fmt.Sprint("event ", i+1) }, func() bool {
+			return len(events) >= 2
+		})
 		if got := <-events + <-events; got != "data: changed" {
 			t.Fatalf("the event is %q", got)
 		}

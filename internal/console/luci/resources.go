@@ -15,12 +15,17 @@ import (
 
 // resourceTypes are the names that menus have for agents. Others show as they are called.
 var resourceTypes = []option{
-	{"apache", "Apache"}, {"ASEHAagent", "Sybase ASE"}, {"bind-mount", "Bind Mount"}, {"clusterfs", "GFS/GFS2"}, {"drbd", "DRBD"}, {"fs", "Filesystem"},
+	{"apache", "Apache"}, {"ASEHAagent", "Sybase ASE"}, {"bind-mount", "Bind Mount"}, {"clusterfs", "GFS/GFS2"},
+	{"drbd", "DRBD"}, {"fs", "Filesystem"},
 	{"condor", "Condor Instance"}, {"db2", "Db2 Instance"}, {"oradg", "Oracle Data Guard"},
-	{"ip", "IP Address"}, {"lvm", "HA LVM"}, {"mysql", "MySQL"}, {"named", "DNS Server"}, {"netfs", "NFS/CIFS Mount"}, {"nfsclient", "NFS Client"},
-	{"nfsexport", "NFS Export"}, {"nfsserver", "NFS Server"}, {"ocf", "OCF Agent"}, {"openldap", "OpenLDAP"}, {"oracledb", "Oracle Database"},
-	{"orainstance", "Oracle Instance"}, {"oralistener", "Oracle Listener"}, {"postgres-8", "PostgreSQL"}, {"samba", "Samba Server"}, {"SAPDatabase", "SAP Database"},
-	{"SAPInstance", "SAP Instance"}, {"script", "Script"}, {"systemd", "Systemd Unit"}, {"tomcat-5", "Tomcat 5"}, {"tomcat-6", "Tomcat 6"}, {"vm", "Virtual Machine"},
+	{"ip", "IP Address"}, {"lvm", "HA LVM"}, {"mysql", "MySQL"}, {"named", "DNS Server"}, {"netfs", "NFS/CIFS Mount"},
+	{"nfsclient", "NFS Client"},
+	{"nfsexport", "NFS Export"}, {"nfsserver", "NFS Server"}, {"ocf", "OCF Agent"}, {"openldap", "OpenLDAP"},
+	{"oracledb", "Oracle Database"},
+	{"orainstance", "Oracle Instance"}, {"oralistener", "Oracle Listener"}, {"postgres-8", "PostgreSQL"},
+	{"samba", "Samba Server"}, {"SAPDatabase", "SAP Database"},
+	{"SAPInstance", "SAP Instance"}, {"script", "Script"}, {"systemd", "Systemd Unit"}, {"tomcat-5", "Tomcat 5"},
+	{"tomcat-6", "Tomcat 6"}, {"vm", "Virtual Machine"},
 }
 
 func resourceType(name string) string { return cmp.Or(labelOf(resourceTypes, name), name) }
@@ -49,17 +54,21 @@ var knownParams = []field{
 	{Attr: "httpd_options", Label: "httpd Options"},
 	{Attr: "shutdown_wait", Label: "Shutdown Wait (seconds)", Kind: number},
 	{Attr: "autostart", Label: "Automatically Start This Service", Kind: checkbox},
-	{Attr: "exclusive", Label: "Run Exclusive", Kind: checkbox, Help: "It runs only on a node that has no other service."},
+	{Attr: "exclusive", Label: "Run Exclusive", Kind: checkbox,
+		Help: "It runs only on a node that has no other service."},
 	{Attr: "domain", Label: "Failover Domain"},
-	{Attr: "recovery", Label: "Recovery Policy", Options: []option{{"", "Default (Restart)"}, {"relocate", "Relocate"}, {"restart", "Restart"}, {"restart-disable", "Restart-Disable"}, {"disable", "Disable"}}},
+	{Attr: "recovery", Label: "Recovery Policy",
+		Options: []option{{"", "Default (Restart)"}, {"relocate", "Relocate"}, {"restart", "Restart"},
+			{"restart-disable", "Restart-Disable"}, {"disable", "Disable"}}},
 	{Attr: "max_restarts", Label: "Maximum Number of Restart Failures", Kind: number},
 	{Attr: "restart_expire_time", Label: "Seconds After Which to Forget a Restart"},
 }
 
 // subtreeFields are the attributes of a place in a service's tree (rgmanager(8)).
 var subtreeFields = []field{
-	{Attr: "__independent_subtree", Label: "If This Resource Fails", Options: []option{{"", "Recover the whole service group"},
-		{"1", "Independent Subtree: restart only this part"}, {"2", "Non-Critical: go on without this part"}}},
+	{Attr: "__independent_subtree", Label: "If This Resource Fails",
+		Options: []option{{"", "Recover the whole service group"},
+			{"1", "Independent Subtree: restart only this part"}, {"2", "Non-Critical: go on without this part"}}},
 	{Attr: "__max_restarts", Label: "Maximum Number of Restarts", Kind: number, Advanced: true},
 	{Attr: "__restart_expire_time", Label: "Restart Expire Time (seconds)", Advanced: true},
 	{Attr: "__max_failures", Label: "Maximum Number of Failures", Kind: number, Advanced: true},
@@ -89,18 +98,25 @@ func ruleFields(rule *resource.Rule) (fields []field) {
 // resourceSection has the parameters of a resource. rule is nil for an unknown type.
 func resourceSection(rule *resource.Rule, e *xmldoc.Element) *section {
 	if e.Get("ref") != "" {
-		return bind(resourceType(e.Name), "", e, field{Attr: "ref", Label: "Global Resource", Fixed: true, Help: "Its settings are on the Resources tab."})
+		return bind(resourceType(e.Name), "", e,
+			field{Attr: "ref", Label: "Global Resource", Fixed: true, Help: "Its settings are on the Resources tab."})
 	}
 	rule = cmp.Or(rule, &resource.Rule{})
-	fields := slices.DeleteFunc(withRest(ruleFields(rule), e), func(f field) bool { return strings.HasPrefix(f.Attr, "__") })
+	fields := slices.DeleteFunc(withRest(ruleFields(rule), e), func(f field) bool {
+		return strings.HasPrefix(f.Attr, "__")
+	})
 	if rule.OpenParams {
-		fields = append(fields, field{Name: "other.name", Label: "Another Parameter: Name"}, field{Name: "other.value", Label: "Another Parameter: Value"})
+		fields = append(fields, field{Name: "other.name", Label: "Another Parameter: Name"},
+			field{Name: "other.value", Label: "Another Parameter: Value"})
 	}
 	s := bind(resourceType(e.Name), "", e, fields...)
 	s.Help = rule.Short
 	switch e.Name {
 	case "ip":
-		bits := field{Name: "netmask", Label: "Netmask Bits (optional)", Kind: number, Help: "A number such as 24, not 255.255.255.0."}
+		bits := field{
+			Name: "netmask", Label: "Netmask Bits (optional)", Kind: number,
+			Help: "A number such as 24, not 255.255.255.0.",
+		}
 		s.get("address").Value, bits.Value, _ = strings.Cut(e.Get("address"), "/")
 		s.Fields = slices.Insert(s.Fields, min(1, len(s.Fields)), bits)
 	case "clusterfs":
@@ -239,9 +255,13 @@ func usage(root *xmldoc.Element) map[string][]string {
 func (r *request) resourcesPage() error {
 	root := r.draft().Root
 	table, users := &card{Head: []string{"Name", "Type", "In Use By", ""}}, usage(root)
-	p := &page{Title: "Resources", Lead: "Service groups can use these global resources, and have their own as well.", Tab: "resources", Search: "Find a resource", Buttons: r.addButton("resource"), Cards: []*card{table}}
+	p := &page{
+		Title: "Resources", Lead: "Service groups can use these global resources, and have their own as well.",
+		Tab: "resources", Search: "Find a resource", Buttons: r.addButton("resource"), Cards: []*card{table},
+	}
 	for _, e := range r.found(p, element(root, "rm", "resources").Elements()) {
-		table.add(cell{Text: nameOf(e), Note: r.values(e)}, cell{Text: resourceType(e.Name)}, cell{Text: list(users[describe(e)])},
+		table.add(cell{Text: nameOf(e), Note: r.values(e)}, cell{Text: resourceType(e.Name)},
+			cell{Text: list(users[describe(e)])},
 			cell{Buttons: r.rowButtons("resource", e)})
 	}
 	return r.show(p)

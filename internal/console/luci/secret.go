@@ -10,8 +10,10 @@ func (r *request) secretPage() error {
 		{Name: "name", Label: "Name", Required: true, Help: "In use: " + list(r.state.conf.NamedSecrets()) + "."},
 		{Name: "value", Label: "Value", Kind: secret, Required: true},
 	}}
-	p := &page{Title: "Set a Secret", Tab: "fences", Form: &form{Sections: []*section{s}, Button: "Set", Back: r.url("fences")},
-		Lead: "This takes effect at once, on all nodes. To use it, type " + secrets.Prefix + "NAME as the password of a fence device."}
+	p := &page{Title: "Set a Secret", Tab: "fences",
+		Form: &form{Sections: []*section{s}, Button: "Set", Back: r.url("fences")},
+		Lead: "This takes effect at once, on all nodes. To use it, type " + secrets.Prefix +
+			"NAME as the password of a fence device."}
 	return r.serveForm(p, func() (string, error) {
 		name := s.get("name").Value
 		if err := secrets.CheckName(name); err != nil {

@@ -33,7 +33,8 @@ func blab(answer *xmldoc.Element) {
 		"timeline":      []client.Event{{Text: said, Why: said}},
 		"fence_proofs":  []client.Proof{{Device: "zvm", Node: "n1", Detail: said}},
 		"fence_history": []map[string]string{{"detail": said}},
-		"status": json.RawMessage(`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"configVersion":1,
+		"status": json.RawMessage(
+			`{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"configVersion":1,
 			"problems":[{"level":"bad","text":"` + said + `"}],"nodes":[{"name":"n1","state":"online"}],
 			"services":[{"name":"web","state":"failed","level":"bad","reason":"` + said + `"}]}`),
 	}
@@ -48,7 +49,8 @@ func blab(answer *xmldoc.Element) {
 				e.Remove(v)
 			}
 			e.Append(xmldoc.NewElement("var", "name", "success", "type", "boolean", "value", "true"))
-			e.Append(xmldoc.NewElement("var", "name", client.Result, "type", "string", "value", string(must(json.Marshal(result)))))
+			e.Append(xmldoc.NewElement("var", "name", client.Result, "type", "string", "value",
+				string(must(json.Marshal(result)))))
 		}
 	})
 }
@@ -80,15 +82,18 @@ func TestNobodySeesPasswords(t *testing.T) {
 	editor.open("/cluster/c/configure/qdisk")
 	editor.fill("Heuristic 1 > Score", "2", "Heuristic 2 > Path to Program", "curl -v -u *** https://gw/").
 		click("Review and Apply").sees("Type the password again")
-	editor.fill("Heuristic 2 > Path to Program", "curl -u *** https://gw/").click("Review and Apply").open("/cluster/c/review").sees(`score="2"`)
+	editor.fill("Heuristic 2 > Path to Program", "curl -u *** https://gw/").click("Review and Apply").
+		open("/cluster/c/review").sees(`score="2"`)
 	draft, _ := replay(c.cluster("c").snapshot().conf.Doc, c.cluster("c").pending(root))
 	if text := string(draft.Bytes()); !holds(text, []string{"-pmysql-hush ping", "mon:curl-hush", "!" + masked}) {
 		t.Errorf("the form has destroyed a password:\n%s", text)
 	}
 
 	const file = " " + config.Path
-	for _, command := range []string{"haobox explain", "haobox explain --format=json", "haobox export --to pcs", "haobox doctor --times",
-		"haobox migrate" + file, "ccs_config_validate", "ccs_tool lsnode -v", "ccs_tool lsfence -v", "rg_test test" + file,
+	for _, command := range []string{"haobox explain", "haobox explain --format=json", "haobox export --to pcs",
+		"haobox doctor --times",
+		"haobox migrate" + file, "ccs_config_validate", "ccs_tool lsnode -v", "ccs_tool lsfence -v",
+		"rg_test test" + file,
 		"ccs --lsquorum --lsservices --lsfencedev --lsfenceinst --lsmisc -f" + file} {
 		out, _ := n.Command(t.Context(), strings.Fields(command)...).CombinedOutput() // some find faults in this file
 		if len(out) < 50 || strings.Contains(string(out), "-"+hush) {

@@ -23,16 +23,19 @@ func TestNodesOfAnotherCluster(t *testing.T) {
 	b := c.as("eve", rolePermissions("owner")...).click("c").sees("n2 is not connected")
 	b.editWeb(restarts, "3").click("Submit").apply()
 	b.click("Nodes", "n2", "Reboot", "Reboot").sees("not connected")
-	b.click("Nodes", "n2", "Connect").enter(1, theirs, ricciPassword).click("Connect", "Trust and Continue").sees("already knows this machine")
+	b.click("Nodes", "n2", "Connect").enter(1, theirs, ricciPassword).click("Connect", "Trust and Continue").
+		sees("already knows this machine")
 	b.post(address("/cluster/c/delete", "at", `/cluster/clusternodes/clusternode[@name="n2"]`), nil).sees("Not Found")
-	b.open(address("/cluster/c/edit/fence", "at", `/cluster/fencedevices/fencedevice[@login="me"]`)).sees("no longer in the configuration")
+	b.open(address("/cluster/c/edit/fence", "at", `/cluster/fencedevices/fencedevice[@login="me"]`)).
+		sees("no longer in the configuration")
 	if after := theirs.file() + theirs.Asked(); after != before {
 		t.Errorf("the other cluster's node was reached:\n%s", after)
 	}
 
 	// A removed cluster still trusts luci. That is not enough to get it back.
 	b.click("Manage Clusters", "Remove", "Remove")
-	admin := c.as(root).click("Add").enter(1, ours, "guess").click("Connect", "Trust and Continue").sees("wrong password")
+	admin := c.as(root).click("Add").enter(1, ours, "guess").click("Connect", "Trust and Continue").
+		sees("wrong password")
 	admin.enter(1, ours, ricciPassword).click("Connect").sees("Connect Nodes")
 	b.open("/cluster/c/").sees("Not Found")
 }
@@ -42,7 +45,8 @@ func TestChangedCertificate(t *testing.T) {
 	n := c.manage(sample("c", "n1"), "n1")[0]
 	before := n.Asked()
 	n.reinstall(t)
-	b := c.as(root).awaits("different certificate").click("c", "Nodes", "n1", "Connect").fill("Password", ricciPassword).click("Connect")
+	b := c.as(root).awaits("different certificate").click("c", "Nodes", "n1", "Connect").
+		fill("Password", ricciPassword).click("Connect")
 	third := n.reinstall(t)
 	b.click("Trust and Continue").sees(third)
 	if n.Asked() != before {
@@ -64,10 +68,14 @@ func TestWrongPasswords(t *testing.T) {
 
 func TestLoginsEnd(t *testing.T) {
 	c := newConsole(t)
-	admin := c.as(root).click("Admin", "Add a User").fill("User to Add", "../ann").click("Submit").sees("cannot be the name")
-	admin.fill("User to Add", "ann", "Password (optional)", "first-hush").click("Submit").fill("Can Create Clusters", "on").click("Submit")
-	ann := c.browser().open("/create").login("ann", userPassword).sees("Wrong").login("ann", "first-hush").sees("Create New Cluster")
-	ann.click("Preferences").fill("Current Password", "first-hush", "New Password", "second-hush").click("Submit").login("ann", "second-hush").sees("Homebase")
+	admin := c.as(root).click("Admin", "Add a User").fill("User to Add", "../ann").click("Submit").
+		sees("cannot be the name")
+	admin.fill("User to Add", "ann", "Password (optional)", "first-hush").click("Submit").
+		fill("Can Create Clusters", "on").click("Submit")
+	ann := c.browser().open("/create").login("ann", userPassword).sees("Wrong").login("ann", "first-hush").
+		sees("Create New Cluster")
+	ann.click("Preferences").fill("Current Password", "first-hush", "New Password", "second-hush").click("Submit").
+		login("ann", "second-hush").sees("Homebase")
 	admin.click("ann", "Delete", "Delete")
 	ann.open("/").sees("Username")
 
@@ -95,10 +103,13 @@ func TestOtherSites(t *testing.T) {
 	c := newConsole(t)
 	b := c.browser()
 	b.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	res := must(b.client.PostForm(c.url+"/login", url.Values{"username": {root}, "password": {userPassword}, "next": {"//example.org"}}))
+	res := must(b.client.PostForm(c.url+"/login",
+		url.Values{"username": {root}, "password": {userPassword}, "next": {"//example.org"}}))
 	res.Body.Close()
-	if h := fmt.Sprint(res.Header); !holds(h, []string{"Location:[/]", "__Host-luci=", "HttpOnly; Secure; SameSite=Strict",
-		"script-src 'nonce-", "frame-ancestors 'none'", "!unsafe", "no-store", "nosniff", "Referrer-Policy:[same-origin]"}) {
+	if h := fmt.Sprint(
+		res.Header); !holds(h, []string{"Location:[/]", "__Host-luci=", "HttpOnly; Secure; SameSite=Strict",
+		"script-src 'nonce-", "frame-ancestors 'none'", "!unsafe", "no-store", "nosniff",
+		"Referrer-Policy:[same-origin]"}) {
 		t.Errorf("headers: %s", h)
 	}
 	forged := must(http.NewRequest("POST", c.url+"/logout", nil))
@@ -127,7 +138,8 @@ func TestAssets(t *testing.T) {
 	if size < 10_000 || size > 60_000 {
 		t.Error("the limit is 60 KB")
 	}
-	if sum := fmt.Sprintf("%x", sha256.Sum256(must(embedded.ReadFile("assets/htmx.min.js")))); !strings.Contains(assetNotes, sum) {
+	if sum := fmt.Sprintf("%x",
+		sha256.Sum256(must(embedded.ReadFile("assets/htmx.min.js")))); !strings.Contains(assetNotes, sum) {
 		t.Errorf("htmx has the checksum %s, which is not in assets/README.md", sum)
 	}
 }

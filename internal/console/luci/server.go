@@ -118,7 +118,8 @@ func must[T any](v T, err error) T {
 func New(o Options) *Server {
 	key := sha256.Sum256([]byte(rand.Text()))
 	s := &Server{
-		Options: o, hashing: make(slots, strangersHashing), hashingKnown: make(slots, knownHashing), auditLog: newAuditLog(),
+		Options: o, hashing: make(slots, strangersHashing), hashingKnown: make(slots, knownHashing),
+		auditLog:  newAuditLog(),
 		relying:   relyingParty{exchanges: make(slots, maxExchanges), spent: map[string]time.Time{}},
 		cipher:    must(cipher.NewGCMWithRandomNonce(must(aes.NewCipher(key[:])))),
 		templates: must(template.ParseFS(embedded, "templates/*.html")),
@@ -281,7 +282,8 @@ func (r *request) may(p permission) bool { return r.user.may(p, r.PathValue("clu
 
 func (r *request) handle(to route) {
 	h := r.w.Header()
-	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'nonce-"+r.nonce+"'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
+	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'nonce-"+r.nonce+"'; style-src 'self'; "+
+		"img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")

@@ -67,21 +67,22 @@ func (s *Server) withServices(to *section, has []permission) *section {
 			names = append(names, name)
 		}
 	}
-	to.Fields = append(to.Fields, field{Name: to.Title + "." + servicesAttr, Attr: servicesAttr, Value: strings.Join(names, ", "),
-		Label: "Run Only These Service Groups",
-		Help:  "Names with commas between them, such as web, vm:guest. The user sees the whole cluster.",
-		check: func(f *field) string {
-			var known map[string]bool
-			if c := s.cluster(to.Title); c != nil {
-				known = grantable(c.snapshot().conf.Doc)
-			}
-			for _, name := range serviceList(f.Value) {
-				if !known[name] && !slices.Contains(serviceList(f.Was), name) {
-					return fmt.Sprintf("The cluster has no service group %q.", name)
+	to.Fields = append(to.Fields,
+		field{Name: to.Title + "." + servicesAttr, Attr: servicesAttr, Value: strings.Join(names, ", "),
+			Label: "Run Only These Service Groups",
+			Help:  "Names with commas between them, such as web, vm:guest. The user sees the whole cluster.",
+			check: func(f *field) string {
+				var known map[string]bool
+				if c := s.cluster(to.Title); c != nil {
+					known = grantable(c.snapshot().conf.Doc)
 				}
-			}
-			return ""
-		}})
+				for _, name := range serviceList(f.Value) {
+					if !known[name] && !slices.Contains(serviceList(f.Was), name) {
+						return fmt.Sprintf("The cluster has no service group %q.", name)
+					}
+				}
+				return ""
+			}})
 	return to
 }
 
@@ -134,7 +135,8 @@ func (s *Server) endGrants(cluster, why string, ends func(permission) bool) (err
 			}
 			return nil
 		})
-		s.audit(auditEntry{Cluster: cluster, Action: fmt.Sprintf("Take %v from user %s: %s", ended, name, why)}, failed)
+		s.audit(auditEntry{Cluster: cluster, Action: fmt.Sprintf("Take %v from user %s: %s", ended, name, why)},
+			failed)
 		err = errors.Join(err, failed)
 	}
 	return err

@@ -17,7 +17,8 @@ const onlyThese = "c > Run Only These Service Groups"
 // TestServiceGrants_OnlyTheNamedOnes: ann may run "web", and tries each way to reach another group.
 func TestServiceGrants_OnlyTheNamedOnes(t *testing.T) {
 	c := newConsole(t)
-	const more = `<service name="db" autostart="0"/><service name="Web" autostart="0"/><vm name="web" autostart="0"/></rm>`
+	const more = `<service name="db" autostart="0"/><service name="Web" autostart="0"/>` +
+		`<vm name="web" autostart="0"/></rm>`
 	n1 := c.manage(strings.Replace(sample("c", "n1", "n2"), "</rm>", more, 1), "n1")[0]
 	ann, admin := c.as("ann"), c.as(root).open(userURL("ann"))
 	admin.fill(onlyThese, "web, WEB").click("Submit").sees(`The cluster has no service group "WEB"`)
@@ -27,8 +28,10 @@ func TestServiceGrants_OnlyTheNamedOnes(t *testing.T) {
 	for _, verb := range []string{"start", "relocate", "migrate", "restart", "disable", "freeze", "unfreeze"} {
 		action := "/cluster/c/service-action?confirmed=1&node=n1&do=" + verb
 		for names, want := range map[string]string{
-			"name=db": "403", "name=Web": "403", "name=vm:web": "403", "name=web&name=db": "403", "name=vm:web&name=web": "403",
-			"name=service:db": "409", "name=DB": "409", "name=web,db": "409", "name=web+db": "409", "name=": "409",
+			"name=db": "403", "name=Web": "403", "name=vm:web": "403", "name=web&name=db": "403",
+			"name=vm:web&name=web": "403",
+			"name=service:db":      "409", "name=DB": "409", "name=web,db": "409", "name=web+db": "409",
+			"name=": "409",
 		} {
 			ann.gets(want, "POST", action, "confirmed=1&"+names)
 		}
@@ -71,7 +74,8 @@ func TestServiceGrants_End(t *testing.T) {
 	c := newConsole(t)
 	k := must(c.register("c", nil))
 	configure := func(groups string) {
-		k.adopt(must(config.Parse("", []byte(`<cluster name="c" config_version="1"><rm>`+groups+`</rm></cluster>`))), "", version{})
+		k.adopt(must(config.Parse("", []byte(`<cluster name="c" config_version="1"><rm>`+groups+`</rm></cluster>`))),
+			"", version{})
 	}
 	has := func(when string, want ...permission) {
 		t.Helper()
@@ -94,7 +98,8 @@ func TestServiceGrants_End(t *testing.T) {
 	first.open(userURL("ann")).fill(onlyThese, "b").click("Submit")
 	has("after a name was taken out", mayRun("b"))
 
-	if c.Grant("ann", []string{"c.service_cmd:gone"}, true) == nil || c.Grant("ann", []string{"c.service_cmd:vm:a"}, true) != nil {
+	if c.Grant("ann", []string{"c.service_cmd:gone"}, true) == nil ||
+		c.Grant("ann", []string{"c.service_cmd:vm:a"}, true) != nil {
 		t.Error("the command line does not tell a service group from a name that the cluster lacks")
 	}
 	if c.Grant("ann", []string{"c.view"}, false) == nil || c.Grant(root, []string{"admin"}, false) == nil {
@@ -116,7 +121,8 @@ func TestServiceGrants_End(t *testing.T) {
 	must(c.register("c", nil))
 	has("with a new cluster of the same name")
 	if !holds(strings.Join(c.audited(), "\n"), []string{"c.services.vm:a=true", "c.services.vm:a=false",
-		"Take [service_cmd:a] from user ann: the service group was removed", "Take [node_cmd] from user ann: an earlier cluster"}) {
+		"Take [service_cmd:a] from user ann: the service group was removed",
+		"Take [node_cmd] from user ann: an earlier cluster"}) {
 		t.Errorf("the audit log has %q", c.audited())
 	}
 }

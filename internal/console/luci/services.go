@@ -16,7 +16,9 @@ import (
 )
 
 func serviceGroups(doc *xmldoc.Document) []*xmldoc.Element {
-	return slices.DeleteFunc(element(doc.Root, "rm").Elements(), func(e *xmldoc.Element) bool { return e.Name != "service" && e.Name != "vm" })
+	return slices.DeleteFunc(element(doc.Root, "rm").Elements(), func(e *xmldoc.Element) bool {
+		return e.Name != "service" && e.Name != "vm"
+	})
 }
 
 // serviceName is the name in a status: "web", or "vm:guest".
@@ -41,7 +43,11 @@ func (r *request) serviceButtons(name, node string, verbs ...string) (out []butt
 		return nil
 	}
 	for _, verb := range verbs {
-		out = append(out, button{Label: capital(verb), Post: r.url("service-action", "do", verb, "name", name, "node", node, "back", r.URL.EscapedPath())})
+		out = append(out,
+			button{
+				Label: capital(verb),
+				Post:  r.url("service-action", "do", verb, "name", name, "node", node, "back", r.URL.EscapedPath()),
+			})
 	}
 	return out
 }
@@ -75,7 +81,8 @@ func (r *request) serviceWarning(verb string, names []string) string {
 	case "start", "relocate":
 		for _, name := range names {
 			if r.state.services[name].State == "failed" {
-				return name + " has failed, and parts of it may still be running. Make sure that they are not: running it twice can destroy data."
+				return name + " has failed, and parts of it may still be running. Make sure that they are not: " +
+					"running it twice can destroy data."
 			}
 		}
 	}
@@ -110,7 +117,8 @@ func (r *request) serviceAction() error {
 	}
 	title := strings.TrimSuffix(capital(verb)+" "+strings.Join(names, ", ")+" → "+node, " → ")
 	if warning := r.serviceWarning(verb, names); warning != "" && !r.confirmed("") {
-		return r.confirm(&page{Title: title + "?", Tab: "services", Form: &form{Intro: warning, Button: capital(verb), Back: r.back("services")}}, "")
+		return r.confirm(&page{Title: title + "?", Tab: "services",
+			Form: &form{Intro: warning, Button: capital(verb), Back: r.back("services")}}, "")
 	}
 	if len(steps) > 0 {
 		r.did = title
@@ -133,16 +141,23 @@ func (r *request) draftState(name string) cell {
 }
 
 func (r *request) servicesPage() error {
-	table := &card{Head: []string{"", "Name", "Status", "Last Change", "Autostart", "Failover Domain", ""}, Buttons: r.serviceButtons("", "", "start", "restart", "disable")}
-	p := &page{Title: "Service Groups", Tab: "services", Live: true, Search: "Find a service group", Cards: []*card{table},
-		Buttons: append(r.only(mayConfigure, button{Label: "New Virtual Machine", Href: r.url("edit/service", "type", "vm")}), r.addButton("service")...)}
+	table := &card{
+		Head:    []string{"", "Name", "Status", "Last Change", "Autostart", "Failover Domain", ""},
+		Buttons: r.serviceButtons("", "", "start", "restart", "disable"),
+	}
+	p := &page{Title: "Service Groups", Tab: "services", Live: true, Search: "Find a service group",
+		Cards: []*card{table},
+		Buttons: append(
+			r.only(mayConfigure, button{Label: "New Virtual Machine", Href: r.url("edit/service", "type", "vm")}),
+			r.addButton("service")...)}
 	for _, e := range r.found(p, serviceGroups(r.draft())) {
 		name, box := serviceName(e), cell{}
 		if r.mayRun(name) {
 			box.Tick = name
 		}
 		table.add(box, r.link("services", name), r.draftState(name), cell{Text: r.ago(r.state.services[name].Since)},
-			yesNo(autostarts(e)), cell{Text: cmp.Or(e.Get("domain"), "None")}, cell{Buttons: r.rowButtons("service", e)})
+			yesNo(autostarts(e)), cell{Text: cmp.Or(e.Get("domain"), "None")},
+			cell{Buttons: r.rowButtons("service", e)})
 	}
 	return r.show(p)
 }
@@ -187,7 +202,9 @@ func (r *request) controlCard(name string) *card {
 	} else if v.State == "started" {
 		verbs[0] = "restart"
 	}
-	c := &card{Title: "Where It Runs", Head: []string{"Node", "Status", ""}, Buttons: r.serviceButtons(name, "", verbs...)}
+	c := &card{
+		Title: "Where It Runs", Head: []string{"Node", "Status", ""}, Buttons: r.serviceButtons(name, "", verbs...),
+	}
 	for _, n := range r.state.conf.Nodes {
 		state, buttons := r.state.nodeState(n.Name), []button(nil)
 		if n.Name == v.Node {
@@ -205,7 +222,9 @@ func (r *request) controlCard(name string) *card {
 
 func (r *request) whyCard(name string) *card {
 	c := &card{Title: "Why"}
-	why, err := ask(r, r.state.speaker, func(c *client.Client, ctx context.Context) (*api.Why, error) { return c.Why(ctx, name) })
+	why, err := ask(r, r.state.speaker, func(c *client.Client, ctx context.Context) (*api.Why, error) {
+		return c.Why(ctx, name)
+	})
 	if err != nil {
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c
@@ -222,8 +241,10 @@ func (r *request) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *card 
 	if top := config.Decode(doc).Set(r.rules().Clone()).TopLevel("service", nameOf(service)); top != nil {
 		numberStarts(top, order)
 	}
-	c := &card{Title: "Resources", Tree: r.branches(service, order), Buttons: r.only(mayConfigure, r.dialogButton("Add Resource", "child", service)),
-		Help: "The numbers are the start order. Storage and addresses go first, and a child starts after its parent."}
+	c := &card{Title: "Resources", Tree: r.branches(service, order),
+		Buttons: r.only(mayConfigure, r.dialogButton("Add Resource", "child", service)),
+		Help: "The numbers are the start order. " +
+			"Storage and addresses go first, and a child starts after its parent."}
 	if c.Tree == nil {
 		c.Help = "This service group has no resources yet."
 	}
@@ -248,11 +269,15 @@ func (r *request) branches(parent *xmldoc.Element, order map[*xmldoc.Element]int
 		if r.spentAll() {
 			break
 		}
-		b := branch{Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.values(e), Below: r.branches(e, order)}
+		b := branch{
+			Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.values(e),
+			Below: r.branches(e, order),
+		}
 		if e.Name == "action" {
 			b.Buttons = r.branchButtons(e)
 		} else {
-			b.Buttons = r.branchButtons(e, r.dialogButton("Add Child Resource", "child", e), r.dialogButton("Edit", "resource", e))
+			b.Buttons = r.branchButtons(e, r.dialogButton("Add Child Resource", "child", e),
+				r.dialogButton("Edit", "resource", e))
 		}
 		if e.Get("ref") != "" {
 			b.Kind += ", global"

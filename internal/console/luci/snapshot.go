@@ -68,7 +68,10 @@ func (c *cluster) snapshot() *snapshot {
 	if c.view != nil {
 		return c.view
 	}
-	s := &snapshot{conf: c.conf, confKey: c.confKey, status: &client.Status{}, owed: maps.Clone(c.record.Owed), tasks: slices.Clone(c.record.Tasks)}
+	s := &snapshot{
+		conf: c.conf, confKey: c.confKey, status: &client.Status{}, owed: maps.Clone(c.record.Owed),
+		tasks: slices.Clone(c.record.Tasks),
+	}
 	s.count, _ = c.changes.peek()
 	s.refused = c.refused
 	var all []*client.Status
@@ -84,7 +87,9 @@ func (c *cluster) snapshot() *snapshot {
 }
 
 func (s *snapshot) summarize(name string) {
-	s.summary = summary{Name: name, Href: clusterURL(name), Level: levelOf(s.status.Level), Status: "Quorate", words: []string{name}}
+	s.summary = summary{
+		Name: name, Href: clusterURL(name), Level: levelOf(s.status.Level), Status: "Quorate", words: []string{name},
+	}
 	switch {
 	case s.speaker == nil:
 		s.Level, s.Status = unknown, "Unknown"
@@ -122,7 +127,8 @@ func (s *snapshot) summarize(name string) {
 	var unfenced []string
 	for _, n := range s.conf.Nodes {
 		state := s.nodeState(n.Name)
-		s.Nodes, s.words = append(s.Nodes, notice{state.Level, fmt.Sprintf("%.64s: %s", n.Name, state.Text)}), append(s.words, n.Name)
+		s.Nodes, s.words = append(s.Nodes, notice{state.Level, fmt.Sprintf("%.64s: %s", n.Name, state.Text)}),
+			append(s.words, n.Name)
 		if s.member(n.Name) {
 			s.Joined++
 		}
@@ -131,10 +137,14 @@ func (s *snapshot) summarize(name string) {
 			unfenced = append(unfenced, n.Name)
 		}
 	}
-	if len(unfenced) > 0 && s.conf.Version > 0 && s.troubled(health.KindFencingMissing) == 0 { // the daemons may not run
-		s.problem(busy, "There is no fencing for %s, so services cannot fail over from there. Add a fence device, then a fence method on each node's page.", list(unfenced))
+	// the daemons may not run
+	if len(unfenced) > 0 && s.conf.Version > 0 && s.troubled(health.KindFencingMissing) == 0 {
+		s.problem(busy, "There is no fencing for %s, so services cannot fail over from there. "+
+			"Add a fence device, then a fence method on each node's page.", list(unfenced))
 	}
-	slices.SortStableFunc(s.Problems, func(a, b notice) int { return cmp.Compare(b.Level.urgency(), a.Level.urgency()) })
+	slices.SortStableFunc(s.Problems, func(a, b notice) int {
+		return cmp.Compare(b.Level.urgency(), a.Level.urgency())
+	})
 }
 
 // troubled counts the cluster's problems of some kinds.
@@ -158,20 +168,25 @@ func (s *snapshot) problem(l level, format string, args ...any) {
 func (s *snapshot) judgeContact(name string) {
 	switch p := s.peer(name); {
 	case p == nil:
-		s.problem(busy, "Node %s is not connected to luci and gets no changes. Open the node and choose Connect.", name)
+		s.problem(busy, "Node %s is not connected to luci and gets no changes. Open the node and choose Connect.",
+			name)
 	case errors.Is(p.err, client.ErrCertificate):
-		s.problem(bad, "Node %s shows a different certificate, so luci does not talk to it. If it was reinstalled, open the node and choose Connect.", name)
+		s.problem(bad, "Node %s shows a different certificate, so luci does not talk to it. "+
+			"If it was reinstalled, open the node and choose Connect.", name)
 	case s.owed[name] > 0:
-		s.problem(busy, "Node %s has missed version %d of the configuration. luci sends it as soon as the node takes it.", name, s.owed[name])
+		s.problem(busy, "Node %s has missed version %d of the configuration. "+
+			"luci sends it as soon as the node takes it.", name, s.owed[name])
 	case p.err != nil:
 		s.problem(busy, "luci cannot reach node %s. The node's page says why.", name)
 	case p.status == nil || s.confKey == "" || s.refusal() != nil:
 	case p.status.ConfigVersion != s.conf.Version:
 		s.drift = true
-		s.problem(busy, "Node %s has version %d of the configuration, not %d.", name, p.status.ConfigVersion, s.conf.Version)
+		s.problem(busy, "Node %s has version %d of the configuration, not %d.",
+			name, p.status.ConfigVersion, s.conf.Version)
 	case p.status.Member && p.status.RunningVersion > 0 && p.status.RunningVersion != s.conf.Version:
 		s.drift = true
-		s.problem(busy, "Node %s has version %d of the configuration, but still runs with version %d.", name, s.conf.Version, p.status.RunningVersion)
+		s.problem(busy, "Node %s has version %d of the configuration, but still runs with version %d.",
+			name, s.conf.Version, p.status.RunningVersion)
 	}
 }
 
@@ -233,7 +248,11 @@ func (s *snapshot) nodeState(name string) cell {
 	case s.member(name):
 		return cell{Level: levelOf(n.Level), Text: "Cluster Member"}
 	case n.State != "":
-		return cell{Level: bad, Text: "Not a cluster member", Note: labelOf([]option{{"victim", "not fenced yet"}, {"off", "fenced"}, {"left", "left cleanly"}}, n.Fencing)}
+		return cell{
+			Level: bad, Text: "Not a cluster member",
+			Note: labelOf([]option{{"victim", "not fenced yet"}, {"off", "fenced"}, {"left", "left cleanly"}},
+				n.Fencing),
+		}
 	case p != nil && p.status != nil:
 		return cell{Level: bad, Text: "Not a cluster member"}
 	}

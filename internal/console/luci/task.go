@@ -81,7 +81,10 @@ func (c *cluster) follow(t task) {
 
 // progress takes silence for "no news": the node may be rebooting.
 func (c *cluster) progress(t task) client.Progress {
-	lost := client.Progress{Step: t.Step, Done: true, Err: fmt.Errorf("the result is unknown: node %s has not reported it; see the node's log", t.Node)}
+	lost := client.Progress{
+		Step: t.Step, Done: true,
+		Err: fmt.Errorf("the result is unknown: node %s has not reported it; see the node's log", t.Node),
+	}
 	node := c.snapshot().peer(t.Node)
 	if node == nil {
 		return lost

@@ -26,7 +26,8 @@ func (r *request) trusts() (all []trust.Trust, silent []notice) {
 	})
 	for i, err := range errs {
 		if err != nil {
-			silent = append(silent, notice{unknown, fmt.Sprintf("Node %s may trust others as well. %s", names[i], sentence(err))})
+			silent = append(silent,
+				notice{unknown, fmt.Sprintf("Node %s may trust others as well. %s", names[i], sentence(err))})
 		}
 		all = trust.Merge(all, names[i], lists[i])
 	}
@@ -39,16 +40,20 @@ func (r *request) trustPage() error {
 	all, silent := r.trusts()
 	table := &card{Head: []string{"Who", "From", "Since", "By", "Until", "Nodes", ""}}
 	p := &page{Title: "Trust", Tab: "trust", Notices: silent, Cards: []*card{table},
-		Lead: "Each of these amounts to root on the nodes. A name is what a certificate claims; the address is what the node saw."}
+		Lead: "Each of these amounts to root on the nodes. A name is what a certificate claims; " +
+			"the address is what the node saw."}
 	for _, t := range paginate(r, p, all) {
 		who, since, action := trust.Clean(t.Who()), "", cell{Note: "this console"}
 		if !t.Since.IsZero() {
 			since = t.Since.Local().Format(trust.Stamp)
 		}
 		if t.ID != r.ownID() {
-			action = cell{Buttons: []button{{Label: "Revoke", Of: who, Style: "danger", Post: r.url("revoke", "id", t.ID)}}}
+			action = cell{
+				Buttons: []button{{Label: "Revoke", Of: who, Style: "danger", Post: r.url("revoke", "id", t.ID)}},
+			}
 		}
-		table.add(cell{Text: who, Note: trust.Clean(string(t.Kind) + " " + trust.Short(t.ID))}, cell{Text: strings.Join(t.From, ", ")},
+		table.add(cell{Text: who, Note: trust.Clean(string(t.Kind) + " " + trust.Short(t.ID))},
+			cell{Text: strings.Join(t.From, ", ")},
 			cell{Text: since}, cell{Text: trust.Clean(t.By)}, cell{Text: t.Term()}, cell{Text: list(t.Nodes)}, action)
 	}
 	return r.show(p)
@@ -65,7 +70,8 @@ func (r *request) revokeTrust() error {
 		return errors.New("no node that answers still has this trust")
 	}
 	t := all[i]
-	what, intro := trust.Clean(string(t.Kind)+" "+t.Who()), "It loses its power on all nodes, and its open connections end."
+	what := trust.Clean(string(t.Kind) + " " + t.Who())
+	intro := "It loses its power on all nodes, and its open connections end."
 	if t.Kind == trust.Key {
 		intro = "All members get a new key, without a pause."
 	}
@@ -89,7 +95,8 @@ func (r *request) revoke(by, ids, nodes []string) error {
 	state := r.c.snapshot()
 	var first *peer
 	for _, name := range by {
-		if p := state.peer(name); p.reachable() == nil && (first == nil || !state.member(first.Name) && state.member(name)) {
+		if p := state.peer(name); p.reachable() == nil &&
+			(first == nil || !state.member(first.Name) && state.member(name)) {
 			first = p
 		}
 	}
@@ -110,7 +117,8 @@ func (r *request) revoke(by, ids, nodes []string) error {
 		})
 		if err != nil {
 			whole, r.failure = false, fmt.Errorf("node %s was not reached", name)
-			r.tell(busy, "Node %s was not reached. It learns of the revocation when it joins the cluster. %s", name, sentence(err))
+			r.tell(busy, "Node %s was not reached. It learns of the revocation when it joins the cluster. %s",
+				name, sentence(err))
 		}
 	}
 	for _, text := range report.Left {
@@ -148,7 +156,8 @@ func (r *request) wipe(name string) (ids []string) {
 		}
 	}
 	if err != nil {
-		r.tell(bad, `Node %s still has secrets of the cluster. Do not start the cluster there, but run "haobox trust wipe %s". %s`,
+		r.tell(bad, `Node %s still has secrets of the cluster. `+
+			`Do not start the cluster there, but run "haobox trust wipe %s". %s`,
 			name, r.c.name, sentence(err))
 	}
 	for _, text := range report.Left {
@@ -166,7 +175,9 @@ func (r *request) wipe(name string) (ids []string) {
 func (r *request) dismiss(names []string) {
 	ids := make([][]string, len(names))
 	inParallel(len(names), func(i int) error { ids[i] = r.wipe(names[i]); return nil })
-	stay := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(name string) bool { return slices.Contains(names, name) })
+	stay := slices.DeleteFunc(nodeNames(r.state.conf.Doc), func(name string) bool {
+		return slices.Contains(names, name)
+	})
 	if len(stay) == 0 {
 		return
 	}

@@ -32,7 +32,8 @@ func (m machine) trusts(id string) bool {
 	return strings.Contains(m.Run("ricci", "--list-clients"), id)
 }
 
-// TestTrust_Everywhere revokes on the command line and in luci while n2 is down, and then removes the cluster from luci.
+// TestTrust_Everywhere revokes on the command line and in luci while n2 is down, and then removes the cluster from
+// luci.
 func TestTrust_Everywhere(t *testing.T) {
 	c := newConsole(t)
 	nodes := install(t, sample("c", "n1", "n2"), "n1", "n2")
@@ -44,7 +45,8 @@ func TestTrust_Everywhere(t *testing.T) {
 	if err == nil || !strings.Contains(string(out), "node n2 was not reached") || n1.trusts(ann) || !n2.trusts(ann) {
 		t.Fatalf("with a node that is down: %v\n%s", err, out)
 	}
-	b := c.as(root).click("c", "Trust").sees("this console", trust.Short(ann), "127.0.0.1", "ricci's password", "if unused")
+	b := c.as(root).click("c", "Trust").
+		sees("this console", trust.Short(ann), "127.0.0.1", "ricci's password", "if unused")
 	b.post("/cluster/c/revoke?id="+c.client(Node{}, "").ID(), nil).sees("luci's own certificate")
 	b.post("/cluster/c/revoke?id="+bob, nil).click("Revoke").sees("has ended on all nodes", "!"+trust.Short(bob))
 

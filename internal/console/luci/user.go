@@ -140,7 +140,8 @@ func (u *user) hasPassword(password string) bool {
 func checkName(what, name string) error {
 	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-:@"
 	if name == "" || len(name) > 200 || name[0] == '-' || name[0] == '.' || strings.Trim(name, allowed) != "" {
-		return fmt.Errorf("%q cannot be the name of a %s: use letters, digits and _ . - : @, and begin with a letter or digit", name, what)
+		return fmt.Errorf("%q cannot be the name of a %s: use letters, digits and _ . - : "+
+			"@, and begin with a letter or digit", name, what)
 	}
 	return nil
 }
@@ -187,7 +188,8 @@ func (s *Server) SetPassword(name, password string, admin bool) error {
 		}
 		return u.setPassword(password)
 	}
-	return s.command(fmt.Sprintf("Set the password of %s (make administrator: %t)", name, admin), func() (string, error) {
-		return "", s.updateUser(name, true, change)
-	})
+	return s.command(fmt.Sprintf("Set the password of %s (make administrator: %t)", name, admin),
+		func() (string, error) {
+			return "", s.updateUser(name, true, change)
+		})
 }

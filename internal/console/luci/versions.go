@@ -71,7 +71,8 @@ func (c *cluster) lastKnown() *xmldoc.Document {
 
 // keep adds a version to the history, unless it is there.
 func (c *cluster) keep(conf *config.Config, v version) error {
-	if _, old, err := c.version(conf.Version); c.life.Err() != nil || err == nil && bytes.Equal(config.Dump(old), config.Dump(conf.Doc)) {
+	if _, old, err := c.version(conf.Version); c.life.Err() != nil ||
+		err == nil && bytes.Equal(config.Dump(old), config.Dump(conf.Doc)) {
 		return nil
 	}
 	v.Time, v.Text = c.s.now(), string(conf.Doc.Bytes())
@@ -96,11 +97,13 @@ func (r *request) versionsPage() error {
 		}
 		link := r.link("versions", strconv.Itoa(n))
 		link.Text = "Version " + link.Text
-		table.add(link, cell{Text: timestamp(v.Time)}, cell{Text: v.User}, cell{Text: cmp.Or(v.Title, "Made outside this luci")})
+		table.add(link, cell{Text: timestamp(v.Time)}, cell{Text: v.User},
+			cell{Text: cmp.Or(v.Title, "Made outside this luci")})
 	}
-	return r.show(&page{Title: "History", Lead: fmt.Sprintf("luci keeps up to %d versions of cluster.conf.", maxVersions),
-		Notices: r.state.refusal(),
-		Tab:     r.configureTab(), Sub: r.configureTabs("versions"), Cards: []*card{table}})
+	return r.show(
+		&page{Title: "History", Lead: fmt.Sprintf("luci keeps up to %d versions of cluster.conf.", maxVersions),
+			Notices: r.state.refusal(),
+			Tab:     r.configureTab(), Sub: r.configureTabs("versions"), Cards: []*card{table}})
 }
 
 func (r *request) versionPage() error {
@@ -109,14 +112,17 @@ func (r *request) versionPage() error {
 	if err != nil {
 		return errNotFound
 	}
-	p := &page{Title: fmt.Sprint("Version ", n), Lead: v.Title, Tab: r.configureTab(), Sub: r.configureTabs("versions")}
+	p := &page{
+		Title: fmt.Sprint("Version ", n), Lead: v.Title, Tab: r.configureTab(), Sub: r.configureTabs("versions"),
+	}
 	if n != r.state.conf.Version {
 		p.Buttons = r.only(mayConfigure, button{Label: "Restore This Version", Post: r.URL.EscapedPath()})
 	}
 	all := r.c.versions()
 	if i := slices.Index(all, n); i > 0 {
 		if _, old, err := r.c.version(all[i-1]); err == nil {
-			p.Cards = append(p.Cards, &card{Title: fmt.Sprint("Changes Since Version ", all[i-1]), Lines: difference(old, doc)})
+			p.Cards = append(p.Cards,
+				&card{Title: fmt.Sprint("Changes Since Version ", all[i-1]), Lines: difference(old, doc)})
 		}
 	}
 	lines := listing(config.RedactorOf(doc, r.state.conf.Doc), doc.Root, "")

@@ -194,7 +194,8 @@ func (c *Cluster) Element() *xmldoc.Element {
 	for _, n := range c.Nodes {
 		x := e.Append(xmldoc.NewElement("node"))
 		set(x, "name", n.Name, "nodeid", strconv.Itoa(n.ID), "votes", strconv.Itoa(n.Votes),
-			"online", strconv.FormatBool(n.Online), "clustered", strconv.FormatBool(n.Member), "uptime", seconds(n.Uptime))
+			"online", strconv.FormatBool(n.Online), "clustered", strconv.FormatBool(n.Member), "uptime",
+			seconds(n.Uptime))
 	}
 	for _, s := range c.Services {
 		x := e.Append(xmldoc.NewElement("service"))
@@ -202,7 +203,8 @@ func (c *Cluster) Element() *xmldoc.Element {
 		if s.Node != "" {
 			x.SetAttr("nodename", s.Node)
 		}
-		set(x, "failed", strconv.FormatBool(s.Failed), "autostart", strconv.FormatBool(s.Autostart), "time_since_transition", seconds(s.Since))
+		set(x, "failed", strconv.FormatBool(s.Failed), "autostart", strconv.FormatBool(s.Autostart),
+			"time_since_transition", seconds(s.Since))
 		if s.VM {
 			x.SetAttr("vm", "true")
 		}
@@ -216,16 +218,22 @@ func Parse(e *xmldoc.Element) *Cluster {
 		n, _ := strconv.ParseUint(e.Get(name), 10, 31)
 		return int(n)
 	}
-	c := &Cluster{Name: e.Get("name"), Alias: e.Get("alias"), Version: number(e, "config_version"), Votes: number(e, "votes"),
+	c := &Cluster{Name: e.Get("name"), Alias: e.Get("alias"), Version: number(e, "config_version"),
+		Votes:  number(e, "votes"),
 		Quorum: number(e, "minQuorum"), Quorate: e.Get("quorate") == "true"}
 	for _, n := range e.ChildrenNamed("node") {
-		c.Nodes = append(c.Nodes, Node{Name: n.Get("name"), ID: number(n, "nodeid"), Votes: number(n, "votes"), Online: n.Get("online") == "true",
-			Member: n.Get("clustered") == "true", Uptime: time.Duration(number(n, "uptime")) * time.Second})
+		c.Nodes = append(c.Nodes,
+			Node{Name: n.Get("name"), ID: number(n, "nodeid"), Votes: number(n, "votes"),
+				Online: n.Get("online") == "true",
+				Member: n.Get("clustered") == "true", Uptime: time.Duration(number(n, "uptime")) * time.Second})
 	}
 	for _, s := range e.ChildrenNamed("service") {
-		c.Services = append(c.Services, Service{Name: s.Get("name"), VM: s.Get("vm") == "true", Running: s.Get("running") == "true",
-			Failed: s.Get("failed") == "true", Autostart: s.Get("autostart") != "false" && s.Get("autostart") != "0", Node: s.Get("nodename"),
-			Since: time.Duration(number(s, "time_since_transition")) * time.Second})
+		c.Services = append(c.Services,
+			Service{Name: s.Get("name"), VM: s.Get("vm") == "true", Running: s.Get("running") == "true",
+				Failed:    s.Get("failed") == "true",
+				Autostart: s.Get("autostart") != "false" && s.Get("autostart") != "0",
+				Node:      s.Get("nodename"),
+				Since:     time.Duration(number(s, "time_since_transition")) * time.Second})
 	}
 	return c
 }

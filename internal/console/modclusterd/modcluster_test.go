@@ -29,8 +29,12 @@ func view(t *testing.T, local string, uptime time.Duration, st *api.Status) *Clu
 }
 
 func status() *api.Status {
-	return &api.Status{Quorate: true, Nodes: []api.Node{{ID: 1, Name: "CNODE1", Online: true}, {ID: 2, Name: "CNODE2", Online: true}},
-		Services: []api.Service{{Name: "service:ZHA_WEBSERVICE", State: executor.Started, Owner: 1, Transition: time.Unix(917, 0)}, {Name: "vm:guest", State: executor.Failed}}}
+	return &api.Status{Quorate: true,
+		Nodes: []api.Node{{ID: 1, Name: "CNODE1", Online: true}, {ID: 2, Name: "CNODE2", Online: true}},
+		Services: []api.Service{
+			{Name: "service:ZHA_WEBSERVICE", State: executor.Started, Owner: 1, Transition: time.Unix(917, 0)},
+			{Name: "vm:guest", State: executor.Failed},
+		}}
 }
 
 // TestMerge_Manual makes the document of the original's clusters of two from what
@@ -60,12 +64,14 @@ func TestMerge_OutsideOfTheCluster(t *testing.T) {
 	st.Nodes[1].Online = false
 	one, two := view(t, "CNODE1", time.Minute, st), view(t, "CNODE2", time.Hour, nil)
 	got := Merge(two, map[string]*Cluster{"CNODE1": one})
-	if !got.Quorate || !got.Services[0].Running || !got.Nodes[0].Member || got.Nodes[1].Member || !got.Nodes[1].Online || got.Nodes[1].Uptime != time.Hour {
+	if !got.Quorate || !got.Services[0].Running || !got.Nodes[0].Member || got.Nodes[1].Member ||
+		!got.Nodes[1].Online || got.Nodes[1].Uptime != time.Hour {
 		t.Errorf("got %+v", got)
 	}
 	other := *one
 	other.Name, other.Version = "OTHER", 99
-	if got := Merge(two, map[string]*Cluster{"CNODE1": &other}); got.Name != "ZCLUSTER" || got.Quorate || got.Nodes[0].Online {
+	if got := Merge(two, map[string]*Cluster{"CNODE1": &other}); got.Name != "ZCLUSTER" || got.Quorate ||
+		got.Nodes[0].Online {
 		t.Errorf("with a node of another cluster: %+v", got)
 	}
 }
@@ -74,7 +80,8 @@ func TestMessage(t *testing.T) {
 	t.Parallel()
 	want := view(t, "CNODE1", time.Minute, status())
 	text := want.Message("CNODE1")
-	if bytes.IndexByte(text, '\n') != len(text)-1 || !bytes.HasPrefix(text, []byte(`<clumond type="clusterupdate" from="CNODE1">`)) {
+	if bytes.IndexByte(text, '\n') != len(text)-1 ||
+		!bytes.HasPrefix(text, []byte(`<clumond type="clusterupdate" from="CNODE1">`)) {
 		t.Errorf("the message is %q", text)
 	}
 	doc, err := xmldoc.Parse("", text)

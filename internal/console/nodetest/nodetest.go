@@ -87,7 +87,8 @@ func New(t testing.TB) *Network {
 	t.Helper()
 	w := &Network{t: t, dir: platformtest.ShortDir(t), binary: cmdtest.Build(t)}
 	check(t, errors.Join(os.Mkdir(w.dir+"/bin", 0o755), os.WriteFile(w.dir+"/.story", nil, 0o600),
-		platformtest.WriteFile(w.dir+"/standins", standIns, 0o755), platformtest.WriteFile(w.dir+"/script", script, 0o755)))
+		platformtest.WriteFile(w.dir+"/standins", standIns, 0o755),
+		platformtest.WriteFile(w.dir+"/script", script, 0o755)))
 	for name := range strings.FieldsSeq("systemctl journalctl unix_chkpwd rpm dnf") {
 		check(t, os.Symlink(w.dir+"/standins", w.dir+"/bin/"+name))
 	}
@@ -142,7 +143,9 @@ func (w *Network) StartZVM(account string, guests ...string) *ZVM {
 func (z *ZVM) Logon(guest string) {
 	w := z.network
 	w.t.Helper()
-	check(w.t, (&exec.Cmd{Path: w.binary, Args: []string{"smapid", "ctl", "--control", w.dir + "/zvm.sock", "guest", guest, "on"}}).Run())
+	check(w.t,
+		(&exec.Cmd{Path: w.binary,
+			Args: []string{"smapid", "ctl", "--control", w.dir + "/zvm.sock", "guest", guest, "on"}}).Run())
 }
 
 // Logoffs returns the guests that were logged off, in their order.
@@ -184,8 +187,10 @@ func (w *Network) Add(name, conf string) *Node {
 	for _, dir := range []string{"/etc/cluster", "/var/log/cluster", "/usr/sbin", "/etc/init.d"} {
 		check(w.t, os.MkdirAll(root+dir, 0o755))
 	}
-	check(w.t, errors.Join(os.Symlink(w.dir+"/script", root+"/etc/init.d/web"), os.Symlink(w.dir+"/script", root+"/etc/init.d/db"),
-		os.Symlink(w.binary, root+"/usr/sbin/fence_zvmip")))
+	check(w.t,
+		errors.Join(os.Symlink(w.dir+"/script", root+"/etc/init.d/web"),
+			os.Symlink(w.dir+"/script", root+"/etc/init.d/db"),
+			os.Symlink(w.binary, root+"/usr/sbin/fence_zvmip")))
 	if conf != "" {
 		n.Write(config.Path, conf)
 	}
@@ -214,7 +219,8 @@ func (n *Node) Command(ctx context.Context, args ...string) *exec.Cmd {
 	dir := n.network.dir
 	cmd := exec.CommandContext(ctx, n.network.binary)
 	cmd.Args = args
-	cmd.Env = []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "HOME=/root", "LC_ALL=C", "RICCI_PASSWORD=" + Password,
+	cmd.Env = []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "HOME=/root", "LC_ALL=C",
+		"RICCI_PASSWORD=" + Password,
 		"HAOBOX_ROOT=" + n.Root, "HAOBOX_NODE=" + n.Name, "HAOBOX_ENGINE=local:" + dir + "/bus", "HAOBOX_STORY=" + dir,
 		"HAOBOX_HARD_DOWN=/bin/true"} // A node that cannot stop something would reboot this machine.
 	return cmd
@@ -237,7 +243,8 @@ func (n *Node) startRicci(options ...string) *exec.Cmd {
 	log, err := os.OpenFile(n.Root+"/ricci.err", os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	check(n.t, err)
 	defer log.Close()
-	cmd := n.Command(context.Background(), append([]string{"ricci", "-f", "-u", strconv.Itoa(os.Geteuid())}, options...)...)
+	cmd := n.Command(context.Background(),
+		append([]string{"ricci", "-f", "-u", strconv.Itoa(os.Geteuid())}, options...)...)
 	cmd.Stderr = log
 	check(n.t, cmd.Start())
 	return cmd

@@ -193,7 +193,10 @@ func orElse(s, other string) string {
 
 // ParseBatch reads a batch. What it does not know is left out.
 func ParseBatch(e *xmldoc.Element) *Batch {
-	b := &Batch{ID: number(e.Get("batch_id"), 0), Status: Status(number(e.Get("status"), int(Scheduled))), Client: e.Get("haobox_client")}
+	b := &Batch{
+		ID: number(e.Get("batch_id"), 0), Status: Status(number(e.Get("status"), int(Scheduled))),
+		Client: e.Get("haobox_client"),
+	}
 	for _, me := range e.ChildrenNamed("module") {
 		m := Module{Name: me.Get("name"), Status: Status(number(me.Get("status"), int(Scheduled)))}
 		for _, c := range me.Elements() {

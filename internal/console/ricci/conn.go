@@ -135,7 +135,8 @@ func (m *message) read() error {
 			depth++
 			elements++
 			if depth > MaxDepth || elements > MaxElements || len(t.Attr) > MaxAttrs {
-				return fmt.Errorf("%w: at most %d elements, nested %d deep, with %d attributes each", ErrLimit, MaxElements, MaxDepth, MaxAttrs)
+				return fmt.Errorf("%w: at most %d elements, nested %d deep, with %d attributes each",
+					ErrLimit, MaxElements, MaxDepth, MaxAttrs)
 			}
 		case xml.EndElement:
 			depth--

@@ -16,7 +16,8 @@ func TestInvitation(t *testing.T) {
 		t.Error("another host would get the secret")
 	}
 	server, _, _ := strings.Cut(token, "-")
-	for _, damaged := range []string{"", server, server + "-", token[2:], "AAAAAA" + token, "1" + token[1:], server + "A-SECRET"} {
+	for _, damaged := range []string{"", server, server + "-", token[2:], "AAAAAA" + token, "1" + token[1:],
+		server + "A-SECRET"} {
 		if _, err := ParseInvitation(damaged); err == nil {
 			t.Errorf("%q is taken for a token", damaged)
 		}

@@ -53,9 +53,10 @@ func TestRequest_OfTheOriginal(t *testing.T) {
 		t.Fatal(code)
 	}
 	want := &Request{Function: ProcessBatch, Async: true, Batch: &Batch{Status: Scheduled, Modules: []Module{
-		{Name: "cluster", Status: Scheduled, Requests: []Call{{API: "1.0", Sequence: "7", Function: "start_node", Vars: Vars{
-			Bool("cluster_startup", false), Int("n", 12), Strings("tags", "a", "b"),
-		}}}},
+		{Name: "cluster", Status: Scheduled,
+			Requests: []Call{{API: "1.0", Sequence: "7", Function: "start_node", Vars: Vars{
+				Bool("cluster_startup", false), Int("n", 12), Strings("tags", "a", "b"),
+			}}}},
 		{Name: "rpm", Status: Scheduled},
 	}}}
 	if diff := cmp.Diff(want, r); diff != "" {
@@ -74,7 +75,8 @@ func TestConversation(t *testing.T) {
 	}
 	var wire bytes.Buffer
 	client := NewConn(pipe{Writer: &wire, Reader: strings.NewReader("")})
-	if err := client.Send(Run("cluster", "set_cluster.conf", XML("cluster.conf", doc.Root), String("odd", "\x00\x07<\"\n")).Element()); err != nil {
+	if err := client.Send(Run("cluster", "set_cluster.conf", XML("cluster.conf", doc.Root),
+		String("odd", "\x00\x07<\"\n")).Element()); err != nil {
 		t.Fatal(err)
 	}
 	if err := client.Send((&Request{Function: BatchReport, BatchID: 12}).Element()); err != nil {
@@ -113,10 +115,14 @@ func TestConversation(t *testing.T) {
 func TestAnswer(t *testing.T) {
 	t.Parallel()
 	want := &Answer{
-		Hello: Hello{Authenticated: true, Hostname: "n1", Cluster: "c", Alias: "d", OS: "Santiago", RealOS: "Debian", XenHost: true},
-		Code:  OK, Modules: []string{"cluster"},
+		Hello: Hello{
+			Authenticated: true, Hostname: "n1", Cluster: "c", Alias: "d", OS: "Santiago", RealOS: "Debian",
+			XenHost: true,
+		},
+		Code: OK, Modules: []string{"cluster"},
 		Batch: &Batch{ID: 7, Status: Failed, Modules: []Module{
-			{Name: "cluster", Status: Done, Responses: []Response{{Sequence: "1", Function: "get", Vars: Vars{Bool("success", true)}}}},
+			{Name: "cluster", Status: Done,
+				Responses: []Response{{Sequence: "1", Function: "get", Vars: Vars{Bool("success", true)}}}},
 			{Name: "cluster", Status: Failed, Responses: []Response{{Sequence: "1", Function: "put", Vars: Vars{
 				Bool("success", false), Int("error_code", 5), String("error_description", "no room")}}}},
 			{Name: "cluster", Status: Removed, Requests: []Call{{API: "1.0", Sequence: "1", Function: "get"}}},
@@ -159,7 +165,8 @@ func TestReceive_Refuses(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			if e, err := NewConn(pipe{Reader: strings.NewReader(tc.text)}).Receive(MaxFirst); err == nil || err == io.EOF {
+			if e, err := NewConn(pipe{Reader: strings.NewReader(tc.text)}).
+				Receive(MaxFirst); err == nil || err == io.EOF {
 				t.Errorf("got <%s>, %v", e.Name, err)
 			}
 		})
@@ -170,8 +177,10 @@ func TestReceive_Refuses(t *testing.T) {
 // again without a change.
 func FuzzReceive(f *testing.F) {
 	f.Add([]byte(`<ricci version="1.0" function="authenticate" password="x"/>` + "\n<ricci/>"))
-	f.Add([]byte(`<ricci version="1.0" function="process_batch"><batch><module name="a"><request><function_call name="f"><var name="x" type="xml"><a/></var></function_call></request></module></batch></ricci>`))
-	f.Add([]byte(`<ricci version="1.0" success="0"><batch batch_id="1" status="4"><module status="3"><internal_error/></module></batch></ricci>`))
+	f.Add([]byte(`<ricci version="1.0" function="process_batch"><batch><module name="a"><request><function_call ` +
+		`name="f"><var name="x" type="xml"><a/></var></function_call></request></module></batch></ricci>`))
+	f.Add([]byte(`<ricci version="1.0" success="0"><batch batch_id="1" status="4"><module status="3">` +
+		`<internal_error/></module></batch></ricci>`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		in := NewConn(pipe{Reader: bytes.NewReader(data)})
 		for {

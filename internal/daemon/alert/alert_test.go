@@ -178,12 +178,16 @@ func TestMembers(t *testing.T) {
 		{"a restart of fenced", []cluster.Event{without1(cluster.Died, false, 2, 3)}, ""},
 		{"the end of a pause", []cluster.Event{without1(cluster.Failed, true, 3)}, ""},
 		{"no quorum at the start", []cluster.Event{cluster.Quorum{}}, ""},
-		{"quorum goes", []cluster.Event{cluster.Quorum{Quorate: true}, cluster.Quorum{}}, "2 quorum-lost: n2, n3 lost quorum and cannot run services"},
-		{"and comes back", []cluster.Event{cluster.Quorum{Quorate: true}, cluster.Quorum{}, cluster.Quorum{Quorate: true}}, "2 quorum-regained: n2 has quorum again"},
+		{"quorum goes", []cluster.Event{cluster.Quorum{Quorate: true}, cluster.Quorum{}},
+			"2 quorum-lost: n2, n3 lost quorum and cannot run services"},
+		{"and comes back",
+			[]cluster.Event{cluster.Quorum{Quorate: true}, cluster.Quorum{}, cluster.Quorum{Quorate: true}},
+			"2 quorum-regained: n2 has quorum again"},
 	} {
 		reports(t, tc.name, tc.want, func(id cluster.NodeID) (last []Event) {
 			m := Members{Self: id, Name: nameOf}
-			for _, ev := range append([]cluster.Event{viewOf(1, 2, 3), cluster.Membership{Members: []cluster.NodeID{2, 3}}}, tc.events...) {
+			for _, ev := range append(
+				[]cluster.Event{viewOf(1, 2, 3), cluster.Membership{Members: []cluster.NodeID{2, 3}}}, tc.events...) {
 				last = m.Step(ev)
 			}
 			return last
@@ -206,14 +210,17 @@ func TestDomain(t *testing.T) {
 		victims []cluster.NodeID
 		want    string
 	}{
-		{"old history, and two restarted daemons", &fencing.Op{Master: 2, OK: true}, nil, "3 node-joined: n3 joined the cluster"},
+		{"old history, and two restarted daemons", &fencing.Op{Master: 2, OK: true}, nil,
+			"3 node-joined: n3 joined the cluster"},
 		{"a failure", failure, victim, failed},
 		{"the next attempt", failure, victim, ""},
 		{"the victim returns", nil, nil, ""},
 		{"it fails again", failure, victim, failed},
-		{"success", &fencing.Op{Master: 2, OK: true, Reason: fencing.ReasonNode}, nil, "2 fence-succeeded: n2 fenced n4 (node failed)"},
+		{"success", &fencing.Op{Master: 2, OK: true, Reason: fencing.ReasonNode}, nil,
+			"2 fence-succeeded: n2 fenced n4 (node failed)"},
 		{"nothing new", nil, nil, ""},
-		{"fence_node", &fencing.Op{OK: true, How: fencing.HowExternal}, nil, "1 fence-succeeded: n4 was fenced with fence_node"},
+		{"fence_node", &fencing.Op{OK: true, How: fencing.HowExternal}, nil,
+			"1 fence-succeeded: n4 was fenced with fence_node"},
 	} {
 		if op := step.op; op != nil {
 			op.Node, op.Name, op.End = 4, "n4", time.Unix(int64(i), 0)
@@ -235,16 +242,20 @@ func TestOfService(t *testing.T) {
 		want    string
 	}{
 		{"a start", web(executor.Starting, 3), web(executor.Started, 3), "3 service-started: web started on n3"},
-		{"a failed check", web(executor.Started, 3), web(executor.Error, 3), "3 service-recovering: web failed on n3 and is being recovered: why"},
-		{"a failed stop", web(executor.Stopping, 3), web(executor.Failed, 0), "3 service-failed: web could not be stopped on n3 and needs an administrator: why"},
-		{"a dead owner", web(executor.Started, 1), web(executor.Stopped, 0), "2 service-stopped: web is no longer running on n1: why"},
+		{"a failed check", web(executor.Started, 3), web(executor.Error, 3),
+			"3 service-recovering: web failed on n3 and is being recovered: why"},
+		{"a failed stop", web(executor.Stopping, 3), web(executor.Failed, 0),
+			"3 service-failed: web could not be stopped on n3 and needs an administrator: why"},
+		{"a dead owner", web(executor.Started, 1), web(executor.Stopped, 0),
+			"2 service-stopped: web is no longer running on n1: why"},
 		{"no autostart", web(executor.Stopped, 0), web(executor.Disabled, 0), ""},
 		{"state from the others", executor.Service{}, web(executor.Started, 3), ""},
 	} {
 		reports(t, tc.name, tc.want, func(id cluster.NodeID) []Event {
 			return OfService(executor.Changed{Old: tc.was, New: tc.is}, func() executor.Status {
 				return executor.Status{Self: id, Services: []executor.ServiceStatus{{Name: "web", Reason: "why"}},
-					Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", RGManager: true}, {ID: 3, Name: "n3", RGManager: true}}}
+					Nodes: []executor.NodeStatus{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2", RGManager: true},
+						{ID: 3, Name: "n3", RGManager: true}}}
 			})
 		})
 	}

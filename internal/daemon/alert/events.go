@@ -50,7 +50,8 @@ func (m *Members) view(v cluster.View) (out []Event) {
 	for _, gone := range v.Left {
 		if gone.Reason == cluster.Failed && !paused && m.lowest(v.Has) {
 			name := m.Name(gone.Node)
-			out = append(out, Event{Kind: config.NodeLost, Node: name, Text: m.Name(m.Self) + " lost contact with " + name})
+			out = append(out,
+				Event{Kind: config.NodeLost, Node: name, Text: m.Name(m.Self) + " lost contact with " + name})
 		}
 	}
 	m.group = v.Members
@@ -70,7 +71,10 @@ func (m *Members) quorum(quorate bool) []Event {
 		for _, id := range m.nodes {
 			names = append(names, m.Name(id))
 		}
-		return []Event{{Kind: config.QuorumLost, Node: self, Text: strings.Join(names, ", ") + " lost quorum and cannot run services"}}
+		return []Event{
+			{Kind: config.QuorumLost, Node: self,
+				Text: strings.Join(names, ", ") + " lost quorum and cannot run services"},
+		}
 	}
 	return nil
 }
@@ -119,7 +123,11 @@ func (d *Domain) arming(in fencing.Info) []Event {
 	case d.disarmed.IsZero():
 		return []Event{{Kind: config.ClusterArmed, Text: "fencing and recovery are on again"}}
 	}
-	return []Event{{Kind: config.ClusterDisarmed, Text: fmt.Sprintf("no fencing and no recovery until %s (%s)", d.disarmed.UTC().Format(time.RFC3339), in.Disarmed)}}
+	return []Event{
+		{Kind: config.ClusterDisarmed,
+			Text: fmt.Sprintf("no fencing and no recovery until %s (%s)",
+				d.disarmed.UTC().Format(time.RFC3339), in.Disarmed)},
+	}
 }
 
 // fencing looks at the newest operation of each node. fenced tries forever, so only the
@@ -132,7 +140,8 @@ func (d *Domain) fencing(in fencing.Info, history []fencing.Op) (out []Event) {
 			continue
 		}
 		d.last[op.Node] = op
-		if old := before[op.Node]; old.OK == op.OK && old.End.Equal(op.End) || !op.OK && slices.Contains(d.failing, op.Node) {
+		if old := before[op.Node]; old.OK == op.OK && old.End.Equal(op.End) ||
+			!op.OK && slices.Contains(d.failing, op.Node) {
 			continue
 		}
 		if !op.OK {
@@ -151,7 +160,8 @@ func (d *Domain) ofOp(op fencing.Op) Event {
 	switch {
 	case !op.OK:
 		e.Kind = config.FenceFailed
-		e.Text = fmt.Sprintf("%s cannot fence %s, whose services must wait: %s", d.Self.Name, op.Name, cmp.Or(op.Detail, op.Code.String()))
+		e.Text = fmt.Sprintf("%s cannot fence %s, whose services must wait: %s",
+			d.Self.Name, op.Name, cmp.Or(op.Detail, op.Code.String()))
 	case op.How == fencing.HowOverride:
 		e.Text = "an administrator confirmed that " + op.Name + " is off"
 	case op.How == fencing.HowExternal:

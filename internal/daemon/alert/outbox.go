@@ -189,5 +189,6 @@ func (o *Outbox) Due(now time.Time) (due []Delivery, next time.Time) {
 
 // Settled reports whether this member can leave without losing or repeating an event.
 func (o *Outbox) Settled() bool {
-	return o.unheard == 0 && !slices.ContainsFunc(o.entries, func(x *entry) bool { return x.begun || len(x.holders) == 1 })
+	return o.unheard == 0 &&
+		!slices.ContainsFunc(o.entries, func(x *entry) bool { return x.begun || len(x.holders) == 1 })
 }

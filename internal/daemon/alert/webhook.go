@@ -20,7 +20,9 @@ func Sign(keys, id string, now time.Time, body []byte) (map[string]string, error
 	for text := range strings.SplitSeq(keys, " ") {
 		key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(text, "whsec_"))
 		if err != nil || len(key) < minKey {
-			return nil, fmt.Errorf(`its key for signing is not %d bytes or more in base64; "openssl rand -base64 32" makes one`, minKey)
+			return nil,
+				fmt.Errorf(`its key for signing is not %d bytes or more in base64; `+
+					`"openssl rand -base64 32" makes one`, minKey)
 		}
 		mac := hmac.New(sha256.New, key)
 		fmt.Fprintf(mac, "%s.%d.%s", id, now.Unix(), body)

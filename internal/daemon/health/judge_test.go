@@ -35,7 +35,8 @@ func TestKinds_AreExplained(t *testing.T) {
 		return slices.Sorted(slices.Values(kinds))
 	}
 	kinds := find("*.go", `\w +Kind += "([a-z0-9-]+)"`)
-	if diff := cmp.Diff(kinds, find("../../../docs/problems.md", "(?m)^\\| `([a-z][a-z0-9-]+)` \\|")); diff != "" || len(kinds) == 0 {
+	if diff := cmp.Diff(kinds, find("../../../docs/problems.md", "(?m)^\\| `([a-z][a-z0-9-]+)` \\|")); diff != "" ||
+		len(kinds) == 0 {
 		t.Errorf("kinds without a row (-), and rows without a kind (+):\n%s", diff)
 	}
 	for _, kind := range find("../../../docs/problems.md", "(?m)^\\| `([a-z0-9-]+)` \\| [a-z ]+ \\| event \\|") {
@@ -71,26 +72,34 @@ func TestLosses(t *testing.T) {
 			1, "Can lose CNODE2. Cannot lose CNODE1:"},
 		{"a disk that votes", disk(&Disk{Vote: true, Visible: []uint32{1, 2}}), 2, both},
 		{"a disk that would vote", disk(&Disk{NextInLine: true, Visible: []uint32{2}}), 2, both},
-		{"a disk that the other lacks", disk(&Disk{Vote: true, Visible: []uint32{1}}), 1, "Cannot lose CNODE1: " + noDisk},
+		{"a disk that the other lacks", disk(&Disk{Vote: true, Visible: []uint32{1}}), 1,
+			"Cannot lose CNODE1: " + noDisk},
 		{"a disk that does not vote", disk(&Disk{Visible: []uint32{1, 2}}), 0, noDisk},
 		{"a silent qdiskd", disk(nil), 0, noDisk},
-		{"alone", func(f *Facts) { f.Status.Nodes[1].Online = false }, 0, "Cannot lose CNODE1: it is the only member."},
+		{"alone", func(f *Facts) { f.Status.Nodes[1].Online = false }, 0,
+			"Cannot lose CNODE1: it is the only member."},
 		{"no quorum", func(f *Facts) { f.Status.Quorate = false }, 0, "no quorum"},
 		{"an older rgmanager", func(f *Facts) { f.Status.Quorum = 0 }, 0, "does not say"},
 		{"rgmanager is disarmed", func(f *Facts) { f.Status.DisarmedUntil = now }, 0, "disarmed"},
 		{"fenced is disarmed", func(f *Facts) { f.Domain.DisarmedUntil = now }, 0, "disarmed"},
 		{"locked", func(f *Facts) { f.Status.Locked = true }, 0, "locked"},
 		{"no fenced here", func(f *Facts) { f.Fenced = errors.New("no") }, 0, "fenced is not working"},
-		{"no fenced there", func(f *Facts) { f.Nodes[1].State = fencing.StateLeft }, 0, "CNODE2 is not in the fence domain"},
-		{"no rgmanager there", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, 0, "rgmanager is not working on CNODE2"},
-		{"a victim", func(f *Facts) { f.Nodes = append(f.Nodes, fencing.NodeView{Name: "C", State: fencing.StateVictim}) },
+		{"no fenced there", func(f *Facts) { f.Nodes[1].State = fencing.StateLeft }, 0,
+			"CNODE2 is not in the fence domain"},
+		{"no rgmanager there", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, 0,
+			"rgmanager is not working on CNODE2"},
+		{"a victim", func(f *Facts) {
+			f.Nodes = append(f.Nodes, fencing.NodeView{Name: "C", State: fencing.StateVictim})
+		},
 			0, "C is not fenced"},
 		{"a logoff", func(f *Facts) { f.Nodes[1].OffAt = 1 }, 0, "CNODE2 has just failed"},
 		{"no proof", func(f *Facts) { f.Proofs[1].Proof = nil }, 1, "Cannot lose CNODE2: fencing is not proven."},
-		{"a changed device", func(f *Facts) { f.Proofs[0].Changed = true }, 1, "Cannot lose CNODE1: fencing is not proven."},
+		{"a changed device", func(f *Facts) { f.Proofs[0].Changed = true }, 1,
+			"Cannot lose CNODE1: fencing is not proven."},
 		{"an SSI member is shut down", away(Busy), 2, both},
 		{"an SSI member has crashed", away(Bad), 0, "fence device z may fail"},
-		{"a service is tied", func(f *Facts) { f.Status.Nodes[0].Strands = "web is frozen" }, 1, "Cannot lose CNODE1: web is frozen."},
+		{"a service is tied", func(f *Facts) { f.Status.Nodes[0].Strands = "web is frozen" }, 1,
+			"Cannot lose CNODE1: web is frozen."},
 	} {
 		f := well()
 		tc.change(&f)
@@ -126,9 +135,12 @@ func TestWaits(t *testing.T) {
 	}{
 		{executor.ForOwner, "CNODE2", func(f *Facts) { f.Nodes[1].State = fencing.StateVictim },
 			Bad, KindWaitFencing, "fence_ack_manual CNODE2"},
-		{executor.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, Bad, KindWaitNode, `cluster.target" on CNODE2`},
-		{executor.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode, "fence_node CNODE2"},
-		{executor.ForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode, "haobox idle CNODE2"},
+		{executor.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, Bad, KindWaitNode,
+			`cluster.target" on CNODE2`},
+		{executor.ForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode,
+			"fence_node CNODE2"},
+		{executor.ForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad, KindWaitNode,
+			"haobox idle CNODE2"},
 		{executor.ForLease, "CNODE2", nil, Busy, KindWaitHeir, ""},
 		{executor.ForUnlock, "", nil, Bad, KindWaitPerson, "clusvcadm -u"},
 		{executor.ForArming, "", nil, Bad, KindWaitPerson, "haobox arm"},
@@ -143,8 +155,10 @@ func TestWaits(t *testing.T) {
 		{executor.ForRetry, "", nil, Bad, KindWaitRetry, "clusvcadm -e web"},
 		{executor.ForCheck, "CNODE1", nil, Bad, KindUnchecked, "memory of CNODE1"},
 		{executor.ForAgent, "CNODE1", nil, Busy, KindChanging, ""},
-		{executor.ForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, Busy, KindServiceSlow, "rgmanager.log on CNODE1"},
-		{executor.ForGiver, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, Bad, KindServiceSlow, "clusvcadm -U db"},
+		{executor.ForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, Busy, KindServiceSlow,
+			"rgmanager.log on CNODE1"},
+		{executor.ForGiver, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, Bad, KindServiceSlow,
+			"clusvcadm -U db"},
 	} {
 		f := well()
 		f.Status.Services[0] = api.Service{Name: "service:web", State: executor.Starting, Transition: now,
@@ -170,7 +184,8 @@ func TestWaits_Shared(t *testing.T) {
 		f.Status.Services[i].Wait = executor.Wait{For: executor.ForOwner, On: "CNODE2", Text: "waits"}
 	}
 	p := Judge(f)
-	if reached, _ := p.Reached("db=started"); reached || len(p.Problems) != 1 || p.Problems[0].Text != "web waits (and 1 more)" {
+	if reached, _ := p.Reached("db=started"); reached || len(p.Problems) != 1 ||
+		p.Problems[0].Text != "web waits (and 1 more)" {
 		t.Errorf("db=started is %t on this page:\n%s", reached, p.Text(View{Now: now}))
 	}
 }
@@ -224,7 +239,8 @@ func TestMemory(t *testing.T) {
 		if strings.Join(got, ", ") != tc.want {
 			t.Errorf("%s: the alerts are %q, want %q", tc.name, got, tc.want)
 		}
-		if len(m) != len(p.Problems) || len(m) > 0 && !p.Problems[0].Since.Equal(now.Add(time.Duration(tc.since)*Patience)) {
+		if len(m) != len(p.Problems) ||
+			len(m) > 0 && !p.Problems[0].Since.Equal(now.Add(time.Duration(tc.since)*Patience)) {
 			t.Errorf("%s: the memory is %v, and the problems are %v", tc.name, m, p.Problems)
 		}
 	}

@@ -33,7 +33,8 @@ const (
 // hasEvent reports whether another event of docs/monitoring.md already tells of such a problem.
 func (k Kind) hasEvent() bool {
 	switch k {
-	case KindNoQuorum, KindDisarmed, KindNodeOffline, KindNodeUnfenced, KindServiceFailed, KindServiceDown, KindWaitFencing, KindWaitPerson:
+	case KindNoQuorum, KindDisarmed, KindNodeOffline, KindNodeUnfenced, KindServiceFailed, KindServiceDown,
+		KindWaitFencing, KindWaitPerson:
 		return true
 	}
 	return false

@@ -89,7 +89,9 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []alert.Event) {
 
 // tell returns the alert that x has begun, or that the remembered problem has ended.
 func (r *Remembered) tell(began bool, x Problem) alert.Event {
-	e := alert.Event{Kind: config.ProblemEnded, Problem: string(r.Kind), Object: r.Object, Text: "no longer true: " + r.Told}
+	e := alert.Event{
+		Kind: config.ProblemEnded, Problem: string(r.Kind), Object: r.Object, Text: "no longer true: " + r.Told,
+	}
 	r.Told, r.Differs = "", time.Time{}
 	if began {
 		r.Told, e.Kind, e.Text = x.Text, config.ProblemBegan, x.Line()

@@ -148,10 +148,12 @@ func (f Facts) begin() *Page {
 	}
 	p.Cluster, p.Quorate, p.Complete = st.Cluster, st.Quorate, f.RGManager == nil && st.ConfigVersion != 0
 	if !st.Quorate {
-		p.say(Bad, KindNoQuorum, "", "this part of the cluster has no quorum: it starts no service and fences no node", f.quorumRemedy())
+		p.say(Bad, KindNoQuorum, "", "this part of the cluster has no quorum: it starts no service and fences no node",
+			f.quorumRemedy())
 	}
 	if f.RGManager != nil {
-		p.say(Bad, KindRGManagerDown, f.localName(), "what the services do is unknown: "+f.RGManager.Error(), "rgmanager.log tells more")
+		p.say(Bad, KindRGManagerDown, f.localName(), "what the services do is unknown: "+f.RGManager.Error(),
+			"rgmanager.log tells more")
 	}
 	if st.Locked {
 		p.say(Busy, KindLocked, "", "services are locked, so none starts", `"clusvcadm -u" unlocks them`)
@@ -215,7 +217,8 @@ func (f Facts) localName() string {
 
 // fenceState is the fence domain's word on a node.
 func (f Facts) fenceState(node string) fencing.NodeState {
-	if i := slices.IndexFunc(f.Nodes, func(v fencing.NodeView) bool { return v.Name == node }); i >= 0 && f.Fenced == nil {
+	if i := slices.IndexFunc(f.Nodes,
+		func(v fencing.NodeView) bool { return v.Name == node }); i >= 0 && f.Fenced == nil {
 		return f.Nodes[i].State
 	}
 	return fencing.StateUnknown
@@ -245,7 +248,8 @@ func (p *Page) fencing(f Facts) {
 		case !p.Quorate:
 			p.say(Busy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off, and fencing waits for quorum", "")
 		case disarmed:
-			p.say(Bad, KindNodeUnfenced, n.Name, n.Name+" is not fenced while the cluster is disarmed", `"haobox arm" ends that`)
+			p.say(Bad, KindNodeUnfenced, n.Name, n.Name+" is not fenced while the cluster is disarmed",
+				`"haobox arm" ends that`)
 		case tried && !last.OK:
 			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
 				n.Name, cmp.Or(last.Detail, last.Code.String()), max(last.Attempts, 1))
@@ -257,7 +261,8 @@ func (p *Page) fencing(f Facts) {
 }
 
 func (p *Page) disarmed(until time.Time, effect, by string) {
-	p.say(Bad, KindDisarmed, "", fmt.Sprintf("disarmed until %s: %s (%s)", clock(until), effect, by), `"haobox arm" ends that`)
+	p.say(Bad, KindDisarmed, "", fmt.Sprintf("disarmed until %s: %s (%s)", clock(until), effect, by),
+		`"haobox arm" ends that`)
 }
 
 // lastAttempt returns the newest attempt to fence a node.
@@ -294,12 +299,15 @@ func (p *Page) nodes(f Facts) {
 		if n.QDisk {
 			// A disk that is being added gets its votes in the last step.
 			if (!n.Online || f.Disk != nil && !f.Disk.works()) && (n.Votes > 0 || !f.activating()) {
-				p.say(Bad, KindDiskNotVoting, f.localName(), "the quorum device "+n.Name+" does not vote on "+f.localName(),
+				p.say(Bad, KindDiskNotVoting, f.localName(),
+					"the quorum device "+n.Name+" does not vote on "+f.localName(),
 					`"haobox qdisk show `+n.Name+`" tells more`)
 			}
 			continue
 		}
-		row := Node{Name: n.Name, Local: n.Local, State: "offline", Fencing: string(f.fenceState(n.Name)), Level: p.node(f, n)}
+		row := Node{
+			Name: n.Name, Local: n.Local, State: "offline", Fencing: string(f.fenceState(n.Name)), Level: p.node(f, n),
+		}
 		if n.Online {
 			row.State = "online"
 		}
@@ -322,10 +330,12 @@ func (p *Page) node(f Facts, n api.Node) (worst Level) {
 		say(Bad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
 		return worst
 	case slices.ContainsFunc(f.Nodes, func(v fencing.NodeView) bool { return v.Name == n.Name && v.OffAt != 0 }):
-		say(Bad, KindNodeOffline, n.Name+" is off, and corosync has yet to notice", "once it is up, "+startCluster(n.Name))
+		say(Bad, KindNodeOffline, n.Name+" is off, and corosync has yet to notice",
+			"once it is up, "+startCluster(n.Name))
 		return worst
 	case n.Estranged:
-		say(Bad, KindNodeEstranged, n.Name+" is a member and not in cluster.conf", "stop the cluster there, or add it to cluster.conf")
+		say(Bad, KindNodeEstranged, n.Name+" is a member and not in cluster.conf",
+			"stop the cluster there, or add it to cluster.conf")
 		return worst
 	case !p.Quorate: // its daemons wait for quorum
 		return Bad
@@ -333,15 +343,19 @@ func (p *Page) node(f Facts, n api.Node) (worst Level) {
 	case n.Joining:
 		say(Bad, KindRGManagerDown, n.Name+" gets no services: its rgmanager has not joined yet", joinHint(n.Name))
 	default:
-		say(Bad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there", startDaemon("rgmanager", n.Name))
+		say(Bad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there",
+			startDaemon("rgmanager", n.Name))
 	}
 	// Only a member of the domain knows who else is one. A victim has a problem of its own.
 	state := f.fenceState(n.Name)
-	if f.fenceState(f.localName()) == fencing.StateMember && state != fencing.StateMember && state != fencing.StateVictim {
-		say(Bad, KindFencedDown, n.Name+" is not in the fence domain", startDaemon("fenced", n.Name)+`, or "fence_tool join" if it runs`)
+	if f.fenceState(f.localName()) == fencing.StateMember && state != fencing.StateMember &&
+		state != fencing.StateVictim {
+		say(Bad, KindFencedDown, n.Name+" is not in the fence domain",
+			startDaemon("fenced", n.Name)+`, or "fence_tool join" if it runs`)
 	}
 	if n.Standby {
-		say(Busy, KindNodeStandby, n.Name+" is on standby and gets no services", `"haobox standby --off `+n.Name+`" ends that`)
+		say(Busy, KindNodeStandby, n.Name+" is on standby and gets no services",
+			`"haobox standby --off `+n.Name+`" ends that`)
 	}
 	return worst
 }

@@ -26,17 +26,20 @@ func well() Facts {
 			{Name: "CNODE1", Methods: true, Member: true, Proof: proof},
 			{Name: "CNODE2", Methods: true, Member: true, Proof: proof},
 		},
-		Status: &api.Status{Cluster: "ZHACLUSTER", Quorate: true, GroupMember: true, Local: 1, ConfigVersion: 1, Quorum: 1,
+		Status: &api.Status{Cluster: "ZHACLUSTER", Quorate: true, GroupMember: true, Local: 1,
+			ConfigVersion: 1, Quorum: 1,
 			Nodes: []api.Node{
 				{ID: 1, Name: "CNODE1", Online: true, Local: true, RGManager: true, Votes: 1},
 				{ID: 2, Name: "CNODE2", Online: true, RGManager: true, Votes: 1},
 			},
 			Services: []api.Service{
-				{Name: "service:web", State: executor.Started, Owner: 1, Transition: now.Add(-3 * time.Hour), Reason: "CNODE2: [apache] old"},
+				{Name: "service:web", State: executor.Started, Owner: 1, Transition: now.Add(-3 * time.Hour),
+					Reason: "CNODE2: [apache] old"},
 				{Name: "service:db", State: executor.Started, Owner: 2, Transition: now.Add(-50 * time.Hour)},
 			}},
 		Domain: fencing.Info{Joined: true},
-		Nodes:  []fencing.NodeView{{ID: 1, Name: "CNODE1", State: fencing.StateMember}, {ID: 2, Name: "CNODE2", State: fencing.StateMember}},
+		Nodes: []fencing.NodeView{{ID: 1, Name: "CNODE1", State: fencing.StateMember},
+			{ID: 2, Name: "CNODE2", State: fencing.StateMember}},
 	}
 }
 
@@ -47,7 +50,8 @@ func TestJudge(t *testing.T) {
 		f.Status.Nodes[1].Online, f.Status.Nodes[1].RGManager = false, false
 		f.Nodes[1].State = fencing.StateVictim
 		db := &f.Status.Services[1]
-		db.State, db.Wait = executor.Recover, executor.Wait{For: executor.ForOwner, On: "CNODE2", Text: "waits until CNODE2 is known to be off"}
+		db.State = executor.Recover
+		db.Wait = executor.Wait{For: executor.ForOwner, On: "CNODE2", Text: "waits until CNODE2 is known to be off"}
 	}
 	var got strings.Builder
 	for _, tc := range []struct {
@@ -59,7 +63,8 @@ func TestJudge(t *testing.T) {
 		{"a node is being fenced", victim, Bad},
 		{"it cannot be fenced", func(f *Facts) {
 			victim(f)
-			f.History = []fencing.Op{{Node: 2, OK: true, End: now.Add(-time.Hour)}, {Node: 2, Agent: "fence_zvmip", Attempts: 4, End: now, Detail: "SMAPI refused the password"}}
+			f.History = []fencing.Op{{Node: 2, OK: true, End: now.Add(-time.Hour)},
+				{Node: 2, Agent: "fence_zvmip", Attempts: 4, End: now, Detail: "SMAPI refused the password"}}
 		}, Bad},
 		{"no quorum, and a release that still says started", func(f *Facts) {
 			f.Status.Nodes[1].Online, f.Nodes[1].State = false, fencing.StateVictim
@@ -69,7 +74,8 @@ func TestJudge(t *testing.T) {
 			g := &f.Status.Services[1]
 			g.State, g.Owner, g.LastOwner, g.Reason = executor.Failed, 0, 2, "CNODE2: [fs] /dev/dasdc1 is in use"
 		}, Bad},
-		{"a service runs nowhere", func(f *Facts) { f.Status.Services[0].State, f.Status.Services[0].Owner = executor.Stopped, 0 }, Bad},
+		{"a service runs nowhere",
+			func(f *Facts) { f.Status.Services[0].State, f.Status.Services[0].Owner = executor.Stopped, 0 }, Bad},
 		{"disabled and frozen", func(f *Facts) {
 			f.Status.Services[0].State, f.Status.Services[0].Owner = executor.Disabled, 0
 			f.Status.Services[1].Flags = executor.Frozen
@@ -85,15 +91,22 @@ func TestJudge(t *testing.T) {
 			f.RGManager, f.Status.Services = errors.New("rgmanager is not running on this node"), nil
 		}, Bad},
 		{"rgmanager does not run elsewhere", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, Bad},
-		{"fenced does not answer", func(f *Facts) { f.Fenced = errors.New("fenced is not running on this node") }, Bad},
+		{"fenced does not answer", func(f *Facts) { f.Fenced = errors.New("fenced is not running on this node") },
+			Bad},
 		{"not in the fence domain", func(f *Facts) { f.Domain.Joined = false }, Bad},
 		{"frozen too long", func(f *Facts) { f.Domain.Stale = true }, Bad},
-		{"the quorum disk is lost", func(f *Facts) { f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "/dev/dasdq1", QDisk: true}) }, Bad},
+		{"the quorum disk is lost", func(f *Facts) {
+			f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "/dev/dasdq1", QDisk: true})
+		}, Bad},
 		{"a member that nobody configured", func(f *Facts) {
-			f.Status.Nodes = append(f.Status.Nodes, api.Node{ID: 3, Name: "CNODE3", Online: true, RGManager: true, Estranged: true})
+			f.Status.Nodes = append(f.Status.Nodes,
+				api.Node{ID: 3, Name: "CNODE3", Online: true, RGManager: true, Estranged: true})
 		}, Bad},
 		{"nothing answers", func(f *Facts) {
-			*f = Facts{RGManager: errors.New("no"), Engine: errors.New("the cluster engine is not running on this node"), Fenced: errors.New("fenced is not running on this node")}
+			*f = Facts{
+				RGManager: errors.New("no"), Engine: errors.New("the cluster engine is not running on this node"),
+				Fenced: errors.New("fenced is not running on this node"),
+			}
 		}, Bad},
 	} {
 		f := well()
@@ -127,8 +140,10 @@ func TestReached(t *testing.T) {
 	t.Parallel()
 	p := Judge(well())
 	for want, is := range map[string][2]bool{
-		"good": {true, true}, "quorate": {true, true}, "cnode2=online": {true, true}, "CNODE2=offline": {false, true}, "CNODE2=up": {false, false},
-		"web=started": {true, true}, "service:web=started": {true, true}, "web=stopped": {false, true}, "none=started": {false, false}, "web": {false, false}, "web=startd": {false, false},
+		"good": {true, true}, "quorate": {true, true}, "cnode2=online": {true, true}, "CNODE2=offline": {false, true},
+		"CNODE2=up":   {false, false},
+		"web=started": {true, true}, "service:web=started": {true, true}, "web=stopped": {false, true},
+		"none=started": {false, false}, "web": {false, false}, "web=startd": {false, false},
 	} {
 		if reached, known := p.Reached(want); reached != is[0] || known != is[1] {
 			t.Errorf("%s: reached %v, known %v", want, reached, known)

@@ -29,7 +29,8 @@ func (p *Page) proofs(f Facts) {
 		x := Problem{Level: Bad, Object: s.Name}
 		switch {
 		case !s.Methods && len(f.Proofs) > 1: // nobody would fence the only node
-			x.Kind, x.Text = KindFencingMissing, "there is no fencing for "+s.Name+": if it fails, its services wait for a person"
+			x.Kind = KindFencingMissing
+			x.Text = "there is no fencing for " + s.Name + ": if it fails, its services wait for a person"
 			x.Remedy = `add a fence device and a method to cluster.conf; "man fenced" tells how`
 		case !s.Methods:
 			continue
@@ -75,12 +76,15 @@ func unproven(s fencing.Standing) Problem {
 		x.Kind, x.Text = KindFencingChanged, x.Text+" has changed since its proof"
 		why = cmp.Or(s.Waits, "the next one comes as soon as the nodes use the same cluster.conf")
 	case !s.Proof.Works():
-		i := slices.IndexFunc(s.Proof.Answers, func(a fencing.Answer) bool { return a.Outcome == fencing.OutcomeUntold })
+		i := slices.IndexFunc(s.Proof.Answers, func(a fencing.Answer) bool {
+			return a.Outcome == fencing.OutcomeUntold
+		})
 		x.Text += " cannot be proven without harm"
 		if i >= 0 {
 			x.Text += ": " + s.Proof.Answers[i].Detail
 		}
-		x.Remedy = fmt.Sprintf(`use an agent that has a status, or try it with "fence_node %s", which switches the node off`, s.Name)
+		x.Remedy = fmt.Sprintf(
+			`use an agent that has a status, or try it with "fence_node %s", which switches the node off`, s.Name)
 		return x
 	default:
 		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(fencing.ProofLife)

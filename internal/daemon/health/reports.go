@@ -78,11 +78,15 @@ func (p *Page) reports(f Facts) {
 	}
 	for _, n := range f.Status.Nodes {
 		reported := slices.ContainsFunc(f.Reports, func(r Report) bool { return uint32(r.ID) == n.ID })
-		explained := slices.ContainsFunc(p.Problems, func(x Problem) bool { return x.Kind == KindFencedDown && x.Object == n.Name })
+		explained := slices.ContainsFunc(p.Problems, func(x Problem) bool {
+			return x.Kind == KindFencedDown && x.Object == n.Name
+		})
 		if n.Online && !n.QDisk && !reported && !explained {
 			p.add(Problem{Level: Busy, Kind: KindNoReport, Object: n.Name,
-				Text:   n.Name + " has not reported on itself: its fenced is starting, is not running, or is of an older release",
-				Remedy: fmt.Sprintf("if that lasts, update %s and run \"systemctl restart haobox-fenced\" there", n.Name)})
+				Text: n.Name +
+					" has not reported on itself: its fenced is starting, is not running, or is of an older release",
+				Remedy: fmt.Sprintf("if that lasts, update %s and run \"systemctl restart haobox-fenced\" there",
+					n.Name)})
 		}
 	}
 }
@@ -97,7 +101,8 @@ func (f Facts) activating() bool {
 func Reported(all []Report) (out []Problem) {
 	for _, r := range all {
 		for _, x := range r.Problems {
-			switch i := slices.IndexFunc(out, func(o Problem) bool { return o.Kind == x.Kind && o.Object == x.Object }); {
+			switch i := slices.IndexFunc(out,
+				func(o Problem) bool { return o.Kind == x.Kind && o.Object == x.Object }); {
 			case i < 0:
 				out = append(out, x)
 			case x.Level > out[i].Level || x.Level == out[i].Level && x.Since.Before(out[i].Since):
@@ -126,7 +131,8 @@ func CompareConfigs(all []Report) []Problem {
 		}
 	}
 	x := Problem{Level: age.Level(), Kind: KindConfigsDiffer, Since: age.Since,
-		Remedy: fmt.Sprintf("set config_version to %d in the right one, then run \"cman_tool version -r\" there", newest+1)}
+		Remedy: fmt.Sprintf("set config_version to %d in the right one, then run \"cman_tool version -r\" there",
+			newest+1)}
 	switch {
 	case slices.ContainsFunc(all, func(r Report) bool { return r.Version != newest }):
 		x.Text = "not all nodes have the same cluster.conf: " + strings.Join(versions, ", ")
@@ -161,14 +167,17 @@ func deadLinks(all []Report) (out []Problem) {
 			texts = append(texts, pair[0]+" and "+pair[1])
 		}
 		for _, node := range broken[0] {
-			if len(broken) > 1 && !slices.ContainsFunc(broken, func(pair [2]string) bool { return !slices.Contains(pair[:], node) }) {
+			if len(broken) > 1 &&
+				!slices.ContainsFunc(broken, func(pair [2]string) bool { return !slices.Contains(pair[:], node) }) {
 				common = "on " + node
 			}
 		}
-		out = append(out, Problem{Level: ages[link].Level(), Kind: KindLinkDown, Object: fmt.Sprint("link ", link), Since: ages[link].Since,
-			Text: fmt.Sprintf("link %d of corosync is down %s, so the cluster has one ring less there",
-				link, cmp.Or(common, "between "+strings.Join(texts, ", "))),
-			Remedy: `repair that network; "corosync-cfgtool -s" shows its addresses and its state`})
+		out = append(out,
+			Problem{Level: ages[link].Level(), Kind: KindLinkDown, Object: fmt.Sprint("link ", link),
+				Since: ages[link].Since,
+				Text: fmt.Sprintf("link %d of corosync is down %s, so the cluster has one ring less there",
+					link, cmp.Or(common, "between "+strings.Join(texts, ", "))),
+				Remedy: `repair that network; "corosync-cfgtool -s" shows its addresses and its state`})
 	}
 	return out
 }

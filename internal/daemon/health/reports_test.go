@@ -27,26 +27,37 @@ func TestReports(t *testing.T) {
 		{"an older release", func(f *Facts, r []Report) { f.Reports = r[:2] }, `1 no-report c: .*`},
 		{"an offline node", func(f *Facts, r []Report) { f.Reports, f.Status.Nodes[2].Online = r[:2], false }, ``},
 		{"no fenced", func(f *Facts, _ []Report) { f.Reports = nil }, ``},
-		{"another version", func(_ *Facts, r []Report) { r[1].Version = 5 }, `2 configs-differ : .*a has version 4, b has version 5.*`},
-		{"a change under way", func(_ *Facts, r []Report) { r[1].Version, r[1].Config.Lasting = 5, false }, `1 configs-differ .*`},
+		{"another version", func(_ *Facts, r []Report) { r[1].Version = 5 },
+			`2 configs-differ : .*a has version 4, b has version 5.*`},
+		{"a change under way", func(_ *Facts, r []Report) { r[1].Version, r[1].Config.Lasting = 5, false },
+			`1 configs-differ .*`},
 		{"another content", func(_ *Facts, r []Report) { r[2].Sum = "other" },
 			`2 configs-differ : cluster.conf on c differs from that on a.*`},
 		{"a problem of two", func(_ *Facts, r []Report) {
-			r[0].Problems, r[1].Problems = []Problem{{Level: Busy, Kind: "new"}}, []Problem{{Level: Bad, Kind: "new", Text: "worse"}}
+			r[0].Problems = []Problem{{Level: Busy, Kind: "new"}}
+			r[1].Problems = []Problem{{Level: Bad, Kind: "new", Text: "worse"}}
 		}, `2 new : worse`},
-		{"a rival", func(_ *Facts, r []Report) { r[1].Problems = []Problem{{Level: Bad, Kind: KindRival, Object: "b"}} }, `2 rival b: `},
+		{"a rival", func(_ *Facts, r []Report) {
+			r[1].Problems = []Problem{{Level: Bad, Kind: KindRival, Object: "b"}}
+		}, `2 rival b: `},
 		{"a rival that a survey no longer finds", func(f *Facts, r []Report) {
 			f.Surveyed, r[1].Problems = true, []Problem{{Level: Bad, Kind: KindRival, Object: "b"}}
 		}, ``},
 		{"the link of one node", func(_ *Facts, r []Report) {
 			r[0].Links, r[1].Links, r[2].Links = dead(true, "c"), dead(false, "c"), dead(false, "a", "b")
 		}, `2 link-down link 1: link 1 of corosync is down on c,.*`},
-		{"the link of a pair", func(_ *Facts, r []Report) { r[0].Links, r[1].Links = dead(false, "b"), dead(false, "a") },
+		{"the link of a pair", func(_ *Facts, r []Report) {
+			r[0].Links, r[1].Links = dead(false, "b"), dead(false, "a")
+		},
 			`1 link-down .* down between a and b,.*`},
-		{"the whole network", func(_ *Facts, r []Report) { r[0].Links, r[1].Links = dead(true, "b", "c"), dead(true, "c") },
+		{"the whole network", func(_ *Facts, r []Report) {
+			r[0].Links, r[1].Links = dead(true, "b", "c"), dead(true, "c")
+		},
 			`2 link-down .* between a and b, a and c, b and c,.*`},
 	} {
-		f := Facts{Status: &api.Status{}, Reports: []Report{{ID: 1, Node: "a"}, {ID: 2, Node: "b"}, {ID: 3, Node: "c"}}}
+		f := Facts{
+			Status: &api.Status{}, Reports: []Report{{ID: 1, Node: "a"}, {ID: 2, Node: "b"}, {ID: 3, Node: "c"}},
+		}
 		for i := range f.Reports {
 			r := &f.Reports[i]
 			r.Version, r.Sum, r.Config.Lasting = 4, "same", true

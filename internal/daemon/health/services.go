@@ -23,7 +23,8 @@ func shortName(service string) string { return strings.TrimPrefix(service, "serv
 
 // Why joins what a service waits for, why it failed last, and the remedy.
 func (g Service) Why() string {
-	return strings.Join(slices.DeleteFunc([]string{g.Waits, g.Reason, g.Remedy}, func(s string) bool { return s == "" }), "; ")
+	return strings.Join(
+		slices.DeleteFunc([]string{g.Waits, g.Reason, g.Remedy}, func(s string) bool { return s == "" }), "; ")
 }
 
 // serviceJudge judges the services. Thousands of them may wait for one thing, which is then one problem.
@@ -101,10 +102,12 @@ func (j *serviceJudge) row(g api.Service) Service {
 		row.Level = Busy
 	}
 	if g.Flags&executor.Frozen != 0 {
-		report(Busy, KindServiceFrozen, time.Time{}, "is frozen: nobody checks, starts or stops it", `"clusvcadm -U `+name+`" ends that`)
+		report(Busy, KindServiceFrozen, time.Time{}, "is frozen: nobody checks, starts or stops it",
+			`"clusvcadm -U `+name+`" ends that`)
 	}
 	if g.Flags&executor.Partial != 0 {
-		report(Bad, KindServicePartial, time.Time{}, "runs without some of its resources", `"clusvcadm -c `+name+`" starts them again`)
+		report(Bad, KindServicePartial, time.Time{}, "runs without some of its resources",
+			`"clusvcadm -c `+name+`" starts them again`)
 	}
 	return row
 }
@@ -188,7 +191,8 @@ func (j *serviceJudge) ofAbsent(w executor.Wait) Problem {
 	case n.Joining:
 		x.Remedy = joinHint(w.On)
 	case w.For == executor.ForNode:
-		x.Remedy = startDaemon("rgmanager", w.On) + `; if no service runs there, say so with "haobox idle ` + w.On + `"`
+		x.Remedy = startDaemon("rgmanager", w.On) + `; if no service runs there, say so with "haobox idle ` + w.On +
+			`"`
 	default:
 		x.Remedy = startDaemon("rgmanager", w.On) + `, or fence it with "fence_node ` + w.On + `"`
 	}
@@ -203,7 +207,8 @@ func (j *serviceJudge) ofWork(g api.Service) Problem {
 		x.Remedy = `"haobox why ` + shortName(g.Name) + `" tells what failed`
 	}
 	// In these states, the last transition was not the beginning of the work.
-	untimed := g.State == executor.Started || g.State == executor.Stopped || g.State == executor.Disabled || g.Transition.IsZero()
+	untimed := g.State == executor.Started || g.State == executor.Stopped || g.State == executor.Disabled ||
+		g.Transition.IsZero()
 	if took := j.f.Now.Sub(g.Transition); took >= slowAfter && !untimed {
 		x.Kind, x.Since = KindServiceSlow, g.Transition
 		x.Remedy = "rgmanager.log on " + g.Wait.On + " has the agent; if it hangs, end its process"

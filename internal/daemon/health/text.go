@@ -129,7 +129,9 @@ func (p *Page) Text(v View) string {
 			}
 			rows[i] = []string{name, n.State, n.Fencing, services}
 		}
-		v.table(&b, []string{"NODE", "STATE", "FENCE DOMAIN", "SERVICES"}, rows, func(i int) Level { return p.Nodes[i].Level })
+		v.table(&b, []string{"NODE", "STATE", "FENCE DOMAIN", "SERVICES"}, rows, func(i int) Level {
+			return p.Nodes[i].Level
+		})
 		b.WriteString("\n" + strings.Join(append(p.Losses(), ""), "\n"))
 	}
 	if len(p.Services) > 0 {
@@ -139,15 +141,19 @@ func (p *Page) Text(v View) string {
 			if node == "" {
 				node = "-"
 			}
-			rows[i] = []string{g.Name, strings.Join(append([]string{g.State}, g.Flags...), ", "), node, v.ago(g.Since), g.Why()}
+			rows[i] = []string{g.Name, strings.Join(append([]string{g.State}, g.Flags...), ", "), node,
+				v.ago(g.Since), g.Why()}
 		}
-		v.table(&b, []string{"SERVICE", "STATE", "NODE", "SINCE", "WHY"}, rows, func(i int) Level { return p.Services[i].Level })
+		v.table(&b, []string{"SERVICE", "STATE", "NODE", "SINCE", "WHY"}, rows, func(i int) Level {
+			return p.Services[i].Level
+		})
 	}
 	return b.String()
 }
 
 // states are those that a service can be waited for in.
-var states = []executor.State{executor.Stopped, executor.Starting, executor.Started, executor.Stopping, executor.Failed, executor.Recover, executor.Disabled, executor.Migrating}
+var states = []executor.State{executor.Stopped, executor.Starting, executor.Started, executor.Stopping,
+	executor.Failed, executor.Recover, executor.Disabled, executor.Migrating}
 
 // Reached reports whether the page shows what somebody waits for: "good", "quorate",
 // NODE=online, or SERVICE=started with any state of a node or a service. known is
@@ -169,7 +175,8 @@ func (p *Page) Reached(want string) (reached, known bool) {
 		if g.Name == strings.TrimPrefix(name, "service:") {
 			// While its rgmanager is away, nobody sees whether a started service still runs.
 			doubtful := g.State == executor.Started.String() && g.Waits != ""
-			return g.State == state && !doubtful, slices.ContainsFunc(states, func(s executor.State) bool { return s.String() == state })
+			return g.State == state &&
+				!doubtful, slices.ContainsFunc(states, func(s executor.State) bool { return s.String() == state })
 		}
 	}
 	return false, false

@@ -115,7 +115,9 @@ func nodeName(conf *config.Config, id cluster.NodeID) string {
 // OfWitness returns the event for what fenced has seen now. silence is how long the cluster
 // engine takes to miss a node, or 0 if that is not known.
 func OfWitness(w fencing.Witnessed, now time.Time, silence time.Duration) Event {
-	e := Event{Time: now.UTC(), Kind: Kind(w.What), ID: w.ID, Node: w.Name, By: w.By, Detail: w.Detail, Instance: w.Instance}
+	e := Event{
+		Time: now.UTC(), Kind: Kind(w.What), ID: w.ID, Node: w.Name, By: w.By, Detail: w.Detail, Instance: w.Instance,
+	}
 	if e.Kind == Lost && silence > 0 {
 		e.Heard = e.Time.Add(-silence)
 	}
@@ -124,7 +126,10 @@ func OfWitness(w fencing.Witnessed, now time.Time, silence time.Duration) Event 
 
 // OfOp returns the event for an operation of the fence domain.
 func OfOp(op fencing.Op, conf *config.Config) Event {
-	e := Event{Time: op.Start.UTC(), Kind: FenceFailed, ID: fmt.Sprint(op.Start.UnixNano(), "/", op.Master), Node: op.Name, Op: &op}
+	e := Event{
+		Time: op.Start.UTC(), Kind: FenceFailed, ID: fmt.Sprint(op.Start.UnixNano(), "/", op.Master),
+		Node: op.Name, Op: &op,
+	}
 	if op.OK {
 		e.Kind = Fenced
 	}
@@ -132,7 +137,8 @@ func OfOp(op fencing.Op, conf *config.Config) Event {
 		e.By = nodeName(conf, op.Master)
 	}
 	n := conf.NodeByID(int(op.Node))
-	if n == nil || op.Method < 0 || op.Method >= len(n.Methods) || op.Device < 0 || op.Device >= len(n.Methods[op.Method].Devices) {
+	if n == nil || op.Method < 0 || op.Method >= len(n.Methods) || op.Device < 0 ||
+		op.Device >= len(n.Methods[op.Method].Devices) {
 		return e
 	}
 	m := n.Methods[op.Method]

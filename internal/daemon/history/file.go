@@ -52,7 +52,8 @@ func decode(lines []byte, take func(e Event, size int)) (damaged int) {
 	for line := range bytes.Lines(lines) {
 		var e Event
 		text, ended := bytes.CutSuffix(line[min(sumSize, len(line)):], []byte("\n"))
-		if !ended || len(line) > maxLine || !bytes.HasPrefix(line, sumOf(text)) || json.Unmarshal(text, &e) != nil || !e.whole() {
+		if !ended || len(line) > maxLine || !bytes.HasPrefix(line, sumOf(text)) || json.Unmarshal(text, &e) != nil ||
+			!e.whole() {
 			damaged++
 			continue
 		}

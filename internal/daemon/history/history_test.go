@@ -34,17 +34,21 @@ var conf = func() *config.Config {
 func at(seconds int) time.Time { return time.Date(2026, 1, 1, 3, 0, seconds, 0, time.UTC) }
 
 func decided(service string, second int, why string) Event {
-	return OfDecision(api.Decision{Service: service, Serial: uint64(second), Time: at(second), Why: why}, at(second).Unix())
+	return OfDecision(api.Decision{Service: service, Serial: uint64(second), Time: at(second), Why: why},
+		at(second).Unix())
 }
 
 func saw(second int, what fencing.Sight, node, by, detail string) Event {
-	w := fencing.Witnessed{What: what, Name: node, By: by, ID: fmt.Sprint(second), Detail: detail, Instance: uint32(second / 10)}
+	w := fencing.Witnessed{
+		What: what, Name: node, By: by, ID: fmt.Sprint(second), Detail: detail, Instance: uint32(second / 10),
+	}
 	return OfWitness(w, at(second), 12*time.Second)
 }
 
 // op is an attempt of a to fence b, which takes a second. change may be nil.
 func op(second int, ok bool, change func(*fencing.Op)) Event {
-	o := fencing.Op{Node: 2, Name: "b", Master: 1, OK: ok, How: fencing.HowAgent, Method: 1, Agent: "fence_zvmip", Attempts: 1,
+	o := fencing.Op{Node: 2, Name: "b", Master: 1, OK: ok, How: fencing.HowAgent, Method: 1,
+		Agent: "fence_zvmip", Attempts: 1,
 		Start: at(second), End: at(second + 1), Reason: fencing.ReasonNode, Code: fencing.CodeAgent}
 	if change != nil {
 		change(&o)
@@ -122,7 +126,8 @@ func TestLog_OneRecordOfEachEvent(t *testing.T) {
 // TestLog_Damage: a file that is cut or garbled anywhere loses the lines there, and is whole after the next write.
 func TestLog_Damage(t *testing.T) {
 	t.Parallel()
-	events := []Event{saw(1, fencing.SawJoin, "b", "a", ""), saw(2, fencing.SawLeave, "b", "a", ""), saw(3, fencing.SawJoin, "b", "a", "")}
+	events := []Event{saw(1, fencing.SawJoin, "b", "a", ""), saw(2, fencing.SawLeave, "b", "a", ""),
+		saw(3, fencing.SawJoin, "b", "a", "")}
 	good, news := encode(events...), saw(4, fencing.SawLeave, "b", "a", "")
 	for i := range good {
 		line, garbled := bytes.Count(good[:i], []byte("\n")), slices.Clone(good)
@@ -154,7 +159,8 @@ func FuzzLoad(f *testing.F) {
 	f.Fuzz(func(t *testing.T, garbage []byte) {
 		first, last := saw(1, fencing.SawJoin, "first", "a", ""), saw(2, fencing.SawJoin, "last", "a", "")
 		var l Log
-		l.Load(slices.Concat(encode(first), garbage, []byte("\n"), sumOf(garbage), garbage, []byte("\n"), encode(last)))
+		l.Load(
+			slices.Concat(encode(first), garbage, []byte("\n"), sumOf(garbage), garbage, []byte("\n"), encode(last)))
 		if len(l.Events(Query{Node: "first"})) == 0 || len(l.Events(Query{Node: "last"})) == 0 {
 			t.Error("a good line is lost")
 		}
@@ -231,13 +237,15 @@ func TestMoves(t *testing.T) {
 	in := func(s executor.State, owner cluster.NodeID) executor.Service {
 		return executor.Service{State: s, Owner: owner}
 	}
-	walk("lost", in(executor.Started, 2), in(executor.Stopped, 0), in(executor.Starting, 3), in(executor.Starting, 1), in(executor.Started, 1))
+	walk("lost", in(executor.Started, 2), in(executor.Stopped, 0), in(executor.Starting, 3), in(executor.Starting, 1),
+		in(executor.Started, 1))
 	walk("lost", in(executor.Started, 1), in(executor.Stopping, 1), in(executor.Started, 3))
 	walk("disabled", in(executor.Started, 2), in(executor.Disabled, 0), in(executor.Started, 1))
 	walk("claimed", in(executor.Started, 3), in(executor.Starting, 1), in(executor.Started, 1))
 	heir := decided("lost", 9, "as heir")
 	heir.Decision.To = executor.Started.String()
-	want := []Event{{Time: at(9), Kind: Moved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "b", Service: "lost", To: "a", Detail: "as heir"},
+	want := []Event{{Time: at(9), Kind: Moved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "b", Service: "lost", To: "a",
+		Detail: "as heir"},
 		{Time: at(9), Kind: Moved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "c", Service: "claimed", To: "a"}}
 	if diff := cmp.Diff(want, m.Take(at(100), []Event{heir}, conf)); diff != "" || m.Done() {
 		t.Errorf("(-want +got)\n%s", diff)
@@ -255,8 +263,10 @@ func TestNarrate(t *testing.T) {
 		events []Event
 		want   string
 	}{
-		"a hang": {[]Event{b(0, fencing.SawJoin), b(30, fencing.SawLoss), op(31, false, func(o *fencing.Op) { o.Attempts = 2 }),
-			op(35, false, func(o *fencing.Op) { o.Detail = "no route" }), op(40, true, nil), moved(42, "web", "a"), moved(43, "db", "c"),
+		"a hang": {[]Event{b(0, fencing.SawJoin), b(30, fencing.SawLoss),
+			op(31, false, func(o *fencing.Op) { o.Attempts = 2 }),
+			op(35, false, func(o *fencing.Op) { o.Detail = "no route" }), op(40, true, nil), moved(42, "web", "a"),
+			moved(43, "db", "c"),
 			moved(44, "nfs", "a"), b(80, fencing.SawJoin), b(82, fencing.SawJoin)}, `
 00:00 joined the cluster
 00:18 last heard at about this time
@@ -268,14 +278,16 @@ func TestNarrate(t *testing.T) {
 01:22 back in the cluster after 1m4s`},
 		"a false report, and a logoff": {[]Event{saw(1, fencing.SawReport, "b", "z/VM", "panic"),
 			saw(2, fencing.SawRefutation, "b", "z/VM", ""),
-			saw(17, fencing.SawReport, "b", "z/VM", "logoff"), b(30, fencing.SawLoss), op(31, true, how(fencing.HowOverride))}, `
+			saw(17, fencing.SawReport, "b", "z/VM", "logoff"), b(30, fencing.SawLoss),
+			op(31, true, how(fencing.HowOverride))}, `
 00:01 z/VM reported: panic
 00:02 it still answered, so the report of z/VM was ignored
 00:16 last heard at about this time
 00:17 z/VM reported: logoff
 00:30 token lost: a no longer heard it
 00:32 fenced by hand: an administrator on a confirmed that it is off (fence_ack_manual)`},
-		"a leave, a restart and a power loss": {[]Event{b(1, fencing.SawLeave), b(5, fencing.SawJoin), moved(6, "web", "b"),
+		"a leave, a restart and a " +
+			"power loss": {[]Event{b(1, fencing.SawLeave), b(5, fencing.SawJoin), moved(6, "web", "b"),
 			b(7, fencing.SawDaemonEnd), b(8, fencing.SawJoin), b(50, fencing.SawJoin)}, `
 00:01 left in order, so it was not fenced
 00:05 back in the cluster after 4.0 s
@@ -283,7 +295,8 @@ func TestNarrate(t *testing.T) {
 00:07 its fenced ended without leaving, as in a restart or a crash
 00:08 its fenced is back after 1.0 s
 00:50 joined the cluster again; no node saw it go, as when all fail at once`},
-		"it wins a split": {[]Event{b(30, fencing.SawLoss), op(31, true, func(o *fencing.Op) { o.Node, o.Name, o.Master = 1, "a", 2 })}, `
+		"it wins a split": {[]Event{b(30, fencing.SawLoss),
+			op(31, true, func(o *fencing.Op) { o.Node, o.Name, o.Master = 1, "a", 2 })}, `
 00:30 a lost contact with it, and was fenced itself`},
 		"it stays off at a start": {[]Event{
 			op(1, true, func(o *fencing.Op) { o.Reason, o.Code = fencing.ReasonStartup, fencing.CodeStatusOff })}, `

@@ -93,7 +93,8 @@ func (l *Log) WriteFailed() { l.unsaved, l.stored, l.dirty = nil, 0, true }
 func (l *Log) insert(e Event, size int) bool {
 	s := subject{e.Kind, cmp.Or(e.Service, e.Node)}
 	list := l.subjects[s]
-	if i := slices.IndexFunc(list, func(o entry) bool { return o.ID == e.ID && o.Time.Sub(e.Time).Abs() < skew }); i >= 0 {
+	if i := slices.IndexFunc(list,
+		func(o entry) bool { return o.ID == e.ID && o.Time.Sub(e.Time).Abs() < skew }); i >= 0 {
 		if e.worth() <= list[i].worth() {
 			return false
 		}
@@ -135,7 +136,9 @@ func (l *Log) trim() {
 			all, newer = append(all, candidate{s, &list[i], newer}), newer+list[i].size
 		}
 	}
-	slices.SortFunc(all, func(a, b candidate) int { return cmp.Or(cmp.Compare(b.newer, a.newer), compare(a.Event, b.Event)) })
+	slices.SortFunc(all, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(b.newer, a.newer), compare(a.Event, b.Event))
+	})
 	drop := map[subject]int{}
 	for ; l.size > maxSize/10*9; all = all[1:] {
 		l.size -= all[0].size
@@ -158,7 +161,8 @@ type Query struct {
 // Events returns the events that q selects, oldest first.
 func (l *Log) Events(q Query) []Event {
 	return l.where(func(e *entry) bool {
-		return cmp.Or(q.Kind, e.Kind) == e.Kind && cmp.Or(q.Node, e.Node) == e.Node && cmp.Or(q.Service, e.Service) == e.Service
+		return cmp.Or(q.Kind, e.Kind) == e.Kind && cmp.Or(q.Node, e.Node) == e.Node &&
+			cmp.Or(q.Service, e.Service) == e.Service
 	})
 }
 

@@ -64,7 +64,8 @@ func (s Source) Fencing(ctx context.Context) ([]Event, error) {
 	events, err := s.Events(ctx, Query{})
 	var refused *unixhttp.Error
 	var ops []fencing.Op
-	if !errors.As(err, &refused) || refused.Status != http.StatusNotFound || s.Client.Do(ctx, "GET", "/v1/history", nil, &ops) != nil {
+	if !errors.As(err, &refused) || refused.Status != http.StatusNotFound ||
+		s.Client.Do(ctx, "GET", "/v1/history", nil, &ops) != nil {
 		return events, err
 	}
 	conf := s.Conf

@@ -155,7 +155,8 @@ func joinsAgain(join Event, later []Event) bool {
 	i := slices.IndexFunc(later, func(e Event) bool {
 		return e.Node == join.Node && slices.Contains([]Kind{Joined, Left, Lost, DaemonEnded}, e.Kind)
 	})
-	return i >= 0 && later[i].Kind == Joined && later[i].Instance == join.Instance && later[i].Time.Sub(join.Time) < skew
+	return i >= 0 && later[i].Kind == Joined && later[i].Instance == join.Instance &&
+		later[i].Time.Sub(join.Time) < skew
 }
 
 func (t *teller) back(l Line) {

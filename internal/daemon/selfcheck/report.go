@@ -50,7 +50,9 @@ func Sum(conf *config.Config) string {
 	var add func(e *xmldoc.Element)
 	add = func(e *xmldoc.Element) {
 		fmt.Fprintf(open, "<%s", e.Name)
-		for _, a := range slices.SortedFunc(slices.Values(e.Attrs), func(a, b xmldoc.Attr) int { return strings.Compare(a.Name, b.Name) }) {
+		for _, a := range slices.SortedFunc(slices.Values(e.Attrs), func(a, b xmldoc.Attr) int {
+			return strings.Compare(a.Name, b.Name)
+		}) {
 			shown := config.WithoutPasswords(a.Value)
 			if config.Secret(e.Name, a.Name) {
 				shown = ""

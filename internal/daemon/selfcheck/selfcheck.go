@@ -51,7 +51,8 @@ func (f File) Check(node string, running *config.Config) []health.Problem {
 		return nil
 	}
 	return problem(health.KindConfigNotInForce, node,
-		fmt.Sprintf("the cluster uses version %d of cluster.conf, but %s on %s %s", running.Version, f.Name, node, state), remedy)
+		fmt.Sprintf("the cluster uses version %d of cluster.conf, but %s on %s %s",
+			running.Version, f.Name, node, state), remedy)
 }
 
 // Activating takes the place of File.Check while the node is taken through the steps of a change.
@@ -66,8 +67,10 @@ func Corosync(node string, differences []string) []health.Problem {
 	if len(differences) == 0 {
 		return nil
 	}
-	return problem(health.KindCorosyncDiffers, node, "corosync on "+node+" does not run as cluster.conf says: "+few(differences),
-		`raise config_version in cluster.conf and run "cman_tool version -r"; what remains needs a restart of corosync`)
+	return problem(health.KindCorosyncDiffers, node,
+		"corosync on "+node+" does not run as cluster.conf says: "+few(differences),
+		`raise config_version in cluster.conf and run "cman_tool version -r"; `+
+			`what remains needs a restart of corosync`)
 }
 
 // few joins the first texts.
@@ -87,7 +90,8 @@ func NoKey(conf *config.Config, file string) []health.Problem {
 		remedy = "remove secauth from cluster.conf, then " + remedy
 	}
 	return []health.Problem{{Level: health.Good, Kind: health.KindNoSecretKey, Remedy: remedy,
-		Text: "there is no secret key " + file + " in use: others on the network can read and forge what the nodes send"}}
+		Text: "there is no secret key " + file +
+			" in use: others on the network can read and forge what the nodes send"}}
 }
 
 // Qdiskd is the part of qdiskd's status that says whether the quorum disk works on a node.
@@ -116,14 +120,17 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []health.Pr
 	switch {
 	case s.Silent != "":
 		text = fmt.Sprintf(noVote, node, s.Silent)
-		remedy = `run "systemctl start haobox-qdiskd" there; if that fails, "haobox doctor" checks the disk and the watchdog`
+		remedy = `run "systemctl start haobox-qdiskd" there; ` +
+			`if that fails, "haobox doctor" checks the disk and the watchdog`
 	case !s.Vote && !follows:
-		text = fmt.Sprintf(noVote, node, fmt.Sprintf("is in state %s, with a score of %d (%d needed)", s.State, s.Score, s.Needed))
+		text = fmt.Sprintf(noVote, node,
+			fmt.Sprintf("is in state %s, with a score of %d (%d needed)", s.State, s.Score, s.Needed))
 		remedy = `"journalctl -u haobox-qdiskd" there tells why`
 	case q.Watchdog != "" && s.Watchdog == 0 && !embedded:
 		text = fmt.Sprintf("qdiskd on %s has not armed the watchdog %s", node, q.Watchdog)
 	case len(s.Pending) > 0:
-		text = fmt.Sprintf("qdiskd on %s still runs with the old %s of the quorum disk", node, strings.Join(s.Pending, ", "))
+		text = fmt.Sprintf("qdiskd on %s still runs with the old %s of the quorum disk",
+			node, strings.Join(s.Pending, ", "))
 	default:
 		return nil
 	}
@@ -137,7 +144,8 @@ func AlertFile(a config.Alert) string { return cmp.Or(a.Program, a.CA) }
 func AlertsMissing(node string, alerts []config.Alert) []health.Problem {
 	var texts []string
 	for _, a := range alerts {
-		texts = append(texts, fmt.Sprintf("alert %s cannot be sent from %s: there is no %s", a.Name, node, AlertFile(a)))
+		texts = append(texts,
+			fmt.Sprintf("alert %s cannot be sent from %s: there is no %s", a.Name, node, AlertFile(a)))
 	}
 	return each(health.KindAlertMissing, node, texts, `install it on every node, then run "haobox test-alert"`)
 }
@@ -187,7 +195,8 @@ func Replaced(node string, daemons []string) []health.Problem {
 		return nil
 	}
 	return problem(health.KindProgramReplaced, node,
-		fmt.Sprintf("haobox was replaced on %s, but the old program still runs as %s", node, strings.Join(daemons, ", ")),
+		fmt.Sprintf("haobox was replaced on %s, but the old program still runs as %s",
+			node, strings.Join(daemons, ", ")),
 		`run "systemctl start haobox-restart" there, on one node at a time; the services keep running`)
 }
 
@@ -217,7 +226,8 @@ func Devices(node string, all []Device) (out []health.Problem) {
 		return out
 	}
 	text := node + " gets no z/VM events, so failover waits for the token timeout: " + few(texts)
-	remedy := cmp.Or(advice, `test the device with "fence_check"`) + `; "systemctl restart haobox-fenced" there subscribes again at once`
+	remedy := cmp.Or(advice, `test the device with "fence_check"`) +
+		`; "systemctl restart haobox-fenced" there subscribes again at once`
 	return append(out, problem(health.KindEventsOff, node, text, remedy)...)
 }
 

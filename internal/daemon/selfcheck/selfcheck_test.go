@@ -34,7 +34,9 @@ func TestChecks(t *testing.T) {
 	file := func(f File) []health.Problem { return f.Check("a", edited(t)) }
 	disk := func(s Qdiskd, q config.Quorumd) []health.Problem { return s.Check("a", &q, false) }
 	zvm := func(mode, second string, broken ...Failure) []health.Problem {
-		ssi := smapi.SSI{Mode: mode, Members: []smapi.SSIMember{{System: "A", State: "Joined"}, {System: "B", State: second}}}
+		ssi := smapi.SSI{
+			Mode: mode, Members: []smapi.SSIMember{{System: "A", State: "Joined"}, {System: "B", State: second}},
+		}
 		return Devices("a", []Device{{Name: "z", SSI: ssi, Broken: broken}})
 	}
 	second, refused := Qdiskd{Node: 2, Master: 1, State: "Running"}, Failure{"z", "refused", "correct it"}
@@ -47,11 +49,14 @@ func TestChecks(t *testing.T) {
 		{"the running file", file(File{Conf: edited(t)}), ``},
 		{"no file", file(File{Missing: true}), `bad config-not-in-force a: .* is missing.* -> run "cp .*`},
 		{"a broken file", file(File{}), `bad config-not-in-force a: .* is not valid -> correct.*`},
-		{"a newer file", file(File{Conf: edited(t, `"4"`, `"5"`)}), `.* has version 5, .* -> run "cman_tool version -r" there`},
+		{"a newer file", file(File{Conf: edited(t, `"4"`, `"5"`)}),
+			`.* has version 5, .* -> run "cman_tool version -r" there`},
 		{"an older file", file(File{Conf: edited(t, `"4"`, `"3"`)}), `.* is older, version 3 -> run "cp .*`},
-		{"an edited file", file(File{Conf: edited(t, "ONE", "TWO")}), `.* still has version 4.* -> set config_version to 5.*`},
+		{"an edited file", file(File{Conf: edited(t, "ONE", "TWO")}),
+			`.* still has version 4.* -> set config_version to 5.*`},
 		{"a disk that votes", disk(Qdiskd{Vote: true}, plain), ``},
-		{"no qdiskd", disk(Qdiskd{Silent: "is not running"}, plain), `bad qdiskd-not-in-force a: .*qdiskd is not running -> .*start.*`},
+		{"no qdiskd", disk(Qdiskd{Silent: "is not running"}, plain),
+			`bad qdiskd-not-in-force a: .*qdiskd is not running -> .*start.*`},
 		{"no vote", disk(second, plain), `.*does not vote on a: qdiskd is in state Running.*`},
 		{"only the master votes", disk(second, config.Quorumd{MasterWins: true}), ``},
 		{"no master", disk(Qdiskd{Node: 2, State: "Running"}, config.Quorumd{MasterWins: true}), `.*does not vote.*`},
@@ -59,12 +64,15 @@ func TestChecks(t *testing.T) {
 		{"an idle watchdog", disk(Qdiskd{Vote: true}, watched), `.*has not armed the watchdog /dev/w -> .*restart.*`},
 		{"a watchdog on the embedded engine", Qdiskd{Vote: true}.Check("a", &watched, true), ``},
 		{"old times", disk(Qdiskd{Vote: true, Pending: []string{"tko"}}, plain), `.*the old tko of.*`},
-		{"many differences", Corosync("a", strings.Fields("1 2 3 4 5 6")), `bad corosync-differs a: .*: 1; 2; 3; 4; and 2 more -> .*`},
+		{"many differences", Corosync("a", strings.Fields("1 2 3 4 5 6")),
+			`bad corosync-differs a: .*: 1; 2; 3; 4; and 2 more -> .*`},
 		{"no key", NoKey(edited(t), "/k"), `good no-secret-key : .*`},
 		{"all members", zvm("Stable", "Joined"), ``},
 		{"events off", zvm("Stable", "Joined", refused), `bad events-off a: .*z: refused -> correct it; .*`},
-		{"a member in maintenance has no events", zvm("Stable", "Down", refused), `busy ssi-member-away z: .*B Down.*`},
-		{"the other member has none either", zvm("Stable", "Down", refused, refused), `busy ssi-member-away .*\nbad events-off .*`},
+		{"a member in maintenance has no events", zvm("Stable", "Down", refused),
+			`busy ssi-member-away z: .*B Down.*`},
+		{"the other member has none either", zvm("Stable", "Down", refused, refused),
+			`busy ssi-member-away .*\nbad events-off .*`},
 		{"a member has crashed", zvm("Safe", "Unknown"), `bad ssi-member-away z: .*B Unknown.* -> .*SET SSI.*`},
 	} {
 		var lines []string
@@ -86,7 +94,8 @@ func TestAges(t *testing.T) {
 	for _, step := range []struct {
 		at, since time.Duration
 		level     health.Level
-	}{{0, 0, health.Busy}, {Grace - time.Second, 0, health.Busy}, {Grace, 0, health.Bad}, {time.Minute, 0, health.Good},
+	}{{0, 0, health.Busy}, {Grace - time.Second, 0, health.Busy}, {Grace, 0, health.Bad},
+		{time.Minute, 0, health.Good},
 		{time.Hour, time.Hour, health.Busy}} {
 		var r health.Report
 		if step.level != health.Good {
@@ -153,7 +162,8 @@ func FuzzBoard(f *testing.F) {
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		var b Board
 		b.Step(cluster.Message{Payload: payload})
-		if _, err := json.Marshal(append(health.Reported(b.Reports()), health.CompareConfigs(b.Reports())...)); err != nil {
+		if _, err := json.Marshal(
+			append(health.Reported(b.Reports()), health.CompareConfigs(b.Reports())...)); err != nil {
 			t.Error(err)
 		}
 	})

@@ -124,7 +124,8 @@ func FromStdin(options []Option, r io.Reader, clock platform.Clock) (*Values, er
 			v, err := FromText(options, text)
 			if err == nil {
 				if _, given := v.Given("action"); !given {
-					err = usagef("Parse error: standard input fell silent for %v before it ended or named an action", InputIdle)
+					err = usagef("Parse error: standard input fell silent for %v before it ended or named an action",
+						InputIdle)
 				}
 			}
 			return v, err
@@ -168,10 +169,12 @@ func (v *Values) line(n int, line string) error {
 	switch {
 	case !ok || o == nil:
 		if misspeltAction(key) {
-			return usagef("Parse error: line %d of standard input, '%s', looks like a misspelt action=; nothing was done", n, clip(line))
+			return usagef("Parse error: line %d of standard input, '%s', looks like a misspelt action=; "+
+				"nothing was done", n, clip(line))
 		}
 		if !quiet(key) {
-			v.Notes = append(v.Notes, fmt.Sprintf("line %d of standard input is ignored: unknown option '%s'", n, clip(key)))
+			v.Notes = append(v.Notes,
+				fmt.Sprintf("line %d of standard input is ignored: unknown option '%s'", n, clip(key)))
 		}
 		return nil
 	case value == "" && o.Kind != String:
@@ -257,7 +260,8 @@ func (v *Values) put(o *Option, value string, strict bool) error {
 		case strict && o.Arg != "":
 			return usagef("Failed: %s must be true or false, not '%s'", o.Name, clip(value))
 		default:
-			v.Notes = append(v.Notes, fmt.Sprintf("%s is ignored: '%s' is neither true nor false", o.Name, clip(value)))
+			v.Notes = append(v.Notes,
+				fmt.Sprintf("%s is ignored: '%s' is neither true nor false", o.Name, clip(value)))
 			return nil
 		}
 	case Integer:
@@ -266,12 +270,14 @@ func (v *Values) put(o *Option, value string, strict bool) error {
 		}
 	case Seconds:
 		if _, ok := ParseSeconds(value); !ok {
-			return usagef("Failed: The value of %s must be a number of seconds from 0 to %d, not '%s'", o.Name, maxSeconds, clip(value))
+			return usagef("Failed: The value of %s must be a number of seconds from 0 to %d, not '%s'",
+				o.Name, maxSeconds, clip(value))
 		}
 	case Select:
 		value = strings.ToLower(value)
 		if !slices.Contains(o.Choices, value) {
-			return usagef("Failed: The value of %s must be one of %s, not '%s'", o.Name, strings.Join(o.Choices, ", "), clip(value))
+			return usagef("Failed: The value of %s must be one of %s, not '%s'",
+				o.Name, strings.Join(o.Choices, ", "), clip(value))
 		}
 	}
 	v.set[o.Name] = value

@@ -19,17 +19,19 @@ var sample = []Option{
 	{Name: "action", Aliases: []string{"option"}, Long: "action", Short: "o", Arg: "action", Default: Reboot},
 	{Name: "plug", Deprecated: []string{"port"}, Long: "plug", OtherLong: []string{"port"}, Short: "n", Arg: "id"},
 	{Name: "password", Deprecated: []string{"passwd"}, Long: "password", Short: "p", Arg: "password"},
-	{Name: "ipport", Long: "ipport", Short: "u", Arg: "port", Kind: Integer, Default: "44444", Redirect: func(_, v string) string {
-		if strings.Trim(v, "0123456789") == "" {
-			return "ipport"
-		}
-		return "username"
-	}},
+	{Name: "ipport", Long: "ipport", Short: "u", Arg: "port", Kind: Integer, Default: "44444",
+		Redirect: func(_, v string) string {
+			if strings.Trim(v, "0123456789") == "" {
+				return "ipport"
+			}
+			return "username"
+		}},
 	{Name: "username", Long: "username", Short: "l", Arg: "name"},
 	{Name: "ssl", Long: "ssl", Short: "z", Kind: Boolean, Default: "1"},
 	{Name: "disable_timeout", Long: "disable-timeout", Kind: Boolean, Arg: "true/false"},
 	{Name: "delay", Long: "delay", Arg: "seconds", Kind: Seconds, Default: "0"},
-	{Name: "method", Long: "method", Short: "m", Arg: "method", Kind: Select, Choices: []string{"onoff", "cycle"}, Default: "onoff"},
+	{Name: "method", Long: "method", Short: "m", Arg: "method", Kind: Select, Choices: []string{"onoff", "cycle"},
+		Default: "onoff"},
 	{Name: "verbose", Long: "verbose", Short: "v", Kind: Boolean},
 	{Name: "verbose_level", Long: "verbose-level", Arg: "level", Kind: Integer},
 	{Name: "quiet", Long: "quiet", Short: "q", Kind: Boolean},
@@ -49,11 +51,14 @@ func TestFromText(t *testing.T) {
 			text: "port=CNODE1\nnodename=CNODE1\nagent=fence_zvmip\nlogin=X\npasswd=geheim\n",
 			want: set{"plug": "CNODE1", "password": "geheim"}, notes: 1}, // login is not in this table
 		{name: "no last line feed", text: "plug=A", want: set{"plug": "A"}},
-		{name: "blank lines, comments and carriage returns", text: "\n  \n# action=on\n\t# x\nplug=A\r\n", want: set{"plug": "A"}},
+		{name: "blank lines, comments and carriage returns", text: "\n  \n# action=on\n\t# x\nplug=A\r\n",
+			want: set{"plug": "A"}},
 		{name: "blanks around key and value", text: " action \t= off \n", want: set{"action": "off"}},
 		{name: "any case of a key", text: "ACTION=status\nPlug=a", want: set{"action": "status", "plug": "a"}},
-		{name: "hyphens for underscores", text: "disable-timeout=1\nverbose-level=3", want: set{"disable_timeout": "1", "verbose_level": "3"}},
-		{name: "one pair of quotes", text: `plug="A B"` + "\n" + `password=""x""`, want: set{"plug": "A B", "password": `"x"`}},
+		{name: "hyphens for underscores", text: "disable-timeout=1\nverbose-level=3",
+			want: set{"disable_timeout": "1", "verbose_level": "3"}},
+		{name: "one pair of quotes", text: `plug="A B"` + "\n" + `password=""x""`,
+			want: set{"plug": "A B", "password": `"x"`}},
 		{name: "a lone quote stays", text: `password="`, want: set{"password": `"`}},
 		{name: "the first equals sign splits", text: "password=a=b=c", want: set{"password": "a=b=c"}},
 		{name: "the last one wins, across aliases", text: "port=A\nplug=B\nport=C", want: set{"plug": "C"}},
@@ -61,14 +66,16 @@ func TestFromText(t *testing.T) {
 		{name: "a boolean's value counts", text: "ssl=no\nquiet=TRUE", want: set{"ssl": "0", "quiet": "1"}},
 		{name: "a boolean that is none is dropped", text: "ssl=maybe", want: set{}, notes: 1},
 		{name: "an unknown key is noted", text: "frob=1\nplug=A", want: set{"plug": "A"}, notes: 1},
-		{name: "keys of callers are not", text: "pcmk_host_list=a\ncrm_x=1\nCRM_meta_timeout=1\nfail_time=3\nnode=2\npriority=1\nstonith-timeout=9\nprovides=unfencing\nname=x", want: set{}},
+		{name: "keys of callers are not", text: "pcmk_host_list=a\ncrm_x=1\nCRM_meta_timeout=1\nfail_time=3\n" +
+			"node=2\npriority=1\nstonith-timeout=9\nprovides=unfencing\nname=x", want: set{}},
 		{name: "a line without an equals sign is noted", text: "hello\nplug=A", want: set{"plug": "A"}, notes: 1},
 		{name: "an empty text is text", text: "password=\nplug=", want: set{"password": "", "plug": ""}},
 		{name: "an empty action is not the default", text: "action=", want: set{"action": ""}},
 		{name: "an empty number is dropped", text: "delay=", want: set{}, notes: 1},
 		{name: "bytes that are no UTF-8", text: "password=\xff\xfe", want: set{"password": "\xff\xfe"}},
 		{name: "seconds with a fraction", text: "delay=1.5", want: set{"delay": "1.5"}},
-		{name: "seconds that are none", text: "delay=soon", err: "delay must be a number of seconds from 0 to 86400, not 'soon'"},
+		{name: "seconds that are none", text: "delay=soon",
+			err: "delay must be a number of seconds from 0 to 86400, not 'soon'"},
 		{name: "seconds below zero", text: "delay=-1", err: "delay must be"},
 		{name: "seconds that are not a number", text: "delay=NaN", err: "delay must be"},
 		{name: "seconds without end", text: "delay=Inf", err: "delay must be"},
@@ -77,7 +84,8 @@ func TestFromText(t *testing.T) {
 		{name: "a choice that is none", text: "method=axe", err: "method must be one of onoff, cycle, not 'axe'"},
 		{name: "a NUL byte", text: "plug=A\x00B", err: "line 1 of standard input has a NUL byte"},
 		{name: "too much", text: strings.Repeat("#", 64<<10) + "\n", err: "more than 65536 bytes"},
-		{name: "acton", text: "plug=A\nacton=off", err: "line 2 of standard input, 'acton=…', looks like a misspelt action="},
+		{name: "acton", text: "plug=A\nacton=off",
+			err: "line 2 of standard input, 'acton=…', looks like a misspelt action="},
 		{name: "aciton", text: "aciton=off", err: "misspelt"},
 		{name: "actions", text: "actions=off", err: "misspelt"},
 		{name: "optoin", text: "optoin=off", err: "misspelt"},
@@ -88,7 +96,8 @@ func TestFromText(t *testing.T) {
 		{name: "a dash too many, and no equals sign", text: "--action off", err: "misspelt"},
 		{name: "the key alone", text: "action", err: "misspelt"},
 		{name: "only letters count as slips", text: "a.c.t.i.o.n~~~=off", err: "misspelt"},
-		{name: "a long line is cut in the message", text: "action " + strings.Repeat("x", 34), err: strings.Repeat("x", 33) + "…'"},
+		{name: "a long line is cut in the message", text: "action " + strings.Repeat("x", 34),
+			err: strings.Repeat("x", 33) + "…'"},
 		{name: "a quote at one end stays", text: "plug=\"A\npassword=B\"", want: set{"plug": `"A`, "password": `B"`}},
 		{name: "a NUL byte at the start", text: "\x00plug=A", err: "NUL byte"},
 		{name: "just not too much", text: strings.Repeat("#", 64<<10), want: set{}},
@@ -137,12 +146,14 @@ func TestFromText_NeverShowsValuesOfUnknownKeys(t *testing.T) {
 	}
 }
 
-// TestFromText_Slips: a key that is one or two slips away from "action" is refused. One that is three away is another key.
+// TestFromText_Slips: a key that is one or two slips away from "action" is refused. One that is three away is another
+// key.
 func TestFromText_Slips(t *testing.T) {
 	t.Parallel()
 	for refused, keys := range map[bool]string{
-		true:  "tion acti ctio zzaction aczztion zctionz zction zctizn catoin catino acitno zactio",
-		false: "ion act zzzaction azzztion zctionzz zzzion zctzzn zzctio zzztion catizz cztizz ipaddr cation_zz zazizn cztioz zatioz",
+		true: "tion acti ctio zzaction aczztion zctionz zction zctizn catoin catino acitno zactio",
+		false: "ion act zzzaction azzztion zctionzz zzzion zctzzn zzctio zzztion catizz cztizz ipaddr cation_zz " +
+			"zazizn cztioz zatioz",
 	} {
 		for key := range strings.FieldsSeq(keys) {
 			if _, err := FromText(sample, []byte(key+"=off")); (err != nil) != refused {
@@ -154,7 +165,8 @@ func TestFromText_Slips(t *testing.T) {
 
 func TestFromArgs_NotesOperands(t *testing.T) {
 	t.Parallel()
-	if v, err := FromArgs(sample, []string{"off"}); err != nil || !cmp.Equal(v.Notes, []string{"operand 'off' is ignored"}) {
+	if v, err := FromArgs(sample,
+		[]string{"off"}); err != nil || !cmp.Equal(v.Notes, []string{"operand 'off' is ignored"}) {
 		t.Errorf("%+v, %v", v, err)
 	}
 }
@@ -172,9 +184,11 @@ func TestFromArgs(t *testing.T) {
 		{name: "short and attached", args: "-ooff -nA", want: set{"action": "off", "plug": "A"}},
 		{name: "a cluster", args: "-vvqz", want: set{"verbose": "1", "verbose_level": "2", "quiet": "1", "ssl": "1"}},
 		{name: "a cluster with a value", args: "-qooff", want: set{"quiet": "1", "action": "off"}},
-		{name: "long with and without an equals sign", args: "--action=off --plug A", want: set{"action": "off", "plug": "A"}},
+		{name: "long with and without an equals sign", args: "--action=off --plug A",
+			want: set{"action": "off", "plug": "A"}},
 		{name: "a unique prefix", args: "--act=off --verbose-l=4", want: set{"action": "off", "verbose_level": "4"}},
-		{name: "an exact name before a longer one", args: "--verbose", want: set{"verbose": "1", "verbose_level": "1"}},
+		{name: "an exact name before a longer one", args: "--verbose",
+			want: set{"verbose": "1", "verbose_level": "1"}},
 		{name: "another long name", args: "--port=A", want: set{"plug": "A"}},
 		{name: "options after operands", args: "x -o off", want: set{"action": "off"}},
 		{name: "the last one wins", args: "-n A -n B", want: set{"plug": "B"}},
@@ -182,7 +196,8 @@ func TestFromArgs(t *testing.T) {
 		{name: "-u with a user", args: "-u CMANAGER", want: set{"username": "CMANAGER"}},
 		{name: "a boolean with a value", args: "--disable-timeout=false", want: set{"disable_timeout": "0"}},
 		{name: "a boolean with a bad value", args: "--disable-timeout=x", err: "must be true or false"},
-		{name: "an ambiguous prefix", args: "--p=A", err: "ambiguous option '--p' (could be --plug, --port, --password)"},
+		{name: "an ambiguous prefix", args: "--p=A",
+			err: "ambiguous option '--p' (could be --plug, --port, --password)"},
 		{name: "an unknown option", args: "--frob", err: "unknown option '--frob'"},
 		{name: "an unknown letter", args: "-X", err: "unknown option '-X'"},
 		{name: "a missing value", args: "-o", err: "option needs a value '-o'"},
@@ -245,7 +260,8 @@ func TestFromStdin_ReadsToTheEnd(t *testing.T) {
 		t.Errorf("error %v of an action just behind the limit", err)
 	}
 	endless := io.MultiReader(strings.NewReader("plug=A\n"), neverEnding{})
-	if _, err := FromStdin(sample, endless, clock); err == nil || !strings.Contains(err.Error(), "more than 65536 bytes") {
+	if _, err := FromStdin(sample, endless,
+		clock); err == nil || !strings.Contains(err.Error(), "more than 65536 bytes") {
 		t.Errorf("error %v of input without end", err)
 	}
 }
@@ -260,7 +276,9 @@ func (neverEnding) Read(p []byte) (int, error) {
 // forever, and what it did not say is not guessed.
 func TestFromStdin_SilentPipe(t *testing.T) {
 	t.Parallel()
-	for text, wantErr := range map[string]bool{"action=off\nplug=A\n": false, "plug=A\n": true, "acton=off\n": true, "": true} {
+	for text, wantErr := range map[string]bool{
+		"action=off\nplug=A\n": false, "plug=A\n": true, "acton=off\n": true, "": true,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			r, w := io.Pipe()
 			defer w.Close()

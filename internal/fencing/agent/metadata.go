@@ -55,12 +55,14 @@ func (o *Option) contentType() string {
 func (d *Description) XML(manpage bool) string {
 	var b strings.Builder
 	esc := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "'", "&apos;")
-	fmt.Fprintf(&b, "<?xml version=\"1.0\" ?>\n<resource-agent name=\"%s\" shortdesc=\"%s\">\n", esc.Replace(d.Name), esc.Replace(d.Short))
+	fmt.Fprintf(&b, "<?xml version=\"1.0\" ?>\n<resource-agent name=\"%s\" shortdesc=\"%s\">\n",
+		esc.Replace(d.Name), esc.Replace(d.Short))
 	long := d.Long
 	if manpage {
 		long = ".P\n" + strings.ReplaceAll(long, "\n\n", "\n.P\n")
 	}
-	fmt.Fprintf(&b, "<longdesc>%s</longdesc>\n<vendor-url>%s</vendor-url>\n<parameters>\n", esc.Replace(long), esc.Replace(d.URL))
+	fmt.Fprintf(&b, "<longdesc>%s</longdesc>\n<vendor-url>%s</vendor-url>\n<parameters>\n",
+		esc.Replace(long), esc.Replace(d.URL))
 	for i := range d.Options {
 		o := &d.Options[i]
 		if o.Internal {

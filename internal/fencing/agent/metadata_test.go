@@ -9,7 +9,10 @@ import (
 
 func TestXML_EscapesAndParses(t *testing.T) {
 	t.Parallel()
-	d := Description{Name: "fence_x", Short: `a "b" & <c>`, Long: "one\n\ntwo's", URL: "https://example.com/?a=1&b=2", Options: sample}
+	d := Description{
+		Name: "fence_x", Short: `a "b" & <c>`, Long: "one\n\ntwo's", URL: "https://example.com/?a=1&b=2",
+		Options: sample,
+	}
 	for _, manpage := range []bool{false, true} {
 		var doc struct {
 			Name       string `xml:"name,attr"`
@@ -31,7 +34,8 @@ func TestXML_EscapesAndParses(t *testing.T) {
 		if doc.Short != d.Short || strings.Contains(doc.Long, ".P") != manpage {
 			t.Errorf("manpage %v: short %q, long %q", manpage, doc.Short, doc.Long)
 		}
-		if got := doc.Parameters[1]; got.Name != "port" || got.Deprecated != "1" || doc.Parameters[2].Obsoletes != "port" {
+		if got := doc.Parameters[1]; got.Name != "port" || got.Deprecated != "1" ||
+			doc.Parameters[2].Obsoletes != "port" {
 			t.Errorf("the old name and the new one: %+v", doc.Parameters[1:3])
 		}
 		if doc.Actions[0].Name != On || doc.Actions[0].Automatic != "0" || len(doc.Actions) != 10 {
@@ -43,7 +47,8 @@ func TestXML_EscapesAndParses(t *testing.T) {
 func TestUsage_FitsTheScreen(t *testing.T) {
 	t.Parallel()
 	d := Description{Name: "fence_x", Options: []Option{
-		{Name: "delay", Long: "delay", Arg: "seconds", Kind: Seconds, Default: "0", Summary: strings.Repeat("word ", 40)},
+		{Name: "delay", Long: "delay", Arg: "seconds", Kind: Seconds, Default: "0",
+			Summary: strings.Repeat("word ", 40)},
 		{Name: "x", Long: "a-very-long-option-name-indeed", Arg: "value", Summary: "text"},
 		{Name: "old", Long: "old", Ignored: true, Summary: "hidden"},
 	}}

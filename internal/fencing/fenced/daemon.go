@@ -114,7 +114,8 @@ func (d *Daemon) logView(v cluster.View) {
 	for _, m := range v.Members {
 		members = strconv.AppendUint(append(members, ' '), uint64(m.Node), 10)
 	}
-	d.log(slog.LevelDebug, "fenced:daemon conf %d %d %d memb%s join%s left%s", len(v.Members), len(v.Joined), len(v.Left), members, changes(v.Joined), changes(v.Left))
+	d.log(slog.LevelDebug, "fenced:daemon conf %d %d %d memb%s join%s left%s",
+		len(v.Members), len(v.Joined), len(v.Left), members, changes(v.Joined), changes(v.Left))
 	d.log(slog.LevelDebug, "fenced:daemon ring %d:%d %d memb%s", v.Ring.Node, v.Ring.Seq, len(v.Members), members)
 }
 

@@ -32,21 +32,33 @@ func TestFence(t *testing.T) {
 		did, state, log string
 	}{
 		{name: "it is off before it is on again", setup: setup{other: twoDevices, exits: exits{"on": "1"}},
-			did: "off off OK on on", state: "off", log: "WARN fence n2 dev 0.1: the node is off, but was not switched on"},
+			did: "off off OK on on", state: "off",
+			log: "WARN fence n2 dev 0.1: the node is off, but was not switched on"},
 		{name: "without a method it is tried again", did: "FAILED FAILED ", state: "victim"},
 		{name: "a node never fences itself", state: "victim", log: "ERROR fence n1.x failed",
-			setup: setup{own: oneDevice, adjust: func(c fencing.Config) fencing.Config { c.Nodes[1].Name = "n1.x"; return c }}},
+			setup: setup{own: oneDevice, adjust: func(c fencing.Config) fencing.Config {
+				c.Nodes[1].Name = "n1.x"
+				return c
+			}}},
 		{name: "a person's word ends the agent", setup: hangs, then: func(n *node) { n.Ack("N2") },
 			did: "reboot killed CANCELED", state: "off"},
 		{name: "so does the end of the daemon", setup: hangs, then: func(n *node) { n.Close(); n.Close() },
 			did: "reboot killed", state: "victim"},
-		{name: "the end of another attempt does not", setup: hangs, then: func(n *node) { n.act(fencing.Cancel{Run: 99}) },
+		{name: "the end of another attempt does not", setup: hangs, then: func(n *node) {
+			n.act(fencing.Cancel{Run: 99})
+		},
 			did: "reboot", state: "victim"},
 		{name: "a fence_check that goes on is stopped", setup: setup{other: oneDevice}, checker: 7,
 			did: "stops fence_check reboot OK", state: "off"},
-		{name: "also while rgmanager is asked once a second", checker: 7, did: "stops fence_check reboot OK", state: "off",
-			setup: setup{other: oneDevice, adjust: func(c fencing.Config) fencing.Config { c.Race = fencing.RaceServices; return c }}},
-		{name: "one that ends in time is not", setup: setup{other: oneDevice}, checker: 7, then: func(n *node) { n.checker = 0 },
+		{name: "also while rgmanager is asked once a second", checker: 7, did: "stops fence_check reboot OK",
+			state: "off",
+			setup: setup{other: oneDevice, adjust: func(c fencing.Config) fencing.Config {
+				c.Race = fencing.RaceServices
+				return c
+			}}},
+		{name: "one that ends in time is not", setup: setup{other: oneDevice}, checker: 7, then: func(n *node) {
+			n.checker = 0
+		},
 			did: "reboot OK", state: "off"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -64,7 +76,8 @@ func TestFence(t *testing.T) {
 			}
 			n.sim.Run(time.Minute)
 			did := strings.Join(n.did, " ")
-			if did != tc.did && !(strings.HasSuffix(tc.did, " ") && strings.HasPrefix(did, tc.did)) || n.shown != "member "+tc.state {
+			if did != tc.did && !(strings.HasSuffix(tc.did, " ") && strings.HasPrefix(did, tc.did)) ||
+				n.shown != "member "+tc.state {
 				t.Errorf("did %q, and shows %q", did, n.shown)
 			}
 			if log := strings.Join(n.lines, "\n"); !strings.Contains(log, tc.log) {

@@ -105,7 +105,8 @@ func (d *Daemon) awaitJoin(limit time.Time) {
 		d.world.After(goneEvery, func() { d.awaitJoin(limit) })
 		return
 	default:
-		d.log(slog.LevelError, "this node is not back in the fence domain after %v: the others may fence it", leaveLimit)
+		d.log(slog.LevelError, "this node is not back in the fence domain after %v: the others may fence it",
+			leaveLimit)
 	}
 	d.waitFor("")
 	d.ending.heard = d.world.Now()
@@ -126,7 +127,8 @@ func (d *Daemon) handOver() {
 		case !errors.Is(err, ErrNoAnswer):
 			d.ending.heard = now
 		case now.Sub(d.ending.heard) >= leaveLimit:
-			d.log(slog.LevelError, "rgmanager has not answered for %v: its services keep running here, and no other node starts them", leaveLimit)
+			d.log(slog.LevelError, "rgmanager has not answered for %v: "+
+				"its services keep running here, and no other node starts them", leaveLimit)
 			d.release()
 			return
 		}
@@ -154,7 +156,8 @@ func (d *Daemon) release() {
 		}
 		d.waitFor(fmt.Sprintf("cannot leave the fence domain: %v; unmount it, or end what uses it", err))
 		if now.Sub(d.ending.since) >= activeLimit {
-			d.log(slog.LevelError, "%v, which relies on fencing, is still there after %v: ending without leaving, so that the others fence this node", err, activeLimit)
+			d.log(slog.LevelError, "%v, which relies on fencing, is still there after %v: "+
+				"ending without leaving, so that the others fence this node", err, activeLimit)
 			d.end(true)
 			return
 		}
@@ -174,11 +177,13 @@ func (d *Daemon) askBusy(then func()) {
 func (d *Daemon) leave() {
 	d.ending.leaving = true
 	if d.ending.busy {
-		d.log(slog.LevelWarn, "services may still be running here, so other nodes will not start them: start rgmanager here again, or fence this node")
+		d.log(slog.LevelWarn, "services may still be running here, so other nodes will not start them: "+
+			"start rgmanager here again, or fence this node")
 	}
 	d.world.After(leaveLimit, func() {
 		if !d.over {
-			d.log(slog.LevelError, "the fence domain did not hear in %v that this node leaves: the others may fence it", leaveLimit)
+			d.log(slog.LevelError,
+				"the fence domain did not hear in %v that this node leaves: the others may fence it", leaveLimit)
 			d.end(false)
 		}
 	})

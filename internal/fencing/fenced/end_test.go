@@ -35,17 +35,20 @@ func TestTerminate(t *testing.T) {
 			story: "0s Restarting, 0s ends silently", state: "victim"},
 		{name: "without an answer it is not a restart", answers: answers{Restarting{}: {{n: 1, err: ErrNoAnswer}}},
 			story: inUse + "0s Busy, 0s ends", state: "left"},
-		{name: "rgmanager gets all the time that it needs", answers: answers{HandOver{}: {{until: 2 * time.Minute}, gone}},
-			story: handsOver + "2m0s InUse, 2m0s Busy, 2m0s ends", state: "left"},
+		{name: "rgmanager gets all the time that it needs",
+			answers: answers{HandOver{}: {{until: 2 * time.Minute}, gone}},
+			story:   handsOver + "2m0s InUse, 2m0s Busy, 2m0s ends", state: "left"},
 		{name: "a silent rgmanager is given up, and its services may run",
 			answers: answers{HandOver{}: {{err: ErrNoAnswer}}, Busy{}: {yes}},
 			story:   handsOver + "30s ERROR, 30s InUse, 30s Busy, 30s WARN, 30s ends silently", state: "unknown"},
-		{name: "the silence counts from its last answer", answers: answers{HandOver{}: {{until: time.Minute + 1}, {err: ErrNoAnswer}}},
-			story: handsOver + "1m30s ERROR, 1m30s InUse, 1m30s Busy, 1m30s ends", state: "left"},
+		{name: "the silence counts from its last answer",
+			answers: answers{HandOver{}: {{until: time.Minute + 1}, {err: ErrNoAnswer}}},
+			story:   handsOver + "1m30s ERROR, 1m30s InUse, 1m30s Busy, 1m30s ends", state: "left"},
 		{name: "services may run if their list cannot be read", answers: answers{Busy{}: {{err: ErrNoAnswer}}},
 			story: inUse + "0s Busy, 0s WARN, 0s ends silently", state: "unknown"},
-		{name: "it waits for what relies on fencing", answers: answers{InUse{}: {{until: time.Minute, err: mounted}, {}}},
-			story: inUse + "0s (cannot leave the), 1m0s Busy, 1m0s ends", state: "left"},
+		{name: "it waits for what relies on fencing",
+			answers: answers{InUse{}: {{until: time.Minute, err: mounted}, {}}},
+			story:   inUse + "0s (cannot leave the), 1m0s Busy, 1m0s ends", state: "left"},
 		{name: "if that stays, the node is to be fenced", answers: answers{InUse{}: {{err: mounted}}},
 			story: inUse + "0s (cannot leave the), 5m0s ERROR, 5m0s ends silently", state: "victim"},
 		{name: "it ends even if the others do not hear it", before: func(n *node) { n.sim.Freeze(2) },
@@ -54,14 +57,17 @@ func TestTerminate(t *testing.T) {
 			answers: answers{Restarting{}: {{until: time.Second}, yes}, HandOver{}: {{until: time.Minute}, gone}},
 			story:   handsOver + "1m0s InUse, 1m0s Busy, 1m0s ends", state: "left"},
 		{name: "a closed daemon ignores the signal", before: (*node).Close, state: "member"},
-		{name: "a closed daemon no longer waits for rgmanager", before: closeSoon, answers: answers{HandOver{}: {{err: ErrNoAnswer}}},
-			story: strings.TrimSuffix(handsOver, ", "), state: "member"},
+		{name: "a closed daemon no longer waits for rgmanager", before: closeSoon,
+			answers: answers{HandOver{}: {{err: ErrNoAnswer}}},
+			story:   strings.TrimSuffix(handsOver, ", "), state: "member"},
 		{name: "nor for a file system", before: closeSoon, answers: answers{InUse{}: {{err: mounted}}},
 			story: inUse + "0s (cannot leave the)", state: "member"},
 		{name: "outside the domain it ends at once", stranger: true, story: "0s Busy, 0s ends", state: "left"},
 		{name: "but says no good-bye while services may run", stranger: true, answers: answers{Busy{}: {yes}},
 			story: "0s Busy, 1s ends silently", state: "unknown"},
-		{name: "a join that is under way makes it a member", stranger: true, before: func(n *node) { n.Step(fencing.Join{}) },
+		{name: "a join that is under way makes it a member", stranger: true, before: func(n *node) {
+			n.Step(fencing.Join{})
+		},
 			answers: answers{Busy{}: {{until: time.Second, n: 1}, {}}},
 			story:   "0s Busy, 1s Restarting, 1s HandOver, 1s InUse, 1s ends", state: "left"},
 	} {
@@ -100,7 +106,8 @@ func TestTerminate_DuringRestart(t *testing.T) {
 		restart      uint32
 		story, state string
 	}{
-		{name: "it joins, hands over and leaves", story: rejoins + "0s HandOver, 0s InUse, 0s Busy, 0s ends", state: "left"},
+		{name: "it joins, hands over and leaves", story: rejoins + "0s HandOver, 0s InUse, 0s Busy, 0s ends",
+			state: "left"},
 		{name: "another restart stays silent", restart: 1, story: "0s Restarting, 0s ends silently", state: "victim"},
 		{name: "it does not wait forever", before: func(old *node) { old.sim.Freeze(2) },
 			story: rejoins + "30s ERROR, 30s HandOver, 30s InUse, 30s Busy, 30s ends", state: "member"},
@@ -115,13 +122,15 @@ func TestTerminate_DuringRestart(t *testing.T) {
 		old.Close()
 		old.sim.Kill(old.engine)
 		n := newNode(t, old.sim, 1, setup{})
-		n.begun, n.answers = n.sim.Now(), map[Question][]answer{HandOver{}: {{err: ErrNotRunning}}, Restarting{}: {{n: tc.restart}}}
+		n.begun, n.answers = n.sim.Now(),
+			map[Question][]answer{HandOver{}: {{err: ErrNotRunning}}, Restarting{}: {{n: tc.restart}}}
 		if err := n.Start(old.saved); err != nil {
 			t.Fatal(err)
 		}
 		n.Terminate()
 		n.sim.Run(40 * time.Second)
-		if got, state := strings.Join(n.story, ", "), string(other.Core().Nodes()[0].State); got != tc.story || state != tc.state {
+		if got, state := strings.Join(n.story, ", "),
+			string(other.Core().Nodes()[0].State); got != tc.story || state != tc.state {
 			t.Errorf("%s: %s; the other node calls it %s", tc.name, got, state)
 		}
 	}

@@ -52,7 +52,8 @@ func (r *racer) follow(policy fencing.Race) { r.policy = policy; r.Reload() }
 // racers is a settled pair without a policy for races.
 func racers(t *testing.T) (first, second *racer) {
 	sim := newSim()
-	first, second = &racer{node: newNode(t, sim, 1, setup{other: oneDevice})}, &racer{node: newNode(t, sim, 2, setup{})}
+	first = &racer{node: newNode(t, sim, 1, setup{other: oneDevice})}
+	second = &racer{node: newNode(t, sim, 2, setup{})}
 	for _, r := range []*racer{first, second} {
 		r.Daemon = New(r, func(c fencing.Config) fencing.Config { c.Race = r.policy; return c })
 		r.Step(fencing.Join{})
@@ -75,12 +76,14 @@ func TestFeeds_Questions(t *testing.T) {
 		want     string
 	}{
 		{[]fencing.Race{none, qdisk, none, none}, "2s master, 3s master, 4s master"},
-		{[]fencing.Race{services, services, services, services, services}, "0s weight 0/10s, 1s weight 5/10s, 12s weight 5/10s"},
+		{[]fencing.Race{services, services, services, services, services},
+			"0s weight 0/10s, 1s weight 5/10s, 12s weight 5/10s"},
 		{[]fencing.Race{qdisk, services}, "0s master, 1s master, 2s master, 3s weight 0/10s, 4s weight 5/10s"},
 		{[]fencing.Race{services, qdisk}, "0s weight 0/10s, 1s weight 5/10s, 2s master, 3s master, 4s master"},
 		{[]fencing.Race{services, qdisk, services, services, services},
 			"0s weight 0/10s, 1s weight 5/10s, 2s master, 3s master, 4s master, 5s weight 0/10s, 6s weight 5/10s"},
-		{[]fencing.Race{services, none, none, none, none, services}, "0s weight 0/10s, 1s weight 5/10s, 12s weight 5/10s"},
+		{[]fencing.Race{services, none, none, none, none, services},
+			"0s weight 0/10s, 1s weight 5/10s, 12s weight 5/10s"},
 	} {
 		r, _ := racers(t)
 		r.says.n = 5
@@ -108,7 +111,8 @@ func TestFeeds_ChangeBetweenRounds(t *testing.T) {
 	}
 }
 
-// TestFeeds_Victim: while there is a victim rgmanager may not wait with its answer, because each round looks for a fence_check.
+// TestFeeds_Victim: while there is a victim rgmanager may not wait with its answer, because each round looks for a
+// fence_check.
 func TestFeeds_Victim(t *testing.T) {
 	t.Parallel()
 	r, _ := racers(t)

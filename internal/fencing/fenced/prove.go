@@ -72,7 +72,8 @@ func (d *Daemon) beginProof(world Prover, id cluster.NodeID) {
 		return
 	}
 	// Only fencing can be refused.
-	run, actions, _ := method.New(d.world.Now(), method.ModeStatus, conf, n.Name, method.Options{AgentLimit: proofLimit})
+	run, actions, _ := method.New(d.world.Now(), method.ModeStatus, conf, n.Name,
+		method.Options{AgentLimit: proofLimit})
 	kill = run.Go(d.world.Now, actions, world.Question, func(done method.Done) {
 		d.proving.kill = nil
 		d.Step(method.ProofOfStatus(conf, n, done.Result.Entries, true))

@@ -42,7 +42,9 @@ func (p *prover) Do(a fencing.Action) {
 }
 
 // bootProver starts a node of a pair that has the proofs of disk.
-func bootProver(t *testing.T, sim *clustersim.Sim, id cluster.NodeID, disk fencing.Proofs, change ...func(*prover)) *prover {
+func bootProver(
+	t *testing.T, sim *clustersim.Sim, id cluster.NodeID, disk fencing.Proofs, change ...func(*prover),
+) *prover {
 	p := &prover{node: newNode(t, sim, id, setup{own: oneDevice, other: oneDevice})}
 	for _, f := range change {
 		f(p)

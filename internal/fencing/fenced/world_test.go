@@ -161,8 +161,10 @@ type setup struct {
 }
 
 func configure(t *testing.T, own, other string) *config.Config {
-	doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><fence_daemon clean_start="1"/>
-<clusternodes><clusternode name="n1" nodeid="1">`+own+`</clusternode><clusternode name="n2" nodeid="2">`+other+`</clusternode>
+	doc, err := config.Parse("cluster.conf",
+		[]byte(`<cluster name="c" config_version="1"><fence_daemon clean_start="1"/>
+<clusternodes><clusternode name="n1" nodeid="1">`+own+`</clusternode><clusternode name="n2" nodeid="2">`+other+
+			`</clusternode>
 </clusternodes><fencedevices><fencedevice name="d" agent="a"/></fencedevices></cluster>`))
 	if err != nil {
 		t.Fatal(err)

@@ -51,11 +51,14 @@ func TestAttempt(t *testing.T) {
 		asked string
 		ok    bool
 	}{
-		{"services do not wait for the logon", fence, texts{"fence_zvm"}, works, "skip_wait_on=1 agent=fence_zvm", true},
-		{"that is only for a reboot", fence, texts{`fence_zvm action="off"`}, works, "action=off agent=fence_zvm", true},
+		{"services do not wait for the logon", fence, texts{"fence_zvm"}, works, "skip_wait_on=1 agent=fence_zvm",
+			true},
+		{"that is only for a reboot", fence, texts{`fence_zvm action="off"`}, works,
+			"action=off agent=fence_zvm", true},
 		{"an agent fails", fence, texts{"a"}, Ended{Exit: 1}, "agent=a", false},
 		{"an agent that was killed has no exit status", fence, texts{"a"}, Ended{Failure: Killed}, "agent=a", false},
-		{"nor one that was asked for the status", look, texts{"a"}, Ended{Failure: TimedOut, Exit: 2}, "action=status agent=a", false},
+		{"nor one that was asked for the status", look, texts{"a"}, Ended{Failure: TimedOut, Exit: 2},
+			"action=status agent=a", false},
 		{"enable lets a node in", fence, texts{`a action="enable"`}, works, "", false},
 		{"option is the old name of action", fence, texts{`a option=" Status"`}, works, "", false},
 		{"a value with a line break", fence, texts{`a port="1&#10;action=status"`}, works, "", false},
@@ -63,14 +66,20 @@ func TestAttempt(t *testing.T) {
 			strings.Repeat("action=status agent=a ", MaxDevices), true},
 
 		{"an early attempt leaves the node off", early, texts{"fence_zvm"}, works, "action=off agent=fence_zvm", true},
-		{"it goes on after a device that is not defined", early, texts{"undefined", "a"}, works, "action=off agent=a", true},
-		{"switching on skips what cuts off", on, texts{"fence_scsi", "fence_kdump + a", "b"}, works, "action=on agent=b", true},
-		{"so does the look at a member", earlyLook, texts{"fence_scsi", "fence_kdump", "a"}, off, "action=status agent=a", true},
+		{"it goes on after a device that is not defined", early, texts{"undefined", "a"}, works,
+			"action=off agent=a", true},
+		{"switching on skips what cuts off", on, texts{"fence_scsi", "fence_kdump + a", "b"}, works,
+			"action=on agent=b", true},
+		{"so does the look at a member", earlyLook, texts{"fence_scsi", "fence_kdump", "a"}, off,
+			"action=status agent=a", true},
 		{"a method without a device does not say off", look, texts{""}, off, "", false},
-		{"nor does one with a device that is not defined", look, texts{"a + undefined"}, off, "action=status agent=a", false},
+		{"nor does one with a device that is not defined", look, texts{"a + undefined"}, off,
+			"action=status agent=a", false},
 		{"nor fence_kdump", look, texts{"fence_kdump"}, off, "", false},
-		{"methods that cannot tell are skipped", look, texts{"fence_kdump", "", "a", "undefined"}, off, "action=status agent=a", true},
-		{"fence_kdump does not silence its method", look, texts{"fence_kdump + a"}, off, "action=status agent=a", true},
+		{"methods that cannot tell are skipped", look, texts{"fence_kdump", "", "a", "undefined"}, off,
+			"action=status agent=a", true},
+		{"fence_kdump does not silence its method", look, texts{"fence_kdump + a"}, off,
+			"action=status agent=a", true},
 	} {
 		tc.ask.Name = "CNODE1"
 		run, actions, err := Attempt(epoch, methods(t, tc.methods...), tc.ask, Options{Local: "CNODE2.example.com"})

@@ -413,7 +413,8 @@ func (r *Run) sequence(m int, devices []config.Device) []op {
 // keeps its place in a run that switches off: it protects the dump.
 func (r *Run) cutsOff(d config.Device) bool {
 	fd := r.conf.FenceDevice(d.Name)
-	return fd != nil && CutsOffForGood(fd.Agent) && (r.mode != ModeFence || r.opt.On || path.Base(fd.Agent) != "fence_kdump")
+	return fd != nil && CutsOffForGood(fd.Agent) &&
+		(r.mode != ModeFence || r.opt.On || path.Base(fd.Agent) != "fence_kdump")
 }
 
 // Off returns the result as soon as it is certain: the node is off, and the run
@@ -456,7 +457,8 @@ func (r *Run) reboots(d config.Device) bool {
 // of Debian's fence-agents 4.12 and the manual pages of RHEL 6.
 func CutsOffForGood(agent string) bool {
 	switch path.Base(agent) {
-	case "fence_brocade", "fence_cisco_mds", "fence_ifmib", "fence_mcdata", "fence_sanbox2", "fence_vixel", // ports of a fabric
+	// ports of a fabric
+	case "fence_brocade", "fence_cisco_mds", "fence_ifmib", "fence_mcdata", "fence_sanbox2", "fence_vixel",
 		"fence_scsi", "fence_mpath", // reservations of disks
 		"fence_kdump", "fence_compute", "fence_legacy":
 		return true
@@ -680,7 +682,10 @@ func (r *Run) proceed(now time.Time) []Action {
 		}
 		fd := *r.conf.FenceDevice(o.dev.Name)
 		r.id++
-		s := Start{ID: r.id, Victim: r.victim, Agent: fd.Agent, Stdin: text(o.dev, fd, r.victim, o.action), Limit: r.limit(o.dev)}
+		s := Start{
+			ID: r.id, Victim: r.victim, Agent: fd.Agent, Stdin: text(o.dev, fd, r.victim, o.action),
+			Limit: r.limit(o.dev),
+		}
 		if Ours(fd.Agent) {
 			s.Stdin = append(r.defaults(o), s.Stdin...)
 		}

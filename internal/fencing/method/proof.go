@@ -12,7 +12,8 @@ import (
 )
 
 // wrongMachine is the fault of a device that says "off" of a node that runs.
-const wrongMachine = "the device says that the node is off, but it runs: its port names another machine, or the node is not unfenced"
+const wrongMachine = "the device says that the node is off, but it runs: " +
+	"its port names another machine, or the node is not unfenced"
 
 // ProofOfStatus is what the entries of ModeStatus prove, with one answer for each.
 // runs says that the node is known to run.

@@ -21,7 +21,8 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 	switch elsewhere := !d.active.IsZero() && now.Sub(d.active) >= elsewhereAfter; {
 	case c.plan.Action == agent.Reboot && !d.active.IsZero() && (d.assumed != "" || elsewhere && !seen):
 		c.fail(&agent.FaultError{Fault: agent.WaitingOff, Detail: fmt.Sprintf(
-			"guest %s is not active here, but Image_Activate says that it is active already: it runs on another member of the SSI cluster; name the addresses of all members in ip, separated by commas",
+			"guest %s is not active here, but Image_Activate says that it is active already: it runs on another "+
+				"member of the SSI cluster; name the addresses of all members in ip, separated by commas",
 			c.plan.Guest)})
 		return
 	case seen, elsewhere && c.plan.Action == agent.On:

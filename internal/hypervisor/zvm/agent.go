@@ -82,7 +82,9 @@ func usage(log *logger, err error) int {
 
 // Clients are for those who ask z/VM something else with the options of a fence
 // device: a client for each address, and the guests that the options name.
-func (a *Agent) Clients(ctx context.Context, env platform.Env, stdin []byte) (clients []*smapi.Client, guests []string, err error) {
+func (a *Agent) Clients(
+	ctx context.Context, env platform.Env, stdin []byte,
+) (clients []*smapi.Client, guests []string, err error) {
 	r, err := a.request(env, stdin)
 	if err == nil {
 		err = r.check(ctx, env)
@@ -119,7 +121,10 @@ func (a *Agent) run(ctx context.Context, env platform.Env, log *logger, options 
 	if err != nil {
 		return usage(log, err)
 	}
-	d := agent.Description{Name: a.Name, Short: short(a.Name), Long: longText(a.Name), URL: "https://github.com/haobox/haobox", Options: options}
+	d := agent.Description{
+		Name: a.Name, Short: short(a.Name), Long: longText(a.Name), URL: "https://github.com/haobox/haobox",
+		Options: options,
+	}
 	switch {
 	case v.Bool("help") || action == agent.Help:
 		return print(env, d.Usage())
@@ -223,7 +228,8 @@ func (r *request) check(ctx context.Context, env platform.Env) error {
 	v := r.values
 	for _, name := range []string{"tls1.0", "notls"} {
 		if v.Bool(name) {
-			return usagef("Failed: %s is refused: TLS 1.2 is the least that is spoken; disable_ssl=1 is plain TCP", name)
+			return usagef("Failed: %s is refused: TLS 1.2 is the least that is spoken; disable_ssl=1 is plain TCP",
+				name)
 		}
 	}
 	if v.Bool("inet4_only") && v.Bool("inet6_only") {
@@ -333,7 +339,8 @@ func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
 		// The Runner of a daemon in a sandbox would mix standard error into the password.
 		out := platform.Head{Limit: 64 << 10}
 		res, err := env.Runner.Run(ctx, platform.Cmd{
-			Path: "/bin/sh", Args: []string{"sh", "-c", "exec 2>/dev/null; " + script}, Stdout: &out, Limit: passwordScriptLimit,
+			Path: "/bin/sh", Args: []string{"sh", "-c", "exec 2>/dev/null; " + script}, Stdout: &out,
+			Limit: passwordScriptLimit,
 		})
 		switch {
 		case err != nil:
@@ -398,7 +405,8 @@ func (r *request) clients(env platform.Env, trace func(direction byte, data []by
 
 // device returns the z/VM systems at the addresses.
 func (r *request) device(env platform.Env, log *logger) *device {
-	return &device{names: r.names, clients: r.clients(env, log.trace), clock: env.Clock, log: log, self: cmp.Or(r.user, "ALL"),
+	return &device{names: r.names, clients: r.clients(env, log.trace), clock: env.Clock, log: log,
+		self:        cmp.Or(r.user, "ALL"),
 		unreachable: UnreachableOf(r.values.Text("ssi_unreachable"))}
 }
 
@@ -422,7 +430,8 @@ func (r *request) execute(ctx context.Context, env platform.Env, log *logger) in
 	if delay := v.Duration("delay"); delay > 0 && (r.action == agent.Off || r.action == agent.Reboot) {
 		log.note("waiting for the delay of " + delay.String())
 		if err := env.Clock.Sleep(ctx, delay); err != nil {
-			return r.conclude(log, &agent.FaultError{Fault: agent.GenericError, Detail: "interrupted during the delay; nothing was done"})
+			return r.conclude(log,
+				&agent.FaultError{Fault: agent.GenericError, Detail: "interrupted during the delay; nothing was done"})
 		}
 	}
 	return r.power(ctx, env, log, d, plan)
@@ -440,7 +449,8 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 		LookLimit: v.Duration("login_timeout") + v.Duration("shell_timeout"),
 		CallLimit: login + shell, PowerTimeout: power,
 		PowerWait: v.Duration("power_wait"), PollInterval: v.Duration("stonith_status_sleep"),
-		OnAttempts: v.Int("retry_on"), SkipWaitOn: v.Bool("skip_wait_on"), Unreachable: UnreachableOf(v.Text("ssi_unreachable")),
+		OnAttempts: v.Int("retry_on"), SkipWaitOn: v.Bool("skip_wait_on"),
+		Unreachable: UnreachableOf(v.Text("ssi_unreachable")),
 	}
 	if r.action == agent.On {
 		p.OnAttempts++ // the first one and retry_on more
@@ -460,7 +470,8 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 // is.
 func (r *request) power(ctx context.Context, env platform.Env, log *logger, d *device, p Plan) int {
 	if p.ForceTime != smapi.Immediate && r.action != agent.On && r.action != agent.Status {
-		log.warn("force_time is '" + p.ForceTime + "', not IMMED: the guest keeps running for a time, which is not what fencing is for")
+		log.warn("force_time is '" + p.ForceTime +
+			"', not IMMED: the guest keeps running for a time, which is not what fencing is for")
 	}
 	steps := []string{r.action}
 	if r.action == agent.Reboot && len(r.plugs) > 1 {

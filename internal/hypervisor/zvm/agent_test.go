@@ -47,7 +47,9 @@ func newBench(t testing.TB, cfg zvmsim.Config) *bench {
 		case scheme == "iucv":
 			return b.sim.Dialer("", "CNODE2"), nil
 		case host == "down":
-			return smapi.DialFunc(func(context.Context) (smapi.Conn, error) { return nil, errors.New("no route to host") }), nil
+			return smapi.DialFunc(func(context.Context) (smapi.Conn, error) {
+				return nil, errors.New("no route to host")
+			}), nil
 		case host == "bad":
 			return nil, errors.New("not an endpoint")
 		case host == "old":
@@ -108,37 +110,62 @@ func TestAgent_Actions(t *testing.T) {
 	}{
 		{name: "no action is reboot", stdin: "", status: 0, stdout: "Success: Rebooted\n", state: zvmsim.On},
 		{name: "off", stdin: "action=off", status: 0, stdout: "Success: Powered OFF\n", state: zvmsim.Off},
-		{name: "off with blanks", stdin: " action = off ", status: 0, stdout: "Success: Powered OFF\n", state: zvmsim.Off},
+		{name: "off with blanks", stdin: " action = off ", status: 0, stdout: "Success: Powered OFF\n",
+			state: zvmsim.Off},
 		{name: "OFF in capitals", stdin: "ACTION=OFF", status: 0, stdout: "Success: Powered OFF\n", state: zvmsim.Off},
-		{name: "off again", stdin: "action=off", before: "off", status: 0, stdout: "Success: Already OFF\n", state: zvmsim.Off},
+		{name: "off again", stdin: "action=off", before: "off", status: 0, stdout: "Success: Already OFF\n",
+			state: zvmsim.Off},
 		{name: "on", stdin: "action=on", before: "off", status: 0, stdout: "Success: Powered ON\n", state: zvmsim.On},
 		{name: "on again", stdin: "action=on", status: 0, stdout: "Success: Already ON\n", state: zvmsim.On},
-		{name: "reboot of a guest that is off", stdin: "action=reboot", before: "off", status: 0, stdout: "Success: Rebooted\n", state: zvmsim.On},
+		{name: "reboot of a guest that is off", stdin: "action=reboot", before: "off", status: 0,
+			stdout: "Success: Rebooted\n", state: zvmsim.On},
 		{name: "reboot by cycle", stdin: "method=cycle", status: 0, stdout: "Success: Rebooted\n", state: zvmsim.On},
 		{name: "status on", stdin: "action=status", status: 0, stdout: "Status: ON\n", state: zvmsim.On},
-		{name: "status off", stdin: "action=status", before: "off", status: 2, stdout: "Status: OFF\n", state: zvmsim.Off},
+		{name: "status off", stdin: "action=status", before: "off", status: 2, stdout: "Status: OFF\n",
+			state: zvmsim.Off},
 		{name: "monitor", stdin: "action=monitor", status: 0, state: zvmsim.On},
 		{name: "list", stdin: "action=list", status: 0, stdout: "CNODE1,\nCNODE2,\n", state: zvmsim.On},
-		{name: "list-status", stdin: "action=list-status", before: "off", status: 0, stdout: "CNODE1,,off\nCNODE2,,on\n", state: zvmsim.Off},
-		{name: "list with another separator", stdin: "action=list\nseparator=|", status: 0, stdout: "CNODE1|\nCNODE2|\n", state: zvmsim.On},
-		{name: "a guest in lower case", stdin: "action=status\nplug=cnode1", status: 0, stdout: "Status: ON\n", state: zvmsim.On},
-		{name: "two guests", stdin: "action=off\nplug=CNODE1,CNODE2", status: 0, stdout: "Success: Powered OFF\n", state: zvmsim.Off},
-		{name: "a reboot of two guests", stdin: "plug=CNODE1,CNODE2", status: 0, stdout: "Success: Rebooted\n", state: zvmsim.On},
-		{name: "validate-all with Pacemaker's dummies", stdin: "action=validate-all\nnodename=node1\nplug=node1\nip=down", status: 0, state: zvmsim.On},
-		{name: "nodename_as_plug", stdin: "action=status\nplug=\nnodename=cnode1.example.com\nnodename_as_plug=1", status: 0, stdout: "Status: ON\n", state: zvmsim.On},
-		{name: "a wrong password", stdin: "action=off\npasswd=WRONG", status: 1, stderr: "Unable to connect/login to fencing device", state: zvmsim.On},
-		{name: "a wrong password and monitor", stdin: "action=monitor\npasswd=WRONG", status: 1, stderr: "SMAPI Check_Authentication returned 120/0", state: zvmsim.On},
-		{name: "a wrong password and list", stdin: "action=list\npasswd=WRONG", status: 1, stderr: "Unable to connect/login", state: zvmsim.On},
-		{name: "a user without authority", stdin: "action=off\nlogin=NOBODY\npasswd=X", status: 1, stderr: "Failed: The user does not have the correct privileges to do the requested action.", state: zvmsim.On},
-		{name: "an unknown guest", stdin: "action=off\nplug=CNODE9", status: 1, stderr: "z/VM has no guest CNODE9: refusing to report it as fenced", state: zvmsim.On},
-		{name: "an unknown guest and reboot", stdin: "plug=CNODE9", status: 1, stderr: "z/VM has no guest CNODE9", state: zvmsim.On},
-		{name: "an unknown guest and status", stdin: "action=status\nplug=CNODE9", status: 1, stderr: "z/VM has no guest CNODE9", state: zvmsim.On},
-		{name: "an unknown guest and missing_as_off=1", stdin: "action=off\nplug=CNODE9\nmissing_as_off=1", status: 0, stdout: "Success: Already OFF\n", state: zvmsim.On},
-		{name: "nobody at the address", stdin: "action=off\nip=down", status: 1, stderr: "no route to host", state: zvmsim.On},
-		{name: "an address that is none", stdin: "action=off\nip=bad", status: 1, stderr: "address 'bad': not an endpoint", state: zvmsim.On},
-		{name: "both families", stdin: "action=off\ninet4_only=1\ninet6_only=1", status: 1, stderr: "exclude each other", state: zvmsim.On},
-		{name: "an unknown key goes to the debug log", stdin: "action=off\nfrob=1", status: 0, stdout: "Success: Powered OFF\n", state: zvmsim.Off},
-		{name: "force_time WITHIN warns", stdin: "action=off\nforce_time=WITHIN 5", status: 0, stdout: "Success: Powered OFF\n", stderr: "not IMMED", state: zvmsim.Off},
+		{name: "list-status", stdin: "action=list-status", before: "off", status: 0,
+			stdout: "CNODE1,,off\nCNODE2,,on\n", state: zvmsim.Off},
+		{name: "list with another separator", stdin: "action=list\nseparator=|", status: 0,
+			stdout: "CNODE1|\nCNODE2|\n", state: zvmsim.On},
+		{name: "a guest in lower case", stdin: "action=status\nplug=cnode1", status: 0, stdout: "Status: ON\n",
+			state: zvmsim.On},
+		{name: "two guests", stdin: "action=off\nplug=CNODE1,CNODE2", status: 0, stdout: "Success: Powered OFF\n",
+			state: zvmsim.Off},
+		{name: "a reboot of two guests", stdin: "plug=CNODE1,CNODE2", status: 0, stdout: "Success: Rebooted\n",
+			state: zvmsim.On},
+		{name: "validate-all with Pacemaker's dummies",
+			stdin: "action=validate-all\nnodename=node1\nplug=node1\nip=down", status: 0, state: zvmsim.On},
+		{name: "nodename_as_plug", stdin: "action=status\nplug=\nnodename=cnode1.example.com\nnodename_as_plug=1",
+			status: 0, stdout: "Status: ON\n", state: zvmsim.On},
+		{name: "a wrong password", stdin: "action=off\npasswd=WRONG", status: 1,
+			stderr: "Unable to connect/login to fencing device", state: zvmsim.On},
+		{name: "a wrong password and monitor", stdin: "action=monitor\npasswd=WRONG", status: 1,
+			stderr: "SMAPI Check_Authentication returned 120/0", state: zvmsim.On},
+		{name: "a wrong password and list", stdin: "action=list\npasswd=WRONG", status: 1,
+			stderr: "Unable to connect/login", state: zvmsim.On},
+		{name: "a user without authority", stdin: "action=off\nlogin=NOBODY\npasswd=X", status: 1,
+			stderr: "Failed: The user does not have the correct privileges to do the requested action.",
+			state:  zvmsim.On},
+		{name: "an unknown guest", stdin: "action=off\nplug=CNODE9", status: 1,
+			stderr: "z/VM has no guest CNODE9: refusing to report it as fenced", state: zvmsim.On},
+		{name: "an unknown guest and reboot", stdin: "plug=CNODE9", status: 1, stderr: "z/VM has no guest CNODE9",
+			state: zvmsim.On},
+		{name: "an unknown guest and status", stdin: "action=status\nplug=CNODE9", status: 1,
+			stderr: "z/VM has no guest CNODE9", state: zvmsim.On},
+		{name: "an unknown guest and missing_as_off=1", stdin: "action=off\nplug=CNODE9\nmissing_as_off=1", status: 0,
+			stdout: "Success: Already OFF\n", state: zvmsim.On},
+		{name: "nobody at the address", stdin: "action=off\nip=down", status: 1, stderr: "no route to host",
+			state: zvmsim.On},
+		{name: "an address that is none", stdin: "action=off\nip=bad", status: 1,
+			stderr: "address 'bad': not an endpoint", state: zvmsim.On},
+		{name: "both families", stdin: "action=off\ninet4_only=1\ninet6_only=1", status: 1,
+			stderr: "exclude each other", state: zvmsim.On},
+		{name: "an unknown key goes to the debug log", stdin: "action=off\nfrob=1", status: 0,
+			stdout: "Success: Powered OFF\n", state: zvmsim.Off},
+		{name: "force_time WITHIN warns", stdin: "action=off\nforce_time=WITHIN 5", status: 0,
+			stdout: "Success: Powered OFF\n", stderr: "not IMMED", state: zvmsim.Off},
 	}
 	for _, tc := range tests {
 		t.Run(tc.name, func(t *testing.T) {
@@ -219,7 +246,8 @@ func TestAgent_DebugFileAndVerboseHideThePassword(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, want := range []string{"Image_Deactivate CNODE1: 0/0", "> 0000003d00000010496d6167655f44656163746976617465", "unknown option 'secretkey'"} {
+		for _, want := range []string{"Image_Deactivate CNODE1: 0/0",
+			"> 0000003d00000010496d6167655f44656163746976617465", "unknown option 'secretkey'"} {
 			if !strings.Contains(string(debug), want) {
 				t.Errorf("the debug file lacks %q:\n%s", want, debug)
 			}
@@ -255,11 +283,15 @@ func TestAgent_PasswordSources(t *testing.T) {
 				t.Errorf("%q: status %d: %s", extra, s, b.env.Stderr)
 			}
 		}
-		if diff := cmp.Diff([]string{"sh", "-c", "exec 2>/dev/null; get password"}, asked.Args); diff != "" || asked.Limit != passwordScriptLimit {
+		if diff := cmp.Diff([]string{"sh", "-c", "exec 2>/dev/null; get password"},
+			asked.Args); diff != "" || asked.Limit != passwordScriptLimit {
 			t.Errorf("limit %v, arguments (-want +got):\n%s", asked.Limit, diff)
 		}
-		b.env.Runner.Programs["sh"] = platformtest.Program{Result: platform.Result{ExitCode: -1, Signal: 9, TimedOut: true}}
-		if s := b.args(append(slices.Clone(base), "-S", "sleep 99")...); s != 1 || !strings.Contains(b.env.Stderr.String(), "gave no answer in 10s") {
+		b.env.Runner.Programs["sh"] = platformtest.Program{
+			Result: platform.Result{ExitCode: -1, Signal: 9, TimedOut: true},
+		}
+		if s := b.args(append(slices.Clone(base), "-S", "sleep 99")...); s != 1 ||
+			!strings.Contains(b.env.Stderr.String(), "gave no answer in 10s") {
 			t.Errorf("a script that hangs: status %d: %s", s, b.env.Stderr)
 		}
 	})
@@ -313,7 +345,8 @@ func TestAgent_DelayAndSignals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, zeroDelays(zvmtest.Config("CNODE1")))
 		start := time.Now()
-		if s := b.stdin(manualStdin + "action=off\ndelay=2.5\n"); s != 0 || time.Since(start) < 2500*time.Millisecond || time.Since(start) > 2600*time.Millisecond {
+		if s := b.stdin(manualStdin + "action=off\ndelay=2.5\n"); s != 0 ||
+			time.Since(start) < 2500*time.Millisecond || time.Since(start) > 2600*time.Millisecond {
 			t.Errorf("off after a delay: status %d after %v", s, time.Since(start))
 		}
 		start = time.Now()
@@ -322,7 +355,8 @@ func TestAgent_DelayAndSignals(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(time.Second, cancel)
-		if s := b.agent.Run(ctx, b.env.WithStdin(manualStdin+"action=on\ndelay=99\npower_timeout=99\nip=ZVM1\n"), []string{IP}); s != 0 {
+		if s := b.agent.Run(ctx, b.env.WithStdin(manualStdin+"action=on\ndelay=99\npower_timeout=99\nip=ZVM1\n"),
+			[]string{IP}); s != 0 {
 			t.Errorf("on has no delay: %d", s)
 		}
 	})
@@ -334,7 +368,8 @@ func TestAgent_DelayAndSignals(t *testing.T) {
 			ctx, cancel := context.WithCancel(context.Background())
 			time.AfterFunc(time.Second, cancel)
 			start := time.Now()
-			if s := b.agent.Run(ctx, b.env.WithStdin(manualStdin+text), []string{IP}); s != 1 || time.Since(start) != time.Second {
+			if s := b.agent.Run(ctx, b.env.WithStdin(manualStdin+text),
+				[]string{IP}); s != 1 || time.Since(start) != time.Second {
 				t.Errorf("%q: status %d after %v", text, s, time.Since(start))
 			}
 		}
@@ -375,9 +410,12 @@ func TestAgent_Limits(t *testing.T) {
 		}{
 			{"a silent server", "action=off\n", "", 10 * time.Second, 21 * time.Second},
 			{"short limits", "action=off\nlogin_timeout=1\nshell_timeout=1\n", "", 2 * time.Second, 5 * time.Second},
-			{"no limits under pacemaker-fenced are a minute", "action=off\n", "pacemaker-fenced", 60 * time.Second, 10 * time.Minute},
-			{"the caller may want them there", "action=off\ndisable_timeout=0\n", "pacemaker-fenced", 10 * time.Second, 21 * time.Second},
-			{"0 is no limit, which is one", "action=monitor\nshell_timeout=0\n", "", 60 * time.Second, 3 * time.Minute},
+			{"no limits under pacemaker-fenced are a minute", "action=off\n", "pacemaker-fenced", 60 * time.Second,
+				10 * time.Minute},
+			{"the caller may want them there", "action=off\ndisable_timeout=0\n", "pacemaker-fenced", 10 * time.Second,
+				21 * time.Second},
+			{"0 is no limit, which is one", "action=monitor\nshell_timeout=0\n", "", 60 * time.Second,
+				3 * time.Minute},
 		} {
 			b.env.Vars["PCMK_service"] = tc.service
 			start := time.Now()
@@ -427,7 +465,8 @@ func TestAgent_NeverLies(t *testing.T) {
 				cfg.Faults = append(cfg.Faults, f)
 			}
 			b := newBench(t, cfg)
-			status := b.stdin(manualStdin + "ip=" + strings.Join(addrs, ",") + "\naction=" + action + "\nmethod=" + method + "\n")
+			status := b.stdin(manualStdin + "ip=" + strings.Join(addrs, ",") + "\naction=" + action + "\nmethod=" +
+				method + "\n")
 			wentOff := false
 			for _, a := range b.sim.Actions() {
 				if c, ok := a.(zvmsim.Changed); ok && c.Guest == "CNODE1" && c.To == zvmsim.Off {
@@ -457,13 +496,15 @@ func TestAgent_NeverLies(t *testing.T) {
 func drawSimFault(t *rapid.T) string {
 	do := rapid.SampledFrom([]string{
 		"drop", "close-after-id", "lost-answer", "not-executed", "late,delay=2s", "truncate,at=7", "truncate,at=14",
-		"silence", "silence-after-id", "silence-after-work", "reset", "refuse", "stall-id,delay=3s", "stall-response,delay=7s",
+		"silence", "silence-after-id", "silence-after-work", "reset", "refuse", "stall-id,delay=3s",
+		"stall-response,delay=7s",
 		"stall-bytes,delay=100ms", "one-byte", "one-write", "length,value=-1", "length,value=+4", "length,value=3",
 		"length,value=2147483647", "array,value=+1000", "array,value=-1", "wrong-id", "garbage", "auth",
 		"code,rc=900,rs=8", "code,rc=100,rs=16", "code,rc=396,rs=1", "code,rc=200,rs=16", "async",
 	}).Draw(t, "do")
 	text := "do=" + do
-	if f := rapid.SampledFrom([]string{"", "Image_Deactivate", "Image_Status_Query", "Image_Activate", "Image_Recycle", "Image_Query_Activate_Time"}).Draw(t, "function"); f != "" && do != "refuse" {
+	if f := rapid.SampledFrom([]string{"", "Image_Deactivate", "Image_Status_Query", "Image_Activate", "Image_Recycle",
+		"Image_Query_Activate_Time"}).Draw(t, "function"); f != "" && do != "refuse" {
 		text += ",function=" + f
 	}
 	if do == "not-executed" && !strings.Contains(text, "function=") {
@@ -493,7 +534,8 @@ func TestAgent_BadServers(t *testing.T) {
 		{"do=truncate,at=3", 1, "in the middle of its answer"},
 		{"do=truncate,at=17", 1, "in the middle of its answer"},
 		{"do=reset", 1, "ERROR: Connection lost"},
-		{"do=refuse", 1, "ERROR: ZVM1: Image_Status_Query CNODE1: cannot connect: dial sim: connect: connection refused"},
+		{"do=refuse", 1,
+			"ERROR: ZVM1: Image_Status_Query CNODE1: cannot connect: dial sim: connect: connection refused"},
 		{"do=silence", 1, "ERROR: Connection timed out"},
 		{"do=silence-after-id", 1, "time limit passed: 5s; login_timeout and shell_timeout set the limits"},
 		{"do=length,value=3", 1, "output length 3 is below 12"},
@@ -502,7 +544,8 @@ func TestAgent_BadServers(t *testing.T) {
 		{"do=length,value=-2147483648", 1, "is above the limit of 1048576"},
 		{"do=array,value=+100,function=Image_Status_Query", 1, "110 bytes announced, 10 left"},
 		{"do=garbage", 1, "the answer is not SMAPI's"},
-		{"do=code,rc=900,rs=12", 1, "SMAPI Image_Status_Query returned 900/12 (FUNC_UNKNOWN: the server does not know the function)"},
+		{"do=code,rc=900,rs=12", 1,
+			"SMAPI Image_Status_Query returned 900/12 (FUNC_UNKNOWN: the server does not know the function)"},
 		{"do=code,rc=128", 1, "Unable to connect/login to fencing device"},
 		{"do=code,rc=24,rs=913", 1, "24/913 (SYNTAX: field 9 (target) is too long)"},
 		{"do=code,rc=777,rs=1", 1, "777/1 (UNKNOWN"},

@@ -50,7 +50,8 @@ func notDown(ssi smapi.SSI) string {
 	case len(ssi.Members) == 0:
 		return ""
 	case len(ssi.Hosts()) == len(ssi.Members) && len(ssi.Away()) > 0:
-		return "; " + ssi.Summary() + ": if a member has failed, reset its LPAR and then enter SET SSI MEMBER name DOWN on z/VM"
+		return "; " + ssi.Summary() +
+			": if a member has failed, reset its LPAR and then enter SET SSI MEMBER name DOWN on z/VM"
 	}
 	return "; " + ssi.Summary() + ", so a guest can be running on a member that does not answer"
 }
@@ -94,7 +95,9 @@ func (d *device) limitConnect(limit time.Duration) {
 }
 
 // census has ask talk to one address after the other, and ends at the first refusal.
-func (d *device) census(ctx context.Context, ask func(ctx context.Context, member int) (Answer, error)) (Census, error) {
+func (d *device) census(
+	ctx context.Context, ask func(ctx context.Context, member int) (Answer, error),
+) (Census, error) {
 	c := Census{Addresses: len(d.clients)}
 	first := -1
 	for i := range d.clients {
@@ -111,7 +114,9 @@ func (d *device) census(ctx context.Context, ask func(ctx context.Context, membe
 		}
 	}
 	if first < 0 {
-		return c, &agent.FaultError{Fault: c.silent[0].Fault, Detail: "no member of the SSI cluster answers: " + c.silent[0].Detail}
+		return c, &agent.FaultError{
+			Fault: c.silent[0].Fault, Detail: "no member of the SSI cluster answers: " + c.silent[0].Detail,
+		}
 	}
 	a := d.do(ctx, 0, first, smapi.Request{Function: smapi.SSIQuery, Target: "ALL"})
 	c.SSI, c.Forbidden = a.SSI, smapi.Classify(smapi.SSIQuery, a.Return, a.Reason) == smapi.Privilege
@@ -137,7 +142,8 @@ func (d *device) report(c Census, unnamed bool) error {
 	}
 	if unnamed && len(c.SSI.Members) > c.Addresses {
 		d.log.warn("this z/VM system belongs to an SSI cluster (" + smapi.SystemNames(c.SSI.Members) +
-			"): name the addresses of all members in ip, separated by commas; without them a guest that is off cannot be fenced")
+			"): name the addresses of all members in ip, separated by commas; " +
+			"without them a guest that is off cannot be fenced")
 	}
 	return nil
 }

@@ -329,7 +329,8 @@ func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 	if call.Function == smapi.ImageConsoleGet {
 		m.next = now // whatever became of it
 		if a.Err == nil && a.Return == 0 {
-			c.notices = append(c.notices, "the console output of guest "+c.plan.Guest+" is in the reader of the SMAPI user")
+			c.notices = append(c.notices,
+				"the console output of guest "+c.plan.Guest+" is in the reader of the SMAPI user")
 		}
 		return
 	}
@@ -348,7 +349,8 @@ func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 		}
 		return
 	}
-	if !m.heard && c.plan.Action != agent.Status && !slices.ContainsFunc(c.members, func(m member) bool { return m.heard }) {
+	if !m.heard && c.plan.Action != agent.Status &&
+		!slices.ContainsFunc(c.members, func(m member) bool { return m.heard }) {
 		// The time for the change begins with the first word from z/VM.
 		c.deadline = earlier(c.deadline, now.Add(c.plan.PowerTimeout))
 	}
@@ -594,7 +596,8 @@ func (c *Core) lost(now time.Time, i int) bool {
 // given time to shut down may have been moved in that time.
 func (c *Core) forcedOff() bool {
 	h := &c.members[c.home]
-	return c.plan.Unreachable == UnreachableDown && (h.cycled || h.forced && c.saidOff(c.home) && c.plan.ForceTime == smapi.Immediate)
+	return c.plan.Unreachable == UnreachableDown &&
+		(h.cycled || h.forced && c.saidOff(c.home) && c.plan.ForceTime == smapi.Immediate)
 }
 
 // advanceOff drives every member to "off", or only looks for status.
@@ -660,7 +663,8 @@ func (c *Core) drive(now time.Time, i int, acts *Actions) {
 	case m.changed.IsZero(), since >= resendAfter && c.plan.ForceTime == smapi.Immediate:
 		function, param = smapi.ImageDeactivate, c.plan.ForceTime
 	}
-	if c.plan.Console && !m.console && m.view == on && (function == smapi.ImageDeactivate || function == smapi.ImageRecycle) {
+	if c.plan.Console && !m.console && m.view == on &&
+		(function == smapi.ImageDeactivate || function == smapi.ImageRecycle) {
 		m.console, function, param = true, smapi.ImageConsoleGet, ""
 	}
 	c.call(now, i, acts, function, param)
@@ -676,7 +680,8 @@ func (c *Core) excuse(now time.Time, acts *Actions) bool {
 	case UnreachableIgnored:
 		for i := range c.members {
 			if m := &c.members[i]; !m.cycled && !c.saidOff(i) && !m.excused {
-				c.warnf("%sdoes not answer and is ignored, as ssi_unreachable=ignore says; a guest %s running there is not noticed", c.name(i), c.plan.Guest)
+				c.warnf("%sdoes not answer and is ignored, as ssi_unreachable=ignore says; "+
+					"a guest %s running there is not noticed", c.name(i), c.plan.Guest)
 				m.excused = true
 			}
 		}
@@ -775,14 +780,17 @@ func (c *Core) offFault() *agent.FaultError {
 			fault = m.fault
 		case fault == nil && c.seenOn:
 			fault = &agent.FaultError{Fault: agent.WaitingOff,
-				Detail: fmt.Sprintf("%sguest %s is still logged on after %v", c.name(c.home), c.plan.Guest, c.plan.PowerTimeout)}
+				Detail: fmt.Sprintf("%sguest %s is still logged on after %v",
+					c.name(c.home), c.plan.Guest, c.plan.PowerTimeout)}
 		case fault == nil:
 			fault = &agent.FaultError{Fault: agent.TimedOut,
 				Detail: fmt.Sprintf("%sno answer on guest %s", c.name(i), c.plan.Guest)}
 		}
 	}
 	if fault == nil {
-		fault = &agent.FaultError{Fault: agent.StatusUnknown, Detail: "no member says whether guest " + c.plan.Guest + " is on"}
+		fault = &agent.FaultError{
+			Fault: agent.StatusUnknown, Detail: "no member says whether guest " + c.plan.Guest + " is on",
+		}
 	}
 	if c.anyOn() {
 		return &agent.FaultError{Fault: agent.WaitingOff, Detail: fault.Detail}

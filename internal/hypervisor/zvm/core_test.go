@@ -36,9 +36,10 @@ func TestCore(t *testing.T) {
 			want: "ok", calls: "Status_Query Deactivate Status_Query",
 		},
 		{
-			name: "the console output is saved before the guest is forced off", action: "off", world: newWorld(powerOn),
-			plan: func(p *Plan) { p.Console = true },
-			want: "ok", calls: "Status_Query Console_Get Deactivate Status_Query",
+			name: "the console output is saved before the guest is forced off", action: "off",
+			world: newWorld(powerOn),
+			plan:  func(p *Plan) { p.Console = true },
+			want:  "ok", calls: "Status_Query Console_Get Deactivate Status_Query",
 		},
 		{
 			name: "console output that does not come delays the force by two seconds at most", action: "off",
@@ -66,7 +67,8 @@ func TestCore(t *testing.T) {
 		{
 			name: "a misspelt guest is not fenced", action: "off",
 			world: func() *world { w := newWorld(powerOff); w.known = false; return w }(),
-			want:  "Failed: Unable to obtain correct plug status or plug is not available: z/VM has no guest CNODE1: refusing to report it as fenced; correct its name",
+			want: "Failed: Unable to obtain correct plug status or plug is not available: " +
+				"z/VM has no guest CNODE1: refusing to report it as fenced; correct its name",
 			calls: "Status_Query SSI_Query Recycle",
 		},
 		{
@@ -98,7 +100,8 @@ func TestCore(t *testing.T) {
 				w.members[0].noDirectory, w.members[0].noRecycle = true, true
 				return w
 			}(),
-			want:  "Failed: Unable to obtain correct plug status or plug is not available: guest CNODE1 is not active, and z/VM does not say whether it exists: check the name",
+			want: "Failed: Unable to obtain correct plug status or plug is not available: " +
+				"guest CNODE1 is not active, and z/VM does not say whether it exists: check the name",
 			calls: "Status_Query SSI_Query Recycle Name_Query_DM Query_DM",
 		},
 		{
@@ -127,18 +130,21 @@ func TestCore(t *testing.T) {
 				w.faults = []fault{{kind: "code", reason: 12}}
 				return w
 			}(),
-			want: "Failed: Timed out waiting to power OFF: guest CNODE1 was logged on while it was being fenced", calls: "Status_Query SSI_Query Recycle",
+			want:  "Failed: Timed out waiting to power OFF: guest CNODE1 was logged on while it was being fenced",
+			calls: "Status_Query SSI_Query Recycle",
 		},
 		{
 			name: "status of a guest that may not exist is off, with a warning", action: "status",
 			world: func() *world { w := newWorld(powerOff); w.members[0].noDirectory = true; return w }(),
-			want:  "off", calls: "Status_Query SSI_Query Name_Query_DM Query_DM", warning: "a misspelt name looks the same",
+			want:  "off", calls: "Status_Query SSI_Query Name_Query_DM Query_DM",
+			warning: "a misspelt name looks the same",
 		},
 		{
 			name: "status with verify_plug=1 needs a proof", action: "status",
 			world: func() *world { w := newWorld(powerOff); w.members[0].noDirectory = true; return w }(),
 			plan:  func(p *Plan) { p.Verify = VerifyAlways },
-			want:  "Failed: Unable to obtain correct plug status", calls: "Status_Query SSI_Query Name_Query_DM Query_DM",
+			want:  "Failed: Unable to obtain correct plug status",
+			calls: "Status_Query SSI_Query Name_Query_DM Query_DM",
 		},
 		{
 			name: "verify_plug=0 does not ask", action: "off", world: newWorld(powerOff),
@@ -157,15 +163,26 @@ func TestCore(t *testing.T) {
 		},
 		{
 			name: "off on one member of an SSI cluster proves nothing", action: "off",
-			world: func() *world { w := newWorld(powerOff); w.members[0].lines = []string{"Joined", "Joined"}; return w }(),
-			want: "Failed: Unable to obtain correct plug status or plug is not available: guest CNODE1 is not active here, " +
-				"but it can run on another member of the SSI cluster (ZVM1, ZVM2): name the addresses of all members in ip",
+			world: func() *world {
+				w := newWorld(powerOff)
+				w.members[0].lines = []string{"Joined", "Joined"}
+				return w
+			}(),
+			want: "Failed: Unable to obtain correct plug status or plug is not available: " +
+				"guest CNODE1 is not active here, " +
+				"but it can run on another member of the SSI cluster (ZVM1, ZVM2): " +
+				"name the addresses of all members in ip",
 			calls: "Status_Query SSI_Query",
 		},
 		{
 			name: "nor does status", action: "status",
-			world: func() *world { w := newWorld(powerOff); w.members[0].lines = []string{"Joined", "Joined"}; return w }(),
-			want:  "Failed: Unable to obtain correct plug status or plug is not available: guest CNODE1 is not active here",
+			world: func() *world {
+				w := newWorld(powerOff)
+				w.members[0].lines = []string{"Joined", "Joined"}
+				return w
+			}(),
+			want: "Failed: Unable to obtain correct plug status or plug is not available: " +
+				"guest CNODE1 is not active here",
 		},
 		{
 			name: "nor do two of three members", action: "reboot",
@@ -174,24 +191,38 @@ func TestCore(t *testing.T) {
 				w.members[0].lines = []string{"Joined", "Joined", "Joined"}
 				return w
 			}(),
-			want: "Failed: Unable to obtain correct plug status or plug is not available: guest CNODE1 is not active here",
+			want: "Failed: Unable to obtain correct plug status or plug is not available: " +
+				"guest CNODE1 is not active here",
 		},
 		{
 			name: "ssi_unreachable=ignore is about members that have an address", action: "off",
-			world: func() *world { w := newWorld(powerOff); w.members[0].lines = []string{"Joined", "Down"}; return w }(),
-			plan:  func(p *Plan) { p.Unreachable = UnreachableIgnored },
-			want:  "Failed: Unable to obtain correct plug status or plug is not available: guest CNODE1 is not active here",
+			world: func() *world {
+				w := newWorld(powerOff)
+				w.members[0].lines = []string{"Joined", "Down"}
+				return w
+			}(),
+			plan: func(p *Plan) { p.Unreachable = UnreachableIgnored },
+			want: "Failed: Unable to obtain correct plug status or plug is not available: " +
+				"guest CNODE1 is not active here",
 		},
 		{
 			name: "ssi_unreachable=down accepts a member without an address that is down", action: "off",
-			world: func() *world { w := newWorld(powerOff); w.members[0].lines = []string{"Joined", "Down"}; return w }(),
-			plan:  func(p *Plan) { p.Unreachable = UnreachableDown },
-			want:  "already",
+			world: func() *world {
+				w := newWorld(powerOff)
+				w.members[0].lines = []string{"Joined", "Down"}
+				return w
+			}(),
+			plan: func(p *Plan) { p.Unreachable = UnreachableDown },
+			want: "already",
 		},
 		{
 			name: "a guest that was forced off where it ran needs no other member", action: "off",
-			world: func() *world { w := newWorld(powerOn); w.members[0].lines = []string{"Joined", "Joined"}; return w }(),
-			want:  "ok", calls: "Status_Query Deactivate Status_Query",
+			world: func() *world {
+				w := newWorld(powerOn)
+				w.members[0].lines = []string{"Joined", "Joined"}
+				return w
+			}(),
+			want: "ok", calls: "Status_Query Deactivate Status_Query",
 		},
 		{
 			name: "a guest that left before it was forced off may have moved", action: "off",
@@ -201,7 +232,8 @@ func TestCore(t *testing.T) {
 				w.faults = []fault{{kind: "code", names: []string{"CNODE1"}}}
 				return w
 			}(),
-			want:  "Failed: Unable to obtain correct plug status or plug is not available: guest CNODE1 is not active here",
+			want: "Failed: Unable to obtain correct plug status or plug is not available: " +
+				"guest CNODE1 is not active here",
 			calls: "Status_Query Deactivate Status_Query SSI_Query",
 		},
 		{
@@ -223,18 +255,21 @@ func TestCore(t *testing.T) {
 				w.faults = []fault{{function: smapi.ImageStatusQuery}, lose, lose, lose}
 				return w
 			}(),
-			want: "Connection timed out: guest CNODE1 is not active here, and it is not known whether other z/VM systems can run it",
+			want: "Connection timed out: guest CNODE1 is not active here, and it is not known whether other z/VM " +
+				"systems can run it",
 		},
 		{
 			name: "Activate says that a guest runs elsewhere: the reboot fails", action: "reboot",
 			world: func() *world { w := newWorld(powerOff); w.elsewhere, w.members[0].noSSI = true, true; return w }(),
-			want:  "Failed: Timed out waiting to power OFF: guest CNODE1 is not active here, but Image_Activate says that it is active already",
+			want: "Failed: Timed out waiting to power OFF: " +
+				"guest CNODE1 is not active here, but Image_Activate says that it is active already",
 			calls: "Status_Query SSI_Query Recycle Activate",
 		},
 		{
 			name: "also when SSI_Query knows of no other member", action: "reboot",
 			world: func() *world { w := newWorld(powerOff); w.elsewhere = true; return w }(),
-			want:  "Failed: Timed out waiting to power OFF: guest CNODE1 is not active here, but Image_Activate says that it is active already",
+			want: "Failed: Timed out waiting to power OFF: " +
+				"guest CNODE1 is not active here, but Image_Activate says that it is active already",
 		},
 		{
 			name: "on of a guest that runs elsewhere is done", action: "on",
@@ -248,7 +283,8 @@ func TestCore(t *testing.T) {
 				w.faults = []fault{{function: smapi.ImageStatusQuery}, {kind: "code", ret: 100, reason: 16}}
 				return w
 			}(),
-			want:  "Failed: The user does not have the correct privileges to do the requested action.: SMAPI Image_Deactivate returned 100/16",
+			want: "Failed: The user does not have the correct privileges to do the requested action.: " +
+				"SMAPI Image_Deactivate returned 100/16",
 			calls: "Status_Query Deactivate",
 		},
 		{
@@ -358,7 +394,8 @@ func TestCore(t *testing.T) {
 		{
 			name: "on of an unknown guest says why", action: "on",
 			world: func() *world { w := newWorld(powerOff); w.known = false; return w }(),
-			want:  "Failed: Timed out waiting to power ON: SMAPI Image_Activate returned 200/4", calls: "Status_Query Activate",
+			want:  "Failed: Timed out waiting to power ON: SMAPI Image_Activate returned 200/4",
+			calls: "Status_Query Activate",
 		},
 		{
 			name: "reboot is off, proof, on, proof", action: "reboot", world: newWorld(powerOn),
@@ -371,7 +408,9 @@ func TestCore(t *testing.T) {
 		{
 			name: "a reboot whose on part fails has fenced", action: "reboot",
 			world: func() *world { w := newWorld(powerOn); w.logon = time.Hour; return w }(),
-			want:  "ok", calls: "Status_Query Deactivate Status_Query Activate Status_Query Activate Status_Query Activate Status_Query Activate Status_Query",
+			want:  "ok",
+			calls: "Status_Query Deactivate Status_Query Activate Status_Query Activate Status_Query Activate " +
+				"Status_Query Activate Status_Query",
 			warning: "Timed out waiting to power ON",
 		},
 		{
@@ -393,7 +432,8 @@ func TestCore(t *testing.T) {
 			name: "a Recycle that was accepted and not done ends in off and on", action: "reboot",
 			world: func() *world {
 				w := newWorld(powerOn)
-				w.faults = []fault{{function: smapi.ImageStatusQuery}, {function: smapi.ImageQueryActivateTime}, {kind: "lie"}}
+				w.faults = []fault{{function: smapi.ImageStatusQuery}, {function: smapi.ImageQueryActivateTime},
+					{kind: "lie"}}
 				return w
 			}(),
 			plan:    func(p *Plan) { p.Cycle = true },
@@ -404,7 +444,8 @@ func TestCore(t *testing.T) {
 			name: "status on", action: "status", world: newWorld(powerOn), want: "on", calls: "Status_Query",
 		},
 		{
-			name: "status off", action: "status", world: newWorld(powerOff), want: "off", calls: "Status_Query SSI_Query Name_Query_DM",
+			name: "status off", action: "status", world: newWorld(powerOff), want: "off",
+			calls: "Status_Query SSI_Query Name_Query_DM",
 		},
 		{
 			name: "status of a misspelt guest is no answer", action: "status",
@@ -412,9 +453,11 @@ func TestCore(t *testing.T) {
 			want:  "Failed: Unable to obtain correct plug status", calls: "Status_Query SSI_Query Name_Query_DM",
 		},
 		{
-			name: "in an SSI cluster the guest is forced where it runs, and every member asked after that", action: "off",
-			world: newWorld(powerOff, powerOn),
-			want:  "ok", calls: "Status_Query@1 Status_Query@2 Deactivate@2 Status_Query@2 Status_Query@1 Status_Query@2",
+			name:   "in an SSI cluster the guest is forced where it runs, and every member asked after that",
+			action: "off",
+			world:  newWorld(powerOff, powerOn),
+			want:   "ok",
+			calls:  "Status_Query@1 Status_Query@2 Deactivate@2 Status_Query@2 Status_Query@1 Status_Query@2",
 		},
 		{
 			name: "in an SSI cluster a silent member makes off unknown", action: "off",
@@ -465,12 +508,16 @@ func TestCore(t *testing.T) {
 		{
 			name: "in an SSI cluster a reboot activates where the guest ran", action: "reboot",
 			world: newWorld(powerOff, powerOn),
-			want:  "ok", calls: "Status_Query@1 Status_Query@2 Deactivate@2 Status_Query@2 Status_Query@1 Status_Query@2 Activate@2 Status_Query@2",
+			want:  "ok",
+			calls: "Status_Query@1 Status_Query@2 Deactivate@2 Status_Query@2 Status_Query@1 Status_Query@2 " +
+				"Activate@2 Status_Query@2",
 		},
 		{
 			name: "a guest that moves between two questions is seen in the second round", action: "off",
 			world: func() *world { w := newWorld(powerOff, powerOn); w.moves = []int{2}; return w }(),
-			want:  "ok", calls: "Status_Query@1 Status_Query@2 Status_Query@1 Status_Query@2 Deactivate@1 Status_Query@1 Status_Query@2 Status_Query@1 Status_Query@2",
+			want:  "ok",
+			calls: "Status_Query@1 Status_Query@2 Status_Query@1 Status_Query@2 Deactivate@1 Status_Query@1 " +
+				"Status_Query@2 Status_Query@1 Status_Query@2",
 		},
 		{
 			name: "in an SSI cluster on means on anywhere", action: "on", world: newWorld(powerOff, powerOn),
@@ -543,7 +590,8 @@ func TestCore_NeverLies(t *testing.T) {
 		states := make([]string, len(w.members))
 		for i := range w.members {
 			s := &w.members[i]
-			states[i], s.lines = rapid.SampledFrom([]string{"Joined", "Joined", "Down", "Unknown"}).Draw(t, "state"), states
+			states[i], s.lines = rapid.SampledFrom([]string{"Joined", "Joined", "Down", "Unknown"}).Draw(t, "state"),
+				states
 			if !s.closed && !s.dead || s.power == powerOn && states[i] == "Down" {
 				states[i] = "Joined"
 			}
@@ -589,7 +637,8 @@ func TestCore_NeverLies(t *testing.T) {
 			t.Fatalf("reboot of a guest that was never off: %s", w.functions())
 		case p.Action == agent.Status && !o.On && !off:
 			t.Fatalf("status off of a guest that is on: %s", w.functions())
-		case (p.Action == agent.Off || p.Action == agent.Status && !o.On) && !w.known && p.Verify == VerifyAlways && !p.MissingAsOff && !lies:
+		case (p.Action == agent.Off || p.Action == agent.Status && !o.On) && !w.known && p.Verify == VerifyAlways &&
+			!p.MissingAsOff && !lies:
 			t.Fatalf("off of a guest that does not exist: %s", w.functions())
 		}
 		// Two stages of at most look + power + one call, three attempts.
@@ -605,10 +654,12 @@ func drawFault(t *rapid.T) fault {
 		delay: time.Duration(rapid.IntRange(0, 12_000).Draw(t, "delay")) * time.Millisecond,
 	}
 	if f.kind == "lie" {
-		f.function = rapid.SampledFrom([]string{smapi.ImageDeactivate, smapi.ImageRecycle, smapi.ImageActivate}).Draw(t, "function")
+		f.function = rapid.SampledFrom([]string{smapi.ImageDeactivate, smapi.ImageRecycle, smapi.ImageActivate}).
+			Draw(t, "function")
 	}
 	if f.kind == "code" {
-		c := rapid.SampledFrom([][2]int{{0, 12}, {100, 16}, {120, 0}, {200, 4}, {200, 8}, {200, 12}, {200, 16}, {396, 1}, {900, 8}, {900, 12}, {900, 99}, {592, 7}, {24, 413}}).Draw(t, "code")
+		c := rapid.SampledFrom([][2]int{{0, 12}, {100, 16}, {120, 0}, {200, 4}, {200, 8}, {200, 12}, {200, 16},
+			{396, 1}, {900, 8}, {900, 12}, {900, 99}, {592, 7}, {24, 413}}).Draw(t, "code")
 		f.ret, f.reason = c[0], c[1]
 		if f.ret == 0 {
 			f.function = smapi.ImageStatusQuery

@@ -38,7 +38,9 @@ func endpoint(agent, addr string, v *agent.Values) (Endpoint, error) {
 	if agent == IUCV {
 		name := strings.ToUpper(addr)
 		if !smapi.ValidUserID(name) {
-			return e, usagef("Failed: '%s' is not a z/VM user id for the SMAPI server: 1 to 8 characters without blanks", addr)
+			return e,
+				usagef("Failed: '%s' is not a z/VM user id for the SMAPI server: 1 to 8 characters without blanks",
+					addr)
 		}
 		e.Text = "iucv:" + name
 		return e, nil

@@ -52,7 +52,8 @@ var (
 	// ErrMembers means that a fence device cannot prove that a guest is off.
 	ErrMembers = errors.New("the fence device does not name all members of the SSI cluster")
 	// ErrWithheld means that a password was not sent, because z/VM has refused it before.
-	ErrWithheld = errors.New("z/VM has refused this password (BAD_USER_PW or PW_EXPIRED), and may revoke the user if it is sent again")
+	ErrWithheld = errors.New(
+		"z/VM has refused this password (BAD_USER_PW or PW_EXPIRED), and may revoke the user if it is sent again")
 )
 
 // Listener follows what one z/VM system reports about its guests. Its functions are

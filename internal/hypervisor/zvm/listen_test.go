@@ -256,7 +256,9 @@ func TestMembers(t *testing.T) {
 		s.Members = append(s.Members, s.Members[0])
 		s.Members[1].Name = "ZVM2"
 		b, h := newBench(t, cfg), &heard{}
-		l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin + "ipaddr=down,ZVM1,ZVM2\n"), Guard: h.guard}
+		l := Listener{
+			Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin + "ipaddr=down,ZVM1,ZVM2\n"), Guard: h.guard,
+		}
 		if ssi, err := l.Members(t.Context()); err != nil || len(ssi.Members) != 2 || h.guarded != 1 || l.Server != 1 {
 			t.Errorf("%v, %v after %d logins, from address %d", ssi, err, h.guarded, l.Server)
 		}
@@ -273,7 +275,8 @@ func TestAgent_SkipWaitOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, zvmtest.Config("CNODE1"))
 		status := b.stdin(manualStdin + "skip_wait_on=1\n")
-		if state := b.sim.State("CNODE1"); status != 0 || state != zvmsim.Starting || !strings.Contains(b.env.Stdout.String(), "Rebooted") {
+		if state := b.sim.State("CNODE1"); status != 0 || state != zvmsim.Starting ||
+			!strings.Contains(b.env.Stdout.String(), "Rebooted") {
 			t.Errorf("exit status %d, and the guest is %v", status, state)
 		}
 		time.Sleep(time.Minute)

@@ -35,7 +35,8 @@ func Options(agent string) []agent.Option {
 		}
 		if agent == IUCV && o.Name == "ip" {
 			o.Default, o.Required = ServerGuest, false
-			o.Summary = "z/VM user id of the SMAPI server for IUCV; several, with commas, are the members of an SSI cluster"
+			o.Summary = "z/VM user id of the SMAPI server for IUCV; " +
+				"several, with commas, are the members of an SSI cluster"
 		}
 	}
 	return out
@@ -61,30 +62,38 @@ func portOrUser(spelling, value string) string {
 // agents and the Python agent; names, letters and defaults that the Python
 // agent has are its own.
 var options = []agent.Option{
-	{Name: "action", Aliases: []string{"option"}, Long: "action", Short: "o", Arg: "action", Default: "reboot", Required: true,
-		Summary: "What to do"},
-	{Name: "ip", Deprecated: []string{"ipaddr"}, Aliases: []string{"members"}, Long: "ip", OtherLong: []string{"ipaddr", "members"}, Short: "a", Arg: "ip", Required: true,
+	{Name: "action", Aliases: []string{"option"}, Long: "action", Short: "o", Arg: "action", Default: "reboot",
+		Required: true,
+		Summary:  "What to do"},
+	{Name: "ip", Deprecated: []string{"ipaddr"}, Aliases: []string{"members"}, Long: "ip",
+		OtherLong: []string{"ipaddr", "members"}, Short: "a", Arg: "ip", Required: true,
 		Summary: "Address of the z/VM system's SMAPI server; several, with commas, are the members of an SSI cluster"},
-	{Name: "ipport", Long: "ipport", Short: "u", Arg: "port", Kind: agent.Integer, Default: "44444", Redirect: portOrUser,
-		Summary: "TCP port of the SMAPI server"},
-	{Name: "username", Deprecated: []string{"login"}, Aliases: []string{"authuser"}, Long: "username", Short: "l", Arg: "name", Required: true,
+	{Name: "ipport", Long: "ipport", Short: "u", Arg: "port", Kind: agent.Integer, Default: "44444",
+		Redirect: portOrUser,
+		Summary:  "TCP port of the SMAPI server"},
+	{Name: "username", Deprecated: []string{"login"}, Aliases: []string{"authuser"}, Long: "username", Short: "l",
+		Arg: "name", Required: true,
 		Summary: "User id that is authorised in the SMAPI server's AUTHLIST"},
 	{Name: "password", Deprecated: []string{"passwd"}, Long: "password", Short: "p", Arg: "password",
 		Summary: "Password of that user id"},
-	{Name: "password_script", Deprecated: []string{"passwd_script"}, Long: "password-script", Short: "S", Arg: "script",
+	{Name: "password_script", Deprecated: []string{"passwd_script"}, Long: "password-script", Short: "S",
+		Arg:     "script",
 		Summary: "Command that prints the password; it wins over password"},
 	{Name: "password_file", Long: "password-file", Arg: "file",
 		Summary: "File with the password in its first line; it wins over password"},
-	{Name: "plug", Deprecated: []string{"port"}, Aliases: []string{"target"}, Long: "plug", OtherLong: []string{"port"}, Short: "n", Arg: "id", Required: true,
+	{Name: "plug", Deprecated: []string{"port"}, Aliases: []string{"target"}, Long: "plug",
+		OtherLong: []string{"port"}, Short: "n", Arg: "id", Required: true,
 		Summary: "z/VM user id of the guest to fence"},
 	{Name: "zvmsys", Aliases: []string{"zvm_sys"}, Long: "zvmsys", Arg: "system",
 		Summary: "z/VM system of the SMAPI server; for future use, Linux has no distributed IUCV"},
-	{Name: "method", Long: "method", Short: "m", Arg: "method", Kind: agent.Select, Choices: []string{"onoff", "cycle"}, Default: "onoff",
+	{Name: "method", Long: "method", Short: "m", Arg: "method", Kind: agent.Select,
+		Choices: []string{"onoff", "cycle"}, Default: "onoff",
 		Summary: "How to reboot: off, proof of off, and on; or Image_Recycle and proof that it happened"},
 	{Name: "force_time", Long: "force-time", Arg: "time", Default: "IMMED",
 		Summary: "When the guest is forced off: IMMED, WITHIN seconds, BY hh:mm; only IMMED is right for fencing"},
 	{Name: "console", Long: "console", Kind: agent.Boolean,
-		Summary: "Send the guest's console output to the reader of the SMAPI user before it is forced off, to see later why it hung"},
+		Summary: "Send the guest's console output to the reader of the SMAPI user before it is forced off, " +
+			"to see later why it hung"},
 	{Name: "ssl", Long: "ssl", Short: "z", Kind: agent.Boolean, Default: "1",
 		Summary: "Use TLS and verify the server's certificate"},
 	{Name: "ssl_secure", Long: "ssl-secure", Kind: agent.Boolean,
@@ -103,11 +112,14 @@ var options = []agent.Option{
 		Summary: "Use IPv6 addresses only"},
 	{Name: "missing_as_off", Long: "missing-as-off", Kind: agent.Boolean,
 		Summary: "Treat a guest that does not exist as off, for instance one with a misspelt name"},
-	{Name: "verify_plug", Long: "verify-plug", Arg: "0|1|auto", Kind: agent.Select, Choices: []string{"auto", "0", "1"}, Default: "auto",
-		Summary: "Ask whether the guest exists if it is off already: auto for off and reboot, 1 for status as well, 0 never"},
+	{Name: "verify_plug", Long: "verify-plug", Arg: "0|1|auto", Kind: agent.Select,
+		Choices: []string{"auto", "0", "1"}, Default: "auto",
+		Summary: "Ask whether the guest exists if it is off already: " +
+			"auto for off and reboot, 1 for status as well, 0 never"},
 	{Name: "ssi_unreachable", Long: "ssi-unreachable", Arg: "fail|ignore|down", Kind: agent.Select,
 		Choices: []string{"fail", "ignore", "down"}, Default: "down",
-		Summary: "What to do if an SSI member does not answer: fail, ignore it, or go on if z/VM says that it is down"},
+		Summary: "What to do if an SSI member does not answer: " +
+			"fail, ignore it, or go on if z/VM says that it is down"},
 	{Name: "nodename_as_plug", Long: "nodename-as-plug", Kind: agent.Boolean,
 		Summary: "Take the node's name for the guest's when no plug is given"},
 	{Name: "nodename", Aliases: []string{"node"}, Long: "nodename", Arg: "name", Internal: true, Ignored: true},

@@ -53,7 +53,8 @@ func (c call) result(t *testing.T) string {
 		case step == "signal":
 			time.AfterFunc(1500*time.Millisecond, signal)
 		case text != "":
-			if err := errors.Join(b.env.FS.MkdirAll(path.Dir(file), 0o700), b.env.FS.WriteFile(file, []byte(text), 0o600)); err != nil {
+			if err := errors.Join(b.env.FS.MkdirAll(path.Dir(file), 0o700),
+				b.env.FS.WriteFile(file, []byte(text), 0o600)); err != nil {
 				t.Fatal(err)
 			}
 		case strings.HasPrefix(step, "exit "):
@@ -113,7 +114,8 @@ func TestAgent_NothingIsDone(t *testing.T) {
 		{"passwd_script=x", "exit 3", refused + "exit status 3"},
 		{"passwd_script=x", "exit 0", refused + "gave an empty one"},
 		{"passwd=" + strings.Repeat("x", smapi.MaxPasswordLength+1), "", refused + "the password is longer"},
-		{"action=validate-all; inet4_only=1; passwd=" + strings.Repeat("x", smapi.MaxPasswordLength), "", done + "!ERROR"},
+		{"action=validate-all; inet4_only=1; passwd=" + strings.Repeat("x", smapi.MaxPasswordLength), "",
+			done + "!ERROR"},
 		{"action=validate-all; passwd_script=x", "", done + "!ERROR"},
 		{"help=1", "", done + "--plug"},
 		{"action=help", "", done + "--plug"},

@@ -107,7 +107,9 @@ func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answ
 			a.SSI, err = smapi.DecodeSSI(resp.Data)
 		}
 		if err != nil {
-			a.Err = &smapi.TransportError{Function: req.Function, Target: req.Target, Kind: smapi.ErrProtocol, Err: err}
+			a.Err = &smapi.TransportError{
+				Function: req.Function, Target: req.Target, Kind: smapi.ErrProtocol, Err: err,
+			}
 		}
 	}
 	d.log.exchange(d.names[member], req, a, d.clock.Now().Sub(started))
@@ -126,7 +128,8 @@ func (d *device) monitor(ctx context.Context) error {
 // login asks one member whether the credentials are good.
 func (d *device) login(ctx context.Context, i int) (Answer, error) {
 	a := d.do(ctx, 0, i, smapi.Request{Function: smapi.CheckAuthentication})
-	if r := (result{smapi.CheckAuthentication, a.Return, a.Reason}); a.Err == nil && (r.is(900, 12) || a.Return == 24) {
+	if r := (result{smapi.CheckAuthentication, a.Return, a.Reason}); a.Err == nil &&
+		(r.is(900, 12) || a.Return == 24) {
 		// A server that does not know it, or not without a user id.
 		a = d.do(ctx, 0, i, smapi.Request{Function: smapi.QueryAPIFunctionalLevel, Target: d.self})
 	}

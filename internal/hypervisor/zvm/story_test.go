@@ -19,9 +19,14 @@ import (
 // "..." repeats an answer forever.
 func systemOf(t *testing.T, text string) system {
 	parts := strings.Split(text, "; ")
-	s := system{closed: parts[0] == "closed", dead: parts[0] == "dead", locked: parts[0] == "locked", script: map[string][]fault{}}
+	s := system{
+		closed: parts[0] == "closed", dead: parts[0] == "dead", locked: parts[0] == "locked",
+		script: map[string][]fault{},
+	}
 	s.power = map[string]power{"on": powerOn, "stopping": powerStopping}[parts[0]]
-	functions := map[string]string{"Status": smapi.ImageStatusQuery, "Time": smapi.ImageQueryActivateTime, "SSI": smapi.SSIQuery}
+	functions := map[string]string{
+		"Status": smapi.ImageStatusQuery, "Time": smapi.ImageQueryActivateTime, "SSI": smapi.SSIQuery,
+	}
 	for _, part := range parts[1:] {
 		name, answers, _ := strings.Cut(part, ": ")
 		function := cmp.Or(functions[name], "Image_"+name)
@@ -106,7 +111,8 @@ func down(states string) func(*world, *Plan) {
 func TestStories_Off(t *testing.T) {
 	runStories(t, []story{
 		{"200/12 is not active as well", "off", "on; Status: - 200/12", nil, "0s Deactivate, 0s ok"},
-		{"a logoff that is pending counts as forced", "off", "off; Status: on; Deactivate: 200/16", nil, "0s Deactivate, 0s ok"},
+		{"a logoff that is pending counts as forced", "off", "off; Status: on; Deactivate: 200/16", nil,
+			"0s Deactivate, 0s ok"},
 		{"a guest that has left the directory", "off", "off; Status: on; Deactivate: 200/4", nil,
 			"0s Deactivate, 0s SSI_Query, 0s ok"},
 		{"a force without effect is repeated after 5 s", "off", "on; Deactivate: lie", nil,
@@ -116,7 +122,8 @@ func TestStories_Off(t *testing.T) {
 			"0s Deactivate, 20s *power OFF: guest CNODE1 is still logged on after 20s"},
 		{"an answer that contradicts itself is neither on nor off", "off", "on; Status: - on 0/12=CNODE1...", nil,
 			"0s Deactivate, 20s *plug status*returned 0/12*"},
-		{"nor is an error", "off", "on; Status: - on 900/99...", nil, "0s Deactivate, 20s *plug status*returned 900/99*"},
+		{"nor is an error", "off", "on; Status: - on 900/99...", nil,
+			"0s Deactivate, 20s *plug status*returned 900/99*"},
 		{"a request that cannot be sent ends at once", "off", "on; Deactivate: unfit...", nil,
 			"0s Deactivate, 0s Unable to connect*"},
 		{"a refused password is not sent again", "off", "locked", nil, "0s Status_Query, 0s Unable to connect*120/0*"},
@@ -130,7 +137,8 @@ func TestStories_Off(t *testing.T) {
 			"30s Connection timed out: no answer on guest CNODE1"},
 		{"an error says more than that", "off", "closed | off; Status: hang", nil, "30s Unable to connect*: ZVM1: *"},
 
-		{"the console output is noted", "off", "on", console, "0s Console_Get, 0s the console output *, 0s Deactivate, 1s ok"},
+		{"the console output is noted", "off", "on", console,
+			"0s Console_Get, 0s the console output *, 0s Deactivate, 1s ok"},
 		{"not if it is refused", "off", "on; Console_Get: 100/16", console, "0s Console_Get, 0s Deactivate, 1s ok"},
 		{"or lost", "off", "on; Console_Get: lose", console, "0s Console_Get, 0s Deactivate, 1s ok"},
 		{"status changes nothing", "status", "on", console, "0s on"},
@@ -140,7 +148,8 @@ func TestStories_Off(t *testing.T) {
 // TestStories_Limits has the limits of fence_zvmip(8).
 func TestStories_Limits(t *testing.T) {
 	runStories(t, []story{
-		{"power_timeout counts from the first answer", "off", "on; Status: refuse@8s", stuck, "8s Deactivate, 28s *power OFF*"},
+		{"power_timeout counts from the first answer", "off", "on; Status: refuse@8s", stuck,
+			"8s Deactivate, 28s *power OFF*"},
 		{"a very late first answer does not get all of it", "off", "on; Status: -@15s",
 			func(w *world, p *Plan) { stuck(w, p); patient(w, p) }, "15s Deactivate, 30s *power OFF*"},
 		{"status has nothing to do with it", "status", "off; Status: 900/99...",
@@ -149,7 +158,8 @@ func TestStories_Limits(t *testing.T) {
 			"0s Deactivate, 20s *power OFF*"},
 		{"a server that has answered may be slow later", "off", "on; Status: - drop@9s drop@2s -@3s...", nil,
 			"0s Deactivate, 14s ok"},
-		{"the last try to connect ends with the limit", "on", "off; Status: refuse@5s -@1h", once, "10s Connection timed out*"},
+		{"the last try to connect ends with the limit", "on", "off; Status: refuse@5s -@1h", once,
+			"10s Connection timed out*"},
 		{"its answer is awaited", "on", "on; Status: refuse@9800ms -@500ms", once, "10s already"},
 	})
 }
@@ -161,7 +171,8 @@ func TestStories_Cycle(t *testing.T) {
 		{"a new activation time is a proof", "reboot", "on", quick, "0s Recycle, 1s ok"},
 		{"an error in its place is not", "reboot", "on; Recycle: lie; Time: - 900/99...", quick,
 			"0s Recycle, " + unproven + "10s Deactivate, 11s Activate, 11s ok"},
-		{"the guest is still watched then", "reboot", "on; Time: - 900/99...", cycle, "0s Recycle, 1s Activate, 2s ok"},
+		{"the guest is still watched then", "reboot", "on; Time: - 900/99...", cycle,
+			"0s Recycle, 1s Activate, 2s ok"},
 		{"the warning comes once", "reboot", "on; Recycle: lie; Deactivate: refuse", quick,
 			"0s Recycle, " + unproven + "10s Deactivate, 10s Deactivate, 11s Activate, 11s ok"},
 		{"without authority the guest is forced off", "reboot", "on; Recycle: 100/16", quick,
@@ -172,14 +183,18 @@ func TestStories_Cycle(t *testing.T) {
 			"0s Console_Get, 0s the console output *, 0s Recycle, 1s ok"},
 		{"it is on again in an SSI cluster too", "reboot", "on | off", quick, "0s Recycle@1, 1s ok"},
 		{"a proof stays when the guest shows on another member", "reboot",
-			"on; Time: =a =b | on; Status: -@2s; Time: =a =a =b | closed | off", func(w *world, p *Plan) { quick(w, p); ignore(w, p) },
+			"on; Time: =a =b | on; Status: -@2s; Time: =a =a =b | closed | off", func(w *world, p *Plan) {
+				quick(w, p)
+				ignore(w, p)
+			},
 			"0s Recycle@1, 2s Recycle@2, 10s member ZVM3: does not answer and is ignored*, 10s ok"},
 	})
 }
 
 // TestStories_SilentMembers has ssi_unreachable.
 func TestStories_SilentMembers(t *testing.T) {
-	const ignored, isDown = " member ZVM2: does not answer and is ignored*, ", " does not answer; SSI_Query says that it is down, "
+	const ignored, isDown = " member ZVM2: does not answer and is ignored*, ",
+		" does not answer; SSI_Query says that it is down, "
 	const (
 		twice    = "0s SSI_Query@1, 10s SSI_Query@1, "
 		asked    = "0s Deactivate@1, 1s SSI_Query@1, 10s SSI_Query@1, "
@@ -188,7 +203,8 @@ func TestStories_SilentMembers(t *testing.T) {
 	)
 	runStories(t, []story{
 		{"fail: a member that is down is not excused", "off", "on | closed",
-			func(w *world, p *Plan) { down("Joined Down")(w, p); strict(w, p) }, "0s Deactivate@1, 10s Unable to connect*"},
+			func(w *world, p *Plan) { down("Joined Down")(w, p); strict(w, p) },
+			"0s Deactivate@1, 10s Unable to connect*"},
 		{"a member that answers late starts the second round again", "status",
 			"off; Status: off@10s off@1s on | off; Status: refuse@9800ms off@1s", strict, "11s on"},
 
@@ -206,17 +222,23 @@ func TestStories_SilentMembers(t *testing.T) {
 		{"ignore: the logon does not wait for it", "reboot", "on | dead", ignore,
 			"0s Deactivate@1, 10s" + ignored + "10s Activate@1, 10s ok"},
 
-		{"down: a slow member is waited for", "off", "off | on; Status: -@3s", nil, "1s SSI_Query@1, 3s Deactivate@2, 4s ok"},
-		{"down: the member that is down may be one without an address", "off", "off | closed", down("Joined Joined Down"),
+		{"down: a slow member is waited for", "off", "off | on; Status: -@3s", nil,
+			"1s SSI_Query@1, 3s Deactivate@2, 4s ok"},
+		{"down: the member that is down may be one without an address", "off", "off | closed",
+			down("Joined Joined Down"),
 			twice + "10s Unable to connect*a guest can be running on a member that does not answer"},
-		{"down: the numbers must agree", "off", "off | closed | closed", down("Joined Joined Down"), twice + "10s Unable to connect*"},
+		{"down: the numbers must agree", "off", "off | closed | closed", down("Joined Joined Down"),
+			twice + "10s Unable to connect*"},
 		{"down: an address too many is not a member", "off", "off | closed | closed", down("Joined Down"),
 			twice + "10s Unable to connect*"},
 		{"down: a guest that is gone with its member", "reboot", "off | closed", down("Joined Down"),
 			"0s SSI_Query@1, 0s member ZVM2:" + isDown + "0s SSI_Query@1, 0s Recycle@1, 0s Activate@1, 0s ok"},
 		{"down: a connection that is never refused costs a second", "status", "off | dead", down("Joined Down Down"),
 			"1s SSI_Query@1, 1s member ZVM2:" + isDown + "1s SSI_Query@1, 1s Name_Query_DM@1, 1s off"},
-		{"down: only in mode Stable", "off", "off | closed", func(w *world, p *Plan) { down("Joined Down")(w, p); w.mode = "Influx" },
+		{"down: only in mode Stable", "off", "off | closed", func(w *world, p *Plan) {
+			down("Joined Down")(w, p)
+			w.mode = "Influx"
+		},
 			twice + "10s Unable to connect*mode Influx*"},
 		{"down: a member that has crashed needs a person", "off", "off | closed", down("Joined Unknown"),
 			twice + "10s Unable to connect*ZVM2 Unknown*SET SSI MEMBER*"},
@@ -228,12 +250,16 @@ func TestStories_SilentMembers(t *testing.T) {
 
 		{"forced: a silent member does not matter", "reboot", "on | closed", nil, forced + "10s Activate@1, 10s ok"},
 		{"forced: nor does authority for SSI_Query", "off", "on; SSI: 100/16... | closed", nil, forced + "10s ok"},
-		{"forced: nor an answer to it", "off", "on; SSI: hang... | closed", nil, asked + "20s *was forced off on ZVM1, 20s ok"},
+		{"forced: nor an answer to it", "off", "on; SSI: hang... | closed", nil,
+			asked + "20s *was forced off on ZVM1, 20s ok"},
 		{"forced: nor a call without an end", "off", "on | dead", patient, forced + "10s ok"},
 		{"forced: Image_Activate takes it back", "reboot", "on; Activate: 200/8 | closed", nil,
 			forced + "10s Activate@1, 12s *it runs on another member*"},
-		{"forced: a system that stands alone says nothing about another", "off", "on; SSI: 4/3008... | closed", nil, unproven},
-		{"forced: a guest that was given time may have moved", "off", "on | closed", func(_ *world, p *Plan) { p.ForceTime = "WITHIN 8" },
+		{"forced: a system that stands alone says nothing about another", "off", "on; SSI: 4/3008... | closed",
+			nil, unproven},
+		{"forced: a guest that was given time may have moved", "off", "on | closed", func(_ *world, p *Plan) {
+			p.ForceTime = "WITHIN 8"
+		},
 			unproven},
 		{"forced: so may one that left by itself", "off", "off; Status: on; Deactivate: 200/12 | closed", nil,
 			"0s Deactivate@1, " + twice + "10s Unable to connect*"},
@@ -241,7 +267,8 @@ func TestStories_SilentMembers(t *testing.T) {
 		{"down: the last question and the second round have their own time", "off",
 			"on; Status: - -@2s...; SSI: drop -@9s | off; Status: 900/99...", down("Joined Down"),
 			"0s Deactivate@1, 4s SSI_Query@1, 20s SSI_Query@1, 29s member ZVM2:" + isDown + "32s ok"},
-		{"down: a member that waits for its next question is not silent", "off", "on; Status: off; SSI: -@1s | off | closed",
+		{"down: a member that waits for its next question is not silent", "off",
+			"on; Status: off; SSI: -@1s | off | closed",
 			down("Joined Joined Down"), "0s SSI_Query@1, 0s Deactivate@1, 1s member ZVM3:" + isDown + "1s ok"},
 		{"down: nor is one that has said off", "off", "off; SSI: -@1s | off; Status: - drop... | closed",
 			down("Joined Joined Down"),
@@ -262,13 +289,16 @@ func TestStories_Reboot(t *testing.T) {
 		{"a proof does not", "reboot", "off; Activate: 100/16", nil, checked + "0s *power ON: *100/16*, 0s ok"},
 		{"a guest that was forced off has existed", "reboot", "on; Activate: 200/4", nil,
 			"0s Deactivate, 1s Activate, 1s *power ON: *200/4*, 1s ok"},
-		{"missing_as_off needs no guest", "reboot", "off; Activate: 200/4", func(_ *world, p *Plan) { p.MissingAsOff = true },
+		{"missing_as_off needs no guest", "reboot", "off; Activate: 200/4", func(_ *world, p *Plan) {
+			p.MissingAsOff = true
+		},
 			"0s SSI_Query, 0s Activate, 0s *power ON: *200/4*, 0s ok"},
 		{"active already: somebody else has started it here", "reboot", "off; Status: - - on@3s; Activate: 200/8", nil,
 			checked + "3s ok"},
 		{"or on another member that has an address", "reboot", "off; Activate: 200/8 | off; Status: - - on", nil,
 			"0s SSI_Query@1, 0s Recycle@1, 0s Activate@1, 0s ok"},
-		{"or after it was forced off", "reboot", "on; Activate: 200/8", nil, "0s Deactivate, 1s Activate, 6s Activate, 7s ok"},
+		{"or after it was forced off", "reboot", "on; Activate: 200/8", nil,
+			"0s Deactivate, 1s Activate, 6s Activate, 7s ok"},
 		{"or our own logon is slow", "reboot", "off", slow, checked + "5s Activate, 8s ok"},
 		{"also one whose answer was lost", "reboot", "off; Activate: lose refuse", slow,
 			checked + "0s Activate, 0s Activate, 5s Activate, 8s ok"},
@@ -296,13 +326,16 @@ func TestStories_On(t *testing.T) {
 		{"the only server is named if it is silent", "on", "closed", once, "10s Unable to connect*"},
 		{"one of several is not", "on", "off; Activate: lie... | closed", brief,
 			"0s Activate@1, 1s Activate@1, 3s *not logged on after 3s"},
-		{"the next attempt looks first", "on", "off; Activate: lie | off; Status: - on", brief, "0s Activate@1, 1s ok"},
+		{"the next attempt looks first", "on", "off; Activate: lie | off; Status: - on", brief,
+			"0s Activate@1, 1s ok"},
 		{"a guest that runs elsewhere is on, whatever the attempt", "on", "off",
 			func(w *world, p *Plan) { brief(w, p); elsewhere(w, p) },
 			"0s Activate, 1s Activate, 2s already"},
 		{"power_wait is followed by a look", "on", "off", func(_ *world, p *Plan) { p.PowerWait = 6 * time.Second },
 			"0s Activate, 6s ok"},
-		{"skip_wait_on is for reboots", "on", "off", func(w *world, p *Plan) { w.logon, p.SkipWaitOn = 2*time.Second, true },
+		{"skip_wait_on is for reboots", "on", "off", func(w *world, p *Plan) {
+			w.logon, p.SkipWaitOn = 2*time.Second, true
+		},
 			"0s Activate, 2s ok"},
 	})
 }
@@ -317,7 +350,9 @@ func TestPace(t *testing.T) {
 		{story{"default", "off", "on", stuck, "0s Deactivate, 20s *"}, time.Second},
 		{story{"stonith_status_sleep=0", "off", "on", func(_ *world, p *Plan) { p.PollInterval = 0 },
 			"0s Deactivate, 1s ok"}, firstPause},
-		{story{"cycle", "reboot", "on; Time: 900/99", func(w *world, p *Plan) { w.logoff, p.Cycle = 8*time.Second, true },
+		{story{"cycle", "reboot", "on; Time: 900/99", func(w *world, p *Plan) {
+			w.logoff, p.Cycle = 8*time.Second, true
+		},
 			"0s Recycle, 8s Activate, 8s ok"}, cyclePause},
 	} {
 		w := tc.run(t)

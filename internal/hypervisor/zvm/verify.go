@@ -77,13 +77,15 @@ func (c *Core) startVerify(now time.Time) {
 		d.existence = append(d.existence, question{smapi.ImageRecycle, c.plan.Guest, first})
 	}
 	// The list comes before the entry, which holds the guest's password.
-	d.existence = append(d.existence, question{smapi.ImageNameQueryDM, "", first}, question{smapi.ImageQueryDM, c.plan.Guest, first})
+	d.existence = append(d.existence, question{smapi.ImageNameQueryDM, "", first},
+		question{smapi.ImageQueryDM, c.plan.Guest, first})
 }
 
 // failMissing ends the operation because there is no such guest.
 func (c *Core) failMissing() {
 	c.fail(&agent.FaultError{Fault: agent.StatusUnknown,
-		Detail: "z/VM has no guest " + c.plan.Guest + ": refusing to report it as fenced; correct its name (port or plug) in the fence device"})
+		Detail: "z/VM has no guest " + c.plan.Guest +
+			": refusing to report it as fenced; correct its name (port or plug) in the fence device"})
 }
 
 // advanceVerify asks the next question, or goes on when there is none.
@@ -183,7 +185,9 @@ func (c *Core) unproven() {
 	case c.plan.Action == agent.Reboot:
 		c.doubts.assumed = text + ": " + hint
 	default:
-		c.fail(&agent.FaultError{Fault: agent.StatusUnknown, Detail: text + ": " + hint + "; missing_as_off=1 accepts it as off"})
+		c.fail(&agent.FaultError{
+			Fault: agent.StatusUnknown, Detail: text + ": " + hint + "; missing_as_off=1 accepts it as off",
+		})
 	}
 }
 
@@ -206,12 +210,15 @@ func (c *Core) answerPlaces(now time.Time, q Call, a *Answer, res result) {
 			}
 		}
 	case smapi.Classify(res.function, res.ret, res.reason) == smapi.Privilege && down == 0:
-		text := "the SMAPI user may not call SSI_Query, which says whether the z/VM system belongs to an SSI cluster: a guest that runs on a member not named in ip looks as if it were off"
+		text := "the SMAPI user may not call SSI_Query, which says whether the z/VM system belongs to an SSI " +
+			"cluster: a guest that runs on a member not named in ip looks as if it were off"
 		switch {
 		case c.plan.Action == agent.Reboot:
 			d.assumed = text
 		case c.plan.Verify == VerifyAlways:
-			c.fail(&agent.FaultError{Fault: agent.PrivilegesMissing, Detail: text + "; verify_plug=1 needs it (VSMWORK1 AUTHLIST)"})
+			c.fail(&agent.FaultError{
+				Fault: agent.PrivilegesMissing, Detail: text + "; verify_plug=1 needs it (VSMWORK1 AUTHLIST)",
+			})
 			return
 		default:
 			c.warnf("%s", text)
@@ -228,7 +235,8 @@ func (c *Core) answerPlaces(now time.Time, q Call, a *Answer, res result) {
 		if a.Err != nil {
 			fault = transportFault(c.plan.Members[q.Member], a.Err)
 		}
-		fault.Detail = fmt.Sprintf("guest %s is not active here, and it is not known whether other z/VM systems can run it: %s", c.plan.Guest, fault.Detail)
+		fault.Detail = fmt.Sprintf("guest %s is not active here, and it is not known whether other z/VM systems can "+
+			"run it: %s", c.plan.Guest, fault.Detail)
 		c.fail(fault)
 		return
 	}

@@ -57,9 +57,11 @@ func TestVerify(t *testing.T) {
 		one              = "SSI_Query@1 Recycle@1"
 		entry            = one + " Name_Query_DM@1 Query_DM@1"
 		thrice           = "SSI_Query@1 500ms SSI_Query@1 500ms SSI_Query@1"
-		missing, unknown = ": z/VM has no guest", ": guest CNODE1 is not active, and z/VM does not say whether it exists"
-		elsewhere        = ": guest CNODE1 is not active here, but it can run on another member"
-		perhaps          = ": guest CNODE1 is not active here, and it is not known whether other z/VM systems can run it: "
+		missing, unknown = ": z/VM has no guest",
+			": guest CNODE1 is not active, and z/VM does not say whether it exists"
+		elsewhere = ": guest CNODE1 is not active here, but it can run on another member"
+		perhaps   = ": guest CNODE1 is not active here, and it is not known whether other z/VM systems " +
+			"can run it: "
 	)
 	excused := func(c *Core) { c.members[0].excused = true }
 	type answers = []*Answer
@@ -71,12 +73,15 @@ func TestVerify(t *testing.T) {
 		want    string
 	}{
 		{"a z/VM without SSI_Query", 1, nil, answers{code(900, 12), inactive}, one + ": off"},
-		{"two systems that stand alone", 2, nil, answers{alone, alone, inactive}, "SSI_Query@1 SSI_Query@2 Recycle@1: off"},
+		{"two systems that stand alone", 2, nil, answers{alone, alone, inactive},
+			"SSI_Query@1 SSI_Query@2 Recycle@1: off"},
 		{"one cluster", 2, nil, answers{ssi(0, "A", "B"), inactive}, one + ": off"},
 		{"a cluster and another system", 3, nil, answers{ssi(0, "A", "B"), ssi(0, "A", "B"), alone, inactive},
 			"SSI_Query@1 SSI_Query@2 SSI_Query@3 Recycle@1: off"},
-		{"a system, and one member of a cluster", 2, nil, answers{alone, ssi(0, "A", "B")}, "SSI_Query@1 SSI_Query@2" + elsewhere},
-		{"a missing member that is not down", 1, func(c *Core) { c.plan.Unreachable = UnreachableDown }, answers{ssi(0, "A", "B")},
+		{"a system, and one member of a cluster", 2, nil, answers{alone, ssi(0, "A", "B")},
+			"SSI_Query@1 SSI_Query@2" + elsewhere},
+		{"a missing member that is not down", 1, func(c *Core) { c.plan.Unreachable = UnreachableDown },
+			answers{ssi(0, "A", "B")},
 			"SSI_Query@1" + elsewhere},
 		{"an excused member", 2, excused, answers{alone, inactive}, "SSI_Query@2 Recycle@2: off"},
 		{"it has joined since", 2, excused, answers{ssi(0, "A", "B")}, "SSI_Query@2" + elsewhere},
@@ -84,16 +89,22 @@ func TestVerify(t *testing.T) {
 			strings.ReplaceAll(thrice, "@1", "@2") + perhaps},
 		{"another system has answered in a member's place", 3, excused, answers{ssi(0, "A", "B"), alone},
 			"SSI_Query@2 SSI_Query@3" + elsewhere},
-		{"a guest that was seen to cycle", 1, func(c *Core) { c.seenOn, c.members[0].cycled = true, true }, nil, ": off"},
-		{"a cluster without members, or with an error", 1, nil, answers{ssi(0), ssi(8, "A"), ssi(0)}, thrice + perhaps + "SMAPI SSI_Query"},
+		{"a guest that was seen to cycle", 1, func(c *Core) { c.seenOn, c.members[0].cycled = true, true },
+			nil, ": off"},
+		{"a cluster without members, or with an error", 1, nil, answers{ssi(0), ssi(8, "A"), ssi(0)},
+			thrice + perhaps + "SMAPI SSI_Query"},
 		{"each member has its own tries", 2, nil, answers{lost, lost, alone, lost, alone, inactive},
 			thrice + " SSI_Query@2 500ms SSI_Query@2 Recycle@1: off"},
 		{"silence", 1, nil, answers{nil, alone, nil}, "SSI_Query@1 10s 500ms SSI_Query@1 Recycle@1 10s: "},
-		{"Image_Recycle finds it logging off", 1, nil, answers{alone, code(200, 16)}, one + ": guest CNODE1 was logged on"},
+		{"Image_Recycle finds it logging off", 1, nil, answers{alone, code(200, 16)},
+			one + ": guest CNODE1 was logged on"},
 		{"or active", 1, nil, answers{alone, code(200, 8)}, one + ": guest CNODE1 was logged on"},
-		{"a list that comes with an error", 1, nil, answers{alone, forbidden, code(8, 0, "CNODE1"), lost}, entry + unknown},
-		{"also without the guest", 1, nil, answers{alone, forbidden, code(8, 0, "OTHER"), code(0, 0)}, entry + ": off"},
-		{"a silent directory", 1, nil, answers{alone, forbidden, nil, nil}, one + " Name_Query_DM@1 10s Query_DM@1 10s" + unknown},
+		{"a list that comes with an error", 1, nil, answers{alone, forbidden, code(8, 0, "CNODE1"), lost},
+			entry + unknown},
+		{"also without the guest", 1, nil, answers{alone, forbidden, code(8, 0, "OTHER"), code(0, 0)},
+			entry + ": off"},
+		{"a silent directory", 1, nil, answers{alone, forbidden, nil, nil},
+			one + " Name_Query_DM@1 10s Query_DM@1 10s" + unknown},
 		{"an empty list", 1, nil, answers{alone, forbidden, code(0, 0), code(400, 4)}, entry + missing},
 		{"no entry", 1, nil, answers{alone, forbidden, lost, code(200, 4)}, entry + missing},
 	} {
@@ -104,7 +115,8 @@ func TestVerify(t *testing.T) {
 		if tc.change != nil {
 			tc.change(c)
 		}
-		if got := verify(c, tc.answers); !strings.HasPrefix(got, tc.want) || tc.name == "silence" && c.done.Err == nil {
+		if got := verify(c,
+			tc.answers); !strings.HasPrefix(got, tc.want) || tc.name == "silence" && c.done.Err == nil {
 			t.Errorf("%s:\n got %s\nwant %s", tc.name, got, tc.want)
 		}
 	}

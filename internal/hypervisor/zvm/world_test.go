@@ -86,7 +86,10 @@ var (
 )
 
 func newWorld(members ...power) *world {
-	w := &world{now: time.Date(2013, 12, 31, 14, 38, 23, 0, time.UTC), known: true, logoff: 1500 * time.Millisecond, logon: 500 * time.Millisecond}
+	w := &world{
+		now: time.Date(2013, 12, 31, 14, 38, 23, 0, time.UTC), known: true, logoff: 1500 * time.Millisecond,
+		logon: 500 * time.Millisecond,
+	}
 	for _, p := range members {
 		w.members = append(w.members, system{power: p, lines: nil})
 	}
@@ -235,7 +238,8 @@ func (w *world) serve(c Call) Answer {
 			if i < len(s.lines) {
 				state = s.lines[i]
 			}
-			a.SSI.Members = append(a.SSI.Members, smapi.SSIMember{Slot: i + 1, System: fmt.Sprintf("ZVM%d", i+1), State: state})
+			a.SSI.Members = append(a.SSI.Members,
+				smapi.SSIMember{Slot: i + 1, System: fmt.Sprintf("ZVM%d", i+1), State: state})
 		}
 		return a
 	}
@@ -343,7 +347,8 @@ func (w *world) run(t fataler, p Plan) (Outcome, time.Duration) {
 			continue
 		}
 		if !acts.Wake.After(w.now) {
-			t.Fatalf("the core wants to be woken at %v, which is not after %v; calls %s", acts.Wake, w.now, w.functions())
+			t.Fatalf("the core wants to be woken at %v, which is not after %v; calls %s",
+				acts.Wake, w.now, w.functions())
 		}
 		w.advance(acts.Wake)
 		a = nil

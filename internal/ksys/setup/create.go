@@ -115,7 +115,8 @@ func (r *creator) chooseType() bool {
 func (r *creator) questions() bool {
 	o := &r.o
 	if o.Type == "ha" {
-		ok := r.list("Enter the ksys nodes separated by ',' : ", &o.Nodes, 2) && r.disk("Enter the shared disk: ", &o.Disk)
+		ok := r.list("Enter the ksys nodes separated by ',' : ", &o.Nodes, 2) &&
+			r.disk("Enter the shared disk: ", &o.Disk)
 		if !ok {
 			return false
 		}
@@ -130,8 +131,10 @@ func (r *creator) questions() bool {
 		return false
 	}
 	for i, s := range []Site{o.Site1, o.Site2} {
-		r.print(fmt.Sprintf("User provided KSYS nodes to be part of site%d: %s\nUser provided Repository disk to be part of site%d: %s\n",
-			i+1, strings.Join(s.Nodes, ","), i+1, s.Disk))
+		r.print(
+			fmt.Sprintf("User provided KSYS nodes to be part of site%d: %s\n"+
+				"User provided Repository disk to be part of site%d: %s\n",
+				i+1, strings.Join(s.Nodes, ","), i+1, s.Disk))
 	}
 	return true
 }
@@ -220,7 +223,9 @@ func (r *creator) checkNodes(add func(format string, args ...any)) {
 		switch {
 		case err != nil || len(addresses) == 0:
 			add("node %s has no address", n)
-		case slices.ContainsFunc(addresses, func(ip string) bool { return strings.HasPrefix(ip, "127.") || ip == "::1" }):
+		case slices.ContainsFunc(addresses, func(ip string) bool {
+			return strings.HasPrefix(ip, "127.") || ip == "::1"
+		}):
 			add("node %s has a loopback address: %s", n, strings.Join(addresses, " "))
 		}
 	}
@@ -280,7 +285,8 @@ func (r *creator) filesets(where string, prefix ...string) bool {
 		default:
 			for _, l := range levels {
 				if strings.HasPrefix(name, l.prefix) && older(f.Level, l.level) {
-					r.tell(fmt.Sprintf("warning: fileset %s%s is at level %s; %s or later is needed", name, where, f.Level, l.level))
+					r.tell(fmt.Sprintf("warning: fileset %s%s is at level %s; %s or later is needed",
+						name, where, f.Level, l.level))
 				}
 			}
 		}
@@ -564,7 +570,8 @@ func (r *creator) remote() int {
 		if ksys.SameHost(n, o.LocalNode) {
 			continue
 		}
-		if ran := r.exec(queryLimit, "cl_rsh", n, "lslpp", "-lc", "cluster.es.server.rte"); ran.Missing || ran.Err != nil || ran.Text() == "" {
+		if ran := r.exec(queryLimit, "cl_rsh", n, "lslpp", "-lc",
+			"cluster.es.server.rte"); ran.Missing || ran.Err != nil || ran.Text() == "" {
 			r.tell("warning: " + n + " cannot be asked through clcomd; its filesets and disks are not checked")
 			continue
 		}
@@ -619,7 +626,8 @@ func (r *creator) objects() bool {
 		controller = append(controller, "STARTUP_MODE="+o.StartMode)
 	}
 	monitor := func(mode, script string) []string {
-		return []string{"TYPE=Custom", "MODE=" + mode, "APPLICATIONS=" + ksys.Controller, "MONITORMETHOD=" + scriptPath(script),
+		return []string{"TYPE=Custom", "MODE=" + mode, "APPLICATIONS=" + ksys.Controller,
+			"MONITORMETHOD=" + scriptPath(script),
 			fmt.Sprintf("MONITORINTERVAL=%d", o.Interval), fmt.Sprintf("STABILIZATION=%d", o.Stabilize),
 			fmt.Sprintf("RESTARTCOUNT=%d", o.Restarts), "FAILUREACTION=fallover"}
 	}
@@ -634,9 +642,12 @@ func (r *creator) objects() bool {
 		return r.add(number, class, name, attrs...)
 	}
 	return addAloud(6, "application_controller", ksys.Controller, "app controller "+ksys.Controller, controller) &&
-		addAloud(7, "application_monitor", ksys.StartupMonitor, "startup app monitor "+ksys.StartupMonitor, monitor("startup", "startupmonksys")) &&
-		addAloud(8, "application_monitor", ksys.LongrunMonitor, "long running app monitor "+longrun, monitor("longrunning", "longrunmonksys")) &&
-		r.add(9, "resource_group", ksys.ResourceGroup, append(where, "STARTUP="+o.Startup, "FALLOVER=FNPN", "FALLBACK=NFB", "APPLICATIONS="+ksys.Controller)...)
+		addAloud(7, "application_monitor", ksys.StartupMonitor, "startup app monitor "+ksys.StartupMonitor,
+			monitor("startup", "startupmonksys")) &&
+		addAloud(8, "application_monitor", ksys.LongrunMonitor, "long running app monitor "+longrun,
+			monitor("longrunning", "longrunmonksys")) &&
+		r.add(9, "resource_group", ksys.ResourceGroup,
+			append(where, "STARTUP="+o.Startup, "FALLOVER=FNPN", "FALLBACK=NFB", "APPLICATIONS="+ksys.Controller)...)
 }
 
 // xml is step 10: KSYS reads its cluster's name and type from the file.
@@ -754,7 +765,10 @@ func (r *creator) settle() (string, error) {
 		return r.owner != ""
 	}
 	if !r.until(r.o.Wait, statePause, func() bool { return r.stable() && online() }) {
-		return "", r.failure(Ran{Err: fmt.Errorf("%s is not online on a stable cluster within %v", ksys.ResourceGroup, r.o.Wait)}, "clRGinfo")
+		return "",
+			r.failure(
+				Ran{Err: fmt.Errorf("%s is not online on a stable cluster within %v", ksys.ResourceGroup, r.o.Wait)},
+				"clRGinfo")
 	}
 	q := r.query("clcmd", "haobox", "--version")
 	version := ""
@@ -762,7 +776,8 @@ func (r *creator) settle() (string, error) {
 		text := strings.TrimSpace(n.Text)
 		version = cmp.Or(version, text)
 		if text != version {
-			r.tell(fmt.Sprintf("warning: haobox differs between the nodes: %q on %s, %q on the first", text, n.Node, version))
+			r.tell(fmt.Sprintf("warning: haobox differs between the nodes: %q on %s, %q on the first",
+				text, n.Node, version))
 		}
 	}
 	return "ok", nil

@@ -205,7 +205,8 @@ func (h *sequence) still(limit time.Duration, argv []string) (stop func()) {
 				release()
 				return
 			}
-			h.tell(fmt.Sprintf("        %s: still running (%.0fs)", strings.Join(argv[:min(3, len(argv))], " "), h.Env.Clock.Now().Sub(began).Seconds()))
+			h.tell(fmt.Sprintf("        %s: still running (%.0fs)",
+				strings.Join(argv[:min(3, len(argv))], " "), h.Env.Clock.Now().Sub(began).Seconds()))
 		}
 	})
 	return func() { cancel(); wg.Wait() }

@@ -61,8 +61,10 @@ type Site struct {
 // 198 s; the factors are ours.
 func DefaultOptions() Options {
 	return Options{
-		Site1: Site{Name: "site1"}, Site2: Site{Name: "site2"}, Startup: "OFAN", Interval: 60, Stabilize: 120, Restarts: 1,
-		Existing: "reuse", Rhosts: "write", Layout: "wrapper", Wait: 600 * time.Second, StateDir: ksys.DefaultConfig().StateDir,
+		Site1: Site{Name: "site1"}, Site2: Site{Name: "site2"}, Startup: "OFAN", Interval: 60,
+		Stabilize: 120, Restarts: 1,
+		Existing: "reuse", Rhosts: "write", Layout: "wrapper", Wait: 600 * time.Second,
+		StateDir: ksys.DefaultConfig().StateDir,
 	}
 }
 
@@ -112,7 +114,8 @@ const maxNodes = 16
 func badNode(n string) string {
 	const rest = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 	if n == "" || len(n) > 64 || strings.Trim(n, rest+"._-") != "" || !strings.ContainsRune(rest, rune(n[0])) {
-		return fmt.Sprintf("node name %q: letters, digits, dots, dashes and underscores, beginning with a letter or digit, at most 64", n)
+		return fmt.Sprintf("node name %q: letters, digits, dots, dashes and underscores, "+
+			"beginning with a letter or digit, at most 64", n)
 	}
 	return ""
 }
@@ -149,7 +152,8 @@ func checkDiskName(d string) []string {
 
 func badCluster(n string) string {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	if n == "" || len(n) > 64 || !strings.ContainsRune(letters, rune(n[0])) || strings.Trim(n, letters+"0123456789_") != "" {
+	if n == "" || len(n) > 64 || !strings.ContainsRune(letters, rune(n[0])) ||
+		strings.Trim(n, letters+"0123456789_") != "" {
 		return fmt.Sprintf("cluster name %q: letters, digits and underscores, beginning with a letter, at most 64", n)
 	}
 	return ""
@@ -169,7 +173,8 @@ func (o *Options) static() []string {
 		}
 		for _, s := range []string{o.Site1.Name, o.Site2.Name} {
 			if badCluster(s) != "" {
-				out = append(out, fmt.Sprintf("site name %q: letters, digits and underscores, beginning with a letter", s))
+				out = append(out,
+					fmt.Sprintf("site name %q: letters, digits and underscores, beginning with a letter", s))
 			}
 		}
 	} else {
@@ -180,7 +185,8 @@ func (o *Options) static() []string {
 	}
 	oneOf := func(what, v string, words ...string) {
 		if !slices.Contains(words, v) {
-			out = append(out, fmt.Sprintf("%s %q: it is one of %s", what, v, strings.Trim(strings.Join(words, ", "), ", ")))
+			out = append(out,
+				fmt.Sprintf("%s %q: it is one of %s", what, v, strings.Trim(strings.Join(words, ", "), ", ")))
 		}
 	}
 	oneOf("--startup", o.Startup, "OFAN", "OHN")
@@ -190,10 +196,14 @@ func (o *Options) static() []string {
 	oneOf("--rhosts", o.Rhosts, "write", "keep")
 	oneOf("--layout", o.Layout, "wrapper", "hardlink", "copy")
 	if o.Interval < 46 || o.Interval > 3600 {
-		out = append(out, fmt.Sprintf("--monitor-interval %d: a call of the monitor takes up to 45 s; 46 to 3600 is possible", o.Interval))
+		out = append(out,
+			fmt.Sprintf("--monitor-interval %d: a call of the monitor takes up to 45 s; 46 to 3600 is possible",
+				o.Interval))
 	}
 	if o.Stabilize < 120 && !o.Yes || o.Stabilize < 10 || o.Stabilize > 3600 {
-		out = append(out, fmt.Sprintf("--stabilization %d: the start script takes up to 110 s; 120 to 3600 is possible, less only with --yes", o.Stabilize))
+		out = append(out,
+			fmt.Sprintf("--stabilization %d: the start script takes up to 110 s; "+
+				"120 to 3600 is possible, less only with --yes", o.Stabilize))
 	}
 	if o.Restarts < 0 || o.Restarts > 10 {
 		out = append(out, fmt.Sprintf("--restart-count %d: 0 to 10 is possible", o.Restarts))
@@ -217,7 +227,8 @@ func WrapperText(name string) []byte {
 func Quote(argv []string) string {
 	out := make([]string, 0, len(argv))
 	for _, a := range argv {
-		if a == "" || strings.Trim(a, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./=,:@+%") != "" {
+		if a == "" ||
+			strings.Trim(a, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./=,:@+%") != "" {
 			a = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
 		}
 		out = append(out, a)

@@ -118,7 +118,10 @@ func (r *rig) run(sequence func(h *Host) int) int {
 	before := r.files.all(r.t)
 	_ = os.Remove(filepath.Join(string(r.files), r.node, Journal))
 	code := sequence(&Host{
-		Env:      platform.Env{Stdin: r, Stdout: &r.out, Stderr: &r.errs, Clock: r, FS: host.NewFS(filepath.Join(string(r.files), r.node))},
+		Env: platform.Env{
+			Stdin: r, Stdout: &r.out, Stderr: &r.errs, Clock: r,
+			FS: host.NewFS(filepath.Join(string(r.files), r.node)),
+		},
 		Commands: ksys.Commands{Runner: r, Dirs: []string{"/bin"}},
 		Resolve: func(ctx context.Context, name string) ([]string, error) {
 			switch name {
@@ -262,8 +265,10 @@ func TestCreate_PaperScreens(t *testing.T) {
 		nodes, input      []string
 		pid               int
 	}{
-		{"figure3", "ha", figure3, []string{"ksys810", "ksys811"}, []string{"1", "ksys810,ksys811", "hdisk5"}, 6226308},
-		{"figure4", "dr", figure4, []string{"ksys803p", "ksys804p"}, []string{"2", "ksys803p", "hdisk4", "ksys804p", "hdisk4"}, 10289596},
+		{"figure3", "ha", figure3, []string{"ksys810", "ksys811"}, []string{"1", "ksys810,ksys811", "hdisk5"},
+			6226308},
+		{"figure4", "dr", figure4, []string{"ksys803p", "ksys804p"},
+			[]string{"2", "ksys803p", "hdisk4", "ksys804p", "hdisk4"}, 10289596},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -280,12 +285,15 @@ func TestCreate_PaperScreens(t *testing.T) {
 				t.Errorf("screen (-want +got):\n%s", cmp.Diff(tc.figure, got[:min(len(got), len(tc.figure))]))
 			}
 			golden(t, tc.name, r.out.String())
-			for _, line := range []string{"Adding KSYS app controller ksysctrler.", "Adding KSYS startup app monitor ksysmonstartup.",
+			for _, line := range []string{"Adding KSYS app controller ksysctrler.",
+				"Adding KSYS startup app monitor ksysmonstartup.",
 				"Adding KSYS long running app monitor .",
 				`claddappmon warning: The parameter "HUNG_MONITOR_SIGNAL" was not specified. Will use 9.`,
 				`claddappmon warning: The parameter "RESTART_INTERVAL" was not specified. Will use 198.`,
-				"The following file collections will be processed:", "Total number of files propagated to node " + tc.nodes[1] + ": 5",
-				`Warning: "WHEN" must be specified. Since it was not, a default of "now" will be used.`, "The cluster is now online."} {
+				"The following file collections will be processed:",
+				"Total number of files propagated to node " + tc.nodes[1] + ": 5",
+				`Warning: "WHEN" must be specified. Since it was not, a default of "now" will be used.`,
+				"The cluster is now online."} {
 				if !strings.Contains(got, line+"\n") {
 					t.Errorf("the paper's line is missing: %s", line)
 				}
@@ -325,7 +333,10 @@ func TestCreate_Twice(t *testing.T) {
 		if typ == "dr" {
 			o = r.options()
 			o.Type, o.Yes = "dr", true
-			o.Site1.Nodes, o.Site1.Disk, o.Site2.Nodes, o.Site2.Disk = []string{"ksys810"}, "hdisk4", []string{"ksys811"}, "hdisk4"
+			o.Site1.Nodes = []string{"ksys810"}
+			o.Site1.Disk = "hdisk4"
+			o.Site2.Nodes = []string{"ksys811"}
+			o.Site2.Disk = "hdisk4"
 		}
 		for i := range 2 {
 			if code := r.create(o); code != ExitOK {
@@ -350,8 +361,10 @@ func TestCreate_FailAndResume(t *testing.T) {
 		t.Fatal(code)
 	}
 	for _, fault := range []string{
-		"clcomd down", "clmgr fail add cluster", "clmgr fail add application_controller", "clmgr fail add application_monitor",
-		"clmgr fail add resource_group", "clmgr fail add file_collection", "clmgr fail sync cluster", "clmgr fail verify cluster", "clmgr fail online cluster",
+		"clcomd down", "clmgr fail add cluster", "clmgr fail add application_controller",
+		"clmgr fail add application_monitor",
+		"clmgr fail add resource_group", "clmgr fail add file_collection", "clmgr fail sync cluster",
+		"clmgr fail verify cluster", "clmgr fail online cluster",
 	} {
 		for _, rollback := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/rollback=%v", fault, rollback), func(t *testing.T) {
@@ -421,10 +434,12 @@ func TestCreate_BadInput(t *testing.T) {
 				o.Nodes = append(o.Nodes, fmt.Sprint("x", i))
 			}
 		}, ExitInvalid, "2 to 16 are needed"},
-		{"a node twice", func(_ *rig, o *Options) { o.Nodes = []string{"ksys810", "KSYS810.x.com"} }, ExitInvalid, "named twice"},
+		{"a node twice", func(_ *rig, o *Options) { o.Nodes = []string{"ksys810", "KSYS810.x.com"} }, ExitInvalid,
+			"named twice"},
 		{"bad node name", func(_ *rig, o *Options) { o.Nodes[1] = "a b" }, ExitInvalid, "node name"},
 		{"node name with an option", func(_ *rig, o *Options) { o.Nodes[1] = "-x" }, ExitInvalid, "node name"},
-		{"this node is not in the list", func(_ *rig, o *Options) { o.Nodes = []string{"a", "b"} }, ExitInvalid, "not among"},
+		{"this node is not in the list", func(_ *rig, o *Options) { o.Nodes = []string{"a", "b"} },
+			ExitInvalid, "not among"},
 		{"unknown node", func(_ *rig, o *Options) { o.Nodes[1] = "nowhere" }, ExitInvalid, "no address"},
 		{"node on loopback", func(_ *rig, o *Options) { o.Nodes[1] = "loop" }, ExitInvalid, "loopback"},
 		{"no disk of that name", func(_ *rig, o *Options) { o.Disk = "hdisk99" }, ExitInvalid, "has no disk hdisk99"},
@@ -466,9 +481,12 @@ func TestCreate_BadInput(t *testing.T) {
 		}, ExitExisting, "type: LC exists, NSC is wanted"},
 		{"abort on existing", func(r *rig, o *Options) { r.w.Define(); o.Existing = "abort" }, ExitExisting, "exists"},
 		{"bad cluster name", func(_ *rig, o *Options) { o.ClusterName = "1 x" }, ExitInvalid, "cluster name"},
-		{"short stabilization without --yes", func(_ *rig, o *Options) { o.Yes = false; o.Stabilize = 60 }, ExitInvalid, "--stabilization 60"},
-		{"monitor interval below the monitor's own limit", func(_ *rig, o *Options) { o.Interval = 30 }, ExitInvalid, "--monitor-interval 30"},
-		{"unknown words", func(_ *rig, o *Options) { o.Startup, o.Layout, o.Existing = "x", "y", "z" }, ExitInvalid, `--layout "y": it is one of wrapper, hardlink, copy`},
+		{"short stabilization without --yes", func(_ *rig, o *Options) { o.Yes = false; o.Stabilize = 60 },
+			ExitInvalid, "--stabilization 60"},
+		{"monitor interval below the monitor's own limit", func(_ *rig, o *Options) { o.Interval = 30 }, ExitInvalid,
+			"--monitor-interval 30"},
+		{"unknown words", func(_ *rig, o *Options) { o.Startup, o.Layout, o.Existing = "x", "y", "z" }, ExitInvalid,
+			`--layout "y": it is one of wrapper, hardlink, copy`},
 		{"no type", func(_ *rig, o *Options) { o.Type = "" }, ExitInvalid, "--type"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -524,7 +542,8 @@ func TestCreate_Dialogue(t *testing.T) {
 		{"end of input at the disk", []string{"1", "ksys810,ksys811"}, ExitOK, 3},
 		{"q at the disk", []string{"1", "ksys810,ksys811", "q"}, ExitOK, 3},
 		{"three wrong node lists", []string{"1", "", "a", "a,a"}, ExitInvalid, 4},
-		{"a wrong answer is asked again", []string{"7", "1", "ksys810", "ksys810,ksys811", "disk", "hdisk5"}, ExitOK, 6},
+		{"a wrong answer is asked again", []string{"7", "1", "ksys810", "ksys810,ksys811", "disk", "hdisk5"}, ExitOK,
+			6},
 		{"end of input at the second site", []string{"2", "ksys810", "hdisk4"}, ExitOK, 4},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -587,14 +606,16 @@ func TestCreate_Update(t *testing.T) {
 	}
 	o := r.ha()
 	o.Restarts = 3
-	if code := r.create(o); code != ExitOK || len(r.changes) != 0 || !strings.Contains(r.errs.String(), "RESTARTCOUNT=1, not 3") {
+	if code := r.create(o); code != ExitOK || len(r.changes) != 0 ||
+		!strings.Contains(r.errs.String(), "RESTARTCOUNT=1, not 3") {
 		t.Errorf("reuse: status %d, changes %q\n%s", code, r.changes, r.errs.String())
 	}
 	o.Existing = "update"
 	if code := r.create(o); code != ExitOK {
 		t.Fatal(code)
 	}
-	want := []string{"clmgr modify application_monitor ksysmonstartup RESTARTCOUNT=3", "clmgr modify application_monitor ksysmonlongrun RESTARTCOUNT=3",
+	want := []string{"clmgr modify application_monitor ksysmonstartup RESTARTCOUNT=3",
+		"clmgr modify application_monitor ksysmonlongrun RESTARTCOUNT=3",
 		"clmgr sync cluster", "clmgr verify cluster"}
 	if d := cmp.Diff(want, r.changes); d != "" {
 		t.Errorf("changes (-want +got):\n%s", d)
@@ -608,9 +629,11 @@ func TestCreate_XML(t *testing.T) {
 		name, before, after string
 		force               bool
 	}{
-		{"known form is edited", known, "<a><!-- keep --><cluster><name>ksys810_cluster</name><state>Online</state><type>HA</type></cluster></a>", false},
+		{"known form is edited", known, "<a><!-- keep --><cluster><name>ksys810_cluster</name><state>Online</state>" +
+			"<type>HA</type></cluster></a>", false},
 		{"unknown form is left", "<other/>", "<other/>", false},
-		{"unknown form is replaced on demand", "<other/>", string(ksys.NewConfigXML(ksys.KsysCluster{Name: "ksys810_cluster", State: "Online", Type: "HA"})), true},
+		{"unknown form is replaced on demand", "<other/>",
+			string(ksys.NewConfigXML(ksys.KsysCluster{Name: "ksys810_cluster", State: "Online", Type: "HA"})), true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -652,7 +675,8 @@ func TestRemoval(t *testing.T) {
 			t.Fatalf("exit status %d\n%s", code, r.errs.String())
 		}
 		want := []string{"clmgr offline cluster WHEN=now MANAGE=offline", "startrpdomain ksys810_cluster",
-			"ksysmgr -f delete host_group HG1", "ksysmgr -f delete host_group HG2", "stoprpdomain ksys810_cluster", "clmgr delete cluster NODES=ALL"}
+			"ksysmgr -f delete host_group HG1", "ksysmgr -f delete host_group HG2", "stoprpdomain ksys810_cluster",
+			"clmgr delete cluster NODES=ALL"}
 		if d := cmp.Diff(want, r.changes); d != "" {
 			t.Errorf("commands (-want +got):\n%s", d)
 		}
@@ -677,7 +701,8 @@ func TestRemoval(t *testing.T) {
 		if code := r.remove(o); code != ExitOK || len(r.changes) > 0 || r.w.Cluster == nil || len(r.w.Hosts) != 2 {
 			t.Fatalf("exit status %d, changes %q, cluster %v\n%s", code, r.changes, r.w.Cluster, r.errs.String())
 		}
-		for _, want := range []string{"+ clmgr delete cluster NODES=ALL\n", "+ ksysmgr -f delete host_group HG2\n", "+ remove " + scriptPath("startksys") + "\n"} {
+		for _, want := range []string{"+ clmgr delete cluster NODES=ALL\n", "+ ksysmgr -f delete host_group HG2\n",
+			"+ remove " + scriptPath("startksys") + "\n"} {
 			if !strings.Contains(r.out.String(), want) {
 				t.Errorf("no %q in\n%s", want, r.out.String())
 			}
@@ -716,7 +741,8 @@ func TestFixScope(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, "ha", "ksys810", "ksys811")
 	for i := range 2 {
-		if code := r.run(func(h *Host) int { return h.FixType(t.Context(), r.options()) }); code != ExitOK || !r.w.KsysHA {
+		if code := r.run(func(h *Host) int { return h.FixType(t.Context(), r.options()) }); code != ExitOK ||
+			!r.w.KsysHA {
 			t.Fatalf("exit status %d\n%s", code, r.errs.String())
 		}
 		if i == 1 && len(r.saves) != 0 {
@@ -739,7 +765,8 @@ func TestCreate_Interrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	code := r.run(func(h *Host) int { _, code := h.Create(ctx, r.ha()); return code })
-	if code != ExitStep || len(r.changes) > 0 || len(r.saves) > 0 || !strings.Contains(r.errs.String(), "interrupted: context canceled; run it again with --resume") {
+	if code != ExitStep || len(r.changes) > 0 || len(r.saves) > 0 ||
+		!strings.Contains(r.errs.String(), "interrupted: context canceled; run it again with --resume") {
 		t.Errorf("exit status %d, changes %q, files %q\n%s", code, r.changes, r.saves, r.errs.String())
 	}
 }

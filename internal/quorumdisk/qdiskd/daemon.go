@@ -83,7 +83,9 @@ func (d *Daemon) event(ev cluster.Event) {
 	case cluster.Message:
 		switch {
 		case len(ev.Payload) == 4:
-			d.Step(quorumdisk.PeerHung{Node: int(ev.From.Node), Call: quorumdisk.Call(binary.BigEndian.Uint32(ev.Payload))})
+			d.Step(quorumdisk.PeerHung{
+				Node: int(ev.From.Node), Call: quorumdisk.Call(binary.BigEndian.Uint32(ev.Payload)),
+			})
 		case len(ev.Payload) == 8 && ev.From == d.group.Self():
 			d.Step(quorumdisk.Echo{Sent: time.Duration(binary.BigEndian.Uint64(ev.Payload))})
 		}
@@ -143,7 +145,10 @@ func (d *Daemon) Step(ev quorumdisk.Event) {
 
 // vote votes. A heartbeat that follows relies on it: it may accept another master.
 func (d *Daemon) vote(p quorumdisk.Poll, next []quorumdisk.Action) {
-	relied := slices.ContainsFunc(next, func(a quorumdisk.Action) bool { _, is := a.(quorumdisk.WriteBlock); return is })
+	relied := slices.ContainsFunc(next, func(a quorumdisk.Action) bool {
+		_, is := a.(quorumdisk.WriteBlock)
+		return is
+	})
 	if err := d.world.Vote(p, relied); err != nil {
 		d.Lost(err)
 	}
@@ -219,8 +224,10 @@ func (d *Daemon) register(until time.Duration) {
 				d.log(quorumdisk.Critical, "Telling CMAN to leave the cluster; qdisk is not available")
 				d.leave()
 			}
-			d.end(exitFailed, fmt.Sprintf("register the quorum device '%s': %v; quorum.device in corosync.conf must have model and votes, "+
-				"and no other device may be registered (cman_tool join writes it)", d.setup.Name, err))
+			d.end(exitFailed,
+				fmt.Sprintf(
+					"register the quorum device '%s': %v; quorum.device in corosync.conf must have model and votes, "+
+						"and no other device may be registered (cman_tool join writes it)", d.setup.Name, err))
 		}
 	})
 }

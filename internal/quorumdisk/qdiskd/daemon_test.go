@@ -76,7 +76,10 @@ func TestEnd(t *testing.T) {
 		{"it is stopped", func(w *world) { w.d.Step(quorumdisk.Stop{}) }, "Unregister; end 0", "end: stopped", true},
 		{"the disk is removed from cluster.conf", func(w *world) { w.d.Reload(&config.Config{}) },
 			"Unregister; end 0", "Quorum device removed from the configuration", true},
-		{"it fails while it stops", func(w *world) { w.d.Step(quorumdisk.Stop{}); overwrite(w, quorumdisk.StateRunning) },
+		{"it fails while it stops", func(w *world) {
+			w.d.Step(quorumdisk.Stop{})
+			overwrite(w, quorumdisk.StateRunning)
+		},
 			"Unregister; end 255", "end: node 3 wrote state 5", false},
 		{"the disk fails", func(w *world) { w.fails["write"] = errBroken },
 			"Unregister; end 0", "end: too many I/O errors", false},
@@ -84,7 +87,8 @@ func TestEnd(t *testing.T) {
 			"end 255", "end: the cluster manager is gone: broken", false},
 		{"the engine refuses a vote", func(w *world) { w.fails["vote"] = errBroken },
 			"end 255", "end: the cluster manager is gone: broken", false},
-		{"it is evicted", func(w *world) { overwrite(w, quorumdisk.StateEvicted) }, "Reboot", "Evicted by node 3", false},
+		{"it is evicted", func(w *world) { overwrite(w, quorumdisk.StateEvicted) }, "Reboot",
+			"Evicted by node 3", false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -111,7 +115,9 @@ func TestEnd(t *testing.T) {
 // TestLeft_ByState: the others evict only a node that takes part, so only that one needs its watchdog.
 func TestLeft_ByState(t *testing.T) {
 	t.Parallel()
-	for after, state := range map[time.Duration]quorumdisk.State{2: quorumdisk.StateInitializing, 5: quorumdisk.StateRunning} {
+	for after, state := range map[time.Duration]quorumdisk.State{
+		2: quorumdisk.StateInitializing, 5: quorumdisk.StateRunning,
+	} {
 		w := newWorld(t, nil).start()
 		w.run(after * time.Second)
 		w.d.Lost(errBroken)
@@ -265,7 +271,8 @@ func TestHeuristics(t *testing.T) {
 		w.fails["heuristic"] = tc.err
 		w.run(6 * time.Second)
 		if w.d.Core().Voting() != tc.voting || w.story("kill") != tc.killed || !w.logged(tc.log) {
-			t.Errorf("%v: voting is %v; the daemon did %q and logged %q", tc.err, w.d.Core().Voting(), w.story(), w.log)
+			t.Errorf("%v: voting is %v; the daemon did %q and logged %q",
+				tc.err, w.d.Core().Voting(), w.story(), w.log)
 		}
 	}
 }

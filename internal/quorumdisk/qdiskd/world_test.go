@@ -40,7 +40,9 @@ type timer struct {
 
 // newWorld makes a daemon that is master 10 s after its start. change may be nil.
 func newWorld(t *testing.T, change func(*quorumdisk.Setup)) *world {
-	s := quorumdisk.Setup{Heuristics: []quorumdisk.Heuristic{{Program: "check", Score: 1, Interval: time.Second, TKO: 1}},
+	s := quorumdisk.Setup{Heuristics: []quorumdisk.Heuristic{
+		{Program: "check", Score: 1, Interval: time.Second, TKO: 1},
+	},
 		Config: quorumdisk.Config{Node: 2, Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 1, MasterWait: 3,
 			VoteTimeout: 10 * time.Second, Incarnation: 1}}
 	if change != nil {
@@ -90,7 +92,8 @@ func (w *world) note(format string, args ...any) { w.did = append(w.did, fmt.Spr
 // story is what the daemon did. If there are prefixes, it has only the steps that begin with one.
 func (w *world) story(prefixes ...string) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(w.did), func(step string) bool {
-		return len(prefixes) > 0 && !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(step, p) })
+		return len(prefixes) > 0 &&
+			!slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(step, p) })
 	}), "; ")
 }
 

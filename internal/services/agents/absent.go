@@ -16,14 +16,17 @@ func Local(env platform.Env, complaint string, folders []string) bool {
 		absent[i].Point = c.place(f, nil)
 	}
 	named := false
-	for _, word := range strings.FieldsFunc(complaint, func(r rune) bool { return r <= ' ' || strings.ContainsRune("\"'`,;:()[]<>=", r) }) {
+	for _, word := range strings.FieldsFunc(complaint, func(r rune) bool {
+		return r <= ' ' || strings.ContainsRune("\"'`,;:()[]<>=", r)
+	}) {
 		if !strings.HasPrefix(word, "/") || strings.Trim(word, "/.") == "" {
 			continue
 		}
 		named = true
 		file := c.place(strings.TrimRight(word, "."), absent) + "/"
 		for _, a := range absent {
-			if point := strings.TrimSuffix(a.Point, "/") + "/"; strings.HasPrefix(file, point) || strings.HasPrefix(point, file) {
+			if point := strings.TrimSuffix(a.Point, "/") +
+				"/"; strings.HasPrefix(file, point) || strings.HasPrefix(point, file) {
 				return false
 			}
 		}

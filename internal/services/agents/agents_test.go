@@ -23,7 +23,8 @@ import (
 func all() []*Agent {
 	kill := func(int, int) error { return nil }
 	return []*Agent{
-		Script(kill), Service(), Apache(kill, nil), MySQL(kill, nil), Postgres(kill, nil), BIND(kill, nil), Samba(kill, nil),
+		Script(kill), Service(), Apache(kill, nil), MySQL(kill, nil), Postgres(kill, nil), BIND(kill, nil),
+		Samba(kill, nil),
 		NFSServer(Machine{Hold: proc.Hold}), NFSExport(Machine{Hold: proc.Hold}), NFSClient(nil), VM(true),
 		FS(Machine{}), ClusterFS(Machine{}), NetFS(Machine{}), LVM(Machine{}), Systemd(&units{}, kill), OCFAgent(kill),
 		IP(func() (Net, error) { return &wire{}, nil }, kill),
@@ -93,7 +94,8 @@ func TestAgents_StopWithoutAnything(t *testing.T) {
 					if got := a.Do(t.Context(), c); got != OK {
 						t.Errorf("status %d\n%s%s%s", got, env.Stdout, env.Stderr, env.Log)
 					}
-					if log := fmt.Sprint(env.Stdout, env.Stderr, env.Log); strings.Contains(log, "<nil>") || strings.Contains(log, "%!") {
+					if log := fmt.Sprint(env.Stdout, env.Stderr,
+						env.Log); strings.Contains(log, "<nil>") || strings.Contains(log, "%!") {
 						t.Errorf("a line without its reason:\n%s", log)
 					}
 				})
@@ -111,12 +113,15 @@ func TestValidateAll_Unmounted(t *testing.T) {
 		want                 int
 	}{
 		{"not mounted", "", "validate-all", Unknown},
-		{"mounted, and the script is not there", "50 1 8:1 / /data rw - ext4 /dev/sdz1 rw\n", "validate-all", NotInstalled},
+		{"mounted, and the script is not there", "50 1 8:1 / /data rw - ext4 /dev/sdz1 rw\n", "validate-all",
+			NotInstalled},
 		{"a start needs it", "", "start", NotInstalled},
 	} {
 		env := platformtest.NewEnv(t)
 		write(t, env, "proc/self/mountinfo", tc.mounts)
-		write(t, env, "etc/cluster/cluster.conf", `<cluster><rm><service name="s"><fs name="d" mountpoint="/data/" device="/dev/sdz1"><script name="x" file="/data/x"/></fs></service></rm></cluster>`)
+		write(t, env, "etc/cluster/cluster.conf",
+			`<cluster><rm><service name="s"><fs name="d" mountpoint="/data/" device="/dev/sdz1">`+
+				`<script name="x" file="/data/x"/></fs></service></rm></cluster>`)
 		if got := do(t, env, Script(nil), InProcess, tc.action, 0, "file=/data/x"); got != tc.want {
 			t.Errorf("%s: %d, want %d\n%s", tc.name, got, tc.want, env.Log)
 		}
@@ -143,7 +148,9 @@ func TestVM_ProcessOfAUser(t *testing.T) {
 // probe is an agent whose status is what the test says.
 func probe(err error, stopped int) *Agent {
 	return &Agent{Type: "script", Stopped: stopped,
-		Start: func(context.Context, *Call) error { return nil }, Stop: func(context.Context, *Call) error { return nil },
+		Start: func(context.Context, *Call) error { return nil }, Stop: func(context.Context, *Call) error {
+			return nil
+		},
 		Status: func(context.Context, *Call) error { return err }}
 }
 
@@ -166,10 +173,13 @@ func TestMain_Statuses(t *testing.T) {
 		{"an unknown word", nil, 0, "script.sh dance", nil, 3},
 		{"no word for rgmanager", nil, 0, "script.sh", nil, 3},
 		{"no word for Pacemaker", nil, 0, "script", nil, 2},
-		{"a check level that is not a number", nil, 0, "script.sh status", map[string]string{"OCF_CHECK_LEVEL": "deep"}, 2},
-		{"a timeout out of range", nil, 0, "script monitor", map[string]string{"OCF_RESKEY_CRM_meta_timeout": "99999999999"}, 2},
+		{"a check level that is not a number", nil, 0, "script.sh status",
+			map[string]string{"OCF_CHECK_LEVEL": "deep"}, 2},
+		{"a timeout out of range", nil, 0, "script monitor",
+			map[string]string{"OCF_RESKEY_CRM_meta_timeout": "99999999999"}, 2},
 		{"a required parameter is missing", nil, 0, "script.sh start", map[string]string{"OCF_RESKEY_file": ""}, 2},
-		{"a required parameter is missing for Pacemaker", nil, 0, "script start", map[string]string{"OCF_RESKEY_file": ""}, 6},
+		{"a required parameter is missing for Pacemaker", nil, 0, "script start",
+			map[string]string{"OCF_RESKEY_file": ""}, 6},
 		{"stop goes on without it", nil, 0, "script.sh stop", map[string]string{"OCF_RESKEY_file": ""}, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -201,7 +211,8 @@ func TestNewCall_ReadsTheEnvironment(t *testing.T) {
 	if want := []Param{{"name", "web"}, {"file", "/x"}}; !cmp.Equal(want, c.Params) {
 		t.Errorf("parameters (-want +got):\n%s", cmp.Diff(want, c.Params))
 	}
-	if c.Name != "web" || c.Instance() != "script:web" || c.Depth != 10 || c.Others != 2 || c.Timeout != 30*time.Second {
+	if c.Name != "web" || c.Instance() != "script:web" || c.Depth != 10 || c.Others != 2 ||
+		c.Timeout != 30*time.Second {
 		t.Errorf("got %+v", c)
 	}
 	env.Vars["OCF_RESOURCE_INSTANCE"] = "p_web"
@@ -277,7 +288,9 @@ func TestScript_Checks(t *testing.T) {
 		t.Fatal(err)
 	}
 	results := map[string]platform.Result{"good": {ExitCode: 0}}
-	env.Runner.Programs = map[string]platformtest.Program{"good": {Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+	env.Runner.Programs = map[string]platformtest.Program{"good": {Do: func(
+		_ context.Context, cmd platform.Cmd,
+	) (platform.Result, error) {
 		return results["good"], nil
 	}}}
 	for _, tc := range []struct {

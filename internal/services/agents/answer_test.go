@@ -56,11 +56,13 @@ func TestServer_Ready(t *testing.T) {
 		{name: "a refusal is an answer", then: noRole},
 		{name: "within the limit", first: starting, then: "R", seconds: 3},
 		{name: "silent and idle", then: "R", seconds: 9, want: "does not answer after 4s: no answer: EOF"},
-		{name: "not ready and idle", first: starting, then: "R", seconds: 9, ticks: 1, want: "after 4s: it takes no connections yet"},
+		{name: "not ready and idle", first: starting, then: "R", seconds: 9, ticks: 1,
+			want: "after 4s: it takes no connections yet"},
 		{name: "a recovery that computes", first: starting, then: "R", seconds: 9, ticks: 50},
 		{name: "a recovery that reads", first: starting, then: "R", seconds: 9, bytes: 1 << 20},
-		{name: "a recovery that takes longer than Pacemaker waits", then: "R", seconds: 9, ticks: 50, timeout: 8 * time.Second,
-			want: "does not answer after 7s"},
+		{name: "a recovery that takes longer than Pacemaker waits", then: "R", seconds: 9, ticks: 50,
+			timeout: 8 * time.Second,
+			want:    "does not answer after 7s"},
 		{name: "it ends", seconds: 2, ends: true, want: "ended before it answered"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -75,7 +77,8 @@ func TestServer_Ready(t *testing.T) {
 			m.listen(77, 5432)
 			s := postgres{asker: replies(func() string {
 				n := int(m.env.Clock.Now().Sub(platformtest.Epoch).Seconds())
-				m.file("/proc/77/stat", fmt.Sprintf("77 (postgres) S 1 77 77 0 -1 0 0 0 0 0 %d 0 0 0 20\n", n*tc.ticks))
+				m.file("/proc/77/stat",
+					fmt.Sprintf("77 (postgres) S 1 77 77 0 -1 0 0 0 0 0 %d 0 0 0 20\n", n*tc.ticks))
 				m.file("/proc/77/io", fmt.Sprintf("read_bytes: %d\n", n*tc.bytes))
 				if n < tc.seconds {
 					return tc.first
@@ -157,11 +160,15 @@ func TestFindPostgres(t *testing.T) {
 		{"Debian's only cluster", nil, nil, debian + " " + data + " [-D " + dir + "]"},
 		{"by its file", []Param{{"config_file", debian}, {"postmaster_options", "-p 1"}}, nil,
 			debian + " " + data + " [-D " + dir + " -p 1]"},
-		{"by its folder", []Param{{"postmaster_options", "-D " + dir}}, nil, debian + " " + data + " [-D " + dir + "]"},
-		{"by its data", []Param{{"postmaster_options", "-D " + data + "/"}}, map[string]string{"/etc/postgresql/13/old/postgresql.conf": "",
-			cluster: `<cluster><fs mountpoint="/var/lib/postgresql"/></cluster>`}, debian + " " + data + " [-D " + data + "/]"},
+		{"by its folder", []Param{{"postmaster_options", "-D " + dir}}, nil,
+			debian + " " + data + " [-D " + dir + "]"},
+		{"by its data", []Param{{"postmaster_options", "-D " + data + "/"}},
+			map[string]string{"/etc/postgresql/13/old/postgresql.conf": "",
+				cluster: `<cluster><fs mountpoint="/var/lib/postgresql"/></cluster>`},
+			debian + " " + data + " [-D " + data + "/]"},
 		{"the data folder has a configuration of its own", []Param{{"postmaster_options", "-D " + data}},
-			map[string]string{data + "/postgresql.conf": ""}, data + "/postgresql.conf " + data + " [-D " + data + "]"},
+			map[string]string{data + "/postgresql.conf": ""},
+			data + "/postgresql.conf " + data + " [-D " + data + "]"},
 		{"an included file moves the data", nil, map[string]string{dir + "/conf.d/a.conf": "include '../b'",
 			dir + "/conf.d/z.off": "data_directory '/no'",
 			dir + "/b":            "include 'b'\nDATA_DIRECTORY '/it''s' # here"},
@@ -187,13 +194,15 @@ func TestFindPostgres(t *testing.T) {
 			t.Fatal(err)
 		}
 		at := findPostgres(c)
-		if got := strings.ReplaceAll(fmt.Sprint(at.config, " ", at.data, " ", at.options), m.env.Root, ""); got != tc.want {
+		if got := strings.ReplaceAll(fmt.Sprint(at.config, " ", at.data, " ", at.options), m.env.Root,
+			""); got != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, got, tc.want)
 		}
 	}
 }
 
-// TestPostgres_ValidateElsewhere: Debian's configuration is on every node, the data only on one. That must not refuse a move.
+// TestPostgres_ValidateElsewhere: Debian's configuration is on every node, the data only on one. That must not refuse
+// a move.
 func TestPostgres_ValidateElsewhere(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
@@ -222,7 +231,8 @@ func TestPostgres_Unlock(t *testing.T) {
 		m.file(pid, tc.pid)
 		m.file(socket, tc.socket)
 		c := &Call{Env: m.env.Env, doubt: &doubt{err: tc.doubt}}
-		if err := (postgres{}).unlock(c, "/data"); !errors.Is(err, tc.doubt) || fmt.Sprint(c.exists(pid), c.exists(socket)) != tc.want {
+		if err := (postgres{}).unlock(c,
+			"/data"); !errors.Is(err, tc.doubt) || fmt.Sprint(c.exists(pid), c.exists(socket)) != tc.want {
 			t.Errorf("%s: %v; the files exist: %v %v, want %s", tc.name, err, c.exists(pid), c.exists(socket), tc.want)
 		}
 	}

@@ -44,8 +44,10 @@ type apache struct {
 }
 
 func (a apache) server(c *Call) *server {
-	s := &server{kill: a.kill, pid: pidFile(c), ask: question{Asker: a.web, text: httpQuestion, second: proxiedQuestion},
-		programs: []string{"httpd", "apache2", "httpd-prefork", "httpd-worker", "httpd-event", "httpd.worker", "httpd.event"}}
+	s := &server{kill: a.kill, pid: pidFile(c),
+		ask: question{Asker: a.web, text: httpQuestion, second: proxiedQuestion},
+		programs: []string{"httpd", "apache2", "httpd-prefork", "httpd-worker", "httpd-event", "httpd.worker",
+			"httpd.event"}}
 	if p := c.Param("httpd"); p != "" {
 		s.programs, s.wrapped = append(s.programs, path.Base(p)), true
 	}
@@ -62,7 +64,8 @@ func (a apache) config(c *Call) string {
 		return f
 	}
 	root := a.root(c)
-	if debian := path.Join(root, "apache2.conf"); c.isDefault("config_file") && !c.exists(path.Join(root, f)) && c.exists(debian) {
+	if debian := path.Join(root,
+		"apache2.conf"); c.isDefault("config_file") && !c.exists(path.Join(root, f)) && c.exists(debian) {
 		return debian
 	}
 	return path.Join(root, f)
@@ -100,7 +103,8 @@ func (a apache) program(c *Call) (string, error) {
 			return p, nil
 		}
 	}
-	return "", Fail(NotInstalled, "no /usr/sbin/httpd and no /usr/sbin/apache2; install the web server or set the parameter httpd")
+	return "", Fail(NotInstalled,
+		"no /usr/sbin/httpd and no /usr/sbin/apache2; install the web server or set the parameter httpd")
 }
 
 // verify checks what the server needs and asks it to check its configuration.
@@ -249,5 +253,6 @@ func (a apache) request(ctx context.Context, c *Call) error {
 			return nil
 		}
 	}
-	return Fail(Generic, "Checking %s > Failed: no address to ask in %s answers (%v)", c.Instance(), generated(c, "httpd.conf"), err)
+	return Fail(Generic, "Checking %s > Failed: no address to ask in %s answers (%v)",
+		c.Instance(), generated(c, "httpd.conf"), err)
 }

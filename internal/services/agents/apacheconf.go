@@ -196,7 +196,8 @@ func (r *rewriter) listen(file string, args []string) error {
 		return Fail(BadArguments, "%s: Listen %s has no port from 1 to 65535", file, args[0])
 	}
 	for _, ip := range r.ips {
-		l := listen{slices.Clone(r.stack), strings.Join(append([]string{netip.AddrPortFrom(ip, port).String()}, args[1:]...), " ")}
+		l := listen{slices.Clone(r.stack),
+			strings.Join(append([]string{netip.AddrPortFrom(ip, port).String()}, args[1:]...), " ")}
 		if slices.ContainsFunc(r.seen, func(o listen) bool {
 			return o.text == l.text && len(o.stack) <= len(l.stack) && slices.Equal(o.stack, l.stack[:len(o.stack)])
 		}) {
@@ -233,7 +234,8 @@ func (r *rewriter) include(pattern string, depth int) (done bool, err error) {
 	for i, n := range names {
 		r.files++
 		if r.files > maxIncludes {
-			return false, Fail(BadArguments, "the configuration of %s includes more than %d files", r.c.Instance(), maxIncludes)
+			return false, Fail(BadArguments, "the configuration of %s includes more than %d files",
+				r.c.Instance(), maxIncludes)
 		}
 		if texts[i], err = source(r.c, n); err != nil {
 			return false, nil //nolint:nilerr // as above

@@ -137,7 +137,8 @@ func (c *Call) Seconds(name string, def time.Duration) (time.Duration, error) {
 	}
 	n, err := strconv.Atoi(strings.TrimSuffix(v, "s"))
 	if err != nil || n < 0 || n > maxSeconds {
-		return 0, Fail(BadArguments, "parameter %s of %s is %q; it must be a number of seconds from 0 to %d", name, c.Instance(), v, maxSeconds)
+		return 0, Fail(BadArguments, "parameter %s of %s is %q; it must be a number of seconds from 0 to %d",
+			name, c.Instance(), v, maxSeconds)
 	}
 	return time.Duration(n) * time.Second, nil
 }

@@ -63,7 +63,8 @@ func TestDebian_Postgres(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = other.Process.Kill(); _ = other.Wait() }()
-	sh(t, "sed", "-i", fmt.Sprintf("1c%d", other.Process.Pid), data+"/postmaster.pid", "/run/postgresql/.s.PGSQL.5432.lock")
+	sh(t, "sed", "-i", fmt.Sprintf("1c%d", other.Process.Pid), data+"/postmaster.pid",
+		"/run/postgresql/.s.PGSQL.5432.lock")
 
 	// Its recovery waits for the test.
 	put(t, conf+"/conf.d/hold.conf", "hot_standby = off\n"+
@@ -97,7 +98,10 @@ func TestDebian_MySQL(t *testing.T) {
 	scratch(t, "/var/lib/mysql")
 	// The server listens while it runs this file, but does not answer.
 	put(t, "/tmp/room/init.sql", "create database d;\ndo sleep(1);\ncreate table d.t as select 42;\n")
-	db := realResource{t: t, agent: MySQL(proc.Kill, netprobe.Client{}), params: []string{"mysqld_options=--init-file=/tmp/room/init.sql"}}
+	db := realResource{
+		t: t, agent: MySQL(proc.Kill, netprobe.Client{}),
+		params: []string{"mysqld_options=--init-file=/tmp/room/init.sql"},
+	}
 	db.want(OK, "start")
 	if _, err := os.Stat("/var/lib/mysql/d/t.frm"); err != nil {
 		t.Errorf("start has returned before the server was through: %v", err)
@@ -146,7 +150,8 @@ func TestDebian_ApacheWithoutPlainHTTP(t *testing.T) {
 	scratch(t, "/etc/apache2")
 	const (
 		tls = "LoadModule ssl_module /usr/lib/apache2/modules/mod_ssl.so\nSSLEngine on\n" +
-			"SSLCertificateFile /etc/ssl/certs/ssl-cert-snakeoil.pem\nSSLCertificateKeyFile /etc/ssl/private/ssl-cert-snakeoil.key\n"
+			"SSLCertificateFile /etc/ssl/certs/ssl-cert-snakeoil.pem\n" +
+			"SSLCertificateKeyFile /etc/ssl/private/ssl-cert-snakeoil.key\n"
 		proxy = "LoadModule remoteip_module /usr/lib/apache2/modules/mod_remoteip.so\nRemoteIPProxyProtocol on\n"
 	)
 	web := realResource{t: t, agent: Apache(proc.Kill, netprobe.Client{})}

@@ -37,7 +37,8 @@ var (
 	// thread, pipe or descriptor: dash, bash, BusyBox, ksh, Perl, Python and Go.
 	shortageText = regexp.MustCompile(`(?i)can('t|not) fork|\bfork: (retry|resource|cannot)|pipe call failed|` +
 		`can('t|not) (make|create) pipe|(create new OS|start new) thread|` +
-		`(cannot open|duplicate fd|pgrp pipe|shared librar).*(too many open files|cannot allocate memory|error 2[34]\b)`)
+		`(cannot open|duplicate fd|pgrp pipe|shared librar).*(too many open files|cannot allocate ` +
+		`memory|error 2[34]\b)`)
 
 	noLock    = regexp.MustCompile(`(?i)lvmlockd|failed lock|lock failed|can't get lock|lvmetad`)
 	noRPCBind = regexp.MustCompile(`(?i)rpcbind|port ?mapper|rpc: (timed out|unable)`)
@@ -48,7 +49,8 @@ var (
 	unanswered = map[string]*regexp.Regexp{
 		"systemctl": noSystemd,
 		"vgs":       noLock, "lvs": noLock, "vgchange": noLock, "lvchange": noLock,
-		"rpc.statd": noRPCBind, "rpcinfo": noRPCBind, "rpc.nfsd": noRPCBind, "rpc.mountd": noRPCBind, "exportfs": noRPCBind,
+		"rpc.statd": noRPCBind, "rpcinfo": noRPCBind, "rpc.nfsd": noRPCBind, "rpc.mountd": noRPCBind,
+		"exportfs": noRPCBind,
 	}
 )
 

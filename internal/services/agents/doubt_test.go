@@ -61,7 +61,8 @@ func TestDo_Doubt(t *testing.T) {
 		e.FS = emptyTable{env.FS, &tc.times}
 		e.Clock = platformtest.NewClock()
 		a := &Agent{Type: "script", Start: look, Stop: look, Status: look}
-		if got := a.Do(t.Context(), &Call{Env: e, Dialect: tc.dialect, Type: "script", Name: "x", Action: tc.action}); got != tc.want {
+		if got := a.Do(t.Context(),
+			&Call{Env: e, Dialect: tc.dialect, Type: "script", Name: "x", Action: tc.action}); got != tc.want {
 			t.Errorf("%s: %d, want %d", tc.name, got, tc.want)
 		}
 	}
@@ -70,8 +71,10 @@ func TestDo_Doubt(t *testing.T) {
 func TestShortage(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{
-		"/etc/init.d/x: 12: Cannot fork", "/bin/sh: fork: retry: Resource temporarily unavailable", "sh: can't fork: Resource temporarily unavailable",
-		"x: cannot make pipe for command substitution: Too many open files", "x: 3: Pipe call failed", "x: 1: cannot open /dev/null: Too many open files",
+		"/etc/init.d/x: 12: Cannot fork", "/bin/sh: fork: retry: Resource temporarily unavailable",
+		"sh: can't fork: Resource temporarily unavailable",
+		"x: cannot make pipe for command substitution: Too many open files", "x: 3: Pipe call failed",
+		"x: 1: cannot open /dev/null: Too many open files",
 		"ls: error while loading shared libraries: libc.so.6: cannot open shared object file: Error 24",
 		"runtime: failed to create new OS thread (have 2 already; errno=11)", "RuntimeError: can't start new thread",
 	} {
@@ -80,7 +83,8 @@ func TestShortage(t *testing.T) {
 		}
 	}
 	for _, line := range []string{
-		"Resource temporarily unavailable", "accept: Too many open files", "cannot open /srv/db: No such file or directory", "not running (forked)",
+		"Resource temporarily unavailable", "accept: Too many open files",
+		"cannot open /srv/db: No such file or directory", "not running (forked)",
 	} {
 		if Shortage(line) {
 			t.Errorf("%q counts as a shortage of the agent", line)
@@ -101,7 +105,8 @@ func TestMemoryKill(t *testing.T) {
 		kills string
 		want  bool
 	}{{"7", true}, {"7", false}, {"8", true}} {
-		if err := env.FS.WriteFile("/proc/vmstat", []byte("pgfault 1\noom_kill "+tc.kills+"\nswap_ra 0\n"), 0o644); err != nil {
+		if err := env.FS.WriteFile("/proc/vmstat", []byte("pgfault 1\noom_kill "+tc.kills+"\nswap_ra 0\n"),
+			0o644); err != nil {
 			t.Fatal(err)
 		}
 		if got := MemoryKill(env.FS); got != tc.want {

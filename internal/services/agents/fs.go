@@ -29,7 +29,9 @@ func (m Machine) held(c *Call, device string) (bool, error) {
 	a, ok := within(c, claimLimit, func() (a answer) { a.held, a.err = m.Held(c.Env.FS.Path(device)); return })
 	switch {
 	case !ok:
-		return false, platform.Silent(fmt.Errorf("%s: %s does not say within %v whether it is in use", c.Instance(), device, claimLimit))
+		return false,
+			platform.Silent(
+				fmt.Errorf("%s: %s does not say within %v whether it is in use", c.Instance(), device, claimLimit))
 	case a.err != nil:
 		return false, fmt.Errorf("%s: find out whether %s is in use: %w", c.Instance(), device, a.err)
 	}
@@ -89,7 +91,8 @@ type mounter struct {
 
 // FS mounts a file system that one node uses at a time.
 func FS(m Machine) *Agent {
-	return mounter{m, "fs", []string{"ext2", "ext3", "ext4", "btrfs", "jfs", "xfs", "reiserfs", "vfat", "tmpfs", "vxfs"}}.agent()
+	return mounter{m, "fs",
+		[]string{"ext2", "ext3", "ext4", "btrfs", "jfs", "xfs", "reiserfs", "vfat", "tmpfs", "vxfs"}}.agent()
 }
 
 // ClusterFS mounts a file system that all nodes may have mounted.
@@ -101,8 +104,9 @@ func NetFS(m Machine) *Agent { return mounter{m, "netfs", []string{"nfs", "nfs4"
 func (m mounter) agent() *Agent {
 	return &Agent{
 		Type:  m.kind,
-		Start: m.keepingNFSClients(m.start), Stop: m.stop, Status: m.status, Validate: m.validateAhead, Parallel: m.parallel,
-		More: []Named{{accessWord, m.access}},
+		Start: m.keepingNFSClients(m.start), Stop: m.stop, Status: m.status, Validate: m.validateAhead,
+		Parallel: m.parallel,
+		More:     []Named{{accessWord, m.access}},
 		// A check reads the mount table; what may hang is done by a program
 		// that is killed or left behind.
 		InProcess: (*Call).checking,
@@ -123,10 +127,12 @@ func (m mounter) validate(c *Call) error {
 		return c.misconfigured("parameter mountpoint of %s is %q; it must begin with /", c.Instance(), point)
 	}
 	if t := c.Param("fstype"); t != "" && !slices.Contains(m.types, t) {
-		return c.misconfigured("parameter fstype of %s is %q; it must be one of %s", c.Instance(), t, strings.Join(m.types, ", "))
+		return c.misconfigured("parameter fstype of %s is %q; it must be one of %s",
+			c.Instance(), t, strings.Join(m.types, ", "))
 	}
 	if o := c.Param("options"); strings.ContainsFunc(o, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
-		return c.misconfigured("parameter options of %s is %q; it must be mount options separated by commas, without blanks", c.Instance(), o)
+		return c.misconfigured("parameter options of %s is %q; it must be mount options separated by commas, "+
+			"without blanks", c.Instance(), o)
 	}
 	if m.kind == "netfs" {
 		if h := c.Param("host"); strings.HasPrefix(h, "-") || strings.ContainsAny(h, " \t\n") {
@@ -233,7 +239,8 @@ func (m mounter) mount(ctx context.Context, c *Call) error {
 		m.note(c, device, place)
 		return m.writable(c, here)
 	case elsewhere == "/" && m.kind == "fs":
-		return Fail(BadArguments, "%s: device %s has the root file system of this node; a service needs one of its own", c.Instance(), device)
+		return Fail(BadArguments, "%s: device %s has the root file system of this node; "+
+			"a service needs one of its own", c.Instance(), device)
 	case elsewhere != "" && m.kind == "fs":
 		// The service needs its files in their place, and whatever becomes of
 		// this start: no other node may mount the device before it is free here.
@@ -504,7 +511,9 @@ func (m mounter) unmountAll(ctx context.Context, c *Call, v viewer, point string
 
 // sweep removes blockers until there is none, or one stays. It returns that one, with the
 // result of its command. said has the blockers that the log has named.
-func (m mounter) sweep(ctx context.Context, c *Call, v viewer, said map[string]bool) (stuck *blocker, o Output, err error) {
+func (m mounter) sweep(
+	ctx context.Context, c *Call, v viewer, said map[string]bool,
+) (stuck *blocker, o Output, err error) {
 	type key struct {
 		what  string
 		mount int
@@ -584,7 +593,8 @@ func (m mounter) evict(ctx context.Context, c *Call, device, point string) error
 	v.copies = true
 	if ours := v.ours; m.kind != "netfs" {
 		v.ours = func(x *Mount, foreign bool) bool {
-			return ours(x, foreign) || slices.ContainsFunc(x.layers(), func(dir string) bool { return under(point, dir) })
+			return ours(x, foreign) ||
+				slices.ContainsFunc(x.layers(), func(dir string) bool { return under(point, dir) })
 		}
 	}
 	var failure error
@@ -622,13 +632,15 @@ func (m mounter) stillHeld(c *Call, v viewer, device, point string) error {
 		if c.Bool("force_unmount") {
 			advice = "it cannot be killed, or the node needs it"
 		}
-		return Fail(Generic, "%s: %s is not mounted here, but a process on this node still uses it; %s", c.Instance(), device, advice)
+		return Fail(Generic, "%s: %s is not mounted here, but a process on this node still uses it; %s",
+			c.Instance(), device, advice)
 	}
 	why := "look for a loop device, an overlay or an NFS export with files on it, or a frozen file system"
 	if above := c.builtOn(path.Base(device)); len(above) > 0 {
 		why = "remove what is built on it: " + strings.Join(above, ", ")
 	}
-	return Fail(Generic, "%s: %s is not mounted here and no process uses it, but the kernel still does; %s", c.Instance(), device, why)
+	return Fail(Generic, "%s: %s is not mounted here and no process uses it, but the kernel still does; %s",
+		c.Instance(), device, why)
 }
 
 // before does what must be done while it is still mounted.
@@ -725,10 +737,12 @@ func (m mounter) status(ctx context.Context, c *Call) error {
 		limit = c.Budget(accessLimit)
 	}
 	o, err := c.Run(ctx, platform.Cmd{Path: self, Args: []string{m.kind + ".sh", accessWord}, Limit: limit,
-		Env: []string{"OCF_RESKEY_mountpoint=" + here.Point, "OCF_RESKEY_name=" + c.Name, "OCF_RESOURCE_INSTANCE=" + c.Instance(),
+		Env: []string{"OCF_RESKEY_mountpoint=" + here.Point, "OCF_RESKEY_name=" + c.Name,
+			"OCF_RESOURCE_INSTANCE=" + c.Instance(),
 			"OCF_CHECK_LEVEL=" + strconv.Itoa(depth), LogVariable + "=parent",
 			// Required, but of no interest to it.
-			"OCF_RESKEY_device=" + device, "OCF_RESKEY_host=" + c.Param("host"), "OCF_RESKEY_export=" + c.Param("export")}})
+			"OCF_RESKEY_device=" + device, "OCF_RESKEY_host=" + c.Param("host"),
+			"OCF_RESKEY_export=" + c.Param("export")}})
 	point := c.Param("mountpoint")
 	why := strings.TrimPrefix(o.Last(), "<err> ")
 	switch {
@@ -743,7 +757,8 @@ func (m mounter) status(ctx context.Context, c *Call) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case o.TimedOut:
-		return Fail(Generic, "%s: %s does not answer within %v: Mount point is not accessible!", c.Instance(), point, limit)
+		return Fail(Generic, "%s: %s does not answer within %v: Mount point is not accessible!",
+			c.Instance(), point, limit)
 	case o.ExitCode == noDirectory:
 		return Fail(Generic, "%s: %s is not a directory: %s", c.Instance(), point, why)
 	case o.ExitCode == readFailed:
@@ -762,7 +777,8 @@ func (m mounter) writable(c *Call, here *Mount) error {
 	if !here.ReadOnly || hasOption(o, "ro") || hasOption(o, "spectator") {
 		return nil
 	}
-	return Fail(Generic, "%s: %s is read-only, and parameter options does not ask for that; see the kernel's log for errors of %s", c.Instance(), here.Point, here.Source)
+	return Fail(Generic, "%s: %s is read-only, and parameter options does not ask for that; "+
+		"see the kernel's log for errors of %s", c.Instance(), here.Point, here.Source)
 }
 
 // access is the action of the program that status starts: it looks into the

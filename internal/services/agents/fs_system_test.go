@@ -75,7 +75,8 @@ func newFS(t *testing.T, agent *Agent, device string, params ...string) *fsCase 
 	t.Helper()
 	point := filepath.Join(t.TempDir(), "new", "mp")
 	t.Cleanup(func() { _ = exec.Command("umount", "-l", point).Run() })
-	return &fsCase{t, realEnv(t), agent, point, append([]string{"name=x", "mountpoint=" + point, "device=" + device}, params...)}
+	return &fsCase{t, realEnv(t), agent, point,
+		append([]string{"name=x", "mountpoint=" + point, "device=" + device}, params...)}
 }
 
 func (f *fsCase) want(code int, action string, depth int, more ...string) {
@@ -87,8 +88,9 @@ func (f *fsCase) want(code int, action string, depth int, more ...string) {
 
 func here() Machine {
 	return Machine{
-		Kill: proc.Kill, Hold: proc.Hold, Reboot: func() error { return os.ErrPermission }, PID: os.Getpid(), Parent: os.Getppid(),
-		Held: blockdev.Held, FileOn: func(file string) string { return blockdev.FileOn(file).String() },
+		Kill: proc.Kill, Hold: proc.Hold, Reboot: func() error { return os.ErrPermission }, PID: os.Getpid(),
+		Parent: os.Getppid(),
+		Held:   blockdev.Held, FileOn: func(file string) string { return blockdev.FileOn(file).String() },
 	}
 }
 
@@ -105,12 +107,16 @@ func TestFS_Cycle(t *testing.T) {
 		by string
 	}{
 		{"ext4", 16 * mib, []string{"mkfs.ext4", "-q"}, []string{"fstype=ext4"}, ""},
-		{"ext4 that is checked before", 16 * mib, []string{"mkfs.ext4", "-q"}, []string{"fstype=ext4", "force_fsck=1"}, ""},
+		{"ext4 that is checked before", 16 * mib, []string{"mkfs.ext4", "-q"}, []string{"fstype=ext4", "force_fsck=1"},
+			""},
 		{"the type is found out", 16 * mib, []string{"mkfs.ext4", "-q"}, nil, ""},
 		{"xfs", 320 * mib, []string{"mkfs.xfs", "-q"}, []string{"fstype=xfs"}, ""},
-		{"by label", 16 * mib, []string{"mkfs.ext4", "-q", "-L", "haobox-a"}, []string{"fstype=ext4"}, "LABEL=haobox-a"},
-		{"by UUID", 16 * mib, []string{"mkfs.ext4", "-q", "-U", "6f1f6f3e-8f0b-4f0e-9a0e-2b6a3a6f0a11"}, []string{"fstype=ext4"}, "UUID=6f1f6f3e-8f0b-4f0e-9a0e-2b6a3a6f0a11"},
-		{"a cluster file system's agent", 16 * mib, []string{"mkfs.ext4", "-q"}, []string{"fstype=ext4", "force_unmount=1"}, ""},
+		{"by label", 16 * mib, []string{"mkfs.ext4", "-q", "-L", "haobox-a"}, []string{"fstype=ext4"},
+			"LABEL=haobox-a"},
+		{"by UUID", 16 * mib, []string{"mkfs.ext4", "-q", "-U", "6f1f6f3e-8f0b-4f0e-9a0e-2b6a3a6f0a11"},
+			[]string{"fstype=ext4"}, "UUID=6f1f6f3e-8f0b-4f0e-9a0e-2b6a3a6f0a11"},
+		{"a cluster file system's agent", 16 * mib, []string{"mkfs.ext4", "-q"},
+			[]string{"fstype=ext4", "force_unmount=1"}, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -235,7 +241,8 @@ func TestFS_ForceUnmount(t *testing.T) {
 		want       []string
 	}{
 		{"a process that goes when asked", "", []string{"<warning> SIGTERM to process"}},
-		{"a process that must be killed", "trap '' TERM; ", []string{"<warning> SIGTERM to process", "<warning> SIGKILL to process"}},
+		{"a process that must be killed", "trap '' TERM; ",
+			[]string{"<warning> SIGTERM to process", "<warning> SIGKILL to process"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -324,8 +331,10 @@ func TestFS_HeldElsewhere(t *testing.T) {
 		// named is what the log says of the process.
 		named string
 	}{
-		{"a copy of the mount in a namespace of its own", `exec unshare -m --propagation private sh -c 'echo ready; read x <&4'`, "", "a mount namespace of its own with"},
-		{"a copy at another place, in use", `exec unshare -m --propagation private sh -c 'mkdir "$0.x"; mount --move "$0" "$0.x"; cd "$0.x"; echo ready; read x <&4' "$1"`, "", ": cwd "},
+		{"a copy of the mount in a namespace of its own", `exec unshare -m --propagation private sh -c 'echo ready; ` +
+			`read x <&4'`, "", "a mount namespace of its own with"},
+		{"a copy at another place, in use", `exec unshare -m --propagation private sh -c 'mkdir "$0.x"; ` +
+			`mount --move "$0" "$0.x"; cd "$0.x"; echo ready; read x <&4' "$1"`, "", ": cwd "},
 		{"unmounted while in use", `cd "$1"; exec 3>held; cd /; echo ready; read x <&4`, `umount -l "$1"`, ": fd 3 "},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

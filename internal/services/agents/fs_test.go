@@ -26,8 +26,9 @@ func TestParseMount(t *testing.T) {
 			Mount{ID: 36, Parent: 35, Device: "98:0", Point: "/mnt2", Source: "/dev/root", Type: "ext3",
 				Root: "/mnt1", Options: "rw,errors=continue"}},
 		{`40 35 0:50 / /with\040blank\134 ro shared:2 master:1 - nfs4 srv:/a\040b rw`,
-			Mount{ID: 40, Parent: 35, Device: "0:50", Point: `/with blank\`, Source: "srv:/a b", Type: "nfs4", ReadOnly: true,
-				Root: "/", Options: "rw", Peers: "2"}},
+			Mount{ID: 40, Parent: 35, Device: "0:50", Point: `/with blank\`, Source: "srv:/a b", Type: "nfs4",
+				ReadOnly: true,
+				Root:     "/", Options: "rw", Peers: "2"}},
 		{"41 35 0:51 / /x rw - tmpfs tmpfs ro",
 			Mount{ID: 41, Parent: 35, Device: "0:51", Point: "/x", Source: "tmpfs", Type: "tmpfs", ReadOnly: true,
 				Root: "/", Options: "ro"}},
@@ -60,7 +61,9 @@ func table(t *testing.T, mountinfo string, programs ...string) *platformtest.Env
 	t.Helper()
 	env := platformtest.NewEnv(t)
 	write(t, env, "proc/self/mountinfo", mountinfo)
-	env.Runner.Programs = map[string]platformtest.Program{"exe": {Do: func(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
+	env.Runner.Programs = map[string]platformtest.Program{"exe": {Do: func(
+		ctx context.Context, cmd platform.Cmd,
+	) (platform.Result, error) {
 		// The agent's own child is real (see TestMain). It finds an empty folder where the table has a mount.
 		root := t.TempDir()
 		for _, v := range cmd.Env {
@@ -133,11 +136,14 @@ func TestMounters_WhatIsRun(t *testing.T) {
 		afterward string
 	}{
 		{name: "NFS gets rgmanager's options", agent: NetFS(machine), action: "start",
-			params: []string{"mountpoint=/mnt/nfs", "host=srv", "export=/export"}, calls: "mount -t nfs -o sync,soft,noac srv:/export /mnt/nfs"},
+			params: []string{"mountpoint=/mnt/nfs", "host=srv", "export=/export"},
+			calls:  "mount -t nfs -o sync,soft,noac srv:/export /mnt/nfs"},
 		{name: "NFS version 4 over IPv6", agent: NetFS(machine), action: "start",
-			params: []string{"mountpoint=/mnt/nfs", "host=2001:db8::1", "export=/", "fstype=nfs4", "options=ro"}, calls: "mount -t nfs4 -o ro [2001:db8::1]:/ /mnt/nfs"},
+			params: []string{"mountpoint=/mnt/nfs", "host=2001:db8::1", "export=/", "fstype=nfs4", "options=ro"},
+			calls:  "mount -t nfs4 -o ro [2001:db8::1]:/ /mnt/nfs"},
 		{name: "CIFS", agent: NetFS(machine), action: "start",
-			params: []string{"mountpoint=/mnt/c", "host=srv", "export=data", "fstype=cifs"}, calls: "mount -t cifs -o guest //srv/data /mnt/c"},
+			params: []string{"mountpoint=/mnt/c", "host=srv", "export=data", "fstype=cifs"},
+			calls:  "mount -t cifs -o guest //srv/data /mnt/c"},
 		{name: "NFS that is mounted", agent: NetFS(machine), mounts: nfs, action: "start",
 			params: []string{"mountpoint=/mnt/nfs", "host=srv", "export=/export"}},
 		{name: "a mount point in use", agent: NetFS(machine), mounts: nfs, action: "start",
@@ -152,13 +158,18 @@ func TestMounters_WhatIsRun(t *testing.T) {
 			params: []string{"mountpoint=/m", "device=/dev/x", "fstype=nfs"}, want: BadArguments},
 		{name: "options with a blank", agent: FS(machine), action: "start",
 			params: []string{"mountpoint=/m", "device=/dev/x", "options=ro -o rw"}, want: BadArguments},
-		{name: "a device that is not there", agent: FS(machine), action: "start", params: []string{"mountpoint=/m", "device=/dev/none"}, want: BadArguments},
-		{name: "a device that is a file", agent: FS(machine), action: "start", params: []string{"mountpoint=/m", "device=/sbin/mount"}, want: BadArguments},
-		{name: "stop without the device", agent: FS(machine), action: "stop", params: []string{"mountpoint=/m", "device=/dev/none"}},
-		{name: "status without the device", agent: FS(machine), action: "status", params: []string{"mountpoint=/m", "device=/dev/none"}, want: NotRunning},
+		{name: "a device that is not there", agent: FS(machine), action: "start",
+			params: []string{"mountpoint=/m", "device=/dev/none"}, want: BadArguments},
+		{name: "a device that is a file", agent: FS(machine), action: "start",
+			params: []string{"mountpoint=/m", "device=/sbin/mount"}, want: BadArguments},
+		{name: "stop without the device", agent: FS(machine), action: "stop",
+			params: []string{"mountpoint=/m", "device=/dev/none"}},
+		{name: "status without the device", agent: FS(machine), action: "status",
+			params: []string{"mountpoint=/m", "device=/dev/none"}, want: NotRunning},
 		{name: "a cluster file system stays mounted", agent: ClusterFS(machine), mounts: gfs, action: "stop",
 			params: []string{"mountpoint=/var/www/html", "device=/dev/dm-6"}},
-		{name: "a cluster file system that another service uses", agent: ClusterFS(machine), mounts: gfs, action: "stop", others: 1,
+		{name: "a cluster file system that another service uses", agent: ClusterFS(machine), mounts: gfs,
+			action: "stop", others: 1,
 			params: []string{"mountpoint=/var/www/html", "device=/dev/dm-6", "force_unmount=1"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -190,22 +201,27 @@ func TestNetFS_PasswordStaysSecret(t *testing.T) {
 	t.Parallel()
 	env := table(t, "")
 	var got []string
-	env.Runner.Programs["mount"] = platformtest.Program{Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+	env.Runner.Programs["mount"] = platformtest.Program{Do: func(
+		_ context.Context, cmd platform.Cmd,
+	) (platform.Result, error) {
 		got = append(slices.Clone(cmd.Args), cmd.Env...)
 		return platform.Result{ExitCode: 32}, nil
 	}}
-	status := do(t, env, NetFS(Machine{}), RGManager, "start", 0, "name=n", "mountpoint=/m", "host=h", "export=x", "fstype=cifs",
+	status := do(t, env, NetFS(Machine{}), RGManager, "start", 0, "name=n", "mountpoint=/m", "host=h", "export=x",
+		"fstype=cifs",
 		"options=username=u,password=S3CRET,uid=0")
 	if status == 0 || !slices.Contains(got, "username=u,uid=0") || !slices.Contains(got, "PASSWD=S3CRET") {
 		t.Errorf("status %d, mount was given %q", status, got)
 	}
 	for _, other := range []string{"fstype=nfs", "fstype=davfs"} { // whose options nobody else takes
-		status = do(t, env, NetFS(Machine{}), RGManager, "start", 0, "name=n", "mountpoint=/m", "host=h", "export=/x", other, "options=password=S3CRET")
+		status = do(t, env, NetFS(Machine{}), RGManager, "start", 0, "name=n", "mountpoint=/m", "host=h", "export=/x",
+			other, "options=password=S3CRET")
 		if status == 0 || !slices.Contains(got, "password=S3CRET") {
 			t.Errorf("%s: status %d, mount was given %q", other, status, got)
 		}
 	}
-	if log := env.Stdout.String() + env.Stderr.String(); strings.Contains(log, "S3CRET") || !strings.Contains(log, "error=32") {
+	if log := env.Stdout.String() +
+		env.Stderr.String(); strings.Contains(log, "S3CRET") || !strings.Contains(log, "error=32") {
 		t.Errorf("the log has it:\n%s", log)
 	}
 }
@@ -215,9 +231,11 @@ func TestMounters_LogOfTheManual(t *testing.T) {
 	t.Parallel()
 	env := table(t, "51 1 253:6 / /var/www/html rw - gfs2 /dev/dm-6 rw\n")
 	env.Env.FS = blockFS{env.Env.FS}
-	do(t, env, ClusterFS(Machine{}), RGManager, "status", 0, "name=ZHA-GFS", "mountpoint=/var/www/html", "device=/dev/dm-6")
+	do(t, env, ClusterFS(Machine{}), RGManager, "status", 0, "name=ZHA-GFS", "mountpoint=/var/www/html",
+		"device=/dev/dm-6")
 	write(t, env, "proc/self/mountinfo", "")
-	do(t, env, ClusterFS(Machine{}), RGManager, "start", 0, "name=ZHA-GFS", "mountpoint=/var/www/html", "device=/dev/dm-6", "fstype=gfs2")
+	do(t, env, ClusterFS(Machine{}), RGManager, "start", 0, "name=ZHA-GFS", "mountpoint=/var/www/html",
+		"device=/dev/dm-6", "fstype=gfs2")
 	want := "<debug> Checking fs \"x\", level 0\n<info> creating mount point /var/www/html for device /dev/dm-6\n" +
 		"<info> mounting /dev/dm-6 on /var/www/html\n<debug> mount -t gfs2 /dev/dm-6 /var/www/html\n"
 	if diff := cmp.Diff(want, env.Stdout.String()); diff != "" {
@@ -279,7 +297,9 @@ func TestMounters_DeadServer(t *testing.T) {
 			env := table(t, mounted)
 			var gone atomic.Bool
 			env.Env.FS = deadFS{env.Env.FS, t, "/mnt/nfs", &gone}
-			env.Runner.Programs["umount"] = platformtest.Program{Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+			env.Runner.Programs["umount"] = platformtest.Program{Do: func(
+				_ context.Context, cmd platform.Cmd,
+			) (platform.Result, error) {
 				if cmd.Args[1] != "-f" {
 					return platform.Result{ExitCode: 32}, nil
 				}
@@ -294,7 +314,8 @@ func TestMounters_DeadServer(t *testing.T) {
 				t.Fatal(err)
 			}
 			a := NetFS(Machine{Kill: func(int, int) error { return nil }})
-			if got := do(t, env, a, RGManager, tc.action, 0, "mountpoint="+tc.point, "host=srv", "export=/export", "force_unmount=1"); got != OK {
+			if got := do(t, env, a, RGManager, tc.action, 0, "mountpoint="+tc.point, "host=srv", "export=/export",
+				"force_unmount=1"); got != OK {
 				t.Errorf("status %d\n%s", got, env.Stdout)
 			}
 			if diff := cmp.Diff(tc.calls, words(env.Runner.Calls)); diff != "" {
@@ -308,7 +329,10 @@ func TestMounters_DeadServer(t *testing.T) {
 func TestPlace(t *testing.T) {
 	t.Parallel()
 	env := platformtest.NewEnv(t)
-	for name, target := range map[string]string{"abs": "/x/y", "rel": "x/../x/./y", "up": "x/up", "x/up": "../../..", "loop": "loop", "host": filepath.Join(env.Root, "x")} {
+	for name, target := range map[string]string{
+		"abs": "/x/y", "rel": "x/../x/./y", "up": "x/up", "x/up": "../../..", "loop": "loop",
+		"host": filepath.Join(env.Root, "x"),
+	} {
 		if err := os.MkdirAll(filepath.Join(env.Root, "x/y"), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -317,7 +341,10 @@ func TestPlace(t *testing.T) {
 		}
 	}
 	c := &Call{Env: env.Env}
-	for name, want := range map[string]string{"/": "/", "/x//y/": "/x/y", "/abs/z": "/x/y/z", "/rel": "/x/y", "/up": "/", "/loop": "/loop", "/host/y": "/x/y", "/none/x": "/none/x"} {
+	for name, want := range map[string]string{
+		"/": "/", "/x//y/": "/x/y", "/abs/z": "/x/y/z", "/rel": "/x/y", "/up": "/", "/loop": "/loop",
+		"/host/y": "/x/y", "/none/x": "/none/x",
+	} {
 		if got := c.place(name, nil); got != want {
 			t.Errorf("%s is %s, want %s", name, got, want)
 		}
@@ -339,7 +366,9 @@ func TestMounters_SelfFence(t *testing.T) {
 			t.Parallel()
 			env := table(t, "51 1 8:1 / /m rw - ext4 /dev/sdz1 rw\n", "sync")
 			env.Env.FS = blockFS{env.Env.FS}
-			env.Runner.Programs["umount"] = platformtest.Program{Stdout: "umount: /m: target is busy.\n", Result: platform.Result{ExitCode: 32}}
+			env.Runner.Programs["umount"] = platformtest.Program{
+				Stdout: "umount: /m: target is busy.\n", Result: platform.Result{ExitCode: 32},
+			}
 			write(t, env, "proc/77/comm", "db\n")
 			if err := os.Symlink("/m/data", filepath.Join(env.Root, "proc/77/cwd")); err != nil {
 				t.Fatal(err)
@@ -348,7 +377,8 @@ func TestMounters_SelfFence(t *testing.T) {
 			reboots, signals := 0, []int{}
 			a := FS(Machine{Kill: func(pid, sig int) error { signals = append(signals, pid, sig); return nil },
 				Reboot: func() error { reboots++; return nil }})
-			got := do(t, env, a, RGManager, "stop", 0, "mountpoint=/m", "device=/dev/sdz1", "force_unmount=1", "self_fence="+tc.fence)
+			got := do(t, env, a, RGManager, "stop", 0, "mountpoint=/m", "device=/dev/sdz1", "force_unmount=1",
+				"self_fence="+tc.fence)
 			if got != Generic || reboots != tc.reboots {
 				t.Errorf("status %d, %d reboots", got, reboots)
 			}
@@ -356,7 +386,8 @@ func TestMounters_SelfFence(t *testing.T) {
 				t.Errorf("signals (-want +got):\n%s", cmp.Diff(want, signals))
 			}
 			out := env.Stdout.String()
-			for _, want := range []string{"<warning> Sending SIGTERM to processes on /m\n<warning> SIGTERM to process 77 (db): cwd /m/data\n",
+			for _, want := range []string{"<warning> Sending SIGTERM to processes on /m\n" +
+				"<warning> SIGTERM to process 77 (db): cwd /m/data\n",
 				"<warning> Sending SIGKILL to processes on /m\n", "<err> 'umount /m' failed, error=32\n"} {
 				if !strings.Contains(out, want) {
 					t.Errorf("no %q in:\n%s", want, out)
@@ -376,7 +407,9 @@ func TestMounters_BusyForAMoment(t *testing.T) {
 	env := table(t, "51 1 8:1 / /m rw - ext4 /dev/sdz1 rw\n")
 	env.Env.FS = blockFS{env.Env.FS}
 	calls := 0
-	env.Runner.Programs["umount"] = platformtest.Program{Do: func(context.Context, platform.Cmd) (platform.Result, error) {
+	env.Runner.Programs["umount"] = platformtest.Program{Do: func(
+		context.Context, platform.Cmd,
+	) (platform.Result, error) {
 		calls++
 		if calls < 10 {
 			return platform.Result{ExitCode: 32}, nil
@@ -389,7 +422,8 @@ func TestMounters_BusyForAMoment(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := FS(Machine{Kill: func(int, int) error { return os.RemoveAll(filepath.Join(env.Root, "proc/77")) }})
-	if got := do(t, env, a, RGManager, "stop", 0, "mountpoint=/m", "device=/dev/sdz1", "force_unmount=1"); got != OK || calls != 10 {
+	if got := do(t, env, a, RGManager, "stop", 0, "mountpoint=/m", "device=/dev/sdz1",
+		"force_unmount=1"); got != OK || calls != 10 {
 		t.Errorf("status %d after %d calls of umount:\n%s", got, calls, env.Stdout)
 	}
 }
@@ -402,11 +436,14 @@ func TestGuard_Stuck(t *testing.T) {
 	env.Env.Clock = platform.SystemClock{}
 	release := make(chan struct{})
 	defer close(release)
-	env.Runner.Programs["exe"] = platformtest.Program{Do: func(context.Context, platform.Cmd) (platform.Result, error) {
+	env.Runner.Programs["exe"] = platformtest.Program{Do: func(
+		context.Context, platform.Cmd,
+	) (platform.Result, error) {
 		<-release
 		return platform.Result{}, nil
 	}}
-	c, err := FS(Machine{}).NewCallFor(env.Env, "monitor", 20, "x", []Param{{"mountpoint", "/m"}, {"device", "/dev/sdz1"}})
+	c, err := FS(Machine{}).
+		NewCallFor(env.Env, "monitor", 20, "x", []Param{{"mountpoint", "/m"}, {"device", "/dev/sdz1"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -414,7 +451,8 @@ func TestGuard_Stuck(t *testing.T) {
 	if got := FS(Machine{}).Do(t.Context(), c); got != Generic {
 		t.Errorf("status %d", got)
 	}
-	if !strings.Contains(env.Stderr.String(), "does not go, even when killed") || !strings.Contains(env.Stderr.String(), "does not answer within") {
+	if !strings.Contains(env.Stderr.String(), "does not go, even when killed") ||
+		!strings.Contains(env.Stderr.String(), "does not answer within") {
 		t.Errorf("messages:\n%s", env.Stderr)
 	}
 }

@@ -94,7 +94,8 @@ func (s *survey) mount(x *Mount, what string, users *viewer) {
 func (s *survey) mountsBelow(x *Mount) {
 	// An unmount below a shared mount happens below its peers, too. In a chroot with
 	// "mount --rbind /dev", it would take /dev/pts from the node.
-	shared := x.Peers != "" && slices.ContainsFunc(s.table, func(o Mount) bool { return o.Peers == x.Peers && o.ID != x.ID })
+	shared := x.Peers != "" &&
+		slices.ContainsFunc(s.table, func(o Mount) bool { return o.Peers == x.Peers && o.ID != x.ID })
 	parent := slices.IndexFunc(s.table, func(o Mount) bool { return o.ID == x.Parent })
 	shared = shared && parent >= 0 && s.seen[&s.table[parent]]
 	for i := range slices.Backward(s.table) {
@@ -150,7 +151,9 @@ func (s *survey) swap(on func(file string) bool) {
 func (s *survey) loop(device, file string) {
 	part := func(name string) bool { return name == device || strings.HasPrefix(name, device+"p") }
 	// Copies of a mount in other namespaces count only if they have outlived it.
-	users := &viewer{Machine: s.Machine, copies: true, node: device, ours: func(o *Mount, _ bool) bool { return part(o.Source) }}
+	users := &viewer{Machine: s.Machine, copies: true, node: device, ours: func(o *Mount, _ bool) bool {
+		return part(o.Source)
+	}}
 	for i := range slices.Backward(s.table) {
 		if x := &s.table[i]; part(x.Source) {
 			users.copies = false
@@ -200,8 +203,9 @@ func (v viewer) remains(c *Call, point string) []blocker {
 	}
 	for _, u := range v.users(c) {
 		if u.What == copyOnly && c.spared(u) {
-			s.found = append(s.found, blocker{what: fmt.Sprintf("the copy of the mount that process %d (%s) has", u.PID, u.Command),
-				free: unmount(procFile(u.PID, "ns/mnt"), "--lazy", u.Path)})
+			s.found = append(s.found,
+				blocker{what: fmt.Sprintf("the copy of the mount that process %d (%s) has", u.PID, u.Command),
+					free: unmount(procFile(u.PID, "ns/mnt"), "--lazy", u.Path)})
 		}
 	}
 	for _, x := range s.table {

@@ -41,7 +41,8 @@ func TestFS_Copy(t *testing.T) {
 			f.want(OK, "stop", 0)
 			wantFree(t, first)
 			f.want(BadArguments, "start", 0)
-			if out := f.env.Stdout.String(); !strings.Contains(out, second+" and "+first) && !strings.Contains(out, first+" and "+second) {
+			if out := f.env.Stdout.String(); !strings.Contains(out, second+" and "+first) &&
+				!strings.Contains(out, first+" and "+second) {
 				t.Errorf("the disks are not named:\n%s", out)
 			}
 			f.want(OK, "stop", 0)
@@ -72,7 +73,8 @@ func TestDisk_Stacked(t *testing.T) {
 	f.want(OK, "validate-all", 0)
 	second := loopDevice(t, mib, "mkswap", "-L", "haobox-stacked")
 	f.want(BadArguments, "validate-all", 0)
-	if out := f.env.Stdout.String(); !strings.Contains(out, "/dev/mapper/haobox-stacked") || !strings.Contains(out, second) ||
+	if out := f.env.Stdout.String(); !strings.Contains(out, "/dev/mapper/haobox-stacked") ||
+		!strings.Contains(out, second) ||
 		strings.Contains(out, lower+" ") {
 		t.Errorf("want the upper device and %s in:\n%s", second, out)
 	}
@@ -89,20 +91,25 @@ func TestFS_Blockers(t *testing.T) {
 		// killed. after must succeed at the end.
 		name, block, hold, named, after string
 	}{
-		{name: "mounts below, one in use", block: `mkdir a; mount -t tmpfs t a; mkdir a/b; mount -t tmpfs t a/b; mount -t tmpfs t a/b`,
-			hold: `cd a/b` + wait, named: "the mount of t on "},
+		{name: "mounts below, one in use",
+			block: `mkdir a; mount -t tmpfs t a; mkdir a/b; mount -t tmpfs t a/b; mount -t tmpfs t a/b`,
+			hold:  `cd a/b` + wait, named: "the mount of t on "},
 		{name: "a chroot with the node's mounts", named: "/chroot/pts",
-			block: `mount -t tmpfs t $1; mount --make-shared $1; mkdir $1/pts chroot; mount -t tmpfs t $1/pts; mount --rbind $1 chroot`,
+			block: `mount -t tmpfs t $1; mount --make-shared $1; mkdir $1/pts chroot; mount -t tmpfs t $1/pts; ` +
+				`mount --rbind $1 chroot`,
 			after: `mountpoint $1/pts`},
 		{name: "bind mounts, the last one in use", block: `mkdir $1/a $1/b; mount --bind . $1/a; mount --bind . $1/b`,
 			hold: `:` + wait, named: ": cwd "},
-		{name: "an image that is mounted elsewhere, and in use", block: `truncate -s 2M i; mkfs.ext2 -q i; mount -o loop i $1`,
-			hold: `cd $1` + wait, named: "/i on ", after: `! mountpoint $1`},
+		{name: "an image that is mounted elsewhere, and in use",
+			block: `truncate -s 2M i; mkfs.ext2 -q i; mount -o loop i $1`,
+			hold:  `cd $1` + wait, named: "/i on ", after: `! mountpoint $1`},
 		{name: "a loop device that is open", block: `truncate -s 1M i; losetup -f --show i >$1/loop`,
 			hold: `cd /; exec 5<$(cat $1/loop)` + wait, named: "the loop device "},
-		{name: "a swap file", block: `dd if=/dev/zero of=s bs=1M count=1; chmod 600 s; mkswap s; swapon s`, named: "the swap space "},
-		{name: "an overlay", block: `mkdir l u w; mount -t overlay -o lowerdir=$PWD/l,upperdir=$PWD/u,workdir=$PWD/w o $1`,
-			hold: `cd $1` + wait, named: "the overlay on "},
+		{name: "a swap file", block: `dd if=/dev/zero of=s bs=1M count=1; chmod 600 s; mkswap s; swapon s`,
+			named: "the swap space "},
+		{name: "an overlay",
+			block: `mkdir l u w; mount -t overlay -o lowerdir=$PWD/l,upperdir=$PWD/u,workdir=$PWD/w o $1`,
+			hold:  `cd $1` + wait, named: "the overlay on "},
 		{name: "a socket", named: ": socket ", hold: `exec perl -MSocket -e 'socket(S, AF_UNIX, SOCK_STREAM, 0);
 			bind(S, pack_sockaddr_un("$ENV{PWD}/s")) or die; chdir "/"; $| = 1; print "ready\n"; sleep'`},
 		// A namespace can be kept only by one that the kernel counts as older, which holds on one processor.
@@ -113,7 +120,9 @@ func TestFS_Blockers(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			device, outside := loopDevice(t, 16*mib, "mkfs.ext4", "-q"), t.TempDir()
 			f := newFS(t, FS(here()), device, "fstype=ext4")
-			t.Cleanup(func() { _ = exec.Command("sh", "-c", `swapoff $2/s; umount -lR $1/* $1`, "sh", outside, f.point).Run() })
+			t.Cleanup(func() {
+				_ = exec.Command("sh", "-c", `swapoff $2/s; umount -lR $1/* $1`, "sh", outside, f.point).Run()
+			})
 			f.want(OK, "start", 0)
 			runTool(t, "sh", "-ec", `cd $2; `+tc.block, "sh", outside, f.point)
 			if tc.hold != "" {

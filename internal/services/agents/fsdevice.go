@@ -100,7 +100,8 @@ func (m mounter) lookUp(ctx context.Context, c *Call, missing int) ([]disk, erro
 		case byUdev:
 			found = append(found, disk{name: d, path: d})
 		// blkid passes over a disk that has lost its paths. Then the one that it has found may be the copy.
-		case len(found) > 0 && c.Must(ctx, QueryLimit, "dd", "if="+d, "of=/dev/null", "bs=4096", "count=1", "iflag=direct") != nil:
+		case len(found) > 0 &&
+			c.Must(ctx, QueryLimit, "dd", "if="+d, "of=/dev/null", "bs=4096", "count=1", "iflag=direct") != nil:
 			found = append(found, disk{name: d + " (unreadable)", path: d})
 		}
 	}
@@ -182,7 +183,9 @@ func (m mounter) only(c *Call, found []disk) (string, error) {
 	var distinct []disk
 	for _, d := range top {
 		wwid := c.worldWideName(d.path)
-		again := slices.ContainsFunc(distinct, func(o disk) bool { return wwid != "" && wwid == c.worldWideName(o.path) })
+		again := slices.ContainsFunc(distinct, func(o disk) bool {
+			return wwid != "" && wwid == c.worldWideName(o.path)
+		})
 		if !again {
 			distinct = append(distinct, d)
 		}
@@ -283,7 +286,8 @@ func (m mounter) note(c *Call, device, point string) note {
 // while there is no such device.
 func (c *Call) incarnation(device string) string {
 	dir := sysBlock + c.wholeDisk(c.kernelName(device))
-	return strings.TrimSpace(cmp.Or(c.read(dir+"/diskseq"), c.read(dir+"/dm/uuid"), c.read(dir+"/device/wwid"))) // diskseq: Linux 5.15
+	// diskseq: Linux 5.15
+	return strings.TrimSpace(cmp.Or(c.read(dir+"/diskseq"), c.read(dir+"/dm/uuid"), c.read(dir+"/device/wwid")))
 }
 
 // notes lists what the resource has mounted. Its device or its mount point may have
@@ -349,7 +353,8 @@ func (m mounter) running(ctx context.Context, c *Call) (here *Mount, device stri
 	}
 	here = at(mounts, m.point(c, mounts))
 	if here == nil {
-		return nil, "", Fail(NotRunning, "%s: %s is not mounted on %s", c.Instance(), m.source(c), c.Param("mountpoint"))
+		return nil, "", Fail(NotRunning, "%s: %s is not mounted on %s",
+			c.Instance(), m.source(c), c.Param("mountpoint"))
 	}
 	device = m.noted(c, mounts, here)
 	if device == "" {
@@ -359,7 +364,8 @@ func (m mounter) running(ctx context.Context, c *Call) (here *Mount, device stri
 	}
 	switch {
 	case device == "":
-		err = Fail(NotRunning, "%s: %s is not mounted on %s; %s is", c.Instance(), m.source(c), c.Param("mountpoint"), here.Source)
+		err = Fail(NotRunning, "%s: %s is not mounted on %s; %s is",
+			c.Instance(), m.source(c), c.Param("mountpoint"), here.Source)
 	case m.onDisk(c):
 		err = c.blockDevice(device, NotRunning)
 	}

@@ -29,7 +29,8 @@ func TestFS_OneDiskOrTwo(t *testing.T) {
 			map[string]string{"sda/holders/dm-0": "", "dm-0/dm/name": "m\n"}},
 		{"a partition of multipath", "DEVNAME=/dev/sda1 DEVNAME=/dev/dm-1", "/dev/dm-1",
 			map[string]string{"sda/holders/dm-0": "", "dm-0/holders/dm-1": ""}},
-		{"multipath and its copy", "DEVNAME=/dev/sda DEVNAME=/dev/sdb DEVNAME=/dev/dm-0 DEVNAME=/dev/dm-1", "/dev/dm-0 and /dev/dm-1",
+		{"multipath and its copy", "DEVNAME=/dev/sda DEVNAME=/dev/sdb DEVNAME=/dev/dm-0 DEVNAME=/dev/dm-1",
+			"/dev/dm-0 and /dev/dm-1",
 			map[string]string{"sda/holders/dm-0": "", "sdb/holders/dm-1": ""}},
 		{"a copy beside multipath that cannot be read", "DEVNAME=/dev/sda DEVNAME=/dev/sdb", "/dev/sda and /dev/sdb",
 			map[string]string{"sda/holders/dm-0": ""}},
@@ -39,10 +40,14 @@ func TestFS_OneDiskOrTwo(t *testing.T) {
 			map[string]string{"sda/device/wwid": "naa.6005\n"}},
 		{"a name that the vendor made up", "DEVNAME=/dev/sda DEVNAME=/dev/sdb", "/dev/sda and /dev/sdb",
 			map[string]string{"sda/device/wwid": "t10.DISK\n", "sdb/device/wwid": "t10.DISK\n"}},
-		{"btrfs on two disks", "DEVNAME=/dev/sda UUID=u UUID_SUB=1 DEVNAME=/dev/sdb UUID=u UUID_SUB=2", "/dev/sda", nil},
-		{"a copy of btrfs", "DEVNAME=/dev/sda UUID=u UUID_SUB=1 DEVNAME=/dev/sdb UUID=u UUID_SUB=1", "/dev/sda and /dev/sdb", nil},
-		{"another btrfs", "DEVNAME=/dev/sda UUID=u UUID_SUB=1 DEVNAME=/dev/sdb UUID=v UUID_SUB=2", "/dev/sda and /dev/sdb", nil},
-		{"the original has lost its path", "DEVNAME=/dev/sdb", "/dev/sdb and /dev/sda (unreadable)", map[string]string{"sda/dev": "8:0\n"}},
+		{"btrfs on two disks", "DEVNAME=/dev/sda UUID=u UUID_SUB=1 DEVNAME=/dev/sdb UUID=u UUID_SUB=2",
+			"/dev/sda", nil},
+		{"a copy of btrfs", "DEVNAME=/dev/sda UUID=u UUID_SUB=1 DEVNAME=/dev/sdb UUID=u UUID_SUB=1",
+			"/dev/sda and /dev/sdb", nil},
+		{"another btrfs", "DEVNAME=/dev/sda UUID=u UUID_SUB=1 DEVNAME=/dev/sdb UUID=v UUID_SUB=2",
+			"/dev/sda and /dev/sdb", nil},
+		{"the original has lost its path", "DEVNAME=/dev/sdb", "/dev/sdb and /dev/sda (unreadable)",
+			map[string]string{"sda/dev": "8:0\n"}},
 		{"one of two paths is lost", "DEVNAME=/dev/sdb", "/dev/sdb",
 			map[string]string{"sda/dev": "8:0\n", "sda/device/wwid": "naa.6005\n", "sdb/device/wwid": "naa.6005\n"}},
 		{"another node has renamed the copy", "DEVNAME=/dev/sda", "/dev/sda", map[string]string{"sdb/dev": "8:16\n"}},
@@ -80,7 +85,8 @@ func TestFS_OneDiskOrTwo(t *testing.T) {
 					log := env.Stdout.String()[before:]
 					valid := do(t, env, a, RGManager, "validate-all", 0, "device="+name, "mountpoint=/m")
 					if start != status || valid != status || !strings.Contains(log, said) {
-						t.Errorf("%s %s: start %d, validate-all %d, want %d and %q in:\n%s", a.Type, name, start, valid, status, said, log)
+						t.Errorf("%s %s: start %d, validate-all %d, want %d and %q in:\n%s",
+							a.Type, name, start, valid, status, said, log)
 					}
 				}
 			}
@@ -104,8 +110,10 @@ func TestMounters_StopGoesByTheNote(t *testing.T) {
 		{"another mount point is configured now", share, "srv:/a", "", "1", share + " mountpoint=/n", "/m"},
 		{"the kernel has another name for it", share, "srv:/b", "", "1", share + " mountpoint=/m", "/m"},
 		{"it was moved", disk, "/dev/sda", "5 1 8:0 / /n rw - ext4 /dev/sda rw\n", "1", disk + " mountpoint=/m", "/n"},
-		{"another disk has its name now", disk, "/dev/sda", "5 1 8:0 / /n rw - ext4 /dev/sda rw\n", "2", disk + " mountpoint=/m", ""},
-		{"its name is gone, and another disk is in its place", disk, "/dev/sda", "5 1 8:16 / /m rw - ext4 /dev/sdb rw\n", "1",
+		{"another disk has its name now", disk, "/dev/sda", "5 1 8:0 / /n rw - ext4 /dev/sda rw\n", "2",
+			disk + " mountpoint=/m", ""},
+		{"its name is gone, and another disk is in its place", disk, "/dev/sda",
+			"5 1 8:16 / /m rw - ext4 /dev/sdb rw\n", "1",
 			"device=LABEL=gone mountpoint=/m", ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -119,7 +127,8 @@ func TestMounters_StopGoesByTheNote(t *testing.T) {
 			env.Runner.Programs["umount"] = tableSetter(t, env, "", &unmounted)
 			write(t, env, sysBlock+"sda/diskseq", "1\n")
 			for _, action := range []string{"start", "status", "start"} {
-				if got := do(t, env, a, RGManager, action, 0, strings.Fields(tc.start+" mountpoint=/m quick_status=1")...); got != OK {
+				if got := do(t, env, a, RGManager, action, 0,
+					strings.Fields(tc.start+" mountpoint=/m quick_status=1")...); got != OK {
 					t.Fatalf("%s: %d\n%s", action, got, env.Stdout)
 				}
 			}
@@ -127,7 +136,8 @@ func TestMounters_StopGoesByTheNote(t *testing.T) {
 			if tc.later != "" {
 				write(t, env, "proc/self/mountinfo", tc.later)
 			}
-			if got := do(t, env, a, RGManager, "stop", 0, strings.Fields(tc.stop)...); got != OK || unmounted != tc.want {
+			if got := do(t, env, a, RGManager, "stop", 0,
+				strings.Fields(tc.stop)...); got != OK || unmounted != tc.want {
 				t.Errorf("status %d after the unmount of %q, want %q\n%s", got, unmounted, tc.want, env.Stdout)
 			}
 		})
@@ -155,7 +165,8 @@ func TestFS_Spared(t *testing.T) {
 		{"an instance of one", "openvpn", "/system.slice/system-openvpn.slice/openvpn@a.service", copyOnly, "7", true},
 		{"one that has a file open", "chronyd", "/system.slice/chrony.service", "fd 3", "7", false},
 		{"a container", "sh", "/system.slice/box.service", copyOnly, "7\t1", false},
-		{"a server of the cluster", "httpd", "/system.slice/haobox-rgmanager.service/apache:web", copyOnly, "7", false},
+		{"a server of the cluster", "httpd", "/system.slice/haobox-rgmanager.service/apache:web",
+			copyOnly, "7", false},
 		{"a server beside the agent", "httpd", "/system.slice/pacemaker.service", copyOnly, "7", false},
 		{"a person", "sh", "/user.slice/user-0.slice/session-1.scope", copyOnly, "7", false},
 	} {

@@ -123,7 +123,9 @@ func (a address) family() string {
 func parseAddress(c *Call) (address, error) {
 	text := strings.TrimSpace(c.Param("address"))
 	if text == "" {
-		return address{}, c.misconfigured("%s: no parameter \"address\": an IPv4 or IPv6 address, with or without /bits", c.Instance())
+		return address{},
+			c.misconfigured("%s: no parameter \"address\": an IPv4 or IPv6 address, with or without /bits",
+				c.Instance())
 	}
 	a := address{bits: -1, prefer: c.Param("prefer_interface")}
 	var err error
@@ -135,14 +137,18 @@ func parseAddress(c *Call) (address, error) {
 		a.Addr, err = netip.ParseAddr(text)
 	}
 	if err != nil || a.Zone() != "" || a.Is4In6() || a.IsUnspecified() || a.IsMulticast() {
-		return address{}, c.misconfigured("parameter address of %s is %q; it must be an IPv4 or IPv6 address of one host, with or without /bits", c.Instance(), text)
+		return address{},
+			c.misconfigured("parameter address of %s is %q; it must be an IPv4 or IPv6 address of one host, "+
+				"with or without /bits", c.Instance(), text)
 	}
 	switch family := c.Param("family"); {
 	case family == "" || family == "inet" && a.Is4() || family == "inet6" && a.Is6():
 	case family == "inet" || family == "inet6":
-		return address{}, c.misconfigured("parameter family of %s is %s, but %v is %s", c.Instance(), family, a.Addr, a.family())
+		return address{}, c.misconfigured("parameter family of %s is %s, but %v is %s",
+			c.Instance(), family, a.Addr, a.family())
 	default:
-		return address{}, c.misconfigured("parameter family of %s is %q; it must be inet or inet6", c.Instance(), family)
+		return address{}, c.misconfigured("parameter family of %s is %q; it must be inet or inet6",
+			c.Instance(), family)
 	}
 	return a, nil
 }
@@ -179,7 +185,8 @@ func (ip *ipAgent) start(ctx context.Context, c *Call) error {
 	}
 	if have != nil {
 		if have.Failed {
-			return Fail(Generic, "%s address %v is configured, but another node has it (duplicate address detection)", a.family(), a.Addr)
+			return Fail(Generic, "%s address %v is configured, but another node has it (duplicate address detection)",
+				a.family(), a.Addr)
 		}
 		c.Debugf("%s already configured", a.Text())
 		a.note(c, state.Link(have.Link))
@@ -220,7 +227,9 @@ func (ip *ipAgent) afterAdd(ctx context.Context, c *Call, net Net, l *platform.L
 }
 
 // awaitInterface waits for an interface that fits an address, and for its link.
-func awaitInterface(ctx context.Context, c *Call, net Net, a address) (n *platform.Network, l *platform.Link, p netip.Prefix, err error) {
+func awaitInterface(
+	ctx context.Context, c *Call, net Net, a address,
+) (n *platform.Network, l *platform.Link, p netip.Prefix, err error) {
 	monitor := monitorLink(c)
 	look := func(monitor bool) func() error {
 		return func() error {
@@ -264,7 +273,8 @@ func (ip *ipAgent) tell(ctx context.Context, c *Call, net Net, l *platform.Link,
 	// A process of its own goes on after this one has ended.
 	_, err := c.Env.Runner.Start(context.WithoutCancel(ctx), platform.Cmd{
 		Path: self, Args: []string{"ip.sh", announceWord}, Limit: announceLimit,
-		Env: []string{"OCF_RESKEY_address=" + c.Param("address"), "OCF_RESKEY_check_duplicate=" + c.Param("check_duplicate"),
+		Env: []string{"OCF_RESKEY_address=" + c.Param("address"),
+			"OCF_RESKEY_check_duplicate=" + c.Param("check_duplicate"),
 			"OCF_RESKEY_prefer_interface=" + l.Name, "OCF_RESOURCE_INSTANCE=" + c.Instance()},
 	})
 	if err != nil {
@@ -419,7 +429,9 @@ func (ip *ipAgent) status(ctx context.Context, c *Call) error {
 }
 
 // checkPresent checks an address that is configured.
-func (ip *ipAgent) checkPresent(ctx context.Context, c *Call, net Net, state *platform.Network, have *platform.LinkAddr, a address) error {
+func (ip *ipAgent) checkPresent(
+	ctx context.Context, c *Call, net Net, state *platform.Network, have *platform.LinkAddr, a address,
+) error {
 	l := state.Link(have.Link)
 	c.Debugf("%s present on %s", a.Text(), l.Name)
 	// rgmanager's agent gives 7 for what follows, and 2 for an interface that
@@ -481,7 +493,8 @@ func (ip *ipAgent) yield(c *Call, net Net, state *platform.Network, have *platfo
 	if !own.IsValid() {
 		return nil
 	}
-	c.Noticef("%v came before %v, the interface's own address, and was the source of what this node sends; putting it behind", have.Prefix.Addr(), own)
+	c.Noticef("%v came before %v, the interface's own address, and was the source of what this node sends; "+
+		"putting it behind", have.Prefix.Addr(), own)
 	for _, p := range before {
 		c.warn(net.Remove(have.Link, p))
 	}

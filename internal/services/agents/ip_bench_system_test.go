@@ -32,7 +32,8 @@ func BenchmarkIP_1000Checks(b *testing.B) {
 		env.Env.Log = slog.New(slog.DiscardHandler)
 		for b.Loop() {
 			for i := range checks {
-				c, err := agent.NewCallFor(env.Env, "status", 0, name(i%count), []Param{{"address", name(i % count)}, {"monitor_link", "1"}})
+				c, err := agent.NewCallFor(env.Env, "status", 0, name(i%count),
+					[]Param{{"address", name(i % count)}, {"monitor_link", "1"}})
 				if err != nil {
 					b.Fatal(err)
 				}

@@ -60,7 +60,8 @@ func (n node) run(action string, params ...string) int {
 			}
 			n.env.Vars["OCF_RESKEY_"+k] = v
 		}
-		code = IP(func() (Net, error) { return net, nil }, func(int, int) error { return nil }).Main(n.t.Context(), n.env.Env, []string{"ip.sh", action})
+		code = IP(func() (Net, error) { return net, nil }, func(int, int) error { return nil }).
+			Main(n.t.Context(), n.env.Env, []string{"ip.sh", action})
 	})
 	return code
 }
@@ -116,17 +117,20 @@ func TestIP_Takeover(t *testing.T) {
 			one.want(OK, "stop", addr)
 			one.want(NotRunning, "status", addr)
 			two.want(OK, "start", addr)
-			eventually(t, "the neighbour's cache after the takeover", func() string { return lab.Neighbour(tc.text) }, lab.HW("n2", "eth0"))
+			eventually(t, "the neighbour's cache after the takeover", func() string { return lab.Neighbour(tc.text) },
+				lab.HW("n2", "eth0"))
 
 			// A frame from the old node that comes late is put right again by
 			// the repetition.
 			lab.Learn(tc.text, lab.HW("n1", "eth0"))
 			two.want(OK, "announce", addr)
-			eventually(t, "the neighbour's cache after the repetition", func() string { return lab.Neighbour(tc.text) }, lab.HW("n2", "eth0"))
+			eventually(t, "the neighbour's cache after the repetition",
+				func() string { return lab.Neighbour(tc.text) }, lab.HW("n2", "eth0"))
 			// So does a check with arp_refresh.
 			lab.Learn(tc.text, lab.HW("n1", "eth0"))
 			two.want(OK, "monitor", addr, "arp_refresh=1")
-			eventually(t, "the neighbour's cache after a check", func() string { return lab.Neighbour(tc.text) }, lab.HW("n2", "eth0"))
+			eventually(t, "the neighbour's cache after a check", func() string { return lab.Neighbour(tc.text) },
+				lab.HW("n2", "eth0"))
 			if calls := two.env.Runner.Started(); len(calls) != 1 || strings.Join(calls[0], " ") != "ip.sh announce" {
 				t.Errorf("started %v", calls)
 			}
@@ -184,7 +188,8 @@ func TestIP_LateCollision(t *testing.T) {
 		one.want(OK, "announce", addr, "check_duplicate=0")
 		one.want(OK, "status", addr)
 		one.want(OK, "announce", addr)
-		if out := one.env.Stdout.String(); !strings.Contains(out, lab.HW("n2", "eth0")+" has it, too; removing it here") {
+		if out := one.env.Stdout.String(); !strings.Contains(out,
+			lab.HW("n2", "eth0")+" has it, too; removing it here") {
 			t.Errorf("no late collision in:\n%s", out)
 		}
 		one.want(NotRunning, "status", addr)
@@ -199,7 +204,8 @@ func TestIP_Link(t *testing.T) {
 	one.want(OK, "start", addr)
 	lab.Down(platformtest.NetHub, "p1") // the other end of eth0
 	one.want(NotRunning, "status", addr)
-	if out := one.env.Stdout.String(); !strings.Contains(out, "<warning> Link for eth0: Not detected\n<warning> No link on eth0...\n") {
+	if out := one.env.Stdout.String(); !strings.Contains(out,
+		"<warning> Link for eth0: Not detected\n<warning> No link on eth0...\n") {
 		t.Errorf("output:\n%s", out)
 	}
 	one.want(OK, "status", addr, "monitor_link=0")
@@ -228,7 +234,10 @@ func TestIP_LowerLinks(t *testing.T) {
 			enslave(l, "n1", "low", "top")
 		}},
 		{"VLAN", func(l *platformtest.NetLab) {
-			l.Add("n1", &netlink.Vlan{LinkAttrs: netlink.LinkAttrs{Name: "top", ParentIndex: index(l, "n1", "low")}, VlanId: 7})
+			l.Add("n1",
+				&netlink.Vlan{
+					LinkAttrs: netlink.LinkAttrs{Name: "top", ParentIndex: index(l, "n1", "low")}, VlanId: 7,
+				})
 		}},
 		{"bond that does not watch its ports", func(l *platformtest.NetLab) {
 			b := netlink.NewLinkBond(netlink.LinkAttrs{Name: "top"})
@@ -239,7 +248,11 @@ func TestIP_LowerLinks(t *testing.T) {
 			l.Up("n1", "low")
 		}},
 		{"macvlan", func(l *platformtest.NetLab) {
-			l.Add("n1", &netlink.Macvlan{LinkAttrs: netlink.LinkAttrs{Name: "top", ParentIndex: index(l, "n1", "low")}, Mode: netlink.MACVLAN_MODE_BRIDGE})
+			l.Add("n1",
+				&netlink.Macvlan{
+					LinkAttrs: netlink.LinkAttrs{Name: "top", ParentIndex: index(l, "n1", "low")},
+					Mode:      netlink.MACVLAN_MODE_BRIDGE,
+				})
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -256,9 +269,11 @@ func TestIP_LowerLinks(t *testing.T) {
 			}
 			one.want(OK, "status", addr)
 			lab.Down(platformtest.NetHub, "q1")
-			eventually(t, "the check without a link", func() string { return fmt.Sprint(one.run("status", addr)) }, "7")
+			eventually(t, "the check without a link", func() string { return fmt.Sprint(one.run("status", addr)) },
+				"7")
 			lab.Up(platformtest.NetHub, "q1")
-			eventually(t, "the check with the link back", func() string { return fmt.Sprint(one.run("status", addr)) }, "0")
+			eventually(t, "the check with the link back", func() string { return fmt.Sprint(one.run("status", addr)) },
+				"0")
 			one.want(OK, "stop", addr)
 		})
 	}
@@ -308,7 +323,8 @@ func TestIP_KeepsWhatIsNotIts(t *testing.T) {
 	}
 	one.want(OK, "status", vip)
 	one.want(OK, "stop", vip)
-	if got, want := lab.Addresses("n1", "eth0"), "192.0.2.1/24 203.0.113.1/24 203.0.113.2/24 2001:db8::1/64"; got != want {
+	if got, want := lab.Addresses("n1", "eth0"),
+		"192.0.2.1/24 203.0.113.1/24 203.0.113.2/24 2001:db8::1/64"; got != want {
 		t.Errorf("addresses %s, want %s", got, want)
 	}
 	routes, err := h.RouteList(eth0, netlink.FAMILY_V4)
@@ -476,13 +492,15 @@ func TestNetif_Watch(t *testing.T) {
 			return s
 		}
 		// The kernel still makes changes of its own to a new interface.
-		eventually(t, "the same listing twice", func() string { first := state(); return fmt.Sprint(state() == first) }, "true")
+		eventually(t, "the same listing twice",
+			func() string { first := state(); return fmt.Sprint(state() == first) }, "true")
 		lab.Address("n1", "eth0", "192.0.2.80/24")
 		if state().Find(netip.MustParseAddr("192.0.2.80")) == nil {
 			t.Error("a new address is not seen")
 		}
 		lab.Down(platformtest.NetHub, "p1")
-		eventually(t, "the link", func() string { s := state(); return fmt.Sprint(s.HasLink(index(lab, "n1", "eth0"))) }, "false")
+		eventually(t, "the link",
+			func() string { s := state(); return fmt.Sprint(s.HasLink(index(lab, "n1", "eth0"))) }, "false")
 	})
 }
 

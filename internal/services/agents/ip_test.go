@@ -33,7 +33,9 @@ func (w *wire) Add(link int, p netip.Prefix) error {
 
 func (w *wire) Remove(link int, p netip.Prefix) error {
 	if !w.deadNet {
-		w.state.Addrs = slices.DeleteFunc(w.state.Addrs, func(a platform.LinkAddr) bool { return a.Link == link && a.Prefix == p })
+		w.state.Addrs = slices.DeleteFunc(w.state.Addrs, func(a platform.LinkAddr) bool {
+			return a.Link == link && a.Prefix == p
+		})
 	}
 	return nil
 }
@@ -60,11 +62,14 @@ func TestIP_RestartInPlace(t *testing.T) {
 	const vip = "192.0.2.50/24"
 	env := platformtest.NewEnv(t)
 	w := &wire{state: platform.Network{
-		Links: []platform.Link{{Index: 2, Name: "eth0", Up: true, Carrier: true}, {Index: 3, Name: "eth1", Up: true, Carrier: true}},
+		Links: []platform.Link{{Index: 2, Name: "eth0", Up: true, Carrier: true},
+			{Index: 3, Name: "eth1", Up: true, Carrier: true}},
 		Addrs: []platform.LinkAddr{{Link: 2, Prefix: netip.MustParsePrefix("192.0.2.1/24")}},
 	}}
 	ip := IP(func() (Net, error) { return w, nil }, nil)
-	call := &Call{Env: env.Env, Dialect: InProcess, Type: "ip", Name: vip, Params: []Param{{Name: "address", Value: vip}}}
+	call := &Call{
+		Env: env.Env, Dialect: InProcess, Type: "ip", Name: vip, Params: []Param{{Name: "address", Value: vip}},
+	}
 	run := func(action func(context.Context, *Call) error) {
 		t.Helper()
 		if err := action(t.Context(), call); err != nil {
@@ -180,7 +185,10 @@ func TestIP_LateCheckOutlastsAPause(t *testing.T) {
 			Links: []platform.Link{{Index: 2, Name: "eth0", Up: true, Carrier: true, HW: []byte{2, 0, 0, 0, 0, 1}}},
 			Addrs: []platform.LinkAddr{{Link: 2, Prefix: netip.MustParsePrefix("192.0.2.1/24")}},
 		}}}
-		call := &Call{Env: platformtest.NewEnv(t).Env, Dialect: InProcess, Type: "ip", Name: vip, Params: []Param{{Name: "address", Value: vip}}}
+		call := &Call{
+			Env: platformtest.NewEnv(t).Env, Dialect: InProcess, Type: "ip", Name: vip,
+			Params: []Param{{Name: "address", Value: vip}},
+		}
 		if err := IP(func() (Net, error) { return w, nil }, nil).Start(t.Context(), call); err != nil {
 			t.Fatal(err)
 		}

@@ -88,7 +88,8 @@ func choose(n *platform.Network, a address, monitor bool) (*platform.Link, netip
 	case len(near) == 0:
 		near = []string{"no interface has an address in its network"}
 	}
-	return nil, netip.Prefix{}, Fail(Generic, "no interface for %s: %s", a.Text(), strings.Join(slices.Compact(near), "; "))
+	return nil, netip.Prefix{}, Fail(Generic, "no interface for %s: %s",
+		a.Text(), strings.Join(slices.Compact(near), "; "))
 }
 
 // noteFile names, until the next boot, the interface that a start has put the address on.
@@ -133,9 +134,10 @@ func (a address) find(c *Call, n *platform.Network) *platform.LinkAddr {
 
 // strayed reports whether an entry is one that an older release has made in a wider network.
 func (a address) strayed(n *platform.Network, have platform.LinkAddr) bool {
-	return a.prefer == "" && a.bits < 0 && !n.Link(have.Link).Loopback && slices.ContainsFunc(n.Addrs, func(x platform.LinkAddr) bool {
-		return x.Link == have.Link && a.within(x) && x.Prefix.Bits() == have.Prefix.Bits()
-	})
+	return a.prefer == "" && a.bits < 0 && !n.Link(have.Link).Loopback &&
+		slices.ContainsFunc(n.Addrs, func(x platform.LinkAddr) bool {
+			return x.Link == have.Link && a.within(x) && x.Prefix.Bits() == have.Prefix.Bits()
+		})
 }
 
 // allowTakeover prepares a qeth card in layer 3 mode for the address. The start goes on

@@ -29,7 +29,8 @@ func TestIP_OtherInterfaces(t *testing.T) {
 	one.want(OK, "status", addr, "depth=10")
 	lab.Down("n1", "eth1")
 	one.want(OK, "stop", addr)
-	if got := lab.Addresses("n1", "eth1") + " " + lab.Addresses("n1", "lo"); got != "10.1.2.5/24 127.0.0.1/8 10.1.2.9/32 ::1/128" {
+	if got := lab.Addresses("n1", "eth1") + " " +
+		lab.Addresses("n1", "lo"); got != "10.1.2.5/24 127.0.0.1/8 10.1.2.9/32 ::1/128" {
 		t.Errorf("after the stop eth1 and lo have %s", got)
 	}
 }
@@ -50,7 +51,10 @@ func TestIP_VRF(t *testing.T) {
 		addr := "address=" + text
 		lab.Learn(text, "02:00:00:00:00:09")
 		one.want(OK, "start", addr)
-		eventually(t, "the neighbour's cache", func() string { one.want(OK, "status", addr, "arp_refresh=1"); return lab.Neighbour(text) },
+		eventually(t, "the neighbour's cache", func() string {
+			one.want(OK, "status", addr, "arp_refresh=1")
+			return lab.Neighbour(text)
+		},
 			lab.HW("n1", "eth0"))
 		one.want(OK, "status", addr, "depth=10")
 		one.want(OK, "stop", addr)

@@ -19,7 +19,9 @@ var interfaces = []string{"", "lo", "e0", "e1", "down", "dark", "vlan"}
 func wireWith(addresses string) *wire {
 	w := &wire{}
 	for i, name := range interfaces[1:] {
-		l := platform.Link{Index: i + 1, Name: name, Up: name != "down", Carrier: name != "dark", Loopback: name == "lo"}
+		l := platform.Link{
+			Index: i + 1, Name: name, Up: name != "down", Carrier: name != "dark", Loopback: name == "lo",
+		}
 		if name == "vlan" {
 			l.Kind, l.Parent = "vlan", slices.Index(interfaces, "e0")
 		}
@@ -33,7 +35,8 @@ func (w *wire) set(addresses string) {
 	w.state.Addrs = nil
 	for _, word := range strings.Fields(addresses) {
 		name, p, _ := strings.Cut(word, "=")
-		w.state.Addrs = append(w.state.Addrs, platform.LinkAddr{Link: slices.Index(interfaces, name), Prefix: netip.MustParsePrefix(p)})
+		w.state.Addrs = append(w.state.Addrs,
+			platform.LinkAddr{Link: slices.Index(interfaces, name), Prefix: netip.MustParsePrefix(p)})
 	}
 }
 
@@ -53,27 +56,33 @@ func TestIP_Interface(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, has, params, want string }{
 		{"the longest prefix", "e0=10.0.0.5/8 e1=10.1.2.5/24", "address=10.1.2.9", "e1=10.1.2.9/24"},
-		{"the longest prefix of one interface", "e0=10.0.0.5/8 e0=10.1.2.5/24 e0=10.1.0.5/16", "address=10.1.2.9", "e0=10.1.2.9/24"},
+		{"the longest prefix of one interface", "e0=10.0.0.5/8 e0=10.1.2.5/24 e0=10.1.0.5/16", "address=10.1.2.9",
+			"e0=10.1.2.9/24"},
 		{"IPv6", "e0=2001:db8::5/48 e1=2001:db8::6/64", "address=2001:db8::9", "e1=2001:db8::9/64"},
 		{"a stated prefix length", "e0=10.0.0.5/8 e1=10.1.2.5/24", "address=10.1.2.9/8", "e0=10.1.2.9/8"},
 		{"a named interface", "e0=10.0.0.5/8 e1=10.1.2.5/24", "address=10.1.2.9 prefer_interface=e0", "e0=10.1.2.9/8"},
-		{"the first that works", "down=10.1.2.4/24 dark=10.1.2.5/24 e1=10.1.2.6/24 e0=10.1.2.7/24", "address=10.1.2.9", "e1=10.1.2.9/24"},
+		{"the first that works", "down=10.1.2.4/24 dark=10.1.2.5/24 e1=10.1.2.6/24 e0=10.1.2.7/24", "address=10.1.2.9",
+			"e1=10.1.2.9/24"},
 		{"no wider network for one that is down", "e0=10.0.0.5/8 down=10.1.2.5/24", "address=10.1.2.9", ""},
 		{"no wider network for one without a link", "e0=10.0.0.5/8 dark=10.1.2.5/24", "address=10.1.2.9", ""},
 		{"lo has it for a load balancer", "lo=10.1.2.9/32 e0=10.1.2.5/24", "address=10.1.2.9", "e0=10.1.2.9/24"},
-		{"lo has it with its network", "lo=10.1.2.9/24 lo=10.1.2.8/24 e0=10.1.2.5/24", "address=10.1.2.9/24", "e0=10.1.2.9/24"},
+		{"lo has it with its network", "lo=10.1.2.9/24 lo=10.1.2.8/24 e0=10.1.2.5/24", "address=10.1.2.9/24",
+			"e0=10.1.2.9/24"},
 		{"lo has it, and there is no network", "lo=10.1.2.9/24", "address=10.1.2.9/24", ""},
 		{"another interface has it", "e1=10.1.2.9/24 e0=10.1.2.5/24", "address=10.1.2.9/24", "e0=10.1.2.9/24"},
 		{"another interface has it, and there is no network", "e1=10.1.2.9/32", "address=10.1.2.9", ""},
-		{"a wider network than the stated one has it", "e1=10.0.0.5/8 e1=10.1.2.9/8 e0=10.1.2.5/24", "address=10.1.2.9/24", "e0=10.1.2.9/24"},
-		{"another VRF has it", "e1=10.1.2.5/24 e1=10.1.2.9/24 e0=10.1.2.5/24", "address=10.1.2.9 prefer_interface=e0", "e0=10.1.2.9/24"},
+		{"a wider network than the stated one has it", "e1=10.0.0.5/8 e1=10.1.2.9/8 e0=10.1.2.5/24",
+			"address=10.1.2.9/24", "e0=10.1.2.9/24"},
+		{"another VRF has it", "e1=10.1.2.5/24 e1=10.1.2.9/24 e0=10.1.2.5/24", "address=10.1.2.9 prefer_interface=e0",
+			"e0=10.1.2.9/24"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			env, w := platformtest.NewEnv(t), wireWith(tc.has)
 			step := func(action string, status int, want string) {
 				t.Helper()
-				if got := do(t, env, w.agent(), RGManager, action, 0, strings.Fields(tc.params)...); got != status || w.String() != want {
+				if got := do(t, env, w.agent(), RGManager, action, 0,
+					strings.Fields(tc.params)...); got != status || w.String() != want {
 					t.Fatalf("%s: status %d with %s, want %d with %s\n%s", action, got, w, status, want, env.Stdout)
 				}
 			}
@@ -98,11 +107,14 @@ func TestIP_StopAfterChanges(t *testing.T) {
 		// started is the network in which this release has started it, or "".
 		started, has, left string
 	}{
-		{"its interface is down", "", "down=10.1.2.5/24 down=10.1.2.9/24 e0=10.1.2.6/24", "down=10.1.2.5/24 e0=10.1.2.6/24"},
+		{"its interface is down", "", "down=10.1.2.5/24 down=10.1.2.9/24 e0=10.1.2.6/24",
+			"down=10.1.2.5/24 e0=10.1.2.6/24"},
 		{"its interface has lost its own address", "", "e0=10.1.2.9/24", ""},
 		{"it is there more than once", "", "e0=10.1.2.5/24 e0=10.1.2.9/24 e0=10.1.2.9/32", "e0=10.1.2.5/24"},
-		{"an older release took the wider network", "", "e0=10.0.0.5/8 e0=10.1.2.9/8 e1=10.1.2.5/24", "e0=10.0.0.5/8 e1=10.1.2.5/24"},
-		{"the network has gone to another interface", "e0=10.1.2.5/24", "e0=10.1.2.9/24 e1=10.1.2.5/24", "e1=10.1.2.5/24"},
+		{"an older release took the wider network", "", "e0=10.0.0.5/8 e0=10.1.2.9/8 e1=10.1.2.5/24",
+			"e0=10.0.0.5/8 e1=10.1.2.5/24"},
+		{"the network has gone to another interface", "e0=10.1.2.5/24", "e0=10.1.2.9/24 e1=10.1.2.5/24",
+			"e1=10.1.2.5/24"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -111,7 +123,8 @@ func TestIP_StopAfterChanges(t *testing.T) {
 				t.Fatalf("no start:\n%s", env.Stdout)
 			}
 			w.set(tc.has)
-			if got := do(t, env, w.agent(), RGManager, "stop", 0, "address=10.1.2.9"); got != OK || w.String() != tc.left {
+			if got := do(t, env, w.agent(), RGManager, "stop", 0,
+				"address=10.1.2.9"); got != OK || w.String() != tc.left {
 				t.Errorf("status %d with %s, want %s\n%s", got, w, tc.left, env.Stdout)
 			}
 		})
@@ -124,7 +137,8 @@ func TestIP_OneAddressInTwoVRFs(t *testing.T) {
 	const own = "e0=10.1.2.5/24 e1=10.1.2.5/24"
 	env, w := platformtest.NewEnv(t), wireWith(own)
 	for _, step := range [][3]string{
-		{"start", "e0", " e0=10.1.2.9/24"}, {"start", "e1", " e0=10.1.2.9/24 e1=10.1.2.9/24"}, {"stop", "e0", " e1=10.1.2.9/24"},
+		{"start", "e0", " e0=10.1.2.9/24"}, {"start", "e1", " e0=10.1.2.9/24 e1=10.1.2.9/24"},
+		{"stop", "e0", " e1=10.1.2.9/24"},
 	} {
 		got := do(t, env, w.agent(), OCF, step[0], 0, "address=10.1.2.9", "prefer_interface="+step[1])
 		if got != OK || w.String() != own+step[2] {
@@ -151,14 +165,17 @@ func TestIP_QethTakeover(t *testing.T) {
 	t.Parallel()
 	const v6 = "2001:0db8:0000:0000:0000:0000:0000:0009/128\n"
 	for _, tc := range []struct{ name, address, enable, invert, list, want, log string }{
-		{"it is put on the list", "10.1.2.9", "1", "0", "10.9.0.0/16\n", "10.9.0.0/16\n10.1.2.9/32\n", "Allowed e0 to take over 10.1.2.9"},
+		{"it is put on the list", "10.1.2.9", "1", "0", "10.9.0.0/16\n", "10.9.0.0/16\n10.1.2.9/32\n",
+			"Allowed e0 to take over 10.1.2.9"},
 		{"on a VLAN", "10.1.3.9", "1", "0", "", "10.1.3.9/32\n", "<info> Allowed e0"},
 		{"IPv6", "2001:db8::9", "1", "0", "", v6, "<info> Allowed e0"},
 		{"IPv6 that is listed", "2001:db8::9", "1", "0", v6, v6, ""},
 		{"its range is listed", "10.1.2.9", "1", "0", "10.1.2.0/24\n", "10.1.2.0/24\n", ""},
 		{"an inverted list", "10.1.2.9", "1", "1", "", "", ""},
-		{"an inverted list that has it", "10.1.2.9", "1", "1", "10.1.2.0/24\n", "10.1.2.0/24\n", "excludes the address"},
-		{"takeover is off", "10.1.2.9", "0", "0", "", "", "chzdev --enable --persistent qeth 0.0.f500 layer2=0 ipa_takeover/enable=1"},
+		{"an inverted list that has it", "10.1.2.9", "1", "1", "10.1.2.0/24\n", "10.1.2.0/24\n",
+			"excludes the address"},
+		{"takeover is off", "10.1.2.9", "0", "0", "", "",
+			"chzdev --enable --persistent qeth 0.0.f500 layer2=0 ipa_takeover/enable=1"},
 		{"layer 2", "10.1.2.9", "", "", "", "", ""},
 		{"another card", "10.1.4.9", "1", "0", "", "", ""},
 	} {
@@ -171,7 +188,8 @@ func TestIP_QethTakeover(t *testing.T) {
 			}
 			write(t, env, card+"/if_name", "e0\n")
 			write(t, env, "sys/class/net/e0/mtu", "1492\n")
-			if err := os.Symlink("../../../devices/qeth/0.0.f500", filepath.Join(env.Root, "sys/class/net/e0/device")); err != nil {
+			if err := os.Symlink("../../../devices/qeth/0.0.f500",
+				filepath.Join(env.Root, "sys/class/net/e0/device")); err != nil {
 				t.Fatal(err)
 			}
 			if tc.enable != "" {
@@ -181,7 +199,8 @@ func TestIP_QethTakeover(t *testing.T) {
 			}
 			w := &cardWire{wire: wireWith("e0=10.1.2.5/24 e0=2001:db8::5/64 vlan=10.1.3.5/24 e1=10.1.4.5/24"),
 				file: filepath.Join(env.Root, card, "ipa_takeover/add"+family)}
-			status := do(t, env, IP(func() (Net, error) { return w, nil }, nil), RGManager, "start", 0, "address="+tc.address)
+			status := do(t, env, IP(func() (Net, error) { return w, nil }, nil), RGManager, "start", 0,
+				"address="+tc.address)
 			log := env.Stdout.String()
 			quiet := !strings.Contains(log, "Allowed") && !strings.Contains(log, "<warning>")
 			if status != OK || w.atAdd != tc.want || !strings.Contains(log, tc.log) || quiet != (tc.log == "") {

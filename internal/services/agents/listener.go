@@ -28,7 +28,8 @@ func (s *server) listening(ctx context.Context, c *Call, want []netip.AddrPort) 
 	}) {
 		return nil
 	}
-	return fmt.Errorf("%s (process %d) does not listen at %v: is the address on this node, and the port free?", s.programs[0], pid, missing)
+	return fmt.Errorf("%s (process %d) does not listen at %v: is the address on this node, and the port free?",
+		s.programs[0], pid, missing)
 }
 
 // hasListener reports whether a process listens for TCP connections at an
@@ -40,7 +41,8 @@ func hasListener(c *Call, pid int, at netip.AddrPort) bool {
 	}
 	for _, f := range listeners(c, pid, table) {
 		a, ok := procAddress(f[1])
-		if ok && (a.Addr() == at.Addr().WithZone("") || a.Addr().IsUnspecified()) && (at.Port() == 0 || at.Port() == a.Port()) {
+		if ok && (a.Addr() == at.Addr().WithZone("") || a.Addr().IsUnspecified()) &&
+			(at.Port() == 0 || at.Port() == a.Port()) {
 			return true
 		}
 	}

@@ -89,7 +89,8 @@ func (c *Call) logf(level slog.Level, format string, args ...any) {
 		// Pacemaker logs standard error; it wants no debug text there.
 		c.send(c.Type+"("+c.Name+")", level, text)
 		if level > slog.LevelDebug {
-			io.WriteString(c.Env.Stderr, strings.ToUpper(platform.LevelName(level))+": "+c.Type+"("+c.Name+"): "+text+"\n")
+			io.WriteString(c.Env.Stderr,
+				strings.ToUpper(platform.LevelName(level))+": "+c.Type+"("+c.Name+"): "+text+"\n")
 		}
 		if level >= slog.LevelError {
 			io.WriteString(c.Env.Stderr, ExitReason+text+"\n") // pcs status shows the last one

@@ -60,7 +60,8 @@ func (v volume) active() bool { return v.attr[4] != '-' }
 // needed reports whether the volume must be active for a service. Pools and snapshots
 // follow the volumes that use them, and LVM itself skips some volumes.
 func (v volume) needed() bool {
-	return !v.snapshot && !strings.Contains("tdsS", v.attr[:1]) && !slices.Contains(list(v.layout), "pool") && v.attr[9] != 'k'
+	return !v.snapshot && !strings.Contains("tdsS", v.attr[:1]) && !slices.Contains(list(v.layout), "pool") &&
+		v.attr[9] != 'k'
 }
 
 // single reports whether the group has nothing but the resource, with its pools and snapshots.
@@ -83,7 +84,8 @@ func (l lvmAgent) validate(_ context.Context, c *Call) error {
 		v := c.Param(p)
 		// lvm(8), "Valid names".
 		if !alphanumeric(v, "+_.-") || strings.HasPrefix(v, "-") || v == "." || v == ".." {
-			return Fail(BadArguments, "parameter %s of %s is %q; it must be letters, digits and +_.- and not begin with a hyphen",
+			return Fail(BadArguments,
+				"parameter %s of %s is %q; it must be letters, digits and +_.- and not begin with a hyphen",
 				p, c.Instance(), v)
 		}
 	}
@@ -107,7 +109,9 @@ func (l lvmAgent) change(c *Call) string {
 }
 
 // report runs vgs or lvs, and returns the fields of each line. Fields that a line lacks are empty.
-func (l lvmAgent) report(ctx context.Context, c *Call, program string, fields []string, options ...string) ([][]string, error) {
+func (l lvmAgent) report(
+	ctx context.Context, c *Call, program string, fields []string, options ...string,
+) ([][]string, error) {
 	vg := c.Param("vg_name")
 	args := append(options, "--foreign", "--noheadings", "--separator", "|", "-o", strings.Join(fields, ","), vg)
 	o, err := c.Exec(ctx, QueryLimit, program, args...)
@@ -133,11 +137,13 @@ func (l lvmAgent) look(ctx context.Context, c *Call) (*volumeGroup, error) {
 		return nil, err
 	}
 	if len(rows) != 1 || len(rows[0][0]) < 6 {
-		return nil, Fail(NotInstalled, "HA LVM:  Unable to find volume group %q: vgs lists %d groups", c.Param("vg_name"), len(rows))
+		return nil, Fail(NotInstalled, "HA LVM:  Unable to find volume group %q: vgs lists %d groups",
+			c.Param("vg_name"), len(rows))
 	}
 	attr, tags, lock := rows[0][0], rows[0][1], rows[0][2]
 	g := &volumeGroup{
-		clustered: attr[5] == 'c', shared: attr[5] == 's' || lock == "dlm" || lock == "sanlock", partial: attr[3] == 'p',
+		clustered: attr[5] == 'c', shared: attr[5] == 's' || lock == "dlm" || lock == "sanlock",
+		partial:  attr[3] == 'p',
 		systemID: rows[0][3],
 	}
 	for _, t := range list(tags) {
@@ -180,7 +186,8 @@ func (l lvmAgent) lookInside(ctx context.Context, c *Call, g *volumeGroup) error
 	}
 	g.listed = true
 	if lv != "" && len(g.volumes) == 0 {
-		return Fail(NotInstalled, "HA LVM:  Unable to find logical volume %q in volume group %q", lv, c.Param("vg_name"))
+		return Fail(NotInstalled, "HA LVM:  Unable to find logical volume %q in volume group %q",
+			lv, c.Param("vg_name"))
 	}
 	return nil
 }
@@ -291,7 +298,8 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 	case g.clustered:
 		if o, err := c.Exec(ctx, QueryLimit, "clvmd", "-V"); err != nil || !o.OK() {
 			return Fail(Generic,
-				"HA LVM:  Improper setup detected: %s is clustered and clvmd is not here; convert it: vgchange --lock-type dlm %s",
+				"HA LVM:  Improper setup detected: %s is clustered and clvmd is not here; convert it: "+
+					"vgchange --lock-type dlm %s",
 				vg, vg)
 		}
 		return c.Must(ctx, ActionLimit, l.change(c), "-aey", what)
@@ -321,7 +329,9 @@ func (l lvmAgent) start(ctx context.Context, c *Call) error {
 
 // alter runs a program that may refuse a group with a missing disk. If it does, the mirrors
 // give up their legs on that disk, and it runs again. whole has made sure that no data is lost.
-func (l lvmAgent) alter(ctx context.Context, c *Call, g *volumeGroup, options []string, program string, args ...string) error {
+func (l lvmAgent) alter(
+	ctx context.Context, c *Call, g *volumeGroup, options []string, program string, args ...string,
+) error {
 	args = slices.Concat(options, args)
 	err := c.Must(ctx, ActionLimit, program, args...)
 	if err == nil || !g.partial {
@@ -367,7 +377,8 @@ func (l lvmAgent) mapped(c *Call) []string {
 			continue
 		}
 		n := strings.TrimSpace(c.read(dir + "name"))
-		if rest, ok := strings.CutPrefix(n, group+"-"); ok && !strings.HasPrefix(rest, "-") && (volume == "" || rest == volume) {
+		if rest, ok := strings.CutPrefix(n,
+			group+"-"); ok && !strings.HasPrefix(rest, "-") && (volume == "" || rest == volume) {
 			out = append(out, n)
 		}
 	}
@@ -513,7 +524,8 @@ func (l lvmAgent) status(ctx context.Context, c *Call) error {
 	case g.clustered && !g.shared:
 		return nil
 	}
-	active = active || slices.ContainsFunc(g.volumes, volume.active) || g.single() && slices.ContainsFunc(g.others, volume.active)
+	active = active || slices.ContainsFunc(g.volumes, volume.active) ||
+		g.single() && slices.ContainsFunc(g.others, volume.active)
 	if !active && len(l.wanted(c, g)) > 0 {
 		return Fail(NotRunning, "HA LVM:  %s is not active", l.name(c))
 	}

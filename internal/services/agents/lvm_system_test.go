@@ -62,7 +62,8 @@ func TestLVM_Device(t *testing.T) {
 	// The tag of another node stays until that node is proven off.
 	tags := func(want string) {
 		t.Helper()
-		if got := lastLine(runTool(t, "vgs", "--noheadings", "-o", "vg_tags", "haoboxvg")); strings.TrimSpace(got) != want {
+		if got := lastLine(
+			runTool(t, "vgs", "--noheadings", "-o", "vg_tags", "haoboxvg")); strings.TrimSpace(got) != want {
 			t.Errorf("vgs says %q, want the tag %s", got, want)
 		}
 	}
@@ -89,7 +90,8 @@ func TestLVM_Device(t *testing.T) {
 	_ = user.Process.Kill()
 	_ = user.Wait()
 	// LVM does not find the group any more; the kernel has its volume.
-	if err := os.WriteFile(filepath.Join(conf, "lvm.conf"), []byte(text+"devices {\nfilter = [\"r|.*|\"]\n}\n"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(conf, "lvm.conf"), []byte(text+"devices {\nfilter = [\"r|.*|\"]\n}\n"),
+		0o644); err != nil {
 		t.Fatal(err)
 	}
 	lvm(OK, "stop")
@@ -100,7 +102,8 @@ func TestLVM_Device(t *testing.T) {
 	// The group changes to a system ID, and the resource names the volume. The second ID finds autoactivation off.
 	configure := func(id string) {
 		t.Helper()
-		text := "activation/udev_sync=0\nactivation/udev_rules=0\nglobal/system_id_source=\"lvmlocal\"\nlocal/system_id=\"" + id + "\"\n"
+		text := "activation/udev_sync=0\nactivation/udev_rules=0\nglobal/system_id_source=\"lvmlocal\"\n" +
+			"local/system_id=\"" + id + "\"\n"
 		if err := os.WriteFile(filepath.Join(conf, "lvm.conf"), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -110,9 +113,11 @@ func TestLVM_Device(t *testing.T) {
 	} {
 		configure(step.id)
 		status := do(t, env, LVM(machine), RGManager, step.action, 0, "vg_name=haoboxvg", "lv_name=lv")
-		got := lastLine(runTool(t, "lvs", "--foreign", "--noheadings", "--separator", " ", "-o", "vg_sysid,lv_active", "haoboxvg"))
+		got := lastLine(
+			runTool(t, "lvs", "--foreign", "--noheadings", "--separator", " ", "-o", "vg_sysid,lv_active", "haoboxvg"))
 		if status != OK || strings.TrimSpace(got) != step.want {
-			t.Errorf("%s on %s: status %d, and lvs says %q, want %q\n%s", step.action, step.id, status, got, step.want, env.Stdout)
+			t.Errorf("%s on %s: status %d, and lvs says %q, want %q\n%s",
+				step.action, step.id, status, got, step.want, env.Stdout)
 		}
 	}
 }

@@ -71,7 +71,8 @@ func (m *lvmMachine) answer(args []string) (out string, ok bool) {
 		if args[1] == "-a" {
 			return m.hidden, true
 		}
-		return "  lv|" + map[bool]string{true: "-wi-a-----", false: "-wi-------"}[m.active] + "|" + m.lvTags + "|linear\n" + m.more, true
+		return "  lv|" + map[bool]string{true: "-wi-a-----", false: "-wi-------"}[m.active] + "|" + m.lvTags +
+			"|linear\n" + m.more, true
 	case "lvm":
 		return "  system ID: " + m.local + "\n", true
 	case "lvmconfig":
@@ -88,7 +89,8 @@ func (m *lvmMachine) answer(args []string) (out string, ok bool) {
 		}
 		return "", m.change(args, line)
 	case "crm_node":
-		return map[string]string{"-l": "1 cnode1 lost\n2 cnode2 member\n3 cnode3 member\n", "-p": m.members, "-n": "cnode2\n"}[args[1]], true
+		return map[string]string{"-l": "1 cnode1 lost\n2 cnode2 member\n3 cnode3 member\n", "-p": m.members,
+			"-n": "cnode2\n"}[args[1]], true
 	case "attrd_updater":
 		return `name="x" host="cnode3" value="` + m.word + `"`, true
 	}
@@ -134,7 +136,8 @@ func (m *lvmMachine) String() string {
 
 // install returns a machine with the fake programs. Its rgmanager is that of asks, or none.
 func (m *lvmMachine) install(t *testing.T, asks *cmdtest.Node) Machine {
-	programs := []string{"vgs", "lvs", "lvm", "vgchange", "lvchange", "vgreduce", "lvmconfig", "dmsetup", "crm_node", "attrd_updater", "sync"}
+	programs := []string{"vgs", "lvs", "lvm", "vgchange", "lvchange", "vgreduce", "lvmconfig", "dmsetup", "crm_node",
+		"attrd_updater", "sync"}
 	m.t, m.env = t, table(t, "", programs...)
 	for _, p := range programs {
 		m.env.Runner.Programs[p] = platformtest.Program{Do: m.run}
@@ -190,31 +193,41 @@ func TestLVM_Ownership(t *testing.T) {
 		after, call   string
 	}{
 		{name: "a free group is claimed", m: lvmMachine{lists: listed}, do: "start", after: "|cnode2| active"},
-		{name: "a dead node's is taken", m: lvmMachine{tags: "cnode1", lists: listed}, asks: members, do: "start", after: "|cnode2| active"},
+		{name: "a dead node's is taken", m: lvmMachine{tags: "cnode1", lists: listed}, asks: members, do: "start",
+			after: "|cnode2| active"},
 		{name: "a live node's is not", m: lvmMachine{tags: "cnode3", lists: listed}, asks: members, do: "start",
 			want: Generic, after: "|cnode3|"},
-		{name: "one live node is enough", m: lvmMachine{tags: "cnode1,cnode3", lists: listed}, asks: members, do: "start",
+		{name: "one live node is enough", m: lvmMachine{tags: "cnode1,cnode3", lists: listed},
+			asks: members, do: "start",
 			want: Generic, after: "|cnode1,cnode3|"},
 		{name: "a member's is taken if it is proven off", m: lvmMachine{tags: "cnode3", lists: listed}, asks: members,
 			variable: OffVariable + "=cnode3", do: "start", after: "|cnode2| active"},
 		{name: "but not if another one is", m: lvmMachine{tags: "cnode3", lists: listed}, asks: members,
 			variable: OffVariable + "=cnode1", do: "start", want: Generic, after: "|cnode3|"},
-		{name: "without rgmanager nobody is known to be dead", m: lvmMachine{tags: "cnode1", lists: listed}, do: "start",
+		{name: "without rgmanager nobody is known to be dead", m: lvmMachine{tags: "cnode1", lists: listed},
+			do:   "start",
 			want: Generic, after: "|cnode1|"},
-		{name: "nor without quorum", m: lvmMachine{tags: "cnode1", lists: listed}, asks: alone, do: "start", want: Generic, after: "|cnode1|"},
-		{name: "an unknown tag is no dead node", m: lvmMachine{tags: "host3", lists: listed}, asks: members, do: "start",
+		{name: "nor without quorum", m: lvmMachine{tags: "cnode1", lists: listed}, asks: alone, do: "start",
+			want: Generic, after: "|cnode1|"},
+		{name: "an unknown tag is no dead node", m: lvmMachine{tags: "host3", lists: listed},
+			asks: members, do: "start",
 			want: Generic, after: "|host3|"},
-		{name: "rgmanager knows the node's name", m: lvmMachine{lists: listed}, asks: members, host: "cnode3", do: "start",
+		{name: "rgmanager knows the node's name", m: lvmMachine{lists: listed}, asks: members,
+			host: "cnode3", do: "start",
 			after: "|cnode2| active"},
-		{name: "without it, the address tells", m: lvmMachine{lists: listed}, host: "host2", do: "start", after: "|cnode2| active"},
+		{name: "without it, the address tells", m: lvmMachine{lists: listed}, host: "host2", do: "start",
+			after: "|cnode2| active"},
 
-		{name: "Pacemaker: a lost node's is taken", m: lvmMachine{tags: "cnode1", lists: listed, members: "cnode2 cnode3"},
-			variable: paced, host: "cnode3", do: "start", after: "|cnode2| active", call: "attrd_updater -n haobox-lvm-x -p -D"},
+		{name: "Pacemaker: a lost node's is taken",
+			m:        lvmMachine{tags: "cnode1", lists: listed, members: "cnode2 cnode3"},
+			variable: paced, host: "cnode3", do: "start", after: "|cnode2| active",
+			call: "attrd_updater -n haobox-lvm-x -p -D"},
 		{name: "Pacemaker: not by hand", m: lvmMachine{tags: "cnode1", lists: listed, members: "cnode2 cnode3"},
 			variable: onNodeVariable + "=", do: "start", want: Generic, after: "|cnode1|", call: "crm_node -n"},
 		{name: "Pacemaker: a member's is not", m: lvmMachine{tags: "cnode3", lists: listed, members: "cnode2 cnode3"},
 			variable: paced, do: "start", want: Generic, after: "|cnode3|"},
-		{name: "Pacemaker: unless it has left word", m: lvmMachine{tags: "cnode3", lists: listed, members: "cnode2 cnode3", word: "stopped"},
+		{name: "Pacemaker: unless it has left word",
+			m:        lvmMachine{tags: "cnode3", lists: listed, members: "cnode2 cnode3", word: "stopped"},
 			variable: paced, do: "start", after: "|cnode2| active"},
 		{name: "Pacemaker: a stop without the disk leaves word", m: lvmMachine{lost: true, active: true},
 			variable: paced, do: "stop", after: "||", call: "attrd_updater -n haobox-lvm-x -p -U stopped"},
@@ -223,92 +236,134 @@ func TestLVM_Ownership(t *testing.T) {
 		{name: "Pacemaker: no members", m: lvmMachine{tags: "cnode3", lists: listed}, variable: paced, do: "start",
 			want: Generic, after: "|cnode3|"},
 
-		{name: "ID: the first start", m: lvmMachine{id: "two", local: "two"}, do: "start status", after: "two|" + pair + "| active",
-			call: "--setautoactivation n"},
-		{name: "ID: a group without one gets it", m: lvmMachine{local: "two"}, do: "start", after: "two|" + pair + "| active"},
-		{name: "ID: but not with a member's tag", m: lvmMachine{local: "two", tags: "cnode3"}, asks: members, do: "start",
+		{name: "ID: the first start", m: lvmMachine{id: "two", local: "two"}, do: "start status",
+			after: "two|" + pair + "| active",
+			call:  "--setautoactivation n"},
+		{name: "ID: a group without one gets it", m: lvmMachine{local: "two"}, do: "start",
+			after: "two|" + pair + "| active"},
+		{name: "ID: but not with a member's tag", m: lvmMachine{local: "two", tags: "cnode3"},
+			asks: members, do: "start",
 			want: Generic, after: "|cnode3|"},
-		{name: "ID: a stopped group is nobody's", m: lvmMachine{id: "two", local: "two", active: true}, do: "stop", after: nobody + "||"},
-		{name: "ID: a move runs seven programs", m: lvmMachine{id: "two", local: "two", tags: pair, active: true}, do: "stop start",
+		{name: "ID: a stopped group is nobody's", m: lvmMachine{id: "two", local: "two", active: true}, do: "stop",
+			after: nobody + "||"},
+		{name: "ID: a move runs seven programs", m: lvmMachine{id: "two", local: "two", tags: pair, active: true},
+			do:    "stop start",
 			after: "two|" + pair + "| active", call: "^vgs vgchange vgchange vgs lvm vgchange vgchange$"},
 		{name: "ID: a dead node's is taken", m: lvmMachine{id: "cnode1", local: "two"}, asks: members, do: "start",
 			after: "two|" + pair + "| active"},
-		{name: "ID: also if a tag tells whose it is", m: lvmMachine{id: "one", local: "two", tags: "haobox:one=cnode1,backup"}, asks: members,
+		{name: "ID: also if a tag tells whose it is",
+			m: lvmMachine{id: "one", local: "two", tags: "haobox:one=cnode1,backup"}, asks: members,
 			do: "start", after: "two|haobox:one=cnode1,backup," + pair + "| active"},
-		{name: "ID: a member's is not", m: lvmMachine{id: "cnode1", local: "two", tags: "haobox:cnode1=cnode3"}, asks: members, do: "start",
+		{name: "ID: a member's is not", m: lvmMachine{id: "cnode1", local: "two", tags: "haobox:cnode1=cnode3"},
+			asks: members, do: "start",
 			want: Generic, after: "cnode1|haobox:cnode1=cnode3|"},
-		{name: "ID: nor if it is the same as ours", m: lvmMachine{id: "two", local: "two", tags: "haobox:two=cnode3"}, asks: members,
-			do: "stop start", want: Generic, after: "two|haobox:two=cnode3|"},
-		{name: "ID: its tag names the last node only", m: lvmMachine{id: nobody, local: "two", tags: "haobox:two=cnode3"}, do: "start",
+		{name: "ID: nor if it is the same as ours", m: lvmMachine{id: "two", local: "two", tags: "haobox:two=cnode3"},
+			asks: members,
+			do:   "stop start", want: Generic, after: "two|haobox:two=cnode3|"},
+		{name: "ID: its tag names the last node only",
+			m: lvmMachine{id: nobody, local: "two", tags: "haobox:two=cnode3"}, do: "start",
 			after: "two|" + pair + "| active"},
-		{name: "ID: an unknown one is no dead node", m: lvmMachine{id: "one", local: "two"}, asks: members, do: "stop start",
+		{name: "ID: an unknown one is no dead node", m: lvmMachine{id: "one", local: "two"}, asks: members,
+			do:   "stop start",
 			want: Generic, after: "one||"},
 		{name: "ID: this node has none", m: lvmMachine{id: nobody}, do: "start", want: Generic, after: nobody + "||"},
-		{name: "ID: an old LVM would activate it at boot", m: lvmMachine{id: nobody, local: "two", old: true}, do: "start",
+		{name: "ID: an old LVM would activate it at boot", m: lvmMachine{id: nobody, local: "two", old: true},
+			do:   "start",
 			want: Generic, after: nobody + "||"},
 		{name: "ID: unless lvm.conf forbids that", do: "start", after: "two|" + pair + "| active",
-			m: lvmMachine{id: nobody, local: "two", old: true, lists: map[string]string{"auto_activation_volume_list": "[]"}}},
-		{name: "ID: lvm.conf lets nothing be activated", m: lvmMachine{id: "two", local: "two", tags: pair, filtered: true}, do: "start",
+			m: lvmMachine{
+				id: nobody, local: "two", old: true, lists: map[string]string{"auto_activation_volume_list": "[]"},
+			}},
+		{name: "ID: lvm.conf lets nothing be activated",
+			m: lvmMachine{id: "two", local: "two", tags: pair, filtered: true}, do: "start",
 			want: Generic, after: "two|" + pair + "|"},
-		{name: "ID: another's on what is active", m: lvmMachine{id: "cnode3", local: "two", active: true}, do: "status",
+		{name: "ID: another's on what is active", m: lvmMachine{id: "cnode3", local: "two", active: true},
+			do:   "status",
 			want: Generic, after: "cnode3||"},
 
 		{name: "neither volume_list nor an ID", do: "start", want: Generic, after: "||"},
-		{name: "volume_list without this node", m: lvmMachine{lists: volumeList(`"root"`)}, do: "start", want: Generic, after: "||"},
-		{name: "volume_list with the group", m: lvmMachine{lists: volumeList(`["vg","@cnode2"]`)}, do: "start", want: Generic, after: "||"},
-		{name: "no such group", m: lvmMachine{lost: true}, do: "start", want: NotInstalled, after: "||"},
-		{name: "lvmlockd locks a shared group", m: lvmMachine{attr: "wz--ns", lockType: "dlm"}, do: "start", after: "|| active",
-			call: "vgchange --lockstart vg\nvgchange -aey vg"},
-		{name: "a clustered group without clvmd", m: lvmMachine{attr: "wz--nc"}, do: "start", want: Generic, after: "||"},
-
-		{name: "pools and skipped volumes need not be active", m: lvmMachine{lists: listed, more: thin}, do: "start status",
-			after: "|cnode2| active"},
-		{name: "other volumes must", m: lvmMachine{tags: "cnode2", active: true, more: "  b|-wi-------||linear\n"}, do: "status",
-			want: Generic, after: "|cnode2| active"},
-		{name: "lv_name: the volume has the tag", m: lvmMachine{lvTags: "cnode1", lists: listed, more: thin}, asks: members,
-			params: "lv_name=lv", do: "start status", after: "||cnode2 active", call: "lvchange -ay vg/lv"},
-		{name: "lv_name: its pool and snapshots stop too", m: lvmMachine{lists: listed, more: thin}, params: "lv_name=lv", do: "start stop",
-			after: "||", call: "vgchange -an vg\nlvchange --deltag cnode2 vg/lv"},
-		{name: "lv_name: also if somebody else has activated them", m: lvmMachine{id: "two", local: "two", active: true, more: thin},
-			params: "lv_name=lv", do: "stop", after: nobody + "||", call: "vgchange -an vg\n"},
-		{name: "lv_name: an active pool is not stopped", m: lvmMachine{lvTags: "cnode2", more: "  pool|twi-a-tz--||thin,pool\n"},
-			params: "lv_name=lv", do: "status", want: Generic, after: "||cnode2"},
-		{name: "lv_name: a thin snapshot that LVM does not skip", m: lvmMachine{lists: listed, more: unskipped}, params: "lv_name=lv",
-			do: "start status", after: "||cnode2 active"},
-		{name: "that need not be active", m: lvmMachine{lists: listed, more: unskipped}, do: "start status", after: "|cnode2| active"},
-		{name: "lv_name: a clone of another volume is a second one", params: "lv_name=lv", do: "start", want: Generic, after: "||",
-			m: lvmMachine{lists: listed, more: thin + "  clone|Vwi---tz--||thin,sparse|backup\n"}},
-		{name: "lv_name: a second volume", m: lvmMachine{lists: listed, more: "  b|-wi-a-----||linear\n"}, params: "lv_name=lv", do: "start",
+		{name: "volume_list without this node", m: lvmMachine{lists: volumeList(`"root"`)}, do: "start",
 			want: Generic, after: "||"},
-		{name: "lv_name: a stop leaves that alone", m: lvmMachine{id: "two", local: "two", active: true, more: "  b|-wi-a-----||linear\n"},
+		{name: "volume_list with the group", m: lvmMachine{lists: volumeList(`["vg","@cnode2"]`)}, do: "start",
+			want: Generic, after: "||"},
+		{name: "no such group", m: lvmMachine{lost: true}, do: "start", want: NotInstalled, after: "||"},
+		{name: "lvmlockd locks a shared group", m: lvmMachine{attr: "wz--ns", lockType: "dlm"}, do: "start",
+			after: "|| active",
+			call:  "vgchange --lockstart vg\nvgchange -aey vg"},
+		{name: "a clustered group without clvmd", m: lvmMachine{attr: "wz--nc"}, do: "start",
+			want: Generic, after: "||"},
+
+		{name: "pools and skipped volumes need not be active", m: lvmMachine{lists: listed, more: thin},
+			do:    "start status",
+			after: "|cnode2| active"},
+		{name: "other volumes must", m: lvmMachine{tags: "cnode2", active: true, more: "  b|-wi-------||linear\n"},
+			do:   "status",
+			want: Generic, after: "|cnode2| active"},
+		{name: "lv_name: the volume has the tag", m: lvmMachine{lvTags: "cnode1", lists: listed, more: thin},
+			asks:   members,
+			params: "lv_name=lv", do: "start status", after: "||cnode2 active", call: "lvchange -ay vg/lv"},
+		{name: "lv_name: its pool and snapshots stop too", m: lvmMachine{lists: listed, more: thin},
+			params: "lv_name=lv", do: "start stop",
+			after: "||", call: "vgchange -an vg\nlvchange --deltag cnode2 vg/lv"},
+		{name: "lv_name: also if somebody else has activated them",
+			m:      lvmMachine{id: "two", local: "two", active: true, more: thin},
+			params: "lv_name=lv", do: "stop", after: nobody + "||", call: "vgchange -an vg\n"},
+		{name: "lv_name: an active pool is not stopped",
+			m:      lvmMachine{lvTags: "cnode2", more: "  pool|twi-a-tz--||thin,pool\n"},
+			params: "lv_name=lv", do: "status", want: Generic, after: "||cnode2"},
+		{name: "lv_name: a thin snapshot that LVM does not skip", m: lvmMachine{lists: listed, more: unskipped},
+			params: "lv_name=lv",
+			do:     "start status", after: "||cnode2 active"},
+		{name: "that need not be active", m: lvmMachine{lists: listed, more: unskipped}, do: "start status",
+			after: "|cnode2| active"},
+		{name: "lv_name: a clone of another volume is a second one", params: "lv_name=lv", do: "start",
+			want: Generic, after: "||",
+			m: lvmMachine{lists: listed, more: thin + "  clone|Vwi---tz--||thin,sparse|backup\n"}},
+		{name: "lv_name: a second volume", m: lvmMachine{lists: listed, more: "  b|-wi-a-----||linear\n"},
+			params: "lv_name=lv", do: "start",
+			want: Generic, after: "||"},
+		{name: "lv_name: a stop leaves that alone",
+			m:      lvmMachine{id: "two", local: "two", active: true, more: "  b|-wi-a-----||linear\n"},
 			params: "lv_name=lv", do: "stop", after: "two||", call: "lvchange -an vg/lv"},
 
-		{name: "no claim without all data", m: lvmMachine{attr: partial, lists: listed, hidden: "  lv|linear|partial\n"}, do: "start",
+		{name: "no claim without all data",
+			m: lvmMachine{attr: partial, lists: listed, hidden: "  lv|linear|partial\n"}, do: "start",
 			want: Generic, after: "||"},
-		{name: "a mirror gives up a leg", m: lvmMachine{attr: partial, lists: listed, hidden: mirror}, do: "start", after: "|cnode2| active",
-			call: "vgreduce --removemissing --mirrorsonly --force vg"},
-		{name: "also for a new system ID", m: lvmMachine{attr: partial, id: nobody, local: "two", hidden: mirror}, do: "start",
-			after: "two|" + pair + "| active", call: `vgreduce --config local/extra_system_ids=["haobox-stopped"] --removemissing`},
-		{name: "a stop writes nothing while a disk is missing", m: lvmMachine{attr: partial, tags: "cnode2", active: true}, do: "stop",
+		{name: "a mirror gives up a leg", m: lvmMachine{attr: partial, lists: listed, hidden: mirror}, do: "start",
+			after: "|cnode2| active",
+			call:  "vgreduce --removemissing --mirrorsonly --force vg"},
+		{name: "also for a new system ID", m: lvmMachine{attr: partial, id: nobody, local: "two", hidden: mirror},
+			do:    "start",
+			after: "two|" + pair + "| active",
+			call:  `vgreduce --config local/extra_system_ids=["haobox-stopped"] --removemissing`},
+		{name: "a stop writes nothing while a disk is missing",
+			m: lvmMachine{attr: partial, tags: "cnode2", active: true}, do: "stop",
 			after: "|cnode2|"},
-		{name: "the check notices that disk", m: lvmMachine{attr: partial, tags: "cnode2", active: true, hidden: "  lv|linear|partial\n"},
+		{name: "the check notices that disk",
+			m:  lvmMachine{attr: partial, tags: "cnode2", active: true, hidden: "  lv|linear|partial\n"},
 			do: "status", want: Generic, after: "|cnode2| active"},
 
 		{name: "stop", m: lvmMachine{tags: "cnode2", active: true}, do: "stop stop", after: "||"},
 		{name: "stop leaves another node's tag", m: lvmMachine{tags: "cnode3"}, do: "stop", after: "|cnode3|"},
 		{name: "what does not stop", m: lvmMachine{tags: "cnode2", active: true, stuck: true}, do: "stop",
 			want: Generic, after: "|cnode2| active"},
-		{name: "what does not stop and must", m: lvmMachine{tags: "cnode2", active: true, stuck: true}, params: "self_fence=1", do: "stop",
+		{name: "what does not stop and must", m: lvmMachine{tags: "cnode2", active: true, stuck: true},
+			params: "self_fence=1", do: "stop",
 			want: Generic, after: "|cnode2| active", reboots: 1},
 		{name: "stop of a group that is gone", m: lvmMachine{lost: true}, do: "stop", after: "||"},
-		{name: "stop of a group that is gone but for the kernel", m: lvmMachine{lost: true, active: true}, do: "stop", after: "||"},
+		{name: "stop of a group that is gone but for the kernel", m: lvmMachine{lost: true, active: true},
+			do: "stop", after: "||"},
 		{name: "what is gone and does not stop", m: lvmMachine{lost: true, active: true, stuck: true}, do: "stop",
 			want: Generic, after: "|| active"},
-		{name: "status of what is off", m: lvmMachine{tags: "cnode2"}, do: "status", want: NotRunning, after: "|cnode2|"},
-		{name: "another's tag on what is active", m: lvmMachine{tags: "cnode3", active: true}, do: "status", want: Generic, after: "|cnode3|"},
+		{name: "status of what is off", m: lvmMachine{tags: "cnode2"}, do: "status", want: NotRunning,
+			after: "|cnode2|"},
+		{name: "another's tag on what is active", m: lvmMachine{tags: "cnode3", active: true}, do: "status",
+			want: Generic, after: "|cnode3|"},
 		{name: "status without the group", m: lvmMachine{lost: true}, do: "status", want: NotRunning, after: "||"},
-		{name: "what the kernel has is not stopped", m: lvmMachine{lost: true, active: true}, do: "status", want: Generic, after: "|| active"},
-		{name: "nor is an active snapshot", m: lvmMachine{tags: "cnode2", more: "  backup|Vwi-a-tz-k||thin\n"}, do: "status",
+		{name: "what the kernel has is not stopped", m: lvmMachine{lost: true, active: true}, do: "status",
+			want: Generic, after: "|| active"},
+		{name: "nor is an active snapshot", m: lvmMachine{tags: "cnode2", more: "  backup|Vwi-a-tz-k||thin\n"},
+			do:   "status",
 			want: Generic, after: "|cnode2|"},
 		{name: "a clustered group is always well", m: lvmMachine{attr: "wz--nc"}, do: "status", after: "||"},
 	} {
@@ -338,7 +393,8 @@ func TestLVM_Ownership(t *testing.T) {
 			for _, call := range env.Runner.Calls {
 				programs = append(programs, call[0])
 			}
-			if calls := words(env.Runner.Calls); !strings.Contains(calls+"\n^"+strings.Join(programs, " ")+"$", tc.call) {
+			if calls := words(
+				env.Runner.Calls); !strings.Contains(calls+"\n^"+strings.Join(programs, " ")+"$", tc.call) {
 				t.Errorf("no %q in the calls:\n%s", tc.call, calls)
 			}
 		})
@@ -357,14 +413,18 @@ func TestLVM_MissingLegs(t *testing.T) {
 		{"raid6_zr", "xx...", OK}, {"raid6", "xxx..", Generic},
 		{"raid10", ".xx.", OK}, {"raid10", "..xx", Generic}, {"raid0_meta", ".x", Generic},
 	} {
-		m := lvmMachine{attr: "wz-pn-", id: nobody, local: "two", hidden: "  lv|" + tc.segtype + "|partial\n  [other_rimage_9]|linear|\n"}
+		m := lvmMachine{
+			attr: "wz-pn-", id: nobody, local: "two",
+			hidden: "  lv|" + tc.segtype + "|partial\n  [other_rimage_9]|linear|\n",
+		}
 		image := map[bool]string{true: "mimage", false: "rimage"}[tc.segtype == "mirror"]
 		for i, leg := range tc.legs {
 			m.hidden += fmt.Sprintf("  [lv_%s_%d]|linear|%s\n", image, i, map[rune]string{'x': "partial"}[leg])
 		}
 		machine := m.install(t, nil)
 		got := do(t, m.env, LVM(machine), RGManager, "start", 0, "vg_name=vg")
-		if calls := words(m.env.Runner.Calls); got != tc.want || strings.Contains(calls, "vgreduce") != (tc.want == OK) {
+		if calls := words(m.env.Runner.Calls); got != tc.want ||
+			strings.Contains(calls, "vgreduce") != (tc.want == OK) {
 			t.Errorf("%s %s: status %d, want %d, after:\n%s", tc.segtype, tc.legs, got, tc.want, calls)
 		}
 	}
@@ -377,7 +437,8 @@ func TestLVM_StopOfASecondResource(t *testing.T) {
 	a := LVM(m.install(t, nil))
 	started := do(t, m.env, a, RGManager, "start", 0, "vg_name=vg", "lv_name=lv")
 	m.more = "  b|-wi-------||linear\n"
-	if stopped := do(t, m.env, a, RGManager, "stop", 0, "vg_name=vg", "lv_name=b"); started != OK || stopped != OK || !m.active {
+	if stopped := do(t, m.env, a, RGManager, "stop", 0, "vg_name=vg",
+		"lv_name=b"); started != OK || stopped != OK || !m.active {
 		t.Errorf("start %d, stop %d, state %q, after:\n%s", started, stopped, &m, words(m.env.Runner.Calls))
 	}
 }
@@ -396,7 +457,8 @@ func TestExamineLVM(t *testing.T) {
 		"vgchange --deltag host3 vg":   {tags: "host3", lists: volumeList(`["@cnode2"]`)},
 	} {
 		machine, before := m.install(t, nil), m.String()
-		guard, err := ExamineLVM(t.Context(), m.env.Env, machine, []Param{{"vg_name", "vg"}}, []string{"cnode2", "cnode3"})
+		guard, err := ExamineLVM(t.Context(), m.env.Env, machine, []Param{{"vg_name", "vg"}},
+			[]string{"cnode2", "cnode3"})
 		if got := fmt.Sprint(guard, " ", err); !strings.Contains(got, want) || m.String() != before {
 			t.Errorf("%q, want %q; the state went from %q to %q", got, want, before, &m)
 		}
@@ -422,7 +484,8 @@ done`
 func TestLVM_MarkOfAMember(t *testing.T) {
 	t.Parallel()
 	nodes := cmdtest.Nodes(t, `<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/>`+
-		`<clusternode name="n2" nodeid="2"/></clusternodes><rm><service name="db" autostart="0"><lvm name="vg" vg_name="vg"/></service></rm>`+
+		`<clusternode name="n2" nodeid="2"/></clusternodes><rm><service name="db" autostart="0">`+
+		`<lvm name="vg" vg_name="vg"/></service></rm>`+
 		`</cluster>`, "n1", "n2")
 	n1, n2 := nodes[0], nodes[1]
 	n1.Write("tags", "")

@@ -41,7 +41,9 @@ func (l lvmAgent) lvmList(ctx context.Context, c *Call, setting string) (entries
 
 // lists reports whether a list of lvm.conf names the resource, or may.
 func (l lvmAgent) lists(c *Call, entries []string) bool {
-	return slices.ContainsFunc(entries, func(e string) bool { return e == "@*" || strings.HasPrefix(e+"/", c.Param("vg_name")+"/") })
+	return slices.ContainsFunc(entries, func(e string) bool {
+		return e == "@*" || strings.HasPrefix(e+"/", c.Param("vg_name")+"/")
+	})
 }
 
 // setup checks that this node can keep other nodes from the group. It returns the system ID
@@ -52,7 +54,8 @@ func (l lvmAgent) setup(ctx context.Context, c *Call, g *volumeGroup, node strin
 		return "", Fail(Generic, "HA LVM:  Improper setup detected: "+format, args...)
 	}
 	if others := volumeNames(g.others, volume.needed); len(others) > 0 {
-		return improper("%s also has the logical volume %s, and a group can be on one node only; remove lv_name", vg, others[0])
+		return improper("%s also has the logical volume %s, and a group can be on one node only; remove lv_name",
+			vg, others[0])
 	}
 	if g.systemID == "" {
 		entries, set, err := l.lvmList(ctx, c, "volume_list")
@@ -62,7 +65,8 @@ func (l lvmAgent) setup(ctx context.Context, c *Call, g *volumeGroup, node strin
 		case set && !slices.Contains(entries, "@"+node):
 			return improper(`"@%s" is missing from activation/volume_list in lvm.conf; add it`, node)
 		case l.lists(c, entries):
-			return improper("%s is in activation/volume_list in lvm.conf, so every node activates it; remove it there", vg)
+			return improper("%s is in activation/volume_list in lvm.conf, so every node activates it; remove it there",
+				vg)
 		case set:
 			l.oldInitrd(c)
 			return "", nil
@@ -166,7 +170,8 @@ func (l lvmAgent) claimByID(ctx context.Context, c *Call, g *volumeGroup, node, 
 	vg := c.Param("vg_name")
 	var access []string
 	if g.systemID != "" && g.systemID != id {
-		access = []string{"--config", `local/extra_system_ids=["` + g.systemID + `"]`} // lvmsystemid(7), "Overriding system ID"
+		// lvmsystemid(7), "Overriding system ID"
+		access = []string{"--config", `local/extra_system_ids=["` + g.systemID + `"]`}
 	}
 	// The pair comes first: without it, no other node would know whose ID this is.
 	pair := pairPrefix + id + "=" + node
@@ -199,7 +204,9 @@ func (l lvmAgent) enrol(ctx context.Context, c *Call, g *volumeGroup, access, ar
 	case g.partial && len(g.pairs) > 0: // LVM refuses the option now, and another node has used it
 	default: // LVM has the option since 2.03.12
 		if entries, set, _ := l.lvmList(ctx, c, "auto_activation_volume_list"); !set || l.lists(c, entries) {
-			return Fail(Generic, "HA LVM:  %w; list only this node's own groups in activation/auto_activation_volume_list in lvm.conf", err)
+			return Fail(Generic,
+				"HA LVM:  %w; list only this node's own groups in activation/auto_activation_volume_list in lvm.conf",
+				err)
 		}
 	}
 	return c.Must(ctx, ActionLimit, "vgchange", slices.Concat(access, args)...)
@@ -244,7 +251,8 @@ func (l lvmAgent) stillOurs(ctx context.Context, c *Call, g *volumeGroup, active
 	case !active:
 		return Fail(NotRunning, "HA LVM:  %s does not belong to this node", l.name(c))
 	}
-	c.Errorf("HA LVM:  %s is active, but belongs to [%s] and not %s: deactivating it", l.name(c), strings.Join(holders, " "), node)
+	c.Errorf("HA LVM:  %s is active, but belongs to [%s] and not %s: deactivating it",
+		l.name(c), strings.Join(holders, " "), node)
 	program, what := l.target(c)
 	if err := c.Must(ctx, ActionLimit, program, "-an", what); err != nil {
 		c.Errorf("%v", err)
@@ -255,7 +263,9 @@ func (l lvmAgent) stillOurs(ctx context.Context, c *Call, g *volumeGroup, active
 // ExamineLVM says what keeps other nodes from the group of an lvm resource, such as "system ID".
 // It changes nothing. An error says why the resource cannot start on this node, or is not safe
 // there, and after a semicolon what to do. nodes are the names of all nodes.
-func ExamineLVM(ctx context.Context, env platform.Env, m Machine, params []Param, nodes []string) (guard string, err error) {
+func ExamineLVM(
+	ctx context.Context, env platform.Env, m Machine, params []Param, nodes []string,
+) (guard string, err error) {
 	l := lvmAgent{m}
 	c, err := LVM(m).NewCallFor(env, "validate-all", 0, "", params)
 	if err != nil {
@@ -286,7 +296,8 @@ func ExamineLVM(ctx context.Context, env platform.Env, m Machine, params []Param
 	entries, set, err := l.lvmList(ctx, c, "volume_list")
 	if id != "" {
 		if set && !l.lists(c, entries) {
-			err = errors.New("activation/volume_list in lvm.conf forbids it; a group with a system ID needs no such list")
+			err = errors.New("activation/volume_list in lvm.conf forbids it; " +
+				"a group with a system ID needs no such list")
 		}
 		if g.systemID == "" && err == nil {
 			return "nothing yet: its first start gives it a system ID", nil
@@ -295,13 +306,16 @@ func ExamineLVM(ctx context.Context, env platform.Env, m Machine, params []Param
 	}
 	for _, other := range nodes {
 		if other != node && slices.Contains(entries, "@"+other) {
-			return "", fmt.Errorf(`this node can activate it while %s uses it; remove "@%[1]s" from activation/volume_list in lvm.conf`,
-				other)
+			return "",
+				fmt.Errorf(`this node can activate it while %s uses it; `+
+					`remove "@%[1]s" from activation/volume_list in lvm.conf`,
+					other)
 		}
 	}
 	for _, t := range g.tags {
 		if !slices.Contains(nodes, t) {
-			return "", fmt.Errorf("its tag %s names no node; if no machine uses it: %s --deltag %[1]s %[3]s", t, l.change(c), l.name(c))
+			return "", fmt.Errorf("its tag %s names no node; if no machine uses it: %s --deltag %[1]s %[3]s",
+				t, l.change(c), l.name(c))
 		}
 	}
 	return "tags (lvm.sh(8) shows how to change to a system ID)", err

@@ -74,7 +74,8 @@ func (a *Agent) words() []string {
 }
 
 func (a *Agent) usage(name string) string {
-	return fmt.Sprintf("usage: %s {%s}\n   --help, -h  print this\nParameters come in OCF_RESKEY_NAME variables; '%s meta-data' lists them.\n",
+	return fmt.Sprintf("usage: %s {%s}\n   --help, -h  print this\nParameters come in OCF_RESKEY_NAME variables; "+
+		"'%s meta-data' lists them.\n",
 		name, strings.Join(a.words(), "|"), name)
 }
 
@@ -144,7 +145,8 @@ func (c *Call) complete() {
 // meta reports whether a name after OCF_RESKEY_ is the manager's and not a
 // parameter.
 func meta(name string) bool {
-	return strings.HasPrefix(name, "CRM_meta_") || strings.HasPrefix(name, "RGMANAGER_meta_") || name == "crm_feature_set"
+	return strings.HasPrefix(name, "CRM_meta_") || strings.HasPrefix(name, "RGMANAGER_meta_") ||
+		name == "crm_feature_set"
 }
 
 // number reads a variable that is a number from 0 to 2147483647, or not set.
@@ -167,7 +169,10 @@ func (a *Agent) NewCallFor(env platform.Env, action string, depth int, name stri
 	if err != nil {
 		return nil, err
 	}
-	c := &Call{Env: env, Dialect: InProcess, Type: a.Type, Name: name, Action: action, Depth: depth, Params: params, rule: rule}
+	c := &Call{
+		Env: env, Dialect: InProcess, Type: a.Type, Name: name, Action: action, Depth: depth,
+		Params: params, rule: rule,
+	}
 	c.complete()
 	return c, nil
 }

@@ -15,7 +15,9 @@ import (
 
 // TestMain lets the test binary be what agents start of themselves.
 func TestMain(m *testing.M) {
-	me := Machine{Kill: proc.Kill, Hold: proc.Hold, PID: os.Getpid(), Parent: os.Getppid(), Reboot: func() error { return os.ErrPermission }}
+	me := Machine{Kill: proc.Kill, Hold: proc.Hold, PID: os.Getpid(), Parent: os.Getppid(), Reboot: func() error {
+		return os.ErrPermission
+	}}
 	for _, a := range []*Agent{FS(me), ClusterFS(me), NetFS(me), NFSServer(me)} {
 		if filepath.Base(os.Args[0]) == a.Program() {
 			os.Exit(a.Main(context.Background(), host.Env(), os.Args))

@@ -131,7 +131,8 @@ func (c *Call) clear(ctx context.Context, kill Kill, patience time.Duration) boo
 		return true
 	}
 	defer c.removeGroup(c.group(procFile(left[0], "")))
-	return c.Poll(ctx, pollInterval, patience, func() bool { return len(c.members()) == 0 }) || c.reap(ctx, kill, c.members)
+	return c.Poll(ctx, pollInterval, patience, func() bool { return len(c.members()) == 0 }) ||
+		c.reap(ctx, kill, c.members)
 }
 
 // reap ends the processes of a list, with SIGTERM first, with SIGKILL then, also those
@@ -142,7 +143,8 @@ func (c *Call) reap(ctx context.Context, kill Kill, list func() []int) bool {
 		if len(left) == 0 || c.Poll(ctx, pollInterval, lastWait, func() bool {
 			left = slices.DeleteFunc(left, func(pid int) bool { return told[pid] == signal })
 			if len(left) > 0 {
-				c.Warnf("Sending signal %d to %d processes that %s left behind: %v", signal, len(left), c.Instance(), left)
+				c.Warnf("Sending signal %d to %d processes that %s left behind: %v",
+					signal, len(left), c.Instance(), left)
 			}
 			for _, pid := range left {
 				told[pid] = signal

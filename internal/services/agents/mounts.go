@@ -332,7 +332,8 @@ func (v viewer) detached(c *Call, pid int) (what, where string, ok bool) {
 		case v.device == "" || v.FileOn == nil:
 			continue
 		}
-		if device, ok := within(c, lookLimit, func() string { return v.FileOn(c.Env.FS.Path(file)) }); ok && device == v.device {
+		if device, ok := within(c, lookLimit,
+			func() string { return v.FileOn(c.Env.FS.Path(file)) }); ok && device == v.device {
 			return strings.Replace(name, "/", " ", 1), p, true
 		}
 	}

@@ -43,7 +43,8 @@ func (s *server) guard() string { return strings.TrimSuffix(s.pid, ".pid") + ".s
 func (m mysql) verify(_ context.Context, c *Call) error {
 	if a := c.Param("listen_address"); a != "" {
 		if _, err := netip.ParseAddr(a); err != nil {
-			return Fail(BadArguments, "parameter listen_address of %s is %q; it must be an IP address", c.Instance(), a)
+			return Fail(BadArguments, "parameter listen_address of %s is %q; it must be an IP address",
+				c.Instance(), a)
 		}
 	}
 	if _, err := m.settings(c); err != nil {
@@ -63,9 +64,12 @@ func (m mysql) settings(c *Call) (set settings, err error) {
 	if set.options, err = options(c, "mysqld_options"); err != nil {
 		return set, err
 	}
-	set.program = firstFile(c, []string{"/usr/bin/mysqld_safe", "/usr/bin/mariadbd-safe", "/usr/sbin/mysqld", "/usr/libexec/mysqld", "/usr/sbin/mariadbd"})
+	set.program = firstFile(c,
+		[]string{"/usr/bin/mysqld_safe", "/usr/bin/mariadbd-safe", "/usr/sbin/mysqld", "/usr/libexec/mysqld",
+			"/usr/sbin/mariadbd"})
 	if set.program == "" {
-		return set, Fail(NotInstalled, "no /usr/bin/mysqld_safe and no server of its own for %s; install MySQL or MariaDB", c.Instance())
+		return set, Fail(NotInstalled,
+			"no /usr/bin/mysqld_safe and no server of its own for %s; install MySQL or MariaDB", c.Instance())
 	}
 	return set, nil
 }
@@ -188,7 +192,10 @@ func (m mysql) stop(ctx context.Context, c *Call) error {
 		// told to end while it starts.
 		soon, cancel := context.WithTimeout(ctx, lastWait)
 		defer cancel()
-		c.Poll(soon, pollInterval, lastWait, func() bool { _, err := s.runs(c); return err != nil || s.answers(soon, c) == nil })
+		c.Poll(soon, pollInterval, lastWait, func() bool {
+			_, err := s.runs(c)
+			return err != nil || s.answers(soon, c) == nil
+		})
 	}
 	if err := s.end(ctx, c, step{SIGTERM, wait}); err != nil {
 		return err

@@ -73,7 +73,9 @@ func (n named) verify(ctx context.Context, c *Call) error {
 		return nil // it is optional
 	}
 	c.Debugf("Checking Syntax Of The File %s", file)
-	cmd := platform.Cmd{Path: "named-checkconf", Args: []string{"named-checkconf", c.Env.FS.Path(file)}, Dir: c.Env.FS.Path(dir)}
+	cmd := platform.Cmd{
+		Path: "named-checkconf", Args: []string{"named-checkconf", c.Env.FS.Path(file)}, Dir: c.Env.FS.Path(dir),
+	}
 	return checkSyntax(ctx, c, file, cmd, Output.All)
 }
 
@@ -102,7 +104,9 @@ func (n named) start(ctx context.Context, c *Call) error {
 		Path: set.program, Args: append([]string{set.program, "-c", c.Env.FS.Path(to)}, words...),
 		Dir: c.Env.FS.Path(namedDir(c)),
 	}
-	err = s.launch(ctx, c, cmd, func(o Output) string { return "named: " + o.Why() + "; its own messages are in the system log" })
+	err = s.launch(ctx, c, cmd, func(o Output) string {
+		return "named: " + o.Why() + "; its own messages are in the system log"
+	})
 	if err == nil {
 		want := make([]netip.AddrPort, len(ips))
 		for i, a := range ips {

@@ -134,7 +134,8 @@ func namedConf(c *Call, file string, ips []netip.Addr, pid string) (string, erro
 		return "", err
 	}
 	if !found {
-		body += fmt.Sprintf("\noptions {\n\tdirectory \"%s\";\n%s};\n", namedDir(c), namedOptions(ips, pid, nil)+namedSources(c, ips))
+		body += fmt.Sprintf("\noptions {\n\tdirectory \"%s\";\n%s};\n",
+			namedDir(c), namedOptions(ips, pid, nil)+namedSources(c, ips))
 	}
 	return madeFrom(c, file) + body, nil
 }
@@ -168,7 +169,8 @@ func namedSources(c *Call, ips []netip.Addr) (text string) {
 	for _, suffix := range []string{"", "-v6"} {
 		i := slices.IndexFunc(ips, func(a netip.Addr) bool { return a.Is6() == (suffix != "") })
 		if i >= 0 && c.Bool("update_source") {
-			text += fmt.Sprintf("\tnotify-source%s %v;\n\ttransfer-source%[1]s %[2]v;\n\tquery-source%[1]s address %[2]v;\n",
+			text += fmt.Sprintf("\tnotify-source%s %v;\n\ttransfer-source%[1]s %[2]v;\n"+
+				"\tquery-source%[1]s address %[2]v;\n",
 				suffix, ips[i].WithZone(""))
 		}
 	}
@@ -234,7 +236,9 @@ func readNamed(c *Call, file string) ([]namedToken, []statement, error) {
 
 // rewriteOptions returns the body of the options statement s, whose statements are inner,
 // with the service's addresses and pid file. The statements of sources replace those of the same names.
-func rewriteOptions(tokens []namedToken, s statement, inner []statement, ips []netip.Addr, pid, sources string) string {
+func rewriteOptions(
+	tokens []namedToken, s statement, inner []statement, ips []netip.Addr, pid, sources string,
+) string {
 	var b strings.Builder
 	last := s.open + 1
 	var ports []string

@@ -21,19 +21,24 @@ func TestReal_NetworkManagers(t *testing.T) {
 	t.Parallel()
 	bin := cmdtest.Build(t)
 	for _, tc := range []struct{ name, prepare, anew string }{
-		{"systemd-networkd", "rm -f /etc/systemd/system/systemd-networkd.service; systemctl daemon-reload; systemctl start systemd-networkd", "networkctl reconfigure eth0"},
+		{"systemd-networkd", "rm -f /etc/systemd/system/systemd-networkd.service; systemctl daemon-reload; " +
+			"systemctl start systemd-networkd", "networkctl reconfigure eth0"},
 		{"NetworkManager", "systemctl start NetworkManager && nmcli device set eth0 managed yes && " +
-			"nmcli connection add type ethernet ifname eth0 con-name own ipv4.method manual ipv4.addresses 10.77.0.1/24 ipv6.method disabled && " +
+			"nmcli connection add type ethernet ifname eth0 con-name own ipv4.method manual ipv4.addresses " +
+			"10.77.0.1/24 ipv6.method disabled && " +
 			"nmcli connection up own", "nmcli connection up own"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			m := systemdtest.Start(t, systemdtest.Options{
 				Files: map[string]string{
-					"/etc/systemd/network/eth0.network":    "[Match]\nName=eth0\n[Network]\nAddress=10.77.0.1/24\nLinkLocalAddressing=no\n",
-					"/etc/NetworkManager/conf.d/test.conf": "[main]\nplugins=keyfile\n[device]\nmatch-device=interface-name:eth0\nmanaged=1\n",
+					"/etc/systemd/network/eth0.network": "[Match]\nName=eth0\n[Network]\nAddress=10.77.0.1/24\n" +
+						"LinkLocalAddressing=no\n",
+					"/etc/NetworkManager/conf.d/test.conf": "[main]\nplugins=keyfile\n[device]\n" +
+						"match-device=interface-name:eth0\nmanaged=1\n",
 				},
 				Binds: map[string]string{"/usr/sbin/ip.sh": bin},
-				Setup: "ip link add eth0 type veth peer name eth1; ip link set eth0 up; ip link set eth1 up; rm -f $ROOT/etc/network/interfaces; mkdir -p $ROOT/etc/NetworkManager/system-connections",
+				Setup: "ip link add eth0 type veth peer name eth1; ip link set eth0 up; ip link set eth1 up; " +
+					"rm -f $ROOT/etc/network/interfaces; mkdir -p $ROOT/etc/NetworkManager/system-connections",
 			})
 			run := func(script string) (string, error) {
 				out, err := m.Command("timeout", "300", "sh", "-c", script).CombinedOutput()
@@ -59,7 +64,8 @@ func TestReal_NetworkManagers(t *testing.T) {
 			// It may be taken away along with the rest; a start and a stop work anyway.
 			agent := "OCF_RESKEY_address=10.77.0.100 OCF_RESKEY_check_duplicate=0 ip.sh "
 			must("touch /run/loop; (while [ -e /run/loop ]; do " + tc.anew + "; done) >/dev/null 2>&1 & " +
-				"r=0; for i in $(seq 10); do " + agent + "start && " + agent + "stop || { r=1; break; }; done; rm /run/loop; wait; exit $r")
+				"r=0; for i in $(seq 10); do " + agent + "start && " + agent +
+				"stop || { r=1; break; }; done; rm /run/loop; wait; exit $r")
 			for end := time.Now().Add(systemdtest.Patience); own() != nil && time.Now().Before(end); {
 				time.Sleep(50 * time.Millisecond)
 			}

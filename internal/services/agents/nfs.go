@@ -76,10 +76,12 @@ const (
 // option has a value; with a "?" before it, it may have one.
 var exportOptions = []string{
 	"secure", "insecure", "rw", "ro", "async", "sync", "wdelay", "no_wdelay", "hide", "nohide", "crossmnt",
-	"subtree_check", "no_subtree_check", "auth_nlm", "no_auth_nlm", "secure_locks", "insecure_locks", "mountpoint?=", "mp?=",
+	"subtree_check", "no_subtree_check", "auth_nlm", "no_auth_nlm", "secure_locks", "insecure_locks",
+	"mountpoint?=", "mp?=",
 	"fsid=", "refer=", "replicas=", "pnfs", "no_pnfs", "security_label", "nordirplus", "reexport=", "fsuidmap=",
 	"root_squash", "no_root_squash", "all_squash", "no_all_squash", "anonuid=", "anongid=", "sec=", "xprtsec=",
-	"acl", "no_acl", "no_auth", "nocrossmnt", "fslocations=", "link_relative", "link_absolute", "map_identity", "map_daemon", "map_static=", "squash_uids=", "squash_gids=",
+	"acl", "no_acl", "no_auth", "nocrossmnt", "fslocations=", "link_relative", "link_absolute", "map_identity",
+	"map_daemon", "map_static=", "squash_uids=", "squash_gids=",
 }
 
 // knownOption reports whether one word of the options is one of exports(5).
@@ -100,7 +102,8 @@ func knownOption(word string) bool {
 // options have one.
 func (n nfsClient) exportArgs(c *Call) string {
 	opts := strings.Trim(c.Param("options"), ", ")
-	if id := c.Param("fsid"); id != "" && !slices.ContainsFunc(strings.Split(opts, ","), func(o string) bool { return strings.HasPrefix(o, "fsid=") }) {
+	if id := c.Param("fsid"); id != "" &&
+		!slices.ContainsFunc(strings.Split(opts, ","), func(o string) bool { return strings.HasPrefix(o, "fsid=") }) {
 		opts = strings.TrimSuffix("fsid="+id+","+opts, ",")
 	}
 	return opts
@@ -156,7 +159,8 @@ func (n nfsClient) verify(_ context.Context, c *Call) error {
 		}
 	}
 	if strings.HasPrefix(c.Param("target"), "-") {
-		return Fail(BadArguments, "parameter target of %s is %q; it must be a host, network, netgroup or *", c.Instance(), c.Param("target"))
+		return Fail(BadArguments, "parameter target of %s is %q; it must be a host, network, netgroup or *",
+			c.Instance(), c.Param("target"))
 	}
 	if o := strings.Trim(c.Param("options"), ", "); o != "" {
 		for _, w := range strings.Split(o, ",") {

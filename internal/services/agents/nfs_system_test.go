@@ -47,7 +47,9 @@ func lockSurvives(t *testing.T, server *realResource) {
 	}
 	states, _ := filepath.Glob(nfsControl + "/clients/*/states")
 	// With a delegation, the client keeps the lock to itself.
-	if !slices.ContainsFunc(states, func(f string) bool { return regexp.MustCompile("type: (lock|deleg)").MatchString(call().read(f)) }) {
+	if !slices.ContainsFunc(states, func(f string) bool {
+		return regexp.MustCompile("type: (lock|deleg)").MatchString(call().read(f))
+	}) {
 		t.Errorf("the server has no lock after the move; its clients: %q", states)
 	}
 	held.Close()

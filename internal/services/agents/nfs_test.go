@@ -77,10 +77,11 @@ type nfsNode struct {
 }
 
 func newNFSNode(t *testing.T) *nfsNode {
-	n := &nfsNode{Env: table(t, "", "chown", "rpc.statd", "rpc.nfsd", "sm-notify"), t: t, net: &wire{state: platform.Network{
-		Links: []platform.Link{{Index: 2, Name: "eth0", Up: true}},
-		Addrs: []platform.LinkAddr{{Link: 2, Prefix: netip.MustParsePrefix("192.0.2.1/24")}},
-	}}}
+	n := &nfsNode{Env: table(t, "", "chown", "rpc.statd", "rpc.nfsd", "sm-notify"), t: t,
+		net: &wire{state: platform.Network{
+			Links: []platform.Link{{Index: 2, Name: "eth0", Up: true}},
+			Addrs: []platform.LinkAddr{{Link: 2, Prefix: netip.MustParsePrefix("192.0.2.1/24")}},
+		}}}
 	n.machine = Machine{Hold: proc.Hold, Net: func() (Net, error) { return n.net, nil }}
 	for file, text := range map[string]string{
 		nfsControl + "/threads": "8\n", nfsControl + "/unlock_ip": "", nfsControl + "/unlock_filesystem": "",
@@ -88,13 +89,17 @@ func newNFSNode(t *testing.T) *nfsNode {
 	} {
 		write(t, n.Env, file, text)
 	}
-	n.Runner.Programs["rpc.nfsd"] = platformtest.Program{Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+	n.Runner.Programs["rpc.nfsd"] = platformtest.Program{Do: func(
+		_ context.Context, cmd platform.Cmd,
+	) (platform.Result, error) {
 		n.steps = append(n.steps, "threads "+cmd.Args[1])
 		write(t, n.Env, nfsControl+"/threads", cmd.Args[1])
 		write(t, n.Env, lockdGrace, map[bool]string{true: "Y\n", false: "N\n"}[cmd.Args[1] == "0"])
 		return platform.Result{}, nil
 	}}
-	n.Runner.Programs["sm-notify"] = platformtest.Program{Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+	n.Runner.Programs["sm-notify"] = platformtest.Program{Do: func(
+		_ context.Context, cmd platform.Cmd,
+	) (platform.Result, error) {
 		if slices.Contains(cmd.Args, "-v") {
 			return platform.Result{ExitCode: 1}, nil // the address has no name
 		}
@@ -130,7 +135,8 @@ func (n *nfsNode) address(action, address, nfslock string, want ...string) {
 	n.t.Helper()
 	n.steps = nil
 	ip := nfsd{n.machine}.following(IP(n.machine.Net, nil))
-	if code := do(n.t, n.Env, ip, InProcess, action, 0, "address="+address+"/24", "monitor_link=0", "nfslock="+nfslock); code != OK {
+	if code := do(n.t, n.Env, ip, InProcess, action, 0, "address="+address+"/24", "monitor_link=0",
+		"nfslock="+nfslock); code != OK {
 		n.t.Fatalf("%s %s: %d\n%s", action, address, code, n.Log)
 	}
 	if d := cmp.Diff(want, n.steps); d != "" {
@@ -213,7 +219,8 @@ func TestNFS_WhoIsForgotten(t *testing.T) {
 		if err := saveClients(&Call{Env: n.Env.Env}, tc.list); err != nil {
 			t.Fatal(err)
 		}
-		if former, recent := n.names(dir+formerClients), n.names(dir+recentClients); former != tc.former || recent != "192.0.2.77" {
+		if former, recent := n.names(dir+formerClients),
+			n.names(dir+recentClients); former != tc.former || recent != "192.0.2.77" {
 			t.Errorf("%s: former clients %q, recent ones %q", tc.name, former, recent)
 		}
 	}
@@ -224,7 +231,8 @@ func TestNFSServer_TheNodesOwn(t *testing.T) {
 	t.Parallel()
 	n := newNFSNode(t)
 	for action, want := range map[string]int{"status": NotRunning, "stop": OK, "recover": Generic} {
-		if got := do(t, n.Env, NFSServer(n.machine), RGManager, action, 0, "path=/srv"); got != want || len(n.Runner.Calls) > 0 {
+		if got := do(t, n.Env, NFSServer(n.machine), RGManager, action, 0,
+			"path=/srv"); got != want || len(n.Runner.Calls) > 0 {
 			t.Errorf("%s: %d, want %d; it ran %q", action, got, want, n.Runner.Calls)
 		}
 	}
@@ -284,10 +292,13 @@ func TestNFS_Release(t *testing.T) {
 	t.Parallel()
 	for superblock, want := range map[string][]string{"fd:10:12": {"threads 0", "threads 8"}, "fd:01:12": nil} {
 		n := newNFSNode(t)
-		write(t, n.Env, nfsControl+"/clients/3/states", `- 0x01: { type: open, access: rw, deny: --, superblock: "`+superblock+`" }`)
+		write(t, n.Env, nfsControl+"/clients/3/states",
+			`- 0x01: { type: open, access: rw, deny: --, superblock: "`+superblock+`" }`)
 		c := &Call{Env: n.Env.Env, Params: []Param{{"force_unmount", "1"}}}
-		mounter{Machine: n.machine, kind: "fs"}.releaseNFS(t.Context(), c, &Mount{Device: "253:16", Point: "/srv/my data", Type: "xfs"})
-		if got := n.read(nfsControl + "/unlock_filesystem"); got != `/srv/my\040data`+"\n" || !slices.Equal(n.steps, want) {
+		mounter{Machine: n.machine, kind: "fs"}.releaseNFS(t.Context(), c,
+			&Mount{Device: "253:16", Point: "/srv/my data", Type: "xfs"})
+		if got := n.read(nfsControl + "/unlock_filesystem"); got != `/srv/my\040data`+"\n" ||
+			!slices.Equal(n.steps, want) {
 			t.Errorf("%s: unlock_filesystem %q, then %q", superblock, got, n.steps)
 		}
 	}
@@ -297,7 +308,9 @@ func TestNFS_Release(t *testing.T) {
 func TestSystemDaemons(t *testing.T) {
 	t.Parallel()
 	env := platformtest.NewEnv(t)
-	for pid, exe := range map[string]string{"17": "/usr/sbin/rpc.statd", "19": "/home/u/rpc.statd", "20": "/usr/bin/python3"} {
+	for pid, exe := range map[string]string{
+		"17": "/usr/sbin/rpc.statd", "19": "/home/u/rpc.statd", "20": "/usr/bin/python3",
+	} {
 		write(t, env, "proc/"+pid+"/comm", "rpc.statd\n")
 		write(t, env, "proc/"+pid+"/stat", pid+" (rpc.statd) S 2 0")
 		if err := os.Symlink(exe, filepath.Join(env.Root, "proc", pid, "exe")); err != nil {
@@ -313,7 +326,9 @@ func TestSystemDaemons(t *testing.T) {
 func TestNFS_Reclaimers(t *testing.T) {
 	t.Parallel()
 	n := newNFSNode(t)
-	for dir, x := range map[string][3]string{"1": {`"a\x00\x22"`, "0", "open"}, "2": {`"b"`, "0", ""}, "3": {`"c"`, "2", "open"}} {
+	for dir, x := range map[string][3]string{
+		"1": {`"a\x00\x22"`, "0", "open"}, "2": {`"b"`, "0", ""}, "3": {`"c"`, "2", "open"},
+	} {
 		write(t, n.Env, nfsControl+"/clients/"+dir+"/info", "clientid: 0x1\nname: "+x[0]+"\nminor version: "+x[1]+"\n")
 		write(t, n.Env, nfsControl+"/clients/"+dir+"/states", x[2])
 	}

@@ -104,7 +104,8 @@ func nfsCheck(c *Call, code int, names ...string) (err error) {
 func nfsThreads(c *Call) int {
 	text, ok := within(c, QueryLimit, func() string { return c.read(nfsControl + "/threads") })
 	if !ok {
-		c.warn(platform.Silent(fmt.Errorf("the kernel does not say within %v whether the NFS server runs", QueryLimit)))
+		c.warn(
+			platform.Silent(fmt.Errorf("the kernel does not say within %v whether the NFS server runs", QueryLimit)))
 	}
 	n, _ := strconv.Atoi(strings.TrimSpace(text)) // there is no such file without the server's module
 	return n
@@ -142,8 +143,12 @@ func (n nfsd) alone(ctx context.Context, c *Call, f func() error) error {
 	c.warn(made.Close())
 	var release func()
 	limit := c.Budget(nfsLimit)
-	if !c.Poll(ctx, pollInterval, limit, func() bool { release, err = n.Hold(c.Env.FS.Path(file)); return err == nil }) {
-		return platform.Silent(fmt.Errorf("waited %v for another agent that changes the NFS server: %s: %w", limit, file, err))
+	if !c.Poll(ctx, pollInterval, limit, func() bool {
+		release, err = n.Hold(c.Env.FS.Path(file))
+		return err == nil
+	}) {
+		return platform.Silent(
+			fmt.Errorf("waited %v for another agent that changes the NFS server: %s: %w", limit, file, err))
 	}
 	defer release()
 	return f()
@@ -154,7 +159,8 @@ func hasSystemd(c *Call) bool { return c.exists("/run/systemd/system") }
 // hold keeps a shutdown from stopping the server while the addresses of its services are up.
 func (n nfsd) hold(ctx context.Context, c *Call) {
 	if hasSystemd(c) {
-		holdUnit(ctx, c, n.Units, nfsUnits[kernelServer], []string{nfsUnits[mountDaemon], nfsUnits[statDaemon], nfsUnits[clientDaemon]})
+		holdUnit(ctx, c, n.Units, nfsUnits[kernelServer],
+			[]string{nfsUnits[mountDaemon], nfsUnits[statDaemon], nfsUnits[clientDaemon]})
 	}
 }
 
@@ -204,7 +210,8 @@ func (n nfsd) start(ctx context.Context, c *Call, names ...string) error {
 		return err
 	}
 	if !c.Poll(ctx, pollInterval, nfsWait, func() bool { names = nfsMissing(c, names...); return len(names) == 0 }) {
-		return Fail(Generic, "NFS daemon %s is not running %v after its start; its messages are in the system log", names[0], nfsWait)
+		return Fail(Generic, "NFS daemon %s is not running %v after its start; its messages are in the system log",
+			names[0], nfsWait)
 	}
 	return nil
 }
@@ -252,7 +259,8 @@ func (n nfsd) stop(ctx context.Context, c *Call, names ...string) error {
 			return err
 		}
 	}
-	for _, p := range systemDaemons(c, slices.DeleteFunc(slices.Clone(names), func(s string) bool { return s == kernelServer })...) {
+	for _, p := range systemDaemons(c,
+		slices.DeleteFunc(slices.Clone(names), func(s string) bool { return s == kernelServer })...) {
 		if err := n.Kill(p.PID, SIGTERM); err != nil && Alive(c, p.PID) {
 			return Fail(Generic, "end %s (process %d): %w", p.Command, p.PID, err)
 		}
@@ -291,7 +299,8 @@ func (nfsd) setThreads(ctx context.Context, c *Call, count int) error {
 		words = append(words, strconv.Itoa(count))
 	}
 	if scope := c.read(scopeFile); scope != "" {
-		words = append([]string{"unshare", "--uts", "sh", "-c", `echo "$0" >/proc/sys/kernel/hostname && exec "$@"`, scope}, words...)
+		words = append([]string{"unshare", "--uts", "sh", "-c", `echo "$0" >/proc/sys/kernel/hostname && exec "$@"`,
+			scope}, words...)
 	}
 	return c.Must(ctx, c.Budget(nfsLimit), words[0], words[1:]...)
 }
@@ -325,7 +334,8 @@ func (nfsd) prepareStatd(ctx context.Context, c *Call) (outdated []string, err e
 		}
 		outdated = []string{statDaemon}
 	}
-	text := "# Written by haobox; see nfsserver.sh(8).\n[Service]\nExecStart=\nExecStart=" + program + " " + options + "\n"
+	text := "# Written by haobox; see nfsserver.sh(8).\n[Service]\nExecStart=\nExecStart=" + program + " " +
+		options + "\n"
 	if !hasSystemd(c) || c.read(statdDropIn) == text {
 		return outdated, nil
 	}

@@ -168,7 +168,8 @@ func attachClients(ctx context.Context, c *Call, top, dir string) error {
 	}
 	// rpc.statd runs as the owner of its own list, who may have another number on each node.
 	like := "--reference=" + c.Env.FS.Path(statdFolder(c)+"/sm")
-	if err := c.Must(ctx, QueryLimit, "chown", "-h", like, "--", c.Env.FS.Path(path.Join(top, dir, recentClients))); err != nil {
+	if err := c.Must(ctx, QueryLimit, "chown", "-h", like, "--",
+		c.Env.FS.Path(path.Join(top, dir, recentClients))); err != nil {
 		return err
 	}
 	return bindState(ctx, c, top, dir, attachedList(c))
@@ -254,7 +255,8 @@ func stateNumbers(c *Call) (last, now int64) {
 func graceBegan(c *Call, own []string) error {
 	last, now := stateNumbers(c)
 	number := strconv.FormatInt(max(now, last+2)|1, 10)
-	if err := errors.Join(c.write(ownClients, strings.Join(own, "\n"), 0o600), c.write(graceFile, number, 0o600)); err != nil {
+	if err := errors.Join(c.write(ownClients, strings.Join(own, "\n"), 0o600),
+		c.write(graceFile, number, 0o600)); err != nil {
 		return err
 	}
 	_ = c.Env.FS.Remove(spentFile) // if it is there
@@ -263,7 +265,8 @@ func graceBegan(c *Call, own []string) error {
 		// The kernel ends the period of version 4 by itself, when all clients have reclaimed.
 		c.warn(tellKernel(c, lockdGrace, "Y"))
 	case len(awaited) > 0 && !inGrace(c) && mountsVersion3(c):
-		c.Errorf("%d clients of NFS version 3 cannot reclaim their locks: this node has NFS mounts of its own, which keep lockd "+
+		c.Errorf("%d clients of NFS version 3 cannot reclaim their locks: this node has NFS mounts of its own, "+
+			"which keep lockd "+
 			"from a new grace period; mount them with nolock or version 4", len(awaited))
 	}
 	return nil
@@ -315,7 +318,9 @@ func (n nfsd) restart(ctx context.Context, c *Call) error {
 
 // notify tells the awaited clients that these servers have restarted, during a grace period
 // only: a client forgets a lock that it fails to reclaim. name is that of the folder for sm-notify.
-func notify(ctx context.Context, c *Call, limit time.Duration, name string, servers []string, options ...string) error {
+func notify(
+	ctx context.Context, c *Call, limit time.Duration, name string, servers []string, options ...string,
+) error {
 	clients, dir := awaitedClients(c), varNFS+"/"+noticeFolders+"/"+name
 	state, _ := stateNumbers(c)
 	if len(clients) == 0 || len(servers) == 0 || state == 0 || !inGrace(c) {
@@ -387,7 +392,8 @@ func (n nfsd) addAddress(ctx context.Context, c *Call, start Action) error {
 		return start(ctx, c) // its clients have their locks here
 	}
 	last, now := stateNumbers(c)
-	fresh := inGrace(c) && last > 0 && !c.exists(spentFile) && max(now-last, last-now)/2 < int64(graceFresh/time.Second)
+	fresh := inGrace(c) && last > 0 && !c.exists(spentFile) &&
+		max(now-last, last-now)/2 < int64(graceFresh/time.Second)
 	if c.Bool("nfslock") && !fresh && len(awaitedClients(c))+len(statdClients(c)) > 0 && nfsThreads(c) > 0 {
 		c.Infof("Restarting the NFS server, so that the clients of %v can reclaim their locks", a.Addr)
 		if err := n.restart(ctx, c); err != nil {
@@ -402,7 +408,8 @@ func (n nfsd) addAddress(ctx context.Context, c *Call, start Action) error {
 		return nil
 	}
 	if !inGrace(c) {
-		c.Errorf("%d NFS clients lose their locks: %s came after the grace period; raise grace-time in nfs.conf", len(clients), server)
+		c.Errorf("%d NFS clients lose their locks: %s came after the grace period; raise grace-time in nfs.conf",
+			len(clients), server)
 		return nil
 	}
 	c.Infof("Telling %d NFS clients to reclaim their locks from %s", len(clients), server)
@@ -466,7 +473,8 @@ func openInVersion4(c *Call, here *Mount) bool {
 	}
 	clients, _ := c.Env.FS.ReadDir(nfsControl + "/clients") // it is there since Linux 5.3
 	return slices.ContainsFunc(clients, func(e fs.DirEntry) bool {
-		return strings.Contains(c.read(nfsControl+"/clients/"+e.Name()+"/states"), fmt.Sprintf(`superblock: "%02x:%02x:`, major, minor))
+		return strings.Contains(c.read(nfsControl+"/clients/"+e.Name()+"/states"),
+			fmt.Sprintf(`superblock: "%02x:%02x:`, major, minor))
 	})
 }
 

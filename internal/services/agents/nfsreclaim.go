@@ -107,7 +107,8 @@ func (n nfsd) record(ctx context.Context, c *Call) (err error) {
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("clients of NFS version 4.0 will lose their locks in the next move: add them to nfsdcld's database: %w", err)
+		return fmt.Errorf("clients of NFS version 4.0 will lose their locks in the next move: "+
+			"add them to nfsdcld's database: %w", err)
 	}
 	return nil
 }

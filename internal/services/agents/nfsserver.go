@@ -73,7 +73,8 @@ func (n nfsServer) start(ctx context.Context, c *Call) error {
 		return nil
 	}
 	if !n.ours(c) && slices.ContainsFunc(trackerFolders, func(dir string) bool { return isBound(c, dir) }) {
-		return Fail(Generic, "%s: the state of another NFS server is mounted below %s; a node has only one server", c.Instance(), varNFS)
+		return Fail(Generic, "%s: the state of another NFS server is mounted below %s; a node has only one server",
+			c.Instance(), varNFS)
 	}
 	c.Infof("Starting NFS Server %s", c.Name)
 	err := n.server.alone(ctx, c, func() error {
@@ -135,7 +136,8 @@ func (nfsServer) scope(c *Call) (string, error) {
 	}
 	scope := strings.TrimSpace(string(text))
 	if err == nil && (scope == "" || len(scope) > 64 || !alphanumeric(scope, ".-_")) { // HOST_NAME_MAX
-		err = Fail(Generic, "%s: %s does not hold a host name; remove the file to get a new server scope", c.Instance(), file)
+		err = Fail(Generic, "%s: %s does not hold a host name; remove the file to get a new server scope",
+			c.Instance(), file)
 	}
 	return scope, err
 }
@@ -151,18 +153,21 @@ func (n nfsServer) serve(ctx context.Context, c *Call) error {
 		return trackerHas(c, "anon_inode:inotify") && trackerHas(c, "/"+clientDaemon+"/main.sqlite")
 	}
 	if len(trackers) > 0 && !c.Poll(ctx, pollInterval, nfsWait, ready) {
-		return Fail(Generic, "%s: nfsdcld did not open %s/%s within %v; see the system log, and storagedir in nfs.conf",
+		return Fail(Generic,
+			"%s: nfsdcld did not open %s/%s within %v; see the system log, and storagedir in nfs.conf",
 			c.Instance(), varNFS, clientDaemon, nfsWait)
 	}
 	for try := 1; ; try++ {
 		if err := n.server.start(ctx, c, kernelServer, mountDaemon); err != nil {
 			return err
 		}
-		if len(trackers) == 0 || trackerHas(c, "/nfsd/cld") || !strings.Contains(c.read(nfsControl+"/versions"), "+4") {
+		if len(trackers) == 0 || trackerHas(c, "/nfsd/cld") ||
+			!strings.Contains(c.read(nfsControl+"/versions"), "+4") {
 			break
 		}
 		if try == trackerTries {
-			c.Errorf("The kernel does not use nfsdcld, so clients of NFS version 4 lose their locks in a move; see the kernel's log")
+			c.Errorf("The kernel does not use nfsdcld, so clients of NFS version 4 lose their locks in a move; " +
+				"see the kernel's log")
 			break
 		}
 		if err := n.server.endThreads(ctx, c); err != nil {
@@ -184,7 +189,8 @@ func trackerHas(c *Call, end string) bool {
 	for _, p := range systemDaemons(c, clientDaemon) {
 		files, _ := c.Env.FS.ReadDir(procFile(p.PID, "fd")) // it may have ended
 		for _, f := range files {
-			if name, err := c.Env.FS.Readlink(procFile(p.PID, "fd/"+f.Name())); err == nil && strings.HasSuffix(name, end) {
+			if name, err := c.Env.FS.Readlink(procFile(p.PID, "fd/"+f.Name())); err == nil &&
+				strings.HasSuffix(name, end) {
 				return true
 			}
 		}

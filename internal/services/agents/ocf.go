@@ -39,8 +39,10 @@ func OCFAgent(kill Kill) *Agent {
 func ocfAgent(c *Call) (resource.OCFAgent, error) {
 	a, ok := resource.ParseOCFAgent(c.Param("agent"))
 	if !ok {
-		return a, c.misconfigured("parameter agent of %s is %q; it must be PROVIDER:TYPE, the name of a file %s/resource.d/PROVIDER/TYPE",
-			c.Instance(), c.Param("agent"), resource.OCFRoot)
+		return a,
+			c.misconfigured("parameter agent of %s is %q; "+
+				"it must be PROVIDER:TYPE, the name of a file %s/resource.d/PROVIDER/TYPE",
+				c.Instance(), c.Param("agent"), resource.OCFRoot)
 	}
 	return a, nil
 }

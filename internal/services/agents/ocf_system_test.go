@@ -17,7 +17,8 @@ func TestReal_OCF(t *testing.T) {
 	testskip.IfForeign(t, "needs resource-agents")
 	env, state := realEnv(t), filepath.Join(t.TempDir(), "state")
 	address := resource.OCFAgent{Provider: "heartbeat", Type: "IPaddr2"}
-	if r := address.Rule(t.Context(), env.Env.FS, env.Env.Runner); r == nil || r.Param("ip") == nil || !r.Param("ip").Required {
+	if r := address.Rule(t.Context(), env.Env.FS, env.Env.Runner); r == nil || r.Param("ip") == nil ||
+		!r.Param("ip").Required {
 		t.Errorf("the metadata of IPaddr2 does not ask for an address: %+v", r)
 	}
 	do(t, env, OCFAgent(nil), RGManager, "start", 0, "agent=heartbeat:IPaddr2")

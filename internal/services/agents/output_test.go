@@ -41,7 +41,8 @@ func TestOCF_ValidateOff(t *testing.T) {
 	env.Env.Runner = proc.Runner{}
 	write(t, env, "usr/lib/ocf/resource.d/acme/thing", "exit 2")
 	for params, want := range map[string]int{
-		"agent=acme:thing": BadArguments, "agent=acme:thing validate=0": OK, "agent=acme:none validate=0": NotInstalled,
+		"agent=acme:thing": BadArguments, "agent=acme:thing validate=0": OK,
+		"agent=acme:none validate=0": NotInstalled,
 	} {
 		if got := do(t, env, OCFAgent(nil), RGManager, "validate-all", 0, strings.Fields(params)...); got != want {
 			t.Errorf("%s: %d, want %d", params, got, want)

@@ -132,7 +132,8 @@ func (p postgres) unlock(c *Call, data string) error {
 
 func (p postgres) verify(_ context.Context, c *Call) error {
 	if user := c.Param("postmaster_user"); strings.HasPrefix(user, "-") || !isUser(c, user) {
-		return Fail(BadArguments, "parameter postmaster_user of %s is %q; /etc/passwd has no such user", c.Instance(), user)
+		return Fail(BadArguments, "parameter postmaster_user of %s is %q; /etc/passwd has no such user",
+			c.Instance(), user)
 	}
 	_, err := p.settings(c, findPostgres(c))
 	return err
@@ -172,7 +173,8 @@ func (p postgres) program(c *Call, data string) (string, error) {
 	if err != nil { // the message names the folder, which may be on a disk that another node has
 		return "", Fail(NotInstalled, "no database for %s: %w", c.Instance(), err)
 	}
-	return "", Fail(NotInstalled, "no PostgreSQL server for %s; looked for %s", c.Instance(), strings.Join(choices, ", "))
+	return "", Fail(NotInstalled, "no PostgreSQL server for %s; looked for %s",
+		c.Instance(), strings.Join(choices, ", "))
 }
 
 func (p postgres) start(ctx context.Context, c *Call) error {
@@ -207,7 +209,8 @@ func (p postgres) start(ctx context.Context, c *Call) error {
 		return err
 	}
 	// runuser starts the program itself; su would put a shell in between.
-	args := append([]string{"runuser", "-u", user, "--", set.program, "-c", "config_file=" + c.Env.FS.Path(to)}, set.options...)
+	args := append([]string{"runuser", "-u", user, "--", set.program, "-c", "config_file=" + c.Env.FS.Path(to)},
+		set.options...)
 	_, gone, log, err := background(ctx, c, platform.Cmd{
 		Path: "runuser", Args: args, Dir: c.Env.FS.Path("/"),
 		Env: append(environ(), "PGSYSCONFDIR=/etc/postgresql-common"),

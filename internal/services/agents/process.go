@@ -99,7 +99,8 @@ func (c *Call) vital(pid int) bool {
 	}
 	own, err := c.Env.FS.Readlink(self)
 	name := path.Base(strings.TrimSuffix(exe, " (deleted)"))
-	return err == nil && exe == own || name == "corosync" || strings.HasPrefix(name, "pacemaker") || strings.HasPrefix(name, "systemd") ||
+	return err == nil && exe == own || name == "corosync" || strings.HasPrefix(name, "pacemaker") ||
+		strings.HasPrefix(name, "systemd") ||
 		name == "udevadm" // systemd-udevd is a link to it (seen in systemd 257)
 }
 

@@ -64,7 +64,8 @@ func enter(t *testing.T, bin bool) {
 	defer cancel()
 	// The shell is the first process in there: it reaps what servers leave.
 	cmd := exec.CommandContext(ctx, "unshare", "-m", "-n", "-u", "-p", "-f", "--mount-proc", "--kill-child",
-		"sh", "-c", `"$0" "$@"; exit $?`, self, "-test.run=^"+t.Name()+"$", "-test.count=1", "-test.v", "-test.timeout=15m")
+		"sh", "-c", `"$0" "$@"; exit $?`, self, "-test.run=^"+t.Name()+"$", "-test.count=1", "-test.v",
+		"-test.timeout=15m")
 	cmd.Env = vars
 	out, err := cmd.CombinedOutput()
 	if bytes.Contains(out, []byte("=== ATTR  "+t.Name()+" failure timeout\n")) {
@@ -170,7 +171,9 @@ type realResource struct {
 // run runs an action in a dialect and returns its status.
 func (r *realResource) run(ocf bool, depth int, words ...string) int {
 	r.t.Helper()
-	vars := map[string]string{"OCF_RESOURCE_INSTANCE": r.agent.Type + ":T", "OCF_RESKEY_name": "T", "OCF_CHECK_LEVEL": strconv.Itoa(depth)}
+	vars := map[string]string{
+		"OCF_RESOURCE_INSTANCE": r.agent.Type + ":T", "OCF_RESKEY_name": "T", "OCF_CHECK_LEVEL": strconv.Itoa(depth),
+	}
 	name := r.agent.Program()
 	if ocf {
 		name = r.agent.Type
@@ -419,7 +422,8 @@ func (l *life) test() {
 
 	// What a shell would run is only text.
 	old := l.params
-	for _, evil := range []string{"`touch /tmp/room/evil`", "$(touch /tmp/room/evil)", ";touch /tmp/room/evil", "|touch /tmp/room/evil", "'\ntouch /tmp/room/evil\n'"} {
+	for _, evil := range []string{"`touch /tmp/room/evil`", "$(touch /tmp/room/evil)", ";touch /tmp/room/evil",
+		"|touch /tmp/room/evil", "'\ntouch /tmp/room/evil\n'"} {
 		l.params = append(append([]string{}, old...), l.option+"="+evil)
 		l.run(false, 0, "start")
 		l.run(false, 0, "stop")
@@ -524,8 +528,11 @@ func apacheLife(t *testing.T) *life {
 	// A copy of Debian's own configuration, because it is broken on the way.
 	sh(t, "cp", "-a", "/etc/apache2", "/tmp/room/apache2")
 	return &life{
-		realResource: realResource{t: t, agent: Apache(proc.Kill, netprobe.Client{}), params: []string{"server_root=/tmp/room/apache2", "config_file=apache2.conf", "shutdown_wait=5"}},
-		pid:          "/run/cluster/apache/apache:T.pid", programs: []string{"apache2"}, port: 80,
+		realResource: realResource{
+			t: t, agent: Apache(proc.Kill, netprobe.Client{}),
+			params: []string{"server_root=/tmp/room/apache2", "config_file=apache2.conf", "shutdown_wait=5"},
+		},
+		pid: "/run/cluster/apache/apache:T.pid", programs: []string{"apache2"}, port: 80,
 		breakIt: broken(t, "/tmp/room/apache2/apache2.conf", "Nonsense On"), option: "httpd_options",
 	}
 }
@@ -549,7 +556,8 @@ func TestReal_ApacheDetails(t *testing.T) {
 	l := apacheLife(t)
 	conf := "/etc/cluster/apache/apache:T/httpd.conf"
 	// As after a boot: its run-time folders are gone, or links to nothing.
-	sh(t, "sed", "-i", "s,/var/run/apache2,/tmp/room/run/apache2,;s,/var/lock/apache2,/tmp/room/lock,", "/tmp/room/apache2/envvars")
+	sh(t, "sed", "-i", "s,/var/run/apache2,/tmp/room/run/apache2,;s,/var/lock/apache2,/tmp/room/lock,",
+		"/tmp/room/apache2/envvars")
 	sh(t, "ln", "-s", "later/lock", "/tmp/room/lock")
 	l.want(OK, "start")
 
@@ -595,7 +603,9 @@ func TestReal_ApacheDetails(t *testing.T) {
 	// Depth 10 asks the server: one that hangs does not pass.
 	l.want(OK, "start")
 	stop, cont := 19, 18 // SIGSTOP, SIGCONT
-	until(t, "the server has its children", func() bool { return reachable(webIP4, 80) && len(running("apache2")) >= 3 })
+	until(t, "the server has its children", func() bool {
+		return reachable(webIP4, 80) && len(running("apache2")) >= 3
+	})
 	family := running("apache2")
 	for _, p := range family {
 		if err := proc.Kill(p, stop); err != nil {
@@ -661,7 +671,8 @@ func TestReal_ApacheOCFTester(t *testing.T) {
 	if err := os.Symlink("binary", agent); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command("ocf-tester", "-n", "web", "-o", "server_root=/tmp/room/apache2", "-o", "config_file=apache2.conf", agent).CombinedOutput()
+	out, err := exec.Command("ocf-tester", "-n", "web", "-o", "server_root=/tmp/room/apache2", "-o",
+		"config_file=apache2.conf", agent).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "passed all tests") {
 		t.Errorf("ocf-tester: %v\n%s", err, out)
 	}
@@ -724,10 +735,14 @@ func TestReal_Samba(t *testing.T) {
 	if err := os.MkdirAll("/var/lib/samba/private", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	put(t, "/tmp/room/smb.conf", "[global]\n\tworkgroup = T\n\tinterfaces = lo\n\tlog file = /var/log/samba/%m\n\n[share]\n\tpath = /tmp\n")
+	put(t, "/tmp/room/smb.conf",
+		"[global]\n\tworkgroup = T\n\tinterfaces = lo\n\tlog file = /var/log/samba/%m\n\n[share]\n\tpath = /tmp\n")
 	l := &life{
-		realResource: realResource{t: t, agent: Samba(proc.Kill, netprobe.Client{}), params: []string{"config_file=/tmp/room/smb.conf"}},
-		pid:          "/run/cluster/samba/samba:T/smbd.pid", fellow: "/run/cluster/samba/samba:T/nmbd.pid", programs: []string{"smbd", "nmbd"}, port: 445,
+		realResource: realResource{
+			t: t, agent: Samba(proc.Kill, netprobe.Client{}), params: []string{"config_file=/tmp/room/smb.conf"},
+		},
+		pid: "/run/cluster/samba/samba:T/smbd.pid", fellow: "/run/cluster/samba/samba:T/nmbd.pid",
+		programs: []string{"smbd", "nmbd"}, port: 445,
 		breakIt: broken(t, "/tmp/room/smb.conf", "[broken"), option: "smbd_options",
 	}
 	l.test()
@@ -759,10 +774,14 @@ func TestReal_MySQL(t *testing.T) {
 	private(t, "/run/mysqld", "/var/lib/mysql", "/var/log/mysql")
 	sh(t, "chown", "mysql", "/run/mysqld", "/var/lib/mysql", "/var/log/mysql")
 	sh(t, "mysql_install_db", "--user=mysql", "--datadir=/var/lib/mysql")
-	put(t, "/tmp/room/my.cnf", "[mysqld]\ndatadir=/var/lib/mysql\nsocket=/run/mysqld/mysqld.sock\n[mysqld_safe]\nlog-error=/var/lib/mysql/err.log\n")
+	put(t, "/tmp/room/my.cnf", "[mysqld]\ndatadir=/var/lib/mysql\nsocket=/run/mysqld/mysqld.sock\n[mysqld_safe]\n"+
+		"log-error=/var/lib/mysql/err.log\n")
 	l := &life{
-		realResource: realResource{t: t, agent: MySQL(proc.Kill, netprobe.Client{}), params: []string{"config_file=/tmp/room/my.cnf", "startup_wait=30"}},
-		pid:          "/run/cluster/mysql/mysql:T.pid", programs: []string{"mariadbd"}, port: 3306, restarted: true,
+		realResource: realResource{
+			t: t, agent: MySQL(proc.Kill, netprobe.Client{}),
+			params: []string{"config_file=/tmp/room/my.cnf", "startup_wait=30"},
+		},
+		pid: "/run/cluster/mysql/mysql:T.pid", programs: []string{"mariadbd"}, port: 3306, restarted: true,
 		breakIt: broken(t, "/tmp/room/my.cnf", "[mysqld]\nnonsense_variable=1"), option: "mysqld_options",
 	}
 	l.test()
@@ -806,7 +825,8 @@ func TestReal_Postgres(t *testing.T) {
 	sh(t, "runuser", "-u", "postgres", "--", programs[len(programs)-1], "-D", data)
 	l := &life{
 		realResource: realResource{t: t, agent: Postgres(proc.Kill, netprobe.Client{}),
-			params: []string{"config_file=" + data + "/postgresql.conf", "postmaster_options=-D " + data, "shutdown_wait=2"}},
+			params: []string{"config_file=" + data + "/postgresql.conf", "postmaster_options=-D " + data,
+				"shutdown_wait=2"}},
 		pid: "/run/cluster/postgres-8/postgres-8:T.pid", programs: []string{"postgres"}, port: 5432,
 		breakIt: broken(t, data+"/postgresql.conf", "nonsense = 1"), option: "postmaster_options",
 	}
@@ -815,12 +835,15 @@ func TestReal_Postgres(t *testing.T) {
 	// A client that stays does not hold the stop up.
 	l.params = append(l.params, "shutdown_wait=50")
 	l.want(OK, "start")
-	client := exec.Command("psql", "-h", "/run/postgresql", "-U", "postgres", "-Atc", "select 'connected', pg_sleep(60)")
+	client := exec.Command("psql", "-h", "/run/postgresql", "-U", "postgres", "-Atc",
+		"select 'connected', pg_sleep(60)")
 	if err := client.Start(); err != nil {
 		t.Fatal(err)
 	}
 	until(t, "the client is connected", func() bool {
-		out, _ := exec.Command("psql", "-h", "/run/postgresql", "-U", "postgres", "-Atc", "select count(*) from pg_stat_activity where query like '%pg_sleep(60)%' and pid <> pg_backend_pid()").Output()
+		out, _ := exec.Command("psql", "-h", "/run/postgresql", "-U", "postgres", "-Atc",
+			"select count(*) from pg_stat_activity where query like '%pg_sleep(60)%' and pid <> pg_backend_pid()").
+			Output()
 		return strings.TrimSpace(string(out)) == "1"
 	})
 	l.want(OK, "stop")
@@ -845,7 +868,8 @@ func TestReal_Named(t *testing.T) {
 	sh(t, "chown", "bind", "/run/named")
 	l := &life{
 		realResource: realResource{t: t, agent: BIND(proc.Kill, netprobe.Client{}),
-			params: []string{"config_file=/tmp/room/bind/named.conf", "named_working_dir=/var/cache/bind", "update_source=1"}},
+			params: []string{"config_file=/tmp/room/bind/named.conf", "named_working_dir=/var/cache/bind",
+				"update_source=1"}},
 		pid: "/run/cluster/named/named:T.pid", programs: []string{"named"}, port: 53,
 		breakIt: broken(t, "/tmp/room/bind/named.conf.options", "nonsense;"), option: "named_options",
 	}
@@ -895,7 +919,11 @@ func TestReal_NFSClient(t *testing.T) {
 		{"a long path", "192.0.2.77", "/tmp/room/a long path with blanks, so that the table wraps", "rw"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := realResource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{"target=" + tc.target, "path=" + tc.path, "fsid=42", "options=" + tc.options, "use_cache=1"}}
+			r := realResource{
+				t: t, agent: NFSClient(net.DefaultResolver),
+				params: []string{"target=" + tc.target, "path=" + tc.path, "fsid=42", "options=" + tc.options,
+					"use_cache=1"},
+			}
 			r.want(NotRunning, "status")
 			r.says("nfsclient:T is missing!")
 			r.want(OK, "stop")
@@ -928,12 +956,18 @@ func TestReal_NFSClient(t *testing.T) {
 		{"a line end", "target=a\nb", "control character"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := realResource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{"target=192.0.2.77", "path=/tmp/room", tc.param}}
+			r := realResource{
+				t: t, agent: NFSClient(net.DefaultResolver),
+				params: []string{"target=192.0.2.77", "path=/tmp/room", tc.param},
+			}
 			r.want(BadArguments, "start")
 			r.says(tc.says)
 		})
 	}
-	r := realResource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{"target=no.such.host.invalid;touch /tmp/room/evil", "path=/tmp/room"}}
+	r := realResource{
+		t: t, agent: NFSClient(net.DefaultResolver),
+		params: []string{"target=no.such.host.invalid;touch /tmp/room/evil", "path=/tmp/room"},
+	}
 	r.want(Generic, "start")
 	r.says("did not export")
 	r.params = append(r.params, "target=192.0.2.77", "allow_recover=no")
@@ -970,7 +1004,8 @@ func TestReal_NFSServer(t *testing.T) {
 			// Mounting it loads the module where there is one.
 			out, err := exec.Command("unshare", "-m", "mount", "-t", "nfsd", "nfsd", "/proc/fs/nfsd").CombinedOutput()
 			if err != nil {
-				testskip.Kernel(t, "nfsd", fmt.Sprintf("mount -t nfsd: %v: %s", err, strings.Join(strings.Fields(string(out)), " ")))
+				testskip.Kernel(t, "nfsd",
+					fmt.Sprintf("mount -t nfsd: %v: %s", err, strings.Join(strings.Fields(string(out)), " ")))
 			}
 		}
 		enter(t, false)
@@ -1007,7 +1042,10 @@ func TestReal_NFSServer(t *testing.T) {
 func netFS(t *testing.T) {
 	t.Helper()
 	put(t, "/srv/state/export/hello", "hello")
-	client := realResource{t: t, agent: NFSClient(net.DefaultResolver), params: []string{"path=/srv/state/export", "target=127.0.0.1", "options=rw,no_root_squash,fsid=1,insecure"}}
+	client := realResource{
+		t: t, agent: NFSClient(net.DefaultResolver),
+		params: []string{"path=/srv/state/export", "target=127.0.0.1", "options=rw,no_root_squash,fsid=1,insecure"},
+	}
 	client.want(OK, "start")
 	for _, v := range []struct {
 		params []string
@@ -1054,8 +1092,10 @@ func libvirtRoom(t *testing.T) {
 	// The QEMU driver does not start without its user, which another package
 	// makes.
 	user(t, "libvirt-qemu", 64055)
-	put(t, "/etc/libvirt/libvirtd.conf", "unix_sock_group = \"root\"\nauth_unix_ro = \"none\"\nauth_unix_rw = \"none\"\n")
-	put(t, "/etc/libvirt/qemu.conf", "user = \"root\"\ngroup = \"root\"\nsecurity_driver = \"none\"\ncgroup_controllers = []\nnamespaces = []\nremember_owner = 0\nstdio_handler = \"file\"\n")
+	put(t, "/etc/libvirt/libvirtd.conf",
+		"unix_sock_group = \"root\"\nauth_unix_ro = \"none\"\nauth_unix_rw = \"none\"\n")
+	put(t, "/etc/libvirt/qemu.conf", "user = \"root\"\ngroup = \"root\"\nsecurity_driver = \"none\"\n"+
+		"cgroup_controllers = []\nnamespaces = []\nremember_owner = 0\nstdio_handler = \"file\"\n")
 	// libvirtd asks every emulator in its path what it can do, for half a minute
 	// where all are installed, and does not answer without this machine's own.
 	for _, name := range []string{"qemu-system-x86_64", "qemu-system-s390x"} {
@@ -1073,7 +1113,9 @@ func libvirtRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	go func() { _ = cmd.Wait() }()
-	until(t, "libvirtd answers", func() bool { return exec.Command("virsh", "-c", "qemu:///system", "version").Run() == nil })
+	until(t, "libvirtd answers", func() bool {
+		return exec.Command("virsh", "-c", "qemu:///system", "version").Run() == nil
+	})
 }
 
 // TestReal_VM runs a guest of the right architecture: an endless loop at the
@@ -1088,7 +1130,9 @@ func TestReal_VM(t *testing.T) {
 <os><type arch='s390x' machine='s390-ccw-virtio'>hvm</type><kernel>/tmp/room/kernel</kernel></os>
 <devices><emulator>/usr/bin/qemu-system-s390x</emulator></devices></domain>
 `)
-	r := realResource{t: t, agent: VM(true), params: []string{"name=g1", "path=/none:/tmp/room/guests", "RGMANAGER_meta_timeout=15"}}
+	r := realResource{
+		t: t, agent: VM(true), params: []string{"name=g1", "path=/none:/tmp/room/guests", "RGMANAGER_meta_timeout=15"},
+	}
 	qemu := func() []int { return running("qemu-system-s390x") }
 	r.want(NotRunning, "status")
 	r.want(OK, "stop")

@@ -29,7 +29,8 @@ type samba struct {
 func (s samba) daemons(c *Call) []*server {
 	dir := pidRoot + "/samba/" + c.Instance()
 	return []*server{
-		{kill: s.kill, pid: dir + "/smbd.pid", programs: []string{"smbd"}, second: true, ask: question{Asker: s.asker, text: smbQuestion}},
+		{kill: s.kill, pid: dir + "/smbd.pid", programs: []string{"smbd"}, second: true,
+			ask: question{Asker: s.asker, text: smbQuestion}},
 		{kill: s.kill, pid: dir + "/nmbd.pid", programs: []string{"nmbd"}, second: true},
 	}
 }
@@ -81,7 +82,8 @@ func (s samba) start(ctx context.Context, c *Call) error {
 	c.Infof("Starting Service %s", c.Instance())
 	for _, d := range want {
 		if d.monitor(c) == nil {
-			c.Errorf("Checking Non-Existence of PID File %s [%s] > Failed - PID File Exists For %s", d.pid, c.Instance(), c.Instance())
+			c.Errorf("Checking Non-Existence of PID File %s [%s] > Failed - PID File Exists For %s",
+				d.pid, c.Instance(), c.Instance())
 			return Quiet(Generic)
 		}
 		if err := d.prepare(ctx, c); err != nil {
@@ -93,7 +95,8 @@ func (s samba) start(ctx context.Context, c *Call) error {
 		return err
 	}
 	from, to := c.Param("config_file"), generated(c, "smb.conf")
-	if err := generate(c, to, from, sambaConf(c, text, ips, c.Env.FS.Path(path.Dir(daemons[0].pid))), inherited(c, from)); err != nil {
+	if err := generate(c, to, from, sambaConf(c, text, ips, c.Env.FS.Path(path.Dir(daemons[0].pid))),
+		inherited(c, from)); err != nil {
 		return err
 	}
 	return s.launch(ctx, c, want, ips, to, text)
@@ -108,7 +111,9 @@ func (s samba) launch(ctx context.Context, c *Call, want []*server, ips []netip.
 			return err
 		}
 		args := append([]string{d.programs[0], "-D", "-s", c.Env.FS.Path(conf)}, words...)
-		err = d.launch(ctx, c, platform.Cmd{Path: args[0], Args: args}, func(o Output) string { return args[0] + ": " + o.Why() })
+		err = d.launch(ctx, c, platform.Cmd{Path: args[0], Args: args}, func(o Output) string {
+			return args[0] + ": " + o.Why()
+		})
 		if err == nil && i == 0 {
 			err = s.listening(ctx, c, d, ips, text)
 		}

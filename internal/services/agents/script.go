@@ -66,7 +66,8 @@ func checkScript(c *Call, file string) error {
 	case err != nil:
 		return Fail(Generic, "%s: look at %s: %w", c.Instance(), file, err)
 	case !info.Mode().IsRegular():
-		return Fail(BadArguments, "%s: %s is not a file but a %v; it must be a script or program", c.Instance(), file, info.Mode().Type())
+		return Fail(BadArguments, "%s: %s is not a file but a %v; it must be a script or program",
+			c.Instance(), file, info.Mode().Type())
 	case info.Size() == 0:
 		return Fail(Generic, "%s: %s is empty", c.Instance(), file)
 	case info.Mode().Perm()&0o111 == 0:

@@ -91,7 +91,8 @@ func checkName(c *Call) error {
 		return Fail(BadArguments, "no name for the %s resource", c.Type)
 	}
 	if strings.ContainsFunc(c.Name, bad) || len(c.Name) > 200 {
-		return Fail(BadArguments, "name of the %s resource is %q; it names files, so it must have no slash, quote, backslash, $, %% or control character and at most 200 bytes", c.Type, c.Name)
+		return Fail(BadArguments, "name of the %s resource is %q; it names files, so it must have no slash, quote, "+
+			"backslash, $, %% or control character and at most 200 bytes", c.Type, c.Name)
 	}
 	return nil
 }
@@ -211,13 +212,15 @@ func (s *server) monitor(c *Call) error {
 	if state == pidNone {
 		c.absentf("Checking Existence Of File %s [%s] > Failed", s.pid, c.Instance())
 		if left := s.left(c, 0); len(left) > 0 {
-			c.absentf("Monitoring Service %s > Service Has Lost Its PID File, But Process %d Runs", c.Instance(), left[0])
+			c.absentf("Monitoring Service %s > Service Has Lost Its PID File, But Process %d Runs",
+				c.Instance(), left[0])
 			return Quiet(Generic)
 		}
 		c.absentf("Monitoring Service %s > Service Is Not Running", c.Instance())
 		return Quiet(NotRunning)
 	}
-	c.absentf("Monitoring Service %s > Service Is Not Running: process %d has ended and left %s", c.Instance(), pid, s.pid)
+	c.absentf("Monitoring Service %s > Service Is Not Running: process %d has ended and left %s",
+		c.Instance(), pid, s.pid)
 	return Quiet(c.Dialect.code(Generic, NotRunning))
 }
 
@@ -245,7 +248,8 @@ func (s *server) prepare(ctx context.Context, c *Call) error {
 	}
 	pid, state := s.look(c)
 	if !s.sweep(ctx, c, pid) {
-		return Fail(Generic, "Starting Service %s > Failed: processes %v of an earlier start do not end", c.Instance(), s.left(c, pid))
+		return Fail(Generic, "Starting Service %s > Failed: processes %v of an earlier start do not end",
+			c.Instance(), s.left(c, pid))
 	}
 	if state == pidStale {
 		c.Warnf("Removing stale pid file %s", s.pid)
@@ -399,7 +403,9 @@ func waitFor(c *Call, def time.Duration) (time.Duration, error) {
 // background starts a program that stays, in its own process group, with its
 // output appended to a file below /var/log/cluster. gone reports whether it has
 // ended; nothing stops it when the action ends.
-func background(ctx context.Context, c *Call, cmd platform.Cmd) (p platform.Process, gone func() bool, log string, err error) {
+func background(
+	ctx context.Context, c *Call, cmd platform.Cmd,
+) (p platform.Process, gone func() bool, log string, err error) {
 	real, err := c.Find(cmd.Path)
 	if err != nil {
 		return nil, nil, "", err

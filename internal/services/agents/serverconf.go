@@ -60,7 +60,9 @@ func serviceAddresses(c *Call, service string) ([]netip.Addr, error) {
 		return nil, err
 	}
 	services := doc.Root.Child("rm").ChildrenNamed("service")
-	i := slices.IndexFunc(services, func(s *xmldoc.Element) bool { return cmp.Or(s.Get("ref"), s.Get("name")) == service })
+	i := slices.IndexFunc(services, func(s *xmldoc.Element) bool {
+		return cmp.Or(s.Get("ref"), s.Get("name")) == service
+	})
 	if i < 0 {
 		return nil, nil
 	}
@@ -134,7 +136,8 @@ func (c *Call) unmounted() string {
 		return ""
 	}
 	for _, e := range subtree(doc.Root) {
-		if point := strings.TrimSuffix(e.Get("mountpoint"), "/"); path.IsAbs(point) && at(mounts, c.place(point, mounts)) == nil {
+		if point := strings.TrimSuffix(e.Get("mountpoint"),
+			"/"); path.IsAbs(point) && at(mounts, c.place(point, mounts)) == nil {
 			for _, p := range c.Params {
 				if p.Name != "mountpoint" && (p.Value == point || strings.HasPrefix(p.Value, point+"/")) {
 					return point
@@ -174,7 +177,8 @@ func source(c *Call, name string) (string, error) {
 // incomplete is how validate-all fails for something that is not there: a wrong
 // parameter to rgmanager, and to Pacemaker what is not installed on this node.
 func incomplete(c *Call, format string, args ...any) error {
-	return Fail(c.Dialect.code(BadArguments, NotInstalled), "Verifying Configuration Of %s > Failed - %w", c.Instance(), fmt.Errorf(format, args...))
+	return Fail(c.Dialect.code(BadArguments, NotInstalled), "Verifying Configuration Of %s > Failed - %w",
+		c.Instance(), fmt.Errorf(format, args...))
 }
 
 // needsSource fails if a server's own configuration cannot be read.
@@ -207,7 +211,8 @@ func generated(c *Call, name string) string {
 
 // madeFrom is the first line of a generated file.
 func madeFrom(c *Call, file string) string {
-	return fmt.Sprintf("# Made from %s for %s. A file that is edited is left alone from then on.\n", file, c.Instance())
+	return fmt.Sprintf("# Made from %s for %s. A file that is edited is left alone from then on.\n",
+		file, c.Instance())
 }
 
 // edited reports whether a generated file was changed by hand: its last line is
@@ -237,7 +242,8 @@ func generate(c *Call, file, from, text string, mode fs.FileMode) error {
 		return Fail(Generic, "read the generated configuration: %w", err)
 	}
 	if err == nil && edited(string(old)) {
-		c.Warnf("Checking: SHA1 checksum > failed - File %s was edited and is left alone; remove it to have it generated again", file)
+		c.Warnf("Checking: SHA1 checksum > failed - File %s was edited and is left alone; "+
+			"remove it to have it generated again", file)
 		return nil
 	}
 	c.Debugf("Checking: SHA1 checksum > succeed")

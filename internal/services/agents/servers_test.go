@@ -58,7 +58,8 @@ func (m machine) read(name string) string {
 // process makes a process; state is that of proc_pid_stat(5).
 func (m machine) process(pid int, exe, state string, group int) {
 	m.t.Helper()
-	m.file(procFile(pid, "stat"), fmt.Sprintf("%d (x) y) %s 1 %d %d 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0 4711 0\n", pid, state, group, group))
+	m.file(procFile(pid, "stat"),
+		fmt.Sprintf("%d (x) y) %s 1 %d %d 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0 4711 0\n", pid, state, group, group))
 	m.file(procFile(pid, "comm"), "x\n")
 	if err := os.Symlink(exe, filepath.Join(m.env.Root, procFile(pid, "exe"))); err != nil {
 		m.t.Fatal(err)
@@ -120,7 +121,9 @@ func TestApache_ManualLog(t *testing.T) {
 	m.file("/etc/httpd/conf/httpd.conf", "Listen 80\nPidFile run/httpd.pid\n")
 	m.file("/usr/sbin/httpd", "")
 	const pid = "/var/run/cluster/apache/apache:ZHA-WEB.pid"
-	m.env.Runner.Programs = map[string]platformtest.Program{"httpd": {Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+	m.env.Runner.Programs = map[string]platformtest.Program{"httpd": {Do: func(
+		_ context.Context, cmd platform.Cmd,
+	) (platform.Result, error) {
 		if slices.Contains(cmd.Args, "start") {
 			m.process(4711, "/usr/sbin/httpd", "S", 4711)
 			m.listen(4711, 80)
@@ -164,7 +167,8 @@ func TestApache_ManualLog(t *testing.T) {
 <debug> Generating New Config File `+conf+` From /etc/httpd/conf/httpd.conf > Succeed
 <info> Starting Service apache:ZHA-WEB > Succeed
 `)
-	diff(t, "generated configuration", `# Made from /etc/httpd/conf/httpd.conf for apache:ZHA-WEB. A file that is edited is left alone from then on.
+	diff(t, "generated configuration",
+		`# Made from /etc/httpd/conf/httpd.conf for apache:ZHA-WEB. A file that is edited is left alone from then on.
 PidFile "`+pid+`"
 Listen 172.17.16.3:80
 # rgmanager-sha1 `+sum(strings.Split(m.read(conf), sumMark)[0])+"\n", m.read(conf))
@@ -230,7 +234,8 @@ func TestServer_Processes(t *testing.T) {
 	}{
 		{"no file", func(machine) {}, pidNone},
 		{"an empty file", func(m machine) { m.file(pid, " \n") }, pidNone},
-		{"a process that runs", func(m machine) { m.file(pid, "77\n"); m.process(77, "/usr/sbin/httpd", "S", 77) }, pidAlive},
+		{"a process that runs", func(m machine) { m.file(pid, "77\n"); m.process(77, "/usr/sbin/httpd", "S", 77) },
+			pidAlive},
 		{"no such process", func(m machine) { m.file(pid, "77\n") }, pidStale},
 		{"a zombie", func(m machine) { m.file(pid, "77\n"); m.process(77, "/usr/sbin/httpd", "Z", 77) }, pidStale},
 		{"a zombie with a thread that still runs", func(m machine) {
@@ -239,8 +244,10 @@ func TestServer_Processes(t *testing.T) {
 			m.file("/proc/77/task/77/stat", "77 (httpd) Z 1\n")
 			m.file("/proc/77/task/78/stat", "78 (httpd) R 1\n")
 		}, pidAlive},
-		{"a program that was updated", func(m machine) { m.file(pid, "77\n"); m.process(77, "/usr/sbin/httpd (deleted)", "S", 77) }, pidAlive},
-		{"a number that went to another program", func(m machine) { m.file(pid, "77\n"); m.process(77, "/usr/bin/sleep", "S", 77) }, pidStale},
+		{"a program that was updated",
+			func(m machine) { m.file(pid, "77\n"); m.process(77, "/usr/sbin/httpd (deleted)", "S", 77) }, pidAlive},
+		{"a number that went to another program",
+			func(m machine) { m.file(pid, "77\n"); m.process(77, "/usr/bin/sleep", "S", 77) }, pidStale},
 		{"the server of another resource", func(m machine) {
 			m.file(pid, "77\n")
 			m.process(77, "/usr/sbin/httpd", "S", 77)
@@ -325,7 +332,9 @@ func TestClear(t *testing.T) {
 	if !c.clear(t.Context(), kill, 0) {
 		t.Errorf("something is left:\n%s", m.env.Stdout)
 	}
-	for pid, want := range map[int]bool{70: false, 71: false, 72: true, 73: true, 74: true, 75: true, 76: true, 82: false} {
+	for pid, want := range map[int]bool{
+		70: false, 71: false, 72: true, 73: true, 74: true, 75: true, 76: true, 82: false,
+	} {
 		if got := Alive(c, pid); got != want {
 			t.Errorf("process %d is alive: %v", pid, got)
 		}
@@ -352,7 +361,8 @@ func TestEnd(t *testing.T) {
 			m.file(program, "#!/bin/sh\nexit 0\n")
 			m.process(77, "/bin/x", "S", 77)
 			m.file("/proc/77/cgroup", "0::/x.service/haobox:"+agent.typ+"%3Ax\n")
-			if got := do(t, m.env, agent.make(m.kill(tc.obeys...)), RGManager, "stop", 0, "name=a", "file="+program, "agent=x:y"); got != tc.want {
+			if got := do(t, m.env, agent.make(m.kill(tc.obeys...)), RGManager, "stop", 0, "name=a", "file="+program,
+				"agent=x:y"); got != tc.want {
 				t.Errorf("%s, %s: status %d, want %d\n%s", agent.typ, tc.name, got, tc.want, m.env.Stdout)
 			}
 		}
@@ -403,7 +413,8 @@ func TestServer_StopEndsLeftovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if Alive(c, 78) || !Alive(c, 79) || !Alive(c, 80) {
-		t.Errorf("alive after stop: child %v, other program %v, other server %v", Alive(c, 78), Alive(c, 79), Alive(c, 80))
+		t.Errorf("alive after stop: child %v, other program %v, other server %v",
+			Alive(c, 78), Alive(c, 79), Alive(c, 80))
 	}
 }
 
@@ -417,7 +428,8 @@ func TestPostgres_Leftovers(t *testing.T) {
 	} {
 		m := newMachine(t)
 		m.file("/etc/pg.conf", "port = 1\n")
-		m.file("/data/postgresql.conf", "data_directory = '/other'\n#data_directory = '/none'\n data_directory='/data'\t# isn't it\n")
+		m.file("/data/postgresql.conf",
+			"data_directory = '/other'\n#data_directory = '/none'\n data_directory='/data'\t# isn't it\n")
 		m.file("/other/x", "")
 		m.file("/run/x.pid", "77\n")
 		for pid, dir := range map[int]string{78: "/data", 79: "/other", 80: "/data"} {
@@ -426,7 +438,8 @@ func TestPostgres_Leftovers(t *testing.T) {
 				exe = "/usr/bin/psql"
 			}
 			m.process(pid, exe, "S", pid)
-			if err := os.Symlink(filepath.Join(m.env.Root, dir), filepath.Join(m.env.Root, procFile(pid, "cwd"))); err != nil {
+			if err := os.Symlink(filepath.Join(m.env.Root, dir),
+				filepath.Join(m.env.Root, procFile(pid, "cwd"))); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -437,7 +450,8 @@ func TestPostgres_Leftovers(t *testing.T) {
 			t.Fatal(err)
 		}
 		if Alive(c, 78) || !Alive(c, 79) || !Alive(c, 80) {
-			t.Errorf("%s: alive after stop: child %v, other server %v, client %v", name, Alive(c, 78), Alive(c, 79), Alive(c, 80))
+			t.Errorf("%s: alive after stop: child %v, other server %v, client %v",
+				name, Alive(c, 78), Alive(c, 79), Alive(c, 80))
 		}
 	}
 }
@@ -448,12 +462,15 @@ func TestBackground_GroupOfTheNode(t *testing.T) {
 	m := newMachine(t)
 	m.env.Vars[rootVariable] = "/nodes/1"
 	group := make(chan string, 1)
-	m.env.Runner.Programs = map[string]platformtest.Program{"mysqld": {Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+	m.env.Runner.Programs = map[string]platformtest.Program{"mysqld": {Do: func(
+		_ context.Context, cmd platform.Cmd,
+	) (platform.Result, error) {
 		group <- cmd.Group
 		return platform.Result{}, nil
 	}}}
 	c := &Call{Env: m.env.Env, Type: "mysql", Name: "db"}
-	if _, _, _, err := background(t.Context(), c, platform.Cmd{Path: "/usr/sbin/mysqld", Args: []string{"mysqld"}}); err != nil {
+	if _, _, _, err := background(t.Context(), c,
+		platform.Cmd{Path: "/usr/sbin/mysqld", Args: []string{"mysqld"}}); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := <-group, platform.GroupName("mysql:db", "/nodes/1"); got != want {
@@ -487,7 +504,8 @@ func TestServiceAddresses(t *testing.T) {
 <service name="bad"><ip address="10.0.0.1
 Include /etc/shadow"/></service></rm></cluster>`)
 	got, err := serviceAddresses(c, "web")
-	want := []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("2001:db8::1"), netip.MustParseAddr("10.0.0.2")}
+	want := []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("2001:db8::1"),
+		netip.MustParseAddr("10.0.0.2")}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("addresses %v, %v; want %v", got, err, want)
 	}
@@ -517,7 +535,8 @@ func TestGenerate_EditedFileStays(t *testing.T) {
 		{"first", "", "one\n" + sumMark + sum("one\n") + "\n"},
 		{"our own file", "one\n" + sumMark + sum("one\n") + "\n", "one\n" + sumMark + sum("one\n") + "\n"},
 		{"an edited one", "two\n" + sumMark + sum("one\n") + "\n", "two\n" + sumMark + sum("one\n") + "\n"},
-		{"one with a line after the sum", "one\n" + sumMark + sum("one\n") + "\nmore\n", "one\n" + sumMark + sum("one\n") + "\nmore\n"},
+		{"one with a line after the sum", "one\n" + sumMark + sum("one\n") + "\nmore\n",
+			"one\n" + sumMark + sum("one\n") + "\nmore\n"},
 		{"one without a sum", "three\n", "three\n"},
 		{"one that a crash left empty", "\n", "one\n" + sumMark + sum("one\n") + "\n"},
 	} {
@@ -534,7 +553,8 @@ func TestGenerate_EditedFileStays(t *testing.T) {
 func TestApache_Rewrite(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.file("/etc/apache2-x/envvars", "unset HOME\nif [ 1 ]; then\n\tSUFFIX=\nfi\nexport APACHE_RUN_DIR=/run/apache2$SUFFIX\nexport EVIL=$(touch evil)\nexport PORT=8080\n")
+	m.file("/etc/apache2-x/envvars", "unset HOME\nif [ 1 ]; then\n\tSUFFIX=\nfi\n"+
+		"export APACHE_RUN_DIR=/run/apache2$SUFFIX\nexport EVIL=$(touch evil)\nexport PORT=8080\n")
 	m.file("/etc/apache2-x/apache2.conf", `ServerName x
 pidfile ${APACHE_RUN_DIR}/a.pid
 LISTEN 80
@@ -548,7 +568,8 @@ IncludeOptional none/*.conf
 # Listen 99
 </VirtualHost>
 `)
-	m.file("/etc/apache2-x/ports.conf", "<IfModule ssl>\n\tListen 443\n\tListen [::]:443\n\tListen 80\n</IfModule>\n<IfModule gnutls>\n\tListen 443\n</IfModule>\n")
+	m.file("/etc/apache2-x/ports.conf", "<IfModule ssl>\n\tListen 443\n\tListen [::]:443\n\tListen 80\n</IfModule>\n"+
+		"<IfModule gnutls>\n\tListen 443\n</IfModule>\n")
 	m.file("/etc/apache2-x/mods/a.conf", "Alias /x /y\n")
 	c := &Call{Env: m.env.Env, Type: "apache", Name: "a", Params: []Param{{"server_root", "/etc/apache2-x"}}}
 	ips := []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("2001:db8::1")}
@@ -556,7 +577,8 @@ IncludeOptional none/*.conf
 	if err != nil {
 		t.Fatal(err)
 	}
-	diff(t, "configuration", `# Made from /etc/apache2-x/apache2.conf for apache:a. A file that is edited is left alone from then on.
+	diff(t, "configuration",
+		`# Made from /etc/apache2-x/apache2.conf for apache:a. A file that is edited is left alone from then on.
 PidFile "/run/p.pid"
 ServerName x
 Listen 10.0.0.1:80
@@ -583,7 +605,8 @@ IncludeOptional none/*.conf
 		t.Errorf("addresses to ask: %v, %v", sure, perhaps)
 	}
 	vars, err := envvars(c, "/etc/apache2-x")
-	if err != nil || expand("${APACHE_RUN_DIR} $PORT ${none} $", vars) != "/run/apache2-x 8080  $" || expand("${EVIL}", vars) != "" {
+	if err != nil || expand("${APACHE_RUN_DIR} $PORT ${none} $", vars) != "/run/apache2-x 8080  $" ||
+		expand("${EVIL}", vars) != "" {
 		t.Errorf("variables: %v, %v", vars, err)
 	}
 	m.file("/etc/apache2-x/apache2.conf", "Listen x\n")
@@ -650,7 +673,8 @@ include "/none";
 	c.Params = append(c.Params, Param{"update_source", "1"})
 	got, err := namedConf(c, "/etc/named.conf", ips, "/run/p")
 	const sources = "\tnotify-source 10.0.0.1;\n\ttransfer-source 10.0.0.1;\n\tquery-source address 10.0.0.1;\n}"
-	if err != nil || !strings.Contains(got, sources) || strings.Contains(got, "10.9.9.9") || !strings.Contains(got, "fd00::9") {
+	if err != nil || !strings.Contains(got, sources) || strings.Contains(got, "10.9.9.9") ||
+		!strings.Contains(got, "fd00::9") {
 		t.Errorf("with update_source: %v\n%s", err, got)
 	}
 	for _, bad := range []string{"options {", "options { directory \"x; };", "/* x", "options { }; };", `"\`} {
@@ -664,9 +688,11 @@ include "/none";
 func TestSamba_Conf(t *testing.T) {
 	t.Parallel()
 	c := &Call{Type: "samba", Name: "s", Params: []Param{{"config_file", "/etc/samba/smb.conf"}}}
-	got := sambaConf(c, "workgroup = X\n[Global]\n Inter faces = lo \\\n eth0\nBIND INTERFACES ONLY = no\n; pid directory = /x\npid  directory=/y\n[share]\ninterfaces = kept\n",
+	got := sambaConf(c, "workgroup = X\n[Global]\n Inter faces = lo \\\n eth0\nBIND INTERFACES ONLY = no\n"+
+		"; pid directory = /x\npid  directory=/y\n[share]\ninterfaces = kept\n",
 		[]netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("2001:db8::1")}, "/run/d")
-	diff(t, "configuration", `# Made from /etc/samba/smb.conf for samba:s. A file that is edited is left alone from then on.
+	diff(t, "configuration",
+		`# Made from /etc/samba/smb.conf for samba:s. A file that is edited is left alone from then on.
 workgroup = X
 [Global]
 ; pid directory = /x
@@ -678,8 +704,9 @@ interfaces = kept
 	pid directory = /run/d
 `, got)
 	for text, want := range map[string]bool{
-		"[global]\ndisable netbios = yes\n": true, "[GLOBAL]\nDisableNetBios=True\n": true, "[x]\ndisable netbios = yes\n": false,
-		"disable netbios = no\n": false, "[global]\n#disable netbios = yes\n": false,
+		"[global]\ndisable netbios = yes\n": true, "[GLOBAL]\nDisableNetBios=True\n": true,
+		"[x]\ndisable netbios = yes\n": false,
+		"disable netbios = no\n":       false, "[global]\n#disable netbios = yes\n": false,
 	} {
 		if noNetBIOS(text) != want {
 			t.Errorf("no NetBIOS in %q: %v", text, !want)
@@ -689,8 +716,12 @@ interfaces = kept
 
 func TestPostgres_Conf(t *testing.T) {
 	t.Parallel()
-	c := &Call{Env: newMachine(t).env.Env, Type: "postgres-8", Name: "p", Params: []Param{{"config_file", "/a'b/postgresql.conf"}}}
-	got := postgresConf(c, c.Param("config_file"), []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("::1")}, "/run/p")
+	c := &Call{
+		Env: newMachine(t).env.Env, Type: "postgres-8", Name: "p",
+		Params: []Param{{"config_file", "/a'b/postgresql.conf"}},
+	}
+	got := postgresConf(c, c.Param("config_file"),
+		[]netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("::1")}, "/run/p")
 	for _, want := range []string{"/a''b/postgresql.conf'\n", "\nlisten_addresses = '10.0.0.1,::1'\n", "/run/p'\n"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
@@ -733,14 +764,18 @@ func TestWords(t *testing.T) {
 // TestExports reads what exportfs of nfs-utils 2.6 prints, and a wrapped line.
 func TestExports(t *testing.T) {
 	t.Parallel()
-	got := parseExports("/srv/a    \t192.0.2.0/24(sync,wdelay,hide,no_subtree_check,fsid=7,sec=sys,rw,root_squash,no_all_squash)\n" +
-		"/srv/a    \t<world>(ro)\n/srv/a long path, with a comma\n\t\t2001:db8::1(rw)\n/srv/b\\040c\thost(rw)\nnoise\n\thost2(rw)\n")
-	want := []export{{"/srv/a", "192.0.2.0/24"}, {"/srv/a", "*"}, {"/srv/a long path, with a comma", "2001:db8::1"}, {"/srv/b c", "host"}}
+	got := parseExports(
+		"/srv/a    \t192.0.2.0/24(sync,wdelay,hide,no_subtree_check,fsid=7,sec=sys,rw,root_squash,no_all_squash)\n" +
+			"/srv/a    \t<world>(ro)\n/srv/a long path, with a comma\n\t\t2001:db8::1(rw)\n/srv/b\\040c\thost(rw)\n" +
+			"noise\n\thost2(rw)\n")
+	want := []export{{"/srv/a", "192.0.2.0/24"}, {"/srv/a", "*"}, {"/srv/a long path, with a comma", "2001:db8::1"},
+		{"/srv/b c", "host"}}
 	if d := cmp.Diff(want, got, cmp.AllowUnexported(export{})); d != "" {
 		t.Errorf("exports (-want +got):\n%s", d)
 	}
 	for _, tc := range [][2]string{
-		{"192.0.2.7/255.255.255.0", "192.0.2.0/24"}, {"[2001:DB8::0:1]", "2001:db8::1"}, {"Host.Example.", "host.example"},
+		{"192.0.2.7/255.255.255.0", "192.0.2.0/24"}, {"[2001:DB8::0:1]", "2001:db8::1"},
+		{"Host.Example.", "host.example"},
 		{"192.0.2.0/99", "invalid Prefix"}, {"*.x", "*.x"}, {"@g", "@g"},
 	} {
 		if got := canonical(tc[0]); got != tc[1] {
@@ -777,8 +812,9 @@ func TestNFSClient_ExportedAs(t *testing.T) {
 func TestExportOptions(t *testing.T) {
 	t.Parallel()
 	for o, want := range map[string]bool{
-		"rw": true, "fsid=0": true, "fsid=root": true, "anonuid=65534": true, "sec=krb5:krb5i": true, "mp": true, "mountpoint=/x": true,
-		"fsid": false, "fsid=": false, "rw=1": false, "bogus": false, "": false, "RW": false,
+		"rw": true, "fsid=0": true, "fsid=root": true, "anonuid=65534": true, "sec=krb5:krb5i": true, "mp": true,
+		"mountpoint=/x": true,
+		"fsid":          false, "fsid=": false, "rw=1": false, "bogus": false, "": false, "RW": false,
 	} {
 		if knownOption(o) != want {
 			t.Errorf("option %q: %v", o, !want)
@@ -791,7 +827,8 @@ func TestProcAddress(t *testing.T) {
 	if _, ok := procAddress("0100007F:0035"); !ok {
 		t.Error("an address as the kernel prints it is not read")
 	}
-	for _, bad := range []string{"", "0100007F", "0100007F:", "0100007:0035", "0100007G:0035", "0100007F:10000", strings.Repeat("0", 31) + ":0035"} {
+	for _, bad := range []string{"", "0100007F", "0100007F:", "0100007:0035", "0100007G:0035", "0100007F:10000",
+		strings.Repeat("0", 31) + ":0035"} {
 		if a, ok := procAddress(bad); ok {
 			t.Errorf("%q is read as %v", bad, a)
 		}
@@ -823,7 +860,8 @@ func TestApache_Request(t *testing.T) {
 	}{
 		{"the status page at both addresses", hungWeb{a + status: 200, b + status: 200}, true},
 		{"closed status page, open front page", hungWeb{a + status: 403, a + root: 200, b + status: 200}, true},
-		{"everything forbidden is an answer", hungWeb{a + status: 403, a + root: 403, b + status: 404, b + root: 404}, true},
+		{"everything forbidden is an answer", hungWeb{a + status: 403, a + root: 403, b + status: 404, b + root: 404},
+			true},
 		{"one address hangs", hungWeb{a + status: 200}, false},
 		{"an error of the server", hungWeb{a + status: 404, a + root: 503, b + status: 200}, false},
 		{"no answer at all", nil, false},
@@ -832,7 +870,8 @@ func TestApache_Request(t *testing.T) {
 			t.Parallel()
 			m := newMachine(t)
 			c := &Call{Env: m.env.Env, Type: "apache", Name: "a", Params: []Param{{"server_root", "/x"}}}
-			m.file(generated(c, "httpd.conf"), "Listen "+a+"\nListen "+b+"\n<IfModule x>\nListen 10.0.0.1:443\n</IfModule>\n")
+			m.file(generated(c, "httpd.conf"),
+				"Listen "+a+"\nListen "+b+"\n<IfModule x>\nListen 10.0.0.1:443\n</IfModule>\n")
 			if err := (apache{web: tc.web}).request(t.Context(), c); (err == nil) != tc.ok {
 				t.Errorf("%v", err)
 			}

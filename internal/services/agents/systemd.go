@@ -62,7 +62,8 @@ type systemdAgent struct {
 
 // unitSuffixes are the types of units that can be started, systemd.unit(5).
 var unitSuffixes = [...]string{
-	".service", ".socket", ".target", ".mount", ".automount", ".timer", ".path", ".slice", ".scope", ".swap", ".device",
+	".service", ".socket", ".target", ".mount", ".automount", ".timer", ".path", ".slice", ".scope",
+	".swap", ".device",
 }
 
 // UnitName adds ".service" to a name without a type.
@@ -79,7 +80,8 @@ func (s systemdAgent) unit(c *Call) (string, error) {
 	name := c.Param("unit")
 	// systemd.unit(5): letters, digits and ":-_.\@", at most 255 characters.
 	if name == "" || len(name) > 240 || strings.HasPrefix(name, "-") || !alphanumeric(name, `:-_.\@`) {
-		return "", c.misconfigured("parameter unit of %s is %q; it must be the name of a unit of systemd", c.Instance(), name)
+		return "", c.misconfigured("parameter unit of %s is %q; it must be the name of a unit of systemd",
+			c.Instance(), name)
 	}
 	return UnitName(name), nil
 }
@@ -117,7 +119,8 @@ func (s systemdAgent) family(ctx context.Context, c *Call) (*Family, error) {
 	}
 	if !s.u.Running() {
 		return nil, Fail(NotInstalled,
-			"%s: this machine does not run systemd (there is no /run/systemd/system); use a script resource instead", c.Instance())
+			"%s: this machine does not run systemd (there is no /run/systemd/system); use a script resource instead",
+			c.Instance())
 	}
 	ctx, cancel := context.WithTimeout(ctx, stateLimit)
 	defer cancel()
@@ -134,13 +137,16 @@ func (s systemdAgent) present(ctx context.Context, c *Call) (*Family, error) {
 	case f.Unit.Load == "not-found":
 		return nil, Fail(NotInstalled, "%s: systemd knows no unit %s", c.Instance(), f.Unit.Name)
 	case f.Unit.Load != "loaded" && c.Action == "start":
-		return nil, Fail(NotConfigured, "%s: unit %s is %s; see systemctl status %[2]s", c.Instance(), f.Unit.Name, f.Unit.Load)
+		return nil, Fail(NotConfigured, "%s: unit %s is %s; see systemctl status %[2]s",
+			c.Instance(), f.Unit.Name, f.Unit.Load)
 	}
 	return f, nil
 }
 
 // await looks at the units until done accepts them or the limit is over. It returns the last look.
-func (s systemdAgent) await(ctx context.Context, c *Call, limit time.Duration, done func(*Family) bool) (f *Family, err error) {
+func (s systemdAgent) await(
+	ctx context.Context, c *Call, limit time.Duration, done func(*Family) bool,
+) (f *Family, err error) {
 	c.Poll(ctx, unitInterval, limit, func() bool {
 		f, err = s.family(ctx, c)
 		return err != nil || done(f)
@@ -164,7 +170,8 @@ func (s systemdAgent) start(ctx context.Context, c *Call) error {
 	end := c.Env.Clock.Now().Add(limit)
 	err = s.run(ctx, limit, s.u.Start, append(f.enabledTriggers(), unit))
 	if errors.Is(err, errUnitLate) {
-		return Fail(Generic, "%s: %s did not start within %v; raise start_timeout, or leave it out", c.Instance(), unit, limit)
+		return Fail(Generic, "%s: %s did not start within %v; raise start_timeout, or leave it out",
+			c.Instance(), unit, limit)
 	}
 	if err != nil {
 		return err
@@ -177,7 +184,8 @@ func (s systemdAgent) start(ctx context.Context, c *Call) error {
 		return err
 	}
 	if u := f.faulty(); u != nil {
-		return Fail(Generic, "%s: %s was started, but %s; see systemctl status %s", c.Instance(), unit, unitState(u), u.Name)
+		return Fail(Generic, "%s: %s was started, but %s; see systemctl status %s",
+			c.Instance(), unit, unitState(u), u.Name)
 	}
 	return nil
 }
@@ -191,7 +199,8 @@ func holdUnit(ctx context.Context, c *Call, u Units, unit string, parts []string
 		c.Warnf("%v; a shutdown may stop it before its turn", err)
 	}
 	for _, name := range loose {
-		c.Warnf("%s is ordered after the cluster's manager, so a shutdown stops it before its turn; check its After=", name)
+		c.Warnf("%s is ordered after the cluster's manager, so a shutdown stops it before its turn; check its After=",
+			name)
 	}
 }
 
@@ -199,7 +208,9 @@ func holdUnit(ctx context.Context, c *Call, u Units, unit string, parts []string
 var errUnitLate = errors.New("the job did not end in time")
 
 // run does a job for one unit after the other.
-func (s systemdAgent) run(ctx context.Context, limit time.Duration, job func(context.Context, string) error, units []string) error {
+func (s systemdAgent) run(
+	ctx context.Context, limit time.Duration, job func(context.Context, string) error, units []string,
+) error {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for _, unit := range units {

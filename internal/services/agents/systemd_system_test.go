@@ -24,9 +24,12 @@ func TestReal_Systemd(t *testing.T) {
 <systemd name="a" unit="app"/><systemd name="m" unit="missing"/></service></rm></cluster>`,
 	}
 	for name, text := range map[string]string{
-		"db.service":     "[Unit]\nWants=db@a-b.service\n[Service]\nType=oneshot\nExecStart=/bin/true\nRemainAfterExit=on",
-		"db@.service":    "[Unit]\nPartOf=db.service\nBefore=db.service\n[Service]\nExecStart=/bin/sh /lingers 1001\nKillMode=mixed",
-		"stays.service":  "[Service]\nExecStart=/bin/sh -c 'trap \"\" TERM; exec sleep 1002'\nSendSIGKILL=no\nTimeoutStopSec=50ms",
+		"db.service": "[Unit]\nWants=db@a-b.service\n[Service]\nType=oneshot\nExecStart=/bin/true\n" +
+			"RemainAfterExit=on",
+		"db@.service": "[Unit]\nPartOf=db.service\nBefore=db.service\n[Service]\n" +
+			"ExecStart=/bin/sh /lingers 1001\nKillMode=mixed",
+		"stays.service": "[Service]\nExecStart=/bin/sh -c 'trap \"\" TERM; exec sleep 1002'\nSendSIGKILL=no\n" +
+			"TimeoutStopSec=50ms",
 		"leaves.service": "[Service]\nExecStart=/bin/sh -c 'sleep 1003 & exec sleep 1003'\nKillMode=process",
 		"app.service":    "[Service]\nExecStart=/bin/sleep 1004",
 		"app.socket":     "[Socket]\nListenStream=/run/app\n[Install]\nWantedBy=sockets.target",
@@ -47,16 +50,20 @@ runs() { pgrep -fx "(/bin/)?sleep $1"; }
 await() { until "$@"; do sleep 0.05; done; }
 is() { [ "$(systemctl is-active $1)" = $2 ]; }
 `
-	m := systemdtest.Start(t, systemdtest.Options{Files: files, Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t)}})
+	m := systemdtest.Start(t,
+		systemdtest.Options{Files: files, Binds: map[string]string{"/usr/sbin/haobox": cmdtest.Build(t)}})
 	for _, step := range []struct{ name, script string }{
 		{"a stop waits for the parts of an umbrella", `agent start db; await runs 1001; agent status db
 			(agent stop db; touch /run/stopped) & await is db@a-b deactivating; is db inactive
 			test ! -e /run/stopped; touch /run/go; wait $!; gone 1001`},
-		{"an umbrella fails with its part", `agent start db; systemctl kill -s KILL db@a-b; await is db@a-b failed; is db active
+		{"an umbrella fails with its part",
+			`agent start db; systemctl kill -s KILL db@a-b; await is db@a-b failed; is db active
 			if agent status db; then false; fi; agent stop db`},
-		{"a unit that outlives its stop", `agent start stays; await runs 1002; systemctl stop stays; is stays failed; runs 1002
+		{"a unit that outlives its stop",
+			`agent start stays; await runs 1002; systemctl stop stays; is stays failed; runs 1002
 			OCF_RESKEY_stop_timeout=1 agent stop stays; gone 1002`},
-		{"a target with a unit that leaves a child", `agent start all.target; await sh -c '[ $(pgrep -cfx "sleep 1003") = 2 ]'
+		{"a target with a unit that leaves a child",
+			`agent start all.target; await sh -c '[ $(pgrep -cfx "sleep 1003") = 2 ]'
 			agent stop all.target; gone 1003; is systemd-journald active`},
 		{"a socket stops and starts with its unit", `systemctl enable --now app.socket; agent start app; agent stop app
 			is app.socket inactive; agent start app; is app.socket active`},
@@ -65,12 +72,15 @@ is() { [ "$(systemctl is-active $1)" = $2 ]; }
 				'postgresql.service is enabled' 'apache2.service is enabled' 'line 1 of /etc/fstab'; do grep -q "$text on n1" /run/said; done
 			systemctl disable postgresql apache2 app.socket; agent stop app
 			if HAOBOX_NODE=n1 haobox doctor | grep -E 'is (enabled|active|running) on n1'; then false; fi`},
-		{"no cycle for a unit that comes after the manager", `agent start late | grep 'late.service is ordered after'; agent stop late`},
-		{"units wait for the manager, and it does not wait for them in vain", `systemctl start pacemaker; agent start app; agent start early
+		{"no cycle for a unit that comes after the manager",
+			`agent start late | grep 'late.service is ordered after'; agent stop late`},
+		{"units wait for the manager, and it does not wait for them in vain",
+			`systemctl start pacemaker; agent start app; agent start early
 			echo 'is early active; agent stop early; gone 1006; is app active; agent stop app; gone 1004' >/run/ending
 			systemctl stop --no-block pacemaker 'haobox-hold*'; systemctl stop --no-block app early; touch /run/queued
 			systemctl stop pacemaker; test -e /run/ended`},
-		{"without the bus", `systemctl stop dbus.socket dbus.service; agent start app; agent status app; agent stop app; gone 1004`},
+		{"without the bus",
+			`systemctl stop dbus.socket dbus.service; agent start app; agent status app; agent stop app; gone 1004`},
 	} {
 		script := ". /functions\n" + strings.ReplaceAll(step.script, "\t", "")
 		if out, err := m.Command("timeout", "120", "bash", "-exc", script).CombinedOutput(); err != nil {

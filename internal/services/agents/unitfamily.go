@@ -50,9 +50,13 @@ func FamilyOf(ctx context.Context, describe Describe, name string) (*Family, err
 		add(&f.Parts, u.Parts, every)
 		if Umbrella(u) {
 			// A service that nothing else wants runs only for the umbrella, even without PartOf=.
-			services := slices.DeleteFunc(slices.Clone(u.Wants), func(n string) bool { return path.Ext(n) != ".service" })
+			services := slices.DeleteFunc(slices.Clone(u.Wants), func(n string) bool {
+				return path.Ext(n) != ".service"
+			})
 			other := func(n string) bool { return !f.Has(n) && !slices.Contains(services, n) }
-			add(&f.Parts, services, func(p *platform.Unit) bool { return p.Load == "loaded" && !slices.ContainsFunc(p.WantedBy, other) })
+			add(&f.Parts, services, func(p *platform.Unit) bool {
+				return p.Load == "loaded" && !slices.ContainsFunc(p.WantedBy, other)
+			})
 		}
 	}
 	if err != nil {
@@ -65,7 +69,8 @@ func FamilyOf(ctx context.Context, describe Describe, name string) (*Family, err
 // that runs true(1), as Debian's postgresql.service does.
 func Umbrella(u *platform.Unit) bool {
 	return path.Ext(u.Name) == ".target" ||
-		u.OneShot && !slices.ContainsFunc(u.Programs, func(program string) bool { return path.Base(program) != "true" })
+		u.OneShot &&
+			!slices.ContainsFunc(u.Programs, func(program string) bool { return path.Base(program) != "true" })
 }
 
 // Members returns the unit and its parts.

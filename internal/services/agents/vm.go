@@ -79,7 +79,8 @@ func (v vm) guest(ctx context.Context, c *Call) (*guest, error) {
 // parameters checks those that a stop does not need.
 func (v vm) parameters(c *Call) error {
 	if u := c.Param("use_virsh"); u != "" && !Yes(u) {
-		return Fail(BadArguments, "%s: use_virsh is %q, but the xm command of Xen is gone and only virsh is supported", c.Instance(), u)
+		return Fail(BadArguments, "%s: use_virsh is %q, but the xm command of Xen is gone and only virsh is supported",
+			c.Instance(), u)
 	}
 	switch m := c.Param("migrate"); m {
 	case "live", "pause", "":
@@ -101,8 +102,10 @@ func (v vm) connect(ctx context.Context, c *Call) (*guest, error) {
 		return nil, Fail(c.Dialect.code(Generic, Permission), "Cannot control %s as non-root user", c.Instance())
 	}
 	name := c.Param("name")
-	if name == "" || strings.HasPrefix(name, "-") || strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r == '/' || r == 0x7f }) {
-		return nil, Fail(BadArguments, "name of the guest is %q; it must not start with - and must have no slash or control character", name)
+	if name == "" || strings.HasPrefix(name, "-") ||
+		strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r == '/' || r == 0x7f }) {
+		return nil, Fail(BadArguments,
+			"name of the guest is %q; it must not start with - and must have no slash or control character", name)
 	}
 	if _, err := c.Find("virsh"); err != nil {
 		return nil, err
@@ -171,7 +174,8 @@ func (g *guest) find() error {
 				continue
 			}
 			if !strings.HasPrefix(strings.TrimSpace(string(text)), "<") {
-				return Fail(BadArguments, "%s: %s is not XML; the configuration files of xm are not supported", g.c.Instance(), f)
+				return Fail(BadArguments, "%s: %s is not XML; the configuration files of xm are not supported",
+					g.c.Instance(), f)
 			}
 			g.xml = f
 			return nil
@@ -220,7 +224,8 @@ func (g *guest) state(ctx context.Context) (vmState, string) {
 			return vmOther, s
 		}
 	}
-	if strings.Contains(text, "failed to get domain") || strings.Contains(text, "domain not found") || strings.Contains(text, "no domain with") {
+	if strings.Contains(text, "failed to get domain") || strings.Contains(text, "domain not found") ||
+		strings.Contains(text, "no domain with") {
 		return vmOff, "unknown to libvirt"
 	}
 	if g.kind == "qemu" {
@@ -238,7 +243,8 @@ func (g *guest) state(ctx context.Context) (vmState, string) {
 // being restarted, or it is too busy.
 func noLibvirt(o Output) bool {
 	text := strings.ToLower(o.Text)
-	for _, s := range [...]string{"failed to connect", "cannot recv data", "end of file while reading", "socket is closed", "connection refused", "connection reset", "disconnected"} {
+	for _, s := range [...]string{"failed to connect", "cannot recv data", "end of file while reading",
+		"socket is closed", "connection refused", "connection reset", "disconnected"} {
 		if strings.Contains(text, s) {
 			return true
 		}
@@ -259,7 +265,8 @@ func silence(o Output, err error) error {
 // count: they can have any argument.
 func (g *guest) process() int {
 	for _, p := range Processes(g.c) {
-		if !strings.HasPrefix(p.Command, "qemu") && !strings.HasPrefix(p.Command, "kvm") && !strings.HasPrefix(p.Command, "CPU ") {
+		if !strings.HasPrefix(p.Command, "qemu") && !strings.HasPrefix(p.Command, "kvm") &&
+			!strings.HasPrefix(p.Command, "CPU ") {
 			continue
 		}
 		line := g.c.read(procFile(p.PID, "cmdline"))
@@ -329,7 +336,8 @@ func (v vm) start(ctx context.Context, c *Call) error {
 		return nil
 	case vmUnknown, vmGone:
 		// A second instance would ruin its disk.
-		return platform.Silent(Fail(Generic, "Virtual machine %s is not started, because it is not known whether it runs: %s", c.Name, text))
+		return platform.Silent(Fail(Generic,
+			"Virtual machine %s is not started, because it is not known whether it runs: %s", c.Name, text))
 	}
 	if err := g.boot(ctx); err != nil {
 		return err
@@ -339,7 +347,8 @@ func (v vm) start(ctx context.Context, c *Call) error {
 	}
 	var last error
 	if !c.Poll(ctx, statusProgramPoll, c.Budget(vmWait), func() bool { last = g.program(ctx); return last == nil }) {
-		return Fail(Generic, "Virtual machine %s was started, but its status program does not succeed: %w", c.Name, last)
+		return Fail(Generic, "Virtual machine %s was started, but its status program does not succeed: %w",
+			c.Name, last)
 	}
 	return nil
 }
@@ -410,7 +419,8 @@ func (v vm) stop(ctx context.Context, c *Call) error {
 	}
 	if snap := g.snapshot(); snap != "" {
 		c.Infof("Saving virtual machine %s to %s", c.Name, snap)
-		o, err := g.virsh(ctx, c.Budget(ActionLimit), "save", "--domain", c.Param("name"), "--file", c.Env.FS.Path(snap))
+		o, err := g.virsh(ctx, c.Budget(ActionLimit), "save", "--domain", c.Param("name"), "--file",
+			c.Env.FS.Path(snap))
 		if err == nil && o.OK() {
 			if s, _ := g.state(ctx); s == vmOff {
 				return nil
@@ -447,7 +457,8 @@ func (g *guest) shutDown(ctx context.Context, paused bool) error {
 		}
 	}
 	if c.Bool("no_kill") {
-		return Fail(Generic, "Virtual machine %s did not shut down within %v, and no_kill forbids to destroy it", c.Name, wait)
+		return Fail(Generic, "Virtual machine %s did not shut down within %v, and no_kill forbids to destroy it",
+			c.Name, wait)
 	}
 	c.Warnf("Destroying virtual machine %s", c.Name)
 	o, err := g.virsh(ctx, QueryLimit, "destroy", "--domain", c.Param("name"))
@@ -471,7 +482,9 @@ func (v vm) migrate(ctx context.Context, c *Call) error {
 	if len(c.Args) > 0 {
 		target = c.Args[0]
 	}
-	if bad := func(r rune) bool { return r <= ' ' || strings.ContainsRune("/\\?#%@\"'", r) }; target == "" || target[0] == '-' || strings.ContainsFunc(target, bad) {
+	if bad := func(r rune) bool {
+		return r <= ' ' || strings.ContainsRune("/\\?#%@\"'", r)
+	}; target == "" || target[0] == '-' || strings.ContainsFunc(target, bad) {
 		return Fail(BadArguments, "%s: migrate needs the name of a node, not %q", c.Instance(), target)
 	}
 	args, err := g.migrateArgs(target)
@@ -546,7 +559,8 @@ func (g *guest) mapped(node string) (string, error) {
 		}
 	}
 	if host[0] == '-' || strings.ContainsAny(host, " /\\?#@") {
-		return "", Fail(BadArguments, "%s: migration_mapping gives %q for %s; it must be a host", g.c.Instance(), host, node)
+		return "", Fail(BadArguments, "%s: migration_mapping gives %q for %s; it must be a host",
+			g.c.Instance(), host, node)
 	}
 	return host, nil
 }

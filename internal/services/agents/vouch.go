@@ -105,7 +105,8 @@ func (m Machine) vouch(ctx context.Context, c *Call, node string) (proof string,
 }
 
 // errNoNode is why a mark stays that may be anything, such as the host name of a running node.
-var errNoNode = errors.New("no node of the cluster has that name; if no machine uses it, remove that mark as lvm.sh(8) shows")
+var errNoNode = errors.New(
+	"no node of the cluster has that name; if no machine uses it, remove that mark as lvm.sh(8) shows")
 
 // vouchByPacemaker is vouch for Pacemaker, which starts a resource only when all lost nodes are fenced.
 func vouchByPacemaker(ctx context.Context, c *Call, node string) (proof string, err error) {
@@ -128,7 +129,8 @@ func vouchByPacemaker(ctx context.Context, c *Call, node string) (proof string, 
 	case !slices.Contains(members, node):
 		return "it is not in the cluster", nil
 	}
-	out, _ = c.Query(ctx, QueryLimit, "attrd_updater", "-n", c.attribute(), "-Q", "-N", node) // fails without the attribute
+	// fails without the attribute
+	out, _ = c.Query(ctx, QueryLimit, "attrd_updater", "-n", c.attribute(), "-Q", "-N", node)
 	if !strings.Contains(out, `host="`+node+`" value="stopped"`) {
 		return "", errors.New("it is a member of the cluster")
 	}

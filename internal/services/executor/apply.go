@@ -154,7 +154,9 @@ func (s *state) applyCheck(cmd command, m checkMsg) {
 	s.checks = append(s.checks, check{s.from, cmd, m})
 	if r := s.records[m.service]; r != nil && cmd == cmdChecked && !m.ok {
 		s.cause = "it was asked before the service is stopped"
-		s.decide(Decision{Service: r.Name, From: r.State, Why: s.nodeName(s.from.Node) + " cannot run it: " + Line(m.reason)})
+		s.decide(Decision{
+			Service: r.Name, From: r.State, Why: s.nodeName(s.from.Node) + " cannot run it: " + Line(m.reason),
+		})
 	}
 }
 

@@ -56,7 +56,8 @@ func triggerFaults(set *resource.Set, p *policy) (out []string) {
 			continue // the built-in one is the default policy
 		}
 		if e.File != "" {
-			out = append(out, fmt.Sprintf("event %s: script %s is not run; write orders into the element", e.Name, e.File))
+			out = append(out,
+				fmt.Sprintf("event %s: script %s is not run; write orders into the element", e.Name, e.File))
 		} else if _, err := parseTrigger(e, p); err != nil {
 			out = append(out, fmt.Sprintf("event %s: %v", e.Name, err))
 		}
@@ -195,7 +196,12 @@ func (s *state) fire(ev trigger) bool {
 		}
 		for _, o := range t.Orders {
 			s.cause = "event " + t.Name
-			s.request(queued{From: cluster.Member{}, requestMsg: requestMsg{Request: Request{Kind: o.Kind, Service: o.Service, Target: o.On, Best: o.Best || o.On == 0}}})
+			s.request(queued{
+				From: cluster.Member{},
+				requestMsg: requestMsg{
+					Request: Request{Kind: o.Kind, Service: o.Service, Target: o.On, Best: o.Best || o.On == 0},
+				},
+			})
 		}
 		if t.Final {
 			return true
@@ -213,7 +219,8 @@ func (t *trigger) fits(ev trigger) bool {
 	case classNode:
 		return is(t.NodeID, ev.NodeID) && is(t.NodeState, ev.NodeState)
 	case classService:
-		return (t.Service == "" || t.Service == ev.Service) && is(t.ServiceState, ev.ServiceState) && is(t.ServiceOwner, ev.ServiceOwner)
+		return (t.Service == "" || t.Service == ev.Service) && is(t.ServiceState, ev.ServiceState) &&
+			is(t.ServiceOwner, ev.ServiceOwner)
 	}
 	return true
 }
@@ -225,7 +232,8 @@ func (s *state) serviceEvent(c Service) bool {
 		return false // its events came when it was stopped
 	}
 	before := len(s.changes)
-	final := s.fire(trigger{Class: classService, Service: c.Name, ServiceState: int(c.State), ServiceOwner: int(c.Owner)})
+	final := s.fire(
+		trigger{Class: classService, Service: c.Name, ServiceState: int(c.State), ServiceOwner: int(c.Owner)})
 	if final {
 		return len(s.changes) > before
 	}
@@ -233,14 +241,16 @@ func (s *state) serviceEvent(c Service) bool {
 	// last: only disabling it does. The stronger come first.
 	var waiting []*record
 	for _, r := range s.ordered() {
-		if x := s.pol(r).Exclusive; r.State == Stopped && r.Task == noTask && (r.Claims || x >= 2 && r.Known && r.RetryAt == 0) {
+		if x := s.pol(r).
+			Exclusive; r.State == Stopped && r.Task == noTask && (r.Claims || x >= 2 && r.Known && r.RetryAt == 0) {
 			waiting = append(waiting, r)
 		}
 	}
 	slices.SortStableFunc(waiting, func(a, b *record) int { return s.pol(a).Exclusive - s.pol(b).Exclusive })
 	for _, r := range waiting {
 		if !r.Claims {
-			s.log(s.lowest(), LevelInfo, r, "Restarting stopped exclusive priority %d service %s", s.pol(r).Exclusive, r.Name)
+			s.log(s.lowest(), LevelInfo, r, "Restarting stopped exclusive priority %d service %s",
+				s.pol(r).Exclusive, r.Name)
 			s.cause = "a stopped exclusive service is started again"
 		}
 		s.consider(r)
@@ -261,11 +271,14 @@ func (s *state) displace(r *record) bool {
 	online := s.usableNodes()
 	for _, o := range s.ordered() {
 		x := s.pol(o).Exclusive
-		if o.State != Started || o.Task != noTask || s.frozen(o) || x <= s.pol(r).Exclusive || s.rank(r, online).Score(o.Owner) == 0 {
+		if o.State != Started || o.Task != noTask || s.frozen(o) || x <= s.pol(r).Exclusive ||
+			s.rank(r, online).Score(o.Owner) == 0 {
 			continue
 		}
 		s.log(o.Owner, LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)
-		s.decide(Decision{Service: o.Name, From: Started, To: Stopping, Why: r.Name + " is exclusive and has a stronger claim"})
+		s.decide(Decision{
+			Service: o.Name, From: Started, To: Stopping, Why: r.Name + " is exclusive and has a stronger claim",
+		})
 		r.Claims = true
 		o.endWalk()
 		s.stop(o, thenStopped, Stopping)

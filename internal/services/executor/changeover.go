@@ -17,7 +17,8 @@ func (c *Core) Changeover() (version int, services []string) {
 	for _, l := range c.sortedLocals() {
 		r := c.st.records[l.name]
 		updating := l.job != nil && (l.job.why == forUpdate || l.job.why == forInit)
-		outdated := l.mayRun && c.owns(r) && r.State != Failed && !c.st.frozen(r) && !sameTree(l.node, c.conf.tree[l.name])
+		outdated := l.mayRun && c.owns(r) && r.State != Failed && !c.st.frozen(r) &&
+			!sameTree(l.node, c.conf.tree[l.name])
 		if updating || outdated {
 			services = append(services, l.name)
 		}
@@ -30,5 +31,6 @@ func sameTree(a, b *resource.Node) bool {
 	if a == nil || b == nil || a == b {
 		return a == b
 	}
-	return a.ID() == b.ID() && slices.Equal(a.Resource.Attrs, b.Resource.Attrs) && slices.EqualFunc(a.Children, b.Children, sameTree)
+	return a.ID() == b.ID() && slices.Equal(a.Resource.Attrs, b.Resource.Attrs) &&
+		slices.EqualFunc(a.Children, b.Children, sameTree)
 }

@@ -27,7 +27,10 @@ func newAloneWith(t testing.TB, conf string, opt Options) *alone {
 	a.step(parse(t, conf))
 	a.step(Engine{cluster.Membership{Ring: ring, Members: []cluster.NodeID{1}}})
 	a.step(Engine{cluster.Quorum{Ring: ring, Quorate: true}})
-	a.step(Engine{cluster.View{Group: Group, Ring: ring, Members: []cluster.Member{a.self}, Joined: []cluster.Change{{Member: a.self, Reason: cluster.Joined}}}})
+	a.step(Engine{cluster.View{
+		Group: Group, Ring: ring, Members: []cluster.Member{a.self},
+		Joined: []cluster.Change{{Member: a.self, Reason: cluster.Joined}},
+	}})
 	return a
 }
 
@@ -52,7 +55,8 @@ func (a *alone) step(ev Event) {
 // manyIPs is a configuration with n services of one address each.
 func manyIPs(n int) string {
 	var b strings.Builder
-	b.WriteString(`<cluster name="c" config_version="1"><clusternodes><clusternode name="lnxa" nodeid="1"/></clusternodes><rm>`)
+	b.WriteString(`<cluster name="c" config_version="1"><clusternodes><clusternode name="lnxa" nodeid="1"/>` +
+		`</clusternodes><rm>`)
 	for i := range n {
 		fmt.Fprintf(&b, `<service name="s%04d"><ip address="10.0.%d.%d"/></service>`, i, i/250, i%250+1)
 	}

@@ -16,8 +16,10 @@ func chosen(name, what string, on bool, at int64) Choice {
 
 func TestChoices_Merge(t *testing.T) {
 	t.Parallel()
-	a := choices{chosen("a", choiceDisabled, true, 5), chosen("a", choiceFrozen, false, 5), chosen("b", choiceDisabled, false, 7)}
-	b := choices{chosen("a", choiceDisabled, false, 6), chosen("a", choiceFrozen, true, 5), chosen("n", choiceStandby, true, 1)}
+	a := choices{chosen("a", choiceDisabled, true, 5), chosen("a", choiceFrozen, false, 5),
+		chosen("b", choiceDisabled, false, 7)}
+	b := choices{chosen("a", choiceDisabled, false, 6), chosen("a", choiceFrozen, true, 5),
+		chosen("n", choiceStandby, true, 1)}
 	want := choices{b[0], b[1], a[2], b[2]}
 	for _, order := range [][]Choice{slices.Concat(a, b), slices.Concat(b, a)} {
 		var got choices
@@ -115,7 +117,8 @@ func TestChoices_FrozenIsAdopted(t *testing.T) {
 func TestChoices_Rules(t *testing.T) {
 	brings := func(w *world, c ...Choice) {
 		w.pol().Autostart = true
-		w.from(2, joinMsg{life: w.st.node(2).Life + 1, config: w.st.policy.Version, sum: w.st.policy.Sum, choices: c}.encode)
+		w.from(2,
+			joinMsg{life: w.st.node(2).Life + 1, config: w.st.policy.Version, sum: w.st.policy.Sum, choices: c}.encode)
 	}
 	disabled := func(on bool, at int64) Choice { return chosen("service:web", choiceDisabled, on, at) }
 	checkRules(t, []rule{
@@ -126,11 +129,20 @@ func TestChoices_Rules(t *testing.T) {
 		}, "web starting on 3"},
 		{"a relocation ends", func(w *world) { w.ask(Relocate, 3); brings(w, disabled(true, 1)); w.done(true) },
 			"web disabled; = Failure"},
-		{"a frozen one runs on", func(w *world) { brings(w, disabled(true, 1), chosen("service:web", choiceFrozen, true, 1)) },
+		{"a frozen one runs on", func(w *world) {
+			brings(w, disabled(true, 1), chosen("service:web", choiceFrozen, true, 1))
+		},
 			"web started on 1, frozen"},
-		{"its stop fails, and the node is fenced", func(w *world) { w.ask(Disable, 0); w.done(false); w.lose(w.st.node(1)) },
+		{"its stop fails, and the node is fenced", func(w *world) {
+			w.ask(Disable, 0)
+			w.done(false)
+			w.lose(w.st.node(1))
+		},
 			"web disabled, not known"},
-		{"it was enabled under an older release", func(w *world) { w.st.unrecorded = true; brings(w, disabled(true, 1)) },
+		{"it was enabled under an older release", func(w *world) {
+			w.st.unrecorded = true
+			brings(w, disabled(true, 1))
+		},
 			"web started on 1"},
 		{"it was removed, and is back", func(w *world) {
 			w.ask(Disable, 0)

@@ -42,7 +42,8 @@ func (c *Core) configure(ev Config) {
 		}
 	case p.Version <= c.conf.policy.Version:
 		if p.Sum != c.conf.policy.Sum || p.Version < c.conf.policy.Version {
-			c.log(LevelErr, "", "configuration %d is not taken: version %d is in use and it is not newer", p.Version, c.conf.policy.Version)
+			c.log(LevelErr, "", "configuration %d is not taken: version %d is in use and it is not newer",
+				p.Version, c.conf.policy.Version)
 		}
 	default:
 		c.log(LevelNotice, "", "Reconfiguring")
@@ -54,7 +55,8 @@ func (c *Core) configure(ev Config) {
 func (c *Core) warnDomains(p *policy) {
 	for i := range p.Services {
 		if s := &p.Services[i]; s.Domain != "" && p.domain(s.Domain) == nil {
-			c.log(LevelWarning, s.Name, "#66: Domain '%s' specified for resource group %s nonexistent!", s.Domain, s.Name)
+			c.log(LevelWarning, s.Name, "#66: Domain '%s' specified for resource group %s nonexistent!",
+				s.Domain, s.Name)
 		}
 	}
 }
@@ -78,7 +80,8 @@ func (c *Core) tellConfig() {
 	if p.Version > c.st.policy.Version || len(c.st.policy.Nodes) == 0 {
 		c.command("config", configMsg(c.stamp(), p))
 	}
-	if me := c.me(); c.join.phase == phaseReady && me != nil && c.conf.next == nil && (me.Config != p.Version || me.Sum != p.Sum) {
+	if me := c.me(); c.join.phase == phaseReady && me != nil && c.conf.next == nil &&
+		(me.Config != p.Version || me.Sum != p.Sum) {
 		c.command("have", haveMsg{p.Version, p.Sum}.encode(c.stamp()))
 	}
 }
@@ -90,7 +93,8 @@ func (c *Core) update() {
 	}
 	if p := c.st.policy; p.Version != c.conf.nextPolicy.Version || p.Sum != c.conf.nextPolicy.Sum {
 		if p.Version >= c.conf.nextPolicy.Version {
-			c.log(LevelErr, "", "configuration %d is not taken: the cluster runs another %d", c.conf.nextPolicy.Version, p.Version)
+			c.log(LevelErr, "", "configuration %d is not taken: the cluster runs another %d",
+				c.conf.nextPolicy.Version, p.Version)
 			c.conf.next, c.conf.nextPolicy = nil, nil
 		}
 		return
@@ -115,7 +119,8 @@ func (c *Core) changeOver() {
 	for _, l := range c.sortedLocals() {
 		c.catchUp(l)
 		if r := c.st.records[l.name]; l.mayRun && c.owns(r) && r.Flags&Frozen != 0 {
-			c.log(LevelNotice, l.name, "Service %s is frozen: it gets the new configuration when it is unfrozen", l.name)
+			c.log(LevelNotice, l.name, "Service %s is frozen: it gets the new configuration when it is unfrozen",
+				l.name)
 		}
 	}
 	for _, n := range now.Set.Tree {
@@ -180,7 +185,9 @@ func (c *Core) noteGivers() {
 	if c.conf.givers == nil {
 		c.conf.givers = map[string]*local{}
 	}
-	maps.DeleteFunc(c.conf.givers, func(id string, l *local) bool { return !l.holds(id) || has(c.conf.tree[l.name], id) })
+	maps.DeleteFunc(c.conf.givers, func(id string, l *local) bool {
+		return !l.holds(id) || has(c.conf.tree[l.name], id)
+	})
 	for _, l := range c.sortedLocals() {
 		for _, top := range []*resource.Node{l.node, l.update} {
 			if top == nil || !l.mayRun {
@@ -212,7 +219,8 @@ func (c *Core) awaitsGiver(r *run) bool {
 	}
 	if !r.awaits {
 		r.awaits = true
-		c.log(LevelNotice, l.name, "Service %s waits until %s has stopped %s; if %[2]s is frozen or failed, unfreeze or disable it",
+		c.log(LevelNotice, l.name,
+			"Service %s waits until %s has stopped %s; if %[2]s is frozen or failed, unfreeze or disable it",
 			l.name, giver.name, r.step.Node.ID())
 	}
 	return true

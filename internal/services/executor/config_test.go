@@ -28,7 +28,8 @@ func TestConfig_Change(t *testing.T) {
 	}{
 		{"only what has changed is touched", "", []string{"1: stop b", "1: start c"}, "web started on 1"},
 		{"a new resource does not start", "1: start c",
-			[]string{"1: stop b", "1: start c", "1: stop c", "1: stop a", "1: stop web", "1: start web", "1: start a", "1: start c",
+			[]string{"1: stop b", "1: start c", "1: stop c", "1: stop a", "1: stop web", "1: start web",
+				"1: start a", "1: start c",
 				"1: stop c", "1: stop a", "1: stop web"}, "web stopped"},
 		{"an old one does not stop, so the service may start nowhere", "1: stop b",
 			[]string{"1: stop b", "1: stop b", "1: stop a", "1: stop web"}, "web failed"},
@@ -139,7 +140,8 @@ func TestConfig_Frozen(t *testing.T) {
 		want []string
 	}{
 		{webWithC, []string{"1: stop b", "1: start c"}},
-		{`<service name="web" domain="d" nfslock="1"/>`, []string{"1: stop b", "1: stop a", "1: stop web", "1: start web"}},
+		{`<service name="web" domain="d" nfslock="1"/>`,
+			[]string{"1: stop b", "1: stop a", "1: stop web", "1: start web"}},
 	} {
 		r := newRig(t, 1, webWithScripts)
 		r.ask(1, Freeze, "web", 0)
@@ -163,7 +165,8 @@ func TestConfig_ResourceMoves(t *testing.T) {
 		name, conf string
 		want       []string
 	}{
-		{"to a new service", `<service name="web" domain="d">` + a + `</service><service name="new">` + b + `</service>`,
+		{"to a new service",
+			`<service name="web" domain="d">` + a + `</service><service name="new">` + b + `</service>`,
 			[]string{"1: stop b", "1: start new", "1: start b"}},
 		{"the service is renamed", `<service name="new">` + a + b + `</service>`,
 			[]string{"1: stop b", "1: start new", "1: stop a", "1: stop web", "1: start a", "1: start b"}},
@@ -212,7 +215,8 @@ func TestConfig_BackDuringItsStop(t *testing.T) {
 	r.wantState(1, "web started on 1")
 }
 
-// A service that is added again counts its tasks from the beginning. No node may take one of them for a task that it has done.
+// A service that is added again counts its tasks from the beginning. No node may take one of them for a task that it
+// has done.
 func TestConfig_RemovedAndAddedAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)

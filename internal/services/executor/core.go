@@ -62,7 +62,8 @@ func New(opt Options) *Core {
 	}
 	c := &Core{
 		opt: opt, self: opt.Self, st: newState(), heard: heard{first: 1}, saved: slices.Clone(opt.Kept),
-		sent: map[string]bool{}, asked: map[uint64]bool{}, safe: map[cluster.NodeID]NodeSafe{}, locals: map[string]*local{},
+		sent: map[string]bool{}, asked: map[uint64]bool{}, safe: map[cluster.NodeID]NodeSafe{},
+		locals:      map[string]*local{},
 		inspections: map[uint64]check{},
 		engine:      engineView{since: map[cluster.NodeID]time.Time{}},
 		jobs:        jobTable{running: map[uint64]*run{}},

@@ -19,7 +19,9 @@ func TestCore_Wake(t *testing.T) {
 		doubt    change = func(c *Core, _ *local, _ time.Time) { c.doubt.active = true }
 		stale    change = func(c *Core, _ *local, _ time.Time) { c.succession.stale = true }
 		until    change = func(c *Core, _ *local, at time.Time) { c.doubt.until, c.succession.reviewAt = at, at }
-		repeat   change = func(_ *Core, l *local, at time.Time) { l.job = &job{runs: []*run{{}, {retries: retries{again: at}}}} }
+		repeat   change = func(_ *Core, l *local, at time.Time) {
+			l.job = &job{runs: []*run{{}, {retries: retries{again: at}}}}
+		}
 	)
 	for _, tc := range []struct {
 		name    string
@@ -30,26 +32,35 @@ func TestCore_Wake(t *testing.T) {
 		{"at rest", true, []change{until}, never},
 		{"a check", true, []change{due}, soon},
 		{"not without checks", false, []change{due}, never},
-		{"not if it is not started", true, []change{due, func(_ *Core, l *local, _ time.Time) { l.started = false }}, never},
+		{"not if it is not started", true, []change{due, func(_ *Core, l *local, _ time.Time) { l.started = false }},
+			never},
 		{"not during a job", true, []change{due, func(_ *Core, l *local, _ time.Time) { l.job = &job{} }}, never},
 		{"an agent is repeated", false, []change{repeat}, soon},
 		{"a look",
-			false, []change{func(c *Core, l *local, _ time.Time) { l.job, l.lookSince = &job{why: forLook}, c.now }}, LookLimit},
+			false, []change{func(c *Core, l *local, _ time.Time) { l.job, l.lookSince = &job{why: forLook}, c.now }},
+			LookLimit},
 		{"an emergency", false, []change{func(c *Core, _ *local, _ time.Time) { c.beginEmergency("test") }},
 			StopLimit + time.Second},
 		{"a shutdown", false, []change{shutdown}, LeaveLimit},
-		{"that no longer waits", false, []change{shutdown, func(c *Core, _ *local, _ time.Time) { c.shutdown.alone = true }}, never},
+		{"that no longer waits", false,
+			[]change{shutdown, func(c *Core, _ *local, _ time.Time) { c.shutdown.alone = true }}, never},
 		{"the votes of the disk after a pause", false, []change{doubt, until}, soon},
 		{"a review of the heirs", false, []change{stale, until}, soon},
 		{"both wait for something else", false, []change{doubt, stale}, never},
-		{"the end of disarming", false, []change{func(c *Core, _ *local, at time.Time) { c.st.disarmed = at.Unix() }}, soon},
+		{"the end of disarming", false, []change{func(c *Core, _ *local, at time.Time) { c.st.disarmed = at.Unix() }},
+			soon},
 		{"a question",
-			false, []change{func(c *Core, _ *local, at time.Time) { c.validation.questions = []*question{{until: at}} }}, soon},
-		{"a trial", false, []change{func(c *Core, _ *local, at time.Time) { c.validation.trials = []*trial{{until: at}} }}, soon},
+			false, []change{func(c *Core, _ *local, at time.Time) {
+				c.validation.questions = []*question{{until: at}}
+			}}, soon},
+		{"a trial", false,
+			[]change{func(c *Core, _ *local, at time.Time) { c.validation.trials = []*trial{{until: at}} }}, soon},
 		{"the first of three",
-			true, []change{shutdown, due, func(c *Core, _ *local, at time.Time) { c.st.disarmed = at.Unix() + 60 }}, soon},
+			true, []change{shutdown, due, func(c *Core, _ *local, at time.Time) { c.st.disarmed = at.Unix() + 60 }},
+			soon},
 		{"the first of two",
-			false, []change{shutdown, func(c *Core, _ *local, at time.Time) { c.st.disarmed = at.Unix() + 60 }}, LeaveLimit},
+			false, []change{shutdown, func(c *Core, _ *local, at time.Time) { c.st.disarmed = at.Unix() + 60 }},
+			LeaveLimit},
 	} {
 		_, p, l, _ := owner(t, web)
 		l.due, p.succession.stale, p.succession.reviewAt = time.Time{}, false, time.Time{}

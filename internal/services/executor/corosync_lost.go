@@ -63,7 +63,8 @@ func (c *Core) beginEmergency(why string) {
 
 // handleEmergency takes the next step of an emergency, if there is one.
 func (c *Core) handleEmergency() {
-	if !c.emergency.active() && !c.join.initialized && c.conf.current != nil && c.engine.quorum.Ring.Seq != 0 && !c.engine.quorum.Quorate && len(c.saved) > 0 {
+	if !c.emergency.active() && !c.join.initialized && c.conf.current != nil && c.engine.quorum.Ring.Seq != 0 &&
+		!c.engine.quorum.Quorate && len(c.saved) > 0 {
 		c.beginEmergency("the process before this one left services running, and there is no quorum")
 	}
 	switch {
@@ -114,7 +115,8 @@ func (c *Core) stopAll() {
 // stopped too.
 func (c *Core) claimMigrated() {
 	for _, r := range c.st.records {
-		if l := c.locals[r.Name]; l != nil && !l.mayRun && l.node != nil && l.node.KeepOnAdd() && l.job == nil && !l.left &&
+		if l := c.locals[r.Name]; l != nil && !l.mayRun && l.node != nil && l.node.KeepOnAdd() &&
+			l.job == nil && !l.left &&
 			c.owns(r) && r.State == Started {
 			l.mayRun, l.started, l.left = true, true, true
 		}

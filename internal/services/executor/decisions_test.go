@@ -21,7 +21,8 @@ const released = 1
 
 // recorded are the scenarios that are recorded: together they have every kind of
 // message and most decisions.
-var recorded = []string{"central-exclusive", "depend-node-fails", "domains", "exclusive", "freeze-and-lock", "guest-joiner", "guest-missed", "heir-takes-over", "migrate", "node-leaves",
+var recorded = []string{"central-exclusive", "depend-node-fails", "domains", "exclusive", "freeze-and-lock",
+	"guest-joiner", "guest-missed", "heir-takes-over", "migrate", "node-leaves",
 	"reconfigure", "recovery-restart", "relocate", "requests-wait", "start-fails", "stop-fails-disable"}
 
 // recording is what a process of rgmanager heard, a line for each event, and now and
@@ -92,7 +93,8 @@ func TestDecisions(t *testing.T) {
 		t.Fatalf("no recordings: %v", err)
 	}
 	if own, _ := filepath.Glob(newest + "/*"); len(own) != len(recorded) {
-		t.Errorf("%d recordings of version %d, want %d: write them with -update", len(own), executor.Version, len(recorded))
+		t.Errorf("%d recordings of version %d, want %d: write them with -update",
+			len(own), executor.Version, len(recorded))
 	}
 	for _, file := range files {
 		t.Run(strings.TrimPrefix(file, "testdata/decisions/"), func(t *testing.T) {
@@ -116,7 +118,8 @@ func replay(t *testing.T, text string) {
 				want += lines[i+1]
 			}
 			if got := known(core); got != want {
-				t.Fatalf("line %d: decisions changed, and the version did not: see CONTRIBUTING.md, \"Change what daemons tell each other\"\nwas\n%sis\n%s", i+1, want, got)
+				t.Fatalf("line %d: decisions changed, and the version did not: "+
+					"see CONTRIBUTING.md, \"Change what daemons tell each other\"\nwas\n%sis\n%s", i+1, want, got)
 			}
 			continue
 		}

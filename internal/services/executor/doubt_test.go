@@ -16,13 +16,15 @@ func trio(t *testing.T) (*planner, *record) {
 	}
 	run.send(&node{ID: 1, Instance: 1}, configMsg(at(1000), p))
 	for id := cluster.NodeID(1); id <= 3; id++ {
-		run.send(&node{ID: id, Instance: uint32(id)}, viewMsg{ring: 4, quorate: true, members: run.view.Members}.encode(at(1000)))
+		run.send(&node{ID: id, Instance: uint32(id)},
+			viewMsg{ring: 4, quorate: true, members: run.view.Members}.encode(at(1000)))
 	}
 	for id := cluster.NodeID(1); id <= 3; id++ {
 		run.send(&node{ID: id, Instance: uint32(id)}, joinMsg{life: 1, config: 1}.encode(at(1000)))
 	}
 	run.finish()
-	run.send(run.st.node(3), requestMsg{1, Request{Kind: Relocate, Service: "service:web", Target: 1}}.encode(at(1000)))
+	run.send(run.st.node(3),
+		requestMsg{1, Request{Kind: Relocate, Service: "service:web", Target: 1}}.encode(at(1000)))
 	run.finish()
 	r := run.st.records["service:web"]
 	if run.err != nil || r.State != Started || r.Owner != 1 {
@@ -38,7 +40,8 @@ func see(run *planner, ring uint64, reason cluster.Reason, members ...cluster.Me
 		gone = append(gone, cluster.Change{Member: m, Reason: reason})
 	}
 	run.view.Ring.Seq, run.view.Members = ring, members
-	run.send(&node{ID: 3, Instance: 3}, viewMsg{ring: ring, quorate: true, members: members, gone: gone}.encode(at(1001)))
+	run.send(&node{ID: 3, Instance: 3},
+		viewMsg{ring: ring, quorate: true, members: members, gone: gone}.encode(at(1001)))
 }
 
 // TestState_StaleSafe: that a node was off as of an older ring says nothing.

@@ -33,7 +33,8 @@ func TestEmergency_EngineLost(t *testing.T) {
 		{"with a service", 1, Tick{}, []string{"1: stop web", "1: exit 1"}},
 		{"without one", 2, Tick{}, []string{"2: exit 1"}},
 		{"on its way out", 2, Shutdown{}, []string{"2: leave", "2: exit 0"}},
-		{"on its way out, with a service that it leaves running", 1, Shutdown{Keep: true}, []string{"1: leave", "1: stop web", "1: exit 1"}},
+		{"on its way out, with a service that it leaves running", 1, Shutdown{Keep: true},
+			[]string{"1: leave", "1: stop web", "1: exit 1"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -124,7 +125,9 @@ func TestEmergency_AtTheStart(t *testing.T) {
 	t.Parallel()
 	for _, quorate := range []bool{true, false} {
 		r := emptyRig(t, 3, web)
-		p := &proc{Core: New(Options{Self: cluster.Member{Node: 1}, Kept: []Kept{{Name: "service:web", Started: true}}})}
+		p := &proc{
+			Core: New(Options{Self: cluster.Member{Node: 1}, Kept: []Kept{{Name: "service:web", Started: true}}}),
+		}
 		r.step(p, parse(t, r.conf))
 		r.want()
 		r.step(p, Engine{cluster.Quorum{Ring: cluster.RingID{Seq: 4}, Quorate: quorate}})

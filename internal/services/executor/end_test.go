@@ -15,7 +15,8 @@ import (
 // each time, as soon as its agents and the limits allow.
 func TestShutdown_EveryMoment(t *testing.T) {
 	t.Parallel()
-	const services = `<service name="s"><script name="s" file="/s"/></service><service name="t"><script name="t" file="/t"/></service>`
+	const services = `<service name="s"><script name="s" file="/s"/></service><service name="t">` +
+		`<script name="t" file="/t"/></service>`
 	faults := map[string]func(p *play){
 		"":                  func(*play) {},
 		"the engine goes":   func(p *play) { p.sim.Lose(p.id("a")) },
@@ -30,7 +31,10 @@ func TestShutdown_EveryMoment(t *testing.T) {
 					for seed := range uint64(25) {
 						r := rand.New(rand.NewPCG(seed, 1))
 						after := func(most time.Duration) time.Duration { return time.Duration(r.Int64N(int64(most))) }
-						p := &play{t: t, broken: map[string]bool{}, fails: map[string]int{}, guest: map[string]string{}, slow: map[string]time.Duration{}, version: 1}
+						p := &play{
+							t: t, broken: map[string]bool{}, fails: map[string]int{}, guest: map[string]string{},
+							slow: map[string]time.Duration{}, version: 1,
+						}
 						p.do([]string{"nodes", "a", "b", "c"})
 						p.parse("", services)
 						p.slow["script:s a"], p.slow["script:t a"] = after(5*time.Second), after(5*time.Second)

@@ -56,7 +56,8 @@ func (s *state) considerWith(r *record, l *load) {
 	}
 	if blocked := s.unknownNodes(); !r.Known && len(blocked) > 0 {
 		s.decide(Decision{Service: r.Name, From: Stopped, To: Stopped,
-			Why: "it is not known whether it runs on " + s.names(blocked) + ", which is not there and not known to be off"})
+			Why: "it is not known whether it runs on " + s.names(blocked) +
+				", which is not there and not known to be off"})
 		return
 	}
 	if !s.canDepend(r) {
@@ -148,9 +149,14 @@ func (s *state) moveAway(r *record) {
 	best, _ := s.candidates(r, nil)
 	switch {
 	case best == 0:
-		s.decide(Decision{Service: r.Name, From: r.State, To: r.State, Why: "no other node may run it: it stays on " + s.nodeName(r.Owner) + ", which is on standby"})
+		s.decide(Decision{
+			Service: r.Name, From: r.State, To: r.State,
+			Why: "no other node may run it: it stays on " + s.nodeName(r.Owner) + ", which is on standby",
+		})
 	case s.pol(r).Migratory:
-		s.decide(Decision{Service: r.Name, From: r.State, To: Migrating, Node: best, Why: s.nodeName(r.Owner) + " is on standby"})
+		s.decide(Decision{
+			Service: r.Name, From: r.State, To: Migrating, Node: best, Why: s.nodeName(r.Owner) + " is on standby",
+		})
 		s.migrate(r, best)
 	default:
 		s.moves = append(s.moves, Request{Kind: Relocate, Service: r.Name})
@@ -174,7 +180,10 @@ func (s *state) considerBetter(r *record, id cluster.NodeID, asked bool) {
 	}
 	s.log(r.Owner, LevelNotice, r, "%s %s to better node %s", word, r.Name, s.nodeName(id))
 	_, all := s.candidates(r, nil)
-	s.decide(Decision{Service: r.Name, From: r.State, To: Stopping, Node: id, Why: "its failover domain likes " + s.nodeName(id) + " better", Candidates: all})
+	s.decide(Decision{
+		Service: r.Name, From: r.State, To: Stopping, Node: id,
+		Why: "its failover domain likes " + s.nodeName(id) + " better", Candidates: all,
+	})
 	if migrate {
 		s.migrate(r, id)
 		return

@@ -47,8 +47,10 @@ func (s *state) fenceOwner(r *record) bool {
 	n := s.node(r.Owner)
 	n.Joined, s.only, s.doomed = false, nil, r
 	s.cause = "stop of " + r.Name + " failed" + s.reason
-	s.log(0, LevelCrit, r, "Service %s failed to stop on %s; that node is fenced, as hardrecovery says", r.Name, n.Name)
-	s.decide(Decision{Service: r.Name, From: r.State, To: r.State, Why: "hardrecovery is set: " + n.Name + " is fenced"})
+	s.log(0, LevelCrit, r, "Service %s failed to stop on %s; that node is fenced, as hardrecovery says",
+		r.Name, n.Name)
+	s.decide(
+		Decision{Service: r.Name, From: r.State, To: r.State, Why: "hardrecovery is set: " + n.Name + " is fenced"})
 	s.answer(r, Fail)
 	return true
 }

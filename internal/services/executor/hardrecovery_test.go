@@ -40,9 +40,14 @@ func TestHardRecovery_Not(t *testing.T) {
 	}{
 		{"without the attribute", web, func(*rig) {}},
 		{"on the last node of its domain", strings.Replace(hardWeb, `"d"`, `"only1"`, 1), func(*rig) {}},
-		{"while the others are on standby", hardWeb, func(r *rig) { r.ask(3, NodeStandby, "", 2); r.ask(3, NodeStandby, "", 3) }},
+		{"while the others are on standby", hardWeb, func(r *rig) {
+			r.ask(3, NodeStandby, "", 2)
+			r.ask(3, NodeStandby, "", 3)
+		}},
 		{"if the others would lose quorum", hardWeb, func(r *rig) { r.fail(3); r.fence(3) }},
-		{"while disarmed", hardWeb, func(r *rig) { r.tell(3, Client{ID: 99, Request: Request{Kind: Disarm, Until: 9999}}) }},
+		{"while disarmed", hardWeb, func(r *rig) {
+			r.tell(3, Client{ID: 99, Request: Request{Kind: Disarm, Until: 9999}})
+		}},
 		{"while locked", hardWeb, func(r *rig) { r.ask(3, Lock, "", 0) }},
 		{"without a fence method", hardWeb, func(r *rig) { r.proc(1).conf.current.Config.NodeByID(1).Methods = nil }},
 	} {

@@ -207,7 +207,8 @@ func (w *will) rejoined(id cluster.NodeID, stayedOn bool) {
 // mayHaveHeir reports whether the next node of a service can be chosen in advance. A
 // guest must be looked for on all nodes first, and event scripts may choose otherwise.
 func (s *state) mayHaveHeir(r *record) bool {
-	return !r.Removed && !s.frozen(r) && !s.locked && !s.pol(r).Migratory && !(s.policy.Central && len(s.policy.Triggers) > 0)
+	return !r.Removed && !s.frozen(r) && !s.locked && !s.pol(r).Migratory &&
+		!(s.policy.Central && len(s.policy.Triggers) > 0)
 }
 
 // chooseHeir returns the node that would get a service. s lacks its owner. The
@@ -217,7 +218,9 @@ func (s *state) chooseHeir(r *record, l *load) cluster.NodeID {
 	if best == 0 {
 		return 0
 	}
-	if slices.ContainsFunc(all, func(c scheduler.Candidate) bool { return c.Node == r.Heir && c.Verdict == scheduler.BusierNode }) {
+	if slices.ContainsFunc(all, func(c scheduler.Candidate) bool {
+		return c.Node == r.Heir && c.Verdict == scheduler.BusierNode
+	}) {
 		best = r.Heir
 	}
 	l.running[best]++

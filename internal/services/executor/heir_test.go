@@ -91,7 +91,9 @@ func TestHeir_IgnoredAppointments(t *testing.T) {
 // A process that has been replaced is no witness, and an heir releases only its own wills.
 func TestHeir_WillOutlivesOthers(t *testing.T) {
 	t.Parallel()
-	one, two, three := cluster.Member{Node: 1, Instance: 1}, cluster.Member{Node: 2, Instance: 2}, cluster.Member{Node: 3, Instance: 3}
+	one := cluster.Member{Node: 1, Instance: 1}
+	two := cluster.Member{Node: 2, Instance: 2}
+	three := cluster.Member{Node: 3, Instance: 3}
 	run, r := trio(t)
 	run.send(run.st.node(1), aboutWeb(opAppoint, 2)(at(1001)))
 	see(run, 4, cluster.Died, one, three)
@@ -111,7 +113,8 @@ func TestHeir_Claims(t *testing.T) {
 	t.Parallel()
 	ask := func(kind Kind, target cluster.NodeID) func(*planner, *record) {
 		return func(run *planner, r *record) {
-			run.send(run.st.node(3), requestMsg{7, Request{Kind: kind, Service: r.Name, Target: target}}.encode(at(1001)))
+			run.send(run.st.node(3),
+				requestMsg{7, Request{Kind: kind, Service: r.Name, Target: target}}.encode(at(1001)))
 		}
 	}
 	for _, tc := range []struct {
@@ -162,7 +165,8 @@ func TestHeir_Exclusive(t *testing.T) {
 		{"db is elsewhere", "1", "1", 3, true},
 	} {
 		for _, late := range []bool{false, true} {
-			r := newRig(t, 3, `<service name="db" autostart="0" exclusive="`+tc.db+`"/><service name="idle" autostart="0" exclusive="1"/>
+			r := newRig(t, 3, `<service name="db" autostart="0" exclusive="`+tc.db+
+				`"/><service name="idle" autostart="0" exclusive="1"/>
 				<service name="web" domain="d" exclusive="`+tc.web+`"/>`)
 			r.watch()
 			r.proc(2).deaf = late
@@ -226,8 +230,10 @@ func TestHeir_WhichServicesHaveOne(t *testing.T) {
 		{"removed", func(_ *state, r *record) { r.Removed = true }, false},
 		{"locked", func(s *state, _ *record) { s.locked = true }, false},
 		{"central processing", func(s *state, _ *record) { s.policy.Central = true }, true},
-		{"event scripts that are not in use", func(s *state, _ *record) { s.policy.Triggers = make([]trigger, 1) }, true},
-		{"event scripts", func(s *state, _ *record) { s.policy.Central, s.policy.Triggers = true, make([]trigger, 1) }, false},
+		{"event scripts that are not in use", func(s *state, _ *record) { s.policy.Triggers = make([]trigger, 1) },
+			true},
+		{"event scripts", func(s *state, _ *record) { s.policy.Central, s.policy.Triggers = true, make([]trigger, 1) },
+			false},
 	} {
 		run, r := trio(t)
 		tc.change(run.st, r)
@@ -440,7 +446,9 @@ func TestHeir_HintAfterAWhile(t *testing.T) {
 func TestTakeover_String(t *testing.T) {
 	t.Parallel()
 	off := time.Unix(1000, 0)
-	for noticed, want := range map[time.Duration]string{0: "2.0 s after", 2 * time.Second: "0.0 s before", 5 * time.Second: "3.0 s before"} {
+	for noticed, want := range map[time.Duration]string{
+		0: "2.0 s after", 2 * time.Second: "0.0 s before", 5 * time.Second: "3.0 s before",
+	} {
 		x := takeover{offAt: off, endedAt: off.Add(2 * time.Second), noticedAt: off.Add(noticed)}
 		if got := x.String(); got != "taken over as heir, 2.00 s after the logoff, "+want+" the cluster noticed" {
 			t.Errorf("noticed after %v: %s", noticed, got)

@@ -26,7 +26,8 @@ func TestHeard(t *testing.T) {
 	}{
 		{"from before its time", 4, 0},
 		{"its first", 5, 123}, {"two at a time", 6, 123},
-		{"a second later", 7, 1999}, {"too late", 8, 0}, {"a clock that is behind", 9, -1000}, {"too far behind", 10, 0},
+		{"a second later", 7, 1999}, {"too late", 8, 0}, {"a clock that is behind", 9, -1000},
+		{"too far behind", 10, 0},
 		{"not heard of", 11, 0},
 	} {
 		want := int64(0)

@@ -56,7 +56,8 @@ func (c *Core) awaitUnknownNodes() {
 	for _, id := range unknown {
 		n := c.st.node(id)
 		since, there := c.engine.since[id]
-		if !n.Member && there && c.opt.AssumeIdle > 0 && c.now.Sub(since) >= c.opt.AssumeIdle && c.now.Sub(c.join.readyAt) >= c.opt.AssumeIdle {
+		if !n.Member && there && c.opt.AssumeIdle > 0 && c.now.Sub(since) >= c.opt.AssumeIdle &&
+			c.now.Sub(c.join.readyAt) >= c.opt.AssumeIdle {
 			c.command(fmt.Sprint(cmdAssume, id), assumeMsg(c.stamp(), id))
 		}
 	}

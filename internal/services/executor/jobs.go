@@ -117,13 +117,14 @@ func (c *Core) begin(l *local, op resource.Op, why purpose, t task, target strin
 		// All of it: no part is left out of the next start.
 		l.node.All(func(n *resource.Node) { n.Quiesce, n.NeedStart = false, false })
 	}
-	sh := resource.Shell{Now: func() time.Time { return c.now }, Target: target, Note: func(kind resource.Kind, text string) {
-		if kind == resource.KindWarning {
-			c.log(LevelWarning, l.name, "%s", text)
-		} else {
-			c.log(LevelDebug, l.name, "%s", text)
-		}
-	}}
+	sh := resource.Shell{Now: func() time.Time { return c.now }, Target: target,
+		Note: func(kind resource.Kind, text string) {
+			if kind == resource.KindWarning {
+				c.log(LevelWarning, l.name, "%s", text)
+			} else {
+				c.log(LevelDebug, l.name, "%s", text)
+			}
+		}}
 	if op == resource.Status && c.conf.current.Config.RM.StatusChildMax > 0 {
 		sh.NoStatus = func() bool { return c.statusRunning() >= c.conf.current.Config.RM.StatusChildMax }
 	}
@@ -165,7 +166,8 @@ func (c *Core) issue(j *job) {
 			r.id = c.jobs.newID()
 			c.jobs.running[r.id] = r
 			call := r.step.Call
-			silent := j.why == forInit || call.Action == resource.CheckParallel || call.Action == "status" && call.Node.State != resource.Started
+			silent := j.why == forInit || call.Action == resource.CheckParallel ||
+				call.Action == "status" && call.Node.State != resource.Started
 			a := RunAgent{ID: r.id, Service: j.l.name, Call: call, Silent: silent}
 			if t := j.l.takeover; t != nil {
 				a.Off = c.st.nodeName(t.owner)
@@ -298,7 +300,8 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 		c.statusDone(j, res)
 	case forWatch:
 		if !ok && !l.failed {
-			c.log(LevelErr, l.name, "Service %s failed, and this rgmanager may not restart it: it does not know the version of the others", l.name)
+			c.log(LevelErr, l.name, "Service %s failed, and this rgmanager may not restart it: "+
+				"it does not know the version of the others", l.name)
 		}
 		l.failed = !ok
 	case forRepair:
@@ -315,7 +318,8 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 		}
 	case forRetry:
 		if !ok {
-			c.log(LevelErr, l.name, "Service %s still cannot be stopped here: %s; repair that, or this node reboots if it loses quorum",
+			c.log(LevelErr, l.name,
+				"Service %s still cannot be stopped here: %s; repair that, or this node reboots if it loses quorum",
 				l.name, j.reason)
 		}
 	case forUpdate:

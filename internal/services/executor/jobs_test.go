@@ -15,7 +15,8 @@ const webWithDisks = `<service name="web" domain="d"><fs name="x" device="/dev/x
 
 // webWithPart has the script a with some attributes, and the script b.
 func webWithPart(attributes string) string {
-	return `<service name="web" domain="d"><script name="a" file="/a" ` + attributes + `/><script name="b" file="/b"/></service>`
+	return `<service name="web" domain="d"><script name="a" file="/a" ` + attributes +
+		`/><script name="b" file="/b"/></service>`
 }
 
 // wantKept checks what the next process of a node would find: the names, with "?" unless wholly started.
@@ -60,7 +61,8 @@ func TestJobs_Migration(t *testing.T) {
 		r := withGuest(t)
 		r.fails["1: migrate guest"], r.fails["2: status guest"] = fails, false
 		r.tell(1, Client{ID: 1, Request: Request{Kind: Migrate, Service: "vm:guest", Target: 2}})
-		if p := r.proc(1); (len(p.kept) > 0) != fails || (p.local("vm:guest").node.State == resource.Started) != fails {
+		if p := r.proc(1); (len(p.kept) > 0) != fails ||
+			(p.local("vm:guest").node.State == resource.Started) != fails {
 			t.Errorf("it fails: %v; node 1 takes %+v to be running", fails, p.kept)
 		}
 	}
@@ -80,7 +82,8 @@ func TestJobs_Repair(t *testing.T) {
 		{"a failed start is left to the next check", independent, "1: start a",
 			[]string{"1: status a", "1: stop a", "1: start a"}, "web started on 1"},
 		{"all of it starts after a failure of both parts", optional, "1: status b",
-			[]string{"1: status a", "1: status b", "1: stop b", "1: stop a", "1: stop web", "1: start web", "1: start a", "1: start b"},
+			[]string{"1: status a", "1: status b", "1: stop b", "1: stop a", "1: stop web", "1: start web",
+				"1: start a", "1: start b"},
 			"web started on 1"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -118,7 +121,9 @@ func TestJobs_ReasonOfAFailedCheck(t *testing.T) {
 // status_child_max limits the checks that run at a time. Other agents do not count.
 func TestJobs_StatusChildMax(t *testing.T) {
 	t.Parallel()
-	for agent, want := range map[string][]string{"1: status d": {"1: status d"}, "1: stop d": {"1: stop d", "1: status a"}} {
+	for agent, want := range map[string][]string{
+		"1: status d": {"1: status d"}, "1: stop d": {"1: stop d", "1: status a"},
+	} {
 		r, p, _, _ := owner(t, webWithScripts+`<service name="db" domain="d"><script name="d" file="/d"/></service>`)
 		p.conf.current.Config.RM.StatusChildMax = 1
 		r.slow[agent], r.slow["1: status a"] = true, true
@@ -139,7 +144,8 @@ func TestJobs_Silent(t *testing.T) {
 	r.boot(1, 2, 3)
 	r.tell(1, Check{Service: "service:web"})
 	for line, want := range map[string]bool{
-		"2: stop x": true, "2: status guest": true, "1: check-parallel x": true, "1: start x": false, "1: status x": false,
+		"2: stop x": true, "2: status guest": true, "1: check-parallel x": true, "1: start x": false,
+		"1: status x": false,
 	} {
 		if a, ran := r.calls[line]; !ran || a.Silent != want {
 			t.Errorf("%q ran: %v, is silent: %v", line, ran, a.Silent)
@@ -259,7 +265,9 @@ func TestUnknown_Alarms(t *testing.T) {
 	call := func(i int, action string) resource.Call {
 		return resource.Call{Node: l.node.Children[i], Action: action}
 	}
-	a, b, stop := call(0, "status"), call(1, "status"), &run{job: &job{l: l}, step: &resource.Step{Call: call(0, "stop")}}
+	a := call(0, "status")
+	b := call(1, "status")
+	stop := &run{job: &job{l: l}, step: &resource.Step{Call: call(0, "stop")}}
 	for i, d := range []time.Duration{0, AlarmAfter - 1, 1} {
 		r.pause(d)
 		p.now = r.now
@@ -297,7 +305,8 @@ func TestLook_Begins(t *testing.T) {
 		{"it has looked", func(_ *Core, l *local, r *record) { l.lookEpoch = r.Epoch }, ""},
 		{"an earlier report is on its way", func(_ *Core, l *local, _ *record) { l.report = cmdDone }, ""},
 		{"it has just been removed", func(c *Core, _ *local, _ *record) { clear(c.conf.tree) }, "looks"},
-		{"it is not in the configuration", func(c *Core, l *local, _ *record) { l.node = nil; clear(c.conf.tree) }, "not here"},
+		{"it is not in the configuration", func(c *Core, l *local, _ *record) { l.node = nil; clear(c.conf.tree) },
+			"not here"},
 	} {
 		p := withGuest(t).proc(2)
 		l, w := p.local("vm:guest"), p.st.records["vm:guest"]
@@ -344,7 +353,8 @@ func TestLook_LimitEndsOnlyTheLook(t *testing.T) {
 // Only the failure of a guest waits, and only for a member that is about to join.
 func TestLook_WaitsForLookers(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct{ guest, member, waits bool }{{true, true, true}, {false, true, false}, {true, false, false}} {
+	for _, tc := range []struct{ guest, member, waits bool }{{true, true, true}, {false, true, false},
+		{true, false, false}} {
 		_, p, l, w := owner(t, web)
 		p.st.pol(w).Migratory, p.st.node(2).Member, p.st.node(2).Joined, l.failedAt = tc.guest, tc.member, false, p.now
 		if p.waitsForLookers(l, w) != tc.waits {

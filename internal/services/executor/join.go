@@ -80,7 +80,10 @@ func (c *Core) initAndJoin() {
 		return // refill the window in one pass, not after each agent
 	}
 	busy := false
-	m := joinMsg{life: c.join.life, leaving: c.shutdown.asked, config: c.conf.policy.Version, sum: c.conf.policy.Sum, choices: c.choices}
+	m := joinMsg{
+		life: c.join.life, leaving: c.shutdown.asked, config: c.conf.policy.Version, sum: c.conf.policy.Sum,
+		choices: c.choices,
+	}
 	for _, l := range c.sortedLocals() {
 		if !l.mayRun && len(c.jobs.running) >= initWindow {
 			busy = true

@@ -27,7 +27,9 @@ func TestJoin_Phases(t *testing.T) {
 		{"an emergency", phaseWait, phaseWait, func(c *Core) { c.beginEmergency("test") }},
 		{"a pause", phaseWait, phaseWait, func(c *Core) { c.doubt.active = true }},
 		{"it leaves its services running", phaseWait, phaseWait, func(c *Core) { c.shutdown.keep = true }},
-		{"it ends before its first join", phaseWait, phaseWait, func(c *Core) { c.shutdown.asked, c.join.initialized = true, false }},
+		{"it ends before its first join", phaseWait, phaseWait, func(c *Core) {
+			c.shutdown.asked, c.join.initialized = true, false
+		}},
 		{"it joins again to hand over", phaseWait, phaseJoining, func(c *Core) { c.shutdown.asked = true }},
 		{"it has gone down", phaseInit, phaseInit, func(c *Core) { c.exited = true }},
 	} {
@@ -44,7 +46,9 @@ func TestJoin_Phases(t *testing.T) {
 // What was begun in the last life ends, except for a stop.
 func TestJoin_Again(t *testing.T) {
 	t.Parallel()
-	for op, want := range map[string][]string{"stop": {"1: stop web"}, "start": {"1: stop web", "1: start web", "1: kill start web", "1: stop web"}} {
+	for op, want := range map[string][]string{
+		"stop": {"1: stop web"}, "start": {"1: stop web", "1: start web", "1: kill start web", "1: stop web"},
+	} {
 		r := emptyRig(t, 3, web)
 		r.boot(1, 2, 3)
 		r.did, r.slow["1: "+op+" web"] = nil, true
@@ -88,7 +92,8 @@ func TestJoin_Settle(t *testing.T) {
 		{"and the configuration does not", false, []change{first, noTree}, ", kept"},
 		{"and another node has it", false, []change{first, others}, stop},
 		{"it is known to be stopped", false, []change{func(_ *Core, _ *local, r *record) { r.Owner = 0 }}, stop},
-		{"its stop has failed", false, []change{others, func(_ *Core, l *local, _ *record) { l.stuck = true }}, ", kept"},
+		{"its stop has failed", false, []change{others, func(_ *Core, l *local, _ *record) { l.stuck = true }},
+			", kept"},
 		{"the first stop", false, []change{first, idle}, "stop"},
 		{"not with -N", false, []change{first, idle, skip}, ""},
 		{"not without a tree", false, []change{first, idle, noTree}, ""},
@@ -138,7 +143,8 @@ func TestJoin_NothingBeginsAfterAPause(t *testing.T) {
 
 func TestJoin_CheckFails(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct{ mayRun, skip, sick bool }{{false, false, true}, {true, false, false}, {false, true, false}} {
+	for _, tc := range []struct{ mayRun, skip, sick bool }{{false, false, true}, {true, false, false},
+		{false, true, false}} {
 		l := &local{mayRun: tc.mayRun}
 		New(Options{SkipInit: tc.skip}).adoptDone(l, false)
 		if l.sick != tc.sick {
@@ -170,10 +176,12 @@ func TestJoin_Declare(t *testing.T) {
 		want   string
 	}{
 		{"it runs", func(*Core, *local, *record) {}, "1 running, 0 partial, 0 failed, reboot false"},
-		{"without a tree", func(_ *Core, l *local, _ *record) { l.node = nil }, "1 running, 0 partial, 0 failed, reboot false"},
+		{"without a tree", func(_ *Core, l *local, _ *record) { l.node = nil },
+			"1 running, 0 partial, 0 failed, reboot false"},
 		{"in part", func(_ *Core, l *local, _ *record) { l.node.Children[0].State = resource.Disabled },
 			"1 running, 1 partial, 0 failed, reboot false"},
-		{"it is stuck, and runs elsewhere", func(_ *Core, l *local, r *record) { stuck(l, r) }, "0 running, 0 partial, 1 failed, reboot true"},
+		{"it is stuck, and runs elsewhere", func(_ *Core, l *local, r *record) { stuck(l, r) },
+			"0 running, 0 partial, 1 failed, reboot true"},
 		{"nobody knows where it runs", func(_ *Core, l *local, r *record) { stuck(l, r); r.Known = false },
 			"0 running, 0 partial, 1 failed, reboot false"},
 		{"the state does not have it", func(c *Core, l *local, r *record) { stuck(l, r); c.st.drop(r) },
@@ -183,7 +191,8 @@ func TestJoin_Declare(t *testing.T) {
 		tc.change(p.Core, l, w)
 		var m joinMsg
 		p.declare(l, &m)
-		got := fmt.Sprintf("%d running, %d partial, %d failed, reboot %v", len(m.running), len(m.partial), len(m.failed), p.exited)
+		got := fmt.Sprintf("%d running, %d partial, %d failed, reboot %v",
+			len(m.running), len(m.partial), len(m.failed), p.exited)
 		if got != tc.want {
 			t.Errorf("%s: %s", tc.name, got)
 		}

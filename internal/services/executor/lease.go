@@ -44,7 +44,10 @@ type leases struct {
 }
 
 func newLeases() leases {
-	return leases{heard: map[cluster.NodeID]heardBeat{}, until: map[cluster.NodeID]time.Time{}, provenAt: map[cluster.NodeID]time.Time{}}
+	return leases{
+		heard: map[cluster.NodeID]heardBeat{}, until: map[cluster.NodeID]time.Time{},
+		provenAt: map[cluster.NodeID]time.Time{},
+	}
 }
 
 type heardBeat struct {
@@ -95,7 +98,9 @@ func (c *Core) beat() {
 	if c.now.Before(e.nextAt) || c.sent["beat"] || !e.beating && !c.agenda.all {
 		return
 	}
-	e.beating = slices.ContainsFunc(c.st.ordered(), func(r *record) bool { return r.Heir == c.self.Node || r.Testator == c.self.Node })
+	e.beating = slices.ContainsFunc(c.st.ordered(), func(r *record) bool {
+		return r.Heir == c.self.Node || r.Testator == c.self.Node
+	})
 	if !e.beating {
 		return
 	}
@@ -132,7 +137,8 @@ func (c *Core) noteProof(p MemberOff) {
 	c.leases.provenAt[p.Node] = c.now
 	named := func(r *record) bool { return r.Heir == c.self.Node && r.Owner == p.Node }
 	if p.Ring != 0 && c.st.version >= leaseVersion && !c.leased(p.Node) && slices.ContainsFunc(c.st.ordered(), named) {
-		c.log(LevelWarning, "", "%s is off, but has not answered this heir for %v; its services wait for the token timeout",
+		c.log(LevelWarning, "",
+			"%s is off, but has not answered this heir for %v; its services wait for the token timeout",
 			c.st.nodeName(p.Node), heirLease)
 	}
 }
@@ -173,7 +179,10 @@ func (s *state) applyDismissal(r *record, heir cluster.NodeID) {
 	}
 	name := s.nodeName(heir)
 	s.cause = "its heir does not answer"
-	s.log(r.Testator, LevelNotice, r, "%s is no longer the heir of service %s: it has not answered for %v", name, r.Name, HeirLimit)
-	s.decide(Decision{Service: r.Name, From: r.State, To: r.State, Why: "no longer waits for " + name + ", whose lease has run out"})
+	s.log(r.Testator, LevelNotice, r, "%s is no longer the heir of service %s: it has not answered for %v",
+		name, r.Name, HeirLimit)
+	s.decide(Decision{
+		Service: r.Name, From: r.State, To: r.State, Why: "no longer waits for " + name + ", whose lease has run out",
+	})
 	r.will = will{}
 }

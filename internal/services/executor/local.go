@@ -76,7 +76,9 @@ func (c *Core) local(name string) *local {
 // sortedLocals returns all local services in the order of their names.
 func (c *Core) sortedLocals() []*local {
 	if c.sorted == nil {
-		c.sorted = slices.SortedFunc(maps.Values(c.locals), func(a, b *local) int { return strings.Compare(a.name, b.name) })
+		c.sorted = slices.SortedFunc(maps.Values(c.locals), func(a, b *local) int {
+			return strings.Compare(a.name, b.name)
+		})
 	}
 	return c.sorted
 }

@@ -51,8 +51,12 @@ func (s *state) look(r *record, target cluster.NodeID) bool {
 		return false
 	}
 	if len(doubt) > 0 {
-		s.log(r.Owner, LevelNotice, r, "Service %s waits until %s is known to be off, where it may run", r.Name, s.names(doubt))
-		s.decide(Decision{Service: r.Name, From: r.State, To: r.State, Why: "it may run on " + s.names(doubt) + ", and waits until that is known to be off"})
+		s.log(r.Owner, LevelNotice, r, "Service %s waits until %s is known to be off, where it may run",
+			r.Name, s.names(doubt))
+		s.decide(Decision{
+			Service: r.Name, From: r.State, To: r.State,
+			Why: "it may run on " + s.names(doubt) + ", and waits until that is known to be off",
+		})
 	}
 	r.Look, r.LookFor = append(who, doubt...), target
 	slices.Sort(r.Look)
@@ -86,7 +90,8 @@ const JoinLimit = 10 * time.Second
 // several nodes each of them joins again.
 func (c *Core) waitsForLookers(l *local, r *record) bool {
 	end := l.failedAt.Add(JoinLimit)
-	if !c.now.Before(end) || !c.st.pol(r).Migratory || !slices.ContainsFunc(c.st.nodes, func(n *node) bool { return n.Member && !n.Joined }) {
+	if !c.now.Before(end) || !c.st.pol(r).Migratory ||
+		!slices.ContainsFunc(c.st.nodes, func(n *node) bool { return n.Member && !n.Joined }) {
 		return false
 	}
 	c.agenda.dueBy(end)
@@ -96,7 +101,8 @@ func (c *Core) waitsForLookers(l *local, r *record) bool {
 // applyLooked takes what a member found.
 func (s *state) applyLooked(m doneMsg) {
 	r, n := s.records[m.service], s.node(s.from.Node)
-	if r == nil || r.Task != taskLook || r.Epoch != m.epoch || !slices.Contains(r.Look, s.from.Node) || !n.alive() || n.Instance != s.from.Instance {
+	if r == nil || r.Task != taskLook || r.Epoch != m.epoch || !slices.Contains(r.Look, s.from.Node) || !n.alive() ||
+		n.Instance != s.from.Instance {
 		return
 	}
 	r.Look = remove(r.Look, n.ID)
@@ -122,7 +128,10 @@ func (s *state) found(r *record, n *node) {
 	})
 	s.serial++
 	r.Instance, r.Known, r.RetryAt, r.FailedOn, r.StartedAt = n.Instance, true, 0, 0, s.serial
-	s.decide(Decision{Service: r.Name, From: was, To: Started, Node: n.ID, Why: "it runs there already, though rgmanager did not start it"})
+	s.decide(Decision{
+		Service: r.Name, From: was, To: Started, Node: n.ID,
+		Why: "it runs there already, though rgmanager did not start it",
+	})
 	s.answer(r, OK)
 	r.endWalk()
 	s.started(r)

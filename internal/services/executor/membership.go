@@ -115,7 +115,8 @@ func (c *Core) obsolete(s NodeSafe) bool {
 func (c *Core) tellSafe() {
 	for _, n := range c.st.nodes {
 		s, ok := c.safe[n.ID]
-		if !ok || !s.Left && slices.Contains(c.engine.members, n.ID) || n.Member || n.Safe || s.Ring < n.GoneRing || c.st.ring != c.engine.view.Ring.Seq || s.Left && !c.st.leftIsEnough(n) {
+		if !ok || !s.Left && slices.Contains(c.engine.members, n.ID) || n.Member || n.Safe || s.Ring < n.GoneRing ||
+			c.st.ring != c.engine.view.Ring.Seq || s.Left && !c.st.leftIsEnough(n) {
 			continue
 		}
 		c.command(fmt.Sprint(cmdSafe, n.ID), safeMsg{n.ID, s.Ring, s.Left}.encode(c.stamp()))

@@ -176,7 +176,8 @@ func (s *state) applyJoin(m joinMsg) {
 	}
 	s.recall(m.choices)
 	for _, r := range s.ordered() {
-		r.rejoined(n.ID, s.version >= leaseVersion && (again || r.Testator == n.ID && slices.Contains(m.running, r.Name)))
+		r.rejoined(n.ID,
+			s.version >= leaseVersion && (again || r.Testator == n.ID && slices.Contains(m.running, r.Name)))
 		if r.Owner == n.ID || r.Owner == 0 && !r.Known && r.State != Failed {
 			s.reconcile(r, n, m)
 		}
@@ -236,7 +237,8 @@ func (s *state) applySafe(m safeMsg) {
 			s.ownerStopped(r, s.cause)
 		case m.left || r.FailedOn != n.ID:
 		case r.State == Failed:
-			s.log(s.lowest(), LevelNotice, r, "Service %s is stopped: %s, where it could not be stopped, is off", r.Name, n.Name)
+			s.log(s.lowest(), LevelNotice, r, "Service %s is stopped: %s, where it could not be stopped, is off",
+				r.Name, n.Name)
 			r.FailedOn = 0
 			s.set(r, func() { r.State = Stopped })
 			s.decide(Decision{Service: r.Name, From: Failed, To: Stopped, Why: s.cause})
@@ -288,7 +290,10 @@ func (s *state) ownerStopped(r *record, why string) {
 			return
 		}
 		s.set(r, func() { r.State, r.Owner = Started, target })
-		s.decide(Decision{Service: r.Name, From: Stopped, To: Started, Node: target, Why: "the migration from " + n.Name + " may have been completed"})
+		s.decide(Decision{
+			Service: r.Name, From: Stopped, To: Started, Node: target,
+			Why: "the migration from " + n.Name + " may have been completed",
+		})
 	}
 }
 

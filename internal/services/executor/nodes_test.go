@@ -70,10 +70,13 @@ func TestNodes_Changes(t *testing.T) {
 		{"a view of a process that has gone", steps{noQuorum(again)}, well},
 		{"a failure", steps{view(without2)}, "1mjqks 2 3mjqks"},
 		{"a process ends", steps{view(without2, died(two))}, "1mjqks 2k 3mjqks"},
-		{"the reason of another process", steps{view(without2, died(again), died(cluster.Member{Node: 1, Instance: 2}))}, "1mjqks 2 3mjqks"},
+		{"the reason of another process",
+			steps{view(without2, died(again), died(cluster.Member{Node: 1, Instance: 2}))}, "1mjqks 2 3mjqks"},
 		{"a new process in one view", steps{view(with9, died(two))}, "1mjqks 2mk 3mjqks"},
-		{"after a failure", steps{view(with9, cluster.Change{Member: two, Reason: cluster.Failed})}, "1mjqks 2m 3mjqks"},
-		{"for an unknown reason", steps{view(with9, died(again), died(cluster.Member{Node: 1, Instance: 2}))}, "1mjqks 2m 3mjqks"},
+		{"after a failure", steps{view(with9, cluster.Change{Member: two, Reason: cluster.Failed})},
+			"1mjqks 2m 3mjqks"},
+		{"for an unknown reason", steps{view(with9, died(again), died(cluster.Member{Node: 1, Instance: 2}))},
+			"1mjqks 2m 3mjqks"},
 		{"a new process in the next view", steps{view(without2, died(two)), view(with9)}, "1mjqks 2mk 3mjqks"},
 		{"the old process is back", steps{view(without2), view(members(1, 2, 3))}, "1mjqks 2m 3mjqks"},
 		{"a fenced node", steps{view(without2), fenced}, "1mjqks 2ks 3mjqks"},
@@ -138,15 +141,19 @@ func TestNodes_Join(t *testing.T) {
 	}{
 		{"it runs its own", func(r *record) { r.Flags |= Partial }, runs, "web started on 1"},
 		{"in part", func(*record) {}, joinMsg{running: name, partial: name}, "web started on 1, partly"},
-		{"while it was starting", func(r *record) { r.State, r.Task, r.Known = Starting, taskStart, false }, runs, "web started on 1"},
-		{"while it was stopping", func(r *record) { r.State, r.Task = Stopping, taskStop }, runs, "web stopping on 1, task 2, told again"},
-		{"it has stopped it", func(r *record) { r.State, r.Task, r.Then = Stopping, taskStop, thenDisabled }, joinMsg{}, "web disabled"},
+		{"while it was starting", func(r *record) { r.State, r.Task, r.Known = Starting, taskStart, false }, runs,
+			"web started on 1"},
+		{"while it was stopping", func(r *record) { r.State, r.Task = Stopping, taskStop }, runs,
+			"web stopping on 1, task 2, told again"},
+		{"it has stopped it", func(r *record) { r.State, r.Task, r.Then = Stopping, taskStop, thenDisabled },
+			joinMsg{}, "web disabled"},
 		{"it cannot stop its own", func(*record) {}, failed, "web failed, on 1"},
 		{"it runs one that was not known", nowhere(Disabled, false), runs, "web started on 1"},
 		{"it cannot stop that", nowhere(Disabled, false), failed, "web failed, on 1"},
 		{"one that is known to be disabled", nowhere(Disabled, true), runs, "web disabled"},
 		{"one that has failed", nowhere(Failed, false), runs, "web failed, not known"},
-		{"one of another node", func(r *record) { r.Owner, r.Instance, r.Known = 2, 2, false }, runs, "web started on 2, not known"},
+		{"one of another node", func(r *record) { r.Owner, r.Instance, r.Known = 2, 2, false }, runs,
+			"web started on 2, not known"},
 	} {
 		run, r := trio(t)
 		tc.before(r)
@@ -159,7 +166,8 @@ func TestNodes_Join(t *testing.T) {
 		for _, x := range []struct {
 			is   bool
 			text string
-		}{{r.Flags&Partial != 0, "partly"}, {r.Task != noTask, fmt.Sprint("task ", r.Task)}, {r.Epoch != epoch, "told again"},
+		}{{r.Flags&Partial != 0, "partly"}, {r.Task != noTask, fmt.Sprint("task ", r.Task)},
+			{r.Epoch != epoch, "told again"},
 			{r.FailedOn != 0, fmt.Sprint("on ", r.FailedOn)}, {!r.Known, "not known"}, {run.st.ownerLost(r), "lost"}} {
 			if x.is {
 				got += ", " + x.text
@@ -179,13 +187,16 @@ func TestNodes_Off(t *testing.T) {
 		before func(*record)
 		want   string
 	}{
-		{"it was being disabled", func(r *record) { r.Task, r.Then, r.Flags = taskStop, thenDisabled, Partial }, "web disabled"},
+		{"it was being disabled", func(r *record) { r.Task, r.Then, r.Flags = taskStop, thenDisabled, Partial },
+			"web disabled"},
 		{"it was being stopped", func(r *record) { r.Task = taskStop }, "web starting on 3"},
 		{"it was migrating", func(r *record) { r.Task, r.Target = taskMigrate, 2 }, "web starting on 2"},
 		{"it was moving", func(r *record) { r.Task, r.Target = taskStop, 2 }, "web starting on 3"},
-		{"it could not be stopped there", func(r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 1 }, "web starting on 3"},
+		{"it could not be stopped there", func(r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 1 },
+			"web starting on 3"},
 		{"and was disabled", func(r *record) { r.Owner, r.State, r.FailedOn = 0, Disabled, 1 }, "web disabled"},
-		{"it could not be stopped elsewhere", func(r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 2 }, "web failed"},
+		{"it could not be stopped elsewhere", func(r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 2 },
+			"web failed"},
 	} {
 		run, r := trio(t)
 		tc.before(r)

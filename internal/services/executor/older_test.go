@@ -27,7 +27,8 @@ func TestOlder_Forgets(t *testing.T) {
 		p.st.version, p.sync.agreed.Version = tc.from, tc.to
 		p.agree()
 		w = p.st.records[w.Name]
-		if got := words(w.FailedOn != 0, "may run", p.st.node(2).Standby, "standby", w.Heir != 0, "heir"); got != tc.want {
+		if got := words(w.FailedOn != 0, "may run", p.st.node(2).Standby, "standby", w.Heir != 0,
+			"heir"); got != tc.want {
 			t.Errorf("%+v: %q", tc, got)
 		}
 	}

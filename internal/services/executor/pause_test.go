@@ -34,7 +34,8 @@ func TestPauseFor(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1">`+tc.conf+`</cluster>`))
+			doc, err := config.Parse("cluster.conf",
+				[]byte(`<cluster name="c" config_version="1">`+tc.conf+`</cluster>`))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -59,7 +60,8 @@ func TestCore_PauseWithDisk(t *testing.T) {
 		t.Run(map[bool]string{false: "quorum is kept", true: "quorum is lost"}[lost], func(t *testing.T) {
 			t.Parallel()
 			const limit = 500 * time.Millisecond
-			a := newAloneWith(t, strings.Replace(oneNode, "<rm>", `<quorumd label="q" votes="1"/><rm>`, 1), Options{Pause: limit})
+			a := newAloneWith(t, strings.Replace(oneNode, "<rm>", `<quorumd label="q" votes="1"/><rm>`, 1),
+				Options{Pause: limit})
 			a.now = a.now.Add(10 * time.Second)
 			runs := a.runs
 			a.step(Check{Service: "service:web"})

@@ -31,7 +31,8 @@ type Plan struct {
 }
 
 // PlanUsage lists the events of Plan.
-const PlanUsage = "kill NODE, leave NODE, standby NODE, fail SERVICE, enable SERVICE [NODE], disable SERVICE, stop SERVICE, restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE"
+const PlanUsage = "kill NODE, leave NODE, standby NODE, fail SERVICE, enable SERVICE [NODE], disable SERVICE, " +
+	"stop SERVICE, restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE"
 
 // planSteps bounds a plan; each service takes a few.
 const planSteps = 100000
@@ -107,7 +108,8 @@ func (p *planner) nodeEvent(plan *Plan, asker *node, word, what string) error {
 		plan.Event = n.Name + " shuts down in order"
 		p.send(n, newWriter(cmdLeaving, p.stamp()).Bytes())
 	default:
-		plan.Event, plan.Assumed = n.Name+" fails", "the other nodes stay quorate, "+n.Name+" is fenced, and every start and stop succeeds"
+		plan.Event = n.Name + " fails"
+		plan.Assumed = "the other nodes stay quorate, " + n.Name + " is fenced, and every start and stop succeeds"
 		p.lose(n)
 	}
 	return nil
@@ -212,7 +214,9 @@ func (p *planner) lose(n *node) {
 		p.err = fmt.Errorf("%s is the only node with a rgmanager: %w", n.Name, ErrPlan)
 		return
 	}
-	p.send(by, viewMsg{ring: p.view.Ring.Seq, quorate: true, members: p.view.Members, gone: []cluster.Change{{Member: gone, Reason: cluster.Failed}}}.encode(p.stamp()))
+	p.send(by,
+		viewMsg{ring: p.view.Ring.Seq, quorate: true, members: p.view.Members,
+			gone: []cluster.Change{{Member: gone, Reason: cluster.Failed}}}.encode(p.stamp()))
 	p.send(by, safeMsg{node: n.ID, ring: p.view.Ring.Seq}.encode(p.stamp()))
 }
 
@@ -236,7 +240,8 @@ func (p *planner) finish() {
 			p.send(looker, doneMsg{service: next.Name, epoch: next.Epoch}.encode(cmdLooked, p.stamp()))
 			continue
 		}
-		p.send(p.st.node(next.Owner), doneMsg{service: next.Name, epoch: next.Epoch, ok: true}.encode(cmdDone, p.stamp()))
+		p.send(p.st.node(next.Owner),
+			doneMsg{service: next.Name, epoch: next.Epoch, ok: true}.encode(cmdDone, p.stamp()))
 	}
 	p.err = fmt.Errorf("no end after %d steps: %w", planSteps, ErrPlan)
 }

@@ -111,8 +111,10 @@ func newPolicy(cfg *config.Config, set *resource.Set) *policy {
 		s := svcPolicy{
 			Name: n.ID(), Autostart: resource.Autostart(get("autostart")), Recovery: parseRecovery(get("recovery")),
 			Depend: get("depend"), DependSoft: strings.EqualFold(get("depend_mode"), "soft"),
-			MaxRestarts: max(resource.Atoi(get("max_restarts")), 0), RestartExpire: resource.ParseTime(get("restart_expire_time")),
-			Priority: resource.Atoi(get("priority")), Exclusive: resource.Exclusive(get("exclusive")), Domain: get("domain"),
+			MaxRestarts:   max(resource.Atoi(get("max_restarts")), 0),
+			RestartExpire: resource.ParseTime(get("restart_expire_time")),
+			Priority:      resource.Atoi(get("priority")), Exclusive: resource.Exclusive(get("exclusive")),
+			Domain:    get("domain"),
 			Migratory: !n.Below() && n.Resource.Rule.HasAction("migrate"),
 		}
 		if s.Depend != "" && !strings.Contains(s.Depend, ":") {
@@ -177,8 +179,9 @@ func (r *reader) policy() *policy {
 	seen := map[string]bool{}
 	for range r.Count(maxServices, 26) {
 		s := svcPolicy{
-			Name: r.Text(), Autostart: r.Bool(), Exclusive: int(r.U32()), Migratory: r.Bool(), Recovery: recovery(r.U8()),
-			Depend: r.Text(), DependSoft: r.Bool(), MaxRestarts: int(r.U32()), RestartExpire: int(r.U32()),
+			Name: r.Text(), Autostart: r.Bool(), Exclusive: int(r.U32()), Migratory: r.Bool(),
+			Recovery: recovery(r.U8()),
+			Depend:   r.Text(), DependSoft: r.Bool(), MaxRestarts: int(r.U32()), RestartExpire: int(r.U32()),
 			Priority: int(int32(r.U32())), Domain: r.Text(),
 		}
 		if s.Name == "" || seen[s.Name] || s.Recovery > recoverRestartDisable {

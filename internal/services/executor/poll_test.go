@@ -35,7 +35,8 @@ func TestStatusPollInterval(t *testing.T) {
 					for _, a := range c.Step(now, ev) {
 						switch a := a.(type) {
 						case Send:
-							queue = append(queue, Engine{cluster.Message{Group: Group, From: self, Payload: a.Payload}})
+							queue = append(queue,
+								Engine{cluster.Message{Group: Group, From: self, Payload: a.Payload}})
 						case RunAgent:
 							if a.Call.Action == "status" {
 								checks++
@@ -45,10 +46,15 @@ func TestStatusPollInterval(t *testing.T) {
 					}
 				}
 			}
-			conf := strings.Replace(`<cluster name="c" config_version="1"><clusternodes><clusternode name="lnxa" nodeid="1"/></clusternodes>
+			conf := strings.Replace(
+				`<cluster name="c" config_version="1"><clusternodes><clusternode name="lnxa" nodeid="1"/></clusternodes>
 <rm><service name="web"><script name="s" file="/bin/true"><action name="status" depth="0" interval="10"/></script></service></rm></cluster>`, "<rm>", "<rm"+tc.attrs+">", 1)
-			step(parse(t, conf).event(), Engine{cluster.Membership{Ring: ring, Members: []cluster.NodeID{1}}}, Engine{cluster.Quorum{Ring: ring, Quorate: true}},
-				Engine{cluster.View{Group: Group, Ring: ring, Members: []cluster.Member{self}, Joined: []cluster.Change{{Member: self, Reason: cluster.Joined}}}})
+			step(parse(t, conf).event(), Engine{cluster.Membership{Ring: ring, Members: []cluster.NodeID{1}}},
+				Engine{cluster.Quorum{Ring: ring, Quorate: true}},
+				Engine{cluster.View{
+					Group: Group, Ring: ring, Members: []cluster.Member{self},
+					Joined: []cluster.Change{{Member: self, Reason: cluster.Joined}},
+				}})
 			checks = 0
 			for end := now.Add(10 * time.Minute); now.Before(end); now = now.Add(TickEvery) {
 				step(Tick{})

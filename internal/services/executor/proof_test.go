@@ -53,7 +53,8 @@ func TestProof_Revoke(t *testing.T) {
 			"web started on 1, heir 2 revoked", "web started on 1"},
 		{"by a stop", func(r *rig) { r.ask(3, UserStop, "web", 0) }, "web stopped, heir 2", "web stopped"},
 		{"by a move", func(r *rig) { r.ask(3, Relocate, "web", 3) }, "web stopping on 1, heir 2", "web started on 3"},
-		{"not by others", func(r *rig) { r.say(3, aboutWeb(opRevoke, 0)) }, "web started on 1, heir 2", "web started on 1, heir 2"},
+		{"not by others", func(r *rig) { r.say(3, aboutWeb(opRevoke, 0)) }, "web started on 1, heir 2",
+			"web started on 1, heir 2"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -229,8 +230,11 @@ func TestProof_HeirThatCannotStopReboots(t *testing.T) {
 func TestProof_HeirIsFenced(t *testing.T) {
 	t.Parallel()
 	for name, release := range map[string]func(r *rig){
-		"fenced":      func(r *rig) { r.fence(2) },
-		"vouched for": func(r *rig) { r.tellAll(r.nextRing([]cluster.NodeID{1, 2, 3})...); r.ask(3, AssumeIdleRequest, "", 2) },
+		"fenced": func(r *rig) { r.fence(2) },
+		"vouched for": func(r *rig) {
+			r.tellAll(r.nextRing([]cluster.NodeID{1, 2, 3})...)
+			r.ask(3, AssumeIdleRequest, "", 2)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -19,7 +19,8 @@ func (s *state) recoverStopped(r *record, owner cluster.NodeID) {
 		}
 		if final {
 			s.set(r, func() { r.State = Stopped })
-			s.decide(Decision{Service: r.Name, From: Recover, To: Stopped, Why: "an event leaves the default policy out"})
+			s.decide(
+				Decision{Service: r.Name, From: Recover, To: Stopped, Why: "an event leaves the default policy out"})
 			return
 		}
 	}
@@ -207,7 +208,9 @@ func (s *state) markFailed(r *record, res Result) {
 	s.log(owner, LevelNotice, r, "Service %s is failed", r.Name)
 	s.log(owner, LevelAlert, r, "#2: Service %s returned failure code.  Last Owner: %s", r.Name, s.nodeName(owner))
 	s.log(owner, LevelAlert, r, "#4: Administrator intervention required.")
-	s.decide(Decision{Service: r.Name, From: was, To: Failed, Why: "could not be stopped on " + s.nodeName(owner) + s.reason})
+	s.decide(Decision{
+		Service: r.Name, From: was, To: Failed, Why: "could not be stopped on " + s.nodeName(owner) + s.reason,
+	})
 	s.answer(r, res)
 	r.endWalk()
 }

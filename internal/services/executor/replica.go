@@ -54,7 +54,9 @@ func (m machine) Apply(from cluster.Member, b []byte) {
 		if errors.Is(err, ErrVersion) {
 			if who := fmt.Sprint("version ", from); !c.sent[who] {
 				c.sent[who] = true
-				c.logNode(from.Node, LevelErr, "", fmt.Sprintf("rgmanager of %s is ignored: %v; install the same haobox on all nodes", c.st.nodeName(from.Node), err))
+				c.logNode(from.Node, LevelErr, "",
+					fmt.Sprintf("rgmanager of %s is ignored: %v; install the same haobox on all nodes",
+						c.st.nodeName(from.Node), err))
 			}
 		} else {
 			c.log(LevelErr, "", "%v", err)
@@ -221,6 +223,7 @@ func (c *Core) collect() {
 	}
 	s.surveys = nil
 	c.heard.upTo(s.nextDec, c.now)
-	c.validation.checks, c.validation.moves = append(c.validation.checks, s.checks...), append(c.validation.moves, s.moves...)
+	c.validation.checks, c.validation.moves = append(c.validation.checks, s.checks...),
+		append(c.validation.moves, s.moves...)
 	s.notes, s.replies, s.changes, s.checks, s.moves, s.fresh = nil, nil, nil, nil, nil, 0
 }

@@ -19,12 +19,14 @@ func TestReplica_QuorumCounts(t *testing.T) {
 		{"all nodes are known", func(_ *Core, r *record) { r.Known = false }, true},
 		{"a service is", func(c *Core, _ *record) { c.st.node(3).Known = false }, true},
 		{"neither", func(c *Core, r *record) { c.st.doubt(c.st.node(3)); r.Known = false }, false},
-		{"it knew them once", func(c *Core, r *record) { c.st.node(3).Known, r.Known, c.sync.informed = false, false, true }, true},
+		{"it knew them once",
+			func(c *Core, r *record) { c.st.node(3).Known, r.Known, c.sync.informed = false, false, true }, true},
 		{"but has taken another state", func(c *Core, r *record) {
 			c.st.node(3).Known, r.Known, c.sync.informed = false, false, true
 			machine{c}.Restore(c.st.snapshot(), true)
 		}, false},
-		{"its state is not the cluster's", func(c *Core, _ *record) { c.rep = cluster.NewReplica(machine{c}, c.self) }, false},
+		{"its state is not the cluster's", func(c *Core, _ *record) { c.rep = cluster.NewReplica(machine{c}, c.self) },
+			false},
 	} {
 		_, p, _, w := owner(t, web)
 		p.sync.informed, p.sync.quorum = false, cluster.Quorum{}
@@ -147,7 +149,8 @@ func TestReplica_WhichReportHasReturned(t *testing.T) {
 		sent, back command
 		epoch      uint64
 		want       bool
-	}{{cmdDone, cmdDone, 1, true}, {cmdLooked, cmdLooked, 2, true}, {cmdDone, cmdDone, 2, false}, {cmdDone, cmdFail, 1, false}} {
+	}{{cmdDone, cmdDone, 1, true}, {cmdLooked, cmdLooked, 2, true}, {cmdDone, cmdDone, 2, false},
+		{cmdDone, cmdFail, 1, false}} {
 		l := &local{epoch: 1, lookEpoch: 2, report: tc.sent, reportOut: true}
 		l.reported(tc.back, tc.epoch)
 		if l.reportOut == tc.want {

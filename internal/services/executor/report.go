@@ -230,7 +230,8 @@ func (c *Core) waitForAgent(r *record) Wait {
 			return Wait{ForGiver, giver.name, "waits until " + giver.name + " has stopped " + step.Node.ID()}
 		}
 		if l.job.why == forUpdate {
-			return Wait{ForAgent, self, "changes over to the new configuration, and waits for the " + step.Action + " of " + step.Node.ID()}
+			return Wait{ForAgent, self,
+				"changes over to the new configuration, and waits for the " + step.Action + " of " + step.Node.ID()}
 		}
 		return Wait{ForAgent, self, "waits for the " + step.Action + " of " + step.Node.ID() + " on " + self}
 	}

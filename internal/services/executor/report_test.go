@@ -26,40 +26,51 @@ func TestReport_Waits(t *testing.T) {
 	}{
 		{"it runs", web, func(*rig) {}, 2, "started n1 [ ]"},
 		{"a person stops it", web, func(r *rig) { r.ask(1, UserStop, "web", 0) }, 2, "stopped  [ ]"},
-		{"its node fails", web, func(r *rig) { r.fail(1) }, 2, "recovering n1 [owner n1] waits until n1 is known to be off"},
+		{"its node fails", web, func(r *rig) { r.fail(1) }, 2,
+			"recovering n1 [owner n1] waits until n1 is known to be off"},
 		{"and is fenced", web, func(r *rig) { r.fail(1); r.fence(1) }, 3, "started n2 [ ]"},
-		{"its node is off before the token", web, func(r *rig) { r.logOff(1) }, 3, "recovering n1 [owner n1] waits until the cluster has"},
+		{"its node is off before the token", web, func(r *rig) { r.logOff(1) }, 3,
+			"recovering n1 [owner n1] waits until the cluster has"},
 		{"its heir has taken over", web, func(r *rig) { r.watch(); r.logOff(1) }, 2, early + "runs it already"},
-		{"which the others cannot know", web, func(r *rig) { r.watch(); r.logOff(1) }, 3, early + "may run it already"},
-		{"its rgmanager dies", web, func(r *rig) { r.quit(1, cluster.Died) }, 2, "started n1 [owner n1] waits until rgmanager on n1"},
+		{"which the others cannot know", web, func(r *rig) { r.watch(); r.logOff(1) }, 3,
+			early + "may run it already"},
+		{"its rgmanager dies", web, func(r *rig) { r.quit(1, cluster.Died) }, 2,
+			"started n1 [owner n1] waits until rgmanager on n1"},
 		{"its node loses quorum", web, func(r *rig) { r.fail(2, 3) }, 1, "stopped  [quorum ]"},
-		{"and is slow to stop it", web, func(r *rig) { r.slow["1: stop web"] = true; r.fail(2, 3) }, 1, "stopping n1 [quorum ]"},
+		{"and is slow to stop it", web, func(r *rig) { r.slow["1: stop web"] = true; r.fail(2, 3) }, 1,
+			"stopping n1 [quorum ]"},
 		{"or is disarmed", web, func(r *rig) {
 			r.tell(1, Client{ID: 99, Request: Request{Kind: Disarm, Until: r.now.Unix() + 60}})
 			r.fail(2, 3)
 		}, 1, "started n1 [quorum ]"},
 		{"another node loses quorum", web, func(r *rig) { r.fail(1, 3) }, 2, "recovering n1 [quorum ]"},
 		{"it is locked", web, func(r *rig) { r.ask(1, Lock, "", 0); r.fail(1); r.fence(1) }, 2, "stopped  [lock ]"},
-		{"it is frozen", web, func(r *rig) { r.ask(1, Freeze, "web", 0); r.fail(1); r.fence(1) }, 2, "stopped  [frozen ]"},
+		{"it is frozen", web, func(r *rig) { r.ask(1, Freeze, "web", 0); r.fail(1); r.fence(1) }, 2,
+			"stopped  [frozen ]"},
 		{"its domain is empty", only1, func(r *rig) { r.fail(1); r.fence(1) }, 2,
-			"stopped  [domain n1] no node may run it (n1: rgmanager is not running there; the others: not in the restricted"},
+			"stopped  [domain n1] no node may run it (n1: rgmanager is not running there; the others: " +
+				"not in the restricted"},
 		{"its domain is on standby", only1, func(r *rig) {
 			r.ask(1, NodeStandby, "", 1)
 			r.fail(1)
 			r.fence(1)
 			r.boot(1)
 		}, 2, "stopped  [standby n1]"},
-		{"its node is taken", `<service name="x" domain="only1" exclusive="1"/>` + only1, func(*rig) {}, 2, "stopped  [exclusive n1]"},
-		{"it needs another", `<service name="db" autostart="0"/><service name="web" depend="service:db"/>`, func(*rig) {}, 2,
+		{"its node is taken", `<service name="x" domain="only1" exclusive="1"/>` + only1, func(*rig) {}, 2,
+			"stopped  [exclusive n1]"},
+		{"it needs another", `<service name="db" autostart="0"/><service name="web" depend="service:db"/>`,
+			func(*rig) {}, 2,
 			"stopped  [dependency service:db] needs service:db"},
-		{"its start fails", only1, func(r *rig) { r.fails["1: start web"] = true; r.ask(1, Restart, "web", 0) }, 2, "stopped  [retry ]"},
+		{"its start fails", only1, func(r *rig) { r.fails["1: start web"] = true; r.ask(1, Restart, "web", 0) }, 2,
+			"stopped  [retry ]"},
 		{"its agent is slow", web, slowStart, 1, "starting n1 [agent n1] waits for the start of service:web on n1"},
 		{"seen from another node", web, slowStart, 2, "starting n1 [agent n1] waits for its agents on n1"},
 		{"it changes over", webWithC, func(r *rig) {
 			r.slow["1: stop c"] = true
 			r.configure(2, strings.Replace(webWithC, "/c", "/d", 1), 1, 2, 3)
 		}, 1, "started n1 [agent n1] changes over to the new configuration, and waits for the stop of script:c"},
-		{"its heir is silent", web, func(r *rig) { r.watch(); r.fail(2); r.ask(1, Relocate, "web", 3) }, 3, "stopping n1 [lease n2]"},
+		{"its heir is silent", web, func(r *rig) { r.watch(); r.fail(2); r.ask(1, Relocate, "web", 3) }, 3,
+			"stopping n1 [lease n2]"},
 	} {
 		r := newRig(t, 3, tc.services)
 		tc.happens(r)
@@ -94,15 +105,19 @@ func TestReport_Strands(t *testing.T) {
 		want           string
 	}{
 		{"it can move", web, func(*rig) {}, ""},
-		{"a restricted domain", `<service name="web" domain="only1"/>`, func(*rig) {}, "no other node may run service:web"},
-		{"standby", web, func(r *rig) { r.ask(1, NodeStandby, "", 2); r.ask(1, NodeStandby, "", 3) }, "no other node may run service:web"},
+		{"a restricted domain", `<service name="web" domain="only1"/>`, func(*rig) {},
+			"no other node may run service:web"},
+		{"standby", web, func(r *rig) { r.ask(1, NodeStandby, "", 2); r.ask(1, NodeStandby, "", 3) },
+			"no other node may run service:web"},
 		{"frozen", web, func(r *rig) { r.ask(1, Freeze, "web", 0) }, "service:web is frozen"},
 		{"an empty node", exclusive, func(*rig) {}, ""},
-		{"no empty node", exclusive + `<service name="c" domain="only3"/>`, func(*rig) {}, "no other node may run service:web"},
+		{"no empty node", exclusive + `<service name="c" domain="only3"/>`, func(*rig) {},
+			"no other node may run service:web"},
 		{"a stopped service takes the empty node", `<service name="c" domain="only3"/>` + exclusive,
 			func(r *rig) { r.ask(1, UserStop, "c", 0) }, "no other node may run service:web"},
 		{"a soft dependency is gone",
-			`<service name="db" domain="only2"/><service name="web" domain="d" depend="service:db" depend_mode="soft"/>`,
+			`<service name="db" domain="only2"/>` +
+				`<service name="web" domain="d" depend="service:db" depend_mode="soft"/>`,
 			func(r *rig) { r.ask(1, Disable, "db", 0) }, "service:web needs service:db, which is not started"},
 	} {
 		r := newRig(t, 3, tc.services)
@@ -111,7 +126,8 @@ func TestReport_Strands(t *testing.T) {
 		r.fail(1)
 		r.fence(1)
 		after := shownWeb(r, 2)
-		if got != tc.want || !strings.HasPrefix(before, "started n1") || strings.HasPrefix(after, "started") != (got == "") {
+		if got != tc.want || !strings.HasPrefix(before, "started n1") ||
+			strings.HasPrefix(after, "started") != (got == "") {
 			t.Errorf("%s: the forecast is %q, want %q; web was %q and is %q", tc.name, got, tc.want, before, after)
 		}
 	}

@@ -101,7 +101,8 @@ func (s *state) assumeIdle(q queued) Result {
 	if who == "" {
 		who = "somebody"
 	}
-	s.log(0, LevelWarning, nil, "%s on %s says that %s runs no services", who, s.nodeName(q.From.Node), s.nodeName(q.Target))
+	s.log(0, LevelWarning, nil, "%s on %s says that %s runs no services",
+		who, s.nodeName(q.From.Node), s.nodeName(q.Target))
 	s.assume(q.Target, who+" says that "+s.nodeName(q.Target)+" runs no services")
 	return OK
 }
@@ -150,7 +151,8 @@ func (s *state) markDisarmed(until int64, by string) (armed bool) {
 	s.disarmed, s.disarmedBy = until, by
 	switch {
 	case until != 0:
-		s.log(0, LevelWarning, nil, "Disarmed until %s: rgmanager does nothing about failures (%s)", time.Unix(until, 0).UTC().Format(time.RFC3339), by)
+		s.log(0, LevelWarning, nil, "Disarmed until %s: rgmanager does nothing about failures (%s)",
+			time.Unix(until, 0).UTC().Format(time.RFC3339), by)
 	case was != 0:
 		s.log(0, LevelNotice, nil, "Armed: rgmanager looks after the services again")
 		s.cause, armed = "rgmanager is armed again", true
@@ -165,7 +167,10 @@ func (r *record) wait(q queued) { r.Asker, r.Ask, r.Kind = q.From, q.id, q.Kind 
 // result is known already; the history has it if nothing was done.
 func (s *state) serve(r *record, q queued) (res Result, over bool) {
 	asked := s.nextDec + 1
-	s.decide(Decision{Service: r.Name, From: r.State, Why: "asked to " + strings.TrimPrefix(q.Kind.word(), "user ") + s.where(q.Request)})
+	s.decide(Decision{
+		Service: r.Name, From: r.State,
+		Why: "asked to " + strings.TrimPrefix(q.Kind.word(), "user ") + s.where(q.Request),
+	})
 	res, over = s.begin(r, q)
 	if over && res != OK {
 		s.amend(asked, ": "+res.String())

@@ -42,21 +42,25 @@ func TestRequests(t *testing.T) {
 		{"it is removed", ask(Disable, 0, (*world).removed), "web stopping on 1; = Service does not exist"},
 		{"a member has just gone", ask(Disable, 0, func(w *world) { w.view.Members = members(1, 3) }), runs + again},
 
-		{"a better node can run it", ask(moveBetter, 2, better), "web stopping on 1, from 1, to 2 | node lnx2 can run it"},
+		{"a better node can run it", ask(moveBetter, 2, better),
+			"web stopping on 1, from 1, to 2 | node lnx2 can run it"},
 		{"but there is a lock", ask(moveBetter, 2, better, locked), runs},
 		{"but it is frozen", ask(moveBetter, 2, better, (*world).disarm), runs},
-		{"but it is busy", ask(moveBetter, 2, better, func(w *world) { w.web.Task = taskConvalesce }), runs + ", busy"},
+		{"but it is busy", ask(moveBetter, 2, better, func(w *world) { w.web.Task = taskConvalesce }),
+			runs + ", busy"},
 
 		{"enable during a relocation", ask(Enable, 0, moving), deadlock},
 		{"start during a relocation", ask(StartRequest, 0, moving), deadlock},
-		{"too many wait", ask(Disable, 0, func(w *world) { w.ask(UserStop, 0); w.web.Queue = make([]queued, maxQueue) }),
+		{"too many wait",
+			ask(Disable, 0, func(w *world) { w.ask(UserStop, 0); w.web.Queue = make([]queued, maxQueue) }),
 			"web stopping on 1" + again},
 
 		{"a second unlock starts nothing", ask(Unlock, 0, stopped), "web stopped; = Success"},
 		{"nor does the end of a standby that never began", ask(NodeActive, 2, stopped), "web stopped; = Success"},
 		{"standby", ask(NodeStandby, 2, stopped), "web starting on 3; = Success | node lnx2 is on standby: best node"},
 		{"of an unknown node", ask(NodeStandby, 7), runs + noNode},
-		{"arm", ask(Arm, 0, stopped, (*world).disarm), "web starting on 3; = Success | rgmanager is armed again: best node"},
+		{"arm", ask(Arm, 0, stopped, (*world).disarm),
+			"web starting on 3; = Success | rgmanager is armed again: best node"},
 
 		{"start", ask(StartRequest, 2, stopped), "web starting on 2"},
 		{"enable on a node that leaves", ask(Enable, 3, stopped, leaving3), "web stopped" + noNode},
@@ -68,7 +72,8 @@ func TestRequests(t *testing.T) {
 		{"there is no central processing", ask(Enable, 0, stopped, only2, db(false, 1, 2)), noRoom},
 		{"it is not exclusive", ask(Enable, 0, stopped, only2, db(true, 0, 2)), noRoom},
 
-		{"a stop ends the retries", ask(UserStop, 0, stopped, func(w *world) { w.web.RetryAt = 1 }), "web stopped; = Success"},
+		{"a stop ends the retries", ask(UserStop, 0, stopped, func(w *world) { w.web.RetryAt = 1 }),
+			"web stopped; = Success"},
 		{"and a recovery", ask(UserStop, 0, in(Recover)), "web stopped; = Success"},
 		{"only disable repeats a failed stop", ask(UserStop, 0, in(Disabled), func(w *world) { w.web.FailedOn = 1 }),
 			"web disabled, may run on 1; = Success"},
@@ -83,7 +88,8 @@ func TestRequests(t *testing.T) {
 		{"relocate to a node that leaves", ask(Relocate, 3, leaving3), "web stopping on 1, from 1"},
 
 		{"migrate to an unknown node", ask(Migrate, 7, guest), runs + "; = Invalid operation for resource"},
-		{"to one that has not joined", ask(Migrate, 2, guest, func(w *world) { w.st.node(2).Joined = false }), runs + noNode},
+		{"to one that has not joined", ask(Migrate, 2, guest, func(w *world) { w.st.node(2).Joined = false }),
+			runs + noNode},
 		{"migrate a stopped one", ask(Migrate, 2, guest, stopped), "web stopped; = Failure"},
 	})
 }

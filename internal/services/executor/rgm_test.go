@@ -35,8 +35,13 @@ func TestCore_OneNode(t *testing.T) {
 	var calls, logs []string
 	var queue []Event
 	ring := cluster.RingID{Node: 1, Seq: 4}
-	queue = append(queue, parse(t, oneNode).event(), Engine{cluster.Membership{Ring: ring, Members: []cluster.NodeID{1}}}, Engine{cluster.Quorum{Ring: ring, Quorate: true}},
-		Engine{cluster.View{Group: Group, Ring: ring, Members: []cluster.Member{self}, Joined: []cluster.Change{{Member: self, Reason: cluster.Joined}}}})
+	queue = append(queue, parse(t, oneNode).event(),
+		Engine{cluster.Membership{Ring: ring, Members: []cluster.NodeID{1}}},
+		Engine{cluster.Quorum{Ring: ring, Quorate: true}},
+		Engine{cluster.View{
+			Group: Group, Ring: ring, Members: []cluster.Member{self},
+			Joined: []cluster.Change{{Member: self, Reason: cluster.Joined}},
+		}})
 	for len(queue) > 0 {
 		ev := queue[0]
 		queue = queue[1:]
@@ -53,10 +58,12 @@ func TestCore_OneNode(t *testing.T) {
 		}
 	}
 	st := c.Status()
-	if len(st.Services) != 2 || st.Services[1].State != Started || st.Services[1].Owner != 1 || st.Services[0].State != Disabled {
+	if len(st.Services) != 2 || st.Services[1].State != Started || st.Services[1].Owner != 1 ||
+		st.Services[0].State != Disabled {
 		t.Errorf("services %+v\n%q\n%q", st.Services, calls, logs)
 	}
-	want := []string{"stop service:off", "stop script:s", "stop ip:10.0.0.1", "stop service:web", "start service:web", "start ip:10.0.0.1", "start script:s"}
+	want := []string{"stop service:off", "stop script:s", "stop ip:10.0.0.1", "stop service:web", "start service:web",
+		"start ip:10.0.0.1", "start script:s"}
 	got := map[string]bool{}
 	for _, x := range calls {
 		got[x] = true
@@ -90,9 +97,13 @@ func TestCore_QuorumForAMoment(t *testing.T) {
 		}
 	}
 	quorum := func(is bool) Event { return Engine{cluster.Quorum{Ring: ring, Quorate: is}} }
-	step(parse(t, `<cluster name="c" config_version="1"><clusternodes><clusternode name="lnxa" nodeid="1"/></clusternodes><rm/></cluster>`).event(),
+	step(parse(t, `<cluster name="c" config_version="1"><clusternodes><clusternode name="lnxa" nodeid="1"/>`+
+		`</clusternodes><rm/></cluster>`).event(),
 		Engine{cluster.Membership{Ring: ring, Members: []cluster.NodeID{1}}}, quorum(true),
-		Engine{cluster.View{Group: Group, Ring: ring, Members: []cluster.Member{self}, Joined: []cluster.Change{{Member: self, Reason: cluster.Joined}}}})
+		Engine{cluster.View{
+			Group: Group, Ring: ring, Members: []cluster.Member{self},
+			Joined: []cluster.Change{{Member: self, Reason: cluster.Joined}},
+		}})
 	if !c.Ready() {
 		t.Fatal("it does not work")
 	}
@@ -133,7 +144,10 @@ func TestCore_OffAsOfItsOwnRing(t *testing.T) {
 			a.step(parse(t, conf))
 			a.step(ringOf(4, 1, 2))
 			a.step(Engine{cluster.Quorum{Ring: ring, Quorate: true}})
-			a.step(Engine{cluster.View{Group: Group, Ring: ring, Members: []cluster.Member{a.self}, Joined: []cluster.Change{{Member: a.self, Reason: cluster.Joined}}}})
+			a.step(Engine{cluster.View{
+				Group: Group, Ring: ring, Members: []cluster.Member{a.self},
+				Joined: []cluster.Change{{Member: a.self, Reason: cluster.Joined}},
+			}})
 			for _, ev := range tc.events {
 				a.step(ev)
 				if m, is := ev.(Engine); is {

@@ -81,7 +81,8 @@ func (r *rig) confText(version int, services string) string {
 	for id := 1; id <= r.size; id++ {
 		nodes += fmt.Sprintf(`<clusternode name="n%d" nodeid="%[1]d"/>`, id)
 		order += fmt.Sprintf(`<failoverdomainnode name="n%d" priority="%[1]d"/>`, id)
-		only += fmt.Sprintf(`<failoverdomain name="only%d" restricted="1"><failoverdomainnode name="n%[1]d"/></failoverdomain>`, id)
+		only += fmt.Sprintf(`<failoverdomain name="only%d" restricted="1"><failoverdomainnode name="n%[1]d"/>`+
+			`</failoverdomain>`, id)
 	}
 	return fmt.Sprintf(`<cluster name="c" config_version="%d"><clusternodes>%s</clusternodes><rm><failoverdomains>
 		<failoverdomain name="d" ordered="1" nofailback="1">%s</failoverdomain>%s</failoverdomains>%s</rm></cluster>`,
@@ -292,7 +293,8 @@ func (r *rig) say(id cluster.NodeID, encode func(stamp) []byte) {
 // with a majority.
 func (r *rig) nextRing(in []cluster.NodeID, changes ...cluster.Change) []Event {
 	r.ring, r.in, r.still = cluster.RingID{Node: 1, Seq: r.ring.Seq + 4}, in, false
-	return []Event{Engine{cluster.Membership{Ring: r.ring, Members: in}}, Engine{cluster.Quorum{Ring: r.ring, Quorate: 2*len(in) > r.size}},
+	return []Event{Engine{cluster.Membership{Ring: r.ring, Members: in}},
+		Engine{cluster.Quorum{Ring: r.ring, Quorate: 2*len(in) > r.size}},
 		r.view(changes...)}
 }
 

@@ -205,7 +205,12 @@ func TestRules_Start(t *testing.T) {
 			w.says(1, cmdFail, doneMsg{reason: "no disk"})
 			w.done(true, true)
 		}, "web started on 1"},
-		{"a failed start is stopped", func(w *world) { w.ask(Restart, 0); w.done(true); w.web.Known = false; w.done(false) },
+		{"a failed start is stopped", func(w *world) {
+			w.ask(Restart, 0)
+			w.done(true)
+			w.web.Known = false
+			w.done(false)
+		},
 			"web recoverable on 1, tried [1]"},
 		{"nothing moves while rgmanager is disarmed", func(w *world) {
 			w.ask(Restart, 0)
@@ -217,7 +222,11 @@ func TestRules_Start(t *testing.T) {
 		{"a restart goes on elsewhere if the owner leaves",
 			func(w *world) { w.ask(Restart, 0); w.st.node(1).Leaving = true; w.done(true) },
 			"web starting on 3, tried [1]"},
-		{"a restart ends if the dependency has stopped", func(w *world) { w.ask(Restart, 0); w.needsDisabled(); w.done(true) },
+		{"a restart ends if the dependency has stopped", func(w *world) {
+			w.ask(Restart, 0)
+			w.needsDisabled()
+			w.done(true)
+		},
 			"web stopped, again in 60; db disabled; = Operation violates dependency rule"},
 		{"a service that this side has stopped starts, although a node has failed", func(w *world) {
 			w.goes(2, cluster.Failed)
@@ -255,7 +264,11 @@ func TestRules_Stop(t *testing.T) {
 		{"a stop keeps the count of restarts", func(w *world) { used(w); w.ask(UserStop, 0); w.done(true) },
 			"web stopped, 1 restarts; = Success"},
 		{"disabling ends it", func(w *world) { used(w); w.ask(Disable, 0); w.done(true) }, "web disabled; = Success"},
-		{"a stop proves nothing about another node", func(w *world) { w.web.FailedOn = 2; w.ask(Disable, 0); w.done(true) },
+		{"a stop proves nothing about another node", func(w *world) {
+			w.web.FailedOn = 2
+			w.ask(Disable, 0)
+			w.done(true)
+		},
 			"web disabled, may run on 2; = Success"},
 		{"a failed stop", func(w *world) { w.web.Flags = Partial; w.ask(Relocate, 2); w.done(false) },
 			"web failed, may run on 1; = Aborted; service failed"},
@@ -270,9 +283,15 @@ func TestRules_Stop(t *testing.T) {
 			w.ask(Disable, 0)
 			w.done(false)
 		}, "web disabled, may run on 1; = Warning; see system logs | though its stop failed again"},
-		{"the owner leaves", func(w *world) { w.from(1, farewell); w.done(true) }, "web starting on 3 | node lnx1 leaves"},
-		{"and services are locked", func(w *world) { w.st.locked = true; w.from(1, farewell); w.done(true) }, "web stopped"},
-		{"a request waits for the one before it", func(w *world) { w.ask(Restart, 0); w.ask(Disable, 0); w.done(true, true) },
+		{"the owner leaves", func(w *world) { w.from(1, farewell); w.done(true) },
+			"web starting on 3 | node lnx1 leaves"},
+		{"and services are locked", func(w *world) { w.st.locked = true; w.from(1, farewell); w.done(true) },
+			"web stopped"},
+		{"a request waits for the one before it", func(w *world) {
+			w.ask(Restart, 0)
+			w.ask(Disable, 0)
+			w.done(true, true)
+		},
 			"web stopping on 1; = Success | request disable from node 3: asked to disable"},
 	})
 }
@@ -281,13 +300,19 @@ func TestRules_Removed(t *testing.T) {
 	const gone = "= Service does not exist"
 	back := func(w *world) { p := *w.pol(); w.removed(); w.configure(3, p); w.done(true) }
 	checkRules(t, []rule{
-		{"it is stopped, also if it is frozen", func(w *world) { w.web.Flags = Frozen; w.removed() }, "web stopping on 1"},
+		{"it is stopped, also if it is frozen", func(w *world) { w.web.Flags = Frozen; w.removed() },
+			"web stopping on 1"},
 		{"not while rgmanager is disarmed", func(w *world) { w.disarm(); w.removed() }, "web started on 1"},
 		{"not before its owner is off", func(w *world) { w.goes(1, cluster.Failed); w.removed() }, "web started on 1"},
 		{"it stays known if its stop fails", func(w *world) { w.removed(); w.done(false) },
 			"web failed, may run on 1 | removed from the configuration"},
 		{"a stopped one is forgotten", func(w *world) { w.stopped(); w.removed() }, ""},
-		{"all who wait get an answer", func(w *world) { w.ask(Relocate, 2); w.ask(Disable, 0); w.removed(); w.done(true) },
+		{"all who wait get an answer", func(w *world) {
+			w.ask(Relocate, 2)
+			w.ask(Disable, 0)
+			w.removed()
+			w.done(true)
+		},
 			gone + "; " + gone},
 		{"it is not recovered", func(w *world) { w.checkFails(); w.removed(); w.done(true) }, ""},
 		{"it causes no event", func(w *world) {
@@ -316,7 +341,11 @@ func TestRules_Migration(t *testing.T) {
 	checkRules(t, []rule{
 		{"it begins", func(w *world) { w.guest(); w.ask(Migrate, 2) }, "web migrating on 1, to 2"},
 		{"it ends", func(w *world) { w.guest(); w.ask(Migrate, 2); w.done(true) }, "web started on 2; = Success"},
-		{"it fails without harm", func(w *world) { w.guest(); w.ask(Migrate, 2); w.says(1, cmdDone, doneMsg{code: 7}) },
+		{"it fails without harm", func(w *world) {
+			w.guest()
+			w.ask(Migrate, 2)
+			w.says(1, cmdDone, doneMsg{code: 7})
+		},
 			"web started on 1; = Failure | the migration failed with 7"},
 	})
 }
@@ -353,17 +382,23 @@ func TestRules_Recovery(t *testing.T) {
 		{"too many restarts", recovers(recoverRestart, 1, 99), "web starting on 3, tried [1]"},
 		{"with restart-disable", recovers(recoverRestartDisable, 1, 99), "web disabled | and max_restarts is 1"},
 		{"with disable, the limit does not count", recovers(recoverDisable, 1, 99), "web disabled"},
-		{"the owner is on standby", func(w *world) { w.standby(1); recovers(recoverRestart, 0)(w) }, "web starting on 3, tried [1]"},
+		{"the owner is on standby", func(w *world) { w.standby(1); recovers(recoverRestart, 0)(w) },
+			"web starting on 3, tried [1]"},
 		{"the dependency has stopped", func(w *world) { w.checkFails(); w.needsDisabled(); w.done(true) },
 			"web stopped; db disabled | needs service:db"},
 		{"a failed start with disable", startFails(2, recoverDisable), "web disabled; = Failure"},
 		{"older releases try another node", startFails(1, recoverDisable), "web starting on 3, tried [1]"},
 		{"a failed start with restart-disable", startFails(4, recoverRestartDisable), "web disabled; = Failure"},
-		{"older releases try another node then, too", startFails(3, recoverRestartDisable), "web starting on 3, tried [1]"},
-		{"and so does a restart after a failed check", func(w *world) { recovers(recoverRestartDisable, 0)(w); w.done(false, true) },
+		{"older releases try another node then, too", startFails(3, recoverRestartDisable),
+			"web starting on 3, tried [1]"},
+		{"and so does a restart after a failed check", func(w *world) {
+			recovers(recoverRestartDisable, 0)(w)
+			w.done(false, true)
+		},
 			"web starting on 3, tried [1]"},
 		{"an event comes before the policy", event(true, false, "web"), "web disabled"},
-		{"it may leave the policy out", event(true, true, "other"), "web stopped | an event leaves the default policy out"},
+		{"it may leave the policy out", event(true, true, "other"),
+			"web stopped | an event leaves the default policy out"},
 		{"only with central processing", event(false, true, "web"), "web starting on 1"},
 		{"it chooses the node for a guest", func(w *world) {
 			w.event(true, whenWeb(Recover), "")
@@ -383,10 +418,12 @@ func TestRules_Relocation(t *testing.T) {
 	const later = "web stopped, again in 60; "
 	checkRules(t, []rule{
 		{"the start fails", while(func(*world) {}, false, true), "web starting on 3, from 1, to 2, tried [1 2]"},
-		{"the target goes on standby", while(func(w *world) { w.standby(2) }), "web starting on 3, from 1, to 2, tried [1]"},
+		{"the target goes on standby", while(func(w *world) { w.standby(2) }),
+			"web starting on 3, from 1, to 2, tried [1]"},
 		{"a lock", while(func(w *world) { w.st.locked = true }), later + "= Temporary failure; try again"},
 		{"rgmanager is disarmed", while((*world).disarm), later + "= Temporary failure; try again"},
-		{"no node is left", while(func(w *world) { w.standby(2, 3); w.st.node(1).Leaving = true }), later + "= Failure"},
+		{"no node is left", while(func(w *world) { w.standby(2, 3); w.st.node(1).Leaving = true }),
+			later + "= Failure"},
 		{"exclusive services take all nodes", func(w *world) {
 			w.guest()
 			w.stopped()
@@ -422,8 +459,10 @@ func TestRules_Look(t *testing.T) {
 			"web stopped, not known, again in 60; = Fencing operation pending; try again later"},
 		{"the dependency stops", enable((*world).needsDisabled),
 			"web stopped, again in 60; db disabled; = Operation violates dependency rule"},
-		{"the target goes on standby, and has to look too", enable(func(w *world) { w.standby(1) }), "web stopped, asks [1 2]"},
-		{"older releases do not ask it", enable(func(w *world) { w.standby(1); w.st.version = 2 }), "web starting on 3"},
+		{"the target goes on standby, and has to look too", enable(func(w *world) { w.standby(1) }),
+			"web stopped, asks [1 2]"},
+		{"older releases do not ask it", enable(func(w *world) { w.standby(1); w.st.version = 2 }),
+			"web starting on 3"},
 		{"a restart does not wait for a failed node", func(w *world) {
 			w.guest()
 			w.goes(2, cluster.Failed)
@@ -433,7 +472,8 @@ func TestRules_Look(t *testing.T) {
 		}, "web starting on 1"},
 		{"a missed guest does", func(w *world) { w.guest(); w.goes(2, cluster.Failed); w.checkFails() }, waits},
 		{"a service does not", func(w *world) { w.goes(2, cluster.Failed); w.checkFails() }, "web recoverable on 1"},
-		{"an owner that has failed is not told to stop it", missed(func(w *world) { w.goes(1, cluster.Failed); w.notOn(2, 3) }),
+		{"an owner that has failed is not told to stop it",
+			missed(func(w *world) { w.goes(1, cluster.Failed); w.notOn(2, 3) }),
 			"web started on 1"},
 		{"a look does not count for a later start", missed(func(w *world) {
 			w.pol().Recovery = recoverDisable
@@ -494,7 +534,8 @@ func TestRules_Moves(t *testing.T) {
 		{"not if it is busy", standby(func(w *world) { w.web.Task = taskConvalesce }), stays + ", busy"},
 		{"not if its owner has failed", standby(func(w *world) { w.goes(1, cluster.Failed) }), stays},
 		{"not when a node goes", func(w *world) { w.standby(1); w.goes(2, cluster.Died) }, stays},
-		{"to a better node, which is asked first", better(func(w *world) { w.st.version = 2 }), stays + "; move service:web"},
+		{"to a better node, which is asked first", better(func(w *world) { w.st.version = 2 }),
+			stays + "; move service:web"},
 		{"older releases do not ask", better(func(w *world) { w.st.version = 1 }),
 			"web stopping on 1, from 1, to 2 | likes lnx2 better"},
 		{"not if its owner has failed, either", better(func(w *world) { w.goes(1, cluster.Failed) }), stays},
@@ -504,7 +545,8 @@ func TestRules_Moves(t *testing.T) {
 		{"unless the best one is on standby", second(func(w *world) { w.standby(3) }), stays + "; move service:web"},
 		{"or leaves", second(func(w *world) { w.from(3, farewell) }), stays + "; move service:web"},
 		{"or has not joined", second(func(w *world) { w.st.node(3).Joined = false }), stays + "; move service:web"},
-		{"a guest migrates", better((*world).guest), "web migrating on 1, to 2 | Migrating service:web to better node lnx2"},
+		{"a guest migrates", better((*world).guest),
+			"web migrating on 1, to 2 | Migrating service:web to better node lnx2"},
 	})
 }
 
@@ -560,13 +602,15 @@ func TestRules_StoppedServices(t *testing.T) {
 		{"it is tried again", retry(0, nothing), "web starting on 3 | retry: best node"},
 		{"not too early", retry(1, nothing), "web stopped, again in 1"},
 		{"not after a person has stopped it", retry(0, func(w *world) { w.web.RetryAt = 0 }), "web stopped"},
-		{"not if it is disabled by then", retry(0, func(w *world) { w.web.State = Disabled }), "web disabled, again in 0"},
+		{"not if it is disabled by then", retry(0, func(w *world) { w.web.State = Disabled }),
+			"web disabled, again in 0"},
 		{"not during a look", retry(0, func(w *world) { w.web.Task = taskLook }), "web stopped, asks [], again in 0"},
 		{"once, if no node is there", retry(0, func(w *world) { w.standby(1, 2, 3) }), "web stopped"},
 		{"and again, if there is no room",
 			retry(0, func(w *world) { w.standby(1, 3); w.add("db", 2, svcPolicy{Exclusive: 1}) }), noRoom},
 
-		{"a node has the configuration", func(w *world) { w.stopped(); w.has(2) }, "web starting on 3 | configuration 1 on lnx2"},
+		{"a node has the configuration", func(w *world) { w.stopped(); w.has(2) },
+			"web starting on 3 | configuration 1 on lnx2"},
 		{"one that is on standby", func(w *world) { w.stopped(); w.standby(2); w.has(2) }, "web stopped"},
 	})
 }
@@ -609,11 +653,13 @@ func TestRules_Dependencies(t *testing.T) {
 	checkRules(t, []rule{
 		{"a soft one may stop", missing(true, true), "web started on 1; db disabled"},
 		{"also without central processing", missing(false, true), "web started on 1; db disabled"},
-		{"but not with older releases", func(w *world) { w.st.version = 3; missing(false, true)(w) }, "web stopping on 1; db disabled"},
+		{"but not with older releases", func(w *world) { w.st.version = 3; missing(false, true)(w) },
+			"web stopping on 1; db disabled"},
 		{"a hard one may not", missing(true, false), "web stopping on 1; db disabled"},
 		{"a frozen service runs on", func(w *world) { w.web.Flags = Frozen; missing(false, false)(w) },
 			"web started on 1, frozen; db disabled"},
-		{"one that does not exist is ignored", func(w *world) { w.pol().Depend = "service:none"; w.has(2) }, "web started on 1"},
+		{"one that does not exist is ignored", func(w *world) { w.pol().Depend = "service:none"; w.has(2) },
+			"web started on 1"},
 		{"a start releases only what needs it", func(w *world) {
 			w.ask(Restart, 0)
 			w.add("app", 0, svcPolicy{Depend: w.web.Name})
@@ -639,8 +685,10 @@ func TestRules_Events(t *testing.T) {
 		{"a node comes, and the policy is left out", node2(true, 1, comes), "web stopped"},
 		{"a node goes", node2(true, 0, goes), "web stopped"},
 		{"only with central processing", node2(false, 1, comes), "web starting on 3"},
-		{"a service changes its state", db(true, Error, (*world).checkFails), "web recoverable on 1; db stopping on 2"},
-		{"only with central processing, too", db(false, Error, (*world).checkFails), "web recoverable on 1; db started on 2"},
+		{"a service changes its state", db(true, Error, (*world).checkFails),
+			"web recoverable on 1; db stopping on 2"},
+		{"only with central processing, too", db(false, Error, (*world).checkFails),
+			"web recoverable on 1; db started on 2"},
 		{"a flag is no event", db(true, Started, func(w *world) { w.says(1, cmdPartial, doneMsg{}) }),
 			"web started on 1, partial; db started on 2"},
 		{"what the policy does is one", func(w *world) {
@@ -693,7 +741,8 @@ func TestRules_IgnoredCommands(t *testing.T) {
 		}
 	}
 	checkRules(t, []rule{
-		{"a request that cannot be read", tooLong(requestMsg{1, Request{Kind: Disable, Service: "service:web"}}.encode), same},
+		{"a request that cannot be read",
+			tooLong(requestMsg{1, Request{Kind: Disable, Service: "service:web"}}.encode), same},
 		{"a farewell that cannot be read", tooLong(farewell), same},
 		{"an older configuration", func(w *world) { w.configure(0) }, same},
 		{"another one of the same version", func(w *world) { w.configure(1) }, same},
@@ -706,9 +755,11 @@ func TestRules_IgnoredCommands(t *testing.T) {
 			w.from(1, func(s stamp) []byte { return checkMsg{service: "service:none"}.encode(cmdChecked, s) })
 		}, same},
 		{"a report of another node whose process has the same number", func(w *world) {
-			w.send(&node{ID: 2, Instance: 1}, doneMsg{service: w.web.Name, epoch: w.web.Epoch}.encode(cmdFail, w.stamp()))
+			w.send(&node{ID: 2, Instance: 1},
+				doneMsg{service: w.web.Name, epoch: w.web.Epoch}.encode(cmdFail, w.stamp()))
 		}, same},
-		{"a failed check of a frozen service", func(w *world) { w.web.Flags = Frozen; w.checkFails() }, same + ", frozen"},
+		{"a failed check of a frozen service", func(w *world) { w.web.Flags = Frozen; w.checkFails() },
+			same + ", frozen"},
 		{"of a busy one", busy(cmdFail), same + ", busy"},
 		{"a change of a busy one", busy(cmdChanged), same + ", busy"},
 		{"news of one that is not started", func(w *world) { w.ask(UserStop, 0); w.says(1, cmdPartial, doneMsg{}) },

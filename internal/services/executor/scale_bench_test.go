@@ -35,7 +35,8 @@ func newFleet(t testing.TB, nodes, services int) *fleet {
 		domain += fmt.Sprintf(`<failoverdomainnode name="n%d"/>`, i)
 	}
 	conf := strings.NewReplacer(`<clusternode name="lnxa" nodeid="1"/>`, members, "<service ", `<service domain="d" `,
-		"<rm>", `<rm><failoverdomains><failoverdomain name="d">`+domain+`</failoverdomain></failoverdomains>`).Replace(manyIPs(services))
+		"<rm>", `<rm><failoverdomains><failoverdomain name="d">`+domain+`</failoverdomain></failoverdomains>`).
+		Replace(manyIPs(services))
 	f := &fleet{conf: parse(t, conf), now: time.Unix(1000, 0), spent: map[*Core]time.Duration{}}
 	var joined []cluster.Change
 	for i := range nodes {
@@ -47,7 +48,8 @@ func newFleet(t testing.TB, nodes, services int) *fleet {
 }
 
 func (f *fleet) boot(id cluster.NodeID) cluster.Change {
-	c := New(Options{Self: cluster.Member{Node: id, Instance: uint32(f.ring.Seq + 1)}, SkipInit: true, Pause: time.Hour})
+	c := New(
+		Options{Self: cluster.Member{Node: id, Instance: uint32(f.ring.Seq + 1)}, SkipInit: true, Pause: time.Hour})
 	f.cores = slices.Insert(f.cores, int(id-1), c)
 	f.step(c, f.conf)
 	return cluster.Change{Member: c.self, Reason: cluster.Joined}

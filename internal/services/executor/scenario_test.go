@@ -50,7 +50,10 @@ func TestScenarios(t *testing.T) {
 }
 
 func newPlay(t *testing.T) *play {
-	return &play{t: t, broken: map[string]bool{}, fails: map[string]int{}, says: map[string]string{}, guest: map[string]string{}, slow: map[string]time.Duration{}, short: map[string]bool{}, version: 1}
+	return &play{
+		t: t, broken: map[string]bool{}, fails: map[string]int{}, says: map[string]string{},
+		guest: map[string]string{}, slow: map[string]time.Duration{}, short: map[string]bool{}, version: 1,
+	}
 }
 
 // play is a scenario that is played.
@@ -124,7 +127,8 @@ func (p *play) run(text string) {
 }
 
 func (p *play) parse(attrs, rm string) {
-	doc, err := config.Parse("cluster.conf", []byte(fmt.Sprintf(p.head, p.version)+"<rm "+attrs+">"+rm+"</rm></cluster>"))
+	doc, err := config.Parse("cluster.conf",
+		[]byte(fmt.Sprintf(p.head, p.version)+"<rm "+attrs+">"+rm+"</rm></cluster>"))
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -141,7 +145,8 @@ func (p *play) do(w []string) {
 		for _, n := range w[1:] {
 			if n != "two_node" {
 				p.names = append(p.names, n)
-				p.head += fmt.Sprintf(`<clusternode name="%s" nodeid="%d"><fence><method name="m"><device name="d"/></method></fence></clusternode>`, n, len(p.names))
+				p.head += fmt.Sprintf(`<clusternode name="%s" nodeid="%d"><fence><method name="m"><device name="d"/>`+
+					`</method></fence></clusternode>`, n, len(p.names))
 				cfg.Nodes = append(cfg.Nodes, clustersim.NodeConfig{ID: cluster.NodeID(len(p.names)), Name: n})
 			}
 		}
@@ -270,7 +275,8 @@ func (p *play) do(w []string) {
 		}
 		fmt.Fprintf(&p.out, "    %s (if %s) %s\n", plan.Event, plan.Assumed, plan.Result)
 		for i, b := range plan.Before {
-			fmt.Fprintf(&p.out, "    %s: %s on %s -> %s on %s\n", b.Name, b.StateText, p.name(b.Owner), plan.After[i].StateText, p.name(plan.After[i].Owner))
+			fmt.Fprintf(&p.out, "    %s: %s on %s -> %s on %s\n",
+				b.Name, b.StateText, p.name(b.Owner), plan.After[i].StateText, p.name(plan.After[i].Owner))
 		}
 		return
 	default:
@@ -336,8 +342,10 @@ func (p *play) show() {
 }
 
 func (p *play) ask(w []string) {
-	words := map[string]executor.Kind{"enable": executor.Enable, "disable": executor.Disable, "stop": executor.UserStop, "restart": executor.Restart, "relocate": executor.Relocate,
-		"migrate": executor.Migrate, "freeze": executor.Freeze, "unfreeze": executor.Unfreeze, "lock": executor.Lock, "unlock": executor.Unlock, "query": executor.QueryLock,
+	words := map[string]executor.Kind{"enable": executor.Enable, "disable": executor.Disable,
+		"stop": executor.UserStop, "restart": executor.Restart, "relocate": executor.Relocate,
+		"migrate": executor.Migrate, "freeze": executor.Freeze, "unfreeze": executor.Unfreeze, "lock": executor.Lock,
+		"unlock": executor.Unlock, "query": executor.QueryLock,
 		"convalesce": executor.Convalesce, "start": executor.StartRequest, "idle": executor.AssumeIdleRequest,
 		"standby": executor.NodeStandby, "active": executor.NodeActive, "disarm": executor.Disarm, "arm": executor.Arm}
 	r := executor.Request{Kind: words[w[1]]}
@@ -446,7 +454,8 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 		switch {
 		case x.Call.Action == "start" && exit == 0:
 			delete(p.broken, id+" "+a.name)
-		case x.Call.Action == "status" && (p.broken[id+" "+a.name] || strings.HasPrefix(id, "vm:") && p.guest[id] != a.name):
+		case x.Call.Action == "status" &&
+			(p.broken[id+" "+a.name] || strings.HasPrefix(id, "vm:") && p.guest[id] != a.name):
 			exit = 7
 		}
 		// What is done before it joins is not told, unless it matters.
@@ -463,7 +472,8 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 				p.guest[id] = x.Call.Target
 			}
 		}
-		if check := x.Call.Action == "status" || x.Call.Action == "validate-all"; told && (!check || exit != 0) && !strings.HasPrefix(id, "service:") {
+		if check := x.Call.Action == "status" ||
+			x.Call.Action == "validate-all"; told && (!check || exit != 0) && !strings.HasPrefix(id, "service:") {
 			what := x.Call.Action + " " + id
 			if x.Call.Target != "" {
 				what += " to " + x.Call.Target
@@ -475,7 +485,9 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 		}
 		says := p.says[x.Call.Action+" "+id+" "+a.name]
 		absent := slices.ContainsFunc(x.Absent, func(folder string) bool { return strings.Contains(says, folder+"/") })
-		a.After(max(50*time.Millisecond, p.slow[id+" "+a.name]), func() { ended(executor.AgentEnded{Exit: exit, Reason: says, Unknown: absent}) })
+		a.After(max(50*time.Millisecond, p.slow[id+" "+a.name]), func() {
+			ended(executor.AgentEnded{Exit: exit, Reason: says, Unknown: absent})
+		})
 		return kill
 	}
 }
@@ -495,7 +507,8 @@ func (a *actor) Do(x executor.Action) {
 	p := a.p
 	switch x := x.(type) {
 	case executor.Log:
-		boot := slices.Contains([]string{"Resource Group Manager Starting", "Loading Service Data", "Initializing Services", "Services Initialized",
+		boot := slices.Contains([]string{"Resource Group Manager Starting", "Loading Service Data",
+			"Initializing Services", "Services Initialized",
 			"Waiting for fence domain join operation to complete", "Fence domain joined"}, x.Text) ||
 			strings.HasPrefix(x.Text, "I am node")
 		if x.Level >= executor.LevelInfo && !boot {

@@ -78,8 +78,10 @@ func TestShutdown_Services(t *testing.T) {
 		{"it has never joined", []change{out, func(c *Core, _ *record) { c.join.initialized = false }}, "stops"},
 		{"without the engine", []change{out, func(c *Core, _ *record) { c.engine.lost = true }}, "stops"},
 		{"without quorum", []change{out, noVotes}, "stops"},
-		{"and without services", []change{out, noVotes, func(c *Core, r *record) { c.local(r.Name).mayRun = false }}, "leaves"},
-		{"an emergency stops them", []change{out, noVotes, func(c *Core, _ *record) { c.beginEmergency("test") }}, "waits"},
+		{"and without services", []change{out, noVotes, func(c *Core, r *record) { c.local(r.Name).mayRun = false }},
+			"leaves"},
+		{"an emergency stops them", []change{out, noVotes, func(c *Core, _ *record) { c.beginEmergency("test") }},
+			"waits"},
 	} {
 		_, p, _, w := owner(t, web)
 		for _, f := range tc.changes {

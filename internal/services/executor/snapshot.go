@@ -129,8 +129,10 @@ func (w *writer) record(r *record, words bool) {
 }
 
 func (r *reader) record() *record {
-	x := &record{Service: Service{Name: r.Text(), State: State(r.U8()), Owner: r.Node(), LastOwner: r.Node(), Restarts: r.U32(),
-		Transition: r.I64(), Flags: Flags(r.U32())}, Instance: r.U32(), Epoch: r.U64(), Task: task(r.U8()), Then: then(r.U8()),
+	x := &record{Service: Service{Name: r.Text(), State: State(r.U8()), Owner: r.Node(), LastOwner: r.Node(),
+		Restarts:   r.U32(),
+		Transition: r.I64(), Flags: Flags(r.U32())}, Instance: r.U32(), Epoch: r.U64(), Task: task(r.U8()),
+		Then:  then(r.U8()),
 		Cause: r.Text(), Target: r.Node(), Origin: r.Node()}
 	bits := r.U8()
 	for i, b := range []*bool{&x.Home, &x.WasFailed, &x.Removed, &x.Known, &x.Claims, &x.Looked} {
@@ -176,9 +178,15 @@ func (w *writer) decision(d *Decision) {
 }
 
 func (r *reader) decision() Decision {
-	d := Decision{Serial: r.U64(), At: r.I64(), Service: r.Text(), Cause: r.Text(), From: State(r.U8()), To: State(r.U8()), Node: r.Node(), Why: r.Text()}
+	d := Decision{
+		Serial: r.U64(), At: r.I64(), Service: r.Text(), Cause: r.Text(), From: State(r.U8()), To: State(r.U8()),
+		Node: r.Node(), Why: r.Text(),
+	}
 	for range r.Count(maxNodes, 8) {
-		d.Candidates = append(d.Candidates, scheduler.Candidate{Node: r.Node(), Score: int(r.U8()), Running: int(r.U16()), Verdict: scheduler.Verdict(r.U8())})
+		d.Candidates = append(d.Candidates,
+			scheduler.Candidate{
+				Node: r.Node(), Score: int(r.U8()), Running: int(r.U16()), Verdict: scheduler.Verdict(r.U8()),
+			})
 	}
 	return d
 }
@@ -199,7 +207,8 @@ func restore(b []byte) (*state, error) {
 	for range r.Count(maxNodes, 39) {
 		n := &node{ID: r.Node(), Name: r.Text(), Instance: r.U32(), Life: r.U32()}
 		bits := r.U8()
-		for i, b := range []*bool{&n.Member, &n.Joined, &n.Quorate, &n.Leaving, &n.Known, &n.Safe, &n.Standby, &n.Leases} {
+		for i, b := range []*bool{&n.Member, &n.Joined, &n.Quorate, &n.Leaving, &n.Known, &n.Safe,
+			&n.Standby, &n.Leases} {
 			*b = bits&(1<<i) != 0
 		}
 		n.GoneRing, n.Gone, n.Config, n.Sum = r.U64(), cluster.Reason(r.U8()), r.U64(), r.U64()

@@ -259,7 +259,8 @@ func (s *state) usable(n *node) bool { return s.able(n) && !n.Standby }
 // able is usable for a service that has nowhere else to go than to a node on
 // standby.
 func (s *state) able(n *node) bool {
-	return !s.behind && n != nil && n.Member && n.Joined && n.Quorate && !n.Leaving && n.Config == s.policy.Version && n.Sum == s.policy.Sum
+	return !s.behind && n != nil && n.Member && n.Joined && n.Quorate && !n.Leaving && n.Config == s.policy.Version &&
+		n.Sum == s.policy.Sum
 }
 
 // frozen: nothing is done about a service, whatever happens to it.

@@ -95,7 +95,8 @@ func TestDump(t *testing.T) {
 	r.slow["1: stop web"] = true
 	r.ask(1, Disable, "web", 0)
 	dump := r.proc(1).Dump()
-	for _, want := range []string{"config 1 of 1\n", "\nnode 2.", "\nservice service:web stopping owner 1.", "\nlocal service:web mayRun true", "running true kill false\n"} {
+	for _, want := range []string{"config 1 of 1\n", "\nnode 2.", "\nservice service:web stopping owner 1.",
+		"\nlocal service:web mayRun true", "running true kill false\n"} {
 		if !strings.Contains(dump, want) {
 			t.Errorf("want %q in the dump:\n%s", want, dump)
 		}

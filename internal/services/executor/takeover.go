@@ -49,7 +49,8 @@ func (t *takeover) String() string {
 	if lead < 0 {
 		lead, word = -lead, "after"
 	}
-	return fmt.Sprintf("taken over as heir, %.2f s after the logoff, %.1f s %s the cluster noticed", t.endedAt.Sub(t.offAt).Seconds(), lead.Seconds(), word)
+	return fmt.Sprintf("taken over as heir, %.2f s after the logoff, %.1f s %s the cluster noticed",
+		t.endedAt.Sub(t.offAt).Seconds(), lead.Seconds(), word)
 }
 
 // succeed does what this node has to do as an owner and as an heir.
@@ -199,9 +200,11 @@ func (c *Core) takeoverDone(j *job, ok bool) {
 	l.started = ok
 	l.takeover.endedAt = c.now
 	if ok {
-		c.log(LevelNotice, l.name, "Service %s is running here, %.2f s after its owner went off", l.name, c.now.Sub(l.takeover.offAt).Seconds())
+		c.log(LevelNotice, l.name, "Service %s is running here, %.2f s after its owner went off",
+			l.name, c.now.Sub(l.takeover.offAt).Seconds())
 	} else {
-		c.log(LevelWarning, l.name, "Could not take over service %s early; trying again when the cluster has noticed the failure", l.name)
+		c.log(LevelWarning, l.name,
+			"Could not take over service %s early; trying again when the cluster has noticed the failure", l.name)
 	}
 }
 
@@ -254,10 +257,12 @@ func (c *Core) awaitHeir(l *local, r *record) {
 	default:
 		l.heirHintAt = time.Time{}
 		if heir := c.st.nodeName(r.Heir); c.st.node(r.Testator).alive() && c.st.dismissible(r) {
-			c.log(LevelWarning, l.name, "Service %s waits for its heir %s, until that node answers or has been silent for %v",
+			c.log(LevelWarning, l.name,
+				"Service %s waits for its heir %s, until that node answers or has been silent for %v",
 				l.name, heir, HeirLimit)
 		} else {
-			c.log(LevelWarning, l.name, "Service %s cannot move until its heir %s answers or is fenced; check rgmanager on that node",
+			c.log(LevelWarning, l.name,
+				"Service %s cannot move until its heir %s answers or is fenced; check rgmanager on that node",
 				l.name, heir)
 		}
 	}

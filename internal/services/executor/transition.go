@@ -179,7 +179,10 @@ func (s *state) migrateDone(r *record, ok bool, code int) {
 			return
 		}
 		s.set(r, func() { r.State = Started })
-		s.decide(Decision{Service: r.Name, From: Migrating, To: Started, Node: owner, Why: fmt.Sprintf("the migration failed with %d and it still runs", code)})
+		s.decide(Decision{
+			Service: r.Name, From: Migrating, To: Started, Node: owner,
+			Why: fmt.Sprintf("the migration failed with %d and it still runs", code),
+		})
 		s.answer(r, res)
 		r.endWalk()
 		return
@@ -189,7 +192,9 @@ func (s *state) migrateDone(r *record, ok bool, code int) {
 	s.set(r, func() { r.LastOwner, r.Owner, r.State = owner, target, Started })
 	r.Instance = n.Instance
 	r.Epoch++
-	s.decide(Decision{Service: r.Name, From: Migrating, To: Started, Node: target, Why: "migrated from " + s.nodeName(owner)})
+	s.decide(Decision{
+		Service: r.Name, From: Migrating, To: Started, Node: target, Why: "migrated from " + s.nodeName(owner),
+	})
 	s.answer(r, OK)
 	r.endWalk()
 }

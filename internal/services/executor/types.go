@@ -136,8 +136,10 @@ const (
 
 // String returns the name that rgmanager logs.
 func (k Kind) String() string {
-	names := [...]string{"success", "fail", "start", "stop", "status", "disable", "stop (recovery)", "start (recovery)",
-		"restart", "exiting", "initialize", "enable", "status inquiry", "relocate", "conditional stop", "conditional start",
+	names := [...]string{"success", "fail", "start", "stop", "status", "disable", "stop (recovery)",
+		"start (recovery)",
+		"restart", "exiting", "initialize", "enable", "status inquiry", "relocate", "conditional stop",
+		"conditional start",
 		"remote start", "user stop", "stop (shutdown)", "locking", "unlocking", "lock status inquiry", "migrate",
 		"Unknown", "Unknown", "out of band service status inquiry", "convalesce"}
 	if int(k) < len(names) {
@@ -219,10 +221,13 @@ func (r Result) String() string {
 	case No:
 		return "No"
 	}
-	texts := [...]string{"Success", "Failure", "Aborted; service failed", "Service not mastered locally", "Service does not exist",
+	texts := [...]string{"Success", "Failure", "Aborted; service failed", "Service not mastered locally",
+		"Service does not exist",
 		"Operation would cause a deadlock", "Temporary failure; try again", "Operation violates dependency rule",
-		"Invalid operation for resource", "Operation requires quorum", "Service is already running", "Failure: Service is frozen",
-		"Target node dead / nonexistent", "Fencing operation pending; try again later", "S/Lang Script Error", "Service not runnable",
+		"Invalid operation for resource", "Operation requires quorum", "Service is already running",
+		"Failure: Service is frozen",
+		"Target node dead / nonexistent", "Fencing operation pending; try again later", "S/Lang Script Error",
+		"Service not runnable",
 		"Service not runnable: cannot run exclusive", "Failed; service running on original owner", "Permission denied",
 		"Warning; see system logs"}
 	if r > 0 || int(-r) >= len(texts) {
@@ -327,7 +332,8 @@ const maxReason = 200
 // Line makes one short line of what an agent printed: without control characters,
 // and of valid text, for terminals, XML and logs.
 func Line(s string) string {
-	s = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(s, "?"), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
+	s = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(s, "?"),
+		func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
 	if len(s) > maxReason {
 		s = strings.ToValidUTF8(s[:maxReason-3], "") + "..."
 	}

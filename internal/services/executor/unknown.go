@@ -76,7 +76,9 @@ func (c *Core) repeat(r *run) bool {
 		c.log(LevelErr, l.name, "Cannot %s now: %s; trying again for up to %v", what(l, call), shortReason, limit)
 	case past >= AlarmAfter && !r.alarmed:
 		r.alarmed = true
-		c.log(LevelAlert, l.name, "Still cannot %s after %v; look at the processes, descriptors and memory of this node", what(l, call), past.Round(time.Second))
+		c.log(LevelAlert, l.name,
+			"Still cannot %s after %v; look at the processes, descriptors and memory of this node",
+			what(l, call), past.Round(time.Second))
 	}
 	r.again = c.now.Add(min(repeatPause<<min(r.unknown, 4), repeatPauseMax))
 	r.unknown++
@@ -93,7 +95,9 @@ func (c *Core) unchecked(l *local, call *resource.Call) {
 		c.log(LevelWarning, l.name, "Cannot %s now: %s; it counts as running", what(l, call), shortReason)
 	case l.unchecked == call.Node.ID() && !l.alarmed && past >= AlarmAfter:
 		l.alarmed = true
-		c.log(LevelAlert, l.name, "Still cannot %s after %v; look at the processes, descriptors and memory of this node", what(l, call), past.Round(time.Second))
+		c.log(LevelAlert, l.name,
+			"Still cannot %s after %v; look at the processes, descriptors and memory of this node",
+			what(l, call), past.Round(time.Second))
 	}
 }
 

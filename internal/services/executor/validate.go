@@ -70,7 +70,8 @@ func (s *state) successor(q Request, not []cluster.NodeID) (next cluster.NodeID,
 
 // movable reports whether a service is running and a request may stop it now.
 func (s *state) movable(r *record) bool {
-	return r.State == Started && r.Task == noTask && !r.Removed && !s.frozen(r) && !s.behind && !s.locked && !s.ownerLost(r)
+	return r.State == Started && r.Task == noTask && !r.Removed && !s.frozen(r) && !s.behind && !s.locked &&
+		!s.ownerLost(r)
 }
 
 // forward sends a client's request on its way, after the node that would start the
@@ -79,7 +80,8 @@ func (c *Core) forward(q *question) {
 	next, stops := c.st.successor(q.Request, q.refused)
 	switch n := c.st.node(next); {
 	case stops && next != 0 && q.Request.Force:
-		c.log(LevelNotice, q.Request.Service, "Service %s is stopped without a check of the next node, as was asked for", q.Request.Service)
+		c.log(LevelNotice, q.Request.Service,
+			"Service %s is stopped without a check of the next node, as was asked for", q.Request.Service)
 		c.send(q)
 	case stops && next != 0 && c.st.version >= 2:
 		q.node, q.until = cluster.Member{Node: n.ID, Instance: n.Instance}, c.now.Add(ValidateLimit)
@@ -138,7 +140,9 @@ func (c *Core) try(m check) {
 
 // told takes the answer to a question.
 func (c *Core) told(m check) {
-	i := slices.IndexFunc(c.validation.questions, func(q *question) bool { return q.ID == m.id && q.node == m.from && q.Request.Service == m.service })
+	i := slices.IndexFunc(c.validation.questions, func(q *question) bool {
+		return q.ID == m.id && q.node == m.from && q.Request.Service == m.service
+	})
 	if i < 0 {
 		return // too late
 	}
@@ -173,7 +177,8 @@ func (c *Core) proceed(t *trial) {
 
 func (c *Core) answer(t *trial, ok bool, reason string) {
 	c.validation.trials = remove(c.validation.trials, t)
-	c.command("", checkMsg{id: t.id, to: t.from, service: t.service, ok: ok, reason: reason}.encode(cmdChecked, c.stamp()))
+	c.command("",
+		checkMsg{id: t.id, to: t.from, service: t.service, ok: ok, reason: reason}.encode(cmdChecked, c.stamp()))
 }
 
 // validated takes the end of a validate-all.
@@ -235,9 +240,12 @@ func (c *Core) expireValidations() {
 		case gone:
 			c.forward(q)
 		case q.ID == 0:
-			c.log(LevelWarning, q.Request.Service, "Service %s is not stopped: %s did not say within %v whether it can run it", q.Request.Service, name, ValidateLimit)
+			c.log(LevelWarning, q.Request.Service,
+				"Service %s is not stopped: %s did not say within %v whether it can run it",
+				q.Request.Service, name, ValidateLimit)
 		default:
-			c.log(LevelWarning, q.Request.Service, "%s did not say within %v whether it can run %s; continuing without its answer", name, ValidateLimit, q.Request.Service)
+			c.log(LevelWarning, q.Request.Service, "%s did not say within %v whether it can run %s; "+
+				"continuing without its answer", name, ValidateLimit, q.Request.Service)
 			c.send(q)
 		}
 	}

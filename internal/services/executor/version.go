@@ -39,11 +39,14 @@ func (m machine) Agreed(a cluster.Agreement) {
 	c.sync.agreed, c.agenda.all = a, true
 	silent := a.SilentNodes()
 	if len(silent) > 0 && !slices.Equal(silent, was.SilentNodes()) {
-		c.log(LevelNotice, "", "rgmanager of %s is an older release: all nodes behave like it until it is updated", c.namesOf(silent))
+		c.log(LevelNotice, "", "rgmanager of %s is an older release: all nodes behave like it until it is updated",
+			c.namesOf(silent))
 	}
 	if a.Outside {
 		if !was.Outside {
-			c.log(LevelErr, "", "The other rgmanagers use version %d of their protocol, and this one knows %d to %d: it starts and stops nothing; update the nodes that are behind",
+			c.log(LevelErr, "",
+				"The other rgmanagers use version %d of their protocol, and this one knows %d to %d: "+
+					"it starts and stops nothing; update the nodes that are behind",
 				a.Version, Oldest, Version)
 		}
 		if len(silent) > 0 {
@@ -52,7 +55,8 @@ func (m machine) Agreed(a cluster.Agreement) {
 		return
 	}
 	if was.Outside {
-		c.log(LevelNotice, "", "The other rgmanagers and this one have version %d of their protocol in common again", a.Version)
+		c.log(LevelNotice, "", "The other rgmanagers and this one have version %d of their protocol in common again",
+			a.Version)
 	}
 	c.agree()
 }
@@ -100,7 +104,8 @@ func (m machine) Differed(members []cluster.Member) {
 	for _, x := range members {
 		ids = append(ids, x.Node)
 	}
-	c.log(LevelAlert, "", "The services as rgmanager of %s knows them differ from those of the others: it takes theirs over. Please report this", c.st.names(ids))
+	c.log(LevelAlert, "", "The services as rgmanager of %s knows them differ from those of the others: "+
+		"it takes theirs over. Please report this", c.st.names(ids))
 }
 
 // Differed is how often the states of members were found to differ, and made equal.
@@ -177,7 +182,8 @@ func (c *Core) failAnew() {
 // failsAgain reports whether a disabled service could not be stopped once more, and
 // somebody has an older release.
 func (c *Core) failsAgain(l *local, r *record) bool {
-	return len(c.st.silent) > 0 && l != nil && l.report == cmdDone && !l.message.ok && r.Task == taskStop && r.WasFailed
+	return len(c.st.silent) > 0 && l != nil && l.report == cmdDone && !l.message.ok &&
+		r.Task == taskStop && r.WasFailed
 }
 
 // hidden: a guest that is missed may run on a node that failed. Older releases do

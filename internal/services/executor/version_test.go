@@ -56,13 +56,15 @@ boot a`)
 	}
 	replica = cluster.NewReplica(foreigner{executor.Version + 1, executor.Version + 2}, group.Self())
 	p.sim.Run(time.Second)
-	p.kept["b"] = []executor.Kept{{Name: "service:db", Started: true, Epoch: 1}, {Name: "service:web", Started: true, Epoch: 1}}
+	p.kept["b"] = []executor.Kept{{Name: "service:db", Started: true, Epoch: 1},
+		{Name: "service:web", Started: true, Epoch: 1}}
 	p.run("start b\nbreak script:d on b\nwait 2m")
 	b := p.procs["b"]
 	if b == nil || b.Core().Ready() {
 		t.Fatalf("it ended, or works\n%s", p.out.String())
 	}
-	for _, line := range []string{"b | The other rgmanagers use version 6 of their protocol, and this one knows 1 to 4",
+	for _, line := range []string{"b | The other rgmanagers use version 6 of their protocol, " +
+		"and this one knows 1 to 4",
 		"b | Service service:db failed, and this rgmanager may not restart it"} {
 		if n := strings.Count(p.out.String(), line); n != 1 {
 			t.Errorf("%d times %q", n, line)

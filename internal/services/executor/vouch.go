@@ -62,7 +62,10 @@ func (c *Core) vouch(ev Client) {
 		say(Again, "it is a member of the cluster, and its rgmanager is missing, is older or has another cluster.conf")
 	default:
 		c.asked[ev.ID] = true
-		m := checkMsg{id: ev.ID, to: cluster.Member{Node: n.ID, Instance: n.Instance}, service: l.name, reason: ev.Request.Service}
+		m := checkMsg{
+			id: ev.ID, to: cluster.Member{Node: n.ID, Instance: n.Instance}, service: l.name,
+			reason: ev.Request.Service,
+		}
 		c.command("", m.encode(cmdVouch, c.stamp()))
 	}
 }
@@ -130,7 +133,8 @@ func (c *Core) inspected(ev AgentEnded) {
 }
 
 func (c *Core) testify(m check, stopped bool, reason string) {
-	c.command("", checkMsg{id: m.id, to: m.from, service: m.service, ok: stopped, reason: reason}.encode(cmdVouched, c.stamp()))
+	c.command("",
+		checkMsg{id: m.id, to: m.from, service: m.service, ok: stopped, reason: reason}.encode(cmdVouched, c.stamp()))
 }
 
 // vouched hands a member's answer to the agent that waits for it.

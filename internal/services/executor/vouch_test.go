@@ -41,7 +41,8 @@ func TestVouch(t *testing.T) {
 		{name: "the check fails there", status: 1, before: enabled, want: Fail},
 		{name: "the check finds nothing out", status: notRunning, unknown: true, before: enabled, want: Fail},
 		{name: "by hand, while the service runs there", status: -1, before: func(*rig) {}, want: Fail},
-		{name: "by hand, while the service is disabled", status: -1, before: func(r *rig) { r.ask(2, Disable, "db", 0) }, want: Fail},
+		{name: "by hand, while the service is disabled", status: -1,
+			before: func(r *rig) { r.ask(2, Disable, "db", 0) }, want: Fail},
 		{name: "its stop has failed", status: -1, want: Fail, before: func(r *rig) {
 			r.fails["1: stop vg"] = true
 			r.ask(2, Disable, "db", 0)
@@ -49,10 +50,14 @@ func TestVouch(t *testing.T) {
 			clear(r.runs) // the administrator takes the risk
 			starting(r, Enable)
 		}},
-		{name: "a member without rgmanager", status: -1, want: Again, before: func(r *rig) { enabled(r); r.quit(1, cluster.Died) }},
+		{name: "a member without rgmanager", status: -1, want: Again, before: func(r *rig) {
+			enabled(r)
+			r.quit(1, cluster.Died)
+		}},
 		{name: "a node that has failed", status: -1, before: func(r *rig) { r.fail(1) }, want: FencePending},
 		{name: "a node that is fenced", status: -1, before: func(r *rig) { r.fail(1); r.fence(1) }, want: OK},
-		{name: "a node that was fenced and is back", status: -1, before: func(r *rig) { r.fail(1); r.fence(1); r.boot(1) }, want: Fail},
+		{name: "a node that was fenced and is back", status: -1,
+			before: func(r *rig) { r.fail(1); r.fence(1); r.boot(1) }, want: Fail},
 		{name: "without quorum", status: -1, before: func(r *rig) { r.fail(1); r.fence(1); r.fail(3) }, want: Again},
 		{name: "a node that has handed it over and left", status: -1, want: OK, before: func(r *rig) {
 			r.slow["2: start vg"] = true
@@ -72,7 +77,8 @@ func TestVouch(t *testing.T) {
 			r.ask(2, Disable, "db", 0)
 			r.fail(1)
 		}},
-		{name: "but not while it has a service", status: -1, withoutFence: true, before: func(r *rig) { r.fail(1) }, want: FencePending},
+		{name: "but not while it has a service", status: -1, withoutFence: true, before: func(r *rig) { r.fail(1) },
+			want: FencePending},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -93,7 +99,8 @@ func TestVouch(t *testing.T) {
 			if id != 0 {
 				r.tell(1, AgentEnded{ID: id, Exit: tc.status, Unknown: tc.unknown})
 			}
-			if len(r.replies) != 1 || r.replies[0].ID != 1000 || r.replies[0].Result != tc.want || r.replies[0].Reason == "" {
+			if len(r.replies) != 1 || r.replies[0].ID != 1000 || r.replies[0].Result != tc.want ||
+				r.replies[0].Reason == "" {
 				t.Errorf("the replies are %+v, want %v with a reason", r.replies, tc.want)
 			}
 		})

@@ -168,7 +168,8 @@ func decodeView(r *reader) (m viewMsg, err error) {
 		m.members = append(m.members, cluster.Member{Node: r.Node(), Instance: r.U32()})
 	}
 	for range r.Count(maxNodes, 9) {
-		m.gone = append(m.gone, cluster.Change{Member: cluster.Member{Node: r.Node(), Instance: r.U32()}, Reason: cluster.Reason(r.U8())})
+		m.gone = append(m.gone,
+			cluster.Change{Member: cluster.Member{Node: r.Node(), Instance: r.U32()}, Reason: cluster.Reason(r.U8())})
 	}
 	return m, r.End()
 }

@@ -23,12 +23,18 @@ func messages(t testing.TB) [][]byte {
 	p := newPolicy(conf.Config, conf.Set)
 	m := cluster.Member{Node: 1, Instance: 7}
 	return [][]byte{
-		viewMsg{ring: 4, quorate: true, members: []cluster.Member{m, {Node: 2, Instance: 9}}, gone: []cluster.Change{{Member: cluster.Member{Node: 3, Instance: 1}, Reason: cluster.Died}}}.encode(at(1000)),
+		viewMsg{ring: 4, quorate: true, members: []cluster.Member{m, {Node: 2, Instance: 9}},
+			gone: []cluster.Change{{Member: cluster.Member{Node: 3, Instance: 1}, Reason: cluster.Died}}}.encode(
+			at(1000)),
 		joinMsg{life: 1, config: 1, sum: p.Sum, running: []string{"service:web"}, failed: []string{"service:off"},
-			partial: []string{"service:web"}, choices: choices{chosen("lnxb", choiceStandby, true, 999)}}.encode(at(1001)),
-		configMsg(at(1002), p), haveMsg{1, p.Sum}.encode(at(1003)), safeMsg{2, 8, true}.encode(at(1004)), assumeMsg(at(1005), 2),
-		doneMsg{"service:web", 3, true, 150, ""}.encode(cmdDone, at(1006)), doneMsg{"service:web", 3, false, 0, "why"}.encode(cmdFail, at(1006)),
-		requestMsg{5, Request{Relocate, "service:web", 2, true, false, 0}}.encode(at(1007)), newWriter(cmdLeaving, at(1008)).Bytes(), newWriter(cmdRetry, at(1009)).Bytes(), pingMsg(at(1010), 3),
+			partial: []string{"service:web"},
+			choices: choices{chosen("lnxb", choiceStandby, true, 999)}}.encode(at(1001)),
+		configMsg(at(1002), p), haveMsg{1, p.Sum}.encode(at(1003)), safeMsg{2, 8, true}.encode(at(1004)),
+		assumeMsg(at(1005), 2),
+		doneMsg{"service:web", 3, true, 150, ""}.encode(cmdDone, at(1006)),
+		doneMsg{"service:web", 3, false, 0, "why"}.encode(cmdFail, at(1006)),
+		requestMsg{5, Request{Relocate, "service:web", 2, true, false, 0}}.encode(at(1007)),
+		newWriter(cmdLeaving, at(1008)).Bytes(), newWriter(cmdRetry, at(1009)).Bytes(), pingMsg(at(1010), 3),
 		heirMsg{{opAppoint, "service:web", 2}, {opClaim, "service:web", 0}}.encode(at(1011)),
 		Survey{m, 6, 2, []Finding{{Verdict: FoundWarning, Text: "a", Fix: "b"}}}.encode(at(1012)),
 		beatMsg{5, []echo{{2, 6}}}.encode(at(1013)), farewellMsg{"service:gone"}.encode(at(1014)),
@@ -38,7 +44,10 @@ func messages(t testing.TB) [][]byte {
 // rich is a state with something of everything.
 func rich(t testing.TB) *state {
 	s := newState()
-	view := cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}, Members: []cluster.Member{{Node: 1, Instance: 7}, {Node: 2, Instance: 9}}}
+	view := cluster.View{
+		Ring:    cluster.RingID{Node: 1, Seq: 4},
+		Members: []cluster.Member{{Node: 1, Instance: 7}, {Node: 2, Instance: 9}},
+	}
 	for _, b := range messages(t) {
 		if err := s.apply(cluster.Member{Node: 1, Instance: 7}, view, b); err != nil {
 			t.Fatal(err)
@@ -47,7 +56,9 @@ func rich(t testing.TB) *state {
 	for _, r := range s.records {
 		r.Cause, r.Reason, r.will = "a cause", "a reason", will{2, 1, true}
 		r.Tried, r.RestartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, Frozen|Partial
-		r.Queue = []queued{{cluster.Member{Node: 2, Instance: 9}, requestMsg{4, Request{Enable, r.Name, 1, false, false, 0}}}}
+		r.Queue = []queued{
+			{cluster.Member{Node: 2, Instance: 9}, requestMsg{4, Request{Enable, r.Name, 1, false, false, 0}}},
+		}
 	}
 	return s
 }
@@ -61,7 +72,8 @@ func TestSnapshot_RoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(s.records, got.records, cmpopts.IgnoreFields(record{}, "slot"), cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
+	if diff := cmp.Diff(s.records, got.records, cmpopts.IgnoreFields(record{}, "slot"),
+		cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
 		t.Errorf("records (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(s.history, got.history); diff != "" || len(s.history) == 0 {
@@ -143,10 +155,14 @@ func FuzzApply(f *testing.F) {
 		f.Add(b, b)
 	}
 	// A list that claims to be longer than the message.
-	f.Add([]byte{'R', 'G', Version, byte(cmdJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 255, 255}, []byte{})
+	f.Add([]byte{'R', 'G', Version, byte(cmdJoin), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0,
+		0, 0, 0, 0, 0, 0, 255, 255, 255, 255}, []byte{})
 	f.Fuzz(func(t *testing.T, a, b []byte) {
 		s := rich(t)
-		view := cluster.View{Ring: cluster.RingID{Node: 1, Seq: 4}, Members: []cluster.Member{{Node: 1, Instance: 7}, {Node: 2, Instance: 9}}}
+		view := cluster.View{
+			Ring:    cluster.RingID{Node: 1, Seq: 4},
+			Members: []cluster.Member{{Node: 1, Instance: 7}, {Node: 2, Instance: 9}},
+		}
 		for i, m := range [][]byte{a, b, a} {
 			_ = s.apply(cluster.Member{Node: cluster.NodeID(1 + i%2), Instance: uint32(7 + 2*(i%2))}, view, m)
 		}
@@ -175,10 +191,14 @@ func FuzzRestore(f *testing.F) {
 // TestTexts: the words that scripts read.
 func TestTexts(t *testing.T) {
 	t.Parallel()
-	want := "Success|Failure|Aborted; service failed|Service not mastered locally|Service does not exist|Operation would cause a deadlock|" +
-		"Temporary failure; try again|Operation violates dependency rule|Invalid operation for resource|Operation requires quorum|" +
-		"Service is already running|Failure: Service is frozen|Target node dead / nonexistent|Fencing operation pending; try again later|" +
-		"S/Lang Script Error|Service not runnable|Service not runnable: cannot run exclusive|Failed; service running on original owner|" +
+	want := "Success|Failure|Aborted; service failed|Service not mastered locally|Service does not exist|Operation " +
+		"would cause a deadlock|" +
+		"Temporary failure; try again|Operation violates dependency rule|Invalid operation for resource|Operation " +
+		"requires quorum|" +
+		"Service is already running|Failure: Service is frozen|Target node dead / nonexistent|Fencing operation " +
+		"pending; try again later|" +
+		"S/Lang Script Error|Service not runnable|Service not runnable: cannot run exclusive|Failed; " +
+		"service running on original owner|" +
 		"Permission denied|Warning; see system logs|Unknown|"
 	got := ""
 	for r := OK; r >= -20; r-- {
@@ -196,10 +216,12 @@ func TestTexts(t *testing.T) {
 	for s := Stopped; s <= Migrating+1; s++ {
 		states += s.String() + " "
 	}
-	if states != "stopped starting started stopping failed uninitialized checking recoverable recovering disabled migrating Unknown " {
+	if states != "stopped starting started stopping failed uninitialized checking recoverable recovering disabled "+
+		"migrating Unknown " {
 		t.Errorf("states %q", states)
 	}
-	if got := fmt.Sprint(Enable, Relocate, UserStop, Freeze, Convalesce, Kind(999), Kind(77)); got != "enable relocate user stop Unknown convalesce none Unknown" {
+	if got := fmt.Sprint(Enable, Relocate, UserStop, Freeze, Convalesce, Kind(999),
+		Kind(77)); got != "enable relocate user stop Unknown convalesce none Unknown" {
 		t.Errorf("requests %q", got)
 	}
 }
@@ -221,7 +243,11 @@ func big(t testing.TB) (*state, cluster.View) {
 		p.Domains = append(p.Domains, d)
 	}
 	for i := range 1000 {
-		p.Services = append(p.Services, svcPolicy{Name: fmt.Sprintf("service:application-%04d", i), Autostart: true, Domain: fmt.Sprintf("domain-%d", i%20)})
+		p.Services = append(p.Services,
+			svcPolicy{
+				Name: fmt.Sprintf("service:application-%04d", i), Autostart: true,
+				Domain: fmt.Sprintf("domain-%d", i%20),
+			})
 	}
 	run := planner{st: s, now: 1000, view: view}
 	one := &node{ID: 1, Instance: 1}
@@ -308,22 +334,32 @@ func TestWire_Golden(t *testing.T) {
 func wireOf(version uint8) string {
 	at := func(n int64) stamp { return stamp{version, n} }
 	p := &policy{Version: 1, Sum: 1<<40 + 2, Central: true, Nodes: []nodeName{{3, "a"}, {4, ""}},
-		Domains: []scheduler.Domain{{Name: "d", Ordered: true, Nodes: []scheduler.DomainNode{{ID: 5, Priority: 6}, {ID: 7, Priority: 8}}}, {Name: "e", Restricted: true, NoFailback: true}},
-		Services: []svcPolicy{{Name: "service:s", Autostart: true, Exclusive: 9, Recovery: recoverDisable, Depend: "service:t", DependSoft: true,
+		Domains: []scheduler.Domain{
+			{Name: "d", Ordered: true, Nodes: []scheduler.DomainNode{{ID: 5, Priority: 6}, {ID: 7, Priority: 8}}},
+			{Name: "e", Restricted: true, NoFailback: true},
+		},
+		Services: []svcPolicy{{Name: "service:s", Autostart: true, Exclusive: 9, Recovery: recoverDisable,
+			Depend: "service:t", DependSoft: true,
 			MaxRestarts: 10, RestartExpire: 11, Priority: -12, Domain: "d"}, {Name: "vm:g", Migratory: true}},
-		Triggers: []trigger{{Name: "n", Class: classService, NodeID: -1, NodeState: 13, Service: "service:s", ServiceState: 14, ServiceOwner: -15, Final: true,
+		Triggers: []trigger{{Name: "n", Class: classService, NodeID: -1, NodeState: 13, Service: "service:s",
+			ServiceState: 14, ServiceOwner: -15, Final: true,
 			Orders: []order{{Kind: Relocate, Service: "vm:g", On: 16, Best: true}, {Kind: Enable}}}},
 	}
 	one := cluster.Member{Node: 17, Instance: 18}
 	request := requestMsg{19, Request{Migrate, "vm:g", 20, true, false, 21}}
 	var out strings.Builder
 	for _, b := range [][]byte{
-		viewMsg{ring: 21, quorate: true, members: []cluster.Member{one, {Node: 22}}, gone: []cluster.Change{{Member: one, Reason: cluster.Left}}}.encode(at(23)),
-		joinMsg{life: 24, leaving: true, config: 25, sum: 26, running: []string{"a", ""}, failed: []string{"b"}, partial: []string{"c"},
+		viewMsg{ring: 21, quorate: true, members: []cluster.Member{one, {Node: 22}},
+			gone: []cluster.Change{{Member: one, Reason: cluster.Left}}}.encode(at(23)),
+		joinMsg{life: 24, leaving: true, config: 25, sum: 26, running: []string{"a", ""}, failed: []string{"b"},
+			partial: []string{"c"},
 			choices: choices{chosen("d", choiceFrozen, true, 91)}}.encode(at(27)),
-		configMsg(at(-28), p), haveMsg{29, 30}.encode(at(31)), safeMsg{32, 33, true}.encode(at(34)), assumeMsg(at(35), 36),
-		doneMsg{strings.Repeat("x", maxName+1), 37, true, -38, "why"}.encode(cmdDone, at(39)), doneMsg{"service:s", 40, false, 41, ""}.encode(cmdLooked, at(42)),
-		request.encode(at(43)), newWriter(cmdLeaving, at(44)).Bytes(), newWriter(cmdRetry, at(45)).Bytes(), pingMsg(at(46), 47),
+		configMsg(at(-28), p), haveMsg{29, 30}.encode(at(31)), safeMsg{32, 33, true}.encode(at(34)),
+		assumeMsg(at(35), 36),
+		doneMsg{strings.Repeat("x", maxName+1), 37, true, -38, "why"}.encode(cmdDone, at(39)),
+		doneMsg{"service:s", 40, false, 41, ""}.encode(cmdLooked, at(42)),
+		request.encode(at(43)), newWriter(cmdLeaving, at(44)).Bytes(), newWriter(cmdRetry, at(45)).Bytes(),
+		pingMsg(at(46), 47),
 	} {
 		fmt.Fprintf(&out, "message %d: %x\n", b[3], b)
 	}
@@ -343,16 +379,22 @@ func wireOf(version uint8) string {
 	s.setPolicy(p)
 	s.choices, s.unrecorded = choices{chosen("e", choiceStandby, false, 92)}, true
 	s.locked, s.ring, s.serial, s.began, s.nextDec = true, 48, 49, 50, 51
-	s.nodes = []*node{{ID: 52, Name: "a", Instance: 53, Life: 54, Member: true, Quorate: true, Known: true, GoneRing: 55, Gone: cluster.Died, Config: 56, Sum: 57},
+	s.nodes = []*node{{ID: 52, Name: "a", Instance: 53, Life: 54, Member: true, Quorate: true, Known: true,
+		GoneRing: 55, Gone: cluster.Died, Config: 56, Sum: 57},
 		{ID: 58, Joined: true, Leaving: true, Safe: true, Leases: true}}
 	s.records = map[string]*record{
-		"service:s": {Service: Service{Name: "service:s", State: Started, Owner: 59, LastOwner: 60, Restarts: 61, Transition: 62, Flags: Frozen}, Instance: 63, Epoch: 64,
-			Task: taskLast - 1, Then: thenLast - 1, Target: 65, Origin: 66, Home: true, Tried: []cluster.NodeID{67, 68}, Removed: true, Asker: one, Ask: 69, Kind: Relocate,
-			FailedOn: 70, Claims: true, RetryAt: 71, StartedAt: 72, RestartTimes: []int64{73, -74}, Look: []cluster.NodeID{75}, LookFor: 76,
+		"service:s": {Service: Service{Name: "service:s", State: Started, Owner: 59, LastOwner: 60, Restarts: 61,
+			Transition: 62, Flags: Frozen}, Instance: 63, Epoch: 64,
+			Task: taskLast - 1, Then: thenLast - 1, Target: 65, Origin: 66, Home: true,
+			Tried: []cluster.NodeID{67, 68}, Removed: true, Asker: one, Ask: 69, Kind: Relocate,
+			FailedOn: 70, Claims: true, RetryAt: 71, StartedAt: 72, RestartTimes: []int64{73, -74},
+			Look: []cluster.NodeID{75}, LookFor: 76,
 			Queue: []queued{{one, request}, {cluster.Member{Node: 77}, requestMsg{}}}},
-		"vm:g": {Service: Service{Name: "vm:g", State: Stopped, Flags: Partial}, WasFailed: true, Known: true, Looked: true, will: will{86, 87, true}},
+		"vm:g": {Service: Service{Name: "vm:g", State: Stopped, Flags: Partial}, WasFailed: true, Known: true,
+			Looked: true, will: will{86, 87, true}},
 	}
-	s.history = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: Stopped, To: Starting, Node: 80, Why: "w",
+	s.history = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: Stopped, To: Starting,
+		Node: 80, Why: "w",
 		Candidates: []scheduler.Candidate{{Node: 81, Score: 82, Running: 1 << 17, Verdict: 2}, {Node: 83}}}, {}}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.snapshot())
 	return out.String()

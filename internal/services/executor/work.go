@@ -257,7 +257,8 @@ func (c *Core) beginTask(l *local, r *record) {
 			l.node = n
 		}
 		if silent := c.cannotLook(r); len(silent) > 0 {
-			c.log(LevelNotice, l.name, "Could not check whether %s runs on %s: rgmanager is not running there", l.name, c.st.names(silent))
+			c.log(LevelNotice, l.name, "Could not check whether %s runs on %s: rgmanager is not running there",
+				l.name, c.st.names(silent))
 		}
 		c.begin(l, resource.Start, forTask, r.Task, "")
 	case taskStop:

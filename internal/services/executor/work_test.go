@@ -9,7 +9,8 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-const webWithScripts = `<service name="web" domain="d"><script name="a" file="/a"/><script name="b" file="/b"/></service>`
+const webWithScripts = `<service name="web" domain="d"><script name="a" file="/a"/>` +
+	`<script name="b" file="/b"/></service>`
 
 // owner returns node 1 of three, with what it knows about its service web.
 func owner(t *testing.T, services string) (*rig, *proc, *local, *record) {
@@ -91,15 +92,18 @@ func TestWork_Disowned(t *testing.T) {
 		change func(p *proc, l *local, r *record)
 		want   []string
 	}{
-		{"another node has it", func(_ *proc, _ *local, r *record) { r.Owner, r.Instance = 2, 2 }, []string{stop, reboot}},
+		{"another node has it", func(_ *proc, _ *local, r *record) { r.Owner, r.Instance = 2, 2 },
+			[]string{stop, reboot}},
 		{"an earlier process has it", func(_ *proc, _ *local, r *record) { r.Instance++ }, []string{stop}},
 		{"it is not known", func(p *proc, _ *local, r *record) { p.st.drop(r) }, []string{stop}},
 		{"it is disabled", func(_ *proc, _ *local, r *record) { r.Owner, r.State = 0, Disabled }, []string{stop}},
 		{"after a failure here", func(_ *proc, _ *local, r *record) {
 			r.Owner, r.State, r.FailedOn, r.will = 0, Disabled, 1, will{Heir: 1}
 		}, []string{stop}},
-		{"it has failed elsewhere", func(_ *proc, _ *local, r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 2 }, []string{stop}},
-		{"it has failed here", func(_ *proc, _ *local, r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 1 }, nil},
+		{"it has failed elsewhere", func(_ *proc, _ *local, r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 2 },
+			[]string{stop}},
+		{"it has failed here", func(_ *proc, _ *local, r *record) { r.Owner, r.State, r.FailedOn = 0, Failed, 1 },
+			nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

@@ -22,10 +22,11 @@ func TestAgents_WaitForLeave(t *testing.T) {
 	}
 	began := ""
 	for i, action := range []string{"start", "stop", "migrate", "promote"} {
-		d.agents.add(executor.RunAgent{ID: uint64(i), Call: resource.Call{Action: action}}, func(func(executor.AgentEnded)) func() {
-			began += action + " "
-			return func() {}
-		})
+		d.agents.add(executor.RunAgent{ID: uint64(i), Call: resource.Call{Action: action}},
+			func(func(executor.AgentEnded)) func() {
+				began += action + " "
+				return func() {}
+			})
 	}
 	d.begin()
 	if began != "stop " || len(d.agents.waiting) != 3 {
@@ -71,10 +72,11 @@ func TestAgents_Gather(t *testing.T) {
 	m := working(t)
 	var ends []func(executor.AgentEnded)
 	for id := range uint64(maxActions + 3) {
-		m.agents.add(executor.RunAgent{ID: 1000 + id, Call: resource.Call{Action: "start"}}, func(ended func(executor.AgentEnded)) func() {
-			ends = append(ends, ended)
-			return nil
-		})
+		m.agents.add(executor.RunAgent{ID: 1000 + id, Call: resource.Call{Action: "start"}},
+			func(ended func(executor.AgentEnded)) func() {
+				ends = append(ends, ended)
+				return nil
+			})
 	}
 	m.begin()
 	m.busy = true // what the core would be told waits
@@ -121,7 +123,8 @@ func TestAgents_Kill(t *testing.T) {
 	m.ends["start"](executor.AgentEnded{Exit: 2})
 	m.kill(1000)
 	m.want()
-	if want := []executor.Event{executor.AgentEnded{ID: 1001, Exit: 1}, executor.AgentEnded{ID: 1000, Exit: 2}}; !slices.Equal(m.queue, want) {
+	if want := []executor.Event{executor.AgentEnded{ID: 1001, Exit: 1},
+		executor.AgentEnded{ID: 1000, Exit: 2}}; !slices.Equal(m.queue, want) {
 		t.Errorf("the core is told %+v", m.queue)
 	}
 }
@@ -138,7 +141,9 @@ func TestAgents_Paused(t *testing.T) {
 		t.Error("the limit itself is a pause")
 	}
 	m.late++
-	for action, want := range map[string]bool{"start": true, "stop": false, "status": false, resource.CheckParallel: false} {
+	for action, want := range map[string]bool{
+		"start": true, "stop": false, "status": false, resource.CheckParallel: false,
+	} {
 		if m.Paused(executor.RunAgent{Call: resource.Call{Action: action}}) != want {
 			t.Errorf("%s waits: %v", action, !want)
 		}
@@ -170,7 +175,8 @@ func TestAgents_KilledInAPause(t *testing.T) {
 		}
 		m.begin()
 		m.want()
-		if !slices.Contains(m.queue, executor.Event(executor.AgentEnded{ID: 1000, Exit: 1})) || m.agents.actions+len(m.agents.all) != 0 {
+		if !slices.Contains(m.queue, executor.Event(executor.AgentEnded{ID: 1000, Exit: 1})) ||
+			m.agents.actions+len(m.agents.all) != 0 {
 			t.Errorf("the core is told %+v; %d agents run", m.queue, m.agents.actions)
 		}
 	}

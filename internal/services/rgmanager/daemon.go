@@ -52,7 +52,10 @@ type weigher struct {
 
 // New makes a daemon for Start, which completes the options.
 func New(w World, opt executor.Options) *Daemon {
-	return &Daemon{world: w, opt: opt, heard: map[cluster.NodeID]fencing.NodeView{}, asked: map[uint64]func(executor.Reply){}, agents: agents{all: map[uint64]*agent{}}}
+	return &Daemon{
+		world: w, opt: opt, heard: map[cluster.NodeID]fencing.NodeView{}, asked: map[uint64]func(executor.Reply){},
+		agents: agents{all: map[uint64]*agent{}},
+	}
 }
 
 // Recall takes the last Remember on this node, before Start.

@@ -215,7 +215,8 @@ func TestDaemon_Proof(t *testing.T) {
 	for _, n := range []fencing.NodeView{{ID: 3, Ring: 4}, off, off, {ID: 3, Ring: 4}, {ID: 1, Watched: true}} {
 		m.Fenced(n)
 	}
-	want := []executor.Event{executor.MemberOff{Node: 3, Ring: 4, At: time.UnixMilli(1)}, executor.MemberOff{Node: 3}, executor.Watched(true)}
+	want := []executor.Event{executor.MemberOff{Node: 3, Ring: 4, At: time.UnixMilli(1)}, executor.MemberOff{Node: 3},
+		executor.Watched(true)}
 	if !slices.Equal(m.queue, want) {
 		t.Errorf("the core is told %+v", m.queue)
 	}
@@ -223,7 +224,8 @@ func TestDaemon_Proof(t *testing.T) {
 
 func TestDaemon_Reload(t *testing.T) {
 	t.Parallel()
-	m := newMachines(t, 1, "", `<rm status_poll_interval="7" status_child_max="3"><service name="web"><ip/></service></rm>`)[0]
+	m := newMachines(t, 1, "",
+		`<rm status_poll_interval="7" status_child_max="3"><service name="web"><ip/></service></rm>`)[0]
 	m.left = []config.LeftOut{{ID: "service:db"}}
 	m.start()
 	m.wantLog(1, "service:db is left out")
@@ -245,7 +247,8 @@ func TestDaemon_Reload(t *testing.T) {
 func TestDaemon_OrderOfActions(t *testing.T) {
 	t.Parallel()
 	m := working(t)
-	m.execute([]executor.Action{executor.Save{Kept: make([]executor.Kept, 2)}, executor.HardDown{}, executor.HardDown{}})
+	m.execute(
+		[]executor.Action{executor.Save{Kept: make([]executor.Kept, 2)}, executor.HardDown{}, executor.HardDown{}})
 	m.want("save 2", "reboot")
 	timers := m.timers
 	m.Shutdown(false)

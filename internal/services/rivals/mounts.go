@@ -47,14 +47,16 @@ func (s *survey) mounts(claims []Claim) error {
 	for i, line := range strings.Split(string(text), "\n") {
 		if source, point := mountedAtBoot(line); point != "" {
 			if c := find(source, point); c != nil {
-				s.add(executor.FoundWarning, nil, fstabFix, "line %d of %s on %s mounts %s outside the cluster, which has it as %s",
+				s.add(executor.FoundWarning, nil, fstabFix,
+					"line %d of %s on %s mounts %s outside the cluster, which has it as %s",
 					i+1, fstab, s.Name, point, c.Resource)
 			}
 		}
 	}
 	for _, m := range mounts {
 		if c := find(m.Source, m.Point); c != nil && c.Device != "" && m.Type != "autofs" {
-			s.add(executor.FoundProblem, c.Services, "umount "+m.Point, "%s is mounted at %s on %s outside the cluster, which has it as %s",
+			s.add(executor.FoundProblem, c.Services, "umount "+m.Point,
+				"%s is mounted at %s on %s outside the cluster, which has it as %s",
 				m.Source, m.Point, s.Name, c.Resource)
 		}
 	}
@@ -73,7 +75,8 @@ func mountedAtBoot(line string) (source, point string) {
 		switch name {
 		case "auto", "noauto":
 			auto = name == "auto"
-		case "x-systemd.automount", "x-systemd.wanted-by", "x-systemd.required-by": // they beat noauto, systemd.mount(5)
+		case "x-systemd.automount", "x-systemd.wanted-by", "x-systemd.required-by":
+			// they beat noauto, systemd.mount(5)
 			return platform.UnescapePath(fields[0]), platform.UnescapePath(fields[1])
 		}
 	}

@@ -89,7 +89,8 @@ func claim(n *resource.Node) Claim {
 		c.Units, c.Own, c.Required = []string{agents.UnitName(value("unit"))}, true, true
 	case "script":
 		// systemd makes a unit of each init script, and most scripts hand their work to it.
-		if dir, name := path.Split(value("file")); name != "" && (dir == "/etc/init.d/" || dir == "/etc/rc.d/init.d/") {
+		if dir, name := path.Split(value("file")); name != "" &&
+			(dir == "/etc/init.d/" || dir == "/etc/rc.d/init.d/") {
 			c.Units, c.Own = []string{strings.TrimSuffix(name, ".sh") + ".service"}, true
 		}
 	case "postgres-8":
@@ -162,7 +163,10 @@ func (n Node) Look(ctx context.Context, claims []Claim) (out []executor.Finding)
 	}
 	for _, x := range s.all {
 		if err != nil && x.unless != nil {
-			x.Finding = executor.Finding{Verdict: executor.FoundUnknown, Text: fmt.Sprintf("cannot tell which services run on %s: %v", n.Name, err)}
+			x.Finding = executor.Finding{
+				Verdict: executor.FoundUnknown,
+				Text:    fmt.Sprintf("cannot tell which services run on %s: %v", n.Name, err),
+			}
 		} else if slices.ContainsFunc(x.unless, func(service string) bool { return here[service] }) {
 			continue
 		}

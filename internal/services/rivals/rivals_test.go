@@ -43,12 +43,14 @@ func (all units) Describe(_ context.Context, names ...string) (out []platform.Un
 
 func TestLook(t *testing.T) {
 	t.Parallel()
-	const app, data = `<systemd name="a" unit="app"/>`, `<fs name="d" device="/dev/v-g/lv" mountpoint="/srv/my data/"/>`
+	const app, data = `<systemd name="a" unit="app"/>`,
+		`<fs name="d" device="/dev/v-g/lv" mountpoint="/srv/my data/"/>`
 	const mounted = "30 1 253:0 / /mnt rw - ext4 /dev/mapper/v--g-lv rw\n"
 	boot := []string{"multi-user.target"}
 	postgres := func(wantedBy []string, active string) units {
 		const instance = "postgresql@15-main.service"
-		return units{{Name: "postgresql.service", OneShot: true, Active: "active", WantedBy: wantedBy, Parts: []string{instance}},
+		return units{{Name: "postgresql.service", OneShot: true, Active: "active", WantedBy: wantedBy,
+			Parts: []string{instance}},
 			{Name: instance, Active: active, File: "enabled-runtime", WantedBy: []string{"postgresql.service"}}}
 	}
 	for _, tc := range []struct {
@@ -64,10 +66,12 @@ func TestLook(t *testing.T) {
 		{name: "a missing unit", resource: app,
 			want: `problem app.service is missing on n1: systemd:a cannot start there -> on n1: install.*`},
 		{name: "missing where it never runs", resource: app, domain: "only2"},
-		{name: "a masked unit", resource: app, units: units{{Name: "app.service", Load: "masked"}}, want: `problem .* unmask app.service`},
+		{name: "a masked unit", resource: app, units: units{{Name: "app.service", Load: "masked"}},
+			want: `problem .* unmask app.service`},
 		{name: "an enabled unit", resource: app, units: units{{Name: "app.service", WantedBy: boot}}, here: 1,
 			want: `warning app.service is enabled on n1: .* -> on n1: systemctl disable app.service`},
-		{name: "disabled without a reload", resource: app, units: units{{Name: "app.service", File: "disabled", WantedBy: boot}}},
+		{name: "disabled without a reload", resource: app,
+			units: units{{Name: "app.service", File: "disabled", WantedBy: boot}}},
 		{name: "wanted by an enabled unit", resource: app,
 			units: units{{Name: "app.service", WantedBy: []string{"b.service"}}, {Name: "b.service", WantedBy: boot}},
 			want:  `warning b.service is enabled .* disable b.service, or keep it from starting app.service`},
@@ -76,41 +80,58 @@ func TestLook(t *testing.T) {
 			want: `warning app.socket is active on n1.*\nwarning app.socket is enabled on n1.*`},
 		{name: "on the wrong node", resource: app, units: units{{Name: "app.service", Active: "active"}},
 			want: `problem app.service is running on n1 outside the cluster.* systemctl stop app.service`},
-		{name: "left processes", resource: app, units: units{{Name: "app.service", Active: "failed", Processes: []int{7}}},
-			want: `problem app.service is running .* systemctl kill app.service`},
-		{name: "the cluster is stopping it", resource: app, units: units{{Name: "app.service", Active: "active"}}, here: 1},
-		{name: "the cluster is starting it", resource: app, units: units{{Name: "app.service", Active: "active"}}, here: 2},
-		{name: "systemd does not answer", resource: `<systemd name="a" unit="silent"/>`, want: `unknown cannot check .*: no answer -> `},
+		{name: "left processes", resource: app,
+			units: units{{Name: "app.service", Active: "failed", Processes: []int{7}}},
+			want:  `problem app.service is running .* systemctl kill app.service`},
+		{name: "the cluster is stopping it", resource: app, units: units{{Name: "app.service", Active: "active"}},
+			here: 1},
+		{name: "the cluster is starting it", resource: app, units: units{{Name: "app.service", Active: "active"}},
+			here: 2},
+		{name: "systemd does not answer", resource: `<systemd name="a" unit="silent"/>`,
+			want: `unknown cannot check .*: no answer -> `},
 		{name: "an init script", resource: `<script name="n" file="/etc/init.d/nginx"/>`, here: 1,
-			units: units{{Name: "nginx.service", Active: "active", WantedBy: boot}}, want: `warning nginx.service is enabled.*`},
-		{name: "the distribution's Apache", resource: `<apache name="w"/>`, here: 1, units: units{{Name: "httpd.service", Active: "active"}},
-			want: `problem httpd.service is running .* apache:w .*`},
+			units: units{{Name: "nginx.service", Active: "active", WantedBy: boot}},
+			want:  `warning nginx.service is enabled.*`},
+		{name: "the distribution's Apache", resource: `<apache name="w"/>`, here: 1,
+			units: units{{Name: "httpd.service", Active: "active"}},
+			want:  `problem httpd.service is running .* apache:w .*`},
 		{name: "the distribution's PostgreSQL", resource: `<postgres-8 name="p"/>`, units: postgres(boot, "active"),
 			want: `problem postgresql@15-main.service is running.*\nwarning postgresql.service is enabled.*`},
-		{name: "another instance of it", resource: `<postgres-8 name="p" config_file="/etc/postgresql/15/shop/postgresql.conf"/>`,
-			units: postgres(boot, "active")},
-		{name: "an instance under an enabled umbrella", resource: `<systemd name="p" unit="postgresql@15-main"/>`, units: postgres(boot, ""),
-			want: `warning postgresql.service is enabled.*`},
-		{name: "and under a disabled one", resource: `<systemd name="p" unit="postgresql@15-main"/>`, units: postgres(nil, "")},
+		{name: "another instance of it",
+			resource: `<postgres-8 name="p" config_file="/etc/postgresql/15/shop/postgresql.conf"/>`,
+			units:    postgres(boot, "active")},
+		{name: "an instance under an enabled umbrella", resource: `<systemd name="p" unit="postgresql@15-main"/>`,
+			units: postgres(boot, ""),
+			want:  `warning postgresql.service is enabled.*`},
+		{name: "and under a disabled one", resource: `<systemd name="p" unit="postgresql@15-main"/>`,
+			units: postgres(nil, "")},
 
-		{name: "fstab by the mount point", resource: data, fstab: "# /dev/v-g/lv /x\n\nUUID=1 /srv/my\\040data xfs defaults\n",
-			want: `warning line 3 of /etc/fstab on n1 mounts /srv/my data .* fs:d -> on n1: remove.*`},
-		{name: "fstab by the device", resource: data, fstab: "/dev/mapper/v--g-lv /mnt xfs\n", want: `warning line 1 .*`},
-		{name: "fstab by a label", resource: `<fs name="d" device="/dev/sdb" mountpoint="/d"/>`, fstab: `LABEL="db" /mnt`,
+		{name: "fstab by the mount point", resource: data,
+			fstab: "# /dev/v-g/lv /x\n\nUUID=1 /srv/my\\040data xfs defaults\n",
+			want:  `warning line 3 of /etc/fstab on n1 mounts /srv/my data .* fs:d -> on n1: remove.*`},
+		{name: "fstab by the device", resource: data, fstab: "/dev/mapper/v--g-lv /mnt xfs\n",
 			want: `warning line 1 .*`},
+		{name: "fstab by a label", resource: `<fs name="d" device="/dev/sdb" mountpoint="/d"/>`,
+			fstab: `LABEL="db" /mnt`,
+			want:  `warning line 1 .*`},
 		{name: "noauto", resource: data, fstab: "/dev/v-g/lv /mnt xfs ro,noauto\n"},
-		{name: "automount", resource: data, fstab: "/dev/v-g/lv /mnt xfs noauto,x-systemd.automount\n", want: `warning line 1 .*`},
-		{name: "a cluster file system", resource: `<clusterfs name="d" device="/dev/sdb" mountpoint="/d"/>`, fstab: "/dev/sdb /d gfs2\n"},
-		{name: "mounted on the wrong node", resource: data, mountinfo: mounted, want: `problem .* is mounted at /mnt on n1 .* umount /mnt`},
+		{name: "automount", resource: data, fstab: "/dev/v-g/lv /mnt xfs noauto,x-systemd.automount\n",
+			want: `warning line 1 .*`},
+		{name: "a cluster file system", resource: `<clusterfs name="d" device="/dev/sdb" mountpoint="/d"/>`,
+			fstab: "/dev/sdb /d gfs2\n"},
+		{name: "mounted on the wrong node", resource: data, mountinfo: mounted,
+			want: `problem .* is mounted at /mnt on n1 .* umount /mnt`},
 		{name: "mounted on the right one", resource: data, mountinfo: mounted, here: 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			env := platformtest.NewEnv(t).Env
 			for file, text := range map[string]string{
-				fstab: tc.fstab, "/proc/self/mountinfo": tc.mountinfo, "/run/systemd/system/x": "", "/dev/disk/by-label/x": "",
+				fstab: tc.fstab, "/proc/self/mountinfo": tc.mountinfo, "/run/systemd/system/x": "",
+				"/dev/disk/by-label/x": "",
 			} {
-				if err := errors.Join(env.FS.MkdirAll(path.Dir(file), 0o755), env.FS.WriteFile(file, []byte(text), 0o644)); err != nil {
+				if err := errors.Join(env.FS.MkdirAll(path.Dir(file), 0o755),
+					env.FS.WriteFile(file, []byte(text), 0o644)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -133,7 +154,8 @@ func TestLook(t *testing.T) {
 				return nil, nil
 			}}
 			var lines []string
-			for _, f := range node.Look(t.Context(), Claims(config.Decode(doc).Set(resource.Builtin().Clone()), "n1")) {
+			for _, f := range node.Look(t.Context(),
+				Claims(config.Decode(doc).Set(resource.Builtin().Clone()), "n1")) {
 				lines = append(lines, string(f.Verdict)+" "+f.Text+" -> "+f.Fix)
 			}
 			if got := strings.Join(lines, "\n"); !regexp.MustCompile("^" + tc.want + "$").MatchString(got) {

@@ -22,7 +22,8 @@ func (s *survey) units(ctx context.Context, claims []Claim) error {
 	if !s.Units.Running() {
 		for _, c := range claims {
 			if c.Required {
-				s.add(executor.FoundProblem, nil, "", "%s cannot start on %s, which does not run systemd", c.Resource, s.Name)
+				s.add(executor.FoundProblem, nil, "", "%s cannot start on %s, which does not run systemd",
+					c.Resource, s.Name)
 			}
 		}
 		return nil
@@ -113,7 +114,8 @@ func (s *survey) running(c *Claim, f *agents.Family, owners map[string][]string)
 			if u.Down() {
 				fix = "systemctl kill " + word(u.Name)
 			}
-			s.add(executor.FoundProblem, owners[u.Name], fix, "%s is running on %s outside the cluster: it can be a second copy of %s",
+			s.add(executor.FoundProblem, owners[u.Name], fix,
+				"%s is running on %s outside the cluster: it can be a second copy of %s",
 				u.Name, s.Name, c.Resource)
 		}
 	}
@@ -144,7 +146,8 @@ func (s *survey) enabled(ctx context.Context, describe agents.Describe, c *Claim
 			if !f.Has(cause.Name) {
 				fix += ", or keep it from starting " + u.Name
 			}
-			s.add(executor.FoundWarning, nil, fix, "%s is enabled on %s: after a boot it can start a second copy of %s",
+			s.add(executor.FoundWarning, nil, fix,
+				"%s is enabled on %s: after a boot it can start a second copy of %s",
 				cause.Name, s.Name, c.Resource)
 		}
 	}
@@ -160,7 +163,8 @@ func bootCauses(ctx context.Context, describe agents.Describe, u *platform.Unit)
 	for queue := []platform.Unit{*u}; len(queue) > 0; queue = queue[1:] {
 		u := queue[0]
 		// Until systemd reloads, the file's state is newer than the dependencies.
-		if u.File != "disabled" && slices.ContainsFunc(u.WantedBy, atBoot) || u.File == "enabled" && len(u.WantedBy) == 0 {
+		if u.File != "disabled" && slices.ContainsFunc(u.WantedBy, atBoot) ||
+			u.File == "enabled" && len(u.WantedBy) == 0 {
 			causes = append(causes, u)
 		}
 		var names []string

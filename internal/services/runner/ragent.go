@@ -291,7 +291,8 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 			env = append(env, name+"="+v) // it belongs to the same node
 		}
 	}
-	return r.child(ctx, j, platform.Cmd{Path: cmp.Or(r.Self, "/proc/self/exe"), Args: r.words(ours.Program(), j), Env: env}, true)
+	return r.child(ctx, j,
+		platform.Cmd{Path: cmp.Or(r.Self, "/proc/self/exe"), Args: r.words(ours.Program(), j), Env: env}, true)
 }
 
 func (r *Runner) exists(file string) bool {
@@ -386,7 +387,8 @@ func (r *Runner) inside(ctx context.Context, a *agents.Agent, c *agents.Call, j 
 		code := agents.Generic
 		defer func() {
 			if p := recover(); p != nil {
-				r.log(j, slog.LevelError, "[%s] %s of %s:%s: the agent broke off: %v", j.Type, j.Action, j.Type, j.Name, p)
+				r.log(j, slog.LevelError, "[%s] %s of %s:%s: the agent broke off: %v",
+					j.Type, j.Action, j.Type, j.Name, p)
 			}
 			done <- code
 		}()
@@ -464,8 +466,9 @@ func (r *Runner) child(ctx context.Context, j Job, cmd platform.Cmd, native bool
 	case e := <-done:
 		out.Close()
 		result = r.ended(j, e.res, e.err)
-		result.Unknown = result.Exit != agents.OK && (short || native && result.Exit == agents.Unknown || platform.Unknown(e.err) ||
-			e.res.Signal == agents.SIGKILL && agents.MemoryKill(r.Env.FS))
+		result.Unknown = result.Exit != agents.OK &&
+			(short || native && result.Exit == agents.Unknown || platform.Unknown(e.err) ||
+				e.res.Signal == agents.SIGKILL && agents.MemoryKill(r.Env.FS))
 		return result
 	case <-expired:
 		r.log(j, slog.LevelError, "%s", j.late())

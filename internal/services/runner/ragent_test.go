@@ -70,7 +70,8 @@ func newBench(t *testing.T, text string) bench {
 	log := &journal{}
 	real := env.Env
 	real.Runner = proc.Runner{}
-	return bench{&Runner{Env: real, Dir: "/agents", Log: func(_ Job, l slog.Level, text string) { log.log(l, text) }}, dir, log, env}
+	return bench{&Runner{Env: real, Dir: "/agents", Log: func(_ Job, l slog.Level, text string) { log.log(l, text) }},
+		dir, log, env}
 }
 
 func bad(action string) Job {
@@ -90,29 +91,39 @@ func TestRun_ShellAgents(t *testing.T) {
 		{"success", "exit 0", bad("start"), Result{}, ""},
 		{"a failure is a notice with the status in words", "exit 5", bad("start"), Result{Exit: 5},
 			`INFO+2 start on bad "x" returned 5 (program not installed)`},
-		{"7 has no words", "exit 7", bad("status"), Result{Exit: 7}, `INFO+2 status on bad "x" returned 7 (unspecified)`},
-		{"a check of what was not started is silent", "exit 7", func() Job { j := bad("status"); j.Silent = true; return j }(), Result{Exit: 7}, ""},
+		{"7 has no words", "exit 7", bad("status"), Result{Exit: 7},
+			`INFO+2 status on bad "x" returned 7 (unspecified)`},
+		{"a check of what was not started is silent", "exit 7",
+			func() Job { j := bad("status"); j.Silent = true; return j }(), Result{Exit: 7}, ""},
 		{"a signal is a failure", "kill -9 $$", bad("stop"), Result{Exit: 1, Signal: 9},
 			"ERROR stop on bad:x was ended by signal 9\nINFO+2 stop on bad \"x\" returned 1 (generic error)"},
-		{"a shell without descriptors", "ulimit -n 4; x=$(echo $(echo 1)); exit 7", bad("status"), Result{Exit: 2, Unknown: true}, "*"},
-		{"a status of a script that is ours alone", "exit 75", bad("status"), Result{Exit: 75}, `INFO+2 status on bad "x" returned 75 (unspecified)`},
-		{"a file that may be missing because nothing is mounted yet", `echo "<err> no /srv/x/app"; exit 5`, unmounted, Result{Exit: 5, Unknown: true},
+		{"a shell without descriptors", "ulimit -n 4; x=$(echo $(echo 1)); exit 7", bad("status"),
+			Result{Exit: 2, Unknown: true}, "*"},
+		{"a status of a script that is ours alone", "exit 75", bad("status"), Result{Exit: 75},
+			`INFO+2 status on bad "x" returned 75 (unspecified)`},
+		{"a file that may be missing because nothing is mounted yet", `echo "<err> no /srv/x/app"; exit 5`, unmounted,
+			Result{Exit: 5, Unknown: true},
 			"DEBUG [bad:x] no /srv/x/app\nDEBUG validate-all on bad \"x\" found nothing out"},
 		{"a file that is missing whatever is mounted", `echo "<err> no /etc/app"; exit 5`, unmounted, Result{Exit: 5},
 			"DEBUG [bad:x] no /etc/app\nDEBUG validate-all on bad \"x\" returned 5 (program not installed)"},
-		{"output becomes lines with the resource's name", `echo "one  "; echo two >&2; printf 'three\001\033[2Jx'`, bad("start"), Result{},
+		{"output becomes lines with the resource's name", `echo "one  "; echo two >&2; printf 'three\001\033[2Jx'`,
+			bad("start"), Result{},
 			"INFO [bad:x] one\nINFO [bad:x] two\nINFO [bad:x] three  [2Jx"},
-		{"what it has logged itself is for debugging", `echo "<err> lost"; echo "<3> lost too"; echo "<b>bold"`, bad("start"), Result{},
+		{"what it has logged itself is for debugging", `echo "<err> lost"; echo "<3> lost too"; echo "<b>bold"`,
+			bad("start"), Result{},
 			"DEBUG [bad:x] lost\nDEBUG [bad:x] lost too\nINFO [bad:x] <b>bold"},
-		{"a daemon that keeps the output open holds nothing up", "sleep 300 & echo $! >pid; echo started", bad("start"), Result{}, "INFO [bad:x] started"},
+		{"a daemon that keeps the output open holds nothing up", "sleep 300 & echo $! >pid; echo started",
+			bad("start"), Result{}, "INFO [bad:x] started"},
 		{"nothing is inherited, not even a PATH", `echo "[$PATH][$OCF_RESKEY_name][$HOME]"`, func() Job {
 			j := bad("start")
 			j.Environ = append(j.Environ, "PATH=")
 			return j
 		}(), Result{}, "INFO [bad:x] [][x][]"},
-		{"the target of a migration is the second word", `echo "$# $1 $2"`, func() Job { j := bad("migrate"); j.Target = "n2"; return j }(), Result{}, "INFO [bad:x] 2 migrate n2"},
+		{"the target of a migration is the second word", `echo "$# $1 $2"`,
+			func() Job { j := bad("migrate"); j.Target = "n2"; return j }(), Result{}, "INFO [bad:x] 2 migrate n2"},
 		{"there is no agent", "", bad("start"), Result{Exit: 5},
-			"ERROR start of bad:x: there is no agent /agents/bad.sh\nINFO+2 start on bad \"x\" returned 5 (program not installed)"},
+			"ERROR start of bad:x: there is no agent /agents/bad.sh\n" +
+				"INFO+2 start on bad \"x\" returned 5 (program not installed)"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -163,7 +174,8 @@ func TestRun_Reason(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, script, want string }{
 		{"success", `echo "<err> no"; exit 0`, ""},
-		{"the last error", `echo "<err> first"; echo "<crit> no such device"; echo "<info> done"; exit 1`, "[bad:x] no such device"},
+		{"the last error", `echo "<err> first"; echo "<crit> no such device"; echo "<info> done"; exit 1`,
+			"[bad:x] no such device"},
 		{"an exit reason", "echo ocf-exit-reason:no disk; echo done; exit 1", "[bad:x] no disk"},
 		{"after more lines than the log takes", `yes | head -n 1001; echo "<err> no disk"; exit 1`, "[bad:x] no disk"},
 		{"no level", "echo one; echo two >&2; exit 1", "[bad:x] two"},
@@ -199,7 +211,8 @@ func (b bench) end(t *testing.T) {
 // neither fills the log nor the memory.
 func TestRun_FloodOfOutput(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, `i=0; while [ $i -lt 3000 ]; do echo "line $i"; i=$((i+1)); done; head -c 100000 /dev/zero | tr '\0' x`)
+	b := newBench(t,
+		`i=0; while [ $i -lt 3000 ]; do echo "line $i"; i=$((i+1)); done; head -c 100000 /dev/zero | tr '\0' x`)
 	j := bad("start")
 	j.Environ = []string{"PATH=/bin:/usr/bin"}
 	if got := b.Run(t.Context(), j); got.Exit != 0 {
@@ -218,7 +231,8 @@ func TestRun_FloodOfOutput(t *testing.T) {
 // message is rgmanager's.
 func TestRun_Hang(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, "trap '' TERM\n/bin/sh -c 'trap \"\" TERM; echo $$ >${0%/*}/pid; read x <${0%/*}/never' \"$0\" &\nread x <${0%/*}/gate\nread x <${0%/*}/never\n")
+	b := newBench(t, "trap '' TERM\n/bin/sh -c 'trap \"\" TERM; echo $$ >${0%/*}/pid; "+
+		"read x <${0%/*}/never' \"$0\" &\nread x <${0%/*}/gate\nread x <${0%/*}/never\n")
 	for _, fifo := range []string{"gate", "never"} {
 		if err := syscall.Mkfifo(filepath.Join(b.dir, fifo), 0o600); err != nil {
 			t.Fatal(err)
@@ -260,7 +274,9 @@ func TestRun_Stuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, "exit 0")
 		release := make(chan struct{})
-		b.env.Runner.Programs = map[string]platformtest.Program{"bad.sh": {Do: func(context.Context, platform.Cmd) (platform.Result, error) {
+		b.env.Runner.Programs = map[string]platformtest.Program{"bad.sh": {Do: func(
+			context.Context, platform.Cmd,
+		) (platform.Result, error) {
 			<-release
 			return platform.Result{ExitCode: -1, Signal: 9}, nil
 		}}}
@@ -269,7 +285,8 @@ func TestRun_Stuck(t *testing.T) {
 		j.Timeout, j.Enforced = 30*time.Second, true
 		got := b.Run(t.Context(), j)
 		close(release)
-		if want := (Result{Exit: 1, TimedOut: true, Stuck: true, Reason: "stop on bad:x timed out after 30 seconds", Elapsed: 31 * time.Second}); got != want {
+		if want := (Result{Exit: 1, TimedOut: true, Stuck: true, Reason: "stop on bad:x timed out after 30 seconds",
+			Elapsed: 31 * time.Second}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 		if want := "ERROR Task stop PID 4711 did not exit after SIGKILL"; !strings.Contains(b.log.String(), want) {
@@ -292,12 +309,19 @@ func TestRun_InProcess(t *testing.T) {
 		{"messages have the agent's name in front", func(_ context.Context, c *agents.Call) error {
 			c.Infof("Checking %s", c.Param("name"))
 			return agents.Fail(7, "gone")
-		}, Result{Exit: 7, InProcess: true}, "INFO [script] Checking x\nERROR [script] gone\nINFO+2 status on script \"x\" returned 7 (unspecified)"},
-		{"a panic is a failure", func(context.Context, *agents.Call) error { panic("oops") }, Result{Exit: 1, InProcess: true},
-			"ERROR [script] status of script:x: the agent broke off: oops\nINFO+2 status on script \"x\" returned 1 (generic error)"},
-		{"one that heeds its context ends in time", func(ctx context.Context, _ *agents.Call) error { <-ctx.Done(); return ctx.Err() },
+		}, Result{Exit: 7, InProcess: true},
+			"INFO [script] Checking x\nERROR [script] gone\nINFO+2 status on script \"x\" returned 7 (unspecified)"},
+		{"a panic is a failure", func(context.Context, *agents.Call) error { panic("oops") },
+			Result{Exit: 1, InProcess: true},
+			"ERROR [script] status of script:x: the agent broke off: oops\n" +
+				"INFO+2 status on script \"x\" returned 1 (generic error)"},
+		{"one that heeds its context ends in time", func(ctx context.Context, _ *agents.Call) error {
+			<-ctx.Done()
+			return ctx.Err()
+		},
 			Result{Exit: 1, InProcess: true, TimedOut: true, Elapsed: 10 * time.Second},
-			"ERROR status on script:x timed out after 10 seconds\nERROR [script] context canceled\nINFO+2 status on script \"x\" returned 1 (generic error)"},
+			"ERROR status on script:x timed out after 10 seconds\nERROR [script] context canceled\n" +
+				"INFO+2 status on script \"x\" returned 1 (generic error)"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -307,7 +331,8 @@ func TestRun_InProcess(t *testing.T) {
 				a := &agents.Agent{Type: "script", Start: nothing, Stop: nothing, Status: tc.status, InProcess: yes}
 				b.Native = map[string]*agents.Agent{a.Type: a}
 				got := b.Run(t.Context(), Job{Type: "script", Name: "x", Program: "script.sh", Action: "status",
-					Timeout: 10 * time.Second, Enforced: true, Params: []agents.Param{{Name: "name", Value: "x"}, {Name: "file", Value: "/y"}}})
+					Timeout: 10 * time.Second, Enforced: true,
+					Params: []agents.Param{{Name: "name", Value: "x"}, {Name: "file", Value: "/y"}}})
 				got.Reason = "" // TestRun_Reason
 				if got != tc.want {
 					t.Errorf("got %+v, want %+v", got, tc.want)
@@ -329,8 +354,10 @@ func TestRun_InProcessThatIgnoresItsContext(t *testing.T) {
 		a := &agents.Agent{Type: "service", InProcess: func(*agents.Call) bool { return true },
 			Start: func(context.Context, *agents.Call) error { <-release; return nil }}
 		b.Native = map[string]*agents.Agent{a.Type: a}
-		got := b.Run(t.Context(), Job{Type: "service", Name: "x", Program: "service.sh", Action: "start", Timeout: time.Second, Enforced: true,
-			Params: []agents.Param{{Name: "name", Value: "x"}}})
+		got := b.Run(t.Context(),
+			Job{Type: "service", Name: "x", Program: "service.sh", Action: "start", Timeout: time.Second,
+				Enforced: true,
+				Params:   []agents.Param{{Name: "name", Value: "x"}}})
 		close(release)
 		if !got.Stuck || got.Exit != 1 || got.Elapsed != 2*time.Second {
 			t.Errorf("got %+v", got)
@@ -349,7 +376,8 @@ func TestRun_NativeChild(t *testing.T) {
 	var started recorder
 	b.Env.Runner = &started
 	b.env.Vars["HAOBOX_ROOT"], b.env.Vars[config.PathVariable] = b.env.Root, "/other.conf" // of the same node
-	got := b.Run(t.Context(), Job{Type: "fs", Name: "x", Program: "fs.sh", Action: "start", Environ: []string{"OCF_RESKEY_name=x"}})
+	got := b.Run(t.Context(),
+		Job{Type: "fs", Name: "x", Program: "fs.sh", Action: "start", Environ: []string{"OCF_RESKEY_name=x"}})
 	if got.Exit != 2 || got.InProcess {
 		t.Errorf("got %+v", got)
 	}
@@ -385,7 +413,10 @@ func TestRun_ForeignAgentWins(t *testing.T) {
 	ok := func(context.Context, *agents.Call) error { return nil }
 	a := &agents.Agent{Type: "service", Start: ok, InProcess: func(*agents.Call) bool { return true }}
 	b.Native = map[string]*agents.Agent{a.Type: a}
-	j := Job{Type: "service", Name: "x", Program: "bad.sh", Action: "start", Params: []agents.Param{{Name: "name", Value: "x"}}}
+	j := Job{
+		Type: "service", Name: "x", Program: "bad.sh", Action: "start",
+		Params: []agents.Param{{Name: "name", Value: "x"}},
+	}
 	if got := b.Run(t.Context(), j); got.Exit != 3 || got.InProcess {
 		t.Errorf("the foreign agent: %+v", got)
 	}
@@ -411,7 +442,10 @@ func TestRun_Remember(t *testing.T) {
 	b.Native = map[string]*agents.Agent{a.Type: a}
 	clock := platformtest.NewClock()
 	b.Env.Clock, b.Remember = clock, time.Minute
-	j := Job{Type: "service", Name: "x", Program: "service.sh", Action: "start", Params: []agents.Param{{Name: "name", Value: "x"}}}
+	j := Job{
+		Type: "service", Name: "x", Program: "service.sh", Action: "start",
+		Params: []agents.Param{{Name: "name", Value: "x"}},
+	}
 	run := func(what string, foreign bool) {
 		t.Helper()
 		if got := b.Run(t.Context(), j); got.InProcess == foreign || (got.Exit == 3) != foreign {
@@ -485,8 +519,10 @@ func TestRun_BrokenOff(t *testing.T) {
 		want         Result
 		log          string
 	}{
-		{"a check in a child", "status", false, Result{Exit: 1, BrokenOff: true, Signal: 9}, "DEBUG status on bad:x was broken off"},
-		{"a start in a child", "start", false, Result{Exit: 1, BrokenOff: true, Signal: 9}, "WARN start on bad:x was broken off"},
+		{"a check in a child", "status", false, Result{Exit: 1, BrokenOff: true, Signal: 9},
+			"DEBUG status on bad:x was broken off"},
+		{"a start in a child", "start", false, Result{Exit: 1, BrokenOff: true, Signal: 9},
+			"WARN start on bad:x was broken off"},
 		{"a check in this process", "status", true, Result{Exit: 1, BrokenOff: true, InProcess: true},
 			"DEBUG [script] context canceled\nDEBUG status on script:x was broken off"},
 		{"a start in this process", "start", true, Result{Exit: 1, BrokenOff: true, InProcess: true},
@@ -507,7 +543,11 @@ func TestRun_BrokenOff(t *testing.T) {
 				j = Job{Type: "script", Name: "x", Program: "script.sh", Action: tc.action,
 					Params: []agents.Param{{Name: "name", Value: "x"}, {Name: "file", Value: "/y"}}}
 				wait := func(ctx context.Context, _ *agents.Call) error { cancel(); <-ctx.Done(); return ctx.Err() }
-				a := &agents.Agent{Type: "script", Start: wait, Stop: wait, Status: wait, InProcess: func(*agents.Call) bool { return true }}
+				a := &agents.Agent{
+					Type: "script", Start: wait, Stop: wait, Status: wait, InProcess: func(*agents.Call) bool {
+						return true
+					},
+				}
 				b.Native = map[string]*agents.Agent{a.Type: a}
 			} else {
 				go func() { // the agent runs when it reads the pipe
@@ -576,11 +616,15 @@ func TestFromCall(t *testing.T) {
 	}
 	got := jobs[1]
 	want := Job{
-		Type: "ip", Name: "192.0.2.1/24", Program: "ip.sh", Action: "start", Service: "service:web", Timeout: 20 * time.Second, Enforced: true,
-		Params: []agents.Param{{Name: "address", Value: "192.0.2.1/24"}, {Name: "monitor_link", Value: "1"}, {Name: "nfslock", Value: "1"}},
+		Type: "ip", Name: "192.0.2.1/24", Program: "ip.sh", Action: "start", Service: "service:web",
+		Timeout: 20 * time.Second, Enforced: true,
+		Params: []agents.Param{{Name: "address", Value: "192.0.2.1/24"}, {Name: "monitor_link", Value: "1"},
+			{Name: "nfslock", Value: "1"}},
 		Environ: []string{"OCF_RESKEY_address=192.0.2.1/24", "OCF_RESKEY_monitor_link=1", "OCF_RESKEY_nfslock=1",
-			"OCF_RESKEY_RGMANAGER_meta_refcnt=0", "OCF_RESKEY_RGMANAGER_meta_timeout=0", "OCF_RESOURCE_INSTANCE=ip:192.0.2.1/24",
-			"OCF_RESOURCE_TYPE=ip", "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=0", "OCF_ROOT=/usr/share/cluster", "OCF_CHECK_LEVEL=0"},
+			"OCF_RESKEY_RGMANAGER_meta_refcnt=0", "OCF_RESKEY_RGMANAGER_meta_timeout=0",
+			"OCF_RESOURCE_INSTANCE=ip:192.0.2.1/24",
+			"OCF_RESOURCE_TYPE=ip", "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=0", "OCF_ROOT=/usr/share/cluster",
+			"OCF_CHECK_LEVEL=0"},
 	}
 	if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(Job{})); diff != "" {
 		t.Errorf("job (-want +got):\n%s", diff)

@@ -28,7 +28,8 @@ func TestScore(t *testing.T) {
 		{"the preferred node is away", &Domain{Ordered: true}, nodes{2, 3, 4}, 0, [4]int{0, 3, 3, 1}},
 		{"no failback", &Domain{Ordered: true, NoFailback: true}, all, 2, [4]int{2, 3, 2, 1}},
 		{"no failback from the preferred node", &Domain{Ordered: true, NoFailback: true}, all, 1, [4]int{3, 2, 2, 1}},
-		{"no failback, and the owner is away", &Domain{Ordered: true, NoFailback: true}, nodes{1, 3}, 2, [4]int{3, 0, 2, 0}},
+		{"no failback, and the owner is away", &Domain{Ordered: true, NoFailback: true}, nodes{1, 3}, 2,
+			[4]int{3, 0, 2, 0}},
 	} {
 		if tc.domain != nil {
 			tc.domain.Nodes = []DomainNode{{1, 1}, {2, 2}, {3, 2}}
@@ -80,12 +81,14 @@ func TestChoose(t *testing.T) {
 		{"one does", []Candidate{{1, 1, 0, Fits}, {2, 3, 0, OnStandby}}, 1, []Verdict{Fits, OnStandby}},
 		{"the score", []Candidate{{1, 2, 0, Fits}, {2, 3, 9, Fits}, {3, 2, 0, Fits}}, 2,
 			[]Verdict{LowerPriority, Fits, LowerPriority}},
-		{"the load", []Candidate{{1, 3, 2, Fits}, {2, 3, 1, Fits}, {3, 3, 2, Fits}}, 2, []Verdict{BusierNode, Fits, BusierNode}},
+		{"the load", []Candidate{{1, 3, 2, Fits}, {2, 3, 1, Fits}, {3, 3, 2, Fits}}, 2,
+			[]Verdict{BusierNode, Fits, BusierNode}},
 		{"the first one", []Candidate{{1, 3, 0, Fits}, {2, 2, 0, Fits}}, 1, []Verdict{Fits, LowerPriority}},
 		{"the number", []Candidate{{1, 3, 1, Fits}, {2, 3, 1, Fits}}, 2, []Verdict{BusierNode, Fits}},
 	} {
 		best := Choose(tc.all)
-		if best != tc.best || !slices.EqualFunc(tc.all, tc.want, func(c Candidate, v Verdict) bool { return c.Verdict == v }) {
+		if best != tc.best ||
+			!slices.EqualFunc(tc.all, tc.want, func(c Candidate, v Verdict) bool { return c.Verdict == v }) {
 			t.Errorf("%s: node %d is chosen, want %d; %+v", tc.name, best, tc.best, tc.all)
 		}
 	}

@@ -166,7 +166,10 @@ func New(cfg Config) *Sim {
 	if cfg.DeviceTimeout <= 0 {
 		cfg.DeviceTimeout = 10 * time.Second
 	}
-	s := &Sim{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x636c7573)), nodes: map[cluster.NodeID]*node{}, tags: map[cluster.NodeID]int{}}
+	s := &Sim{
+		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x636c7573)), nodes: map[cluster.NodeID]*node{},
+		tags: map[cluster.NodeID]int{},
+	}
 	for _, c := range cfg.Nodes {
 		n := &node{sim: s, id: c.ID, name: c.Name, votes: max(c.Votes, 1)}
 		s.nodes[c.ID] = n
@@ -274,7 +277,8 @@ func (s *Sim) Start(id cluster.NodeID) {
 	if n == nil || n.up {
 		return
 	}
-	*n = node{sim: s, id: n.id, name: n.name, votes: n.votes, life: n.life + 1, up: true, groups: map[string][]cluster.Member{},
+	*n = node{sim: s, id: n.id, name: n.name, votes: n.votes, life: n.life + 1, up: true,
+		groups: map[string][]cluster.Member{},
 		joined: map[cluster.NodeID]time.Duration{id: s.now}, incarn: map[cluster.NodeID]uint64{},
 		linked: s.now + s.cfg.Delay + s.cfg.LinkUp, waiting: s.cfg.TwoNode}
 	n.ring = s.newRing([]cluster.NodeID{id})
@@ -705,7 +709,9 @@ func (n *node) move(next *ring, from map[cluster.NodeID]*ring, groups map[string
 		}
 		for _, g := range n.locals(name) {
 			if g.joined && len(left) > 0 {
-				g.deliver(cluster.View{Group: name, Ring: next.id, Members: slices.Clone(stay), Left: left, Transitional: len(came) > 0})
+				g.deliver(cluster.View{
+					Group: name, Ring: next.id, Members: slices.Clone(stay), Left: left, Transitional: len(came) > 0,
+				})
 			}
 			if g.joined && !g.gone && len(came) > 0 {
 				g.deliver(cluster.View{Group: name, Ring: next.id, Members: slices.Clone(groups[name]), Joined: came})
@@ -759,9 +765,10 @@ func (n *node) needed() int {
 }
 
 func (n *node) count() {
-	if n.waiting && len(n.ring.members) < len(n.sim.ids) && !slices.ContainsFunc(n.ring.members, func(id cluster.NodeID) bool {
-		return !n.sim.nodes[id].waiting && n.sim.nodes[id].quorate
-	}) {
+	if n.waiting && len(n.ring.members) < len(n.sim.ids) &&
+		!slices.ContainsFunc(n.ring.members, func(id cluster.NodeID) bool {
+			return !n.sim.nodes[id].waiting && n.sim.nodes[id].quorate
+		}) {
 		n.quorate = false
 		return
 	}
@@ -936,16 +943,22 @@ func (e *engine) Status(context.Context) (cluster.Status, error) {
 	}
 	n, s := e.n, e.n.sim
 	st := cluster.Status{
-		Engine: "clustersim", Cluster: "simulated", Local: n.id, Ring: n.ring.id, Quorate: n.quorate, TwoNode: s.cfg.TwoNode,
+		Engine: "clustersim", Cluster: "simulated", Local: n.id, Ring: n.ring.id, Quorate: n.quorate,
+		TwoNode:  s.cfg.TwoNode,
 		Expected: s.expected, Total: n.total(), Needed: n.needed(), DeviceName: n.device.name,
 	}
 	if n.device.alive {
 		st.DeviceVotes = s.cfg.DeviceVotes
 	}
 	for _, id := range s.ids {
-		ns := cluster.NodeStatus{Node: cluster.Node{ID: id, Name: s.nodes[id].name}, State: cluster.NodeDead, Votes: s.nodes[id].votes, Expected: s.expected}
+		ns := cluster.NodeStatus{
+			Node: cluster.Node{ID: id, Name: s.nodes[id].name}, State: cluster.NodeDead, Votes: s.nodes[id].votes,
+			Expected: s.expected,
+		}
 		if slices.Contains(n.ring.members, id) {
-			ns.State, ns.Incarnation, ns.JoinedAt = cluster.NodeMember, n.incarn[id], time.Unix(0, 0).UTC().Add(n.joined[id])
+			ns.State = cluster.NodeMember
+			ns.Incarnation = n.incarn[id]
+			ns.JoinedAt = time.Unix(0, 0).UTC().Add(n.joined[id])
 		}
 		st.Nodes = append(st.Nodes, ns)
 	}
@@ -1015,7 +1028,8 @@ func (e *engine) SetExpected(_ context.Context, votes int) error {
 		return e.err
 	}
 	n, total := e.n, e.n.total()
-	if votes < total || n.quorate && total < cluster.QuorumNeeded(votes, total, n.sim.cfg.TwoNode, len(n.ring.members)) {
+	if votes < total ||
+		n.quorate && total < cluster.QuorumNeeded(votes, total, n.sim.cfg.TwoNode, len(n.ring.members)) {
 		return fmt.Errorf("expected votes %d: %w", votes, cluster.ErrRefused)
 	}
 	if n.waiting {

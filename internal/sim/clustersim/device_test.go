@@ -26,7 +26,10 @@ func TestDevice(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			s := clustersim.New(clustersim.Config{DeviceVotes: 1, Token: time.Second, Nodes: []clustersim.NodeConfig{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}}})
+			s := clustersim.New(clustersim.Config{
+				DeviceVotes: 1, Token: time.Second,
+				Nodes: []clustersim.NodeConfig{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
+			})
 			s.Start(1)
 			s.Start(2)
 			s.Run(time.Second)

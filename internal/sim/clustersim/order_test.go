@@ -403,7 +403,8 @@ func TestReplica_Wire(t *testing.T) {
 	got := fmt.Sprintf("%x\n%x\n%x", hello, g.all[1].out[0], g.all[1].r.Command([]byte("a")))
 	const want = "687e0790420003014502000000000000000400000000000000081b5ad3699e01fad2\n" +
 		"73000000000000000000000003" + "00000000000000046fa6946e1b2e2b07" + "00000000000000081b5ad3699e01fad2" +
-		"0000000000000008db7240ae241dcfef" + "00000002" + "000000010000012c0000000000000000" + "000000040000012c0000000000000002" +
+		"0000000000000008db7240ae241dcfef" + "00000002" + "000000010000012c0000000000000000" +
+		"000000040000012c0000000000000002" +
 		"6e756c6c\n" +
 		"630000000000000008db7240ae241dcfef61"
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -431,7 +432,9 @@ func TestReplica_BadSnapshots(t *testing.T) {
 		}
 	}
 	for _, eras := range []uint32{0, 33} {
-		taken, err := try(1, func(b []byte) []byte { return append(binary.BigEndian.AppendUint32(b[:9], eras), make([]byte, 600)...) })
+		taken, err := try(1, func(b []byte) []byte {
+			return append(binary.BigEndian.AppendUint32(b[:9], eras), make([]byte, 600)...)
+		})
 		if taken || !errors.Is(err, cluster.ErrBadFrame) {
 			t.Errorf("%d eras: taken %v, %v", eras, taken, err)
 		}

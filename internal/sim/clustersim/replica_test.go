@@ -143,12 +143,14 @@ func randomFaults(t *testing.T, seed uint64) (voids, drops int) {
 		for _, a := range ids {
 			for _, b := range ids {
 				p, q := procs[a], procs[b]
-				if p == nil || q == nil || a >= b || !p.l.current || !q.l.current || s.Frozen(a) || s.Frozen(b) || !cmp.Equal(p.l.view.Members, q.l.view.Members) || p.l.view.Ring != q.l.view.Ring {
+				if p == nil || q == nil || a >= b || !p.l.current || !q.l.current || s.Frozen(a) || s.Frozen(b) ||
+					!cmp.Equal(p.l.view.Members, q.l.view.Members) || p.l.view.Ring != q.l.view.Ring {
 					continue
 				}
 				k := min(len(p.l.all), len(q.l.all))
 				if !slices.Equal(p.l.all[:k], q.l.all[:k]) {
-					t.Fatalf("nodes %d and %d are current in the same view with different states\n%s\n%s\nseed %d", a, b, cmp.Diff(p.l.all, q.l.all), strings.Join(trace, "\n"), seed)
+					t.Fatalf("nodes %d and %d are current in the same view with different states\n%s\n%s\nseed %d",
+						a, b, cmp.Diff(p.l.all, q.l.all), strings.Join(trace, "\n"), seed)
 				}
 			}
 		}
@@ -222,7 +224,8 @@ func randomFaults(t *testing.T, seed uint64) (voids, drops int) {
 	for _, id := range ids {
 		p := procs[id]
 		if !p.l.current || !slices.Equal(p.l.all, first.l.all) || len(p.l.view.Members) != n {
-			t.Fatalf("node %d, current %v, view %v:\n%s\n%s\nseed %d", id, p.l.current, p.l.view.Members, cmp.Diff(first.l.all, p.l.all), strings.Join(trace, "\n"), seed)
+			t.Fatalf("node %d, current %v, view %v:\n%s\n%s\nseed %d",
+				id, p.l.current, p.l.view.Members, cmp.Diff(first.l.all, p.l.all), strings.Join(trace, "\n"), seed)
 		}
 		if p.lost {
 			t.Errorf("node %d lost its engine, seed %d", id, seed)
@@ -275,13 +278,15 @@ func TestReplica_Fresh(t *testing.T) {
 	one, _ := begin(1)
 	s.Run(5 * time.Second)
 	if one.r.View().Ring.Seq <= two.r.View().Ring.Seq || !one.l.current {
-		t.Fatalf("node 1 in %v, node 2 in %v, current %v: not the situation to be tested", one.r.View().Ring, two.r.View().Ring, one.l.current)
+		t.Fatalf("node 1 in %v, node 2 in %v, current %v: not the situation to be tested",
+			one.r.View().Ring, two.r.View().Ring, one.l.current)
 	}
 	s.Heal()
 	s.Run(30 * time.Second)
 	for _, p := range []*proc{one, two} {
 		if want := []string{"2:old"}; !p.l.current || !slices.Equal(p.l.all, want) || p.l.voids > 0 {
-			t.Errorf("node %d: current %v, has %v, want %v, lost its state %d times", p.g.Self().Node, p.l.current, p.l.all, want, p.l.voids)
+			t.Errorf("node %d: current %v, has %v, want %v, lost its state %d times",
+				p.g.Self().Node, p.l.current, p.l.all, want, p.l.voids)
 		}
 	}
 }
@@ -294,7 +299,9 @@ func TestReplica_BadFrames(t *testing.T) {
 	for _, b := range [][]byte{nil, {'x'}, {'c', 1}, {'h', 1, 2}, append([]byte{'h'}, make([]byte, 60)...), badRank} {
 		l := &list{}
 		r := cluster.NewReplica(l, self)
-		if _, err := r.Step(cluster.View{Group: "g", Ring: cluster.RingID{Node: 1, Seq: 4}, Members: []cluster.Member{self}, Joined: []cluster.Change{{Member: self, Reason: cluster.Joined}}}); err != nil {
+		if _, err := r.Step(
+			cluster.View{Group: "g", Ring: cluster.RingID{Node: 1, Seq: 4}, Members: []cluster.Member{self},
+				Joined: []cluster.Change{{Member: self, Reason: cluster.Joined}}}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := r.Step(cluster.Message{From: self, Payload: b}); err == nil {
@@ -314,7 +321,10 @@ func FuzzReplica(f *testing.F) {
 		one, two := cluster.Member{Node: 1, Instance: 1}, cluster.Member{Node: 2, Instance: 2}
 		r := cluster.NewReplica(&list{}, two)
 		other := cluster.NewReplica(&list{}, one)
-		v := cluster.View{Group: "g", Ring: cluster.RingID{Node: 1, Seq: 4}, Members: []cluster.Member{one, two}, Joined: []cluster.Change{{Member: two, Reason: cluster.Joined}}}
+		v := cluster.View{
+			Group: "g", Ring: cluster.RingID{Node: 1, Seq: 4}, Members: []cluster.Member{one, two},
+			Joined: []cluster.Change{{Member: two, Reason: cluster.Joined}},
+		}
 		mine, _ := r.Step(v)
 		theirs, _ := other.Step(v)
 		step := func(from cluster.Member, b []byte) {

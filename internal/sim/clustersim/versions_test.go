@@ -60,10 +60,14 @@ func TestReplica_Versions(t *testing.T) {
 		}
 		s.Run(time.Second)
 	}
-	check := func(what string, m *speaker, version uint8, silent []cluster.NodeID, outside, current bool, all ...string) {
+	check := func(
+		what string, m *speaker, version uint8, silent []cluster.NodeID, outside, current bool, all ...string,
+	) {
 		t.Helper()
-		if m.agreed.Version != version || m.agreed.Outside != outside || !slices.Equal(m.agreed.SilentNodes(), silent) || m.current != current {
-			t.Errorf("%s: %+v, current %v, want version %d, silent %v, outside %v, current %v", what, m.agreed, m.current, version, silent, outside, current)
+		if m.agreed.Version != version || m.agreed.Outside != outside ||
+			!slices.Equal(m.agreed.SilentNodes(), silent) || m.current != current {
+			t.Errorf("%s: %+v, current %v, want version %d, silent %v, outside %v, current %v",
+				what, m.agreed, m.current, version, silent, outside, current)
 		}
 		if diff := cmp.Diff(all, m.all); diff != "" {
 			t.Errorf("%s (-want +got)\n%s", what, diff)
@@ -285,7 +289,13 @@ func TestReplica_CompareNoFalseAlarm(t *testing.T) {
 	for name, then := range map[string]func(g *group){
 		"the asker leaves, and the next one asks": func(g *group) { g.leave(1); g.say(2, "b"); g.ask(2); g.flush(2) },
 		"a member answers and leaves":             func(g *group) { g.flush(1); g.leave(1); g.say(2, "b") },
-		"the asker asks again":                    func(g *group) { g.say(2, "b"); g.flush(2); g.ask(1); g.flush(1); g.flush(1, 2) },
+		"the asker asks again": func(g *group) {
+			g.say(2, "b")
+			g.flush(2)
+			g.ask(1)
+			g.flush(1)
+			g.flush(1, 2)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -313,7 +323,8 @@ func TestReplica_CompareAgainAndAgain(t *testing.T) {
 		g.flush(i + 1)
 		g.flush(1, 2, 3, 4)
 		if !g.all[2].current || g.all[3].current {
-			t.Fatalf("node %d asks: the good one is current: %v, the bad one: %v", i+1, g.all[2].current, g.all[3].current)
+			t.Fatalf("node %d asks: the good one is current: %v, the bad one: %v",
+				i+1, g.all[2].current, g.all[3].current)
 		}
 		g.say(2, "b")
 		g.flush(2)

@@ -84,7 +84,8 @@ type Stats struct {
 
 // Add adds another simulation's counts.
 func (s *Stats) Add(o Stats) {
-	s.Faults, s.Kills, s.Masters, s.Evictions = s.Faults+o.Faults, s.Kills+o.Kills, s.Masters+o.Masters, s.Evictions+o.Evictions
+	s.Faults, s.Kills, s.Masters, s.Evictions = s.Faults+o.Faults, s.Kills+o.Kills, s.Masters+
+		o.Masters, s.Evictions+o.Evictions
 }
 
 // RuleGrace is how long a change may take to propagate before a rule counts as
@@ -152,8 +153,10 @@ func (c *Cluster) compare(a, b *voter) {
 		c.Violate("the disk's votes count on %s in %v and on %s in %v", a.Name, a.ring, b.Name, b.ring)
 	case apart && a.quorate && b.quorate:
 		c.Violate("%s in %v and %s in %v have quorum", a.Name, a.ring, b.Name, b.ring)
-	case a.votes && b.votes && !a.Host.Woke() && !b.Host.Woke() && (a.without(b.Member, a.ring) || b.without(a.Member, b.ring)):
-		c.Violate("the disk's votes count on %s in %v and on %s in %v, and one has evicted the other", a.Name, a.ring, b.Name, b.ring)
+	case a.votes && b.votes && !a.Host.Woke() && !b.Host.Woke() &&
+		(a.without(b.Member, a.ring) || b.without(a.Member, b.ring)):
+		c.Violate("the disk's votes count on %s in %v and on %s in %v, and one has evicted the other",
+			a.Name, a.ring, b.Name, b.ring)
 	}
 }
 
@@ -301,10 +304,12 @@ func (c *Cluster) Mend() {
 
 // Faulty reports whether a disk fault is in effect.
 func (c *Cluster) Faulty() bool {
-	return c.Disk.Slow > Brisk || c.Disk.Torn > 0 || c.threatened() || slices.ContainsFunc(c.Members, func(m *Member) bool {
-		d := m.Host.Daemon()
-		return m.Port.path != PathGood || m.Clock.Stuck || slices.Contains(m.fails, true) || slices.Contains(m.hangs, true) || d == nil || d.stopped
-	})
+	return c.Disk.Slow > Brisk || c.Disk.Torn > 0 || c.threatened() ||
+		slices.ContainsFunc(c.Members, func(m *Member) bool {
+			d := m.Host.Daemon()
+			return m.Port.path != PathGood || m.Clock.Stuck || slices.Contains(m.fails, true) ||
+				slices.Contains(m.hangs, true) || d == nil || d.stopped
+		})
 }
 
 // Settled says why there is not one master that all know, or nothing.

@@ -67,12 +67,15 @@ func New(cfg Config) *World {
 		}
 	}
 	votes := cmp.Or(cfg.Votes, max(cfg.Nodes-1, 1))
-	c := clustersim.Config{Seed: cfg.Seed, DeviceVotes: votes, DeviceTimeout: cfg.Quorumdisk.VoteTimeout, Consensus: cfg.Consensus}
+	c := clustersim.Config{
+		Seed: cfg.Seed, DeviceVotes: votes, DeviceTimeout: cfg.Quorumdisk.VoteTimeout, Consensus: cfg.Consensus,
+	}
 	for id := 1; id <= cfg.Nodes; id++ {
 		c.Nodes = append(c.Nodes, clustersim.NodeConfig{ID: cluster.NodeID(id), Name: fmt.Sprint("n", id)})
 	}
 	// Faults last around the limits in which the nodes reckon.
-	w.Cluster = Cluster{Sim: clustersim.New(c), Rand: rand.New(rand.NewPCG(cfg.Seed, 0x7164697364)), Span: 25 * time.Second, Slowest: 8 * time.Second, Trace: trace,
+	w.Cluster = Cluster{Sim: clustersim.New(c), Rand: rand.New(rand.NewPCG(cfg.Seed, 0x7164697364)),
+		Span: 25 * time.Second, Slowest: 8 * time.Second, Trace: trace,
 		Mended: func() bool { return w.mended },
 		Violate: func(format string, args ...any) {
 			trace("BROKEN "+format, args...)

@@ -21,7 +21,10 @@ var (
 
 // base is a configuration with the defaults of qdisk(5) for a token of 10 s.
 func base() quorumdisk.Config {
-	return quorumdisk.Config{Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 2, MasterWait: 3, Reboot: true, AllowKill: true, VoteTimeout: 10 * time.Second, SyncTimeout: 3 * time.Second}
+	return quorumdisk.Config{
+		Interval: time.Second, TKO: 4, TKOUp: 2, UpgradeWait: 2, MasterWait: 3, Reboot: true, AllowKill: true,
+		VoteTimeout: 10 * time.Second, SyncTimeout: 3 * time.Second,
+	}
 }
 
 // random is a configuration of a seed.

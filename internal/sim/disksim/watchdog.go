@@ -81,7 +81,8 @@ func (d *Daemon) feed() {
 	m, w, now := d.m, &d.dog, d.m.c.Sim.Now()
 	d.look()
 	if w.armed && now > w.wrote && now-w.quorate > m.Setup.ProofLimit() {
-		m.c.Violate("%s feeds its watchdog without a heartbeat, and %v after the nodes last had quorum", m.Name, now-w.quorate)
+		m.c.Violate("%s feeds its watchdog without a heartbeat, and %v after the nodes last had quorum",
+			m.Name, now-w.quorate)
 	}
 	w.fed = now
 }

@@ -24,7 +24,8 @@ const (
 // they are unambiguous, in any case.
 var (
 	clmgrActions = []string{"query", "add", "modify", "delete", "sync", "verify", "online", "offline"}
-	clmgrClasses = []string{"cluster", "site", "node", "repository", "application_controller", "application_monitor", "resource_group", "file_collection"}
+	clmgrClasses = []string{"cluster", "site", "node", "repository", "application_controller", "application_monitor",
+		"resource_group", "file_collection"}
 )
 
 // expand returns the only word that s begins.
@@ -101,9 +102,10 @@ func (w *World) clmgrCluster(c Call, n *Node, action, name string, attrs []Attr)
 		if w.Cluster.Online {
 			state = "STABLE"
 		}
-		return Answer{Stdout: quoted([]Attr{{"CLUSTER_NAME", w.Cluster.Name}, {"TYPE", w.Cluster.Type}, {"STATE", state},
-			{"HEARTBEAT_TYPE", w.Cluster.Heartbeat}, {"NODES", strings.Join(w.Cluster.Nodes, " ")},
-			{"UNSYNCED_CHANGES", strconv.FormatBool(!w.Cluster.Synced)}})}
+		return Answer{Stdout: quoted(
+			[]Attr{{"CLUSTER_NAME", w.Cluster.Name}, {"TYPE", w.Cluster.Type}, {"STATE", state},
+				{"HEARTBEAT_TYPE", w.Cluster.Heartbeat}, {"NODES", strings.Join(w.Cluster.Nodes, " ")},
+				{"UNSYNCED_CHANGES", strconv.FormatBool(!w.Cluster.Synced)}})}
 	case "add":
 		return w.addCluster(n, name, attrs)
 	case "modify":
@@ -202,8 +204,10 @@ func (w *World) newClusterText(disk, heartbeat string) string {
 			if d.VG == "rootvg" {
 				major, active = "10", "Yes"
 			}
-			fmt.Fprintf(&b, "    Hdisk:          %s\n    PVID:           %s\n    VGname:         %s\n    VGmajor:        %s\n"+
-				"    Conc-capable:   No\n    VGactive:       %s\n    Quorum-required:%s\n", d.Name, d.PVID, d.VG, major, active, active)
+			fmt.Fprintf(&b,
+				"    Hdisk:          %s\n    PVID:           %s\n    VGname:         %s\n    VGmajor:        %s\n"+
+					"    Conc-capable:   No\n    VGactive:       %s\n    Quorum-required:%s\n",
+				d.Name, d.PVID, d.VG, major, active, active)
 		}
 		b.WriteString("    FREEMAJORS:     39...\n")
 	}
@@ -215,19 +219,25 @@ func (w *World) newClusterText(disk, heartbeat string) string {
 	repository := "None"
 	if disk != "" {
 		repository = disk + " (" + w.Node(nodes[0]).disk(disk).PVID + ")"
-		b.WriteString("\nSuccessfully added a primary repository disk.\nTo view the complete configuration of repository disks use:\n" +
+		b.WriteString("\nSuccessfully added a primary repository disk.\n" +
+			"To view the complete configuration of repository disks use:\n" +
 			"\"clmgr query repository\" or \"clmgr view report repository\"\n")
 	}
-	fmt.Fprintf(&b, "\nCluster Name:    %s\nCluster Type:    %s\nHeartbeat Type:  %s\nRepository Disk: %s\nCluster IP Address: None\n\n"+
-		"There are %d node(s) and 1 network(s) defined\n", name, kind, title(w.Cluster.Heartbeat), repository, len(nodes))
+	fmt.Fprintf(&b, "\nCluster Name:    %s\nCluster Type:    %s\nHeartbeat Type:  %s\nRepository Disk: %s\n"+
+		"Cluster IP Address: None\n\n"+
+		"There are %d node(s) and 1 network(s) defined\n",
+		name, kind, title(w.Cluster.Heartbeat), repository, len(nodes))
 	for i, m := range nodes {
 		fmt.Fprintf(&b, "\nNODE %s:\n    Network net_ether_01\n    %s 10.40.0.%d\n", m, m, 57+i)
 	}
-	b.WriteString("\nNo resource groups defined\n\n*** The initial cluster configuration information has been saved. You can now\n" +
-		"define repository disks, along with other configuration information. When the\ncluster configuration is fully defined, verify and synchronize the cluster to\n" +
+	b.WriteString("\nNo resource groups defined\n\n" +
+		"*** The initial cluster configuration information has been saved. You can now\n" +
+		"define repository disks, along with other configuration information. When the\n" +
+		"cluster configuration is fully defined, verify and synchronize the cluster to\n" +
 		"deploy the configuration to all defined nodes.\n\n")
 	for _, m := range nodes {
-		fmt.Fprintf(&b, "Communication path %s discovered a new node. Hostname is %s. Adding it to the configuration with Nodename %s.\n", m, w.FQDN(w.Node(m)), m)
+		fmt.Fprintf(&b, "Communication path %s discovered a new node. Hostname is %s. "+
+			"Adding it to the configuration with Nodename %s.\n", m, w.FQDN(w.Node(m)), m)
 	}
 	b.WriteString("Discovering IP Network Connectivity\n" + collection(nodes))
 	for p := 10; p <= 100; p += 10 {
@@ -254,7 +264,8 @@ func collection(nodes []string) string {
 }
 
 func verifyText(nodes []string) string {
-	out := "Verification to be performed on the following:\nCluster Topology\nCluster Resources\n" + collection(nodes) +
+	out := "Verification to be performed on the following:\nCluster Topology\nCluster Resources\n" +
+		collection(nodes) +
 		"WARNING: File 'netmon.cf' is missing or empty on the following nodes:\n" + strings.Join(nodes, "\n") + "\n"
 	for p := 10; p <= 100; p += 10 {
 		out += fmt.Sprintf("Completed %d percent of the verification checks\n", p)
@@ -296,7 +307,10 @@ func (w *World) syncCluster(c Call, n *Node) Answer {
 				err = c.Files.Write(m, f, data)
 			}
 			if err != nil {
-				return Answer{Stdout: b.String(), Stderr: fmt.Sprintf("ERROR: cannot propagate %s to node %s: %v\n", f, m, err), Code: 1}
+				return Answer{
+					Stdout: b.String(), Stderr: fmt.Sprintf("ERROR: cannot propagate %s to node %s: %v\n", f, m, err),
+					Code: 1,
+				}
 			}
 			fmt.Fprintf(&b, "clfileprop[1649]: Fetching file modification time for name=%s on node %s\n"+
 				"clfileprop[1669]: Updating file modification time for %s on node %s to %d\n"+
@@ -304,7 +318,8 @@ func (w *World) syncCluster(c Call, n *Node) Answer {
 		}
 		fmt.Fprintf(&b, "Total number of files propagated to node %s: %d\n", m, len(files))
 	}
-	b.WriteString("Committing any changes, as required, to all available nodes...\n" + verifyText(w.Cluster.Nodes) + "Verification has completed normally.\n")
+	b.WriteString("Committing any changes, as required, to all available nodes...\n" + verifyText(w.Cluster.Nodes) +
+		"Verification has completed normally.\n")
 	w.Cluster.Synced = true
 	return Answer{Stdout: b.String(), Took: syncTime}
 }
@@ -420,7 +435,8 @@ func (w *World) addObject(n *Node, class, name string, attrs []Attr) Answer {
 			a.Stderr += "claddappmon warning: The parameter \"HUNG_MONITOR_SIGNAL\" was not specified. Will use 9.\n"
 		}
 		if get(attrs, "RESTARTINTERVAL") == "" {
-			a.Stderr += fmt.Sprintf("claddappmon warning: The parameter \"RESTART_INTERVAL\" was not specified. Will use %d.\n", restartInterval(attrs))
+			a.Stderr += fmt.Sprintf("claddappmon warning: The parameter \"RESTART_INTERVAL\" was not specified. "+
+				"Will use %d.\n", restartInterval(attrs))
 		}
 	case "resource_group":
 		nodes := get(attrs, "NODES")

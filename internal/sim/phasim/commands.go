@@ -14,7 +14,8 @@ import (
 
 // Names are the commands that are simulated.
 func Names() []string {
-	return []string{"chrsrc", "clRGinfo", "cl_rsh", "clcmd", "clmgr", "ksysmgr", "lslpp", "lspv", "lsrpdomain", "lssrc", "startrpdomain", "startsrc", "stoprpdomain", "stopsrc"}
+	return []string{"chrsrc", "clRGinfo", "cl_rsh", "clcmd", "clmgr", "ksysmgr", "lslpp", "lspv", "lsrpdomain",
+		"lssrc", "startrpdomain", "startsrc", "stoprpdomain", "stopsrc"}
 }
 
 // Files are the nodes' files, by absolute name.
@@ -178,7 +179,10 @@ func (w *World) longStatus(n *Node, name string) Answer {
 	if s == nil {
 		return notOnFile(name)
 	}
-	down := Answer{Stderr: fmt.Sprintf("0513-036 The request could not be passed to the %s subsystem.\nStart the subsystem and try your command again.\n", name), Code: 1}
+	down := Answer{
+		Stderr: fmt.Sprintf("0513-036 The request could not be passed to the %s subsystem.\n"+
+			"Start the subsystem and try your command again.\n", name), Code: 1,
+	}
 	switch name {
 	case "clstrmgrES":
 		out := "Current state: " + n.Manager + "\nCLversion: 17\nlocal node vrmf is 7221\ncluster fix level is \"1\"\n"
@@ -190,7 +194,8 @@ func (w *World) longStatus(n *Node, name string) Answer {
 		if s.State != stateActive || w.has(n, "configrm down") {
 			return down
 		}
-		out := fmt.Sprintf("Subsystem         : IBM.ConfigRM\nPID               : %d\nCluster Name      : %s\nNode Number       : %d\n\nConfigRM specific information\n",
+		out := fmt.Sprintf("Subsystem         : IBM.ConfigRM\nPID               : %d\nCluster Name      : %s\n"+
+			"Node Number       : %d\n\nConfigRM specific information\n",
 			s.PID, cmp.Or(w.Peer.Name, "IW"), n.Number)
 		leader := w.Node(w.LeaderOf(n))
 		if leader != nil && !w.has(n, "leader unknown") {
@@ -271,7 +276,10 @@ const dashes77 = "--------------------------------------------------------------
 
 func (w *World) clRGinfo(n *Node, args []string) Answer {
 	if w.Cluster == nil || !strings.HasPrefix(n.Manager, "ST_") {
-		return Answer{Stderr: "Cluster IPC error: The cluster manager on node " + n.Name + " is in ST_INIT or NOT_CONFIGURED state and cannot process the IPC request.\n", Code: 1}
+		return Answer{
+			Stderr: "Cluster IPC error: The cluster manager on node " + n.Name +
+				" is in ST_INIT or NOT_CONFIGURED state and cannot process the IPC request.\n", Code: 1,
+		}
 	}
 	var b strings.Builder
 	if slices.Contains(args, "-s") {
@@ -311,8 +319,10 @@ func (w *World) rpdomain(n *Node, verb string, args []string) Answer {
 			state = "Online"
 		}
 		width := max(len(w.Peer.Name), 4)
-		return Answer{Stdout: fmt.Sprintf("%-*s %-14s %-17s %-13s %-6s %s\n", width, "Name", "OpState", "RSCTActiveVersion", "MixedVersions", "TSPort", "GSPort") +
-			fmt.Sprintf("%-*s %-14s %-17s %-13s %-6s %s\n", width, w.Peer.Name, state, "3.2.4.0", "No", "12347", "12348")}
+		return Answer{Stdout: fmt.Sprintf("%-*s %-14s %-17s %-13s %-6s %s\n",
+			width, "Name", "OpState", "RSCTActiveVersion", "MixedVersions", "TSPort", "GSPort") +
+			fmt.Sprintf("%-*s %-14s %-17s %-13s %-6s %s\n",
+				width, w.Peer.Name, state, "3.2.4.0", "No", "12347", "12348")}
 	}
 	if len(args) == 0 || args[len(args)-1] != w.Peer.Name || w.Peer.Name == "" {
 		return Answer{Stderr: verb + ": 2632-047 The peer domain does not exist.\n", Code: 2}

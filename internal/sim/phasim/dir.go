@@ -191,12 +191,14 @@ func Init(env platform.Env, open Opener, dir, haobox string, o Options) error {
 
 // NodeEnv is the environment of a process on a node.
 func (d *Dir) NodeEnv(node string) []string {
-	return append([]string{"PATH=" + path.Join(d.Path, "bin") + ":/usr/bin:/bin", "LC_ALL=C", "HOME=/"}, d.mark(node)...)
+	return append([]string{"PATH=" + path.Join(d.Path, "bin") + ":/usr/bin:/bin", "LC_ALL=C", "HOME=/"},
+		d.mark(node)...)
 }
 
 // mark is the part of the environment that leads simulated commands here.
 func (d *Dir) mark(node string) []string {
-	return []string{EnvDir + "=" + d.Path, EnvNode + "=" + node, EnvSpeed + "=" + strconv.FormatFloat(d.Speed, 'g', -1, 64)}
+	return []string{EnvDir + "=" + d.Path, EnvNode + "=" + node,
+		EnvSpeed + "=" + strconv.FormatFloat(d.Speed, 'g', -1, 64)}
 }
 
 // Machine is a node as the programs for KSYS nodes see it: env and m with the
@@ -372,7 +374,9 @@ func Command(ctx context.Context, env platform.Env, open Opener, args []string) 
 		if a.Hang {
 			code = "hang"
 		}
-		return d.put("log/calls.log", os.O_APPEND, fmt.Sprintf("T+%06d %s %s rc=%s %q\n", at/1000, node, strings.Join(args, " "), code, ksys.FirstLine(a.Stdout+a.Stderr)))
+		return d.put("log/calls.log", os.O_APPEND,
+			fmt.Sprintf("T+%06d %s %s rc=%s %q\n",
+				at/1000, node, strings.Join(args, " "), code, ksys.FirstLine(a.Stdout+a.Stderr)))
 	})
 	if err != nil {
 		fmt.Fprintln(env.Stderr, err)

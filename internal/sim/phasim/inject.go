@@ -31,7 +31,8 @@ type Fault struct {
 // kinds are the injections: the words, and what may follow.
 var kinds = []struct{ what, value string }{
 	{"node crash", ""}, {"node reboot", "seconds"},
-	{"vmr crash", ""}, {"vmr stuck-stopping", "[seconds]"}, {"vmr fail-start", "count"}, {"vmr flap", ""}, {"vmr hang", ""},
+	{"vmr crash", ""}, {"vmr stuck-stopping", "[seconds]"}, {"vmr fail-start", "count"}, {"vmr flap", ""},
+	{"vmr hang", ""},
 	{"leader move", "node"}, {"leader unknown", ""}, {"split", "a,b|c"}, {"heal", ""},
 	{"cmd", "NAME missing|timeout|garbage|slow SECONDS|rc N"},
 	{"configrm down", ""}, {"domain offline", ""}, {"domain pending", ""}, {"clcomd down", ""},
@@ -52,7 +53,9 @@ func (w *World) ParseInjection(node string, words []string, after, lasting time.
 			continue
 		}
 		value = strings.TrimSpace(value)
-		i := Injection{At: w.Now + after.Milliseconds(), Node: node, What: k.what, Value: value, For: lasting.Milliseconds()}
+		i := Injection{
+			At: w.Now + after.Milliseconds(), Node: node, What: k.what, Value: value, For: lasting.Milliseconds(),
+		}
 		switch {
 		case k.value == "" && value != "", k.value != "" && k.value[0] != '[' && value == "":
 			return i, fmt.Errorf("inject %q: the form is %s %s", text, k.what, k.value)

@@ -206,8 +206,9 @@ func (l *Loop) script(ctx context.Context, r RunScript) (done ScriptDone, ended 
 	}
 	var out strings.Builder
 	args := []string{"phasim", "exec", "--speed", strconv.FormatFloat(l.Dir.Speed, 'g', -1, 64), r.Node, r.Script}
-	res, err := l.Env.Runner.Run(ctx, platform.Cmd{Path: path.Join(l.Dir.Path, "bin/phasim"), Args: args, Env: l.Dir.NodeEnv(r.Node),
-		Dir: "/", Stdout: &out, Stderr: &out, Limit: scriptPatience})
+	res, err := l.Env.Runner.Run(ctx,
+		platform.Cmd{Path: path.Join(l.Dir.Path, "bin/phasim"), Args: args, Env: l.Dir.NodeEnv(r.Node),
+			Dir: "/", Stdout: &out, Stderr: &out, Limit: scriptPatience})
 	if err != nil {
 		return done, false, fmt.Errorf("run %s on %s: %w", r.Script, r.Node, err)
 	}

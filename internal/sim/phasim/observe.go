@@ -23,7 +23,10 @@ func (w *World) Observe() ksys.Observation {
 		if !n.Up {
 			continue
 		}
-		v := ksys.NodeView{Name: w.FQDN(n), Manager: n.Manager, Daemon: ksys.Daemon{State: ksys.DaemonState(n.VMR().State), PID: n.VMR().PID}}
+		v := ksys.NodeView{
+			Name: w.FQDN(n), Manager: n.Manager,
+			Daemon: ksys.Daemon{State: ksys.DaemonState(n.VMR().State), PID: n.VMR().PID},
+		}
 		if l := w.Node(w.LeaderOf(n)); l != nil && !w.has(n, "leader unknown") {
 			v.Leader = w.FQDN(l)
 		}

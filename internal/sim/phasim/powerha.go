@@ -24,7 +24,10 @@ type Settings struct {
 // DefaultSettings are the ones that give the paper's restart interval of
 // 198 s.
 func DefaultSettings() Settings {
-	return Settings{Interval: 60 * time.Second, Stabilization: 120 * time.Second, RestartCount: 1, Repeat: 10 * time.Second, Detect: 12 * time.Second}
+	return Settings{
+		Interval: 60 * time.Second, Stabilization: 120 * time.Second, RestartCount: 1, Repeat: 10 * time.Second,
+		Detect: 12 * time.Second,
+	}
 }
 
 // RestartInterval is the time of stability that resets the restart counter.

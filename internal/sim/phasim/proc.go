@@ -38,11 +38,14 @@ type proc struct {
 }
 
 func newProc(sim *Sim, n *Node, r RunScript) *proc {
-	p := &proc{sim: sim, node: n, script: r.Script, id: r.ID, epoch: sim.PowerHA.Epoch, boots: n.Boots, jump: sim.World.Jump}
+	p := &proc{
+		sim: sim, node: n, script: r.Script, id: r.ID, epoch: sim.PowerHA.Epoch, boots: n.Boots, jump: sim.World.Jump,
+	}
 	s := &ksys.Script{
 		Name: r.Script, Config: sim.Config, Env: platform.Env{Stdout: &p.out, Stderr: io.Discard, Clock: p},
 		Commands: ksys.Commands{Runner: p, Dirs: []string{"/"}}, Store: p,
-		Self: ksys.Identity{Names: []string{n.Name}}, Boot: n.BootID(), PID: 10000 + r.ID, Log: func(slog.Level, string) {},
+		Self: ksys.Identity{Names: []string{n.Name}}, Boot: n.BootID(), PID: 10000 + r.ID,
+		Log: func(slog.Level, string) {},
 	}
 	run := s.Longrun
 	switch r.Script {

@@ -102,7 +102,9 @@ const (
 )
 
 func newHistory(t testing.TB, seed uint64, nodes int, policy ksys.Policy, background bool) *history {
-	h := &history{t: t, seed: seed, strict: policy == ksys.PolicyStrict, success: map[int]string{}, began: map[int]bool{}}
+	h := &history{
+		t: t, seed: seed, strict: policy == ksys.PolicyStrict, success: map[int]string{}, began: map[int]bool{},
+	}
 	for i := range nodes {
 		h.nodes = append(h.nodes, fmt.Sprintf("n%d", i+1))
 	}
@@ -124,7 +126,8 @@ func (h *history) fail(format string, args ...any) {
 	if len(trace) > 120 {
 		trace = trace[len(trace)-120:]
 	}
-	h.t.Fatalf("seed %d, %d nodes, T+%d: %s\n%s", h.seed, len(h.nodes), h.sim.World.Now/1000, fmt.Sprintf(format, args...), strings.Join(trace, "\n"))
+	h.t.Fatalf("seed %d, %d nodes, T+%d: %s\n%s",
+		h.seed, len(h.nodes), h.sim.World.Now/1000, fmt.Sprintf(format, args...), strings.Join(trace, "\n"))
 }
 
 func (h *history) n(limit int) int { return int(h.rng.random() % uint64(limit)) }
@@ -271,7 +274,8 @@ func (h *history) check() {
 		h.lastBad = w.Now
 	}
 	if bound := int64(operatorDelay + (len(h.nodes)+1)*perNode); leader != "" && w.Now-h.lastBad > bound {
-		h.fail("leader %s is healthy for %d s, but the group is on %q (online %v, error %v)", leader, (w.Now-h.lastBad)/1000, node, online, failed)
+		h.fail("leader %s is healthy for %d s, but the group is on %q (online %v, error %v)",
+			leader, (w.Now-h.lastBad)/1000, node, online, failed)
 	}
 }
 

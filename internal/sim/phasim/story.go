@@ -175,9 +175,12 @@ func (t *story) work() {
 
 func (t *story) tell() {
 	s, w := t.sim, t.sim.World
-	t.print("A PowerHA cluster of two KSYS nodes, simulated. Times are virtual; the scripts\ndecide with the code that PowerHA would call.\n\nStep 1: the cluster comes up on the group leader\n\n")
+	t.print("A PowerHA cluster of two KSYS nodes, simulated. Times are virtual; the scripts\n" +
+		"decide with the code that PowerHA would call.\n\nStep 1: the cluster comes up on the group leader\n\n")
 	s.Online()
-	t.until("stable with a checked group", func(w *World) bool { return slices.Contains(s.Calls, n1+" longrunmonksys 0") })
+	t.until("stable with a checked group", func(w *World) bool {
+		return slices.Contains(s.Calls, n1+" longrunmonksys 0")
+	})
 	t.show(n1, "clcmd lssrc -s IBM.VMR")
 	t.show(n1, managerLine)
 	t.show(n1, leaderLine)

@@ -34,8 +34,10 @@ func TestTellStory(t *testing.T) {
 	if d := cmp.Diff(tables, got); d != "" {
 		t.Errorf("tables (-paper +story):\n%s", d)
 	}
-	for _, line := range []string{"IBM.VMR          rsct_rm          15466956     active", "IBM.VMR          rsct_rm          13238600     active",
-		"IBM.VMR          rsct_rm          20840732     active", "IBM.VMR          rsct_rm          7799180      active"} {
+	for _, line := range []string{"IBM.VMR          rsct_rm          15466956     active",
+		"IBM.VMR          rsct_rm          13238600     active",
+		"IBM.VMR          rsct_rm          20840732     active",
+		"IBM.VMR          rsct_rm          7799180      active"} {
 		if !strings.Contains(b.String(), line) {
 			t.Errorf("the figures' line is missing: %s", line)
 		}

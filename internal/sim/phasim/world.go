@@ -182,13 +182,15 @@ func New(o Options) (*World, error) {
 		}
 		seen[name] = true
 		n := &Node{Name: name, Number: i + 1, Up: true, Manager: "NOT_CONFIGURED", ID: w.random() | 1}
-		for _, s := range [...][2]string{{"IBM.VMR", "rsct_rm"}, {"IBM.ConfigRM", "rsct_rm"}, {"ctrmc", "rsct"}, {"clcomd", "caa"}, {"clstrmgrES", "cluster"}} {
+		for _, s := range [...][2]string{{"IBM.VMR", "rsct_rm"}, {"IBM.ConfigRM", "rsct_rm"}, {"ctrmc", "rsct"},
+			{"clcomd", "caa"}, {"clstrmgrES", "cluster"}} {
 			n.Subsys = append(n.Subsys, &Subsystem{Name: s[0], Group: s[1], PID: w.newPID(), State: stateActive})
 		}
 		n.Filesets = append(ksys.Filesets("ha"), "ksys.main.msg.en_US.cmds")
 		slices.Sort(n.Filesets)
 		n.Disks = append(n.Disks, Disk{"hdisk0", fmt.Sprintf("00f8309c%08x", uint32(w.random())), "rootvg"})
-		for d, pvid := range [...]string{"00f8309c0695258b", "00f8309c0695cc72", "00f8309c0695ccb3", "00f8309c0695ccf0", "00f8309c0695cd39"} {
+		for d, pvid := range [...]string{"00f8309c0695258b", "00f8309c0695cc72", "00f8309c0695ccb3",
+			"00f8309c0695ccf0", "00f8309c0695cd39"} {
 			n.Disks = append(n.Disks, Disk{fmt.Sprintf("hdisk%d", d+1), pvid, "None"})
 		}
 		w.Nodes = append(w.Nodes, n)
@@ -463,7 +465,9 @@ func (w *World) boot(n *Node) {
 func (w *World) stopSubsystem(s *Subsystem, forced bool) Answer {
 	switch s.State {
 	case stateDown:
-		return Answer{Stderr: fmt.Sprintf("0513-004 The Subsystem or Group, %s, is currently inoperative.\n", s.Name), Code: 1}
+		return Answer{
+			Stderr: fmt.Sprintf("0513-004 The Subsystem or Group, %s, is currently inoperative.\n", s.Name), Code: 1,
+		}
 	case stateActive:
 		s.State, s.Next = stateStopping, stateDown
 		s.At = w.Now + w.between(stopDelayMin, stopDelayMax)
@@ -480,9 +484,15 @@ func (w *World) stopSubsystem(s *Subsystem, forced bool) Answer {
 func (w *World) startSubsystem(s *Subsystem) Answer {
 	switch s.State {
 	case stateActive:
-		return Answer{Stderr: fmt.Sprintf("0513-029 The %s Subsystem is already active.\nMultiple instances are not supported.\n", s.Name), Code: 1}
+		return Answer{
+			Stderr: fmt.Sprintf("0513-029 The %s Subsystem is already active.\n"+
+				"Multiple instances are not supported.\n", s.Name), Code: 1,
+		}
 	case stateStopping:
-		return Answer{Stderr: fmt.Sprintf("0513-015 The %s Subsystem could not be started.\nPlease check subsystem resources and try again later.\n", s.Name), Code: 1}
+		return Answer{
+			Stderr: fmt.Sprintf("0513-015 The %s Subsystem could not be started.\n"+
+				"Please check subsystem resources and try again later.\n", s.Name), Code: 1,
+		}
 	}
 	s.At = 0
 	pid := w.newPID()
@@ -491,7 +501,9 @@ func (w *World) startSubsystem(s *Subsystem) Answer {
 	} else {
 		s.State, s.PID = stateActive, pid
 	}
-	return Answer{Stdout: fmt.Sprintf("0513-059 The %s Subsystem has been started. Subsystem PID is %d.\n", s.Name, pid)}
+	return Answer{
+		Stdout: fmt.Sprintf("0513-059 The %s Subsystem has been started. Subsystem PID is %d.\n", s.Name, pid),
+	}
 }
 
 // Place sets a resource group's state on a node.
@@ -536,8 +548,13 @@ func (w *World) Define() {
 	if w.Type == "dr" {
 		typ = "LC"
 	}
-	w.Cluster = &Cluster{Name: names[0] + "_cluster", Type: typ, Nodes: names, Heartbeat: "unicast", Synced: true, Online: true}
+	w.Cluster = &Cluster{
+		Name: names[0] + "_cluster", Type: typ, Nodes: names, Heartbeat: "unicast", Synced: true, Online: true,
+	}
 	w.Peer = Peer{Name: w.Cluster.Name, Online: true}
 	w.Groups = []RG{rg}
-	w.Objects = []Object{{"resource_group", ksys.ResourceGroup, []Attr{{"NODES", strings.Join(names, " ")}, {"APPLICATIONS", ksys.Controller}}}}
+	w.Objects = []Object{
+		{"resource_group", ksys.ResourceGroup,
+			[]Attr{{"NODES", strings.Join(names, " ")}, {"APPLICATIONS", ksys.Controller}}},
+	}
 }

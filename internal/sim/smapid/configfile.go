@@ -185,7 +185,8 @@ func (s *system) fields(r *reader) []field {
 		{"level", r.integer(&s.Level, 0, 9999)},
 		{"delays", r.keys(delayFields(r, &s.Delays))},
 		{"switches", r.keys(switchFields(r, &s.Switches))},
-		{"directory_manager", r.keys([]field{{"down", r.boolean(&s.DirectoryDown)}, {"deny", r.strings(&s.DirectoryDenies)}})},
+		{"directory_manager",
+			r.keys([]field{{"down", r.boolean(&s.DirectoryDown)}, {"deny", r.strings(&s.DirectoryDenies)}})},
 		{"security_manager", r.keys([]field{{"deny", r.strings(&s.SecurityDenies)}})},
 		{"users", r.list(s.user(r))},
 		{"authorize", r.list(r.scalar(func(text string) error {
@@ -368,7 +369,8 @@ func (r *reader) endpoint(to *[]Endpoint) setter {
 				{"tls", value(r, &e.TLS, ParseTLSFault)},
 			})
 			if e.Text == "" {
-				r.bad(n, path, "an endpoint has at: tcp:HOST:PORT, tls:HOST:PORT, unix:PATH, vsock:PORT or iucv:PROGRAM")
+				r.bad(n, path,
+					"an endpoint has at: tcp:HOST:PORT, tls:HOST:PORT, unix:PATH, vsock:PORT or iucv:PROGRAM")
 			}
 		}
 		*to = append(*to, e)

@@ -37,7 +37,8 @@ func ptr[T any](v T) *T { return &v }
 
 func TestParse_Shortest(t *testing.T) {
 	t.Parallel()
-	got, err := ParseConfig("sim.yaml", []byte("listen: tcp:127.0.0.1:44444\nguests: [CNODE1, 0012]\nauthorize: CMANAGER:SEC:RET\n"), files())
+	got, err := ParseConfig("sim.yaml",
+		[]byte("listen: tcp:127.0.0.1:44444\nguests: [CNODE1, 0012]\nauthorize: CMANAGER:SEC:RET\n"), files())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +102,8 @@ systems:
     guests: CNODE1
     authorize: [A:B]
 `
-	got, err := ParseConfig("etc/sim.yaml", []byte(text), files("etc/both.authlist", entry("CMANAGER", "NODES", "ALL"), "etc/pw", "SECRET\n"))
+	got, err := ParseConfig("etc/sim.yaml", []byte(text),
+		files("etc/both.authlist", entry("CMANAGER", "NODES", "ALL"), "etc/pw", "SECRET\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,18 +119,23 @@ systems:
 	want := Setup{
 		Sim: zvmsim.Config{Seed: 7, Faults: []zvmsim.Fault{fault}, Systems: []zvmsim.System{{
 			Name: "HAOSSI", Level: 640, OtherUsers: 3,
-			Delays: zvmsim.Delays{Logoff: 2 * time.Second, LogoffSpread: time.Second, LogonSpread: 3 * time.Second, Answer: 5 * time.Millisecond,
+			Delays: zvmsim.Delays{Logoff: 2 * time.Second, LogoffSpread: time.Second, LogonSpread: 3 * time.Second,
+				Answer:       5 * time.Millisecond,
 				AnswerSpread: time.Millisecond, Relocation: 4 * time.Second, Signal: time.Minute, MaxForce: time.Hour},
-			Switches:      zvmsim.Switches{StrictCase: true, Errors: zvmsim.ErrorsBare, ElsewhereActivate: 45, IgnoreHooks: true},
+			Switches: zvmsim.Switches{
+				StrictCase: true, Errors: zvmsim.ErrorsBare, ElsewhereActivate: 45, IgnoreHooks: true,
+			},
 			DirectoryDown: true, DirectoryDenies: []string{"X1"}, SecurityDenies: []string{"X2", "X3"},
-			Users: []zvmsim.User{{Name: "CMANAGER", Password: "SECRET"}, {Name: "OLD", Password: "1234", Expired: true}},
+			Users: []zvmsim.User{{Name: "CMANAGER", Password: "SECRET"},
+				{Name: "OLD", Password: "1234", Expired: true}},
 			Members: []zvmsim.Member{
 				{Name: "ZVM1", Workers: 5, AuthList: []byte(entry("CMANAGER", "NODES", "ALL")), NameList: names},
 				{Name: "ZVM2", State: zvmsim.MemberIsolated, NameList: names},
 			},
 			Guests: []zvmsim.Guest{
 				{Name: "CNODE1", On: true},
-				{Name: "CNODE2", Member: "ZVM2", Undefined: true, Directory: []string{"USER CNODE2", "  IPL 150"}, Logoff: ptr(time.Duration(0)), Logon: ptr(10 * time.Second)},
+				{Name: "CNODE2", Member: "ZVM2", Undefined: true, Directory: []string{"USER CNODE2", "  IPL 150"},
+					Logoff: ptr(time.Duration(0)), Logon: ptr(10 * time.Second)},
 			},
 		}, other}},
 		Endpoints: []Endpoint{
@@ -136,9 +143,14 @@ systems:
 			{Text: "unix:/run/zvm2", Member: "ZVM2", Peer: "CNODE2"}, {Text: "vsock:5", Member: "OTHER"},
 		},
 		OnLogoff: Command{Args: []string{"./off"}}, OnLogon: ParseCommand("echo $1 on"), HookLimit: 5 * time.Second,
-		Guests:    []GuestHooks{{System: "HAOSSI", Guest: "CNODE2", OnLogoff: Command{Args: []string{"power", "off"}}}},
-		ClockRate: 2.5, Control: "etc/run/ctl", StateFile: "/var/lib/state", AuditFile: "etc/audit.log", ReadyFile: "etc/ready", CAFile: "etc/ca.pem",
-		Certificate: Certificate{CertFile: "etc/c.pem", KeyFile: "etc/k.pem", Names: []string{"vm.example.com", "10.0.0.1"}},
+		Guests: []GuestHooks{
+			{System: "HAOSSI", Guest: "CNODE2", OnLogoff: Command{Args: []string{"power", "off"}}},
+		},
+		ClockRate: 2.5, Control: "etc/run/ctl", StateFile: "/var/lib/state", AuditFile: "etc/audit.log",
+		ReadyFile: "etc/ready", CAFile: "etc/ca.pem",
+		Certificate: Certificate{
+			CertFile: "etc/c.pem", KeyFile: "etc/k.pem", Names: []string{"vm.example.com", "10.0.0.1"},
+		},
 	}
 	if diff := cmp.Diff(want, got, plainCompare); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -165,7 +177,8 @@ func TestParse_SaysAllThatIsWrong(t *testing.T) {
 			`sim.yaml:4: bad configuration: guests[2]: a guest has a name`,
 			`sim.yaml:5: bad configuration: guests[3].name: it is a mapping, not a single value`,
 		}},
-		{"members", "members:\n- {name: A, workers: 0, state: sleepy, listen: 'tcp:x,member=B'}\n- {listen: {tls: odd}}\n- {name: C, authlist: x, no_authlist: true}\n", []string{
+		{"members", "members:\n- {name: A, workers: 0, state: sleepy, listen: 'tcp:x,member=B'}\n" +
+			"- {listen: {tls: odd}}\n- {name: C, authlist: x, no_authlist: true}\n", []string{
 			`members[0].workers: "0" is not a number from 1 to 100`,
 			`members[0].state: member state "sleepy" is not one of [up down`,
 			`members[1].listen.tls: TLS fault "odd" is not one of none, expired`,
@@ -174,20 +187,23 @@ func TestParse_SaysAllThatIsWrong(t *testing.T) {
 			`member C has an AUTHLIST and no_authlist`,
 			`member A listens for member B`,
 		}},
-		{"files", "authlist_file: nosuch\nusers: [{name: A, password_file: nosuch}, {password: x}]\nauthorize: [nobody]\n", []string{
+		{"files", "authlist_file: nosuch\nusers: [{name: A, password_file: nosuch}, {password: x}]\n" +
+			"authorize: [nobody]\n", []string{
 			`sim.yaml:1: bad configuration: authlist_file: open nosuch: file does not exist`,
 			`users[0].password_file: open nosuch: file does not exist`,
 			`users[1]: a user has a name`,
 			`authorize[0]: a user is NAME:PASSWORD`,
 		}},
 		{"switches", "switches: {errors: loud, level: 3}\n", []string{
-			`switches.errors: "loud" is not counted, bare or text`, `switches: unknown key "level"; known are password_any_case`,
+			`switches.errors: "loud" is not counted, bare or text`,
+			`switches: unknown key "level"; known are password_any_case`,
 		}},
 		{"syntax", "guests: [A\nlisten: x\n", []string{"sim.yaml:2: bad configuration: "}},
 		{"a key that is there twice", "seed: 1\nseed: 2\n", []string{"sim.yaml:2: bad configuration: "}},
 		{"a second document", "seed: 1\n---\nseed: 2\n", []string{"there is a second document; only one is read"}},
 		{"an alias of nothing", "guests: *nodes\n", []string{"nothing above is called &nodes"}},
-		{"names that are no names", "guests: [TOOLONGNAME]\n", []string{`sim.yaml: bad configuration: guest "TOOLONGNAME"`}},
+		{"names that are no names", "guests: [TOOLONGNAME]\n",
+			[]string{`sim.yaml: bad configuration: guest "TOOLONGNAME"`}},
 		{"not a mapping", "- a\n", []string{"it is a list, not keys with values"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -217,7 +233,8 @@ func TestParse_PasswordIsInNoError(t *testing.T) {
 		"authorize: [':hunter2xyz']",
 		"authorize: ['TOOLONGNAME:hunter2xyz']",
 	} {
-		if _, err := ParseConfig("sim.yaml", []byte(text), files()); err == nil || strings.Contains(err.Error(), "hunter2xyz") {
+		if _, err := ParseConfig("sim.yaml", []byte(text),
+			files()); err == nil || strings.Contains(err.Error(), "hunter2xyz") {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
@@ -225,10 +242,13 @@ func TestParse_PasswordIsInNoError(t *testing.T) {
 
 func TestFlags(t *testing.T) {
 	t.Parallel()
-	read := files("sim.yaml", "guests: [CNODE1]\nlisten: tcp:127.0.0.1:1\nseed: 1\n", "al", entry("CMANAGER", "ALL", "ALL"), "nl", ":nick.X :list.Y")
+	read := files("sim.yaml", "guests: [CNODE1]\nlisten: tcp:127.0.0.1:1\nseed: 1\n", "al",
+		entry("CMANAGER", "ALL", "ALL"), "nl", ":nick.X :list.Y")
 	f := Flags{
-		Config: "sim.yaml", Listen: []string{"unix:/run/smapi,peer=cnode2"}, Guests: "CNODE2,CNODE3=off", Authorize: []string{"OP:pw"},
-		Faults: []string{"do=drop"}, Switches: []string{"strict_case", "errors=text"}, AuthList: "al", NameList: "nl",
+		Config: "sim.yaml", Listen: []string{"unix:/run/smapi,peer=cnode2"}, Guests: "CNODE2,CNODE3=off",
+		Authorize: []string{"OP:pw"},
+		Faults:    []string{"do=drop"}, Switches: []string{"strict_case", "errors=text"}, AuthList: "al",
+		NameList: "nl",
 		OnLogoff: "./off", Logoff: ptr(time.Duration(0)), Answer: ptr(time.Second), Seed: "9", Rate: "10",
 		Control: "ctl", CertNames: []string{"localhost"},
 	}
@@ -237,15 +257,19 @@ func TestFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := got.Sim.Systems[0]
-	summary := fmt.Sprint(len(got.Endpoints), got.Endpoints[1].Peer, s.Guests, s.Switches.StrictCase, s.Switches.Errors, s.Delays.Logoff, s.Delays.Logon,
-		s.Delays.Answer, got.Sim.Seed, got.ClockRate, got.Control, got.OnLogoff.Args, len(got.Sim.Faults), got.Certificate.Names)
-	want := "2CNODE2[{CNODE1  true false [] <nil> <nil> false false} {CNODE2  true false [] <nil> <nil> false false} {CNODE3  false false [] <nil> <nil> false false}]" +
+	summary := fmt.Sprint(len(got.Endpoints), got.Endpoints[1].Peer, s.Guests, s.Switches.StrictCase,
+		s.Switches.Errors, s.Delays.Logoff, s.Delays.Logon,
+		s.Delays.Answer, got.Sim.Seed, got.ClockRate, got.Control, got.OnLogoff.Args, len(got.Sim.Faults),
+		got.Certificate.Names)
+	want := "2CNODE2[{CNODE1  true false [] <nil> <nil> false false} {CNODE2  true false [] <nil> <nil> false " +
+		"false} {CNODE3  false false [] <nil> <nil> false false}]" +
 		" true 2 0s 500ms 1s 9 10ctl[./off] 1 [localhost]"
 	if diff := cmp.Diff(want, summary); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	auth, faults := zvmsim.ParseAuthList(s.Members[0].AuthList, true)
-	wantAuth := []zvmsim.Entry{{Requester: "CMANAGER", Target: "ALL", Function: "ALL"}, {Requester: "OP", Target: "ALL", Function: "ALL"}}
+	wantAuth := []zvmsim.Entry{{Requester: "CMANAGER", Target: "ALL", Function: "ALL"},
+		{Requester: "OP", Target: "ALL", Function: "ALL"}}
 	if diff := cmp.Diff(wantAuth, auth); diff != "" || faults != nil {
 		t.Errorf("AUTHLIST, %v (-want +got):\n%s", faults, diff)
 	}
@@ -254,13 +278,16 @@ func TestFlags(t *testing.T) {
 func TestFlags_SaysAllThatIsWrong(t *testing.T) {
 	t.Parallel()
 	f := Flags{
-		Listen: []string{"tcp:x,tls=expired"}, Guests: "CNODE1=maybe", Authorize: []string{"x"}, Faults: []string{"x"}, Switches: []string{"x", "strict_case=x"},
+		Listen: []string{"tcp:x,tls=expired"}, Guests: "CNODE1=maybe", Authorize: []string{"x"}, Faults: []string{"x"},
+		Switches: []string{"x", "strict_case=x"},
 		AuthList: "nosuch", Seed: "x", Rate: "x", CertFile: "x",
 	}
 	_, err := f.Setup(files())
 	for _, want := range []string{
-		"--listen: bad endpoint", "--guests: guest CNODE1 is \"maybe\"", "--authorize: a user is NAME:PASSWORD", "--fault: bad fault",
-		`--switch: bad configuration: unknown switch "x"`, `--switch: bad configuration: strict_case: "x" is not true or false`,
+		"--listen: bad endpoint", "--guests: guest CNODE1 is \"maybe\"", "--authorize: a user is NAME:PASSWORD",
+		"--fault: bad fault",
+		`--switch: bad configuration: unknown switch "x"`,
+		`--switch: bad configuration: strict_case: "x" is not true or false`,
 		"--authlist: open nosuch", "--seed: ", "--clock-rate: ", "--tls-cert and --tls-key go together",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -35,7 +35,8 @@ type field struct {
 // parse returns the root of text, nil if it is empty.
 func (r *reader) parse(text []byte) ast.Node {
 	if len(text) > maxFile {
-		r.errs = append(r.errs, fmt.Errorf("%s: %w: it has %d bytes, more than %d", r.name, ErrConfigFile, len(text), maxFile))
+		r.errs = append(r.errs,
+			fmt.Errorf("%s: %w: it has %d bytes, more than %d", r.name, ErrConfigFile, len(text), maxFile))
 		return nil
 	}
 	file, err := parser.ParseBytes(text, 0)
@@ -47,7 +48,8 @@ func (r *reader) parse(text []byte) ast.Node {
 			GetMessage() string
 		}
 		if errors.As(err, &at) && at.GetToken() != nil && at.GetToken().Position != nil {
-			r.errs = append(r.errs, fmt.Errorf("%s:%d: %w: %s", r.name, at.GetToken().Position.Line, ErrConfigFile, at.GetMessage()))
+			r.errs = append(r.errs,
+				fmt.Errorf("%s:%d: %w: %s", r.name, at.GetToken().Position.Line, ErrConfigFile, at.GetMessage()))
 		} else {
 			r.errs = append(r.errs, fmt.Errorf("%s: %w: %w", r.name, ErrConfigFile, err))
 		}
@@ -74,7 +76,8 @@ func (r *reader) bad(n ast.Node, path, format string, args ...any) {
 	if path != "" {
 		path += ": "
 	}
-	r.errs = append(r.errs, fmt.Errorf("%s:%d: %w: %s%s", r.name, line, ErrConfigFile, path, fmt.Sprintf(format, args...)))
+	r.errs = append(r.errs,
+		fmt.Errorf("%s:%d: %w: %s%s", r.name, line, ErrConfigFile, path, fmt.Sprintf(format, args...)))
 }
 
 // plain follows anchors, aliases and tags to the value itself; nil is null.

@@ -235,7 +235,8 @@ func (d *Daemon) event(ev zvmsim.Event) error {
 
 func (d *Daemon) status() StatusReply {
 	s := StatusReply{
-		Version: d.cfg.Version, Rate: d.clock.Rate(), Up: d.cfg.Clock.Now().Sub(d.started).Round(time.Millisecond).String(),
+		Version: d.cfg.Version, Rate: d.clock.Rate(),
+		Up:        d.cfg.Clock.Now().Sub(d.started).Round(time.Millisecond).String(),
 		Endpoints: []EndpointReply{}, Guests: []zvmsim.GuestStatus{}, Faults: []zvmsim.FaultStatus{},
 	}
 	for _, e := range d.endpoints {

@@ -113,7 +113,10 @@ func (e *endpoint) text() string {
 // their ports are known.
 func (d *Daemon) open(ctx context.Context) error {
 	for _, cfg := range d.cfg.Endpoints {
-		e := &endpoint{d: d, Endpoint: cfg, actual: cfg.Text, fault: cfg.TLS, changed: make(chan struct{}), settled: make(chan struct{})}
+		e := &endpoint{
+			d: d, Endpoint: cfg, actual: cfg.Text, fault: cfg.TLS, changed: make(chan struct{}),
+			settled: make(chan struct{}),
+		}
 		e.member = d.member(cfg.Member)
 		if e.member == nil {
 			d.closeFirst()

@@ -112,7 +112,8 @@ func (h *hooks) run(ctx context.Context, hook zvmsim.Hook) error {
 	res, err := h.d.cfg.Runner.Run(ctx, platform.Cmd{
 		Path: c.Args[0], Args: args,
 		Env: append(slices.Clone(h.d.cfg.Environ),
-			"SMAPID_GUEST="+hook.Guest, "SMAPID_EVENT="+event, "SMAPID_MEMBER="+hook.Member, "SMAPID_SYSTEM="+hook.System),
+			"SMAPID_GUEST="+hook.Guest, "SMAPID_EVENT="+event, "SMAPID_MEMBER="+hook.Member,
+			"SMAPID_SYSTEM="+hook.System),
 		Stdout: out, Stderr: out, Limit: limit, Grace: hookGrace,
 	})
 	what := fmt.Sprintf("%s hook of guest %s (%s)", event, hook.Guest, strings.Join(c.Args, " "))

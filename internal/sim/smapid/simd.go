@@ -98,7 +98,9 @@ type Network interface {
 	// Listen listens at an endpoint. actual is its text with the port it
 	// really has; certificate is what clients have to trust, in PEM form, nil
 	// without TLS.
-	Listen(ctx context.Context, endpoint string, cert Certificate, fault TLSFault) (l net.Listener, actual string, certificate []byte, err error)
+	Listen(
+		ctx context.Context, endpoint string, cert Certificate, fault TLSFault,
+	) (l net.Listener, actual string, certificate []byte, err error)
 	// PeerName is the user id that the transport vouches for.
 	PeerName(conn net.Conn) (name string, ok bool)
 	// Reset ends a connection without an orderly close, where it can.
@@ -185,7 +187,10 @@ func (m *memberState) now() (zvmsim.MemberState, <-chan struct{}) {
 func Run(ctx context.Context, cfg Config) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	d := &Daemon{cfg: cfg, dirty: make(chan struct{}, 1), guests: make(chan struct{}), opened: make(chan struct{}), stop: cancel, started: cfg.Clock.Now()}
+	d := &Daemon{
+		cfg: cfg, dirty: make(chan struct{}, 1), guests: make(chan struct{}), opened: make(chan struct{}),
+		stop: cancel, started: cfg.Clock.Now(),
+	}
 	if d.clock, err = NewClock(cfg.Clock, cfg.ClockRate); err != nil {
 		return fmt.Errorf("clock rate %v: %w", cfg.ClockRate, err)
 	}
@@ -290,7 +295,8 @@ func (d *Daemon) prepareHooks() error {
 			}
 		}
 		if n != 1 {
-			return fmt.Errorf("hooks of guest %q: there are %d guests of this name; name the system of one", h.Guest, n)
+			return fmt.Errorf("hooks of guest %q: there are %d guests of this name; name the system of one",
+				h.Guest, n)
 		}
 	}
 	s.Sim.Systems = slices.Clone(s.Sim.Systems)
@@ -401,10 +407,12 @@ func (d *Daemon) restore(core *zvmsim.Core) ([]zvmsim.Warning, error) {
 	}
 	var snap zvmsim.Snapshot
 	if err := json.Unmarshal(text, &snap); err != nil {
-		return nil, fmt.Errorf("read the kept state %s: %w; remove the file to start from scratch", d.cfg.StateFile, err)
+		return nil, fmt.Errorf("read the kept state %s: %w; remove the file to start from scratch",
+			d.cfg.StateFile, err)
 	}
 	if snap.Version != 1 {
-		return nil, fmt.Errorf("read the kept state %s: version %d is not 1; remove the file to start from scratch", d.cfg.StateFile, snap.Version)
+		return nil, fmt.Errorf("read the kept state %s: version %d is not 1; remove the file to start from scratch",
+			d.cfg.StateFile, snap.Version)
 	}
 	return core.Restore(d.clock.Now(), snap), nil
 }

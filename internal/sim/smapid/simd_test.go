@@ -46,7 +46,9 @@ type memListener struct {
 	once   sync.Once
 }
 
-func (n *memNet) Listen(_ context.Context, text string, _ Certificate, fault TLSFault) (net.Listener, string, []byte, error) {
+func (n *memNet) Listen(
+	_ context.Context, text string, _ Certificate, fault TLSFault,
+) (net.Listener, string, []byte, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.fail > 0 {
@@ -142,7 +144,8 @@ type rig struct {
 func start(t *testing.T, runner platform.Runner, change func(*Setup)) *rig {
 	t.Helper()
 	r := &rig{
-		t: t, net: &memNet{listeners: map[string]*memListener{}}, out: &platformtest.Buffer{}, err: &platformtest.Buffer{},
+		t: t, net: &memNet{listeners: map[string]*memListener{}}, out: &platformtest.Buffer{},
+		err: &platformtest.Buffer{},
 		dir: t.TempDir(), done: make(chan error, 1),
 	}
 	r.run(runner, change)
@@ -167,7 +170,8 @@ func (r *rig) run(runner platform.Runner, change func(*Setup)) {
 	ready := make(chan struct{})
 	go func() {
 		r.done <- Run(ctx, Config{
-			Setup: setup, Network: r.net, Runner: runner, FS: host.NewFS(r.dir), Clock: platform.SystemClock{}, Environ: []string{"PATH=/bin"},
+			Setup: setup, Network: r.net, Runner: runner, FS: host.NewFS(r.dir), Clock: platform.SystemClock{},
+			Environ: []string{"PATH=/bin"},
 			Control: control, Out: r.out, Log: r.out, Err: r.err, Version: "test", Ready: func() { close(ready) },
 		})
 	}()
@@ -189,14 +193,19 @@ func (r *rig) stop() {
 }
 
 func (r *rig) client(text string) *smapi.Client {
-	return &smapi.Client{Dialer: memDialer{r.net, text}, User: "CMANAGER", Password: "SECRET", ExchangeLimit: 5 * time.Second}
+	return &smapi.Client{
+		Dialer: memDialer{r.net, text}, User: "CMANAGER", Password: "SECRET", ExchangeLimit: 5 * time.Second,
+	}
 }
 
 // ctl makes a control request and returns the answer as compact JSON, or the
 // error.
 func (r *rig) ctl(method, path, body string) string {
 	r.t.Helper()
-	c := unixhttp.Client{Dial: func(ctx context.Context) (net.Conn, error) { return r.net.dial(ctx, "control") }, Limit: 2 * time.Minute}
+	c := unixhttp.Client{
+		Dial:  func(ctx context.Context) (net.Conn, error) { return r.net.dial(ctx, "control") },
+		Limit: 2 * time.Minute,
+	}
 	var in, out any
 	if body != "" {
 		in = json.RawMessage(body)
@@ -231,7 +240,8 @@ func TestDaemon_Files(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := start(t, &platformtest.Runner{}, func(s *Setup) {
-			s.Endpoints = append(s.Endpoints, Endpoint{Text: "tls:two"}, Endpoint{Text: "tls:three", TLS: TLSUnknownCA})
+			s.Endpoints = append(s.Endpoints, Endpoint{Text: "tls:two"},
+				Endpoint{Text: "tls:three", TLS: TLSUnknownCA})
 			s.StateFile, s.AuditFile, s.ReadyFile, s.CAFile = "/state", "/audit", "/ready", "/ca"
 		})
 		file := func(name string) string {
@@ -249,7 +259,8 @@ func TestDaemon_Files(t *testing.T) {
 			t.Error(err)
 		}
 		audit := file("audit")
-		for _, want := range []string{`"function":"Image_Deactivate"`, `"user":"CMANAGER"`, `"rc":0`, `"answered":true`, `"executed":true`} {
+		for _, want := range []string{`"function":"Image_Deactivate"`, `"user":"CMANAGER"`, `"rc":0`,
+			`"answered":true`, `"executed":true`} {
 			if !strings.Contains(audit, want) {
 				t.Errorf("%s is not in %s", want, audit)
 			}
@@ -271,7 +282,8 @@ func TestDaemon_Files(t *testing.T) {
 		r.want("state after the restart", r.state("CNODE1"), "STOPPING")
 		time.Sleep(1500 * time.Millisecond)
 		r.want("state later", r.state("CNODE1"), "OFF")
-		if !strings.Contains(r.out.String(), "OPERATOR *3 GRAF L0003 LOGOFF AS CNODE1 USERS = 59 FORCED BY VSMWORK1\n") {
+		if !strings.Contains(r.out.String(),
+			"OPERATOR *3 GRAF L0003 LOGOFF AS CNODE1 USERS = 59 FORCED BY VSMWORK1\n") {
 			t.Errorf("output:\n%s", r.out.String())
 		}
 	})
@@ -280,8 +292,10 @@ func TestDaemon_Files(t *testing.T) {
 func TestDaemon_BadFiles(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, state, want string }{
-		{"not JSON", "{", "read the kept state /state: unexpected end of JSON input; remove the file to start from scratch"},
-		{"another version", `{"version": 2}`, "read the kept state /state: version 2 is not 1; remove the file to start from scratch"},
+		{"not JSON", "{",
+			"read the kept state /state: unexpected end of JSON input; remove the file to start from scratch"},
+		{"another version", `{"version": 2}`,
+			"read the kept state /state: version 2 is not 1; remove the file to start from scratch"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -290,8 +304,10 @@ func TestDaemon_BadFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			err := Run(t.Context(), Config{
-				Setup: Setup{Sim: zvmsim.Default("CNODE1"), StateFile: "/state"}, Network: &memNet{listeners: map[string]*memListener{}},
-				FS: host.NewFS(dir), Clock: platform.SystemClock{}, Out: &bytes.Buffer{}, Log: &bytes.Buffer{}, Err: &bytes.Buffer{},
+				Setup:   Setup{Sim: zvmsim.Default("CNODE1"), StateFile: "/state"},
+				Network: &memNet{listeners: map[string]*memListener{}},
+				FS:      host.NewFS(dir), Clock: platform.SystemClock{}, Out: &bytes.Buffer{}, Log: &bytes.Buffer{},
+				Err: &bytes.Buffer{},
 			})
 			if err == nil || err.Error() != tc.want {
 				t.Errorf("got %v\nwant %s", err, tc.want)
@@ -304,8 +320,10 @@ func TestDaemon_CannotListen(t *testing.T) {
 	t.Parallel()
 	n := &memNet{listeners: map[string]*memListener{}}
 	err := Run(t.Context(), Config{
-		Setup: Setup{Sim: zvmsim.Default("CNODE1"), Endpoints: []Endpoint{{Text: "tcp:one"}, {Text: "tcp:one"}}}, Network: n,
-		FS: host.NewFS(t.TempDir()), Clock: platform.SystemClock{}, Out: &bytes.Buffer{}, Log: &bytes.Buffer{}, Err: &bytes.Buffer{},
+		Setup:   Setup{Sim: zvmsim.Default("CNODE1"), Endpoints: []Endpoint{{Text: "tcp:one"}, {Text: "tcp:one"}}},
+		Network: n,
+		FS:      host.NewFS(t.TempDir()), Clock: platform.SystemClock{}, Out: &bytes.Buffer{}, Log: &bytes.Buffer{},
+		Err: &bytes.Buffer{},
 	})
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		t.Errorf("got %v", err)
@@ -381,7 +399,8 @@ func TestDaemon_HooksOfAGuestRunInOrder(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		r.want("state of CNODE2", r.state("CNODE2"), "STOPPING")
-		if !strings.Contains(r.err.String(), "smapid: logoff hook of guest CNODE2 (nosuch): start nosuch: file does not exist\n") {
+		if !strings.Contains(r.err.String(),
+			"smapid: logoff hook of guest CNODE2 (nosuch): start nosuch: file does not exist\n") {
 			t.Errorf("warnings:\n%s", r.err.String())
 		}
 	})
@@ -394,19 +413,23 @@ func TestDaemon_HookFailures(t *testing.T) {
 		prog platformtest.Program
 		want string
 	}{
-		{"exit status", platformtest.Program{Stderr: "no such\nmachine\n", Result: platform.Result{ExitCode: 3}}, "exit status 3: no such machine"},
-		{"too slow", platformtest.Program{Result: platform.Result{TimedOut: true, ExitCode: -1}}, "not done after 30s"},
+		{"exit status", platformtest.Program{Stderr: "no such\nmachine\n", Result: platform.Result{ExitCode: 3}},
+			"exit status 3: no such machine"},
+		{"too slow", platformtest.Program{Result: platform.Result{TimedOut: true, ExitCode: -1}},
+			"not done after 30s"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				r := start(t, &platformtest.Runner{Programs: map[string]platformtest.Program{"power": tc.prog}}, func(s *Setup) {
-					s.OnLogoff = Command{Args: []string{"power"}}
-				})
+				r := start(t, &platformtest.Runner{Programs: map[string]platformtest.Program{"power": tc.prog}},
+					func(s *Setup) {
+						s.OnLogoff = Command{Args: []string{"power"}}
+					})
 				r.ctl("POST", "/v1/guests/CNODE1", `{"do":"logoff"}`)
 				time.Sleep(time.Minute)
 				r.want("state", r.state("CNODE1"), "STOPPING")
-				if want := "smapid: logoff hook of guest CNODE1 (power): " + tc.want + "\n"; !strings.Contains(r.err.String(), want) {
+				if want := "smapid: logoff hook of guest CNODE1 (power): " + tc.want +
+					"\n"; !strings.Contains(r.err.String(), want) {
 					t.Errorf("%q is not in:\n%s", want, r.err.String())
 				}
 			})
@@ -416,8 +439,13 @@ func TestDaemon_HookFailures(t *testing.T) {
 
 func TestDaemon_HooksOfNobody(t *testing.T) {
 	t.Parallel()
-	err := Run(t.Context(), Config{Setup: Setup{Sim: zvmsim.Default("CNODE1"), Guests: []GuestHooks{{Guest: "CNODE9"}}}, Clock: platform.SystemClock{}})
-	if err == nil || err.Error() != `hooks of guest "CNODE9": there are 0 guests of this name; name the system of one` {
+	err := Run(t.Context(),
+		Config{
+			Setup: Setup{Sim: zvmsim.Default("CNODE1"), Guests: []GuestHooks{{Guest: "CNODE9"}}},
+			Clock: platform.SystemClock{},
+		})
+	if err == nil ||
+		err.Error() != `hooks of guest "CNODE9": there are 0 guests of this name; name the system of one` {
 		t.Errorf("got %v", err)
 	}
 }
@@ -464,7 +492,8 @@ func TestDaemon_MembersOpenAndClose(t *testing.T) {
 		if n := strings.Count(r.err.String(), "smapid: listen at tcp:two again: address already in use"); n != 3 {
 			t.Errorf("%d warnings in:\n%s", n, r.err.String())
 		}
-		want := "open control none\nopen tcp:one none\nopen tcp:two none\nopen tcp:two none\nbacklog tcp:two 0\nbacklog tcp:two 4096\nopen tcp:two none"
+		want := "open control none\nopen tcp:one none\nopen tcp:two none\nopen tcp:two none\nbacklog tcp:two 0\n" +
+			"backlog tcp:two 4096\nopen tcp:two none"
 		if diff := cmp.Diff(want, r.net.lines()); diff != "" {
 			t.Errorf("network (-want +got):\n%s", diff)
 		}
@@ -496,8 +525,10 @@ func TestDaemon_TLSFaults(t *testing.T) {
 			}
 			r.want("certificates with "+f, ca(), want)
 		}
-		r.want("an endpoint without TLS", r.ctl("POST", "/v1/tls", `{"fault":"plain","endpoint":"tcp:one"}`), `error: there is no endpoint "tcp:one" with TLS`)
-		r.want("no such fault", r.ctl("POST", "/v1/tls", `{"fault":"x"}`), `error: TLS fault "x" is not one of none, expired, wrong-host, unknown-ca, tls1.1, plain`)
+		r.want("an endpoint without TLS", r.ctl("POST", "/v1/tls", `{"fault":"plain","endpoint":"tcp:one"}`),
+			`error: there is no endpoint "tcp:one" with TLS`)
+		r.want("no such fault", r.ctl("POST", "/v1/tls", `{"fault":"x"}`),
+			`error: TLS fault "x" is not one of none, expired, wrong-host, unknown-ca, tls1.1, plain`)
 	})
 }
 
@@ -518,10 +549,13 @@ func TestDaemon_Control(t *testing.T) {
 		r.want("guest", r.ctl("GET", "/v1/guests/cnode1", ""), guest("CNODE1", "ON"))
 		r.want("guests", r.ctl("GET", "/v1/guests", ""), "["+guest("CNODE1", "ON")+","+guest("CNODE2", "ON")+"]")
 		r.want("set off", r.ctl("POST", "/v1/guests/CNODE2", `{"do":"off"}`), guest("CNODE2", "OFF"))
-		r.want("die when off", r.ctl("POST", "/v1/guests/CNODE2", `{"do":"die"}`), "error: the guest is not in a state for this: CNODE2 is OFF, not ON")
+		r.want("die when off", r.ctl("POST", "/v1/guests/CNODE2", `{"do":"die"}`),
+			"error: the guest is not in a state for this: CNODE2 is OFF, not ON")
 		r.want("no such guest", r.ctl("GET", "/v1/guests/CNODE9", ""), `error: no such guest: "CNODE9"`)
-		r.want("no such verb", r.ctl("POST", "/v1/guests/CNODE1", `{"do":"explode"}`), `error: "explode" is not one of logoff, logon, relocate, die, panic, off and on`)
-		r.want("a misspelt field", r.ctl("POST", "/v1/guests/CNODE1", `{"od":"off"}`), `error: read the request's JSON: json: unknown field "od"`)
+		r.want("no such verb", r.ctl("POST", "/v1/guests/CNODE1", `{"do":"explode"}`),
+			`error: "explode" is not one of logoff, logon, relocate, die, panic, off and on`)
+		r.want("a misspelt field", r.ctl("POST", "/v1/guests/CNODE1", `{"od":"off"}`),
+			`error: read the request's JSON: json: unknown field "od"`)
 
 		// Waiting for a state ends when it comes, or when the time is over.
 		r.ctl("POST", "/v1/guests/CNODE1", `{"do":"logoff"}`)
@@ -535,7 +569,8 @@ func TestDaemon_Control(t *testing.T) {
 		if d := time.Since(begin); d != 30*time.Second {
 			t.Errorf("waited %v for nothing", d)
 		}
-		r.want("a wait that is none", r.ctl("GET", "/v1/guests/CNODE1?wait=x", ""), `error: wait="x" is not a duration such as 30s`)
+		r.want("a wait that is none", r.ctl("GET", "/v1/guests/CNODE1?wait=x", ""),
+			`error: wait="x" is not a duration such as 30s`)
 
 		// The log, from a line on and with patience.
 		line := "OPERATOR *3 GRAF L0003 LOGOFF AS CNODE1 USERS = 58 FORCED BY OPERATOR"
@@ -544,7 +579,9 @@ func TestDaemon_Control(t *testing.T) {
 		}
 		time.AfterFunc(2*time.Second, func() { r.ctl("POST", "/v1/guests/CNODE1", `{"do":"logon"}`) })
 		begin = time.Now()
-		if got := r.ctl("GET", "/v1/log?after=1&wait=30s", ""); !strings.Contains(got, "AUTO LOGON *** CNODE1 USERS = 59 BY OPERATOR") || strings.Contains(got, line) {
+		if got := r.ctl("GET", "/v1/log?after=1&wait=30s",
+			""); !strings.Contains(got, "AUTO LOGON *** CNODE1 USERS = 59 BY OPERATOR") ||
+			strings.Contains(got, line) {
 			t.Errorf("log after line 1: %s", got)
 		}
 		if d := time.Since(begin); d != 2500*time.Millisecond {
@@ -552,8 +589,10 @@ func TestDaemon_Control(t *testing.T) {
 		}
 
 		// Faults.
-		r.want("fault", r.ctl("POST", "/v1/faults", `{"fault":"do=auth,count=2"}`), `{"fault":"do=auth,count=2","hits":0,"id":1,"left":2}`)
-		if err := r.client("tcp:one").CheckAuthentication(t.Context()); !errors.Is(err, &smapi.ResultError{Return: 120}) {
+		r.want("fault", r.ctl("POST", "/v1/faults", `{"fault":"do=auth,count=2"}`),
+			`{"fault":"do=auth,count=2","hits":0,"id":1,"left":2}`)
+		if err := r.client("tcp:one").
+			CheckAuthentication(t.Context()); !errors.Is(err, &smapi.ResultError{Return: 120}) {
 			t.Errorf("with the fault: %v", err)
 		}
 		r.want("faults", r.ctl("GET", "/v1/faults", ""), `[{"fault":"do=auth,count=2","hits":1,"id":1,"left":1}]`)
@@ -564,8 +603,10 @@ func TestDaemon_Control(t *testing.T) {
 
 		// AUTHLIST.
 		r.want("authority", r.ctl("PUT", "/v1/members/ZVM1/authority", `{"authlist":" X"}`),
-			`{"warnings":["AUTHLIST of ZVM1, line 1: misaligned: the requester \"X\" starts in column 2, not in 1: this line authorises nobody"]}`)
-		if _, err := r.client("tcp:one").ImageStatus(t.Context(), "CNODE1"); !errors.Is(err, &smapi.ResultError{Return: 100, Reason: 16}) {
+			`{"warnings":["AUTHLIST of ZVM1, line 1: misaligned: the requester \"X\" starts in column 2, not in 1: `+
+				`this line authorises nobody"]}`)
+		if _, err := r.client("tcp:one").
+			ImageStatus(t.Context(), "CNODE1"); !errors.Is(err, &smapi.ResultError{Return: 100, Reason: 16}) {
 			t.Errorf("without authority: %v", err)
 		}
 
@@ -593,7 +634,8 @@ func TestDaemon_ClockOnTheSocket(t *testing.T) {
 		r.want("after an hour", r.state("CNODE2"), "OFF")
 		r.want("a step back", r.ctl("POST", "/v1/clock", `{"advance":"-1h"}`), "error: "+ErrClock.Error())
 		r.want("a wrong rate", r.ctl("POST", "/v1/clock", `{"rate":-1}`), "error: "+ErrClock.Error())
-		r.want("a wrong time", r.ctl("POST", "/v1/clock", `{"advance":"x"}`), `error: advance "x" is not a duration such as 30s or 5m`)
+		r.want("a wrong time", r.ctl("POST", "/v1/clock", `{"advance":"x"}`),
+			`error: advance "x" is not a duration such as 30s or 5m`)
 	})
 }
 
@@ -692,7 +734,8 @@ func TestDaemon_LinesOfSeveralMembers(t *testing.T) {
 		for sc := bufio.NewScanner(strings.NewReader(r.out.String())); sc.Scan(); {
 			last = sc.Text()
 		}
-		if !strings.HasPrefix(last, "ZVM1 | ") || !strings.HasSuffix(last, " OPERATOR *3 GRAF L0003 LOGOFF AS CNODE1 USERS = 59") {
+		if !strings.HasPrefix(last, "ZVM1 | ") ||
+			!strings.HasSuffix(last, " OPERATOR *3 GRAF L0003 LOGOFF AS CNODE1 USERS = 59") {
 			t.Errorf("the last line is %q", last)
 		}
 	})

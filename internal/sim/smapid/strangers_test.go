@@ -31,7 +31,8 @@ func TestEndpoint_Strangers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := start(t, &platformtest.Runner{}, nil)
-		platformtest.Strangers(t, func() (net.Conn, error) { return r.net.dial(t.Context(), "tcp:one") }, []string{"", "\x00"}, r.answers)
+		platformtest.Strangers(t, func() (net.Conn, error) { return r.net.dial(t.Context(), "tcp:one") },
+			[]string{"", "\x00"}, r.answers)
 	})
 }
 

@@ -33,12 +33,16 @@ type agentProcess struct {
 // is called when it has ended, on the machine, if that still runs. The function
 // that is returned kills it.
 func (h *Hypervisor) StartAgent(m Machine, in Input, done func(zvm.Outcome)) (kill func()) {
-	a := &agentProcess{m: m, hv: h, members: in.Members, open: map[int]func(){}, done: done, core: zvm.NewCore(zvm.Plan{
-		// What fence_zvmip has for defaults.
-		Action: in.Action, Guest: in.Port, Members: in.Members, SkipWaitOn: in.SkipWaitOn, ForceTime: smapi.Immediate, MissingAsOff: true,
-		LookLimit: 10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second, PollInterval: time.Second, OnAttempts: 1,
-		Unreachable: in.Unreachable,
-	})}
+	a := &agentProcess{m: m, hv: h, members: in.Members, open: map[int]func(){}, done: done,
+		core: zvm.NewCore(zvm.Plan{
+			// What fence_zvmip has for defaults.
+			Action: in.Action, Guest: in.Port, Members: in.Members, SkipWaitOn: in.SkipWaitOn,
+			ForceTime:    smapi.Immediate,
+			MissingAsOff: true,
+			LookLimit:    10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second,
+			PollInterval: time.Second, OnAttempts: 1,
+			Unreachable: in.Unreachable,
+		})}
 	// The start of a process takes a moment.
 	m.After(5*time.Millisecond, func() { a.step(nil) })
 	return a.end
@@ -128,7 +132,8 @@ func (a *agentProcess) call(c zvm.Call) {
 			if h := a.open[c.ID]; h != nil {
 				h()
 			}
-			answer(smapi.Response{}, &smapi.TransportError{Function: c.Function, Kind: smapi.ErrLost, Err: smapi.ErrTimeout})
+			answer(smapi.Response{},
+				&smapi.TransportError{Function: c.Function, Kind: smapi.ErrLost, Err: smapi.ErrTimeout})
 		}
 	})
 }

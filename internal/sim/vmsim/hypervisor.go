@@ -56,10 +56,13 @@ func zvmConfig(clusters []Cluster, delays zvmsim.Delays) (cfg zvmsim.Config, mem
 		s := zvmsim.System{Name: fmt.Sprint("SSI", i+1), Delays: delays}
 		for _, a := range c.Addresses {
 			name := fmt.Sprint("ZVM", len(members)+1)
-			members, addresses, s.Members = append(members, name), append(addresses, a), append(s.Members, zvmsim.Member{Name: name})
+			members = append(members, name)
+			addresses = append(addresses, a)
+			s.Members = append(s.Members, zvmsim.Member{Name: name})
 		}
 		for _, g := range c.Guests {
-			s.Guests = append(s.Guests, zvmsim.Guest{Name: g.Name, Member: members[slices.Index(addresses, g.Address)]})
+			s.Guests = append(s.Guests,
+				zvmsim.Guest{Name: g.Name, Member: members[slices.Index(addresses, g.Address)]})
 		}
 		cfg.Systems = append(cfg.Systems, s)
 	}
@@ -75,14 +78,18 @@ func Check(clusters []Cluster) error {
 
 // New returns z/VM clusters with all guests off. No two guests may have the same name.
 // epoch is the time of day at which sim begins; changed is told of what happens to guests.
-func New(sim *clustersim.Sim, epoch time.Time, seed uint64, clusters []Cluster, delays zvmsim.Delays, changed func(zvmsim.Changed)) (*Hypervisor, error) {
+func New(
+	sim *clustersim.Sim, epoch time.Time, seed uint64, clusters []Cluster, delays zvmsim.Delays,
+	changed func(zvmsim.Changed),
+) (*Hypervisor, error) {
 	cfg, members, addresses := zvmConfig(clusters, delays)
 	cfg.Seed = seed
 	core, _, err := zvmsim.New(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &Hypervisor{sim: sim, epoch: epoch, changed: changed, core: core, Members: members, addresses: addresses, due: -1}, nil
+	return &Hypervisor{sim: sim, epoch: epoch, changed: changed, core: core, Members: members,
+		addresses: addresses, due: -1}, nil
 }
 
 func (h *Hypervisor) now() time.Time { return h.epoch.Add(h.sim.Now()) }

@@ -10,7 +10,9 @@ import (
 // Weigh is fenced's question to rgmanager of the same machine: what are the
 // services there worth? An answer that would say nothing new is left out. after is
 // that of the fence daemon's World.
-func Weigh(g *rgmanager.Daemon, q fenced.Weight, after func(time.Duration, func()), answer func(uint32, error)) (cancel func()) {
+func Weigh(
+	g *rgmanager.Daemon, q fenced.Weight, after func(time.Duration, func()), answer func(uint32, error),
+) (cancel func()) {
 	known := int(q.Known)
 	if q.Wait == 0 {
 		known = -1

@@ -100,11 +100,14 @@ func parseEntry(line string) (Entry, error) {
 		case n == len(fields):
 			return Entry{}, fmt.Errorf("%w: %q in column %d is one field too many", ErrMisaligned, word, pos+1)
 		case pos+1 != columns[n]:
-			return Entry{}, fmt.Errorf("%w: the %s %q starts in column %d, not in %d", ErrMisaligned, names[n], word, pos+1, columns[n])
+			return Entry{}, fmt.Errorf("%w: the %s %q starts in column %d, not in %d",
+				ErrMisaligned, names[n], word, pos+1, columns[n])
 		case len(word) > fieldWidth:
-			return Entry{}, fmt.Errorf("%w: the %s is %d characters long, its field has %d", ErrMisaligned, names[n], len(word), fieldWidth)
+			return Entry{}, fmt.Errorf("%w: the %s is %d characters long, its field has %d",
+				ErrMisaligned, names[n], len(word), fieldWidth)
 		case strings.ContainsAny(word, "\t\v\f"):
-			return Entry{}, fmt.Errorf("%w: there is a tab in the %s; only blanks fill columns", ErrMisaligned, names[n])
+			return Entry{}, fmt.Errorf("%w: there is a tab in the %s; only blanks fill columns",
+				ErrMisaligned, names[n])
 		}
 		fields[n] = upper(word)
 		n++
@@ -141,7 +144,8 @@ func ParseNameList(text []byte, comments bool) ([]List, []LineFault) {
 	add := func(line int, name string) {
 		for i := range lists {
 			if lists[i].Name == name {
-				faults = append(faults, LineFault{line, fmt.Errorf("%w: the list %s is there already", ErrNameList, name)})
+				faults = append(faults,
+					LineFault{line, fmt.Errorf("%w: the list %s is there already", ErrNameList, name)})
 				current = &List{} // its items go nowhere
 				return
 			}
@@ -162,7 +166,8 @@ func ParseNameList(text []byte, comments bool) ([]List, []LineFault) {
 					current = nil
 				}
 				if inList && current == nil {
-					faults = append(faults, LineFault{i + 1, fmt.Errorf("%w: :list. without a :nick. before it", ErrNameList)})
+					faults = append(faults,
+						LineFault{i + 1, fmt.Errorf("%w: :list. without a :nick. before it", ErrNameList)})
 				}
 			}
 			value = upper(value)
@@ -171,7 +176,8 @@ func ParseNameList(text []byte, comments bool) ([]List, []LineFault) {
 			case inNick && current == nil:
 				add(i+1, value)
 			case inNick:
-				faults = append(faults, LineFault{i + 1, fmt.Errorf("%w: %q stands after the name of the list", ErrNameList, value)})
+				faults = append(faults,
+					LineFault{i + 1, fmt.Errorf("%w: %q stands after the name of the list", ErrNameList, value)})
 			case inList && current != nil:
 				current.Items = append(current.Items, value)
 			}

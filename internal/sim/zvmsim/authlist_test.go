@@ -36,13 +36,18 @@ func TestParseAuthList(t *testing.T) {
 		{name: "fields of full width", line: record(1, long, 66, long, 131, long), want: []Entry{{long, long, long}}},
 		{name: "a comment", line: "* CMANAGER may do all"},
 		{name: "an empty line", line: "   "},
-		{name: "columns of another help text", line: "XXXXXXXX                      ALL                      IMAGE_OPERATIONS",
+		{name: "columns of another help text",
+			line:  "XXXXXXXX                      ALL                      IMAGE_OPERATIONS",
 			fault: `misaligned: the target "ALL" starts in column 31, not in 66`},
-		{name: "requester not in column 1", line: record(2, "A", 66, "B", 131, "C"), fault: `misaligned: the requester "A" starts in column 2, not in 1`},
-		{name: "function one column late", line: record(1, "A", 66, "B", 132, "C"), fault: `misaligned: the function "C" starts in column 132, not in 131`},
+		{name: "requester not in column 1", line: record(2, "A", 66, "B", 131, "C"),
+			fault: `misaligned: the requester "A" starts in column 2, not in 1`},
+		{name: "function one column late", line: record(1, "A", 66, "B", 132, "C"),
+			fault: `misaligned: the function "C" starts in column 132, not in 131`},
 		{name: "no function", line: record(1, "A", 66, "B"), fault: "misaligned: there is no function in column 131"},
-		{name: "a fourth field", line: record(1, "A", 66, "B", 131, "C", 140, "D"), fault: `misaligned: "D" in column 140 is one field too many`},
-		{name: "a field too wide", line: record(1, "A", 66, "B", 131, long+"A"), fault: "misaligned: the function is 65 characters long, its field has 64"},
+		{name: "a fourth field", line: record(1, "A", 66, "B", 131, "C", 140, "D"),
+			fault: `misaligned: "D" in column 140 is one field too many`},
+		{name: "a field too wide", line: record(1, "A", 66, "B", 131, long+"A"),
+			fault: "misaligned: the function is 65 characters long, its field has 64"},
 		{name: "tabs", line: "A\t", fault: "misaligned: there is a tab in the requester; only blanks fill columns"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -100,7 +105,8 @@ func TestParseNameList(t *testing.T) {
 	if len(faults) != 1 || faults[0].Error() != "line 8: not a part of a name list: the list NODES is there already" {
 		t.Errorf("faults: %v", faults)
 	}
-	if _, faults := ParseNameList([]byte(":list.CNODE1"), true); len(faults) != 1 || !errors.Is(faults[0], ErrNameList) {
+	if _, faults := ParseNameList([]byte(":list.CNODE1"),
+		true); len(faults) != 1 || !errors.Is(faults[0], ErrNameList) {
 		t.Errorf("items without a list: %v", faults)
 	}
 }
@@ -114,7 +120,9 @@ func TestAuthorityAllows(t *testing.T) {
 		if faults != nil {
 			t.Fatal(faults)
 		}
-		a.lists, _ = ParseNameList([]byte(":nick.OPS :list.CMANAGER OTHER INNER :nick.NODES :list.CNODE1 CNODE2 :nick.INNER :list.DEEP :nick.FENCE :list.IMAGE_RECYCLE"), true)
+		a.lists, _ = ParseNameList(
+			[]byte(":nick.OPS :list.CMANAGER OTHER INNER :nick.NODES :list.CNODE1 CNODE2 :nick.INNER :list.DEEP "+
+				":nick.FENCE :list.IMAGE_RECYCLE"), true)
 		return a
 	}
 	manual := auth(record(1, "CMANAGER", 66, "ALL", 131, "IMAGE_OPERATIONS"))

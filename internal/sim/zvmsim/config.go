@@ -209,7 +209,10 @@ const DefaultLevel = 720
 
 // DefaultDelays are the delays of a quick system: a real logoff takes 1 to 30 s.
 func DefaultDelays() Delays {
-	return Delays{Logoff: 1500 * time.Millisecond, Logon: 500 * time.Millisecond, Relocation: 3 * time.Second, Signal: 30 * time.Second}
+	return Delays{
+		Logoff: 1500 * time.Millisecond, Logon: 500 * time.Millisecond, Relocation: 3 * time.Second,
+		Signal: 30 * time.Second,
+	}
 }
 
 // Authorize lets a user with that password do everything on every system.
@@ -278,7 +281,8 @@ func (c *Config) Validate() error {
 			}
 		}
 		d := &s.Delays
-		for _, v := range []time.Duration{d.Logoff, d.LogoffSpread, d.Logon, d.LogonSpread, d.Answer, d.AnswerSpread, d.Relocation, d.Signal, d.MaxForce} {
+		for _, v := range []time.Duration{d.Logoff, d.LogoffSpread, d.Logon, d.LogonSpread, d.Answer, d.AnswerSpread,
+			d.Relocation, d.Signal, d.MaxForce} {
 			if v < 0 {
 				bad("system %s has a negative delay, %v", s.Name, v)
 			}

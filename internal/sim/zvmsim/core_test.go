@@ -143,7 +143,9 @@ func (b *bench) state(guest string) string {
 func TestForcedLogoffTakesItsTime(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, authorized("CNODE1", "CNODE2"))
-	status, off, on := request(smapi.ImageStatusQuery, "CNODE1"), deactivate("CNODE1", "IMMED"), request(smapi.ImageActivate, "CNODE1")
+	status := request(smapi.ImageStatusQuery, "CNODE1")
+	off := deactivate("CNODE1", "IMMED")
+	on := request(smapi.ImageActivate, "CNODE1")
 	b.want("status at first", b.ask(status), "0/0")
 	b.want("force", b.ask(off), "0/0")
 	b.want("status while stopping", b.ask(status), "0/0")
@@ -267,7 +269,8 @@ func TestChecksComeInTheirOrder(t *testing.T) {
 		record(1, "CNODE2 ", 40, "ALL", 80, "ALL"),
 	}, "\n"))
 	b := newBench(t, cfg)
-	if want := "AUTHLIST of ZVM1, line 4: misaligned: the target \"ALL\" starts in column 40, not in 66: this line authorises nobody"; len(b.warnings) != 1 || b.warnings[0] != want {
+	if want := "AUTHLIST of ZVM1, line 4: misaligned: the target \"ALL\" starts in column 40, not in 66: " +
+		"this line authorises nobody"; len(b.warnings) != 1 || b.warnings[0] != want {
 		t.Errorf("warnings %q, want %q", b.warnings, want)
 	}
 	with := func(f func(*smapi.Request)) smapi.Request {
@@ -281,17 +284,23 @@ func TestChecksComeInTheirOrder(t *testing.T) {
 		want       string
 	}{
 		{"authorised", "", with(func(r *smapi.Request) {}), "0/0"},
-		{"unknown function before bad user", "", with(func(r *smapi.Request) { r.Function, r.User = "Image_Explode", "much too long" }), "900/12"},
-		{"syntax before authentication", "", with(func(r *smapi.Request) { r.Target, r.Password = "CNODE 1", "x" }), "24/943"},
+		{"unknown function before bad user", "",
+			with(func(r *smapi.Request) { r.Function, r.User = "Image_Explode", "much too long" }), "900/12"},
+		{"syntax before authentication", "", with(func(r *smapi.Request) { r.Target, r.Password = "CNODE 1", "x" }),
+			"24/943"},
 		{"user id too long", "", with(func(r *smapi.Request) { r.User = "CMANAGERX" }), "24/513"},
-		{"password too long", "", with(func(r *smapi.Request) { r.Password = smapi.Secret(strings.Repeat("x", 201)) }), "24/713"},
+		{"password too long", "", with(func(r *smapi.Request) { r.Password = smapi.Secret(strings.Repeat("x", 201)) }),
+			"24/713"},
 		{"no target", "", with(func(r *smapi.Request) { r.Target = "" }), "24/914"},
 		{"one parameter too many", "", with(func(r *smapi.Request) { r.Params = []byte{0, 0, 0, 0} }), "24/1025"},
-		{"a parameter that is missing", "", with(func(r *smapi.Request) { r.Function = smapi.ImageDeactivate }), "24/1124"},
+		{"a parameter that is missing", "", with(func(r *smapi.Request) { r.Function = smapi.ImageDeactivate }),
+			"24/1124"},
 		{"a bad force time", "", with(func(r *smapi.Request) {
 			r.Function, r.Params = smapi.ImageDeactivate, smapi.AppendString(nil, "NOW")
 		}), "24/1119"},
-		{"a parameter that is cut off", "", with(func(r *smapi.Request) { r.Function, r.Params = smapi.ImageDeactivate, []byte{0, 0, 0, 9, 'I'} }), "24/1188"},
+		{"a parameter that is cut off", "",
+			with(func(r *smapi.Request) { r.Function, r.Params = smapi.ImageDeactivate, []byte{0, 0, 0, 9, 'I'} }),
+			"24/1188"},
 		{"wrong password", "", with(func(r *smapi.Request) { r.Password = "secret" }), "120/0"},
 		{"unknown user", "", with(func(r *smapi.Request) { r.User = "NOBODY" }), "120/0"},
 		{"no user over TCP", "", with(func(r *smapi.Request) { r.User, r.Password = "", "" }), "120/0"},
@@ -299,12 +308,16 @@ func TestChecksComeInTheirOrder(t *testing.T) {
 		{"user id in lower case", "", with(func(r *smapi.Request) { r.User, r.Target = "cmanager", "cnode1" }), "0/0"},
 		{"peer that CP vouches for", "CMANAGER", with(func(r *smapi.Request) { r.User, r.Password = "", "" }), "0/0"},
 		{"peer without an entry", "CNODE2", with(func(r *smapi.Request) { r.User, r.Password = "", "" }), "100/16"},
-		{"user id over IUCV counts like over TCP", "CMANAGER", with(func(r *smapi.Request) { r.Password = "wrong" }), "120/0"},
-		{"security manager before AUTHLIST", "ESMNO", with(func(r *smapi.Request) { r.User, r.Password = "", "" }), "100/8"},
+		{"user id over IUCV counts like over TCP", "CMANAGER", with(func(r *smapi.Request) { r.Password = "wrong" }),
+			"120/0"},
+		{"security manager before AUTHLIST", "ESMNO", with(func(r *smapi.Request) { r.User, r.Password = "", "" }),
+			"100/8"},
 		{"another target", "", with(func(r *smapi.Request) { r.Target = "CNODE2" }), "100/16"},
 		{"all active images", "", with(func(r *smapi.Request) { r.Target = "*" }), "100/16"},
-		{"a function outside the list", "", with(func(r *smapi.Request) { r.Function, r.Target = smapi.ImageNameQueryDM, "CMANAGER" }), "100/16"},
-		{"directory manager refuses", "DMNO", smapi.Request{Function: smapi.ImageNameQueryDM, Target: "DMNO"}, "100/12"},
+		{"a function outside the list", "",
+			with(func(r *smapi.Request) { r.Function, r.Target = smapi.ImageNameQueryDM, "CMANAGER" }), "100/16"},
+		{"directory manager refuses", "DMNO", smapi.Request{Function: smapi.ImageNameQueryDM, Target: "DMNO"},
+			"100/12"},
 		{"authentication alone", "", with(func(r *smapi.Request) { r.Function = smapi.CheckAuthentication }), "0/0"},
 		{"functional level", "", with(func(r *smapi.Request) { r.Function = smapi.QueryAPIFunctionalLevel }), "0/720"},
 	} {
@@ -324,15 +337,22 @@ func TestSwitchesOfTheChecks(t *testing.T) {
 		req  smapi.Request
 		want string
 	}{
-		{"strict check needs an entry", func(s *System) { s.Switches.StrictCheck = true; s.Members[0].AuthList = []byte{} },
+		{"strict check needs an entry", func(s *System) {
+			s.Switches.StrictCheck = true
+			s.Members[0].AuthList = []byte{}
+		},
 			request(smapi.CheckAuthentication, ""), "100/16"},
 		{"passwords in any case", func(s *System) { s.Switches.PasswordAnyCase = true },
 			smapi.Request{Function: smapi.CheckAuthentication, User: "CMANAGER", Password: "secret"}, "0/0"},
-		{"strict case", func(s *System) { s.Switches.StrictCase = true }, request(smapi.ImageStatusQuery, "cnode1"), "24/943"},
-		{"directory manager down", func(s *System) { s.DirectoryDown = true }, request(smapi.ImageNameQueryDM, "CMANAGER"), "500/8"},
-		{"directory manager down does not block a force", func(s *System) { s.DirectoryDown = true }, deactivate("CNODE1", "IMMED"), "0/0"},
+		{"strict case", func(s *System) { s.Switches.StrictCase = true }, request(smapi.ImageStatusQuery, "cnode1"),
+			"24/943"},
+		{"directory manager down", func(s *System) { s.DirectoryDown = true },
+			request(smapi.ImageNameQueryDM, "CMANAGER"), "500/8"},
+		{"directory manager down does not block a force", func(s *System) { s.DirectoryDown = true },
+			deactivate("CNODE1", "IMMED"), "0/0"},
 		{"peer wins", func(s *System) { s.Switches.PeerWins = true },
-			smapi.Request{Function: smapi.ImageStatusQuery, Target: "CNODE1", User: "CMANAGER", Password: "wrong"}, "120/0"},
+			smapi.Request{Function: smapi.ImageStatusQuery, Target: "CNODE1", User: "CMANAGER", Password: "wrong"},
+			"120/0"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -364,7 +384,9 @@ func cluster(change func(*System)) Config {
 
 func TestSSI_EachMemberSeesItsOwnGuests(t *testing.T) {
 	t.Parallel()
-	status, off, on := request(smapi.ImageStatusQuery, "CNODE2"), deactivate("CNODE2", "IMMED"), request(smapi.ImageActivate, "CNODE2")
+	status := request(smapi.ImageStatusQuery, "CNODE2")
+	off := deactivate("CNODE2", "IMMED")
+	on := request(smapi.ImageActivate, "CNODE2")
 	b := newBench(t, cluster(nil))
 	b.want("status at home", b.askAt("ZVM2", "", status), "0/0")
 	b.want("status elsewhere", b.askAt("ZVM1", "", status), "0/12")
@@ -409,7 +431,10 @@ func TestRelocation(t *testing.T) {
 	take(b.step(Relocate{Guest: "CNODE1", Member: "ZVM2"}))
 	b.wait(time.Second)
 	list, err := smapi.DecodeRelocations(b.response(moving).Data)
-	if diff := cmp.Diff([]smapi.Relocation{{Guest: "CNODE1", From: "ZVM1", To: "ZVM2", By: "OPERATOR", Elapsed: "00:00:01", Status: "MOVING_MEMORY"}}, list); diff != "" || err != nil {
+	if diff := cmp.Diff(
+		[]smapi.Relocation{
+			{Guest: "CNODE1", From: "ZVM1", To: "ZVM2", By: "OPERATOR", Elapsed: "00:00:01", Status: "MOVING_MEMORY"},
+		}, list); diff != "" || err != nil {
 		t.Errorf("relocations, error %v (-want +got):\n%s", err, diff)
 	}
 	status := request(smapi.ImageStatusQuery, "CNODE1")
@@ -419,7 +444,8 @@ func TestRelocation(t *testing.T) {
 	b.want("after it, where it was", b.askAt("ZVM1", "", status), "0/12")
 	b.want("after it, where it is", b.askAt("ZVM2", "", status), "0/0")
 	b.want("no relocation any longer", b.ask(moving), "4/3001")
-	want := []smapi.GuestEvent{{Kind: smapi.GuestLeaves, Guest: "CNODE1", System: "ZVM2"}, {Kind: smapi.GuestArrives, Guest: "CNODE1", System: "ZVM1"}}
+	want := []smapi.GuestEvent{{Kind: smapi.GuestLeaves, Guest: "CNODE1", System: "ZVM2"},
+		{Kind: smapi.GuestArrives, Guest: "CNODE1", System: "ZVM1"}}
 	if diff := cmp.Diff(want, events); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
@@ -428,7 +454,8 @@ func TestRelocation(t *testing.T) {
 	b.want("a force ends it", b.askAt("ZVM2", "", deactivate("CNODE1", "IMMED")), "0/0")
 	b.wait(time.Minute)
 	b.want("forced guest", b.state("CNODE1"), "OFF")
-	for _, ev := range []Relocate{{Guest: "CNODE1", Member: "ZVM2"}, {Guest: "CNODE2", Member: "ZVM2"}, {Guest: "CNODE2", Member: "ZVM9"}} {
+	for _, ev := range []Relocate{{Guest: "CNODE1", Member: "ZVM2"}, {Guest: "CNODE2", Member: "ZVM2"},
+		{Guest: "CNODE2", Member: "ZVM9"}} {
 		if _, refused := b.step(ev)[0].(Refused); !refused {
 			t.Errorf("%+v is accepted", ev)
 		}
@@ -453,11 +480,16 @@ func TestEvents_CrashAndMember(t *testing.T) {
 		}
 		return out
 	}
-	crash := [][]smapi.GuestEvent{{{Kind: smapi.GuestFailure, Guest: "CNODE1", Extra: []byte{disabledWait}}, {Kind: smapi.GuestLogoff, Guest: "CNODE1"}}}
+	crash := [][]smapi.GuestEvent{
+		{{Kind: smapi.GuestFailure, Guest: "CNODE1", Extra: []byte{disabledWait}},
+			{Kind: smapi.GuestLogoff, Guest: "CNODE1"}},
+	}
 	if diff := cmp.Diff(crash, pushed(b.step(Die{Guest: "CNODE1"}))); diff != "" {
 		t.Errorf("crash (-want +got):\n%s", diff)
 	}
-	down := [][]smapi.GuestEvent{{{Class: 2, Kind: smapi.MemberState, Guest: "ZVM2", Extra: []byte{byte(MemberUp), byte(MemberDown)}}}}
+	down := [][]smapi.GuestEvent{
+		{{Class: 2, Kind: smapi.MemberState, Guest: "ZVM2", Extra: []byte{byte(MemberUp), byte(MemberDown)}}},
+	}
 	if diff := cmp.Diff(down, pushed(b.step(SetMember{Member: "ZVM2", State: MemberDown}))); diff != "" {
 		t.Errorf("member (-want +got):\n%s", diff)
 	}
@@ -471,7 +503,8 @@ func TestDiskLinks(t *testing.T) {
 	}))
 	ask := func(member, guest, device string) string {
 		b.t.Helper()
-		for _, a := range b.send(member, "", request(smapi.ImageMDISKLinkQuery, guest, []byte("vdev="+device+"\x00")...)) {
+		for _, a := range b.send(member, "",
+			request(smapi.ImageMDISKLinkQuery, guest, []byte("vdev="+device+"\x00")...)) {
 			if s, ok := a.(Send); ok && s.Body {
 				links, err := smapi.DecodeDiskLinks(s.Response.Data)
 				return fmt.Sprintf("%d/%d %v %v", s.Response.Return, s.Response.Reason, links, err)
@@ -520,7 +553,8 @@ func TestShapes(t *testing.T) {
 		request(smapi.ImageConsoleGet, "CNODE3"),
 	} {
 		resp := b.response(req)
-		fmt.Fprintf(&out, "%s %s: %d/%d, %d bytes", req.Function, req.Target, resp.Return, resp.Reason, 12+len(resp.Data))
+		fmt.Fprintf(&out, "%s %s: %d/%d, %d bytes",
+			req.Function, req.Target, resp.Return, resp.Reason, 12+len(resp.Data))
 		if req.Function == smapi.ImageQueryDM && resp.Return == 0 {
 			records, err := smapi.DecodeNameArray(resp.Data)
 			if err != nil {
@@ -586,7 +620,10 @@ func TestLists(t *testing.T) {
 
 	resp := b.response(request(smapi.ImageActivate, "all_cluster_nodes"))
 	got, err := smapi.DecodeImageCounts(resp.Data)
-	want := smapi.ImageCounts{Done: 1, NotDone: 2, Failing: []smapi.Failing{{Name: "CNODE1", Return: 200, Reason: 8}, {Name: "CNODE9", Return: 200, Reason: 4}}}
+	want := smapi.ImageCounts{
+		Done: 1, NotDone: 2,
+		Failing: []smapi.Failing{{Name: "CNODE1", Return: 200, Reason: 8}, {Name: "CNODE9", Return: 200, Reason: 4}},
+	}
 	if diff := cmp.Diff(want, got); diff != "" || err != nil || resp.Return != 200 || resp.Reason != 28 {
 		t.Errorf("%d/%d, %v (-want +got):\n%s", resp.Return, resp.Reason, err, diff)
 	}
@@ -619,7 +656,8 @@ func TestHook_LogoffIsNotVisibleBeforeIt(t *testing.T) {
 	b.want("while the hook runs", b.ask(request(smapi.ImageStatusQuery, "CNODE1")), "0/0")
 	b.step(HookDone{Ticket: 1, Err: errTest})
 	b.want("after it failed", b.ask(request(smapi.ImageStatusQuery, "CNODE1")), "0/0")
-	if want := "guest CNODE1 is not reported as logged off, its hook failed: power switch does not answer; the next Image_Deactivate runs it again"; len(b.warnings) != 1 || b.warnings[0] != want {
+	if want := "guest CNODE1 is not reported as logged off, its hook failed: power switch does not answer; " +
+		"the next Image_Deactivate runs it again"; len(b.warnings) != 1 || b.warnings[0] != want {
 		t.Errorf("warnings %q, want %q", b.warnings, want)
 	}
 	b.want("a new force", b.ask(deactivate("CNODE1", "IMMED")), "200/16")
@@ -736,15 +774,30 @@ func TestOtherFunctions(t *testing.T) {
 		{request(smapi.ImageQueryDM, "CNODE1"), "0/0", "USER CNODE1 "},
 		{request(smapi.ImageQueryActivateTime, "CNODE1", 4), "0/0", "\x00\x00\x00\x06CNODE1\x00\x00\x00\x0a"},
 		{request(smapi.ImageQueryActivateTime, "CNODE1", 6), "24/1019", ""},
-		{request(smapi.ImageActiveConfigurationQuery, "CNODE1"), "0/0", "\x00\x00\x00\x02\x03\x01\x00\x00\x00\x03100\x00\x00\x00\x02"},
+		{request(smapi.ImageActiveConfigurationQuery, "CNODE1"), "0/0",
+			"\x00\x00\x00\x02\x03\x01\x00\x00\x00\x03100\x00\x00\x00\x02"},
 		{request(smapi.ImageActiveConfigurationQuery, "CNODE9"), "200/12", ""},
 		{request(smapi.SystemInformationQuery, "CMANAGER"), "0/0", "SYSTEM_ID=ZVM1\x00"},
 		{request(smapi.QueryDirectoryManagerLevelDM, "CMANAGER"), "0/0", "simulated"},
-		{request(smapi.AuthorizationListAdd, "NEW", smapi.AppendString(smapi.AppendString(nil, "ALL"), "image_recycle")...), "0/0", ""},
-		{request(smapi.AuthorizationListAdd, "NEW", smapi.AppendString(smapi.AppendString(nil, "ALL"), "image_recycle")...), "108/0", ""},
-		{request(smapi.AuthorizationListQuery, "NEW", smapi.AppendString(smapi.AppendString(nil, "ALL"), "ALL")...), "0/0", "\x00\x00\x00\x26\x00\x00\x00\x22\x00\x00\x00\x03NEW\x00\x00\x00\x00\x03ALL\x00\x00\x00\x00\x0dIMAGE_RECYCLE\x00"},
-		{request(smapi.AuthorizationListRemove, "NEW", smapi.AppendString(smapi.AppendString(nil, "ALL"), "image_recycle")...), "0/0", ""},
-		{request(smapi.AuthorizationListRemove, "NEW", smapi.AppendString(smapi.AppendString(nil, "ALL"), "image_recycle")...), "112/0", ""},
+		{
+			request(smapi.AuthorizationListAdd, "NEW",
+				smapi.AppendString(smapi.AppendString(nil, "ALL"), "image_recycle")...), "0/0", "",
+		},
+		{
+			request(smapi.AuthorizationListAdd, "NEW",
+				smapi.AppendString(smapi.AppendString(nil, "ALL"), "image_recycle")...), "108/0", "",
+		},
+		{request(smapi.AuthorizationListQuery, "NEW", smapi.AppendString(smapi.AppendString(nil, "ALL"), "ALL")...),
+			"0/0",
+			"\x00\x00\x00\x26\x00\x00\x00\x22\x00\x00\x00\x03NEW\x00\x00\x00\x00\x03ALL\x00\x00\x00\x00\x0dIMAGE_RECYCLE\x00"},
+		{
+			request(smapi.AuthorizationListRemove, "NEW",
+				smapi.AppendString(smapi.AppendString(nil, "ALL"), "image_recycle")...), "0/0", "",
+		},
+		{
+			request(smapi.AuthorizationListRemove, "NEW",
+				smapi.AppendString(smapi.AppendString(nil, "ALL"), "image_recycle")...), "112/0", "",
+		},
 		{request(smapi.EventStreamAdd, "CMANAGER", 0, 0, 0, 9, 'x'), "0/0", ""},
 		{request(smapi.EventUnsubscribe, "CMANAGER"), "none", ""},
 	} {
@@ -761,7 +814,8 @@ func TestOtherFunctions(t *testing.T) {
 		})
 	}
 	for _, f := range smapi.Functions() {
-		if got := b.ask(smapi.Request{Function: f.Name, User: "CMANAGER", Password: "SECRET", Target: "CNODE1"}); got == "900/4" || got == "900/12" {
+		if got := b.ask(smapi.Request{Function: f.Name, User: "CMANAGER", Password: "SECRET",
+			Target: "CNODE1"}); got == "900/4" || got == "900/12" {
 			t.Errorf("%s: %s", f.Name, got)
 		}
 	}
@@ -773,13 +827,15 @@ func TestErrorOutput(t *testing.T) {
 		kind ErrorOutput
 		want string
 	}{
-		{ErrorsCounted, "\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x16\x00\x00\x00\x12\x00\x00\x00\x06CNODE9\x00\x00\x00\xc8\x00\x00\x00\x0c"},
+		{ErrorsCounted,
+			"\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x16\x00\x00\x00\x12\x00\x00\x00\x06CNODE9\x00\x00\x00\xc8\x00\x00\x00\x0c"},
 		{ErrorsBare, ""},
 		{ErrorsText, "\x00\x00\x00\x17the image is not active"},
 	} {
 		cfg := authorized("CNODE1")
 		cfg.Systems[0].Switches.Errors = tc.kind
-		if diff := cmp.Diff(tc.want, string(newBench(t, cfg).response(deactivate("CNODE9", "IMMED")).Data)); diff != "" {
+		if diff := cmp.Diff(tc.want,
+			string(newBench(t, cfg).response(deactivate("CNODE9", "IMMED")).Data)); diff != "" {
 			t.Errorf("%v (-want +got):\n%s", tc.kind, diff)
 		}
 	}
@@ -803,9 +859,11 @@ func TestAuditOfEveryRequest(t *testing.T) {
 	b.wait(time.Second)
 	want := []Audit{
 		{Time: figure21, LatencyMS: 20, Member: "ZVM1", Peer: "CNODE7", Remote: "127.0.0.1:50000", Worker: "VSMWORK1",
-			RequestID: 10009, Function: "Image_Status_Query", User: "CMANAGER", Target: "CNODE1", Answered: true, Executed: true},
+			RequestID: 10009, Function: "Image_Status_Query", User: "CMANAGER", Target: "CNODE1", Answered: true,
+			Executed: true},
 		{Time: figure21.Add(20 * time.Millisecond), LatencyMS: 20, Member: "ZVM1", Worker: "VSMWORK1",
-			RequestID: 10010, Function: "Image_Activate", User: "CMANAGER", Target: "CNODE1", Return: 200, Reason: 8, Executed: true, Fault: 1},
+			RequestID: 10010, Function: "Image_Activate", User: "CMANAGER", Target: "CNODE1", Return: 200, Reason: 8,
+			Executed: true, Fault: 1},
 	}
 	if diff := cmp.Diff(want, b.audits); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

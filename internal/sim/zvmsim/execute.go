@@ -256,7 +256,9 @@ func (c *Core) activateTime(j *job) answer {
 		return a
 	}
 	layouts := [...]string{"01/02/06", "01/02/2006", "06-01-02", "2006-01-02", "02/01/06"}
-	t := smapi.ActivateTime{Image: g.name, Date: g.since.Format(layouts[j.req.Params[0]-1]), Time: g.since.Format(time.TimeOnly)}
+	t := smapi.ActivateTime{
+		Image: g.name, Date: g.since.Format(layouts[j.req.Params[0]-1]), Time: g.since.Format(time.TimeOnly),
+	}
 	return answer{data: smapi.EncodeActivateTime(t)}
 }
 
@@ -269,11 +271,13 @@ func (c *Core) configuration(j *job) answer {
 	}
 	config := smapi.ImageConfiguration{
 		Memory: 2, MemoryUnit: smapi.GiB, ShareType: smapi.ShareRelative, Share: "100", CPUCount: 2,
-		CPUs: []smapi.CPU{{ID: "FF00012345678900", State: smapi.CPUBase}, {Number: 1, ID: "FF00012345678901", State: smapi.CPUActive}},
+		CPUs: []smapi.CPU{{ID: "FF00012345678900", State: smapi.CPUBase},
+			{Number: 1, ID: "FF00012345678901", State: smapi.CPUActive}},
 	}
 	// Without devices, the output ends with the length of their array.
 	at := len(smapi.EncodeImageConfiguration(config)) - 4
-	config.Devices = []smapi.Device{{Type: smapi.DeviceConsole, Address: "0009"}, {Type: smapi.DeviceDASD, Address: "0150"}}
+	config.Devices = []smapi.Device{{Type: smapi.DeviceConsole, Address: "0009"},
+		{Type: smapi.DeviceDASD, Address: "0150"}}
 	return answer{data: smapi.EncodeImageConfiguration(config), arrayAt: at + 1}
 }
 
@@ -300,7 +304,9 @@ func (c *Core) ssiQuery(j *job) answer {
 	out := smapi.SSI{Name: s.Name, Mode: "Stable", CrossSystemTimeouts: "Enabled", PDR: "SSIPDR_on_EC30"}
 	beat := c.now.Format("01/02/2006_15:04:05")
 	for _, m := range s.members {
-		line := smapi.SSIMember{Slot: m.slot, System: m.name, State: "Joined", PDRHeartbeat: beat, ReceivedHeartbeat: beat}
+		line := smapi.SSIMember{
+			Slot: m.slot, System: m.name, State: "Joined", PDRHeartbeat: beat, ReceivedHeartbeat: beat,
+		}
 		switch m.state {
 		case MemberDown:
 			line = smapi.SSIMember{Slot: m.slot, System: m.name, State: "Down"}
@@ -333,7 +339,8 @@ func (c *Core) diskLinks(j *job) answer {
 	for _, user := range g.sys.guests {
 		for _, d := range user.disks() {
 			if user.running() && d.owner == disks[i].owner && d.ownerAt == disks[i].ownerAt {
-				links = append(links, smapi.DiskLink{System: user.member.name, User: user.name, Device: d.at, Mode: d.mode})
+				links = append(links,
+					smapi.DiskLink{System: user.member.name, User: user.name, Device: d.at, Mode: d.mode})
 			}
 		}
 	}
@@ -372,7 +379,8 @@ func (c *Core) relocations(j *job) answer {
 	for _, g := range m.sys.guests {
 		user, one := strings.CutPrefix(which, "USER ")
 		switch {
-		case g.moveTo == nil, one && user != g.name, which == "INCOMING" && g.moveTo != m, which == "OUTGOING" && g.member != m:
+		case g.moveTo == nil, one && user != g.name, which == "INCOMING" && g.moveTo != m,
+			which == "OUTGOING" && g.member != m:
 			continue
 		}
 		elapsed := c.now.Sub(g.moveBegan)
@@ -430,7 +438,8 @@ func (c *Core) authorizationList(j *job, pretend bool) answer {
 	default:
 		b := smapi.AppendInt4(nil, 0)
 		for _, have := range auth.entries {
-			if wildcard(e.Requester, have.Requester) && wildcard(e.Target, have.Target) && wildcard(e.Function, have.Function) {
+			if wildcard(e.Requester, have.Requester) && wildcard(e.Target, have.Target) &&
+				wildcard(e.Function, have.Function) {
 				b = appendGrant(b, auth, have)
 			}
 		}

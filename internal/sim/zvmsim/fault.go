@@ -332,7 +332,8 @@ func (p *faultParser) setParam(key, value string) (err error) {
 	case "rs":
 		p.rs, err = parseCode(value)
 	default:
-		p.bad("unknown key %q; known are function, target, member, user, skip, count, probability, do, execute, at, delay, value, rc and rs", key)
+		p.bad("unknown key %q; known are function, target, member, user, skip, count, probability, do, execute, at, "+
+			"delay, value, rc and rs", key)
 	}
 	return err
 }
@@ -385,7 +386,8 @@ func (p *faultParser) check() {
 		p.bad("do=refuse happens before a request is read: it can be limited to a member alone")
 	}
 	for _, k := range p.given {
-		if p.do != "" && !slices.Contains(p.used, k) && slices.Contains([]string{"at", "delay", "value", "rc", "rs"}, k) {
+		if p.do != "" && !slices.Contains(p.used, k) &&
+			slices.Contains([]string{"at", "delay", "value", "rc", "rs"}, k) {
 			p.bad("%s= has no meaning for do=%s", k, p.do)
 		}
 	}

@@ -16,7 +16,10 @@ func TestParseFault(t *testing.T) {
 		want Fault
 	}{
 		{"function=Image_Deactivate,target=CNODE1,count=2,do=lost-answer",
-			Fault{Function: "Image_Deactivate", Target: "CNODE1", Count: 2, Effect: Effect{Cut: CutAfterID, Execute: ExecuteYes}}},
+			Fault{
+				Function: "Image_Deactivate", Target: "CNODE1", Count: 2,
+				Effect: Effect{Cut: CutAfterID, Execute: ExecuteYes},
+			}},
 		{" member = ZVM2 , user=CMANAGER, skip=3, probability=0.25, do=drop",
 			Fault{Member: "ZVM2", User: "CMANAGER", Skip: 3, Probability: 0.25, Effect: Effect{Cut: CutBeforeID}}},
 		{"do=one-byte+length,value=-1", Fault{Effect: Effect{OneByte: true, Length: Lie{LieAdd, -1}}}},
@@ -25,8 +28,10 @@ func TestParseFault(t *testing.T) {
 		{"do=late", Fault{Effect: Effect{Cut: CutAfterID, Execute: ExecuteLate, Late: DefaultLate}}},
 		{"do=late,delay=0s", Fault{Effect: Effect{Cut: CutAfterID, Execute: ExecuteLate}}},
 		{"do=stall-bytes,delay=5ms", Fault{Effect: Effect{OneByte: true, BetweenBytes: 5 * time.Millisecond}}},
-		{"do=code,rc=200,rs=16,execute=yes", Fault{Effect: Effect{Code: true, Return: 200, Reason: 16, Execute: ExecuteYes}}},
-		{"do=drop,execute=late,delay=1m", Fault{Effect: Effect{Cut: CutBeforeID, Execute: ExecuteLate, Late: time.Minute}}},
+		{"do=code,rc=200,rs=16,execute=yes",
+			Fault{Effect: Effect{Code: true, Return: 200, Reason: 16, Execute: ExecuteYes}}},
+		{"do=drop,execute=late,delay=1m",
+			Fault{Effect: Effect{Cut: CutBeforeID, Execute: ExecuteLate, Late: time.Minute}}},
 		{"do=refuse,member=ZVM1,count=3", Fault{Member: "ZVM1", Count: 3, Effect: Effect{Refuse: true}}},
 	} {
 		t.Run(tc.text, func(t *testing.T) {
@@ -46,8 +51,12 @@ func TestParseFault_SaysAllThatIsWrong(t *testing.T) {
 		text string
 		want []string
 	}{
-		{"", []string{`"" is not key=value`, "do= is missing; it is one or several, joined by +, of drop, close-after-id,"}},
-		{"do=explode,count=many,speed=9", []string{"unknown do=explode", "count=many: not a number", `unknown key "speed"`}},
+		{
+			"", []string{`"" is not key=value`,
+				"do= is missing; it is one or several, joined by +, of drop, close-after-id,"},
+		},
+		{"do=explode,count=many,speed=9",
+			[]string{"unknown do=explode", "count=many: not a number", `unknown key "speed"`}},
 		{"do=truncate", []string{"do=truncate needs at="}},
 		{"do=code,rs=4", []string{"do=code needs rc="}},
 		{"do=drop,delay=3s", []string{"delay= has no meaning for do=drop"}},
@@ -99,7 +108,9 @@ func TestValidate_SaysAllThatIsWrong(t *testing.T) {
 	cfg := Config{Systems: []System{
 		{Name: "ONE", Members: []Member{{Name: "A", Workers: -1}, {Name: "a"}},
 			Guests: []Guest{{Name: "TOOLONGNAME"}, {Name: "CNODE1", Member: "B"}, {Name: "cnode1"}},
-			Users:  []User{{Name: ""}, {Name: "U", Password: "0123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789"}},
+			Users: []User{{Name: ""},
+				{Name: "U",
+					Password: "0123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789"}},
 			Delays: Delays{Logoff: -1}},
 		{Name: "one"},
 	}}
@@ -107,7 +118,8 @@ func TestValidate_SaysAllThatIsWrong(t *testing.T) {
 	for _, want := range []string{
 		"member a is there twice", "member A has -1 workers", `guest "TOOLONGNAME": a name has 1 to 8 characters`,
 		`guest CNODE1 is on "B", which is not a member of system ONE`, "guest CNODE1 is there twice", `user ""`,
-		"the password of user U is longer than 200 bytes", "system ONE has a negative delay", "system ONE is there twice", "system one has 0 members",
+		"the password of user U is longer than 200 bytes", "system ONE has a negative delay",
+		"system ONE is there twice", "system one has 0 members",
 	} {
 		if err == nil || !strings.Contains(strings.ToLower(err.Error()), strings.ToLower(want)) {
 			t.Errorf("%q is not in:\n%v", want, err)

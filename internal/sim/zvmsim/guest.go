@@ -55,7 +55,9 @@ func (c *Core) setState(g *guest, to State) {
 	from := g.state
 	g.moveTo = nil // a relocation ends with any change
 	g.state = to
-	c.emit(Changed{Time: c.now, System: g.sys.Name, Member: g.member.name, Guest: g.name, From: from, To: to, By: g.cause})
+	c.emit(Changed{
+		Time: c.now, System: g.sys.Name, Member: g.member.name, Guest: g.name, From: from, To: to, By: g.cause,
+	})
 }
 
 // guestDue ends Starting or Stopping.
@@ -164,7 +166,8 @@ func (c *Core) hookDone(ev HookDone) {
 				return
 			}
 			g.hookFailed = true
-			c.warn("guest %s is not reported as logged off, its hook failed: %v; the next Image_Deactivate runs it again", g.name, ev.Err)
+			c.warn("guest %s is not reported as logged off, its hook failed: %v; "+
+				"the next Image_Deactivate runs it again", g.name, ev.Err)
 			return
 		}
 	}
@@ -192,7 +195,10 @@ func (c *Core) users(m *member) int {
 // operatorLine writes to the operator's log in the form of the manual's figure
 // 21: the time, whose console it is, the class of the line, and the text.
 func (c *Core) operatorLine(m *member, format string, args ...any) {
-	c.emit(Operator{Time: c.now, Member: m.name, Line: c.now.Format("15:04:05") + " " + operatorName + " *3 " + fmt.Sprintf(format, args...)})
+	c.emit(Operator{
+		Time: c.now, Member: m.name,
+		Line: c.now.Format("15:04:05") + " " + operatorName + " *3 " + fmt.Sprintf(format, args...),
+	})
 }
 
 // push tells the subscribers of the guest's member; the key of a subscription

@@ -15,10 +15,14 @@ import (
 // drawFault draws any rule.
 func drawFault(t *rapid.T) Fault {
 	some := func(label string, words ...string) string { return rapid.SampledFrom(words).Draw(t, label) }
-	text := "do=" + some("do", "drop", "close-after-id", "lost-answer", "not-executed", "late,delay=2s", "truncate,at=7", "silence",
-		"silence-after-id", "silence-after-work", "reset", "stall-id,delay=1s", "stall-response,delay=1s", "stall-bytes,delay=1s",
-		"one-byte", "one-write", "length,value=-1", "array,value=+1", "wrong-id", "garbage", "code,rc=396,rs=1", "auth", "async,delay=2s", "refuse")
-	f, err := ParseFault(text + fmt.Sprintf(",count=%d,skip=%d,probability=0.5", rapid.IntRange(1, 3).Draw(t, "count"), rapid.IntRange(0, 2).Draw(t, "skip")))
+	text := "do=" + some("do", "drop", "close-after-id", "lost-answer", "not-executed", "late,delay=2s",
+		"truncate,at=7", "silence",
+		"silence-after-id", "silence-after-work", "reset", "stall-id,delay=1s", "stall-response,delay=1s",
+		"stall-bytes,delay=1s",
+		"one-byte", "one-write", "length,value=-1", "array,value=+1", "wrong-id", "garbage", "code,rc=396,rs=1",
+		"auth", "async,delay=2s", "refuse")
+	f, err := ParseFault(text + fmt.Sprintf(",count=%d,skip=%d,probability=0.5",
+		rapid.IntRange(1, 3).Draw(t, "count"), rapid.IntRange(0, 2).Draw(t, "skip")))
 	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
@@ -38,9 +42,13 @@ func drawEvent(t *rapid.T, conns int) Event {
 	case 2:
 		return Die{Guest: guest}
 	case 3:
-		return SetGuest{Guest: guest, Member: member, State: rapid.SampledFrom([]State{Off, On, Stopping}).Draw(t, "state")}
+		return SetGuest{
+			Guest: guest, Member: member, State: rapid.SampledFrom([]State{Off, On, Stopping}).Draw(t, "state"),
+		}
 	case 4:
-		return SetMember{Member: member, State: MemberState(rapid.IntRange(0, len(memberStates)-1).Draw(t, "member state"))}
+		return SetMember{
+			Member: member, State: MemberState(rapid.IntRange(0, len(memberStates)-1).Draw(t, "member state")),
+		}
 	case 5:
 		return AddFault{drawFault(t)}
 	case 6:
@@ -54,7 +62,8 @@ func drawEvent(t *rapid.T, conns int) Event {
 	case 10:
 		return HalfClose{conn}
 	default:
-		function := rapid.SampledFrom([]string{smapi.ImageActivate, smapi.ImageDeactivate, smapi.ImageRecycle, smapi.ImageStatusQuery, smapi.EventSubscribe}).Draw(t, "function")
+		function := rapid.SampledFrom([]string{smapi.ImageActivate, smapi.ImageDeactivate, smapi.ImageRecycle,
+			smapi.ImageStatusQuery, smapi.EventSubscribe}).Draw(t, "function")
 		req := request(function, guest)
 		switch function {
 		case smapi.ImageDeactivate:
@@ -92,7 +101,9 @@ func TestProperty_AnyHistory(t *testing.T) {
 			var ev Event
 			if conns == 0 || rapid.IntRange(0, 3).Draw(rt, "connect") == 0 {
 				conns++
-				ev = Connect{Conn: ConnID(conns), Member: rapid.SampledFrom([]string{"ZVM1", "ZVM2"}).Draw(rt, "member")}
+				ev = Connect{
+					Conn: ConnID(conns), Member: rapid.SampledFrom([]string{"ZVM1", "ZVM2"}).Draw(rt, "member"),
+				}
 			} else {
 				ev = drawEvent(rt, conns)
 			}
@@ -243,9 +254,11 @@ func TestProperty_StatusOffIsTrue(t *testing.T) {
 				if !ok || !s.Body {
 					continue
 				}
-				off := s.Response.Return == 200 && s.Response.Reason == 12 || req.Function == smapi.ImageStatusQuery && s.Response.Reason == 12
+				off := s.Response.Return == 200 && s.Response.Reason == 12 ||
+					req.Function == smapi.ImageStatusQuery && s.Response.Reason == 12
 				if g, _ := c.Guest("", "CNODE1"); off && g.State != Off {
-					rt.Fatalf("%s answers %d/%d while the guest is %v", req.Function, s.Response.Return, s.Response.Reason, g.State)
+					rt.Fatalf("%s answers %d/%d while the guest is %v",
+						req.Function, s.Response.Return, s.Response.Reason, g.State)
 				}
 			}
 			now = now.Add(time.Duration(rapid.IntRange(0, 1000).Draw(rt, "ms")) * time.Millisecond)

@@ -32,7 +32,8 @@ func bubble(t *testing.T, change func(*zvmsim.Config), f func(t *testing.T, sim 
 		}
 		sim := zvmtest.Start(t, cfg)
 		f(t, sim, &smapi.Client{
-			Dialer: sim.Dialer("", ""), User: zvmtest.User, Password: zvmtest.Password, ExchangeLimit: 20 * time.Second,
+			Dialer: sim.Dialer("", ""), User: zvmtest.User, Password: zvmtest.Password,
+			ExchangeLimit: 20 * time.Second,
 		})
 	})
 }
@@ -75,30 +76,32 @@ func TestServer_OffAndOnThroughTheClient(t *testing.T) {
 // The bytes of specs and manuals: what a client sends and what it gets.
 func TestServer_Bytes(t *testing.T) {
 	t.Parallel()
-	bubble(t, func(c *zvmsim.Config) { c.Systems[0].Guests[1].On = false }, func(t *testing.T, sim *zvmtest.Sim, c *smapi.Client) {
-		for _, tc := range []struct{ name, request, reply string }{
-			{"force of CNODE1",
-				"0000003d 00000010 496d6167 655f4465 61637469 76617465 00000008 434d414e 41474552" +
-					"00000006 53454352 45540000 0006434e 4f444531 00000005 494d4d45 44",
-				"00002719 0000000c 00002719 00000000 00000000"},
-			{"force of CNODE2, which is off",
-				"0000003d 00000010 496d6167 655f4465 61637469 76617465 00000008 434d414e 41474552" +
-					"00000006 53454352 45540000 0006434e 4f444532 00000005 494d4d45 44",
-				"0000271a 0000000c 0000271a 000000c8 0000000c"},
-			{"authentication",
-				"0000002e 00000014 43686563 6b5f4175 7468656e 74696361 74696f6e 00000008 434d414e" +
-					"41474552 00000006 53454352 4554",
-				"0000271b 0000000c 0000271b 00000000 00000000"},
-			{"the start of TLS", "16030102 00010001", "0000271c 0000000c 0000271c 00000384 00000024"},
-			{"the start of HTTP", "47455420 2f204854", "0000271d 0000000c 0000271d 00000384 00000024"},
-			{"a giant length", "7fffffff", "0000271e 0000000c 0000271e 00000384 00000024"},
-			{"lengths that disagree", "00000010 00000004 41424344 00000040 41424344", "0000271f 0000000c 0000271f 00000384 00000014"},
-		} {
-			if got, want := hexTalk(t, sim, tc.request), strings.ReplaceAll(tc.reply, " ", ""); got != want {
-				t.Errorf("%s:\n got %s\nwant %s", tc.name, got, want)
+	bubble(t, func(c *zvmsim.Config) { c.Systems[0].Guests[1].On = false },
+		func(t *testing.T, sim *zvmtest.Sim, c *smapi.Client) {
+			for _, tc := range []struct{ name, request, reply string }{
+				{"force of CNODE1",
+					"0000003d 00000010 496d6167 655f4465 61637469 76617465 00000008 434d414e 41474552" +
+						"00000006 53454352 45540000 0006434e 4f444531 00000005 494d4d45 44",
+					"00002719 0000000c 00002719 00000000 00000000"},
+				{"force of CNODE2, which is off",
+					"0000003d 00000010 496d6167 655f4465 61637469 76617465 00000008 434d414e 41474552" +
+						"00000006 53454352 45540000 0006434e 4f444532 00000005 494d4d45 44",
+					"0000271a 0000000c 0000271a 000000c8 0000000c"},
+				{"authentication",
+					"0000002e 00000014 43686563 6b5f4175 7468656e 74696361 74696f6e 00000008 434d414e" +
+						"41474552 00000006 53454352 4554",
+					"0000271b 0000000c 0000271b 00000000 00000000"},
+				{"the start of TLS", "16030102 00010001", "0000271c 0000000c 0000271c 00000384 00000024"},
+				{"the start of HTTP", "47455420 2f204854", "0000271d 0000000c 0000271d 00000384 00000024"},
+				{"a giant length", "7fffffff", "0000271e 0000000c 0000271e 00000384 00000024"},
+				{"lengths that disagree", "00000010 00000004 41424344 00000040 41424344",
+					"0000271f 0000000c 0000271f 00000384 00000014"},
+			} {
+				if got, want := hexTalk(t, sim, tc.request), strings.ReplaceAll(tc.reply, " ", ""); got != want {
+					t.Errorf("%s:\n got %s\nwant %s", tc.name, got, want)
+				}
 			}
-		}
-	})
+		})
 }
 
 func TestServer_SlowClientIsDropped(t *testing.T) {
@@ -196,7 +199,8 @@ func TestServer_FaultsAsTheClientSeesThem(t *testing.T) {
 					t.Errorf("error %v, want code %d", err, tc.ret)
 				}
 				time.Sleep(time.Minute)
-				if want := map[bool]zvmsim.State{false: zvmsim.On, true: zvmsim.Off}[tc.executed]; sim.State("CNODE1") != want {
+				if want := map[bool]zvmsim.State{false: zvmsim.On,
+					true: zvmsim.Off}[tc.executed]; sim.State("CNODE1") != want {
 					t.Errorf("afterwards the guest is %v, want %v", sim.State("CNODE1"), want)
 				}
 			})
@@ -210,19 +214,20 @@ func TestServer_FaultIsUsedUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bubble(t, func(c *zvmsim.Config) { c.Faults = []zvmsim.Fault{fault} }, func(t *testing.T, sim *zvmtest.Sim, c *smapi.Client) {
-		var got []bool
-		for range 5 {
-			_, err := c.ImageDeactivate(t.Context(), "CNODE1", smapi.Immediate)
-			got = append(got, errors.Is(err, smapi.ErrLost))
-			if _, err := c.ImageStatus(t.Context(), "CNODE1"); err != nil {
-				t.Errorf("status: %v", err)
+	bubble(t, func(c *zvmsim.Config) { c.Faults = []zvmsim.Fault{fault} },
+		func(t *testing.T, sim *zvmtest.Sim, c *smapi.Client) {
+			var got []bool
+			for range 5 {
+				_, err := c.ImageDeactivate(t.Context(), "CNODE1", smapi.Immediate)
+				got = append(got, errors.Is(err, smapi.ErrLost))
+				if _, err := c.ImageStatus(t.Context(), "CNODE1"); err != nil {
+					t.Errorf("status: %v", err)
+				}
 			}
-		}
-		if diff := cmp.Diff([]bool{false, true, true, false, false}, got); diff != "" {
-			t.Errorf("lost (-want +got):\n%s", diff)
-		}
-	})
+			if diff := cmp.Diff([]bool{false, true, true, false, false}, got); diff != "" {
+				t.Errorf("lost (-want +got):\n%s", diff)
+			}
+		})
 }
 
 func TestServer_MemberStates(t *testing.T) {
@@ -284,7 +289,8 @@ func TestServer_Events(t *testing.T) {
 		}
 		want := []smapi.Event{
 			smapi.EncodeGuestEvents(smapi.GuestEvent{Kind: smapi.GuestLogoff, Guest: "CNODE2"}),
-			smapi.EncodeGuestEvents(smapi.GuestEvent{Kind: smapi.GuestLogon, Guest: "CNODE2"}, smapi.GuestEvent{Kind: smapi.GuestRunnable, Guest: "CNODE2"}),
+			smapi.EncodeGuestEvents(smapi.GuestEvent{Kind: smapi.GuestLogon, Guest: "CNODE2"},
+				smapi.GuestEvent{Kind: smapi.GuestRunnable, Guest: "CNODE2"}),
 		}
 		if diff := cmp.Diff(want, []smapi.Event{<-events, <-events}); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
@@ -303,7 +309,8 @@ func TestServer_HalfClosedClientGetsItsAnswer(t *testing.T) {
 			c.Systems[0].Delays.Answer = time.Second
 			c.Systems[0].Switches.HalfCloseAborts = aborts
 		}, func(t *testing.T, sim *zvmtest.Sim, c *smapi.Client) {
-			msg := smapi.AppendRequest(nil, smapi.Request{Function: smapi.CheckAuthentication, User: "CMANAGER", Password: "SECRET"})
+			msg := smapi.AppendRequest(nil,
+				smapi.Request{Function: smapi.CheckAuthentication, User: "CMANAGER", Password: "SECRET"})
 			conn := &halfClosed{in: bytes.NewReader(msg)}
 			if err := sim.ServeConn(t.Context(), conn, zvmsim.Client{}); err != nil {
 				t.Errorf("aborts %v: %v", aborts, err)
@@ -380,14 +387,21 @@ func TestServer_ManyClientsAtATime(t *testing.T) {
 }
 
 func FuzzServer(f *testing.F) {
-	f.Add(smapi.AppendRequest(nil, smapi.Request{Function: smapi.ImageDeactivate, User: "CMANAGER", Password: "SECRET", Target: "CNODE1", Params: smapi.AppendString(nil, "IMMED")}), "")
-	f.Add(smapi.AppendRequest(nil, smapi.Request{Function: smapi.AuthorizationListQuery, User: "CMANAGER", Password: "SECRET", Target: "X", Params: smapi.AppendString(smapi.AppendString(nil, "ALL"), "ALL")}), "CMANAGER")
-	f.Add(smapi.AppendRequest(nil, smapi.Request{Function: smapi.ImageQueryActivateTime, Target: "CNODE1", Params: []byte{4}}), "CMANAGER")
-	f.Add(smapi.AppendRequest(nil, smapi.Request{Function: smapi.EventStreamAdd, Target: "CNODE1", Params: []byte{0, 0, 0, 1}}), "CMANAGER")
+	f.Add(smapi.AppendRequest(nil,
+		smapi.Request{Function: smapi.ImageDeactivate, User: "CMANAGER", Password: "SECRET", Target: "CNODE1",
+			Params: smapi.AppendString(nil, "IMMED")}), "")
+	f.Add(smapi.AppendRequest(nil,
+		smapi.Request{Function: smapi.AuthorizationListQuery, User: "CMANAGER", Password: "SECRET", Target: "X",
+			Params: smapi.AppendString(smapi.AppendString(nil, "ALL"), "ALL")}), "CMANAGER")
+	f.Add(smapi.AppendRequest(nil,
+		smapi.Request{Function: smapi.ImageQueryActivateTime, Target: "CNODE1", Params: []byte{4}}), "CMANAGER")
+	f.Add(smapi.AppendRequest(nil,
+		smapi.Request{Function: smapi.EventStreamAdd, Target: "CNODE1", Params: []byte{0, 0, 0, 1}}), "CMANAGER")
 	f.Add([]byte("\x16\x03\x01\x02\x00\x01\x00"), "")
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"), "x")
 	f.Fuzz(func(t *testing.T, request []byte, peer string) {
-		sim := zvmtest.StartWith(t, zvmtest.Config("CNODE1", "CNODE2"), zvmsim.ServerConfig{WriteLimit: time.Millisecond})
+		sim := zvmtest.StartWith(t, zvmtest.Config("CNODE1", "CNODE2"),
+			zvmsim.ServerConfig{WriteLimit: time.Millisecond})
 		conn := &halfClosed{in: bytes.NewReader(request)}
 		_ = sim.ServeConn(t.Context(), conn, zvmsim.Client{Peer: peer})
 		reply := conn.out.Bytes()

@@ -439,7 +439,9 @@ func (c *Core) handle(ev Event) error {
 	case Panic:
 		return c.operate(ev.System, ev.Guest, "", c.panicked)
 	case SetGuest:
-		return c.operate(ev.System, ev.Guest, ev.Member, func(g *guest, m *member) error { return c.setGuest(g, m, ev.State) })
+		return c.operate(ev.System, ev.Guest, ev.Member, func(g *guest, m *member) error {
+			return c.setGuest(g, m, ev.State)
+		})
 	case SetMember:
 		m := c.member(ev.Member)
 		if m == nil {

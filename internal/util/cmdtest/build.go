@@ -77,7 +77,8 @@ func dependOnSources(top string) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range append(strings.Split(files, "\n"), filepath.Join(top, "go.mod"), filepath.Join(top, "Makefile")) {
+	for _, name := range append(strings.Split(files, "\n"), filepath.Join(top, "go.mod"),
+		filepath.Join(top, "Makefile")) {
 		if _, err := os.Stat(name); err != nil {
 			return err
 		}

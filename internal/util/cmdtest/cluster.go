@@ -43,7 +43,9 @@ func Nodes(t testing.TB, conf string, names ...string) []*Node {
 	var all []*Node
 	for i, name := range names {
 		n := &Node{Name: name, Root: filepath.Join(dir, fmt.Sprint(i+1)), t: t, binary: binary}
-		n.Vars = map[string]string{"HAOBOX_ROOT": n.Root, "HAOBOX_NODE": name, "HAOBOX_ENGINE": "local:" + dir + "/bus", "TZ": "UTC"}
+		n.Vars = map[string]string{
+			"HAOBOX_ROOT": n.Root, "HAOBOX_NODE": name, "HAOBOX_ENGINE": "local:" + dir + "/bus", "TZ": "UTC",
+		}
 		n.Write("etc/cluster/cluster.conf", conf)
 		all = append(all, n)
 	}
@@ -90,7 +92,8 @@ func (n *Node) Must(args ...string) string {
 func (n *Node) Await(text string, args ...string) {
 	n.t.Helper()
 	Eventually(n.t, func() error {
-		if out, err := n.Command(args...).CombinedOutput(); !strings.Contains(strings.Join(strings.Fields(string(out)), " "), text) {
+		if out, err := n.Command(args...).
+			CombinedOutput(); !strings.Contains(strings.Join(strings.Fields(string(out)), " "), text) {
 			return fmt.Errorf("%s: %v does not print %q (%v):\n%s", n.Name, args, text, err, out)
 		}
 		return nil
@@ -199,9 +202,10 @@ func Tap(t testing.TB, from, to string, each func(*http.Request)) {
 			r.Out.URL.Scheme, r.Out.URL.Host = "http", "daemon"
 			each(r.Out)
 		},
-		Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", to)
-		}},
+		Transport: &http.Transport{DisableKeepAlives: true,
+			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+				return new(net.Dialer).DialContext(ctx, "unix", to)
+			}},
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 	}}
 	go server.Serve(l)

@@ -55,7 +55,9 @@ func TestFolder_KeepsKeysApart(t *testing.T) {
 
 func TestShort(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]string{"a\nb\x1b\u202e": "a b??", "123456": "123456", "12345ä": "12345...", "\xff": "\ufffd"} {
+	for text, want := range map[string]string{
+		"a\nb\x1b\u202e": "a b??", "123456": "123456", "12345ä": "12345...", "\xff": "\ufffd",
+	} {
 		if got := Short(text, 6); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}

@@ -29,14 +29,16 @@ func atAnn(i int) Attempt { return Attempt{Account: "ann", From: elsewhere(i)} }
 func TestGuesses_Limits(t *testing.T) {
 	t.Parallel()
 	here := netip.MustParseAddr("192.0.2.1")
-	spellings := []string{"ann", "ANN", " ann\t", "a nn", "ann@example.org", `EXAMPLE\Ann`, "example+ann", "ann\x00x", "ann\n", `x\ann@a/b`}
+	spellings := []string{"ann", "ANN", " ann\t", "a nn", "ann@example.org", `EXAMPLE\Ann`, "example+ann", "ann\x00x",
+		"ann\n", `x\ann@a/b`}
 	for _, tc := range []struct {
 		name           string
 		attempt        func(i int) Attempt
 		burst, perHour int
 	}{
 		{"many addresses", atAnn, 30, 4},
-		{"many spellings", func(i int) Attempt { return Attempt{Account: spellings[i%len(spellings)], From: elsewhere(i)} }, 30, 4},
+		{"many spellings",
+			func(i int) Attempt { return Attempt{Account: spellings[i%len(spellings)], From: elsewhere(i)} }, 30, 4},
 		{"letters that LDAP drops", func(i int) Attempt {
 			return Attempt{Account: "ann" + string(rune(0xfe00+i%16)), From: elsewhere(i)}
 		}, 30, 4},
@@ -45,7 +47,8 @@ func TestGuesses_Limits(t *testing.T) {
 			return Attempt{Account: fmt.Sprint(i), From: Address(fmt.Sprintf("[2001:db8::%x]:1", i))}
 		}, 5, 180},
 		{"a stolen cookie", func(i int) Attempt { return Attempt{"ann", elsewhere(i), "stolen", ""} }, 40, 8},
-		{"many cookies", func(i int) Attempt { return Attempt{"ann", elsewhere(i), fmt.Sprint(i), fmt.Sprint(i%2 == 0)} }, 90, 12},
+		{"many cookies",
+			func(i int) Attempt { return Attempt{"ann", elsewhere(i), fmt.Sprint(i), fmt.Sprint(i%2 == 0)} }, 90, 12},
 	} {
 		var g Guesses
 		burst, perHour := checked(&g, epoch, 200, tc.attempt), 0

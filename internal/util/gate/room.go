@@ -145,7 +145,8 @@ func (r *Room) place(c *Conn, s stage, crowd string) []*Conn {
 
 func (r *Room) trim(s stage) (out []*Conn) {
 	l, p := &r.lines[s], r.Places
-	places := [stages]int{cmp.Or(p.Silent, 2048), cmp.Or(p.Talking, 512), cmp.Or(p.Heavy, 32), cmp.Or(p.Known, 1024)}[s]
+	places := [stages]int{cmp.Or(p.Silent, 2048), cmp.Or(p.Talking, 512), cmp.Or(p.Heavy, 32),
+		cmp.Or(p.Known, 1024)}[s]
 	for len(l.conns) > min(places, cmp.Or(l.short, places)) {
 		among := l.conns
 		if s != known {

@@ -100,7 +100,8 @@ func TestRoom_WhoGivesWay(t *testing.T) {
 			tc.flood(h.come(tc.from(got)))
 		}
 		if got != tc.want || h.open() != h.Len() || h.Len() > places+len(six) {
-			t.Errorf("%s: it took %d connections, want %d; %d are open and %d have places", tc.name, got, tc.want, h.open(), h.Len())
+			t.Errorf("%s: it took %d connections, want %d; %d are open and %d have places",
+				tc.name, got, tc.want, h.open(), h.Len())
 		}
 	}
 }

@@ -40,7 +40,8 @@ type parser struct {
 // source sets the document's text in UTF-8 and its line starts.
 func (p *parser) source(text []byte) error {
 	s := string(text)
-	if strings.HasPrefix(s, "\xfe\xff") || strings.HasPrefix(s, "\xff\xfe") || strings.HasPrefix(s, "<\x00") || strings.HasPrefix(s, "\x00<") {
+	if strings.HasPrefix(s, "\xfe\xff") || strings.HasPrefix(s, "\xff\xfe") || strings.HasPrefix(s, "<\x00") ||
+		strings.HasPrefix(s, "\x00<") {
 		return p.fail(-1, ErrEncoding, "found UTF-16; allowed: UTF-8, US-ASCII, ISO-8859-1")
 	}
 	s, p.doc.bom = strings.CutPrefix(s, byteOrderMark)
@@ -135,7 +136,8 @@ func (p *parser) read() error {
 		}
 	}
 	if p.cur != nil {
-		return p.fail(len(src), ErrSyntax, fmt.Sprintf("the file ends inside <%s> of line %d", p.cur.Name, p.cur.Pos().Line))
+		return p.fail(len(src), ErrSyntax,
+			fmt.Sprintf("the file ends inside <%s> of line %d", p.cur.Name, p.cur.Pos().Line))
 	}
 	if p.doc.Root == nil {
 		return p.fail(-1, ErrSyntax, "no root element")
@@ -177,12 +179,14 @@ func rawName(n xml.Name) string {
 // open begins an element; src[start:end] is its start tag.
 func (p *parser) open(t xml.StartElement, start, end int) error {
 	if p.cur == nil && p.doc.Root != nil {
-		return p.fail(start, ErrSyntax, fmt.Sprintf("a second root element <%s> after </%s>", rawName(t.Name), p.doc.Root.Name))
+		return p.fail(start, ErrSyntax,
+			fmt.Sprintf("a second root element <%s> after </%s>", rawName(t.Name), p.doc.Root.Name))
 	}
 	e := &Element{Name: rawName(t.Name), Parent: p.cur, doc: p.doc, off: start}
 	p.depth++
 	if p.depth > MaxDepth {
-		return p.fail(start, ErrTooDeep, fmt.Sprintf("<%s> is below %d elements, at most %d are read", e.Name, p.depth-1, MaxDepth))
+		return p.fail(start, ErrTooDeep,
+			fmt.Sprintf("<%s> is below %d elements, at most %d are read", e.Name, p.depth-1, MaxDepth))
 	}
 	if err := p.attrs(e, t.Attr, start, end); err != nil {
 		return err

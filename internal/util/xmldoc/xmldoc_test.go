@@ -155,25 +155,31 @@ func TestParse_Errors(t *testing.T) {
 		{"empty file", "", "f: /: not well-formed: no root element", ErrSyntax},
 		{"only a comment", "<!-- a -->", "f: /: not well-formed: no root element", ErrSyntax},
 		{"not XML", "totem {\n}\n", "f:1:1: /: not well-formed: text outside the root element", ErrSyntax},
-		{"the manual's figure 1", "<a>\n<b/>\n</rm>\n", "f:3:1: /a: not well-formed: </rm> where </a> is expected, to end <a> of line 1", ErrSyntax},
+		{"the manual's figure 1", "<a>\n<b/>\n</rm>\n",
+			"f:3:1: /a: not well-formed: </rm> where </a> is expected, to end <a> of line 1", ErrSyntax},
 		{"end without start", "</a>", "f:1:1: /: not well-formed: </a> without a start tag", ErrSyntax},
 		{"cut off", "<a>\n <b>", "f:2:5: /a/b: not well-formed: the file ends inside <b> of line 2", ErrSyntax},
 		{"cut off in a tag", "<a>\n <b c=\"", "", ErrSyntax},
 		{"two roots", "<a/><b/>", "f:1:5: /: not well-formed: a second root element <b> after </a>", ErrSyntax},
 		{"text after the root", "<a/>\n  x", "f:2:3: /: not well-formed: text outside the root element", ErrSyntax},
-		{"attribute twice", "<a b='1' c='' b='2'/>", "f:1:15: /: not well-formed: attribute b twice in <a>", ErrSyntax},
+		{"attribute twice", "<a b='1' c='' b='2'/>", "f:1:15: /: not well-formed: attribute b twice in <a>",
+			ErrSyntax},
 		{"no quotes", "<a b=1/>", "", ErrSyntax},
-		{"attributes not separated", "<a b='1'c='2'/>", "f:1:9: /: not well-formed: no white space before attribute c", ErrSyntax},
+		{"attributes not separated", "<a b='1'c='2'/>", "f:1:9: /: not well-formed: no white space before attribute c",
+			ErrSyntax},
 		{"less-than in a value", "<a b='<'/>", "", ErrSyntax},
 		{"control character in a value", "<a b='\x01'/>", "", ErrSyntax},
 		{"control character by reference", "<a b='&#1;'/>", "", ErrSyntax},
 		{"NUL byte", "<a>\x00</a>", "", ErrSyntax},
 		{"not UTF-8", "<a b='\xff'/>", "", ErrSyntax},
 		{"unknown entity", "<!DOCTYPE a [<!ENTITY x SYSTEM 'file:///etc/passwd'>]><a>&x;</a>", "", ErrSyntax},
-		{"UTF-16", "\xff\xfe<\x00a\x00", "f: /: encoding not supported: found UTF-16; allowed: UTF-8, US-ASCII, ISO-8859-1", ErrEncoding},
-		{"EBCDIC declared", "<?xml version='1.0' encoding='IBM1047'?><a/>", `f: /: encoding not supported: found "IBM1047"; allowed: UTF-8, US-ASCII, ISO-8859-1`, ErrEncoding},
+		{"UTF-16", "\xff\xfe<\x00a\x00",
+			"f: /: encoding not supported: found UTF-16; allowed: UTF-8, US-ASCII, ISO-8859-1", ErrEncoding},
+		{"EBCDIC declared", "<?xml version='1.0' encoding='IBM1047'?><a/>",
+			`f: /: encoding not supported: found "IBM1047"; allowed: UTF-8, US-ASCII, ISO-8859-1`, ErrEncoding},
 		{"deep", strings.Repeat("<a>", MaxDepth+1), "", ErrTooDeep},
-		{"long", "<a>" + strings.Repeat(" ", MaxSize) + "</a>", "f: /: document too long: 67108871 bytes, at most 67108864 are read", ErrTooLong},
+		{"long", "<a>" + strings.Repeat(" ", MaxSize) + "</a>",
+			"f: /: document too long: 67108871 bytes, at most 67108864 are read", ErrTooLong},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -202,7 +208,8 @@ func TestRead_WhatWasWritten(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v in %s", err, d.Bytes())
 		}
-		if got.Root.Get("x") != value || got.Root.Child("b").Get("y") != value || got.Root.Child("b").Child("c") == nil {
+		if got.Root.Get("x") != value || got.Root.Child("b").Get("y") != value ||
+			got.Root.Child("b").Child("c") == nil {
 			t.Fatalf("lost %q: %s", value, d.Bytes())
 		}
 	})

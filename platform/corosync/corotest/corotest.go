@@ -143,7 +143,8 @@ func Start(t testing.TB, o Options) *Cluster {
 		if err := os.WriteFile(filepath.Join(n.Dir, "corosync.conf"), []byte(o.conf(n)), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		n.keeper = c.keep(exec.Command("unshare", "-n", "-m", "--propagation", "private", "sh", "-c", nodeScript, "sh", n.Dir))
+		n.keeper = c.keep(
+			exec.Command("unshare", "-n", "-m", "--propagation", "private", "sh", "-c", nodeScript, "sh", n.Dir))
 		pid := strconv.Itoa(n.keeper.cmd.Process.Pid)
 		for l := range max(o.Links, 1) {
 			v, eth := n.cable(l), fmt.Sprint("eth", l)
@@ -217,17 +218,20 @@ func (c *Cluster) ip(k *keeper, args ...string) {
 // of corosync refuse plain text.
 func (o Options) conf(n *Node) string {
 	b := &strings.Builder{}
-	fmt.Fprintf(b, "totem {\n  version: 2\n  cluster_name: %s\n  transport: knet\n  crypto_cipher: aes256\n  crypto_hash: sha256\n"+
+	fmt.Fprintf(b, "totem {\n  version: 2\n  cluster_name: %s\n  transport: knet\n  crypto_cipher: aes256\n"+
+		"  crypto_hash: sha256\n"+
 		"  key: %s\n  token: %d\n  token_coefficient: 0\n}\nnodelist {\n",
 		cmp.Or(o.Cluster, "corotest"), strings.Repeat("corotest", 16), cmp.Or(o.TokenMS, 1000))
 	for i := range max(o.Nodes, 1) + o.Absent {
-		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %[1]d\n    name: %s%[1]d\n  }\n", i+1, cmp.Or(o.Prefix, "n"))
+		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %[1]d\n    name: %s%[1]d\n  }\n",
+			i+1, cmp.Or(o.Prefix, "n"))
 	}
 	b.WriteString("}\nquorum {\n  provider: corosync_votequorum\n")
 	for _, l := range o.Quorum {
 		fmt.Fprintf(b, "  %s\n", l)
 	}
-	fmt.Fprintf(b, "}\nlogging {\n  to_stderr: no\n  to_syslog: no\n  to_logfile: yes\n  logfile: %s/log\n  timestamp: hires\n}\n", n.Dir)
+	fmt.Fprintf(b, "}\nlogging {\n  to_stderr: no\n  to_syslog: no\n  to_logfile: yes\n  logfile: %s/log\n"+
+		"  timestamp: hires\n}\n", n.Dir)
 	// Each daemon is made for a machine of its own: with its real-time priority,
 	// some of them on a few processors leave nothing to the tests and to each other.
 	b.WriteString("system {\n  sched_rr: no\n")
@@ -350,13 +354,15 @@ func enter(pid int) error {
 
 // Command is a program that runs inside the node's namespaces.
 func (n *Node) Command(name string, args ...string) *exec.Cmd {
-	return exec.Command("nsenter", append([]string{"-t", strconv.Itoa(n.keeper.cmd.Process.Pid), "-n", "-m", "--", name}, args...)...)
+	return exec.Command("nsenter",
+		append([]string{"-t", strconv.Itoa(n.keeper.cmd.Process.Pid), "-n", "-m", "--", name}, args...)...)
 }
 
 // Stranger is a program that runs on the nodes' networks without being a node:
 // in the network namespace of the bridges br0, br1, ...
 func (c *Cluster) Stranger(name string, args ...string) *exec.Cmd {
-	return exec.Command("nsenter", append([]string{"-t", strconv.Itoa(c.hub.cmd.Process.Pid), "-n", "--", name}, args...)...)
+	return exec.Command("nsenter",
+		append([]string{"-t", strconv.Itoa(c.hub.cmd.Process.Pid), "-n", "--", name}, args...)...)
 }
 
 // Daemon runs a shell script in the background of the node. Like everything in

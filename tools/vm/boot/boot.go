@@ -167,7 +167,8 @@ func run(ctx context.Context, cfg Config) (*Report, error) {
 	args := append([]string{}, cfg.Arch.args...)
 	args = append(args,
 		"-m", strconv.FormatInt(memoryBase+2*(info.Size()>>20), 10), "-smp", strconv.Itoa(max(cfg.CPUs, 1)),
-		"-display", "none", "-monitor", "none", "-no-reboot", "-nodefaults", "-serial", "file:"+filepath.Join(dir, "console"),
+		"-display", "none", "-monitor", "none", "-no-reboot", "-nodefaults", "-serial",
+		"file:"+filepath.Join(dir, "console"),
 		"-kernel", cfg.Kernel.Image, "-initrd", initrd, "-append", "console="+cfg.Arch.console+" "+kernelLine,
 		"-device", cfg.Arch.serial,
 		"-chardev", "socket,id=port,path="+filepath.Join(dir, "port"),
@@ -246,7 +247,8 @@ func (s *session) follow(l net.Listener) error {
 		if err := json.Unmarshal(line, &f); err != nil {
 			return fmt.Errorf("read a frame %.80q: %w", line, err)
 		}
-		if f.Command < 0 || f.Command >= len(s.cfg.Commands) && f.Kind != wire.Ready && f.Kind != wire.Done && f.Kind != wire.Fault {
+		if f.Command < 0 || f.Command >= len(s.cfg.Commands) && f.Kind != wire.Ready && f.Kind != wire.Done &&
+			f.Kind != wire.Fault {
 			return fmt.Errorf("frame of unknown command %d", f.Command)
 		}
 		switch f.Kind {
@@ -315,7 +317,8 @@ func writeInitrd(name string, cfg Config) error {
 	defer out.Close()
 	buf := bufio.NewWriterSize(out, 1<<20)
 	w := &archive{w: cpio.NewWriter(buf), dirs: map[string]bool{"/": true}}
-	modules, err := cfg.Kernel.Resolve(append(append([]string{}, cfg.Arch.transport...), append([]string{"virtio_console"}, cfg.Modules...)...))
+	modules, err := cfg.Kernel.Resolve(
+		append(append([]string{}, cfg.Arch.transport...), append([]string{"virtio_console"}, cfg.Modules...)...))
 	if err != nil {
 		return err
 	}
@@ -338,7 +341,8 @@ func writeInitrd(name string, cfg Config) error {
 	files := append([]File{
 		{Name: "/init", Source: cfg.Init, Mode: 0o755},
 		{Name: wire.PlanFile, Data: data, Mode: 0o600},
-		{Name: "/etc/passwd", Data: []byte("root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n"), Mode: 0o644},
+		{Name: "/etc/passwd",
+			Data: []byte("root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n"), Mode: 0o644},
 		{Name: "/etc/group", Data: []byte("root:x:0:\nnogroup:x:65534:\n"), Mode: 0o644},
 		{Name: "/etc/hosts", Data: []byte("127.0.0.1 localhost guest\n::1 localhost\n"), Mode: 0o644},
 		{Name: "/root/.keep", Mode: 0o600},
@@ -425,7 +429,8 @@ func (a *archive) entry(name string, mode cpio.FileMode, content io.Reader, size
 	if err := a.dir(filepath.Dir(name)); err != nil {
 		return err
 	}
-	if err := a.w.WriteHeader(&cpio.Header{Name: strings.TrimPrefix(name, "/"), Mode: mode, Size: size, Links: 1}); err != nil {
+	if err := a.w.WriteHeader(
+		&cpio.Header{Name: strings.TrimPrefix(name, "/"), Mode: mode, Size: size, Links: 1}); err != nil {
 		return fmt.Errorf("add %s: %w", name, err)
 	}
 	if _, err := io.Copy(a.w, content); err != nil {

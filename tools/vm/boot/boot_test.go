@@ -24,7 +24,8 @@ import (
 func module(t *testing.T, order binary.ByteOrder, info string) []byte {
 	t.Helper()
 	const names = "\x00.modinfo\x00.shstrtab\x00"
-	ident := [elf.EI_NIDENT]byte{0x7f, 'E', 'L', 'F', byte(elf.ELFCLASS64), byte(elf.ELFDATA2LSB), byte(elf.EV_CURRENT)}
+	ident := [elf.EI_NIDENT]byte{0x7f, 'E', 'L', 'F', byte(elf.ELFCLASS64), byte(elf.ELFDATA2LSB),
+		byte(elf.EV_CURRENT)}
 	if order == binary.BigEndian {
 		ident[elf.EI_DATA] = byte(elf.ELFDATA2MSB)
 	}
@@ -32,7 +33,10 @@ func module(t *testing.T, order binary.ByteOrder, info string) []byte {
 	sections := head + len(info) + len(names)
 	var b bytes.Buffer
 	for _, part := range []any{
-		elf.Header64{Ident: ident, Type: uint16(elf.ET_REL), Version: 1, Ehsize: head, Shoff: uint64(sections), Shentsize: 64, Shnum: 3, Shstrndx: 2},
+		elf.Header64{
+			Ident: ident, Type: uint16(elf.ET_REL), Version: 1, Ehsize: head, Shoff: uint64(sections), Shentsize: 64,
+			Shnum: 3, Shstrndx: 2,
+		},
 		[]byte(info), []byte(names),
 		elf.Section64{},
 		elf.Section64{Name: 1, Type: uint32(elf.SHT_PROGBITS), Off: head, Size: uint64(len(info))},
@@ -60,7 +64,8 @@ func kernel(t *testing.T) *Kernel {
 		{"lib/modules/6.1/modules.builtin", []byte("kernel/x/e.ko\n")},
 		{"lib/modules/6.1/kernel/a.ko", module(t, binary.BigEndian, "alias=x\x00depends=b_c,d\x00name=a\x00")},
 		{"lib/modules/6.1/kernel/b-c.ko", module(t, binary.LittleEndian, "depends=d,e\x00")},
-		{"lib/modules/6.1/kernel/d.ko", module(t, binary.BigEndian, "softdep=post: a pre: soft-thing nowhere post: a\x00depends=\x00")},
+		{"lib/modules/6.1/kernel/d.ko",
+			module(t, binary.BigEndian, "softdep=post: a pre: soft-thing nowhere post: a\x00depends=\x00")},
 		{"lib/modules/6.1/kernel/f-generic.ko", module(t, binary.BigEndian, "alias=soft_thing\x00depends=\x00")},
 		{"lib/modules/6.1/kernel/f-fast.ko", module(t, binary.BigEndian, "alias=soft_thing\x00depends=\x00")},
 		{"lib/modules/6.1/kernel/broken.ko", []byte("no object")},
@@ -116,7 +121,8 @@ func TestWriteInitrd(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	tree := filepath.Join(dir, "tree")
-	if err := errors.Join(os.MkdirAll(tree+"/sub", 0o755), os.WriteFile(tree+"/sub/run", []byte("#!"), 0o755), os.Symlink("run", tree+"/sub/link"),
+	if err := errors.Join(os.MkdirAll(tree+"/sub", 0o755), os.WriteFile(tree+"/sub/run", []byte("#!"), 0o755),
+		os.Symlink("run", tree+"/sub/link"),
 		os.WriteFile(dir+"/init", []byte("init"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +172,8 @@ func TestWriteInitrd(t *testing.T) {
 		got[h.Name] = kind + " " + octal(os.FileMode(h.Mode.Perm())) + " " + string(data)
 	}
 	for name, want := range map[string]string{
-		"init": "file 755 init", "opt/sub/run": "file 755 #!", "opt/sub/link": "link 777 run", "etc/deep/file": "file 640 text",
+		"init": "file 755 init", "opt/sub/run": "file 755 #!", "opt/sub/link": "link 777 run",
+		"etc/deep/file": "file 640 text",
 	} {
 		if got[name] != want {
 			t.Errorf("%s: got %q, want %q", name, got[name], want)
@@ -176,7 +183,8 @@ func TestWriteInitrd(t *testing.T) {
 	if err := json.Unmarshal([]byte(strings.TrimPrefix(got["vm-plan.json"], "file 600 ")), &plan); err != nil {
 		t.Fatal(err)
 	}
-	if s := strings.Join(plan.Modules, " "); s != "/lib/modules/6.1/f_generic.ko /lib/modules/6.1/d.ko /lib/modules/6.1/b_c.ko" {
+	if s := strings.Join(plan.Modules,
+		" "); s != "/lib/modules/6.1/f_generic.ko /lib/modules/6.1/d.ko /lib/modules/6.1/b_c.ko" {
 		t.Errorf("modules in the plan: %s", s)
 	}
 }
@@ -236,7 +244,8 @@ func TestFollow(t *testing.T) {
 				t.Fatalf("got %v, want %q", err, tc.fault)
 			case tc.fault == "":
 				r := s.report.Results
-				if string(r[0].Stdout) != "hi" || r[0].Code != 3 || string(r[1].Stderr) != "ho" || !r[1].TimedOut || s.report.Release != "6.1" {
+				if string(r[0].Stdout) != "hi" || r[0].Code != 3 || string(r[1].Stderr) != "ho" || !r[1].TimedOut ||
+					s.report.Release != "6.1" {
 					t.Errorf("got %+v of %s", r, s.report.Release)
 				}
 			}

@@ -106,11 +106,13 @@ func (s *Store) lock() (func(), error) {
 func (s *Store) apt(ctx context.Context, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = filepath.Join(s.dir, "archives")
-	cmd.Env = append(os.Environ(), "APT_CONFIG="+filepath.Join(s.dir, "apt.conf"), "LC_ALL=C", "DEBIAN_FRONTEND=noninteractive")
+	cmd.Env = append(os.Environ(), "APT_CONFIG="+filepath.Join(s.dir, "apt.conf"), "LC_ALL=C",
+		"DEBIAN_FRONTEND=noninteractive")
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("%s %s for %s: %w\n%s%s", name, strings.Join(args, " "), s.arch.Debian, err, stdout.String(), stderr.String())
+		return "", fmt.Errorf("%s %s for %s: %w\n%s%s",
+			name, strings.Join(args, " "), s.arch.Debian, err, stdout.String(), stderr.String())
 	}
 	return stdout.String(), nil
 }
@@ -124,7 +126,8 @@ func (s *Store) configure(ctx context.Context) error {
 		signed = "[signed-by=" + keyring + "] "
 	}
 	out, err := exec.CommandContext(ctx, "apt-get", "indextargets",
-		"--format", "deb "+signed+"$(REPO_URI) $(RELEASE) $(COMPONENT)", "Created-By: Packages", "Origin: Debian").Output()
+		"--format", "deb "+signed+"$(REPO_URI) $(RELEASE) $(COMPONENT)", "Created-By: Packages", "Origin: Debian").
+		Output()
 	if err != nil {
 		return fmt.Errorf("ask apt-get for the package sources: %w", err)
 	}
@@ -147,7 +150,8 @@ Acquire::Languages "none";
 Acquire::IndexTargets::deb::DEP-11::DefaultEnabled "false";
 Acquire::Retries "3";
 `, s.dir, s.arch.Debian)
-	for _, f := range []struct{ name, text string }{{"sources.list", string(out)}, {"apt.conf", conf}, {"status", ""}} {
+	for _, f := range []struct{ name, text string }{{"sources.list", string(out)}, {"apt.conf", conf},
+		{"status", ""}} {
 		if err := os.WriteFile(filepath.Join(s.dir, f.name), []byte(f.text), 0o644); err != nil {
 			return err
 		}
@@ -191,7 +195,8 @@ func (s *Store) Kernel(ctx context.Context, refresh bool) (*Kernel, error) {
 			return nil, err
 		}
 		for line := range strings.Lines(out) {
-			if f := strings.Fields(line); len(f) == 2 && f[0] == "Depends:" && strings.HasPrefix(f[1], "linux-image-") {
+			if f := strings.Fields(line); len(f) == 2 && f[0] == "Depends:" &&
+				strings.HasPrefix(f[1], "linux-image-") {
 				return f[1:], nil
 			}
 		}

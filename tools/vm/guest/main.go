@@ -63,8 +63,10 @@ func second() error {
 	if err := mounts(); err != nil {
 		return err
 	}
-	env := append(os.Environ(), "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "TMPDIR=/tmp")
-	p, err := os.StartProcess("/proc/self/exe", os.Args[:1], &os.ProcAttr{Env: env, Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}})
+	env := append(os.Environ(), "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root",
+		"TMPDIR=/tmp")
+	p, err := os.StartProcess("/proc/self/exe", os.Args[:1],
+		&os.ProcAttr{Env: env, Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}})
 	if err != nil {
 		return err
 	}
@@ -101,7 +103,9 @@ func mounts() error {
 			return fmt.Errorf("mount %s: %w", m.at, err)
 		}
 	}
-	for name, target := range map[string]string{"/dev/fd": "/proc/self/fd", "/dev/stdin": "fd/0", "/dev/stdout": "fd/1", "/dev/stderr": "fd/2"} {
+	for name, target := range map[string]string{
+		"/dev/fd": "/proc/self/fd", "/dev/stdin": "fd/0", "/dev/stdout": "fd/1", "/dev/stderr": "fd/2",
+	} {
 		if err := os.Symlink(target, name); err != nil {
 			return err
 		}

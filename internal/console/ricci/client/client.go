@@ -145,16 +145,17 @@ func (c *Client) open(ctx context.Context, pinned bool) (*link, error) {
 	if c.Allowance != nil {
 		l.raw.turns = c.Allowance.large
 	}
-	l.conn = ricci.NewConn(tls.Client(l.raw, &tls.Config{Certificates: []tls.Certificate{*c.Certificate}, MinVersion: tls.VersionTLS12,
-		InsecureSkipVerify: true, // nodes sign their own certificates: the fingerprint decides
-		VerifyConnection: func(s tls.ConnectionState) error {
-			sum := sha256.Sum256(s.PeerCertificates[0].Raw)
-			l.fingerprint = hex.EncodeToString(sum[:])
-			if pinned && l.fingerprint != c.Fingerprint {
-				return ErrCertificate
-			}
-			return nil
-		}}))
+	l.conn = ricci.NewConn(
+		tls.Client(l.raw, &tls.Config{Certificates: []tls.Certificate{*c.Certificate}, MinVersion: tls.VersionTLS12,
+			InsecureSkipVerify: true, // nodes sign their own certificates: the fingerprint decides
+			VerifyConnection: func(s tls.ConnectionState) error {
+				sum := sha256.Sum256(s.PeerCertificates[0].Raw)
+				l.fingerprint = hex.EncodeToString(sum[:])
+				if pinned && l.fingerprint != c.Fingerprint {
+					return ErrCertificate
+				}
+				return nil
+			}}))
 	err = l.within(ctx, greetLimit, maxGreeting, func() error {
 		a, err := l.conn.Hello()
 		if err != nil {
@@ -230,7 +231,9 @@ func (c *Client) do(ctx context.Context, limit time.Duration, r *ricci.Request) 
 
 // queue sends a request when a slot is free. If the caller gives up, a question
 // keeps its slot until the node answers or limit is over: the node is still busy.
-func (c *Client) queue(ctx context.Context, slots chan struct{}, limit time.Duration, r *ricci.Request) (*ricci.Answer, error) {
+func (c *Client) queue(
+	ctx context.Context, slots chan struct{}, limit time.Duration, r *ricci.Request,
+) (*ricci.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	select {

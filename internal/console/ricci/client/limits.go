@@ -83,7 +83,8 @@ func (c *Client) budget(function string) budget {
 }
 
 func tooLarge(limit int) error {
-	return fmt.Errorf("%w: it would take more than %d KiB; ask for less, or look on the node itself", ricci.ErrLimit, limit>>10)
+	return fmt.Errorf("%w: it would take more than %d KiB; ask for less, or look on the node itself",
+		ricci.ErrLimit, limit>>10)
 }
 
 // decode reads the JSON in a result, unless that would weigh too much.

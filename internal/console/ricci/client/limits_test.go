@@ -25,7 +25,8 @@ func TestBudget_Decode(t *testing.T) {
 		`"` + long + strings.Repeat(long, 99) + `"`: long + "x…",
 	} {
 		var got struct{ A, B string }
-		err := budget{one: 3 * maxText, prose: true}.decode(ricci.Vars{ricci.String(Result, `{"A":`+text+`,"B":"b"}`)}, &got)
+		err := budget{one: 3 * maxText, prose: true}.decode(ricci.Vars{ricci.String(Result, `{"A":`+text+`,"B":"b"}`)},
+			&got)
 		if err != nil || got.A != want || got.B != "b" {
 			t.Errorf("%.20s: got %d bytes, %q, %v", text, len(got.A), got.B, err)
 		}
@@ -51,10 +52,11 @@ func TestClient_TooLarge(t *testing.T) {
 		answer ricci.Module
 		ask    func(*Client) error
 	}{
-		"bytes":            {holding(strings.Repeat(" ", maxAnswer+smallAnswer)), config},
-		"attributes":       {holding("<a" + strings.Repeat(` a=""`, 250_000)), config},
-		"lines":            {holding(strings.Repeat("\n", 250_000)), config},
-		"a share":          {returns(ricci.String(Result, `{"services":[`+strings.Repeat("{},", 2000)+`{}]}`)), status},
+		"bytes":      {holding(strings.Repeat(" ", maxAnswer+smallAnswer)), config},
+		"attributes": {holding("<a" + strings.Repeat(` a=""`, 250_000)), config},
+		"lines":      {holding(strings.Repeat("\n", 250_000)), config},
+		"a share": {returns(ricci.String(Result, `{"services":[`+strings.Repeat("{},", 2000)+`{}]}`)),
+			status},
 		"the old document": {returns(ricci.XML("status", old)), status},
 	} {
 		c := scripted(t, func(r *ricci.Request) ricci.Module {
@@ -75,12 +77,18 @@ func TestClient_ShortErrors(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 10*maxText)
 	for name, r := range map[string]ricci.Response{
-		"a failure":  {Function: long, Vars: ricci.Vars{ricci.Bool("success", false), ricci.String("error_description", long)}},
+		"a failure": {Function: long,
+			Vars: ricci.Vars{ricci.Bool("success", false), ricci.String("error_description", long)}},
 		"of the API": {APIError: long},
-		"in JSON":    {Vars: ricci.Vars{ricci.Bool("success", true), ricci.String(Result, `{"ring":1`+strings.Repeat("0", len(long))+"}")}},
-		"in XML":     {Vars: ricci.Vars{ricci.XML("y", xmldoc.NewElement("a "+long+`="" `+long+`=""`))}},
+		"in JSON": {
+			Vars: ricci.Vars{ricci.Bool("success", true),
+				ricci.String(Result, `{"ring":1`+strings.Repeat("0", len(long))+"}")},
+		},
+		"in XML": {Vars: ricci.Vars{ricci.XML("y", xmldoc.NewElement("a "+long+`="" `+long+`=""`))}},
 	} {
-		c := scripted(t, func(*ricci.Request) ricci.Module { return ricci.Module{Name: long, Responses: []ricci.Response{r}} })
+		c := scripted(t, func(*ricci.Request) ricci.Module {
+			return ricci.Module{Name: long, Responses: []ricci.Response{r}}
+		})
 		if _, err := c.Status(t.Context()); err == nil || len(err.Error()) > 4*maxText {
 			t.Errorf("%s: %.100v", name, err)
 		}

@@ -29,8 +29,9 @@ func TestClient_OlderNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &Client{Address: net.JoinHostPort(n.Host, strconv.Itoa(ricci.Port)), Certificate: &own.Certificates[0], Cluster: "z",
-		Dial: new(net.Dialer).DialContext, Clock: platform.SystemClock{}}
+	c := &Client{Address: net.JoinHostPort(n.Host, strconv.Itoa(ricci.Port)), Certificate: &own.Certificates[0],
+		Cluster: "z",
+		Dial:    new(net.Dialer).DialContext, Clock: platform.SystemClock{}}
 	_, c.Fingerprint, err = c.Greet(t.Context())
 	if err == nil {
 		_, err = c.Authenticate(t.Context(), nodetest.Password)

@@ -21,13 +21,15 @@ func TestWithPast(t *testing.T) {
 	}
 	op := fencing.Op{Name: "b", Master: 1, OK: true, How: fencing.HowAgent, Reason: fencing.ReasonNode,
 		Start: time.Unix(6, 0), End: time.Unix(7, 0)}
-	past := []history.Event{b(1, history.Lost), history.OfOp(op, conf), b(50, history.Joined), b(500, history.Left), b(902, history.Joined)}
+	past := []history.Event{b(1, history.Lost), history.OfOp(op, conf), b(50, history.Joined), b(500, history.Left),
+		b(902, history.Joined)}
 	observed := []Event{{Time: time.Unix(900, 0), Kind: Joined, Node: "b"}}
 	var got []string
 	for _, e := range Timeline(WithPast(observed, past, conf), history.Ops(past), nil, conf) {
 		got = append(got, fmt.Sprint(e.Kind, " ", e.Time.Unix()))
 	}
-	if diff := cmp.Diff([]string{"lost 1", "fencing 6", "fenced 7", "joined 50", "left 500", "joined 900"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"lost 1", "fencing 6", "fenced 7", "joined 50", "left 500", "joined 900"},
+		got); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }

@@ -101,7 +101,8 @@ func (c *Client) Plan(ctx context.Context, event string) (*Plan, error) {
 	}
 	out := &Plan{Event: p.Event, Assumed: p.Assumed, Result: p.Result}
 	for _, g := range p.After {
-		out.Moves = append(out.Moves, Move{Service: short(g.Name), From: from[g.Name], To: owner(g), State: g.State.String(), Why: why[g.Name]})
+		out.Moves = append(out.Moves,
+			Move{Service: short(g.Name), From: from[g.Name], To: owner(g), State: g.State.String(), Why: why[g.Name]})
 	}
 	return out, nil
 }

@@ -8,5 +8,6 @@ import (
 
 // SetSecret gives a named secret to all members. The cluster must run on the node.
 func (c *Client) SetSecret(ctx context.Context, name, value string) error {
-	return c.Run(ctx, step("setting a secret", Module, "set_secret", ricci.String("name", name), ricci.String("password", value)))
+	return c.Run(ctx,
+		step("setting a secret", Module, "set_secret", ricci.String("name", name), ricci.String("password", value)))
 }

@@ -71,8 +71,11 @@ type Disk struct {
 // Among equals, the node that booted first has seen the most.
 func Best(all []*Status) (best *Status) {
 	for _, s := range all {
-		if s != nil && (best == nil || cmp.Or(order(s.Quorate, best.Quorate), order(s.Member, best.Member), cmp.Compare(s.Ring, best.Ring),
-			order(s.Complete, best.Complete), cmp.Compare(s.ConfigVersion, best.ConfigVersion), best.Booted.Compare(s.Booted)) > 0) {
+		if s != nil &&
+			(best == nil ||
+				cmp.Or(order(s.Quorate, best.Quorate), order(s.Member, best.Member), cmp.Compare(s.Ring, best.Ring),
+					order(s.Complete, best.Complete), cmp.Compare(s.ConfigVersion, best.ConfigVersion),
+					best.Booted.Compare(s.Booted)) > 0) {
 			best = s
 		}
 	}
@@ -173,7 +176,8 @@ func (w *watcher) poll(ctx context.Context) (*Status, error) {
 	}
 	b := w.client.budget("status")
 	b.one /= 2 // the document is kept beside the status
-	if err := cmp.Or(b.fit(append(e.Elements(), e)), w.client.plausible("", len(e.ChildrenNamed("node")))); err != nil {
+	if err := cmp.Or(b.fit(append(e.Elements(), e)),
+		w.client.plausible("", len(e.ChildrenNamed("node")))); err != nil {
 		return nil, err
 	}
 	c := modclusterd.Parse(e)
@@ -192,7 +196,9 @@ func (w *watcher) poll(ctx context.Context) (*Status, error) {
 
 // limited makes a Status of the document that every ricci has.
 func limited(c *modclusterd.Cluster) *Status {
-	s := &Status{Limited: true, Votes: c.Votes, Quorum: c.Quorum, ConfigVersion: c.Version, ConfigSum: strconv.Itoa(c.Version)}
+	s := &Status{
+		Limited: true, Votes: c.Votes, Quorum: c.Quorum, ConfigVersion: c.Version, ConfigSum: strconv.Itoa(c.Version),
+	}
 	st := &api.Status{Cluster: c.Name, Quorate: c.Quorate}
 	for i, n := range c.Nodes {
 		st.Nodes = append(st.Nodes, api.Node{ID: uint32(i + 1), Name: n.Name, Online: n.Member})

@@ -83,7 +83,8 @@ func (c *Client) Progress(ctx context.Context, id int) (Progress, error) {
 // SetConfig writes cluster.conf, unless the node has a newer one. If replaces is
 // above 0, the node must have exactly that version.
 func SetConfig(doc *xmldoc.Document, replaces int) Step {
-	in := []ricci.Var{ricci.XML("cluster.conf", doc.Root), ricci.Bool("propagate", false), ricci.Bool(ricci.KeepNewer, true)}
+	in := []ricci.Var{ricci.XML("cluster.conf", doc.Root), ricci.Bool("propagate", false),
+		ricci.Bool(ricci.KeepNewer, true)}
 	if replaces > 0 {
 		in = append(in, ricci.Int(ricci.Replaces, replaces))
 	}
@@ -193,19 +194,23 @@ func Setup(doc *xmldoc.Document, o SetupOptions) []Step {
 		sets = append(sets, set("Clustered Storage"))
 	}
 	steps := []Step{
-		step("installing packages", "rpm", "install", ricci.Elements("sets", sets...), ricci.Bool("upgrade", o.Download)),
+		step("installing packages", "rpm", "install", ricci.Elements("sets", sets...),
+			ricci.Bool("upgrade", o.Download)),
 		step("disabling services", "service", "disable", ricci.Elements("services", sets...)),
-		step("enabling ricci at boot", "service", "enable", ricci.Elements("services", xmldoc.NewElement("service", "name", "ricci"))),
+		step("enabling ricci at boot", "service", "enable",
+			ricci.Elements("services", xmldoc.NewElement("service", "name", "ricci"))),
 	}
 	if o.Reboot {
 		steps = append(steps, Reboot())
 	}
 	steps = append(steps, SetConfig(doc, 0))
 	if o.Key != nil {
-		steps = append(steps, step("writing the key", Module, "set_key", ricci.String("key", base64.StdEncoding.EncodeToString(o.Key))))
+		steps = append(steps,
+			step("writing the key", Module, "set_key", ricci.String("key", base64.StdEncoding.EncodeToString(o.Key))))
 	}
 	if o.SharedStorage {
 		steps = append(steps, step("enabling shared storage", "storage", "enable_clustered_lvm"))
 	}
-	return append(steps, step("starting the cluster", "cluster", "start_node", ricci.Bool("cluster_startup", o.NewCluster)))
+	return append(steps,
+		step("starting the cluster", "cluster", "start_node", ricci.Bool("cluster_startup", o.NewCluster)))
 }

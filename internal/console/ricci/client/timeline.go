@@ -102,18 +102,22 @@ func Observe(events []Event, at time.Time, was, is *Status, conf *config.Config)
 func membership(at time.Time, was, is *Status, conf *config.Config) (events []Event) {
 	votes := fmt.Sprintf("votes present: %d, needed for quorum: %d", is.Votes, is.Quorum)
 	for _, n := range is.Nodes {
-		before := slices.ContainsFunc(was.Nodes, func(o health.Node) bool { return o.Name == n.Name && o.State == "online" })
+		before := slices.ContainsFunc(was.Nodes, func(o health.Node) bool {
+			return o.Name == n.Name && o.State == "online"
+		})
 		switch now := n.State == "online"; {
 		case now == before, !was.Member && !n.Local: // the others were there first
 		case now:
-			events = append(events, Event{Time: at, Node: n.Name, Kind: Joined, Text: n.Name + " joined the cluster", Why: votes})
+			events = append(events,
+				Event{Time: at, Node: n.Name, Kind: Joined, Text: n.Name + " joined the cluster", Why: votes})
 		default:
 			events = append(events, gone(at, n, conf))
 		}
 	}
 	switch {
 	case was.Quorate && !is.Quorate:
-		events = append(events, Event{Time: at, Node: is.Node, Kind: Quorum, Level: health.Bad, Text: "Quorum lost", Why: votes})
+		events = append(events,
+			Event{Time: at, Node: is.Node, Kind: Quorum, Level: health.Bad, Text: "Quorum lost", Why: votes})
 	case was.Member && !was.Quorate && is.Quorate:
 		events = append(events, Event{Time: at, Node: is.Node, Kind: Quorum, Text: "Quorum gained", Why: votes})
 	}
@@ -134,8 +138,9 @@ func gone(at time.Time, n health.Node, conf *config.Config) Event {
 }
 
 func lost(at time.Time, node string, conf *config.Config) Event {
-	return Event{Time: at, Node: node, Kind: Lost, Level: health.Bad, Text: "Token lost: " + node + " stopped answering",
-		Why: fmt.Sprintf("it crashed, hangs or is cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
+	return Event{Time: at, Node: node, Kind: Lost, Level: health.Bad,
+		Text: "Token lost: " + node + " stopped answering",
+		Why:  fmt.Sprintf("it crashed, hangs or is cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
 }
 
 // WithPast adds the comings and goings in fenced's history that this node did not observe,
@@ -144,7 +149,10 @@ func WithPast(observed []Event, past []history.Event, conf *config.Config) []Eve
 	const near = time.Minute // ours: fenced joins and leaves some time apart from corosync
 	var events []Event
 	for _, p := range past {
-		e := Event{Time: p.Time, Node: p.Node, Kind: Joined, Text: p.Node + " joined the cluster", Why: "it entered the fence domain"}
+		e := Event{
+			Time: p.Time, Node: p.Node, Kind: Joined, Text: p.Node + " joined the cluster",
+			Why: "it entered the fence domain",
+		}
 		switch p.Kind {
 		case history.Joined:
 		case history.Left:
@@ -177,7 +185,8 @@ func Timeline(observed []Event, ops []fencing.Op, decisions []api.Decision, conf
 		events = append(events, fenceEvents(op, conf)...)
 	}
 	events = append(events, decided(decisions, events)...)
-	events = append(events, slices.DeleteFunc(slices.Clone(observed), func(e Event) bool { return e.Service == "" })...)
+	events = append(events,
+		slices.DeleteFunc(slices.Clone(observed), func(e Event) bool { return e.Service == "" })...)
 	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
 	return newest(explained(events))
 }
@@ -225,7 +234,9 @@ func decided(decisions []api.Decision, nodes []Event) (events []Event) {
 // fencing and the next start, or while the nodes of a cluster start.
 func passing(d api.Decision, later []api.Decision) bool {
 	return d.To == executor.Stopped.String() && (d.From == d.To || d.Cause == d.Why) &&
-		slices.ContainsFunc(later, func(l api.Decision) bool { return l.Service == d.Service && l.Time.Sub(d.Time) < lag })
+		slices.ContainsFunc(later, func(l api.Decision) bool {
+			return l.Service == d.Service && l.Time.Sub(d.Time) < lag
+		})
 }
 
 // plausibleTime keeps a decision after the one before it, after the loss that it waits
@@ -254,7 +265,8 @@ func explained(events []Event) []Event {
 	last := map[string]*Event{}
 	for i := range events {
 		e := &events[i]
-		before := cmp.Or(last[e.Service], &Event{Why: "rgmanager has forgotten why, because it was restarted or much has happened since"})
+		before := cmp.Or(last[e.Service],
+			&Event{Why: "rgmanager has forgotten why, because it was restarted or much has happened since"})
 		if e.Service != "" && e.Why == "" {
 			if e.Kind == before.Kind && (e.Node == before.Node || e.Node == "") {
 				e.Kind = ""
@@ -300,7 +312,8 @@ func fenceEvents(op fencing.Op, conf *config.Config) []Event {
 		end.Kind, end.Level, end.Text = FenceFailed, health.Bad, op.Name+" could not be fenced"
 		end.Why = fmt.Sprintf("%s (attempts: %d)", cmp.Or(op.Detail, op.Code.String()), max(op.Attempts, 1))
 	case op.How == fencing.HowAgent:
-		end.Why = fmt.Sprintf("%s confirmed it after %.1f s, so its services can start elsewhere", op.Agent, op.End.Sub(op.Start).Seconds())
+		end.Why = fmt.Sprintf("%s confirmed it after %.1f s, so its services can start elsewhere",
+			op.Agent, op.End.Sub(op.Start).Seconds())
 	case op.How == fencing.HowMember:
 		end.Kind, end.Text, end.Why = Joined, op.Name+" needs no fencing", "it came back with a clean start"
 		return []Event{end}
@@ -314,13 +327,16 @@ func fenceEvents(op fencing.Op, conf *config.Config) []Event {
 		end.Why = cmp.Or(op.Detail, op.How.String())
 		return []Event{end}
 	}
-	return []Event{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: health.Busy, Text: master + " began to fence " + op.Name,
-		Why: op.Reason.String() + "; its services must not start elsewhere until it is known to be off"}, end}
+	return []Event{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: health.Busy,
+		Text: master + " began to fence " + op.Name,
+		Why:  op.Reason.String() + "; its services must not start elsewhere until it is known to be off"}, end}
 }
 
 func serviceEvent(d api.Decision) Event {
 	name := short(d.Service)
-	e := Event{Time: d.Time, Node: d.Node, Service: name, Kind: Kind(d.To), Level: health.Busy, Text: name + " " + d.To}
+	e := Event{
+		Time: d.Time, Node: d.Node, Service: name, Kind: Kind(d.To), Level: health.Busy, Text: name + " " + d.To,
+	}
 	switch d.To {
 	case d.From:
 		e.Kind, e.Text = Waiting, name+" stays where it is"

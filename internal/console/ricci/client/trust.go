@@ -36,7 +36,8 @@ func (c *Client) report(ctx context.Context, function string, in ...ricci.Var) (
 // Revoke has the node end trusts on all members, and all trust in nodes that were removed but
 // that in this client. For removed nodes it also changes the cluster's key.
 func (c *Client) Revoke(ctx context.Context, ids, nodes []string) (trust.Report, error) {
-	return c.report(ctx, "revoke", ricci.Strings("ids", ids...), ricci.Strings("nodes", nodes...), ricci.String("keep", c.ID()))
+	return c.report(ctx, "revoke", ricci.Strings("ids", ids...), ricci.Strings("nodes", nodes...),
+		ricci.String("keep", c.ID()))
 }
 
 // TakeEnds gives revocations to a node that the members did not reach.

@@ -39,7 +39,9 @@ func OwnFingerprint(fsys platform.FS) (string, error) {
 	file := path.Join(NodeCerts, certFile)
 	text, err := fsys.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("%w; ricci makes its certificate at the first start: run \"systemctl enable --now haobox-ricci\"", err)
+		return "",
+			fmt.Errorf("%w; ricci makes its certificate at the first start: "+
+				"run \"systemctl enable --now haobox-ricci\"", err)
 	} else if err != nil {
 		return "", fmt.Errorf("read the certificate of this node: %w", err)
 	}
@@ -65,7 +67,8 @@ func (f Fingerprints) Add(value string) error {
 		}
 		print = plain(print)
 		if b, err := hex.DecodeString(print); err != nil || len(b) != sha256.Size {
-			return fmt.Errorf("--fingerprint %q: it needs the 64 digits that \"ricci --fingerprint\" prints on the node", word)
+			return fmt.Errorf(
+				"--fingerprint %q: it needs the 64 digits that \"ricci --fingerprint\" prints on the node", word)
 		}
 		f[host] = append(f[host], print)
 	}
@@ -81,10 +84,12 @@ func (f Fingerprints) has(host, print string) bool {
 }
 
 func notGiven(print string) error {
-	return fmt.Errorf("its certificate has the fingerprint %s, which --fingerprint does not give for it; nothing was sent", print)
+	return fmt.Errorf("its certificate has the fingerprint %s, which --fingerprint does not give for it; "+
+		"nothing was sent", print)
 }
 
-// Confirm decides on a certificate at the first contact. If any were given, it must be one of them. Otherwise a person is asked.
+// Confirm decides on a certificate at the first contact. If any were given, it must be one of them. Otherwise a person
+// is asked.
 func (q *Questions) Confirm(ctx context.Context, env platform.Env, given Fingerprints, host, print string) error {
 	if given.has(host, print) {
 		return nil
@@ -125,7 +130,8 @@ func (s *Session) recognize() error {
 	return err
 }
 
-// onThisMachine reports whether the session is with this machine's own ricci, and nobody has led it there from elsewhere.
+// onThisMachine reports whether the session is with this machine's own ricci, and nobody has led it there from
+// elsewhere.
 func (s *Session) onThisMachine() bool {
 	near, _ := s.conn.LocalAddr().(*net.TCPAddr)
 	far, _ := s.conn.RemoteAddr().(*net.TCPAddr)
@@ -179,12 +185,14 @@ func (s *Session) meet(ctx context.Context) error {
 			return err
 		}
 	} else if print != s.print {
-		return errors.New("what listens at its port is not its ricci: the node says that it has no such certificate; nothing was sent")
+		return errors.New("what listens at its port is not its ricci: " +
+			"the node says that it has no such certificate; nothing was sent")
 	}
 	return s.known(s.node, s.print, true)
 }
 
-// checked ends a line of known_hosts. Earlier releases wrote lines without asking anybody: those can only refuse a certificate.
+// checked ends a line of known_hosts. Earlier releases wrote lines without asking anybody: those can only refuse a
+// certificate.
 const checked = "checked"
 
 // known compares a node's fingerprint with that of the first contact.
@@ -219,8 +227,9 @@ func (c *Client) known(address, print string, accept bool) error {
 	return c.Env.FS.WriteFile(file, fmt.Appendln([]byte(others.String()), address, print, checked), 0o600)
 }
 
-// Follow says that the cluster.conf for the next sessions was read from source, and lists nodes. Root of source may have
-// written anything there, also another cluster's name. So each request names source, and nodes that do not list it refuse.
+// Follow says that the cluster.conf for the next sessions was read from source, and lists nodes. Root of source may
+// have written anything there, also another cluster's name. So each request names source, and nodes that do not list
+// it refuse.
 func (c *Client) Follow(ctx context.Context, source *Session, nodes []string) {
 	if source.ours || c.source == source {
 		return

@@ -42,7 +42,8 @@ func confOf(name, version string, nodes ...string) string {
 	for i, n := range nodes {
 		text += `<clusternode name="` + n + `" nodeid="` + string(rune('1'+i)) + `"/>`
 	}
-	return text + `</clusternodes><fencedevices><fencedevice name="d" agent="fence_zvmip" ipaddr="127.0.0.1" login="u" passwd="hush"/>
+	return text +
+		`</clusternodes><fencedevices><fencedevice name="d" agent="fence_zvmip" ipaddr="127.0.0.1" login="u" passwd="hush"/>
 </fencedevices></cluster>`
 }
 
@@ -67,7 +68,8 @@ func TestFirstContact_Stranger(t *testing.T) {
 		{name: "another fingerprint is typed", typed: other + "\n"},
 		{name: "another fingerprint is given", typed: "yes\n", given: Fingerprints{"": {other}}},
 		{name: "it is given for another host", typed: "yes\n", given: Fingerprints{"n2": {print}}},
-		{name: "a line that nobody has checked", files: []string{"/root/.ccs/known_hosts", "n1:11111 " + print + "\n"}},
+		{name: "a line that nobody has checked",
+			files: []string{"/root/.ccs/known_hosts", "n1:11111 " + print + "\n"}},
 		{name: "it sends the proof of the key back", files: []string{corosyncconf.KeyPath, testKey}},
 		{name: "yes", typed: "yes\n", accepted: true},
 		{name: "its fingerprint is typed", typed: strings.ToUpper(print) + "\n", accepted: true},
@@ -96,7 +98,8 @@ func TestFirstContact_Stranger(t *testing.T) {
 			}
 			err := c.Each(t.Context(), []string{"n1"}, func(s *Session) error { _, err := s.Config(); return err })[0]
 			if got := heard.String(); (got != "") != tc.accepted {
-				t.Errorf("%s, authenticated=%t: the stranger has heard %q; the client says %v", tc.name, claim, got, err)
+				t.Errorf("%s, authenticated=%t: the stranger has heard %q; the client says %v",
+					tc.name, claim, got, err)
 			}
 		}
 	}
@@ -123,7 +126,8 @@ func TestKey(t *testing.T) {
 	middle, err := (&Client{Env: desk(t).Env}).connect(t.Context(), name, name)
 	must(t, err)
 	defer middle.Close()
-	a, err := middle.do(&ricci.Request{Function: ricci.Prove, Proof: ricci.ClientProof([]byte(testKey), binding), Binding: binding})
+	a, err := middle.do(
+		&ricci.Request{Function: ricci.Prove, Proof: ricci.ClientProof([]byte(testKey), binding), Binding: binding})
 	if !errors.Is(err, ricci.AuthenticationFailed) || a.Proof != "" || a.Authenticated {
 		t.Errorf("a proof that was passed on: %+v, %v", a, err)
 	}
@@ -143,7 +147,8 @@ func TestKey(t *testing.T) {
 	wantError(t, err, "was not accepted")
 }
 
-// TestOtherCluster: a node that trusts the client still refuses what is meant for another cluster, or follows its file.
+// TestOtherCluster: a node that trusts the client still refuses what is meant for another cluster, or follows its
+// file.
 func TestOtherCluster(t *testing.T) {
 	t.Parallel()
 	network, t1, p1 := nodetest.New(t), nodetest.Address(), nodetest.Address()
@@ -213,7 +218,8 @@ func TestMembers(t *testing.T) {
 	}
 
 	stranger := network.Add(b, "")
-	if out, _ := run("ccs", "-h", b, "-p", nodetest.Password, "--getversion"); !strings.Contains(out, "is not its ricci") {
+	if out, _ := run("ccs", "-h", b, "-p", nodetest.Password,
+		"--getversion"); !strings.Contains(out, "is not its ricci") {
 		t.Errorf("a stranger at the port of a member: %s", out)
 	}
 	stranger.StopListener()

@@ -48,8 +48,9 @@ func ConfHandler(env platform.Env, topic string, infof func(format string, args 
 
 func forMember(ctx context.Context, env platform.Env, topic string, file []byte) ([]byte, error) {
 	var out strings.Builder
-	res, err := env.Runner.Run(ctx, platform.Cmd{Path: "/proc/self/exe", Args: []string{"ricci", "--for-member", topic},
-		Env: env.Environ(), Stdin: bytes.NewReader(file), Stdout: &out, Stderr: &out, Limit: rollout.Limit})
+	res, err := env.Runner.Run(ctx,
+		platform.Cmd{Path: "/proc/self/exe", Args: []string{"ricci", "--for-member", topic},
+			Env: env.Environ(), Stdin: bytes.NewReader(file), Stdout: &out, Stderr: &out, Limit: rollout.Limit})
 	last := strings.TrimSpace(out.String())
 	last = last[strings.LastIndex(last, "\n")+1:]
 	if err != nil || !res.OK() {
@@ -71,7 +72,9 @@ func FingerprintHandler(env platform.Env) rollout.Handler {
 }
 
 // tell asks those hosts that are other members of the cluster that runs here. conf is its running configuration.
-func tell(ctx context.Context, env platform.Env, conf *config.Config, hosts []string, topic string, payload []byte) []rollout.Reply {
+func tell(
+	ctx context.Context, env platform.Env, conf *config.Config, hosts []string, topic string, payload []byte,
+) []rollout.Reply {
 	// On the embedded engine, joining would make a member of a node that is stopped.
 	e, err := daemon.Observe(ctx, env, conf, corosync.Config{})
 	if err != nil {
@@ -86,7 +89,9 @@ func tell(ctx context.Context, env platform.Env, conf *config.Config, hosts []st
 	e, err = daemon.OpenEngine(ctx, env, conf, corosync.Config{})
 	if err == nil {
 		defer e.Close()
-		replies, err = rollout.TellSome(ctx, env, e, conf, topic, payload, func(node string) bool { return slices.Contains(hosts, node) })
+		replies, err = rollout.TellSome(ctx, env, e, conf, topic, payload, func(node string) bool {
+			return slices.Contains(hosts, node)
+		})
 	}
 	if err != nil {
 		for _, host := range hosts {

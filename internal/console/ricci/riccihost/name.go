@@ -34,8 +34,11 @@ func newCertificate(program string) (pair tls.Certificate, text []byte, err erro
 		return pair, nil, err
 	}
 	host, _ := os.Hostname() // the address tells the machine, too
-	cert.RawSubject, cert.Subject.CommonName, cert.Subject.OrganizationalUnit = nil, Account()+"@"+host, []string{program}
-	der, err := x509.CreateCertificate(rand.Reader, cert, cert, pair.PrivateKey.(crypto.Signer).Public(), pair.PrivateKey)
+	cert.RawSubject = nil
+	cert.Subject.CommonName = Account() + "@" + host
+	cert.Subject.OrganizationalUnit = []string{program}
+	der, err := x509.CreateCertificate(rand.Reader, cert, cert, pair.PrivateKey.(crypto.Signer).Public(),
+		pair.PrivateKey)
 	pair.Certificate = [][]byte{der}
 	return pair, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), err
 }

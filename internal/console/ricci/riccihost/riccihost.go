@@ -135,7 +135,8 @@ func (c *Client) open(ctx context.Context, host, address string) (*Session, erro
 	s.cluster = cmp.Or(s.cluster, s.Hello.Cluster)
 	if s.Hello.Cluster != "" && s.Hello.Cluster != s.cluster {
 		s.Close()
-		return nil, fmt.Errorf("%s belongs to cluster %.40q, not to %.40q, and is left alone", host, s.Hello.Cluster, s.cluster)
+		return nil, fmt.Errorf("%s belongs to cluster %.40q, not to %.40q, and is left alone",
+			host, s.Hello.Cluster, s.cluster)
 	}
 	return s, nil
 }
@@ -176,8 +177,12 @@ func (c *Client) connect(ctx context.Context, host, address string) (*Session, e
 		return nil, fmt.Errorf("Unable to connect to %s, make sure the ricci server is started: %w", host, err)
 	}
 	conn := tls.Client(plain, &tls.Config{Certificates: []tls.Certificate{*pair}, MinVersion: tls.VersionTLS12,
-		InsecureSkipVerify: true}) // nodes have made their certificates themselves: recognize takes the place of this check
-	s := &Session{Host: host, Client: c, conn: conn, c: ricci.NewConn(conn), stop: context.AfterFunc(ctx, func() { conn.Close() })}
+		// nodes have made their certificates themselves: recognize takes the place of this check
+		InsecureSkipVerify: true})
+	s := &Session{
+		Host: host, Client: c, conn: conn, c: ricci.NewConn(conn),
+		stop: context.AfterFunc(ctx, func() { conn.Close() }),
+	}
 	_ = conn.SetDeadline(time.Now().Add(dialLimit))
 	a, err := s.c.Hello()
 	if err != nil {
@@ -185,7 +190,8 @@ func (c *Client) connect(ctx context.Context, host, address string) (*Session, e
 		return nil, fmt.Errorf("authenticate to ricci on %s: %w", host, err)
 	}
 	// A node has one certificate for all its addresses, so another address is not a first contact.
-	s.node, s.print = net.JoinHostPort(host, strconv.Itoa(port)), fingerprint(conn.ConnectionState().PeerCertificates[0].Raw)
+	s.node = net.JoinHostPort(host, strconv.Itoa(port))
+	s.print = fingerprint(conn.ConnectionState().PeerCertificates[0].Raw)
 	s.Hello, s.cluster = a.Hello, c.Cluster
 	return s, nil
 }
@@ -269,7 +275,8 @@ func (s *Session) Config() (*xmldoc.Document, error) {
 
 // SetConfig writes the cluster.conf of the node.
 func (s *Session) SetConfig(doc *xmldoc.Document, more ...ricci.Var) error {
-	_, err := s.Call("set_cluster.conf", append([]ricci.Var{ricci.XML("cluster.conf", doc.Root), ricci.Bool("propagate", false)}, more...)...)
+	_, err := s.Call("set_cluster.conf",
+		append([]ricci.Var{ricci.XML("cluster.conf", doc.Root), ricci.Bool("propagate", false)}, more...)...)
 	return err
 }
 
@@ -294,7 +301,9 @@ func inParallel(hosts []string, f func(host string) (confchange.Plan, error)) ([
 }
 
 // plan calls f with a session of its own.
-func (c *Client) plan(ctx context.Context, host string, f func(*Session) (confchange.Plan, error)) (confchange.Plan, error) {
+func (c *Client) plan(
+	ctx context.Context, host string, f func(*Session) (confchange.Plan, error),
+) (confchange.Plan, error) {
 	s, err := c.Open(ctx, host)
 	if err != nil {
 		return confchange.Plan{}, err

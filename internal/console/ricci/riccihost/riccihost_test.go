@@ -84,7 +84,8 @@ func TestClient_KnownAfterEdit(t *testing.T) {
 	env.Vars["HOME"] = "/root"
 	const file = "/root/.ccs/known_hosts"
 	c, cert := &Client{Env: env.Env}, "A"
-	if err := errors.Join(env.FS.MkdirAll("/root/.ccs", 0o700), env.FS.WriteFile(file, []byte("\nn1:11111 0123"), 0o600),
+	if err := errors.Join(env.FS.MkdirAll("/root/.ccs", 0o700),
+		env.FS.WriteFile(file, []byte("\nn1:11111 0123"), 0o600),
 		c.known("n2:11111", cert, true)); err != nil {
 		t.Fatal(err)
 	}

@@ -53,7 +53,8 @@ func TestClient_Open(t *testing.T) {
 	}
 	wantError(t, open(&Client{Port: 1}, "", node.Host), "Unable to connect")
 	wantError(t, open(&Client{}, "yes\n", node.Host), "no password was given")
-	err := errors.Join(open(&Client{}, nodetest.Password+"\n", node.Host, impostor.Host), open(&Client{}, "yes\n", dead, dead, node.Host))
+	err := errors.Join(open(&Client{}, nodetest.Password+"\n", node.Host, impostor.Host),
+		open(&Client{}, "yes\n", dead, dead, node.Host))
 	if err != nil || strings.Count(env.Stderr.String(), node.Host+" password: ") != 2 {
 		t.Fatalf("%v after %q", err, env.Stderr)
 	}
@@ -97,7 +98,8 @@ func TestSession(t *testing.T) {
 	if doc, err := s.Config(); doc != nil || err != nil {
 		t.Fatalf("without a cluster.conf: %v, %v", doc, err)
 	}
-	doc, err := config.Parse("", []byte(`<cluster name="c" config_version="7"><clusternodes><clusternode name="n1" nodeid="1"/>
+	doc, err := config.Parse("",
+		[]byte(`<cluster name="c" config_version="7"><clusternodes><clusternode name="n1" nodeid="1"/>
 </clusternodes>
 <fencedevices><fencedevice name="d" agent="a" passwd="fence-hush" ipaddr="fence-hush"/></fencedevices></cluster>`))
 	if err == nil {
@@ -110,7 +112,8 @@ func TestSession(t *testing.T) {
 		t.Fatalf("%v, %v", doc, err)
 	}
 	debug := env.Stderr.String()
-	if !strings.Contains(debug, node.Host+" > ") || !strings.Contains(debug, node.Host+" < ") || strings.Contains(debug, "hush") {
+	if !strings.Contains(debug, node.Host+" > ") || !strings.Contains(debug, node.Host+" < ") ||
+		strings.Contains(debug, "hush") {
 		t.Errorf("the debug output is\n%s", debug)
 	}
 

@@ -66,7 +66,9 @@ func (o Sync) Run(ctx context.Context, env platform.Env) error {
 		o.Certs = NodeCerts
 	}
 	c := &Client{Env: env, Dir: o.Certs, Port: o.Port, Fingerprints: o.Fingerprints, Cluster: doc.Root.Get("name")}
-	plans, errs := c.deliver(ctx, o.Hosts, CheckTopic, text, func(s *Session) (confchange.Plan, error) { return s.Check(doc) })
+	plans, errs := c.deliver(ctx, o.Hosts, CheckTopic, text, func(s *Session) (confchange.Plan, error) {
+		return s.Check(doc)
+	})
 	v := verdict(o.Hosts, plans, errs)
 	silent := errors.Join(v.Silent...)
 	switch {

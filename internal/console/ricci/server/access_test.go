@@ -105,7 +105,8 @@ var certificates = []struct {
 	is   standing
 }{
 	{"none", tls.Certificate{}, sentAway},
-	{"trusted, without its key", tls.Certificate{Certificate: luci.Certificate, PrivateKey: stranger.PrivateKey}, sentAway},
+	{"trusted, without its key", tls.Certificate{Certificate: luci.Certificate, PrivateKey: stranger.PrivateKey},
+		sentAway},
 	{"trusted", luci, pinned},
 	{"revoked", formerLuci, unknown},
 	{"the node's own", nodeCert, unknown},
@@ -145,7 +146,8 @@ var passwords = []secret{
 
 var invitations = []secret{
 	{"none", nil, false},
-	{"in its last second", func(d *door) string { defer time.Sleep(time.Hour - time.Second); return d.invite() }, true},
+	{"in its last second", func(d *door) string { defer time.Sleep(time.Hour - time.Second); return d.invite() },
+		true},
 	{"expired", func(d *door) string { defer time.Sleep(time.Hour); return d.invite() }, false},
 	{"used", func(d *door) string {
 		text := d.invite()
@@ -172,17 +174,22 @@ var requests = []struct {
 	tells   string
 	others  ricci.Code
 }{
-	{"list", (&ricci.Request{Function: ricci.ListModules}).Element(), ricci.OK, `"reboot"`, ricci.AuthenticationRequired},
-	{"read", ricci.Run("cluster", "get_cluster.conf").Element(), ricci.OK, `config_version="1"`, ricci.AuthenticationRequired},
+	{"list", (&ricci.Request{Function: ricci.ListModules}).Element(), ricci.OK, `"reboot"`,
+		ricci.AuthenticationRequired},
+	{"read", ricci.Run("cluster", "get_cluster.conf").Element(), ricci.OK, `config_version="1"`,
+		ricci.AuthenticationRequired},
 	{"change", changeTo("2").Element(), ricci.OK, `status="0"`, ricci.AuthenticationRequired},
 	{"change later", (&ricci.Request{Function: ricci.ProcessBatch, Async: true, Batch: changeTo("3").Batch}).Element(),
 		ricci.OK, "batch_id", ricci.AuthenticationRequired},
 	{"report", (&ricci.Request{Function: ricci.BatchReport, BatchID: 7}).Element(),
 		ricci.BatchUnknown, "", ricci.AuthenticationRequired},
-	{"no batch", message("version", "1.0", "function", "process_batch"), ricci.BatchMissing, "", ricci.AuthenticationRequired},
-	{"force_reboot", message("version", "1.0", "function", "force_reboot"), ricci.FunctionUnknown, "", ricci.AuthenticationRequired},
+	{"no batch", message("version", "1.0", "function", "process_batch"), ricci.BatchMissing, "",
+		ricci.AuthenticationRequired},
+	{"force_reboot", message("version", "1.0", "function", "force_reboot"), ricci.FunctionUnknown, "",
+		ricci.AuthenticationRequired},
 	{"no function", message("version", "1.0"), ricci.FunctionMissing, "", ricci.FunctionMissing},
-	{"the password in another version", message("version", "2.0", "function", "authenticate", "password", rightPassword),
+	{"the password in another version",
+		message("version", "2.0", "function", "authenticate", "password", rightPassword),
 		ricci.VersionMissing, "", ricci.VersionMissing},
 	{"a claim to be trusted",
 		message("version", "1.0", "function", "list_modules", "authenticated", "true", "password", rightPassword),
@@ -239,8 +246,10 @@ func newDoor(t *testing.T) *door {
 			d.served.Go(func() { _ = d.worker.Serve(t.Context(), theirs) })
 			return ours, nil
 		}}
-	check(t, errors.Join(d.Clients.Add(luci.Leaf.Raw, desk, time.Now()), d.Clients.Add(formerLuci.Leaf.Raw, desk, time.Now()),
-		d.Clients.Remove(formerLuci.Leaf.Raw)))
+	check(t,
+		errors.Join(d.Clients.Add(luci.Leaf.Raw, desk, time.Now()),
+			d.Clients.Add(formerLuci.Leaf.Raw, desk, time.Now()),
+			d.Clients.Remove(formerLuci.Leaf.Raw)))
 	t.Cleanup(d.served.Wait)
 	return d
 }
@@ -320,7 +329,9 @@ func TestAccess(t *testing.T) {
 					continue // The client cannot send them.
 				}
 				t.Run(client.name+"/password "+password.name+"/invitation "+invitation.name, func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) { newDoor(t).visit(client.cert, client.is, password, invitation) })
+					synctest.Test(t, func(t *testing.T) {
+						newDoor(t).visit(client.cert, client.is, password, invitation)
+					})
 				})
 			}
 		}
@@ -335,7 +346,8 @@ func (d *door) visit(cert tls.Certificate, is standing, password, invitation sec
 	trusted := is == pinned || is == signed
 	c, hello := d.greet(cert)
 	if is == sentAway {
-		if a, _ := c.Do(&ricci.Request{Function: ricci.Authenticate, Password: rightPassword}); hello != nil || a != nil {
+		if a, _ := c.Do(&ricci.Request{Function: ricci.Authenticate, Password: rightPassword}); hello != nil ||
+			a != nil {
 			t.Errorf("the client got the greeting %+v and the answer %+v", hello, a)
 		}
 		return
@@ -402,7 +414,8 @@ func TestAccess_EachFunction(t *testing.T) {
 		"log":     "get",
 		"storage": "enable_clustered_lvm disable_clustered_lvm",
 		"reboot":  "reboot_now",
-		"haobox": "status timeline why plan check_conf doctor fence_history fence_proofs fence_check fence_agents fence_agent " +
+		"haobox": "status timeline why plan check_conf doctor fence_history fence_proofs fence_check fence_agents " +
+			"fence_agent " +
 			"resource_agents freeze_service standby get_key set_key set_secret list_trust end_trust revoke wipe",
 	}
 	for _, f := range functions() {

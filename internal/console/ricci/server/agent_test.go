@@ -47,7 +47,8 @@ func TestWorker_Join(t *testing.T) {
 	env := platformtest.NewEnv(t)
 	w := newWorker(t, env)
 	cert := asPEM(nodeCert)
-	if err := errors.Join(env.FS.MkdirAll(CertDir, 0o700), env.FS.WriteFile(CertDir+"/cacert.pem", cert, 0o600), env.FS.MkdirAll("/etc/cluster", 0o755)); err != nil {
+	if err := errors.Join(env.FS.MkdirAll(CertDir, 0o700), env.FS.WriteFile(CertDir+"/cacert.pem", cert, 0o600),
+		env.FS.MkdirAll("/etc/cluster", 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	i, err := inviteN2(env.Env)
@@ -76,12 +77,14 @@ func TestWorker_SetConf(t *testing.T) {
 	t.Parallel()
 	env := platformtest.NewEnv(t)
 	const old = `<cluster name="c" config_version="1"/>`
-	if err := errors.Join(env.FS.MkdirAll("/etc/cluster", 0o755), env.FS.WriteFile(config.Path, []byte(old), 0o600)); err != nil {
+	if err := errors.Join(env.FS.MkdirAll("/etc/cluster", 0o755),
+		env.FS.WriteFile(config.Path, []byte(old), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	w := newWorker(t, env)
 	set := func() error {
-		_, err := w.setConf(t.Context(), ricci.Vars{ricci.XML("cluster.conf", xmldoc.NewElement("cluster", "name", "c", "config_version", "2"))})
+		_, err := w.setConf(t.Context(),
+			ricci.Vars{ricci.XML("cluster.conf", xmldoc.NewElement("cluster", "name", "c", "config_version", "2"))})
 		return err
 	}
 	free := w.Hold
@@ -114,15 +117,18 @@ func TestWorker_CraftedValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, value := range []string{"-U", "--help", "a b", "a\nb", `a"b`, "<a>", "a&b", "", strings.Repeat("a", 300)} {
-		for _, f := range [][2]string{{"fence_node", "nodename"}, {"stop_service", "servicename"}, {"restart_service", "servicename"}, {"start_service", "servicename"}} {
-			r := w.call(t.Context(), find("cluster", f[0]), "cluster", ricci.Call{Function: f[0], Vars: ricci.Vars{ricci.String(f[1], value)}})
+		for _, f := range [][2]string{{"fence_node", "nodename"}, {"stop_service", "servicename"},
+			{"restart_service", "servicename"}, {"start_service", "servicename"}} {
+			r := w.call(t.Context(), find("cluster", f[0]), "cluster",
+				ricci.Call{Function: f[0], Vars: ricci.Vars{ricci.String(f[1], value)}})
 			if r.APIError == "" {
 				t.Errorf("%s of %q: %v", f[0], value, r.Err())
 			}
 		}
 	}
 	for _, unit := range []string{"sshd", "sshd.service", "-H", "../x", ""} {
-		r := w.call(t.Context(), find("service", "stop"), "service", ricci.Call{Vars: ricci.Vars{ricci.Elements("services", xmldoc.NewElement("service", "name", unit))}})
+		r := w.call(t.Context(), find("service", "stop"), "service",
+			ricci.Call{Vars: ricci.Vars{ricci.Elements("services", xmldoc.NewElement("service", "name", unit))}})
 		if r.Err() == nil {
 			t.Errorf("service %q was stopped", unit)
 		}
@@ -149,9 +155,13 @@ func TestWorker_Install(t *testing.T) {
 		want    []string
 	}{
 		{"dnf", false, []string{"dnf -y install lvm2-lockd gfs2-utils dlm sg3_utils"}},
-		{"zypper", true, []string{"zypper --non-interactive install lvm2-lockd gfs2-utils dlm sg3_utils", "zypper --non-interactive update corosync"}},
-		{"apt-get", true, []string{"apt-get -y -oDPkg::Lock::Timeout=600 install --no-upgrade lvm2-lockd gfs2-utils dlm-controld sg3-utils",
-			"apt-get -y -oDPkg::Lock::Timeout=600 install --only-upgrade corosync"}},
+		{"zypper", true,
+			[]string{"zypper --non-interactive install lvm2-lockd gfs2-utils dlm sg3_utils",
+				"zypper --non-interactive update corosync"}},
+		{"apt-get", true,
+			[]string{"apt-get -y -oDPkg::Lock::Timeout=600 install --no-upgrade lvm2-lockd gfs2-utils " +
+				"dlm-controld sg3-utils",
+				"apt-get -y -oDPkg::Lock::Timeout=600 install --only-upgrade corosync"}},
 	} {
 		t.Run(tc.tool, func(t *testing.T) {
 			t.Parallel()
@@ -163,13 +173,15 @@ func TestWorker_Install(t *testing.T) {
 				_, err := io.WriteString(cmd.Stdout, "3.1.9-1")
 				return platform.Result{}, err
 			}}
-			env.Runner.Programs = map[string]platformtest.Program{"rpm": query, "dpkg-query": query, tc.tool: {Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
-				if cmd.Limit != 0 {
-					t.Errorf("%s is ended after %v, whatever it is doing", tc.tool, cmd.Limit)
-				}
-				return platform.Result{}, nil
-			}}}
-			if err := errors.Join(env.FS.MkdirAll("/usr/bin", 0o755), env.FS.WriteFile("/usr/bin/"+tc.tool, nil, 0o755)); err != nil {
+			env.Runner.Programs = map[string]platformtest.Program{"rpm": query, "dpkg-query": query,
+				tc.tool: {Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+					if cmd.Limit != 0 {
+						t.Errorf("%s is ended after %v, whatever it is doing", tc.tool, cmd.Limit)
+					}
+					return platform.Result{}, nil
+				}}}
+			if err := errors.Join(env.FS.MkdirAll("/usr/bin", 0o755),
+				env.FS.WriteFile("/usr/bin/"+tc.tool, nil, 0o755)); err != nil {
 				t.Fatal(err)
 			}
 			w := newWorker(t, env)
@@ -180,7 +192,8 @@ func TestWorker_Install(t *testing.T) {
 				r := w.call(t.Context(), find("rpm", "install"), "rpm", ricci.Call{Vars: vars})
 				return r.Err()
 			}
-			if err := call(sets("Cluster Base", "Cluster Service Manager", "Clustered Storage"), ricci.Bool("upgrade", tc.upgrade)); err != nil {
+			if err := call(sets("Cluster Base", "Cluster Service Manager", "Clustered Storage"),
+				ricci.Bool("upgrade", tc.upgrade)); err != nil {
 				t.Error(err)
 			}
 			if err := call(); err != nil {
@@ -209,7 +222,9 @@ func TestWorker_Password(t *testing.T) {
 	env := platformtest.NewEnv(t)
 	var got string
 	code := 0
-	env.Runner.Programs = map[string]platformtest.Program{"unix_chkpwd": {Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+	env.Runner.Programs = map[string]platformtest.Program{"unix_chkpwd": {Do: func(
+		_ context.Context, cmd platform.Cmd,
+	) (platform.Result, error) {
 		in, _ := io.ReadAll(cmd.Stdin)
 		got = string(in)
 		return platform.Result{ExitCode: code}, nil
@@ -223,7 +238,9 @@ func TestWorker_Password(t *testing.T) {
 		want   ricci.Code
 	}{{0, ricci.OK}, {7, ricci.AuthenticationFailed}, {9, ricci.InternalError}} {
 		code = tc.status
-		if a := w.answer(t.Context(), &ricci.Request{Function: ricci.Authenticate, Password: "pässword"}); a.Code != tc.want || got != "pässword\x00" {
+		if a := w.answer(t.Context(),
+			&ricci.Request{Function: ricci.Authenticate, Password: "pässword"}); a.Code != tc.want ||
+			got != "pässword\x00" {
 			t.Errorf("status %d: code %d, standard input %q", tc.status, a.Code, got)
 		}
 	}
@@ -252,7 +269,9 @@ func TestListener(t *testing.T) {
 func testListener(t *testing.T) {
 	env := platformtest.NewEnv(t)
 	l := &Listener{Clock: platform.SystemClock{}, Log: testLog{t}, Clients: &Clients{FS: env.FS},
-		TLS:    &tls.Config{Certificates: []tls.Certificate{nodeCert}, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12},
+		TLS: &tls.Config{
+			Certificates: []tls.Certificate{nodeCert}, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12,
+		},
 		Worker: func(context.Context) (net.Conn, error) { return nil, errors.New("there is none") }}
 	var served sync.WaitGroup
 	t.Cleanup(served.Wait) // it logs until its end
@@ -283,7 +302,8 @@ func testListener(t *testing.T) {
 	if err := l.Clients.Remove(der); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := trusted.Do(&ricci.Request{Function: ricci.ListModules}); !errors.Is(err, ricci.AuthenticationRequired) {
+	if _, err := trusted.Do(
+		&ricci.Request{Function: ricci.ListModules}); !errors.Is(err, ricci.AuthenticationRequired) {
 		t.Errorf("a client that was revoked: %v", err)
 	}
 	c := hello("192.0.2.7", false)

@@ -186,7 +186,10 @@ func (c *Clients) signed(chain []*x509.Certificate, now time.Time) (t trust.Trus
 	ways, _ := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: others, CurrentTime: now,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}) // an error gives no ways
 	for _, way := range ways {
-		if slices.ContainsFunc(way, func(cert *x509.Certificate) bool { _, counts := c.authority(cert, now); return !counts }) {
+		if slices.ContainsFunc(way, func(cert *x509.Certificate) bool {
+			_, counts := c.authority(cert, now)
+			return !counts
+		}) {
 			continue
 		}
 		t = trust.Of(chain[0])

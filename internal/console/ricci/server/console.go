@@ -93,7 +93,8 @@ func (w *Worker) timeline(ctx context.Context, _ ricci.Vars) (ricci.Vars, error)
 	// In this order: no start is shown without the fencing before it.
 	silent := w.Node.Daemon("rgmanager").Do(ctx, "GET", "/v1/history", nil, &decisions)
 	if silent != nil {
-		saved, _ := w.history("rgmanager", s.conf).Events(ctx, history.Query{Kind: history.Decided}) // the error is silent
+		// the error is silent
+		saved, _ := w.history("rgmanager", s.conf).Events(ctx, history.Query{Kind: history.Decided})
 		decisions = history.Decisions(saved[max(0, len(saved)-client.MaxEvents):], nil)
 	}
 	past, err := w.history("fenced", s.conf).Fencing(ctx)
@@ -163,8 +164,9 @@ func (w *Worker) proofs(ctx context.Context) (proofs []client.Proof, err error) 
 		}
 		for _, a := range s.Proof.Answers {
 			if a.Failed() || a.Outcome == fencing.OutcomeWorks && !s.Old && !s.Own {
-				proofs = append(proofs, client.Proof{Time: s.Proof.Time, Node: s.Name, Method: a.Method, Device: a.Device,
-					OK: !a.Failed(), Detail: a.Detail})
+				proofs = append(proofs,
+					client.Proof{Time: s.Proof.Time, Node: s.Name, Method: a.Method, Device: a.Device,
+						OK: !a.Failed(), Detail: a.Detail})
 			}
 		}
 	}
@@ -176,7 +178,9 @@ func (w *Worker) proofs(ctx context.Context) (proofs []client.Proof, err error) 
 func (w *Worker) fenceCheck(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
 	var domain fencing.Info
 	if w.Node.Daemon("fenced").Do(ctx, "GET", "/v1/domain", nil, &domain) == nil && len(domain.Victims) > 0 {
-		return nil, errors.New("a node is being fenced, and a check could delay that; the fence history shows what the devices answer")
+		return nil,
+			errors.New("a node is being fenced, and a check could delay that; " +
+				"the fence history shows what the devices answer")
 	}
 	before, err := w.proofs(ctx)
 	if err != nil {

@@ -87,9 +87,10 @@ func find(module, name string) *function {
 		return &all[i]
 	}
 	if name == "APIs" && isModule(module) {
-		return &function{module, name, reads, shortLimit, func(*Worker, context.Context, ricci.Vars) (ricci.Vars, error) {
-			return ricci.Vars{ricci.Strings("APIs", ricci.Version)}, nil
-		}}
+		return &function{module, name, reads, shortLimit,
+			func(*Worker, context.Context, ricci.Vars) (ricci.Vars, error) {
+				return ricci.Vars{ricci.Strings("APIs", ricci.Version)}, nil
+			}}
 	}
 	return nil
 }
@@ -110,7 +111,8 @@ func isModule(name string) bool { return slices.Contains(modules(), name) }
 // the last line that it printed.
 func (w *Worker) command(ctx context.Context, stdin string, args ...string) (string, error) {
 	var out, fault bytes.Buffer
-	res, err := w.Env.Runner.Run(ctx, platform.Cmd{Path: args[0], Args: args, Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &fault})
+	res, err := w.Env.Runner.Run(ctx,
+		platform.Cmd{Path: args[0], Args: args, Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &fault})
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("run %s: %w", args[0], err)
@@ -144,7 +146,10 @@ const (
 // word of a command line, so it must not look like an option.
 func name(in ricci.Vars, arg string) (string, error) {
 	s := in.String(arg)
-	if s == "" || len(s) > 255 || s[0] == '-' || strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune(`"'<>&`, r) }) {
+	if s == "" || len(s) > 255 || s[0] == '-' ||
+		strings.ContainsFunc(s, func(r rune) bool {
+			return r <= ' ' || r == 0x7f || strings.ContainsRune(`"'<>&`, r)
+		}) {
 		return "", missingError(arg)
 	}
 	return s, nil
@@ -207,11 +212,13 @@ func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Var
 	defer release()
 	if conf, err := w.conf(); err == nil {
 		if n, has := in.Int(ricci.Replaces); has && conf.Version != n {
-			return fmt.Errorf("somebody else has changed cluster.conf: it has version %d, and no longer %d; do it again", conf.Version, n)
+			return fmt.Errorf("somebody else has changed cluster.conf: it has version %d, and no longer %d; "+
+				"do it again", conf.Version, n)
 		}
 		now := config.Decode(doc)
 		if keep, _ := in.Bool(ricci.KeepNewer); keep && conf.Name == now.Name && conf.Version > now.Version {
-			return fmt.Errorf("this node has a newer cluster.conf, with version %d, and keeps it: \"ccs --setconf\" replaces it by version %d", conf.Version, now.Version)
+			return fmt.Errorf("this node has a newer cluster.conf, with version %d, and keeps it: "+
+				"\"ccs --setconf\" replaces it by version %d", conf.Version, now.Version)
 		}
 	}
 	text := doc.Bytes()
@@ -340,7 +347,8 @@ func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error
 		}
 	}
 	if purge, _ := in.Bool("purge_conf"); purge {
-		if err := w.Env.FS.Remove(config.Target(w.Env.FS, config.Path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := w.Env.FS.Remove(config.Target(w.Env.FS, config.Path)); err != nil &&
+			!errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("remove cluster.conf: %w", err)
 		}
 		_ = w.Env.FS.Remove(api.ChoicesFile) // a new cluster may get the same name; most nodes have no such file

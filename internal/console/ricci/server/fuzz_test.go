@@ -29,7 +29,8 @@ func FuzzListener(f *testing.F) {
 			}
 			go conn.Write(data)
 			answer, _ := io.ReadAll(conn) // ricci's limits end it
-			if text := string(answer); strings.Contains(text, `authenticated="true"`) || strings.Contains(text, "<batch") {
+			if text := string(answer); strings.Contains(text, `authenticated="true"`) ||
+				strings.Contains(text, "<batch") {
 				t.Errorf("a stranger gets %s", text)
 			}
 		})

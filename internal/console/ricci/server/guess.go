@@ -29,7 +29,9 @@ const (
 )
 
 // seenLine also keeps root from copying another file, to which the user ricci has made a link.
-var seenLine = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^[0-9a-f]{64}( [A-Z2-7]{26})?$`) })
+var seenLine = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^[0-9a-f]{64}( [A-Z2-7]{26})?$`)
+})
 
 // seen returns the line of a certificate, or "".
 func seen(fsys platform.FS, fingerprint string) string {
@@ -48,7 +50,9 @@ func see(fsys platform.FS, fingerprint, word string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	lines := slices.DeleteFunc(seenLine().FindAllString(string(text), -1), func(l string) bool { return strings.HasPrefix(l, fingerprint) })
+	lines := slices.DeleteFunc(seenLine().FindAllString(string(text), -1), func(l string) bool {
+		return strings.HasPrefix(l, fingerprint)
+	})
 	lines = append(lines[max(0, len(lines)+1-maxSeen):], strings.TrimSpace(fingerprint+" "+word))
 	return fsys.WriteFile(seenFile, []byte(strings.Join(lines, "\n")+"\n"), 0o644)
 }
@@ -57,7 +61,8 @@ func see(fsys platform.FS, fingerprint, word string) error {
 func Unlock(fsys platform.FS, fingerprint string) error {
 	plain := strings.ToLower(strings.ReplaceAll(fingerprint, ":", ""))
 	if len(plain) != 64 || !seenLine().MatchString(plain) {
-		return fmt.Errorf("%q is not a fingerprint: give all 64 digits of the SHA-256 of the client's certificate", fingerprint)
+		return fmt.Errorf("%q is not a fingerprint: give all 64 digits of the SHA-256 of the client's certificate",
+			fingerprint)
 	}
 	if err := see(fsys, plain, rand.Text()[:26]); err != nil {
 		return fmt.Errorf("note the certificate: %w; run this as root on a node where ricci has run", err)
@@ -92,7 +97,9 @@ func (s *session) beginGuess() *gate.Guess {
 		line = cmp.Or(line, fingerprint)
 	}
 	_, word, _ := strings.Cut(line, " ")
-	attempt := gate.Attempt{Account: User, From: s.from, Client: line, Group: cmp.Or(word, strconv.FormatBool(s.known))}
+	attempt := gate.Attempt{
+		Account: User, From: s.from, Client: line, Group: cmp.Or(word, strconv.FormatBool(s.known)),
+	}
 	guess := s.l.guesses.Begin(attempt, s.l.Clock.Now())
 	if guess != nil && guess.Known {
 		s.place.Known(fingerprint)

@@ -22,7 +22,8 @@ func TestGuesses_FromManyAddresses(t *testing.T) {
 		tries := func(who string, cert tls.Certificate, password string, want ricci.Code) {
 			t.Helper()
 			c, _ := d.greetFrom(shared, cert)
-			if a, _ := c.Do(&ricci.Request{Function: ricci.Authenticate, Password: password}); a == nil || a.Code != want {
+			if a, _ := c.Do(&ricci.Request{Function: ricci.Authenticate, Password: password}); a == nil ||
+				a.Code != want {
 				t.Errorf("%s: got %+v, want code %d", who, a, want)
 			}
 		}

@@ -63,7 +63,8 @@ func confWritten(files platform.FS) time.Time {
 }
 
 func (i invitation) trust(id string) trust.Trust {
-	return trust.Trust{ID: id, Kind: trust.Invitation, Name: "node " + i.Node, Machine: i.Node, From: i.From, By: "invitation of " + i.By,
+	return trust.Trust{ID: id, Kind: trust.Invitation, Name: "node " + i.Node, Machine: i.Node, From: i.From,
+		By:    "invitation of " + i.By,
 		Since: i.Since, Until: i.Until}
 }
 
@@ -107,7 +108,8 @@ func Invite(env platform.Env, conf *config.Config, guest Guest, valid time.Durat
 	text, err := env.FS.ReadFile(CertDir + "/cacert.pem")
 	block, _ := pem.Decode(text)
 	if errors.Is(err, fs.ErrNotExist) {
-		return none, errors.New("ricci has never run on this node: start it with \"systemctl enable --now haobox-ricci\"")
+		return none,
+			errors.New("ricci has never run on this node: start it with \"systemctl enable --now haobox-ricci\"")
 	} else if err != nil {
 		return none, err
 	} else if block == nil {
@@ -117,7 +119,8 @@ func Invite(env platform.Env, conf *config.Config, guest Guest, valid time.Durat
 	now := env.Clock.Now()
 	err = cmp.Or(env.FS.MkdirAll(path.Dir(QueueDir), 0o755), env.FS.MkdirAll(inviteDir, 0o700))
 	if err == nil {
-		err = save(env.FS, inviteFile(i.Secret), invitation{guest, now, now.Add(valid), conf.Name, conf.Version, confWritten(env.FS)}, 0o600)
+		err = save(env.FS, inviteFile(i.Secret),
+			invitation{guest, now, now.Add(valid), conf.Name, conf.Version, confWritten(env.FS)}, 0o600)
 	}
 	return i, err
 }
@@ -185,5 +188,7 @@ func (w *Worker) join(_ context.Context, secret, from string) *ricci.Answer {
 }
 
 func joinAnswer(r ricci.Response) *ricci.Answer {
-	return &ricci.Answer{Batch: &ricci.Batch{ID: 1, Modules: []ricci.Module{{Name: "cluster", Responses: []ricci.Response{r}}}}}
+	return &ricci.Answer{
+		Batch: &ricci.Batch{ID: 1, Modules: []ricci.Module{{Name: "cluster", Responses: []ricci.Response{r}}}},
+	}
 }

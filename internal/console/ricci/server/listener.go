@@ -25,7 +25,8 @@ const (
 	sendLimit      = 120 * time.Second
 	// The fourth wrong password ends the connection.
 	maxWrong = 4
-	// MaxClients is the number of connections for trusted clients in a Room. Our choice: the original took eleven in all.
+	// MaxClients is the number of connections for trusted clients in a Room. Our choice: the original took eleven in
+	// all.
 	MaxClients = 256
 )
 
@@ -269,7 +270,8 @@ func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Ans
 			return &ricci.Answer{Code: ricci.InternalError}
 		}
 		s.trust(s.stillTrusted())
-		s.l.Log.Infof("%v: authenticated; its certificate %s is trusted from now on; %s", s.from, Fingerprint(s.certs[0].Raw), s.names(r))
+		s.l.Log.Infof("%v: authenticated; its certificate %s is trusted from now on; %s",
+			s.from, Fingerprint(s.certs[0].Raw), s.names(r))
 		return &ricci.Answer{}
 	case errors.As(err, &code) && code == ricci.AuthenticationFailed:
 		s.wrong++

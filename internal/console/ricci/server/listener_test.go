@@ -196,7 +196,8 @@ func TestListener_SendsAway(t *testing.T) {
 				go io.WriteString(conn, tc.sends)
 			}
 			if got := lastWords(ricci.NewConn(conn)); got != tc.hears || time.Since(began) != tc.after {
-				t.Errorf("%s: heard %q after %v, want %q after %v", tc.name, got, time.Since(began), tc.hears, tc.after)
+				t.Errorf("%s: heard %q after %v, want %q after %v",
+					tc.name, got, time.Since(began), tc.hears, tc.after)
 			}
 		}
 		synctest.Wait()
@@ -210,26 +211,32 @@ func TestListener_TrustedClients(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
 		d.Clients.FS = faulty{d.env.FS, "remove", "client_cert"}
 		c, _ := d.greet(luci)
-		d.ask(c, "a long message", message("version", "1.0", "function", "list_modules", "x", strings.Repeat("x", ricci.MaxFirst)),
+		d.ask(c, "a long message",
+			message("version", "1.0", "function", "list_modules", "x", strings.Repeat("x", ricci.MaxFirst)),
 			ricci.OK, true)
 
 		// ricci(8): "Every change is logged with the client's address."
 		batch := ricci.Run("cluster", "get_cluster.conf")
 		d.ask(c, "a question", batch.Element(), ricci.OK, true)
-		batch.Batch.Modules = append(batch.Batch.Modules, changeTo("2").Batch.Modules[0], ricci.Task("cluster", "nothing"))
+		batch.Batch.Modules = append(batch.Batch.Modules, changeTo("2").Batch.Modules[0],
+			ricci.Task("cluster", "nothing"))
 		d.ask(c, "a change", batch.Element(), ricci.OK, true)
-		if got := d.log.String(); strings.Count(got, "\n") != 3 || strings.Count(got, "192.0.2.1: cluster/get_cluster.conf; cert") != 2 ||
+		if got := d.log.String(); strings.Count(got, "\n") != 3 ||
+			strings.Count(got, "192.0.2.1: cluster/get_cluster.conf; cert") != 2 ||
 			!strings.Contains(got, `192.0.2.1: cluster/set_cluster.conf cluster.conf="c" config_version="2"`) {
 			t.Errorf("the log has %q", got)
 		}
 
-		d.env.Runner.Programs["systemctl"] = platformtest.Program{Do: func(context.Context, platform.Cmd) (platform.Result, error) {
+		d.env.Runner.Programs["systemctl"] = platformtest.Program{Do: func(
+			context.Context, platform.Cmd,
+		) (platform.Result, error) {
 			time.Sleep(2 * receiveLimit)
 			return platform.Result{}, nil
 		}}
 		d.ask(c, "a slow change", ricci.Run("cluster", "stop_node").Element(), ricci.OK, true)
 
-		d.ask(c, "trust that cannot be removed", (&ricci.Request{Function: ricci.Unauthenticate}).Element(), ricci.InternalError, true)
+		d.ask(c, "trust that cannot be removed", (&ricci.Request{Function: ricci.Unauthenticate}).Element(),
+			ricci.InternalError, true)
 	})
 }
 
@@ -284,15 +291,19 @@ func TestListener_Announces(t *testing.T) {
 // TestListener_FaultsGiveNoTrust sends the right password to nodes on which something is broken.
 func TestListener_FaultsGiveNoTrust(t *testing.T) {
 	for name, breaks := range map[string]func(*door){
-		"no PAM":               func(d *door) { clear(d.env.Runner.Programs) },
-		"no worker":            func(d *door) { d.Worker = func(context.Context) (net.Conn, error) { return nil, net.ErrClosed } },
+		"no PAM": func(d *door) { clear(d.env.Runner.Programs) },
+		"no worker": func(d *door) {
+			d.Worker = func(context.Context) (net.Conn, error) { return nil, net.ErrClosed }
+		},
 		"the worker is silent": func(d *door) { d.Worker = brokenWorker(isSilent) },
 		"the worker dies":      func(d *door) { d.Worker = brokenWorker(dies) },
 		"no list of clients":   func(d *door) { d.Clients.FS = faulty{d.env.FS, "list", "clients"} },
 		"no folder of clients": func(d *door) { d.Clients.FS = faulty{d.env.FS, "mkdir", "clients"} },
 		"too many clients": func(d *door) {
 			for i := range maxTrusted - 1 {
-				check(d.t, d.env.FS.WriteFile(fmt.Sprint(CertDir, "/clients/", i), []byte("-----BEGIN X-----\n-----END X-----\n"), 0o600))
+				check(d.t,
+					d.env.FS.WriteFile(fmt.Sprint(CertDir, "/clients/", i),
+						[]byte("-----BEGIN X-----\n-----END X-----\n"), 0o600))
 			}
 		},
 	} {
@@ -302,7 +313,8 @@ func TestListener_FaultsGiveNoTrust(t *testing.T) {
 				c, _ := d.greet(stranger)
 				d.ask(c, "the password", login(rightPassword), ricci.InternalError, false)
 				d.ask(c, "a change", changeTo("2").Element(), ricci.AuthenticationRequired, false)
-				if log := d.log.String(); strings.Contains(log, "wrong password") || !strings.Contains(log, "192.0.2.1: the password") {
+				if log := d.log.String(); strings.Contains(log, "wrong password") ||
+					!strings.Contains(log, "192.0.2.1: the password") {
 					t.Errorf("the log has %q", log)
 				}
 			})
@@ -317,7 +329,9 @@ func TestClients_Files(t *testing.T) {
 	if all, err := c.files(); all != nil || err != nil {
 		t.Errorf("a new node trusts %v, %v", all, err)
 	}
-	huge := issue("huge", nil, func(c *x509.Certificate, _ *crypto.Signer) { c.SubjectKeyId = make([]byte, maxCertFile) })
+	huge := issue("huge", nil, func(c *x509.Certificate, _ *crypto.Signer) {
+		c.SubjectKeyId = make([]byte, maxCertFile)
+	})
 	if c.Add(huge.Leaf.Raw, desk, time.Now()) == nil {
 		t.Error("a certificate was stored that is too large to be read")
 	}
@@ -351,7 +365,8 @@ func TestInvite_Faults(t *testing.T) {
 		got = append(got, invite(d.env.FS))
 		check(t, d.env.FS.Remove(CertDir+"/cacert.pem"))
 		got = append(got, invite(d.env.FS))
-		for i, want := range []string{"permission denied", "permission denied", "is not a certificate", "ricci has never run"} {
+		for i, want := range []string{"permission denied", "permission denied", "is not a certificate",
+			"ricci has never run"} {
 			if !strings.Contains(got[i], want) {
 				t.Errorf("got %q, want %q", got[i], want)
 			}
@@ -375,7 +390,8 @@ func TestJoin_Faults(t *testing.T) {
 		}
 		d.worker.Env.FS = d.env.FS
 		check(t, d.env.FS.Remove(corosyncconf.KeyPath))
-		if r, err := d.worker.join(t.Context(), secret, "").Batch.Response(); err != nil || r.Vars.XML("cluster.conf") == nil {
+		if r, err := d.worker.join(t.Context(), secret, "").
+			Batch.Response(); err != nil || r.Vars.XML("cluster.conf") == nil {
 			t.Errorf("a cluster without a key: %v", err)
 		}
 

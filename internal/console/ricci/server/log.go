@@ -57,10 +57,12 @@ const (
 
 // tagged are the sources of a tag: one of the original's groups, or a program.
 func tagged(tag string) []source {
-	rgmanager, dlm := source{"rgmanager", "haobox-rgmanager.service", byRoot}, source{"dlm_controld", "dlm.service", byRoot}
+	rgmanager := source{"rgmanager", "haobox-rgmanager.service", byRoot}
+	dlm := source{"dlm_controld", "dlm.service", byRoot}
 	cluster := []source{{"corosync", corosync, byRoot}, {"fenced", "haobox-fenced.service", byRoot},
 		{"qdiskd", "haobox-qdiskd.service", byRoot}, rgmanager, {"ricci", "haobox-ricci-worker.service", byRoot},
-		{"ricci", "haobox-ricci.service", byUnit}, {"modclusterd", "haobox-modclusterd.service", byUnit}, dlm, {program: "cman_tool"}}
+		{"ricci", "haobox-ricci.service", byUnit}, {"modclusterd", "haobox-modclusterd.service", byUnit}, dlm,
+		{program: "cman_tool"}}
 	storage := []source{{program: "lvm"}, {program: "lvmlockd"}, dlm, {"kernel", "", byKernel}}
 	switch tag {
 	case "cluster":
@@ -72,7 +74,9 @@ func tagged(tag string) []source {
 	case "":
 		return slices.Concat(cluster, storage[3:], []source{{}})
 	}
-	known := slices.DeleteFunc(append(cluster, storage[3]), func(s source) bool { return !strings.EqualFold(s.program, tag) })
+	known := slices.DeleteFunc(append(cluster, storage[3]), func(s source) bool {
+		return !strings.EqualFold(s.program, tag)
+	})
 	if len(known) == 0 {
 		return []source{{program: tag}}
 	}
@@ -180,7 +184,8 @@ func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	for i, s := range sources {
 		x := w.withFile(found[i], s, q)
 		if x.cut {
-			leftOut = append(leftOut, fmt.Sprintf("older lines of %v are left out; search for a word, or use journalctl there", s))
+			leftOut = append(leftOut,
+				fmt.Sprintf("older lines of %v are left out; search for a word, or use journalctl there", s))
 		}
 		slices.Reverse(x.lines)
 		lines = append(lines, x.lines...)
@@ -215,7 +220,8 @@ func sourcesOf(tags []string) (sources []source) {
 }
 
 func (l logLine) element(now time.Time, tags []string) *xmldoc.Element {
-	e := xmldoc.NewElement("logentry", "domain", l.program, "pid", l.pid, "age", strconv.Itoa(max(0, int(now.Sub(l.at).Seconds()))),
+	e := xmldoc.NewElement("logentry", "domain", l.program, "pid", l.pid, "age",
+		strconv.Itoa(max(0, int(now.Sub(l.at).Seconds()))),
 		"msg", l.text, "haobox_time", l.at.UTC().Format(time.RFC3339Nano))
 	for _, t := range tags {
 		if slices.ContainsFunc(tagged(t), func(s source) bool { return s.program == l.program }) {
@@ -277,22 +283,26 @@ func (w *Worker) journal(ctx context.Context, s source, q *search) (x excerpt, _
 			return true
 		}
 		x.seen++
-		if l := (logLine{time.UnixMicro(j.Time), fold.Short(j.Program, maxName), j.PID, tidy(string(j.Message))}); q.finds(l) && !x.add(l) {
+		if l := (logLine{time.UnixMicro(j.Time), fold.Short(j.Program, maxName), j.PID,
+			tidy(string(j.Message))}); q.finds(l) && !x.add(l) {
 			enough()
 		}
 		return !x.cut
 	}}
 	fault := &platform.Head{Limit: maxLine}
-	args := append([]string{"journalctl", "--quiet", "--no-pager", "--all", "--reverse", fmt.Sprint("--since=@", max(0, q.since.Unix())),
+	args := append([]string{"journalctl", "--quiet", "--no-pager", "--all", "--reverse",
+		fmt.Sprint("--since=@", max(0, q.since.Unix())),
 		"--output=json", "--output-fields=MESSAGE,SYSLOG_IDENTIFIER,_PID,_SYSTEMD_UNIT"}, s.matches()...)
-	res, err := w.Env.Runner.Run(ctx, platform.Cmd{Path: args[0], Args: args, Stdout: out, Stderr: fault, Limit: journalLimit})
+	res, err := w.Env.Runner.Run(ctx,
+		platform.Cmd{Path: args[0], Args: args, Stdout: out, Stderr: fault, Limit: journalLimit})
 	switch {
 	case err != nil:
 		return x, fmt.Errorf("run journalctl: %w", err)
 	case x.cut || res.TimedOut:
 		x.cut = true
 	case !res.OK():
-		return x, errors.New("journalctl: " + cmp.Or(last(fault.String()), fmt.Sprintf("exit status %d", res.ExitCode)))
+		return x,
+			errors.New("journalctl: " + cmp.Or(last(fault.String()), fmt.Sprintf("exit status %d", res.ExitCode)))
 	}
 	return x, nil
 }

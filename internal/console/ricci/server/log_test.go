@@ -50,13 +50,16 @@ func (n *logs) journalctl(_ context.Context, cmd platform.Cmd) (platform.Result,
 
 func (n *logs) write(uid, unit, tag string, text any) {
 	at := n.env.Clock.Now().Add(-time.Minute).UnixMicro() + int64(len(n.journal))
-	n.journal = append(n.journal, map[string]any{"_UID": uid, "_SYSTEMD_UNIT": unit, "SYSLOG_IDENTIFIER": tag, "MESSAGE": text,
-		"__REALTIME_TIMESTAMP": fmt.Sprint(at)})
+	n.journal = append(n.journal,
+		map[string]any{"_UID": uid, "_SYSTEMD_UNIT": unit, "SYSLOG_IDENTIFIER": tag, "MESSAGE": text,
+			"__REALTIME_TIMESTAMP": fmt.Sprint(at)})
 }
 
 func (n *logs) file(program string, age time.Duration, texts ...string) {
 	head := n.env.Clock.Now().Add(-age).Local().Format(time.Stamp) + " " + program + " "
-	check(n.t, n.env.FS.WriteFile("/var/log/cluster/"+program+".log", []byte(head+strings.Join(texts, "\n"+head)+"\n"), 0o600))
+	check(n.t,
+		n.env.FS.WriteFile("/var/log/cluster/"+program+".log", []byte(head+strings.Join(texts, "\n"+head)+"\n"),
+			0o600))
 }
 
 func (n *logs) get(words string, tags ...string) (lines []string, leftOut string) {
@@ -75,7 +78,8 @@ func TestLog_CannotBeForged(t *testing.T) {
 	n.write("0", "haobox-fenced.service", "fenced", "true")
 	n.write("0", "", "rgmanager", "[ip] an agent that has ended")
 	n.write("999", "haobox-ricci.service", "ricci", []int{'a', '\n', 0xff, 1})
-	for _, tag := range []string{"fenced", "rgmanager", "ricci", "corosync", "modclusterd", "cman_tool", "kernel", "lvm"} {
+	for _, tag := range []string{"fenced", "rgmanager", "ricci", "corosync", "modclusterd", "cman_tool",
+		"kernel", "lvm"} {
 		n.write("65534", "session-1.scope", tag, "a user")
 		n.write("65534", "", tag, "a user whose process has ended")
 		n.write("33", "haobox-rgmanager.service", tag, "the server of a service")
@@ -100,11 +104,13 @@ func TestLog_CannotBePushedOut(t *testing.T) {
 		n.write("0", corosync, "corosync", strings.Repeat("&", maxLine))
 	}
 	lines, leftOut := n.get("", "cluster")
-	if lines[0] != "fenced: fence n2 success" || lines[1] != "ricci: wrong password" || strings.Count(leftOut, "left out") != 2 ||
+	if lines[0] != "fenced: fence n2 success" || lines[1] != "ricci: wrong password" ||
+		strings.Count(leftOut, "left out") != 2 ||
 		!strings.Contains(leftOut, "of haobox-ricci are") || !strings.Contains(leftOut, "of corosync are") {
 		t.Errorf("%d lines begin with %q; left out: %s", len(lines), lines[:2], leftOut)
 	}
-	if lines, leftOut := n.get("RICCI first", "cluster"); !slices.Equal(lines, []string{"ricci: the first of many"}) || leftOut != "" {
+	if lines, leftOut := n.get("RICCI first", "cluster"); !slices.Equal(lines, []string{"ricci: the first of many"}) ||
+		leftOut != "" {
 		t.Errorf("the search finds %q; left out: %s", lines, leftOut)
 	}
 }
@@ -142,12 +148,14 @@ func TestLog_SearchTellsNoPassword(t *testing.T) {
 	}
 }
 
-// TestRecord_NamesCertificateAndUser: the client chooses all these texts, but none of them is a line or a field of its own.
+// TestRecord_NamesCertificateAndUser: the client chooses all these texts, but none of them is a line or a field of its
+// own.
 func TestRecord_NamesCertificateAndUser(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
 		var worker lines
 		d.worker.Log = &worker
-		who := fmt.Sprintf(`certificate %s, name %q, user "ann\" root `, Fingerprint(luci.Leaf.Raw), luci.Leaf.Subject.CommonName)
+		who := fmt.Sprintf(`certificate %s, name %q, user "ann\" root `, Fingerprint(luci.Leaf.Raw),
+			luci.Leaf.Subject.CommonName)
 		d.worker.Own = func(context.Context, ...string) error {
 			for _, log := range []string{d.log.String(), worker.String()} {
 				if !strings.Contains(log, `fence_node nodename="n2" "x y"=true`) || !strings.Contains(log, who) {
@@ -156,7 +164,8 @@ func TestRecord_NamesCertificateAndUser(t *testing.T) {
 			}
 			return errors.New("no\nway")
 		}
-		r := ricci.Run("cluster", "fence_node", ricci.String("nodename", "n2"), ricci.String("key", "hush"), ricci.Bool("x y", true))
+		r := ricci.Run("cluster", "fence_node", ricci.String("nodename", "n2"), ricci.String("key", "hush"),
+			ricci.Bool("x y", true))
 		r.User, r.Batch.Client = "ann\"\nroot "+strings.Repeat("x", 9999), "forged"
 		c, _ := d.greet(luci)
 		d.ask(c, "fencing", r.Element(), ricci.OK, true)

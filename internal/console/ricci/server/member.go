@@ -93,7 +93,8 @@ func (w *Worker) admit(ctx context.Context, greeted string, r *ricci.Request) ri
 		w.Log.Warnf("refusing a request for cluster %.40q: this node belongs to %q", r.Cluster, own.Name)
 		return ricci.OtherCluster
 	case r.Origin != "" && own.Node(r.Origin) == nil:
-		w.Log.Warnf("refusing a request that follows the cluster.conf of %.80q, which is not a node of this cluster", r.Origin)
+		w.Log.Warnf("refusing a request that follows the cluster.conf of %.80q, which is not a node of this cluster",
+			r.Origin)
 		return ricci.OtherOrigin
 	}
 	return ricci.OK
@@ -105,7 +106,8 @@ func (w *Worker) sameCluster(ctx context.Context, doc *xmldoc.Document, in ricci
 		return nil
 	}
 	if own, name := w.belongsTo(ctx), doc.Root.Get("name"); own != nil && own.Name != "" && own.Name != name {
-		return fmt.Errorf("this node belongs to cluster %q, and keeps its cluster.conf: \"ccs -i --setconf\" gives it that of %.40q",
+		return fmt.Errorf("this node belongs to cluster %q, and keeps its cluster.conf: "+
+			"\"ccs -i --setconf\" gives it that of %.40q",
 			own.Name, name)
 	}
 	return nil

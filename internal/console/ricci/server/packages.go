@@ -29,10 +29,13 @@ type product struct {
 }
 
 func products() []product {
-	const base, manager, storage, virtual = "Cluster Base", "Cluster Service Manager", "Clustered Storage", "Linux Virtual Server"
+	const base, manager, storage, virtual = "Cluster Base", "Cluster Service Manager", "Clustered Storage",
+		"Linux Virtual Server"
 	return []product{
-		{"cman", base, "corosync", "corosync"}, {"modcluster", base, "", ""}, {"rgmanager", manager, "", ""}, {"ricci", "", "", ""},
-		{"lvm2-cluster", storage, "lvm2-lockd", "lvm2-lockd"}, {"gfs2-utils", storage, "gfs2-utils", "gfs2-utils"}, {"dlm", storage, "dlm", "dlm-controld"},
+		{"cman", base, "corosync", "corosync"}, {"modcluster", base, "", ""}, {"rgmanager", manager, "", ""},
+		{"ricci", "", "", ""},
+		{"lvm2-cluster", storage, "lvm2-lockd", "lvm2-lockd"}, {"gfs2-utils", storage, "gfs2-utils", "gfs2-utils"},
+		{"dlm", storage, "dlm", "dlm-controld"},
 		{"sg3_utils", storage, "sg3_utils", "sg3-utils"}, {"ipvsadm", virtual, "ipvsadm", "ipvsadm"},
 	}
 }
@@ -52,10 +55,15 @@ func managers() []manager {
 	query := []string{"rpm", "-q", "--qf", "%{VERSION}-%{RELEASE}"}
 	wait := "-oDPkg::Lock::Timeout=600" // s
 	return []manager{
-		{install: []string{"dnf", "-y", "install"}, upgrade: []string{"dnf", "-y", "upgrade"}, version: query, repos: []string{"dnf", "-q", "repolist"}},
-		{install: []string{"zypper", "--non-interactive", "install"}, upgrade: []string{"zypper", "--non-interactive", "update"}, version: query, repos: []string{"zypper", "-q", "repos"}},
-		{install: []string{"apt-get", "-y", wait, "install", "--no-upgrade"}, upgrade: []string{"apt-get", "-y", wait, "install", "--only-upgrade"},
-			version: []string{"dpkg-query", "-W", "-f", "${Version}"}, repos: []string{"apt-get", "indextargets"}, deb: true},
+		{install: []string{"dnf", "-y", "install"}, upgrade: []string{"dnf", "-y", "upgrade"}, version: query,
+			repos: []string{"dnf", "-q", "repolist"}},
+		{install: []string{"zypper", "--non-interactive", "install"},
+			upgrade: []string{"zypper", "--non-interactive", "update"}, version: query,
+			repos: []string{"zypper", "-q", "repos"}},
+		{install: []string{"apt-get", "-y", wait, "install", "--no-upgrade"},
+			upgrade: []string{"apt-get", "-y", wait, "install", "--only-upgrade"},
+			version: []string{"dpkg-query", "-W", "-f", "${Version}"}, repos: []string{"apt-get", "indextargets"},
+			deb: true},
 	}
 }
 
@@ -105,7 +113,8 @@ func (w *Worker) install(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 	for _, e := range wanted {
 		known := false
 		for _, p := range products() {
-			if name := e.Get("name"); name == "" || e.Name == "rpm" && p.name != name || e.Name == "set" && p.set != name {
+			if name := e.Get("name"); name == "" || e.Name == "rpm" && p.name != name ||
+				e.Name == "set" && p.set != name {
 				continue
 			}
 			known = true
@@ -142,11 +151,13 @@ func (w *Worker) packages(ctx context.Context, how, names []string) error {
 	args := slices.Concat(how, names)
 	ended := make(chan error, 1)
 	go func() {
-		res, err := w.Env.Runner.Run(context.WithoutCancel(ctx), platform.Cmd{Path: args[0], Args: args, Stdout: f, Stderr: f,
-			Env: append(w.Env.Environ(), "DEBIAN_FRONTEND=noninteractive", "ZYPP_LOCK_TIMEOUT=600")})
+		res, err := w.Env.Runner.Run(context.WithoutCancel(ctx),
+			platform.Cmd{Path: args[0], Args: args, Stdout: f, Stderr: f,
+				Env: append(w.Env.Environ(), "DEBIAN_FRONTEND=noninteractive", "ZYPP_LOCK_TIMEOUT=600")})
 		if err == nil && !res.OK() {
 			out, _ := w.Env.FS.ReadFile(log)
-			err = fmt.Errorf("%s: %s", strings.Join(args, " "), cmp.Or(last(string(out)), "exit status "+strconv.Itoa(res.ExitCode)))
+			err = fmt.Errorf("%s: %s",
+				strings.Join(args, " "), cmp.Or(last(string(out)), "exit status "+strconv.Itoa(res.ExitCode)))
 		}
 		ended <- err
 	}()
@@ -166,13 +177,18 @@ func (w *Worker) listPackages(ctx context.Context, in ricci.Vars) (ricci.Vars, e
 	}
 	search := in.Elements("search")
 	wanted := func(kind, name string) bool {
-		return search == nil || slices.ContainsFunc(search, func(e *xmldoc.Element) bool { return e.Name == kind && e.Get("name") == name })
+		return search == nil ||
+			slices.ContainsFunc(search, func(e *xmldoc.Element) bool {
+				return e.Name == kind && e.Get("name") == name
+			})
 	}
 	var rpms, sets []*xmldoc.Element
 	for _, p := range products() {
 		version := w.installed(ctx, m, p)
 		if wanted("rpm", p.name) {
-			rpms = append(rpms, xmldoc.NewElement("rpm", "name", p.name, "summary", m.of(p), "description", m.of(p), "version", version, "repo_version", ""))
+			rpms = append(rpms,
+				xmldoc.NewElement("rpm", "name", p.name, "summary", m.of(p), "description", m.of(p), "version",
+					version, "repo_version", ""))
 		}
 		if p.set == "" || !wanted("set", p.set) {
 			continue

@@ -50,6 +50,8 @@ func (s *session) unlessRevoked(ctx context.Context, r *ricci.Request, a *ricci.
 
 func fetchesSecrets(r *ricci.Request) bool {
 	return r.Batch != nil && slices.ContainsFunc(r.Batch.Modules, func(m ricci.Module) bool {
-		return slices.ContainsFunc(m.Requests, func(c ricci.Call) bool { return strings.HasPrefix(c.Function, "get_") })
+		return slices.ContainsFunc(m.Requests, func(c ricci.Call) bool {
+			return strings.HasPrefix(c.Function, "get_")
+		})
 	})
 }

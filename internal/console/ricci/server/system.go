@@ -39,7 +39,11 @@ func (w *Worker) password(ctx context.Context, password string) (right bool, err
 		return false, ctx.Err()
 	}
 	const helper = "unix_chkpwd"
-	res, err := w.Env.Runner.Run(ctx, platform.Cmd{Path: helper, Args: []string{helper, User, "nonull"}, Stdin: strings.NewReader(password + "\x00"), Limit: passwordLimit})
+	res, err := w.Env.Runner.Run(ctx,
+		platform.Cmd{
+			Path: helper, Args: []string{helper, User, "nonull"}, Stdin: strings.NewReader(password + "\x00"),
+			Limit: passwordLimit,
+		})
 	switch {
 	case err != nil:
 		return false, fmt.Errorf("run %s, which belongs to PAM: %w", helper, err)
@@ -105,7 +109,8 @@ func units(verb string) func(*Worker, context.Context, ricci.Vars) (ricci.Vars, 
 		for _, e := range in.Elements("services") {
 			known := false
 			for _, u := range allUnits() {
-				if e.Name == "service" && u.name != e.Get("name") || e.Name == "set" && u.set != e.Get("name") || e.Get("name") == "" {
+				if e.Name == "service" && u.name != e.Get("name") || e.Name == "set" && u.set != e.Get("name") ||
+					e.Get("name") == "" {
 					continue
 				}
 				known = true
@@ -139,7 +144,10 @@ func (w *Worker) listUnits(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 		result = "services"
 	}
 	wanted := func(kind, name string) bool {
-		return result == "services" || slices.ContainsFunc(search, func(e *xmldoc.Element) bool { return e.Name == kind && e.Get("name") == name })
+		return result == "services" ||
+			slices.ContainsFunc(search, func(e *xmldoc.Element) bool {
+				return e.Name == kind && e.Get("name") == name
+			})
 	}
 	var out []*xmldoc.Element
 	sets := map[string]*xmldoc.Element{}
@@ -153,7 +161,9 @@ func (w *Worker) listUnits(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 		}
 		enabled, running := strconv.FormatBool(s.enabled), strconv.FormatBool(s.running)
 		if wanted("service", u.name) {
-			out = append(out, xmldoc.NewElement("service", "name", u.name, "enabled", enabled, "running", running, "description", u.unit))
+			out = append(out,
+				xmldoc.NewElement("service", "name", u.name, "enabled", enabled, "running", running,
+					"description", u.unit))
 		}
 		if u.set == "" || !wanted("set", u.set) {
 			continue

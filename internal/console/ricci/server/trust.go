@@ -70,7 +70,9 @@ func (c *Clients) List(conf *config.Config, now time.Time) (all []trust.Trust, e
 func (c *Clients) key(conf *config.Config) trust.Trust {
 	file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 	key, _ := c.FS.ReadFile(file)
-	t := trust.Trust{ID: trust.ID(append([]byte("haobox trust "), key...)), Kind: trust.Key, Name: "the members", By: file}
+	t := trust.Trust{
+		ID: trust.ID(append([]byte("haobox trust "), key...)), Kind: trust.Key, Name: "the members", By: file,
+	}
 	if info, err := c.FS.Stat(file); err == nil {
 		t.Since = info.ModTime()
 	} else {
@@ -141,7 +143,8 @@ func (c *Clients) take(conf *config.Config, now time.Time, e trust.End) error {
 	}
 	files, err := c.files()
 	for _, f := range files { // an authority must not let the same client in again
-		if cert, bad := x509.ParseCertificate(f.der); bad == nil && Fingerprint(f.der) == e.ID && len(c.authorities()) > 0 {
+		if cert, bad := x509.ParseCertificate(f.der); bad == nil && Fingerprint(f.der) == e.ID &&
+			len(c.authorities()) > 0 {
 			follow = append(follow, signedID(cert))
 		}
 	}
@@ -149,7 +152,8 @@ func (c *Clients) take(conf *config.Config, now time.Time, e trust.End) error {
 		err = cmp.Or(err, c.take(conf, now, trust.End{ID: id, Cluster: e.Cluster, At: e.At, Until: e.Until}))
 	}
 	if e.Until.IsZero() { // the original and earlier releases know no ends
-		err = cmp.Or(err, c.removeIf(func(f stored) bool { t, _ := c.client(f, now); return t.ID == e.ID && e.Concerns(t) }))
+		err = cmp.Or(err,
+			c.removeIf(func(f stored) bool { t, _ := c.client(f, now); return t.ID == e.ID && e.Concerns(t) }))
 	}
 	if err = cmp.Or(err, c.FS.MkdirAll(StateDir, 0o755), c.FS.MkdirAll(CertDir, 0o700)); err != nil {
 		return err // it is not kept, so the next attempt does it all again
@@ -163,7 +167,8 @@ func (c *Clients) Exchange(conf *config.Config, now time.Time, request []byte) (
 	if err := json.Unmarshal(request, &in); err != nil {
 		return nil, fmt.Errorf("read the revocations: %w", err)
 	}
-	if i := slices.IndexFunc(in.Ends, func(e trust.End) bool { return conf == nil || e.Cluster != conf.Name }); i >= 0 {
+	if i := slices.IndexFunc(in.Ends,
+		func(e trust.End) bool { return conf == nil || e.Cluster != conf.Name }); i >= 0 {
 		return nil, fmt.Errorf("this node does not belong to cluster %.40q", in.Ends[i].Cluster)
 	}
 	if err := c.Take(conf, now, in.Ends...); err != nil {
@@ -182,9 +187,12 @@ const minID = 8
 // Select returns the one ID of all that begins so, or "" if there is none.
 func Select(all []string, start string) (string, error) {
 	if len(start) < minID {
-		return "", fmt.Errorf("%q is too short: give at least the first %d characters of the fingerprint", start, minID)
+		return "", fmt.Errorf("%q is too short: give at least the first %d characters of the fingerprint",
+			start, minID)
 	}
-	found := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return !strings.HasPrefix(id, strings.ToLower(start)) })
+	found := slices.DeleteFunc(slices.Clone(all), func(id string) bool {
+		return !strings.HasPrefix(id, strings.ToLower(start))
+	})
 	slices.Sort(found)
 	if len(slices.Compact(slices.Clone(found))) > 1 {
 		return "", fmt.Errorf("several IDs begin with %s: give more of it", start)

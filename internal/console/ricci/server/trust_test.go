@@ -72,7 +72,8 @@ func TestTrust_ListsEachKind(t *testing.T) {
 		d.write(CertDir+"/clients/client_cert_old", string(asPEM(issue("localhost", nil, nil))))
 		var got []string
 		for _, x := range d.trusts() {
-			got = append(got, fmt.Sprintf("%s|%s|%s|%s|%t|%t", x.Kind, x.Who(), x.From, x.By, !x.Since.IsZero(), !x.Until.IsZero()))
+			got = append(got,
+				fmt.Sprintf("%s|%s|%s|%s|%t|%t", x.Kind, x.Who(), x.From, x.By, !x.Since.IsZero(), !x.Until.IsZero()))
 		}
 		slices.Sort(got)
 		if diff := cmp.Diff([]string{
@@ -98,7 +99,8 @@ func TestTrust_EndsWithoutUse(t *testing.T) {
 		use := func(c tls.Certificate, after time.Duration) bool {
 			return d.Clients.Use([]*x509.Certificate{c.Leaf}, desk, start.Add(after))
 		}
-		got := []bool{use(inUse, trust.Unused-1), use(inUse, -10*trust.Unused), use(inUse, trust.Unused), use(forgotten, trust.Unused),
+		got := []bool{use(inUse, trust.Unused-1), use(inUse, -10*trust.Unused), use(inUse, trust.Unused),
+			use(forgotten, trust.Unused),
 			use(inUse, 2*trust.Unused-1)}
 		if diff := cmp.Diff([]bool{true, true, true, false, false}, got); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
@@ -215,24 +217,33 @@ func TestInvitation_EndsWithItsNode(t *testing.T) {
 	}
 	byRicci := func(version int, nodes ...string) func(*door) {
 		return func(d *door) {
-			check(d.t, d.worker.replace(d.t.Context(), must(config.Parse("", []byte(confWith(version, nodes...)))), nil))
+			check(d.t,
+				d.worker.replace(d.t.Context(), must(config.Parse("", []byte(confWith(version, nodes...)))), nil))
 		}
 	}
 	revoked := func(d *door) {
-		d.end(trust.End{ID: d.trusts()[slices.IndexFunc(d.trusts(), func(x trust.Trust) bool { return x.Kind == trust.Invitation })].ID})
+		d.end(trust.End{
+			ID: d.trusts()[slices.IndexFunc(d.trusts(),
+				func(x trust.Trust) bool { return x.Kind == trust.Invitation })].ID,
+		})
 	}
 	for name, tc := range map[string]struct {
 		steps []func(*door)
 		works bool
 	}{
-		"another node is added":   {[]func(*door){byHand(2, "n2", "n3")}, true},
-		"ricci sees each version": {[]func(*door){byRicci(2, "n2"), byRicci(2, "n2"), byRicci(3, "n2"), byRicci(4, "n2")}, true},
-		"removed":                 {[]func(*door){byHand(2)}, false},
-		"added again by hand":     {[]func(*door){byHand(2), byHand(3, "n2")}, false},
-		"added again by ricci":    {[]func(*door){byRicci(2), byRicci(2, "n2")}, false},
-		"the old file is back":    {[]func(*door){byHand(2), byHand(1, "n2")}, false},
-		"revoked":                 {[]func(*door){revoked}, false},
-		"revoked with its node":   {[]func(*door){byHand(2), func(d *door) { d.end(trust.OfNode("n2", nil, "")) }, byHand(2, "n2")}, false},
+		"another node is added": {[]func(*door){byHand(2, "n2", "n3")}, true},
+		"ricci sees each version": {
+			[]func(*door){byRicci(2, "n2"), byRicci(2, "n2"), byRicci(3, "n2"), byRicci(4, "n2")}, true,
+		},
+		"removed":              {[]func(*door){byHand(2)}, false},
+		"added again by hand":  {[]func(*door){byHand(2), byHand(3, "n2")}, false},
+		"added again by ricci": {[]func(*door){byRicci(2), byRicci(2, "n2")}, false},
+		"the old file is back": {[]func(*door){byHand(2), byHand(1, "n2")}, false},
+		"revoked":              {[]func(*door){revoked}, false},
+		"revoked with " +
+			"its node": {
+			[]func(*door){byHand(2), func(d *door) { d.end(trust.OfNode("n2", nil, "")) }, byHand(2, "n2")}, false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			atDoor(t, func(t *testing.T, d *door) {
@@ -240,7 +251,9 @@ func TestInvitation_EndsWithItsNode(t *testing.T) {
 				for _, step := range tc.steps {
 					step(d)
 				}
-				listed := slices.ContainsFunc(d.trusts(), func(x trust.Trust) bool { return x.Kind == trust.Invitation })
+				listed := slices.ContainsFunc(d.trusts(), func(x trust.Trust) bool {
+					return x.Kind == trust.Invitation
+				})
 				got := render(d.worker.join(t.Context(), token, desk.String()))
 				if strings.Contains(got, "config_version") != tc.works || listed != tc.works {
 					t.Errorf("want works=%t, but it is listed=%t and gets %s", tc.works, listed, got)
@@ -252,8 +265,9 @@ func TestInvitation_EndsWithItsNode(t *testing.T) {
 
 func TestInvitation_IsForAnAddress(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
-		join := &ricci.Request{Function: ricci.Join, Password: must(inviteN2(d.env.Env, "192.0.2.2", "2001:db8::2")).Secret,
-			From: "192.0.2.2"}
+		join := &ricci.Request{Function: ricci.Join,
+			Password: must(inviteN2(d.env.Env, "192.0.2.2", "2001:db8::2")).Secret,
+			From:     "192.0.2.2"}
 		for _, from := range []string{"192.0.2.66", "2001:db8::2"} {
 			c, _ := d.greetFrom(from, stranger)
 			if got := render(must(c.Do(join))); strings.Contains(got, "config_version") != (from == "2001:db8::2") {
@@ -267,11 +281,13 @@ func TestWipe(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
 		conf := `<cluster name="c"><fencedevice passwd="hush"/><fencedevice passwd_file="/etc/cluster/pw"/>` +
 			`<fencedevice passwd_file="/shared/pw"/></cluster>`
-		for name := range strings.FieldsSeq(`/etc/cluster/cluster.conf /etc/cluster/cluster.conf.old /etc/cluster/old/copy.xml
+		for name := range strings.FieldsSeq(
+			`/etc/cluster/cluster.conf /etc/cluster/cluster.conf.old /etc/cluster/old/copy.xml
 			/run/haobox/cluster.conf /run/haobox/cluster.conf.next /var/lib/haobox/cluster.conf /root/.ccs/backup/c-1.conf`) {
 			d.write(name, conf)
 		}
-		for name := range strings.FieldsSeq(`/etc/cluster/.cluster.conf.swp /etc/cluster/pw /etc/cluster/secrets/vm /etc/corosync/authkey.new
+		for name := range strings.FieldsSeq(
+			`/etc/cluster/.cluster.conf.swp /etc/cluster/pw /etc/cluster/secrets/vm /etc/corosync/authkey.new
 			/var/lib/haobox/ricci/7 /shared/pw /etc/cluster/script`) {
 			d.write(name, "hush")
 		}
@@ -292,14 +308,16 @@ func TestWipe(t *testing.T) {
 		if again := must(Wipe(d.env.Env, "c", "", stop)); again.Left != nil {
 			t.Errorf("a second wipe leaves to do: %q", again.Left)
 		}
-		want := []string{"etc/cluster/script", "programs", "root/.ccs/backup/other-1.conf", "root/.ccs/cacert.pem", "shared/pw",
+		want := []string{"etc/cluster/script", "programs", "root/.ccs/backup/other-1.conf",
+			"root/.ccs/cacert.pem", "shared/pw",
 			CertDir[1:] + "/auth_CAs.pem", CertDir[1:] + "/cacert.pem"}
 		if diff := cmp.Diff(want, slices.Sorted(maps.Keys(d.state()))); diff != "" {
 			t.Errorf("files that are left (-want +got):\n%s", diff)
 		}
-		if len(r.Left) != 1 || !strings.Contains(r.Left[0], "/shared/pw") || !slices.ContainsFunc(r.Trusts, func(x trust.Trust) bool {
-			return x.ID == Fingerprint(stranger.Leaf.Raw)
-		}) {
+		if len(r.Left) != 1 || !strings.Contains(r.Left[0], "/shared/pw") ||
+			!slices.ContainsFunc(r.Trusts, func(x trust.Trust) bool {
+				return x.ID == Fingerprint(stranger.Leaf.Raw)
+			}) {
 			t.Errorf("the report is %+v", r)
 		}
 	})

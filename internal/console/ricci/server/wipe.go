@@ -18,7 +18,8 @@ import (
 )
 
 // ErrRunning is why a node is not wiped.
-var ErrRunning = errors.New(`the cluster is running on this node: run "systemctl disable --now haobox-cluster.target" first`)
+var ErrRunning = errors.New(
+	`the cluster is running on this node: run "systemctl disable --now haobox-cluster.target" first`)
 
 // filesBelow returns the files and links of a folder and its subfolders. It follows no link.
 func filesBelow(files platform.FS, dir string) (all []string, err error) {

@@ -143,7 +143,8 @@ func (w *Worker) read(name string) (*ricci.Batch, error) {
 		return nil, err
 	}
 	text, err := w.Env.FS.ReadFile("/proc/uptime")
-	if up, uerr := modclusterd.Uptime(text); err == nil && uerr == nil && info.ModTime().Before(w.Env.Clock.Now().Add(-up-staleAfter)) {
+	if up, uerr := modclusterd.Uptime(text); err == nil && uerr == nil &&
+		info.ModTime().Before(w.Env.Clock.Now().Add(-up-staleAfter)) {
 		return nil, fmt.Errorf("it is from %v, long before the boot", info.ModTime().Format(time.DateTime))
 	}
 	f, err := w.Env.FS.Open(name)
@@ -366,7 +367,8 @@ func (w *Worker) run(ctx context.Context, j *job) {
 			}
 			answers = append(answers, a)
 			if err := a.Err(); err != nil {
-				w.Log.Warnf("batch %d: %s; %s", j.batch.ID, fold.Short(m.Name+": "+err.Error(), maxObject), j.batch.Client)
+				w.Log.Warnf("batch %d: %s; %s",
+					j.batch.ID, fold.Short(m.Name+": "+err.Error(), maxObject), j.batch.Client)
 				status, failed = ricci.Failed, true
 				break
 			}
@@ -426,7 +428,9 @@ func (w *Worker) call(ctx context.Context, f *function, module string, c ricci.C
 		if !isModule(module) {
 			return failure(c, fmt.Errorf("there is no module %.40q", module))
 		}
-		return ricci.Response{Sequence: c.Sequence, Function: c.Function, APIError: fmt.Sprintf(ricci.NoFunction+" %.40q", c.Function)}
+		return ricci.Response{
+			Sequence: c.Sequence, Function: c.Function, APIError: fmt.Sprintf(ricci.NoFunction+" %.40q", c.Function),
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.limit)
 	defer cancel()

@@ -114,7 +114,8 @@ func (s *setup) authList() string {
 		for _, n := range s.nodes {
 			allow(r, n.guest, "IMAGE_OPERATIONS")
 		}
-		for _, f := range []string{smapi.SSIQuery, smapi.ImageNameQueryDM, smapi.ImageMDISKLinkQuery, smapi.EventSubscribe, smapi.EventStreamAdd} {
+		for _, f := range []string{smapi.SSIQuery, smapi.ImageNameQueryDM, smapi.ImageMDISKLinkQuery,
+			smapi.EventSubscribe, smapi.EventStreamAdd} {
 			allow(r, "ALL", f)
 		}
 	}
@@ -134,10 +135,12 @@ func (s *setup) buses() string {
 func (s *setup) linux() string {
 	text := ""
 	if disks := s.buses(); disks != "" {
-		text += fmt.Sprintf("# The shared disks come online, now and at every boot.\ncio_ignore -r %s\nchzdev --enable dasd %[1]s\n", disks)
+		text += fmt.Sprintf("# The shared disks come online, now and at every boot.\ncio_ignore -r %s\n"+
+			"chzdev --enable dasd %[1]s\n", disks)
 	}
 	if s.iucv != "" {
-		text += "# fence_zvm speaks to z/VM over IUCV.\nmodprobe af_iucv\necho af_iucv > /etc/modules-load.d/haobox-iucv.conf\n"
+		text += "# fence_zvm speaks to z/VM over IUCV.\nmodprobe af_iucv\n" +
+			"echo af_iucv > /etc/modules-load.d/haobox-iucv.conf\n"
 	}
 	if text == "" {
 		return ""
@@ -166,10 +169,12 @@ func (s *setup) readme() string {
 	next("Define the virtual switch, if there is none. As MAINT, for now:\n")
 	say("     CP DEFINE VSWITCH <VSWITCH> RDEV <RDEV> CONTROLLER * ETH CONNECT\n")
 	say("   and for every IPL the same statement, without CP, in SYSTEM CONFIG on the disk CF0 of PMAINT.")
-	next("Send all *.DIRECT, CLUSTER.EXEC and PROFILE.EXEC as text to the A disk of a user id that may change the\n   directory, and run CLUSTER there.")
+	next("Send all *.DIRECT, CLUSTER.EXEC and PROFILE.EXEC as text to the A disk of a user id that may change the\n" +
+		"   directory, and run CLUSTER there.")
 	next("Put PROFILE EXEC, and SWAPGEN EXEC with its module, on the disk that all guests have as their A disk:\n")
 	say("     LINK %s %s 1191 MR\n     FORMAT 1191 Z\n     COPYFILE PROFILE EXEC A = = Z", owner, cmsDisk.address)
-	next("Allow fencing: add the lines of VSMWORK1.AUTHLIST to the file VSMWORK1 AUTHLIST. The columns 1, 66 and 131 count.\n")
+	next("Allow fencing: add the lines of VSMWORK1.AUTHLIST to the file VSMWORK1 AUTHLIST. " +
+		"The columns 1, 66 and 131 count.\n")
 	say("     VMLINK .DIR VMSYS:VSMWORK1. (WRITE\n     XEDIT VSMWORK1 AUTHLIST")
 	next("Install Linux on the disks %s and %s of each guest:\n", linuxDisks[0].address, linuxDisks[1].address)
 	for _, n := range s.nodes {
@@ -178,7 +183,8 @@ func (s *setup) readme() string {
 	if len(s.shared) > 0 {
 		next("On the first node run linux.sh, then prepare the shared disks. This destroys what is on them:\n")
 		for _, d := range s.shared {
-			say("     dasdfmt -b 4096 -y /dev/disk/by-path/ccw-0.0.%s\n     fdasd -a /dev/disk/by-path/ccw-0.0.%[1]s", d.address)
+			say("     dasdfmt -b 4096 -y /dev/disk/by-path/ccw-0.0.%s\n     fdasd -a /dev/disk/by-path/ccw-0.0.%[1]s",
+				d.address)
 			if d == quorumDisk {
 				label := s.conf.Quorumd.Label
 				if label == "" {
@@ -199,7 +205,8 @@ func (s *setup) readme() string {
 	next("On every node, haobox doctor says what is still missing.")
 	for _, u := range s.users {
 		if u == fencer {
-			say("\n%s exists to fence: it has no disks and no privileges. Use it in the fence devices, as login=%[1]q, and not the\npassword of a guest.", fencer)
+			say("\n%s exists to fence: it has no disks and no privileges. "+
+				"Use it in the fence devices, as login=%[1]q, and not the\npassword of a guest.", fencer)
 		}
 	}
 	return b.String()

@@ -98,7 +98,8 @@ func Files(c *config.Config, directoryManager string) ([]File, error) {
 	if c.Quorumd != nil {
 		s.shared = append(s.shared, quorumDisk)
 	}
-	files := []File{{"README", s.readme()}, {"CLUSTER.EXEC", s.exec()}, {owner + ".DIRECT", s.owner()}, {manager + ".DIRECT", s.guest(manager, nil)}}
+	files := []File{{"README", s.readme()}, {"CLUSTER.EXEC", s.exec()}, {owner + ".DIRECT", s.owner()},
+		{manager + ".DIRECT", s.guest(manager, nil)}}
 	for _, n := range s.nodes {
 		files = append(files, File{n.guest + ".DIRECT", s.guest(n.guest, s.shared)})
 	}
@@ -107,7 +108,9 @@ func Files(c *config.Config, directoryManager string) ([]File, error) {
 	}
 	for i, f := range files {
 		if slices.ContainsFunc(files[:i], func(o File) bool { return o.Name == f.Name }) {
-			return nil, fmt.Errorf("%s would be two user ids: nodes, the users that fence, %s and %s need names of their own", strings.TrimSuffix(f.Name, ".DIRECT"), owner, manager)
+			return nil,
+				fmt.Errorf("%s would be two user ids: nodes, the users that fence, %s and %s need names of their own",
+					strings.TrimSuffix(f.Name, ".DIRECT"), owner, manager)
 		}
 	}
 	files = append(files, File{"PROFILE.EXEC", profile}, File{"VSMWORK1.AUTHLIST", s.authList()})
@@ -175,7 +178,8 @@ func (s *setup) node(n config.Node) error {
 // userID checks a name that ends up in files and commands of z/VM.
 func userID(name, what string) error {
 	if name == "" || len(name) > 8 || strings.Trim(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@#$_-") != "" {
-		return fmt.Errorf("%s: z/VM has no user id '%.20s'; it has 1 to 8 letters, digits, @, #, $, _ or -", what, name)
+		return fmt.Errorf("%s: z/VM has no user id '%.20s'; it has 1 to 8 letters, digits, @, #, $, _ or -",
+			what, name)
 	}
 	return nil
 }

@@ -224,7 +224,9 @@ func (c *Client) DirectoryManagerLevel(ctx context.Context) (string, error) {
 
 // decoded does one request and decodes the output of a successful answer. The
 // values before a fault are returned with the ErrProtocol.
-func decoded[T any](ctx context.Context, c *Client, function, target string, params []byte, decode func([]byte) (T, error)) (T, error) {
+func decoded[T any](
+	ctx context.Context, c *Client, function, target string, params []byte, decode func([]byte) (T, error),
+) (T, error) {
 	resp, err := c.call(ctx, function, target, params)
 	if err != nil {
 		var zero T

@@ -105,7 +105,8 @@ func TestClient_SendsWhatTheServerExpects(t *testing.T) {
 	const u, pw = "CMANAGER", "SecreT"
 	want := []Request{
 		{Function: "Image_Activate", User: u, Password: pw, Target: "CNODE1"},
-		{Function: "Image_Deactivate", User: u, Password: pw, Target: "CNODE1", Params: []byte("\x00\x00\x00\x05IMMED")},
+		{Function: "Image_Deactivate", User: u, Password: pw, Target: "CNODE1",
+			Params: []byte("\x00\x00\x00\x05IMMED")},
 		{Function: "Image_Recycle", User: u, Password: pw, Target: "CNODE1"},
 		{Function: "Image_Status_Query", User: u, Password: pw, Target: "CNODE1"},
 		{Function: "Image_Status_Query", User: u, Password: pw, Target: "*"},
@@ -142,7 +143,8 @@ func TestClient_ImageStatus(t *testing.T) {
 		{"inactive, array lies", 0, 12, []byte{0, 0, 0, 9}, PowerUnknown, ErrProtocol},
 		{"not authorised", 100, 16, nil, PowerUnknown, &ResultError{Return: 100, Reason: 16}},
 		{"not found", 200, 4, nil, PowerUnknown, &ResultError{Return: 200, Reason: 4}},
-		{"error with a text", 396, 99, []byte("\x00\x00\x00\x04oops"), PowerUnknown, &ResultError{Function: ImageStatusQuery, Return: 396, Reason: 99}},
+		{"error with a text", 396, 99, []byte("\x00\x00\x00\x04oops"), PowerUnknown,
+			&ResultError{Function: ImageStatusQuery, Return: 396, Reason: 99}},
 	}
 	for _, tc := range tests {
 		t.Run(tc.name, func(t *testing.T) {
@@ -167,17 +169,26 @@ func TestClient_TransportFaults(t *testing.T) {
 		want []error
 		text string
 	}{
-		{"refused", &pipe{err: refused}, []error{ErrConnect, refused}, "Image_Deactivate CNODE1: cannot connect: connection refused"},
+		{"refused", &pipe{err: refused}, []error{ErrConnect, refused},
+			"Image_Deactivate CNODE1: cannot connect: connection refused"},
 		{"closed at once", &pipe{serve: func(net.Conn) {}}, []error{ErrLost}, ""},
-		{"closed before the request id", &pipe{serve: raw(nil)}, []error{ErrLost, io.EOF}, "without accepting the request"},
-		{"closed in the request id", &pipe{serve: raw(cut[:2])}, []error{ErrLost, io.ErrUnexpectedEOF}, "in the middle of its answer"},
-		{"closed after the request id", &pipe{serve: raw(cut[:4])}, []error{ErrLost, io.ErrUnexpectedEOF}, "in the middle of its answer"},
-		{"closed in the response", &pipe{serve: raw(cut[:22])}, []error{ErrLost, io.ErrUnexpectedEOF}, "in the middle of its answer"},
-		{"output length too short", &pipe{serve: raw([]byte{0, 0, 0, 7, 0, 0, 0, 3, 1, 2, 3})}, []error{ErrProtocol}, "output length 3 is below 12"},
-		{"output length giant", &pipe{serve: raw([]byte{0, 0, 0, 7, 0x7f, 0xff, 0xff, 0xff})}, []error{ErrProtocol}, "above the limit"},
-		{"array lies", &pipe{serve: answer(0, 0, []byte{0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 9})}, []error{ErrProtocol, ErrMalformed}, "failing array"},
+		{"closed before the request id", &pipe{serve: raw(nil)}, []error{ErrLost, io.EOF},
+			"without accepting the request"},
+		{"closed in the request id", &pipe{serve: raw(cut[:2])}, []error{ErrLost, io.ErrUnexpectedEOF},
+			"in the middle of its answer"},
+		{"closed after the request id", &pipe{serve: raw(cut[:4])}, []error{ErrLost, io.ErrUnexpectedEOF},
+			"in the middle of its answer"},
+		{"closed in the response", &pipe{serve: raw(cut[:22])}, []error{ErrLost, io.ErrUnexpectedEOF},
+			"in the middle of its answer"},
+		{"output length too short", &pipe{serve: raw([]byte{0, 0, 0, 7, 0, 0, 0, 3, 1, 2, 3})}, []error{ErrProtocol},
+			"output length 3 is below 12"},
+		{"output length giant", &pipe{serve: raw([]byte{0, 0, 0, 7, 0x7f, 0xff, 0xff, 0xff})}, []error{ErrProtocol},
+			"above the limit"},
+		{"array lies", &pipe{serve: answer(0, 0, []byte{0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 9})},
+			[]error{ErrProtocol, ErrMalformed}, "failing array"},
 		{"TLS server", &pipe{serve: raw([]byte{0x15, 3, 3, 0, 2, 2, 0x46})}, []error{ErrLost, ErrTLSServer}, "ssl=1"},
-		{"web server", &pipe{serve: raw([]byte("HTTP/1.1 400 Bad Request\r\n"))}, []error{ErrProtocol, ErrHTTP}, "HTTP"},
+		{"web server", &pipe{serve: raw([]byte("HTTP/1.1 400 Bad Request\r\n"))},
+			[]error{ErrProtocol, ErrHTTP}, "HTTP"},
 	}
 	for _, tc := range tests {
 		t.Run(tc.name, func(t *testing.T) {
@@ -219,12 +230,14 @@ func TestClient_Limits(t *testing.T) {
 		want              error
 		after             time.Duration
 	}{
-		{"connect hangs, own limit", &pipe{hang: true}, 5 * time.Second, 30 * time.Second, ErrConnect, 5 * time.Second},
+		{"connect hangs, own limit", &pipe{hang: true}, 5 * time.Second, 30 * time.Second, ErrConnect,
+			5 * time.Second},
 		{"connect hangs, common limit", &pipe{hang: true}, 0, 30 * time.Second, ErrConnect, 30 * time.Second},
 		{"connect hangs, no limit set", &pipe{hang: true}, 0, 0, ErrConnect, DefaultExchangeLimit},
 		{"silence", &pipe{serve: silent}, 5 * time.Second, 7 * time.Second, ErrLost, 7 * time.Second},
 		{"silence, no limit set", &pipe{serve: silent}, 0, 0, ErrLost, DefaultExchangeLimit},
-		{"a byte each second does not stretch the limit", &pipe{serve: drip}, 0, 10 * time.Second, ErrLost, 10 * time.Second},
+		{"a byte each second does not stretch the limit", &pipe{serve: drip}, 0, 10 * time.Second, ErrLost,
+			10 * time.Second},
 		{"a byte each second within the limit", &pipe{serve: drip}, 0, 30 * time.Second, nil, 20 * time.Second},
 	}
 	for _, tc := range tests {
@@ -335,7 +348,8 @@ func TestClient_TraceHasNoPassword(t *testing.T) {
 	if _, err := c.ImageStatus(t.Context(), "CNODE1"); err != nil {
 		t.Fatal(err)
 	}
-	req := AppendRequest(nil, Request{Function: ImageStatusQuery, User: "CMANAGER", Password: "******", Target: "CNODE1"})
+	req := AppendRequest(nil,
+		Request{Function: ImageStatusQuery, User: "CMANAGER", Password: "******", Target: "CNODE1"})
 	want := ">" + string(req) + "<\x00\x00\x00\x07<" + string(AppendResponse(nil, Response{RequestID: 8, Reason: 12}))
 	if diff := cmp.Diff(want, log.String()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -389,8 +403,10 @@ func TestClient_Subscribe(t *testing.T) {
 			want: []Event{{1, []byte("CNODE1")}, {2, []byte("CNODE1")}, {3, []byte("CNODE1")}},
 			err:  stop,
 		},
-		{name: "refused", serve: answer(900, 12, nil), err: &ResultError{Function: EventSubscribe, Return: 900, Reason: 12}},
-		{name: "server ends it", serve: raw(AppendEvent(AppendRequestID(nil, 7), Event{Type: 1})), want: []Event{{Type: 1}}, err: ErrLost},
+		{name: "refused", serve: answer(900, 12, nil),
+			err: &ResultError{Function: EventSubscribe, Return: 900, Reason: 12}},
+		{name: "server ends it", serve: raw(AppendEvent(AppendRequestID(nil, 7), Event{Type: 1})),
+			want: []Event{{Type: 1}}, err: ErrLost},
 		{name: "length below the smallest", serve: raw([]byte{0, 0, 0, 7, 0, 0, 0, 3}), err: ErrProtocol},
 		{name: "giant length", serve: raw([]byte{0, 0, 0, 7, 0x7f, 0, 0, 0}), err: ErrProtocol},
 		{name: "not accepted in time", serve: func(conn net.Conn) { io.Copy(io.Discard, conn) }, err: ErrTimeout},

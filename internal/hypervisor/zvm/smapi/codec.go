@@ -219,7 +219,8 @@ func readResponse(r io.Reader, id uint32, maxOutput int) (Response, error) {
 	case length < minResponse:
 		return resp, foreign(seen[:], fmt.Errorf("%w: output length %d is below %d", ErrProtocol, length, minResponse))
 	case uint64(length) > uint64(maxOutput):
-		return resp, foreign(seen[:], fmt.Errorf("%w: output length %d is above the limit of %d", ErrProtocol, length, maxOutput))
+		return resp, foreign(seen[:],
+			fmt.Errorf("%w: output length %d is above the limit of %d", ErrProtocol, length, maxOutput))
 	}
 	body, err := readN(r, int(length))
 	if err != nil {
@@ -280,7 +281,8 @@ func looksLikeHello(b []byte) bool {
 
 // looksLikeHTTPRequest recognises the start of an HTTP request line.
 func looksLikeHTTPRequest(b []byte) bool {
-	return slices.Contains([]string{"GET ", "HEAD", "POST", "PUT ", "DELE", "CONN", "OPTI", "TRAC", "PATC", "PRI "}, string(b))
+	return slices.Contains([]string{"GET ", "HEAD", "POST", "PUT ", "DELE", "CONN", "OPTI", "TRAC", "PATC", "PRI "},
+		string(b))
 }
 
 // AppendInt4 appends a four-byte integer.

@@ -192,7 +192,8 @@ func TestReadRequest_Faults(t *testing.T) {
 		{"user id longer than the request", with(24, 0x7f, 0xff, 0xff, 0xff), []error{ErrLengthMismatch}, 900, 20},
 		{"password longer than the request", with(36, 0, 0, 0, 99), []error{ErrLengthMismatch}, 900, 20},
 		{"target longer than the request", with(46, 0, 0, 0, 99), []error{ErrLengthMismatch}, 900, 20},
-		{"total length one short", append(with(0, 0, 0, 0, 14)[:4], good[4:18]...), []error{ErrLengthMismatch}, 900, 20},
+		{"total length one short", append(with(0, 0, 0, 0, 14)[:4], good[4:18]...),
+			[]error{ErrLengthMismatch}, 900, 20},
 		{"TLS client hello", []byte{0x16, 3, 1, 2, 0, 1}, []error{ErrLengthRange, ErrTLSHello}, 900, 36},
 		{"HTTP request", []byte("GET / HTTP/1.1\r\n\r\n"), []error{ErrLengthRange, ErrHTTP}, 900, 36},
 	}
@@ -389,7 +390,8 @@ func TestArrays_RoundTrip(t *testing.T) {
 		}
 		want := ImageCounts{Done: rapid.IntRange(0, 99).Draw(t, "done"), NotDone: rapid.IntRange(0, 99).Draw(t, "not")}
 		for _, n := range names {
-			want.Failing = append(want.Failing, Failing{n, rapid.IntRange(0, 999).Draw(t, "rc"), rapid.IntRange(0, 9999).Draw(t, "rs")})
+			want.Failing = append(want.Failing,
+				Failing{n, rapid.IntRange(0, 999).Draw(t, "rc"), rapid.IntRange(0, 9999).Draw(t, "rs")})
 		}
 		got, err := DecodeImageCounts(EncodeImageCounts(want.Done, want.NotDone, want.Failing))
 		if diff := cmp.Diff(want, got); diff != "" || err != nil {

@@ -97,7 +97,8 @@ var eventLayouts = []eventLayout{
 // layout finds the form of an event; ok is false if it is not known.
 func (g *GuestEvent) layout() (l eventLayout, ok bool) {
 	for _, l := range eventLayouts {
-		if g.Class >= l.classes[0] && g.Class <= l.classes[1] && int(g.Kind) >= l.kinds[0] && int(g.Kind) <= l.kinds[1] {
+		if g.Class >= l.classes[0] && g.Class <= l.classes[1] && int(g.Kind) >= l.kinds[0] &&
+			int(g.Kind) <= l.kinds[1] {
 			return l, true
 		}
 	}
@@ -181,14 +182,17 @@ func DecodeGuestEvents(e Event) ([]GuestEvent, error) {
 		if d.err != nil {
 			return list, fmt.Errorf("guest event: %w", d.err)
 		}
-		g := GuestEvent{Class: int(binary.BigEndian.Uint16(head)), Kind: GuestEventKind(binary.BigEndian.Uint16(head[2:]))}
+		g := GuestEvent{
+			Class: int(binary.BigEndian.Uint16(head)), Kind: GuestEventKind(binary.BigEndian.Uint16(head[2:])),
+		}
 		l, known := g.layout()
 		switch {
 		case known:
 		case len(d.b) >= 8 && len(d.b) <= 8+2: // two bytes are the most that most kinds have
 			l.size = len(d.b)
 		default:
-			return list, fmt.Errorf("%w: event of class %d, kind %d has no known length", ErrMalformed, g.Class, g.Kind)
+			return list, fmt.Errorf("%w: event of class %d, kind %d has no known length",
+				ErrMalformed, g.Class, g.Kind)
 		}
 		data := d.take(uint32(l.size))
 		if d.err != nil {

@@ -59,10 +59,12 @@ func TestSSI_Dump(t *testing.T) {
 			t.Errorf("decoded, error %v (-want +got):\n%s", err, diff)
 		}
 	}
-	if s, err := DecodeSSI([]byte("A\x00B\x00C\x00D\x003 SYS3 Down\x00")); err != nil || len(s.Members) != 1 || s.Members[0].State != "Down" {
+	if s, err := DecodeSSI([]byte("A\x00B\x00C\x00D\x003 SYS3 Down\x00")); err != nil || len(s.Members) != 1 ||
+		s.Members[0].State != "Down" {
 		t.Errorf("member without heartbeats: %+v, %v", s, err)
 	}
-	for _, text := range []string{"", "A\x00B\x00C\x00", "A\x00B\x00C\x00D\x001 SYS\x00", "A\x00B\x00C\x00D\x00x SYS Down\x00"} {
+	for _, text := range []string{"", "A\x00B\x00C\x00", "A\x00B\x00C\x00D\x001 SYS\x00",
+		"A\x00B\x00C\x00D\x00x SYS Down\x00"} {
 		if s, err := DecodeSSI([]byte(text)); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%q: got %+v, %v", text, s, err)
 		}
@@ -179,16 +181,20 @@ func TestOutputs_RoundTrip(t *testing.T) {
 		text := rapid.StringN(0, 20, -1)
 		config := ImageConfiguration{
 			Memory: rapid.Uint32().Draw(t, "memory"), MemoryUnit: MemoryUnit(rapid.Byte().Draw(t, "unit")),
-			ShareType: ShareType(rapid.Byte().Draw(t, "type")), Share: text.Draw(t, "share"), CPUCount: rapid.Uint32().Draw(t, "count"),
+			ShareType: ShareType(rapid.Byte().Draw(t, "type")), Share: text.Draw(t, "share"),
+			CPUCount: rapid.Uint32().Draw(t, "count"),
 		}
 		for range rapid.IntRange(0, 3).Draw(t, "n") {
-			config.CPUs = append(config.CPUs, CPU{rapid.Uint32().Draw(t, "cpu"), text.Draw(t, "id"), CPUState(rapid.Byte().Draw(t, "state"))})
-			config.Devices = append(config.Devices, Device{DeviceType(rapid.Byte().Draw(t, "kind")), text.Draw(t, "address")})
+			config.CPUs = append(config.CPUs,
+				CPU{rapid.Uint32().Draw(t, "cpu"), text.Draw(t, "id"), CPUState(rapid.Byte().Draw(t, "state"))})
+			config.Devices = append(config.Devices,
+				Device{DeviceType(rapid.Byte().Draw(t, "kind")), text.Draw(t, "address")})
 		}
 		got, err := DecodeImageConfiguration(EncodeImageConfiguration(config))
 		same(t, "configuration", config, got, err)
 
-		ssi := SSI{genWord().Draw(t, "name"), genWord().Draw(t, "mode"), genWord().Draw(t, "timeouts"), genWord().Draw(t, "pdr"), nil}
+		ssi := SSI{genWord().Draw(t, "name"), genWord().Draw(t, "mode"), genWord().Draw(t, "timeouts"),
+			genWord().Draw(t, "pdr"), nil}
 		var events []GuestEvent
 		for range rapid.IntRange(0, 4).Draw(t, "members") {
 			ssi.Members = append(ssi.Members, SSIMember{
@@ -210,7 +216,8 @@ func TestOutputs_RoundTrip(t *testing.T) {
 func FuzzDecodeOutputs(f *testing.F) {
 	f.Add(EncodeNameArray([]string{"CNODE1", "CNODE2"}))
 	f.Add(EncodeImageCounts(1, 1, []Failing{{"CNODE1", 200, 12}}))
-	f.Add(EncodeImageConfiguration(ImageConfiguration{Share: "100", CPUs: []CPU{{0, "FF", CPUBase}}, Devices: []Device{{DeviceDASD, "0150"}}}))
+	f.Add(EncodeImageConfiguration(
+		ImageConfiguration{Share: "100", CPUs: []CPU{{0, "FF", CPUBase}}, Devices: []Device{{DeviceDASD, "0150"}}}))
 	f.Add([]byte(ssiDump))
 	f.Add(unhex(f, eventDump))
 	f.Add(EncodeSystemInformation([]string{"a", "b"}))
@@ -265,11 +272,13 @@ func TestClient_Queries(t *testing.T) {
 		{"directory names, leftover bytes", append([]byte{0, 0, 0, 7}, "\x00\x00\x00\x01A\x00\x00"...), 0,
 			func(c *Client) (any, error) { return c.DirectoryNames(ctx) }, []string{"A"}, ErrProtocol},
 		{"directory entry", EncodeRecordArray([]string{"USER CNODE1 XXXX   ", "  CPU 00"}), 0,
-			func(c *Client) (any, error) { return c.DirectoryEntry(ctx, "CNODE1") }, []string{"USER CNODE1 XXXX", "  CPU 00"}, nil},
+			func(c *Client) (any, error) { return c.DirectoryEntry(ctx, "CNODE1") },
+			[]string{"USER CNODE1 XXXX", "  CPU 00"}, nil},
 		{"configuration", EncodeImageConfiguration(config), 0,
 			func(c *Client) (any, error) { return c.ActiveConfiguration(ctx, "CNODE1") }, config, nil},
 		{"configuration, cut", []byte{1}, 0,
-			func(c *Client) (any, error) { return c.ActiveConfiguration(ctx, "CNODE1") }, ImageConfiguration{}, ErrProtocol},
+			func(c *Client) (any, error) { return c.ActiveConfiguration(ctx, "CNODE1") },
+			ImageConfiguration{}, ErrProtocol},
 		{"SSI", EncodeSSI(ssi), 0, func(c *Client) (any, error) { return c.SSI(ctx) }, ssi, nil},
 		{"directory manager", AppendString(nil, "DVHXMX 730"), 0,
 			func(c *Client) (any, error) { return c.DirectoryManagerLevel(ctx) }, "DVHXMX 730", nil},
@@ -279,7 +288,8 @@ func TestClient_Queries(t *testing.T) {
 				r, err := c.ImageDeactivate(ctx, "CNODE1", Immediate)
 				return r.Reason, err
 			}, 30, nil},
-		{"event added", nil, 0, func(c *Client) (any, error) { return nil, c.AddEvent(ctx, Event{Type: 5, Data: []byte("x")}) }, nil, nil},
+		{"event added", nil, 0,
+			func(c *Client) (any, error) { return nil, c.AddEvent(ctx, Event{Type: 5, Data: []byte("x")}) }, nil, nil},
 	}
 	for _, tc := range tests {
 		t.Run(tc.name, func(t *testing.T) {

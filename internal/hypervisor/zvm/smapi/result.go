@@ -71,7 +71,8 @@ var codes = []code{
 	{0, 104, QueryAsynchronousOperationDM, OK, "OK_INFO", "the operation is still running"},
 	{0, 108, QueryAsynchronousOperationDM, OK, "OK_INFO", "the operation has failed"},
 	{0, anyReason, QueryAPIFunctionalLevel, OK, "OK_INFO", "the reason code is the functional level"},
-	{0, anyReason, ImageDeactivate, OK, "OK_INFO", "accepted; the reason code is the number of seconds until the image is off"},
+	{0, anyReason, ImageDeactivate, OK, "OK_INFO",
+		"accepted; the reason code is the number of seconds until the image is off"},
 	{0, anyReason, "", OK, "OK_INFO", "done; the reason code is information"},
 
 	{4, 4, "", Warning, "WARN_REQUEST_UNKNOWN", "the request is unknown; it may be sent again"},
@@ -82,18 +83,21 @@ var codes = []code{
 	{4, 3001, VMRelocateStatus, Warning, "NO_RELOCATION", "no guest is being relocated"},
 	{4, 3008, "", Warning, "NOT_SSI_MEMBER", "the system is not a member of an SSI cluster"},
 	{4, anyReason, "", Warning, "WARN", "done with a warning"},
-	{8, 8, ImageConsoleGet, State, "NO_CONSOLE", "there is no console output: the image is not active, or does not spool its console"},
+	{8, 8, ImageConsoleGet, State, "NO_CONSOLE",
+		"there is no console output: the image is not active, or does not spool its console"},
 	{8, 8, ImageMDISKLinkQuery, State, "NO_DEVICE", "the image has no such minidisk"},
 	{8, 12, ImageMDISKLinkQuery, State, "IMG_NOT_ACTIVE", "the image is not active"},
 	{8, 3006, "", Transient, "SSI_NOT_STABLE", "the SSI cluster is not in its stable state; try again later"},
-	{8, anyReason, "", Permanent, "ERR_CP", "CP or CMS reports an error; the reason code may be the number of an HCP or DMS message"},
+	{8, anyReason, "", Permanent, "ERR_CP",
+		"CP or CMS reports an error; the reason code may be the number of an HCP or DMS message"},
 	{24, anyReason, "", Permanent, "SYNTAX", "a parameter is wrong"},
 	{28, anyReason, "", Permanent, "NAMELIST_MISSING", "the name list file does not exist"},
 	{36, 0, "", Warning, "AUTHZ_INFO", "the authority exists"},
 	{36, anyReason, "", Warning, "AUTHZ_INFO", "the authority is left to the directory manager"},
 	{100, 4, "", Privilege, "AUTH_DEFERRED", "the authority is left to the directory manager"},
 	{100, 12, "", Privilege, "NOT_AUTH_DM", "the directory manager does not allow it; authorise the user there"},
-	{100, 16, "", Privilege, "NOT_AUTH_SERVER", "no entry of the server's AUTHLIST allows this function on this target; add one to VSMWORK1 AUTHLIST"},
+	{100, 16, "", Privilege, "NOT_AUTH_SERVER",
+		"no entry of the server's AUTHLIST allows this function on this target; add one to VSMWORK1 AUTHLIST"},
 	{100, anyReason, "", Privilege, "NOT_AUTH_ESM", "the external security manager does not allow it"},
 	{104, anyReason, "", Permanent, "AUTHFILE_MISSING", "the server's AUTHLIST file does not exist"},
 	{106, anyReason, "", Permanent, "AUTHFILE_RO", "the server's AUTHLIST file cannot be written"},
@@ -138,7 +142,8 @@ var codes = []code{
 	{504, anyReason, "", Permanent, "DM_LIST", "the target was not added to the directory manager's list"},
 	{520, anyReason, "", Permanent, "CPU_DEF", "the processor definition is not possible"},
 	{592, anyReason, "", Started, "ASYNC_STARTED", "the operation has been started and goes on"},
-	{596, anyReason, "", Permanent, "DM_INTERNAL", "internal error of the directory manager; the reason code is its own"},
+	{596, anyReason, "", Permanent, "DM_INTERNAL",
+		"internal error of the directory manager; the reason code is its own"},
 	{600, anyReason, "", Permanent, "SEGMENT", "the operation on the shared segment failed"},
 	{620, anyReason, "", Permanent, "VSWITCH", "the operation on the virtual switch failed"},
 	{800, anyReason, "", Permanent, "VMRM", "the resource manager's configuration is wrong"},
@@ -160,7 +165,8 @@ var codes = []code{
 // lookup returns the row for an answer, or makes one up if the table has none.
 func lookup(function string, ret, reason int) code {
 	for _, c := range codes {
-		if c.ret == ret && (c.reason == reason || c.reason == anyReason) && (c.function == "" || c.function == function) {
+		if c.ret == ret && (c.reason == reason || c.reason == anyReason) &&
+			(c.function == "" || c.function == function) {
 			return c
 		}
 	}
@@ -258,7 +264,8 @@ const (
 func describeSyntax(reason int) string {
 	n, k := reason/100, SyntaxKind(reason%100)
 	names := [...]string{
-		1: "total length", 2: "length of the function name", FieldFunction: "function name", 4: "length of the user id", FieldUser: "user id",
+		1: "total length", 2: "length of the function name", FieldFunction: "function name",
+		4: "length of the user id", FieldUser: "user id",
 		6: "length of the password", FieldPassword: "password", 8: "length of the target", FieldTarget: "target",
 	}
 	if n > 0 && n < len(names) {

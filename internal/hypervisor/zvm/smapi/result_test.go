@@ -36,14 +36,18 @@ func TestResultError(t *testing.T) {
 		{ResultError{Function: ImageRecycle, Return: 396, Reason: 1813}, Transient, "(INTERNAL)"},
 		{ResultError{Function: ImageNameQueryDM, Return: 500, Reason: 8}, Transient, "(DM_DOWN)"},
 		{ResultError{Function: ImageNameQueryDM, Return: 592}, Started, "(ASYNC_STARTED)"},
-		{ResultError{Function: ImageRecycle, Return: 24, Reason: 913}, Permanent, "(SYNTAX): field 9 (target) is too long"},
-		{ResultError{Function: ImageDeactivate, Return: 24, Reason: 1119}, Permanent, "(SYNTAX): field 11 is not one of the known values"},
-		{ResultError{Function: ImageRecycle, Return: 24, Reason: 977}, Permanent, "field 9 (target) is wrong in a way that has no text (77)"},
+		{ResultError{Function: ImageRecycle, Return: 24, Reason: 913}, Permanent,
+			"(SYNTAX): field 9 (target) is too long"},
+		{ResultError{Function: ImageDeactivate, Return: 24, Reason: 1119}, Permanent,
+			"(SYNTAX): field 11 is not one of the known values"},
+		{ResultError{Function: ImageRecycle, Return: 24, Reason: 977}, Permanent,
+			"field 9 (target) is wrong in a way that has no text (77)"},
 		{ResultError{Function: ImageRecycle, Return: 24, Reason: -1}, Permanent, "(SYNTAX)"},
 		{ResultError{Function: SSIQuery, Return: 4, Reason: 3008}, Warning, "(NOT_SSI_MEMBER)"},
 		{ResultError{Function: ImageRecycle, Return: 8, Reason: 3006}, Transient, "(SSI_NOT_STABLE)"},
 		{ResultError{Function: ImageRecycle, Return: 404, Reason: 4}, Permanent, "(DEF_ERROR)"},
-		{ResultError{Function: ImageRecycle, Return: 9999, Reason: -5}, Permanent, "return code 9999, reason code -5 (UNKNOWN)"},
+		{ResultError{Function: ImageRecycle, Return: 9999, Reason: -5}, Permanent,
+			"return code 9999, reason code -5 (UNKNOWN)"},
 	}
 	for _, tc := range tests {
 		if got := tc.err.Error(); !strings.Contains(got, tc.text) || strings.Contains(got, "\n") {
@@ -61,7 +65,8 @@ func TestResultError(t *testing.T) {
 		{ImageActivate, 0, 0, "OK"}, {ImageStatusQuery, 0, 12, "OK_INFO"}, {ImageDeactivate, 0, 17, "OK_INFO"},
 		{QueryAPIFunctionalLevel, 0, 720, "OK_INFO"}, {QueryAsynchronousOperationDM, 0, 104, "OK_INFO"},
 	} {
-		if name, meaning := Describe(tc.function, tc.ret, tc.reason); name != tc.name || meaning == "" || Classify(tc.function, tc.ret, tc.reason) != OK {
+		if name, meaning := Describe(tc.function, tc.ret,
+			tc.reason); name != tc.name || meaning == "" || Classify(tc.function, tc.ret, tc.reason) != OK {
 			t.Errorf("%s %d/%d is %s: %s", tc.function, tc.ret, tc.reason, name, meaning)
 		}
 	}
@@ -119,8 +124,10 @@ func TestRequest_Check(t *testing.T) {
 		{"no target where none is", Request{Function: CheckAuthentication, User: "U"}, 0},
 		{"user id of nine", Request{Function: ImageRecycle, User: "CMANAGER1", Target: "A"}, 513},
 		{"user id with a blank", Request{Function: ImageRecycle, User: "A B", Target: "A"}, 542},
-		{"password of 201", Request{Function: ImageRecycle, User: "A", Password: Secret(strings.Repeat("x", 201)), Target: "A"}, 713},
-		{"password of 200 with any bytes", Request{Function: ImageRecycle, User: "A", Password: Secret(strings.Repeat("\xff", 200)), Target: "A"}, 0},
+		{"password of 201",
+			Request{Function: ImageRecycle, User: "A", Password: Secret(strings.Repeat("x", 201)), Target: "A"}, 713},
+		{"password of 200 with any bytes",
+			Request{Function: ImageRecycle, User: "A", Password: Secret(strings.Repeat("\xff", 200)), Target: "A"}, 0},
 		{"no target", Request{Function: ImageRecycle}, 914},
 		{"target of nine where lists are not", Request{Function: ImageQueryDM, Target: "CNODE1234"}, 913},
 		{"target of 65", Request{Function: ImageRecycle, Target: long}, 913},
@@ -193,7 +200,8 @@ func TestAppendDump(t *testing.T) {
 	if got := string(AppendDump(nil, at, '<', 0, nil)); got != "20131231 14:38:18.123456 < 0\n" {
 		t.Errorf("dump of nothing: %q", got)
 	}
-	if got := string(AppendDump(nil, at, '<', 0, []byte{0x7f, 0xc1, '~', ' ', '*'})); !strings.HasSuffix(got, "*..~ **\n") {
+	if got := string(
+		AppendDump(nil, at, '<', 0, []byte{0x7f, 0xc1, '~', ' ', '*'})); !strings.HasSuffix(got, "*..~ **\n") {
 		t.Errorf("dump of other characters: %q", got)
 	}
 }

@@ -32,7 +32,8 @@ func TestSecret_IsNeverPrinted(t *testing.T) {
 		t.Fatal(err)
 	}
 	fmt.Fprintln(&out, fmt.Errorf("wrapped: %v", Secret(word)))
-	for _, form := range []string{word, fmt.Sprintf("%x", word), fmt.Sprintf("%X", word), fmt.Sprintf("% x", word), word[:3]} {
+	for _, form := range []string{word, fmt.Sprintf("%x", word), fmt.Sprintf("%X", word),
+		fmt.Sprintf("% x", word), word[:3]} {
 		if strings.Contains(out.String(), form) {
 			t.Errorf("output contains the password as %q:\n%s", form, out.String())
 		}

@@ -20,7 +20,8 @@ func TestSSI_Hosts(t *testing.T) {
 		{"Stable", "1 A Down,2 B Down", "A, B", "A, B"},
 	} {
 		s, err := DecodeSSI([]byte(strings.ReplaceAll("N,"+tc.mode+",Enabled,PDR,"+tc.slots+",", ",", "\x00")))
-		if members, hosts := SystemNames(s.Members), SystemNames(s.Hosts()); err != nil || members != tc.members || hosts != tc.hosts {
+		if members, hosts := SystemNames(s.Members),
+			SystemNames(s.Hosts()); err != nil || members != tc.members || hosts != tc.hosts {
 			t.Errorf("%s, %s: members %s, hosts %s, error %v", tc.mode, tc.slots, members, hosts, err)
 		}
 	}

@@ -81,12 +81,14 @@ func (c *Card) file(name string) string {
 // Obstacle says why the card cannot take the address over, even after Allow, and what the
 // administrator has to do. Both are "" if it can.
 func (c *Card) Obstacle() (why, fix string) {
-	why = fmt.Sprintf("%v cannot move here while another node still has it registered: %s is a qeth card in layer 3 mode, and ",
+	why = fmt.Sprintf("%v cannot move here while another node still has it registered: "+
+		"%s is a qeth card in layer 3 mode, and ",
 		c.Address, c.Interface)
 	switch {
 	case !c.Enabled:
 		return why + "its IP address takeover is off",
-			"on every node: chzdev --enable --persistent qeth " + c.Bus + " layer2=0 ipa_takeover/enable=1, then reboot"
+			"on every node: chzdev --enable --persistent qeth " + c.Bus +
+				" layer2=0 ipa_takeover/enable=1, then reboot"
 	case c.Inverted && c.Listed:
 		return why + "its inverted list excludes the address from takeover",
 			"remove the entry that \"qethconf ipa list\" shows: qethconf ipa del RANGE " + c.Interface
