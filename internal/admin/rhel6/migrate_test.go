@@ -3,6 +3,7 @@ package rhel6
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,8 +46,9 @@ func TestNew(t *testing.T) {
 func TestNew_Corpus(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("../*/testdata/*.conf")
+	links, _ := filepath.Glob("../../config/corosyncconf/testdata/*.conf")
 	corpus, _ := filepath.Glob("../../config/testdata/corpus/*.conf")
-	files = append(files, corpus...)
+	files = slices.Concat(files, links, corpus)
 	if err != nil || len(files) < 100 {
 		t.Fatalf("only %d files: %v", len(files), err)
 	}
