@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
@@ -103,12 +103,12 @@ func (c command) show() error {
 			denied = err
 		}
 		level := platform.LevelErr
-		if wiring.NotQuorumDisk(err) {
+		if device.NotQuorumDisk(err) {
 			level = platform.LevelDebug
 		}
 		c.logf(level, "qdisk_validate: %s: %v", path, err)
 	}
-	found, err := wiring.QuorumDisks(roots, trouble)
+	found, err := device.QuorumDisks(roots, trouble)
 	if err != nil {
 		return failed("%v", err)
 	}
@@ -138,7 +138,7 @@ func (c command) show() error {
 }
 
 // stanza is the listing of one disk.
-func stanza(f wiring.FoundDisk) string {
+func stanza(f device.FoundDisk) string {
 	var b strings.Builder
 	for _, p := range f.Paths {
 		fmt.Fprintf(&b, "%s:\n", p)
@@ -159,14 +159,14 @@ func ctime(seconds uint64) string {
 }
 
 // blocks prints the status blocks of nodes that are not in state None.
-func (c command) blocks(f wiring.FoundDisk) {
+func (c command) blocks(f device.FoundDisk) {
 	d, err := blockdev.Open(f.Path(), blockdev.Options{})
 	if err != nil {
 		c.logf(platform.LevelErr, "%s: %v", name, err)
 		return
 	}
 	defer d.Close()
-	all := quorumdisk.ReadAll(blockdev.Limit(d, wiring.ProbeLimit), nil)
+	all := quorumdisk.ReadAll(blockdev.Limit(d, device.ProbeLimit), nil)
 	for id := 1; id <= quorumdisk.MaxNodes; id++ {
 		switch b := all.Node(id); {
 		case b.Err != nil:

@@ -21,10 +21,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -266,9 +266,9 @@ func (b *boot) disk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error
 	path := env.FS.Path(setup.Device)
 	if setup.Label != "" {
 		var unread []string
-		found, err := wiring.LabelledDisk(blockdev.SystemRoots(env.FS.Path), setup.Label,
+		found, err := device.LabelledDisk(blockdev.SystemRoots(env.FS.Path), setup.Label,
 			func(path string, err error) {
-				if !wiring.NotQuorumDisk(err) {
+				if !device.NotQuorumDisk(err) {
 					unread = append(unread, fmt.Sprintf("%s: %v", path, err))
 				}
 			})
@@ -293,9 +293,9 @@ func (b *boot) disk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error
 	if err != nil {
 		return nil, err
 	}
-	h, err := quorumdisk.Probe(blockdev.Limit(d, wiring.ProbeLimit))
+	h, err := quorumdisk.Probe(blockdev.Limit(d, device.ProbeLimit))
 	switch {
-	case wiring.NotQuorumDisk(err):
+	case device.NotQuorumDisk(err):
 		err = words("Specified partition %s does not have a qdisk label", setup.Device)
 	case err != nil:
 	case h.Check(d.SectorSize()) != nil:

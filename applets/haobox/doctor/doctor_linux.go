@@ -30,6 +30,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 	zvmfence "github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
@@ -566,14 +567,14 @@ func (e examiner) disks(f *doctor.Facts) (found []doctor.Disk, fault string, err
 	}
 	var paths []string
 	if q := f.Conf.Quorumd; q.Label != "" {
-		all, err := wiring.LabelledDisk(blockdev.SystemRoots(e.env.FS.Path), q.Label, nil)
+		all, err := device.LabelledDisk(blockdev.SystemRoots(e.env.FS.Path), q.Label, nil)
 		if err != nil {
 			return nil, "", err
 		}
 		for _, d := range all {
 			paths = append(paths, d.Path())
 		}
-	} else if d, err := wiring.ProbeDisk(e.env.FS.Path(q.Device)); errors.Is(err, blockdev.ErrTimeout) {
+	} else if d, err := device.ProbeDisk(e.env.FS.Path(q.Device)); errors.Is(err, blockdev.ErrTimeout) {
 		return nil, "", err
 	} else if err == nil {
 		if err := d.Header.Check(d.Sector); err != nil {

@@ -12,12 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
@@ -100,12 +100,12 @@ func (m machine) disk() {
 	switch q := m.next.Quorumd; {
 	case q == nil || m.old.Quorumd != nil:
 	case q.Label != "":
-		found, _ := wiring.LabelledDisk(blockdev.SystemRoots(m.env.FS.Path), q.Label, func(string, error) {})
+		found, _ := device.LabelledDisk(blockdev.SystemRoots(m.env.FS.Path), q.Label, func(string, error) {})
 		if len(found) == 0 {
 			m.plan.Refuse("no disk has the label "+q.Label, remedy)
 		}
 	default:
-		if _, err := wiring.ProbeDisk(m.env.FS.Path(q.Device)); err != nil {
+		if _, err := device.ProbeDisk(m.env.FS.Path(q.Device)); err != nil {
 			m.plan.Refuse(fmt.Sprintf("%s is not a quorum disk: %v", q.Device, err), remedy)
 		}
 	}

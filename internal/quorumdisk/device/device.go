@@ -1,10 +1,7 @@
 //go:build linux
 
-// This file finds quorum disks among the block devices of a machine: the
-// assembly of platform/blockdev and internal/quorumdisk that mkqdisk, qdiskd and
-// haobox share.
-
-package wiring
+// Package device finds quorum disks among the block devices of a machine.
+package device
 
 import (
 	"errors"
