@@ -9,7 +9,6 @@ import (
 	cmantool "github.com/haobox/haobox/applets/cman_tool"
 	"github.com/haobox/haobox/applets/fenced"
 	"github.com/haobox/haobox/applets/fencetools"
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/applets/luci"
 	"github.com/haobox/haobox/applets/mkqdisk"
 	"github.com/haobox/haobox/applets/modclusterd"
@@ -18,6 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/rgtools"
 	"github.com/haobox/haobox/applets/ricci"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -58,7 +58,7 @@ func resourceAgents() []applet.Entry {
 			Applet: &applet.Applet{
 				Name: name, Section: 8, Class: applet.Agent, Summary: "resource agent: " + k.Summary,
 				Run: func(ctx context.Context, env platform.Env, args []string) error {
-					m, done := wiring.AgentMachine(false)
+					m, done := runner.AgentMachine(false)
 					defer done()
 					return exit.With(k.New(m).Main(ctx, env, args))
 				},

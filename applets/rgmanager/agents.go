@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/executor"
@@ -22,7 +21,7 @@ const agentsEvery = time.Second
 
 // nativeAgents makes our own agents, by resource type. done frees what they share.
 func nativeAgents() (byType map[string]*agents.Agent, done func()) {
-	m, done := wiring.AgentMachine(true)
+	m, done := runner.AgentMachine(true)
 	byType = map[string]*agents.Agent{}
 	for _, k := range agents.Kinds {
 		byType[k.Type] = k.New(m)

@@ -4,9 +4,9 @@ import (
 	"context"
 	"os"
 
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -23,7 +23,7 @@ func (e examiner) volumes(ctx context.Context, f *doctor.Facts) (answer, error) 
 	for _, n := range f.Conf.Nodes {
 		nodes = append(nodes, n.Name)
 	}
-	m, done := wiring.AgentMachine(false)
+	m, done := runner.AgentMachine(false)
 	defer done()
 	var all []doctor.Volume
 	for _, res := range resources {

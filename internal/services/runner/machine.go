@@ -2,7 +2,7 @@
 
 // This file joins the resource agents to the operating system.
 
-package wiring
+package runner
 
 import (
 	"context"
