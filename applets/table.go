@@ -8,7 +8,6 @@ import (
 	"github.com/haobox/haobox/applets/ccs"
 	"github.com/haobox/haobox/applets/ccstools"
 	"github.com/haobox/haobox/applets/haobox"
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/applets/ksystools"
 	"github.com/haobox/haobox/applets/phasim"
 	"github.com/haobox/haobox/applets/rgtools"
@@ -66,7 +65,7 @@ func zvmAgent(name, summary, kind string) *applet.Applet {
 	return &applet.Applet{
 		Name: name, Section: 8, Class: applet.Agent, Summary: summary,
 		Run: func(ctx context.Context, env platform.Env, args []string) error {
-			agent := zvm.Agent{Name: kind, Version: version.String(), Dial: wiring.DialZVM}
+			agent := zvm.Agent{Name: kind, Version: version.String(), Dial: zvm.Dial}
 			return exit.With(agent.Run(ctx, env, args))
 		},
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -27,7 +28,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 		})
 	}
 	report := config.Validate(doc, config.Options{
-		Rules: rules, HasAgent: func(agent string) bool { return rollout.HasAgent(t.env, agent) },
+		Rules: rules, HasAgent: func(agent string) bool { return runner.Installed(t.env, agent) },
 		HasResource: t.hasResource, OCF: rollout.OCF(c.Context, t.env), Resolve: t.resolver(c.Context, doc),
 	})
 	for _, i := range report.Issues {

@@ -1,28 +1,20 @@
 //go:build linux
 
-// Package fenced is fenced(8), the fence daemon. internal/fencing/fenced is the
-// daemon itself, which simulations run as well. Here are its options, the machine
-// as the world that it lives in, and the control sockets.
-//
-// The order of its end: the domain was left, or the engine is gone; agents that run
-// are ended, the group is left and the engine closed. Another node takes over their
-// victims.
+// Package fenced is the command line of fenced(8). The daemon is in internal/fencing/fenced/machine.
 package fenced
 
 import (
 	"context"
 	"fmt"
 	"io"
-	"path"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/fenced/machine"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -34,9 +26,6 @@ var Applet = applet.Applet{
 	Summary: "fence daemon: make sure that failed nodes are off",
 	Run:     run,
 }
-
-// name is of the control socket, the log and the pid file.
-const name = "fenced"
 
 // Limits of fenced(8).
 const (
@@ -71,12 +60,8 @@ What is given here is not read from cluster.conf.
 
 // options are the command line.
 type options struct {
-	foreground, debug, quiet, join bool
-	clean, skip, afterStop         bool
-	postJoin, postFail, override   *time.Duration
-	path                           string
-	dirs                           []string
-	noDirs                         bool
+	machine.Options
+	foreground, debug bool
 }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
@@ -84,14 +69,15 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	if done, err := o.parse(env.Stdout, args[0], args[1:]); done || err != nil {
 		return err
 	}
-	if o.afterStop && !stopUnfinished(ctx) {
+	o.Version = cmdline.SuiteVersion
+	if o.AfterStop && !machine.StopUnfinished(ctx) {
 		return nil
 	}
 	return daemon.Run(ctx, env,
 		daemon.Config{
-			Name: name, Args: args, Foreground: o.foreground, Debug: o.debug, DumpMax: dumpMax, OneProcessor: true,
+			Name: machine.Name, Args: args, Foreground: o.foreground, Debug: o.debug, DumpMax: dumpMax, OneProcessor: true,
 		},
-		func(ctx context.Context, d *daemon.Daemon) error { return start(ctx, d, o) })
+		func(ctx context.Context, d *daemon.Daemon) error { return machine.Start(ctx, d, o.Options) })
 }
 
 // parse reads the command line; done means that all is said.
@@ -115,29 +101,29 @@ func (o *options) parse(out io.Writer, called string, args []string) (done bool,
 		case "L":
 			o.debug = true
 		case "c":
-			o.clean = true
+			o.CleanStart = true
 		case "s":
-			o.skip = true
+			o.SkipUndefined = true
 		case "q":
-			o.quiet = true
+			o.NoDBus = true
 		case "join":
-			o.join = true
+			o.Join = true
 		case "after-stop":
-			o.afterStop, o.foreground = true, true
+			o.AfterStop, o.foreground = true, true
 		case "O":
-			o.path = s.Value
+			o.OverridePath = s.Value
 		case "g":
 			if s.Value != "0" {
 				return true, exit.Errorf(1, "%s: -g %s: there is no cluster2 to be compatible with; only 0 works",
 					called, s.Value)
 			}
 		case "r":
-			o.noDirs = true
+			o.NoDefaultDirs = true
 			if s.Value != "-" {
-				o.dirs = append(o.dirs, s.Value)
+				o.Dirs = append(o.Dirs, s.Value)
 			}
 		case "j", "f", "R":
-			to := map[string]**time.Duration{"j": &o.postJoin, "f": &o.postFail, "R": &o.override}[s.Name]
+			to := map[string]**time.Duration{"j": &o.PostJoinDelay, "f": &o.PostFailDelay, "R": &o.OverrideTime}[s.Name]
 			if *to, err = seconds(s.Name, s.Value); err != nil {
 				return true, exit.Errorf(1, "%s: %w", called, err)
 			}
@@ -161,55 +147,4 @@ func seconds(option, value string) (*time.Duration, error) {
 		d = fencing.Forever
 	}
 	return &d, nil
-}
-
-// over puts the command line over the configuration.
-func (o *options) over(c fencing.Config) fencing.Config {
-	c.CleanStart = c.CleanStart || o.clean
-	c.SkipUndefined = o.skip // skip_undefined of the file is not read
-	for _, x := range []struct {
-		to   *time.Duration
-		from *time.Duration
-	}{{&c.PostJoinDelay, o.postJoin}, {&c.PostFailDelay, o.postFail}, {&c.OverrideTime, o.override}} {
-		if x.from != nil {
-			*x.to = *x.from
-		}
-	}
-	return c
-}
-
-func (o *options) overridePath(c *config.Config) string {
-	if o.path != "" {
-		return o.path
-	}
-	return c.FenceDaemon.OverridePath
-}
-
-// uncontrolled looks for what still relies on fencing: a lock space or a file
-// system of a cluster that this daemon knows nothing of. A node with such must
-// be fenced and must not look clean.
-func (o *options) uncontrolled(fs platform.FS) error {
-	dirs := o.dirs
-	if !o.noDirs {
-		dirs = []string{"/sys/kernel/dlm", "/sys/fs/gfs2", "/sys/fs/gfs"}
-	}
-	for _, dir := range dirs {
-		list, err := fs.ReadDir(dir)
-		if err != nil {
-			continue // not there: nothing of the kind
-		}
-		for _, e := range list {
-			if strings.HasPrefix(dir, "/sys/fs/gfs") && nolock(fs, path.Join(dir, e.Name())) {
-				continue
-			}
-			return fmt.Errorf("found uncontrolled entry %s/%s", dir, e.Name())
-		}
-	}
-	return nil
-}
-
-// nolock reports whether a mounted file system is used by one node alone.
-func nolock(fs platform.FS, dir string) bool {
-	b, err := fs.ReadFile(path.Join(dir, "lock_module", "proto_name"))
-	return err == nil && strings.TrimSpace(string(b)) == "lock_nolock"
 }

@@ -17,12 +17,12 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -78,11 +78,11 @@ type checkCmd struct {
 	file                          string
 	out                           io.Writer
 	unkept                        bool // fenced has not taken a result
-	passwords                     wiring.Passwords
+	passwords                     runner.Passwords
 }
 
 func runCheck(ctx context.Context, env platform.Env, args []string) error {
-	t := &checkCmd{env: env, out: env.Stdout, passwords: wiring.Passwords{Fenced: daemon.Client(env, "fenced")}}
+	t := &checkCmd{env: env, out: env.Stdout, passwords: runner.Passwords{Fenced: daemon.Client(env, "fenced")}}
 	settings, words, err := getopt.Parse(cmdline.Options("dvefrc:hV"), args[1:])
 	if err != nil || len(words) > 0 {
 		io.WriteString(env.Stderr, checkHelp)
@@ -238,7 +238,7 @@ func (t *checkCmd) test(ctx context.Context, conf *config.Config, n *config.Node
 		return false
 	}
 	ran := t.runs(ctx, n)
-	entries := wiring.FenceRunner{Env: t.env, Passwords: &t.passwords}.All(ctx, run, actions).Result.Entries
+	entries := runner.Runner{Env: t.env, Passwords: &t.passwords}.All(ctx, run, actions).Result.Entries
 	p := method.ProofOfStatus(conf, n, entries, ran && t.runs(ctx, n))
 	proof.Answers = append(proof.Answers, p.Answers...)
 	if p.Works() {
@@ -280,7 +280,7 @@ func (t *checkCmd) keep(ctx context.Context, p fencing.Proof) {
 	}
 	p.Final = t.passwords.Insist
 	if err := fencedClient(t.env).
-		Do(ctx, "POST", "/v1/proofs", wiring.ProofRequest{Proof: p, Wait: true}, nil); err != nil {
+		Do(ctx, "POST", "/v1/proofs", runner.ProofRequest{Proof: p, Wait: true}, nil); err != nil {
 		t.unkept = true
 		fmt.Fprintf(t.env.Stderr, "fence_check: warning: haobox status and luci will not show this result: %v\n", err)
 	}

@@ -15,11 +15,11 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -107,17 +107,17 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 	if victim != nil && t.tell && t.mode == method.ModeFence {
 		ring = t.ring(ctx, cluster.NodeID(victim.ID))
 	}
-	runner := wiring.FenceRunner{Env: env}
+	agents := runner.Runner{Env: env}
 	if t.mode == method.ModeStatus {
-		runner.Passwords = &wiring.Passwords{Fenced: daemon.Client(env, "fenced")}
+		agents.Passwords = &runner.Passwords{Fenced: daemon.Client(env, "fenced")}
 	}
-	done := runner.All(ctx, run, actions)
+	done := agents.All(ctx, run, actions)
 	t.entries(run, done)
 	if done.Result.OK && ring != 0 {
 		t.external(ctx, cluster.NodeID(victim.ID), ring)
 	}
 	if victim != nil && t.tell && t.mode == method.ModeFence && ctx.Err() == nil {
-		proof := wiring.ProofRequest{Proof: method.ProofOfFencing(conf, victim, done.Result)}
+		proof := runner.ProofRequest{Proof: method.ProofOfFencing(conf, victim, done.Result)}
 		_ = fencedClient(env).Do(ctx, "POST", "/v1/proofs", proof, nil) // without fenced, nobody keeps proofs
 	}
 	return t.report(done)

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/rhel6"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -48,7 +49,7 @@ func (t tool) migrate() *cli.Command {
 			}
 			r := rhel6.New(doc, rhel6.Machine{
 				Rules:       rollout.Rules(c.Context, t.env, doc, nil),
-				HasAgent:    func(agent string) bool { return rollout.HasAgent(t.env, agent) },
+				HasAgent:    func(agent string) bool { return runner.Installed(t.env, agent) },
 				WithoutGFS2: c.Bool("without-gfs2"),
 				HasFile:     t.exists,
 				HasUnit: func(unit string) bool {

@@ -18,7 +18,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -28,6 +27,8 @@ import (
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/runner"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	zvmfence "github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
@@ -505,7 +506,7 @@ func (e examiner) smapi(
 				if guests[n.Name] != "" || fd == nil || !strings.HasPrefix(path.Base(fd.Agent), "fence_zvm") {
 					continue
 				}
-				clients, plugs, err := (&zvmfence.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}).Clients(ctx,
+				clients, plugs, err := (&zvmfence.Agent{Name: path.Base(fd.Agent), Dial: zvm.Dial}).Clients(ctx,
 					e.env, config.FenceArgs(d, *fd, n.Name))
 				if err != nil {
 					return nil, nil, err
@@ -546,7 +547,7 @@ func (e examiner) agents(_ context.Context, f *doctor.Facts) (answer, error) {
 	}
 	faults, files := map[string]string{}, map[string]bool{}
 	for _, d := range f.Conf.FenceDevices {
-		if _, err := (wiring.FenceRunner{Env: e.env}).Find(d.Agent); err != nil {
+		if _, err := runner.Find(e.env, d.Agent); err != nil {
 			faults[d.Agent] = err.Error()
 		}
 	}

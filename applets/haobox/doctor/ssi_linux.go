@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	zvmfence "github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
@@ -32,7 +32,7 @@ func (e examiner) ssi(ctx context.Context, f *doctor.Facts) (answer, error) {
 				if fd == nil || !strings.HasPrefix(path.Base(fd.Agent), "fence_zvm") {
 					continue
 				}
-				agent := &zvmfence.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}
+				agent := &zvmfence.Agent{Name: path.Base(fd.Agent), Dial: zvm.Dial}
 				options := config.FenceArgs(d, *fd, n.Name)
 				addresses, _, _ := agent.Names(e.env, options)
 				key := d.Name + " " + strings.Join(addresses, ",")

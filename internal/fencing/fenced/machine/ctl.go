@@ -1,6 +1,6 @@
 //go:build linux
 
-package fenced
+package machine
 
 import (
 	"context"

@@ -1,6 +1,6 @@
 //go:build linux
 
-package fenced
+package machine
 
 import (
 	"context"
@@ -83,9 +83,9 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- daemon.Run(ctx, env.Env, daemon.Config{Name: name, Foreground: true, Signals: make(chan os.Signal)},
+		ended <- daemon.Run(ctx, env.Env, daemon.Config{Name: Name, Foreground: true, Signals: make(chan os.Signal)},
 			func(ctx context.Context, d *daemon.Daemon) error {
-				return start(ctx, d, options{foreground: true, quiet: true, clean: true, join: true})
+				return Start(ctx, d, Options{NoDBus: true, CleanStart: true, Join: true})
 			})
 	}()
 	t.Cleanup(func() {
@@ -94,7 +94,7 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 			t.Errorf("fenced ends with %v\n%s", err, env.Log)
 		}
 	})
-	fenced := daemon.Client(env.Env, name)
+	fenced := daemon.Client(env.Env, Name)
 	wait := func(what string, done func() bool) {
 		t.Helper()
 		for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {

@@ -1,6 +1,11 @@
 //go:build linux
 
-package fenced
+// Package machine runs the fence daemon of package fenced on a real machine. It provides the daemon's
+// World (the engine, agents as processes, files that outlast a restart) and serves its control sockets.
+//
+// The daemon ends when it has left the fence domain or the engine is gone. It ends the agents that still run,
+// leaves the group and closes the engine. Another node takes over their victims.
+package machine
 
 import (
 	"context"
@@ -15,8 +20,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/config"
@@ -25,6 +28,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -33,6 +37,8 @@ import (
 )
 
 const (
+	// Name names the control socket, the log and the pid file.
+	Name = "fenced"
 	// unit is the unit of systemd.
 	unit = "haobox-fenced.service"
 	// engineLimit is how long the daemon waits for the engine; the original
@@ -52,7 +58,7 @@ type machine struct {
 	d        *daemon.Daemon
 	agents   platform.Env // for fence agents
 	ctx      context.Context
-	o        options
+	o        Options
 	engine   cluster.Engine
 	alerts   alerts
 	past     past
@@ -75,12 +81,13 @@ type machine struct {
 	secrets   *sharing
 }
 
-func start(ctx context.Context, d *daemon.Daemon, o options) error {
+// Start starts the fence daemon in the loop of d.
+func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m := &machine{
 		d: d, agents: daemon.Unconfined(d), ctx: ctx, o: o, attempts: attempts{}, watchers: map[*watcher]bool{},
 		keep: make(chan []cluster.NodeID, 1), kept: make(chan struct{}),
 	}
-	d.Infof("fenced %s started", cmdline.SuiteVersion)
+	d.Infof("fenced %s started", o.Version)
 	m.past.History = d.OpenHistory()
 	m.secrets = newSharing()
 	found := o.uncontrolled(d.Env.FS)
@@ -134,9 +141,9 @@ func start(ctx context.Context, d *daemon.Daemon, o options) error {
 	m.serveOld()
 	go m.veto()
 	d.Started()
-	if o.afterStop {
+	if o.AfterStop {
 		m.Terminate()
-	} else if o.join {
+	} else if o.Join {
 		m.Step(fencing.Join{})
 	}
 	return nil
@@ -178,7 +185,7 @@ func (m *machine) Run(agent method.Start, ended func(method.Ended)) (kill func()
 	go func() {
 		defer cancel()
 		m.secrets.await(ctx)
-		e := wiring.FenceRunner{Env: m.agents, Debugf: m.d.Debugf}.Run(ctx, agent)
+		e := runner.Runner{Env: m.agents, Debugf: m.d.Debugf}.Run(ctx, agent)
 		m.d.Loop.Post(func() { ended(e) })
 		if refused && e.Exit == 0 {
 			m.accepted(agent)
@@ -352,7 +359,7 @@ func (m *machine) Changed() {
 	switch {
 	case m.Ending() != "":
 		m.d.Status(m.Ending())
-	case !in.Current || in.Stale || m.o.join && !in.Joined:
+	case !in.Current || in.Stale || m.o.Join && !in.Joined:
 	case in.Joined:
 		m.d.Ready(fmt.Sprintf("in the fence domain, %d members, %d victims", len(in.Members), len(in.Victims)))
 	default:
@@ -362,7 +369,7 @@ func (m *machine) Changed() {
 
 // signalBus sends the D-Bus signal of fenced(8), for failures too.
 func (m *machine) signalBus(a fenced.Attempted) {
-	if m.o.quiet {
+	if m.o.NoDBus {
 		return
 	}
 	go func() {

@@ -1,13 +1,13 @@
 //go:build linux
 
-package fenced
+package machine
 
 import (
 	"context"
 
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
@@ -50,7 +50,7 @@ func (m *machine) guard(ctx context.Context, c *smapi.Client, login func() error
 	if c.Password == "" { // over IUCV
 		return login()
 	}
-	l := fencing.Login{Password: wiring.PasswordOf(c)}
+	l := fencing.Login{Password: runner.PasswordOf(c)}
 	turn, err := m.awaitTurn(ctx, fencing.WantLogin{Login: l})
 	switch {
 	case err != nil:
@@ -59,16 +59,16 @@ func (m *machine) guard(ctx context.Context, c *smapi.Client, login func() error
 		return zvm.ErrWithheld
 	}
 	l.ID, err = turn.ID, login()
-	m.endTurn(fencing.LoginEnded{Login: l, Verdict: wiring.VerdictOf(err)})
+	m.endTurn(fencing.LoginEnded{Login: l, Verdict: runner.VerdictOf(err)})
 	return err
 }
 
 // accepted tells all nodes that an agent has logged in, so that subscriptions and proofs go on.
 func (m *machine) accepted(agent method.Start) {
-	agent, _ = wiring.Resolve(m.agents.FS, agent) // it has just worked
-	password := wiring.AccountOf(agent)
-	if clients := wiring.SMAPIClients(m.ctx, m.agents, agent); len(clients) > 0 {
-		password = wiring.PasswordOf(clients[0])
+	agent, _ = runner.Resolve(m.agents.FS, agent) // it has just worked
+	password := runner.AccountOf(agent)
+	if clients := runner.SMAPIClients(m.ctx, m.agents, agent); len(clients) > 0 {
+		password = runner.PasswordOf(clients[0])
 	}
 	if password != "" {
 		m.endTurn(fencing.LoginEnded{Login: fencing.Login{Password: password}, Verdict: fencing.VerdictAccepted})

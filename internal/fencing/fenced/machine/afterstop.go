@@ -1,6 +1,6 @@
 //go:build linux
 
-package fenced
+package machine
 
 import (
 	"context"
@@ -16,10 +16,10 @@ import (
 // that the other nodes wait for the next daemon.
 const jobLimit = time.Second
 
-// stopUnfinished reports whether systemd is stopping the unit although no daemon has
+// StopUnfinished reports whether systemd is stopping the unit although no daemon has
 // left the fence domain: the stop came between two daemons. Without an answer it is
 // not a stop, because the next daemon must not be held up.
-func stopUnfinished(ctx context.Context) bool {
+func StopUnfinished(ctx context.Context) bool {
 	ask, cancel := context.WithTimeout(ctx, jobLimit)
 	defer cancel()
 	if stop, _ := systemd.Stopping(ask, unit, "corosync.service"); !stop {

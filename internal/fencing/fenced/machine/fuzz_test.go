@@ -1,6 +1,6 @@
 //go:build linux
 
-package fenced
+package machine
 
 import (
 	"context"
@@ -25,7 +25,7 @@ func FuzzOldSockets(f *testing.F) {
 			t.Fatal(err)
 		}
 		defer l.Close()
-		cfg := daemon.Config{Name: name, NoConfig: true, Signals: make(chan os.Signal)}
+		cfg := daemon.Config{Name: Name, NoConfig: true, Signals: make(chan os.Signal)}
 		err = daemon.Run(t.Context(), env, cfg, func(_ context.Context, d *daemon.Daemon) error {
 			d.Stop(nil)
 			d.OnStop(func() {

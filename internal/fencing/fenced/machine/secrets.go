@@ -2,7 +2,7 @@
 
 // This file keeps the named secrets the same on all members: docs/adr/0071.
 
-package fenced
+package machine
 
 import (
 	"context"

@@ -3,7 +3,7 @@
 // This file keeps checks and subscriptions from having the SMAPI user revoked:
 // docs/adr/0059.
 
-package wiring
+package runner
 
 import (
 	"context"
@@ -55,7 +55,7 @@ func SMAPIClients(ctx context.Context, env platform.Env, s method.Start) []*smap
 	if path.Base(s.Agent) != zvm.IP {
 		return nil
 	}
-	clients, _, _ := (&zvm.Agent{Name: zvm.IP, Dial: DialZVM}).Clients(ctx, env, s.Stdin)
+	clients, _, _ := (&zvm.Agent{Name: zvm.IP, Dial: zvm.Dial}).Clients(ctx, env, s.Stdin)
 	return clients
 }
 
@@ -82,7 +82,7 @@ func (p *Passwords) check(ctx context.Context, env platform.Env, s method.Start)
 	if p.tried == nil {
 		p.refused, p.tried = map[string]error{}, map[string]bool{}
 	}
-	addresses, _, _ := (&zvm.Agent{Name: zvm.IP, Dial: DialZVM}).Names(env, s.Stdin)
+	addresses, _, _ := (&zvm.Agent{Name: zvm.IP, Dial: zvm.Dial}).Names(env, s.Stdin)
 	password := PasswordOf(clients[0])
 	if where := password + " " + strings.Join(addresses, ","); p.refused[password] == nil && !p.tried[where] {
 		p.tried[where] = true

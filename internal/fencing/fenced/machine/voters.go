@@ -1,6 +1,6 @@
 //go:build linux
 
-package fenced
+package machine
 
 import (
 	"context"
@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
@@ -77,7 +76,7 @@ func (m *machine) findZVMDevices(conf *config.Config, invalid func(device string
 			if fd == nil || !method.Ours(fd.Agent) {
 				continue
 			}
-			agent := &zvm.Agent{Name: path.Base(fd.Agent), Dial: wiring.DialZVM}
+			agent := &zvm.Agent{Name: path.Base(fd.Agent), Dial: zvm.Dial}
 			options := config.FenceArgs(d, *fd, n.Name)
 			addresses, guests, err := agent.Names(m.agents, options)
 			if err != nil {

@@ -1,6 +1,6 @@
 //go:build linux
 
-package wiring
+package runner
 
 import (
 	"fmt"
@@ -63,7 +63,7 @@ func TestRunner(t *testing.T) {
 			env := platformtest.NewEnv(t)
 			env.Env.Runner = proc.Runner{}
 			var shown []string
-			r := FenceRunner{Env: env.Env, Debugf: func(f string, a ...any) {
+			r := Runner{Env: env.Env, Debugf: func(f string, a ...any) {
 				shown = append(shown, fmt.Sprintf(f, a...))
 			}}
 			limit := time.Minute
@@ -92,7 +92,7 @@ func TestRunner(t *testing.T) {
 	}
 }
 
-func TestRunner_Find(t *testing.T) {
+func TestFind(t *testing.T) {
 	t.Parallel()
 	env := platformtest.NewEnv(t)
 	one, two := t.TempDir(), t.TempDir()
@@ -111,7 +111,7 @@ func TestRunner_Find(t *testing.T) {
 	if err := env.FS.WriteFile("/usr/sbin/fence_c", nil, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	r := FenceRunner{Env: env.Env}
+	r := Runner{Env: env.Env}
 	for _, tc := range []struct{ agent, want, err string }{
 		{"fence_a", two + "/fence_a", ""},
 		{"fence_b", "", "permission denied"},
@@ -123,13 +123,13 @@ func TestRunner_Find(t *testing.T) {
 		{two, two, "is a directory"},
 		{"/none/fence_zvm", "/none/fence_zvm", "no such file"},
 	} {
-		got, err := r.Find(tc.agent)
+		got, err := Find(r.Env, tc.agent)
 		if got != tc.want || (err == nil) != (tc.err == "") || err != nil && !strings.Contains(err.Error(), tc.err) {
 			t.Errorf("Find(%q) = %q, %v; want %q, %q", tc.agent, got, err, tc.want, tc.err)
 		}
 	}
 	env.Vars["PATH"] = ""
-	if got, err := r.Find("fence_zvm"); got != "/proc/self/exe" || err != nil {
+	if got, err := Find(r.Env, "fence_zvm"); got != "/proc/self/exe" || err != nil {
 		t.Errorf("without a file our own agent is %q, %v", got, err)
 	}
 }

@@ -1,15 +1,14 @@
 // This file gives the z/VM fence agents their transports.
 
-package wiring
+package zvm
 
 import (
-	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// DialZVM is for zvm.Agent.
-func DialZVM(e zvm.Endpoint) (smapi.Dialer, error) {
+// Dial is for zvm.Agent.
+func Dial(e Endpoint) (smapi.Dialer, error) {
 	d, err := transport.NewDialer(e.Text, transport.Defaults{Port: smapi.Port, Program: smapi.Program},
 		transport.ClientTLS{CAFile: e.CAFile, Insecure: e.Insecure, Warn: e.Warn})
 	if err != nil {

@@ -2,7 +2,7 @@
 
 // This file asks fence agents for the status where no person has ordered it: docs/adr/0065.
 
-package wiring
+package runner
 
 import (
 	"bytes"
@@ -33,8 +33,8 @@ const (
 
 // Question is Run for the action status, but only if the agent is known to understand it: one that
 // ignores the action would switch a healthy node off. With monitor alone, it can fail but not prove.
-func (r FenceRunner) Question(ctx context.Context, s method.Start) method.Ended {
-	file, err := r.Find(s.Agent)
+func (r Runner) Question(ctx context.Context, s method.Start) method.Ended {
+	file, err := Find(r.Env, s.Agent)
 	if err != nil || method.Ours(s.Agent) {
 		return r.Run(ctx, s)
 	}
@@ -58,7 +58,7 @@ func (r FenceRunner) Question(ctx context.Context, s method.Start) method.Ended 
 
 // actions returns those in an agent's metadata. A script may do its one job however it is called, so
 // the agent runs only if its file holds metadata, or uses the library of fence-agents, which prints them.
-func (r FenceRunner) actions(ctx context.Context, file, agent string) (names []string, err error) {
+func (r Runner) actions(ctx context.Context, file, agent string) (names []string, err error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, nil // the sandbox may hide what haobox-agents.service can run

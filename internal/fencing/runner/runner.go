@@ -1,18 +1,13 @@
 //go:build linux
 
-// This file runs fence agents as processes: for fenced, fence_node and
-// fence_check. What to run, package internal/fencing/method decides.
-
-package wiring
+package runner
 
 import (
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -44,55 +39,14 @@ type ProofRequest struct {
 	Wait bool `json:"wait"`
 }
 
-// FenceRunner runs agents.
-type FenceRunner struct {
+// Runner runs agents.
+type Runner struct {
 	Env platform.Env
 	// Debugf gets the lines that agents print, without secrets; nil throws them
 	// away.
 	Debugf func(format string, args ...any)
 	// Passwords is set for a check, and nil for fencing, which always gets its try.
 	Passwords *Passwords
-}
-
-// Find returns the program of an agent: a path as it is, a name in PATH and
-// then where distributions keep fence agents. An agent of this binary that has
-// no file is the running program by that name. why says what is wrong, if err
-// is not nil.
-func (r FenceRunner) Find(agent string) (file string, err error) {
-	if strings.Contains(agent, "/") {
-		return agent, executable(agent)
-	}
-	dirs := append(filepath.SplitList(r.Env.Getenv("PATH")), r.Env.FS.Path("/usr/sbin"), r.Env.FS.Path("/sbin"))
-	err = fmt.Errorf("%w in PATH and /usr/sbin", os.ErrNotExist)
-	for _, d := range dirs {
-		if d == "" {
-			continue // never the working directory
-		}
-		file := filepath.Join(d, agent)
-		switch e := executable(file); {
-		case e == nil:
-			return file, nil
-		case !errors.Is(e, os.ErrNotExist):
-			err = e
-		}
-	}
-	if method.Ours(agent) && errors.Is(err, os.ErrNotExist) {
-		return "/proc/self/exe", nil
-	}
-	return "", err
-}
-
-func executable(file string) error {
-	info, err := os.Stat(file)
-	switch {
-	case err != nil:
-		return err
-	case info.IsDir():
-		return &os.PathError{Op: "run", Path: file, Err: syscall.EISDIR}
-	case info.Mode()&0o111 == 0:
-		return &os.PathError{Op: "run", Path: file, Err: os.ErrPermission}
-	}
-	return nil
 }
 
 // Resolve puts the values of named secrets into the input of an agent, so that any agent can have them.
@@ -117,7 +71,7 @@ func Resolve(files platform.FS, s method.Start) (method.Start, error) {
 // Run runs an agent to its end: argv holds only its name, standard input its
 // arguments, and its output is read to the end whatever it prints. The end of
 // ctx ends it.
-func (r FenceRunner) Run(ctx context.Context, s method.Start) method.Ended {
+func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 	s, err := Resolve(r.Env.FS, s)
 	if err != nil {
 		return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: err.Error()}
@@ -127,7 +81,7 @@ func (r FenceRunner) Run(ctx context.Context, s method.Start) method.Ended {
 		return p.foreign(ctx, s, func() method.Ended { return r.Run(ctx, s) })
 	}
 	ev := method.Ended{ID: s.ID, Exit: -1}
-	file, err := r.Find(s.Agent)
+	file, err := Find(r.Env, s.Agent)
 	if err != nil {
 		ev.Failure, ev.Detail = method.CannotExec, fmt.Sprintf("%s: %v", s.Agent, err)
 		return ev
@@ -172,7 +126,7 @@ func (r FenceRunner) Run(ctx context.Context, s method.Start) method.Ended {
 }
 
 // All runs a run of method to its end.
-func (r FenceRunner) All(ctx context.Context, run *method.Run, actions []method.Action) method.Done {
+func (r Runner) All(ctx context.Context, run *method.Run, actions []method.Action) method.Done {
 	for {
 		for _, a := range actions {
 			switch a := a.(type) {

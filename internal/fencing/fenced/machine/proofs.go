@@ -1,6 +1,6 @@
 //go:build linux
 
-package fenced
+package machine
 
 import (
 	"context"
@@ -10,10 +10,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/haobox/haobox/applets/internal/wiring"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -27,13 +27,13 @@ const (
 // Question makes the machine a fenced.Prover.
 func (m *machine) Question(agent method.Start, ended func(method.Ended)) (kill func()) {
 	ctx, cancel := context.WithCancel(m.ctx)
-	runner := wiring.FenceRunner{
-		Env: m.agents, Passwords: &wiring.Passwords{Fenced: daemon.Client(m.d.Env, name), Routine: true},
+	agents := runner.Runner{
+		Env: m.agents, Passwords: &runner.Passwords{Fenced: daemon.Client(m.d.Env, Name), Routine: true},
 	}
 	go func() {
 		defer cancel()
 		m.secrets.await(ctx)
-		e := runner.Question(ctx, agent)
+		e := agents.Question(ctx, agent)
 		m.d.Loop.Post(func() { ended(e) })
 	}()
 	return cancel
@@ -55,7 +55,7 @@ func (m *machine) recallProofs() {
 
 // takeProof serves fence_check and fence_node. For a check it answers when all nodes have
 // the proof, or after saveLimit. After fence_node the ring stands still, so nobody waits.
-func (m *machine) takeProof(ctx context.Context, in *wiring.ProofRequest) (any, error) {
+func (m *machine) takeProof(ctx context.Context, in *runner.ProofRequest) (any, error) {
 	var refused error
 	if err := m.in(ctx, func() { refused = m.Core().MayTellProof(); m.Step(in.Proof) }); err != nil {
 		return nil, err

@@ -1,6 +1,6 @@
 //go:build linux
 
-package fenced
+package machine
 
 import (
 	"context"
@@ -23,13 +23,13 @@ func TestServe_Ending(t *testing.T) {
 	env.FS = host.NewFS(platformtest.ShortDir(t))
 	ask := func() {
 		for _, path := range []string{"/v1/join", "/v1/ack", "/v1/external", "/v1/disarm"} {
-			err := daemon.Client(env, name).Do(t.Context(), "POST", path, struct{}{}, nil)
+			err := daemon.Client(env, Name).Do(t.Context(), "POST", path, struct{}{}, nil)
 			if e, is := errors.AsType[*unixhttp.Error](err); !is || e.Status != http.StatusServiceUnavailable {
 				t.Errorf("%s: got %v, want the status 503", path, err)
 			}
 		}
 	}
-	cfg := daemon.Config{Name: name, NoConfig: true, Signals: make(chan os.Signal)}
+	cfg := daemon.Config{Name: Name, NoConfig: true, Signals: make(chan os.Signal)}
 	err := daemon.Run(t.Context(), env, cfg, func(_ context.Context, d *daemon.Daemon) error {
 		(&machine{d: d}).serve()
 		d.OnStop(ask)
