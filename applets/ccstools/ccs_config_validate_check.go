@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -23,13 +24,13 @@ import (
 func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 	rules := resource.Builtin()
 	if !c.Bool("no-update") {
-		rules = rollout.Rules(c.Context, t.env, doc, func(unknown []string) {
+		rules = localnode.Rules(c.Context, t.env, doc, func(unknown []string) {
 			t.say(c, "Asking the agents in "+resource.AgentDir+" for "+strings.Join(unknown, ", "))
 		})
 	}
 	report := config.Validate(doc, config.Options{
 		Rules: rules, HasAgent: func(agent string) bool { return runner.Installed(t.env, agent) },
-		HasResource: t.hasResource, OCF: rollout.OCF(c.Context, t.env), Resolve: t.resolver(c.Context, doc),
+		HasResource: t.hasResource, OCF: localnode.OCF(c.Context, t.env), Resolve: t.resolver(c.Context, doc),
 	})
 	for _, i := range report.Issues {
 		if i.Class != config.Warning || !c.Bool("quiet") {

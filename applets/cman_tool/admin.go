@@ -12,7 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -166,7 +166,7 @@ func waitsFor(s cluster.Status, strange []string) string {
 
 // linked are the nodes to which corosync has a link.
 func (t *tool) linked(ctx context.Context) []cluster.NodeID {
-	if !daemon.OnCorosync(t.env) {
+	if !localnode.OnCorosync(t.env) {
 		return nil
 	}
 	ids, _ := engine.Linked(ctx, corosync.Config{Limit: callLimit}) // not known is none

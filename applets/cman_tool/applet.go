@@ -19,9 +19,9 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/cman"
 	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/riccihost"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -80,9 +80,9 @@ func Run(ctx context.Context, env platform.Env, args []string) error {
 	if done || err != nil {
 		return err
 	}
-	if t.onCorosync() && !daemon.OnCorosync(t.env) {
+	if t.onCorosync() && !localnode.OnCorosync(t.env) {
 		return t.die("%s is for corosync; the nodes of the embedded engine (%s) come and go with their daemons",
-			t.command, daemon.EngineVariable)
+			t.command, localnode.EngineVariable)
 	}
 	switch t.command {
 	case "join":
@@ -127,14 +127,14 @@ func (t *tool) die(format string, args ...any) error {
 // connect opens the engine. On the embedded one it only looks on, so that nothing
 // becomes a member by being asked about.
 func (t *tool) connect(ctx context.Context) (cluster.Engine, error) {
-	if daemon.OnCorosync(t.env) {
+	if localnode.OnCorosync(t.env) {
 		return engine.OpenCorosync(ctx, corosync.Config{Limit: callLimit})
 	}
-	conf, err := daemon.RunningConfig(t.env)
+	conf, err := localnode.RunningConfig(t.env)
 	if err != nil {
 		return nil, err
 	}
-	return daemon.Observe(ctx, t.env, conf, corosync.Config{})
+	return localnode.Observe(ctx, t.env, conf, corosync.Config{})
 }
 
 // open connects to the cluster.
@@ -153,7 +153,7 @@ func (t *tool) cannotOpen(err error) error {
 		return t.die("Cannot open connection to cman, permission denied.")
 	case errors.Is(err, cluster.ErrNotRunning), errors.Is(err, corosync.ErrNotRunning):
 		const question = "Cannot open connection to cman, is it running ?"
-		if !daemon.OnCorosync(t.env) {
+		if !localnode.OnCorosync(t.env) {
 			return t.die(question)
 		}
 		return t.die("%s\n%s: corosync is not running on this node; start it with \"%s join\"",

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
@@ -115,7 +115,7 @@ func (t *tool) validate(cfg *config.Config, opt config.Options, refusal string, 
 	if mode == "n" {
 		return nil
 	}
-	opt.Rules = rollout.Rules(t.ctx, t.env, cfg.Doc, nil)
+	opt.Rules = localnode.Rules(t.ctx, t.env, cfg.Doc, nil)
 	report := config.Validate(cfg.Doc, opt)
 	if report.Valid() {
 		return nil // what is legal but dangerous is for ccs_config_validate to say
@@ -166,7 +166,7 @@ func (t *tool) translate(cfg *config.Config, local string, crypto corosyncconf.C
 	if t.setting("m", "CMAN_MCAST_ADDR") != "" {
 		fmt.Fprintf(t.env.Stderr, "%s: warning: no multicast address is used: knet sends to each node\n", t.name)
 	}
-	if err := rollout.ForCorosync(t.ctx, t.env, cfg, &o); err != nil {
+	if err := localnode.ForCorosync(t.ctx, t.env, cfg, &o); err != nil {
 		return nil, t.die("%v", err)
 	}
 	if o.Addresses, err = t.resolve(cfg); err != nil {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -93,7 +94,7 @@ func TestKey(t *testing.T) {
 				if err != nil || forged.Load() {
 					return []byte("a secret that the sender lacks")
 				}
-				return rollout.Secret(env, config.Decode(doc))
+				return localnode.Secret(env, config.Decode(doc))
 			}
 			// What fenced does on the other node.
 			err = l.Nodes[1].In(func() error {

@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/confsync"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -87,7 +87,7 @@ func (t *tool) configure(patience time.Duration, reload bool) error {
 		return err
 	}
 	// What the cluster uses wins over what is written here.
-	crypto := rollout.Crypto(t.env)
+	crypto := localnode.Crypto(t.env)
 	if cfg, err = t.agree(cfg, local, patience, whole, &crypto); err != nil {
 		return t.die("%v", err)
 	}
@@ -98,7 +98,7 @@ func (t *tool) configure(patience time.Duration, reload bool) error {
 		return t.die("node %s is no longer in the cluster's configuration, which has version %d", local, cfg.Version)
 	}
 	if reload {
-		if err := daemon.CheckIdentity(t.ctx, t.env, cfg, corosync.Config{Limit: callLimit}); err != nil {
+		if err := localnode.CheckIdentity(t.ctx, t.env, cfg, corosync.Config{Limit: callLimit}); err != nil {
 			return t.die("Not reloading, %v", err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/cman"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -69,7 +70,7 @@ func (t *tool) reload(s cluster.Status) error {
 	if err := t.outside(s, local.Name); err != nil {
 		return t.refuse(err)
 	}
-	if _, err := t.translate(cfg, local.Name, rollout.Crypto(t.env)); err != nil {
+	if _, err := t.translate(cfg, local.Name, localnode.Crypto(t.env)); err != nil {
 		return err
 	}
 	t.announce(cfg, plan)
@@ -156,7 +157,7 @@ func (t *tool) rekey(local string) error {
 
 // writeCorosync writes the corosync.conf of a running node.
 func (t *tool) writeCorosync(cfg *config.Config, local string) error {
-	conf, err := t.translate(cfg, local, rollout.Crypto(t.env))
+	conf, err := t.translate(cfg, local, localnode.Crypto(t.env))
 	if err != nil {
 		return err
 	}

@@ -7,15 +7,15 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
 // onSample reports whether corosync runs the sample cluster of its package.
 func (t *tool) onSample() bool {
-	conf, _ := daemon.RunningConfig(t.env) // configure says what is wrong with the file
-	m, err := daemon.Match(t.ctx, t.env, conf, corosync.Config{Limit: callLimit})
+	conf, _ := localnode.RunningConfig(t.env) // configure says what is wrong with the file
+	m, err := localnode.Match(t.ctx, t.env, conf, corosync.Config{Limit: callLimit})
 	return err == nil && m.Sample
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/confcheck"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -92,7 +93,7 @@ func (t *tool) checkOwn(o rollout.Order) error {
 
 // check returns what the running cluster makes of a file. invalid is the error for one with faults.
 func (t *tool) check(cfg *config.Config, invalid string) (p confchange.Plan, err error) {
-	if err := t.validate(cfg, config.Options{OCF: rollout.OCF(t.ctx, t.env)}, invalid,
+	if err := t.validate(cfg, config.Options{OCF: localnode.OCF(t.ctx, t.env)}, invalid,
 		(*config.Report).Valid); err != nil {
 		return p, err
 	}
@@ -100,7 +101,7 @@ func (t *tool) check(cfg *config.Config, invalid string) (p confchange.Plan, err
 	if err == nil && p.Steps == nil {
 		// corosync was not started from a cluster.conf, so there is nothing but its nodes to compare with.
 		p = confchange.Compare(cfg, cfg, confchange.Cluster{})
-		err = daemon.CheckIdentity(t.ctx, t.env, cfg, corosync.Config{Limit: callLimit})
+		err = localnode.CheckIdentity(t.ctx, t.env, cfg, corosync.Config{Limit: callLimit})
 	}
 	if err != nil {
 		return p, t.die("Not reloading, %v", err)

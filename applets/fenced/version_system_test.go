@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster/enginetest"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/cmdtest"
@@ -37,7 +38,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	testskip.IfForeign(t, "a second program")
 	bin, dir := cmdtest.Build(t), platformtest.ShortDir(t)
 	vars := map[string]string{
-		daemon.EngineVariable: "local:" + dir + "/bus", "HAOBOX_RUN": dir + "/run", "HAOBOX_ROOT": dir,
+		localnode.EngineVariable: "local:" + dir + "/bus", "HAOBOX_RUN": dir + "/run", "HAOBOX_ROOT": dir,
 	}
 	if err := os.MkdirAll(dir+"/etc/cluster", 0o755); err != nil {
 		t.Fatal(err)
@@ -49,7 +50,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	start := func() (ended chan error) {
 		t.Helper()
 		cmd := exec.Command(bin, "fenced", "-D", "-q", "--join")
-		cmd.Env = append(os.Environ(), daemon.NodeVariable+"=n1", "PATH=/nowhere")
+		cmd.Env = append(os.Environ(), localnode.NodeVariable+"=n1", "PATH=/nowhere")
 		for k, v := range vars {
 			cmd.Env = append(cmd.Env, k+"="+v)
 		}
@@ -68,7 +69,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	env := platformtest.NewEnv(t)
 	env.Env.FS = host.NewFS(dir)
 	env.Env.Getenv = func(name string) string {
-		if name == daemon.NodeVariable {
+		if name == localnode.NodeVariable {
 			return "n2"
 		}
 		return vars[name]
@@ -90,14 +91,14 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	ended := start()
 	domain(1)
 
-	conf, err := daemon.ReadConfig(env.Env, "/etc/cluster/cluster.conf", daemon.Valid)
+	conf, err := localnode.ReadConfig(env.Env, "/etc/cluster/cluster.conf", localnode.Valid)
 	if err != nil {
 		t.Fatal(err)
 	}
 	const future = 9
 	join := func() *enginetest.Stranger {
 		t.Helper()
-		engine, err := daemon.OpenEngine(t.Context(), env.Env, conf, corosync.Config{})
+		engine, err := localnode.OpenEngine(t.Context(), env.Env, conf, corosync.Config{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -68,7 +68,7 @@ func runAck(ctx context.Context, env platform.Env, args []string) error {
 	}
 	node := words[0]
 	pipe := config.DefaultOverridePath
-	if conf, err := daemon.RunningConfig(env); err == nil {
+	if conf, err := localnode.RunningConfig(env); err == nil {
 		pipe = cmp.Or(conf.FenceDaemon.OverridePath, pipe)
 		if !slices.ContainsFunc(conf.Nodes, func(n config.Node) bool { return strings.EqualFold(n.Name, node) }) {
 			fmt.Fprintf(env.Stderr, "fence_ack_manual: warning: no clusternode of %s has the name %s: "+

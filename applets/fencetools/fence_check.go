@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
@@ -178,9 +179,9 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 // config is the configuration of -c, or the running one.
 func (t *checkCmd) config() (*config.Config, error) {
 	if t.file != "" {
-		return daemon.ReadConfig(t.env, t.file, daemon.Running)
+		return localnode.ReadConfig(t.env, t.file, localnode.Running)
 	}
-	return daemon.RunningConfig(t.env)
+	return localnode.RunningConfig(t.env)
 }
 
 func (t *checkCmd) print(format string, args ...any) { fmt.Fprintf(t.out, format+"\n", args...) }
@@ -202,7 +203,7 @@ func (t *checkCmd) check(ctx context.Context, conf *config.Config) error {
 		}
 	}
 	tell("cman is running")
-	e, err := daemon.Observe(ctx, t.env, conf, corosync.Config{Limit: callLimit})
+	e, err := localnode.Observe(ctx, t.env, conf, corosync.Config{Limit: callLimit})
 	if err != nil {
 		return t.unable(checkExitNoCman, "cman is not running")
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/history"
@@ -57,7 +58,7 @@ func runHistory(ctx context.Context, env platform.Env, args []string) error {
 				return exit.Errorf(historyExitUsage,
 					"fence_history: unexpected argument '%s'; see 'fence_history --help'", c.Args().First())
 			}
-			conf, _ := daemon.RunningConfig(env) // only for names, also that of the cluster
+			conf, _ := localnode.RunningConfig(env) // only for names, also that of the cluster
 			return showHistory(c, env, conf)
 		},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
@@ -77,7 +78,7 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 	if done, err := t.parse(args[1:]); done || err != nil {
 		return err
 	}
-	conf, err := daemon.RunningConfig(env)
+	conf, err := localnode.RunningConfig(env)
 	if err != nil {
 		return exit.Errorf(nodeExitFailed, "%s: %w", t.name, err)
 	}
@@ -92,7 +93,7 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 	}
 	if t.node == "" { // parse allows that only for unfencing
 		// The name comes from corosync's id.
-		if err := daemon.CheckIdentity(ctx, env, conf, corosync.Config{Limit: callLimit}); err != nil {
+		if err := localnode.CheckIdentity(ctx, env, conf, corosync.Config{Limit: callLimit}); err != nil {
 			return exit.Errorf(nodeExitFailed, "%s: %w", t.name, err)
 		}
 		t.node = local
@@ -170,9 +171,9 @@ func (t *nodeCmd) parseNode(words []string) error {
 
 // connect opens the engine.
 func (t *nodeCmd) connect(ctx context.Context) (cluster.Engine, error) {
-	conf, _ := daemon.RunningConfig(t.env) // for the embedded engine
+	conf, _ := localnode.RunningConfig(t.env) // for the embedded engine
 	for try := 1; ; try++ {
-		e, err := daemon.Observe(ctx, t.env, conf, corosync.Config{Limit: callLimit})
+		e, err := localnode.Observe(ctx, t.env, conf, corosync.Config{Limit: callLimit})
 		if err == nil {
 			return e, nil
 		}

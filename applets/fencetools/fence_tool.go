@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -210,8 +211,8 @@ func (t *toolCmd) join() error {
 	var e cluster.Engine
 	var err error
 	if !t.until(t.connect, "retrying cman connection", func() bool {
-		conf, why := daemon.RunningConfig(t.env) // for the embedded engine
-		if e, err = daemon.Observe(t.ctx, t.env, conf, corosync.Config{Limit: callLimit}); err != nil {
+		conf, why := localnode.RunningConfig(t.env) // for the embedded engine
+		if e, err = localnode.Observe(t.ctx, t.env, conf, corosync.Config{Limit: callLimit}); err != nil {
 			err = errors.Join(err, why)
 		}
 		return err == nil
@@ -226,7 +227,7 @@ func (t *toolCmd) join() error {
 		t.say("continuing without quorum")
 	}
 	if t.members != 0 && !t.until(t.members, "delaying for members", func() bool {
-		conf, err := daemon.RunningConfig(t.env)
+		conf, err := localnode.RunningConfig(t.env)
 		st, errStatus := e.Status(t.ctx)
 		if err != nil || errStatus != nil {
 			return false

@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/alert"
@@ -24,8 +25,8 @@ func (t tool) testAlert() *cli.Command {
 			if c.NArg() > 1 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox test-alert: name one alert, or none for all")
 			}
-			file, name := daemon.File(t.env), c.Args().First()
-			conf, err := daemon.ReadConfig(t.env, file, daemon.Valid)
+			file, name := localnode.File(t.env), c.Args().First()
+			conf, err := localnode.ReadConfig(t.env, file, localnode.Valid)
 			if err != nil {
 				return cmdline.Fail("haobox test-alert: %v", err)
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
@@ -40,7 +40,7 @@ func (t tool) corosyncConf() *cli.Command {
 func (t tool) runCorosyncConf(ctx context.Context, check bool, file string) error {
 	var o corosyncconf.Options
 	if check || file == "" { // else it is for another machine
-		o.Crypto = rollout.Crypto(t.env)
+		o.Crypto = localnode.Crypto(t.env)
 	}
 	file = cmp.Or(file, config.File(t.env.Getenv))
 	doc, err := t.readConf("haobox", file)
@@ -48,7 +48,7 @@ func (t tool) runCorosyncConf(ctx context.Context, check bool, file string) erro
 		return err
 	}
 	cfg := config.Decode(doc)
-	faults := []error{rollout.ForCorosync(ctx, t.env, cfg, &o)}
+	faults := []error{localnode.ForCorosync(ctx, t.env, cfg, &o)}
 	conf, notes := corosyncconf.Translate(cfg, o)
 	for _, n := range notes {
 		if n.Fatal {

@@ -12,9 +12,9 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -33,8 +33,8 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 		return cmdline.Fail("haobox key: %v", err)
 	}
 	defer e.Close()
-	conf, unreadable := daemon.RunningConfig(t.env) // the first key may come before cluster.conf
-	conf, m, err := daemon.Fit(ctx, t.env, conf, corosync.Config{})
+	conf, unreadable := localnode.RunningConfig(t.env) // the first key may come before cluster.conf
+	conf, m, err := localnode.Fit(ctx, t.env, conf, corosync.Config{})
 	if m.Sample {
 		return t.firstKey(key, force)
 	}
@@ -64,7 +64,7 @@ func (t tool) runKey(ctx context.Context, force bool) error {
 		return cmdline.Fail("haobox key: %s cannot get the key now: start it first, "+
 			"or use --force and copy %s there before it starts", strings.Join(down, ", "), corosyncconf.KeyPath)
 	}
-	if err := t.switchKey(ctx, e, rollout.Secret(t.env, conf), key, others); err != nil {
+	if err := t.switchKey(ctx, e, localnode.Secret(t.env, conf), key, others); err != nil {
 		return err
 	}
 	text := "this node uses a new key now\n"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/rhel6"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/internal/util/exit"
 )
@@ -48,7 +48,7 @@ func (t tool) migrate() *cli.Command {
 				return err
 			}
 			r := rhel6.New(doc, rhel6.Machine{
-				Rules:       rollout.Rules(c.Context, t.env, doc, nil),
+				Rules:       localnode.Rules(c.Context, t.env, doc, nil),
 				HasAgent:    func(agent string) bool { return runner.Installed(t.env, agent) },
 				WithoutGFS2: c.Bool("without-gfs2"),
 				HasFile:     t.exists,

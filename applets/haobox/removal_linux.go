@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -19,7 +20,6 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/internal/console/ricci/server"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -167,7 +167,7 @@ func (t tool) changeKey(ctx context.Context, r *trust.Report) {
 	conf, err := t.runningCluster()
 	switch {
 	case err != nil:
-	case daemon.OnCorosync(t.env):
+	case localnode.OnCorosync(t.env):
 		t.env.Stdout = &out
 		err = t.runKey(ctx, false)
 	default:

@@ -15,7 +15,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/pacemaker"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
@@ -45,7 +45,7 @@ func (t tool) storage() *cli.Command {
 					return exit.Errorf(cmdline.ExitUsage, "haobox storage %s: unexpected argument '%s'",
 						name, c.Args().First())
 				}
-				conf, err := daemon.RunningConfig(t.env)
+				conf, err := localnode.RunningConfig(t.env)
 				if err == nil {
 					err = do(c.Context, conf)
 				}
@@ -147,7 +147,7 @@ func (t tool) writeLVMConf(context.Context, *config.Config) error {
 // keep their service from getting its exclusive one elsewhere.
 func (t tool) activateShared(ctx context.Context, conf *config.Config) error {
 	which := "vg_lock_type=dlm"
-	for _, r := range conf.Set(rollout.Rules(ctx, t.env, conf.Doc, nil)).Resources {
+	for _, r := range conf.Set(localnode.Rules(ctx, t.env, conf.Doc, nil)).Resources {
 		switch {
 		case r.Rule.Type != "lvm":
 		case r.Value("lv_name") == "":

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
@@ -169,7 +170,7 @@ func (t tool) surveyTrust(ctx context.Context) (*survey, error) {
 	}
 	s.conf = conf
 	if conf != nil {
-		s.local, _ = daemon.LocalName(t.env, conf)
+		s.local, _ = localnode.LocalName(t.env, conf)
 	}
 	if s.local == "" {
 		s.local, _ = t.env.Hostname()
@@ -207,7 +208,7 @@ func (t tool) tellTrust(ctx context.Context, file *config.Config, request []byte
 	if err != nil || len(file.Nodes) < 2 {
 		return nil, err
 	}
-	e, err := daemon.OpenEngine(ctx, t.env, conf, corosync.Config{})
+	e, err := localnode.OpenEngine(ctx, t.env, conf, corosync.Config{})
 	if err != nil {
 		return nil, err
 	}
@@ -224,7 +225,7 @@ func (t tool) runningCluster() (*config.Config, error) {
 	if !t.daemonRuns("fenced") {
 		return nil, errors.New("the cluster is not running on this node")
 	}
-	return daemon.RunningConfig(t.env)
+	return localnode.RunningConfig(t.env)
 }
 
 // daemonRuns reports whether a process holds the lock of a daemon.

@@ -22,6 +22,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
@@ -167,7 +168,7 @@ func (b *boot) begin(ctx context.Context) error {
 	}
 	b.d.Debugf("Run Flags: %08x", setup.RunFlags)
 	setup.Incarnation = quorumdisk.Incarnation(b.d.Env.Clock.Now().Unix())
-	local := !daemon.OnCorosync(b.d.Env)
+	local := !localnode.OnCorosync(b.d.Env)
 	if !local {
 		b.compare(ctx, &setup)
 	}
@@ -218,7 +219,7 @@ func (b *boot) begin(ctx context.Context) error {
 func (b *boot) wait(ctx context.Context) (cluster.Engine, error) {
 	told := false
 	for {
-		e, err := daemon.OpenEngine(ctx, b.d.Env, b.d.Conf(), corosync.Config{})
+		e, err := localnode.OpenEngine(ctx, b.d.Env, b.d.Conf(), corosync.Config{})
 		if !errors.Is(err, cluster.ErrNotRunning) {
 			return e, err
 		}

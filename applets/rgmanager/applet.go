@@ -17,6 +17,7 @@ import (
 	"path"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -82,7 +83,7 @@ func Run(ctx context.Context, env platform.Env, args []string) error {
 
 // run is Run with the daemon's surroundings, which tests change.
 func run(ctx context.Context, env platform.Env, args []string, o options, cfg daemon.Config) error {
-	if conf, err := daemon.RunningConfig(env); err == nil && conf.RM.Disabled {
+	if conf, err := localnode.RunningConfig(env); err == nil && conf.RM.Disabled {
 		return exit.Errorf(exitDisabled, "rgmanager disabled in configuration; not starting")
 	}
 	cfg.Name, cfg.Args, cfg.Foreground, cfg.Debug = Name, args, o.foreground, o.debug

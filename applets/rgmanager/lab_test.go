@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -194,7 +195,7 @@ func (l *lab) configure(version int, extra, rm string) {
 // local puts the nodes on the embedded engine.
 func (l *lab) local() *lab {
 	for _, m := range l.nodes {
-		m.env = append(m.env, daemon.EngineVariable+"=local:"+filepath.Join(l.dir, "bus"))
+		m.env = append(m.env, localnode.EngineVariable+"=local:"+filepath.Join(l.dir, "bus"))
 		m.start = func(args ...string) *exec.Cmd { return exec.Command("/proc/self/exe", args...) }
 	}
 	return l

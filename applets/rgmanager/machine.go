@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon"
@@ -353,7 +354,7 @@ func takeDown(env platform.Env, reason string, reboot func() error) error {
 	how := env.Getenv(HardDownVariable)
 	if how == "" {
 		how = "reboot"
-		if !daemon.OnCorosync(env) {
+		if !localnode.OnCorosync(env) {
 			how = "exit"
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster/enginetest"
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
@@ -50,11 +50,11 @@ func TestAnotherVersion(t *testing.T) {
 		}
 		return ""
 	}
-	conf, err := daemon.ReadConfig(env.Env, "/etc/cluster/cluster.conf", daemon.Valid)
+	conf, err := localnode.ReadConfig(env.Env, "/etc/cluster/cluster.conf", localnode.Valid)
 	if err != nil {
 		t.Fatal(err)
 	}
-	engine, err := daemon.OpenEngine(t.Context(), env.Env, conf, corosync.Config{})
+	engine, err := localnode.OpenEngine(t.Context(), env.Env, conf, corosync.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

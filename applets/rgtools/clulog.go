@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -93,7 +94,7 @@ func writeClulog(ctx context.Context, env platform.Env, level slog.Level, text s
 	err := c.Do(ctx, "POST", daemon.LogPath, daemon.LogLine{Severity: platform.Severity(level), Text: text}, nil)
 	if err != nil && !(sent && errors.Is(err, context.DeadlineExceeded)) {
 		l := daemon.NewLog(env, daemon.Config{Name: clulogRgmanager})
-		if conf, err := daemon.ReadConfig(env, config.File(env.Getenv), daemon.Running); err == nil {
+		if conf, err := localnode.ReadConfig(env, config.File(env.Getenv), localnode.Running); err == nil {
 			l.Configure(conf)
 		}
 		l.Line(level, text)

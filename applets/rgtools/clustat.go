@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -269,14 +270,14 @@ func (t *clustatCmd) status() (*api.Status, error) {
 // member by that.
 func (t *clustatCmd) engine(ctx context.Context) (cluster.Engine, error) {
 	cfg := corosync.Config{Limit: t.limit}
-	if daemon.OnCorosync(t.env) {
+	if localnode.OnCorosync(t.env) {
 		return engine.OpenCorosync(ctx, cfg)
 	}
-	conf, err := daemon.RunningConfig(t.env)
+	conf, err := localnode.RunningConfig(t.env)
 	if err != nil {
 		return nil, err
 	}
-	return daemon.Observe(ctx, t.env, conf, cfg)
+	return localnode.Observe(ctx, t.env, conf, cfg)
 }
 
 // members is the cluster without its services.
@@ -287,7 +288,7 @@ func (t *clustatCmd) members() (*api.Status, error) {
 	if err != nil {
 		text, hint := "Connection refused", err.Error()
 		switch {
-		case !daemon.OnCorosync(t.env) && errors.Is(err, cluster.ErrNotRunning):
+		case !localnode.OnCorosync(t.env) && errors.Is(err, cluster.ErrNotRunning):
 			text = "No such file or directory"
 			hint = "no daemon is using the embedded engine; " +
 				"start fenced, rgmanager or qdiskd to make this node a member"

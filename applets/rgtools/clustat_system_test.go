@@ -14,7 +14,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
@@ -103,7 +103,7 @@ func TestMembersOnly(t *testing.T) {
 		cmd := c.Nodes[0].Command(words[0], words[1:]...)
 		cmd.Env = append(os.Environ(), toolVariable+"=1", toolVariable+"_LIMIT="+tc.limit, "HAOBOX_ROOT="+tc.root)
 		if tc.root == embedded {
-			cmd.Env = append(cmd.Env, daemon.EngineVariable+"=local:"+embedded+"/bus", daemon.NodeVariable+"=n1")
+			cmd.Env = append(cmd.Env, localnode.EngineVariable+"=local:"+embedded+"/bus", localnode.NodeVariable+"=n1")
 		}
 		var out, said bytes.Buffer
 		cmd.Stdout, cmd.Stderr = &out, &said

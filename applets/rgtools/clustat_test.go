@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -114,7 +114,7 @@ func TestOutputs(t *testing.T) {
 	busy.Start("rgmanager", "-f")
 	busy.Await(rgmanager.ErrFencing.Error(), "clustat")
 	for _, n := range []*cmdtest.Node{hangs, busy, nothing} {
-		delete(n.Vars, daemon.EngineVariable) // clustat looks for corosync
+		delete(n.Vars, localnode.EngineVariable) // clustat looks for corosync
 	}
 	var got strings.Builder
 	for _, tc := range []struct {

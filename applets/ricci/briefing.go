@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform/transport"
@@ -56,7 +56,7 @@ func (m machine) brief(ctx context.Context, conn net.Conn) {
 	b := modclusterd.Briefing{View: *view}
 	if conf := daemon.StatusConf(m.env); conf != nil {
 		b.Local = m.Name(conf)
-		if key := rollout.SecretKey(m.env, conf); key != nil {
+		if key := localnode.SecretKey(m.env, conf); key != nil {
 			b.Seed, _ = modclusterd.Seed(key, conf.Name) // modclusterd says so if there is none
 		}
 	}

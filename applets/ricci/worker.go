@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/confcheck"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -47,8 +48,8 @@ func work(ctx context.Context, env platform.Env, args []string, o options) error
 		m := machine{env}
 		w := &server.Worker{Env: env, Log: d, Dir: server.QueueDir, Own: m.own, Hello: m.hello, Status: m.status,
 			View: m.view, Hold: m.hold, Check: m.check,
-			Node: m, Embedded: !daemon.OnCorosync(env)}
-		w.Key = func(conf *config.Config) []byte { return rollout.SecretKey(env, conf) }
+			Node: m, Embedded: !localnode.OnCorosync(env)}
+		w.Key = func(conf *config.Config) []byte { return localnode.SecretKey(env, conf) }
 		ctx, stop := context.WithCancel(ctx)
 		if err := w.Load(ctx); err != nil {
 			stop()
@@ -129,7 +130,7 @@ func (m machine) Output(ctx context.Context, args ...string) (string, error) {
 
 // Name returns this node's name in conf, or "".
 func (m machine) Name(conf *config.Config) string {
-	name, _ := daemon.LocalName(m.env, conf)
+	name, _ := localnode.LocalName(m.env, conf)
 	return name
 }
 
@@ -224,7 +225,7 @@ func (m machine) check(ctx context.Context, name string, text []byte) error {
 	case conf.Version < 1:
 		return errors.New("config_version is not a number above 0")
 	}
-	report := config.Validate(doc, config.Options{Rules: rollout.Rules(ctx, m.env, doc, nil)})
+	report := config.Validate(doc, config.Options{Rules: localnode.Rules(ctx, m.env, doc, nil)})
 	if stops := report.Stops(); stops != nil {
 		return errors.New(stops.String())
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -46,7 +46,7 @@ const (
 func Live(ctx context.Context, env platform.Env, old, next *config.Config) (live confchange.Cluster, err error) {
 	cfg := corosync.Config{Limit: liveLimit}
 	s, err := engine.Ask(ctx, liveLimit, func(ctx context.Context) (cluster.Engine, error) {
-		return Observe(ctx, env, old, cfg)
+		return localnode.Observe(ctx, env, old, cfg)
 	})
 	if errors.Is(err, cluster.ErrNotRunning) {
 		return live, nil
@@ -54,15 +54,15 @@ func Live(ctx context.Context, env platform.Env, old, next *config.Config) (live
 	if err != nil {
 		return live, fmt.Errorf("ask for the members of the cluster: %w", err)
 	}
-	m, err := Match(ctx, env, next, cfg)
+	m, err := localnode.Match(ctx, env, next, cfg)
 	if err != nil {
 		return live, err
 	}
 	_, noDLM := env.FS.Stat(dlmPath)
 	live = confchange.Cluster{Quorate: s.Quorate, Needed: s.Needed, Disk: s.DeviceVotes > 0, Corosync: m.Differences,
-		KeyChanges: keyChanges(env, old, next), DLM: noDLM == nil, Alone: !OnCorosync(env), Systemd: systemd.Running()}
+		KeyChanges: keyChanges(env, old, next), DLM: noDLM == nil, Alone: !localnode.OnCorosync(env), Systemd: systemd.Running()}
 	named := next.NamedSecrets()
-	live.Missing, live.NoKey = secrets.Missing(env.FS, named), named != nil && rollout.SecretKey(env, next) == nil
+	live.Missing, live.NoKey = secrets.Missing(env.FS, named), named != nil && localnode.SecretKey(env, next) == nil
 	for _, n := range s.Nodes {
 		if n.State == cluster.NodeMember {
 			live.Members = append(live.Members, int(n.ID))
@@ -82,7 +82,7 @@ func keyChanges(env platform.Env, old, next *config.Config) bool {
 		text, _ := env.FS.ReadFile(name) // without one, the cluster's name is the key
 		return text
 	}
-	if rollout.Crypto(env).Plain() {
+	if localnode.Crypto(env).Plain() {
 		return next.Totem.SecAuth && key(next) != nil
 	}
 	return !next.Totem.SecAuth || !bytes.Equal(key(old), key(next))
@@ -135,7 +135,7 @@ func Ask(ctx context.Context, env platform.Env, name, method, path string, out a
 // checkReload returns why this daemon must not take next by itself, or nil.
 func (d *Daemon) checkReload(old, next *config.Config) error {
 	if old == nil {
-		return CheckIdentity(context.Background(), d.Env, next, corosync.Config{})
+		return localnode.CheckIdentity(context.Background(), d.Env, next, corosync.Config{})
 	}
 	live, err := Live(context.Background(), d.Env, old, next)
 	if err != nil {
@@ -143,7 +143,7 @@ func (d *Daemon) checkReload(old, next *config.Config) error {
 	}
 	live.Alone = true
 	if err := confchange.Compare(old, next, live).Err(); err != nil {
-		return fmt.Errorf("%s is refused: %w", File(d.Env), err)
+		return fmt.Errorf("%s is refused: %w", localnode.File(d.Env), err)
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func (d *Daemon) serveRefresh(r *http.Request) (any, error) {
 
 // TakeNext gives this daemon the file of an activation that is under way, before the others get it.
 func (d *Daemon) TakeNext() {
-	if next, err := ReadConfig(d.Env, NextPath, Running); err == nil && next.Version > d.Conf().Version {
+	if next, err := localnode.ReadConfig(d.Env, NextPath, localnode.Running); err == nil && next.Version > d.Conf().Version {
 		_ = d.take(next, false) // writes nothing, so it cannot fail
 	}
 }

@@ -10,13 +10,12 @@ import (
 	"io/fs"
 	"net"
 	"path"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -25,18 +24,6 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"
 )
-
-const (
-	// EngineVariable chooses the engine: "corosync", which is the default, or
-	// "local:DIR", the embedded engine of one machine with its socket in DIR.
-	EngineVariable = "HAOBOX_ENGINE"
-	// NodeVariable is the name of the node that this process belongs to, on
-	// the embedded engine; without it, the host name decides.
-	NodeVariable = "HAOBOX_NODE"
-)
-
-// ErrConfig means that there is no valid configuration.
-var ErrConfig = errors.New("no valid configuration")
 
 // SocketPath is the control socket of a daemon.
 func SocketPath(name string) string { return RunDir + "/" + name + ".sock" }
@@ -95,61 +82,6 @@ func (e notRunning) Error() string {
 
 func (e notRunning) Unwrap() error { return e.why }
 
-// File is the configuration file of this machine.
-func File(env platform.Env) string { return config.File(env.Getenv) }
-
-// Trust is which faults of a configuration file are let through.
-type Trust uint8
-
-const (
-	// Valid: none.
-	Valid Trust = iota
-	// Startable: those of single services. A node that boots must not stay away
-	// from its cluster for them.
-	Startable
-	// Running: all. What runs already was let through by somebody, and daemons
-	// ignore what they do not know.
-	Running
-)
-
-// ReadConfig reads a configuration file.
-func ReadConfig(env platform.Env, file string, trust Trust) (*config.Config, error) {
-	b, err := env.FS.ReadFile(file)
-	switch {
-	case errors.Is(err, fs.ErrNotExist) && trust != Running:
-		return nil, fmt.Errorf("%w: %w; create one with ccs_tool create; see cluster.conf(5)", ErrConfig, err)
-	case err != nil:
-		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
-	}
-	doc, err := config.Parse(file, b)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
-	}
-	if trust == Running {
-		return config.Decode(doc), nil
-	}
-	report := config.Validate(doc, config.Options{Rules: rollout.Rules(context.Background(), env, doc, nil)})
-	fault := report.Stops()
-	if i := slices.IndexFunc(report.Issues,
-		func(i config.Issue) bool { return i.Class != config.Warning }); fault == nil && trust == Valid && i >= 0 {
-		fault = &report.Issues[i]
-	}
-	if fault != nil {
-		return nil, fmt.Errorf("%w: %v (ccs_config_validate prints all faults)", ErrConfig, fault)
-	}
-	return config.Decode(doc), nil
-}
-
-// RunningConfig is the configuration that this node runs with, for tools: the
-// one that daemons keep, or, where none runs, that of the file.
-func RunningConfig(env platform.Env) (*config.Config, error) {
-	c, err := ReadConfig(env, config.RunningPath, Running)
-	if errors.Is(err, fs.ErrNotExist) {
-		return ReadConfig(env, File(env), Running)
-	}
-	return c, err
-}
-
 // fileID tells versions of a file apart.
 type fileID struct {
 	size int64
@@ -175,26 +107,26 @@ func (d *Daemon) OnReload(f func(*config.Config)) {
 // the file's if nothing runs. On corosync, a newer file is for "cman_tool version
 // -r" to activate, on all nodes; the embedded engine has no such command.
 func (d *Daemon) firstConfig() error {
-	running, runErr := ReadConfig(d.Env, config.RunningPath, Running)
-	file, err := ReadConfig(d.Env, File(d.Env), Valid)
+	running, runErr := localnode.ReadConfig(d.Env, config.RunningPath, localnode.Running)
+	file, err := localnode.ReadConfig(d.Env, localnode.File(d.Env), localnode.Valid)
 	switch {
-	case err == nil && (runErr != nil || file.Version > running.Version && !OnCorosync(d.Env)):
+	case err == nil && (runErr != nil || file.Version > running.Version && !localnode.OnCorosync(d.Env)):
 		return d.take(file, true)
 	case runErr == nil:
 		if err != nil {
 			d.Log.Warnf("going on with the running configuration, version %d: %v", running.Version, err)
 		} else if file.Version > running.Version {
 			d.Log.Warnf("going on with the running configuration, version %d: "+
-				"run \"cman_tool version -r\" to activate %s, version %d", running.Version, File(d.Env), file.Version)
+				"run \"cman_tool version -r\" to activate %s, version %d", running.Version, localnode.File(d.Env), file.Version)
 		} else if file.Version < running.Version || !bytes.Equal(file.Doc.Bytes(), running.Doc.Bytes()) {
 			d.Log.Warnf("going on with the running configuration: %s %s",
-				File(d.Env), confchange.Raise(file.Version, running.Version))
+				localnode.File(d.Env), confchange.Raise(file.Version, running.Version))
 		}
 		return d.take(running, false)
 	case d.cfg.NoConfig && errors.Is(err, fs.ErrNotExist):
 		return nil
 	}
-	if file, fatal := ReadConfig(d.Env, File(d.Env), Startable); fatal == nil {
+	if file, fatal := localnode.ReadConfig(d.Env, localnode.File(d.Env), localnode.Startable); fatal == nil {
 		d.Log.Errorf("starting without the services that have a fault: %v", err)
 		return d.take(file, true)
 	}
@@ -242,7 +174,7 @@ func (d *Daemon) Reload() error {
 }
 
 func (d *Daemon) reload() error {
-	c, err := ReadConfig(d.Env, File(d.Env), Valid)
+	c, err := localnode.ReadConfig(d.Env, localnode.File(d.Env), localnode.Valid)
 	if err != nil {
 		return err
 	}
@@ -273,7 +205,7 @@ func (d *Daemon) Refresh() {
 	if same {
 		return
 	}
-	c, err := ReadConfig(d.Env, config.RunningPath, Running)
+	c, err := localnode.ReadConfig(d.Env, config.RunningPath, localnode.Running)
 	// Whatever is in it, it is not read again until it changes: several times a
 	// second that would be most of a daemon's work.
 	d.mu.Lock()
@@ -295,10 +227,10 @@ func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.E
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		return engine.Wait(ctx, d.Env.Clock, func(ctx context.Context) (cluster.Engine, error) {
-			return OpenEngine(ctx, d.Env, d.Conf(), corosync.Config{})
+			return localnode.OpenEngine(ctx, d.Env, d.Conf(), corosync.Config{})
 		})
 	})
-	if err == nil && OnCorosync(d.Env) {
+	if err == nil && localnode.OnCorosync(d.Env) {
 		d.hearOfConfigurations(e)
 		d.answerStarters(e)
 		if d.cfg.Name == "fenced" {
@@ -320,77 +252,4 @@ func (d *Daemon) hearOfConfigurations(e cluster.Engine) {
 		return
 	}
 	d.OnStop(func() { cancel(); stop() })
-}
-
-// OnCorosync reports whether the engine is corosync.
-func OnCorosync(env platform.Env) bool {
-	which := env.Getenv(EngineVariable)
-	return which == "" || which == "corosync"
-}
-
-// OpenEngine opens the engine that EngineVariable names, once. conf may be nil
-// for corosync. Without a running engine the error is cluster.ErrNotRunning.
-func OpenEngine(
-	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
-) (cluster.Engine, error) {
-	return open(ctx, env, conf, config, false)
-}
-
-// Observe opens the engine without joining it. It fails if no engine is running.
-func Observe(
-	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
-) (cluster.Engine, error) {
-	return open(ctx, env, conf, config, true)
-}
-
-func open(
-	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config, observe bool,
-) (cluster.Engine, error) {
-	which := env.Getenv(EngineVariable)
-	dir, local := strings.CutPrefix(which, "local:")
-	switch {
-	case OnCorosync(env):
-		return engine.OpenCorosync(ctx, config)
-	case !local || dir == "":
-		return nil, fmt.Errorf("%s is %q: it must be corosync or local:DIR", EngineVariable, which)
-	case conf == nil:
-		return nil, fmt.Errorf("open the local engine: %w", ErrConfig)
-	}
-	name, err := LocalName(env, conf)
-	if err != nil {
-		return nil, err
-	}
-	cfg := engine.LocalConfig{
-		Dir: dir, Observe: observe, Cluster: conf.Name, Version: conf.Version,
-		Node: cluster.NodeID(conf.Node(name).ID), TwoNode: conf.Cman.TwoNode, Token: conf.Totem.Token,
-	}
-	cfg.DeviceVotes = conf.DeviceVotes()
-	if cfg.DeviceVotes > 0 {
-		cfg.DeviceTimeout, cfg.Expected = conf.Cman.QuorumDevPoll, conf.Cman.ExpectedVotes
-	}
-	for _, n := range conf.Nodes {
-		cfg.Nodes = append(cfg.Nodes,
-			engine.LocalNode{Node: cluster.Node{ID: cluster.NodeID(n.ID), Name: n.Name}, Votes: n.Votes})
-	}
-	return engine.OpenLocal(ctx, cfg)
-}
-
-// LocalName is the name in cluster.conf of this node, without asking an engine.
-func LocalName(env platform.Env, conf *config.Config) (string, error) {
-	name := env.Getenv(NodeVariable)
-	if name == "" {
-		host, err := env.Hostname()
-		if err != nil {
-			return "", fmt.Errorf("ask for the host name: %w", err)
-		}
-		name = conf.LocalNode(host)
-		if name == "" {
-			return "", fmt.Errorf("no clusternode of %s has the host name %s; set %s", conf.Name, host, NodeVariable)
-		}
-		return name, nil
-	}
-	if conf.Node(name) == nil {
-		return "", fmt.Errorf("%s is %s, which is not a clusternode of %s", NodeVariable, name, conf.Name)
-	}
-	return name, nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -437,7 +438,7 @@ func TestLog_Levels(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			env := newEnv(t, 1, tc.logging)
-			conf, err := ReadConfig(env.Env, config.Path, Running)
+			conf, err := localnode.ReadConfig(env.Env, config.Path, localnode.Running)
 			if err != nil {
 				t.Fatal(err)
 			}

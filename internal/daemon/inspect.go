@@ -18,6 +18,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -119,7 +120,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) health.Re
 	r.Problems = slices.Concat(in.watchFile(now, changed), old, in.checkDisk(ctx), in.checkAlerts(),
 		selfcheck.SecretsMissing(node, secrets.Missing(files, in.secrets)),
 		selfcheck.Devices(node, in.devices()), selfcheck.Rivals(node, notedRivals(files)))
-	if OnCorosync(in.env) {
+	if localnode.OnCorosync(in.env) {
 		seen := [...]any{conf, stampOf(files, corosyncconf.Path)}
 		found := in.corosync.problems(now, seen, func() ([]health.Problem, error) { return in.checkCorosync(ctx) })
 		r.Problems = append(r.Problems, found...)
@@ -131,7 +132,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) health.Re
 
 // watchFile returns the problems of cluster.conf. changed says that the running configuration is a new one.
 func (in *inspector) watchFile(now time.Time, changed bool) []health.Problem {
-	if s := stampOf(in.env.FS, File(in.env)); changed || s != in.fileStamp {
+	if s := stampOf(in.env.FS, localnode.File(in.env)); changed || s != in.fileStamp {
 		in.fileStamp = s
 		in.file = in.checkFile()
 	}
@@ -142,14 +143,14 @@ func (in *inspector) watchFile(now time.Time, changed bool) []health.Problem {
 }
 
 func (in *inspector) checkFile() []health.Problem {
-	f := selfcheck.File{Name: File(in.env), Conf: in.conf}
+	f := selfcheck.File{Name: localnode.File(in.env), Conf: in.conf}
 	text, err := in.env.FS.ReadFile(f.Name)
 	f.Missing = errors.Is(err, fs.ErrNotExist)
 	if err != nil && !f.Missing {
 		in.fileStamp = stamp{} // the next look tries again
 	}
 	if !bytes.Equal(text, in.conf.Doc.Bytes()) {
-		f.Conf, _ = ReadConfig(in.env, f.Name, Valid) // the reason stays here: it may quote a secret
+		f.Conf, _ = localnode.ReadConfig(in.env, f.Name, localnode.Valid) // the reason stays here: it may quote a secret
 		if f.Conf != nil && confchange.Same(f.Conf.Doc, in.conf.Doc) {
 			return nil // the tools take other comments and layout with the same version
 		}
@@ -169,7 +170,7 @@ func (in *inspector) checkDisk(ctx context.Context) []health.Problem {
 	} else if err != nil {
 		s.Silent = "is starting, or does not answer"
 	}
-	return s.Check(in.node.Name, in.conf.Quorumd, !OnCorosync(in.env))
+	return s.Check(in.node.Name, in.conf.Quorumd, !localnode.OnCorosync(in.env))
 }
 
 func (in *inspector) checkAlerts() []health.Problem {
@@ -205,7 +206,7 @@ func noteAttempt(files platform.FS, to config.Alert, err error) {
 
 func (in *inspector) checkCorosync(ctx context.Context) ([]health.Problem, error) {
 	config := corosync.Config{Limit: inspectLimit}
-	m, err := Match(ctx, in.env, in.conf, config)
+	m, err := localnode.Match(ctx, in.env, in.conf, config)
 	if err != nil {
 		return nil, err
 	}

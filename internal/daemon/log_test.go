@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -249,7 +250,7 @@ func TestLog_SyslogLevels(t *testing.T) {
 		{"alert", "ERROR+8 ERROR+12"},
 	} {
 		env := newEnv(t, 1, `<logging_daemon name="fenced" syslog_priority="`+tc.priority+`"/>`)
-		conf, err := ReadConfig(env.Env, config.Path, Running)
+		conf, err := localnode.ReadConfig(env.Env, config.Path, localnode.Running)
 		if err != nil {
 			t.Fatal(err)
 		}

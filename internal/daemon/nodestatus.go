@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/daemon/health"
@@ -38,19 +39,19 @@ func AskStatus(ctx context.Context, env platform.Env, limit time.Duration) (a No
 		a.Status = &st
 		return a, nil
 	}
-	conf, err := RunningConfig(env)
-	if err != nil && !OnCorosync(env) {
+	conf, err := localnode.RunningConfig(env)
+	if err != nil && !localnode.OnCorosync(env) {
 		return a, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	e, err := Observe(ctx, env, conf, corosync.Config{Limit: limit})
+	e, err := localnode.Observe(ctx, env, conf, corosync.Config{Limit: limit})
 	if err != nil {
 		a.Engine = cluster.NewUnavailable(err)
 		return a, nil
 	}
 	defer e.Close()
-	if _, m, err := Fit(ctx, env, conf, corosync.Config{Limit: limit}); err == nil && m.Connect() != nil {
+	if _, m, err := localnode.Fit(ctx, env, conf, corosync.Config{Limit: limit}); err == nil && m.Connect() != nil {
 		a.Engine = m.Connect() // its members and quorum are not those of this cluster
 		return a, nil
 	}
@@ -82,7 +83,7 @@ func StatusView(ctx context.Context, env platform.Env, limit time.Duration) (*mo
 	if f.Conf == nil {
 		return modclusterd.View(f), nil
 	}
-	f.Local, _ = LocalName(env, f.Conf)
+	f.Local, _ = localnode.LocalName(env, f.Conf)
 	if text, err := env.FS.ReadFile("/proc/uptime"); err == nil {
 		f.Uptime, _ = modclusterd.Uptime(text)
 	}

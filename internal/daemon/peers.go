@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/confsync"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -71,7 +72,7 @@ func (d *Daemon) answerStarters(e cluster.Engine) {
 func (d *Daemon) hearOfKeys(e cluster.Engine) {
 	const settled = time.Minute // after that, the change is over
 	ctx, cancel := context.WithCancel(context.Background())
-	secret := func() []byte { return rollout.Secret(d.Env, d.Conf()) }
+	secret := func() []byte { return localnode.Secret(d.Env, d.Conf()) }
 	stop, err := rollout.ListenForKeys(e, secret, rollout.StageKey(d.Env), rollout.UseKey(ctx, d.Env), func() {
 		conf := d.Conf()
 		patient := *conf

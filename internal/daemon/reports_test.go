@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/host"
@@ -61,7 +62,7 @@ func TestReports(t *testing.T) {
 func TestWatchFile(t *testing.T) {
 	t.Parallel()
 	env := newEnv(t, 1, "")
-	conf, err := ReadConfig(env.Env, File(env.Env), Valid)
+	conf, err := localnode.ReadConfig(env.Env, localnode.File(env.Env), localnode.Valid)
 	if err != nil {
 		t.Fatal(err)
 	}

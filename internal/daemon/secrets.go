@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
@@ -17,7 +18,7 @@ const secretLimit = 5 * time.Minute
 
 // UsedSecrets returns the secrets that this node's cluster.conf names, or its running configuration.
 func UsedSecrets(env platform.Env) (names []string) {
-	for _, file := range []string{File(env), config.RunningPath} {
+	for _, file := range []string{localnode.File(env), config.RunningPath} {
 		text, _ := config.Read(env.FS, file) // a file that cannot be used names none
 		if doc, err := config.Parse(file, text); err == nil {
 			names = append(names, config.Decode(doc).NamedSecrets()...)

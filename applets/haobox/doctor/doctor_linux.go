@@ -20,6 +20,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/doctor"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -165,7 +166,7 @@ func gather(ctx context.Context, base *doctor.Facts, waiting func(checks []strin
 
 // readConfig reads cluster.conf and what the daemons run with.
 func (t tool) readConfig(ctx context.Context, f *doctor.Facts) {
-	f.File = daemon.File(t.env)
+	f.File = localnode.File(t.env)
 	text, err := t.env.FS.ReadFile(f.File)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
@@ -182,7 +183,7 @@ func (t tool) readConfig(ctx context.Context, f *doctor.Facts) {
 		f.Fault = err.Error()
 		return
 	}
-	f.Conf, f.Rules = config.Decode(doc), rollout.Rules(ctx, t.env, doc, nil)
+	f.Conf, f.Rules = config.Decode(doc), localnode.Rules(ctx, t.env, doc, nil)
 	f.OCF = map[resource.OCFAgent]*resource.Rule{}
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		if a, ok := resource.ParseOCFAgent(e.Get("agent")); ok && e.Name == "ocf" && f.OCF[a] == nil {
@@ -192,23 +193,23 @@ func (t tool) readConfig(ctx context.Context, f *doctor.Facts) {
 	if info, err := t.env.FS.Stat(f.File); err == nil {
 		f.Mode = info.Mode()
 	}
-	f.Running, _ = daemon.ReadConfig(t.env, config.RunningPath, daemon.Running)
+	f.Running, _ = localnode.ReadConfig(t.env, config.RunningPath, localnode.Running)
 }
 
 // examiner has the questions.
 type examiner struct{ env platform.Env }
 
 func (e examiner) cluster(ctx context.Context, f *doctor.Facts) (answer, error) {
-	engine, err := daemon.Observe(ctx, e.env, f.Conf, corosync.Config{Limit: corosyncLimit})
+	engine, err := localnode.Observe(ctx, e.env, f.Conf, corosync.Config{Limit: corosyncLimit})
 	switch {
 	case errors.Is(err, cluster.ErrNotRunning):
 		text, _ := e.env.FS.ReadFile(corosyncconf.Path) // a missing one is made at the start
-		if f.Conf == nil || !daemon.OnCorosync(e.env) || !corosyncconf.Foreign(text) {
+		if f.Conf == nil || !localnode.OnCorosync(e.env) || !corosyncconf.Foreign(text) {
 			return nil, nil
 		}
-		differences := daemon.Compare(ctx, e.env, corosyncconf.IdentityOf(text), f.Conf)
+		differences := localnode.Compare(ctx, e.env, corosyncconf.IdentityOf(text), f.Conf)
 		return func(f *doctor.Facts) { f.Match.Differences = differences }, nil
-	case errors.Is(err, daemon.ErrConfig):
+	case errors.Is(err, localnode.ErrConfig):
 		return nil, nil
 	case errors.Is(err, corosync.ErrNotAllowed):
 		return nil, errRoot
@@ -221,7 +222,7 @@ func (e examiner) cluster(ctx context.Context, f *doctor.Facts) (answer, error) 
 	if err != nil {
 		return nil, err
 	}
-	_, m, err := daemon.Fit(ctx, e.env, cmp.Or(f.Running, f.Conf), corosync.Config{Limit: corosyncLimit})
+	_, m, err := localnode.Fit(ctx, e.env, cmp.Or(f.Running, f.Conf), corosync.Config{Limit: corosyncLimit})
 	return func(f *doctor.Facts) { f.Status, f.Match = &s, m }, err
 }
 
@@ -283,9 +284,9 @@ func (e examiner) corosync(ctx context.Context, f *doctor.Facts) (answer, error)
 		return nil, err
 	}
 	version, _, _ := strings.Cut(out.String(), "\n")
-	o, fault := corosyncconf.Options{Crypto: rollout.Crypto(e.env)}, ""
+	o, fault := corosyncconf.Options{Crypto: localnode.Crypto(e.env)}, ""
 	if f.Conf != nil {
-		if err := rollout.ForCorosync(ctx, e.env, f.Conf, &o); err != nil {
+		if err := localnode.ForCorosync(ctx, e.env, f.Conf, &o); err != nil {
 			fault = err.Error()
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 )
 
@@ -13,7 +14,7 @@ func (e examiner) resources(ctx context.Context, f *doctor.Facts) (answer, error
 	if len(f.Claims("")) == 0 {
 		return nil, nil
 	}
-	name, _ := daemon.LocalName(e.env, f.Conf) // names reports it
+	name, _ := localnode.LocalName(e.env, f.Conf) // names reports it
 	found := daemon.Rivals(e.env, cmp.Or(name, f.Host)).Look(ctx, f.Claims(name))
 	found = append(found, daemon.AskRivals(ctx, e.env, false)...)
 	return func(f *doctor.Facts) { f.Rivals = found }, nil

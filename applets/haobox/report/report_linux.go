@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -121,7 +121,7 @@ func unread(file string, err error) error {
 // learn reads the configurations, and all secrets that are where they belong.
 func (t tool) learn(ctx context.Context, host string) (*knownConf, error) {
 	k := &knownConf{redactor: config.NewRedactor(), files: map[string]string{}}
-	main := daemon.File(t.env)
+	main := localnode.File(t.env)
 	files, err := t.configFiles(main)
 	if err != nil {
 		return nil, err
@@ -248,10 +248,10 @@ func (t tool) members(ctx context.Context, k *knownConf, doc *xmldoc.Document, h
 	for _, n := range conf.Nodes {
 		k.subjects = append(k.subjects, "node:"+n.Name)
 	}
-	for _, top := range conf.Set(rollout.Rules(ctx, t.env, doc, nil)).Tree {
+	for _, top := range conf.Set(localnode.Rules(ctx, t.env, doc, nil)).Tree {
 		k.subjects = append(k.subjects, top.ID())
 	}
-	local := cmp.Or(t.env.Getenv(daemon.NodeVariable), conf.LocalNode(host))
+	local := cmp.Or(t.env.Getenv(localnode.NodeVariable), conf.LocalNode(host))
 	for _, n := range conf.Nodes {
 		if n.Name != local {
 			k.others = append(k.others, n.Name)

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -30,14 +30,14 @@ const testLimit = 20 * time.Second
 
 // Plan returns what the cluster that runs on this node makes of a file. It is empty if none runs.
 func Plan(ctx context.Context, env platform.Env, doc *xmldoc.Document) (p confchange.Plan, err error) {
-	old, err := daemon.ReadConfig(env, config.RunningPath, daemon.Running)
+	old, err := localnode.ReadConfig(env, config.RunningPath, localnode.Running)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	} else if err != nil {
 		return p, err
 	}
 	// The sample cluster, or that of somebody else: a new file may be the remedy.
-	if m, err := daemon.Match(ctx, env, old, corosync.Config{}); err != nil || m.Connect() != nil {
+	if m, err := localnode.Match(ctx, env, old, corosync.Config{}); err != nil || m.Connect() != nil {
 		return p, err
 	}
 	next := config.Decode(doc)
@@ -46,7 +46,7 @@ func Plan(ctx context.Context, env platform.Env, doc *xmldoc.Document) (p confch
 		return p, err
 	}
 	p = confchange.Compare(old, next, live)
-	if p.Err() == nil && len(p.Differences) > 0 && daemon.OnCorosync(env) {
+	if p.Err() == nil && len(p.Differences) > 0 && localnode.OnCorosync(env) {
 		m := machine{ctx, env, old, next, &p}
 		m.addresses()
 		m.disk()
@@ -75,7 +75,7 @@ func names(n *config.Node) (out []string) {
 
 // addresses checks the names that are new.
 func (m machine) addresses() {
-	local, _ := daemon.LocalName(m.env, m.old) // if the host has another name, corosync reports a missing address
+	local, _ := localnode.LocalName(m.env, m.old) // if the host has another name, corosync reports a missing address
 	own := func(a netip.Addr) bool { return slices.Contains(host.Local(), a.Unmap()) }
 	for _, n := range m.next.Nodes {
 		for _, name := range names(&n) {
@@ -114,8 +114,8 @@ func (m machine) disk() {
 // corosync asks corosync whether it would start with the file.
 func (m machine) corosync() {
 	const what = "corosync cannot run with this file"
-	o := corosyncconf.Options{Crypto: rollout.Crypto(m.env)}
-	if err := rollout.ForCorosync(m.ctx, m.env, m.next, &o); err != nil {
+	o := corosyncconf.Options{Crypto: localnode.Crypto(m.env)}
+	if err := localnode.ForCorosync(m.ctx, m.env, m.next, &o); err != nil {
 		m.plan.Refuse(what, err.Error())
 	}
 	text, notes := corosyncconf.Translate(m.next, o)

@@ -11,17 +11,15 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
-	"crypto/pbkdf2"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"maps"
 	"slices"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 const (
@@ -36,8 +34,6 @@ const (
 
 	// format is the version of the packets; others are ignored.
 	format = 1
-	// rounds makes guessing of a password from a recorded packet slow.
-	rounds = 100_000
 )
 
 // State is a node's progress in joining the cluster.
@@ -107,29 +103,10 @@ type Keys struct {
 
 // NewKeys makes the keys of a node. secret says that corosync's key is one.
 func NewKeys(corosync []byte, secret bool, conf *config.Config) Keys {
-	mac := hmac.New(sha256.New, corosync)
-	mac.Write([]byte("haobox configuration"))
-	k := Keys{Packet: Key(mac.Sum(nil))}
+	k := Keys{Packet: localnode.DeriveKey(corosync)}
 	if !secret {
-		passwords := map[string]bool{}
-		var look func(e *xmldoc.Element)
-		look = func(e *xmldoc.Element) {
-			for _, a := range e.Attrs {
-				if _, named := secrets.Named(a.Value); !named && config.Password(e.Name, a.Name) && a.Value != "" {
-					passwords[a.Value] = true
-				}
-			}
-			for _, c := range e.Elements() {
-				look(c)
-			}
-		}
-		look(conf.Doc.Root)
-		for _, p := range slices.Sorted(maps.Keys(passwords)) {
-			b, err := pbkdf2.Key(sha256.New, p, k.Packet[:], rounds, sha256.Size)
-			if err != nil {
-				panic(err) // only for lengths that are too small
-			}
-			k.Files = append(k.Files, Key(b))
+		for _, p := range localnode.PasswordKeys(k.Packet, conf) {
+			k.Files = append(k.Files, p)
 		}
 	}
 	if len(k.Files) == 0 {

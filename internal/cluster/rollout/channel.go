@@ -20,6 +20,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
@@ -197,7 +198,7 @@ func (s *server) reply(ctx context.Context, g cluster.Group, from cluster.NodeID
 	}
 	answer := envelope{Kind: kindReply, Asker: m.Asker}
 	conf := s.conf()
-	if a, body, err := unseal(Secret(s.env, conf), conf, own, from, self, m); err == nil {
+	if a, body, err := unseal(localnode.Secret(s.env, conf), conf, own, from, self, m); err == nil {
 		data, err := s.handle(ctx, conf, from, body)
 		fault := ""
 		if err != nil {
@@ -212,7 +213,7 @@ func (s *server) reply(ctx context.Context, g cluster.Group, from cluster.NodeID
 func unseal(salt []byte, conf *config.Config, own *ecdh.PrivateKey, from, self cluster.NodeID,
 	m envelope) (cipher.AEAD, []byte, error) {
 	if salt == nil {
-		return nil, nil, ErrNoSecret
+		return nil, nil, localnode.ErrNoSecret
 	}
 	a, err := shared(own, m.Asker, salt, binding(conf, from, self, m.Asker, own.PublicKey().Bytes()))
 	if err != nil {
@@ -264,10 +265,10 @@ func Tell(ctx context.Context, env platform.Env, e cluster.Engine, conf *config.
 func TellSome(ctx context.Context, env platform.Env, e cluster.Engine, conf *config.Config, topic string,
 	payload []byte,
 	wanted func(node string) bool) ([]Reply, error) {
-	t := &teller{conf: conf, salt: Secret(env, conf), replies: map[cluster.NodeID]*Reply{}}
+	t := &teller{conf: conf, salt: localnode.Secret(env, conf), replies: map[cluster.NodeID]*Reply{}}
 	switch {
 	case t.salt == nil:
-		return nil, ErrNoSecret
+		return nil, localnode.ErrNoSecret
 	case len(payload) > MaxPayload:
 		return nil, fmt.Errorf("tell the other members: %d bytes are more than %d", len(payload), MaxPayload)
 	}

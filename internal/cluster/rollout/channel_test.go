@@ -15,6 +15,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
@@ -196,7 +197,7 @@ func TestHasSecret(t *testing.T) {
 		"a short key":            keyed(t, "k", 0o400),
 	} {
 		if _, err := Tell(t.Context(), env, nil, conf, "echo",
-			nil); HasSecret(env, conf) || !errors.Is(err, ErrNoSecret) {
+			nil); localnode.HasSecret(env, conf) || !errors.Is(err, localnode.ErrNoSecret) {
 			t.Errorf("%s counts as a secret: %v", name, err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/confsync"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
@@ -52,7 +53,7 @@ func Keys(env platform.Env, cfg *config.Config) confsync.Keys {
 // Self describes this node before its corosync is running.
 func Self(env platform.Env, name string, cfg *config.Config) confsync.Message {
 	return confsync.Message{
-		Node: name, Version: cfg.Version, Crypto: Crypto(env),
+		Node: name, Version: cfg.Version, Crypto: localnode.Crypto(env),
 		BigEndian: binary.NativeEndian.Uint16([]byte{0, 1}) == 1,
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/getopt"
@@ -170,7 +170,7 @@ func (c *Client) clusterKey() []byte {
 				conf = config.Decode(doc)
 			}
 		}
-		c.key = rollout.SecretKey(c.Env, conf)
+		c.key = localnode.SecretKey(c.Env, conf)
 	})
 	return c.key
 }

@@ -13,10 +13,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -76,7 +76,7 @@ func tell(
 	ctx context.Context, env platform.Env, conf *config.Config, hosts []string, topic string, payload []byte,
 ) []rollout.Reply {
 	// On the embedded engine, joining would make a member of a node that is stopped.
-	e, err := daemon.Observe(ctx, env, conf, corosync.Config{})
+	e, err := localnode.Observe(ctx, env, conf, corosync.Config{})
 	if err != nil {
 		return nil
 	}
@@ -86,7 +86,7 @@ func tell(
 		return nil
 	}
 	var replies []rollout.Reply
-	e, err = daemon.OpenEngine(ctx, env, conf, corosync.Config{})
+	e, err = localnode.OpenEngine(ctx, env, conf, corosync.Config{})
 	if err == nil {
 		defer e.Close()
 		replies, err = rollout.TellSome(ctx, env, e, conf, topic, payload, func(node string) bool {
@@ -103,10 +103,10 @@ func tell(
 
 // localName returns this node's name, or "". The engine knows it also where the host has another one.
 func localName(ctx context.Context, env platform.Env, conf *config.Config) string {
-	if name, err := daemon.LocalName(env, conf); err == nil {
+	if name, err := localnode.LocalName(env, conf); err == nil {
 		return name
 	}
-	e, err := daemon.Observe(ctx, env, conf, corosync.Config{})
+	e, err := localnode.Observe(ctx, env, conf, corosync.Config{})
 	if err != nil {
 		return ""
 	}
@@ -119,7 +119,7 @@ func localName(ctx context.Context, env platform.Env, conf *config.Config) strin
 
 // memberFingerprint asks a running member for the fingerprint of its ricci.
 func memberFingerprint(ctx context.Context, env platform.Env, host string) (print string, said bool) {
-	conf, err := daemon.ReadConfig(env, config.RunningPath, daemon.Running) // only root can
+	conf, err := localnode.ReadConfig(env, config.RunningPath, localnode.Running) // only root can
 	if err != nil || conf.Node(host) == nil {
 		return "", false
 	}
@@ -134,7 +134,7 @@ func memberFingerprint(ctx context.Context, env platform.Env, host string) (prin
 func (c *Client) deliver(ctx context.Context, hosts []string, topic string, file []byte,
 	viaRicci func(*Session) (confchange.Plan, error)) ([]confchange.Plan, []error) {
 	replies := map[string]rollout.Reply{}
-	if conf, err := daemon.ReadConfig(c.Env, config.RunningPath, daemon.Running); err == nil && len(hosts) > 0 {
+	if conf, err := localnode.ReadConfig(c.Env, config.RunningPath, localnode.Running); err == nil && len(hosts) > 0 {
 		for _, r := range tell(ctx, c.Env, conf, hosts, topic, file) {
 			replies[r.Node] = r
 		}

@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"path"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -54,7 +54,7 @@ func (o Sync) Run(ctx context.Context, env platform.Env) error {
 	if len(o.Hosts) == 0 {
 		conf, local := config.Decode(doc), ""
 		if o.File == own {
-			local, _ = daemon.LocalName(env, conf) // it has the file; a machine that is none of the nodes has no name
+			local, _ = localnode.LocalName(env, conf) // it has the file; a machine that is none of the nodes has no name
 		}
 		for _, n := range conf.Nodes {
 			if n.Name != local {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/cmdtest"
@@ -42,7 +43,7 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 	env := platformtest.NewEnv(t)
 	env.Root = platformtest.ShortDir(t)
 	env.Env.FS, env.Env.Clock = host.NewFS(env.Root), platform.SystemClock{}
-	env.Vars[daemon.EngineVariable] = "local:" + filepath.Join(env.Root, "bus")
+	env.Vars[localnode.EngineVariable] = "local:" + filepath.Join(env.Root, "bus")
 	version := 0
 	conf := func(race string) {
 		t.Helper()

@@ -5,6 +5,7 @@ package machine
 import (
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/fencing"
@@ -19,7 +20,7 @@ type past struct {
 // witnessed keeps what has happened to a node.
 func (m *machine) witnessed(w fencing.Witnessed) {
 	var silence time.Duration // the embedded engine has no token
-	if totem := m.d.Conf().Totem; daemon.OnCorosync(m.d.Env) {
+	if totem := m.d.Conf().Totem; localnode.OnCorosync(m.d.Env) {
 		silence = totem.Token + totem.Consensus
 	}
 	m.past.Tell(history.OfWitness(w, m.Now(), silence))

@@ -22,6 +22,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
@@ -106,7 +107,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 		}
 	})
 	var before []cluster.NodeID
-	if daemon.OnCorosync(d.Env) {
+	if localnode.OnCorosync(d.Env) {
 		if before, err = engine.LoadDomain(ctx, corosync.Config{Limit: fenced.AskLimit}); err != nil {
 			d.Warnf("the state of the previous fenced is lost: %v", err)
 		}
@@ -247,7 +248,7 @@ func (m *machine) find(ctx context.Context, q fenced.Question) (uint32, error) {
 	case fenced.InUse:
 		err = m.o.uncontrolled(m.d.Env.FS)
 	case fenced.Linked:
-		if !daemon.OnCorosync(m.d.Env) {
+		if !localnode.OnCorosync(m.d.Env) {
 			return 0, nil
 		}
 		ids, err := engine.Linked(ctx, corosync.Config{Limit: fenced.AskLimit})
@@ -298,7 +299,7 @@ func (m *machine) keepDomain() {
 			if !more {
 				return
 			}
-			if !daemon.OnCorosync(m.d.Env) {
+			if !localnode.OnCorosync(m.d.Env) {
 				continue
 			}
 			if err := engine.SaveDomain(m.ctx, corosync.Config{Limit: fenced.AskLimit},

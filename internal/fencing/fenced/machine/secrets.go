@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -128,7 +129,7 @@ func (m *machine) exchange(ctx context.Context) (s secrets.Survey, err error) {
 	m.secrets.telling.Lock()
 	defer m.secrets.telling.Unlock()
 	conf := m.Conf()
-	e, err := daemon.OpenEngine(ctx, m.d.Env, conf, corosync.Config{}) // the daemon's own is in the group already
+	e, err := localnode.OpenEngine(ctx, m.d.Env, conf, corosync.Config{}) // the daemon's own is in the group already
 	if err != nil {
 		return s, err
 	}

@@ -5,7 +5,7 @@ package machine
 import (
 	"time"
 
-	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -17,7 +17,7 @@ const vetoPause = time.Second
 // the fence domain, whose others would fence it. An order that does not ask
 // (corosync-cfgtool -H --force, SIGTERM) is obeyed.
 func (m *machine) veto() {
-	if !daemon.OnCorosync(m.d.Env) {
+	if !localnode.OnCorosync(m.d.Env) {
 		return
 	}
 	for m.ctx.Err() == nil { // a connection that has ended is made again

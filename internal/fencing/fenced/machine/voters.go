@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
@@ -45,7 +45,7 @@ func (m *machine) subscribe(conf *config.Config) {
 		m.zvmDevices = nil
 	}
 	// The embedded engine has no token, so events gain nothing there.
-	events := conf.FenceDaemon.Events && daemon.OnCorosync(m.d.Env)
+	events := conf.FenceDaemon.Events && localnode.OnCorosync(m.d.Env)
 	state := newZVMState()
 	m.zvm.Store(state)
 	ctx, cancel := context.WithCancel(m.ctx)

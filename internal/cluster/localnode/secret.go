@@ -1,9 +1,8 @@
-package rollout
+package localnode
 
 import (
 	"errors"
 
-	"github.com/haobox/haobox/internal/cluster/confsync"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
@@ -36,13 +35,11 @@ func HasSecret(env platform.Env, conf *config.Config) bool { return Secret(env, 
 // Secret is made from corosync's key, or else from all passwords of conf. It is nil if there are none.
 func Secret(env platform.Env, conf *config.Config) (all []byte) {
 	if key := SecretKey(env, conf); key != nil {
-		return confsync.NewKeys(key, true, conf).Files[0][:]
+		derived := DeriveKey(key)
+		return derived[:]
 	}
-	keys := confsync.NewKeys([]byte(corosyncconf.PublicKey(conf.Name)), false, conf)
-	for _, k := range keys.Files {
-		if k != keys.Packet {
-			all = append(all, k[:]...)
-		}
+	for _, k := range PasswordKeys(DeriveKey([]byte(corosyncconf.PublicKey(conf.Name))), conf) {
+		all = append(all, k[:]...)
 	}
 	return all
 }

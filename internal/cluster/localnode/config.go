@@ -1,0 +1,105 @@
+package localnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
+)
+
+// ErrConfig means that there is no valid configuration.
+var ErrConfig = errors.New("no valid configuration")
+
+// File is the configuration file of this machine.
+func File(env platform.Env) string { return config.File(env.Getenv) }
+
+// Tolerance is which faults of a configuration file are let through.
+type Tolerance uint8
+
+const (
+	// Valid: none.
+	Valid Tolerance = iota
+	// Startable: those of single services. A node that boots must not stay away
+	// from its cluster for them.
+	Startable
+	// Running: all. What runs already was let through by somebody, and daemons
+	// ignore what they do not know.
+	Running
+)
+
+// ReadConfig reads a configuration file.
+func ReadConfig(env platform.Env, file string, trust Tolerance) (*config.Config, error) {
+	b, err := env.FS.ReadFile(file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && trust != Running:
+		return nil, fmt.Errorf("%w: %w; create one with ccs_tool create; see cluster.conf(5)", ErrConfig, err)
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
+	}
+	doc, err := config.Parse(file, b)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
+	}
+	if trust == Running {
+		return config.Decode(doc), nil
+	}
+	report := config.Validate(doc, config.Options{Rules: Rules(context.Background(), env, doc, nil)})
+	fault := report.Stops()
+	if i := slices.IndexFunc(report.Issues,
+		func(i config.Issue) bool { return i.Class != config.Warning }); fault == nil && trust == Valid && i >= 0 {
+		fault = &report.Issues[i]
+	}
+	if fault != nil {
+		return nil, fmt.Errorf("%w: %v (ccs_config_validate prints all faults)", ErrConfig, fault)
+	}
+	return config.Decode(doc), nil
+}
+
+// RunningConfig is the configuration that this node runs with, for tools: the
+// one that daemons keep, or, where none runs, that of the file.
+func RunningConfig(env platform.Env) (*config.Config, error) {
+	c, err := ReadConfig(env, config.RunningPath, Running)
+	if errors.Is(err, fs.ErrNotExist) {
+		return ReadConfig(env, File(env), Running)
+	}
+	return c, err
+}
+
+// LocalName is the name in cluster.conf of this node, without asking an engine.
+func LocalName(env platform.Env, conf *config.Config) (string, error) {
+	name := env.Getenv(NodeVariable)
+	if name == "" {
+		host, err := env.Hostname()
+		if err != nil {
+			return "", fmt.Errorf("ask for the host name: %w", err)
+		}
+		name = conf.LocalNode(host)
+		if name == "" {
+			return "", fmt.Errorf("no clusternode of %s has the host name %s; set %s", conf.Name, host, NodeVariable)
+		}
+		return name, nil
+	}
+	if conf.Node(name) == nil {
+		return "", fmt.Errorf("%s is %s, which is not a clusternode of %s", NodeVariable, name, conf.Name)
+	}
+	return name, nil
+}
+
+const (
+	// EngineVariable chooses the engine: "corosync", which is the default, or
+	// "local:DIR", the embedded engine of one machine with its socket in DIR.
+	EngineVariable = "HAOBOX_ENGINE"
+	// NodeVariable is the name of the node that this process belongs to, on
+	// the embedded engine; without it, the host name decides.
+	NodeVariable = "HAOBOX_NODE"
+)
+
+// OnCorosync reports whether the engine is corosync.
+func OnCorosync(env platform.Env) bool {
+	which := env.Getenv(EngineVariable)
+	return which == "" || which == "corosync"
+}

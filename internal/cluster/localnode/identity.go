@@ -1,0 +1,105 @@
+//go:build linux
+
+package localnode
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/host"
+)
+
+const (
+	// resolveLimit bounds all questions of a comparison to the name service. Our choice: a fenced
+	// that restarts must be back within post_join_delay, which is 6 s by default.
+	resolveLimit = 2 * time.Second
+	// cibPath holds the configuration of Pacemaker, which Debian starts on the sample cluster too.
+	cibPath = "/var/lib/pacemaker/cib/cib.xml"
+)
+
+// Compare returns the differences between a corosync and cluster.conf, with this machine's name service.
+func Compare(
+	ctx context.Context, env platform.Env, id corosyncconf.Identity, conf *config.Config,
+) []corosyncconf.Difference {
+	return corosyncconf.Compare(id, conf, func(names []string) map[string][]netip.Addr {
+		ctx, cancel := context.WithTimeout(ctx, resolveLimit)
+		defer cancel()
+		found := map[string][]netip.Addr{}
+		var mu sync.Mutex
+		var all sync.WaitGroup
+		for _, name := range names {
+			all.Go(func() {
+				addresses, _ := host.Addresses(ctx, env.Runner, name) // no answer is not a difference
+				mu.Lock()
+				defer mu.Unlock()
+				found[name] = addresses
+			})
+		}
+		all.Wait()
+		return found
+	})
+}
+
+// Match compares the corosync that runs on this node with conf, which may be nil. Where none
+// runs, and on the embedded engine, nothing differs.
+func Match(
+	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
+) (m corosyncconf.Match, err error) {
+	if !OnCorosync(env) {
+		return m, nil
+	}
+	id, accepted, err := engine.Identity(ctx, config)
+	if errors.Is(err, cluster.ErrNotRunning) {
+		return m, nil
+	}
+	if err != nil {
+		return m, fmt.Errorf("ask corosync which cluster it has: %w", err)
+	}
+	m.Accepted = accepted
+	if conf != nil {
+		m.Differences = Compare(ctx, env, id, conf)
+	}
+	if id.Sample() && (conf == nil || len(m.Differences) > 0) {
+		cib, _ := env.FS.ReadFile(cibPath) // missing without Pacemaker
+		m.Sample = !bytes.Contains(cib, []byte("<primitive"))
+	}
+	return m, nil
+}
+
+// Fit is Match for the configuration that a daemon would work with, and returns that one too.
+// It is conf, unless corosync was never accepted and fits the file instead: then somebody has
+// corrected the file after a refusal.
+func Fit(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
+) (*config.Config, corosyncconf.Match, error) {
+	m, err := Match(ctx, env, conf, config)
+	if err != nil || m.Accepted || m.Sample || len(m.Differences) == 0 {
+		return conf, m, err
+	}
+	if file, err := ReadConfig(env, File(env),
+		Startable); err == nil && !bytes.Equal(file.Doc.Bytes(), conf.Doc.Bytes()) {
+		if other, err := Match(ctx, env, file, config); err == nil && len(other.Differences) == 0 {
+			return file, other, nil
+		}
+	}
+	return conf, m, nil
+}
+
+// CheckIdentity returns an error if conf would take a member of corosync for another machine.
+func CheckIdentity(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config) error {
+	m, err := Match(ctx, env, conf, config)
+	if err != nil {
+		return err
+	}
+	return m.Change()
+}

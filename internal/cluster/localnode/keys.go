@@ -1,0 +1,50 @@
+package localnode
+
+import (
+	"crypto/hmac"
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"maps"
+	"slices"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// passwordRounds makes it slow to guess a password from a recorded packet.
+const passwordRounds = 100_000
+
+// DeriveKey returns the key that haobox derives from corosync's key, which may be public.
+func DeriveKey(corosyncKey []byte) [sha256.Size]byte {
+	mac := hmac.New(sha256.New, corosyncKey)
+	mac.Write([]byte("haobox configuration"))
+	return [sha256.Size]byte(mac.Sum(nil))
+}
+
+// PasswordKeys returns one key for each password that is written in conf, sorted by password. salt is the
+// result of DeriveKey. Each key costs time on purpose.
+func PasswordKeys(salt [sha256.Size]byte, conf *config.Config) (keys [][sha256.Size]byte) {
+	passwords := map[string]bool{}
+	var collect func(e *xmldoc.Element)
+	collect = func(e *xmldoc.Element) {
+		for _, a := range e.Attrs {
+			_, named := secrets.Named(a.Value)
+			if !named && config.Password(e.Name, a.Name) && a.Value != "" {
+				passwords[a.Value] = true
+			}
+		}
+		for _, c := range e.Elements() {
+			collect(c)
+		}
+	}
+	collect(conf.Doc.Root)
+	for _, p := range slices.Sorted(maps.Keys(passwords)) {
+		key, err := pbkdf2.Key(sha256.New, p, salt[:], passwordRounds, sha256.Size)
+		if err != nil {
+			panic(err) // It fails only for lengths that are too small.
+		}
+		keys = append(keys, [sha256.Size]byte(key))
+	}
+	return keys
+}
