@@ -133,7 +133,8 @@ func checksum(b []byte) uint16 {
 	return platform.Checksum(append(pseudo, b[8:]...))
 }
 
-// decodeNDP reads a packet and checks what RFC 4861, section 7.1, demands.
+// decodeNDP reads a packet and checks what RFC 4861, section 7.1, demands. mdlayher/ndp v1.1.0 cannot do it: it
+// refuses a valid packet with a long option, and the address would seem free (findings/ndp-refuses-long-options.sh).
 func decodeNDP(b []byte) (ndp, error) {
 	if len(b) < ipv6Size+ndpSize || b[0]>>4 != 6 || b[6] != icmpv6 || b[7] != hopLimit {
 		return ndp{}, errNotNDP

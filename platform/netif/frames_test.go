@@ -1,6 +1,7 @@
 package netif
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"net/netip"
 	"testing"
@@ -87,4 +88,19 @@ func FuzzDecodeNDP(f *testing.F) {
 			t.Errorf("%x is read as %+v", b, p)
 		}
 	})
+}
+
+// A host that signs its advertisements (RFC 3971) sends options of 256 bytes and more. It owns its address all the
+// same.
+func TestDecodeNDP_LongOption(t *testing.T) {
+	t.Parallel()
+	a := netip.MustParseAddr("2001:db8::1")
+	option := [256]byte{253, 256 / ndpOption}
+	b := append(ndp{typ: advertisement, src: a, dst: a, target: a}.encode(), option[:]...)
+	binary.BigEndian.PutUint16(b[4:], uint16(len(b)-ipv6Size))
+	binary.BigEndian.PutUint16(b[ipv6Size+2:], 0)
+	binary.BigEndian.PutUint16(b[ipv6Size+2:], checksum(b))
+	if got, err := decodeNDP(b); err != nil || got.target != a {
+		t.Errorf("got %+v, %v", got, err)
+	}
 }
