@@ -77,7 +77,7 @@ func runAck(ctx context.Context, env platform.Env, args []string) error {
 	}
 	fmt.Fprintf(env.Stdout, "About to override fencing for %s.\n"+
 		"If %s is not off, file systems that both use will be destroyed.\n\n", node, node)
-	if f, is := env.Stdin.(*os.File); is && proc.IsTerminal(f) {
+	if proc.IsTerminal(env.Stdin) {
 		io.WriteString(env.Stderr, "Continue [NO/absolutely]? ")
 	}
 	answer, _ := bufio.NewReader(env.Stdin).ReadString('\n')

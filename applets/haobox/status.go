@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 // Times of "haobox status", all ours. daemonLimit bounds each question to a daemon.
@@ -57,7 +58,7 @@ func (t tool) showStatus(c *cli.Context) error {
 
 // printStatus prints the page once, or keeps it up to date with --watch.
 func (t tool) printStatus(c *cli.Context) error {
-	columns, _ := cmdline.ScreenSize(t.env.Stdout)
+	columns, _ := proc.ScreenSize(t.env.Stdout)
 	view := health.View{Colour: columns > 0 && t.env.Getenv("NO_COLOR") == ""}
 	page := func() (*health.Page, error) {
 		f, err := t.facts(c.Context, true)

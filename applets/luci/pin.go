@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/ricci/riccihost"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 // pin fills in each node's Fingerprint before the password is read: by --fingerprint, or by asking on a terminal.
@@ -24,7 +25,7 @@ func pin(
 		if err := given.Add(o["fingerprint"]); err != nil {
 			return err
 		}
-	} else if !riccihost.OnTerminal(env) {
+	} else if !proc.IsTerminal(env.Stdin) {
 		fmt.Fprintln(env.Stderr,
 			"luci: warning: the password goes to whoever answers at these addresses; give --fingerprint for each node")
 		return nil

@@ -32,6 +32,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 // Clustat is the table's row.
@@ -183,7 +184,7 @@ func (t *clustatCmd) once(st *api.Status, w io.Writer) error {
 
 func (t *clustatCmd) render(st *api.Status) (out string, code int) {
 	t.view.Now = t.env.Clock.Now()
-	t.view.Width, _ = cmdline.ScreenSize(t.env.Stdout)
+	t.view.Width, _ = proc.ScreenSize(t.env.Stdout)
 	t.view.Service = st.FullName(t.view.Service)
 	switch {
 	case t.view.Member != "":
@@ -217,7 +218,7 @@ func (t *clustatCmd) render(st *api.Status) (out string, code int) {
 
 // problems are the lines of "haobox status". Only a person gets them: scripts parse the rest.
 func (t *clustatCmd) problems(st *api.Status) string {
-	if !cmdline.IsTerminal(t.env.Stdout) || t.fast || t.view.Member != "" || t.view.Service != "" || !st.GroupMember {
+	if !proc.IsTerminal(t.env.Stdout) || t.fast || t.view.Member != "" || t.view.Service != "" || !st.GroupMember {
 		return ""
 	}
 	f, _ := daemon.Facts(t.ctx, t.env, problemsLimit) // the page has what is missing

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/moby/sys/mountinfo"
 )
 
 // Uses describes how this machine uses the device: mounted, as swap, below another
@@ -19,11 +21,11 @@ func Uses(path string, r Roots) ([]string, error) {
 		return nil, err
 	}
 	var uses []string
-	mounts, err := os.ReadFile(filepath.Join(r.Proc, "self", "mountinfo"))
+	at, err := mountedAt(filepath.Join(r.Proc, "self", "mountinfo"), n)
 	if err != nil {
 		return nil, fmt.Errorf("find out what is mounted: %w", err)
 	}
-	if at := mountedAt(string(mounts), n); at != "" {
+	if at != "" {
 		uses = append(uses, "mounted on "+at)
 	}
 	if isSwap(n, r) {
@@ -85,15 +87,20 @@ func (d Info) stackedUse() string {
 	return ""
 }
 
-// mountedAt returns a mount point of the device (proc_pid_mountinfo(5)).
-func mountedAt(mountinfo string, n Number) string {
-	for line := range strings.Lines(mountinfo) {
-		f := strings.Fields(line)
-		if len(f) > 4 && f[2] == n.String() {
-			return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(f[4])
+// mountedAt returns a mount point of the device in a mount table, or "".
+func mountedAt(table string, n Number) (string, error) {
+	f, err := os.Open(table)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	mounts, err := mountinfo.GetMountsFromReader(f, nil)
+	for _, m := range mounts {
+		if fmt.Sprintf("%d:%d", m.Major, m.Minor) == n.String() {
+			return m.Mountpoint, nil
 		}
 	}
-	return ""
+	return "", err
 }
 
 const (

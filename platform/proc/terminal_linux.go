@@ -6,12 +6,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// IsTerminal reports whether f is a terminal.
-func IsTerminal(f *os.File) bool {
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-	return err == nil
-}
-
 // HideInput stops a terminal from showing what is typed, until restore. ok is false
 // for anything but a terminal.
 func HideInput(f *os.File) (restore func(), ok bool) {

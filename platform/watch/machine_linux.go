@@ -12,9 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
-
-	"github.com/haobox/haobox/platform"
 )
 
 // Config says what the machine's Watcher uses.
@@ -413,20 +412,18 @@ func (w *Watcher) readMounts() error {
 	return nil
 }
 
-// mountPoints reads the fifth field of each line, with its octal escapes.
+// mountPoints returns the places of a mount table.
 func mountPoints(file string) (map[string]bool, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
-	out := map[string]bool{}
-	for line := range bytes.Lines(text) {
-		f := bytes.Fields(line)
-		if len(f) > 4 {
-			out[platform.UnescapePath(string(f[4]))] = true
-		}
+	mounts, err := mountinfo.GetMountsFromReader(bytes.NewReader(text), nil)
+	points := map[string]bool{}
+	for _, m := range mounts {
+		points[m.Mountpoint] = true
 	}
-	return out, nil
+	return points, err
 }
 
 // watchUnits keeps the subscription to systemd. After each gap everything may

@@ -122,7 +122,7 @@ func (x *scene) without(format string, args ...any) {
 // tell tells the story.
 func (x *scene) tell(ctx context.Context, o serviceOptions) error {
 	x.story = &story{out: x.env.Stdout, now: x.env.Clock.Now, start: x.env.Clock.Now()}
-	if f, ok := x.env.Stdout.(*os.File); ok && proc.IsTerminal(f) && x.env.Getenv("TERM") != "dumb" {
+	if proc.IsTerminal(x.env.Stdout) && x.env.Getenv("TERM") != "dumb" {
 		x.story.live, x.story.color = true, x.env.Getenv("NO_COLOR") == "" // no-color.org
 	}
 	x.options, x.nodes = o, x.members(o.nodes)

@@ -26,6 +26,7 @@ import (
 	"github.com/haobox/haobox/internal/sim"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 // exitViolated: something happened in the simulation that must never happen.
@@ -243,10 +244,8 @@ type bar struct {
 
 func newBar(w io.Writer, total uint64) *bar {
 	b := &bar{total: total}
-	if f, is := w.(*os.File); is {
-		if info, err := f.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
-			b.w = w
-		}
+	if proc.IsTerminal(w) {
+		b.w = w
 	}
 	return b
 }

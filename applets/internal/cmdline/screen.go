@@ -16,36 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 // home puts the cursor into the first column of the first line; toEnd and
 // below erase the rest of a line and of the screen (ECMA-48, CUP, EL, ED).
 const home, toEnd, below = "\x1b[H", "\x1b[K", "\x1b[J"
-
-// ScreenSize returns the terminal's columns and lines, or zeros if w is not a
-// terminal.
-func ScreenSize(w io.Writer) (columns, lines int) {
-	f, ok := w.(*os.File)
-	if !ok {
-		return 0, 0
-	}
-	s, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
-	if err != nil {
-		return 0, 0
-	}
-	return int(s.Col), int(s.Row)
-}
-
-// IsTerminal reports whether w is a terminal. One without a size counts too, such as a serial line or a guest's
-// console.
-func IsTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	_, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
-	return err == nil
-}
 
 // fit cuts a text to a terminal, so that nothing wraps or scrolls: it leaves
 // the last line to the cursor and says how many lines are missing.
@@ -86,7 +62,7 @@ func cut(line string, columns int) string {
 // size. No mode of the terminal is changed, so that nothing is to be undone.
 func Redraw(ctx context.Context, env platform.Env, every time.Duration, next func() (picture func() string)) error {
 	resized := make(chan os.Signal, 1)
-	columns, _ := ScreenSize(env.Stdout)
+	columns, _ := proc.ScreenSize(env.Stdout)
 	terminal := columns > 0
 	if terminal {
 		signal.Notify(resized, unix.SIGWINCH)
@@ -121,7 +97,7 @@ func Redraw(ctx context.Context, env platform.Env, every time.Duration, next fun
 
 func draw(w io.Writer, text string, terminal, clear bool) error {
 	if terminal {
-		columns, lines := ScreenSize(w)
+		columns, lines := proc.ScreenSize(w)
 		text = fit(text, columns, lines)
 		if clear {
 			text = home + below + text

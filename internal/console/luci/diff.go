@@ -3,6 +3,8 @@ package luci
 import (
 	"slices"
 
+	"github.com/aymanbagabas/go-udiff/lcs"
+
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -35,42 +37,35 @@ func listing(hide *config.Redactor, e *xmldoc.Element, indent string) []line {
 	return append(lines, line{Text: end, real: end + nameOf(e)})
 }
 
-// nextCommon finds the nearest line that both lists have, or else their ends.
-func nextCommon(a, b []line) (i, j int) {
-	inA, inB := map[string]int{}, map[string]int{}
-	for n := range max(len(a), len(b)) {
-		if n < len(a) {
-			if j, ok := inB[a[n].real]; ok {
-				return n, j
-			}
-			inA[a[n].real] = n
-		}
-		if n < len(b) {
-			if i, ok := inA[b[n].real]; ok {
-				return i, n
-			}
-			inB[b[n].real] = n
+// merge returns all lines of both lists, marked. The library gives up after about 100 changed lines, and reports the
+// rest as one replacement, so merge asks again about each replacement.
+func merge(a, b []line) (all []line) {
+	next := 0
+	for _, d := range lcs.DiffLines(realTexts(a), realTexts(b)) {
+		all, next = append(all, a[next:d.Start]...), d.End
+		removed, added := a[d.Start:d.End], b[d.ReplStart:d.ReplEnd]
+		if len(removed) < len(a) {
+			all = append(all, merge(removed, added)...)
+		} else {
+			all = append(append(all, marked("-", removed)...), marked("+", added)...)
 		}
 	}
-	return len(a), len(b)
+	return append(all, a[next:]...)
 }
 
-// merge returns all lines of both lists, marked. It takes linear time, and need not
-// find the shortest difference.
-func merge(a, b []line) (all []line) {
-	for {
-		i, j := nextCommon(a, b)
-		for _, l := range a[:i] {
-			all = append(all, line{Mark: "-", Text: l.Text})
-		}
-		for _, l := range b[:j] {
-			all = append(all, line{Mark: "+", Text: l.Text})
-		}
-		if i == len(a) {
-			return all
-		}
-		all, a, b = append(all, a[i]), a[i+1:], b[j+1:]
+func realTexts(lines []line) []string {
+	texts := make([]string, len(lines))
+	for i, l := range lines {
+		texts[i] = l.real
 	}
+	return texts
+}
+
+func marked(mark string, lines []line) (all []line) {
+	for _, l := range lines {
+		all = append(all, line{Mark: mark, Text: l.Text})
+	}
+	return all
 }
 
 // difference returns the changed lines with a few around them.

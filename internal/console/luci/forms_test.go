@@ -191,3 +191,24 @@ func TestMerge_KeepsBothTexts(t *testing.T) {
 		}
 	})
 }
+
+// TestMerge_ManyChanges changes more lines than the library looks at in one call.
+func TestMerge_ManyChanges(t *testing.T) {
+	t.Parallel()
+	const lines, every = 3000, 3
+	var before, after []line
+	for i := range lines {
+		before = append(before, line{real: fmt.Sprint(i)})
+		after = append(after, line{real: fmt.Sprint(i)})
+		if i%every == 0 {
+			after[i].real += " changed"
+		}
+	}
+	marks := map[string]int{}
+	for _, l := range merge(before, after) {
+		marks[l.Mark]++
+	}
+	if marks["-"] != lines/every || marks["+"] != lines/every {
+		t.Errorf("the marks are %v, want %d of + and of -", marks, lines/every)
+	}
+}

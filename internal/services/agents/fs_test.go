@@ -33,13 +33,13 @@ func TestParseMount(t *testing.T) {
 			Mount{ID: 41, Parent: 35, Device: "0:51", Point: "/x", Source: "tmpfs", Type: "tmpfs", ReadOnly: true,
 				Root: "/", Options: "ro"}},
 	} {
-		got, err := parseMount(tc.line)
-		if err != nil || got != tc.want {
-			t.Errorf("%s: %v (-want +got):\n%s", tc.line, err, cmp.Diff(tc.want, got))
+		got, err := parseMounts([]byte(tc.line))
+		if diff := cmp.Diff([]Mount{tc.want}, got); err != nil || diff != "" {
+			t.Errorf("%s: %v (-want +got):\n%s", tc.line, err, diff)
 		}
 	}
-	for _, bad := range []string{"", "36", "36 35 98:0 / /x rw", "a b c d e f - g h", "1 2 3 4 5 6 -", "- - -"} {
-		if m, err := parseMount(bad); err == nil {
+	for _, bad := range []string{"\n", "36", "36 35 98:0 / /x rw", "a b c d e f - g h", "1 2 3 4 5 6 -", "- - -"} {
+		if m, err := parseMounts([]byte(bad)); err == nil {
 			t.Errorf("%q is read as %+v", bad, m)
 		}
 	}
@@ -49,7 +49,7 @@ func FuzzParseMount(f *testing.F) {
 	f.Add("36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue")
 	f.Add(`1 2 3:4 / \0 rw - a \777`)
 	f.Fuzz(func(t *testing.T, line string) {
-		if m, err := parseMount(line); err == nil && len(m.Point) > len(line) {
+		if m, err := parseMounts([]byte(line)); err == nil && len(m) > 0 && len(m[0].Point) > len(line) {
 			t.Errorf("%q grows to %+v", line, m)
 		}
 	})

@@ -1,7 +1,6 @@
 package agents
 
 import (
-	"errors"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -9,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/haobox/haobox/platform"
 )
 
 // Mount is a line of /proc/self/mountinfo, proc(5).
@@ -31,9 +28,6 @@ type Mount struct {
 	Peers string
 }
 
-// errMountinfo means that a line of mountinfo is malformed.
-var errMountinfo = errors.New("not a line of mountinfo")
-
 // mountTable is the mount table of this process.
 const mountTable = "/proc/self/mountinfo"
 
@@ -45,44 +39,11 @@ func readMounts(c *Call, file string) ([]Mount, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the mount table: %w", err)
 	}
-	var out []Mount
-	for line := range strings.Lines(string(text)) {
-		m, err := parseMount(strings.TrimSuffix(line, "\n"))
-		if err != nil {
-			return nil, fmt.Errorf("read the mount table: %q: %w", line, err)
-		}
-		out = append(out, m)
+	mounts, err := parseMounts(text)
+	if err != nil {
+		return nil, fmt.Errorf("read the mount table: %w", err)
 	}
-	return out, nil
-}
-
-// parseMount reads
-//
-//	36 35 98:0 /root /mnt rw,noatime master:1 - ext3 /dev/root rw,errors=continue
-func parseMount(line string) (Mount, error) {
-	head, tail, ok := strings.Cut(line, " - ")
-	h, t := strings.Split(head, " "), strings.Split(tail, " ")
-	if !ok || len(h) < 6 || len(t) < 2 {
-		return Mount{}, errMountinfo
-	}
-	m := Mount{Device: h[2], Point: platform.UnescapePath(h[4]), Type: t[0], Source: platform.UnescapePath(t[1])}
-	var err1, err2 error
-	m.ID, err1 = strconv.Atoi(h[0])
-	m.Parent, err2 = strconv.Atoi(h[1])
-	if err1 != nil || err2 != nil {
-		return Mount{}, errMountinfo
-	}
-	m.Root = h[3]
-	if len(t) > 2 {
-		m.Options = t[2]
-	}
-	m.ReadOnly = hasOption(h[5], "ro") || hasOption(m.Options, "ro")
-	for _, field := range h[6:] {
-		if group, ok := strings.CutPrefix(field, "shared:"); ok {
-			m.Peers = group
-		}
-	}
-	return m, nil
+	return mounts, nil
 }
 
 func hasOption(list, option string) bool {

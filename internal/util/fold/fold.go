@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 	"unicode"
+
+	"golang.org/x/time/rate"
 )
 
 // Folder lets Burst entries of a key pass at once, and then one per Every. A count takes
@@ -33,19 +35,8 @@ type Held[T any] struct {
 }
 
 type account[T any] struct {
-	// paid is when the key has its whole Burst again.
-	paid time.Time
-	held Held[T]
-}
-
-// take uses one entry of the allowance, if there is one.
-func (f *Folder[T]) take(a *account[T], now time.Time) bool {
-	debt := max(0, a.paid.Sub(now)) + f.Every
-	if debt > time.Duration(f.Burst)*f.Every {
-		return false
-	}
-	a.paid = now.Add(debt)
-	return true
+	allowance *rate.Limiter
+	held      Held[T]
 }
 
 // Pass reports whether an entry is to be written now. If not, Due returns it later.
@@ -56,17 +47,19 @@ func (f *Folder[T]) Pass(key string, entry T, now time.Time) bool {
 		f.by = map[string]*account[T]{}
 	}
 	if f.by[key] == nil {
-		maps.DeleteFunc(f.by, func(_ string, a *account[T]) bool { return a.held.N == 0 && !a.paid.After(now) })
+		maps.DeleteFunc(f.by, func(_ string, a *account[T]) bool {
+			return a.held.N == 0 && a.allowance.TokensAt(now) >= float64(f.Burst)
+		})
 		if f.Keys > 0 && len(f.by) >= f.Keys {
 			key = ""
 		}
 	}
 	a := f.by[key]
 	if a == nil {
-		a = &account[T]{}
+		a = &account[T]{allowance: rate.NewLimiter(rate.Every(f.Every), f.Burst)}
 		f.by[key] = a
 	}
-	if a.held.N == 0 && f.take(a, now) {
+	if a.held.N == 0 && a.allowance.AllowN(now, 1) {
 		return true
 	}
 	a.held = Held[T]{a.held.N + 1, entry}
@@ -75,7 +68,7 @@ func (f *Folder[T]) Pass(key string, entry T, now time.Time) bool {
 
 // Due returns the counts that are to be written now, and reports whether others wait.
 func (f *Folder[T]) Due(now time.Time) (due []Held[T], more bool) {
-	return f.release(func(a *account[T]) bool { return f.take(a, now) })
+	return f.release(func(a *account[T]) bool { return a.allowance.AllowN(now, 1) })
 }
 
 // Flush returns all counts. Call it when the log ends, or when somebody wants to read it.

@@ -29,19 +29,6 @@ func (q *Questions) Ask(ctx context.Context, env platform.Env, what string) (str
 	return q.line(ctx, env, true, what+": ")
 }
 
-// OnTerminal reports whether standard input is a terminal.
-func OnTerminal(env platform.Env) bool {
-	f, ok := env.Stdin.(*os.File)
-	if ok {
-		var restore func()
-		restore, ok = proc.HideInput(f)
-		if ok {
-			restore()
-		}
-	}
-	return ok
-}
-
 func (q *Questions) line(ctx context.Context, env platform.Env, secret bool, question string) (string, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -50,7 +37,7 @@ func (q *Questions) line(ctx context.Context, env platform.Env, secret bool, que
 		if restore, ok := proc.HideInput(f); ok {
 			defer func() { restore(); fmt.Fprintln(env.Stderr) }()
 		}
-	} else if !secret && !OnTerminal(env) {
+	} else if !secret && !proc.IsTerminal(env.Stdin) {
 		defer fmt.Fprintln(env.Stderr) // nobody presses Enter
 	}
 	if q.in == nil {

@@ -1,0 +1,28 @@
+package agents
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+
+	"github.com/moby/sys/mountinfo"
+)
+
+// parseMounts reads a table in the format of proc_pid_mountinfo(5).
+func parseMounts(text []byte) (mounts []Mount, err error) {
+	lines, err := mountinfo.GetMountsFromReader(bytes.NewReader(text), nil)
+	for _, l := range lines {
+		m := Mount{
+			ID: l.ID, Parent: l.Parent, Device: fmt.Sprintf("%d:%d", l.Major, l.Minor),
+			Point: l.Mountpoint, Source: l.Source, Type: l.FSType, Root: l.Root, Options: l.VFSOptions,
+			ReadOnly: hasOption(l.Options, "ro") || hasOption(l.VFSOptions, "ro"),
+		}
+		for field := range strings.FieldsSeq(l.Optional) {
+			if group, ok := strings.CutPrefix(field, "shared:"); ok {
+				m.Peers = group
+			}
+		}
+		mounts = append(mounts, m)
+	}
+	return mounts, err
+}
